@@ -5,6 +5,7 @@
 #include "node/health/health.h"
 #include "node/health/moved.h"
 #include "node/health/readiness.h"
+#include "node/health/two_clusters.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -345,9 +346,10 @@ static void judge_other_clusters(struct report *r)
                         "a node of another cluster uses the ID or the address of n%" PRId64 " (%s): %s", m->id,
                         m->peer_address, why);
             report_advise(r,
-                          "stop the node of the other cluster, or move that cluster to other addresses; the log of "
-                          "%s shows where the node is",
-                          node->name);
+                          "keep every data directory: the other node may be the one with your data (%s has %" PRId64
+                          " keys); "
+                          "check that all volumes are mounted, and see " RUNBOOK_TWO_CLUSTERS,
+                          node->name, report_number(node, "keys"));
             break;
         }
     }
@@ -517,14 +519,8 @@ static void judge_two_leaders(struct report *r, const struct report_node *a, con
 
 static void judge_pair(struct report *r, const struct report_node *a, const struct report_node *b)
 {
-    if (!report_same_cluster(a, b)) {
-        report_find(r, FINDING_WRONG, "%s (%s) and %s (%s) belong to different clusters", a->name, a->address, b->name,
-                    b->address);
-        report_advise(
-            r, "first stop the node that does not belong to this cluster: %s has %" PRId64 " keys, %s has %" PRId64,
-            a->address, report_number(a, "keys"), b->address, report_number(b, "keys"));
+    if (!report_same_cluster(a, b))
         return;
-    }
     judge_two_leaders(r, a, b);
     if (a->id == b->id && a->process_id != b->process_id) {
         report_find(r, FINDING_WRONG, "%s and %s both run as node %" PRId64 ": stop the duplicate immediately",
@@ -671,4 +667,5 @@ void report_judge(struct report *r)
     expiry_judge(r);
     judge_split(r);
     judge_change(r);
+    two_clusters_judge(r);
 }

@@ -2,6 +2,7 @@
  * the settings or, with join, from the cluster, and keeps it. */
 #include "node/server/member/node_internal.h"
 #include "node/server/logging/log.h"
+#include "node/server/member/bootstrap.h"
 #include "node/server/tls/trust.h"
 #include "store/base/file.h"
 #include "store/base/hex.h"
@@ -120,6 +121,8 @@ static int become_member(struct node *n, char error[256])
         return NODE_EXIT_LISTEN;
     log_info("joining the cluster through %s", n->config.join);
     int rc = ask_to_join(n, error);
+    if (rc == JOIN_FOUNDS && !bootstrap_is_allowed(&n->config, error))
+        return NODE_EXIT_DATA_DIR;
     if (rc == JOIN_FOUNDS) {
         log_info("bootstrapping a new cluster: this is node %llu of the initial members",
                  (unsigned long long)n->config.node_id);
@@ -215,6 +218,9 @@ static int begin_or_go_on(struct node *n, char error[256])
     int found = n->only_checks ? peek_whose(n, &past, error) : replica_whose(n->io, &past);
     if (found != 0)
         return found > 0 ? go_on(n, &past, error) : NODE_EXIT_DATA_DIR;
+    bool may_join = n->only_checks && n->config.join[0] != '\0';
+    if (!may_join && !holds_founder(n) && !bootstrap_is_allowed(&n->config, error))
+        return NODE_EXIT_DATA_DIR;
     if (!n->config.node_id_is_guessed || n->config.n_members <= 1)
         return 0;
     snprintf(error, 256, CONFIG_WHICH_MEMBER, n->config.n_members);

@@ -6,6 +6,7 @@
 #include "node/server/member/node_internal.h"
 #include "node/server/events/history_file.h"
 #include "node/server/logging/log.h"
+#include "node/server/member/bootstrap.h"
 #include "node/settings/memory.h"
 #include "node/server/tls/trust.h"
 #include "raft/io_uv.h"
@@ -354,6 +355,7 @@ static void on_housekeeping(uv_timer_t *h)
     if (n->cluster.promotion.done)
         note_promotion(n);
     node_settle_place(n);
+    predecessors_dial(n);
     if (n->draining)
         drain_continue(n);
 }
@@ -373,7 +375,7 @@ static void on_frame(void *ctx, uint64_t peer, uint8_t kind, const uint8_t *payl
         node_receive_client_frame(n, peer, kind, bytes_at(payload, len));
     else if (kind == PEER_PROTECTION)
         node_hear_protection(n, peer, bytes_at(payload, len));
-    else
+    else if (kind != FRAME_VOTE || !node_awaits_first_dials(n))
         replica_receive(n->cluster.replica, peer, kind, payload, len);
 }
 
@@ -450,11 +452,8 @@ static unsigned judge(void *ctx, const struct frame_greeting *g, char why[FRAME_
 static void on_refused(void *ctx, uint64_t peer, const struct frame_greeting *g)
 {
     struct node *n = ctx;
-    if (g->code == FRAME_REFUSED_AWAITED && !n->joined && replica_last(n->cluster.replica) <= 1)
-        on_die(
-            n, NODE_EXIT_USAGE,
-            "this node was about to bootstrap a second, empty cluster, but a peer already has a cluster that expects "
-            "this node to join; empty the data directory and start with --join (see docs/operating/runbook.md)");
+    if (g->code == FRAME_REFUSED_AWAITED)
+        node_exit_if_bootstrapping(n);
     if (is_foreign(n, g))
         refused_peers_note_foreign(&n->refused_peers, peer, g->text, uv_now(n->loop));
     replica_refused(n->cluster.replica, peer, g);
@@ -598,6 +597,7 @@ static int open_links(struct node *n, char error[256])
                               .awaits = node_awaits,
                               .elsewhere = node_place_by_settings,
                               .on_refused = on_refused,
+                              .on_other_cluster = node_meet_other_cluster,
                               .on_frame = on_frame,
                               .on_bytes = on_bytes,
                               .on_up = on_up,
@@ -607,7 +607,7 @@ static int open_links(struct node *n, char error[256])
                               .logs_debug = log_is_debug};
     choose_proofs(&o);
     memcpy(o.cluster_id, n->cluster_id, sizeof o.cluster_id);
-    return links_open(&o, error, &n->links) == 0 ? 0 : NODE_EXIT_LISTEN;
+    return links_open(&o, error, &n->links) == 0 ? predecessors_open(n, &o, error) : NODE_EXIT_LISTEN;
 }
 
 static void init_handles(struct node *n)
@@ -655,6 +655,7 @@ int node_open(uv_loop_t *loop, const struct config *config, const struct node_cl
     if (rc == 0)
         rc = node_load_protection(n, error);
     if (rc == 0) {
+        bootstrap_remove_permit(&n->config);
         node_choose_place(n);
         n->cluster.member_changes.is_at = node_is_at;
         n->cluster.member_changes.is_at_ctx = n;
@@ -726,6 +727,7 @@ void node_close(struct node *n)
         replica_stop(replica);
     links_close(n->links, on_links_closed, n);
     stop_handles(n);
+    predecessors_close(n);
     while (!n->links_closed || n->working != WORK_NONE || (replica != NULL && replica_busy(replica)))
         uv_run(n->loop, UV_RUN_ONCE);
     bool damaged = n->cluster.damaged;
