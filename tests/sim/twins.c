@@ -5,6 +5,8 @@
 #include "tests/sim/peek.h"
 #include "tests/sim/world.h"
 #include "raft/link/frames.h"
+#include "raft/succession.h"
+#include "store/base/generation.h"
 
 #define TWINS_US 100000 /* Longest pause between two handshakes. */
 #define TWIN_IDENTITY 2 /* Real identities and incarnations are odd. */
@@ -59,6 +61,21 @@ static void meet_twin(int i, uint64_t member, uint64_t random)
         fail("n%d accepts n%llu of a twin cluster", i + 1, (unsigned long long)g.from);
 }
 
+/* The other cluster was recovered from this one or from its twin. It dials this node, or answers at a member's address. */
+static void meet_recovered(int i, uint64_t random)
+{
+    static const uint8_t own_id[GENERATION_ID_BYTES] = "sim";
+    const struct replica *r = nodes[i].cluster.replica;
+    bool is_of_twin = random & 1, is_confirmed = random & 2, holds_address = random & 4;
+    struct frame_greeting g = {.kind = holds_address ? FRAME_REFUSED : FRAME_HELLO};
+    if (replica_identity(r) == 0)
+        return;
+    generation_next_id(generation_of(own_id, is_of_twin ? TWIN_IDENTITY : identity), 0, 0, is_confirmed, g.cluster_id);
+    bool must_stop = !is_of_twin && (is_confirmed || holds_address);
+    if (succession_is_shown(r, own_id, &g) != must_stop)
+        fail("n%d %s", i + 1, must_stop ? "ignores its successor" : "stops for a cluster that is not its successor");
+}
+
 static bool is_connected_to_majority(int i, const struct peek_list *list)
 {
     size_t voters = 0, linked = 0;
@@ -85,6 +102,7 @@ static void meet(struct event *e)
 {
     struct peek_list now, before;
     check_identity(e->node);
+    meet_recovered(e->node, e->b);
     peek_lists(nodes[e->node].cluster.replica, &now, &before);
     uint64_t member = now.n > 0 ? now.members[e->a % now.n].id : 0;
     if (member == 0 || member == (uint64_t)e->node + 1)
