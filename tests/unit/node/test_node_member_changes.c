@@ -282,7 +282,9 @@ static void a_refusal_has_its_reason(void **state)
     it.refuse_kind = CHANGE_REMOVE;
     it.refusal = CHANGE_EQUORUM;
     uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_REMOVE, .id = 3});
-    assert_int_equal(member_changes_answer(x, ticket)->code, ANSWER_REFUSED);
+    assert_null(settle(x, ticket)); /* The missing voter may reply in a moment. */
+    it.now_ms += 1000;
+    assert_int_equal(settle(x, ticket)->code, ANSWER_REFUSED);
     assert_string_equal(member_changes_answer(x, ticket)->text, "because");
     it.refusal = CHANGE_EBUSY;
     ticket = ask(x, (struct change_request){.kind = REQUEST_REMOVE, .id = 3});
@@ -566,7 +568,7 @@ static void what_stops_half_way_says_what_was_done(void **state)
     it.refuse_kind = CHANGE_REMOVE;
     it.refusal = CHANGE_EBUSY; /* Another operator's change came in between. */
     assert_null(settle(x, ticket));
-    it.refusal = CHANGE_EQUORUM;
+    it.refusal = CHANGE_ELAST;
     const struct change_answer *a = settle(x, ticket);
     assert_int_equal(a->code, ANSWER_REFUSED);
     assert_string_equal(a->text, "node 4 was promoted, but the next step failed: because");
