@@ -1,5 +1,9 @@
 /* store_inspect.c - see store_inspect.h. */
 #include "store/store_inspect.h"
+#include "store/coordination/session.h"
+#include "store/jobs/period_claims.h"
+#include "store/jobs/schedule.h"
+#include "store/script/script.h"
 #include "store/store_internal.h"
 
 int store_inspect(struct store *s, uint64_t now_ms, void (*inspect)(struct family *f, void *ctx), void *ctx)
@@ -12,4 +16,18 @@ int store_inspect(struct store *s, uint64_t now_ms, void (*inspect)(struct famil
     int rc = store_check_run(s, &out);
     outcome_buf_release(&out);
     return rc;
+}
+
+void store_each_limit(struct family *f, void (*each)(void *ctx, const char *name, uint64_t used, uint64_t max),
+                      void *ctx)
+{
+    each(ctx, "sessions", rows_total(f->rows, SPACE_SESSIONS).count, SESSIONS_MAX);
+    each(ctx, "users", rows_total(f->rows, SPACE_USERS).count, USERS_MAX);
+    each(ctx, "scripts", rows_total(f->rows, SPACE_SCRIPTS).count, SCRIPT_KEPT_MAX);
+    each(ctx, "queues", job_names_count(f, JOB_KIND_QUEUE), job_queues_max(f));
+    each(ctx, "workflows", job_names_count(f, JOB_KIND_WORKFLOW), WORKFLOWS_MAX);
+    each(ctx, "running_workflows", workflows_count(f, WORKFLOW_RUNNING), WORKFLOWS_RUNNING_MAX);
+    each(ctx, "pending_workflows", workflows_count(f, WORKFLOW_PENDING), WORKFLOWS_PENDING_MAX);
+    each(ctx, "schedules", job_names_count(f, JOB_KIND_SCHEDULE), SCHEDULES_MAX);
+    each(ctx, "schedule_due_names", job_names_count(f, JOB_KIND_CLAIM), PERIOD_CLAIMS_MAX);
 }

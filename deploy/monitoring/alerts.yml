@@ -141,6 +141,14 @@ groups:
           summary: "{{ $labels.instance }} rejected connections because it reached max_clients."
           runbook: docs/operating/runbook.md#too-many-connections
 
+      - alert: HoldfastClusterLimitNear
+        expr: max by (job, limit) (holdfast_limit_used / holdfast_limit_max and on (job, instance) holdfast_ready == 1) >= 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} uses {{ $value | humanizePercentage }} of its limit on {{ $labels.limit }}."
+          runbook: docs/operating/runbook.md#a-limit-is-nearly-reached
+
       - alert: HoldfastNearItsLimits
         expr: |
           holdfast_clients / holdfast_max_clients > 0.9

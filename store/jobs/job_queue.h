@@ -13,7 +13,8 @@
 #pragma once
 #include "store/jobs/job_tree.h"
 
-#define QUEUES_MAX 10000
+#define QUEUES_MAX_AT_LEVEL_3 10000
+#define QUEUES_MAX 100000 /* A drained queue still counts while it keeps finished jobs. */
 #define JOB_AUTO_ID_PREFIX "auto-"
 #define JOB_KEPT_MS_MIN 5000 /* A finished job stays at least so long, so that its waiters can fetch it. */
 
@@ -102,12 +103,18 @@ struct job_queue {
 
 /* Returns whether the queue exists. If not, it reads as empty, and must be created before it is changed. */
 bool job_queue_open(struct family *f, struct bytes name, struct job_queue *ret);
-/* False: the cluster has QUEUES_MAX queues. Does nothing if the queue exists. */
+static inline unsigned job_queues_max(const struct family *f)
+{
+    return f->level >= LEVEL_FOURTH ? QUEUES_MAX : QUEUES_MAX_AT_LEVEL_3;
+}
+/* False: the cluster has job_queues_max() queues. Does nothing if the queue exists. */
 bool job_queue_create(struct job_queue *q);
 /* Writes the queue, and wakes its waiters after the command. */
 void job_queue_close(struct job_queue *q);
 /* Instead of closing: deletes the queue with all its jobs. */
 void job_queue_delete(struct job_queue *q);
+/* Apart from its totals, does it read like a queue that does not exist? */
+bool job_queue_is_unused(const struct job_queue *q);
 void job_queue_configure(struct job_queue *q, enum queue_field setting, int64_t value);
 
 static inline int64_t job_queue_unfinished(const struct job_queue *q)

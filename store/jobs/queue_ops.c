@@ -8,8 +8,8 @@ bool queue_demand(struct job_queue *q)
 {
     if (job_queue_create(q))
         return true;
-    jobs_refuse(q->f, "REFUSED cannot create queue '%.*s': the cluster has too many queues (limit: %d)", SHOW(q->name),
-                QUEUES_MAX);
+    jobs_refuse(q->f, "REFUSED cannot create queue '%.*s': the cluster has too many queues (limit: %u)", SHOW(q->name),
+                job_queues_max(q->f));
     return false;
 }
 

@@ -15,6 +15,7 @@
 #include "node/server/member/protection.h"
 #include "node/server/member/refused_peers.h"
 #include "node/server/member/saver.h"
+#include "node/server/monitor/cluster_limits.h"
 #include "node/server/monitor/job_census.h"
 #include "node/server/monitor/metrics.h"
 #include "node/server/tls/trust.h"
@@ -631,6 +632,16 @@ static void put_data(struct facts *f)
     say(f, "active_locks:%" PRIu64, n->locks);
 }
 
+/** Cluster-wide limits */
+static void put_limits(struct facts *f)
+{
+    struct cluster_limits limits;
+    cluster_limits_read(f->server, &f->node, &limits);
+    /** limit_<name>: `used` and `max` of a [limit](../operating/runbook.md#a-limit-is-nearly-reached). */
+    for (const struct cluster_limit *l = limits.all; l < limits.all + limits.n; l++)
+        say(f, "limit_%s:used=%" PRIu64 ",max=%" PRIu64, l->name, l->used, l->max);
+}
+
 /** Memory and disk */
 static void put_storage(struct facts *f)
 {
@@ -711,6 +722,7 @@ static void put_holdfast(struct facts *f)
     put_leadership(f);
     put_log(f);
     put_data(f);
+    put_limits(f);
     put_storage(f);
     put_times(f);
     put_slow(f);

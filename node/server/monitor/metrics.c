@@ -10,6 +10,7 @@
 #include "node/server/dispatch/table.h"
 #include "node/server/member/saver.h"
 #include "node/server/monitor/info.h"
+#include "node/server/monitor/cluster_limits.h"
 #include "node/server/monitor/job_census.h"
 #include "node/server/tls/trust.h"
 #include <dirent.h>
@@ -395,6 +396,20 @@ static void put_process(struct buf *text, const struct server *s)
         gauge(text, "process_max_fds", "The limit on open file descriptors.", limit.rlim_cur);
 }
 
+/** Limits */
+static void put_limits(struct buf *text, struct server *s, const struct node_status *status)
+{
+    struct cluster_limits limits;
+    cluster_limits_read(s, status, &limits);
+    /** limit: The name of a [cluster-wide limit](../operating/runbook.md#a-limit-is-nearly-reached). */
+    head(text, "holdfast_limit_used", "gauge", "How much of a cluster-wide limit is in use.");
+    for (size_t i = 0; i < limits.n; i++)
+        say(text, "holdfast_limit_used{limit=\"%s\"} %" PRIu64 "\n", limits.all[i].name, limits.all[i].used);
+    head(text, "holdfast_limit_max", "gauge", "The value of a cluster-wide limit.");
+    for (size_t i = 0; i < limits.n; i++)
+        say(text, "holdfast_limit_max{limit=\"%s\"} %" PRIu64 "\n", limits.all[i].name, limits.all[i].max);
+}
+
 void metrics_write(struct server *s, struct buf *text)
 {
     struct node *node = server_node(s);
@@ -414,6 +429,7 @@ void metrics_write(struct server *s, struct buf *text)
     put_requests(text, s, &status);
     put_latency(text, node);
     put_process(text, s);
+    put_limits(text, s, &status);
 }
 
 /* ---- Ready? ---- */

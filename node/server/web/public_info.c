@@ -23,6 +23,7 @@ static const char *const public_texts[] = {
     "turned_away_",
     "other_cluster_",
     "readyz:",
+    "limit_",
 };
 /* The description of a corruption can contain a path, and stays in INFO long after the repair. */
 static const char last_line[] = "damage_why:see the node's log\n";

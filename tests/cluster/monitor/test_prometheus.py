@@ -156,6 +156,8 @@ CASES = [
     ("NearItsLimits", dict(holdfast_clients=95, holdfast_max_clients=100)),
     ("NearItsLimits", dict(process_open_fds=95, process_max_fds=100, holdfast_max_clients=100)),
     (None, dict(process_open_fds=95, process_max_fds=100)),
+    ("ClusterLimitNear", replicated({'holdfast_limit_used{limit="users"}': 80, 'holdfast_limit_max{limit="users"}': 100})),
+    (None, replicated({'holdfast_limit_used{limit="users"}': 79, 'holdfast_limit_max{limit="users"}': 100})),
     ("CertificateEnds", dict(holdfast_tls_expires_timestamp_seconds=13 * 86400)),
     (None, dict(holdfast_tls_expires_timestamp_seconds=15 * 86400)), (None, dict(holdfast_tls_expires_timestamp_seconds=0)),
     ("BackupTooOld", backups(27, 90)), (None, backups(20, 90)),

@@ -1,0 +1,27 @@
+/* near_limits.c - judges every limit_NAME field of the leader, including those of a newer version. */
+#include "node/health/near_limits.h"
+#include <stdio.h>
+#include <string.h>
+
+#define WARNING_PERCENT 80
+
+static void judge_limit(struct report *r, const char *line)
+{
+    char name[40];
+    double used, max;
+    if (sscanf(line, "%39[a-z_]:used=%lf,max=%lf", name, &used, &max) != 3 || max < 1 ||
+        100 * used < WARNING_PERCENT * max)
+        return;
+    report_find(r, FINDING_WRONG, "the cluster %s its limit on %s: %.0f of %.0f are in use",
+                used < max ? "is close to" : "has reached", name, used, max);
+    report_advise(r, "delete what is no longer needed: see docs/operating/runbook.md#a-limit-is-nearly-reached");
+}
+
+void near_limits_judge(struct report *r)
+{
+    static const char key[] = "\nlimit_";
+    if (r->leader < 0)
+        return;
+    for (const char *at = r->nodes[r->leader].info->bytes; (at = strstr(at, key)) != NULL; at++)
+        judge_limit(r, at + strlen(key));
+}
