@@ -9,13 +9,18 @@
 #define STEP_MS_MAX 4000
 
 struct wall wall;
-static int64_t offset_ms, wrong_ms;
+static int64_t offset_ms, highest_offset_ms, wrong_ms;
 static int wrong_node;
 static uint64_t faults_end_us;
 
 uint64_t wall_of_majority_ms(void)
 {
     return world.now_us / 1000 + (uint64_t)offset_ms;
+}
+
+uint64_t wall_highest_ms(void)
+{
+    return world.now_us / 1000 + (uint64_t)highest_offset_ms;
 }
 
 uint64_t wall_of_node_ms(int node)
@@ -25,8 +30,9 @@ uint64_t wall_of_node_ms(int node)
 
 static void set_all(int64_t ahead_ms)
 {
-    wall.highest_ms = wall_of_majority_ms() > wall.highest_ms ? wall_of_majority_ms() : wall.highest_ms;
     offset_ms = EPOCH_MS + ahead_ms;
+    if (offset_ms > highest_offset_ms)
+        highest_offset_ms = offset_ms;
     say("all wall clocks are set to %+lld ms", (long long)ahead_ms);
 }
 
@@ -60,7 +66,7 @@ void wall_begin(uint64_t fault_ms)
     wall = (struct wall){.fault = profile.jobs ? (enum wall_fault)below(CHANCE_WALL, WALL_FAULTS) : WALL_RIGHT};
     if (wall.fault == WALL_ONE_WRONG && profile.operators) /* That node could become the only voter. */
         wall.fault = WALL_STEPS;
-    offset_ms = profile.jobs ? EPOCH_MS : 0;
+    offset_ms = highest_offset_ms = profile.jobs ? EPOCH_MS : 0;
     wrong_ms = 0;
     wrong_node = (int)below(CHANCE_WALL, (uint64_t)profile.n_nodes);
     faults_end_us = world.now_us + fault_ms * 1000;

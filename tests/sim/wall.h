@@ -19,10 +19,12 @@ extern struct wall {
     enum wall_fault fault;
     bool holds_jump;         /* The workload is not ready for a jump ahead. */
     uint64_t jumped_from_ms; /* 0: the clocks have not jumped ahead. */
-    uint64_t highest_ms;     /* That the majority has shown before its latest step. */
 } wall;
 
 /* No fault happens after fault_ms. */
 void wall_begin(uint64_t fault_ms);
 uint64_t wall_of_node_ms(int node);
 uint64_t wall_of_majority_ms(void);
+/* What the majority would show now if it had never stepped back. The cluster's time runs on like this until a leader
+ * has read the clocks again. */
+uint64_t wall_highest_ms(void);

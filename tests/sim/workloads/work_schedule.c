@@ -135,7 +135,7 @@ static void plan(struct worker *w)
 
 static void check_time(const struct call *call, uint64_t now_ms)
 {
-    uint64_t wall_ms = wall_of_majority_ms(), highest_ms = wall.highest_ms > wall_ms ? wall.highest_ms : wall_ms;
+    uint64_t wall_ms = wall_of_majority_ms(), highest_ms = wall_highest_ms();
     uint64_t asked_ms = wall_ms - (world.now_us - call->began_us) / 1000;
     bool must_agree = workers_were_draining(call->began_us);
     bool may_lack_majority = wall.fault == WALL_ONE_WRONG && profile.minority_stays_down;
