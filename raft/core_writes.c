@@ -41,6 +41,16 @@ void core_enter_next_term(struct raft *r)
     r->voted_for = r->id;
 }
 
+int core_start_as_follower(struct raft *r, struct raft_event *start, struct raft_update *update)
+{
+    assert(start->type == RAFT_START);
+    raft_id id = r->id;
+    r->id = 0;
+    int rv = raft_step(r, start, update);
+    r->id = id;
+    return rv;
+}
+
 void core_raise_commit_index(struct raft *r, uint64_t index)
 {
     assert(raft_state(r) != RAFT_LEADER);
@@ -50,14 +60,15 @@ void core_raise_commit_index(struct raft *r, uint64_t index)
     r->commit_index = index;
 }
 
-/* A core that has yet to learn any list knows nothing that a vote could rest on. */
 static void join_list(struct raft *r, struct core_voter *v)
 {
     struct raft_configuration *c = &r->configuration;
-    if (c->n == 0 || c->n >= CORE_SERVERS_MAX)
+    if (c->n >= CORE_SERVERS_MAX)
         return;
-    memcpy(v->with_us, c->servers, c->n * sizeof c->servers[0]);
+    if (c->n > 0)
+        memcpy(v->with_us, c->servers, c->n * sizeof c->servers[0]);
     v->with_us[c->n] = (struct raft_server){.id = r->id, .address = r->address, .role = RAFT_VOTER};
+    v->is_added = true;
     v->list = c->servers;
     c->servers = v->with_us;
     c->n++;
@@ -66,7 +77,8 @@ static void join_list(struct raft *r, struct core_voter *v)
 void core_voter_begin(struct raft *r, bool asked, struct core_voter *ret)
 {
     unsigned i = 0;
-    ret->self = ret->list = NULL;
+    ret->self = NULL;
+    ret->is_added = false;
     while (i < r->configuration.n && r->configuration.servers[i].id != r->id)
         i++;
     if (i == r->configuration.n) {
@@ -97,7 +109,7 @@ static void discount_own_vote(struct raft *r, const struct raft_server *self)
 
 void core_voter_end(struct raft *r, struct core_voter *v)
 {
-    if (v->list != NULL) {
+    if (v->is_added) {
         assert(r->configuration.servers == v->with_us);
         r->configuration.servers = v->list;
         r->configuration.n--;

@@ -31,6 +31,10 @@ void core_expire_election_timer(struct raft *r);
  * term. The caller must store term and vote before it steps the core again. */
 void core_enter_next_term(struct raft *r);
 
+/* Step the core with RAFT_START, and keep it a follower even if it is the only voter of its configuration.
+ * Safety: not campaigning is always allowed. That step uses the node's id only to decide on this election. */
+int core_start_as_follower(struct raft *r, struct raft_event *start, struct raft_update *update);
+
 /* Raise a follower's or candidate's commit index to an entry that another node has applied. The caller has checked that
  * the local log holds that entry, with the same term, and that it is durable.
  * Safety: an applied entry is committed. By the Log Matching Property the local entries up to it are the committed
@@ -48,7 +52,8 @@ void core_raise_commit_index(struct raft *r, uint64_t index);
 struct core_voter {
     struct raft_server *self; /* NULL: we are a voter, or are not in the list. */
     int role;                 /* It had. */
-    struct raft_server *list; /* The core's own, while it has this one; NULL: it was not changed. */
+    bool is_added;            /* The core has the list `with_us` */
+    struct raft_server *list; /* in place of its own, which is this one. */
     struct raft_server with_us[CORE_SERVERS_MAX];
 };
 void core_voter_begin(struct raft *r, bool asked, struct core_voter *ret);

@@ -84,7 +84,7 @@ void replica_introduce(const struct replica *r, struct frame_greeting *g)
     g->expected = peer_dirs_incarnation(&r->peer_dirs, g->to);
     g->incarnation = log_incarnation(r->log);
     g->lot = log_lot(r->log);
-    g->last = log_last(r->log);
+    g->last = lost_entries_last_index(r);
     g->configuration = r->raft.configuration_committed_index;
     replica_address_of(r, r->id, g->peer);
     if (g->peer[0] == '\0' && r->joins)

@@ -32,7 +32,7 @@ static void feed(struct replica *r, struct raft_message *m, struct batch *given)
     event.receive.message = m;
     if (m->type == RAFT_APPEND_ENTRIES)
         guard_commit(&r->raft, &m->append_entries);
-    if (election_handed_over(r, m) || election_ignores(r, m))
+    if (lost_entries_forbid(r, m) || election_handed_over(r, m) || election_ignores(r, m))
         return;
     election_weigh(r, m);
     replica_step(r, &event, given);

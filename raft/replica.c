@@ -312,9 +312,10 @@ static int step(struct replica *r, struct raft_event *event, struct batch *given
     struct core_voter voter;
     bool asked = event->type == RAFT_RECEIVE && event->receive.message->type == RAFT_REQUEST_VOTE;
     bool votes = election_needs_vote(r, event);
-    if (votes)
-        core_voter_begin(&r->raft, asked, &voter);
-    int rv = raft_step(&r->raft, event, &u);
+    if (votes) /* A node without a configuration is still joining, unless it has lost its log. */
+        core_voter_begin(&r->raft, asked && (r->raft.configuration.n > 0 || replica_lacks_entries(r)), &voter);
+    bool must_follow = event->type == RAFT_START && replica_lacks_entries(r);
+    int rv = must_follow ? core_start_as_follower(&r->raft, event, &u) : raft_step(&r->raft, event, &u);
     if (votes)
         core_voter_end(&r->raft, &voter);
     if (rv != 0) {
@@ -414,9 +415,23 @@ int replica_from_log(int rc)
     }
 }
 
+/* The configuration cannot decide this, because it may be among the lost entries. */
+static bool has_had_peers(const struct replica *r)
+{
+    for (size_t i = 0; i < r->peer_dirs.n; i++)
+        if (r->peer_dirs.nodes[i].id != r->id && r->peer_dirs.nodes[i].incarnation != 0)
+            return true;
+    for (size_t i = 0; i < r->n_contacts; i++)
+        if (r->contacts[i].id != r->id)
+            return true;
+    return false;
+}
+
 static int open_log(struct replica *r, const struct replica_options *o, char error[256])
 {
     struct log_options options = {.node_id = o->id,
+                                  .applied = {o->applied_term, o->applied},
+                                  .has_peers = has_had_peers(r),
                                   .past_start = o->past_start,
                                   .segment_bytes = o->segment_bytes,
                                   .memory_bytes = o->log_memory_bytes,
@@ -428,6 +443,11 @@ static int open_log(struct replica *r, const struct replica_options *o, char err
     memcpy(options.cluster_id, o->cluster_id, sizeof options.cluster_id);
     memcpy(options.cluster_name, o->cluster_name, sizeof options.cluster_name);
     int rc = log_open(o->io, &options, error, &r->log);
+    if (rc == 0 && log_damage(r->log)[0] != '\0')
+        replica_say(r, 0,
+                    "the Raft log is corrupt (%s): kept the intact entries; any files named damaged-log-* are only for "
+                    "diagnosis. Check the disk",
+                    log_damage(r->log));
     return rc == 0 ? 0 : replica_from_log(rc);
 }
 
@@ -511,13 +531,13 @@ int replica_open(const struct replica_options *o, char error[256], struct replic
     if (rc == 0)
         rc = take_scratch(r);
     if (rc == 0)
+        rc = replica_from_peer_dirs(peer_dirs_open(&r->peer_dirs, o->io, error));
+    if (rc == 0)
         rc = open_log(r, o, error);
     if (rc == 0)
         rc = identity_open(r, o->identity, error);
     if (rc == 0)
         rc = rejections_open(r, error);
-    if (rc == 0)
-        rc = replica_from_peer_dirs(peer_dirs_open(&r->peer_dirs, o->io, error));
     if (rc == 0 && raft_init(&r->raft, NULL, NULL, o->id, r->address[0] != '\0' ? r->address : "joining") != 0)
         rc = REPLICA_ENOMEM;
     if (rc != 0)
@@ -611,6 +631,7 @@ void replica_timer(struct replica *r)
     snapshot_send_check(r);
     snapshot_receive_tick(r);
     identity_note(r);
+    lost_entries_report(r);
     if (!r->failed)
         replica_arm(r);
 }

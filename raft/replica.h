@@ -230,11 +230,15 @@ struct replica_snapshot {
 };
 void replica_snapshot_made(struct replica *r, const struct replica_snapshot *s); /* NULL: it failed. */
 void replica_snapshot_checked(struct replica *r, bool ok);
+/* The last entry of the snapshot that is being checked, according to its sender. */
+struct log_id replica_snapshot_announced(const struct replica *r);
 
 /* The log begins behind where the owner's state stands: the replica waits for a state from another node, which it asks
  * the owner to check and to put in place as any snapshot. Until then it takes no part in anything, and the owner's
  * state is as good as empty. */
 bool replica_awaits_state(const struct replica *r);
+/* The log has lost fsynced entries, and no leader has sent or superseded them yet. The node does not campaign. */
+bool replica_lacks_entries(const struct replica *r);
 /* A state was installed, and the log on the disk does not begin behind it yet: whoever quarantines that state now has
  * lost what it acknowledged with it. */
 bool replica_begins_log(const struct replica *r);

@@ -108,6 +108,7 @@ struct replica {
     struct snapshot_send sending;
     struct state_fetch fetch;
     bool distrusted; /* The owner's state is wrong: nothing is made of it any more. */
+    bool has_reported_loss;
     struct peer_dirs peer_dirs;
     struct rejections rejections;
     uint64_t identity; /* The cluster's. Until one is stored, it is that of a peer that accepted us. */
@@ -176,6 +177,14 @@ void election_refused(struct replica *r, const struct raft_request_vote_result *
 bool election_handed_over(struct replica *r, const struct raft_message *m);
 /* Who leads and is no voter hands over. */
 void election_give_way(struct replica *r);
+
+/* lost_entries.c */
+/* Must this message be dropped, because it could elect a leader that lacks the lost entries? */
+bool lost_entries_forbid(const struct replica *r, const struct raft_message *m);
+/* The last index of the log, including lost entries. A peer rejects only a node that is unaware of its loss. */
+uint64_t lost_entries_last_index(const struct replica *r);
+/* Logs when a loss begins and when it ends. */
+void lost_entries_report(struct replica *r);
 
 /* membership.c */
 /* Keep a link to every member but ourselves, and to nobody else. */

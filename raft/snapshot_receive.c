@@ -321,6 +321,11 @@ static void fill(struct replica *r, bool ok)
     }
 }
 
+struct log_id replica_snapshot_announced(const struct replica *r)
+{
+    return (struct log_id){r->receiving.head.last_term, r->receiving.head.last_index};
+}
+
 /* The core's view of it. */
 void replica_snapshot_checked(struct replica *r, bool ok)
 {

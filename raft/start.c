@@ -181,6 +181,8 @@ int start_core(struct replica *r, const struct replica_options *o, char error[25
     }
     int rc = o->applied > 0 ? fit_log(r, o) : 0;
     bool is_new = !o->joins && o->applied == 0 && log_last(r->log) < log_first(r->log) && log_first(r->log) == 1;
+    if (o->founded_otherwise && replica_lacks_entries(r))
+        is_new = false; /* The settings no longer describe the first entry, so the leader has to send it. */
     if (rc == 0 && is_new)
         rc = bootstrap(r, o, error);
     if (rc != 0)

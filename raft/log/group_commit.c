@@ -137,6 +137,17 @@ static int finish(struct group_commit *g, int rc)
     return rc == IO_ENOSPC ? LOG_ENOSPC : LOG_EIO;
 }
 
+static int raise_watermark(struct group_commit *g)
+{
+    struct log_id last = {g->header.base_term, g->header.base_index};
+    if (g->n > 0)
+        last = (struct log_id){g->entries[g->n - 1].term, g->first_index + g->n - 1};
+    int rc = watermark_set_end(g->watermark, (struct log_position){g->number, g->offset}, last);
+    if (rc != 0)
+        snprintf(g->why, sizeof g->why, "the file " WATERMARK_NAME ": %s", io_error());
+    return rc;
+}
+
 void group_commit_run(struct group_commit *g)
 {
     int rc = g->turn && !g->turned ? turn(g) : 0;
@@ -144,6 +155,8 @@ void group_commit_run(struct group_commit *g)
     if (rc == 0 && g->n > 0)
         rc = write_records(g);
     g->rc = finish(g, rc);
+    if (g->rc == 0 && g->watermark != NULL)
+        g->rc = raise_watermark(g);
     g->ran = true;
 }
 

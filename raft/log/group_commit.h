@@ -2,7 +2,7 @@
  * before that, if need be, the turn to a new file. The loop thread fills it in, a worker runs it, the loop thread takes
  * the result. Only one is ever under way. */
 #pragma once
-#include "raft/log/segment.h"
+#include "raft/log/watermark.h"
 
 #define GROUP_ENTRIES_MAX 500
 #define GROUP_BYTES_MAX (4u << 20) /* A single larger entry is a group of its own. */
@@ -10,6 +10,7 @@
 struct group_commit {
     struct io *io;
     struct io_job job;
+    struct watermark *watermark; /* NULL during startup. */
 
     /* The file written to; the worker replaces it at a turn. */
     struct io_file *file;

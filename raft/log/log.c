@@ -15,12 +15,15 @@
 #include <string.h>
 
 #define ROOMY_BYTES (UINT64_C(8) << 30)
+#define WATERMARK_SYNC_MS 1000
 #define FULL_AGAIN_MS 100 /* Before what did not fit on the disk is written again. */
 
 #define log_of_group_job(j) ((struct log *)((char *)(j) - offsetof(struct log, group.job)))
+#define log_of_watermark_job(j) ((struct log *)((char *)(j) - offsetof(struct log, watermark_sync.job)))
 #define log_of_spares(s) ((struct log *)((char *)(s) - offsetof(struct log, spares)))
 
 static void pump(struct log *l);
+static int store_meta(struct log *l, struct meta_state *state);
 
 /* ---- Closing ---- */
 
@@ -35,6 +38,7 @@ void log_destroy(struct log *l)
     terms_release(&l->terms);
     segments_release(&l->segments);
     meta_close(&l->meta);
+    watermark_close(&l->watermark);
     free(l);
 }
 
@@ -58,11 +62,12 @@ static void mark_end(struct log *l)
         group_commit_mark(&l->group, l->terms.last); /* Failing costs only the mark. */
     if (state.synced != l->meta.state.synced || state.segment != l->meta.state.segment)
         meta_store(&l->meta, &state);
+    watermark_sync(&l->watermark);
 }
 
 static void close_when_idle(struct log *l)
 {
-    if (l->writing || l->spares.state != SPARES_IDLE)
+    if (l->writing || l->watermark_sync.is_running || l->spares.state != SPARES_IDLE)
         return;
     mark_end(l);
     log_destroy(l);
@@ -293,6 +298,17 @@ static int take_result(struct log *l)
     return rc;
 }
 
+/* A later truncation may take the log below the lost entry again, which is then no loss. */
+static int forget_repaired_loss(struct log *l)
+{
+    struct log_id lost = l->meta.state.lost;
+    if (lost.term == 0 || log_id_before((struct log_id){terms_at(&l->terms, l->durable), l->durable}, lost))
+        return 0;
+    struct meta_state state = l->meta.state;
+    state.lost = (struct log_id){0};
+    return store_meta(l, &state);
+}
+
 static void wrote(struct io_job *job)
 {
     struct log *l = log_of_group_job(job);
@@ -314,6 +330,11 @@ static void wrote(struct io_job *job)
     }
     if (durable > 0)
         note_durable(l, durable);
+    l->watermark_sync.is_needed = true;
+    if (!l->failed && forget_repaired_loss(l) != 0) {
+        l->options.on_failed(l->options.ctx, io_error());
+        return;
+    }
     evict(l);
     uint64_t term = terms_at(&l->terms, durable);
     pump(l); /* First: the disk need not wait for what the owner does with the news. */
@@ -322,8 +343,38 @@ static void wrote(struct io_job *job)
         l->options.on_durable(l->options.ctx, durable, term);
 }
 
+static void sync_watermark(struct io_job *job)
+{
+    struct log *l = log_of_watermark_job(job);
+    if (watermark_sync(&l->watermark) != 0)
+        log_explain(LOG_EIO, l->watermark_sync.error, "the file " WATERMARK_NAME);
+}
+
+static void synced_watermark(struct io_job *job)
+{
+    struct log *l = log_of_watermark_job(job);
+    l->watermark_sync.is_running = false;
+    if (l->closing)
+        close_when_idle(l);
+    else if (l->watermark_sync.error[0] != '\0')
+        fail(l, l->watermark_sync.error);
+}
+
+static void poll_watermark(struct log *l)
+{
+    uint64_t now_ms = l->io->ops->now_ms(l->io);
+    if (l->failed || !l->watermark_sync.is_needed || l->watermark_sync.is_running || now_ms < l->watermark_sync.next_ms)
+        return;
+    l->watermark_sync.is_needed = false;
+    l->watermark_sync.is_running = true;
+    l->watermark_sync.next_ms = now_ms + WATERMARK_SYNC_MS;
+    l->watermark_sync.job = (struct io_job){.run = sync_watermark, .done = synced_watermark};
+    l->io->ops->submit(l->io, IO_LANE_SPARE, &l->watermark_sync.job);
+}
+
 void log_poll(struct log *l)
 {
+    poll_watermark(l);
     if (l->again_ms == 0 || l->io->ops->now_ms(l->io) < l->again_ms)
         return;
     l->again_ms = 0;
@@ -351,6 +402,9 @@ static int store_meta(struct log *l, struct meta_state *state)
         return LOG_EIO;
     log_note_synced(l, state);
     int rc = meta_store(&l->meta, state);
+    if (rc == 0)
+        rc = watermark_set_meta_sequence(&l->watermark, l->meta.sequence);
+    l->watermark_sync.is_needed = true;
     l->failed |= rc != 0; /* The caller learns it from rc. */
     return rc;
 }
@@ -455,6 +509,17 @@ int log_reset(struct log *l, uint64_t index, uint64_t term)
 }
 
 /* ---- Asking ---- */
+
+const char *log_damage(const struct log *l)
+{
+    return l->damage;
+}
+
+struct log_id log_lost(const struct log *l)
+{
+    struct log_id last = {terms_at(&l->terms, l->terms.last), l->terms.last};
+    return log_id_before(last, l->meta.state.lost) ? l->meta.state.lost : (struct log_id){0};
+}
 
 bool log_is_new(const struct log *l)
 {

@@ -29,6 +29,22 @@ struct log_entry {
     size_t offset, len; /* The payload inside the blob. */
 };
 
+/* Identifies an entry. Elections compare logs by their last entries, in this order (thesis 3.6.1). */
+struct log_id {
+    uint64_t term, index;
+};
+#define LOG_INDEX_UNKNOWN UINT64_MAX
+
+static inline bool log_id_before(struct log_id a, struct log_id b)
+{
+    return a.term != b.term ? a.term < b.term : a.index < b.index;
+}
+
+static inline struct log_id log_id_max(struct log_id a, struct log_id b)
+{
+    return log_id_before(a, b) ? b : a;
+}
+
 #define LOG_CLUSTER_ID_BYTES 16
 #define LOG_ENTRY_BYTES_MAX (64u << 20)
 
@@ -38,6 +54,8 @@ struct log_options {
     uint8_t cluster_id[LOG_CLUSTER_ID_BYTES];
     char cluster_name[LOG_CLUSTER_NAME_BYTES]; /* "": not known. Kept for people. */
     uint64_t node_id;
+    struct log_id applied;  /* The owner's state includes the entries up to this one. */
+    bool has_peers;         /* Other nodes can supply lost entries. Without peers, a loss is LOG_ECORRUPT. */
     uint64_t past_start;    /* A start that was counted, whatever meta says: this one gets a higher number */
     uint64_t segment_bytes; /* e.g. 64 MiB; a larger entry gets a larger segment */
     size_t memory_bytes;    /* entries kept in memory beyond those not yet durable or applied */
@@ -51,6 +69,7 @@ struct log_options {
 };
 
 /* Open or create the log in io's directory: read meta, scan the segments, cut a torn tail, bump the start number.
+ * Corrupt or missing segments are repaired, which may lose entries: see log_lost().
  * Errors come with a sentence in error. Blocking; before the loop runs. */
 int log_open(struct io *io, const struct log_options *options, char error[256], struct log **ret);
 /* Open it only to read, whoever's it is; nothing is written, by log_close() neither. One that is damaged is opened as far
@@ -61,6 +80,12 @@ int log_look(struct io *io, char error[256], struct log_options *ret_whose, stru
  * done() of the last job, which it may do without having called run(); no callback is made from now on. NULL is
  * fine. */
 void log_close(struct log *l);
+
+/* The corruption that log_open() repaired, or "". */
+const char *log_damage(const struct log *l);
+/* The last entry that was fsynced and then lost, until the log is at least as up to date again; otherwise zeros. The
+ * index may be LOG_INDEX_UNKNOWN. The value survives restarts. */
+struct log_id log_lost(const struct log *l);
 
 /* Had nothing been stored before log_open()? Then term, vote, first and last are 0, 0, 1, 0. */
 bool log_is_new(const struct log *l);
@@ -89,7 +114,7 @@ uint64_t log_last(const struct log *l);    /* Last index appended, durable or no
 uint64_t log_durable(const struct log *l); /* Highest index known to be on disk. */
 /* Term of an entry; also of first - 1 (the base), when known. 0 when not known. */
 uint64_t log_term_at(const struct log *l, uint64_t index);
-/* Now and then: what did not fit on the disk is written again. */
+/* Now and then: what did not fit on the disk is written again, and the watermark is fsynced. */
 void log_poll(struct log *l);
 /* The disk is full, and others need some of it to give more back: true when a spare file goes for them. */
 bool log_make_room(struct log *l);

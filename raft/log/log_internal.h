@@ -1,5 +1,5 @@
 /* log_internal.h - struct log as the parts of it see it: log.c writes and forgets, open.c finds what the last
- * process left, read.c reads entries back from the files. */
+ * process left, repair.c removes corruption from that, read.c reads entries back from the files. */
 #pragma once
 #include "raft/log/cache.h"
 #include "raft/log/group_commit.h"
@@ -23,6 +23,16 @@ struct log {
     struct spares spares;
     bool is_new, failed, closing;
     uint16_t lot;
+    char damage[256]; /* What log_repair() was called for. */
+
+    struct watermark watermark;
+    struct watermark_state found; /* In that file at startup. */
+    struct {
+        struct io_job job;
+        bool is_needed, is_running;
+        uint64_t next_ms;
+        char error[256];
+    } watermark_sync;
 
     uint64_t durable, applied;
     uint64_t next_write; /* First index not yet given to a group. */
@@ -53,6 +63,16 @@ struct log {
 
 /* Everything that it holds; nothing may be under way. */
 void log_destroy(struct log *l);
+/* Writes "what: cause" to error, and returns rc. */
+int log_explain(int rc, char error[256], const char *what);
+/* Fills l->found, after l->meta. Errors, with a message: LOG_EIO; LOG_ECORRUPT if "meta" is an older copy. */
+int log_read_watermark(struct log *l, char error[256]);
+/* How far the segments must reach, according to "meta" and the watermark. */
+struct log_position log_expected_end(const struct log *l);
+/* Empties the log in memory, and returns a recovery that fills it. */
+struct recovery log_begin_recovery(struct log *l, char error[256]);
+/* Called with the message of a recovery that returned LOG_ECORRUPT. After success, the files can be recovered. */
+int log_repair(struct log *l, const struct recovery_names *names, char error[256]);
 /* Prepare the group to begin a new file, with room for `need` bytes; and take in that it has. */
 void log_plan_turn(struct log *l, uint64_t need);
 int log_took_turn(struct log *l);

@@ -18,15 +18,10 @@ static int read_whose(struct log *l, uint64_t number, char error[256])
     return 0;
 }
 
-static int read_files(struct log *l, const struct recovery_names *names, uint64_t floor, char error[256])
+static int read_files(struct log *l, const struct recovery_names *names, struct log_position end, char error[256])
 {
-    struct recovery v = {.io = l->io,
-                         .options = &l->options,
-                         .segments = &l->segments,
-                         .terms = &l->terms,
-                         .cache = &l->cache,
-                         .error = error};
-    int rc = recovery_run(&v, names, floor, floor != 0 ? l->meta.state.synced : 0);
+    struct recovery v = log_begin_recovery(l, error);
+    int rc = recovery_run(&v, names, end);
     recovery_release(&v);
     return rc;
 }
@@ -36,7 +31,7 @@ static bool is_damage(int rc)
     return rc == LOG_ECORRUPT || rc == LOG_EIO;
 }
 
-/* A file that is missing, or has no header, keeps all from being read: then those before it are. */
+/* A file that has no header keeps all from being read: then those before it are. */
 static int read_what_is_whole(struct log *l, struct recovery_names names, char error[256])
 {
     char later[256];
@@ -45,9 +40,13 @@ static int read_what_is_whole(struct log *l, struct recovery_names names, char e
         return LOG_EVERSION;
     }
     error[0] = '\0';
-    int rc = read_files(l, &names, l->meta.state.segment, error);
+    if (log_read_watermark(l, later) == LOG_EIO)
+        memcpy(error, later, sizeof later);
+    int rc = read_files(l, &names, log_expected_end(l), error);
+    if (rc == 0 && log_lost(l).term != 0)
+        snprintf(error, 256, "fsynced entries were lost, and the node has not received them again");
     for (; is_damage(rc) && l->segments.n == 0 && names.n_logs > 0; names.n_logs--)
-        rc = read_files(l, &names, 0, later);
+        rc = read_files(l, &names, (struct log_position){0}, later);
     return is_damage(rc) && l->segments.n > 0 ? 0 : rc;
 }
 

@@ -15,7 +15,7 @@ static int log_from_io(int rc)
 static void slot_encode(uint8_t slot[META_SLOT_BYTES], uint64_t sequence, const struct meta_state *s)
 {
     memset(slot, 0, META_SLOT_BYTES);
-    le32_put(slot + 4, META_VERSION);
+    le32_put(slot + 4, s->lost.term != 0 ? META_VERSION_LOST : META_VERSION);
     memcpy(slot + 8, meta_magic, sizeof meta_magic);
     le64_put(slot + 16, sequence);
     memcpy(slot + 24, s->cluster_id, LOG_CLUSTER_ID_BYTES);
@@ -29,6 +29,9 @@ static void slot_encode(uint8_t slot[META_SLOT_BYTES], uint64_t sequence, const 
     le64_put(slot + 96, s->alone);
     memcpy(slot + 104, s->cluster_name, sizeof s->cluster_name);
     le64_put(slot + 168, s->identity);
+    le64_put(slot + 176, s->lost.term);
+    le64_put(slot + 184, s->lost.index);
+    le64_put(slot + 192, s->has_watermark);
     le32_put(slot, crc32c(0, slot + 4, META_SLOT_BYTES - 4));
 }
 
@@ -51,6 +54,8 @@ static void slot_decode(const uint8_t slot[META_SLOT_BYTES], struct meta_state *
     ret->alone = le64_get(slot + 96);
     memcpy(ret->cluster_name, slot + 104, sizeof ret->cluster_name - 1);
     ret->identity = le64_get(slot + 168);
+    ret->lost = (struct log_id){le64_get(slot + 176), le64_get(slot + 184)};
+    ret->has_watermark = le64_get(slot + 192) != 0;
 }
 
 int meta_store(struct meta *m, const struct meta_state *state)
@@ -114,9 +119,9 @@ int meta_decode(struct meta *m, const void *slots, char error[256])
                  "both copies in the file " META_NAME " are corrupt: the term and vote of this node are lost");
         return LOG_ECORRUPT;
     }
-    if (le32_get(slot + 4) != META_VERSION) {
+    if (le32_get(slot + 4) != META_VERSION && le32_get(slot + 4) != META_VERSION_LOST) {
         snprintf(error, 256, "the file " META_NAME " has format version %u, but this program supports version %d",
-                 le32_get(slot + 4), META_VERSION);
+                 le32_get(slot + 4), META_VERSION_LOST);
         return LOG_EVERSION;
     }
     m->sequence = le64_get(slot + 16);

@@ -16,7 +16,10 @@
  *   96 alone u64        the lot of the last start while that has met no other node, else 0
  *  104 cluster name     64 bytes, with zeros behind it; all zeros: not known
  *  168 identity u64     the cluster identity, once it is committed; else 0
- *  176 zeros
+ *  176 lost term u64    the last entry that was fsynced and then lost (log_lost()); 0: none
+ *  184 lost index u64
+ *  192 watermark u64    1: the last process kept the file "watermark" current. Versions up to 0.3 write 0
+ *  200 zeros
  * Each store writes the first slot, syncs, writes the second, syncs. So once a store has returned, either slot
  * alone tells it, and one damaged slot loses nothing; a crash in between leaves at least one slot whole,
  * with the state before or after. The file is created as "meta.new" and renamed when it is whole. */
@@ -27,6 +30,7 @@
 #define META_NAME_NEW "meta.new"
 #define META_SLOT_BYTES 4096
 #define META_VERSION 1
+#define META_VERSION_LOST 2 /* While entries are lost: a version that would vote without them must not start. */
 
 struct meta_state {
     uint8_t cluster_id[LOG_CLUSTER_ID_BYTES];
@@ -37,6 +41,8 @@ struct meta_state {
     uint64_t incarnation; /* 0: made before there were any; the next start draws one. */
     char cluster_name[LOG_CLUSTER_NAME_BYTES];
     uint64_t identity;
+    struct log_id lost;
+    bool has_watermark;
 };
 
 struct meta {

@@ -8,7 +8,7 @@
 
 #define SEGMENT_BYTES_MIN (2 * SEGMENT_HEADER_BYTES)
 
-static int explain(int rc, char error[256], const char *what)
+int log_explain(int rc, char error[256], const char *what)
 {
     snprintf(error, 256, "%s: %s", what, rc == LOG_ENOMEM ? "out of memory" : io_error());
     return rc;
@@ -39,10 +39,52 @@ static int open_meta(struct log *l, const struct recovery_names *names, char err
     return LOG_EFOREIGN;
 }
 
+int log_read_watermark(struct log *l, char error[256])
+{
+    if (watermark_read(l->io, l->meta.state.incarnation, &l->found) != 0)
+        return log_explain(LOG_EIO, error, "the file " WATERMARK_NAME " cannot be read");
+    if (l->meta.sequence < l->found.meta_sequence) {
+        snprintf(error, 256,
+                 "the file " META_NAME " is an older copy (update %" PRIu64 ", expected %" PRIu64
+                 "): the term and vote of this node are lost; replace the node",
+                 l->meta.sequence, l->found.meta_sequence);
+        return LOG_ECORRUPT;
+    }
+    if (!l->meta.state.has_watermark) /* An older version has changed the log since. */
+        l->found = (struct watermark_state){0};
+    return 0;
+}
+
+struct log_position log_expected_end(const struct log *l)
+{
+    struct log_position in_meta = {l->meta.state.segment, l->meta.state.synced};
+    return log_position_before(in_meta, l->found.end) ? l->found.end : in_meta;
+}
+
+static void forget_entries(struct log *l)
+{
+    segments_release(&l->segments);
+    terms_reset(&l->terms, 0, 0);
+    cache_reset(&l->cache, 1);
+}
+
+struct recovery log_begin_recovery(struct log *l, char error[256])
+{
+    forget_entries(l);
+    return (struct recovery){.io = l->io,
+                             .options = &l->options,
+                             .segments = &l->segments,
+                             .terms = &l->terms,
+                             .cache = &l->cache,
+                             .error = error};
+}
+
 /* The very first file. It is small; the log moves to a prepared one as soon as there is one. */
 static int create_first(struct log *l, char error[256])
 {
     struct group_commit *g = &l->group;
+    forget_entries(l);
+    l->durable = 0;
     l->next_write = 1;
     log_plan_turn(l, 0);
     if (l->spares.keep > 0)
@@ -53,7 +95,7 @@ static int create_first(struct log *l, char error[256])
         return g->rc;
     }
     int rc = log_took_turn(l);
-    return rc != 0 ? explain(rc, error, "cannot open the Raft log") : 0;
+    return rc != 0 ? log_explain(rc, error, "cannot open the Raft log") : 0;
 }
 
 /* Be ready to write behind what was read: wipe what a torn tail left, sync what the last process wrote and perhaps
@@ -69,12 +111,12 @@ static int continue_last(struct log *l, struct recovery *v, char error[256])
     segment_name(name, g->number);
     int rc = l->io->ops->open(l->io, name, IO_READ | IO_WRITE, &g->file);
     if (rc != 0)
-        return explain(LOG_EIO, error, "cannot open the Raft log");
+        return log_explain(LOG_EIO, error, "cannot open the Raft log");
     rc = recovery_finish_tail(v, g->file);
     if (rc != 0)
         return rc;
     if (l->io->ops->sync(g->file) != 0 || l->io->ops->sync_dir(l->io) != 0)
-        return explain(LOG_EIO, error, "cannot open the Raft log");
+        return log_explain(LOG_EIO, error, "cannot open the Raft log");
     l->capacity = v->file_bytes > l->options.segment_bytes ? v->file_bytes : l->options.segment_bytes;
     l->last_recorded = v->last_index;
     l->marked = v->marked || segment_is_empty(segments_last(&l->segments));
@@ -89,7 +131,7 @@ static int mark_start(struct log *l, char error[256])
     if (rc == LOG_ENOSPC) /* The disk is full: then without. */
         return 0;
     if (rc != 0)
-        return explain(rc, error, "cannot open the Raft log");
+        return log_explain(rc, error, "cannot open the Raft log");
     segments_last(&l->segments)->end = l->group.offset;
     l->marked = true;
     return 0;
@@ -103,21 +145,31 @@ static int remove_obsolete(struct log *l, const struct recovery_names *names, si
     return rc;
 }
 
+/* A log that begins after the state normally means that the state is lost, and that the entries before the log are
+ * committed (state_fetch.c). The latter does not hold if the first files were lost rather than compacted. */
+static int check_first_segment(const struct log *l, char error[256])
+{
+    char name[SEGMENT_NAME_BYTES];
+    uint64_t first = l->segments.list[0].number;
+    if (l->found.first_segment == 0 || first <= l->found.first_segment || log_first(l) <= l->options.applied.index + 1)
+        return 0;
+    segment_name(name, first - 1);
+    snprintf(error, 256, "%s: this log file is missing", name);
+    return LOG_ECORRUPT;
+}
+
 static int recover(struct log *l, const struct recovery_names *names, char error[256])
 {
-    struct recovery v = {.io = l->io,
-                         .options = &l->options,
-                         .segments = &l->segments,
-                         .terms = &l->terms,
-                         .cache = &l->cache,
-                         .error = error};
-    int rc = recovery_run(&v, names, l->meta.state.segment, l->meta.state.synced);
+    struct recovery v = log_begin_recovery(l, error);
+    int rc = recovery_run(&v, names, log_expected_end(l));
+    if (rc == 0 && !v.begins_anew)
+        rc = check_first_segment(l, error);
     if (rc == 0)
         rc = continue_last(l, &v, error);
     if (rc == 0)
         rc = mark_start(l, error);
     if (rc == 0 && remove_obsolete(l, names, v.first) != 0)
-        rc = explain(LOG_ENOMEM, error, "cannot open the Raft log");
+        rc = log_explain(LOG_ENOMEM, error, "cannot open the Raft log");
     recovery_release(&v);
     l->next_write = l->terms.last + 1;
     l->durable = l->terms.last;
@@ -128,12 +180,37 @@ static int open_files(struct log *l, const struct recovery_names *names, char er
 {
     if (names->n_logs > 0)
         return recover(l, names, error);
-    if (l->meta.state.segment > 0) {
+    if (log_expected_end(l).segment > 0) {
         snprintf(error, 256, "the Raft log files are missing: expected a file numbered %016" PRIx64 " or higher",
-                 l->meta.state.segment);
+                 log_expected_end(l).segment);
         return LOG_ECORRUPT;
     }
     return create_first(l, error);
+}
+
+static int repair_and_open_files(struct log *l, struct recovery_names *names, char error[256])
+{
+    int rc = log_repair(l, names, error);
+    recovery_names_release(names);
+    if (rc == 0)
+        rc = recovery_list(l->io, names, error);
+    return rc == 0 ? open_files(l, names, error) : rc;
+}
+
+/* Makes the watermark durable for the log as it is now, which is shorter than before if it was repaired. */
+static int start_watermark(struct log *l, const struct meta_state *state)
+{
+    struct watermark *w = &l->watermark;
+    struct log_id last = {terms_at(&l->terms, l->terms.last), l->terms.last};
+    int rc = watermark_open(w, l->io, state->incarnation);
+    if (rc == 0)
+        rc = watermark_set_end(w, (struct log_position){state->segment, state->synced}, last);
+    if (rc == 0)
+        rc = watermark_set_first_segment(w, l->segments.list[0].number);
+    if (rc == 0 && (watermark_sync(w) != 0 || l->io->ops->sync_dir(l->io) != 0))
+        rc = LOG_EIO;
+    l->group.watermark = l->spares.watermark = w;
+    return rc;
 }
 
 static int count_start(struct log *l, char error[256])
@@ -153,8 +230,12 @@ static int count_start(struct log *l, char error[256])
     if (l->options.cluster_name[0] != '\0')
         memcpy(state.cluster_name, l->options.cluster_name, sizeof state.cluster_name);
     log_note_synced(l, &state);
+    state.lost = log_lost(l);
+    state.has_watermark = true;
+    if (start_watermark(l, &state) != 0)
+        return log_explain(LOG_EIO, error, "cannot update the file " WATERMARK_NAME);
     int rc = meta_store(&l->meta, &state);
-    return rc != 0 ? explain(rc, error, "cannot update the file " META_NAME) : 0;
+    return rc != 0 ? log_explain(rc, error, "cannot update the file " META_NAME) : 0;
 }
 
 static void adopt_spares(struct log *l, const struct recovery_names *names)
@@ -170,13 +251,15 @@ static int open_all(struct log *l, char error[256])
     struct recovery_names names;
     int rc = terms_init(&l->terms, 0, 0);
     if (rc != 0)
-        return explain(rc, error, "cannot open the Raft log");
+        return log_explain(rc, error, "cannot open the Raft log");
     rc = recovery_list(l->io, &names, error);
     if (rc != 0)
         return rc;
     rc = open_meta(l, &names, error);
     if (rc == 0)
-        rc = open_files(l, &names, error);
+        rc = log_read_watermark(l, error);
+    if (rc == 0 && (rc = open_files(l, &names, error)) == LOG_ECORRUPT)
+        rc = repair_and_open_files(l, &names, error);
     if (rc == 0)
         rc = count_start(l, error);
     if (rc == 0)

@@ -170,10 +170,13 @@ static int check_record(struct recovery *v, const struct record *r)
     }
     uint64_t base = v->header.base_index;
     uint64_t highest = v->last_index == 0 ? base + 1 : v->terms->last + 1;
-    if (r->index > base && r->index <= highest)
+    uint64_t term_before = r->index == base + 1 ? v->header.base_term : terms_at(v->terms, r->index - 1);
+    if (r->index > base && r->index <= highest && r->term > 0 && r->term >= term_before)
         return 0;
-    snprintf(what, sizeof what, "corrupt at offset %" PRIu64 ": a record of index %" PRIu64 " follows index %" PRIu64,
-             v->end, r->index, v->terms->last);
+    snprintf(what, sizeof what,
+             "corrupt at offset %" PRIu64 ": index %" PRIu64 " of term %" PRIu64 " follows index %" PRIu64
+             " of term %" PRIu64,
+             v->end, r->index, r->term, v->terms->last, terms_at(v->terms, v->terms->last));
     return refuse(v, LOG_ECORRUPT, what);
 }
 
@@ -283,23 +286,16 @@ static int find_first(struct recovery *v, const struct recovery_names *names)
         if (rc != 0)
             return rc;
         v->first = i;
+        v->begins_anew = v->header.anew;
         if (v->header.anew)
             return 0;
     }
     return 0;
 }
 
-static int check_numbers(struct recovery *v, const struct recovery_names *names, uint64_t floor)
+static int refuse_missing(struct recovery *v, uint64_t number)
 {
-    uint64_t missing = 0;
-    for (size_t i = v->first + 1; i < names->n_logs && missing == 0; i++)
-        if (names->logs[i] != names->logs[i - 1] + 1)
-            missing = names->logs[i - 1] + 1;
-    if (missing == 0 && names->logs[names->n_logs - 1] < floor)
-        missing = names->logs[names->n_logs - 1] + 1;
-    if (missing == 0)
-        return 0;
-    v->reader.number = missing;
+    v->reader.number = number;
     return refuse(v, LOG_ECORRUPT, "this log file is missing");
 }
 
@@ -322,19 +318,20 @@ static bool fill_memory(const struct recovery *v, size_t files)
     return files > 1 && (files - 1) * v->options->segment_bytes > v->options->memory_bytes;
 }
 
-int recovery_run(struct recovery *v, const struct recovery_names *names, uint64_t floor, uint64_t synced)
+int recovery_run(struct recovery *v, const struct recovery_names *names, struct log_position synced)
 {
     assert(names->n_logs > 0);
     int rc = find_first(v, names);
-    if (rc == 0)
-        rc = check_numbers(v, names, floor);
     for (size_t i = v->first; rc == 0 && i < names->n_logs; i++) {
         reader_close(&v->reader);
         v->passing = fill_memory(v, names->n_logs - 1 - i);
-        rc = read_file(v, names->logs[i]);
+        uint64_t number = names->logs[v->first] + (i - v->first);
+        rc = names->logs[i] == number ? read_file(v, number) : refuse_missing(v, number);
     }
-    if (rc == 0 && v->header.number == floor && v->end < synced)
-        rc = refuse_damage(v, synced);
+    if (rc == 0 && v->header.number < synced.segment)
+        rc = refuse_missing(v, v->header.number + 1);
+    if (rc == 0 && v->header.number == synced.segment && v->end < synced.offset)
+        rc = refuse_damage(v, synced.offset);
     if (rc == 0)
         rc = check_tail(v);
     reader_close(&v->reader);
@@ -360,14 +357,8 @@ static int write_again(struct recovery *v, struct io_file *f)
 
 int recovery_finish_tail(struct recovery *v, struct io_file *f)
 {
-    static uint8_t zeros[64 << 10];
-    for (uint64_t at = v->end; at < v->leftover_end;) {
-        uint64_t left = v->leftover_end - at;
-        struct iovec iov = {zeros, left < sizeof zeros ? (size_t)left : sizeof zeros};
-        if (v->io->ops->pwritev(f, &iov, 1, at) != 0)
-            return refuse_io(v, LOG_EIO);
-        at += iov.iov_len;
-    }
+    if (segment_wipe(v->io, f, v->end, v->leftover_end) != 0)
+        return refuse_io(v, LOG_EIO);
     return write_again(v, f);
 }
 

@@ -26,6 +26,7 @@ struct recovery {
     struct segment_header header; /* Of the file being read. */
     bool passing;                 /* Those behind it will fill the cache: its entries are not copied there. */
     size_t first;                 /* names.logs[first] is the first file that counts: those before are obsolete. */
+    bool begins_anew;             /* That file began the log after a snapshot. */
     uint64_t end;                 /* Of the records of the last file read so far, */
     uint32_t seed, chain;         /* its header's crc and its last record's crc. */
     uint64_t file_bytes;          /* Its size. */
@@ -39,10 +40,10 @@ struct recovery {
 int recovery_list(struct io *io, struct recovery_names *ret, char error[256]);
 void recovery_names_release(struct recovery_names *n);
 
-/* Read names->logs, at least one, the last of which must be number `floor` or higher; the entries of that one must
- * reach to the offset `synced`. Fills segments, terms and cache, which are empty, and the fields after `reader`.
+/* Read names->logs, at least one, whose entries must reach the position `synced`.
+ * Fills segments, terms and cache, which are empty, and the fields after `reader`.
  * Errors, with a sentence: LOG_EIO, LOG_ENOMEM, LOG_ECORRUPT, LOG_EVERSION, LOG_EFOREIGN. */
-int recovery_run(struct recovery *v, const struct recovery_names *names, uint64_t floor, uint64_t synced);
+int recovery_run(struct recovery *v, const struct recovery_names *names, struct log_position synced);
 /* Before the last file is synced: wipe whole records left behind a torn tail, so that they never count, and write what
  * may never have been synced once more. 0 or LOG_EIO, with a sentence. */
 int recovery_finish_tail(struct recovery *v, struct io_file *f);

@@ -80,6 +80,17 @@ static void record_decode(const uint8_t *head, struct record *ret)
     ret->synced = le64_get(head + 40);
 }
 
+int segment_wipe(struct io *io, struct io_file *f, uint64_t offset, uint64_t end)
+{
+    static uint8_t zeros[64 << 10];
+    int rc = 0;
+    for (; rc == 0 && offset < end; offset += sizeof zeros) {
+        struct iovec iov = {zeros, end - offset < sizeof zeros ? (size_t)(end - offset) : sizeof zeros};
+        rc = io->ops->pwritev(f, &iov, 1, offset);
+    }
+    return rc;
+}
+
 /* ---- The window ---- */
 
 static int window_grow(struct segment_reader *r, size_t len)
@@ -277,6 +288,8 @@ int reader_tail(struct segment_reader *r, uint64_t from, struct segment_tail *re
             return rc;
         if (rc == 1 && record.synced > from && record.synced > tail.damaged_until)
             tail.damaged_until = record.synced;
+        if (rc == 1 && record.type != RECORD_MARK)
+            tail.highest = log_id_max(tail.highest, (struct log_id){record.term, record.index});
         at += rc == 1 ? record_bytes(record.len) : RECORD_ALIGN;
         if (rc == 1)
             tail.leftover_end = at;

@@ -1,6 +1,6 @@
 /* segment.h - one file of the log: its format, and reading it.
  *
- * The log is a row of files "log-%016x", numbered without holes; numbers only grow and are never used twice. Prepared
+ * The log is a row of files "log-%016x", numbered without holes; only repair.c makes a number free again. Prepared
  * files wait as "spare-%016x" (see spares.h). Integers are little-endian. A file begins with a header of
  * SEGMENT_HEADER_BYTES, synced before the file gets its name:
  *
@@ -45,9 +45,9 @@
  * records is one write; after a power failure any of its sectors may be missing; none of it was acknowledged) or damage
  * to something that had been acknowledged. Every record of a group carries as `synced` the offset at which the
  * group starts. So if some whole record behind the broken one says that more than the broken one's offset was synced,
- * it is damage, and the log is refused. Otherwise it is a torn tail: the log goes on from there, after whole
- * records left behind it were wiped. (Damage to the very last group, before a later group or mark was written, cannot
- * be told from a torn tail.) */
+ * it is damage, which repair.c handles. Otherwise it is a torn tail: the log goes on from there, after whole
+ * records left behind it were wiped. Only the watermark (watermark.h) distinguishes a loss of the last groups from a
+ * torn tail. */
 #pragma once
 #include "raft/log/log.h"
 
@@ -58,6 +58,16 @@
 #define RECORD_HEADER_BYTES 48
 #define RECORD_ALIGN 8
 #define RECORD_MARK 0
+
+/* A place in the segment files. Truncations and resets only append, so the position of the log's end only grows. */
+struct log_position {
+    uint64_t segment, offset;
+};
+
+static inline bool log_position_before(struct log_position a, struct log_position b)
+{
+    return a.segment != b.segment ? a.segment < b.segment : a.offset < b.offset;
+}
 
 struct segment_header {
     uint64_t number;
@@ -78,6 +88,9 @@ struct record {
 void segment_name(char name[SEGMENT_NAME_BYTES], uint64_t number);
 /* Encode the header; returns its crc, the seed of the records. */
 uint32_t segment_header_encode(uint8_t bytes[SEGMENT_HEADER_BYTES], const struct segment_header *h);
+
+/* Overwrites the bytes before `end` with zeros, from `offset` on. Returns 0 or an enum io_err. */
+int segment_wipe(struct io *io, struct io_file *f, uint64_t offset, uint64_t end);
 
 /* Bytes of a record in the file, padding included. */
 static inline uint64_t record_bytes(size_t payload_len)
@@ -114,5 +127,6 @@ int reader_record(struct segment_reader *r, uint64_t offset, struct record *ret,
 struct segment_tail {
     uint64_t leftover_end;  /* End of the last whole record found behind, or 0. */
     uint64_t damaged_until; /* Not 0: a record behind says that this much was synced: damage, not a torn tail. */
+    struct log_id highest;  /* The most up-to-date entry among those records. */
 };
 int reader_tail(struct segment_reader *r, uint64_t from, struct segment_tail *ret);

@@ -139,10 +139,18 @@ static int make(struct spares *s)
     return rc;
 }
 
+/* Startup can then distinguish a file that was compacted away from one that was lost. */
+static bool record_removal(struct spares *s)
+{
+    return watermark_set_first_segment(s->watermark, s->removal.number + 1) == 0 && watermark_sync(s->watermark) == 0;
+}
+
 static int take_away(struct spares *s)
 {
     const struct io_ops *ops = s->io->ops;
     char name[SEGMENT_NAME_BYTES], spare[SEGMENT_NAME_BYTES];
+    if (!s->removal.is_spare && !record_removal(s))
+        return IO_EIO;
     if (s->removal.is_spare)
         spare_name(name, s->removal.number);
     else

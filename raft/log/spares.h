@@ -6,7 +6,7 @@
  * Removed log files become spares while some are missing, else they are deleted: lowest number first, each one durably
  * before the next, so that a crash leaves no hole in the numbers. All of it happens on IO_LANE_SPARE. */
 #pragma once
-#include "raft/log/segment.h"
+#include "raft/log/watermark.h"
 #include <stdatomic.h>
 
 #define SPARES_MAX 8
@@ -22,6 +22,7 @@ enum spares_state { SPARES_IDLE, SPARES_MAKING, SPARES_REMOVING };
 
 struct spares {
     struct io *io;
+    struct watermark *watermark; /* Set before the first job. */
     uint64_t segment_bytes;
     unsigned keep;                     /* How many to have ready. */
     void (*changed)(struct spares *s); /* After each job, on the loop thread. */

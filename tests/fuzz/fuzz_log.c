@@ -28,12 +28,8 @@ static void on_failed(void *ctx, const char *why)
     fuzz_must(false, "a disk that works is written to");
 }
 
-/* Recovery trusts the term of a record with a correct checksum, so the terms in forged files may decrease. */
 static void check_invariants(const struct log *l)
 {
-    for (uint64_t i = log_first(l); i <= log_last(l); i++)
-        if (log_term_at(l, i) < log_term_at(l, i - 1))
-            return;
     fuzz_must_hold(log_check_invariants(l));
 }
 

@@ -248,7 +248,10 @@ static void every_byte_flipped(void **state)
     for (size_t k = 0; k < names.n; k++) {
         const char *name = names.list[k];
         bool is_log = strncmp(name, "log-", 4) == 0;
-        size_t end = is_log ? records_end(m, name) : 2 * 4096;
+        size_t end = 0;
+        fakedisk_exists(m->d, name, &end);
+        if (is_log)
+            end = records_end(m, name);
         for (size_t at = 0; at < end; at += at >= 128 && at < SEGMENT_HEADER_BYTES ? 37 : 1) {
             uint8_t bit = (uint8_t)(1u << logmodel_roll(m, 8));
             int rc = open_flipped(m, name, at, bit, error);
@@ -301,7 +304,7 @@ static void every_sector_lost(void **state)
     model_free(m);
 }
 
-/* Without the closing mark, damage to the very last group looks like a torn tail; whatever is then held is right. */
+/* Without the closing mark, only the watermark distinguishes damage to the last group from a torn tail. */
 static void last_group_without_mark(void **state)
 {
     (void)state;
@@ -316,12 +319,13 @@ static void last_group_without_mark(void **state)
     size_t end = (size_t)log_disk_bytes(m->l);
     logmodel_kill(m);
     char error[256];
-    for (size_t at = SEGMENT_HEADER_BYTES; at < synced; at += 5)
+    for (size_t at = SEGMENT_HEADER_BYTES; at < end; at += 5)
         assert_int_equal(open_flipped(m, "log-0000000000000001", at, 4, error), LOG_ECORRUPT);
     for (size_t at = synced; at < end; at += 5) {
         struct fakedisk *copy = fakedisk_clone(m->d);
         size_t len = 0;
         fakedisk_bytes(copy, "log-0000000000000001", &len)[at] ^= 4;
+        fakedisk_remove(copy, "watermark");
         struct log *l = NULL;
         assert_int_equal(log_open(fakedisk_io(copy), &m->options, error, &l), 0);
         assert_in_range(log_last(l), 8, 15);
@@ -416,6 +420,7 @@ static void payload_that_looks_like_a_record(void **state)
     logmodel_kill(m);
     size_t len = 0;
     fakedisk_bytes(m->d, "log-0000000000000001", &len)[SEGMENT_HEADER_BYTES] ^= 1; /* Torn. */
+    fakedisk_remove(m->d, "watermark");
     struct log *l = NULL;
     char error[256];
     assert_int_equal(log_open(fakedisk_io(m->d), &m->options, error, &l), 0);

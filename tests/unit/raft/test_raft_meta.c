@@ -150,11 +150,11 @@ static void unknown_version(void **state)
     uint8_t *bytes = fakedisk_bytes(d, META_NAME, &len);
     for (size_t i = 0; i < 2; i++) {
         uint8_t *slot = bytes + i * META_SLOT_BYTES;
-        le32_put(slot + 4, META_VERSION + 1);
+        le32_put(slot + 4, META_VERSION_LOST + 1);
         le32_put(slot, crc32c(0, slot + 4, META_SLOT_BYTES - 4));
     }
     assert_int_equal(meta_open(&m, fakedisk_io(d), error), LOG_EVERSION);
-    assert_non_null(strstr(error, "format version 2"));
+    assert_non_null(strstr(error, "format version 3"));
 }
 
 int main(void)
