@@ -40,6 +40,7 @@ else()
 endif()
 
 install(DIRECTORY monitoring DESTINATION ${CMAKE_INSTALL_DATADIR}/holdfast)
+install(FILES haproxy.cfg DESTINATION ${CMAKE_INSTALL_DATADIR}/holdfast)
 install(PROGRAMS rolling-restart DESTINATION ${CMAKE_INSTALL_DATADIR}/holdfast)
 install(DIRECTORY ../docs/ TYPE DOC)
 

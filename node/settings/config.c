@@ -136,6 +136,9 @@ static const struct config_setting settings[] = {
     {"request_timeout_ms", GROUP_TIMING, SETTING_MS, true, FIELD(request_timeout_ms), 10, 600000, "1500ms",
      "How long a command may wait for the cluster. After that, the node returns an error that says whether the command "
      "may have been applied. Keep it below the clients' own timeouts, so that they receive this error."},
+    {"isolation_timeout_s", GROUP_TIMING, SETTING_SECONDS, true, FIELD(isolation_timeout_s), 0, 86400, "3s",
+     "A node that cannot serve for this long disconnects its clients, so that they use another node. It waits for at "
+     "least four times election_timeout_ms. READONLY readers and diagnostics stay connected. 0 disables the timeout."},
     {"read_lease", GROUP_TIMING, SETTING_SWITCH, false, FIELD(read_lease), 0, 1, "no",
      "Let the leader serve reads for 5 ms after a quorum has confirmed it, which saves a round trip. Reads stay "
      "linearizable only if no node's monotonic clock stops or runs at less than half the speed of another's. A clock "

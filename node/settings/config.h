@@ -73,6 +73,7 @@ struct config {
     bool log_json;                 /* default: text */
     unsigned tcp_backlog;          /* 511 */
     unsigned tcp_keepalive_s;      /* 300; 0: none */
+    unsigned isolation_timeout_s;  /* 0: an isolated node keeps its clients */
     unsigned client_idle_s;        /* 0: idle clients are not closed */
 
     /* TLS, and what peers prove: */

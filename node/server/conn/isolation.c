@@ -50,8 +50,8 @@ static void end_suspicion(struct isolation *i)
 static void continue_suspicion(struct isolation *i, struct node *n, const struct config *config)
 {
     unsigned seconds = i->suspect_ticks++;
-    bool is_overdue =
-        seconds >= 3 && 1000ull * seconds >= (uint64_t)ISOLATION_ELECTIONS_MIN * config->election_timeout_ms;
+    bool is_overdue = config->isolation_timeout_s != 0 && seconds >= config->isolation_timeout_s &&
+                      1000ull * seconds >= (uint64_t)ISOLATION_ELECTIONS_MIN * config->election_timeout_ms;
     if (seconds == 0)
         i->suspect_since_ms = node_now_ms(n);
     if (is_overdue && !i->is_isolated)
