@@ -147,7 +147,7 @@ module(node/cli/setup store raft/io raft/tls raft node/resp node/settings node/c
   node/cli/spawn node/cli/transfer node/cli/base node/cli/cluster lib_ssl lib_jansson lib_sockets)
 
 # `backup`, `restore`, `export`, `import` and `recover`
-module(node/cli/backup store/text store/rows store/files raft/log raft node/settings node/client node/health
+module(node/cli/backup store/text store/codec store/rows store/files raft/log raft node/settings node/client node/health
   node/cli/transfer node/cli/recover node/cli/import node/cli/base node/cli/cluster node/cli/setup lib_sockets)
 
 # `queue`, `workflow` and `schedule`

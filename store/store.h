@@ -196,13 +196,6 @@ int store_flush_now(struct store *s);
  * rows in memory. On failure the store is unusable and the node must stop. */
 int store_install(struct store *s);
 
-/* Make it the first state of a new cluster, by entries of the next term that no log has: all sessions and waits end,
- * with their locks and keys, the revision becomes this one, and the members these. From feature level 3 on, `identity`
- * (not 0) replaces the cluster identity. Errors as store_apply(). */
-int store_refound(struct store *s, uint64_t revision, uint64_t identity, const uint8_t *conf, size_t len);
-/* Before that: only the default user is left, who needs no password. */
-void store_forget_users(struct store *s);
-
 /* For tests: checks every structure in the store, between two commands. Returns the first invariant that is violated, or
  * NULL. A store that has failed is not checked. Copies all rows, and leaves the row cache as it is, except that it loads
  * the rows that are only in runs after a restart. */

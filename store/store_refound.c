@@ -1,7 +1,9 @@
 /* store_refound.c - a copy may lack the last entries, in which a lock went to somebody else. Were that one's session to
  * live on, it would be renewed, and its client would go on believing in its lock. So none does. */
+#include "store/store_refound.h"
 #include "store/store_internal.h"
 #include "store/base/little.h"
+#include "store/jobs/schedule.h"
 #include "store/text/number.h"
 
 struct farewell {
@@ -45,19 +47,63 @@ static int end_clients(struct store *s)
     return rc;
 }
 
-int store_refound(struct store *s, uint64_t revision, uint64_t identity, const uint8_t *conf, size_t len)
+/* Below feature level 4, job IDs come from the queue's own counter and not from the revision (job_ids.h). */
+static void refound_queue(struct family *f, struct bytes name, const struct refound *r)
 {
+    struct job_queue q;
+    if (!job_queue_open(f, name, &q))
+        return;
+    if (r->may_lack_writes && f->level < LEVEL_FOURTH && q.fields[QUEUE_SEQUENCE] < (int64_t)r->revision)
+        q.fields[QUEUE_SEQUENCE] = (int64_t)r->revision;
+    if (r->pauses && q.fields[QUEUE_PAUSED] != 0)
+        r->was_paused(r->ctx, false, name);
+    q.fields[QUEUE_PAUSED] |= r->pauses;
+    job_queue_close(&q);
+}
+
+static void pause_schedule(struct family *f, struct bytes name, const struct refound *r)
+{
+    struct schedule s;
+    if (!schedule_load(f, name, &s))
+        return;
+    if (s.fields[SCHEDULE_PAUSED] != 0)
+        r->was_paused(r->ctx, true, name);
+    s.fields[SCHEDULE_PAUSED] = 1;
+    s.fields[SCHEDULE_OBSTACLE] = OBSTACLE_NONE;
+    schedule_store(f, &s);
+}
+
+static void each_name(struct family *f, enum job_kind kind, const struct refound *r,
+                      void (*visit)(struct family *f, struct bytes name, const struct refound *r))
+{
+    /* A name with a zero byte appended is the least name after it. */
+    for (struct job_key name = {0}; job_names_seek(f, kind, job_key_bytes(&name), &name);
+         job_key_add_number(&name, 0, 1))
+        visit(f, job_key_bytes(&name), r);
+}
+
+static int refound_jobs(struct store *s, const struct refound *r)
+{
+    struct outcome_buf unused = {0};
+    struct family f = store_family(s, &unused, s->clock_ms);
+    f.ready = &s->ready;
+    each_name(&f, JOB_KIND_QUEUE, r, refound_queue);
+    if (r->pauses)
+        each_name(&f, JOB_KIND_SCHEDULE, r, pause_schedule);
+    return store_check_run(s, &unused);
+}
+
+int store_refound(struct store *s, const struct refound *r)
+{
+    if (r->forgets_users && rows_total(s->rows, SPACE_USERS).count > 0)
+        rows_clear_in(s->rows, SPACE_USERS);
     if (store_level(s) >= LEVEL_THIRD)
-        s->identity = (struct cluster_identity){identity, s->applied + 1};
-    s->revision = revision;
+        s->identity = (struct cluster_identity){r->identity, s->applied + 1};
+    s->revision = r->revision;
     s->is_recovering = true;
     int rc = end_clients(s);
     s->is_recovering = false;
-    return rc != 0 ? rc : store_configure(s, s->applied + 1, s->applied_term, conf, len);
-}
-
-void store_forget_users(struct store *s)
-{
-    if (rows_total(s->rows, SPACE_USERS).count > 0)
-        rows_clear_in(s->rows, SPACE_USERS);
+    if (rc == 0 && store_has_jobs(s))
+        rc = refound_jobs(s, r);
+    return rc != 0 ? rc : store_configure(s, s->applied + 1, s->applied_term, r->conf.base, r->conf.len);
 }

@@ -14,9 +14,6 @@
 #include <unistd.h>
 
 #define COPY_STEP_BYTES (64u << 20)
-#define REVISION_LEAP 1000000000u
-#define REVISION_EPOCH_S 1767225600 /* 2026 */
-#define REVISIONS_A_SECOND 100000u  /* More than a cluster keeps up; within the 14 digits of scripts until 2057. */
 
 int copy_bytes(const char *source, const char *target, char error[256])
 {
@@ -217,8 +214,9 @@ int copy_hand_over(const char *path, const uint8_t *cluster_id, char error[256])
     return change(path, sql, error);
 }
 
-uint64_t copy_next_revision(uint64_t revision, int64_t now_s)
+int64_t copy_made_ms(const char *path, const struct copy_info *info)
 {
-    uint64_t by_time = now_s > REVISION_EPOCH_S ? (uint64_t)(now_s - REVISION_EPOCH_S) * REVISIONS_A_SECOND : 0;
-    return (by_time > revision ? by_time : revision) + REVISION_LEAP;
+    struct stat st;
+    int64_t s = info->made_s == 0 && stat(path, &st) == 0 ? st.st_mtime : info->made_s;
+    return s > 0 && s < INT64_MAX / 1000 ? s * 1000 : 0;
 }

@@ -26,6 +26,8 @@ int copy_open(const char *path, char error[256], struct sqlite3 **ret);
 /* What it says of itself. verifies: every page and row is checked; else `state` has only its
  * index, term and revision. */
 int copy_look(const char *path, bool verifies, char error[256], struct copy_info *ret);
+/* The Unix time of the backup, or else of the last change of the file. 0: unknown. */
+int64_t copy_made_ms(const char *path, const struct copy_info *info);
 /* Could `later` have developed from `earlier`, in one cluster? Without a cluster identity in both, true only means that
  * nothing speaks against it. */
 bool copy_may_precede(const struct copy_info *earlier, const struct copy_info *later);
@@ -43,7 +45,3 @@ int copy_checkpoint(const char *path, char error[256]);
 int copy_stamp(const char *path, int64_t made_s, char error[256]);
 /* or the state of another cluster, none of whose nodes has written yet. */
 int copy_hand_over(const char *path, const uint8_t *cluster_id, char error[256]);
-
-/* The revision that a cluster goes on with when it is made of a copy. The old one may have given fencing tokens,
- * versions and session ids that the copy lacks, and so may an earlier cluster made of the same copy. */
-uint64_t copy_next_revision(uint64_t revision, int64_t now_s);

@@ -16,8 +16,8 @@
  * so groups at their limit cost it nothing. */
 #include "store/jobs/job_queue.h"
 #include "store/base/little.h"
-#include "store/text/number.h"
 #include "store/jobs/job_holds.h"
+#include "store/jobs/job_ids.h"
 #include "store/jobs/job_queue_keys.h"
 #include "store/jobs/job_record.h"
 #include "store/jobs/workflow_rules.h"
@@ -101,6 +101,7 @@ void job_queue_delete(struct job_queue *q)
     }
     for (size_t i = 0; i < QUEUE_TREES; i++)
         job_tree_discard(&q->trees[i]);
+    job_ids_retire(q);
     jobs_delete_record(q->f, JOB_KIND_QUEUE, q->name);
     job_names_remove(q->f, JOB_KIND_QUEUE, q->name);
     jobs_wake_all(q->f);
@@ -443,10 +444,8 @@ void job_queue_add(struct job_queue *q, struct job *job, struct bytes payload)
 {
     assert(q->exists && job->state != JOB_ACTIVE);
     job->sequence = (uint64_t)++q->fields[QUEUE_SEQUENCE];
-    if (job->id.len == 0) {
-        job_name_set(&job->id, bytes_of_text(JOB_AUTO_ID_PREFIX));
-        job->id.len += (uint8_t)number_write_int((char *)job->id.base + job->id.len, (int64_t)job->sequence);
-    }
+    if (job->id.len == 0)
+        job_ids_generate(q, job);
     change_state(q, job, JOB_STATES, job->state, job->at_ms);
     job_queue_set_text(q, job, JOB_PAYLOAD, payload);
 }

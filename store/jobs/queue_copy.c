@@ -1,11 +1,9 @@
 /* queue_copy.c - jobs are exported in their order of arrival, and get new sequence numbers when they are imported.
- * Sessions are not copied, so an active job becomes a waiting one, and gets its attempt back. */
+ * Sessions are not copied, so the attempt of an active job ends. The attempt counts, because it may have run. */
 #include "store/jobs/queue_copy.h"
-#include "store/text/number.h"
+#include "store/jobs/job_ids.h"
 #include "store/jobs/queue_ops.h"
 #include <stdlib.h>
-
-#define AUTO_ID_MAX (1ll << 53) /* No queue counts that far by itself. */
 
 /* The numbers from QUEUE_SEQUENCE on. The earlier ones follow from the jobs. */
 static const enum item_field head_fields[QUEUE_FIELDS] = {
@@ -37,17 +35,18 @@ static const enum item_field text_fields[] = {[JOB_PAYLOAD] = FIELD_PAYLOAD,
 static bool export_job(struct job_export *e, struct job_queue *q, const struct job *job)
 {
     bool is_active = job->state == JOB_ACTIVE;
+    bool is_lost = is_active && job->attempt >= queue_attempts_of(q, job);
     int64_t age_ms = (int64_t)e->f->clock_ms - job->at_ms;
     struct bytes text;
     job_export_begin(e, ITEM_JOB, q->name);
     job_export_text(e, FIELD_ID, job_name_bytes(&job->id));
-    job_export_number(e, FIELD_STATE, is_active ? JOB_WAITING : job->state);
+    job_export_number(e, FIELD_STATE, is_lost ? JOB_DEAD : is_active ? JOB_WAITING : job->state);
     job_export_nonzero(e, FIELD_TYPE, job->payload_type);
     job_export_nonzero(e, FIELD_RESULT_TYPE, job->result_type);
     job_export_nonzero(e, FIELD_PRIORITY, job->priority);
     job_export_nonempty(e, FIELD_GROUP, job_name_bytes(&job->group));
     job_export_nonempty(e, FIELD_BATCH, job_name_bytes(&job->batch));
-    job_export_nonzero(e, FIELD_ATTEMPT, job->attempt - is_active);
+    job_export_nonzero(e, FIELD_ATTEMPT, job->attempt);
     job_export_nonzero(e, FIELD_ATTEMPTS, job->attempts);
     if (job->timeout_ms >= 0)
         job_export_number(e, FIELD_TIMEOUT, job->timeout_ms);
@@ -57,10 +56,12 @@ static bool export_job(struct job_export *e, struct job_queue *q, const struct j
         job_export_number(e, FIELD_AGE, age_ms < JOB_MS_MAX ? age_ms : JOB_MS_MAX);
     job_export_nonzero(e, FIELD_CREATED_AT, job->created_ms);
     job_export_nonzero(e, FIELD_STARTED_AT, job->started_ms);
-    job_export_nonzero(e, FIELD_FINISHED_AT, job->finished_ms);
+    job_export_nonzero(e, FIELD_FINISHED_AT, is_lost ? jobs_time_ms(e->f) : job->finished_ms);
     for (enum job_text which = JOB_PAYLOAD; which <= JOB_PROGRESS; which++)
         if (job_queue_text(q, job, which, &text))
             job_export_text(e, text_fields[which], text);
+    if (is_active)
+        job_export_text(e, FIELD_ERROR, bytes_of_text(JOB_RESTORED_REASON));
     return job_export_end(e);
 }
 
@@ -113,12 +114,24 @@ static size_t sort_jobs(struct job_queue *q, struct place *places, size_t max)
     return n;
 }
 
+/* Changes the totals in memory only. */
+static void count_lost_attempts(struct job_queue *q)
+{
+    struct job job;
+    for (struct job_cursor at = {0}; job_queue_seek(q, JOB_ACTIVE, at, &job);) {
+        q->fields[QUEUE_TOTAL_FAILED]++;
+        q->fields[QUEUE_TOTAL_DEAD] += job.attempt >= queue_attempts_of(q, &job);
+        at = (struct job_cursor){job.at_ms, job.sequence + 1};
+    }
+}
+
 bool queue_export(struct job_export *e, struct bytes name)
 {
     struct job_queue q;
     struct job job;
     size_t n = 0;
     job_queue_open(e->f, name, &q);
+    count_lost_attempts(&q);
     job_export_begin(e, ITEM_QUEUE, name);
     for (enum queue_field i = QUEUE_SEQUENCE; i < QUEUE_FIELDS; i++)
         job_export_number(e, head_fields[i], q.fields[i]);
@@ -142,16 +155,6 @@ static void take_stage(struct job_queue *q, const struct job_stage *stage)
     memcpy(q->fields, stage->numbers, (QUEUE_SEQUENCE + 1) * sizeof *q->fields);
     for (size_t i = 0; i < QUEUE_TREES; i++)
         job_tree_open(q->f, stage->refs[i], &q->trees[i]);
-}
-
-/* A later QUEUE PUT must not generate the ID of an imported job. */
-static void reserve_auto_id(struct job_queue *q, struct bytes id)
-{
-    size_t len = strlen(JOB_AUTO_ID_PREFIX);
-    int64_t n;
-    if (bytes_begin(id, JOB_AUTO_ID_PREFIX) && number_read_int(id.base + len, id.len - len, &n) && n <= AUTO_ID_MAX &&
-        n > q->fields[QUEUE_SEQUENCE])
-        q->fields[QUEUE_SEQUENCE] = n - 1;
 }
 
 /* The replicated clock has no times before 0, so an age is at most that of the clock. */
@@ -186,7 +189,7 @@ static bool import_job(struct job_queue *q, const struct job_item *item)
         return false;
     }
     describe_job(q->f, item, &job);
-    reserve_auto_id(q, item->text[FIELD_ID]);
+    job_ids_reserve(q, item->text[FIELD_ID]);
     job_queue_add(q, &job, item->text[FIELD_PAYLOAD]);
     for (enum job_text which = JOB_RESULT; which <= JOB_PROGRESS; which++)
         if (item->has[text_fields[which]])

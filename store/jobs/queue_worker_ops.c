@@ -1,6 +1,7 @@
 /* queue_worker_ops.c - the attempts of a job: how one begins, and each way in which it ends. The token of an attempt is
  * a new revision, so tokens only grow, and a worker that has lost its job can no longer change it. */
 #include "store/jobs/job_holds.h"
+#include "store/jobs/queue_copy.h"
 #include "store/jobs/queue_ops.h"
 #include "store/coordination/session.h"
 
@@ -150,12 +151,8 @@ void queue_worker_lost(struct family *f, struct bytes name, struct bytes id)
     struct job job;
     if (!job_queue_open(f, name, &q) || !job_queue_find(&q, id, &job))
         return; /* A read has failed, and the store stops. */
-    if (f->is_recovery) {
-        job.attempt--;
-        job_queue_requeue(&q, &job, 0);
-    } else {
-        fail_attempt(&q, &job, bytes_of_text("the worker's session ended"), 0);
-    }
+    const char *reason = f->is_recovery ? JOB_RESTORED_REASON : "the worker's session ended";
+    fail_attempt(&q, &job, bytes_of_text(reason), 0);
     job_queue_close(&q);
 }
 

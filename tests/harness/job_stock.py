@@ -5,11 +5,12 @@ from stock import BINARY
 HOUR = 3600000
 CENTURY = 100 * 365 * 24 * HOUR
 STATES = ("waiting", "delayed", "active", "done", "dead", "canceled")
+RESTORED = b"the attempt was ended by a restore or recovery, and may have run"
 ORDER = [b"urgent", b"held", b"auto-7", BINARY, b"again", b"large"]  # In which workers get the jobs of `mail` from a copy.
 
 
 def stock_queues(w, session):
-    """Returns the token of the job `held`, which is in its last attempt."""
+    """Returns the token of the job `held`, which has one more attempt."""
     def put(payload, *options):
         w.call("QUEUE", "PUT", "mail", payload, *options)
 
@@ -26,7 +27,7 @@ def stock_queues(w, session):
     w.call("QUEUE", "FAIL", "mail", "dead", take(), BINARY, "DEAD")
     put("x", "ID", "canceled")
     w.call("QUEUE", "CANCEL", "mail", "canceled")
-    put("x", "ID", "held", "ATTEMPTS", 1, "GROUP", "g", "BATCH", "b")
+    put("x", "ID", "held", "ATTEMPTS", 2, "GROUP", "g", "BATCH", "b")
     token = take()
     w.call("QUEUE", "PROGRESS", "mail", "held", token, 40)
     put("x", "ID", "later", "DELAY", 5 * HOUR + HOUR // 2)
@@ -89,6 +90,7 @@ def without(flat, *names):
 def queue_of(w, info):
     """An active job appears as a copy has it."""
     info, jobs = without(info, "oldest"), {}
+    info["total-failed"] += info["active"]
     info["waiting"] += info.pop("active")
     for state in STATES:
         cursor = None
@@ -96,7 +98,7 @@ def queue_of(w, info):
             cursor, page = w.call("QUEUE", "JOBS", info["name"], "STATE", state, "CURSOR", cursor or 0, "COUNT", 1000)
             for job in (without(job, "token", "worker") for job in page):
                 if state == "active":
-                    job.update({"state": b"waiting", "attempt": job["attempt"] - 1, "due-in": None})
+                    job.update({"state": b"waiting", "error": RESTORED, "due-in": None})
                 jobs[job["id"]] = job
     return info, jobs, {b: w.call("QUEUE", "BATCH", info["name"], b) for b in {job["batch"] for job in jobs.values()} - {None}}
 

@@ -1,5 +1,6 @@
 /* cmd_records.c - export, import and restore: a source of records, and where they go. */
 #include "node/cli/backup/errand.h"
+#include "node/cli/backup/paused.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/operator.h"
 #include "node/cli/base/text.h"
@@ -10,10 +11,11 @@
 #include "node/cli/transfer/cleanup.h"
 #include "store/text/number.h"
 #include "node/cli/transfer/replace.h"
+#include "store/base/clock.h"
 #include "store/base/file.h"
+#include "store/codec/revision.h"
 #include <inttypes.h>
 #include <sys/stat.h>
-#include <time.h>
 
 #define LOADER_SESSION_MS 10000
 #define PROBE_MS 5000 /* A Redis server without TLS may never reply to a handshake, and a master may be unreachable. */
@@ -181,8 +183,11 @@ static bool import(struct carry *c, struct loader *l)
                                   .timeout_ms = ctl->timeout_ms,
                                   .probe_ms = option_given(ctl->options, "timeout") ? ctl->timeout_ms : PROBE_MS};
     const char *login_end = source_is_url(source.name) ? strrchr(source.name, '@') : NULL;
+    l->revision = revision_after_restore(0, 0, clock_wall_ms());
     if (!source_read(&source, &c->sink))
         return false;
+    if (!c->sink.is_export)
+        l->revision = 0; /* No Holdfast cluster has issued tokens for this data. */
     if (c->sink.may_lack_values && l->replaces)
         return job_fail(c->sink.job, JOB_INPUT,
                         MAY_LACK_VALUES
@@ -199,14 +204,19 @@ static bool restore(struct carry *c, struct loader *l)
     if (source_is_url(path))
         return job_fail(c->sink.job, JOB_INPUT,
                         "restore reads a backup file, not a URL: use 'holdfast import' for Redis");
-    if (!source_check_backup(path, c->sink.job) || !errand_verify(e, path) || !source_read_backup(path, &c->sink))
+    if (!source_check_backup(path, c->sink.job) || !errand_verify(e, path))
+        return false;
+    const struct command_line *o = e->ctl.options;
+    bool is_partial = option_given(o, "prefix") || option_given(o, "match") || option_given(o, "database");
+    /* The cluster that made the backup has lost none of its numbers, unless it is below feature level 4. */
+    bool has_all_numbers = l->identity == e->info.identity.value && e->info.level >= LEVEL_FOURTH;
+    if (!is_partial || !has_all_numbers)
+        l->revision = revision_after_restore(e->info.state.revision, copy_made_ms(path, &e->info), clock_wall_ms());
+    if (!source_read_backup(path, &c->sink))
         return false;
     if (!l->is_dry)
         operator_audit(l->client, "restore", path);
-    if (option_given(e->ctl.options, "prefix") || option_given(e->ctl.options, "match") ||
-        option_given(e->ctl.options, "database"))
-        return loader_merge(l);
-    return loader_fill(l, copy_next_revision(e->info.state.revision, time(NULL)));
+    return is_partial ? loader_merge(l) : loader_fill(l);
 }
 
 static json_t *counts_json(uint64_t n, uint64_t n_written, uint64_t n_kept)
@@ -273,22 +283,36 @@ static enum ctl_exit show_loaded(const struct ctl *ctl, const struct loader *l)
                    s->database >= 0 ? " (--database selects the source database, not the destination)" : "");
 }
 
+static void on_was_paused(void *paused, bool is_schedule, struct bytes name)
+{
+    paused_add(paused, is_schedule, name);
+}
+
 static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct loader *l))
 {
     struct carry c = {.out = NULL};
     enum ctl_exit status = begin(&c, ctl, LOADER_SESSION_MS);
     if (status != CTL_OK)
         return status;
+    struct paused paused = {0};
     struct loader l = {.job = c.sink.job,
                        .client = c.errand.ctl.client,
                        .replaces = option_given(ctl->options, "replace"),
+                       .pauses = option_given(ctl->options, "paused"),
+                       .was_paused = on_was_paused,
+                       .ctx = &paused,
                        .is_dry = option_given(ctl->options, "dry-run")};
     cleanup_set_message("no key was written");
     bool ok = loader_open(&l, &c.sink) && how(&c, &l);
     loader_close(&l);
     status = end(&c);
     if (ok)
-        return show_loaded(ctl, &l);
+        status = show_loaded(ctl, &l);
+    if (ok && l.pauses && l.jobs.n_written > 0)
+        paused_advise(&paused);
+    paused_release(&paused);
+    if (ok)
+        return status;
     if (!c.sink.skips && c.sink.first_skip[0] != '\0')
         print_omissions(stderr, "--skip would leave out:\n", &c.sink.omissions);
     if (l.has_filled || l.jobs.has_begun)
@@ -324,11 +348,12 @@ static enum ctl_exit cmd_restore(struct ctl *ctl)
 const struct ctl_command restore_command = {
     .name = "restore", .usage = "FILE", .group = GROUP_BACKUP, .run = cmd_restore, .args_min = 1, .args_max = 1,
     .timeout_ms = BULK_TIMEOUT_MS, .is_local = true, .has_json = true,
-    .options = OPTIONS(OPTION_PREFIX_AND_MATCH, OPTION_REPLACE, OPTION_SKIP, OPTION_DRY_RUN, OPTION_SOURCE_DATABASE),
+    .options = OPTIONS(OPTION_PREFIX_AND_MATCH, OPTION_REPLACE, OPTION_PAUSED, OPTION_SKIP, OPTION_DRY_RUN,
+                       OPTION_SOURCE_DATABASE),
     .help = {
         .summary = "Restore all keys or selected keys from a backup",
-        .details = "A full restore requires a cluster without keys, and is atomic. Fencing tokens jump ahead, so "
-                   "that tokens from before the restore are not reused.\n"
+        .details = "A full restore requires a cluster without keys, and is atomic. After any restore, fencing "
+                   "tokens, versions and job IDs are higher than those that the backup's cluster has issued.\n"
                    "With --prefix, --match or --database, the selected keys are added to any cluster. Each key is "
                    "written atomically, and existing keys are kept unless you use --replace.\n"
                    "Keys get the TTL that remained when the backup was made, counted from the start of the restore. "
@@ -373,6 +398,7 @@ const struct ctl_command import_command = {
         OPTION_TTL("Give this TTL to etcd keys that have a lease. Other sources reject this option."),
         OPTION_PREFIX_AND_MATCH,
         OPTION_REPLACE,
+        OPTION_PAUSED,
         OPTION_SKIP,
         {"empty-values",
          .help = "Confirm that all values in the etcd output are empty, which looks like --keys-only. --replace "

@@ -1,4 +1,5 @@
 /* cmd_recover.c - recover plan and apply: what node/cli/recover finds and does, for people and programs. */
+#include "node/cli/backup/paused.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/progress.h"
 #include "node/cli/cluster/report.h"
@@ -17,6 +18,7 @@ struct recovery {
     struct plan plan;
     struct rebuild rebuild;
     struct progress progress;
+    struct paused paused;
 };
 
 /* ---- For people ---- */
@@ -242,6 +244,12 @@ static void on_progress(void *ctx, uint64_t index)
     progress_say(&v->progress, "applying the log: index %" PRIu64 " of %" PRIu64, index, v->plan.index);
 }
 
+static void on_was_paused(void *ctx, bool is_schedule, struct bytes name)
+{
+    struct recovery *v = ctx;
+    paused_add(&v->paused, is_schedule, name);
+}
+
 static enum ctl_exit apply(struct recovery *v)
 {
     const char *members = option_text(v->options, "members");
@@ -257,6 +265,8 @@ static enum ctl_exit apply(struct recovery *v)
                path_quote(v->rebuild.into).text);
     else if (!v->options->json)
         print_rebuilt(&v->rebuild);
+    if (v->rebuild.pauses)
+        paused_advise(&v->paused);
     return CTL_OK;
 }
 
@@ -269,6 +279,8 @@ static enum ctl_exit recover(struct ctl *ctl)
                           : option_given(o, "supersede") ? SUCCESSOR_ANNOUNCED
                                                          : SUCCESSOR_DEFAULT;
     v.rebuild.forgets_users = option_given(o, "forget-users");
+    v.rebuild.pauses = option_given(o, "paused");
+    v.rebuild.was_paused = on_was_paused;
     v.all = calloc((size_t)ctl->argc, sizeof *v.all);
     progress_begin(&v.progress);
     enum ctl_exit status = v.all != NULL ? make_plan(&v, ctl->argc - 1, ctl->argv + 1) : ctl_failed(ctl, CLIENT_ENOMEM);
@@ -282,6 +294,7 @@ static enum ctl_exit recover(struct ctl *ctl)
     while (v.n > 0)
         remains_close(&v.all[--v.n]);
     free(v.all);
+    paused_release(&v.paused);
     return status;
 }
 
@@ -323,12 +336,13 @@ static const struct ctl_verb apply_verb = {
         {"clone",
          .help = "Create an unrelated cluster, for a rehearsal or for staging. A clone never stops the nodes of the "
                  "original, and clients do not prefer it."},
+        OPTION_PAUSED,
         {"forget-users", .help = "Discard all users and passwords, for when you can no longer log in."}),
     .help = {
         .summary = "Create the first node of a new cluster",
         .details = "Writes the best state that the copies provide to DIR, and prints how to start that node and "
                    "join the other members. The new cluster supersedes the old one, whose nodes cannot rejoin it. "
-                   "All sessions are closed, all locks are released, and fencing tokens jump ahead.",
+                   "All sessions are closed, all locks are released, and fencing tokens and job IDs jump ahead.",
         .examples = "holdfast recover apply backup.db --into data --members 1=192.0.2.1:7501"}};
 
 const struct ctl_command recover_command = {

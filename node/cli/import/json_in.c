@@ -340,6 +340,7 @@ static bool read_key(struct reading *r, json_t *json)
 
 static bool read_record(struct reading *r, json_t *json)
 {
+    r->sink->is_export = true;
     struct job_item item;
     char why[JOB_ERROR_TEXT_BYTES];
     if (json_object_get(json, JSON_INCOMPLETE_FIELD) != NULL)

@@ -2,6 +2,7 @@
  * at a time, under a lock's token. A value too large for one request grows under another name and is renamed.
  * To fill a cluster they go to databases that are not in use, which then take their places (OP_STAGED). */
 #include "node/cli/import/loader_internal.h"
+#include "node/client/fields.h"
 #include "node/client/leader_conn.h"
 #include "node/settings/config.h"
 #include "node/client/channel.h"
@@ -247,6 +248,22 @@ static bool take_script(void *ctx, struct bytes source)
     return !l->scripts.failed || job_fail(l->job, JOB_OUTPUT, "out of memory");
 }
 
+/* A user may lack the permission for INFO. */
+static bool read_info(struct loader *l)
+{
+    char identity[24];
+    ADD(l, "INFO", "holdfast");
+    if (!loader_ask(l, false, 0) && l->reply == NULL)
+        return false;
+    l->job->fault = JOB_FINE;
+    if (l->reply->type != RESP_BULK && l->reply->type != RESP_VERBATIM)
+        return true;
+    fields_copy(l->reply->bytes, "cluster_identity", identity, sizeof identity);
+    l->identity = strtoull(identity, NULL, 16);
+    fields_number(l->reply->bytes, "feature_level", &l->level);
+    return true;
+}
+
 bool loader_open(struct loader *l, struct sink *sink)
 {
     l->sink = sink;
@@ -256,7 +273,7 @@ bool loader_open(struct loader *l, struct sink *sink)
     sink->ctx = l;
     return draft_open_unnamed(l->job, &l->spool) && read_limit(l, "max_key_bytes", &l->key_max) &&
            read_limit(l, "max_value_bytes", &l->value_max) && read_limit(l, "max_request_bytes", &l->bytes_max) &&
-           read_limit(l, "max_args", &l->args_max);
+           read_limit(l, "max_args", &l->args_max) && read_info(l);
 }
 
 void loader_close(struct loader *l)
@@ -396,6 +413,35 @@ static bool has_databases(struct loader *l)
                     LEVEL_DATABASES);
 }
 
+static bool reset(struct loader *l, uint64_t revision)
+{
+    l->request.len = 0;
+    l->n_args = 0;
+    ADD(l, "GUARD", LOADER_NAME, l->token, "STAGED", "RESET");
+    add_number(l, (int64_t)revision);
+    return loader_ask(l, true, 0);
+}
+
+/* STAGED RESET also deletes staged keys, which a merge may not do. A merge must still work where the command does not:
+ * at feature level 1, and for a user without the permission. */
+static bool raise_revision(struct loader *l)
+{
+    if (l->revision == 0 || l->n + l->jobs.n == 0)
+        return true;
+    ADD(l, "EVAL_RO", count_script, "0", "1");
+    if (loader_ask(l, false, 0) && l->reply->n == 0 && reset(l, l->revision))
+        return true;
+    if (l->reply == NULL)
+        return false;
+    l->job->fault = JOB_FINE;
+    sink_warn(l->sink, "revision_not_raised",
+              "fencing tokens and job IDs may repeat those of the source, because the revision could not be raised "
+              "(%.300s); to raise it, send STAGED RESET %" PRIu64 " as an administrator",
+              l->reply->type == RESP_ERROR ? l->reply->bytes : "that deletes the keys of an interrupted restore",
+              l->revision);
+    return true;
+}
+
 bool loader_merge(struct loader *l)
 {
     bool uses_others = false;
@@ -405,7 +451,7 @@ bool loader_merge(struct loader *l)
     }
     if (!loader_jobs_end(l) || (uses_others && !has_databases(l)))
         return false;
-    bool ok = l->is_dry || (take_lock(l) && write_all(l) && loader_jobs_write(l, false));
+    bool ok = l->is_dry || (take_lock(l) && raise_revision(l) && write_all(l) && loader_jobs_write(l, false));
     omissions_add_count(&l->sink->omissions, OMIT_EXISTS, ok ? loader_count_kept(l) : 0);
     return ok;
 }
@@ -458,15 +504,6 @@ static bool has_staged_at_most(struct loader *l, uint64_t n)
                      (uint64_t)l->reply->n - n));
 }
 
-static bool reset(struct loader *l, uint64_t revision)
-{
-    l->request.len = 0;
-    l->n_args = 0;
-    ADD(l, "GUARD", LOADER_NAME, l->token, "STAGED", "RESET");
-    add_number(l, (int64_t)revision);
-    return loader_ask(l, true, 0);
-}
-
 static bool stage(struct loader *l)
 {
     struct record *r = &l->sink->record;
@@ -502,7 +539,7 @@ static bool adopt(struct loader *l)
                      "backup with --prefix ''"));
 }
 
-bool loader_fill(struct loader *l, uint64_t revision)
+bool loader_fill(struct loader *l)
 {
     if (!has_databases(l) || !choose_places(l) || !(l->is_dry || take_lock(l)) || !is_empty(l))
         return false;
@@ -512,7 +549,7 @@ bool loader_fill(struct loader *l, uint64_t revision)
         return true;
     l->is_staging = true;
     cleanup_set_message("the restore is partial: its keys are staged, but not in place; run it again with --replace");
-    bool ok = reset(l, revision) && stage(l) && has_staged_at_most(l, l->n_written) && adopt(l);
+    bool ok = reset(l, l->revision) && stage(l) && has_staged_at_most(l, l->n_written) && adopt(l);
     if (!ok && l->job->fault == JOB_REFUSED)
         reset(l, 0);
     l->n_written = ok ? l->n - l->n_expired : 0;

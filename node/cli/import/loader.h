@@ -23,6 +23,13 @@ struct loader {
     struct client *client; /* With a session. */
     bool replaces;         /* Keys that are there already. */
     bool is_dry;           /* All is checked, and nothing written. */
+    bool pauses;           /* Queues and schedules are written paused. */
+    /* With `pauses`: called for each queue or schedule that the source has paused already. */
+    void (*was_paused)(void *ctx, bool is_schedule, struct bytes name);
+    void *ctx;
+    uint64_t revision;     /* The cluster continues from it, if it is higher. Set it before the source is read. */
+    uint64_t identity;     /* Of the cluster, after loader_open(); 0: unknown. */
+    int64_t level;         /* Its feature level, likewise. */
     uint64_t n, n_written; /* Records. */
     uint64_t n_expired;    /* Records whose TTL ran out before they were written. */
     bool is_staging;       /* For a full restore. */
@@ -48,7 +55,7 @@ bool loader_open(struct loader *l, struct sink *sink);
 uint64_t loader_count_kept(const struct loader *l);
 /* Add them to what the cluster has. Broken off, some keys are there, and doing it again brings the rest. */
 bool loader_merge(struct loader *l);
-/* Installs the loaded keys and the scripts atomically in a cluster without keys, which continues from that revision.
+/* Installs the loaded keys and the scripts atomically in a cluster without keys.
  * Queues, workflows and schedules follow, so that no job runs without the keys. */
-bool loader_fill(struct loader *l, uint64_t revision);
+bool loader_fill(struct loader *l);
 void loader_close(struct loader *l);

@@ -88,6 +88,23 @@ static bool skip_below_level(struct loader *l, const struct job_item *item)
     return item->kind >= ITEM_HEADS || sink_skip(l->sink, OMIT_LEVEL, item->text[FIELD_NAME], why);
 }
 
+/* At feature level 3, job IDs come from the queue's count of jobs and not from the revision (job_ids.h). */
+static struct job_item adjust_head(const struct loader *l, const struct job_item *item)
+{
+    struct job_item head = *item;
+    if (head.kind == ITEM_QUEUE && l->level == LEVEL_THIRD && head.number[FIELD_TOTAL_PUT] < (int64_t)l->revision) {
+        head.has[FIELD_TOTAL_PUT] = true;
+        head.number[FIELD_TOTAL_PUT] = (int64_t)l->revision;
+    }
+    if (l->pauses && (head.kind == ITEM_QUEUE || head.kind == ITEM_SCHEDULE)) {
+        if (head.number[FIELD_PAUSED] != 0)
+            l->was_paused(l->ctx, head.kind == ITEM_SCHEDULE, head.text[FIELD_NAME]);
+        head.has[FIELD_PAUSED] = true;
+        head.number[FIELD_PAUSED] = 1;
+    }
+    return head;
+}
+
 bool loader_jobs_take(void *ctx, const struct job_item *item)
 {
     struct loader *l = ctx;
@@ -102,7 +119,8 @@ bool loader_jobs_take(void *ctx, const struct job_item *item)
         j->head = item->kind;
         j->n_heads[j->head]++;
         j->n++;
-        j->n_head_fields = encode_fields(item, &j->head_fields);
+        const struct job_item head = adjust_head(l, item);
+        j->n_head_fields = encode_fields(&head, &j->head_fields);
         return check_size(l, item, &j->head_fields, j->n_head_fields);
     }
     int n_fields = encode_fields(item, &j->part_fields);

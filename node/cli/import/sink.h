@@ -25,6 +25,7 @@ struct sink {
     char first_skip[400];         /* The reason for the first call of sink_skip(). */
     bool has_source_been_written; /* A running Redis server executed writes while it was read. */
     bool may_lack_values;         /* All values of an etcd output are empty, as they are with --keys-only. */
+    bool is_export;               /* The source has records in the format of `holdfast export`. */
     const char *warning_code;     /* Of sink_warn(); NULL: none. */
     char warning[800];
 };

@@ -3,6 +3,7 @@
 #include "node/cli/jobs/queue.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/show.h"
+#include "node/cli/jobs/resume.h"
 #include "store/codec/job_args.h"
 #include <limits.h>
 
@@ -86,7 +87,7 @@ static enum ctl_exit schedule_pause(struct ctl *ctl)
 
 static enum ctl_exit schedule_resume(struct ctl *ctl)
 {
-    return job_call_change(ctl, "SCHEDULE", "RESUME");
+    return resume_is_single(ctl) ? job_call_change(ctl, "SCHEDULE", "RESUME") : resume_all(ctl, "schedule");
 }
 
 static enum ctl_exit schedule_delete(struct ctl *ctl)
@@ -175,7 +176,8 @@ static const struct ctl_verb pause_verb = {
         .examples = "holdfast schedule pause nightly"}};
 
 static const struct ctl_verb resume_verb = {
-    .name = "resume", .usage = "NAME", .args_min = 1, .args_max = 1, .run = schedule_resume,
+    .name = "resume", .usage = "NAME | --all [--except NAME...]", .args_max = INT_MAX, .run = schedule_resume,
+    .options = OPTIONS_RESUME,
     .help = {
         .summary = "Continue a paused schedule with its next slot",
         .examples = "holdfast schedule resume nightly"}};

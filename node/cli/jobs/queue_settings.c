@@ -1,5 +1,6 @@
 /* queue_settings.c - shows and changes the settings of a queue, and pauses and resumes it. */
 #include "node/cli/jobs/queue.h"
+#include "node/cli/jobs/resume.h"
 #include "store/codec/job_args.h"
 #include <inttypes.h>
 #include <string.h>
@@ -106,7 +107,7 @@ static enum ctl_exit queue_pause(struct ctl *ctl)
 
 static enum ctl_exit queue_resume(struct ctl *ctl)
 {
-    return set_paused(ctl, "RESUME");
+    return resume_is_single(ctl) ? set_paused(ctl, "RESUME") : resume_all(ctl, "queue");
 }
 
 // clang-format off
@@ -119,7 +120,8 @@ const struct ctl_verb queue_pause_verb = {
         .examples = "holdfast queue pause mail"}};
 
 const struct ctl_verb queue_resume_verb = {
-    .name = "resume", .usage = "QUEUE", .args_min = 1, .args_max = 1, .run = queue_resume,
+    .name = "resume", .usage = "QUEUE | --all [--except QUEUE...]", .args_max = INT_MAX, .run = queue_resume,
+    .options = OPTIONS_RESUME,
     .help = {
         .summary = "Resume a paused queue",
         .examples = "holdfast queue resume mail"}};

@@ -6,7 +6,9 @@
 #include "node/server/member/predecessors.h"
 #include "raft/io_uv.h"
 #include "raft/member_list.h"
-#include "store/store.h"
+#include "store/base/clock.h"
+#include "store/codec/revision.h"
+#include "store/store_refound.h"
 #include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -188,9 +190,17 @@ static bool refound(struct rebuild *b, struct store *s)
     if (member_list_encode(members, b->join.n_members, b->error, &conf) != 0)
         return false;
     b->sessions = store_sessions(s);
-    if (b->forgets_users)
-        store_forget_users(s);
-    int rc = store_refound(s, copy_next_revision(store_revision(s), time(NULL)), identity | 1, conf->bytes, conf->len);
+    const struct remains *source = plan_source(b->plan);
+    int64_t made_ms = copy_made_ms(source->has_state ? source->state_path : source->path, &source->copy);
+    const struct refound r = {.revision = revision_after_restore(store_revision(s), made_ms, clock_wall_ms()),
+                              .identity = identity | 1,
+                              .conf = bytes_at(conf->bytes, conf->len),
+                              .forgets_users = b->forgets_users,
+                              .may_lack_writes = !b->plan->is_complete,
+                              .pauses = b->pauses,
+                              .was_paused = b->was_paused,
+                              .ctx = b->ctx};
+    int rc = store_refound(s, &r);
     blob_unref(conf);
     return store_ok(b, s, rc == 0 ? store_flush_now(s) : rc);
 }

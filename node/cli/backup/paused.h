@@ -1,0 +1,20 @@
+/* paused.h - the option --paused of restore, import and recover: how to resume what it has paused. */
+#pragma once
+#include "store/base/buf.h"
+#include "store/base/bytes.h"
+
+// clang-format off
+#define OPTION_PAUSED \
+    {"paused", .help = "Bring queues and schedules back paused, so that no job runs before you have checked them. " \
+                       "The command prints how to resume them."}
+// clang-format on
+
+/* The names that were paused in the source already, as words for a shell. Zero-initialize it. */
+struct paused {
+    struct buf queues, schedules;
+};
+
+void paused_add(struct paused *p, bool is_schedule, struct bytes name);
+/* Prints the commands that resume all others, on standard error. */
+void paused_advise(const struct paused *p);
+void paused_release(struct paused *p);

@@ -1,0 +1,19 @@
+/* store_refound.h - turns the state of a lost cluster into the first state of a new cluster. Used offline. */
+#pragma once
+#include "store/store.h"
+
+struct refound {
+    uint64_t revision;  /* To continue from. */
+    uint64_t identity;  /* Not 0. Replaces the cluster identity, from feature level 3. */
+    struct bytes conf;  /* The members. */
+    bool forgets_users; /* Only the default user is left, without a password. */
+    bool may_lack_writes;
+    bool pauses; /* All queues and schedules. */
+    /* With `pauses`: called for each queue or schedule that was paused already. */
+    void (*was_paused)(void *ctx, bool is_schedule, struct bytes name);
+    void *ctx;
+};
+
+/* Applies entries of the next term that no log has. All sessions and waits end, with their locks, keys and attempts.
+ * Errors: as store_apply(). */
+int store_refound(struct store *s, const struct refound *r);
