@@ -26,7 +26,7 @@ static void propose_own(struct cluster *c, struct buf *buf, uint32_t n)
 
 static bool is_serving(const struct cluster *c)
 {
-    return replica_ready(c->replica) && !c->requests.is_held;
+    return replica_ready(c->replica) && requests_may_serve(&c->requests);
 }
 
 static bool may_propose_own(const struct cluster *c)
