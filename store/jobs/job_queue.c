@@ -20,6 +20,7 @@
 #include "store/jobs/job_ids.h"
 #include "store/jobs/job_queue_keys.h"
 #include "store/jobs/job_record.h"
+#include "store/jobs/queue_sweep.h"
 #include "store/jobs/workflow_rules.h"
 #include <assert.h>
 
@@ -66,9 +67,10 @@ bool job_queue_open(struct family *f, struct bytes name, struct job_queue *ret)
 
 bool job_queue_create(struct job_queue *q)
 {
-    if (q->exists || job_names_count(q->f, JOB_KIND_QUEUE) >= QUEUES_MAX)
+    if (q->exists || job_names_count(q->f, JOB_KIND_QUEUE) >= job_queues_max(q->f))
         return q->exists;
     job_names_add(q->f, JOB_KIND_QUEUE, q->name);
+    queue_sweep_start(q->f);
     for (size_t i = 0; i < QUEUE_TREES; i++)
         job_tree_create(q->f, &q->trees[i]);
     q->exists = true;
@@ -91,6 +93,14 @@ void job_queue_close(struct job_queue *q)
         jobs_wake(q->f, (struct job_topic){.kind = TOPIC_TAKE_OR_EMPTY, .name = q->name});
 }
 
+bool job_queue_is_unused(const struct job_queue *q)
+{
+    for (size_t i = 0; i < QUEUE_FIELDS; i++)
+        if ((i < JOB_STATES || i >= QUEUE_PAUSED) && q->fields[i] != defaults[i])
+            return false;
+    return true;
+}
+
 void job_queue_delete(struct job_queue *q)
 {
     struct job job;
@@ -104,7 +114,8 @@ void job_queue_delete(struct job_queue *q)
     job_ids_retire(q);
     jobs_delete_record(q->f, JOB_KIND_QUEUE, q->name);
     job_names_remove(q->f, JOB_KIND_QUEUE, q->name);
-    jobs_wake_all(q->f);
+    if (q->f->level < LEVEL_FOURTH || !job_queue_is_unused(q)) /* Otherwise nothing changes for its waiters. */
+        jobs_wake_all(q->f);
 }
 
 /* ---- Jobs and their texts ---- */

@@ -12,6 +12,7 @@
 #include "store/jobs/job_time.h"
 #include "store/jobs/period_claims.h"
 #include "store/jobs/queue_ops.h"
+#include "store/jobs/queue_sweep.h"
 #include "store/jobs/schedule.h"
 #include "store/coordination/wakeup.h"
 #include "store/jobs/workflow_ops.h"
@@ -121,7 +122,10 @@ static void run_timer(struct family *f, struct bytes key, const struct row *row)
         period_claim_timer(f, name);
         break;
     case JOB_KIND_SHARED: /* No other shared record has a timer. */
-        job_time_timer(f);
+        if (bytes_equal(name, bytes_of_text(QUEUE_SWEEP_RECORD)))
+            queue_sweep_timer(f);
+        else
+            job_time_timer(f);
         break;
     }
 }
