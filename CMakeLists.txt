@@ -99,6 +99,14 @@ if(HOLDFAST_SANITIZE OR HOLDFAST_FUZZ)
   target_compile_definitions(hf_store_script PRIVATE HOLDFAST_SANITIZE)
 endif()
 
+# The names of the ops, for messages.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS store/codec/command.h)
+file(READ store/codec/command.h op_names)
+string(REGEX MATCHALL "\n    OP_[A-Z0-9_]+" op_names "${op_names}")
+list(TRANSFORM op_names REPLACE "\n    OP_(.+)" "OP_NAME(\\1)")
+list(JOIN op_names "" op_names)
+set_source_files_properties(store/apply_mark.c PROPERTIES COMPILE_DEFINITIONS "OP_NAMES=${op_names}")
+
 file(GLOB SITE_FILES CONFIGURE_DEPENDS node/server/web/site/*)
 add_custom_command(OUTPUT site_files.c DEPENDS ${SITE_FILES} VERBATIM
   COMMAND ${CMAKE_COMMAND} -DOUT=site_files.c -P ${CMAKE_SOURCE_DIR}/node/server/web/site/embed.cmake)

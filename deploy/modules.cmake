@@ -125,7 +125,7 @@ module(node/cli/bridge node/resp node/client lib_sockets)
 module(node/cli/transfer store/files node/resp node/client lib_sockets)
 
 # offline recovery: choosing the best source, building a new data directory
-module(node/cli/recover store/codec store/rows store/files store raft/io raft/log raft node/server/member
+module(node/cli/recover store/text store/codec store/rows store/files store raft/io raft/log raft node/server/member
   node/server/commands lib_uv)
 
 # import and export of keys and jobs: backups, JSON, Redis, etcd and Consul
@@ -147,8 +147,9 @@ module(node/cli/setup store raft/io raft/tls raft node/resp node/settings node/c
   node/cli/spawn node/cli/transfer node/cli/base node/cli/cluster lib_ssl lib_jansson lib_sockets)
 
 # `backup`, `restore`, `export`, `import` and `recover`
-module(node/cli/backup store/text store/codec store/rows store/files raft/log raft node/settings node/client node/health
-  node/cli/transfer node/cli/recover node/cli/import node/cli/base node/cli/cluster node/cli/setup lib_sockets)
+module(node/cli/backup store/text store/codec store/rows store/files store raft/log raft node/settings node/client
+  node/health node/server/member node/cli/transfer node/cli/recover node/cli/import node/cli/base node/cli/cluster
+  node/cli/setup lib_sockets)
 
 # `queue`, `workflow` and `schedule`
 module(node/cli/jobs store/codec node/resp node/client node/server/commands node/cli/bridge node/cli/import

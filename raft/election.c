@@ -171,7 +171,7 @@ static void time_is_over(struct replica *r)
 {
     if (has_leader(r))
         forget_leader(r);
-    else if (!must_wait(r) && !r->distrusted && !replica_lacks_entries(r))
+    else if (!must_wait(r) && !r->distrusted && r->postponed == 0 && !replica_lacks_entries(r))
         stand(r);
 }
 

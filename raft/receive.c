@@ -184,7 +184,7 @@ void replica_receive(struct replica *r, uint64_t from, uint8_t kind, const uint8
         receive_small(r, from, kind, payload, len);
         break;
     case FRAME_TIMEOUT_NOW:
-        if (!r->distrusted)
+        if (!r->distrusted && r->postponed == 0)
             receive_small(r, from, kind, payload, len);
         break;
     case FRAME_PROBE:

@@ -149,7 +149,7 @@ static void apply_entry(struct replica *r, uint64_t index)
 static bool has_to_apply(const struct replica *r)
 {
     return !r->failed && r->opened && !r->distrusted && !r->raft.snapshot.installing &&
-           r->applied < raft_commit_index(&r->raft) && r->applied < log_last(r->log);
+           r->applied < raft_commit_index(&r->raft) && r->applied < log_last(r->log) && r->applied + 1 != r->postponed;
 }
 
 static uint64_t now_us(const struct replica *r)
@@ -819,6 +819,11 @@ uint64_t replica_match(const struct replica *r, uint64_t peer)
 bool replica_awaits_state(const struct replica *r)
 {
     return r->fetch.awaiting;
+}
+
+void replica_postpone(struct replica *r, uint64_t index)
+{
+    r->postponed = index;
 }
 
 void replica_distrust(struct replica *r)

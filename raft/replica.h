@@ -254,6 +254,9 @@ bool replica_is_alone(const struct replica *r);
 /* The owner's state is wrong. Nothing is applied to it, given to others or cut from the log because of it any more, and
  * this node does not become the leader; leading, it proposes nothing and can but hand over. Until it ends. */
 void replica_distrust(struct replica *r);
+/* Stops applying before the entry `index`, until this is called with 0. Meanwhile the node does not campaign, because it
+ * could not serve. It still votes, stores entries and installs snapshots. */
+void replica_postpone(struct replica *r, uint64_t index);
 
 /* A snapshot on its way. */
 struct replica_stream {

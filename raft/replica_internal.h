@@ -107,7 +107,8 @@ struct replica {
     struct snapshot_receive receiving;
     struct snapshot_send sending;
     struct state_fetch fetch;
-    bool distrusted; /* The owner's state is wrong: nothing is made of it any more. */
+    uint64_t postponed; /* Of replica_postpone(). */
+    bool distrusted;    /* The owner's state is wrong: nothing is made of it any more. */
     bool has_reported_loss;
     struct peer_dirs peer_dirs;
     struct rejections rejections;

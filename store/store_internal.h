@@ -59,7 +59,8 @@ struct store {
     uint64_t databases; /* space_of_database() */
     uint64_t level;     /* As in struct meta. */
     struct cluster_identity identity;
-    bool is_recovering; /* store_refound() is ending the sessions. */
+    struct apply_mark *mark; /* NULL: none. */
+    bool is_recovering;      /* store_refound() is ending the sessions. */
     uint64_t durable, durable_term;
     uint64_t expired_total;
     struct origin *origins;

@@ -2,6 +2,7 @@
  * of trouble; the order of the calls is that of the findings. */
 #include "node/client/fields.h"
 #include "node/health/expiry.h"
+#include "node/health/failed_entry.h"
 #include "node/health/health.h"
 #include "node/health/moved.h"
 #include "node/health/readiness.h"
@@ -648,6 +649,7 @@ static void judge_nodes(struct report *r)
 
 void report_judge(struct report *r)
 {
+    failed_entry_judge(r);
     for (int i = 0; i < r->n_nodes; i++)
         if (!r->nodes[i].up)
             judge_silent(r, &r->nodes[i]);

@@ -203,6 +203,26 @@ static int say_error(const struct config *config, int status, const char *error)
     return status;
 }
 
+static char **arguments;
+
+/* Executes the same program (whatever its file has become) with the same arguments. A supervisor sees one process. */
+static int start_again(void)
+{
+    execv("/proc/self/exe", arguments);
+    fprintf(stderr, "holdfastd: cannot restart: %s; start the node again\n", strerror(errno));
+    return NODE_EXIT_DATA_DIR;
+}
+
+/* The new program would inherit the blocked signals of the calling thread. */
+static void restart_from_thread(void)
+{
+    sigset_t none;
+    sigemptyset(&none);
+    pthread_sigmask(SIG_SETMASK, &none, NULL);
+    start_again();
+    _exit(NODE_EXIT_INTERNAL);
+}
+
 static int serve(struct daemon *d)
 {
     char error[256] = "";
@@ -210,7 +230,8 @@ static int serve(struct daemon *d)
     d->config.metrics_listens = d->http != NULL;
     whereabouts_await(&d->config);
     commands_init();
-    const struct node_clients clients = {.conns = &conn_calls, .scripts = &scripts_host};
+    const struct node_clients clients = {
+        .conns = &conn_calls, .scripts = &scripts_host, .restart = restart_from_thread};
     int status = node_open(&d->loop, &d->config, &clients, error, &d->node);
     if (status != 0) {
         http_close(d->http);
@@ -248,14 +269,6 @@ static int serve(struct daemon *d)
     return NODE_EXIT_DRAINED;
 }
 
-/* The same program (whatever its file has become) with the same arguments: for a supervisor it is the same process. */
-static int start_again(char **argv)
-{
-    execv("/proc/self/exe", argv);
-    fprintf(stderr, "holdfastd: cannot restart to resync the state: %s; start the node again\n", strerror(errno));
-    return NODE_EXIT_DATA_DIR;
-}
-
 static int run(const struct config *config, char **argv)
 {
     struct daemon *d = calloc(1, sizeof *d);
@@ -265,6 +278,7 @@ static int run(const struct config *config, char **argv)
         return NODE_EXIT_INTERNAL;
     }
     d->config = *config;
+    arguments = argv;
     reload_init(&d->reload, argv, config);
     int status = serve(d);
     bool heals = status == NODE_EXIT_DRAINED && d->heals;
@@ -272,7 +286,7 @@ static int run(const struct config *config, char **argv)
     if (uv_loop_close(&d->loop) == 0)
         free(d); /* Else handles in it are still open, and the process ends anyway. */
     log_end();
-    return heals ? start_again(argv) : status;
+    return heals ? start_again() : status;
 }
 
 /* Who was started without them would get a file of its own as standard error, and log into it. */

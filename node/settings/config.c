@@ -201,6 +201,9 @@ static const struct config_setting settings[] = {
      "Reads and deletes still work."},
     {"disk_timeout_ms", GROUP_STORAGE, SETTING_MS, false, FIELD(disk_timeout_ms), 0, 86400000, "30s",
      "Exit with status 4 if the disk does not respond for this long. 0 disables the timeout."},
+    {"apply_timeout_ms", GROUP_STORAGE, SETTING_MS, false, FIELD(apply_timeout_ms), 0, 86400000, "20s",
+     "Restart the node if applying one command takes this long, so that 'holdfast status' can report the command. The "
+     "limit doubles with each retry. 0 disables the timeout."},
     {"scrub_interval_s", GROUP_STORAGE, SETTING_SECONDS, false, FIELD(scrub_interval_s), 0, 31536000, "86400s",
      "The interval between scrubs. A scrub scans the whole state file for corruption, at a low rate. The first scrub "
      "starts shortly after startup. With 0, only SCRUB START starts a scrub."},

@@ -67,6 +67,7 @@ struct config {
     uint64_t snapshot_bytes_per_s; /* 64M; 0: no limit */
     uint64_t disk_reserve_bytes;   /* 64M */
     unsigned disk_timeout_ms;      /* 30000; 0: none */
+    unsigned apply_timeout_ms;     /* 20000; 0: none */
     unsigned scrub_interval_s;     /* 86400: how often all of the state file is looked at; 0: only when asked */
     char log_level[16];            /* error warning info debug */
     char log_file[4096];           /* default: standard error */

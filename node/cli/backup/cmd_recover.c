@@ -1,5 +1,6 @@
 /* cmd_recover.c - recover plan and apply: what node/cli/recover finds and does, for people and programs. */
 #include "node/cli/backup/paused.h"
+#include "node/cli/backup/replay_guard.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/progress.h"
 #include "node/cli/cluster/report.h"
@@ -42,6 +43,25 @@ static void print_state(const struct remains *r)
         printf("  runs     continue to index %" PRIu64 ", term %" PRIu64 "\n", r->runs_index, r->runs_term);
 }
 
+static void print_failure(const struct apply_failure *f)
+{
+    char text[APPLY_FAILURE_TEXT_BYTES];
+    if (apply_failure_blames_entry(f))
+        printf("  note     its node %s;\n           see " APPLY_MARK_RUNBOOK "\n", apply_failure_text(f, text));
+}
+
+/* On standard error, so that JSON output does not hide it. */
+static void print_skips(const struct skips *s)
+{
+    char text[APPLY_MARK_TEXT_BYTES];
+    for (const struct skip *skip = s->all; skip < s->all + s->n; skip++)
+        if (skip->mark.index != 0)
+            ctl_say(CTL_OK, "omitted %s", apply_mark_text(&skip->mark, text));
+        else
+            ctl_say(CTL_OK, "log entry %" PRIu64 " was kept, because the recovered state has already applied it",
+                    skip->index);
+}
+
 static void print_remains(const struct remains *r)
 {
     char cluster[SHOW_CLUSTER_BYTES], who[32] = "a copy";
@@ -57,6 +77,7 @@ static void print_remains(const struct remains *r)
                r->log_trouble);
     else if (r->is_directory)
         printf("  log      unusable: %s\n", r->log_trouble);
+    print_failure(&r->failure);
     if (r->was_rejected)
         puts("  note     other nodes rejected this directory, so it may lack writes that its node acknowledged");
     for (size_t i = 0; i < r->n_members; i++)
@@ -250,16 +271,32 @@ static void on_was_paused(void *ctx, bool is_schedule, struct bytes name)
     paused_add(&v->paused, is_schedule, name);
 }
 
+static enum ctl_exit read_skips(const char *text, const struct plan *p, struct skips *ret)
+{
+    if (text != NULL && !skips_parse(text, ret))
+        return ctl_say(CTL_USAGE,
+                       "invalid value '%s' for --omit-command: expected up to %d of INDEX:N, such as 4711:2,4713:1",
+                       text, SKIPS_MAX);
+    for (size_t i = 0; i < ret->n; i++)
+        if (ret->all[i].index > p->index)
+            return ctl_say(CTL_USAGE, "--omit-command: the copies end at index %" PRIu64 ", before log entry %" PRIu64,
+                           p->index, ret->all[i].index);
+    return CTL_OK;
+}
+
 static enum ctl_exit apply(struct recovery *v)
 {
     const char *members = option_text(v->options, "members");
     if ((members != NULL ? choose_members(members, plan_source(&v->plan), &v->rebuild.join)
                          : keep_member(&v->all[0], &v->rebuild.join)) != CTL_OK)
         return CTL_USAGE;
+    if (read_skips(option_text(v->options, "omit-command"), &v->plan, &v->rebuild.skips) != CTL_OK)
+        return CTL_USAGE;
     bool ok = rebuild_run(&v->rebuild);
     progress_end(&v->progress);
     if (!ok)
         return ctl_say(CTL_OUTPUT, "%s; no cluster was created", v->rebuild.error);
+    print_skips(&v->rebuild.skips);
     if (!v->options->json && option_given(v->options, "until") && members == NULL)
         printf("\nWhat to do next: holdfast restore %s/" STORE_FILE " --database N --prefix TEXT\n",
                path_quote(v->rebuild.into).text);
@@ -270,7 +307,7 @@ static enum ctl_exit apply(struct recovery *v)
     return CTL_OK;
 }
 
-static enum ctl_exit recover(struct ctl *ctl)
+static enum ctl_exit recover(struct ctl *ctl, struct apply_mark *mark)
 {
     const struct command_line *o = ctl->options;
     struct recovery v = {
@@ -281,6 +318,7 @@ static enum ctl_exit recover(struct ctl *ctl)
     v.rebuild.forgets_users = option_given(o, "forget-users");
     v.rebuild.pauses = option_given(o, "paused");
     v.rebuild.was_paused = on_was_paused;
+    v.rebuild.mark = mark;
     v.all = calloc((size_t)ctl->argc, sizeof *v.all);
     progress_begin(&v.progress);
     enum ctl_exit status = v.all != NULL ? make_plan(&v, ctl->argc - 1, ctl->argv + 1) : ctl_failed(ctl, CLIENT_ENOMEM);
@@ -298,12 +336,17 @@ static enum ctl_exit recover(struct ctl *ctl)
     return status;
 }
 
+static enum ctl_exit recover_plan(struct ctl *ctl)
+{
+    return recover(ctl, NULL);
+}
+
 static enum ctl_exit recover_apply(struct ctl *ctl)
 {
     if (option_given(ctl->options, "clone") && option_given(ctl->options, "supersede"))
         return ctl_say(CTL_USAGE, "--clone and --supersede cannot be combined");
     return option_given(ctl->options, "into")
-               ? recover(ctl)
+               ? replay_guard_run(ctl, recover)
                : ctl_say(CTL_USAGE, "--into DIR is required: it names the new data directory");
 }
 
@@ -313,7 +356,7 @@ static enum ctl_exit recover_apply(struct ctl *ctl)
      .help = "Recover the state at exactly INDEX, or fail (default: use the entire log)."}
 
 static const struct ctl_verb plan_verb = {
-    .name = "plan", .usage = "COPY...", .args_min = 1, .args_max = INT_MAX, .run = recover,
+    .name = "plan", .usage = "COPY...", .args_min = 1, .args_max = INT_MAX, .run = recover_plan,
     .options = OPTIONS(OPTION_UNTIL),
     .help = {
         .summary = "Show what can be recovered",
@@ -337,6 +380,9 @@ static const struct ctl_verb apply_verb = {
          .help = "Create an unrelated cluster, for a rehearsal or for staging. A clone never stops the nodes of the "
                  "original, and clients do not prefer it."},
         OPTION_PAUSED,
+        {"omit-command", "LIST",
+         .help = "Leave out commands that no node can apply, and keep all other writes. LIST is a comma-separated "
+                 "list of INDEX:N, for command N of log entry INDEX."},
         {"forget-users", .help = "Discard all users and passwords, for when you can no longer log in."}),
     .help = {
         .summary = "Create the first node of a new cluster",

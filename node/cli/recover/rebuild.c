@@ -135,44 +135,56 @@ static bool store_ok(struct rebuild *b, const struct store *s, int rc)
     return rc == 0;
 }
 
-static int apply_entry(struct store *s, uint64_t index, const struct log_entry *e)
+static bool apply_batch(struct rebuild *b, struct store *s, uint64_t index, uint64_t term, struct bytes batch)
 {
     struct outcome_buf outcomes = {0};
-    enum store_applied applied;
-    if (e->type != LOG_COMMAND) { /* The old members are of no concern. */
-        store_skip(s, index, e->term);
-        return 0;
-    }
-    int rc = store_apply(s, index, e->term, e->blob->bytes + e->offset, e->len, &outcomes, &applied);
+    enum store_applied applied = STORE_APPLIED;
+    int rc = store_apply(s, index, term, batch.base, batch.len, &outcomes, &applied);
     outcome_buf_release(&outcomes);
     if (rc == 0 && store_dirty_bytes(s) > REBUILD_CACHE_BYTES)
         rc = store_flush_now(s);
-    return rc == 0 ? store_poll(s, 0) : rc;
+    return store_ok(b, s, rc == 0 ? store_poll(s, 0) : rc) &&
+           skips_check_order(&b->skips, index, batch, applied == STORE_OUT_OF_ORDER, b->error);
+}
+
+static bool apply_entry(struct rebuild *b, struct store *s, uint64_t index, const struct log_entry *e)
+{
+    struct buf scratch = {0};
+    struct bytes batch = bytes_at(e->blob->bytes + e->offset, e->type == LOG_COMMAND ? e->len : 0);
+    bool ok = skips_edit(&b->skips, index, &batch, &scratch, b->error);
+    if (ok && e->type == LOG_COMMAND)
+        ok = apply_batch(b, s, index, e->term, batch);
+    else if (ok)
+        store_skip(s, index, e->term); /* The old members are of no concern. */
+    buf_release(&scratch);
+    return ok;
 }
 
 static bool replay(struct rebuild *b, struct store *s)
 {
     const struct plan *p = b->plan;
-    int rc = 0;
+    bool ok = true;
     if (store_applied(s) > p->index) {
         snprintf(b->error, sizeof b->error,
                  "the state is at index %" PRIu64 ", after the planned index %" PRIu64 ": check the disk for errors",
                  store_applied(s), p->index);
         return false;
     }
-    for (uint64_t index = store_applied(s) + 1; rc == 0 && index <= p->index; index++) {
+    store_use_mark(s, b->mark);
+    for (uint64_t index = store_applied(s) + 1; ok && index <= p->index; index++) {
         struct log_entry e;
         if (p->log == NULL || log_read(p->log->log, index, &e) != 0) {
             snprintf(b->error, sizeof b->error, "entry %" PRIu64 " can no longer be read: check the disk for errors",
                      index);
             return false;
         }
-        rc = apply_entry(s, index, &e);
+        ok = apply_entry(b, s, index, &e);
         blob_unref(e.blob);
         if (index % REBUILD_PROGRESS_ENTRIES == 0)
             b->progress(b->ctx, index);
     }
-    return store_ok(b, s, rc);
+    store_use_mark(s, NULL);
+    return ok;
 }
 
 static bool refound(struct rebuild *b, struct store *s)

@@ -2,7 +2,7 @@
 #pragma once
 #include "node/server/member/join.h"
 #include "node/cli/recover/plan.h"
-#include "store/base/bytes.h"
+#include "node/cli/recover/skips.h"
 #include "node/cli/recover/successor.h"
 
 struct rebuild {
@@ -10,6 +10,8 @@ struct rebuild {
     const char *into; /* Empty, not there, or left by a rebuild that was broken off. */
     struct join join; /* node_id is the only voter, the other members are learners. cluster_id is filled in. */
     enum successor_kind successor;
+    struct skips skips;
+    struct apply_mark *mark; /* For the store. */
     bool forgets_users;
     bool pauses;                                                        /* All queues and schedules. */
     void (*was_paused)(void *ctx, bool is_schedule, struct bytes name); /* As in struct refound. */

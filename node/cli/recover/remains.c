@@ -136,6 +136,7 @@ static bool open_directory(struct remains *r, char error[256])
     r->is_in_use = rc == IO_UV_EBUSY;
     if (r->is_in_use)
         snprintf(error, 256, "the data directory is in use by a running node: stop the node first");
+    apply_failure_load(r->path, &r->failure);
     r->was_rejected = has_file(r, TURNED_AWAY_FILE) || has_file(r, DISPUTED_FILE);
     snprintf(r->state_path, sizeof r->state_path, "%s/%s", r->path,
              has_file(r, STORE_ACCEPTED) ? STORE_ACCEPTED : STORE_FILE);

@@ -1,6 +1,7 @@
 /* remains.h - what is left of one node: its data directory, or a backup. Only read, and held against a node's start
  * while it is open. */
 #pragma once
+#include "node/server/member/apply_watch.h"
 #include "raft/replica.h"
 #include "store/files/copy.h"
 #include <limits.h>
@@ -16,6 +17,7 @@ struct remains {
     uint64_t node_id;                                   /* 0: not known. */
     struct replica_member members[REPLICA_MEMBERS_MAX]; /* The last list in it. */
     size_t n_members;
+    struct apply_failure failure; /* The log entry that its node could not apply. */
 
     bool has_state; /* One that is whole. */
     char state_path[PATH_MAX], state_trouble[256];

@@ -62,6 +62,7 @@ static void on_die(void *ctx, enum node_exit status, const char *why)
     while (atomic_flag_test_and_set(&dying))
         pause();              /* A failing disk fails several threads at once. The first one ends the process. */
     log_set_level(LOG_ERROR); /* The loop thread may still run, and would log the lost connections after the cause. */
+    apply_watch_exiting(status == NODE_EXIT_INTERNAL);
     log_error("exiting immediately: %s", why);
     log_end();
     hang_up();
@@ -151,7 +152,7 @@ static void note_healing(struct node *n)
 static void note_catching_up(struct node *n)
 {
     struct replica_status s;
-    if (n->caught_up)
+    if (n->caught_up || apply_watch_failure(n->apply_watch)->n > 0)
         return;
     replica_status(n->cluster.replica, &s);
     n->caught_up = !s.awaits_state && s.leader != 0 && s.applied > 0 && s.behind <= REPLICA_CAUGHT_UP_ENTRIES;
@@ -345,6 +346,7 @@ static void note_promotion(struct node *n)
 static void on_housekeeping(uv_timer_t *h)
 {
     struct node *n = h->data;
+    replica_postpone(n->cluster.replica, apply_watch_poll(n->apply_watch));
     node_tick_saver(n);
     cluster_housekeep(&n->cluster);
     scrub_when_due(n);
@@ -574,6 +576,18 @@ static int open_cluster(struct node *n, const struct node_clients *clients, char
     return rc;
 }
 
+static int open_apply_watch(struct node *n, const struct node_clients *clients, char error[256])
+{
+    n->apply_watch =
+        apply_watch_open(n->config.data_dir, n->cluster.store, n->config.apply_timeout_ms, clients->restart);
+    if (n->apply_watch == NULL) {
+        snprintf(error, 256, "out of memory or threads");
+        return NODE_EXIT_INTERNAL;
+    }
+    replica_postpone(n->cluster.replica, apply_watch_poll(n->apply_watch));
+    return 0;
+}
+
 static void choose_proofs(struct links_options *o)
 {
     enum config_step tls = trust_peer_tls(), secret = trust_peer_secret();
@@ -654,6 +668,8 @@ int node_open(uv_loop_t *loop, const struct config *config, const struct node_cl
         rc = node_check_members(n, error);
     if (rc == 0)
         rc = node_load_protection(n, error);
+    if (rc == 0)
+        rc = open_apply_watch(n, clients, error);
     if (rc == 0) {
         bootstrap_remove_permit(&n->config);
         node_choose_place(n);
@@ -736,6 +752,7 @@ void node_close(struct node *n)
     cluster_close(&n->cluster); /* Joins the flusher, which may call store_notify() until then. */
     if (damaged)
         quarantine(n);
+    apply_watch_close(n->apply_watch);
     diskwatch_stop(n->diskwatch);
     io_uv_close(n->io);
     close_handles(n);

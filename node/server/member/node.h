@@ -1,5 +1,6 @@
 /* node.h - the daemon: where raft meets store, and what the rest of node/ may ask about both. Loop thread. */
 #pragma once
+#include "node/server/member/apply_watch.h"
 #include "node/server/member/protection.h"
 #include "node/server/requests/requests.h"
 #include "node/server/member/damage.h"
@@ -13,6 +14,7 @@ struct script_host;
 
 /* What the client side lends to the cluster side, for good. */
 struct node_clients {
+    void (*restart)(void); /* Executes the program again, on any thread, and does not return. */
     const struct conn_calls *conns;
     const struct script_host *scripts;
 };
@@ -110,6 +112,7 @@ struct node_status {
     bool draining;
     bool diverged; /* compare_is_in_doubt() */
     /* It has none, and gets one from another node: so far, and what stands in the way ("": nothing). */
+    struct apply_failure apply_failure;
     bool awaits_state;
     uint64_t awaits_from, awaits_bytes, awaits_of;
     char awaits_words[128];

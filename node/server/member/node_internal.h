@@ -65,6 +65,7 @@ struct node {
     struct node_client_frames client_frames;
     bool closing, links_closed;
 
+    struct apply_watch *apply_watch;
     struct diskwatch *diskwatch; /* NULL: none was asked for. */
     uv_work_t work;
     enum node_work working;

@@ -180,6 +180,7 @@ void node_status(const struct node *n, struct node_status *ret)
     ret->diverged = compare_is_in_doubt(&n->cluster.compare);
     ret->damaged = n->cluster.damaged;
     ret->damage = n->damage;
+    ret->apply_failure = *apply_watch_failure(n->apply_watch);
     ret->leader_changes = n->leaders.changes;
     ret->leaderless_ms = s.leader == 0 ? uv_now(n->loop) - n->watch.lost_ms : 0;
     fill_from_store(n, ret);

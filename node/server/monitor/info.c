@@ -658,6 +658,12 @@ static void put_storage(struct facts *f)
     say(f, "dirty_bytes:%" PRIu64, n->dirty_bytes);
     /** Size of the state file and its write-ahead log, as of the last flush. */
     say(f, "file_bytes:%" PRIu64, n->file_bytes);
+    char failure[APPLY_FAILURE_TEXT_BYTES];
+    bool is_stuck = apply_failure_blames_entry(&n->apply_failure);
+    /** Index of a log entry in which this node has crashed or hung, and which it has not applied since; or 0. */
+    say(f, "failed_entry_index:%" PRIu64, is_stuck ? n->apply_failure.mark.index : 0);
+    /** How that entry failed, with its command and user. */
+    say(f, "failed_entry:%s", is_stuck ? apply_failure_text(&n->apply_failure, failure) : "");
     /** 1 if `state.db` was deleted or moved while the node was running. */
     say(f, "state_file_lost:%d", node_lost_state_file(server_node(f->server)));
     /** Unix time of the last backup that this node knows of, or 0. */

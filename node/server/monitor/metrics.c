@@ -468,6 +468,9 @@ bool metrics_ready(const struct node_status *s, bool draining, char why[METRICS_
     else if (s->diverged)
         snprintf(why, METRICS_WHY_MAX,
                  "not ready: the states of the nodes differ, and no majority has confirmed this node's state");
+    else if (apply_failure_blames_entry(&s->apply_failure))
+        snprintf(why, METRICS_WHY_MAX, "not ready: this node has failed to apply log entry %" PRIu64,
+                 atomic_load(&s->apply_failure.mark.index));
     else if (s->disputed_by != 0)
         snprintf(why, METRICS_WHY_MAX, "not ready: node %" PRIu64 " reports this data directory as lost or rolled back",
                  s->disputed_by);

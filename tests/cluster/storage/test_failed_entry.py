@@ -1,0 +1,142 @@
+"""A log entry in which nodes crash or hang is reported, and a recovery gets past it. tests/support/buggy_ops.c has the bugs."""
+import os
+import re
+import signal
+import subprocess
+from typing import Any
+
+from cli import holdfast
+from cluster import BUILD, HOLDFASTD, Cluster, Node, die_with_parent, expect, free_ports, wait_for
+from levels import wait_level
+from recovery import kill_all, recovered
+from wire import Wire
+
+
+class BuggyNode(Node):
+    has_bug = True
+
+    def arguments(self, **settings: Any) -> list[str]:
+        return [BUILD + "/buggy_holdfastd" if word == HOLDFASTD and self.has_bug else word for word in super().arguments(**settings)]
+
+
+class BuggyCluster(Cluster):
+    def __init__(self, n: int, **settings: Any) -> None:
+        super().__init__(n, {"ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":handle_segv=0"}, segment_bytes="64k", **settings)
+
+    def make_nodes(self, n: int) -> list[Node]:
+        return [BuggyNode(self, i + 1, *free_ports(2)) for i in range(n)]
+
+    def restart_failed(self) -> None:
+        """As systemd does."""
+        for node in self.nodes:
+            if node.process is not None and not node.alive():
+                node.wait_exit()
+                node.start()
+
+    def wait_status(self, pattern: str) -> "re.Match[str]":
+        def found() -> "re.Match[str] | None":
+            self.restart_failed()
+            return re.search(pattern, " ".join(holdfast(self, "--timeout", 1, "status", status=None).split()))
+
+        return wait_for(found, 30, "the status to match " + pattern)
+
+
+def send_bug(w: Wire, key: str) -> None:
+    """Between two other writes, in one entry."""
+    w.sock.sendall(b"INCR before\r\nAPPEND %s x\r\nINCR after\r\n" % key.encode())
+
+
+def buggy_recovery(c: Cluster) -> str:
+    """Returns the commands that it advises to omit."""
+    command = [BUILD + "/buggy_holdfast", "recover", "apply", *(n.dir for n in c.nodes), "--into", c.dir + "/attempt"]
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, preexec_fn=die_with_parent,
+                          env=dict(os.environ, **c.environment)) as process:
+        advice = next(line for line in process.stderr or () if "--omit-command" in line)
+        if "keep waiting" in advice:
+            process.kill()
+        else:
+            expect(process.wait() == 8, "the exit status")
+    return advice.split()[-1]
+
+
+def get_past(n_nodes: int, key: str, verb: str, **settings: Any) -> None:
+    with BuggyCluster(n_nodes, **settings) as c:
+        node = wait_level(c)
+        node.call("ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all")
+        node.call("SET", "acknowledged", 1)
+        with node.wire() as w:
+            w.call("AUTH", "app", "secret")
+            send_bug(w, key)
+            found = c.wait_status(verb + r" while applying log entry (\d+), command 2 \(APPEND by user 'app'\)")
+        c.end_processes()
+        expect(any(found[0] in n.log_text() for n in c.nodes), "no log names the entry")
+        dirs = [n.dir for n in c.nodes]
+        holdfast(c, "recover", "plan", *dirs, says=found[0])
+        expect(buggy_recovery(c) == found[1] + ":2", "the advice names another command")
+        (new,), said = recovered(c, *dirs, "--omit-command", found[1] + ":2")
+        expect(said["complete"] and new.call("MGET", "acknowledged", "before", key, "after") == [b"1", b"1", None, b"1"], "%s", said)
+
+
+def test_a_failed_assertion_on_three_nodes() -> None:
+    get_past(3, "bug:abort", "crashed")
+
+
+def test_a_segmentation_fault() -> None:
+    get_past(1, "bug:fault", "crashed")
+
+
+def test_the_oom_killer() -> None:
+    get_past(1, "bug:kill", "was killed")
+
+
+def test_a_failed_allocation() -> None:
+    get_past(1, "bug:memory", "ran out of memory")
+
+
+def test_a_hang() -> None:
+    get_past(1, "bug:hang", "hung", apply_timeout_ms=1000)
+
+
+def test_a_minority_applies_the_entry_and_continues() -> None:
+    c = BuggyCluster(3)
+    healthy, *others = c.nodes
+    healthy.has_bug = False
+    with c:
+        holdfast(c, "leader", "transfer", "n1")
+        with healthy.wire() as w:
+            send_bug(w, "bug:kill")
+            index = c.wait_status(r"n2 was killed while applying log entry (\d+).* n3 was killed")[1]
+        wait_for(lambda: healthy.call("SET", "later", 1), 20, "a later write")
+        healthy.kill(signal.SIGTERM)
+        c.end_processes()
+        for new_id, sources, value in ((7, c.nodes, b"x"), (8, others, None)):
+            (new,), _ = recovered(c, *(n.dir for n in sources), "--omit-command", index + ":2", ids=(new_id,))
+            expect(new.call("MGET", "before", "bug:kill", "after", "later") == [b"1", value, b"1", b"1"], "a write is lost")
+            new.kill()
+
+
+def test_a_corrected_version_needs_no_recovery() -> None:
+    with BuggyCluster(1) as c:
+        node = c.nodes[0]
+        with node.wire() as w:
+            send_bug(w, "bug:kill")
+            c.wait_status("was killed while applying")
+        c.end_processes()
+        node.has_bug = False
+        node.start()
+        holdfast(c, "status", "--wait", "2m")
+        expect(node.call("GET", "bug:kill") == b"x" and node.info()["failed_entry_index"] == "0", "the entry was not applied")
+
+
+def test_omissions_that_are_rejected() -> None:
+    with Cluster(1, segment_bytes="64k") as c:
+        node = wait_level(c)
+        holdfast(c, "backup", "b.db")
+        node.call("EVAL", "for i = 1, 20000 do redis.call('INCR', 'heavy') end", 0)  # Its batch is cut short.
+        index = node.info()["applied_index"]
+        node.call("SET", "later", 1)
+        kill_all(c)
+        os.remove(node.dir + "/state.db")
+        for value, status, message in ((index, 2, "expected up to"), ("1:1,", 2, "expected up to"), ("999:1", 2, "the copies end"),
+                                       (index + ":2", 7, "has no command 2"), (index + ":1", 7, "would lose log entry")):
+            holdfast(c, "recover", "apply", node.dir, "b.db", "--into", "new", "--omit-command", value, status=status, says=message)
