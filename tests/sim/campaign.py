@@ -22,7 +22,8 @@ TELL_S = 60
 # A call each, in turn. A quarter has --operators; what clients may ask with --anything takes three times as long.
 MIXTURE = ["--operators", "", "--lose-pages", "", "--operators", "", "--strangers", "", "--operators", "",
            "", "--anything", "--operators", "", "--lose-pages", "", "--operators", "", "--strangers", "",
-           "--jobs", "--jobs --operators", "--jobs", "--jobs --lose-pages"]
+           "--jobs", "--jobs --operators", "--jobs", "--jobs --lose-pages",
+           "--lose-logs", "--lose-logs --operators", "--lose-logs --jobs"]
 
 
 class Campaign:

@@ -8,6 +8,7 @@
  *   - a leader's clock never goes back within its term;
  *   - an entry is answered in the same way on every node, and again when a node starts from an older state. */
 #include "tests/sim/checks.h"
+#include "tests/sim/lost_logs.h"
 #include "tests/sim/members.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/peek.h"
@@ -239,6 +240,7 @@ void checks_node(int i)
     if (each[i].life != nodes[i].life)
         forget(i);
     check_log(i);
+    lost_logs_check(i);
     check_vote(i);
     check_leader(i);
     check_leader_clock(i);

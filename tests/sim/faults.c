@@ -2,6 +2,7 @@
  * nothing else shows other things than one that meets everything now and then. */
 #include "tests/sim/faults.h"
 #include "tests/sim/clients.h"
+#include "tests/sim/lost_logs.h"
 #include "tests/sim/members.h"
 #include "tests/sim/net.h"
 #include "tests/sim/nodes.h"
@@ -51,6 +52,7 @@ enum fault_kind {
     FAULT_LOSE_DISK,
     FAULT_OLD_DISK,
     FAULT_LOSE_PAGE,
+    FAULT_LOSE_LOG,
     FAULT_AT_CHANGES, /* Who changes the members loses power, or is cut off, in the middle of it. */
     FAULT_ABANDONED_TRANSFERS,
     FAULT_KINDS
@@ -116,6 +118,7 @@ static const struct {
     [FAULT_LOSE_DISK] = {"lost disk", 0, 4000},
     [FAULT_OLD_DISK] = {"disk as it was", 0, 2000},
     [FAULT_LOSE_PAGE] = {"lost page of the state", 0, 0},
+    [FAULT_LOSE_LOG] = {"damaged log", 0, 500},
     [FAULT_AT_CHANGES] = {"trouble at changes of members", 0, 3000},
     [FAULT_ABANDONED_TRANSFERS] = {"slow commits and abandoned transfers", 0, 3000},
 };
@@ -430,6 +433,9 @@ static void happen_to(const struct fault *f, struct sim_node *n)
     case FAULT_LOSE_PAGE:
         node_lose_page(n->index, f->what);
         break;
+    case FAULT_LOSE_LOG:
+        lost_logs_damage(n->index, f->for_us);
+        break;
     case FAULT_AT_CHANGES:
         trouble_until_us = world.now_us + f->for_us;
         trouble = f;
@@ -570,6 +576,15 @@ static void draw_up_lost_pages(const struct fault_options *o)
     }
 }
 
+static void draw_up_lost_logs(const struct fault_options *o)
+{
+    for (uint64_t at = 600000; n_faults < FAULTS_MAX && at < o->until_us; n_faults++) {
+        schedule[n_faults] = (struct fault){.at_us = at, .kind = FAULT_LOSE_LOG, .whom = chance(CHANCE_LOGS) >> 16};
+        schedule[n_faults].for_us = between(CHANCE_LOGS, 1000, kinds[FAULT_LOSE_LOG].for_ms * 1000);
+        at += between(CHANCE_LOGS, 200000, 2500000);
+    }
+}
+
 static void draw_up_transfers(const struct fault_options *o)
 {
     for (uint64_t at = 800000; n_faults < FAULTS_MAX && at < o->until_us; n_faults++) {
@@ -596,6 +611,8 @@ void faults_begin(const struct fault_options *o)
         draw_up_operators(o);
     if (profile.pages_lost)
         draw_up_lost_pages(o);
+    if (profile.logs_lost)
+        draw_up_lost_logs(o);
     if (some != OUSTED_KINDS && some != CONTRIVED_KINDS && percent(CHANCE_TRANSFERS, TRANSFERS_PERCENT))
         draw_up_transfers(o);
     for (size_t i = 0; i < n_faults; i++)
@@ -631,6 +648,7 @@ void faults_cease(void)
     ceased = true;
     operators_cease();
     transfers_cease();
+    lost_logs_cease();
     profile.late_percent = profile.disk_slow_percent = 0; /* So that nobody loses his office without a cause. */
     net_heal();
     for (int i = 0; i < n_nodes; i++) {

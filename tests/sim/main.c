@@ -33,6 +33,7 @@ static const char usage[] =
     "  --twice       run every seed twice: both must go the same way\n"
     "  --operators   in every run the members change, not only in some\n"
     "  --lose-pages  pages of state files turn into zeros, and nodes heal\n"
+    "  --lose-logs   logs lose fsynced entries, and nodes repair them; overrides --lose-pages\n"
     "  --revoke      in every run users are revoked while they wait\n"
     "  --crowd       in every run all clients queue for one lock, or all use lists\n"
     "  --types       in every run all clients use sets, sorted sets or streams\n"
@@ -141,6 +142,7 @@ enum {
     OPT_TWICE,
     OPT_OPERATORS,
     OPT_LOSE_PAGES,
+    OPT_LOSE_LOGS,
     OPT_STRANGERS,
     OPT_ANYTHING,
     OPT_CROWD,
@@ -160,6 +162,7 @@ static const struct option long_options[] = {{"seeds", required_argument, NULL, 
                                              {"twice", no_argument, NULL, OPT_TWICE},
                                              {"operators", no_argument, NULL, OPT_OPERATORS},
                                              {"lose-pages", no_argument, NULL, OPT_LOSE_PAGES},
+                                             {"lose-logs", no_argument, NULL, OPT_LOSE_LOGS},
                                              {"strangers", no_argument, NULL, OPT_STRANGERS},
                                              {"anything", no_argument, NULL, OPT_ANYTHING},
                                              {"shrink", no_argument, NULL, OPT_SHRINK},
@@ -203,6 +206,10 @@ static void take_option(int opt, struct wishes *w)
     case OPT_OPERATORS:
         options.operators = true;
         remember("--operators", "");
+        break;
+    case OPT_LOSE_LOGS:
+        options.lose_logs = true;
+        remember("--lose-logs", "");
         break;
     case OPT_LOSE_PAGES:
         options.lose_pages = true;

@@ -39,6 +39,7 @@ struct profile {
     bool jobs;                             /* All clients use queues, workflows or schedules. Set by the run. */
     bool anything;                         /* Clients ask for all there is. Set by the run. */
     bool pages_lost;                       /* Pages of state files turn into zeros. Set by the run. */
+    bool logs_lost;                        /* Logs lose fsynced entries. Set by the run. */
     bool scenarios;                        /* They replace the schedule of faults. Set by scenarios_draw(). */
     const struct workload *workload;       /* Of all clients; NULL: they are drawn. Set by the run. */
     size_t voters_min;                     /* Operators leave so many, */

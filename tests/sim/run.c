@@ -2,6 +2,7 @@
 #include "tests/sim/run.h"
 #include "tests/sim/checks.h"
 #include "tests/sim/clients.h"
+#include "tests/sim/lost_logs.h"
 #include "tests/sim/members.h"
 #include "tests/sim/net.h"
 #include "tests/sim/nodes.h"
@@ -75,6 +76,7 @@ static void judge(void)
     checks_remember_applied();
     run_for(1000);
     checks_all_caught_up();
+    lost_logs_finish();
     if (profile.operators)
         members_finish();
     clients_finish();
@@ -114,6 +116,12 @@ uint64_t run_seed(uint64_t seed, const struct run_options *o)
     profile.workload = o->workload;
     if (o->lose_pages) /* What one node has lost may be with one that stays down or loses all, and with nobody else. */
         profile.minority_stays_down = profile.disks_lost = false;
+    profile.logs_lost = o->lose_logs;
+    if (o->lose_logs) { /* If nobody else had the lost entries, only an intact majority can elect a leader. */
+        profile.minority_stays_down = profile.disks_lost = profile.pages_lost = false;
+        profile.voters_min = profile.voters_min > 3 ? profile.voters_min : 3;
+    }
+    lost_logs_begin();
     wall_begin(o->fault_ms);
     checks_begin();
     members_begin();

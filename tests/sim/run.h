@@ -5,6 +5,7 @@
 struct run_options {
     uint64_t fault_ms;               /* How long faults may begin; then healing and judging take 15 s more. */
     bool operators;                  /* In every run. */
+    bool lose_logs;                  /* See lost_logs.h. */
     bool lose_pages;                 /* Of the nodes' state files, which then heal. */
     bool strangers;                  /* Speak to the nodes. */
     bool anything;                   /* In every run. */

@@ -30,6 +30,7 @@ enum stream {
     CHANCE_EPHEMERAL,
     CHANCE_WALL,
     CHANCE_SCENARIOS,
+    CHANCE_LOGS,
     CHANCE_STREAMS
 };
 uint64_t chance(enum stream s);

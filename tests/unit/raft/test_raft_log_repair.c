@@ -1,0 +1,268 @@
+/* test_raft_log_repair.c - a log that loses fsynced entries keeps its intact part and remembers what it has lost. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+#include "raft/io/le.h"
+#include "raft/log/log_internal.h"
+#include "tests/support/fakedisk.h"
+#include <string.h>
+
+#define TERM 5
+#define LAST 12 /* Three segments of four entries. */
+#define PAYLOAD_BYTES 900
+#define OLDEST "log-0000000000000001"
+#define MIDDLE "log-0000000000000002"
+#define NEWEST "log-0000000000000003"
+
+struct fixture {
+    struct fakedisk *disk;
+    struct log_options options;
+    struct log *log;
+    char error[256];
+};
+
+static void on_durable(void *ctx, uint64_t index, uint64_t term)
+{
+    (void)ctx, (void)index, (void)term;
+}
+
+static void on_failed(void *ctx, const char *why)
+{
+    (void)ctx;
+    fail_msg("%s", why);
+}
+
+static int try_open(struct fixture *f)
+{
+    return log_open(fakedisk_io(f->disk), &f->options, f->error, &f->log);
+}
+
+static void expect_open(struct fixture *f, uint64_t last, uint64_t lost)
+{
+    assert_int_equal(try_open(f), 0);
+    assert_null(log_check_invariants(f->log));
+    assert_int_equal(log_last(f->log), last);
+    assert_int_equal(log_lost(f->log).index, lost);
+}
+
+static void stop(struct fixture *f, void (*how)(struct fakedisk *))
+{
+    fakedisk_power_off(f->disk);
+    log_close(f->log);
+    f->log = NULL;
+    how(f->disk);
+}
+
+static void append(struct fixture *f, uint64_t first, uint64_t last, uint64_t term)
+{
+    static const uint8_t payload[PAYLOAD_BYTES];
+    struct log_entry e = {term, LOG_COMMAND, blob_copy(payload, sizeof payload), 0, sizeof payload};
+    for (uint64_t index = first; index <= last; index++) {
+        assert_int_equal(log_append(f->log, index, &e, 1), 0);
+        fakedisk_run_all(f->disk);
+    }
+    blob_unref(e.blob);
+}
+
+static uint8_t *bytes_of(struct fixture *f, const char *name)
+{
+    size_t len;
+    uint8_t *bytes = fakedisk_bytes(f->disk, name, &len);
+    assert_non_null(bytes);
+    return bytes;
+}
+
+static void flip_record(struct fixture *f, const char *name, size_t place)
+{
+    bytes_of(f, name)[SEGMENT_HEADER_BYTES + place * record_bytes(PAYLOAD_BYTES)] ^= 1;
+}
+
+static int setup(void **state)
+{
+    struct fixture *f = *state = test_calloc(1, sizeof *f);
+    f->disk = fakedisk_new(1);
+    f->options =
+        (struct log_options){.node_id = 1, .has_peers = true, .on_durable = on_durable, .on_failed = on_failed};
+    expect_open(f, 0, 0);
+    assert_int_equal(log_set_vote(f->log, TERM, 2), 0);
+    append(f, 1, LAST, TERM);
+    stop(f, fakedisk_kill);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct fixture *f = *state;
+    stop(f, fakedisk_kill);
+    fakedisk_free(f->disk);
+    test_free(f);
+    return 0;
+}
+
+static void loss_lasts_until_the_entries_are_back(void **state)
+{
+    struct fixture *f = *state;
+    fakedisk_remove(f->disk, NEWEST);
+    expect_open(f, 8, LAST);
+    assert_int_equal(log_term(f->log), TERM + 1);
+    append(f, 9, 10, TERM);
+    stop(f, fakedisk_kill);
+    flip_record(f, NEWEST, 1); /* A second loss does not lower the first. */
+    expect_open(f, 9, LAST);
+    assert_int_equal(le32_get(bytes_of(f, META_NAME) + 4), META_VERSION_LOST);
+    append(f, 10, LAST, TERM);
+    assert_int_equal(log_lost(f->log).term, 0);
+    assert_int_equal(le32_get(bytes_of(f, META_NAME) + 4), META_VERSION);
+}
+
+static void later_term_supersedes_the_loss(void **state)
+{
+    struct fixture *f = *state;
+    fakedisk_remove(f->disk, MIDDLE);
+    expect_open(f, 4, LAST);
+    bytes_of(f, "damaged-" NEWEST);
+    append(f, 5, 5, TERM + 1);
+    stop(f, fakedisk_crash);
+    expect_open(f, 5, 0);
+}
+
+static void truncation_is_no_loss(void **state)
+{
+    struct fixture *f = *state;
+    expect_open(f, LAST, 0);
+    append(f, 1, 1, TERM - 1);
+    stop(f, fakedisk_crash);
+    expect_open(f, 1, 0);
+}
+
+static void damage_before_the_state_is_no_loss(void **state)
+{
+    struct fixture *f = *state;
+    f->options.has_peers = false;
+    f->options.applied = (struct log_id){TERM, 6};
+    flip_record(f, OLDEST, 2);
+    expect_open(f, LAST, 0);
+    assert_int_equal(log_first(f->log), 5);
+    assert_int_equal(log_vote(f->log), 2);
+}
+
+static void lost_first_segment_is_no_compaction(void **state)
+{
+    struct fixture *f = *state;
+    expect_open(f, LAST, 0);
+    log_cut(f->log, 4);
+    fakedisk_run_all(f->disk);
+    stop(f, fakedisk_crash);
+    expect_open(f, LAST, 0);
+    stop(f, fakedisk_kill);
+    fakedisk_remove(f->disk, MIDDLE);
+    expect_open(f, 0, LAST);
+}
+
+static void records_after_a_stale_watermark_count(void **state)
+{
+    struct fixture *f = *state;
+    uint8_t stale[FAKEDISK_SECTOR];
+    expect_open(f, LAST, 0);
+    memcpy(stale, bytes_of(f, WATERMARK_NAME), sizeof stale);
+    append(f, LAST + 1, LAST + 6, TERM);
+    stop(f, fakedisk_kill);
+    memcpy(bytes_of(f, WATERMARK_NAME), stale, sizeof stale);
+    flip_record(f, MIDDLE, 1);
+    expect_open(f, 5, LAST + 6);
+}
+
+static void loss_without_a_watermark_covers_the_whole_term(void **state)
+{
+    struct fixture *f = *state;
+    fakedisk_remove(f->disk, WATERMARK_NAME);
+    flip_record(f, NEWEST, 1);
+    expect_open(f, 9, LOG_INDEX_UNKNOWN);
+    assert_int_equal(log_lost(f->log).term, TERM);
+}
+
+static void polling_makes_the_watermark_durable(void **state)
+{
+    struct fixture *f = *state;
+    struct watermark_state found;
+    for (uint64_t last = LAST; last < LAST + 20; last++) {
+        expect_open(f, last, 0);
+        uint64_t incarnation = log_incarnation(f->log);
+        append(f, last + 1, last + 1, TERM);
+        log_poll(f->log);
+        fakedisk_run_all(f->disk);
+        stop(f, fakedisk_crash);
+        assert_int_equal(watermark_read(fakedisk_io(f->disk), incarnation, &found), 0);
+        assert_int_equal(found.last.index, last + 1);
+    }
+}
+
+static void repair_survives_a_power_failure_at_every_call(void **state)
+{
+    struct fixture *f = *state, copy = *f;
+    flip_record(f, MIDDLE, 1);
+    for (int call = 0, rc = -1; rc != 0; call++) {
+        copy.disk = fakedisk_clone(f->disk);
+        fakedisk_fail_at(copy.disk, fakedisk_calls(copy.disk) + (uint64_t)call, FAKEDISK_POWER);
+        rc = try_open(&copy);
+        stop(&copy, fakedisk_crash);
+        expect_open(&copy, 5, LAST);
+        stop(&copy, fakedisk_kill);
+        fakedisk_free(copy.disk);
+    }
+}
+
+static void node_without_peers_changes_nothing(void **state)
+{
+    struct fixture *f = *state;
+    uint64_t calls = fakedisk_calls(f->disk);
+    f->options.has_peers = false;
+    flip_record(f, NEWEST, 3);
+    assert_int_equal(try_open(f), LOG_ECORRUPT);
+    assert_int_equal(fakedisk_calls(f->disk), calls);
+}
+
+static void older_meta_is_rejected(void **state)
+{
+    struct fixture *f = *state;
+    uint8_t older[2 * META_SLOT_BYTES];
+    expect_open(f, LAST, 0);
+    memcpy(older, bytes_of(f, META_NAME), sizeof older);
+    assert_int_equal(log_set_vote(f->log, TERM + 1, 3), 0);
+    stop(f, fakedisk_kill);
+    memcpy(bytes_of(f, META_NAME), older, sizeof older);
+    assert_int_equal(try_open(f), LOG_ECORRUPT);
+    assert_non_null(strstr(f->error, "older copy"));
+}
+
+static void decreasing_term_is_corruption(void **state)
+{
+    struct fixture *f = *state;
+    expect_open(f, LAST, 0);
+    append(f, LAST + 1, LAST + 1, TERM - 1);
+    stop(f, fakedisk_kill);
+    f->options.has_peers = false;
+    assert_int_equal(try_open(f), LOG_ECORRUPT);
+    assert_non_null(strstr(f->error, "index 13 of term 4 follows index 12 of term 5"));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(loss_lasts_until_the_entries_are_back, setup, teardown),
+        cmocka_unit_test_setup_teardown(later_term_supersedes_the_loss, setup, teardown),
+        cmocka_unit_test_setup_teardown(truncation_is_no_loss, setup, teardown),
+        cmocka_unit_test_setup_teardown(damage_before_the_state_is_no_loss, setup, teardown),
+        cmocka_unit_test_setup_teardown(lost_first_segment_is_no_compaction, setup, teardown),
+        cmocka_unit_test_setup_teardown(records_after_a_stale_watermark_count, setup, teardown),
+        cmocka_unit_test_setup_teardown(loss_without_a_watermark_covers_the_whole_term, setup, teardown),
+        cmocka_unit_test_setup_teardown(polling_makes_the_watermark_durable, setup, teardown),
+        cmocka_unit_test_setup_teardown(repair_survives_a_power_failure_at_every_call, setup, teardown),
+        cmocka_unit_test_setup_teardown(node_without_peers_changes_nothing, setup, teardown),
+        cmocka_unit_test_setup_teardown(older_meta_is_rejected, setup, teardown),
+        cmocka_unit_test_setup_teardown(decreasing_term_is_corruption, setup, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
