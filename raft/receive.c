@@ -148,10 +148,10 @@ static void receive_append(struct replica *r, uint64_t from, const uint8_t *payl
     blob_unref(blob);
 }
 
-/* All that a node without its state ever sends. It is there, but neither votes nor acknowledges. */
-static bool takes_no_part(uint8_t kind)
+/* Frames that show that the link works in both directions, and that the sender takes part in replication. */
+static bool is_reply(uint8_t kind)
 {
-    return kind == FRAME_STATE_WANTED || kind == FRAME_STATE_ANSWER || kind == FRAME_SNAPSHOT_ACK;
+    return kind == FRAME_APPEND_RESULT || kind == FRAME_VOTE_RESULT || kind == FRAME_PROBE_ACK;
 }
 
 /* Frames that would make this node count in a majority: in an election, a commit or a read. */
@@ -168,7 +168,7 @@ void replica_receive(struct replica *r, uint64_t from, uint8_t kind, const uint8
     struct frame_wanted wanted;
     if (r->failed || !r->opened || (r->rejections.disputed_by != 0 && counts_us(kind)))
         return;
-    if (!takes_no_part(kind))
+    if (is_reply(kind))
         replica_heard(r, from);
     if (r->fetch.awaiting) {
         state_fetch_receive(r, from, kind, payload, len);
