@@ -5,6 +5,7 @@
 #include "node/health/failed_entry.h"
 #include "node/health/health.h"
 #include "node/health/moved.h"
+#include "node/health/near_limits.h"
 #include "node/health/readiness.h"
 #include "node/health/two_clusters.h"
 #include <inttypes.h>
@@ -667,6 +668,7 @@ void report_judge(struct report *r)
     judge_protection(r);
     judge_clocks(r);
     expiry_judge(r);
+    near_limits_judge(r);
     judge_split(r);
     judge_change(r);
     two_clusters_judge(r);
