@@ -22,6 +22,13 @@ support(test_raft_rejections ${CMAKE_CURRENT_SOURCE_DIR}/support/fakedisk.c ${CM
 support(test_node_reads ${CMAKE_CURRENT_SOURCE_DIR}/support/requests_fixture.c)
 support(test_node_requests ${CMAKE_CURRENT_SOURCE_DIR}/support/requests_fixture.c)
 
+# The programs with commands that crash or hang (support/buggy_ops.c).
+add_executable(buggy_holdfastd ../node/server/main.c support/buggy_ops.c)
+target_link_libraries(buggy_holdfastd hf_node_server -Wl,--wrap=family_run)
+add_executable(buggy_holdfast ../node/cli/main.c support/buggy_ops.c)
+target_link_libraries(buggy_holdfast hf_node_cli -Wl,--wrap=family_run)
+set_target_properties(buggy_holdfastd buggy_holdfast PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+
 # The simulator: a whole cluster in one process, on virtual time, from one seed. The calls to files that store/ makes
 # itself are led to the simulated disks.
 file(GLOB_RECURSE SIM_SOURCES CONFIGURE_DEPENDS sim/*.c)
