@@ -520,7 +520,7 @@ def test_failed_starts_slow() -> None:
     with Machines("n1") as m:
         m.run("holdfast setup create cluster n1")
         install(m, "n1")
-        m.on("n1", "holdfast setup stop; mkdir /tmp/log; mv /var/lib/holdfast/log-* /tmp/log/")
+        m.on("n1", "holdfast setup stop; mkdir /tmp/log; mv /var/lib/holdfast/meta /tmp/log/")
         m.on("n1", "holdfast setup start", NO, "cannot start with data_dir")
         m.on("n1", "mv /tmp/log/* /var/lib/holdfast/; HOLDFAST_NODE_ID=9 HOLDFAST_NODES=n9 holdfast setup start", says="is serving clients")
 
