@@ -24,6 +24,7 @@
 #include "store/coordination/users.h"
 #include "store/coordination/wakeup.h"
 #include "store/script/script.h"
+#include "store/context/footprint.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -33,6 +34,7 @@
 #define STORE_PAUSE_BUDGETS 3      /* An entry that took so many times its work budget is followed by a pause, */
 #define STORE_PAUSE_MS_A_BUDGET 20 /* which lasts about as long as the entry did. */
 #define STORE_PAUSE_MS_MAX 500
+#define STORE_ENTRY_BYTES_MAX (16u << 20) /* A batch is cut when its footprints and replies exceed its size by this. */
 #define STORE_PREFETCH_KEY_BYTES 128
 #define STORE_ROW_PAGES_BYTES (2u * 4096) /* The one with the row, and those above it that others share. */
 
@@ -418,11 +420,12 @@ static void note_replay_work(struct store *s, const struct batch_header *h, uint
         lag_add(&s->lag, us - h->n < UINT32_MAX ? (uint32_t)(us - h->n) : UINT32_MAX, 0);
 }
 
-/* Returns the work that it took. */
-static uint64_t run_command(struct store *s, struct family *f)
+/* Runs s->command, which was decoded from len bytes. Returns its work, and adds its footprint and reply to *bytes. */
+static uint64_t run_command(struct store *s, struct family *f, size_t len, size_t *bytes)
 {
     uint64_t before = f->work.done;
     size_t at = f->out->len;
+    footprint_begin(f, len);
     f->grown = 0;
     f->cost = 0;
     f->work.limit = f->level >= LEVEL_THIRD ? before + WORK_COMMAND_MAX : 0;
@@ -430,8 +433,12 @@ static uint64_t run_command(struct store *s, struct family *f)
         family_run(f, &s->command);
     if (op_is(s->command.op, TRAIT_USERS))
         store_checkpoint_calmly(s); /* A node that starts goes by its file until it has heard from a leader. */
-    if (wait_has_ready(&s->ready))
+    *bytes += rows_footprint(f->rows) + f->out->len - at;
+    if (wait_has_ready(&s->ready)) {
+        footprint_begin(f, len);
         wait_serve(f);
+        *bytes += rows_footprint(f->rows);
+    }
     work_add(&f->work, (f->out->len - at) / WORK_BYTES_A_UNIT);
     return f->work.done - before;
 }
@@ -458,6 +465,7 @@ static int run_commands(struct store *s, const uint8_t *batch, size_t len, const
     }
     bool has_budget = h->work_budget != 0 && h->node != 0 && f.level >= LEVEL_THIRD;
     bool is_paused = has_budget && s->clock_ms < heavy_pause_end_ms(s);
+    size_t bytes = 0, bytes_max = f.level >= LEVEL_FOURTH ? len + STORE_ENTRY_BYTES_MAX : SIZE_MAX;
     size_t at = BATCH_HEADER_BYTES, used;
     for (uint32_t i = 0; i < h->n; i++, at += used) {
         if (i % STORE_PREFETCH == 0)
@@ -469,8 +477,8 @@ static int run_commands(struct store *s, const uint8_t *batch, size_t len, const
             cut_batch(s, h, 0, out);
             break;
         }
-        uint64_t work = run_command(s, &f);
-        if (has_budget && f.work.done > h->work_budget) {
+        uint64_t work = run_command(s, &f, used, &bytes);
+        if (has_budget && (f.work.done > h->work_budget || bytes > bytes_max)) {
             cut_batch(s, h, work, out);
             break;
         }

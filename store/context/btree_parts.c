@@ -7,6 +7,7 @@
 #include "store/base/buf.h"
 #include "store/base/little.h"
 #include "store/context/parts.h"
+#include "store/context/footprint.h"
 #include <stdlib.h>
 
 #define TRASH_HEAD_BYTES 24
@@ -95,7 +96,7 @@ static void save(struct walk *w, struct bytes key)
 static void discard(struct walk *w)
 {
     uint8_t key[8];
-    if (!delete_some(w, PARTS_AT_ONCE)) {
+    if (!delete_some(w, footprint_is_tight(w->f) ? 0 : PARTS_AT_ONCE)) {
         little_put_u64(key, parts_new_id(w->f));
         save(w, bytes_at(key, sizeof key));
     }
@@ -153,7 +154,7 @@ void btree_parts_copy(struct family *f, uint64_t id, uint64_t to)
     struct walk w = walk_of(f, id);
     uint64_t number;
     push_roots(&w);
-    for (const struct row *row; (row = walk_next(&w, &number)) != NULL;)
+    for (const struct row *row; footprint_may_continue(f) && (row = walk_next(&w, &number)) != NULL;)
         parts_put(f, to, number, family_value(row));
     free(w.base);
 }

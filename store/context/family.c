@@ -8,6 +8,7 @@
 #include "store/context/parts.h"
 #include "store/context/session_keys.h"
 #include "store/rows/due.h"
+#include "store/context/footprint.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -92,12 +93,10 @@ static void family_run_checked(struct family *f, const struct command *c)
         family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
     else if (!family_kind_fits(f, op, c))
         return;
-    else if (!op_row_answers_values(op, c->flags))
-        op->run(f, c);
-    else if (f->out->len > FAMILY_BATCH_BYTES_MAX)
+    else if (op_row_answers_values(op, c->flags) && f->out->len > FAMILY_BATCH_BYTES_MAX)
         family_refuse(f, REFUSAL_BATCH_TOO_LARGE);
-    else if (!op_row_is(op, TRAIT_READS)) /* One value at most. */
-        op->run(f, c);
+    else if (!op_row_is(op, TRAIT_READS))
+        footprint_run(f, op, c);
     else
         family_run_bounded(f, c, op->run);
 }
@@ -435,6 +434,8 @@ void family_keeps_release(struct family_keeps *k)
 bool family_may_grow(struct family *f, size_t bytes)
 {
     const size_t max = FAMILY_GROWN_VALUES_MAX * f->value_bytes_max;
+    if (f->level >= LEVEL_FOURTH)
+        return footprint_admit(f, bytes);
     if (f->grown > max) {
         family_refuse_past(f, REFUSAL_GROWN_TOO_LARGE, max);
         return false;

@@ -83,6 +83,8 @@ struct family {
     struct wait_ready *ready;           /* NULL: a read, which changes no list. */
     unsigned depth;                     /* How many commands this one is nested in. */
     size_t grown;                       /* Bytes that the commands of this one made of few: see family_may_grow(). */
+    size_t footprint_max;               /* footprint.h; 0: no limit. */
+    bool must_roll_back;                /* The limit was exceeded after the current savepoint. */
     uint64_t cost;                      /* What the commands and scripts of this one have taken so far: see cost.h. */
     struct work work;                   /* What the command has actually done so far. */
     bool at_once; /* Inside a transaction or a script nothing waits: what would is answered as if its time were over. */
@@ -223,9 +225,9 @@ void family_note_in(struct family *f, enum space space, struct bytes key, int64_
 
 void family_tell(const struct family *f, const struct store_event *event);
 
-/* COPY and SETRANGE make large values of small requests. Of those in one transaction or script together they may not
- * make more than so many of the longest: nothing else bounds what an entry takes in memory, on every node and again at
- * each start. False: refused. */
+/* For commands such as COPY and SETRANGE, which make large values from small requests. False: the error has been replied.
+ * From feature level 4, this is footprint_admit(). Before, a transaction or script may create so many of the longest
+ * values, and one more of any size. */
 #define FAMILY_GROWN_VALUES_MAX 32
 bool family_may_grow(struct family *f, size_t bytes);
 

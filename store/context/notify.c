@@ -143,6 +143,7 @@ static void notify_publish(struct family *f, const struct command *c)
                                    .revision = *f->revision,
                                    .key = c->args[0],
                                    .message = c->args[1]};
+    rows_footprint_add(f->rows, ROWS_FOOTPRINT_BYTES + item.key.len + item.message.len);
     bool counts = f->feed != NULL && f->feed->receivers != NULL && f->depth == 0;
     if (f->feed != NULL)
         feed_put(f->feed, &item);

@@ -6,6 +6,7 @@
 #include "store/base/little.h"
 #include "store/context/btree_parts.h"
 #include "store/context/invariants.h"
+#include "store/context/footprint.h"
 
 #define KEY_BYTES 16
 #define TRASH_BYTES 24
@@ -112,7 +113,7 @@ uint64_t parts_copy(struct family *f, const struct parts *p)
     uint64_t id = parts_new_id(f), number;
     if (p->is_trees)
         btree_parts_copy(f, p->id, id);
-    for (const struct row *row; (row = parts_next(f, &walk, &number)) != NULL;)
+    for (const struct row *row; footprint_may_continue(f) && (row = parts_next(f, &walk, &number)) != NULL;)
         parts_put(f, id, number, family_value(row));
     return id;
 }
@@ -123,9 +124,12 @@ uint64_t parts_copy(struct family *f, const struct parts *p)
 static bool discard_some(struct family *f, struct parts *p, size_t max)
 {
     uint64_t number;
-    for (; max > 0; max--) {
-        if (parts_next(f, p, &number) == NULL)
+    for (size_t n = 0; n < max; n++) {
+        const struct row *row = parts_next(f, p, &number);
+        if (row == NULL)
             return true;
+        if (f->level >= LEVEL_FOURTH) /* A part with a long element counts as several. */
+            n += row->value_len / (2 * PARTS_LIST_BYTES);
         parts_delete(f, p->id, number);
     }
     return p->chained ? p->at == 0 : p->at >= p->end;
@@ -149,7 +153,7 @@ void parts_discard(struct family *f, const struct parts *p)
         btree_parts_discard(f, p->id);
         return;
     }
-    if (p->id == 0 || discard_some(f, &rest, PARTS_AT_ONCE))
+    if (p->id == 0 || discard_some(f, &rest, footprint_is_tight(f) ? 0 : PARTS_AT_ONCE))
         return;
     little_put_u64(key, p->id);
     trash_put(f, (struct bytes){.base = key, .len = sizeof key}, &rest);

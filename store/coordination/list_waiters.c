@@ -11,6 +11,7 @@
 #include "store/coordination/list_waiters.h"
 #include "store/base/little.h"
 #include "store/context/notify.h"
+#include "store/context/footprint.h"
 #include <stdlib.h>
 
 #define TOKEN_BYTES 8
@@ -213,11 +214,12 @@ static void serve_waiter(struct family *f, const struct waiter *w, struct bytes 
     outcome_buf_release(&popped);
 }
 
-/* Ends the wait if its user has lost a permission or its login. The caller takes it out of the queue of `key`. */
-static bool end_if_revoked(struct family *f, const struct waiter *w, struct bytes key)
+/* Ends the wait if its user has lost a permission or its login, or if the earlier offers hold too much data. The
+ * caller takes it out of the queue of `key`. */
+static bool end_if_unservable(struct family *f, const struct waiter *w, struct bytes key)
 {
     enum refusal why;
-    if (!waiter_is_revoked(f, w, &why))
+    if (!waiter_is_revoked(f, w, &why) && footprint_fits(f, 0))
         return false;
     for (uint32_t i = 0; i < w->n_keys; i++)
         if (!bytes_equal(waiter_nth(w, i), key))
@@ -245,7 +247,7 @@ static bool serve_row(struct family *f, struct bytes key)
     while (!f->out->failed && at < queue.len && list_row(f, key) != NULL) {
         uint64_t token = little_u64(queue.base + at);
         at += TOKEN_BYTES;
-        if (waiter_load(f, token, &w) && !end_if_revoked(f, &w, key))
+        if (waiter_load(f, token, &w) && !end_if_unservable(f, &w, key))
             serve_waiter(f, &w, key, list_row(f, key));
     }
     if (at > 0 && !f->out->failed)

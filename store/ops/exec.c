@@ -8,12 +8,11 @@
  * A transaction that changes a queue, workflow or schedule is all or nothing: the first refusal undoes it, and becomes
  * its reply. The effects of a job therefore commit only together with its completion. */
 #include "store/base/little.h"
-#include "store/codec/feed.h"
 #include "store/text/number.h"
 #include "store/ops/cost.h"
 #include "store/jobs/jobs.h"
 #include "store/ops/op_table.h"
-#include "store/rows/undo.h"
+#include "store/context/savepoint.h"
 
 #define EXEC_OUTCOME_BYTES_MAX ((size_t)32 << 20) /* Of one transaction; half of what a frame between nodes holds. */
 #define EXEC_UNDO_BYTES_MAX (128 << 20)
@@ -144,32 +143,24 @@ static bool exec_try(struct family *f, struct bytes encoded, const struct undo *
 
 static void exec_all_or_nothing(struct family *f, const struct command *c, uint32_t n, struct command *nested)
 {
-    struct undo undo = {0};
-    size_t start = f->out->len, at = start, feed_len = f->feed != NULL ? f->feed->len : 0;
-    uint64_t expired_total = *f->expired_total;
+    struct savepoint savepoint;
+    size_t start = f->out->len, at = start;
     bool succeeded = true;
-    undo_begin(&undo, *f->revision);
-    rows_set_undo(f->rows, &undo);
+    savepoint_begin(&savepoint, f);
     f->at_once = true;
     outcome_array(f->out, n);
     for (uint32_t i = 0; i < n && succeeded; i++) {
         at = f->out->len;
-        succeeded = exec_try(f, c->args[i], &undo, nested);
+        succeeded = exec_try(f, c->args[i], &savepoint.undo, nested);
         if (succeeded)
             exec_bound(f, start, at);
     }
     f->at_once = false;
-    rows_set_undo(f->rows, NULL);
+    savepoint_end(&savepoint, f, !succeeded);
     if (!succeeded && !f->out->failed) {
-        f->out->failed = undo.failed || undo_apply(&undo, f->rows, f->due) != 0;
-        *f->revision = undo.since;
-        *f->expired_total = expired_total;
-        if (f->feed != NULL)
-            f->feed->len = feed_len;
         memmove(f->out->base + start, f->out->base + at, f->out->len - at);
         f->out->len -= at - start;
     }
-    undo_release(&undo);
 }
 
 static void exec_run(struct family *f, const struct command *c)

@@ -2,6 +2,7 @@
 #include "store/text/number.h"
 #include "store/types/hash.h"
 #include "store/ops/cost.h"
+#include "store/context/footprint.h"
 #include <stdlib.h>
 #include <xxhash.h>
 
@@ -23,7 +24,7 @@ static void hash_op_set(struct family *f, const struct command *c)
         return;
     }
     hash_open(f, c->args[0], family_live_for_write(f, c->args[0]), &h);
-    for (uint32_t i = 1; i < c->n_args; i += 2)
+    for (uint32_t i = 1; i < c->n_args && footprint_may_continue(f); i += 2)
         if ((c->flags & CMD_NX) == 0 || !hash_get(&h, c->args[i], &ignored))
             n += hash_set(&h, c->args[i], c->args[i + 1]);
     hash_close(&h);
@@ -38,7 +39,7 @@ static void hash_op_del(struct family *f, const struct command *c)
     struct hash h;
     int64_t n = 0;
     hash_open(f, c->args[0], family_live_for_write(f, c->args[0]), &h);
-    for (uint32_t i = 1; i < c->n_args && hash_n(&h) > 0; i++)
+    for (uint32_t i = 1; i < c->n_args && hash_n(&h) > 0 && footprint_may_continue(f); i++)
         n += hash_delete(&h, c->args[i]);
     hash_close(&h);
     outcome_int(f->out, n);
@@ -423,8 +424,9 @@ static void hash_op_randfield(struct family *f, const struct command *c)
 }
 
 const struct op_row hash_ops[] = {
-    {OP_HSET, hash_op_set, 3, ARGS_ANY, 1, KIND_HASH, TRAIT_ELEMENTS, .event = "hset"},
-    {OP_HDEL, hash_op_del, 2, ARGS_ANY, 0, KIND_HASH, TRAIT_FREES_SPACE | TRAIT_ELEMENTS, .event = "hdel"},
+    {OP_HSET, hash_op_set, 3, ARGS_ANY, 1, KIND_HASH, TRAIT_ELEMENTS | TRAIT_MANY_ROWS, .event = "hset"},
+    {OP_HDEL, hash_op_del, 2, ARGS_ANY, 0, KIND_HASH, TRAIT_FREES_SPACE | TRAIT_ELEMENTS | TRAIT_MANY_ROWS,
+     .event = "hdel"},
     {OP_HINCRBY, hash_op_incrby, 2, 2, 1, KIND_HASH, TRAIT_ELEMENTS, .event = "hincrby"},
     {OP_HINCRBYFLOAT, hash_op_incrbyfloat, 3, 3, 0, KIND_HASH, TRAIT_ELEMENTS, .event = "hincrbyfloat"},
     {OP_HGET, hash_op_get, 2, 2, 0, KIND_HASH, TRAIT_READS},

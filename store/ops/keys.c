@@ -8,6 +8,7 @@
 #include "store/coordination/wait.h"
 #include "store/rows/due.h"
 #include "store/ops/cost.h"
+#include "store/context/footprint.h"
 #include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
@@ -21,7 +22,7 @@
 static void keys_del(struct family *f, const struct command *c)
 {
     int64_t n = 0;
-    for (uint32_t i = 0; i < c->n_args; i++) {
+    for (uint32_t i = 0; i < c->n_args && footprint_may_continue(f); i++) {
         const struct row *row = family_live_for_write(f, c->args[i]);
         if (row == NULL)
             continue;
@@ -372,7 +373,8 @@ static void keys_sort(struct family *f, const struct command *c)
 const struct op_row keys_ops[] = {
     {OP_DEL, keys_del, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_FREES_SPACE},
     {OP_RENAME, keys_rename, 2, 2, 0, ANY_KIND, TRAIT_REBUILDS, .event = "rename_to"},
-    {OP_COPY, keys_copy, 2, 2, 0, ANY_KIND, TRAIT_REBUILDS, .cost = cost_elements, .event = "copy_to"},
+    {OP_COPY, keys_copy, 2, 2, 0, ANY_KIND, TRAIT_REBUILDS | TRAIT_HEAVY | TRAIT_MANY_ROWS, .cost = cost_elements,
+     .event = "copy_to"},
     {OP_MOVE, keys_move, 1, 1, 1, ANY_KIND, 0, .event = "move_to"},
     {OP_EXISTS, keys_exists, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_READS},
     {OP_TYPE, keys_type, 1, 1, 0, ANY_KIND, TRAIT_READS},

@@ -5,6 +5,7 @@
 #include "store/ops/ops.h"
 #include "store/coordination/wait.h"
 #include "store/ops/cost.h"
+#include "store/context/footprint.h"
 
 static enum list_where where_of(int64_t n)
 {
@@ -243,15 +244,26 @@ static uint64_t clamp(uint64_t n, int64_t start, int64_t end, uint64_t *ret_firs
     return start > end ? 0 : (uint64_t)(end - start) + 1;
 }
 
+/* An estimate: each part that is removed leaves a tombstone. */
+static size_t trim_footprint(const struct row *row, uint64_t n_kept)
+{
+    uint64_t n = parts_head_read(row->value).n, n_parts = parts_bytes(row) / PARTS_LIST_BYTES + 1;
+    return (n - n_kept) / ((n + n_parts - 1) / n_parts) * ROWS_FOOTPRINT_BYTES;
+}
+
 static void list_op_trim(struct family *f, const struct command *c)
 {
     struct list l;
     uint64_t first;
     const struct row *row = family_live_for_write(f, c->args[0]);
-    outcome_ok(f->out);
-    if (row == NULL)
+    if (row == NULL) {
+        outcome_ok(f->out);
         return;
+    }
     uint64_t n = clamp(parts_head_read(row->value).n, c->nums[0], c->nums[1], &first);
+    if (n > 0 && !footprint_admit(f, trim_footprint(row, n)))
+        return;
+    outcome_ok(f->out);
     if (n == 0) {
         family_delete(f, c->args[0], row);
         return;
@@ -358,8 +370,9 @@ const struct op_row list_ops[] = {
     {OP_POP, list_op_pop, 1, 1, 2, KIND_LIST, TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS,
      .event_of = notify_name_pop},
     {OP_LSET, list_op_set, 2, 2, 1, KIND_LIST, TRAIT_ELEMENTS, .cost = cost_elements, .event = "lset"},
-    {OP_LREM, list_op_rem, 2, 2, 1, KIND_LIST, TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS,
-     .cost = cost_elements, .event = "lrem"},
+    {OP_LREM, list_op_rem, 2, 2, 1, KIND_LIST,
+     TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS | TRAIT_HEAVY | TRAIT_MANY_ROWS, .cost = cost_elements,
+     .event = "lrem"},
     {OP_LTRIM, list_op_trim, 1, 1, 2, KIND_LIST, TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS,
      .cost = cost_elements, .event = "ltrim"},
     {OP_LINSERT, list_op_insert, 3, 3, 1, KIND_LIST, TRAIT_ANSWERS_VALUES | TRAIT_ELEMENTS, .cost = cost_elements,

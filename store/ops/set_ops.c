@@ -1,6 +1,7 @@
 /* set_ops.c - commands on the members of one set, and SMOVE. The key of a set is deleted with its last member. */
 #include "store/types/draws.h"
 #include "store/types/set.h"
+#include "store/context/footprint.h"
 #include <stdlib.h>
 
 /* Estimates, so that SPOP can be rejected before it changes anything. */
@@ -170,7 +171,7 @@ static void pop_some(struct family *f, struct set *s, struct draws *d, uint64_t 
     uint64_t *ranks = reply_distinct(f, s, d, k);
     family_expect_work(f, k * WORK_MEMBER_POPPED + (k < leaves ? k : leaves) * WORK_LEAF_REWRITTEN);
     if (!family_reject_incomplete(f, at) && ranks != NULL) {
-        while (k > 0)
+        while (k > 0 && footprint_may_continue(f))
             set_remove_at(s, ranks[--k], 1);
         set_close(s);
     }
@@ -197,13 +198,14 @@ static void set_op_pop_many(struct family *f, const struct command *c)
 }
 
 const struct op_row set_ops[] = {
-    {OP_SADD, set_op_add, 2, ARGS_ANY, 0, KIND_SET, TRAIT_ELEMENTS, .event = "sadd"},
-    {OP_SREM, set_op_remove, 2, ARGS_ANY, 0, KIND_SET, TRAIT_FREES_SPACE | TRAIT_ELEMENTS, .event = "srem"},
+    {OP_SADD, set_op_add, 2, ARGS_ANY, 0, KIND_SET, TRAIT_ELEMENTS | TRAIT_MANY_ROWS, .event = "sadd"},
+    {OP_SREM, set_op_remove, 2, ARGS_ANY, 0, KIND_SET, TRAIT_FREES_SPACE | TRAIT_ELEMENTS | TRAIT_MANY_ROWS,
+     .event = "srem"},
     {OP_SMOVE, set_op_move, 3, 3, 0, KIND_SET, TRAIT_ELEMENTS, .event_of = set_op_move_event},
     {OP_SPOP, set_op_pop, 1, 1, 1, KIND_SET, TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS,
      .event = "spop"},
     {OP_SPOP_MANY, set_op_pop_many, 1, 1, 2, KIND_SET,
-     TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS | TRAIT_HEAVY, .event = "spop"},
+     TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS | TRAIT_HEAVY | TRAIT_MANY_ROWS, .event = "spop"},
     {OP_SCARD, set_op_count, 1, 1, 0, KIND_SET, TRAIT_READS},
     {OP_SISMEMBER, set_op_contains, 2, ARGS_ANY, 1, KIND_SET, TRAIT_READS},
     {OP_SMEMBERS, set_op_members, 1, 1, 0, KIND_SET, TRAIT_READS},

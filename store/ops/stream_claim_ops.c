@@ -2,6 +2,7 @@
  * reply has STREAM_DELIVERY_BYTES_MAX, because a write cannot be rejected halfway. */
 #include "store/text/number.h"
 #include "store/ops/stream_ops.h"
+#include "store/context/footprint.h"
 
 #define XCLAIM_IDS_AT 4
 #define XAUTOCLAIM_ATTEMPTS_A_CLAIM 10
@@ -137,7 +138,8 @@ static void stream_op_claim(struct family *f, const struct command *c)
     if (stream_id_less(v.group.last_id, o.last_id))
         v.group.last_id = o.last_id;
     outcome_array(f->out, 0);
-    for (uint32_t i = XCLAIM_IDS_AT; i < end && has_space(&claim) && stream_id_read(c->args[i], &id); i++)
+    for (uint32_t i = XCLAIM_IDS_AT;
+         i < end && footprint_may_continue(f) && has_space(&claim) && stream_id_read(c->args[i], &id); i++)
         claim_id(&v, &claim, id);
     outcome_array_recount(f->out, claim.at, claim.n_claimed);
     stream_visit_end(&v);
@@ -218,7 +220,7 @@ static void stream_op_autoclaim(struct family *f, const struct command *c)
 /* Consumers go on with a full disk, because they must finish entries before these can be trimmed. */
 const struct op_row stream_claim_ops[] = {
     {OP_XCLAIM, stream_op_claim, 5, ARGS_ANY, 1, KIND_STREAM,
-     TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_QUIET | TRAIT_HEAVY, .event = "xclaim"},
+     TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_QUIET | TRAIT_HEAVY | TRAIT_MANY_ROWS, .event = "xclaim"},
     {OP_XAUTOCLAIM, stream_op_autoclaim, 3, 3, 6, KIND_STREAM,
      TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_QUIET | TRAIT_HEAVY, .event = "xautoclaim"},
     {0},

@@ -1,6 +1,7 @@
 /* stream_group_ops.c - XGROUP and XACK, and what all commands of a consumer do. */
 #include "store/context/notify.h"
 #include "store/ops/stream_ops.h"
+#include "store/context/footprint.h"
 
 /* ---- Consumers ---- */
 
@@ -160,7 +161,7 @@ static void stream_op_acknowledge(struct family *f, const struct command *c)
         const struct stream_id *ids = stream_sorted_ids(f, c->args + 2, c->n_args - 2);
         if (ids == NULL)
             return;
-        for (uint32_t i = 0; i < c->n_args - 2; i++)
+        for (uint32_t i = 0; i < c->n_args - 2 && footprint_may_continue(f); i++)
             n += stream_pending_delete(&g, ids[i]);
         stream_group_save(&g);
         stream_close(&s);
@@ -174,8 +175,9 @@ const struct op_row stream_group_ops[] = {
     {OP_XGROUP_DESTROY, stream_op_destroy_group, 2, 2, 0, KIND_STREAM, TRAIT_FREES_SPACE, .event = "xgroup-destroy"},
     {OP_XGROUP_CREATECONSUMER, stream_op_create_consumer, 3, 3, 1, KIND_STREAM, TRAIT_QUIET,
      .event = "xgroup-createconsumer"},
-    {OP_XGROUP_DELCONSUMER, stream_op_delete_consumer, 3, 3, 0, KIND_STREAM, TRAIT_FREES_SPACE | TRAIT_HEAVY,
-     .event = "xgroup-delconsumer"},
-    {OP_XACK, stream_op_acknowledge, 3, ARGS_ANY, 0, KIND_STREAM, TRAIT_FREES_SPACE | TRAIT_QUIET, .event = "xack"},
+    {OP_XGROUP_DELCONSUMER, stream_op_delete_consumer, 3, 3, 0, KIND_STREAM,
+     TRAIT_FREES_SPACE | TRAIT_HEAVY | TRAIT_MANY_ROWS, .event = "xgroup-delconsumer"},
+    {OP_XACK, stream_op_acknowledge, 3, ARGS_ANY, 0, KIND_STREAM, TRAIT_FREES_SPACE | TRAIT_QUIET | TRAIT_MANY_ROWS,
+     .event = "xack"},
     {0},
 };

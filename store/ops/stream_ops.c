@@ -1,6 +1,7 @@
 /* stream_ops.c - the commands that add, remove and read the entries of a stream. */
 #include "store/ops/stream_ops.h"
 #include "store/context/notify.h"
+#include "store/context/footprint.h"
 #include <stdlib.h>
 
 /* Approximate trimming removes whole blocks, which are as large as Redis's nodes with its default settings. */
@@ -141,7 +142,7 @@ static void stream_op_delete(struct family *f, const struct command *c)
         const struct stream_id *ids = stream_sorted_ids(f, c->args + 1, c->n_args - 1);
         if (ids == NULL)
             return;
-        for (uint32_t i = 0; i < c->n_args - 1; i++)
+        for (uint32_t i = 0; i < c->n_args - 1 && footprint_may_continue(f); i++)
             n += stream_delete(&s, ids[i]);
         stream_close(&s);
     }
@@ -257,7 +258,7 @@ void stream_op_read(struct family *f, const struct command *c)
 const struct op_row stream_ops[] = {
     {OP_XADD, stream_op_add, 4, ARGS_ANY, XADD_NUMS, KIND_STREAM, 0, .event = "xadd"},
     {OP_XTRIM, stream_op_trim, 1, 1, XTRIM_NUMS, KIND_STREAM, TRAIT_FREES_SPACE, .event = "xtrim"},
-    {OP_XDEL, stream_op_delete, 2, ARGS_ANY, 0, KIND_STREAM, TRAIT_FREES_SPACE, .event = "xdel"},
+    {OP_XDEL, stream_op_delete, 2, ARGS_ANY, 0, KIND_STREAM, TRAIT_FREES_SPACE | TRAIT_MANY_ROWS, .event = "xdel"},
     {OP_XSETID, stream_op_set_id, 1, 1, 5, KIND_STREAM, 0, .event = "xsetid"},
     {OP_XLEN, stream_op_length, 1, 1, 0, KIND_STREAM, TRAIT_READS},
     {OP_XRANGE, stream_op_range, 1, 1, 6, KIND_STREAM, TRAIT_READS},

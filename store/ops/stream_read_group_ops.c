@@ -5,6 +5,7 @@
  *
  * XREADGROUP is a write, so it cannot be rejected halfway. It ends its reply early instead, as if COUNT were lower. */
 #include "store/ops/stream_ops.h"
+#include "store/context/footprint.h"
 
 /* ---- Entries read ---- */
 
@@ -188,7 +189,7 @@ void stream_read_group_deliver(struct family *f, const struct command *c, uint32
                          .count = c->nums[XREAD_COUNT] > 0 ? (uint64_t)c->nums[XREAD_COUNT] : UINT64_MAX,
                          .left = STREAM_BATCH_MAX,
                          .needs_ack = c->nums[XREADGROUP_NOACK] == 0};
-    for (uint32_t i = 0; i < n && may_deliver(&d, 0); i++)
+    for (uint32_t i = 0; i < n && may_deliver(&d, 0) && footprint_fits(f, 0); i++)
         read_stream(f, c, &d, keys[i], keys[n + i]);
     stream_read_reply_end(&d.reply);
 }

@@ -2,6 +2,7 @@
 #include "store/ops/ops.h"
 #include "store/context/notify.h"
 #include "store/ops/cost.h"
+#include "store/context/footprint.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -75,7 +76,7 @@ static void strings_mset(struct family *f, const struct command *c)
         outcome_int(f->out, 0);
         return;
     }
-    for (uint32_t i = 0; i < c->n_args; i += 2) {
+    for (uint32_t i = 0; i < c->n_args && footprint_may_continue(f); i += 2) {
         const struct row *row = family_live_for_write(f, c->args[i]);
         family_overwrite(f, c->args[i], row, VALUE_RAW, c->args[i + 1], EXPIRY_NEVER, 0);
     }

@@ -292,7 +292,7 @@ static const char *zset_event_combine(const struct command *c, struct bytes key)
 }
 
 const struct op_row zset_combine_ops[] = {
-    {OP_ZCOMBINE_STORE, zset_op_combine_store, 3, ARGS_ANY, ZCOMBINE_NUMS, ANY_KIND, TRAIT_HEAVY,
+    {OP_ZCOMBINE_STORE, zset_op_combine_store, 3, ARGS_ANY, ZCOMBINE_NUMS, ANY_KIND, TRAIT_HEAVY | TRAIT_MANY_ROWS,
      .event_of = zset_event_combine},
     {OP_ZCOMBINE, zset_op_combine, 2, ARGS_ANY, ZCOMBINE_NUMS, ANY_KIND, TRAIT_READS},
     {OP_ZINTERCARD, zset_op_intercard, 2, ARGS_ANY, ZCOMBINE_NUMS, ANY_KIND, TRAIT_READS},

@@ -2,6 +2,7 @@
 #include "store/ops/zset_ops.h"
 #include "store/text/score.h"
 #include "store/types/draws.h"
+#include "store/context/footprint.h"
 #include <math.h>
 #include <stdlib.h>
 
@@ -88,7 +89,7 @@ static void zset_op_add(struct family *f, const struct command *c)
         return;
     }
     zset_open(f, c->args[0], family_live_for_write(f, c->args[0]), &z);
-    for (uint32_t i = (uint32_t)c->nums[ZADD_FIRST_SCORE]; i < c->n_args; i += 2) {
+    for (uint32_t i = (uint32_t)c->nums[ZADD_FIRST_SCORE]; i < c->n_args && footprint_may_continue(f); i += 2) {
         score_read(c->args[i], &item.score);
         item.member = c->args[i + 1];
         results[add_item(&z, c, &item)]++;
@@ -115,7 +116,7 @@ static void zset_op_rem(struct family *f, const struct command *c)
     struct zset z;
     zset_open(f, c->args[0], family_live_for_write(f, c->args[0]), &z);
     uint64_t before = zset_count(&z);
-    for (uint32_t i = 1; i < c->n_args; i++) {
+    for (uint32_t i = 1; i < c->n_args && footprint_may_continue(f); i++) {
         struct zset_item item = {.member = c->args[i]};
         if (zset_score(&z, item.member, &item.score))
             zset_remove(&z, item);
@@ -276,12 +277,16 @@ static void zset_op_randmember(struct family *f, const struct command *c)
 }
 
 const struct op_row zset_ops[] = {
-    {OP_ZADD, zset_op_add, 3, ARGS_ANY, ZADD_NUMS, KIND_ZSET, TRAIT_ELEMENTS, .event_of = zset_event_add},
-    {OP_ZREM, zset_op_rem, 2, ARGS_ANY, 0, KIND_ZSET, TRAIT_FREES_SPACE | TRAIT_ELEMENTS, .event = "zrem"},
-    {OP_ZPOP, zset_op_pop, 1, 1, 3, KIND_ZSET, TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS | TRAIT_HEAVY,
+    {OP_ZADD, zset_op_add, 3, ARGS_ANY, ZADD_NUMS, KIND_ZSET, TRAIT_ELEMENTS | TRAIT_MANY_ROWS,
+     .event_of = zset_event_add},
+    {OP_ZREM, zset_op_rem, 2, ARGS_ANY, 0, KIND_ZSET, TRAIT_FREES_SPACE | TRAIT_ELEMENTS | TRAIT_MANY_ROWS,
+     .event = "zrem"},
+    {OP_ZPOP, zset_op_pop, 1, 1, 3, KIND_ZSET,
+     TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS | TRAIT_HEAVY | TRAIT_MANY_ROWS,
      .event_of = zset_event_pop},
     {OP_ZMPOP, zset_op_mpop, 1, ARGS_ANY, 2, ANY_KIND,
-     TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS | TRAIT_HEAVY, .event_of = zset_event_pop},
+     TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS | TRAIT_HEAVY | TRAIT_MANY_ROWS,
+     .event_of = zset_event_pop},
     {OP_ZCARD, zset_op_card, 1, 1, 0, KIND_ZSET, TRAIT_READS},
     {OP_ZSCORE, zset_op_score, 2, 2, 0, KIND_ZSET, TRAIT_READS},
     {OP_ZMSCORE, zset_op_mscore, 2, ARGS_ANY, 0, KIND_ZSET, TRAIT_READS},

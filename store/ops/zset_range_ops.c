@@ -124,9 +124,10 @@ static const char *zset_event_remrange(const struct command *c, struct bytes key
 }
 
 const struct op_row zset_range_ops[] = {
-    {OP_ZREMRANGE, zset_op_remrange, 1, 3, ZRANGE_NUMS, KIND_ZSET, TRAIT_FREES_SPACE | TRAIT_ELEMENTS | TRAIT_HEAVY,
-     .event_of = zset_event_remrange},
-    {OP_ZRANGESTORE, zset_op_rangestore, 2, 4, ZRANGE_NUMS, ANY_KIND, TRAIT_HEAVY, .event = "zrangestore"},
+    {OP_ZREMRANGE, zset_op_remrange, 1, 3, ZRANGE_NUMS, KIND_ZSET,
+     TRAIT_FREES_SPACE | TRAIT_ELEMENTS | TRAIT_HEAVY | TRAIT_MANY_ROWS, .event_of = zset_event_remrange},
+    {OP_ZRANGESTORE, zset_op_rangestore, 2, 4, ZRANGE_NUMS, ANY_KIND, TRAIT_HEAVY | TRAIT_MANY_ROWS,
+     .event = "zrangestore"},
     {OP_ZCOUNT, zset_op_count, 1, 3, ZRANGE_NUMS, KIND_ZSET, TRAIT_READS},
     {OP_ZRANGE, zset_op_range, 1, 3, ZRANGE_NUMS, KIND_ZSET, TRAIT_READS},
     {0},

@@ -145,11 +145,13 @@ struct item *item_copy(const struct item *old)
     return it;
 }
 
-/* Put the value into the blob in place when nobody shares it and it fits, else into a new one with room to grow. */
+/* Put the value into the blob in place when nobody shares it and it fills at least half, else into a new one with
+ * room to grow. */
 static bool assign_to_blob(struct item *it, const void *value, size_t len)
 {
     struct blob *old = item_blob(it);
-    if (old != NULL && old->cap >= len && atomic_load_explicit(&old->refs, memory_order_acquire) == 1) {
+    if (old != NULL && old->cap >= len && old->cap / 2 <= len &&
+        atomic_load_explicit(&old->refs, memory_order_acquire) == 1) {
         memmove(old->bytes, value, len);
         old->hash = blob_hash(old->bytes, len);
         return true;

@@ -26,7 +26,8 @@
 #include <string.h>
 
 #define ROWS_EVICT_STEP 8          /* Buckets the clock hand passes with each insertion over the bound. */
-#define ROWS_TRIM_STEP 1024        /* The same for rows_trim(). */
+#define ROWS_EVICT_BYTES 32        /* It passes one more bucket for so many bytes of the new row. */
+#define ROWS_TRIM_STEP 1024        /* Buckets that it passes in rows_trim(). */
 #define ROWS_SWEEP_STEP 4096       /* Buckets that rows_trim() sweeps for tombstones. */
 #define ROWS_SWEEP_TOMBSTONES 1000 /* Fewer are not worth a sweep. */
 
@@ -46,6 +47,8 @@ struct rows {
     struct trash trash;
     struct undo *undo; /* Borrowed; NULL: nobody wants to take changes back. */
     uint64_t view;     /* Of SQLite: how often it has changed. */
+    uint64_t footprint_since;
+    size_t footprint;
     struct rows_observer *observers;
     struct key_indexes key_indexes;
     int error;
@@ -343,6 +346,12 @@ static void evict(struct rows *r, const struct item *keep, int buckets)
     }
 }
 
+/* A large row must displace many small ones. */
+static int evict_step(const struct item *added)
+{
+    return ROWS_EVICT_STEP + (added == NULL ? 0 : (int)(item_bytes(added) / ROWS_EVICT_BYTES));
+}
+
 /* Tombstones that SQLite no longer needs would otherwise fill the whole cache, however few rows there are. */
 static void sweep_tombstones(struct rows *r, struct area *a, int buckets)
 {
@@ -381,7 +390,7 @@ const struct row *rows_get_in(struct rows *r, enum space space, const void *key,
     size_t items = r->areas[space].items;
     struct item *it = lookup(r, &at);
     if (r->areas[space].items != items)
-        evict(r, it, ROWS_EVICT_STEP);
+        evict(r, it, evict_step(it));
     return it == NULL || it->change.row.deleted ? NULL : &it->change.row;
 }
 
@@ -439,6 +448,38 @@ void rows_set_undo(struct rows *r, struct undo *u)
     r->undo = u;
 }
 
+const struct undo *rows_undo(const struct rows *r)
+{
+    return r->undo;
+}
+
+void rows_footprint_begin(struct rows *r, uint64_t revision)
+{
+    r->footprint_since = revision;
+    r->footprint = 0;
+}
+
+void rows_footprint_add(struct rows *r, size_t bytes)
+{
+    r->footprint += bytes;
+}
+
+size_t rows_footprint(const struct rows *r)
+{
+    return r->footprint;
+}
+
+/* A row counts once, at its latest size. A key's name counts for each change, because each makes a notification. */
+static void count_footprint(struct rows *r, const struct place *at, const struct row *old, size_t value_len)
+{
+    bool is_counted = old != NULL && old->version > r->footprint_since;
+    if (is_counted)
+        r->footprint -= old->value_len < r->footprint ? old->value_len : r->footprint;
+    if (!is_counted || space_has_keys(at->space))
+        r->footprint += ROWS_FOOTPRINT_BYTES + at->len;
+    r->footprint += value_len;
+}
+
 void rows_observe(struct rows *r, struct rows_observer *o)
 {
     assert(o->rows == NULL);
@@ -458,9 +499,10 @@ void rows_unobserve(struct rows_observer *o)
     o->rows = NULL;
 }
 
-static void note_change(struct rows *r, const struct place *at, const struct item *old)
+static void note_change(struct rows *r, const struct place *at, const struct item *old, size_t value_len)
 {
     bool lives = old != NULL && !old->change.row.deleted;
+    count_footprint(r, at, lives ? &old->change.row : NULL, value_len);
     if (r->undo != NULL)
         undo_note(r->undo, at->space, at->key, at->len, lives ? &old->change.row : NULL);
     for (const struct rows_observer *o = r->observers; lives && o != NULL; o = o->next)
@@ -483,7 +525,7 @@ void rows_put_in(struct rows *r, enum space space, const void *key, size_t len, 
     struct item *old = lookup(r, &at);
     if (r->error != 0)
         return; /* Nobody knows what the row was: the totals would go wrong. */
-    note_change(r, &at, old);
+    note_change(r, &at, old, value_len);
     if (old == NULL || old->change.row.deleted)
         note_creation(r, &at);
     if (r->undo != NULL)
@@ -496,7 +538,7 @@ void rows_put_in(struct rows *r, enum space space, const void *key, size_t len, 
     }
     row_set_stored_type(&it->change.row, type);
     settle(r, it, version, expire_ms, wall_ms);
-    evict(r, NULL, ROWS_EVICT_STEP);
+    evict(r, NULL, evict_step(it));
 }
 
 /* A copy of a frozen item in its place, to be changed. */
@@ -515,7 +557,7 @@ void rows_set_expiry_in(struct rows *r, enum space space, const void *key, size_
     struct item *it = lookup(r, &at);
     if (r->error != 0 || it == NULL || it->change.row.deleted)
         return;
-    note_change(r, &at, it);
+    note_change(r, &at, it, it->change.row.value_len);
     total_out(r, it);
     if (item_frozen(r, it))
         it = item_thawed(r, it);
@@ -533,7 +575,7 @@ bool rows_delete_in(struct rows *r, enum space space, const void *key, size_t le
     struct item *it = lookup(r, &at);
     if (r->error != 0 || it == NULL || it->change.row.deleted)
         return false;
-    note_change(r, &at, it);
+    note_change(r, &at, it, 0);
     key_indexes_remove(&r->key_indexes, &at);
     total_out(r, it);
     it = item_to_write(r, it, &at, "", 0);

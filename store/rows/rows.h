@@ -112,6 +112,14 @@ void rows_clear_in(struct rows *r, enum space space);
 /* Note rows in the undo log before they change, until it is set to NULL. Clearing a space is not noted. */
 struct undo;
 void rows_set_undo(struct rows *r, struct undo *u);
+const struct undo *rows_undo(const struct rows *r);
+
+/* The footprint estimates the memory of the rows that have changed since the state was at `revision`. It does not depend
+ * on the cache, and is replicated behavior (store/context/footprint.h). */
+#define ROWS_FOOTPRINT_BYTES 128 /* For a row, without its key and value. */
+void rows_footprint_begin(struct rows *r, uint64_t revision);
+void rows_footprint_add(struct rows *r, size_t bytes);
+size_t rows_footprint(const struct rows *r);
 
 /* `changing` is called with each existing row of a space before that row is changed or deleted, and `created` with the
  * key of each new row. Either may be NULL. They must not use the rows. */

@@ -268,7 +268,7 @@ static size_t args_bytes(const struct bytes *args, size_t n)
 static void run_encoded(lua_State *L, struct script_run *run)
 {
     struct outcome_buf *out = run->f->out;
-    uint64_t cost = cost_of(run->f, &run->command), written = run->undo.written;
+    uint64_t cost = cost_of(run->f, &run->command), written = run->savepoint.undo.written;
     run->out.len = 0;
     bool at_once = run->f->at_once;
     run->f->out = &run->out;
@@ -276,12 +276,14 @@ static void run_encoded(lua_State *L, struct script_run *run)
     family_run(run->f, &run->command);
     run->f->at_once = at_once;
     run->f->out = out;
-    if (run->out.failed || run->undo.failed)
+    if (run->out.failed || run->savepoint.undo.failed)
         script_stop(L, SCRIPT_STOP_SYSTEM);
-    if (run->undo.len > SCRIPT_UNDO_BYTES_MAX)
+    if (run->f->must_roll_back)
+        script_stop(L, SCRIPT_STOP_FOOTPRINT);
+    if (run->savepoint.undo.len > SCRIPT_UNDO_BYTES_MAX)
         script_stop(L, SCRIPT_STOP_UNDO);
     run->cost += cost; /* An estimate. The command has charged the work meter itself. */
-    written = run->level >= LEVEL_THIRD ? 0 : run->undo.written - written;
+    written = run->level >= LEVEL_THIRD ? 0 : run->savepoint.undo.written - written;
     script_charge(L, (run->out.len + written) / CALL_BYTES_A_STEP);
 }
 

@@ -10,7 +10,6 @@
  * scripts are rows of their own space, by sha: replicated, in snapshots, and the same on all nodes. */
 #include "store/script/script.h"
 #include "store/script/script_internal.h"
-#include "store/codec/feed.h"
 #include "store/text/number.h"
 #include "store/ops/cost.h"
 #include "store/ops/op_table.h"
@@ -63,6 +62,8 @@ static const char *stop_words(enum script_stop why, unsigned level)
         return "it took more than 64 MiB of memory";
     case SCRIPT_STOP_UNDO:
         return "it changed more than 128 MiB of values";
+    case SCRIPT_STOP_FOOTPRINT:
+        return "it changed too much data (limit: 64 MiB, or 8 times max_value_bytes if that is more)";
     case SCRIPT_STOP_REPLY:
         return level >= LEVEL_THIRD ? "its reply exceeds 32 MiB or 24 levels of nesting"
                                     : "its reply is too long or nested too deeply";
@@ -130,7 +131,6 @@ static void run_release(struct script_run *run)
     if (run->stop == SCRIPT_STOP_COST || run->stop == SCRIPT_STOP_MEMORY || run->stop == SCRIPT_STOP_WORK)
         run->f->work.reported = run->f->work.done = run->work_before + COST_MAX;
     state_close(run);
-    undo_release(&run->undo);
     buf_release(&run->encoded);
     buf_release(&run->scratch);
     command_release(&run->command);
@@ -169,18 +169,6 @@ static int execute(lua_State *L, struct outcome_buf *out)
     return lua_pcall(L, 2, 0, 1);
 }
 
-/* Take back all the script did. */
-static void undo(struct script_run *run, uint64_t expired_total, size_t told)
-{
-    struct family *f = run->f;
-    if (f->feed != NULL)
-        f->feed->len = told;
-    if (run->undo.failed || undo_apply(&run->undo, f->rows, f->due) != 0)
-        f->out->failed = true;
-    *f->revision = run->undo.since;
-    *f->expired_total = expired_total;
-}
-
 static void refuse_stopped(struct script_run *run)
 {
     char words[SCRIPT_ERROR_MAX];
@@ -212,33 +200,26 @@ static void run_compiled(struct script_run *run)
     struct family *f = run->f;
     struct outcome_buf *out = f->out;
     size_t at = out->len;
-    uint64_t expired_total = *f->expired_total;
     const struct command *command = f->command;
     unsigned depth = f->depth++, database = f->database;
-    size_t told = f->feed != NULL ? f->feed->len : 0;
-    undo_begin(&run->undo, *f->revision);
-    rows_set_undo(f->rows, &run->undo);
+    savepoint_begin(&run->savepoint, f);
     f->all_or_nothing = false;
     int rc = execute(run->L, out);
-    rows_set_undo(f->rows, NULL);
     f->out = out; /* An error may have leapt out of a command. */
     f->depth = depth;
     f->command = command;
     family_enter(f, database);
     if ((rc == LUA_ERRMEM || run->short_of != 0) && run->stop == SCRIPT_RUNS)
         run->stop = SCRIPT_STOP_MEMORY;
+    savepoint_end(&run->savepoint, f, run->stop != SCRIPT_RUNS || (rc != LUA_OK && f->all_or_nothing));
     if (rc == LUA_OK && run->stop == SCRIPT_RUNS)
         return;
     out->len = at;
-    if (run->stop != SCRIPT_RUNS) {
-        undo(run, expired_total, told);
+    if (run->stop != SCRIPT_RUNS)
         refuse_stopped(run);
-    } else {
-        if (f->all_or_nothing)
-            undo(run, expired_total, told);
+    else
         refuse_with_top(f, run->L);
-    }
-    out->failed |= run->stop == SCRIPT_STOP_SYSTEM || run->undo.failed;
+    out->failed |= run->stop == SCRIPT_STOP_SYSTEM;
 }
 
 /* ---- Kept scripts ---- */

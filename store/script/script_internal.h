@@ -3,7 +3,7 @@
  * the libraries that Redis adds. Only these know Lua. */
 #pragma once
 #include "store/context/family.h"
-#include "store/rows/undo.h"
+#include "store/context/savepoint.h"
 #include "store/script/heap.h"
 #include "store/script/script.h"
 #include <lauxlib.h>
@@ -11,13 +11,14 @@
 
 enum script_stop {
     SCRIPT_RUNS = 0,
-    SCRIPT_STOP_COST,   /* COST_MAX */
-    SCRIPT_STOP_WORK,   /* The limit of the work meter. */
-    SCRIPT_STOP_RERUN,  /* It is to be run again with STRINGS_CHARGED. */
-    SCRIPT_STOP_MEMORY, /* SCRIPT_MEMORY_BYTES_MAX */
-    SCRIPT_STOP_UNDO,   /* SCRIPT_UNDO_BYTES_MAX */
-    SCRIPT_STOP_REPLY,  /* SCRIPT_REPLY_BYTES_MAX or SCRIPT_NESTING_MAX */
-    SCRIPT_STOP_SYSTEM, /* This node has no memory: it must stop. */
+    SCRIPT_STOP_COST,      /* COST_MAX */
+    SCRIPT_STOP_WORK,      /* The limit of the work meter. */
+    SCRIPT_STOP_RERUN,     /* It is to be run again with STRINGS_CHARGED. */
+    SCRIPT_STOP_MEMORY,    /* SCRIPT_MEMORY_BYTES_MAX */
+    SCRIPT_STOP_UNDO,      /* SCRIPT_UNDO_BYTES_MAX */
+    SCRIPT_STOP_FOOTPRINT, /* footprint.h */
+    SCRIPT_STOP_REPLY,     /* SCRIPT_REPLY_BYTES_MAX or SCRIPT_NESTING_MAX */
+    SCRIPT_STOP_SYSTEM,    /* This node has no memory: it must stop. */
 };
 
 #define SCRIPT_HOOK_INSTRUCTIONS 1000 /* Instructions are counted in steps of so many. */
@@ -53,7 +54,7 @@ struct script_run {
     unsigned level;  /* enum feature_level */
     size_t short_of; /* What was asked for last, when there was no room; Lua collects then, and asks again. */
     enum script_stop stop;
-    struct undo undo;
+    struct savepoint savepoint;
     struct buf encoded;
     struct command command;
     struct outcome_buf out; /* Of one command. */

@@ -11,6 +11,7 @@
  * while of all others the rows are. Failure: once memory has run out (out->failed) nothing is written any more. */
 #include "store/types/list.h"
 #include "store/base/little.h"
+#include "store/context/footprint.h"
 #include <assert.h>
 
 #define ELEMENT_HEAD_BYTES 4
@@ -464,7 +465,7 @@ static uint64_t cut_some(struct list *l, enum list_where where, uint64_t n)
 
 void list_cut(struct list *l, enum list_where where, uint64_t n)
 {
-    while (n > 0 && ok(l))
+    while (n > 0 && ok(l) && footprint_may_continue(l->f))
         n -= cut_some(l, where, n);
 }
 
@@ -515,7 +516,7 @@ static void part_sift(struct list *l, struct bytes element, uint32_t skip, uint3
 uint64_t list_remove(struct list *l, enum list_where from, uint64_t max, struct bytes element)
 {
     uint64_t removed = 0, n = l->head.n, number = from == LIST_HEAD ? l->head.first : l->head.end;
-    while (n > 0 && removed < max && ok(l)) {
+    while (n > 0 && removed < max && ok(l) && footprint_may_continue(l->f)) {
         if (l->head.id != 0)
             part_open(l, number, 0);
         if (!ok(l))

@@ -3,6 +3,7 @@
 #include "store/types/set.h"
 #include "store/text/number.h"
 #include "store/types/hash_order.h"
+#include "store/context/footprint.h"
 #include <stdlib.h>
 
 #define SORTED_CHANGES_MIN 8 /* Fewer changes are made in the order given. */
@@ -204,7 +205,7 @@ uint64_t set_change_many(struct set *s, bool (*change)(struct set *s, struct byt
         order[i] = (struct change){hash_of(s, members[i]), i};
     work_add(&s->value.f->work, n * WORK_SORTED);
     qsort(order, n, sizeof *order, compare_changes);
-    for (size_t i = 0; i < n; i++)
+    for (size_t i = 0; i < n && footprint_may_continue(s->value.f); i++)
         changed += change(s, members[order[i].index]);
     free(order);
     return changed;

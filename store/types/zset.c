@@ -12,6 +12,7 @@
 #include "store/base/pulse.h"
 #include "store/text/score.h"
 #include "store/types/hash_order.h"
+#include "store/context/footprint.h"
 #include <stdlib.h>
 
 #define PREFIX_BYTES 8 /* Of a key in either tree. */
@@ -292,7 +293,7 @@ void zset_fill(struct zset *z, const struct zset_item *items, size_t n)
     }
     work_add(&z->value.f->work, n * WORK_INDEX_SORTED);
     qsort(pending, n, sizeof *pending, compare_pending);
-    for (size_t i = 0; i < n; i++)
+    for (size_t i = 0; i < n && footprint_may_continue(z->value.f); i++)
         put_in_index(z, pending[i].hash, items[pending[i].item], pending[i].overflow);
     free(pending);
 }
@@ -308,7 +309,7 @@ static void remove_ranks_from_order(struct zset *z, uint64_t rank, uint64_t n)
 static void remove_each(struct zset *z, uint64_t rank, uint64_t n)
 {
     struct btree_entry entry;
-    for (uint64_t i = 0; i < n && btree_at(order_of(z), rank + i, &entry); i++) {
+    for (uint64_t i = 0; i < n && footprint_may_continue(z->value.f) && btree_at(order_of(z), rank + i, &entry); i++) {
         struct bytes member = rest_of(entry.key);
         btree_delete(index_of(z), index_key(z, hash_of(z, member), member, entry.overflow));
     }
@@ -362,7 +363,7 @@ static void remove_by_sweep(struct zset *z, uint64_t rank, uint64_t n)
     struct zset_item first = kept_item_at(z, rank, KEEP_ELEMENT), last = kept_item_at(z, rank + n - 1, KEEP_TREE_KEY);
     struct btree_entry entry;
     uint64_t kept = 0, run = 0;
-    while (btree_at(index_of(z), kept + run, &entry)) {
+    while (footprint_may_continue(z->value.f) && btree_at(index_of(z), kept + run, &entry)) {
         work_add(&z->value.f->work, WORK_ELEMENT / 2);
         if (is_between(z, &entry, &first, &last)) {
             run++;

@@ -1,0 +1,28 @@
+/* footprint.h - the limit on the data that one command, transaction or script may change. From feature level 4.
+ *
+ * A changed row stays in memory until it is merged, and a short command can change any number of rows. Such an entry
+ * would exhaust the memory of every node, and again at every replay. The footprint of a command is the size of the rows
+ * that it has changed (rows_footprint()), plus the messages that it has published. The footprint and the undo log must
+ * each stay within the limit. Neither depends on the cache, so all nodes stop at the same point.
+ *
+ * A loop that can change many rows calls footprint_may_continue(), and its op has TRAIT_MANY_ROWS. */
+#pragma once
+#include "store/context/family.h"
+
+#define FOOTPRINT_BYTES_MIN ((size_t)64 << 20) /* The limit, unless that is less than */
+#define FOOTPRINT_VALUES 8                     /* so many values of the maximum size. */
+
+/* Starts the count for a command of the log. The data in the command itself, command_len bytes, is free. */
+void footprint_begin(struct family *f, size_t command_len);
+/* Would so many more bytes stay within the limit? */
+bool footprint_fits(const struct family *f, size_t bytes);
+/* footprint_fits() that replies with the error if they would not. */
+bool footprint_admit(struct family *f, size_t bytes);
+/* Has the command used so much that it should leave optional cleanup to later entries? */
+bool footprint_is_tight(const struct family *f);
+/* False: the limit is exceeded, and the command will be rolled back. The caller should end its loop, and may leave its
+ * value inconsistent. Always true without a savepoint. */
+bool footprint_may_continue(struct family *f);
+/* Runs a write, and replaces its outcome by an error if it exceeds the limit. If the caller has a savepoint, the caller
+ * must roll back when f->must_roll_back is set. */
+void footprint_run(struct family *f, const struct op_row *op, const struct command *c);

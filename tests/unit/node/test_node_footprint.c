@@ -1,0 +1,176 @@
+/* test_node_footprint.c - a command that would change too much data stops soon after the limit, and changes nothing. */
+#include "tests/support/job_words.h"
+#include "store/context/footprint.h"
+
+#define ELEMENTS 6000
+#define STRIDE 20                   /* Between two elements that a command names. */
+#define OVERSHOOT_BYTES (100 << 10) /* One more step of a loop. */
+#define LINE_BYTES 16384
+#define SCRIPT(call) "EVAL redis.call('SET','before',1);redis.pcall(" call ",unpack(ARGV)) 0"
+
+/* The command is `head`, followed by many numbers, each with the text before and after it. */
+static const struct heavy {
+    const char *head, *before, *after;
+} heavies[] = {
+    {"COPY list to", ""},
+    {"COPY hash to", ""},
+    {"COPY set to", ""},
+    {"COPY zset hash REPLACE", ""},
+    {"COPY stream to", ""},
+    {"LREM list 0 x", ""},
+    {"HSET hash", " ", " v"},
+    {"HDEL hash", " ", ""},
+    {"SADD set", " new", ""},
+    {"SREM set", " ", ""},
+    {"SPOP set 500", ""},
+    {"ZADD zset", " 0 ", ""},
+    {"ZREM zset", " ", ""},
+    {"ZPOPMIN zset 200", ""},
+    {"ZMPOP 1 zset MAX COUNT 200", ""},
+    {"BZMPOP 0 1 zset MAX COUNT 200", ""},
+    {"ZREMRANGEBYRANK zset 10 4000", ""},
+    {"ZRANGESTORE to zset 0 -1", ""},
+    {"ZUNIONSTORE zset 2 zset set", ""},
+    {"SUNIONSTORE to set", ""},
+    {"SORT list ALPHA STORE to", ""},
+    {"XDEL stream", " ", "-1"},
+    {"XACK stream g", " ", "-1"},
+    {"XCLAIM stream g other 0", " ", "-1"},
+    {"XGROUP DELCONSUMER stream g c", ""},
+    {SCRIPT("'LTRIM','list',1,1"), ""},
+    {SCRIPT("'DEL'"), " k", ""},
+    {SCRIPT("'MSET'"), " k", " v"},
+    {SCRIPT("'HDEL','hash'"), " ", ""},
+    {"EVAL for\ti=1,300\tdo\tredis.call('PUBLISH','c',('x'):rep(999))end 0", ""},
+};
+
+static void fill(struct coord *f, const char *head)
+{
+    for (int i = 0; i < ELEMENTS; i++) {
+        if (strstr(head, "list") != NULL)
+            run(f, "RPUSH list x %040d", i);
+        if (strstr(head, "hash") != NULL)
+            run(f, "HSET hash %040d %040d", i, i);
+        if (strstr(head, " set") != NULL)
+            run(f, "SADD set %040d", i);
+        if (strstr(head, "zset") != NULL)
+            run(f, "ZADD zset %d %040d", i, i);
+        if (strstr(head, "stream") != NULL) {
+            run(f, "XADD stream %d-1 f %040d", i, i);
+            run(f, "XGROUP CREATE stream g 0");
+            run(f, "XREADGROUP GROUP g %c STREAMS stream >", "cd"[i % 2]);
+        }
+        if (i % STRIDE == 0)
+            run(f, "SETRANGE k%040d 1000 x", i);
+    }
+}
+
+static struct buf encode(const struct heavy *h)
+{
+    static struct config limits = {.max_key_bytes = 1000, .max_value_bytes = 100000};
+    static struct bytes words[LINE_BYTES / 2];
+    char line[LINE_BYTES], *rest = line;
+    struct encoding e = {.who = "test", .level = LEVEL_NEWEST};
+    const struct command_row *row;
+    struct buf b = {0};
+    size_t len = (size_t)sprintf(line, "%s", h->head), n = 0;
+    for (int i = 0; h->after != NULL && i < ELEMENTS; i += STRIDE)
+        len += (size_t)snprintf(line + len, sizeof line - len, "%s%040d%s", h->before, i, h->after);
+    for (char *word; (word = strsep(&rest, " ")) != NULL; n++)
+        words[n] = bytes_of_text(word);
+    assert_int_equal(commands_prepare_at(&limits, words, n, &e, &row, WALL_MS, 1), PREPARED_DATA);
+    assert_true(encoding_add(&e, &b) >= 0);
+    return b;
+}
+
+static bool run_within(struct coord *f, const struct command *c, size_t limit)
+{
+    struct family family = store_family(f->store, &f->out, f->clock_ms);
+    family.ready = &f->store->ready;
+    footprint_begin(&family, 0);
+    family.footprint_max = limit;
+    f->out.len = 0;
+    family_run(&family, c);
+    assert_int_equal(store_check_run(f->store, &f->out), 0);
+    return f->out.base[0] != OUTCOME_REFUSAL;
+}
+
+static void check_heavy(struct coord *f, const struct heavy *h)
+{
+    struct buf encoded = encode(h);
+    struct command c = {0};
+    size_t used, limit = 1000;
+    assert_int_equal(command_decode(encoded.base, encoded.len, &c, &used), 0);
+    fill(f, h->head);
+    if (c.op == OP_EVAL)
+        run(f, "SCRIPT LOAD %.*s", (int)c.args[0].len, c.args[0].base);
+    assert_int_equal(store_flush_now(f->store), 0);
+    for (uint64_t before = store_fingerprint(f->store); !run_within(f, &c, limit); limit += limit / 2) {
+        assert_contains(coord_text(f), c.op == OP_EVAL ? "changed too much data" : "!129");
+        if (store_fingerprint(f->store) != before || store_dirty_bytes(f->store) > 3 * limit / 2 + OVERSHOOT_BYTES)
+            fail_msg("%s: %zu bytes are dirty at a limit of %zu", h->head, store_dirty_bytes(f->store), limit);
+    }
+    if (limit < 50000)
+        fail_msg("%s succeeded at a limit of %zu", h->head, limit);
+    run(f, "FLUSHALL");
+    command_release(&c);
+    buf_release(&encoded);
+}
+
+static void a_command_can_be_stopped_at_any_point(void **state)
+{
+    coord_raise_level(*state, LEVEL_FOURTH);
+    for (size_t i = 0; i < sizeof heavies / sizeof *heavies; i++)
+        check_heavy(*state, &heavies[i]);
+}
+
+static void push_mebibytes(struct coord *f, int n)
+{
+    for (int i = 0; i < n; i++)
+        run(f, "EVAL redis.call('RPUSH','huge',('x'):rep(1024):rep(1024)) 0");
+}
+
+static void the_limit_begins_at_level_four(void **state)
+{
+    struct coord *f = *state;
+    push_mebibytes(f, 65);
+    assert_string_equal(run(f, "COPY huge to"), "1");
+    coord_raise_level(f, LEVEL_FOURTH);
+    assert_string_equal(run(f, "COPY huge to REPLACE"), "!129 67108864");
+    run(f, "FLUSHALL");
+}
+
+static void waiters_beyond_the_limit_are_unblocked(void **state)
+{
+    struct coord *f = *state;
+    coord_raise_level(f, LEVEL_FOURTH);
+    push_mebibytes(f, 70);
+    for (int i = 0; i < 70; i++)
+        block(run(f, "BLPOP awaited 0"));
+    run(f, "RENAME huge awaited");
+    assert_contains(f->events, "wait-ended");
+    assert_in_range(atoi(run(f, "LLEN awaited")), 6, 8);
+}
+
+static void large_rows_displace_small_ones_from_the_cache(void **state)
+{
+    struct coord *f = *state;
+    f->options.cache_bytes = 4 << 20;
+    push_mebibytes(f, 32);
+    coord_reopen(f);
+    for (int i = 0; i < 10000; i++)
+        run(f, "SET k%d v", i);
+    assert_string_equal(run(f, "LPOS huge absent"), "nil");
+    assert_in_range(store_cache_bytes(f->store), 0, 2 * f->options.cache_bytes);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_command_can_be_stopped_at_any_point, job_words_setup, coord_teardown),
+        cmocka_unit_test_setup_teardown(the_limit_begins_at_level_four, job_words_setup, coord_teardown),
+        cmocka_unit_test_setup_teardown(waiters_beyond_the_limit_are_unblocked, job_words_setup, coord_teardown),
+        cmocka_unit_test_setup_teardown(large_rows_displace_small_ones_from_the_cache, job_words_setup, coord_teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
