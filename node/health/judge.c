@@ -344,6 +344,7 @@ static void judge_other_clusters(struct report *r)
             if ((r->leader >= 0 && !report_same_cluster(node, &r->nodes[r->leader])) ||
                 !was_rejected(node, "other_cluster", m->id, &ms, why, sizeof why) || ms >= SILENCE_MS)
                 continue;
+            two_clusters_withdraw_advice(r);
             report_find(r, FINDING_WRONG,
                         "a node of another cluster uses the ID or the address of n%" PRId64 " (%s): %s", m->id,
                         m->peer_address, why);
@@ -658,7 +659,6 @@ void report_judge(struct report *r)
     count_voters(r);
     judge_quorum(r);
     moves_judge(r);
-    judge_other_clusters(r);
     judge_turned_away(r);
     judge_links(r);
     judge_addresses(r);
@@ -671,5 +671,6 @@ void report_judge(struct report *r)
     near_limits_judge(r);
     judge_split(r);
     judge_change(r);
+    judge_other_clusters(r);
     two_clusters_judge(r);
 }

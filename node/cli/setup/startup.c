@@ -182,7 +182,8 @@ static enum ctl_exit report_exit(const struct startup *s)
     ctl_say(CTL_NO, "node %" PRId64 " has exited; its log ends with:", s->bundle->node->id);
     service_show_log(s->service);
     fprintf(stderr, "Fix the cause, and run 'holdfast setup start%s'.\n", s->service->layout->arguments.text);
-    if (file_exists(path_format("%s/turned-away", s->service->layout->data_dir.text).text))
+    if (file_exists(path_format("%s/turned-away", s->service->layout->data_dir.text).text) ||
+        file_exists(path_format("%s/superseded", s->service->layout->data_dir.text).text))
         admission_advise_replacing(s->bundle->node);
     return CTL_NO;
 }
