@@ -1,0 +1,75 @@
+"""Nodes that start without their volumes do not create a second cluster."""
+import os
+import shutil
+
+from cli import holdfast
+from cluster import Cluster, expect, wait_for
+from hosts.machines import Machines
+from recovery import kill_all
+from releases import release_build
+
+EXIT_DATA_DIR = 2
+REFUSED, INPUT = 5, 8
+UNMOUNT = "mv /var/lib/holdfast /var/lib/volume; install -d -o holdfast /var/lib/holdfast"
+MOUNT = "rm -r /var/lib/holdfast; mv /var/lib/volume /var/lib/holdfast"
+
+
+def test_a_setup_node_bootstraps_once() -> None:
+    with Machines("n1") as m:
+        m.run("holdfast setup create cluster n1")
+        m.on("n1", "holdfast setup install cluster/n1.bundle; holdfast set k kept; holdfast setup stop")
+        m.on("n1", "test ! -e /var/lib/holdfast/bootstrap")
+        m.on("n1", UNMOUNT)
+        m.on("n1", "holdfast setup start", INPUT, "volume mounted")
+        m.on("n1", "timeout 60 holdfastd --config /etc/holdfast/holdfast.conf", EXIT_DATA_DIR, "volume mounted")
+        m.on("n1", "holdfast setup install --force cluster/n1.bundle", REFUSED, "volume is mounted")
+        m.on("n1", MOUNT + "; holdfast setup start; holdfast get k", says="kept")
+
+
+def test_a_node_that_0_3_installed_is_protected() -> None:
+    release = release_build("0.3")
+    with Machines("n1") as m:
+        for program in ("holdfast", "holdfastd"):
+            shutil.copy(os.path.join(release, program), m.shared)
+        m.run("./holdfast setup create cluster n1")
+        m.on("n1", "./holdfast setup install cluster/n1.bundle --into /tmp/node; holdfast setup restart --into /tmp/node")
+        m.on("n1", "holdfast setup stop --into /tmp/node; rm -r /tmp/node/data")
+        m.on("n1", "holdfast setup start --into /tmp/node", INPUT, "volume mounted")
+
+
+def test_allow_bootstrap_restricts_only_bootstrapping() -> None:
+    with Cluster(1) as c:
+        first = c.nodes[0]
+        first.kill()
+        c.settings["allow-bootstrap"] = "no"
+        expect(first.start(data_dir=first.dir + ".empty").wait_exit() == EXIT_DATA_DIR, "an empty node started")
+        c.start()
+        second = c.newcomer(2).join(first)
+        wait_for(lambda: second.call("SET", "k", "v"), 20, "the node that joined")
+
+
+def test_auto_join_does_not_bootstrap_without_allow_bootstrap() -> None:
+    with Cluster() as c:
+        kill_all(c)
+        for n in c.nodes:
+            n.start(data_dir=n.dir + ".empty", node_id=None, auto_join="yes", join=c.addresses(), join_token="t" * 32, allow_bootstrap="no")
+        wait_for(lambda: any("volume mounted" in n.log_text() for n in c.nodes), 20, "the error")
+        for n in c.nodes:
+            n.kill()
+        expect(not any(os.path.exists(n.dir + ".empty/meta") for n in c.nodes), "a node has bootstrapped")
+
+
+def test_status_does_not_side_with_an_empty_majority() -> None:
+    with Cluster() as c:
+        first, *empty = c.nodes
+        first.call("SET", "k", "v")
+        c.wait_same_state()
+        kill_all(c)
+        for n in empty:
+            n.start(data_dir=n.dir + ".empty")
+        wait_for(lambda: all(n.info()["cluster_identity"] for n in empty), 20, "the second cluster")
+        first.start()
+        wait_for(lambda: all("other_cluster_1" in n.info() for n in empty) and first.info(), 20, "the handshakes")
+        for nodes in (c.addresses(), empty[0].address(), first.address()):
+            said = holdfast(c, "--nodes", nodes, "status", status=None, says="keep every data directory")
+            expect("stop the" not in said and "-lost" not in said, "status: %s", said)
