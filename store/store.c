@@ -10,6 +10,7 @@
  * Invariants: applied only grows, by one; durable <= applied of the file <= applied.
  * Failure: the first error is kept (fatal) and every later call answers it. A batch may then be half applied in memory,
  * so nothing is flushed any more: the file keeps its last whole state, and the log has the rest. */
+#include "store/apply_mark.h"
 #include "store/base/buf.h"
 #include "store/store_internal.h"
 #include "store/base/little.h"
@@ -511,8 +512,8 @@ static int raise_level(struct store *s, unsigned level, struct outcome_buf *out)
     return store_check_run(s, out);
 }
 
-int store_apply(struct store *s, uint64_t index, uint64_t term, const uint8_t *batch, size_t len,
-                struct outcome_buf *ret_outcomes, enum store_applied *ret)
+static int apply_batch(struct store *s, uint64_t index, uint64_t term, const uint8_t *batch, size_t len,
+                       struct outcome_buf *ret_outcomes, enum store_applied *ret)
 {
     struct batch_header h;
     if (s->fatal != 0)
@@ -542,6 +543,16 @@ int store_apply(struct store *s, uint64_t index, uint64_t term, const uint8_t *b
     s->commands += h.n;
     *ret = judged;
     return 0;
+}
+
+int store_apply(struct store *s, uint64_t index, uint64_t term, const uint8_t *batch, size_t len,
+                struct outcome_buf *ret_outcomes, enum store_applied *ret)
+{
+    apply_mark_entry(s->mark, index);
+    int rc = apply_batch(s, index, term, batch, len, ret_outcomes, ret);
+    if (rc != STORE_ENOMEM)
+        apply_mark_entry(s->mark, 0);
+    return rc;
 }
 
 void store_skip(struct store *s, uint64_t index, uint64_t term)
