@@ -47,11 +47,14 @@ module(raft/io)
 # the log: segments, group commit, crash recovery, term and vote
 module(raft/log raft/io)
 
+# host name lookups in the background, and the last good addresses
+module(raft/net lib_sockets)
+
 # TLS without sockets, for peer links, client connections and clients
 module(raft/tls lib_ssl)
 
 # peer connections: dialing, handshake, frames
-module(raft/link raft/io raft/log raft/tls lib_raft lib_uv lib_sockets)
+module(raft/link raft/io raft/log raft/net raft/tls lib_raft lib_uv lib_sockets)
 
 # one replica: elections, membership, ReadIndex, snapshot transfer
 module(raft raft/io raft/log raft/link lib_raft lib_uv)
@@ -63,7 +66,7 @@ module(node/resp)
 module(node/settings)
 
 # the client library of the Lua module, the CLI and joining nodes
-module(node/client raft/tls node/resp node/settings lib_ssl lib_sockets)
+module(node/client raft/net raft/tls node/resp node/settings lib_ssl lib_sockets)
 
 # finding problems in the `INFO` of all nodes, for `holdfast status` and the web UI
 module(node/health node/client)
@@ -85,7 +88,7 @@ module(node/server/cluster store/codec store/files store raft/io raft/log raft n
   node/server/requests lib_ssl)
 
 # this node on libuv: identity, joining, status, disk watchdog, repair, backups
-module(node/server/member store/codec store/rows store/files store raft/io raft/link raft node/resp node/settings
+module(node/server/member store/codec store/rows store/files store raft/io raft/net raft/link raft node/resp node/settings
   node/client node/server/logging node/server/tls node/server/events node/server/requests node/server/cluster lib_uv
   lib_ssl lib_sockets)
 
@@ -93,14 +96,14 @@ module(node/server/member store/codec store/rows store/files store raft/io raft/
 module(node/server/dispatch store/text store/codec raft/io node/resp node/settings node/server/requests lib_ssl)
 
 # client connections: I/O, request order, transactions, slow log, logins, audit log
-module(node/server/conn store/text store/codec store/ops raft/io raft/tls node/resp node/settings node/server/logging
-  node/server/tls node/server/events node/server/requests node/server/cluster node/server/member node/server/dispatch
-  lib_uv lib_ssl lib_jansson lib_sockets)
+module(node/server/conn store/text store/codec store/ops raft/io raft/net raft/tls node/resp node/settings
+  node/server/logging node/server/tls node/server/events node/server/requests node/server/cluster node/server/member
+  node/server/dispatch lib_uv lib_ssl lib_jansson lib_sockets)
 
 # `INFO`, metrics, the census of queues and schedules, the HTTP server
-module(node/server/monitor store/jobs raft/io raft/tls node/resp node/settings node/server/logging node/server/tls
-  node/server/events node/server/requests node/server/cluster node/server/member node/server/dispatch node/server/conn
-  lib_uv lib_microhttpd lib_gnutls lib_sockets)
+module(node/server/monitor store/jobs raft/io raft/net raft/tls node/resp node/settings node/server/logging
+  node/server/tls node/server/events node/server/requests node/server/cluster node/server/member node/server/dispatch
+  node/server/conn lib_uv lib_microhttpd lib_gnutls lib_sockets)
 
 # one file per command group: table rows, encoders, handlers, documentation
 module(node/server/commands store/text store/codec store/types store/coordination store/ops store/script raft/io
@@ -112,7 +115,7 @@ module(node/server/web store/codec store/jobs raft/io node/resp node/client node
   node/server/member node/server/dispatch node/server/conn node/server/monitor lib_ssl lib_jansson lib_sockets)
 
 # `main()` of `holdfastd`, reloading settings, systemd notifications
-module(node/server node/settings node/server/logging node/server/tls node/server/member node/server/conn
+module(node/server raft/net node/settings node/server/logging node/server/tls node/server/member node/server/conn
   node/server/monitor node/server/commands node/server/web lib_uv lib_sockets)
 
 # starting another program: its environment, streams and exit status
@@ -143,7 +146,7 @@ module(node/cli/cluster raft/tls node/resp node/client node/health node/cli/base
   lib_sockets)
 
 # `setup` and `cert`: making and installing bundles, and starting their nodes
-module(node/cli/setup store raft/io raft/tls raft node/resp node/settings node/client node/server/member
+module(node/cli/setup store raft/io raft/net raft/tls raft node/resp node/settings node/client node/server/member
   node/cli/spawn node/cli/transfer node/cli/base node/cli/cluster lib_ssl lib_jansson lib_sockets)
 
 # `backup`, `restore`, `export`, `import` and `recover`

@@ -139,6 +139,7 @@ build = {
         "node/resp/value.c",
         "node/resp/write.c",
         "node/settings/settings_file.c",
+        "raft/net/resolver.c",
         "raft/tls/context.c",
         "raft/tls/secrets.c",
         "raft/tls/stream.c",

@@ -29,11 +29,12 @@ static bool should_end(void)
 }
 
 /* Waits until the client's thread is idle, and charges the time to the job. False: the job has failed with *ret. */
-static bool wait_for_turn(struct client_thread *thread, struct client_job *job, struct client_result *ret)
+static bool wait_for_turn(struct client *c, struct client_thread *thread, struct client_job *job,
+                          struct client_result *ret)
 {
-    int64_t began_ms = channel_now_ms();
+    int64_t began_ms = client_clock_ms(c);
     for (unsigned step_ms = 0; !client_thread_wait_idle(thread, step_ms);) {
-        int64_t left_ms = began_ms + job->timeout_ms - channel_now_ms();
+        int64_t left_ms = began_ms + job->timeout_ms - client_clock_ms(c);
         if (left_ms <= 0) {
             client_job_time_out(job, "", ret);
             return false;
@@ -44,7 +45,7 @@ static bool wait_for_turn(struct client_thread *thread, struct client_job *job, 
         }
         step_ms = left_ms < INTERRUPT_CHECK_MS ? (unsigned)left_ms : INTERRUPT_CHECK_MS;
     }
-    job->delay_ms = (unsigned)(channel_now_ms() - began_ms);
+    job->delay_ms = client_elapsed_ms(c, began_ms);
     return true;
 }
 
@@ -66,7 +67,7 @@ void blocking_run(struct client *c, struct client_job *job, const struct blockin
     current.finish_ms = job->wait_ms > 0 ? 0 : FINISH_MS;
     current.until_ms = options->until_ms;
     current.interrupted = false;
-    if (options->thread != NULL && !wait_for_turn(options->thread, job, ret))
+    if (options->thread != NULL && !wait_for_turn(c, options->thread, job, ret))
         return;
     channel_on_signal(should_end);
     client_job_run(job, c, ret);

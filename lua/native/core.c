@@ -8,6 +8,7 @@
 #include "lua/native/value.h"
 #include "node/client/channel.h"
 #include "store/base/clock.h"
+#include <dlfcn.h>
 #include <sys/random.h>
 #include <time.h>
 
@@ -112,6 +113,16 @@ static int core_pause(lua_State *L)
     return 0;
 }
 
+/* lua_close() unloads the module, but the thread of a name lookup may still return into its code. */
+static void prevent_unloading(void)
+{
+    static const char anchor = 0;
+    Dl_info module;
+    void *handle = dladdr(&anchor, &module) ? dlopen(module.dli_fname, RTLD_NOW | RTLD_NOLOAD | RTLD_NODELETE) : NULL;
+    if (handle != NULL)
+        dlclose(handle);
+}
+
 int luaopen_state_core(lua_State *L)
 {
     static const luaL_Reg functions[] = {
@@ -120,6 +131,7 @@ int luaopen_state_core(lua_State *L)
         {"now_ms", core_now_ms}, {"recent_ms", core_now_ms}, {"random", core_random},
         {"sleep", core_sleep},   {"pause", core_pause},      {NULL, NULL},
     };
+    prevent_unloading();
     interrupt_watch(L); /* Remembers the main coroutine in Lua 5.1. */
     integer_init(L);
     value_init(L);

@@ -14,6 +14,7 @@ bool address_parse(const char *text, size_t len, struct address *ret)
     _Static_assert(sizeof a.host <= sizeof ret->host, "every host must fit");
     if (!host_port_parse(bytes_at(text, len), &a) || strlen(a.port) >= sizeof ret->port)
         return false;
+    ret->first_endpoint = 0;
     strcpy(ret->host, a.host[0] != '\0' ? a.host : HOST_DEFAULT);
     strcpy(ret->port, a.port[0] != '\0' ? a.port : ADDRESS_PORT_DEFAULT);
     snprintf(ret->name, sizeof ret->name, len > 0 && text[0] == '[' ? "[%s]:%s" : "%s:%s", ret->host, ret->port);

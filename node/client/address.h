@@ -9,6 +9,7 @@ struct address {
     char host[ADDRESS_HOST_MAX + 1];
     char port[6];
     char name[ADDRESS_HOST_MAX + 10]; /* host:port, an IPv6 host in brackets: the spelling to compare and to show. */
+    unsigned first_endpoint;          /* Which of the host's IP addresses to try first, modulo their number. */
 };
 
 /* One "host:port", "host", ":port" (this machine) or "[IPv6]:port". False: malformed, *ret is undefined. */

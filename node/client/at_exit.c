@@ -1,6 +1,5 @@
 /* at_exit.c - a list of clients and an atexit() handler.
- * When this code is in a shared library, the C library runs and removes the handler at dlclose(), and removes the fork
- * handlers too. Invariant: the list is accessed only under the mutex, which fork() waits for. */
+ * Invariant: the list is accessed only under the mutex, which fork() waits for. */
 #include "node/client/at_exit.h"
 #include <openssl/crypto.h>
 #include <pthread.h>

@@ -2,15 +2,15 @@
  * Invariants: fd is non-blocking and never passed on by exec; in holds unread bytes only beyond `taken`; scan belongs
  * to the bytes from `taken` on.
  * Failure: connect closes what it opened; after any other failure the caller closes, since the place in the stream
- * is lost. Name lookup is the one step that may outlast its deadline, as long as the resolver's own. */
+ * is lost. */
 #include "node/client/channel.h"
 #include "node/client/cipher.h"
 #include "node/client/descriptor.h"
 #include "store/base/clock.h"
+#include "raft/net/resolver.h"
 #include <assert.h>
 #include <errno.h>
 #include <limits.h>
-#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -20,6 +20,8 @@
 #include <unistd.h>
 
 #define SIGNAL_LOOK_MS 250
+#define LOOKUP_WAIT_MS 250
+#define STAGGER_MS_MAX 250
 #define READ_BYTES 16384
 #define IN_BYTES_KEPT (256 << 10) /* A larger buffer is given back once it is empty. */
 
@@ -101,19 +103,17 @@ void channel_pause(int ms)
         signal_ends();
 }
 
-/* Until the socket is ready for one of `events` or has failed, which the next call on it will tell. */
-static int wait_ready(struct channel *ch, short events, int64_t deadline_ms, short *ret_events)
+/* Waits until one of n_fds sockets is ready or has failed. `fds` has space for one more entry. */
+static int wait_any(struct channel *ch, struct pollfd *fds, unsigned n_fds, int64_t deadline_ms)
 {
     for (;;) {
         if (signal_ends != NULL && signal_ends()) /* One that comes between two polls interrupts neither. */
             return fail(ch, CHANNEL_EDEADLINE, "interrupted");
         int64_t left = deadline_ms - channel_now_ms(), most = signal_ends != NULL ? SIGNAL_LOOK_MS : INT_MAX;
-        struct pollfd fds[] = {{.fd = ch->fd, .events = events}, {.fd = wake_fd, .events = POLLIN}};
-        int n = poll(fds, 2, (int)(left < 0 ? 0 : left > most ? most : left));
-        if (n > 0 && fds[0].revents != 0) {
-            *ret_events = fds[0].revents;
+        fds[n_fds] = (struct pollfd){.fd = wake_fd, .events = POLLIN};
+        int n = poll(fds, n_fds + 1, (int)(left < 0 ? 0 : left > most ? most : left));
+        if (n > (fds[n_fds].revents != 0))
             return 0;
-        }
         if (n < 0 && errno != EINTR)
             return fail_errno(ch, CHANNEL_ECLOSED, errno);
         if (n == 0 && left <= 0)
@@ -121,54 +121,102 @@ static int wait_ready(struct channel *ch, short events, int64_t deadline_ms, sho
     }
 }
 
-/* ---- Connecting ---- */
-
-static int await_connected(struct channel *ch, int64_t deadline_ms)
+static int wait_ready(struct channel *ch, short events, int64_t deadline_ms, short *ret_events)
 {
-    short ready;
-    int rc = wait_ready(ch, POLLOUT, deadline_ms, &ready);
-    if (rc != 0)
-        return rc;
-    int error = 0;
-    socklen_t len = sizeof error;
-    if (getsockopt(ch->fd, SOL_SOCKET, SO_ERROR, &error, &len) != 0)
-        error = errno;
-    return error == 0 ? 0 : fail_errno(ch, CHANNEL_ECONNECT, error);
+    struct pollfd fds[2] = {{.fd = ch->fd, .events = events}};
+    int rc = wait_any(ch, fds, 1, deadline_ms);
+    *ret_events = fds[0].revents;
+    return rc;
 }
 
-static int connect_one(struct channel *ch, const struct addrinfo *to, int64_t deadline_ms)
+/* ---- Connecting ---- */
+
+/* Connections to the addresses of one host start one after another, and the first to succeed is used (RFC 8305). */
+struct race {
+    struct pollfd fds[RESOLVER_ENDPOINTS_MAX + 1]; /* fd -1: failed. */
+    unsigned n_started, n_open;
+};
+
+static int race_start(struct race *r, struct channel *ch, const union endpoint *to)
 {
-    ch->fd = descriptor_above_standard(
-        socket(to->ai_family, to->ai_socktype | SOCK_NONBLOCK | SOCK_CLOEXEC, to->ai_protocol));
-    if (ch->fd < 0)
-        return fail_errno(ch, CHANNEL_ECONNECT, errno);
-    int rc = 0;
-    if (connect(ch->fd, to->ai_addr, to->ai_addrlen) != 0)
-        rc = errno == EINPROGRESS ? await_connected(ch, deadline_ms) : fail_errno(ch, CHANNEL_ECONNECT, errno);
-    if (rc != 0) {
-        channel_close(ch);
+    int rc = 0,
+        fd = descriptor_above_standard(socket(to->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+    if (fd < 0 || (connect(fd, &to->any, endpoint_len(to)) != 0 && errno != EINPROGRESS))
+        rc = fail_errno(ch, CHANNEL_ECONNECT, errno);
+    if (rc != 0 && fd >= 0)
+        close(fd);
+    r->fds[r->n_started++] = (struct pollfd){.fd = rc == 0 ? fd : -1, .events = POLLOUT};
+    r->n_open += rc == 0;
+    return rc;
+}
+
+/* Waits for the next connection to succeed or fail. After a success, the channel has its socket. */
+static int race_await(struct race *r, struct channel *ch, int64_t deadline_ms, unsigned *ret_winner)
+{
+    int error = 0, rc = wait_any(ch, r->fds, r->n_started, deadline_ms);
+    if (rc != 0)
         return rc;
+    unsigned i = 0;
+    while (r->fds[i].revents == 0)
+        i++;
+    int fd = r->fds[i].fd;
+    r->fds[i].fd = -1;
+    r->n_open--;
+    if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &(socklen_t){sizeof error}) != 0)
+        error = errno;
+    if (error != 0) {
+        close(fd);
+        return fail_errno(ch, CHANNEL_ECONNECT, error);
     }
-    setsockopt(ch->fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)); /* Only a matter of speed. */
+    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)); /* Only a matter of speed. */
+    ch->fd = fd;
+    *ret_winner = i;
     return 0;
+}
+
+static int connect_any(struct channel *ch, const struct endpoints *to, unsigned first, int64_t deadline_ms)
+{
+    struct race r = {0};
+    int64_t stagger_ms = (deadline_ms - channel_now_ms()) / (2 * (int64_t)to->n);
+    unsigned winner = 0;
+    int rc = CHANNEL_ECONNECT;
+    if (stagger_ms > STAGGER_MS_MAX)
+        stagger_ms = STAGGER_MS_MAX;
+    while (rc != 0 && r.n_started < to->n) {
+        rc = race_start(&r, ch, &to->all[(first + r.n_started) % to->n]);
+        if (rc == 0)
+            rc = race_await(&r, ch, r.n_started < to->n ? channel_now_ms() + stagger_ms : deadline_ms, &winner);
+    }
+    while (rc == CHANNEL_ECONNECT && r.n_open > 0)
+        rc = race_await(&r, ch, deadline_ms, &winner);
+    for (unsigned i = 0; i < r.n_started; i++)
+        if (r.fds[i].fd >= 0)
+            close(r.fds[i].fd);
+    ch->endpoint = (first + winner) % to->n;
+    return rc;
+}
+
+bool channel_awaits_lookup(const struct address *to)
+{
+    struct endpoints found;
+    return resolver_find(to->host, to->port, LOOKUP_WAIT_MS, &found) == RESOLVER_PENDING &&
+           (signal_ends == NULL || !signal_ends());
 }
 
 int channel_connect(struct channel *ch, const struct address *to, int64_t deadline_ms)
 {
     assert(!channel_is_open(ch));
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
-    struct addrinfo *found = NULL;
-    int gai = getaddrinfo(to->host, to->port, &hints, &found);
-    if (gai != 0)
-        return fail_because(ch, CHANNEL_ECONNECT, CAUSE_UNRESOLVED, gai_strerror(gai));
-    int rc = CHANNEL_ECONNECT;
-    for (const struct addrinfo *a = found; a != NULL; a = a->ai_next) {
-        rc = connect_one(ch, a, deadline_ms);
-        if (rc == 0 || rc == CHANNEL_EDEADLINE)
-            break;
+    struct endpoints found;
+    int64_t half_ms = (deadline_ms - channel_now_ms()) / 2;
+    unsigned wait_ms = half_ms < 0 ? 0 : half_ms < LOOKUP_WAIT_MS ? (unsigned)half_ms : LOOKUP_WAIT_MS;
+    int rc = resolver_find(to->host, to->port, wait_ms, &found);
+    if (rc == RESOLVER_PENDING) {
+        channel_pause(0); /* Notices a signal. */
+        rc = resolver_peek(to->host, to->port, &found);
     }
-    freeaddrinfo(found);
-    return rc;
+    if (rc != 0)
+        return fail_because(ch, CHANNEL_ECONNECT, CAUSE_UNRESOLVED, resolver_strerror(rc));
+    return connect_any(ch, &found, to->first_endpoint % found.n, deadline_ms);
 }
 
 /* ---- Bytes ---- */

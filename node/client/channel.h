@@ -25,6 +25,7 @@ struct channel {
     int fd;        /* -1: closed */
     struct buf in; /* Received; the first `taken` bytes are replies already given out. */
     size_t taken;
+    unsigned endpoint;      /* Which of the host's IP addresses accepted the connection. */
     struct resp_scan scan;  /* Of the reply under way. */
     struct tls_stream *tls; /* NULL: plain. */
     bool has_ended;         /* By the word of TLS; the socket follows. */
@@ -41,7 +42,9 @@ void channel_init(struct channel *ch);
 void channel_close(struct channel *ch);
 bool channel_is_open(const struct channel *ch);
 
-/* On failure the channel is closed. */
+/* Waits a moment for the first lookup of the host. True if that lookup is still in progress. */
+bool channel_awaits_lookup(const struct address *to);
+/* Fails with CAUSE_UNRESOLVED instead of waiting for a slow first lookup. On failure the channel is closed. */
 int channel_connect(struct channel *ch, const struct address *to, int64_t deadline_ms);
 /* Right after that: speak TLS, with one whose certificate is for host. On failure the channel is closed. */
 int channel_secure(struct channel *ch, const struct tls_files *files, const char *host, int64_t deadline_ms);

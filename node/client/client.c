@@ -12,6 +12,7 @@
 #include "node/client/pulse.h"
 #include "node/settings/settings_file.h"
 #include "store/base/clock.h"
+#include "raft/net/resolver.h"
 #include <assert.h>
 #include <errno.h>
 #include <limits.h>
@@ -45,6 +46,7 @@ struct client {
     struct keepalive *keepalive;
     _Atomic uint64_t n_sessions_lost;
     _Atomic uint64_t n_failures; /* Failed attempts, and failed renewals of earlier sessions. */
+    _Atomic int64_t lookup_ms;   /* See client_clock_ms(). */
     volatile sig_atomic_t is_interrupted;
     char message[LEADER_CONN_MESSAGE_MAX + 128];
     enum cause cause;
@@ -203,6 +205,17 @@ void client_set_delay(struct client *c, unsigned delay_ms)
     c->delay_ms = delay_ms;
 }
 
+int64_t client_clock_ms(const struct client *c)
+{
+    return channel_now_ms() - c->lookup_ms;
+}
+
+unsigned client_elapsed_ms(const struct client *c, int64_t since_ms)
+{
+    int64_t ms = client_clock_ms(c) - since_ms; /* The clock steps back after an attempt that waited for a lookup. */
+    return ms > 0 ? (unsigned)ms : 0;
+}
+
 static int64_t deadline_from_now(const struct client *c)
 {
     return channel_now_ms() + c->timeout_ms - c->delay_ms;
@@ -267,6 +280,7 @@ enum error_rank {
 struct call {
     bool is_write;
     int64_t deadline_ms;
+    int64_t sent_ms;             /* When the request was first sent; 0: not yet. */
     unsigned wait_ms;            /* How long the server may take on purpose. */
     bool is_once;                /* A write that may be sent again. */
     bool maybe;                  /* It may have been done. */
@@ -453,6 +467,8 @@ static enum attempt attempt(struct client *c, struct call *call)
     if (rc != 0)
         return leave(c, call, rc);
     int64_t deadline_ms = answer_deadline(c, call);
+    if (call->sent_ms == 0)
+        call->sent_ms = channel_now_ms();
     rc = channel_send(channel, c->out.text, c->out.len, deadline_ms);
     if (rc != 0)
         return leave(c, call, leader_conn_from_channel(&c->leader_conn, c->leader_conn.at, channel, rc));
@@ -535,11 +551,28 @@ static bool is_time_for_another(const struct client *c, const struct call *call)
     return left > 0 && !c->is_interrupted && !(call->is_write && !call->is_once && left < call->refusal_ms);
 }
 
+/* Looks up all nodes at once, so that a failover finds their addresses ready. True if a first lookup is in progress. */
+static bool start_lookups(const struct client *c)
+{
+    const struct leader_conn *s = &c->leader_conn;
+    bool is_pending = false;
+    for (int i = 0; i < s->n_nodes; i++)
+        is_pending |= resolver_peek(s->nodes[i].host, s->nodes[i].port, NULL) == RESOLVER_PENDING;
+    return is_pending;
+}
+
+static void discount_lookup(struct client *c, struct call *call, int64_t took_ms)
+{
+    c->lookup_ms += took_ms;
+    call->deadline_ms += took_ms;
+}
+
 static int run(struct client *c, struct call *call)
 {
     unsigned n_failed = 0, n_pauses = 0;
     do {
         int64_t start_ms = channel_now_ms();
+        bool is_resolving = !channel_is_open(&c->leader_conn.channel) && start_lookups(c);
         enum attempt outcome = attempt(c, call);
         if (outcome == ATTEMPT_DONE)
             return 0;
@@ -553,6 +586,8 @@ static int run(struct client *c, struct call *call)
         c->n_failures++;
         if (outcome == ATTEMPT_LATER || n_failed % (unsigned)c->leader_conn.n_nodes == 0)
             pause_before_retry(n_pauses++, call->deadline_ms);
+        if (is_resolving && call->sent_ms == 0)
+            discount_lookup(c, call, channel_now_ms() - start_ms);
     } while (is_time_for_another(c, call));
     return unavailable(c, call);
 }
@@ -662,7 +697,6 @@ static int open_session(struct client *c, int64_t deadline_ms)
     snprintf(ttl, sizeof ttl, "%u", c->session_ttl_ms);
     gethostname(host, sizeof host - 1);
     snprintf(name, sizeof name, "%s:%ld", host, (long)getpid());
-    int64_t sent_ms = channel_now_ms();
     int rc = call_many(c, &call, &request);
     if (rc == 0 && reply->type != RESP_INT) {
         snprintf(c->message, sizeof c->message, "%s: cannot open a session: %s", c->node,
@@ -671,7 +705,7 @@ static int open_session(struct client *c, int64_t deadline_ms)
     }
     uint64_t session = rc == 0 ? (uint64_t)reply->n : 0;
     resp_value_free(reply);
-    return rc == 0 ? adopt_session(c, session, sent_ms) : rc;
+    return rc == 0 ? adopt_session(c, session, call.sent_ms) : rc;
 }
 
 void client_repeat_write(struct client *c)
@@ -755,14 +789,13 @@ static int run_once(struct client *c, struct call *call, const struct client_req
         encode_once(c, request);
     if (rc == 0 && c->out.failed)
         rc = no_memory(c);
-    int64_t sent_ms = channel_now_ms();
     if (rc == 0)
         rc = run(c, call);
     if (rc != 0)
         return rc;
     c->message[0] = '\0';
     if (call->replies[0]->type != RESP_ERROR) /* A refusal may be the node's own, which renews nothing. */
-        keepalive_renewed(c->keepalive, sent_ms);
+        keepalive_renewed(c->keepalive, call->sent_ms);
     return 0;
 }
 
@@ -797,7 +830,9 @@ static int call_once(struct client *c, struct call *call, const struct client_re
 {
     call->is_once = true;
     for (;;) {
+        int64_t lookup_ms = c->lookup_ms;
         int rc = c->session == 0 ? open_session(c, call->deadline_ms - call->wait_ms) : 0;
+        call->deadline_ms += c->lookup_ms - lookup_ms;
         if (rc == 0)
             rc = run_once(c, call, request);
         if (rc != 0 || !leader_conn_reply_is(call->replies[0], "SESSIONEXPIRED"))
@@ -895,8 +930,15 @@ static int call_channel(struct client *c, int node, struct channel *ch, int64_t 
     return rc == CLIENT_EUNAVAILABLE ? CLIENT_EUNKNOWN : rc;
 }
 
+void client_await_lookup(struct client *c, int node)
+{
+    while (channel_awaits_lookup(&c->leader_conn.nodes[node]) && !c->is_interrupted)
+        ;
+}
+
 int client_dial(struct client *c, int node, struct channel *ret)
 {
+    client_await_lookup(c, node);
     int rc = leader_conn_dial(&c->leader_conn, node, deadline_from_now(c), ret);
     snprintf(c->message, sizeof c->message, "%s", rc != 0 ? c->leader_conn.message : "");
     c->cause = rc != 0 ? c->leader_conn.cause : CAUSE_OTHER;
@@ -907,6 +949,7 @@ int client_call_node(struct client *c, int node, int argc, const char *const *ar
                      struct resp_value **ret)
 {
     assert(node >= 0 && node < c->leader_conn.n_nodes);
+    client_await_lookup(c, node);
     int64_t deadline_ms = deadline_from_now(c);
     struct client_request request = {argc, argv, lens};
     struct channel channel;

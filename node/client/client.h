@@ -70,6 +70,10 @@ void client_set_name(struct client *c, const char *name);
 void client_set_timeout(struct client *c, unsigned timeout_ms);
 /* The calls that follow have already spent this much of their timeout, for example in a queue. */
 void client_set_delay(struct client *c, unsigned delay_ms);
+/* The clock of timeouts: channel_now_ms(), less the time that calls have waited for the first lookup of a name. That
+ * lookup takes longer than the default timeout if a name server is down. Thread-safe. */
+int64_t client_clock_ms(const struct client *c);
+unsigned client_elapsed_ms(const struct client *c, int64_t since_ms);
 /* Call this before another thread begins to make the calls. Meanwhile the caller may fork(), and may use client_node(),
  * client_node_count(), client_node_name(), client_session(), client_sessions_lost(), client_replacements(),
  * client_failures(), client_session_alive() and client_session_left_ms(). */
@@ -125,6 +129,8 @@ int client_call_node(struct client *c, int node, int argc, const char *const *ar
 /* A connection of the caller's own to that node, logged in (channel.h). On failure it is closed. */
 struct channel;
 int client_dial(struct client *c, int node, struct channel *ret);
+/* Waits for the first lookup of the node's name, as the two functions above do before their timeout starts. */
+void client_await_lookup(struct client *c, int node);
 /* Why the last client_call_node() or client_dial() failed. CAUSE_OTHER if it succeeded. After any other call:
  * CAUSE_TLS_FAILED if TLS failed at every node, which also ends client_call_wait() early. */
 enum cause client_cause(const struct client *c);

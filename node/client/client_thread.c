@@ -45,7 +45,7 @@ static _Thread_local struct client_thread *self;
 
 /* ---- Tasks ---- */
 
-static struct client_task *task_new(const struct client_job *job)
+static struct client_task *task_new(const struct client_job *job, int64_t now_ms)
 {
     size_t n = (size_t)job->args.argc, bytes = n * (sizeof(char *) + sizeof(size_t));
     for (size_t i = 0; i < n; i++)
@@ -61,7 +61,7 @@ static struct client_task *task_new(const struct client_job *job)
         argv[i] = memcpy(text, job->args.argv[i], lens[i]);
         text += lens[i];
     }
-    *task = (struct client_task){.job = *job, .submitted_ms = channel_now_ms(), .mutex = PTHREAD_MUTEX_INITIALIZER};
+    *task = (struct client_task){.job = *job, .submitted_ms = now_ms, .mutex = PTHREAD_MUTEX_INITIALIZER};
     task->job.args = (struct client_request){job->args.argc, argv, lens};
     return task;
 }
@@ -91,7 +91,7 @@ static void task_complete(struct client_task *task)
 
 static void expire_queued(struct client_thread *t)
 {
-    int64_t now_ms = channel_now_ms();
+    int64_t now_ms = client_clock_ms(t->client);
     if (now_ms < t->expiry_ms)
         return;
     t->expiry_ms = INT64_MAX;
@@ -157,7 +157,7 @@ static void run_first(struct client_thread *t)
     struct client_task *task = TAILQ_FIRST(&t->queue);
     TAILQ_REMOVE(&t->queue, task, link);
     t->running = task;
-    task->job.delay_ms = (unsigned)(channel_now_ms() - task->submitted_ms);
+    task->job.delay_ms = client_elapsed_ms(t->client, task->submitted_ms);
     thread_unlock(&t->thread);
     client_job_run(&task->job, t->client, &task->result);
     thread_lock(&t->thread);
@@ -278,7 +278,7 @@ int client_thread_submit(struct client_thread *t, const struct client_job *job, 
     int error = t->thread.running ? 0 : start(t);
     if (error != 0)
         return error;
-    struct client_task *task = task_new(job);
+    struct client_task *task = task_new(job, client_clock_ms(t->client));
     if (task == NULL)
         return ENOMEM;
     task->owner = t;

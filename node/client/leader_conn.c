@@ -120,6 +120,8 @@ int leader_conn_dial(struct leader_conn *s, int node, int64_t deadline_ms, struc
     struct tls_files files = certs_files(&s->certs);
     channel_init(ret);
     int rc = channel_connect(ret, &s->nodes[node], deadline_ms);
+    if (rc == 0)
+        s->nodes[node].first_endpoint = ret->endpoint;
     if (rc == 0 && files.ca != NULL)
         rc = channel_secure(ret, &files, s->nodes[node].host, deadline_ms);
     rc = rc == 0 ? authenticate(s, node, ret, deadline_ms) : leader_conn_from_channel(s, node, ret, rc);
@@ -327,6 +329,7 @@ void leader_conn_move_on(struct leader_conn *s, bool failed)
     channel_close(&s->channel);
     if (failed)
         s->shun_ms[s->at] = channel_now_ms() + SHUN_MS;
+    s->nodes[s->at].first_endpoint++; /* One name may stand for several nodes. */
     s->at = (s->at + 1) % s->n_nodes;
 }
 

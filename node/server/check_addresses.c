@@ -1,5 +1,6 @@
 /* check_addresses.c - a socket that is bound with SO_REUSEADDR and never listens keeps no node from binding the port. */
 #include "node/server/check_addresses.h"
+#include "raft/net/resolver.h"
 #include <errno.h>
 #include <netdb.h>
 #include <stdio.h>
@@ -14,13 +15,13 @@ struct listener {
 };
 
 /* Returns 0 or an errno value. */
-static int try_binding(const struct addrinfo *where)
+static int try_binding(const union endpoint *where)
 {
-    int yes = 1, fd = socket(where->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    int yes = 1, fd = socket(where->any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return errno;
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
-    int error = bind(fd, where->ai_addr, where->ai_addrlen) == 0 ? 0 : errno;
+    int error = bind(fd, &where->any, endpoint_len(where)) == 0 ? 0 : errno;
     close(fd);
     return error;
 }
@@ -28,18 +29,16 @@ static int try_binding(const struct addrinfo *where)
 static enum address_verdict check_one(struct listener *l, char error[CONFIG_ERROR_MAX])
 {
     char host[256], port[16];
-    const struct addrinfo hints = {.ai_flags = AI_PASSIVE, .ai_socktype = SOCK_STREAM};
-    struct addrinfo *found = NULL;
+    union endpoint found;
     if (l->address[0] == '\0' || !config_split_address(l->address, host, sizeof host, port, sizeof port))
         return ADDRESSES_USABLE;
-    int rc = getaddrinfo(host[0] != '\0' ? host : NULL, port, &hints, &found), cause = EADDRNOTAVAIL;
+    int rc = resolver_find_local(host, port, &found), cause = EADDRNOTAVAIL;
     if (rc == 0) {
-        cause = try_binding(found);
-        getnameinfo(found->ai_addr, found->ai_addrlen, l->host, sizeof l->host, l->port, sizeof l->port,
+        cause = try_binding(&found);
+        getnameinfo(&found.any, endpoint_len(&found), l->host, sizeof l->host, l->port, sizeof l->port,
                     NI_NUMERICHOST | NI_NUMERICSERV);
-        freeaddrinfo(found);
     }
-    const char *why = rc != 0 ? gai_strerror(rc) : strerror(cause);
+    const char *why = rc != 0 ? resolver_strerror(rc) : strerror(cause);
     if (cause == EADDRNOTAVAIL && l->is_awaited)
         fprintf(stderr, "holdfastd: warning: %s: on this machine, the node would wait for the address %s: %s\n",
                 l->setting, l->address, why);

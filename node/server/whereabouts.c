@@ -2,6 +2,7 @@
  * listen to find out. */
 #include "node/server/whereabouts.h"
 #include "node/server/logging/log.h"
+#include "raft/net/resolver.h"
 #include <errno.h>
 #include <netdb.h>
 #include <stdio.h>
@@ -14,11 +15,11 @@
 #define SAY_MS 30000
 
 /* Why time may mend it; "": it is there, or has another fault, which whoever listens will tell. */
-static void try_address(const struct addrinfo *a, char why[128])
+static void try_address(const union endpoint *a, char why[128])
 {
-    int fd = socket(a->ai_family, a->ai_socktype | SOCK_CLOEXEC, a->ai_protocol);
+    int fd = socket(a->any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     why[0] = '\0';
-    if (fd >= 0 && bind(fd, a->ai_addr, a->ai_addrlen) != 0 && errno == EADDRNOTAVAIL)
+    if (fd >= 0 && bind(fd, &a->any, endpoint_len(a)) != 0 && errno == EADDRNOTAVAIL)
         snprintf(why, 128, "this machine does not have that address yet");
     if (fd >= 0)
         close(fd);
@@ -27,18 +28,15 @@ static void try_address(const struct addrinfo *a, char why[128])
 static void look_up(const char *address, char why[128])
 {
     char host[256], port[16];
-    const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE};
-    struct addrinfo *found = NULL;
+    union endpoint found;
     why[0] = '\0';
     if (address[0] == '\0' || !config_split_address(address, host, sizeof host, port, sizeof port))
         return;
-    int rc = getaddrinfo(host[0] != '\0' ? host : NULL, "0", &hints, &found);
+    int rc = resolver_find_local(host, "0", &found);
     if (rc == 0)
-        try_address(found, why);
+        try_address(&found, why);
     else if (rc == EAI_NONAME || rc == EAI_AGAIN || rc == EAI_FAIL || rc == EAI_NODATA)
         snprintf(why, 128, "the host name does not resolve yet (%s)", gai_strerror(rc));
-    if (rc == 0)
-        freeaddrinfo(found);
 }
 
 static void await(const char *setting, const char *address)
@@ -55,8 +53,19 @@ static void await(const char *setting, const char *address)
     }
 }
 
+static void start_lookup(const char *address)
+{
+    char host[256], port[16];
+    if (config_split_address(address, host, sizeof host, port, sizeof port))
+        resolver_peek(host, port, NULL);
+}
+
 void whereabouts_await(const struct config *config)
 {
+    start_lookup(config->listen); /* Slow lookups then overlap. */
+    start_lookup(config->tls_listen);
+    for (size_t i = 0; i < config->n_members; i++)
+        start_lookup(config->members[i].address);
     await("peer_listen", config->peer_listen);
     await("listen", config->listen);
     await("metrics_listen", config->metrics_listen);

@@ -1,5 +1,6 @@
 /* address.c - "host:port" and what the kernel makes of it. */
 #include "raft/link/link_internal.h"
+#include "raft/net/resolver.h"
 #include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,28 +23,17 @@ bool link_address_split(const char *address, char host[LINKS_ADDRESS_MAX], char 
     return bracketed || strchr(host, ':') == NULL;
 }
 
-bool link_address_numeric(const char *host, int port, struct sockaddr_storage *ret)
-{
-    return uv_ip4_addr(host, port, (struct sockaddr_in *)ret) == 0 ||
-           uv_ip6_addr(host, port, (struct sockaddr_in6 *)ret) == 0;
-}
-
-int link_address_listen(uv_loop_t *loop, const char *address, struct sockaddr_storage *ret)
+int link_address_listen(const char *address, struct sockaddr_storage *ret)
 {
     char host[LINKS_ADDRESS_MAX], port[8];
     if (!link_address_split(address, host, port))
         return UV_EINVAL;
     if (host[0] == '\0')
         return uv_ip6_addr("::", atoi(port), (struct sockaddr_in6 *)ret);
-    if (link_address_numeric(host, atoi(port), ret))
-        return 0;
-    struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE};
-    uv_getaddrinfo_t lookup;
-    int rc = uv_getaddrinfo(loop, &lookup, NULL, host, port, &hints);
-    if (rc != 0)
-        return rc;
-    memcpy(ret, lookup.addrinfo->ai_addr, lookup.addrinfo->ai_addrlen);
-    uv_freeaddrinfo(lookup.addrinfo);
+    union endpoint found;
+    if (resolver_find_local(host, port, &found) != 0)
+        return UV_EAI_NONAME;
+    memcpy(ret, &found, sizeof found);
     return 0;
 }
 

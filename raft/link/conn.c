@@ -17,7 +17,7 @@
 
 /* ---- Beginning and end ---- */
 
-void link_conn_drop(struct link_conn *c)
+static void conn_drop(struct link_conn *c)
 {
     assert(c->holds > 0);
     if (--c->holds > 0)
@@ -32,7 +32,7 @@ void link_conn_drop(struct link_conn *c)
 
 static void conn_timer_closed(uv_handle_t *handle)
 {
-    link_conn_drop(container_of(handle, struct link_conn, deadline));
+    conn_drop(container_of(handle, struct link_conn, deadline));
 }
 
 static void conn_tcp_closed(uv_handle_t *handle)
@@ -41,7 +41,7 @@ static void conn_tcp_closed(uv_handle_t *handle)
     struct links *l = c->l;
     if (c->was_up && !l->closing)
         l->o.on_down(l->o.ctx, c->id, c->why);
-    link_conn_drop(c);
+    conn_drop(c);
 }
 
 /* Take it off its peer, or off the strangers. */
@@ -55,6 +55,10 @@ static void conn_detach(struct link_conn *c, enum link_state before)
         return;
     if (p->dialled == c) {
         p->dialled = NULL;
+        if (before == LINK_UP && p->turn > 1) { /* Retry the address that worked before those that did not. */
+            p->turn--;
+            p->more_addresses = true;
+        }
         if (c->was_up || !link_peer_is_elsewhere(p)) /* Elsewhere is a guess. */
             link_peer_trouble(p, c->why);
         if (p->wanted)
@@ -81,8 +85,6 @@ void link_conn_close(struct link_conn *c, const char *format, ...)
     *c->link = c->next;
     if (c->next != NULL)
         c->next->link = c->link;
-    if (c->looking_up)
-        uv_cancel((uv_req_t *)&c->lookup);
     uv_close((uv_handle_t *)&c->tcp, conn_tcp_closed);
     uv_close((uv_handle_t *)&c->deadline, conn_timer_closed);
     conn_detach(c, before);

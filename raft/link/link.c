@@ -265,7 +265,7 @@ static void accept_one(uv_stream_t *listener, int status)
 static int listen_start(struct links *l)
 {
     struct sockaddr_storage address;
-    int rc = link_address_listen(l->o.loop, l->o.listen, &address);
+    int rc = link_address_listen(l->o.listen, &address);
     if (rc != 0)
         return rc;
     rc = uv_tcp_bind(&l->listener, (struct sockaddr *)&address, 0);

@@ -7,7 +7,7 @@
  *   accepted:                            GREETING (HELLO awaited) -> UP (frames come) -> CLOSING
  *
  * Every way out goes through link_conn_close(): it takes the conn away from its peer at once, says why once, and sets
- * the timer for the next dial; the conn itself is freed when its handles and its name lookup are done with. So a conn
+ * the timer for the next dial; the conn itself is freed when its handles are closed. So a conn
  * that is CLOSING may still get callbacks of libuv, and each begins by looking at the state.
  *
  * Invariants: peer->dialled and peer->accepted are never CLOSING; a peer that is dialled is wanted; strangers counts
@@ -37,12 +37,10 @@ struct link_conn {
     bool dialled;
     bool was_up;                    /* on_up was called, on_down not yet. */
     bool writing;                   /* `write` is under way. */
-    unsigned holds;                 /* Handles and lookups that still point here. */
+    unsigned holds;                 /* Handles that still point here. */
     struct link_conn *next, **link; /* In l->conns until CLOSING. */
     uv_tcp_t tcp;
-    uv_timer_t deadline; /* Of resolving and connecting, then of the greeting. */
-    uv_getaddrinfo_t lookup;
-    bool looking_up;
+    uv_timer_t deadline; /* Of resolving, then of connecting, then of the handshake. */
     uv_connect_t connect;
     uv_write_t greet;
     uint8_t greeting[FRAME_GREETING_BYTES_MAX];
@@ -65,7 +63,7 @@ struct link_peer {
     unsigned place;                     /* Which of peer.c's places was dialled last, */
     char dialled_at[LINKS_ADDRESS_MAX]; /* and what it was then. */
     struct link_conn *dialled, *accepted;
-    uv_timer_t retry;
+    uv_timer_t retry;        /* Starts the next dial, or polls the resolver for the current one. */
     unsigned backoff_ms;     /* Of the last failed dial; 0 after a success. */
     unsigned turn;           /* Which of the name's addresses is next. */
     bool more_addresses;     /* The dial under way was not to the last of them. */
@@ -108,17 +106,14 @@ void links_drop(struct links *l); /* One of l->holds; the last frees l. */
 /* address.c */
 /* "host:port" or "[v6]:port" in two. Returns false when it is neither. */
 bool link_address_split(const char *address, char host[LINKS_ADDRESS_MAX], char port[8]);
-/* An address that needs no lookup. */
-bool link_address_numeric(const char *host, int port, struct sockaddr_storage *ret);
 /* Where to listen, looked up now. Returns 0 or a libuv error. */
-int link_address_listen(uv_loop_t *loop, const char *address, struct sockaddr_storage *ret);
+int link_address_listen(const char *address, struct sockaddr_storage *ret);
 /* For people. */
 void link_address_name(const struct sockaddr_storage *a, char name[LINK_NAME_MAX]);
 int link_address_port(const struct sockaddr_storage *a);
 
 /* conn.c */
 struct link_conn *link_conn_new(struct links *l); /* NULL: out of memory. The caller sets the state. */
-void link_conn_drop(struct link_conn *c);         /* One of c->holds; the last frees c. */
 void link_conn_close(struct link_conn *c, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Close an accepted connection for a reason worth a line. */
 void link_conn_cut(struct link_conn *c, const char *why);

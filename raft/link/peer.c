@@ -1,9 +1,12 @@
 /* peer.c - what is known of another node, and dialling it until it answers. */
 #include "raft/link/link_internal.h"
+#include "raft/net/resolver.h"
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#define RESOLVER_POLL_MS 5
 
 struct link_peer *link_peer_find(const struct links *l, uint64_t id)
 {
@@ -79,6 +82,7 @@ const char *link_peer_place(const struct link_peer *p)
 
 static bool has_another_place(struct link_peer *p)
 {
+    p->turn = 0;
     while (++p->place < PLACES)
         if (place_of(p, p->place) != NULL)
             return true;
@@ -132,45 +136,35 @@ static void connected(uv_connect_t *connect, int status)
 static void conn_connect(struct link_conn *c, const struct sockaddr *address)
 {
     c->state = LINK_CONNECTING;
+    link_conn_deadline(c, c->l->o.connect_timeout_ms);
     int rc = uv_tcp_connect(&c->connect, &c->tcp, address, connected);
     if (rc != 0)
         link_conn_close(c, "%s", uv_strerror(rc));
 }
 
-/* The addresses of a name take turns, one a dial. */
-static void looked_up(uv_getaddrinfo_t *lookup, int status, struct addrinfo *list)
+/* Each dial uses the next address of the name. A lookup that outlasts this dial serves a later one. */
+static void resolve_and_connect(uv_timer_t *timer)
 {
-    struct link_conn *c = container_of(lookup, struct link_conn, lookup);
-    c->looking_up = false;
-    if (c->state == LINK_CLOSING) {
-        /* Too late. */
-    } else if (status != 0 || list == NULL) {
-        link_conn_close(c, "cannot resolve the host name: %s", uv_strerror(status != 0 ? status : UV_EAI_NODATA));
-    } else {
-        unsigned n = 0;
-        for (struct addrinfo *a = list; a != NULL; a = a->ai_next)
-            n++;
-        unsigned turn = c->peer->turn++ % n;
-        c->peer->more_addresses = turn + 1 < n;
-        struct addrinfo *a = list;
-        while (turn-- > 0)
-            a = a->ai_next;
-        conn_connect(c, a->ai_addr);
-    }
-    uv_freeaddrinfo(list);
-    link_conn_drop(c);
-}
-
-static void conn_look_up(struct link_conn *c, const char *host, const char *port)
-{
-    struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
-    int rc = uv_getaddrinfo(c->l->o.loop, &c->lookup, looked_up, host, port, &hints);
-    if (rc != 0) {
-        link_conn_close(c, "cannot resolve the host name: %s", uv_strerror(rc));
+    struct link_peer *p = container_of(timer, struct link_peer, retry);
+    struct link_conn *c = p->dialled;
+    char host[LINKS_ADDRESS_MAX], port[8];
+    struct endpoints found;
+    assert(c != NULL && c->state == LINK_RESOLVING); /* Closing c restarts or stops the timer. */
+    if (!link_address_split(link_peer_place(p), host, port) || host[0] == '\0' || atoi(port) == 0) {
+        link_conn_close(c, "invalid address, expected HOST:PORT");
         return;
     }
-    c->looking_up = true;
-    c->holds++;
+    int rc = resolver_find(host, port, 0, &found);
+    if (rc == RESOLVER_PENDING) {
+        uv_timer_start(timer, resolve_and_connect, RESOLVER_POLL_MS, 0);
+    } else if (rc != 0) {
+        link_conn_close(c, "cannot resolve the host name: %s", resolver_strerror(rc));
+    } else {
+        unsigned turn = p->turn < found.n ? p->turn : 0;
+        p->turn = turn + 1;
+        p->more_addresses = p->turn < found.n;
+        conn_connect(c, &found.all[turn].any);
+    }
 }
 
 void link_peer_dial(struct link_peer *p)
@@ -191,16 +185,9 @@ void link_peer_dial(struct link_peer *p)
     c->id = p->id;
     c->state = LINK_RESOLVING;
     p->dialled = c;
-    char host[LINKS_ADDRESS_MAX], port[8];
-    struct sockaddr_storage address;
     links_log(p->l, LINK_DEBUG, "connecting to node %llu at %s", (unsigned long long)p->id, link_peer_place(p));
     link_conn_deadline(c, p->l->o.connect_timeout_ms);
-    if (!link_address_split(link_peer_place(p), host, port) || host[0] == '\0' || atoi(port) == 0)
-        link_conn_close(c, "invalid address, expected HOST:PORT");
-    else if (link_address_numeric(host, atoi(port), &address))
-        conn_connect(c, (struct sockaddr *)&address);
-    else
-        conn_look_up(c, host, port);
+    resolve_and_connect(&p->retry);
 }
 
 void link_peer_forget(struct link_peer *p)

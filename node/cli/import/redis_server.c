@@ -82,6 +82,8 @@ static bool parse_url(const char *url, char text[URL_BYTES_MAX], struct redis_lo
 static bool dial(const struct redis_login *login, const struct address *address, const char *name, struct channel *ch)
 {
     const struct tls_files files = {.ca = getenv("REDIS_CA"), .cert = getenv("REDIS_CERT"), .key = getenv("REDIS_KEY")};
+    while (channel_awaits_lookup(address))
+        ;
     return channel_connect(ch, address, channel_now_ms() + login->source->timeout_ms) == 0 &&
            (!login->is_tls || channel_secure(ch, &files, name, channel_now_ms() + login->source->probe_ms) == 0);
 }

@@ -1,8 +1,7 @@
-/* network.c - an address belongs to this machine if a socket can bind to it. A node listens on the first address that
- * its host resolves to. */
+/* network.c - an address belongs to this machine if a socket can bind to it. */
 #include "node/cli/setup/network.h"
+#include "raft/net/resolver.h"
 #include <errno.h>
-#include <netdb.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
@@ -10,49 +9,41 @@
 #include <unistd.h>
 
 struct location {
-    int lookup_error; /* Of getaddrinfo(). If it is not 0, the other fields are false. */
+    int lookup_error; /* Of the resolver. If it is not 0, the other fields are false. */
     bool is_local, is_first_local, is_first_loopback, has_ipv6;
 };
 
-static int resolve(const char *host, unsigned port, struct addrinfo **ret)
-{
-    char service[16];
-    snprintf(service, sizeof service, "%u", port);
-    return getaddrinfo(host, service, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, ret);
-}
-
 /* Returns 0 or an errno value. */
-static int try_bind(const struct addrinfo *a)
+static int try_bind(const union endpoint *a)
 {
-    int fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    int fd = socket(a->any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return errno;
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int));
-    int error = bind(fd, a->ai_addr, a->ai_addrlen) == 0 ? 0 : errno;
+    int error = bind(fd, &a->any, endpoint_len(a)) == 0 ? 0 : errno;
     close(fd);
     return error;
 }
 
-static bool is_loopback(const struct addrinfo *a)
+static bool is_loopback(const union endpoint *a)
 {
-    if (a->ai_family == AF_INET)
-        return ntohl(((const struct sockaddr_in *)a->ai_addr)->sin_addr.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET;
-    return IN6_IS_ADDR_LOOPBACK(&((const struct sockaddr_in6 *)a->ai_addr)->sin6_addr);
+    if (a->any.sa_family == AF_INET)
+        return ntohl(a->v4.sin_addr.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET;
+    return IN6_IS_ADDR_LOOPBACK(&a->v6.sin6_addr);
 }
 
 static struct location locate(const char *host)
 {
-    struct addrinfo *found = NULL;
-    struct location at = {.lookup_error = resolve(host, 0, &found)};
+    struct endpoints found;
+    struct location at = {.lookup_error = resolver_find(host, "0", UINT32_MAX, &found)};
     if (at.lookup_error != 0)
         return at;
-    at.is_first_local = try_bind(found) == 0;
-    at.is_first_loopback = is_loopback(found);
-    for (const struct addrinfo *a = found; a != NULL; a = a->ai_next) {
-        at.is_local |= try_bind(a) == 0;
-        at.has_ipv6 |= a->ai_family == AF_INET6;
+    at.is_first_local = try_bind(&found.all[0]) == 0;
+    at.is_first_loopback = is_loopback(&found.all[0]);
+    for (unsigned i = 0; i < found.n; i++) {
+        at.is_local |= try_bind(&found.all[i]) == 0;
+        at.has_ipv6 |= found.all[i].any.sa_family == AF_INET6;
     }
-    freeaddrinfo(found);
     return at;
 }
 
@@ -63,7 +54,7 @@ enum ctl_exit network_check_local(const struct machine *m)
         return ctl_say(CTL_INPUT,
                        "this bundle is for %s, but that name does not resolve here (%s); add it to DNS or /etc/hosts "
                        "on all machines",
-                       m->host, gai_strerror(at.lookup_error));
+                       m->host, resolver_strerror(at.lookup_error));
     if (!at.is_local)
         return ctl_say(CTL_INPUT,
                        "this bundle is for %s, which is not an address of this machine; install it on that machine, "
@@ -92,11 +83,10 @@ enum ctl_exit network_check_ports(const struct machine *m, const char *listen_ho
 {
     static const enum machine_port ports[] = {PORT_CLIENT, PORT_PEER, PORT_WEB};
     for (size_t i = 0; i < sizeof ports / sizeof *ports; i++) {
-        struct addrinfo *found = NULL;
-        if (resolve(listen_host, m->port + ports[i], &found) != 0)
-            continue;
-        int error = try_bind(found);
-        freeaddrinfo(found);
+        char port[16];
+        union endpoint found;
+        snprintf(port, sizeof port, "%u", m->port + ports[i]);
+        int error = resolver_find_local(listen_host, port, &found) == 0 ? try_bind(&found) : 0;
         if (error != 0)
             return ctl_say(
                 CTL_INPUT,

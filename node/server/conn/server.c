@@ -21,8 +21,8 @@
 #include "node/server/member/node.h"
 #include "node/server/tls/trust.h"
 #include "store/base/clock.h"
+#include "raft/net/resolver.h"
 #include <assert.h>
-#include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -623,14 +623,13 @@ static int resolve(const char *address, struct sockaddr_storage *ret, char error
         snprintf(error, 256, "invalid listen address '%.100s': expected HOST:PORT", address);
         return -1;
     }
-    struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE}, *found = NULL;
-    int rc = getaddrinfo(host[0] != '\0' ? host : NULL, port, &hints, &found);
+    union endpoint found;
+    int rc = resolver_find_local(host, port, &found);
     if (rc != 0) {
-        snprintf(error, 256, "cannot resolve the listen address %.100s: %s", address, gai_strerror(rc));
+        snprintf(error, 256, "cannot resolve the listen address %.100s: %s", address, resolver_strerror(rc));
         return -1;
     }
-    memcpy(ret, found->ai_addr, found->ai_addrlen);
-    freeaddrinfo(found);
+    memcpy(ret, &found, sizeof found);
     return 0;
 }
 

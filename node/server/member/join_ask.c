@@ -9,8 +9,8 @@
 #include "node/resp/resp.h"
 #include "node/resp/value.h"
 #include "node/server/tls/trust.h"
+#include "raft/net/resolver.h"
 #include <errno.h>
-#include <netdb.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,13 +26,13 @@ enum asking { ASK_TAKEN, ASK_REFUSED, ASK_NOBODY, ASK_LATER, ASK_FOUNDS };
 
 /* ---- Before anybody is asked ---- */
 
-static bool can_bind(const struct addrinfo *where)
+static bool can_bind(const union endpoint *where)
 {
-    int yes = 1, fd = socket(where->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    int yes = 1, fd = socket(where->any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return true; /* Not for us to judge: whoever listens knows better what to do without IPv6, say. */
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
-    bool can = bind(fd, where->ai_addr, where->ai_addrlen) == 0;
+    bool can = bind(fd, &where->any, endpoint_len(where)) == 0;
     int why = errno;
     close(fd);
     errno = why;
@@ -43,21 +43,17 @@ int join_try_listening(const struct config *config, char error[256])
 {
     const char *const addresses[] = {config->listen, config->peer_listen, config->tls_listen,
                                      config->metrics_listens ? "" : config->metrics_listen};
-    const struct addrinfo hints = {.ai_flags = AI_PASSIVE, .ai_socktype = SOCK_STREAM};
     char host[256], port[16];
     for (size_t i = 0; i < sizeof addresses / sizeof *addresses; i++) {
-        struct addrinfo *found = NULL;
+        union endpoint found;
         if (addresses[i][0] == '\0' || !config_split_address(addresses[i], host, sizeof host, port, sizeof port))
             continue;
-        int rc = getaddrinfo(host[0] != '\0' ? host : NULL, port, &hints, &found);
-        bool can = rc == 0 && can_bind(found);
-        if (!can)
-            snprintf(error, 256, "cannot listen on %.100s: %s", addresses[i],
-                     rc != 0 ? gai_strerror(rc) : strerror(errno));
-        if (rc == 0)
-            freeaddrinfo(found);
-        if (!can)
-            return -1;
+        int rc = resolver_find_local(host, port, &found);
+        if (rc == 0 && can_bind(&found))
+            continue;
+        snprintf(error, 256, "cannot listen on %.100s: %s", addresses[i],
+                 rc != 0 ? resolver_strerror(rc) : strerror(errno));
+        return -1;
     }
     return 0;
 }
@@ -91,9 +87,12 @@ static bool dial(struct channel *ch, const char *address, char why[256])
 {
     struct address to;
     struct tls_files files = trust_as_client();
-    int64_t deadline_ms = channel_now_ms() + JOIN_REPLY_MS;
     channel_init(ch);
     bool is_address = address_parse(address, strlen(address), &to);
+    while (is_address && channel_awaits_lookup(&to))
+        ;
+    int64_t deadline_ms = channel_now_ms() + JOIN_REPLY_MS;
+    to.first_endpoint = (unsigned)deadline_ms; /* A name may stand for several members, so retries start anywhere. */
     if (is_address && channel_connect(ch, &to, deadline_ms) == 0 &&
         (files.ca == NULL || channel_secure(ch, &files, to.host, deadline_ms) == 0))
         return true;

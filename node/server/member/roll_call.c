@@ -1,8 +1,8 @@
 /* roll_call.c - a call is a UDP datagram between peer addresses, which nodes that run do not hear: the HMAC-SHA-256 of
  * the cluster's name and the caller's address under the join token. Lost ones are made up for by the next round. */
 #include "node/server/member/roll_call.h"
+#include "raft/net/resolver.h"
 #include <errno.h>
-#include <netdb.h>
 #include <openssl/crypto.h>
 #include <openssl/hmac.h>
 #include <stdio.h>
@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #define CALL_BYTES 32
+#define LOOKUP_WAIT_MS 30000
 #define CALLS_PER_ROUND_MAX 1024
 
 void roll_call_open(struct roll_call *r, const struct config *config)
@@ -38,39 +39,33 @@ static bool call_of(const struct config *c, const struct config_member *m, uint8
            NULL;
 }
 
-static struct addrinfo *look_up(const char *address, int family)
-{
-    const struct addrinfo hints = {.ai_family = family, .ai_socktype = SOCK_DGRAM};
-    struct addrinfo *found = NULL;
-    char host[256], port[16];
-    bool known = config_split_address(address, host, sizeof host, port, sizeof port) &&
-                 getaddrinfo(host, port, &hints, &found) == 0;
-    return known ? found : NULL;
-}
-
 static bool bind_own(struct roll_call *r, char why[256])
 {
-    struct addrinfo *own = look_up(r->config->peer_listen, AF_UNSPEC);
-    if (own == NULL)
+    char host[256], port[16];
+    union endpoint own;
+    if (!config_split_address(r->config->peer_listen, host, sizeof host, port, sizeof port) ||
+        resolver_find_local(host, port, &own) != 0)
         return false;
-    r->family = own->ai_family;
+    r->family = own.any.sa_family;
     r->fd = socket(r->family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    if (r->fd < 0 || bind(r->fd, own->ai_addr, own->ai_addrlen) != 0) {
+    if (r->fd < 0 || bind(r->fd, &own.any, endpoint_len(&own)) != 0) {
         snprintf(why, 256, "cannot listen for UDP on %.100s: %s", r->config->peer_listen, strerror(errno));
         roll_call_close(r);
     }
-    freeaddrinfo(own);
     return r->fd >= 0;
 }
 
 static void call(const struct roll_call *r, const struct config_member *to)
 {
     uint8_t own[CALL_BYTES];
-    struct addrinfo *found = call_of(r->config, r->self, own) ? look_up(to->address, r->family) : NULL;
-    if (found == NULL)
+    char host[256], port[16];
+    struct endpoints found;
+    if (!call_of(r->config, r->self, own) || !config_split_address(to->address, host, sizeof host, port, sizeof port) ||
+        resolver_find(host, port, LOOKUP_WAIT_MS, &found) != 0)
         return;
-    sendto(r->fd, own, sizeof own, 0, found->ai_addr, found->ai_addrlen);
-    freeaddrinfo(found);
+    for (unsigned i = 0; i < found.n; i++)
+        if (found.all[i].any.sa_family == r->family)
+            sendto(r->fd, own, sizeof own, 0, &found.all[i].any, endpoint_len(&found.all[i]));
 }
 
 static void hear(struct roll_call *r)

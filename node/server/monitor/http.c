@@ -14,9 +14,9 @@
 #include "node/server/monitor/metrics.h"
 #include "node/settings/config.h"
 #include "store/base/thread.h"
+#include "raft/net/resolver.h"
 #include <errno.h>
 #include <microhttpd.h>
-#include <netdb.h>
 #include <poll.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -217,13 +217,13 @@ static void turn(struct http *h)
 
 /* ---- Opening and closing ---- */
 
-static int listen_at(const struct addrinfo *where)
+static int listen_at(const union endpoint *where)
 {
-    int yes = 1, fd = socket(where->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    int yes = 1, fd = socket(where->any.sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0)
         return -errno;
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
-    if (bind(fd, where->ai_addr, where->ai_addrlen) == 0 && listen(fd, HTTP_BACKLOG) == 0)
+    if (bind(fd, &where->any, endpoint_len(where)) == 0 && listen(fd, HTTP_BACKLOG) == 0)
         return fd;
     int rc = -errno;
     close(fd);
@@ -234,16 +234,14 @@ static int listen_at(const struct addrinfo *where)
 static int open_socket(const char *address, char error[256])
 {
     char host[256], port[16];
-    const struct addrinfo hints = {.ai_flags = AI_PASSIVE, .ai_socktype = SOCK_STREAM};
-    struct addrinfo *found = NULL;
+    union endpoint found;
     config_split_address(address, host, sizeof host, port, sizeof port);
-    int rc = getaddrinfo(host[0] != '\0' ? host : NULL, port, &hints, &found);
+    int rc = resolver_find_local(host, port, &found);
     if (rc != 0) {
-        snprintf(error, 256, "metrics_listen: cannot resolve %.100s: %s", address, gai_strerror(rc));
+        snprintf(error, 256, "metrics_listen: cannot resolve %.100s: %s", address, resolver_strerror(rc));
         return -1;
     }
-    int fd = listen_at(found);
-    freeaddrinfo(found);
+    int fd = listen_at(&found);
     if (fd >= 0)
         return fd;
     snprintf(error, 256, "metrics_listen: cannot listen on %.100s: %s", address, strerror(-fd));
