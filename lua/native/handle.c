@@ -285,7 +285,9 @@ static unsigned ms_field(lua_State *L, const char *name)
 int handle_open(lua_State *L)
 {
     luaL_checktype(L, 1, LUA_TTABLE);
+    bool is_extra = lua_toboolean(L, 2);
     struct client_options options = {
+        .is_extra = is_extra,
         .nodes = text_field(L, "nodes"),
         .user = text_field(L, "user"),
         .password = text_field(L, "password"),

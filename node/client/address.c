@@ -41,3 +41,19 @@ int addresses_parse(const char *text, struct address ret[CLIENT_NODES_MAX], char
         snprintf(error, error_size, "the list of nodes is empty");
     return n == 0 ? -1 : n;
 }
+
+bool addresses_contain(const struct addresses *list, const char *name)
+{
+    for (int i = 0; i < list->n; i++)
+        if (strcmp(list->all[i].name, name) == 0)
+            return true;
+    return false;
+}
+
+bool addresses_equal(const struct addresses *a, const struct addresses *b)
+{
+    for (int i = 0; i < a->n && i < b->n; i++)
+        if (strcmp(a->all[i].name, b->all[i].name) != 0)
+            return false;
+    return a->n == b->n;
+}

@@ -7,12 +7,12 @@
 #include <string.h>
 #include <unistd.h>
 
-static bool take_path(const char *given, const char *option, const char *variable, char why[TLS_WHY_MAX],
+static bool take_path(const char *path, const char *option, const char *variable, char why[TLS_WHY_MAX],
                       char ret[CERTS_PATH_MAX])
 {
-    const char *path = given != NULL ? given : getenv(variable), *name = given != NULL ? option : variable;
     if (path == NULL)
         return true;
+    const char *value = getenv(variable), *name = value != NULL && strcmp(value, path) == 0 ? variable : option;
     if (snprintf(ret, CERTS_PATH_MAX, "%s", path) >= CERTS_PATH_MAX)
         snprintf(why, TLS_WHY_MAX, "%s: the path is %zu bytes long (limit: %d)", name, strlen(path),
                  CERTS_PATH_MAX - 1);

@@ -37,9 +37,10 @@ void channel_init(struct channel *ch)
 
 void channel_close(struct channel *ch)
 {
-    if (ch->fd >= 0)
-        close(ch->fd);
-    ch->fd = -1;
+    int fd = ch->fd;
+    ch->fd = -1; /* First, so that a forked child cannot close a number that has been reused. */
+    if (fd >= 0)
+        close(fd);
     cipher_close(ch->tls);
     ch->tls = NULL;
     ch->has_ended = false;
@@ -359,7 +360,7 @@ int channel_secure(struct channel *ch, const struct tls_files *files, const char
 {
     char why[TLS_WHY_MAX];
     assert(ch->tls == NULL);
-    ch->tls = cipher_open(files, host, why);
+    ch->tls = cipher_open(files, ch->last_good_tls, host, why);
     int rc = ch->tls != NULL ? shake_hands(ch, deadline_ms) : fail_because(ch, CHANNEL_ECONNECT, CAUSE_TLS_FAILED, why);
     if (rc != 0)
         channel_close(ch);

@@ -25,13 +25,15 @@ struct channel {
     int fd;        /* -1: closed */
     struct buf in; /* Received; the first `taken` bytes are replies already given out. */
     size_t taken;
-    unsigned endpoint;      /* Which of the host's IP addresses accepted the connection. */
-    struct resp_scan scan;  /* Of the reply under way. */
-    struct tls_stream *tls; /* NULL: plain. */
-    bool has_ended;         /* By the word of TLS; the socket follows. */
-    bool takes_any_size;    /* A reply may exceed RESP_VALUE_BYTES_MAX, if none of its strings does. */
-    char why[200];          /* The last failure, for people. */
-    enum cause cause;       /* The same failure, for programs. */
+    unsigned endpoint;                  /* Which of the host's IP addresses accepted the connection. */
+    struct resp_scan scan;              /* Of the reply under way. */
+    struct tls_stream *tls;             /* NULL: plain. */
+    struct tls_context **last_good_tls; /* Optional, for channel_secure(): see cipher_open(). */
+    unsigned n_unsupported;             /* How many requests of discovery.c the node has rejected. */
+    bool has_ended;                     /* By the word of TLS; the socket follows. */
+    bool takes_any_size;                /* A reply may exceed RESP_VALUE_BYTES_MAX, if none of its strings does. */
+    char why[200];                      /* The last failure, for people. */
+    enum cause cause;                   /* The same failure, for programs. */
 };
 
 /* Never set by anybody, and counts the time that a machine sleeps: leases go on meanwhile. */

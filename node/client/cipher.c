@@ -33,16 +33,33 @@ static void enter(void)
     pthread_rwlock_rdlock(&inside);
 }
 
-struct tls_stream *cipher_open(const struct tls_files *files, const char *host, char why[TLS_WHY_MAX])
+struct tls_stream *cipher_open(const struct tls_files *files, struct tls_context **last_good, const char *host,
+                               char why[TLS_WHY_MAX])
 {
-    struct tls_context *x = NULL;
+    static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* Protects *last_good. */
+    struct tls_context *fresh, *own = NULL, **current = last_good != NULL ? last_good : &own;
     snprintf(why, TLS_WHY_MAX, "out of memory");
     enter();
-    struct tls_stream *s =
-        tls_context_open(TLS_CLIENT, files, NULL, why, &x) == 0 ? tls_stream_dial_host(x, host) : NULL;
-    tls_context_close(x);
+    int rc = tls_context_open(TLS_CLIENT, files, NULL, why, &fresh);
+    pthread_mutex_lock(&mutex);
+    if (rc == 0) {
+        tls_context_close(*current);
+        *current = fresh;
+    }
+    struct tls_stream *s = *current != NULL ? tls_stream_dial_host(*current, host) : NULL;
+    pthread_mutex_unlock(&mutex);
+    tls_context_close(own);
     leave();
     return s;
+}
+
+void cipher_forget(struct tls_context *last_good)
+{
+    if (last_good == NULL)
+        return;
+    enter();
+    tls_context_close(last_good);
+    leave();
 }
 
 void cipher_close(struct tls_stream *s)

@@ -8,11 +8,8 @@
  * one the connection is closed. Failure: every way out that is not 0 leaves a sentence in c->message. */
 #include "node/client/client.h"
 #include "node/client/keepalive.h"
-#include "node/client/profile.h"
 #include "node/client/pulse.h"
-#include "node/settings/settings_file.h"
 #include "store/base/clock.h"
-#include "raft/net/resolver.h"
 #include <assert.h>
 #include <errno.h>
 #include <limits.h>
@@ -32,6 +29,7 @@
 #define ONCE_ARGS 5       /* ONCE session serial ACK n */
 
 struct client {
+    struct client_group *group; /* NULL if the options are invalid. */
     struct leader_conn leader_conn;
     unsigned timeout_ms, delay_ms;
     pid_t pid;                /* The process that may use leader_conn. */
@@ -48,35 +46,20 @@ struct client {
     _Atomic uint64_t n_failures; /* Failed attempts, and failed renewals of earlier sessions. */
     _Atomic int64_t lookup_ms;   /* See client_clock_ms(). */
     volatile sig_atomic_t is_interrupted;
-    char message[LEADER_CONN_MESSAGE_MAX + 128];
+    char message[CLIENT_CONFIG_WHY_MAX];
     enum cause cause;
-    struct profile profile; /* Without its values. */
-    bool guesses_nodes;
 };
 
 /* ---- Opening ---- */
 
-const char *client_or_environment(const char *given, const char *variable)
-{
-    const char *value = given != NULL ? given : getenv(variable);
-    return value != NULL && value[0] != '\0' ? value : NULL;
-}
-
-static bool copy_credential(const char *given, const char *variable, char **ret)
-{
-    const char *value = client_or_environment(given, variable);
-    *ret = value != NULL ? strdup(value) : NULL;
-    return value == NULL || *ret != NULL;
-}
-
 bool client_guesses_nodes(const struct client *c)
 {
-    return c->guesses_nodes;
+    return client_group_guesses_nodes(c->group);
 }
 
 bool client_has_password(const struct client *c)
 {
-    return c->leader_conn.password != NULL;
+    return leader_conn_password(&c->leader_conn) != NULL;
 }
 
 struct tls_files client_tls_files(const struct client *c)
@@ -86,83 +69,14 @@ struct tls_files client_tls_files(const struct client *c)
 
 const char *client_profile(const struct client *c)
 {
-    return c->profile.path[0] != '\0' && !c->profile.is_ignored ? c->profile.path : NULL;
+    const struct profile *p = client_group_profile(c->group);
+    return p->path[0] != '\0' && !p->is_ignored ? p->path : NULL;
 }
 
 const char *client_ignored_profile(const struct client *c)
 {
-    return c->profile.is_ignored ? c->profile.path : NULL;
-}
-
-/* An empty list that the caller gives is a mistake, but an empty variable counts as unset. */
-static const char *listed_nodes(const char *given)
-{
-    return given != NULL ? given : client_or_environment(NULL, "HOLDFAST_NODES");
-}
-
-static int set_nodes(struct client *c, const char *given)
-{
-    const char *nodes = listed_nodes(given);
-    char why[160];
-    c->guesses_nodes = nodes == NULL;
-    int n = addresses_parse(nodes != NULL ? nodes : CLIENT_NODES_DEFAULT, c->leader_conn.nodes, why, sizeof why);
-    if (n < 0) {
-        snprintf(c->message, sizeof c->message, "nodes: %s", why);
-        return CLIENT_EINVAL;
-    }
-    c->leader_conn.n_nodes = n;
-    return 0;
-}
-
-static int set_database(struct client *c, const char *given)
-{
-    const char *text = client_or_environment(given, "HOLDFAST_DATABASE");
-    char *end;
-    if (text == NULL)
-        return 0;
-    unsigned long n = strtoul(text, &end, 10);
-    if (text[0] < '0' || text[0] > '9' || *end != '\0' || n >= CLIENT_DATABASES) {
-        snprintf(c->message, sizeof c->message, "database: '%.40s' is not an integer from 0 to %d", text,
-                 CLIENT_DATABASES - 1);
-        return CLIENT_EINVAL;
-    }
-    c->leader_conn.database = (unsigned)n;
-    return 0;
-}
-
-static int read_password(struct client *c, const char *given)
-{
-    const char *path = client_or_environment(given, "HOLDFAST_PASSWORD_FILE");
-    char password[1025], why[SETTINGS_WHY_MAX];
-    if (path == NULL || c->leader_conn.password != NULL)
-        return 0;
-    if (!settings_read_secret(path, password, sizeof password, why)) {
-        if (path == c->profile.values[PROFILE_PASSWORD_FILE])
-            snprintf(c->message, sizeof c->message,
-                     "%.140s: %s; the client profile %.140s needs this password file, so use sudo, or join the file's "
-                     "group, or set HOLDFAST_USER and HOLDFAST_PASSWORD",
-                     path, why, c->profile.path);
-        else
-            snprintf(c->message, sizeof c->message, "HOLDFAST_PASSWORD_FILE: %.140s: %s", path, why);
-        return CLIENT_EINVAL;
-    }
-    c->leader_conn.password = strdup(password);
-    explicit_bzero(password, sizeof password);
-    return c->leader_conn.password != NULL ? 0 : CLIENT_ENOMEM;
-}
-
-static int configure(struct client *c, const struct client_options *options)
-{
-    if ((options->session_name != NULL && (c->session_name = strdup(options->session_name)) == NULL) ||
-        !copy_credential(options->user, "HOLDFAST_USER", &c->leader_conn.user) ||
-        !copy_credential(options->password, "HOLDFAST_PASSWORD", &c->leader_conn.password))
-        return CLIENT_ENOMEM;
-    if (!certs_init(&c->leader_conn.certs, options, c->message))
-        return CLIENT_EINVAL;
-    int rc = set_nodes(c, options->only_node != NULL ? options->only_node : options->nodes);
-    if (rc == 0)
-        rc = read_password(c, options->password_file);
-    return rc != 0 ? rc : set_database(c, options->database);
+    const struct profile *p = client_group_profile(c->group);
+    return p->is_ignored ? p->path : NULL;
 }
 
 int client_open(const struct client_options *options, struct client **ret)
@@ -176,13 +90,11 @@ int client_open(const struct client_options *options, struct client **ret)
     c->node = "";
     client_set_timeout(c, options->timeout_ms);
     c->session_ttl_ms = options->session_ttl_ms;
-    struct client_options merged = *options;
-    int rc = profile_load(&c->profile, options, listed_nodes(options->nodes), c->message);
-    if (rc == 0) {
-        profile_apply(&c->profile, &merged);
-        rc = configure(c, &merged);
-    }
-    profile_release(&c->profile);
+    int rc = client_group_open(options, c->message, &c->group);
+    if (rc == 0)
+        leader_conn_init(&c->leader_conn, c->group);
+    if (options->session_name != NULL && (c->session_name = strdup(options->session_name)) == NULL)
+        rc = CLIENT_ENOMEM;
     if (rc == CLIENT_ENOMEM)
         client_close(c);
     else
@@ -238,24 +150,35 @@ const char *client_node(const struct client *c)
 
 int client_node_count(const struct client *c)
 {
-    return c->leader_conn.n_nodes;
+    return c->leader_conn.nodes.n_listed;
+}
+
+/* Converts a place among the listed nodes to an index into all nodes. */
+static int listed_index(const struct client *c, int node)
+{
+    assert(node >= 0 && node < client_node_count(c));
+    return c->leader_conn.nodes.listed[node];
+}
+
+static int count_usable(const struct client *c)
+{
+    return node_list_count_usable(&c->leader_conn.nodes);
 }
 
 const char *client_node_name(const struct client *c, int node)
 {
-    assert(node >= 0 && node < c->leader_conn.n_nodes);
-    return c->leader_conn.nodes[node].name;
+    return c->leader_conn.nodes.all[listed_index(c, node)].address.name;
 }
 
 int client_add_node(struct client *c, const char *address)
 {
     struct address parsed;
-    if (c->leader_conn.n_nodes == CLIENT_NODES_MAX)
+    if (client_node_count(c) == CLIENT_NODES_MAX)
         snprintf(c->message, sizeof c->message, "more than %d nodes are listed", CLIENT_NODES_MAX);
     else if (!address_parse(address, strlen(address), &parsed))
         snprintf(c->message, sizeof c->message, "'%.80s' is not host:port", address);
     else {
-        c->leader_conn.nodes[c->leader_conn.n_nodes++] = parsed;
+        node_list_add(&c->leader_conn.nodes, &parsed);
         return 0;
     }
     return CLIENT_EINVAL;
@@ -272,6 +195,7 @@ enum attempt {
 
 /* A call that runs out of time reports the latest error of the highest rank. */
 enum error_rank {
+    RANK_LEARNED,    /* A learned node was unreachable, or was not of this cluster. */
     RANK_CONNECTION, /* A connection was refused, was lost or timed out. */
     RANK_HANDSHAKE,  /* A server replied, but the client could not use it: a rejected certificate, for example. */
     RANK_REPLY,      /* A node replied to the request itself: CLUSTERDOWN, for example. */
@@ -291,9 +215,9 @@ struct call {
     int64_t refusal_ms;                 /* How long the slowest refusal took; 0: there was none. */
     char last[LEADER_CONN_MESSAGE_MAX]; /* The error to report if the time runs out. */
     enum error_rank last_rank;
-    bool has_failed[CLIENT_NODES_MAX];
-    bool has_failed_tls[CLIENT_NODES_MAX]; /* In the latest attempt at that node. */
-    bool was_compacted[CLIENT_NODES_MAX];
+    bool has_failed[NODE_LIST_MAX];
+    bool has_failed_tls[NODE_LIST_MAX]; /* In the latest attempt at that node. */
+    bool was_compacted[NODE_LIST_MAX];
 };
 
 static void record_error(struct call *call, enum error_rank rank, const char *message)
@@ -314,7 +238,10 @@ static void record_conn_error(struct call *call, const struct leader_conn *conn)
     call->has_failed_tls[conn->at] = cause_is_tls_failure(conn->cause);
     bool replied = conn->cause != CAUSE_OTHER && conn->cause != CAUSE_TLS_UNANSWERED &&
                    conn->cause != CAUSE_UNRESOLVED && conn->cause != CAUSE_CLOSED;
-    record_error(call, replied ? RANK_HANDSHAKE : RANK_CONNECTION, conn->message);
+    if (!conn->nodes.all[conn->at].is_configured && (!replied || conn->cause == CAUSE_WRONG_SERVER))
+        record_error(call, RANK_LEARNED, conn->message);
+    else
+        record_error(call, replied ? RANK_HANDSHAKE : RANK_CONNECTION, conn->message);
 }
 
 static void drop_replies(struct call *call)
@@ -370,6 +297,8 @@ static enum attempt judge(const struct resp_value *reply, struct call *call)
         return ATTEMPT_DONE;
     if (reply_is_one_of(reply, not_now))
         return ATTEMPT_LATER;
+    if (call->is_write && call->maybe && leader_conn_reply_is(reply, "MISCONF"))
+        return ATTEMPT_LATER; /* A full disk rejects the retry even if an earlier attempt was applied. */
     if (reply_is_one_of(reply, denied))
         return failed(call, CLIENT_EDENIED);
     if (!leader_conn_reply_is(reply, "UNKNOWN"))
@@ -387,8 +316,10 @@ static enum attempt judge_all(struct client *c, struct call *call)
             continue;
         snprintf(c->message, sizeof c->message, "%s: %s", c->node, call->replies[i]->bytes);
         record_error(call, RANK_REPLY, c->message);
-        if (verdict == ATTEMPT_LATER && c->leader_conn.n_nodes > 1)
+        if (verdict == ATTEMPT_LATER && count_usable(c) > 1)
             leader_conn_move_on(&c->leader_conn, false);
+        else if (verdict == ATTEMPT_LATER)
+            client_group_reload(c->group);
         return verdict;
     }
     return ATTEMPT_DONE;
@@ -396,14 +327,14 @@ static enum attempt judge_all(struct client *c, struct call *call)
 
 static bool has_other(const struct client *c, const struct call *call)
 {
-    return (!call->is_write || call->is_once) && c->leader_conn.n_nodes > 1;
+    return (!call->is_write || call->is_once) && count_usable(c) > 1;
 }
 
 /* What may be asked elsewhere gives one silent node half of the time only. */
 static int64_t answer_deadline(const struct client *c, const struct call *call)
 {
     int64_t now = channel_now_ms(), left = call->deadline_ms - now;
-    if (!has_other(c, call))
+    if (!has_other(c, call) || node_list_count_configured(&c->leader_conn.nodes) == 1)
         return call->deadline_ms;
     return left > call->wait_ms ? now + call->wait_ms + (left - call->wait_ms) / 2 : now + left / 2;
 }
@@ -413,7 +344,9 @@ static int arrive(struct client *c, struct call *call)
 {
     int rc = leader_conn_open(&c->leader_conn, call->deadline_ms);
     call->n_strangers = rc == CLIENT_EPROTOCOL ? call->n_strangers + 1 : 0;
-    return rc == CLIENT_EPROTOCOL && call->n_strangers < c->leader_conn.n_nodes ? CLIENT_EUNAVAILABLE : rc;
+    return rc == CLIENT_EPROTOCOL && call->n_strangers < node_list_count_configured(&c->leader_conn.nodes)
+               ? CLIENT_EUNAVAILABLE
+               : rc;
 }
 
 static bool is_interrupted(void *ctx)
@@ -433,36 +366,54 @@ static int receive_all(struct client *c, struct call *call, int64_t deadline_ms)
     return rc;
 }
 
+/* Is the call a single request for one of these commands? The list ends with NULL. */
+static bool is_command(const struct client *c, const struct call *call, const char *const *commands)
+{
+    const char *name = (const char *)c->out.text, *end = name + c->out.len;
+    for (int lines = 0; lines < 2 && name < end; name++) /* Skips the headers of the array and of its first string. */
+        lines += *name == '\n';
+    for (; call->n == 1 && *commands != NULL; commands++) {
+        size_t len = strlen(*commands);
+        if (len < (size_t)(end - name) && name[len] == '\r' && strncasecmp(name, *commands, len) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* A first request shows whether the configured nodes serve, as health checks expect. If only one node is configured,
+ * a command about a node means that node. */
+static bool may_use_learned(const struct client *c, const struct call *call)
+{
+    static const char *const about_node[] = {"ACL",    "BACKUP",   "BGSAVE",  "CLIENT",   "CONFIG",  "DEBUG",
+                                             "INFO",   "LASTSAVE", "LATENCY", "MEMBER",   "MEMORY",  "PING",
+                                             "PUBSUB", "ROLE",     "SAVE",    "SHUTDOWN", "SLOWLOG", NULL};
+    if (call->wait_ms > 0)
+        return true;
+    return client_group_was_served(c->group) &&
+           (node_list_count_configured(&c->leader_conn.nodes) > 1 || !is_command(c, call, about_node));
+}
+
 /* Did the reply need a quorum? A node rejects malformed requests, and answers these commands, by itself. */
 static bool needed_quorum(const struct client *c, const struct call *call)
 {
     static const char *const local[] = {"ACL",    "CLIENT",   "COMMAND", "CONFIG",  "ECHO",   "HELLO",
                                         "INFO",   "LASTSAVE", "LATENCY", "MEMBER",  "MEMORY", "PING",
-                                        "PUBSUB", "ROLE",     "SELECT",  "SLOWLOG", "TIME"};
-    const char *name = (const char *)c->out.text, *end = name + c->out.len;
-    if (call->n == 0 || leader_conn_reply_is(call->replies[call->n - 1], "ERR"))
-        return false;
-    for (int lines = 0; lines < 2 && name < end; name++) /* Skips the headers of the array and of its first string. */
-        lines += *name == '\n';
-    for (size_t i = 0; call->n == 1 && i < sizeof local / sizeof *local; i++) {
-        size_t len = strlen(local[i]);
-        if (len < (size_t)(end - name) && name[len] == '\r' && strncasecmp(name, local[i], len) == 0)
-            return false;
-    }
-    return true;
+                                        "PUBSUB", "ROLE",     "SELECT",  "SLOWLOG", "TIME",   NULL};
+    return call->n > 0 && !leader_conn_reply_is(call->replies[call->n - 1], "ERR") && !is_command(c, call, local);
 }
 
 /* A node that has restarted has a shorter history than the others. COMPACTED is therefore the call's reply only when
  * the attempts come back to a node that has already sent it. */
 static bool may_have_history_elsewhere(const struct client *c, const struct call *call)
 {
-    return call->n == 1 && !call->is_write && c->leader_conn.n_nodes > 1 && !call->was_compacted[c->leader_conn.at] &&
+    return call->n == 1 && !call->is_write && count_usable(c) > 1 && !call->was_compacted[c->leader_conn.at] &&
            leader_conn_reply_is(call->replies[0], "COMPACTED");
 }
 
 static enum attempt attempt(struct client *c, struct call *call)
 {
     struct channel *channel = &c->leader_conn.channel;
+    c->leader_conn.nodes.allows_learned = may_use_learned(c, call);
     int rc = arrive(c, call);
     if (rc != 0)
         return leave(c, call, rc);
@@ -475,16 +426,24 @@ static enum attempt attempt(struct client *c, struct call *call)
     rc = receive_all(c, call, deadline_ms);
     if (rc != 0)
         return lost(c, call, rc);
-    c->node = c->leader_conn.nodes[c->leader_conn.at].name;
+    c->node = c->leader_conn.nodes.all[c->leader_conn.at].address.name;
     if (may_have_history_elsewhere(c, call)) {
         call->was_compacted[c->leader_conn.at] = true;
         record_error(call, RANK_REPLY, call->replies[0]->bytes);
         leader_conn_move_on(&c->leader_conn, true); /* Without `failed`, the next node would redirect to this one. */
         return ATTEMPT_NEXT;
     }
+    if (leader_conn_reply_is(call->replies[0], "NOAUTH") &&
+        client_group_reload_login(c->group, &c->leader_conn.login)) {
+        record_error(call, RANK_REPLY, call->replies[0]->bytes);
+        channel_close(channel);
+        return ATTEMPT_NEXT;
+    }
     enum attempt verdict = judge_all(c, call);
-    if (verdict == ATTEMPT_DONE && needed_quorum(c, call))
-        leader_conn_pin_identity(&c->leader_conn);
+    if (verdict == ATTEMPT_DONE && needed_quorum(c, call)) {
+        leader_conn_served(&c->leader_conn);
+        client_group_set_served(c->group);
+    }
     return verdict;
 }
 
@@ -504,8 +463,8 @@ static void pause_before_retry(unsigned n_pauses, int64_t deadline_ms)
 
 static bool tls_fails_everywhere(const struct client *c, const struct call *call)
 {
-    for (int i = 0; i < c->leader_conn.n_nodes; i++)
-        if (!call->has_failed_tls[i])
+    for (int i = 0; i < c->leader_conn.nodes.n; i++)
+        if (node_list_is_usable(&c->leader_conn.nodes, i) && !call->has_failed_tls[i])
             return false;
     return true;
 }
@@ -527,13 +486,13 @@ static void mention_ignored_profile(struct client *c)
 {
     size_t len = strlen(c->message);
     snprintf(c->message + len, sizeof c->message - len, "; the client profile %.150s " CLIENT_PROFILE_IGNORED,
-             c->profile.path);
+             client_ignored_profile(c));
 }
 
 /* A denied retry does not show whether an earlier attempt was applied. */
 static int failure(struct client *c, struct call *call)
 {
-    if (call->rc == CLIENT_EDENIED && c->profile.is_ignored)
+    if (call->rc == CLIENT_EDENIED && client_ignored_profile(c) != NULL)
         mention_ignored_profile(c);
     if (call->rc != CLIENT_EDENIED || !call->is_write || !call->maybe)
         return call->rc;
@@ -551,16 +510,6 @@ static bool is_time_for_another(const struct client *c, const struct call *call)
     return left > 0 && !c->is_interrupted && !(call->is_write && !call->is_once && left < call->refusal_ms);
 }
 
-/* Looks up all nodes at once, so that a failover finds their addresses ready. True if a first lookup is in progress. */
-static bool start_lookups(const struct client *c)
-{
-    const struct leader_conn *s = &c->leader_conn;
-    bool is_pending = false;
-    for (int i = 0; i < s->n_nodes; i++)
-        is_pending |= resolver_peek(s->nodes[i].host, s->nodes[i].port, NULL) == RESOLVER_PENDING;
-    return is_pending;
-}
-
 static void discount_lookup(struct client *c, struct call *call, int64_t took_ms)
 {
     c->lookup_ms += took_ms;
@@ -572,7 +521,7 @@ static int run(struct client *c, struct call *call)
     unsigned n_failed = 0, n_pauses = 0;
     do {
         int64_t start_ms = channel_now_ms();
-        bool is_resolving = !channel_is_open(&c->leader_conn.channel) && start_lookups(c);
+        bool is_resolving = !channel_is_open(&c->leader_conn.channel) && node_list_start_lookups(&c->leader_conn.nodes);
         enum attempt outcome = attempt(c, call);
         if (outcome == ATTEMPT_DONE)
             return 0;
@@ -584,7 +533,7 @@ static int run(struct client *c, struct call *call)
             call->refusal_ms = took_ms + 1; /* Rounded up, so that 0 stays "none". */
         n_failed++;
         c->n_failures++;
-        if (outcome == ATTEMPT_LATER || n_failed % (unsigned)c->leader_conn.n_nodes == 0)
+        if (outcome == ATTEMPT_LATER || n_failed % (unsigned)count_usable(c) == 0)
             pause_before_retry(n_pauses++, call->deadline_ms);
         if (is_resolving && call->sent_ms == 0)
             discount_lookup(c, call, channel_now_ms() - start_ms);
@@ -861,7 +810,7 @@ void client_end_session(struct client *c)
     drop_session(c);
     call.deadline_ms = channel_now_ms() + (c->timeout_ms < CLOSE_MS_MAX ? c->timeout_ms : CLOSE_MS_MAX);
     bool again = begin(c, 1, &request) == 0;
-    for (int i = 0; again && i < c->leader_conn.n_nodes; i++) {
+    for (int i = 0; again && i < count_usable(c); i++) {
         enum attempt outcome = attempt(c, &call);
         drop_replies(&call);
         again = (outcome == ATTEMPT_NEXT || outcome == ATTEMPT_LATER) && channel_now_ms() < call.deadline_ms;
@@ -874,6 +823,7 @@ void client_close(struct client *c)
         return;
     client_end_session(c);
     leader_conn_release(&c->leader_conn);
+    client_group_close(c->group);
     buf_release(&c->out);
     pthread_mutex_destroy(&c->mutex);
     free(c->session_name);
@@ -923,7 +873,7 @@ static int call_channel(struct client *c, int node, struct channel *ch, int64_t 
         return leader_conn_from_channel(&c->leader_conn, node, ch, rc);
     rc = channel_receive(ch, deadline_ms, ret);
     if (rc == 0) {
-        c->node = c->leader_conn.nodes[node].name;
+        c->node = c->leader_conn.nodes.all[node].address.name;
         return 0;
     }
     rc = leader_conn_from_channel(&c->leader_conn, node, ch, rc);
@@ -932,14 +882,14 @@ static int call_channel(struct client *c, int node, struct channel *ch, int64_t 
 
 void client_await_lookup(struct client *c, int node)
 {
-    while (channel_awaits_lookup(&c->leader_conn.nodes[node]) && !c->is_interrupted)
+    while (channel_awaits_lookup(&c->leader_conn.nodes.all[listed_index(c, node)].address) && !c->is_interrupted)
         ;
 }
 
 int client_dial(struct client *c, int node, struct channel *ret)
 {
     client_await_lookup(c, node);
-    int rc = leader_conn_dial(&c->leader_conn, node, deadline_from_now(c), ret);
+    int rc = leader_conn_dial(&c->leader_conn, listed_index(c, node), deadline_from_now(c), ret);
     snprintf(c->message, sizeof c->message, "%s", rc != 0 ? c->leader_conn.message : "");
     c->cause = rc != 0 ? c->leader_conn.cause : CAUSE_OTHER;
     return rc;
@@ -948,7 +898,6 @@ int client_dial(struct client *c, int node, struct channel *ret)
 int client_call_node(struct client *c, int node, int argc, const char *const *argv, const size_t *lens,
                      struct resp_value **ret)
 {
-    assert(node >= 0 && node < c->leader_conn.n_nodes);
     client_await_lookup(c, node);
     int64_t deadline_ms = deadline_from_now(c);
     struct client_request request = {argc, argv, lens};
@@ -957,9 +906,9 @@ int client_call_node(struct client *c, int node, int argc, const char *const *ar
     int rc = begin(c, 1, &request);
     if (rc != 0)
         return rc;
-    rc = leader_conn_dial(&c->leader_conn, node, deadline_ms, &channel);
+    rc = leader_conn_dial(&c->leader_conn, listed_index(c, node), deadline_ms, &channel);
     if (rc == 0)
-        rc = call_channel(c, node, &channel, deadline_ms, ret);
+        rc = call_channel(c, listed_index(c, node), &channel, deadline_ms, ret);
     channel_close(&channel);
     if (rc != 0) {
         snprintf(c->message, sizeof c->message, "%s", c->leader_conn.message);

@@ -7,6 +7,9 @@
  * it is a read, or when the client has a session: then each write carries a serial number, under which the cluster does
  * it once, and gives each repeat the first answer. A write without one gives CLIENT_EUNKNOWN.
  *
+ * The client also fails over to members that it has learned from the cluster (discovery.h). The functions that take or
+ * count nodes see only the listed ones.
+ *
  * The session is opened by the first write that needs it and kept alive by a thread with a connection of its own. When
  * it is lost all the same (the client was cut off, or stopped, for longer than its time to live), the next write opens
  * a new one; only a write that was under way just then may end as CLIENT_EUNKNOWN. */
@@ -39,13 +42,14 @@ struct client_options {
     const char *profile;            /* A path, or "none". NULL: HOLDFAST_PROFILE, else the usual places */
     const char *home, *config_home; /* Where to look for the profile. NULL: HOME, XDG_CONFIG_HOME */
     const char *only_node; /* Connect to this member alone. `nodes` still decides whether the profile applies. */
+    /* This is one more connection of a running program. If a client with the same options is open, use its last good
+     * configuration instead of reading the files. */
+    bool is_extra;
 };
 #define CLIENT_NODES_MAX 16
 #define CLIENT_DATABASES 16
 #define CLIENT_TIMEOUT_MS_DEFAULT 5000
 #define CLIENT_NODES_DEFAULT "127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403"
-/* Returns `given`, or if that is NULL, the value of the variable. Returns NULL in place of an empty text. */
-const char *client_or_environment(const char *given, const char *variable);
 
 /* Parses the options and connects to nobody yet. Options are copied. On CLIENT_EINVAL too *ret is set, but good only
  * for client_message() and client_close(). */

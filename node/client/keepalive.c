@@ -59,6 +59,8 @@ static enum renewal renew(struct keepalive *k)
     resp_value_free(reply);
     if (result == FAILED)
         leader_conn_move_on(&k->leader_conn, rc != 0);
+    else
+        leader_conn_served(&k->leader_conn);
     return result;
 }
 
@@ -110,10 +112,10 @@ int keepalive_start(const struct leader_conn *like, uint64_t session, unsigned t
     snprintf(k->session, sizeof k->session, "%llu", (unsigned long long)session);
     k->ttl_ms = ttl_ms;
     k->renewed_ms = renewed_ms;
-    bool is_copied = leader_conn_init_like(&k->leader_conn, like);
-    if (!is_copied || !thread_start(&k->thread, keepalive_main, k)) {
+    leader_conn_init_like(&k->leader_conn, like);
+    if (!thread_start(&k->thread, keepalive_main, k)) {
         keepalive_stop(k);
-        return is_copied ? CLIENT_EUNAVAILABLE : CLIENT_ENOMEM;
+        return CLIENT_EUNAVAILABLE;
     }
     *ret = k;
     return 0;

@@ -3,6 +3,7 @@
  * it: its successor would forward for us, at the price of a hop.
  * Failure: whatever goes wrong while looking for the leader, short of losing the connection, leaves us where we are. */
 #include "node/client/leader_conn.h"
+#include "node/client/discovery.h"
 #include "node/client/fields.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,20 +13,23 @@
 #define CHECK_AT_LEADER_MS 10000
 #define SHUN_MS 1000
 #define SHARE_MS_MAX 1000
+#define SKIP_FACTOR 4 /* An unreachable learned node is skipped for this multiple of the time that it has cost. */
 
 /* Each node gets its part of the time left and one part is kept for the request itself. */
 static int64_t share_of(const struct leader_conn *s, int64_t deadline_ms)
 {
     int64_t now = channel_now_ms();
-    int64_t share = (deadline_ms - now) / (s->n_nodes + 1);
-    if (s->n_nodes > 1 && share > SHARE_MS_MAX)
+    int n =
+        s->nodes.all[s->at].is_configured ? node_list_count_configured(&s->nodes) : node_list_count_usable(&s->nodes);
+    int64_t share = (deadline_ms - now) / (n + 1);
+    if (n > 1 && share > SHARE_MS_MAX)
         share = SHARE_MS_MAX;
     return now + share;
 }
 
 int leader_conn_from_channel(struct leader_conn *s, int node, const struct channel *ch, int rc)
 {
-    snprintf(s->message, sizeof s->message, "%s: %s", s->nodes[node].name, ch->why);
+    snprintf(s->message, sizeof s->message, "%s: %s", s->nodes.all[node].address.name, ch->why);
     s->cause = ch->cause;
     s->timed_out = rc == CHANNEL_EDEADLINE;
     if (rc == CHANNEL_ENOMEM)
@@ -48,9 +52,8 @@ bool leader_conn_reply_is(const struct resp_value *reply, const char *word)
     return reply->bytes[len] == ' ' || reply->bytes[len] == '\0';
 }
 
-/* One small question of our own. */
-static int ask(struct leader_conn *s, int node, struct channel *ch, int argc, const char *const *argv,
-               int64_t deadline_ms, struct resp_value **ret)
+int leader_conn_ask(struct leader_conn *s, int node, struct channel *ch, int argc, const char *const *argv,
+                    int64_t deadline_ms, struct resp_value **ret)
 {
     struct buf out = {0};
     leader_conn_encode(&out, argc, argv, NULL);
@@ -67,21 +70,33 @@ static int judge_auth(struct leader_conn *s, int node, const struct resp_value *
 {
     if (reply->type != RESP_ERROR)
         return 0;
-    snprintf(s->message, sizeof s->message, "%s: %s", s->nodes[node].name, reply->bytes);
+    snprintf(s->message, sizeof s->message, "%s: %s", s->nodes.all[node].address.name, reply->bytes);
     s->cause = cause_from_reply(reply);
     s->timed_out = false;
     return s->cause == CAUSE_LOADING || s->cause == CAUSE_MAX_CLIENTS ? CLIENT_EUNAVAILABLE : CLIENT_EDENIED;
 }
 
+static const char *given_or_loaded(const char *given, const char *loaded)
+{
+    return given != NULL || loaded[0] == '\0' ? given : loaded;
+}
+
+const char *leader_conn_password(const struct leader_conn *s)
+{
+    return given_or_loaded(client_group_options(s->group)->password, s->login.password);
+}
+
 static int authenticate(struct leader_conn *s, int node, struct channel *ch, int64_t deadline_ms)
 {
-    const char *const full[] = {"AUTH", s->user, s->password};
-    const char *const plain[] = {"AUTH", s->password};
+    const char *user = given_or_loaded(client_group_options(s->group)->user, s->login.user);
+    const char *password = leader_conn_password(s);
+    const char *const full[] = {"AUTH", user, password};
+    const char *const plain[] = {"AUTH", password};
     struct resp_value *reply;
-    if (s->password == NULL)
+    if (password == NULL)
         return 0;
-    int rc = s->user != NULL ? ask(s, node, ch, 3, full, deadline_ms, &reply)
-                             : ask(s, node, ch, 2, plain, deadline_ms, &reply);
+    int rc = user != NULL ? leader_conn_ask(s, node, ch, 3, full, deadline_ms, &reply)
+                          : leader_conn_ask(s, node, ch, 2, plain, deadline_ms, &reply);
     if (rc != 0)
         return rc;
     rc = judge_auth(s, node, reply);
@@ -97,7 +112,7 @@ static int choose_database(struct leader_conn *s, int node, struct channel *ch, 
     if (s->database == 0)
         return 0;
     snprintf(number, sizeof number, "%u", s->database);
-    int rc = ask(s, node, ch, 2, request, deadline_ms, &reply);
+    int rc = leader_conn_ask(s, node, ch, 2, request, deadline_ms, &reply);
     if (rc != 0)
         return rc;
     rc = judge_auth(s, node, reply);
@@ -110,20 +125,21 @@ static int give_name(struct leader_conn *s, int node, struct channel *ch, int64_
 {
     const char *const request[] = {"CLIENT", "SETNAME", s->name};
     struct resp_value *reply = NULL;
-    int rc = s->name[0] == '\0' ? 0 : ask(s, node, ch, 3, request, deadline_ms, &reply);
+    int rc = s->name[0] == '\0' ? 0 : leader_conn_ask(s, node, ch, 3, request, deadline_ms, &reply);
     resp_value_free(reply);
     return rc;
 }
 
-int leader_conn_dial(struct leader_conn *s, int node, int64_t deadline_ms, struct channel *ret)
+static int dial(struct leader_conn *s, int node, int64_t deadline_ms, struct channel *ret)
 {
     struct tls_files files = certs_files(&s->certs);
     channel_init(ret);
-    int rc = channel_connect(ret, &s->nodes[node], deadline_ms);
+    ret->last_good_tls = client_group_tls(s->group);
+    int rc = channel_connect(ret, &s->nodes.all[node].address, deadline_ms);
     if (rc == 0)
-        s->nodes[node].first_endpoint = ret->endpoint;
+        s->nodes.all[node].address.first_endpoint = ret->endpoint;
     if (rc == 0 && files.ca != NULL)
-        rc = channel_secure(ret, &files, s->nodes[node].host, deadline_ms);
+        rc = channel_secure(ret, &files, s->nodes.all[node].address.host, deadline_ms);
     rc = rc == 0 ? authenticate(s, node, ret, deadline_ms) : leader_conn_from_channel(s, node, ret, rc);
     if (rc == 0)
         rc = choose_database(s, node, ret, deadline_ms);
@@ -134,18 +150,32 @@ int leader_conn_dial(struct leader_conn *s, int node, int64_t deadline_ms, struc
     return rc;
 }
 
+/* After a denial: reads the files again. True if they now have another login, or turn TLS on. */
+static bool has_new_credentials(struct leader_conn *s)
+{
+    bool was_plain = s->certs.ca[0] == '\0', has_new_login = client_group_reload_login(s->group, &s->login);
+    client_group_update(s->group, s);
+    return has_new_login || (was_plain && s->certs.ca[0] != '\0');
+}
+
+int leader_conn_dial(struct leader_conn *s, int node, int64_t deadline_ms, struct channel *ret)
+{
+    int rc = dial(s, node, deadline_ms, ret);
+    return rc == CLIENT_EDENIED && has_new_credentials(s) ? dial(s, node, deadline_ms, ret) : rc;
+}
+
 /* ---- Following the leader ---- */
 
+/* A client stays with its configured nodes for as long as they serve it. */
 static int find_node(const struct leader_conn *s, const char *name)
 {
     struct address address;
     if (!address_parse(name, strlen(name), &address))
         return -1;
-    for (int i = 0; i < s->n_nodes; i++) {
-        if (strcmp(s->nodes[i].name, address.name) == 0)
-            return i;
-    }
-    return -1;
+    int node = node_list_find(&s->nodes, address.name);
+    if (node < 0 || !node_list_is_usable(&s->nodes, node))
+        return -1;
+    return s->nodes.all[node].is_configured || !s->nodes.all[s->at].is_configured ? node : -1;
 }
 
 /* Where the leader is in our list as this reply tells it; -1: it does not, or the leader is not in the list. */
@@ -157,12 +187,6 @@ static int leader_from_info(const struct leader_conn *s, const struct resp_value
     if (fields_copy(reply->bytes, "role", text, sizeof text) && strcmp(text, "leader") == 0)
         return s->at;
     return fields_copy(reply->bytes, "leader_client_address", text, sizeof text) ? find_node(s, text) : -1;
-}
-
-static int ask_info(struct leader_conn *s, int node, struct channel *ch, int64_t deadline_ms, struct resp_value **ret)
-{
-    static const char *const info[] = {"INFO", "holdfast"};
-    return ask(s, node, ch, 2, info, deadline_ms, ret);
 }
 
 static void cluster_from_info(const struct resp_value *reply, char ret[LEADER_CONN_CLUSTER_MAX])
@@ -197,7 +221,7 @@ static bool reports_cluster(struct leader_conn *s, int node, const char *cluster
     char now[LEADER_CONN_CLUSTER_MAX] = "";
     if (leader_conn_dial(s, node, deadline_ms, &there) != 0)
         return false;
-    if (ask_info(s, node, &there, deadline_ms, &reply) == 0) {
+    if (discovery_ask(s, node, &there, deadline_ms, &reply) == 0) {
         cluster_from_info(reply, now);
         resp_value_free(reply);
     }
@@ -211,9 +235,10 @@ static int find_former_cluster(struct leader_conn *s, const char *cluster, int64
 {
     if (s->cluster_at != s->at && !reports_cluster(s, s->cluster_at, cluster, deadline_ms))
         return s->cluster_at;
-    for (int node = 0; node < s->n_nodes; node++) {
-        int64_t now_ms = channel_now_ms(), until_ms = now_ms + (deadline_ms - now_ms) / (s->n_nodes - node);
-        if (node != s->at && node != s->cluster_at && reports_cluster(s, node, s->cluster, until_ms))
+    for (int node = 0; node < s->nodes.n; node++) {
+        int64_t now_ms = channel_now_ms(), until_ms = now_ms + (deadline_ms - now_ms) / (s->nodes.n - node);
+        if (node != s->at && node != s->cluster_at && node_list_is_usable(&s->nodes, node) &&
+            reports_cluster(s, node, s->cluster, until_ms))
             return node;
     }
     return -1;
@@ -228,7 +253,7 @@ static int check_cluster(struct leader_conn *s, const struct resp_value *reply, 
     int former = s->cluster[0] == '\0' ? -1 : find_former_cluster(s, s->reported, deadline_ms);
     if (former >= 0) {
         snprintf(s->message, sizeof s->message, "%.225s and %.225s belong to different clusters; correct the node list",
-                 s->nodes[s->at].name, s->nodes[former].name);
+                 s->nodes.all[s->at].address.name, s->nodes.all[former].address.name);
         s->cause = CAUSE_WRONG_SERVER;
         s->timed_out = false;
         s->cluster_at = former;
@@ -240,8 +265,25 @@ static int check_cluster(struct leader_conn *s, const struct resp_value *reply, 
     return 0;
 }
 
-void leader_conn_pin_identity(struct leader_conn *s)
+/* Nobody has configured a learned address, so another cluster there never counts as a replacement. */
+static int check_learned(struct leader_conn *s, int node, const struct resp_value *reply)
 {
+    char cluster[LEADER_CONN_CLUSTER_MAX];
+    cluster_from_info(reply, cluster);
+    if (s->nodes.all[node].is_configured ||
+        (cluster[0] != '\0' && may_be_of_our_cluster(s, reply) &&
+         (begins_with(cluster, s->members_cluster) || begins_with(s->members_cluster, cluster))))
+        return 0;
+    snprintf(s->message, sizeof s->message, "%s: the server at this advertised address is not a member of the cluster",
+             s->nodes.all[node].address.name);
+    s->cause = CAUSE_WRONG_SERVER;
+    s->timed_out = false;
+    return CLIENT_EUNAVAILABLE;
+}
+
+void leader_conn_served(struct leader_conn *s)
+{
+    s->nodes.n_misses = 0;
     if (strlen(s->reported) <= strlen(s->cluster))
         return;
     memcpy(s->cluster, s->reported, sizeof s->cluster);
@@ -251,13 +293,17 @@ void leader_conn_pin_identity(struct leader_conn *s)
 static int ask_leader(struct leader_conn *s, int64_t deadline_ms, int *ret_node)
 {
     struct resp_value *reply;
-    int rc = ask_info(s, s->at, &s->channel, deadline_ms, &reply);
+    int rc = discovery_ask(s, s->at, &s->channel, deadline_ms, &reply);
     if (rc != 0)
         return rc;
     if (leader_conn_reply_is(reply, "NOAUTH"))
         rc = judge_auth(s, s->at, reply);
     if (rc == 0)
+        rc = check_learned(s, s->at, reply);
+    if (rc == 0)
         rc = check_cluster(s, reply, deadline_ms);
+    if (rc == 0)
+        discovery_learn(s, reply);
     *ret_node = leader_from_info(s, reply);
     resp_value_free(reply);
     return rc;
@@ -270,7 +316,9 @@ static int dial_until_answered(struct leader_conn *s, int node, int64_t deadline
     struct resp_value *reply = NULL;
     int rc = leader_conn_dial(s, node, deadline_ms, ret);
     if (rc == 0)
-        rc = ask_info(s, node, ret, deadline_ms, &reply);
+        rc = discovery_ask(s, node, ret, deadline_ms, &reply);
+    if (rc == 0)
+        rc = check_learned(s, node, reply);
     if (rc == 0 && !may_be_of_our_cluster(s, reply))
         rc = CLIENT_EUNAVAILABLE;
     if (rc == 0)
@@ -284,10 +332,10 @@ static int dial_until_answered(struct leader_conn *s, int node, int64_t deadline
 static void move_to(struct leader_conn *s, int node, int64_t deadline_ms)
 {
     struct channel there;
-    if (channel_now_ms() < s->shun_ms[node])
+    if (channel_now_ms() < s->nodes.all[node].shun_ms)
         return;
     if (dial_until_answered(s, node, deadline_ms, &there) != 0) {
-        s->shun_ms[node] = channel_now_ms() + SHUN_MS;
+        s->nodes.all[node].shun_ms = channel_now_ms() + SHUN_MS;
         return;
     }
     channel_close(&s->channel);
@@ -303,7 +351,7 @@ static int follow_leader(struct leader_conn *s, int64_t deadline_ms)
         channel_close(&s->channel);
         return rc;
     }
-    if (leader >= 0 && leader != s->at)
+    if (leader >= 0 && leader != s->at && !s->is_poll)
         move_to(s, leader, share_of(s, deadline_ms));
     s->check_ms = channel_now_ms() + (leader == s->at ? CHECK_AT_LEADER_MS : CHECK_ELSEWHERE_MS);
     return 0;
@@ -311,7 +359,7 @@ static int follow_leader(struct leader_conn *s, int64_t deadline_ms)
 
 /* ---- Taking and leaving ---- */
 
-int leader_conn_open(struct leader_conn *s, int64_t deadline_ms)
+static int open_current(struct leader_conn *s, int64_t deadline_ms)
 {
     if (channel_is_open(&s->channel) && !channel_is_quiet(&s->channel))
         channel_close(&s->channel);
@@ -324,33 +372,59 @@ int leader_conn_open(struct leader_conn *s, int64_t deadline_ms)
     return channel_now_ms() < s->check_ms ? 0 : follow_leader(s, deadline_ms);
 }
 
+/* Leaves a node that the request may not use. A new connection also avoids a node that has left the cluster. */
+static void choose_node(struct leader_conn *s)
+{
+    bool has_left = s->members_cluster[0] != '\0' && !s->nodes.all[s->at].is_member;
+    if (node_list_is_usable(&s->nodes, s->at) && (!has_left || channel_is_open(&s->channel) || s->nodes.n_misses > 0))
+        return;
+    channel_close(&s->channel);
+    s->at = node_list_next(&s->nodes, s->at, channel_now_ms());
+}
+
+int leader_conn_open(struct leader_conn *s, int64_t deadline_ms)
+{
+    int64_t start_ms = channel_now_ms();
+    client_group_update(s->group, s);
+    choose_node(s);
+    int rc = open_current(s, deadline_ms);
+    if (rc == CLIENT_EDENIED && has_new_credentials(s))
+        rc = open_current(s, deadline_ms);
+    if (rc == 0 || rc == CLIENT_ENOMEM || s->nodes.all[s->at].is_configured)
+        return rc;
+    int64_t now_ms = channel_now_ms();
+    s->nodes.all[s->at].skip_ms = now_ms + (rc == CLIENT_EDENIED ? SHUN_MS : SKIP_FACTOR * (now_ms - start_ms));
+    return CLIENT_EUNAVAILABLE; /* The server may not be ours, so its errors do not end the call. */
+}
+
 void leader_conn_move_on(struct leader_conn *s, bool failed)
 {
     channel_close(&s->channel);
     if (failed)
-        s->shun_ms[s->at] = channel_now_ms() + SHUN_MS;
-    s->nodes[s->at].first_endpoint++; /* One name may stand for several nodes. */
-    s->at = (s->at + 1) % s->n_nodes;
+        s->nodes.all[s->at].shun_ms = channel_now_ms() + SHUN_MS;
+    s->nodes.all[s->at].address.first_endpoint++; /* One name may stand for several nodes. */
+    client_group_reload(s->group);
+    client_group_update(s->group, s);
+    s->at = node_list_next(&s->nodes, s->at, channel_now_ms());
 }
 
 void leader_conn_release(struct leader_conn *s)
 {
     channel_close(&s->channel);
-    if (s->password != NULL)
-        explicit_bzero(s->password, strlen(s->password));
-    free(s->password);
-    free(s->user);
+    explicit_bzero(&s->login, sizeof s->login);
 }
 
-bool leader_conn_init_like(struct leader_conn *ret, const struct leader_conn *like)
+void leader_conn_init(struct leader_conn *s, struct client_group *group)
 {
-    *ret = (struct leader_conn){.n_nodes = like->n_nodes, .at = like->at, .database = like->database};
-    memcpy(ret->nodes, like->nodes, sizeof ret->nodes);
-    memcpy(ret->cluster, like->cluster, sizeof ret->cluster);
-    ret->certs = like->certs;
-    ret->cluster_at = like->cluster_at;
+    *s = (struct leader_conn){.group = group};
+    channel_init(&s->channel);
+    client_group_configure(group, s);
+}
+
+void leader_conn_init_like(struct leader_conn *ret, const struct leader_conn *like)
+{
+    *ret = *like;
+    ret->name[0] = '\0';
+    ret->nodes.allows_learned = true;
     channel_init(&ret->channel);
-    ret->user = like->user == NULL ? NULL : strdup(like->user);
-    ret->password = like->password == NULL ? NULL : strdup(like->password);
-    return (like->user == NULL || ret->user != NULL) && (like->password == NULL || ret->password != NULL);
 }

@@ -3,18 +3,23 @@
  * than that of the first is refused. The cluster id is pinned on arrival; the cluster identity only once the cluster
  * has served a request, because a stray node of a twin cluster also answers INFO. */
 #pragma once
-#include "node/client/certs.h"
 #include "node/client/channel.h"
+#include "node/client/client_group.h"
+#include "node/client/node_list.h"
 
 #define LEADER_CONN_MESSAGE_MAX 512
 
 #define LEADER_CONN_CLUSTER_MAX 56 /* The cluster id, followed by the cluster identity if there is one. */
 
 struct leader_conn {
-    struct address nodes[CLIENT_NODES_MAX];
-    int n_nodes;
-    char *user, *password; /* Owned; NULL: none. */
-    char name[128];        /* For CLIENT SETNAME; "": none. */
+    struct client_group *group; /* Borrowed. */
+    uint64_t group_version;     /* Of `nodes`, `members_cluster` and `certs`. */
+    struct node_list nodes;
+    char members_cluster[LEADER_CONN_CLUSTER_MAX]; /* The cluster that the learned nodes must belong to. */
+    struct client_login login;
+    bool is_poll;      /* Only asks for the members, so any node will do. */
+    bool knows_leader; /* The current node has reported a leader. */
+    char name[128];    /* For CLIENT SETNAME; "": none. */
     unsigned database;
     struct certs certs;
     struct channel channel;                /* To nodes[at], authenticated whenever it is open. */
@@ -24,25 +29,30 @@ struct leader_conn {
     int cluster_at;
     _Atomic uint64_t n_replacements;        /* How often another cluster has taken the place of the one in use. */
     char reported[LEADER_CONN_CLUSTER_MAX]; /* The cluster that nodes[at] reported last. */
-    int64_t shun_ms[CLIENT_NODES_MAX];      /* A node that just failed is not followed as a leader before this. */
     char message[LEADER_CONN_MESSAGE_MAX];  /* Why the last call failed. */
     enum cause cause;                       /* Why the last dial or exchange failed, as a code. */
     bool timed_out;                         /* That failure was a timeout. */
 };
 
+void leader_conn_init(struct leader_conn *s, struct client_group *group);
 /* Connect to a node and, now and then, to the leader. Errors are enum client_err; CLIENT_EUNAVAILABLE is about this one
  * node: leader_conn_move_on() and try again. Takes a share of the time left only, so that other nodes get theirs. */
 int leader_conn_open(struct leader_conn *s, int64_t deadline_ms);
 /* The current node has answered a request that needs a quorum: from now on, accept only its cluster identity. */
-void leader_conn_pin_identity(struct leader_conn *s);
+void leader_conn_served(struct leader_conn *s);
 /* Hang up; the next node is tried next. failed: this one is not to be followed for a while. */
 void leader_conn_move_on(struct leader_conn *s, bool failed);
 /* A connection of one's own to one node, authenticated. On failure *ret is closed. */
 int leader_conn_dial(struct leader_conn *s, int node, int64_t deadline_ms, struct channel *ret);
 void leader_conn_release(struct leader_conn *s);
-/* Another one with the same nodes and credentials, not open yet. False: out of memory, release it. */
-bool leader_conn_init_like(struct leader_conn *ret, const struct leader_conn *like);
+/* Another one with the same nodes and credentials, not open yet. It may use learned nodes. */
+void leader_conn_init_like(struct leader_conn *ret, const struct leader_conn *like);
 
+/* NULL: none. */
+const char *leader_conn_password(const struct leader_conn *s);
+/* One request of C strings and its reply, on a channel to that node. */
+int leader_conn_ask(struct leader_conn *s, int node, struct channel *ch, int argc, const char *const *argv,
+                    int64_t deadline_ms, struct resp_value **ret);
 /* A channel's error as a client's, and as a sentence in s->message. */
 int leader_conn_from_channel(struct leader_conn *s, int node, const struct channel *ch, int rc);
 

@@ -37,8 +37,8 @@ static bool try_path(const char *directory, const char *rest, char ret[PROFILE_P
 
 static bool search(const struct client_options *options, char ret[PROFILE_PATH_MAX])
 {
-    const char *config = client_or_environment(options->config_home, "XDG_CONFIG_HOME");
-    const char *home = client_or_environment(options->home, "HOME");
+    const char *config = options->config_home;
+    const char *home = options->home;
     if (config != NULL && config[0] == '/') {
         if (try_path(config, "/holdfast/client.conf", ret))
             return true;
@@ -48,12 +48,12 @@ static bool search(const struct client_options *options, char ret[PROFILE_PATH_M
     return try_path("", PROFILE_SYSTEM_PATH, ret);
 }
 
-/* The TLS files are read again for each connection, when the program may have changed its working directory. */
-static bool make_absolute(const char *path, char ret[PROFILE_PATH_MAX])
+/* Files are read again later, when the program may have changed its working directory. */
+bool profile_absolute_path(const char *path, char *ret, size_t size)
 {
     char directory[PROFILE_PATH_MAX] = "";
     bool is_relative = path[0] != '/' && getcwd(directory, sizeof directory) != NULL;
-    return snprintf(ret, PROFILE_PATH_MAX, "%s%s%s", directory, is_relative ? "/" : "", path) < PROFILE_PATH_MAX;
+    return snprintf(ret, size, "%s%s%s", directory, is_relative ? "/" : "", path) < (int)size;
 }
 
 /* ---- Reading it ---- */
@@ -123,46 +123,41 @@ static int read_file(struct profile *p, char why[PROFILE_WHY_MAX])
 
 /* ---- Deciding whether it applies ---- */
 
-struct node_list {
-    struct address nodes[CLIENT_NODES_MAX];
-    int n;
-};
-
-static bool share_a_node(const struct node_list *a, const struct node_list *b)
+static bool share_a_node(const struct addresses *a, const struct addresses *b)
 {
     for (int i = 0; i < a->n; i++)
         for (int j = 0; j < b->n; j++)
-            if (strcasecmp(a->nodes[i].name, b->nodes[j].name) == 0)
+            if (strcasecmp(a->all[i].name, b->all[j].name) == 0)
                 return true;
     return false;
 }
 
-static int parse_own_nodes(const struct profile *p, struct node_list *ret, char why[PROFILE_WHY_MAX])
+static int parse_own_nodes(const struct profile *p, struct addresses *ret, char why[PROFILE_WHY_MAX])
 {
     char fault[FAULT_MAX] = "the list is missing; add a line such as 'nodes = n1:7401,n2:7401,n3:7401'";
     const char *text = p->values[PROFILE_NODES];
-    ret->n = text != NULL ? addresses_parse(text, ret->nodes, fault, sizeof fault) : -1;
+    ret->n = text != NULL ? addresses_parse(text, ret->all, fault, sizeof fault) : -1;
     if (ret->n >= 0)
         return 0;
     snprintf(why, PROFILE_WHY_MAX, "client profile %.150s: nodes: %s", p->path, fault);
     return CLIENT_EINVAL;
 }
 
-static void ignore_unless_listed(struct profile *p, const struct node_list *own, const char *nodes)
+static void ignore_unless_listed(struct profile *p, const struct addresses *own, const char *nodes)
 {
-    struct node_list listed;
+    struct addresses listed;
     char fault[FAULT_MAX];
-    listed.n = addresses_parse(nodes, listed.nodes, fault, sizeof fault);
+    listed.n = addresses_parse(nodes, listed.all, fault, sizeof fault);
     p->is_ignored = !share_a_node(own, &listed);
 }
 
 int profile_load(struct profile *p, const struct client_options *options, const char *nodes, char why[PROFILE_WHY_MAX])
 {
-    const char *named = client_or_environment(options->profile, "HOLDFAST_PROFILE");
+    const char *named = options->profile;
     *p = (struct profile){0};
     if (named != NULL ? strcmp(named, NO_PROFILE) == 0 : !search(options, p->path))
         return 0;
-    if (named != NULL && !make_absolute(named, p->path)) {
+    if (named != NULL && !profile_absolute_path(named, p->path, sizeof p->path)) {
         snprintf(why, PROFILE_WHY_MAX, "HOLDFAST_PROFILE: the path is too long (limit: %d bytes)",
                  PROFILE_PATH_MAX - 1);
         return CLIENT_EINVAL;
@@ -172,7 +167,7 @@ int profile_load(struct profile *p, const struct client_options *options, const 
         p->path[0] = '\0';
         return 0;
     }
-    struct node_list own;
+    struct addresses own;
     int rc = read_file(p, why);
     if (rc == 0)
         rc = parse_own_nodes(p, &own, why);
@@ -186,12 +181,11 @@ int profile_load(struct profile *p, const struct client_options *options, const 
 /* The profile's password belongs to the profile's user, and is never sent under another name. */
 static void apply_login(const struct profile *p, struct client_options *options)
 {
-    const char *own_user = p->values[PROFILE_USER], *user = client_or_environment(options->user, "HOLDFAST_USER");
+    const char *own_user = p->values[PROFILE_USER], *user = options->user;
     if (user != NULL && strcmp(user, own_user != NULL ? own_user : "default") != 0)
         return;
     options->user = user != NULL ? user : own_user;
-    if (client_or_environment(options->password, "HOLDFAST_PASSWORD") == NULL &&
-        client_or_environment(options->password_file, "HOLDFAST_PASSWORD_FILE") == NULL)
+    if (options->password == NULL && options->password_file == NULL)
         options->password_file = p->values[PROFILE_PASSWORD_FILE];
 }
 
@@ -199,11 +193,11 @@ void profile_apply(const struct profile *p, struct client_options *options)
 {
     if (p->path[0] == '\0' || p->is_ignored)
         return;
-    if (options->nodes == NULL && client_or_environment(NULL, "HOLDFAST_NODES") == NULL)
+    if (options->nodes == NULL)
         options->nodes = p->values[PROFILE_NODES];
-    if (options->ca == NULL && getenv("HOLDFAST_CA") == NULL)
+    if (options->ca == NULL)
         options->ca = p->values[PROFILE_CA];
-    if (options->cert == NULL && getenv("HOLDFAST_CERT") == NULL) {
+    if (options->cert == NULL) {
         options->cert = p->values[PROFILE_CERT];
         if (options->key == NULL)
             options->key = p->values[PROFILE_KEY] != NULL ? p->values[PROFILE_KEY] : options->cert;

@@ -16,6 +16,8 @@ struct profile {
     char *values[PROFILE_FIELDS]; /* NULL: not set. Paths are absolute. */
 };
 
+/* The options of these functions include the environment: see client_options_capture(). */
+
 /* Finds and reads the profile. `nodes` is the list that the caller or the environment gives, or NULL.
  * Returns 0, CLIENT_ENOMEM, or CLIENT_EINVAL with a message in `why`. Call profile_release() in every case. */
 int profile_load(struct profile *p, const struct client_options *options, const char *nodes, char why[PROFILE_WHY_MAX]);
@@ -23,3 +25,5 @@ int profile_load(struct profile *p, const struct client_options *options, const 
 void profile_apply(const struct profile *p, struct client_options *options);
 /* Frees the values. `path` and `is_ignored` stay valid. */
 void profile_release(struct profile *p);
+/* Prefixes a relative path with the working directory. False: the result is too long. */
+bool profile_absolute_path(const char *path, char *ret, size_t size);

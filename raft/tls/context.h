@@ -1,5 +1,6 @@
 /* context.h - what one end of TLS connections shows, and whom it believes: certificates from files, or shared secrets.
- * It never changes: who wants other files opens another. Streams may outlive theirs. One thread at a time. */
+ * It never changes: who wants other files opens another. Streams may outlive theirs. One thread at a time,
+ * but each stream of a TLS_CLIENT may be used and closed on a thread of its own. */
 #pragma once
 #include <stdbool.h>
 #include <stddef.h>

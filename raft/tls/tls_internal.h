@@ -5,9 +5,9 @@
 
 struct tls_context {
     SSL_CTX *ssl;
-    BIO_METHOD *buffers; /* stream.c's; NULL before the first stream. */
-    BIO *pem;            /* NULL: not asked for yet. */
-    unsigned holds;      /* Its owner, and each stream. */
+    BIO_METHOD *buffers;    /* stream.c's; NULL before the first stream. */
+    BIO *pem;               /* NULL: not asked for yet. */
+    _Atomic unsigned holds; /* Its owner, and each stream. */
     enum tls_role role;
     struct tls_expiry expiry;
     struct tls_secrets secrets;

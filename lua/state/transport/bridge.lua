@@ -66,11 +66,14 @@ local core = {
 
 --- Checks the options, and does not connect to the cluster yet.
 ---@param options table
+---@param is_extra boolean? share the last good configuration of an open handle with the same options
 ---@return holdfast.BridgeHandle|false handle
 ---@return string? message
 ---@return holdfast.Code? code "refused" for a wrong option, "unavailable" if the bridge cannot start
-function core.open(options)
-  return handle.open(settings_from(options))
+function core.open(options, is_extra)
+  local settings = settings_from(options)
+  settings.extra = is_extra and "yes" or nil
+  return handle.open(settings)
 end
 
 --- This transport takes big integers from `state.runtime.integers` itself.

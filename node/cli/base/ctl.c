@@ -119,7 +119,8 @@ int open_client(const struct command_line *o, unsigned timeout_ms, unsigned sess
                                             .user = o->user,
                                             .database = o->database,
                                             .timeout_ms = effective_timeout_ms(o, timeout_ms),
-                                            .session_ttl_ms = session_ttl_ms};
+                                            .session_ttl_ms = session_ttl_ms,
+                                            .is_extra = true};
     int rc = client_open(&client_options, ret);
     if (rc == 0 && o->user != NULL && !client_has_password(*ret))
         ctl_say(CTL_OK, "--user has no effect without a password; set HOLDFAST_PASSWORD or HOLDFAST_PASSWORD_FILE");

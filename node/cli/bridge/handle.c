@@ -88,6 +88,7 @@ static int open_client(struct handle *h, struct request pairs)
     options.config_home = setting(&s, "config_home");
     options.timeout_ms = number_setting(&s, "timeout_ms");
     options.session_ttl_ms = number_setting(&s, "session_ttl_ms");
+    options.is_extra = setting(&s, "extra") != NULL;
     options.session_name = setting(&s, "session_name");
     if (options.session_name == NULL) {
         gethostname(machine, sizeof machine - 1);

@@ -6,6 +6,7 @@
 #include "node/server/conn/login.h"
 #include "node/server/member/join.h"
 #include "node/server/member/node.h"
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -322,6 +323,24 @@ static void run_member_list(struct call *call)
         put_member(call, &s, &s.members[i]);
 }
 
+/* The lines of INFO that a client needs in order to fail over. */
+static void run_member_discover(struct call *call)
+{
+    struct node_status s;
+    char text[(NODE_MEMBERS_MAX + 2) * (sizeof(struct node_member) + 64)];
+    node_status(call->node, &s);
+    int len =
+        snprintf(text, sizeof text, "cluster_id:%s\r\ncluster_identity:%s\r\nrole:%s\r\nleader_id:%" PRIu64 "\r\n",
+                 s.cluster_id, s.cluster_identity, s.role, s.leader);
+    for (const struct node_member *m = s.members; m < s.members + s.n_members; m++) {
+        len += snprintf(text + len, sizeof text - (size_t)len, "member_%" PRIu64 ":address=%s,client=%s,linked=%d\r\n",
+                        m->id, m->peer_address, m->client_address, m->linked);
+        if (m->id == s.leader)
+            len += snprintf(text + len, sizeof text - (size_t)len, "leader_client_address:%s\r\n", m->client_address);
+    }
+    resp_text(call->out, text);
+}
+
 const struct command_row member_commands[] = {
     {"member", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "cluster", "7.2.0", "depends on the subcommand",
      "List and change the members of the cluster"},
@@ -329,6 +348,8 @@ const struct command_row member_commands[] = {
      "7.2.0", "O(1)", "Add a node to the cluster as a learner", "peer-address [ID id:int] [FORCE] [DRYRUN]"},
     {"member|demote", -3, ADMIN | ROW_NO_MULTI | ROW_STALE | ROW_AUDITED, NO_KEYS, LOCAL(run_member_demote), "cluster",
      "7.2.0", "O(1)", "Turn a voter into a learner", "id:int [FORCE] [DRYRUN]"},
+    {"member|discover", 2, ANYTIME | ROW_NOSCRIPT | ROW_ANY_USER, NO_KEYS, LOCAL(run_member_discover), "cluster",
+     "7.2.0", "O(1)", "Get the addresses that a client can fail over to"},
     {"member|help", 2, ANYTIME, NO_KEYS, LOCAL(run_help), "cluster", "7.2.0", "O(1)", "List the subcommands"},
     {"member|join", -4, ROW_NO_AUTH | ADMIN | ROW_NO_MULTI | ROW_STALE | ROW_AUDITED, NO_KEYS, LOCAL(run_member_join),
      "cluster", "7.2.0", "O(1)", "Join the cluster with a token (sent by holdfastd --join)",

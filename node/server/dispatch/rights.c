@@ -109,7 +109,7 @@ static bool allows_command(struct bytes rights, const struct command_row *row)
     for (struct bytes word; user_next_word(&rights, &word);)
         if (word.base[0] == (allowed ? '-' : '+') && names_row(word, row))
             allowed = !allowed;
-    return allowed || (row->flags & ROW_NO_AUTH) != 0;
+    return allowed || (row->flags & (ROW_NO_AUTH | ROW_ANY_USER)) != 0;
 }
 
 /* ---- Keys ---- */

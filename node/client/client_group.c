@@ -1,0 +1,263 @@
+/* client_group.c - a list of reference-counted groups, newest first.
+ * One mutex protects the list and its groups, and fork() waits for it. Nothing uses the network under the mutex. */
+#include "node/client/client_group.h"
+#include "node/client/cipher.h"
+#include "node/client/member_poll.h"
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/queue.h>
+
+#define RELOAD_EVERY_MS 100
+
+struct client_group {
+    LIST_ENTRY(client_group) link;
+    unsigned n_clients;
+    struct client_options given;
+    struct client_config config;
+    int64_t reload_ms; /* The files are not read again before this time. */
+    struct addresses members;
+    char cluster[LEADER_CONN_CLUSTER_MAX]; /* The cluster of those members. */
+    _Atomic uint64_t version;              /* Grows when the fields above may have changed. */
+    _Atomic bool was_served;
+    struct tls_context *tls;
+    struct member_poll *poll; /* NULL: not started in this process. */
+};
+
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+static LIST_HEAD(, client_group) groups;
+static bool is_exiting;
+
+static void lock(void)
+{
+    pthread_mutex_lock(&mutex);
+}
+
+static void unlock(void)
+{
+    pthread_mutex_unlock(&mutex);
+}
+
+/* ---- Opening and closing ---- */
+
+static void in_child(void)
+{
+    for (struct client_group *g = LIST_FIRST(&groups); g != NULL; g = LIST_NEXT(g, link)) {
+        member_poll_abandon(g->poll);
+        g->poll = NULL;
+    }
+    unlock();
+}
+
+static void watch_forks(void)
+{
+    pthread_atfork(lock, unlock, in_child);
+}
+
+static void group_free(struct client_group *g)
+{
+    member_poll_stop(g->poll);
+    cipher_forget(g->tls);
+    client_options_release(&g->given);
+    explicit_bzero(&g->config.login, sizeof g->config.login);
+    free(g);
+}
+
+/* Under the mutex. With a NULL config, only the options must match. */
+static struct client_group *join(const struct client_options *given, const struct client_config *config)
+{
+    for (struct client_group *g = LIST_FIRST(&groups); g != NULL; g = LIST_NEXT(g, link))
+        if (client_options_equal(&g->given, given) && (config == NULL || client_config_equal(&g->config, config))) {
+            g->n_clients++;
+            return g;
+        }
+    return NULL;
+}
+
+static int join_or_insert(struct client_group *g, bool is_extra, char why[CLIENT_CONFIG_WHY_MAX],
+                          struct client_group **ret)
+{
+    lock();
+    *ret = is_extra ? join(&g->given, NULL) : NULL;
+    unlock();
+    if (*ret != NULL)
+        return 0;
+    int rc = client_config_load(&g->config, &g->given, why);
+    lock();
+    if (rc == 0 && (*ret = join(&g->given, &g->config)) == NULL) {
+        g->n_clients = 1;
+        LIST_INSERT_HEAD(&groups, g, link);
+        *ret = g;
+    }
+    unlock();
+    return rc;
+}
+
+int client_group_open(const struct client_options *options, char why[CLIENT_CONFIG_WHY_MAX], struct client_group **ret)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    struct client_group *joined = NULL, *g = calloc(1, sizeof *g);
+    if (g == NULL)
+        return CLIENT_ENOMEM;
+    pthread_once(&once, watch_forks);
+    int rc =
+        client_options_capture(options, &g->given) ? join_or_insert(g, options->is_extra, why, &joined) : CLIENT_ENOMEM;
+    if (joined != g)
+        group_free(g);
+    if (rc == 0)
+        *ret = joined;
+    return rc;
+}
+
+void client_group_close(struct client_group *g)
+{
+    if (g == NULL)
+        return;
+    lock();
+    bool is_last = --g->n_clients == 0;
+    if (is_last)
+        LIST_REMOVE(g, link);
+    unlock();
+    if (is_last)
+        group_free(g);
+}
+
+/* ---- The configuration ---- */
+
+const struct client_options *client_group_options(const struct client_group *g)
+{
+    return &g->given;
+}
+
+const struct profile *client_group_profile(const struct client_group *g)
+{
+    return &g->config.profile;
+}
+
+bool client_group_guesses_nodes(const struct client_group *g)
+{
+    return g->given.nodes == NULL && g->given.only_node == NULL && g->config.profile.path[0] == '\0';
+}
+
+struct tls_context **client_group_tls(struct client_group *g)
+{
+    return &g->tls;
+}
+
+static void update(const struct client_group *g, struct leader_conn *s)
+{
+    node_list_update(&s->nodes, &g->config.nodes, &g->members);
+    memcpy(s->members_cluster, g->cluster, sizeof g->cluster);
+    s->certs = g->config.certs;
+    s->group_version = g->version;
+}
+
+void client_group_configure(struct client_group *g, struct leader_conn *s)
+{
+    lock();
+    for (int i = 0; i < g->config.nodes.n; i++)
+        node_list_add(&s->nodes, &g->config.nodes.all[i]);
+    s->login = g->config.login;
+    s->database = g->config.database;
+    update(g, s);
+    unlock();
+}
+
+void client_group_update(struct client_group *g, struct leader_conn *s)
+{
+    if (s->group_version == g->version)
+        return;
+    lock();
+    update(g, s);
+    unlock();
+}
+
+static void reload(struct client_group *g, bool with_login)
+{
+    client_config_reload(&g->config, &g->given, with_login);
+    g->reload_ms = channel_now_ms() + RELOAD_EVERY_MS;
+    g->version++;
+}
+
+void client_group_reload(struct client_group *g)
+{
+    lock();
+    if (channel_now_ms() >= g->reload_ms)
+        reload(g, false);
+    unlock();
+}
+
+bool client_group_reload_login(struct client_group *g, struct client_login *login)
+{
+    lock();
+    reload(g, true);
+    bool has_changed = !client_login_equal(login, &g->config.login);
+    *login = g->config.login;
+    unlock();
+    return has_changed;
+}
+
+/* ---- The members ---- */
+
+void client_group_set_members(struct client_group *g, const char *cluster, const struct addresses *members)
+{
+    lock();
+    g->members = *members;
+    snprintf(g->cluster, sizeof g->cluster, "%s", cluster);
+    g->version++;
+    unlock();
+}
+
+/* Returns false if no group polls. */
+static bool stop_one_poll(void)
+{
+    struct member_poll *poll = NULL;
+    lock();
+    is_exiting = true;
+    struct client_group *g = LIST_FIRST(&groups);
+    while (g != NULL && g->poll == NULL)
+        g = LIST_NEXT(g, link);
+    if (g != NULL) {
+        g->n_clients++; /* Another thread may close the last client meanwhile. */
+        poll = g->poll;
+        g->poll = NULL;
+    }
+    unlock();
+    member_poll_stop(poll);
+    client_group_close(g);
+    return poll != NULL;
+}
+
+/* No thread may be inside OpenSSL when the exit handler of that library runs. */
+static void stop_polls(void)
+{
+    while (stop_one_poll())
+        ;
+}
+
+static void watch_exit(void)
+{
+    atexit(stop_polls);
+}
+
+void client_group_poll_members(struct client_group *g, const struct leader_conn *like)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, watch_exit);
+    lock();
+    if (g->poll == NULL && !is_exiting)
+        g->poll = member_poll_start(like);
+    unlock();
+}
+
+void client_group_set_served(struct client_group *g)
+{
+    if (!g->was_served) /* Most calls then leave the cache line shared. */
+        g->was_served = true;
+}
+
+bool client_group_was_served(const struct client_group *g)
+{
+    return g->was_served;
+}

@@ -1,0 +1,36 @@
+/* client_group.h - what all clients of a process share if they have the same options: the last good configuration, the
+ * members of their cluster, and the thread that polls for those members. A client that is opened or first used after
+ * all configured nodes are gone can therefore still reach the cluster. Thread-safe, and usable after fork(). */
+#pragma once
+#include "node/client/client_config.h"
+
+struct client_group;
+struct leader_conn;
+
+/* Joins or creates a group. Returns 0, CLIENT_ENOMEM, or CLIENT_EINVAL with a message. */
+int client_group_open(const struct client_options *options, char why[CLIENT_CONFIG_WHY_MAX], struct client_group **ret);
+void client_group_close(struct client_group *g);
+
+/* These three never change. */
+const struct client_options *client_group_options(const struct client_group *g);
+const struct profile *client_group_profile(const struct client_group *g);
+bool client_group_guesses_nodes(const struct client_group *g);
+/* The `last_good` argument of cipher_open(). */
+struct tls_context **client_group_tls(struct client_group *g);
+
+/* Gives a new connection its nodes, TLS files, login and database. */
+void client_group_configure(struct client_group *g, struct leader_conn *s);
+/* Brings the nodes and TLS files of a connection up to date. */
+void client_group_update(struct client_group *g, struct leader_conn *s);
+/* After a failure: reads the nodes and TLS paths of the profile again. */
+void client_group_reload(struct client_group *g);
+/* After a node has rejected `login`: reads it again. True if it has changed. A login that works is never replaced,
+ * because a half-written password looks valid. */
+bool client_group_reload_login(struct client_group *g, struct client_login *login);
+
+void client_group_set_members(struct client_group *g, const char *cluster, const struct addresses *members);
+/* Starts to poll for members on a copy of this connection, unless the group does so already. */
+void client_group_poll_members(struct client_group *g, const struct leader_conn *like);
+/* The cluster has executed a request of the group. */
+void client_group_set_served(struct client_group *g);
+bool client_group_was_served(const struct client_group *g);

@@ -1,0 +1,91 @@
+/* member_poll.c - the thread sleeps before its first request, so a short program never opens the connection. */
+#include "node/client/member_poll.h"
+#include "node/client/descriptor.h"
+#include "store/base/thread.h"
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#define POLL_EVERY_MS 1000
+#define DENIED_PAUSE_MS_MAX 60000 /* Nodes log and throttle failed logins. */
+
+struct member_poll {
+    struct leader_conn leader_conn;
+    struct thread thread;
+    int wake_fd;
+    _Atomic bool is_stopping;
+};
+
+static _Thread_local struct member_poll *self;
+
+static bool is_stopping(void)
+{
+    return self->is_stopping;
+}
+
+/* Tries each node at most once. A node without a leader may be cut off or removed, so the next round asks another. */
+static int poll_once(struct leader_conn *s)
+{
+    int rc = CLIENT_EUNAVAILABLE;
+    for (int i = 0; rc == CLIENT_EUNAVAILABLE && i < node_list_count_usable(&s->nodes) && !is_stopping(); i++) {
+        s->check_ms = 0;
+        rc = leader_conn_open(s, channel_now_ms() + CLIENT_TIMEOUT_MS_DEFAULT);
+        if (rc == 0 && s->knows_leader)
+            leader_conn_served(s);
+        else
+            leader_conn_move_on(s, rc != 0);
+    }
+    return rc;
+}
+
+static void *poll_main(void *arg)
+{
+    struct member_poll *p = self = arg;
+    channel_on_signal(is_stopping);
+    channel_wake_on(p->wake_fd);
+    for (unsigned pause_ms = POLL_EVERY_MS; thread_sleep_ms(&p->thread, pause_ms);) {
+        if (poll_once(&p->leader_conn) == 0 || !cause_is_denial(p->leader_conn.cause))
+            pause_ms = POLL_EVERY_MS;
+        else if (2 * pause_ms <= DENIED_PAUSE_MS_MAX)
+            pause_ms *= 2;
+    }
+    return NULL;
+}
+
+struct member_poll *member_poll_start(const struct leader_conn *like)
+{
+    struct member_poll *p = calloc(1, sizeof *p);
+    if (p == NULL)
+        return NULL;
+    leader_conn_init_like(&p->leader_conn, like);
+    p->leader_conn.is_poll = true;
+    thread_init(&p->thread);
+    p->wake_fd = descriptor_open_event();
+    if (p->wake_fd >= 0 && thread_start(&p->thread, poll_main, p))
+        return p;
+    member_poll_stop(p);
+    return NULL;
+}
+
+void member_poll_stop(struct member_poll *p)
+{
+    if (p == NULL)
+        return;
+    p->is_stopping = true;
+    if (p->wake_fd >= 0)
+        eventfd_write(p->wake_fd, 1);
+    thread_release(&p->thread);
+    if (p->wake_fd >= 0)
+        close(p->wake_fd);
+    leader_conn_release(&p->leader_conn);
+    free(p);
+}
+
+void member_poll_abandon(struct member_poll *p)
+{
+    if (p == NULL)
+        return;
+    close(p->wake_fd);
+    if (p->leader_conn.channel.fd >= 0)
+        close(p->leader_conn.channel.fd);
+}

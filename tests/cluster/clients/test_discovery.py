@@ -1,0 +1,178 @@
+"""Running clients learn of new members, and read their profile, password and certificates again."""
+import select
+import shutil
+import socket
+import subprocess
+from functools import partial
+from pathlib import Path
+
+import cli
+import lua_programs as lua
+from certs import Authority, TlsCluster
+from cluster import HOLDFAST, Cluster, Node, die_with_parent, expect, free_ports, wait_for
+from members import insist, lead, wait_voters
+from releases import release_prefix
+
+BRIDGE = dict(HOLDFAST_TRANSPORT="bridge", HOLDFAST_PROGRAM=HOLDFAST)
+LIMITED = dict(HOLDFAST_USER="limited", HOLDFAST_PASSWORD="secret")
+# Prints the value of each line of its input, or the error code.
+EVALUATOR = """state.configure({ timeout = 20 })
+for line in io.lines() do local value, _, code = load('return ' .. line)() print(code or value) end"""
+
+
+class Client:
+    def __init__(self, c: Cluster, **variables: str) -> None:
+        self.process = lua.start(c, EVALUATOR, **variables)
+        self.reads()
+
+    def gives(self, expression: str, value: str) -> None:
+        print(expression, file=self.process.stdin, flush=True)
+        lua.expect_line(self.process, value)
+
+    def reads(self) -> None:
+        self.gives("state.exists('missing')", "false")
+
+    def is_cut_off(self, expression: str = "state.exists('missing')") -> None:
+        self.gives(f"(function() state.configure({{ timeout = 1 }}) return {expression} end)()", "unavailable")
+
+
+def wait_for_polls(node: Node, n_clients: int, *commands: str) -> None:
+    def count() -> int:
+        stats = node.info("commandstats")
+        return sum(int(stats.get("cmdstat_" + name, "calls=0").split(",")[0][6:]) for name in commands)
+
+    before = count()
+    wait_for(lambda: count() >= before + 3 * n_clients, 15, "three polls per client")
+
+
+def replace_all_but_first(c: Cluster) -> None:
+    first = c.nodes[0]
+    lead(c, first)
+    for old in c.nodes[1:]:
+        new = c.newcomer(old.id + 2)
+        new.prefix = first.prefix
+        new.join(first)
+        wait_voters(c, [n.id for n in c.up()])
+        old.kill()
+        insist(c, "REMOVE", old.id)
+    c.wait_ready()
+
+
+def test_clients_outlive_all_their_configured_nodes() -> None:
+    with Cluster() as c:
+        first = c.nodes[0]
+        first.call("ACL", "SETUSER", "limited", "on", ">secret", "~*", "+@read")
+        lead(c, first)
+        idle = [Client(c), Client(c, **BRIDGE), Client(c, **LIMITED), Client(c, HOLDFAST_NODES=f"localhost:{first.port}")]
+        worker = lua.start(c, "state.queue('lua'):work(function() print('done') end)")
+        shell_worker, watch, lock = (cli.begin(c, *line.split(), stdin=subprocess.PIPE, stderr=subprocess.DEVNULL, preexec_fn=die_with_parent)
+                                     for line in ("queue work shell -- touch done", "watch watched", "lock l -- cat"))
+        wait_for_polls(first, 8, "member|discover")
+        replace_all_but_first(c)
+        wait_for_polls(first, 8, "member|discover")
+        first.kill()
+        leader = c.wait_ready()
+
+        for client in idle:
+            client.reads()
+        idle[0].gives("state.connect({}).exists('missing')", "false")
+        idle[3].is_cut_off("state.command('CONFIG', 'RESETSTAT')")  # This command means the one configured node.
+        for queue in "lua", "shell":
+            cli.holdfast(c, "queue", "put", queue, "payload")
+        wait_for(Path(c.dir, "done").exists, 20, "the job of the shell worker")
+        lua.expect_line(worker, "done")
+        leader.call("SET", "watched", 1)
+        expect("watched" in watch.stdout.readline(), "the watch missed a change")
+        lua.finish(lock)
+        for process in worker, shell_worker, watch, *(client.process for client in idle):
+            process.kill()
+            process.wait()
+
+
+def test_clients_learn_from_released_nodes() -> None:
+    for version in "0.1", "0.2", "0.3":
+        c = Cluster()
+        for node in c.nodes:
+            node.prefix = release_prefix(version)
+        with c:
+            first = c.followers()[0]
+            clients = [Client(c, HOLDFAST_NODES=first.address())]
+            if version != "0.1":
+                wait_for(partial(first.call, "ACL", "SETUSER", "limited", "on", ">secret", "~*", "+@all", "-@dangerous"), 15, "a user")
+                clients.append(Client(c, HOLDFAST_NODES=first.address(), **LIMITED))
+            first.kill()
+            for client in clients:
+                client.reads()
+                lua.finish(client.process)
+
+
+def test_a_client_behind_nat_ignores_advertised_addresses() -> None:
+    with socket.create_server(("127.0.0.1", 0)) as other, Cluster(1, advertise="%s:%d" % other.getsockname()) as c:
+        client = Client(c)
+        c.nodes[0].kill()
+        client.is_cut_off()
+        lua.finish(client.process)
+        expect(not select.select([other], [], [], 0)[0], "the client connected to the advertised address")
+
+
+def test_another_cluster_at_a_learned_address_is_not_used() -> None:
+    with Cluster(2) as c:
+        client = Client(c, HOLDFAST_NODES=c.nodes[0].address())
+        c.end_processes()
+        other = Cluster(1)
+        other.nodes[0].port = c.nodes[1].port
+        with other:
+            client.is_cut_off()
+            client.is_cut_off("state.connect({ timeout = 1 }).exists('missing')")
+        lua.finish(client.process)
+
+
+def test_files_are_read_again_and_broken_files_are_ignored() -> None:
+    c = TlsCluster(1, tls_only="yes", tls_client_certs="yes")
+    with c:
+        node = c.nodes[0]
+        profile, password, ca, cert = (Path(c.dir, name) for name in ("client.conf", "password", "ca.pem", "cert.pem"))
+
+        def install(secret: str) -> None:
+            node.call("ACL", "SETUSER", "worker", "on", "resetpass", ">" + secret, "~*", "+@all")
+            password.write_text(secret, "ascii")
+            shutil.copy(c.authority.ca, ca)
+            cert.write_bytes(Path(c.user + ".crt").read_bytes() + Path(c.user + ".key").read_bytes())
+            profile.write_text(f"nodes = {node.address()}\nca = {ca}\ncert = {cert}\nuser = worker\npassword_file = password\n", "ascii")
+
+        def restart() -> None:
+            node.kill()
+            node.start()
+            c.wait_ready()
+
+        def all_write() -> None:
+            for client in clients:
+                client.gives("state.set('k', 1)", "true")
+                client.gives("state.queue('q'):put(1) and state.queue('q'):take() ~= nil", "true")  # Opens another connection.
+
+        install("first secret")
+        clients = [Client(c, HOLDFAST_NODES="", HOLDFAST_PROFILE=str(profile), **transport) for transport in ({}, BRIDGE)]
+        install("second secret")
+        restart()
+        all_write()
+
+        profile.write_text(f"nodes = {node.address()}\n", "ascii")
+        password.write_text("second", "ascii")
+        cert.write_bytes(cert.read_bytes()[:100])
+        ca.unlink()
+        node.kill()
+        for client in clients:
+            client.is_cut_off()
+            client.gives("state.configure({ timeout = 20 }) and nil", "nil")
+        node.start()
+        all_write()
+
+        c.authority = Authority(c.dir + "/new")
+        c.user, node.stem, node.port = c.authority.user("app"), c.authority.node(1), free_ports(1)[0]
+        c.context = c.authority.context(c.user)
+        ca = Path(c.dir, "new-ca.pem")
+        restart()
+        install("third secret")
+        all_write()
+        for client in clients:
+            lua.finish(client.process)
