@@ -64,7 +64,7 @@ def test_clients_outlive_all_their_configured_nodes() -> None:
         first.call("ACL", "SETUSER", "limited", "on", ">secret", "~*", "+@read")
         lead(c, first)
         idle = [Client(c), Client(c, **BRIDGE), Client(c, **LIMITED), Client(c, HOLDFAST_NODES=f"localhost:{first.port}")]
-        worker = lua.start(c, "state.queue('lua'):work(function() print('done') end)")
+        worker = lua.start(c, "state.queue('lua').work(function() print('done') end)")
         shell_worker, watch, lock = (cli.begin(c, *line.split(), stdin=subprocess.PIPE, stderr=subprocess.DEVNULL, preexec_fn=die_with_parent)
                                      for line in ("queue work shell -- touch done", "watch watched", "lock l -- cat"))
         wait_for_polls(first, 8, "member|discover")
@@ -148,7 +148,7 @@ def test_files_are_read_again_and_broken_files_are_ignored() -> None:
         def all_write() -> None:
             for client in clients:
                 client.gives("state.set('k', 1)", "true")
-                client.gives("state.queue('q'):put(1) and state.queue('q'):take() ~= nil", "true")  # Opens another connection.
+                client.gives("state.queue('q').put(1) and state.queue('q').take() ~= nil", "true")  # Opens another connection.
 
         install("first secret")
         clients = [Client(c, HOLDFAST_NODES="", HOLDFAST_PROFILE=str(profile), **transport) for transport in ({}, BRIDGE)]

@@ -12,7 +12,7 @@ from members import wait_voters
 
 PORT, PEER_PORT = 7401, 7501
 LOCKER = """local lock = assert(state.lock('l')) print('locked')
-for _ in io.lines() do assert(state.set('k', 1, { fence = lock })) print('held') end"""
+for _ in io.lines() do assert(state.set('k', 1, { lock = lock })) print('held') end"""
 COROUTINES = """local loop = require('cqueues').new()
 local client = state.connect({ event_loop = 'cqueues' })
 for i = 1, 20 do loop:wrap(function() assert(client.set('k' .. i, i)) end) end
