@@ -294,6 +294,29 @@ static void retention_bounds_finished_jobs_and_frees_their_rows(void **state)
     assert_int_equal(rows_total(f->store->rows, SPACE_JOBS).expiring, 0);
 }
 
+static void drained_queues_are_reclaimed_from_level_4_when_their_retention_ends(void **state)
+{
+    struct coord *f = *state;
+    for (int i = 0; i < QUEUES_MAX_AT_LEVEL_3; i++) {
+        run(f, "QUEUE PUT q%d x ID a", i);
+        run(f, "QUEUE CANCEL q%d a", i);
+    }
+    assert_contains(run(f, "QUEUE PUT q x"), "too many queues (limit: 10000)");
+    coord_raise_level(f, LEVEL_FOURTH);
+    run(f, "QUEUE PUT q x");
+    for (int i = 0; i < 100; i++)
+        coord_pass(f, 1000);
+    assert_contains(run(f, "QUEUE GET q7 a"), "canceled");
+    coord_pass(f, 24ull * HOUR_MS);
+    assert_int_equal(store_flush_now(f->store), 0); /* Loads the timers that were far ahead. */
+    coord_pass(f, 0);
+    for (int i = 0; i < 200; i++)
+        coord_pass(f, 1000);
+    assert_int_equal(count(f, "waiting: "), 1);
+    assert_in_range(job_rows(f), 1, 250 * (1 + QUEUE_TREES)); /* The first step ran before the retention ended. */
+    assert_int_equal(rows_total(f->store->rows, SPACE_JOBS).expiring, 0);
+}
+
 static void deleting_a_queue_frees_its_rows_and_its_workers(void **state)
 {
     struct coord *f = *state;
@@ -513,6 +536,7 @@ int main(void)
         TEST(a_completion_can_take_the_next_job),
         TEST(the_backoff_doubles_up_to_its_limit),
         TEST(retention_bounds_finished_jobs_and_frees_their_rows),
+        TEST(drained_queues_are_reclaimed_from_level_4_when_their_retention_ends),
         TEST(deleting_a_queue_frees_its_rows_and_its_workers),
         TEST(a_queue_with_too_many_active_jobs_is_not_deleted_at_once),
         TEST(every_way_to_a_job_wakes_one_worker),
