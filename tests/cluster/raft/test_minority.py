@@ -1,4 +1,5 @@
-"""A node without a majority refuses, in time and in words that clients take the right way, and keeps the connection."""
+"""A node without a majority refuses, in time and in words that clients take the right way.
+Without isolation_timeout_s, it keeps the connection."""
 import time
 
 from cluster import IMPATIENT, Cluster, expect, wait_for
@@ -22,7 +23,7 @@ def refused(wire, codes, *command):
 
 
 def lone_node_refuses(survivor_is_leader):
-    with Cluster(**IMPATIENT) as c:
+    with Cluster(isolation_timeout_s=0, **IMPATIENT) as c:
         leader = c.wait_leader()
         leader.call("SET", "k", "v")
         survivor = leader if survivor_is_leader else c.followers()[0]
@@ -53,7 +54,7 @@ def test_lone_follower_refuses():
 
 def test_leader_with_silent_followers_refuses():
     """Nothing tells it that it is alone but the lack of answers: it must not serve reads from its own state."""
-    with Cluster(**IMPATIENT) as c:
+    with Cluster(isolation_timeout_s=0, **IMPATIENT) as c:
         leader = c.wait_leader()
         others = [n for n in c.nodes if n is not leader]
         with leader.wire() as w:
@@ -74,7 +75,7 @@ def test_leader_with_silent_followers_refuses():
 
 def test_readonly_reads_are_local():
     """READONLY asks for what the node has, however old; READWRITE takes it back."""
-    with Cluster(**IMPATIENT) as c:
+    with Cluster(isolation_timeout_s=0, **IMPATIENT) as c:
         c.wait_leader().call("SET", "k", "v")
         c.wait_same_state()
         survivor = c.followers()[0]

@@ -1,0 +1,140 @@
+"""The clients of a node that is cut off from its peers move to the majority."""
+import contextlib
+import os
+import subprocess
+import sys
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+import lua_programs
+from cluster import CLIENTS, HOLDFAST, IMPATIENT, Cluster, Node, die_with_parent, expect, wait_for
+from faults.network import PEER_PORT, SplitCluster, play_with_packets
+from faults.switch import SwitchedCluster
+from npm_packages import NODE_MODULES, need_npm_package
+from wire import Wire
+
+LUA_WATCH = """io.stdout:setvbuf('no')
+assert(require('state').watch('phase:', function(change) print(change.key) return true end))"""
+PROGRAMS = {
+    "redis-py Sentinel": [sys.executable, CLIENTS + "/client_isolated.py", "sentinel"],
+    "redis-py Cluster": [sys.executable, CLIENTS + "/client_isolated.py", "cluster"],
+    "ioredis Sentinel": ["node", CLIENTS + "/client_isolated.js", "sentinel"],
+    "ioredis Cluster": ["node", CLIENTS + "/client_isolated.js", "cluster"],
+}
+WATCHERS = {"Lua": ["lua5.4", "-e", LUA_WATCH], "CLI": [HOLDFAST, "watch", "phase:"]}
+
+
+def start_programs(stack: contextlib.ExitStack, c: Cluster, nodes: list[Node]) -> None:
+    addresses = [n.address() for n in nodes]
+    env = dict(lua_programs.environment(c), HOLDFAST_NODES=",".join(addresses), NODE_PATH=NODE_MODULES)
+    for name, line in ({name: line + addresses for name, line in PROGRAMS.items()} | WATCHERS).items():
+        with open(os.path.join(c.dir, name), "wb") as output:
+            process = stack.enter_context(subprocess.Popen(line, env=env, stdout=output, preexec_fn=die_with_parent))
+        stack.callback(process.kill)
+
+
+def wait_served(c: Cluster, writer: Node, phase: str) -> str:
+    """Waits until every program has seen the phase, and describes how long each took."""
+    began = time.monotonic()
+    seconds: dict[str, float] = {}
+
+    def has_seen(name: str) -> bool:
+        writer.call("MSET", "phase", phase, "phase:" + phase, "x")
+        for each in PROGRAMS | WATCHERS:
+            if phase in Path(c.dir, each).read_text():
+                seconds.setdefault(each, time.monotonic() - began)
+        return name in seconds
+
+    for name in PROGRAMS | WATCHERS:
+        wait_for(lambda: has_seen(name), 10, "%s is served %s the fault" % (name, phase))
+    return ", ".join("%s %.1f s" % item for item in seconds.items())
+
+
+def check_libraries(c: Cluster, cut: Callable[[Node], object], as_follower: bool) -> str:
+    need_npm_package("ioredis")
+    victim, others = c.wait_leader(), c.followers()
+    victim.call("SET", "phase", "before")
+    with contextlib.ExitStack() as stack:
+        start_programs(stack, c, [victim, *others])
+        wait_served(c, victim, "before")
+        if as_follower:
+            subprocess.run([HOLDFAST, "leader", "transfer", "--nodes", c.addresses()], check=True, capture_output=True)
+            c.wait_leader(not_node=victim)
+        cut(victim)
+        return wait_served(c, others[0], "after")
+
+
+def test_libraries_leave_an_isolated_leader() -> str:
+    with SwitchedCluster(cluster_facade="yes", **IMPATIENT) as c:
+        return check_libraries(c, lambda node: c.switch.cut(node.id), False)
+
+
+def test_libraries_leave_a_follower_that_cannot_send() -> str:
+    with SplitCluster(cluster_facade="yes", **IMPATIENT) as c:
+        return check_libraries(c, lambda node: [c.mute(node, other) for other in c.nodes if other is not node], True)
+
+
+def test_libraries_leave_a_follower_that_receives_no_large_packets() -> str:
+    def cut(node: Node) -> None:
+        play_with_packets([("tcp dport %d meta length > 1400" % PEER_PORT, 999)], prefix=node.prefix)
+        c.wait_leader().call("SET", "large", "x" * 10000)
+
+    with SplitCluster(cluster_facade="yes", **IMPATIENT) as c:
+        return check_libraries(c, cut, True)
+
+
+def connect(node: Node, *commands: str) -> Wire:
+    w = node.wire()
+    for command in commands:
+        w.call(*command.split())
+    return w
+
+
+def block_clients(node: Node) -> list[tuple[str, Wire]]:
+    holder, session = (node.call("SESSION", "OPEN", "TTL", 600000) for _ in range(2))
+    node.call("LOCK", "ACQUIRE", "lock", holder)
+    commands = ["BLPOP list 0", "XREAD BLOCK 0 STREAMS stream $", "WAITFOR key EXISTS TIMEOUT 600000", "WAIT 9 0",
+                "HISTORY key FROM 0 BLOCK 0", "LOCK ACQUIRE lock %d WAIT 600000" % session,
+                "QUEUE TAKE queue %d WAIT 600000" % session]
+    blocked = [(command, node.wire()) for command in commands]
+    for command, w in blocked:
+        w.send(*command.split())
+    wait_for(lambda: int(node.info("clients")["blocked_clients"]) == len(commands), 10, "all clients are blocked")
+    return blocked
+
+
+def test_only_clients_that_need_the_cluster_are_disconnected() -> None:
+    with SwitchedCluster(**IMPATIENT) as c:
+        node = c.followers()[0]
+        leaving = [(x, connect(node, x)) for x in ("SET k v", "SUBSCRIBE a", "PSUBSCRIBE __key*:none", "SSUBSCRIBE a")]
+        blocked = block_clients(node)
+        reader = connect(node, "GET k", "READONLY")
+        staying = [connect(node, x) for x in ("INFO", "SUBSCRIBE +switch-master", "MONITOR")]
+        c.switch.cut(node.id)
+        for command, w in blocked:
+            reply = str(w.reply())
+            expect(reply.startswith("UNKNOWN" if "ACQUIRE" in command else "UNBLOCKED"), "%s: %s", command, reply)
+        for command, w in leaving + blocked:
+            expect(w.at_eof(30), "the connection of %s is still open", command)
+        for command in ("INCR n", "HISTORY k FROM 1"):
+            with node.wire() as late:
+                replies = late.pipeline([command.split()] * 20)
+                expect(all(r.code == "CLUSTERDOWN" for r in replies) and late.at_eof(30), "%s: %s", command, replies)
+        expect(reader.call("GET", "k") == b"v", "a READONLY reader is served")
+        for w in staying:
+            w.call("PING")
+        c.switch.mend()
+        wait_for(lambda: node.call("HISTORY", "k", "FROM", 0), 20, "the node serves again")
+        node.call("RPUSH", "list", "x")
+        expect(node.call("BLPOP", "list", 8) == [b"list", b"x"], "the disconnected waiter took nothing")
+
+
+def test_a_failover_closes_no_connection() -> None:
+    with Cluster() as c:
+        leader, node = c.wait_leader(), c.followers()[0]
+        idle, subscriber, blocked = connect(node, "GET k"), connect(node, "SUBSCRIBE a"), block_clients(node)
+        leader.pause()
+        expect(node.call("BLPOP", "other", 5) is None, "a wait outlasts isolation_timeout_s")
+        expect(idle.call("PUBLISH", "a", "x") == 1 and subscriber.reply()[2] == b"x", "the subscriber is served")
+        expect(int(node.info("clients")["blocked_clients"]) == len(blocked), "all clients are still blocked")
