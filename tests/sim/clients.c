@@ -5,7 +5,7 @@
 #include "tests/sim/nodes.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/words.h"
-#include <assert.h>
+#include "tests/sim/workloads/work_pubsub.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,6 +18,7 @@
 #define WORKLOADS_MAX 20
 #define WORKLOADS_FIRST 9 /* So many of them are drawn with everything else. */
 #define LATER_PERCENT 40
+#define PUBSUB_EVERY 11
 #define MOVE_PERCENT 60
 #define EPHEMERAL_PERCENT 25
 #define ANY_PERCENT 4 /* They take three times as long as others. */
@@ -50,11 +51,11 @@ static struct {
 } calm_writes[NODES_MAX];
 static struct outcome_buf state_out;
 
-const struct workload *const workloads[] = {&work_counter,  &work_register, &work_set,       &work_pair,     &work_ttl,
-                                            &work_pipeline, &work_once,     &work_lock,      &work_bank,     &work_list,
-                                            &work_limit,    &work_breaker,  &work_watch,     &work_await,    &work_any,
-                                            &work_move,     &work_revoke,   &work_ephemeral, &work_members,  &work_zset,
-                                            &work_stream,   &work_queue,    &work_workflow,  &work_schedule, NULL};
+const struct workload *const workloads[] = {
+    &work_counter, &work_register, &work_set,      &work_pair,      &work_ttl,     &work_pipeline, &work_once,
+    &work_lock,    &work_bank,     &work_list,     &work_limit,     &work_breaker, &work_watch,    &work_await,
+    &work_any,     &work_move,     &work_revoke,   &work_ephemeral, &work_members, &work_zset,     &work_stream,
+    &work_queue,   &work_workflow, &work_schedule, &work_pubsub,    NULL};
 
 static struct conn *sim_conn_ref(struct conn *c)
 {
@@ -66,18 +67,6 @@ static void sim_conn_unref(struct conn *c)
 {
     if (--c->refs == 0)
         free(c);
-}
-
-/* Nobody is subscribed. */
-static void sim_conn_message(struct conn *c, enum topic_kind kind, struct bytes topic, struct bytes channel,
-                             struct bytes message)
-{
-    (void)c;
-    (void)kind;
-    (void)topic;
-    (void)channel;
-    (void)message;
-    assert(false);
 }
 
 static bool sim_conn_waits(struct conn *c)
@@ -374,6 +363,7 @@ static void sim_conn_fail(struct conn *conn, enum request_failure why)
 
 void clients_node_ended(int i)
 {
+    subscribers_leave(i);
     for (int k = 0; k < CLIENTS; k++) {
         struct client *c = &clients[k];
         if (c->conn != NULL && c->node == i)
@@ -434,6 +424,8 @@ static void draw_workloads(void)
     }
     if (percent(CHANCE_EPHEMERAL, EPHEMERAL_PERCENT))
         list[n++] = &work_ephemeral;
+    if (world.seed % PUBSUB_EVERY == 5)
+        list[n++] = &work_pubsub;
     if (profile.crowd) { /* Only then do queues grow long enough to take more than one row. */
         list[0] = world.seed % 2 == 0 ? &work_lock : &work_list;
         n = 1;
@@ -463,7 +455,7 @@ const struct workload *workload_named(const char *name)
     for (size_t i = 0; workloads[i] != &work_any; i++)
         if (strcmp(workloads[i]->name, name) == 0)
             return workloads[i];
-    return NULL;
+    return strcmp(work_pubsub.name, name) == 0 ? &work_pubsub : NULL;
 }
 
 bool workload_runs(const struct workload *w)
@@ -511,6 +503,11 @@ void clients_ease(void)
 void clients_quiet(void)
 {
     quiet = true;
+}
+
+bool clients_are_quiet(void)
+{
+    return quiet;
 }
 
 void clients_calm(void)
@@ -643,7 +640,8 @@ const struct conn_calls clients_conns = {
     .answer = sim_conn_answer,
     .fail = sim_conn_fail,
     .turn_ends_ms = sim_conn_turn_ends_ms,
-    .message = sim_conn_message,
+    .message = subscriber_message,
+    .missed_messages = subscriber_missed_messages,
     .waits = sim_conn_waits,
     .ref = sim_conn_ref,
     .unref = sim_conn_unref,

@@ -63,6 +63,7 @@ void clients_hold(uint64_t us);           /* Ask nothing new for so long. */
 void clients_use_node(int i);             /* Send all new requests to this node; -1: to any node again. */
 void clients_ease(void);                  /* Take time between requests from now on. */
 void clients_quiet(void);                 /* Ask nothing new. */
+bool clients_are_quiet(void);             /* Since that call. */
 void clients_calm(void);                  /* Faults have ceased for good and the cluster has had time to heal. */
 bool clients_are_calm(uint64_t since_us); /* And have been since then? */
 void clients_check_nodes(void);           /* Has every member that was up through the calm done writes? */
