@@ -3,6 +3,7 @@
 #include "node/client/client_group.h"
 #include "node/client/cipher.h"
 #include "node/client/member_poll.h"
+#include "node/client/successor.h"
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -203,9 +204,11 @@ bool client_group_reload_login(struct client_group *g, struct client_login *logi
 void client_group_set_members(struct client_group *g, const char *cluster, const struct addresses *members)
 {
     lock();
-    g->members = *members;
-    snprintf(g->cluster, sizeof g->cluster, "%s", cluster);
-    g->version++;
+    if (!successor_supersedes(g->cluster, cluster)) {
+        g->members = *members;
+        snprintf(g->cluster, sizeof g->cluster, "%s", cluster);
+        g->version++;
+    }
     unlock();
 }
 

@@ -5,6 +5,7 @@
 #include "node/client/leader_conn.h"
 #include "node/client/discovery.h"
 #include "node/client/fields.h"
+#include "node/client/successor.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -213,20 +214,39 @@ static bool may_be_of_our_cluster(const struct leader_conn *s, const struct resp
     return begins_with(s->cluster, cluster) || begins_with(cluster, s->cluster);
 }
 
-/* Does that node report this cluster now? False if it cannot be asked. */
-static bool reports_cluster(struct leader_conn *s, int node, const char *cluster, int64_t deadline_ms)
+void leader_conn_ask_cluster(struct leader_conn *s, int node, int64_t deadline_ms, char ret[LEADER_CONN_CLUSTER_MAX])
 {
     struct channel there;
     struct resp_value *reply;
-    char now[LEADER_CONN_CLUSTER_MAX] = "";
+    ret[0] = '\0';
     if (leader_conn_dial(s, node, deadline_ms, &there) != 0)
-        return false;
+        return;
     if (discovery_ask(s, node, &there, deadline_ms, &reply) == 0) {
-        cluster_from_info(reply, now);
+        cluster_from_info(reply, ret);
         resp_value_free(reply);
     }
     channel_close(&there);
+}
+
+static bool reports_cluster(struct leader_conn *s, int node, const char *cluster, int64_t deadline_ms)
+{
+    char now[LEADER_CONN_CLUSTER_MAX];
+    leader_conn_ask_cluster(s, node, deadline_ms, now);
     return begins_with(now, cluster);
+}
+
+/* Has this connection, or another one of its group, met a successor of the current node's cluster? */
+static bool is_superseded(const struct leader_conn *s)
+{
+    return successor_supersedes(s->cluster, s->reported) || successor_supersedes(s->members_cluster, s->reported);
+}
+
+static int reject_node(struct leader_conn *s, int node, const char *why)
+{
+    snprintf(s->message, sizeof s->message, "%s: %s", s->nodes.all[node].address.name, why);
+    s->cause = CAUSE_WRONG_SERVER;
+    s->timed_out = false;
+    return CLIENT_EUNAVAILABLE;
 }
 
 /* The current node reports another cluster than the one used so far. Returns a node that shows that the former cluster
@@ -248,9 +268,13 @@ static int find_former_cluster(struct leader_conn *s, const char *cluster, int64
 static int check_cluster(struct leader_conn *s, const struct resp_value *reply, int64_t deadline_ms)
 {
     cluster_from_info(reply, s->reported);
+    if (is_superseded(s))
+        return reject_node(
+            s, s->at, "a recovery has superseded this node's cluster; if the recovery was undone, restart this client");
     if (s->reported[0] == '\0' || (s->cluster[0] != '\0' && may_be_of_our_cluster(s, reply)))
         return 0;
-    int former = s->cluster[0] == '\0' ? -1 : find_former_cluster(s, s->reported, deadline_ms);
+    bool is_accepted = s->cluster[0] == '\0' || successor_supersedes(s->reported, s->cluster);
+    int former = is_accepted ? -1 : find_former_cluster(s, s->reported, deadline_ms);
     if (former >= 0) {
         snprintf(s->message, sizeof s->message, "%.225s and %.225s belong to different clusters; correct the node list",
                  s->nodes.all[s->at].address.name, s->nodes.all[former].address.name);
@@ -265,20 +289,16 @@ static int check_cluster(struct leader_conn *s, const struct resp_value *reply, 
     return 0;
 }
 
-/* Nobody has configured a learned address, so another cluster there never counts as a replacement. */
+/* Nobody has configured a learned address, so only a successor counts there as a replacement. */
 static int check_learned(struct leader_conn *s, int node, const struct resp_value *reply)
 {
     char cluster[LEADER_CONN_CLUSTER_MAX];
     cluster_from_info(reply, cluster);
-    if (s->nodes.all[node].is_configured ||
+    if (s->nodes.all[node].is_configured || successor_supersedes(cluster, s->cluster) ||
         (cluster[0] != '\0' && may_be_of_our_cluster(s, reply) &&
          (begins_with(cluster, s->members_cluster) || begins_with(s->members_cluster, cluster))))
         return 0;
-    snprintf(s->message, sizeof s->message, "%s: the server at this advertised address is not a member of the cluster",
-             s->nodes.all[node].address.name);
-    s->cause = CAUSE_WRONG_SERVER;
-    s->timed_out = false;
-    return CLIENT_EUNAVAILABLE;
+    return reject_node(s, node, "the server at this advertised address is not a member of the cluster");
 }
 
 void leader_conn_served(struct leader_conn *s)
@@ -290,9 +310,26 @@ void leader_conn_served(struct leader_conn *s)
     s->cluster_at = s->at;
 }
 
+/* Makes a node of the latest successor the current node, without connecting to it. False: there is no successor. */
+static bool choose_successor(struct leader_conn *s, const char *info, int64_t round_trip_ms, int64_t deadline_ms)
+{
+    char cluster[LEADER_CONN_CLUSTER_MAX];
+    bool is_first_search = s->search_ms == 0;
+    int node = successor_find(s, info, round_trip_ms, deadline_ms, cluster);
+    if (node < 0)
+        return false;
+    channel_close(&s->channel);
+    memcpy(s->cluster, cluster, sizeof cluster);
+    s->at = s->cluster_at = node;
+    s->n_replacements += !is_first_search;
+    return true;
+}
+
+/* Succeeds with a closed channel if the connection must move to a successor. */
 static int ask_leader(struct leader_conn *s, int64_t deadline_ms, int *ret_node)
 {
     struct resp_value *reply;
+    int64_t asked_ms = channel_now_ms();
     int rc = discovery_ask(s, s->at, &s->channel, deadline_ms, &reply);
     if (rc != 0)
         return rc;
@@ -302,7 +339,7 @@ static int ask_leader(struct leader_conn *s, int64_t deadline_ms, int *ret_node)
         rc = check_learned(s, s->at, reply);
     if (rc == 0)
         rc = check_cluster(s, reply, deadline_ms);
-    if (rc == 0)
+    if (rc == 0 && !choose_successor(s, reply->bytes, channel_now_ms() - asked_ms, deadline_ms))
         discovery_learn(s, reply);
     *ret_node = leader_from_info(s, reply);
     resp_value_free(reply);
@@ -347,7 +384,7 @@ static int follow_leader(struct leader_conn *s, int64_t deadline_ms)
 {
     int leader = -1;
     int rc = ask_leader(s, share_of(s, deadline_ms), &leader);
-    if (rc != 0) {
+    if (rc != 0 || !channel_is_open(&s->channel)) {
         channel_close(&s->channel);
         return rc;
     }
@@ -361,7 +398,7 @@ static int follow_leader(struct leader_conn *s, int64_t deadline_ms)
 
 static int open_current(struct leader_conn *s, int64_t deadline_ms)
 {
-    if (channel_is_open(&s->channel) && !channel_is_quiet(&s->channel))
+    if (channel_is_open(&s->channel) && (!channel_is_quiet(&s->channel) || is_superseded(s)))
         channel_close(&s->channel);
     if (!channel_is_open(&s->channel)) {
         int rc = leader_conn_dial(s, s->at, share_of(s, deadline_ms), &s->channel);
@@ -389,6 +426,8 @@ int leader_conn_open(struct leader_conn *s, int64_t deadline_ms)
     choose_node(s);
     int rc = open_current(s, deadline_ms);
     if (rc == CLIENT_EDENIED && has_new_credentials(s))
+        rc = open_current(s, deadline_ms);
+    while (rc == 0 && !channel_is_open(&s->channel)) /* Each round moves to a later recovery. */
         rc = open_current(s, deadline_ms);
     if (rc == 0 || rc == CLIENT_ENOMEM || s->nodes.all[s->at].is_configured)
         return rc;

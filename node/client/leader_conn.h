@@ -25,6 +25,7 @@ struct leader_conn {
     struct channel channel;                /* To nodes[at], authenticated whenever it is open. */
     int at;                                /* The node we are connected to, or shall try next. */
     int64_t check_ms;                      /* When to ask again who leads. */
+    int64_t search_ms;                     /* When to search for a successor again; 0: there was no search yet. */
     char cluster[LEADER_CONN_CLUSTER_MAX]; /* Whose nodes these are, as nodes[cluster_at] said; "": none has. */
     int cluster_at;
     _Atomic uint64_t n_replacements;        /* How often another cluster has taken the place of the one in use. */
@@ -44,6 +45,8 @@ void leader_conn_served(struct leader_conn *s);
 void leader_conn_move_on(struct leader_conn *s, bool failed);
 /* A connection of one's own to one node, authenticated. On failure *ret is closed. */
 int leader_conn_dial(struct leader_conn *s, int node, int64_t deadline_ms, struct channel *ret);
+/* The cluster that a node reports now, or "" if the node cannot be queried. */
+void leader_conn_ask_cluster(struct leader_conn *s, int node, int64_t deadline_ms, char ret[LEADER_CONN_CLUSTER_MAX]);
 void leader_conn_release(struct leader_conn *s);
 /* Another one with the same nodes and credentials, not open yet. It may use learned nodes. */
 void leader_conn_init_like(struct leader_conn *ret, const struct leader_conn *like);

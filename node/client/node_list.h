@@ -9,6 +9,7 @@ struct known_node {
     bool is_listed;     /* Configured at the start, or added by the caller. Such a node is never dropped. */
     bool is_configured; /* Listed, or in the current profile. Any other node was learned from the cluster. */
     bool is_member;     /* In the latest member list. */
+    bool is_alias;      /* No member advertises this address, but a member has replied there. */
     int64_t shun_ms;    /* The node has failed, and is not followed as a leader before this time. */
     int64_t skip_ms;    /* A learned node was unreachable, and is not tried before this time. */
 };
