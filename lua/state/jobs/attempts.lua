@@ -11,6 +11,7 @@ local job_link = require "state.session.job_link"
 local job_options = require "state.session.job_options"
 local link = require "state.session.link"
 local loop = require "state.session.loop"
+local outages = require "state.jobs.outages"
 local owners = require "state.session.owners"
 local threads = require "state.runtime.threads"
 local transaction = require "state.data.transaction"
@@ -19,12 +20,12 @@ local format, min, sub = string.format, math.min, string.sub
 local is_temporary = job_link.is_temporary
 
 local REASON_BYTES_MAX = 4100 -- The server truncates to 4,096 bytes, between two characters.
-local SENDS_MAX = 5 -- Of a worker's request that keeps failing although the cluster replies to reads.
-local PAUSE_FIRST_MS, PAUSE_MAX_MS = 50, 2000 -- Upper bounds of the random pauses during an outage.
+local SENDS_MAX = 5 -- Of a worker's request that keeps failing although the cluster accepts other writes.
+local PAUSE_FIRST_MS, PAUSE_MAX_MS = 50, 1000 -- Upper bounds of the random pauses during an outage.
 local MAIN_THREAD = {}
 local NEXT = { "NEXT" }
 
----@class holdfast.Attempt
+---@class holdfast.Attempt: holdfast.Evidence
 ---@field conn table for the requests about this job
 ---@field owner holdfast.Owner its session holds the job
 ---@field queue string the queue's name with the namespace
@@ -36,6 +37,7 @@ local NEXT = { "NEXT" }
 ---@field is_worker boolean `queue.work` runs the attempt, so its last request waits for the end of an outage
 ---@field ended? "done"|"failed"|"released"|"lost"|"unknown"
 ---@field failure? string why decoding the payload, `job.complete` or a workflow has failed
+---@field unconfirmed? string why the latest `job.alive` or `job.progress` got no reply
 ---@field on_failure? fun(reason: string) ends the attempt in place of an ordinary failure
 ---@field is_suspended? boolean a workflow has released the job
 
@@ -113,9 +115,11 @@ local function send_through_outages(attempt, send)
     if status == "done" then
       return false, "COMPLETED " .. label(attempt), "refused"
     elseif not is_temporary(why) then
-      n_sends = n_sends + 1
       ok, reply, code = send()
       is_in_doubt = is_in_doubt or code == "unknown"
+      if is_temporary(code) and (status == "lost" or not outages.rejects_writes(attempt.conn, "QUEUE", attempt.queue)) then
+        n_sends = n_sends + 1
+      end
     end
   end
   return ok, reply, is_in_doubt and is_temporary(code) and "unknown" or code
@@ -200,8 +204,16 @@ function attempts.complete(attempt, bytes, kind, effects)
   end)
 end
 
+---@param owner holdfast.Owner
+---@param code holdfast.Code? of a request for a job
+local function note_take(owner, code)
+  if code == "unknown" then
+    owner.was_aborted, owner.has_take_in_doubt = true, true
+  end
+end
+
 --- Completes the job, and takes the next one in the same commit. The request gets the deadline of a wait, because an
---- unknown outcome costs the next job an attempt.
+--- unknown outcome delays the next job.
 ---@param attempt holdfast.Attempt
 ---@param bytes? string the encoded result
 ---@param kind? string its type
@@ -218,7 +230,7 @@ function attempts.complete_and_take(attempt, bytes, kind)
   return finish(attempt, "done", function()
     local ok, reply, code = job_link.translate(owners.send(owner, "wait", job_link.WAIT_MS_MAX, "QUEUE", "COMPLETE",
       attempt.queue, attempt.id, attempt.token, words))
-    owner.was_aborted = owner.was_aborted or code == "unknown"
+    note_take(owner, code)
     return ok, reply, code
   end)
 end
@@ -285,12 +297,33 @@ function attempts.take(queue, owner, wait_ms, until_empty)
   local words = { "WAIT", integers.text(wait_ms), until_empty and "UNTILEMPTY" or nil }
   local ok, reply, code = job_link.translate(owners.send(owner, "wait", wait_ms, "QUEUE", "TAKE", queue.full, "-", words))
   if not ok then
-    owner.was_aborted = owner.was_aborted or code == "unknown"
+    note_take(owner, code)
     return nil, reply, code
   elseif type(reply) ~= "table" then
     return reply, nil, nil
   end
   return attempts.new(queue, owner, reply), nil, nil
+end
+
+--- Releases the job that a request with an unknown outcome has taken, because closing the session would cost that job an
+--- attempt. The session has stored the reply, and ONCE returns it whatever command is repeated.
+---@param conn table a view that sends through the owner
+---@param queue string
+---@return boolean ok
+---@return any message
+---@return holdfast.Code? code
+function attempts.release_unknown(conn, queue)
+  local session = integers.text(conn.owner.handle and conn.owner.handle:session() or 0)
+  local ok, reply, code = job_link.read(conn, "SESSION", "INFO", session)
+  if ok then
+    local serial = integers.text(job_link.fields(reply)["last-serial"])
+    ok, reply, code = job_link.read(conn, "ONCE", session, serial, "QUEUE", "RELEASE", queue, "auto-0", "1")
+  end
+  local job = ok and type(reply) == "table" and job_link.fields(reply)
+  if job and job.token then
+    return job_link.read(conn, "QUEUE", "RELEASE", queue, job.id, integers.text(job.token)) -- Uses no sequence number.
+  end
+  return ok, reply, code
 end
 
 --- Opens an owner for jobs. The caller is its first user, and ends with `owners.leave`.

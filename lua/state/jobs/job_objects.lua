@@ -4,6 +4,7 @@ local attempts = require "state.jobs.attempts"
 local check = require "state.session.check"
 local child = require "state.process.child"
 local child_covers = require "state.process.child_covers"
+local compat = require "state.runtime.compat"
 local job_link = require "state.session.job_link"
 local job_options = require "state.session.job_options"
 
@@ -163,6 +164,7 @@ local function functions_of(attempt)
       return false, "the attempt has ended", "lost"
     end
     local ok, message, code = job_link.write(attempt.conn, "QUEUE", "PROGRESS", attempt.queue, attempt.id, attempt.token, text)
+    attempt.unconfirmed = job_link.is_temporary(code) and message or nil
     if code == "lost" and not attempt.ended then
       attempts.mark_ended(attempt, "lost")
     end
@@ -189,6 +191,7 @@ local function functions_of(attempt)
       return false
     end
     local status, message, code = attempts.status(attempt)
+    attempt.unconfirmed = job_link.is_temporary(code) and message or nil
     if not status then
       return false, message, code
     elseif status ~= "held" and not attempt.ended then
@@ -219,7 +222,9 @@ local function functions_of(attempt)
   ---@return holdfast.Code? code
   ---@return table? result of a failure
   function job.execute(command, options)
-    return child.execute(child_covers.job(attempt), command, options)
+    local results = compat.pack(child.execute(child_covers.job(attempt), command, options))
+    attempt.command_code = results[3]
+    return compat.unpack(results, 1, results.n)
   end
 
   return job

@@ -7,6 +7,7 @@ local errors = require "state.runtime.errors"
 local job_link = require "state.session.job_link"
 local job_objects = require "state.jobs.job_objects"
 local link = require "state.session.link"
+local outages = require "state.jobs.outages"
 local owners = require "state.session.owners"
 local raising = require "state.runtime.raising"
 local threads = require "state.runtime.threads"
@@ -28,7 +29,7 @@ local CLOSED = "the client was closed"
 ---@class holdfast.WorkCounts
 ---@field done integer jobs that this worker completed
 ---@field failed integer attempts that failed
----@field released integer jobs that your function released
+---@field released integer jobs that your function released, or that returned because the cluster had failed
 ---@field lost integer attempts that were canceled, timed out or lost their session, or whose outcome is unknown
 
 ---@class holdfast.Worker
@@ -84,6 +85,12 @@ end
 ---@return holdfast.Code? code
 local function take_once(worker, wait_ms)
   local queue = worker.queue
+  if worker.owner and worker.owner.has_take_in_doubt then
+    local _, message, code = attempts.release_unknown(worker.conn, queue.full)
+    if code == "unavailable" then
+      return nil, message, code
+    end
+  end
   if worker.owner and worker.owner.was_aborted then
     leave_owner(worker)
   end
@@ -143,6 +150,8 @@ local function complete_with(worker, attempt, outcome)
     return tostring(message) .. (outcome[4] ~= nil and " (" .. tostring(outcome[4]) .. ")" or "")
   elseif attempt.failure or attempt.ended then -- A job must not complete without the effects of job.complete.
     return attempt.failure
+  elseif not result and attempt.unconfirmed then
+    return "the function may have stopped early: " .. attempt.unconfirmed
   end
   local bytes, kind
   if result ~= nil then
@@ -161,6 +170,18 @@ local function complete_with(worker, attempt, outcome)
   return nil
 end
 
+--- A failure of the cluster costs no attempt. A job with a single attempt must not run twice, so it fails anyway.
+---@param attempt holdfast.Attempt
+---@param reason string
+local function fail_or_release(attempt, reason)
+  local id = attempt.id .. " " .. tostring(attempt.fields.attempt)
+  if attempt.fields.attempts == 1 or not outages.excuse(attempt.conn, attempt, "QUEUE", attempt.queue, id) then
+    attempts.fail(attempt, reason, {})
+  else
+    attempts.release(attempt, outages.await_end(attempt) and {} or { "DELAY", tostring(outages.WAIT_MS_MAX) })
+  end
+end
+
 ---@param worker holdfast.Worker
 ---@param attempt holdfast.Attempt
 local function run_attempt(worker, attempt)
@@ -170,6 +191,7 @@ local function run_attempt(worker, attempt)
   worker.n_left = worker.n_left - 1
   attempt.conn = worker.conn
   attempt.is_worker = true
+  attempt.n_unserved = conn.n_unserved
   local job, reason = job_objects.new(attempt), attempt.failure
   if not reason then
     attempts.set_current(conn, worker.thread, attempt)
@@ -180,7 +202,7 @@ local function run_attempt(worker, attempt)
   if not attempt.ended and attempt.on_failure then
     attempt.on_failure(reason --[[@as string]])
   elseif not attempt.ended then
-    attempts.fail(attempt, reason --[[@as string]], {})
+    fail_or_release(attempt, reason --[[@as string]])
   end
   if not attempt.ended then
     attempts.mark_ended(attempt, "unknown") -- Closing the session is the last way to return the job.

@@ -12,7 +12,7 @@ local raising = require "state.runtime.raising"
 local sub = string.sub
 local WAIT_MS_MAX = job_link.WAIT_MS_MAX
 
----@class holdfast.WorkflowHold one start of a run
+---@class holdfast.WorkflowHold: holdfast.Evidence one start of a run
 ---@field conn table a view that sends through `owner`
 ---@field owner holdfast.Owner its session holds the run
 ---@field full string the run's name with the namespace

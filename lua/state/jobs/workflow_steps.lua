@@ -9,6 +9,7 @@ local errors = require "state.runtime.errors"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
 local job_options = require "state.session.job_options"
+local outages = require "state.jobs.outages"
 local raising = require "state.runtime.raising"
 local transaction = require "state.data.transaction"
 local workflow_link = require "state.jobs.workflow_link"
@@ -18,7 +19,7 @@ local format, sub = string.format, string.sub
 
 local REASON_BYTES_MAX = 4100 -- The server truncates to 4,096 bytes, between two characters.
 
----@class holdfast.StepAttempt
+---@class holdfast.StepAttempt: holdfast.Evidence
 ---@field hold holdfast.WorkflowHold
 ---@field fields table the reply of WORKFLOW STEP
 ---@field position string
@@ -185,6 +186,7 @@ end
 local function execute(attempt, command, options)
   local cover = child_covers.step(attempt)
   local results = compat.pack(child.execute(cover, command, options))
+  attempt.command_code = results[3]
   if results[3] == "timeout" then
     child.await_loss(cover)
   end
@@ -325,11 +327,15 @@ end
 function workflow_steps.attempt(hold, fields, fn)
   ---@type holdfast.StepAttempt
   local attempt = { hold = hold, fields = fields, position = integers.text(hold.position),
-    checkpoint = { fields.checkpoint, fields["checkpoint-type"] } }
+    checkpoint = { fields.checkpoint, fields["checkpoint-type"] }, n_unserved = hold.conn.n_unserved }
   local outcome = errors.try(fn, step_new(attempt))
   workflow_link.check_held(hold)
   local reason = workflow_steps.reason_of(outcome) or attempt.failure
   if not attempt.ended and reason then
+    if outages.excuse(hold.conn, attempt, "WORKFLOW", hold.full, attempt.position) then
+      workflow_link.write(hold, "RELEASE", { "REASON", reason }) -- The step counts as interrupted, not as failed.
+      workflow_link.exit(hold, reason, "lost")
+    end
     fail(attempt, reason, {})
   elseif not attempt.ended then
     local ok, message = complete(attempt, outcome[2])
@@ -337,6 +343,7 @@ function workflow_steps.attempt(hold, fields, fn)
       fail(attempt, message --[[@as string]], { "FINAL" })
     end
   end
+  hold.n_unserved = hold.conn.n_unserved
   return attempt.ended == "done", attempt.result
 end
 

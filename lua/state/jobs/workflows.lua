@@ -10,6 +10,7 @@ local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
 local job_options = require "state.session.job_options"
 local link = require "state.session.link"
+local outages = require "state.jobs.outages"
 local owners = require "state.session.owners"
 local raising = require "state.runtime.raising"
 local threads = require "state.runtime.threads"
@@ -95,7 +96,8 @@ local function start(call)
     if not ok then
       local is_closed = not call.owner or not call.owner.handle
       leave_owner(call, code == "unknown")
-      if is_closed or not call.has_started or left_ms == 0 or not job_link.is_temporary(code) then
+      local waits = call.has_started or call.job and call.job.is_worker
+      if is_closed or not waits or left_ms == 0 or not job_link.is_temporary(code) then
         return nil, reply, code == "unknown" and "unavailable" or code
       end
       n_failures = n_failures + 1
@@ -122,6 +124,8 @@ local function finish(call, hold, outcome)
   local words, reason, result = { integers.text(hold.position) }, workflow_steps.reason_of(outcome), nil
   if not reason then
     reason, result = workflow_steps.add_result(words, outcome[2])
+  elseif outages.excuse(hold.conn, hold, "WORKFLOW", hold.full, "") then
+    return { message = reason, code = "lost" }
   end
   local ok, message, code = workflow_link.write(hold, reason and "ABORT" or "FINISH", reason and { reason } or words)
   if not ok then
@@ -138,7 +142,7 @@ local function run_held(call, token)
   local owner = call.owner --[[@as holdfast.Owner]]
   ---@type holdfast.WorkflowHold
   local hold = { conn = link.through(call.conn, owner), owner = owner, full = call.full, token = integers.text(token),
-    job = call.job, suspends = call.suspends, position = 0 }
+    job = call.job, suspends = call.suspends, position = 0, n_unserved = call.conn.n_unserved }
   local outcome = errors.try(call.fn, workflow_objects.new(hold))
   local ended = hold.exit or finish(call, hold, outcome)
   hold.exit = hold.exit or { message = label(call) .. " has ended", code = "lost" }

@@ -65,7 +65,7 @@ end
 local function send(conn, method, ...)
   local handle = (conn.owner or conn.main).handle
   if handle and not conn.event_loop then
-    return handle[method](handle, ...)
+    return owners.count_unserved(conn, handle[method](handle, ...))
   end
   local arguments = compat.pack(...)
   local owner = conn.owner or handle and loop.yields(conn) and owners.shared(conn) or conn.main

@@ -33,6 +33,7 @@ local WEAK_KEYS, WEAK_VALUES = { __mode = "k" }, { __mode = "v" }
 ---@field doubts table<string, number> see holds.lua
 ---@field n_held integer
 ---@field n_users integer calls that are using the owner
+---@field has_take_in_doubt? boolean the latest request for a job had an unknown outcome
 ---@field was_aborted boolean? an error or coroutine.close has ended a call, so the session must not be reused
 ---@field is_extended_by_others? boolean another coroutine has extended one of the leases
 ---@field watch table see holds.lua
@@ -94,6 +95,20 @@ local function close_handle(conn, handle)
   handle:close()
 end
 
+--- Passes the results of a request on, and counts the requests that the cluster has not served.
+---@param conn table
+---@param ok boolean
+---@param ... any
+---@return boolean ok
+---@return any ...
+function owners.count_unserved(conn, ok, ...)
+  local _, code = ...
+  if not ok and (code == "unavailable" or code == "unknown") then
+    conn.n_unserved = (conn.n_unserved or 0) + 1
+  end
+  return ok, ...
+end
+
 --- Sends a request through the owner's session.
 ---@param owner holdfast.Owner
 ---@param method string
@@ -105,7 +120,7 @@ function owners.send(owner, method, ...)
   if not owner.handle then
     return false, CLOSED, "unavailable"
   end
-  return loop.send(owner.conn, owner.handle, method, ...)
+  return owners.count_unserved(owner.conn, loop.send(owner.conn, owner.handle, method, ...))
 end
 
 --- For a call that waits, after a request has failed as `unavailable`: waits until a node replies to anything.

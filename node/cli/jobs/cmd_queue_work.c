@@ -26,8 +26,9 @@
 #define TTL_MS_MAX (24 * 3600 * 1000)
 #define TAKE_WAIT_MS 10000
 #define RETRY_PAUSE_MS 100
-#define WATCH_PAUSE_MS 100 /* A shorter command needs no request to learn of a cancellation. */
-#define LATE_MS 50         /* After a slower take, the cluster is asked when the attempt times out. */
+#define OUTAGE_WAIT_MS 30000 /* Then the worker turns to other jobs, which may need no space. */
+#define WATCH_PAUSE_MS 100   /* A shorter command needs no request to learn of a cancellation. */
+#define LATE_MS 50           /* After a slower take, the cluster is asked when the attempt times out. */
 
 struct worker {
     struct ctl *ctl;        /* Its client holds the jobs. */
@@ -173,6 +174,47 @@ static enum ctl_exit abandon(struct worker *w, const struct taken_job *job, cons
     return CTL_OK;
 }
 
+/* Sends a write that needs space, but changes nothing, because no job has the ID auto-0. A retry also counts as a
+ * rejection if it has taken long: the outage has then ended just now. */
+static bool rejects_writes(struct worker *w)
+{
+    const char *const argv[] = {"QUEUE", "RETRY", w->queue, "auto-0"};
+    struct resp_value *reply = NULL;
+    struct client *client = w->ctl->client;
+    uint64_t n_failures = client_failures(client);
+    int64_t sent_ms = channel_now_ms();
+    int rc = client_call(client, false, 4, argv, NULL, &reply);
+    bool rejects = rc == CLIENT_EUNAVAILABLE || (rc == 0 && leader_conn_reply_is(reply, "MISCONF"));
+    resp_value_free(reply);
+    return rejects || (client_failures(client) != n_failures && channel_now_ms() - sent_ms > LATE_MS);
+}
+
+/* The command may have failed because of the cluster. Waiting keeps the worker from running job after job in vain. */
+static enum ctl_exit release_after_outage(struct worker *w, const struct taken_job *job)
+{
+    char delay[24];
+    int64_t deadline_ms = channel_now_ms() + OUTAGE_WAIT_MS;
+    tell(job, "the command failed while the cluster was rejecting writes, so the attempt does not count");
+    while (stop_request_signal() == 0 && rejects_writes(w)) {
+        if (channel_now_ms() >= deadline_ms)
+            return finish(w, job, "RELEASE", "DELAY", delay,
+                          (size_t)snprintf(delay, sizeof delay, "%d", OUTAGE_WAIT_MS));
+        channel_pause(RETRY_PAUSE_MS);
+    }
+    return release(w, job);
+}
+
+/* The session survives an outage of the cluster, and the release then succeeds. If only this worker was cut off, the
+ * session expires, and the attempt counts. */
+static enum ctl_exit report_unrenewed(struct worker *w, const struct taken_job *job, const struct supervisor *s)
+{
+    const char *why = "the command was stopped because the session was not renewed in time";
+    if (!job->may_repeat || s->was_paused)
+        return abandon(w, job, why);
+    tell(job, why);
+    return release(w, job);
+}
+
 /* A command may exit with 0 when it is asked to end, so its status then says nothing about the job. */
 static enum ctl_exit report(struct worker *w, const struct taken_job *job, const struct execution *e)
 {
@@ -187,7 +229,7 @@ static enum ctl_exit report(struct worker *w, const struct taken_job *job, const
     if (stop_request_signal() == GUARD_GONE)
         return abandon(w, job, "the command was stopped because the worker was killed");
     if (s->cause == STOP_EXPIRING)
-        return abandon(w, job, "the command was stopped because the session was not renewed in time");
+        return report_unrenewed(w, job, s);
     if (s->cause == STOP_TIMEOUT)
         return fail(w, job, e, "the command was stopped because of the job's timeout");
     if (s->cause == STOP_REVOKED) {
@@ -198,7 +240,9 @@ static enum ctl_exit report(struct worker *w, const struct taken_job *job, const
         tell(job, "the worker is shutting down, and releases the job");
         return release(w, job);
     }
-    return e->status == 0 ? complete(w, job, &e->output) : fail(w, job, e, NULL);
+    if (e->status == 0)
+        return complete(w, job, &e->output);
+    return job->may_repeat && rejects_writes(w) ? release_after_outage(w, job) : fail(w, job, e, NULL);
 }
 
 /* ---- The loop ---- */

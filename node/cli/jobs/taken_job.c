@@ -25,6 +25,7 @@ bool taken_job_read(struct taken_job *job, const struct resp_value *reply)
 {
     const struct resp_value *token = field_of_type(reply, "token", RESP_INT);
     const struct resp_value *attempt = field_of_type(reply, "attempt", RESP_INT);
+    const struct resp_value *attempts = field_of_type(reply, "attempts", RESP_INT);
     const struct resp_value *timeout = field_of_type(reply, "timeout", RESP_INT);
     job->id = field_of_type(reply, "id", RESP_BULK);
     job->group = field_of_type(reply, "group", RESP_BULK);
@@ -33,6 +34,7 @@ bool taken_job_read(struct taken_job *job, const struct resp_value *reply)
         return false;
     snprintf(job->token, sizeof job->token, "%" PRId64, token->n);
     job->attempt = attempt->n;
+    job->may_repeat = attempts != NULL && attempts->n > 1;
     job->timeout_ms = timeout != NULL ? timeout->n : 0;
     job->timeout_at_ms = channel_now_ms() + job->timeout_ms;
     return true;

@@ -16,6 +16,7 @@ struct taken_job {
     const struct resp_value *id, *group, *payload;
     char token[24];
     int64_t attempt, timeout_ms; /* A timeout of 0 is none. */
+    bool may_repeat;             /* A job with a single attempt runs at most once. */
 };
 
 /* False: this is not a reply of QUEUE TAKE. */
