@@ -9,14 +9,20 @@
 /* So many times what is to be kept: small entries cost little, and each checkpoint writes whole pages. */
 #define COMPACT_ENTRIES_TIMES 16
 
+static uint64_t keep_bytes(const struct replica *r)
+{
+    uint64_t max = log_keep_bytes_max(r->log);
+    return r->keep_bytes < max ? r->keep_bytes : max;
+}
+
 /* The index up to which the log may go: what is kept behind the checkpoint is the smaller of keep_entries and
  * keep_bytes, the latter judged by the log's mean entry size. */
 static uint64_t cut_index(const struct replica *r, uint64_t index)
 {
     uint64_t n = log_last(r->log) + 1 - log_first(r->log), keep = r->keep_entries;
     uint64_t mean = n > 0 ? log_disk_bytes(r->log) / n : 0;
-    if (mean > 0 && r->keep_bytes / mean < keep)
-        keep = r->keep_bytes / mean;
+    if (mean > 0 && keep_bytes(r) / mean < keep)
+        keep = keep_bytes(r) / mean;
     uint64_t cut = index > keep ? index - keep : 0;
     uint64_t held = snapshot_send_holds(r);
     return cut < held ? cut : held;
@@ -64,5 +70,5 @@ bool replica_wants_checkpoint(const struct replica *r)
     uint64_t behind = r->applied > r->snapshot_given ? r->applied - r->snapshot_given : 0;
     uint64_t n = log_last(r->log) + 1 - log_first(r->log);
     return behind * 2 > n &&
-           (n / COMPACT_ENTRIES_TIMES > r->keep_entries || log_disk_bytes(r->log) > 2 * r->keep_bytes);
+           (n / COMPACT_ENTRIES_TIMES > r->keep_entries || log_disk_bytes(r->log) > 2 * keep_bytes(r));
 }

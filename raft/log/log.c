@@ -625,6 +625,7 @@ bool log_has_reserve(struct log *l)
     bool low = space_is_low(&l->space);
     /* One that was given up is not made of what it was given up for. */
     l->spares.held_back = low || (l->spares.held_back && !space_has_beyond(&l->space, 2 * l->options.segment_bytes));
+    l->spares.all_fit = space_has_beyond(&l->space, l->spares.keep * l->options.segment_bytes);
     l->spares.is_roomy = log_free_bytes(l) != UINT64_MAX && space_has_beyond(&l->space, ROOMY_BYTES);
     if (!l->spares.is_roomy && l->spares.n_ready > l->spares.keep)
         log_make_room(l);
@@ -636,6 +637,12 @@ bool log_has_reserve(struct log *l)
 bool log_make_room(struct log *l)
 {
     return !l->failed && !l->closing && spares_give(&l->spares);
+}
+
+uint64_t log_keep_bytes_max(const struct log *l)
+{
+    unsigned least = spares_least(&l->spares);
+    return l->space.low && l->spares.n_ready <= least ? least * l->options.segment_bytes / 2 : UINT64_MAX;
 }
 
 uint64_t log_free_bytes(const struct log *l)

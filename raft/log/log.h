@@ -118,6 +118,8 @@ uint64_t log_term_at(const struct log *l, uint64_t index);
 void log_poll(struct log *l);
 /* The disk is full, and others need some of it to give more back: true when a spare file goes for them. */
 bool log_make_room(struct log *l);
+/* How much compaction may keep for followers. When a full disk has only its last spares, old files must replace them. */
+uint64_t log_keep_bytes_max(const struct log *l);
 uint64_t log_disk_bytes(const struct log *l); /* Of the records held, not of the spares. */
 uint64_t log_sync_count(const struct log *l);
 uint64_t log_sync_us_median(const struct log *l); /* over the last 64 syncs */

@@ -268,6 +268,14 @@ static int open_all(struct log *l, char error[256])
     return rc;
 }
 
+/* The spares are the only space that another program cannot take, so small segments need more of them. */
+static unsigned spares_wanted(const struct log_options *o)
+{
+    uint64_t bytes = o->reserve_bytes / 2 < SPARES_BYTES ? o->reserve_bytes / 2 : SPARES_BYTES;
+    unsigned n = (unsigned)(bytes / o->segment_bytes);
+    return n > o->spares ? n : o->spares;
+}
+
 int log_open(struct io *io, const struct log_options *options, char error[256], struct log **ret)
 {
     struct log *l = calloc(1, sizeof *l);
@@ -282,7 +290,7 @@ int log_open(struct io *io, const struct log_options *options, char error[256], 
         l->options.segment_bytes = SEGMENT_BYTES_MIN;
     l->group.io = io;
     cache_init(&l->cache, 1);
-    spares_init(&l->spares, io, l->options.segment_bytes, options->spares, log_spares_changed);
+    spares_init(&l->spares, io, l->options.segment_bytes, spares_wanted(&l->options), log_spares_changed);
     int rc = open_all(l, error);
     if (rc != 0) {
         log_destroy(l);

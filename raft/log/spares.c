@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define RECYCLED_MAX 8 /* While is_roomy. */
+#define GIVEN_BYTES (4u << 20)
 #define ZEROS_BYTES (64u << 10)
 #define ZEROS_PER_SYNC 4 /* Syncing small pieces keeps the log's own syncs short meanwhile. */
 
@@ -61,7 +63,7 @@ bool spares_take(struct spares *s, uint64_t *ret_number)
 
 bool spares_full(const struct spares *s)
 {
-    return s->n_ready >= s->keep;
+    return s->n_ready >= s->keep || s->n_ready >= SPARES_NEEDED;
 }
 
 int spares_reserve(struct spares *s, size_t n)
@@ -75,12 +77,20 @@ void spares_remove(struct spares *s, uint64_t number, bool recyclable)
     s->removals[s->n_removals++] = (struct spares_removal){.number = number, .recyclable = recyclable};
 }
 
+unsigned spares_least(const struct spares *s)
+{
+    return s->keep > 4 ? s->keep / 4 : 1;
+}
+
 bool spares_give(struct spares *s)
 {
-    if (s->n_ready < 2 || spares_reserve(s, 1) != 0)
+    uint64_t bytes = 0;
+    unsigned least = s->n_ready > s->keep ? s->keep : spares_least(s);
+    for (; bytes < GIVEN_BYTES && s->n_ready > least && spares_reserve(s, 1) == 0; bytes += s->segment_bytes)
+        s->removals[s->n_removals++] = (struct spares_removal){.number = s->ready[--s->n_ready], .is_spare = true};
+    if (bytes == 0)
         return false;
     s->held_back = true;
-    s->removals[s->n_removals++] = (struct spares_removal){.number = s->ready[--s->n_ready], .is_spare = true};
     spares_pump(s);
     return true;
 }
@@ -92,13 +102,21 @@ static void note_spare(void *ctx, const char *name)
         snprintf(found, SEGMENT_NAME_BYTES, "%s", name);
 }
 
-bool spares_give_to_start(struct io *io, uint64_t least_bytes)
+static bool give_one_to_start(struct io *io, uint64_t least_bytes)
 {
     char name[SEGMENT_NAME_BYTES] = "";
     uint64_t free_bytes;
     if (io->ops->space == NULL || io->ops->space(io, &free_bytes) != 0 || free_bytes >= least_bytes)
         return false;
     return io->ops->list(io, note_spare, name) == 0 && name[0] != '\0' && io->ops->unlink(io, name) == 0;
+}
+
+bool spares_give_to_start(struct io *io, uint64_t least_bytes)
+{
+    unsigned n = 0;
+    while (n < SPARES_MAX && give_one_to_start(io, least_bytes))
+        n++;
+    return n > 0;
 }
 
 /* ---- On the worker ---- */
@@ -177,7 +195,7 @@ static void work(struct io_job *job)
 
 static void made(struct spares *s)
 {
-    s->failed = s->rc != 0;
+    s->failed = s->rc != 0 && !spares_full(s);
     if (s->rc == 0)
         s->ready[s->n_ready++] = s->number;
 }
@@ -214,7 +232,8 @@ static void worked(struct io_job *job)
 void spares_pump(struct spares *s)
 {
     bool missing = s->n_ready < s->keep;
-    if (s->state != SPARES_IDLE || atomic_load(&s->closing) || (s->n_removals == 0 && (!missing || s->held_back)))
+    bool makes = missing && !s->held_back && (s->all_fit || !spares_full(s));
+    if (s->state != SPARES_IDLE || atomic_load(&s->closing) || (s->n_removals == 0 && !makes))
         return;
     if (s->retry_at_ms > 0 && s->io->ops->now_ms(s->io) < s->retry_at_ms)
         return;
@@ -223,7 +242,7 @@ void spares_pump(struct spares *s)
     if (s->state == SPARES_REMOVING)
         s->removal = s->removals[0];
     s->recycle =
-        s->state == SPARES_REMOVING && s->removal.recyclable && (missing || (s->is_roomy && s->n_ready < SPARES_MAX));
+        s->state == SPARES_REMOVING && s->removal.recyclable && (missing || (s->is_roomy && s->n_ready < RECYCLED_MAX));
     s->number = s->next_number++;
     s->rc = IO_EIO; /* Until the worker says otherwise. */
     s->job = (struct io_job){.run = work, .done = worked};

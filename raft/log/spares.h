@@ -9,7 +9,9 @@
 #include "raft/log/watermark.h"
 #include <stdatomic.h>
 
-#define SPARES_MAX 8
+#define SPARES_MAX 256
+#define SPARES_BYTES (16u << 20) /* That small spares add up to, unless the reserve is less than twice this. */
+#define SPARES_NEEDED 2          /* Further spares are made only while the disk has space for all of them. */
 #define SPARES_NAME_NEW "spare.new"
 
 struct spares_removal {
@@ -35,6 +37,7 @@ struct spares {
     uint64_t next_number;
     struct spares_removal *removals; /* To do, in order. */
     size_t n_removals, removals_capacity;
+    bool all_fit;   /* The disk has space for `keep` more. */
     bool held_back; /* The disk has little space: none is made but of old log files. */
     bool failed;    /* The last attempt to make one failed; */
     uint64_t retry_at_ms;
@@ -56,14 +59,17 @@ void spares_init(struct spares *s, struct io *io, uint64_t segment_bytes, unsign
 void spares_adopt(struct spares *s, uint64_t number);
 /* Hand out a ready one. */
 bool spares_take(struct spares *s, uint64_t *ret_number);
+/* Are the needed ones ready? */
 bool spares_full(const struct spares *s);
 /* Make room to queue n removals. 0 or LOG_ENOMEM. */
 int spares_reserve(struct spares *s, size_t n);
 /* Queue a log file for removal; there must be room. */
 void spares_remove(struct spares *s, uint64_t number, bool recyclable);
-/* Give one up for the space it takes, but never the last. */
+/* How many are never given up, so that the log can continue on a full disk. */
+unsigned spares_least(const struct spares *s);
+/* Gives up spares for their space: one, or a few MiB of small ones. */
 bool spares_give(struct spares *s);
-/* Before the log is opened: with less than this free nothing in the directory can be opened, so one goes for that. */
+/* Before the log is opened: with less than this free nothing in the directory can be opened, so spares go for that. */
 bool spares_give_to_start(struct io *io, uint64_t least_bytes);
 /* Start what there is to do, if nothing is under way; an attempt that failed is repeated after SPARES_RETRY_MS. */
 #define SPARES_RETRY_MS 1000

@@ -28,7 +28,7 @@
 #define TURN_GATHER_US 2000
 #define APPLY_SLOW_PERCENT 5
 #define APPLY_SLOW_US 30000
-#define RESERVE_BYTES (1 << 30)
+#define RESERVE_BYTES (64 << 10)
 #define AWAKE_US 1000000 /* After a pause. */
 
 struct sim_node nodes[NODES_MAX];
