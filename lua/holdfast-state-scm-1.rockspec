@@ -47,6 +47,7 @@ build = {
     ["state.jobs.job_batches"] = "lua/state/jobs/job_batches.lua",
     ["state.jobs.job_listing"] = "lua/state/jobs/job_listing.lua",
     ["state.jobs.job_objects"] = "lua/state/jobs/job_objects.lua",
+    ["state.jobs.outages"] = "lua/state/jobs/outages.lua",
     ["state.jobs.producers"] = "lua/state/jobs/producers.lua",
     ["state.jobs.queues"] = "lua/state/jobs/queues.lua",
     ["state.jobs.schedules"] = "lua/state/jobs/schedules.lua",
