@@ -247,6 +247,11 @@ void command_set_database(uint8_t *at, unsigned database)
     at[1] = (uint8_t)(n_nums_at(at) | database << 4);
 }
 
+void command_set_flag(uint8_t *at, uint16_t flag)
+{
+    little_put_u16(at + 2, little_u16(at + 2) | flag);
+}
+
 bool command_stamp(struct buf *b, size_t at, struct bytes stamp)
 {
     uint8_t *end = buf_extend(b, 4 + stamp.len);

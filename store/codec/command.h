@@ -362,7 +362,8 @@ enum command_flag {
     CMD_LT = 1 << 10,
     CMD_SHARED = 1 << 11,
     CMD_REENTRANT = 1 << 12,
-    CMD_STAMPED = 1 << 13, /* Behind its args stands one more: a stamp (user.h). Decoding takes both away. */
+    CMD_STAMPED = 1 << 13,  /* Behind its args stands one more: a stamp (user.h). Decoding takes both away. */
+    CMD_NO_SPACE = 1 << 14, /* OP_EVAL is undone if it would add data. The leader sets this. Feature level 4. */
     CMD_BY_SHA = 1 << 15,
     /* Bits 16 to 30 need feature level 4. */
 };
@@ -479,6 +480,8 @@ long command_add(struct buf *b, enum command_op op, uint32_t flags, const int64_
 long command_append(struct buf *b, struct bytes encoded);
 /* The encoded command at `at` is about the keys of this database; of 0, unless that is said. */
 void command_set_database(uint8_t *at, unsigned database);
+/* Sets one of the lower 16 flags of the encoded command at `at`. */
+void command_set_flag(uint8_t *at, uint16_t flag);
 /* Stamp the last command of the buffer, which stands at that offset. False: no memory, and the command is gone. */
 bool command_stamp(struct buf *b, size_t at, struct bytes stamp);
 /* Turn the encoded command at `at` into OP_NOP in place, its length unchanged. */

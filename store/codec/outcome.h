@@ -97,3 +97,9 @@ size_t outcome_next(const uint8_t *at, size_t len, struct outcome *ret);
 
 /* Length of the whole first value, nested parts included; 0 when malformed or nested deeper than 32. */
 size_t outcome_span(const uint8_t *at, size_t len);
+
+static inline bool outcome_is_refusal(const uint8_t *outcome, size_t len, enum refusal code)
+{
+    struct outcome o;
+    return len > 0 && outcome[0] == OUTCOME_REFUSAL && outcome_next(outcome, len, &o) > 0 && o.n == code;
+}

@@ -113,3 +113,5 @@ REFUSAL(
     "TOOLARGE the consumer has too many pending entries to be deleted (limit: %.*s); acknowledge or claim some first")
 /* QUEUE, WORKFLOW and SCHEDULE. */
 REFUSAL(JOBS, 330, "%.*s")
+/* A script with CMD_NO_SPACE. Sessions do not store this reply, so the request can be retried. */
+REFUSAL(SCRIPT_NO_SPACE, 360, "MISCONF no space: the script would add data; nothing was done")

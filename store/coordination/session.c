@@ -629,7 +629,8 @@ static void session_once(struct family *f, const struct command *c)
         f->once_serial = serial;
         bool ran = family_run_nested(f, c->args[0]);
         f->once_session = f->once_serial = 0;
-        if (!ran)
+        if (!ran || f->out->failed ||
+            outcome_is_refusal(f->out->base + mark, f->out->len - mark, REFUSAL_SCRIPT_NO_SPACE))
             return;
         outcome_later_keep(f->out, mark);
         remember(f, &key, serial, ack, mark);

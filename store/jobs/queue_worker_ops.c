@@ -200,6 +200,6 @@ const struct op_row queue_worker_ops[] = {
     {OP_QUEUE_COMPLETE, queue_op_complete, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE | TRAIT_ANSWERS_VALUES},
     {OP_QUEUE_FAIL, queue_op_fail, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
     {OP_QUEUE_RELEASE, queue_op_release, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
-    {OP_QUEUE_PROGRESS, queue_op_progress, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
+    {OP_QUEUE_PROGRESS, queue_op_progress, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
     {0},
 };

@@ -186,7 +186,7 @@ static void schedule_op_now(struct family *f, const struct command *c)
 const struct op_row schedule_ops[] = {
     {OP_SCHEDULE_SET, schedule_op_set, 0, ARGS_ANY, JOB_NUMS + ZONE_NUMS, ANY_KIND, TRAIT_ALL_OR_NOTHING},
     {OP_SCHEDULE_PAUSE, schedule_op_pause, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
-    {OP_SCHEDULE_RESUME, schedule_op_pause, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
+    {OP_SCHEDULE_RESUME, schedule_op_pause, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
     {OP_SCHEDULE_DELETE, schedule_op_delete, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
     {OP_SCHEDULE_GET, schedule_op_get, JOB_ARGS, TRAIT_READS},
     {OP_SCHEDULE_LIST, schedule_op_list, JOB_ARGS, TRAIT_READS},

@@ -58,7 +58,7 @@ static void expiry_tick(struct family *f, const struct command *c)
 }
 
 const struct op_row expiry_ops[] = {
-    {OP_EXPIRE, expiry_expire, 1, 1, 2, ANY_KIND, 0},
+    {OP_EXPIRE, expiry_expire, 1, 1, 2, ANY_KIND, TRAIT_FREES_SPACE},
     {OP_PERSIST, expiry_persist, 1, 1, 0, ANY_KIND, 0},
     {OP_EXPIRED, expiry_expired, 0, ARGS_ANY, 0, ANY_KIND, TRAIT_ALONE},
     {OP_TICK, expiry_tick, 0, 0, 0, ANY_KIND, TRAIT_ALONE},

@@ -5,7 +5,10 @@
  * transaction or a script is refused. */
 #include "store/ops/op_table.h"
 #include "store/context/family.h"
+#include "store/ops/breaker.h"
 #include <assert.h>
+
+#define NESTING_MAX 4 /* Deeper than any encoder nests commands. */
 
 static void nop(struct family *f, const struct command *c)
 {
@@ -39,7 +42,7 @@ static const struct op_row own_ops[] = {
     {OP_EVAL, script_eval, 2, ARGS_ANY, 2, ANY_KIND, TRAIT_ANSWERS_VALUES | TRAIT_NO_SCRIPT | TRAIT_PROGRAM},
     {OP_EVAL_RO, script_eval, 2, ARGS_ANY, 2, ANY_KIND, TRAIT_READS | TRAIT_NO_SCRIPT},
     {OP_SCRIPT_LOAD, script_load, 1, 1, 0, ANY_KIND, TRAIT_NO_SCRIPT},
-    {OP_SCRIPT_FLUSH, script_flush, 0, 0, 0, ANY_KIND, TRAIT_NO_SCRIPT},
+    {OP_SCRIPT_FLUSH, script_flush, 0, 0, 0, ANY_KIND, TRAIT_NO_SCRIPT | TRAIT_FREES_SPACE},
     {OP_SCRIPT_EXISTS, script_exists, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_READS},
     {0},
 };
@@ -88,4 +91,42 @@ bool op_may_be_heavy(enum command_op op)
     if (op_table[op].cost != NULL || op_is(op, TRAIT_PROGRAM | TRAIT_REBUILDS | TRAIT_HEAVY | TRAIT_NO_SCRIPT))
         return true;
     return op_is(op, TRAIT_READS) && op_table[op].kind != KIND_STRING;
+}
+
+static bool encoded_adds_data(struct bytes encoded, unsigned depth);
+
+static bool adds_data(const struct command *c, unsigned depth)
+{
+    if (op_is(c->op, TRAIT_FRAME))
+        return c->n_args == 0 || encoded_adds_data(c->args[0], depth + 1);
+    if (c->op == OP_CAS && c->n_nums >= 2)
+        return c->nums[1] != VALUE_NIL;
+    if (c->op == OP_BREAKER && c->n_nums >= 1)
+        return c->nums[0] != BREAKER_RESET;
+    if (c->op != OP_EXEC || c->n_nums == 0)
+        return !op_is(c->op, TRAIT_READS | TRAIT_FREES_SPACE);
+    for (uint32_t i = 0; i < c->n_args && i < c->nums[0]; i++)
+        if (encoded_adds_data(c->args[i], depth + 1))
+            return true;
+    return false;
+}
+
+static bool encoded_adds_data(struct bytes encoded, unsigned depth)
+{
+    struct command c = {0};
+    size_t used;
+    bool adds =
+        depth > NESTING_MAX || command_decode(encoded.base, encoded.len, &c, &used) != 0 || adds_data(&c, depth);
+    command_release(&c);
+    return adds;
+}
+
+bool op_adds_data(const struct command *c)
+{
+    return adds_data(c, 0);
+}
+
+bool op_encoded_adds_data(struct bytes command)
+{
+    return encoded_adds_data(command, 0);
 }

@@ -34,3 +34,6 @@ struct script_ops {
     void (*flush)(struct family *f, const struct command *c);
     void (*exists)(struct family *f, const struct command *c);
 };
+/* Is the command rejected on a full disk and over the quota? A frame or a transaction is judged by its contents. */
+bool op_adds_data(const struct command *c);
+bool op_encoded_adds_data(struct bytes command);

@@ -349,7 +349,7 @@ const struct op_row strings_ops[] = {
     {OP_APPEND, strings_append, 2, 2, 0, KIND_STRING, TRAIT_REBUILDS, .cost = cost_rewrite, .event = "append"},
     {OP_SETRANGE, strings_setrange, 2, 2, 1, KIND_STRING, TRAIT_REBUILDS, .cost = cost_rewrite, .event = "setrange"},
     {OP_GETDEL, strings_getdel, 1, 1, 0, KIND_STRING, TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE},
-    {OP_GETEX, strings_getex, 1, 1, 0, KIND_STRING, TRAIT_ANSWERS_VALUES, .nums_expiring = 2},
+    {OP_GETEX, strings_getex, 1, 1, 0, KIND_STRING, TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE, .nums_expiring = 2},
     {OP_DELIF, strings_delif, 2, 2, 0, KIND_STRING, TRAIT_FREES_SPACE},
     {OP_GET, strings_get, 1, 1, 0, KIND_STRING, TRAIT_READS},
     {OP_MGET, strings_mget, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_READS},

@@ -268,6 +268,8 @@ static size_t args_bytes(const struct bytes *args, size_t n)
 static void run_encoded(lua_State *L, struct script_run *run)
 {
     struct outcome_buf *out = run->f->out;
+    if (run->lacks_space && op_adds_data(&run->command))
+        script_stop(L, SCRIPT_STOP_SPACE);
     uint64_t cost = cost_of(run->f, &run->command), written = run->savepoint.undo.written;
     run->out.len = 0;
     bool at_once = run->f->at_once;

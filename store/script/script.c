@@ -120,6 +120,7 @@ static void run_init(struct script_run *run, struct family *f, const struct comm
         run->hash_seed = (unsigned)script_chance(&identity);
     run->work_before = f->work.done;
     run->read_only = c->op == OP_EVAL_RO;
+    run->lacks_space = f->level >= LEVEL_FOURTH && (c->flags & CMD_NO_SPACE) != 0;
     memcpy(run->sha, sha, sizeof run->sha);
 }
 
@@ -174,6 +175,10 @@ static void refuse_stopped(struct script_run *run)
     char words[SCRIPT_ERROR_MAX];
     if (run->stop == SCRIPT_STOP_RERUN)
         return; /* The second run replies. */
+    if (run->stop == SCRIPT_STOP_SPACE) {
+        family_refuse(run->f, REFUSAL_SCRIPT_NO_SPACE);
+        return;
+    }
     snprintf(words, sizeof words, "ERR script stopped: %s; nothing was changed. script: %s, on " SOURCE_CHUNK_NAME ".",
              stop_words(run->stop, run->f->level), run->sha);
     refuse(run->f, words);

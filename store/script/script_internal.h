@@ -18,6 +18,7 @@ enum script_stop {
     SCRIPT_STOP_UNDO,      /* SCRIPT_UNDO_BYTES_MAX */
     SCRIPT_STOP_FOOTPRINT, /* footprint.h */
     SCRIPT_STOP_REPLY,     /* SCRIPT_REPLY_BYTES_MAX or SCRIPT_NESTING_MAX */
+    SCRIPT_STOP_SPACE,     /* CMD_NO_SPACE */
     SCRIPT_STOP_SYSTEM,    /* This node has no memory: it must stop. */
 };
 
@@ -50,9 +51,10 @@ struct script_run {
     lua_Integer concats; /* Left sides of ".." that wait for their right ones. */
     double exponent;     /* Of the "^" whose base comes next. */
     size_t bytes;
-    bool collects;   /* Garbage is to be collected before memory counts as short. */
-    unsigned level;  /* enum feature_level */
-    size_t short_of; /* What was asked for last, when there was no room; Lua collects then, and asks again. */
+    bool collects;    /* Garbage is to be collected before memory counts as short. */
+    unsigned level;   /* enum feature_level */
+    size_t short_of;  /* What was asked for last, when there was no room; Lua collects then, and asks again. */
+    bool lacks_space; /* CMD_NO_SPACE */
     enum script_stop stop;
     struct savepoint savepoint;
     struct buf encoded;
