@@ -122,6 +122,8 @@ static void receive_append(struct replica *r, uint64_t from, const uint8_t *payl
         return;
     if (m.append_entries.leader_commit > r->heard_commit)
         r->heard_commit = m.append_entries.leader_commit;
+    if (backpressure_drops(r, from, &m.append_entries))
+        return;
     const struct frame_entry *table = r->table + guard_behind_snapshot(&r->raft, &m.append_entries);
     size_t n = m.append_entries.n_entries;
     if (n == 0) {

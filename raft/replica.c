@@ -149,7 +149,8 @@ static void apply_entry(struct replica *r, uint64_t index)
 static bool has_to_apply(const struct replica *r)
 {
     return !r->failed && r->opened && !r->distrusted && !r->raft.snapshot.installing &&
-           r->applied < raft_commit_index(&r->raft) && r->applied < log_last(r->log) && r->applied + 1 != r->postponed;
+           r->applied < raft_commit_index(&r->raft) && r->applied < log_last(r->log) &&
+           r->applied + 1 != r->postponed && (r->owner.is_backlogged == NULL || !r->owner.is_backlogged(r->owner.ctx));
 }
 
 static uint64_t now_us(const struct replica *r)
@@ -519,6 +520,7 @@ int replica_open(const struct replica_options *o, char error[256], struct replic
     r->logs_debug = o->logs_debug;
     r->id = o->id;
     r->keep_entries = o->keep_entries;
+    r->pending_bytes_max = o->pending_bytes_max;
     r->keep_bytes = o->keep_bytes;
     r->reserve_bytes = o->reserve_bytes;
     r->snapshot_bytes_per_s = o->snapshot_bytes_per_s;

@@ -58,6 +58,8 @@ struct replica_owner {
     void (*expelled)(void *ctx, const char *why);
     /* For the operator: level 0 error, 1 warning, 2 info, 3 debug. */
     void (*log)(void *ctx, int level, const char *text);
+    /* True: apply no entry for now. The owner calls replica_apply() when that changes. May be NULL. */
+    bool (*is_backlogged)(void *ctx);
 };
 
 #define REPLICA_SNAPSHOT_FILE "snapshot.db"
@@ -81,7 +83,8 @@ struct replica_options {
     unsigned apply_us; /* So long entries are applied in one turn of the loop; 0: one a turn. See replica_apply(). */
     uint64_t segment_bytes;
     size_t log_memory_bytes;
-    uint64_t reserve_bytes;            /* Free disk space below which replica_has_reserve() says no. */
+    size_t pending_bytes_max; /* Of entries that await fsync or apply; at least log_memory_bytes. 0: no limit. */
+    uint64_t reserve_bytes;   /* Free disk space below which replica_has_reserve() says no. */
     uint64_t keep_entries, keep_bytes; /* Log kept behind a checkpoint for slow followers: whichever is less. */
     uint64_t snapshot_bytes_per_s;     /* 0: as fast as it goes. */
     /* Where the owner's state stands: 0 and NULL when it is empty. The configuration is what apply() was given last. */
@@ -168,6 +171,8 @@ uint64_t replica_share_commit(struct replica *r, uint64_t peer);
 void replica_use_lease(struct replica *r, bool use);
 /* Apply what is committed and had no time when it was. Once each turn of the loop, when what has come is read. */
 void replica_apply(struct replica *r);
+/* Is pending_bytes_max exceeded? A leader should then propose nothing for clients. */
+bool replica_log_is_full(struct replica *r);
 /* Call this often during long work on the loop thread, even from inside the owner's apply(). At most once per heartbeat
  * interval it sends what prevents an election. True: it has, and the links are to be flushed. */
 bool replica_keep_alive(struct replica *r);

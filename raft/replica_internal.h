@@ -83,6 +83,7 @@ struct replica {
     uint64_t kept_alive_ms;                        /* When replica_keep_alive() last sent something. */
     struct raft_append_entries_result last_result; /* The last one sent to a leader. */
     uint64_t apply_us, apply_left_us;              /* A turn of the loop may take for it; of this one. */
+    size_t pending_bytes_max;
     uint64_t heard_commit; /* The highest commit index that a leader has told of: our log may not reach so far. */
     bool opened;           /* The first timer ran: callbacks are allowed. */
     bool failed;
@@ -246,3 +247,6 @@ uint64_t read_index_timer(struct replica *r); /* When to be called again, UINT64
 
 /* transfer.c */
 void transfer_continue(struct replica *r);
+
+/* backpressure.c. True: the message must be ignored. It has counted as contact with the leader. */
+bool backpressure_drops(struct replica *r, uint64_t from, const struct raft_append_entries *m);

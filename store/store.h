@@ -19,6 +19,7 @@ struct store_options {
     const char *dir;            /* Existing directory; borrowed for the call. */
     const uint8_t *cluster_id;  /* STORE_CLUSTER_ID_BYTES; written into a new file, compared in an old one. */
     size_t cache_bytes;         /* Row cache bound; dirty rows may exceed it for a while. */
+    size_t backlog_bytes_max;   /* See store_is_backlogged(). 0: no limit. */
     unsigned flush_interval_ms; /* How long changes may stay out of SQLite at most: less when a start would take long to
                                    replay them, and under light load. 0: only when told, without a thread. */
     bool reads_ahead;           /* After a start, rows come into memory before anybody asks for them. */
@@ -66,6 +67,8 @@ size_t store_cache_bytes(const struct store *s);
 struct key_index_status store_key_index(const struct store *s);
 size_t store_dirty_bytes(const struct store *s);   /* The daemon stops taking writes when this runs away. */
 size_t store_unsaved_bytes(const struct store *s); /* With members and origins; 0: the state file has everything. */
+/* Do the rows that wait for the disk exceed backlog_bytes_max? The caller should then apply nothing, and keep polling. */
+bool store_is_backlogged(const struct store *s);
 /* Is the disk too full to take what changed? */
 bool store_lacks_space(const struct store *s);
 /* Disk space that taking the dirty rows into the file may need, its journal included: an estimate, rather too high. */

@@ -213,7 +213,19 @@ size_t store_unsaved_bytes(const struct store *s)
     return store_dirty_bytes(s) + other_unsaved_bytes(s);
 }
 
+bool store_is_backlogged(const struct store *s)
+{
+    return s->backlog_bytes_max != 0 && s->fatal == 0 &&
+           rows_dirty_bytes(s->rows) + rows_discarded_bytes(s->rows) > s->backlog_bytes_max;
+}
+
 /* ---- when ---- */
+
+/* Writes are about to be held back, so the next backlog may never grow enough to speed up the merge. */
+static bool is_short_of_memory(const struct store *s)
+{
+    return s->backlog_bytes_max != 0 && rows_dirty_bytes(s->rows) > s->backlog_bytes_max / 3 * 2;
+}
 
 static bool window_open(const struct store *s)
 {
@@ -287,7 +299,7 @@ static struct backlog backlog_of(const struct store *s)
 /* Is the state file to have all that has been applied by now? */
 static bool is_to_be_merged(const struct store *s, uint64_t now_ms)
 {
-    if (s->checkpoint_wanted || s->calm_checkpoint_wanted)
+    if (s->checkpoint_wanted || s->calm_checkpoint_wanted || is_short_of_memory(s))
         return true;
     if (s->flush_interval_ms == 0 || s->merged == s->applied)
         return false;
@@ -315,7 +327,7 @@ static bool needs_care(const struct store *s, uint64_t now_ms)
  * needed, so the backlog stays bounded however slowly the merge would like to go. */
 static unsigned merge_due(const struct store *s, uint64_t now_ms)
 {
-    if (s->merge_is_awaited || s->checkpoint_wanted)
+    if (s->merge_is_awaited || s->checkpoint_wanted || is_short_of_memory(s))
         return PACER_HURRY;
     const struct backlog b = backlog_of(s);
     unsigned by_size = backlog_fullness(&b), by_age = pacer_part(now_ms - s->merge_began_ms, s->flush_interval_ms / 2);
@@ -349,7 +361,7 @@ static int write_if_time(struct store *s, uint64_t now_ms)
             return rc;
     }
     bool flushed = s->merge_to != 0 && s->run_base.applied >= s->merge_to;
-    if (!s->merging && (flushed || needs_care(s, now_ms)))
+    if (!s->merging && (flushed || s->n_runs == MERGE_RUNS_MAX || needs_care(s, now_ms)))
         merge_now(s, now_ms);
     if (s->merging)
         merger_set_pace(s->merger, store_is_busy(s), merge_due(s, now_ms));

@@ -29,7 +29,7 @@ struct named {
 struct store {
     char *dir, *path;
     uint8_t cluster_id[STORE_CLUSTER_ID_BYTES];
-    size_t cache_bytes, checkpoint_bytes;
+    size_t cache_bytes, backlog_bytes_max, checkpoint_bytes;
     unsigned flush_interval_ms;
     bool reads_ahead;
     void (*notify)(void *ctx);

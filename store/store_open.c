@@ -300,6 +300,7 @@ static void detach(struct store *s)
 static int take_options(struct store *s, const struct store_options *o)
 {
     memcpy(s->cluster_id, o->cluster_id, sizeof s->cluster_id);
+    s->backlog_bytes_max = o->backlog_bytes_max;
     s->cache_bytes = o->cache_bytes;
     s->flush_interval_ms = o->flush_interval_ms;
     s->reads_ahead = o->reads_ahead;

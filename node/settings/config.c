@@ -166,7 +166,8 @@ static const struct config_setting settings[] = {
      "The maximum size of the replies that a client has not read yet. The node disconnects a client that exceeds it."},
     {"max_queue_bytes", GROUP_LIMITS, SETTING_BYTES, false, FIELD(max_queue_bytes), 1 * MIB, 64 * GIB, "256m",
      "The maximum total size of the commands that wait for the cluster on this node. Further commands fail with "
-     "OVERLOADED. It must be at least max_request_bytes."},
+     "OVERLOADED. It must be at least max_request_bytes. Beyond 64 MiB, the node uses at most an eighth of its "
+     "memory."},
 
     {"cache_bytes", GROUP_STORAGE, SETTING_BYTES, false, FIELD(cache_bytes), 1 * MIB, 4096 * GIB, "",
      "The maximum memory for the cache of the state file. The data set can be larger than the cache. With many TTLs, "
@@ -185,7 +186,7 @@ static const struct config_setting settings[] = {
     {"segment_bytes", GROUP_STORAGE, SETTING_BYTES, false, FIELD(segment_bytes), 64 * KIB, 4 * GIB, "64m",
      "The size of a segment file of the Raft log."},
     {"log_memory_bytes", GROUP_STORAGE, SETTING_BYTES, false, FIELD(log_memory_bytes), 1 * MIB, 64 * GIB, "64m",
-     "The memory for caching recent Raft log entries."},
+     "The memory for caching recent Raft log entries. The node uses at most a sixteenth of its memory for this cache."},
     {"log_keep_entries", GROUP_STORAGE, SETTING_COUNT64, false, FIELD(log_keep_entries), 0, UINT64_MAX / 2, "100000",
      "The number of entries before the last checkpoint that log compaction keeps, so that a follower can catch up "
      "without a snapshot. The lower of log_keep_entries and log_keep_bytes applies."},

@@ -57,7 +57,6 @@ struct config {
     size_t history_bytes;          /* 16M of changes for HISTORY */
     size_t history_value_bytes;    /* 16M of their values */
     size_t cache_bytes;            /* row cache */
-    bool cache_is_automatic;       /* cache_bytes follows from the available memory. */
     unsigned flush_interval_ms;    /* 10000 */
     size_t checkpoint_bytes;       /* 64M */
     size_t segment_bytes;          /* 64M log segment */

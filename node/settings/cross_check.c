@@ -156,7 +156,6 @@ static void size_cache(struct config *config)
 {
     uint64_t mib = memory_available() / CACHE_PART_OF_MEMORY >> 20;
     config->cache_bytes = (size_t)(mib > 0 ? mib : 1) << 20;
-    config->cache_is_automatic = true;
 }
 
 int config_cross_check(struct config *config, char error[CONFIG_ERROR_MAX])

@@ -5,7 +5,20 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
+
+#define SMALL_CACHE_BYTES (32u << 20) /* Unmerged rows may exceed a smaller cache, */
+#define SMALL_CACHE_TIMES 4           /* by up to this factor. */
+#define LOG_PART_OF_MEMORY 16
+#define LOG_PENDING_BYTES_MIN (16u << 20) /* More than three nodes have in flight. */
+#define QUEUE_PART_OF_MEMORY 8
+#define QUEUE_BYTES_MIN (64u << 20) /* The largest command fits. */
+
+static uint64_t most(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
 
 static uint64_t least(uint64_t a, uint64_t b)
 {
@@ -66,7 +79,28 @@ uint64_t memory_cgroup_limit(const char *root)
     return limit;
 }
 
+static uint64_t resource_limit(int resource)
+{
+    struct rlimit limit;
+    return getrlimit(resource, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY ? limit.rlim_cur : UINT64_MAX;
+}
+
 uint64_t memory_available(void)
 {
-    return least((uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE), memory_cgroup_limit(""));
+    uint64_t physical = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+    return least(least(physical, memory_cgroup_limit("")),
+                 least(resource_limit(RLIMIT_AS), resource_limit(RLIMIT_DATA)));
+}
+
+struct memory_limits memory_limits_of(const struct config *config, uint64_t memory_bytes)
+{
+    size_t unmerged = most(config->cache_bytes, least(SMALL_CACHE_TIMES * config->cache_bytes, SMALL_CACHE_BYTES));
+    size_t log = least(config->log_memory_bytes, memory_bytes / LOG_PART_OF_MEMORY);
+    return (struct memory_limits){
+        .unmerged_hard_bytes = unmerged,
+        .unmerged_soft_bytes = unmerged / 4 * 3,
+        .log_cache_bytes = log,
+        .log_pending_bytes = most(log, LOG_PENDING_BYTES_MIN),
+        .queue_bytes = least(config->max_queue_bytes, most(memory_bytes / QUEUE_PART_OF_MEMORY, QUEUE_BYTES_MIN)),
+    };
 }

@@ -45,6 +45,7 @@ struct rows {
     sqlite3_stmt *begin, *end;
     bool reading; /* SQLite's view stays the same from the first read until rows_end_reads(): that costs it locks. */
     struct trash trash;
+    size_t discarded_bytes;
     struct undo *undo; /* Borrowed; NULL: nobody wants to take changes back. */
     uint64_t view;     /* Of SQLite: how often it has changed. */
     uint64_t footprint_since;
@@ -140,6 +141,7 @@ static void replace_item(struct rows *r, struct item *old, struct item *it)
     if (item_frozen(r, old)) {
         struct trash one = {.items = old, .items_last = old};
         old->next = NULL;
+        r->discarded_bytes += item_bytes(old);
         trash_join(&r->trash, &one);
     } else {
         item_free(old);
@@ -607,8 +609,10 @@ void rows_clear_in(struct rows *r, enum space space)
             rows_unobserve(o);
     r->view++;
     r->bytes -= bytes;
-    for (size_t i = 0; i < HELD_N; i++)
+    for (size_t i = 0; i < HELD_N; i++) {
         r->held[i] -= held[i];
+        r->discarded_bytes += held[i];
+    }
 }
 
 void rows_walk_in(struct rows *r, enum space space, uint64_t from, bool (*each)(void *ctx, const struct row *row),
@@ -854,7 +858,14 @@ struct trash rows_take_trash(struct rows *r)
 {
     struct trash t = r->trash;
     r->trash = (struct trash){0};
+    if (r->frozen == 0)
+        r->discarded_bytes = 0;
     return t;
+}
+
+size_t rows_discarded_bytes(const struct rows *r)
+{
+    return r->discarded_bytes;
 }
 
 size_t rows_cache_bytes(const struct rows *r)

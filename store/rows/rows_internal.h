@@ -94,6 +94,8 @@ struct key_index_status rows_key_index_status(const struct rows *r);
 
 /* Evict clean rows while the cache is over its bound: a bounded bit of work. */
 void rows_trim(struct rows *r);
+/* Memory of unmerged rows that were cleared or replaced, and that cannot be freed until a flush has ended. */
+size_t rows_discarded_bytes(const struct rows *r);
 size_t rows_cache_bytes(const struct rows *r);
 size_t rows_dirty_bytes(const struct rows *r); /* Of all that SQLite does not have yet. */
 /* The part of those bytes that the running merge will release. */

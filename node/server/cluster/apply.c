@@ -8,6 +8,7 @@
 #include <string.h>
 
 #define EVENT_BYTES 16
+#define BUFFER_KEPT_BYTES (4u << 20) /* A larger buffer is freed after its entry. */
 
 /* ---- Events: those who wait here are told at once, and those who wait elsewhere by a frame ---- */
 
@@ -88,6 +89,10 @@ static void apply_batch(struct cluster *c, uint64_t index, uint64_t term, const 
         route_events(&c->requests, c->events, c->events_len);
     listeners_end(&c->listeners);
     c->requests.duplicates += became == STORE_DUPLICATE;
+    if (c->outcomes.cap > BUFFER_KEPT_BYTES)
+        outcome_buf_release(&c->outcomes);
+    if (c->listeners.feed.cap > BUFFER_KEPT_BYTES)
+        feed_release(&c->listeners.feed);
 }
 
 void apply_committed_entry(void *ctx, uint64_t index, uint64_t term, enum log_type type, const uint8_t *payload,

@@ -332,6 +332,8 @@ static void give_way(struct cluster *c)
 
 void cluster_apply(struct cluster *c)
 {
+    if (store_is_backlogged(c->store))
+        cluster_poll_store(c);
     replica_apply(c->replica);
 }
 
@@ -346,6 +348,7 @@ void cluster_flush(struct cluster *c)
     audience_tell(&c->listeners.audience, &c->listeners.pubsub, send_listens_to_all, c);
     replica_use_lease(c->replica, c->reads_by_lease && store_level(c->store) >= LEVEL_DATABASES);
     barriers_poll(&c->barriers); /* After audience_tell(): a barrier also confirms that the leader has the counts. */
+    c->requests.is_log_full = replica_log_is_full(c->replica);
     route_flush(&c->requests);
     replica_reads_flush(c->replica);
 }
@@ -416,6 +419,7 @@ void cluster_housekeep(struct cluster *c)
     promotion_tick(&c->promotion, &c->member_changes);
     compare_tick(&c->compare);
     give_way(c);
+    slow_disk_tick(c);
     lock_waiters_expire(&c->requests.lock_waiters, cluster_now_ms(c));
     key_waiters_expire(&c->listeners.key_waiters, cluster_now_ms(c));
 }
@@ -595,7 +599,8 @@ int cluster_open(struct cluster *c, const struct cluster_options *o, char error[
                                      on_snapshot_install,
                                      on_failed,
                                      on_expelled,
-                                     on_log};
+                                     on_log,
+                                     slow_disk_pauses_apply};
     rc = replica_open(&r, error, &c->replica);
     if (rc != 0)
         return exit_from_replica(rc);

@@ -73,6 +73,10 @@ struct cluster {
     struct marks marks;
     struct tokens tokens;
     uint64_t id, start;
+    struct {
+        uint64_t deadline_ms; /* To catch up; 0: the disk keeps up. */
+        uint64_t next_warning_ms;
+    } slow_disk;
     struct compare compare;
     bool damaged;
     bool diverged; /* Damaged because the state differs from the majority's. */

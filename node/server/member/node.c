@@ -29,8 +29,6 @@
 #define NODE_PULSE_MS_MAX 10000
 #define NODE_BUSY_MS 50     /* A turn of the loop that takes longer is told to the replica. */
 #define NODE_APPLY_US 10000 /* In one turn, twice that at most: what has come is heard in between. */
-#define NODE_DIRTY_CACHES 4 /* Writes are refused when what SQLite has yet to take is this many times the cache. */
-#define NODE_DIRTY_AUTOMATIC_CACHES 2 /* Four times the default cache would be all of the memory. */
 
 struct requests *node_requests(const struct node *n)
 {
@@ -510,12 +508,14 @@ static int open_cluster(struct node *n, const struct node_clients *clients, char
     struct replica_member members[CONFIG_MEMBERS_MAX];
     size_t n_members = list_members(n, members);
     warn_if_cache_exceeds_memory(&n->config);
+    const struct memory_limits limits = memory_limits_of(&n->config, memory_available());
     struct cluster_options o = {
         .io = n->io,
         .conns = clients->conns,
         .store = {.dir = n->config.data_dir,
                   .cluster_id = n->cluster_id,
                   .cache_bytes = n->config.cache_bytes,
+                  .backlog_bytes_max = limits.unmerged_hard_bytes,
                   .flush_interval_ms = n->config.flush_interval_ms,
                   .reads_ahead = true,
                   .checkpoint_bytes = n->config.checkpoint_bytes,
@@ -534,7 +534,8 @@ static int open_cluster(struct node *n, const struct node_clients *clients, char
                     .lease_ms = NODE_LEASE_MS,
                     .apply_us = NODE_APPLY_US,
                     .segment_bytes = n->config.segment_bytes,
-                    .log_memory_bytes = n->config.log_memory_bytes,
+                    .log_memory_bytes = limits.log_cache_bytes,
+                    .pending_bytes_max = limits.log_pending_bytes,
                     .reserve_bytes = n->config.disk_reserve_bytes,
                     .keep_entries = n->config.log_keep_entries,
                     .keep_bytes = n->config.log_keep_bytes,
@@ -543,13 +544,12 @@ static int open_cluster(struct node *n, const struct node_clients *clients, char
         .wants_vote = n->joined && n->join.wants_vote,
         .replaces = n->joined ? n->join.replaces : 0,
         .value_bytes_max = n->config.max_value_bytes,
-        .queue_bytes_max = n->config.max_queue_bytes,
+        .queue_bytes_max = limits.queue_bytes,
         .reads_by_lease = n->config.read_lease,
         .level_max = n->config.feature_level_max,
         .history_bytes = n->config.history_bytes,
         .history_value_bytes = n->config.history_value_bytes,
-        .dirty_bytes_max =
-            (n->config.cache_is_automatic ? NODE_DIRTY_AUTOMATIC_CACHES : NODE_DIRTY_CACHES) * n->config.cache_bytes,
+        .dirty_bytes_max = limits.unmerged_soft_bytes,
         .owner = {n, on_now, on_log, on_die, on_damaged, node_make_snapshot, node_check_snapshot},
     };
     memcpy(o.replica.cluster_id, n->cluster_id, sizeof o.replica.cluster_id);

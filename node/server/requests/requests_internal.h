@@ -164,6 +164,7 @@ struct requests {
     bool is_diverged; /* This node's state may be wrong (compare.h), so the node serves no data. */
     size_t bytes, bytes_max; /* Of commands waiting or in flight. */
     size_t dirty_bytes_max;
+    bool is_log_full;                       /* replica_log_is_full(), as of this turn of the loop. */
     uint64_t value_bytes_max;               /* Goes with every batch. */
     uint64_t waiting_writes, waiting_reads; /* Requests without an answer. */
     uint64_t waiting_own;                   /* The node's own commands on their way. */

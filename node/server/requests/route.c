@@ -184,7 +184,8 @@ static bool send_write(struct requests *q, struct batch *b)
 
 static bool must_go_slowly(const struct requests *q)
 {
-    return !replica_has_reserve(q->replica) && store_dirty_bytes(q->store) > REQUESTS_LOW_SPACE_DIRTY;
+    return q->is_log_full ||
+           (!replica_has_reserve(q->replica) && store_dirty_bytes(q->store) > REQUESTS_LOW_SPACE_DIRTY);
 }
 
 /* In the order of arrival. NULL: none for now. */

@@ -389,10 +389,8 @@ static void the_cache_is_sized_by_the_memory_unless_it_is_set(void **state)
     (void)state;
     load(&l, NULL, NULL, NULL);
     assert_int_equal(l.config.cache_bytes >> 20, memory_available() / 4 >> 20);
-    assert_true(l.config.cache_is_automatic);
     load(&l, NULL, NULL, FLAGS("--cache-bytes", "8m"));
     assert_int_equal(l.config.cache_bytes, 8 << 20);
-    assert_false(l.config.cache_is_automatic);
 }
 
 static void addresses_are_split(void **state)

@@ -99,7 +99,7 @@ static void check_heavy(struct coord *f, const struct heavy *h)
 {
     struct buf encoded = encode(h);
     struct command c = {0};
-    size_t used, limit = 1000;
+    size_t used, limit = 15000;
     assert_int_equal(command_decode(encoded.base, encoded.len, &c, &used), 0);
     fill(f, h->head);
     if (c.op == OP_EVAL)

@@ -51,28 +51,32 @@ static void open_node(char *flag, char *value)
     assert_int_equal(rc, STOPPED);
 }
 
-/* The automatic cache is a quarter of the memory, so four times its size would be all of the memory. */
-static void unsaved_writes_may_take_twice_the_automatic_cache(void **state)
+static void an_explicit_default_cache_behaves_like_the_default(void **state)
 {
+    char bytes[24];
     (void)state;
     open_node(NULL, NULL);
-    assert_true(options.store.cache_bytes > 0);
-    assert_int_equal(options.dirty_bytes_max, 2 * options.store.cache_bytes);
+    const struct cluster_options automatic = options;
+    assert_int_equal(options.store.backlog_bytes_max, options.store.cache_bytes);
+    snprintf(bytes, sizeof bytes, "%zu", options.store.cache_bytes);
+    open_node("--cache-bytes", bytes);
+    assert_int_equal(options.store.backlog_bytes_max, automatic.store.backlog_bytes_max);
+    assert_int_equal(options.dirty_bytes_max, automatic.dirty_bytes_max);
 }
 
-static void unsaved_writes_may_take_four_times_a_configured_cache(void **state)
+static void unsaved_writes_may_take_four_times_a_small_cache(void **state)
 {
     (void)state;
     open_node("--cache-bytes", "8m");
     assert_int_equal(options.store.cache_bytes, 8 << 20);
-    assert_int_equal(options.dirty_bytes_max, 32 << 20);
+    assert_int_equal(options.store.backlog_bytes_max, 32 << 20);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(unsaved_writes_may_take_twice_the_automatic_cache),
-        cmocka_unit_test(unsaved_writes_may_take_four_times_a_configured_cache),
+        cmocka_unit_test(an_explicit_default_cache_behaves_like_the_default),
+        cmocka_unit_test(unsaved_writes_may_take_four_times_a_small_cache),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

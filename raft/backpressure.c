@@ -1,0 +1,40 @@
+/* backpressure.c - bounds the entries that must stay in memory because they are not yet fsynced or not yet applied.
+ *
+ * The core limits the entries in flight by count, not by size, and takes no account of a follower's state machine. A
+ * follower at the limit therefore drops new entries, as a network may. A rejection would make the leader resend them at
+ * once, so the follower only reports that it is alive. The first message that it processes afterwards is rejected, and
+ * the leader resumes from the follower's last entry. */
+#include "raft/replica_internal.h"
+#include "raft/log/log_internal.h"
+
+static bool log_pins_more_than(struct log *l, size_t bytes)
+{
+    log_applied(l, l->applied);
+    return l->cache.bytes > bytes;
+}
+
+bool replica_log_is_full(struct replica *r)
+{
+    return r->pending_bytes_max != 0 && log_pins_more_than(r->log, r->pending_bytes_max);
+}
+
+/* Entries that are fsynced but not committed may need a further entry to commit. */
+static bool drains_by_itself(const struct replica *r)
+{
+    return log_durable(r->log) < log_last(r->log) || r->applied < raft_commit_index(&r->raft);
+}
+
+bool backpressure_drops(struct replica *r, uint64_t from, const struct raft_append_entries *m)
+{
+    size_t limit = r->pending_bytes_max + r->pending_bytes_max / 2; /* A follower that keeps up never reaches it. */
+    bool is_from_leader = from == r->leader && m->term == raft_current_term(&r->raft);
+    bool extends_log = m->prev_log_index + m->n_entries > log_last(r->log);
+    bool can_keep_alive = r->last_result.term == m->term;
+    if (limit == 0 || !is_from_leader || !extends_log || !drains_by_itself(r) || !log_pins_more_than(r->log, limit))
+        return false;
+    if (!can_keep_alive && m->n_entries == 0)
+        return false;
+    replica_hears_bytes(r, from, FRAME_APPEND);
+    replica_keep_alive(r);
+    return true;
+}
