@@ -5,13 +5,6 @@
  * once, so the follower only reports that it is alive. The first message that it processes afterwards is rejected, and
  * the leader resumes from the follower's last entry. */
 #include "raft/replica_internal.h"
-#include "raft/log/log_internal.h"
-
-static bool log_pins_more_than(struct log *l, size_t bytes)
-{
-    log_applied(l, l->applied);
-    return l->cache.bytes > bytes;
-}
 
 bool replica_log_is_full(struct replica *r)
 {

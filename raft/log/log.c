@@ -478,6 +478,13 @@ void log_applied(struct log *l, uint64_t index)
     evict(l);
 }
 
+bool log_pins_more_than(struct log *l, size_t bytes)
+{
+    assert(bytes >= l->options.memory_bytes);
+    evict(l);
+    return l->cache.bytes > bytes;
+}
+
 void log_cut(struct log *l, uint64_t index)
 {
     if (l->durable == 0)

@@ -145,6 +145,8 @@ const struct log_entry *log_get(const struct log *l, uint64_t index);
 int log_read(struct log *l, uint64_t index, struct log_entry *ret);
 /* Entries up to index have been applied: they may leave memory when memory_bytes is exceeded. */
 void log_applied(struct log *l, uint64_t index);
+/* Do the entries that are not yet both durable and applied take more memory than this? bytes >= memory_bytes. */
+bool log_pins_more_than(struct log *l, size_t bytes);
 /* Forget entries up to and including index (a checkpoint holds them): free or recycle whole segments. The node keeps
  * some for slow followers by passing a smaller index. */
 void log_cut(struct log *l, uint64_t index);
