@@ -73,6 +73,7 @@ struct recovery log_begin_recovery(struct log *l, char error[256])
     forget_entries(l);
     return (struct recovery){.io = l->io,
                              .options = &l->options,
+                             .watermark = &l->found,
                              .segments = &l->segments,
                              .terms = &l->terms,
                              .cache = &l->cache,

@@ -161,6 +161,15 @@ static int check_seam(struct recovery *v)
     return 0;
 }
 
+/* A repair reuses positions, so a copy from before a repair can be long enough and yet lack entries. */
+static bool contradicts_watermark(const struct recovery *v, const struct record *r)
+{
+    const struct watermark_state *w = v->watermark;
+    bool is_at_watermark =
+        r->segment == w->end.segment && v->end < w->end.offset && w->end.offset <= v->end + record_bytes(r->len);
+    return is_at_watermark && (r->index != w->last.index || r->term != w->last.term);
+}
+
 static int check_record(struct recovery *v, const struct record *r)
 {
     char what[160];
@@ -168,6 +177,8 @@ static int check_record(struct recovery *v, const struct record *r)
         snprintf(what, sizeof what, "found a record of unknown type %u; a newer version may have written it", r->type);
         return refuse(v, LOG_EVERSION, what);
     }
+    if (contradicts_watermark(v, r))
+        return refuse(v, LOG_ECORRUPT, "corrupt: another entry is in the place of the last fsynced entry");
     uint64_t base = v->header.base_index;
     uint64_t highest = v->last_index == 0 ? base + 1 : v->terms->last + 1;
     uint64_t term_before = r->index == base + 1 ? v->header.base_term : terms_at(v->terms, r->index - 1);

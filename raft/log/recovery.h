@@ -4,6 +4,7 @@
 #include "raft/log/cache.h"
 #include "raft/log/segments.h"
 #include "raft/log/terms.h"
+#include "raft/log/watermark.h"
 
 struct recovery_names {
     uint64_t *logs, *spares; /* Numbers, sorted. */
@@ -17,6 +18,7 @@ struct recovery_names {
 struct recovery {
     struct io *io;
     const struct log_options *options;
+    const struct watermark_state *watermark;
     struct segments *segments; /* To be filled. */
     struct terms *terms;
     struct cache *cache;

@@ -128,6 +128,20 @@ static void later_term_supersedes_the_loss(void **state)
     expect_open(f, 5, 0);
 }
 
+static void copy_from_before_a_repair_is_a_loss(void **state)
+{
+    struct fixture *f = *state;
+    uint8_t older[2 * SEGMENT_HEADER_BYTES];
+    memcpy(older, bytes_of(f, NEWEST), sizeof older);
+    flip_record(f, NEWEST, 1);
+    expect_open(f, 9, LAST);
+    append(f, 10, 10, TERM + 1);
+    stop(f, fakedisk_kill);
+    memcpy(bytes_of(f, NEWEST), older, sizeof older);
+    assert_int_equal(try_open(f), 0);
+    assert_int_equal(log_lost(f->log).term, TERM + 1);
+}
+
 static void truncation_is_no_loss(void **state)
 {
     struct fixture *f = *state;
@@ -253,6 +267,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(loss_lasts_until_the_entries_are_back, setup, teardown),
         cmocka_unit_test_setup_teardown(later_term_supersedes_the_loss, setup, teardown),
+        cmocka_unit_test_setup_teardown(copy_from_before_a_repair_is_a_loss, setup, teardown),
         cmocka_unit_test_setup_teardown(truncation_is_no_loss, setup, teardown),
         cmocka_unit_test_setup_teardown(damage_before_the_state_is_no_loss, setup, teardown),
         cmocka_unit_test_setup_teardown(lost_first_segment_is_no_compaction, setup, teardown),
