@@ -31,6 +31,19 @@ static void check_next(struct node *n)
     n->check_waits = false;
 }
 
+/* Raft continues after the entry that the sender announced, so the file must end with exactly that entry. */
+static bool is_as_announced(struct node *n, const struct snapshot_info *file)
+{
+    struct log_id announced = replica_snapshot_announced(n->cluster.replica);
+    if (file->applied == announced.index && file->applied_term == announced.term)
+        return true;
+    snprintf(n->work_error, sizeof n->work_error,
+             "the file is at index %llu of term %llu, but its sender announced index %llu of term %llu",
+             (unsigned long long)file->applied, (unsigned long long)file->applied_term,
+             (unsigned long long)announced.index, (unsigned long long)announced.term);
+    return false;
+}
+
 static void work_done(uv_work_t *work, int status)
 {
     struct node *n = work->data;
@@ -42,6 +55,8 @@ static void work_done(uv_work_t *work, int status)
         return;
     if (was == WORK_MAKING && n->work_rc == STORE_ECORRUPT)
         cluster_condemn(&n->cluster, n->work_error);
+    if (ok && was == WORK_CHECKING)
+        ok = is_as_announced(n, &made);
     if (!ok)
         log_error("cannot %s snapshot: %s", was == WORK_MAKING ? "create a" : "accept the received", n->work_error);
     check_next(n);
