@@ -15,6 +15,11 @@ bool replica_lacks_entries(const struct replica *r)
     return log_lost(r->log).term != 0;
 }
 
+const char *replica_log_damage(const struct replica *r)
+{
+    return log_damage(r->log)[0] != '\0' ? log_damage(r->log) : NULL;
+}
+
 bool lost_entries_forbid(const struct replica *r, const struct raft_message *m)
 {
     if (m->type == RAFT_TIMEOUT_NOW)

@@ -358,6 +358,22 @@ static void judge_other_clusters(struct report *r)
     }
 }
 
+static void judge_log(struct report *r, const struct report_node *node)
+{
+    char damage[256] = "";
+    fields_copy(node->info->bytes, "log_damage", damage, sizeof damage);
+    if (report_number(node, "log_incomplete") != 0) {
+        report_find(r, FINDING_WRONG, "%s has lost fsynced log entries, and votes only for a node that has them",
+                    node->name);
+        report_advise(r,
+                      "start all other nodes, so that a leader can repair %s; if no leader is elected, see "
+                      "docs/operating/runbook.md#the-log-is-corrupt",
+                      node->name);
+    } else if (damage[0] != '\0') {
+        report_find(r, FINDING_NOTE, "%s has repaired its log, so check its disk: %s", node->name, damage);
+    }
+}
+
 static void judge_dispute(struct report *r, const struct report_node *node)
 {
     int64_t by = report_number(node, "disputed_by");
@@ -499,6 +515,7 @@ static void judge_node(struct report *r, const struct report_node *node)
     }
     readiness_judge(r, node);
     judge_dispute(r, node);
+    judge_log(r, node);
     judge_healing(r, node);
     judge_healed(r, node);
     judge_lost_file(r, node);

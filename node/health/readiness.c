@@ -39,7 +39,7 @@ void readiness_judge(struct report *r, const struct report_node *node)
 {
     char why[READINESS_WHY_MAX];
     bool has_own_finding = node->healing != 0 || node->installing || report_number(node, "disputed_by") != 0 ||
-                           (!node->voter && node->wants_vote);
+                           report_number(node, "log_incomplete") != 0 || (!node->voter && node->wants_vote);
     if (!r->serves || has_own_finding || readiness_of(node->info->bytes, why))
         return;
     report_find(r, FINDING_WRONG, "%s is not ready: %s", node->name, why);

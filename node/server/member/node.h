@@ -113,6 +113,8 @@ struct node_status {
     bool diverged; /* compare_is_in_doubt() */
     /* It has none, and gets one from another node: so far, and what stands in the way ("": nothing). */
     struct apply_failure apply_failure;
+    bool log_incomplete;    /* replica_lacks_entries() */
+    const char *log_damage; /* replica_log_damage() */
     bool awaits_state;
     uint64_t awaits_from, awaits_bytes, awaits_of;
     char awaits_words[128];

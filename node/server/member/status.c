@@ -187,6 +187,8 @@ void node_status(const struct node *n, struct node_status *ret)
     fill_from_requests(&n->cluster.requests, ret);
     store_cluster_hex(n->cluster_id, ret->cluster_id);
     store_identity_hex(replica_identity(n->cluster.replica), ret->cluster_identity);
+    ret->log_incomplete = replica_lacks_entries(n->cluster.replica);
+    ret->log_damage = replica_log_damage(n->cluster.replica);
     ret->disputed_by = replica_disputed_by(n->cluster.replica);
     for (; ret->n_members < s.n_members && ret->n_members < NODE_MEMBERS_MAX; ret->n_members++)
         member_status(n, &s, ret->n_members, &ret->members[ret->n_members]);

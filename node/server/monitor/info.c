@@ -520,6 +520,10 @@ static void put_identity(struct facts *f)
     say(f, "cluster_id:%s", n->cluster_id);
     /** A random identifier of this cluster, as 16 hex digits. Empty below feature level 3. */
     say(f, "cluster_identity:%s", n->cluster_identity);
+    /** 1 while the Raft log lacks entries that this node had fsynced. The node does not campaign. */
+    say(f, "log_incomplete:%d", n->log_incomplete);
+    /** The corruption of the Raft log that this process found at startup, or empty. */
+    say(f, "log_damage:%s", n->log_damage != NULL ? n->log_damage : "");
     /** A peer that reports this data directory as lost or rolled back, or 0. A disputed node does not vote. */
     say(f, "disputed_by:%" PRIu64, n->disputed_by);
     /** 1 if other machines can connect without a password. */

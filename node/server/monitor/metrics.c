@@ -163,6 +163,10 @@ static void put_data(struct buf *text, const struct node_status *s)
             "Keys that were removed because their TTL expired or their session ended.", s->expired_total);
     gauge(text, "holdfast_states_split", "1 if the nodes' states differ and no majority agrees, otherwise 0.",
           s->split);
+    gauge(text, "holdfast_log_incomplete",
+          "1 while the Raft log lacks entries that this node had fsynced, otherwise 0.", s->log_incomplete);
+    gauge(text, "holdfast_log_damaged", "1 if this process found its Raft log corrupt at startup, otherwise 0.",
+          s->log_damage != NULL);
     gauge(text, "holdfast_healing", "1 while this node's state is corrupt or is being resynced, otherwise 0.",
           s->awaits_state || s->damaged);
     counter(text, "holdfast_healings_total",
@@ -471,6 +475,9 @@ bool metrics_ready(const struct node_status *s, bool draining, char why[METRICS_
     else if (apply_failure_blames_entry(&s->apply_failure))
         snprintf(why, METRICS_WHY_MAX, "not ready: this node has failed to apply log entry %" PRIu64,
                  atomic_load(&s->apply_failure.mark.index));
+    else if (s->log_incomplete)
+        snprintf(why, METRICS_WHY_MAX,
+                 "not ready: the Raft log has lost fsynced entries, which a leader must send again");
     else if (s->disputed_by != 0)
         snprintf(why, METRICS_WHY_MAX, "not ready: node %" PRIu64 " reports this data directory as lost or rolled back",
                  s->disputed_by);
