@@ -478,7 +478,10 @@ static int run_commands(struct store *s, const uint8_t *batch, size_t len, const
             cut_batch(s, h, 0, out);
             break;
         }
+        apply_mark_command(s->mark, i + 1, h->node, &s->command);
         uint64_t work = run_command(s, &f, used, &bytes);
+        if (out->failed || rows_failed(s->rows))
+            break; /* The store stops, and the mark names this command. */
         if (has_budget && (f.work.done > h->work_budget || bytes > bytes_max)) {
             cut_batch(s, h, work, out);
             break;

@@ -302,7 +302,7 @@ static enum ctl_exit apply(struct recovery *v)
                path_quote(v->rebuild.into).text);
     else if (!v->options->json)
         print_rebuilt(&v->rebuild);
-    if (v->rebuild.pauses)
+    if (v->rebuild.pauses && v->rebuild.jobs.queues + v->rebuild.jobs.schedules > 0)
         paused_advise(&v->paused);
     return CTL_OK;
 }
@@ -403,5 +403,6 @@ const struct ctl_command recover_command = {
         .is_offline = true,
         .exits = "0\tSuccess.\n"
                  "7\tThe new data directory could not be written.\n"
-                 "8\tA COPY is unusable, or the copies do not contain a recoverable state."}};
+                 "8\tA COPY is unusable, the copies do not contain a recoverable state, or a log entry "
+                 "cannot be applied."}};
 // clang-format on

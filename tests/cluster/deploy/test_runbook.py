@@ -8,7 +8,7 @@ import os
 import re
 import shutil
 
-from cluster import HOLDFASTD, TOP, expect, wait_for
+from cluster import BUILD, HOLDFASTD, TOP, expect, wait_for
 from hosts.machines import WORKSTATION
 from hosts.packaged_site import NUMBERS, PackagedSite
 from releases import release_build
@@ -197,11 +197,29 @@ def backups(site):
 
 
 def all_nodes(site):
+    site.holdfast("queue put mail x")
     backups(site)
     site.lose(*NUMBERS)
     site.machines[1].run("rmdir " + DATA)  # As on a machine where no node has run.
     advice_names(site, "All nodes are lost")
     site.follow("All nodes are lost")
+    expect(json.loads(site.holdfast("-o json queue list"))[0]["paused"], "the queue is not paused")
+    site.follow("Resume jobs after a recovery")
+    expect(not json.loads(site.holdfast("-o json queue list"))[0]["paused"], "the queue is still paused")
+
+
+def failed_entry(site):
+    shutil.copy(BUILD + "/buggy_holdfastd", site.shared + "/buggy.deb")
+    for machine in site.machines.values():
+        machine.run("dpkg -i /srv/buggy.deb; systemctl restart holdfast")
+    site.holdfast("--timeout 2 set bug:abort x", status=None)
+
+    def reported():
+        for machine in site.machines.values():
+            machine.run("systemctl start --no-block holdfast")
+        return re.search(r"crashed while applying log entry (\d+), command (\d+)", site.machines[1].run("holdfast status", status=None))
+
+    site.follow("A log entry cannot be applied", words={"4711:2": "%s:%s" % wait_for(reported, 30, "the status to name the entry").groups()})
 
 
 def new_addresses(site):
@@ -299,6 +317,14 @@ def test_secured_backups():
 
 def test_setup_lost_nodes():
     play(Setup, most_nodes)
+
+
+def test_setup_failed_entry():
+    play(Setup, failed_entry)
+
+
+def test_secured_failed_entry_slow():
+    play(Secured, failed_entry)
 
 
 def test_plain_upgrade():

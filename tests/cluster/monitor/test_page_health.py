@@ -175,6 +175,7 @@ def test_every_text_that_the_judge_reads_reaches_the_web_ui():
     source = pathlib.Path(__file__).resolve().parents[3] / "node"
     read = {field for path in source.glob("health/*.c") for field in re.findall(r'fields_copy\([^,]+, "(\w+)"', path.read_text())}
     passed = set(re.findall(r'"(\w+):', (source / "server/web/public_info.c").read_text()))
+    passed.add("failed_entry")  # It names a user, so the web UI reports only failed_entry_index.
     expect("role" in read and read <= passed, "public_info.c lacks %s", read - passed)
 
 
