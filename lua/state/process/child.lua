@@ -89,7 +89,7 @@ local function ask_gone(run)
       options[name] = value
     end
     options.timeout_ms = min(floor(run.ttl_ms / 8), ASK_MS_MAX)
-    run.asker = core.open(options) or nil
+    run.asker = core.open(options, true) or nil
   end
   if not run.asker then
     return false

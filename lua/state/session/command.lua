@@ -79,7 +79,7 @@ local function send_at_most_once(conn, words)
     options[name] = value
   end
   options.session_ttl_ms = 0
-  local handle, why = core.open(options)
+  local handle, why = core.open(options, true)
   if not handle then
     return false, why, "unavailable"
   end

@@ -69,7 +69,7 @@ local function open(conn)
   if conn.closed then
     raising.mistake("the client is closed; create a new client with state.connect")
   end
-  return core.open(conn.options)
+  return core.open(conn.options, conn.main.handle ~= nil)
 end
 
 --- Gives `conn.main` a handle. The handle connects at its first request.

@@ -11,7 +11,7 @@ from faults.network import run
 from members import wait_voters
 
 PORT, PEER_PORT = 7401, 7501
-LOCKER = """local lock = assert(state.lock('l')) print('locked')
+LOCKER = """local lock = assert(state.hold('l')) print('locked')
 for _ in io.lines() do assert(state.set('k', 1, { lock = lock })) print('held') end"""
 COROUTINES = """local loop = require('cqueues').new()
 local client = state.connect({ event_loop = 'cqueues' })

@@ -289,7 +289,8 @@ def test_many_states_share_one_bridge_and_leave_nothing():
             lua.expect_line(host, "closed")
             expect(len(bridges(host)) == 1 and not children(host), "bridges %s, children %s", bridges(host), children(host))
         expect(c.nodes[0].call("GET", "n") == b"%d" % STATES, "not every state has counted")
-        wait_for(lambda: not sessions(c) and int(c.nodes[0].info("clients")["connected_clients"]) == 1, 10,
+        n_left = 1 + len(hosts)  # The test's connection, and one per bridge that polls for the members.
+        wait_for(lambda: not sessions(c) and int(c.nodes[0].info("clients")["connected_clients"]) == n_left, 10,
                  "the abandoned states to give up their sessions and connections")
         for host in hosts:
             lua.finish(host)
