@@ -9,6 +9,7 @@ end
 
 local OK, EMPTY = { true, "OK" }, { true, "EMPTY" }
 local UNKNOWN, DOWN = { false, "no reply", "unknown" }, { false, "no leader", "unavailable" }
+local FULL, WRITABLE = { false, "MISCONF", "unavailable" }, { false, "NOTFOUND", "not_found" }
 
 -- `script` lists the expected requests in order: the start of each after "QUEUE ", and its results.
 -- -> a queue, the wire, and a function that checks that all requests were sent
@@ -16,7 +17,7 @@ local function scripted(script)
   local state, wire = fake.new()
   local step = { at = 1 }
   function wire.answer(...)
-    local request, expected = table.concat({ ... }, " "):sub(#"QUEUE " + 1), script[step.at] or "no request"
+    local request, expected = table.concat({ ... }, " "):gsub("^QUEUE ", ""), script[step.at] or "no request"
     check.equal(request:sub(1, #expected), expected, "request " .. (step.at + 1) / 2)
     local results = script[step.at + 1]
     step.at = step.at + 2
@@ -48,7 +49,7 @@ return {
     local messages = {}
     local _, wire = work({ "TAKE", DOWN, "TAKE", DOWN, "TAKE", EMPTY }, { on_error = function(text) table.insert(messages, text) end })
     check.equal({ wire.closed, wire.now_ms, messages }, { 0, 150, { "no leader", "no leader" } })
-    _, wire = work({ "TAKE", UNKNOWN, "TAKE", EMPTY })
+    _, wire = work({ "TAKE", UNKNOWN, "SESSION INFO", { false, "SESSIONEXPIRED", "session_expired" }, "TAKE", EMPTY })
     check.equal(wire.closed, 1)
   end },
 
@@ -70,6 +71,9 @@ return {
       "COMPLETE", UNKNOWN,
       "GET q a", DOWN,
       "GET q a", { true, job("a", "done") },
+      "SESSION INFO", { true, { "last-serial", 2 } },
+      "ONCE", { true, job("b") },
+      "RELEASE q b 5", OK,
       "TAKE", EMPTY,
     })
     check.equal({ counts.done, wire.closed }, { 1, 1 })
@@ -80,12 +84,31 @@ return {
     check.equal(work(script, { limit = 1 }).done, 1)
     script = { "TAKE", { true, job("a") }, "COMPLETE", UNKNOWN }
     for _ = 1, 4 do
-      for _, step in ipairs({ "GET", { true, job("a", "active") }, "COMPLETE", DOWN }) do
+      for _, step in ipairs({ "GET", { true, job("a", "active") }, "COMPLETE", DOWN, "RETRY", WRITABLE }) do
         table.insert(script, step)
       end
     end
     local counts, wire = work(script, { limit = 1 })
     check.equal({ counts.lost, wire.closed }, { 1, 1 })
+  end },
+
+  { "a completion is repeated for as long as the cluster rejects writes", function()
+    local script = { "TAKE", { true, job("a") }, "COMPLETE" }
+    for i = 1, 20 do
+      for _, step in ipairs(i == 1 and { FULL } or { FULL, "RETRY", FULL }) do
+        table.insert(script, step)
+      end
+      for _, step in ipairs({ "GET", { true, job("a", "active") }, "COMPLETE" }) do
+        table.insert(script, step)
+      end
+    end
+    table.insert(script, OK)
+    check.equal(work(script, { limit = 1 }).done, 1)
+  end },
+
+  { "a function that stops because job.alive got no reply does not complete its job", function()
+    local q = scripted({ "TAKE", { true, job("a") }, "GET", DOWN, "RETRY", DOWN, "RETRY", WRITABLE, "RELEASE q a 5", OK })
+    check.equal(q.work(function(taken) return taken.alive() and "finished" or nil end, { limit = 1 }).released, 1)
   end },
 
   { "after an unknown completion by hand, the session closes with its last job", function()
@@ -123,7 +146,7 @@ return {
     for name, reason in pairs({ fail = "no reason given", release = "job.release failed: no leader" }) do
       local script = { "TAKE", { true, job("a") }, name:upper(), DOWN }
       for _ = 1, 4 do
-        for _, step in ipairs({ "GET", { true, job("a", "active") }, name:upper(), DOWN }) do
+        for _, step in ipairs({ "GET", { true, job("a", "active") }, name:upper(), DOWN, "RETRY", WRITABLE }) do
           table.insert(script, step)
         end
       end

@@ -58,7 +58,7 @@ end
 ---@param reason string
 local function forbid_completion(attempt, reason)
   if not attempt.ended then
-    attempt.failure = reason
+    attempt.failure, attempt.n_unserved = reason, attempt.conn.n_unserved -- The outage does not excuse this failure.
   end
 end
 
