@@ -171,6 +171,23 @@ int store_wait_standing(struct store *s, uint64_t token, uint64_t session, enum 
 /* *ret_version is another one each time the session is renewed, 0 when there is none. Errors as store_apply(). */
 int store_session_version(struct store *s, uint64_t session, uint64_t *ret_version, uint64_t *ret_ttl_ms);
 
+/* The bytes of all keys and values, plus a fixed overhead for each row. The result is 0 until store_want_size() has been
+ * called, and a scan in the background has finished. Installing a snapshot repeats the scan. */
+uint64_t store_data_bytes(const struct store *s);
+void store_want_size(struct store *s);
+
+/* The latest times in which the cluster failed its clients, on the replicated clock. They are this node's observation,
+ * and affect only what store_due() proposes. */
+struct outage {
+    uint64_t end_ms, length_ms;
+};
+struct store_outages {
+    struct outage stall;      /* Nothing was committed. Sessions that hold jobs or workflows get that time back. */
+    struct outage disk_stall; /* The same on a full disk. All sessions get that time back. */
+    struct outage writes;     /* Nothing was committed, or writes were rejected. Attempts time out later. */
+};
+struct store_outages *store_outages(struct store *s);
+
 /* Deadlines, for the leader. The earliest clock at which something is due, UINT64_MAX when nothing is known to be. */
 uint64_t store_next_due_ms(const struct store *s);
 /* Appends commands that name what is due at clock_ms: up to max things of each kind (due.h), the most urgent kind first.

@@ -91,6 +91,9 @@ struct store {
     bool merge_is_awaited;              /* The running merge was asked for with store_checkpoint_soon(). */
     bool polled;
     uint64_t file_bytes;
+    bool wants_size;
+    uint64_t merged_bytes[SPACE_N]; /* rows_total.bytes as it was at `merged`. */
+    struct store_outages outages;
 
     uint64_t ahead_ms;   /* The furthest guess of the clock a leader made. */
     int64_t due_read_ms; /* SQLite's due keys are, or are being, read up to here; behind the horizon: to be read. */
@@ -107,6 +110,10 @@ struct store {
     bool bad_entry; /* What made it fail was an entry. */
     char error[SCHEMA_ERROR_BYTES];
 };
+
+/* store_size.c. Is the next merge to measure the data? */
+bool store_must_measure(const struct store *s);
+void store_note_merged_size(struct store *s, const struct merge *m);
 
 /* Take in what was read ahead, and read on. */
 void store_read_ahead(struct store *s, uint64_t now_ms);

@@ -190,6 +190,7 @@ static int load_file(struct store *s, char error[SCHEMA_ERROR_BYTES])
         return schema_explain(s->db, rc, "reading the meta table of the state file", error);
     s->merged = m.applied;
     s->merged_term = m.applied_term;
+    memset(s->merged_bytes, 0, sizeof s->merged_bytes);
     if (merger_is_settled(s->merger)) {
         s->durable = s->merged;
         s->durable_term = s->merged_term;

@@ -171,6 +171,7 @@ static void total_out(struct rows *r, const struct item *it)
     a->total.count--;
     a->total.expiring -= it->change.row.expire_ms != ROW_NO_EXPIRY;
     a->total.hash -= it->change.digest;
+    a->total.bytes -= (uint64_t)it->change.row.key_len + it->change.row.value_len;
 }
 
 static void total_in(struct rows *r, const struct item *it)
@@ -180,6 +181,7 @@ static void total_in(struct rows *r, const struct item *it)
     a->total.count++;
     a->total.expiring += it->change.row.expire_ms != ROW_NO_EXPIRY;
     a->total.hash += it->change.digest;
+    a->total.bytes += (uint64_t)it->change.row.key_len + it->change.row.value_len;
 }
 
 static void fail(struct rows *r, int rc)
@@ -653,6 +655,13 @@ int rows_error(struct rows *r)
 struct rows_total rows_total(const struct rows *r, enum space space)
 {
     return r->areas[space].total;
+}
+
+void rows_set_initial_bytes(struct rows *r, enum space space, uint64_t bytes)
+{
+    struct rows_total *total = &r->areas[space].total;
+    total->bytes += total->is_sized ? 0 : bytes;
+    total->is_sized = true;
 }
 
 uint64_t rows_state_hash(const struct rows *r)

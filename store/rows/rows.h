@@ -166,8 +166,13 @@ struct rows_total {
     uint64_t count;
     uint64_t expiring; /* of them with an expiry */
     uint64_t hash;     /* sum of row_digest() */
+    /* The bytes of keys and values. No file stores them, so until is_sized they count from 0 at startup, and wrap. */
+    uint64_t bytes;
+    bool is_sized;
 };
 struct rows_total rows_total(const struct rows *r, enum space space);
+/* Supplies the bytes that the space had at startup. Does nothing if the space is sized. */
+void rows_set_initial_bytes(struct rows *r, enum space space, uint64_t bytes);
 uint64_t rows_state_hash(const struct rows *r);   /* of all spaces */
 uint64_t rows_all_keys(const struct rows *r);     /* of all databases */
 uint64_t rows_all_expiring(const struct rows *r); /* in all spaces */
