@@ -64,6 +64,12 @@ bool replica_has_reserve(const struct replica *r)
     return true;
 }
 
+uint64_t replica_free_bytes(const struct replica *r)
+{
+    (void)r;
+    return UINT64_MAX;
+}
+
 bool replica_link_up(const struct replica *r, uint64_t peer)
 {
     (void)r;

@@ -132,17 +132,19 @@ void batch_fail(struct requests *q, struct batch *b, bool writes, enum request_f
 }
 
 /* Told at once, it would overtake the answers to what its connection has asked before. */
-void batch_refuse(struct batch *b, enum request_failure why)
+bool batch_refuse(struct batch *b, const struct shortage *shortage, enum request_failure why)
 {
+    uint32_t n_before = b->n_refused;
     for (uint32_t i = 0; i < b->n; i++) {
         struct waiter *w = &b->waiters[i];
         struct bytes command = batch_command(b, i);
-        if (w->own || w->refused || request_frees_space(command.base, command.len))
+        if (w->own || w->refused || (shortage != NULL && admission_allows(shortage, command)))
             continue;
         w->refused = true;
         w->refusal = why;
         b->n_refused++;
     }
+    return b->n_refused > n_before;
 }
 
 static bool outcomes_fit(uint32_t n, const uint8_t *outcomes, size_t len)
@@ -192,6 +194,11 @@ static void waiter_answer(struct requests *q, struct batch *b, struct waiter *w,
     }
     if (w->refused) {
         batch_fail_one(q, b, w, writes, w->refusal);
+        return;
+    }
+    if (outcome_is_refusal(outcome, len, REFUSAL_SCRIPT_NO_SPACE)) {
+        admission_is_short(q, &q->shortage); /* For the message. All nodes have the same data size. */
+        batch_fail_one(q, b, w, writes, REQUEST_NO_SPACE);
         return;
     }
     w->conn = NULL;
@@ -343,6 +350,8 @@ static int take_in(struct requests *q, struct batch **gather, bool writes, struc
     struct batch *b = *gather;
     assert(b != NULL && at >= 0 && (size_t)at < b->commands.len);
     size_t added = b->commands.len - (size_t)at;
+    /* An overload must not end the sessions of healthy clients. */
+    bool is_renewal = command_op_at(b->commands.base + at, added) == OP_SESSION_KEEPALIVE;
     int rc = 0;
     if (q->stopping)
         rc = REQUESTS_ESTOPPING;
@@ -352,9 +361,9 @@ static int take_in(struct requests *q, struct batch **gather, bool writes, struc
         rc = REQUESTS_EHEALING;
     else if (q->is_diverged)
         rc = REQUESTS_EDIVERGED;
-    else if (q->bytes + added > q->bytes_max)
+    else if (q->bytes + added > q->bytes_max + (is_renewal ? REQUESTS_RENEWAL_BYTES : 0))
         rc = REQUESTS_EOVERLOADED;
-    else if (writes && is_flooded(q))
+    else if (writes && !is_renewal && is_flooded(q))
         rc = REQUESTS_EFLOODED;
     else
         rc = add_waiter(q, b, c, at, deadline_ms);
@@ -373,27 +382,17 @@ static int take_in(struct requests *q, struct batch **gather, bool writes, struc
     return 0;
 }
 
-/* What stands in a frame (ONCE, GUARD, or one in the other) decides. */
-bool request_frees_space(const uint8_t *command, size_t len)
-{
-    for (int depth = 0; command != NULL && len > 0; depth++) {
-        enum command_op op = command_op_at(command, len);
-        if (!op_is(op, TRAIT_FRAME))
-            return op_is(op, TRAIT_READS | TRAIT_FREES_SPACE);
-        if (depth == 2)
-            return false;
-        command = command_first_arg(command, len, &len);
-    }
-    return false;
-}
-
 int requests_write(struct requests *q, struct conn *c, long at, uint64_t deadline_ms)
 {
     struct buf *buf = &q->gather_writes->commands;
-    if (!replica_has_reserve(q->replica) && replica_ready(q->replica) &&
-        !request_frees_space(buf->base + at, buf->len - (size_t)at)) {
-        buf->len = (size_t)at;
-        return REQUESTS_ENOSPC;
+    struct shortage shortage;
+    if (replica_ready(q->replica) && admission_is_short(q, &shortage)) {
+        if (!admission_allows(&shortage, bytes_at(buf->base + at, buf->len - (size_t)at))) {
+            q->shortage = shortage;
+            buf->len = (size_t)at;
+            return REQUESTS_ENOSPC;
+        }
+        admission_restrict(buf->base + at, buf->len - (size_t)at);
     }
     return take_in(q, &q->gather_writes, true, c, at, deadline_ms);
 }

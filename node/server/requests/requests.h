@@ -60,3 +60,9 @@ size_t requests_n_waiting(const struct requests *q);
 void requests_phases(struct requests *q, uint64_t begun_us, struct phases *ret);
 /* Now, for measuring; while a batch is answered it is the time at which that began. */
 uint64_t requests_now_us(const struct requests *q);
+
+/* The cause of the latest REQUESTS_ENOSPC or REQUEST_NO_SPACE. Both numbers are 0 if it was a full disk. */
+struct exceeded_quota {
+    uint64_t data_bytes, quota_bytes;
+};
+struct exceeded_quota requests_exceeded_quota(const struct requests *q);

@@ -2,6 +2,7 @@
  * route.c (who leads, and getting batches there), reads_send.c, reads_run.c and cluster.c (which joins them to raft and
  * store). Free of libuv, so that a simulated node runs the same code. */
 #pragma once
+#include "node/server/requests/admission.h"
 #include "node/server/requests/backlog.h"
 #include "node/server/requests/deferral.h"
 #include "node/server/requests/effort.h"
@@ -53,6 +54,7 @@ enum peer_kind {
     PEER_INDEX_WANTED = 61, /* u64 id, u64 the sender's term, or 0: a request for a read index (reads_send.c) */
     PEER_INDEX = 62,        /* u64 id, u64 the read index (0: refused), u64 the replicated clock */
 };
+/* From feature level 4, a struct shortage follows PEER_NO_SPACE: u64 admits_scripts, data_bytes and quota_bytes. */
 enum peer_refusal { PEER_NOT_LEADER = 1, PEER_NO_SPACE = 2 };
 
 #define REQUESTS_BATCH_BYTES (1u << 20) /* A gathering batch past this is closed and the next begun. */
@@ -77,12 +79,10 @@ enum peer_refusal { PEER_NOT_LEADER = 1, PEER_NO_SPACE = 2 };
 /* If a read index takes this long, more may be requested at once. Over a short link, larger batches are better. */
 #define REQUESTS_LONG_LINK_US 1000
 #define REQUESTS_INDEXES_IN_FLIGHT 32
-#define REQUESTS_LAGGING_MS 200 /* For so long, a follower that was behind a read index forwards its reads. */
-/* With little space on the disk, changes that SQLite has not taken yet are kept few: its journal holds each once
- * more. */
-#define REQUESTS_LOW_SPACE_DIRTY (1u << 20)
-#define REQUESTS_RETRY_MS 10        /* Before what a node refused is offered again; doubles each time, */
-#define REQUESTS_RETRY_MAX_MS 160   /* up to here. */
+#define REQUESTS_LAGGING_MS 200           /* For so long, a follower that was behind a read index forwards its reads. */
+#define REQUESTS_RENEWAL_BYTES (1u << 20) /* Renewals of sessions may exceed bytes_max by this much. */
+#define REQUESTS_RETRY_MS 10              /* Before what a node refused is offered again; doubles each time, */
+#define REQUESTS_RETRY_MAX_MS 160         /* up to here. */
 #define REQUESTS_SILENCE_US 1000000 /* Of a leader about what it was sent, before it is sent again; doubles likewise. */
 #define REQUESTS_FOREIGN_MAX 10000  /* Read batches of other nodes waiting here. */
 #define REQUESTS_TELL_US 1000       /* What a leader did for others in less it does not account for. */
@@ -165,6 +165,9 @@ struct requests {
     size_t bytes, bytes_max; /* Of commands waiting or in flight. */
     size_t dirty_bytes_max;
     bool is_log_full;                       /* replica_log_is_full(), as of this turn of the loop. */
+    uint64_t quota_bytes;                   /* 0: none. */
+    uint64_t lacks_space_since_ms;          /* Since when the state file has been waiting for space; 0: it is not. */
+    struct shortage shortage;               /* Why a write was last rejected for lack of space. */
     uint64_t value_bytes_max;               /* Goes with every batch. */
     uint64_t waiting_writes, waiting_reads; /* Requests without an answer. */
     uint64_t waiting_own;                   /* The node's own commands on their way. */
@@ -248,8 +251,6 @@ void requests_skipped(struct requests *q, uint64_t seq);
 /* Everything that was not sent is failed, and nothing new will be. */
 void requests_stop(struct requests *q);
 bool requests_idle(const struct requests *q);
-/* May this command go when the disk is full? */
-bool request_frees_space(const uint8_t *command, size_t len);
 /* The work limit for the next read, after reads that have done `work`. */
 uint64_t requests_read_limit(const struct requests *q, uint64_t work);
 /* Replies to a read, or makes it wait for its key. Consumes a reference to conn. */
@@ -270,8 +271,9 @@ struct batch *batch_list_pop(struct batch_list *l);
 void batch_list_push(struct batch_list *l, struct batch *b);
 void batch_list_prepend(struct batch_list *l, struct batch_list *front);
 void batch_fail(struct requests *q, struct batch *b, bool writes, enum request_failure why);
-/* A leader has no space for those of its commands that need some; the others go again. */
-void batch_refuse(struct batch *b, enum request_failure why);
+/* Rejects the commands that the shortage does not allow, or all if it is NULL. The others are sent again. Returns
+ * whether there were any to reject. */
+bool batch_refuse(struct batch *b, const struct shortage *shortage, enum request_failure why);
 void batch_free(struct requests *q, struct batch *b);
 /* Give the next n waiters of a read or write batch their outcomes. False when the outcomes do not fit; nobody was
  * answered then. */

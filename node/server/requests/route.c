@@ -13,6 +13,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define REFUSAL_FRAME_BYTES 24
+#define SHORTAGE_FRAME_BYTES 48
+
 static void find_route(struct requests *q)
 {
     uint64_t leader = replica_leader(q->replica);
@@ -101,13 +104,20 @@ static void break_silence(struct requests *q)
 
 /* ---- Into the log ---- */
 
-static void refuse(struct requests *q, const struct batch_header *h, enum peer_refusal why)
+/* shortage: NULL if this node cannot propose now. */
+static void refuse(struct requests *q, const struct batch_header *h, const struct shortage *shortage)
 {
-    uint8_t head[24];
+    uint8_t head[SHORTAGE_FRAME_BYTES];
+    bool explains = shortage != NULL && store_level(q->store) >= LEVEL_FOURTH;
     little_put_u64(head, h->start);
     little_put_u64(head + 8, h->seq);
-    little_put_u64(head + 16, why);
-    replica_send(q->replica, h->node, PEER_REFUSED, head, sizeof head, NULL, 0);
+    little_put_u64(head + 16, shortage != NULL ? PEER_NO_SPACE : PEER_NOT_LEADER);
+    if (explains) {
+        little_put_u64(head + 24, shortage->admits_scripts);
+        little_put_u64(head + 32, shortage->quota.data_bytes);
+        little_put_u64(head + 40, shortage->quota.quota_bytes);
+    }
+    replica_send(q->replica, h->node, PEER_REFUSED, head, explains ? sizeof head : REFUSAL_FRAME_BYTES, NULL, 0);
 }
 
 /* The forwarded batches that were collected, and behind them `own`, if there is one. Proposed one by one, the first would start a
@@ -126,7 +136,7 @@ static bool propose(struct requests *q, struct blob *own)
     }
     for (size_t i = 0; i < others; i++) {
         if (!done && batch_header_decode(q->proposals[i]->bytes, q->proposals[i]->len, &h) == 0)
-            refuse(q, &h, PEER_NOT_LEADER);
+            refuse(q, &h, NULL);
         blob_unref(q->proposals[i]);
     }
     q->n_proposals = 0;
@@ -182,12 +192,6 @@ static bool send_write(struct requests *q, struct batch *b)
     return true;
 }
 
-static bool must_go_slowly(const struct requests *q)
-{
-    return q->is_log_full ||
-           (!replica_has_reserve(q->replica) && store_dirty_bytes(q->store) > REQUESTS_LOW_SPACE_DIRTY);
-}
-
 /* In the order of arrival. NULL: none for now. */
 static struct batch *next_batch(struct requests *q)
 {
@@ -203,7 +207,7 @@ static struct batch *next_batch(struct requests *q)
 
 static void flush_writes(struct requests *q)
 {
-    if (q->route == ROUTE_SELF && must_go_slowly(q))
+    if (q->route == ROUTE_SELF && admission_must_pause(q))
         return; /* Looked at again every turn. */
     for (struct batch *b = q->flying_writes.first; b != NULL; b = b->next)
         if (b->epoch != q->epoch && !send_write(q, b))
@@ -248,38 +252,50 @@ void route_flush(struct requests *q)
 
 /* ---- Frames from peers ---- */
 
-/* Every command whole, none left over; and whether all of them go when the disk is full. */
-static bool batch_sound(const uint8_t *batch, size_t len, uint32_t n, bool *ret_frees)
+/* Every command whole, none left over. */
+static bool batch_sound(const uint8_t *batch, size_t len, uint32_t n)
 {
     size_t at = BATCH_HEADER_BYTES;
-    *ret_frees = true;
     for (uint32_t i = 0; i < n; i++) {
         size_t span = at < len ? command_span(batch + at, len - at) : 0;
         if (span == 0)
             return false;
-        *ret_frees = *ret_frees && request_frees_space(batch + at, span);
         at += span;
     }
     return at == len;
 }
 
+/* False: the shortage does not allow one of the batch's commands. */
+static bool restrict_batch(const struct shortage *shortage, struct blob *batch)
+{
+    for (size_t at = BATCH_HEADER_BYTES, span; at < batch->len; at += span) {
+        span = command_span(batch->bytes + at, batch->len - at);
+        if (!admission_allows(shortage, bytes_at(batch->bytes + at, span)))
+            return false;
+        admission_restrict(batch->bytes + at, span);
+    }
+    return true;
+}
+
 static void forwarded(struct requests *q, uint64_t from, const uint8_t *payload, size_t len)
 {
     struct batch_header h;
-    bool frees;
+    struct shortage shortage;
     if (len > LOG_ENTRY_BYTES_MAX || batch_header_decode(payload, len, &h) != 0 || h.node != from || h.seq == 0 ||
-        !batch_sound(payload, len, h.n, &frees)) {
+        !batch_sound(payload, len, h.n)) {
         q->log(q->ctx, 1, "dropped a malformed batch from a peer");
         return;
     }
     bool ready = replica_ready(q->replica) && requests_may_serve(q);
-    if (ready && !frees && !replica_has_reserve(q->replica)) {
-        refuse(q, &h, PEER_NO_SPACE);
+    struct blob *blob = ready ? blob_copy(payload, len) : NULL;
+    if (blob != NULL && admission_is_short(q, &shortage) && !restrict_batch(&shortage, blob)) {
+        blob_unref(blob);
+        refuse(q, &h, &shortage);
         return;
     }
-    struct blob *blob = ready && !must_go_slowly(q) ? blob_copy(payload, len) : NULL;
-    if (blob == NULL) {
-        refuse(q, &h, PEER_NOT_LEADER);
+    if (blob == NULL || admission_must_pause(q)) {
+        blob_unref(blob);
+        refuse(q, &h, NULL);
         return;
     }
     q->proposals[q->n_proposals++] = blob;
@@ -289,15 +305,28 @@ static void forwarded(struct requests *q, uint64_t from, const uint8_t *payload,
 
 /* Refused by a leader with a full disk: what needs space is blanked out of the batch, which goes again with the rest;
  * those behind it need its number anyway. One that was sent before may yet stand in a log: nobody can tell. */
+static void refused_for_space(struct requests *q, struct batch *b, const uint8_t *payload, size_t len)
+{
+    enum request_failure why = b->again ? REQUEST_UNKNOWN : REQUEST_NO_SPACE;
+    q->shortage = (struct shortage){0};
+    if (len == SHORTAGE_FRAME_BYTES)
+        q->shortage =
+            (struct shortage){little_u64(payload + 24) != 0, {little_u64(payload + 32), little_u64(payload + 40)}};
+    /* An older leader allows fewer commands, and would reject the same batch forever. */
+    if (!batch_refuse(b, &q->shortage, why) && len == REFUSAL_FRAME_BYTES)
+        batch_refuse(b, NULL, why);
+}
+
 static void refused(struct requests *q, uint64_t from, const uint8_t *payload, size_t len)
 {
-    if (len != 24 || little_u64(payload) != q->start || from != q->leader)
+    if ((len != REFUSAL_FRAME_BYTES && len != SHORTAGE_FRAME_BYTES) || little_u64(payload) != q->start ||
+        from != q->leader)
         return;
     uint64_t seq = little_u64(payload + 8);
     if (little_u64(payload + 16) == PEER_NO_SPACE)
         for (struct batch *b = q->flying_writes.first; b != NULL; b = b->next)
             if (b->seq == seq && b->maybe)
-                batch_refuse(b, b->again ? REQUEST_UNKNOWN : REQUEST_NO_SPACE);
+                refused_for_space(q, b, payload, len);
     route_retry_later(q);
 }
 
