@@ -18,6 +18,7 @@
 #define STORE_DUE_RETRY_STEP 1024 /* Named keys looked at in one call. */
 #define STORE_DUE_NOTE_STEP 8192  /* Due keys of a new window taken in by one poll. */
 #define STORE_DUE_STALE_STEP 64   /* Stale hints passed in one call, beside one for each key wanted. */
+#define GRACE_STEP_MS 100         /* Between two checks of a session that an outage keeps alive. */
 #define STORE_NO_MEMORY_FOR_DUE "out of memory for the expiration queue"
 
 enum due_kind store_due_kind(enum space space, struct bytes key)
@@ -151,19 +152,48 @@ static size_t weight_of(struct store *s, const struct row *row, size_t max)
     return weight + session_keys_weight(&f, (uint64_t)session, DUE_BYTES_A_ROW, max);
 }
 
+struct store_outages *store_outages(struct store *s)
+{
+    return &s->outages;
+}
+
+/* A session gets back the time that it could not be renewed in, but at most its TTL from the end of the outage. */
+static uint64_t expiry_after(const struct row *session, struct outage o)
+{
+    uint64_t shifted_ms = (uint64_t)session->expire_ms + o.length_ms,
+             renewed_ms = o.end_ms + (uint64_t)session->wall_ms;
+    return shifted_ms < renewed_ms ? shifted_ms : renewed_ms;
+}
+
+/* The time before which a session is not named, although it may have expired. */
+static uint64_t session_grace_ms(struct store *s, const struct due_row *due, uint64_t clock_ms)
+{
+    int64_t id;
+    const struct row *row = rows_get_in(s->rows, SPACE_SESSIONS, due->key, due->len);
+    if (row == NULL || !number_read_int(due->key, due->len, &id))
+        return 0;
+    uint64_t any_ms = expiry_after(row, s->outages.disk_stall), worker_ms = expiry_after(row, s->outages.stall);
+    struct outcome_buf unused = {0};
+    struct family f = store_family(s, &unused, s->clock_ms);
+    f.work.observer.progress = NULL; /* No command is running. */
+    return worker_ms > clock_ms && job_holds_count(&f, (uint64_t)id) > 0 ? worker_ms : any_ms;
+}
+
 /* Take one hint. If the row is due, it is now named and its weight is returned; its key is kept by the list of named
  * rows. Otherwise returns 0. */
 static size_t take_due(struct store *s, uint64_t clock_ms, size_t max, struct due_row *due, uint64_t *ret_version)
 {
     void *key = (void *)due->key;
+    bool has_grace = due->space == SPACE_SESSIONS && session_grace_ms(s, due, clock_ms) > clock_ms;
     const struct row *row = rows_get_in(s->rows, due->space, key, due->len);
     bool is_due = row != NULL && row_is_due(row, clock_ms);
-    if (is_due && named_push(s, due, store_plus_ms(clock_ms, STORE_DUE_RETRY_MS))) {
+    if (is_due && !has_grace && named_push(s, due, store_plus_ms(clock_ms, STORE_DUE_RETRY_MS))) {
         *ret_version = row->version;
         return weight_of(s, row, max);
     }
     if (row != NULL && row->expire_ms != ROW_NO_EXPIRY &&
-        due_note(s->due, due->space, key, due->len, row->expire_ms) != 0)
+        due_note(s->due, due->space, key, due->len,
+                 is_due && has_grace ? store_plus_ms(clock_ms, GRACE_STEP_MS) : row->expire_ms) != 0)
         store_fail(s, STORE_ENOMEM, STORE_NO_MEMORY_FOR_DUE);
     free(key);
     return 0;
@@ -203,7 +233,7 @@ static void due_names_add(struct due_names *d, const struct due_row *due, uint64
 
 /* Those of one space in one command. Returns how many commands that makes. Rows whose naming finds no memory are named
  * all the same, and so tried again. */
-static uint32_t due_names_encode(const struct due_names *d, enum space space, uint64_t databases, struct buf *ret)
+static uint32_t due_names_encode(const struct due_names *d, const struct store *s, enum space space, struct buf *ret)
 {
     static const enum command_op ops[SPACE_N] = {[SPACE_SESSIONS] = OP_SESSION_EXPIRED,
                                                  [SPACE_LOCKS] = OP_LOCK_DUE,
@@ -220,9 +250,11 @@ static uint32_t due_names_encode(const struct due_names *d, enum space space, ui
         if (space == SPACE_SESSIONS)
             d->args[n++] = (struct bytes){.base = name->version, .len = sizeof name->version};
     }
-    long at = n == 0 ? -1 : command_add(ret, keys ? OP_EXPIRED : ops[space], 0, NULL, 0, d->args, n);
+    const int64_t outage[] = {(int64_t)s->outages.writes.end_ms, (int64_t)s->outages.writes.length_ms};
+    uint8_t n_nums = space == SPACE_JOBS && store_level(s) >= LEVEL_FOURTH ? 2 : 0;
+    long at = n == 0 ? -1 : command_add(ret, keys ? OP_EXPIRED : ops[space], 0, outage, n_nums, d->args, n);
     if (at >= 0 && keys)
-        command_set_database(ret->base + at, database_of_space(databases, space));
+        command_set_database(ret->base + at, database_of_space(s->databases, space));
     return at >= 0;
 }
 
@@ -263,7 +295,7 @@ uint32_t store_due(struct store *s, uint64_t clock_ms, size_t max, struct buf *r
         due_names_fill(&names, s, kind, clock_ms, max);
         s->kinds_named |= (unsigned)(names.n > 0) << kind;
         for (size_t i = 0; i < SPACE_N && names.n > 0; i++)
-            commands += due_names_encode(&names, (enum space)i, s->databases, ret);
+            commands += due_names_encode(&names, s, (enum space)i, ret);
     }
     due_names_release(&names);
     return commands;

@@ -466,6 +466,17 @@ void job_queue_move(struct job_queue *q, struct job *job, enum job_state state, 
     change_state(q, job, job->state, state, at_ms);
 }
 
+void job_queue_postpone(struct job_queue *q, struct job *job, int64_t at_ms)
+{
+    struct job_key key;
+    struct btree *live = tree(q, TREE_LIVE);
+    btree_delete(live, state_key(JOB_ACTIVE, (struct job_cursor){job->at_ms, job->sequence}, &key));
+    job->at_ms = at_ms;
+    btree_put(live, state_key(JOB_ACTIVE, (struct job_cursor){at_ms, job->sequence}, &key), job_name_bytes(&job->id),
+              NULL);
+    store_job(q, job);
+}
+
 void job_queue_requeue(struct job_queue *q, struct job *job, int64_t delay_ms)
 {
     job_queue_move(q, job, delay_ms > 0 ? JOB_DELAYED : JOB_WAITING, jobs_after_ms(q->f, delay_ms));

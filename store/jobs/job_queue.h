@@ -151,6 +151,8 @@ void job_queue_add(struct job_queue *q, struct job *job, struct bytes payload);
 /* Changes the state of a job as it was found, and stores it with its other fields. `session` and `token` must be new
  * for ACTIVE, and otherwise unchanged. */
 void job_queue_move(struct job_queue *q, struct job *job, enum job_state state, int64_t at_ms);
+/* Gives an active job a later deadline. */
+void job_queue_postpone(struct job_queue *q, struct job *job, int64_t at_ms);
 /* Moves it to DELAYED, or to WAITING if the delay is 0. */
 void job_queue_requeue(struct job_queue *q, struct job *job, int64_t delay_ms);
 /* Moves it to a finished state. */

@@ -156,12 +156,21 @@ void queue_worker_lost(struct family *f, struct bytes name, struct bytes id)
     job_queue_close(&q);
 }
 
+static void time_out(struct job_queue *q, struct job *job)
+{
+    int64_t later_ms = jobs_deadline_after_outage(q->f, job->started_ms);
+    if (later_ms != 0)
+        job_queue_postpone(q, job, later_ms);
+    else
+        fail_attempt(q, job, bytes_of_text("the attempt exceeded its timeout"), backoff_ms(q, job));
+}
+
 static void expire(struct job_queue *q, struct job *job)
 {
     if (job->state == JOB_DELAYED)
         job_queue_move(q, job, JOB_WAITING, job->at_ms);
     else if (job->state == JOB_ACTIVE)
-        fail_attempt(q, job, bytes_of_text("the attempt exceeded its timeout"), backoff_ms(q, job));
+        time_out(q, job);
     else
         job_queue_remove(q, job);
 }

@@ -63,6 +63,7 @@ static void apply_batch(struct cluster *c, uint64_t index, uint64_t term, const 
                      "cannot decode a committed log entry: the entry is corrupt, or a newer version wrote it");
         return;
     }
+    outages_before_entry(c, term, h.clock_ms);
     listeners_begin(&c->listeners);
     uint64_t begun_us = cluster_now_us(c);
     trace_committed(&c->requests, index, begun_us);

@@ -86,6 +86,8 @@ struct cluster {
 
     struct clock clock;
     uint64_t clock_told_ms; /* When this node, leading, last told the others. */
+    /* outages.c: the term of the last batch, the clock at the last sample, and how long writes had been paused. */
+    uint64_t stamp_term, sampled_ms, paused_ms;
     struct unix_time unix_time;
     bool was_ready;
     uint64_t own_index;      /* The last entry of the leader's own: the next waits until it is applied. */

@@ -33,3 +33,7 @@ bool proposals_set_time(struct cluster *c, int64_t offset_ms);
 /* slow_disk.c */
 bool slow_disk_pauses_apply(void *ctx);
 void slow_disk_tick(struct cluster *c);
+
+/* outages.c. To be called before each batch is applied, and before the leader proposes expiries. */
+void outages_before_entry(struct cluster *c, uint64_t term, uint64_t stamp_ms);
+void outages_sample(struct cluster *c, uint64_t clock_ms);

@@ -61,6 +61,7 @@ static void propose_tick(struct cluster *c)
 void cluster_expire(struct cluster *c)
 {
     uint64_t clock = cluster_clock_ms(c);
+    outages_sample(c, clock);
     if (is_serving(c) && store_next_due_ms(c->store) <= clock)
         propose_due(c, clock);
     else if (may_propose_own(c) && store_has_deadlines(c->store) && clock >= store_clock_ms(c->store) + CLUSTER_TICK_MS)
