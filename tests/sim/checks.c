@@ -296,9 +296,18 @@ static void check_leases(uint64_t applied, uint64_t term)
                  (unsigned long long)applied);
 }
 
+static void check_backlog(const struct store *s)
+{
+    if (profile.backlog_bytes != 0 && node_of(s) < n_nodes && store_dirty_bytes(s) > profile.backlog_bytes &&
+        !nodes[node_of(s)].cluster.damaged)
+        fail("n%d applies an entry with %zu bytes of unmerged rows (limit: %zu)", node_of(s) + 1, store_dirty_bytes(s),
+             profile.backlog_bytes);
+}
+
 int __wrap_store_apply(struct store *s, uint64_t index, uint64_t term, const uint8_t *batch, size_t len,
                        struct outcome_buf *ret_outcomes, enum store_applied *ret)
 {
+    check_backlog(s);
     check_leases(index, term);
     int i = node_of(s), rc = __real_store_apply(s, index, term, batch, len, ret_outcomes, ret);
     const struct listeners *l = &nodes[i].cluster.listeners;

@@ -4,6 +4,7 @@
 
 #define UPGRADES_PERCENT 15
 #define FLUSHES_LAST_PERCENT 30
+#define TIGHT_MEMORY_PERCENT 25
 #define READS_AHEAD_PERCENT 40
 #define APPLIES_SINGLY_PERCENT 30
 #define TURNS_LAST_PERCENT 20
@@ -76,6 +77,7 @@ void profile_begin(bool operators)
         .turns_last = percent(CHANCE_TURNS, TURNS_LAST_PERCENT),
         .turns_gather = percent(CHANCE_GATHER, TURNS_GATHER_PERCENT),
         .reads_ahead = percent(CHANCE_AHEAD, READS_AHEAD_PERCENT),
+        .backlog_bytes = percent(CHANCE_MEMORY, TIGHT_MEMORY_PERCENT) ? between(CHANCE_MEMORY, 1 << 12, 1 << 15) : 0,
         .flushes_last = percent(CHANCE_FLUSHES, FLUSHES_LAST_PERCENT),
         .database = percent(CHANCE_DATABASES, OTHER_DATABASE_PERCENT)
                         ? (unsigned)between(CHANCE_DATABASES, 1, DATABASE_MAX)

@@ -27,23 +27,24 @@ struct profile {
     bool turns_last;                       /* Pauses may be in the middle of one: nodes.h. */
     bool turns_gather;                     /* One takes in several frames and requests, as on a busy machine. */
     bool reads_ahead;                      /* Rows come into memory before anybody asks for them. */
-    bool flushes_last;                     /* Entries are applied while rows are flushed. */
-    unsigned database;                     /* That the clients' keys are in. */
-    bool upgrades;                         /* Nodes start with state files of earlier versions. */
-    bool operators;                        /* The members change: operators.h. */
-    bool disks_lost;                       /* Disks are lost then, or come back as they were. */
-    unsigned changes_troubled_percent;     /* Acts that are rather trouble for those that follow. */
-    bool crowd;                            /* All clients queue for one lock, or all use lists. Set by the run. */
-    bool revoke;                           /* Users are revoked while they wait. Set by the run. */
-    bool types;                            /* All clients use sets, sorted sets or streams. Set by the run. */
-    bool jobs;                             /* All clients use queues, workflows or schedules. Set by the run. */
-    bool anything;                         /* Clients ask for all there is. Set by the run. */
-    bool pages_lost;                       /* Pages of state files turn into zeros. Set by the run. */
-    bool logs_lost;                        /* Logs lose fsynced entries. Set by the run. */
-    bool scenarios;                        /* They replace the schedule of faults. Set by scenarios_draw(). */
-    const struct workload *workload;       /* Of all clients; NULL: they are drawn. Set by the run. */
-    size_t voters_min;                     /* Operators leave so many, */
-    uint64_t operators_us;                 /* and think no longer than that between acts. */
+    size_t backlog_bytes; /* Of unmerged rows, at which a node stops applying. 0: its memory has no limits. */
+    bool flushes_last;    /* Entries are applied while rows are flushed. */
+    unsigned database;    /* That the clients' keys are in. */
+    bool upgrades;        /* Nodes start with state files of earlier versions. */
+    bool operators;       /* The members change: operators.h. */
+    bool disks_lost;      /* Disks are lost then, or come back as they were. */
+    unsigned changes_troubled_percent; /* Acts that are rather trouble for those that follow. */
+    bool crowd;                        /* All clients queue for one lock, or all use lists. Set by the run. */
+    bool revoke;                       /* Users are revoked while they wait. Set by the run. */
+    bool types;                        /* All clients use sets, sorted sets or streams. Set by the run. */
+    bool jobs;                         /* All clients use queues, workflows or schedules. Set by the run. */
+    bool anything;                     /* Clients ask for all there is. Set by the run. */
+    bool pages_lost;                   /* Pages of state files turn into zeros. Set by the run. */
+    bool logs_lost;                    /* Logs lose fsynced entries. Set by the run. */
+    bool scenarios;                    /* They replace the schedule of faults. Set by scenarios_draw(). */
+    const struct workload *workload;   /* Of all clients; NULL: they are drawn. Set by the run. */
+    size_t voters_min;                 /* Operators leave so many, */
+    uint64_t operators_us;             /* and think no longer than that between acts. */
 };
 extern struct profile profile;
 /* operators: in every run, not only in some. */

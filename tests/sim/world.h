@@ -31,6 +31,7 @@ enum stream {
     CHANCE_WALL,
     CHANCE_SCENARIOS,
     CHANCE_LOGS,
+    CHANCE_MEMORY,
     CHANCE_STREAMS
 };
 uint64_t chance(enum stream s);
