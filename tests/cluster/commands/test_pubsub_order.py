@@ -1,6 +1,7 @@
 """Subscriptions, logins and new watches are ordered with acknowledged writes, also on a follower that lags."""
 from cluster import Cluster, Node, expect, wait_for
 from faults.switch import SwitchedCluster
+from releases import release_prefix
 from short_log import SMALL, cut_log
 from wire import ReplyError, Wire, encode
 
@@ -52,6 +53,20 @@ def test_order_holds_without_a_read_index() -> None:
     with SwitchedCluster(feature_level_max=2) as c:
         leader, follower = slow_follower(c)
         check_rounds(follower, leader, 1, is_current=False)
+
+
+def test_order_holds_under_a_leader_of_an_older_release() -> None:
+    for version in ("0.2", "0.3"):
+        prefix = release_prefix(version)
+        c = Cluster()
+        for node in c.nodes:
+            node.prefix = prefix
+        with c:
+            follower = c.followers()[0]
+            follower.kill()
+            follower.prefix = []
+            follower.start()
+            check_rounds(follower, c.wait_ready(), 5, is_current=False)
 
 
 def test_other_commands_see_acknowledged_writes() -> None:
