@@ -141,6 +141,7 @@ build = {
         "node/client/profile.c",
         "node/client/pulse.c",
         "node/client/leader_conn.c",
+        "node/client/successor.c",
         "node/resp/digits.c",
         "node/resp/value.c",
         "node/resp/write.c",

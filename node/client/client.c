@@ -208,6 +208,7 @@ struct call {
     unsigned wait_ms;            /* How long the server may take on purpose. */
     bool is_once;                /* A write that may be sent again. */
     bool maybe;                  /* It may have been done. */
+    bool is_logged_out;          /* The last error reply was NOAUTH. */
     int n_strangers;             /* Nodes in a row that do not speak RESP. */
     size_t n;                    /* Requests in c->out. */
     struct resp_value **replies; /* n of them; NULL where none has come. */
@@ -295,6 +296,7 @@ static enum attempt judge(const struct resp_value *reply, struct call *call)
     static const char *const denied[] = {"NOAUTH", "WRONGPASS", "NOPERM", NULL};
     if (reply->type != RESP_ERROR)
         return ATTEMPT_DONE;
+    call->is_logged_out = leader_conn_reply_is(reply, "NOAUTH");
     if (reply_is_one_of(reply, not_now))
         return ATTEMPT_LATER;
     if (call->is_write && call->maybe && leader_conn_reply_is(reply, "MISCONF"))
@@ -433,10 +435,8 @@ static enum attempt attempt(struct client *c, struct call *call)
         leader_conn_move_on(&c->leader_conn, true); /* Without `failed`, the next node would redirect to this one. */
         return ATTEMPT_NEXT;
     }
-    if (leader_conn_reply_is(call->replies[0], "NOAUTH") &&
-        client_group_reload_login(c->group, &c->leader_conn.login)) {
+    if (leader_conn_reply_is(call->replies[0], "NOAUTH") && leader_conn_renew_login(&c->leader_conn)) {
         record_error(call, RANK_REPLY, call->replies[0]->bytes);
-        channel_close(channel);
         return ATTEMPT_NEXT;
     }
     enum attempt verdict = judge_all(c, call);
@@ -775,6 +775,21 @@ static bool own_session_lives(struct client *c, int64_t deadline_ms)
     return lives;
 }
 
+/* When a waiter's password is removed, the session records NOAUTH as the outcome of its request, and returns that to
+ * every retry. If the same login can renew the session, the NOAUTH was such a record, and nothing was executed. */
+static bool wait_was_revoked(struct client *c, const struct call *call)
+{
+    if (!call->is_logged_out || call->wait_ms == 0)
+        return false;
+    char message[sizeof c->message];
+    struct client_login login = c->leader_conn.login;
+    memcpy(message, c->message, sizeof message);
+    bool is_valid = own_session_lives(c, call->deadline_ms) && client_login_equal(&login, &c->leader_conn.login);
+    memcpy(c->message, message, sizeof message);
+    explicit_bzero(&login, sizeof login);
+    return is_valid;
+}
+
 static int call_once(struct client *c, struct call *call, const struct client_request *request)
 {
     call->is_once = true;
@@ -783,6 +798,8 @@ static int call_once(struct client *c, struct call *call, const struct client_re
         int rc = c->session == 0 ? open_session(c, call->deadline_ms - call->wait_ms) : 0;
         call->deadline_ms += c->lookup_ms - lookup_ms;
         if (rc == 0)
+            rc = run_once(c, call, request);
+        if (rc != 0 && wait_was_revoked(c, call))
             rc = run_once(c, call, request);
         if (rc != 0 || !leader_conn_reply_is(call->replies[0], "SESSIONEXPIRED"))
             return rc;

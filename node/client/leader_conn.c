@@ -156,7 +156,17 @@ static bool has_new_credentials(struct leader_conn *s)
 {
     bool was_plain = s->certs.ca[0] == '\0', has_new_login = client_group_reload_login(s->group, &s->login);
     client_group_update(s->group, s);
+    s->has_old_login |= has_new_login;
     return has_new_login || (was_plain && s->certs.ca[0] != '\0');
+}
+
+bool leader_conn_renew_login(struct leader_conn *s)
+{
+    if (!has_new_credentials(s) && !s->has_old_login)
+        return false;
+    s->has_old_login = false;
+    channel_close(&s->channel);
+    return true;
 }
 
 int leader_conn_dial(struct leader_conn *s, int node, int64_t deadline_ms, struct channel *ret)
@@ -404,6 +414,7 @@ static int open_current(struct leader_conn *s, int64_t deadline_ms)
         int rc = leader_conn_dial(s, s->at, share_of(s, deadline_ms), &s->channel);
         if (rc != 0)
             return rc;
+        s->has_old_login = false;
         s->check_ms = 0;
     }
     return channel_now_ms() < s->check_ms ? 0 : follow_leader(s, deadline_ms);
@@ -425,7 +436,7 @@ int leader_conn_open(struct leader_conn *s, int64_t deadline_ms)
     client_group_update(s->group, s);
     choose_node(s);
     int rc = open_current(s, deadline_ms);
-    if (rc == CLIENT_EDENIED && has_new_credentials(s))
+    if (rc == CLIENT_EDENIED && leader_conn_renew_login(s))
         rc = open_current(s, deadline_ms);
     while (rc == 0 && !channel_is_open(&s->channel)) /* Each round moves to a later recovery. */
         rc = open_current(s, deadline_ms);

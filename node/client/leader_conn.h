@@ -17,9 +17,10 @@ struct leader_conn {
     struct node_list nodes;
     char members_cluster[LEADER_CONN_CLUSTER_MAX]; /* The cluster that the learned nodes must belong to. */
     struct client_login login;
-    bool is_poll;      /* Only asks for the members, so any node will do. */
-    bool knows_leader; /* The current node has reported a leader. */
-    char name[128];    /* For CLIENT SETNAME; "": none. */
+    bool has_old_login; /* `login` has changed since `channel` was authenticated. */
+    bool is_poll;       /* Only asks for the members, so any node will do. */
+    bool knows_leader;  /* The current node has reported a leader. */
+    char name[128];     /* For CLIENT SETNAME; "": none. */
     unsigned database;
     struct certs certs;
     struct channel channel;                /* To nodes[at], authenticated whenever it is open. */
@@ -51,6 +52,8 @@ void leader_conn_release(struct leader_conn *s);
 /* Another one with the same nodes and credentials, not open yet. It may use learned nodes. */
 void leader_conn_init_like(struct leader_conn *ret, const struct leader_conn *like);
 
+/* After NOAUTH on an open connection: closes it and returns true if the files now have other credentials. */
+bool leader_conn_renew_login(struct leader_conn *s);
 /* NULL: none. */
 const char *leader_conn_password(const struct leader_conn *s);
 /* One request of C strings and its reply, on a channel to that node. */

@@ -36,10 +36,9 @@ class Client:
         self.gives(f"(function() state.configure({{ timeout = 1 }}) return {expression} end)()", "unavailable")
 
 
-def wait_for_polls(node: Node, n_clients: int, *commands: str) -> None:
+def wait_for_polls(node: Node, n_clients: int) -> None:
     def count() -> int:
-        stats = node.info("commandstats")
-        return sum(int(stats.get("cmdstat_" + name, "calls=0").split(",")[0][6:]) for name in commands)
+        return int(node.info("commandstats").get("cmdstat_member|discover", "0").split(",")[0].removeprefix("calls="))
 
     before = count()
     wait_for(lambda: count() >= before + 3 * n_clients, 15, "three polls per client")
@@ -67,9 +66,9 @@ def test_clients_outlive_all_their_configured_nodes() -> None:
         worker = lua.start(c, "state.queue('lua').work(function() print('done') end)")
         shell_worker, watch, lock = (cli.begin(c, *line.split(), stdin=subprocess.PIPE, stderr=subprocess.DEVNULL, preexec_fn=die_with_parent)
                                      for line in ("queue work shell -- touch done", "watch watched", "lock l -- cat"))
-        wait_for_polls(first, 8, "member|discover")
+        wait_for_polls(first, 8)
         replace_all_but_first(c)
-        wait_for_polls(first, 8, "member|discover")
+        wait_for_polls(first, 8)
         first.kill()
         leader = c.wait_ready()
 
@@ -154,7 +153,8 @@ def test_files_are_read_again_and_broken_files_are_ignored() -> None:
         clients = [Client(c, HOLDFAST_NODES="", HOLDFAST_PROFILE=str(profile), **transport) for transport in ({}, BRIDGE)]
         install("second secret")
         restart()
-        all_write()
+        for client in clients:
+            client.reads()
 
         profile.write_text(f"nodes = {node.address()}\n", "ascii")
         password.write_text("second", "ascii")
@@ -176,3 +176,20 @@ def test_files_are_read_again_and_broken_files_are_ignored() -> None:
         all_write()
         for client in clients:
             lua.finish(client.process)
+
+
+def test_a_blocked_worker_survives_a_password_change() -> None:
+    with Cluster(1) as c:
+        node, password = c.nodes[0], Path(c.dir, "password")
+        password.write_text("old", "ascii")
+        node.call("ACL", "SETUSER", "worker", "on", ">old", "~*", "+@all")
+        worker = cli.begin(c, "queue", "work", "q", "--", "touch", "done", preexec_fn=die_with_parent,
+                           env=dict(HOLDFAST_USER="worker", HOLDFAST_PASSWORD_FILE=str(password)))
+        wait_for_polls(node, 1)
+        password.write_text("new", "ascii")
+        node.call("ACL", "SETUSER", "worker", "<old", ">new")
+        cli.holdfast(c, "queue", "put", "q", "payload")
+        wait_for(Path(c.dir, "done").exists, 20, "the job")
+        worker.terminate()
+        output = worker.communicate()[0]
+        expect(worker.returncode == 0, "the worker exited with %d: %s", worker.returncode, output)

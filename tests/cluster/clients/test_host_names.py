@@ -57,7 +57,9 @@ def expect_held(locker: subprocess.Popen[str]) -> None:
 def test_a_dead_name_server_keeps_nobody_out(dns: NameServer) -> None:
     dns.put_behind_dead_server(5)
     with NamedCluster(dns) as c:
-        expect_success(cli.begin(c, "status"), cli.begin(c, "check"), cli.begin(c, "backup", "backup.db"))
+        c.nodes[0].call("SET", "k", "v")
+        expect_success(cli.begin(c, "status"), cli.begin(c, "check"), cli.begin(c, "backup", "backup.db"),
+                       cli.begin(c, "import", f"redis://n1.test:{PORT}", "--dry-run"))
         dns.put_behind_dead_server(10)
         commands = [cli.begin(c, "set", "k", "v"), cli.begin(c, "lock", "--ttl", 5, "m", "--", "sleep", 3), lua.start(c, COROUTINES),
                     lua.start(c, LOCKER, HOLDFAST_TRANSPORT="bridge", HOLDFAST_PROGRAM=HOLDFAST)]
