@@ -62,6 +62,8 @@ static void receive_small(struct replica *r, uint64_t from, uint8_t kind, const 
         send_again(r, from);
     if (!guarded(r, &m))
         feed(r, &m, NULL);
+    if (m.type == RAFT_APPEND_ENTRIES_RESULT)
+        send_resume(r, from);
 }
 
 /* One piece of a message: entries[first .. end) of the frame. The core frees `batch` of the entries when it took none

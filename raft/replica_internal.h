@@ -58,6 +58,9 @@ struct sent {
     uint64_t term; /* In which we led then. */
     uint64_t first, next;
     uint64_t bytes, ms;
+    uint64_t acked_bytes;      /* At least so many of `bytes` have been acknowledged, */
+    uint64_t mark, mark_bytes; /* and so many will be when the follower has this index. */
+    bool is_cut;               /* The entries from `next` were held back, although the core counts them as sent. */
 };
 
 struct replica {
@@ -84,6 +87,7 @@ struct replica {
     struct raft_append_entries_result last_result; /* The last one sent to a leader. */
     uint64_t apply_us, apply_left_us;              /* A turn of the loop may take for it; of this one. */
     size_t pending_bytes_max;
+    bool drops_entries;    /* backpressure.c */
     uint64_t heard_commit; /* The highest commit index that a leader has told of: our log may not reach so far. */
     bool opened;           /* The first timer ran: callbacks are allowed. */
     bool failed;
@@ -231,6 +235,8 @@ void send_message(struct replica *r, const struct raft_message *m);
 void send_append(struct replica *r, uint64_t to, const struct raft_append_entries *m);
 /* Sends new entries to the voters that are keeping up, if the core has not done so. */
 void send_withheld(struct replica *r);
+/* The peer has acknowledged entries: sends those that were held back for lack of an acknowledgment. */
+void send_resume(struct replica *r, uint64_t peer);
 /* A peer lacks entries: whatever has left for it is sent again. */
 void send_again(struct replica *r, uint64_t peer);
 /* Tell of a commit that nothing else has carried to the followers; */

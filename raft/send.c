@@ -6,6 +6,10 @@
  * the follower hears no heartbeat any more, or the link is cut for its queue. They are left out while they are on their
  * way.
  *
+ * The core limits the entries in flight by count only. A window limits their bytes, so that a slow follower costs the
+ * leader little. Once a message has been cut short, this file continues from that point as acknowledgments arrive,
+ * whatever range the core names. A rejection returns control to the core.
+ *
  * A follower hears of a commit with the next entries or the next heartbeat. When no entries follow, that is long for
  * who subscribes there or waits for a change: it is told alone. */
 #include "raft/replica_internal.h"
@@ -18,6 +22,7 @@
 #define SEND_BACKLOG_FREE (4u << 20) /* Behind that little the largest entry has room. */
 _Static_assert(SEND_BACKLOG_FREE + LOG_ENTRY_BYTES_MAX < FRAME_BYTES_MAX, "a link queues FRAME_BYTES_MAX");
 
+#define SEND_WINDOW_BYTES (16u << 20) /* Sent to one follower and not yet acknowledged. */
 #define SEND_TWICE_BYTES (256u << 10) /* So little is simply sent again; */
 #define SEND_AGAIN_MS 1000            /* more when it has left so long ago. */
 
@@ -52,7 +57,7 @@ static void append_flush(struct replica *r, struct append *a)
     a->n = a->bytes = 0;
 }
 
-/* The core counts entries in flight, not bytes. What is not sent now is lost, as on any network: it sends again. */
+/* The core counts entries in flight, not bytes. The rest is sent later. */
 static bool is_choked(const struct replica *r, const struct append *a, size_t more)
 {
     size_t waiting = r->io->ops->backlog(r->io, a->to);
@@ -104,6 +109,27 @@ static void note_sent(struct replica *r, uint64_t to, struct sent *s, uint64_t f
     s->ms = replica_now(r);
 }
 
+/* The bytes that may be sent from index `first`. The last entry may exceed them. */
+static uint64_t window_left(struct replica *r, uint64_t to, struct sent *s, uint64_t first)
+{
+    uint64_t window = r->pending_bytes_max == 0 ? SEND_WINDOW_BYTES : least(SEND_WINDOW_BYTES, r->pending_bytes_max);
+    uint64_t match = replica_match(r, to);
+    if (s->term != raft_current_term(&r->raft) || first != s->next || match + 1 >= s->next)
+        return window;
+    if (match >= s->mark) {
+        s->acked_bytes = s->mark_bytes;
+        s->mark = s->next - 1;
+        s->mark_bytes = s->bytes;
+    }
+    return window - least(window, s->bytes - s->acked_bytes);
+}
+
+static bool is_cut(const struct replica *r, uint64_t to, const struct sent *s)
+{
+    return s->is_cut && s->term == raft_current_term(&r->raft) && s->next > log_first(r->log) &&
+           s->next > replica_match(r, to);
+}
+
 void send_again(struct replica *r, uint64_t peer)
 {
     size_t k = replica_place(r, peer);
@@ -117,12 +143,16 @@ void send_append(struct replica *r, uint64_t to, const struct raft_append_entrie
     struct sent *s = &r->sent[replica_place(r, a.to)]; /* It is linked, hence there. */
     uint64_t first = a.prev_index + 1, end = first + m->n_entries, index, bytes = 0;
     int rc = 0;
-    if (first < end && is_on_its_way(r, a.to, s, first)) {
+    bool resumes = is_cut(r, to, s);
+    if (resumes)
+        end = least(log_last(r->log) + 1, s->next + REPLICA_INFLIGHT_ENTRIES);
+    if (resumes || (first < end && is_on_its_way(r, a.to, s, first))) {
         first = s->next < end ? s->next : end;
         a.prev_index = first - 1;
         a.prev_term = log_term_at(r->log, a.prev_index);
     }
-    for (index = first; index < end; index++) {
+    uint64_t window = window_left(r, to, s, first);
+    for (index = first; index < end && bytes < window; index++) {
         rc = append_add(r, &a, index);
         if (rc != 0)
             break;
@@ -136,6 +166,17 @@ void send_append(struct replica *r, uint64_t to, const struct raft_append_entrie
     append_flush(r, &a);
     if (first < index)
         note_sent(r, a.to, s, first, index, bytes);
+    s->is_cut = index == s->next && index < (resumes ? log_last(r->log) + 1 : end);
+}
+
+void send_resume(struct replica *r, uint64_t peer)
+{
+    size_t k = replica_place(r, peer);
+    if (r->failed || raft_state(&r->raft) != RAFT_LEADER || !replica_link_up(r, peer) || !is_cut(r, peer, &r->sent[k]))
+        return;
+    struct raft_append_entries m = {.term = raft_current_term(&r->raft), .leader_commit = raft_commit_index(&r->raft)};
+    if (window_left(r, peer, &r->sent[k], r->sent[k].next) > 0 && r->io->ops->backlog(r->io, peer) <= SEND_BACKLOG_FREE)
+        send_append(r, peer, &m);
 }
 
 /* Whenever a heartbeat to any follower is due, the core stops pipelining to all followers that have not replied since
