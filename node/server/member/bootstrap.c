@@ -41,7 +41,8 @@ bool bootstrap_is_allowed(const struct config *c, char error[256])
     if ((c->allow_bootstrap && !is_from_setup(c)) || access(permit_path(c, path), F_OK) == 0)
         return true;
     snprintf(error, 256,
-             "the data directory %.80s holds no node, and %s. Is its volume mounted? If the data is lost, see "
+             "the data directory %.70s is empty or has no meta file, and %s. Is its volume mounted? If the data is "
+             "lost, see "
              "docs/operating/runbook.md",
              c->data_dir,
              c->allow_bootstrap ? "a node of 'holdfast setup' bootstraps only once" : "allow_bootstrap is off");

@@ -37,7 +37,7 @@ def test_two_logs_of_three_have_every_acknowledged_write():
 
 
 def test_a_survivor_of_replaced_machines():
-    """With other ids and addresses; an old member that finds it is turned away."""
+    """With other ids and addresses; an old member that finds it stops."""
     with Cluster(**SMALL) as c:
         for old, new, voters in ((1, 4, (2, 3, 4)), (2, 5, (3, 4, 5))):
             c.nodes[old - 1].kill()
@@ -58,7 +58,7 @@ def test_a_survivor_of_replaced_machines():
         nodes[0].kill()
         expect(holdings(c.wait_ready()) == before, "it differs")
         old = c.nodes[2].start()
-        wait_for(lambda: "belongs to another cluster" in old.log_text(), 15, "a refusal")
+        expect(old.wait_exit() == 6 and "was superseded" in old.log_text(), "the old member did not stop")
 
 
 def test_the_others_do_not_found_an_empty_cluster_beside_it():
