@@ -522,7 +522,7 @@ def test_failed_starts_slow() -> None:
         install(m, "n1")
         m.on("n1", "holdfast setup stop; mkdir /tmp/log; mv /var/lib/holdfast/meta /tmp/log/")
         m.on("n1", "holdfast setup start", INPUT, "has no meta file")
-        m.on("n1", "mv /tmp/log/* /var/lib/holdfast/; touch /var/lib/holdfast/superseded")
+        m.on("n1", "mv /tmp/log/* /var/lib/holdfast/; install -o holdfast /dev/null /var/lib/holdfast/superseded")
         m.on("n1", "holdfast setup start", NO, "was superseded")
         m.on("n1", "rm /var/lib/holdfast/superseded; HOLDFAST_NODE_ID=9 HOLDFAST_NODES=n9 holdfast setup start", says="is serving clients")
 
