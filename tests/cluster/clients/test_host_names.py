@@ -61,7 +61,8 @@ def test_a_dead_name_server_keeps_nobody_out(dns: NameServer) -> None:
         expect_success(cli.begin(c, "status"), cli.begin(c, "check"), cli.begin(c, "backup", "backup.db"),
                        cli.begin(c, "import", f"redis://n1.test:{PORT}", "--dry-run"))
         dns.put_behind_dead_server(10)
-        commands = [cli.begin(c, "set", "k", "v"), cli.begin(c, "lock", "--ttl", 5, "m", "--", "sleep", 3), lua.start(c, COROUTINES),
+        commands = [cli.begin(c, "set", "k", "v"), cli.begin(c, "lock", "--ttl", 5, "m", "--", "sleep", 3),
+                    lua.start(c, COROUTINES),
                     lua.start(c, LOCKER, HOLDFAST_TRANSPORT="bridge", HOLDFAST_PROGRAM=HOLDFAST)]
         c.nodes.append(NamedJoiner(c, 4, PORT, PEER_PORT, "127.0.1.4"))
         c.nodes[3].join(c.nodes[0], listen=f"127.0.1.4:{PORT}", peer_listen=f"127.0.1.4:{PEER_PORT}")
@@ -99,7 +100,8 @@ def test_the_last_good_address_is_used_until_it_changes(dns: NameServer) -> None
 @with_name_server
 def test_dead_addresses_of_a_name_are_skipped(dns: NameServer) -> None:
     c = NamedCluster(dns, 2)
-    run("nft", "-f", "-", text="table ip dead { chain in { type filter hook input priority 0; ip daddr 127.0.0.2 drop; }; }")
+    run("nft", "-f", "-",
+        text="table ip dead { chain in { type filter hook input priority 0; ip daddr 127.0.0.2 drop; }; }")
     try:
         for node in c.nodes:
             dns.records[node.name + ".test"][:0] = ["::1", "127.0.0.2"]

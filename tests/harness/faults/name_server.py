@@ -1,4 +1,4 @@
-"""name_server.py - a DNS server on loopback, in private network and mount namespaces whose resolver uses it. Needs root."""
+"""name_server.py - a DNS server on loopback, in private network and mount namespaces. Needs root."""
 import concurrent.futures
 import functools
 import ipaddress
@@ -53,7 +53,8 @@ class NameServer:
             labels.append(query[at + 1:at + 1 + query[at]].decode())
             at += 1 + query[at]
         name, kind = ".".join(labels), int.from_bytes(query[at + 1:at + 3], "big")
-        found = [a.packed for a in map(ipaddress.ip_address, self.records.get(name, [])) if RECORD_TYPES[a.version] == kind]
+        addresses = map(ipaddress.ip_address, self.records.get(name, []))
+        found = [a.packed for a in addresses if RECORD_TYPES[a.version] == kind]
         head = query[:2] + struct.pack(">5H", ANSWER if name in self.records else NO_SUCH_NAME, 1, len(found), 0, 0)
         return head + query[12:at + 5] + b"".join(struct.pack(">3HIH", 0xC00C, kind, 1, 0, len(a)) + a for a in found)
 
