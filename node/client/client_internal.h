@@ -1,0 +1,83 @@
+/* client_internal.h - what client.c, call.c and session.c share. */
+#pragma once
+#include "node/client/client.h"
+#include "node/client/keepalive.h"
+#include <pthread.h>
+#include <signal.h>
+
+#pragma GCC visibility push(hidden)
+
+struct client {
+    struct client_group *group; /* NULL if the options are invalid. */
+    struct leader_conn leader_conn;
+    unsigned timeout_ms, delay_ms;
+    pid_t pid;                /* The process that may use leader_conn. */
+    bool is_shared;           /* See client_share(). */
+    struct buf out;           /* The call under way as bytes. */
+    const char *_Atomic node; /* Name of the last node that answered. */
+    unsigned session_ttl_ms;  /* 0: there are no sessions. */
+    char *session_name;       /* NULL: the host and the process. */
+    uint64_t serial;          /* Of the last write. */
+    pthread_mutex_t mutex;    /* Held to replace `session` and `keepalive`, and by other threads to use `keepalive`. */
+    _Atomic uint64_t session; /* 0: none. */
+    struct keepalive *keepalive;
+    _Atomic uint64_t n_sessions_lost;
+    _Atomic uint64_t n_failures; /* Failed attempts, and failed renewals of earlier sessions. */
+    _Atomic int64_t lookup_ms;   /* See client_clock_ms(). */
+    volatile sig_atomic_t is_interrupted;
+    char message[CLIENT_CONFIG_WHY_MAX];
+    enum cause cause;
+};
+
+enum attempt {
+    ATTEMPT_DONE,
+    ATTEMPT_NEXT,   /* Not done: the next node may do it at once. */
+    ATTEMPT_LATER,  /* Not done: the cluster needs a moment. */
+    ATTEMPT_FAILED, /* The call ends with call->rc. */
+};
+
+/* A call that runs out of time reports the latest error of the highest rank. */
+enum error_rank {
+    RANK_LEARNED,    /* A learned node was unreachable, or was not of this cluster. */
+    RANK_CONNECTION, /* A connection was refused, was lost or timed out. */
+    RANK_HANDSHAKE,  /* A server replied, but the client could not use it: a rejected certificate, for example. */
+    RANK_REPLY,      /* A node replied to the request itself: CLUSTERDOWN, for example. */
+};
+
+struct call {
+    bool is_write;
+    int64_t deadline_ms;
+    int64_t sent_ms;             /* When the request was first sent; 0: not yet. */
+    unsigned wait_ms;            /* How long the server may take on purpose. */
+    bool is_once;                /* A write that may be sent again. */
+    bool maybe;                  /* It may have been done. */
+    bool is_logged_out;          /* The last error reply was NOAUTH. */
+    int n_strangers;             /* Nodes in a row that do not speak RESP. */
+    size_t n;                    /* Requests in c->out. */
+    struct resp_value **replies; /* n of them; NULL where none has come. */
+    int rc;
+    int64_t refusal_ms;                 /* How long the slowest refusal took; 0: there was none. */
+    char last[LEADER_CONN_MESSAGE_MAX]; /* The error to report if the time runs out. */
+    enum error_rank last_rank;
+    bool has_failed[NODE_LIST_MAX];
+    bool has_failed_tls[NODE_LIST_MAX]; /* In the latest attempt at that node. */
+    bool was_compacted[NODE_LIST_MAX];
+};
+
+/* In a forked child: drops the parent's connection and session. */
+void client_check_process(struct client *c);
+/* Sets the message, and returns CLIENT_ENOMEM. */
+int client_no_memory(struct client *c);
+/* Encodes the requests into c->out. */
+int call_begin(struct client *c, size_t n, const struct client_request *requests);
+/* Sends c->out to one node. */
+enum attempt call_attempt(struct client *c, struct call *call);
+/* Repeats attempts until a reply or the deadline. */
+int call_run(struct client *c, struct call *call);
+/* call_begin() and call_run(). */
+int call_many(struct client *c, struct call *call, const struct client_request *requests);
+void call_drop_replies(struct call *call);
+/* A write through the session, which is opened or replaced if necessary. */
+int call_once(struct client *c, struct call *call, const struct client_request *request);
+
+#pragma GCC visibility pop
