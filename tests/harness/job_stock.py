@@ -5,7 +5,6 @@ from stock import BINARY
 HOUR = 3600000
 CENTURY = 100 * 365 * 24 * HOUR
 STATES = ("waiting", "delayed", "active", "done", "dead", "canceled")
-RESTORED = b"the attempt was ended by a restore or recovery, and may have run"
 ORDER = [b"urgent", b"held", b"auto-7", BINARY, b"again", b"large"]  # In which workers get the jobs of `mail` from a copy.
 
 
@@ -88,9 +87,8 @@ def without(flat, *names):
 
 
 def queue_of(w, info):
-    """An active job appears as a copy has it."""
+    """An active job appears as it was before it was taken. The digests of released data depend on this form."""
     info, jobs = without(info, "oldest"), {}
-    info["total-failed"] += info["active"]
     info["waiting"] += info.pop("active")
     for state in STATES:
         cursor = None
@@ -98,7 +96,7 @@ def queue_of(w, info):
             cursor, page = w.call("QUEUE", "JOBS", info["name"], "STATE", state, "CURSOR", cursor or 0, "COUNT", 1000)
             for job in (without(job, "token", "worker") for job in page):
                 if state == "active":
-                    job.update({"state": b"waiting", "error": RESTORED, "due-in": None})
+                    job.update({"state": b"waiting", "attempt": job["attempt"] - 1, "due-in": None})
                 jobs[job["id"]] = job
     return info, jobs, {b: w.call("QUEUE", "BATCH", info["name"], b) for b in {job["batch"] for job in jobs.values()} - {None}}
 

@@ -3,7 +3,7 @@
 #include "node/server/logging/log.h"
 #include "node/server/member/diskwatch.h"
 #include "store/base/clock.h"
-#include "store/base/file.h"
+#include "store/base/disk.h"
 #include "store/base/thread.h"
 #include "store/store.h"
 #include <errno.h>
@@ -72,7 +72,7 @@ static bool load(const char *dir, struct apply_failure *ret)
     struct record r = {0};
     *ret = (struct apply_failure){0};
     snprintf(path, sizeof path, "%.4000s/" APPLY_WATCH_FILE, dir);
-    if (file_read_into(path, &r, sizeof r) != (long)sizeof r || r.version != RECORD_VERSION)
+    if (disk_read_file(path, &r, sizeof r) != (long)sizeof r || r.version != RECORD_VERSION)
         return false;
     *ret = r.earlier;
     if (r.current.index == 0)
@@ -164,15 +164,14 @@ static struct record *map_file(const char *dir, struct record *initial)
     char path[PATH_MAX];
     void *mapped = MAP_FAILED;
     snprintf(path, sizeof path, "%.4000s/" APPLY_WATCH_FILE, dir);
-    int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    if (fd >= 0 && write(fd, initial, sizeof *initial) == sizeof *initial)
+    int fd = disk_open(path, O_RDWR | O_CREAT, 0600);
+    if (fd >= 0 && disk_write(fd, initial, sizeof *initial, 0))
         mapped = mmap(NULL, sizeof *initial, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     if (mapped == MAP_FAILED)
         log_info("cannot map the file " APPLY_WATCH_FILE
                  " (%s): only the log will name an entry in which this node fails",
                  strerror(errno));
-    if (fd >= 0)
-        close(fd);
+    disk_close(fd);
     return mapped != MAP_FAILED ? mapped : initial;
 }
 

@@ -203,9 +203,9 @@ def all_nodes(site):
     site.machines[1].run("rmdir " + DATA)  # As on a machine where no node has run.
     advice_names(site, "All nodes are lost")
     site.follow("All nodes are lost")
-    expect(json.loads(site.holdfast("-o json queue list"))[0]["paused"], "the queue is not paused")
+    expect(json.loads(site.holdfast("-o json queue list"))["paused"], "the queue is not paused")
     site.follow("Resume jobs after a recovery")
-    expect(not json.loads(site.holdfast("-o json queue list"))[0]["paused"], "the queue is still paused")
+    expect(not json.loads(site.holdfast("-o json queue list"))["paused"], "the queue is still paused")
 
 
 def failed_entry(site):

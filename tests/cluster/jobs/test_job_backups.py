@@ -1,5 +1,6 @@
 """Queues, workflows and schedules in exports, backups, recovered clusters and snapshots."""
 import calendar
+import copy
 import json
 import os
 import subprocess
@@ -23,8 +24,12 @@ def expect_same(found, wanted):
 
 
 def check_copy(node, before, old_token):
-    """The copy is equal, and works."""
-    expect_same(job_holdings(node), before)
+    """The copy is equal, except that the active attempt has failed, and it works."""
+    wanted = copy.deepcopy(before)
+    info, jobs, _ = wanted["queue", b"mail"]
+    info["total-failed"] += 1
+    jobs[b"held"].update(attempt=1, error=b"the attempt was ended by a restore or recovery, and may have run")
+    expect_same(job_holdings(node), wanted)
     with node.wire(30) as w:
         session = w.call("SESSION", "OPEN", "TTL", 600000)
         says(w, "QUEUE COMPLETE mail held %d" % old_token, "STALETOKEN")

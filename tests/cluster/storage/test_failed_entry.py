@@ -132,7 +132,7 @@ def test_omissions_that_are_rejected() -> None:
     with Cluster(1, segment_bytes="64k") as c:
         node = wait_level(c)
         holdfast(c, "backup", "b.db")
-        node.call("EVAL", "for i = 1, 20000 do redis.call('INCR', 'heavy') end", 0)  # Its batch is cut short.
+        node.call("EVAL", "for i = 1, 100000 do redis.call('INCR', 'heavy') end", 0)  # Its batch is cut short.
         index = node.info()["applied_index"]
         node.call("SET", "later", 1)
         kill_all(c)

@@ -26,7 +26,7 @@ def traced_calls(c):
     counts = collections.Counter()
     with open(os.path.join(c.dir, "trace"), encoding="utf-8") as f:
         for line in f:
-            name = line.partition("(")[0]
+            name = line.partition("(")[0].lstrip("0123456789 ")  # With -f, a process ID comes first.
             counts[name] += 1
             yield name, counts[name], line
 
@@ -92,7 +92,7 @@ def test_recover_names_the_error_of_a_failed_sync():
 
         def recover(*trace):
             shutil.rmtree(into, ignore_errors=True)
-            return subprocess.run(strace(c, *trace) + [os.path.join(BUILD, "holdfast"), "recover", "apply", node.dir, "--into", into],
+            return subprocess.run(strace(c, *trace) + ["-f", os.path.join(BUILD, "holdfast"), "recover", "apply", node.dir, "--into", into],
                                   capture_output=True, text=True, timeout=60, check=False)
 
         expect(recover("fsync,fdatasync").returncode == 0, "recover fails on a healthy disk")
