@@ -17,9 +17,10 @@ struct isolation {
     bool (*is_ready)(const struct node_status *status);
     bool has_failures; /* Since the last tick. */
     bool is_isolated;
-    unsigned suspect_ticks; /* 0: serving. */
-    uint64_t suspect_since_ms;
-    uint64_t applied_index; /* At the last tick. */
+    uint64_t suspect_since_ms; /* 0: serving. */
+    uint64_t counted_ms;       /* Toward the timeout. */
+    bool has_applied;          /* Any entry since it became suspect. */
+    uint64_t applied_index;    /* At the last tick. */
     struct barrier probe;
 };
 

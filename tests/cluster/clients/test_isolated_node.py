@@ -71,8 +71,8 @@ def test_libraries_leave_an_isolated_leader() -> str:
 
 
 def test_libraries_leave_a_follower_that_cannot_send() -> str:
-    with SplitCluster(cluster_facade="yes", **IMPATIENT) as c:
-        return check_libraries(c, lambda node: [c.mute(node, other) for other in c.nodes if other is not node], True)
+    with SwitchedCluster(cluster_facade="yes", **IMPATIENT) as c:
+        return check_libraries(c, lambda n: [c.switch.link(n.id, o.id, hole=True) for o in c.nodes if o is not n], True)
 
 
 def test_libraries_leave_a_follower_that_receives_no_large_packets() -> str:
