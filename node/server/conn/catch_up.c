@@ -46,7 +46,7 @@ static enum need need_of_command(const struct conn *c, const struct command_row 
     case VIEW_MESSAGES:
         return conn_subscribes_to_log(c) ? NEED_FLUSH : NEED_NOTHING;
     case VIEW_HISTORY:
-        return arg_is(&args[3], "0") && !c->facts.readonly ? NEED_FLUSH : NEED_NOTHING;
+        return arg_is(&args[3], "0") && !c->facts.readonly ? NEED_BRIEF : NEED_NOTHING;
     case VIEW_HELLO:
         return n >= 5 ? NEED_BRIEF : NEED_NOTHING; /* HELLO 3 AUTH user password */
     case VIEW_USERS:
