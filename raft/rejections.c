@@ -5,7 +5,6 @@
  * again. */
 #include "raft/replica_internal.h"
 #include "raft/io/le.h"
-#include "raft/succession.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -278,8 +277,6 @@ static int load_dispute(struct replica *r, char error[256])
 int rejections_open(struct replica *r, char error[256])
 {
     r->rejections.began_empty = log_last(r->log) <= 1 && r->applied <= 1;
-    int rc = succession_check(r, error);
-    if (rc == 0)
-        rc = check_turned_away(r, error);
+    int rc = check_turned_away(r, error);
     return rc != 0 ? rc : load_dispute(r, error);
 }

@@ -52,6 +52,11 @@ bool generation_supersedes(struct generation later, struct generation earlier)
     return later.family != 0 && later.family == earlier.family && !are_twins && later.number > earlier.number;
 }
 
+bool generation_must_stop(struct generation own, struct generation other, bool holds_address)
+{
+    return (holds_address || other.is_confirmed) && generation_supersedes(other, own);
+}
+
 /* The nonce keeps two recoveries from one source apart if the clock is behind. */
 void generation_next_id(struct generation source, int64_t wall_ms, uint16_t nonce, bool is_confirmed,
                         uint8_t ret[GENERATION_ID_BYTES])

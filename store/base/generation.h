@@ -23,6 +23,9 @@ struct generation generation_of(const uint8_t id[GENERATION_ID_BYTES], uint64_t 
 /* The same from hexadecimal text, as in INFO. An invalid ID gives the family 0, which is related to nothing. */
 struct generation generation_from_hex(const char *id, const char *identity);
 bool generation_supersedes(struct generation later, struct generation earlier);
+/* Must a node of `own` stop when it meets `other`? A rehearsal is a later generation too, and must not stop a running
+ * cluster. So `other` must either hold the peer address of one of the node's members, or be confirmed. */
+bool generation_must_stop(struct generation own, struct generation other, bool holds_address);
 /* Makes the ID of a cluster that supersedes `source`, whatever the wall clock shows. */
 void generation_next_id(struct generation source, int64_t wall_ms, uint16_t nonce, bool is_confirmed,
                         uint8_t ret[GENERATION_ID_BYTES]);

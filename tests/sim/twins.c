@@ -5,7 +5,6 @@
 #include "tests/sim/peek.h"
 #include "tests/sim/world.h"
 #include "raft/link/frames.h"
-#include "raft/succession.h"
 #include "store/base/generation.h"
 
 #define TWINS_US 100000 /* Longest pause between two handshakes. */
@@ -67,12 +66,13 @@ static void meet_recovered(int i, uint64_t random)
     static const uint8_t own_id[GENERATION_ID_BYTES] = "sim";
     const struct replica *r = nodes[i].cluster.replica;
     bool is_of_twin = random & 1, is_confirmed = random & 2, holds_address = random & 4;
-    struct frame_greeting g = {.kind = holds_address ? FRAME_REFUSED : FRAME_HELLO};
+    uint8_t id[GENERATION_ID_BYTES];
     if (replica_identity(r) == 0)
         return;
-    generation_next_id(generation_of(own_id, is_of_twin ? TWIN_IDENTITY : identity), 0, 0, is_confirmed, g.cluster_id);
+    generation_next_id(generation_of(own_id, is_of_twin ? TWIN_IDENTITY : identity), 0, 0, is_confirmed, id);
     bool must_stop = !is_of_twin && (is_confirmed || holds_address);
-    if (succession_is_shown(r, own_id, &g) != must_stop)
+    if (generation_must_stop(generation_of(own_id, replica_identity(r)), generation_of(id, 0), holds_address) !=
+        must_stop)
         fail("n%d %s", i + 1, must_stop ? "ignores its successor" : "stops for a cluster that is not its successor");
 }
 

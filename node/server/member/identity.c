@@ -252,7 +252,10 @@ int node_find_identity(struct node *n, char error[256])
                  "'holdfast recover apply' into this data directory was interrupted; run the command again");
         return NODE_EXIT_DATA_DIR;
     }
-    int rc = join_load(n->config.data_dir, &n->join, error);
+    int rc = node_check_superseded(n, error);
+    if (rc != 0)
+        return rc;
+    rc = join_load(n->config.data_dir, &n->join, error);
     if (rc < 0)
         return NODE_EXIT_DATA_DIR;
     n->joined = rc == 1;

@@ -136,6 +136,8 @@ bool node_knows_protection(const struct node *n);
 /* other_clusters.c. The first two functions may end the process. */
 void node_meet_other_cluster(void *ctx, const struct frame_greeting *g);
 void node_exit_if_bootstrapping(struct node *n);
+/* Returns 0, or an exit status with a message if this node has met a successor before. */
+int node_check_superseded(const struct node *n, char error[256]);
 /* True at startup, while the first dial to some member has no result. A successor may hold that address, so the node
  * does not vote yet. */
 bool node_awaits_first_dials(const struct node *n);

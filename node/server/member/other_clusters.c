@@ -1,16 +1,47 @@
 /* other_clusters.c - what a node does about nodes that have another cluster ID. */
 #include "node/server/member/node_internal.h"
-#include "raft/succession.h"
+#include "node/server/logging/log.h"
+#include "store/base/file.h"
+#include "store/base/generation.h"
+#include <errno.h>
+#include <string.h>
 
 #define FIRST_DIALS_MS 2000
+#define SUPERSEDED_FILE "superseded"
+
+static const char *describe_successor(const char *id, char ret[256])
+{
+    snprintf(ret, 256,
+             "this node's cluster was superseded by the recovered cluster %.32s. The data directory is intact. "
+             "Replace this node, or undo the recovery: see docs/operating/runbook.md#there-are-two-clusters",
+             id);
+    return ret;
+}
+
+int node_check_superseded(const struct node *n, char error[256])
+{
+    char path[NODE_PATH_BYTES], id[STORE_CLUSTER_HEX_BYTES];
+    node_path_in(n, SUPERSEDED_FILE, path);
+    if (!disk_exists(path))
+        return 0;
+    file_read_text(path, id, sizeof id);
+    describe_successor(id, error);
+    return NODE_EXIT_EXPELLED;
+}
 
 void node_meet_other_cluster(void *ctx, const struct frame_greeting *g)
 {
     struct node *n = ctx;
-    if (!succession_is_shown(n->cluster.replica, n->cluster_id, g))
+    char path[NODE_PATH_BYTES], id[STORE_CLUSTER_HEX_BYTES], why[256];
+    struct generation own = generation_of(n->cluster_id, replica_identity(n->cluster.replica));
+    if (!generation_must_stop(own, generation_of(g->cluster_id, g->identity), g->kind == FRAME_REFUSED))
         return;
     node_exit_if_bootstrapping(n);
-    succession_yield(n->cluster.replica, g);
+    log_error("node %llu at %s belongs to a later recovery of this cluster", (unsigned long long)g->from, g->peer);
+    node_path_in(n, SUPERSEDED_FILE, path);
+    if (!file_replace(path, bytes_of_text(store_cluster_hex(g->cluster_id, id)), 0600))
+        log_error("cannot write %s: %s; do not start this node again", path, strerror(errno));
+    n->cluster.owner.die(n, NODE_EXIT_EXPELLED, describe_successor(id, why));
 }
 
 void node_exit_if_bootstrapping(struct node *n)

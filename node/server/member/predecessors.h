@@ -1,5 +1,5 @@
 /* predecessors.h - after `holdfast recover apply --supersede`, the first node keeps dialing the members of the old
- * cluster. Its handshake stops them (raft/succession.h), even if they know none of the new addresses. Loop thread. */
+ * cluster. Its handshake stops them (other_clusters.c), even if they know none of the new addresses. Loop thread. */
 #pragma once
 #include "node/settings/config.h"
 #include "raft/link/link.h"

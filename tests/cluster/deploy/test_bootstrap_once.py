@@ -32,7 +32,8 @@ def test_a_node_that_0_3_installed_is_protected() -> None:
         for program in ("holdfast", "holdfastd"):
             shutil.copy(os.path.join(release, program), m.shared)
         m.run("./holdfast setup create cluster n1")
-        m.on("n1", "./holdfast setup install cluster/n1.bundle --into /tmp/node; holdfast setup restart --into /tmp/node")
+        m.on("n1", "./holdfast setup install cluster/n1.bundle --into /tmp/node")
+        m.on("n1", "holdfast setup restart --into /tmp/node")
         m.on("n1", "holdfast setup stop --into /tmp/node; rm -r /tmp/node/data")
         m.on("n1", "holdfast setup start --into /tmp/node", INPUT, "volume mounted")
 
@@ -52,7 +53,8 @@ def test_auto_join_does_not_bootstrap_without_allow_bootstrap() -> None:
     with Cluster() as c:
         kill_all(c)
         for n in c.nodes:
-            n.start(data_dir=n.dir + ".empty", node_id=None, auto_join="yes", join=c.addresses(), join_token="t" * 32, allow_bootstrap="no")
+            n.start(data_dir=n.dir + ".empty", node_id=None, auto_join="yes", join=c.addresses(),
+                    join_token="t" * 32, allow_bootstrap="no")
         wait_for(lambda: any("volume mounted" in n.log_text() for n in c.nodes), 20, "the error")
         for n in c.nodes:
             n.kill()

@@ -16,7 +16,7 @@ NO, USAGE = 1, 2
 
 
 def recover(c: Cluster, source: str, *options: str, at: Node | None = None, also: Node | None = None) -> Node:
-    """Starts a recovered node 1, at the peer address of `at`. It lists `also` as a member. Its key `owner` is its name."""
+    """Starts a recovered node 1 at the peer address of `at`, with the member `also`. Its key `owner` is its name."""
     node = c.newcomer(len(c.nodes) + 1)
     node.peer_port = (at or node).peer_port
     members = "1=" + node.peer_address() + (",%d=%s" % (also.id, also.peer_address()) if also else "")
@@ -33,7 +33,7 @@ def backup(c: Cluster, node: Node) -> str:
 
 def expect_superseded(*nodes: Node) -> None:
     for n in nodes:
-        expect(n.wait_exit() == EXIT_EXPELLED and "was superseded" in n.log_text().splitlines()[-1], "%s: %s", n, n.log_text())
+        expect(n.wait_exit() == EXIT_EXPELLED and "was superseded" in n.log_text().splitlines()[-1], "%s", n)
 
 
 def listing(*nodes: Node) -> str:
@@ -67,7 +67,7 @@ def test_no_election_precedes_the_first_handshake() -> None:
             for n in old:
                 n.start(election_timeout_ms=200, heartbeat_ms=20)
             c.wait_leader()
-            expect(any(int(n.info("server")["uptime_in_seconds"]) >= 1 for n in old), "the election did not wait for node 1")
+            expect(any(int(n.info("server")["uptime_in_seconds"]) >= 1 for n in old), "the election did not wait")
 
 
 def test_a_running_majority_stops_after_two_recoveries_from_backups() -> None:
@@ -106,7 +106,8 @@ def test_rehearsals_leave_the_original_running() -> None:
         wait_for(lambda: "another cluster" in drill.log_text(), 20, "a handshake of the rehearsal")
         third.kill()
         clone = recover(c, third.dir, "--clone", at=third, also=second)
-        wait_for(lambda: all("another cluster" in n.info()["unlinked_3"] for n in (first, second)), 20, "handshakes with the clone")
+        wait_for(lambda: all("another cluster" in n.info()["unlinked_3"] for n in (first, second)), 20,
+                 "handshakes with the clone")
         expect(owner(c, first, clone) == "old", "the client chose the clone")
 
 
@@ -130,7 +131,8 @@ def test_new_clients_choose_the_latest_recovery() -> None:
         second, third = recover(c, source), recover(c, source)
         for nodes in ((old, second, third), (old, third, second), (third, old, second)):
             expect(owner(c, *nodes) == third.name, "a client of %s chose an earlier cluster", nodes)
-        holdfast(c, "--nodes", listing(old, third), "status", status=NO, says="%s supersedes that of %s" % (third.address(), old.address()))
+        holdfast(c, "--nodes", listing(old, third), "status", status=NO,
+                 says="%s supersedes that of %s" % (third.address(), old.address()))
 
 
 def test_clients_avoid_an_old_majority_of_version_0_3() -> None:
@@ -145,14 +147,17 @@ def test_clients_avoid_an_old_majority_of_version_0_3() -> None:
 
 
 def test_a_running_client_moves_on_and_never_goes_back() -> None:
-    program = 'local s = require("state").connect{timeout = 2}; for _ in io.lines() do print((s.get("owner"))); io.flush() end'
+    program = """local s = require("state").connect{timeout = 2}
+        for _ in io.lines() do print((s.get("owner"))); io.flush() end"""
     with Cluster(1) as c:
         old = c.nodes[0]
         old.call("SET", "owner", "old")
         new = recover(c, backup(c, old))
         new.kill()
-        env = dict(os.environ, HOLDFAST_NODES=listing(old, new), LUA_PATH=TOP + "/lua/?.lua", LUA_CPATH=BUILD + "/lua/?.so")
-        with subprocess.Popen(["lua5.4", "-e", program], env=env, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as client:
+        env = dict(os.environ, HOLDFAST_NODES=listing(old, new), LUA_PATH=TOP + "/lua/?.lua",
+                   LUA_CPATH=BUILD + "/lua/?.so")
+        with subprocess.Popen(["lua5.4", "-e", program], env=env, text=True,
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE) as client:
             def read() -> str:
                 assert client.stdin and client.stdout
                 print(file=client.stdin, flush=True)
