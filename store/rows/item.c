@@ -145,13 +145,22 @@ struct item *item_copy(const struct item *old)
     return it;
 }
 
-/* Put the value into the blob in place when nobody shares it and it fills at least half, else into a new one with
- * room to grow. */
+/* Nobody shares the blob, and the value fills at least half of it. */
+static bool is_reusable(struct blob *b, size_t len)
+{
+    return b != NULL && b->cap >= len && b->cap / 2 <= len && atomic_load_explicit(&b->refs, memory_order_acquire) == 1;
+}
+
+bool item_has_space(const struct item *it, size_t len)
+{
+    return len <= it->inline_cap || is_reusable(item_blob(it), len);
+}
+
+/* A blob that replaces another has space to grow. */
 static bool assign_to_blob(struct item *it, const void *value, size_t len)
 {
     struct blob *old = item_blob(it);
-    if (old != NULL && old->cap >= len && old->cap / 2 <= len &&
-        atomic_load_explicit(&old->refs, memory_order_acquire) == 1) {
+    if (is_reusable(old, len)) {
         memmove(old->bytes, value, len);
         old->hash = blob_hash(old->bytes, len);
         return true;

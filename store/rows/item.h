@@ -63,6 +63,8 @@ struct item *item_copy(const struct item *old);
 /* Replace the value of an item that nobody else reads. `value` may lie in the item's present value. False: no memory,
  * and the old value stays. */
 bool item_assign(struct item *it, const void *value, size_t len);
+/* Would item_assign() need no new memory? */
+bool item_has_space(const struct item *it, size_t len);
 /* Note the digest of the row as it is now. */
 void item_digest(struct item *it);
 void item_free(struct item *it);

@@ -420,7 +420,7 @@ static struct item *item_to_write(struct rows *r, struct item *old, const struct
                                   size_t value_len)
 {
     bool in_place = old != NULL && !item_frozen(r, old);
-    if (in_place && (old->generation == r->generation || value_len <= old->inline_cap)) {
+    if (in_place && (old->generation == r->generation || item_has_space(old, value_len))) {
         uncharge(r, old);
         bool done = item_assign(old, value, value_len);
         charge(r, old);
