@@ -1,0 +1,140 @@
+"""A node's memory stays bounded, whatever its disk does and however much data a short command touches."""
+import re
+from typing import Any, Iterable
+
+import heavy
+from cluster import Cluster, Node, expect, wait_for
+from faults.disks import Disk, DiskCluster, need_fuse
+from levels import wait_level
+from members import lead
+from wire import ReplyError
+
+MIB = 1 << 20
+UNMERGED_BYTES_MAX = 6 * MIB  # The limit for a cache of 1 MiB, and one entry.
+# The settings that follow from 320 MiB of memory.
+NODE_OF_320_MIB = dict(cache_bytes="80m", log_memory_bytes="20m", request_timeout_ms=60000)
+
+
+class OneFaultyDisk(DiskCluster):
+    """The other nodes use ordinary directories, which are much faster."""
+
+    def __init__(self) -> None:
+        super().__init__(cache_bytes="1m", log_memory_bytes="4m", log_keep_bytes="1g", segment_bytes="8m", flush_interval_ms=10000,
+                         request_timeout_ms=60000, disk_timeout_ms=600000)
+        self.faulty = self.nodes[0]
+
+    def start(self) -> Any:
+        need_fuse()
+        self.disks[self.faulty.name] = Disk(self.faulty.dir + ".disk", self.faulty.dir)
+        self.disk(self.faulty).wait_mounted()
+        return Cluster.start(self)
+
+
+def expect_peak_below(node: Node, mib: int, when: object) -> None:
+    with open("/proc/%d/maps" % node.process.pid) as maps, open("/proc/%d/status" % node.process.pid) as status:
+        is_sanitized = re.search("lib[at]san", maps.read())
+        peak = int(status.read().split("VmHWM:")[1].split()[0]) >> 10
+    expect(is_sanitized or peak < mib, "%s used %d MiB (limit: %d): %.100s", node, peak, mib, when)
+
+
+def write(to: Node, mib: int, watched: Node) -> None:
+    with to.wire(60) as w:
+        for i in range(mib):
+            expect(w.call("SET", "key:%d" % min(i, 8), b"v" * MIB) == "OK", "write %d failed", i)
+            unmerged = int(watched.info()["dirty_bytes"])
+            expect(unmerged < UNMERGED_BYTES_MAX, "%s has %d MiB of unmerged rows", watched, unmerged // MIB)
+
+
+def check_follower_with_stalled_files(prefix: str) -> None:
+    with OneFaultyDisk() as c:
+        wait_level(c)
+        leader, slow = c.nodes[1], c.faulty
+        lead(c, leader)
+        c.wait_same_state()
+        terms = heavy.terms(c)
+        c.disk(slow).slow(600000, "sync", prefix)
+        write(leader, 100, slow)
+        c.disk(slow).heal()
+        c.wait_same_state(60)
+        expect_peak_below(slow, 80, prefix)
+        expect(heavy.terms(c) == terms, "there was an election")
+
+
+def test_a_follower_that_cannot_flush_falls_behind() -> None:
+    check_follower_with_stalled_files("run-")
+
+
+def test_a_follower_that_cannot_sync_its_log_falls_behind() -> None:
+    check_follower_with_stalled_files("")
+
+
+def test_a_leader_that_cannot_flush_transfers_leadership() -> None:
+    with OneFaultyDisk() as c:
+        slow = c.faulty
+        lead(c, slow)
+        c.disk(slow).slow(600000, "sync", "run-")
+        write(c.followers()[0], 12, slow)
+        wait_for(lambda: "falls behind" in slow.log_text(), 10, "the warning")
+        c.wait_leader(not_node=slow)
+        c.disk(slow).heal()
+        c.wait_same_state(60)
+
+
+def script(body: str) -> tuple[Any, ...]:
+    return ("EVAL", "for i = 0, 31 do %s end" % body, 0)
+
+
+def check_commands(load: Iterable[tuple[Any, ...]], refused: list[tuple[Any, ...]], survived: list[tuple[Any, ...]]) -> None:
+    with Cluster(1, **NODE_OF_320_MIB) as c:
+        node = wait_level(c)
+        with node.wire(120) as w:
+            for command in load:
+                w.call(*command)
+        node.kill()
+        node.start()  # Another thread now fills the cache.
+        c.wait_ready(60)
+        wait_for(lambda: int(node.info()["cache_bytes"]) > 35 * MIB, 60, "a warm cache")
+        run_commands(node, refused, survived)
+
+
+def run_commands(node: Node, refused: list[tuple[Any, ...]], survived: list[tuple[Any, ...]]) -> None:
+    with node.wire(120) as w:
+        for command in refused:
+            if command[0] == "EVAL":
+                w.call("SCRIPT", "LOAD", command[1])
+            before = node.info()["revision"]
+            reply = w.pipeline([command])[0]
+            expect(isinstance(reply, ReplyError) and re.search("TOOLARGE|too much data", str(reply)), "%s: %.200s", command[:3], reply)
+            expect(node.info()["revision"] == before, "%s changed something", command[:3])
+            expect_peak_below(node, 320, command[:3])
+        for command in survived:
+            w.pipeline([command])
+            expect_peak_below(node, 320, command[:3])
+
+
+def test_short_commands_on_a_huge_list_slow() -> None:
+    check_commands([("RPUSH", "l", *[b"v" * 1000, b"x"] * 1000)] * 256,
+                   [("COPY", "l", "to"), ("LREM", "l", 0, "x"), ("SORT", "l", "ALPHA", "STORE", "to"), ("LRANGE", "l", 0, -1),
+                    script("redis.call('LTRIM', 'l', 0, 0)"), script("redis.call('LPOP', 'l', 20000)")],
+                   [("LRANGE", "l", 0, 94000), ("SORT", "l", "BY", "nosort", "LIMIT", 0, 94000, "STORE", "part"), ("MULTI",),
+                    *[("COPY", "part", i) for i in range(8)], *[("LRANGE", "l", 0, 94000)] * 4, ("EXEC",),
+                    ("LINSERT", "l", "BEFORE", "absent", 1), ("LPOP", "l", 10 ** 6), ("LTRIM", "l", 0, 0)])
+
+
+def test_short_commands_on_huge_strings_slow() -> None:
+    check_commands([("SETRANGE", i, 8 * MIB - 9, "x") for i in range(32)],
+                   [script("redis.call('%s', i, 100)" % name) for name in ("APPEND", "EXPIRE", "DEL", "SET")]
+                   + [script("redis.call('PUBLISH', 'c', redis.call('GET', i))"), ("MGET", *range(32))],
+                   [("BITOP", "OR", "to", *range(32)), ("MULTI",), *[("MOVE", i, 1) for i in range(32)], ("EXEC",), ("DEL", *range(32))])
+
+
+def test_short_commands_on_a_huge_sorted_set_slow() -> None:
+    check_commands((("ZADD", "z", *[word for i in chunk for word in (i, "%0200d" % i)]) for chunk in heavy.chunks(600000)),
+                   [("COPY", "z", "to"), ("ZUNIONSTORE", "to", 1, "z"), ("ZREM", "z", *["%0200d" % i for i in range(0, 600000, 10)])],
+                   [("ZRANGESTORE", "to", "z", 0, 200000), ("ZPOPMIN", "z", 10 ** 6), ("ZREMRANGEBYRANK", "z", 0, 100000), ("DEL", "z")])
+
+
+def test_short_commands_on_millions_of_elements_slow() -> None:
+    check_commands([("RPUSH", "l", *range(10 ** 6, 10 ** 6 + 50000))] * 72,
+                   [("SORT", "l", "ALPHA", "STORE", "to")],
+                   [("SORT", "l", "BY", "nosort", "STORE", "to"), ("EVAL", "return #redis.call('LRANGE', 'l', 0, -1)", 0)])
