@@ -523,7 +523,7 @@ def test_failed_starts_slow() -> None:
         m.on("n1", "holdfast setup stop; mkdir /tmp/log; mv /var/lib/holdfast/meta /tmp/log/")
         m.on("n1", "holdfast setup start", INPUT, "has no meta file")
         m.on("n1", "mv /tmp/log/* /var/lib/holdfast/; install -o holdfast /dev/null /var/lib/holdfast/turned-away")
-        m.on("n1", "holdfast setup start", NO, "cannot start with data_dir")
+        m.on("n1", "holdfast setup start", NO, "peers rejected this data directory")
         m.on("n1", "rm /var/lib/holdfast/turned-away; HOLDFAST_NODE_ID=9 HOLDFAST_NODES=n9 holdfast setup start", says="is serving clients")
 
         m.on("n1", "holdfast setup stop; openssl req -new -key cluster/node-1.key -subj /CN=n1 | "
