@@ -1,4 +1,6 @@
-"""A log entry in which nodes crash or hang is reported, and a recovery gets past it. tests/support/buggy_ops.c has the bugs."""
+"""A log entry in which nodes crash or hang is reported, and a recovery gets past it.
+
+tests/support/buggy_ops.c has the bugs."""
 import os
 import re
 import signal
@@ -16,12 +18,14 @@ class BuggyNode(Node):
     has_bug = True
 
     def arguments(self, **settings: Any) -> list[str]:
-        return [BUILD + "/buggy_holdfastd" if word == HOLDFASTD and self.has_bug else word for word in super().arguments(**settings)]
+        program = BUILD + "/buggy_holdfastd" if self.has_bug else HOLDFASTD
+        return [program if word == HOLDFASTD else word for word in super().arguments(**settings)]
 
 
 class BuggyCluster(Cluster):
     def __init__(self, n: int, **settings: Any) -> None:
-        super().__init__(n, {"ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":handle_segv=0"}, segment_bytes="64k", **settings)
+        super().__init__(n, {"ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":handle_segv=0"},
+                         segment_bytes="64k", **settings)
 
     def make_nodes(self, n: int) -> list[Node]:
         return [BuggyNode(self, i + 1, *free_ports(2)) for i in range(n)]
@@ -49,7 +53,8 @@ def send_bug(w: Wire, key: str) -> None:
 def buggy_recovery(c: Cluster) -> str:
     """Returns the commands that it advises to omit."""
     command = [BUILD + "/buggy_holdfast", "recover", "apply", *(n.dir for n in c.nodes), "--into", c.dir + "/attempt"]
-    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, preexec_fn=die_with_parent,
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True,
+                          preexec_fn=die_with_parent,
                           env=dict(os.environ, **c.environment)) as process:
         advice = next(line for line in process.stderr or () if "--omit-command" in line)
         if "keep waiting" in advice:
@@ -74,7 +79,8 @@ def get_past(n_nodes: int, key: str, verb: str, **settings: Any) -> None:
         holdfast(c, "recover", "plan", *dirs, says=found[0])
         expect(buggy_recovery(c) == found[1] + ":2", "the advice names another command")
         (new,), said = recovered(c, *dirs, "--omit-command", found[1] + ":2")
-        expect(said["complete"] and new.call("MGET", "acknowledged", "before", key, "after") == [b"1", b"1", None, b"1"], "%s", said)
+        expect(said["complete"] and new.call("MGET", "acknowledged", "before", key, "after") == [b"1", b"1", None,
+                                                                                                 b"1"], "%s", said)
 
 
 def test_a_failed_assertion_on_three_nodes() -> None:
@@ -111,7 +117,8 @@ def test_a_minority_applies_the_entry_and_continues() -> None:
         c.end_processes()
         for new_id, sources, value in ((7, c.nodes, b"x"), (8, others, None)):
             (new,), _ = recovered(c, *(n.dir for n in sources), "--omit-command", index + ":2", ids=(new_id,))
-            expect(new.call("MGET", "before", "bug:kill", "after", "later") == [b"1", value, b"1", b"1"], "a write is lost")
+            expect(new.call("MGET", "before", "bug:kill", "after", "later") == [b"1", value, b"1", b"1"],
+                   "a write is lost")
             new.kill()
 
 
@@ -125,7 +132,8 @@ def test_a_corrected_version_needs_no_recovery() -> None:
         node.has_bug = False
         node.start()
         holdfast(c, "status", "--wait", "2m")
-        expect(node.call("GET", "bug:kill") == b"x" and node.info()["failed_entry_index"] == "0", "the entry was not applied")
+        expect(node.call("GET", "bug:kill") == b"x" and node.info()["failed_entry_index"] == "0",
+               "the entry was not applied")
 
 
 def test_omissions_that_are_rejected() -> None:
@@ -137,6 +145,9 @@ def test_omissions_that_are_rejected() -> None:
         node.call("SET", "later", 1)
         kill_all(c)
         os.remove(node.dir + "/state.db")
-        for value, status, message in ((index, 2, "expected up to"), ("1:1,", 2, "expected up to"), ("999:1", 2, "the copies end"),
-                                       (index + ":2", 7, "has no command 2"), (index + ":1", 7, "would lose log entry")):
-            holdfast(c, "recover", "apply", node.dir, "b.db", "--into", "new", "--omit-command", value, status=status, says=message)
+        for value, status, message in ((index, 2, "expected up to"), ("1:1,", 2, "expected up to"),
+                                       ("999:1", 2, "the copies end"),
+                                       (index + ":2", 7, "has no command 2"),
+                                       (index + ":1", 7, "would lose log entry")):
+            holdfast(c, "recover", "apply", node.dir, "b.db", "--into", "new", "--omit-command", value, status=status,
+                     says=message)

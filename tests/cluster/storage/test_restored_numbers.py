@@ -24,7 +24,8 @@ def numbers(node: Node, *queues: str) -> list[int]:
     session = node.call("SESSION", "OPEN", "TTL", 600000)
     found = [put(node, queue) for queue in queues] + [
         node.call("LOCK", "ACQUIRE", "lock", session), node.call("VSET", "key", "x"),
-        fields(node, "QUEUE", "TAKE", queues[0], session)["token"], fields(node, "WORKFLOW", "START", "run", session)["token"]]
+        fields(node, "QUEUE", "TAKE", queues[0], session)["token"],
+        fields(node, "WORKFLOW", "START", "run", session)["token"]]
     node.call("SESSION", "CLOSE", session)
     return found
 
@@ -39,7 +40,8 @@ def save(c: Cluster) -> None:
     holdfast(c, "export", "b.jsonl")
 
 
-def copies(source: Cluster, ways: tuple[tuple[str, ...], ...], *options: str, level: int = NEWEST_LEVEL) -> Iterator[tuple[Node, str]]:
+def copies(source: Cluster, ways: tuple[tuple[str, ...], ...], *options: str,
+           level: int = NEWEST_LEVEL) -> Iterator[tuple[Node, str]]:
     """For each way, the node of a new cluster with the source's saved data, and the output of the command."""
     for verb, name, *rest in ways:
         c, path, said = Cluster(1, feature_level_max=level, **SMALL), os.path.join(source.dir, name), ""
@@ -57,7 +59,8 @@ def test_every_way_continues_after_the_one_before() -> None:
             last = numbers(c.nodes[0], *queues)
             for node, _ in copies(c, WAYS, level=level):
                 last = expect_higher(numbers(node, *queues), last)
-                expect(level == 3 or fields(node, "QUEUE", "INFO", "old")["total-put"] == 2, "the count of jobs has jumped")
+                expect(level == 3 or fields(node, "QUEUE", "INFO", "old")["total-put"] == 2,
+                       "the count of jobs has jumped")
 
 
 def test_the_backup_of_a_restored_cluster_is_used_twice() -> None:
@@ -105,11 +108,14 @@ def test_an_active_attempt_counts_and_paused_queues_wait() -> None:
         save(c)
         for node, said in copies(c, WAYS, "--paused"):
             session = node.call("SESSION", "OPEN", "TTL", 600000)
-            expect(node.call("QUEUE", "TAKE", "q", session) is None and fields(node, "SCHEDULE", "GET", "yearly")["paused"], "not paused")
+            expect(node.call("QUEUE", "TAKE", "q", session) is None and
+                   fields(node, "SCHEDULE", "GET", "yearly")["paused"], "not paused")
             holdfast(node.cluster, "queue", "resume", "--all", "q", status=2)
             holdfast(node.cluster, "queue", "resume", "--all", "--except", "misspelled", status=1)
             subprocess.run(["bash", "-ec", said.split("then run:")[1]], check=True, capture_output=True,
                            env=dict(os.environ, HOLDFAST_NODES=node.address(), PATH=BUILD + ":" + os.environ["PATH"]))
             job = fields(node, "QUEUE", "TAKE", "q", session)
-            expect((job["id"], job["attempt"]) == (b"2", 2) and fields(node, "QUEUE", "GET", "q", 1)["state"] == b"dead", "%s", job)
-            expect(fields(node, "QUEUE", "INFO", "-it's off")["paused"] and not fields(node, "SCHEDULE", "GET", "yearly")["paused"], said)
+            expect((job["id"], job["attempt"]) == (b"2", 2) and
+                   fields(node, "QUEUE", "GET", "q", 1)["state"] == b"dead", "%s", job)
+            expect(fields(node, "QUEUE", "INFO", "-it's off")["paused"] and
+                   not fields(node, "SCHEDULE", "GET", "yearly")["paused"], said)
