@@ -200,6 +200,9 @@ static const struct config_setting settings[] = {
     {"disk_reserve_bytes", GROUP_STORAGE, SETTING_BYTES64, false, FIELD(disk_reserve_bytes), 0, UINT64_MAX / 2, "64m",
      "The free disk space to keep in reserve. When the leader has less, writes fail with MISCONF until space is freed. "
      "Reads and deletes still work."},
+    {"data_quota_bytes", GROUP_STORAGE, SETTING_BYTES64, true, FIELD(data_quota_bytes), 0, UINT64_MAX / 2, "0",
+     "The limit on the size of the data. Above it, writes fail with MISCONF, but reads and deletes still work. The "
+     "leader's value applies, so set it on every node. 0 disables the quota."},
     {"disk_timeout_ms", GROUP_STORAGE, SETTING_MS, false, FIELD(disk_timeout_ms), 0, 86400000, "30s",
      "Exit with status 4 if the disk does not respond for this long. 0 disables the timeout."},
     {"apply_timeout_ms", GROUP_STORAGE, SETTING_MS, false, FIELD(apply_timeout_ms), 0, 86400000, "20s",

@@ -64,6 +64,7 @@ struct config {
     uint64_t log_keep_entries;     /* 100000 behind the checkpoint, for slow followers */
     uint64_t log_keep_bytes;       /* 256M */
     uint64_t snapshot_bytes_per_s; /* 64M; 0: no limit */
+    uint64_t data_quota_bytes;     /* 0: none */
     uint64_t disk_reserve_bytes;   /* 64M */
     unsigned disk_timeout_ms;      /* 30000; 0: none */
     unsigned apply_timeout_ms;     /* 20000; 0: none */

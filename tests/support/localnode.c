@@ -279,6 +279,12 @@ size_t requests_share(const struct requests *q)
     return n->knobs.share != 0 ? n->knobs.share : SIZE_MAX;
 }
 
+struct exceeded_quota requests_exceeded_quota(const struct requests *q)
+{
+    (void)q;
+    return (struct exceeded_quota){0};
+}
+
 bool requests_have_room(const struct requests *q)
 {
     const struct node *n = node_of(q);
@@ -511,6 +517,12 @@ void node_limit_values(struct node *n, size_t bytes)
 {
     (void)n;
     (void)bytes;
+}
+
+void node_limit_data(struct node *n, uint64_t quota_bytes)
+{
+    (void)n;
+    (void)quota_bytes;
 }
 
 void node_limit_level(struct node *n, unsigned most)

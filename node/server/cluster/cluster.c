@@ -407,6 +407,7 @@ void cluster_housekeep(struct cluster *c)
     cluster_poll_store(c);
     replica_poll_disk(c->replica);
     make_room(c);
+    admission_tick(&c->requests);
     if (space_runs_short(c))
         store_checkpoint_soon(c->store);
     else if (replica_wants_checkpoint(c->replica))
@@ -458,6 +459,7 @@ static void open_requests(struct cluster *c, const struct cluster_options *o)
     listeners_keep(&c->listeners, o->history_bytes, o->history_value_bytes);
     q->listeners = &c->listeners;
     requests_init(q, c->replica, c->store, c->id, c->start);
+    admission_set_quota(q, o->quota_bytes);
 }
 
 static void open_member_changes(struct cluster *c, const struct cluster_options *o)

@@ -41,6 +41,7 @@ struct cluster_options {
     uint64_t replaces;              /* and for this one to go (0: nobody). */
     size_t value_bytes_max, queue_bytes_max, dirty_bytes_max;
     size_t history_bytes, history_value_bytes; /* listeners_keep() */
+    uint64_t quota_bytes;                      /* 0: none */
     bool reads_by_lease;
     unsigned level_max;       /* levels_limit() */
     bool reuses_state;        /* An intact quarantined file may become the state again (reuse_state.h), */

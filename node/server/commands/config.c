@@ -267,7 +267,7 @@ static void set_password(struct call *call, struct bytes password)
                       ? conn_ask(call->conn, &e, false)
                       : REQUESTS_ENOMEM;
         if (err != 0)
-            reply_refused(call->out, err);
+            reply_refused(call->out, node_requests(call->node), err);
     }
 }
 
@@ -279,6 +279,7 @@ bool commands_take_settings(struct server *s, struct config *changed, char why[C
     server_apply_limits(s);
     node_limit_level(server_node(s), changed->feature_level_max);
     node_limit_values(server_node(s), changed->max_value_bytes);
+    node_limit_data(server_node(s), changed->data_quota_bytes);
     log_set_level((enum log_level)log_level_from_name(changed->log_level));
     return true;
 }

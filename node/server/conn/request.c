@@ -150,7 +150,7 @@ void conn_fail(struct conn *c, enum request_failure why)
     if (c->tx.step != TX_IDLE)
         tx_failed(&call, why);
     else
-        reply_failure(&c->out, why);
+        reply_failure(&c->out, c->requests, why);
     conn_seal(c, mark);
 }
 
@@ -280,7 +280,7 @@ static bool submit(struct conn *c, const struct encoding *e)
     if (waits_for_room(c, err))
         return hold(c, HOLD_FLOOD, is_write);
     size_t mark = c->out.len;
-    reply_refused(&c->out, err);
+    reply_refused(&c->out, c->requests, err);
     conn_seal(c, mark);
     return true;
 }

@@ -71,7 +71,7 @@ static void ask_versions(struct call *call)
         return;
     t->step = TX_IDLE;
     watch_failed(t);
-    reply_refused(call->out, err);
+    reply_refused(call->out, node_requests(call->node), err);
 }
 
 void tx_run_watch(struct call *call)
@@ -241,7 +241,7 @@ static void ask_exec(struct call *call, bool writes)
     if (err == 0)
         return; /* The transaction may be answered, and so empty, by now. */
     refused_state_note_transaction(call->conn);
-    reply_refused(call->out, err);
+    reply_refused(call->out, node_requests(call->node), err);
     tx_reset(t);
 }
 
@@ -356,6 +356,6 @@ void tx_failed(struct call *call, enum request_failure why)
         watch_failed(call->tx);
     else
         refused_state_note_transaction(call->conn);
-    reply_failure(call->out, why);
+    reply_failure(call->out, node_requests(call->node), why);
     end_step(call->tx);
 }

@@ -199,7 +199,7 @@ void conn_fail_wait(struct conn *c, enum request_failure why)
     size_t mark = c->out.len;
     end_wait(c);
     forget_answer(c);
-    reply_failure(&c->out, why);
+    reply_failure(&c->out, c->requests, why);
     conn_seal(c, mark);
 }
 

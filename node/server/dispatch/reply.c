@@ -190,15 +190,26 @@ static const char *failure_words(enum request_failure why)
     return REPLY_OUTCOME_UNKNOWN; /* The safe side: nobody re-sends it. */
 }
 
-void reply_failure(struct buf *b, enum request_failure why)
+static void reply_no_space(struct buf *b, const struct requests *q)
 {
-    resp_error(b, failure_words(why));
+    char text[sizeof REPLY_OVER_QUOTA + 40];
+    struct exceeded_quota e = requests_exceeded_quota(q);
+    snprintf(text, sizeof text, REPLY_OVER_QUOTA, (unsigned long long)e.data_bytes, (unsigned long long)e.quota_bytes);
+    resp_error(b, e.quota_bytes != 0 ? text : REPLY_NO_SPACE);
 }
 
-void reply_refused(struct buf *b, int err)
+void reply_failure(struct buf *b, const struct requests *q, enum request_failure why)
+{
+    if (why == REQUEST_NO_SPACE)
+        reply_no_space(b, q);
+    else
+        resp_error(b, failure_words(why));
+}
+
+void reply_refused(struct buf *b, const struct requests *q, int err)
 {
     if (err == REQUESTS_ENOSPC)
-        resp_error(b, REPLY_NO_SPACE);
+        reply_no_space(b, q);
     else if (err == REQUESTS_ENOMEM)
         resp_error(b, REPLY_NO_MEMORY);
     else if (err == REQUESTS_ESTOPPING)

@@ -155,6 +155,8 @@
     "MISCONF no space: free disk space is below the reserve; writes are rejected until space is freed, but reads and " \
     "deletes still work"
 #define REPLY_DIVERGED "CLUSTERDOWN the states of the nodes differ; run 'holdfast status'; nothing was done"
+#define REPLY_OVER_QUOTA                                                                                               \
+    "MISCONF quota exceeded: the data takes %llu bytes, and data_quota_bytes is %llu; delete data or raise the quota"
 #define REPLY_HEALING "CLUSTERDOWN this node is fetching its state from another node; nothing was done"
 #define REPLY_NO_MEMBERS "CLUSTERDOWN this node has not received the member list yet; use another node"
 #define REPLY_ISOLATED "CLUSTERDOWN this node cannot catch up with the cluster; nothing was done, use another node"
@@ -214,9 +216,9 @@ void reply_outcome(struct buf *b, int proto, const uint8_t *outcome, size_t len)
 struct outcome;
 void reply_refusal(struct buf *b, const struct outcome *o, unsigned level);
 /* Why a request has no outcome. */
-void reply_failure(struct buf *b, enum request_failure why);
+void reply_failure(struct buf *b, const struct requests *q, enum request_failure why);
 /* Why a request was not taken: an enum requests_err. */
-void reply_refused(struct buf *b, int err);
+void reply_refused(struct buf *b, const struct requests *q, int err);
 /* "unknown command 'NAME', with args beginning with: ...", as Redis words it, into text. */
 void reply_unknown_command(char *text, size_t cap, const struct bytes *args, size_t n);
 /* A HELP array: the usual head and tail around lines, which ends with NULL. */

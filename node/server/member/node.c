@@ -545,6 +545,7 @@ static int open_cluster(struct node *n, const struct node_clients *clients, char
         .replaces = n->joined ? n->join.replaces : 0,
         .value_bytes_max = n->config.max_value_bytes,
         .queue_bytes_max = limits.queue_bytes,
+        .quota_bytes = n->config.data_quota_bytes,
         .reads_by_lease = n->config.read_lease,
         .level_max = n->config.feature_level_max,
         .history_bytes = n->config.history_bytes,

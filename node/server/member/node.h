@@ -104,6 +104,7 @@ struct node_status {
     char cluster_identity[17];              /* hex; "": none yet */
     uint64_t disputed_by;                   /* replica_disputed_by() */
     char peer_address[256];                 /* Where it is by its settings. */
+    uint64_t data_bytes, data_quota_bytes;  /* store_data_bytes(), and its limit or 0 */
     bool has_disk_reserve;
     uint64_t disk_free_bytes, disk_reserve_bytes; /* free UINT64_MAX: not known */
     uint64_t change_index;                        /* Of a change of members that is not committed yet; 0: none. */
@@ -137,6 +138,8 @@ uint64_t node_level_holder(const struct node *n);
 void node_limit_level(struct node *n, unsigned most);
 /* The setting max_value_bytes has changed. Batches that are sent from now on carry the new limit. */
 void node_limit_values(struct node *n, size_t bytes);
+/* The setting data_quota_bytes has changed. */
+void node_limit_data(struct node *n, uint64_t quota_bytes);
 /* The users as far as this node has applied the log: store_user(), store_each_user(). */
 bool node_user(const struct node *n, struct bytes name, struct user *ret);
 void node_each_user(const struct node *n, void (*each)(void *ctx, struct bytes name, const struct user *u), void *ctx);

@@ -172,6 +172,8 @@ void node_status(const struct node *n, struct node_status *ret)
     ret->missing_setting = node_missing_setting(n);
     ret->draining = n->draining;
     ret->wants_vote = n->cluster.promotion.wanted && n->cluster.promotion.votes;
+    ret->data_bytes = store_data_bytes(n->cluster.store);
+    ret->data_quota_bytes = n->cluster.requests.quota_bytes;
     ret->disk_reserve_bytes = n->config.disk_reserve_bytes;
     ret->compares = n->cluster.compare.rounds;
     ret->compared_index = n->cluster.compare.agreed_index;
@@ -221,6 +223,11 @@ uint64_t node_level_holder(const struct node *n)
 void node_limit_level(struct node *n, unsigned most)
 {
     levels_limit(&n->cluster.levels, most);
+}
+
+void node_limit_data(struct node *n, uint64_t quota_bytes)
+{
+    admission_set_quota(&n->cluster.requests, quota_bytes);
 }
 
 void node_limit_values(struct node *n, size_t bytes)

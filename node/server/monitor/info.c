@@ -678,6 +678,10 @@ static void put_storage(struct facts *f)
     say(f, "disk_reserve:%d", n->has_disk_reserve);
     /** The setting `disk_reserve_bytes`. */
     say(f, "disk_reserve_bytes:%" PRIu64, n->disk_reserve_bytes);
+    /** The size of the data, as the quota counts it. 0 until a quota is set. */
+    say(f, "data_bytes:%" PRIu64, n->data_bytes);
+    /** The setting `data_quota_bytes`. */
+    say(f, "data_quota_bytes:%" PRIu64, n->data_quota_bytes);
     /** Free space on the disk, as of the last check. Absent if it is not known. */
     if (n->disk_free_bytes != UINT64_MAX)
         say(f, "disk_free_bytes:%" PRIu64, n->disk_free_bytes);

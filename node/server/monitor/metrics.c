@@ -261,6 +261,9 @@ static void put_storage(struct buf *text, struct node *n, const struct node_stat
     counter(text, "holdfast_syncs_total", "Fsyncs of the Raft log.", s->syncs);
     gauge(text, "holdfast_disk_free_bytes", "Free space on the disk of the data directory, as of the last check.",
           s->disk_free_bytes);
+    gauge(text, "holdfast_data_bytes", "The size of the data, as the quota counts it. 0 until a quota is set.",
+          s->data_bytes);
+    gauge(text, "holdfast_data_quota_bytes", "The setting data_quota_bytes.", s->data_quota_bytes);
     gauge(text, "holdfast_disk_reserve_bytes", "The setting disk_reserve_bytes.", s->disk_reserve_bytes);
     gauge(text, "holdfast_disk_reserve", "1 if the disk has enough free space for writes, otherwise 0.",
           s->has_disk_reserve);
