@@ -315,6 +315,7 @@ static void wrote(struct io_job *job)
     assert(l->writing);
     if (l->group.ran && l->group.rc == LOG_ENOSPC && !l->closing) { /* To those who wait it is a slow disk. */
         l->again_ms = l->io->ops->now_ms(l->io) + FULL_AGAIN_MS;
+        spares_give(&l->spares, 0); /* The group cannot move to a spare, but can use its space. */
         return;
     }
     l->writing = false;
@@ -643,13 +644,14 @@ bool log_has_reserve(struct log *l)
 
 bool log_make_room(struct log *l)
 {
-    return !l->failed && !l->closing && spares_give(&l->spares);
+    struct spares *s = &l->spares;
+    return !l->failed && !l->closing && spares_give(s, s->n_ready > s->keep ? s->keep : spares_least(s));
 }
 
 uint64_t log_keep_bytes_max(const struct log *l)
 {
     unsigned least = spares_least(&l->spares);
-    return l->space.low && l->spares.n_ready <= least ? least * l->options.segment_bytes / 2 : UINT64_MAX;
+    return l->space.low && l->spares.n_ready <= least ? least * l->options.segment_bytes / 4 : UINT64_MAX;
 }
 
 uint64_t log_free_bytes(const struct log *l)

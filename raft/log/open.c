@@ -272,7 +272,7 @@ static int open_all(struct log *l, char error[256])
 /* The spares are the only space that another program cannot take, so small segments need more of them. */
 static unsigned spares_wanted(const struct log_options *o)
 {
-    uint64_t bytes = o->reserve_bytes / 2 < SPARES_BYTES ? o->reserve_bytes / 2 : SPARES_BYTES;
+    uint64_t bytes = o->reserve_bytes < SPARES_BYTES ? o->reserve_bytes : SPARES_BYTES;
     unsigned n = (unsigned)(bytes / o->segment_bytes);
     return n > o->spares ? n : o->spares;
 }

@@ -82,10 +82,9 @@ unsigned spares_least(const struct spares *s)
     return s->keep > 4 ? s->keep / 4 : 1;
 }
 
-bool spares_give(struct spares *s)
+bool spares_give(struct spares *s, unsigned least)
 {
     uint64_t bytes = 0;
-    unsigned least = s->n_ready > s->keep ? s->keep : spares_least(s);
     for (; bytes < GIVEN_BYTES && s->n_ready > least && spares_reserve(s, 1) == 0; bytes += s->segment_bytes)
         s->removals[s->n_removals++] = (struct spares_removal){.number = s->ready[--s->n_ready], .is_spare = true};
     if (bytes == 0)

@@ -9,8 +9,8 @@
 #include "raft/log/watermark.h"
 #include <stdatomic.h>
 
-#define SPARES_MAX 256
-#define SPARES_BYTES (16u << 20) /* That small spares add up to, unless the reserve is less than twice this. */
+#define SPARES_MAX 1024
+#define SPARES_BYTES (64u << 20) /* That small spares add up to, unless the reserve is smaller. */
 #define SPARES_NEEDED 2          /* Further spares are made only while the disk has space for all of them. */
 #define SPARES_NAME_NEW "spare.new"
 
@@ -65,10 +65,10 @@ bool spares_full(const struct spares *s);
 int spares_reserve(struct spares *s, size_t n);
 /* Queue a log file for removal; there must be room. */
 void spares_remove(struct spares *s, uint64_t number, bool recyclable);
-/* How many are never given up, so that the log can continue on a full disk. */
+/* How many the state file never gets, so that the log can continue on a full disk. */
 unsigned spares_least(const struct spares *s);
-/* Gives up spares for their space: one, or a few MiB of small ones. */
-bool spares_give(struct spares *s);
+/* Gives up spares for their space: one, or a few MiB of small ones. At least `least` remain. */
+bool spares_give(struct spares *s, unsigned least);
 /* Before the log is opened: with less than this free nothing in the directory can be opened, so spares go for that. */
 bool spares_give_to_start(struct io *io, uint64_t least_bytes);
 /* Start what there is to do, if nothing is under way; an attempt that failed is repeated after SPARES_RETRY_MS. */

@@ -92,7 +92,7 @@ def main():
     parser.add_argument("-d", dest="directory", default=TESTS)
     parser.add_argument("names", nargs="*")
     given = parser.parse_args()
-    cluster.Cluster.base_settings = dict(cluster.PATIENT, segment_bytes=SEGMENT_BYTES)
+    cluster.Cluster.base_settings = dict(cluster.PATIENT, segment_bytes=SEGMENT_BYTES, disk_reserve_bytes=SEGMENT_BYTES)
     tests = collect(os.path.abspath(given.directory), given.names)
     if given.list:
         print("\n".join(name for name, _ in tests))
