@@ -48,7 +48,9 @@ static void check_copy(struct invariants *c, const struct store *s)
     struct rows *copy = c->f->rows;
     for (enum space space = 0; space < SPACE_N; space++) {
         struct rows_total kept = rows_total(s->rows, space), found = rows_total(copy, space);
-        if (invariant(c, memcmp(&kept, &found, sizeof kept) == 0, "store: the counts and the hash match the rows"))
+        bool is_same = kept.count == found.count && kept.expiring == found.expiring && kept.hash == found.hash;
+        invariant(c, !kept.is_sized || kept.bytes == found.bytes, "store: the data size matches the rows");
+        if (invariant(c, is_same, "store: the counts and the hash match the rows"))
             rows_walk_in(copy, space, 0, check_row, c);
     }
     for (size_t i = 0; i < BALANCES; i++)

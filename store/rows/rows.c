@@ -170,8 +170,8 @@ static void total_out(struct rows *r, const struct item *it)
     a->resident--;
     a->total.count--;
     a->total.expiring -= it->change.row.expire_ms != ROW_NO_EXPIRY;
-    a->total.hash -= it->change.digest;
     a->total.bytes -= (uint64_t)it->change.row.key_len + it->change.row.value_len;
+    a->total.hash -= it->change.digest;
 }
 
 static void total_in(struct rows *r, const struct item *it)
