@@ -313,7 +313,7 @@ static void refused_for_space(struct requests *q, struct batch *b, const uint8_t
         q->shortage =
             (struct shortage){little_u64(payload + 24) != 0, {little_u64(payload + 32), little_u64(payload + 40)}};
     /* An older leader allows fewer commands, and would reject the same batch forever. */
-    if (!batch_refuse(b, &q->shortage, why) && len == REFUSAL_FRAME_BYTES)
+    if (!batch_refuse(b, &q->shortage, why) && b->again && len == REFUSAL_FRAME_BYTES)
         batch_refuse(b, NULL, why);
 }
 
