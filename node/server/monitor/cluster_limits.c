@@ -20,6 +20,8 @@ void cluster_limits_read(struct server *server, const struct node_status *status
 {
     ret->n = 0;
     add(ret, "members", status->n_members, NODE_MEMBERS_MAX);
+    if (status->data_quota_bytes != 0)
+        add(ret, "data_bytes", status->data_bytes, status->data_quota_bytes);
     if (!node_inspect(server_node(server), add_from_state, ret))
         ret->n = 0;
 }
