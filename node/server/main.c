@@ -25,6 +25,7 @@
 #include "node/server/supervisor.h"
 #include "node/server/tls/trust.h"
 #include "node/server/whereabouts.h"
+#include "node/settings/memory.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -306,6 +307,7 @@ int main(int argc, char **argv)
     enum config_action action;
     secrets_hide(argc, argv);
     fill_standard_files();
+    memory_tune_allocator();
     take_early_signals();
     if (config_load(argc, argv, environ, &config, &action, error) != 0 ||
         (action == CONFIG_RUN && (secrets_within_reach(error) != 0 || trust_begin(&config, error) != 0))) {

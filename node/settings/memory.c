@@ -3,6 +3,7 @@
 #include "node/settings/config.h"
 #include "store/base/file.h"
 #include <limits.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -10,6 +11,8 @@
 
 #define SMALL_CACHE_BYTES (32u << 20) /* Unmerged rows may exceed a smaller cache, */
 #define SMALL_CACHE_TIMES 4           /* by up to this factor. */
+#define MAPPED_BYTES_MIN (4 << 20)
+#define HEAP_SLACK_BYTES (16 << 20)
 #define LOG_PART_OF_MEMORY 16
 #define LOG_PENDING_BYTES_MIN (16u << 20) /* More than three nodes have in flight. */
 #define QUEUE_PART_OF_MEMORY 8
@@ -90,6 +93,15 @@ uint64_t memory_available(void)
     uint64_t physical = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
     return least(least(physical, memory_cgroup_limit("")),
                  least(resource_limit(RLIMIT_AS), resource_limit(RLIMIT_DATA)));
+}
+
+/* By default, glibc comes to keep buffers of up to 32 MiB in the heap of each thread. */
+void memory_tune_allocator(void)
+{
+#ifdef __GLIBC__
+    mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES_MIN);
+    mallopt(M_TRIM_THRESHOLD, HEAP_SLACK_BYTES);
+#endif
 }
 
 struct memory_limits memory_limits_of(const struct config *config, uint64_t memory_bytes)
