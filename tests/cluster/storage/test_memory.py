@@ -19,7 +19,8 @@ class OneFaultyDisk(DiskCluster):
     """The other nodes use ordinary directories, which are much faster."""
 
     def __init__(self) -> None:
-        super().__init__(cache_bytes="1m", log_memory_bytes="4m", log_keep_bytes="1g", segment_bytes="8m", flush_interval_ms=10000,
+        super().__init__(cache_bytes="1m", log_memory_bytes="4m", log_keep_bytes="1g", segment_bytes="8m",
+                         flush_interval_ms=10000,
                          request_timeout_ms=60000, disk_timeout_ms=600000)
         self.faulty = self.nodes[0]
 
@@ -84,7 +85,8 @@ def script(body: str) -> tuple[Any, ...]:
     return ("EVAL", "for i = 0, 31 do %s end" % body, 0)
 
 
-def check_commands(load: Iterable[tuple[Any, ...]], refused: list[tuple[Any, ...]], survived: list[tuple[Any, ...]]) -> None:
+def check_commands(load: Iterable[tuple[Any, ...]], refused: list[tuple[Any, ...]],
+                   survived: list[tuple[Any, ...]]) -> None:
     with Cluster(1, **NODE_OF_320_MIB) as c:
         node = wait_level(c)
         with node.wire(120) as w:
@@ -104,7 +106,8 @@ def run_commands(node: Node, refused: list[tuple[Any, ...]], survived: list[tupl
                 w.call("SCRIPT", "LOAD", command[1])
             before = node.info()["revision"]
             reply = w.pipeline([command])[0]
-            expect(isinstance(reply, ReplyError) and re.search("TOOLARGE|too much data", str(reply)), "%s: %.200s", command[:3], reply)
+            expect(isinstance(reply, ReplyError) and re.search("TOOLARGE|too much data", str(reply)), "%s: %.200s",
+                   command[:3], reply)
             expect(node.info()["revision"] == before, "%s changed something", command[:3])
             expect_peak_below(node, 320, command[:3])
         for command in survived:
@@ -114,9 +117,11 @@ def run_commands(node: Node, refused: list[tuple[Any, ...]], survived: list[tupl
 
 def test_short_commands_on_a_huge_list_slow() -> None:
     check_commands([("RPUSH", "l", *[b"v" * 1000, b"x"] * 1000)] * 256,
-                   [("COPY", "l", "to"), ("LREM", "l", 0, "x"), ("SORT", "l", "ALPHA", "STORE", "to"), ("LRANGE", "l", 0, -1),
+                   [("COPY", "l", "to"), ("LREM", "l", 0, "x"), ("SORT", "l", "ALPHA", "STORE", "to"),
+                    ("LRANGE", "l", 0, -1),
                     script("redis.call('LTRIM', 'l', 0, 0)"), script("redis.call('LPOP', 'l', 20000)")],
-                   [("LRANGE", "l", 0, 94000), ("SORT", "l", "BY", "nosort", "LIMIT", 0, 94000, "STORE", "part"), ("MULTI",),
+                   [("LRANGE", "l", 0, 94000), ("SORT", "l", "BY", "nosort", "LIMIT", 0, 94000, "STORE", "part"),
+                    ("MULTI",),
                     *[("COPY", "part", i) for i in range(8)], *[("LRANGE", "l", 0, 94000)] * 4, ("EXEC",),
                     ("LINSERT", "l", "BEFORE", "absent", 1), ("LPOP", "l", 10 ** 6), ("LTRIM", "l", 0, 0)])
 
@@ -125,16 +130,21 @@ def test_short_commands_on_huge_strings_slow() -> None:
     check_commands([("SETRANGE", i, 8 * MIB - 9, "x") for i in range(32)],
                    [script("redis.call('%s', i, 100)" % name) for name in ("APPEND", "EXPIRE", "DEL", "SET")]
                    + [script("redis.call('PUBLISH', 'c', redis.call('GET', i))"), ("MGET", *range(32))],
-                   [("BITOP", "OR", "to", *range(32)), ("MULTI",), *[("MOVE", i, 1) for i in range(32)], ("EXEC",), ("DEL", *range(32))])
+                   [("BITOP", "OR", "to", *range(32)), ("MULTI",), *[("MOVE", i, 1) for i in range(32)], ("EXEC",),
+                    ("DEL", *range(32))])
 
 
 def test_short_commands_on_a_huge_sorted_set_slow() -> None:
-    check_commands((("ZADD", "z", *[word for i in chunk for word in (i, "%0200d" % i)]) for chunk in heavy.chunks(600000)),
-                   [("COPY", "z", "to"), ("ZUNIONSTORE", "to", 1, "z"), ("ZREM", "z", *["%0200d" % i for i in range(0, 600000, 10)])],
-                   [("ZRANGESTORE", "to", "z", 0, 200000), ("ZPOPMIN", "z", 10 ** 6), ("ZREMRANGEBYRANK", "z", 0, 100000), ("DEL", "z")])
+    chunks = heavy.chunks(600000)
+    check_commands((("ZADD", "z", *[word for i in chunk for word in (i, "%0200d" % i)]) for chunk in chunks),
+                   [("COPY", "z", "to"), ("ZUNIONSTORE", "to", 1, "z"),
+                    ("ZREM", "z", *["%0200d" % i for i in range(0, 600000, 10)])],
+                   [("ZRANGESTORE", "to", "z", 0, 200000), ("ZPOPMIN", "z", 10 ** 6),
+                    ("ZREMRANGEBYRANK", "z", 0, 100000), ("DEL", "z")])
 
 
 def test_short_commands_on_millions_of_elements_slow() -> None:
     check_commands([("RPUSH", "l", *range(10 ** 6, 10 ** 6 + 50000))] * 72,
                    [("SORT", "l", "ALPHA", "STORE", "to")],
-                   [("SORT", "l", "BY", "nosort", "STORE", "to"), ("EVAL", "return #redis.call('LRANGE', 'l', 0, -1)", 0)])
+                   [("SORT", "l", "BY", "nosort", "STORE", "to"),
+                    ("EVAL", "return #redis.call('LRANGE', 'l', 0, -1)", 0)])
