@@ -152,6 +152,16 @@ void lost_logs_damage(int node, uint64_t down_us)
 
 /* ---- Checks ---- */
 
+/* Such a leader would never send the entries again. Later faults would hide that by electing another leader. */
+static void check_match_index(int node)
+{
+    const struct replica *r = nodes[node].cluster.replica;
+    int leader = nodes_leader();
+    if (leader >= 0 && peek_term(nodes[leader].cluster.replica) == peek_term(r) &&
+        replica_match(nodes[leader].cluster.replica, (uint64_t)node + 1) > log_last(peek_log(r)))
+        fail("n%d follows a leader that counts on its lost entries", node + 1);
+}
+
 void lost_logs_check(int node)
 {
     const struct replica *r = nodes[node].cluster.replica;
@@ -161,6 +171,7 @@ void lost_logs_check(int node)
     loss.checked_life[node] = nodes[node].life;
     if (node != loss.node)
         return;
+    check_match_index(node);
     if (log_id_before(id_at(log, log_last(log)), loss.last) && (peek_candidate(r) || peek_leads(r)))
         fail("n%d campaigns without entry %llu, which it has lost", node + 1, (unsigned long long)loss.last.index);
     if (log->meta.state.lost.term == 0 && !log_id_before(id_at(log, log_durable(log)), loss.last))

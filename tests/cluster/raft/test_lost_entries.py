@@ -1,0 +1,177 @@
+"""A node whose log has lost fsynced entries elects no leader that lacks them, and gets them back by itself."""
+import signal
+from collections.abc import Callable
+from pathlib import Path
+
+from cli import answer, holdfast
+from cluster import Cluster, Node, expect, wait_for
+from members import wait_voters
+from recovery import kill_all, recovered
+from releases import release_prefix
+
+EXIT_DATA_DIR = 2
+WRITES = 100
+VALUE = b"v" * 2000
+HEADER_BYTES = 4096
+
+
+def write(node: Node, prefix: str = "k") -> None:
+    with node.wire() as w:
+        for i in range(WRITES):
+            expect(w.call("SET", f"{prefix}{i}", VALUE) == "OK", "a write failed")
+
+
+def segments(node: Node) -> list[Path]:
+    return [path for path in sorted(Path(node.dir).glob("log-*")) if VALUE in path.read_bytes()]
+
+
+def truncate(node: Node) -> None:
+    path = segments(node)[-1]
+    path.write_bytes(path.read_bytes()[:HEADER_BYTES])
+
+
+def zero(node: Node) -> None:
+    path = segments(node)[-1]
+    path.write_bytes(path.read_bytes()[:HEADER_BYTES].ljust(path.stat().st_size, b"\0"))
+
+
+def flip(node: Node) -> None:
+    path = segments(node)[-1]
+    path.write_bytes(path.read_bytes().replace(VALUE, b"w" + VALUE[1:], 1))
+
+
+def delete(node: Node) -> None:
+    segments(node)[-1].unlink()
+
+
+def delete_all(node: Node) -> None:
+    for path in Path(node.dir).glob("log-*"):
+        path.unlink()
+
+
+def damage(node: Node, how: Callable[[Node], None]) -> None:
+    """Also removes the state, which might have the lost entries, depending on when it was last flushed."""
+    how(node)
+    for path in [*Path(node.dir).glob("state.db*"), *Path(node.dir).glob("run-*")]:
+        path.unlink()
+
+
+def wait_incomplete(node: Node) -> None:
+    wait_for(lambda: node.info()["log_incomplete"] == "1", 10, "the node to report its loss")
+
+
+def wait_repaired(c: Cluster, keys: int = WRITES) -> None:
+    expect(c.wait_ready().call("DBSIZE") == keys, "acknowledged writes are lost")
+    wait_for(lambda: all(n.info()["log_incomplete"] == "0" for n in c.up()), 20, "complete logs")
+    c.wait_same_state()
+
+
+def test_damaged_node_elects_no_stale_leader() -> None:
+    for how in (truncate, zero, flip, delete, delete_all):
+        with Cluster(segment_bytes="64k") as c:
+            leader, (damaged, stale) = c.wait_leader(), c.followers()
+            stale.kill()
+            write(leader)
+            kill_all(c)
+            damage(damaged, how)
+            damaged.start()
+            stale.start(log_level="debug")
+            wait_for(lambda n=stale: c.leader() or n.log_text().count("campaigning") >= 3, 20, "three elections")
+            expect(c.leader() is None, "%s: a leader without the acknowledged writes", how.__name__)
+            stale.kill()
+            leader.start()
+            wait_repaired(c)
+
+
+def test_loss_is_reported_and_survives_restarts() -> None:
+    with Cluster(segment_bytes="64k") as c:
+        leader, (damaged, stale) = c.wait_leader(), c.followers()
+        stale.kill()
+        write(leader)
+        kill_all(c)
+        damage(damaged, flip)
+        for _ in range(2):
+            expect(not answer(c, "recover", "plan", damaged.dir, stale.dir)["complete"], "recover trusts the log")
+            wait_incomplete(damaged.start())
+            expect("lost fsynced entries" in damaged.info()["readyz"], "the node is ready")
+            for command in ("status", "check"):
+                holdfast(c, command, status=None, says=f"n{damaged.id} has lost fsynced log entries")
+            damaged.kill(signal.SIGTERM)
+        expect(any(Path(damaged.dir).glob("damaged-log-*")), "the corrupt file was not kept")
+
+
+def test_running_leader_repairs_two_of_five() -> None:
+    with Cluster(5, segment_bytes="64k") as c:
+        write(c.wait_leader())
+        c.wait_same_state()
+        for node, how in zip(c.followers(), (zero, delete_all)):
+            node.kill()
+            damage(node, how)
+            node.start()
+        wait_repaired(c)
+
+
+def test_one_intact_log_repairs_two_of_three() -> None:
+    with Cluster(segment_bytes="64k") as c:
+        leader, followers = c.wait_leader(), c.followers()
+        write(leader)
+        c.wait_same_state()
+        for node in followers:
+            node.kill()
+            damage(node, truncate)
+        for node in followers:
+            node.start()
+        wait_repaired(c)
+
+
+def test_founder_that_has_lost_the_other_members_does_not_lead() -> None:
+    with Cluster(1, segment_bytes="64k") as c:
+        founder = c.nodes[0]
+        for voters in ((1, 2), (1, 2, 3)):
+            c.newcomer(voters[-1]).join(founder)
+            wait_voters(c, voters)
+        write(founder)
+        kill_all(c)
+        damage(founder, delete_all)
+        wait_incomplete(founder.start())
+        expect(founder.info()["role"] == "follower", "the founder leads an empty cluster")
+        for node in c.nodes[1:]:
+            node.start()
+        wait_repaired(c)
+
+
+def test_single_node_exits_and_can_be_recovered() -> None:
+    with Cluster(1, segment_bytes="64k") as c:
+        node = c.nodes[0]
+        write(node)
+        node.kill()
+        damage(node, zero)
+        expect(node.start().wait_exit() == EXIT_DATA_DIR and "#the-log-is-corrupt" in node.log_text(), "no clear error")
+        (successor,), plan = recovered(c, node.dir)
+        expect(not plan["complete"] and 0 < successor.call("DBSIZE") < WRITES, "%s", plan)
+
+
+def test_downgrade_is_no_loss_and_hides_none() -> None:
+    c = Cluster(segment_bytes="64k")
+    for node in c.nodes[1:]:
+        node.prefix = release_prefix("0.3")
+    with c:
+        node = c.nodes[0]
+        for name, prefix in (("old", release_prefix("0.3")), ("new", [])):
+            node.kill()
+            node.prefix = prefix
+            node.start()
+            write(c.wait_ready(), name)
+            c.wait_same_state()
+        expect("corrupt" not in node.log_text(), "an intact log was repaired")
+        kill_all(c)
+        damage(node, zero)
+        wait_incomplete(node.start())
+        node.kill()
+        node.prefix = release_prefix("0.3")
+        expect(node.start().wait_exit() == EXIT_DATA_DIR, "version 0.3 would vote without the entries")
+        node.prefix = []
+        for n in c.nodes:
+            n.start()
+        wait_for(lambda: node.info()["log_incomplete"] == "0", 20, "an old leader to repair the log")
+        expect(c.wait_ready().call("DBSIZE") == 2 * WRITES, "acknowledged writes are lost")
