@@ -17,11 +17,12 @@
 #define FIND_AGE_MS 100   /* A younger result needs no new lookup. */
 #define PEEK_AGE_MS 30000 /* The same for resolver_peek(). */
 #define REFRESH_MS 25     /* After this much of a lookup, the previous result is used. */
+#define FALLBACK_MS 900   /* The C library waits at least 1 s for a name server. */
 #define SETTLE_MS 100
 
 struct name {
     char host[HOST_BYTES_MAX];
-    int rc;                 /* RESOLVER_PENDING until the first result. Stays 0 after a success. */
+    int rc;                 /* RESOLVER_PENDING until the first result. 0 while there are addresses. */
     struct endpoints found; /* With port 0. */
     bool is_running;
     int64_t started_ms, ended_ms;
@@ -141,7 +142,12 @@ static void lock(void)
 
 /* ---- Lookups ---- */
 
-/* Even "no such name" keeps the last good addresses: a fallback name server may not know private names. */
+/* A slow "no such name" proves nothing: it comes from a fallback name server, which may not know private names. */
+static bool is_deleted(const struct name *name, int rc)
+{
+    return (rc == EAI_NONAME || rc == EAI_NODATA) && now_ms() - name->started_ms < FALLBACK_MS;
+}
+
 static void *look_up(void *arg)
 {
     struct name *name = arg;
@@ -150,6 +156,8 @@ static void *look_up(void *arg)
     lock();
     if (rc == 0 && (found.n != name->found.n || count_common(&found, &name->found) != found.n))
         name->found = found;
+    if (is_deleted(name, rc))
+        name->found.n = 0;
     name->rc = name->found.n > 0 ? 0 : rc;
     name->is_running = false;
     name->ended_ms = now_ms();

@@ -1,6 +1,6 @@
 /* resolver.h - host name lookups for the whole process. Thread-safe, and usable after fork().
  * Lookups run in the background, and their results are kept however late they arrive. Every use of a name starts a new
- * lookup. If that lookup is slow or fails, the caller gets the last good addresses. */
+ * lookup. If that lookup is slow or fails, the caller gets the last good addresses, unless the name was deleted. */
 #pragma once
 #include <netinet/in.h>
 #include <stdbool.h>

@@ -127,3 +127,24 @@ def test_a_lookup_delays_neither_ctrl_c_nor_the_exit(dns: NameServer) -> None:
         c.nodes[0].call("MEMBER", "ADD", "n2.test:7501")
         wait_for(lambda: dns.n_queries, 10, "a query")
         expect(c.nodes[0].kill(signal.SIGTERM) == 0, "the node did not shut down cleanly")
+
+
+@with_name_server
+def test_only_a_prompt_answer_deletes_a_name(dns: NameServer) -> None:
+    def reconnects() -> bool:
+        c.nodes[0].call("CLIENT", "KILL", "TYPE", "normal")
+        print(file=reader.stdin, flush=True)
+        return reader.stdout.readline() == "true\n"
+
+    with NamedCluster(dns, 1) as c:
+        reader = lua.start(c, "for _ in io.lines() do print((state.set('k', 1))) os.execute('sleep 0.2') end")
+        expect(reconnects(), "the first request failed")
+        dns.write("resolv.conf", "nameserver 127.0.0.55\n")  # Nothing listens there.
+        expect(all(reconnects() for _ in range(3)), "an unreachable name server deleted the name")
+        dns.put_behind_dead_server(1)
+        dns.records, dns.n_queries = {}, 0
+        while dns.n_queries < 6:
+            expect(reconnects(), "the fallback name server deleted the name")
+        dns.put_behind_dead_server(0)
+        wait_for(lambda: not reconnects(), 10, "the name to be deleted")
+        lua.finish(reader)

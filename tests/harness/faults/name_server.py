@@ -39,8 +39,9 @@ class NameServer:
         self.thread.start()
 
     def write(self, name: str, text: str) -> None:
-        with open(os.path.join(self.directory, name), "w", encoding="ascii") as f:
-            f.write(text)
+        """Overwrites in place, so that a concurrent lookup never sees an empty file."""
+        with open(os.open(os.path.join(self.directory, name), os.O_WRONLY | os.O_CREAT, 0o644), "wb") as f:
+            f.write(text.ljust(200, "\n").encode())
 
     def put_behind_dead_server(self, timeout_s: int) -> None:
         """Every lookup then takes timeout_s seconds. 0 removes the dead server."""
