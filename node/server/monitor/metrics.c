@@ -412,6 +412,7 @@ static void put_limits(struct buf *text, struct server *s, const struct node_sta
     head(text, "holdfast_limit_used", "gauge", "How much of a cluster-wide limit is in use.");
     for (size_t i = 0; i < limits.n; i++)
         say(text, "holdfast_limit_used{limit=\"%s\"} %" PRIu64 "\n", limits.all[i].name, limits.all[i].used);
+    /** limit: The name of the limit. */
     head(text, "holdfast_limit_max", "gauge", "The value of a cluster-wide limit.");
     for (size_t i = 0; i < limits.n; i++)
         say(text, "holdfast_limit_max{limit=\"%s\"} %" PRIu64 "\n", limits.all[i].name, limits.all[i].max);
