@@ -72,7 +72,9 @@ local core = {
 ---@return holdfast.Code? code "refused" for a wrong option, "unavailable" if the bridge cannot start
 function core.open(options, is_extra)
   local settings = settings_from(options)
-  settings.extra = is_extra and "yes" or nil
+  if is_extra then
+    settings.extra = "yes"
+  end
   return handle.open(settings)
 end
 
