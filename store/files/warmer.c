@@ -12,6 +12,7 @@
 
 #define PIECE_ROWS 2000
 #define PIECE_ROWS_WAITED_FOR 50
+#define PIECE_BYTES (4u << 20) /* A piece ends with the row that exceeds this. */
 #define RESTS 2
 #define NICE 19
 
@@ -57,10 +58,13 @@ static bool take_row(struct warmer *w, struct piece *p)
 static void read_rows(struct warmer *w, struct piece *p)
 {
     unsigned n = 0;
+    size_t bytes = 0;
     sqlite3_bind_int64(w->read, 1, (int64_t)p->from);
-    while (n < w->rows && sqlite3_step(w->read) == SQLITE_ROW && take_row(w, p))
+    while (n < w->rows && bytes < PIECE_BYTES && sqlite3_step(w->read) == SQLITE_ROW && take_row(w, p)) {
         n++;
-    p->end = n < w->rows;
+        bytes += item_bytes(p->items);
+    }
+    p->end = n < w->rows && bytes < PIECE_BYTES;
     if (p->next == p->from)
         p->next++;
     sqlite3_reset(w->read);
