@@ -179,7 +179,7 @@ def expect_rejected(node, command):
 
 def test_all_disks_are_filled_by_others():
     """With the settings that everybody has. Nobody ends, deletes go on, a node starts without a byte left, and all clears itself."""
-    with SmallDisks(size_mib=500, segment_bytes=None) as c:
+    with SmallDisks(size_mib=500, segment_bytes=None, disk_reserve_bytes=None) as c:
         leader = c.wait_leader()
         with leader.wire(20) as w:
             w.pipeline([("SET", "row:%d" % i, "v" * 1000) for i in range(20000)])
@@ -209,3 +209,31 @@ def test_all_disks_are_filled_by_others():
         wait_for(lambda: c.wait_leader().call("SET", "k", "w") == "OK", 20, "writes when there is space again")
         c.wait_same_state()
     return None
+
+
+def outlast_a_full_disk(segment_bytes: str, size_mib: int, n_spares: int) -> None:
+    """Another program takes the last byte. The log then has to take more than its spare segments hold."""
+    with SmallDisks(1, size_mib=size_mib, segment_bytes=segment_bytes, disk_reserve_bytes=None) as c, c.nodes[0].wire(60) as w:
+        node = c.nodes[0]
+        w.pipeline([("SET", "row:%d" % i, "v" * 1000) for i in range(5000)])
+        session = w.call("SESSION", "OPEN", "TTL", 60000)
+        w.call("LOCK", "ACQUIRE", "held", session)
+        wait_for(lambda: sum(name.startswith("spare-") for name in os.listdir(node.dir)) >= n_spares, 30, "the spare segments")
+        path = fill(node)
+        write_until_refused(node, {"MISCONF"})
+        expect(w.call("QUEUE", "PAUSE", "q") == 1, "the queue was not paused")
+        for start in range(0, 5000, 10):
+            expect(w.call("DEL", *("row:%d" % i for i in range(start, start + 10)), *["x" * 500] * 400) == 10, "rows were not there")
+            w.call("SESSION", "KEEPALIVE", session)
+        expect(w.call("LOCK", "RELEASE", "held", session) == 1, "the lock was lost")
+        os.remove(path)
+        wait_for(lambda: node.call("SET", "k", "w") == "OK", 20, "writes when there is space again")
+
+
+def test_deletes_work_with_any_segment_size() -> None:
+    outlast_a_full_disk("64k", 240, 1024)
+    outlast_a_full_disk("8m", 240, 8)
+
+
+def test_deletes_work_with_large_segments_slow() -> None:
+    outlast_a_full_disk("256m", 900, 2)

@@ -1,0 +1,149 @@
+"""A failure of the cluster costs no attempt, and a failure of a worker still does."""
+import contextlib
+import os
+import subprocess
+from collections.abc import Iterator
+from typing import Any
+
+import cli
+import lua_programs as lua
+from cluster import IMPATIENT, PATIENCE, Cluster, expect, wait_for
+
+FULL = 1 << 50  # As disk_reserve_bytes.
+TTL_S = 2 * PATIENCE
+
+HANDLERS = {
+    "effects": "job.complete(nil, function(tx) tx.increment('effects') end)",
+    "write": "assert(state.set('k', 1))",
+    "flow": "assert(state.workflow('in a job', function(w) w.step('s', function() end) end))",
+}
+WORKER = """
+state.configure({ session_ttl = %d })
+assert(state.queue("%s", { backoff = 0 }).work(function(job) %s end, { until_empty = true }))
+"""
+WORKFLOW = """
+assert(state.workflow("%s", function(w)
+  w.step("s", function(step)
+    if step.attempt == 1 then print("running") io.read() end
+    %s
+  end, { timeout = %d })
+end))
+"""
+
+
+def fields(c: Cluster, *command: Any) -> dict[str, Any]:
+    flat = wait_for(lambda: c.wait_leader().call(*command), 20, "a reply")
+    return {name.decode(): value for name, value in zip(flat[::2], flat[1::2])}
+
+
+def expect_job(c: Cluster, queue: str, state: bytes = b"done") -> None:
+    """The job ends in this state, after one attempt."""
+    wait_for(lambda: fields(c, "QUEUE", "GET", queue, "j")["finished-at"], 40, "the job of %s to finish" % queue)
+    job = fields(c, "QUEUE", "GET", queue, "j")
+    expect((job["state"], job["attempt"]) == (state, 1), "%s: %s", queue, job)
+
+
+def put(c: Cluster, queue: str, *options: Any) -> None:
+    c.wait_leader().call("QUEUE", "PUT", queue, "x", "ID", "j", *options)
+
+
+def resume(program: subprocess.Popen) -> None:
+    program.stdin.write("\n")
+    program.stdin.flush()
+
+
+def let_time_pass(c: Cluster, seconds: float) -> None:
+    """On the replicated clock, and without needing space."""
+    c.nodes[0].call("BLPOP", "nothing", seconds, timeout=seconds + 30)
+
+
+@contextlib.contextmanager
+def shell_worker(c: Cluster, script: str) -> Iterator[subprocess.Popen]:
+    process = cli.begin(c, "queue", "work", "shell", "--until-empty", "--ttl", "%ds" % TTL_S, "--", "sh", "-c", script, stderr=subprocess.PIPE)
+    try:
+        yield process
+    finally:
+        process.kill()
+        process.communicate()
+
+
+def test_a_full_disk_costs_no_attempt() -> None:
+    with Cluster(1) as c:
+        node = c.nodes[0]
+        for queue in (*HANDLERS, "shell"):
+            put(c, queue, "ATTEMPTS", 2 if queue in ("write", "shell") else 1, "TIMEOUT", 0 if queue == "shell" else 1000)
+        for queue in ("once", "buggy", "crash"):
+            put(c, queue, "ATTEMPTS", 1)
+        node.kill()
+        node.start(disk_reserve_bytes=FULL)
+        c.wait_ready()
+        workers = [lua.start(c, WORKER % (60, *each)) for each in HANDLERS.items()]
+        with shell_worker(c, "redis-cli -e -p %d SET k 1" % node.port):
+            lua.run(c, WORKER % (60, "once", HANDLERS["write"]))
+            lua.run(c, WORKER % (60, "buggy", "error('a bug')"))
+            node.call("QUEUE", "TAKE", "crash", node.call("SESSION", "OPEN", "TTL", int(TTL_S * 1000)))
+            for queue in ("once", "buggy", "crash"):
+                expect_job(c, queue, b"dead")
+            node.kill()
+            node.start(disk_reserve_bytes=None)
+            for queue in (*HANDLERS, "shell"):
+                expect_job(c, queue)
+        for worker in workers:
+            lua.finish(worker)
+        expect(node.call("GET", "effects") == b"1", "the effects did not commit once")
+
+
+def test_steps_survive_the_quota() -> None:
+    bodies = {"writes": "assert(state.set('k', 1))", "completes": "step.complete(1, function(tx) tx.set('k', 1) end)"}
+    with Cluster(1, data_quota_bytes="1g") as c:
+        workers = [lua.start(c, WORKFLOW % (*each, TTL_S)) for each in bodies.items()]
+        for worker in workers:
+            lua.expect_line(worker, "running")
+        c.nodes[0].call("CONFIG", "SET", "data_quota_bytes", 1)
+        for worker in workers:
+            resume(worker)
+        let_time_pass(c, TTL_S + 0.5)
+        c.nodes[0].call("CONFIG", "SET", "data_quota_bytes", 0)
+        for worker in workers:
+            lua.finish(worker)
+
+
+def test_a_lost_quorum_costs_no_attempt() -> None:
+    """The outage is longer than the sessions and the timeouts. The worker of the queue `crash` does not come back."""
+    with Cluster(**IMPATIENT) as c:
+        leader, followers, flag = c.wait_leader(), c.followers(), os.path.join(c.dir, "ran")
+        put(c, "lua", "ATTEMPTS", 1, "TIMEOUT", int(TTL_S * 1000))
+        put(c, "crash", "ATTEMPTS", 1)
+        put(c, "shell")
+        with shell_worker(c, "test -e %s || { touch %s; sleep 600; }" % (flag, flag)) as shell:
+            wait_for(lambda: os.path.exists(flag), 20, "the command to start")
+            worker = lua.start(c, WORKER % (TTL_S, "lua", "print('running') io.read()"))
+            lua.expect_line(worker, "running")
+            leader.call("QUEUE", "TAKE", "crash", leader.call("SESSION", "OPEN", "TTL", int(TTL_S * 1000)))
+            for node in followers:
+                node.pause()
+            expect("not renewed" in shell.stderr.readline(), "the command was not stopped")
+            wait_for(lambda: int(leader.info()["leaderless_ms"]) > TTL_S * 1000, 30, "the sessions to run out")
+            for node in followers:
+                node.resume()
+            wait_for(lambda: c.wait_leader().call("SET", "k", 1), 20, "a commit")
+            resume(worker)
+            expect_job(c, "lua")
+            expect_job(c, "shell")
+            expect_job(c, "crash", b"dead")
+        lua.finish(worker)
+
+
+def test_a_take_with_an_unknown_outcome_costs_no_attempt() -> None:
+    with Cluster(1) as c:
+        put(c, "q", "ATTEMPTS", 1)
+        lua.run(c, """
+            local owners = require "state.session.owners"
+            local send = owners.send
+            function owners.send(...)
+              owners.send = send
+              assert(send(...))
+              return false, "the reply was lost", "unknown"
+            end
+            assert(state.queue("q").work(function() end, { until_empty = true }))""")
+        expect_job(c, "q")
