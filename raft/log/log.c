@@ -639,7 +639,10 @@ bool log_has_reserve(struct log *l)
         log_make_room(l);
     if (!l->failed)
         spares_pump(&l->spares);
-    return !low && !l->spares.failed;
+    /* A failed spare can reveal a file system's quota. It says nothing if a large spare just does not fit any more. */
+    bool has_no_room_for_spare =
+        l->spares.held_back || (l->spares.n_ready > 0 && !space_has_beyond(&l->space, l->options.segment_bytes));
+    return !low && (!l->spares.failed || has_no_room_for_spare);
 }
 
 bool log_make_room(struct log *l)
