@@ -23,6 +23,7 @@ static const struct {
     {"the members change while a snapshot is being created", changes_during_snapshot},
     {"a committed batch is resent to a full disk", resend_to_full_disk},
     {"only the leader serves reads", steady_reads_on_leader},
+    {"the quorum is lost during an attempt", outage_during_attempt},
 };
 #define N_SCENARIOS (sizeof scenarios / sizeof scenarios[0])
 

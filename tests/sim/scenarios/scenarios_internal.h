@@ -74,3 +74,6 @@ void steady_reads_on_leader(void);
 void truncation_during_write(void);
 void power_loss_after_failed_sync(void);
 void resend_to_full_disk(void);
+
+/* scenarios_jobs.c */
+void outage_during_attempt(void);
