@@ -67,6 +67,11 @@ bool replica_awaits_state(const struct replica *r)
     return false;
 }
 
+uint64_t replica_free_bytes(const struct replica *r)
+{
+    return replica_has_reserve(r) ? UINT64_MAX : 0;
+}
+
 bool replica_has_reserve(const struct replica *r)
 {
     return r->reserve;
