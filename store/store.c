@@ -348,6 +348,7 @@ struct family store_family(struct store *s, struct outcome_buf *out, uint64_t no
                            .now_ms = now_ms,
                            .expired_total = &s->expired_total,
                            .value_bytes_max = BATCH_VALUE_BYTES_MAX,
+                           .change_bytes_max = BATCH_CHANGE_BYTES_MAX,
                            .work = {.observer = s->work_observer},
                            .keeps = &s->keeps,
                            .ops = op_table,
@@ -457,6 +458,8 @@ static int run_commands(struct store *s, const uint8_t *batch, size_t len, const
     f.is_recovery = s->is_recovering;
     if (h->value_bytes_max != 0)
         f.value_bytes_max = h->value_bytes_max;
+    if (h->change_bytes_max != 0)
+        f.change_bytes_max = h->change_bytes_max;
     f.node = h->node;
     f.start = h->start;
     f.ready = &s->ready;

@@ -15,6 +15,7 @@
 #define HEAP_SLACK_BYTES (16 << 20)
 #define LOG_PART_OF_MEMORY 16
 #define LOG_PENDING_BYTES_MIN (16u << 20) /* More than three nodes have in flight. */
+#define CHANGE_PART_OF_MEMORY 5
 #define QUEUE_PART_OF_MEMORY 8
 #define QUEUE_BYTES_MIN (64u << 20) /* The largest command fits. */
 
@@ -114,5 +115,6 @@ struct memory_limits memory_limits_of(const struct config *config, uint64_t memo
         .log_cache_bytes = log,
         .log_pending_bytes = most(log, LOG_PENDING_BYTES_MIN),
         .queue_bytes = least(config->max_queue_bytes, most(memory_bytes / QUEUE_PART_OF_MEMORY, QUEUE_BYTES_MIN)),
+        .change_bytes = memory_bytes / CHANGE_PART_OF_MEMORY,
     };
 }

@@ -20,7 +20,8 @@ enum {
     BATCH_AT_START = 16,
     BATCH_AT_SEQ = 24,
     BATCH_AT_CLOCK = 32,
-    BATCH_AT_VALUE_MAX = 40
+    BATCH_AT_VALUE_MAX = 40,
+    BATCH_AT_CHANGE_MAX = 44
 };
 
 static const char *const value_type_names[] = {"raw", "int", "float", "bool", "json", "str", "nil"};
@@ -148,7 +149,15 @@ void batch_set_seq(uint8_t *batch, uint64_t seq)
 
 void batch_set_value_max(uint8_t *batch, uint64_t bytes)
 {
-    little_put_u64(batch + BATCH_AT_VALUE_MAX, bytes);
+    assert(bytes <= UINT32_MAX);
+    little_put_u32(batch + BATCH_AT_VALUE_MAX, (uint32_t)bytes);
+}
+
+void batch_set_change_max(uint8_t *batch, uint64_t bytes)
+{
+    uint64_t kib = bytes >> 10;
+    if (little_u32(batch + BATCH_AT_N) > 0)
+        little_put_u32(batch + BATCH_AT_CHANGE_MAX, kib < UINT32_MAX ? (uint32_t)kib : UINT32_MAX);
 }
 
 void batch_stamp(uint8_t *batch, uint64_t clock_ms)
@@ -166,14 +175,15 @@ int batch_header_decode(const uint8_t *batch, size_t len, struct batch_header *r
     /* Kept zero by version 1: anything else is damage, since a newer format has a newer version. */
     if (batch[1] != 0 && !raises)
         return COMMAND_EMALFORMED;
-    uint64_t last_field = little_u64(batch + BATCH_AT_VALUE_MAX);
+    uint64_t change_kib = little_u32(batch + BATCH_AT_CHANGE_MAX);
     bool has_identity = batch[1] >= LEVEL_THIRD && little_u32(batch + BATCH_AT_N) == 0;
     *ret = (struct batch_header){.node = little_u64(batch + BATCH_AT_NODE),
                                  .start = little_u64(batch + BATCH_AT_START),
                                  .seq = little_u64(batch + BATCH_AT_SEQ),
                                  .clock_ms = little_u64(batch + BATCH_AT_CLOCK),
-                                 .value_bytes_max = has_identity ? 0 : last_field,
-                                 .identity = has_identity ? last_field : 0,
+                                 .value_bytes_max = has_identity ? 0 : little_u32(batch + BATCH_AT_VALUE_MAX),
+                                 .change_bytes_max = has_identity ? 0 : change_kib << 10,
+                                 .identity = has_identity ? little_u64(batch + BATCH_AT_VALUE_MAX) : 0,
                                  .n = little_u32(batch + BATCH_AT_N),
                                  .work_budget = (uint32_t)(batch[2] | batch[3] << 8) * BATCH_BUDGET_UNIT,
                                  .level = batch[1]};

@@ -10,9 +10,11 @@
  *       u64 start         the origin's start number, which grows with each start of that node
  *       u64 seq           1 for the origin's first batch, then one more for each
  *       u64 clock_ms      replicated clock, stamped by the leader
- *       u64 value max     bytes past which a command of this batch may not grow a value; 0: the default. The origin's
- *                         setting travels with the batch, so that every node applies it alike. A batch without
- *                         commands that raises the level to 3 or higher holds a random cluster identity here instead
+ *       u32 value max     bytes past which a command of this batch may not grow a value; 0: the default. The origin's
+ *                         setting travels with the batch, so that every node applies it alike
+ *       u32 change max    KiB that a command may change (footprint.h), stamped by the leader from feature level 4 on;
+ *                         0: the default. A batch without commands that raises the level to 3 or higher holds a
+ *                         random cluster identity in place of the last two fields
  *     then n commands:
  *       u8 op   u8 n_nums, and in its upper half the database   u16 flags   u32 n_args   u32 body bytes
  *       n_nums x i64, then n_args x (u32 length, bytes)
@@ -431,7 +433,7 @@ int value_type_from_name(const void *name, size_t len);
 #define BATCH_VERSION_LEVEL 2
 
 struct batch_header {
-    uint64_t node, start, seq, clock_ms, value_bytes_max;
+    uint64_t node, start, seq, clock_ms, value_bytes_max, change_bytes_max;
     uint64_t identity; /* Becomes the cluster identity if the cluster has none yet. 0: none is offered. */
     uint32_t n;
     uint32_t work_budget; /* 0: none. */
@@ -470,6 +472,9 @@ void batch_set_work_budget(uint8_t *batch, uint32_t work);
 #define BATCH_CUT_SKIP 64
 /* The leader's stamp, put into an encoded batch just before it is appended to the log. */
 void batch_stamp(uint8_t *batch, uint64_t clock_ms);
+/* Rounds down to whole KiB. Does nothing to a batch without commands. Only from LEVEL_FOURTH on. */
+void batch_set_change_max(uint8_t *batch, uint64_t bytes);
+#define BATCH_CHANGE_BYTES_MAX (64u << 20) /* The default. */
 /* Errors: COMMAND_EMALFORMED (shorter than a header), COMMAND_EVERSION. */
 int batch_header_decode(const uint8_t *batch, size_t len, struct batch_header *ret);
 

@@ -69,7 +69,7 @@ REFUSAL(TOO_MANY_DRAWS, 124, "TOOLARGE the negative count of HRANDFIELD is too l
 REFUSAL(LCS_TOO_LARGE, 125, "ERR the strings are too long for LCS (limit: (length1 + 1) * (length2 + 1) <= %.*s)")
 REFUSAL(CHANGE_TOO_LARGE, 129,
         "TOOLARGE too much data would change at once (limit: %.*s bytes); this command changed nothing, split the work "
-        "or raise max_value_bytes")
+        "or give the smallest node more memory")
 REFUSAL(NOT_JSON_ITEM, 140,
         "ERR an item of a JSON array must be UTF-8 text, a finite number, a boolean, or JSON nested at most %.*s deep")
 REFUSAL(ITEM_TOO_LARGE, 141,

@@ -75,7 +75,7 @@ struct family {
     uint64_t clock_ms;  /* the replicated clock; for reads, the last stamp applied */
     uint64_t now_ms;    /* reads: a guess of the clock now, for time left only; in apply == clock_ms */
     uint64_t *expired_total;
-    size_t value_bytes_max;
+    size_t value_bytes_max, change_bytes_max;
     struct family_keeps *keeps;
     struct caller caller;
     uint64_t node, start;               /* Whose batch it is; 0: the leader's own, or a read. */

@@ -3,13 +3,15 @@
 #include "store/context/footprint.h"
 #include "store/context/savepoint.h"
 
+#define VALUES_MIN 2
 #define FEW_ARGS 4
 #define TIGHT_PART 4 /* Of the limit. */
 
+/* A value of the maximum size can always be changed. */
 static size_t limit_of(const struct family *f)
 {
-    size_t values = FOOTPRINT_VALUES * f->value_bytes_max;
-    return values > FOOTPRINT_BYTES_MIN ? values : FOOTPRINT_BYTES_MIN;
+    size_t values = VALUES_MIN * f->value_bytes_max;
+    return values > f->change_bytes_max ? values : f->change_bytes_max;
 }
 
 void footprint_begin(struct family *f, size_t command_len)

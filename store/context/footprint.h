@@ -5,12 +5,11 @@
  * that it has changed (rows_footprint()), plus the messages that it has published. The footprint and the undo log must
  * each stay within the limit. Neither depends on the cache, so all nodes stop at the same point.
  *
+ * The limit follows the memory of the smallest member. The leader writes it into the header of each batch.
+ *
  * A loop that can change many rows calls footprint_may_continue(), and its op has TRAIT_MANY_ROWS. */
 #pragma once
 #include "store/context/family.h"
-
-#define FOOTPRINT_BYTES_MIN ((size_t)64 << 20) /* The limit, unless that is less than */
-#define FOOTPRINT_VALUES 8                     /* so many values of the maximum size. */
 
 /* Starts the count for a command of the log. The data in the command itself, command_len bytes, is free. */
 void footprint_begin(struct family *f, size_t command_len);

@@ -63,7 +63,7 @@ static const char *stop_words(enum script_stop why, unsigned level)
     case SCRIPT_STOP_UNDO:
         return "it changed more than 128 MiB of values";
     case SCRIPT_STOP_FOOTPRINT:
-        return "it changed too much data (limit: 64 MiB, or 8 times max_value_bytes if that is more)";
+        return "it changed too much data (limit: a fifth of the smallest node's memory)";
     case SCRIPT_STOP_REPLY:
         return level >= LEVEL_THIRD ? "its reply exceeds 32 MiB or 24 levels of nesting"
                                     : "its reply is too long or nested too deeply";

@@ -446,6 +446,12 @@ static unsigned level_max_of(const struct sim_node *n)
     return is_old && !profile.types ? LEVEL_FIRST : recent;
 }
 
+/* Many commands then exceed the limit on changes. The other workloads expect their commands to succeed. */
+static bool has_small_changes(void)
+{
+    return workload_runs(&work_any) && world.seed % 3 == 0;
+}
+
 bool nodes_have_small_budgets(void)
 {
     return world.seed % 4 == 0;
@@ -491,7 +497,8 @@ static int open_cluster(struct sim_node *n, char error[256])
                     .keep_bytes = profile.keep_bytes},
         .wants_vote = n->join != NULL && n->join->wants_vote,
         .replaces = n->join != NULL ? n->join->replaces : 0,
-        .value_bytes_max = 1 << 20,
+        .value_bytes_max = has_small_changes() ? 512 : 1 << 20,
+        .change_bytes_max = between(CHANCE_MEMORY, 1, 4) << (has_small_changes() ? 10 : 26),
         .queue_bytes_max = 1 << 20,
         .dirty_bytes_max = 1 << 24,
         .history_bytes = workload_runs(&work_watch) || workload_runs(&work_any) ? HISTORY_BYTES : 0,

@@ -105,6 +105,14 @@ static void log_role(struct cluster *c, const struct replica_status *s)
     c->owner.log(c->owner.ctx, 2, text);
 }
 
+static void on_stamp(void *ctx, uint8_t *payload, size_t len)
+{
+    struct cluster *c = ctx;
+    timekeeping_stamp(c, payload, len);
+    if (store_level(c->store) >= LEVEL_FOURTH)
+        batch_set_change_max(payload, c->levels.change_bytes);
+}
+
 static void on_changed(void *ctx)
 {
     struct cluster *c = ctx;
@@ -415,8 +423,7 @@ void cluster_housekeep(struct cluster *c)
     unix_time_tick(c);
     cluster_expire(c);
     timekeeping_tick(c);
-    if (store_level(c->store) < LEVEL_NEWEST)
-        levels_tick(&c->levels, cluster_now_ms(c));
+    levels_tick(&c->levels, cluster_now_ms(c));
     promotion_tick(&c->promotion, &c->member_changes);
     compare_tick(&c->compare);
     give_way(c);
@@ -590,7 +597,7 @@ int cluster_open(struct cluster *c, const struct cluster_options *o, char error[
     r.identity = store_identity(c->store);
     r.past_id = store_origin_highest(c->store);
     r.owner = (struct replica_owner){c,
-                                     timekeeping_stamp,
+                                     on_stamp,
                                      apply_committed_entry,
                                      on_changed,
                                      on_message,
@@ -618,6 +625,7 @@ int cluster_open(struct cluster *c, const struct cluster_options *o, char error[
     open_member_changes(c, o);
     open_compare(c);
     c->levels.replica = c->replica;
+    c->levels.change_bytes = c->levels.own_change_bytes = o->change_bytes_max;
     levels_limit(&c->levels, o->level_max);
     c->reads_by_lease = o->reads_by_lease;
     store_on_event(c->store, apply_event, c);

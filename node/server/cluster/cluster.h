@@ -40,6 +40,7 @@ struct cluster_options {
     bool wants_vote;                /* A learner by now, this node asks to be promoted once it has caught up, */
     uint64_t replaces;              /* and for this one to go (0: nobody). */
     size_t value_bytes_max, queue_bytes_max, dirty_bytes_max;
+    size_t change_bytes_max;                   /* The largest change that this node has memory for (levels.h). */
     size_t history_bytes, history_value_bytes; /* listeners_keep() */
     uint64_t quota_bytes;                      /* 0: none */
     bool reads_by_lease;

@@ -15,21 +15,10 @@ void levels_limit(struct levels *l, unsigned most)
 
 static void tell(struct levels *l, uint64_t peer)
 {
-    uint8_t head[8];
+    uint8_t head[16];
     little_put_u64(head, l->own);
+    little_put_u64(head + 8, l->own_change_bytes);
     replica_send(l->replica, peer, PEER_LEVEL, head, sizeof head, NULL, 0);
-}
-
-void levels_tick(struct levels *l, uint64_t now_ms)
-{
-    struct replica_status s;
-    if (now_ms < l->tell_ms)
-        return;
-    l->tell_ms = now_ms + LEVELS_TELL_MS;
-    replica_status(l->replica, &s);
-    for (size_t i = 0; i < s.n_members; i++)
-        if (s.members[i].member.id != s.id && s.members[i].link_up)
-            tell(l, s.members[i].member.id);
 }
 
 /* The place of that peer, else the one heard from longest ago. */
@@ -45,18 +34,47 @@ static size_t place_of(const struct levels *l, uint64_t peer)
     return oldest;
 }
 
+static void update_change_bytes(struct levels *l)
+{
+    struct replica_status s;
+    replica_status(l->replica, &s);
+    l->change_bytes = l->own_change_bytes;
+    for (size_t i = 0; i < s.n_members; i++) {
+        const struct level_heard *h = &l->heard[place_of(l, s.members[i].member.id)];
+        if (h->peer == s.members[i].member.id && h->change_bytes != 0 && h->change_bytes < l->change_bytes)
+            l->change_bytes = h->change_bytes;
+    }
+}
+
+void levels_tick(struct levels *l, uint64_t now_ms)
+{
+    struct replica_status s;
+    if (now_ms < l->tell_ms)
+        return;
+    l->tell_ms = now_ms + LEVELS_TELL_MS;
+    update_change_bytes(l);
+    replica_status(l->replica, &s);
+    for (size_t i = 0; i < s.n_members; i++)
+        if (s.members[i].member.id != s.id && s.members[i].link_up)
+            tell(l, s.members[i].member.id);
+}
+
 void levels_link(struct levels *l, uint64_t peer, bool up)
 {
+    struct level_heard *h = &l->heard[place_of(l, peer)];
     if (up)
         tell(l, peer);
-    else
-        l->heard[place_of(l, peer)] = (struct level_heard){0};
+    else if (h->peer == peer)
+        h->level = LEVEL_FIRST;
 }
 
 void levels_hear(struct levels *l, uint64_t from, const uint8_t *payload, size_t len, uint64_t now_ms)
 {
+    uint64_t change_bytes = len >= 16 ? little_u64(payload + 8) : 0;
     if (len >= 8)
-        l->heard[place_of(l, from)] = (struct level_heard){from, little_u64(payload), now_ms + LEVELS_BELIEVED_MS};
+        l->heard[place_of(l, from)] =
+            (struct level_heard){from, little_u64(payload), now_ms + LEVELS_BELIEVED_MS, change_bytes};
+    update_change_bytes(l);
 }
 
 static uint64_t allowed_by(const struct levels *l, uint64_t peer, uint64_t now_ms)

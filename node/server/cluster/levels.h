@@ -1,15 +1,20 @@
-/* levels.h - how far each member lets the feature level (store/codec/level.h) rise. Until it is the newest they tell
- * each other every second. Who is silent is down or of the first version, and holds it where it is; but not a member
- * that has never come: that has nothing to lose, and must be new enough when it does. Loop thread. */
+/* levels.h - what each member can apply: the highest feature level (store/codec/level.h) and the largest change
+ * (store/context/footprint.h). The members report both to each other every second. Loop thread.
+ *
+ * A silent member is down or runs the first version, and keeps the level from rising. A member that has never connected
+ * does not: it has nothing to lose, and must be new enough when it connects. */
 #pragma once
 #include "raft/replica.h"
 
 struct levels {
     struct replica *replica;
     unsigned own;
-    uint64_t tell_ms; /* When to tell the others next. */
+    uint64_t own_change_bytes;
+    uint64_t change_bytes; /* The least of this node and of the members that have reported since it started. */
+    uint64_t tell_ms;      /* When to tell the others next. */
     struct level_heard {
         uint64_t peer, level, until_ms;
+        uint64_t change_bytes; /* Does not expire: a member that is down applies the entries later. 0: unknown. */
     } heard[REPLICA_MEMBERS_MAX];
 };
 

@@ -544,6 +544,7 @@ static int open_cluster(struct node *n, const struct node_clients *clients, char
         .wants_vote = n->joined && n->join.wants_vote,
         .replaces = n->joined ? n->join.replaces : 0,
         .value_bytes_max = n->config.max_value_bytes,
+        .change_bytes_max = limits.change_bytes,
         .queue_bytes_max = limits.queue_bytes,
         .quota_bytes = n->config.data_quota_bytes,
         .reads_by_lease = n->config.read_lease,

@@ -104,6 +104,7 @@ struct node_status {
     char cluster_identity[17];              /* hex; "": none yet */
     uint64_t disputed_by;                   /* replica_disputed_by() */
     char peer_address[256];                 /* Where it is by its settings. */
+    uint64_t change_limit_bytes;            /* levels.h */
     uint64_t data_bytes, data_quota_bytes;  /* store_data_bytes(), and its limit or 0 */
     bool has_disk_reserve;
     uint64_t disk_free_bytes, disk_reserve_bytes; /* free UINT64_MAX: not known */

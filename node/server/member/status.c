@@ -173,6 +173,7 @@ void node_status(const struct node *n, struct node_status *ret)
     ret->draining = n->draining;
     ret->wants_vote = n->cluster.promotion.wanted && n->cluster.promotion.votes;
     ret->data_bytes = store_data_bytes(n->cluster.store);
+    ret->change_limit_bytes = n->cluster.levels.change_bytes;
     ret->data_quota_bytes = n->cluster.requests.quota_bytes;
     ret->disk_reserve_bytes = n->config.disk_reserve_bytes;
     ret->compares = n->cluster.compare.rounds;

@@ -682,6 +682,8 @@ static void put_storage(struct facts *f)
     say(f, "data_bytes:%" PRIu64, n->data_bytes);
     /** The setting `data_quota_bytes`. */
     say(f, "data_quota_bytes:%" PRIu64, n->data_quota_bytes);
+    /** A fifth of the smallest member's memory. The leader's value limits the data that one command may change. */
+    say(f, "change_limit_bytes:%" PRIu64, n->change_limit_bytes);
     /** Free space on the disk, as of the last check. Absent if it is not known. */
     if (n->disk_free_bytes != UINT64_MAX)
         say(f, "disk_free_bytes:%" PRIu64, n->disk_free_bytes);

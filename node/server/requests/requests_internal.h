@@ -33,7 +33,7 @@ enum peer_kind {
     PEER_VERDICT = 44,  /* u64 index, u64 fingerprint, u64 1: that is what most have; u64 2: no majority agrees */
     PEER_CLOCK = 45,    /* u64 term, u64 ms: the replicated clock as the leader counts it (clock.h) */
     PEER_LISTENS = 46,  /* what clients here are subscribed to (audience.h) */
-    PEER_LEVEL = 47,    /* u64: how far the sender lets the feature level rise (levels.h) */
+    PEER_LEVEL = 47,    /* u64 highest feature level, u64 largest change that the sender allows (levels.h) */
     PEER_USERS = 48,    /* u64: the revision at which users changed last, as far as the sender has applied the log */
     PEER_ECHO = 50,     /* u64 start, u64 us: send this back (round_trips.h) */
     PEER_ECHOED = 51,   /* the same, on its way back */
