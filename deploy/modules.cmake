@@ -101,7 +101,8 @@ module(node/server/conn store/text store/codec store/ops raft/io raft/net raft/t
   node/server/dispatch lib_uv lib_ssl lib_jansson lib_sockets)
 
 # `INFO`, metrics, the census of queues and schedules, the HTTP server
-module(node/server/monitor store/jobs raft/io raft/net raft/tls node/resp node/settings node/server/logging
+module(node/server/monitor store store/jobs
+  raft/io raft/net raft/tls node/resp node/settings node/server/logging
   node/server/tls node/server/events node/server/requests node/server/cluster node/server/member node/server/dispatch
   node/server/conn lib_uv lib_microhttpd lib_gnutls lib_sockets)
 

@@ -26,7 +26,8 @@ def test_unused_queues_are_reclaimed_and_others_stay():
     with Cluster() as c:
         node = c.wait_leader()
         wait_for(lambda: node.info()["feature_level"] == "4", 20, "level 4")
-        kept = ["PUT waiting x", "PUT finished x ID a", "CANCEL finished a", "PAUSE paused", "CONFIG configured ATTEMPTS 9"]
+        kept = ["PUT waiting x", "PUT finished x ID a", "CANCEL finished a", "PAUSE paused",
+                "CONFIG configured ATTEMPTS 9"]
         used_once = [step % i for i in range(9996) for step in ("PUT q%d x ID a", "CANCEL q%d a", "REMOVE q%d a")]
         run_all(node, [("QUEUE", *line.split()) for line in kept + used_once])
         old_id = node.call("QUEUE", "PUT", "q7", "x")[0]
