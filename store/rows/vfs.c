@@ -51,6 +51,12 @@ static int check_errno(sqlite3_file *file, const char *action, int rc)
     return errno == EIO ? report(file, action, SQLITE_IOERR) : rc;
 }
 
+/* SQLite reports EDQUOT, and ENOSPC for the -shm file, as I/O errors. After a COMMIT, it does not even keep errno. */
+static int check_space(int rc)
+{
+    return rc != SQLITE_OK && is_no_space(errno) ? SQLITE_FULL : rc;
+}
+
 /* ---- Calls that reach the disk ---- */
 
 static int file_read(sqlite3_file *file, void *to, int len, sqlite3_int64 at)
@@ -65,7 +71,8 @@ static int file_read(sqlite3_file *file, void *to, int len, sqlite3_int64 at)
 static int file_write(sqlite3_file *file, const void *from, int len, sqlite3_int64 at)
 {
     const struct file *db = database_of(file);
-    int rc = db->failed ? SQLITE_IOERR_WRITE : below(file)->pMethods->xWrite(below(file), from, len, at);
+    errno = 0;
+    int rc = db->failed ? SQLITE_IOERR_WRITE : check_space(below(file)->pMethods->xWrite(below(file), from, len, at));
     if (rc != SQLITE_OK || db->hooks.after_write == NULL)
         return rc;
     bool ok = db->hooks.after_write(db->hooks.ctx, ((struct file *)file)->is_wal, len, at);
@@ -107,7 +114,7 @@ static int file_shm_map(sqlite3_file *file, int region, int bytes, int extend, v
 {
     errno = 0;
     int rc = below(file)->pMethods->xShmMap(below(file), region, bytes, extend, ret);
-    return check_errno(file, "open the -shm file of", rc);
+    return check_errno(file, "open the -shm file of", check_space(rc));
 }
 
 static int file_close(sqlite3_file *file)
