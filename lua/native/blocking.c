@@ -34,7 +34,7 @@ static bool wait_for_turn(struct client *c, struct client_thread *thread, struct
 {
     int64_t began_ms = client_clock_ms(c);
     for (unsigned step_ms = 0; !client_thread_wait_idle(thread, step_ms);) {
-        int64_t left_ms = began_ms + job->timeout_ms - client_clock_ms(c);
+        int64_t left_ms = began_ms + client_job_timeout_ms(job) - client_clock_ms(c);
         if (left_ms <= 0) {
             client_job_time_out(job, "", ret);
             return false;

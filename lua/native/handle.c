@@ -37,11 +37,6 @@ static struct handle *handle_check(lua_State *L)
     return h;
 }
 
-static unsigned timeout_or_default(unsigned ms)
-{
-    return ms != 0 ? ms : CLIENT_TIMEOUT_MS_DEFAULT;
-}
-
 static void undo_free(struct handle *h)
 {
     for (size_t i = 0; i < UNDO_ARGS; i++) {
@@ -175,7 +170,7 @@ static int handle_start(lua_State *L)
 static int handle_set_timeout(lua_State *L)
 {
     unsigned ms = integer_check_ms(L, 2, UINT_MAX);
-    handle_check(L)->timeout_ms = timeout_or_default(ms);
+    handle_check(L)->timeout_ms = ms;
     return 0;
 }
 
@@ -300,7 +295,7 @@ int handle_open(lua_State *L)
         .timeout_ms = ms_field(L, "timeout_ms"),
     };
     struct handle *h = compat_new_userdata(L, sizeof *h);
-    *h = (struct handle){.timeout_ms = timeout_or_default(options.timeout_ms)};
+    *h = (struct handle){.timeout_ms = options.timeout_ms};
     luaL_setmetatable(L, HANDLE_METATABLE); /* From here on, __gc frees whatever a failure leaves behind. */
     int rc = client_open(&options, &h->client);
     if (rc == 0 && (h->at_exit = at_exit_add(h->client)) != NULL)

@@ -314,12 +314,6 @@ static bool is_time_for_another(const struct client *c, const struct call *call)
     return left > 0 && !c->is_interrupted && !(call->is_write && !call->is_once && left < call->refusal_ms);
 }
 
-static void discount_lookup(struct client *c, struct call *call, int64_t took_ms)
-{
-    c->lookup_ms += took_ms;
-    call->deadline_ms += took_ms;
-}
-
 int call_run(struct client *c, struct call *call)
 {
     unsigned n_failed = 0, n_pauses = 0;
@@ -340,7 +334,7 @@ int call_run(struct client *c, struct call *call)
         if (outcome == ATTEMPT_LATER || n_failed % (unsigned)count_usable(c) == 0)
             pause_before_retry(n_pauses++, call->deadline_ms);
         if (is_resolving && call->sent_ms == 0)
-            discount_lookup(c, call, channel_now_ms() - start_ms);
+            call->deadline_ms += client_discount_lookup(c, channel_now_ms() - start_ms);
     } while (is_time_for_another(c, call));
     return unavailable(c, call);
 }

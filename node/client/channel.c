@@ -197,10 +197,12 @@ static int connect_any(struct channel *ch, const struct endpoints *to, unsigned 
     return rc;
 }
 
-bool channel_awaits_lookup(const struct address *to)
+bool channel_awaits_lookup(const struct address *to, int64_t deadline_ms)
 {
     struct endpoints found;
-    return resolver_find(to->host, to->port, LOOKUP_WAIT_MS, &found) == RESOLVER_PENDING &&
+    int64_t left_ms = deadline_ms - channel_now_ms();
+    unsigned wait_ms = left_ms < LOOKUP_WAIT_MS ? (unsigned)left_ms : LOOKUP_WAIT_MS;
+    return left_ms > 0 && resolver_find(to->host, to->port, wait_ms, &found) == RESOLVER_PENDING &&
            (signal_ends == NULL || !signal_ends());
 }
 

@@ -45,7 +45,7 @@ void channel_close(struct channel *ch);
 bool channel_is_open(const struct channel *ch);
 
 /* Waits a moment for the first lookup of the host. True if that lookup is still in progress. */
-bool channel_awaits_lookup(const struct address *to);
+bool channel_awaits_lookup(const struct address *to, int64_t deadline_ms);
 /* Fails with CAUSE_UNRESOLVED instead of waiting for a slow first lookup. On failure the channel is closed. */
 int channel_connect(struct channel *ch, const struct address *to, int64_t deadline_ms);
 /* Right after that: speak TLS, with one whose certificate is for host. On failure the channel is closed. */

@@ -46,6 +46,7 @@ int client_open(const struct client_options *options, struct client **ret)
     c->pid = getpid();
     c->node = "";
     client_set_timeout(c, options->timeout_ms);
+    c->extended_timeout_ms = options->extended_timeout_ms;
     c->session_ttl_ms = options->session_ttl_ms;
     int rc = client_group_open(options, c->message, &c->group);
     if (rc == 0)
@@ -66,6 +67,7 @@ void client_set_name(struct client *c, const char *name)
 
 void client_set_timeout(struct client *c, unsigned timeout_ms)
 {
+    c->has_default_timeout = timeout_ms == 0;
     c->timeout_ms = timeout_ms != 0 ? timeout_ms : CLIENT_TIMEOUT_MS_DEFAULT;
 }
 
@@ -83,6 +85,19 @@ unsigned client_elapsed_ms(const struct client *c, int64_t since_ms)
 {
     int64_t ms = client_clock_ms(c) - since_ms; /* The clock steps back after an attempt that waited for a lookup. */
     return ms > 0 ? (unsigned)ms : 0;
+}
+
+static int64_t extension_left_ms(const struct client *c)
+{
+    int64_t ms = c->has_default_timeout ? UINT32_MAX : (int64_t)c->extended_timeout_ms - c->timeout_ms - c->lookup_ms;
+    return ms > 0 ? ms : 0;
+}
+
+int64_t client_discount_lookup(struct client *c, int64_t took_ms)
+{
+    int64_t left_ms = extension_left_ms(c), ms = took_ms < left_ms ? took_ms : left_ms;
+    c->lookup_ms += ms;
+    return ms;
 }
 
 static int64_t deadline_from_now(const struct client *c)
@@ -261,16 +276,20 @@ static int call_channel(struct client *c, int node, struct channel *ch, int64_t 
     return rc == CLIENT_EUNAVAILABLE ? CLIENT_EUNKNOWN : rc;
 }
 
-void client_await_lookup(struct client *c, int node)
+unsigned client_await_lookup(struct client *c, int node)
 {
-    while (channel_awaits_lookup(&c->leader_conn.nodes.all[listed_index(c, node)].address) && !c->is_interrupted)
+    const struct address *address = &c->leader_conn.nodes.all[listed_index(c, node)].address;
+    int64_t start_ms = channel_now_ms(), until_ms = deadline_from_now(c) + extension_left_ms(c);
+    while (channel_awaits_lookup(address, until_ms) && !c->is_interrupted)
         ;
+    int64_t took_ms = channel_now_ms() - start_ms;
+    return (unsigned)(took_ms - client_discount_lookup(c, took_ms));
 }
 
 int client_dial(struct client *c, int node, struct channel *ret)
 {
-    client_await_lookup(c, node);
-    int rc = leader_conn_dial(&c->leader_conn, listed_index(c, node), deadline_from_now(c), ret);
+    unsigned spent_ms = client_await_lookup(c, node);
+    int rc = leader_conn_dial(&c->leader_conn, listed_index(c, node), deadline_from_now(c) - spent_ms, ret);
     snprintf(c->message, sizeof c->message, "%s", rc != 0 ? c->leader_conn.message : "");
     c->cause = rc != 0 ? c->leader_conn.cause : CAUSE_OTHER;
     return rc;
@@ -279,8 +298,8 @@ int client_dial(struct client *c, int node, struct channel *ret)
 int client_call_node(struct client *c, int node, int argc, const char *const *argv, const size_t *lens,
                      struct resp_value **ret)
 {
-    client_await_lookup(c, node);
-    int64_t deadline_ms = deadline_from_now(c);
+    unsigned spent_ms = client_await_lookup(c, node);
+    int64_t deadline_ms = deadline_from_now(c) - spent_ms;
     struct client_request request = {argc, argv, lens};
     struct channel channel;
     client_check_process(c);

@@ -45,6 +45,9 @@ struct client_options {
     /* This is one more connection of a running program. If a client with the same options is open, use its last good
      * configuration instead of reading the files. */
     bool is_extra;
+    /* The first lookup of a name takes 5 s for each dead name server. It may extend timeout_ms up to this value, which is
+     * for a timeout that the user did not choose. A timeout_ms of 0 is extended without limit. */
+    unsigned extended_timeout_ms;
 };
 #define CLIENT_NODES_MAX 16
 #define CLIENT_DATABASES 16
@@ -74,8 +77,7 @@ void client_set_name(struct client *c, const char *name);
 void client_set_timeout(struct client *c, unsigned timeout_ms);
 /* The calls that follow have already spent this much of their timeout, for example in a queue. */
 void client_set_delay(struct client *c, unsigned delay_ms);
-/* The clock of timeouts: channel_now_ms(), less the time that calls have waited for the first lookup of a name. That
- * lookup takes longer than the default timeout if a name server is down. Thread-safe. */
+/* The clock of timeouts: channel_now_ms(), less the time by which lookups have extended them. Thread-safe. */
 int64_t client_clock_ms(const struct client *c);
 unsigned client_elapsed_ms(const struct client *c, int64_t since_ms);
 /* Call this before another thread begins to make the calls. Meanwhile the caller may fork(), and may use client_node(),
@@ -133,8 +135,9 @@ int client_call_node(struct client *c, int node, int argc, const char *const *ar
 /* A connection of the caller's own to that node, logged in (channel.h). On failure it is closed. */
 struct channel;
 int client_dial(struct client *c, int node, struct channel *ret);
-/* Waits for the first lookup of the node's name, as the two functions above do before their timeout starts. */
-void client_await_lookup(struct client *c, int node);
+/* Waits for the first lookup of the node's name, as the two functions above do. Returns the part of the wait that
+ * counts toward the timeout. */
+unsigned client_await_lookup(struct client *c, int node);
 /* Why the last client_call_node() or client_dial() failed. CAUSE_OTHER if it succeeded. After any other call:
  * CAUSE_TLS_FAILED if TLS failed at every node, which also ends client_call_wait() early. */
 enum cause client_cause(const struct client *c);

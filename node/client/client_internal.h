@@ -10,7 +10,8 @@
 struct client {
     struct client_group *group; /* NULL if the options are invalid. */
     struct leader_conn leader_conn;
-    unsigned timeout_ms, delay_ms;
+    unsigned timeout_ms, extended_timeout_ms, delay_ms;
+    bool has_default_timeout;
     pid_t pid;                /* The process that may use leader_conn. */
     bool is_shared;           /* See client_share(). */
     struct buf out;           /* The call under way as bytes. */
@@ -66,6 +67,8 @@ struct call {
 
 /* In a forked child: drops the parent's connection and session. */
 void client_check_process(struct client *c);
+/* A call has waited so long for a first lookup. Returns the part that extends its timeout. */
+int64_t client_discount_lookup(struct client *c, int64_t took_ms);
 /* Sets the message, and returns CLIENT_ENOMEM. */
 int client_no_memory(struct client *c);
 /* Encodes the requests into c->out. */

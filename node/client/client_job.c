@@ -60,6 +60,11 @@ static int run(const struct client_job *job, struct client *c, struct resp_value
     return 0;
 }
 
+unsigned client_job_timeout_ms(const struct client_job *job)
+{
+    return job->timeout_ms != 0 ? job->timeout_ms : CLIENT_TIMEOUT_MS_DEFAULT;
+}
+
 void client_job_run(const struct client_job *job, struct client *c, struct client_result *ret)
 {
     client_set_timeout(c, job->timeout_ms);
@@ -75,7 +80,7 @@ void client_job_time_out(const struct client_job *job, const char *last_error, s
     *ret = (struct client_result){.rc = CLIENT_EUNAVAILABLE};
     snprintf(ret->message, sizeof ret->message,
              "the request was not executed within %u ms: earlier requests on its connection had not finished%s%.400s",
-             job->timeout_ms, last_error[0] != '\0' ? "; their last error: " : "", last_error);
+             client_job_timeout_ms(job), last_error[0] != '\0' ? "; their last error: " : "", last_error);
 }
 
 void client_result_fail(struct client_result *result, int rc, const char *message)

@@ -14,10 +14,12 @@ enum client_job_kind {
 struct client_job {
     enum client_job_kind kind;
     struct client_request args; /* Borrowed. `lens` is not NULL. */
-    unsigned timeout_ms;        /* Not 0. */
+    unsigned timeout_ms;        /* 0: the default. */
     unsigned delay_ms;          /* The part of the timeout that was spent in waiting for earlier jobs. */
     unsigned wait_ms;           /* As for client_call_wait(). */
 };
+
+unsigned client_job_timeout_ms(const struct client_job *job);
 
 struct client_result {
     int rc;                               /* 0, or an enum client_err. */

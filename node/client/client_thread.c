@@ -75,7 +75,7 @@ static void task_free(struct client_task *task)
 
 static int64_t task_expiry_ms(const struct client_task *task)
 {
-    return task->submitted_ms + task->job.timeout_ms;
+    return task->submitted_ms + client_job_timeout_ms(&task->job);
 }
 
 /* The owner may free the task as soon as this function returns. */

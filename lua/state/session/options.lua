@@ -155,7 +155,7 @@ local function transport_options(settings)
     ca = settings.ca,
     cert = settings.cert,
     key = settings.key,
-    timeout_ms = floor((settings.timeout or TIMEOUT_DEFAULT) * 1000),
+    timeout_ms = floor((settings.timeout or 0) * 1000), -- 0: the default, which a slow name lookup extends.
     session_ttl_ms = floor((settings.session_ttl or SESSION_TTL_DEFAULT) * 1000),
     session_name = settings.name ~= "" and settings.name or nil,
   }
@@ -166,7 +166,7 @@ end
 local function apply(conn, settings)
   conn.settings, conn.options = settings, transport_options(settings)
   conn.prefix = (settings.namespace or "") == "" and "" or settings.namespace .. ":"
-  conn.timeout_ms = conn.options.timeout_ms
+  conn.timeout_ms = floor((settings.timeout or TIMEOUT_DEFAULT) * 1000)
   conn.raises, conn.event_loop = settings.raise, settings.event_loop or nil
   if conn.event_loop then
     owners.follow_coroutines(conn)
@@ -217,7 +217,7 @@ function options.change(conn, given)
   end
   apply(conn, settings)
   for _, handle in ipairs(owners.handles(conn)) do
-    handle:set_timeout(conn.timeout_ms)
+    handle:set_timeout(conn.options.timeout_ms)
   end
 end
 

@@ -113,12 +113,18 @@ unsigned effective_timeout_ms(const struct command_line *o, unsigned timeout_ms)
     return timeout_ms != 0 ? timeout_ms : CLIENT_TIMEOUT_MS_DEFAULT;
 }
 
+unsigned extended_timeout_ms(const struct command_line *o)
+{
+    return effective_timeout_ms(o, UINT_MAX);
+}
+
 int open_client(const struct command_line *o, unsigned timeout_ms, unsigned session_ttl_ms, struct client **ret)
 {
     struct client_options client_options = {.nodes = o->nodes,
                                             .user = o->user,
                                             .database = o->database,
                                             .timeout_ms = effective_timeout_ms(o, timeout_ms),
+                                            .extended_timeout_ms = extended_timeout_ms(o),
                                             .session_ttl_ms = session_ttl_ms,
                                             .is_extra = true};
     int rc = client_open(&client_options, ret);

@@ -119,6 +119,8 @@ void print_usage(FILE *to, const struct ctl_command *command, const struct ctl_v
 const char *ctl_next_line(const char *line);
 /* Returns --timeout if it was given, or else timeout_ms, or else the client's default. */
 unsigned effective_timeout_ms(const struct command_line *o, unsigned timeout_ms);
+/* For struct client_options: only --timeout limits the wait for a name lookup. */
+unsigned extended_timeout_ms(const struct command_line *o);
 int open_client(const struct command_line *o, unsigned timeout_ms, unsigned session_ttl_ms, struct client **ret);
 
 /* Runs the verb that ctl->argv[0] names, after checking its options and the number of its arguments. */

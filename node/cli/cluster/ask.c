@@ -32,13 +32,14 @@ static void *ask_one(void *arg)
     struct client_options o = {.nodes = a->ctl->options->nodes,
                                .only_node = a->ask->address,
                                .user = a->ctl->options->user,
-                               .timeout_ms = a->ctl->timeout_ms};
+                               .timeout_ms = a->ctl->timeout_ms,
+                               .extended_timeout_ms = extended_timeout_ms(a->ctl->options)};
     struct client *client = NULL;
     a->rc = client_open(&o, &client);
     if (a->rc == 0 && a->ask->is_signed)
         operator_sign(client);
     if (a->rc == 0)
-        client_await_lookup(client, 0); /* The lookup is not part of the round trip. */
+        client_set_delay(client, client_await_lookup(client, 0)); /* The lookup is not part of the round trip. */
     a->ask->sent_us = clock_wall_us();
     if (a->rc == 0)
         a->rc = client_call_node(client, 0, a->argc, a->argv, NULL, &a->ask->reply);

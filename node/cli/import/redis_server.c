@@ -82,9 +82,10 @@ static bool parse_url(const char *url, char text[URL_BYTES_MAX], struct redis_lo
 static bool dial(const struct redis_login *login, const struct address *address, const char *name, struct channel *ch)
 {
     const struct tls_files files = {.ca = getenv("REDIS_CA"), .cert = getenv("REDIS_CERT"), .key = getenv("REDIS_KEY")};
-    while (channel_awaits_lookup(address))
+    int64_t deadline_ms = channel_now_ms() + login->source->timeout_ms;
+    while (channel_awaits_lookup(address, deadline_ms))
         ;
-    return channel_connect(ch, address, channel_now_ms() + login->source->timeout_ms) == 0 &&
+    return channel_connect(ch, address, deadline_ms) == 0 &&
            (!login->is_tls || channel_secure(ch, &files, name, channel_now_ms() + login->source->probe_ms) == 0);
 }
 

@@ -89,7 +89,7 @@ static bool dial(struct channel *ch, const char *address, char why[256])
     struct tls_files files = trust_as_client();
     channel_init(ch);
     bool is_address = address_parse(address, strlen(address), &to);
-    while (is_address && channel_awaits_lookup(&to))
+    while (is_address && channel_awaits_lookup(&to, INT64_MAX))
         ;
     int64_t deadline_ms = channel_now_ms() + JOIN_REPLY_MS;
     to.first_endpoint = (unsigned)deadline_ms; /* A name may stand for several members, so retries start anywhere. */

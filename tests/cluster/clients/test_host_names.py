@@ -130,6 +130,24 @@ def test_a_lookup_delays_neither_ctrl_c_nor_the_exit(dns: NameServer) -> None:
 
 
 @with_name_server
+def test_a_lookup_does_not_extend_an_explicit_timeout(dns: NameServer) -> None:
+    retrier = """state.configure({ timeout = 0.3 }) print((select(3, state.set('k', 1))))
+    repeat until state.set('k', 1)"""
+    with NamedCluster(dns, 1) as c:
+        dns.put_behind_dead_server(5)
+        programs = [lua.start(c, retrier), lua.start(c, retrier, HOLDFAST_TRANSPORT="bridge", HOLDFAST_PROGRAM=HOLDFAST)]
+        lines = "set k v", "ping", "status", "member list", "backup {}.db"
+        hasty = [cli.begin(c, "--timeout", "300ms", *line.format("hasty").split()) for line in lines]
+        expect_success(*(cli.begin(c, "--timeout", 30, *line.format("patient").split()) for line in lines))
+        for process in hasty:
+            output = process.communicate(timeout=cli.WAIT_S)[0]
+            expect(process.returncode == 3 and "resolving" in output, "%s did not time out: %s", process.args, output)
+        for program in programs:
+            lua.expect_line(program, "unavailable")
+            lua.finish(program)
+
+
+@with_name_server
 def test_only_a_prompt_answer_deletes_a_name(dns: NameServer) -> None:
     def reconnects() -> bool:
         c.nodes[0].call("CLIENT", "KILL", "TYPE", "normal")
