@@ -127,7 +127,7 @@ groups:
       - alert: HoldfastRequestsRefused
         expr: |
           sum by (job) (rate(holdfast_errors_total{code=~"CLUSTERDOWN|TRYAGAIN|OVERLOADED|MISCONF|LOADING|UNKNOWN"}[2m]))
-          / sum by (job) (rate(holdfast_commands_total{command!~"info|ping|slowlog.*"}[2m])) > 0.01
+          / sum by (job) (rate(holdfast_commands_total{command!~"info|ping|member.discover|slowlog.*"}[2m])) > 0.01
         for: 3m
         labels: {severity: critical}
         annotations:

@@ -72,13 +72,14 @@ static void list_to_info(struct resp_value **list, const char *sentinel_id)
 static int ask_by(enum method method, struct leader_conn *s, int node, struct channel *ch, int64_t deadline_ms,
                   struct resp_value **ret)
 {
-    static const char *const requests[N_METHODS][2] = {
-        {"INFO", "holdfast"}, {"MEMBER", "DISCOVER"}, {"MEMBER", "LIST"}};
+    static const char *const requests[N_METHODS][3] = {
+        {"INFO", "holdfast"}, {"MEMBER", "DISCOVER", "POLL"}, {"MEMBER", "LIST"}};
     static const char *const myid[] = {"SENTINEL", "MYID"};
     struct resp_value *id = NULL;
+    int argc = method == BY_DISCOVER && s->is_poll ? 3 : 2;
     int rc = method == BY_LIST ? leader_conn_ask(s, node, ch, 2, myid, deadline_ms, &id) : 0;
     if (rc == 0)
-        rc = leader_conn_ask(s, node, ch, 2, requests[method], deadline_ms, ret);
+        rc = leader_conn_ask(s, node, ch, argc, requests[method], deadline_ms, ret);
     if (rc == 0 && id != NULL && is_text(id) && (*ret)->type == RESP_ARRAY)
         list_to_info(ret, id->bytes);
     resp_value_free(id);
@@ -175,7 +176,8 @@ static void use_configured_names(const struct node_list *nodes, struct addresses
 void discovery_learn(struct leader_conn *s, const struct resp_value *reply)
 {
     struct addresses members;
-    int64_t leader;
+    int64_t leader, keep_open;
+    s->keeps_poll = is_text(reply) && fields_number(reply->bytes, "keep_open", &keep_open) && keep_open != 0;
     s->knows_leader = is_text(reply) && fields_number(reply->bytes, "leader_id", &leader) && leader != 0;
     if (!is_text(reply) || s->reported[0] == '\0' || client_group_options(s->group)->only_node != NULL)
         return;

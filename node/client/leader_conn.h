@@ -19,6 +19,7 @@ struct leader_conn {
     struct client_login login;
     bool has_old_login; /* `login` has changed since `channel` was authenticated. */
     bool is_poll;       /* Only asks for the members, so any node will do. */
+    bool keeps_poll;    /* The current node has room for this poll connection, and closes it when that changes. */
     bool knows_leader;  /* The current node has reported a leader. */
     char name[128];     /* For CLIENT SETNAME; "": none. */
     unsigned database;

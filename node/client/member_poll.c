@@ -1,13 +1,14 @@
 /* member_poll.c - the thread sleeps before its first request, so a short program never opens the connection. */
 #include "node/client/member_poll.h"
 #include "node/client/descriptor.h"
+#include "store/base/clock.h"
 #include "store/base/thread.h"
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
 #define POLL_EVERY_MS 1000
-#define DENIED_PAUSE_MS_MAX 60000 /* Nodes log and throttle failed logins. */
+#define PAUSE_MS_MAX 32000
 
 struct member_poll {
     struct leader_conn leader_conn;
@@ -23,8 +24,10 @@ static bool is_stopping(void)
     return self->is_stopping;
 }
 
-/* Tries each node at most once. A node without a leader may be cut off or removed, so the next round asks another. */
-static int poll_once(struct leader_conn *s)
+/* Tries each node at most once. A node without a leader may be cut off or removed, so the next round asks another.
+ * Returns true if the next round must wait longer: nodes log failed logins, and a new connection for every poll is
+ * expensive. */
+static bool poll_once(struct leader_conn *s)
 {
     int rc = CLIENT_EUNAVAILABLE;
     for (int i = 0; rc == CLIENT_EUNAVAILABLE && i < node_list_count_usable(&s->nodes) && !is_stopping(); i++) {
@@ -32,10 +35,16 @@ static int poll_once(struct leader_conn *s)
         rc = leader_conn_open(s, channel_now_ms() + CLIENT_TIMEOUT_MS_DEFAULT);
         if (rc == 0 && s->knows_leader)
             leader_conn_served(s);
-        else
+        if (rc != 0 || !s->knows_leader || !s->keeps_poll)
             leader_conn_move_on(s, rc != 0);
     }
-    return rc;
+    return rc == 0 ? !s->keeps_poll : cause_is_denial(s->cause) || s->cause == CAUSE_MAX_CLIENTS;
+}
+
+/* Clients that started together must not connect together. */
+static unsigned with_jitter(unsigned ms)
+{
+    return ms - (unsigned)(clock_boot_ns() % (ms / 4));
 }
 
 static void *poll_main(void *arg)
@@ -43,10 +52,10 @@ static void *poll_main(void *arg)
     struct member_poll *p = self = arg;
     channel_on_signal(is_stopping);
     channel_wake_on(p->wake_fd);
-    for (unsigned pause_ms = POLL_EVERY_MS; thread_sleep_ms(&p->thread, pause_ms);) {
-        if (poll_once(&p->leader_conn) == 0 || !cause_is_denial(p->leader_conn.cause))
+    for (unsigned pause_ms = POLL_EVERY_MS; thread_sleep_ms(&p->thread, with_jitter(pause_ms));) {
+        if (!poll_once(&p->leader_conn))
             pause_ms = POLL_EVERY_MS;
-        else if (2 * pause_ms <= DENIED_PAUSE_MS_MAX)
+        else if (pause_ms < PAUSE_MS_MAX)
             pause_ms *= 2;
     }
     return NULL;

@@ -328,6 +328,11 @@ static void run_member_discover(struct call *call)
 {
     struct node_status s;
     char text[(NODE_MEMBERS_MAX + 2) * (sizeof(struct node_member) + 64)];
+    bool is_poll = call->n == 3 && arg_is(&call->args[2], "poll");
+    if (call->n > 2 && !is_poll) {
+        resp_error(call->out, REPLY_SYNTAX);
+        return;
+    }
     node_status(call->node, &s);
     int len =
         snprintf(text, sizeof text, "cluster_id:%s\r\ncluster_identity:%s\r\nrole:%s\r\nleader_id:%" PRIu64 "\r\n",
@@ -338,6 +343,8 @@ static void run_member_discover(struct call *call)
         if (m->id == s.leader)
             len += snprintf(text + len, sizeof text - (size_t)len, "leader_client_address:%s\r\n", m->client_address);
     }
+    if (is_poll)
+        snprintf(text + len, sizeof text - (size_t)len, "keep_open:%d\r\n", server_keep_poll(call->server, call->conn));
     resp_text(call->out, text);
 }
 
@@ -348,8 +355,9 @@ const struct command_row member_commands[] = {
      "7.2.0", "O(1)", "Add a node to the cluster as a learner", "peer-address [ID id:int] [FORCE] [DRYRUN]"},
     {"member|demote", -3, ADMIN | ROW_NO_MULTI | ROW_STALE | ROW_AUDITED, NO_KEYS, LOCAL(run_member_demote), "cluster",
      "7.2.0", "O(1)", "Turn a voter into a learner", "id:int [FORCE] [DRYRUN]"},
-    {"member|discover", 2, ANYTIME | ROW_NOSCRIPT | ROW_ANY_USER, NO_KEYS, LOCAL(run_member_discover), "cluster",
-     "7.2.0", "O(1)", "Get the addresses that a client can fail over to"},
+    {"member|discover", -2, ANYTIME | ROW_NOSCRIPT | ROW_ANY_USER | ROW_SKIP_MONITOR, NO_KEYS,
+     LOCAL(run_member_discover), "cluster", "7.2.0", "O(1)", "Get the addresses that a client can fail over to",
+     "[POLL]"},
     {"member|help", 2, ANYTIME, NO_KEYS, LOCAL(run_help), "cluster", "7.2.0", "O(1)", "List the subcommands"},
     {"member|join", -4, ROW_NO_AUTH | ADMIN | ROW_NO_MULTI | ROW_STALE | ROW_AUDITED, NO_KEYS, LOCAL(run_member_join),
      "cluster", "7.2.0", "O(1)", "Join the cluster with a token (sent by holdfastd --join)",

@@ -331,6 +331,8 @@ static bool make_place_for(struct conn *c)
 static void refuse_when_full(struct conn *c)
 {
     struct server *s = c->server;
+    for (struct conn *poll = server_surplus_poll(s); poll != NULL; poll = server_surplus_poll(s))
+        conn_finish(poll, "max_clients is nearly reached, and this connection only polls for members");
     if (server_n_clients(s) <= server_config(s)->max_clients)
         return;
     server_stats(s)->rejected_connections++;

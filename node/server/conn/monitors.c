@@ -143,7 +143,7 @@ void monitors_report(struct conn *from, unsigned database, const struct command_
     struct report r = {
         .row = row, .args = args, .n = n, .backlog_max = server_config(from->server)->max_output_bytes / m->n};
     r.inner = command_row_innermost(row, args, n, &r.inner_at);
-    if (r.inner == NULL || (r.inner->flags & (ROW_ADMIN | ROW_SECRET)) != 0)
+    if (r.inner == NULL || (r.inner->flags & (ROW_ADMIN | ROW_SECRET | ROW_SKIP_MONITOR)) != 0)
         return;
     long long us = clock_wall_us();
     snprintf(r.head, sizeof r.head, "+%lld.%06d [%u %s]", us / 1000000, (int)(us % 1000000), database,

@@ -35,6 +35,7 @@
 #define SERVER_NEWCOMER_MS 250
 #define SERVER_WARN_MS 10000
 #define RESP_BULK_FLOOR (64u << 10)
+#define POLLS_UP_TO_PERCENT 80   /* Of max_clients. The alert about that limit fires at 90%. */
 #define FILES_BESIDE_CLIENTS 256 /* The log's and the state's, peers, scrapers, clients on their way out. */
 #define FILES_SPARE 256          /* Requested in addition, for more HTTP connections. The node works without them. */
 
@@ -57,6 +58,7 @@ struct server {
     struct conn *first, *last, *dirty, *blocked;
     struct conn *unchecked;   /* All connections before this one have authenticated or are closing. */
     struct min_heap sleepers; /* Blocked connections that are not in `blocked`, by the time to wake them. */
+    LIST_HEAD(, server_link) polls;
     size_t n_conns, n_blocked;
     uint64_t node_id, next_id, started_ms, wakeup_ms;
     int64_t started_wall_s;
@@ -312,6 +314,8 @@ void server_remove_conn(struct server *s, struct conn *c)
 {
     struct server_link *link = conn_link(c);
     server_remove_blocked(s, c);
+    if (link->is_poll)
+        LIST_REMOVE(link, poll);
     if (s->unchecked == c)
         s->unchecked = link->next;
     if (link->prev != NULL)
@@ -324,6 +328,26 @@ void server_remove_conn(struct server *s, struct conn *c)
         s->last = link->prev;
     /* link->next stays: whoever walks the list while closing its members goes on from here. */
     s->n_conns--;
+}
+
+static bool has_room_for_polls(const struct server *s)
+{
+    return s->n_conns * 100 <= (size_t)s->config.max_clients * POLLS_UP_TO_PERCENT;
+}
+
+bool server_keep_poll(struct server *s, struct conn *c)
+{
+    struct server_link *link = conn_link(c);
+    if (!link->is_poll && !conn_is_closing(c)) {
+        link->is_poll = true;
+        LIST_INSERT_HEAD(&s->polls, link, poll);
+    }
+    return has_room_for_polls(s);
+}
+
+struct conn *server_surplus_poll(const struct server *s)
+{
+    return has_room_for_polls(s) || LIST_EMPTY(&s->polls) ? NULL : LIST_FIRST(&s->polls)->conn;
 }
 
 struct conn *server_oldest_unauthenticated(struct server *s)

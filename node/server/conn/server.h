@@ -7,6 +7,7 @@
 #include "store/base/min_heap.h"
 #include "node/resp/resp.h"
 #include "node/settings/config.h"
+#include <sys/queue.h>
 #include <uv.h>
 
 struct server;
@@ -80,6 +81,10 @@ size_t server_n_blocked(const struct server *s); /* Includes the clients that CL
 struct conn *server_first_conn(const struct server *s);
 struct conn *server_next_conn(const struct conn *c);
 
+/* Marks a connection that only polls for the members. Such connections are closed when the node gets near max_clients.
+ * False: the node is near that limit now. */
+bool server_keep_poll(struct server *s, struct conn *c);
+
 /* CLIENT PAUSE: until the loop clock shows until_ms, connections hold back their writes, or all commands. */
 void server_pause(struct server *s, uint64_t until_ms, bool writes_only);
 void server_unpause(struct server *s);
@@ -97,7 +102,8 @@ struct server_link {
     struct conn *dirty_next;  /* Those with output or held-back requests, until the end of this iteration. */
     struct conn *blocked_next, *blocked_prev; /* Those in a WAIT. */
     struct min_heap_link sleep;               /* Instead, while it sleeps. */
-    bool is_dirty, is_blocked, is_asleep;
+    LIST_ENTRY(server_link) poll;             /* See server_keep_poll(). */
+    bool is_dirty, is_blocked, is_asleep, is_poll;
 };
 
 struct server_handshakes {
@@ -113,6 +119,8 @@ struct server_handshakes *server_handshakes(struct server *s);
 uint64_t server_add_conn(struct server *s, struct conn *c);
 void server_remove_conn(struct server *s, struct conn *c);
 void server_conn_gone(struct server *s);
+/* A poll connection that must be closed to make room; NULL when there is none. */
+struct conn *server_surplus_poll(const struct server *s);
 /* The oldest open connection that has yet to finish its TLS handshake or to log in; NULL when there is none. */
 struct conn *server_oldest_unauthenticated(struct server *s);
 /* Visit the connection by conn_tick() at the end of this loop iteration. */

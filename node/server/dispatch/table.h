@@ -45,6 +45,7 @@ enum command_row_flag {
 #define ROW_STREAM (UINT64_C(1) << 34)
 #define ROW_HYPERLOGLOG (UINT64_C(1) << 35)
 #define ROW_ANY_USER (UINT64_C(1) << 40) /* Needs a login, but no permission. */
+#define ROW_SKIP_MONITOR (UINT64_C(1) << 41)
 
 /* How a command uses its keys, as the key specifications of COMMAND INFO tell. */
 enum command_key_use {

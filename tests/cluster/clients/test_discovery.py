@@ -1,6 +1,8 @@
 """Running clients learn of new members, and read their profile, password and certificates again."""
+import contextlib
 import select
 import shutil
+import signal
 import socket
 import subprocess
 from functools import partial
@@ -89,6 +91,33 @@ def test_clients_outlive_all_their_configured_nodes() -> None:
         for process in worker, shell_worker, watch, *(client.process for client in idle):
             process.kill()
             process.wait()
+
+
+def test_polls_yield_to_clients_and_are_not_monitored() -> None:
+    with Cluster(1, max_clients=20) as c, contextlib.ExitStack() as stack:
+        node = c.nodes[0]
+        clients = [Client(c) for _ in range(6)]
+        wait_for(lambda: node.call("CLIENT", "LIST").count(b"cmd=member|discover") == 6, 15, "six poll connections")
+        for client in clients:
+            client.process.send_signal(signal.SIGSTOP)  # The node must make room without the help of its clients.
+        wires = [stack.enter_context(node.wire()) for _ in range(10)]
+        for wire in wires:
+            wire.call("SET", "k", 1)
+        cli.holdfast(c, "status")
+        expect(int(node.info("stats")["rejected_connections"]) == 0, "a connection was rejected")
+
+        wires[0].call("MONITOR")
+        with node.wire() as poll:
+            expect(b"keep_open:0" in poll.call("MEMBER", "DISCOVER", "POLL"), "a crowded node kept a poll connection")
+        wires[1].call("ECHO", "next")
+        expect("ECHO" in str(wires[0].reply()), "MONITOR reported a poll")
+        stack.close()
+        for client in clients:
+            client.process.send_signal(signal.SIGCONT)
+        wait_for_polls(node, 2)
+        for client in clients:
+            client.reads()
+            lua.finish(client.process)
 
 
 def test_clients_learn_from_released_nodes() -> None:
