@@ -679,6 +679,17 @@ static void denied_retry_leaves_a_once_unknown(void **state)
     expect_failure(f, true, CLIENT_EUNKNOWN, "NOPERM not you");
 }
 
+static void full_disk_on_retry_leaves_a_once_unknown(void **state)
+{
+    struct fixture *f = *state;
+    fake_says(&f->a, ":7\r\n");
+    fake_says(&f->a, CUT);
+    fake_says(&f->a, "-MISCONF no space\r\n");
+    fake_says(&f->a, SILENT);
+    open_with_session(f, HASTY_MS, LONG_TTL_MS, f->a.name);
+    expect_failure(f, true, CLIENT_EUNKNOWN, "MISCONF no space");
+}
+
 static void ended_session_is_replaced(void **state)
 {
     struct fixture *f = *state;
@@ -888,6 +899,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(unknown_once_is_asked_about, setup, teardown),
         cmocka_unit_test_setup_teardown(silence_leaves_a_once_unknown, setup, teardown),
         cmocka_unit_test_setup_teardown(denied_retry_leaves_a_once_unknown, setup, teardown),
+        cmocka_unit_test_setup_teardown(full_disk_on_retry_leaves_a_once_unknown, setup, teardown),
         cmocka_unit_test_setup_teardown(ended_session_is_replaced, setup, teardown),
         cmocka_unit_test_setup_teardown(session_that_ends_under_a_write_leaves_it_unknown, setup, teardown),
         cmocka_unit_test_setup_teardown(sessions_that_end_at_once_end_the_call, setup, teardown),
