@@ -117,19 +117,22 @@ static bool address_after(const char *line, const char *key, struct address *ret
     return len > 0 && address_parse(found + strlen(key), len, ret);
 }
 
+static bool with_port(const struct address *host, const char *port, struct address *ret)
+{
+    char text[sizeof ret->name];
+    snprintf(text, sizeof text, host->name[0] == '[' ? "[%s]:%s" : "%s:%s", host->host, port);
+    return address_parse(text, strlen(text), ret);
+}
+
 /* A node that listens on a wildcard address advertises it by default. Its peer address then names its machine. */
 static bool parse_member(const char *line, struct address *ret)
 {
     struct address peer;
-    char text[sizeof ret->name];
     if (!address_after(line, ",client=", ret))
         return false;
     if (strcmp(ret->host, "0.0.0.0") != 0 && strcmp(ret->host, "::") != 0 && !address_after(line, ",client=:", &peer))
         return true;
-    if (!address_after(line, ":address=", &peer))
-        return false;
-    snprintf(text, sizeof text, peer.name[0] == '[' ? "[%s]:%s" : "%s:%s", peer.host, ret->port);
-    return address_parse(text, strlen(text), ret);
+    return address_after(line, ":address=", &peer) && with_port(&peer, ret->port, ret);
 }
 
 static void parse_members(const char *info, struct addresses *ret)
@@ -161,6 +164,21 @@ static struct match match_members(const struct address *address, const struct ad
     return match;
 }
 
+/* Nodes do not advertise tls_listen. If all configured nodes have one port, the members probably have it too.
+ * A wrong guess fails the TLS handshake or the check of the cluster. */
+static struct match match_on_tls_port(const struct leader_conn *s, struct addresses *members)
+{
+    const struct address *here = &s->nodes.all[s->at].address;
+    for (const struct known_node *node = s->nodes.all; node < s->nodes.all + s->nodes.n; node++)
+        if (node->is_configured && strcmp(node->address.port, here->port) != 0)
+            return (struct match){0};
+    for (int i = 0; i < members->n; i++)
+        if (!with_port(&members->all[i], here->port, &members->all[i]))
+            return (struct match){0};
+    struct match match = match_members(here, members);
+    return match.n > 1 ? (struct match){0} : match; /* Members on one machine cannot share a port. */
+}
+
 /* A member that is configured under another name keeps that name, so that it is not tried twice. */
 static void use_configured_names(const struct node_list *nodes, struct addresses *members)
 {
@@ -183,6 +201,8 @@ void discovery_learn(struct leader_conn *s, const struct resp_value *reply)
         return;
     parse_members(reply->bytes, &members);
     struct match here = match_members(&s->nodes.all[s->at].address, &members);
+    if (here.n == 0 && !here.is_pending && s->channel.tls != NULL)
+        here = match_on_tls_port(s, &members);
     if (here.n > 0 && s->knows_leader) {
         use_configured_names(&s->nodes, &members);
         client_group_set_members(s->group, s->reported, &members);
