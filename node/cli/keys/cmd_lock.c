@@ -187,16 +187,19 @@ static struct deadline lock_deadline(void *hold)
 
 static int run_held(struct hold *h, struct client *asker, char **argv)
 {
-    char token[24];
-    snprintf(token, sizeof token, "%" PRId64, h->token);
-    if (setenv("HOLDFAST_TOKEN", token, 1) != 0 || setenv("HOLDFAST_LOCK", h->name, 1) != 0)
-        return CTL_LOCK_FAILED;
-    h->watch = holdwatch_start(asker, ask_broken, h, h->ttl_ms / 3);
-    if (h->watch == NULL)
+    char token[48], *name;
+    snprintf(token, sizeof token, "HOLDFAST_TOKEN=%" PRId64, h->token);
+    if (asprintf(&name, "HOLDFAST_LOCK=%s", h->name) < 0)
         return ctl_say(CTL_LOCK_FAILED, "out of memory");
+    h->watch = holdwatch_start(asker, ask_broken, h, h->ttl_ms / 3);
+    if (h->watch == NULL) {
+        free(name);
+        return ctl_say(CTL_LOCK_FAILED, "out of memory");
+    }
     struct supervisor s = {
         .deadline = lock_deadline, .ctx = h, .span_ms = h->ttl_ms, .grace_ms = deadline_default_grace_ms(h->ttl_ms)};
-    int status = supervisor_run(&s, &(struct spawn){.argv = argv});
+    int status = supervisor_run(&s, &(struct spawn){.argv = argv, .variables = (char *[]){token, name, NULL}});
+    free(name);
     h->interrupted = s.child.interrupted && s.cause == STOP_NONE;
     if (s.cause != STOP_NONE)
         fprintf(stderr, "holdfast: lock '%s' was lost: %s\n", h->name,
