@@ -135,7 +135,8 @@ def test_a_lookup_does_not_extend_an_explicit_timeout(dns: NameServer) -> None:
     repeat until state.set('k', 1)"""
     with NamedCluster(dns, 1) as c:
         dns.put_behind_dead_server(5)
-        programs = [lua.start(c, retrier), lua.start(c, retrier, HOLDFAST_TRANSPORT="bridge", HOLDFAST_PROGRAM=HOLDFAST)]
+        programs = [lua.start(c, retrier),
+                    lua.start(c, retrier, HOLDFAST_TRANSPORT="bridge", HOLDFAST_PROGRAM=HOLDFAST)]
         lines = "set k v", "ping", "status", "member list", "backup {}.db"
         hasty = [cli.begin(c, "--timeout", "300ms", *line.format("hasty").split()) for line in lines]
         expect_success(*(cli.begin(c, "--timeout", 30, *line.format("patient").split()) for line in lines))
