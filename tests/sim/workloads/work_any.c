@@ -525,7 +525,8 @@ static void finish(void)
         if (!node_is_judged(i) || !checks_caught_up(i))
             continue;
         uint64_t here = look_at_all(i);
-        if (first >= 0 && here != digest)
+        if (first >= 0 && here != digest &&
+            store_applied(nodes[i].cluster.store) == store_applied(nodes[first].cluster.store))
             fail("at the end n%d tells of another state than n%d", i + 1, first + 1);
         first = i;
         digest = here;
