@@ -1,18 +1,28 @@
-/* buf.c - capacities double, so appending takes amortized constant time. */
+/* buf.c - capacities grow by a factor, so appending takes amortized constant time. The factor is small for large
+ * buffers, because unused capacity counts against the resource limits of the process. */
 #include "store/base/buf.h"
 #include <assert.h>
 #include <stdlib.h>
 
 #define FIRST_BYTES 256
+#define DOUBLING_BYTES_MAX (8u << 20)
+#define LARGE_GROWTH_PART 8
+
+size_t vec_capacity_for(size_t cap, size_t n, size_t item_bytes)
+{
+    if (cap == 0)
+        cap = (FIRST_BYTES + item_bytes - 1) / item_bytes;
+    while (cap < n)
+        cap += cap * item_bytes < DOUBLING_BYTES_MAX ? cap : cap / LARGE_GROWTH_PART + 1;
+    return cap;
+}
 
 bool vec_grow(void *list_address, size_t *cap, size_t n, size_t item_bytes)
 {
     assert(n > *cap);
     if (n > PTRDIFF_MAX / 2 / item_bytes)
         return false;
-    size_t new_cap = *cap > 0 ? *cap : (FIRST_BYTES + item_bytes - 1) / item_bytes;
-    while (new_cap < n)
-        new_cap *= 2;
+    size_t new_cap = vec_capacity_for(*cap, n, item_bytes);
     void *list; /* Copied in and out, because the caller's pointer has another type. */
     memcpy(&list, list_address, sizeof list);
     void *grown = realloc(list, new_cap * item_bytes);

@@ -9,6 +9,8 @@
  * false and changes nothing. The arguments are evaluated more than once. */
 #define vec_reserve(list, cap, n) ((n) <= *(cap) || vec_grow(list, cap, n, sizeof **(list)))
 bool vec_grow(void *list_address, size_t *cap, size_t n, size_t item_bytes);
+/* The capacity that a list with capacity `cap` has after making room for n items. */
+size_t vec_capacity_for(size_t cap, size_t n, size_t item_bytes);
 
 /* Zero-initialize. Once an append has failed, all later appends fail too, so the contents have no gaps and the owner
  * can check `failed` once at the end. */
