@@ -15,6 +15,9 @@
 #define HEAP_SLACK_BYTES (16 << 20)
 #define LOG_PART_OF_MEMORY 16
 #define LOG_PENDING_BYTES_MIN (16u << 20) /* More than three nodes have in flight. */
+#define RESERVED_BYTES (64u << 20) /* Thread stacks and the like: mostly unused, but resource limits count them. */
+#define CLIENT_BYTES_MIN (32u << 20)
+#define BASE_BYTES (256u << 20) /* Clients may use half of the memory beyond this. */
 #define CHANGE_PART_OF_MEMORY 5
 #define QUEUE_PART_OF_MEMORY 8
 #define QUEUE_BYTES_MIN (64u << 20) /* The largest command fits. */
@@ -86,7 +89,9 @@ uint64_t memory_cgroup_limit(const char *root)
 static uint64_t resource_limit(int resource)
 {
     struct rlimit limit;
-    return getrlimit(resource, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY ? limit.rlim_cur : UINT64_MAX;
+    if (getrlimit(resource, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY)
+        return UINT64_MAX;
+    return limit.rlim_cur - least(RESERVED_BYTES, limit.rlim_cur / 2);
 }
 
 uint64_t memory_available(void)
@@ -102,6 +107,8 @@ void memory_tune_allocator(void)
 #ifdef __GLIBC__
     mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES_MIN);
     mallopt(M_TRIM_THRESHOLD, HEAP_SLACK_BYTES);
+    if (resource_limit(RLIMIT_AS) != UINT64_MAX)
+        mallopt(M_ARENA_MAX, 1); /* Each further heap reserves 64 MiB of address space. */
 #endif
 }
 
@@ -115,6 +122,7 @@ struct memory_limits memory_limits_of(const struct config *config, uint64_t memo
         .log_cache_bytes = log,
         .log_pending_bytes = most(log, LOG_PENDING_BYTES_MIN),
         .queue_bytes = least(config->max_queue_bytes, most(memory_bytes / QUEUE_PART_OF_MEMORY, QUEUE_BYTES_MIN)),
+        .client_bytes = most((memory_bytes - least(memory_bytes, BASE_BYTES)) / 2, CLIENT_BYTES_MIN),
         .change_bytes = memory_bytes / CHANGE_PART_OF_MEMORY,
     };
 }

@@ -18,6 +18,7 @@ struct memory_limits {
     size_t log_cache_bytes;
     size_t log_pending_bytes; /* Of entries that await fsync or apply. */
     size_t queue_bytes;
+    size_t client_bytes; /* Of the buffers of all clients. */
     size_t change_bytes; /* That one command may change. Its undo log can take as much again. */
 };
 struct config;

@@ -119,6 +119,8 @@ void conn_run_own_input(struct conn *c)
 static bool reserve_input(struct conn *c, size_t more)
 {
     size_t need = c->in_len + more;
+    if (!buffer_budget_admit(c, c->in_cap, vec_capacity_for(c->in_cap, need, 1) - c->in_cap))
+        return false;
     return vec_reserve(&c->in, &c->in_cap, need > CONN_INPUT_FIRST ? need : CONN_INPUT_FIRST);
 }
 

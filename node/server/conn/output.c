@@ -84,6 +84,8 @@ void conn_message(struct conn *c, enum topic_kind kind, struct bytes topic, stru
     }
     if (!login_sees_message(c, channel, message))
         return;
+    if (!buffer_budget_require(c, conn_output_bytes(c), topic.len + channel.len + message.len))
+        return;
     resp_push(&c->out, c->facts.proto, kind == TOPIC_PATTERN ? 4 : 3);
     resp_text(&c->out, types[kind]);
     if (kind == TOPIC_PATTERN)

@@ -102,6 +102,19 @@ bool conn_waits(struct conn *c)
     return c->life == CONN_OPEN && !c->at_eof;
 }
 
+/* A read can be repeated, so it gets an error if there is no memory for its reply. A write has already taken effect. */
+static bool admit_reply(struct conn *c, size_t len)
+{
+    if (c->queue == QUEUE_WRITES || c->tx.step != TX_IDLE)
+        return buffer_budget_require(c, conn_output_bytes(c), len);
+    if (buffer_budget_admit(c, conn_output_bytes(c), len))
+        return true;
+    size_t mark = c->out.len;
+    resp_errorf(&c->out, REPLY_BUFFERS_FULL, server_buffer_budget(c->server)->limit_bytes);
+    conn_seal(c, mark);
+    return false;
+}
+
 void conn_answer(struct conn *c, const uint8_t *outcome, size_t len)
 {
     bool is_withheld = login_withholds_reply(c);
@@ -123,6 +136,8 @@ void conn_answer(struct conn *c, const uint8_t *outcome, size_t len)
     size_t mark = c->out.len;
     struct call call = call_of(c, NULL);
     server_mark_dirty(c->server, c);
+    if (!admit_reply(c, len))
+        return;
     if (c->tx.step != TX_IDLE)
         tx_answered(&call, outcome, len);
     else

@@ -20,6 +20,7 @@
 #include "node/server/logging/log.h"
 #include "node/server/member/node.h"
 #include "node/server/tls/trust.h"
+#include "node/settings/memory.h"
 #include "store/base/clock.h"
 #include "raft/net/resolver.h"
 #include <assert.h>
@@ -74,6 +75,7 @@ struct server {
     struct slow slow;
     struct denials denials;
     struct monitors monitors;
+    struct buffer_budget buffer_budget;
     struct isolation isolation;
     struct peer_clients peer_clients;
     struct login_watch logins;
@@ -216,6 +218,7 @@ void server_apply_limits(struct server *s)
         .bulk_bytes_max = request > RESP_BULK_FLOOR ? request : RESP_BULK_FLOOR,
         .request_bytes_max = request,
     };
+    s->buffer_budget.limit_bytes = memory_limits_of(config, memory_available()).client_bytes;
     slow_set(&s->slow, config->slowlog_log_slower_than, config->slowlog_max_len, config->latency_monitor_threshold);
     snprintf(node_listeners(s->node)->pubsub.key_events, KEY_EVENTS_LETTERS_MAX, "%s", config->notify_keyspace_events);
     s->password_hash[0] = '\0';
@@ -238,6 +241,11 @@ struct denials *server_denials(struct server *s)
 struct monitors *server_monitors(struct server *s)
 {
     return &s->monitors;
+}
+
+struct buffer_budget *server_buffer_budget(struct server *s)
+{
+    return &s->buffer_budget;
 }
 
 struct isolation *server_isolation(struct server *s)

@@ -1,6 +1,7 @@
 /* server.h - the client side of the daemon: the listening socket, the connections there are, what is counted.
  * Loop thread. */
 #pragma once
+#include "node/server/conn/buffer_budget.h"
 #include "node/server/conn/isolation.h"
 #include "node/server/dispatch/error_codes.h"
 #include "node/server/dispatch/rights.h"
@@ -142,6 +143,7 @@ struct slow;
 struct slow *server_slow(struct server *s);
 struct denials *server_denials(struct server *s);
 struct monitors *server_monitors(struct server *s);
+struct buffer_budget *server_buffer_budget(struct server *s);
 struct isolation *server_isolation(struct server *s);
 struct peer_clients *server_peer_clients(struct server *s);
 /* Of the setting requirepass; "": there is none. */

@@ -150,6 +150,8 @@
 #define REPLY_QUEUE_BYTES                                                                                              \
     "OVERLOADED this node's request queue is full (max_queue_bytes); nothing was done, try again later"
 #define REPLY_FLOODED "OVERLOADED the disk cannot keep up with the writes; nothing was done, try again later"
+#define REPLY_BUFFERS_FULL                                                                                             \
+    "OVERLOADED this node's client buffers are full (limit: %zu bytes); nothing was done, try again later"
 #define REPLY_NO_MEMORY "OVERLOADED this node is out of memory; nothing was done, try again later"
 #define REPLY_NO_SPACE                                                                                                 \
     "MISCONF no space: free disk space is below the reserve; writes are rejected until space is freed, but reads and " \

@@ -1,0 +1,19 @@
+/* buffer_budget.h - the limit on the input and output buffers of all clients together. Loop thread.
+ *
+ * Each buffer counts in whole steps of 256 KiB, so clients with small requests and replies are never affected. A client
+ * that is the only one with large buffers is bound only by max_request_bytes and max_output_bytes. */
+#pragma once
+#include <stdbool.h>
+#include <stddef.h>
+
+struct conn;
+
+struct buffer_budget {
+    size_t limit_bytes;
+    size_t used_bytes; /* The last count, plus all growth since. */
+};
+
+/* May a buffer of this client that holds len bytes take `more`? */
+bool buffer_budget_admit(struct conn *c, size_t len, size_t more);
+/* buffer_budget_admit() that disconnects the client if it may not. */
+bool buffer_budget_require(struct conn *c, size_t len, size_t more);
