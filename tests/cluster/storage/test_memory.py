@@ -1,9 +1,10 @@
 """A node's memory stays bounded, whatever its disk does and however much data a short command touches."""
+import contextlib
 import re
 from typing import Any, Iterable
 
 import heavy
-from cluster import Cluster, Node, expect, wait_for
+from cluster import HOLDFASTD, Cluster, Node, Unavailable, expect, wait_for
 from faults.disks import Disk, DiskCluster, need_fuse
 from levels import wait_level
 from members import lead
@@ -11,8 +12,18 @@ from wire import ReplyError
 
 MIB = 1 << 20
 UNMERGED_BYTES_MAX = 6 * MIB  # The limit for a cache of 1 MiB, and one entry.
-# The settings that follow from 320 MiB of memory.
-NODE_OF_320_MIB = dict(cache_bytes="80m", log_memory_bytes="20m", request_timeout_ms=60000)
+SMALL_CHANGE_BYTES = 256 * MIB // 5
+
+
+def with_small_nodes(n: int, n_small: int) -> Cluster:
+    """The last n_small nodes have 320 MiB of memory."""
+    with open(HOLDFASTD, "rb") as program:
+        if re.search(b"__[at]san_init", program.read()):
+            raise Unavailable("sanitizers do not run under a memory limit")
+    c = Cluster(n, request_timeout_ms=60000)
+    for node in c.nodes[-n_small:]:
+        node.prefix = ["prlimit", "--data=%d" % (320 * MIB)]
+    return c
 
 
 class OneFaultyDisk(DiskCluster):
@@ -81,13 +92,60 @@ def test_a_leader_that_cannot_flush_transfers_leadership() -> None:
         c.wait_same_state(60)
 
 
+def test_the_limit_on_changes_follows_the_smallest_member() -> None:
+    with with_small_nodes(3, 1) as c:
+        wait_level(c)
+        leader, small = c.nodes[0], c.nodes[2]
+        lead(c, leader)
+        wait_for(lambda: int(leader.info()["change_limit_bytes"]) == SMALL_CHANGE_BYTES, 10, "the small node's limit")
+        with leader.wire(60) as w:
+            for _ in range(70):
+                w.call("RPUSH", "l", b"v" * MIB)
+            expect("TOOLARGE" in str(w.pipeline([("COPY", "l", "to")])[0]), "the small node was ignored")
+            c.wait_same_state(60)
+            small.kill()
+            wait_for(lambda: leader.peers_linked() == 1, 10, "the lost link")
+            expect("TOOLARGE" in str(w.pipeline([("COPY", "l", "to")])[0]), "the small node was forgotten")
+            w.call("MEMBER", "REMOVE", small.id)
+            wait_for(lambda: w.call("COPY", "l", "to") == 1, 10, "a higher limit")
+        c.wait_same_state(60)
+
+
+def test_clients_that_do_not_read_share_one_limit() -> None:
+    with with_small_nodes(1, 1) as c:
+        node, value = wait_level(c), b"v" * 8 * MIB
+        node.call("SET", "k", value)
+        with contextlib.ExitStack() as stack:
+            wires = [stack.enter_context(node.wire(60)) for _ in range(50)]
+            for w in wires:
+                w.sock.sendall(b"GET k\r\n")
+            firsts = [w.sock.recv(11) for w in wires]
+            expect(set(firsts) == {b"$8388608\r\nv", b"-OVERLOADED"}, "replies: %s", firsts)
+            expect(node.call("INCR", "n") == 1, "a small request failed")
+        wait_for(lambda: node.call("GET", "k") == value, 10, "free buffers")
+        expect_peak_below(node, 200, "reads")
+
+
+def test_subscribers_and_unfinished_requests_share_that_limit() -> None:
+    with with_small_nodes(1, 1) as c, contextlib.ExitStack() as stack:
+        node, value = wait_level(c), b"v" * 7 * MIB
+        for _ in range(50):
+            stack.enter_context(node.wire()).call("SUBSCRIBE", "c")
+        node.call("PUBLISH", "c", value)
+        for _ in range(50):
+            with contextlib.suppress(OSError):
+                stack.enter_context(node.wire()).sock.sendall(b"*2\r\n$4\r\nECHO\r\n$8000000\r\n" + value)
+        expect(node.call("INCR", "n") == 1, "a small request failed")
+        expect_peak_below(node, 200, "messages and requests")
+
+
 def script(body: str) -> tuple[Any, ...]:
     return ("EVAL", "for i = 0, 31 do %s end" % body, 0)
 
 
 def check_commands(load: Iterable[tuple[Any, ...]], refused: list[tuple[Any, ...]],
                    survived: list[tuple[Any, ...]]) -> None:
-    with Cluster(1, **NODE_OF_320_MIB) as c:
+    with with_small_nodes(1, 1) as c:
         node = wait_level(c)
         with node.wire(120) as w:
             for command in load:
@@ -95,7 +153,7 @@ def check_commands(load: Iterable[tuple[Any, ...]], refused: list[tuple[Any, ...
         node.kill()
         node.start()  # Another thread now fills the cache.
         c.wait_ready(60)
-        wait_for(lambda: int(node.info()["cache_bytes"]) > 35 * MIB, 60, "a warm cache")
+        wait_for(lambda: int(node.info()["cache_bytes"]) > 25 * MIB, 60, "a warm cache")
         expect_peak_below(node, 230, "startup")
         run_commands(node, refused, survived)
 
