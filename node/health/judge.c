@@ -231,7 +231,7 @@ static void judge_quorum(struct report *r)
         report_find(r, FINDING_STOPPED, "%s was just elected leader and is not ready yet", r->nodes[r->leader].name);
     else if (report_number(&r->nodes[r->leader], "states_split") != 0)
         r->serves = false; /* judge_split() reports it. */
-    else if (r->n_ready <= r->n_voters / 2 + 1 && r->n_ready < r->n_voters) {
+    else if (r->n_voters > 1 && r->n_ready <= r->n_voters / 2 + 1 && r->n_ready < r->n_voters) {
         report_find(r, FINDING_WRONG, "%d of %d voters are %s: one more failure stops reads and writes", r->n_ready,
                     r->n_voters, r->n_ready < r->n_reachable ? "ready" : "reachable");
         report_advise(r, "do not restart or upgrade another voter until the missing voters are back");
