@@ -27,6 +27,7 @@
 #define TOPIC_HEAD_BYTES 11
 #define TOPIC_BYTES_MAX (TOPIC_HEAD_BYTES + JOB_NAME_BYTES_MAX + JOB_ID_BYTES_MAX)
 #define REFUSAL_BYTES_MAX 2048
+#define OUTAGE_GRACE_MS_MIN 5000 /* A new leader does not know for how long its predecessor rejected writes. */
 #define OUTAGE_GRACE_MS_MAX 60000
 #define UTF8_CONTINUES(byte) (((byte) & 0xc0) == 0x80)
 #define DUE_WORK_MAX (5000 * WORK_A_US) /* After so much, the other timers of an entry are left for the next one. */
@@ -101,10 +102,11 @@ int64_t jobs_deadline_after_outage(struct family *f, int64_t started_ms)
 {
     const struct command *c = f->command;
     int64_t now_ms = jobs_after_ms(f, 0);
-    if (f->level < LEVEL_FOURTH || c->n_nums < 2 || c->nums[0] < 0)
+    if (f->level < LEVEL_FOURTH || c->n_nums < 2 || c->nums[0] <= 0)
         return 0;
     int64_t ago_ms = c->nums[0] < now_ms ? now_ms - c->nums[0] : 0;
     int64_t grace_ms = c->nums[1] < OUTAGE_GRACE_MS_MAX ? c->nums[1] : OUTAGE_GRACE_MS_MAX;
+    grace_ms = grace_ms > OUTAGE_GRACE_MS_MIN ? grace_ms : OUTAGE_GRACE_MS_MIN;
     return ago_ms < grace_ms && ago_ms < jobs_time_ms(f) - started_ms ? jobs_after_ms(f, grace_ms - ago_ms) : 0;
 }
 

@@ -59,7 +59,8 @@ def let_time_pass(c: Cluster, seconds: float) -> None:
 
 @contextlib.contextmanager
 def shell_worker(c: Cluster, script: str) -> Iterator[subprocess.Popen]:
-    process = cli.begin(c, "queue", "work", "shell", "--until-empty", "--ttl", "%ds" % TTL_S, "--", "sh", "-c", script, stderr=subprocess.PIPE)
+    process = cli.begin(c, "queue", "work", "shell", "--until-empty", "--ttl", "%ds" % TTL_S,
+                        "--", "sh", "-c", script, stderr=subprocess.PIPE)
     try:
         yield process
     finally:
@@ -71,7 +72,8 @@ def test_a_full_disk_costs_no_attempt() -> None:
     with Cluster(1) as c:
         node = c.nodes[0]
         for queue in (*HANDLERS, "shell"):
-            put(c, queue, "ATTEMPTS", 2 if queue in ("write", "shell") else 1, "TIMEOUT", 0 if queue == "shell" else 1000)
+            put(c, queue, "ATTEMPTS", 2 if queue in ("write", "shell") else 1,
+                "TIMEOUT", 0 if queue == "shell" else 1000)
         for queue in ("once", "buggy", "crash"):
             put(c, queue, "ATTEMPTS", 1)
         node.kill()

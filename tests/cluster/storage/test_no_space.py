@@ -55,9 +55,9 @@ def test_every_write_command_is_classified() -> None:
         rows = [row for top in node.call("COMMAND") for row in top[9] or [top]]
         for name in {row[0].decode() for row in rows if {"write", "may_replicate"} & set(row[2])} - FRAMES:
             steps = [shlex.split(VARIABLE.sub("1", command)) for command, _ in entries[name].steps()]
-            words = next(words for words in steps if [word.lower() for word in words[:name.count("|") + 1]] == name.split("|"))
-            reply = last_reply(node, ["MULTI"], words, ["EXEC"]) if name.startswith(("b", "xread")) else last_reply(node, words)
-            if is_rejected(reply):
+            words = next(words for words in steps if "|".join([*words, ""]).lower().startswith(name + "|"))
+            may_block = name.startswith(("b", "xread"))
+            if is_rejected(last_reply(node, ["MULTI"], words, ["EXEC"]) if may_block else last_reply(node, words)):
                 rejected.add(name)
         expect(rejected == set(REJECTED), "unexpectedly rejected: %s; unexpectedly accepted: %s",
                " ".join(sorted(rejected - set(REJECTED))), " ".join(set(REJECTED) - rejected))
@@ -73,10 +73,12 @@ def test_deletes_work_in_every_form() -> None:
             set_quota(c, 1)
             session = node.call("SESSION", "OPEN", "TTL", 600000)
             token = node.call("LOCK", "ACQUIRE", "l", session)
-            expect(last_reply(node, ["MULTI"], ["DEL", "a"], ["PEXPIRE", "b", 0], ["EXEC"]) == [1, 1], "a transaction of deletes")
+            expect(last_reply(node, ["MULTI"], ["DEL", "a"], ["PEXPIRE", "b", 0], ["EXEC"]) == [1, 1],
+                   "a transaction of deletes")
             sha = node.call("SCRIPT", "LOAD", "return redis.call('DEL', 'c')")
             node.call("ONCE", session, 1, "GUARD", "l", token, "EVALSHA", sha, 0)
-            for commands in ([["ONCE", session, 2, *mixed]], [["MULTI"], mixed, ["EXEC"]], [["MULTI"], ["DEL", "kept"], ["INCR", "n"], ["EXEC"]]):
+            for commands in ([["ONCE", session, 2, *mixed]], [["MULTI"], mixed, ["EXEC"]],
+                             [["MULTI"], ["DEL", "kept"], ["INCR", "n"], ["EXEC"]]):
                 reply = last_reply(node, *commands)
                 expect(is_rejected(reply) and "data_quota_bytes is 1;" in str(reply), "%s returned %s", commands, reply)
             lua.run(c, """
@@ -102,7 +104,8 @@ def test_writes_resume_below_the_quota() -> None:
         data_bytes(c.wait_leader())
         reply = last_reply(node, *(["SET", i, value] for i in range(110)))
         sizes = [int(n) for n in re.findall(r"\d+", str(reply))]
-        expect(is_rejected(reply) and sizes[1] == quota < sizes[0] < quota + 2 * len(value), "the last write returned %s", reply)
+        expect(is_rejected(reply) and sizes[1] == quota < sizes[0] < quota + 2 * len(value),
+               "the last write returned %s", reply)
         for signum in (9, 15):
             other.kill(signum)
             other.start()
