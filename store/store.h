@@ -180,6 +180,7 @@ void store_want_size(struct store *s);
  * and affect only what store_due() proposes. */
 struct outage {
     uint64_t end_ms, length_ms;
+    uint64_t revision; /* At the end. Later attempts have greater tokens. */
 };
 struct store_outages {
     struct outage stall;      /* Nothing was committed. Sessions that hold jobs or workflows get that time back. */

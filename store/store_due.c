@@ -250,8 +250,9 @@ static uint32_t due_names_encode(const struct due_names *d, const struct store *
         if (space == SPACE_SESSIONS)
             d->args[n++] = (struct bytes){.base = name->version, .len = sizeof name->version};
     }
-    const int64_t outage[] = {(int64_t)s->outages.writes.end_ms, (int64_t)s->outages.writes.length_ms};
-    uint8_t n_nums = space == SPACE_JOBS && store_level(s) >= LEVEL_FOURTH ? 2 : 0;
+    const struct outage *o = &s->outages.writes;
+    const int64_t outage[] = {(int64_t)o->end_ms, (int64_t)o->length_ms, (int64_t)o->revision};
+    uint8_t n_nums = space == SPACE_JOBS && store_level(s) >= LEVEL_FOURTH ? 3 : 0;
     long at = n == 0 ? -1 : command_add(ret, keys ? OP_EXPIRED : ops[space], 0, outage, n_nums, d->args, n);
     if (at >= 0 && keys)
         command_set_database(ret->base + at, database_of_space(s->databases, space));

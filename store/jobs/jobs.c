@@ -98,16 +98,16 @@ enum due_kind jobs_due_kind(struct bytes key)
     }
 }
 
-int64_t jobs_deadline_after_outage(struct family *f, int64_t started_ms)
+int64_t jobs_deadline_after_outage(struct family *f, uint64_t token)
 {
     const struct command *c = f->command;
     int64_t now_ms = jobs_after_ms(f, 0);
-    if (f->level < LEVEL_FOURTH || c->n_nums < 2 || c->nums[0] <= 0)
+    if (f->level < LEVEL_FOURTH || c->n_nums < 3 || c->nums[0] < 0 || token > (uint64_t)c->nums[2])
         return 0;
     int64_t ago_ms = c->nums[0] < now_ms ? now_ms - c->nums[0] : 0;
     int64_t grace_ms = c->nums[1] < OUTAGE_GRACE_MS_MAX ? c->nums[1] : OUTAGE_GRACE_MS_MAX;
     grace_ms = grace_ms > OUTAGE_GRACE_MS_MIN ? grace_ms : OUTAGE_GRACE_MS_MIN;
-    return ago_ms < grace_ms && ago_ms < jobs_time_ms(f) - started_ms ? jobs_after_ms(f, grace_ms - ago_ms) : 0;
+    return ago_ms < grace_ms ? jobs_after_ms(f, grace_ms - ago_ms) : 0;
 }
 
 static void run_timer(struct family *f, struct bytes key, const struct row *row)

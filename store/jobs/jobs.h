@@ -43,9 +43,9 @@ static inline int64_t jobs_after_ms(const struct family *f, int64_t ms)
  * rows. */
 int64_t jobs_time_ms(struct family *f);
 
-/* For the timeout of an attempt that began at this Unix time. Returns a later deadline if an outage may have held up the
- * worker, and otherwise 0. From feature level 4, OP_JOBS_DUE has the end and the length of the latest outage as nums. */
-int64_t jobs_deadline_after_outage(struct family *f, int64_t started_ms);
+/* For the timeout of an attempt under this token. Returns a later deadline if an outage may have held up the
+ * worker, and otherwise 0. From feature level 4, OP_JOBS_DUE has the latest struct outage (store.h) as nums. */
+int64_t jobs_deadline_after_outage(struct family *f, uint64_t token);
 
 /* The delay after the n-th failure, counted from 1. It doubles up to max_ms, but is never below first_ms. */
 int64_t jobs_backoff_ms(int64_t first_ms, int64_t max_ms, uint32_t n);

@@ -158,7 +158,7 @@ void queue_worker_lost(struct family *f, struct bytes name, struct bytes id)
 
 static void time_out(struct job_queue *q, struct job *job)
 {
-    int64_t later_ms = jobs_deadline_after_outage(q->f, job->started_ms);
+    int64_t later_ms = jobs_deadline_after_outage(q->f, job->token);
     if (later_ms != 0)
         job_queue_postpone(q, job, later_ms);
     else

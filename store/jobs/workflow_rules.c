@@ -173,7 +173,7 @@ static void time_out(struct workflow *w, struct workflow_step *step)
 {
     struct bytes reason = bytes_of_text("the attempt exceeded its timeout");
     uint64_t job_token = w->run.job_token;
-    int64_t later_ms = jobs_deadline_after_outage(w->f, step->started_ms);
+    int64_t later_ms = jobs_deadline_after_outage(w->f, w->run.token);
     if (later_ms != 0) {
         move_step(w, step, STEP_RUNNING, later_ms);
         workflow_save(w);

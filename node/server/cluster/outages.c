@@ -11,7 +11,7 @@
 #define SAMPLE_MS_MAX 200
 
 /* Noting the same time twice has no effect. */
-static void note(struct outage *o, uint64_t from_ms, uint64_t to_ms)
+static void note(const struct cluster *c, struct outage *o, uint64_t from_ms, uint64_t to_ms)
 {
     if (to_ms <= o->end_ms || to_ms <= from_ms)
         return;
@@ -19,15 +19,16 @@ static void note(struct outage *o, uint64_t from_ms, uint64_t to_ms)
         o->length_ms = 0;
     o->length_ms += to_ms - (from_ms > o->end_ms ? from_ms : o->end_ms);
     o->end_ms = to_ms;
+    o->revision = store_revision(c->store);
 }
 
 static void note_stall(struct cluster *c, uint64_t from_ms, uint64_t to_ms)
 {
     struct store_outages *o = store_outages(c->store);
-    note(&o->stall, from_ms, to_ms);
-    note(&o->writes, from_ms, to_ms);
+    note(c, &o->stall, from_ms, to_ms);
+    note(c, &o->writes, from_ms, to_ms);
     if (!replica_has_reserve(c->replica))
-        note(&o->disk_stall, from_ms, to_ms);
+        note(c, &o->disk_stall, from_ms, to_ms);
 }
 
 static void note_gap(struct cluster *c, uint64_t term, uint64_t clock_ms)
@@ -55,5 +56,5 @@ void outages_sample(struct cluster *c, uint64_t clock_ms)
     if (c->paused_ms >= PAUSE_MS_MIN)
         note_stall(c, clock_ms - c->paused_ms, clock_ms);
     else if (admission_is_short(&c->requests, &shortage) || !requests_have_room(&c->requests))
-        note(&store_outages(c->store)->writes, from_ms, clock_ms);
+        note(c, &store_outages(c->store)->writes, from_ms, clock_ms);
 }
