@@ -40,6 +40,12 @@ bool footprint_admit(struct family *f, size_t bytes)
     return false;
 }
 
+size_t footprint_result_max(const struct family *f)
+{
+    size_t half = f->footprint_max / 2;
+    return half != 0 && half < FAMILY_REPLY_BYTES_MAX ? half : FAMILY_REPLY_BYTES_MAX;
+}
+
 bool footprint_is_tight(const struct family *f)
 {
     return f->footprint_max != 0 && used_bytes(f) > f->footprint_max / TIGHT_PART;

@@ -17,6 +17,8 @@ void footprint_begin(struct family *f, size_t command_len);
 bool footprint_fits(const struct family *f, size_t bytes);
 /* footprint_fits() that replies with the error if they would not. */
 bool footprint_admit(struct family *f, size_t bytes);
+/* The bound of an intermediate result. In the log, two such results must fit within the limit. */
+size_t footprint_result_max(const struct family *f);
 /* Has the command used so much that it should leave optional cleanup to later entries? */
 bool footprint_is_tight(const struct family *f);
 /* False: the limit is exceeded, and the command will be rolled back. The caller should end its loop, and may leave its

@@ -2,6 +2,7 @@
  *
  * A result is built as a run of BULK outcomes. It is either the reply, or it is stored once it is complete, so that a
  * command that meets a limit changes nothing. A command may name any number of keys, so at most two sets are open. */
+#include "store/context/footprint.h"
 #include "store/types/hash_order.h"
 #include "store/types/set.h"
 #include <stdlib.h>
@@ -207,7 +208,7 @@ static void store(struct family *f, struct bytes key, const struct outcome_buf *
 static void set_algebra_store(struct family *f, const struct command *c)
 {
     struct algebra a = {f, (enum set_operation)c->nums[0], c->args + 1, c->n_args - 1};
-    struct outcome_buf result = {.bound = FAMILY_REPLY_BYTES_MAX};
+    struct outcome_buf result = {.bound = footprint_result_max(f)};
     if (!check_keys(&a))
         return;
     compute(&a, &result);

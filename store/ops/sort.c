@@ -5,6 +5,7 @@
  * changes anything. */
 #include "store/text/quad.h"
 #include "store/codec/sort_options.h"
+#include "store/context/footprint.h"
 #include "store/types/hash.h"
 #include "store/types/list.h"
 #include "store/types/set.h"
@@ -280,8 +281,9 @@ static void replace_by_list(struct family *f, struct bytes key, const struct out
 
 static void store(struct sort *s, const struct command *c)
 {
-    struct outcome_buf result = {.bound = FAMILY_REPLY_BYTES_MAX};
+    struct outcome_buf result = {.bound = footprint_result_max(s->f)};
     uint64_t n = write_result(s, c, &result);
+    outcome_buf_release(&s->values); /* The new list needs as much memory again. */
     if (family_may_store(s->f, &result, n * WORK_ITEM_STORED + result.len / 4)) {
         replace_by_list(s->f, *s->options.store, &result);
         outcome_int(s->f->out, (int64_t)n);
@@ -323,7 +325,7 @@ static void finish(struct sort *s, const struct command *c)
 
 static void sort_run(struct family *f, const struct command *c)
 {
-    struct sort s = {.f = f, .values = {.bound = FAMILY_REPLY_BYTES_MAX}};
+    struct sort s = {.f = f, .values = {.bound = footprint_result_max(f)}};
     if (sort_options_parse(c->args + 1, c->n_args - 1, &s.options) != SORT_OPTIONS_OK ||
         (s.options.store != NULL) != (c->op == OP_SORT_STORE)) {
         family_refuse(f, REFUSAL_UNKNOWN_COMMAND);

@@ -2,6 +2,7 @@
 #include "store/ops/zset_result.h"
 #include "store/base/buf.h"
 #include "store/base/pulse.h"
+#include "store/context/footprint.h"
 #include <math.h>
 #include <stdlib.h>
 
@@ -27,7 +28,7 @@ bool zset_result_step(struct zset_result *r, uint64_t units)
 bool zset_result_add(struct zset_result *r, struct zset_item item)
 {
     size_t at = r->members.len;
-    r->members.bound = FAMILY_REPLY_BYTES_MAX;
+    r->members.bound = footprint_result_max(r->f);
     if (item.member.len > 0)
         outcome_append(&r->members, item.member.base, item.member.len);
     if (r->members.failed || !vec_reserve(&r->entries, &r->cap, r->n + 1))

@@ -11,7 +11,7 @@ struct zset_result_entry {
 /* Initialize `f`, and leave the rest zero. */
 struct zset_result {
     struct family *f;
-    struct outcome_buf members; /* Only their bytes, at most FAMILY_REPLY_BYTES_MAX. */
+    struct outcome_buf members; /* Only their bytes, at most footprint_result_max(). */
     struct zset_result_entry *entries;
     size_t n, cap; /* The work limit bounds the number of entries. */
 };

@@ -179,7 +179,7 @@ def test_short_commands_on_a_huge_list_slow() -> None:
                    [("COPY", "l", "to"), ("LREM", "l", 0, "x"), ("SORT", "l", "ALPHA", "STORE", "to"),
                     ("LRANGE", "l", 0, -1),
                     script("redis.call('LTRIM', 'l', 0, 0)"), script("redis.call('LPOP', 'l', 20000)")],
-                   [("LRANGE", "l", 0, 94000), ("SORT", "l", "BY", "nosort", "LIMIT", 0, 94000, "STORE", "part"),
+                   [("LRANGE", "l", 0, 94000), ("SORT", "l", "BY", "nosort", "LIMIT", 0, 50000, "STORE", "part"),
                     ("MULTI",),
                     *[("COPY", "part", i) for i in range(8)], *[("LRANGE", "l", 0, 94000)] * 4, ("EXEC",),
                     ("LINSERT", "l", "BEFORE", "absent", 1), ("LPOP", "l", 10 ** 6), ("LTRIM", "l", 0, 0)])
