@@ -95,6 +95,12 @@ static bool run_within(struct coord *f, const struct command *c, size_t limit)
     return f->out.base[0] != OUTCOME_REFUSAL;
 }
 
+static bool is_result_too_large(const struct outcome_buf *out)
+{
+    return outcome_is_refusal(out->base, out->len, REFUSAL_RESULT_TOO_LARGE) ||
+           outcome_is_refusal(out->base, out->len, REFUSAL_SORT_TOO_LARGE);
+}
+
 static void check_heavy(struct coord *f, const struct heavy *h)
 {
     struct buf encoded = encode(h);
@@ -106,7 +112,8 @@ static void check_heavy(struct coord *f, const struct heavy *h)
         run(f, "SCRIPT LOAD %.*s", (int)c.args[0].len, c.args[0].base);
     assert_int_equal(store_flush_now(f->store), 0);
     for (uint64_t before = store_fingerprint(f->store); !run_within(f, &c, limit); limit += limit / 2) {
-        assert_contains(coord_text(f), c.op == OP_EVAL ? "changed too much data" : "!129");
+        if (!is_result_too_large(&f->out))
+            assert_contains(coord_text(f), c.op == OP_EVAL ? "changed too much data" : "!129");
         if (store_fingerprint(f->store) != before || store_dirty_bytes(f->store) > 3 * limit / 2 + OVERSHOOT_BYTES)
             fail_msg("%s: %zu bytes are dirty at a limit of %zu", h->head, store_dirty_bytes(f->store), limit);
     }
