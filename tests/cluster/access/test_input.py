@@ -328,7 +328,7 @@ def test_bad_settings():
 
 
 def test_damaged_disk_is_named():
-    """A flipped bit in the middle of the log, or in the state file, stops the start with a message; the others go on."""
+    """A flipped bit in the middle of the log is named in a message, and the node gets the entries from the others."""
     with Cluster() as c:
         node = c.followers()[0]
         with c.wait_leader().wire() as w:
@@ -351,12 +351,11 @@ def test_damaged_disk_is_named():
                 damaged = name
                 break
         expect(damaged is not None, "no log segment holds what was written: %s", segments)
-        said = refuses_to_start(node, EXIT_DATA_DIR, [])
-        expect(damaged in said or "corrupt" in said.lower() or "damage" in said.lower(), "the message does not name the damage: %s", said)
-        for n in c.nodes:
-            if n is not node:
-                expect(n.call("GET", "k5") == b"v" * 100, "the others")
-    return re.sub(r"^\S+Z +\w+ +", "", said)
+        node.start()
+        c.wait_ready()
+        c.wait_same_state()
+        expect(damaged in node.log_text(), "no message names %s", damaged)
+        expect(node.call("GET", "k0") == b"v" * 100, "the damaged value is served")
 
 
 def test_torn_tail_is_repaired():
