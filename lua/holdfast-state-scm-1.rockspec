@@ -156,6 +156,7 @@ build = {
         "store/base/clock.c",
         "store/base/disk.c",
         "store/base/file.c",
+        "store/base/generation.c",
         "store/base/host_port.c",
         "store/base/thread.c",
       },
