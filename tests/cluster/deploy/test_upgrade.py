@@ -24,7 +24,7 @@ NEW = [("SELECT", 1), ("MOVE", "k", 1), ("SWAPDB", 0, 1), ("COPY", "k", "l", "DB
        ("GUARD", "l", 1, "GETBIT", "k", 1), ("GUARD", "l", 1, "MOVE", "k", 1)]
 THIRD = ["SADD s a", "SCARD s", "ZADD z 1 a", "BZPOPMIN z 1", "XADD x * a b", "XREAD STREAMS x 0", "XGROUP CREATE x g $ MKSTREAM",
          "SETBIT b 1 1", "PFADD p a"]
-JOBS = ["QUEUE PUT q a", "QUEUE INFO q", "QUEUE WAIT q auto-1 0", "WORKFLOW SIGNAL w go", "SCHEDULE SET s @yearly q", "SCHEDULE DUE d 1000",
+JOBS = ["QUEUE PUT q a ID j", "QUEUE INFO q", "QUEUE WAIT q j 0", "WORKFLOW SIGNAL w go", "SCHEDULE SET s @yearly q", "SCHEDULE DUE d 1000",
         "IMPORTJOBS KEEP queue 0 1 name i"]
 NOTED = "return redis.call('RPUSH', 'answers', cjson.encode(redis.pcall(unpack(ARGV))))"
 
