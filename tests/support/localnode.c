@@ -636,6 +636,12 @@ void node_answer_clients(struct node *n, uint64_t peer, struct bytes frame)
 }
 
 /* A barrier with a deadline passes at once, and one without never does. */
+void node_set_isolated(struct node *n, bool is_isolated)
+{
+    (void)n;
+    (void)is_isolated;
+}
+
 struct barriers *node_barriers(struct node *n)
 {
     (void)n;

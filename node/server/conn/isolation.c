@@ -104,6 +104,7 @@ void isolation_tick(struct server *s)
         return;
     node_status(n, &status);
     status.caught_up = true; /* A node that makes progress after its startup keeps its clients. */
+    status.isolated = false; /* The last verdict must not decide the next one. */
     bool is_ready = i->is_ready(&status);
     bool is_current = i->suspect_since_ms != 0 ? i->probe.has_passed : !i->has_failures && status.behind == 0;
     if (is_ready && !requests_stuck(node_requests(n)) && (is_current || status.applied_index > i->applied_index)) {
@@ -115,4 +116,5 @@ void isolation_tick(struct server *s)
     }
     i->applied_index = status.applied_index;
     i->has_failures = false;
+    node_set_isolated(n, i->is_isolated);
 }

@@ -112,6 +112,7 @@ struct node_status {
     bool installing;                              /* Taking in a snapshot. */
     bool wants_vote;                              /* It joined, and asks for its vote once it has caught up. */
     bool draining;
+    bool isolated; /* node_set_isolated() */
     bool diverged; /* compare_is_in_doubt() */
     /* It has none, and gets one from another node: so far, and what stands in the way ("": nothing). */
     struct apply_failure apply_failure;
@@ -167,6 +168,8 @@ unsigned node_replicas_at(const struct node *n, uint64_t index);
 bool node_seek(struct node *n, uint64_t id, const char *address);
 /* Changes of membership asked for at this node; the join tokens it has made. */
 struct member_changes *node_member_changes(const struct node *n);
+/* isolation.h */
+void node_set_isolated(struct node *n, bool is_isolated);
 /* barriers.h */
 struct barriers;
 struct barriers *node_barriers(struct node *n);

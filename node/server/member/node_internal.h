@@ -55,6 +55,7 @@ struct node {
     uv_timer_t tick, housekeeping, due;
     uv_async_t store_ready;
     unsigned open_handles; /* Of the six above. */
+    bool is_isolated;
     struct facade_watch watch;
     bool serves;       /* It has begun to, */
     uint64_t began_ms; /* then. */

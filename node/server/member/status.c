@@ -17,6 +17,11 @@ const struct config *node_config(const struct node *n)
     return &n->config;
 }
 
+void node_set_isolated(struct node *n, bool is_isolated)
+{
+    n->is_isolated = is_isolated;
+}
+
 struct barriers *node_barriers(struct node *n)
 {
     return &n->cluster.barriers;
@@ -170,6 +175,7 @@ void node_status(const struct node *n, struct node_status *ret)
     snprintf(ret->peer_address, sizeof ret->peer_address, "%s", node_own_place(n));
     ret->caught_up = n->caught_up;
     ret->missing_setting = node_missing_setting(n);
+    ret->isolated = n->is_isolated;
     ret->draining = n->draining;
     ret->wants_vote = n->cluster.promotion.wanted && n->cluster.promotion.votes;
     ret->data_bytes = store_data_bytes(n->cluster.store);

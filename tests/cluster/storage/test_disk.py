@@ -165,6 +165,22 @@ def test_full_disk_of_follower():
     return "it exited with status 4, and came back" if died else "it stayed"
 
 
+def test_a_follower_that_a_full_disk_stalls_is_not_ready() -> None:
+    """Otherwise a load balancer sends the subscribers that the node disconnects back to that node."""
+    with SmallDisks(**SETTINGS) as c:
+        leader, follower = c.wait_leader(), c.followers()[0]
+
+        def is_unready() -> bool:
+            fill(follower)
+            if int(leader.info()["applied_index"]) - int(follower.info()["applied_index"]) < 20:
+                leader.call("SET", "large", "v" * 500000)
+            return "disk is too full" in follower.info()["readyz"]
+
+        wait_for(is_unready, 20, "the follower to report its disk")
+        os.remove(fill(follower))
+        wait_for(lambda: follower.info()["readyz"].startswith("ready"), 20, "the follower to be ready")
+
+
 def expect_rejected(node, command):
     """A full node deletes its preallocated log files, so the cluster may have space again, or be changing its leader."""
     replies = []
