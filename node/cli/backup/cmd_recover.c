@@ -172,6 +172,16 @@ static enum ctl_exit print_json(const struct recovery *v)
 
 /* ---- Doing it ---- */
 
+static void warn_if_diverged(const struct remains *a, const struct remains *b)
+{
+    if (a->has_state && b->has_state && memcmp(a->cluster_id, b->cluster_id, sizeof a->cluster_id) == 0 &&
+        a->copy.state.applied == b->copy.state.applied && a->copy.state.hash != b->copy.state.hash)
+        ctl_say(CTL_OK,
+                "warning: the states of %s and %s differ at index %" PRIu64
+                ", and the plan may use the wrong one; see docs/operating/runbook.md#states-have-diverged",
+                a->path, b->path, a->copy.state.applied);
+}
+
 static enum ctl_exit make_plan(struct recovery *v, int n, char **paths)
 {
     char error[256];
@@ -189,6 +199,9 @@ static enum ctl_exit make_plan(struct recovery *v, int n, char **paths)
         return ctl_say(CTL_INPUT, "%s", v->plan.words);
     if (!v->options->json)
         print_plan(&v->plan);
+    for (int i = 0; i < n; i++)
+        for (int k = 0; k < i; k++)
+            warn_if_diverged(&v->all[k], &v->all[i]);
     if (until != 0 && v->plan.committed < v->plan.index)
         ctl_say(CTL_OK,
                 "warning: the copies do not show that the entries after index %" PRIu64
