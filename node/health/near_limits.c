@@ -12,9 +12,12 @@ static void judge_limit(struct report *r, const char *line)
     if (sscanf(line, "%39[a-z_]:used=%lf,max=%lf", name, &used, &max) != 3 || max < 1 ||
         100 * used < WARNING_PERCENT * max)
         return;
-    report_find(r, FINDING_WRONG, "the cluster %s its limit on %s: %.0f of %.0f are in use",
-                used < max ? "is close to" : "has reached", name, used, max);
-    report_advise(r, "delete what is no longer needed: see docs/operating/runbook.md#a-limit-is-nearly-reached");
+    bool is_quota = strcmp(name, "data_bytes") == 0;
+    report_find(r, FINDING_WRONG, "the cluster %s its limit on %s: %.0f of %.0f are in use%s",
+                used < max ? "is close to" : "has reached", name, used, max,
+                is_quota && used > max ? ", so writes are rejected" : "");
+    report_advise(r, "delete what is no longer needed%s: see docs/operating/runbook.md#a-limit-is-nearly-reached",
+                  is_quota ? ", or raise data_quota_bytes" : "");
 }
 
 void near_limits_judge(struct report *r)

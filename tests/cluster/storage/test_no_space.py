@@ -106,6 +106,7 @@ def test_writes_resume_below_the_quota() -> None:
         sizes = [int(n) for n in re.findall(r"\d+", str(reply))]
         expect(is_rejected(reply) and sizes[1] == quota < sizes[0] < quota + 2 * len(value),
                "the last write returned %s", reply)
+        cli.holdfast(c, "status", status=1, says="so writes are rejected")
         for signum in (9, 15):
             other.kill(signum)
             other.start()
