@@ -197,8 +197,9 @@ static void judge_hashes(struct report *r, const struct telling *all, struct com
                     "the state of %s differs from the state that %d of %d nodes share: hash %016" PRIx64
                     ", not %016" PRIx64 " at index %" PRId64,
                     all->nodes[i].node->name, most, c->n_nodes, s->hash, c->hash, c->index);
-        report_advise(r, "check again in a minute, because a node that differs from the majority resyncs "
-                         "automatically; then test that node's disk and memory");
+        if (2 * most > r->n_voters)
+            report_advise(r, "check again in a minute, because a node that differs from the majority resyncs "
+                             "automatically; then test that node's disk and memory");
     }
 }
 
