@@ -291,6 +291,12 @@ bool requests_have_room(const struct requests *q)
     return n->knobs.refuse_writes != REQUESTS_EFLOODED;
 }
 
+bool requests_is_diverged(const struct requests *q)
+{
+    (void)q;
+    return false;
+}
+
 bool requests_stuck(const struct requests *q)
 {
     const struct node *n = node_of(q);

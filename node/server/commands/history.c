@@ -187,6 +187,10 @@ struct history_query *history_query_begin(const struct call *call, struct histor
 static bool answer(void *ctx, struct buf *out, int proto, struct node *node, bool now)
 {
     (void)proto;
+    if (requests_is_diverged(node_requests(node))) {
+        resp_error(out, REPLY_DIVERGED);
+        return true;
+    }
     return history_query_answer(ctx, &node_listeners(node)->history, out, now);
 }
 
@@ -200,16 +204,37 @@ static void wake(void *conn)
     conn_wake(conn);
 }
 
+static void reject(const struct call *call, const char *error)
+{
+    resp_error(call->out, error);
+    conn_note_failure(call->conn);
+}
+
+/* A watcher first advances to this node's revision, because the other nodes may have crashed and lost their history. */
+static void run_isolated(const struct call *call, const struct history *h)
+{
+    struct history_query *w = malloc(sizeof *w + call->args[1].len);
+    if (w != NULL && take_question(call, h, w) == NULL && w->block_ms >= 0 && w->watcher.from > h->floor &&
+        w->watcher.from <= h->revision)
+        answer_or_advance(w, h, call->out, true);
+    else
+        reject(call, REPLY_ISOLATED);
+    free(w);
+}
+
 static void run_history(struct call *call)
 {
+    struct history *h = &node_listeners(call->node)->history;
     uint64_t block_ms = 0;
-    if (server_isolation(call->server)->is_isolated && !call->facts->readonly) {
-        resp_error(call->out, REPLY_ISOLATED);
-        conn_note_failure(call->conn);
+    if (requests_is_diverged(node_requests(call->node))) {
+        reject(call, REPLY_DIVERGED);
         return;
     }
-    struct history_query *w =
-        history_query_begin(call, &node_listeners(call->node)->history, node_barriers(call->node), &block_ms);
+    if (server_isolation(call->server)->is_isolated && !call->facts->readonly) {
+        run_isolated(call, h);
+        return;
+    }
+    struct history_query *w = history_query_begin(call, h, node_barriers(call->node), &block_ms);
     if (w == NULL)
         return;
     w->watcher.wake = wake;

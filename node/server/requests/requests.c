@@ -476,6 +476,11 @@ bool requests_have_room(const struct requests *q)
     return !is_flooded(q);
 }
 
+bool requests_is_diverged(const struct requests *q)
+{
+    return q->is_diverged;
+}
+
 bool requests_stuck(const struct requests *q)
 {
     return q->stuck;

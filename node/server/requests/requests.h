@@ -46,6 +46,8 @@ bool requests_have_room(const struct requests *q);
 /* Nothing has been answered for so long that requests are given up: whoever was held back for its share is not to wait
  * as long once more to be told the same. */
 bool requests_stuck(const struct requests *q);
+/* This node's state may be wrong, so the node must serve no data. */
+bool requests_is_diverged(const struct requests *q);
 /* A read from this node's own, possibly stale state (READONLY), answered before it returns, unless it
  * waits for a key or is a long read (long_reads.h). */
 int requests_read_local(struct requests *q, struct conn *c, long at);

@@ -138,3 +138,24 @@ def test_a_failover_closes_no_connection() -> None:
         expect(node.call("BLPOP", "other", 5) is None, "a wait outlasts isolation_timeout_s")
         expect(idle.call("PUBLISH", "a", "x") == 1 and subscriber.reply()[2] == b"x", "the subscriber is served")
         expect(int(node.info("clients")["blocked_clients"]) == len(blocked), "all clients are still blocked")
+
+
+def test_an_idle_watch_survives_a_crash_of_the_majority() -> None:
+    """The crashed nodes come back without the revision at which the watch began to wait."""
+    with Cluster(flush_interval_ms=20, **IMPATIENT) as c:
+        node, others = c.wait_leader(), c.followers()
+        program = "assert(state.watch('w', function() return false end, { timeout = 600 }))"
+        watcher = lua_programs.start(c, program, HOLDFAST_NODES=",".join(n.address() for n in (node, *others)))
+        wait_for(lambda: node.info("clients")["blocked_clients"] == "1", 10, "the watch waits")
+        node.call("SET", "a", 1)
+        c.wait_same_state()
+        wait_for(lambda: all(n.info()["dirty_bytes"] == "0" for n in others), 20, "the write is in the state files")
+        for other in others:
+            other.kill()
+        wait_for(lambda: int(node.info("commandstats")["cmdstat_history"].split("failed_calls=")[1]) > 2, 20,
+                 "the node rejects the watch")
+        node.kill()
+        for other in others:
+            other.start()
+        c.wait_ready().call("SET", "w", 1)
+        lua_programs.finish(watcher)

@@ -43,10 +43,10 @@ class SmallDisks(Cluster):
         super().close(failed)
 
 
-def fill(node):
+def fill(node, mode="wb"):
     """Leave no space on the node's disk; the path of the file that takes it."""
     path = os.path.join(node.dir, "filler")
-    with open(path, "wb", buffering=0) as f:
+    with open(path, mode, buffering=0) as f:
         for piece in (1 << 20, 4096):
             try:
                 while True:
@@ -167,13 +167,14 @@ def test_full_disk_of_follower():
 
 def test_a_follower_that_a_full_disk_stalls_is_not_ready() -> None:
     """Otherwise a load balancer sends the subscribers that the node disconnects back to that node."""
-    with SmallDisks(**SETTINGS) as c:
+    with SmallDisks(size_mib=400, **SETTINGS) as c:
         leader, follower = c.wait_leader(), c.followers()[0]
 
         def is_unready() -> bool:
-            fill(follower)
-            if int(leader.info()["applied_index"]) - int(follower.info()["applied_index"]) < 20:
-                leader.call("SET", "large", "v" * 500000)
+            fill(follower, "ab")
+            index = int(leader.info()["applied_index"])
+            if index - int(follower.info()["applied_index"]) < 20:
+                leader.call("SET", index, "v" * 500000)
             return "disk is too full" in follower.info()["readyz"]
 
         wait_for(is_unready, 20, "the follower to report its disk")

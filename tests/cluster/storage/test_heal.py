@@ -5,13 +5,16 @@ import ctypes.util
 import glob
 import os
 import random
+import shutil
 import sqlite3
 import struct
 import subprocess
 import threading
 import time
 
+import cli
 from cluster import HOLDFAST, SEED, Cluster, Unavailable, expect, wait_for
+from levels import wait_level
 from members import lead
 from state_file import ROWS, SETTINGS, VALUE, damage_row, expect_all, fill, healed, scrubbed, state_of, stop
 from wire import Lost, ReplyError
@@ -326,8 +329,10 @@ def test_other_state_than_most():
         for n in both:
             with n.wire() as w:
                 get, incr, _, stale = w.pipeline([("GET", "a"), ("INCR", "a"), ("READONLY",), ("GET", "a")])
-            expect(all(str(r).startswith("CLUSTERDOWN") for r in (get, incr, stale)), "%s serves: %s", n, (get, incr, stale))
+                replies = [get, incr, stale, *w.pipeline([("HISTORY", "", "FROM", 0)])]
+            expect(all(str(r).startswith("CLUSTERDOWN") for r in replies), "%s serves: %s", n, replies)
             expect(n.info()["readyz"].startswith("not ready"), "%s is ready", n)
+        expect("resyncs automatically" not in cli.holdfast(c, "check", status=3), "check promises a repair")
         expect(all(n.info()["healings"] == "0" for n in both), "one of two was taken for the right one")
         expect(scrubbed(node)["state"] == b"sound", "a file that is whole was found damaged")
         third.start()
@@ -336,3 +341,17 @@ def test_other_state_than_most():
         expect(info["damage_kept"].endswith("-diverged") and info["healings"] == "1", "the wrong state was used again: %s", info)
         c.wait_ready()
         expect_all(c, node)
+
+
+def test_recover_warns_about_different_states() -> None:
+    with Cluster(1) as c:
+        node, copy = c.nodes[0], os.path.join(c.dir, "copy")
+        wait_level(c)
+        stop(node)
+        shutil.copytree(node.dir, copy, ignore=shutil.ignore_patterns("spare*"))
+        expect("differ" not in cli.holdfast(c, "recover", "plan", node.dir, copy), "a warning about equal states")
+        for directory in (node.dir, copy):
+            node.start(data_dir=directory)
+            c.wait_ready().call("SET", "k", directory)
+            stop(node)
+        cli.holdfast(c, "recover", "plan", node.dir, copy, says="differ at index")
