@@ -140,6 +140,10 @@ def test_a_failover_closes_no_connection() -> None:
         expect(int(node.info("clients")["blocked_clients"]) == len(blocked), "all clients are still blocked")
 
 
+def count_history_calls(node: Node) -> int:
+    return int(node.info("commandstats")["cmdstat_history"].split(",")[0].removeprefix("calls="))
+
+
 def test_an_idle_watch_survives_a_crash_of_the_majority() -> None:
     """The crashed nodes come back without the revision at which the watch began to wait."""
     with Cluster(flush_interval_ms=20, **IMPATIENT) as c:
@@ -152,8 +156,10 @@ def test_an_idle_watch_survives_a_crash_of_the_majority() -> None:
         wait_for(lambda: all(n.info()["dirty_bytes"] == "0" for n in others), 20, "the write is in the state files")
         for other in others:
             other.kill()
-        wait_for(lambda: int(node.info("commandstats")["cmdstat_history"].split("failed_calls=")[1]) > 2, 20,
-                 "the node rejects the watch")
+        wait_for(lambda: "is isolated" in node.log_text(), 20, "the node is isolated")
+        expect(node.call("HISTORY", "w", "FROM", 1, "BLOCK", 0) == [[], 2], "a watch cannot advance")
+        before = count_history_calls(node)
+        wait_for(lambda: count_history_calls(node) > before + 1, 20, "the watch retries")
         node.kill()
         for other in others:
             other.start()
