@@ -1,4 +1,4 @@
-/* secrets.c - a file that is named and holds no secret stops the start: the node would be open otherwise. */
+/* secrets.c - a file that is named and holds no password stops the start: the node would be open otherwise. */
 #include "node/settings/secrets.h"
 #include "node/settings/settings_file.h"
 #include <errno.h>
@@ -36,6 +36,7 @@ struct secret {
     const char *name, *file;
     char *value;
     size_t cap;
+    bool may_be_empty;
 };
 
 static int load(struct secret s, char *const *environment, char error[CONFIG_ERROR_MAX])
@@ -47,7 +48,7 @@ static int load(struct secret s, char *const *environment, char error[CONFIG_ERR
     }
     if (*s.value == '\0' && *s.file == '\0' && find_credential(environment, s.name, credential))
         s.file = credential;
-    if (*s.file == '\0' || settings_read_secret(s.file, s.value, s.cap, why))
+    if (*s.file == '\0' || settings_read_secret(s.file, s.value, s.cap, why) || (s.may_be_empty && errno == ENODATA))
         return 0;
     snprintf(error, CONFIG_ERROR_MAX, "%s_file: cannot use %.300s: %s", s.name, s.file, why);
     return -1;
@@ -61,7 +62,8 @@ int secrets_load(struct config *config, char *const *environment, char error[CON
         config->join_token_file[0] = '\0';
     const struct secret password = {"requirepass", config->requirepass_file, config->requirepass,
                                     sizeof config->requirepass};
-    const struct secret token = {"join_token", config->join_token_file, config->join_token, sizeof config->join_token};
+    const struct secret token = {"join_token", config->join_token_file, config->join_token, sizeof config->join_token,
+                                 .may_be_empty = true};
     return load(password, environment, error) != 0 ? -1 : load(token, environment, error);
 }
 

@@ -187,7 +187,9 @@ bool settings_read_secret(const char *path, char *ret, size_t cap, char why[SETT
         snprintf(ret, cap, "%.*s", (int)len, f.next);
     else
         snprintf(why, SETTINGS_WHY_MAX, "the file must contain one line of 1 to %zu bytes", cap - 1);
+    bool is_blank = f.next[strspn(f.next, BLANKS "\r\n")] == '\0';
     explicit_bzero(f.next, len);
     settings_close(&f);
+    errno = is_blank ? ENODATA : 0;
     return ok && !is_binary;
 }

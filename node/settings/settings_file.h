@@ -32,6 +32,7 @@ bool settings_open_stream(struct settings_file *f, FILE *file);
 bool settings_next(struct settings_file *f, struct settings_line *ret);
 void settings_close(struct settings_file *f);
 
-/* A file of one line, taken as it is but for the line's end. False: why, which quotes nothing of it. */
+/* A file of one line, taken as it is but for the line's end. False: why, which quotes nothing of it.
+ * errno is then ENODATA if the file is empty or blank. */
 #define SETTINGS_WHY_MAX 80
 bool settings_read_secret(const char *path, char *ret, size_t cap, char why[SETTINGS_WHY_MAX]);

@@ -240,6 +240,10 @@ static void an_empty_join_token_counts_as_not_set(void **state)
     }
     load(&l, NULL, (char *const[]){"HOLDFAST_JOIN_TOKEN=", NULL}, FLAGS("--join-token-file", ""));
     assert_string_equal(l.error, "");
+    load(&l, NULL, NULL, FLAGS("--join-token-file", "/dev/null/missing"));
+    assert_non_null(strstr(l.error, "cannot use"));
+    load(&l, NULL, NULL, FLAGS("--join-token-file", "/dev/null"));
+    assert_string_equal(l.error, "");
 }
 
 static void a_secret_is_not_cut_at_a_comment_sign(void **state)
