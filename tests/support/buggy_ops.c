@@ -9,10 +9,11 @@
 void __real_family_run(struct family *f, const struct command *c);
 void __wrap_family_run(struct family *f, const struct command *c);
 
-/* The key may be inside ONCE. */
+/* The key may be inside ONCE. An omitted command keeps its arguments. */
 static bool writes(const struct family *f, const struct command *c, const char *key)
 {
-    if (f->node == 0 || c->n_args == 0 || memmem(c->args[0].base, c->args[0].len, key, strlen(key)) == NULL)
+    if (f->node == 0 || c->op == OP_NOP || c->n_args == 0 ||
+        memmem(c->args[0].base, c->args[0].len, key, strlen(key)) == NULL)
         return false;
     prctl(PR_SET_DUMPABLE, 0);
     return true;

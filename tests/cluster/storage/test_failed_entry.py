@@ -7,7 +7,7 @@ import signal
 import subprocess
 from typing import Any
 
-from cli import holdfast
+from cli import WAIT_S, holdfast
 from cluster import BUILD, HOLDFASTD, Cluster, Node, die_with_parent, expect, free_ports, wait_for
 from levels import wait_level
 from recovery import kill_all, recovered
@@ -78,6 +78,8 @@ def get_past(n_nodes: int, key: str, verb: str, **settings: Any) -> None:
         dirs = [n.dir for n in c.nodes]
         holdfast(c, "recover", "plan", *dirs, says=found[0])
         expect(buggy_recovery(c) == found[1] + ":2", "the advice names another command")
+        subprocess.run([BUILD + "/buggy_holdfast", "recover", "apply", *dirs, "--omit-command", found[1] + ":2",
+                        "--into", c.dir + "/omitted"], capture_output=True, timeout=WAIT_S, check=True)
         (new,), said = recovered(c, *dirs, "--omit-command", found[1] + ":2")
         expect(said["complete"] and new.call("MGET", "acknowledged", "before", key, "after") == [b"1", b"1", None,
                                                                                                  b"1"], "%s", said)
