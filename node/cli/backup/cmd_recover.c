@@ -109,13 +109,15 @@ static void print_rebuilt(const struct rebuild *b)
     const struct join *j = &b->join;
     char id[40], contents[SHOW_CONTENTS_BYTES];
     printf("\n%s is n%" PRIu64 " of the new cluster %s, with %s. Sessions closed and their locks released: %" PRIu64
-           ".\n\n"
-           "What to do next (with systemd, TLS or 'holdfast setup', follow\n"
+           ".\n",
+           b->into, j->node_id, j->cluster_id, show_contents(b->keys, &b->jobs, contents), b->sessions);
+    if (b->successor != SUCCESSOR_CLONE)
+        puts("Starting this node can stop the old cluster. For a rehearsal, recover with --clone instead.");
+    printf("\nWhat to do next (with systemd, TLS or 'holdfast setup', follow\n"
            "docs/operating/runbook.md#most-nodes-are-lost instead):\n"
            "  1. start this node, which serves requests on its own. FIRST is its client address (HOST:PORT):\n"
            "       holdfastd --data-dir %s --listen FIRST\n"
            "  2. join the other nodes. Without --join, they would bootstrap a second, empty cluster:\n",
-           b->into, j->node_id, j->cluster_id, show_contents(b->keys, &b->jobs, contents), b->sessions,
            path_quote(b->into).text);
     for (size_t i = 0; i < j->n_members; i++) {
         snprintf(id, sizeof id, " --node-id %" PRIu64, j->members[i].id);
@@ -297,6 +299,18 @@ static enum ctl_exit read_skips(const char *text, const struct plan *p, struct s
     return CTL_OK;
 }
 
+/* Operators rehearse with backups, and inspect earlier states, while the old cluster is in production. */
+static enum successor_kind choose_successor(const struct recovery *v)
+{
+    if (option_given(v->options, "supersede"))
+        return SUCCESSOR_ANNOUNCED;
+    if (option_given(v->options, "clone"))
+        return SUCCESSOR_CLONE;
+    if (option_given(v->options, "until"))
+        return option_given(v->options, "members") ? SUCCESSOR_DEFAULT : SUCCESSOR_CLONE;
+    return plan_source(&v->plan)->is_directory ? SUCCESSOR_CONFIRMED : SUCCESSOR_DEFAULT;
+}
+
 static enum ctl_exit apply(struct recovery *v)
 {
     const char *members = option_text(v->options, "members");
@@ -305,6 +319,7 @@ static enum ctl_exit apply(struct recovery *v)
         return CTL_USAGE;
     if (read_skips(option_text(v->options, "omit-command"), &v->plan, &v->rebuild.skips) != CTL_OK)
         return CTL_USAGE;
+    v->rebuild.successor = choose_successor(v);
     bool ok = rebuild_run(&v->rebuild);
     progress_end(&v->progress);
     if (!ok)
@@ -325,9 +340,6 @@ static enum ctl_exit recover(struct ctl *ctl, struct apply_mark *mark)
     const struct command_line *o = ctl->options;
     struct recovery v = {
         .options = o, .rebuild = {.plan = &v.plan, .into = option_text(o, "into"), .progress = on_progress, .ctx = &v}};
-    v.rebuild.successor = option_given(o, "clone")       ? SUCCESSOR_CLONE
-                          : option_given(o, "supersede") ? SUCCESSOR_ANNOUNCED
-                                                         : SUCCESSOR_DEFAULT;
     v.rebuild.forgets_users = option_given(o, "forget-users");
     v.rebuild.pauses = option_given(o, "paused");
     v.rebuild.was_paused = on_was_paused;
@@ -391,7 +403,7 @@ static const struct ctl_verb apply_verb = {
                  "new cluster at a member's address)."},
         {"clone",
          .help = "Create an unrelated cluster, for a rehearsal or for staging. A clone never stops the nodes of the "
-                 "original, and clients do not prefer it."},
+                 "original, and clients do not prefer it. This is the default for --until without --members."},
         OPTION_PAUSED,
         {"omit-command", "LIST",
          .help = "Leave out commands that no node can apply, and keep all other writes. LIST is a comma-separated "

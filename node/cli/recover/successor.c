@@ -1,4 +1,3 @@
-/* successor.c - rehearsals start from backups, so a recovery from a data directory counts as confirmed. */
 #include "node/cli/recover/successor.h"
 #include "node/server/member/predecessors.h"
 #include "store/base/clock.h"
@@ -27,7 +26,7 @@ bool successor_prepare(enum successor_kind kind, const struct remains *source, c
         arc4random_buf(ret_id, STORE_CLUSTER_ID_BYTES);
     else
         generation_next_id(generation_of(source->cluster_id, source->identity.value), clock_wall_ms(),
-                           (uint16_t)arc4random(), kind == SUCCESSOR_ANNOUNCED || source->is_directory, ret_id);
+                           (uint16_t)arc4random(), kind != SUCCESSOR_DEFAULT, ret_id);
     if (kind == SUCCESSOR_ANNOUNCED)
         return write_members(source, path);
     return unlink(path) == 0 || errno == ENOENT; /* An interrupted recovery may have left the file. */

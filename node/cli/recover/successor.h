@@ -3,7 +3,8 @@
 #include "node/cli/recover/remains.h"
 
 enum successor_kind {
-    SUCCESSOR_DEFAULT,   /* It supersedes the old cluster where the two meet. */
+    SUCCESSOR_DEFAULT,   /* It stops the old nodes that find it at the address of one of their members. */
+    SUCCESSOR_CONFIRMED, /* It also stops the old nodes that it lists as members. */
     SUCCESSOR_ANNOUNCED, /* Its first node also dials the old members. */
     SUCCESSOR_CLONE,     /* It is unrelated to the old cluster. */
 };

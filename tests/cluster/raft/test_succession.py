@@ -6,7 +6,7 @@ import socket
 import subprocess
 
 from certs import TlsCluster
-from cli import holdfast
+from cli import answer, holdfast
 from cluster import BUILD, TOP, Cluster, Node, expect, wait_for
 from recovery import kill_all
 from releases import release_prefix
@@ -109,6 +109,23 @@ def test_rehearsals_leave_the_original_running() -> None:
         wait_for(lambda: all("another cluster" in n.info()["unlinked_3"] for n in (first, second)), 20,
                  "handshakes with the clone")
         expect(owner(c, first, clone) == "old", "the client chose the clone")
+
+
+def test_an_earlier_state_leaves_the_original_running() -> None:
+    with Cluster() as c:
+        first, second, third = c.founders
+        first.call("SET", "owner", "old")
+        c.wait_same_state()
+        third.kill()
+        until = str(answer(c, "recover", "plan", third.dir)["index"])
+        holdfast(c, "recover", "apply", third.dir, "--until", until, "--into", "before")
+        third.start(data_dir=c.dir + "/before")
+        wait_for(lambda: all("another cluster" in n.info()["unlinked_3"] for n in (first, second)), 20,
+                 "handshakes with the earlier state at a member's address")
+        third.kill()
+        earlier = recover(c, third.dir, "--until", until, also=second)
+        wait_for(lambda: "another cluster" in earlier.log_text(), 20, "a handshake with a listed member")
+        expect(owner(c, first) == "old", "the original does not serve")
 
 
 def test_a_successor_without_the_peer_secret_stops_nobody() -> None:
