@@ -141,6 +141,15 @@ static bool set_rules(struct tls_context *x, enum tls_role role)
            (x->secrets.n == 0 || SSL_CTX_set_ciphersuites(x->ssl, PEER_SUITES) == 1);
 }
 
+static void destroy(struct tls_context *x)
+{
+    SSL_CTX_free(x->ssl);
+    BIO_meth_free(x->buffers);
+    BIO_free(x->pem);
+    explicit_bzero(&x->secrets, sizeof x->secrets);
+    free(x);
+}
+
 int tls_context_open(enum tls_role role, const struct tls_files *files, const struct tls_secrets *secrets,
                      char why[TLS_WHY_MAX], struct tls_context **ret)
 {
@@ -158,19 +167,14 @@ int tls_context_open(enum tls_role role, const struct tls_files *files, const st
     if (rc == 0)
         *ret = x;
     else
-        tls_context_close(x);
+        destroy(x);
     return rc;
 }
 
 void tls_context_close(struct tls_context *x)
 {
-    if (x == NULL || --x->holds > 0)
-        return;
-    SSL_CTX_free(x->ssl);
-    BIO_meth_free(x->buffers);
-    BIO_free(x->pem);
-    explicit_bzero(&x->secrets, sizeof x->secrets);
-    free(x);
+    if (x != NULL && --x->holds == 0)
+        destroy(x);
 }
 
 uint64_t tls_context_node(const struct tls_context *x)
