@@ -113,7 +113,8 @@ static bool must_turn(struct log *l)
         return true;
     if (l->next_write <= s->base_index || (l->last_recorded == 0 && l->next_write != s->base_index + 1))
         return true;
-    return !s->prepared && l->spares.keep > 0 && spares_full(&l->spares); /* Prepared ones are faster to write. */
+    /* A prepared segment is faster to write, and needs no more space. A small disk may never fit a second spare. */
+    return !s->prepared && l->spares.n_ready > 0 && (spares_full(&l->spares) || l->space.low);
 }
 
 /* Let the group begin a new file whose first record may be as large as `need`. */
@@ -640,8 +641,9 @@ bool log_has_reserve(struct log *l)
     if (!l->failed)
         spares_pump(&l->spares);
     /* A failed spare can reveal a file system's quota. It says nothing if a large spare just does not fit any more. */
+    bool has_prepared = l->spares.n_ready > 0 || segments_last(&l->segments)->prepared;
     bool has_no_room_for_spare =
-        l->spares.held_back || (l->spares.n_ready > 0 && !space_has_beyond(&l->space, l->options.segment_bytes));
+        l->spares.held_back || (has_prepared && !space_has_beyond(&l->space, l->options.segment_bytes));
     return !low && (!l->spares.failed || has_no_room_for_spare);
 }
 

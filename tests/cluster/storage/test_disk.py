@@ -252,5 +252,25 @@ def test_deletes_work_with_any_segment_size() -> None:
     outlast_a_full_disk("8m", 240, 8)
 
 
+def test_deletes_work_if_only_one_spare_fits() -> None:
+    """Another program also takes all space that the node frees."""
+    with SmallDisks(1, size_mib=120, disk_reserve_bytes="8m") as c:
+        node = c.nodes[0]
+        wait_for(lambda: any(name.startswith("spare-") for name in os.listdir(node.dir)), 30, "the spare segment")
+        wait_for(lambda: fill(node, "ab") and node.info()["disk_free_bytes"] == "0", 20, "a full disk")
+        for _ in range(20):
+            node.call("DEL", *["x" * 500] * 20)
+            path = fill(node, "ab")
+        node.kill()
+        node.start()
+        c.wait_ready().call("DEL", "k")
+        os.remove(path)
+        wait_for(lambda: node.call("SET", "k", "w") == "OK", 20, "writes when there is space again")
+        node.kill()
+        node.start()
+        c.wait_ready().call("BLPOP", "nothing", 1)  # Meanwhile, the node fails to make a spare.
+        node.call("SET", "k", "v")
+
+
 def test_deletes_work_with_large_segments_slow() -> None:
     outlast_a_full_disk("256m", 900, 2)
