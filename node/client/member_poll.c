@@ -3,10 +3,13 @@
 #include "node/client/descriptor.h"
 #include "store/base/clock.h"
 #include "store/base/thread.h"
+#include <poll.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#define FIRST_POLL_MS 200
+#define PAUSE_MS_MIN 20
 #define POLL_EVERY_MS 1000
 #define PAUSE_MS_MAX 32000
 
@@ -47,13 +50,21 @@ static unsigned with_jitter(unsigned ms)
     return ms - (unsigned)(clock_boot_ns() % (ms / 4));
 }
 
+/* Ends early if the node closes the connection, as it does when a member joins. False: the thread must stop. */
+static bool pause_for(struct member_poll *p, unsigned ms)
+{
+    struct pollfd fds[] = {{p->wake_fd, POLLIN}, {p->leader_conn.channel.fd, POLLRDHUP}};
+    poll(fds, 2, (int)with_jitter(ms));
+    return thread_sleep_ms(&p->thread, PAUSE_MS_MIN) && !p->is_stopping;
+}
+
 static void *poll_main(void *arg)
 {
     struct member_poll *p = self = arg;
     channel_on_signal(is_stopping);
     channel_wake_on(p->wake_fd);
-    for (unsigned pause_ms = POLL_EVERY_MS; thread_sleep_ms(&p->thread, with_jitter(pause_ms));) {
-        if (!poll_once(&p->leader_conn))
+    for (unsigned pause_ms = FIRST_POLL_MS; pause_for(p, pause_ms);) {
+        if (!poll_once(&p->leader_conn) || pause_ms < POLL_EVERY_MS)
             pause_ms = POLL_EVERY_MS;
         else if (pause_ms < PAUSE_MS_MAX)
             pause_ms *= 2;

@@ -642,6 +642,12 @@ void node_answer_clients(struct node *n, uint64_t peer, struct bytes frame)
 }
 
 /* A barrier with a deadline passes at once, and one without never does. */
+uint64_t node_newest_peer(const struct node *n)
+{
+    (void)n;
+    return 0;
+}
+
 void node_set_isolated(struct node *n, bool is_isolated)
 {
     (void)n;

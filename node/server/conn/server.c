@@ -60,6 +60,7 @@ struct server {
     struct conn *unchecked;   /* All connections before this one have authenticated or are closing. */
     struct min_heap sleepers; /* Blocked connections that are not in `blocked`, by the time to wake them. */
     LIST_HEAD(, server_link) polls;
+    uint64_t newest_peer;
     size_t n_conns, n_blocked;
     uint64_t node_id, next_id, started_ms, wakeup_ms;
     int64_t started_wall_s;
@@ -559,9 +560,18 @@ static void renew_wakeup(struct server *s)
         set_wakeup(s, s->room_look_ms);
 }
 
+/* A client polls again at once when its connection closes. The old nodes may be gone before its next regular poll. */
+static void announce_new_member(struct server *s)
+{
+    while (s->newest_peer != node_newest_peer(s->node) && !LIST_EMPTY(&s->polls))
+        conn_finish(LIST_FIRST(&s->polls)->conn, "the cluster has a new member");
+    s->newest_peer = node_newest_peer(s->node);
+}
+
 static void on_prepare(uv_prepare_t *handle)
 {
     struct server *s = handle->data;
+    announce_new_member(s);
     login_watch(s, &s->logins);
     if (s->n_blocked > 0 || s->pause_until_ms != 0 || s->room_look_ms != 0) {
         check_blocked(s);

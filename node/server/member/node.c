@@ -390,6 +390,8 @@ static void on_up(void *ctx, uint64_t peer)
 {
     struct node *n = ctx;
     round_trips_pad(n, peer);
+    if (peer > n->newest_peer)
+        n->newest_peer = peer;
     node_report_protection(n, peer);
     replica_link(n->cluster.replica, peer, true);
 }

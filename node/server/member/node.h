@@ -170,6 +170,8 @@ bool node_seek(struct node *n, uint64_t id, const char *address);
 struct member_changes *node_member_changes(const struct node *n);
 /* isolation.h */
 void node_set_isolated(struct node *n, bool is_isolated);
+/* The highest ID of a peer that has been connected since startup. It grows when a node joins. */
+uint64_t node_newest_peer(const struct node *n);
 /* barriers.h */
 struct barriers;
 struct barriers *node_barriers(struct node *n);

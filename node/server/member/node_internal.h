@@ -56,6 +56,7 @@ struct node {
     uv_async_t store_ready;
     unsigned open_handles; /* Of the six above. */
     bool is_isolated;
+    uint64_t newest_peer;
     struct facade_watch watch;
     bool serves;       /* It has begun to, */
     uint64_t began_ms; /* then. */

@@ -17,6 +17,11 @@ const struct config *node_config(const struct node *n)
     return &n->config;
 }
 
+uint64_t node_newest_peer(const struct node *n)
+{
+    return n->newest_peer;
+}
+
 void node_set_isolated(struct node *n, bool is_isolated)
 {
     n->is_isolated = is_isolated;

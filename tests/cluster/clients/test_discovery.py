@@ -93,6 +93,14 @@ def test_clients_outlive_all_their_configured_nodes() -> None:
             process.wait()
 
 
+def test_a_new_member_ends_the_pause_between_polls() -> None:
+    with Cluster(1) as c, c.nodes[0].wire() as poll:
+        poll.call("MEMBER", "DISCOVER", "POLL")
+        new = c.newcomer(2).join(c.nodes[0])
+        wait_for(lambda: b"member|discover" not in c.nodes[0].call("CLIENT", "LIST"), 15, "the poll to be closed")
+        expect(new.address().encode() in c.nodes[0].call("MEMBER", "DISCOVER"), "the next poll lacks the new member")
+
+
 def test_polls_yield_to_clients_and_are_not_monitored() -> None:
     with Cluster(1, max_clients=20) as c, contextlib.ExitStack() as stack:
         node = c.nodes[0]
