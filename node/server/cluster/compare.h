@@ -1,7 +1,7 @@
 /* compare.h - do all nodes have the same state? Every few seconds the leader names an index and says what its state was
  * there; each node answers with its own (store_fingerprint()). That finds what nobody can find alone: a state that is
  * whole, and wrong. What most voters have is right (learners may be copies of one that is wrong), and who has another
- * one is told. If no majority agrees, nothing is repaired and no node serves data. 
+ * one is told. If no majority agrees, nothing is repaired and no node serves data.
  * With its answer each says whether it has disk space, so that a leader without knows who could lead better. Loop thread. */
 #pragma once
 #include "raft/replica.h"
