@@ -321,6 +321,11 @@ int __wrap_store_apply(struct store *s, uint64_t index, uint64_t term, const uin
     return rc;
 }
 
+uint64_t checks_last_batch(void)
+{
+    return all.answered;
+}
+
 /* ---- Stamps ---- */
 
 #define CLOCK_MS_MAX (1u << 16)

@@ -1,6 +1,7 @@
 /* checks.h - what must hold between any two events, on any node. */
 #pragma once
 #include <stdbool.h>
+#include <stdint.h>
 
 void checks_begin(void);
 void checks_end(void);
@@ -10,5 +11,7 @@ void checks_node(int i);
 void checks_remember_applied(void);
 bool checks_caught_up(int i); /* Has it applied what any had when that was remembered? */
 void checks_all_caught_up(void);
+/* The index of the last batch of commands that any node has applied. */
+uint64_t checks_last_batch(void);
 /* How each node stands, for the reader of a failing seed. */
 void checks_describe(void);

@@ -1,8 +1,10 @@
 /* read_checks.c - see read_checks.h. The linker routes the daemon's calls through the wrappers here. */
 #include "tests/sim/read_checks.h"
 #include "store/base/little.h"
+#include "tests/sim/checks.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/peek.h"
+#include "tests/sim/profile.h"
 #include <string.h>
 
 #define REQUESTS_KEPT 64 /* For each node. Older requests go unchecked. */
@@ -44,6 +46,9 @@ static void note(struct request kept[REQUESTS_KEPT], uint64_t id)
     for (int i = 0; i < n_nodes; i++)
         if (node_counts(&nodes[i]) && peek_applied(nodes[i].cluster.replica) > applied)
             applied = peek_applied(nodes[i].cluster.replica);
+    /* A new leader commits its no-op while the old leader's lease may still hold. That entry changes no data. */
+    if (profile.lease_ms > 0 && applied > checks_last_batch())
+        applied = checks_last_batch();
     kept[id % REQUESTS_KEPT] = (struct request){id, applied};
 }
 
