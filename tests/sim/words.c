@@ -36,7 +36,8 @@ size_t words_split(char *line, const char *ret[WORDS_MAX])
     return n;
 }
 
-void words_prepare(struct encoding *e, const struct command_row **ret_row, size_t n, const char *const *words)
+static bool prepare_at_level(unsigned level, struct encoding *e, const struct command_row **ret_row, size_t n,
+                             const char *const *words)
 {
     static const struct config limits = {
         .max_key_bytes = 1 << 16, .max_value_bytes = 1 << 20, .max_request_bytes = 1 << 24, .max_args = 1 << 16};
@@ -46,10 +47,22 @@ void words_prepare(struct encoding *e, const struct command_row **ret_row, size_
         fail("a request of %zu words", n);
     for (size_t i = 0; i < n; i++)
         args[i] = bytes_of_text(words[i]);
-    *e = (struct encoding){.who = "sim", .level = LEVEL_NEWEST, .database = profile.database};
-    if (commands_prepare_at(&limits, args, n, e, ret_row, (int64_t)wall_of_node_ms(words_node), world.now_us) !=
-        PREPARED_DATA)
+    *e = (struct encoding){.who = "sim", .level = level, .database = profile.database};
+    return commands_prepare_at(&limits, args, n, e, ret_row, (int64_t)wall_of_node_ms(words_node), world.now_us) ==
+           PREPARED_DATA;
+}
+
+void words_prepare(struct encoding *e, const struct command_row **ret_row, size_t n, const char *const *words)
+{
+    if (!prepare_at_level(LEVEL_NEWEST, e, ret_row, n, words))
         fail("a request is refused by its node: %s", e->error);
+}
+
+bool words_need_higher_level(unsigned level, size_t n, const char *const *words)
+{
+    struct encoding e;
+    const struct command_row *row;
+    return !prepare_at_level(level, &e, &row, n, words) && e.lacks_level != 0;
 }
 
 long words_encode(struct buf *buf, size_t n, const char *const *words)

@@ -9,6 +9,8 @@ extern int words_node; /* Requests carry the wall clock of this node. */
 
 /* Fails where the table refuses. e points into words. */
 void words_prepare(struct encoding *e, const struct command_row **ret_row, size_t n, const char *const *words);
+/* Does a node reject the request because the cluster is only at this feature level? */
+bool words_need_higher_level(unsigned level, size_t n, const char *const *words);
 /* What command_add() returns. */
 long words_encode(struct buf *buf, size_t n, const char *const *words);
 /* The same of a command of the log. Both are about the keys of this run's database. */

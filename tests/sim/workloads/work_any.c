@@ -243,8 +243,7 @@ static struct asker {
     size_t n;
 } askers[CLIENTS];
 static uint64_t asked, refused;
-static bool
-    has_jobs; /* The feature level has risen. Until then, a node rejects these commands before it encodes them. */
+static unsigned level; /* The highest feature level that a client has seen. */
 
 #define ONE_OF(list) list[below(CHANCE_CLIENTS, sizeof(list) / sizeof *(list))]
 
@@ -257,7 +256,7 @@ static void begin(void)
         strcpy(askers[i].chosen, "q0");
     }
     asked = refused = 0;
-    has_jobs = false;
+    level = LEVEL_FIRST;
 }
 
 /* ---- Words ---- */
@@ -337,7 +336,7 @@ static void put_words(struct asker *a, const char *template)
 /* Runs with an even seed have none of these commands. */
 static bool is_about_jobs(void)
 {
-    return world.seed % 2 == 1 && has_jobs && percent(CHANCE_ANY, JOBS_PERCENT);
+    return world.seed % 2 == 1 && level >= LEVEL_THIRD && percent(CHANCE_ANY, JOBS_PERCENT);
 }
 
 static const char *some_write(void)
@@ -357,6 +356,17 @@ static const char *choose_template(void)
     return percent(CHANCE_CLIENTS, 70) ? some_write() : some_read();
 }
 
+/* A node never proposes a command of a higher feature level than the cluster has, so such a command is drawn again. */
+static void put_command(struct asker *a, const char *(*draw)(void))
+{
+    size_t len = a->len, n = a->n;
+    do {
+        a->len = len;
+        a->n = n;
+        put_words(a, draw());
+    } while (words_need_higher_level(level, a->n - n, a->words + n));
+}
+
 /* ---- Asking ---- */
 
 enum { OPEN, PLAIN, KEPT, SCRIPT, TRANSACTION };
@@ -373,7 +383,8 @@ static void choose(struct op *op)
     struct asker *a = &askers[op->client];
     struct encoding e;
     const struct command_row *row;
-    has_jobs = has_jobs || store_level(nodes[op->node].cluster.store) >= LEVEL_THIRD;
+    if (store_level(nodes[op->node].cluster.store) > level)
+        level = store_level(nodes[op->node].cluster.store);
     a->len = a->n = 0;
     op->kind = a->session == 0 ? OPEN : choose_kind();
     op->is_write = true;
@@ -383,7 +394,7 @@ static void choose(struct op *op)
     if (op->kind == OPEN)
         put_words(a, "SESSION OPEN TTL $n99");
     else if (op->kind == PLAIN)
-        put_words(a, choose_template());
+        put_command(a, choose_template);
     else if (op->kind == KEPT) {
         put_words(a, "ONCE $S");
         a->words[a->n++] = digits(a->serial + below(CHANCE_CLIENTS, 2));
@@ -412,7 +423,7 @@ static long encode_transaction(struct asker *a, struct buf *buf)
     int64_t n = 0;
     for (int64_t wanted = (int64_t)between(CHANCE_CLIENTS, 1, QUEUED_MAX); n < wanted; n++) {
         a->len = a->n = 0;
-        put_words(a, percent(CHANCE_CLIENTS, 60) ? some_write() : some_read());
+        put_command(a, percent(CHANCE_CLIENTS, 60) ? some_write : some_read);
         words_encode(&inner, a->n, a->words);
         ends[n + 1] = inner.len;
     }
@@ -434,7 +445,7 @@ static long encode(const struct op *op, struct buf *buf)
     if (op->kind == KEPT && percent(CHANCE_CLIENTS, 10))
         return encode_script(a, buf);
     if (op->kind == KEPT)
-        put_words(a, some_write());
+        put_command(a, some_write);
     return words_encode(buf, a->n, a->words);
 }
 
