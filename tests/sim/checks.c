@@ -395,6 +395,15 @@ bool checks_caught_up(int i)
     return store_applied(nodes[i].cluster.store) >= all.applied_before;
 }
 
+uint64_t checks_entries_behind(void)
+{
+    uint64_t n = 0;
+    for (int i = 0; i < n_nodes; i++)
+        if (nodes[i].up && members_count(i) && !checks_caught_up(i))
+            n += all.applied_before - store_applied(nodes[i].cluster.store);
+    return n;
+}
+
 void checks_all_caught_up(void)
 {
     for (int i = 0; i < n_nodes; i++)

@@ -10,6 +10,8 @@ void checks_node(int i);
 /* All nodes stand at one state, or no further behind it than what is on its way. */
 void checks_remember_applied(void);
 bool checks_caught_up(int i); /* Has it applied what any had when that was remembered? */
+/* The entries that the running members have yet to apply for that, in total. */
+uint64_t checks_entries_behind(void);
 void checks_all_caught_up(void);
 /* The index of the last batch of commands that any node has applied. */
 uint64_t checks_last_batch(void);

@@ -24,6 +24,7 @@
 #define DRAIN_THINK_US 40000
 #define DRAIN_STEP_MS 100
 #define QUIET_MS 6000
+#define CATCH_UP_MS 1000
 #define CALM_ANSWERS_MIN 40
 
 static void after(const struct event *e)
@@ -51,6 +52,17 @@ static void drain_jobs(void)
     }
 }
 
+/* With a few KiB of memory, a node applies only a few entries for each flush. It may be slow, but must not stall. */
+static void let_nodes_catch_up(void)
+{
+    uint64_t before;
+    checks_remember_applied();
+    do {
+        before = checks_entries_behind();
+        run_for(CATCH_UP_MS);
+    } while (profile.backlog_bytes != 0 && checks_entries_behind() > 0 && checks_entries_behind() < before);
+}
+
 static void judge(void)
 {
     run_for(HEAL_BUSY_MS);
@@ -72,9 +84,8 @@ static void judge(void)
     faults_start_rest();
     clients_quiet();
     operators_settle();
-    run_for(QUIET_MS - 1000);
-    checks_remember_applied();
-    run_for(1000);
+    run_for(QUIET_MS - CATCH_UP_MS);
+    let_nodes_catch_up();
     checks_all_caught_up();
     lost_logs_finish();
     if (profile.operators)
