@@ -15,9 +15,7 @@
  * rows at all, a miss needs no SQLite: this holds for a store that fits its cache, and after FLUSHALL until the wipe is
  * committed. Failure: the first error is kept for rows_error(); totals then no longer mean anything and the store must
  * stop. */
-#include "store/rows/area.h"
-#include "store/rows/key_index.h"
-#include "store/rows/recall.h"
+#include "store/rows/rows_state.h"
 #include "store/rows/schema.h"
 #include "store/rows/state_file.h"
 #include "store/rows/undo.h"
@@ -25,35 +23,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ROWS_EVICT_STEP 8          /* Buckets the clock hand passes with each insertion over the bound. */
-#define ROWS_EVICT_BYTES 32        /* It passes one more bucket for so many bytes of the new row. */
-#define ROWS_TRIM_STEP 1024        /* Buckets that it passes in rows_trim(). */
-#define ROWS_SWEEP_STEP 4096       /* Buckets that rows_trim() sweeps for tombstones. */
-#define ROWS_SWEEP_TOMBSTONES 1000 /* Fewer are not worth a sweep. */
-
-struct rows {
-    struct area areas[SPACE_N];
-    uint64_t generation;   /* The current one, from 1. */
-    uint64_t frozen;       /* The one being flushed; 0: none. */
-    uint64_t recalled;     /* That of rows which only runs had at the start; */
-    struct recall *recall; /* those that nobody has asked for yet. NULL: there are none. */
-    uint64_t merged;       /* The last one that SQLite has, */
-    uint64_t merging;      /* and the last that it is getting; the same when it gets none. */
-    size_t bytes_max;
-    size_t bytes, held[HELD_N]; /* Of all areas. */
-    size_t hand;                /* The area under the clock hand. */
-    sqlite3_stmt *begin, *end;
-    bool reading; /* SQLite's view stays the same from the first read until rows_end_reads(): that costs it locks. */
-    struct trash trash;
-    size_t discarded_bytes;
-    struct undo *undo; /* Borrowed; NULL: nobody wants to take changes back. */
-    uint64_t view;     /* Of SQLite: how often it has changed. */
-    uint64_t footprint_since;
-    size_t footprint;
-    struct rows_observer *observers;
-    struct key_indexes key_indexes;
-    int error;
-};
+#define ROWS_EVICT_STEP 8    /* Buckets the clock hand passes with each insertion over the bound. */
+#define ROWS_EVICT_BYTES 32  /* It passes one more bucket for so many bytes of the new row. */
+#define ROWS_TRIM_STEP 1024  /* Buckets that it passes in rows_trim(). */
+#define ROWS_SWEEP_STEP 4096 /* Buckets that rows_trim() sweeps for tombstones. */
 
 static struct area *area_of(struct rows *r, const struct item *it)
 {
@@ -372,13 +345,6 @@ static void sweep_tombstones(struct rows *r, struct area *a, int buckets)
     }
 }
 
-static void plan_sweep(struct area *a)
-{
-    uint64_t tombstones = a->items - a->resident;
-    if (tombstones >= ROWS_SWEEP_TOMBSTONES && tombstones >= a->resident / 4)
-        a->sweep_left = ROWS_HASHES;
-}
-
 void rows_trim(struct rows *r)
 {
     evict(r, NULL, ROWS_TRIM_STEP);
@@ -688,99 +654,7 @@ uint64_t rows_all_expiring(const struct rows *r)
     return n;
 }
 
-/* ---- the keepers' side ---- */
-
-int rows_open(sqlite3 *db, size_t cache_bytes, const struct rows_total totals[SPACE_N], struct rows **ret)
-{
-    struct rows *r = calloc(1, sizeof *r);
-    if (r == NULL)
-        return STORE_ENOMEM;
-    r->generation = 1;
-    r->bytes_max = cache_bytes;
-    int rc = schema_prepare(db, "BEGIN", &r->begin);
-    if (rc == 0)
-        rc = schema_prepare(db, "COMMIT", &r->end);
-    for (size_t i = 0; rc == 0 && i < SPACE_N; i++)
-        rc = area_open(&r->areas[i], db, (enum space)i, &totals[i]);
-    if (rc != 0) {
-        rows_close(r);
-        return rc;
-    }
-    r->key_indexes = (struct key_indexes){.bytes_max = cache_bytes, .areas = r->areas, .trash = &r->trash};
-    for (size_t i = 0; i < SPACE_N; i++)
-        key_indexes_reset(&r->key_indexes, (enum space)i);
-    *ret = r;
-    return 0;
-}
-
-void rows_close(struct rows *r)
-{
-    if (r == NULL)
-        return;
-    while (r->observers != NULL)
-        rows_unobserve(r->observers);
-    rows_end_reads(r);
-    sqlite3_finalize(r->begin);
-    sqlite3_finalize(r->end);
-    key_indexes_release(&r->key_indexes);
-    for (size_t i = 0; i < SPACE_N; i++)
-        area_close(&r->areas[i], &r->trash);
-    trash_free(&r->trash);
-    recall_free(r->recall);
-    free(r);
-}
-
-static void hold_as(size_t held[HELD_N], enum held from, enum held to)
-{
-    if (to != HELD_N)
-        held[to] += held[from];
-    held[from] = 0;
-}
-
-/* All that is held in one way from now on is held in another. */
-static void hold(struct rows *r, enum held from, enum held to)
-{
-    for (size_t i = 0; i < SPACE_N; i++)
-        hold_as(r->areas[i].held, from, to);
-    hold_as(r->held, from, to);
-}
-
-void rows_freeze(struct rows *r, struct generation *ret)
-{
-    assert(r->frozen == 0);
-    r->frozen = r->generation++;
-    for (size_t i = 0; i < SPACE_N; i++) {
-        ret->spaces[i] = r->areas[i].dirty;
-        r->areas[i].dirty = (struct changes){0};
-    }
-    hold(r, HELD_CHANGED, HELD_FROZEN);
-}
-
-void rows_thaw(struct rows *r)
-{
-    assert(r->frozen != 0);
-    r->frozen = 0;
-    hold(r, HELD_FROZEN, HELD_IN_RUNS);
-}
-
-void rows_merge(struct rows *r)
-{
-    assert(r->merging == r->merged);
-    r->merging = (r->frozen != 0 ? r->frozen : r->generation) - 1;
-    hold(r, HELD_IN_RUNS, HELD_MERGING);
-}
-
-void rows_merged(struct rows *r)
-{
-    struct trash unused = {.recall = r->recall};
-    r->merged = r->merging;
-    r->view++;
-    hold(r, HELD_MERGING, HELD_N);
-    for (size_t i = 0; i < SPACE_N; i++)
-        plan_sweep(&r->areas[i]);
-    r->recall = NULL;
-    trash_join(&r->trash, &unused);
-}
+/* ---- loading rows ---- */
 
 /* Where SQLite has yet to be emptied, or to get a table, it cannot be asked: there all rows come into memory. */
 static int recall_all(struct rows *r, struct recall *k, enum space space)
@@ -863,45 +737,10 @@ struct key_index_status rows_key_index_status(const struct rows *r)
     return status;
 }
 
-struct trash rows_take_trash(struct rows *r)
-{
-    struct trash t = r->trash;
-    r->trash = (struct trash){0};
-    if (r->frozen == 0)
-        r->discarded_bytes = 0;
-    return t;
-}
-
-size_t rows_discarded_bytes(const struct rows *r)
-{
-    return r->discarded_bytes;
-}
-
-size_t rows_cache_bytes(const struct rows *r)
-{
-    size_t bytes = r->bytes;
-    for (size_t i = 0; i < SPACE_N; i++)
-        bytes += area_table_bytes(&r->areas[i]);
-    return r->recall == NULL ? bytes : bytes + recall_bytes(r->recall);
-}
-
 size_t rows_dirty_bytes(const struct rows *r)
 {
     size_t bytes = 0;
     for (size_t i = 0; i < HELD_N; i++)
         bytes += r->held[i];
     return bytes;
-}
-
-size_t rows_merging_bytes(const struct rows *r)
-{
-    return r->held[HELD_MERGING];
-}
-
-size_t rows_dirty(const struct rows *r)
-{
-    size_t n = 0;
-    for (size_t i = 0; i < SPACE_N; i++)
-        n += r->areas[i].dirty.n;
-    return n;
 }

@@ -1,0 +1,29 @@
+/* rows_state.h - the struct that rows.c and rows_lifecycle.c share. No other file includes it. */
+#pragma once
+#include "store/rows/area.h"
+#include "store/rows/key_index.h"
+#include "store/rows/recall.h"
+
+struct rows {
+    struct area areas[SPACE_N];
+    uint64_t generation;   /* The current one, from 1. */
+    uint64_t frozen;       /* The one being flushed; 0: none. */
+    uint64_t recalled;     /* That of rows which only runs had at the start; */
+    struct recall *recall; /* those that nobody has asked for yet. NULL: there are none. */
+    uint64_t merged;       /* The last one that SQLite has, */
+    uint64_t merging;      /* and the last that it is getting; the same when it gets none. */
+    size_t bytes_max;
+    size_t bytes, held[HELD_N]; /* Of all areas. */
+    size_t hand;                /* The area under the clock hand. */
+    sqlite3_stmt *begin, *end;
+    bool reading; /* SQLite's view stays the same from the first read until rows_end_reads(): that costs it locks. */
+    struct trash trash;
+    size_t discarded_bytes;
+    struct undo *undo; /* Borrowed; NULL: nobody wants to take changes back. */
+    uint64_t view;     /* Of SQLite: how often it has changed. */
+    uint64_t footprint_since;
+    size_t footprint;
+    struct rows_observer *observers;
+    struct key_indexes key_indexes;
+    int error;
+};
