@@ -505,10 +505,37 @@ static void warn_if_cache_exceeds_memory(const struct config *config)
                     config->cache_bytes >> 20, (unsigned long long)(memory >> 20));
 }
 
+/* The result points to `members`, which this function fills in. */
+static struct replica_options replica_options_of(const struct node *n, const struct memory_limits *limits,
+                                                 struct replica_member *members)
+{
+    struct replica_options o = {.id = n->config.node_id,
+                                .members = members,
+                                .n_members = list_members(n, members),
+                                .founded_otherwise = n->founded_otherwise,
+                                .joins = n->joined,
+                                .address = n->config.peer_listen,
+                                .joined_at = n->joined ? n->join.since : 0,
+                                .election_timeout_ms = n->config.election_timeout_ms,
+                                .heartbeat_ms = n->config.heartbeat_ms,
+                                .lease_ms = NODE_LEASE_MS,
+                                .apply_us = NODE_APPLY_US,
+                                .segment_bytes = n->config.segment_bytes,
+                                .log_memory_bytes = limits->log_cache_bytes,
+                                .pending_bytes_max = limits->log_pending_bytes,
+                                .reserve_bytes = n->config.disk_reserve_bytes,
+                                .keep_entries = n->config.log_keep_entries,
+                                .keep_bytes = n->config.log_keep_bytes,
+                                .snapshot_bytes_per_s = n->config.snapshot_bytes_per_s,
+                                .logs_debug = log_is_debug};
+    memcpy(o.cluster_id, n->cluster_id, sizeof o.cluster_id);
+    memcpy(o.cluster_name, n->cluster_name, sizeof o.cluster_name);
+    return o;
+}
+
 static int open_cluster(struct node *n, const struct node_clients *clients, char error[256])
 {
     struct replica_member members[CONFIG_MEMBERS_MAX];
-    size_t n_members = list_members(n, members);
     warn_if_cache_exceeds_memory(&n->config);
     const struct memory_limits limits = memory_limits_of(&n->config, memory_available());
     struct cluster_options o = {
@@ -524,25 +551,7 @@ static int open_cluster(struct node *n, const struct node_clients *clients, char
                   .notify = store_notify,
                   .notify_ctx = n,
                   .script_host = clients->scripts},
-        .replica = {.id = n->config.node_id,
-                    .members = members,
-                    .n_members = n_members,
-                    .founded_otherwise = n->founded_otherwise,
-                    .joins = n->joined,
-                    .address = n->config.peer_listen,
-                    .joined_at = n->joined ? n->join.since : 0,
-                    .election_timeout_ms = n->config.election_timeout_ms,
-                    .heartbeat_ms = n->config.heartbeat_ms,
-                    .lease_ms = NODE_LEASE_MS,
-                    .apply_us = NODE_APPLY_US,
-                    .segment_bytes = n->config.segment_bytes,
-                    .log_memory_bytes = limits.log_cache_bytes,
-                    .pending_bytes_max = limits.log_pending_bytes,
-                    .reserve_bytes = n->config.disk_reserve_bytes,
-                    .keep_entries = n->config.log_keep_entries,
-                    .keep_bytes = n->config.log_keep_bytes,
-                    .snapshot_bytes_per_s = n->config.snapshot_bytes_per_s,
-                    .logs_debug = log_is_debug},
+        .replica = replica_options_of(n, &limits, members),
         .wants_vote = n->joined && n->join.wants_vote,
         .replaces = n->joined ? n->join.replaces : 0,
         .value_bytes_max = n->config.max_value_bytes,
@@ -556,8 +565,6 @@ static int open_cluster(struct node *n, const struct node_clients *clients, char
         .dirty_bytes_max = limits.unmerged_soft_bytes,
         .owner = {n, on_now, on_log, on_die, on_damaged, node_make_snapshot, node_check_snapshot},
     };
-    memcpy(o.replica.cluster_id, n->cluster_id, sizeof o.replica.cluster_id);
-    memcpy(o.replica.cluster_name, n->cluster_name, sizeof o.replica.cluster_name);
     node_read_users_mark(n);
     damage_load(n->config.data_dir, &n->damage);
     o.reuses_state = damage_allows_reuse(&n->damage, (uint64_t)clock_wall_ms());
