@@ -1,8 +1,9 @@
-/* compare.h - do all nodes have the same state? Every few seconds the leader names an index and says what its state was
- * there; each node answers with its own (store_fingerprint()). That finds what nobody can find alone: a state that is
- * whole, and wrong. What most voters have is right (learners may be copies of one that is wrong), and who has another
- * one is told. If no majority agrees, nothing is repaired and no node serves data.
- * With its answer each says whether it has disk space, so that a leader without knows who could lead better. Loop thread. */
+/* compare.h - detects states that are intact but have diverged. Every few seconds the leader sends an index and its
+ * store_fingerprint() at that index, and each node replies with its own. The state of a majority of the voters counts
+ * as correct; learners do not count, because they may have copied a wrong state. The leader notifies the nodes that
+ * differ. If no majority agrees, nothing is repaired and no node serves data.
+ *
+ * Each reply also says whether the node has disk space, so that a full leader can choose a successor. Loop thread. */
 #pragma once
 #include "raft/replica.h"
 
