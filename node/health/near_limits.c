@@ -1,4 +1,5 @@
-/* near_limits.c - judges every limit_NAME field of the leader, including those of a newer version. */
+/* near_limits.c - judges every limit_NAME field of the leader, including those of a newer version. A limit
+ * that is only near is a note, so that upgrades and scripts that wait for a healthy cluster continue. */
 #include "node/health/near_limits.h"
 #include <stdio.h>
 #include <string.h>
@@ -13,9 +14,9 @@ static void judge_limit(struct report *r, const char *line)
         100 * used < WARNING_PERCENT * max)
         return;
     bool is_quota = strcmp(name, "data_bytes") == 0;
-    report_find(r, FINDING_WRONG, "the cluster %s its limit on %s: %.0f of %.0f are in use%s",
-                used < max ? "is close to" : "has reached", name, used, max,
-                is_quota && used > max ? ", so writes are rejected" : "");
+    report_find(r, used < max ? FINDING_NOTE : FINDING_WRONG,
+                "the cluster %s its limit on %s: %.0f of %.0f are in use%s", used < max ? "is close to" : "has reached",
+                name, used, max, is_quota && used > max ? ", so writes are rejected" : "");
     report_advise(r, "delete what is no longer needed%s: see docs/operating/runbook.md#a-limit-is-nearly-reached",
                   is_quota ? ", or raise data_quota_bytes" : "");
 }

@@ -15,11 +15,13 @@ def test_status_warns_at_80_percent():
     with Cluster(1) as c:
         node = c.nodes[0]
         run_all(node, [("SCRIPT", "LOAD", "return %d" % i) for i in range(7999)])
-        cli.holdfast(c, "status", says="healthy")
+        expect("limit on" not in cli.holdfast(c, "status"), "a warning below the threshold")
         node.call("SCRIPT", "LOAD", "return")
-        cli.holdfast(c, "status", status=1, says="close to its limit on scripts: 8000 of 10000")
+        cli.holdfast(c, "status", says="close to its limit on scripts: 8000 of 10000")
+        run_all(node, [("SCRIPT", "LOAD", "return %d" % i) for i in range(8000, 10000)])
+        cli.holdfast(c, "status", status=1, says="has reached its limit on scripts")
         node.call("SCRIPT", "FLUSH")
-        cli.holdfast(c, "status", says="healthy")
+        expect("limit on" not in cli.holdfast(c, "status"), "a warning below the threshold")
 
 
 def test_unused_queues_are_reclaimed_and_others_stay():
