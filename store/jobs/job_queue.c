@@ -111,7 +111,6 @@ void job_queue_delete(struct job_queue *q)
     }
     for (size_t i = 0; i < QUEUE_TREES; i++)
         job_tree_discard(&q->trees[i]);
-    job_ids_retire(q);
     jobs_delete_record(q->f, JOB_KIND_QUEUE, q->name);
     job_names_remove(q->f, JOB_KIND_QUEUE, q->name);
     if (q->f->level < LEVEL_FOURTH || !job_queue_is_unused(q)) /* Otherwise nothing changes for its waiters. */

@@ -220,6 +220,7 @@ bool queue_import_commit(struct family *f, const struct job_stage *stage, const 
 {
     struct job_queue q;
     if (job_queue_open(f, head->text[FIELD_NAME], &q)) {
+        job_ids_retire(&q);
         job_queue_delete(&q);
         job_queue_open(f, head->text[FIELD_NAME], &q);
     }

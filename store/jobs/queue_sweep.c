@@ -1,6 +1,6 @@
 /* queue_sweep.c - the record exists while the sweep runs. It holds the name at which the next step begins. */
 #include "store/jobs/queue_sweep.h"
-#include "store/jobs/job_queue.h"
+#include "store/jobs/job_ids.h"
 #include <assert.h>
 
 #define STEP_QUEUES 200
@@ -35,8 +35,10 @@ void queue_sweep_timer(struct family *f)
             continue_at(f, job_key_bytes(&name), STEP_PAUSE_MS);
             return;
         }
-        if (job_queue_open(f, job_key_bytes(&name), &q) && job_queue_is_unused(&q))
+        if (job_queue_open(f, job_key_bytes(&name), &q) && job_queue_is_unused(&q)) {
+            job_ids_retire(&q);
             job_queue_delete(&q);
+        }
         job_key_add_number(&name, 0, 1); /* The least name after it. */
     }
     if (has_many_queues(f))
