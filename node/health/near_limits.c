@@ -14,7 +14,8 @@ static void judge_limit(struct report *r, const char *line)
         100 * used < WARNING_PERCENT * max)
         return;
     bool is_quota = strcmp(name, "data_bytes") == 0;
-    report_find(r, used < max ? FINDING_NOTE : FINDING_WRONG,
+    bool rejects_clients = used >= max && strcmp(name, "members") != 0;
+    report_find(r, rejects_clients ? FINDING_WRONG : FINDING_NOTE,
                 "the cluster %s its limit on %s: %.0f of %.0f are in use%s", used < max ? "is close to" : "has reached",
                 name, used, max, is_quota && used > max ? ", so writes are rejected" : "");
     report_advise(r, "delete what is no longer needed%s: see docs/operating/runbook.md#a-limit-is-nearly-reached",
