@@ -23,6 +23,7 @@
 #define REIGN_LOOK_US 3000
 #define DUE_WAIT_US 1500000  /* For something to be due. */
 #define REBORN_GAP_US 800000 /* It takes no longer, and succeeds seldom. */
+#define QUOTA_EVERY_SEEDS 5
 #define FULL_ROOM_BYTES 3000 /* What a full disk still has. */
 
 enum fault_kind {
@@ -314,8 +315,29 @@ static void find_room(struct event *e)
     say("n%d has room on its disk again", n->index + 1);
 }
 
+static void set_quota(uint64_t bytes)
+{
+    profile.quota_bytes = bytes;
+    say("the data quota is %llu bytes", (unsigned long long)bytes);
+    for (int i = 0; i < n_nodes; i++)
+        if (nodes[i].up)
+            admission_set_quota(&nodes[i].cluster.requests, bytes);
+}
+
+static void raise_quota(struct event *e)
+{
+    (void)e;
+    set_quota(UINT64_MAX);
+}
+
+/* In some runs the data exceeds its quota instead. Nodes then measure their data, now and at every later startup. */
 static void fill_disk(const struct fault *f, struct sim_node *n)
 {
+    if (world.seed % QUOTA_EVERY_SEEDS == 0) {
+        set_quota(1);
+        world_in(f->for_us, -1, raise_quota);
+        return;
+    }
     n->full = n->wounded = true;
     fakedisk_room(n->disk, fakedisk_used(n->disk) + f->what % FULL_ROOM_BYTES);
     world_in(f->for_us, -1, find_room)->a = (uint64_t)n->index;
@@ -649,6 +671,8 @@ void faults_cease(void)
     operators_cease();
     transfers_cease();
     lost_logs_cease();
+    if (profile.quota_bytes != 0)
+        raise_quota(NULL);
     profile.late_percent = profile.disk_slow_percent = 0; /* So that nobody loses his office without a cause. */
     net_heal();
     for (int i = 0; i < n_nodes; i++) {

@@ -500,6 +500,7 @@ static int open_cluster(struct sim_node *n, char error[256])
         .value_bytes_max = has_small_changes() ? 512 : 1 << 20,
         .change_bytes_max = between(CHANCE_MEMORY, 1, 4) << (has_small_changes() ? 10 : 26),
         .queue_bytes_max = 1 << 20,
+        .quota_bytes = profile.quota_bytes,
         .dirty_bytes_max = 1 << 24,
         .history_bytes = workload_runs(&work_watch) || workload_runs(&work_any) ? HISTORY_BYTES : 0,
         .history_value_bytes = 1, /* One chunk. */

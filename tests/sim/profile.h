@@ -27,6 +27,7 @@ struct profile {
     bool turns_last;                       /* Pauses may be in the middle of one: nodes.h. */
     bool turns_gather;                     /* One takes in several frames and requests, as on a busy machine. */
     bool reads_ahead;                      /* Rows come into memory before anybody asks for them. */
+    uint64_t quota_bytes;                  /* 0 until a fault sets it. */
     size_t backlog_bytes; /* Of unmerged rows, at which a node stops applying. 0: its memory has no limits. */
     bool flushes_last;    /* Entries are applied while rows are flushed. */
     unsigned database;    /* That the clients' keys are in. */

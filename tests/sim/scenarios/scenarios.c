@@ -24,6 +24,7 @@ static const struct {
     {"a committed batch is resent to a full disk", resend_to_full_disk},
     {"only the leader serves reads", steady_reads_on_leader},
     {"the quorum is lost during an attempt", outage_during_attempt},
+    {"the leader fails while unused queues are reclaimed", failover_during_sweep},
 };
 #define N_SCENARIOS (sizeof scenarios / sizeof scenarios[0])
 

@@ -77,3 +77,4 @@ void resend_to_full_disk(void);
 
 /* scenarios_jobs.c */
 void outage_during_attempt(void);
+void failover_during_sweep(void);

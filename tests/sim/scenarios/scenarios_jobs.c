@@ -1,8 +1,10 @@
-/* scenarios_jobs.c - a healthy worker holds a job through a failure of the cluster. */
+/* scenarios_jobs.c - scenarios with jobs and queues. */
 #include "tests/sim/scenarios/scenarios_internal.h"
+#include "store/jobs/job_queue.h"
 #include "tests/sim/checks.h"
 #include "tests/sim/clients.h"
 #include "tests/sim/net.h"
+#include "tests/sim/profile.h"
 #include "tests/sim/words.h"
 #include <string.h>
 
@@ -52,6 +54,17 @@ static int64_t number_before(const char *text, size_t n, const char *const *word
     return -1;
 }
 
+static bool follow_new_leader(void)
+{
+    if (!await(has_new_leader))
+        return false;
+    scene.leader = nodes_leader();
+    scene.term = replica_term(replica_at(scene.leader));
+    return true;
+}
+
+/* ---- The quorum is lost during an attempt ---- */
+
 static bool job_is(const char *state)
 {
     return number_before(state, WORDS("QUEUE", "GET", NAME, NAME)) >= 0;
@@ -84,12 +97,66 @@ void outage_during_attempt(void)
             cut(i, k);
     world_run(world.now_us + OUTAGE_US, hooks);
     net_heal();
-    if (!await(has_new_leader))
+    if (!follow_new_leader())
         return;
-    scene.leader = nodes_leader();
-    scene.term = replica_term(replica_at(scene.leader));
     world_run(world.now_us + RECONNECT_US, hooks);
     if (old_leader_leads() && job_is("dead"))
         fail("an outage of the cluster has cost a job its attempt");
     expect(job_is_dead_or_deposed, "a silent worker still holds its job");
+}
+
+/* ---- The leader fails while unused queues are reclaimed ---- */
+
+uint64_t __real_job_names_count(struct family *f, enum job_kind kind);
+uint64_t __wrap_job_names_count(struct family *f, enum job_kind kind);
+
+/* The queue "crowd" stands for the 10,000 queues that start the sweep, which would take too long to simulate. */
+uint64_t __wrap_job_names_count(struct family *f, enum job_kind kind)
+{
+    bool is_crowded =
+        profile.scenarios && kind == JOB_KIND_QUEUE && jobs_record(f, kind, bytes_of_text("crowd")) != NULL;
+    return __real_job_names_count(f, kind) + (is_crowded ? QUEUES_MAX_AT_LEVEL_3 : 0);
+}
+
+static bool has_queue(const char *name)
+{
+    return number_before(name, WORDS("QUEUE", "LIST")) >= 0;
+}
+
+static bool has_first_id(void)
+{
+    return number_before("waiting", WORDS("QUEUE", "GET", "unused", "auto-1")) >= 0;
+}
+
+/* The job workloads check the totals of their queues, which a sweep may reset. */
+static bool start_sweep(void)
+{
+    return !profile.jobs && store_level(nodes[scene.leader].cluster.store) >= LEVEL_FOURTH && !has_queue("crowd") &&
+           !has_queue("unused") && commit(WORDS("QUEUE", "PUT", "unused", "x")) && has_first_id() &&
+           commit(WORDS("QUEUE", "CANCEL", "unused", "auto-1")) &&
+           commit(WORDS("QUEUE", "REMOVE", "unused", "auto-1")) && commit(WORDS("QUEUE", "PUT", "crowd", "x")) &&
+           commit(WORDS("QUEUE", "PAUSE", "on-hold"));
+}
+
+static bool is_swept_or_deposed(void)
+{
+    return !old_leader_leads() || !has_queue("unused");
+}
+
+void failover_during_sweep(void)
+{
+    if (!start_sweep())
+        return;
+    for (int i = 0; i < n_nodes; i++)
+        if (i != scene.leader)
+            cut(i, scene.leader);
+    if (!follow_new_leader())
+        return;
+    expect(is_swept_or_deposed, "the new leader has not reclaimed an unused queue");
+    if (!commit(WORDS("QUEUE", "PUT", "unused", "x")))
+        return;
+    if (!has_queue("crowd") || !has_queue("on-hold"))
+        fail("the sweep has deleted a queue that is in use");
+    if (has_first_id())
+        fail("a reclaimed queue has generated the same job ID again");
 }
