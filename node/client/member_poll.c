@@ -79,6 +79,7 @@ struct member_poll *member_poll_start(const struct leader_conn *like)
         return NULL;
     leader_conn_init_like(&p->leader_conn, like);
     p->leader_conn.is_poll = true;
+    p->leader_conn.search_ms = 1; /* A slow first search of the client must not postpone those of the poll. */
     thread_init(&p->thread);
     p->wake_fd = descriptor_open_event();
     if (p->wake_fd >= 0 && thread_start(&p->thread, poll_main, p))

@@ -1,5 +1,5 @@
-/* successor.c - a search delays the caller's request. It queries nobody while every listed address is that of a connected
- * member. Only a client's first search includes disconnected members, because the nodes keep dialing those themselves. */
+/* successor.c - a search queries nobody while every listed address is that of a connected member. A search delays the
+ * caller's request, so after a client's first search, only its background poll queries disconnected members. */
 #include "node/client/successor.h"
 #include "store/base/generation.h"
 #include <stdio.h>
@@ -33,8 +33,9 @@ static bool is_member(const char *info, const struct address *address, bool must
 static bool needs_probe(const struct leader_conn *s, const char *info, int node)
 {
     const struct known_node *known = &s->nodes.all[node];
-    return node != s->at && known->is_configured && !known->is_alias && channel_now_ms() >= known->shun_ms &&
-           !is_member(info, &known->address, s->search_ms == 0);
+    bool is_thorough = s->search_ms == 0 || (s->is_poll && strstr(info, ",linked=0") != NULL);
+    return node != s->at && known->is_configured && (is_thorough || !known->is_alias) &&
+           channel_now_ms() >= known->shun_ms && !is_member(info, &known->address, is_thorough);
 }
 
 int successor_find(struct leader_conn *s, const char *info, int64_t round_trip_ms, int64_t deadline_ms,
@@ -57,6 +58,6 @@ int successor_find(struct leader_conn *s, const char *info, int64_t round_trip_m
             found = node;
         }
     }
-    s->search_ms = began_ms + SEARCH_EVERY_MS + SEARCH_TIME_SHARE * (channel_now_ms() - began_ms);
+    s->search_ms = began_ms + SEARCH_EVERY_MS + (s->is_poll ? 0 : SEARCH_TIME_SHARE * (channel_now_ms() - began_ms));
     return found;
 }
