@@ -192,7 +192,7 @@ void client_group_reload(struct client_group *g)
 bool client_group_reload_login(struct client_group *g, struct client_login *login)
 {
     lock();
-    reload(g, true);
+    reload(g, client_login_equal(login, &g->config.login));
     bool has_changed = !client_login_equal(login, &g->config.login);
     *login = g->config.login;
     unlock();

@@ -24,8 +24,8 @@ void client_group_configure(struct client_group *g, struct leader_conn *s);
 void client_group_update(struct client_group *g, struct leader_conn *s);
 /* After a failure: reads the nodes and TLS paths of the profile again. */
 void client_group_reload(struct client_group *g);
-/* After a node has rejected `login`: reads it again. True if it has changed. A login that works is never replaced,
- * because a half-written password looks valid. */
+/* After a node has rejected `login`: replaces it by the group's, which is read again only if it is the rejected one.
+ * A login that works is thus never replaced by a half-written password. True if `login` has changed. */
 bool client_group_reload_login(struct client_group *g, struct client_login *login);
 
 void client_group_set_members(struct client_group *g, const char *cluster, const struct addresses *members);

@@ -14,7 +14,8 @@
 #define CHECK_AT_LEADER_MS 10000
 #define SHUN_MS 1000
 #define SHARE_MS_MAX 1000
-#define SKIP_FACTOR 4 /* An unreachable learned node is skipped for this multiple of the time that it has cost. */
+#define OTHER_LOGINS 2 /* That of the group, and that in the files. */
+#define SKIP_FACTOR 4  /* An unreachable learned node is skipped for this multiple of the time that it has cost. */
 
 /* Each node gets its part of the time left and one part is kept for the request itself. */
 static int64_t share_of(const struct leader_conn *s, int64_t deadline_ms)
@@ -151,7 +152,7 @@ static int dial(struct leader_conn *s, int node, int64_t deadline_ms, struct cha
     return rc;
 }
 
-/* After a denial: reads the files again. True if they now have another login, or turn TLS on. */
+/* After a denial: true if there is now another login, or the files turn TLS on. */
 static bool has_new_credentials(struct leader_conn *s)
 {
     bool was_plain = s->certs.ca[0] == '\0', has_new_login = client_group_reload_login(s->group, &s->login);
@@ -172,7 +173,9 @@ bool leader_conn_renew_login(struct leader_conn *s)
 int leader_conn_dial(struct leader_conn *s, int node, int64_t deadline_ms, struct channel *ret)
 {
     int rc = dial(s, node, deadline_ms, ret);
-    return rc == CLIENT_EDENIED && has_new_credentials(s) ? dial(s, node, deadline_ms, ret) : rc;
+    for (int i = 0; i < OTHER_LOGINS && rc == CLIENT_EDENIED && has_new_credentials(s); i++)
+        rc = dial(s, node, deadline_ms, ret);
+    return rc;
 }
 
 /* ---- Following the leader ---- */
@@ -217,11 +220,17 @@ static bool begins_with(const char *text, const char *prefix)
     return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
+/* Either text may lack the cluster identity, or be empty. */
+static bool may_be_same(const char *a, const char *b)
+{
+    return begins_with(a, b) || begins_with(b, a);
+}
+
 static bool may_be_of_our_cluster(const struct leader_conn *s, const struct resp_value *reply)
 {
     char cluster[LEADER_CONN_CLUSTER_MAX];
     cluster_from_info(reply, cluster);
-    return begins_with(s->cluster, cluster) || begins_with(cluster, s->cluster);
+    return may_be_same(s->cluster, cluster);
 }
 
 void leader_conn_ask_cluster(struct leader_conn *s, int node, int64_t deadline_ms, char ret[LEADER_CONN_CLUSTER_MAX])
@@ -259,18 +268,32 @@ static int reject_node(struct leader_conn *s, int node, const char *why)
     return CLIENT_EUNAVAILABLE;
 }
 
-/* The current node reports another cluster than the one used so far. Returns a node that shows that the former cluster
- * may still exist, or -1 if it has been replaced. */
-static int find_former_cluster(struct leader_conn *s, const char *cluster, int64_t deadline_ms)
+/* Returns a node other than the current one that reports this cluster, or -1. */
+static int find_cluster(struct leader_conn *s, const char *cluster, int64_t deadline_ms)
 {
-    if (s->cluster_at != s->at && !reports_cluster(s, s->cluster_at, cluster, deadline_ms))
-        return s->cluster_at;
     for (int node = 0; node < s->nodes.n; node++) {
         int64_t now_ms = channel_now_ms(), until_ms = now_ms + (deadline_ms - now_ms) / (s->nodes.n - node);
-        if (node != s->at && node != s->cluster_at && node_list_is_usable(&s->nodes, node) &&
-            reports_cluster(s, node, s->cluster, until_ms))
+        if (node != s->at && node_list_is_usable(&s->nodes, node) && reports_cluster(s, node, cluster, until_ms))
             return node;
     }
+    return -1;
+}
+
+static bool conflicts_with(const struct leader_conn *s, const char *cluster)
+{
+    return !may_be_same(s->reported, cluster) && !successor_supersedes(s->reported, cluster);
+}
+
+/* If the current node reports another cluster than the one used so far, returns a node that shows that the former
+ * cluster may still exist. Otherwise returns -1. A new connection goes by the cluster of its group. */
+static int find_former_cluster(struct leader_conn *s, int64_t deadline_ms)
+{
+    if (conflicts_with(s, s->cluster)) {
+        bool is_replaced = s->cluster_at == s->at || reports_cluster(s, s->cluster_at, s->reported, deadline_ms);
+        return is_replaced ? find_cluster(s, s->cluster, deadline_ms) : s->cluster_at;
+    }
+    if (begins_with(s->members_cluster, s->cluster) && conflicts_with(s, s->members_cluster))
+        return find_cluster(s, s->members_cluster, deadline_ms);
     return -1;
 }
 
@@ -281,10 +304,7 @@ static int check_cluster(struct leader_conn *s, const struct resp_value *reply, 
     if (is_superseded(s))
         return reject_node(
             s, s->at, "a recovery has superseded this node's cluster; if the recovery was undone, restart this client");
-    if (s->reported[0] == '\0' || (s->cluster[0] != '\0' && may_be_of_our_cluster(s, reply)))
-        return 0;
-    bool is_accepted = s->cluster[0] == '\0' || successor_supersedes(s->reported, s->cluster);
-    int former = is_accepted ? -1 : find_former_cluster(s, s->reported, deadline_ms);
+    int former = find_former_cluster(s, deadline_ms);
     if (former >= 0) {
         snprintf(s->message, sizeof s->message, "%.225s and %.225s belong to different clusters; correct the node list",
                  s->nodes.all[s->at].address.name, s->nodes.all[former].address.name);
@@ -293,6 +313,8 @@ static int check_cluster(struct leader_conn *s, const struct resp_value *reply, 
         s->cluster_at = former;
         return CLIENT_EUNAVAILABLE;
     }
+    if (s->reported[0] == '\0' || (s->cluster[0] != '\0' && may_be_same(s->cluster, s->reported)))
+        return 0;
     s->n_replacements += s->cluster[0] != '\0';
     fields_copy(reply->bytes, "cluster_id", s->cluster, sizeof s->cluster);
     s->cluster_at = s->at;
@@ -305,8 +327,7 @@ static int check_learned(struct leader_conn *s, int node, const struct resp_valu
     char cluster[LEADER_CONN_CLUSTER_MAX];
     cluster_from_info(reply, cluster);
     if (s->nodes.all[node].is_configured || successor_supersedes(cluster, s->cluster) ||
-        (cluster[0] != '\0' && may_be_of_our_cluster(s, reply) &&
-         (begins_with(cluster, s->members_cluster) || begins_with(s->members_cluster, cluster))))
+        (cluster[0] != '\0' && may_be_same(cluster, s->cluster) && may_be_same(cluster, s->members_cluster)))
         return 0;
     return reject_node(s, node, "the server at this advertised address is not a member of the cluster");
 }

@@ -12,6 +12,7 @@ import cli
 import lua_programs as lua
 from certs import Authority, TlsCluster
 from cluster import HOLDFAST, Cluster, Node, die_with_parent, expect, free_ports, wait_for
+from faults.network import SplitCluster
 from members import insist, lead, wait_voters
 from releases import release_prefix
 
@@ -30,6 +31,10 @@ class Client:
     def gives(self, expression: str, value: str) -> None:
         print(expression, file=self.process.stdin, flush=True)
         lua.expect_line(self.process, value)
+
+    def evaluate(self, expression: str) -> str:
+        print(expression, file=self.process.stdin, flush=True)
+        return self.process.stdout.readline().strip()
 
     def reads(self) -> None:
         self.gives("state.exists('missing')", "false")
@@ -164,6 +169,53 @@ def test_another_cluster_at_a_learned_address_is_not_used() -> None:
         with other:
             client.is_cut_off()
             client.is_cut_off("state.connect({ timeout = 1 }).exists('missing')")
+        lua.finish(client.process)
+
+
+def test_a_new_connection_stays_with_the_cluster_of_its_client() -> None:
+    with Cluster() as c:
+        lead(c, c.nodes[1])
+        client = Client(c)
+        c.nodes[1].call("QUEUE", "PUT", "q", "own")
+        c.nodes[0].kill()
+        other = Cluster(1)
+        other.nodes[0].port = c.nodes[0].port
+        with other:
+            cli.holdfast(other, "queue", "put", "q", "foreign")
+            client.gives("state.queue('q').take().payload", "own")
+        lua.finish(client.process)
+
+
+def test_a_running_client_finds_a_recovery_that_the_old_nodes_cannot_reach() -> None:
+    with SplitCluster() as c:
+        lead(c, c.nodes[0])
+        client, node = Client(c), c.nodes[2]
+        c.cut(node)
+        wait_for(lambda: b"linked=0" in c.nodes[0].call("MEMBER", "DISCOVER"), 20, "the link to fail")
+        node.kill()
+        shutil.move(node.dir, node.dir + ".old")
+        cli.holdfast(c, "recover", "apply", node.dir + ".old", "--into", node.dir,
+                     "--members", "3=" + node.peer_address())
+        node.start(members=None)
+        wait_for(lambda: node.call("SET", "recovered", 1), 20, "the recovered node")
+        wait_for(lambda: client.evaluate("state.exists('recovered')") == "true", 20, "the client to move")
+        lua.finish(client.process)
+
+
+def test_a_stale_connection_does_not_spread_a_half_written_password() -> None:
+    with Cluster(1) as c:
+        node, password = c.nodes[0], Path(c.dir, "password")
+        password.write_text("old", "ascii")
+        node.call("ACL", "SETUSER", "worker", "on", ">old", "~*", "+@all")
+        client = Client(c, HOLDFAST_USER="worker", HOLDFAST_PASSWORD_FILE=str(password))
+        client.gives("(function() second = state.connect({}) return second.exists('missing') end)()", "false")
+        password.write_text("new secret", "ascii")
+        node.call("ACL", "SETUSER", "worker", "<old", ">new secret")
+        node.call("CLIENT", "KILL", "USER", "worker")
+        client.reads()
+        password.write_text("new", "ascii")
+        client.gives("second.exists('missing')", "false")
+        client.gives("state.queue('q').put(1) and state.queue('q').take() ~= nil", "true")
         lua.finish(client.process)
 
 
