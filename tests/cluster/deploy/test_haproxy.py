@@ -9,6 +9,7 @@ from pathlib import Path
 
 from cli import holdfast
 from cluster import IMPATIENT, TOP, Cluster, Unavailable, die_with_parent, expect, wait_for
+from faults.name_server import NameServer, with_name_server
 from faults.network import SplitCluster
 from wire import Wire
 
@@ -18,16 +19,18 @@ SETTINGS = dict(IMPATIENT, metrics_listen="0.0.0.0:7601", isolation_timeout_s=0)
 
 
 @contextlib.contextmanager
-def haproxy(c: Cluster, ca: str = "") -> Iterator[Path]:
+def haproxy(c: Cluster, ca: str = "", uses_dns: bool = False) -> Iterator[Path]:
     """Yields its log."""
     program = shutil.which("haproxy", path=os.environ["PATH"] + ":/usr/sbin")
     if program is None:
         raise Unavailable("haproxy is not installed")
-    text = Path(TOP, "deploy", "haproxy.cfg").read_text()
+    text = Path(TOP, "deploy", "haproxy.cfg").read_text().split("    server n%d" % (len(c.nodes) + 1))[0]
     for node in c.nodes:
-        text = text.replace(node.name + ":7401", node.address())
+        text = text.replace(node.name + ":7401", f"{node.name}.test:{node.port}" if uses_dns else node.address())
+    if uses_dns:
+        text = text.replace("#dns ", "")
     if ca:
-        text = text.replace("#default-server", "default-server").replace("/etc/holdfast/ca.crt", ca)
+        text = text.replace("#default-server check", "default-server check").replace("/etc/holdfast/ca.crt", ca)
     config, log = Path(c.dir, "haproxy.cfg"), Path(c.dir, "haproxy.log")
     config.write_text(text + "    option log-health-checks\n")
     with log.open("wb") as output, subprocess.Popen([program, "-db", "-dW", "-f", config], stdout=output, stderr=output,
@@ -81,3 +84,20 @@ def test_checks_work_over_https() -> None:
         c.wait_ready()
         with haproxy(c, c.dir + "/certs/ca.crt"), Wire(PORT) as w:
             expect(w.call("SET", "k", "v") == "OK", "a client is served")
+
+
+@with_name_server
+def test_a_node_moves_to_another_address(dns: NameServer) -> None:
+    def reads() -> bool:
+        with Wire(PORT) as w:
+            return w.call("GET", "k") == b"v"
+
+    dns.records = {"n1.test": ["127.0.0.1"]}
+    with Cluster(1, **SETTINGS) as c, haproxy(c, uses_dns=True):
+        node = c.nodes[0]
+        node.call("SET", "k", "v")
+        node.kill()
+        node.host = "127.0.0.2"
+        node.start()
+        dns.records = {"n1.test": [node.host]}
+        wait_for(reads, 20, "HAProxy to use the new address")
