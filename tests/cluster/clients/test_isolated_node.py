@@ -9,7 +9,7 @@ from pathlib import Path
 
 import lua_programs
 from cluster import CLIENTS, HOLDFAST, IMPATIENT, Cluster, Node, die_with_parent, expect, wait_for
-from faults.network import PEER_PORT, SplitCluster, play_with_packets
+from faults.network import PEER_PORT, SplitCluster, play_with_packets, run
 from faults.switch import SwitchedCluster
 from npm_packages import NODE_MODULES, need_npm_package
 from wire import Wire
@@ -25,44 +25,47 @@ PROGRAMS = {
 WATCHERS = {"Lua": ["lua5.4", "-e", LUA_WATCH], "CLI": [HOLDFAST, "watch", "phase:"]}
 
 
-def start_programs(stack: contextlib.ExitStack, c: Cluster, nodes: list[Node]) -> None:
+def start_programs(stack: contextlib.ExitStack, c: Cluster, nodes: list[Node], names: list[str]) -> None:
     addresses = [n.address() for n in nodes]
     env = dict(lua_programs.environment(c), HOLDFAST_NODES=",".join(addresses), NODE_PATH=NODE_MODULES)
-    for name, line in ({name: line + addresses for name, line in PROGRAMS.items()} | WATCHERS).items():
+    for name in names:
+        line = WATCHERS.get(name) or PROGRAMS[name] + addresses
         with open(os.path.join(c.dir, name), "wb") as output:
             process = stack.enter_context(subprocess.Popen(line, env=env, stdout=output, preexec_fn=die_with_parent))
         stack.callback(process.kill)
 
 
-def wait_served(c: Cluster, writer: Node, phase: str) -> str:
+def wait_served(c: Cluster, writer: Node, phase: str, names: list[str]) -> str:
     """Waits until every program has seen the phase, and describes how long each took."""
     began = time.monotonic()
     seconds: dict[str, float] = {}
 
     def has_seen(name: str) -> bool:
         writer.call("MSET", "phase", phase, "phase:" + phase, "x")
-        for each in PROGRAMS | WATCHERS:
+        for each in names:
             if phase in Path(c.dir, each).read_text():
                 seconds.setdefault(each, time.monotonic() - began)
         return name in seconds
 
-    for name in PROGRAMS | WATCHERS:
+    for name in names:
         wait_for(lambda: has_seen(name), 10, "%s is served %s the fault" % (name, phase))
     return ", ".join("%s %.1f s" % item for item in seconds.items())
 
 
-def check_libraries(c: Cluster, cut: Callable[[Node], object], as_follower: bool) -> str:
+def check_libraries(c: Cluster, cut: Callable[[Node], object], as_follower: bool,
+                    names: list[str] | None = None) -> str:
+    names = names or [*PROGRAMS, *WATCHERS]
     need_npm_package("ioredis")
     victim, others = c.wait_leader(), c.followers()
     victim.call("SET", "phase", "before")
     with contextlib.ExitStack() as stack:
-        start_programs(stack, c, [victim, *others])
-        wait_served(c, victim, "before")
+        start_programs(stack, c, [victim, *others], names)
+        wait_served(c, victim, "before", names)
         if as_follower:
             subprocess.run([HOLDFAST, "leader", "transfer", "--nodes", c.addresses()], check=True, capture_output=True)
             c.wait_leader(not_node=victim)
         cut(victim)
-        return wait_served(c, others[0], "after")
+        return wait_served(c, others[0], "after", names)
 
 
 def test_libraries_leave_an_isolated_leader() -> str:
@@ -82,6 +85,15 @@ def test_libraries_leave_a_follower_that_receives_no_large_packets() -> str:
 
     with SplitCluster(cluster_facade="yes", **IMPATIENT) as c:
         return check_libraries(c, cut, True)
+
+
+def test_sentinel_clients_leave_a_machine_that_has_gone_silent() -> str:
+    def cut(node: Node) -> None:
+        c.cut(node)
+        run("ip", "link", "set", "c%d" % node.id, "nomaster")
+
+    with SplitCluster(**IMPATIENT) as c:
+        return check_libraries(c, cut, False, [name for name in PROGRAMS if "Sentinel" in name])
 
 
 def connect(node: Node, *commands: str) -> Wire:
@@ -121,6 +133,9 @@ def test_only_clients_that_need_the_cluster_are_disconnected() -> None:
             with node.wire() as late:
                 replies = late.pipeline([command.split()] * 20)
                 expect(all(r.code == "CLUSTERDOWN" for r in replies) and late.at_eof(30), "%s: %s", command, replies)
+        for first, command in (("READONLY", "SET k x"), ("PING", "ACL SETUSER u")):
+            with connect(node, first) as writer:
+                expect(writer.pipeline([command.split()])[0].code == "CLUSTERDOWN" and writer.at_eof(30), command)
         expect(reader.call("GET", "k") == b"v", "a READONLY reader is served")
         for w in staying:
             w.call("PING")

@@ -13,7 +13,8 @@ function connect() {
     name: "mymaster",
     socketTimeout: 3000,
     commandTimeout: 3000,
-    sentinelCommandTimeout: 3000,
+    connectTimeout: 1000,
+    sentinelCommandTimeout: 1000,
     autoResendUnfulfilledCommands: false,
   });
   return client.on("error", () => {});
@@ -27,6 +28,7 @@ async function main() {
     last = phase;
   });
   await subscriber.subscribe(mode);
+  if (mode === "sentinel") setInterval(() => subscriber.ping().catch(() => {}), 1000);
   for (;;) {
     await client.get("phase").then((phase) => client.publish(mode, phase)).catch(() => {});
     await sleep(50);

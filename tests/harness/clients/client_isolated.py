@@ -1,6 +1,7 @@
 """client_isolated.py MODE ADDRESS... - the counterpart of client_isolated.js for redis-py."""
 import contextlib
 import logging
+import socket
 import sys
 import threading
 import time
@@ -25,7 +26,11 @@ def main(mode: str, *addresses: str) -> None:
     no_retries = Retry(NoBackoff(), 0)
     sentinel = Sentinel(nodes, sentinel_kwargs={"socket_timeout": 3, "retry": no_retries})
     client = sentinel.master_for("mymaster", socket_timeout=3, retry=no_retries, decode_responses=True)
-    subscriber = client.pubsub(ignore_subscribe_messages=True)
+    # The subscriber has its own pool, so that the publisher's errors do not close its connection.
+    keepalive = {socket.TCP_KEEPIDLE: 1, socket.TCP_KEEPINTVL: 1, socket.TCP_KEEPCNT: 2}
+    listener = sentinel.master_for("mymaster", socket_timeout=3, retry=no_retries, decode_responses=True,
+                                   socket_keepalive=True, socket_keepalive_options=keepalive)
+    subscriber = listener.pubsub(ignore_subscribe_messages=True)
     subscriber.subscribe("python-" + mode)
     if mode == "cluster":
         client = RedisCluster(startup_nodes=[ClusterNode(*node) for node in nodes], socket_timeout=3)
