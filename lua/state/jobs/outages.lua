@@ -38,7 +38,7 @@ end
 ---@field command_code holdfast.Code? why the latest call of `execute` has failed
 
 --- Is the cluster to blame for a failed attempt? It is if a request of the attempt was not served, or if a command has
---- failed while the cluster rejects writes.
+--- failed or timed out while the cluster rejects writes.
 ---@param conn table
 ---@param evidence holdfast.Evidence
 ---@param kind "QUEUE"|"WORKFLOW"
@@ -47,7 +47,7 @@ end
 ---@return boolean
 function outages.excuse(conn, evidence, kind, name, attempt_id)
   local was_unserved = conn.n_unserved ~= evidence.n_unserved or evidence.command_code == "lost"
-  if not was_unserved and evidence.command_code ~= "failed" then
+  if not was_unserved and evidence.command_code ~= "failed" and evidence.command_code ~= "timeout" then
     return false
   end
   return outages.rejects_writes(conn, kind, name) or was_unserved and may_excuse_unconfirmed(conn, name .. " " .. attempt_id)

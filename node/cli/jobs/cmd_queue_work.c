@@ -204,6 +204,12 @@ static enum ctl_exit release_after_outage(struct worker *w, const struct taken_j
     return release(w, job);
 }
 
+static enum ctl_exit fail_unless_outage(struct worker *w, const struct taken_job *job, const struct execution *e,
+                                        const char *how)
+{
+    return job->may_repeat && rejects_writes(w) ? release_after_outage(w, job) : fail(w, job, e, how);
+}
+
 /* The session survives an outage of the cluster, and the release then succeeds. If only this worker was cut off, the
  * session expires, and the attempt counts. */
 static enum ctl_exit report_unrenewed(struct worker *w, const struct taken_job *job, const struct supervisor *s)
@@ -231,7 +237,7 @@ static enum ctl_exit report(struct worker *w, const struct taken_job *job, const
     if (s->cause == STOP_EXPIRING)
         return report_unrenewed(w, job, s);
     if (s->cause == STOP_TIMEOUT)
-        return fail(w, job, e, "the command was stopped because of the job's timeout");
+        return fail_unless_outage(w, job, e, "the command was stopped because of the job's timeout");
     if (s->cause == STOP_REVOKED) {
         tell(job, "the command was stopped because the job was canceled or lost");
         return CTL_OK;
@@ -242,7 +248,7 @@ static enum ctl_exit report(struct worker *w, const struct taken_job *job, const
     }
     if (e->status == 0)
         return complete(w, job, &e->output);
-    return job->may_repeat && rejects_writes(w) ? release_after_outage(w, job) : fail(w, job, e, NULL);
+    return fail_unless_outage(w, job, e, NULL);
 }
 
 /* ---- The loop ---- */

@@ -7,7 +7,7 @@ from typing import Any
 
 import cli
 import lua_programs as lua
-from cluster import IMPATIENT, PATIENCE, Cluster, expect, wait_for
+from cluster import HOLDFAST, IMPATIENT, PATIENCE, Cluster, expect, wait_for
 
 FULL = 1 << 50  # As disk_reserve_bytes.
 TTL_S = 2 * PATIENCE
@@ -93,6 +93,26 @@ def test_a_full_disk_costs_no_attempt() -> None:
         for worker in workers:
             lua.finish(worker)
         expect(node.call("GET", "effects") == b"1", "the effects did not commit once")
+
+
+def test_a_command_that_times_out_in_an_outage_keeps_its_attempt() -> None:
+    with Cluster(1, data_quota_bytes="1g") as c:
+        node = c.nodes[0]
+        script = "redis-cli -e -p %d SET k 1 >/dev/null 2>&1 || sleep 600" % node.port
+        for queue in ("shell", "lua"):
+            put(c, queue, "TIMEOUT", int(TTL_S * 1000))
+        node.call("CONFIG", "SET", "data_quota_bytes", 1)
+        wait_for(lambda: node.info()["data_bytes"] != "0", 10, "the data to be measured")
+        handler = "local r, e = job.execute({ 'sh', '-c', '%s' }) print('ended') assert(r, e)" % script
+        worker = lua.start(c, WORKER % (60, "lua", handler), HOLDFAST_PROGRAM=HOLDFAST)
+        with shell_worker(c, script) as shell:
+            shell.stderr.readline()
+            lua.expect_line(worker, "ended")
+            let_time_pass(c, TTL_S)
+            node.call("CONFIG", "SET", "data_quota_bytes", 0)
+            for queue in ("shell", "lua"):
+                expect_job(c, queue)
+        lua.finish(worker)
 
 
 def test_steps_survive_the_quota() -> None:
