@@ -67,6 +67,8 @@ void log_destroy(struct log *l);
 int log_explain(int rc, char error[256], const char *what);
 /* Fills l->found, after l->meta. Errors, with a message: LOG_EIO; LOG_ECORRUPT if "meta" is an older copy. */
 int log_read_watermark(struct log *l, char error[256]);
+/* Has the disk lost a watermark that was durable? False without peers, because nothing could be repaired then. */
+bool log_lacks_watermark(const struct log *l);
 /* How far the segments must reach, according to "meta" and the watermark. */
 struct log_position log_expected_end(const struct log *l);
 /* Empties the log in memory, and returns a recovery that fills it. */

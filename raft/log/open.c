@@ -55,6 +55,13 @@ int log_read_watermark(struct log *l, char error[256])
     return 0;
 }
 
+/* A power failure can tear only the slot that was being written. */
+bool log_lacks_watermark(const struct log *l)
+{
+    return l->options.has_peers && l->meta.state.has_watermark && l->found.end.segment == 0 &&
+           l->found.first_segment == 0;
+}
+
 struct log_position log_expected_end(const struct log *l)
 {
     struct log_position in_meta = {l->meta.state.segment, l->meta.state.synced};
@@ -189,6 +196,14 @@ static int open_files(struct log *l, const struct recovery_names *names, char er
     return create_first(l, error);
 }
 
+static int check_and_open_files(struct log *l, const struct recovery_names *names, char error[256])
+{
+    if (!log_lacks_watermark(l))
+        return open_files(l, names, error);
+    snprintf(error, 256, "the file " WATERMARK_NAME " is missing or corrupt, so the newest entries may be lost too");
+    return LOG_ECORRUPT;
+}
+
 static int repair_and_open_files(struct log *l, struct recovery_names *names, char error[256])
 {
     int rc = log_repair(l, names, error);
@@ -259,7 +274,7 @@ static int open_all(struct log *l, char error[256])
     rc = open_meta(l, &names, error);
     if (rc == 0)
         rc = log_read_watermark(l, error);
-    if (rc == 0 && (rc = open_files(l, &names, error)) == LOG_ECORRUPT)
+    if (rc == 0 && (rc = check_and_open_files(l, &names, error)) == LOG_ECORRUPT)
         rc = repair_and_open_files(l, &names, error);
     if (rc == 0)
         rc = count_start(l, error);

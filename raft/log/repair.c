@@ -66,7 +66,7 @@ static int find_intact_part(struct repair *p)
         return rc;
     bool continues_state = l->segments.n > 0 && log_first(l) <= l->options.applied.index + 1;
     p->to = continues_state ? p->from + v.first + l->segments.n : p->from;
-    p->has_end = continues_state && rc == 0 && p->to == p->names->n_logs;
+    p->has_end = continues_state && rc == 0 && p->to == p->names->n_logs && !log_lacks_watermark(l);
     p->intact_end = v.end;
     return 0;
 }

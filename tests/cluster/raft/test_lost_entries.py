@@ -49,6 +49,11 @@ def delete_all(node: Node) -> None:
         path.unlink()
 
 
+def truncate_with_watermark(node: Node) -> None:
+    truncate(node)
+    Path(node.dir, "watermark").write_bytes(b"")
+
+
 def damage(node: Node, how: Callable[[Node], None]) -> None:
     """Also removes the state, which might have the lost entries, depending on when it was last flushed."""
     how(node)
@@ -67,7 +72,7 @@ def wait_repaired(c: Cluster, keys: int = WRITES) -> None:
 
 
 def test_damaged_node_elects_no_stale_leader() -> None:
-    for how in (truncate, zero, flip, delete, delete_all):
+    for how in (truncate, zero, flip, delete, delete_all, truncate_with_watermark):
         with Cluster(segment_bytes="64k") as c:
             leader, (damaged, stale) = c.wait_leader(), c.followers()
             stale.kill()
@@ -78,7 +83,8 @@ def test_damaged_node_elects_no_stale_leader() -> None:
             stale.start(log_level="debug")
             wait_for(lambda n=stale: c.leader() or n.log_text().count("campaigning") >= 3, 20, "three elections")
             expect(c.leader() is None, "%s: a leader without the acknowledged writes", how.__name__)
-            stale.kill()
+            if how is not truncate_with_watermark:  # Without a watermark, the damaged node cannot vote at all.
+                stale.kill()
             leader.start()
             wait_repaired(c)
 

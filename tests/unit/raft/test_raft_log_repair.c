@@ -197,6 +197,14 @@ static void loss_without_a_watermark_covers_the_whole_term(void **state)
     assert_int_equal(log_lost(f->log).term, TERM);
 }
 
+/* The end of the log may be gone with it, and nothing else would show that. */
+static void a_lost_watermark_counts_as_a_loss(void **state)
+{
+    struct fixture *f = *state;
+    fakedisk_remove(f->disk, WATERMARK_NAME);
+    expect_open(f, LAST, LOG_INDEX_UNKNOWN);
+}
+
 static void polling_makes_the_watermark_durable(void **state)
 {
     struct fixture *f = *state;
@@ -273,6 +281,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(lost_first_segment_is_no_compaction, setup, teardown),
         cmocka_unit_test_setup_teardown(records_after_a_stale_watermark_count, setup, teardown),
         cmocka_unit_test_setup_teardown(loss_without_a_watermark_covers_the_whole_term, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_lost_watermark_counts_as_a_loss, setup, teardown),
         cmocka_unit_test_setup_teardown(polling_makes_the_watermark_durable, setup, teardown),
         cmocka_unit_test_setup_teardown(repair_survives_a_power_failure_at_every_call, setup, teardown),
         cmocka_unit_test_setup_teardown(node_without_peers_changes_nothing, setup, teardown),
