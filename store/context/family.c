@@ -47,7 +47,7 @@ bool family_reject_incomplete(struct family *f, size_t at)
     if (too_large || too_costly)
         f->out->len = at;
     if (too_large)
-        family_refuse_past(f, REFUSAL_REPLY_TOO_LARGE, FAMILY_REPLY_BYTES_MAX);
+        family_refuse_past(f, REFUSAL_REPLY_TOO_LARGE, footprint_reply_max(f));
     else if (too_costly)
         family_refuse(f, REFUSAL_WORK_LIMIT);
     return too_large || too_costly;
@@ -55,7 +55,7 @@ bool family_reject_incomplete(struct family *f, size_t at)
 
 size_t family_begin_bounded(struct family *f)
 {
-    f->out->bound = f->out->len + FAMILY_REPLY_BYTES_MAX;
+    f->out->bound = f->out->len + footprint_reply_max(f);
     return f->out->len;
 }
 

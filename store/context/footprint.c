@@ -46,6 +46,14 @@ size_t footprint_result_max(const struct family *f)
     return half != 0 && half < FAMILY_REPLY_BYTES_MAX ? half : FAMILY_REPLY_BYTES_MAX;
 }
 
+size_t footprint_reply_max(const struct family *f)
+{
+    size_t least = VALUES_MIN * f->value_bytes_max;
+    if (footprint_fits(f, FAMILY_REPLY_BYTES_MAX) || least >= FAMILY_REPLY_BYTES_MAX)
+        return FAMILY_REPLY_BYTES_MAX;
+    return footprint_fits(f, least) ? f->footprint_max - rows_footprint(f->rows) : least;
+}
+
 bool footprint_is_tight(const struct family *f)
 {
     return f->footprint_max != 0 && used_bytes(f) > f->footprint_max / TIGHT_PART;

@@ -2,8 +2,9 @@
  *
  * A changed row stays in memory until it is merged, and a short command can change any number of rows. Such an entry
  * would exhaust the memory of every node, and again at every replay. The footprint of a command is the size of the rows
- * that it has changed (rows_footprint()), plus the messages that it has published. The footprint and the undo log must
- * each stay within the limit. Neither depends on the cache, so all nodes stop at the same point.
+ * that it has changed (rows_footprint()), plus the messages that it has published and the replies that a transaction
+ * has collected. The footprint and the undo log must each stay within the limit. Neither depends on the cache, so all
+ * nodes stop at the same point.
  *
  * The limit follows the memory of the smallest member. The leader writes it into the header of each batch.
  *
@@ -15,6 +16,8 @@
 void footprint_begin(struct family *f, size_t command_len);
 /* Would so many more bytes stay within the limit? */
 bool footprint_fits(const struct family *f, size_t bytes);
+/* The limit on one reply: at most what the command has left, but enough for a value of the maximum size. */
+size_t footprint_reply_max(const struct family *f);
 /* footprint_fits() that replies with the error if they would not. */
 bool footprint_admit(struct family *f, size_t bytes);
 /* The bound of an intermediate result. In the log, two such results must fit within the limit. */

@@ -75,8 +75,10 @@ static void exec_bound(struct family *f, size_t start, size_t at)
 {
     char detail[NUMBER_INT_BYTES_MAX];
     work_add(&f->work, (f->out->len - at) / WORK_BYTES_A_UNIT);
-    if (f->out->failed || f->out->len - start <= EXEC_OUTCOME_BYTES_MAX)
+    if (f->out->failed || f->out->len - start <= EXEC_OUTCOME_BYTES_MAX) {
+        rows_footprint_add(f->rows, f->out->len - at);
         return;
+    }
     f->out->len = at;
     outcome_refusal(f->out, REFUSAL_ANSWER_TOO_LARGE, detail,
                     number_write_int(detail, (int64_t)EXEC_OUTCOME_BYTES_MAX));

@@ -214,16 +214,16 @@ static uint64_t scan(struct family *f, const struct command *c, struct outcome_b
 
 static void hash_op_scan(struct family *f, const struct command *c)
 {
-    struct outcome_buf found = {.bound = FAMILY_REPLY_BYTES_MAX};
+    struct outcome_buf found = {.bound = footprint_reply_max(f)};
     char cursor[NUMBER_INT_BYTES_MAX];
     uint32_t n = 0;
     uint64_t next = scan(f, c, &found, &n);
     outcome_array(f->out, 2);
     outcome_bulk(f->out, cursor, number_write_int(cursor, (int64_t)next));
     outcome_array(f->out, n);
-    outcome_append(f->out, found.base, found.len);
     f->out->failed = f->out->failed || found.failed;
     f->out->full = f->out->full || found.full;
+    outcome_append(f->out, found.base, found.len);
     outcome_buf_release(&found);
 }
 
@@ -345,7 +345,7 @@ static void encode_drawn(struct family *f, const struct command *c, struct drawn
 /* As random_any(), but in one walk: drawing each of many fields separately takes ten times as long. */
 static void random_many(struct family *f, const struct command *c, uint64_t n, uint64_t count, struct chance *chance)
 {
-    struct outcome_buf *out = f->out, fields = {.bound = FAMILY_REPLY_BYTES_MAX};
+    struct outcome_buf *out = f->out, fields = {.bound = footprint_reply_max(f)};
     struct drawn *draws = family_step(f, count * WORK_ROW_WALKED) ? family_scratch(f, count * sizeof *draws) : NULL;
     if (draws == NULL)
         return;

@@ -269,7 +269,7 @@ static void keys_scan(struct family *f, const struct command *c)
         f, (uint64_t)c->nums[0]); /* Clients may send any 64 bits; past the last hash there is nothing. */
     uint64_t count = c->nums[1] > 0 ? (uint64_t)c->nums[1] : 1;
     struct keys_scan s = {.f = f, .glob = c->args[0], .kind = c->nums[2], .live_left = count, .last_hash = from};
-    s.keys.bound = FAMILY_REPLY_BYTES_MAX;
+    s.keys.bound = footprint_reply_max(f);
     s.rows_left = count > UINT64_MAX / KEYS_SCAN_DUE_FACTOR ? UINT64_MAX : count * KEYS_SCAN_DUE_FACTOR;
     if (from <= KEYS_HASH_MAX)
         rows_walk_in(f->rows, f->keys, from, keys_scan_each, &s);
