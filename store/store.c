@@ -585,10 +585,23 @@ int store_configure(struct store *s, uint64_t index, uint64_t term, const uint8_
     return 0;
 }
 
+/* A read changes nothing, so the node can go on if there was no memory for the reply that begins at `at`. */
+static void refuse_for_memory(struct outcome_buf *out, size_t at)
+{
+    static const char text[] =
+        "OVERLOADED this node has no memory for the reply; read less at a time, or try again later";
+    uint8_t *shrunk = realloc(out->base, at + 1);
+    if (shrunk == NULL)
+        return;
+    *out = (struct outcome_buf){.base = shrunk, .len = at, .cap = at + 1};
+    outcome_refusal(out, REFUSAL_SCRIPT, text, sizeof text - 1); /* Every version replies with this text as it is. */
+}
+
 static int answer_read(struct store *s, const uint8_t *command, size_t len, uint64_t now_ms, bool is_admitted,
                        uint64_t work_limit, struct outcome_buf *ret, struct store_read_result *ret_result)
 {
-    size_t used;
+    size_t used, at = ret->len;
+    bool was_intact = !ret->failed;
     if (s->fatal != 0)
         return s->fatal;
     int rc = command_decode(command, len, &s->command, &used);
@@ -601,6 +614,8 @@ static int answer_read(struct store *s, const uint8_t *command, size_t len, uint
         outcome_refusal(ret, REFUSAL_UNKNOWN_COMMAND, NULL, 0);
     else if (is_admitted || users_admit(&f, &s->command))
         family_run(&f, &s->command);
+    if (was_intact && ret->failed)
+        refuse_for_memory(ret, at);
     rc = store_check_run(s, ret);
     if (rc == 0)
         *ret_result = (struct store_read_result){.used = used, .work = f.work.done};
