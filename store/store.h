@@ -19,6 +19,7 @@ struct store_options {
     const char *dir;            /* Existing directory; borrowed for the call. */
     const uint8_t *cluster_id;  /* STORE_CLUSTER_ID_BYTES; written into a new file, compared in an old one. */
     size_t cache_bytes;         /* Row cache bound; dirty rows may exceed it for a while. */
+    size_t due_bytes_max;       /* For the names of keys that expire soon. 0: derived from cache_bytes. */
     size_t backlog_bytes_max;   /* See store_is_backlogged(). 0: no limit. */
     unsigned flush_interval_ms; /* How long changes may stay out of SQLite at most: less when a start would take long to
                                    replay them, and under light load. 0: only when told, without a thread. */

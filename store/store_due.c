@@ -20,6 +20,23 @@
 #define STORE_DUE_STALE_STEP 64   /* Stale hints passed in one call, beside one for each key wanted. */
 #define GRACE_STEP_MS 100         /* Between two checks of a session that an outage keeps alive. */
 #define STORE_NO_MEMORY_FOR_DUE "out of memory for the expiration queue"
+#define DROPPED_TICK_MS 10
+#define DUE_PART_OF_CACHE 8
+#define DUE_BYTES_MIN (4u << 20)
+#define DUE_BYTES_MAX (128u << 20) /* Dropping half of more would stall the loop thread. */
+
+struct due_row {
+    enum space space;
+    const void *key;
+    size_t len;
+    int64_t ms;
+};
+
+size_t store_due_bytes_for(size_t cache_bytes)
+{
+    size_t bytes = cache_bytes / DUE_PART_OF_CACHE;
+    return bytes < DUE_BYTES_MIN ? DUE_BYTES_MIN : bytes > DUE_BYTES_MAX ? DUE_BYTES_MAX : bytes;
+}
 
 enum due_kind store_due_kind(enum space space, struct bytes key)
 {
@@ -54,27 +71,14 @@ void store_extend_horizon(struct store *s)
         s->due_read_ms = due_horizon_ms(s->due); /* Nothing there to be read. */
 }
 
-/* The next row of the window, in two passes so that keys come last. Releases the window at its end. */
-static bool window_next(struct store *s, struct due_row *ret)
-{
-    do {
-        while (due_list_next(&s->window, &s->window_at, ret))
-            if (space_has_keys(ret->space) == s->window_is_at_keys)
-                return true;
-        s->window_at = 0;
-        s->window_is_at_keys = !s->window_is_at_keys;
-    } while (s->window_is_at_keys);
-    buf_release(&s->window);
-    return false;
-}
-
 int store_note_window(struct store *s, bool all)
 {
-    struct due_row row;
-    for (size_t i = 0; (all || i < STORE_DUE_NOTE_STEP) && window_next(s, &row); i++)
-        if (due_note(s->due, row.space, row.key, row.len, row.ms) != 0)
-            return store_fail(s, STORE_ENOMEM, STORE_NO_MEMORY_FOR_DUE);
-    return 0;
+    int rc = s->window == NULL ? 0 : due_move(s->window, s->due, all ? SIZE_MAX : STORE_DUE_NOTE_STEP);
+    if (rc == 1)
+        return 0;
+    due_close(s->window);
+    s->window = NULL;
+    return rc == 0 ? 0 : store_fail(s, rc, STORE_NO_MEMORY_FOR_DUE);
 }
 
 void store_named_pop(struct store *s)
@@ -83,6 +87,7 @@ void store_named_pop(struct store *s)
     s->named = n->next;
     if (s->named == NULL)
         s->named_end = &s->named;
+    s->named_bytes -= sizeof *n + n->len;
     free(n->key);
     free(n);
 }
@@ -93,16 +98,18 @@ static bool named_push(struct store *s, const struct due_row *due, int64_t retry
     if (n == NULL)
         return false;
     *n = (struct named){.retry_ms = retry_ms, .space = due->space, .len = due->len, .key = (void *)due->key};
+    s->named_bytes += sizeof *n + n->len;
     *s->named_end = n;
     s->named_end = &n->next;
     return true;
 }
 
+/* An early retry is harmless, because no kind is named while its previous entry is in flight. */
 void store_retry_named(struct store *s, uint64_t clock_ms)
 {
     for (int i = 0; i < STORE_DUE_RETRY_STEP && s->named != NULL; i++) {
         struct named *n = s->named;
-        if (n->retry_ms > 0 && (uint64_t)n->retry_ms > clock_ms)
+        if (n->retry_ms > 0 && (uint64_t)n->retry_ms > clock_ms && s->named_bytes <= s->due_bytes_max)
             return;
         const struct row *row = rows_get_in(s->rows, n->space, n->key, n->len);
         if (row != NULL && row->expire_ms != ROW_NO_EXPIRY &&
@@ -119,11 +126,50 @@ static bool is_in_flight(const struct store *s, enum due_kind kind)
     return s->applied < s->proposed[kind].index && s->applied_term <= s->proposed[kind].term;
 }
 
+static bool needs_dropped_keys(const struct store *s)
+{
+    int64_t now_ms = store_plus_ms(s->clock_ms, 0);
+    return due_dropped_from_ms(s->due) <= now_ms && due_first_ms(s->due, DUE_KEYS) > now_ms &&
+           !is_in_flight(s, DUE_KEYS);
+}
+
+/* Before a merge, the state file would return the keys that have just been removed, and no others. */
+void store_reread_dropped_keys(struct store *s)
+{
+    if (s->due_read_ms == due_horizon_ms(s->due) && s->flush.due == NULL && s->window == NULL)
+        s->is_rereading = false;
+    if (s->reread_index == 0 && needs_dropped_keys(s))
+        s->reread_index = s->applied;
+    if (s->reread_index == 0)
+        return;
+    if (s->merged < s->reread_index) {
+        if (!s->merging)
+            store_checkpoint_soon(s);
+        return;
+    }
+    s->reread_index = 0;
+    if (s->due_read_ms >= due_dropped_from_ms(s->due))
+        s->due_read_ms = due_dropped_from_ms(s->due) - 1;
+    due_accept_dropped(s->due);
+    s->is_rereading = true;
+}
+
+/* A key is invisible once the replicated clock has passed its expiry. While expired keys cannot be named, empty entries
+ * therefore advance that clock. Returns the time for the next one. */
+static int64_t next_tick_ms(const struct store *s)
+{
+    int64_t from_ms = s->is_rereading ? 0 : due_dropped_from_ms(s->due);
+    int64_t soonest_ms = store_plus_ms(s->clock_ms, DROPPED_TICK_MS);
+    if (from_ms == INT64_MAX || is_in_flight(s, DUE_KEYS) || store_lacks_space(s))
+        return INT64_MAX;
+    return from_ms > soonest_ms ? from_ms : soonest_ms;
+}
+
 uint64_t store_next_due_ms(const struct store *s)
 {
     if (s->fatal != 0)
         return UINT64_MAX;
-    int64_t next = INT64_MAX;
+    int64_t next = next_tick_ms(s);
     for (enum due_kind kind = 0; kind < DUE_KINDS; kind++)
         if (!is_in_flight(s, kind) && due_first_ms(s->due, kind) < next)
             next = due_first_ms(s->due, kind);
@@ -299,6 +345,10 @@ uint32_t store_due(struct store *s, uint64_t clock_ms, size_t max, struct buf *r
             commands += due_names_encode(&names, s, (enum space)i, ret);
     }
     due_names_release(&names);
+    if (commands == 0 && next_tick_ms(s) <= store_plus_ms(clock_ms, 0)) {
+        s->kinds_named |= 1u << DUE_KEYS;
+        commands += command_add(ret, OP_TICK, 0, NULL, 0, NULL, 0) >= 0;
+    }
     return commands;
 }
 

@@ -61,10 +61,26 @@ static void copy_meta(const struct store *s, struct meta *m)
     m->conf_index = s->conf_index;
 }
 
+static bool window_open(const struct store *s)
+{
+    return s->due_read_ms < due_horizon_ms(s->due);
+}
+
+static bool plan_window(const struct store *s, struct flush *f)
+{
+    if (!window_open(s))
+        return true;
+    if (due_open(store_due_kind, s->due_bytes_max, &f->due) != 0)
+        return false;
+    due_set_horizon(f->due, due_horizon_ms(s->due));
+    f->due_from = s->due_read_ms;
+    return true;
+}
+
 /* Runs that a read of what is due has to look at. */
 static bool copy_runs(const struct store *s, struct flush *f)
 {
-    if (f->due_from == f->due_to || s->n_runs == 0)
+    if (f->due == NULL || s->n_runs == 0)
         return true;
     f->runs = malloc(s->n_runs * sizeof *f->runs);
     if (f->runs == NULL)
@@ -91,13 +107,13 @@ static int start_flush(struct store *s)
 {
     struct flush *f = &s->flush;
     assert(!s->flushing && s->n_runs < MERGE_RUNS_MAX);
-    *f = (struct flush){.base = s->run_base, .due_from = s->due_read_ms, .due_to = due_horizon_ms(s->due)};
+    *f = (struct flush){.base = s->run_base};
     copy_meta(s, &f->meta);
-    if (!copy_origins(s, f) || !copy_conf(s, f) || !copy_runs(s, f)) {
+    if (!copy_origins(s, f) || !copy_conf(s, f) || !plan_window(s, f) || !copy_runs(s, f)) {
         flush_release(f);
         return store_fail(s, STORE_ENOMEM, "out of memory for a flush");
     }
-    s->due_read_ms = f->due_to;
+    s->due_read_ms = due_horizon_ms(s->due);
     begin_flush(s, f);
     return 0;
 }
@@ -114,8 +130,7 @@ static int finish_flush(struct store *s, struct flush *f)
         f->run = (struct run){0};
     }
     s->window = f->due;
-    s->window_at = 0;
-    f->due = (struct buf){0};
+    f->due = NULL;
     return rc;
 }
 
@@ -227,11 +242,6 @@ bool store_is_backlogged(const struct store *s)
 static bool is_short_of_memory(const struct store *s)
 {
     return s->backlog_bytes_max != 0 && rows_dirty_bytes(s->rows) > s->backlog_bytes_max / 3 * 2;
-}
-
-static bool window_open(const struct store *s)
-{
-    return s->due_read_ms < due_horizon_ms(s->due);
 }
 
 /* Nothing has come for a while: the state file may as well have what there is, if that is more than a later clock. */
@@ -389,6 +399,7 @@ int store_poll(struct store *s, uint64_t now_ms)
     store_retry_named(s, s->clock_ms);
     rows_trim(s->rows);
     store_extend_horizon(s);
+    store_reread_dropped_keys(s);
     store_read_ahead(s, now_ms);
     store_build_key_index(s);
     rc = write_if_time(s, now_ms);

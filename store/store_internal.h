@@ -29,7 +29,7 @@ struct named {
 struct store {
     char *dir, *path;
     uint8_t cluster_id[STORE_CLUSTER_ID_BYTES];
-    size_t cache_bytes, backlog_bytes_max, checkpoint_bytes;
+    size_t cache_bytes, due_bytes_max, backlog_bytes_max, checkpoint_bytes;
     unsigned flush_interval_ms;
     bool reads_ahead;
     void (*notify)(void *ctx);
@@ -95,16 +95,17 @@ struct store {
     uint64_t merged_bytes[SPACE_N]; /* rows_total.bytes as it was at `merged`. */
     struct store_outages outages;
 
-    uint64_t ahead_ms;   /* The furthest guess of the clock a leader made. */
-    int64_t due_read_ms; /* SQLite's due keys are, or are being, read up to here; behind the horizon: to be read. */
-    struct buf window;   /* Read and being taken in. */
-    size_t window_at;
-    bool window_is_at_keys; /* The first pass over the window has noted all that is more urgent than keys. */
-    unsigned kinds_named;   /* By the last store_due(): a bit for each enum due_kind. */
+    uint64_t ahead_ms;     /* The furthest guess of the clock a leader made. */
+    int64_t due_read_ms;   /* SQLite's due keys are, or are being, read up to here; behind the horizon: to be read. */
+    struct due *window;    /* Has been read, and is being moved to `due`. May be NULL. */
+    uint64_t reread_index; /* Dropped keys are read again when this index is merged. 0: not planned. */
+    bool is_rereading;     /* They are being read. */
+    unsigned kinds_named;  /* By the last store_due(): a bit for each enum due_kind. */
     struct {
         uint64_t index, term;
     } proposed[DUE_KINDS];            /* The last entry that named rows of this kind. */
     struct named *named, **named_end; /* Oldest first. */
+    size_t named_bytes;
 
     int fatal;
     bool bad_entry; /* What made it fail was an entry. */
@@ -138,6 +139,9 @@ int64_t store_plus_ms(uint64_t clock_ms, int64_t ms);
 /* Keep half a window of due keys ahead of the clock. What SQLite has of the new window is read after the next flush;
  * what is written from now on is noted by its writer. */
 void store_extend_horizon(struct store *s);
+size_t store_due_bytes_for(size_t cache_bytes);
+/* Plans to read the keys that did not fit into `due`, once they are next to expire. */
+void store_reread_dropped_keys(struct store *s);
 /* Take in what a flush has read of a new window; all: without a bound. */
 int store_note_window(struct store *s, bool all);
 /* Keys whose naming should have removed them by now: those that are still there count as due again. */

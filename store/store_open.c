@@ -232,20 +232,14 @@ static int load(struct store *s, char error[SCHEMA_ERROR_BYTES])
 /* Everything due up to the first horizon. */
 static int load_due(struct store *s, char error[SCHEMA_ERROR_BYTES])
 {
-    if (due_open(store_due_kind, &s->due) != 0)
+    if (due_open(store_due_kind, s->due_bytes_max, &s->due) != 0)
         return schema_explain(NULL, STORE_ENOMEM, "opening the state", error);
     due_set_horizon(s->due, store_plus_ms(s->clock_ms, STORE_DUE_WINDOW_MS));
     s->due_read_ms = due_horizon_ms(s->due);
-    int rc = due_list_read(s->db, INT64_MIN, s->due_read_ms, &s->window);
+    int rc = due_read_file(s->db, INT64_MIN, s->due);
     for (size_t i = 0; rc == 0 && i < s->n_runs; i++)
-        rc = due_list_read_run(s->dir, &s->runs[i], INT64_MIN, s->due_read_ms, &s->window);
-    if (rc != 0)
-        return schema_explain(s->db, rc, "reading upcoming expirations", error);
-    s->window_at = 0;
-    rc = store_note_window(s, true);
-    if (rc != 0)
-        schema_explain(NULL, rc, "reading upcoming expirations", error);
-    return rc;
+        rc = due_read_run(s->dir, &s->runs[i], INT64_MIN, s->due);
+    return rc == 0 ? 0 : schema_explain(s->db, rc, "reading upcoming expirations", error);
 }
 
 /* Open the file and all that stands on it. What an earlier process left in SQLite's WAL becomes durable, so that the
@@ -286,13 +280,13 @@ static void detach(struct store *s)
     sqlite3_close(s->db);
     while (s->named != NULL)
         store_named_pop(s);
-    free(s->window.base);
+    due_close(s->window);
     s->flusher = NULL;
     s->merger = NULL;
     s->due = NULL;
     s->db = NULL;
-    s->window = (struct buf){0};
-    s->window_is_at_keys = false;
+    s->window = NULL;
+    s->reread_index = 0;
     s->merge_to = 0;
     s->durable = s->durable_term = 0;
     s->ahead_ms = 0;
@@ -303,6 +297,7 @@ static int take_options(struct store *s, const struct store_options *o)
     memcpy(s->cluster_id, o->cluster_id, sizeof s->cluster_id);
     s->backlog_bytes_max = o->backlog_bytes_max;
     s->cache_bytes = o->cache_bytes;
+    s->due_bytes_max = o->due_bytes_max != 0 ? o->due_bytes_max : store_due_bytes_for(o->cache_bytes);
     s->flush_interval_ms = o->flush_interval_ms;
     s->reads_ahead = o->reads_ahead;
     s->checkpoint_bytes = o->checkpoint_bytes;

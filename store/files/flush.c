@@ -16,35 +16,11 @@
 
 struct flusher {
     sqlite3 *db; /* Reads only. */
-    sqlite3_stmt *due[SPACE_N];
     char *dir;
     struct worker *worker;
 };
 
 /* ---- rows due in a window ---- */
-
-struct due_head {
-    int64_t ms;
-    uint32_t space, len;
-};
-
-static bool due_list_add(struct buf *list, const struct due_head *head, const void *key)
-{
-    return buf_reserve(list, sizeof *head + head->len) && buf_append(list, head, sizeof *head) &&
-           buf_append(list, key, head->len);
-}
-
-bool due_list_next(const struct buf *list, size_t *at, struct due_row *ret)
-{
-    struct due_head head;
-    if (*at == list->len)
-        return false;
-    memcpy(&head, list->base + *at, sizeof head);
-    *ret = (struct due_row){
-        .space = (enum space)head.space, .key = list->base + *at + sizeof head, .len = head.len, .ms = head.ms};
-    *at += sizeof head + head.len;
-    return true;
-}
 
 static int due_prepare(sqlite3 *db, enum space space, sqlite3_stmt **ret)
 {
@@ -63,24 +39,25 @@ static int count_spaces(sqlite3 *db, size_t *ret)
     return rc;
 }
 
-static int due_read_space(sqlite3_stmt *stmt, enum space space, int64_t from, int64_t to, struct buf *ret)
+static int due_read_space(sqlite3_stmt *stmt, enum space space, int64_t from, struct due *due)
 {
     int rc = 0, step = SQLITE_DONE;
     sqlite3_bind_int64(stmt, 1, from);
-    sqlite3_bind_int64(stmt, 2, to);
+    sqlite3_bind_int64(stmt, 2, due_horizon_ms(due));
     while (rc == 0 && (step = sqlite3_step(stmt)) == SQLITE_ROW) {
+        int64_t ms = sqlite3_column_int64(stmt, 0);
+        if (space_has_keys(space) && ms >= due_dropped_from_ms(due))
+            break;
         const void *key = sqlite3_column_blob(stmt, 1);
-        struct due_head head = {sqlite3_column_int64(stmt, 0), space, (uint32_t)sqlite3_column_bytes(stmt, 1)};
-        if (!due_list_add(ret, &head, key))
-            rc = STORE_ENOMEM;
+        rc = due_note(due, space, key != NULL ? key : "", (size_t)sqlite3_column_bytes(stmt, 1), ms);
     }
-    if (rc == 0 && step != SQLITE_DONE)
+    if (rc == 0 && step != SQLITE_DONE && step != SQLITE_ROW)
         rc = schema_err(step);
     sqlite3_reset(stmt);
     return rc;
 }
 
-int due_list_read(sqlite3 *db, int64_t from, int64_t to, struct buf *ret)
+int due_read_file(sqlite3 *db, int64_t from, struct due *due)
 {
     size_t n = 0;
     int rc = count_spaces(db, &n);
@@ -88,7 +65,7 @@ int due_list_read(sqlite3 *db, int64_t from, int64_t to, struct buf *ret)
         sqlite3_stmt *stmt = NULL;
         rc = due_prepare(db, (enum space)i, &stmt);
         if (rc == 0)
-            rc = due_read_space(stmt, (enum space)i, from, to, ret);
+            rc = due_read_space(stmt, (enum space)i, from, due);
         sqlite3_finalize(stmt);
     }
     return rc;
@@ -96,50 +73,38 @@ int due_list_read(sqlite3 *db, int64_t from, int64_t to, struct buf *ret)
 
 /* ---- due rows of a run ---- */
 
-static int due_read_part(const char *dir, const struct run *r, enum space space, int64_t from, int64_t to,
-                         struct buf *ret)
+static int due_read_part(const char *dir, const struct run *r, enum space space, int64_t from, struct due *due)
 {
     struct run_cursor c = {.fd = -1};
     bool more = true;
     int rc = run_cursor_open(&c, dir, r, space);
     while (rc == 0 && (rc = run_cursor_next(&c, &more)) == 0 && more) {
         const struct row *row = &c.change.row;
-        struct due_head head = {row->expire_ms, (uint32_t)space, row->key_len};
-        if (!c.change.row.deleted && row->expire_ms > from && row->expire_ms <= to &&
-            !due_list_add(ret, &head, row->key))
-            rc = STORE_ENOMEM;
+        if (!row->deleted && row->expire_ms != ROW_NO_EXPIRY && row->expire_ms > from)
+            rc = due_note(due, space, row->key, row->key_len, row->expire_ms);
     }
     run_cursor_close(&c);
     return rc;
 }
 
-int due_list_read_run(const char *dir, const struct run *r, int64_t from, int64_t to, struct buf *ret)
+int due_read_run(const char *dir, const struct run *r, int64_t from, struct due *due)
 {
     int rc = 0;
-    if (r->due_from > to || r->due_to <= from)
+    if (r->due_from > due_horizon_ms(due) || r->due_to <= from)
         return 0;
     for (size_t i = 0; rc == 0 && i < SPACE_N; i++)
-        rc = due_read_part(dir, r, (enum space)i, from, to, ret);
+        rc = due_read_part(dir, r, (enum space)i, from, due);
     return rc == STORE_EMISSING ? 0 : rc; /* SQLite has it by now. */
 }
 
 static int read_due(struct flusher *f, struct flush *flush)
 {
     int rc = 0;
-    size_t n = 0;
     for (size_t i = 0; rc == 0 && i < flush->n_runs; i++)
-        rc = due_list_read_run(f->dir, &flush->runs[i], flush->due_from, flush->due_to, &flush->due);
+        rc = due_read_run(f->dir, &flush->runs[i], flush->due_from, flush->due);
     if (rc == 0 && flush->written)
-        rc = due_list_read_run(f->dir, &flush->run, flush->due_from, flush->due_to, &flush->due);
-    if (rc == 0)
-        rc = count_spaces(f->db, &n);
-    for (size_t i = 0; rc == 0 && i < n; i++) {
-        if (f->due[i] == NULL)
-            rc = due_prepare(f->db, (enum space)i, &f->due[i]);
-        if (rc == 0)
-            rc = due_read_space(f->due[i], (enum space)i, flush->due_from, flush->due_to, &flush->due);
-    }
-    return rc;
+        rc = due_read_run(f->dir, &flush->run, flush->due_from, flush->due);
+    return rc == 0 ? due_read_file(f->db, flush->due_from, flush->due) : rc;
 }
 
 /* ---- the whole flush ---- */
@@ -165,7 +130,7 @@ static void run(void *ctx, void *job)
     struct flusher *f = ctx;
     struct flush *flush = job;
     flush->rc = flush->meta.applied == flush->base.applied ? 0 : write_run(f, flush);
-    if (flush->rc != 0 || flush->due_from == flush->due_to)
+    if (flush->rc != 0 || flush->due == NULL)
         return;
     flush->rc = read_due(f, flush);
     if (flush->rc != 0)
@@ -219,8 +184,6 @@ void flusher_close(struct flusher *f)
     if (f == NULL)
         return;
     worker_close(f->worker);
-    for (size_t i = 0; i < SPACE_N; i++)
-        sqlite3_finalize(f->due[i]);
     sqlite3_close(f->db);
     free(f->dir);
     free(f);
@@ -231,7 +194,7 @@ void flush_release(struct flush *f)
     free(f->meta.conf);
     free(f->origins);
     free(f->runs);
-    free(f->due.base);
+    due_close(f->due);
     run_release(&f->run);
     *f = (struct flush){0};
 }

@@ -1,28 +1,17 @@
 /* flush.h - the flusher: a thread that writes what changed into runs, one generation at a time. Between flushes it
  * frees memory that would stall the loop thread. */
 #pragma once
-#include "store/base/buf.h"
+#include "store/rows/due.h"
 #include "store/rows/run.h"
 #include "store/rows/schema.h"
 
 struct flusher;
 
-/* A due list is a buffer with the rows that expire in a window of time. Each row is packed in native byte order:
- * i64 expire_ms, u32 space, u32 len, key. */
-struct due_row {
-    enum space space;
-    const void *key; /* In the list. */
-    size_t len;
-    int64_t ms;
-};
-/* Read the row at *at and step past it; false at the end. */
-bool due_list_next(const struct buf *list, size_t *at, struct due_row *ret);
-/* Append the rows of db with from < expire_ms <= to, the earliest of each space first. Errors: STORE_ENOMEM, STORE_EIO,
+/* Notes the rows of db that expire after `from`, up to the horizon of `due`. Errors: STORE_ENOMEM, STORE_EIO,
  * STORE_ECORRUPT. */
-int due_list_read(sqlite3 *db, int64_t from, int64_t to, struct buf *ret);
-
-/* The same of a run; one that is no longer there has none. */
-int due_list_read_run(const char *dir, const struct run *r, int64_t from, int64_t to, struct buf *ret);
+int due_read_file(sqlite3 *db, int64_t from, struct due *due);
+/* The same for a run. A run that no longer exists has no rows. */
+int due_read_run(const char *dir, const struct run *r, int64_t from, struct due *due);
 
 /* One flush, from freeze to result. The maker fills the first part and keeps its hands off until flusher_take(). */
 struct flush {
@@ -31,8 +20,9 @@ struct flush {
     struct meta meta;       /* meta.conf: NULL when it did not change. Owned. */
     struct origin *origins; /* Those that changed. Owned. */
     size_t n_origins;
-    int64_t due_from, due_to; /* Read the rows due in this window afterwards; equal: none. */
-    struct run *runs;         /* Where they may be beside SQLite and this flush: shallow copies. Owned. */
+    struct due *due; /* Owned. If not NULL, it receives the rows that expire after due_from. */
+    int64_t due_from;
+    struct run *runs; /* Where they may be beside SQLite and this flush: shallow copies. Owned. */
     size_t n_runs;
 
     /* The result. */
@@ -40,7 +30,6 @@ struct flush {
     char error[SCHEMA_ERROR_BYTES];
     bool written; /* There is a run: this. Without a new entry there is none. */
     struct run run;
-    struct buf due;
 };
 void flush_release(struct flush *f);
 

@@ -10,6 +10,8 @@
 #include <xxhash.h>
 
 #define DUE_FIRST_ENTRIES 64 /* A power of two, as every size after it. */
+#define DUE_ENTRY_BYTES 80   /* Without the key, but with its places in both tables. */
+#define DUE_SAMPLES 31       /* For an estimate of the median. */
 
 struct due_entry {
     int64_t ms;
@@ -23,22 +25,26 @@ struct due_entry {
 
 struct due_queue {
     size_t n, cap; /* cap counts heap places and chains alike. */
+    size_t bytes;
     struct due_entry **heap;
     struct due_entry **chains;
 };
 
 struct due {
-    int64_t horizon_ms;
+    int64_t horizon_ms, dropped_from_ms;
+    size_t key_bytes_max;
     due_classifier *kind_of;
     struct due_queue queues[DUE_KINDS];
 };
 
-int due_open(due_classifier *kind_of, struct due **ret)
+int due_open(due_classifier *kind_of, size_t key_bytes_max, struct due **ret)
 {
     struct due *d = calloc(1, sizeof *d);
     if (d == NULL)
         return STORE_ENOMEM;
     d->kind_of = kind_of;
+    d->key_bytes_max = key_bytes_max;
+    d->dropped_from_ms = INT64_MAX;
     *ret = d;
     return 0;
 }
@@ -158,15 +164,80 @@ static int due_add(struct due_queue *q, enum space space, uint64_t hash, const v
         memcpy(e->key, key, len);
     *chain = e;
     q->n++;
+    q->bytes += DUE_ENTRY_BYTES + len;
     due_rise(q, e);
     return 0;
+}
+
+/* What is left is a heap again when each entry with something below it has sunk, the last first. */
+static void due_rebuild(struct due_queue *q)
+{
+    memset(q->chains, 0, q->cap * sizeof q->chains[0]);
+    due_chain_all(q);
+    for (size_t i = q->n / 2; i-- > 0;)
+        due_sink(q, q->heap[i]);
+}
+
+/* Frees the entries for which matches(like, entry) holds. Returns the earliest of their times, or INT64_MAX. */
+static int64_t due_drop_if(struct due_queue *q,
+                           bool (*matches)(const struct due_entry *like, const struct due_entry *e),
+                           const struct due_entry *like)
+{
+    int64_t first_ms = INT64_MAX;
+    size_t kept = 0;
+    if (q->n == 0)
+        return first_ms;
+    for (size_t i = 0; i < q->n; i++) {
+        struct due_entry *e = q->heap[i];
+        if (!matches(like, e)) {
+            due_place(q, e, kept++);
+            continue;
+        }
+        first_ms = e->ms < first_ms ? e->ms : first_ms;
+        q->bytes -= DUE_ENTRY_BYTES + e->len;
+        free(e);
+    }
+    q->n = kept;
+    due_rebuild(q);
+    return first_ms;
+}
+
+static const struct due_entry *estimate_median(const struct due_queue *q)
+{
+    const struct due_entry *sorted[DUE_SAMPLES];
+    for (size_t i = 0; i < DUE_SAMPLES; i++) {
+        const struct due_entry *e = q->heap[i * q->n / DUE_SAMPLES];
+        size_t at = i;
+        for (; at > 0 && due_before(e, sorted[at - 1]); at--)
+            sorted[at] = sorted[at - 1];
+        sorted[at] = e;
+    }
+    return sorted[DUE_SAMPLES / 2];
+}
+
+static void note_dropped(struct due *d, int64_t ms)
+{
+    if (ms < d->dropped_from_ms)
+        d->dropped_from_ms = ms;
+}
+
+/* Makes space for a key that expires at ms. False: the key is among those that are dropped. */
+static bool admit_key(struct due *d, int64_t ms)
+{
+    struct due_queue *q = &d->queues[DUE_KEYS];
+    if (q->bytes > d->key_bytes_max)
+        note_dropped(d, due_drop_if(q, due_before, estimate_median(q)));
+    return ms < d->dropped_from_ms;
 }
 
 int due_note(struct due *d, enum space space, const void *key, size_t len, int64_t ms)
 {
     if (ms > d->horizon_ms)
         return 0;
-    struct due_queue *q = &d->queues[d->kind_of(space, bytes_at(key, len))];
+    enum due_kind kind = d->kind_of(space, bytes_at(key, len));
+    if (kind == DUE_KEYS && !admit_key(d, ms))
+        return 0;
+    struct due_queue *q = &d->queues[kind];
     uint64_t hash = XXH3_64bits(key, len);
     struct due_entry *e = due_find(q, space, hash, key, len);
     if (e == NULL)
@@ -186,6 +257,7 @@ static void due_remove(struct due_queue *q, struct due_entry *e)
         link = &(*link)->next;
     *link = e->next;
     assert(q->heap[e->place] == e);
+    q->bytes -= DUE_ENTRY_BYTES + e->len;
     struct due_entry *last = q->heap[--q->n];
     if (last == e)
         return;
@@ -237,32 +309,41 @@ int due_take(struct due *d, enum due_kind kind, int64_t ms, enum space *ret_spac
     return 1;
 }
 
-/* What is left is a heap again when each entry with something below it has sunk, the last first. */
-static void due_rebuild(struct due_queue *q)
+static bool is_in_space(const struct due_entry *like, const struct due_entry *e)
 {
-    memset(q->chains, 0, q->cap * sizeof q->chains[0]);
-    due_chain_all(q);
-    for (size_t i = q->n / 2; i-- > 0;)
-        due_sink(q, q->heap[i]);
-}
-
-static void due_clear_queue(struct due_queue *q, enum space space)
-{
-    size_t kept = 0;
-    if (q->n == 0)
-        return;
-    for (size_t i = 0; i < q->n; i++) {
-        if (q->heap[i]->space == space)
-            free(q->heap[i]);
-        else
-            due_place(q, q->heap[i], kept++);
-    }
-    q->n = kept;
-    due_rebuild(q);
+    return e->space == like->space;
 }
 
 void due_clear(struct due *d, enum space space)
 {
+    const struct due_entry like = {.space = (uint8_t)space};
     for (size_t i = 0; i < DUE_KINDS; i++)
-        due_clear_queue(&d->queues[i], space);
+        due_drop_if(&d->queues[i], is_in_space, &like);
+}
+
+int64_t due_dropped_from_ms(const struct due *d)
+{
+    return d->dropped_from_ms;
+}
+
+void due_accept_dropped(struct due *d)
+{
+    d->dropped_from_ms = INT64_MAX;
+}
+
+int due_move(struct due *from, struct due *to, size_t n)
+{
+    for (struct due_queue *q = from->queues; q < from->queues + DUE_KINDS; q++) {
+        for (; q->n > 0; n--) {
+            struct due_entry *e = q->heap[q->n - 1]; /* The cheapest to remove. */
+            if (n == 0)
+                return 1;
+            if (due_note(to, (enum space)e->space, e->key, e->len, e->ms) != 0)
+                return STORE_ENOMEM;
+            due_remove(q, e);
+            free(e);
+        }
+    }
+    note_dropped(to, from->dropped_from_ms);
+    return 0;
 }

@@ -3,7 +3,10 @@
  * index on expiry; as the clock nears the horizon the flusher, right after a flush, reads the next window.
  * There is one entry a row, at the earliest time noted for it since it was last taken or forgotten: a row whose expiry
  * is put off again and again costs one entry. So an entry is a hint, never later than the truth: whoever takes one
- * compares with the row, and when the row expires later, notes that time again. */
+ * compares with the row, and when the row expires later, notes that time again.
+ *
+ * Any number of keys may expire together, so their entries have a memory limit. At the limit the later half is dropped.
+ * The owner reads those keys from disk again when their time has come. */
 #pragma once
 #include "store/rows/rows.h"
 #include <stddef.h>
@@ -24,7 +27,7 @@ enum due_kind {
 typedef enum due_kind due_classifier(enum space space, struct bytes key);
 
 struct due;
-int due_open(due_classifier *kind_of, struct due **ret);
+int due_open(due_classifier *kind_of, size_t key_bytes_max, struct due **ret);
 void due_close(struct due *d);
 /* A row now expires at ms: remembered if it is at or before the horizon. The key is copied. 0 or STORE_ENOMEM. */
 int due_note(struct due *d, enum space space, const void *key, size_t len, int64_t ms);
@@ -42,3 +45,9 @@ int due_take(struct due *d, enum due_kind kind, int64_t ms, enum space *ret_spac
              int64_t *ret_ms);
 /* Forget all entries of a space; the horizon stays. */
 void due_clear(struct due *d, enum space space);
+/* Keys that expire at or after this time may have no entry, and get none. INT64_MAX: no key was dropped. */
+int64_t due_dropped_from_ms(const struct due *d);
+/* Accepts all keys again. The caller then notes the keys that were dropped. */
+void due_accept_dropped(struct due *d);
+/* Moves up to n entries, the most urgent kinds first. 1: some are left. Otherwise 0 or STORE_ENOMEM. */
+int due_move(struct due *from, struct due *to, size_t n);

@@ -153,7 +153,7 @@ void schema_flatten(char *text)
 int schema_explain(sqlite3 *db, int rc, const char *what, char error[SCHEMA_ERROR_BYTES])
 {
     snprintf(error, SCHEMA_ERROR_BYTES, "%s: %s%s", what, rc == STORE_ECORRUPT ? "the file is corrupt: " : "",
-             db == NULL ? "out of memory" : sqlite3_errmsg(db));
+             db == NULL || rc == STORE_ENOMEM ? "out of memory" : sqlite3_errmsg(db));
     schema_flatten(error);
     return rc;
 }

@@ -476,6 +476,7 @@ static int open_cluster(struct sim_node *n, char error[256])
                   .cluster_id = cluster_id,
                   .cache_bytes = profile.cache_bytes,
                   .backlog_bytes_max = profile.backlog_bytes,
+                  .due_bytes_max = profile.backlog_bytes / 32,
                   .reads_ahead = profile.reads_ahead,
                   .checkpoint_bytes = profile.checkpoint_bytes,
                   .script_host = &scripts_host},

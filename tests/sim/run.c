@@ -25,6 +25,7 @@
 #define DRAIN_STEP_MS 100
 #define QUIET_MS 6000
 #define CATCH_UP_MS 1000
+#define EXPIRE_MS 3000
 #define CALM_ANSWERS_MIN 40
 
 static void after(const struct event *e)
@@ -49,6 +50,23 @@ static void drain_jobs(void)
         if (ms >= DRAIN_MS_MAX)
             fail("%d ms after the calm phase, %s", DRAIN_MS_MAX, left);
         run_for(DRAIN_STEP_MS);
+    }
+}
+
+static uint64_t keys_with_ttl(void)
+{
+    uint64_t n = 0;
+    for (int i = 0; i < n_nodes; i++)
+        n += nodes[i].up ? store_keys_with_ttl(nodes[i].cluster.store) : 0;
+    return n;
+}
+
+/* A tiny expiration queue removes only a few keys for each merge. */
+static void let_keys_expire(void)
+{
+    for (uint64_t before = UINT64_MAX; profile.backlog_bytes != 0 && keys_with_ttl() > 0 && keys_with_ttl() < before;) {
+        before = keys_with_ttl();
+        run_for(EXPIRE_MS);
     }
 }
 
@@ -85,6 +103,7 @@ static void judge(void)
     clients_quiet();
     operators_settle();
     run_for(QUIET_MS - CATCH_UP_MS);
+    let_keys_expire();
     let_nodes_catch_up();
     checks_all_caught_up();
     lost_logs_finish();

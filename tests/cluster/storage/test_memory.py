@@ -1,6 +1,9 @@
 """A node's memory stays bounded, whatever its disk does and however much data a short command touches."""
 import contextlib
 import re
+import resource
+import time
+from pathlib import Path
 from typing import Any, Iterable
 
 import heavy
@@ -207,3 +210,40 @@ def test_short_commands_on_millions_of_elements_slow() -> None:
                    [("SORT", "l", "ALPHA", "STORE", "to")],
                    [("SORT", "l", "BY", "nosort", "STORE", "to"),
                     ("EVAL", "return #redis.call('LRANGE', 'l', 0, -1)", 0)])
+
+
+def test_replies_and_changes_of_a_transaction_share_one_limit() -> None:
+    body = ("redis.pcall('COPY', 'l', 'm') local l = redis.pcall('LRANGE', 'l', 0, -1) "
+            "return #redis.call('HSCAN', 'h', 0, 'COUNT', 1000)")
+    with with_small_nodes(1, 1) as c, wait_level(c).wire(120) as w:
+        for i in range(60):
+            w.call("HSET", "h", i, b"v" * MIB)
+        for _ in range(45):
+            w.call("RPUSH", "l", b"v" * MIB)
+        for n_read in (30, 1):
+            read, result = w.pipeline([("MULTI",), ("LRANGE", "l", 1, n_read), ("EVAL", body, 0), ("EXEC",)])[-1]
+            expect(len(read) == n_read and re.search("TOOLARGE|too much data", str(result)), "%.200s", result)
+
+
+def test_a_read_without_memory_fails_alone() -> None:
+    with with_small_nodes(1, 1) as c, wait_level(c).wire(120) as w:
+        node = c.nodes[0]
+        w.call("SET", "k", b"v" * MIB)
+        used = int(Path("/proc/%d/status" % node.process.pid).read_text().split("VmData:")[1].split()[0]) << 10
+        resource.prlimit(node.process.pid, resource.RLIMIT_DATA, (used + 20 * MIB, 320 * MIB))
+        reply = w.pipeline([("MGET", *["k"] * 45)])[0]
+        expect(isinstance(reply, ReplyError) and reply.code == "OVERLOADED", "%.200s", reply)
+        expect(w.call("INCR", "n") == 1, "the node does not serve")
+
+
+def test_more_keys_expire_together_than_fit_in_memory_slow() -> None:
+    with with_small_nodes(1, 1) as c:
+        node, at = wait_level(c), int(time.time()) + 50
+        with node.wire(120) as w:
+            for first in range(0, 250000, 1000):
+                replies = w.pipeline([("SET", "%01000d" % (first + i), 1, "EXAT", at) for i in range(1000)])
+                expect(set(replies) == {"OK"}, "%s", set(replies))
+        node.kill()
+        node.start()
+        c.wait_ready(60)
+        wait_for(lambda: node.info()["keys"] == "0", 300, "all keys to expire")

@@ -231,7 +231,9 @@ static void take_nothing(const struct op *op)
         check_unheard(op);
     if (op->kind == NEWER)
         check_missed(op);
-    if (op->kind == GONE && clients_are_calm(mine->asked_us) && keeps_up(op->node) && gone_us < world.now_us)
+    bool may_remove_late = profile.backlog_bytes != 0; /* The key may not have fit into the expiration queue. */
+    if (op->kind == GONE && !may_remove_late && clients_are_calm(mine->asked_us) && keeps_up(op->node) &&
+        gone_us < world.now_us)
         fail("client %d waited in vain for its key to be gone, whose time was over %.3f ms ago", op->client,
              (double)(world.now_us - gone_us) / 1e3);
     in_vain++;

@@ -19,7 +19,7 @@ static enum due_kind one_kind(enum space space, struct bytes key)
 static int open_due(void **state)
 {
     struct due *d = NULL;
-    int rc = due_open(one_kind, &d);
+    int rc = due_open(one_kind, SIZE_MAX, &d);
     *state = d;
     return rc;
 }
@@ -206,6 +206,38 @@ static void spaces_are_apart(void **state)
     assert_takes(d, 3, "again", 3);
 }
 
+/* 10,000 keys, with 1, 100 or 10,000 different times, pass through two queues that have space for 1,000. */
+static void the_earliest_keys_stay_within_the_limit(void **state)
+{
+    (void)state;
+    for (int n_times = 1; n_times <= 10000; n_times *= 100) {
+        struct due *d[2];
+        char name[32];
+        for (int i = 0; i < 2; i++) {
+            assert_int_equal(due_open(one_kind, 100000, &d[i]), 0);
+            due_set_horizon(d[i], n_times);
+        }
+        for (int i = 0; i < 10000; i++) {
+            snprintf(name, sizeof name, "%020d", i);
+            note(d[i % 2], name, i * 7919 % n_times);
+        }
+        assert_int_equal(due_move(d[0], d[1], 1), 1);
+        assert_int_equal(due_move(d[0], d[1], SIZE_MAX), 0);
+        enum space space;
+        void *key;
+        size_t len;
+        int64_t ms, n = 0, n_complete = 0, dropped_ms = due_dropped_from_ms(d[1]);
+        for (; due_take(d[1], DUE_KEYS, INT64_MAX, &space, &key, &len, &ms) == 1; n++) {
+            n_complete += ms < dropped_ms;
+            free(key);
+        }
+        assert_in_range(n, 250, 1001);
+        assert_int_equal(n_complete, dropped_ms * (10000 / n_times));
+        due_close(d[0]);
+        due_close(d[1]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -215,6 +247,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(forgotten_keys_do_not_come, open_due, close_due),
         cmocka_unit_test_setup_teardown(agrees_with_a_list, open_due, close_due),
         cmocka_unit_test_setup_teardown(spaces_are_apart, open_due, close_due),
+        cmocka_unit_test(the_earliest_keys_stay_within_the_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
