@@ -3,6 +3,7 @@
  * sweep_disarm(), checks that nothing wrong was said or kept.
  * HOLDFAST_SWEEP=N/STEP begins at call N and tries each STEP-th call. */
 #pragma once
+#include "store/codec/outcome.h"
 #include "tests/support/failing.h"
 #include <inttypes.h>
 #include <setjmp.h>
@@ -30,6 +31,15 @@ static inline bool sweep_disarm(void)
 {
     sweep_plan.hit = failing_disarm();
     return sweep_plan.hit;
+}
+
+/* Is this the error for a read whose reply could not be allocated? Only a failed allocation may cause it. */
+static inline bool sweep_read_lacked_memory(const struct outcome_buf *out)
+{
+    static const char code[] = "OVERLOADED ";
+    struct outcome o;
+    return sweep_plan.kind == FAILING_MEMORY && outcome_next(out->base, out->len, &o) == out->len &&
+           o.tag == OUTCOME_REFUSAL && o.len >= strlen(code) && memcmp(o.bytes, code, strlen(code)) == 0;
 }
 
 /* Where to begin, and how far apart the calls are that fail: *step as given, unless HOLDFAST_SWEEP says otherwise. */

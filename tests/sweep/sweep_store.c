@@ -90,10 +90,10 @@ static int read_all(struct store *s)
 {
     struct outcome_buf out = {0};
     int rc = read_keys(s, &out);
-    if (rc == 0)
-        assert_same(&out, &want.read);
-    else
+    if (rc != 0)
         assert_honest(rc, NULL); /* A read that found no memory is no reason to stop. */
+    else if (!sweep_read_lacked_memory(&out))
+        assert_same(&out, &want.read);
     outcome_buf_release(&out);
     return rc;
 }

@@ -211,7 +211,7 @@ static int read_all(struct store *s)
         struct outcome_buf out = {0};
         rc = ask(s, i, &out);
         assert_honest(reads[i], rc);
-        if (rc == 0)
+        if (rc == 0 && !sweep_read_lacked_memory(&out))
             assert_same(reads[i], &out, &want.reads[i]);
         outcome_buf_release(&out);
     }
