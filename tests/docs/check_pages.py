@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Check the manual's links, line widths and code fences, and the references to it from other files."""
+"""Check the manual's links, line widths, tables and code fences, and the references to it from other files."""
 import re
 import sys
 from collections import Counter
@@ -60,6 +60,8 @@ class Manual:
             yield f"the line has {len(line)} columns (limit: {width_max})"
         if kind == "open" and line.strip() == "```":
             yield "the code block names no language"
+        if kind == "prose" and line.lstrip().startswith("|") and not line.endswith("|"):
+            yield "the table row does not end with '|'; a row cannot be wrapped"
         if kind == "prose":
             for link in LINK.findall(INLINE_CODE.sub("", line)):
                 yield from self.link_faults(page, link)

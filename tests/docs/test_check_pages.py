@@ -26,7 +26,7 @@ class CheckPages(unittest.TestCase):
     def test_faults_in_a_page(self):
         for line, expected in [("[x](gone.md)", "no file"), ("[x](#no)", "no heading"), ("x" * 101, "101 columns"),
                                ("[x](../README.md)", "leaves docs/"), ("|" * 161, "161 columns"),
-                               ("```\n```", "no language")]:
+                               ("```\n```", "no language"), ("| a | wrapped\nrow |", "table row")]:
             self.assertIn(expected, faults(GOOD + line))
 
     def test_an_alert_links_to_a_missing_heading(self):
