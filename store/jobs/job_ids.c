@@ -1,5 +1,5 @@
-/* job_ids.c - a shared record marks a cluster that has reclaimed or replaced a queue. A restore needs no mark, because it raises the
- * revision to REVISION_LEAP or more. That also covers backups of levels without jobs. */
+/* job_ids.c - a shared record marks a cluster that has reclaimed or replaced a queue. A restore needs no mark, because
+ * it raises the revision to REVISION_LEAP or more. That also covers backups of levels without jobs. */
 #include "store/jobs/job_ids.h"
 #include "store/codec/revision.h"
 #include "store/text/number.h"
