@@ -75,6 +75,16 @@ static void sync_watermark(struct sim_node *n)
     watermark_sync(&peek_log(n->cluster.replica)->watermark);
 }
 
+static void lose_watermark(struct sim_node *n)
+{
+    bool is_deleted = percent(CHANCE_LOGS, 50);
+    say("n%d: the watermark is %s", n->index + 1, is_deleted ? "deleted" : "zeroed");
+    if (is_deleted)
+        fakedisk_remove(n->disk, WATERMARK_NAME);
+    else
+        damage_file(n->disk, WATERMARK_NAME, DAMAGE_ZERO, 0);
+}
+
 static void stop_and_damage(struct sim_node *n, uint64_t down_us)
 {
     static const char *const words[] = {"truncated", "zeroed", "bit flipped", "deleted", "deleted with all others"};
@@ -96,6 +106,8 @@ static void stop_and_damage(struct sim_node *n, uint64_t down_us)
         fakedisk_remove(n->disk, name);
     else
         damage_file(n->disk, name, how, offset);
+    if (percent(CHANCE_LOGS, 25))
+        lose_watermark(n);
     if (percent(CHANCE_LOGS, 30))
         fakedisk_fail_at(n->disk, fakedisk_calls(n->disk) + below(CHANCE_LOGS, REPAIR_CALLS), FAKEDISK_POWER);
 }
