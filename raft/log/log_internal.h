@@ -69,6 +69,8 @@ int log_explain(int rc, char error[256], const char *what);
 int log_read_watermark(struct log *l, char error[256]);
 /* Has the disk lost a watermark that was durable? False without peers, because nothing could be repaired then. */
 bool log_lacks_watermark(const struct log *l);
+/* Says that the end of the log cannot be verified without this file. Returns LOG_ECORRUPT. */
+int log_explain_unknown_end(const char *file, char error[256]);
 /* How far the segments must reach, according to "meta" and the watermark. */
 struct log_position log_expected_end(const struct log *l);
 /* Empties the log in memory, and returns a recovery that fills it. */

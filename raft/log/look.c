@@ -31,18 +31,29 @@ static bool is_damage(int rc)
     return rc == LOG_ECORRUPT || rc == LOG_EIO;
 }
 
+/* Without "meta" and the watermark, a log that has lost its end looks intact. `error` says so, or is empty. */
+static int read_expected_end(struct log *l, char error[256])
+{
+    char why[256];
+    int rc = meta_open(&l->meta, l->io, error);
+    if (rc == LOG_EVERSION)
+        return rc;
+    error[0] = '\0';
+    if (log_read_watermark(l, why) == LOG_EIO)
+        memcpy(error, why, sizeof why);
+    else if (rc != 0 || log_lacks_watermark(l))
+        log_explain_unknown_end(rc != 0 ? META_NAME : WATERMARK_NAME, error);
+    return 0;
+}
+
 /* A file that has no header keeps all from being read: then those before it are. */
 static int read_what_is_whole(struct log *l, struct recovery_names names, char error[256])
 {
     char later[256];
-    if (meta_open(&l->meta, l->io, later) == LOG_EVERSION) {
-        memcpy(error, later, sizeof later);
-        return LOG_EVERSION;
-    }
-    error[0] = '\0';
-    if (log_read_watermark(l, later) == LOG_EIO)
-        memcpy(error, later, sizeof later);
-    int rc = read_files(l, &names, log_expected_end(l), error);
+    int rc = read_expected_end(l, error);
+    if (rc != 0)
+        return rc;
+    rc = read_files(l, &names, log_expected_end(l), error);
     if (rc == 0 && log_lost(l).term != 0)
         snprintf(error, 256, "fsynced entries were lost, and the node has not received them again");
     for (; is_damage(rc) && l->segments.n == 0 && names.n_logs > 0; names.n_logs--)
@@ -70,7 +81,8 @@ int log_look(struct io *io, char error[256], struct log_options *ret_whose, stru
     if (l == NULL)
         return LOG_ENOMEM;
     l->io = l->group.io = io;
-    l->failed = true; /* It writes nothing. */
+    l->failed = true;            /* It writes nothing. */
+    l->options.has_peers = true; /* A missing watermark is reported for any node. */
     cache_init(&l->cache, 1);
     spares_init(&l->spares, io, 0, 0, log_spares_changed);
     int rc = terms_init(&l->terms, 0, 0);

@@ -62,6 +62,12 @@ bool log_lacks_watermark(const struct log *l)
            l->found.first_segment == 0;
 }
 
+int log_explain_unknown_end(const char *file, char error[256])
+{
+    snprintf(error, 256, "the file %s is missing or corrupt, so the newest entries may be lost too", file);
+    return LOG_ECORRUPT;
+}
+
 struct log_position log_expected_end(const struct log *l)
 {
     struct log_position in_meta = {l->meta.state.segment, l->meta.state.synced};
@@ -198,10 +204,7 @@ static int open_files(struct log *l, const struct recovery_names *names, char er
 
 static int check_and_open_files(struct log *l, const struct recovery_names *names, char error[256])
 {
-    if (!log_lacks_watermark(l))
-        return open_files(l, names, error);
-    snprintf(error, 256, "the file " WATERMARK_NAME " is missing or corrupt, so the newest entries may be lost too");
-    return LOG_ECORRUPT;
+    return log_lacks_watermark(l) ? log_explain_unknown_end(WATERMARK_NAME, error) : open_files(l, names, error);
 }
 
 static int repair_and_open_files(struct log *l, struct recovery_names *names, char error[256])

@@ -270,8 +270,9 @@ static void say_missing(const struct remains *all, size_t n, struct plan *p)
     count_voters(all, n, p);
     if (!p->is_complete && p->log != NULL && p->log->log_trouble[0] != '\0')
         snprintf(p->words, sizeof p->words,
-                 "all writes after index %" PRIu64 ": the log of %.250s is corrupt after that entry", p->index,
-                 p->log->path);
+                 "all writes after index %" PRIu64
+                 ": the log of %.250s is corrupt after that entry, or may have lost its end",
+                 p->index, p->log->path);
 }
 
 bool plan_make(const struct remains *all, size_t n, uint64_t until, struct plan *ret)

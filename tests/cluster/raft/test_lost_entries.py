@@ -106,6 +106,19 @@ def test_loss_is_reported_and_survives_restarts() -> None:
         expect(any(Path(damaged.dir).glob("damaged-log-*")), "the corrupt file was not kept")
 
 
+def test_recover_does_not_trust_a_log_whose_end_is_unknown() -> None:
+    for name in ("watermark", "meta"):
+        with Cluster(segment_bytes="64k") as c:
+            leader, (damaged, stale) = c.wait_leader(), c.followers()
+            stale.kill()
+            write(leader)
+            kill_all(c)
+            damage(damaged, truncate)
+            Path(damaged.dir, name).unlink()
+            expect(not answer(c, "recover", "plan", damaged.dir, stale.dir)["complete"], "trusted without %s", name)
+            expect(answer(c, "recover", "plan", leader.dir, damaged.dir, stale.dir)["complete"], "two logs are intact")
+
+
 def test_running_leader_repairs_two_of_five() -> None:
     with Cluster(5, segment_bytes="64k") as c:
         write(c.wait_leader())
