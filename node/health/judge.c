@@ -366,7 +366,7 @@ static void judge_log(struct report *r, const struct report_node *node)
         report_find(r, FINDING_WRONG, "%s has lost fsynced log entries, and votes only for a node that has them",
                     node->name);
         report_advise(r,
-                      "start all other nodes, so that a leader can repair %s; if no leader is elected, see "
+                      "start any node that is down, so that a leader can repair %s; if no leader is elected, see "
                       "docs/operating/runbook.md#the-log-is-corrupt",
                       node->name);
     } else if (damage[0] != '\0') {
