@@ -9,9 +9,19 @@ static uint64_t revision_at(int64_t ms)
 }
 
 /* A cluster is ahead of the clock for some hours after a restore. A copy from that time keeps its lead. */
-uint64_t revision_after_restore(uint64_t revision, int64_t made_ms, int64_t now_ms)
+static uint64_t lead_of(uint64_t revision, int64_t made_ms, int64_t now_ms)
 {
     uint64_t then = revision_at(made_ms > EPOCH_MS && made_ms < now_ms ? made_ms : now_ms);
-    uint64_t lead = revision > then ? revision - then : 0;
-    return revision_at(now_ms) + lead + REVISION_LEAP;
+    return revision > then ? revision - then : 0;
+}
+
+uint64_t revision_after_restore(uint64_t revision, int64_t made_ms, int64_t now_ms)
+{
+    return revision_at(now_ms) + lead_of(revision, made_ms, now_ms) + REVISION_LEAP;
+}
+
+uint64_t revision_after_partial_restore(uint64_t revision, int64_t made_ms, int64_t now_ms)
+{
+    uint64_t lead = lead_of(revision, made_ms, now_ms);
+    return revision_at(now_ms) + (lead > REVISION_LEAP ? lead : REVISION_LEAP);
 }

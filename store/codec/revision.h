@@ -10,3 +10,6 @@
 /* The copy had `revision` at the Unix time made_ms (0: unknown). The result is at least REVISION_LEAP higher, and for
  * the same copy it grows with now_ms. */
 uint64_t revision_after_restore(uint64_t revision, int64_t made_ms, int64_t now_ms);
+/* The same, but without a second leap if the copy comes from a recovery. The cluster would otherwise get ahead of what
+ * a later recovery from one of its older backups can reach. */
+uint64_t revision_after_partial_restore(uint64_t revision, int64_t made_ms, int64_t now_ms);

@@ -217,6 +217,6 @@ int copy_hand_over(const char *path, const uint8_t *cluster_id, char error[256])
 int64_t copy_made_ms(const char *path, const struct copy_info *info)
 {
     struct stat st;
-    int64_t s = info->made_s == 0 && stat(path, &st) == 0 ? st.st_mtime : info->made_s;
-    return s > 0 && s < INT64_MAX / 1000 ? s * 1000 : 0;
+    struct timespec t = info->made_s == 0 && stat(path, &st) == 0 ? st.st_mtim : (struct timespec){info->made_s, 0};
+    return t.tv_sec > 0 && t.tv_sec < INT64_MAX / 1000 ? t.tv_sec * 1000 + t.tv_nsec / 1000000 : 0;
 }

@@ -210,8 +210,11 @@ static bool restore(struct carry *c, struct loader *l)
     bool is_partial = option_given(o, "prefix") || option_given(o, "match") || option_given(o, "database");
     /* The cluster that made the backup has lost none of its numbers, unless it is below feature level 4. */
     bool has_all_numbers = l->identity == e->info.identity.value && e->info.level >= LEVEL_FOURTH;
-    if (!is_partial || !has_all_numbers)
-        l->revision = revision_after_restore(e->info.state.revision, copy_made_ms(path, &e->info), clock_wall_ms());
+    int64_t made_ms = copy_made_ms(path, &e->info);
+    if (!is_partial)
+        l->revision = revision_after_restore(e->info.state.revision, made_ms, clock_wall_ms());
+    else if (!has_all_numbers)
+        l->revision = revision_after_partial_restore(e->info.state.revision, made_ms, clock_wall_ms());
     if (!source_read_backup(path, &c->sink))
         return false;
     if (!l->is_dry)

@@ -74,6 +74,17 @@ def test_the_backup_of_a_restored_cluster_is_used_twice() -> None:
                 last = expect_higher(numbers(node, "q"), last)
 
 
+def test_a_recovery_after_keys_were_restored_from_a_clone() -> None:
+    with Cluster(1, **SMALL) as c:
+        numbers(wait_level(c), "q")
+        save(c)
+        holdfast(c, "recover", "apply", "b.db", "--into", "clone", "--clone", "--members", c.members())
+        holdfast(c, "restore", "clone/state.db", "--prefix", "key", "--replace")
+        last = numbers(c.nodes[0], "q")
+        for node, _ in copies(c, WAYS[3:]):
+            expect_higher(numbers(node, "q"), last)
+
+
 def test_a_backup_from_before_jobs_existed() -> None:
     with Cluster(1, feature_level_max=1, **SMALL) as c:
         c.nodes[0].call("SET", "k", "v")
