@@ -20,7 +20,7 @@ module(store/rows store/codec lib_sqlite lib_xxhash)
 module(store/files store/rows lib_sqlite)
 
 # what a running op can use: keys, notifications, B+ trees and queues of rows
-module(store/context store/text store/codec store/rows)
+module(store/context store/text store/codec store/rows lib_xxhash)
 
 # lists, hashes, sets, sorted sets, streams and HyperLogLogs
 module(store/types store/text store/codec store/rows store/context lib_xxhash)

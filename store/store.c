@@ -428,6 +428,7 @@ static uint64_t run_command(struct store *s, struct family *f, size_t len, size_
     uint64_t before = f->work.done;
     size_t at = f->out->len;
     footprint_begin(f, len);
+    f->rereads = f->level >= LEVEL_FOURTH ? rereads_begin(&s->rereads, f->footprint_max) : NULL;
     f->grown = 0;
     f->cost = 0;
     f->work.limit = f->level >= LEVEL_THIRD ? before + WORK_COMMAND_MAX : 0;
@@ -609,6 +610,7 @@ static int answer_read(struct store *s, const uint8_t *command, size_t len, uint
         return from_command(rc); /* One bad request, not a damaged store. */
     struct family f = store_family(s, ret, now_ms);
     f.work.limit = work_limit;
+    f.rereads = rereads_begin(&s->rereads, s->cache_bytes);
     s->commands++;
     if (op_is_write(s->command.op))
         outcome_refusal(ret, REFUSAL_UNKNOWN_COMMAND, NULL, 0);

@@ -7,6 +7,7 @@
 #include "store/files/merge.h"
 #include "store/files/warmer.h"
 #include "store/context/family.h"
+#include "store/context/rereads.h"
 #include "store/coordination/wait.h"
 #include "store/rows/due.h"
 #include "store/rows/rows_internal.h"
@@ -52,6 +53,7 @@ struct store {
     uint64_t piece_revision, piece_ms; /* When it began. */
     struct command command;            /* The decoder's scratch. */
     struct family_keeps keeps;
+    struct rereads rereads;
     struct script_cache script_cache;
     struct wait_ready ready; /* Empty between commands. */
 

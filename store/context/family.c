@@ -6,6 +6,7 @@
 #include "store/text/number.h"
 #include "store/context/notify.h"
 #include "store/context/parts.h"
+#include "store/context/rereads.h"
 #include "store/context/session_keys.h"
 #include "store/rows/due.h"
 #include "store/context/footprint.h"
@@ -157,6 +158,8 @@ static const struct row *look_up(struct family *f, struct bytes key)
 {
     const struct row *row = rows_get_in(f->rows, f->keys, key.base, key.len);
     work_note_row(&f->work, row == NULL ? 0 : row->value_len);
+    if (row != NULL && f->rereads != NULL)
+        work_add(&f->work, rereads_charge(f->rereads, f->database, key, row->value_len));
     return row;
 }
 

@@ -12,6 +12,7 @@
 struct due; /* due.h: what is due when */
 struct feed;
 struct invariants;
+struct rereads;
 struct script_cache;
 struct script_host;
 struct script_ops;
@@ -87,6 +88,7 @@ struct family {
     bool must_roll_back;                /* The limit was exceeded after the current savepoint. */
     uint64_t cost;                      /* What the commands and scripts of this one have taken so far: see cost.h. */
     struct work work;                   /* What the command has actually done so far. */
+    struct rereads *rereads;            /* NULL: lookups are not charged by size. */
     bool at_once; /* Inside a transaction or a script nothing waits: what would is answered as if its time were over. */
     bool all_or_nothing; /* The script has called an op with TRAIT_ALL_OR_NOTHING. */
     bool is_recovery;    /* Sessions are ending because the cluster is being recovered, through no fault of theirs. */

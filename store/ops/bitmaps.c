@@ -156,7 +156,7 @@ static void bitmaps_combine(struct family *f, const struct command *c)
 {
     const struct row *row;
     size_t len = 0;
-    for (uint32_t i = 1; i < c->n_args; i++) {
+    for (uint32_t i = 1; i < c->n_args && (f->level < LEVEL_FOURTH || family_step(f, 0)); i++) {
         if (!family_of_kind(f, c->args[i], KIND_STRING, &row))
             return;
         len = row != NULL && row->value_len > len ? row->value_len : len;

@@ -184,7 +184,7 @@ static void exec_run(struct family *f, const struct command *c)
 static void exec_versions(struct family *f, const struct command *c)
 {
     outcome_array(f->out, c->n_args);
-    for (uint32_t i = 0; i < c->n_args; i++)
+    for (uint32_t i = 0; i < c->n_args && family_step(f, 0); i++)
         outcome_int(f->out, (int64_t)exec_version(f, c->args[i]));
 }
 

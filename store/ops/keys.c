@@ -149,7 +149,7 @@ static void keys_move(struct family *f, const struct command *c)
 static void keys_exists(struct family *f, const struct command *c)
 {
     int64_t n = 0;
-    for (uint32_t i = 0; i < c->n_args; i++)
+    for (uint32_t i = 0; i < c->n_args && family_step(f, 0); i++)
         n += family_live(f, c->args[i]) != NULL;
     outcome_int(f->out, n);
 }

@@ -219,7 +219,7 @@ static const struct row *strings_live(struct family *f, struct bytes key)
 static void strings_mget(struct family *f, const struct command *c)
 {
     outcome_array(f->out, c->n_args);
-    for (uint32_t i = 0; i < c->n_args; i++)
+    for (uint32_t i = 0; i < c->n_args && family_step(f, 0); i++)
         family_answer_value(f, strings_live(f, c->args[i]));
 }
 

@@ -211,7 +211,7 @@ static void typed_vget(struct family *f, const struct command *c)
 static void typed_vmget(struct family *f, const struct command *c)
 {
     outcome_array(f->out, c->n_args);
-    for (uint32_t i = 0; i < c->n_args; i++) {
+    for (uint32_t i = 0; i < c->n_args && family_step(f, 0); i++) {
         const struct row *row = family_live(f, c->args[i]);
         family_answer_typed(f, row == NULL || value_kind(row->type) != KIND_STRING ? NULL : row);
     }

@@ -225,6 +225,17 @@ def test_replies_and_changes_of_a_transaction_share_one_limit() -> None:
             expect(len(read) == n_read and re.search("TOOLARGE|too much data", str(result)), "%.200s", result)
 
 
+def test_a_command_cannot_read_uncached_values_again_and_again() -> None:
+    keys = ["s%d" % i for i in range(100)]
+    with with_small_nodes(1, 1) as c, wait_level(c).wire(120) as w:
+        for key in keys:
+            w.call("SET", key, b"v" * MIB)
+        for command in (("BITOP", "OR", "to"), ("EXISTS",), ("MGET",)):
+            reply = w.pipeline([(*command, *keys * 600)])[0]
+            expect(isinstance(reply, ReplyError) and reply.code == "TOOLARGE", "%s: %.200s", command, reply)
+        expect(w.call("EXISTS", *keys) == len(keys), "one pass over the keys was rejected")
+
+
 def test_a_read_without_memory_fails_alone() -> None:
     with with_small_nodes(1, 1) as c, wait_level(c).wire(120) as w:
         node = c.nodes[0]

@@ -171,6 +171,28 @@ static void large_rows_displace_small_ones_from_the_cache(void **state)
     assert_in_range(store_cache_bytes(f->store), 0, 2 * f->options.cache_bytes);
 }
 
+/* Looks up n values in turn, 30 times. */
+static const char *cycle(struct coord *f, int n)
+{
+    return run(f, "EVAL for\ti=1,%d\tdo\tredis.call('SETNX','s'..i%%%d,1)end\treturn(1) 0", 30 * n, n);
+}
+
+static void rereading_more_values_than_the_limit_costs_work(void **state)
+{
+    struct coord *f = *state;
+    f->options.cache_bytes = 128 << 20;
+    coord_reopen(f);
+    for (int i = 0; i < 70; i++)
+        run(f, "EVAL redis.call('SET',KEYS[1],('x'):rep(1024):rep(1024)) 1 s%d", i);
+    assert_string_equal(cycle(f, 70), "1");
+    coord_raise_level(f, LEVEL_FOURTH);
+    assert_string_equal(cycle(f, 60), "1");
+    assert_contains(cycle(f, 70), "script stopped");
+    assert_string_equal(run(f, "EVAL for\ti=0,6999\tdo\tredis.call('STRLEN','s'..math.floor(i/100))end\treturn(1) 0"),
+                        "1");
+    run(f, "FLUSHALL");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -178,6 +200,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_limit_begins_at_level_four, job_words_setup, coord_teardown),
         cmocka_unit_test_setup_teardown(waiters_beyond_the_limit_are_unblocked, job_words_setup, coord_teardown),
         cmocka_unit_test_setup_teardown(large_rows_displace_small_ones_from_the_cache, job_words_setup, coord_teardown),
+        cmocka_unit_test_setup_teardown(rereading_more_values_than_the_limit_costs_work, job_words_setup,
+                                        coord_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
