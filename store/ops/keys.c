@@ -280,16 +280,20 @@ static void keys_scan(struct family *f, const struct command *c)
 struct keys_random {
     struct family *f;
     uint64_t steps; /* Live rows to pass before the one taken. */
-    bool any_live, taken;
+    uint64_t n_live;
+    bool taken;
+    bool is_limited; /* False in log entries below feature level 4, whose work must stay as it was. */
 };
 
 static bool keys_random_each(void *ctx, const struct row *row)
 {
     struct keys_random *r = ctx;
     work_add(&r->f->work, WORK_ROW_WALKED);
+    if (r->is_limited && !family_step(r->f, 0))
+        return false;
     if (family_row_due(r->f, row))
         return true;
-    r->any_live = true;
+    r->n_live++;
     if (r->steps-- > 0)
         return true;
     outcome_bulk(r->f->out, row->key, row->key_len);
@@ -305,16 +309,18 @@ static void keys_randomkey(struct family *f, const struct command *c)
     uint64_t place = XXH3_64bits_withSeed(seed, sizeof seed, 0) & KEYS_HASH_MAX;
     uint64_t steps = XXH3_64bits_withSeed(seed, sizeof seed, 1);
     uint64_t n = rows_total(f->rows, f->keys).count;
-    struct keys_random r = {.f = f};
+    struct keys_random r = {.f = f, .is_limited = f->ready == NULL || f->level >= LEVEL_FOURTH};
     if (n > 0) {
         r.steps = steps % (n < KEYS_RANDOM_STEPS_MAX ? n : KEYS_RANDOM_STEPS_MAX);
         rows_walk_in(f->rows, f->keys, place, keys_random_each, &r);
     }
     bool again = n > 0 && !r.taken;
     while (again) {
-        r.any_live = false;
+        r.n_live = 0;
         rows_walk_in(f->rows, f->keys, 0, keys_random_each, &r);
-        again = r.any_live && !r.taken;
+        again = r.n_live > 0 && !r.taken;
+        if (again && r.is_limited) /* Each further round would walk all expired rows for the same few keys. */
+            r.steps %= r.n_live;
     }
     if (!r.taken)
         outcome_nil(f->out);

@@ -2,6 +2,7 @@
  * Outcomes are compared as text: nil, OK, 5, 'bulk', +word, [parts], !WORD detail. Each read is also sent through the
  * log, where it must answer the same and change nothing; a refusal must change nothing either. */
 #include "tests/support/seed.h"
+#include "store/base/work.h"
 #include "store/store.h"
 #include "store/ops/op_table.h"
 #include <setjmp.h>
@@ -883,6 +884,29 @@ static void scan_passes_due_keys_in_bounded_steps(void **state)
     assert_int_equal(calls, SCAN_KEYS / 100);
 }
 
+static void randomkey_walks_expired_keys_at_most_three_times(void **state)
+{
+    struct fixture *f = *state;
+    char key[16];
+    for (int i = 0; i < 200; i++) {
+        snprintf(key, sizeof key, "%d", i);
+        SET_PX(key, "v", 1000);
+    }
+    SET("stays", "v");
+    f->clock_ms += 1000;
+    CHECK("OK", OP_TICK, 0, N(), A());
+    for (int64_t salt = 0; salt < 20; salt++) {
+        struct buf b = {0};
+        struct store_read_result result;
+        command_add(&b, OP_RANDOMKEY, 0, &salt, 1, NULL, 0);
+        f->out.len = 0;
+        assert_int_equal(store_read_within(f->store, b.base, b.len, f->clock_ms, 0, &f->out, &result), 0);
+        assert_string_equal(outcome_text(f), "'stays'");
+        assert_in_range(result.work, 1, 3 * 201 * WORK_ROW_WALKED);
+        buf_release(&b);
+    }
+}
+
 static void randomkey_reaches_all_of_few(void **state)
 {
     struct fixture *f = *state;
@@ -986,6 +1010,7 @@ int main(void)
         TEST(one_reply_has_a_limit),
         TEST(one_batch_has_a_limit),
         TEST(randomkey_reaches_all_of_few),
+        TEST(randomkey_walks_expired_keys_at_most_three_times),
         TEST(broken_commands_are_refused),
         TEST(any_command_runs_alike_on_two_stores),
     };
