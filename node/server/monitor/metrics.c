@@ -497,8 +497,10 @@ bool metrics_ready(const struct node_status *s, bool draining, char why[METRICS_
         snprintf(why, METRICS_WHY_MAX, "not ready: this node won the election but cannot serve as leader yet");
     else if (s->leader != s->id && !is_linked(s, s->leader))
         snprintf(why, METRICS_WHY_MAX, "not ready: no connection to the leader, node %" PRIu64, s->leader);
-    else if (s->isolated && !s->has_disk_reserve && s->leader != s->id && s->behind > 0)
-        snprintf(why, METRICS_WHY_MAX, "not ready: its disk is too full to apply new log entries");
+    else if (s->isolated && s->leader != s->id && s->behind > 0)
+        snprintf(why, METRICS_WHY_MAX, "not ready: %s",
+                 s->has_disk_reserve ? "it has stopped applying log entries; check its disk and its network"
+                                     : "its disk is too full to apply new log entries");
     else if (!s->caught_up)
         snprintf(why, METRICS_WHY_MAX, "not ready: catching up after startup, %" PRIu64 " entries behind%s", s->behind,
                  s->installing ? ", installing a snapshot" : "");

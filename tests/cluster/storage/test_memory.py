@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any, Iterable
 
 import heavy
+from cli import holdfast
 from cluster import HOLDFASTD, Cluster, Node, Unavailable, expect, wait_for
 from faults.disks import Disk, DiskCluster, need_fuse
 from levels import wait_level
@@ -77,6 +78,18 @@ def check_follower_with_stalled_files(prefix: str) -> None:
 
 def test_a_follower_that_cannot_flush_falls_behind() -> None:
     check_follower_with_stalled_files("run-")
+
+
+def test_a_follower_that_stays_behind_is_not_ready() -> None:
+    with OneFaultyDisk() as c:
+        leader, slow = c.nodes[1], c.faulty
+        lead(c, leader)
+        c.disk(slow).slow(600000, "sync", "run-")
+        write(leader, 20, slow)
+        wait_for(lambda: "stopped applying" in slow.info()["readyz"], 30, "the follower to report its stall")
+        holdfast(c, "status", status=1, says="n%d is not ready" % slow.id)
+        c.disk(slow).heal()
+        wait_for(lambda: slow.info()["readyz"].startswith("ready"), 60, "the follower to be ready")
 
 
 def test_a_follower_that_cannot_sync_its_log_falls_behind() -> None:
