@@ -178,10 +178,15 @@ static int check_leave(const struct replica *r, const struct replica_change *cha
         return refuse(why, CHANGE_ELAST,
                       "node %llu is the last voter, and a cluster needs at least one; promote another node first",
                       (unsigned long long)change->id);
-    if (change->id == r->id)
-        return refuse(why, CHANGE_EHANDOVER, "node %llu is the leader and must transfer leadership first",
-                      (unsigned long long)r->id);
     return 0;
+}
+
+static int check_leader_stays(const struct replica *r, const struct replica_change *change, char why[CHANGE_WHY_MAX])
+{
+    if (change->id != r->id || (change->kind != CHANGE_REMOVE && change->kind != CHANGE_DEMOTE))
+        return 0;
+    return refuse(why, CHANGE_EHANDOVER, "node %llu is the leader and must transfer leadership first",
+                  (unsigned long long)r->id);
 }
 
 static int check_move(const struct replica *r, const struct replica_change *change, char why[CHANGE_WHY_MAX])
@@ -202,6 +207,12 @@ static int check_kind(const struct replica *r, const struct replica_change *chan
     return change->kind == CHANGE_ADDRESS ? check_move(r, change, why) : check_leave(r, change, why);
 }
 
+/* A node with a full disk still replies, but stores nothing. */
+static bool keeps_up(const struct replica *r, uint64_t id, uint64_t index)
+{
+    return id == r->id || (replica_hears(r, id) && replica_match(r, id) >= index);
+}
+
 /* Could the new voters commit anything, as far as can be seen from here? The others hang up on who moves, and nobody
  * knows whether he answers where he is dialled then; when he leads, he hears none of them. */
 static int check_quorum(const struct replica *r, const struct raft_configuration *next,
@@ -212,13 +223,13 @@ static int check_quorum(const struct replica *r, const struct raft_configuration
     for (unsigned i = 0; i < next->n; i++) {
         uint64_t id = next->servers[i].id;
         voters += next->servers[i].role == RAFT_VOTER;
-        reachable += next->servers[i].role == RAFT_VOTER && id != moves && is_reachable(r, id);
+        reachable += next->servers[i].role == RAFT_VOTER && id != moves && keeps_up(r, id, change->needed_index);
     }
     if (change->force || reachable > voters / 2 || (moves == r->id && voters == 1))
         return 0;
     return refuse(why, CHANGE_EQUORUM,
                   "the cluster would lose its quorum: after the change it would have %u voters, of which %u are "
-                  "reachable%s, and a quorum is %u",
+                  "reachable and up to date%s, and a quorum is %u",
                   voters, reachable, moves != 0 ? " (not counting the moved node)" : "", voters / 2 + 1);
 }
 
@@ -309,6 +320,8 @@ int replica_change(struct replica *r, const struct replica_change *wanted, uint6
         return refuse(why, CHANGE_ENOMEM, "out of memory");
     }
     rc = check_quorum(r, &next, &change, why);
+    if (rc == 0)
+        rc = check_leader_stays(r, &change, why);
     if (rc == 0) {
         *ret_id = change.id;
         *ret_index = 0;

@@ -217,7 +217,8 @@ struct replica_change {
     uint64_t id;                       /* ADD: 0, the next free one. */
     char address[REPLICA_ADDRESS_MAX]; /* ADD (a learner), ADDRESS */
     bool force, dry_run;
-    bool found; /* ADDRESS: it is linked there already. */
+    bool found;            /* ADDRESS: it is linked there already. */
+    uint64_t needed_index; /* A voter counts toward the new quorum only if its log reaches this index. */
 };
 /* Append the change to the log. It is done when an entry of *ret_index has been applied with this term still current,
  * and undone when another leader truncates it. dry_run: only say whether it would be. Errors: a sentence in why. */

@@ -308,7 +308,7 @@ static bool is_busy(int rc)
 /* To be tried again at the next turn? */
 static bool waits_its_turn(const struct member_changes *x, const struct served *s, int rc)
 {
-    if (rc == CHANGE_EQUORUM && !s->request.dry_run) /* After an election or a reconnect, a first reply may be due. */
+    if (rc == CHANGE_EQUORUM && (!s->request.dry_run || s->step == 0)) /* A voter's reply may be on its way. */
         return now_ms(x) < s->began_ms + MEMBER_CHANGES_TURN_MS;
     if (!is_busy(rc))
         return false;
@@ -418,6 +418,7 @@ static void step_begin(struct member_changes *x, struct served *s)
     struct replica_change *step = &s->steps[s->step];
     s->term = replica_term(x->replica);
     step->found = step->kind == CHANGE_ADDRESS && x->is_at != NULL && x->is_at(x->is_at_ctx, step->id, step->address);
+    step->needed_index = s->last_index;
     int rc = check_places(x, s, why);
     if (rc == 0)
         rc = replica_change(x->replica, &s->steps[s->step], &id, &index, why);
@@ -522,6 +523,7 @@ static void serve(struct member_changes *x, uint64_t from, uint64_t ticket, cons
         return; /* It will be sent again. */
     struct served *s = &x->served[i];
     *s = (struct served){.from = from, .ticket = ticket, .request = *request, .id = request->id, .began_ms = now_ms(x)};
+    s->last_index = replica_last(x->replica);
     x->n_served++;
     if (replica_read(x->replica, &s->round) != 0)
         served_end(x, s, ANSWER_AGAIN, "");

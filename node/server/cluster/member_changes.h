@@ -88,7 +88,8 @@ struct served {
     size_t n_steps, step;
     uint64_t round; /* Of reads, that is to prove that this node leads still; 0: it did. */
     uint64_t began_ms, term, index;
-    bool is_waiting; /* The step was begun: for index to be applied, or for another to lead. */
+    uint64_t last_index; /* Of the log when the request arrived. */
+    bool is_waiting;     /* The step was begun: for index to be applied, or for another to lead. */
     uint64_t id;
 };
 

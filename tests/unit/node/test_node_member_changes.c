@@ -78,6 +78,12 @@ void replica_send(struct replica *r, uint64_t peer, uint8_t kind, const void *he
     memcpy(it.sent[it.n_sent++].bytes, head, head_len);
 }
 
+uint64_t replica_last(const struct replica *r)
+{
+    (void)r;
+    return 0;
+}
+
 int replica_change(struct replica *r, const struct replica_change *change, uint64_t *ret_id, uint64_t *ret_index,
                    char why[CHANGE_WHY_MAX])
 {

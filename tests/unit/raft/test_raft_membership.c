@@ -219,7 +219,8 @@ static void a_change_that_would_lose_the_quorum_is_refused(void **state)
     fakecluster_run(c, 500);
     check(is_refused(CHANGE_REMOVE, up, CHANGE_EQUORUM));
     check(is_refused(CHANGE_DEMOTE, up, CHANGE_EQUORUM));
-    do_change(CHANGE_REMOVE, down); /* Two of two are left. */
+    check(is_refused(CHANGE_REMOVE, at, CHANGE_EQUORUM)); /* Before it transfers leadership in vain. */
+    do_change(CHANGE_REMOVE, down);                       /* Two of two are left. */
     check(voters() == 2);
     fakecluster_run(c, 500);
     check(fakecluster_start(c, down, NULL) == 0);
