@@ -877,6 +877,7 @@ void replica_status(const struct replica *r, struct replica_status *ret)
                                    .awaits_state = r->fetch.awaiting,
                                    .awaits_words = r->fetch.words,
                                    .has_reserve = log_has_reserve(r->log),
+                                   .waits_for_space = log_waits_for_space(r->log),
                                    .free_bytes = log_free_bytes(r->log),
                                    .members_index = r->raft.configuration_committed_index,
                                    .change_index = r->raft.configuration_uncommitted_index};

@@ -284,7 +284,7 @@ struct replica_status {
         guarded; /* states_fetched: states that were missing and came; guarded: messages that guards dropped */
     const char *awaits_words; /* Awaiting a state: what stands in the way, or "". */
     struct replica_stream sending, receiving;
-    bool has_reserve;
+    bool has_reserve, waits_for_space;
     uint64_t free_bytes;    /* Of the disk, as last looked up; UINT64_MAX: not known. */
     uint64_t members_index; /* Of the last list of members that is committed, */
     uint64_t change_index;  /* and of one that is not yet; 0: none. */

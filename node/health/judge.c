@@ -232,8 +232,10 @@ static void judge_quorum(struct report *r)
     else if (report_number(&r->nodes[r->leader], "states_split") != 0)
         r->serves = false; /* judge_split() reports it. */
     else if (r->n_voters > 1 && r->n_ready <= r->n_voters / 2 + 1 && r->n_ready < r->n_voters) {
-        report_find(r, FINDING_WRONG, "%d of %d voters are %s: one more failure stops reads and writes", r->n_ready,
-                    r->n_voters, r->n_ready < r->n_reachable ? "ready" : "reachable");
+        report_find(r, FINDING_WRONG, "%d of %d voters are %s: %s", r->n_ready, r->n_voters,
+                    r->n_ready < r->n_reachable ? "ready" : "reachable",
+                    r->n_ready > r->n_voters / 2 ? "one more failure stops reads and writes"
+                                                 : "that is less than a quorum, so writes may have stopped");
         report_advise(r, "do not restart or upgrade another voter until the missing voters are back");
     } else if (r->n_voters == 2)
         report_find(r, FINDING_NOTE,
@@ -485,7 +487,9 @@ static void judge_disk(struct report *r, const struct report_node *node)
                     node->name, node->disk_free / MIB, node->disk_reserve / MIB);
     else
         return;
-    report_advise(r, "free disk space on %s, or delete keys with: holdfast del --prefix TEXT", node->name);
+    bool can_delete = report_number(node, "log_waits_for_space") == 0;
+    report_advise(r, "free disk space on %s%s", node->name,
+                  can_delete ? ", or delete keys with: holdfast del --prefix TEXT" : "");
 }
 
 /* A client notices these faults by being rejected. The web UI reads INFO over the peer links, so it would not. */

@@ -12,12 +12,20 @@ static int64_t number(const char *info, const char *key)
     return n;
 }
 
+/* Versions up to 0.3 lack log_waits_for_space. */
+static bool cannot_store(const char *info)
+{
+    int64_t durable;
+    return number(info, "log_waits_for_space") != 0 ||
+           (number(info, "disk_reserve") == 0 && fields_number(info, "durable_index", &durable) &&
+            durable < number(info, "commit_index"));
+}
+
 bool readiness_of(const char *info, char why[READINESS_WHY_MAX])
 {
     static const char prefix[] = "not ready: ";
     char readyz[READINESS_WHY_MAX] = "", setting[40] = "";
     const char *reason = NULL;
-    int64_t durable;
     fields_copy(info, "readyz", readyz, sizeof readyz);
     fields_copy(info, "missing_setting", setting, sizeof setting);
     if (strncmp(readyz, prefix, strlen(prefix)) == 0 && setting[0] == '\0' && number(info, "draining") == 0)
@@ -28,8 +36,7 @@ bool readiness_of(const char *info, char why[READINESS_WHY_MAX])
         reason = "rejected by another node";
     else if (number(info, "leader_id") == 0)
         reason = "no leader is known";
-    else if (number(info, "disk_reserve") == 0 && fields_number(info, "durable_index", &durable) &&
-             durable < number(info, "commit_index"))
+    else if (cannot_store(info))
         reason = "its disk is too full to store new log entries";
     snprintf(why, READINESS_WHY_MAX, "%s", reason != NULL ? reason : "");
     return reason == NULL;

@@ -314,7 +314,8 @@ static void wrote(struct io_job *job)
 {
     struct log *l = log_of_group_job(job);
     assert(l->writing);
-    if (l->group.ran && l->group.rc == LOG_ENOSPC && !l->closing) { /* To those who wait it is a slow disk. */
+    l->waits_for_space = l->group.ran && l->group.rc == LOG_ENOSPC && !l->closing;
+    if (l->waits_for_space) { /* To those who wait it is a slow disk. */
         l->again_ms = l->io->ops->now_ms(l->io) + FULL_AGAIN_MS;
         spares_give(&l->spares, 0); /* The group cannot move to a spare, but can use its space. */
         return;
@@ -627,6 +628,11 @@ uint64_t log_sync_us_median(const struct log *l)
 void log_set_claim(struct log *l, uint64_t bytes)
 {
     l->space.claim_bytes = bytes;
+}
+
+bool log_waits_for_space(const struct log *l)
+{
+    return l->waits_for_space;
 }
 
 bool log_has_reserve(struct log *l)

@@ -129,6 +129,8 @@ const struct histogram *log_sync_times(const struct log *l);
 uint64_t log_durable_us(const struct log *l, uint64_t index);
 /* False: no spare could be made (disk full): refuse client writes. Asking tries again, once a second at most. */
 bool log_has_reserve(struct log *l);
+/* Is a write being repeated because the disk is full? Nothing becomes durable meanwhile. */
+bool log_waits_for_space(const struct log *l);
 /* Free space as log_has_reserve() saw it last; UINT64_MAX: it could not tell. */
 uint64_t log_free_bytes(const struct log *l);
 /* Bytes of the same disk that the owner has promised to others (its state file): wanted on top of reserve_bytes. */

@@ -39,6 +39,7 @@ struct log {
     bool reset_pending;  /* The next group begins the log anew. */
 
     struct group_commit group;
+    bool waits_for_space;   /* From a write that did not fit until that write ends. */
     uint64_t again_ms;      /* It did not fit on the disk, and is written again then; 0: it does. */
     bool writing;           /* The group is under way: */
     uint64_t still_valid;   /* its entries up to this index have not been truncated since; */

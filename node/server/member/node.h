@@ -106,7 +106,7 @@ struct node_status {
     char peer_address[256];                 /* Where it is by its settings. */
     uint64_t change_limit_bytes;            /* levels.h */
     uint64_t data_bytes, data_quota_bytes;  /* store_data_bytes(), and its limit or 0 */
-    bool has_disk_reserve;
+    bool has_disk_reserve, log_waits_for_space;
     uint64_t disk_free_bytes, disk_reserve_bytes; /* free UINT64_MAX: not known */
     uint64_t change_index;                        /* Of a change of members that is not committed yet; 0: none. */
     bool installing;                              /* Taking in a snapshot. */

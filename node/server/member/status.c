@@ -142,6 +142,7 @@ static void fill_from_replica(const struct replica_status *s, struct node_status
     ret->snapshots_installed = s->snapshots_installed;
     ret->elections = s->elections;
     ret->has_disk_reserve = s->has_reserve;
+    ret->log_waits_for_space = s->waits_for_space;
     ret->disk_free_bytes = s->free_bytes;
     ret->change_index = s->change_index;
     ret->installing = s->installing;

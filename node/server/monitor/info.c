@@ -676,6 +676,8 @@ static void put_storage(struct facts *f)
     say(f, "log_bytes:%" PRIu64, n->log_bytes);
     /** 1 if the disk has enough free space for writes. */
     say(f, "disk_reserve:%d", n->has_disk_reserve);
+    /** 1 while the disk is too full for the next write to the Raft log. The node then acknowledges no entries. */
+    say(f, "log_waits_for_space:%d", n->log_waits_for_space);
     /** The setting `disk_reserve_bytes`. */
     say(f, "disk_reserve_bytes:%" PRIu64, n->disk_reserve_bytes);
     /** The size of the data, as the quota counts it. 0 until a quota is set. */

@@ -1,9 +1,11 @@
 """Disks that fill up: writes are refused in plain words before anything is lost, reads go on, and it clears itself."""
+import contextlib
 import os
 import signal
 import subprocess
 
-from cluster import Cluster, Unavailable, expect, wait_for
+from cli import holdfast
+from cluster import Cluster, Node, Unavailable, expect, wait_for
 from stock import stock_trees
 from wire import Lost, ReplyError
 
@@ -180,6 +182,29 @@ def test_a_follower_that_a_full_disk_stalls_is_not_ready() -> None:
         wait_for(is_unready, 20, "the follower to report its disk")
         os.remove(fill(follower))
         wait_for(lambda: follower.info()["readyz"].startswith("ready"), 20, "the follower to be ready")
+
+
+def stall_log(leader: Node, follower: Node) -> None:
+    def waits_for_space() -> bool:
+        fill(follower, "ab")
+        with contextlib.suppress(Lost), leader.wire(20) as w:
+            w.pipeline([("SET", "k", "v" * 1000000)])
+        fill(follower, "ab")
+        return follower.info()["log_waits_for_space"] == "1"
+
+    wait_for(waits_for_space, 60, "the follower's log to run out of space")
+
+
+def test_a_voter_with_a_full_disk_does_not_count() -> None:
+    with SmallDisks(size_mib=400, **SETTINGS) as c:
+        leader, (full, other) = c.wait_leader(), c.followers()
+        stall_log(leader, full)
+        for verb, node in (("remove", other), ("demote", other), ("remove", leader)):
+            for options in (("--dry-run",), ()):
+                holdfast(c, "member", verb, node.id, *options, status=5, says="would lose its quorum")
+        expect(leader.call("SET", "k", "v") == "OK", "the cluster has stopped")
+        stall_log(leader, other)
+        holdfast(c, "status", status=1, says="1 of 3 voters are ready: that is less than a quorum")
 
 
 def expect_rejected(node, command):
