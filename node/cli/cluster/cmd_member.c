@@ -92,9 +92,11 @@ static enum ctl_exit change(struct ctl *ctl, int64_t leaves, int n, const char *
         argv[n++] = "FORCE";
     if (option_given(ctl->options, "dry-run"))
         argv[n++] = "DRYRUN";
+    int place = members_find_majority(ctl, &before);
     for (size_t i = 0; i < before.n; i++)
         members_place(ctl, &before.all[i]); /* Whoever was asked until now may go. */
-    int place = leaves != 0 ? other_than(ctl, &before, leaves) : -1;
+    if (leaves != 0)
+        place = other_than(ctl, &before, leaves);
     status = ask_for_change(ctl, &place, n, argv, &reply);
     if (status != CTL_OK)
         return status;

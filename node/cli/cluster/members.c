@@ -98,6 +98,14 @@ static void search_for_leader(const struct ctl *ctl, struct members *list)
     ask_release(asks, n);
 }
 
+int members_find_majority(const struct ctl *ctl, struct members *list)
+{
+    if (leader_of(list) != NULL)
+        return -1;
+    search_for_leader(ctl, list);
+    return leader_of(list) != NULL ? members_place(ctl, leader_of(list)) : -1;
+}
+
 enum ctl_exit members_get_from_leader(const struct ctl *ctl, int place, struct members *ret)
 {
     struct members led;

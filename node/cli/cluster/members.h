@@ -26,6 +26,9 @@ enum ctl_exit members_get(const struct ctl *ctl, struct members *ret);
 enum ctl_exit members_get_at(const struct ctl *ctl, int place, struct members *ret);
 /* Likewise, but the leader's list replaces it if a leader can be reached. Only the leader knows who is up. */
 enum ctl_exit members_get_from_leader(const struct ctl *ctl, int place, struct members *ret);
+/* If `list` names no leader although other nodes have one, replaces it by theirs and returns the leader's place in the
+ * client's list. Otherwise returns -1. */
+int members_find_majority(const struct ctl *ctl, struct members *list);
 /* NULL: there is none with this id. */
 const struct member *members_find(const struct members *list, int64_t id);
 /* NULL: none serves clients or peers there. */

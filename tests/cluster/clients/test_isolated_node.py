@@ -8,9 +8,11 @@ from collections.abc import Callable
 from pathlib import Path
 
 import lua_programs
+from cli import tool
 from cluster import CLIENTS, HOLDFAST, IMPATIENT, Cluster, Node, die_with_parent, expect, wait_for
 from faults.network import PEER_PORT, SplitCluster, play_with_packets, run
 from faults.switch import SwitchedCluster
+from members import lead
 from npm_packages import NODE_MODULES, need_npm_package
 from wire import Wire
 
@@ -143,6 +145,17 @@ def test_only_clients_that_need_the_cluster_are_disconnected() -> None:
         wait_for(lambda: node.call("HISTORY", "k", "FROM", 0), 20, "the node serves again")
         node.call("RPUSH", "list", "x")
         expect(node.call("BLPOP", "list", 8) == [b"list", b"x"], "the disconnected waiter took nothing")
+
+
+def test_an_isolated_node_can_be_removed_although_it_is_listed_first() -> None:
+    with SwitchedCluster() as c:
+        node = c.nodes[0]
+        lead(c, c.nodes[1])
+        c.switch.cut(node.id)
+        wait_for(lambda: node.info()["leader_id"] == "0", 20, "the node to lose its leader")
+        for command in (("leader", "transfer", "n3"), ("member", "remove", "n1")):
+            status, _, said = tool(c, *command)
+            expect(status == 0, "%s: %s", command, said)
 
 
 def test_a_failover_closes_no_connection() -> None:
