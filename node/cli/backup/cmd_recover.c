@@ -323,7 +323,8 @@ static enum ctl_exit apply(struct recovery *v)
     bool ok = rebuild_run(&v->rebuild);
     progress_end(&v->progress);
     if (!ok)
-        return ctl_say(CTL_OUTPUT, "%s; no cluster was created", v->rebuild.error);
+        return ctl_say(v->rebuild.skips.is_rejected ? CTL_USAGE : CTL_OUTPUT, "%s; no cluster was created",
+                       v->rebuild.error);
     print_skips(&v->rebuild.skips);
     if (!v->options->json && option_given(v->options, "until") && members == NULL)
         printf("\nWhat to do next: holdfast restore %s/" STORE_FILE " --database N --prefix TEXT\n",

@@ -52,6 +52,7 @@ bool skips_edit(struct skips *s, uint64_t index, struct bytes *batch, struct buf
         if (at == 0) {
             snprintf(error, 256, "--omit-command: log entry %" PRIu64 " has no command %" PRIu32, index,
                      skip->position);
+            s->is_rejected = true;
             return false;
         }
         if (scratch->len == 0)
@@ -88,5 +89,6 @@ bool skips_check_order(struct skips *s, uint64_t index, struct bytes batch, bool
              "--omit-command would lose log entry %" PRIu64 ", because a node has applied the command and continued. "
              "Recover on that node's machine without the option, or add its data directory after a clean shutdown",
              index);
+    s->is_rejected = true;
     return false;
 }

@@ -15,6 +15,7 @@ struct skips {
     struct skip all[SKIPS_MAX];
     size_t n;
     bool has_skipped;
+    bool is_rejected;                             /* The list does not fit the log. */
     struct batch_header firsts[SKIP_ORIGINS_MAX]; /* The first batch of each origin from the first skip on. */
     size_t n_origins;
 };

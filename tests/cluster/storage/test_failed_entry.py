@@ -149,7 +149,7 @@ def test_omissions_that_are_rejected() -> None:
         os.remove(node.dir + "/state.db")
         for value, status, message in ((index, 2, "expected up to"), ("1:1,", 2, "expected up to"),
                                        ("999:1", 2, "the copies end"),
-                                       (index + ":2", 7, "has no command 2"),
-                                       (index + ":1", 7, "would lose log entry")):
+                                       (index + ":2", 2, "has no command 2"),
+                                       (index + ":1", 2, "would lose log entry")):
             holdfast(c, "recover", "apply", node.dir, "b.db", "--into", "new", "--omit-command", value, status=status,
                      says=message)
