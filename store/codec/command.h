@@ -340,6 +340,8 @@ enum command_op {
 
     OP_ESCAPE = 255, /* Also what an escaped op that this version does not know decodes to. It has no row. */
     /* Ops of feature level 4 and higher, in ascending order. */
+    OP_SCHEDULE_RUN = 256,
+    OP_SCHEDULE_ZONE = 257, /* Proposed by the leader when its zone database has another rule for a schedule. */
     OP_END,
 };
 

@@ -150,6 +150,7 @@ static const struct syntax syntaxes[OP_END] = {
     [OP_SCHEDULE_PAUSE] = {{ARG_NAME}},
     [OP_SCHEDULE_RESUME] = {{ARG_NAME}},
     [OP_SCHEDULE_DELETE] = {{ARG_NAME}},
+    [OP_SCHEDULE_RUN] = {{ARG_NAME}},
     [OP_SCHEDULE_DUE] = {{ARG_NAME, ARG_PERIOD}, {ARG_EARLY}},
     [OP_SCHEDULE_GET] = {{ARG_NAME}, {ARG_BRIEF}},
     [OP_SCHEDULE_LIST] = {{ARG_END}, {ARG_PREFIX, ARG_FROM, ARG_COUNT}},

@@ -213,7 +213,7 @@ static const struct command_row *find_row(struct encoding *e, const struct bytes
     }
     if ((row->flags & ROW_CONTAINER) != 0 && n > 1) {
         const struct command_row *sub = commands_find_sub(row, args[1].base, args[1].len);
-        if (sub == NULL) {
+        if (sub == NULL || (sub->level >= LEVEL_FOURTH && !encoding_has_level(e, sub->level))) {
             put_unknown_subcommand(e, row, &args[1]);
             return NULL;
         }
