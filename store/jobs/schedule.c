@@ -1,11 +1,12 @@
-/* schedule.c - a record holds the fields as i64, and then each text after its u16 length. */
+/* schedule.c - a record holds the fields as i64, and then each text after its u16 length. The fields of feature
+ * level 4 are not among the first: they follow the texts and the former queue, and their trailing zeros are omitted. */
 #include "store/jobs/schedule.h"
 #include "store/base/little.h"
 #include "store/jobs/job_time.h"
 #include <assert.h>
 #include <stdio.h>
 
-#define RECORD_BYTES_MAX (SCHEDULE_FIELDS * 8 + SCHEDULE_TEXTS * (2 + JOB_NAME_BYTES_MAX))
+#define RECORD_BYTES_MAX (SCHEDULE_FIELDS * 8 + (SCHEDULE_TEXTS + 1) * (2 + JOB_NAME_BYTES_MAX))
 #define RETRY_MS 1000 /* For a slot that cannot get its job yet. */
 #define WORK_PARSE (2 * WORK_A_US)
 #define WORK_SLOT WORK_A_US
@@ -22,28 +23,53 @@ static bool parse(struct family *f, struct schedule *s, char error[CRON_ERROR_BY
            cron_parse(schedule_text(s, SCHEDULE_CRON), &s->cron, error);
 }
 
-static void decode(const uint8_t *at, struct schedule *ret)
+static const uint8_t *decode_text(const uint8_t *at, struct job_key *ret)
 {
-    for (size_t i = 0; i < SCHEDULE_FIELDS; i++, at += 8)
-        ret->fields[i] = (int64_t)little_u64(at);
-    for (size_t i = 0; i < SCHEDULE_TEXTS; i++) {
-        ret->texts[i].len = 0;
-        job_key_add(&ret->texts[i], bytes_at(at + 2, little_u16(at)));
-        at += 2 + ret->texts[i].len;
-    }
+    ret->len = 0;
+    job_key_add(ret, bytes_at(at + 2, little_u16(at)));
+    return at + 2 + ret->len;
 }
 
-static struct bytes encode(const struct schedule *s, uint8_t to[RECORD_BYTES_MAX])
+static void decode(struct bytes record, struct schedule *ret)
+{
+    const uint8_t *at = record.base, *end = at + record.len;
+    memset(ret->fields, 0, sizeof ret->fields);
+    for (size_t i = 0; i < SCHEDULE_FIELDS_AT_LEVEL_3; i++, at += 8)
+        ret->fields[i] = (int64_t)little_u64(at);
+    for (size_t i = 0; i < SCHEDULE_TEXTS; i++)
+        at = decode_text(at, &ret->texts[i]);
+    ret->former_queue.len = 0;
+    if (at == end)
+        ret->fields[SCHEDULE_WATCHED_S] = ret->fields[SCHEDULE_CURSOR_S]; /* Earlier successes were not recorded. */
+    else
+        at = decode_text(at, &ret->former_queue);
+    for (size_t i = SCHEDULE_FIELDS_AT_LEVEL_3; i < SCHEDULE_FIELDS && at < end; i++, at += 8)
+        ret->fields[i] = (int64_t)little_u64(at);
+}
+
+static uint8_t *encode_text(uint8_t *at, const struct job_key *text)
+{
+    assert(text->len <= JOB_NAME_BYTES_MAX);
+    little_put_u16(at, (uint16_t)text->len);
+    memcpy(at + 2, text->base, text->len);
+    return at + 2 + text->len;
+}
+
+static struct bytes encode(const struct schedule *s, unsigned level, uint8_t to[RECORD_BYTES_MAX])
 {
     uint8_t *at = to;
-    for (size_t i = 0; i < SCHEDULE_FIELDS; i++, at += 8)
+    for (size_t i = 0; i < SCHEDULE_FIELDS_AT_LEVEL_3; i++, at += 8)
         little_put_u64(at, (uint64_t)s->fields[i]);
-    for (size_t i = 0; i < SCHEDULE_TEXTS; i++) {
-        assert(s->texts[i].len <= JOB_NAME_BYTES_MAX);
-        little_put_u16(at, (uint16_t)s->texts[i].len);
-        memcpy(at + 2, s->texts[i].base, s->texts[i].len);
-        at += 2 + s->texts[i].len;
-    }
+    for (size_t i = 0; i < SCHEDULE_TEXTS; i++)
+        at = encode_text(at, &s->texts[i]);
+    if (level < LEVEL_FOURTH)
+        return bytes_at(to, (size_t)(at - to));
+    at = encode_text(at, &s->former_queue);
+    size_t n = SCHEDULE_FIELDS;
+    while (n > SCHEDULE_FIELDS_AT_LEVEL_3 && s->fields[n - 1] == 0)
+        n--;
+    for (size_t i = SCHEDULE_FIELDS_AT_LEVEL_3; i < n; i++, at += 8)
+        little_put_u64(at, (uint64_t)s->fields[i]);
     return bytes_at(to, (size_t)(at - to));
 }
 
@@ -54,11 +80,13 @@ static void follow_time(struct family *f, struct schedule *s)
         /* A small step must not move the cursor over a slot, or before the one that was promised as the first. */
         int64_t confirmed_s = job_time_confirmed_ms(f, *cursor_s * 1000) / 1000;
         if (confirmed_s > *cursor_s + SCHEDULE_LATE_S_MAX || confirmed_s < *cursor_s - SCHEDULE_LATE_S_MAX)
-            *cursor_s = confirmed_s;
+            *cursor_s = s->fields[SCHEDULE_WATCHED_S] = confirmed_s;
         s->fields[SCHEDULE_PROVISIONAL] = false;
     }
     if (*cursor_s > now_s)
         *cursor_s = now_s;
+    if (s->fields[SCHEDULE_WATCHED_S] > now_s)
+        s->fields[SCHEDULE_WATCHED_S] = now_s;
 }
 
 bool schedule_load(struct family *f, struct bytes name, struct schedule *ret)
@@ -68,7 +96,7 @@ bool schedule_load(struct family *f, struct bytes name, struct schedule *ret)
     if (row == NULL)
         return false;
     ret->name = name;
-    decode(row->value, ret);
+    decode(family_value(row), ret);
     bool is_valid = parse(f, ret, error);
     assert(is_valid);
     follow_time(f, ret);
@@ -95,12 +123,20 @@ static int64_t timer_of(struct family *f, const struct schedule *s)
 void schedule_store(struct family *f, const struct schedule *s)
 {
     uint8_t value[RECORD_BYTES_MAX];
-    jobs_put_record(f, JOB_KIND_SCHEDULE, s->name, encode(s, value), timer_of(f, s));
+    jobs_put_record(f, JOB_KIND_SCHEDULE, s->name, encode(s, f->level, value), timer_of(f, s));
+}
+
+void schedule_store_state(struct family *f, const struct schedule *s)
+{
+    uint8_t value[RECORD_BYTES_MAX];
+    const struct row *row = jobs_record(f, JOB_KIND_SCHEDULE, s->name);
+    if (row != NULL) /* Otherwise a read has failed. */
+        jobs_put_record(f, JOB_KIND_SCHEDULE, s->name, encode(s, f->level, value), row->expire_ms);
 }
 
 void schedule_begin_now(struct family *f, struct schedule *s)
 {
-    s->fields[SCHEDULE_CURSOR_S] = jobs_time_ms(f) / 1000;
+    s->fields[SCHEDULE_CURSOR_S] = s->fields[SCHEDULE_WATCHED_S] = jobs_time_ms(f) / 1000;
     s->fields[SCHEDULE_PROVISIONAL] = job_time_is_provisional(f);
     s->fields[SCHEDULE_OBSTACLE] = OBSTACLE_NONE;
 }
@@ -233,11 +269,4 @@ void schedule_mark_run(struct schedule *s, int64_t slot_s)
     memcpy(stored, bounds, 2 * n * sizeof *bounds);
     s->fields[SCHEDULE_N_RANGES] = (int64_t)n;
     s->fields[SCHEDULE_CURSOR_S] = slot_s;
-}
-
-void schedule_job_id(const struct schedule *s, int64_t slot_s, struct job_name *ret)
-{
-    job_name_set(ret, s->name);
-    ret->len +=
-        (uint8_t)snprintf((char *)ret->base + ret->len, sizeof ret->base - ret->len, "@%lld", (long long)slot_s);
 }

@@ -37,8 +37,15 @@ enum schedule_field {
     SCHEDULE_TOTAL_OVERLAPPED,
     SCHEDULE_N_RANGES,
     SCHEDULE_RANGES, /* The first and the last slot of each range, in ascending order. */
-    SCHEDULE_FIELDS = SCHEDULE_RANGES + 2 * SCHEDULE_RANGES_MAX
+    /* From feature level 4. */
+    SCHEDULE_WATCHED_S = SCHEDULE_RANGES + 2 * SCHEDULE_RANGES_MAX, /* The latest success, or start of the slots. */
+    SCHEDULE_SUCCESS_S,                                             /* When a job of the schedule last became done. */
+    SCHEDULE_TOTAL_RUN,                                             /* Jobs of SCHEDULE RUN. */
+    SCHEDULE_EXTRA_S, /* With the next field, the latest job that was run by hand or retried (struct schedule_job). */
+    SCHEDULE_EXTRA_RUN,
+    SCHEDULE_FIELDS
 };
+#define SCHEDULE_FIELDS_AT_LEVEL_3 SCHEDULE_WATCHED_S
 #define SCHEDULE_DEFINITION_FIELDS SCHEDULE_PAUSED
 
 /* The texts in the record. The payload has a record of its own, so that a slot does not rewrite it. */
@@ -48,7 +55,8 @@ struct schedule {
     struct bytes name; /* Must not point into a row. */
     int64_t fields[SCHEDULE_FIELDS];
     struct job_key texts[SCHEDULE_TEXTS];
-    struct cron cron; /* Parsed from the texts and fields. */
+    struct job_key former_queue; /* The latest queue that the schedule left while it had an unfinished job there. */
+    struct cron cron;            /* Parsed from the texts and fields. */
     struct zone zone;
 };
 
@@ -63,6 +71,8 @@ bool schedule_load(struct family *f, struct bytes name, struct schedule *ret);
 struct bytes schedule_payload(struct family *f, struct bytes name);
 /* Writes a schedule that exists, and sets its timer. */
 void schedule_store(struct family *f, const struct schedule *s);
+/* The same, for a change that does not affect the slots. Keeps the timer. */
+void schedule_store_state(struct family *f, const struct schedule *s);
 /* Creates or replaces a schedule from its name, fields and texts, which may come from outside, as in an import. False:
  * they are invalid or there are too many schedules, nothing has changed, and the error has been replied. */
 bool schedule_define(struct family *f, struct schedule *s, struct bytes payload);
@@ -76,7 +86,6 @@ void schedule_retime(struct family *f, struct bytes name);
 int64_t schedule_next_s(struct family *f, const struct schedule *s, int64_t after_s);
 /* Records that the slot has run, and moves the cursor to it. */
 void schedule_mark_run(struct schedule *s, int64_t slot_s);
-void schedule_job_id(const struct schedule *s, int64_t slot_s, struct job_name *ret);
 
 /* schedule_timer.c */
 void schedule_timer(struct family *f, struct bytes name);

@@ -85,6 +85,7 @@ bool schedule_import(struct family *f, const struct job_stage *unused, const str
     job_item_zone(item, &s.zone); /* job_item_end() has checked the zone and the ranges. */
     zone_pack(&s.zone, &s.fields[SCHEDULE_ZONE_RULE]);
     s.fields[SCHEDULE_N_RANGES] = job_item_ranges(item, &s.fields[SCHEDULE_RANGES]);
+    s.fields[SCHEDULE_WATCHED_S] = s.fields[SCHEDULE_CURSOR_S];
     if (!item->has[FIELD_HANDLED_AT])
         schedule_begin_now(f, &s);
     return schedule_define(f, &s, item->text[FIELD_PAYLOAD]);

@@ -1,5 +1,5 @@
 /* schedule_ops.c - the subcommands of SCHEDULE, except DUE. */
-#include "store/jobs/schedule.h"
+#include "store/jobs/schedule_jobs.h"
 
 /* ---- Changes ---- */
 
@@ -55,6 +55,8 @@ static void schedule_op_set(struct family *f, const struct command *c)
     }
     for (size_t i = SCHEDULE_DEFINITION_FIELDS; exists && i < SCHEDULE_FIELDS; i++)
         s.fields[i] = old.fields[i];
+    if (exists && f->level >= LEVEL_FOURTH)
+        schedule_keep_former_queue(f, &old, &s);
     if (!exists || !has_same_slots(&old, &s))
         schedule_begin_now(f, &s);
     if (schedule_define(f, &s, a.text[ARG_PAYLOAD]))
@@ -119,7 +121,7 @@ static void reply_state(struct family *f, const struct schedule *s)
     struct job_name last_job = {0};
     int64_t next_s = s->fields[SCHEDULE_PAUSED] ? CRON_NEVER : schedule_next_s(f, s, s->fields[SCHEDULE_CURSOR_S]);
     if (s->fields[SCHEDULE_LAST_S] != 0)
-        schedule_job_id(s, s->fields[SCHEDULE_LAST_S], &last_job);
+        schedule_job_id(s, (struct schedule_job){.at_s = s->fields[SCHEDULE_LAST_S]}, &last_job);
     jobs_reply_int(f, "paused", s->fields[SCHEDULE_PAUSED]);
     jobs_reply_int_or_nil(f, "next-at", next_s == CRON_NEVER ? 0 : next_s * 1000);
     jobs_reply_int_or_nil(f, "last-at", s->fields[SCHEDULE_LAST_S] * 1000);

@@ -1,6 +1,6 @@
 /* schedule_timer.c - puts the jobs of the slots that are due. A job and the new cursor are written by the same log
  * entry, so each slot gets one job whichever node leads, and however often the leader names the timer. */
-#include "store/jobs/schedule.h"
+#include "store/jobs/schedule_jobs.h"
 
 #define MISSED_COUNTED_MAX 1000
 #define WORK_LAST_SLOT (40 * WORK_A_US)
@@ -43,55 +43,15 @@ static void drop_missed(struct family *f, struct schedule *s, int64_t now_s)
     s->fields[SCHEDULE_CURSOR_S] = until_s;
 }
 
-static bool overlaps(const struct schedule *s, struct job_queue *q)
-{
-    struct job_name id;
-    struct job job;
-    if (!s->fields[SCHEDULE_NO_OVERLAP] || s->fields[SCHEDULE_LAST_S] == 0)
-        return false;
-    schedule_job_id(s, s->fields[SCHEDULE_LAST_S], &id);
-    return job_queue_find(q, job_name_bytes(&id), &job) && !job_state_is_finished(job.state);
-}
-
-static void describe_job(struct family *f, const struct schedule *s, int64_t slot_s, struct job *ret)
-{
-    *ret = (struct job){.state = s->fields[SCHEDULE_DELAY_MS] > 0 ? JOB_DELAYED : JOB_WAITING,
-                        .payload_type = (enum value_type)s->fields[SCHEDULE_PAYLOAD_TYPE],
-                        .priority = (int32_t)s->fields[SCHEDULE_PRIORITY],
-                        .attempts = (uint32_t)s->fields[SCHEDULE_ATTEMPTS],
-                        .timeout_ms = s->fields[SCHEDULE_TIMEOUT_MS],
-                        .at_ms = jobs_after_ms(f, s->fields[SCHEDULE_DELAY_MS]),
-                        .created_ms = jobs_time_ms(f)};
-    schedule_job_id(s, slot_s, &ret->id);
-    job_name_set(&ret->group, schedule_text(s, SCHEDULE_GROUP));
-    job_name_set(&ret->batch, schedule_text(s, SCHEDULE_BATCH));
-}
-
-/* If the queue has a job with the slot's ID already, that job counts as the slot's. */
-static enum schedule_obstacle put_job(const struct schedule *s, struct job_queue *q, int64_t slot_s)
-{
-    struct job job, existing;
-    describe_job(q->f, s, slot_s, &job);
-    if (job_queue_find(q, job_name_bytes(&job.id), &existing))
-        return OBSTACLE_NONE;
-    if (job_queue_unfinished(q) >= q->fields[QUEUE_MAX_JOBS])
-        return OBSTACLE_QUEUE_FULL;
-    if (!job_queue_create(q))
-        return OBSTACLE_TOO_MANY_QUEUES;
-    job_queue_add(q, &job, family_kept_copy(q->f, KEEP_SCHEDULE_PAYLOAD, schedule_payload(q->f, s->name)));
-    job_queue_close(q);
-    return OBSTACLE_NONE;
-}
-
 static enum schedule_obstacle run_slot(struct family *f, struct schedule *s, int64_t slot_s)
 {
     struct job_queue q;
     job_queue_open(f, schedule_text(s, SCHEDULE_QUEUE), &q);
-    if (overlaps(s, &q)) {
+    if (schedule_overlaps(s, &q, &(struct job){0})) {
         s->fields[SCHEDULE_TOTAL_OVERLAPPED]++;
         s->fields[SCHEDULE_SKIPPED_S] = slot_s;
     } else {
-        enum schedule_obstacle obstacle = put_job(s, &q, slot_s);
+        enum schedule_obstacle obstacle = schedule_put_job(s, &q, (struct schedule_job){.at_s = slot_s});
         if (obstacle != OBSTACLE_NONE)
             return obstacle;
         s->fields[SCHEDULE_TOTAL_PUT]++;
