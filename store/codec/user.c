@@ -74,12 +74,12 @@ bool user_may_all(const struct user *u)
     return is(u->rights, USER_ALL_RIGHTS);
 }
 
-/* name NULL: every name. */
-static bool may_read(struct bytes rights, const struct bytes *name)
+/* access: 'R' or 'W'. name NULL: every name. */
+static bool may_access(struct bytes rights, char access, const struct bytes *name)
 {
     for (struct bytes word; user_next_word(&rights, &word) && user_word_kind(word) == WORD_KEYS;) {
         struct bytes pattern = rest_of(word, word.base[0] == '~' ? 1 : 3);
-        if (word.base[0] == '%' && word.base[1] != 'R')
+        if (word.base[0] == '%' && word.base[1] != access)
             continue;
         if (is(pattern, "*") || (name != NULL && glob_match(pattern.base, pattern.len, name->base, name->len)))
             return true;
@@ -89,12 +89,17 @@ static bool may_read(struct bytes rights, const struct bytes *name)
 
 bool user_may_read(struct bytes rights, struct bytes name)
 {
-    return may_read(rights, &name);
+    return may_access(rights, 'R', &name);
 }
 
 bool user_may_read_all(struct bytes rights)
 {
-    return may_read(rights, NULL);
+    return may_access(rights, 'R', NULL);
+}
+
+bool user_may_write(struct bytes rights, struct bytes name)
+{
+    return may_access(rights, 'W', &name);
 }
 
 /* ---- Changing: in a draft a blank follows each word ---- */

@@ -38,6 +38,7 @@ bool user_may_all(const struct user *u);
 /* Do these rights allow reading the key or lock of this name? Reading all keys? */
 bool user_may_read(struct bytes rights, struct bytes name);
 bool user_may_read_all(struct bytes rights);
+bool user_may_write(struct bytes rights, struct bytes name);
 
 struct user_draft {
     size_t len;
