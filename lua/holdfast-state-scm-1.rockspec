@@ -55,6 +55,7 @@ build = {
     ["state.jobs.workflow_controls"] = "lua/state/jobs/workflow_controls.lua",
     ["state.jobs.workflow_link"] = "lua/state/jobs/workflow_link.lua",
     ["state.jobs.workflow_objects"] = "lua/state/jobs/workflow_objects.lua",
+    ["state.jobs.workflow_options"] = "lua/state/jobs/workflow_options.lua",
     ["state.jobs.workflow_steps"] = "lua/state/jobs/workflow_steps.lua",
     ["state.jobs.workflows"] = "lua/state/jobs/workflows.lua",
     ["state.process.child"] = "lua/state/process/child.lua",

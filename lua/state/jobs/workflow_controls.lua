@@ -5,6 +5,7 @@ local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
 local job_options = require "state.session.job_options"
+local workflow_options = require "state.jobs.workflow_options"
 
 local ipairs = ipairs
 local seconds, value = job_link.seconds, job_link.value
@@ -138,7 +139,7 @@ local function add_observing(object, conn, full)
   ---@return holdfast.Code? code
   function control.signal(signal, payload, options)
     local words = add_value({ job_options.id("signal", signal, "signal name") }, "PAYLOAD", "signal", payload, 2)
-    return change(conn, "SIGNAL", full, job_options.add(words, job_options.SIGNAL, "signal", options, 3))
+    return change(conn, "SIGNAL", full, job_options.add(words, workflow_options.SIGNAL, "signal", options, 3))
   end
 
   --- Reads the run with its steps. A run of more than 1,000 steps or 4 MiB is read in several requests.
@@ -203,7 +204,7 @@ local function add_managing(object, conn, full)
   ---@return string? message
   ---@return holdfast.Code? code
   function control.retry(options)
-    return change(conn, "RETRY", full, job_options.add({}, job_options.WORKFLOW_RETRY, "retry", options, 1))
+    return change(conn, "RETRY", full, job_options.add({}, workflow_options.WORKFLOW_RETRY, "retry", options, 1))
   end
 
   --- Lets the run continue without its last step, which has failed, was interrupted, or is a sleep or a wait. Use this

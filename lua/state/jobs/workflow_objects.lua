@@ -6,6 +6,7 @@ local job_options = require "state.session.job_options"
 local raising = require "state.runtime.raising"
 local workflow_link = require "state.jobs.workflow_link"
 local workflow_steps = require "state.jobs.workflow_steps"
+local workflow_options = require "state.jobs.workflow_options"
 
 local type = type
 local format = string.format
@@ -96,7 +97,7 @@ local function workflow_new(hold)
     if type(fn) ~= "function" then
       check.bad_argument(2, "step", check.expected("function", fn))
     end
-    job_options.add(words, job_options.STEP, "step", options, 3)
+    job_options.add(words, workflow_options.STEP, "step", options, 3)
     enter(hold, "step")
     local result, reason = run_step(hold, words, fn)
     hold.is_in_step = false
@@ -148,7 +149,7 @@ local function workflow_new(hold)
     if timeout ~= nil then
       words[2], words[3] = "TIMEOUT", duration("wait", timeout)
     end
-    job_options.add(words, job_options.AWAIT, "wait", options, 3)
+    job_options.add(words, workflow_options.AWAIT, "wait", options, 3)
     enter(hold, "wait")
     local step = workflow_link.reach(hold, "AWAIT", words)
     hold.is_in_step = false

@@ -13,6 +13,7 @@ local outages = require "state.jobs.outages"
 local raising = require "state.runtime.raising"
 local transaction = require "state.data.transaction"
 local workflow_link = require "state.jobs.workflow_link"
+local workflow_options = require "state.jobs.workflow_options"
 
 local tostring, type = tostring, type
 local format, sub = string.format, string.sub
@@ -284,7 +285,7 @@ local function step_new(attempt)
   ---@param reason any converted with `tostring`; the first 4,096 bytes are stored
   ---@param options? holdfast.StepFailOptions
   function step.fail(reason, options)
-    local words = job_options.add({}, job_options.STEP_FAIL, "fail", options, 2)
+    local words = job_options.add({}, workflow_options.STEP_FAIL, "fail", options, 2)
     check_open(attempt, "fail")
     fail(attempt, reason == nil and "no reason given" or tostring(reason), words)
   end

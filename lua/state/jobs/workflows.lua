@@ -17,6 +17,7 @@ local threads = require "state.runtime.threads"
 local workflow_link = require "state.jobs.workflow_link"
 local workflow_objects = require "state.jobs.workflow_objects"
 local workflow_steps = require "state.jobs.workflow_steps"
+local workflow_options = require "state.jobs.workflow_options"
 
 local getmetatable, type = getmetatable, type
 local format, max, min = string.format, math.max, math.min
@@ -224,7 +225,7 @@ local function call_new(conn, name, fn, options)
   if type(fn) ~= "function" then
     check.bad_argument(2, "workflow", check.expected("function", fn))
   end
-  local words = job_options.add({}, job_options.WORKFLOW, "workflow", options, 3)
+  local words = job_options.add({}, workflow_options.WORKFLOW, "workflow", options, 3)
   options = options or {}
   local job = job_of(conn, options)
   if job then

@@ -1,4 +1,4 @@
---- state/session/job_options.lua - checks the arguments of queues and workflows, and converts them to the words of their commands.
+--- state/session/job_options.lua - checks the arguments of queues and schedules, and converts them to the words of their commands.
 local check = require "state.session.check"
 local integers = require "state.runtime.integers"
 
@@ -249,48 +249,7 @@ job_options.SCHEDULE = put_rules({
 })
 job_options.DUE = { early = duration("EARLY") }
 
----@param first string
----@param second string
----@param word? string sent with the value; without it, the caller reads the option itself
----@return holdfast.OptionRule
-local function choice(first, second, word)
-  return function(words, value)
-    if value ~= first and value ~= second then
-      return check.invalid(format('"%s" or "%s"', first, second), value)
-    elseif word then
-      words[#words + 1] = word
-      words[#words + 1] = value
-    end
-    return nil
-  end
-end
-
----@class holdfast.WorkflowOptions
----@field keep? number seconds to keep the run after it has finished (default: 30 days)
----@field wait? number seconds to wait while another worker runs the workflow, up to 86,400 (default: no limit)
----@field suspend? boolean in a job: free the worker during sleeps, waits and backoffs, and resume in a later attempt
----@field job? table|false a job from `queue.take` to tie the run to, or `false` for none (default: the job of `queue.work`)
-
-job_options.WORKFLOW = { keep = duration("KEEP"), wait = no_words, job = no_words, suspend = flag(nil) }
-
----@class holdfast.StepOptions
----@field attempts? integer the step has failed after this many failures or timeouts (default: 1)
----@field backoff? number|number[] seconds before a retry: fixed, or `{ first, longest }` to double (default: `{ 1, 300 }`)
----@field timeout? number seconds that each attempt may take, after which the worker loses the run (default: no limit)
----@field if_interrupted? string `"stop"` leaves an attempt that was cut off or timed out to a person (default: `"retry"`)
----@field on_failure? string `"return"` returns the failure of the step (default: `"raise"`)
-
-job_options.AWAIT = { on_failure = choice("raise", "return") }
-job_options.STEP = { attempts = job_options.QUEUE.attempts, backoff = backoff, timeout = job_options.QUEUE.timeout,
-  if_interrupted = choice("retry", "stop", "IFINTERRUPTED"), on_failure = job_options.AWAIT.on_failure }
-
----@class holdfast.StepFailOptions
----@field delay? number seconds until the next attempt (default: the step's backoff)
----@field final? boolean fail the step even if it has attempts left
-
-job_options.STEP_FAIL = { delay = duration("DELAY"), final = flag("FINAL") }
-job_options.SIGNAL = { keep = duration("KEEP") }
-job_options.WORKFLOW_RETRY = { from_step = integer("FROMSTEP", 1, 10000) }
+job_options.rules = { rule = rule, duration = duration, integer = integer, text = text, flag = flag, none = no_words }
 
 --- Appends the words for a table of options.
 ---@param words string[]
