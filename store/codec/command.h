@@ -342,6 +342,9 @@ enum command_op {
     /* Ops of feature level 4 and higher, in ascending order. */
     OP_SCHEDULE_RUN = 256,
     OP_SCHEDULE_ZONE = 257, /* Proposed by the leader when its zone database has another rule for a schedule. */
+    OP_QUEUE_TAKEANY = 258,
+    OP_QUEUE_ERRORS = 259,
+    OP_QUEUE_RETRYMANY = 260,
     OP_END,
 };
 

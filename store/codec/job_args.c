@@ -36,6 +36,8 @@ static const struct arg_row arg_rows[ARG_N] = {
     [ARG_COUNT] = {"COUNT", "COUNT", INTEGER, 1, JOB_PAGE_MAX},
     [ARG_BRIEF] = {"BRIEF", "BRIEF", FLAG},
     [ARG_FORCE] = {"FORCE", "FORCE", FLAG},
+    [ARG_TRACE] = {"TRACE", "the trace", TEXT, 0, INT64_MAX}, /* A long one is truncated. */
+    [ARG_HISTORY] = {"HISTORY", "HISTORY", FLAG},
 
     /* QUEUE */
     [ARG_ID] = {"ID", "the job ID", TEXT, 1, JOB_ID_BYTES_MAX},
@@ -59,6 +61,16 @@ static const struct arg_row arg_rows[ARG_N] = {
     [ARG_KEEPCOUNT] = {"KEEPCOUNT", "KEEPCOUNT", INTEGER, 0, QUEUE_JOBS_MAX},
     [ARG_KEEPDEAD] = {"KEEPDEAD", "KEEPDEAD", INTEGER, 0, JOB_MS_MAX},
     [ARG_KEEPDEADCOUNT] = {"KEEPDEADCOUNT", "KEEPDEADCOUNT", INTEGER, 0, QUEUE_JOBS_MAX},
+    [ARG_QUEUES] = {"QUEUES", "QUEUES", REST},
+    [ARG_UNIQUE] = {"UNIQUE", "the unique key", TEXT, 1, JOB_ID_BYTES_MAX},
+    [ARG_REPLACE] = {"REPLACE", "REPLACE", FLAG},
+    [ARG_RATE] = {"RATE", "RATE", INTEGER, 0, QUEUE_RATE_MAX},
+    [ARG_PER] = {"PER", "the period in ms", INTEGER, 1, JOB_MS_MAX},
+    [ARG_FAIR] = {"FAIR", "FAIR", INTEGER, 0, 1},
+    [ARG_ORDERED] = {"ORDERED", "ORDERED", INTEGER, 0, 1},
+    [ARG_JITTER] = {"JITTER", "the jitter in percent", INTEGER, 0, 100},
+    [ARG_MATCH] = {"MATCH", "the pattern", TEXT, 1, JOB_NAME_BYTES_MAX},
+    [ARG_SCAN_CURSOR] = {"CURSOR", "the cursor", TEXT, 1, 3 * NUMBER_INT_BYTES_MAX + 2},
 
     /* WORKFLOW */
     [ARG_POSITION] = {"POSITION", "the position of the step", INTEGER, 1, WORKFLOW_STEPS_MAX},
@@ -88,35 +100,41 @@ static const struct arg_row arg_rows[ARG_N] = {
     [ARG_EARLY] = {"EARLY", "EARLY", INTEGER, 0, JOB_MS_MAX},
 };
 
-/* Both lists end at ARG_END. */
+/* Each list ends at ARG_END. */
 struct syntax {
     uint8_t positions[POSITIONS_MAX + 1];
     uint8_t options[OPTIONS_MAX + 1];
+    uint8_t options_from_level_4[OPTIONS_MAX + 1];
 };
 
 static const struct syntax syntaxes[OP_END] = {
     /* QUEUE */
     [OP_QUEUE_PUT] = {{ARG_NAME, ARG_PAYLOAD},
-                      {ARG_TYPE, ARG_ID, ARG_DELAY, ARG_PRIORITY, ARG_GROUP, ARG_BATCH, ARG_ATTEMPTS, ARG_TIMEOUT}},
+                      {ARG_TYPE, ARG_ID, ARG_DELAY, ARG_PRIORITY, ARG_GROUP, ARG_BATCH, ARG_ATTEMPTS, ARG_TIMEOUT},
+                      {ARG_UNIQUE, ARG_REPLACE}},
     [OP_QUEUE_PUTMANY] = {{ARG_NAME},
                           {ARG_DELAY, ARG_PRIORITY, ARG_GROUP, ARG_BATCH, ARG_ATTEMPTS, ARG_TIMEOUT, ARG_JOBS}},
     [OP_QUEUE_TAKE] = {{ARG_NAME, ARG_SESSION}, {ARG_WAIT, ARG_UNTILEMPTY}},
+    [OP_QUEUE_TAKEANY] = {{ARG_SESSION}, {ARG_WAIT, ARG_UNTILEMPTY, ARG_QUEUES}},
     [OP_QUEUE_COMPLETE] = {{ARG_NAME, ARG_ID, ARG_TOKEN}, {ARG_RESULT, ARG_TYPE, ARG_NEXT}},
-    [OP_QUEUE_FAIL] = {{ARG_NAME, ARG_ID, ARG_TOKEN, ARG_REASON}, {ARG_DELAY, ARG_DEAD}},
+    [OP_QUEUE_FAIL] = {{ARG_NAME, ARG_ID, ARG_TOKEN, ARG_REASON}, {ARG_DELAY, ARG_DEAD}, {ARG_TRACE}},
     [OP_QUEUE_RELEASE] = {{ARG_NAME, ARG_ID, ARG_TOKEN}, {ARG_DELAY}},
     [OP_QUEUE_PROGRESS] = {{ARG_NAME, ARG_ID, ARG_TOKEN, ARG_PROGRESS}},
     [OP_QUEUE_CANCEL] = {{ARG_NAME, ARG_ID}},
     [OP_QUEUE_RETRY] = {{ARG_NAME, ARG_ID}},
+    [OP_QUEUE_RETRYMANY] = {{ARG_NAME}, {ARG_MATCH, ARG_SCAN_CURSOR, ARG_COUNT}},
+    [OP_QUEUE_ERRORS] = {{ARG_NAME}, {ARG_STATE, ARG_SCAN_CURSOR}},
     [OP_QUEUE_REMOVE] = {{ARG_NAME, ARG_ID}},
     [OP_QUEUE_PAUSE] = {{ARG_NAME}},
     [OP_QUEUE_RESUME] = {{ARG_NAME}},
     [OP_QUEUE_CONFIG] = {{ARG_NAME},
                          {ARG_ATTEMPTS, ARG_BACKOFF, ARG_MAXBACKOFF, ARG_TIMEOUT, ARG_PERGROUP, ARG_CONCURRENCY,
-                          ARG_MAXJOBS, ARG_KEEP, ARG_KEEPCOUNT, ARG_KEEPDEAD, ARG_KEEPDEADCOUNT}},
+                          ARG_MAXJOBS, ARG_KEEP, ARG_KEEPCOUNT, ARG_KEEPDEAD, ARG_KEEPDEADCOUNT},
+                         {ARG_RATE, ARG_PER, ARG_FAIR, ARG_ORDERED, ARG_JITTER}},
     [OP_QUEUE_DELETE] = {{ARG_NAME}, {ARG_FORCE}},
     [OP_QUEUE_WAIT] = {{ARG_NAME, ARG_ID, ARG_WAIT}, {ARG_TOKEN}},
     [OP_QUEUE_WAITBATCH] = {{ARG_NAME, ARG_BATCH, ARG_WAIT}},
-    [OP_QUEUE_GET] = {{ARG_NAME, ARG_ID}, {ARG_BRIEF}},
+    [OP_QUEUE_GET] = {{ARG_NAME, ARG_ID}, {ARG_BRIEF}, {ARG_HISTORY}},
     [OP_QUEUE_BATCH] = {{ARG_NAME, ARG_BATCH}},
     [OP_QUEUE_JOBS] = {{ARG_NAME}, {ARG_STATE, ARG_BATCH, ARG_CURSOR, ARG_COUNT, ARG_BRIEF}},
     [OP_QUEUE_INFO] = {{ARG_NAME}},
@@ -216,21 +234,47 @@ static bool read_jobs(const struct bytes *args, uint32_t n, struct job_args *ret
     for (uint32_t i = 0; i < n; i++)
         if (!job_args_read_one(i % 2 == 0 ? ARG_TYPE : ARG_PAYLOAD, args[i], ret, error))
             return false;
-    ret->has[ARG_JOBS] = true;
-    ret->rest = args;
-    ret->n_rest = n;
     return true;
 }
 
-static enum job_arg find_option(const struct syntax *syntax, struct bytes word)
+static bool read_queues(const struct bytes *args, uint32_t n, char error[JOB_ERROR_TEXT_BYTES])
 {
-    const uint8_t *option = syntax->options;
-    while (*option != ARG_END && !bytes_is_word(word, arg_rows[*option].word))
-        option++;
-    return (enum job_arg)option[0];
+    if (n == 0 || n > QUEUE_TAKE_ANY_MAX)
+        return reject(error, "ERR QUEUES must be followed by 1 to %d names, not %u", QUEUE_TAKE_ANY_MAX, n);
+    for (uint32_t i = 0; i < n; i++)
+        if (!check_length(&arg_rows[ARG_QUEUE], args[i].len, error))
+            return false;
+    return true;
 }
 
-bool job_args_read(enum command_op op, const struct bytes *args, uint32_t n, struct job_args *ret,
+/* The arguments after a word that ends the options. */
+static bool read_rest(enum job_arg arg, const struct bytes *args, uint32_t n, struct job_args *ret,
+                      char error[JOB_ERROR_TEXT_BYTES])
+{
+    ret->has[arg] = true;
+    ret->rest = args;
+    ret->n_rest = n;
+    return arg == ARG_JOBS ? read_jobs(args, n, ret, error) : read_queues(args, n, error);
+}
+
+static enum job_arg find_in(const uint8_t *options, struct bytes word)
+{
+    while (*options != ARG_END && !bytes_is_word(word, arg_rows[*options].word))
+        options++;
+    return (enum job_arg)options[0];
+}
+
+static enum job_arg find_option(const struct syntax *syntax, unsigned level, struct bytes word, struct job_args *ret)
+{
+    enum job_arg arg = find_in(syntax->options, word);
+    if (arg != ARG_END)
+        return arg;
+    arg = find_in(syntax->options_from_level_4, word);
+    ret->lacks_level = arg != ARG_END && level < LEVEL_FOURTH;
+    return ret->lacks_level ? ARG_END : arg;
+}
+
+bool job_args_read(enum command_op op, unsigned level, const struct bytes *args, uint32_t n, struct job_args *ret,
                    char error[JOB_ERROR_TEXT_BYTES])
 {
     const struct syntax *syntax = &syntaxes[op];
@@ -243,14 +287,14 @@ bool job_args_read(enum command_op op, const struct bytes *args, uint32_t n, str
             return false;
     }
     for (; i < n; i++) {
-        enum job_arg arg = find_option(syntax, args[i]);
+        enum job_arg arg = find_option(syntax, level, args[i], ret);
         const struct arg_row *row = &arg_rows[arg];
         if (arg == ARG_END)
             return reject(error, "ERR syntax error: unknown option '%.*s'", shown(args[i]), args[i].base);
         if (ret->has[arg])
             return reject(error, "ERR syntax error: %s is given twice", row->word);
         if (row->kind == REST)
-            return read_jobs(args + i + 1, n - i - 1, ret, error);
+            return read_rest(arg, args + i + 1, n - i - 1, ret, error);
         ret->has[arg] = true;
         if (row->kind != FLAG && ++i == n)
             return reject(error, "ERR syntax error: %s needs a value", row->word);

@@ -18,6 +18,8 @@
 #define QUEUE_ACTIVE_MAX 20000
 #define QUEUE_JOBS_MAX 100000000
 #define QUEUE_PUT_MANY_MAX 1000
+#define QUEUE_TAKE_ANY_MAX 64
+#define QUEUE_RATE_MAX 1000000
 #define WORKFLOW_STEPS_MAX 10000
 #define WORKFLOW_SIGNALS_MAX 1000
 #define SCHEDULE_NAME_BYTES_MAX 200 /* A job's ID holds the name and the slot. */
@@ -46,6 +48,8 @@ enum job_arg {
     ARG_COUNT,
     ARG_BRIEF,
     ARG_FORCE,
+    ARG_TRACE,
+    ARG_HISTORY,
     /* QUEUE */
     ARG_ID,
     ARG_DELAY,
@@ -67,6 +71,16 @@ enum job_arg {
     ARG_KEEPCOUNT,
     ARG_KEEPDEAD,
     ARG_KEEPDEADCOUNT,
+    ARG_QUEUES,
+    ARG_UNIQUE,
+    ARG_REPLACE,
+    ARG_RATE,
+    ARG_PER,
+    ARG_FAIR,
+    ARG_ORDERED,
+    ARG_JITTER,
+    ARG_MATCH,
+    ARG_SCAN_CURSOR,
     /* WORKFLOW */
     ARG_POSITION,
     ARG_FROMSTEP,
@@ -100,12 +114,13 @@ struct job_args {
     bool has[ARG_N];
     struct bytes text[ARG_N];
     int64_t number[ARG_N];    /* An integer, an enum value_type, or the position of a word among its choices. */
-    const struct bytes *rest; /* What follows JOBS. */
+    const struct bytes *rest; /* What follows JOBS or QUEUES. */
     uint32_t n_rest;
+    bool lacks_level; /* The arguments were rejected because one of them needs feature level 4. */
 };
 
 /* args: those after the subcommand. False: `error` holds the reply, with its code. */
-bool job_args_read(enum command_op op, const struct bytes *args, uint32_t n, struct job_args *ret,
+bool job_args_read(enum command_op op, unsigned level, const struct bytes *args, uint32_t n, struct job_args *ret,
                    char error[JOB_ERROR_TEXT_BYTES]);
 /* Reads one value of that argument, with the same checks. */
 bool job_args_read_one(enum job_arg arg, struct bytes text, struct job_args *ret, char error[JOB_ERROR_TEXT_BYTES]);

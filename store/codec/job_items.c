@@ -15,6 +15,7 @@
 #define BOOLEAN FIELD_IS_BOOLEAN, 0, 1
 #define CHOICE(words) FIELD_IS_CHOICE, .choices = (words)
 #define REQUIRED .is_required = true
+#define LEVEL_4 .level = LEVEL_FOURTH
 #define NAME(word) {word, FIELD_NAME, TEXT(1, JOB_NAME_BYTES_MAX), REQUIRED}
 #define ID TEXT(1, JOB_ID_BYTES_MAX)
 #define DURATION INTEGER(0, JOB_MS_MAX)
@@ -28,6 +29,7 @@ static const char *const run_states[] = {"pending", "running", "idle", "stopped"
 static const char *const step_kinds[] = {"step", "sleep", "wait", NULL};
 static const char *const step_states[] = {"running", "backoff", "ready",   "interrupted", "sleeping", "waiting",
                                           "done",    "failed",  "skipped", "expired",     NULL};
+static const char *const outcomes[] = {"failed", "timeout", "lost", NULL};
 static const char *const missed_policies[] = {"last", "all", "skip", NULL};
 
 /* The states that each of step_kinds can have. No state's name is part of another's. */
@@ -53,6 +55,11 @@ static const struct field_row queue_fields[] = {
     {"total_done", FIELD_TOTAL_DONE, TOTAL},
     {"total_failed", FIELD_TOTAL_FAILED, TOTAL},
     {"total_dead", FIELD_TOTAL_DEAD, TOTAL},
+    {"rate", FIELD_RATE, INTEGER(0, QUEUE_RATE_MAX), LEVEL_4},
+    {"rate_period_ms", FIELD_RATE_PERIOD, DURATION, LEVEL_4},
+    {"fair", FIELD_FAIR, BOOLEAN, LEVEL_4},
+    {"ordered", FIELD_ORDERED, BOOLEAN, LEVEL_4},
+    {"jitter_percent", FIELD_JITTER, INTEGER(0, 100), LEVEL_4},
     {NULL},
 };
 
@@ -77,8 +84,22 @@ static const struct field_row job_fields[] = {
     {"error", FIELD_ERROR, TEXT(0, JOBS_ERROR_BYTES_MAX)},
     {"result", FIELD_RESULT, TEXT(0, JOB_RESULT_BYTES_MAX)},
     {"result_type", FIELD_RESULT_TYPE, CHOICE(types)},
+    {"unique", FIELD_UNIQUE, ID, LEVEL_4},
+    {"holds_group", FIELD_HOLDS_GROUP, BOOLEAN, LEVEL_4},
+    {"retried_at", FIELD_RETRIED_AT, UNIX_TIME, LEVEL_4},
     {NULL},
 };
+
+#define ATTEMPT_FIELDS                                                                                                 \
+    {"attempt", FIELD_ATTEMPT, INTEGER(0, INT32_MAX)}, {"outcome", FIELD_STATE, CHOICE(outcomes)},                     \
+        {"worker", FIELD_WORKER, ID}, {"started_at", FIELD_STARTED_AT, UNIX_TIME},                                     \
+        {"ended_at", FIELD_FINISHED_AT, UNIX_TIME}, {"error", FIELD_ERROR, TEXT(0, JOBS_ERROR_BYTES_MAX)},             \
+    {                                                                                                                  \
+        "trace", FIELD_TRACE, TEXT(0, JOBS_ERROR_BYTES_MAX)                                                            \
+    }
+
+static const struct field_row job_attempt_fields[] = {
+    NAME("queue"), {"id", FIELD_ID, ID, REQUIRED}, ATTEMPT_FIELDS, {NULL}};
 
 static const struct field_row batch_fields[] = {
     NAME("queue"),
@@ -176,6 +197,7 @@ static const struct {
 } kinds[ITEM_KINDS] = {
     [ITEM_QUEUE] = {"queue", ITEM_QUEUE, queue_fields},
     [ITEM_JOB] = {"job", ITEM_QUEUE, job_fields},
+    [ITEM_JOB_ATTEMPT] = {"job_attempt", ITEM_QUEUE, job_attempt_fields},
     [ITEM_BATCH] = {"batch", ITEM_QUEUE, batch_fields},
     [ITEM_WORKFLOW] = {"workflow", ITEM_WORKFLOW, workflow_fields},
     [ITEM_STEP] = {"step", ITEM_WORKFLOW, step_fields},
@@ -223,9 +245,10 @@ static int shown(struct bytes text)
     return (int)(text.len < SHOWN_BYTES_MAX ? text.len : SHOWN_BYTES_MAX);
 }
 
-bool job_item_begin(struct bytes kind, struct job_item *ret, char error[JOB_ERROR_TEXT_BYTES])
+bool job_item_begin(struct bytes kind, unsigned level, struct job_item *ret, char error[JOB_ERROR_TEXT_BYTES])
 {
-    for (*ret = (struct job_item){0}; ret->kind < ITEM_KINDS; ret->kind++)
+    enum item_kind end = level >= LEVEL_FOURTH ? ITEM_KINDS : ITEM_KINDS_AT_LEVEL_3;
+    for (*ret = (struct job_item){.level = level}; ret->kind < end; ret->kind++)
         if (bytes_is_word(kind, kinds[ret->kind].name))
             return true;
     return reject(error, "unknown record '%.*s': expected queue, job, batch, workflow, step, signal, schedule or due",
@@ -247,7 +270,7 @@ static bool read_choice(const struct field_row *row, struct bytes text, int64_t 
 bool job_item_set(struct job_item *item, struct bytes name, struct bytes value, char error[JOB_ERROR_TEXT_BYTES])
 {
     const struct field_row *row = job_item_find_field(item->kind, name);
-    if (row == NULL)
+    if (row == NULL || row->level > item->level)
         return reject(error, "a %s record has no field '%.*s'", kinds[item->kind].name, shown(name), name.base);
     if (item->has[row->field])
         return reject(error, "the field %s is given twice", row->name);
@@ -297,8 +320,8 @@ bool job_item_end(const struct job_item *item, char error[JOB_ERROR_TEXT_BYTES])
     return item->kind != ITEM_SCHEDULE || check_schedule(item, error);
 }
 
-uint32_t job_item_read(const struct bytes *args, uint32_t n, struct job_item *ret, int64_t *ret_earlier_parts,
-                       char error[JOB_ERROR_TEXT_BYTES])
+uint32_t job_item_read(const struct bytes *args, uint32_t n, unsigned level, struct job_item *ret,
+                       int64_t *ret_earlier_parts, char error[JOB_ERROR_TEXT_BYTES])
 {
     int64_t n_fields;
     if (n < ITEM_FRAME_ARGS || !number_read_int(args[1].base, args[1].len, ret_earlier_parts) ||
@@ -306,7 +329,7 @@ uint32_t job_item_read(const struct bytes *args, uint32_t n, struct job_item *re
         n_fields > (n - ITEM_FRAME_ARGS) / 2)
         return reject(error, "syntax error: a record is its kind, two counts, and pairs of a field and a value");
     uint32_t end = ITEM_FRAME_ARGS + 2 * (uint32_t)n_fields;
-    bool ok = job_item_begin(args[0], ret, error);
+    bool ok = job_item_begin(args[0], level, ret, error);
     for (uint32_t i = ITEM_FRAME_ARGS; ok && i < end; i += 2)
         ok = job_item_set(ret, args[i], args[i + 1], error);
     return ok && job_item_end(ret, error) ? end : 0;

@@ -19,6 +19,8 @@ enum item_kind {
     ITEM_SIGNAL,
     ITEM_JOB,
     ITEM_BATCH,
+    ITEM_KINDS_AT_LEVEL_3,
+    ITEM_JOB_ATTEMPT = ITEM_KINDS_AT_LEVEL_3,
     ITEM_KINDS
 };
 
@@ -82,6 +84,17 @@ enum item_field {
     FIELD_RANGES,
     FIELD_TOTAL_MISSED,
     FIELD_TOTAL_OVERLAPPED,
+    /* Feature level 4 */
+    FIELD_WORKER,
+    FIELD_TRACE,
+    FIELD_UNIQUE,
+    FIELD_HOLDS_GROUP,
+    FIELD_RETRIED_AT,
+    FIELD_RATE,
+    FIELD_RATE_PERIOD,
+    FIELD_FAIR,
+    FIELD_ORDERED,
+    FIELD_JITTER,
     ITEM_FIELDS
 };
 
@@ -94,11 +107,13 @@ struct field_row {
     int64_t min, max;           /* Of an integer, or of the length of a text. */
     const char *const *choices; /* Ends with NULL. */
     bool is_required;
+    uint8_t level; /* The feature level that it needs, if that is above 3. */
 };
 
 /* A field that is absent has an empty text and the number 0. */
 struct job_item {
     enum item_kind kind;
+    unsigned level; /* Of the cluster. The kinds and fields of later levels are unknown. */
     bool has[ITEM_FIELDS];
     struct bytes text[ITEM_FIELDS];
     int64_t number[ITEM_FIELDS]; /* An integer, 1 or 0, or the position of a choice. */
@@ -114,13 +129,13 @@ const struct field_row *job_item_fields(enum item_kind kind);
 const struct field_row *job_item_find_field(enum item_kind kind, struct bytes name);
 
 /* These three read an item. False: `error` says why, without an error code. The item borrows the texts. */
-bool job_item_begin(struct bytes kind, struct job_item *ret, char error[JOB_ERROR_TEXT_BYTES]);
+bool job_item_begin(struct bytes kind, unsigned level, struct job_item *ret, char error[JOB_ERROR_TEXT_BYTES]);
 bool job_item_set(struct job_item *item, struct bytes name, struct bytes value, char error[JOB_ERROR_TEXT_BYTES]);
 bool job_item_end(const struct job_item *item, char error[JOB_ERROR_TEXT_BYTES]);
 
 /* Reads the record of IMPORTJOBS that args begins with. Returns the number of its arguments, or 0 with the error. */
-uint32_t job_item_read(const struct bytes *args, uint32_t n, struct job_item *ret, int64_t *ret_earlier_parts,
-                       char error[JOB_ERROR_TEXT_BYTES]);
+uint32_t job_item_read(const struct bytes *args, uint32_t n, unsigned level, struct job_item *ret,
+                       int64_t *ret_earlier_parts, char error[JOB_ERROR_TEXT_BYTES]);
 
 /* ---- Rules beyond single fields ---- */
 

@@ -35,6 +35,7 @@ enum family_keep {
     KEEP_OWNER_ROW,
     KEEP_OWNED_KEY,
     KEEP_STREAM,
+    KEEP_JOB_TEXT,
     KEEP_SCHEDULE_PAYLOAD,
     KEEP_N
 };
@@ -57,7 +58,7 @@ struct caller {
  * depend on each other in a cycle. The headers of the functions with these names have their contracts. */
 struct family_hooks {
     void (*wakeup_note)(struct family *f, struct bytes key);
-    void (*job_holds_drop_session)(struct family *f, uint64_t session);
+    void (*job_holds_drop_session)(struct family *f, uint64_t session, struct bytes name);
     uint64_t (*jobs_supply)(struct family *f, struct bytes topic);
     uint64_t (*blocking_zset_supply)(struct family *f, struct bytes key);
     uint64_t (*blocking_group_supply)(struct family *f, struct bytes key, struct bytes group);

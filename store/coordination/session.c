@@ -222,6 +222,8 @@ static void session_end(struct family *f, struct bytes key, const struct row *ro
     number_read_int(row->key, row->key_len, &id);
     if (s.locks.len > 0)
         memcpy(locks, s.locks.base, s.locks.len);
+    uint8_t name[SESSION_NAME_BYTES_MAX];
+    memcpy(name, s.name.base, s.name.len);
     bool spread = is_spread(&s);
     uint32_t n = spread ? 0 : s.n_locks;
     family_delete_in(f, SPACE_SESSIONS, key, row);
@@ -231,7 +233,7 @@ static void session_end(struct family *f, struct bytes key, const struct row *ro
         lock_drop_session(f, lock_at(at), (uint64_t)id);
     wait_drop_session(f, (uint64_t)id);
     session_keys_expire(f, (uint64_t)id);
-    f->hooks->job_holds_drop_session(f, (uint64_t)id);
+    f->hooks->job_holds_drop_session(f, (uint64_t)id, bytes_at(name, s.name.len));
     free(locks);
 }
 
@@ -418,12 +420,17 @@ void session_disown(struct family *f, uint64_t id, struct bytes lock)
     free(b.base);
 }
 
-void session_put_name(struct family *f, uint64_t id)
+struct bytes session_name(struct family *f, uint64_t id)
 {
     struct session_key key;
     key_of(id, &key);
     const struct row *row = session_row(f, &key);
-    struct bytes name = row == NULL ? (struct bytes){.len = 0} : session_parse(row).name;
+    return row == NULL ? (struct bytes){.len = 0} : session_parse(row).name;
+}
+
+void session_put_name(struct family *f, uint64_t id)
+{
+    struct bytes name = session_name(f, id);
     outcome_bulk(f->out, name.base, name.len);
 }
 

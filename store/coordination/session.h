@@ -35,6 +35,8 @@ uint64_t session_version(struct rows *rows, uint64_t id, int64_t *ret_ttl_ms);
 uint32_t session_lock_count(const struct row *row);
 /* Append its name as an outcome, "" when there is no such session. */
 void session_put_name(struct family *f, uint64_t id);
+/* Borrowed from a row. Empty if there is no such session. */
+struct bytes session_name(struct family *f, uint64_t id);
 
 /* Checks the session in this row (invariants.h). */
 void session_check_invariants(struct invariants *c, const struct row *row);

@@ -77,7 +77,7 @@ static bool pop(struct family *f, uint64_t session, struct job_key *ret)
     return true;
 }
 
-void job_holds_drop_session(struct family *f, uint64_t session)
+void job_holds_drop_session(struct family *f, uint64_t session, struct bytes worker)
 {
     struct job_key hold;
     if (rows_total(f->rows, SPACE_JOBS).count == 0)
@@ -86,7 +86,7 @@ void job_holds_drop_session(struct family *f, uint64_t session)
         struct bytes id = bytes_at(hold.base + 2, hold.base[1]);
         struct bytes name = bytes_at(id.base + id.len, hold.len - 2 - id.len);
         if (hold.base[0] == JOB_KIND_QUEUE)
-            queue_worker_lost(f, name, id);
+            queue_worker_lost(f, name, id, worker);
         else
             workflow_worker_lost(f, name);
     }

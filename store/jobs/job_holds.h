@@ -12,4 +12,4 @@ void job_holds_add(struct family *f, uint64_t session, uint64_t token, enum job_
 void job_holds_remove(struct family *f, uint64_t session, uint64_t token);
 uint64_t job_holds_count(struct family *f, uint64_t session);
 /* The session has ended. Calls the module of each hold, after removing that hold. */
-void job_holds_drop_session(struct family *f, uint64_t session);
+void job_holds_drop_session(struct family *f, uint64_t session, struct bytes worker);

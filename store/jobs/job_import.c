@@ -9,7 +9,7 @@
 
 #define STAGE_NAME bytes_of_text("stage")
 #define AT_NUMBERS 17
-#define AT_REFS (AT_NUMBERS + (size_t)8 * QUEUE_FIELDS)
+#define AT_REFS (AT_NUMBERS + (size_t)8 * QUEUE_FIELDS_AT_LEVEL_3)
 #define STAGE_BYTES (AT_REFS + (size_t)QUEUE_TREES * JOB_TREE_REF_BYTES)
 
 /* Both functions return false after replying with an error, and then leave the stage's trees to the caller. */
@@ -37,7 +37,7 @@ void job_import_load_stage(struct family *f, struct job_stage *ret)
     ret->head = (enum item_kind)row->value[0];
     ret->n_parts = (int64_t)little_u64(row->value + 1);
     ret->name_hash = little_u64(row->value + 9);
-    for (size_t i = 0; i < QUEUE_FIELDS; i++)
+    for (size_t i = 0; i < QUEUE_FIELDS_AT_LEVEL_3; i++)
         ret->numbers[i] = (int64_t)little_u64(row->value + AT_NUMBERS + 8 * i);
     memcpy(ret->refs, row->value + AT_REFS, sizeof ret->refs);
 }
@@ -47,7 +47,7 @@ static void save_stage(struct family *f, const struct job_stage *stage)
     uint8_t value[STAGE_BYTES] = {(uint8_t)stage->head};
     little_put_u64(value + 1, (uint64_t)stage->n_parts);
     little_put_u64(value + 9, stage->name_hash);
-    for (size_t i = 0; i < QUEUE_FIELDS; i++)
+    for (size_t i = 0; i < QUEUE_FIELDS_AT_LEVEL_3; i++)
         little_put_u64(value + AT_NUMBERS + 8 * i, (uint64_t)stage->numbers[i]);
     memcpy(value + AT_REFS, stage->refs, sizeof stage->refs);
     if (stage->n_parts > 0)
@@ -139,7 +139,7 @@ static bool import_all(struct import *im, const struct command *c)
             family_refuse(im->f, REFUSAL_TOO_COSTLY);
             return false;
         }
-        n = job_item_read(c->args + at, c->n_args - at, &item, &earlier_parts, error);
+        n = job_item_read(c->args + at, c->n_args - at, im->f->level, &item, &earlier_parts, error);
         work_add(&im->f->work, (uint64_t)n * WORK_ARGUMENT);
         if (n == 0)
             jobs_refuse(im->f, "ERR %s", error);

@@ -12,7 +12,7 @@ struct job_stage {
     enum item_kind head;
     int64_t n_parts;    /* 0: nothing is staged, and there are no trees. */
     uint64_t name_hash; /* Two imports that run at once must not continue each other's parts. */
-    int64_t numbers[QUEUE_FIELDS];
+    int64_t numbers[QUEUE_FIELDS_AT_LEVEL_3];
     uint8_t refs[QUEUE_TREES][JOB_TREE_REF_BYTES];
 };
 

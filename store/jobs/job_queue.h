@@ -17,6 +17,7 @@
 #define QUEUES_MAX 100000 /* A drained queue still counts while it keeps finished jobs. */
 #define JOB_AUTO_ID_PREFIX "auto-"
 #define JOB_KEPT_MS_MIN 5000 /* A finished job stays at least so long, so that its waiters can fetch it. */
+#define JOB_KEPT_FOR_BATCH (1ll << 62)
 
 enum job_state { JOB_WAITING, JOB_DELAYED, JOB_ACTIVE, JOB_DONE, JOB_DEAD, JOB_CANCELED, JOB_STATES }; /* Stored. */
 const char *job_state_name(enum job_state state);
@@ -36,6 +37,12 @@ static inline struct bytes job_name_bytes(const struct job_name *name)
     return bytes_at(name->base, name->len);
 }
 
+/* Stored. A job has flags only from feature level 4. */
+enum job_flag {
+    JOB_HAS_HISTORY = 1 << 0,
+    JOB_HOLDS_GROUP = 1 << 1, /* It is delayed in an ordered queue, and still counts against the limit of its group. */
+};
+
 struct job {
     enum job_state state;
     enum value_type payload_type, result_type;
@@ -45,20 +52,25 @@ struct job {
     int64_t timeout_ms; /* -1: the queue's. 0: none. */
     uint64_t sequence;  /* The order of arrival. */
     /* On the replicated clock. WAITING: since when. DELAYED: until when. ACTIVE: the deadline, or ROW_NO_EXPIRY.
-     * Finished: when it finished. */
+     * Finished: when it finished, or JOB_KEPT_FOR_BATCH plus the time at which retention examines it again. */
     int64_t at_ms;
     uint64_t token, session;                     /* Of the latest attempt. */
     int64_t created_ms, started_ms, finished_ms; /* Unix times; 0: not yet. */
+    unsigned flags;
+    int64_t retried_ms; /* The Unix time at which it was last revived at feature level 4; 0: never. */
     struct job_name id, group, batch;
+    struct job_name unique; /* At most one job with this key is waiting or delayed. */
 };
 
 /* Texts are stored next to the job, so that a change of state does not rewrite them. */
-enum job_text { JOB_PAYLOAD = 1, JOB_RESULT, JOB_ERROR, JOB_PROGRESS };
+enum job_text { JOB_PAYLOAD = 1, JOB_RESULT, JOB_ERROR, JOB_PROGRESS, JOB_HISTORY, JOB_TEXTS };
 
 /* The counts include jobs that retention has removed. */
 struct job_batch {
     uint64_t total, done, dead, canceled;
     uint64_t kept; /* The batch is deleted with its last job. */
+    /* Unix times from feature level 4: when the batch began to have pending jobs, and when it last ceased to. */
+    int64_t opened_ms, settled_ms;
 };
 static inline uint64_t job_batch_pending(const struct job_batch *b)
 {
@@ -87,6 +99,16 @@ enum queue_field {
     QUEUE_KEEP_COUNT,
     QUEUE_KEEP_DEAD_MS,
     QUEUE_KEEP_DEAD_COUNT,
+    /* These are stored only if one of them is not 0, which needs feature level 4. */
+    QUEUE_FIELDS_AT_LEVEL_3,
+    QUEUE_RATE = QUEUE_FIELDS_AT_LEVEL_3, /* Attempts that may begin in any period; 0: no limit. */
+    QUEUE_RATE_PERIOD_MS,
+    QUEUE_FAIR,
+    QUEUE_ORDERED,
+    QUEUE_JITTER_PERCENT,
+    QUEUE_SETTINGS_END,
+    QUEUE_RECENT_STARTS = QUEUE_SETTINGS_END, /* The entries of queue_rate.c. */
+    QUEUE_TURNS,                              /* The groups that have a place in the rotation. */
     QUEUE_FIELDS
 };
 
@@ -127,23 +149,21 @@ uint64_t job_queue_available(const struct job_queue *q);
 bool job_queue_find(struct job_queue *q, struct bytes id, struct job *ret);
 /* The job that a worker gets next. False: none can be taken now. */
 bool job_queue_next(struct job_queue *q, struct job *ret);
+/* The waiting or delayed job with that unique key. */
+bool job_queue_find_unique(struct job_queue *q, struct bytes unique, struct job *ret);
 /* The bytes are borrowed, like those of a tree's entry. */
 bool job_queue_text(struct job_queue *q, const struct job *job, enum job_text which, struct bytes *ret);
 void job_queue_set_text(struct job_queue *q, const struct job *job, enum job_text which, struct bytes text);
 void job_queue_clear_text(struct job_queue *q, const struct job *job, enum job_text which);
-bool job_queue_batch(struct job_queue *q, struct bytes name, struct job_batch *ret);
-/* Adds finished jobs that are no longer stored to the counts of a batch. Does nothing if the batch has no job. */
-void job_queue_count_removed(struct job_queue *q, struct bytes name, struct job_batch removed);
 
 /* A position in a listing. Zero is before the first job. */
 struct job_cursor {
     int64_t at_ms;
     uint64_t sequence;
 };
-/* The first job at or after the cursor: of a state in the order of at_ms, or of a batch in the order of arrival. */
+/* The first job of a state at or after the cursor, in the order of at_ms. */
 bool job_queue_seek(struct job_queue *q, enum job_state state, struct job_cursor from, struct job *ret);
-bool job_queue_seek_batch(struct job_queue *q, struct bytes batch, struct job_cursor from, struct job *ret);
-/* The job of a state that has n_newer jobs after it in the order of at_ms. */
+/* The job of a state that has n_newer jobs after it in the order of at_ms. Skips those that are kept for a batch. */
 bool job_queue_seek_newest(struct job_queue *q, enum job_state state, uint64_t n_newer, struct job *ret);
 
 /* Adds a job whose ID is new, in any state but ACTIVE. Sets its sequence number, and its ID if that is empty. */
@@ -151,9 +171,11 @@ void job_queue_add(struct job_queue *q, struct job *job, struct bytes payload);
 /* Changes the state of a job as it was found, and stores it with its other fields. `session` and `token` must be new
  * for ACTIVE, and otherwise unchanged. */
 void job_queue_move(struct job_queue *q, struct job *job, enum job_state state, int64_t at_ms);
-/* Gives an active job a later deadline. */
+/* Stores a job of which only the flags have changed. */
+void job_queue_store(struct job_queue *q, const struct job *job);
+/* Changes at_ms of an active or finished job. */
 void job_queue_postpone(struct job_queue *q, struct job *job, int64_t at_ms);
-/* Moves it to DELAYED, or to WAITING if the delay is 0. */
+/* Moves it to DELAYED, or to WAITING if the delay is 0. Cancels it if another job with its unique key waits. */
 void job_queue_requeue(struct job_queue *q, struct job *job, int64_t delay_ms);
 /* Moves it to a finished state. */
 void job_queue_finish(struct job_queue *q, struct job *job, enum job_state state);
@@ -161,7 +183,9 @@ void job_queue_finish(struct job_queue *q, struct job *job, enum job_state state
 void job_queue_remove(struct job_queue *q, const struct job *job);
 
 /* When the oldest job of a finished state is to be removed, given the time at which it finished. */
-int64_t job_queue_removal_ms(const struct job_queue *q, enum job_state state, int64_t finished_ms);
+int64_t job_queue_removal_ms(struct job_queue *q, enum job_state state, int64_t finished_ms);
+/* The jobs of a finished state that are past their retention, and are kept for their batch. */
+int64_t job_queue_count_kept(struct job_queue *q, enum job_state state);
 
 /* Checks an existing queue (invariants.h). */
 void job_queue_check_invariants(struct invariants *c, struct bytes name);

@@ -2,13 +2,15 @@
  * stored ones. Each index has a balance, as in invariants.h. */
 #include "store/base/little.h"
 #include "store/context/invariants.h"
+#include "store/jobs/job_groups.h"
 #include "store/jobs/job_queue_keys.h"
 #include "store/jobs/job_record.h"
 
 struct derived {
     int64_t fields[QUEUE_SEQUENCE];
-    uint64_t states, order, groups, ready, batches; /* Balances. */
-    struct job_key group;                           /* The prefix of the last KEY_ORDER entry. */
+    int64_t n_starts, n_turns;
+    uint64_t states, order, groups, ready, batches, unique; /* Balances. */
+    struct job_key group;                                   /* The prefix of the last KEY_ORDER entry. */
 };
 
 static uint64_t batch_hash(struct bytes key, uint64_t kept, uint64_t pending)
@@ -34,9 +36,13 @@ static void add_job(struct invariants *c, struct job_queue *q, const struct job 
         d->order += fact_hash_pair(order_key(job, &key), id);
     } else if (job->state == JOB_ACTIVE) {
         jobs_check_hold(c, job->session, job->token, JOB_KIND_QUEUE, q->name, id);
-        if (job->group.len > 0)
-            d->groups += fact_hash(0, 0, named_key(KEY_GROUP, job_name_bytes(&job->group), &key));
     }
+    invariant(c, !(job->flags & JOB_HOLDS_GROUP) || job->state == JOB_DELAYED,
+              "queue: only a delayed job holds its group");
+    if (job->group.len > 0 && (job->state == JOB_ACTIVE || (job->flags & JOB_HOLDS_GROUP)))
+        d->groups += fact_hash(0, 0, named_key(KEY_GROUP, job_name_bytes(&job->group), &key));
+    if (job->unique.len > 0 && (job->state == JOB_WAITING || job->state == JOB_DELAYED))
+        d->unique += fact_hash_pair(named_key(KEY_UNIQUE, job_name_bytes(&job->unique), &key), id);
     if (batch.len > 0) {
         d->batches += fact_hash_pair(member_key(batch, job->sequence, &key), id);
         d->batches += batch_hash(named_key(KEY_BATCH, batch, &key), 1, !is_finished);
@@ -59,18 +65,20 @@ static void add_jobs(struct invariants *c, struct job_queue *q, struct derived *
 /* The first KEY_ORDER entry of a group is ready, unless the group is at its limit. */
 static void add_if_ready(struct job_queue *q, struct btree_entry entry, struct derived *d)
 {
-    struct job_key key;
+    struct job_key key, order = {0};
+    struct job_name id;
     struct btree_entry active;
-    struct bytes group = bytes_at(entry.key.base + 2, entry.key.base[1]);
     if (d->group.len > 0 && bytes_have_prefix(entry.key, job_key_bytes(&d->group)))
         return;
+    job_key_add(&order, entry.key);
+    job_name_set(&id, entry.value);
+    struct bytes group = bytes_at(order.base + 2, order.base[1]);
     named_key(KEY_ORDER, group, &d->group);
     if (btree_get(&q->trees[TREE_LIVE].tree, named_key(KEY_GROUP, group, &key), &active) &&
         little_u32(active.value.base) >= q->fields[QUEUE_PER_GROUP])
         return;
-    job_key_begin(&key, KEY_READY);
-    job_key_add(&key, bytes_at(group.base + group.len, ORDER_BYTES));
-    d->ready += fact_hash_pair(job_key_bytes(&key), entry.value);
+    job_groups_ready_key(q, group, group.base + group.len, &key);
+    d->ready += fact_hash_pair(job_key_bytes(&key), job_name_bytes(&id));
     d->fields[QUEUE_READY_GROUPS]++;
 }
 
@@ -98,6 +106,15 @@ static void subtract_entry(struct invariants *c, struct job_queue *q, struct btr
     case KEY_MEMBER:
         d->batches -= hash;
         break;
+    case KEY_UNIQUE:
+        d->unique -= hash;
+        break;
+    case KEY_START:
+        d->n_starts++;
+        break;
+    case KEY_TURN:
+        d->n_turns++;
+        break;
     default:
         d->states -= hash;
     }
@@ -120,5 +137,8 @@ void job_queue_check_invariants(struct invariants *c, struct bytes name)
     invariant(c, d.groups == 0, "queue: a group counts its active jobs");
     invariant(c, d.ready == 0, "queue: exactly the first job of each group below its limit is ready");
     invariant(c, d.batches == 0, "queue: a batch lists and counts its jobs");
+    invariant(c, d.unique == 0, "queue: one waiting or delayed job has each unique key");
+    invariant(c, d.n_starts == q.fields[QUEUE_RECENT_STARTS], "queue: the record counts the recent attempts");
+    invariant(c, d.n_turns == q.fields[QUEUE_TURNS], "queue: the record counts the turns");
     invariant(c, memcmp(d.fields, q.fields, sizeof d.fields) == 0, "queue: the record counts the jobs");
 }

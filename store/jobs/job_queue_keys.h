@@ -1,4 +1,4 @@
-/* job_queue_keys.h - the keys of a queue's indexes, for job_queue.c and its checker. job_queue.c lists the trees. */
+/* job_queue_keys.h - the keys of a queue's indexes, for the files that maintain or check them. job_queue.c lists the trees. */
 #pragma once
 #include "store/jobs/job_queue.h"
 #include <xxhash.h>
@@ -6,7 +6,21 @@
 #define KEY_NAME_BYTES_MAX 64
 #define ORDER_BYTES 12 /* A priority and a sequence number. */
 
-enum { KEY_ORDER = 'd', KEY_GROUP = 'g', KEY_READY = 'r', KEY_BATCH = 'b', KEY_MEMBER = 'm' };
+enum {
+    KEY_ORDER = 'd',
+    KEY_GROUP = 'g',
+    KEY_READY = 'r',
+    KEY_BATCH = 'b',
+    KEY_MEMBER = 'm',
+    KEY_TURN = 'f',
+    KEY_UNIQUE = 'u',
+    KEY_START = 't'
+};
+
+static inline struct btree *queue_tree(struct job_queue *q, enum queue_tree which)
+{
+    return &q->trees[which].tree;
+}
 
 static inline struct bytes state_key(enum job_state state, struct job_cursor at, struct job_key *ret)
 {
@@ -17,7 +31,7 @@ static inline struct bytes state_key(enum job_state state, struct job_cursor at,
 }
 
 /* A long key would need a row of its own for each job. So the end of a long name is replaced by a digest of the name.
- * The result is short enough to stand for itself, which apply_group_limit() relies on. */
+ * The result is short enough to stand for itself, which job_groups_apply_limit() relies on. */
 static inline struct bytes named_key(uint8_t first, struct bytes name, struct job_key *ret)
 {
     job_key_begin(ret, first);

@@ -1,5 +1,5 @@
 /* job_record.c - numbers are big-endian. A job's record keeps its length, so that a change of state rewrites one leaf
- * of the tree and none of its parents. */
+ * of the tree and none of its parents. The fields of feature level 4 come last, and only if one of them is set. */
 #include "store/jobs/job_record.h"
 #include <assert.h>
 
@@ -37,6 +37,11 @@ struct bytes job_record_encode(const struct job *job, struct job_key *ret)
     job_key_add_number(ret, (uint64_t)job->finished_ms, TIME_BYTES);
     job_key_add_counted(ret, job_name_bytes(&job->group));
     job_key_add_counted(ret, job_name_bytes(&job->batch));
+    if (job->flags != 0 || job->retried_ms != 0 || job->unique.len > 0) {
+        job_key_add_number(ret, job->flags, 1);
+        job_key_add_number(ret, (uint64_t)job->retried_ms, TIME_BYTES);
+        job_key_add(ret, job_name_bytes(&job->unique));
+    }
     return job_key_bytes(ret);
 }
 
@@ -60,7 +65,12 @@ void job_record_decode(struct bytes value, struct job *ret)
     job_name_set(&ret->group, bytes_at(at + 1, at[0]));
     at += 1 + ret->group.len;
     job_name_set(&ret->batch, bytes_at(at + 1, at[0]));
-    assert(at + 1 + ret->batch.len == value.base + value.len);
+    at += 1 + ret->batch.len;
+    const uint8_t *end = value.base + value.len;
+    ret->flags = at < end ? (unsigned)job_key_take_number(&at, 1) : 0;
+    ret->retried_ms = at < end ? (int64_t)job_key_take_number(&at, TIME_BYTES) : 0;
+    assert(at <= end);
+    job_name_set(&ret->unique, bytes_at(at, (size_t)(end - at)));
 }
 
 struct bytes job_record_encode_batch(const struct job_batch *batch, struct job_key *ret)
@@ -69,6 +79,10 @@ struct bytes job_record_encode_batch(const struct job_batch *batch, struct job_k
     ret->len = 0;
     for (size_t i = 0; i < sizeof counts / sizeof *counts; i++)
         job_key_add_number(ret, counts[i], 8);
+    if (batch->opened_ms != 0 || batch->settled_ms != 0) {
+        job_key_add_number(ret, (uint64_t)batch->opened_ms, TIME_BYTES);
+        job_key_add_number(ret, (uint64_t)batch->settled_ms, TIME_BYTES);
+    }
     return job_key_bytes(ret);
 }
 
@@ -78,4 +92,7 @@ void job_record_decode_batch(struct bytes value, struct job_batch *ret)
     const uint8_t *at = value.base;
     for (size_t i = 0; i < sizeof counts / sizeof *counts; i++)
         *counts[i] = job_key_take_number(&at, 8);
+    bool has_times = at < value.base + value.len;
+    ret->opened_ms = has_times ? (int64_t)job_key_take_number(&at, TIME_BYTES) : 0;
+    ret->settled_ms = has_times ? (int64_t)job_key_take_number(&at, TIME_BYTES) : 0;
 }

@@ -8,7 +8,7 @@
 #include "store/jobs/jobs.h"
 
 #define JOB_TREE_REF_BYTES 16
-#define JOB_KEY_BYTES_MAX 800
+#define JOB_KEY_BYTES_MAX 1024
 
 struct job_tree {
     struct parts_head head;

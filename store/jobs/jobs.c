@@ -167,7 +167,7 @@ static void jobs_op_due(struct family *f, const struct command *c)
 bool jobs_read_args(struct family *f, const struct command *c, struct job_args *ret)
 {
     char error[JOB_ERROR_TEXT_BYTES];
-    if (job_args_read((enum command_op)c->op, c->args, c->n_args, ret, error))
+    if (job_args_read((enum command_op)c->op, f->level, c->args, c->n_args, ret, error))
         return true;
     jobs_refuse(f, "%s", error);
     return false;
@@ -183,14 +183,14 @@ void jobs_refuse(struct family *f, const char *format, ...)
     outcome_refusal(f->out, REFUSAL_JOBS, text, strlen(text));
 }
 
-struct bytes jobs_truncate_reason(struct bytes reason)
+struct bytes jobs_truncate(struct bytes text, size_t len_max)
 {
-    if (reason.len <= JOBS_ERROR_BYTES_MAX)
-        return reason;
-    size_t len = JOBS_ERROR_BYTES_MAX;
-    while (len > JOBS_ERROR_BYTES_MAX - 3 && UTF8_CONTINUES(reason.base[len]))
+    if (text.len <= len_max)
+        return text;
+    size_t len = len_max;
+    while (len > len_max - 3 && UTF8_CONTINUES(text.base[len]))
         len--;
-    return bytes_at(reason.base, len);
+    return bytes_at(text.base, len);
 }
 
 void jobs_reply_name(struct family *f, const char *name)
@@ -228,6 +228,14 @@ void jobs_reply_text_or_nil(struct family *f, const char *name, struct bytes tex
         outcome_bulk(f->out, text.base, text.len);
 }
 
+void jobs_reply_items(struct outcome_buf *out, struct outcome_buf *items, uint32_t n)
+{
+    outcome_array(out, n);
+    outcome_append(out, items->base, items->len);
+    out->failed = out->failed || items->failed;
+    outcome_buf_release(items);
+}
+
 /* ---- Blocking ---- */
 
 static struct bytes topic_encode(struct job_topic topic, uint8_t to[TOPIC_BYTES_MAX])
@@ -252,20 +260,30 @@ static struct job_topic topic_decode(struct bytes encoded)
 }
 
 /* Waiters are filed by database. All topics are filed under database 0. */
-void jobs_wait(struct family *f, struct job_topic topic, int64_t wait_ms)
+static void wait_for_keys(struct family *f, const struct job_topic *topics, const struct wait *want, int64_t wait_ms)
 {
-    uint8_t buffer[TOPIC_BYTES_MAX];
+    for (uint32_t i = 0; i < want->n_keys; i++) {
+        if (wakeup_queue_full(f, want, want->keys[i])) {
+            family_refuse_queue_full(f, topics[i].name);
+            return;
+        }
+    }
+    wait_begin(f, want, wait_ms);
+}
+
+void jobs_wait_any(struct family *f, const struct job_topic *topics, uint32_t n, int64_t wait_ms)
+{
+    uint8_t buffers[QUEUE_TAKE_ANY_MAX][TOPIC_BYTES_MAX];
+    struct bytes keys[QUEUE_TAKE_ANY_MAX];
+    assert(n >= 1 && n <= QUEUE_TAKE_ANY_MAX);
     if (f->at_once || wait_ms == 0) {
         outcome_nil_array(f->out);
         return;
     }
-    struct bytes key = topic_encode(topic, buffer);
-    const struct wait want = {.kind = WAIT_FOR_JOBS, .count = 1, .keys = &key, .n_keys = 1};
+    for (uint32_t i = 0; i < n; i++)
+        keys[i] = topic_encode(topics[i], buffers[i]);
     unsigned database = family_enter(f, 0);
-    if (wakeup_queue_full(f, &want, key))
-        family_refuse_queue_full(f, topic.name);
-    else
-        wait_begin(f, &want, wait_ms);
+    wait_for_keys(f, topics, &(struct wait){.kind = WAIT_FOR_JOBS, .count = 1, .keys = keys, .n_keys = n}, wait_ms);
     family_enter(f, database);
 }
 

@@ -56,8 +56,12 @@ int64_t jobs_backoff_ms(int64_t first_ms, int64_t max_ms, uint32_t n);
 bool jobs_read_args(struct family *f, const struct command *c, struct job_args *ret);
 /* Replies with an error. The text begins with the error code. */
 void jobs_refuse(struct family *f, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* The first JOBS_ERROR_BYTES_MAX bytes. Does not split a UTF-8 character. */
-struct bytes jobs_truncate_reason(struct bytes reason);
+/* The first len_max bytes. Does not split a UTF-8 character. */
+struct bytes jobs_truncate(struct bytes text, size_t len_max);
+static inline struct bytes jobs_truncate_reason(struct bytes reason)
+{
+    return jobs_truncate(reason, JOBS_ERROR_BYTES_MAX);
+}
 
 /* Each appends a name and a value to a MAP. */
 void jobs_reply_name(struct family *f, const char *name);
@@ -66,6 +70,8 @@ void jobs_reply_text(struct family *f, const char *name, struct bytes text);
 /* These reply nil for 0 and for an empty text. */
 void jobs_reply_int_or_nil(struct family *f, const char *name, int64_t n);
 void jobs_reply_text_or_nil(struct family *f, const char *name, struct bytes text);
+/* Appends an array of the n values in `items`, and releases that buffer. */
+void jobs_reply_items(struct outcome_buf *out, struct outcome_buf *items, uint32_t n);
 
 /* ---- Blocking ----
  * A blocked command waits for a topic, in a replicated queue of wakeup.h. When the topic has a supply, the command is
@@ -89,7 +95,11 @@ struct job_topic {
 };
 
 /* Replies LATER. If the command may not block or wait_ms is 0, replies with the null array, as a timeout does. */
-void jobs_wait(struct family *f, struct job_topic topic, int64_t wait_ms);
+void jobs_wait_any(struct family *f, const struct job_topic *topics, uint32_t n, int64_t wait_ms);
+static inline void jobs_wait(struct family *f, struct job_topic topic, int64_t wait_ms)
+{
+    jobs_wait_any(f, &topic, 1, wait_ms);
+}
 /* The topic may have a supply now. Its waiters are woken after the command. Invalidates borrowed rows. */
 void jobs_wake(struct family *f, struct job_topic topic);
 /* The same for all topics, at the cost of a walk over all waiters. */

@@ -1,12 +1,16 @@
 /* queue_copy.c - jobs are exported in their order of arrival, and get new sequence numbers when they are imported.
  * Sessions are not copied, so the attempt of an active job ends. The attempt counts, because it may have run. */
 #include "store/jobs/queue_copy.h"
+#include "store/jobs/job_batches.h"
+#include "store/jobs/job_groups.h"
 #include "store/jobs/job_ids.h"
 #include "store/jobs/queue_ops.h"
 #include <stdlib.h>
 
+#define STAGED_PER_GROUP 1 /* The limit under which the ready list of a stage is built. */
+
 /* The numbers from QUEUE_SEQUENCE on. The earlier ones follow from the jobs. */
-static const enum item_field head_fields[QUEUE_FIELDS] = {
+static const enum item_field head_fields[QUEUE_SETTINGS_END] = {
     [QUEUE_SEQUENCE] = FIELD_TOTAL_PUT,
     [QUEUE_TOTAL_DONE] = FIELD_TOTAL_DONE,
     [QUEUE_TOTAL_FAILED] = FIELD_TOTAL_FAILED,
@@ -23,6 +27,11 @@ static const enum item_field head_fields[QUEUE_FIELDS] = {
     [QUEUE_KEEP_COUNT] = FIELD_KEEP_COUNT,
     [QUEUE_KEEP_DEAD_MS] = FIELD_KEEP_DEAD,
     [QUEUE_KEEP_DEAD_COUNT] = FIELD_KEEP_DEAD_COUNT,
+    [QUEUE_RATE] = FIELD_RATE,
+    [QUEUE_RATE_PERIOD_MS] = FIELD_RATE_PERIOD,
+    [QUEUE_FAIR] = FIELD_FAIR,
+    [QUEUE_ORDERED] = FIELD_ORDERED,
+    [QUEUE_JITTER_PERCENT] = FIELD_JITTER,
 };
 
 static const enum item_field text_fields[] = {[JOB_PAYLOAD] = FIELD_PAYLOAD,
@@ -57,12 +66,18 @@ static bool export_job(struct job_export *e, struct job_queue *q, const struct j
     job_export_nonzero(e, FIELD_CREATED_AT, job->created_ms);
     job_export_nonzero(e, FIELD_STARTED_AT, job->started_ms);
     job_export_nonzero(e, FIELD_FINISHED_AT, is_lost ? jobs_time_ms(e->f) : job->finished_ms);
+    job_export_nonempty(e, FIELD_UNIQUE, job_name_bytes(&job->unique));
+    job_export_nonzero(e, FIELD_HOLDS_GROUP, (job->flags & JOB_HOLDS_GROUP) != 0);
+    job_export_nonzero(e, FIELD_RETRIED_AT, job->retried_ms);
     for (enum job_text which = JOB_PAYLOAD; which <= JOB_PROGRESS; which++)
         if (job_queue_text(q, job, which, &text))
             job_export_text(e, text_fields[which], text);
     if (is_active)
         job_export_text(e, FIELD_ERROR, bytes_of_text(JOB_RESTORED_REASON));
-    return job_export_end(e);
+    if (!job_export_end(e))
+        return false;
+    return !(job->flags & JOB_HAS_HISTORY) || !job_queue_text(q, job, JOB_HISTORY, &text) ||
+           attempt_history_export(e, ITEM_JOB_ATTEMPT, q->name, job_name_bytes(&job->id), text);
 }
 
 /* A batch needs an item only if it counts jobs that were removed. That item follows the batch's first job. */
@@ -133,8 +148,9 @@ bool queue_export(struct job_export *e, struct bytes name)
     job_queue_open(e->f, name, &q);
     count_lost_attempts(&q);
     job_export_begin(e, ITEM_QUEUE, name);
-    for (enum queue_field i = QUEUE_SEQUENCE; i < QUEUE_FIELDS; i++)
-        job_export_number(e, head_fields[i], q.fields[i]);
+    for (enum queue_field i = QUEUE_SEQUENCE; i < QUEUE_SETTINGS_END; i++)
+        if (i < QUEUE_FIELDS_AT_LEVEL_3 || q.fields[i] != 0)
+            job_export_number(e, head_fields[i], q.fields[i]);
     for (enum job_state state = JOB_WAITING; state < JOB_STATES; state++)
         n += (size_t)q.fields[state];
     struct place *places = family_scratch(e->f, (n + 1) * sizeof *places);
@@ -173,12 +189,38 @@ static void describe_job(struct family *f, const struct job_item *item, struct j
                         .at_ms = since_ms > 0 ? since_ms : 0,
                         .created_ms = n[FIELD_CREATED_AT],
                         .started_ms = n[FIELD_STARTED_AT],
-                        .finished_ms = n[FIELD_FINISHED_AT]};
+                        .finished_ms = n[FIELD_FINISHED_AT],
+                        .flags = n[FIELD_HOLDS_GROUP] ? JOB_HOLDS_GROUP : 0,
+                        .retried_ms = n[FIELD_RETRIED_AT]};
     if (ret->state == JOB_DELAYED)
         ret->at_ms = jobs_after_ms(f, n[FIELD_DUE_IN]);
     job_name_set(&ret->id, item->text[FIELD_ID]);
     job_name_set(&ret->group, item->text[FIELD_GROUP]);
     job_name_set(&ret->batch, item->text[FIELD_BATCH]);
+    job_name_set(&ret->unique, item->text[FIELD_UNIQUE]);
+}
+
+/* A job that was active is waiting again, and so may a newer one with its unique key. The newer one remains. */
+static void cancel_duplicate(struct job_queue *q, const struct job *job)
+{
+    struct job older;
+    if (job->unique.len > 0 && !job_state_is_finished(job->state) &&
+        job_queue_find_unique(q, job_name_bytes(&job->unique), &older))
+        job_queue_finish(q, &older, JOB_CANCELED);
+}
+
+static bool import_attempt(struct job_queue *q, const struct job_item *item)
+{
+    const struct past_attempt attempt = attempt_history_from_item(item);
+    struct job job;
+    if (!job_queue_find(q, item->text[FIELD_ID], &job)) {
+        jobs_refuse(q->f, "ERR queue '%.*s' has no job '%.*s' before its job_attempt record", SHOW(q->name),
+                    SHOW(job.id));
+        return false;
+    }
+    queue_add_to_history(q, &job, &attempt);
+    job_queue_store(q, &job);
+    return true;
 }
 
 static bool import_job(struct job_queue *q, const struct job_item *item)
@@ -189,6 +231,7 @@ static bool import_job(struct job_queue *q, const struct job_item *item)
         return false;
     }
     describe_job(q->f, item, &job);
+    cancel_duplicate(q, &job);
     job_ids_reserve(q, item->text[FIELD_ID]);
     job_queue_add(q, &job, item->text[FIELD_PAYLOAD]);
     for (enum job_text which = JOB_RESULT; which <= JOB_PROGRESS; which++)
@@ -202,13 +245,14 @@ bool queue_import_part(struct family *f, struct job_stage *stage, const struct j
     struct job_queue q;
     job_queue_open(f, part->text[FIELD_NAME], &q); /* For valid settings. The queue of that name is not changed. */
     q.exists = true;
+    q.fields[QUEUE_PER_GROUP] = STAGED_PER_GROUP;
     take_stage(&q, stage);
     if (part->kind == ITEM_BATCH)
         job_queue_count_removed(&q, part->text[FIELD_BATCH],
                                 (struct job_batch){.done = (uint64_t)part->number[FIELD_TOTAL_DONE],
                                                    .dead = (uint64_t)part->number[FIELD_TOTAL_DEAD],
                                                    .canceled = (uint64_t)part->number[FIELD_TOTAL_CANCELED]});
-    else if (!import_job(&q, part))
+    else if (!(part->kind == ITEM_JOB ? import_job(&q, part) : import_attempt(&q, part)))
         return false;
     memcpy(stage->numbers, q.fields, (QUEUE_SEQUENCE + 1) * sizeof *q.fields);
     for (size_t i = 0; i < QUEUE_TREES; i++)
@@ -229,9 +273,11 @@ bool queue_import_commit(struct family *f, const struct job_stage *stage, const 
     if (stage->n_parts > 0)
         take_stage(&q, stage);
     int64_t sequence = q.fields[QUEUE_SEQUENCE];
-    for (enum queue_field i = QUEUE_SEQUENCE; i < QUEUE_FIELDS; i++)
+    for (enum queue_field i = QUEUE_SEQUENCE; i < QUEUE_SETTINGS_END; i++)
         if (head->has[head_fields[i]])
             q.fields[i] = head->number[head_fields[i]];
+    if (f->level >= LEVEL_FOURTH && q.fields[QUEUE_PER_GROUP] != STAGED_PER_GROUP)
+        job_groups_apply_limit(&q, STAGED_PER_GROUP);
     if (q.fields[QUEUE_SEQUENCE] < sequence)
         q.fields[QUEUE_SEQUENCE] = sequence;
     q.due_ms = jobs_after_ms(f, 0); /* The timer then finds the real deadline. */

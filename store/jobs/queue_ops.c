@@ -1,8 +1,11 @@
 /* queue_ops.c - the commands that put jobs and manage a queue. Each checks everything before its first change. */
 #include "store/jobs/queue_ops.h"
+#include "store/jobs/job_groups.h"
 #include "store/jobs/workflow_rules.h"
 
 #define DELETED_HOLDS_MAX 2000
+#define BUSY_GROUPS_MAX (2 * QUEUE_ACTIVE_MAX) /* That a change of PERGROUP visits. */
+#define RATE_PERIOD_MS_DEFAULT 1000
 
 bool queue_demand(struct job_queue *q)
 {
@@ -13,7 +16,7 @@ bool queue_demand(struct job_queue *q)
     return false;
 }
 
-static bool demand_room(struct job_queue *q, uint32_t n)
+bool queue_demand_room(struct job_queue *q, uint32_t n)
 {
     if (job_queue_unfinished(q) + n <= q->fields[QUEUE_MAX_JOBS])
         return queue_demand(q);
@@ -45,7 +48,8 @@ void queue_describe_job(struct family *f, const struct job_args *a, struct job *
                         .at_ms = jobs_after_ms(f, a->number[ARG_DELAY]),
                         .created_ms = jobs_time_ms(f)};
     job_name_set(&ret->id, a->text[ARG_ID]);
-    job_name_set(&ret->group, a->text[ARG_GROUP]);
+    job_name_set(&ret->group, a->text[a->has[ARG_GROUP] ? ARG_GROUP : ARG_UNIQUE]);
+    job_name_set(&ret->unique, a->text[ARG_UNIQUE]);
     job_name_set(&ret->batch, a->text[ARG_BATCH]);
 }
 
@@ -54,6 +58,19 @@ static void reply_put(struct family *f, const struct job *job, bool is_new)
     outcome_array(f->out, 2);
     outcome_bulk(f->out, job->id.base, job->id.len);
     outcome_int(f->out, is_new);
+}
+
+/* The job keeps its ID, its place and its options. Its delay and its attempts begin again. */
+static void replace_payload(struct job_queue *q, struct job *job, const struct job_args *a)
+{
+    job->payload_type = (enum value_type)a->number[ARG_TYPE];
+    job->attempt = 0;
+    if (job->state == JOB_WAITING && a->number[ARG_DELAY] == 0)
+        job_queue_store(q, job);
+    else
+        job_queue_requeue(q, job, a->number[ARG_DELAY]);
+    job_queue_set_text(q, job, JOB_PAYLOAD, a->text[ARG_PAYLOAD]);
+    job_queue_close(q);
 }
 
 static void queue_op_put(struct family *f, const struct command *c)
@@ -69,9 +86,17 @@ static void queue_op_put(struct family *f, const struct command *c)
                     "ERR the job ID '%.*s' begins with '" JOB_AUTO_ID_PREFIX "', which is reserved for generated IDs; "
                     "add a prefix, such as the name of a queue",
                     SHOW(a.text[ARG_ID]));
+    } else if (a.has[ARG_REPLACE] && !a.has[ARG_UNIQUE]) {
+        jobs_refuse(f, "ERR syntax error: REPLACE needs UNIQUE");
+    } else if (a.has[ARG_UNIQUE] && (a.has[ARG_ID] || a.has[ARG_BATCH])) {
+        jobs_refuse(f, "ERR syntax error: UNIQUE cannot be combined with ID or BATCH");
+    } else if (a.has[ARG_UNIQUE] && job_queue_find_unique(&q, a.text[ARG_UNIQUE], &job)) {
+        if (a.has[ARG_REPLACE])
+            replace_payload(&q, &job, &a);
+        reply_put(f, &job, false);
     } else if (a.has[ARG_ID] && job_queue_find(&q, a.text[ARG_ID], &job)) {
         reply_put(f, &job, false);
-    } else if (demand_room(&q, 1)) {
+    } else if (queue_demand_room(&q, 1)) {
         queue_describe_job(f, &a, &job);
         job_queue_add(&q, &job, a.text[ARG_PAYLOAD]);
         job_queue_close(&q);
@@ -91,7 +116,7 @@ static void queue_op_put_many(struct family *f, const struct command *c)
         return;
     }
     job_queue_open(f, a.text[ARG_NAME], &q);
-    if (!demand_room(&q, a.n_rest / 2))
+    if (!queue_demand_room(&q, a.n_rest / 2))
         return;
     queue_describe_job(f, &a, &job);
     outcome_array(f->out, a.n_rest / 2);
@@ -118,30 +143,6 @@ static void queue_op_cancel(struct family *f, const struct command *c)
         return;
     job_queue_finish(&q, &job, JOB_CANCELED);
     job_queue_close(&q);
-}
-
-/* A job that is done stays done, so that its effects happen once. */
-static void queue_op_retry(struct family *f, const struct command *c)
-{
-    struct job_args a;
-    struct job_queue q;
-    struct job job;
-    if (!jobs_read_args(f, c, &a) || !queue_demand_job(f, &a, &q, &job))
-        return;
-    bool starts_over = job.state == JOB_DEAD || job.state == JOB_CANCELED;
-    if (!starts_over && job.state != JOB_DELAYED) {
-        outcome_int(f->out, 0);
-        return;
-    }
-    if (starts_over && !demand_room(&q, 1))
-        return;
-    if (starts_over) {
-        job.attempt = 0;
-        job.finished_ms = 0;
-    }
-    job_queue_requeue(&q, &job, 0);
-    job_queue_close(&q);
-    outcome_int(f->out, 1);
 }
 
 static void queue_op_remove(struct family *f, const struct command *c)
@@ -180,9 +181,29 @@ static void queue_op_pause(struct family *f, const struct command *c)
     }
 }
 
+/* Also sets the period that goes with RATE. False: the error has been replied. */
+static bool demand_valid_settings(struct job_queue *q, struct job_args *a)
+{
+    if (a->has[ARG_PER] && !a->has[ARG_RATE]) {
+        jobs_refuse(q->f, "ERR syntax error: PER needs RATE");
+        return false;
+    }
+    a->number[ARG_PER] = a->number[ARG_RATE] == 0 ? 0 : a->has[ARG_PER] ? a->number[ARG_PER] : RATE_PERIOD_MS_DEFAULT;
+    a->has[ARG_PER] = a->has[ARG_RATE];
+    if (q->f->level < LEVEL_FOURTH || !a->has[ARG_PERGROUP] || a->number[ARG_PERGROUP] == q->fields[QUEUE_PER_GROUP] ||
+        job_groups_count_busy(q) <= BUSY_GROUPS_MAX)
+        return true;
+    jobs_refuse(
+        q->f,
+        "REFUSED cannot change PERGROUP of queue '%.*s': too many groups have a job that has begun (limit: %d); "
+        "try again when fewer jobs are delayed",
+        SHOW(q->name), BUSY_GROUPS_MAX);
+    return false;
+}
+
 static void queue_op_config(struct family *f, const struct command *c)
 {
-    static const enum job_arg options[QUEUE_FIELDS] = {
+    static const enum job_arg options[QUEUE_SETTINGS_END] = {
         [QUEUE_ATTEMPTS] = ARG_ATTEMPTS,
         [QUEUE_BACKOFF_MS] = ARG_BACKOFF,
         [QUEUE_MAX_BACKOFF_MS] = ARG_MAXBACKOFF,
@@ -194,15 +215,20 @@ static void queue_op_config(struct family *f, const struct command *c)
         [QUEUE_KEEP_COUNT] = ARG_KEEPCOUNT,
         [QUEUE_KEEP_DEAD_MS] = ARG_KEEPDEAD,
         [QUEUE_KEEP_DEAD_COUNT] = ARG_KEEPDEADCOUNT,
+        [QUEUE_RATE] = ARG_RATE,
+        [QUEUE_RATE_PERIOD_MS] = ARG_PER,
+        [QUEUE_FAIR] = ARG_FAIR,
+        [QUEUE_ORDERED] = ARG_ORDERED,
+        [QUEUE_JITTER_PERCENT] = ARG_JITTER,
     };
     struct job_args a;
     struct job_queue q;
     if (!jobs_read_args(f, c, &a))
         return;
     job_queue_open(f, a.text[ARG_NAME], &q);
-    if (!queue_demand(&q))
+    if (!demand_valid_settings(&q, &a) || !queue_demand(&q))
         return;
-    for (enum queue_field setting = QUEUE_ATTEMPTS; setting < QUEUE_FIELDS; setting++)
+    for (enum queue_field setting = QUEUE_ATTEMPTS; setting < QUEUE_SETTINGS_END; setting++)
         if (a.has[options[setting]])
             job_queue_configure(&q, setting, a.number[options[setting]]);
     job_queue_close(&q);
@@ -250,7 +276,6 @@ const struct op_row queue_ops[] = {
     {OP_QUEUE_PUT, queue_op_put, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
     {OP_QUEUE_PUTMANY, queue_op_put_many, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_HEAVY},
     {OP_QUEUE_CANCEL, queue_op_cancel, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
-    {OP_QUEUE_RETRY, queue_op_retry, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
     {OP_QUEUE_REMOVE, queue_op_remove, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
     {OP_QUEUE_PAUSE, queue_op_pause, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
     {OP_QUEUE_RESUME, queue_op_pause, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},

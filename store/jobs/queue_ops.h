@@ -1,5 +1,6 @@
 /* queue_ops.h - the subcommands of QUEUE. node/server/commands/docs/queues.md describes their replies. */
 #pragma once
+#include "store/jobs/attempt_history.h"
 #include "store/jobs/job_queue.h"
 
 /* queue_ops.c: for producers and operators. */
@@ -9,15 +10,25 @@ void queue_describe_job(struct family *f, const struct job_args *a, struct job *
 bool queue_demand(struct job_queue *q);
 /* Opens the queue and finds the job. False: NOTFOUND has been replied. */
 bool queue_demand_job(struct family *f, const struct job_args *a, struct job_queue *ret_queue, struct job *ret);
+/* False: QUEUEFULL or REFUSED has been replied. */
+bool queue_demand_room(struct job_queue *q, uint32_t n);
+
+/* queue_failure_ops.c: for dead jobs. */
+/* The last check before queue_revive(). Returns NULL, or why the dead or canceled job must not run again. */
+const char *queue_admit_revival(struct job_queue *q, const struct job *job);
+/* Gives a dead or canceled job all its attempts again. */
+void queue_revive(struct job_queue *q, struct job *job);
 
 /* queue_worker_ops.c: for workers, and the other ways in which an attempt ends. */
-void queue_worker_lost(struct family *f, struct bytes name, struct bytes id);
+void queue_worker_lost(struct family *f, struct bytes name, struct bytes id, struct bytes worker);
+/* Adds an attempt to the history of a job, which the caller must store. */
+void queue_add_to_history(struct job_queue *q, struct job *job, const struct past_attempt *attempt);
 void queue_timer(struct family *f, struct bytes name);
 
 /* queue_read_ops.c: reading and waiting. */
 uint64_t queue_supply(struct family *f, struct job_topic topic);
-/* The reply of QUEUE TAKE. */
-void queue_reply_taken(struct job_queue *q, const struct job *job);
+/* The reply of QUEUE TAKE, or that of QUEUE TAKEANY. */
+void queue_reply_taken(struct job_queue *q, const struct job *job, bool names_queue);
 
 static inline int64_t queue_attempts_of(const struct job_queue *q, const struct job *job)
 {

@@ -1,5 +1,6 @@
 /* queue_read_ops.c - the commands that describe queues, jobs and batches, or wait for them. */
 #include "store/text/number.h"
+#include "store/jobs/job_batches.h"
 #include "store/jobs/queue_ops.h"
 #include "store/coordination/session.h"
 #include "store/coordination/wakeup.h"
@@ -41,11 +42,13 @@ static void reply_attempt(struct job_queue *q, const struct job *job)
     jobs_reply_text_or_nil(f, "batch", job_name_bytes(&job->batch));
 }
 
-void queue_reply_taken(struct job_queue *q, const struct job *job)
+void queue_reply_taken(struct job_queue *q, const struct job *job, bool names_queue)
 {
-    outcome_map(q->f->out, 9);
+    outcome_map(q->f->out, 9 + names_queue);
     reply_attempt(q, job);
     reply_payload(q, job);
+    if (names_queue)
+        jobs_reply_text(q->f, "queue", q->name);
 }
 
 /* The time until a delayed job can be taken, or until an active one times out. */
@@ -59,10 +62,11 @@ static void reply_time_left(struct family *f, const struct job *job)
         outcome_nil(f->out);
 }
 
-static void reply_job(struct job_queue *q, const struct job *job, bool is_brief)
+static void reply_job(struct job_queue *q, const struct job *job, bool is_brief, bool with_history)
 {
     struct family *f = q->f;
-    outcome_map(f->out, is_brief ? 16 : 20);
+    struct bytes history;
+    outcome_map(f->out, (is_brief ? 16 : 20) + (job->unique.len > 0) + with_history);
     reply_attempt(q, job);
     jobs_reply_text(f, "state", bytes_of_text(job_state_name(job->state)));
     jobs_reply_int(f, "priority", job->priority);
@@ -77,6 +81,12 @@ static void reply_job(struct job_queue *q, const struct job *job, bool is_brief)
     jobs_reply_int_or_nil(f, "finished-at", job->finished_ms);
     reply_stored(q, job, "progress", JOB_PROGRESS);
     reply_stored(q, job, "error", JOB_ERROR);
+    if (job->unique.len > 0)
+        jobs_reply_text(f, "unique", job_name_bytes(&job->unique));
+    if (with_history) {
+        job_queue_text(q, job, JOB_HISTORY, &history);
+        attempt_history_reply(f, history);
+    }
     if (is_brief)
         return;
     reply_payload(q, job);
@@ -93,7 +103,7 @@ static void queue_op_get(struct family *f, const struct command *c)
         return;
     job_queue_open(f, a.text[ARG_NAME], &q);
     if (job_queue_find(&q, a.text[ARG_ID], &job))
-        reply_job(&q, &job, a.has[ARG_BRIEF]);
+        reply_job(&q, &job, a.has[ARG_BRIEF], a.has[ARG_HISTORY]);
     else
         outcome_nil(f->out);
 }
@@ -113,7 +123,7 @@ static void queue_op_wait(struct family *f, const struct command *c)
         return;
     uint64_t token = (uint64_t)a.number[ARG_TOKEN];
     if (wait_is_over(&job, token))
-        reply_job(&q, &job, token != 0);
+        reply_job(&q, &job, token != 0, false);
     else
         jobs_wait(f, (struct job_topic){TOPIC_JOB, q.name, a.text[ARG_ID], token}, a.number[ARG_WAIT]);
 }
@@ -150,7 +160,7 @@ static bool reply_page(struct job_queue *q, const struct job_args *a, struct job
     for (; family_step(q->f, WORK_ROW_WALKED) && seek(q, a, *at, &job); ++*n) {
         if (*n == count || q->f->out->len > PAGE_BYTES_MAX)
             return true;
-        reply_job(q, &job, a->has[ARG_BRIEF]);
+        reply_job(q, &job, a->has[ARG_BRIEF], false);
         *at = (struct job_cursor){job.at_ms, job.sequence + 1};
     }
     return false;
@@ -181,10 +191,7 @@ static void queue_op_jobs(struct family *f, const struct command *c)
     f->out = out;
     outcome_array(out, 2);
     outcome_bulk(out, cursor, strlen(cursor));
-    outcome_array(out, n);
-    outcome_append(out, page.base, page.len);
-    out->failed = out->failed || page.failed;
-    outcome_buf_release(&page);
+    jobs_reply_items(out, &page, n);
 }
 
 /* ---- Batches ---- */
@@ -224,7 +231,7 @@ static int64_t oldest_waiting_ms(struct job_queue *q)
 
 static bool reply_queue(struct family *f, struct bytes name, const struct job_args *unused)
 {
-    static const char *const names[QUEUE_FIELDS] = {
+    static const char *const names[QUEUE_SETTINGS_END] = {
         [QUEUE_SEQUENCE] = "total-put",
         [QUEUE_TOTAL_DONE] = "total-done",
         [QUEUE_TOTAL_FAILED] = "total-failed",
@@ -241,17 +248,23 @@ static bool reply_queue(struct family *f, struct bytes name, const struct job_ar
         [QUEUE_KEEP_COUNT] = "keep-count",
         [QUEUE_KEEP_DEAD_MS] = "keep-dead",
         [QUEUE_KEEP_DEAD_COUNT] = "keep-dead-count",
+        [QUEUE_RATE] = "rate",
+        [QUEUE_RATE_PERIOD_MS] = "rate-period",
+        [QUEUE_FAIR] = "fair",
+        [QUEUE_ORDERED] = "ordered",
+        [QUEUE_JITTER_PERCENT] = "jitter",
     };
     struct job_queue q;
     (void)unused;
     if (!job_queue_open(f, name, &q))
         return false;
-    outcome_map(f->out, 2 + JOB_STATES + QUEUE_FIELDS - QUEUE_SEQUENCE);
+    enum queue_field end = f->level >= LEVEL_FOURTH ? QUEUE_SETTINGS_END : QUEUE_FIELDS_AT_LEVEL_3;
+    outcome_map(f->out, 2 + JOB_STATES + end - QUEUE_SEQUENCE);
     jobs_reply_text(f, "name", name);
     for (enum job_state state = JOB_WAITING; state < JOB_STATES; state++)
         jobs_reply_int(f, job_state_name(state), q.fields[state]);
     jobs_reply_int(f, "oldest", oldest_waiting_ms(&q));
-    for (enum queue_field field = QUEUE_SEQUENCE; field < QUEUE_FIELDS; field++)
+    for (enum queue_field field = QUEUE_SEQUENCE; field < end; field++)
         jobs_reply_int(f, names[field], q.fields[field]);
     return true;
 }

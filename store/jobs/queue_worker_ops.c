@@ -1,11 +1,16 @@
 /* queue_worker_ops.c - the attempts of a job: how one begins, and each way in which it ends. The token of an attempt is
  * a new revision, so tokens only grow, and a worker that has lost its job can no longer change it. */
+#include "store/base/little.h"
+#include "store/jobs/job_batches.h"
 #include "store/jobs/job_holds.h"
 #include "store/jobs/queue_copy.h"
 #include "store/jobs/queue_ops.h"
+#include "store/jobs/queue_rate.h"
 #include "store/coordination/session.h"
+#include <xxhash.h>
 
 #define TIMER_JOBS_MAX 500 /* Of each state, for one expiry of the queue's timer. */
+#define KEPT_STEP_MS 1000  /* So that one entry examines many jobs that are kept for their batch. */
 
 /* Replies with the job. */
 static void begin_attempt(struct job_queue *q, struct job *job, uint64_t session)
@@ -18,7 +23,8 @@ static void begin_attempt(struct job_queue *q, struct job *job, uint64_t session
     job->started_ms = jobs_time_ms(f);
     job_queue_clear_text(q, job, JOB_PROGRESS);
     job_queue_move(q, job, JOB_ACTIVE, timeout_ms == 0 ? ROW_NO_EXPIRY : jobs_after_ms(f, timeout_ms));
-    queue_reply_taken(q, job);
+    queue_rate_count(q, job->token);
+    queue_reply_taken(q, job, f->command->op == OP_QUEUE_TAKEANY);
 }
 
 static void queue_op_take(struct family *f, const struct command *c)
@@ -41,6 +47,40 @@ static void queue_op_take(struct family *f, const struct command *c)
     }
     begin_attempt(&q, &job, session);
     job_queue_close(&q);
+}
+
+/* The command is woken when one more queue becomes empty, and then returns nil unless all are. */
+static void queue_op_take_any(struct family *f, const struct command *c)
+{
+    struct job_args a;
+    struct job_queue q;
+    struct job job;
+    struct job_topic topics[QUEUE_TAKE_ANY_MAX];
+    uint64_t session = (uint64_t)c->nums[JOB_NUM_SESSION];
+    if (!jobs_read_args(f, c, &a))
+        return;
+    if (!a.has[ARG_QUEUES]) {
+        jobs_refuse(f, "ERR syntax error: QUEUES is missing");
+        return;
+    }
+    if (!session_touch(f, session) || !job_holds_have_room(f, session))
+        return;
+    bool ends = a.has[ARG_UNTILEMPTY];
+    for (uint32_t i = 0; i < a.n_rest; i++) {
+        job_queue_open(f, a.rest[i], &q);
+        if (job_queue_next(&q, &job)) {
+            begin_attempt(&q, &job, session);
+            job_queue_close(&q);
+            return;
+        }
+        bool awaits_end = a.has[ARG_UNTILEMPTY] && job_queue_unfinished(&q) > 0;
+        topics[i] = (struct job_topic){.kind = awaits_end ? TOPIC_TAKE_OR_EMPTY : TOPIC_TAKE, .name = q.name};
+        ends = ends && !awaits_end;
+    }
+    if (ends)
+        outcome_simple(f->out, "EMPTY");
+    else
+        jobs_wait_any(f, topics, a.n_rest, a.number[ARG_WAIT]);
 }
 
 /* ---- The worker ends its attempt ---- */
@@ -88,16 +128,44 @@ static void queue_op_complete(struct family *f, const struct command *c)
     job_queue_close(&q);
 }
 
+/* Jitter shortens the delay by a part that depends on the token, so every node computes the same. */
 static int64_t backoff_ms(const struct job_queue *q, const struct job *job)
 {
-    return jobs_backoff_ms(q->fields[QUEUE_BACKOFF_MS], q->fields[QUEUE_MAX_BACKOFF_MS], job->attempt);
+    uint8_t token[8];
+    little_put_u64(token, job->token);
+    int64_t ms = jobs_backoff_ms(q->fields[QUEUE_BACKOFF_MS], q->fields[QUEUE_MAX_BACKOFF_MS], job->attempt);
+    uint64_t range_ms = (uint64_t)(ms * q->fields[QUEUE_JITTER_PERCENT] / 100);
+    return ms - (int64_t)(XXH3_64bits(token, sizeof token) % (range_ms + 1));
+}
+
+void queue_add_to_history(struct job_queue *q, struct job *job, const struct past_attempt *attempt)
+{
+    struct bytes history;
+    job_queue_text(q, job, JOB_HISTORY, &history);
+    job_queue_set_text(q, job, JOB_HISTORY, attempt_history_add(q->f, history, attempt));
+    job->flags |= JOB_HAS_HISTORY;
+}
+
+/* `attempt` has the outcome, the error, any trace, and the worker if its session has ended. */
+static void record_failure(struct job_queue *q, struct job *job, struct past_attempt attempt)
+{
+    struct job_name worker;
+    job_queue_set_text(q, job, JOB_ERROR, jobs_truncate_reason(attempt.error));
+    if (q->f->level < LEVEL_FOURTH)
+        return;
+    job_name_set(&worker, attempt.outcome == ATTEMPT_LOST ? attempt.worker : session_name(q->f, job->session));
+    attempt.worker = job_name_bytes(&worker);
+    attempt.number = job->attempt;
+    attempt.started_ms = job->started_ms;
+    attempt.ended_ms = jobs_time_ms(q->f);
+    queue_add_to_history(q, job, &attempt);
 }
 
 /* A negative delay makes the job dead whatever its attempts. */
-static void fail_attempt(struct job_queue *q, struct job *job, struct bytes reason, int64_t delay_ms)
+static void fail_attempt(struct job_queue *q, struct job *job, struct past_attempt attempt, int64_t delay_ms)
 {
     q->fields[QUEUE_TOTAL_FAILED]++;
-    job_queue_set_text(q, job, JOB_ERROR, jobs_truncate_reason(reason));
+    record_failure(q, job, attempt);
     if (delay_ms < 0 || job->attempt >= queue_attempts_of(q, job))
         job_queue_finish(q, job, JOB_DEAD);
     else
@@ -112,7 +180,8 @@ static void queue_op_fail(struct family *f, const struct command *c)
     if (!demand_held(f, c, &a, &q, &job))
         return;
     int64_t delay_ms = a.has[ARG_DELAY] ? a.number[ARG_DELAY] : backoff_ms(&q, &job);
-    fail_attempt(&q, &job, a.text[ARG_REASON], a.has[ARG_DEAD] ? -1 : delay_ms);
+    const struct past_attempt attempt = {ATTEMPT_FAILED, .error = a.text[ARG_REASON], .trace = a.text[ARG_TRACE]};
+    fail_attempt(&q, &job, attempt, a.has[ARG_DEAD] ? -1 : delay_ms);
     job_queue_close(&q);
     outcome_simple(f->out, job_state_name(job.state));
 }
@@ -145,24 +214,37 @@ static void queue_op_progress(struct family *f, const struct command *c)
 /* ---- The cluster ends the attempt ---- */
 
 /* There is no backoff, because the session's TTL has delayed the job already. */
-void queue_worker_lost(struct family *f, struct bytes name, struct bytes id)
+void queue_worker_lost(struct family *f, struct bytes name, struct bytes id, struct bytes worker)
 {
     struct job_queue q;
     struct job job;
     if (!job_queue_open(f, name, &q) || !job_queue_find(&q, id, &job))
         return; /* A read has failed, and the store stops. */
     const char *reason = f->is_recovery ? JOB_RESTORED_REASON : "the worker's session ended";
-    fail_attempt(&q, &job, bytes_of_text(reason), 0);
+    const struct past_attempt attempt = {ATTEMPT_LOST, .worker = worker, .error = bytes_of_text(reason)};
+    fail_attempt(&q, &job, attempt, 0);
     job_queue_close(&q);
 }
 
 static void time_out(struct job_queue *q, struct job *job)
 {
+    const struct past_attempt attempt = {ATTEMPT_TIMEOUT, .error = bytes_of_text("the attempt exceeded its timeout")};
     int64_t later_ms = jobs_deadline_after_outage(q->f, job->token);
     if (later_ms != 0)
         job_queue_postpone(q, job, later_ms);
     else
-        fail_attempt(q, job, bytes_of_text("the attempt exceeded its timeout"), backoff_ms(q, job));
+        fail_attempt(q, job, attempt, backoff_ms(q, job));
+}
+
+static void retire(struct job_queue *q, struct job *job)
+{
+    int64_t keep_ms = job_batches_keep_ms(q, job);
+    if (keep_ms == 0) {
+        job_queue_remove(q, job);
+        return;
+    }
+    int64_t at_ms = jobs_after_ms(q->f, keep_ms) / KEPT_STEP_MS * KEPT_STEP_MS + KEPT_STEP_MS;
+    job_queue_postpone(q, job, JOB_KEPT_FOR_BATCH + at_ms);
 }
 
 static void expire(struct job_queue *q, struct job *job)
@@ -172,20 +254,29 @@ static void expire(struct job_queue *q, struct job *job)
     else if (job->state == JOB_ACTIVE)
         time_out(q, job);
     else
-        job_queue_remove(q, job);
+        retire(q, job);
 }
 
-/* Handles the jobs of one state whose time has come. Returns the time of the next one. */
-static int64_t expire_state(struct job_queue *q, enum job_state state)
+static int64_t due_ms_of(struct job_queue *q, const struct job *job)
+{
+    if (!job_state_is_finished(job->state))
+        return job->at_ms;
+    return job->at_ms >= JOB_KEPT_FOR_BATCH ? job->at_ms - JOB_KEPT_FOR_BATCH
+                                            : job_queue_removal_ms(q, job->state, job->at_ms);
+}
+
+/* Handles the jobs of one state whose time has come, from that at_ms on. Lowers the timer to the time of the next. */
+static void expire_state(struct job_queue *q, enum job_state state, int64_t from_ms)
 {
     struct job job;
-    for (unsigned n = 0; job_queue_seek(q, state, (struct job_cursor){0}, &job); n++) {
-        int64_t due_ms = job_state_is_finished(state) ? job_queue_removal_ms(q, state, job.at_ms) : job.at_ms;
-        if (due_ms > jobs_after_ms(q->f, 0) || n == TIMER_JOBS_MAX)
-            return due_ms;
+    for (unsigned n = 0; job_queue_seek(q, state, (struct job_cursor){from_ms, 0}, &job); n++) {
+        int64_t due_ms = due_ms_of(q, &job);
+        if (due_ms > jobs_after_ms(q->f, 0) || n == TIMER_JOBS_MAX) {
+            q->due_ms = due_ms < q->due_ms ? due_ms : q->due_ms;
+            return;
+        }
         expire(q, &job);
     }
-    return ROW_NO_EXPIRY;
 }
 
 void queue_timer(struct family *f, struct bytes name)
@@ -195,9 +286,11 @@ void queue_timer(struct family *f, struct bytes name)
         return;
     q.due_ms = ROW_NO_EXPIRY;
     for (enum job_state state = JOB_DELAYED; state < JOB_STATES; state++) {
-        int64_t due_ms = expire_state(&q, state);
-        q.due_ms = due_ms < q.due_ms ? due_ms : q.due_ms;
+        expire_state(&q, state, 0);
+        if (job_state_is_finished(state) && f->level >= LEVEL_FOURTH)
+            expire_state(&q, state, JOB_KEPT_FOR_BATCH);
     }
+    queue_rate_expire(&q);
     /* The earliest timers run first, so a backlog must continue behind those that have expired in the meantime. */
     if (q.due_ms < jobs_after_ms(f, 0))
         q.due_ms = jobs_after_ms(f, 0);
@@ -206,6 +299,7 @@ void queue_timer(struct family *f, struct bytes name)
 
 const struct op_row queue_worker_ops[] = {
     {OP_QUEUE_TAKE, queue_op_take, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE | TRAIT_ANSWERS_VALUES},
+    {OP_QUEUE_TAKEANY, queue_op_take_any, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE | TRAIT_ANSWERS_VALUES},
     {OP_QUEUE_COMPLETE, queue_op_complete, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE | TRAIT_ANSWERS_VALUES},
     {OP_QUEUE_FAIL, queue_op_fail, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
     {OP_QUEUE_RELEASE, queue_op_release, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},

@@ -94,15 +94,6 @@ void workflow_reply_run(struct workflow *w, bool is_brief)
     reply_run(w, is_brief, 0);
 }
 
-/* Appends an array of the n values in `items`, and releases that buffer. */
-static void reply_items(struct outcome_buf *out, struct outcome_buf *items, uint32_t n)
-{
-    outcome_array(out, n);
-    outcome_append(out, items->base, items->len);
-    out->failed = out->failed || items->failed;
-    outcome_buf_release(items);
-}
-
 static void reply_steps(struct workflow *w, const struct job_args *a)
 {
     struct family *f = w->f;
@@ -117,7 +108,7 @@ static void reply_steps(struct workflow *w, const struct job_args *a)
          n++)
         workflow_reply_step(w, &step, a->has[ARG_BRIEF]);
     f->out = out;
-    reply_items(out, &items, n);
+    jobs_reply_items(out, &items, n);
 }
 
 static void reply_signals(struct workflow *w)
@@ -128,7 +119,7 @@ static void reply_signals(struct workflow *w)
     jobs_reply_name(w->f, "signals");
     for (; !family_page_is_full(w->f) && family_step(w->f, WORK_ROW_WALKED) && workflow_signal_at(w, n, &signal); n++)
         outcome_bulk(&items, signal.name.base, signal.name.len);
-    reply_items(w->f->out, &items, n);
+    jobs_reply_items(w->f->out, &items, n);
 }
 
 static void workflow_op_get(struct family *f, const struct command *c)
@@ -170,7 +161,7 @@ static void reply_recent(struct family *f, enum workflow_state state, const stru
     f->out = out;
     outcome_array(out, 2);
     outcome_nil(out);
-    reply_items(out, &items, n);
+    jobs_reply_items(out, &items, n);
 }
 
 static void workflow_op_list(struct family *f, const struct command *c)

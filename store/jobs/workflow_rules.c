@@ -136,11 +136,10 @@ bool workflow_wake_job(struct workflow *w, bool revives)
     bool starts_over = revives && (job.state == JOB_DEAD || job.state == JOB_CANCELED);
     if (!starts_over && job.state != JOB_DELAYED)
         return false;
-    if (starts_over) {
-        job.attempt = 0;
-        job.finished_ms = 0;
-    }
-    job_queue_requeue(&q, &job, 0);
+    if (starts_over)
+        queue_revive(&q, &job);
+    else
+        job_queue_requeue(&q, &job, 0);
     job_queue_close(&q);
     return true;
 }

@@ -51,9 +51,9 @@ static const struct op_row own_ops[] = {
 extern const struct op_row await_ops[], bitmaps_ops[], blocking_ops[], breaker_ops[], counters_ops[], databases_ops[],
     exec_ops[], expiry_ops[], hash_ops[], hll_ops[], job_import_ops[], job_time_ops[], jobs_ops[], keys_ops[],
     limit_ops[], list_ops[], listing_ops[], lock_ops[], notify_ops[], parts_ops[], period_claims_ops[], queue_ops[],
-    queue_read_ops[], queue_worker_ops[], schedule_ops[], session_ops[], set_algebra_ops[], set_ops[], sort_ops[],
-    stream_claim_ops[], stream_group_ops[], stream_info_ops[], stream_ops[], strings_ops[], typed_lists_ops[],
-    typed_ops[], users_ops[], wait_ops[], workflow_ops[], workflow_read_ops[], workflow_worker_ops[],
+    queue_failure_ops[], queue_read_ops[], queue_worker_ops[], schedule_ops[], session_ops[], set_algebra_ops[],
+    set_ops[], sort_ops[], stream_claim_ops[], stream_group_ops[], stream_info_ops[], stream_ops[], strings_ops[],
+    typed_lists_ops[], typed_ops[], users_ops[], wait_ops[], workflow_ops[], workflow_read_ops[], workflow_worker_ops[],
     zset_combine_ops[], zset_ops[], zset_range_ops[];
 static const struct op_row *const groups[] = {
     own_ops,          await_ops,        bitmaps_ops,     blocking_ops,      breaker_ops,       counters_ops,
@@ -63,7 +63,7 @@ static const struct op_row *const groups[] = {
     queue_worker_ops, schedule_ops,     session_ops,     set_algebra_ops,   set_ops,           sort_ops,
     stream_claim_ops, stream_group_ops, stream_info_ops, stream_ops,        strings_ops,       typed_lists_ops,
     typed_ops,        users_ops,        wait_ops,        workflow_ops,      workflow_read_ops, workflow_worker_ops,
-    zset_combine_ops, zset_ops,         zset_range_ops};
+    zset_combine_ops, zset_ops,         zset_range_ops,  queue_failure_ops};
 
 struct op_row op_table[OP_END];
 

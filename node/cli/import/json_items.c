@@ -133,7 +133,7 @@ bool json_items_read(struct json_items *r, json_t *line, struct job_item *ret, c
     const char *kind = json_string_value(json_object_get(line, JSON_ITEM_KIND));
     if (!reserve_texts(r, line))
         return reject(error, "out of memory");
-    bool ok = job_item_begin(bytes_of_text(kind != NULL ? kind : ""), ret, error);
+    bool ok = job_item_begin(bytes_of_text(kind != NULL ? kind : ""), LEVEL_NEWEST, ret, error);
     for (void *it = json_object_iter(line); ok && it != NULL; it = json_object_iter_next(line, it))
         ok = strcmp(json_object_iter_key(it), JSON_ITEM_KIND) == 0 ||
              read_field(r, json_object_iter_key(it), json_object_iter_value(it), ret, error);

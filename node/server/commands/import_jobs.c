@@ -36,7 +36,7 @@ static int encode_import_jobs(struct encoding *e)
     for (size_t at = 2, n, n_records = 0; at < e->argc; at += n) {
         if (++n_records > RECORDS_MAX)
             return encode_refuse(e, "TOOLARGE the command has too many records (limit: %d)", RECORDS_MAX);
-        n = job_item_read(e->argv + at, (uint32_t)(e->argc - at), &item, &earlier_parts, error);
+        n = job_item_read(e->argv + at, (uint32_t)(e->argc - at), e->level, &item, &earlier_parts, error);
         if (n == 0 || !import_jobs_check_types(&item, error))
             return encode_refuse(e, "ERR %s", error);
     }

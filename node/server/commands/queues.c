@@ -12,7 +12,7 @@ static int check_type(struct encoding *e, int type, const struct bytes *value)
 static int check_types(struct encoding *e, const struct job_args *a)
 {
     static const enum job_arg typed[] = {ARG_PAYLOAD, ARG_RESULT, ARG_SIGNAL_PAYLOAD, ARG_CHECKPOINT};
-    for (uint32_t i = 0; i < a->n_rest; i += 2)
+    for (uint32_t i = 0; a->has[ARG_JOBS] && i < a->n_rest; i += 2)
         if (check_type(e, value_type_from_name(a->rest[i].base, a->rest[i].len), &a->rest[i + 1]) != 0)
             return -1;
     for (size_t i = 0; i < sizeof typed / sizeof *typed && a->n_rest == 0; i++)
@@ -25,8 +25,11 @@ int encode_job_command(struct encoding *e)
 {
     struct job_args a;
     char error[JOB_ERROR_TEXT_BYTES];
-    if (!job_args_read(e->row->op, e->argv + 2, (uint32_t)(e->argc - 2), &a, error))
+    if (!job_args_read(e->row->op, e->level, e->argv + 2, (uint32_t)(e->argc - 2), &a, error)) {
+        if (a.lacks_level)
+            encoding_has_level(e, LEVEL_FOURTH); /* So that the error names the level. */
         return encode_refuse(e, "%s", error);
+    }
     if (check_types(e, &a) != 0)
         return -1;
     encode_num(e, encoding_wall_ms(e));
@@ -46,20 +49,24 @@ const struct command_row queues_commands[] = {
     {"queue", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "jobs", "7.2.0", "depends on the subcommand", "Manage job queues",
      .level = LEVEL_THIRD},
     {"queue|put", -4, WRITE | OOM | FAST, JOB_COMMAND, "O(log N)", "Add a job to a queue",
-     "name payload [TYPE " JOB_TYPES "] [ID id] " PUT_OPTIONS, JOB_OP(OP_QUEUE_PUT)},
+     "name payload [TYPE " JOB_TYPES "] [ID id] " PUT_OPTIONS " [UNIQUE key [REPLACE]]", JOB_OP(OP_QUEUE_PUT)},
     {"queue|putmany", -6, WRITE | OOM, JOB_COMMAND, "O(log N) for each job", "Add several jobs atomically",
      "name " PUT_OPTIONS " JOBS (" JOB_TYPES " payload)...", JOB_OP(OP_QUEUE_PUTMANY)},
     {"queue|take", -4, WRITE | BLOCK, JOB_COMMAND, "O(log N)", "Take the next job, or wait for one",
      "name session [WAIT milliseconds:int] [UNTILEMPTY]", JOB_OP(OP_QUEUE_TAKE)},
+    {"queue|takeany", -5, WRITE | BLOCK, JOB_COMMAND, "O(log N) for each queue",
+     "Take a job from one of several queues", "session [WAIT milliseconds:int] [UNTILEMPTY] QUEUES name...",
+     JOB_OP_4(OP_QUEUE_TAKEANY)},
     {"queue|complete", -5, WRITE | FAST, JOB_COMMAND, "O(log N)", "Complete a job that the token holds",
      "name id token:int [RESULT result] [TYPE " JOB_TYPES "] [NEXT]", JOB_OP(OP_QUEUE_COMPLETE)},
     {"queue|fail", -6, WRITE | FAST, JOB_COMMAND, "O(log N)", "Report that an attempt has failed",
-     "name id token:int reason [DELAY milliseconds:int] [DEAD]", JOB_OP(OP_QUEUE_FAIL)},
+     "name id token:int reason [DELAY milliseconds:int] [DEAD] [TRACE trace]", JOB_OP(OP_QUEUE_FAIL)},
     {"queue|release", -5, WRITE | FAST, JOB_COMMAND, "O(log N)", "Return a job without counting the attempt",
      "name id token:int [DELAY milliseconds:int]", JOB_OP(OP_QUEUE_RELEASE)},
     {"queue|progress", 6, WRITE | OOM | FAST, JOB_COMMAND, "O(log N)", "Record the progress of a job",
      "name id token:int progress", JOB_OP(OP_QUEUE_PROGRESS)},
-    {"queue|get", -4, READ | FAST, JOB_COMMAND, "O(log N)", "Return a job", "name id [BRIEF]", JOB_OP(OP_QUEUE_GET)},
+    {"queue|get", -4, READ | FAST, JOB_COMMAND, "O(log N)", "Return a job", "name id [BRIEF] [HISTORY]",
+     JOB_OP(OP_QUEUE_GET)},
     {"queue|wait", -5, READ | BLOCK, JOB_COMMAND, "O(log N)", "Wait until a job or one of its attempts has ended",
      "name id milliseconds:int [TOKEN token:int]", JOB_OP(OP_QUEUE_WAIT)},
     {"queue|batch", 4, READ | FAST, JOB_COMMAND, "O(log N)", "Return the counts of a batch", "name batch",
@@ -74,6 +81,10 @@ const struct command_row queues_commands[] = {
      JOB_OP(OP_QUEUE_CANCEL)},
     {"queue|retry", 4, WRITE | FAST, JOB_COMMAND, "O(log N)", "Make a dead, canceled or delayed job available now",
      "name id", JOB_OP(OP_QUEUE_RETRY)},
+    {"queue|retrymany", -3, WRITE, JOB_COMMAND, "O(log N) for each job", "Retry the dead jobs whose error matches",
+     "name [MATCH pattern] [CURSOR cursor] [COUNT count:int]", JOB_OP_4(OP_QUEUE_RETRYMANY)},
+    {"queue|errors", -3, READ, JOB_COMMAND, "O(log N) for each job", "Count the errors of jobs by their cause",
+     "name [STATE (WAITING | DELAYED | ACTIVE | DONE | DEAD | CANCELED)] [CURSOR cursor]", JOB_OP_4(OP_QUEUE_ERRORS)},
     {"queue|remove", 4, WRITE | FAST, JOB_COMMAND, "O(log N)", "Remove a finished job", "name id",
      JOB_OP(OP_QUEUE_REMOVE)},
     {"queue|pause", 3, WRITE | FAST, JOB_COMMAND, "O(1)", "Stop handing out the jobs of a queue", "name",
@@ -83,7 +94,8 @@ const struct command_row queues_commands[] = {
      "Change the settings of a queue",
      "name [ATTEMPTS count:int] [BACKOFF milliseconds:int] [MAXBACKOFF milliseconds:int] [TIMEOUT milliseconds:int] "
      "[PERGROUP count:int] [CONCURRENCY count:int] [MAXJOBS count:int] [KEEP milliseconds:int] [KEEPCOUNT count:int] "
-     "[KEEPDEAD milliseconds:int] [KEEPDEADCOUNT count:int]",
+     "[KEEPDEAD milliseconds:int] [KEEPDEADCOUNT count:int] [RATE count:int [PER milliseconds:int]] [FAIR flag:int] "
+     "[ORDERED flag:int] [JITTER percent:int]",
      JOB_OP(OP_QUEUE_CONFIG)},
     {"queue|info", 3, READ | FAST, JOB_COMMAND, "O(log N)", "Return the counts and settings of a queue", "name",
      JOB_OP(OP_QUEUE_INFO)},

@@ -31,7 +31,7 @@ static int encode_set(struct encoding *e)
     struct zone zone = {0};
     int64_t rule[ZONE_NUMS];
     char args_error[JOB_ERROR_TEXT_BYTES], cron_error[CRON_ERROR_BYTES];
-    if (!job_args_read(OP_SCHEDULE_SET, e->argv + 2, (uint32_t)(e->argc - 2), &a, args_error))
+    if (!job_args_read(OP_SCHEDULE_SET, e->level, e->argv + 2, (uint32_t)(e->argc - 2), &a, args_error))
         return encode_refuse(e, "%s", args_error);
     if (!cron_parse(a.text[ARG_CRON], &cron, cron_error))
         return encode_refuse(e, "%s", cron_error);

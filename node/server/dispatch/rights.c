@@ -214,11 +214,25 @@ static unsigned needs_of_job_command(const struct command_row *row)
     return only_adds ? MAY_WRITE : MAY_READ | MAY_WRITE;
 }
 
+/* The names follow the first QUEUES, which no valid session or time to wait can be. */
+static struct denial judge_queue_list(struct bytes rights, const struct bytes *args, size_t n)
+{
+    struct denial d = {DENIED_NOTHING};
+    size_t i = 3;
+    while (i < n && !arg_is(&args[i], "queues"))
+        i++;
+    while (++i < n && d.reason == DENIED_NOTHING)
+        d = judge_key(rights, args[i], MAY_READ | MAY_WRITE);
+    return d;
+}
+
 /* A schedule puts jobs on behalf of the user who sets it. A run can release and retry the job that it is tied to. Each
  * option of WORKFLOW START has one value. */
 static struct denial judge_job_command(struct bytes rights, const struct command_row *row, const struct bytes *args,
                                        size_t n)
 {
+    if (row->op == OP_QUEUE_TAKEANY)
+        return judge_queue_list(rights, args, n);
     struct denial d = judge_key(rights, args[2], needs_of_job_command(row));
     if (row->op == OP_SCHEDULE_SET && n > 4 && d.reason == DENIED_NOTHING)
         return judge_key(rights, args[4], MAY_WRITE);

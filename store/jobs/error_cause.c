@@ -1,0 +1,88 @@
+/* error_cause.c - the details of an error are its words with a digit or an `@`, the texts in quotes, and all that
+ * follows the first line. A number stays if it says what went wrong: an HTTP status, a line number between colons, or a
+ * number after a word such as "status". */
+#include "store/jobs/error_cause.h"
+
+#define CAUSE_BYTES_MAX 200
+
+static bool is_digit(uint8_t c)
+{
+    return c >= '0' && c <= '9';
+}
+
+static bool is_of_word(uint8_t c)
+{
+    return is_digit(c) || ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || c >= 0x80 ||
+           (c != 0 && strchr("_-.@", c) != NULL);
+}
+
+static bool ends_with(struct bytes text, const char *end)
+{
+    size_t len = strlen(end);
+    return text.len >= len && memcmp(text.base + text.len - len, end, len) == 0;
+}
+
+static bool is_detail(struct bytes line, size_t start, size_t end)
+{
+    static const char *const labels[] = {"status ", "code ", "signal ", "errno "};
+    struct bytes before = bytes_at(line.base, start);
+    size_t n_digits = 0;
+    for (size_t i = start; i < end; i++)
+        n_digits += is_digit(line.base[i]);
+    if (n_digits < end - start)
+        return n_digits > 0 || memchr(line.base + start, '@', end - start) != NULL;
+    for (size_t i = 0; i < sizeof labels / sizeof *labels; i++)
+        if (ends_with(before, labels[i]))
+            return false;
+    bool is_line_number = ends_with(before, ".lua:") && end < line.len && line.base[end] == ':';
+    return !is_line_number && !(n_digits == 3 && (line.base[start] == '4' || line.base[start] == '5'));
+}
+
+static void add_wildcard(struct job_key *cause)
+{
+    if (!ends_with(job_key_bytes(cause), "*") || ends_with(job_key_bytes(cause), "\\*"))
+        job_key_add_number(cause, '*', 1);
+}
+
+static void add_literal(struct job_key *cause, struct bytes text)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        if (text.base[i] != 0 && strchr("*?[\\", text.base[i]) != NULL)
+            job_key_add_number(cause, '\\', 1);
+        job_key_add_number(cause, text.base[i], 1);
+    }
+}
+
+/* Adds the word, the quoted text or the other byte at `start`. Returns where it ends. */
+static size_t add_token(struct job_key *cause, struct bytes line, size_t start)
+{
+    const uint8_t c = line.base[start], *closing = NULL;
+    size_t end = start + 1;
+    if ((c == '\'' || c == '"') && (start == 0 || !is_of_word(line.base[start - 1])))
+        closing = memchr(line.base + end, c, line.len - end);
+    if (closing != NULL) {
+        const uint8_t quoted[] = {c, '*', c};
+        job_key_add(cause, bytes_at(quoted, sizeof quoted));
+        return (size_t)(closing - line.base) + 1;
+    }
+    while (is_of_word(c) && end < line.len && is_of_word(line.base[end]))
+        end++;
+    end -= end > start + 1 && line.base[end - 1] == '.';
+    if (is_of_word(c) && is_detail(line, start, end))
+        add_wildcard(cause);
+    else
+        add_literal(cause, bytes_at(line.base + start, end - start));
+    return end;
+}
+
+void error_cause(struct bytes error, struct job_key *ret)
+{
+    struct bytes line = jobs_truncate(error, CAUSE_BYTES_MAX);
+    const uint8_t *newline = line.len == 0 ? NULL : memchr(line.base, '\n', line.len);
+    line.len = newline != NULL ? (size_t)(newline - line.base) : line.len;
+    ret->len = 0;
+    for (size_t at = 0; at < line.len;)
+        at = add_token(ret, line, at);
+    if (line.len < error.len)
+        add_wildcard(ret);
+}
