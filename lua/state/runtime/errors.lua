@@ -5,9 +5,10 @@
 local commands = require "state.runtime.commands"
 local compat = require "state.runtime.compat"
 local raising = require "state.runtime.raising"
+local reasons = require "state.runtime.reasons"
 local threads = require "state.runtime.threads"
 
-local error, tostring, type = error, tostring, type
+local error, type = error, type
 local find = string.find
 local pack, unpack = compat.pack, compat.unpack
 local running = coroutine and coroutine.running
@@ -81,8 +82,7 @@ end
 ---@param outcome holdfast.Outcome
 ---@return string
 local function describe(outcome)
-  local err = outcome[2]
-  return "Function execution failed: " .. (raising.is_error(err) and err.message or tostring(err))
+  return "Function execution failed: " .. reasons.of_error(outcome[2])
 end
 
 --- Returns that message. With `raise = true`, raises an error object instead, which has the function's traceback. An

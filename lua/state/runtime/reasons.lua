@@ -1,0 +1,145 @@
+--- state/runtime/reasons.lua - describes the failure of a user's function as text that a person can read later.
+local raising = require "state.runtime.raising"
+local threads = require "state.runtime.threads"
+
+local getmetatable, next, rawget, tostring, type = getmetatable, next, rawget, tostring, type
+local concat, sort = table.concat, table.sort
+local find, gsub, sub = string.find, string.gsub, string.sub
+
+local TEXT_BYTES_MAX = 4100 -- The server truncates to 4,096 bytes, between two characters.
+local DEPTH_MAX = 5
+local FIELDS_MAX = 100 -- Of a table and all tables inside it.
+local ESCAPES = { ['"'] = '\\"', ["\\"] = "\\\\", ["\n"] = "\\n" }
+local HAS_ADDRESS = { table = true, ["function"] = true, thread = true, userdata = true }
+
+local reasons = {}
+
+---@class holdfast.Rendering
+---@field n_left integer fields that may still be shown
+---@field is_open table<table, boolean> the tables around the current value
+
+--- The text of a value that is not a table or an address, or that has a working `__tostring`.
+---@param value any
+---@return string?
+local function own_text(value)
+  if not HAS_ADDRESS[type(value)] then
+    return tostring(value)
+  end
+  local meta = getmetatable(value)
+  local outcome = type(meta) == "table" and rawget(meta, "__tostring") and threads.call(function()
+    return tostring(value)
+  end)
+  return outcome and outcome[1] and type(outcome[2]) == "string" and outcome[2] or nil
+end
+
+--- Numbers come first, then strings. The order is stable, so that equal errors can be grouped by their text.
+---@param a any
+---@param b any
+---@return boolean
+local function precedes(a, b)
+  if type(a) ~= type(b) then
+    return type(a) < type(b)
+  end
+  return (type(a) == "number" or type(a) == "string") and a < b
+end
+
+local render
+
+---@param fields table
+---@param rendering holdfast.Rendering
+---@param depth integer
+---@param omitted? string a key to leave out
+---@return string
+local function render_fields(fields, rendering, depth, omitted)
+  local keys, parts = {}, {}
+  for key in next, fields, nil do
+    keys[#keys + 1] = key ~= omitted and key or nil
+  end
+  sort(keys, precedes)
+  rendering.is_open[fields] = true
+  for i = 1, #keys do
+    if rendering.n_left == 0 then
+      parts[i] = "..."
+      break
+    end
+    rendering.n_left = rendering.n_left - 1
+    local key, label = keys[i], ""
+    if type(key) == "string" and find(key, "^[%a_][%w_]*$") then
+      label = key .. " = "
+    elseif key ~= i then
+      label = "[" .. render(key, rendering, depth + 1) .. "] = "
+    end
+    parts[i] = label .. render(rawget(fields, key), rendering, depth + 1)
+  end
+  rendering.is_open[fields] = nil
+  return "{" .. concat(parts, ", ") .. "}"
+end
+
+---@param value any
+---@param rendering holdfast.Rendering
+---@param depth integer
+---@return string
+function render(value, rendering, depth)
+  if type(value) == "string" then
+    local escaped = gsub(sub(value, 1, TEXT_BYTES_MAX), '["\\\n]', ESCAPES)
+    return '"' .. escaped .. '"'
+  end
+  local text = own_text(value)
+  if text or type(value) ~= "table" then
+    return text or "<" .. type(value) .. ">"
+  elseif depth > DEPTH_MAX or rendering.is_open[value] then
+    return "{...}"
+  end
+  return render_fields(value, rendering, depth)
+end
+
+--- As `tostring`, but never an address. A table without `__tostring` shows its `message`, and then its other fields.
+---@param value any
+---@return string
+function reasons.text(value)
+  local text = own_text(value)
+  if text then
+    return text
+  end
+  local rendering, message = { n_left = FIELDS_MAX, is_open = {} }, type(value) == "table" and rawget(value, "message")
+  if type(message) ~= "string" then
+    return render(value, rendering, 1)
+  end
+  local others = render_fields(value, rendering, 1, "message")
+  return others == "{}" and message or message .. " " .. others
+end
+
+--- The text of a value that was raised.
+---@param err any
+---@return string
+function reasons.of_error(err)
+  return raising.is_error(err) and err.message or reasons.text(err)
+end
+
+--- Why has a function failed? It fails by raising an error, or by returning `nil, message` or `false, message`.
+---@param outcome holdfast.Outcome
+---@return string? reason nil if the function has succeeded; cut to about the length that the server stores
+function reasons.of(outcome)
+  local result, message, code = outcome[2], outcome[3], outcome[4]
+  if not outcome[1] then
+    return sub(reasons.of_error(result), 1, TEXT_BYTES_MAX)
+  elseif not result and message ~= nil then
+    return sub(reasons.text(message) .. (code ~= nil and " (" .. reasons.text(code) .. ")" or ""), 1, TEXT_BYTES_MAX)
+  end
+  return nil
+end
+
+--- Where has a function raised its error? An error object keeps the place where it was first raised.
+---@param outcome holdfast.Outcome
+---@return string? traceback nil if the function has returned, or if the runtime provides none
+function reasons.traceback(outcome)
+  local err = outcome[2]
+  local stack = not outcome[1] and (raising.is_error(err) and err.traceback or outcome.traceback)
+  if not stack then
+    return nil
+  end
+  local trimmed = gsub(stack, "^%s+", "")
+  return sub(trimmed, 1, TEXT_BYTES_MAX)
+end
+
+return reasons
