@@ -1,5 +1,6 @@
 /* core.c - the module "state.core", the native transport of the Lua client. It builds for Lua 5.1, 5.3 and 5.4.
- * This file has the module's functions for values, time and random numbers. See also handle.c and request.c. */
+ * This file has the module's functions for values, time and random numbers. See also handle.c, request.c and guard.c. */
+#include "lua/native/guard.h"
 #include "lua/native/handle.h"
 #include "lua/native/integer.h"
 #include "lua/native/interrupt.h"
@@ -126,10 +127,19 @@ static void prevent_unloading(void)
 int luaopen_state_core(lua_State *L)
 {
     static const luaL_Reg functions[] = {
-        {"open", handle_open},   {"request", request_open},  {"encode", core_encode},
-        {"decode", core_decode}, {"list", core_list},        {"use_big_integers", core_use_big_integers},
-        {"now_ms", core_now_ms}, {"recent_ms", core_now_ms}, {"random", core_random},
-        {"sleep", core_sleep},   {"pause", core_pause},      {NULL, NULL},
+        {"open", handle_open},
+        {"request", request_open},
+        {"encode", core_encode},
+        {"decode", core_decode},
+        {"list", core_list},
+        {"use_big_integers", core_use_big_integers},
+        {"now_ms", core_now_ms},
+        {"recent_ms", core_now_ms},
+        {"random", core_random},
+        {"sleep", core_sleep},
+        {"pause", core_pause},
+        {"drain_guard", guard_open},
+        {NULL, NULL},
     };
     prevent_unloading();
     interrupt_watch(L); /* Remembers the main coroutine in Lua 5.1. */
@@ -137,6 +147,7 @@ int luaopen_state_core(lua_State *L)
     value_init(L);
     handle_init(L);
     request_init(L);
+    guard_init(L);
     compat_new_library(L, functions);
     lua_pushliteral(L, "native");
     lua_setfield(L, -2, "name");

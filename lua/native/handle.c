@@ -277,12 +277,10 @@ static unsigned ms_field(lua_State *L, const char *name)
     return lua_isnil(L, -1) ? 0 : integer_check_ms(L, lua_gettop(L), UINT_MAX);
 }
 
-int handle_open(lua_State *L)
+struct client_options handle_check_options(lua_State *L)
 {
     luaL_checktype(L, 1, LUA_TTABLE);
-    bool is_extra = lua_toboolean(L, 2);
-    struct client_options options = {
-        .is_extra = is_extra,
+    return (struct client_options){
         .nodes = text_field(L, "nodes"),
         .user = text_field(L, "user"),
         .password = text_field(L, "password"),
@@ -294,6 +292,13 @@ int handle_open(lua_State *L)
         .session_ttl_ms = ms_field(L, "session_ttl_ms"),
         .timeout_ms = ms_field(L, "timeout_ms"),
     };
+}
+
+int handle_open(lua_State *L)
+{
+    bool is_extra = lua_toboolean(L, 2);
+    struct client_options options = handle_check_options(L);
+    options.is_extra = is_extra;
     struct handle *h = compat_new_userdata(L, sizeof *h);
     *h = (struct handle){.timeout_ms = options.timeout_ms};
     luaL_setmetatable(L, HANDLE_METATABLE); /* From here on, __gc frees whatever a failure leaves behind. */

@@ -2,6 +2,7 @@
  * A request does not keep its handle alive. Either can be collected first: a collected request is cancelled, and a
  * collected handle fails its requests. */
 #include "lua/native/request.h"
+#include "lua/native/integer.h"
 #include "lua/native/interrupt.h"
 #include "lua/native/reply.h"
 #include <errno.h>
@@ -61,6 +62,13 @@ static int request_is_done(lua_State *L)
     return 1;
 }
 
+/* request:wait(ms): blocks until the request is done, a signal arrives or ms have passed. */
+static int request_wait(lua_State *L)
+{
+    client_future_wait(request_check(L, 1), (int)integer_check_ms(L, 2, INTERRUPT_CHECK_MS));
+    return 0;
+}
+
 /* request:finish() -> the results of the method. Blocks until the request is done. Ctrl-C cancels the request. */
 static int request_finish(lua_State *L)
 {
@@ -94,8 +102,8 @@ static int request_close(lua_State *L)
 void request_init(lua_State *L)
 {
     static const luaL_Reg methods[] = {
-        {"fd", request_fd}, {"is_done", request_is_done}, {"finish", request_finish}, {"cancel", request_cancel},
-        {NULL, NULL},
+        {"fd", request_fd},         {"is_done", request_is_done}, {"wait", request_wait},
+        {"finish", request_finish}, {"cancel", request_cancel},   {NULL, NULL},
     };
     compat_new_class(L, REQUEST_METATABLE, methods, request_close);
 }

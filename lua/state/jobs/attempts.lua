@@ -5,6 +5,7 @@
 -- that session as soon as its known jobs have ended, and the cluster requeues the rest. `owner.was_aborted` marks such a
 -- session. Each attempt counts as one user of its owner.
 local core = require "state.transport"
+local compat = require "state.runtime.compat"
 local errors = require "state.runtime.errors"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
@@ -13,6 +14,7 @@ local link = require "state.session.link"
 local loop = require "state.session.loop"
 local outages = require "state.jobs.outages"
 local owners = require "state.session.owners"
+local stopping = require "state.jobs.stopping"
 local threads = require "state.runtime.threads"
 local transaction = require "state.data.transaction"
 
@@ -22,6 +24,9 @@ local is_temporary = job_link.is_temporary
 local REASON_BYTES_MAX = 4100 -- The server truncates to 4,096 bytes, between two characters.
 local SENDS_MAX = 5 -- Of a worker's request that keeps failing although the cluster accepts other writes.
 local PAUSE_FIRST_MS, PAUSE_MAX_MS = 50, 1000 -- Upper bounds of the random pauses during an outage.
+local SETTLE_MS_MAX = 2000 -- Of each request after an abandoned take, so that an outage does not keep an idle worker.
+local STOPPED = "the worker stopped before the job had finished" -- Also in lua/native/drain.c.
+local SESSION_ENDED = "the worker's session ended" -- Feature level 3 stores only this text for a lost attempt.
 local MAIN_THREAD = {}
 local NEXT = { "NEXT" }
 
@@ -35,6 +40,7 @@ local NEXT = { "NEXT" }
 ---@field payload any
 ---@field taken_ms integer when that reply arrived
 ---@field is_worker boolean `queue.work` runs the attempt, so its last request waits for the end of an outage
+---@field stop? holdfast.Stop that of the worker, once its handler has started
 ---@field ended? "done"|"failed"|"released"|"lost"|"unknown"
 ---@field failure? string why decoding the payload, `job.complete` or a workflow has failed
 ---@field unconfirmed? string why the latest `job.alive` or `job.progress` got no reply
@@ -56,6 +62,13 @@ end
 function attempts.set_current(conn, thread, attempt)
   conn.attempt_of = conn.attempt_of or setmetatable({}, { __mode = "k" })
   conn.attempt_of[thread or MAIN_THREAD] = attempt
+end
+
+--- Is the attempt's worker draining?
+---@param attempt holdfast.Attempt?
+---@return boolean
+function attempts.is_stopping(attempt)
+  return attempt ~= nil and stopping.has_begun(attempt.stop)
 end
 
 --- Pauses after a failure, for longer each time.
@@ -97,6 +110,25 @@ function attempts.status(attempt)
     return "lost", nil, nil
   end
   return job.state == "active" and "held" or job.state == "done" and "done" or "lost", nil, nil
+end
+
+--- Was the job's previous attempt lost with its worker?
+---@param attempt holdfast.Attempt
+---@return boolean
+function attempts.follows_loss(attempt)
+  if attempt.fields.attempt == 1 then
+    return false
+  end
+  local ok, reply, code = job_link.read(attempt.conn, "QUEUE", "GET", attempt.queue, attempt.id, "BRIEF", "HISTORY")
+  if not ok and link.is_err_reply(reply, code) then
+    ok, reply = job_link.read(attempt.conn, "QUEUE", "GET", attempt.queue, attempt.id, "BRIEF")
+  end
+  local job = job_link.fields(ok and reply or {})
+  local last = job.history and job.history[#job.history]
+  if last then
+    return job_link.fields(last).outcome == "lost"
+  end
+  return job.error == SESSION_ENDED
 end
 
 --- Calls `send` again after each outage. A repetition is safe, because the token fences the request.
@@ -238,11 +270,20 @@ end
 ---@param attempt holdfast.Attempt
 ---@param reason string
 ---@param options string[]
+---@param traceback? string
 ---@return boolean ok
 ---@return any state the job's new state, or message
 ---@return holdfast.Code? code
-function attempts.fail(attempt, reason, options)
+function attempts.fail(attempt, reason, options, traceback)
   table.insert(options, 1, sub(reason, 1, REASON_BYTES_MAX))
+  if traceback then
+    local words = compat.move(options, 1, #options, 1, {})
+    words[#options + 1], words[#options + 2] = "TRACE", traceback
+    local ok, reply, code = finish_with(attempt, "failed", "FAIL", words)
+    if ok or not link.is_err_reply(reply, code) then -- TRACE needs feature level 4.
+      return ok, reply, code
+    end
+  end
   return finish_with(attempt, "failed", "FAIL", options)
 end
 
@@ -255,6 +296,24 @@ function attempts.release(attempt, options)
   return finish_with(attempt, "released", "RELEASE", options)
 end
 
+--- A job with a single attempt must not run twice, so it fails once its handler has started.
+---@param attempt holdfast.Attempt
+---@return boolean
+local function may_run_again(attempt)
+  return attempt.fields.attempts ~= 1 or not attempt.stop
+end
+
+--- Returns the job of a worker that stops. The request does not wait for the end of an outage.
+---@param attempt holdfast.Attempt
+function attempts.give_back(attempt)
+  attempt.is_worker = false
+  if may_run_again(attempt) then
+    attempts.release(attempt, {})
+  else
+    attempts.fail(attempt, STOPPED, {})
+  end
+end
+
 --- Returns the job when an error, such as an interrupt, ends its worker. An outage delays this by a second at most.
 ---@param attempt holdfast.Attempt
 function attempts.abandon(attempt)
@@ -263,7 +322,11 @@ function attempts.abandon(attempt)
   if handle and not attempt.ended then
     errors.finally(function()
       handle:set_cleanup(true)
-      handle:write("QUEUE", "RELEASE", attempt.queue, attempt.id, attempt.token)
+      if may_run_again(attempt) then
+        handle:write("QUEUE", "RELEASE", attempt.queue, attempt.id, attempt.token)
+      else
+        handle:write("QUEUE", "FAIL", attempt.queue, attempt.id, attempt.token, STOPPED)
+      end
     end, function()
       handle:set_cleanup(false)
     end)
@@ -273,57 +336,101 @@ end
 
 ---@param queue holdfast.QueueState
 ---@param owner holdfast.Owner
----@param reply any[] of QUEUE TAKE
+---@param reply any[] of QUEUE TAKE, or of QUEUE TAKEANY, which names the job's queue
 ---@return holdfast.Attempt
 function attempts.new(queue, owner, reply)
   local fields = job_link.fields(reply)
   local payload, why = core.decode(fields.payload or "", fields.type)
-  local attempt = { conn = queue.conn, owner = owner, queue = queue.full, id = fields.id, fields = fields, payload = payload,
-    token = integers.text(fields.token), taken_ms = core.recent_ms(), is_worker = false }
+  local attempt = { conn = queue.conn, owner = owner, queue = fields.queue or queue.full, id = fields.id, fields = fields,
+    payload = payload, token = integers.text(fields.token), taken_ms = core.recent_ms(), is_worker = false }
   attempt.failure = payload == nil and "cannot decode the payload: it contains " .. why or nil
   owner.n_users = owner.n_users + 1
   return attempt
 end
 
---- Sends one QUEUE TAKE through the owner's session.
----@param queue holdfast.QueueState
----@param owner holdfast.Owner
----@param wait_ms integer
----@param until_empty? boolean
----@return holdfast.Attempt|"EMPTY"|nil attempt nil without a code if there was no job in time
----@return string? message
----@return holdfast.Code? code
-function attempts.take(queue, owner, wait_ms, until_empty)
-  local words = { "WAIT", integers.text(wait_ms), until_empty and "UNTILEMPTY" or nil }
-  local ok, reply, code = job_link.translate(owners.send(owner, "wait", wait_ms, "QUEUE", "TAKE", queue.full, "-", words))
-  if not ok then
-    note_take(owner, code)
-    return nil, reply, code
-  elseif type(reply) ~= "table" then
-    return reply, nil, nil
-  end
-  return attempts.new(queue, owner, reply), nil, nil
-end
-
 --- Releases the job that a request with an unknown outcome has taken, because closing the session would cost that job an
 --- attempt. The session has stored the reply, and ONCE returns it whatever command is repeated.
 ---@param conn table a view that sends through the owner
----@param queue string
+---@param queue string any queue of that request
 ---@return boolean ok
 ---@return any message
 ---@return holdfast.Code? code
 function attempts.release_unknown(conn, queue)
   local session = integers.text(conn.owner.handle and conn.owner.handle:session() or 0)
   local ok, reply, code = job_link.read(conn, "SESSION", "INFO", session)
-  if ok then
-    local serial = integers.text(job_link.fields(reply)["last-serial"])
-    ok, reply, code = job_link.read(conn, "ONCE", session, serial, "QUEUE", "RELEASE", queue, "auto-0", "1")
+  local info = ok and job_link.fields(reply)
+  if info and info.jobs == 0 then -- The request may still be in a wait queue, where ONCE would block.
+    return true, nil, nil
+  elseif info then
+    ok, reply, code = job_link.read(conn, "ONCE", session, integers.text(info["last-serial"]), "QUEUE", "RELEASE", queue,
+      "auto-0", "1")
   end
   local job = ok and type(reply) == "table" and job_link.fields(reply)
-  if job and job.token then
-    return job_link.read(conn, "QUEUE", "RELEASE", queue, job.id, integers.text(job.token)) -- Uses no sequence number.
+  if job and job.token then -- The release uses no sequence number.
+    return job_link.read(conn, "QUEUE", "RELEASE", job.queue or queue, job.id, integers.text(job.token))
   end
   return ok, reply, code
+end
+
+--- A take may get a job just as it is abandoned. The first request changes nothing, but is committed after such a take.
+---@param queue holdfast.QueueState
+---@param owner holdfast.Owner its session is closed next
+local function settle_abandoned(queue, owner)
+  local conn = link.through(queue.conn, owner)
+  if owner.handle then
+    owner.handle:set_timeout(min(conn.timeout_ms, SETTLE_MS_MAX))
+  end
+  local _, _, code = job_link.read(conn, "QUEUE", "RELEASE", queue.full, "auto-0", "1")
+  if not is_temporary(code) then
+    attempts.release_unknown(conn, queue.full)
+  end
+end
+
+---@param queues holdfast.QueueState[]
+---@param wait_ms integer
+---@param until_empty? boolean
+---@return string[]
+local function take_command(queues, wait_ms, until_empty)
+  local words = queues[2] and { "QUEUE", "TAKEANY", "-", "WAIT" } or { "QUEUE", "TAKE", queues[1].full, "-", "WAIT" }
+  words[#words + 1] = integers.text(wait_ms)
+  words[#words + 1] = until_empty and "UNTILEMPTY" or nil
+  if queues[2] then
+    words[#words + 1] = "QUEUES"
+    for i = 1, #queues do
+      words[#words + 1] = queues[i].full
+    end
+  end
+  return words
+end
+
+--- Sends one request for a job through the owner's session.
+---@param queues holdfast.QueueState[] in order of preference
+---@param owner holdfast.Owner
+---@param wait_ms integer
+---@param until_empty? boolean
+---@param should_end? fun(): boolean ends the wait with the code `stopped`; the caller must then leave the owner
+---@return holdfast.Attempt|"EMPTY"|nil attempt nil without a code if there was no job
+---@return string? message
+---@return holdfast.Code? code
+function attempts.take(queues, owner, wait_ms, until_empty, should_end)
+  local words = take_command(queues, wait_ms, until_empty)
+  local ok, reply, code
+  if should_end then
+    ok, reply, code = job_link.translate(owners.wait_unless(owner, should_end, wait_ms, words))
+  else
+    ok, reply, code = job_link.translate(owners.send(owner, "wait", wait_ms, words))
+  end
+  if code == "stopped" then
+    settle_abandoned(queues[1], owner)
+    return nil, reply, code
+  elseif not ok then
+    note_take(owner, code)
+    local hint = queues[2] and link.is_err_reply(reply, code) and " (a worker of several queues needs feature level 4)"
+    return nil, reply .. (hint or ""), code
+  elseif type(reply) ~= "table" then
+    return reply, nil, nil
+  end
+  return attempts.new(queues[1], owner, reply), nil, nil
 end
 
 --- Opens an owner for jobs. The caller is its first user, and ends with `owners.leave`.
@@ -336,7 +443,14 @@ function attempts.open_owner(queue)
   if not ok then
     return nil, message, code
   end
-  return owners.open_separate(queue.conn)
+  local owner, why, cause = owners.open_separate(queue.conn)
+  local current = attempts.current(queue.conn)
+  if owner and current then
+    function owner.is_stopping()
+      return attempts.is_stopping(current)
+    end
+  end
+  return owner, why, cause
 end
 
 return attempts

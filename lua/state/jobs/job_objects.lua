@@ -7,8 +7,10 @@ local child_covers = require "state.process.child_covers"
 local compat = require "state.runtime.compat"
 local job_link = require "state.session.job_link"
 local job_options = require "state.session.job_options"
+local reasons = require "state.runtime.reasons"
+local stopping = require "state.jobs.stopping"
 
-local tostring, type = tostring, type
+local type = type
 
 ---@class holdfast.Job
 ---@field id string the job's ID
@@ -106,14 +108,14 @@ local function functions_of(attempt)
   --- local job = assert(mail.take())
   --- print(job.fail("invalid address", { dead = true })) --> true dead
   --- ```
-  ---@param reason any converted with `tostring`; the first 4,096 bytes are stored
+  ---@param reason any a table is shown by its `__tostring`, or by its fields; the first 4,096 bytes are stored
   ---@param options? holdfast.FailOptions
   ---@return boolean ok
   ---@return string state or message
   ---@return holdfast.Code? code
   function job.fail(reason, options)
     local words = job_options.add({}, job_options.FAIL, "fail", options, 2)
-    local text = reason == nil and "no reason given" or tostring(reason)
+    local text = reason == nil and "no reason given" or reasons.text(reason)
     local ok, reply, code = attempts.fail(attempt, text, words)
     if not ok then
       forbid_completion(attempt, text)
@@ -172,7 +174,8 @@ local function functions_of(attempt)
   end
 
   --- Asks the cluster whether this worker still holds the job. A worker loses a job when the job is canceled, the attempt
-  --- times out, or the session expires. Call this function between the steps of a long job to stop early.
+  --- times out, the session expires, or the worker's `drain` time is over. Call this function between the steps of a long
+  --- job to stop early.
   ---
   --- Returns `true` or `false`. On failure, returns `false, message, code`.
   ---
@@ -187,6 +190,9 @@ local function functions_of(attempt)
   ---@return string? message
   ---@return holdfast.Code? code
   function job.alive()
+    if not attempt.ended and stopping.is_overdue(attempt.stop) then
+      attempts.give_back(attempt)
+    end
     if attempt.ended or not attempt.owner.handle then
       return false
     end
@@ -198,6 +204,27 @@ local function functions_of(attempt)
       attempts.mark_ended(attempt, status --[[@as "done"|"lost"]])
     end
     return status == "held"
+  end
+
+  --- Checks whether the worker is [draining](../guides/workers.md). A long job can then save its progress and call
+  --- `job.release`. Returning from the handler completes the job as usual.
+  ---
+  --- Returns `true` or `false`. The call sends no request.
+  ---
+  --- ```lua
+  --- local imports = state.queue("imports")
+  --- assert(imports.put("users.csv"))
+  --- local counts = assert(imports.work(function(job)
+  ---   state.stop_workers()
+  ---   if job.stopping() then
+  ---     return job.release()
+  ---   end
+  --- end))
+  --- print(counts.released) --> 1
+  --- ```
+  ---@return boolean is_stopping
+  function job.stopping()
+    return attempts.is_stopping(attempt)
   end
 
   --- Runs a command, and stops it with all its descendants if the job is canceled, times out or is lost, or if this

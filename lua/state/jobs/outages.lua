@@ -2,6 +2,7 @@
 local core = require "state.transport"
 local job_link = require "state.session.job_link"
 local loop = require "state.session.loop"
+local stopping = require "state.jobs.stopping"
 
 local POLL_MS = 500
 local WAIT_MS_MAX = 30000 -- Then the worker turns to other jobs, which may need no space.
@@ -61,6 +62,8 @@ function outages.await_end(attempt)
   while outages.rejects_writes(attempt.conn, "QUEUE", attempt.queue) do
     if core.now_ms() >= deadline or not attempt.owner.handle then
       return false
+    elseif stopping.has_begun(attempt.stop) then -- The worker runs no further job.
+      return true
     end
     loop.pause(attempt.conn, POLL_MS)
   end

@@ -1,40 +1,59 @@
---- state/jobs/workers.lua - the loop of `queue.work`, and `queue.take`.
+--- state/jobs/workers.lua - the loop of `queue.work` and `state.work`, and `queue.take`.
 local core = require "state.transport"
 local attempts = require "state.jobs.attempts"
 local check = require "state.session.check"
 local compat = require "state.runtime.compat"
 local errors = require "state.runtime.errors"
+local isolation = require "state.jobs.isolation"
 local job_link = require "state.session.job_link"
 local job_objects = require "state.jobs.job_objects"
 local link = require "state.session.link"
+local loop = require "state.session.loop"
 local outages = require "state.jobs.outages"
 local owners = require "state.session.owners"
-local raising = require "state.runtime.raising"
+local reasons = require "state.runtime.reasons"
+local stopping = require "state.jobs.stopping"
 local threads = require "state.runtime.threads"
 
-local tostring, type = tostring, type
+local ipairs, next, tostring, type = ipairs, next, tostring, type
 local max, min = math.max, math.min
 local INFINITY, WAIT_MS_MAX = compat.INFINITY, job_link.WAIT_MS_MAX
 
 local SESSION_JOBS_MAX = 1000 -- The server allows 1,024.
-local WORK_OPTIONS = check.set_of "until_empty limit idle on_error"
+local STREAK_JOBS_MAX, STREAK_MS_MAX = 16, 10 -- Of one queue, before a worker checks its empty queues again.
+local CLAIMED_WAIT_MS = 1000 -- For a job that must run alone, while the other workers of the process are parked.
+local WORK_OPTIONS = check.set_of "until_empty limit idle on_error drain signals stop_when"
 local CLOSED = "the client was closed"
 
 ---@class holdfast.WorkOptions
----@field until_empty? boolean return when the queue has no waiting, delayed or active job
+---@field until_empty? boolean return when no queue has a waiting, delayed or active job
 ---@field limit? integer return after this many attempts
 ---@field idle? number return after this many seconds without a job
 ---@field on_error? fun(message: string, job: holdfast.Job?) called after a failed or lost attempt, and without a job in an outage
+---@field drain? number seconds that a job may continue after SIGTERM or a stop (default: 25 in `state.work`; in `queue.work`, no limit and no signal handler)
+---@field signals? boolean `false` installs no handler for SIGTERM, even with `drain`
+---@field stop_when? fun(): any drain once this returns true; it is polled, so it must be quick and must not call the client
 
 ---@class holdfast.WorkCounts
 ---@field done integer jobs that this worker completed
 ---@field failed integer attempts that failed
 ---@field released integer jobs that your function released, or that returned because the cluster had failed
 ---@field lost integer attempts that were canceled, timed out or lost their session, or whose outcome is unknown
+---@field stopped? boolean `true` if the worker has returned because of SIGTERM, `stop_when` or `state.stop_workers`
 
----@class holdfast.Worker
+---@class holdfast.Source
 ---@field queue holdfast.QueueState
 ---@field handler fun(job: holdfast.Job): ...
+
+---@class holdfast.Worker
+---@field client table
+---@field sources table<string, holdfast.Source> by the full name of the queue
+---@field queues holdfast.QueueState[] in the order of their next turns
+---@field n_streak integer further jobs that the current queue may supply without a turn for the others
+---@field streak_end_ms number
+---@field stop holdfast.Stop
+---@field seat holdfast.Seat? only in an event loop
+---@field should_pause? fun(): boolean interrupts a wait for a job; nil if nothing can
 ---@field options holdfast.WorkOptions
 ---@field counts holdfast.WorkCounts
 ---@field thread thread?
@@ -46,6 +65,26 @@ local CLOSED = "the client was closed"
 ---@field n_left number attempts that may still begin
 
 local workers = {}
+
+local running = setmetatable({}, { __mode = "k" }) -- The set of workers, except those that a handler has started.
+
+---@param options table
+---@param name string
+local function check_seconds(options, name)
+  local ms, why = check.wait_milliseconds(options[name] or 0)
+  if not ms then
+    check.bad_argument(2, "work", name .. ": " .. why)
+  end
+end
+
+---@param options table
+---@param name string
+---@param kind string
+local function check_type(options, name, kind)
+  if options[name] ~= nil and type(options[name]) ~= kind then
+    check.bad_argument(2, "work", name .. ": " .. check.expected(kind, options[name]))
+  end
+end
 
 ---@param options any
 ---@return holdfast.WorkOptions
@@ -59,12 +98,11 @@ function workers.check_options(options)
   if options.limit ~= nil then
     check.integer("work", options.limit, 2, 0, 1000000000, "limit: ")
   end
-  local idle_ms, why = check.wait_milliseconds(options.idle or 0)
-  if not idle_ms then
-    check.bad_argument(2, "work", "idle: " .. why)
-  elseif options.on_error ~= nil and type(options.on_error) ~= "function" then
-    check.bad_argument(2, "work", "on_error: " .. check.expected("function", options.on_error))
-  end
+  check_seconds(options, "idle")
+  check_seconds(options, "drain")
+  check_type(options, "on_error", "function")
+  check_type(options, "stop_when", "function")
+  check_type(options, "signals", "boolean")
   return options
 end
 
@@ -77,36 +115,79 @@ local function leave_owner(worker)
   end
 end
 
---- One request for a job. A session that may hold an unknown job is replaced first.
+--- Gives the worker a session. A session that may hold an unknown job is replaced.
 ---@param worker holdfast.Worker
----@param wait_ms integer
----@return holdfast.Attempt|"EMPTY"|nil attempt
+---@return boolean ok
 ---@return string? message
 ---@return holdfast.Code? code
-local function take_once(worker, wait_ms)
-  local queue = worker.queue
+local function prepare_owner(worker)
   if worker.owner and worker.owner.has_take_in_doubt then
-    local _, message, code = attempts.release_unknown(worker.conn, queue.full)
+    local _, message, code = attempts.release_unknown(worker.conn, worker.queues[#worker.queues].full)
     if code == "unavailable" then
-      return nil, message, code
+      return false, message, code
     end
   end
   if worker.owner and worker.owner.was_aborted then
     leave_owner(worker)
   end
   if not worker.owner then
-    local owner, message, code = attempts.open_owner(queue)
+    local owner, message, code = attempts.open_owner(worker.queues[1])
     if not owner then
-      return nil, message, code
+      return false, message, code
     end
     owner.thread = worker.thread and setmetatable({ worker.thread }, { __mode = "v" }) -- For owners.sweep.
-    worker.owner, worker.conn = owner, link.through(queue.conn, owner)
+    worker.owner, worker.conn = owner, link.through(worker.client, owner)
   end
-  local ok, message, code = job_link.configure(queue)
+  return true, nil, nil
+end
+
+--- Moves the queue that has supplied a job to the end of the order. If it was there already, the other queues are empty,
+--- and it may supply a few short jobs in a row, which saves a commit for each.
+---@param worker holdfast.Worker
+---@param name string
+local function rotate(worker, name)
+  local queues = worker.queues
+  worker.n_streak, worker.streak_end_ms = queues[#queues].full == name and STREAK_JOBS_MAX or 0, core.recent_ms() + STREAK_MS_MAX
+  while queues[#queues].full ~= name do
+    local first = table.remove(queues, 1)
+    queues[#queues + 1] = first
+  end
+end
+
+--- One request for a job.
+---@param worker holdfast.Worker
+---@param queues holdfast.QueueState[]
+---@param wait_ms integer
+---@return holdfast.Attempt|"EMPTY"|nil attempt
+---@return string? message
+---@return holdfast.Code? code
+local function take_once(worker, queues, wait_ms)
+  local ok, message, code = prepare_owner(worker)
+  for i = 1, #queues do
+    if ok then
+      ok, message, code = job_link.configure(queues[i])
+    end
+  end
   if not ok then
     return nil, message, code
   end
-  return attempts.take(queue, worker.owner, wait_ms, worker.options.until_empty)
+  local attempt, why, cause = attempts.take(queues, worker.owner, wait_ms, worker.options.until_empty, worker.should_pause)
+  if type(attempt) == "table" then
+    rotate(worker, attempt.queue)
+  elseif cause == "stopped" then
+    leave_owner(worker)
+    return nil, nil, "stopped"
+  end
+  return attempt, why, cause
+end
+
+--- Takes a job for a worker that has claimed the process. Only a job ends such a request, not a failure or a timeout.
+---@param worker holdfast.Worker
+---@param name string of the queue
+---@return holdfast.Attempt?
+local function take_claimed(worker, name)
+  local attempt = take_once(worker, { worker.sources[name].queue }, CLAIMED_WAIT_MS)
+  return type(attempt) == "table" and attempt or nil
 end
 
 --- Waits for a job, through any outage.
@@ -119,36 +200,56 @@ local function next_attempt(worker)
   local left_ms = options.idle and check.wait_milliseconds(options.idle) or INFINITY
   local deadline = options.idle and core.now_ms() + left_ms
   while not worker.owner or worker.owner.handle do
-    local attempt, message, code = take_once(worker, min(left_ms, WAIT_MS_MAX))
-    if attempt or not code and left_ms <= WAIT_MS_MAX then
+    local claimed = worker.seat and isolation.await_turn(worker.seat)
+    if stopping.has_begun(worker.stop) then
+      return nil, nil, nil
+    end
+    local attempt, message, code
+    if claimed then
+      attempt = take_claimed(worker, claimed)
+      code = "stopped"
+    else
+      attempt, message, code = take_once(worker, worker.queues, min(left_ms, WAIT_MS_MAX))
+    end
+    local has_timed_out = not code and left_ms <= WAIT_MS_MAX and (not worker.queues[2] or core.now_ms() >= deadline)
+    if attempt or has_timed_out then
       return attempt ~= "EMPTY" and attempt --[[@as holdfast.Attempt]] or nil, nil, nil
     end
-    if code and (deadline and core.now_ms() >= deadline or not job_link.is_temporary(code)) then
+    local has_failed = code and code ~= "stopped"
+    if has_failed and (deadline and core.now_ms() >= deadline or not job_link.is_temporary(code)) then
       return nil, message, code == "unknown" and "unavailable" or code
-    elseif code and (not worker.owner or worker.owner.handle) then
+    elseif has_failed and (not worker.owner or worker.owner.handle) then
       n_failures = n_failures + 1
       if options.on_error then
         options.on_error(message --[[@as string]])
       end
-      attempts.back_off(worker.queue.conn, n_failures)
+      attempts.back_off(worker.client, n_failures)
     end
     left_ms = deadline and max(deadline - core.now_ms(), 0) or INFINITY
   end
   return nil, CLOSED, "unavailable"
 end
 
---- Completes the job with the handler's result, unless the handler has failed.
+--- May the completion of a job take the next job of the same queue?
+---@param worker holdfast.Worker
+---@return boolean
+local function may_take_next(worker)
+  if worker.queues[2] then
+    worker.n_streak = worker.n_streak - 1
+    if worker.n_streak <= 0 or core.now_ms() >= worker.streak_end_ms then
+      return false
+    end
+  end
+  return worker.n_left > 0 and not stopping.has_begun(worker.stop) and isolation.allows_next(worker.seat)
+end
+
+--- Completes the job with the result of a handler that has succeeded.
 ---@param worker holdfast.Worker
 ---@param attempt holdfast.Attempt
----@param outcome holdfast.Outcome
+---@param result any
 ---@return string? reason why the attempt has failed
-local function complete_with(worker, attempt, outcome)
-  local result, message = outcome[2], outcome[3]
-  if not outcome[1] then
-    return raising.is_error(result) and result.message or tostring(result)
-  elseif not result and message ~= nil then
-    return tostring(message) .. (outcome[4] ~= nil and " (" .. tostring(outcome[4]) .. ")" or "")
-  elseif attempt.failure or attempt.ended then -- A job must not complete without the effects of job.complete.
+local function complete_with(worker, attempt, result)
+  if attempt.failure or attempt.ended then -- A job must not complete without the effects of job.complete.
     return attempt.failure
   elseif not result and attempt.unconfirmed then
     return "the function may have stopped early: " .. attempt.unconfirmed
@@ -160,12 +261,12 @@ local function complete_with(worker, attempt, outcome)
       return "cannot encode the result: " .. kind
     end
   end
-  local complete = worker.n_left > 0 and attempts.complete_and_take or attempts.complete
+  local complete = may_take_next(worker) and attempts.complete_and_take or attempts.complete
   local ok, reply = complete(attempt, bytes, kind)
   if not ok then
     return "cannot complete the job: " .. reply
   elseif type(reply) == "table" then
-    worker.next = attempts.new(worker.queue, attempt.owner, reply)
+    worker.next = attempts.new(worker.sources[attempt.queue].queue, attempt.owner, reply)
   end
   return nil
 end
@@ -173,45 +274,80 @@ end
 --- A failure of the cluster costs no attempt. A job with a single attempt must not run twice, so it fails anyway.
 ---@param attempt holdfast.Attempt
 ---@param reason string
-local function fail_or_release(attempt, reason)
+---@param traceback string?
+local function fail_or_release(attempt, reason, traceback)
   local id = attempt.id .. " " .. tostring(attempt.fields.attempt)
   if attempt.fields.attempts == 1 or not outages.excuse(attempt.conn, attempt, "QUEUE", attempt.queue, id) then
-    attempts.fail(attempt, reason, {})
+    attempts.fail(attempt, reason, {}, traceback)
   else
     attempts.release(attempt, outages.await_end(attempt) and {} or { "DELAY", tostring(outages.WAIT_MS_MAX) })
+  end
+end
+
+--- Ends an attempt that has not succeeded.
+---@param attempt holdfast.Attempt
+---@param reason string
+---@param traceback string?
+local function end_failed(attempt, reason, traceback)
+  if attempt.on_failure then
+    attempt.on_failure(reason)
+  elseif stopping.is_overdue(attempt.stop) then -- The deadline may have caused the failure.
+    attempts.give_back(attempt)
+  else
+    fail_or_release(attempt, reason, traceback)
+  end
+  if not attempt.ended then
+    attempts.mark_ended(attempt, "unknown") -- Closing the session is the last way to return the job.
   end
 end
 
 ---@param worker holdfast.Worker
 ---@param attempt holdfast.Attempt
 local function run_attempt(worker, attempt)
-  local conn = worker.queue.conn
+  local conn = worker.client
   worker.attempt = attempt
   worker.next = nil
   worker.n_left = worker.n_left - 1
-  attempt.conn = worker.conn
-  attempt.is_worker = true
   attempt.n_unserved = conn.n_unserved
-  local job, reason = job_objects.new(attempt), attempt.failure
+  attempt.stop = worker.stop
+  stopping.watch(worker.stop, attempt)
+  local job, reason, traceback = job_objects.new(attempt), attempt.failure, nil
   if not reason then
     attempts.set_current(conn, worker.thread, attempt)
-    local outcome = errors.try(worker.handler, job)
+    local outcome = errors.try(worker.sources[attempt.queue].handler, job)
     attempts.set_current(conn, worker.thread, worker.outer)
-    reason = complete_with(worker, attempt, outcome)
-  end
-  if not attempt.ended and attempt.on_failure then
-    attempt.on_failure(reason --[[@as string]])
-  elseif not attempt.ended then
-    fail_or_release(attempt, reason --[[@as string]])
+    reason = reasons.of(outcome) or complete_with(worker, attempt, outcome[2])
+    traceback = reasons.traceback(outcome)
   end
   if not attempt.ended then
-    attempts.mark_ended(attempt, "unknown") -- Closing the session is the last way to return the job.
+    end_failed(attempt, reason --[[@as string]], traceback)
   end
+  stopping.watch(worker.stop, nil)
   local how = attempt.ended == "unknown" and "lost" or attempt.ended --[[@as string]]
   worker.attempt, worker.counts[how] = nil, worker.counts[how] + 1
   if worker.options.on_error and (reason or how == "lost") and not attempt.is_suspended then
     worker.options.on_error(reason or "the worker has lost the job", job)
   end
+end
+
+--- Runs the job that the worker has taken, or releases it if the worker must stop or wait.
+---@param worker holdfast.Worker
+---@param attempt holdfast.Attempt
+local function run_or_release(worker, attempt)
+  local seat = worker.seat
+  attempt.conn, attempt.is_worker = worker.conn, true
+  if (not seat or isolation.admit(seat, attempt)) and not stopping.has_begun(worker.stop) then
+    run_attempt(worker, attempt)
+    if seat then
+      isolation.finish(seat)
+    end
+    return
+  end
+  attempts.release(attempt, {})
+  if not attempt.ended then
+    attempts.mark_ended(attempt, "unknown")
+  end
+  worker.next = nil
 end
 
 ---@param worker holdfast.Worker
@@ -222,14 +358,101 @@ local function run(worker)
   while worker.n_left > 0 do
     if not worker.next then
       local attempt, message, code = next_attempt(worker)
-      if not attempt then
-        return not code and worker.counts or nil, message, code
+      if code then
+        return nil, message, code
+      elseif not attempt then
+        break
       end
       worker.next = attempt
     end
-    run_attempt(worker, worker.next)
+    run_or_release(worker, worker.next)
   end
+  if worker.owner and worker.owner.has_take_in_doubt then
+    attempts.release_unknown(worker.conn, worker.queues[#worker.queues].full)
+  end
+  worker.counts.stopped = stopping.has_begun(worker.stop) or nil
   return worker.counts, nil, nil
+end
+
+--- After an error, such as an interrupt.
+---@param worker holdfast.Worker
+local function abandon(worker)
+  attempts.set_current(worker.client, worker.thread, worker.outer)
+  if worker.owner then
+    worker.owner.was_aborted = true
+  end
+  local attempt = worker.next or worker.attempt
+  if attempt then
+    attempts.abandon(attempt)
+  end
+end
+
+---@param worker holdfast.Worker
+local function close(worker)
+  running[worker] = nil
+  if worker.seat then
+    isolation.leave(worker.seat)
+  end
+  errors.finally(function()
+    leave_owner(worker)
+  end, function()
+    stopping.close(worker.stop)
+  end)
+end
+
+---@param sources holdfast.Source[]
+---@param options holdfast.WorkOptions
+---@param stop holdfast.Stop
+---@return holdfast.Worker
+local function worker_new(sources, options, stop)
+  local conn = sources[1].queue.conn
+  local worker = { client = conn, sources = {}, queues = {}, n_streak = 0, streak_end_ms = 0, options = options, stop = stop,
+    thread = threads.current(), outer = attempts.current(conn), n_left = options.limit or INFINITY,
+    counts = { done = 0, failed = 0, released = 0, lost = 0 } }
+  for i, source in ipairs(sources) do
+    worker.queues[i], worker.sources[source.queue.full] = source.queue, source
+  end
+  if not worker.outer then
+    running[worker] = true
+    worker.seat = loop.yields(conn) and isolation.join(conn, worker.thread, stop) or nil
+  end
+  if stop.guard or stop.when or worker.seat then
+    function worker.should_pause()
+      return stopping.has_begun(stop) or isolation.excludes(worker.seat)
+    end
+  end
+  return worker
+end
+
+--- A worker that a handler starts is a part of that handler's job, so it drains only if its options say so.
+---@param sources holdfast.Source[] of one client
+---@param options holdfast.WorkOptions
+---@param default_drain_ms? integer
+---@return holdfast.WorkCounts? counts
+---@return string? message
+---@return holdfast.Code? code
+function workers.serve(sources, options, default_drain_ms)
+  local conn = sources[1].queue.conn
+  local drain_ms = options.drain and check.wait_milliseconds(options.drain) or not attempts.current(conn) and default_drain_ms
+  local stop, why = stopping.open(conn, drain_ms or nil, options)
+  if not stop then
+    return nil, why, "unavailable"
+  end
+  local worker = worker_new(sources, options, stop)
+  local counts, message, code = errors.protect(function()
+    return run(worker)
+  end, function()
+    errors.finally(function()
+      abandon(worker)
+    end, function()
+      close(worker)
+    end)
+  end)
+  close(worker)
+  if not counts then
+    return nil, message, code
+  end
+  return counts
 end
 
 ---@param queue holdfast.QueueState
@@ -239,28 +462,27 @@ end
 ---@return string? message
 ---@return holdfast.Code? code
 function workers.work(queue, handler, options)
-  ---@type holdfast.Worker
-  local worker = { queue = queue, handler = handler, options = options, thread = threads.current(),
-    outer = attempts.current(queue.conn), n_left = options.limit or INFINITY,
-    counts = { done = 0, failed = 0, released = 0, lost = 0 } }
-  local counts, message, code = errors.protect(function()
-    return run(worker)
-  end, function()
-    attempts.set_current(queue.conn, worker.thread, worker.outer)
-    if worker.owner then
-      worker.owner.was_aborted = true
+  return workers.serve({ { queue = queue, handler = handler } }, options)
+end
+
+--- Makes the client's workers drain.
+---@param conn table
+---@param releases boolean also return their running jobs
+---@return integer n_workers
+function workers.stop(conn, releases)
+  local stopped = {}
+  for worker in next, running, nil do
+    if worker.client.main == conn.main then
+      stopped[#stopped + 1] = worker
+      stopping.begin(worker.stop)
     end
-    local attempt = worker.next or worker.attempt
-    if attempt then
-      attempts.abandon(attempt)
-    end
-    leave_owner(worker)
-  end)
-  leave_owner(worker)
-  if not counts then
-    return nil, message, code
   end
-  return counts
+  for _, worker in ipairs(stopped) do
+    if releases and worker.attempt and not worker.attempt.ended then
+      attempts.give_back(worker.attempt)
+    end
+  end
+  return #stopped
 end
 
 --- Jobs that are taken by hand share a session, unless another coroutine is waiting in it.
@@ -289,7 +511,7 @@ local function take_by_hand(queue, wait_ms)
     return nil, message, code
   end
   local attempt, why, cause = errors.protect(function()
-    return attempts.take(queue, owner, wait_ms)
+    return attempts.take({ queue }, owner, wait_ms)
   end, function()
     owner.was_aborted = true
     owners.leave(owner)

@@ -31,6 +31,7 @@ local BISECTIONS = 5
 ---@field limit fun(): number?, number?, string? the end and the length in ms of a "lease" or a "timeout", if there is one
 ---@field question string[] a read command, whose reply goes to `is_held`
 ---@field is_held fun(reply: any, sent_ms: number): boolean
+---@field on_start? fun(linger_ms: integer) receives the time by which the command may outlive the hold
 ---@field within? holdfast.Cover another hold that the command needs: the job of a workflow's run
 
 ---@class holdfast.Execution
@@ -246,6 +247,8 @@ function child.execute(cover, command, given)
     local ok, why, code = confirm(each)
     if not ok then
       return nil, why, code
+    elseif each.on_start then
+      each.on_start(floor(tonumber(grace_ms) + ASK_MS_MAX + UPDATE_MS_MAX))
     end
   end
   local process, message = child_process.new()

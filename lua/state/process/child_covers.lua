@@ -1,6 +1,7 @@
 --- state/process/child_covers.lua - describes a job or a workflow's step as the hold that `execute` runs a command under.
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
+local stopping = require "state.jobs.stopping"
 
 local format, min, sub = string.format, math.min, string.sub
 
@@ -49,7 +50,8 @@ function child_covers.job(attempt)
       HOLDFAST_JOB_ATTEMPT = integers.text(fields.attempt), HOLDFAST_JOB_GROUP = fields.group or false,
       HOLDFAST_JOB_PAYLOAD = false },
     question = { "QUEUE", "GET", attempt.queue, attempt.id, "BRIEF" },
-    is_over = function() return attempt.ended ~= nil or not attempt.owner.handle end,
+    is_over = function() return attempt.ended ~= nil or not attempt.owner.handle or stopping.is_overdue(attempt.stop) end,
+    on_start = function(linger_ms) stopping.delay_release(attempt.stop, linger_ms) end,
   }
   local note = follow_timeout(cover, fields.timeout)
   function cover.is_held(reply, sent_ms)

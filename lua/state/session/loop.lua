@@ -16,8 +16,11 @@ local SHORT_DESCRIPTORS_MAX = 64
 local short_requests = { n_left = SHORT_DESCRIPTORS_MAX }
 local waiting_requests = { n_left = compat.INFINITY }
 local POOLS = { wait = waiting_requests, wait_read = waiting_requests }
+local NOBODY = {}
 
 local loop = {}
+
+local waiting_since = setmetatable({}, { __mode = "k" }) -- By coroutine.
 
 ---@param conn table
 ---@return boolean
@@ -51,27 +54,71 @@ local function recycle(pool, request, ...)
   return ...
 end
 
+--- Waits for a request without an event loop.
+---@param request table
+---@return fun(fd: integer?, seconds: number)
+local function blocking_wait(request)
+  return function(_, seconds)
+    request:wait(math.ceil(seconds * 1000))
+    errors.raise_pending_interrupt()
+  end
+end
+
 ---@param conn table
 ---@param pool table
 ---@param request table
+---@param should_end? fun(): boolean
 ---@return any ... the results of the request
-local function await(conn, pool, request)
-  local wait, fd = conn.event_loop, request:fd() >= 0 and request:fd() or nil
-  errors.protect(function()
+local function await(conn, pool, request, should_end)
+  local wait, fd = loop.yields(conn) and conn.event_loop or blocking_wait(request), request:fd() >= 0 and request:fd() or nil
+  local waiter = pool == waiting_requests and threads.current() or NOBODY
+  local function abandon()
+    waiting_since[waiter] = nil
+    request:cancel()
+    recycle(pool, request)
+  end
+  waiting_since[waiter] = core.now_ms()
+  local is_done = errors.protect(function()
     local seconds = fd and WAKE_SECONDS or POLL_FIRST_SECONDS
     wait(fd, seconds)
     while not request:is_done() do
+      if should_end and should_end() then
+        return request:is_done()
+      end
       conn.on_wake()
       if not fd then
         seconds = math.min(2 * seconds, POLL_MAX_SECONDS)
       end
       wait(fd, seconds)
     end
-  end, function()
-    request:cancel()
-    recycle(pool, request)
-  end)
+    return true
+  end, abandon)
+  if not is_done then
+    abandon()
+    return false, "the wait was abandoned", "stopped"
+  end
+  waiting_since[waiter] = nil
   return recycle(pool, request, request:finish())
+end
+
+---@param conn table
+---@param handle table
+---@param should_end? fun(): boolean
+---@param method string
+---@param ... any
+---@return any ... the results of the request
+local function start_and_await(conn, handle, should_end, method, ...)
+  local pool = POOLS[method] or short_requests
+  local request, message, code = take(pool)
+  if not request then
+    return false, message, code
+  end
+  local is_started
+  is_started, message, code = handle:start(request, method, ...)
+  if not is_started then
+    return recycle(pool, request, false, message, code)
+  end
+  return await(conn, pool, request, should_end)
 end
 
 --- Calls a method of a transport's handle that sends a request.
@@ -86,17 +133,29 @@ function loop.send(conn, handle, method, ...)
   if not loop.yields(conn) then
     return handle[method](handle, ...)
   end
-  local pool = POOLS[method] or short_requests
-  local request, message, code = take(pool)
-  if not request then
-    return false, message, code
+  return start_and_await(conn, handle, nil, method, ...)
+end
+
+--- As `send` with the method "wait", but calls `should_end` about four times a second. If that returns true, the request is
+--- abandoned with the code `stopped`. The session remains, and the request may have taken effect.
+---@param conn table
+---@param handle table
+---@param should_end fun(): boolean
+---@param ... any
+---@return boolean ok
+---@return any reply or message
+---@return holdfast.Code? code
+function loop.wait_unless(conn, handle, should_end, ...)
+  if not handle.start then
+    return handle:wait_unless(should_end, ...)
   end
-  local is_started
-  is_started, message, code = handle:start(request, method, ...)
-  if not is_started then
-    return recycle(pool, request, false, message, code)
-  end
-  return await(conn, pool, request)
+  return start_and_await(conn, handle, should_end, "wait", ...)
+end
+
+---@param thread thread
+---@return integer? ms when the coroutine sent the blocking command that it is waiting for
+function loop.waiting_since(thread)
+  return waiting_since[thread]
 end
 
 ---@param conn table

@@ -34,6 +34,7 @@ local WEAK_KEYS, WEAK_VALUES = { __mode = "k" }, { __mode = "v" }
 ---@field n_held integer
 ---@field n_users integer calls that are using the owner
 ---@field has_take_in_doubt? boolean the latest request for a job had an unknown outcome
+---@field is_stopping? fun(): boolean is the worker draining, in whose job this owner runs a workflow?
 ---@field was_aborted boolean? an error or coroutine.close has ended a call, so the session must not be reused
 ---@field is_extended_by_others? boolean another coroutine has extended one of the leases
 ---@field watch table see holds.lua
@@ -109,6 +110,46 @@ function owners.count_unserved(conn, ok, ...)
   return ok, ...
 end
 
+--- Sends a blocking write through the owner's session, and abandons it as `loop.wait_unless` does. The cluster keeps an
+--- abandoned request in its wait queue, so the session is not reused.
+---@param owner holdfast.Owner
+---@param should_end fun(): boolean
+---@param ... any the time to wait, and the command
+---@return boolean ok
+---@return any reply or message
+---@return holdfast.Code? code
+function owners.wait_unless(owner, should_end, ...)
+  if not owner.handle then
+    return false, CLOSED, "unavailable"
+  end
+  local ok, reply, code = owners.count_unserved(owner.conn, loop.wait_unless(owner.conn, owner.handle, should_end, ...))
+  owner.was_aborted = owner.was_aborted or code == "stopped"
+  return ok, reply, code
+end
+
+--- Is this a request that waits for a step of a workflow? Such a request can be repeated, so it is safe to abandon.
+---@param ms any
+---@param words any
+---@return boolean
+local function awaits_step(ms, words)
+  return ms > 0 and type(words) == "table" and words[1] == "WORKFLOW" and words[2] ~= "START"
+end
+
+--- The wait times out when the worker begins to drain. That happens once, so a caller that waits again does not spin.
+---@param owner holdfast.Owner
+---@param ... any the time to wait, and the command
+---@return boolean ok
+---@return any reply or message
+---@return holdfast.Code? code
+local function await_step(owner, ...)
+  local ok, reply, code = owners.wait_unless(owner, owner.is_stopping, ...)
+  if code ~= "stopped" then
+    return ok, reply, code
+  end
+  owner.is_stopping = nil
+  return true, nil, nil
+end
+
 --- Sends a request through the owner's session.
 ---@param owner holdfast.Owner
 ---@param method string
@@ -119,6 +160,8 @@ end
 function owners.send(owner, method, ...)
   if not owner.handle then
     return false, CLOSED, "unavailable"
+  elseif owner.is_stopping and method == "wait" and awaits_step(...) then
+    return await_step(owner, ...)
   end
   return owners.count_unserved(owner.conn, loop.send(owner.conn, owner.handle, method, ...))
 end

@@ -205,6 +205,26 @@ function Handle:wait(ms, ...)
   return command(self, "write", ms, encode(...))
 end
 
+--- See loop.wait_unless.
+---@param should_end fun(): boolean
+---@param ms integer
+---@param ... string|string[]
+---@return boolean ok, any reply, holdfast.Code? code
+function Handle:wait_unless(should_end, ms, ...)
+  local wait = {}
+  local function send(p, request)
+    local body, status = pipes.wait(p, request, should_end)
+    wait.was_abandoned = not body and not p.is_lost
+    return body, status
+  end
+  local n, strings = encode(...)
+  local ok, reply, code = ask(self, send, "write", n + 1, bulk(format("%d", ms)) .. strings)
+  if wait.was_abandoned then
+    return false, "the wait was abandoned", "stopped"
+  end
+  return ok, reply, code
+end
+
 ---@param ms integer
 ---@param ... string|string[]
 ---@return boolean ok, any reply, holdfast.Code? code

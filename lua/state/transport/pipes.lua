@@ -20,6 +20,7 @@ local JOIN, FAILURE = "*1\r\n$4\r\njoin\r\n", "!"
 ---@field n_resyncs integer
 ---@field is_busy boolean a reply is outstanding; at the start of an exchange, an error has abandoned that reply
 ---@field is_lost boolean
+---@field should_end? fun(): boolean called at each heartbeat; true interrupts the request
 ---@field dropped string[] requests that close collected handles
 
 local pipes = {}
@@ -103,9 +104,23 @@ local function lose(p)
   p.replies:close()
 end
 
+--- A request that `should_end` sends discards the outstanding reply.
+---@param p holdfast.Pipes
+---@return boolean
+local function is_abandoned(p)
+  local should_end, n_resyncs = p.should_end, p.n_resyncs
+  if not should_end then
+    return false
+  end
+  p.should_end = nil
+  local is_over = should_end() or p.n_resyncs ~= n_resyncs
+  p.should_end = should_end
+  return is_over
+end
+
 --- Skips heartbeats, which are empty lines.
 ---@param p holdfast.Pipes
----@return string? line nil once the bridge is gone
+---@return string? line nil once the bridge is gone, or the request is abandoned
 local function read_line(p)
   while true do
     local line, _, errno = p.replies:read("*l")
@@ -113,6 +128,9 @@ local function read_line(p)
       return line
     end
     errors.raise_pending_interrupt()
+    if is_abandoned(p) then
+      return nil
+    end
   end
 end
 
@@ -192,12 +210,15 @@ end
 --- As `exchange`, for a request that waits on purpose. An error, such as Ctrl-C, ends the wait in the bridge too.
 ---@param p holdfast.Pipes
 ---@param request string
+---@param should_end? fun(): boolean abandons the request if it returns true at a heartbeat
 ---@return string? body
 ---@return string? status
-function pipes.wait(p, request)
-  return errors.protect(function()
+function pipes.wait(p, request, should_end)
+  p.should_end = should_end
+  return errors.finally(function()
     return pipes.exchange(p, request)
   end, function()
+    p.should_end = nil
     pipes.resync(p)
   end)
 end
