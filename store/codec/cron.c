@@ -1,5 +1,6 @@
-/* cron.c - the syntax is that of Vixie cron, with an optional field for seconds. Slots are searched in local time, one
- * span of the zone after the other. */
+/* cron.c - the syntax is that of Vixie cron, with an optional field for seconds. The extended syntax adds "?",
+ * "@every" and "CRON_TZ=" of Go's robfig/cron, which Kubernetes uses, and "L" and "#" of Quartz. Slots are searched in
+ * local time, one span of the zone after the other. */
 #include "store/codec/cron.h"
 #include "store/text/calendar.h"
 #include <stdarg.h>
@@ -9,6 +10,11 @@
 #define NAME_BYTES 3
 #define EVERY_HOUR 0xffffffu
 #define NONE 64 /* Greater than any value of a field. */
+#define WEEKS_MAX 5
+#define DAYS_BEFORE_END_MAX 30
+#define SECOND_NS 1000000000ll
+#define EVERY_DAYS_MAX 3660
+#define EVERY_NS_MAX (SECOND_NS * EVERY_DAYS_MAX * CALENDAR_DAY_S)
 #define SHOWN(text) (int)((text).len < SHOWN_BYTES_MAX ? (text).len : SHOWN_BYTES_MAX), (const char *)(text).base
 
 struct field_row {
@@ -37,6 +43,15 @@ static const struct {
 static bool has(const struct cron *cron, enum cron_field field, int value)
 {
     return (cron->values[field] >> value & 1) != 0;
+}
+
+static bool matches_day(const struct cron *cron, int day, int weekday, int days_in_month)
+{
+    int days_left = days_in_month - day;
+    bool by_date = has(cron, CRON_DAY, day) || (cron->days_before_end >> days_left & 1) != 0;
+    bool by_week = has(cron, CRON_WEEKDAY, weekday) || (days_left < 7 && (cron->last_weekdays >> weekday & 1) != 0) ||
+                   (cron->nth_weekdays >> ((day - 1) / 7 * 7 + weekday) & 1) != 0;
+    return cron->either_day ? by_date || by_week : by_date && by_week;
 }
 
 /* ---- Parsing ---- */
@@ -105,7 +120,8 @@ static bool read_range(enum cron_field field, struct bytes text, bool has_step, 
            reject(error, "the range '%.*s' of the %s must not end before it begins", SHOWN(text), row->noun);
 }
 
-static bool read_item(enum cron_field field, struct bytes item, struct cron *ret, char error[CRON_ERROR_BYTES])
+static bool read_item(enum cron_field field, struct bytes item, bool is_extended, struct cron *ret,
+                      char error[CRON_ERROR_BYTES])
 {
     const struct field_row *row = &fields[field];
     struct bytes range;
@@ -113,6 +129,8 @@ static bool read_item(enum cron_field field, struct bytes item, struct cron *ret
         return reject(error, "the %s cannot be '%.*s'; write a step as */5, and omit the command of a crontab line",
                       row->noun, SHOWN(item));
     bool has_step = cut(&item, '/', &range);
+    if (is_extended && bytes_is_word(range, "?"))
+        range = bytes_of_text("*");
     int low, high, step = has_step ? number_of(item) : 1, step_max = row->max - row->min + 1;
     if (!read_range(field, range, has_step, &low, &high, error))
         return false;
@@ -123,12 +141,79 @@ static bool read_item(enum cron_field field, struct bytes item, struct cron *ret
     return true;
 }
 
-static bool read_field(enum cron_field field, struct bytes text, struct cron *ret, char error[CRON_ERROR_BYTES])
+/* "L" or "L-3". */
+static bool read_last_day(struct bytes item, struct cron *ret, char error[CRON_ERROR_BYTES])
+{
+    int n = item.len == 1 ? 0 : item.base[1] == '-' ? number_of(bytes_at(item.base + 2, item.len - 2)) : -1;
+    if (n < 0 || n > DAYS_BEFORE_END_MAX)
+        return reject(error, "the last days of the month are L and L-1 to L-%d, not '%.*s'", DAYS_BEFORE_END_MAX,
+                      SHOWN(item));
+    ret->days_before_end |= 1u << n;
+    return true;
+}
+
+/* "5L" or "friL". */
+static bool read_last_weekday(struct bytes item, struct cron *ret, char error[CRON_ERROR_BYTES])
+{
+    int weekday;
+    if (item.len == 1)
+        return reject(error, "L must follow a day of the week, as in 5L or friL for the last Friday of the month");
+    if (!read_value(&fields[CRON_WEEKDAY], bytes_at(item.base, item.len - 1), &weekday, error))
+        return false;
+    ret->last_weekdays |= (uint8_t)(1u << weekday % 7);
+    return true;
+}
+
+/* "5#2" or "fri#2". */
+static bool read_nth_weekday(struct bytes item, struct cron *ret, char error[CRON_ERROR_BYTES])
+{
+    struct bytes name;
+    int weekday;
+    cut(&item, '#', &name);
+    if (!read_value(&fields[CRON_WEEKDAY], name, &weekday, error))
+        return false;
+    int n = number_of(item);
+    if (n < 1 || n > WEEKS_MAX)
+        return reject(error, "the number after # must be from 1 to %d, not '%.*s'", WEEKS_MAX, SHOWN(item));
+    ret->nth_weekdays |= 1ull << (7 * (n - 1) + weekday % 7);
+    return true;
+}
+
+static bool contains(struct bytes text, char character)
+{
+    return text.len > 0 && memchr(text.base, character, text.len) != NULL;
+}
+
+static bool is_letter_l(struct bytes text, size_t at)
+{
+    return at < text.len && (text.base[at] == 'L' || text.base[at] == 'l');
+}
+
+static bool read_extended_item(enum cron_field field, struct bytes item, struct cron *ret, char error[CRON_ERROR_BYTES])
+{
+    if (field == CRON_DAY && is_letter_l(item, 0))
+        return read_last_day(item, ret, error);
+    if (field == CRON_WEEKDAY && contains(item, '#'))
+        return read_nth_weekday(item, ret, error);
+    if (field == CRON_WEEKDAY && is_letter_l(item, item.len - 1))
+        return read_last_weekday(item, ret, error);
+    struct cron own = {0};
+    if (!read_item(field, item, true, &own, error))
+        return false;
+    uint64_t values = own.values[field];
+    ret->values[field] |= values;
+    ret->repeats |=
+        (field == CRON_MINUTE && (values & (values - 1)) != 0) || (field == CRON_HOUR && (values & values >> 1) != 0);
+    return true;
+}
+
+static bool read_field(enum cron_field field, struct bytes text, bool is_extended, struct cron *ret,
+                       char error[CRON_ERROR_BYTES])
 {
     struct bytes item;
     for (bool has_more = true; has_more;) {
         has_more = cut(&text, ',', &item);
-        if (!read_item(field, item, ret, error))
+        if (!(is_extended ? read_extended_item(field, item, ret, error) : read_item(field, item, false, ret, error)))
             return false;
     }
     return true;
@@ -148,18 +233,37 @@ static size_t split(struct bytes text, struct bytes ret[CRON_FIELDS])
     return n;
 }
 
-/* Each date falls on each day of the week in some year. */
-static bool matches_a_date(const struct cron *cron)
+static int days_in(int year, int month)
 {
-    const int leap_year = 2000, first_day = __builtin_ctzll(cron->values[CRON_DAY]);
-    for (int month = 1; month <= 12; month++)
-        if (has(cron, CRON_MONTH, month) &&
-            calendar_day_of(leap_year, month, first_day) < calendar_day_of(leap_year, month + 1, 1))
-            return true;
-    return cron->either_day;
+    return (int)(calendar_day_of(year, month + 1, 1) - calendar_day_of(year, month, 1));
 }
 
-bool cron_parse(struct bytes text, struct cron *ret, char error[CRON_ERROR_BYTES])
+static bool matches_a_month(const struct cron *cron, int days_in_month)
+{
+    for (int day = 1; day <= days_in_month; day++)
+        for (int weekday = 0; weekday < 7; weekday++)
+            if (matches_day(cron, day, weekday, days_in_month))
+                return true;
+    return false;
+}
+
+/* Each date falls on each day of the week in some leap year, and in some other year. */
+static bool matches_a_date(const struct cron *cron)
+{
+    const int leap_year = 2000;
+    for (int month = 1; month <= 12; month++)
+        if (has(cron, CRON_MONTH, month) &&
+            (matches_a_month(cron, days_in(leap_year, month)) || (month == 2 && matches_a_month(cron, 28))))
+            return true;
+    return false;
+}
+
+static bool is_restricted(struct bytes word)
+{
+    return word.base[0] != '*' && word.base[0] != '?';
+}
+
+static bool parse_fields(struct bytes text, bool is_extended, struct cron *ret, char error[CRON_ERROR_BYTES])
 {
     struct bytes words[CRON_FIELDS];
     size_t n = split(text, words);
@@ -167,18 +271,121 @@ bool cron_parse(struct bytes text, struct cron *ret, char error[CRON_ERROR_BYTES
         if (bytes_is_word(words[0], shorthands[i].name))
             n = split(bytes_of_text(shorthands[i].fields), words);
     if (n > 0 && words[0].base[0] == '@')
-        return reject(error, "the shorthand must be @hourly, @daily, @weekly, @monthly or @yearly, not '%.*s'",
-                      SHOWN(text));
+        return reject(error, "the shorthand must be %s@hourly, @daily, @weekly, @monthly or @yearly, not '%.*s'",
+                      is_extended ? "@every, " : "", SHOWN(text));
     if (n != CRON_FIELDS - 1 && n != CRON_FIELDS)
         return reject(error, "expected 5 fields, or 6 with seconds, but '%.*s' has %zu", SHOWN(text), n);
     size_t first = CRON_FIELDS - n;
     *ret = (struct cron){.values[CRON_SECOND] = first == CRON_MINUTE,
-                         .either_day = words[CRON_DAY - first].base[0] != '*' && words[n - 1].base[0] != '*'};
+                         .either_day = is_restricted(words[CRON_DAY - first]) && is_restricted(words[n - 1])};
     for (size_t i = 0; i < n; i++)
-        if (!read_field((enum cron_field)(first + i), words[i], ret, error))
+        if (!read_field((enum cron_field)(first + i), words[i], is_extended, ret, error))
             return false;
     return matches_a_date(ret) ||
            reject(error, "'%.*s' never matches, because none of its months has such a day", SHOWN(text));
+}
+
+bool cron_parse(struct bytes text, struct cron *ret, char error[CRON_ERROR_BYTES])
+{
+    return parse_fields(text, false, ret, error);
+}
+
+/* ---- Durations and zone prefixes ---- */
+
+static bool is_digit(uint8_t byte)
+{
+    return byte >= '0' && byte <= '9';
+}
+
+/* Cuts a number, such as "1.5", or a unit from the start of *rest. */
+static struct bytes cut_run(struct bytes *rest, bool is_number)
+{
+    size_t len = 0;
+    while (len < rest->len && (is_digit(rest->base[len]) || rest->base[len] == '.') == is_number)
+        len++;
+    struct bytes run = bytes_at(rest->base, len);
+    *rest = bytes_at(rest->base + len, rest->len - len);
+    return run;
+}
+
+/* 0: not a unit. */
+static int64_t ns_of_unit(struct bytes unit)
+{
+    static const struct {
+        const char *name;
+        int64_t ns;
+    } units[] = {{"h", 3600 * SECOND_NS}, {"m", 60 * SECOND_NS}, {"s", SECOND_NS}, {"ms", SECOND_NS / 1000}};
+    for (size_t i = 0; i < sizeof units / sizeof *units; i++)
+        if (bytes_equal(unit, bytes_of_text(units[i].name)))
+            return units[i].ns;
+    return 0;
+}
+
+/* -1: not a number. A result above EVERY_NS_MAX is not exact. */
+static int64_t ns_of_number(struct bytes fraction, int64_t unit_ns)
+{
+    struct bytes whole;
+    int64_t ns = 0;
+    cut(&fraction, '.', &whole);
+    if (whole.len + fraction.len == 0 || contains(fraction, '.'))
+        return -1;
+    for (size_t i = 0; i < whole.len && ns <= EVERY_NS_MAX; i++)
+        ns = ns * 10 + (whole.base[i] - '0') * unit_ns;
+    for (size_t i = 0; i < fraction.len; i++)
+        ns += (fraction.base[i] - '0') * (unit_ns /= 10);
+    return ns;
+}
+
+/* A duration as Go writes it, such as "90s", "1h30m" or "1.5h". */
+static bool parse_every(struct bytes duration, struct cron *ret, char error[CRON_ERROR_BYTES])
+{
+    int64_t total_ns = 0;
+    for (struct bytes rest = duration; rest.len > 0 && total_ns <= EVERY_NS_MAX;) {
+        struct bytes number = cut_run(&rest, true);
+        int64_t unit_ns = ns_of_unit(cut_run(&rest, false)), ns = ns_of_number(number, unit_ns);
+        if (unit_ns == 0 || ns < 0)
+            return reject(error, "@every needs a duration in h, m or s, such as 90s or 1h30m, not '%.*s'",
+                          SHOWN(duration));
+        total_ns += ns;
+    }
+    if (total_ns == 0 || total_ns > EVERY_NS_MAX || total_ns % SECOND_NS != 0)
+        return reject(error, "the duration of @every must be whole seconds from 1s to %dh, not '%.*s'",
+                      EVERY_DAYS_MAX * 24, SHOWN(duration));
+    *ret = (struct cron){.every_s = total_ns / SECOND_NS};
+    return true;
+}
+
+/* False: the text has no prefix with a zone. */
+static bool find_zone_name(struct bytes text, struct bytes *ret)
+{
+    struct bytes words[CRON_FIELDS], variable;
+    if (split(text, words) == 0 || !cut(&words[0], '=', &variable))
+        return false;
+    *ret = words[0];
+    return bytes_is_word(variable, "CRON_TZ") || bytes_is_word(variable, "TZ");
+}
+
+struct bytes cron_zone_name(struct bytes text)
+{
+    struct bytes name;
+    return find_zone_name(text, &name) ? name : bytes_of_text("");
+}
+
+bool cron_parse_extended(struct bytes text, struct cron *ret, char error[CRON_ERROR_BYTES])
+{
+    struct bytes words[CRON_FIELDS], zone;
+    if (find_zone_name(text, &zone)) {
+        if (zone.len == 0)
+            return reject(error, "the time zone is missing; expected a prefix such as CRON_TZ=Europe/Berlin");
+        size_t end = (size_t)(zone.base - text.base) + zone.len;
+        end += end < text.len;
+        text = bytes_at(text.base + end, text.len - end);
+    }
+    size_t n = split(text, words);
+    if (n == 0 || !bytes_is_word(words[0], "@every"))
+        return parse_fields(text, true, ret, error);
+    return n == 2 ? parse_every(words[1], ret, error)
+                  : reject(error, "@every needs one duration, such as 90s or 1h30m, not '%.*s'", SHOWN(text));
 }
 
 /* ---- Slots ---- */
@@ -211,11 +418,10 @@ static int64_t first_day(const struct cron *cron, int64_t day)
     for (;;) {
         struct date date = calendar_date_of(day);
         int64_t month_end = calendar_day_of(date.year, date.month + 1, 1);
-        for (; has(cron, CRON_MONTH, date.month) && day < month_end; day++, date.day++) {
-            bool by_date = has(cron, CRON_DAY, date.day), by_week = has(cron, CRON_WEEKDAY, calendar_weekday_of(day));
-            if (cron->either_day ? by_date || by_week : by_date && by_week)
+        int days_in_month = date.day + (int)(month_end - day) - 1;
+        for (; has(cron, CRON_MONTH, date.month) && day < month_end; day++, date.day++)
+            if (matches_day(cron, date.day, calendar_weekday_of(day), days_in_month))
                 return day;
-        }
         day = month_end;
     }
 }
@@ -228,12 +434,18 @@ static int64_t first_local_time(const struct cron *cron, int64_t from_s)
     return day * CALENDAR_DAY_S + (day == today ? time_s : first_time_of_day(cron, 0));
 }
 
+bool cron_has_fixed_times(const struct cron *cron)
+{
+    return cron->every_s == 0 && cron->values[CRON_HOUR] != EVERY_HOUR && !cron->repeats;
+}
+
 /* The first slot from from_s on, if the span never ended. */
 static int64_t first_in_span(const struct cron *cron, struct zone_span span, int64_t from_s)
 {
     int64_t local_s = from_s + span.offset_s, old_end_s = span.start_s + span.offset_before_s;
     /* At a change, the search continues where the old local time ended: before the gap, or after the repetition. */
-    if (cron->values[CRON_HOUR] != EVERY_HOUR && (from_s == span.start_s || local_s < old_end_s))
+    if (local_s < old_end_s ? cron_has_fixed_times(cron)
+                            : from_s == span.start_s && cron->values[CRON_HOUR] != EVERY_HOUR)
         local_s = old_end_s;
     int64_t slot_s = first_local_time(cron, local_s) - span.offset_s;
     return slot_s > from_s ? slot_s : from_s;
@@ -241,6 +453,10 @@ static int64_t first_in_span(const struct cron *cron, struct zone_span span, int
 
 int64_t cron_next(const struct cron *cron, const struct zone *zone, int64_t after_s)
 {
+    if (cron->every_s != 0) {
+        int64_t slot_s = after_s - after_s % cron->every_s + cron->every_s;
+        return slot_s < CALENDAR_END_S ? slot_s : CRON_NEVER;
+    }
     for (int64_t from_s = after_s + 1; from_s < CALENDAR_END_S;) {
         struct zone_span span = zone_span_at(zone, from_s);
         int64_t slot_s = first_in_span(cron, span, from_s);

@@ -1,7 +1,8 @@
 /* cron.h - cron expressions, and the slots that they match. Times are Unix times in seconds. Replicated behavior.
  *
  * When a zone changes its offset, an expression that matches every hour follows real time. Any other expression gets
- * one slot at the change for all its local times that are skipped, and none for the second pass of repeated times. */
+ * one slot at the change for all its local times that are skipped. Local times that occur twice have slots in the first
+ * pass, and in the second pass only if `repeats` is set. */
 #pragma once
 #include "store/codec/command.h"
 #include "store/text/zone.h"
@@ -15,10 +16,24 @@ enum cron_field { CRON_SECOND, CRON_MINUTE, CRON_HOUR, CRON_DAY, CRON_MONTH, CRO
 struct cron {
     uint64_t values[CRON_FIELDS]; /* One bit for each value that matches. Sunday is 0. */
     bool either_day;              /* Both day fields are restricted, and a match of one is enough. */
+    /* Only cron_parse_extended() sets the rest. */
+    bool repeats;             /* The times of day are an interval, such as minutes 0-59/10 or hours 0-5. */
+    uint32_t days_before_end; /* Bit n: n days before the last day of the month. */
+    uint8_t last_weekdays;    /* Bit n: the last weekday n of the month. */
+    uint64_t nth_weekdays;    /* Bit 7 * week + n: weekday n of that week of the month, counted from 0. */
+    int64_t every_s;          /* Not 0: the slots are the multiples of this period, and no field applies. */
 };
 
-/* False: `error` holds the reply, with its code. An expression that matches no date is rejected too. */
+/* The syntax of feature level 3. False: `error` holds the reply, with its code. An expression that matches no date is
+ * rejected too. */
 bool cron_parse(struct bytes text, struct cron *ret, char error[CRON_ERROR_BYTES]);
+/* The same for feature level 4, which adds "?", "L", "#", "@every" and a prefix with the time zone. */
+bool cron_parse_extended(struct bytes text, struct cron *ret, char error[CRON_ERROR_BYTES]);
+/* The name after a leading "CRON_TZ=" or "TZ=". It points into the text, and is empty if there is none. */
+struct bytes cron_zone_name(struct bytes text);
+/* Whether a local time that occurs twice gets only one slot. */
+bool cron_has_fixed_times(const struct cron *cron);
+
 /* The first slot after after_s, or CRON_NEVER if there is none before the year 10000. */
 int64_t cron_next(const struct cron *cron, const struct zone *zone, int64_t after_s);
 /* The last slot from first_s to until_s. first_s must be a slot. Costs up to 40 calls of cron_next(). */

@@ -134,8 +134,11 @@ static void check_cron(struct bytes text)
     const int64_t now_s = 1700000000;
     struct cron cron;
     char error[CRON_ERROR_BYTES];
-    if (!cron_parse(text, &cron, error))
+    bool is_classic = cron_parse(text, &cron, error);
+    if (!cron_parse_extended(text, &cron, error)) {
+        fuzz_must(!is_classic, "a stored cron expression stays valid");
         return;
+    }
     int64_t slot_s = cron_next(&cron, &utc, now_s);
     fuzz_must(slot_s > now_s && slot_s != CRON_NEVER, "a valid cron expression has a next slot");
     fuzz_must(cron_last(&cron, &utc, slot_s, cron_next(&cron, &utc, slot_s) - 1) == slot_s, "no slot is skipped");
