@@ -84,13 +84,13 @@ module(node/server/events store/text store/codec store/rows store raft/io)
 module(node/server/requests store/codec store/coordination store/ops store raft/io raft node/server/events)
 
 # applying entries, the replicated clock, membership requests, feature levels
-module(node/server/cluster store/codec store/files store raft/io raft/log raft node/server/logging node/server/events
-  node/server/requests lib_ssl)
+module(node/server/cluster store/text store/codec store/files store/jobs store raft/io raft/log raft node/server/logging
+  node/server/events node/server/requests lib_ssl)
 
 # this node on libuv: identity, joining, status, disk watchdog, repair, backups
-module(node/server/member store/codec store/rows store/files store raft/io raft/net raft/link raft node/resp node/settings
-  node/client node/server/logging node/server/tls node/server/events node/server/requests node/server/cluster lib_uv
-  lib_ssl lib_sockets)
+module(node/server/member store/text store/codec store/rows store/files store raft/io raft/net raft/link raft node/resp
+  node/settings node/client node/server/logging node/server/tls node/server/events node/server/requests
+  node/server/cluster lib_uv lib_ssl lib_sockets)
 
 # command lookup, permission checks, encoder helpers, reply texts
 module(node/server/dispatch store/text store/codec raft/io node/resp node/settings node/server/requests lib_ssl)

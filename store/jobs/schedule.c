@@ -17,10 +17,23 @@
 
 static bool parse(struct family *f, struct schedule *s, char error[CRON_ERROR_BYTES])
 {
+    int64_t zone[ZONE_NUMS_MAX];
     work_add(&f->work, WORK_PARSE);
     snprintf(error, CRON_ERROR_BYTES, "ERR the rule of the time zone is invalid");
-    return zone_unpack(&s->fields[SCHEDULE_ZONE_RULE], &s->zone) &&
-           cron_parse(schedule_text(s, SCHEDULE_CRON), &s->cron, error);
+    memcpy(zone, &s->fields[SCHEDULE_ZONE_RULE], ZONE_NUMS * sizeof *zone);
+    memcpy(zone + ZONE_NUMS, &s->fields[SCHEDULE_ZONE_LISTED], ZONE_LISTED_MAX * sizeof *zone);
+    return zone_unpack(zone, &s->zone) && (f->level >= LEVEL_FOURTH ? cron_parse_extended : cron_parse)(
+                                              schedule_text(s, SCHEDULE_CRON), &s->cron, error);
+}
+
+void schedule_set_zone(struct schedule *s, const struct zone_edition *edition)
+{
+    int64_t zone[ZONE_NUMS_MAX];
+    zone_pack(&edition->zone, zone);
+    memcpy(&s->fields[SCHEDULE_ZONE_RULE], zone, ZONE_NUMS * sizeof *zone);
+    memcpy(&s->fields[SCHEDULE_ZONE_LISTED], zone + ZONE_NUMS, ZONE_LISTED_MAX * sizeof *zone);
+    s->fields[SCHEDULE_ZONE_RELEASE] = edition->release;
+    s->zone = edition->zone;
 }
 
 static const uint8_t *decode_text(const uint8_t *at, struct job_key *ret)
@@ -167,7 +180,7 @@ static bool fields_are_valid(const int64_t fields[SCHEDULE_FIELDS])
         [SCHEDULE_N_RANGES] = SCHEDULE_RANGES_MAX,
     };
     static const int64_t least[SCHEDULE_FIELDS] = {[SCHEDULE_PRIORITY] = -JOB_PRIORITY_MAX, [SCHEDULE_TIMEOUT_MS] = -1};
-    for (size_t i = SCHEDULE_MISSED; i < SCHEDULE_FIELDS; i++)
+    for (size_t i = SCHEDULE_MISSED; i < SCHEDULE_ZONE_LISTED; i++)
         if (fields[i] < least[i] || fields[i] > (greatest[i] != 0 ? greatest[i] : CALENDAR_END_S))
             return false;
     for (int64_t i = 1; i < 2 * fields[SCHEDULE_N_RANGES]; i++)
@@ -238,6 +251,18 @@ int64_t schedule_next_s(struct family *f, const struct schedule *s, int64_t afte
         if (slot_s >= range[0] && slot_s <= range[1])
             slot_s = next_of_cron(f, s, range[1]);
     return slot_s;
+}
+
+int64_t schedule_overdue_s(struct family *f, const struct schedule *s)
+{
+    int64_t slot_s = s->fields[SCHEDULE_WATCHED_S];
+    if (f->level < LEVEL_FOURTH || s->fields[SCHEDULE_PAUSED])
+        return 0;
+    for (int i = 0; i < 2; i++)
+        if ((slot_s = next_of_cron(f, s, slot_s)) == CRON_NEVER)
+            return 0;
+    int64_t overdue_s = slot_s + s->fields[SCHEDULE_DELAY_MS] / 1000 + SCHEDULE_LATE_S_MAX;
+    return overdue_s <= jobs_time_ms(f) / 1000 ? overdue_s : 0;
 }
 
 /* The gap between range i and the one before it. */

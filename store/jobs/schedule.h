@@ -40,10 +40,12 @@ enum schedule_field {
     /* From feature level 4. */
     SCHEDULE_WATCHED_S = SCHEDULE_RANGES + 2 * SCHEDULE_RANGES_MAX, /* The latest success, or start of the slots. */
     SCHEDULE_SUCCESS_S,                                             /* When a job of the schedule last became done. */
-    SCHEDULE_TOTAL_RUN,                                             /* Jobs of SCHEDULE RUN. */
+    SCHEDULE_RUNS,    /* The number in the ID of the latest job of SCHEDULE RUN. */
     SCHEDULE_EXTRA_S, /* With the next field, the latest job that was run by hand or retried (struct schedule_job). */
     SCHEDULE_EXTRA_RUN,
-    SCHEDULE_FIELDS
+    SCHEDULE_ZONE_RELEASE, /* As in struct zone_edition. */
+    SCHEDULE_ZONE_LISTED,  /* ZONE_LISTED_MAX numbers, which continue those of the rule. */
+    SCHEDULE_FIELDS = SCHEDULE_ZONE_LISTED + ZONE_LISTED_MAX
 };
 #define SCHEDULE_FIELDS_AT_LEVEL_3 SCHEDULE_WATCHED_S
 #define SCHEDULE_DEFINITION_FIELDS SCHEDULE_PAUSED
@@ -84,6 +86,11 @@ void schedule_retime(struct family *f, struct bytes name);
 
 /* The first slot after after_s that has never run, or CRON_NEVER. */
 int64_t schedule_next_s(struct family *f, const struct schedule *s, int64_t after_s);
+/* The time at which the schedule became overdue, or 0 if it is not. It is overdue when a whole period has passed
+ * without a success: that is, shortly after the second slot since its last success. */
+int64_t schedule_overdue_s(struct family *f, const struct schedule *s);
+/* Sets the zone's fields, and nothing else. */
+void schedule_set_zone(struct schedule *s, const struct zone_edition *edition);
 /* Records that the slot has run, and moves the cursor to it. */
 void schedule_mark_run(struct schedule *s, int64_t slot_s);
 

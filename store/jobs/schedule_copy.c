@@ -82,8 +82,9 @@ bool schedule_import(struct family *f, const struct job_stage *unused, const str
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
         s.fields[numbers[i].number] = item->number[numbers[i].field] / numbers[i].factor;
     s.fields[SCHEDULE_TIMEOUT_MS] = item->has[FIELD_TIMEOUT] ? item->number[FIELD_TIMEOUT] : -1;
-    job_item_zone(item, &s.zone); /* job_item_end() has checked the zone and the ranges. */
-    zone_pack(&s.zone, &s.fields[SCHEDULE_ZONE_RULE]);
+    struct zone_edition edition = {0};
+    job_item_zone(item, &edition.zone); /* job_item_end() has checked the zone and the ranges. */
+    schedule_set_zone(&s, &edition);
     s.fields[SCHEDULE_N_RANGES] = job_item_ranges(item, &s.fields[SCHEDULE_RANGES]);
     s.fields[SCHEDULE_WATCHED_S] = s.fields[SCHEDULE_CURSOR_S];
     if (!item->has[FIELD_HANDLED_AT])

@@ -97,12 +97,13 @@ void schedule_keep_former_queue(struct family *f, const struct schedule *old, st
 
 static void describe_job(struct family *f, const struct schedule *s, struct schedule_job which, struct job *ret)
 {
-    *ret = (struct job){.state = s->fields[SCHEDULE_DELAY_MS] > 0 ? JOB_DELAYED : JOB_WAITING,
+    int64_t delay_ms = which.run == 0 ? s->fields[SCHEDULE_DELAY_MS] : 0;
+    *ret = (struct job){.state = delay_ms > 0 ? JOB_DELAYED : JOB_WAITING,
                         .payload_type = (enum value_type)s->fields[SCHEDULE_PAYLOAD_TYPE],
                         .priority = (int32_t)s->fields[SCHEDULE_PRIORITY],
                         .attempts = (uint32_t)s->fields[SCHEDULE_ATTEMPTS],
                         .timeout_ms = s->fields[SCHEDULE_TIMEOUT_MS],
-                        .at_ms = jobs_after_ms(f, s->fields[SCHEDULE_DELAY_MS]),
+                        .at_ms = jobs_after_ms(f, delay_ms),
                         .created_ms = jobs_time_ms(f)};
     schedule_job_id(s, which, &ret->id);
     job_name_set(&ret->group, schedule_text(s, SCHEDULE_GROUP));

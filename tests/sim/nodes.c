@@ -10,6 +10,7 @@
 #include "tests/sim/peek.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/wall.h"
+#include "tests/sim/workloads/schedule_probes.h"
 #include "tests/sim/world.h"
 #include "node/server/commands/scripts.h"
 #include "raft/link/frames.h"
@@ -364,6 +365,12 @@ static void snapshot_checked(struct event *e)
     node_wants_turn(e->node);
 }
 
+static bool owner_find_zone(void *ctx, struct bytes name, int64_t from_s, struct zone_edition *ret)
+{
+    (void)from_s;
+    return schedule_probes_find_zone((int)((struct sim_node *)ctx - nodes), name, ret);
+}
+
 static int owner_check(void *ctx)
 {
     world_in(1000 + below(CHANCE_DISKS, 50000), ((struct sim_node *)ctx)->index, snapshot_checked);
@@ -508,7 +515,7 @@ static int open_cluster(struct sim_node *n, char error[256])
         .reads_by_lease = profile.lease_ms > 0,
         .level_max = n->level_max,
         .conns = &clients_conns,
-        .owner = {n, owner_now, owner_log, owner_die, owner_damaged, owner_make, owner_check},
+        .owner = {n, owner_now, owner_log, owner_die, owner_damaged, owner_make, owner_check, owner_find_zone},
     };
     memcpy(o.replica.cluster_id, cluster_id, sizeof cluster_id);
     int rc = cluster_open(&n->cluster, &o, error);
@@ -628,6 +635,7 @@ static void tear_down(struct sim_node *n)
     store_abandon(n->cluster.store);
     outcome_buf_release(&n->cluster.outcomes);
     free(n->cluster.events);
+    zone_watch_reset(&n->cluster.zone_watch);
     memset(&n->cluster, 0, sizeof n->cluster);
 }
 

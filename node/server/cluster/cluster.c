@@ -122,6 +122,7 @@ static void on_changed(void *ctx)
         c->own_index = 0;
         clock_lead(&c->clock, replica_term(c->replica), timekeeping_now_ms(c));
         unix_time_begin_term(c);
+        zone_watch_reset(&c->zone_watch);
         compare_soon(&c->compare);
     }
     c->was_ready = ready;
@@ -422,6 +423,7 @@ void cluster_housekeep(struct cluster *c)
         store_checkpoint_calmly(c->store);
     unix_time_tick(c);
     cluster_expire(c);
+    zone_watch_tick(c);
     timekeeping_tick(c);
     levels_tick(&c->levels, cluster_now_ms(c));
     promotion_tick(&c->promotion, &c->member_changes);
@@ -635,6 +637,7 @@ int cluster_open(struct cluster *c, const struct cluster_options *o, char error[
 
 void cluster_close(struct cluster *c)
 {
+    zone_watch_reset(&c->zone_watch);
     barriers_release(&c->barriers);
     requests_release(&c->requests);
     listeners_release(&c->listeners);

@@ -11,6 +11,7 @@
 #include "node/server/requests/requests_internal.h"
 #include "node/server/cluster/tokens.h"
 #include "node/server/cluster/wall_clocks.h"
+#include "node/server/cluster/zone_watch.h"
 #include "node/server/logging/exit.h"
 
 /* What the owner (node.c, or a simulator) provides. */
@@ -31,6 +32,8 @@ struct cluster_owner {
     /* Off the loop: snapshot_check() of STORE_INCOMING, then cluster_snapshot_checked(). 0, or it could not be
      * begun. */
     int (*check_snapshot)(void *ctx);
+    /* Reads a time zone's offsets from from_s on. False: this node does not have the zone. */
+    bool (*find_zone)(void *ctx, struct bytes name, int64_t from_s, struct zone_edition *ret);
 };
 
 struct cluster_options {
@@ -91,6 +94,7 @@ struct cluster {
     /* outages.c: the term of the last batch, the clock at the last sample, and how long writes had been paused. */
     uint64_t stamp_term, sampled_ms, paused_ms;
     struct unix_time unix_time;
+    struct zone_watch zone_watch;
     bool was_ready;
     uint64_t own_index;      /* The last entry of the leader's own: the next waits until it is applied. */
     uint64_t checkpointed;   /* Last durable index told to the replica. */

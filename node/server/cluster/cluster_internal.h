@@ -29,6 +29,8 @@ void apply_committed_entry(void *ctx, uint64_t index, uint64_t term, enum log_ty
 void proposals_raise_level(struct cluster *c);
 /* Proposes OP_JOBS_TIME. False: it could not be proposed now. */
 bool proposals_set_time(struct cluster *c, int64_t offset_ms);
+/* Proposes a batch of n commands, and may take its memory. False: it could not be proposed now. */
+bool proposals_add(struct cluster *c, struct buf *batch, uint32_t n);
 
 /* slow_disk.c */
 bool slow_disk_pauses_apply(void *ctx);

@@ -92,6 +92,16 @@ bool proposals_set_time(struct cluster *c, int64_t offset_ms)
     return c->own_index != before;
 }
 
+/* ---- Time zones ---- */
+
+bool proposals_add(struct cluster *c, struct buf *batch, uint32_t n)
+{
+    uint64_t before = c->own_index;
+    if (!batch->failed && is_serving(c))
+        propose_own(c, batch, n);
+    return c->own_index != before;
+}
+
 /* ---- The feature level ---- */
 
 void proposals_raise_level(struct cluster *c)

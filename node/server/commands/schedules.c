@@ -1,49 +1,102 @@
 /* schedules.c - SCHEDULE. */
 #include "node/server/commands/commands_internal.h"
-#include "node/server/commands/zone_files.h"
+#include "node/server/member/zone_files.h"
 #include "store/base/clock.h"
 #include "store/codec/cron.h"
 #include "store/codec/job_args.h"
+#include "store/text/calendar.h"
 
-/* In a script the encoder is part of the state machine, so it must not read this host's files. */
-static int find_zone(struct encoding *e, struct bytes name, struct zone *ret)
+#define YEARLY_DAYS (2 * 366)
+
+static int parse_cron(struct encoding *e, struct bytes text)
+{
+    struct cron cron;
+    char error[CRON_ERROR_BYTES], old_error[CRON_ERROR_BYTES];
+    if (cron_parse(text, &cron, old_error))
+        return 0;
+    if (cron_parse_extended(text, &cron, error) && encoding_has_level(e, LEVEL_FOURTH))
+        return 0;
+    return encode_refuse(e, "%s", e->level >= LEVEL_FOURTH ? error : old_error);
+}
+
+/* Whether the rule of feature level 3 describes the zone's next two years. */
+static bool is_yearly(const struct zone *zone, int64_t now_s)
+{
+    struct zone rule;
+    char text[ZONE_RULE_BYTES];
+    int64_t end_s = now_s + (int64_t)YEARLY_DAYS * CALENDAR_DAY_S;
+    if (!zone_parse(zone_format(zone, text), &rule))
+        return false;
+    for (struct zone_span span; now_s < end_s; now_s = span.end_s) {
+        span = zone_span_at(zone, now_s);
+        if (!zone_keeps_offset(&rule, span.offset_s, now_s, span.end_s < end_s ? span.end_s : end_s))
+            return false;
+    }
+    return true;
+}
+
+/* In a script the encoder is part of the state machine, so it must not read this host's files. From feature level 4,
+ * the state machine rejects a zone that is not found here, unless the schedule has that zone already. */
+static int find_zone(struct encoding *e, struct bytes name, struct zone_edition *ret)
 {
     const int len = (int)name.len;
     if (e->wall_ms != 0)
         return encode_refuse(e, "ERR scripts cannot use the time zone '%.*s'; use UTC, or send SCHEDULE SET directly",
                              len, name.base);
-    int rc = zone_files_find(ZONE_DIRECTORY, name, clock_wall_ms() / 1000, ret);
+    int64_t now_s = clock_wall_ms() / 1000;
+    int rc = zone_files_find(zone_files_directory(), name, now_s - CALENDAR_DAY_S, ret);
+    if (e->level >= LEVEL_FOURTH) {
+        if (rc != 0)
+            *ret = (struct zone_edition){.release = ZONE_NOT_FOUND};
+        return 0;
+    }
     if (rc == ZONE_EUNKNOWN)
         return encode_refuse(e,
-                             "ERR unknown time zone '%.*s'; expected a name such as Europe/Berlin from " ZONE_DIRECTORY
-                             " on the server (package tzdata)",
-                             len, name.base);
-    if (rc == ZONE_EIRREGULAR)
+                             "ERR unknown time zone '%.*s'; expected a name such as Europe/Berlin from %s on the "
+                             "server (package tzdata)",
+                             len, name.base, zone_files_directory());
+    if (rc != 0 || (!is_yearly(&ret->zone, now_s) && !encoding_has_level(e, LEVEL_FOURTH)))
         return encode_refuse(e, "ERR the time zone '%.*s' follows no yearly rule; use UTC or another zone", len,
                              name.base);
     return 0;
 }
 
+/* Only the first single changes fit into the command. The leader adds the others (node/server/cluster/zone_watch.h). */
+static void encode_zone(struct encoding *e, const struct zone_edition *edition)
+{
+    int64_t nums[ZONE_NUMS_MAX];
+    zone_pack(&edition->zone, nums);
+    for (size_t i = 0; i < ZONE_NUMS; i++)
+        encode_num(e, nums[i]);
+    if (e->level < LEVEL_FOURTH)
+        return;
+    encode_num(e, edition->release);
+    for (size_t i = 0; i < edition->zone.n_listed && e->n_nums < COMMAND_NUMS_MAX; i++)
+        encode_num(e, nums[ZONE_NUMS + i]);
+}
+
 static int encode_set(struct encoding *e)
 {
     struct job_args a;
-    struct cron cron;
-    struct zone zone = {0};
-    int64_t rule[ZONE_NUMS];
-    char args_error[JOB_ERROR_TEXT_BYTES], cron_error[CRON_ERROR_BYTES];
-    if (!job_args_read(OP_SCHEDULE_SET, e->level, e->argv + 2, (uint32_t)(e->argc - 2), &a, args_error))
-        return encode_refuse(e, "%s", args_error);
-    if (!cron_parse(a.text[ARG_CRON], &cron, cron_error))
-        return encode_refuse(e, "%s", cron_error);
+    struct zone_edition edition = {0};
+    char error[JOB_ERROR_TEXT_BYTES];
+    if (!job_args_read(OP_SCHEDULE_SET, e->level, e->argv + 2, (uint32_t)(e->argc - 2), &a, error))
+        return encode_refuse(e, "%s", error);
+    if (parse_cron(e, a.text[ARG_CRON]) != 0)
+        return -1;
     if (!a.has[ARG_PAYLOAD] && a.has[ARG_TYPE])
         return encode_refuse(e, "ERR syntax error: TYPE needs a PAYLOAD");
-    if (a.has[ARG_ZONE] && !bytes_is_word(a.text[ARG_ZONE], "UTC") && find_zone(e, a.text[ARG_ZONE], &zone) != 0)
+    struct bytes zone = cron_zone_name(a.text[ARG_CRON]);
+    if (zone.len == 0)
+        zone = a.text[ARG_ZONE];
+    else if (a.has[ARG_ZONE] && !bytes_equal(zone, a.text[ARG_ZONE]))
+        return encode_refuse(e, "ERR the cron expression has the time zone '%.*s', but ZONE is '%.*s'; give only one",
+                             (int)zone.len, zone.base, (int)a.text[ARG_ZONE].len, a.text[ARG_ZONE].base);
+    if (zone.len > 0 && !bytes_is_word(zone, "UTC") && find_zone(e, zone, &edition) != 0)
         return -1;
     if (encode_job_command(e) != 0)
         return -1;
-    zone_pack(&zone, rule);
-    for (size_t i = 0; i < ZONE_NUMS; i++)
-        encode_num(e, rule[i]);
+    encode_zone(e, &edition);
     return 0;
 }
 
@@ -60,6 +113,8 @@ const struct command_row schedules_commands[] = {
      "name [BRIEF]", JOB_OP(OP_SCHEDULE_GET)},
     {"schedule|list", -2, READ, JOB_COMMAND, "O(N) in the number of schedules", "List the schedules",
      "[PREFIX prefix] [FROM name] [COUNT count:int]", .op = OP_SCHEDULE_LIST, .level = LEVEL_THIRD},
+    {"schedule|run", 3, WRITE | OOM | FAST, JOB_COMMAND, "O(log N)", "Put a job of a schedule now", "name",
+     JOB_OP_4(OP_SCHEDULE_RUN)},
     {"schedule|pause", 3, WRITE | FAST, JOB_COMMAND, "O(1)", "Stop a schedule from putting jobs", "name",
      JOB_OP(OP_SCHEDULE_PAUSE)},
     {"schedule|resume", 3, WRITE | FAST, JOB_COMMAND, "O(1)", "Resume a paused schedule", "name",

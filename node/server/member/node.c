@@ -4,6 +4,7 @@
  * `prepare` does so again for what timers made, before the loop sleeps. The links' own prepare handle runs after ours,
  * so that nothing waits for the next turn. */
 #include "node/server/member/node_internal.h"
+#include "node/server/member/zone_files.h"
 #include "node/server/events/history_file.h"
 #include "node/server/logging/log.h"
 #include "node/server/member/bootstrap.h"
@@ -84,6 +85,12 @@ static void note_damage(struct node *n, const char *why, const char *kept)
 {
     damage_found(&n->damage, (uint64_t)clock_wall_ms(), why, kept);
     keep_note(n);
+}
+
+static bool on_find_zone(void *ctx, struct bytes name, int64_t from_s, struct zone_edition *ret)
+{
+    (void)ctx;
+    return zone_files_find(zone_files_directory(), name, from_s, ret) == 0;
 }
 
 static void on_damaged(void *ctx, const char *why)
@@ -563,7 +570,7 @@ static int open_cluster(struct node *n, const struct node_clients *clients, char
         .history_bytes = n->config.history_bytes,
         .history_value_bytes = n->config.history_value_bytes,
         .dirty_bytes_max = limits.unmerged_soft_bytes,
-        .owner = {n, on_now, on_log, on_die, on_damaged, node_make_snapshot, node_check_snapshot},
+        .owner = {n, on_now, on_log, on_die, on_damaged, node_make_snapshot, node_check_snapshot, on_find_zone},
     };
     node_read_users_mark(n);
     damage_load(n->config.data_dir, &n->damage);

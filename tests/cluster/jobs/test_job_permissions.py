@@ -61,7 +61,7 @@ def test_what_each_command_needs():
                "QUEUE PROGRESS NAME a 1 x", "QUEUE CANCEL NAME a", "QUEUE RETRY NAME a", "QUEUE REMOVE NAME a", "QUEUE PAUSE NAME",
                "QUEUE RESUME NAME", "QUEUE CONFIG NAME", "QUEUE DELETE NAME",
                "SCHEDULE SET NAME @yearly own", "SCHEDULE PAUSE NAME", "SCHEDULE RESUME NAME", "SCHEDULE DELETE NAME",
-               "SCHEDULE DUE NAME 1000"],
+               "SCHEDULE DUE NAME 1000", "SCHEDULE RUN NAME"],
     }
     needs["r"] += ["WORKFLOW GET NAME", "WORKFLOW WAIT NAME 0"]
     needs["w"] += ["WORKFLOW SIGNAL NAME go"]
@@ -141,3 +141,15 @@ def test_a_revoked_waiter_gets_no_job():
         expect([w.at_eof(20) for w in wires] == [True] * 4, "a waiter got a reply")
         job = pairs(node.call("QUEUE", "TAKE", "q", node.call("SESSION", "OPEN"), "WAIT", 20000, timeout=30))
         expect(job["attempt"] == 1, "a revoked waiter took the job: %s", job)
+
+
+def test_running_a_schedule_needs_the_permission_to_write_its_queue():
+    with LockedCluster(1) as c:
+        node = wait_level(c)
+        w = new_user(c, node, "app", "~s %R~r %W~w " + EVERYTHING)
+        for queue, denied in (("r", True), ("no", True), ("w", False)):
+            node.call("SCHEDULE", "SET", "s", "0 0 29 2 *", queue)
+            run = ["SCHEDULE", "RUN", "s"]
+            replies = w.pipeline([run, ["EVAL", CALL, 0] + run, ["MULTI"], run, ["EXEC"]])
+            expect(["NOPERM" in str(replies[i]) for i in (0, 1, 4)] == [denied] * 3, "queue %s: %s", queue, replies)
+            expect((node.call("QUEUE", "INFO", queue) is None) == denied, "queue %s has jobs, or none", queue)

@@ -112,15 +112,10 @@ def test_time_zones_agree_with_the_zone_database():
         cases = [(name, month) for name in names for month in months]
         replies = node.wire().pipeline([words for name, month in cases for words in (
             ("SCHEDULE", "SET", "s", "30 12 15 %d *" % month, "q", "ZONE", name), ("SCHEDULE", "GET", "s"))])
-        irregular = set()
         for (name, month), result, reply in zip(cases, replies[::2], replies[1::2]):
-            if isinstance(result, ReplyError):
-                expect("follows no yearly rule" in str(result), "%s: %s", name, result)
-                irregular.add(name)
-                continue
+            expect(result == 1, "%s: %s", name, result)
             local = datetime.datetime.fromtimestamp(pairs(reply)["next-at"] / 1000, zoneinfo.ZoneInfo(name))
             expect((local.month, local.day, local.hour, local.minute) == (month, 15, 12, 30), "%s: %s", name, local)
-        expect(len(irregular) < 10 and "Europe/Berlin" not in irregular, "rejected: %s", irregular)
 
         for name in ("Mars/Olympus", "Europe", "Europe/../Europe/Berlin", "/usr/share/zoneinfo/UTC", "localtime", "Europe/Berlin\0"):
             expect("unknown time zone" in refusal(node, "SCHEDULE", "SET", "s", "@daily", "q", "ZONE", name), "%r was accepted", name)

@@ -97,7 +97,7 @@ static const char *const job_writes[] = {
     "WORKFLOW DELETE $w",
     /* $r: a cron expression. */
     "SCHEDULE SET $c $r $q PAYLOAD $v", "SCHEDULE SET $c $r $q NOOVERLAP MISSED all GROUP $g BATCH $a",
-    "SCHEDULE PAUSE $c", "SCHEDULE RESUME $c", "SCHEDULE DUE $c $n000"};
+    "SCHEDULE RUN $c", "SCHEDULE PAUSE $c", "SCHEDULE RESUME $c", "SCHEDULE DUE $c $n000"};
 static const char *const job_reads[] = {"QUEUE GET $q $j",
                                         "QUEUE GET $Q $J BRIEF",
                                         "QUEUE BATCH $q $a",

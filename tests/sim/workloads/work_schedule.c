@@ -3,11 +3,12 @@
  *   - No slot gets two jobs, or a job before its time.
  *   - Every slot gets a job, unless MISSED or NOOVERLAP forbids it. Then it gets none, and is counted.
  *   - SCHEDULE DUE returns 1 exactly if no call has claimed this period or a later one.
- *   - The cluster's time follows the majority of the wall clocks. */
+ *   - The cluster's time follows the majority of the wall clocks.
+ * schedule_probes.h adds the ops of feature level 4. */
 #include "tests/sim/nodes.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/wall.h"
-#include "tests/sim/workloads/workers.h"
+#include "tests/sim/workloads/schedule_probes.h"
 #include <stdio.h>
 #include <string.h>
 
@@ -56,6 +57,7 @@ static struct state {
 static void begin(void)
 {
     workers_begin();
+    schedule_probes_begin();
     memset(&all, 0, sizeof all);
     wall.holds_jump = workload_runs(&work_schedule);
 }
@@ -119,7 +121,10 @@ static void plan(struct worker *w)
     if (all.calm_s == 0 && workers_are_calm())
         all.calm_s = wall_of_majority_ms() / 1000;
     if (w->client < COORDINATORS) {
-        plan_coordinator(w);
+        if (percent(CHANCE_CLIENTS, 40))
+            schedule_probes_plan(w);
+        if (w->call.n_lines == 0)
+            plan_coordinator(w);
     } else if (h->token == 0 || h->lease != w->lease) {
         w->call.kind = TAKE;
         w->call.subject = percent(CHANCE_CLIENTS, 15);
@@ -221,7 +226,9 @@ static void judge(struct worker *w, struct response r)
     struct progress *s = &all.schedules[call->subject];
     if (response_is_refusal(r, REFUSAL_SESSION_EXPIRED) || response_is_nil(r))
         return;
-    if (call->kind == COMPLETE)
+    if (call->kind >= PROBE_KINDS_FROM)
+        schedule_probes_judge(call, r);
+    else if (call->kind == COMPLETE)
         judge_complete(&all.held[w->client], r);
     else if (r.head.tag == OUTCOME_REFUSAL)
         fail("schedule: '%.60s' has failed: %.*s", call->lines[0], (int)r.head.len, r.head.bytes);
@@ -299,7 +306,8 @@ static void finish(void)
 
 static const char *unfinished(void)
 {
-    return all.is_drained[0] && all.is_drained[1] ? NULL : "the jobs of the schedules have not finished";
+    return all.is_drained[0] && all.is_drained[1] ? schedule_probes_unfinished()
+                                                  : "the jobs of the schedules have not finished";
 }
 
 static void choose(struct op *op)

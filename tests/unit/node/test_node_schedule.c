@@ -2,10 +2,10 @@
  * does, and SCHEDULE DUE elects one caller per period. HOLDFAST_SEED replays a run. */
 #include "tests/support/store_words.h"
 #include "node/server/cluster/wall_clocks.h"
-#include "node/server/commands/zone_files.h"
+#include "node/server/member/zone_files.h"
 #include "store/text/calendar.h"
 #include "store/jobs/period_claims.h"
-#include "store/jobs/schedule.h"
+#include "store/jobs/schedule_zone.h"
 #include "store/store_internal.h"
 #include <time.h>
 
@@ -33,15 +33,15 @@ static void assert_has_at(const char *text, const char *part, int line)
 
 /* ---- Cron expressions ---- */
 
-static int64_t next_slot(const char *expression, const char *rule, int64_t after_s)
+static int64_t slot_at_level(unsigned level, const char *expression, const char *rule, int64_t after_s)
 {
     struct cron cron;
     struct zone parsed, zone;
-    int64_t nums[ZONE_NUMS];
+    int64_t nums[ZONE_NUMS_MAX];
     char error[CRON_ERROR_BYTES];
-    if (!cron_parse(bytes_of_text(expression), &cron, error))
+    if (!(level >= LEVEL_FOURTH ? cron_parse_extended : cron_parse)(bytes_of_text(expression), &cron, error))
         fail_msg("%s: %s", expression, error);
-    assert_true(zone_parse(rule, &parsed));
+    assert_true((level >= LEVEL_FOURTH ? zone_parse_extended : zone_parse)(rule, &parsed));
     zone_pack(&parsed, nums);
     assert_true(zone_unpack(nums, &zone));
     return cron_next(&cron, &zone, after_s);
@@ -52,6 +52,13 @@ static int64_t utc_s(const char *text)
     struct tm tm = {0};
     assert_non_null(strptime(text, "%Y-%m-%d %H:%M:%S", &tm));
     return timegm(&tm);
+}
+
+/* An expression, a rule, a time, and the next slot. */
+static void assert_slot(unsigned level, const char *const given[4])
+{
+    if (slot_at_level(level, given[0], given[1], utc_s(given[2])) != utc_s(given[3]))
+        fail_msg("at level %u, the slot of '%s' after %s is not %s", level, given[0], given[2], given[3]);
 }
 
 static void expressions_have_the_documented_slots(void **state)
@@ -77,14 +84,85 @@ static void expressions_have_the_documented_slots(void **state)
     };
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
-        if (next_slot(cases[i][0], cases[i][1], utc_s(cases[i][2])) != utc_s(cases[i][3]))
-            fail_msg("the slot of '%s' after %s is not %s", cases[i][0], cases[i][2], cases[i][3]);
-    assert_true(next_slot("@yearly", "UTC0", CALENDAR_END_S - 100) == CRON_NEVER);
+        for (unsigned level = LEVEL_THIRD; level <= LEVEL_FOURTH; level++)
+            assert_slot(level, cases[i]);
+    assert_true(slot_at_level(LEVEL_THIRD, "@yearly", "UTC0", CALENDAR_END_S - 100) == CRON_NEVER);
+}
+
+static void extended_expressions_have_the_documented_slots(void **state)
+{
+    static const char *const cases[][4] = {
+        {"0 9 ? * mon", "UTC0", "2026-12-26 12:00:00", "2026-12-28 09:00:00"},
+        {"0 0 9 13 * ?", "UTC0", "2026-12-26 12:00:00", "2027-01-13 09:00:00"},
+        {"?/20 ? ? ? ?", "UTC0", "2026-12-26 12:00:00", "2026-12-26 12:20:00"},
+        {"@every 90s", BERLIN, "2026-12-26 12:00:00", "2026-12-26 12:01:30"},
+        {"@every 1h30m", "UTC0", "2026-12-26 12:00:01", "2026-12-26 13:30:00"},
+        {"@every 1.5h", "UTC0", "2026-12-26 12:00:01", "2026-12-26 13:30:00"},
+        {"@every 1s1000ms", "UTC0", "2026-12-26 12:00:00", "2026-12-26 12:00:02"},
+        {"CRON_TZ=Europe/Berlin @daily", BERLIN, "2026-12-26 12:00:00", "2026-12-26 23:00:00"},
+        {" TZ=UTC  @every 1m", "UTC0", "2026-12-26 12:00:00", "2026-12-26 12:01:00"},
+        {"0 0 L * *", "UTC0", "2028-01-31 00:00:00", "2028-02-29 00:00:00"},
+        {"0 0 15,l-2 * ?", "UTC0", "2027-02-15 00:00:00", "2027-02-26 00:00:00"},
+        {"0 0 L-28 feb *", "UTC0", "2026-12-26 12:00:00", "2028-02-01 00:00:00"},
+        {"0 0 ? * 5L", "UTC0", "2026-12-26 12:00:00", "2027-01-29 00:00:00"},
+        {"0 0 * jul 7L", "UTC0", "2026-12-26 12:00:00", "2027-07-25 00:00:00"},
+        {"0 0 * * fri#2", "UTC0", "2026-12-26 12:00:00", "2027-01-08 00:00:00"},
+        {"0 0 * feb 1#5", "UTC0", "2026-12-26 12:00:00", "2044-02-29 00:00:00"},
+        {"0 0 L * mon#1,satL", "UTC0", "2027-01-30 00:00:00", "2027-01-31 00:00:00"},
+        {"0 0 */21 feb 1L", "UTC0", "2026-12-26 12:00:00", "2027-02-22 00:00:00"},
+        {"*/10 0-5 * * *", BERLIN, "2027-10-31 00:50:00", "2027-10-31 01:00:00"},
+        {"*/10 2 * * *", BERLIN, "2027-10-31 00:50:00", "2027-10-31 01:00:00"},
+        {"15 0-5 * * *", BERLIN, "2027-10-31 00:15:00", "2027-10-31 01:15:00"},
+        {"0,30 2,14 * * *", BERLIN, "2027-10-31 00:30:00", "2027-10-31 13:00:00"},
+        {"0 */2 * * *", BERLIN, "2027-10-31 00:00:00", "2027-10-31 03:00:00"},
+        {"0 12 * * *", "<+0330>-3:30<+0430>,J79/24,J263/24", "2028-03-20 09:00:00", "2028-03-21 07:30:00"},
+        {"0 12 * * *", "AAA0BBB,31,J300", "2027-01-31 12:00:00", "2027-02-01 11:00:00"},
+        {"0 0 1 1 *", "EST5EDT,0/0,J365/25", "2026-12-26 12:00:00", "2027-01-01 04:00:00"},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        assert_slot(LEVEL_FOURTH, cases[i]);
+    assert_slot(LEVEL_THIRD, (const char *[]){"*/10 0-5 * * *", BERLIN, "2027-10-31 00:50:00", "2027-10-31 02:00:00"});
+}
+
+static void bad_extended_expressions_are_named(void **state)
+{
+    static const char *const cases[][2] = {
+        {"@every", "needs one duration"},
+        {"@every 1h 30m", "needs one duration"},
+        {"@every 90", "such as 90s or 1h30m, not '90'"},
+        {"@every 1d", "not '1d'"},
+        {"@every -1s", "not '-1s'"},
+        {"@every 1..s", "not '1..s'"},
+        {"@every 0s", "whole seconds from 1s"},
+        {"@every 1500ms", "whole seconds from 1s"},
+        {"@every 99999999999999999999999h", "to 87840h"},
+        {"CRON_TZ= * * * * *", "the time zone is missing"},
+        {"TZ=UTC", "has 0"},
+        {"0 0 LW * *", "L and L-1 to L-30, not 'LW'"},
+        {"0 0 L-31 * *", "not 'L-31'"},
+        {"0 0 * * L", "L must follow a day of the week"},
+        {"0 0 * * 8L", "not '8'"},
+        {"0 0 * * fri#6", "after # must be from 1 to 5, not '6'"},
+        {"0 0 * * 1-5#2", "not '1-5'"},
+        {"0 L * * *", "the hour must be"},
+        {"0 0 */20 * fri#2", "never matches"},
+        {"0 0 L-30 feb *", "never matches"},
+    };
+    struct cron cron;
+    char error[CRON_ERROR_BYTES];
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        assert_false(cron_parse_extended(bytes_of_text(cases[i][0]), &cron, error));
+        assert_has(error, cases[i][1]);
+    }
 }
 
 /* The model knows the values that it drew, takes local times from the C library, and tries every minute. */
 struct model {
     bool has[CRON_FIELDS][64], is_star[CRON_FIELDS];
+    bool is_interval;
+    unsigned level;
     char text[CRON_BYTES_MAX];
 };
 
@@ -103,6 +181,7 @@ static void draw_field(struct model *m, struct chance *chance, enum cron_field f
         } else {
             snprintf(m->text + len, sizeof m->text - len, "%d-%d/%d%c", low, high, step, n > 1 ? ',' : ' ');
         }
+        m->is_interval |= low + step <= high && (field == CRON_MINUTE || (field == CRON_HOUR && step == 1));
         for (int value = low; value <= high; value += step)
             m->has[field][value] = true;
     }
@@ -128,19 +207,21 @@ static int64_t offset_s(time_t time_s)
 static int compare_with_model(const struct model *m, const char *rule, int64_t begin_s)
 {
     bool follows_real_time = memchr(m->has[CRON_HOUR], false, 24) == NULL;
-    int64_t reached_s = begin_s + offset_s(begin_s), slot_s = next_slot(m->text, rule, begin_s + DAY_S - 1);
+    int64_t reached_s = begin_s + offset_s(begin_s),
+            slot_s = slot_at_level(m->level, m->text, rule, begin_s + DAY_S - 1);
     int n = 0;
     for (int64_t time_s = begin_s; time_s < begin_s + MODEL_MINUTES * MINUTE_S; time_s += MINUTE_S) {
         int64_t local_s = time_s + offset_s(time_s);
-        bool is_slot = follows_real_time && model_matches(m, local_s);
+        bool is_slot = (follows_real_time || (m->is_interval && m->level >= LEVEL_FOURTH)) && model_matches(m, local_s);
         for (; !follows_real_time && reached_s <= local_s; reached_s += MINUTE_S)
             is_slot |= model_matches(m, reached_s);
         if (time_s < begin_s + DAY_S)
             continue;
-        if (is_slot != (slot_s == time_s) || (time_s % 1800 == 0 && next_slot(m->text, rule, time_s - 1) != slot_s))
+        if (is_slot != (slot_s == time_s) ||
+            (time_s % 1800 == 0 && slot_at_level(m->level, m->text, rule, time_s - 1) != slot_s))
             fail_msg("'%s' in %s differs from the model at %lld", m->text, rule, (long long)time_s);
         if (is_slot)
-            slot_s = next_slot(m->text, rule, time_s);
+            slot_s = slot_at_level(m->level, m->text, rule, time_s);
         n += is_slot;
     }
     return n;
@@ -162,7 +243,7 @@ static void slots_match_a_brute_force_model(void **state)
     (void)state;
     for (int round = 0; round < MODEL_ROUNDS; round++) {
         const char *rule = rules[(size_t)round % (sizeof rules / sizeof *rules)];
-        struct model m = {0};
+        struct model m = {.level = round % 3 == 0 ? LEVEL_THIRD : LEVEL_FOURTH};
         setenv("TZ", rule, 1);
         tzset();
         draw_field(&m, &chance, CRON_MINUTE, 0, 59, 20);
@@ -458,18 +539,163 @@ static void the_numbers_of_schedules_and_claims_are_limited(void **state)
     rows_clear_in(f->store->rows, SPACE_JOBS); /* Names without records violate an invariant. */
 }
 
+/* ---- Feature level 4 ---- */
+
+static void begin_level_4(struct coord *f)
+{
+    coord_raise_level(f, LEVEL_FOURTH);
+    set_time(f, NOON_S);
+}
+
+/* Takes the next job, and ends it with this subcommand and these options. */
+static void end_job(struct coord *f, const char *queue, const char *subcommand, const char *options)
+{
+    char id[JOB_ID_BYTES_MAX + 1];
+    const char *job = run(f, "QUEUE TAKE %s %llu", queue, (unsigned long long)coord_open(f, "worker", 1000));
+    long long token = number_after(job, "token: ");
+    assert_int_equal(sscanf(strstr(job, "id: "), "id: '%255[^']", id), 1);
+    run(f, "QUEUE %s %s %s %lld %s", subcommand, queue, id, token, options);
+    assert_null(strstr(run(f, "QUEUE GET %s %s", queue, id), "'active'"));
+}
+
+static void a_run_puts_a_job_at_once_and_moves_no_slot(void **state)
+{
+    struct coord *f = *state;
+    begin_level_4(f);
+    assert_has(run(f, "SCHEDULE RUN s"), "NOTFOUND");
+    run(f, "SCHEDULE SET s @hourly q PAYLOAD 7 TYPE int GROUP g DELAY 5000");
+    assert_has(run(f, "SCHEDULE RUN s"), "s@run1@1798286400");
+    assert_has(run(f, "QUEUE GET q s@run1@%lld", NOON_S), "payload: '7', type: 'int'");
+    assert_has(run(f, "SCHEDULE RUN s"), "s@run2@1798286400");
+    assert_int_equal(waiting(f, "q"), 2);
+    set_time(f, NOON_S + HOUR_S);
+    assert_has(run(f, "SCHEDULE GET s"), "total-put: 1, total-missed: 0");
+
+    run(f, "SCHEDULE DELETE s");
+    set_time(f, NOON_S);
+    run(f, "SCHEDULE SET s @hourly q");
+    run(f, "SCHEDULE PAUSE s");
+    assert_has(run(f, "SCHEDULE RUN s"), "s@run3@1798286400");
+    run(f, "QUEUE CONFIG q MAXJOBS 4");
+    assert_has(run(f, "SCHEDULE RUN s"), "QUEUEFULL");
+}
+
+static void retried_and_manual_jobs_do_not_overlap(void **state)
+{
+    struct coord *f = *state;
+    begin_level_4(f);
+    run(f, "SCHEDULE SET s @hourly q NOOVERLAP");
+    for (int hour = 1; hour <= 3; hour++) {
+        set_time(f, NOON_S + hour * HOUR_S);
+        end_job(f, "q", "FAIL", "why DEAD");
+    }
+    for (int hour = 1; hour <= 3; hour++)
+        run(f, "QUEUE RETRY q s@%lld", NOON_S + hour * HOUR_S);
+    assert_int_equal(waiting(f, "q"), 1);
+    assert_has(run(f, "SCHEDULE RUN s"), "its job 's@1798290000' is waiting");
+    coord_reopen(f);
+    set_time(f, NOON_S + 4 * HOUR_S);
+    assert_has(run(f, "SCHEDULE GET s"), "total-put: 3, total-missed: 0, total-overlapped: 1");
+
+    end_job(f, "q", "COMPLETE", "RESULT ok");
+    assert_has(run(f, "SCHEDULE RUN s"), "s@run1@");
+    run(f, "QUEUE RETRY q s@%lld", NOON_S + 2 * HOUR_S);
+    set_time(f, NOON_S + 5 * HOUR_S);
+    assert_int_equal(waiting(f, "q"), 1);
+    end_job(f, "q", "FAIL", "why DEAD");
+    set_time(f, NOON_S + 6 * HOUR_S);
+    run(f, "QUEUE RETRY q s@run1@%lld", NOON_S + 4 * HOUR_S);
+    assert_int_equal(waiting(f, "q"), 1);
+    assert_int_equal(field(f, "s", "last-at: "), (NOON_S + 6 * HOUR_S) * 1000);
+}
+
+static void a_job_in_the_former_queue_prevents_an_overlap(void **state)
+{
+    struct coord *f = *state;
+    begin_level_4(f);
+    run(f, "SCHEDULE SET s @hourly old NOOVERLAP");
+    set_time(f, NOON_S + HOUR_S);
+    run(f, "SCHEDULE SET s @hourly new NOOVERLAP");
+    set_time(f, NOON_S + 2 * HOUR_S);
+    assert_has(run(f, "SCHEDULE GET s"), "total-put: 1, total-missed: 0, total-overlapped: 1");
+    end_job(f, "old", "FAIL", "why DEAD");
+    set_time(f, NOON_S + 3 * HOUR_S);
+    run(f, "QUEUE RETRY old s@%lld", NOON_S + HOUR_S);
+    assert_int_equal(waiting(f, "old"), 0);
+    assert_int_equal(waiting(f, "new"), 1);
+}
+
+/* December 26 is a Saturday, so the first slot is on Monday. */
+static void a_schedule_is_overdue_after_a_whole_period_without_a_success(void **state)
+{
+    struct coord *f = *state;
+    const int64_t tuesday_s = NOON_S + 3 * DAY_S + SCHEDULE_LATE_S_MAX;
+    set_time(f, NOON_S);
+    run(f, "SCHEDULE SET s 0\t12\t*\t*\tmon-fri q");
+    assert_null(strstr(run(f, "SCHEDULE GET s"), "succeeded-at"));
+    begin_level_4(f);
+    set_time(f, tuesday_s - 1);
+    assert_int_equal(field(f, "s", "overdue-at: "), 0);
+    pass_s(f, 1);
+    end_job(f, "q", "FAIL", "why DEAD");
+    run(f, "QUEUE PUT other x ID s@%lld", NOON_S);
+    end_job(f, "other", "COMPLETE", "RESULT ok");
+    assert_int_equal(field(f, "s", "overdue-at: "), tuesday_s * 1000);
+    assert_int_equal(field(f, "s", "succeeded-at: "), 0);
+
+    run(f, "SCHEDULE RUN s");
+    end_job(f, "q", "COMPLETE", "RESULT ok");
+    assert_int_equal(field(f, "s", "overdue-at: "), 0);
+    assert_int_equal(field(f, "s", "succeeded-at: "), tuesday_s * 1000);
+    set_time(f, tuesday_s + 2 * DAY_S);
+    assert_int_equal(field(f, "s", "overdue-at: "), (tuesday_s + 2 * DAY_S) * 1000);
+    run(f, "SCHEDULE PAUSE s");
+    assert_int_equal(field(f, "s", "overdue-at: "), 0);
+    run(f, "SCHEDULE RESUME s");
+    assert_int_equal(field(f, "s", "overdue-at: "), 0);
+}
+
+/* As the leader proposes a fixed offset for the zone of the schedule "s". */
+static const char *propose_zone(struct coord *f, const char *zone, int64_t release, int64_t offset_s)
+{
+    struct schedule s = {.name = bytes_of_text("s")};
+    struct buf command = {0};
+    job_key_add(&s.texts[SCHEDULE_ZONE], bytes_of_text(zone));
+    schedule_zone_encode(&s, &(struct zone_edition){{.to_standard.offset_s = (int32_t)offset_s}, release}, &command);
+    coord_apply(f, &command, 1);
+    buf_release(&command);
+    return coord_text(f);
+}
+
+static void a_late_change_of_the_zone_neither_repeats_nor_loses_a_slot(void **state)
+{
+    struct coord *f = *state;
+    begin_level_4(f);
+    run(f, "IMPORTJOBS KEEP schedule 0 5 name s cron 0\t14\t*\t*\t* queue q zone Z zone_rule STD-1");
+    set_time(f, NOON_S + HOUR_S);
+    assert_string_equal(propose_zone(f, "Other", 202602, 0), "0");
+    assert_string_equal(propose_zone(f, "Z", 202602, 0), "1");
+    assert_string_equal(propose_zone(f, "Z", 202601, HOUR_S), "0");
+    assert_int_equal(field(f, "s", "next-at: "), (NOON_S + DAY_S + 2 * HOUR_S) * 1000);
+    set_time(f, NOON_S + DAY_S + HOUR_S);
+    assert_int_equal(waiting(f, "q"), 1);
+    assert_string_equal(propose_zone(f, "Z", 202603, 2 * HOUR_S), "1"); /* 14:00 was an hour ago. */
+    pass_s(f, 1);
+    assert_int_equal(waiting(f, "q"), 2);
+    assert_int_equal(field(f, "s", "last-at: "), (NOON_S + DAY_S) * 1000);
+}
+
 /* ---- Zone files ---- */
 
-static int find_in_file(struct coord *f, const uint8_t *bytes, size_t len, int64_t now_s)
+static int find_in_file(struct coord *f, const uint8_t *bytes, size_t len, int64_t now_s, struct zone_edition *ret)
 {
     char path[512];
-    struct zone zone;
     snprintf(path, sizeof path, "%s/Zone", f->options.dir);
     FILE *file = fopen(path, "w");
     assert_non_null(file);
     assert_int_equal(fwrite(bytes, 1, len, file), len);
     fclose(file);
-    return zone_files_find(f->options.dir, bytes_of_text("Zone"), now_s, &zone);
+    return zone_files_find(f->options.dir, bytes_of_text("Zone"), now_s, ret);
 }
 
 /* The zone is at +2 from the time 256, and follows its rule of +1 from 65,536. */
@@ -483,12 +709,19 @@ static void zone_files_are_checked(void **state)
     file[SECOND_HEADER + 35] = file[SECOND_HEADER + 39] = 2; /* The numbers of changes and of types. */
     memcpy(file + DATA, data, sizeof data);
     memcpy(file + FOOTER, footer, sizeof footer - 1);
-    assert_int_equal(find_in_file(*state, file, sizeof file, 65536), 0);
-    assert_int_equal(find_in_file(*state, file, sizeof file, 65535), ZONE_EIRREGULAR);
+    struct zone_edition found;
+    assert_int_equal(find_in_file(*state, file, sizeof file, 65536, &found), 0);
+    assert_int_equal(found.zone.n_listed, 0);
+    assert_int_equal(find_in_file(*state, file, sizeof file, 1, &found), 0);
+    assert_int_equal(found.zone.n_listed, 1);
+    assert_int_equal(zone_span_at(&found.zone, 65535).offset_s, 2 * HOUR_S);
+    assert_int_equal(zone_span_at(&found.zone, 65536).offset_s, HOUR_S);
     for (size_t len = 0; len < sizeof file; len++)
-        assert_int_equal(find_in_file(*state, file, len, 65536), ZONE_EUNKNOWN);
+        assert_int_equal(find_in_file(*state, file, len, 65536, &found), ZONE_EUNKNOWN);
+    file[DATA + 16] = 2; /* A type that does not exist. */
+    assert_int_equal(find_in_file(*state, file, sizeof file, 65536, &found), ZONE_EUNKNOWN);
     file[SECOND_HEADER + 32] = 0xff;
-    assert_int_equal(find_in_file(*state, file, sizeof file, 65536), ZONE_EUNKNOWN);
+    assert_int_equal(find_in_file(*state, file, sizeof file, 65536, &found), ZONE_EUNKNOWN);
 }
 
 /* ---- The voters' wall clocks ---- */
@@ -522,6 +755,8 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, coord_teardown)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(expressions_have_the_documented_slots),
+        cmocka_unit_test(extended_expressions_have_the_documented_slots),
+        cmocka_unit_test(bad_extended_expressions_are_named),
         cmocka_unit_test(slots_match_a_brute_force_model),
         cmocka_unit_test(the_time_moves_only_as_far_as_a_majority),
         TEST(a_slot_gets_a_job_with_the_options_of_the_schedule),
@@ -536,6 +771,11 @@ int main(void)
         TEST(one_caller_claims_each_period_and_the_claim_expires),
         TEST(bad_input_is_named_and_changes_nothing),
         TEST(the_numbers_of_schedules_and_claims_are_limited),
+        TEST(a_run_puts_a_job_at_once_and_moves_no_slot),
+        TEST(retried_and_manual_jobs_do_not_overlap),
+        TEST(a_job_in_the_former_queue_prevents_an_overlap),
+        TEST(a_schedule_is_overdue_after_a_whole_period_without_a_success),
+        TEST(a_late_change_of_the_zone_neither_repeats_nor_loses_a_slot),
         TEST(zone_files_are_checked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

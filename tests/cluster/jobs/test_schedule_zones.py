@@ -1,0 +1,140 @@
+"""Stored schedules follow the zone database. Each node has a database of its own, which zic compiles."""
+import calendar
+import json
+import shutil
+import subprocess
+import tempfile
+import time
+from pathlib import Path
+from typing import Any
+
+from cluster import IMPATIENT, Cluster, Unavailable, expect, wait_for
+from job_shell import Shell, same
+from levels import wait_level
+from members import pairs
+
+YEAR = time.gmtime().tm_year
+MONTH = (time.gmtime().tm_mon + 5) % 12 + 1  # Half a year ahead, so the slot stays the next one during a test.
+SLOT = (YEAR + (MONTH < 7), MONTH, 15, 12, 0, 0)
+CRON = f"0 12 15 {MONTH} *"
+MONTH_NAME = calendar.month_abbr[MONTH]
+
+FIXED = "Zone Test/Land 1:00 - LAND\n"
+# The change is announced for five days before the slot.
+MOVES_EAST = f"Zone Test/Land 1:00 - LAND {SLOT[0]} {MONTH_NAME} 10\n 3:00 - EAST\n"
+# Like Africa/Casablanca: the offset is 0 for some days of each month, and no yearly rule says when.
+IRREGULAR = "".join(f"Rule R {year} only - {month} {3 + year % 5} 3:00 -1:00 -\nRule R {year} only - {month} 20 2:00 0 -\n"
+                    for year in (YEAR, YEAR + 1) for month in (MONTH_NAME, "Jan" if MONTH > 1 else "Feb", "Dec" if MONTH < 12 else "Nov")
+                    ) + "Zone Test/Land 1:00 R +01/+00\n"
+
+
+def install(directory: Path, release: str, source: str, form: str = "slim") -> None:
+    zic = shutil.which("zic") or shutil.which("zic", path="/usr/sbin")
+    if zic is None:
+        raise Unavailable("there is no zic")
+    subprocess.run([zic, "-b", form, "-d", directory, "-"], input=source, text=True, check=True)
+    (directory / "tzdata.zi").write_text(f"# version {release}\n{source}")
+
+
+def zones_of(node: Any) -> Path:
+    return Path(node.environment["TZDIR"])
+
+
+class ZonedCluster(Cluster):
+    def start(self) -> Any:
+        for node in self.nodes:
+            node.environment = {"TZDIR": tempfile.mkdtemp(dir=self.dir)}
+            install(zones_of(node), "2026a", FIXED)
+        return super().start()
+
+
+def define(node: Any, name: str = "s") -> Any:
+    return node.wire().pipeline([("SCHEDULE", "SET", name, "CRON_TZ=Test/Land " + CRON, "q")])[0]
+
+
+def offset_h(node: Any, name: str = "s") -> float:
+    return (calendar.timegm(SLOT) - int(pairs(node.call("SCHEDULE", "GET", name))["next-at"]) / 1000) / 3600
+
+
+def wait_offset(node: Any, hours: int, name: str = "s") -> None:
+    wait_for(lambda: offset_h(node, name) == hours, 30, f"the offset {hours} of '{name}'")
+
+
+def test_a_stored_schedule_follows_each_release() -> None:
+    with ZonedCluster(1) as c:
+        node = wait_level(c)
+        same([define(node, f"many-{i}") for i in range(450)] + [define(node), offset_h(node)], [1] * 452)
+        for release, source, form, hours in (("2026b", MOVES_EAST, "slim", 3), ("2026c", IRREGULAR, "fat", 0), ("2026d", FIXED, "fat", 1)):
+            install(zones_of(node), release, source, form)
+            wait_offset(node, hours)
+            same([define(node), offset_h(node), offset_h(node, "many-449")], [0, hours, hours])
+            same([define(node, release), offset_h(node, "many-0")], [1, hours])
+            wait_offset(node, hours, release)
+
+
+def test_an_unchanged_definition_survives_any_database() -> None:
+    with ZonedCluster(1) as c:
+        node = wait_level(c)
+        define(node)
+        install(zones_of(node), "2026b", MOVES_EAST)
+        same([define(node), offset_h(node)], [0, 3])
+        (zones_of(node) / "Test/Land").unlink()
+        wait_for(lambda: "'Test/Land' is missing" in node.log_text(), 30, "the warning")
+        same([define(node), offset_h(node)], [0, 3])
+        expect("unknown time zone 'Test/Land'" in str(define(node, "new")), "a new schedule has a zone that is missing")
+        both = node.wire().pipeline([("SCHEDULE", "SET", "s", "TZ=UTC @daily", "q", "ZONE", "Test/Land")])[0]
+        expect("give only one" in str(both), "%s", both)
+
+
+def test_a_leader_with_an_older_database_undoes_nothing() -> None:
+    with ZonedCluster(**IMPATIENT) as c:
+        wait_level(c)
+        first = c.wait_leader()
+        define(first)
+        install(zones_of(first), "2026b", MOVES_EAST)
+        wait_offset(first, 3)
+        first.kill()
+        leader = c.wait_leader(not_node=first)
+        same(define(leader), 0)
+        # The leader corrects this schedule after it has passed "s".
+        Shell(leader.address())("import", "-", stdin=json.dumps(
+            dict(record="schedule", name="z", cron=CRON, queue="q", zone="Test/Land", zone_rule="STD-5")).encode())
+        wait_offset(leader, 1, "z")
+        same(offset_h(leader), 3)
+        first.start()
+        c.wait_same_state()
+
+
+def test_an_export_carries_the_zone_and_the_jobs_of_a_schedule() -> None:
+    with ZonedCluster(1) as source, Cluster(1) as target:
+        node, copy = wait_level(source), wait_level(target)
+        sh, target_sh = Shell(source.addresses()), Shell(target.addresses())
+        install(zones_of(node), "2026c", IRREGULAR)
+        sh("schedule", "set", "s", f"TZ=Test/Land 0 12 15 {MONTH} ?", "old", "--no-overlap")
+        wait_offset(node, 0)
+        sh("schedule", "run", "s")
+        sh("queue", "work", "old", "--until-empty", "--", "true")
+        sh("schedule", "run", "s")
+        sh("schedule", "set", "s", f"TZ=Test/Land 0 12 15 {MONTH} ?", "new", "--no-overlap")
+        exported = sh("export")
+        target_sh("import", "-", stdin=exported.encode())
+        same(copy.call("SCHEDULE", "GET", "s"), node.call("SCHEDULE", "GET", "s"))
+        expect(pairs(copy.call("SCHEDULE", "GET", "s"))["succeeded-at"] and '"zone_release":202603' in target_sh("export"), "%s", exported)
+        target_sh("schedule", "run", "s", status=5, error="its job 's@run2@")
+
+
+def test_level_3_keeps_its_rules() -> None:
+    with ZonedCluster(1, feature_level_max=3) as c:
+        node = wait_level(c, 3)
+        definition = ("SCHEDULE", "SET", "s", CRON, "q", "ZONE", "Test/Land")
+        same(node.call(*definition), 1)
+        install(zones_of(node), "2026b", MOVES_EAST)
+        for reply in node.wire().pipeline([definition, ("SCHEDULE", "RUN", "s"), ("SCHEDULE", "SET", "t", "@every 1m", "q")]):
+            expect("feature level 4" in str(reply), "%s", reply)
+        for cron, error in (("@every 1m", "the shorthand must be @hourly,"), ("0 0 L * *", "from 1 to 31, not 'L'"), ("0 0 ? * 1", "not '?'"),
+                            ("TZ=UTC 0 0 * * *", "the second must be")):
+            reply = node.wire().pipeline([("EVAL", "return redis.call(unpack(ARGV))", 0, "SCHEDULE", "SET", "t", cron, "q")])[0]
+            expect(error in str(reply), "%s", reply)
+        same(offset_h(node), 1)
+        node.call("CONFIG", "SET", "feature_level_max", 0)
+        wait_offset(node, 3)
