@@ -37,6 +37,20 @@ return {
     check.equal(select(3, tick.resume()), "not_found")
   end },
 
+  { "a schedule can be run by hand, and reports its last success", function()
+    local s = connect()
+    local backup = assert(s.schedule("backup", "0 0 29 2 ?", { queue = "backups", payload = { n = 1 }, overlap = false }))
+    local id = assert(backup.run())
+    check.equal(select(3, backup.run()), "refused")
+    check.truthy(backup.get().succeeded_at == nil, "no success yet")
+    local job = assert(s.queue("backups").take(30))
+    check.equal({ job.id, job.payload }, { id, { n = 1 } })
+    assert(job.complete())
+    local info = assert(backup.get())
+    check.truthy(info.succeeded_at >= tonumber(id:match("@(%d+)$")) and info.overdue_at == nil, "succeeded_at and overdue_at")
+    check.equal(select(3, s.schedule("missing").run()), "not_found")
+  end },
+
   { "the listing has every page", function()
     local s = connect()
     for i = 100, 201 do

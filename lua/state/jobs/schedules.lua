@@ -24,6 +24,8 @@ local CRON_BYTES_MAX = 255
 ---@field last_at? number the latest slot that got a job
 ---@field last_job? string the ID of that job
 ---@field skipped_at? number the latest slot that got no job
+---@field succeeded_at? number when a job of the schedule was last completed
+---@field overdue_at? number when a whole period had passed without a success; nil unless the schedule is overdue
 ---@field total_put integer slots that got a job
 ---@field total_missed integer slots that the `missed` policy dropped
 ---@field total_overlapped integer slots that were skipped because of `overlap = false`
@@ -54,6 +56,8 @@ local function describe(conn, reply)
     last_at = seconds(fields["last-at"]),
     last_job = fields["last-job"],
     skipped_at = seconds(fields["skipped-at"]),
+    succeeded_at = seconds(fields["succeeded-at"]),
+    overdue_at = seconds(fields["overdue-at"]),
     total_put = fields["total-put"],
     total_missed = fields["total-missed"],
     total_overlapped = fields["total-overlapped"],
@@ -100,6 +104,27 @@ local function schedule_new(conn, full)
       return nil, "schedule not found"
     end
     return describe(conn, reply)
+  end
+
+  --- Puts a job now, with the schedule's payload and options, but without its delay. The slots do not move, and a paused
+  --- schedule stays paused. Needs feature level 4.
+  ---
+  --- Returns the job's ID. On failure, returns `nil, message, code`. The code is `not_found` if there is no such schedule,
+  --- and `refused` if the schedule has `overlap = false` and an unfinished job.
+  ---
+  --- ```lua
+  --- local audit = assert(state.schedule("audit", "@yearly", { queue = "audits", payload = "all" }))
+  --- print(state.queue("audits").get(assert(audit.run())).payload) --> all
+  --- ```
+  ---@return string? id
+  ---@return string? message
+  ---@return holdfast.Code? code
+  function schedule.run()
+    local ok, reply, code = job_link.write(conn, "SCHEDULE", "RUN", full)
+    if not ok then
+      return nil, reply, code
+    end
+    return reply
   end
 
   --- Stops the schedule from putting jobs. It stays paused when a host defines it again.
@@ -276,7 +301,7 @@ local function bind_schedules(state, conn)
   --- print(os.date("!%H:%M", nightly.get().next_at)) --> 02:30
   --- ```
   ---@param name holdfast.Key up to 200 bytes
-  ---@param cron? string five fields, six with leading seconds, or a shorthand such as `@daily`
+  ---@param cron? string five fields, six with leading seconds, or a shorthand such as `@daily` or `@every 90s`
   ---@param options? holdfast.ScheduleOptions
   ---@return holdfast.Schedule? schedule
   ---@return string? message

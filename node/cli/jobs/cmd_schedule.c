@@ -3,6 +3,7 @@
 #include "node/cli/jobs/queue.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/show.h"
+#include "node/cli/base/text.h"
 #include "node/cli/jobs/resume.h"
 #include "store/codec/job_args.h"
 #include <limits.h>
@@ -11,18 +12,12 @@
 
 static enum ctl_exit schedule_show(struct ctl *ctl)
 {
-    static const char *const fields[] = {"name",         "cron",
-                                         "zone",         "queue",
-                                         "payload",      "type",
-                                         "paused",       "next-at",
-                                         "error",        "last-at",
-                                         "last-job",     "missed",
-                                         "overlap",      "delay",
-                                         "priority",     "group",
-                                         "batch",        "attempts",
-                                         "timeout",      "total-put",
-                                         "total-missed", "total-overlapped",
-                                         "skipped-at",   NULL};
+    static const char *const fields[] = {
+        "name",       "cron",     "zone",    "queue",     "payload",      "type",
+        "paused",     "next-at",  "error",   "last-at",   "last-job",     "succeeded-at",
+        "overdue-at", "missed",   "overlap", "delay",     "priority",     "group",
+        "batch",      "attempts", "timeout", "total-put", "total-missed", "total-overlapped",
+        "skipped-at", NULL};
     struct job_call call;
     job_call_init(&call, "SCHEDULE", "GET", ctl->argv[1]);
     return job_call_show(ctl, &call, "schedule", ctl->argv[1], fields);
@@ -69,15 +64,47 @@ static void print_next(FILE *to, const struct resp_value *schedule)
         view_print(to, schedule, "next-at");
 }
 
+static void print_success(FILE *to, const struct resp_value *schedule)
+{
+    view_print(to, schedule, "succeeded-at");
+    if (view_int(schedule, "overdue-at") != 0)
+        fputs(" (overdue)", to);
+}
+
 static enum ctl_exit schedule_list(struct ctl *ctl)
 {
     static const struct view_column columns[] = {
-        {"schedule", "name"},       {"cron"}, {"zone"}, {"queue"}, {"next", .print = print_next}, {"last", "last-at"},
-        {"error", .width_max = 60}, {NULL},
+        {"schedule", "name"},
+        {"cron"},
+        {"zone"},
+        {"queue"},
+        {"next", .print = print_next},
+        {"last", "last-at"},
+        {"succeeded", .print = print_success},
+        {"error", .width_max = 60},
+        {NULL},
     };
     struct job_call call;
     job_call_init(&call, "SCHEDULE", "LIST", NULL);
     return job_call_list(ctl, &call, columns, "no schedules");
+}
+
+static enum ctl_exit schedule_run(struct ctl *ctl)
+{
+    struct job_call call;
+    struct resp_value *id;
+    job_call_init(&call, "SCHEDULE", "RUN", ctl->argv[1]);
+    enum ctl_exit status = job_call_send(ctl, true, &call, &id);
+    if (status != CTL_OK)
+        return status;
+    if (id->bytes == NULL)
+        status = ctl_surprised();
+    else if (ctl->options->json)
+        status = ctl_print_json(json_pack("{s:o}", "id", ctl_json_bytes(id->bytes, id->len)));
+    else
+        text_print_value(id->bytes, id->len);
+    resp_value_free(id);
+    return status;
 }
 
 static enum ctl_exit schedule_pause(struct ctl *ctl)
@@ -145,8 +172,9 @@ static const struct ctl_verb set_verb = {
     .help = {
         .summary = "Create a schedule, or replace its definition",
         .details = "The cluster puts one job into QUEUE for each slot, which is a time that CRON matches. CRON has "
-                   "five fields, or six with leading seconds, or is a shorthand such as '@daily'. PAYLOAD is the "
-                   "payload of each job (default: empty). If it is '-', it is read from standard input.\n"
+                   "five fields, or six with leading seconds, or is a shorthand such as '@daily' or '@every 90s'. "
+                   "PAYLOAD is the payload of each job (default: empty). If it is '-', it is read from standard "
+                   "input.\n"
                    "Options that you omit return to their defaults. An unchanged definition changes nothing, so "
                    "every host can run the command. A paused schedule stays paused.",
         .examples = "holdfast schedule set nightly '30 2 * * *' reports sales --no-overlap\n"
@@ -158,8 +186,9 @@ static const struct ctl_verb list_verb = {
     .name = "list", .usage = "[PREFIX]", .args_max = 1, .run = schedule_list,
     .help = {
         .summary = "List the schedules with their next slots",
-        .details = "PREFIX selects the schedules whose names start with it. ERROR is the reason why a slot is still "
-                   "waiting for its job, such as a full queue.",
+        .details = "PREFIX selects the schedules whose names start with it. SUCCEEDED is when a job of the "
+                   "schedule was last completed. It is marked '(overdue)' after a whole period without a success. "
+                   "ERROR is the reason why a slot is still waiting for its job, such as a full queue.",
         .examples = "holdfast schedule list"}};
 
 static const struct ctl_verb show_verb = {
@@ -167,6 +196,17 @@ static const struct ctl_verb show_verb = {
     .help = {
         .summary = "Show a schedule and count its slots",
         .examples = "holdfast schedule show nightly"}};
+
+static const struct ctl_verb run_verb = {
+    .name = "run", .usage = "NAME", .args_min = 1, .args_max = 1, .run = schedule_run,
+    .help = {
+        .summary = "Put a job of a schedule now, and print its ID",
+        .details = "The job has the schedule's payload and options, but no delay. The slots do not move, and a paused "
+                   "schedule stays paused. To wait for the job, pass its ID to 'holdfast queue wait'.",
+        .examples = "holdfast schedule run cleanup",
+        .exits = "0\tThe job was added.\n"
+                 "1\tThe schedule does not exist.\n"
+                 "5\tThe queue is full, or the schedule has --no-overlap and an unfinished job."}};
 
 static const struct ctl_verb pause_verb = {
     .name = "pause", .usage = "NAME", .args_min = 1, .args_max = 1, .run = schedule_pause,
@@ -217,7 +257,8 @@ static const struct ctl_verb now_verb = {
 const struct ctl_command schedule_command = {
     .name = "schedule", .group = GROUP_JOBS, .run = ctl_run_verb, .args_min = 1, .args_max = INT_MAX,
     .writes_once = true, .has_json = true,
-    .verbs = VERBS(&set_verb, &list_verb, &show_verb, &pause_verb, &resume_verb, &delete_verb, &due_verb, &now_verb),
+    .verbs = VERBS(&set_verb, &list_verb, &show_verb, &run_verb, &pause_verb, &resume_verb, &delete_verb, &due_verb,
+                   &now_verb),
     .help = {
         .summary = "Put jobs on a cron schedule, or run a task once per period",
         .exits = "0\tSuccess.\n"

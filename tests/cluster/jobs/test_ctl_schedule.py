@@ -3,6 +3,7 @@ import time
 
 from cluster import expect, wait_for
 from job_shell import ESCAPED, HOSTILE, NO, REFUSED, UNAVAILABLE, USAGE, job_cluster, losing_reply, same
+from members import pairs
 
 CENTURY = "36500d"  # No test crosses the end of such a period.
 
@@ -23,7 +24,7 @@ def test_set_stores_every_option() -> None:
         sh("schedule", "resume", "s")
         same([(s["name"], s["paused"]) for s in sh.json("schedule", "list")], [("s", False)])
         sh("schedule", "delete", "s")
-        for verb in ("show", "pause", "resume", "delete"):
+        for verb in ("show", "pause", "resume", "delete", "run"):
             sh("schedule", verb, "s", status=NO, error="'s'")
 
 
@@ -46,6 +47,30 @@ def test_a_schedule_puts_jobs() -> None:
         same(sh("schedule", "show", HOSTILE).count(ESCAPED), 3)
         now_ms = sh.json("schedule", "now")[0]["now_ms"]
         expect(abs(now_ms / 1000 - time.time()) < 600 and sh("schedule", "now").endswith(" UTC\n"), "%d", now_ms)
+
+
+def test_run_puts_one_job_whose_success_is_shown() -> None:
+    with job_cluster() as (c, sh):
+        sh("schedule", "set", "s", "0 0 29 2 ?", "q", "hello", "--no-overlap")
+        with losing_reply(c.nodes[0], b"RUN") as lossy:
+            job = lossy("schedule", "run", "s").strip()
+        sh("schedule", "run", "s", status=REFUSED, error=f"its job '{job}' is waiting")
+        sh("queue", "work", "q", "--until-empty", "--", "cat")
+        same(sh("queue", "wait", "q", job).strip(), "hello")
+        succeeded = sh.fields("schedule", "show", "s")["succeeded-at"]
+        expect(succeeded in sh("schedule", "list"), "the success is not listed")
+        expect(sh.json("schedule", "run", "s")[0]["id"].startswith("s@run2@"), "the second run")
+
+
+def test_retrying_the_dead_jobs_of_a_schedule_starts_one() -> None:
+    with job_cluster() as (c, sh):
+        sh("schedule", "set", "backup", "0 0 29 2 *", "q", "--no-overlap", "--attempts", 1)
+        for _ in range(3):
+            sh("schedule", "run", "backup")
+            sh.start("queue", "work", "q", "--until-empty", "--", "false").communicate()
+        sh.start("queue", "retry", "q", "--dead").communicate()
+        info = pairs(c.nodes[0].call("QUEUE", "INFO", "q"))
+        same((info["waiting"], info["dead"]), (1, 2))
 
 
 def test_due_succeeds_for_one_caller() -> None:
