@@ -192,6 +192,15 @@ groups:
           summary: "The backlog of {{ with $labels.queue }}queue {{ . }} in {{ end }}{{ $labels.job }} has {{ $value }} jobs and has not shrunk for 15 minutes."
           runbook: docs/operating/runbook.md#a-backlog-of-jobs-grows
 
+      # Jobs that a pause, a limit or a rate holds back cannot be taken, so they do not count.
+      - alert: HoldfastQueueHasNoWorker
+        expr: max by (job, queue) (holdfast_job_queues_without_worker and on (job, instance) holdfast_ready == 1) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "No worker takes the jobs of {{ with $labels.queue }}queue {{ . }}{{ else }}{{ $value }} queues{{ end }} in {{ $labels.job }}."
+          runbook: docs/operating/runbook.md#a-queue-has-no-worker
+
       - alert: HoldfastDeadJobs
         expr: max by (job, queue) (holdfast_jobs{state="dead"} and on (job, instance) holdfast_ready == 1) > 0
         for: 5m
@@ -215,3 +224,12 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has {{ $value }} schedules that cannot put their jobs."
           runbook: docs/operating/runbook.md#a-schedule-is-blocked
+
+      # The nodes judge each schedule by its own slots, so this rule needs no threshold.
+      - alert: HoldfastScheduleOverdue
+        expr: max by (job, schedule) (holdfast_schedules_overdue and on (job, instance) holdfast_ready == 1) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "No job of {{ with $labels.schedule }}schedule {{ . }}{{ else }}{{ $value }} schedules{{ end }} in {{ $labels.job }} has succeeded for a whole period."
+          runbook: docs/operating/runbook.md#a-schedule-is-overdue

@@ -35,6 +35,7 @@ void job_view_queue(struct family *f, struct bytes name, struct queue_view *ret)
     job_queue_open(f, name, &q);
     *ret = (struct queue_view){.id = q.trees[TREE_JOBS].head.id,
                                .is_paused = q.fields[QUEUE_PAUSED] != 0,
+                               .has_available = job_queue_available(&q) > 0,
                                .totals = {[JOB_TOTAL_PUT] = (uint64_t)q.fields[QUEUE_SEQUENCE],
                                           [JOB_TOTAL_DONE] = (uint64_t)q.fields[QUEUE_TOTAL_DONE],
                                           [JOB_TOTAL_FAILED] = (uint64_t)q.fields[QUEUE_TOTAL_FAILED],
@@ -110,6 +111,8 @@ bool job_view_schedule(struct family *f, struct bytes name, struct schedule_view
     int64_t next_s = ret->is_paused ? CRON_NEVER : schedule_next_s(f, &s, s.fields[SCHEDULE_CURSOR_S]);
     ret->next_ms = next_s == CRON_NEVER ? 0 : next_s * 1000;
     ret->last_ms = s.fields[SCHEDULE_LAST_S] * 1000;
+    ret->succeeded_ms = s.fields[SCHEDULE_SUCCESS_S] * 1000;
+    ret->is_overdue = schedule_overdue_s(f, &s) != 0;
     ret->totals[SLOT_TOTAL_PUT] = (uint64_t)s.fields[SCHEDULE_TOTAL_PUT];
     ret->totals[SLOT_TOTAL_MISSED] = (uint64_t)s.fields[SCHEDULE_TOTAL_MISSED];
     ret->totals[SLOT_TOTAL_OVERLAPPED] = (uint64_t)s.fields[SCHEDULE_TOTAL_OVERLAPPED];

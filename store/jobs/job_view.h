@@ -32,6 +32,7 @@ enum job_total { JOB_TOTAL_PUT, JOB_TOTAL_DONE, JOB_TOTAL_FAILED, JOB_TOTAL_DEAD
 struct queue_view {
     uint64_t id; /* A queue that is deleted and created again gets another. */
     bool is_paused;
+    bool has_available; /* A worker could take a job now. */
     uint64_t jobs[JOB_STATES], totals[JOB_TOTALS];
     uint64_t waiting_since_ms; /* Of the oldest waiting job; UINT64_MAX: there is none. */
     uint64_t last_death_ms;    /* Of the newest dead job; 0: there is none. */
@@ -67,7 +68,8 @@ enum slot_total { SLOT_TOTAL_PUT, SLOT_TOTAL_MISSED, SLOT_TOTAL_OVERLAPPED, SLOT
 
 struct schedule_view {
     bool is_paused;
-    int64_t next_ms, last_ms;
+    int64_t next_ms, last_ms, succeeded_ms;
+    bool is_overdue; /* schedule_overdue_s() */
     uint64_t totals[SLOT_TOTALS];
     struct job_view_name cron, zone, queue;
     enum schedule_obstacle obstacle;

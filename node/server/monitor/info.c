@@ -786,6 +786,10 @@ static void put_jobs(struct facts *f)
     say(f, "schedules_paused:%" PRIu64, jobs->n_paused_schedules);
     /** Schedules that cannot put their job, such as into a full queue. */
     say(f, "schedules_blocked:%" PRIu64, jobs->n_blocked_schedules);
+    /** Schedules that have had no successful job for a whole period. */
+    say(f, "schedules_overdue:%" PRIu64, jobs->n_overdue_schedules);
+    /** Queues in which a job could be taken, but none is active and no attempt has ended lately. */
+    say(f, "queues_without_worker:%" PRIu64, jobs->all.n_without_worker);
     /** Slots that got a job since this node's startup. */
     say(f, "slots_put:%" PRIu64, jobs->slots[SLOT_TOTAL_PUT]);
     /** Slots since then that got no job because they were too late. */

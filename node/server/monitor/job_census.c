@@ -105,8 +105,17 @@ static void measure_rates(const struct job_census *c, struct tally *t, struct ce
 
 /* ---- The summary ---- */
 
-static void add_queue(struct queue_sum *sum, const struct queue_view *q, const struct tally *before)
+/* A worker that polls for short jobs is rarely seen with an active job, but it shows in the rates. */
+static bool lacks_worker(const struct census_queue *q)
 {
+    return q->view.has_available && q->view.jobs[JOB_ACTIVE] == 0 && q->rates[JOB_TOTAL_DONE] == 0 &&
+           q->rates[JOB_TOTAL_FAILED] == 0;
+}
+
+static void add_queue(struct queue_sum *sum, const struct census_queue *queue, const struct tally *before)
+{
+    const struct queue_view *q = &queue->view;
+    sum->n_without_worker += lacks_worker(queue);
     sum->n_queues++;
     sum->n_paused += q->is_paused;
     for (size_t i = 0; i < JOB_STATES; i++)
@@ -126,7 +135,20 @@ static void begin_sum(struct queue_sum *sum, const uint64_t counted[JOB_TOTALS])
     memcpy(sum->counted, counted, sizeof sum->counted);
 }
 
-static void list_queue(struct walk *w, const struct queue_view *q, struct tally *t)
+static bool may_list(const struct walk *w, size_t n_listed)
+{
+    return w->lists_names && n_listed < CENSUS_LISTED_MAX && w->name.len <= CENSUS_LISTED_NAME_BYTES_MAX;
+}
+
+static void list_schedule(struct walk *w, const struct schedule_view *s)
+{
+    struct census_schedule *listed = &w->summary.listed_schedules[w->summary.n_listed_schedules++];
+    quote_percent(w->name.base, w->name.len, listed->label);
+    listed->succeeded_ms = s->succeeded_ms;
+    listed->is_overdue = s->is_overdue;
+}
+
+static void list_queue(struct walk *w, const struct census_queue *q, struct tally *t)
 {
     struct census_listed *listed = &w->summary.listed[w->summary.n_listed++];
     quote_percent(w->name.base, w->name.len, listed->label);
@@ -174,13 +196,13 @@ static void visit_queue(struct job_census *c, struct family *f)
     struct census_queue q;
     job_view_queue(f, job_view_name_bytes(&w->name), &q.view);
     struct tally *t = carry_tally(c, q.view.id, q.view.totals, JOB_TOTALS);
-    add_queue(&w->summary.all, &q.view, t);
-    if (w->lists_names && w->summary.n_listed < CENSUS_LISTED_MAX && w->name.len <= CENSUS_LISTED_NAME_BYTES_MAX)
-        list_queue(w, &q.view, t);
-    else
-        add_queue(&w->summary.unlisted, &q.view, t);
-    memcpy(t->totals, q.view.totals, sizeof t->totals);
     measure_rates(c, t, &q);
+    add_queue(&w->summary.all, &q, t);
+    if (may_list(w, w->summary.n_listed))
+        list_queue(w, &q, t);
+    else
+        add_queue(&w->summary.unlisted, &q, t);
+    memcpy(t->totals, q.view.totals, sizeof t->totals);
     rank_queue(w, &q);
 }
 
@@ -198,6 +220,9 @@ static void visit_schedule(struct job_census *c, struct family *f)
     w->summary.n_schedules++;
     w->summary.n_paused_schedules += s.is_paused;
     w->summary.n_blocked_schedules += s.obstacle != OBSTACLE_NONE;
+    w->summary.n_overdue_schedules += s.is_overdue;
+    if (may_list(w, w->summary.n_listed_schedules))
+        list_schedule(w, &s);
     rank(&w->summary.upcoming, s.next_ms == 0 ? 0 : UINT64_MAX - (uint64_t)s.next_ms, w, w->summary.n_schedules);
 }
 
@@ -236,6 +261,7 @@ static void begin_walk(struct job_census *c)
     w->sets_mark = w->began_ms - c->marks_ms[1] >= CENSUS_MARK_MS;
     w->summary.n_listed = w->summary.busiest.n = w->summary.dying.n = w->summary.upcoming.n = 0;
     w->summary.n_schedules = w->summary.n_paused_schedules = w->summary.n_blocked_schedules = 0;
+    w->summary.n_overdue_schedules = w->summary.n_listed_schedules = 0;
     memcpy(w->summary.slots, c->summary.slots, sizeof w->summary.slots);
     begin_sum(&w->summary.all, c->summary.all.counted);
     begin_sum(&w->summary.unlisted, c->summary.unlisted.counted);

@@ -3,8 +3,8 @@
 #pragma once
 #include "node/server/member/onlooker.h"
 
-#define CENSUS_LISTED_MAX 100            /* Queues that have series of their own. */
-#define CENSUS_LISTED_NAME_BYTES_MAX 128 /* A queue with a longer name has none. */
+#define CENSUS_LISTED_MAX 100            /* Queues that have series of their own, and as many schedules. */
+#define CENSUS_LISTED_NAME_BYTES_MAX 128 /* A longer name has none. */
 #define CENSUS_RANKED_MAX 30
 
 struct job_census;
@@ -13,6 +13,7 @@ struct server;
 /* One queue, or the sum of several. */
 struct queue_sum {
     uint64_t n_queues, n_paused;
+    uint64_t n_without_worker; /* A job could be taken, but none is active, and no attempt has ended lately. */
     uint64_t jobs[JOB_STATES];
     uint64_t backlog, backlog_since_ms; /* Waiting jobs in queues that are not paused. UINT64_MAX: there are none. */
     uint64_t counted[JOB_TOTALS];       /* Since startup. A sum does not fall when a queue is deleted. */
@@ -49,7 +50,14 @@ struct job_summary {
 
     uint64_t workflows[WORKFLOW_STATES];
 
-    uint64_t n_schedules, n_paused_schedules, n_blocked_schedules;
+    uint64_t n_schedules, n_paused_schedules, n_blocked_schedules, n_overdue_schedules;
+    /* With expose_job_names, the first schedules by name. */
+    size_t n_listed_schedules;
+    struct census_schedule {
+        char label[3 * CENSUS_LISTED_NAME_BYTES_MAX + 1];
+        int64_t succeeded_ms;
+        bool is_overdue;
+    } listed_schedules[CENSUS_LISTED_MAX];
     uint64_t slots[SLOT_TOTALS];    /* Since startup. */
     struct census_ranking upcoming; /* Schedules by their next slot. */
 };

@@ -194,6 +194,10 @@ static void put_queues(struct buf *text, const struct job_summary *jobs, uint64_
     head(text, "holdfast_job_queues_paused", "gauge", "Queues that are paused.");
     say_queues(text, "holdfast_job_queues_paused", jobs, OF_QUEUES(n_paused));
     /** queue: As above. */
+    head(text, "holdfast_job_queues_without_worker", "gauge",
+         "Queues in which a job could be taken, but none is active and no attempt has ended lately.");
+    say_queues(text, "holdfast_job_queues_without_worker", jobs, OF_QUEUES(n_without_worker));
+    /** queue: As above. */
     /** state: `waiting`, `delayed`, `active`, `done`, `dead` or `canceled`. */
     head(text, "holdfast_jobs", "gauge", "Jobs in each state, including the finished jobs that are retained.");
     for (size_t i = 0; i <= jobs->n_listed; i++)
@@ -237,6 +241,21 @@ static void put_workflows_and_schedules(struct buf *text, const struct job_summa
     gauge(text, "holdfast_schedules_paused", "Schedules that are paused.", jobs->n_paused_schedules);
     gauge(text, "holdfast_schedules_blocked", "Schedules that cannot put their job, such as into a full queue.",
           jobs->n_blocked_schedules);
+    /** schedule: The [name of a schedule](#queues-by-name), or empty for the sum of all other schedules. */
+    head(text, "holdfast_schedules_overdue", "gauge", "Schedules that have had no successful job for a whole period.");
+    uint64_t n_unlisted = jobs->n_overdue_schedules;
+    for (size_t i = 0; i < jobs->n_listed_schedules; i++) {
+        const struct census_schedule *s = &jobs->listed_schedules[i];
+        say(text, "holdfast_schedules_overdue{schedule=\"%s\"} %d\n", s->label, s->is_overdue);
+        n_unlisted -= s->is_overdue;
+    }
+    say(text, "holdfast_schedules_overdue{schedule=\"\"} %" PRIu64 "\n", n_unlisted);
+    /** schedule: The name of a schedule. Only the schedules that are reported by name have this metric. */
+    head(text, "holdfast_schedule_last_success_timestamp_seconds", "gauge",
+         "Unix time at which a job of the schedule was last completed, or 0.");
+    for (size_t i = 0; i < jobs->n_listed_schedules; i++)
+        say(text, "holdfast_schedule_last_success_timestamp_seconds{schedule=\"%s\"} %" PRId64 "\n",
+            jobs->listed_schedules[i].label, jobs->listed_schedules[i].succeeded_ms / 1000);
     counter(text, "holdfast_schedule_jobs_total", "Slots that got a job.", jobs->slots[SLOT_TOTAL_PUT]);
     /** reason: `missed` if the slot was too late, or `overlap` if the previous job had not finished. */
     head(text, "holdfast_schedule_skipped_total", "counter", "Slots that got no job.");

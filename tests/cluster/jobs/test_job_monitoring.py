@@ -3,7 +3,9 @@ import json
 import signal
 
 from cluster import expect, wait_for
+from job_shell import Shell
 from job_states import EXPOSED, create_one_of_each, end_job, kill_job, stop_workflow
+from levels import wait_level
 from replies import fields, run_all
 from sessions import HOUR_MS, open_session
 from web import Scraped, get, samples
@@ -102,6 +104,43 @@ def test_skipped_slots_and_blocked_schedules():
         wait_metrics(node, dict(holdfast_schedules=3, holdfast_schedules_paused=1, holdfast_schedules_blocked=1, holdfast_schedule_jobs_total=1))
         a, b, paused = panels(node)["schedules"]["top"]
         expect(a["obstacle"] and b["next_ms"] > b["last_ms"] > 0 and paused["next_ms"] is None, "schedules: %s", (a, b, paused))
+
+
+def test_a_queue_without_a_worker_is_reported_unless_its_jobs_are_held_back():
+    with Scraped(1, **EXPOSED) as c, c.nodes[0].wire(90) as w:
+        node, session, sh = wait_level(c), open_session(w), Shell(c.addresses())
+        wait_counting(node)
+        held = {"paused": ("PAUSE", "paused"), "limited": ("CONFIG", "limited", "CONCURRENCY", 1), "grouped": ("INFO", "grouped"),
+                "throttled": ("CONFIG", "throttled", "RATE", 1, "PER", HOUR_MS), "busy": ("INFO", "busy")}
+        for queue, command in held.items():
+            run_all(w, [("QUEUE", "PUT", queue, "x", *("GROUP", "g") * (queue == "grouped"))] * 2 + [("QUEUE", *command)])
+            job = w.call("QUEUE", "TAKE", queue, session)
+            if queue == "throttled":
+                w.call("QUEUE", "RELEASE", queue, fields(job)["id"], fields(job)["token"])
+        run_all(w, [("QUEUE", "PUT", "later", "x", "DELAY", HOUR_MS), ("QUEUE", "PUT", "lonely", "x"), ("QUEUE", "PUT", "stopped", "x")])
+        key = 'holdfast_job_queues_without_worker{queue="%s"}'
+        wait_metrics(node, {key % "lonely": 1, key % "stopped": 1, **{key % queue: 0 for queue in [*held, "later"]}})
+        expect(node.info("jobs")["queues_without_worker"] == "2", "INFO")
+        sh("queue", "work", "lonely", "--until-empty", "--", "true")  # The two remedies of the runbook.
+        sh("queue", "pause", "stopped")
+        wait_metrics(node, {key % "lonely": 0, key % "stopped": 0})
+
+
+def test_an_overdue_schedule_is_reported_until_a_job_succeeds():
+    with Scraped(1, **EXPOSED) as c:
+        node, sh = wait_level(c), Shell(c.addresses())
+        days_ago_ms = node.call("SCHEDULE", "NOW") - 3 * 24 * HOUR_MS
+        periods = {"daily": "@daily", "retired": "@daily", "weekly": "@weekly", "x" * 129: "@daily"}
+        sh("import", "-", stdin="".join(json.dumps(dict(record="schedule", name=name, cron=cron, queue=name, watched_at=days_ago_ms)) + "\n"
+                                        for name, cron in periods.items()).encode())
+        key = 'holdfast_schedules_overdue{schedule="%s"}'
+        wait_metrics(node, {key % "daily": 1, key % "retired": 1, key % "weekly": 0, key % "": 1})
+        expect(sh("schedule", "list").count("(overdue)") == 3 and node.info("jobs")["schedules_overdue"] == "3", "the list and INFO")
+        sh("schedule", "run", "daily")  # The two remedies of the runbook.
+        sh("queue", "work", "daily", "--until-empty", "--", "true")
+        sh("schedule", "pause", "retired")
+        succeeded_s = fields(node.call("SCHEDULE", "GET", "daily"))["succeeded-at"] // 1000
+        wait_metrics(node, {key % "daily": 0, key % "retired": 0, 'holdfast_schedule_last_success_timestamp_seconds{schedule="daily"}': succeeded_s})
 
 
 def test_only_some_of_many_are_shown_and_all_are_counted():

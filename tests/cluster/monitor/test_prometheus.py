@@ -168,6 +168,11 @@ CASES = [
     ("DeadJobs", replicated({'holdfast_jobs{state="dead"}': 2})), (None, replicated({'holdfast_jobs{state="done"}': 2, 'holdfast_jobs{state="dead"}': 0})),
     ("WorkflowStopped", replicated({'holdfast_workflows{state="stopped"}': 1})), (None, replicated({'holdfast_workflows{state="idle"}': 1})),
     ("ScheduleBlocked", replicated(dict(holdfast_schedules_blocked=1))), (None, replicated(dict(holdfast_schedules_blocked=0))),
+    ("ScheduleOverdue", replicated({'holdfast_schedules_overdue{schedule="nightly"}': 1})), ("ScheduleOverdue", replicated(dict(holdfast_schedules_overdue=2))),
+    (None, replicated(dict(holdfast_schedules_overdue="1+0x85 0+0"))), ("NodeDown", only_on_a_stale_node("holdfast_schedules_overdue")),
+    ("QueueHasNoWorker", replicated({'holdfast_job_queues_without_worker{queue="mail"}': 1})),
+    (None, replicated(dict(holdfast_job_queues_without_worker="1+0x86 0 1+0"))),  # A worker was seen two minutes ago.
+    ("NodeDown", only_on_a_stale_node("holdfast_job_queues_without_worker")),
     ("NodeDown", only_on_a_stale_node('holdfast_jobs{state="dead"}')), ("NodeDown", only_on_a_stale_node('holdfast_workflows{state="stopped"}')),
 ]
 
