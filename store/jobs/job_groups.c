@@ -79,7 +79,9 @@ void job_groups_update_ready(struct job_queue *q, struct bytes group, const stru
 {
     struct ready now;
     job_groups_find_ready(q, group, q->fields[QUEUE_PER_GROUP], &now);
-    if (bytes_equal(job_key_bytes(&now.key), job_key_bytes(&before->key)))
+    /* A group with a turn keeps its key when another job becomes its first. */
+    if (bytes_equal(job_key_bytes(&now.key), job_key_bytes(&before->key)) &&
+        (now.key.len == 0 || bytes_equal(job_name_bytes(&now.id), job_name_bytes(&before->id))))
         return;
     if (before->key.len > 0)
         q->fields[QUEUE_READY_GROUPS] -= btree_delete(queue_tree(q, TREE_LIVE), job_key_bytes(&before->key));
