@@ -44,12 +44,14 @@ static void add_wildcard(struct job_key *cause)
         job_key_add_number(cause, '*', 1);
 }
 
+/* A control character becomes `?`, so that the cause can be typed as an argument. */
 static void add_literal(struct job_key *cause, struct bytes text)
 {
     for (size_t i = 0; i < text.len; i++) {
-        if (text.base[i] != 0 && strchr("*?[\\", text.base[i]) != NULL)
+        bool is_control = text.base[i] < ' ' || text.base[i] == 0x7f;
+        if (!is_control && strchr("*?[\\", text.base[i]) != NULL)
             job_key_add_number(cause, '\\', 1);
-        job_key_add_number(cause, text.base[i], 1);
+        job_key_add_number(cause, is_control ? '?' : text.base[i], 1);
     }
 }
 
@@ -78,7 +80,10 @@ static size_t add_token(struct job_key *cause, struct bytes line, size_t start)
 void error_cause(struct bytes error, struct job_key *ret)
 {
     struct bytes line = jobs_truncate(error, CAUSE_BYTES_MAX);
-    const uint8_t *newline = line.len == 0 ? NULL : memchr(line.base, '\n', line.len);
+    size_t start = 0;
+    while (start < line.len && line.base[start] == '\n') /* Otherwise the cause would match every error. */
+        start++;
+    const uint8_t *newline = start == line.len ? NULL : memchr(line.base + start, '\n', line.len - start);
     line.len = newline != NULL ? (size_t)(newline - line.base) : line.len;
     ret->len = 0;
     for (size_t at = 0; at < line.len;)
