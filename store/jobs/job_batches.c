@@ -1,6 +1,6 @@
-/* job_batches.c - from feature level 4, the retention of a job begins when its batch has finished, so that a waiter
- * finds all results. A batch whose name is used again and again must not keep its jobs forever. So only the jobs that
- * finished since the batch was last opened are kept. */
+/* job_batches.c - from feature level 4, a batch keeps its finished jobs from retention while it is pending and for a
+ * short time afterward, so that a waiter finds all results. A batch whose name is used again and again must not keep
+ * its jobs forever. So only the jobs that finished since the batch was last opened are kept, and at most MAXJOBS. */
 #include "store/jobs/job_batches.h"
 #include "store/jobs/job_queue_keys.h"
 #include "store/jobs/job_record.h"
