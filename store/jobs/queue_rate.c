@@ -4,6 +4,16 @@
 #include "store/jobs/queue_rate.h"
 #include "store/jobs/job_queue_keys.h"
 
+#define PERIOD_MS_DEFAULT 1000
+
+void queue_rate_adjust_period(struct job_queue *q)
+{
+    if (q->fields[QUEUE_RATE] == 0)
+        q->fields[QUEUE_RATE_PERIOD_MS] = 0;
+    else if (q->fields[QUEUE_RATE_PERIOD_MS] == 0)
+        q->fields[QUEUE_RATE_PERIOD_MS] = PERIOD_MS_DEFAULT;
+}
+
 static struct bytes start_key(int64_t at_ms, uint64_t token, struct job_key *ret)
 {
     job_key_begin(ret, KEY_START);

@@ -2,6 +2,8 @@
 #pragma once
 #include "store/jobs/job_queue.h"
 
+/* After a change of settings. A rate without a period gets the default, and no period is stored without a rate. */
+void queue_rate_adjust_period(struct job_queue *q);
 /* An attempt has begun. */
 void queue_rate_count(struct job_queue *q, uint64_t token);
 /* Forgets the attempts that began before the current period. */
