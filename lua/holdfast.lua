@@ -125,6 +125,7 @@ local PAGES = {
   "sync.limits",
   "cache.results",
   "jobs.queues",
+  "jobs.worker_calls",
   "jobs.workflows",
   "jobs.workflow_controls",
   "jobs.schedules",
