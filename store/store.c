@@ -331,6 +331,7 @@ static int check_batch(struct store *s, uint64_t index, const uint8_t *batch, si
 
 static const struct family_hooks hooks = {.wakeup_note = wakeup_note,
                                           .job_holds_drop_session = job_holds_drop_session,
+                                          .job_holds_count = job_holds_count,
                                           .jobs_supply = jobs_supply,
                                           .blocking_zset_supply = blocking_zset_supply,
                                           .blocking_group_supply = blocking_group_supply};

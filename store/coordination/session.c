@@ -686,8 +686,8 @@ static void session_info(struct family *f, const struct command *c)
     if (row == NULL)
         return;
     struct session s = session_parse(row);
-    bool shows_keys = f->level >= LEVEL_THIRD;
-    outcome_map(f->out, shows_keys ? 10 : 9);
+    bool shows_keys = f->level >= LEVEL_THIRD, shows_jobs = f->level >= LEVEL_FOURTH;
+    outcome_map(f->out, shows_jobs ? 11 : shows_keys ? 10 : 9);
     put_summary(f, row, &s);
     put_number(f->out, "acknowledged", s.acknowledged);
     put_number(f->out, "last-serial", s.last_serial);
@@ -696,6 +696,8 @@ static void session_info(struct family *f, const struct command *c)
     put_lock_names(f, id, &s);
     if (shows_keys)
         put_number(f->out, "keys", session_keys_count(f, id));
+    if (shows_jobs)
+        put_number(f->out, "jobs", f->hooks->job_holds_count(f, id));
 }
 
 struct listing {
