@@ -69,7 +69,7 @@ static const struct arg_row arg_rows[ARG_N] = {
     [ARG_FAIR] = {"FAIR", "FAIR", INTEGER, 0, 1},
     [ARG_ORDERED] = {"ORDERED", "ORDERED", INTEGER, 0, 1},
     [ARG_JITTER] = {"JITTER", "the jitter in percent", INTEGER, 0, 100},
-    [ARG_MATCH] = {"MATCH", "the pattern", TEXT, 1, JOB_NAME_BYTES_MAX},
+    [ARG_MATCH] = {"MATCH", "the pattern", TEXT, 0, JOB_NAME_BYTES_MAX},
     [ARG_SCAN_CURSOR] = {"CURSOR", "the cursor", TEXT, 1, 3 * NUMBER_INT_BYTES_MAX + 2},
 
     /* WORKFLOW */

@@ -5,6 +5,7 @@
 #include "store/jobs/job_groups.h"
 #include "store/jobs/job_ids.h"
 #include "store/jobs/queue_ops.h"
+#include "store/jobs/queue_rate.h"
 #include <stdlib.h>
 
 #define STAGED_PER_GROUP 1 /* The limit under which the ready list of a stage is built. */
@@ -276,6 +277,7 @@ bool queue_import_commit(struct family *f, const struct job_stage *stage, const 
     for (enum queue_field i = QUEUE_SEQUENCE; i < QUEUE_SETTINGS_END; i++)
         if (head->has[head_fields[i]])
             q.fields[i] = head->number[head_fields[i]];
+    queue_rate_adjust_period(&q);
     if (f->level >= LEVEL_FOURTH && q.fields[QUEUE_PER_GROUP] != STAGED_PER_GROUP)
         job_groups_apply_limit(&q, STAGED_PER_GROUP);
     if (q.fields[QUEUE_SEQUENCE] < sequence)

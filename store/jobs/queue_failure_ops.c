@@ -15,9 +15,9 @@
 
 const char *queue_admit_revival(struct job_queue *q, const struct job *job)
 {
-    struct job newer;
-    if (job->unique.len > 0 && job_queue_find_unique(q, job_name_bytes(&job->unique), &newer))
-        return "a newer job with the same unique key is waiting";
+    struct job other;
+    if (job->unique.len > 0 && job_queue_find_unique(q, job_name_bytes(&job->unique), &other))
+        return "another job with the same unique key is waiting or delayed";
     if (q->f->level >= LEVEL_FOURTH && !schedule_admits_revival(q, job))
         return "its schedule forbids overlaps, and has another job that has not finished";
     return NULL;

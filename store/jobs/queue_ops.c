@@ -1,11 +1,11 @@
 /* queue_ops.c - the commands that put jobs and manage a queue. Each checks everything before its first change. */
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/job_groups.h"
+#include "store/jobs/queue_rate.h"
 #include "store/jobs/workflow_rules.h"
 
 #define DELETED_HOLDS_MAX 2000
 #define BUSY_GROUPS_MAX (2 * QUEUE_ACTIVE_MAX) /* That a change of PERGROUP visits. */
-#define RATE_PERIOD_MS_DEFAULT 1000
 
 bool queue_demand(struct job_queue *q)
 {
@@ -181,15 +181,13 @@ static void queue_op_pause(struct family *f, const struct command *c)
     }
 }
 
-/* Also sets the period that goes with RATE. False: the error has been replied. */
-static bool demand_valid_settings(struct job_queue *q, struct job_args *a)
+/* False: the error has been replied. */
+static bool demand_valid_settings(struct job_queue *q, const struct job_args *a)
 {
     if (a->has[ARG_PER] && !a->has[ARG_RATE]) {
         jobs_refuse(q->f, "ERR syntax error: PER needs RATE");
         return false;
     }
-    a->number[ARG_PER] = a->number[ARG_RATE] == 0 ? 0 : a->has[ARG_PER] ? a->number[ARG_PER] : RATE_PERIOD_MS_DEFAULT;
-    a->has[ARG_PER] = a->has[ARG_RATE];
     if (q->f->level < LEVEL_FOURTH || !a->has[ARG_PERGROUP] || a->number[ARG_PERGROUP] == q->fields[QUEUE_PER_GROUP] ||
         job_groups_count_busy(q) <= BUSY_GROUPS_MAX)
         return true;
@@ -231,6 +229,7 @@ static void queue_op_config(struct family *f, const struct command *c)
     for (enum queue_field setting = QUEUE_ATTEMPTS; setting < QUEUE_SETTINGS_END; setting++)
         if (a.has[options[setting]])
             job_queue_configure(&q, setting, a.number[options[setting]]);
+    queue_rate_adjust_period(&q);
     job_queue_close(&q);
     outcome_ok(f->out);
 }
