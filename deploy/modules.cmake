@@ -156,7 +156,7 @@ module(node/cli/backup store/text store/codec store/rows store/files store raft/
   node/cli/setup lib_sockets)
 
 # `queue`, `workflow` and `schedule`
-module(node/cli/jobs store/codec node/resp node/client node/server/commands node/cli/bridge node/cli/import
+module(node/cli/jobs store/text store/codec node/resp node/client node/server/commands node/cli/bridge node/cli/import
   node/cli/base node/cli/process)
 
 # the commands for keys, locks, sessions, limits and watches
