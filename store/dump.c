@@ -210,6 +210,7 @@ static int dump_all(struct dump *d, struct meta *m)
 {
     struct family *f = &d->family;
     *f = (struct family){.databases = &m->databases,
+                         .level = (unsigned)m->level,
                          .revision = &m->revision,
                          .clock_ms = m->clock_ms,
                          .now_ms = m->clock_ms,

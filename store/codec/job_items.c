@@ -180,6 +180,14 @@ static const struct field_row schedule_fields[] = {
     {"total_put", FIELD_TOTAL_PUT, INTEGER(0, CALENDAR_END_S)},
     {"total_missed", FIELD_TOTAL_MISSED, INTEGER(0, CALENDAR_END_S)},
     {"total_overlapped", FIELD_TOTAL_OVERLAPPED, INTEGER(0, CALENDAR_END_S)},
+    {"zone_changes", FIELD_ZONE_CHANGES, TEXT(1, ZONE_LISTED_BYTES - 1), LEVEL_4},
+    {"zone_release", FIELD_ZONE_RELEASE, INTEGER(0, ZONE_RELEASE_MAX), LEVEL_4},
+    {"watched_at", FIELD_WATCHED_AT, UNIX_TIME, LEVEL_4},
+    {"succeeded_at", FIELD_SUCCEEDED_AT, UNIX_TIME, LEVEL_4},
+    {"runs", FIELD_RUNS, INTEGER(0, CALENDAR_END_S / 2), LEVEL_4},
+    {"extra_at", FIELD_EXTRA_AT, UNIX_TIME, LEVEL_4},
+    {"extra_run", FIELD_EXTRA_RUN, INTEGER(0, CALENDAR_END_S), LEVEL_4},
+    {"former_queue", FIELD_FORMER_QUEUE, TEXT(1, JOB_NAME_BYTES_MAX), LEVEL_4},
     {NULL},
 };
 
@@ -295,12 +303,30 @@ static bool check_step(const struct job_item *step, char error[JOB_ERROR_TEXT_BY
                                                     state, step_kinds[step->number[FIELD_KIND]], allowed);
 }
 
+static bool parse_zone_changes(const struct job_item *schedule, struct zone *zone)
+{
+    char changes[ZONE_LISTED_BYTES] = "";
+    struct bytes text = schedule->text[FIELD_ZONE_CHANGES];
+    if (text.len > 0)
+        snprintf(changes, sizeof changes, "%.*s", (int)text.len, (const char *)text.base);
+    return zone_parse_listed(changes, zone);
+}
+
 static bool check_schedule(const struct job_item *item, char error[JOB_ERROR_TEXT_BYTES])
 {
     char why[CRON_ERROR_BYTES];
     int64_t ranges[2 * ITEM_RANGES_MAX];
-    if (!cron_parse(item->text[FIELD_CRON], &(struct cron){0}, why))
+    if (!(item->level >= LEVEL_FOURTH ? cron_parse_extended : cron_parse)(item->text[FIELD_CRON], &(struct cron){0},
+                                                                          why))
         return reject(error, "%s", strchr(why, ' ') + 1); /* Without its code. */
+    struct bytes prefix = cron_zone_name(item->text[FIELD_CRON]);
+    if (prefix.len > 0 && !bytes_equal(prefix, item->has[FIELD_ZONE] ? item->text[FIELD_ZONE] : bytes_of_text("UTC")))
+        return reject(error, "zone must be '%.*s', as in the cron expression", shown(prefix), prefix.base);
+    if (!parse_zone_changes(item, &(struct zone){0}))
+        return reject(error,
+                      "zone_changes must be up to %d ascending Unix seconds with the offsets before them, such as "
+                      "1801969200=3600,1804993200=0",
+                      ZONE_LISTED_MAX);
     if (!job_item_zone(item, &(struct zone){0}))
         return reject(error, "a zone other than UTC needs a valid zone_rule, such as CET-1CEST,M3.5.0,M10.5.0/3");
     if (item->number[FIELD_TYPE] != VALUE_RAW && item->number[FIELD_TYPE] != VALUE_STR && !item->has[FIELD_PAYLOAD])
@@ -371,5 +397,7 @@ bool job_item_zone(const struct job_item *schedule, struct zone *ret)
     if (text.len == 0)
         return !schedule->has[FIELD_ZONE] || bytes_is_word(schedule->text[FIELD_ZONE], "UTC");
     snprintf(rule, sizeof rule, "%.*s", (int)text.len, (const char *)text.base);
-    return zone_parse(rule, ret);
+    if (schedule->level < LEVEL_FOURTH)
+        return zone_parse(rule, ret);
+    return zone_parse_extended(rule, ret) && parse_zone_changes(schedule, ret);
 }

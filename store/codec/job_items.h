@@ -95,6 +95,14 @@ enum item_field {
     FIELD_FAIR,
     FIELD_ORDERED,
     FIELD_JITTER,
+    FIELD_ZONE_CHANGES,
+    FIELD_ZONE_RELEASE,
+    FIELD_WATCHED_AT,
+    FIELD_SUCCEEDED_AT,
+    FIELD_RUNS,
+    FIELD_EXTRA_AT,
+    FIELD_EXTRA_RUN,
+    FIELD_FORMER_QUEUE,
     ITEM_FIELDS
 };
 
@@ -150,5 +158,5 @@ bool job_item_add_to_run(struct run_parts *run, const struct job_item *part, cha
 #define ITEM_RANGES_MAX 4
 /* Parses the ranges of a schedule's slots that have run. Returns their number, or -1 if they are invalid. */
 int job_item_ranges(const struct job_item *schedule, int64_t ret[2 * ITEM_RANGES_MAX]);
-/* False: the rule is invalid, or it is missing although the zone is not UTC. */
+/* False: the rule or a single change is invalid, or the rule is missing although the zone is not UTC. */
 bool job_item_zone(const struct job_item *schedule, struct zone *ret);

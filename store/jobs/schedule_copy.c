@@ -28,6 +28,11 @@ static const struct {
     {SCHEDULE_TOTAL_PUT, FIELD_TOTAL_PUT, 1},
     {SCHEDULE_TOTAL_MISSED, FIELD_TOTAL_MISSED, 1},
     {SCHEDULE_TOTAL_OVERLAPPED, FIELD_TOTAL_OVERLAPPED, 1},
+    {SCHEDULE_SUCCESS_S, FIELD_SUCCEEDED_AT, 1000},
+    {SCHEDULE_RUNS, FIELD_RUNS, 1},
+    {SCHEDULE_EXTRA_S, FIELD_EXTRA_AT, 1000},
+    {SCHEDULE_EXTRA_RUN, FIELD_EXTRA_RUN, 1},
+    {SCHEDULE_ZONE_RELEASE, FIELD_ZONE_RELEASE, 1},
 };
 
 static const enum item_field text_fields[SCHEDULE_TEXTS] = {[SCHEDULE_CRON] = FIELD_CRON,
@@ -54,7 +59,7 @@ static void export_ranges(struct job_export *e, const struct schedule *s)
 bool schedule_export(struct job_export *e, struct bytes name)
 {
     struct schedule s;
-    char rule[ZONE_RULE_BYTES];
+    char rule[ZONE_RULE_BYTES], changes[ZONE_LISTED_BYTES];
     if (!schedule_load(e->f, name, &s))
         return false; /* A read has failed. */
     job_export_begin(e, ITEM_SCHEDULE, name);
@@ -66,6 +71,10 @@ bool schedule_export(struct job_export *e, struct bytes name)
         job_export_number(e, FIELD_TIMEOUT, s.fields[SCHEDULE_TIMEOUT_MS]);
     if (!bytes_is_word(schedule_text(&s, SCHEDULE_ZONE), "UTC"))
         job_export_text(e, FIELD_ZONE_RULE, bytes_of_text(zone_format(&s.zone, rule)));
+    job_export_nonempty(e, FIELD_ZONE_CHANGES, bytes_of_text(zone_format_listed(&s.zone, changes)));
+    if (s.fields[SCHEDULE_WATCHED_S] != s.fields[SCHEDULE_CURSOR_S]) /* They are equal at feature level 3. */
+        job_export_number(e, FIELD_WATCHED_AT, s.fields[SCHEDULE_WATCHED_S] * 1000);
+    job_export_nonempty(e, FIELD_FORMER_QUEUE, job_key_bytes(&s.former_queue));
     export_ranges(e, &s);
     job_export_nonempty(e, FIELD_PAYLOAD, schedule_payload(e->f, name));
     return job_export_end(e);
@@ -82,13 +91,16 @@ bool schedule_import(struct family *f, const struct job_stage *unused, const str
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
         s.fields[numbers[i].number] = item->number[numbers[i].field] / numbers[i].factor;
     s.fields[SCHEDULE_TIMEOUT_MS] = item->has[FIELD_TIMEOUT] ? item->number[FIELD_TIMEOUT] : -1;
-    struct zone_edition edition = {0};
+    struct zone_edition edition = {.release = item->number[FIELD_ZONE_RELEASE]};
     job_item_zone(item, &edition.zone); /* job_item_end() has checked the zone and the ranges. */
     schedule_set_zone(&s, &edition);
     s.fields[SCHEDULE_N_RANGES] = job_item_ranges(item, &s.fields[SCHEDULE_RANGES]);
     s.fields[SCHEDULE_WATCHED_S] = s.fields[SCHEDULE_CURSOR_S];
     if (!item->has[FIELD_HANDLED_AT])
         schedule_begin_now(f, &s);
+    if (item->has[FIELD_WATCHED_AT])
+        s.fields[SCHEDULE_WATCHED_S] = item->number[FIELD_WATCHED_AT] / 1000;
+    job_key_add(&s.former_queue, item->text[FIELD_FORMER_QUEUE]);
     return schedule_define(f, &s, item->text[FIELD_PAYLOAD]);
 }
 
