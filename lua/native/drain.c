@@ -5,7 +5,6 @@
  * Failure: a job that cannot be returned within RETURN_MS_MAX is requeued when its session expires. */
 #include "lua/native/drain.h"
 #include "node/client/channel.h"
-#include "store/base/buf.h"
 #include "store/base/clock.h"
 #include "store/base/thread.h"
 #include <errno.h>
@@ -14,14 +13,13 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <time.h>
 #include <unistd.h>
 
 #define NEVER INT64_MAX
-#define RETURN_MS_MAX 3000 /* For all jobs that are due at once. */
-#define EXIT_MS_MIN 1000   /* After the first SIGTERM, so that an idle worker returns even if its drain time is 0. */
-#define STOPPED "the worker stopped before the job had finished" /* Also in lua/state/jobs/attempts.lua. */
+#define RETURN_MS_MAX 3000   /* For all jobs that are due at once. */
+#define EXIT_MS_MIN 1000     /* After the first SIGTERM, so that an idle worker returns even if its drain time is 0. */
+#define SHARED_DELAY_MS 1000 /* Of a released job, so that an idle worker of this process does not take it again. */
 
 struct drain {
     struct drain *next;
@@ -30,12 +28,7 @@ struct drain {
     unsigned drain_ms;
     bool takes_signals;
     int64_t deadline_ms; /* NEVER until it begins. */
-
-    bool has_job;
-    struct buf job; /* The words of a drain_job, one after another. */
-    size_t lens[3];
-    bool is_at_most_once;
-    unsigned delay_ms;
+    struct held_job job;
 };
 
 /* Serializes opening and closing, which start and join the thread. It is taken before `mutex`. */
@@ -113,28 +106,6 @@ static int64_t deadline_ms_of(const struct drain *d)
     return earlier(d->deadline_ms, n_signals > 1 ? first_ms : first_ms + d->drain_ms);
 }
 
-/* The token fences the request, so it is retried like a read. */
-static void return_job(struct drain *d, int64_t until_ms)
-{
-    char delay[16];
-    const char *queue = (const char *)d->job.text, *id = queue + d->lens[0], *token = id + d->lens[1];
-    const char *verb = d->is_at_most_once ? "FAIL" : "RELEASE", *extra = d->is_at_most_once ? STOPPED : "DELAY";
-    snprintf(delay, sizeof delay, "%u", d->delay_ms);
-    const char *const argv[] = {"QUEUE", verb, queue, id, token, extra, delay};
-    const size_t lens[] = {strlen("QUEUE"), strlen(verb),  d->lens[0],   d->lens[1],
-                           d->lens[2],      strlen(extra), strlen(delay)};
-    int argc = d->is_at_most_once ? 6 : d->delay_ms > 0 ? 7 : 5;
-    int64_t left_ms = until_ms - channel_now_ms();
-    struct resp_value *reply = NULL;
-    d->has_job = false;
-    if (left_ms <= 0)
-        return;
-    client_set_timeout(d->client, (unsigned)left_ms);
-    if (client_call(d->client, false, argc, argv, lens, &reply) == 0)
-        resp_value_free(reply);
-    client_disconnect(d->client);
-}
-
 /* When must the process end? Each worker that takes signals gets its own drain time. */
 static int64_t exit_ms(void)
 {
@@ -155,6 +126,14 @@ static void flush_output(void)
         fflush(stdout);
 }
 
+static void return_job(struct drain *d, bool must_exit, int64_t until_ms)
+{
+    unsigned delay_ms = drains->next != NULL ? SHARED_DELAY_MS : 0;
+    if (held_job_return_running(&d->job, d->client, delay_ms, until_ms) && must_exit)
+        held_job_return_unseen(&d->job, d->client, delay_ms, until_ms);
+    client_disconnect(d->client);
+}
+
 /* Returns the time of the next deadline. */
 static int64_t handle_deadlines(void)
 {
@@ -164,8 +143,8 @@ static int64_t handle_deadlines(void)
         int64_t deadline_ms = must_exit ? now_ms : deadline_ms_of(d);
         if (deadline_ms > now_ms)
             next_ms = earlier(next_ms, deadline_ms);
-        else if (d->has_job)
-            return_job(d, now_ms + RETURN_MS_MAX);
+        else if (d->job.is_running || must_exit)
+            return_job(d, must_exit, now_ms + RETURN_MS_MAX);
     }
     if (must_exit) {
         flush_output();
@@ -291,7 +270,7 @@ void drain_close(struct drain *d)
     take_out(d);
     pthread_mutex_unlock(&lifecycle);
     client_close(d->client);
-    buf_release(&d->job);
+    held_job_release(&d->job);
     free(d);
 }
 
@@ -315,18 +294,10 @@ bool drain_has_begun(struct drain *d)
     return has_begun;
 }
 
-bool drain_watch(struct drain *d, const struct drain_job *job)
+bool drain_watch(struct drain *d, const struct held_view *view)
 {
     pthread_mutex_lock(&mutex);
-    d->job.len = 0;
-    for (size_t i = 0; job != NULL && i < 3; i++) {
-        buf_append(&d->job, job->words[i], job->lens[i]);
-        d->lens[i] = job->lens[i];
-    }
-    bool ok = !d->job.failed;
-    d->has_job = job != NULL && ok;
-    d->is_at_most_once = job != NULL && job->is_at_most_once;
-    d->delay_ms = 0;
+    bool ok = held_job_set(&d->job, view);
     if (deadline_ms_of(d) != NEVER)
         sem_post(&wakeup);
     pthread_mutex_unlock(&mutex);
@@ -336,7 +307,7 @@ bool drain_watch(struct drain *d, const struct drain_job *job)
 void drain_delay(struct drain *d, unsigned ms)
 {
     pthread_mutex_lock(&mutex);
-    if (ms > d->delay_ms)
-        d->delay_ms = ms;
+    if (ms > d->job.delay_ms)
+        d->job.delay_ms = ms;
     pthread_mutex_unlock(&mutex);
 }

@@ -8,17 +8,11 @@
  * action: a host that handles or ignores SIGTERM keeps doing so. A forked child inherits no drain, and SIGTERM ends it.
  * All functions are thread-safe. */
 #pragma once
-#include "node/client/client.h"
+#include "lua/native/held_job.h"
 
 #pragma GCC visibility push(hidden)
 
 struct drain;
-
-struct drain_job {
-    const char *words[3]; /* The queue, the job's ID and the token. */
-    size_t lens[3];
-    bool is_at_most_once; /* The job fails instead of being released. */
-};
 
 /* Takes ownership of the client, which has no session, even on failure. Returns 0, ENOMEM, or EAGAIN if there is no
  * thread. */
@@ -28,8 +22,8 @@ void drain_close(struct drain *d); /* NULL is fine. */
 /* Begins the drain unless it has begun. Returns its deadline, in the time of channel_now_ms(). */
 int64_t drain_begin(struct drain *d);
 bool drain_has_begun(struct drain *d);
-/* Copies the job. NULL: no job is running. False: out of memory. */
-bool drain_watch(struct drain *d, const struct drain_job *job);
+/* Copies what the worker holds now. False: out of memory. */
+bool drain_watch(struct drain *d, const struct held_view *view);
 /* The watched job is released with a delay of at least ms. */
 void drain_delay(struct drain *d, unsigned ms);
 

@@ -54,14 +54,13 @@ static int guard_has_begun(lua_State *L)
     return 1;
 }
 
-/* guard:watch([queue, id, token, is_at_most_once]). */
+/* guard:watch(session, queue[, id, token, is_at_most_once]). */
 static int guard_watch(lua_State *L)
 {
-    bool has_job = !lua_isnoneornil(L, 2);
-    struct drain_job job = {.is_at_most_once = lua_toboolean(L, 5)};
-    for (int i = 0; has_job && i < 3; i++)
-        job.words[i] = luaL_checklstring(L, i + 2, &job.lens[i]);
-    return drain_watch(guard_check(L), has_job ? &job : NULL) ? 0 : request_push_error(L, ENOMEM);
+    struct held_view view = {.session = (uint64_t)integer_check(L, 2), .is_at_most_once = lua_toboolean(L, 6)};
+    for (int i = 0; i < HELD_WORDS; i++)
+        view.words[i] = luaL_optlstring(L, i + 3, "", &view.lens[i]);
+    return drain_watch(guard_check(L), &view) ? 0 : request_push_error(L, ENOMEM);
 }
 
 /* guard:delay(ms). */

@@ -25,7 +25,7 @@ local REASON_BYTES_MAX = 4100 -- The server truncates to 4,096 bytes, between tw
 local SENDS_MAX = 5 -- Of a worker's request that keeps failing although the cluster accepts other writes.
 local PAUSE_FIRST_MS, PAUSE_MAX_MS = 50, 1000 -- Upper bounds of the random pauses during an outage.
 local SETTLE_MS_MAX = 2000 -- Of each request after an abandoned take, so that an outage does not keep an idle worker.
-local STOPPED = "the worker stopped before the job had finished" -- Also in lua/native/drain.c.
+local STOPPED = "the worker stopped before the job had finished" -- Also in lua/native/held_job.c.
 local SESSION_ENDED = "the worker's session ended" -- Feature level 3 stores only this text for a lost attempt.
 local MAIN_THREAD = {}
 local NEXT = { "NEXT" }
@@ -305,10 +305,11 @@ end
 
 --- Returns the job of a worker that stops. The request does not wait for the end of an outage.
 ---@param attempt holdfast.Attempt
-function attempts.give_back(attempt)
+---@param options? string[] of QUEUE RELEASE
+function attempts.give_back(attempt, options)
   attempt.is_worker = false
   if may_run_again(attempt) then
-    attempts.release(attempt, {})
+    attempts.release(attempt, options or {})
   else
     attempts.fail(attempt, STOPPED, {})
   end

@@ -67,14 +67,20 @@ function stopping.is_overdue(stop)
   return stop ~= nil and stopping.has_begun(stop) and core.now_ms() >= stop.deadline_ms
 end
 
---- Names the job that the guard returns to its queue at the deadline.
+--- Names what the guard returns at the deadline: the running job, and any job that the owner's session has taken since.
 ---@param stop holdfast.Stop
----@param attempt holdfast.Attempt? nil if no job is running
-function stopping.watch(stop, attempt)
-  if stop.guard and attempt then
-    stop.guard:watch(attempt.queue, attempt.id, attempt.token, attempt.fields.attempts == 1)
-  elseif stop.guard then
-    stop.guard:watch()
+---@param owner holdfast.Owner
+---@param queue string of the job, or of the next request for one
+---@param attempt? holdfast.Attempt the running job
+function stopping.watch(stop, owner, queue, attempt)
+  if not stop.guard then
+    return
+  end
+  local session = owner.handle and owner.handle:session() or 0
+  if attempt then
+    stop.guard:watch(session, queue, attempt.id, attempt.token, attempt.fields.attempts == 1)
+  else
+    stop.guard:watch(session, queue)
   end
 end
 

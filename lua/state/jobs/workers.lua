@@ -22,6 +22,7 @@ local INFINITY, WAIT_MS_MAX = compat.INFINITY, job_link.WAIT_MS_MAX
 local SESSION_JOBS_MAX = 1000 -- The server allows 1,024.
 local STREAK_JOBS_MAX, STREAK_MS_MAX = 16, 10 -- Of one queue, before a worker checks its empty queues again.
 local CLAIMED_WAIT_MS = 1000 -- For a job that must run alone, while the other workers of the process are parked.
+local SHARED_DELAY_MS = "1000" -- Of a released job, so that an idle worker of this process does not take it again.
 local WORK_OPTIONS = check.set_of "until_empty limit idle on_error drain signals stop_when"
 local CLOSED = "the client was closed"
 
@@ -154,7 +155,7 @@ local function rotate(worker, name)
   end
 end
 
---- One request for a job.
+--- One request for a job. The code `stopped` means that the request has ended before `wait_ms`, and has not failed.
 ---@param worker holdfast.Worker
 ---@param queues holdfast.QueueState[]
 ---@param wait_ms integer
@@ -171,11 +172,17 @@ local function take_once(worker, queues, wait_ms)
   if not ok then
     return nil, message, code
   end
-  local attempt, why, cause = attempts.take(queues, worker.owner, wait_ms, worker.options.until_empty, worker.should_pause)
+  local owner = worker.owner --[[@as holdfast.Owner]]
+  -- The guard must know the session before a long wait, because another coroutine may block the event loop meanwhile.
+  local is_trial = worker.seat and worker.stop.guard and wait_ms > 0 and owner.handle and owner.handle:session() == 0
+  stopping.watch(worker.stop, owner, queues[1].full)
+  local attempt, why, cause = attempts.take(queues, owner, is_trial and 0 or wait_ms, worker.options.until_empty, worker.should_pause)
   if type(attempt) == "table" then
     rotate(worker, attempt.queue)
   elseif cause == "stopped" then
     leave_owner(worker)
+    return nil, nil, "stopped"
+  elseif is_trial and not attempt and not cause then
     return nil, nil, "stopped"
   end
   return attempt, why, cause
@@ -310,7 +317,7 @@ local function run_attempt(worker, attempt)
   worker.n_left = worker.n_left - 1
   attempt.n_unserved = conn.n_unserved
   attempt.stop = worker.stop
-  stopping.watch(worker.stop, attempt)
+  stopping.watch(worker.stop, attempt.owner, attempt.queue, attempt)
   local job, reason, traceback = job_objects.new(attempt), attempt.failure, nil
   if not reason then
     attempts.set_current(conn, worker.thread, attempt)
@@ -322,7 +329,7 @@ local function run_attempt(worker, attempt)
   if not attempt.ended then
     end_failed(attempt, reason --[[@as string]], traceback)
   end
-  stopping.watch(worker.stop, nil)
+  stopping.watch(worker.stop, attempt.owner, attempt.queue)
   local how = attempt.ended == "unknown" and "lost" or attempt.ended --[[@as string]]
   worker.attempt, worker.counts[how] = nil, worker.counts[how] + 1
   if worker.options.on_error and (reason or how == "lost") and not attempt.is_suspended then
@@ -479,7 +486,7 @@ function workers.stop(conn, releases)
   end
   for _, worker in ipairs(stopped) do
     if releases and worker.attempt and not worker.attempt.ended then
-      attempts.give_back(worker.attempt)
+      attempts.give_back(worker.attempt, stopped[2] and { "DELAY", SHARED_DELAY_MS } or nil)
     end
   end
   return #stopped
