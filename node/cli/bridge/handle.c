@@ -28,6 +28,7 @@ struct handle {
     struct buf undo_bytes;
     int64_t cleanup_until_ms;
     uint64_t n_lost_at_rest; /* Sessions that handle_rest() found expired. */
+    bool has_asked_for_jobs;
 };
 
 uint64_t handle_number(struct bytes digits)
@@ -203,6 +204,15 @@ static void send_undo(struct handle *h)
     resp_value_free(reply);
 }
 
+static bool asks_for_job(struct request command)
+{
+    static const char *const verbs[] = {"TAKE", "START"}; /* Of QUEUE and WORKFLOW, as the Lua client spells them. */
+    for (size_t i = 0; command.n > 2 && i < sizeof verbs / sizeof *verbs; i++)
+        if (bytes_equal(command.args[1], bytes_of_text(verbs[i])))
+            return true;
+    return false;
+}
+
 void handle_call(struct handle *h, bool is_write, unsigned wait_ms, struct request command, struct buf *body)
 {
     struct command c;
@@ -212,6 +222,7 @@ void handle_call(struct handle *h, bool is_write, unsigned wait_ms, struct reque
         reply_no_memory(body, false);
         return;
     }
+    h->has_asked_for_jobs |= asks_for_job(command);
     interrupt.is_awaited = true;
     interrupt.finish_ms = wait_ms > 0 ? 0 : FINISH_MS;
     interrupt_begin(&interrupt);
@@ -281,19 +292,21 @@ void handle_status(struct handle *h, char ret[HANDLE_STATUS_MAX])
 
 /* ---- Idle clients ---- */
 
-/* Servers before 0.3 have no session keys, and no field "keys". */
-static bool owns_nothing(const struct resp_value *info)
+/* Servers before 0.3 have no session keys, and no field "keys". The field "jobs" needs feature level 4. */
+static bool owns_nothing(const struct handle *h, const struct resp_value *info)
 {
     if (info->type != RESP_MAP && info->type != RESP_ARRAY)
         return false;
     int64_t n_parts = info->type == RESP_MAP ? 2 * info->n : info->n;
-    bool has_no_locks = false, has_keys = false;
+    bool has_no_locks = false, has_keys = false, may_have_jobs = h->has_asked_for_jobs;
     for (int64_t i = 0; i + 1 < n_parts; i += 2) {
         struct bytes name = bytes_at(info->parts[i].bytes, info->parts[i].len);
         has_no_locks |= bytes_equal(name, bytes_of_text("locks")) && info->parts[i + 1].n == 0;
         has_keys |= bytes_equal(name, bytes_of_text("keys")) && info->parts[i + 1].n != 0;
+        if (bytes_equal(name, bytes_of_text("jobs")))
+            may_have_jobs = info->parts[i + 1].n != 0;
     }
-    return has_no_locks && !has_keys;
+    return has_no_locks && !has_keys && !may_have_jobs;
 }
 
 static void end_unused_session(struct handle *h)
@@ -306,7 +319,7 @@ static void end_unused_session(struct handle *h)
         return;
     bool has_expired = leader_conn_reply_is(info, "SESSIONEXPIRED");
     h->n_lost_at_rest += has_expired;
-    if (has_expired || owns_nothing(info))
+    if (has_expired || owns_nothing(h, info))
         client_end_session(h->client);
     resp_value_free(info);
 }
