@@ -119,6 +119,7 @@ build = {
         "lua/native/drain.c",
         "lua/native/guard.c",
         "lua/native/handle.c",
+        "lua/native/held_job.c",
         "lua/native/integer.c",
         "lua/native/interrupt.c",
         "lua/native/number.c",
