@@ -48,7 +48,8 @@ return {
     assert(job.complete())
     local info = assert(backup.get())
     check.truthy(info.succeeded_at >= tonumber(id:match("@(%d+)$")) and info.overdue_at == nil, "succeeded_at and overdue_at")
-    check.equal(select(3, s.schedule("missing").run()), "not_found")
+    assert(backup.delete())
+    check.equal(select(3, backup.run()), "not_found")
   end },
 
   { "the listing has every page", function()

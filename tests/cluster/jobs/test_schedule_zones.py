@@ -12,6 +12,7 @@ from cluster import IMPATIENT, Cluster, Unavailable, expect, wait_for
 from job_shell import Shell, same
 from levels import wait_level
 from members import pairs
+from releases import release_prefix
 
 YEAR = time.gmtime().tm_year
 MONTH = (time.gmtime().tm_mon + 5) % 12 + 1  # Half a year ahead, so the slot stays the next one during a test.
@@ -22,10 +23,11 @@ MONTH_NAME = calendar.month_abbr[MONTH]
 FIXED = "Zone Test/Land 1:00 - LAND\n"
 # The change is announced for five days before the slot.
 MOVES_EAST = f"Zone Test/Land 1:00 - LAND {SLOT[0]} {MONTH_NAME} 10\n 3:00 - EAST\n"
-# Like Africa/Casablanca: the offset is 0 for some days of each month, and no yearly rule says when.
-IRREGULAR = "".join(f"Rule R {year} only - {month} {3 + year % 5} 3:00 -1:00 -\nRule R {year} only - {month} 20 2:00 0 -\n"
-                    for year in (YEAR, YEAR + 1) for month in (MONTH_NAME, "Jan" if MONTH > 1 else "Feb", "Dec" if MONTH < 12 else "Nov")
-                    ) + "Zone Test/Land 1:00 R +01/+00\n"
+# Like Africa/Casablanca: the offset is 0 for some days of some months, and no yearly rule says when.
+IRREGULAR = "".join(
+    f"Rule R {year} only - {month} {3 + year % 5} 3:00 -1:00 -\nRule R {year} only - {month} 20 2:00 0 -\n"
+    for year in (YEAR, YEAR + 1) for month in calendar.month_abbr[(MONTH - 1) % 4 + 1::4]
+) + "Zone Test/Land 1:00 R +01/+00\n"
 
 
 def install(directory: Path, release: str, source: str, form: str = "slim") -> None:
@@ -64,7 +66,8 @@ def test_a_stored_schedule_follows_each_release() -> None:
     with ZonedCluster(1) as c:
         node = wait_level(c)
         same([define(node, f"many-{i}") for i in range(450)] + [define(node), offset_h(node)], [1] * 452)
-        for release, source, form, hours in (("2026b", MOVES_EAST, "slim", 3), ("2026c", IRREGULAR, "fat", 0), ("2026d", FIXED, "fat", 1)):
+        releases = (("2026b", MOVES_EAST, "slim", 3), ("2026c", IRREGULAR, "fat", 0), ("2026d", FIXED, "fat", 1))
+        for release, source, form, hours in releases:
             install(zones_of(node), release, source, form)
             wait_offset(node, hours)
             same([define(node), offset_h(node), offset_h(node, "many-449")], [0, hours, hours])
@@ -119,7 +122,8 @@ def test_an_export_carries_the_zone_and_the_jobs_of_a_schedule() -> None:
         exported = sh("export")
         target_sh("import", "-", stdin=exported.encode())
         same(copy.call("SCHEDULE", "GET", "s"), node.call("SCHEDULE", "GET", "s"))
-        expect(pairs(copy.call("SCHEDULE", "GET", "s"))["succeeded-at"] and '"zone_release":202603' in target_sh("export"), "%s", exported)
+        expect(pairs(copy.call("SCHEDULE", "GET", "s"))["succeeded-at"], "the success is lost: %s", exported)
+        expect('"zone_release":202603' in target_sh("export"), "the release is lost: %s", exported)
         target_sh("schedule", "run", "s", status=5, error="its job 's@run2@")
 
 
@@ -129,12 +133,31 @@ def test_level_3_keeps_its_rules() -> None:
         definition = ("SCHEDULE", "SET", "s", CRON, "q", "ZONE", "Test/Land")
         same(node.call(*definition), 1)
         install(zones_of(node), "2026b", MOVES_EAST)
-        for reply in node.wire().pipeline([definition, ("SCHEDULE", "RUN", "s"), ("SCHEDULE", "SET", "t", "@every 1m", "q")]):
+        for words in (definition, ("SCHEDULE", "RUN", "s"), ("SCHEDULE", "SET", "t", "@every 1m", "q")):
+            reply = node.wire().pipeline([words])[0]
             expect("feature level 4" in str(reply), "%s", reply)
-        for cron, error in (("@every 1m", "the shorthand must be @hourly,"), ("0 0 L * *", "from 1 to 31, not 'L'"), ("0 0 ? * 1", "not '?'"),
-                            ("TZ=UTC 0 0 * * *", "the second must be")):
-            reply = node.wire().pipeline([("EVAL", "return redis.call(unpack(ARGV))", 0, "SCHEDULE", "SET", "t", cron, "q")])[0]
-            expect(error in str(reply), "%s", reply)
         same(offset_h(node), 1)
         node.call("CONFIG", "SET", "feature_level_max", 0)
         wait_offset(node, 3)
+
+
+def test_version_0_3_computes_the_same_state_at_level_3() -> None:
+    """A script stores the replies, so the states differ if any reply does."""
+    script = "redis.call('RPUSH', 'replies', cjson.encode(redis.pcall(unpack(ARGV))))"
+    expressions = ("@every 1m", "@reboot", "0 0 L * *", "0 0 ? * 1", "0 0 * * 5#2", "TZ=UTC 0 0 * * *", "0 0 31 2 *",
+                   "0 0 29 2 */7", "* * * * * *")
+    c = ZonedCluster(**IMPATIENT)
+    c.nodes[2].prefix = release_prefix("0.3")
+    with c:
+        node = wait_level(c, 3)
+        commands = [("SCHEDULE", "SET", "tick", cron, "q", "NOOVERLAP") for cron in expressions]
+        for words in commands + [("SCHEDULE", "RUN", "tick"), ("SCHEDULE", "GET", "tick")]:
+            node.wire().pipeline([("EVAL", script, 0, *words)])
+        same(node.call("SCHEDULE", "SET", "s", CRON, "q", "ZONE", "Test/Land"), 1)
+        wait_for(lambda: pairs(node.call("SCHEDULE", "GET", "tick"))["total-overlapped"], 30, "an overlap")
+        sh = Shell(node.address())
+        sh("schedule", "set", "tick", "* * * * * *", "other", "--no-overlap")
+        sh("queue", "work", "q", "--until-empty", "--", "true")
+        sh("schedule", "pause", "tick")
+        c.wait_same_state()
+        same(node.call("LLEN", "replies"), len(commands) + 2)
