@@ -1,8 +1,11 @@
 --- state/jobs/job_batches.lua - the object that `queue.batch` returns.
 local api = require "state.session.api"
+local check = require "state.session.check"
 local job_link = require "state.session.job_link"
 local job_listing = require "state.jobs.job_listing"
 local job_options = require "state.session.job_options"
+
+local FINISHED = check.set_of "done dead canceled"
 
 ---@class holdfast.BatchCounts
 ---@field total integer jobs that were put into the batch
@@ -12,6 +15,7 @@ local job_options = require "state.session.job_options"
 ---@field canceled integer canceled jobs
 ---@field results? table<string, any> from `batch.wait`: the results of the completed jobs, by job ID
 ---@field errors? table<string, string> from `batch.wait`: the last errors of the dead jobs, by job ID
+---@field missing? integer from `batch.wait`: finished jobs that had been removed, so that their results are unknown
 
 --- The server knows only batches that have a job, so the queue object remembers those that got an empty list.
 ---@param queue holdfast.QueueState
@@ -38,14 +42,17 @@ end
 ---@return string? message
 ---@return holdfast.Code? code
 local function add_results(queue, name, counts)
+  local n_unread = counts.total
   counts.results, counts.errors = {}, {}
   local ok, message, code = job_listing.each(queue, "BATCH", name, nil, function(job)
     counts.results[job.id] = job.result
     counts.errors[job.id] = job.state == "dead" and job.error or nil
+    n_unread = n_unread - (FINISHED[job.state] and 1 or 0)
   end)
   if not ok then
     return nil, message, code
   end
+  counts.missing = math.max(n_unread, 0)
   return counts
 end
 
@@ -56,8 +63,9 @@ local function batch_new(queue, name)
   ---@class holdfast.Batch
   local batch = {}
 
-  --- Waits until every job of the batch is done, dead or canceled. Put all jobs before you wait. The counts are exact, but
-  --- `results` and `errors` lack the jobs that retention has removed.
+  --- Waits until every job of the batch is done, dead or canceled. Put all jobs before you wait. The counts are exact.
+  --- `results` and `errors` are complete if `missing` is 0. From feature level 4, retention spares the jobs of a batch
+  --- that is [pending or has just finished](../guides/job-queues.md#wait-for-a-batch).
   ---
   --- Returns a table. On failure, returns `nil, message, code`. The code is `timeout` if the wait timed out, and
   --- `not_found` if the queue has no such batch.
@@ -67,7 +75,7 @@ local function batch_new(queue, name)
   --- local ids = assert(squares.put_many({ 2, 3 }, { batch = "small" }))
   --- assert(squares.work(function(job) return job.payload * job.payload end, { until_empty = true }))
   --- local outcome = assert(squares.batch("small").wait(600))
-  --- print(outcome.done, outcome.failed, outcome.results[ids[2]]) --> 2 0 9
+  --- print(outcome.done, outcome.missing, outcome.results[ids[2]]) --> 2 0 9
   --- ```
   ---@param timeout? number seconds to wait; 0 checks once (default: 30)
   ---@return holdfast.BatchCounts? outcome
@@ -84,7 +92,7 @@ local function batch_new(queue, name)
 
   --- Counts the jobs of the batch, without waiting.
   ---
-  --- Returns the table of `batch.wait` without `results` and `errors`. On failure, returns `nil, message, code`.
+  --- Returns the table of `batch.wait` without `results`, `errors` and `missing`. On failure, returns `nil, message, code`.
   ---
   --- ```lua
   --- local scans = state.queue("scans")

@@ -1,14 +1,15 @@
---- state/jobs/job_listing.lua - describes jobs and queues, and lists jobs page by page.
+--- state/jobs/job_listing.lua - describes jobs and queues, and reads jobs and their errors page by page.
 local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
+local link = require "state.session.link"
 
 local ipairs = ipairs
 local seconds, value = job_link.seconds, job_link.value
 
 local PAGE_MAX = 1000
 
-local job_listing = {}
+local job_listing = { PAGE_MAX = PAGE_MAX }
 
 ---@class holdfast.JobInfo
 ---@field id string the job's ID
@@ -23,11 +24,13 @@ local job_listing = {}
 ---@field priority integer the job's priority
 ---@field group? string the job's group
 ---@field batch? string the job's batch
+---@field unique? string the job's unique key
 ---@field worker? string the name of the session that holds an active job
 ---@field due_in? number seconds until a delayed job can be taken, or an active job times out
 ---@field created_at number when the job was put, in seconds since the Unix epoch
 ---@field started_at? number when the latest attempt began
 ---@field finished_at? number when the job finished
+---@field history? table[] only from `queue.get`: the latest failed attempts, from the oldest
 
 ---@param reply any[] of QUEUE GET
 ---@return holdfast.JobInfo
@@ -46,12 +49,56 @@ function job_listing.describe(reply)
     priority = job.priority,
     group = job.group,
     batch = job.batch,
+    unique = job.unique,
     worker = job.worker,
     due_in = seconds(job["due-in"]),
     created_at = seconds(job["created-at"]) or 0,
     started_at = seconds(job["started-at"]),
     finished_at = seconds(job["finished-at"]),
   }
+end
+
+---@param reply any[] an entry of a job's history
+---@return table attempt
+local function describe_attempt(reply)
+  local attempt = job_link.fields(reply)
+  return {
+    attempt = attempt.attempt,
+    outcome = attempt.outcome,
+    worker = attempt.worker,
+    started_at = seconds(attempt["started-at"]),
+    ended_at = seconds(attempt["ended-at"]),
+    error = attempt.error,
+    traceback = attempt.trace,
+  }
+end
+
+--- Reads a job with its history. Only a job with an error has a history, and feature level 3 rejects HISTORY with ERR.
+---@param queue holdfast.QueueState
+---@param id string
+---@return holdfast.JobInfo? job
+---@return string? message
+---@return holdfast.Code? code
+function job_listing.get(queue, id)
+  local ok, reply, code = job_link.read(queue.conn, "QUEUE", "GET", queue.full, id)
+  if ok and reply and job_link.fields(reply).error then
+    local without_history = reply
+    ok, reply, code = job_link.read(queue.conn, "QUEUE", "GET", queue.full, id, "HISTORY")
+    if not ok and link.is_err_reply(reply, code) then
+      ok, reply = true, without_history
+    end
+  end
+  if not ok then
+    return nil, reply, code
+  elseif not reply then
+    return nil, "job not found: " .. id
+  end
+  local job = job_listing.describe(reply)
+  job.history = {}
+  for i, attempt in ipairs(job_link.fields(reply).history or {}) do
+    job.history[i] = describe_attempt(attempt)
+  end
+  return job
 end
 
 ---@class holdfast.QueueCounts
@@ -105,6 +152,45 @@ function job_listing.each(queue, by, name, limit, visit)
     cursor, n_left = page[1], n_left - #page[2]
   until cursor == "0" or n_left <= 0
   return true, nil, nil
+end
+
+---@class holdfast.ErrorCause
+---@field cause string a glob pattern with `*` in place of the details, for the option `error` of `queue.retry_many`
+---@field count integer the jobs with this cause
+---@field id string the last of those jobs
+---@field error string the first 512 bytes of that job's error
+
+---@param a holdfast.ErrorCause
+---@param b holdfast.ErrorCause
+---@return boolean
+local function is_more_frequent(a, b)
+  return a.count > b.count or a.count == b.count and a.cause < b.cause
+end
+
+--- Adds up the pages of QUEUE ERRORS.
+---@param queue holdfast.QueueState
+---@param state string
+---@return holdfast.ErrorCause[]? causes
+---@return string? message
+---@return holdfast.Code? code
+function job_listing.errors(queue, state)
+  local causes, positions, cursor = {}, {}, "0"
+  repeat
+    local ok, reply, code = job_link.read(queue.conn, "QUEUE", "ERRORS", queue.full, "STATE", state, "CURSOR", cursor)
+    if not ok then
+      return nil, reply, code
+    end
+    local page = job_link.fields(reply)
+    for _, flat in ipairs(page.causes) do
+      local entry = job_link.fields(flat)
+      local at = positions[entry.cause] or #causes + 1
+      entry.count = entry.count + (causes[at] and causes[at].count or 0)
+      causes[at], positions[entry.cause] = entry, at
+    end
+    cursor = page.cursor
+  until cursor == "0"
+  table.sort(causes, is_more_frequent)
+  return causes
 end
 
 return job_listing

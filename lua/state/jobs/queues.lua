@@ -1,6 +1,8 @@
 --- state/jobs/queues.lua - `state.queue` and the queue object.
 local api = require "state.session.api"
 local check = require "state.session.check"
+local compat = require "state.runtime.compat"
+local integers = require "state.runtime.integers"
 local job_batches = require "state.jobs.job_batches"
 local job_link = require "state.session.job_link"
 local job_listing = require "state.jobs.job_listing"
@@ -47,13 +49,52 @@ local function ensure(q, verb, words)
   return true
 end
 
+---@param call string
+---@param value any
+---@return string state
+local function check_state(call, value)
+  if not STATES[value] then
+    check.bad_argument(1, call, check.invalid("waiting, delayed, active, done, dead or canceled", value))
+  end
+  return value
+end
+
+---@class holdfast.RetryCounts
+---@field retried integer jobs that are waiting again
+---@field skipped integer jobs that matched, but must not run now
+---@field skip_reason? string why the last of those was skipped
+
+---@param q holdfast.QueueState
+---@param filter string[]
+---@param limit number
+---@return holdfast.RetryCounts? counts
+---@return string? message
+---@return holdfast.Code? code
+local function retry_pages(q, filter, limit)
+  local counts, cursor = { retried = 0, skipped = 0 }, "0"
+  repeat
+    local count = integers.text(math.min(limit - counts.retried, job_listing.PAGE_MAX))
+    local ok, reply, code = job_link.write(q.conn, "QUEUE", "RETRYMANY", q.full, "CURSOR", cursor, "COUNT", count, filter)
+    if not ok then
+      return nil, string.format("%s (%d jobs were retried before that)", reply, counts.retried), code
+    end
+    local page = job_link.fields(reply)
+    counts.retried = counts.retried + page.retried
+    counts.skipped = counts.skipped + page.skipped
+    counts.skip_reason = page["skip-reason"] or counts.skip_reason
+    cursor = page.cursor
+  until cursor == "0" or counts.retried >= limit
+  return counts
+end
+
 ---@param object table
 ---@param q holdfast.QueueState
 local function add_producing(object, q)
   ---@class holdfast.Queue
   local queue = object
 
-  --- Adds a job. With the option `id`, the call is idempotent until retention removes the finished job.
+  --- Adds a job. With the option `id`, the call is idempotent until retention removes the finished job. The
+  --- options `unique` and `replace` [debounce](../guides/job-flow-control.md#debounce) a job, and need feature level 4.
   ---
   --- Returns the job's ID, and whether the job is new. On failure, returns `nil, message, code`. The code is `queue_full`
   --- if the queue has `max_jobs` unfinished jobs.
@@ -84,7 +125,7 @@ local function add_producing(object, q)
   --- print(#ids) --> 2
   --- ```
   ---@param payloads holdfast.Value[] an array of any length
-  ---@param options? table the options of `queue.put` except `id`, for all jobs
+  ---@param options? table the options of `queue.put` except `id`, `unique` and `replace`, for all jobs
   ---@return string[]? ids
   ---@return string? message
   ---@return holdfast.Code? code
@@ -95,8 +136,8 @@ local function add_producing(object, q)
 
   --- Waits until a job is done, dead or canceled.
   ---
-  --- Returns the job as `queue.get` does; check its `state`. On failure, returns `nil, message, code`. The code is `timeout`
-  --- if the wait timed out, and `not_found` if there is no such job.
+  --- Returns the job as `queue.get` does, without `history`; check its `state`. On failure, returns `nil, message, code`.
+  --- The code is `timeout` if the wait timed out, and `not_found` if there is no such job.
   ---
   --- ```lua
   --- local builds = state.queue("builds")
@@ -217,7 +258,9 @@ local function add_reading(object, q)
     return job_listing.counts(reply)
   end
 
-  --- Reads a job.
+  --- Reads a job. Its `history` has the last ten failed attempts, and is empty at feature level 3. An entry has `attempt`,
+  --- `outcome` (`"failed"`, `"timeout"` or `"lost"`), `worker`, `started_at`, `ended_at` and `error`. The last three
+  --- entries also have the `traceback`, if the worker sent one.
   ---
   --- Returns a table. For a missing job, returns `nil, "job not found: ID"` without a code. On failure, returns
   --- `nil, message, code`.
@@ -232,20 +275,13 @@ local function add_reading(object, q)
   ---@return string? message
   ---@return holdfast.Code? code
   function queue.get(id)
-    local text = job_options.id("get", id, "job ID")
-    local ok, reply, code = job_link.read(q.conn, "QUEUE", "GET", q.full, text)
-    if not ok then
-      return nil, reply, code
-    elseif not reply then
-      return nil, "job not found: " .. text
-    end
-    return job_listing.describe(reply)
+    return job_listing.get(q, job_options.id("get", id, "job ID"))
   end
 
   --- Lists the jobs in one state, from the oldest or the next due. `queue.jobs("dead")` is the dead-letter list. The client
   --- reads up to 1,000 jobs at a time, so a longer list is not a snapshot.
   ---
-  --- Returns an array of jobs as `queue.get` returns them. On failure, returns `nil, message, code`.
+  --- Returns an array of jobs as `queue.get` returns them, without `history`. On failure, returns `nil, message, code`.
   ---
   --- ```lua
   --- local payments = state.queue("payments", { attempts = 1 })
@@ -261,9 +297,7 @@ local function add_reading(object, q)
   ---@return string? message
   ---@return holdfast.Code? code
   function queue.jobs(job_state, limit)
-    if not STATES[job_state] then
-      check.bad_argument(1, "jobs", check.invalid("waiting, delayed, active, done, dead or canceled", job_state))
-    end
+    check_state("jobs", job_state)
     local jobs, most = {}, limit ~= nil and check.integer("jobs", limit, 2, 1, 1000000000) or nil
     local ok, message, code = job_listing.each(q, "STATE", job_state, most, function(job)
       jobs[#jobs + 1] = job
@@ -272,6 +306,27 @@ local function add_reading(object, q)
       return nil, message, code
     end
     return jobs
+  end
+
+  --- Counts the last errors of the jobs in one state by their cause. Errors that differ only in IDs, addresses or quoted
+  --- texts have the same cause. The call needs feature level 4.
+  ---
+  --- Returns an array of tables, from the most frequent cause. On failure, returns `nil, message, code`.
+  ---
+  --- ```lua
+  --- local hooks = state.queue("hooks", { attempts = 1 })
+  --- assert(hooks.put_many({ "web1", "web2" }))
+  --- assert(hooks.work(function(job) return nil, "HTTP 503 from " .. job.payload end, { until_empty = true }))
+  --- for _, entry in ipairs(assert(hooks.errors())) do
+  ---   print(entry.count, entry.cause) --> 2 HTTP 503 from *
+  --- end
+  --- ```
+  ---@param job_state? string as for `queue.jobs`; `"delayed"` has the jobs that wait for a retry (default: `"dead"`)
+  ---@return holdfast.ErrorCause[]? causes
+  ---@return string? message
+  ---@return holdfast.Code? code
+  function queue.errors(job_state)
+    return job_listing.errors(q, job_state == nil and "dead" or check_state("errors", job_state))
   end
 end
 
@@ -284,7 +339,7 @@ local function add_managing(object, q)
   --- Gives a dead or canceled job all its attempts again, or ends the delay of a delayed job.
   ---
   --- Returns `true`, or `false` if the job is waiting, active or done. On failure, returns `false, message, code`. The code
-  --- is `not_found` if there is no such job.
+  --- is `not_found` if there is no such job, and `refused` if `queue.retry_many` would skip the job.
   ---
   --- ```lua
   --- local imports = state.queue("imports")
@@ -297,6 +352,27 @@ local function add_managing(object, q)
   ---@return holdfast.Code? code
   function queue.retry(id)
     return change(q, "RETRY", { job_options.id("retry", id, "job ID") })
+  end
+
+  --- Gives dead jobs all their attempts again, from the oldest. The call skips a job if another job with its `unique` key
+  --- is waiting or delayed, or if the job would overlap another job of a schedule that forbids that. The call is not
+  --- atomic, and needs feature level 4.
+  ---
+  --- Returns a table. On failure, returns `nil, message, code`, and some jobs may have been retried.
+  ---
+  --- ```lua
+  --- local sms = state.queue("sms", { attempts = 1 })
+  --- assert(sms.put_many({ "HTTP 503", "HTTP 404" }))
+  --- assert(sms.work(function(job) return nil, job.payload end, { until_empty = true }))
+  --- print(sms.retry_many({ error = "*503*", limit = 500 }).retried) --> 1
+  --- ```
+  ---@param options? holdfast.RetryManyOptions
+  ---@return holdfast.RetryCounts? counts
+  ---@return string? message
+  ---@return holdfast.Code? code
+  function queue.retry_many(options)
+    local filter = job_options.add({}, job_options.RETRY_MANY, "retry_many", options, 1)
+    return retry_pages(q, filter, options and options.limit or compat.INFINITY)
   end
 
   --- Cancels a job. The worker of an active job can no longer complete it, but its function keeps running until it
@@ -395,6 +471,7 @@ local function bind_queues(state, conn)
 
   --- Creates a handle for a job queue. The options are settings of the queue itself, which all clients share. The handle
   --- sends them once, before it first puts or takes a job. A setting that you omit keeps its value in the cluster.
+  --- `rate`, `fair`, `ordered` and `jitter` need feature level 4.
   ---
   --- Returns a queue object. The call sends no request.
   ---

@@ -10,7 +10,7 @@ local NAME_BYTES_MAX = 512
 local ID_BYTES_MAX = 255 -- Also of a group and a batch.
 local BYTES_MAX = { payload = 512 * 1024, result = 256 * 1024 }
 
----@alias holdfast.OptionRule fun(words: string[], value: any): string? adds words, or returns why the value is invalid
+---@alias holdfast.OptionRule fun(words: string[], value: any, options?: table): string? adds words, or returns why not
 
 local job_options = {}
 
@@ -149,6 +149,61 @@ local function backoff(words, value)
     or value[1] > value[2] and "the first delay must not exceed the longest" or nil
 end
 
+local rate_count, rate_period = integer("RATE", 1, 1000000), rule("PER", check.milliseconds)
+local no_rate = integer("RATE", 0, 0)
+
+---@param words string[]
+---@param value any
+---@return string? why
+local function rate(words, value)
+  if value == false then
+    return no_rate(words, 0)
+  elseif type(value) ~= "table" or #value ~= 2 then
+    return "{ count, seconds } or false expected"
+  end
+  return rate_count(words, value[1]) or rate_period(words, value[2])
+end
+
+--- A setting that `false` turns off.
+---@param word string
+---@return holdfast.OptionRule
+local function switch(word)
+  return rule(word, function(value)
+    if type(value) ~= "boolean" then
+      return nil, check.expected("boolean", value)
+    end
+    return value and "1" or "0", nil
+  end)
+end
+
+local jitter = rule("JITTER", function(value)
+  if type(value) ~= "number" or value ~= value or value < 0 or value > 1 then
+    return nil, check.invalid("number from 0 to 1", value)
+  end
+  return integers.text(math.floor(value * 100 + 0.5)), nil
+end)
+
+local unique_key, replace_flag = text("UNIQUE"), flag("REPLACE")
+
+---@param words string[]
+---@param value any
+---@param options table
+---@return string? why
+local function unique(words, value, options)
+  if options.id ~= nil or options.batch ~= nil then
+    return "cannot be combined with id or batch"
+  end
+  return unique_key(words, value)
+end
+
+---@param words string[]
+---@param value any
+---@param options table
+---@return string? why
+local function replace(words, value, options)
+  return replace_flag(words, value) or value and options.unique == nil and "needs the option unique" or nil
+end
+
 local any_id = text("ID")
 
 ---@param words string[]
@@ -176,6 +231,10 @@ end
 ---@field keep_count? integer done jobs to keep, and separately canceled jobs (default: 100,000)
 ---@field keep_dead? number seconds to keep a dead job (default: 30 days)
 ---@field keep_dead_count? integer dead jobs to keep (default: 100,000)
+---@field rate? number[]|false `{ count, seconds }`: at most `count` attempts begin in any such period (default: no limit)
+---@field fair? boolean serve the groups in rotation (default: `false`)
+---@field ordered? boolean keep the later jobs of a group waiting while a job waits for its retry (default: `false`)
+---@field jitter? number from 0 to 1: shorten each backoff by a random part up to this fraction (default: 0)
 
 job_options.QUEUE = {
   attempts = integer("ATTEMPTS", 1, 1000000),
@@ -188,6 +247,10 @@ job_options.QUEUE = {
   keep_count = integer("KEEPCOUNT", 0, 100000000),
   keep_dead = duration("KEEPDEAD"),
   keep_dead_count = integer("KEEPDEADCOUNT", 0, 100000000),
+  rate = rate,
+  fair = switch("FAIR"),
+  ordered = switch("ORDERED"),
+  jitter = jitter,
 }
 
 ---@param more table<string, holdfast.OptionRule>
@@ -207,11 +270,26 @@ end
 ---@field batch? holdfast.Key the name for `queue.batch`
 ---@field attempts? integer overrides the queue's option
 ---@field timeout? number overrides the queue's option
+---@field unique? holdfast.Key add nothing while a job with this key is waiting or delayed; also the default of `group`
+---@field replace? boolean with `unique`: give that job this payload and this delay
 ---@field lock? holdfast.Lock put only while this lock is held
 
-job_options.PUT = put_rules({ id = own_id, lock = no_words })
+job_options.PUT = put_rules({ id = own_id, unique = unique, replace = replace, lock = no_words })
 job_options.PUT_MANY = put_rules({ lock = no_words })
-job_options.PUT_IN_TRANSACTION = put_rules({ id = own_id })
+job_options.PUT_IN_TRANSACTION = put_rules({ id = own_id, unique = unique, replace = replace })
+
+---@class holdfast.RetryManyOptions
+---@field error? string retry only the jobs whose last error matches this glob pattern (default: all)
+---@field limit? integer the largest number of jobs to retry (default: all)
+
+job_options.RETRY_MANY = {
+  error = rule("MATCH", function(value)
+    return type(value) == "string" and value or nil, check.expected("pattern (string)", value)
+  end),
+  limit = function(_, value)
+    return integer("COUNT", 1, 1000000000)({}, value) -- The caller sends a count for each page.
+  end,
+}
 
 ---@class holdfast.FailOptions
 ---@field delay? number seconds until the next attempt (default: the queue's backoff)
@@ -266,7 +344,7 @@ function job_options.add(words, rules, call, options, n)
   end
   check.fields(call, options, n, rules)
   for name, value in next, options, nil do
-    local why = rules[name](words, value)
+    local why = rules[name](words, value, options)
     if why then
       bad_argument(n, call, name .. ": " .. why)
     end
