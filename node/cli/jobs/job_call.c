@@ -101,6 +101,18 @@ enum ctl_exit job_call_send(const struct ctl *ctl, bool is_write, const struct j
     return status == CTL_OK ? job_call_check(ret) : status;
 }
 
+enum ctl_exit job_call_try(const struct ctl *ctl, bool is_write, const struct job_call *call, struct resp_value **ret)
+{
+    enum ctl_exit status = ctl_call(ctl, is_write, call->argc, call->argv, call->lens, ret);
+    if (status != CTL_OK)
+        return status;
+    if (!leader_conn_reply_is(*ret, "ERR") && !leader_conn_reply_is(*ret, "NOPERM"))
+        return job_call_check(ret);
+    resp_value_free(*ret);
+    *ret = NULL;
+    return CTL_OK;
+}
+
 enum ctl_exit job_call_write(const struct ctl *ctl, const struct job_call *call, int64_t *ret)
 {
     struct resp_value *reply;

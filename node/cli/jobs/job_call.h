@@ -6,7 +6,7 @@
 #include "node/cli/base/ctl.h"
 #include "node/cli/base/view.h"
 
-#define JOB_CALL_ARGS_MAX 32
+#define JOB_CALL_ARGS_MAX 40
 #define JOB_CALL_PAGE 1000
 
 /* It points to its arguments and into itself, so it must not be copied. */
@@ -30,6 +30,9 @@ void job_call_int_option(struct job_call *call, const struct command_line *o, co
 /* If *reply is an error, prints and frees it, and returns its exit status. NOTFOUND becomes CTL_NO. */
 enum ctl_exit job_call_check(struct resp_value **reply);
 enum ctl_exit job_call_send(const struct ctl *ctl, bool is_write, const struct job_call *call, struct resp_value **ret);
+/* For a valid request that needs feature level 4, and has an older alternative. Returns CTL_OK with NULL in *ret if the
+ * cluster is older, or if the user lacks the permission. */
+enum ctl_exit job_call_try(const struct ctl *ctl, bool is_write, const struct job_call *call, struct resp_value **ret);
 /* Sends a write whose reply is an integer, or OK, which counts as 1. */
 enum ctl_exit job_call_write(const struct ctl *ctl, const struct job_call *call, int64_t *ret);
 /* Sends `command subcommand NAME`, where NAME is the verb's argument, and reports whether anything changed. */

@@ -3,8 +3,9 @@
 #include "node/cli/jobs/job_call.h"
 #include "store/codec/job_args.h"
 
-extern const struct ctl_verb queue_put_verb, queue_work_verb, queue_jobs_verb, queue_wait_verb, queue_retry_verb,
-    queue_cancel_verb, queue_remove_verb, queue_pause_verb, queue_resume_verb, queue_config_verb;
+extern const struct ctl_verb queue_put_verb, queue_work_verb, queue_show_verb, queue_errors_verb, queue_jobs_verb,
+    queue_wait_verb, queue_retry_verb, queue_cancel_verb, queue_remove_verb, queue_pause_verb, queue_resume_verb,
+    queue_config_verb;
 
 /* The options of a job that both `queue put` and `schedule set` accept. */
 // clang-format off
@@ -27,8 +28,10 @@ extern const struct ctl_verb queue_put_verb, queue_work_verb, queue_jobs_verb, q
 void queue_add_job_options(struct job_call *call, const struct command_line *o);
 
 /* queue_jobs.c */
-/* Prints the jobs that --state and --batch select. */
-enum ctl_exit queue_print_jobs(const struct ctl *ctl, const struct view_column *columns);
+/* Prints the jobs that --state and --batch select, and counts them. */
+enum ctl_exit queue_print_jobs(const struct ctl *ctl, const struct view_column *columns, int64_t *ret_n);
+/* Returns CTL_USAGE, with a message, if --state does not name a state. */
+enum ctl_exit queue_check_state(const struct ctl *ctl);
 /* The cell with the result or the error of a job. */
 void queue_print_outcome(FILE *to, const struct resp_value *job);
 

@@ -5,8 +5,11 @@
 #include "node/cli/base/progress.h"
 #include "node/cli/base/show.h"
 #include "node/cli/import/record.h"
+#include "store/text/glob.h"
 #include <inttypes.h>
 #include <string.h>
+
+#define REASON_BYTES_MAX 1024
 
 /* A job usually moves from left to right, so a listing of all states is more likely to repeat it than to miss it. */
 static const char *const all_states[] = {"delayed", "waiting", "active", "done", "dead", "canceled", NULL};
@@ -25,18 +28,28 @@ struct selection {
     bool is_brief;
     job_page_fn *visit;
     void *context;
+    int64_t n_selected;
 };
+
+static bool has_matching_error(const struct resp_value *job, const char *pattern)
+{
+    const struct resp_value *error = view_field(job, "error");
+    struct bytes text = error != NULL && error->bytes != NULL ? bytes_at(error->bytes, error->len) : bytes_of_text("");
+    return pattern == NULL || glob_match_metered(bytes_of_text(pattern), text, NULL);
+}
 
 static enum ctl_exit filter_page(const struct ctl *ctl, struct resp_value *jobs, int64_t n, void *context)
 {
-    const struct selection *s = context;
+    struct selection *s = context;
     const char *wanted = option_text(ctl->options, "state");
     int64_t n_kept = 0;
     for (int64_t i = 0; i < n; i++) {
         const char *state = view_text(&jobs[i], "state");
-        if (wanted != NULL ? strcmp(state, wanted) == 0 : has_state(s->states, state))
+        if ((wanted != NULL ? strcmp(state, wanted) == 0 : has_state(s->states, state)) &&
+            has_matching_error(&jobs[i], option_text(ctl->options, "error")))
             jobs[n_kept++] = jobs[i];
     }
+    s->n_selected += n_kept;
     return s->visit(ctl, jobs, n_kept, s->context);
 }
 
@@ -64,13 +77,20 @@ static enum ctl_exit require_source(const struct ctl *ctl)
     return status;
 }
 
+enum ctl_exit queue_check_state(const struct ctl *ctl)
+{
+    const char *wanted = option_text(ctl->options, "state");
+    if (wanted == NULL || has_state(all_states, wanted))
+        return CTL_OK;
+    return job_say(CTL_USAGE,
+                   "invalid value '%s' for --state: expected waiting, delayed, active, done, dead or canceled", wanted);
+}
+
 static enum ctl_exit select_jobs(const struct ctl *ctl, struct selection *s)
 {
     const char *wanted = option_text(ctl->options, "state"), *batch = option_text(ctl->options, "batch");
-    if (wanted != NULL && !has_state(all_states, wanted))
-        return job_say(CTL_USAGE,
-                       "invalid value '%s' for --state: expected waiting, delayed, active, done, dead or canceled",
-                       wanted);
+    if (queue_check_state(ctl) != CTL_OK)
+        return CTL_USAGE;
     if (wanted != NULL && !has_state(s->states, wanted))
         return ctl_say(CTL_USAGE, "'queue %s' does not apply to jobs that are %s", ctl->argv[0], wanted);
     enum ctl_exit status = require_source(ctl);
@@ -87,11 +107,12 @@ static enum ctl_exit select_jobs(const struct ctl *ctl, struct selection *s)
 
 /* ---- Listing ---- */
 
-enum ctl_exit queue_print_jobs(const struct ctl *ctl, const struct view_column *columns)
+enum ctl_exit queue_print_jobs(const struct ctl *ctl, const struct view_column *columns, int64_t *ret_n)
 {
     struct view_table table = {.columns = columns};
-    enum ctl_exit status =
-        select_jobs(ctl, &(struct selection){.states = all_states, .visit = job_call_print_page, .context = &table});
+    struct selection selection = {.states = all_states, .visit = job_call_print_page, .context = &table};
+    enum ctl_exit status = select_jobs(ctl, &selection);
+    *ret_n = selection.n_selected;
     return view_end(ctl, &table, status, "no jobs");
 }
 
@@ -112,7 +133,8 @@ static enum ctl_exit queue_jobs(struct ctl *ctl)
         {"result or error", .width_max = 60, .print = queue_print_outcome},
         {NULL},
     };
-    return queue_print_jobs(ctl, columns);
+    int64_t unused;
+    return queue_print_jobs(ctl, columns, &unused);
 }
 
 /* ---- Changing ---- */
@@ -122,6 +144,7 @@ struct change {
     const char *participle; /* For messages, and the name of the JSON field. */
     const char *const *states;
     const char *why_not;
+    bool shows_refusal; /* REFUSED has other causes than why_not. */
 };
 
 static enum ctl_exit collect_ids(const struct ctl *ctl, struct resp_value *jobs, int64_t n, void *context)
@@ -136,94 +159,173 @@ static enum ctl_exit collect_ids(const struct ctl *ctl, struct resp_value *jobs,
     return ids->failed ? ctl_failed(ctl, CLIENT_ENOMEM) : CTL_OK;
 }
 
-/* Returns CTL_NO if the job is missing or in the wrong state. That is reported only for a job that the user named. */
-static enum ctl_exit change_job(const struct ctl *ctl, const struct change *change, struct bytes id)
+/* What a command has changed so far. */
+struct tally {
+    const struct change *change;
+    int64_t limit, n_changed, n_skipped;
+    char reason[REASON_BYTES_MAX]; /* Why the last job was skipped. */
+    struct progress progress;
+};
+
+static void tally_begin(const struct ctl *ctl, const struct change *change, struct tally *ret)
+{
+    *ret = (struct tally){.change = change, .limit = option_number(ctl->options, "limit", INT64_MAX)};
+    progress_begin(&ret->progress);
+}
+
+static void tally_add(struct tally *t, int64_t n_changed, int64_t n_skipped, const char *reason)
+{
+    t->n_changed += n_changed;
+    t->n_skipped += n_skipped;
+    if (n_skipped > 0)
+        snprintf(t->reason, sizeof t->reason, "%s", reason);
+    progress_say(&t->progress, "jobs %s: %" PRId64, t->change->participle, t->n_changed);
+}
+
+/* Prints the numbers. A skipped job is a failure only if the user has named it. */
+static enum ctl_exit tally_end(const struct ctl *ctl, struct tally *t, enum ctl_exit status)
+{
+    const char *participle = t->change->participle;
+    progress_end(&t->progress);
+    if (status != CTL_OK)
+        return t->n_changed == 0 ? status
+                                 : ctl_say(status, "jobs %s before the error: %" PRId64, participle, t->n_changed);
+    if (ctl->options->json)
+        status = ctl_print_json(json_pack("{s:I}", participle, (json_int_t)t->n_changed));
+    else
+        printf("%" PRId64 "\n", t->n_changed);
+    if (status != CTL_OK || t->n_skipped == 0)
+        return status;
+    if (ctl->argc > 2)
+        return CTL_NO;
+    return job_say(CTL_OK, "jobs skipped: %" PRId64 "; last reason: %s", t->n_skipped, t->reason);
+}
+
+/* Returns NULL if the job has changed, or if the reply is an error that does not concern this job alone. */
+static const char *reason_for_skipping(const struct change *change, const struct resp_value *reply)
+{
+    if (leader_conn_reply_is(reply, "NOTFOUND"))
+        return "it does not exist";
+    if (leader_conn_reply_is(reply, "REFUSED"))
+        return change->shows_refusal ? reply->bytes : change->why_not;
+    return reply->type == RESP_INT && reply->n == 0 ? change->why_not : NULL;
+}
+
+static enum ctl_exit change_job(const struct ctl *ctl, struct tally *t, struct bytes id)
 {
     struct job_call call;
     struct resp_value *reply;
-    job_call_init(&call, "QUEUE", change->subcommand, ctl->argv[1]);
+    job_call_init(&call, "QUEUE", t->change->subcommand, ctl->argv[1]);
     job_call_bytes(&call, (const char *)id.base, id.len);
     enum ctl_exit status = ctl_call(ctl, true, call.argc, call.argv, call.lens, &reply);
     if (status != CTL_OK)
         return status;
-    bool is_missing = leader_conn_reply_is(reply, "NOTFOUND");
-    if (is_missing || leader_conn_reply_is(reply, "REFUSED") || (reply->type == RESP_INT && reply->n == 0))
-        status = CTL_NO;
-    else
+    const char *reason = reason_for_skipping(t->change, reply);
+    if (reason == NULL)
         status = job_call_check(&reply);
+    else if (ctl->argc > 2)
+        job_say(CTL_NO, "job '%.*s' of queue '%s' was not %s: %s", (int)id.len, id.base, ctl->argv[1],
+                t->change->participle, reason);
+    if (status == CTL_OK)
+        tally_add(t, reason == NULL, reason != NULL, reason);
     resp_value_free(reply);
-    if (status == CTL_NO && ctl->argc > 2)
-        job_say(status, "job '%.*s' of queue '%s' was not %s: %s", (int)id.len, id.base, ctl->argv[1],
-                change->participle, is_missing ? "it does not exist" : change->why_not);
     return status;
 }
 
-static enum ctl_exit change_all(const struct ctl *ctl, const struct change *change, const struct buf *ids)
+/* The IDs are collected first. Otherwise a retried job that dies again at once would be selected again, forever. */
+static enum ctl_exit change_each(const struct ctl *ctl, struct tally *t)
 {
-    struct progress progress;
+    struct buf ids = {0};
     struct bytes id;
     enum ctl_exit status = CTL_OK;
-    int64_t n_changed = 0, n_skipped = 0;
-    progress_begin(&progress);
-    for (size_t at = 0; (status == CTL_OK || status == CTL_NO) && pieces_next(ids, &at, &id);) {
-        status = change_job(ctl, change, id);
-        n_changed += status == CTL_OK;
-        n_skipped += status == CTL_NO;
-        progress_say(&progress, "jobs %s: %" PRId64, change->participle, n_changed);
-    }
-    progress_end(&progress);
-    if (status != CTL_OK && status != CTL_NO)
-        return n_changed == 0 ? status
-                              : ctl_say(status, "jobs %s before the error: %" PRId64, change->participle, n_changed);
-    status = CTL_OK;
-    if (ctl->options->json)
-        status = ctl_print_json(json_pack("{s:I}", change->participle, (json_int_t)n_changed));
-    else
-        printf("%" PRId64 "\n", n_changed);
-    return status == CTL_OK && n_skipped > 0 && ctl->argc > 2 ? CTL_NO : status;
+    for (int i = 2; i < ctl->argc; i++)
+        pieces_add(&ids, bytes_of_text(ctl->argv[i]));
+    if (ctl->argc == 2)
+        status = select_jobs(ctl, &(struct selection){t->change->states, true, collect_ids, &ids});
+    if (status == CTL_OK && ids.failed)
+        status = ctl_failed(ctl, CLIENT_ENOMEM);
+    for (size_t at = 0; status == CTL_OK && t->n_changed < t->limit && pieces_next(&ids, &at, &id);)
+        status = change_job(ctl, t, id);
+    buf_release(&ids);
+    return status;
 }
 
-/* The IDs are collected first. Otherwise a retried job that dies again at once would be selected again, forever. */
-static enum ctl_exit change_jobs(const struct ctl *ctl, const struct change *change)
+static enum ctl_exit change_jobs(const struct ctl *ctl, const struct change *change,
+                                 enum ctl_exit (*apply)(const struct ctl *ctl, struct tally *t))
 {
+    struct tally tally;
     bool has_selection = option_text(ctl->options, "state") != NULL || option_given(ctl->options, "batch");
     if (has_selection == (ctl->argc > 2))
         return ctl_say(CTL_USAGE, "give either job IDs or options that select jobs; see 'holdfast help queue %s'",
                        ctl->argv[0]);
-    struct buf ids = {0};
-    enum ctl_exit status = CTL_OK;
-    for (int i = 2; i < ctl->argc; i++)
-        pieces_add(&ids, bytes_of_text(ctl->argv[i]));
-    if (has_selection)
-        status = select_jobs(ctl, &(struct selection){change->states, true, collect_ids, &ids});
+    tally_begin(ctl, change, &tally);
+    return tally_end(ctl, &tally, apply(ctl, &tally));
+}
+
+static void init_retry_many(const struct ctl *ctl, const struct tally *t, const char *cursor, struct job_call *ret)
+{
+    int64_t n_left = t->limit - t->n_changed;
+    job_call_init(ret, "QUEUE", "RETRYMANY", ctl->argv[1]);
+    job_call_option(ret, "MATCH", option_text(ctl->options, "error"));
+    job_call_option(ret, "CURSOR", cursor);
+    job_call_text(ret, "COUNT");
+    job_call_int(ret, n_left < JOB_CALL_PAGE ? n_left : JOB_CALL_PAGE);
+}
+
+static enum ctl_exit retry_dead(const struct ctl *ctl, struct tally *t)
+{
+    struct job_call call;
+    struct resp_value *page = NULL;
+    init_retry_many(ctl, t, "0", &call);
+    enum ctl_exit status = queue_require(ctl);
     if (status == CTL_OK)
-        status = ids.failed ? ctl_failed(ctl, CLIENT_ENOMEM) : change_all(ctl, change, &ids);
-    buf_release(&ids);
+        status = job_call_try(ctl, true, &call, &page);
+    if (status == CTL_OK && page == NULL)
+        return change_each(ctl, t);
+    while (status == CTL_OK && page != NULL) {
+        struct resp_value *next = NULL;
+        const char *cursor = view_text(page, "cursor");
+        tally_add(t, view_int(page, "retried"), view_int(page, "skipped"), view_text(page, "skip-reason"));
+        if (cursor[0] == '\0') {
+            status = ctl_surprised();
+        } else if (strcmp(cursor, "0") != 0 && t->n_changed < t->limit) {
+            init_retry_many(ctl, t, cursor, &call);
+            status = job_call_send(ctl, true, &call, &next);
+        }
+        resp_value_free(page);
+        page = next;
+    }
     return status;
 }
 
 static enum ctl_exit queue_retry(struct ctl *ctl)
 {
     static const char *const states[] = {"delayed", "dead", "canceled", NULL};
-    return change_jobs(ctl, &(struct change){"RETRY", "retried", states, "it is waiting, active or done"});
+    const char *state = option_text(ctl->options, "state");
+    bool is_bulk = state != NULL && strcmp(state, "dead") == 0 && !option_given(ctl->options, "batch");
+    if (ctl->argc > 2 && (option_given(ctl->options, "error") || option_given(ctl->options, "limit")))
+        return ctl_say(CTL_USAGE, "--error and --limit cannot be used with job IDs");
+    return change_jobs(ctl, &(struct change){"RETRY", "retried", states, "it is waiting, active or done", true},
+                       is_bulk ? retry_dead : change_each);
 }
 
 static enum ctl_exit queue_cancel(struct ctl *ctl)
 {
     static const char *const states[] = {"delayed", "waiting", "active", NULL};
-    return change_jobs(ctl, &(struct change){"CANCEL", "canceled", states, "it has already finished"});
+    return change_jobs(ctl, &(struct change){"CANCEL", "canceled", states, "it has already finished"}, change_each);
 }
 
 static enum ctl_exit queue_remove(struct ctl *ctl)
 {
     static const char *const states[] = {"done", "dead", "canceled", NULL};
-    return change_jobs(ctl, &(struct change){"REMOVE", "removed", states, "it has not finished; cancel it first"});
+    return change_jobs(ctl, &(struct change){"REMOVE", "removed", states, "it has not finished; cancel it first"},
+                       change_each);
 }
 
 // clang-format off
 #define HELP_SELECTION                                                                                                 \
-    "The command first selects the jobs, and then changes them one at a time, so it is not atomic. It prints the "     \
-    "number of jobs that it changed."
+    "The command is not atomic. It prints the number of jobs that it changed, and reports on standard error how "      \
+    "many selected jobs it skipped."
 #define EXITS_OF_CHANGE                                                                                                \
     "0\tSuccess, even if the options selected no job.\n"                                                               \
     "1\tThe queue or batch does not exist, or a job that was named is missing or in another state."
@@ -231,13 +333,18 @@ static enum ctl_exit queue_remove(struct ctl *ctl)
 #define OPTION_DEAD \
     {"dead", .value_of = "state", .only_one = "--state or --dead", .help = "The same as '--state dead'."}
 #define OPTION_BATCH {"batch", "BATCH", .help = "Select the jobs of BATCH."}
+#define OPTION_ERROR \
+    {"error", "PATTERN", .help = "Select the jobs whose last error matches a glob pattern, such as a cause that " \
+                                 "'holdfast queue errors' prints."}
 
 const struct ctl_verb queue_jobs_verb = {
-    .name = "jobs", .usage = "QUEUE [--state STATE] [--batch BATCH]", .args_min = 1, .args_max = 1, .run = queue_jobs,
+    .name = "jobs", .usage = "QUEUE [--state STATE] [--batch BATCH] [--error PATTERN]", .args_min = 1, .args_max = 1,
+    .run = queue_jobs,
     .options = OPTIONS(
         OPTION_BATCH,
         OPTION_STATE("Select the jobs that are waiting, delayed, active, done, dead or canceled."),
-        OPTION_DEAD),
+        OPTION_DEAD,
+        OPTION_ERROR),
     .help = {
         .summary = "List jobs with their results or errors",
         .details = "With --dead, this is the dead-letter list. The table shortens long values; JSON output has them "
@@ -247,15 +354,22 @@ const struct ctl_verb queue_jobs_verb = {
                     "holdfast queue jobs thumbnails --batch album-7 --output json"}};
 
 const struct ctl_verb queue_retry_verb = {
-    .name = "retry", .usage = "QUEUE ID...\nQUEUE [--state STATE] [--batch BATCH]", .args_min = 1, .args_max = INT_MAX,
-    .run = queue_retry,
-    .options = OPTIONS(OPTION_BATCH, OPTION_STATE("Select the jobs that are dead, canceled or delayed."), OPTION_DEAD),
+    .name = "retry", .usage = "QUEUE ID...\nQUEUE [--state STATE] [--batch BATCH] [OPTION...]", .args_min = 1,
+    .args_max = INT_MAX, .run = queue_retry,
+    .options = OPTIONS(
+        OPTION_BATCH,
+        OPTION_STATE("Select the jobs that are dead, canceled or delayed."),
+        OPTION_DEAD,
+        OPTION_ERROR,
+        {"limit", "N", OPTION_INTEGER, 1, QUEUE_JOBS_MAX, .help = "Retry at most N jobs (default: all)."}),
     .help = {
         .summary = "Make dead, canceled or delayed jobs available now",
         .details = "A dead or canceled job gets all its attempts again. A delayed job skips the rest of its delay. "
-                   "A job that is done never runs again.\n" HELP_SELECTION,
+                   "A job that is done never runs again. A job is skipped if another job with its unique key is "
+                   "waiting, or if it would overlap another job of a schedule with --no-overlap.\n" HELP_SELECTION,
         .examples = "holdfast queue retry reminders r1\n"
-                    "holdfast queue retry mail --dead",
+                    "holdfast queue retry mail --dead\n"
+                    "holdfast queue retry mail --dead --error '*503*' --limit 500",
         .exits = EXITS_OF_CHANGE}};
 
 const struct ctl_verb queue_cancel_verb = {

@@ -28,7 +28,10 @@ static enum ctl_exit print_id(const struct ctl *ctl, const struct resp_value *id
     if (ctl->options->json)
         return ctl_print_json(json_pack("{s:o, s:b}", "id", ctl_json_bytes(id->bytes, id->len), "created", is_new));
     text_print_value(id->bytes, id->len);
-    return is_new ? CTL_OK : job_say(CTL_OK, "job '%s' already exists, so nothing was added", id->bytes);
+    if (is_new)
+        return CTL_OK;
+    return job_say(CTL_OK, "job '%s' already exists, so %s", id->bytes,
+                   option_given(ctl->options, "replace") ? "its payload was replaced" : "nothing was added");
 }
 
 /* ---- One job ---- */
@@ -41,6 +44,9 @@ static enum ctl_exit put_one(const struct ctl *ctl, const struct buf *payload)
     job_call_bytes(&call, payload->text, payload->len);
     job_call_option(&call, "TYPE", option_text(ctl->options, "type"));
     job_call_option(&call, "ID", option_text(ctl->options, "id"));
+    job_call_option(&call, "UNIQUE", option_text(ctl->options, "unique"));
+    if (option_given(ctl->options, "replace"))
+        job_call_text(&call, "REPLACE");
     queue_add_job_options(&call, ctl->options);
     enum ctl_exit status = job_call_send(ctl, true, &call, &reply);
     if (status != CTL_OK)
@@ -170,6 +176,11 @@ static enum ctl_exit queue_put(struct ctl *ctl)
         return ctl_say(CTL_USAGE, "--lines reads the payloads from standard input; omit PAYLOAD");
     if (by_lines && option_given(ctl->options, "id"))
         return ctl_say(CTL_USAGE, "--id names a single job and cannot be used with --lines");
+    bool is_unique = option_given(ctl->options, "unique");
+    if (is_unique && (by_lines || option_given(ctl->options, "id") || option_given(ctl->options, "batch")))
+        return ctl_say(CTL_USAGE, "--unique cannot be used with --lines, --id or --batch");
+    if (!is_unique && option_given(ctl->options, "replace"))
+        return ctl_say(CTL_USAGE, "--replace needs --unique");
     struct buf input = {0};
     enum ctl_exit status = payload_read_at_most(source, by_lines ? SIZE_MAX : JOB_PAYLOAD_BYTES_MAX, &input);
     if (status == CTL_OK)
@@ -187,6 +198,10 @@ const struct ctl_verb queue_put_verb = {
         {"lines", .help = "Put one job for each nonempty line of standard input, without its LF or CRLF."},
         {"id", "ID",
          .help = "Set the job's ID. Nothing is added while the queue has a job with this ID (default: auto-N)."},
+        {"unique", "KEY",
+         .help = "Add nothing while a job with this key is waiting or delayed. KEY is also the default of --group. "
+                 "Needs feature level 4."},
+        {"replace", .help = "With --unique, give that job this payload and this delay."},
         OPTIONS_OF_JOB("Add the job to a batch, for which 'holdfast queue wait' can wait.")),
     .help = {
         .summary = "Add a job to a queue and print its ID",
@@ -200,8 +215,9 @@ const struct ctl_verb queue_put_verb = {
         .examples = "holdfast queue put mail alice@example.com\n"
                     "holdfast queue put mail '{\"to\": \"bob\"}' --json --priority 5\n"
                     "holdfast queue put reminders call --id r1 --delay 1h\n"
+                    "holdfast queue put sync v2 --unique doc:7 --replace --delay 5\n"
                     "printf '%s\\n' a b c | holdfast queue put thumbnails --lines --batch album-7",
-        .exits = "0\tThe job was added, or a job with the same --id exists.\n"
+        .exits = "0\tThe job was added, or a job with the same --id or --unique exists.\n"
                  "4\tThe outcome is unknown. The job was added once or not at all.\n"
                  "5\tThe cluster rejected the job, for example because the queue is full.\n"
                  "8\tA line of the input is too long or not valid for --type. No job was added."}};

@@ -9,6 +9,7 @@ static const struct setting {
     const char *name; /* As in QUEUE INFO. */
     const char *word; /* As in QUEUE CONFIG. */
     int64_t min, max; /* Both are 0 for a duration. */
+    bool is_switch;   /* Its value is yes or no. */
 } settings[] = {
     {"attempts", "ATTEMPTS", 1, JOB_ATTEMPTS_MAX},
     {"backoff", "BACKOFF"},
@@ -21,6 +22,11 @@ static const struct setting {
     {"keep-count", "KEEPCOUNT", 0, QUEUE_JOBS_MAX},
     {"keep-dead", "KEEPDEAD"},
     {"keep-dead-count", "KEEPDEADCOUNT", 0, QUEUE_JOBS_MAX},
+    {"rate", "RATE", 0, QUEUE_RATE_MAX},
+    {"rate-period", "PER"},
+    {"fair", "FAIR", .is_switch = true},
+    {"ordered", "ORDERED", .is_switch = true},
+    {"jitter", "JITTER", 0, 100},
 };
 #define N_SETTINGS (sizeof settings / sizeof *settings)
 
@@ -52,23 +58,36 @@ static const struct setting *find_setting(const char *assignment)
     return NULL;
 }
 
+static enum ctl_exit read_value(const struct setting *s, const char *value, int64_t *ret)
+{
+    if (s->is_switch) {
+        *ret = strcmp(value, "yes") == 0;
+        if (*ret == 0 && strcmp(value, "no") != 0)
+            return job_say(CTL_USAGE, "invalid value '%s' for %s: expected yes or no", value, s->name);
+    } else if (s->max == 0) {
+        if (!options_duration_or_zero(value, ret))
+            return job_say(CTL_USAGE, "invalid value '%s' for %s: expected 0 or a duration such as 30, 500ms or 2h",
+                           value, s->name);
+    } else if (!options_integer(value, s->min, s->max, ret)) {
+        return job_say(CTL_USAGE, "invalid value '%s' for %s: expected an integer from %" PRId64 " to %" PRId64, value,
+                       s->name, s->min, s->max);
+    }
+    return CTL_OK;
+}
+
 static enum ctl_exit add_setting(struct job_call *call, const char *assignment, bool is_given[N_SETTINGS])
 {
     const struct setting *s = find_setting(assignment);
-    int64_t n;
+    int64_t n = 0;
     if (s == NULL)
         return job_say(CTL_USAGE, "'%s' is not SETTING=VALUE with a known setting; see 'holdfast help queue config'",
                        assignment);
     if (is_given[s - settings])
         return ctl_say(CTL_USAGE, "the setting %s is given twice", s->name);
     is_given[s - settings] = true;
-    const char *value = assignment + strlen(s->name) + 1;
-    if (s->max == 0 && !options_duration_or_zero(value, &n))
-        return job_say(CTL_USAGE, "invalid value '%s' for %s: expected 0 or a duration such as 30, 500ms or 2h", value,
-                       s->name);
-    if (s->max != 0 && !options_integer(value, s->min, s->max, &n))
-        return job_say(CTL_USAGE, "invalid value '%s' for %s: expected an integer from %" PRId64 " to %" PRId64, value,
-                       s->name, s->min, s->max);
+    enum ctl_exit status = read_value(s, assignment + strlen(s->name) + 1, &n);
+    if (status != CTL_OK)
+        return status;
     job_call_text(call, s->word);
     job_call_int(call, n);
     return CTL_OK;
@@ -84,6 +103,9 @@ static enum ctl_exit queue_config(struct ctl *ctl)
     job_call_init(&call, "QUEUE", "CONFIG", ctl->argv[1]);
     for (int i = 2; i < ctl->argc && status == CTL_OK; i++)
         status = add_setting(&call, ctl->argv[i], is_given);
+    if (status == CTL_OK && is_given[find_setting("rate-period=") - settings] &&
+        !is_given[find_setting("rate=") - settings])
+        status = ctl_say(CTL_USAGE, "the setting rate-period needs rate, as in 'rate=100 rate-period=1m'");
     if (status == CTL_OK && ctl->argc > 2)
         status = job_call_write(ctl, &call, &unused);
     for (size_t i = 0; i < N_SETTINGS; i++)
@@ -143,7 +165,14 @@ const struct ctl_verb queue_config_verb = {
                    "keep=TIME\tHow long done and canceled jobs are kept (default: 1d).\n"
                    "keep-count=N\tHow many done jobs, and how many canceled jobs, are kept (default: 100000).\n"
                    "keep-dead=TIME\tHow long dead jobs are kept (default: 30d).\n"
-                   "keep-dead-count=N\tHow many dead jobs are kept (default: 100000).",
+                   "keep-dead-count=N\tHow many dead jobs are kept (default: 100000).\n"
+                   "rate=N\tAttempts that may begin in any period (default: 0, no limit).\n"
+                   "rate-period=TIME\tThat period; give it together with rate (default: 1 s).\n"
+                   "fair=yes|no\tServe the groups in rotation (default: no).\n"
+                   "ordered=yes|no\tKeep the order of each group through retries (default: no).\n"
+                   "jitter=PERCENT\tShorten each backoff by a random part up to PERCENT (default: 0).\n"
+                   "The last five settings need feature level 4.",
         .examples = "holdfast queue config mail attempts=5 timeout=10m\n"
+                    "holdfast queue config mail rate=100 rate-period=1m fair=yes jitter=50\n"
                     "holdfast queue config mail"}};
 // clang-format on

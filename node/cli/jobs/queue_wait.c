@@ -12,7 +12,11 @@ static enum ctl_exit report_batch(const struct ctl *ctl, const struct resp_value
         {NULL},
     };
     int64_t done = view_int(counts, "done"), dead = view_int(counts, "dead"), canceled = view_int(counts, "canceled");
-    enum ctl_exit status = queue_print_jobs(ctl, columns);
+    int64_t total = view_int(counts, "total"), n_listed = 0;
+    enum ctl_exit status = queue_print_jobs(ctl, columns, &n_listed);
+    if (status == CTL_OK && n_listed < total)
+        job_say(status, "the list lacks %" PRId64 " of the %" PRId64 " jobs of batch '%s', which have been removed",
+                total - n_listed, total, option_text(ctl->options, "batch"));
     if (status != CTL_OK || dead + canceled == 0)
         return status;
     return job_say(CTL_NO, "batch '%s' has failed: %" PRId64 " done, %" PRId64 " dead, %" PRId64 " canceled",
@@ -43,8 +47,9 @@ const struct ctl_verb queue_wait_verb = {
     .options = OPTIONS({"batch", "BATCH", .help = "Wait until all jobs of BATCH have finished."}),
     .help = {
         .summary = "Wait for a job or a batch, and print the results",
-        .details = "For a job, the command prints its result. For a batch, it lists the jobs that retention has not "
-                   "removed yet, with their results or errors. Put all jobs of a batch before you wait.\n"
+        .details = "For a job, the command prints its result. For a batch, it lists the jobs with their results or "
+                   "errors, and reports on standard error how many have been removed. Put all jobs of a batch "
+                   "before you wait.\n"
                    "The command blocks on the server. Once it has reached the cluster, it keeps waiting through "
                    "failovers and outages.",
         .timeout = "Wait at most TIME (default: no limit).",

@@ -142,7 +142,7 @@ def test_settings_and_pause() -> None:
     with job_cluster() as (_, sh):
         settings = {"attempts": "5", "backoff": "250ms", "max-backoff": "1.5s", "timeout": "10m", "per-group": "2",
                     "concurrency": "3", "max-jobs": "4", "keep": "0", "keep-count": "6", "keep-dead": "7d",
-                    "keep-dead-count": "8"}
+                    "keep-dead-count": "8", "rate": "9", "rate-period": "1m", "fair": "yes", "ordered": "no", "jitter": "50"}
         same(sh.fields("queue", "config", "q", *map("=".join, settings.items())), settings)
         same(sh.json("queue", "config", "q")[0]["keep_dead"], 7 * 86400000)
         same(sh.json("queue", "pause", "q") + sh.json("queue", "pause", "q"), [{"changed": True}, {"changed": False}])
@@ -172,7 +172,7 @@ def test_users_text_is_escaped() -> None:
     with job_cluster() as (c, sh):
         sh("queue", "put", HOSTILE, HOSTILE, "--id", HOSTILE)
         finish_next(c.nodes[0], HOSTILE, "FAIL", HOSTILE, "DEAD")
-        for words, n in [(("list",), 1), (("jobs", HOSTILE), 3), (("show", HOSTILE, HOSTILE), 3)]:
+        for words, n in [(("list",), 1), (("jobs", HOSTILE), 3), (("show", HOSTILE, HOSTILE), 4)]:
             same(sh("queue", *words).count(ESCAPED), n)
         sh("queue", "wait", HOSTILE, HOSTILE, status=NO, error="last error: " + ESCAPED)
         sh("queue", "wait", HOSTILE, "missing", status=NO, error=r"\xc2\x9b")

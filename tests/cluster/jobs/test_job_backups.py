@@ -56,7 +56,7 @@ def test_export_and_import():
         source.nodes[0].call("SET", "mail", "a key")
         before = job_holdings(source.nodes[0])
         holdfast(source, "export", path, says="schedules exported: %d" % COUNT)
-        for options, kinds in ((("--prefix", "ma"), {None, "queue", "job", "batch"}), (("--database", 0), {None})):
+        for options, kinds in ((("--prefix", "ma"), {None, "queue", "job", "job_attempt", "batch"}), (("--database", 0), {None})):
             lines = [json.loads(line) for line in holdfast(source, "export", *options, stderr=subprocess.DEVNULL).splitlines()]
             expect({line.get("record") for line in lines} == kinds and "bulk" not in str(lines), "export %s", options)
 

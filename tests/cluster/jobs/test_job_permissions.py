@@ -63,6 +63,9 @@ def test_what_each_command_needs():
                "SCHEDULE SET NAME @yearly own", "SCHEDULE PAUSE NAME", "SCHEDULE RESUME NAME", "SCHEDULE DELETE NAME",
                "SCHEDULE DUE NAME 1000", "SCHEDULE RUN NAME"],
     }
+    needs["r"] += ["QUEUE ERRORS NAME", "QUEUE GET NAME a HISTORY"]
+    needs["w"] += ["QUEUE PUT NAME x UNIQUE k REPLACE"]
+    needs["rw"] += ["QUEUE RETRYMANY NAME", "QUEUE TAKEANY SESSION QUEUES NAME", "QUEUE TAKEANY SESSION WAIT 0 queues own NAME own"]
     needs["r"] += ["WORKFLOW GET NAME", "WORKFLOW WAIT NAME 0"]
     needs["w"] += ["WORKFLOW SIGNAL NAME go"]
     needs["rw"] += ["WORKFLOW " + rest for rest in (
