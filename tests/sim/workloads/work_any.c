@@ -84,7 +84,11 @@ static const char *const job_writes[] = {
     "QUEUE WAIT $q $j $t", "QUEUE WAIT $Q $J $t TOKEN $T", "QUEUE WAITBATCH $q $a $t", "QUEUE CANCEL $q $j",
     "QUEUE RETRY $q $j", "QUEUE REMOVE $q $j", "QUEUE RESUME $q",
     "QUEUE CONFIG $q PERGROUP $n BACKOFF $t TIMEOUT $t CONCURRENCY $n0",
-    "QUEUE CONFIG $q MAXJOBS $t KEEP $t KEEPDEADCOUNT $n",
+    "QUEUE CONFIG $q MAXJOBS $t KEEP $t KEEPDEADCOUNT $n", "QUEUE CONFIG $q RATE $n PER $t FAIR 1 ORDERED 1 JITTER $n0",
+    "QUEUE CONFIG $q RATE 0 FAIR 0 ORDERED 0", "QUEUE PUT $q $v UNIQUE $g",
+    "QUEUE PUT $q $v UNIQUE $g REPLACE DELAY $t", "QUEUE FAIL $Q $J $T $v TRACE $v",
+    "QUEUE TAKEANY $S WAIT $t QUEUES $q $q", "QUEUE TAKEANY $S WAIT $t UNTILEMPTY QUEUES $q $q $q",
+    "QUEUE RETRYMANY $q MATCH *$n* COUNT $n",
     /* $w: a workflow; $W $U: the name and token of the one that the client started last. */
     "WORKFLOW START $w $S WAIT $t KEEP $t", "WORKFLOW START $w $S", "WORKFLOW START $w $S QUEUE $Q ID $J TOKEN $T",
     "WORKFLOW STEP $W $U 1 f0 ATTEMPTS $n BACKOFF $t TIMEOUT $t WAIT $t",
@@ -100,6 +104,8 @@ static const char *const job_writes[] = {
     "SCHEDULE RUN $c", "SCHEDULE PAUSE $c", "SCHEDULE RESUME $c", "SCHEDULE DUE $c $n000"};
 static const char *const job_reads[] = {"QUEUE GET $q $j",
                                         "QUEUE GET $Q $J BRIEF",
+                                        "QUEUE GET $Q $J HISTORY",
+                                        "QUEUE ERRORS $q",
                                         "QUEUE BATCH $q $a",
                                         "QUEUE JOBS $q STATE waiting COUNT $n",
                                         "QUEUE JOBS $q BATCH $a COUNT 9",
@@ -463,6 +469,8 @@ static void note_hold(struct asker *a, struct response r)
     struct hold *h = response_has_field(r, "id") ? &a->job : &a->run;
     if (h == &a->job) {
         strcpy(h->name, a->chosen);
+        if (response_has_field(r, "queue"))
+            copy_field(r, "queue", h->name);
         copy_field(r, "id", h->id);
     } else {
         copy_field(r, "name", h->name);
