@@ -88,6 +88,17 @@ static bool skip_below_level(struct loader *l, const struct job_item *item)
     return item->kind >= ITEM_HEADS || sink_skip(l->sink, OMIT_LEVEL, item->text[FIELD_NAME], why);
 }
 
+/* --skip does not apply, as for check_size(). l->level is 0 if the user may not read it. */
+static bool check_level(struct loader *l, const struct job_item *item)
+{
+    bool is_newer = item->kind >= ITEM_KINDS_AT_LEVEL_3;
+    for (const struct field_row *row = job_item_fields(item->kind); row->name != NULL; row++)
+        is_newer = is_newer || (item->has[row->field] && row->level > LEVEL_THIRD);
+    return l->level != LEVEL_THIRD || !is_newer ||
+           job_fail(l->job, JOB_REFUSED, "a %s record of '%.*s' requires feature level %d: finish the upgrade",
+                    job_item_kind_name(item->kind), RECORD_SHOWN(item->text[FIELD_NAME]), LEVEL_FOURTH);
+}
+
 /* At feature level 3, job IDs come from the queue's count of jobs and not from the revision (job_ids.h). */
 static struct job_item adjust_head(const struct loader *l, const struct job_item *item)
 {
@@ -113,6 +124,8 @@ bool loader_jobs_take(void *ctx, const struct job_item *item)
         return false;
     if (l->tree_support == TREES_MISSING)
         return skip_below_level(l, item);
+    if (!check_level(l, item))
+        return false;
     if (item->kind < ITEM_HEADS) {
         if (!end_head(l))
             return false;
