@@ -313,6 +313,7 @@ def schedule_cases(size):
         [("MULTI",), *(("SCHEDULE", "SET", name, "0 0 29 2 */7", "slots") for name in names), ("EXEC",)],
         [("SCHEDULE", "SET", name, "0 0 29 2 */7", "slots", "PRIORITY", 1) for name in names],
         [("SCHEDULE", "LIST", "COUNT", 1000)] * 20,
+        [("MULTI",), *(("SCHEDULE", "RUN", name) for name in names), ("EXEC",)],
         [("SCHEDULE", "SET", names[0], "* * * * * *", "slots", "PAYLOAD", payload), ("SCHEDULE", "GET", names[0])] * 10,
         [("SCHEDULE", "SET", name, "* * * * * *", "slots", "GROUP", name) for name in names],
         [("MULTI",), *(("SCHEDULE", "DUE", "%0512d" % i, 1000) for i in range(n)), ("EXEC",)],
