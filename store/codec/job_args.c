@@ -89,6 +89,16 @@ static const struct arg_row arg_rows[ARG_N] = {
     [ARG_RUN_STATE] = {"STATE", "the state", CHOICE,
                        .choices = "pending, running, idle, stopped, done, failed, canceled"},
     [ARG_QUEUE] = {"QUEUE", "the name of the queue", TEXT, 1, JOB_NAME_BYTES_MAX},
+    [ARG_PLACE] = {"POSITION", "the position of the step", INTEGER, 1, WORKFLOW_STEPS_MAX},
+    [ARG_KEY] = {"KEY", "the key of the step", TEXT, 1, JOB_ID_BYTES_MAX},
+    [ARG_INPUT] = {"INPUT", "the input", TEXT, 0, JOB_PAYLOAD_BYTES_MAX},
+    [ARG_SIGNAL_ID] = {"ID", "the ID of the signal", TEXT, 1, JOB_ID_BYTES_MAX},
+    [ARG_SIZE] = {"SIZE", "the number of items", INTEGER, 0, WORKFLOW_MAP_SIZE_MAX},
+    [ARG_PARALLEL] = {"PARALLEL", "PARALLEL", INTEGER, 1, WORKFLOW_PARALLEL_MAX},
+    [ARG_MAXFAILURES] = {"MAXFAILURES", "MAXFAILURES", INTEGER, 0, WORKFLOW_MAP_SIZE_MAX},
+    [ARG_CHILDREN] = {"CHILDREN", "CHILDREN", FLAG},
+    [ARG_INDEX] = {"INDEX", "INDEX", INTEGER, 1, WORKFLOW_MAP_SIZE_MAX + 1},
+    [ARG_ITEMS] = {"ITEMS", "ITEMS", REST},
 
     /* SCHEDULE */
     [ARG_CRON] = {"CRON", "the cron expression", TEXT, 1, CRON_BYTES_MAX},
@@ -142,23 +152,36 @@ static const struct syntax syntaxes[OP_END] = {
 
     /* WORKFLOW */
     [OP_WORKFLOW_START] = {{ARG_NAME, ARG_SESSION}, {ARG_WAIT, ARG_KEEP, ARG_QUEUE, ARG_ID, ARG_TOKEN}},
-    [OP_WORKFLOW_STEP] = {{ARG_NAME, ARG_TOKEN, ARG_POSITION, ARG_STEP},
-                          {ARG_ATTEMPTS, ARG_BACKOFF, ARG_MAXBACKOFF, ARG_TIMEOUT, ARG_IFINTERRUPTED, ARG_WAIT}},
+    [OP_WORKFLOW_CREATE] = {{ARG_NAME}, {ARG_ID, ARG_INPUT, ARG_TYPE, ARG_KEEP, ARG_DELAY, ARG_PRIORITY, ARG_GROUP}},
+    [OP_WORKFLOW_RESUME] = {{ARG_NAME, ARG_ID, ARG_TOKEN}, {ARG_KEEP}},
+    [OP_WORKFLOW_STEP] = {{ARG_NAME, ARG_TOKEN, ARG_PLACE, ARG_STEP},
+                          {ARG_ATTEMPTS, ARG_BACKOFF, ARG_MAXBACKOFF, ARG_TIMEOUT, ARG_IFINTERRUPTED, ARG_WAIT},
+                          {ARG_KEY, ARG_SUSPEND}},
     [OP_WORKFLOW_CHECKPOINT] = {{ARG_NAME, ARG_TOKEN, ARG_POSITION, ARG_CHECKPOINT}, {ARG_TYPE}},
     [OP_WORKFLOW_COMPLETE] = {{ARG_NAME, ARG_TOKEN, ARG_POSITION}, {ARG_RESULT, ARG_TYPE}},
-    [OP_WORKFLOW_FAIL] = {{ARG_NAME, ARG_TOKEN, ARG_POSITION, ARG_REASON}, {ARG_DELAY, ARG_FINAL}},
-    [OP_WORKFLOW_SLEEP] = {{ARG_NAME, ARG_TOKEN, ARG_POSITION, ARG_STEP, ARG_DURATION}, {ARG_WAIT}},
-    [OP_WORKFLOW_AWAIT] = {{ARG_NAME, ARG_TOKEN, ARG_POSITION, ARG_SIGNAL}, {ARG_TIMEOUT, ARG_WAIT}},
-    [OP_WORKFLOW_SIGNAL] = {{ARG_NAME, ARG_SIGNAL}, {ARG_SIGNAL_PAYLOAD, ARG_TYPE, ARG_KEEP}},
+    [OP_WORKFLOW_FAIL] = {{ARG_NAME, ARG_TOKEN, ARG_POSITION, ARG_REASON}, {ARG_DELAY, ARG_FINAL}, {ARG_TRACE}},
+    [OP_WORKFLOW_SLEEP] = {{ARG_NAME, ARG_TOKEN, ARG_PLACE, ARG_STEP, ARG_DURATION},
+                           {ARG_WAIT},
+                           {ARG_KEY, ARG_SUSPEND}},
+    [OP_WORKFLOW_AWAIT] = {{ARG_NAME, ARG_TOKEN, ARG_PLACE, ARG_SIGNAL},
+                           {ARG_TIMEOUT, ARG_WAIT},
+                           {ARG_KEY, ARG_SUSPEND}},
+    [OP_WORKFLOW_MAP] = {{ARG_NAME, ARG_TOKEN, ARG_STEP, ARG_QUEUE, ARG_SIZE},
+                         {ARG_KEY, ARG_PARALLEL, ARG_MAXFAILURES, ARG_CHILDREN, ARG_PRIORITY, ARG_ATTEMPTS, ARG_TIMEOUT,
+                          ARG_WAIT, ARG_SUSPEND, ARG_INDEX, ARG_ITEMS}},
+    [OP_WORKFLOW_RESULTS] = {{ARG_NAME, ARG_POSITION}, {ARG_INDEX, ARG_COUNT}},
+    [OP_WORKFLOW_ONUNDO] = {{ARG_NAME, ARG_TOKEN, ARG_STEP}, {ARG_KEY}},
+    [OP_WORKFLOW_PATCH] = {{ARG_NAME, ARG_TOKEN, ARG_STEP}},
+    [OP_WORKFLOW_SIGNAL] = {{ARG_NAME, ARG_SIGNAL}, {ARG_SIGNAL_PAYLOAD, ARG_TYPE, ARG_KEEP}, {ARG_SIGNAL_ID}},
     [OP_WORKFLOW_FINISH] = {{ARG_NAME, ARG_TOKEN, ARG_STEPS}, {ARG_RESULT, ARG_TYPE}},
-    [OP_WORKFLOW_ABORT] = {{ARG_NAME, ARG_TOKEN, ARG_REASON}},
+    [OP_WORKFLOW_ABORT] = {{ARG_NAME, ARG_TOKEN, ARG_REASON}, {ARG_END}, {ARG_TRACE}},
     [OP_WORKFLOW_RELEASE] = {{ARG_NAME, ARG_TOKEN}, {ARG_REASON, ARG_SUSPEND}},
-    [OP_WORKFLOW_CANCEL] = {{ARG_NAME}},
+    [OP_WORKFLOW_CANCEL] = {{ARG_NAME}, {ARG_END}, {ARG_FORCE}},
     [OP_WORKFLOW_RETRY] = {{ARG_NAME}, {ARG_FROMSTEP}},
     [OP_WORKFLOW_SKIP] = {{ARG_NAME}, {ARG_RESULT, ARG_TYPE}},
     [OP_WORKFLOW_DELETE] = {{ARG_NAME}, {ARG_FORCE}},
     [OP_WORKFLOW_WAIT] = {{ARG_NAME, ARG_WAIT}, {ARG_TOKEN}},
-    [OP_WORKFLOW_GET] = {{ARG_NAME}, {ARG_BRIEF, ARG_FROMSTEP, ARG_COUNT}},
+    [OP_WORKFLOW_GET] = {{ARG_NAME}, {ARG_BRIEF, ARG_FROMSTEP, ARG_COUNT}, {ARG_HISTORY}},
     [OP_WORKFLOW_LIST] = {{ARG_END}, {ARG_RUN_STATE, ARG_PREFIX, ARG_FROM, ARG_COUNT, ARG_RECENT}},
 
     /* SCHEDULE */
@@ -247,6 +270,20 @@ static bool read_queues(const struct bytes *args, uint32_t n, char error[JOB_ERR
     return true;
 }
 
+/* Triples of a type, a group that may be empty, and a payload. */
+static bool read_items(const struct bytes *args, uint32_t n, struct job_args *ret, char error[JOB_ERROR_TEXT_BYTES])
+{
+    static const enum job_arg triple[] = {ARG_TYPE, ARG_GROUP, ARG_PAYLOAD};
+    if (n == 0 || n % 3 != 0)
+        return reject(error, "ERR ITEMS must be followed by triples of a type, a group and a payload");
+    if (n / 3 > QUEUE_PUT_MANY_MAX)
+        return reject(error, "TOOLARGE the command has %u items (limit: %d)", n / 3, QUEUE_PUT_MANY_MAX);
+    for (uint32_t i = 0; i < n; i++)
+        if ((triple[i % 3] != ARG_GROUP || args[i].len > 0) && !job_args_read_one(triple[i % 3], args[i], ret, error))
+            return false;
+    return true;
+}
+
 /* The arguments after a word that ends the options. */
 static bool read_rest(enum job_arg arg, const struct bytes *args, uint32_t n, struct job_args *ret,
                       char error[JOB_ERROR_TEXT_BYTES])
@@ -254,7 +291,9 @@ static bool read_rest(enum job_arg arg, const struct bytes *args, uint32_t n, st
     ret->has[arg] = true;
     ret->rest = args;
     ret->n_rest = n;
-    return arg == ARG_JOBS ? read_jobs(args, n, ret, error) : read_queues(args, n, error);
+    if (arg == ARG_QUEUES)
+        return read_queues(args, n, error);
+    return arg == ARG_JOBS ? read_jobs(args, n, ret, error) : read_items(args, n, ret, error);
 }
 
 static enum job_arg find_in(const uint8_t *options, struct bytes word)
@@ -283,7 +322,10 @@ bool job_args_read(enum command_op op, unsigned level, const struct bytes *args,
     for (; syntax->positions[i] != ARG_END; i++) {
         if (i == n)
             return reject(error, "ERR %s is missing", arg_rows[syntax->positions[i]].noun);
-        if (!job_args_read_one((enum job_arg)syntax->positions[i], args[i], ret, error))
+        bool is_by_name = syntax->positions[i] == ARG_PLACE && bytes_is_word(args[i], "*");
+        ret->lacks_level = is_by_name && level < LEVEL_FOURTH;
+        if ((!is_by_name || ret->lacks_level) &&
+            !job_args_read_one((enum job_arg)syntax->positions[i], args[i], ret, error))
             return false;
     }
     for (; i < n; i++) {

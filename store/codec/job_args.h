@@ -22,6 +22,9 @@
 #define QUEUE_RATE_MAX 1000000
 #define WORKFLOW_STEPS_MAX 10000
 #define WORKFLOW_SIGNALS_MAX 1000
+#define WORKFLOW_SIGNAL_IDS_MAX 10000
+#define WORKFLOW_MAP_SIZE_MAX 1000000
+#define WORKFLOW_PARALLEL_MAX 1000  /* One command may have to cancel so many jobs. */
 #define SCHEDULE_NAME_BYTES_MAX 200 /* A job's ID holds the name and the slot. */
 #define JOBS_ERROR_BYTES_MAX 4096   /* A longer reason for a failure is truncated. */
 #define JOB_ERROR_TEXT_BYTES 200
@@ -96,6 +99,16 @@ enum job_arg {
     ARG_RECENT,
     ARG_RUN_STATE,
     ARG_QUEUE,
+    ARG_PLACE, /* A position, or from feature level 4 `*`, which reads as 0. */
+    ARG_KEY,
+    ARG_INPUT,
+    ARG_SIGNAL_ID,
+    ARG_SIZE,
+    ARG_PARALLEL,
+    ARG_MAXFAILURES,
+    ARG_CHILDREN,
+    ARG_INDEX,
+    ARG_ITEMS,
 
     /* SCHEDULE */
     ARG_CRON,
@@ -114,7 +127,7 @@ struct job_args {
     bool has[ARG_N];
     struct bytes text[ARG_N];
     int64_t number[ARG_N];    /* An integer, an enum value_type, or the position of a word among its choices. */
-    const struct bytes *rest; /* What follows JOBS or QUEUES. */
+    const struct bytes *rest; /* What follows JOBS, QUEUES or ITEMS. */
     uint32_t n_rest;
     bool lacks_level; /* The arguments were rejected because one of them needs feature level 4. */
 };

@@ -26,16 +26,23 @@
 static const char *const types[] = {"raw", "int", "float", "bool", "json", "str", NULL};
 static const char *const job_states[] = {"waiting", "delayed", "active", "done", "dead", "canceled", NULL};
 static const char *const run_states[] = {"pending", "running", "idle", "stopped", "done", "failed", "canceled", NULL};
-static const char *const step_kinds[] = {"step", "sleep", "wait", NULL};
-static const char *const step_states[] = {"running", "backoff", "ready",   "interrupted", "sleeping", "waiting",
-                                          "done",    "failed",  "skipped", "expired",     NULL};
+static const char *const step_kinds[] = {"step", "sleep", "wait", "map", "undo", "patch", NULL};
+static const char *const step_states[] = {"running",  "backoff",    "ready",   "interrupted", "sleeping",
+                                          "waiting",  "done",       "failed",  "skipped",     "expired",
+                                          "canceled", "registered", "loading", "mapping",     NULL};
+static const char *const item_states[] = {"pending", "open", "done", "failed", "canceled", NULL};
+static const char *const endings[] = {"failed", "canceled", NULL};
 static const char *const outcomes[] = {"failed", "timeout", "lost", NULL};
 static const char *const missed_policies[] = {"last", "all", "skip", NULL};
 
-/* The states that each of step_kinds can have. No state's name is part of another's. */
+/* The states that each of step_kinds can have, apart from "canceled". No state's name is part of another's. */
 static const char *const states_of_kind[] = {"running, backoff, ready, interrupted, done, failed, skipped",
-                                             "sleeping, done, skipped", "waiting, done, skipped, expired"};
-static const char finished_step_states[] = "done, failed, skipped, expired";
+                                             "sleeping, done, skipped",
+                                             "waiting, done, skipped, expired",
+                                             "loading, mapping, done, failed, skipped",
+                                             "registered, running, backoff, ready, interrupted, done, failed, skipped",
+                                             "done"};
+static const char finished_step_states[] = "done, failed, skipped, expired, canceled, registered";
 
 static const struct field_row queue_fields[] = {
     NAME("name"),
@@ -63,6 +70,13 @@ static const struct field_row queue_fields[] = {
     {NULL},
 };
 
+#define PARENT_FIELDS                                                                                                  \
+    {"parent", FIELD_PARENT, TEXT(1, JOB_NAME_BYTES_MAX), LEVEL_4},                                                    \
+        {"parent_position", FIELD_PARENT_POSITION, INTEGER(1, WORKFLOW_STEPS_MAX), LEVEL_4},                           \
+    {                                                                                                                  \
+        "parent_index", FIELD_PARENT_INDEX, INTEGER(1, WORKFLOW_MAP_SIZE_MAX), LEVEL_4                                 \
+    }
+
 static const struct field_row job_fields[] = {
     NAME("queue"),
     {"id", FIELD_ID, ID, REQUIRED},
@@ -87,6 +101,9 @@ static const struct field_row job_fields[] = {
     {"unique", FIELD_UNIQUE, ID, LEVEL_4},
     {"holds_group", FIELD_HOLDS_GROUP, BOOLEAN, LEVEL_4},
     {"retried_at", FIELD_RETRIED_AT, UNIX_TIME, LEVEL_4},
+    {"workflow", FIELD_RUN, TEXT(1, JOB_NAME_BYTES_MAX), LEVEL_4},
+    {"defined", FIELD_DEFINED, BOOLEAN, LEVEL_4},
+    PARENT_FIELDS,
     {NULL},
 };
 
@@ -124,14 +141,24 @@ static const struct field_row workflow_fields[] = {
     {"error", FIELD_ERROR, TEXT(0, JOBS_ERROR_BYTES_MAX)},
     {"result", FIELD_RESULT, TEXT(0, JOB_RESULT_BYTES_MAX)},
     {"result_type", FIELD_RESULT_TYPE, CHOICE(types)},
+    {"defined", FIELD_DEFINED, BOOLEAN, LEVEL_4},
+    {"input", FIELD_PAYLOAD, TEXT(0, JOB_PAYLOAD_BYTES_MAX), LEVEL_4},
+    {"input_type", FIELD_TYPE, CHOICE(types), LEVEL_4},
+    {"job_created_at", FIELD_JOB_CREATED_AT, UNIX_TIME, LEVEL_4},
+    {"current_step", FIELD_CURRENT, INTEGER(0, WORKFLOW_STEPS_MAX), LEVEL_4},
+    {"ending", FIELD_ENDING, CHOICE(endings), LEVEL_4},
+    {"skips_undo", FIELD_SKIPS_UNDO, BOOLEAN, LEVEL_4},
+    {"cause", FIELD_CAUSE, TEXT(0, JOBS_ERROR_BYTES_MAX), LEVEL_4},
+    {"overdue", FIELD_OVERDUE, BOOLEAN, LEVEL_4},
+    PARENT_FIELDS,
     {NULL},
 };
 
 static const struct field_row step_fields[] = {
     NAME("workflow"),
     {"name", FIELD_ID, ID, REQUIRED},
-    {"kind", FIELD_KIND, CHOICE(step_kinds)},
-    {"state", FIELD_STATE, CHOICE(step_states), REQUIRED},
+    {"kind", FIELD_KIND, CHOICE(step_kinds), .max = 3},
+    {"state", FIELD_STATE, CHOICE(step_states), REQUIRED, .max = 10},
     {"attempt", FIELD_ATTEMPT, INTEGER(0, INT32_MAX)},
     {"failures", FIELD_FAILURES, INTEGER(0, INT32_MAX)},
     {"interruptions", FIELD_INTERRUPTIONS, INTEGER(0, INT32_MAX)},
@@ -145,8 +172,34 @@ static const struct field_row step_fields[] = {
     {"result_type", FIELD_RESULT_TYPE, CHOICE(types)},
     {"checkpoint", FIELD_CHECKPOINT, TEXT(0, JOB_RESULT_BYTES_MAX)},
     {"checkpoint_type", FIELD_CHECKPOINT_TYPE, CHOICE(types)},
+    {"named", FIELD_NAMED, BOOLEAN, LEVEL_4},
+    {"key", FIELD_KEY, ID, LEVEL_4},
+    {"queue", FIELD_QUEUE, TEXT(1, JOB_NAME_BYTES_MAX), LEVEL_4},
+    {"children", FIELD_DEFINED, BOOLEAN, LEVEL_4},
+    {"parallel", FIELD_PARALLEL, INTEGER(1, WORKFLOW_PARALLEL_MAX), LEVEL_4},
+    {"max_failures", FIELD_MAX_FAILURES, INTEGER(0, WORKFLOW_MAP_SIZE_MAX), LEVEL_4},
+    {"job_priority", FIELD_PRIORITY, INTEGER(-JOB_PRIORITY_MAX, JOB_PRIORITY_MAX), LEVEL_4},
+    {"job_attempts", FIELD_JOB_ATTEMPTS, INTEGER(1, JOB_ATTEMPTS_MAX), LEVEL_4},
+    {"job_timeout_ms", FIELD_TIMEOUT, DURATION, LEVEL_4},
     {NULL},
 };
+
+static const struct field_row step_attempt_fields[] = {NAME("workflow"), ATTEMPT_FIELDS, {NULL}};
+
+static const struct field_row map_item_fields[] = {
+    NAME("workflow"),
+    {"state", FIELD_STATE, CHOICE(item_states)},
+    {"payload", FIELD_PAYLOAD, TEXT(0, JOB_PAYLOAD_BYTES_MAX), REQUIRED},
+    {"type", FIELD_TYPE, CHOICE(types)},
+    {"group", FIELD_GROUP, ID},
+    {"job", FIELD_ID, ID},
+    {"result", FIELD_RESULT, TEXT(0, JOB_RESULT_BYTES_MAX)},
+    {"result_type", FIELD_RESULT_TYPE, CHOICE(types)},
+    {"error", FIELD_ERROR, TEXT(0, JOBS_ERROR_BYTES_MAX)},
+    {NULL},
+};
+
+static const struct field_row signal_id_fields[] = {NAME("workflow"), {"id", FIELD_ID, ID, REQUIRED}, {NULL}};
 
 static const struct field_row signal_fields[] = {
     NAME("workflow"),
@@ -209,6 +262,9 @@ static const struct {
     [ITEM_BATCH] = {"batch", ITEM_QUEUE, batch_fields},
     [ITEM_WORKFLOW] = {"workflow", ITEM_WORKFLOW, workflow_fields},
     [ITEM_STEP] = {"step", ITEM_WORKFLOW, step_fields},
+    [ITEM_STEP_ATTEMPT] = {"step_attempt", ITEM_WORKFLOW, step_attempt_fields},
+    [ITEM_MAP_ITEM] = {"map_item", ITEM_WORKFLOW, map_item_fields},
+    [ITEM_SIGNAL_ID] = {"signal_id", ITEM_WORKFLOW, signal_id_fields},
     [ITEM_SIGNAL] = {"signal", ITEM_WORKFLOW, signal_fields},
     [ITEM_SCHEDULE] = {"schedule", ITEM_SCHEDULE, schedule_fields},
     [ITEM_DUE] = {"due", ITEM_DUE, due_fields},
@@ -263,15 +319,17 @@ bool job_item_begin(struct bytes kind, unsigned level, struct job_item *ret, cha
                   shown(kind), kind.base);
 }
 
-static bool read_choice(const struct field_row *row, struct bytes text, int64_t *ret, char error[JOB_ERROR_TEXT_BYTES])
+static bool read_choice(const struct field_row *row, unsigned level, struct bytes text, int64_t *ret,
+                        char error[JOB_ERROR_TEXT_BYTES])
 {
-    for (*ret = 0; row->choices[*ret] != NULL; ++*ret)
+    int64_t n = level < LEVEL_FOURTH && row->max > 0 ? row->max : INT64_MAX;
+    for (*ret = 0; *ret < n && row->choices[*ret] != NULL; ++*ret)
         if (bytes_equal(text, bytes_of_text(row->choices[*ret])))
             return true;
     reject(error, "invalid %s '%.*s': expected one of", row->name, shown(text), text.base);
-    for (const char *const *word = row->choices; *word != NULL; word++)
-        snprintf(error + strlen(error), JOB_ERROR_TEXT_BYTES - strlen(error), "%s %s", word == row->choices ? "" : ",",
-                 *word);
+    for (int64_t i = 0; i < *ret; i++)
+        snprintf(error + strlen(error), JOB_ERROR_TEXT_BYTES - strlen(error), "%s %s", i == 0 ? "" : ",",
+                 row->choices[i]);
     return false;
 }
 
@@ -286,7 +344,7 @@ bool job_item_set(struct job_item *item, struct bytes name, struct bytes value, 
     item->has[row->field] = true;
     item->text[row->field] = value;
     if (row->type == FIELD_IS_CHOICE)
-        return read_choice(row, value, n, error);
+        return read_choice(row, item->level, value, n, error);
     if (row->type == FIELD_IS_TEXT)
         return ((int64_t)value.len >= row->min && (int64_t)value.len <= row->max) ||
                reject(error, "%s must have from %lld to %lld bytes, not %zu", row->name, (long long)row->min,
@@ -299,8 +357,11 @@ bool job_item_set(struct job_item *item, struct bytes name, struct bytes value, 
 static bool check_step(const struct job_item *step, char error[JOB_ERROR_TEXT_BYTES])
 {
     const char *state = step_states[step->number[FIELD_STATE]], *allowed = states_of_kind[step->number[FIELD_KIND]];
-    return strstr(allowed, state) != NULL || reject(error, "invalid state '%s' for the kind '%s': expected one of %s",
-                                                    state, step_kinds[step->number[FIELD_KIND]], allowed);
+    const char *kind = step_kinds[step->number[FIELD_KIND]];
+    if (strcmp(kind, "map") == 0 && !step->has[FIELD_QUEUE])
+        return reject(error, "a step of the kind 'map' must have the field queue");
+    return strstr(allowed, state) != NULL || strcmp(state, "canceled") == 0 ||
+           reject(error, "invalid state '%s' for the kind '%s': expected one of %s", state, kind, allowed);
 }
 
 static bool parse_zone_changes(const struct job_item *schedule, struct zone *zone)
@@ -368,9 +429,12 @@ bool job_item_add_to_run(struct run_parts *run, const struct job_item *part, cha
     if (part->kind == ITEM_SIGNAL)
         return ++run->n_signals <= WORKFLOW_SIGNALS_MAX ||
                reject(error, "there are too many signals (limit: %d)", WORKFLOW_SIGNALS_MAX);
-    if (run->has_open_step)
+    if (part->kind != ITEM_STEP)
+        return true;
+    if (run->has_open_step && !part->number[FIELD_NAMED])
         return reject(error, "step %u has not finished, so it must be the last step", run->n_steps);
-    run->has_open_step = strstr(finished_step_states, step_states[part->number[FIELD_STATE]]) == NULL;
+    run->has_open_step =
+        !part->number[FIELD_NAMED] && strstr(finished_step_states, step_states[part->number[FIELD_STATE]]) == NULL;
     return ++run->n_steps <= WORKFLOW_STEPS_MAX ||
            reject(error, "there are too many steps (limit: %d)", WORKFLOW_STEPS_MAX);
 }

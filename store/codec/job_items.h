@@ -21,6 +21,9 @@ enum item_kind {
     ITEM_BATCH,
     ITEM_KINDS_AT_LEVEL_3,
     ITEM_JOB_ATTEMPT = ITEM_KINDS_AT_LEVEL_3,
+    ITEM_STEP_ATTEMPT, /* Of the step before it, or of the run if no step precedes it. */
+    ITEM_MAP_ITEM,     /* Of the step before it. */
+    ITEM_SIGNAL_ID,
     ITEM_KINDS
 };
 
@@ -95,6 +98,22 @@ enum item_field {
     FIELD_FAIR,
     FIELD_ORDERED,
     FIELD_JITTER,
+    FIELD_DEFINED,
+    FIELD_RUN,
+    FIELD_PARENT,
+    FIELD_PARENT_POSITION,
+    FIELD_PARENT_INDEX,
+    FIELD_JOB_CREATED_AT,
+    FIELD_CURRENT,
+    FIELD_ENDING,
+    FIELD_SKIPS_UNDO,
+    FIELD_OVERDUE,
+    FIELD_CAUSE,
+    FIELD_NAMED,
+    FIELD_KEY,
+    FIELD_PARALLEL,
+    FIELD_MAX_FAILURES,
+    FIELD_JOB_ATTEMPTS,
     FIELD_ZONE_CHANGES,
     FIELD_ZONE_RELEASE,
     FIELD_WATCHED_AT,
@@ -112,7 +131,7 @@ struct field_row {
     const char *name; /* NULL ends a list. */
     enum item_field field;
     enum field_type type;
-    int64_t min, max;           /* Of an integer, or of the length of a text. */
+    int64_t min, max; /* Of an integer, or of the length of a text. Of a choice: the number at level 3, or 0. */
     const char *const *choices; /* Ends with NULL. */
     bool is_required;
     uint8_t level; /* The feature level that it needs, if that is above 3. */
@@ -150,9 +169,9 @@ uint32_t job_item_read(const struct bytes *args, uint32_t n, unsigned level, str
 /* The parts of a workflow so far. */
 struct run_parts {
     uint32_t n_steps, n_signals;
-    bool has_open_step; /* The last step has not finished. */
+    bool has_open_step; /* The last step has not finished, and is not named. */
 };
-/* Counts a step or a signal. False: it cannot follow those parts, and `error` says why. */
+/* Counts a part. False: it cannot follow those parts, and `error` says why. */
 bool job_item_add_to_run(struct run_parts *run, const struct job_item *part, char error[JOB_ERROR_TEXT_BYTES]);
 
 #define ITEM_RANGES_MAX 4

@@ -81,6 +81,7 @@ struct family {
     size_t value_bytes_max, change_bytes_max;
     struct family_keeps *keeps;
     struct caller caller;
+    struct bytes lost_worker;           /* The name of the session whose jobs and runs are being taken from it. */
     uint64_t node, start;               /* Whose batch it is; 0: the leader's own, or a read. */
     uint64_t once_session, once_serial; /* Inside ONCE; 0: not. */
     struct wait_ready *ready;           /* NULL: a read, which changes no list. */

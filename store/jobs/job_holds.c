@@ -1,6 +1,7 @@
 /* job_holds.c - one shared tree. A key is the session and the token. A value is u8 kind, u8 length of the id, the id
  * and the name. */
 #include "store/jobs/job_holds.h"
+#include "store/coordination/session.h"
 #include "store/jobs/job_tree.h"
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/workflow_rules.h"
@@ -82,12 +83,21 @@ void job_holds_drop_session(struct family *f, uint64_t session, struct bytes wor
     struct job_key hold;
     if (rows_total(f->rows, SPACE_JOBS).count == 0)
         return;
+    f->lost_worker = worker;
     while (!f->out->failed && !rows_failed(f->rows) && pop(f, session, &hold)) {
         struct bytes id = bytes_at(hold.base + 2, hold.base[1]);
         struct bytes name = bytes_at(id.base + id.len, hold.len - 2 - id.len);
         if (hold.base[0] == JOB_KIND_QUEUE)
-            queue_worker_lost(f, name, id, worker);
+            queue_worker_lost(f, name, id);
         else
             workflow_worker_lost(f, name);
     }
+    f->lost_worker = (struct bytes){0};
+}
+
+struct bytes job_holds_worker(struct family *f, uint64_t session, struct job_name *ret)
+{
+    struct bytes name = session_name(f, session);
+    job_name_set(ret, name.len > 0 ? name : f->lost_worker);
+    return job_name_bytes(ret);
 }

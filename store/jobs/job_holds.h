@@ -1,6 +1,6 @@
 /* job_holds.h - the jobs and workflows that each session holds, so that they are freed when the session ends. */
 #pragma once
-#include "store/jobs/jobs.h"
+#include "store/jobs/job_queue.h"
 
 #define SESSION_JOBS_MAX 1024
 
@@ -13,3 +13,5 @@ void job_holds_remove(struct family *f, uint64_t session, uint64_t token);
 uint64_t job_holds_count(struct family *f, uint64_t session);
 /* The session has ended. Calls the module of each hold, after removing that hold. */
 void job_holds_drop_session(struct family *f, uint64_t session, struct bytes worker);
+/* Copies the name of a session that has a hold, also while that session ends. */
+struct bytes job_holds_worker(struct family *f, uint64_t session, struct job_name *ret);

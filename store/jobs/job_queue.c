@@ -27,6 +27,8 @@
 #include "store/jobs/queue_rate.h"
 #include "store/jobs/queue_sweep.h"
 #include "store/jobs/schedule_jobs.h"
+#include "store/jobs/workflow_fanout.h"
+#include "store/jobs/workflow_job.h"
 #include "store/jobs/workflow_rules.h"
 #include <assert.h>
 
@@ -387,7 +389,12 @@ void job_queue_add(struct job_queue *q, struct job *job, struct bytes payload)
 
 void job_queue_move(struct job_queue *q, struct job *job, enum job_state state, int64_t at_ms)
 {
-    change_state(q, job, job->state, state, at_ms);
+    enum job_state from = job->state;
+    change_state(q, job, from, state, at_ms);
+    if (job->flags & JOB_IS_RUN)
+        workflow_job_changed(q, job, from);
+    if (job->flags & JOB_IS_ITEM)
+        workflow_fanout_job_changed(q, job, from);
 }
 
 void job_queue_postpone(struct job_queue *q, struct job *job, int64_t at_ms)

@@ -41,6 +41,9 @@ static inline struct bytes job_name_bytes(const struct job_name *name)
 enum job_flag {
     JOB_HAS_HISTORY = 1 << 0,
     JOB_HOLDS_GROUP = 1 << 1, /* It is delayed in an ordered queue, and still counts against the limit of its group. */
+    JOB_HAS_RUN = 1 << 2,     /* It has started the run that JOB_RUN names. */
+    JOB_IS_RUN = 1 << 3,      /* That run is of a defined workflow, and decides the job's state (workflow_job.h). */
+    JOB_IS_ITEM = 1 << 4,     /* Of the map that JOB_PARENT refers to (workflow_fanout.h). */
 };
 
 struct job {
@@ -63,7 +66,7 @@ struct job {
 };
 
 /* Texts are stored next to the job, so that a change of state does not rewrite them. */
-enum job_text { JOB_PAYLOAD = 1, JOB_RESULT, JOB_ERROR, JOB_PROGRESS, JOB_HISTORY, JOB_TEXTS };
+enum job_text { JOB_PAYLOAD = 1, JOB_RESULT, JOB_ERROR, JOB_PROGRESS, JOB_HISTORY, JOB_RUN, JOB_PARENT, JOB_TEXTS };
 
 /* The counts include jobs that retention has removed. */
 struct job_batch {
@@ -184,7 +187,7 @@ void job_queue_remove(struct job_queue *q, const struct job *job);
 
 /* When the oldest job of a finished state is to be removed, given the time at which it finished. */
 int64_t job_queue_removal_ms(struct job_queue *q, enum job_state state, int64_t finished_ms);
-/* The jobs of a finished state that are past their retention, and are kept for their batch. */
+/* The jobs of a finished state that are past their retention, and are kept for their batch or their run. */
 int64_t job_queue_count_kept(struct job_queue *q, enum job_state state);
 
 /* Checks an existing queue (invariants.h). */

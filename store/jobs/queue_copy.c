@@ -6,6 +6,7 @@
 #include "store/jobs/job_ids.h"
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/queue_rate.h"
+#include "store/jobs/workflow_copy.h"
 #include <stdlib.h>
 
 #define STAGED_PER_GROUP 1 /* The limit under which the ready list of a stage is built. */
@@ -70,6 +71,11 @@ static bool export_job(struct job_export *e, struct job_queue *q, const struct j
     job_export_nonempty(e, FIELD_UNIQUE, job_name_bytes(&job->unique));
     job_export_nonzero(e, FIELD_HOLDS_GROUP, (job->flags & JOB_HOLDS_GROUP) != 0);
     job_export_nonzero(e, FIELD_RETRIED_AT, job->retried_ms);
+    job_export_nonzero(e, FIELD_DEFINED, (job->flags & JOB_IS_RUN) != 0);
+    if ((job->flags & JOB_HAS_RUN) && job_queue_text(q, job, JOB_RUN, &text))
+        job_export_text(e, FIELD_RUN, text);
+    if ((job->flags & JOB_IS_ITEM) && job_queue_text(q, job, JOB_PARENT, &text))
+        workflow_export_parent(e, text);
     for (enum job_text which = JOB_PAYLOAD; which <= JOB_PROGRESS; which++)
         if (job_queue_text(q, job, which, &text))
             job_export_text(e, text_fields[which], text);
@@ -193,6 +199,10 @@ static void describe_job(struct family *f, const struct job_item *item, struct j
                         .finished_ms = n[FIELD_FINISHED_AT],
                         .flags = n[FIELD_HOLDS_GROUP] ? JOB_HOLDS_GROUP : 0,
                         .retried_ms = n[FIELD_RETRIED_AT]};
+    if (item->has[FIELD_RUN])
+        ret->flags |= JOB_HAS_RUN | (n[FIELD_DEFINED] ? JOB_IS_RUN : 0);
+    if (item->has[FIELD_PARENT])
+        ret->flags |= JOB_IS_ITEM;
     if (ret->state == JOB_DELAYED)
         ret->at_ms = jobs_after_ms(f, n[FIELD_DUE_IN]);
     job_name_set(&ret->id, item->text[FIELD_ID]);
@@ -238,6 +248,10 @@ static bool import_job(struct job_queue *q, const struct job_item *item)
     for (enum job_text which = JOB_RESULT; which <= JOB_PROGRESS; which++)
         if (item->has[text_fields[which]])
             job_queue_set_text(q, &job, which, item->text[text_fields[which]]);
+    if (item->has[FIELD_RUN])
+        job_queue_set_text(q, &job, JOB_RUN, item->text[FIELD_RUN]);
+    if (item->has[FIELD_PARENT])
+        job_queue_set_text(q, &job, JOB_PARENT, workflow_import_parent(item, &(struct job_key){0}));
     return true;
 }
 

@@ -2,6 +2,8 @@
 #include "store/jobs/error_cause.h"
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/schedule_jobs.h"
+#include "store/jobs/workflow_fanout.h"
+#include "store/jobs/workflow_job.h"
 #include "store/text/glob.h"
 #include "store/text/number.h"
 #include <stdio.h>
@@ -18,6 +20,8 @@ const char *queue_admit_revival(struct job_queue *q, const struct job *job)
     struct job other;
     if (job->unique.len > 0 && job_queue_find_unique(q, job_name_bytes(&job->unique), &other))
         return "another job with the same unique key is waiting or delayed";
+    if ((job->flags & JOB_IS_ITEM) && !workflow_fanout_admits_revival(q, job))
+        return "it is an item of a workflow's map that has ended; retry that workflow instead";
     if (q->f->level >= LEVEL_FOURTH && !schedule_admits_revival(q, job))
         return "its schedule forbids overlaps, and has another job that has not finished";
     return NULL;
@@ -32,12 +36,20 @@ void queue_revive(struct job_queue *q, struct job *job)
     job_queue_requeue(q, job, 0);
 }
 
+/* A retry of the job alone does not overrule the cancellation of its run, or repeat a step that needs a person. */
+static const char *admit_retry(struct job_queue *q, const struct job *job)
+{
+    if (workflow_job_is_halted(q, job))
+        return "its workflow has stopped or was canceled; retry that workflow instead";
+    return queue_admit_revival(q, job);
+}
+
 /* False: the error has been replied. */
 static bool demand_revival(struct job_queue *q, const struct job *job)
 {
     if (!queue_demand_room(q, 1))
         return false;
-    const char *obstacle = queue_admit_revival(q, job);
+    const char *obstacle = admit_retry(q, job);
     if (obstacle != NULL)
         jobs_refuse(q->f, "REFUSED cannot retry job '%.*s' of queue '%.*s': %s", SHOW(job->id), SHOW(q->name),
                     obstacle);
@@ -150,7 +162,7 @@ static void queue_op_retry_many(struct family *f, const struct command *c)
            scan_next(&q, &scan, &job)) {
         if (!has_matching_error(&q, &job, &a))
             continue;
-        const char *obstacle = queue_admit_revival(&q, &job);
+        const char *obstacle = admit_retry(&q, &job);
         if (obstacle == NULL)
             queue_revive(&q, &job);
         n_retried += obstacle == NULL;

@@ -2,12 +2,14 @@
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/job_groups.h"
 #include "store/jobs/queue_rate.h"
-#include "store/jobs/workflow_rules.h"
+    #include "store/jobs/workflow_ending.h"
+#include "store/jobs/workflow_job.h"
 
 #define DELETED_HOLDS_MAX 2000
 #define BUSY_GROUPS_MAX (2 * QUEUE_ACTIVE_MAX) /* That a change of PERGROUP visits. */
 
-bool queue_demand(struct job_queue *q)
+    bool
+    queue_demand(struct job_queue *q)
 {
     if (job_queue_create(q))
         return true;
@@ -138,6 +140,12 @@ static void queue_op_cancel(struct family *f, const struct command *c)
     struct job job;
     if (!jobs_read_args(f, c, &a) || !queue_demand_job(f, &a, &q, &job))
         return;
+    struct job_key name;
+    struct workflow run;
+    if ((job.flags & JOB_IS_RUN) && workflow_job_open_run(&q, &job, &name, &run)) {
+        outcome_int(f->out, workflow_cancel(&run, false));
+        return;
+    }
     outcome_int(f->out, !job_state_is_finished(job.state));
     if (job_state_is_finished(job.state))
         return;
@@ -155,6 +163,11 @@ static void queue_op_remove(struct family *f, const struct command *c)
     if (!job_state_is_finished(job.state)) {
         jobs_refuse(f, "REFUSED job '%.*s' of queue '%.*s' is %s; cancel it before removing it", SHOW(job.id),
                     SHOW(q.name), job_state_name(job.state));
+        return;
+    }
+    if (workflow_job_is_needed(&q, &job)) {
+        jobs_refuse(f, "REFUSED job '%.*s' of queue '%.*s' is the run of a defined workflow; use WORKFLOW DELETE",
+                    SHOW(job.id), SHOW(q.name));
         return;
     }
     job_queue_remove(&q, &job);

@@ -20,7 +20,7 @@ const char *queue_admit_revival(struct job_queue *q, const struct job *job);
 void queue_revive(struct job_queue *q, struct job *job);
 
 /* queue_worker_ops.c: for workers, and the other ways in which an attempt ends. */
-void queue_worker_lost(struct family *f, struct bytes name, struct bytes id, struct bytes worker);
+void queue_worker_lost(struct family *f, struct bytes name, struct bytes id);
 /* Adds an attempt to the history of a job, which the caller must store. */
 void queue_add_to_history(struct job_queue *q, struct job *job, const struct past_attempt *attempt);
 void queue_timer(struct family *f, struct bytes name);

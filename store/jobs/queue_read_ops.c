@@ -2,7 +2,10 @@
 #include "store/text/number.h"
 #include "store/jobs/job_batches.h"
 #include "store/jobs/queue_ops.h"
+#include "store/jobs/workflow_fanout.h"
+#include "store/jobs/workflow_job.h"
 #include "store/coordination/session.h"
+#include "store/coordination/users.h"
 #include "store/coordination/wakeup.h"
 #include <stdio.h>
 
@@ -66,7 +69,11 @@ static void reply_job(struct job_queue *q, const struct job *job, bool is_brief,
 {
     struct family *f = q->f;
     struct bytes history;
-    outcome_map(f->out, (is_brief ? 16 : 20) + (job->unique.len > 0) + with_history);
+    struct job_key run;
+    struct map_link parent;
+    bool has_run = workflow_job_run_name(q, job, &run) && users_caller_sees(f, job_key_bytes(&run));
+    bool has_parent = workflow_fanout_link(q, job, &parent) && users_caller_sees(f, job_key_bytes(&parent.run));
+    outcome_map(f->out, (is_brief ? 16 : 20) + has_run + has_parent + (job->unique.len > 0) + with_history);
     reply_attempt(q, job);
     jobs_reply_text(f, "state", bytes_of_text(job_state_name(job->state)));
     jobs_reply_int(f, "priority", job->priority);
@@ -83,6 +90,10 @@ static void reply_job(struct job_queue *q, const struct job *job, bool is_brief,
     reply_stored(q, job, "error", JOB_ERROR);
     if (job->unique.len > 0)
         jobs_reply_text(f, "unique", job_name_bytes(&job->unique));
+    if (has_run)
+        jobs_reply_text(f, "workflow", job_key_bytes(&run));
+    if (has_parent)
+        jobs_reply_text(f, "parent", job_key_bytes(&parent.run));
     if (with_history) {
         job_queue_text(q, job, JOB_HISTORY, &history);
         attempt_history_reply(f, history);

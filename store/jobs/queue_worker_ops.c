@@ -7,6 +7,7 @@
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/queue_rate.h"
 #include "store/coordination/session.h"
+#include "store/jobs/workflow_job.h"
 #include <xxhash.h>
 
 #define TIMER_JOBS_MAX 500 /* Of each state, for one expiry of the queue's timer. */
@@ -116,8 +117,16 @@ static void queue_op_complete(struct family *f, const struct command *c)
         return;
     uint64_t session = job.session;
     job.result_type = (enum value_type)a.number[ARG_TYPE];
+    if (job.flags & JOB_IS_RUN) {
+        jobs_refuse(f, "REFUSED job '%.*s' of queue '%.*s' is the run of a defined workflow; use WORKFLOW RESUME",
+                    SHOW(job.id), SHOW(q.name));
+        return;
+    }
+    bool is_item = (job.flags & JOB_IS_ITEM) != 0; /* Its map copies the result as the job finishes. */
+    if (a.has[ARG_RESULT] && is_item)
+        job_queue_set_text(&q, &job, JOB_RESULT, a.text[ARG_RESULT]);
     job_queue_finish(&q, &job, JOB_DONE);
-    if (a.has[ARG_RESULT])
+    if (a.has[ARG_RESULT] && !is_item)
         job_queue_set_text(&q, &job, JOB_RESULT, a.text[ARG_RESULT]);
     if (!a.has[ARG_NEXT])
         outcome_ok(f->out);
@@ -146,15 +155,14 @@ void queue_add_to_history(struct job_queue *q, struct job *job, const struct pas
     job->flags |= JOB_HAS_HISTORY;
 }
 
-/* `attempt` has the outcome, the error, any trace, and the worker if its session has ended. */
+/* `attempt` has the outcome, the error and any trace. */
 static void record_failure(struct job_queue *q, struct job *job, struct past_attempt attempt)
 {
     struct job_name worker;
     job_queue_set_text(q, job, JOB_ERROR, jobs_truncate_reason(attempt.error));
     if (q->f->level < LEVEL_FOURTH)
         return;
-    job_name_set(&worker, attempt.outcome == ATTEMPT_LOST ? attempt.worker : session_name(q->f, job->session));
-    attempt.worker = job_name_bytes(&worker);
+    attempt.worker = job_holds_worker(q->f, job->session, &worker);
     attempt.number = job->attempt;
     attempt.started_ms = job->started_ms;
     attempt.ended_ms = jobs_time_ms(q->f);
@@ -166,6 +174,8 @@ static void fail_attempt(struct job_queue *q, struct job *job, struct past_attem
 {
     q->fields[QUEUE_TOTAL_FAILED]++;
     record_failure(q, job, attempt);
+    if (attempt.outcome == ATTEMPT_LOST)
+        workflow_job_excuse(q, job);
     if (delay_ms < 0 || job->attempt >= queue_attempts_of(q, job))
         job_queue_finish(q, job, JOB_DEAD);
     else
@@ -214,14 +224,14 @@ static void queue_op_progress(struct family *f, const struct command *c)
 /* ---- The cluster ends the attempt ---- */
 
 /* There is no backoff, because the session's TTL has delayed the job already. */
-void queue_worker_lost(struct family *f, struct bytes name, struct bytes id, struct bytes worker)
+void queue_worker_lost(struct family *f, struct bytes name, struct bytes id)
 {
     struct job_queue q;
     struct job job;
     if (!job_queue_open(f, name, &q) || !job_queue_find(&q, id, &job))
         return; /* A read has failed, and the store stops. */
     const char *reason = f->is_recovery ? JOB_RESTORED_REASON : "the worker's session ended";
-    const struct past_attempt attempt = {ATTEMPT_LOST, .worker = worker, .error = bytes_of_text(reason)};
+    const struct past_attempt attempt = {ATTEMPT_LOST, .error = bytes_of_text(reason)};
     fail_attempt(&q, &job, attempt, 0);
     job_queue_close(&q);
 }
@@ -238,7 +248,7 @@ static void time_out(struct job_queue *q, struct job *job)
 
 static void retire(struct job_queue *q, struct job *job)
 {
-    int64_t keep_ms = job_batches_keep_ms(q, job);
+    int64_t keep_ms = workflow_job_is_needed(q, job) ? WORKFLOW_RECHECK_MS : job_batches_keep_ms(q, job);
     if (keep_ms == 0) {
         job_queue_remove(q, job);
         return;

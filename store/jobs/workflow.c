@@ -1,7 +1,10 @@
 /* workflow.c - a run is a record (workflow_record.c) with one tree. Three shared trees index all runs.
  *
  *     tree       key                                   value
- *     the run's  'p', position, 0                      the step
+ *     the run's  'i', the ID of a signal
+ *                'm', position, ...                    the items of a map (workflow_map.c)
+ *                'n', digest of kind, name and key     the position of a named step
+ *                'p', position, 0                      the step
  *                'p', position, enum workflow_text     a text of the step, or of the run at position 0
  *                's', signal, revision                 u8 has a payload, u8 type, the payload
  *     names      JOB_KIND_WORKFLOW, name               (job_tree.c)
@@ -15,12 +18,11 @@
 #include "store/jobs/workflow_record.h"
 #include <assert.h>
 #include <stdlib.h>
+#include <xxhash.h>
 
 #define CHANGES "workflow-changes"
 #define TIES "workflow-ties"
 #define SIGNAL_HEAD_BYTES 2
-
-enum { KEY_STEP = 'p', KEY_SIGNAL = 's' };
 
 /* ---- Indexes ---- */
 
@@ -182,10 +184,10 @@ bool workflow_create(struct workflow *w)
 
 static int64_t timer_ms(struct workflow *w)
 {
-    struct workflow_step last;
+    struct workflow_step step;
     if (w->run.state == WORKFLOW_PENDING || workflow_state_is_finished(w->run.state))
         return w->run.removal_ms;
-    return workflow_step(w, w->run.n_steps, &last) ? last.due_ms : ROW_NO_EXPIRY;
+    return workflow_current_step(w, &step) ? step.due_ms : ROW_NO_EXPIRY;
 }
 
 void workflow_close(struct workflow *w)
@@ -196,7 +198,7 @@ void workflow_close(struct workflow *w)
     int64_t due_ms = timer_ms(w);
     w->run.revision = ++*w->f->revision;
     job_tree_close(&w->tree, record);
-    jobs_put_record(w->f, JOB_KIND_WORKFLOW, w->name, workflow_record_encode(&w->run, record), due_ms);
+    jobs_put_record(w->f, JOB_KIND_WORKFLOW, w->name, workflow_record_encode(&w->run, w->f->level, record), due_ms);
     update_indexes(w);
     note_indexed(w);
     if (w->run.state == WORKFLOW_RUNNING)
@@ -241,22 +243,107 @@ bool workflow_step(struct workflow *w, uint32_t position, struct workflow_step *
     return true;
 }
 
+static struct bytes name_key(enum workflow_step_kind kind, struct bytes name, struct bytes key, struct job_key *ret)
+{
+    job_key_begin(ret, (uint8_t)kind);
+    job_key_add_counted(ret, name);
+    job_key_add(ret, key);
+    XXH128_hash_t digest = XXH3_128bits(ret->base, ret->len);
+    job_key_begin(ret, KEY_NAME);
+    job_key_add_number(ret, digest.high64, 8);
+    job_key_add_number(ret, digest.low64, 8);
+    return job_key_bytes(ret);
+}
+
+static struct bytes name_key_of(const struct workflow_step *step, struct job_key *ret)
+{
+    return name_key(step->kind, job_name_bytes(&step->name), job_name_bytes(&step->key), ret);
+}
+
+bool workflow_find_step(struct workflow *w, enum workflow_step_kind kind, struct bytes name, struct bytes key,
+                        struct workflow_step *ret)
+{
+    struct job_key buffer;
+    struct btree_entry entry;
+    if (!btree_get(&w->tree.tree, name_key(kind, name, key, &buffer), &entry))
+        return false;
+    const uint8_t *at = entry.value.base;
+    return workflow_step(w, (uint32_t)job_key_take_number(&at, 4), ret);
+}
+
+bool workflow_unfinished_step(struct workflow *w, struct workflow_step *ret)
+{
+    for (uint32_t position = 1; workflow_step(w, position, ret); position++)
+        if (!workflow_step_is_finished(ret))
+            return true;
+    return false;
+}
+
+void workflow_find_next_undo(struct workflow *w, uint32_t position)
+{
+    struct workflow_step step;
+    while (workflow_step(w, position, &step) && (step.kind != STEP_KIND_UNDO || workflow_step_has_succeeded(&step)))
+        position--;
+    w->run.next_undo = position;
+}
+
+static void append_step(struct workflow *w, const struct workflow_step *step)
+{
+    struct job_key key, value = {0};
+    w->run.n_steps++;
+    if (step->kind == STEP_KIND_UNDO)
+        w->run.next_undo = step->position;
+    else if (step->kind != STEP_KIND_PATCH)
+        w->run.current = step->position;
+    job_key_add_number(&value, step->position, 4);
+    if (step->is_named)
+        btree_put(&w->tree.tree, name_key_of(step, &key), job_key_bytes(&value), NULL);
+}
+
 void workflow_put_step(struct workflow *w, const struct workflow_step *step)
 {
     struct job_key key, value;
     assert(step->position >= 1 && step->position <= w->run.n_steps + 1);
-    w->run.n_steps += step->position > w->run.n_steps;
+    bool is_new = step->position > w->run.n_steps;
+    if (is_new)
+        append_step(w, step);
     btree_put(&w->tree.tree, step_key(step->position, 0, &key), workflow_record_encode_step(step, &value), NULL);
+    if (!is_new && step->position == w->run.next_undo && workflow_step_has_succeeded(step))
+        workflow_find_next_undo(w, step->position);
+}
+
+/* Deletes the keys with that first byte whose position is not less than `position`. */
+static void delete_from(struct workflow *w, enum workflow_key first, uint32_t position)
+{
+    struct job_key from, to;
+    job_key_begin(&from, (uint8_t)first);
+    job_key_begin(&to, (uint8_t)first);
+    job_key_add_number(&from, position, 4);
+    job_key_add_number(&to, w->run.n_steps + 1, 4);
+    job_key_add_number(&from, 0, 1);
+    job_key_add_number(&to, 0, 1);
+    uint64_t rank = btree_rank(&w->tree.tree, job_key_bytes(&from), NULL);
+    uint64_t end = btree_rank(&w->tree.tree, job_key_bytes(&to), NULL);
+    if (end > rank)
+        btree_delete_range(&w->tree.tree, rank, end - rank);
 }
 
 void workflow_delete_steps(struct workflow *w, uint32_t position)
 {
     struct job_key key;
+    struct workflow_step step;
     assert(position >= 1 && position <= w->run.n_steps);
-    uint64_t first = btree_rank(&w->tree.tree, step_key(position, 0, &key), NULL);
-    uint64_t end = btree_rank(&w->tree.tree, step_key(w->run.n_steps + 1, 0, &key), NULL);
-    btree_delete_range(&w->tree.tree, first, end - first);
+    if (w->f->level >= LEVEL_FOURTH) {
+        for (uint32_t i = position; workflow_step(w, i, &step); i++)
+            if (step.is_named)
+                btree_delete(&w->tree.tree, name_key_of(&step, &key));
+        delete_from(w, KEY_ITEM, position);
+    }
+    delete_from(w, KEY_STEP, position);
     w->run.n_steps = position - 1;
+    w->run.current = w->run.current < position ? w->run.current : position - 1;
+    if (w->run.next_undo >= position)
+        workflow_find_next_undo(w, position - 1);
 }
 
 bool workflow_text(struct workflow *w, uint32_t position, enum workflow_text which, struct bytes *ret)
@@ -347,4 +434,49 @@ bool workflow_take_signal(struct workflow *w, struct workflow_step *step)
         workflow_set_text(w, step->position, WORKFLOW_RESULT, bytes_at(payload, signal.payload.len));
     free(payload);
     return true;
+}
+
+void workflow_delete_signals(struct workflow *w)
+{
+    struct btree *t = &w->tree.tree;
+    if (w->run.n_signals > 0)
+        btree_delete_range(t, btree_count(t) - w->run.n_signals, w->run.n_signals);
+    w->run.n_signals = 0;
+}
+
+static struct bytes signal_id_key(struct bytes id, struct job_key *ret)
+{
+    job_key_begin(ret, KEY_SIGNAL_ID);
+    job_key_add(ret, id);
+    return job_key_bytes(ret);
+}
+
+/* The IDs are the first entries of the tree. */
+bool workflow_signal_id_at(struct workflow *w, uint32_t index, struct job_name *ret)
+{
+    struct btree_entry entry;
+    if (!btree_at(&w->tree.tree, index, &entry) || entry.key.base[0] != KEY_SIGNAL_ID)
+        return false;
+    job_name_set(ret, bytes_at(entry.key.base + 1, entry.key.len - 1));
+    return true;
+}
+
+bool workflow_has_signal_id(struct workflow *w, struct bytes id)
+{
+    struct job_key key;
+    struct btree_entry entry;
+    return btree_get(&w->tree.tree, signal_id_key(id, &key), &entry);
+}
+
+void workflow_add_signal_id(struct workflow *w, struct bytes id)
+{
+    struct job_key key;
+    btree_put(&w->tree.tree, signal_id_key(id, &key), bytes_of_text(""), NULL);
+}
+
+uint64_t workflow_count_keys(struct workflow *w, enum workflow_key first)
+{
+    const uint8_t prefix = (uint8_t)first;
+    return btree_rank_after_prefix(&w->tree.tree, bytes_at(&prefix, 1)) -
+           btree_rank(&w->tree.tree, bytes_at(&prefix, 1), NULL);
 }

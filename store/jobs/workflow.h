@@ -23,6 +23,8 @@
 #define WORKFLOW_KEEP_MS_DEFAULT (30ll * 86400 * 1000)
 #define WORKFLOW_PENDING_MS_DEFAULT (86400ll * 1000)
 
+#define WORKFLOW_RECHECK_MS 3600000 /* How often retention examines a run or a job that another one still needs. */
+
 /* The numbers of these four enums are stored. */
 enum workflow_state {
     WORKFLOW_PENDING,
@@ -34,7 +36,15 @@ enum workflow_state {
     WORKFLOW_CANCELED,
     WORKFLOW_STATES
 };
-enum workflow_step_kind { STEP_KIND_STEP, STEP_KIND_SLEEP, STEP_KIND_WAIT, STEP_KINDS };
+enum workflow_step_kind {
+    STEP_KIND_STEP,
+    STEP_KIND_SLEEP,
+    STEP_KIND_WAIT,
+    STEP_KIND_MAP, /* This kind and the next two need feature level 4. */
+    STEP_KIND_UNDO,
+    STEP_KIND_PATCH,
+    STEP_KINDS
+};
 enum workflow_step_state {
     STEP_RUNNING,
     STEP_BACKOFF,
@@ -46,9 +56,23 @@ enum workflow_step_state {
     STEP_FAILED,
     STEP_SKIPPED,
     STEP_EXPIRED,
+    STEP_CANCELED,   /* Its run began to end while the step was blocked. */
+    STEP_REGISTERED, /* An undo step that has not begun. */
+    STEP_LOADING,    /* A map that lacks some of its items. */
+    STEP_MAPPING,
     STEP_STATES
 };
-enum workflow_text { WORKFLOW_RESULT = 1, WORKFLOW_ERROR, WORKFLOW_CHECKPOINT };
+enum workflow_text {
+    WORKFLOW_RESULT = 1,
+    WORKFLOW_ERROR,
+    WORKFLOW_CHECKPOINT,
+    WORKFLOW_HISTORY, /* attempt_history.h */
+    WORKFLOW_MAP,     /* workflow_map.h */
+    WORKFLOW_INPUT,
+    WORKFLOW_CAUSE,  /* The error with which the run will fail once it has ended. */
+    WORKFLOW_PARENT, /* struct map_link of a child run. */
+    WORKFLOW_TEXTS
+};
 
 const char *workflow_state_name(enum workflow_state state);
 const char *workflow_step_kind_name(enum workflow_step_kind kind);
@@ -77,6 +101,17 @@ struct workflow_run {
     struct job_name job_id;
     uint16_t queue_len;
     uint8_t queue[JOB_NAME_BYTES_MAX];
+    int64_t job_created_ms; /* A job with that ID that is newer than this is another job. 0: unknown. */
+    /* The step that was last begun; 0: none. Only this step can be running or blocked. Below feature level 4, it is
+     * the last step. */
+    uint32_t current;
+    uint32_t next_undo; /* The position of the last undo step that has not succeeded; 0: none. */
+    /* FAILED or CANCELED while the run is on its way to that state (workflow_ending.h); otherwise PENDING. */
+    enum workflow_state ending;
+    enum value_type input_type;
+    bool is_defined; /* workflow_job.h */
+    bool skips_undo; /* It is ending by force. */
+    bool is_overdue; /* It is past its retention, and is kept only for its job or its parent. */
 };
 
 struct workflow_step {
@@ -92,16 +127,23 @@ struct workflow_step {
     /* On the replicated clock: its timeout, or the end of its backoff, sleep or wait. Otherwise ROW_NO_EXPIRY. */
     int64_t due_ms;
     int64_t started_ms, finished_ms; /* Unix times; 0: not yet. */
-    struct job_name name;
+    int64_t attempt_ms;              /* When the latest attempt began, unless that is the first. */
+    bool is_named;                   /* It is found by its name and key, and not by its position. */
+    struct job_name name, key;
 };
 static inline bool workflow_step_is_finished(const struct workflow_step *step)
 {
-    return step->state >= STEP_DONE;
+    return step->state >= STEP_DONE && step->state <= STEP_REGISTERED;
+}
+static inline bool workflow_step_has_succeeded(const struct workflow_step *step)
+{
+    return step->state == STEP_DONE || step->state == STEP_SKIPPED;
 }
 /* The worker must wait before it can continue. */
 static inline bool workflow_step_blocks(const struct workflow_step *step)
 {
-    return step->state == STEP_BACKOFF || step->state == STEP_SLEEPING || step->state == STEP_WAITING;
+    return step->state == STEP_BACKOFF || step->state == STEP_SLEEPING || step->state == STEP_WAITING ||
+           step->state == STEP_MAPPING;
 }
 
 struct workflow_signal {
@@ -114,7 +156,7 @@ struct workflow {
     struct family *f;
     struct bytes name; /* Must stay valid until the run is closed. */
     bool exists;
-    struct workflow_run run; /* Change it directly, except for n_steps and n_signals. */
+    struct workflow_run run; /* Change it directly, except for n_steps, n_signals and next_undo. */
     struct {
         bool exists;
         enum workflow_state state;
@@ -126,6 +168,10 @@ struct workflow {
 static inline struct bytes workflow_queue_name(const struct workflow_run *run)
 {
     return bytes_at(run->queue, run->queue_len);
+}
+static inline bool workflow_is_ending(const struct workflow *w)
+{
+    return w->run.ending != WORKFLOW_PENDING;
 }
 static inline bool workflow_is_held(const struct workflow *w, uint64_t token)
 {
@@ -143,9 +189,21 @@ void workflow_delete(struct workflow *w);
 
 /* False: there is no step at that position. */
 bool workflow_step(struct workflow *w, uint32_t position, struct workflow_step *ret);
-/* Replaces a step, or appends it if its position is n_steps + 1. */
+static inline bool workflow_current_step(struct workflow *w, struct workflow_step *ret)
+{
+    return workflow_step(w, w->run.current, ret);
+}
+/* The named step of that kind, name and key. */
+bool workflow_find_step(struct workflow *w, enum workflow_step_kind kind, struct bytes name, struct bytes key,
+                        struct workflow_step *ret);
+/* The first step that has not finished. Reads every step. */
+bool workflow_unfinished_step(struct workflow *w, struct workflow_step *ret);
+/* Sets next_undo, from that position down. */
+void workflow_find_next_undo(struct workflow *w, uint32_t position);
+/* Replaces a step, or appends it if its position is n_steps + 1. A new step becomes the current one, unless it only
+ * records an undo step or a patch. */
 void workflow_put_step(struct workflow *w, const struct workflow_step *step);
-/* Deletes the step at that position and all later ones, with their texts. */
+/* Deletes the step at that position and all later ones, with their texts and items. */
 void workflow_delete_steps(struct workflow *w, uint32_t position);
 
 /* The texts of a step, or those of the run at position 0. A missing result is nil. */
@@ -159,6 +217,16 @@ void workflow_add_signal(struct workflow *w, const struct workflow_signal *signa
 /* Consumes the oldest signal that has the step's name, and makes its payload the step's result. The caller must put the
  * step. False: there is no such signal. */
 bool workflow_take_signal(struct workflow *w, struct workflow_step *step);
+void workflow_delete_signals(struct workflow *w);
+
+/* The IDs of the signals that the run has received, from index 0. */
+bool workflow_signal_id_at(struct workflow *w, uint32_t index, struct job_name *ret);
+bool workflow_has_signal_id(struct workflow *w, struct bytes id);
+void workflow_add_signal_id(struct workflow *w, struct bytes id);
+
+/* The first bytes of the keys in a run's tree. The signals must come last. */
+enum workflow_key { KEY_SIGNAL_ID = 'i', KEY_ITEM = 'm', KEY_NAME = 'n', KEY_STEP = 'p', KEY_SIGNAL = 's' };
+uint64_t workflow_count_keys(struct workflow *w, enum workflow_key first);
 
 /* Checks an existing run (invariants.h). */
 void workflow_check_invariants(struct invariants *c, struct bytes name);

@@ -1,10 +1,17 @@
 /* workflow_copy.c - sessions are not copied, so a run that had a worker is interrupted when it is imported, exactly as
  * if the worker's session had ended. */
 #include "store/jobs/workflow_copy.h"
+#include "store/jobs/workflow_ending.h"
+#include "store/jobs/workflow_job.h"
+#include "store/jobs/workflow_map.h"
 #include "store/jobs/workflow_ops.h"
 #include "store/jobs/workflow_rules.h"
 
-enum { STAGED_STEPS, STAGED_SIGNALS }; /* The numbers of the stage. */
+#define MAP_PAUSE_MS 10000 /* An import writes the queues after the runs. */
+#define MAP_CHECK_MS 60000
+
+/* The numbers of the stage. STAGED_ACTIVE is the step that runs or blocks; it stays 0 below feature level 4. */
+enum { STAGED_STEPS, STAGED_SIGNALS, STAGED_ACTIVE };
 
 static const enum item_field text_fields[] = {
     [WORKFLOW_RESULT] = FIELD_RESULT, [WORKFLOW_ERROR] = FIELD_ERROR, [WORKFLOW_CHECKPOINT] = FIELD_CHECKPOINT};
@@ -24,6 +31,49 @@ static void export_texts(struct job_export *e, struct workflow *w, uint32_t posi
             job_export_text(e, text_fields[which], text);
 }
 
+static void export_text(struct job_export *e, struct workflow *w, enum workflow_text which, enum item_field field)
+{
+    struct bytes text;
+    if (workflow_text(w, 0, which, &text))
+        job_export_text(e, field, text);
+}
+
+void workflow_export_parent(struct job_export *e, struct bytes link)
+{
+    struct map_link parent;
+    map_link_decode(link, &parent);
+    job_export_text(e, FIELD_PARENT, job_key_bytes(&parent.run));
+    job_export_nonzero(e, FIELD_PARENT_POSITION, parent.position);
+    job_export_nonzero(e, FIELD_PARENT_INDEX, parent.index);
+}
+
+static void export_level_4(struct job_export *e, struct workflow *w)
+{
+    const struct workflow_run *run = &w->run;
+    struct bytes link;
+    job_export_nonzero(e, FIELD_DEFINED, run->is_defined);
+    job_export_nonzero(e, FIELD_TYPE, run->input_type);
+    job_export_nonzero(e, FIELD_SKIPS_UNDO, run->skips_undo);
+    job_export_nonzero(e, FIELD_OVERDUE, run->is_overdue);
+    if (run->queue_len > 0 && run->job_created_ms != run->changed_ms)
+        job_export_number(e, FIELD_JOB_CREATED_AT, run->job_created_ms);
+    if (run->current != run->n_steps)
+        job_export_number(e, FIELD_CURRENT, run->current);
+    if (workflow_is_ending(w))
+        job_export_number(e, FIELD_ENDING, run->ending - WORKFLOW_FAILED);
+    export_text(e, w, WORKFLOW_INPUT, FIELD_PAYLOAD);
+    export_text(e, w, WORKFLOW_CAUSE, FIELD_CAUSE);
+    if (workflow_text(w, 0, WORKFLOW_PARENT, &link))
+        workflow_export_parent(e, link);
+}
+
+static bool export_history(struct job_export *e, struct workflow *w, uint32_t position)
+{
+    struct bytes history;
+    return !workflow_text(w, position, WORKFLOW_HISTORY, &history) ||
+           attempt_history_export(e, ITEM_STEP_ATTEMPT, w->name, bytes_of_text(""), history);
+}
+
 static bool export_run(struct job_export *e, struct workflow *w)
 {
     const struct workflow_run *run = &w->run;
@@ -40,11 +90,44 @@ static bool export_run(struct job_export *e, struct workflow *w)
     job_export_nonempty(e, FIELD_QUEUE, workflow_queue_name(run));
     job_export_nonempty(e, FIELD_ID, job_name_bytes(&run->job_id));
     export_texts(e, w, 0);
+    export_level_4(e, w);
+    return job_export_end(e) && export_history(e, w, 0);
+}
+
+static void export_map(struct job_export *e, const struct workflow_map *map)
+{
+    job_export_text(e, FIELD_QUEUE, job_key_bytes(&map->queue));
+    job_export_nonzero(e, FIELD_DEFINED, map->starts_runs);
+    job_export_number(e, FIELD_PARALLEL, map->parallel);
+    job_export_nonzero(e, FIELD_MAX_FAILURES, map->max_failures);
+    job_export_nonzero(e, FIELD_PRIORITY, map->priority);
+    job_export_nonzero(e, FIELD_JOB_ATTEMPTS, map->attempts);
+    if (map->timeout_ms >= 0)
+        job_export_number(e, FIELD_TIMEOUT, map->timeout_ms);
+}
+
+static bool export_item(struct job_export *e, struct workflow *w, const struct workflow_map *map,
+                        const struct map_item *item)
+{
+    struct bytes text;
+    job_export_begin(e, ITEM_MAP_ITEM, w->name);
+    job_export_number(e, FIELD_STATE, item->state);
+    job_export_nonzero(e, FIELD_TYPE, item->payload_type);
+    job_export_nonzero(e, FIELD_RESULT_TYPE, item->result_type);
+    job_export_nonempty(e, FIELD_GROUP, job_name_bytes(&item->group));
+    job_export_nonempty(e, FIELD_ID, job_name_bytes(&item->job_id));
+    workflow_map_text(w, map, item->index, MAP_PAYLOAD, &text);
+    job_export_text(e, FIELD_PAYLOAD, text);
+    if (item->state >= MAP_ITEM_DONE && workflow_map_text(w, map, item->index, MAP_OUTCOME, &text))
+        job_export_text(e, item->state == MAP_ITEM_DONE ? FIELD_RESULT : FIELD_ERROR, text);
     return job_export_end(e);
 }
 
 static bool export_step(struct job_export *e, struct workflow *w, const struct workflow_step *step)
 {
+    struct workflow_map map;
+    struct map_item item;
+    bool is_map = step->kind == STEP_KIND_MAP && workflow_map_load(w, step->position, &map);
     job_export_begin(e, ITEM_STEP, w->name);
     job_export_text(e, FIELD_ID, job_name_bytes(&step->name));
     job_export_number(e, FIELD_KIND, step->kind);
@@ -56,12 +139,19 @@ static bool export_step(struct job_export *e, struct workflow *w, const struct w
     job_export_nonzero(e, FIELD_FAILURES, step->failures);
     job_export_nonzero(e, FIELD_INTERRUPTIONS, step->interruptions);
     job_export_nonzero(e, FIELD_ATTEMPTS, step->attempts);
-    if (workflow_step_blocks(step) && step->due_ms != ROW_NO_EXPIRY)
+    if (workflow_step_blocks(step) && step->due_ms != ROW_NO_EXPIRY && !is_map)
         job_export_time_left(e, FIELD_DUE_IN, step->due_ms);
     job_export_nonzero(e, FIELD_STARTED_AT, step->started_ms);
     job_export_nonzero(e, FIELD_FINISHED_AT, step->finished_ms);
     export_texts(e, w, step->position);
-    return job_export_end(e);
+    job_export_nonzero(e, FIELD_NAMED, step->is_named);
+    job_export_nonempty(e, FIELD_KEY, job_name_bytes(&step->key));
+    if (is_map)
+        export_map(e, &map);
+    bool ok = job_export_end(e) && export_history(e, w, step->position);
+    for (uint32_t index = 1; ok && is_map && workflow_map_item(w, &map, index, &item); index++)
+        ok = export_item(e, w, &map, &item);
+    return ok;
 }
 
 static bool export_signal(struct job_export *e, struct bytes name, const struct workflow_signal *signal)
@@ -79,12 +169,18 @@ bool workflow_export(struct job_export *e, struct bytes name)
     struct workflow w;
     struct workflow_step step;
     struct workflow_signal signal;
+    struct job_name id;
     workflow_open(e->f, name, &w);
     bool ok = export_run(e, &w);
     for (uint32_t position = 1; ok && workflow_step(&w, position, &step); position++)
         ok = export_step(e, &w, &step);
     for (uint32_t i = 0; ok && workflow_signal_at(&w, i, &signal); i++)
         ok = export_signal(e, name, &signal);
+    for (uint32_t i = 0; ok && workflow_signal_id_at(&w, i, &id); i++) {
+        job_export_begin(e, ITEM_SIGNAL_ID, name);
+        job_export_text(e, FIELD_ID, job_name_bytes(&id));
+        ok = job_export_end(e);
+    }
     return ok;
 }
 
@@ -92,7 +188,7 @@ bool workflow_export(struct job_export *e, struct bytes name)
 
 static void take_stage(struct workflow *w, const struct job_stage *stage)
 {
-    w->run.n_steps = (uint32_t)stage->numbers[STAGED_STEPS];
+    w->run.current = w->run.n_steps = (uint32_t)stage->numbers[STAGED_STEPS];
     w->run.n_signals = (uint32_t)stage->numbers[STAGED_SIGNALS];
     job_tree_open(w->f, stage->refs[0], &w->tree);
 }
@@ -104,8 +200,33 @@ static void import_texts(struct workflow *w, uint32_t position, const struct job
             workflow_set_text(w, position, which, item->text[text_fields[which]]);
 }
 
+static void import_map(struct workflow *w, struct workflow_step *step, const struct job_item *item)
+{
+    const int64_t *n = item->number;
+    struct workflow_map map = {.position = step->position,
+                               .next = 1,
+                               .parallel =
+                                   item->has[FIELD_PARALLEL] ? (uint32_t)n[FIELD_PARALLEL] : WORKFLOW_PARALLEL_MAX,
+                               .max_failures = (uint32_t)n[FIELD_MAX_FAILURES],
+                               .starts_runs = n[FIELD_DEFINED] != 0,
+                               .priority = (int32_t)n[FIELD_PRIORITY],
+                               .attempts = (uint32_t)n[FIELD_JOB_ATTEMPTS],
+                               .timeout_ms = item->has[FIELD_TIMEOUT] ? n[FIELD_TIMEOUT] : -1,
+                               .check_ms = jobs_after_ms(w->f, MAP_CHECK_MS)};
+    job_key_add(&map.queue, item->text[FIELD_QUEUE]);
+    workflow_map_store(w, &map);
+    if (step->state == STEP_MAPPING)
+        step->due_ms = jobs_after_ms(w->f, MAP_PAUSE_MS);
+}
+
+static bool refuse_part(struct workflow *w, const char *reason)
+{
+    jobs_refuse(w->f, "ERR workflow '%.*s': %s", SHOW(w->name), reason);
+    return false;
+}
+
 /* The backoff of the attempt is not needed, because no attempt is running after an import. */
-static void import_step(struct workflow *w, const struct job_item *item)
+static bool import_step(struct workflow *w, struct job_stage *stage, const struct job_item *item)
 {
     const int64_t *n = item->number;
     struct workflow_step step = {.position = w->run.n_steps + 1,
@@ -120,12 +241,59 @@ static void import_step(struct workflow *w, const struct job_item *item)
                                  .attempts = (uint32_t)n[FIELD_ATTEMPTS],
                                  .due_ms = ROW_NO_EXPIRY,
                                  .started_ms = n[FIELD_STARTED_AT],
-                                 .finished_ms = n[FIELD_FINISHED_AT]};
+                                 .finished_ms = n[FIELD_FINISHED_AT],
+                                 .is_named = n[FIELD_NAMED] != 0};
+    struct workflow_step other;
+    bool is_active = w->f->level >= LEVEL_FOURTH && (step.state == STEP_RUNNING || workflow_step_blocks(&step));
+    if (is_active && stage->numbers[STAGED_ACTIVE] != 0)
+        return refuse_part(w, "two steps are running or blocked");
+    if (step.is_named && workflow_find_step(w, step.kind, item->text[FIELD_ID], item->text[FIELD_KEY], &other))
+        return refuse_part(w, "two named steps have the same kind, name and key");
+    if (step.kind == STEP_KIND_MAP &&
+        item->text[FIELD_QUEUE].len + 1 + WORKFLOW_GENERATED_ID_BYTES_MAX > JOB_NAME_BYTES_MAX && n[FIELD_DEFINED])
+        return refuse_part(w, "the name of a map's queue is too long for child runs");
+    if (is_active)
+        stage->numbers[STAGED_ACTIVE] = step.position;
     if (workflow_step_blocks(&step) && (item->has[FIELD_DUE_IN] || step.state != STEP_WAITING))
         step.due_ms = jobs_after_ms(w->f, n[FIELD_DUE_IN]);
     job_name_set(&step.name, item->text[FIELD_ID]);
+    job_name_set(&step.key, item->text[FIELD_KEY]);
+    if (step.kind == STEP_KIND_MAP)
+        import_map(w, &step, item);
     workflow_put_step(w, &step);
     import_texts(w, step.position, item);
+    return true;
+}
+
+static bool import_map_item(struct workflow *w, const struct job_item *part)
+{
+    struct workflow_step step;
+    struct workflow_map map;
+    struct map_item item = {.payload_type = (enum value_type)part->number[FIELD_TYPE],
+                            .result_type = (enum value_type)part->number[FIELD_RESULT_TYPE]};
+    enum map_item_state state = (enum map_item_state)part->number[FIELD_STATE];
+    enum item_field outcome = state == MAP_ITEM_DONE ? FIELD_RESULT : FIELD_ERROR;
+    if (!workflow_current_step(w, &step) || !workflow_map_load(w, step.position, &map))
+        return refuse_part(w, "a map_item record must follow a step of the kind 'map'");
+    if (map.size == WORKFLOW_MAP_SIZE_MAX)
+        return refuse_part(w, "a map has too many items");
+    if (state == MAP_ITEM_OPEN && (step.state != STEP_MAPPING || !part->has[FIELD_ID]))
+        return refuse_part(w, "an open map_item needs a job, and a step in the state 'mapping'");
+    job_name_set(&item.group, part->text[FIELD_GROUP]);
+    job_name_set(&item.job_id, part->text[FIELD_ID]);
+    workflow_map_add(w, &map, &item, part->text[FIELD_PAYLOAD]);
+    workflow_map_move(w, &map, &item, state);
+    workflow_map_set_outcome(w, &map, item.index, part->has[outcome] ? &part->text[outcome] : NULL);
+    workflow_map_store(w, &map);
+    return true;
+}
+
+static void import_attempt(struct workflow *w, const struct job_item *item)
+{
+    const struct past_attempt attempt = attempt_history_from_item(item);
+    struct bytes history;
+    workflow_text(w, w->run.n_steps, WORKFLOW_HISTORY, &history);
+    workflow_set_text(w, w->run.n_steps, WORKFLOW_HISTORY, attempt_history_add(w->f, history, &attempt));
 }
 
 static void import_signal(struct workflow *w, const struct job_item *item)
@@ -142,11 +310,9 @@ static bool demand_place(struct workflow *w, const struct job_item *part)
     char error[JOB_ERROR_TEXT_BYTES];
     struct workflow_step last;
     struct run_parts before = {.n_steps = w->run.n_steps, .n_signals = w->run.n_signals};
-    before.has_open_step = workflow_step(w, w->run.n_steps, &last) && !workflow_step_is_finished(&last);
-    bool fits = job_item_add_to_run(&before, part, error);
-    if (!fits)
-        jobs_refuse(w->f, "ERR workflow '%.*s': %s", SHOW(w->name), error);
-    return fits;
+    before.has_open_step =
+        workflow_step(w, w->run.n_steps, &last) && !workflow_step_is_finished(&last) && !last.is_named;
+    return job_item_add_to_run(&before, part, error) || refuse_part(w, error);
 }
 
 bool workflow_import_part(struct family *f, struct job_stage *stage, const struct job_item *part)
@@ -156,10 +322,15 @@ bool workflow_import_part(struct family *f, struct job_stage *stage, const struc
     take_stage(&w, stage);
     if (!demand_place(&w, part))
         return false;
-    if (part->kind == ITEM_STEP)
-        import_step(&w, part);
-    else
+    if ((part->kind == ITEM_STEP && !import_step(&w, stage, part)) ||
+        (part->kind == ITEM_MAP_ITEM && !import_map_item(&w, part)))
+        return false;
+    if (part->kind == ITEM_SIGNAL)
         import_signal(&w, part);
+    else if (part->kind == ITEM_SIGNAL_ID)
+        workflow_add_signal_id(&w, part->text[FIELD_ID]);
+    else if (part->kind == ITEM_STEP_ATTEMPT)
+        import_attempt(&w, part);
     stage->numbers[STAGED_STEPS] = w.run.n_steps;
     stage->numbers[STAGED_SIGNALS] = w.run.n_signals;
     job_tree_close(&w.tree, stage->refs[0]);
@@ -185,10 +356,61 @@ static void describe_run(struct workflow *w, const struct job_item *head)
     memcpy(run->queue, head->text[FIELD_QUEUE].base, run->queue_len);
 }
 
+struct bytes workflow_import_parent(const struct job_item *item, struct job_key *ret)
+{
+    struct map_link link = {.position = (uint32_t)item->number[FIELD_PARENT_POSITION],
+                            .index = (uint32_t)item->number[FIELD_PARENT_INDEX]};
+    job_key_add(&link.run, item->text[FIELD_PARENT]);
+    return map_link_encode(&link, ret);
+}
+
+static void import_level_4(struct workflow *w, const struct job_stage *stage, const struct job_item *head)
+{
+    struct workflow_run *run = &w->run;
+    const int64_t *n = head->number;
+    run->is_defined = n[FIELD_DEFINED] != 0;
+    run->input_type = (enum value_type)n[FIELD_TYPE];
+    run->is_overdue = n[FIELD_OVERDUE] && workflow_state_is_finished(run->state);
+    run->job_created_ms = n[head->has[FIELD_JOB_CREATED_AT] ? FIELD_JOB_CREATED_AT : FIELD_CHANGED_AT];
+    run->ending = head->has[FIELD_ENDING] ? (enum workflow_state)(WORKFLOW_FAILED + n[FIELD_ENDING]) : WORKFLOW_PENDING;
+    run->skips_undo = head->has[FIELD_ENDING] && n[FIELD_SKIPS_UNDO];
+    if (stage->numbers[STAGED_ACTIVE] != 0)
+        run->current = (uint32_t)stage->numbers[STAGED_ACTIVE];
+    else if (head->has[FIELD_CURRENT] && n[FIELD_CURRENT] < run->n_steps)
+        run->current = (uint32_t)n[FIELD_CURRENT];
+    workflow_find_next_undo(w, run->n_steps);
+    if (head->has[FIELD_PAYLOAD])
+        workflow_set_text(w, 0, WORKFLOW_INPUT, head->text[FIELD_PAYLOAD]);
+    if (head->has[FIELD_CAUSE])
+        workflow_set_text(w, 0, WORKFLOW_CAUSE, head->text[FIELD_CAUSE]);
+    if (head->has[FIELD_PARENT])
+        workflow_set_text(w, 0, WORKFLOW_PARENT, workflow_import_parent(head, &(struct job_key){0}));
+}
+
+/* False: the error has been replied. */
+static bool demand_consistent(struct family *f, const struct job_stage *stage, const struct job_item *head)
+{
+    struct workflow w;
+    struct workflow_step step;
+    if (f->level < LEVEL_FOURTH)
+        return true;
+    workflow_open(f, head->text[FIELD_NAME], &w);
+    take_stage(&w, stage);
+    bool is_mapping = workflow_step(&w, (uint32_t)stage->numbers[STAGED_ACTIVE], &step) && step.state == STEP_MAPPING;
+    if ((is_mapping || head->has[FIELD_ENDING]) && has_removal((enum workflow_state)head->number[FIELD_STATE]))
+        return refuse_part(&w, "a run that is ending or has an unfinished map must be running, idle or stopped");
+    if (head->number[FIELD_DEFINED] &&
+        (!head->has[FIELD_QUEUE] || !head->has[FIELD_ID] || head->number[FIELD_STATE] == WORKFLOW_PENDING))
+        return refuse_part(&w, "a defined run needs the fields queue and job, and cannot be pending");
+    return true;
+}
+
 bool workflow_import_commit(struct family *f, const struct job_stage *stage, const struct job_item *head)
 {
     struct workflow w;
     struct workflow_step last;
+    if (!demand_consistent(f, stage, head))
+        return false;
     if (workflow_open(f, head->text[FIELD_NAME], &w)) {
         workflow_delete(&w);
         workflow_open(f, head->text[FIELD_NAME], &w);
@@ -199,9 +421,12 @@ bool workflow_import_commit(struct family *f, const struct job_stage *stage, con
         take_stage(&w, stage);
     describe_run(&w, head);
     import_texts(&w, 0, head);
+    if (f->level >= LEVEL_FOURTH)
+        import_level_4(&w, stage, head);
     /* An edited file may have a running step in a run of another state. Only a worker can have such a step. */
-    if (w.run.state == WORKFLOW_RUNNING || (workflow_step(&w, w.run.n_steps, &last) && last.state == STEP_RUNNING))
+    if (w.run.state == WORKFLOW_RUNNING || (workflow_current_step(&w, &last) && last.state == STEP_RUNNING))
         workflow_interrupt(&w, bytes_of_text("the workflow was restored from a copy"));
+    workflow_settle(&w);
     workflow_close(&w);
     return true;
 }

@@ -6,3 +6,7 @@
 bool workflow_export(struct job_export *e, struct bytes name);
 bool workflow_import_part(struct family *f, struct job_stage *stage, const struct job_item *part);
 bool workflow_import_commit(struct family *f, const struct job_stage *stage, const struct job_item *head);
+
+/* A stored struct map_link as the fields of an item, and the reverse. */
+void workflow_export_parent(struct job_export *e, struct bytes link);
+struct bytes workflow_import_parent(const struct job_item *item, struct job_key *ret);

@@ -2,6 +2,10 @@
  * change. */
 #include "store/jobs/workflow_ops.h"
 #include "store/coordination/users.h"
+#include "store/jobs/queue_ops.h"
+#include "store/jobs/workflow_ending.h"
+#include "store/jobs/workflow_fanout.h"
+#include "store/jobs/workflow_job.h"
 #include "store/jobs/workflow_rules.h"
 
 bool workflow_demand(struct family *f, const struct job_args *a, struct workflow *ret)
@@ -12,13 +16,21 @@ bool workflow_demand(struct family *f, const struct job_args *a, struct workflow
     return false;
 }
 
-bool workflow_demand_creation(struct workflow *w)
+static bool refuse_creation(struct workflow *w)
 {
-    if (workflow_create(w))
-        return true;
     jobs_refuse(w->f, "REFUSED cannot create workflow '%.*s': the cluster has too many (limit: %d); use a shorter KEEP",
                 SHOW(w->name), WORKFLOWS_MAX);
     return false;
+}
+
+bool workflow_demand_room(struct workflow *w)
+{
+    return w->exists || job_names_count(w->f, JOB_KIND_WORKFLOW) < WORKFLOWS_MAX || refuse_creation(w);
+}
+
+bool workflow_demand_creation(struct workflow *w)
+{
+    return workflow_create(w) || refuse_creation(w);
 }
 
 /* ---- Signals ---- */
@@ -48,6 +60,14 @@ static void store_signal(struct workflow *w, const struct job_args *a)
     workflow_add_signal(w, &signal);
 }
 
+enum { SIGNAL_STORED, SIGNAL_DELIVERED, SIGNAL_REPEATED }; /* The replies. */
+
+static void note_signal_id(struct workflow *w, const struct job_args *a)
+{
+    if (a->has[ARG_SIGNAL_ID])
+        workflow_add_signal_id(w, a->text[ARG_SIGNAL_ID]);
+}
+
 static void workflow_op_signal(struct family *f, const struct command *c)
 {
     struct job_args a;
@@ -56,20 +76,27 @@ static void workflow_op_signal(struct family *f, const struct command *c)
     if (!jobs_read_args(f, c, &a))
         return;
     workflow_open(f, a.text[ARG_NAME], &w);
-    if (w.run.state == WORKFLOW_DONE || w.run.state == WORKFLOW_CANCELED) {
+    if (a.has[ARG_SIGNAL_ID] && workflow_has_signal_id(&w, a.text[ARG_SIGNAL_ID])) {
+        outcome_int(f->out, SIGNAL_REPEATED);
+    } else if (a.has[ARG_SIGNAL_ID] && workflow_count_keys(&w, KEY_SIGNAL_ID) >= WORKFLOW_SIGNAL_IDS_MAX) {
+        jobs_refuse(f, "REFUSED workflow '%.*s' has received too many signals with an ID (limit: %d)", SHOW(w.name),
+                    WORKFLOW_SIGNAL_IDS_MAX);
+    } else if (w.run.state == WORKFLOW_DONE || w.run.state == WORKFLOW_CANCELED || w.run.ending == WORKFLOW_CANCELED) {
         jobs_refuse(f, "REFUSED cannot signal workflow '%.*s': it is %s", SHOW(w.name),
-                    workflow_state_name(w.run.state));
-    } else if (workflow_step(&w, w.run.n_steps, &step) && step.state == STEP_WAITING &&
+                    workflow_state_name(workflow_is_ending(&w) ? w.run.ending : w.run.state));
+    } else if (workflow_current_step(&w, &step) && step.state == STEP_WAITING &&
                bytes_equal(job_name_bytes(&step.name), a.text[ARG_SIGNAL])) {
         step.result_type = workflow_set_result(&w, step.position, &a);
         workflow_finish_step(&w, &step, STEP_DONE);
+        note_signal_id(&w, &a);
         workflow_save(&w);
-        workflow_wake_job(&w, false);
-        outcome_int(f->out, 1);
+        workflow_job_wake(&w, false);
+        outcome_int(f->out, SIGNAL_DELIVERED);
     } else if (demand_room_for_signal(&w)) {
         store_signal(&w, &a);
+        note_signal_id(&w, &a);
         workflow_save(&w);
-        outcome_int(f->out, 0);
+        outcome_int(f->out, SIGNAL_STORED);
     }
 }
 
@@ -81,14 +108,16 @@ static void workflow_op_cancel(struct family *f, const struct command *c)
     struct workflow w;
     if (!jobs_read_args(f, c, &a) || !workflow_demand(f, &a, &w))
         return;
-    outcome_int(f->out, !workflow_state_is_finished(w.run.state));
-    if (workflow_state_is_finished(w.run.state))
+    outcome_int(f->out, workflow_cancel(&w, a.has[ARG_FORCE]));
+}
+
+/* Cancels the jobs of a map that is about to be deleted, and opens the run again. */
+static void abandon_map(struct workflow *w)
+{
+    if (w->f->level < LEVEL_FOURTH)
         return;
-    workflow_interrupt(&w, bytes_of_text("the workflow was canceled"));
-    workflow_clear_text(&w, 0, WORKFLOW_ERROR);
-    workflow_leave(&w, WORKFLOW_CANCELED);
-    workflow_save(&w);
-    workflow_wake_job(&w, false);
+    workflow_fanout_abandon(w->f, w->name);
+    workflow_open(w->f, w->name, w);
 }
 
 static void workflow_op_delete(struct family *f, const struct command *c)
@@ -104,80 +133,147 @@ static void workflow_op_delete(struct family *f, const struct command *c)
                     workflow_state_name(w.run.state));
         return;
     }
+    abandon_map(&w);
     if (exists)
         workflow_delete(&w);
-    if (is_under_way)
-        workflow_cancel_job(&w);
+    workflow_job_drop(&w, is_under_way);
     outcome_int(f->out, exists);
 }
 
 /* ---- Letting a run continue ---- */
 
-/* Is there room in the queue to revive the run's job? False: the error has been replied. */
-static bool demand_room_for_job(struct workflow *w)
+static void refuse_full_queue(struct workflow *w, const struct job_queue *q)
+{
+    if (users_caller_sees(w->f, q->name))
+        jobs_refuse(w->f, "QUEUEFULL queue '%.*s' has no room for the job of workflow '%.*s' (limit: %lld)",
+                    SHOW(q->name), SHOW(w->name), (long long)q->fields[QUEUE_MAX_JOBS]);
+    else
+        jobs_refuse(w->f, "QUEUEFULL the queue of workflow '%.*s' has no room for its job", SHOW(w->name));
+}
+
+static bool is_dead_or_canceled(const struct job *job)
+{
+    return job->state == JOB_DEAD || job->state == JOB_CANCELED;
+}
+
+static bool demand_job_at_level_3(struct workflow *w)
 {
     struct job_queue q;
     struct job job;
     if (w->run.queue_len == 0 || !job_queue_open(w->f, workflow_queue_name(&w->run), &q) ||
         job_queue_unfinished(&q) < q.fields[QUEUE_MAX_JOBS] ||
-        !job_queue_find(&q, job_name_bytes(&w->run.job_id), &job) ||
-        (job.state != JOB_DEAD && job.state != JOB_CANCELED))
+        !job_queue_find(&q, job_name_bytes(&w->run.job_id), &job) || !is_dead_or_canceled(&job))
         return true;
-    if (users_caller_sees(w->f, q.name))
-        jobs_refuse(w->f, "QUEUEFULL queue '%.*s' has no room for the job of workflow '%.*s' (limit: %lld)",
-                    SHOW(q.name), SHOW(w->name), (long long)q.fields[QUEUE_MAX_JOBS]);
-    else
-        jobs_refuse(w->f, "QUEUEFULL the queue of workflow '%.*s' has no room for its job", SHOW(w->name));
+    refuse_full_queue(w, &q);
     return false;
 }
 
-/* Saves a run whose last step has changed. A worker that holds it keeps it. */
+/* The last check of a command that revives the run's job if that is needed. False: the error has been replied. */
+static bool demand_job(struct workflow *w)
+{
+    struct job_queue q;
+    struct job job;
+    if (w->f->level < LEVEL_FOURTH)
+        return demand_job_at_level_3(w);
+    if (!workflow_job_find(w, &q, &job) || !is_dead_or_canceled(&job))
+        return true;
+    if (job_queue_unfinished(&q) >= q.fields[QUEUE_MAX_JOBS]) {
+        refuse_full_queue(w, &q);
+        return false;
+    }
+    const char *obstacle = queue_admit_revival(&q, &job);
+    if (obstacle != NULL)
+        jobs_refuse(w->f, "REFUSED cannot retry the job of workflow '%.*s': %s", SHOW(w->name), obstacle);
+    return obstacle == NULL;
+}
+
+/* Saves a run whose current step has changed. A worker that holds it keeps it. */
 static void resume(struct workflow *w)
 {
     if (w->run.state != WORKFLOW_RUNNING)
         workflow_leave(w, WORKFLOW_IDLE);
     workflow_clear_text(w, 0, WORKFLOW_ERROR);
+    workflow_settle(w);
     workflow_save(w);
-    workflow_wake_job(w, true);
+    workflow_job_wake(w, true);
     outcome_int(w->f->out, 1);
 }
 
-static void rewind_to(struct workflow *w, uint32_t position)
-{
-    workflow_delete_steps(w, position);
-    workflow_leave(w, WORKFLOW_IDLE);
-}
-
-/* A sleep or a wait that has not ended keeps its deadline. */
-static void start_over(struct workflow *w, struct workflow_step *step)
-{
-    if (step->state == STEP_EXPIRED) {
-        rewind_to(w, step->position);
-    } else if (step->kind == STEP_KIND_STEP && step->state != STEP_DONE && step->state != STEP_SKIPPED) {
-        step->state = STEP_READY;
-        step->failures = step->interruptions = 0;
-        step->due_ms = ROW_NO_EXPIRY;
-        step->finished_ms = 0;
-        workflow_put_step(w, step);
-    }
-}
-
 /* False: the run needs no change. */
-static bool retry_last_step(struct workflow *w)
+static bool retry_current_step(struct workflow *w)
 {
     struct workflow_step step;
     bool is_outcome = workflow_state_is_outcome(w->run.state);
-    if (!workflow_step(w, w->run.n_steps, &step))
+    if (is_outcome && w->f->level >= LEVEL_FOURTH) {
+        workflow_retry(w);
+        return true;
+    }
+    if (!workflow_current_step(w, &step))
         return is_outcome;
-    if (is_outcome || (w->run.state == WORKFLOW_IDLE && step.state == STEP_FAILED))
-        start_over(w, &step);
+    if (is_outcome || (w->run.state == WORKFLOW_IDLE && step.state == STEP_FAILED && !workflow_is_ending(w)))
+        workflow_start_over(w, &step);
     else if (step.state == STEP_WAITING)
-        rewind_to(w, step.position);
-    else if (workflow_step_blocks(&step))
+        workflow_rewind(w, step.position);
+    else if (workflow_step_blocks(&step) && step.state != STEP_MAPPING)
         workflow_end_delay(w, &step);
     else
         return false;
     return true;
+}
+
+static bool load_open_map(struct workflow *w, struct workflow_map *ret)
+{
+    struct workflow_step step;
+    return w->f->level >= LEVEL_FOURTH && workflow_current_step(w, &step) && step.state == STEP_MAPPING &&
+           workflow_map_load(w, step.position, ret);
+}
+
+/* A map waits for a queue that has been deleted. A retry creates the queue, and the map finds out what it has lost. */
+static bool repair_map(struct family *f, struct bytes name)
+{
+    struct workflow w;
+    struct workflow_map map;
+    struct job_queue q;
+    if (f->level < LEVEL_FOURTH || !workflow_open(f, name, &w) || !load_open_map(&w, &map))
+        return false;
+    bool creates = !job_queue_open(f, job_key_bytes(&map.queue), &q) && job_queue_create(&q);
+    if (creates)
+        job_queue_close(&q);
+    map.check_ms = 0;
+    workflow_map_store(&w, &map);
+    workflow_close(&w);
+    workflow_fanout_advance(f, name);
+    return creates;
+}
+
+/* False: the error has been replied. */
+static bool demand_rewind(struct workflow *w, uint32_t position)
+{
+    struct workflow_map map;
+    uint32_t undone_from = workflow_undone_from(w);
+    if (position > w->run.n_steps)
+        jobs_refuse(w->f, "NOTFOUND workflow '%.*s' has no step %u; it has %u steps", SHOW(w->name), position,
+                    w->run.n_steps);
+    else if (workflow_is_ending(w))
+        jobs_refuse(w->f, "REFUSED workflow '%.*s' is undoing its steps; wait for that, or cancel it with FORCE",
+                    SHOW(w->name));
+    else if (undone_from != 0 && position > undone_from)
+        jobs_refuse(w->f,
+                    "REFUSED workflow '%.*s' has been undone; retry it from step %u or an earlier step, not from %u",
+                    SHOW(w->name), undone_from, position);
+    else if (load_open_map(w, &map) && map.starts_runs && map.position >= position)
+        jobs_refuse(w->f, "REFUSED workflow '%.*s' has child runs that have not finished; cancel it first",
+                    SHOW(w->name));
+    else
+        return true;
+    return false;
+}
+
+static void rewind_by_hand(struct workflow *w, uint32_t position)
+{
+    if (w->run.current >= position)
+        abandon_map(w);
+    workflow_rewind(w, position);
 }
 
 /* A run that is done stays done, so that its effects happen once. */
@@ -190,25 +286,39 @@ static void workflow_op_retry(struct family *f, const struct command *c)
     uint32_t position = (uint32_t)a.number[ARG_FROMSTEP];
     if (w.run.state == WORKFLOW_DONE) {
         outcome_int(f->out, 0);
-    } else if (position > w.run.n_steps) {
-        jobs_refuse(f, "NOTFOUND workflow '%.*s' has no step %u; it has %u steps", SHOW(w.name), position,
-                    w.run.n_steps);
-    } else if (demand_room_for_job(&w)) {
-        if (position > 0)
-            rewind_to(&w, position);
-        if (position > 0 || retry_last_step(&w))
-            resume(&w);
-        else
-            outcome_int(f->out, workflow_wake_job(&w, true));
+        return;
+    }
+    if ((position > 0 && !demand_rewind(&w, position)) || !demand_job(&w))
+        return;
+    if (position > 0)
+        rewind_by_hand(&w, position);
+    if (position > 0 || retry_current_step(&w)) {
+        resume(&w);
+        repair_map(f, w.name);
+    } else {
+        bool is_woken = workflow_job_wake(&w, true);
+        outcome_int(f->out, repair_map(f, w.name) || is_woken);
     }
 }
 
 /* A worker may have acted on the failure of its step already, so that step stays as it is. */
 static bool can_skip(const struct workflow *w, const struct workflow_step *step)
 {
+    if (step->state == STEP_REGISTERED ||
+        (workflow_is_ending(w) && step->kind != STEP_KIND_UNDO && w->run.state != WORKFLOW_STOPPED))
+        return false;
     if (w->run.state == WORKFLOW_RUNNING)
         return !workflow_step_is_finished(step);
-    return w->run.state != WORKFLOW_DONE && step->state != STEP_DONE && step->state != STEP_SKIPPED;
+    return w->run.state != WORKFLOW_DONE && !workflow_step_has_succeeded(step);
+}
+
+/* New code may no longer reach a step that an earlier start has left unfinished. */
+static bool find_step_to_skip(struct workflow *w, struct workflow_step *ret)
+{
+    if (workflow_current_step(w, ret) && can_skip(w, ret))
+        return true;
+    return w->f->level >= LEVEL_FOURTH && !workflow_is_ending(w) && w->run.state != WORKFLOW_RUNNING &&
+           workflow_unfinished_step(w, ret) && can_skip(w, ret);
 }
 
 static void workflow_op_skip(struct family *f, const struct command *c)
@@ -218,12 +328,14 @@ static void workflow_op_skip(struct family *f, const struct command *c)
     struct workflow_step step;
     if (!jobs_read_args(f, c, &a) || !workflow_demand(f, &a, &w))
         return;
-    if (!workflow_step(&w, w.run.n_steps, &step) || !can_skip(&w, &step)) {
+    if (workflow_state_is_finished(w.run.state) && workflow_undone_from(&w) != 0) {
+        jobs_refuse(f, "REFUSED workflow '%.*s' has been undone, so it cannot continue; retry it", SHOW(w.name));
+    } else if (!find_step_to_skip(&w, &step)) {
         outcome_int(f->out, 0);
-    } else if (step.state == STEP_RUNNING) {
+    } else if (step.state == STEP_RUNNING || step.state == STEP_MAPPING) {
         jobs_refuse(f, "REFUSED a worker is executing step %u ('%.*s') of workflow '%.*s'; cancel the workflow first",
                     step.position, SHOW(step.name), SHOW(w.name));
-    } else if (demand_room_for_job(&w)) {
+    } else if (demand_job(&w)) {
         step.result_type = workflow_set_result(&w, step.position, &a);
         workflow_finish_step(&w, &step, STEP_SKIPPED);
         resume(&w);

@@ -2,9 +2,26 @@
 #pragma once
 #include "store/jobs/workflow.h"
 
+/* workflow_worker_ops.c: for the worker that holds a run. */
+/* Reads the arguments, and opens the run that the token holds. False: the error has been replied. */
+bool workflow_demand_held(struct family *f, const struct command *c, struct job_args *a, struct workflow *w);
+/* May the worker suspend the run? False: the error has been replied. */
+bool workflow_demand_tie(struct workflow *w);
+
+/* workflow_step_ops.c: beginning steps. */
+/* May a step be added at this position, or the run finish there? False: the error has been replied. */
+bool workflow_demand_next(struct workflow *w, uint32_t position, bool is_named);
+/* For a worker that does anything but the next undo step. */
+void workflow_refuse_ending(struct workflow *w);
+/* `instead` and `name` describe what the worker does at the position of that step. */
+void workflow_refuse_mismatch(struct workflow *w, const struct workflow_step *step, const char *instead,
+                              struct bytes name);
+
 /* workflow_ops.c: for everybody else. */
 /* Opens the run. False: NOTFOUND has been replied. */
 bool workflow_demand(struct family *f, const struct job_args *a, struct workflow *ret);
+/* Could the run be created? False: the error has been replied. */
+bool workflow_demand_room(struct workflow *w);
 /* Creates the run unless it exists. False: the error has been replied. */
 bool workflow_demand_creation(struct workflow *w);
 
@@ -12,4 +29,4 @@ bool workflow_demand_creation(struct workflow *w);
 uint64_t workflow_supply(struct family *f, struct job_topic topic);
 /* Without `steps` and `signals`. */
 void workflow_reply_run(struct workflow *w, bool is_brief);
-void workflow_reply_step(struct workflow *w, const struct workflow_step *step, bool is_brief);
+void workflow_reply_step(struct workflow *w, const struct workflow_step *step);

@@ -2,10 +2,13 @@
 #include "store/coordination/session.h"
 #include "store/coordination/users.h"
 #include "store/coordination/wakeup.h"
+#include "store/jobs/attempt_history.h"
+#include "store/jobs/workflow_job.h"
+#include "store/jobs/workflow_map.h"
 #include "store/jobs/workflow_ops.h"
 
 #define RUNS_PAGE_DEFAULT 100
-#define STEPS_BYTES_MAX ((size_t)4 << 20) /* A page ends with the step that exceeds it. */
+#define STEPS_BYTES_MAX ((size_t)4 << 20) /* A page ends with the step or item that exceeds it. */
 
 /* ---- Steps and runs ---- */
 
@@ -25,10 +28,30 @@ static void reply_word(struct family *f, const char *name, const char *word)
     jobs_reply_text(f, name, bytes_of_text(word));
 }
 
-void workflow_reply_step(struct workflow *w, const struct workflow_step *step, bool is_brief)
+static void reply_history(struct workflow *w, uint32_t position)
+{
+    struct bytes history;
+    workflow_text(w, position, WORKFLOW_HISTORY, &history);
+    attempt_history_reply(w->f, history);
+}
+
+static void reply_map(struct family *f, const struct workflow_map *map)
+{
+    jobs_reply_name(f, "map");
+    outcome_map(f->out, 2 + MAP_ITEM_STATES);
+    struct bytes queue = job_key_bytes(&map->queue);
+    jobs_reply_text_or_nil(f, "queue", users_caller_sees(f, queue) ? queue : bytes_of_text(""));
+    jobs_reply_int(f, "size", map->size);
+    for (enum map_item_state state = MAP_ITEM_PENDING; state < MAP_ITEM_STATES; state++)
+        jobs_reply_int(f, map_item_state_name(state), map->counts[state]);
+}
+
+static void reply_step(struct workflow *w, const struct workflow_step *step, bool is_brief, bool with_history)
 {
     struct family *f = w->f;
-    outcome_map(f->out, is_brief ? 11 : 15);
+    struct workflow_map map;
+    bool is_map = step->kind == STEP_KIND_MAP && workflow_map_load(w, step->position, &map);
+    outcome_map(f->out, (is_brief ? 11 : 15) + step->is_named + is_map + with_history);
     jobs_reply_int(f, "position", step->position);
     jobs_reply_text(f, "name", job_name_bytes(&step->name));
     reply_word(f, "kind", workflow_step_kind_name(step->kind));
@@ -39,11 +62,17 @@ void workflow_reply_step(struct workflow *w, const struct workflow_step *step, b
     jobs_reply_int_or_nil(f, "started-at", step->started_ms);
     jobs_reply_int_or_nil(f, "finished-at", step->finished_ms);
     jobs_reply_name(f, "due-in");
-    if (step->due_ms == ROW_NO_EXPIRY)
+    if (step->due_ms == ROW_NO_EXPIRY || is_map)
         outcome_nil(f->out);
     else
         outcome_int(f->out, step->due_ms > (int64_t)f->now_ms ? step->due_ms - (int64_t)f->now_ms : 0);
     reply_stored(w, "error", step->position, WORKFLOW_ERROR);
+    if (step->is_named)
+        jobs_reply_text(f, "key", job_name_bytes(&step->key));
+    if (is_map)
+        reply_map(f, &map);
+    if (with_history)
+        reply_history(w, step->position);
     if (is_brief)
         return;
     reply_stored(w, "result", step->position, WORKFLOW_RESULT);
@@ -52,13 +81,48 @@ void workflow_reply_step(struct workflow *w, const struct workflow_step *step, b
     reply_word(f, "checkpoint-type", value_type_name(step->checkpoint_type));
 }
 
+void workflow_reply_step(struct workflow *w, const struct workflow_step *step)
+{
+    reply_step(w, step, false, false);
+}
+
+static void reply_job_state(struct workflow *w, bool sees_job)
+{
+    struct job_queue q;
+    struct job job;
+    bool has_job = sees_job && workflow_job_find(w, &q, &job);
+    jobs_reply_text_or_nil(w->f, "job-state", bytes_of_text(has_job ? job_state_name(job.state) : ""));
+}
+
+static void reply_parent(struct workflow *w)
+{
+    struct bytes text;
+    struct map_link link;
+    link.run.len = 0;
+    if (workflow_text(w, 0, WORKFLOW_PARENT, &text))
+        map_link_decode(text, &link);
+    text = job_key_bytes(&link.run);
+    jobs_reply_text_or_nil(w->f, "parent", users_caller_sees(w->f, text) ? text : bytes_of_text(""));
+}
+
+#define LEVEL_4_PAIRS 4
+static void reply_level_4(struct workflow *w, bool sees_job)
+{
+    jobs_reply_int(w->f, "defined", w->run.is_defined);
+    jobs_reply_text_or_nil(w->f, "ending",
+                           bytes_of_text(workflow_is_ending(w) ? workflow_state_name(w->run.ending) : ""));
+    reply_job_state(w, sees_job);
+    reply_parent(w);
+}
+
 /* The caller appends n_more pairs. */
 static void reply_run(struct workflow *w, bool is_brief, uint32_t n_more)
 {
     struct family *f = w->f;
     const struct workflow_run *run = &w->run;
     struct workflow_step last;
-    outcome_map(f->out, (is_brief ? 15 : 17) + n_more);
+    bool is_level_4 = f->level >= LEVEL_FOURTH, has_input = run->is_defined && !is_brief;
+    outcome_map(f->out, (is_brief ? 15 : 17) + (is_level_4 ? LEVEL_4_PAIRS : 0) + 2 * has_input + n_more);
     jobs_reply_text(f, "name", w->name);
     reply_word(f, "state", workflow_state_name(run->state));
     jobs_reply_int_or_nil(f, "token", (int64_t)run->token);
@@ -75,14 +139,21 @@ static void reply_run(struct workflow *w, bool is_brief, uint32_t n_more)
     jobs_reply_int_or_nil(f, "changed-at", run->changed_ms);
     jobs_reply_int_or_nil(f, "finished-at", run->finished_ms);
     jobs_reply_int(f, "keep", run->keep_ms);
-    reply_stored(w, "error", 0, WORKFLOW_ERROR);
+    bool shows_cause = workflow_is_ending(w) && !workflow_text(w, 0, WORKFLOW_ERROR, &(struct bytes){0});
+    reply_stored(w, "error", 0, shows_cause ? WORKFLOW_CAUSE : WORKFLOW_ERROR);
     jobs_reply_int(f, "step-count", run->n_steps);
     jobs_reply_int(f, "signal-count", run->n_signals);
     jobs_reply_name(f, "step");
-    if (workflow_step(w, run->n_steps, &last))
-        workflow_reply_step(w, &last, true);
+    if (workflow_current_step(w, &last))
+        reply_step(w, &last, true, false);
     else
         outcome_nil(f->out);
+    if (is_level_4)
+        reply_level_4(w, sees_job);
+    if (has_input) {
+        reply_stored(w, "input", 0, WORKFLOW_INPUT);
+        reply_word(f, "input-type", value_type_name(run->input_type));
+    }
     if (is_brief)
         return;
     reply_stored(w, "result", 0, WORKFLOW_RESULT);
@@ -106,7 +177,7 @@ static void reply_steps(struct workflow *w, const struct job_args *a)
     for (; n < count && items.len <= STEPS_BYTES_MAX && family_step(f, WORK_ROW_WALKED) &&
            workflow_step(w, first + n, &step);
          n++)
-        workflow_reply_step(w, &step, a->has[ARG_BRIEF]);
+        reply_step(w, &step, a->has[ARG_BRIEF], a->has[ARG_HISTORY]);
     f->out = out;
     jobs_reply_items(out, &items, n);
 }
@@ -132,9 +203,64 @@ static void workflow_op_get(struct family *f, const struct command *c)
         outcome_nil(f->out);
         return;
     }
-    reply_run(&w, a.has[ARG_BRIEF], 2);
+    reply_run(&w, a.has[ARG_BRIEF], 2 + a.has[ARG_HISTORY]);
+    if (a.has[ARG_HISTORY])
+        reply_history(&w, 0);
     reply_steps(&w, &a);
     reply_signals(&w);
+}
+
+/* ---- The items of a map ---- */
+
+static void reply_item_text(struct workflow *w, const struct workflow_map *map, const char *name, uint32_t index,
+                            enum map_item_text which)
+{
+    struct bytes text = {0};
+    jobs_reply_name(w->f, name);
+    if (index != 0 && workflow_map_text(w, map, index, which, &text))
+        outcome_bulk(w->f->out, text.base, text.len);
+    else
+        outcome_nil(w->f->out);
+    work_add(&w->f->work, text.len / WORK_BYTES_A_UNIT);
+}
+
+static void reply_item(struct workflow *w, const struct workflow_map *map, const struct map_item *item)
+{
+    struct family *f = w->f;
+    outcome_map(f->out, 8);
+    jobs_reply_int(f, "index", item->index);
+    reply_word(f, "state", map_item_state_name(item->state));
+    jobs_reply_text_or_nil(f, "job", job_name_bytes(&item->job_id));
+    reply_item_text(w, map, "payload", item->index, MAP_PAYLOAD);
+    reply_word(f, "type", value_type_name(item->payload_type));
+    reply_item_text(w, map, "result", item->state == MAP_ITEM_DONE ? item->index : 0, MAP_OUTCOME);
+    reply_word(f, "result-type", value_type_name(item->result_type));
+    reply_item_text(w, map, "error", item->state >= MAP_ITEM_FAILED ? item->index : 0, MAP_OUTCOME);
+}
+
+static void workflow_op_results(struct family *f, const struct command *c)
+{
+    struct job_args a;
+    struct workflow w;
+    struct workflow_map map;
+    struct map_item item;
+    struct outcome_buf items = {0}, *out = f->out;
+    if (!jobs_read_args(f, c, &a) || !workflow_demand(f, &a, &w))
+        return;
+    if (!workflow_map_load(&w, (uint32_t)a.number[ARG_POSITION], &map)) {
+        jobs_refuse(f, "NOTFOUND workflow '%.*s' has no map at position %lld", SHOW(w.name),
+                    (long long)a.number[ARG_POSITION]);
+        return;
+    }
+    uint32_t first = a.has[ARG_INDEX] ? (uint32_t)a.number[ARG_INDEX] : 1, n = 0;
+    int64_t count = a.has[ARG_COUNT] ? a.number[ARG_COUNT] : JOB_PAGE_MAX;
+    f->out = &items;
+    for (; n < count && items.len <= STEPS_BYTES_MAX && family_step(f, WORK_ROW_WALKED) &&
+           workflow_map_item(&w, &map, first + n, &item);
+         n++)
+        reply_item(&w, &map, &item);
+    f->out = out;
+    jobs_reply_items(out, &items, n);
 }
 
 /* ---- All runs ---- */
@@ -219,12 +345,13 @@ uint64_t workflow_supply(struct family *f, struct job_topic topic)
         return WAKEUP_EVERYBODY;
     if (topic.kind == TOPIC_WORKFLOW_END)
         return 0;
-    return workflow_step(&w, w.run.n_steps, &last) && workflow_step_blocks(&last) ? 0 : WAKEUP_EVERYBODY;
+    return workflow_current_step(&w, &last) && workflow_step_blocks(&last) ? 0 : WAKEUP_EVERYBODY;
 }
 
 const struct op_row workflow_read_ops[] = {
     {OP_WORKFLOW_WAIT, workflow_op_wait, JOB_ARGS, TRAIT_FREES_SPACE | TRAIT_ANSWERS_VALUES},
     {OP_WORKFLOW_GET, workflow_op_get, JOB_ARGS, TRAIT_READS},
+    {OP_WORKFLOW_RESULTS, workflow_op_results, JOB_ARGS, TRAIT_READS},
     {OP_WORKFLOW_LIST, workflow_op_list, JOB_ARGS, TRAIT_READS},
     {OP_WORKFLOW_COUNTS, workflow_op_counts, JOB_ARGS, TRAIT_READS},
     {0},

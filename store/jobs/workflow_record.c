@@ -1,8 +1,10 @@
-/* workflow_record.c - numbers are big-endian. */
+/* workflow_record.c - numbers are big-endian. The first byte says whether a record has the fields of feature level 4,
+ * which precede its last text. */
 #include "store/jobs/workflow_record.h"
 #include <assert.h>
 
 #define TIME_BYTES 6 /* Enough for a Unix time in ms, and for JOB_MS_MAX. */
+#define EXTENDED 0x80u
 
 const char *workflow_state_name(enum workflow_state state)
 {
@@ -13,18 +15,45 @@ const char *workflow_state_name(enum workflow_state state)
 
 const char *workflow_step_kind_name(enum workflow_step_kind kind)
 {
-    static const char *const names[STEP_KINDS] = {"step", "sleep", "wait"};
+    static const char *const names[STEP_KINDS] = {"step", "sleep", "wait", "map", "undo", "patch"};
     return names[kind];
 }
 
 const char *workflow_step_state_name(enum workflow_step_state state)
 {
-    static const char *const names[STEP_STATES] = {"running", "backoff", "ready",  "interrupted", "sleeping",
-                                                   "waiting", "done",    "failed", "skipped",     "expired"};
+    static const char *const names[STEP_STATES] = {"running",  "backoff",    "ready",   "interrupted", "sleeping",
+                                                   "waiting",  "done",       "failed",  "skipped",     "expired",
+                                                   "canceled", "registered", "loading", "mapping"};
     return names[state];
 }
 
-struct bytes workflow_record_encode(const struct workflow_run *run, uint8_t ret[WORKFLOW_RECORD_BYTES_MAX])
+static void encode_extension(const struct workflow_run *run, struct job_key *head)
+{
+    head->base[0] |= EXTENDED;
+    job_key_add_number(head, (uint64_t)run->job_created_ms, TIME_BYTES);
+    job_key_add_number(head, run->current, 4);
+    job_key_add_number(head, run->next_undo, 4);
+    job_key_add_number(head, run->ending, 1);
+    job_key_add_number(head, run->input_type, 1);
+    job_key_add_number(head, run->is_defined, 1);
+    job_key_add_number(head, run->skips_undo, 1);
+    job_key_add_number(head, run->is_overdue, 1);
+}
+
+static void decode_extension(const uint8_t **at, struct workflow_run *ret)
+{
+    ret->job_created_ms = (int64_t)job_key_take_number(at, TIME_BYTES);
+    ret->current = (uint32_t)job_key_take_number(at, 4);
+    ret->next_undo = (uint32_t)job_key_take_number(at, 4);
+    ret->ending = (enum workflow_state)job_key_take_number(at, 1);
+    ret->input_type = (enum value_type)job_key_take_number(at, 1);
+    ret->is_defined = job_key_take_number(at, 1) != 0;
+    ret->skips_undo = job_key_take_number(at, 1) != 0;
+    ret->is_overdue = job_key_take_number(at, 1) != 0;
+}
+
+struct bytes workflow_record_encode(const struct workflow_run *run, unsigned level,
+                                    uint8_t ret[WORKFLOW_RECORD_BYTES_MAX])
 {
     struct job_key head;
     job_key_begin(&head, (uint8_t)run->state);
@@ -42,6 +71,8 @@ struct bytes workflow_record_encode(const struct workflow_run *run, uint8_t ret[
     job_key_add_number(&head, (uint64_t)run->changed_ms, TIME_BYTES);
     job_key_add_number(&head, (uint64_t)run->finished_ms, TIME_BYTES);
     job_key_add_counted(&head, job_name_bytes(&run->job_id));
+    if (level >= LEVEL_FOURTH)
+        encode_extension(run, &head);
     size_t len = JOB_TREE_REF_BYTES + head.len;
     assert(len + run->queue_len <= WORKFLOW_RECORD_BYTES_MAX);
     memcpy(ret + JOB_TREE_REF_BYTES, head.base, head.len);
@@ -52,7 +83,8 @@ struct bytes workflow_record_encode(const struct workflow_run *run, uint8_t ret[
 void workflow_record_decode(struct bytes value, struct workflow_run *ret)
 {
     const uint8_t *at = value.base + JOB_TREE_REF_BYTES;
-    ret->state = (enum workflow_state)job_key_take_number(&at, 1);
+    bool is_extended = (at[0] & EXTENDED) != 0;
+    ret->state = (enum workflow_state)(job_key_take_number(&at, 1) & ~EXTENDED);
     ret->result_type = (enum value_type)job_key_take_number(&at, 1);
     ret->n_steps = (uint32_t)job_key_take_number(&at, 4);
     ret->n_signals = (uint32_t)job_key_take_number(&at, 4);
@@ -68,6 +100,10 @@ void workflow_record_decode(struct bytes value, struct workflow_run *ret)
     ret->finished_ms = (int64_t)job_key_take_number(&at, TIME_BYTES);
     job_name_set(&ret->job_id, bytes_at(at + 1, at[0]));
     at += 1 + ret->job_id.len;
+    ret->current = ret->n_steps;
+    ret->job_created_ms = ret->changed_ms; /* The job existed when the run last changed. */
+    if (is_extended)
+        decode_extension(&at, ret);
     size_t queue_len = (size_t)(value.base + value.len - at);
     assert(queue_len <= sizeof ret->queue);
     ret->queue_len = (uint16_t)queue_len;
@@ -89,6 +125,12 @@ struct bytes workflow_record_encode_step(const struct workflow_step *step, struc
     job_key_add_number(ret, (uint64_t)step->due_ms, 8);
     job_key_add_number(ret, (uint64_t)step->started_ms, TIME_BYTES);
     job_key_add_number(ret, (uint64_t)step->finished_ms, TIME_BYTES);
+    if (step->is_named || step->attempt_ms != 0) {
+        ret->base[0] |= EXTENDED;
+        job_key_add_number(ret, (uint64_t)step->attempt_ms, TIME_BYTES);
+        job_key_add_number(ret, step->is_named, 1);
+        job_key_add_counted(ret, job_name_bytes(&step->key));
+    }
     job_key_add(ret, job_name_bytes(&step->name));
     return job_key_bytes(ret);
 }
@@ -96,7 +138,8 @@ struct bytes workflow_record_encode_step(const struct workflow_step *step, struc
 void workflow_record_decode_step(struct bytes value, struct workflow_step *ret)
 {
     const uint8_t *at = value.base;
-    ret->kind = (enum workflow_step_kind)job_key_take_number(&at, 1);
+    bool is_extended = (at[0] & EXTENDED) != 0;
+    ret->kind = (enum workflow_step_kind)(job_key_take_number(&at, 1) & ~EXTENDED);
     ret->state = (enum workflow_step_state)job_key_take_number(&at, 1);
     ret->result_type = (enum value_type)job_key_take_number(&at, 1);
     ret->checkpoint_type = (enum value_type)job_key_take_number(&at, 1);
@@ -109,5 +152,10 @@ void workflow_record_decode_step(struct bytes value, struct workflow_step *ret)
     ret->due_ms = (int64_t)job_key_take_number(&at, 8);
     ret->started_ms = (int64_t)job_key_take_number(&at, TIME_BYTES);
     ret->finished_ms = (int64_t)job_key_take_number(&at, TIME_BYTES);
+    ret->attempt_ms = is_extended ? (int64_t)job_key_take_number(&at, TIME_BYTES) : 0;
+    ret->is_named = is_extended && job_key_take_number(&at, 1) != 0;
+    size_t key_len = is_extended ? job_key_take_number(&at, 1) : 0;
+    job_name_set(&ret->key, bytes_at(at, key_len));
+    at += key_len;
     job_name_set(&ret->name, bytes_at(at, (size_t)(value.base + value.len - at)));
 }

@@ -2,10 +2,11 @@
 #pragma once
 #include "store/jobs/workflow.h"
 
-#define WORKFLOW_RECORD_BYTES_MAX (128 + JOB_ID_BYTES_MAX + JOB_NAME_BYTES_MAX)
+#define WORKFLOW_RECORD_BYTES_MAX (160 + JOB_ID_BYTES_MAX + JOB_NAME_BYTES_MAX)
 
 /* The record begins with the reference to the run's tree, which these two functions leave alone. */
-struct bytes workflow_record_encode(const struct workflow_run *run, uint8_t ret[WORKFLOW_RECORD_BYTES_MAX]);
+struct bytes workflow_record_encode(const struct workflow_run *run, unsigned level,
+                                    uint8_t ret[WORKFLOW_RECORD_BYTES_MAX]);
 void workflow_record_decode(struct bytes value, struct workflow_run *ret);
 
 /* The position is not part of the value. */

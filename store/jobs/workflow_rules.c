@@ -1,12 +1,14 @@
-/* workflow_rules.c - a run's timer is the deadline of its last step, or its removal. Deadlines pass and signals arrive
+/* workflow_rules.c - a run's timer is the deadline of its current step, or its removal. Deadlines pass and signals arrive
  * whether or not a worker holds the run. */
 #include "store/jobs/workflow_rules.h"
-#include "store/jobs/queue_ops.h"
+#include "store/jobs/job_holds.h"
+#include "store/jobs/workflow_ending.h"
+#include "store/jobs/workflow_fanout.h"
+#include "store/jobs/workflow_job.h"
 #include <assert.h>
 #include <stdio.h>
 
 #define EXPLANATION_BYTES_MAX (JOB_ID_BYTES_MAX + JOBS_ERROR_BYTES_MAX + 64)
-#define UNTIED_DELAY_MS 60000 /* Not 0, because two suspended jobs of one run would wake each other without a pause. */
 
 void workflow_save(struct workflow *w)
 {
@@ -39,9 +41,26 @@ void workflow_finish_step(struct workflow *w, struct workflow_step *step, enum w
     move_step(w, step, state, ROW_NO_EXPIRY);
 }
 
-void workflow_fail_attempt(struct workflow *w, struct workflow_step *step, struct bytes reason, int64_t delay_ms)
+void workflow_record_attempt(struct workflow *w, const struct workflow_step *step, struct past_attempt attempt)
 {
-    workflow_set_text(w, step->position, WORKFLOW_ERROR, jobs_truncate_reason(reason));
+    struct job_name worker;
+    struct bytes history;
+    uint32_t position = step != NULL ? step->position : 0;
+    if (w->f->level < LEVEL_FOURTH)
+        return;
+    attempt.worker = job_holds_worker(w->f, w->run.session, &worker);
+    attempt.number = step != NULL ? step->attempt : (uint32_t)w->run.starts;
+    attempt.started_ms = step == NULL ? 0 : step->attempt_ms != 0 ? step->attempt_ms : step->started_ms;
+    attempt.ended_ms = jobs_time_ms(w->f);
+    workflow_text(w, position, WORKFLOW_HISTORY, &history);
+    workflow_set_text(w, position, WORKFLOW_HISTORY, attempt_history_add(w->f, history, &attempt));
+}
+
+void workflow_fail_attempt(struct workflow *w, struct workflow_step *step, struct past_attempt attempt,
+                           int64_t delay_ms)
+{
+    workflow_set_text(w, step->position, WORKFLOW_ERROR, jobs_truncate_reason(attempt.error));
+    workflow_record_attempt(w, step, attempt);
     if (++step->failures >= step->attempts || delay_ms < 0)
         workflow_finish_step(w, step, STEP_FAILED);
     else if (delay_ms > 0)
@@ -52,7 +71,7 @@ void workflow_fail_attempt(struct workflow *w, struct workflow_step *step, struc
 
 void workflow_end_delay(struct workflow *w, struct workflow_step *step)
 {
-    assert(workflow_step_blocks(step));
+    assert(workflow_step_blocks(step) && step->state != STEP_MAPPING);
     if (step->state == STEP_BACKOFF)
         move_step(w, step, STEP_READY, ROW_NO_EXPIRY);
     else
@@ -66,6 +85,7 @@ void workflow_leave(struct workflow *w, enum workflow_state state)
     struct workflow_run *run = &w->run;
     assert(state != WORKFLOW_RUNNING);
     run->state = state;
+    run->is_overdue = false;
     run->token = run->session = run->job_token = 0;
     run->finished_ms = workflow_state_is_finished(state) ? jobs_time_ms(w->f) : 0;
     run->removal_ms = jobs_after_ms(w->f, run->keep_ms > JOB_KEPT_MS_MIN ? run->keep_ms : JOB_KEPT_MS_MIN);
@@ -81,11 +101,11 @@ static void explain(struct workflow *w, const struct workflow_step *step, struct
     workflow_set_text(w, 0, WORKFLOW_ERROR, jobs_truncate_reason(bytes_of_text(text)));
 }
 
-void workflow_interrupt(struct workflow *w, struct bytes reason)
+static void interrupt(struct workflow *w, enum attempt_outcome outcome, struct bytes reason)
 {
     struct workflow_step step;
     reason = jobs_truncate_reason(reason);
-    if (!workflow_step(w, w->run.n_steps, &step) || step.state != STEP_RUNNING) {
+    if (!workflow_current_step(w, &step) || step.state != STEP_RUNNING) {
         workflow_set_text(w, 0, WORKFLOW_ERROR, reason);
         workflow_leave(w, WORKFLOW_IDLE);
         return;
@@ -93,76 +113,86 @@ void workflow_interrupt(struct workflow *w, struct bytes reason)
     step.interruptions++;
     move_step(w, &step, STEP_INTERRUPTED, ROW_NO_EXPIRY);
     workflow_set_text(w, step.position, WORKFLOW_ERROR, reason);
+    workflow_record_attempt(w, &step, (struct past_attempt){outcome, .error = reason});
     explain(w, &step, reason);
     bool stops = step.stops_if_interrupted || step.interruptions >= WORKFLOW_INTERRUPTIONS_MAX;
     workflow_leave(w, stops ? WORKFLOW_STOPPED : WORKFLOW_IDLE);
 }
 
-/* ---- The run's job ---- */
-
-static bool find_job(struct workflow *w, struct job_queue *ret_queue, struct job *ret)
+void workflow_interrupt(struct workflow *w, struct bytes reason)
 {
-    return w->run.queue_len > 0 && job_queue_open(w->f, workflow_queue_name(&w->run), ret_queue) &&
-           job_queue_find(ret_queue, job_name_bytes(&w->run.job_id), ret);
+    interrupt(w, ATTEMPT_LOST, reason);
 }
 
-static int64_t blocked_for_ms(struct workflow *w)
+/* ---- Retrying ---- */
+
+/* A stored signal, such as an approval, may be meant for a result that is discarded. */
+void workflow_rewind(struct workflow *w, uint32_t position)
 {
     struct workflow_step step;
-    if (!workflow_step(w, w->run.n_steps, &step) || !workflow_step_blocks(&step))
-        return 0;
-    int64_t left_ms = step.due_ms - jobs_after_ms(w->f, 0);
-    return left_ms < 0 ? 0 : left_ms < JOB_MS_MAX ? left_ms : JOB_MS_MAX;
+    for (uint32_t i = position; w->f->level >= LEVEL_FOURTH && w->run.n_signals > 0 && workflow_step(w, i, &step); i++)
+        if (workflow_step_has_succeeded(&step))
+            workflow_delete_signals(w);
+    if (w->run.current < position && workflow_current_step(w, &step) && step.state == STEP_RUNNING)
+        workflow_interrupt(w, bytes_of_text("the workflow was rewound"));
+    workflow_delete_steps(w, position);
+    workflow_leave(w, WORKFLOW_IDLE);
 }
 
-void workflow_suspend_job(struct workflow *w, uint64_t job_token)
+uint32_t workflow_undone_from(struct workflow *w)
 {
-    struct job_queue q;
-    struct job job;
-    int64_t delay_ms = blocked_for_ms(w);
-    if (!find_job(w, &q, &job) || !queue_job_is_held(&job, job_token))
+    struct workflow_step step;
+    uint32_t first = 0;
+    for (uint32_t i = 1; w->f->level >= LEVEL_FOURTH && workflow_step(w, i, &step); i++) {
+        if (step.kind != STEP_KIND_UNDO)
+            continue;
+        first = first == 0 ? i : first;
+        if (step.state != STEP_REGISTERED)
+            return first;
+    }
+    return 0;
+}
+
+static void restart_map(struct workflow *w, struct workflow_step *step)
+{
+    struct workflow_map map;
+    if (!workflow_map_load(w, step->position, &map))
+        return; /* A read has failed, and the store stops. */
+    workflow_map_restart(&map);
+    workflow_map_store(w, &map);
+    step->finished_ms = 0;
+    move_step(w, step, STEP_MAPPING, jobs_after_ms(w->f, 0));
+}
+
+/* A sleep or a wait that has not ended keeps its deadline. An ending run repeats only undo steps. */
+void workflow_start_over(struct workflow *w, struct workflow_step *step)
+{
+    bool has_failed = step->state == STEP_FAILED || step->state == STEP_CANCELED;
+    if (workflow_step_has_succeeded(step) || step->state == STEP_REGISTERED ||
+        workflow_is_ending(w) != (step->kind == STEP_KIND_UNDO))
         return;
-    job.attempt--;
-    job_queue_requeue(&q, &job, delay_ms);
-    job_queue_close(&q);
+    if (step->kind == STEP_KIND_STEP || step->kind == STEP_KIND_UNDO) {
+        step->failures = step->interruptions = 0;
+        step->finished_ms = 0;
+        move_step(w, step, STEP_READY, ROW_NO_EXPIRY);
+    } else if (step->kind == STEP_KIND_MAP && has_failed) {
+        restart_map(w, step);
+    } else if (step->state == STEP_EXPIRED || step->state == STEP_CANCELED) {
+        workflow_rewind(w, step->position);
+    }
 }
 
-bool workflow_wake_job(struct workflow *w, bool revives)
+/* No record says which steps an undo step has reversed, so a run that has been undone begins again. */
+void workflow_retry(struct workflow *w)
 {
-    struct job_queue q;
-    struct job job;
-    if (w->run.state == WORKFLOW_RUNNING || !find_job(w, &q, &job))
-        return false;
-    bool starts_over = revives && (job.state == JOB_DEAD || job.state == JOB_CANCELED);
-    if (!starts_over && job.state != JOB_DELAYED)
-        return false;
-    if (starts_over)
-        queue_revive(&q, &job);
-    else
-        job_queue_requeue(&q, &job, 0);
-    job_queue_close(&q);
-    return true;
-}
-
-void workflow_untie_job(struct workflow *w)
-{
-    struct job_queue q;
-    struct job job;
-    int64_t latest_ms = jobs_after_ms(w->f, UNTIED_DELAY_MS);
-    if (!find_job(w, &q, &job) || job.state != JOB_DELAYED || job.at_ms <= latest_ms || blocked_for_ms(w) == 0)
-        return;
-    job_queue_move(&q, &job, JOB_DELAYED, latest_ms);
-    job_queue_close(&q);
-}
-
-void workflow_cancel_job(struct workflow *w)
-{
-    struct job_queue q;
-    struct job job;
-    if (!find_job(w, &q, &job) || job_state_is_finished(job.state))
-        return;
-    job_queue_finish(&q, &job, JOB_CANCELED);
-    job_queue_close(&q);
+    struct workflow_step step;
+    if (!workflow_is_ending(w) && workflow_undone_from(w) != 0)
+        workflow_rewind(w, 1);
+    else if (workflow_current_step(w, &step))
+        workflow_start_over(w, &step);
+    workflow_clear_text(w, 0, WORKFLOW_ERROR);
+    workflow_leave(w, WORKFLOW_IDLE);
+    workflow_settle(w);
 }
 
 /* ---- Events ---- */
@@ -179,14 +209,28 @@ static void time_out(struct workflow *w, struct workflow_step *step)
         return;
     }
     if (step->stops_if_interrupted) {
-        workflow_interrupt(w, reason);
+        interrupt(w, ATTEMPT_TIMEOUT, reason);
     } else {
-        workflow_fail_attempt(w, step, reason, step->backoff_ms);
+        workflow_fail_attempt(w, step, (struct past_attempt){ATTEMPT_TIMEOUT, .error = reason}, step->backoff_ms);
         explain(w, step, reason);
         workflow_leave(w, WORKFLOW_IDLE);
     }
+    workflow_settle(w);
     workflow_save(w);
-    workflow_suspend_job(w, job_token);
+    workflow_job_suspend(w, job_token);
+}
+
+/* A job that is retried without its run would repeat every step, and so would a child that its parent retries. */
+static void retire(struct workflow *w)
+{
+    if (w->f->level >= LEVEL_FOURTH && (workflow_job_needs_run(w) || workflow_fanout_needs_child(w))) {
+        w->run.is_overdue = true;
+        w->run.removal_ms = jobs_after_ms(w->f, WORKFLOW_RECHECK_MS);
+        workflow_close(w);
+        return;
+    }
+    workflow_delete(w);
+    workflow_job_drop(w, false);
 }
 
 void workflow_timer(struct family *f, struct bytes name)
@@ -196,11 +240,13 @@ void workflow_timer(struct family *f, struct bytes name)
     if (!workflow_open(f, name, &w))
         return;
     if (w.run.state == WORKFLOW_PENDING || workflow_state_is_finished(w.run.state)) {
-        workflow_delete(&w);
-    } else if (!workflow_step(&w, w.run.n_steps, &step)) {
+        retire(&w);
+    } else if (!workflow_current_step(&w, &step)) {
         return; /* A read has failed, and the store stops. */
     } else if (step.state == STEP_RUNNING) {
         time_out(&w, &step);
+    } else if (step.state == STEP_MAPPING) {
+        workflow_fanout_advance(f, name);
     } else {
         workflow_end_delay(&w, &step);
         workflow_save(&w);
@@ -226,4 +272,24 @@ void workflow_job_ended(struct family *f, uint64_t job_token)
     struct job_key name;
     for (unsigned n = 0; n < WORKFLOWS_PER_JOB_MAX && workflows_of_job(f, job_token, &name) > 0; n++)
         lose(f, job_key_bytes(&name), "the worker lost its job");
+}
+
+void workflow_job_suspended(struct family *f, uint64_t job_token)
+{
+    struct job_key name;
+    struct workflow w;
+    struct workflow_step step;
+    for (unsigned n = 0; n < WORKFLOWS_PER_JOB_MAX && workflows_of_job(f, job_token, &name) > 0; n++) {
+        if (!workflow_open(f, job_key_bytes(&name), &w))
+            return; /* A read has failed, and the store stops. */
+        bool is_in_step = workflow_current_step(&w, &step) && step.state == STEP_RUNNING;
+        if (is_in_step && step.stops_if_interrupted) {
+            workflow_interrupt(&w, bytes_of_text("a workflow inside the step has suspended the job"));
+        } else {
+            if (is_in_step)
+                move_step(&w, &step, STEP_READY, ROW_NO_EXPIRY);
+            workflow_leave(&w, WORKFLOW_IDLE);
+        }
+        workflow_save(&w);
+    }
 }

@@ -1,6 +1,7 @@
 /* workflow_rules.h - the changes of state that commands, timers and the ends of sessions and jobs have in common.
  * Every function that takes a step also stores it. */
 #pragma once
+#include "store/jobs/attempt_history.h"
 #include "store/jobs/workflow.h"
 
 /* Closes a run that has changed now. */
@@ -10,7 +11,11 @@ enum value_type workflow_set_result(struct workflow *w, uint32_t position, const
 
 void workflow_finish_step(struct workflow *w, struct workflow_step *step, enum workflow_step_state state);
 /* Ends the running attempt. A negative delay makes the step fail whatever its attempts. */
-void workflow_fail_attempt(struct workflow *w, struct workflow_step *step, struct bytes reason, int64_t delay_ms);
+void workflow_fail_attempt(struct workflow *w, struct workflow_step *step, struct past_attempt attempt,
+                           int64_t delay_ms);
+/* Adds to the history of a step, or to that of the run if `step` is NULL. `attempt` has the outcome, the error and any
+ * trace. Does not store the step. */
+void workflow_record_attempt(struct workflow *w, const struct workflow_step *step, struct past_attempt attempt);
 /* Ends the backoff, sleep or wait of a step, as its deadline does. */
 void workflow_end_delay(struct workflow *w, struct workflow_step *step);
 
@@ -18,18 +23,18 @@ void workflow_end_delay(struct workflow *w, struct workflow_step *step);
 void workflow_leave(struct workflow *w, enum workflow_state state);
 /* Takes the run from its worker. The run becomes IDLE, or STOPPED if its step must not simply be repeated. */
 void workflow_interrupt(struct workflow *w, struct bytes reason);
-/* For a closed run without a worker: ends that attempt of its job without counting it, and delays the job until the run
- * can continue. */
-void workflow_suspend_job(struct workflow *w, uint64_t job_token);
-/* For a closed run without a worker: makes its job available if that is delayed or, with `revives`, dead or canceled.
- * Returns whether the job has changed. */
-bool workflow_wake_job(struct workflow *w, bool revives);
-/* Before a start replaces the run's job. Nothing would wake that job if it is suspended, so its delay is shortened. */
-void workflow_untie_job(struct workflow *w);
-/* After an unfinished run is deleted. Its job would otherwise start a new run, which repeats every step. */
-void workflow_cancel_job(struct workflow *w);
+/* Deletes the step at that position and all later ones, none of which is a map with open items. The run becomes IDLE. */
+void workflow_rewind(struct workflow *w, uint32_t position);
+/* The position of the first undo step if any undo step has begun; otherwise 0. Reads every step. */
+uint32_t workflow_undone_from(struct workflow *w);
+/* Lets the current step begin again, as WORKFLOW RETRY does for a run with an outcome. */
+void workflow_start_over(struct workflow *w, struct workflow_step *step);
+/* Makes a stopped, failed or canceled run IDLE. Feature level 4. */
+void workflow_retry(struct workflow *w);
 
 void workflow_timer(struct family *f, struct bytes name);
 void workflow_worker_lost(struct family *f, struct bytes name);
 /* An attempt of a job has ended. Interrupts the runs that are tied to it. Does not open the job's queue. */
 void workflow_job_ended(struct family *f, uint64_t job_token);
+/* A run is about to suspend that job. The steps in which it is nested begin again later, and count no interruption. */
+void workflow_job_suspended(struct family *f, uint64_t job_token);

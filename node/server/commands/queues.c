@@ -11,9 +11,10 @@ static int check_type(struct encoding *e, int type, const struct bytes *value)
 /* A worker could not decode a value that is not of its type. */
 static int check_types(struct encoding *e, const struct job_args *a)
 {
-    static const enum job_arg typed[] = {ARG_PAYLOAD, ARG_RESULT, ARG_SIGNAL_PAYLOAD, ARG_CHECKPOINT};
-    for (uint32_t i = 0; a->has[ARG_JOBS] && i < a->n_rest; i += 2)
-        if (check_type(e, value_type_from_name(a->rest[i].base, a->rest[i].len), &a->rest[i + 1]) != 0)
+    static const enum job_arg typed[] = {ARG_PAYLOAD, ARG_RESULT, ARG_SIGNAL_PAYLOAD, ARG_CHECKPOINT, ARG_INPUT};
+    uint32_t stride = a->has[ARG_ITEMS] ? 3 : 2; /* The type comes first, and the payload last. */
+    for (uint32_t i = 0; !a->has[ARG_QUEUES] && i < a->n_rest; i += stride)
+        if (check_type(e, value_type_from_name(a->rest[i].base, a->rest[i].len), &a->rest[i + stride - 1]) != 0)
             return -1;
     for (size_t i = 0; i < sizeof typed / sizeof *typed && a->n_rest == 0; i++)
         if (a->has[typed[i]])

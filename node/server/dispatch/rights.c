@@ -3,6 +3,7 @@
 #include "node/server/dispatch/reply.h"
 #include "store/codec/bitfield.h"
 #include "store/text/glob.h"
+#include "store/codec/job_args.h"
 #include "store/codec/sort_options.h"
 #include <stdio.h>
 
@@ -210,7 +211,8 @@ static unsigned needs_of_job_command(const struct command_row *row)
 {
     if ((row->flags & ROW_WRITE) == 0)
         return MAY_READ;
-    bool only_adds = row->op == OP_QUEUE_PUT || row->op == OP_QUEUE_PUTMANY || row->op == OP_WORKFLOW_SIGNAL;
+    bool only_adds = row->op == OP_QUEUE_PUT || row->op == OP_QUEUE_PUTMANY || row->op == OP_WORKFLOW_SIGNAL ||
+                     row->op == OP_WORKFLOW_CREATE;
     return only_adds ? MAY_WRITE : MAY_READ | MAY_WRITE;
 }
 
@@ -226,8 +228,21 @@ static struct denial judge_queue_list(struct bytes rights, const struct bytes *a
     return d;
 }
 
+/* The run of a defined workflow is named WORKFLOW:ID. The command rejects a name that is too long. */
+static struct denial judge_defined_run(struct bytes rights, struct bytes workflow, struct bytes id, unsigned needs)
+{
+    uint8_t name[JOB_NAME_BYTES_MAX];
+    if (workflow.len + 1 + id.len > sizeof name)
+        return (struct denial){DENIED_NOTHING};
+    memcpy(name, workflow.base, workflow.len);
+    name[workflow.len] = ':';
+    memcpy(name + workflow.len + 1, id.base, id.len);
+    bool is_denied = judge_key(rights, bytes_at(name, workflow.len + 1 + id.len), needs).reason != DENIED_NOTHING;
+    return is_denied ? judge_key(bytes_of_text(""), workflow, needs) : (struct denial){DENIED_NOTHING};
+}
+
 /* A schedule puts jobs on behalf of the user who sets it. A run can release and retry the job that it is tied to. Each
- * option of WORKFLOW START has one value. */
+ * option of WORKFLOW START and CREATE has one value. */
 static struct denial judge_job_command(struct bytes rights, const struct command_row *row, const struct bytes *args,
                                        size_t n)
 {
@@ -236,6 +251,13 @@ static struct denial judge_job_command(struct bytes rights, const struct command
     struct denial d = judge_key(rights, args[2], needs_of_job_command(row));
     if (row->op == OP_SCHEDULE_SET && n > 4 && d.reason == DENIED_NOTHING)
         return judge_key(rights, args[4], MAY_WRITE);
+    if (row->op == OP_WORKFLOW_MAP && n > 5 && d.reason == DENIED_NOTHING)
+        return judge_key(rights, args[5], MAY_READ | MAY_WRITE);
+    if (row->op == OP_WORKFLOW_RESUME && n > 3 && d.reason == DENIED_NOTHING)
+        return judge_defined_run(rights, args[2], args[3], MAY_READ | MAY_WRITE);
+    for (size_t i = 3; row->op == OP_WORKFLOW_CREATE && i + 1 < n && d.reason == DENIED_NOTHING; i += 2)
+        if (arg_is(&args[i], "id"))
+            d = judge_defined_run(rights, args[2], args[i + 1], MAY_WRITE);
     for (size_t i = 4; row->op == OP_WORKFLOW_START && i + 1 < n && d.reason == DENIED_NOTHING; i += 2)
         if (arg_is(&args[i], "queue"))
             d = judge_key(rights, args[i + 1], MAY_READ | MAY_WRITE);

@@ -1,0 +1,342 @@
+/* workflow_fanout.c - a map stops when more items have failed than it allows, or when its run is ending. It then puts no
+ * more jobs, and cancels those that are not active. An active job is canceled only if the run is canceled and no undo
+ * step will follow, because an undo step must not overlap the work that it undoes. */
+#include "store/jobs/workflow_fanout.h"
+#include "store/jobs/queue_ops.h"
+#include "store/jobs/workflow_ending.h"
+#include "store/jobs/workflow_job.h"
+#include "store/jobs/workflow_rules.h"
+#include <stdio.h>
+
+#define PUT_WORK_MAX (4000 * WORK_A_US) /* After so much, the remaining items are left for the next entry. */
+#define CHECK_MS 60000
+#define FULL_QUEUE_MS 1000
+#define ID_PREFIX "item-"
+
+/* A run whose current step is a map that has not finished. */
+struct fanout {
+    struct workflow w;
+    struct workflow_step step;
+    struct workflow_map map;
+};
+
+static bool fanout_open(struct family *f, struct bytes name, struct fanout *ret)
+{
+    return workflow_open(f, name, &ret->w) && workflow_current_step(&ret->w, &ret->step) &&
+           ret->step.state == STEP_MAPPING && workflow_map_load(&ret->w, ret->step.position, &ret->map);
+}
+
+static void fanout_close(struct fanout *m, int64_t due_ms)
+{
+    workflow_map_store(&m->w, &m->map);
+    if (m->step.due_ms != due_ms) {
+        m->step.due_ms = due_ms;
+        workflow_put_step(&m->w, &m->step);
+    }
+    workflow_save(&m->w);
+}
+
+static bool is_stopping(const struct fanout *m)
+{
+    return workflow_is_ending(&m->w) || workflow_map_failures(&m->map) > m->map.max_failures;
+}
+
+static bool is_item_of(const struct workflow_map *map, const struct map_item *item, struct bytes queue,
+                       const struct job_name *id)
+{
+    return bytes_equal(job_key_bytes(&map->queue), queue) &&
+           bytes_equal(job_name_bytes(&item->job_id), job_name_bytes(id));
+}
+
+/* ---- A job has changed ---- */
+
+bool workflow_fanout_link(struct job_queue *q, const struct job *job, struct map_link *ret)
+{
+    struct bytes text;
+    if (!(job->flags & JOB_IS_ITEM) || !job_queue_text(q, job, JOB_PARENT, &text))
+        return false;
+    map_link_decode(text, ret);
+    return true;
+}
+
+/* False: the job's map has finished, or has been rewound or deleted. The run borrows its name from `link`. */
+static bool find_item(struct job_queue *q, const struct job *job, struct map_link *link, struct fanout *m,
+                      struct map_item *item)
+{
+    return workflow_fanout_link(q, job, link) && fanout_open(q->f, job_key_bytes(&link->run), m) &&
+           m->step.position == link->position && workflow_map_item(&m->w, &m->map, link->index, item) &&
+           is_item_of(&m->map, item, q->name, &job->id);
+}
+
+/* The step keeps the first error. */
+static void fail_item(struct fanout *m, struct map_item *item, enum map_item_state state, struct bytes reason)
+{
+    char text[JOBS_ERROR_BYTES_MAX + 32];
+    snprintf(text, sizeof text, "item %u: %.*s", item->index, SHOW(reason));
+    if (workflow_map_failures(&m->map) == 0)
+        workflow_set_text(&m->w, m->step.position, WORKFLOW_ERROR, jobs_truncate_reason(bytes_of_text(text)));
+    workflow_map_set_outcome(&m->w, &m->map, item->index, &reason);
+    workflow_map_move(&m->w, &m->map, item, state);
+}
+
+/* The job has finished. A child run that has stopped leaves its item open, until a person has decided. */
+static void record_outcome(struct fanout *m, struct map_item *item, struct job_queue *q, const struct job *job)
+{
+    struct bytes text;
+    if (job->state == JOB_CANCELED) {
+        fail_item(m, item, MAP_ITEM_CANCELED, bytes_of_text("the job was canceled"));
+    } else if (job->state == JOB_DONE) {
+        bool has_result = job_queue_text(q, job, JOB_RESULT, &text);
+        text = family_kept_copy(q->f, KEEP_JOB_TEXT, text);
+        workflow_map_set_outcome(&m->w, &m->map, item->index, has_result ? &text : NULL);
+        item->result_type = job->result_type;
+        workflow_map_move(&m->w, &m->map, item, MAP_ITEM_DONE);
+    } else if (!(job->flags & JOB_IS_RUN) || !workflow_job_is_halted(q, job)) {
+        job_queue_text(q, job, JOB_ERROR, &text);
+        fail_item(m, item, MAP_ITEM_FAILED, family_kept_copy(q->f, KEEP_JOB_TEXT, text));
+    }
+}
+
+void workflow_fanout_job_changed(struct job_queue *q, const struct job *job, enum job_state from)
+{
+    struct map_link link;
+    struct fanout m;
+    struct map_item item;
+    bool has_finished = job_state_is_finished(job->state);
+    bool has_run_or_finished = from == JOB_ACTIVE || job_state_is_finished(from) || has_finished;
+    if (!has_run_or_finished || !find_item(q, job, &link, &m, &item))
+        return;
+    if (has_finished && item.state == MAP_ITEM_OPEN)
+        record_outcome(&m, &item, q, job);
+    else if (!has_finished && item.state >= MAP_ITEM_FAILED)
+        workflow_map_move(&m.w, &m.map, &item, MAP_ITEM_OPEN);
+    else if (!is_stopping(&m))
+        return;
+    int64_t now_ms = jobs_after_ms(q->f, 0);
+    bool is_idle = m.map.counts[MAP_ITEM_OPEN] > 0 && m.map.counts[MAP_ITEM_PENDING] == 0 && !is_stopping(&m);
+    fanout_close(&m, is_idle || m.step.due_ms < now_ms ? m.step.due_ms : now_ms);
+}
+
+bool workflow_fanout_admits_revival(struct job_queue *q, const struct job *job)
+{
+    struct map_link link;
+    struct fanout m;
+    struct map_item item;
+    return find_item(q, job, &link, &m, &item) &&
+           (item.state == MAP_ITEM_OPEN || (item.state >= MAP_ITEM_FAILED && !is_stopping(&m)));
+}
+
+bool workflow_fanout_needs_child(struct workflow *child)
+{
+    struct bytes text;
+    struct map_link link;
+    struct workflow parent;
+    struct workflow_map map;
+    struct map_item item;
+    if (!workflow_text(child, 0, WORKFLOW_PARENT, &text))
+        return false;
+    map_link_decode(text, &link);
+    return workflow_open(child->f, job_key_bytes(&link.run), &parent) &&
+           workflow_map_load(&parent, link.position, &map) && workflow_map_item(&parent, &map, link.index, &item) &&
+           is_item_of(&map, &item, workflow_queue_name(&child->run), &child->run.job_id);
+}
+
+/* ---- Canceling jobs. The parent is not open meanwhile, because each job reports to it. ---- */
+
+/* A child has undo steps of its own, so it is only asked to cancel. */
+static void cancel_job(struct family *f, struct bytes queue, struct bytes id, bool cancels_active, bool is_forced)
+{
+    struct job_queue q;
+    struct job job;
+    struct job_key name;
+    struct workflow child;
+    if (!job_queue_open(f, queue, &q) || !job_queue_find(&q, id, &job))
+        return;
+    if ((job.flags & JOB_IS_RUN) && workflow_job_open_run(&q, &job, &name, &child)) {
+        workflow_request_cancel(&child, is_forced);
+    } else if (!job_state_is_finished(job.state) && (job.state != JOB_ACTIVE || cancels_active)) {
+        job_queue_finish(&q, &job, JOB_CANCELED);
+        job_queue_close(&q);
+    }
+}
+
+/* A child that has begun is left to finish if the map only has too many failures. */
+static bool is_spared(struct fanout *m, const struct map_item *item, bool is_abandoned)
+{
+    struct workflow child;
+    struct job_key name;
+    return m->map.starts_runs && !is_abandoned && !workflow_is_ending(&m->w) &&
+           workflow_job_name_run(job_key_bytes(&m->map.queue), job_name_bytes(&item->job_id), &name) &&
+           workflow_open(m->w.f, job_key_bytes(&name), &child) && child.run.starts > 0;
+}
+
+static void cancel_open_items(struct family *f, struct bytes name, bool is_abandoned)
+{
+    struct fanout m;
+    struct map_item item = {0};
+    while (fanout_open(f, name, &m) && workflow_map_next_open(&m.w, &m.map, item.index, &item)) {
+        bool cancels_active = is_abandoned || (workflow_is_ending(&m.w) && !workflow_will_undo(&m.w));
+        if (!is_spared(&m, &item, is_abandoned))
+            cancel_job(f, job_key_bytes(&m.map.queue), job_name_bytes(&item.job_id), cancels_active,
+                       m.w.run.skips_undo);
+    }
+}
+
+void workflow_fanout_abandon(struct family *f, struct bytes name)
+{
+    cancel_open_items(f, name, true);
+}
+
+/* ---- Putting jobs ---- */
+
+/* QUEUE DELETE and imports change jobs without reporting to their maps. */
+static void check_open_items(struct fanout *m, struct job_queue *q)
+{
+    struct job job;
+    struct map_item item = {0};
+    while (workflow_map_next_open(&m->w, &m->map, item.index, &item)) {
+        if (!job_queue_find(q, job_name_bytes(&item.job_id), &job) || !(job.flags & JOB_IS_ITEM))
+            fail_item(m, &item, MAP_ITEM_FAILED, bytes_of_text("the job was deleted with its queue"));
+        else if (job_state_is_finished(job.state))
+            record_outcome(m, &item, q, &job);
+    }
+}
+
+/* Creates the child run of an item, or lets the one of an earlier round continue. False: there are too many runs. */
+static bool prepare_child(struct fanout *m, struct job_queue *q, struct job *job, const struct map_item *item,
+                          struct bytes link)
+{
+    struct workflow child;
+    struct job_key name;
+    struct bytes input;
+    workflow_job_name_run(q->name, job_name_bytes(&job->id), &name);
+    if (!workflow_open(q->f, job_key_bytes(&name), &child) || !child.run.is_defined) {
+        if (!workflow_create(&child))
+            return false;
+        workflow_map_text(&m->w, &m->map, item->index, MAP_PAYLOAD, &input);
+        input = family_kept_copy(q->f, KEEP_JOB_TEXT, input);
+        workflow_job_define(&child, q, job, &input, item->payload_type);
+        workflow_set_text(&child, 0, WORKFLOW_PARENT, link);
+        child.run.keep_ms = m->w.run.keep_ms;
+    } else if (child.run.state != WORKFLOW_DONE && workflow_state_is_outcome(child.run.state)) {
+        workflow_retry(&child);
+    }
+    workflow_job_put(&child, q, job);
+    workflow_save(&child);
+    return true;
+}
+
+/* Another run may have taken the name of a child that was deleted. */
+static bool is_name_taken(struct fanout *m, struct bytes id)
+{
+    struct workflow other;
+    struct job_key name;
+    struct bytes queue = job_key_bytes(&m->map.queue);
+    if (!workflow_job_name_run(queue, id, &name) || bytes_equal(job_key_bytes(&name), m->w.name))
+        return true;
+    return workflow_open(m->w.f, job_key_bytes(&name), &other) &&
+           (!other.run.is_defined || other.run.state == WORKFLOW_RUNNING);
+}
+
+/* A retried item gets a new job under its earlier ID, which outside systems may know as an idempotency key. */
+static bool put_item(struct fanout *m, struct job_queue *q, struct map_item *item)
+{
+    struct family *f = q->f;
+    struct job old, job = {.payload_type = item->payload_type,
+                           .priority = m->map.priority,
+                           .attempts = m->map.attempts,
+                           .timeout_ms = m->map.timeout_ms,
+                           .at_ms = jobs_after_ms(f, 0),
+                           .created_ms = jobs_time_ms(f),
+                           .flags = JOB_IS_ITEM,
+                           .id = item->job_id,
+                           .group = item->group};
+    struct map_link link = {.position = m->step.position, .index = item->index};
+    struct job_key buffer;
+    struct bytes payload;
+    bool has_job = job.id.len > 0 && job_queue_find(q, job_name_bytes(&job.id), &old);
+    if (has_job && job_state_is_finished(old.state) && (old.flags & JOB_IS_ITEM))
+        job_queue_remove(q, &old);
+    else if (has_job)
+        job.id.len = 0;
+    if (job.id.len == 0 || (m->map.starts_runs && is_name_taken(m, job_name_bytes(&job.id))))
+        workflow_job_generate_id(q, ID_PREFIX, &job.id);
+    job_key_add(&link.run, m->w.name);
+    struct bytes parent = map_link_encode(&link, &buffer);
+    if (!m->map.starts_runs) {
+        workflow_map_text(&m->w, &m->map, item->index, MAP_PAYLOAD, &payload);
+        job_queue_add(q, &job, family_kept_copy(f, KEEP_JOB_TEXT, payload));
+    } else if (!prepare_child(m, q, &job, item, parent)) {
+        return false;
+    }
+    job_queue_set_text(q, &job, JOB_PARENT, parent);
+    item->job_id = job.id;
+    workflow_map_move(&m->w, &m->map, item, MAP_ITEM_OPEN);
+    return true;
+}
+
+/* Returns when to continue. */
+static int64_t put_items(struct fanout *m, struct job_queue *q)
+{
+    struct family *f = q->f;
+    struct workflow_map *map = &m->map;
+    struct map_item item;
+    uint64_t work_max = f->work.done + PUT_WORK_MAX;
+    for (; map->counts[MAP_ITEM_PENDING] > 0 && map->counts[MAP_ITEM_OPEN] < map->parallel; map->next++) {
+        if (f->work.done > work_max || !workflow_map_item(&m->w, map, map->next, &item))
+            return jobs_after_ms(f, 0);
+        if (item.state == MAP_ITEM_PENDING &&
+            (job_queue_unfinished(q) >= q->fields[QUEUE_MAX_JOBS] || !put_item(m, q, &item)))
+            return jobs_after_ms(f, FULL_QUEUE_MS);
+    }
+    return map->check_ms;
+}
+
+/* ---- Advancing ---- */
+
+static void finish_map(struct fanout *m)
+{
+    char text[JOBS_ERROR_BYTES_MAX + 64];
+    struct bytes first;
+    enum workflow_step_state state = m->map.counts[MAP_ITEM_DONE] == m->map.size || !is_stopping(m) ? STEP_DONE
+                                     : workflow_is_ending(&m->w)                                    ? STEP_CANCELED
+                                                                                                    : STEP_FAILED;
+    if (workflow_map_failures(&m->map) > 0 && workflow_text(&m->w, m->step.position, WORKFLOW_ERROR, &first)) {
+        snprintf(text, sizeof text, "%u of %u items are done; %.*s", m->map.counts[MAP_ITEM_DONE], m->map.size,
+                 SHOW(first));
+        workflow_set_text(&m->w, m->step.position, WORKFLOW_ERROR, jobs_truncate_reason(bytes_of_text(text)));
+    } else {
+        workflow_clear_text(&m->w, m->step.position, WORKFLOW_ERROR);
+    }
+    workflow_map_store(&m->w, &m->map);
+    workflow_finish_step(&m->w, &m->step, state);
+    workflow_settle(&m->w);
+    workflow_save(&m->w);
+    workflow_job_wake(&m->w, false);
+}
+
+/* A map waits for a queue that does not exist, because an import writes the queues after the runs. */
+void workflow_fanout_advance(struct family *f, struct bytes name)
+{
+    struct fanout m;
+    struct job_queue q;
+    if (fanout_open(f, name, &m) && is_stopping(&m))
+        cancel_open_items(f, name, false);
+    if (!fanout_open(f, name, &m))
+        return;
+    bool was_stopping = is_stopping(&m), is_check_due = m.map.check_ms <= jobs_after_ms(f, 0);
+    job_queue_open(f, job_key_bytes(&m.map.queue), &q);
+    if (is_check_due && (q.exists || was_stopping))
+        check_open_items(&m, &q);
+    if (is_check_due)
+        m.map.check_ms = jobs_after_ms(f, CHECK_MS);
+    int64_t due_ms = is_stopping(&m) && !was_stopping ? jobs_after_ms(f, 0) : m.map.check_ms;
+    if (q.exists && !is_stopping(&m) && m.map.counts[MAP_ITEM_PENDING] > 0) {
+        due_ms = put_items(&m, &q);
+        job_queue_close(&q);
+    }
+    if (m.map.counts[MAP_ITEM_OPEN] == 0 && (is_stopping(&m) || m.map.counts[MAP_ITEM_PENDING] == 0))
+        finish_map(&m);
+    else
+        fanout_close(&m, due_ms);
+}

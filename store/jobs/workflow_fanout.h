@@ -1,0 +1,24 @@
+/* workflow_fanout.h - the jobs of a map. Feature level 4.
+ *
+ * A map has a job for each of its open items, and at most `parallel` of those. When such a job changes, its queue is
+ * open. So the change only records the item's outcome, and lets the run's timer expire. workflow_fanout_advance() then
+ * puts the next jobs, or cancels the open ones, or finishes the step. A map finishes only when no item is open, so
+ * nothing that follows it can overlap its jobs. */
+#pragma once
+#include "store/jobs/workflow_map.h"
+
+/* For a run that is not open, while no queue is open. Does nothing unless its current step is MAPPING. It does a
+ * bounded amount of work, and leaves the rest to the timer. */
+void workflow_fanout_advance(struct family *f, struct bytes name);
+/* The same conditions. Cancels all open items, before their map is deleted. */
+void workflow_fanout_abandon(struct family *f, struct bytes name);
+/* Does the item of a child run still refer to it? */
+bool workflow_fanout_needs_child(struct workflow *child);
+
+/* ---- For the queues. The job's parent must not be open. ---- */
+
+/* False: the job is not an item. */
+bool workflow_fanout_link(struct job_queue *q, const struct job *job, struct map_link *ret);
+void workflow_fanout_job_changed(struct job_queue *q, const struct job *job, enum job_state from);
+/* Would the map still use the result of this dead or canceled job? */
+bool workflow_fanout_admits_revival(struct job_queue *q, const struct job *job);

@@ -1,0 +1,313 @@
+/* workflow_job.c - a run names its job by queue and ID, and from feature level 4 the job names its run. Either may have
+ * been deleted or replaced, so each use of a reference checks it. */
+#include "store/jobs/workflow_job.h"
+#include "store/jobs/queue_ops.h"
+#include "store/jobs/workflow_rules.h"
+#include "store/text/number.h"
+
+#define UNTIED_DELAY_MS 60000 /* Not 0, because two suspended jobs of one run would wake each other without a pause. */
+#define DEFINED_ATTEMPTS 10   /* In a row that end without any progress, before a defined run stops. */
+#define EXCUSES_MAX 100       /* In one sleep or wait. Code that crashes before it gets there must not loop forever. */
+
+/* ---- From the run to its job ---- */
+
+bool workflow_job_is_tied(const struct workflow *w, struct bytes queue, const struct job *job)
+{
+    const struct workflow_run *run = &w->run;
+    return bytes_equal(workflow_queue_name(run), queue) &&
+           bytes_equal(job_name_bytes(&run->job_id), job_name_bytes(&job->id)) &&
+           (w->f->level < LEVEL_FOURTH || run->job_created_ms == 0 || job->created_ms <= run->job_created_ms) &&
+           (!run->is_defined || (job->flags & JOB_IS_RUN));
+}
+
+bool workflow_job_find(struct workflow *w, struct job_queue *ret_queue, struct job *ret)
+{
+    return w->run.queue_len > 0 && job_queue_open(w->f, workflow_queue_name(&w->run), ret_queue) &&
+           job_queue_find(ret_queue, job_name_bytes(&w->run.job_id), ret) &&
+           workflow_job_is_tied(w, ret_queue->name, ret);
+}
+
+static int64_t blocked_for_ms(struct workflow *w)
+{
+    struct workflow_step step;
+    if (!workflow_current_step(w, &step) || !workflow_step_blocks(&step))
+        return 0;
+    int64_t left_ms = step.state == STEP_MAPPING ? JOB_MS_MAX : step.due_ms - jobs_after_ms(w->f, 0);
+    return left_ms < 0 ? 0 : left_ms < JOB_MS_MAX ? left_ms : JOB_MS_MAX;
+}
+
+static void copy_text(struct workflow *w, enum workflow_text from, struct job_queue *q, const struct job *job,
+                      enum job_text to)
+{
+    struct bytes text;
+    if (workflow_text(w, 0, from, &text))
+        job_queue_set_text(q, job, to, family_kept_copy(w->f, KEEP_JOB_TEXT, text));
+}
+
+/* Returns whether the job has changed. */
+static bool follow(struct workflow *w, struct job_queue *q, struct job *job)
+{
+    static const enum job_state outcomes[WORKFLOW_STATES] = {[WORKFLOW_STOPPED] = JOB_DEAD,
+                                                             [WORKFLOW_DONE] = JOB_DONE,
+                                                             [WORKFLOW_FAILED] = JOB_DEAD,
+                                                             [WORKFLOW_CANCELED] = JOB_CANCELED};
+    if (workflow_state_is_outcome(w->run.state)) {
+        if (job->state == outcomes[w->run.state] && w->run.state != WORKFLOW_FAILED)
+            return false;
+        job->result_type = w->run.result_type;
+        copy_text(w, WORKFLOW_RESULT, q, job, JOB_RESULT);
+        copy_text(w, WORKFLOW_ERROR, q, job, JOB_ERROR);
+        job_queue_finish(q, job, outcomes[w->run.state]);
+        return true;
+    }
+    int64_t delay_ms = blocked_for_ms(w);
+    if (job->state == JOB_WAITING && delay_ms == 0)
+        return false;
+    job->attempt = 0;
+    job->finished_ms = 0;
+    job_queue_requeue(q, job, delay_ms);
+    return true;
+}
+
+static bool follow_closed(struct workflow *w)
+{
+    struct job_queue q;
+    struct job job;
+    if (w->run.state == WORKFLOW_RUNNING || !workflow_job_find(w, &q, &job) || !follow(w, &q, &job))
+        return false;
+    job_queue_close(&q);
+    return true;
+}
+
+void workflow_job_follow(struct workflow *w)
+{
+    if (w->run.is_defined)
+        follow_closed(w);
+}
+
+void workflow_job_suspend(struct workflow *w, uint64_t job_token)
+{
+    struct job_queue q;
+    struct job job;
+    if (w->f->level >= LEVEL_FOURTH && job_token != 0)
+        workflow_job_suspended(w->f, job_token);
+    if (w->run.is_defined) {
+        follow_closed(w);
+        return;
+    }
+    int64_t delay_ms = blocked_for_ms(w);
+    if (!workflow_job_find(w, &q, &job) || !queue_job_is_held(&job, job_token))
+        return;
+    job.attempt--;
+    job_queue_requeue(&q, &job, delay_ms);
+    job_queue_close(&q);
+}
+
+/* Another job may have taken the ID, and the run then keeps its name under a new ID. */
+static bool replace_job(struct workflow *w)
+{
+    struct job_queue q;
+    struct job other,
+        job = {
+            .id = w->run.job_id, .timeout_ms = -1, .at_ms = jobs_after_ms(w->f, 0), .created_ms = jobs_time_ms(w->f)};
+    job_queue_open(w->f, workflow_queue_name(&w->run), &q);
+    if (!job_queue_create(&q))
+        return false;
+    if (job_queue_find(&q, job_name_bytes(&job.id), &other) || bytes_begin(job_name_bytes(&job.id), JOB_AUTO_ID_PREFIX))
+        workflow_job_generate_id(&q, "run-", &job.id);
+    workflow_job_put(w, &q, &job);
+    job_queue_close(&q);
+    workflow_close(w);
+    return true;
+}
+
+bool workflow_job_wake(struct workflow *w, bool revives)
+{
+    struct job_queue q;
+    struct job job;
+    if (w->run.state == WORKFLOW_RUNNING)
+        return false;
+    if (!workflow_job_find(w, &q, &job))
+        return w->run.is_defined && revives && w->run.state == WORKFLOW_IDLE && replace_job(w);
+    if (w->run.is_defined)
+        return follow_closed(w);
+    bool starts_over = revives && (job.state == JOB_DEAD || job.state == JOB_CANCELED);
+    if (!starts_over && job.state != JOB_DELAYED)
+        return false;
+    if (starts_over)
+        queue_revive(&q, &job);
+    else
+        job_queue_requeue(&q, &job, 0);
+    job_queue_close(&q);
+    return true;
+}
+
+void workflow_job_untie(struct workflow *w)
+{
+    struct job_queue q;
+    struct job job;
+    int64_t latest_ms = jobs_after_ms(w->f, UNTIED_DELAY_MS);
+    if (!workflow_job_find(w, &q, &job) || job.state != JOB_DELAYED || job.at_ms <= latest_ms || blocked_for_ms(w) == 0)
+        return;
+    job_queue_move(&q, &job, JOB_DELAYED, latest_ms);
+    job_queue_close(&q);
+}
+
+void workflow_job_drop(struct workflow *w, bool was_under_way)
+{
+    struct job_queue q;
+    struct job job;
+    if ((!was_under_way && !w->run.is_defined) || !workflow_job_find(w, &q, &job) ||
+        (!w->run.is_defined && job_state_is_finished(job.state)))
+        return;
+    if (was_under_way)
+        job_queue_finish(&q, &job, JOB_CANCELED);
+    if (w->run.is_defined && job_state_is_finished(job.state))
+        job_queue_remove(&q, &job);
+    job_queue_close(&q);
+}
+
+bool workflow_job_needs_run(struct workflow *w)
+{
+    struct job_queue q;
+    struct job job;
+    return !w->run.is_defined && workflow_job_find(w, &q, &job) && job.state != JOB_DONE;
+}
+
+/* ---- Tying ---- */
+
+bool workflow_job_name_run(struct bytes queue, struct bytes id, struct job_key *ret)
+{
+    ret->len = 0;
+    job_key_add(ret, queue);
+    job_key_add_number(ret, ':', 1);
+    job_key_add(ret, id);
+    return ret->len <= JOB_NAME_BYTES_MAX;
+}
+
+/* An import can bring IDs from a cluster whose revision was higher. */
+void workflow_job_generate_id(struct job_queue *q, const char *prefix, struct job_name *ret)
+{
+    struct job job;
+    struct job_key run;
+    do {
+        job_name_set(ret, bytes_of_text(prefix));
+        ret->len += (uint8_t)number_write_int((char *)ret->base + ret->len, (int64_t)++*q->f->revision);
+    } while (job_queue_find(q, job_name_bytes(ret), &job) ||
+             (workflow_job_name_run(q->name, job_name_bytes(ret), &run) &&
+              jobs_record(q->f, JOB_KIND_WORKFLOW, job_key_bytes(&run)) != NULL));
+}
+
+void workflow_job_tie(struct workflow *w, struct bytes queue, const struct job *job)
+{
+    w->run.job_id = job->id;
+    w->run.job_created_ms = job->created_ms;
+    w->run.queue_len = (uint16_t)queue.len;
+    if (queue.len > 0)
+        memmove(w->run.queue, queue.base, queue.len);
+}
+
+void workflow_job_define(struct workflow *w, struct job_queue *q, const struct job *job, const struct bytes *input,
+                         enum value_type type)
+{
+    w->run.is_defined = true;
+    w->run.input_type = type;
+    workflow_job_tie(w, q->name, job);
+    workflow_leave(w, WORKFLOW_IDLE);
+    if (input != NULL)
+        workflow_set_text(w, 0, WORKFLOW_INPUT, *input);
+}
+
+void workflow_job_mark(struct workflow *w, struct job_queue *q, struct job *job)
+{
+    job->flags |= JOB_HAS_RUN;
+    if (w->run.is_defined) {
+        job->flags |= JOB_IS_RUN;
+        job->attempts = DEFINED_ATTEMPTS;
+    }
+    job_queue_set_text(q, job, JOB_RUN, w->name);
+    job_queue_store(q, job);
+}
+
+void workflow_job_put(struct workflow *w, struct job_queue *q, struct job *job)
+{
+    job->payload_type = VALUE_RAW;
+    job_queue_add(q, job, bytes_of_text(""));
+    workflow_job_tie(w, q->name, job);
+    workflow_job_mark(w, q, job);
+}
+
+/* ---- From the job to its run ---- */
+
+bool workflow_job_run_name(struct job_queue *q, const struct job *job, struct job_key *ret)
+{
+    struct bytes name;
+    if (!(job->flags & JOB_HAS_RUN) || !job_queue_text(q, job, JOB_RUN, &name))
+        return false;
+    ret->len = 0;
+    job_key_add(ret, name);
+    return true;
+}
+
+/* Several jobs may have started a run that is not defined. */
+bool workflow_job_open_run(struct job_queue *q, const struct job *job, struct job_key *name, struct workflow *ret)
+{
+    return workflow_job_run_name(q, job, name) && workflow_open(q->f, job_key_bytes(name), ret) &&
+           ret->run.is_defined == ((job->flags & JOB_IS_RUN) != 0) &&
+           (!ret->run.is_defined || workflow_job_is_tied(ret, q->name, job));
+}
+
+/* A change that the run has caused finds the run in the matching state already. */
+void workflow_job_changed(struct job_queue *q, const struct job *job, enum job_state from)
+{
+    struct job_key name;
+    struct workflow w;
+    struct bytes error;
+    bool has_died = job->state == JOB_DEAD, is_revived = from == JOB_DEAD && job->state == JOB_WAITING;
+    if ((!has_died && !is_revived) || !workflow_job_open_run(q, job, &name, &w))
+        return;
+    if (has_died && !workflow_state_is_outcome(w.run.state)) {
+        job_queue_text(q, job, JOB_ERROR, &error);
+        workflow_set_text(&w, 0, WORKFLOW_ERROR, family_kept_copy(q->f, KEEP_JOB_TEXT, error));
+        workflow_leave(&w, WORKFLOW_STOPPED);
+        workflow_save(&w);
+    } else if (is_revived && w.run.state == WORKFLOW_FAILED) {
+        workflow_retry(&w);
+        workflow_save(&w);
+    }
+}
+
+/* A step limits its own interruptions. A job with a single attempt must not run twice. */
+void workflow_job_excuse(struct job_queue *q, struct job *job)
+{
+    struct job_key name;
+    struct workflow w;
+    struct workflow_step step;
+    if (!workflow_job_open_run(q, job, &name, &w) || !workflow_job_is_tied(&w, q->name, job) ||
+        workflow_state_is_outcome(w.run.state) || !workflow_current_step(&w, &step))
+        return;
+    if (w.run.is_defined) {
+        if (step.state == STEP_RUNNING || step.started_ms >= job->started_ms || step.finished_ms >= job->started_ms)
+            job->attempt = 1;
+    } else if (workflow_step_blocks(&step) && queue_attempts_of(q, job) > 1 && step.interruptions < EXCUSES_MAX) {
+        job->attempt--;
+        step.interruptions += step.state != STEP_BACKOFF;
+        workflow_put_step(&w, &step);
+        workflow_close(&w);
+    }
+}
+
+bool workflow_job_is_halted(struct job_queue *q, const struct job *job)
+{
+    struct job_key name;
+    struct workflow w;
+    return workflow_job_open_run(q, job, &name, &w) &&
+           (w.run.state == WORKFLOW_STOPPED || w.run.state == WORKFLOW_CANCELED);
+}
+
+bool workflow_job_is_needed(struct job_queue *q, const struct job *job)
+{
+    struct job_key name;
+    struct workflow w;
+    return (job->flags & JOB_IS_RUN) && job->state != JOB_DONE && workflow_job_open_run(q, job, &name, &w);
+}

@@ -1,0 +1,61 @@
+/* workflow_job.h - a run and its job.
+ *
+ * A run that WORKFLOW START has tied to a job only suspends, wakes, revives and cancels that job. A run of a defined
+ * workflow (feature level 4) is one thing with its job: it is named QUEUE:ID, and the job's state follows the run's.
+ *
+ *     the run                            its job
+ *     idle                               waiting, or delayed while the current step blocks
+ *     running                            active
+ *     done, failed or stopped, canceled  done, dead, canceled */
+#pragma once
+#include "store/jobs/workflow.h"
+
+/* ---- For a closed run, while no queue is open ---- */
+
+bool workflow_job_find(struct workflow *w, struct job_queue *ret_queue, struct job *ret);
+/* Brings the job of a defined run without a worker up to date. Does nothing for other runs. */
+void workflow_job_follow(struct workflow *w);
+/* For a run without a worker: ends that attempt of its job without counting it, and delays the job until the run can
+ * continue. */
+void workflow_job_suspend(struct workflow *w, uint64_t job_token);
+/* For a run without a worker: makes its job available if that is delayed or, with `revives`, dead or canceled. With
+ * `revives`, a defined run whose queue was deleted gets a new job. Returns whether the job has changed. */
+bool workflow_job_wake(struct workflow *w, bool revives);
+/* Before a start replaces the run's job. Nothing would wake that job if it is suspended, so its delay is shortened. */
+void workflow_job_untie(struct workflow *w);
+/* After a run is deleted. The job of an unfinished run would otherwise start a new run, which repeats every step. */
+void workflow_job_drop(struct workflow *w, bool was_under_way);
+/* May the run's job still be retried? The run must then outlive its retention. */
+bool workflow_job_needs_run(struct workflow *w);
+
+/* ---- For an open run and an open queue ---- */
+
+/* The name of the run of a defined workflow. False: it would be too long. */
+bool workflow_job_name_run(struct bytes queue, struct bytes id, struct job_key *ret);
+/* An ID that neither a job of the queue nor a run has. */
+void workflow_job_generate_id(struct job_queue *q, const char *prefix, struct job_name *ret);
+#define WORKFLOW_GENERATED_ID_BYTES_MAX 25
+bool workflow_job_is_tied(const struct workflow *w, struct bytes queue, const struct job *job);
+void workflow_job_tie(struct workflow *w, struct bytes queue, const struct job *job);
+/* Makes a new or pending run the defined run of that job. `input` may be NULL. */
+void workflow_job_define(struct workflow *w, struct job_queue *q, const struct job *job, const struct bytes *input,
+                         enum value_type type);
+/* Adds the job of a defined run, with the options and the ID in *job. */
+void workflow_job_put(struct workflow *w, struct job_queue *q, struct job *job);
+/* Stores in a job that it has started this run. */
+void workflow_job_mark(struct workflow *w, struct job_queue *q, struct job *job);
+
+/* ---- For the queues. The job's run must not be open. ---- */
+
+/* False: the job has started no run. */
+bool workflow_job_run_name(struct job_queue *q, const struct job *job, struct job_key *ret);
+/* Opens that run, which borrows `name`. False: there is none. */
+bool workflow_job_open_run(struct job_queue *q, const struct job *job, struct job_key *name, struct workflow *ret);
+/* A job with JOB_IS_RUN has changed. */
+void workflow_job_changed(struct job_queue *q, const struct job *job, enum job_state from);
+/* The job's worker is lost. Lowers job->attempt if the job cannot be the reason. */
+void workflow_job_excuse(struct job_queue *q, struct job *job);
+/* Has the job's run stopped, or was it canceled? */
+bool workflow_job_is_halted(struct job_queue *q, const struct job *job);
+/* Is this finished job that of a defined run that can be retried? */
+bool workflow_job_is_needed(struct job_queue *q, const struct job *job);

@@ -1,0 +1,334 @@
+/* workflow_step_ops.c - the commands with which a worker begins a step, or learns its recorded outcome. Each checks
+ * everything before its first change.
+ *
+ * A worker may reach named steps in another order than the worker before it, as in a loop over a hash table. The step
+ * that was interrupted then stays unfinished while others run, until the worker reaches it. */
+#include "store/jobs/queue_ops.h"
+#include "store/jobs/workflow_ending.h"
+#include "store/jobs/workflow_fanout.h"
+#include "store/jobs/workflow_job.h"
+#include "store/jobs/workflow_ops.h"
+#include "store/jobs/workflow_rules.h"
+
+#define BACKOFF_MS_DEFAULT 1000
+#define MAX_BACKOFF_MS_DEFAULT 300000
+
+/* ---- Checks. False: the error has been replied. ---- */
+
+/* May the worker turn from the current step to another one? */
+static bool demand_switch(struct workflow *w, bool is_named)
+{
+    struct workflow_step step;
+    if (!workflow_current_step(w, &step) || workflow_step_is_finished(&step) ||
+        ((is_named || step.is_named) && step.state != STEP_RUNNING && !workflow_step_blocks(&step)))
+        return true;
+    jobs_refuse(w->f, "REFUSED step %u ('%.*s') of workflow '%.*s' has not finished: its state is %s", step.position,
+                SHOW(step.name), SHOW(w->name), workflow_step_state_name(step.state));
+    return false;
+}
+
+bool workflow_demand_next(struct workflow *w, uint32_t position, bool is_named)
+{
+    if (position <= w->run.n_steps + 1)
+        return demand_switch(w, is_named);
+    jobs_refuse(w->f, "REFUSED workflow '%.*s' has %u steps, so step %u is missing", SHOW(w->name), w->run.n_steps,
+                w->run.n_steps + 1);
+    return false;
+}
+
+static bool demand_room_for_step(struct workflow *w)
+{
+    if (w->run.n_steps >= WORKFLOW_STEPS_MAX)
+        jobs_refuse(w->f, "TOOLARGE workflow '%.*s' has too many steps (limit: %d); use a map or child runs",
+                    SHOW(w->name), WORKFLOW_STEPS_MAX);
+    return w->run.n_steps < WORKFLOW_STEPS_MAX;
+}
+
+void workflow_refuse_ending(struct workflow *w)
+{
+    jobs_refuse(w->f, "STEPMISMATCH workflow '%.*s' is ending, so its worker can only run the undo step at position %u",
+                SHOW(w->name), w->run.next_undo);
+}
+
+void workflow_refuse_mismatch(struct workflow *w, const struct workflow_step *step, const char *instead,
+                              struct bytes name)
+{
+    jobs_refuse(w->f,
+                "STEPMISMATCH step %u of workflow '%.*s' is recorded as %s '%.*s', but the worker now %s%s%.*s%s; run "
+                "the earlier code, or retry the workflow from step %u",
+                step->position, SHOW(w->name), workflow_step_kind_name(step->kind), SHOW(step->name), instead,
+                name.len > 0 ? " '" : "", SHOW(name), name.len > 0 ? "'" : "", step->position);
+}
+
+/* It doubles with each failure. */
+static int64_t backoff_ms(const struct job_args *a, uint32_t failures)
+{
+    int64_t first_ms = a->has[ARG_BACKOFF] ? a->number[ARG_BACKOFF] : BACKOFF_MS_DEFAULT;
+    int64_t max_ms = a->has[ARG_MAXBACKOFF] ? a->number[ARG_MAXBACKOFF] : MAX_BACKOFF_MS_DEFAULT;
+    return jobs_backoff_ms(first_ms, max_ms, failures + 1);
+}
+
+static void begin_attempt(struct workflow *w, struct workflow_step *step, const struct job_args *a)
+{
+    step->state = STEP_RUNNING;
+    step->attempt++;
+    if (w->f->level >= LEVEL_FOURTH && (step->attempt > 1 || step->kind == STEP_KIND_UNDO))
+        step->attempt_ms = jobs_time_ms(w->f);
+    step->attempts = a->has[ARG_ATTEMPTS] ? (uint32_t)a->number[ARG_ATTEMPTS] : 1;
+    step->stops_if_interrupted = a->number[ARG_IFINTERRUPTED] != 0;
+    step->backoff_ms = backoff_ms(a, step->failures);
+    step->due_ms = a->number[ARG_TIMEOUT] > 0 ? jobs_after_ms(w->f, a->number[ARG_TIMEOUT]) : ROW_NO_EXPIRY;
+    workflow_put_step(w, step);
+}
+
+/* ---- Reaching a step ---- */
+
+/* What a command asks for. */
+struct request {
+    struct job_args a;
+    struct workflow w;
+    enum workflow_step_kind kind;
+    struct bytes name;
+    uint32_t position; /* 0: by name. */
+    bool is_new;
+    struct workflow_step step; /* Unless it is new. */
+};
+
+/* False: the error has been replied. */
+static bool find_step(struct family *f, const struct command *c, enum workflow_step_kind kind, struct request *r)
+{
+    static const char *const verbs[STEP_KINDS] = {"runs step", "runs sleep", "waits for"};
+    if (!workflow_demand_held(f, c, &r->a, &r->w) || (r->a.has[ARG_SUSPEND] && !workflow_demand_tie(&r->w)))
+        return false;
+    r->kind = kind;
+    r->name = r->a.text[kind == STEP_KIND_WAIT ? ARG_SIGNAL : ARG_STEP];
+    r->position = (uint32_t)r->a.number[ARG_PLACE];
+    if (r->position == 0) {
+        r->is_new = !workflow_find_step(&r->w, kind, r->name, r->a.text[ARG_KEY], &r->step);
+        return !r->is_new || demand_room_for_step(&r->w);
+    }
+    if (r->a.has[ARG_KEY]) {
+        jobs_refuse(f, "ERR syntax error: KEY needs * as the position");
+        return false;
+    }
+    r->is_new = !workflow_step(&r->w, r->position, &r->step);
+    if (r->is_new || (bytes_equal(job_name_bytes(&r->step.name), r->name) &&
+                      (r->step.kind == kind || (r->step.kind == STEP_KIND_UNDO && kind == STEP_KIND_STEP))))
+        return true;
+    workflow_refuse_mismatch(&r->w, &r->step, verbs[kind], r->name);
+    return false;
+}
+
+/* The current step blocks, and the run is closed. */
+static void wait_or_suspend(struct request *r)
+{
+    struct workflow *w = &r->w;
+    uint64_t job_token = w->run.job_token;
+    if (!r->a.has[ARG_SUSPEND]) {
+        jobs_wait(w->f, (struct job_topic){.kind = TOPIC_WORKFLOW_STEP, .name = w->name, .number = w->run.token},
+                  r->a.number[ARG_WAIT]);
+        return;
+    }
+    workflow_leave(w, WORKFLOW_IDLE);
+    workflow_save(w);
+    workflow_job_suspend(w, job_token);
+    outcome_simple(w->f->out, "SUSPENDED");
+}
+
+/* Is the step to be executed, or read? False: the command has its reply. */
+static bool admit(struct request *r)
+{
+    struct workflow *w = &r->w;
+    struct workflow_step current;
+    bool is_undo = !r->is_new && r->step.kind == STEP_KIND_UNDO;
+    if (!r->is_new && workflow_step_is_finished(&r->step) && r->step.state != STEP_REGISTERED)
+        return true;
+    if (is_undo && !workflow_is_ending(w)) {
+        workflow_refuse_mismatch(w, &r->step, "runs step", r->name);
+        return false;
+    }
+    bool is_current = !r->is_new && r->step.position == w->run.current;
+    bool is_under_way = is_current && (r->step.state == STEP_RUNNING || r->step.state == STEP_MAPPING);
+    if (workflow_is_ending(w) && !(is_undo && r->step.position == w->run.next_undo) && !is_under_way) {
+        workflow_refuse_ending(w);
+        return false;
+    }
+    if (is_current)
+        return true;
+    bool is_named = r->is_new ? r->position == 0 : r->step.is_named;
+    if (w->f->level >= LEVEL_FOURTH && workflow_current_step(w, &current) && workflow_step_blocks(&current) &&
+        (is_named || current.is_named)) {
+        wait_or_suspend(r);
+        return false;
+    }
+    return r->is_new ? workflow_demand_next(w, r->position, is_named) : demand_switch(w, true);
+}
+
+static void add_step(struct request *r)
+{
+    static const enum workflow_step_state first_states[STEP_KINDS] = {STEP_READY,   STEP_SLEEPING,   STEP_WAITING,
+                                                                      STEP_LOADING, STEP_REGISTERED, STEP_DONE};
+    struct workflow *w = &r->w;
+    enum job_arg duration = r->kind == STEP_KIND_SLEEP ? ARG_DURATION : ARG_TIMEOUT;
+    bool has_deadline = r->kind != STEP_KIND_MAP && r->a.has[duration];
+    r->step =
+        (struct workflow_step){.position = w->run.n_steps + 1,
+                               .kind = r->kind,
+                               .state = first_states[r->kind],
+                               .due_ms = has_deadline ? jobs_after_ms(w->f, r->a.number[duration]) : ROW_NO_EXPIRY,
+                               .started_ms = jobs_time_ms(w->f),
+                               .is_named = r->position == 0};
+    job_name_set(&r->step.name, r->name);
+    job_name_set(&r->step.key, r->a.text[ARG_KEY]);
+    workflow_put_step(w, &r->step);
+    if (r->kind == STEP_KIND_WAIT && workflow_take_signal(w, &r->step))
+        workflow_finish_step(w, &r->step, STEP_DONE);
+}
+
+/* Does what is possible now, without waiting for the timer. Returns whether the step has changed. */
+static bool advance(struct workflow *w, struct workflow_step *step, const struct job_args *a)
+{
+    bool is_due = workflow_step_blocks(step) && step->due_ms <= jobs_after_ms(w->f, 0);
+    if (is_due)
+        workflow_end_delay(w, step);
+    bool begins = step->state == STEP_READY || step->state == STEP_INTERRUPTED;
+    if (!begins && step->state != STEP_REGISTERED)
+        return is_due;
+    w->run.current = step->position;
+    begin_attempt(w, step, a);
+    return true;
+}
+
+static void reply_step(struct request *r)
+{
+    if (workflow_step_blocks(&r->step))
+        wait_or_suspend(r);
+    else
+        workflow_reply_step(&r->w, &r->step);
+}
+
+static void workflow_op_step(struct family *f, const struct command *c)
+{
+    struct request r;
+    enum workflow_step_kind kind = c->op == OP_WORKFLOW_SLEEP   ? STEP_KIND_SLEEP
+                                   : c->op == OP_WORKFLOW_AWAIT ? STEP_KIND_WAIT
+                                                                : STEP_KIND_STEP;
+    if (!find_step(f, c, kind, &r) || !admit(&r))
+        return;
+    if (r.is_new)
+        add_step(&r);
+    if (advance(&r.w, &r.step, &r.a) || r.is_new)
+        workflow_save(&r.w);
+    reply_step(&r);
+}
+
+/* WORKFLOW ONUNDO and WORKFLOW PATCH. */
+static void workflow_op_record(struct family *f, const struct command *c)
+{
+    struct request r;
+    if (!find_step(f, c, c->op == OP_WORKFLOW_PATCH ? STEP_KIND_PATCH : STEP_KIND_UNDO, &r))
+        return;
+    if (r.is_new && workflow_is_ending(&r.w)) {
+        workflow_refuse_ending(&r.w);
+        return;
+    }
+    if (r.is_new) {
+        add_step(&r);
+        workflow_save(&r.w);
+    }
+    workflow_reply_step(&r.w, &r.step);
+}
+
+/* ---- Maps ---- */
+
+static uint32_t first_index(const struct job_args *a)
+{
+    return a->has[ARG_INDEX] ? (uint32_t)a->number[ARG_INDEX] : 1;
+}
+
+/* The items may replace those that the map has, but must leave no gap. Creates the queue. */
+static bool demand_items(struct request *r)
+{
+    struct family *f = r->w.f;
+    struct workflow_map map;
+    struct job_queue q;
+    const struct job_args *a = &r->a;
+    uint32_t first = first_index(a), last = first - 1 + a->n_rest / 3;
+    uint32_t n_loaded = !r->is_new && workflow_map_load(&r->w, r->step.position, &map) ? map.size : 0;
+    if (last > a->number[ARG_SIZE] || (first > 1 && (first > n_loaded + 1 || last < n_loaded))) {
+        jobs_refuse(f, "REFUSED map '%.*s' has %u of %lld items, so it cannot take the items from %u to %u",
+                    SHOW(r->name), n_loaded, (long long)a->number[ARG_SIZE], first, last);
+        return false;
+    }
+    if (a->has[ARG_CHILDREN] && a->text[ARG_QUEUE].len + 1 + WORKFLOW_GENERATED_ID_BYTES_MAX > JOB_NAME_BYTES_MAX) {
+        jobs_refuse(f, "TOOLARGE the name of the workflow has %zu bytes (limit for child runs: %d)",
+                    a->text[ARG_QUEUE].len, JOB_NAME_BYTES_MAX - 1 - WORKFLOW_GENERATED_ID_BYTES_MAX);
+        return false;
+    }
+    if (last == 0 || last < a->number[ARG_SIZE] || job_queue_open(f, a->text[ARG_QUEUE], &q))
+        return true;
+    if (!queue_demand(&q))
+        return false;
+    job_queue_close(&q);
+    return true;
+}
+
+/* The command that completes the list decides the options. No job is put before that, so a worker that dies while it
+ * sends the list leaves nothing behind. */
+static void load_items(struct request *r)
+{
+    const struct job_args *a = &r->a;
+    struct workflow_map map = {.position = r->step.position, .next = 1};
+    uint32_t first = first_index(a);
+    if (workflow_map_load(&r->w, r->step.position, &map) && first == 1)
+        workflow_map_clear(&r->w, &map);
+    for (uint32_t i = 3 * (map.size + 1 - first); i < a->n_rest; i += 3) {
+        struct map_item item = {.payload_type = (enum value_type)value_type_from_name(a->rest[i].base, a->rest[i].len)};
+        job_name_set(&item.group, a->rest[i + 1]);
+        workflow_map_add(&r->w, &map, &item, a->rest[i + 2]);
+    }
+    map.parallel = a->has[ARG_PARALLEL] ? (uint32_t)a->number[ARG_PARALLEL] : WORKFLOW_PARALLEL_MAX;
+    map.max_failures = (uint32_t)a->number[ARG_MAXFAILURES];
+    map.starts_runs = a->has[ARG_CHILDREN];
+    map.priority = (int32_t)a->number[ARG_PRIORITY];
+    map.attempts = (uint32_t)a->number[ARG_ATTEMPTS];
+    map.timeout_ms = a->has[ARG_TIMEOUT] ? a->number[ARG_TIMEOUT] : -1;
+    map.queue.len = 0;
+    job_key_add(&map.queue, a->text[ARG_QUEUE]);
+    workflow_map_store(&r->w, &map);
+    r->w.run.current = r->step.position;
+    if (map.size == a->number[ARG_SIZE]) {
+        r->step.state = STEP_MAPPING;
+        r->step.due_ms = jobs_after_ms(r->w.f, 0);
+        workflow_put_step(&r->w, &r->step);
+    }
+}
+
+static void workflow_op_map(struct family *f, const struct command *c)
+{
+    struct request r;
+    if (!find_step(f, c, STEP_KIND_MAP, &r) || !admit(&r))
+        return;
+    if (r.is_new || r.step.state == STEP_LOADING) {
+        if (!demand_items(&r))
+            return;
+        if (r.is_new)
+            add_step(&r);
+        load_items(&r);
+        workflow_save(&r.w);
+        workflow_fanout_advance(f, r.w.name);
+        workflow_open(f, r.w.name, &r.w);
+        workflow_current_step(&r.w, &r.step);
+    }
+    reply_step(&r);
+}
+
+const struct op_row workflow_step_ops[] = {
+    {OP_WORKFLOW_STEP, workflow_op_step, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_ANSWERS_VALUES},
+    {OP_WORKFLOW_SLEEP, workflow_op_step, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_ANSWERS_VALUES},
+    {OP_WORKFLOW_AWAIT, workflow_op_step, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_ANSWERS_VALUES},
+    {OP_WORKFLOW_MAP, workflow_op_map, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_ANSWERS_VALUES | TRAIT_HEAVY},
+    {OP_WORKFLOW_ONUNDO, workflow_op_record, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_ANSWERS_VALUES},
+    {OP_WORKFLOW_PATCH, workflow_op_record, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
+    {0},
+};
