@@ -69,10 +69,13 @@ static bool has_option(const struct restart *r, const char *name)
 
 static volatile sig_atomic_t n_signals, last_signal;
 
+/* A terminal that is closed can cause two SIGHUPs, one from the shell and one from the kernel. They must not abort. */
 static void on_signal(int signum)
 {
     static const char notice[] = "interrupted: finishing the current node first; press Ctrl-C again to abort\n";
     int error = errno;
+    if (signum == SIGHUP && n_signals > 0)
+        return;
     last_signal = signum;
     if (n_signals++ == 0)
         (void)!write(STDERR_FILENO, notice, sizeof notice - 1);

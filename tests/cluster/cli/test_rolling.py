@@ -87,7 +87,7 @@ class Machines:
         self.process = subprocess.Popen([HOLDFAST, "rolling-restart", *options, "--", "bash", "-c", command % self.server.getsockname()[1]],
                                         env=dict(os.environ, **variables), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                                         stderr=subprocess.STDOUT, text=True, start_new_session=True,
-                                        preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL))
+                                        preexec_fn=lambda: [signal.signal(s, signal.SIG_DFL) for s in (signal.SIGINT, signal.SIGHUP)])
 
     @contextlib.contextmanager
     def command(self, status=0):
@@ -167,6 +167,15 @@ def test_a_node_is_never_left_down_silently():
             node.wait_exit()
             node.start()
         machines.finish(-signal.SIGINT, "all nodes are up", "finished: n%d;" % node.id)
+
+        machines = Machines(c, "--quick")
+        with machines.command() as node:  # A closed terminal: the shell sends SIGHUP, and then the kernel does.
+            os.killpg(machines.process.pid, signal.SIGHUP)
+            wait_for(lambda: "press Ctrl-C again" in os.read(machines.process.stdout.fileno(), 4096).decode(), 10, "the notice")
+            os.killpg(machines.process.pid, signal.SIGHUP)
+            node.wait_exit()
+            node.start()
+        machines.finish(-signal.SIGHUP, "all nodes are up", "finished: n%d;" % node.id)
 
         machines = Machines(c, "--quick")
         with machines.command() as node:
