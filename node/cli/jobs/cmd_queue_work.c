@@ -327,12 +327,6 @@ static enum ctl_exit work(struct worker *w)
     return status;
 }
 
-/* SIGUSR1 and SIGUSR2 are meant for a command. SIG_IGN would be inherited by the commands. */
-static void on_user_signal(int signum)
-{
-    (void)signum;
-}
-
 static enum ctl_exit run_worker(struct worker *w)
 {
     struct ctl own = *w->ctl;
@@ -340,8 +334,8 @@ static enum ctl_exit run_worker(struct worker *w)
     if (!guard_begin())
         return ctl_say(CTL_NOT_RUN, "cannot create a process: %s", strerror(errno));
     stop_request_watch();
-    signal(SIGUSR1, on_user_signal);
-    signal(SIGUSR2, on_user_signal);
+    guard_survive(SIGUSR1); /* These two are meant for a command. */
+    guard_survive(SIGUSR2);
     own.client = ctl_open(&own, (unsigned)w->ttl_ms, 0, &status);
     w->watcher = ctl_open(&own, 0, 0, &status);
     w->ctl = &own;

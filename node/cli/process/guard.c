@@ -7,12 +7,39 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+static bool is_ignored(int signum)
+{
+    struct sigaction now;
+    return sigaction(signum, NULL, &now) == 0 && now.sa_handler == SIG_IGN;
+}
+
+/* Linux queues a blocked signal even if it is ignored, so an ignored signal must stay out of the set. */
 void guard_passed_on(sigset_t *ret)
 {
-    static const int signals[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2};
+    static const int ends[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT};
     sigemptyset(ret);
-    for (size_t i = 0; i < sizeof signals / sizeof *signals; i++)
-        sigaddset(ret, signals[i]);
+    sigaddset(ret, SIGUSR1);
+    sigaddset(ret, SIGUSR2);
+    for (size_t i = 0; i < sizeof ends / sizeof *ends; i++)
+        if (!is_ignored(ends[i]))
+            sigaddset(ret, ends[i]);
+}
+
+bool guard_signal_reached_group(const siginfo_t *info)
+{
+    return info->si_code == SI_KERNEL && !(info->si_signo == SIGHUP && getsid(0) == getpid());
+}
+
+static void do_nothing(int signum)
+{
+    (void)signum;
+}
+
+/* The commands would inherit SIG_IGN, but not a handler. */
+void guard_survive(int signum)
+{
+    if (!is_ignored(signum))
+        signal(signum, do_nothing);
 }
 
 static void block(sigset_t *before)
@@ -41,7 +68,7 @@ static void take_signal(pid_t child)
     guard_passed_on(&awaited);
     sigaddset(&awaited, SIGCHLD);
     int signum = sigwaitinfo(&awaited, &info);
-    if (signum > 0 && signum != SIGCHLD && info.si_code != SI_KERNEL) /* A terminal's go to the child, too. */
+    if (signum > 0 && signum != SIGCHLD && !guard_signal_reached_group(&info))
         kill(child, signum);
 }
 
@@ -82,6 +109,7 @@ bool guard_begin(void)
         if (getppid() != guard)
             _exit(128 + SIGKILL);
         offspring_adopt();
+        guard_survive(SIGPIPE);
     }
     sigprocmask(SIG_SETMASK, &before, NULL);
     return child == 0;

@@ -6,12 +6,19 @@
 
 #define GUARD_GONE SIGRTMIN /* What the child gets when its guard has been killed. */
 
-/* The signals that whoever stands between a shell and a command passes on to it. */
+/* The signals that whoever stands between a shell and a command passes on to it. A signal that asks for the end is
+ * left out if this process ignores it, as SIGHUP under nohup. */
 void guard_passed_on(sigset_t *ret);
+/* Did a terminal send this signal to the whole process group? The SIGHUP of a terminal that was closed goes only to the
+ * session leader. */
+bool guard_signal_reached_group(const siginfo_t *info);
+/* Makes the signal harmless for this process, but not for the commands that it starts. */
+void guard_survive(int signum);
 
 /* Ends this process by the signal, whatever its handler and mask are. */
 void guard_end_by(int signum);
 
 /* Returns in the child. The guard passes signals on to it, stops when it stops, and ends as it does; if that was by a
- * signal, all that is left below is killed first. False: no process could be made. Before threads are started. */
+ * signal, all that is left below is killed first. False: no process could be made. Before threads are started.
+ * The child survives SIGPIPE, so that a closed stderr cannot keep it from releasing its hold. */
 bool guard_begin(void);

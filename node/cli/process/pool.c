@@ -51,7 +51,7 @@ static void wait_for_children(struct pool *p, const sigset_t *awaited)
         int signum = sigwaitinfo(awaited, &info);
         if (signum > 0 && signum != SIGCHLD) {
             p->is_stopping |= signum != SIGUSR1 && signum != SIGUSR2;
-            if (info.si_code != SI_KERNEL) /* A terminal signals the children too. */
+            if (!guard_signal_reached_group(&info))
                 signal_all(p, signum);
         }
         reap(p);
