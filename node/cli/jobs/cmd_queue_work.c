@@ -221,7 +221,17 @@ static enum ctl_exit report_unrenewed(struct worker *w, const struct taken_job *
     return release(w, job);
 }
 
-/* A command may exit with 0 when it is asked to end, so its status then says nothing about the job. */
+/* The command may have done any part of its work, even if it has exited with 0. */
+static enum ctl_exit report_disturbed(struct worker *w, const struct taken_job *job, const struct execution *e)
+{
+    if (stop_request_signal() == GUARD_GONE)
+        return abandon(w, job, "the command was stopped because the worker was killed");
+    if (!job->may_repeat)
+        return fail(w, job, e, "the command was interrupted because the worker shut down, and may not have finished");
+    tell(job, "the worker is shutting down, and releases the job");
+    return release(w, job);
+}
+
 static enum ctl_exit report(struct worker *w, const struct taken_job *job, const struct execution *e)
 {
     const struct supervisor *s = &e->supervisor;
@@ -232,8 +242,6 @@ static enum ctl_exit report(struct worker *w, const struct taken_job *job, const
     }
     if (!s->was_started && s->cause != STOP_TIMEOUT)
         return release(w, job);
-    if (stop_request_signal() == GUARD_GONE)
-        return abandon(w, job, "the command was stopped because the worker was killed");
     if (s->cause == STOP_EXPIRING)
         return report_unrenewed(w, job, s);
     if (s->cause == STOP_TIMEOUT)
@@ -242,10 +250,8 @@ static enum ctl_exit report(struct worker *w, const struct taken_job *job, const
         tell(job, "the command was stopped because the job was canceled or lost");
         return CTL_OK;
     }
-    if (stop_request_signal() != 0) {
-        tell(job, "the worker is shutting down, and releases the job");
-        return release(w, job);
-    }
+    if (s->child.was_disturbed || (s->child.ended_by != 0 && s->child.ended_by == stop_request_signal()))
+        return report_disturbed(w, job, e);
     if (e->status == 0)
         return complete(w, job, &e->output);
     return fail_unless_outage(w, job, e, NULL);
@@ -416,8 +422,11 @@ const struct ctl_verb queue_work_verb = {
                    "is killed. This does not include processes that run as another user, or that a service such as "
                    "Docker or systemd started for COMMAND.\n"
                    "The worker waits out elections and outages. On SIGTERM, SIGINT, SIGHUP or SIGQUIT, it forwards "
-                   "the signal, waits for COMMAND for the grace period, and releases the job without counting the "
-                   "attempt. If COMMAND cannot be executed, the worker releases the job and exits.",
+                   "the signal, and waits for COMMAND for the grace period. If COMMAND and its descendants ignore "
+                   "the signal and exit in time, the exit status counts. Otherwise COMMAND may not have finished, "
+                   "even if it exits with 0. The worker then releases the job without counting the attempt, but a "
+                   "job with a single attempt becomes dead, so that it never runs twice.\n"
+                   "If COMMAND cannot be executed, the worker releases the job and exits.",
         .timeout = "Report an outage after TIME, and keep retrying (default: 5 s).",
         .omits_output = true,
         .examples = "holdfast queue put words hello\n"

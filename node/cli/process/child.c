@@ -140,24 +140,22 @@ static void pass_on(struct child *c, int signal, bool by_kernel)
     c->passed = signal;
     c->passed_ms = channel_now_ms();
     c->is_to_end |= ends;
-    if (ends)
+    if (ends) {
         c->stop_signal = signal;
+        c->was_disturbed = c->was_disturbed || !offspring_are_immune(c->pid, signal);
+    }
     if (!by_kernel || !c->at_terminal) /* A terminal's go to the whole job. */
         signal_all(c, signal);
     if (ends) /* A stopped one could not hear it. */
         signal_all(c, SIGCONT);
 }
 
-bool child_wait(struct child *c, int wait_ms)
+/* Returns false if no signal has arrived in time. */
+static bool take_signal(struct child *c, int wait_ms)
 {
     const struct timespec time = {.tv_sec = wait_ms / 1000, .tv_nsec = wait_ms % 1000 * 1000000L};
-    siginfo_t info = {0};
+    siginfo_t info;
     sigset_t awaited;
-    waitid(P_PID, (id_t)c->pid, &info, WEXITED | WSTOPPED | WNOHANG | WNOWAIT);
-    if (info.si_pid != 0 && info.si_code != CLD_STOPPED)
-        return true;
-    if (info.si_pid != 0)
-        waitid(P_PID, (id_t)c->pid, &info, WSTOPPED | WNOHANG); /* Or it would be told again. */
     guard_passed_on(&awaited);
     sigaddset(&awaited, SIGCHLD);
     sigaddset(&awaited, GUARD_GONE);
@@ -166,6 +164,21 @@ bool child_wait(struct child *c, int wait_ms)
         c->unguarded = true;
     else if (signal > 0 && signal != SIGCHLD)
         pass_on(c, signal, info.si_code == SI_KERNEL);
+    return signal > 0;
+}
+
+bool child_wait(struct child *c, int wait_ms)
+{
+    siginfo_t info = {0};
+    waitid(P_PID, (id_t)c->pid, &info, WEXITED | WSTOPPED | WNOHANG | WNOWAIT);
+    if (info.si_pid != 0 && info.si_code != CLD_STOPPED) {
+        while (take_signal(c, 0)) /* A signal to the whole group may be the reason for the exit. */
+            continue;
+        return true;
+    }
+    if (info.si_pid != 0)
+        waitid(P_PID, (id_t)c->pid, &info, WSTOPPED | WNOHANG); /* Or it would be told again. */
+    take_signal(c, wait_ms);
     return false;
 }
 

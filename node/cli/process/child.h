@@ -17,6 +17,8 @@ struct child {
     bool unguarded;   /* guard.h: nobody would end it any more if we were killed, too. */
     int passed;       /* The last signal that was passed on, */
     int64_t passed_ms;
+    /* A forwarded signal or SIGKILL may have cut the command short, so its exit status says nothing about its work. */
+    bool was_disturbed;
     int stop_signal; /* The last forwarded signal that asks for the end, or 0. */
     int ended_by;    /* The signal that has ended the command, or 0. */
     int error;       /* Why the command could not be executed (an errno value), or 0. */

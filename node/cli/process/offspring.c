@@ -97,6 +97,37 @@ size_t offspring_signal(int signal)
     return n;
 }
 
+/* `field` starts a line of /proc/PID/status that holds a set of signals. */
+static bool has_signal(const char *status, const char *field, int signal)
+{
+    const char *line = strstr(status, field);
+    return line != NULL && (strtoull(line + strlen(field), NULL, 16) >> (signal - 1) & 1) != 0;
+}
+
+/* A zombie still shows its handlers. A process that uses sigwait() or signalfd() has the signal blocked instead. */
+static bool is_immune(const struct process *one, int signal)
+{
+    char path[64], status[8192];
+    snprintf(path, sizeof path, "/proc/%ld/status", (long)one->pid);
+    if (file_read_text(path, status, sizeof status) <= 0)
+        return true; /* It has been reaped meanwhile. */
+    if (has_signal(status, "\nSigIgn:", signal))
+        return true;
+    return one->has_ended && !has_signal(status, "\nSigCgt:", signal) && !has_signal(status, "\nSigBlk:", signal);
+}
+
+bool offspring_are_immune(pid_t child, int signal)
+{
+    struct processes p = {0};
+    list(&p);
+    find_ours(&p);
+    bool are_immune = is_ours(&p, child); /* /proc may hide a process of another user. */
+    for (size_t i = 0; i < p.n && are_immune; i++)
+        are_immune = !p.all[i].is_ours || is_immune(&p.all[i], signal);
+    free(p.all);
+    return are_immune;
+}
+
 void offspring_catch_up(pid_t child)
 {
     sigset_t pending;

@@ -2,6 +2,7 @@
  * come to this one, so none gets out of sight, but who was started by another process on request: at, docker,
  * systemd. */
 #pragma once
+#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 
@@ -9,6 +10,9 @@
 void offspring_adopt(void);
 /* To each that lives; how many do. Signal 0 only counts. A process of another user may not take it. */
 size_t offspring_signal(int signal);
+/* Is it certain that the signal cannot affect this unreaped child or any other descendant? That is so if each of them
+ * ignores the signal, or has exited and had no way to handle it. */
+bool offspring_are_immune(pid_t child, int signal);
 /* What a terminal has sent that is still pending here, such as Ctrl-C, and may have come before this child was
  * there. */
 void offspring_catch_up(pid_t child);

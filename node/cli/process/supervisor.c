@@ -110,8 +110,10 @@ static void check(struct run *r, pid_t unreaped)
     }
     if (r->has_timer)
         timer_move(r);
-    if ((s->cause != STOP_NONE && channel_now_ms() >= r->deadline.kill_ms) || s->child.unguarded)
+    if ((s->cause != STOP_NONE && channel_now_ms() >= r->deadline.kill_ms) || s->child.unguarded) {
+        s->child.was_disturbed |= unreaped != 0;
         offspring_kill(unreaped);
+    }
 }
 
 /* While the hold lasts, the processes that the command has left get a grace period too. */

@@ -151,7 +151,7 @@ def test_in_the_background():
 
 def test_a_queue_worker_is_suspended_and_interrupted():
     with shell() as (c, s):
-        c.nodes[0].call("QUEUE", "PUT", "q", "", "ID", "j", "ATTEMPTS", 1)
+        c.nodes[0].call("QUEUE", "PUT", "q", "", "ID", "j", "ATTEMPTS", 2)
         s.says("holdfast queue work q --parallel 2 -- sh -c 'echo job=$HOLDFAST_JOB_ID; exec sleep 600'", "job=j")
         s.type("\x1a")
         s.shows("Stopped")

@@ -5,11 +5,12 @@ import signal
 import subprocess
 
 import cli
-from cluster import PATIENCE, Cluster, expect, wait_for
+from cluster import HOLDFAST, PATIENCE, Cluster, expect, wait_for
 from job_shell import losing_reply
 from process_tree import TREE, is_running, read_tree, wait_ended
 
 WAIT_S = 60 * PATIENCE
+TRAPS = "trap 'exit 0' TERM; echo $$; while :; do sleep 0.02; done"
 
 
 def put(c, payload, *options, queue="q"):
@@ -39,6 +40,34 @@ def worker(c, script, *options, queue="q", **how):
             process.kill()
         process.wait()
         process.stdout.close()
+
+
+def touch(c, name):
+    open(os.path.join(c.dir, name), "wb").close()
+
+
+def children(pid):
+    with open("/proc/%d/task/%d/children" % (pid, pid), encoding="ascii") as file:
+        return [int(word) for word in file.read().split()]
+
+
+def wait_signals_handled(pid):
+    """Waits until a process of the worker, and each one below it, sleeps and has no signal pending."""
+    def is_idle():
+        with open("/proc/%d/status" % pid, encoding="ascii") as file:
+            status = dict(line.split(":", 1) for line in file)
+        return int(status["ShdPnd"], 16) == 0 and "sleeping" in status["State"]
+
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        if os.path.samefile("/proc/%d/exe" % pid, HOLDFAST):
+            wait_for(lambda: not is_running(pid) or is_idle(), 20, "the signal to be handled")
+            for child in children(pid):
+                wait_signals_handled(child)
+
+
+def terminate(process, send=os.kill):
+    send(process.pid, signal.SIGTERM)
+    wait_signals_handled(process.pid)
 
 
 def test_a_command_gets_its_job_and_decides_the_outcome():
@@ -108,7 +137,7 @@ def test_parallel_commands_run_together_and_stop_after_their_number():
 def test_a_signal_releases_the_job_even_if_the_command_exits_with_0():
     cases = ((signal.SIGTERM, TREE, ()), (signal.SIGINT, "trap 'exit 0' INT; echo $$; while :; do sleep 0.05; done", ("--parallel", 2)))
     with Cluster(1) as c:
-        only = put(c, "", "ATTEMPTS", 1)
+        only = put(c, "", "ATTEMPTS", 2)
         for signum, script, options in cases:
             with worker(c, script, "--grace", "100ms", *options, preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL)) as w:
                 pids = read_tree(w)
@@ -120,10 +149,38 @@ def test_a_signal_releases_the_job_even_if_the_command_exits_with_0():
                 expect(c.nodes[0].call("SESSION", "LIST") == [], "a session was left open")
 
 
+def test_a_command_that_ignores_the_signal_decides_the_outcome():
+    script = "trap '' TERM; echo $$; until [ -e go-$HOLDFAST_JOB_QUEUE ]; do sleep 0.02; done; exit $HOLDFAST_JOB_PAYLOAD"
+    with Cluster(1) as c:
+        for queue, status, attempts, state in (("a", 0, 1, b"done"), ("b", 0, 3, b"done"), ("c", 3, 3, b"delayed")):
+            c.wait_leader().call("QUEUE", "CONFIG", queue, "ATTEMPTS", attempts, "BACKOFF", 60000)
+            first, second = put(c, status, queue=queue), put(c, 0, queue=queue)
+            with worker(c, script, "--grace", "1h", queue=queue) as w:
+                read_tree(w)
+                terminate(w)
+                touch(c, "go-" + queue)
+                expect(w.wait(WAIT_S) == -signal.SIGTERM, "the worker exited with %s", w.returncode)
+            expect_job(c, first, queue, state=state, attempt=1)
+            expect_job(c, second, queue, state=b"waiting", attempt=0)
+
+
+def test_an_interrupted_job_with_one_attempt_is_neither_done_nor_repeated():
+    cases = (("1h", TRAPS), ("100ms", TREE),
+             ("1h", "trap '' TERM; env --default-signal=TERM sh -c 'echo $$; exec sleep 600'; exit 0"))
+    with Cluster(1) as c:
+        for grace, script in cases:
+            only = put(c, "", "ATTEMPTS", 1)
+            with worker(c, script, "--grace", grace) as w:
+                read_tree(w)
+                w.terminate()
+                w.wait(WAIT_S)
+            expect_job(c, only, state=b"dead", attempt=1)
+            expect(b"may not have finished" in job(c, only)["error"], "%s", job(c, only))
+
+
 def test_a_killed_worker_takes_its_command_along():
     def kill_inner(w):
-        with open("/proc/%d/task/%d/children" % (w.pid, w.pid), encoding="ascii") as children:
-            os.kill(int(children.read()), signal.SIGKILL)
+        os.kill(children(w.pid)[0], signal.SIGKILL)
 
     with Cluster(1) as c:
         for queue, kill, options in (("outer", subprocess.Popen.kill, ()), ("pool", subprocess.Popen.kill, ("--parallel", 2)),
@@ -173,7 +230,7 @@ def test_a_worker_that_is_cut_off_kills_its_command_and_comes_back():
         c.nodes[0].pause()
         wait_ended(pids)
         expect(any("retrying" in line for line in w.stderr), "the outage was not reported")
-        open(os.path.join(c.dir, "healed"), "wb").close()
+        touch(c, "healed")
         c.nodes[0].resume()
         expect(w.wait(WAIT_S) == 0, "the worker exited with %s: %s", w.returncode, w.stderr.read())
         expect_job(c, only, state=b"done")  # Whether the pause was long enough to count as an outage varies.
@@ -204,7 +261,7 @@ def test_a_failover_does_not_disturb_the_command():
         with worker(c, "cat; echo; until [ -e go ]; do sleep 0.02; done", "--ttl", "1h", "--until-empty") as w:
             expect(w.stdout.readline() == "a\n", "the first job did not start")
             c.wait_leader().kill()
-            open(os.path.join(c.dir, "go"), "wb").close()
+            touch(c, "go")
             expect(w.stdout.read() == "b\n" and w.wait(WAIT_S) == 0, "the worker did not run each job once")
         for each in ids:
             expect_job(c, each, state=b"done", attempt=1)
