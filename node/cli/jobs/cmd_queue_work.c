@@ -116,21 +116,25 @@ static void tell(const struct taken_job *job, const char *what)
     job_say(CTL_OK, "job '%s', attempt %" PRId64 ": %s", id, job->attempt, what);
 }
 
-/* Sends QUEUE `verb` for the job, followed by `option` and `text` where they are not NULL. */
-static enum ctl_exit finish(struct worker *w, const struct taken_job *job, const char *verb, const char *option,
-                            const char *text, size_t text_len)
+static void begin_call(struct job_call *call, const struct taken_job *job, const char *verb)
 {
-    const char *argv[7] = {"QUEUE", verb, job->queue, job->id->bytes, job->token, option};
-    size_t lens[7] = {5, strlen(verb), strlen(job->queue), job->id->len, strlen(job->token)};
-    int argc = 5;
-    if (option != NULL)
-        lens[argc++] = strlen(option);
-    if (text != NULL) {
-        argv[argc] = text;
-        lens[argc++] = text_len;
-    }
+    job_call_init(call, "QUEUE", verb, job->queue);
+    job_call_bytes(call, job->id->bytes, job->id->len);
+    job_call_text(call, job->token);
+}
+
+/* Sends the call that ends the attempt. If the cluster rejects it with ERR, it is sent again without its last
+ * n_optional arguments. */
+static enum ctl_exit finish(struct worker *w, const struct taken_job *job, const struct job_call *call, int n_optional)
+{
+    struct client_request request = {call->argc, call->argv, call->lens};
     struct resp_value *reply;
-    int rc = write_until_replied(w, 0, &(struct client_request){argc, argv, lens}, &reply);
+    int rc = write_until_replied(w, 0, &request, &reply);
+    if (rc == 0 && n_optional > 0 && leader_conn_reply_is(reply, "ERR")) {
+        resp_value_free(reply);
+        request.argc -= n_optional;
+        rc = write_until_replied(w, 0, &request, &reply);
+    }
     if (rc != 0)
         return ctl_failed(w->ctl, rc);
     if (leader_conn_reply_is(reply, "STALETOKEN"))
@@ -141,29 +145,50 @@ static enum ctl_exit finish(struct worker *w, const struct taken_job *job, const
     return CTL_OK;
 }
 
+static enum ctl_exit release_with_delay(struct worker *w, const struct taken_job *job, int64_t delay_ms)
+{
+    struct job_call call;
+    begin_call(&call, job, "RELEASE");
+    if (delay_ms > 0) {
+        job_call_text(&call, "DELAY");
+        job_call_int(&call, delay_ms);
+    }
+    return finish(w, job, &call, 0);
+}
+
 static enum ctl_exit release(struct worker *w, const struct taken_job *job)
 {
-    return finish(w, job, "RELEASE", NULL, NULL, 0);
+    return release_with_delay(w, job, 0);
 }
 
 static enum ctl_exit complete(struct worker *w, const struct taken_job *job, const struct capture *output)
 {
+    struct job_call call;
     if (output->is_truncated)
         tell(job, "the output exceeds 256 KiB, so only its end is stored as the result");
-    if (output->len == 0)
-        return finish(w, job, "COMPLETE", NULL, NULL, 0);
-    return finish(w, job, "COMPLETE", "RESULT", output->bytes, output->len);
+    begin_call(&call, job, "COMPLETE");
+    if (output->len > 0) {
+        job_call_text(&call, "RESULT");
+        job_call_bytes(&call, output->bytes, output->len);
+    }
+    return finish(w, job, &call, 0);
 }
 
 /* `how` is NULL if the command ended by itself. Its stderr has been printed already. */
 static enum ctl_exit fail(struct worker *w, const struct taken_job *job, const struct execution *e, const char *how)
 {
-    char reason[EXECUTION_FAILURE_BYTES];
-    size_t len = execution_describe(e, how, reason);
-    char summary[EXECUTION_FAILURE_BYTES];
+    char reason[EXECUTION_FAILURE_BYTES], summary[EXECUTION_FAILURE_BYTES], trace[EXECUTION_TRACE_BYTES];
+    size_t len = execution_describe(e, how, reason), trace_len = execution_trace(e, trace);
+    struct job_call call;
     snprintf(summary, sizeof summary, "%.*s", (int)strcspn(reason, ":"), reason);
     tell(job, summary);
-    return finish(w, job, "FAIL", NULL, reason, len);
+    begin_call(&call, job, "FAIL");
+    job_call_bytes(&call, reason, len);
+    if (trace_len == 0)
+        return finish(w, job, &call, 0);
+    job_call_text(&call, "TRACE");
+    job_call_bytes(&call, trace, trace_len);
+    return finish(w, job, &call, 2); /* TRACE needs feature level 4. */
 }
 
 /* The end of the session fails the attempt, and makes the job available without a backoff. */
@@ -192,13 +217,11 @@ static bool rejects_writes(struct worker *w)
 /* The command may have failed because of the cluster. Waiting keeps the worker from running job after job in vain. */
 static enum ctl_exit release_after_outage(struct worker *w, const struct taken_job *job)
 {
-    char delay[24];
     int64_t deadline_ms = channel_now_ms() + OUTAGE_WAIT_MS;
     tell(job, "the command failed while the cluster was rejecting writes, so the attempt does not count");
     while (stop_request_signal() == 0 && rejects_writes(w)) {
         if (channel_now_ms() >= deadline_ms)
-            return finish(w, job, "RELEASE", "DELAY", delay,
-                          (size_t)snprintf(delay, sizeof delay, "%d", OUTAGE_WAIT_MS));
+            return release_with_delay(w, job, OUTAGE_WAIT_MS);
         channel_pause(RETRY_PAUSE_MS);
     }
     return release(w, job);
@@ -415,8 +438,9 @@ const struct ctl_verb queue_work_verb = {
                    "HOLDFAST_JOB_GROUP\tThe job's group, if it has one.\n"
                    "HOLDFAST_JOB_PAYLOAD\tThe payload, if it has at most 32 KiB and no NUL byte.\n"
                    "Exit status 0 completes the job, with the last 256 KiB of standard output as its result. Any "
-                   "other status fails the attempt, with the last 2 KiB of standard error in the reason. All output "
-                   "is also passed on. Processes that COMMAND leaves behind are stopped.\n"
+                   "other status fails the attempt, with the last 2 KiB of standard error in the reason, and "
+                   "the last 4 KiB as the trace in the job's history. All output is also passed on. "
+                   "Processes that COMMAND leaves behind are stopped.\n"
                    "COMMAND and its descendants receive SIGTERM and then SIGKILL when the job is canceled, before "
                    "its timeout passes, and before the worker's session can expire. They are killed if the worker "
                    "is killed. This does not include processes that run as another user, or that a service such as "

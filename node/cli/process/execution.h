@@ -4,6 +4,7 @@
 #include "node/cli/process/supervisor.h"
 
 #define EXECUTION_FAILURE_BYTES 2200
+#define EXECUTION_TRACE_BYTES 4096
 
 struct execution {
     struct supervisor supervisor; /* Always strict. */
@@ -21,4 +22,6 @@ struct execution {
 void execution_run(struct execution *e);
 /* Writes `how` the command ended (NULL: its status or signal) and the end of its stderr. Returns the length. */
 size_t execution_describe(const struct execution *e, const char *how, char ret[EXECUTION_FAILURE_BYTES]);
+/* Writes a longer end of stderr than execution_describe(). Returns the length, which is 0 if there is none. */
+size_t execution_trace(const struct execution *e, char ret[EXECUTION_TRACE_BYTES]);
 void execution_release(struct execution *e);

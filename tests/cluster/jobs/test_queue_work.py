@@ -6,7 +6,8 @@ import subprocess
 
 import cli
 from cluster import HOLDFAST, PATIENCE, Cluster, expect, wait_for
-from job_shell import losing_reply
+from job_shell import losing_reply, pairs, same
+from levels import wait_level
 from process_tree import TREE, is_running, read_tree, wait_ended
 
 WAIT_S = 60 * PATIENCE
@@ -20,6 +21,10 @@ def put(c, payload, *options, queue="q"):
 def job(c, job_id, queue="q"):
     flat = c.wait_leader().call("QUEUE", "GET", queue, job_id)
     return {name.decode(): value for name, value in zip(flat[::2], flat[1::2])}
+
+
+def history(c, job_id):
+    return [pairs(each) for each in pairs(c.wait_leader().call("QUEUE", "GET", "q", job_id, "HISTORY"))[b"history"]]
 
 
 def expect_job(c, job_id, queue="q", **wanted):
@@ -99,6 +104,18 @@ def test_a_command_gets_its_job_and_decides_the_outcome():
         expect_job(c, "killed", state=b"dead", attempt=2, error=b"the command was terminated by signal 9")
         expect_job(c, "second", state=b"done", attempt=2)
         expect(not is_running(int(job(c, "littering")["result"])), "a background process outlived its job")
+
+
+def test_a_failure_stores_the_end_of_stderr_as_its_trace_where_the_cluster_can():
+    lines = b"\n".join(b"%d" % n for n in range(1, 5001))
+    with Cluster(1, feature_level_max=3) as c:
+        for level in (3, 4):
+            c.wait_leader().call("CONFIG", "SET", "feature_level_max", level)
+            wait_level(c, level)
+            only = put(c, "", "ATTEMPTS", 1)
+            cli.holdfast(c, "queue", "work", "q", "--until-empty", "--", "sh", "-c", "seq 5000 >&2; exit 3")
+            expect_job(c, only, state=b"dead", error=b"the command exited with status 3: ..." + lines[-2047:])
+        same([attempt[b"trace"] for attempt in history(c, only)], [b"..." + lines[-4092:]])
 
 
 def test_a_job_id_cannot_control_the_terminal():
