@@ -1,286 +1,22 @@
 /* cmd_queue_work.c - `holdfast queue work`: takes a job, runs a command for it, reports the outcome, and again.
- * A write without a reply is repeated under the same serial number until it gets one, so no job is taken or finished
- * twice, and the worker never holds a job that it does not know. With --parallel, each worker is a process with its own
- * guard and session, because the supervisor treats all descendants of its process as one command. */
+ * With --parallel, each worker is a process with its own guard and session, because the supervisor treats all
+ * descendants of its process as one command. */
 #include "node/cli/bridge/host.h"
 #include "node/client/channel.h"
-#include "node/client/codes.h"
-#include "node/client/leader_conn.h"
-#include "node/cli/jobs/job_call.h"
-#include "node/cli/jobs/taken_job.h"
-#include "node/cli/base/ctl.h"
+#include "node/cli/jobs/attempt.h"
+#include "node/cli/jobs/queue.h"
 #include "node/cli/process/guard.h"
 #include "node/cli/process/pool.h"
 #include "node/cli/process/stop_request.h"
-#include "store/codec/job_args.h"
-#include "node/cli/jobs/queue.h"
-#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #define TTL_MS_DEFAULT 10000
 #define TTL_MS_MIN 100
 #define TTL_MS_MAX (24 * 3600 * 1000)
-#define TAKE_WAIT_MS 10000
-#define RETRY_PAUSE_MS 100
-#define OUTAGE_WAIT_MS 30000 /* Then the worker turns to other jobs, which may need no space. */
-#define WATCH_PAUSE_MS 100   /* A shorter command needs no request to learn of a cancellation. */
-#define LATE_MS 50           /* After a slower take, the cluster is asked when the attempt times out. */
-
-struct worker {
-    struct ctl *ctl;        /* Its client holds the jobs. */
-    struct client *watcher; /* Waits for the loss of the current job. */
-    const char *queue;
-    char **command;
-    int64_t ttl_ms, grace_ms;
-    int64_t n_left;     /* Commands still to run. */
-    bool is_unanswered; /* The last write got no reply. */
-    bool is_cut_off;    /* An outage has been reported, and has not ended. */
-};
-
-/* ---- Requests ---- */
-
-static int write_once(struct worker *w, unsigned wait_ms, const struct client_request *r, struct resp_value **ret)
-{
-    if (w->is_unanswered)
-        client_repeat_write(w->ctl->client);
-    int rc = client_call_wait(w->ctl->client, true, wait_ms, r->argc, r->argv, r->lens, ret);
-    w->is_unanswered = rc != 0;
-    return rc;
-}
-
-static void note_outage(struct worker *w, const char *message)
-{
-    if (!w->is_cut_off)
-        ctl_say(CTL_OK, "the cluster is unavailable, retrying: %s", message);
-    w->is_cut_off = true;
-    channel_pause(RETRY_PAUSE_MS);
-}
-
-/* Retries through any outage. After a request to stop, it tries only once. Returns an error of the client. */
-static int write_until_replied(struct worker *w, unsigned wait_ms, const struct client_request *r,
-                               struct resp_value **ret)
-{
-    for (;;) {
-        int rc = write_once(w, wait_ms, r, ret);
-        bool is_put_off =
-            rc == 0 && (*ret)->type == RESP_ERROR && strcmp(code_from_error((*ret)->bytes), "unavailable") == 0;
-        bool may_retry = is_put_off || rc == CLIENT_EUNAVAILABLE || rc == CLIENT_EUNKNOWN;
-        if (rc == 0 && !is_put_off && w->is_cut_off) {
-            ctl_say(CTL_OK, "the cluster is available again");
-            w->is_cut_off = false;
-        }
-        if (!may_retry || stop_request_signal() != 0)
-            return rc;
-        note_outage(w, is_put_off ? (*ret)->bytes : client_message(w->ctl->client));
-        if (is_put_off)
-            resp_value_free(*ret);
-    }
-}
-
-/* A signal may interrupt the wait just as the cluster hands out a job. The same request without the wait finds that
- * job, which the caller then releases. *ret stays NULL if the worker is to stop and has no reply. */
-static enum ctl_exit take(struct worker *w, struct resp_value **ret)
-{
-    char wait[24];
-    const char *argv[7] = {"QUEUE", "TAKE", w->queue, "-", "UNTILEMPTY"};
-    int argc = option_given(w->ctl->options, "until-empty") ? 5 : 4;
-    snprintf(wait, sizeof wait, "%d", TAKE_WAIT_MS);
-    argv[argc] = "WAIT";
-    argv[argc + 1] = wait;
-    stop_request_interrupts(w->ctl->client);
-    int rc = write_until_replied(w, TAKE_WAIT_MS, &(struct client_request){argc + 2, argv, NULL}, ret);
-    stop_request_interrupts(NULL);
-    if (stop_request_signal() != 0) {
-        client_disconnect(w->ctl->client);
-        client_resume(w->ctl->client);
-    }
-    if (rc != 0 && stop_request_signal() != 0 && client_session(w->ctl->client) != 0)
-        rc = write_once(w, 0, &(struct client_request){argc, argv, NULL}, ret);
-    if (rc == 0)
-        return ctl_reply(ret);
-    *ret = NULL;
-    return stop_request_signal() != 0 ? CTL_OK : ctl_failed(w->ctl, rc);
-}
-
-/* ---- The end of an attempt ---- */
-
-static void tell(const struct taken_job *job, const char *what)
-{
-    char id[JOB_ID_BYTES_MAX + 1] = "";
-    for (size_t i = 0; i < job->id->len && i < JOB_ID_BYTES_MAX; i++)
-        id[i] = iscntrl((unsigned char)job->id->bytes[i]) ? '?' : job->id->bytes[i];
-    job_say(CTL_OK, "job '%s', attempt %" PRId64 ": %s", id, job->attempt, what);
-}
-
-static void begin_call(struct job_call *call, const struct taken_job *job, const char *verb)
-{
-    job_call_init(call, "QUEUE", verb, job->queue);
-    job_call_bytes(call, job->id->bytes, job->id->len);
-    job_call_text(call, job->token);
-}
-
-/* Sends the call that ends the attempt. If the cluster rejects it with ERR, it is sent again without its last
- * n_optional arguments. */
-static enum ctl_exit finish(struct worker *w, const struct taken_job *job, const struct job_call *call, int n_optional)
-{
-    struct client_request request = {call->argc, call->argv, call->lens};
-    struct resp_value *reply;
-    int rc = write_until_replied(w, 0, &request, &reply);
-    if (rc == 0 && n_optional > 0 && leader_conn_reply_is(reply, "ERR")) {
-        resp_value_free(reply);
-        request.argc -= n_optional;
-        rc = write_until_replied(w, 0, &request, &reply);
-    }
-    if (rc != 0)
-        return ctl_failed(w->ctl, rc);
-    if (leader_conn_reply_is(reply, "STALETOKEN"))
-        tell(job, "the job was lost, so the outcome was not recorded");
-    else if (!leader_conn_reply_is(reply, "COMPLETED") && reply->type == RESP_ERROR)
-        return ctl_reply(&reply);
-    resp_value_free(reply);
-    return CTL_OK;
-}
-
-static enum ctl_exit release_with_delay(struct worker *w, const struct taken_job *job, int64_t delay_ms)
-{
-    struct job_call call;
-    begin_call(&call, job, "RELEASE");
-    if (delay_ms > 0) {
-        job_call_text(&call, "DELAY");
-        job_call_int(&call, delay_ms);
-    }
-    return finish(w, job, &call, 0);
-}
-
-static enum ctl_exit release(struct worker *w, const struct taken_job *job)
-{
-    return release_with_delay(w, job, 0);
-}
-
-static enum ctl_exit complete(struct worker *w, const struct taken_job *job, const struct capture *output)
-{
-    struct job_call call;
-    if (output->is_truncated)
-        tell(job, "the output exceeds 256 KiB, so only its end is stored as the result");
-    begin_call(&call, job, "COMPLETE");
-    if (output->len > 0) {
-        job_call_text(&call, "RESULT");
-        job_call_bytes(&call, output->bytes, output->len);
-    }
-    return finish(w, job, &call, 0);
-}
-
-/* `how` is NULL if the command ended by itself. Its stderr has been printed already. */
-static enum ctl_exit fail(struct worker *w, const struct taken_job *job, const struct execution *e, const char *how)
-{
-    char reason[EXECUTION_FAILURE_BYTES], summary[EXECUTION_FAILURE_BYTES], trace[EXECUTION_TRACE_BYTES];
-    size_t len = execution_describe(e, how, reason), trace_len = execution_trace(e, trace);
-    struct job_call call;
-    snprintf(summary, sizeof summary, "%.*s", (int)strcspn(reason, ":"), reason);
-    tell(job, summary);
-    begin_call(&call, job, "FAIL");
-    job_call_bytes(&call, reason, len);
-    if (trace_len == 0)
-        return finish(w, job, &call, 0);
-    job_call_text(&call, "TRACE");
-    job_call_bytes(&call, trace, trace_len);
-    return finish(w, job, &call, 2); /* TRACE needs feature level 4. */
-}
-
-/* The end of the session fails the attempt, and makes the job available without a backoff. */
-static enum ctl_exit abandon(struct worker *w, const struct taken_job *job, const char *why)
-{
-    client_end_session(w->ctl->client);
-    tell(job, why);
-    return CTL_OK;
-}
-
-/* Sends a write that needs space, but changes nothing, because no job has the ID auto-0. A retry also counts as a
- * rejection if it has taken long: the outage has then ended just now. */
-static bool rejects_writes(struct worker *w)
-{
-    const char *const argv[] = {"QUEUE", "RETRY", w->queue, "auto-0"};
-    struct resp_value *reply = NULL;
-    struct client *client = w->ctl->client;
-    uint64_t n_failures = client_failures(client);
-    int64_t sent_ms = channel_now_ms();
-    int rc = client_call(client, false, 4, argv, NULL, &reply);
-    bool rejects = rc == CLIENT_EUNAVAILABLE || (rc == 0 && leader_conn_reply_is(reply, "MISCONF"));
-    resp_value_free(reply);
-    return rejects || (client_failures(client) != n_failures && channel_now_ms() - sent_ms > LATE_MS);
-}
-
-/* The command may have failed because of the cluster. Waiting keeps the worker from running job after job in vain. */
-static enum ctl_exit release_after_outage(struct worker *w, const struct taken_job *job)
-{
-    int64_t deadline_ms = channel_now_ms() + OUTAGE_WAIT_MS;
-    tell(job, "the command failed while the cluster was rejecting writes, so the attempt does not count");
-    while (stop_request_signal() == 0 && rejects_writes(w)) {
-        if (channel_now_ms() >= deadline_ms)
-            return release_with_delay(w, job, OUTAGE_WAIT_MS);
-        channel_pause(RETRY_PAUSE_MS);
-    }
-    return release(w, job);
-}
-
-static enum ctl_exit fail_unless_outage(struct worker *w, const struct taken_job *job, const struct execution *e,
-                                        const char *how)
-{
-    return job->may_repeat && rejects_writes(w) ? release_after_outage(w, job) : fail(w, job, e, how);
-}
-
-/* The session survives an outage of the cluster, and the release then succeeds. If only this worker was cut off, the
- * session expires, and the attempt counts. */
-static enum ctl_exit report_unrenewed(struct worker *w, const struct taken_job *job, const struct supervisor *s)
-{
-    const char *why = "the command was stopped because the session was not renewed in time";
-    if (!job->may_repeat || s->was_paused)
-        return abandon(w, job, why);
-    tell(job, why);
-    return release(w, job);
-}
-
-/* The command may have done any part of its work, even if it has exited with 0. */
-static enum ctl_exit report_disturbed(struct worker *w, const struct taken_job *job, const struct execution *e)
-{
-    if (stop_request_signal() == GUARD_GONE)
-        return abandon(w, job, "the command was stopped because the worker was killed");
-    if (!job->may_repeat)
-        return fail(w, job, e, "the command was interrupted because the worker shut down, and may not have finished");
-    tell(job, "the worker is shutting down, and releases the job");
-    return release(w, job);
-}
-
-static enum ctl_exit report(struct worker *w, const struct taken_job *job, const struct execution *e)
-{
-    const struct supervisor *s = &e->supervisor;
-    if (s->child.error != 0) {
-        tell(job, "the command cannot be executed, so the worker releases the job and exits");
-        release(w, job);
-        return (enum ctl_exit)e->status;
-    }
-    if (!s->was_started && s->cause != STOP_TIMEOUT)
-        return release(w, job);
-    if (s->cause == STOP_EXPIRING)
-        return report_unrenewed(w, job, s);
-    if (s->cause == STOP_TIMEOUT)
-        return fail_unless_outage(w, job, e, "the command was stopped because of the job's timeout");
-    if (s->cause == STOP_REVOKED) {
-        tell(job, "the command was stopped because the job was canceled or lost");
-        return CTL_OK;
-    }
-    if (s->child.was_disturbed || (s->child.ended_by != 0 && s->child.ended_by == stop_request_signal()))
-        return report_disturbed(w, job, e);
-    if (e->status == 0)
-        return complete(w, job, &e->output);
-    return fail_unless_outage(w, job, e, NULL);
-}
-
-/* ---- The loop ---- */
+#define WATCH_PAUSE_MS 100 /* A shorter command needs no request to learn of a cancellation. */
 
 /* The supervisor's timer resumes only this process. The worker as a whole stays paused until its guard is resumed. */
 static void wait_while_guard_is_stopped(void)
@@ -289,16 +25,16 @@ static void wait_while_guard_is_stopped(void)
     if (!host_open(&guard, getppid()))
         return;
     while (stop_request_signal() == 0 && host_state(&guard) == HOST_STOPPED)
-        channel_pause(RETRY_PAUSE_MS);
+        channel_pause(JOB_WORKER_PAUSE_MS);
     host_close(&guard);
 }
 
-static enum ctl_exit run_job(struct worker *w, struct taken_job *job)
+static enum ctl_exit run_job(struct job_worker *w, struct taken_job *job)
 {
     struct execution e;
     job->watch = holdwatch_start(w->watcher, taken_job_ask_lost, job, WATCH_PAUSE_MS);
     if (job->watch == NULL) {
-        release(w, job);
+        attempt_release(w, job);
         return ctl_say(CTL_NOT_RUN, "cannot start a thread (see ulimit -u)");
     }
     taken_job_run(job, w->command, &e);
@@ -307,7 +43,7 @@ static enum ctl_exit run_job(struct worker *w, struct taken_job *job)
     if (e.supervisor.child.unguarded)
         stop_request_set(GUARD_GONE);
     child_unblock_signals();
-    enum ctl_exit status = report(w, job, &e);
+    enum ctl_exit status = attempt_report(w, job, &e);
     holdwatch_stop(job->watch);
     w->n_left -= e.supervisor.was_started;
     if (e.supervisor.was_paused)
@@ -318,7 +54,7 @@ static enum ctl_exit run_job(struct worker *w, struct taken_job *job)
 
 /* After a long wait, an outage or a pause, the session may be close to its end, and the reply does not say when the
  * attempt began. A job whose time is in doubt goes back, which costs no attempt and renews the session. */
-static enum ctl_exit work_on(struct worker *w, const struct resp_value *reply, int64_t sent_ms)
+static enum ctl_exit work_on(struct job_worker *w, const struct resp_value *reply, int64_t sent_ms)
 {
     struct client *client = w->ctl->client;
     struct taken_job job = {.queue = w->queue,
@@ -328,7 +64,7 @@ static enum ctl_exit work_on(struct worker *w, const struct resp_value *reply, i
                             .grace_ms = w->grace_ms};
     if (!taken_job_read(&job, reply))
         return ctl_surprised();
-    bool is_timed = job.timeout_ms == 0 || channel_now_ms() - sent_ms <= LATE_MS;
+    bool is_timed = job.timeout_ms == 0 || channel_now_ms() - sent_ms <= JOB_WORKER_LATE_MS;
     if (is_timed)
         job.timeout_at_ms = sent_ms + job.timeout_ms;
     bool is_usable =
@@ -337,17 +73,17 @@ static enum ctl_exit work_on(struct worker *w, const struct resp_value *reply, i
     if (is_usable && stop_request_signal() == 0)
         return run_job(w, &job);
     child_unblock_signals();
-    return release(w, &job);
+    return attempt_release(w, &job);
 }
 
-static enum ctl_exit work(struct worker *w)
+static enum ctl_exit work(struct job_worker *w)
 {
     enum ctl_exit status = CTL_OK;
     bool is_empty = false;
     while (status == CTL_OK && !is_empty && w->n_left > 0 && stop_request_signal() == 0) {
         struct resp_value *reply = NULL;
         int64_t sent_ms = channel_now_ms();
-        status = take(w, &reply);
+        status = job_worker_take(w, &reply);
         is_empty = reply != NULL && reply->type == RESP_SIMPLE;
         if (reply != NULL && reply->type != RESP_NIL && !is_empty)
             status = work_on(w, reply, sent_ms);
@@ -356,7 +92,7 @@ static enum ctl_exit work(struct worker *w)
     return status;
 }
 
-static enum ctl_exit run_worker(struct worker *w)
+static enum ctl_exit run_worker(struct job_worker *w)
 {
     struct ctl own = *w->ctl;
     enum ctl_exit status = CTL_OK;
@@ -399,7 +135,7 @@ static enum ctl_exit cmd_queue_work(struct ctl *ctl)
     enum ctl_exit status = check_arguments(ctl);
     if (status != CTL_OK)
         return status;
-    struct worker w = {.ctl = ctl, .queue = ctl->argv[1], .command = ctl->argv + 2};
+    struct job_worker w = {.ctl = ctl, .queue = ctl->argv[1], .command = ctl->argv + 2};
     w.ttl_ms = option_number(o, "ttl", TTL_MS_DEFAULT);
     w.grace_ms = option_number(o, "grace", deadline_default_grace_ms(w.ttl_ms));
     w.n_left = option_number(o, "stop-after", INT64_MAX);

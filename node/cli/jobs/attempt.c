@@ -1,0 +1,188 @@
+/* attempt.c - a job is completed only if nothing can have cut its command short. Once its command has started, a job
+ * with a single attempt is never released. */
+#include "node/cli/jobs/attempt.h"
+#include "node/client/channel.h"
+#include "node/client/leader_conn.h"
+#include "node/cli/jobs/job_call.h"
+#include "node/cli/process/guard.h"
+#include "node/cli/process/stop_request.h"
+#include "store/codec/job_args.h"
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#define OUTAGE_WAIT_MS 30000 /* Then the worker turns to other jobs, which may need no space. */
+
+static void tell(const struct taken_job *job, const char *what)
+{
+    char id[JOB_ID_BYTES_MAX + 1] = "";
+    for (size_t i = 0; i < job->id->len && i < JOB_ID_BYTES_MAX; i++)
+        id[i] = iscntrl((unsigned char)job->id->bytes[i]) ? '?' : job->id->bytes[i];
+    job_say(CTL_OK, "job '%s', attempt %" PRId64 ": %s", id, job->attempt, what);
+}
+
+static void begin_call(struct job_call *call, const struct taken_job *job, const char *verb)
+{
+    job_call_init(call, "QUEUE", verb, job->queue);
+    job_call_bytes(call, job->id->bytes, job->id->len);
+    job_call_text(call, job->token);
+}
+
+/* Sends the call that ends the attempt. If the cluster rejects it with ERR, it is sent again without its last
+ * n_optional arguments. */
+static enum ctl_exit finish(struct job_worker *w, const struct taken_job *job, const struct job_call *call,
+                            int n_optional)
+{
+    struct client_request request = {call->argc, call->argv, call->lens};
+    struct resp_value *reply;
+    int rc = job_worker_write(w, 0, &request, &reply);
+    if (rc == 0 && n_optional > 0 && leader_conn_reply_is(reply, "ERR")) {
+        resp_value_free(reply);
+        request.argc -= n_optional;
+        rc = job_worker_write(w, 0, &request, &reply);
+    }
+    if (rc != 0)
+        return ctl_failed(w->ctl, rc);
+    if (leader_conn_reply_is(reply, "STALETOKEN"))
+        tell(job, "the job was lost, so the outcome was not recorded");
+    else if (!leader_conn_reply_is(reply, "COMPLETED") && reply->type == RESP_ERROR)
+        return ctl_reply(&reply);
+    resp_value_free(reply);
+    return CTL_OK;
+}
+
+static enum ctl_exit release_with_delay(struct job_worker *w, const struct taken_job *job, int64_t delay_ms)
+{
+    struct job_call call;
+    begin_call(&call, job, "RELEASE");
+    if (delay_ms > 0) {
+        job_call_text(&call, "DELAY");
+        job_call_int(&call, delay_ms);
+    }
+    return finish(w, job, &call, 0);
+}
+
+enum ctl_exit attempt_release(struct job_worker *w, const struct taken_job *job)
+{
+    return release_with_delay(w, job, 0);
+}
+
+static enum ctl_exit complete(struct job_worker *w, const struct taken_job *job, const struct capture *output)
+{
+    struct job_call call;
+    if (output->is_truncated)
+        tell(job, "the output exceeds 256 KiB, so only its end is stored as the result");
+    begin_call(&call, job, "COMPLETE");
+    if (output->len > 0) {
+        job_call_text(&call, "RESULT");
+        job_call_bytes(&call, output->bytes, output->len);
+    }
+    return finish(w, job, &call, 0);
+}
+
+/* `how` is NULL if the command ended by itself. Its stderr has been printed already. */
+static enum ctl_exit fail(struct job_worker *w, const struct taken_job *job, const struct execution *e, const char *how)
+{
+    char reason[EXECUTION_FAILURE_BYTES], summary[EXECUTION_FAILURE_BYTES], trace[EXECUTION_TRACE_BYTES];
+    size_t len = execution_describe(e, how, reason), trace_len = execution_trace(e, trace);
+    struct job_call call;
+    snprintf(summary, sizeof summary, "%.*s", (int)strcspn(reason, ":"), reason);
+    tell(job, summary);
+    begin_call(&call, job, "FAIL");
+    job_call_bytes(&call, reason, len);
+    if (trace_len == 0)
+        return finish(w, job, &call, 0);
+    job_call_text(&call, "TRACE");
+    job_call_bytes(&call, trace, trace_len);
+    return finish(w, job, &call, 2); /* TRACE needs feature level 4. */
+}
+
+/* The end of the session fails the attempt, and makes the job available without a backoff. */
+static enum ctl_exit abandon(struct job_worker *w, const struct taken_job *job, const char *why)
+{
+    client_end_session(w->ctl->client);
+    tell(job, why);
+    return CTL_OK;
+}
+
+/* Sends a write that needs space, but changes nothing, because no job has the ID auto-0. A retry also counts as a
+ * rejection if it has taken long: the outage has then ended just now. */
+static bool rejects_writes(struct job_worker *w)
+{
+    const char *const argv[] = {"QUEUE", "RETRY", w->queue, "auto-0"};
+    struct resp_value *reply = NULL;
+    struct client *client = w->ctl->client;
+    uint64_t n_failures = client_failures(client);
+    int64_t sent_ms = channel_now_ms();
+    int rc = client_call(client, false, 4, argv, NULL, &reply);
+    bool rejects = rc == CLIENT_EUNAVAILABLE || (rc == 0 && leader_conn_reply_is(reply, "MISCONF"));
+    resp_value_free(reply);
+    return rejects || (client_failures(client) != n_failures && channel_now_ms() - sent_ms > JOB_WORKER_LATE_MS);
+}
+
+/* The command may have failed because of the cluster. Waiting keeps the worker from running job after job in vain. */
+static enum ctl_exit release_after_outage(struct job_worker *w, const struct taken_job *job)
+{
+    int64_t deadline_ms = channel_now_ms() + OUTAGE_WAIT_MS;
+    tell(job, "the command failed while the cluster was rejecting writes, so the attempt does not count");
+    while (stop_request_signal() == 0 && rejects_writes(w)) {
+        if (channel_now_ms() >= deadline_ms)
+            return release_with_delay(w, job, OUTAGE_WAIT_MS);
+        channel_pause(JOB_WORKER_PAUSE_MS);
+    }
+    return attempt_release(w, job);
+}
+
+static enum ctl_exit fail_unless_outage(struct job_worker *w, const struct taken_job *job, const struct execution *e,
+                                        const char *how)
+{
+    return job->may_repeat && rejects_writes(w) ? release_after_outage(w, job) : fail(w, job, e, how);
+}
+
+/* The session survives an outage of the cluster, and the release then succeeds. If only this worker was cut off, the
+ * session expires, and the attempt counts. */
+static enum ctl_exit report_unrenewed(struct job_worker *w, const struct taken_job *job, const struct supervisor *s)
+{
+    const char *why = "the command was stopped because the session was not renewed in time";
+    if (!job->may_repeat || s->was_paused)
+        return abandon(w, job, why);
+    tell(job, why);
+    return attempt_release(w, job);
+}
+
+/* The command may have done any part of its work, even if it has exited with 0. */
+static enum ctl_exit report_disturbed(struct job_worker *w, const struct taken_job *job, const struct execution *e)
+{
+    if (stop_request_signal() == GUARD_GONE)
+        return abandon(w, job, "the command was stopped because the worker was killed");
+    if (!job->may_repeat)
+        return fail(w, job, e, "the command was interrupted because the worker shut down, and may not have finished");
+    tell(job, "the worker is shutting down, and releases the job");
+    return attempt_release(w, job);
+}
+
+enum ctl_exit attempt_report(struct job_worker *w, const struct taken_job *job, const struct execution *e)
+{
+    const struct supervisor *s = &e->supervisor;
+    if (s->child.error != 0) {
+        tell(job, "the command cannot be executed, so the worker releases the job and exits");
+        attempt_release(w, job);
+        return (enum ctl_exit)e->status;
+    }
+    if (!s->was_started && s->cause != STOP_TIMEOUT)
+        return attempt_release(w, job);
+    if (s->cause == STOP_EXPIRING)
+        return report_unrenewed(w, job, s);
+    if (s->cause == STOP_TIMEOUT)
+        return fail_unless_outage(w, job, e, "the command was stopped because of the job's timeout");
+    if (s->cause == STOP_REVOKED) {
+        tell(job, "the command was stopped because the job was canceled or lost");
+        return CTL_OK;
+    }
+    if (s->child.was_disturbed || (s->child.ended_by != 0 && s->child.ended_by == stop_request_signal()))
+        return report_disturbed(w, job, e);
+    if (e->status == 0)
+        return complete(w, job, &e->output);
+    return fail_unless_outage(w, job, e, NULL);
+}

@@ -1,0 +1,71 @@
+/* job_worker.c - a write without a reply is repeated under the same serial number until it gets one, so no job is taken
+ * or finished twice, and the worker never holds a job that it does not know. */
+#include "node/cli/jobs/job_worker.h"
+#include "node/client/channel.h"
+#include "node/client/codes.h"
+#include "node/cli/process/stop_request.h"
+#include <stdio.h>
+#include <string.h>
+
+#define TAKE_WAIT_MS 10000
+
+static int write_once(struct job_worker *w, unsigned wait_ms, const struct client_request *r, struct resp_value **ret)
+{
+    if (w->is_unanswered)
+        client_repeat_write(w->ctl->client);
+    int rc = client_call_wait(w->ctl->client, true, wait_ms, r->argc, r->argv, r->lens, ret);
+    w->is_unanswered = rc != 0;
+    return rc;
+}
+
+static void note_outage(struct job_worker *w, const char *message)
+{
+    if (!w->is_cut_off)
+        ctl_say(CTL_OK, "the cluster is unavailable, retrying: %s", message);
+    w->is_cut_off = true;
+    channel_pause(JOB_WORKER_PAUSE_MS);
+}
+
+int job_worker_write(struct job_worker *w, unsigned wait_ms, const struct client_request *r, struct resp_value **ret)
+{
+    for (;;) {
+        int rc = write_once(w, wait_ms, r, ret);
+        bool is_put_off =
+            rc == 0 && (*ret)->type == RESP_ERROR && strcmp(code_from_error((*ret)->bytes), "unavailable") == 0;
+        bool may_retry = is_put_off || rc == CLIENT_EUNAVAILABLE || rc == CLIENT_EUNKNOWN;
+        if (rc == 0 && !is_put_off && w->is_cut_off) {
+            ctl_say(CTL_OK, "the cluster is available again");
+            w->is_cut_off = false;
+        }
+        if (!may_retry || stop_request_signal() != 0)
+            return rc;
+        note_outage(w, is_put_off ? (*ret)->bytes : client_message(w->ctl->client));
+        if (is_put_off)
+            resp_value_free(*ret);
+    }
+}
+
+/* A signal may interrupt the wait just as the cluster hands out a job. The same request without the wait finds that
+ * job, which the caller then releases. *ret stays NULL if the worker is to stop and has no reply. */
+enum ctl_exit job_worker_take(struct job_worker *w, struct resp_value **ret)
+{
+    char wait[24];
+    const char *argv[7] = {"QUEUE", "TAKE", w->queue, "-", "UNTILEMPTY"};
+    int argc = option_given(w->ctl->options, "until-empty") ? 5 : 4;
+    snprintf(wait, sizeof wait, "%d", TAKE_WAIT_MS);
+    argv[argc] = "WAIT";
+    argv[argc + 1] = wait;
+    stop_request_interrupts(w->ctl->client);
+    int rc = job_worker_write(w, TAKE_WAIT_MS, &(struct client_request){argc + 2, argv, NULL}, ret);
+    stop_request_interrupts(NULL);
+    if (stop_request_signal() != 0) {
+        client_disconnect(w->ctl->client);
+        client_resume(w->ctl->client);
+    }
+    if (rc != 0 && stop_request_signal() != 0 && client_session(w->ctl->client) != 0)
+        rc = write_once(w, 0, &(struct client_request){argc, argv, NULL}, ret);
+    if (rc == 0)
+        return ctl_reply(ret);
+    *ret = NULL;
+    return stop_request_signal() != 0 ? CTL_OK : ctl_failed(w->ctl, rc);
+}
