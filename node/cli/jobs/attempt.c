@@ -36,11 +36,11 @@ static enum ctl_exit finish(struct job_worker *w, const struct taken_job *job, c
 {
     struct client_request request = {call->argc, call->argv, call->lens};
     struct resp_value *reply;
-    int rc = job_worker_write(w, 0, &request, &reply);
+    int rc = job_worker_write(w, &request, &reply);
     if (rc == 0 && n_optional > 0 && leader_conn_reply_is(reply, "ERR")) {
         resp_value_free(reply);
         request.argc -= n_optional;
-        rc = job_worker_write(w, 0, &request, &reply);
+        rc = job_worker_write(w, &request, &reply);
     }
     if (rc != 0)
         return ctl_failed(w->ctl, rc);
@@ -126,7 +126,7 @@ static enum ctl_exit release_after_outage(struct job_worker *w, const struct tak
 {
     int64_t deadline_ms = channel_now_ms() + OUTAGE_WAIT_MS;
     tell(job, "the command failed while the cluster was rejecting writes, so the attempt does not count");
-    while (stop_request_signal() == 0 && rejects_writes(w)) {
+    while (!stop_request_is_closing() && rejects_writes(w)) {
         if (channel_now_ms() >= deadline_ms)
             return release_with_delay(w, job, OUTAGE_WAIT_MS);
         channel_pause(JOB_WORKER_PAUSE_MS);

@@ -24,7 +24,7 @@ static void wait_while_guard_is_stopped(void)
     struct host guard;
     if (!host_open(&guard, getppid()))
         return;
-    while (stop_request_signal() == 0 && host_state(&guard) == HOST_STOPPED)
+    while (!stop_request_is_closing() && host_state(&guard) == HOST_STOPPED)
         channel_pause(JOB_WORKER_PAUSE_MS);
     host_close(&guard);
 }
@@ -70,7 +70,7 @@ static enum ctl_exit work_on(struct job_worker *w, const struct resp_value *repl
     bool is_usable =
         (is_timed || taken_job_ask_timeout(&job)) && client_session_left_ms(client, job.session) > w->ttl_ms / 2;
     child_block_signals();
-    if (is_usable && stop_request_signal() == 0)
+    if (is_usable && !stop_request_is_closing())
         return run_job(w, &job);
     child_unblock_signals();
     return attempt_release(w, &job);
@@ -80,7 +80,7 @@ static enum ctl_exit work(struct job_worker *w)
 {
     enum ctl_exit status = CTL_OK;
     bool is_empty = false;
-    while (status == CTL_OK && !is_empty && w->n_left > 0 && stop_request_signal() == 0) {
+    while (status == CTL_OK && !is_empty && w->n_left > 0 && !stop_request_is_closing()) {
         struct resp_value *reply = NULL;
         int64_t sent_ms = channel_now_ms();
         status = job_worker_take(w, &reply);
@@ -96,9 +96,11 @@ static enum ctl_exit run_worker(struct job_worker *w)
 {
     struct ctl own = *w->ctl;
     enum ctl_exit status = CTL_OK;
-    if (!guard_begin())
-        return ctl_say(CTL_NOT_RUN, "cannot create a process: %s", strerror(errno));
     stop_request_watch();
+    if (!guard_begin_with_drain(w->drain_ms))
+        return ctl_say(CTL_NOT_RUN, "cannot create a process: %s", strerror(errno));
+    if (w->drain_ms > 0 && !child_has_terminal())
+        setpgid(0, 0);      /* A SIGTERM to the process group must reach only the guard. */
     guard_survive(SIGUSR1); /* These two are meant for a command. */
     guard_survive(SIGUSR2);
     own.client = ctl_open(&own, (unsigned)w->ttl_ms, 0, &status);
@@ -138,6 +140,7 @@ static enum ctl_exit cmd_queue_work(struct ctl *ctl)
     struct job_worker w = {.ctl = ctl, .queue = ctl->argv[1], .command = ctl->argv + 2};
     w.ttl_ms = option_number(o, "ttl", TTL_MS_DEFAULT);
     w.grace_ms = option_number(o, "grace", deadline_default_grace_ms(w.ttl_ms));
+    w.drain_ms = option_number(o, "drain", 0);
     w.n_left = option_number(o, "stop-after", INT64_MAX);
     int64_t parallel = option_number(o, "parallel", 1);
     if (parallel > 1) {
@@ -160,6 +163,9 @@ const struct ctl_verb queue_work_verb = {
          .help = "Exit after running COMMAND N times (default: no limit)."},
         {"parallel", "N", OPTION_INTEGER, 1, INT64_MAX,
          .help = "Run up to N commands at a time, at most 256 (default: 1)."},
+        {"drain", "TIME", OPTION_DURATION_OR_ZERO,
+         .help = "On SIGTERM, take no more jobs, and let running commands finish for up to TIME before they get the "
+                 "signal (default: 0)."},
         {"grace", "TIME", OPTION_DURATION,
          .help = "Wait at most TIME between SIGTERM and SIGKILL. Before a timeout or the end of the session, the "
                  "wait is at most a quarter of that timeout or TTL (default: a quarter of the TTL, at most 2 s)."}),
@@ -186,6 +192,9 @@ const struct ctl_verb queue_work_verb = {
                    "the signal and exit in time, the exit status counts. Otherwise COMMAND may not have finished, "
                    "even if it exits with 0. The worker then releases the job without counting the attempt, but a "
                    "job with a single attempt becomes dead, so that it never runs twice.\n"
+                   "With --drain, the first SIGTERM is not forwarded until the drain time is over or a second "
+                   "SIGTERM arrives. Send it only to the process that you started; under systemd, set "
+                   "KillMode=mixed.\n"
                    "If COMMAND cannot be executed, the worker releases the job and exits.",
         .timeout = "Report an outage after TIME, and keep retrying (default: 5 s).",
         .omits_output = true,

@@ -26,23 +26,38 @@ static void note_outage(struct job_worker *w, const char *message)
     channel_pause(JOB_WORKER_PAUSE_MS);
 }
 
-int job_worker_write(struct job_worker *w, unsigned wait_ms, const struct client_request *r, struct resp_value **ret)
+static bool is_put_off(const struct resp_value *reply)
+{
+    return reply->type == RESP_ERROR && strcmp(code_from_error(reply->bytes), "unavailable") == 0;
+}
+
+/* Retries through any outage, unless gives_up() returns true. */
+static int write_until(struct job_worker *w, bool (*gives_up)(void), unsigned wait_ms, const struct client_request *r,
+                       struct resp_value **ret)
 {
     for (;;) {
         int rc = write_once(w, wait_ms, r, ret);
-        bool is_put_off =
-            rc == 0 && (*ret)->type == RESP_ERROR && strcmp(code_from_error((*ret)->bytes), "unavailable") == 0;
-        bool may_retry = is_put_off || rc == CLIENT_EUNAVAILABLE || rc == CLIENT_EUNKNOWN;
-        if (rc == 0 && !is_put_off && w->is_cut_off) {
+        bool may_retry = rc == 0 ? is_put_off(*ret) : rc == CLIENT_EUNAVAILABLE || rc == CLIENT_EUNKNOWN;
+        if (rc == 0 && !may_retry && w->is_cut_off) {
             ctl_say(CTL_OK, "the cluster is available again");
             w->is_cut_off = false;
         }
-        if (!may_retry || stop_request_signal() != 0)
+        if (!may_retry || gives_up())
             return rc;
-        note_outage(w, is_put_off ? (*ret)->bytes : client_message(w->ctl->client));
-        if (is_put_off)
+        note_outage(w, rc == 0 ? (*ret)->bytes : client_message(w->ctl->client));
+        if (rc == 0)
             resp_value_free(*ret);
     }
+}
+
+static bool is_stopping(void)
+{
+    return stop_request_signal() != 0;
+}
+
+int job_worker_write(struct job_worker *w, const struct client_request *r, struct resp_value **ret)
+{
+    return write_until(w, is_stopping, 0, r, ret);
 }
 
 /* A signal may interrupt the wait just as the cluster hands out a job. The same request without the wait finds that
@@ -56,16 +71,16 @@ enum ctl_exit job_worker_take(struct job_worker *w, struct resp_value **ret)
     argv[argc] = "WAIT";
     argv[argc + 1] = wait;
     stop_request_interrupts(w->ctl->client);
-    int rc = job_worker_write(w, TAKE_WAIT_MS, &(struct client_request){argc + 2, argv, NULL}, ret);
+    int rc = write_until(w, stop_request_is_closing, TAKE_WAIT_MS, &(struct client_request){argc + 2, argv, NULL}, ret);
     stop_request_interrupts(NULL);
-    if (stop_request_signal() != 0) {
+    if (stop_request_is_closing()) {
         client_disconnect(w->ctl->client);
         client_resume(w->ctl->client);
     }
-    if (rc != 0 && stop_request_signal() != 0 && client_session(w->ctl->client) != 0)
+    if (rc != 0 && stop_request_is_closing() && client_session(w->ctl->client) != 0)
         rc = write_once(w, 0, &(struct client_request){argc, argv, NULL}, ret);
     if (rc == 0)
         return ctl_reply(ret);
     *ret = NULL;
-    return stop_request_signal() != 0 ? CTL_OK : ctl_failed(w->ctl, rc);
+    return stop_request_is_closing() ? CTL_OK : ctl_failed(w->ctl, rc);
 }

@@ -10,13 +10,14 @@ struct job_worker {
     struct client *watcher; /* Waits for the loss of the current job. */
     const char *queue;
     char **command;
-    int64_t ttl_ms, grace_ms;
+    int64_t ttl_ms, grace_ms, drain_ms;
     int64_t n_left;     /* Commands still to run. */
     bool is_unanswered; /* The last write got no reply. */
     bool is_cut_off;    /* An outage has been reported, and has not ended. */
 };
 
-/* Retries through any outage. After a request to stop, it tries only once. Returns an error of the client. */
-int job_worker_write(struct job_worker *w, unsigned wait_ms, const struct client_request *r, struct resp_value **ret);
+/* Retries through any outage. A drain does not change that, but after a request to stop, it tries only once.
+ * Returns an error of the client. */
+int job_worker_write(struct job_worker *w, const struct client_request *r, struct resp_value **ret);
 /* Waits for a job. *ret is the reply, or NULL if the wait was interrupted. */
 enum ctl_exit job_worker_take(struct job_worker *w, struct resp_value **ret);

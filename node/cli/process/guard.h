@@ -3,8 +3,10 @@
 #pragma once
 #include <signal.h>
 #include <stdbool.h>
+#include <stdint.h>
 
-#define GUARD_GONE SIGRTMIN /* What the child gets when its guard has been killed. */
+#define GUARD_GONE SIGRTMIN        /* What the child gets when its guard has been killed. */
+#define GUARD_DRAIN (SIGRTMIN + 1) /* Asks the child to finish its command and then exit. The guard forwards it. */
 
 /* The signals that whoever stands between a shell and a command passes on to it. A signal that asks for the end is
  * left out if this process ignores it, as SIGHUP under nohup. */
@@ -22,3 +24,6 @@ void guard_end_by(int signum);
  * signal, all that is left below is killed first. False: no process could be made. Before threads are started.
  * The child survives SIGPIPE, so that a closed stderr cannot keep it from releasing its hold. */
 bool guard_begin(void);
+/* The same, but the guard turns the first SIGTERM into GUARD_DRAIN. It forwards SIGTERM only after drain_ms, or when a
+ * second one arrives. 0: at once. */
+bool guard_begin_with_drain(int64_t drain_ms);

@@ -4,18 +4,21 @@
 #include <signal.h>
 
 static struct client *volatile waiting;
-static volatile sig_atomic_t received;
+static volatile sig_atomic_t received, is_draining;
 
 static void on_signal(int signum)
 {
-    received = signum;
+    if (signum == GUARD_DRAIN)
+        is_draining = true;
+    else
+        received = signum;
     if (waiting != NULL)
         client_interrupt(waiting);
 }
 
 void stop_request_watch(void)
 {
-    const int ends[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT, GUARD_GONE};
+    const int ends[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT, GUARD_GONE, GUARD_DRAIN};
     struct sigaction now, then = {.sa_handler = on_signal};
     for (size_t i = 0; i < sizeof ends / sizeof *ends; i++)
         if (sigaction(ends[i], NULL, &now) == 0 && now.sa_handler != SIG_IGN)
@@ -25,11 +28,18 @@ void stop_request_watch(void)
 void stop_request_interrupts(struct client *client)
 {
     waiting = client;
+    if (client != NULL && stop_request_is_closing())
+        client_interrupt(client);
 }
 
 int stop_request_signal(void)
 {
     return received;
+}
+
+bool stop_request_is_closing(void)
+{
+    return received != 0 || is_draining;
 }
 
 void stop_request_set(int signum)
@@ -39,6 +49,6 @@ void stop_request_set(int signum)
 
 void stop_request_obey(void)
 {
-    if (received != 0)
-        guard_end_by(received);
+    if (stop_request_is_closing())
+        guard_end_by(received != 0 ? received : SIGTERM);
 }

@@ -9,7 +9,9 @@ void stop_request_watch(void);
 void stop_request_interrupts(struct client *client);
 /* The signal that was received, or 0. */
 int stop_request_signal(void);
+/* Was that signal or GUARD_DRAIN received? The process then starts no new work. */
+bool stop_request_is_closing(void);
 /* Replaces that signal. */
 void stop_request_set(int signum);
-/* If a signal was received, ends the process by that signal, as a shell expects. */
+/* If a signal was received, ends the process by that signal, as a shell expects. GUARD_DRAIN counts as SIGTERM. */
 void stop_request_obey(void);

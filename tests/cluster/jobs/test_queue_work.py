@@ -195,6 +195,57 @@ def test_an_interrupted_job_with_one_attempt_is_neither_done_nor_repeated():
             expect(b"may not have finished" in job(c, only)["error"], "%s", job(c, only))
 
 
+def test_a_drain_lets_running_commands_finish_and_takes_no_more_jobs():
+    script = "trap 'exit 0' TERM; echo $$; until [ -e go-$HOLDFAST_JOB_QUEUE ]; do sleep 0.02; done; echo finished"
+    with Cluster(1) as c:
+        for queue, send, parallel, n_jobs in (("a", os.kill, 1, 2), ("b", os.killpg, 1, 2), ("c", os.killpg, 2, 3), ("d", os.kill, 3, 1)):
+            ids = [put(c, "", "ATTEMPTS", 1, queue=queue) for _ in range(n_jobs)]
+            with worker(c, script, "--drain", "1h", "--grace", "1ms", "--parallel", parallel, queue=queue) as w:
+                for _ in ids[:parallel]:
+                    read_tree(w)
+                terminate(w, send)
+                touch(c, "go-" + queue)
+                same(w.wait(WAIT_S), -signal.SIGTERM)
+            for each in ids[:parallel]:
+                expect(job(c, each, queue)["result"].endswith(b"finished\n"), "%s", job(c, each, queue))
+            for each in ids[parallel:]:
+                expect_job(c, each, queue, state=b"waiting", attempt=0)
+
+
+def test_a_drain_ends_after_its_time_or_at_another_signal():
+    def terminate_again(w):
+        wait_for(lambda: w.terminate() or w.poll() is not None, 20, "the worker to exit")
+
+    def terminate_each_process(w):  # As systemd does by default. The command exits with 0, but has not finished.
+        os.kill(children(w.pid)[0], signal.SIGTERM)
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGTERM)
+
+    with Cluster(1) as c:
+        only = put(c, "")
+        for drain, act in (("100ms", lambda w: None), ("1h", terminate_again), ("1h", terminate_each_process)):
+            with worker(c, TRAPS, "--drain", drain) as w:
+                pid, = read_tree(w)
+                terminate(w)
+                act(w)
+                same(w.wait(WAIT_S), -signal.SIGTERM)
+            expect_job(c, only, state=b"waiting", attempt=0)
+
+
+def test_a_drain_waits_for_the_cluster_to_record_the_outcome():
+    script = "echo $$; until [ -e go ]; do sleep 0.02; done"
+    with Cluster(1) as c, worker(c, script, "--drain", "1h", "--ttl", "1h", "--timeout", "200ms", stderr=subprocess.PIPE) as w:
+        only = put(c, "")
+        read_tree(w)
+        terminate(w)
+        c.nodes[0].pause()
+        touch(c, "go")
+        expect(any("retrying" in line for line in w.stderr), "the worker gave up")
+        c.nodes[0].resume()
+        w.wait(WAIT_S)
+        expect_job(c, only, state=b"done", attempt=1)
+
+
 def test_a_killed_worker_takes_its_command_along():
     def kill_inner(w):
         os.kill(children(w.pid)[0], signal.SIGKILL)
