@@ -108,9 +108,9 @@ static enum ctl_exit abandon(struct job_worker *w, const struct taken_job *job, 
 
 /* Sends a write that needs space, but changes nothing, because no job has the ID auto-0. A retry also counts as a
  * rejection if it has taken long: the outage has then ended just now. */
-static bool rejects_writes(struct job_worker *w)
+static bool rejects_writes(struct job_worker *w, const struct taken_job *job)
 {
-    const char *const argv[] = {"QUEUE", "RETRY", w->queue, "auto-0"};
+    const char *const argv[] = {"QUEUE", "RETRY", job->queue, "auto-0"};
     struct resp_value *reply = NULL;
     struct client *client = w->ctl->client;
     uint64_t n_failures = client_failures(client);
@@ -126,7 +126,7 @@ static enum ctl_exit release_after_outage(struct job_worker *w, const struct tak
 {
     int64_t deadline_ms = channel_now_ms() + OUTAGE_WAIT_MS;
     tell(job, "the command failed while the cluster was rejecting writes, so the attempt does not count");
-    while (!stop_request_is_closing() && rejects_writes(w)) {
+    while (!stop_request_is_closing() && rejects_writes(w, job)) {
         if (channel_now_ms() >= deadline_ms)
             return release_with_delay(w, job, OUTAGE_WAIT_MS);
         channel_pause(JOB_WORKER_PAUSE_MS);
@@ -137,7 +137,7 @@ static enum ctl_exit release_after_outage(struct job_worker *w, const struct tak
 static enum ctl_exit fail_unless_outage(struct job_worker *w, const struct taken_job *job, const struct execution *e,
                                         const char *how)
 {
-    return job->may_repeat && rejects_writes(w) ? release_after_outage(w, job) : fail(w, job, e, how);
+    return job->may_repeat && rejects_writes(w, job) ? release_after_outage(w, job) : fail(w, job, e, how);
 }
 
 /* The session survives an outage of the cluster, and the release then succeeds. If only this worker was cut off, the

@@ -8,6 +8,7 @@
 #include "node/cli/process/guard.h"
 #include "node/cli/process/pool.h"
 #include "node/cli/process/stop_request.h"
+#include "store/codec/job_args.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
@@ -57,7 +58,11 @@ static enum ctl_exit run_job(struct job_worker *w, struct taken_job *job)
 static enum ctl_exit work_on(struct job_worker *w, const struct resp_value *reply, int64_t sent_ms)
 {
     struct client *client = w->ctl->client;
-    struct taken_job job = {.queue = w->queue,
+    int index = job_worker_queue_of(w, reply);
+    if (index < 0)
+        return ctl_surprised();
+    w->first = (index + 1) % w->n_queues; /* A busy queue must not starve the others. */
+    struct taken_job job = {.queue = w->queues[index],
                             .client = client,
                             .session = client_session(client),
                             .ttl_ms = w->ttl_ms,
@@ -119,15 +124,18 @@ static enum ctl_exit check_arguments(const struct ctl *ctl)
 {
     const struct command_line *o = ctl->options;
     int64_t ttl_ms = option_number(o, "ttl", TTL_MS_DEFAULT), parallel = option_number(o, "parallel", 1);
-    if (o->n_before != 3)
+    int n_queues = o->n_before - 2;
+    if (n_queues < 1 || o->n_before == o->argc)
         return ctl_say(CTL_USAGE, "expected QUEUE, then '--' and the command; see 'holdfast help queue work'");
+    if (n_queues > QUEUE_TAKE_ANY_MAX)
+        return ctl_say(CTL_USAGE, "%d queues are too many for one worker (limit: %d)", n_queues, QUEUE_TAKE_ANY_MAX);
     if (ttl_ms < TTL_MS_MIN || ttl_ms > TTL_MS_MAX)
         return ctl_say(CTL_USAGE, "--ttl of %" PRId64 " ms is out of range: expected 100ms to 1d", ttl_ms);
     if (parallel > POOL_MAX)
         return ctl_say(CTL_USAGE, "--parallel of %" PRId64 " is too high (limit: %d)", parallel, POOL_MAX);
-    int error = child_find_program(ctl->argv[2]);
+    int error = child_find_program(o->argv[o->n_before]);
     if (error != 0)
-        return ctl_say(error == ENOENT ? CTL_NOT_FOUND : CTL_NOT_RUN, "%s: %s", ctl->argv[2], strerror(error));
+        return ctl_say(error == ENOENT ? CTL_NOT_FOUND : CTL_NOT_RUN, "%s: %s", o->argv[o->n_before], strerror(error));
     return CTL_OK;
 }
 
@@ -137,7 +145,8 @@ static enum ctl_exit cmd_queue_work(struct ctl *ctl)
     enum ctl_exit status = check_arguments(ctl);
     if (status != CTL_OK)
         return status;
-    struct job_worker w = {.ctl = ctl, .queue = ctl->argv[1], .command = ctl->argv + 2};
+    struct job_worker w = {
+        .ctl = ctl, .queues = ctl->argv + 1, .n_queues = o->n_before - 2, .command = o->argv + o->n_before};
     w.ttl_ms = option_number(o, "ttl", TTL_MS_DEFAULT);
     w.grace_ms = option_number(o, "grace", deadline_default_grace_ms(w.ttl_ms));
     w.drain_ms = option_number(o, "drain", 0);
@@ -145,6 +154,7 @@ static enum ctl_exit cmd_queue_work(struct ctl *ctl)
     int64_t parallel = option_number(o, "parallel", 1);
     if (parallel > 1) {
         int number = pool_begin((int)parallel);
+        w.first = number % w.n_queues;
         w.n_left = w.n_left / parallel + (number < w.n_left % parallel);
     }
     return run_worker(&w);
@@ -152,13 +162,13 @@ static enum ctl_exit cmd_queue_work(struct ctl *ctl)
 
 // clang-format off
 const struct ctl_verb queue_work_verb = {
-    .name = "work", .usage = "QUEUE [OPTION...] -- COMMAND [ARGUMENT...]", .args_min = 2, .args_max = INT_MAX,
+    .name = "work", .usage = "QUEUE... [OPTION...] -- COMMAND [ARGUMENT...]", .args_min = 2, .args_max = INT_MAX,
     .run = cmd_queue_work,
     .options = OPTIONS(
         OPTION_TTL("Set the session's TTL, from 100ms to 1d. The job of a worker that has vanished returns after "
                    "this time (default: 10 s)."),
         {"until-empty",
-         .help = "Exit when the queue has no waiting, delayed or active job (default: wait for more jobs)."},
+         .help = "Exit when no QUEUE has a waiting, delayed or active job (default: wait for more jobs)."},
         {"stop-after", "N", OPTION_INTEGER, 1, INT64_MAX,
          .help = "Exit after running COMMAND N times (default: no limit)."},
         {"parallel", "N", OPTION_INTEGER, 1, INT64_MAX,
@@ -171,9 +181,10 @@ const struct ctl_verb queue_work_verb = {
                  "wait is at most a quarter of that timeout or TTL (default: a quarter of the TTL, at most 2 s)."}),
     .help = {
         .summary = "Run a command for each job",
-        .details = "Takes jobs from QUEUE, and runs COMMAND for each, without a shell. COMMAND receives the payload "
+        .details = "Takes jobs from QUEUE, and runs COMMAND for each, without a shell. Up to 64 queues are served in "
+                   "rotation; more than one needs feature level 4. COMMAND receives the payload "
                    "on standard input, and these variables:\n"
-                   "HOLDFAST_JOB_QUEUE\tThe name of the queue.\n"
+                   "HOLDFAST_JOB_QUEUE\tThe name of the job's queue.\n"
                    "HOLDFAST_JOB_ID\tThe job's ID.\n"
                    "HOLDFAST_JOB_TOKEN\tThe fencing token of this attempt.\n"
                    "HOLDFAST_JOB_ATTEMPT\tThe number of this attempt, from 1.\n"
@@ -199,7 +210,8 @@ const struct ctl_verb queue_work_verb = {
         .timeout = "Report an outage after TIME, and keep retrying (default: 5 s).",
         .omits_output = true,
         .examples = "holdfast queue put words hello\n"
-                    "holdfast queue work words --until-empty -- tr a-z A-Z",
+                    "holdfast queue work words --until-empty -- tr a-z A-Z\n"
+                    "holdfast queue work mail sms --drain 25s --until-empty -- cat",
         .exits = "0\tThe worker reached --until-empty or --stop-after. Jobs may have failed.\n"
                  "5\tThe cluster rejected a request. The message gives the reason.\n"
                  "126\tCOMMAND could not be executed.\n"

@@ -3,7 +3,9 @@
 #include "node/cli/jobs/job_worker.h"
 #include "node/client/channel.h"
 #include "node/client/codes.h"
+#include "node/cli/base/show.h"
 #include "node/cli/process/stop_request.h"
+#include "store/codec/job_args.h"
 #include <stdio.h>
 #include <string.h>
 
@@ -60,27 +62,57 @@ int job_worker_write(struct job_worker *w, const struct client_request *r, struc
     return write_until(w, is_stopping, 0, r, ret);
 }
 
-/* A signal may interrupt the wait just as the cluster hands out a job. The same request without the wait finds that
- * job, which the caller then releases. *ret stays NULL if the worker is to stop and has no reply. */
-enum ctl_exit job_worker_take(struct job_worker *w, struct resp_value **ret)
+/* A single queue uses QUEUE TAKE, which needs only feature level 3. */
+static int write_take(struct job_worker *w, bool (*gives_up)(void), unsigned wait_ms, struct resp_value **ret)
 {
     char wait[24];
-    const char *argv[7] = {"QUEUE", "TAKE", w->queue, "-", "UNTILEMPTY"};
-    int argc = option_given(w->ctl->options, "until-empty") ? 5 : 4;
-    snprintf(wait, sizeof wait, "%d", TAKE_WAIT_MS);
-    argv[argc] = "WAIT";
-    argv[argc + 1] = wait;
-    stop_request_interrupts(w->ctl->client);
-    int rc = write_until(w, stop_request_is_closing, TAKE_WAIT_MS, &(struct client_request){argc + 2, argv, NULL}, ret);
+    const char *argv[7 + QUEUE_TAKE_ANY_MAX] = {"QUEUE", w->n_queues == 1 ? "TAKE" : "TAKEANY"};
+    int argc = 2;
+    snprintf(wait, sizeof wait, "%u", wait_ms);
+    if (w->n_queues == 1)
+        argv[argc++] = w->queues[0];
+    argv[argc++] = "-";
+    if (option_given(w->ctl->options, "until-empty"))
+        argv[argc++] = "UNTILEMPTY";
+    if (wait_ms > 0) {
+        argv[argc++] = "WAIT";
+        argv[argc++] = wait;
+    }
+    if (w->n_queues > 1) {
+        argv[argc++] = "QUEUES";
+        for (int i = 0; i < w->n_queues; i++)
+            argv[argc++] = w->queues[(w->first + i) % w->n_queues];
+    }
+    return write_until(w, gives_up, wait_ms, &(struct client_request){argc, argv, NULL}, ret);
+}
+
+/* A signal may interrupt the wait just as the cluster hands out a job. The same request without the wait finds that
+ * job, which the caller then releases. */
+enum ctl_exit job_worker_take(struct job_worker *w, struct resp_value **ret)
+{
+    struct client *client = w->ctl->client;
+    stop_request_interrupts(client);
+    int rc = write_take(w, stop_request_is_closing, TAKE_WAIT_MS, ret);
     stop_request_interrupts(NULL);
     if (stop_request_is_closing()) {
-        client_disconnect(w->ctl->client);
-        client_resume(w->ctl->client);
+        client_disconnect(client);
+        client_resume(client);
     }
-    if (rc != 0 && stop_request_is_closing() && client_session(w->ctl->client) != 0)
-        rc = write_once(w, 0, &(struct client_request){argc, argv, NULL}, ret);
+    if (rc != 0 && stop_request_is_closing() && client_session(client) != 0)
+        rc = write_take(w, stop_request_is_closing, 0, ret);
     if (rc == 0)
         return ctl_reply(ret);
     *ret = NULL;
     return stop_request_is_closing() ? CTL_OK : ctl_failed(w->ctl, rc);
+}
+
+int job_worker_queue_of(const struct job_worker *w, const struct resp_value *reply)
+{
+    if (w->n_queues == 1)
+        return 0;
+    const struct resp_value *name = show_field(reply, "queue");
+    for (int i = 0; name != NULL && name->type == RESP_BULK && i < w->n_queues; i++)
+        if (strcmp(name->bytes, w->queues[i]) == 0)
+            return i;
+    return -1;
 }

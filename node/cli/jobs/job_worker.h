@@ -8,7 +8,9 @@
 struct job_worker {
     struct ctl *ctl;        /* Its client holds the jobs. */
     struct client *watcher; /* Waits for the loss of the current job. */
-    const char *queue;
+    char **queues;
+    int n_queues;
+    int first; /* The index of the queue that the next take prefers. */
     char **command;
     int64_t ttl_ms, grace_ms, drain_ms;
     int64_t n_left;     /* Commands still to run. */
@@ -21,3 +23,5 @@ struct job_worker {
 int job_worker_write(struct job_worker *w, const struct client_request *r, struct resp_value **ret);
 /* Waits for a job. *ret is the reply, or NULL if the wait was interrupted. */
 enum ctl_exit job_worker_take(struct job_worker *w, struct resp_value **ret);
+/* Returns the index of the queue of a job that was taken, or -1 if the reply names none of the worker's queues. */
+int job_worker_queue_of(const struct job_worker *w, const struct resp_value *reply);

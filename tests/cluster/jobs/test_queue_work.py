@@ -151,6 +151,28 @@ def test_parallel_commands_run_together_and_stop_after_their_number():
         expect(states == [b"done"] * 5 + [b"waiting"] * 2, "%s", states)
 
 
+def test_several_queues_are_served_in_rotation():
+    script = 'printf "$HOLDFAST_JOB_QUEUE"'
+    with Cluster(1) as c:
+        wait_level(c)
+        for queue in "aaaaacc":
+            put(c, "", queue=queue)
+        same(cli.holdfast(c, "queue", "work", "a", "b", "c", "--until-empty", "--", "sh", "-c", script), "acacaaa")
+        with worker(c, script + "; echo", "b", "c", queue="a") as w:
+            for queue in "cbba":
+                only = put(c, "", queue=queue)
+                same(w.stdout.readline(), queue + "\n")
+                c.nodes[0].call("QUEUE", "WAIT", queue, only, 20000, timeout=30)
+                expect_job(c, only, queue, state=b"done")
+        cli.holdfast(c, "queue", "work", *range(64), "--until-empty", "--", "true")
+        cli.holdfast(c, "queue", "work", *range(65), "--", "true", status=2, says="limit: 64")
+        cli.holdfast(c, "queue", "work", "a", "b", "--", status=2, says="'--' and the command")
+        cli.holdfast(c, "queue", "work", "--", "a", "true", status=2, says="expected QUEUE")
+    with Cluster(1, feature_level_max=3) as c:
+        wait_level(c, 3)
+        cli.holdfast(c, "queue", "work", "a", "b", "--", "true", status=5, says="level 4")
+
+
 def test_a_signal_releases_the_job_even_if_the_command_exits_with_0():
     cases = ((signal.SIGTERM, TREE, ()), (signal.SIGINT, "trap 'exit 0' INT; echo $$; while :; do sleep 0.05; done", ("--parallel", 2)))
     with Cluster(1) as c:
