@@ -5,6 +5,7 @@
 #include "node/client/channel.h"
 #include "node/cli/jobs/attempt.h"
 #include "node/cli/jobs/queue.h"
+#include "node/cli/process/gate.h"
 #include "node/cli/process/guard.h"
 #include "node/cli/process/pool.h"
 #include "node/cli/process/stop_request.h"
@@ -61,7 +62,6 @@ static enum ctl_exit work_on(struct job_worker *w, const struct resp_value *repl
     int index = job_worker_queue_of(w, reply);
     if (index < 0)
         return ctl_surprised();
-    w->first = (index + 1) % w->n_queues; /* A busy queue must not starve the others. */
     struct taken_job job = {.queue = w->queues[index],
                             .client = client,
                             .session = client_session(client),
@@ -69,6 +69,12 @@ static enum ctl_exit work_on(struct job_worker *w, const struct resp_value *repl
                             .grace_ms = w->grace_ms};
     if (!taken_job_read(&job, reply))
         return ctl_surprised();
+    bool has_neighbors = option_number(w->ctl->options, "parallel", 1) > 1;
+    if (!gate_admit(w->gate, has_neighbors && taken_job_ask_crashed(&job))) {
+        w->first = index;
+        return attempt_release(w, &job);
+    }
+    w->first = (index + 1) % w->n_queues; /* A busy queue must not starve the others. */
     bool is_timed = job.timeout_ms == 0 || channel_now_ms() - sent_ms <= JOB_WORKER_LATE_MS;
     if (is_timed)
         job.timeout_at_ms = sent_ms + job.timeout_ms;
@@ -85,7 +91,7 @@ static enum ctl_exit work(struct job_worker *w)
 {
     enum ctl_exit status = CTL_OK;
     bool is_empty = false;
-    while (status == CTL_OK && !is_empty && w->n_left > 0 && !stop_request_is_closing()) {
+    while (status == CTL_OK && !is_empty && w->n_left > 0 && gate_enter(w->gate)) {
         struct resp_value *reply = NULL;
         int64_t sent_ms = channel_now_ms();
         status = job_worker_take(w, &reply);
@@ -93,11 +99,12 @@ static enum ctl_exit work(struct job_worker *w)
         if (reply != NULL && reply->type != RESP_NIL && !is_empty)
             status = work_on(w, reply, sent_ms);
         resp_value_free(reply);
+        gate_leave(w->gate);
     }
     return status;
 }
 
-static enum ctl_exit run_worker(struct job_worker *w)
+static enum ctl_exit run_worker(struct job_worker *w, int number)
 {
     struct ctl own = *w->ctl;
     enum ctl_exit status = CTL_OK;
@@ -108,6 +115,7 @@ static enum ctl_exit run_worker(struct job_worker *w)
         setpgid(0, 0);      /* A SIGTERM to the process group must reach only the guard. */
     guard_survive(SIGUSR1); /* These two are meant for a command. */
     guard_survive(SIGUSR2);
+    gate_join(w->gate, number);
     own.client = ctl_open(&own, (unsigned)w->ttl_ms, 0, &status);
     w->watcher = ctl_open(&own, 0, 0, &status);
     w->ctl = &own;
@@ -116,7 +124,6 @@ static enum ctl_exit run_worker(struct job_worker *w)
     client_close(own.client);
     client_close(w->watcher);
     w->ctl = NULL;
-    stop_request_obey();
     return status;
 }
 
@@ -152,12 +159,16 @@ static enum ctl_exit cmd_queue_work(struct ctl *ctl)
     w.drain_ms = option_number(o, "drain", 0);
     w.n_left = option_number(o, "stop-after", INT64_MAX);
     int64_t parallel = option_number(o, "parallel", 1);
-    if (parallel > 1) {
-        int number = pool_begin((int)parallel);
-        w.first = number % w.n_queues;
-        w.n_left = w.n_left / parallel + (number < w.n_left % parallel);
-    }
-    return run_worker(&w);
+    w.gate = gate_open((int)parallel);
+    if (w.gate == NULL)
+        return ctl_say(CTL_NOT_RUN, "cannot allocate shared memory: %s", strerror(errno));
+    int number = parallel > 1 ? pool_begin((int)parallel) : 0;
+    w.first = number % w.n_queues;
+    w.n_left = w.n_left / parallel + (number < w.n_left % parallel);
+    status = run_worker(&w, number);
+    gate_close(w.gate);
+    stop_request_obey();
+    return status;
 }
 
 // clang-format off
@@ -198,6 +209,8 @@ const struct ctl_verb queue_work_verb = {
                    "its timeout passes, and before the worker's session can expire. They are killed if the worker "
                    "is killed. This does not include processes that run as another user, or that a service such as "
                    "Docker or systemd started for COMMAND.\n"
+                   "With --parallel, a job whose previous attempt was lost with its worker runs alone, so that a job "
+                   "that crashes the whole worker cannot use up the attempts of other jobs.\n"
                    "The worker waits out elections and outages. On SIGTERM, SIGINT, SIGHUP or SIGQUIT, it forwards "
                    "the signal, and waits for COMMAND for the grace period. If COMMAND and its descendants ignore "
                    "the signal and exit in time, the exit status counts. Otherwise COMMAND may not have finished, "

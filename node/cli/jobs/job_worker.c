@@ -92,18 +92,20 @@ enum ctl_exit job_worker_take(struct job_worker *w, struct resp_value **ret)
 {
     struct client *client = w->ctl->client;
     stop_request_interrupts(client);
-    int rc = write_take(w, stop_request_is_closing, TAKE_WAIT_MS, ret);
+    int rc = write_take(w, stop_request_has_interrupted, TAKE_WAIT_MS, ret);
     stop_request_interrupts(NULL);
-    if (stop_request_is_closing()) {
-        client_disconnect(client);
-        client_resume(client);
-    }
-    if (rc != 0 && stop_request_is_closing() && client_session(client) != 0)
+    if (!stop_request_has_interrupted())
+        return rc == 0 ? ctl_reply(ret) : ctl_failed(w->ctl, rc);
+    client_disconnect(client);
+    client_resume(client);
+    if (rc != 0 && client_session(client) != 0)
         rc = write_take(w, stop_request_is_closing, 0, ret);
-    if (rc == 0)
+    if (rc == 0 && !is_put_off(*ret))
         return ctl_reply(ret);
+    if (rc == 0)
+        resp_value_free(*ret);
     *ret = NULL;
-    return stop_request_is_closing() ? CTL_OK : ctl_failed(w->ctl, rc);
+    return CTL_OK;
 }
 
 int job_worker_queue_of(const struct job_worker *w, const struct resp_value *reply)

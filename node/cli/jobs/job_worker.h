@@ -8,6 +8,7 @@
 struct job_worker {
     struct ctl *ctl;        /* Its client holds the jobs. */
     struct client *watcher; /* Waits for the loss of the current job. */
+    struct gate *gate;
     char **queues;
     int n_queues;
     int first; /* The index of the queue that the next take prefers. */

@@ -59,6 +59,41 @@ bool taken_job_ask_timeout(struct taken_job *job)
     return is_held;
 }
 
+static bool has_text(const struct resp_value *map, const char *name, const char *text)
+{
+    const struct resp_value *v = show_field(map, name);
+    return v != NULL && (v->type == RESP_BULK || v->type == RESP_SIMPLE) && strcmp(v->bytes, text) == 0;
+}
+
+/* A worker that runs reports a timeout as a failure before it passes. So the outcome `timeout` can be a crash too,
+ * which the cluster has noticed before the session expired. */
+static bool shows_crash(const struct resp_value *job)
+{
+    const struct resp_value *history = field_of_type(job, "history", RESP_ARRAY);
+    if (history == NULL || history->n == 0) /* Feature level 3 has no history, but its texts are fixed. */
+        return has_text(job, "error", "the worker's session ended");
+    return !has_text(&history->parts[history->n - 1], "outcome", "failed");
+}
+
+bool taken_job_ask_crashed(const struct taken_job *job)
+{
+    const char *const argv[] = {"QUEUE", "GET", job->queue, job->id->bytes, "BRIEF", "HISTORY"};
+    const size_t lens[] = {5, 3, strlen(job->queue), job->id->len, 5, 7};
+    struct resp_value *reply;
+    if (job->attempt == 1)
+        return false;
+    int rc = client_call(job->client, false, 6, argv, lens, &reply);
+    if (rc == 0 && leader_conn_reply_is(reply, "ERR")) {
+        resp_value_free(reply);
+        rc = client_call(job->client, false, 5, argv, lens, &reply);
+    }
+    if (rc != 0)
+        return true;
+    bool has_crashed = shows_crash(reply);
+    resp_value_free(reply);
+    return has_crashed;
+}
+
 bool taken_job_ask_lost(struct client *client, const void *hold)
 {
     const struct taken_job *job = hold;

@@ -24,6 +24,8 @@ bool taken_job_read(struct taken_job *job, const struct resp_value *reply);
 /* Asks the cluster when the attempt times out, and lowers timeout_at_ms to that. False: there was no reply, or the job
  * is no longer held. */
 bool taken_job_ask_timeout(struct taken_job *job);
+/* Asks the cluster whether the previous attempt ended without a report from its worker. True if there is no reply. */
+bool taken_job_ask_crashed(const struct taken_job *job);
 /* A holdwatch_ask for a taken job. */
 bool taken_job_ask_lost(struct client *client, const void *hold);
 /* Runs the command until it exits or the job is lost. The caller releases *ret. */

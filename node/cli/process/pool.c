@@ -28,7 +28,7 @@ static void fail(struct pool *p, int status)
     if (p->failure == 0)
         p->failure = status;
     if (!p->is_stopping)
-        signal_all(p, SIGTERM);
+        signal_all(p, GUARD_DRAIN);
     p->is_stopping = true;
 }
 

@@ -4,21 +4,28 @@
 #include <signal.h>
 
 static struct client *volatile waiting;
-static volatile sig_atomic_t received, is_draining;
+static volatile sig_atomic_t received, is_draining, has_interrupted;
+
+static void interrupt(void)
+{
+    if (waiting == NULL)
+        return;
+    has_interrupted = true;
+    client_interrupt(waiting);
+}
 
 static void on_signal(int signum)
 {
     if (signum == GUARD_DRAIN)
         is_draining = true;
-    else
+    else if (signum != STOP_REQUEST_INTERRUPT)
         received = signum;
-    if (waiting != NULL)
-        client_interrupt(waiting);
+    interrupt();
 }
 
 void stop_request_watch(void)
 {
-    const int ends[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT, GUARD_GONE, GUARD_DRAIN};
+    const int ends[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT, GUARD_GONE, GUARD_DRAIN, STOP_REQUEST_INTERRUPT};
     struct sigaction now, then = {.sa_handler = on_signal};
     for (size_t i = 0; i < sizeof ends / sizeof *ends; i++)
         if (sigaction(ends[i], NULL, &now) == 0 && now.sa_handler != SIG_IGN)
@@ -27,9 +34,16 @@ void stop_request_watch(void)
 
 void stop_request_interrupts(struct client *client)
 {
+    if (client != NULL)
+        has_interrupted = false;
     waiting = client;
-    if (client != NULL && stop_request_is_closing())
-        client_interrupt(client);
+    if (stop_request_is_closing())
+        interrupt();
+}
+
+bool stop_request_has_interrupted(void)
+{
+    return has_interrupted;
 }
 
 int stop_request_signal(void)

@@ -285,6 +285,84 @@ def test_a_killed_worker_takes_its_command_along():
             expect_job(c, only, queue, attempt=1)
 
 
+def lose_attempt(c, queue="q"):
+    """Takes the next job, and ends the session."""
+    session = c.nodes[0].call("SESSION", "OPEN")
+    c.nodes[0].call("QUEUE", "TAKE", queue, session)
+    c.nodes[0].call("SESSION", "CLOSE", session)
+
+
+def test_a_job_that_kills_the_whole_worker_dies_alone():
+    # In its first attempt, each neighbor runs until it is killed. The poison kills the worker's process group.
+    script = """
+        touch started-$HOLDFAST_JOB_ID
+        if [ $HOLDFAST_JOB_ID != poison ]; then [ $HOLDFAST_JOB_ATTEMPT = 1 ] && exec sleep 600; sleep 0.1; exit; fi
+        until [ "$(ls | grep -c ^started-)" = 4 ]; do sleep 0.02; done
+        kill -9 -$(cut -d' ' -f5 /proc/$PPID/stat); sleep 600"""
+    for level in (3, 4):
+        with Cluster(1, feature_level_max=level) as c:
+            wait_level(c, level)
+            for name in ("a", "poison", "b", "c"):
+                put(c, "", "ID", name, "ATTEMPTS", 2)
+            for status in (-signal.SIGKILL, -signal.SIGKILL, 0):
+                with worker(c, script, "--parallel", 4, "--until-empty", "--ttl", "1h") as w:
+                    same(w.wait(WAIT_S), status)
+                for session in c.nodes[0].call("SESSION", "LIST"):
+                    c.nodes[0].call("SESSION", "CLOSE", pairs(session)[b"id"])
+            expect_job(c, "poison", state=b"dead", attempt=2)
+            for name in "abc":
+                expect_job(c, name, state=b"done", attempt=2)
+
+
+def test_a_job_waits_to_run_alone_without_being_held():
+    script = "echo $HOLDFAST_JOB_ID; until [ -e go-$HOLDFAST_JOB_ID ]; do sleep 0.02; done"
+    with Cluster(1) as c:
+        wait_level(c)
+        put(c, "", "ID", "long", queue="other")
+        put(c, "", "ID", "suspect", "ATTEMPTS", 2)
+        lose_attempt(c)
+        c.nodes[0].call("QUEUE", "PAUSE", "q")
+        token = job(c, "suspect")["token"]
+        with worker(c, script, "other", "--parallel", 4) as w:
+            same(w.stdout.readline(), "long\n")
+            c.nodes[0].call("QUEUE", "RESUME", "q")
+            wait_for(lambda: (found := job(c, "suspect"))["token"] != token and found["state"] == b"waiting", 20, "the release")
+            later = [put(c, "", "ID", name, queue="other") for name in ("x", "y")]
+            touch(c, "go-long")
+            same(w.stdout.readline(), "suspect\n")
+            expect_job(c, "long", "other", state=b"done")
+            for each in later:
+                expect_job(c, each, "other", state=b"waiting", attempt=0)
+            touch(c, "go-suspect")
+            same(sorted(w.stdout.readline() for _ in later), ["x\n", "y\n"])
+        expect_job(c, "suspect", state=b"done", attempt=2)
+
+
+def test_a_job_that_must_run_alone_does_not_starve_in_a_fair_queue():
+    script = "[ $HOLDFAST_JOB_ID = suspect ] || sleep 0.05"
+    with Cluster(1) as c:
+        wait_level(c).call("QUEUE", "CONFIG", "q", "FAIR", 1)
+        put(c, "", "ID", "suspect", "GROUP", "s")
+        lose_attempt(c)
+        last = [put(c, "", "GROUP", group, "PRIORITY", 0) for _ in range(200) for group in "abcde"][-1]
+        with worker(c, script, "--parallel", 2):
+            wait_for(lambda: job(c, "suspect")["state"] == b"done", 60, "the job to run")
+            expect_job(c, last, state=b"waiting")
+
+
+def test_the_neighbors_of_a_killed_worker_finish_their_jobs():
+    with Cluster(1) as c:
+        victim, neighbor = put(c, ""), put(c, "", "ATTEMPTS", 1)
+        with worker(c, "echo $HOLDFAST_JOB_ID $PPID; until [ -e go ]; do sleep 0.02; done", "--parallel", 2) as w:
+            supervisors = dict(w.stdout.readline().encode().split() for _ in range(2))
+            os.kill(int(supervisors[victim]), signal.SIGKILL)
+            wait_for(lambda: len(children(w.pid)) == 1, 20, "the pool to notice")
+            wait_signals_handled(w.pid)
+            touch(c, "go")
+            same(w.wait(WAIT_S), -signal.SIGKILL)
+        expect_job(c, neighbor, state=b"done", attempt=1)
+
+
 def test_cancel_and_timeout_stop_the_command_and_the_worker_goes_on():
     with Cluster(1) as c, worker(c, "echo slow >&2; " + TREE, "--ttl", "1h", "--grace", "200ms") as w:
         canceled = put(c, "")
