@@ -157,7 +157,7 @@ static enum ctl_exit report_disturbed(struct job_worker *w, const struct taken_j
     if (stop_request_signal() == GUARD_GONE)
         return abandon(w, job, "the command was stopped because the worker was killed");
     if (!job->may_repeat)
-        return fail(w, job, e, "the command was interrupted because the worker shut down, and may not have finished");
+        return fail(w, job, e, "the worker shut down, and the interrupted command may not have finished (see --drain)");
     tell(job, "the worker is shutting down, and releases the job");
     return attempt_release(w, job);
 }
