@@ -285,11 +285,11 @@ def test_a_killed_worker_takes_its_command_along():
             expect_job(c, only, queue, attempt=1)
 
 
-def lose_attempt(c, queue="q"):
-    """Takes the next job, and ends the session."""
-    session = c.nodes[0].call("SESSION", "OPEN")
-    c.nodes[0].call("QUEUE", "TAKE", queue, session)
-    c.nodes[0].call("SESSION", "CLOSE", session)
+def hold_next_job(c):
+    """Returns the session that holds the job. Closing the session loses the attempt."""
+    session = c.nodes[0].call("SESSION", "OPEN", "TTL", 600000)
+    c.nodes[0].call("QUEUE", "TAKE", "q", session)
+    return session
 
 
 def test_a_job_that_kills_the_whole_worker_dies_alone():
@@ -320,7 +320,7 @@ def test_a_job_waits_to_run_alone_without_being_held():
         wait_level(c)
         put(c, "", "ID", "long", queue="other")
         put(c, "", "ID", "suspect", "ATTEMPTS", 2)
-        lose_attempt(c)
+        c.nodes[0].call("SESSION", "CLOSE", hold_next_job(c))
         c.nodes[0].call("QUEUE", "PAUSE", "q")
         token = job(c, "suspect")["token"]
         with worker(c, script, "other", "--parallel", 4) as w:
@@ -339,15 +339,38 @@ def test_a_job_waits_to_run_alone_without_being_held():
 
 
 def test_a_job_that_must_run_alone_does_not_starve_in_a_fair_queue():
-    script = "[ $HOLDFAST_JOB_ID = suspect ] || sleep 0.05"
+    script = "echo; case $HOLDFAST_JOB_GROUP in a|c|e) sleep 0.1 ;; esac"
     with Cluster(1) as c:
         wait_level(c).call("QUEUE", "CONFIG", "q", "FAIR", 1)
         put(c, "", "ID", "suspect", "GROUP", "s")
-        lose_attempt(c)
-        last = [put(c, "", "GROUP", group, "PRIORITY", 0) for _ in range(200) for group in "abcde"][-1]
-        with worker(c, script, "--parallel", 2):
+        session = hold_next_job(c)  # With more jobs in its group, each take moves the suspect behind the other groups.
+        last = [put(c, "", "GROUP", group) for _ in range(40) for group in "sabcde"][-1]
+        with worker(c, script, "--parallel", 4) as w:
+            w.stdout.readline()
+            c.nodes[0].call("SESSION", "CLOSE", session)
             wait_for(lambda: job(c, "suspect")["state"] == b"done", 60, "the job to run")
             expect_job(c, last, state=b"waiting")
+
+
+def test_interrupted_takes_neither_lose_nor_repeat_jobs():
+    script = """
+        touch running-$HOLDFAST_JOB_ID; echo $HOLDFAST_JOB_ID >> ran
+        [ $HOLDFAST_JOB_ATTEMPT = 1 ] || { sleep 0.01; [ "$(ls | grep -c ^running-)" = 1 ]; }; status=$?
+        rm running-$HOLDFAST_JOB_ID; exit $status"""
+    with Cluster(1) as c:
+        wait_level(c)
+        suspects = [put(c, "", "ATTEMPTS", 2, "ID", "s%d" % i) for i in range(30)]
+        held = [hold_next_job(c) for _ in suspects]
+        with worker(c, script, "--parallel", 6, "--until-empty", "--ttl", "1h") as w:
+            others = []
+            for session, suspect in zip(held, suspects):
+                others += [put(c, "", "ATTEMPTS", 1) for _ in range(5)]
+                c.nodes[0].call("SESSION", "CLOSE", session)
+                c.nodes[0].call("QUEUE", "WAIT", "q", suspect, 20000, timeout=30)
+            same(w.wait(WAIT_S), 0)
+        with open(os.path.join(c.dir, "ran"), "rb") as ran:
+            same(sorted(ran.read().split()), sorted(suspects + others))
+        same({job(c, each)["state"] for each in suspects + others}, {b"done"})
 
 
 def test_the_neighbors_of_a_killed_worker_finish_their_jobs():
