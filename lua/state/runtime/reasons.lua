@@ -86,7 +86,7 @@ function render(value, rendering, depth)
   end
   local text = own_text(value)
   if text or type(value) ~= "table" then
-    return text or "<" .. type(value) .. ">"
+    return text or ("<" .. type(value) .. ">")
   elseif depth > DEPTH_MAX or rendering.is_open[value] then
     return "{...}"
   end

@@ -68,7 +68,9 @@ end
 ---@param pool table
 ---@param request table
 ---@param should_end? fun(): boolean
----@return any ... the results of the request
+---@return boolean ok
+---@return any reply or message
+---@return holdfast.Code? code
 local function await(conn, pool, request, should_end)
   local wait, fd = loop.yields(conn) and conn.event_loop or blocking_wait(request), request:fd() >= 0 and request:fd() or nil
   local waiter = pool == waiting_requests and threads.current() or NOBODY
@@ -106,7 +108,9 @@ end
 ---@param should_end? fun(): boolean
 ---@param method string
 ---@param ... any
----@return any ... the results of the request
+---@return boolean ok
+---@return any reply or message
+---@return holdfast.Code? code
 local function start_and_await(conn, handle, should_end, method, ...)
   local pool = POOLS[method] or short_requests
   local request, message, code = take(pool)
