@@ -120,7 +120,7 @@ local function bind_workers(state, conn)
   --- end))
   --- print(counts.done, counts.stopped) --> 1 true
   --- ```
-  ---@param options? { release: boolean? }
+  ---@param options? { release: boolean? } `release` also returns the running jobs
   ---@return integer n_workers
   function s.stop_workers(options)
     if options ~= nil and type(options) ~= "table" then
