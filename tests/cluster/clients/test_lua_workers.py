@@ -20,8 +20,8 @@ end
 
 
 def start(c, program, runtime=NATIVE[0], **variables):
-    environment = {**runtime.environment(c.addresses()), "HOLDFAST_TIMEOUT": "60", "HOLDFAST_SESSION_TTL": "600", **variables}
-    return subprocess.Popen([runtime.interpreter(), "-e", PRELUDE + program], env=environment, cwd=c.dir, text=True,
+    env = dict(runtime.environment(c.addresses()), HOLDFAST_TIMEOUT="60", HOLDFAST_SESSION_TTL="600") | variables
+    return subprocess.Popen([runtime.interpreter(), "-e", PRELUDE + program], env=env, cwd=c.dir, text=True,
                             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                             preexec_fn=lua.prepare_process)
 
@@ -82,10 +82,13 @@ def test_sigterm_lets_the_running_job_finish_and_takes_no_other():
             expect_job(c, runtime.language, "b", "waiting", 0)
 
 
+IDLES = 'report(state.work({ { state.queue("a"), error }, { state.queue("b"), error } }, { drain = 3600 }))'
+
+
 def test_sigterm_ends_an_idle_worker_long_before_its_drain_time():
     with Cluster(1) as c:
         for runtime in NATIVE:
-            worker = start(c, 'report(state.work({ { state.queue("a"), error }, { state.queue("b"), error } }, { drain = 3600 }))', runtime)
+            worker = start(c, IDLES, runtime)
             await_idle(c, 1)
             worker.terminate()
             expect(await_exit(worker, 0) == "0\t0\ttrue\n", "%s has not drained", runtime.language)
@@ -116,7 +119,8 @@ print(n_done)
 
 def test_all_coroutine_workers_drain():
     with Cluster(1) as c:
-        for ids, hangs, drain, status, output in (("abc", "", "3600", 0, "3\n"), ("def", "e", "3", -signal.SIGTERM, "")):
+        cases = (("abc", "", "3600", 0, "3\n"), ("def", "e", "3", -signal.SIGTERM, ""))
+        for ids, hangs, drain, status, output in cases:
             put(c, "q", *ids)
             worker = start(c, COROUTINES, HANGS=hangs, DRAIN=drain)
             for _ in ids:
@@ -125,7 +129,8 @@ def test_all_coroutine_workers_drain():
             worker.terminate()
             expect(await_exit(worker, status) == output, "wrong output")
             for job_id in ids:
-                expect_job(c, "q", job_id, *(("waiting", 0) if job_id == hangs else ("done", 1)))
+                want = ("waiting", 0) if job_id == hangs else ("done", 1)
+                wait_for(lambda i=job_id, want=want: job(c, "q", i) == want, 20, f"job {job_id} to be {want}")
 
 
 HANGS = """
@@ -140,7 +145,8 @@ end, { drain = %s })
 
 def test_the_drain_time_ends_a_handler_that_hangs():
     with Cluster(1) as c:
-        for i, (runtime, hang) in enumerate(zip(NATIVE, ("io.read()", 'state.wait("never", 1, 3600)', "io.read()", "while true do end"), strict=True)):
+        hangs = ("io.read()", 'state.wait("never", 1, 3600)', "io.read()", "while true do end")
+        for i, (runtime, hang) in enumerate(zip(NATIVE, hangs, strict=True)):
             queue, attempts = f"q{i}", 1 if i == 2 else 3
             put(c, queue, "a", attempts=attempts)
             worker = start(c, HANGS % (hang, 0.2), runtime, Q=queue)
@@ -182,7 +188,8 @@ in_coroutines(4, function(i)
     print("running")
     io.read()
   end
-  state.work(i < 4 and { { state.queue("q"), hang } } or { { state.queue("r"), hang }, { state.queue("s"), hang } }, { drain = 0.2 })
+  local one, two = { { state.queue("q"), hang } }, { { state.queue("r"), hang }, { state.queue("s"), hang } }
+  state.work(i < 4 and one or two, { drain = 0.2 })
 end)
 """
 
@@ -195,11 +202,11 @@ def test_jobs_that_idle_workers_take_while_the_event_loop_is_blocked_lose_no_att
         lua.expect_line(worker, "running")
         for queue, job_id in (("q", "b"), ("s", "c")):
             put(c, queue, job_id, attempts=1)
-            wait_for(lambda queue=queue, job_id=job_id: job(c, queue, job_id)[0] == "active", 20, "an idle worker to take the job")
+            wait_for(lambda q=queue, i=job_id: job(c, q, i)[0] == "active", 20, "an idle worker to take the job")
         worker.terminate()
         await_exit(worker, -signal.SIGTERM)
         for queue, job_id in (("q", "a"), ("q", "b"), ("s", "c")):
-            wait_for(lambda queue=queue, job_id=job_id: job(c, queue, job_id) == ("waiting", 0), 20, "the job to return")
+            wait_for(lambda q=queue, i=job_id: job(c, q, i) == ("waiting", 0), 20, "the job to return")
 
 
 HANDLERS = """
