@@ -2,6 +2,7 @@
 -- tests/cluster/clients/test_lua_workers.py tests signals and crashes.
 local context = ...
 local check = context.check
+local programs = require "programs"
 local round_robin = require "round_robin"
 
 local run = context.unique("workers")
@@ -143,19 +144,20 @@ return {
   end },
 
   { "a job that arrives just as an idle worker stops loses no attempt", function()
-    local state, producer, calls = connect(), connect(), { n = 0 }
+    local state, calls = connect(), { n = 0 }
     local a, b = state.queue("race-a"), state.queue("race-b", { attempts = 1 })
-    for _, entries in ipairs({ { { b, error } }, { { a, error }, { b, error } }, { { b, error }, { a, error } } }) do
+    local put = 'local q = state.queue("race-b") assert(q.put(1, { id = %d })) repeat until q.counts().active == 1'
+    for id, entries in ipairs({ { { b, error } }, { { a, error }, { b, error } }, { { b, error }, { a, error } } }) do
       calls.n = 0
       check.equal(state.work(entries, { stop_when = function()
         calls.n = calls.n + 1
-        if calls.n == 2 then
-          calls.id = assert(producer.queue("race-b").put(1))
+        if calls.n == 2 then -- The worker is waiting. Another process puts the job, which leaves the wait undisturbed.
+          programs.finish((programs.spawn(context, run, put:format(id))))
         end
         return calls.n >= 2
       end }), stopped(0))
-      check.equal({ b.get(calls.id).state, b.get(calls.id).attempt }, { "waiting", 0 })
-      assert(b.cancel(calls.id))
+      check.equal({ b.get(id).state, b.get(id).attempt }, { "waiting", 0 })
+      assert(b.cancel(id))
     end
   end },
 
