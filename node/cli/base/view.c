@@ -17,7 +17,7 @@
 
 static const char *const durations[] = {"backoff",     "delay",  "due-in",      "keep",    "keep-dead",
                                         "max-backoff", "oldest", "rate-period", "timeout", NULL};
-static const char *const flags[] = {"fair", "ordered", "overlap", "paused", NULL};
+static const char *const flags[] = {"defined", "fair", "ordered", "overlap", "paused", NULL};
 
 static bool is_one_of(const char *name, const char *const *names)
 {

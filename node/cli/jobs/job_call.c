@@ -198,11 +198,10 @@ static int wait_once(const struct ctl *ctl, struct job_call *call, int64_t wait_
 }
 
 /* The first request does not block, so that a wrong address is reported soon. Outages do not end the wait. */
-enum ctl_exit job_call_wait(const struct ctl *ctl, struct job_call *call, const char *kind, const char *name,
-                            struct resp_value **ret)
+enum ctl_exit job_call_wait_for(const struct ctl *ctl, struct job_call *call, const char *kind, const char *name,
+                                int64_t limit_ms, struct resp_value **ret)
 {
-    const struct command_line *o = ctl->options;
-    struct outage outage = {option_given(o, "timeout") ? channel_now_ms() + o->timeout_ms : INT64_MAX};
+    struct outage outage = {limit_ms >= 0 ? channel_now_ms() + limit_ms : INT64_MAX};
     client_set_timeout(ctl->client, CLIENT_TIMEOUT_MS_DEFAULT); /* --timeout limits the wait, not each request. */
     int rc = wait_once(ctl, call, 0, ret);
     while (outage_should_retry(&outage, ctl->client, rc) || (rc == 0 && (*ret)->type == RESP_NIL)) {
@@ -218,6 +217,13 @@ enum ctl_exit job_call_wait(const struct ctl *ctl, struct job_call *call, const 
         return status;
     resp_value_free(*ret);
     return ctl_surprised();
+}
+
+enum ctl_exit job_call_wait(const struct ctl *ctl, struct job_call *call, const char *kind, const char *name,
+                            struct resp_value **ret)
+{
+    const struct command_line *o = ctl->options;
+    return job_call_wait_for(ctl, call, kind, name, option_given(o, "timeout") ? o->timeout_ms : -1, ret);
 }
 
 enum ctl_exit job_print_outcome(const struct ctl *ctl, const struct resp_value *map, const char *kind, const char *name)

@@ -48,6 +48,9 @@ enum ctl_exit job_call_show(const struct ctl *ctl, const struct job_call *call, 
 /* Repeats a blocking request, to which it adds the time in ms, until the reply is a map or --timeout has expired. */
 enum ctl_exit job_call_wait(const struct ctl *ctl, struct job_call *call, const char *kind, const char *name,
                             struct resp_value **ret);
+/* The same, with a limit instead of --timeout. A negative limit is none. */
+enum ctl_exit job_call_wait_for(const struct ctl *ctl, struct job_call *call, const char *kind, const char *name,
+                                int64_t limit_ms, struct resp_value **ret);
 /* Prints the result of a job or run that is done. For any other state, it reports the error and returns CTL_NO. */
 enum ctl_exit job_print_outcome(const struct ctl *ctl, const struct resp_value *map, const char *kind,
                                 const char *name);

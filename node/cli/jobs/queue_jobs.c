@@ -318,8 +318,9 @@ static enum ctl_exit queue_cancel(struct ctl *ctl)
 static enum ctl_exit queue_remove(struct ctl *ctl)
 {
     static const char *const states[] = {"done", "dead", "canceled", NULL};
-    return change_jobs(ctl, &(struct change){"REMOVE", "removed", states, "it has not finished; cancel it first"},
-                       change_each);
+    const char *why_not = "it has not finished (cancel it first), or it belongs to the run of a defined workflow (use "
+                          "'holdfast workflow delete')";
+    return change_jobs(ctl, &(struct change){"REMOVE", "removed", states, why_not}, change_each);
 }
 
 // clang-format off

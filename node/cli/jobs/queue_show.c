@@ -1,45 +1,6 @@
 /* queue_show.c - `holdfast queue show`: one queue, one batch, or one job with its failed attempts. */
-#include "node/cli/base/text.h"
+#include "node/cli/jobs/history.h"
 #include "node/cli/jobs/queue.h"
-#include <inttypes.h>
-#include <string.h>
-
-static void print_trace(const struct resp_value *attempt)
-{
-    const struct resp_value *trace = view_field(attempt, "trace");
-    if (trace == NULL || trace->bytes == NULL)
-        return;
-    printf("\nTraceback of attempt %" PRId64 ":\n", view_int(attempt, "attempt"));
-    for (size_t at = 0; at < trace->len;) {
-        const char *line = trace->bytes + at, *end = memchr(line, '\n', trace->len - at);
-        size_t len = end != NULL ? (size_t)(end - line) : trace->len - at, n_tabs = strspn(line, "\t");
-        printf("  %*s", 2 * (int)n_tabs, "");
-        text_print(stdout, line + n_tabs, len - n_tabs, TEXT_UNLIMITED);
-        putchar('\n');
-        at += len + 1;
-    }
-}
-
-static enum ctl_exit print_history(const struct ctl *ctl, const struct resp_value *history)
-{
-    static const struct view_column columns[] = {
-        {"attempt"},
-        {"outcome"},
-        {"worker"},
-        {"started", "started-at"},
-        {"ended", "ended-at"},
-        {"error", .width_max = 60},
-        {NULL},
-    };
-    struct view_table table = {.columns = columns};
-    if (history == NULL || history->type != RESP_ARRAY || history->n == 0)
-        return CTL_OK;
-    putchar('\n');
-    enum ctl_exit status = view_end(ctl, &table, view_rows(ctl, &table, history->parts, history->n), "");
-    for (int64_t i = 0; status == CTL_OK && i < history->n; i++)
-        print_trace(&history->parts[i]);
-    return status;
-}
 
 static enum ctl_exit show_job(const struct ctl *ctl, const char *id)
 {
@@ -58,8 +19,10 @@ static enum ctl_exit show_job(const struct ctl *ctl, const char *id)
     const struct resp_value *shown = with_history != NULL && with_history->type != RESP_NIL ? with_history : job;
     if (status == CTL_OK)
         status = view_map(ctl, shown, fields);
-    if (status == CTL_OK && !ctl->options->json)
-        status = print_history(ctl, view_field(shown, "history"));
+    if (status == CTL_OK && !ctl->options->json && history_exists(shown)) {
+        putchar('\n');
+        status = history_print(ctl, shown);
+    }
     resp_value_free(job);
     resp_value_free(with_history);
     return status;
