@@ -89,6 +89,16 @@ return {
     check.equal({ a.counts().waiting, a.counts().active }, { 1, 0 })
   end },
 
+  { "a definition is served as its queue with its handler", function()
+    local state = connect()
+    local q = state.queue("defined")
+    local id = assert(q.put(20))
+    local definition = setmetatable({}, { __name = "holdfast.Definition", queue = getmetatable(q).queue,
+      handler = function(job) return job.payload + 1 end })
+    check.equal(state.work({ { state.queue("plain"), error }, definition }, UNTIL_EMPTY).done, 1)
+    check.equal(q.get(id).result, 21)
+  end },
+
   { "invalid entries and options raise an error", function()
     local state = connect()
     local q, many = state.queue("q"), {}
