@@ -2,14 +2,13 @@
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/job_groups.h"
 #include "store/jobs/queue_rate.h"
-    #include "store/jobs/workflow_ending.h"
+#include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_job.h"
 
 #define DELETED_HOLDS_MAX 2000
 #define BUSY_GROUPS_MAX (2 * QUEUE_ACTIVE_MAX) /* That a change of PERGROUP visits. */
 
-    bool
-    queue_demand(struct job_queue *q)
+bool queue_demand(struct job_queue *q)
 {
     if (job_queue_create(q))
         return true;
