@@ -7,6 +7,12 @@
 
 #define CANCELED_REASON "the workflow was canceled"
 
+bool workflow_may_cut_short(struct workflow *w)
+{
+    return w->run.skips_undo ||
+           (w->run.next_undo == 0 && !(w->run.is_defined && workflow_text(w, 0, WORKFLOW_PARENT, &(struct bytes){0})));
+}
+
 static void finish(struct workflow *w)
 {
     struct bytes cause;
@@ -88,7 +94,7 @@ void workflow_fail(struct workflow *w, struct bytes reason)
 static void cancel(struct workflow *w, bool is_forced)
 {
     struct workflow_step step;
-    if (w->run.next_undo == 0 && !is_mapping(w, &step)) {
+    if (workflow_may_cut_short(w) && !is_mapping(w, &step) && !workflow_is_ending(w)) {
         workflow_interrupt(w, bytes_of_text(CANCELED_REASON));
         workflow_clear_text(w, 0, WORKFLOW_ERROR);
         workflow_leave(w, WORKFLOW_CANCELED);

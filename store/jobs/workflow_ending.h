@@ -1,6 +1,7 @@
 /* workflow_ending.h - how a run fails or is canceled.
  *
- * A run without undo steps or an unfinished map finishes at once. Any other run is *ending* first (feature level 4):
+ * A run finishes at once unless it has undo steps or an unfinished map, or is a child that is executing a step. Such a
+ * run is *ending* first (feature level 4):
  *
  *   1. Its running step and the jobs of its map finish or are canceled.
  *   2. Its worker loses the run. The next start learns that the run is ending, and can begin only undo steps.
@@ -12,6 +13,10 @@ static inline bool workflow_will_undo(const struct workflow *w)
 {
     return w->run.next_undo != 0 && !w->run.skips_undo;
 }
+
+/* May a cancellation take work from the workers that are doing it? Not if an undo step could overlap that work. The undo
+ * step may be one of any ancestor. */
+bool workflow_may_cut_short(struct workflow *w);
 
 /* Lets an open run fail. None of its steps is running. */
 void workflow_fail(struct workflow *w, struct bytes reason);

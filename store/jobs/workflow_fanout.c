@@ -1,6 +1,6 @@
 /* workflow_fanout.c - a map stops when more items have failed than it allows, or when its run is ending. It then puts no
- * more jobs, and cancels those that are not active. An active job is canceled only if the run is canceled and no undo
- * step will follow, because an undo step must not overlap the work that it undoes. */
+ * more jobs, and cancels those that are not active. An active job is canceled only if the run is ending and no undo
+ * step can follow, because an undo step must not overlap the work that it undoes. */
 #include "store/jobs/workflow_fanout.h"
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/workflow_ending.h"
@@ -79,6 +79,14 @@ static void fail_item(struct fanout *m, struct map_item *item, enum map_item_sta
     workflow_map_move(&m->w, &m->map, item, state);
 }
 
+static bool has_stopped_child(struct job_queue *q, const struct job *job)
+{
+    struct job_key name;
+    struct workflow child;
+    return (job->flags & JOB_IS_RUN) && workflow_job_open_run(q, job, &name, &child) &&
+           child.run.state == WORKFLOW_STOPPED;
+}
+
 /* The job has finished. A child run that has stopped leaves its item open, until a person has decided. */
 static void record_outcome(struct fanout *m, struct map_item *item, struct job_queue *q, const struct job *job)
 {
@@ -91,7 +99,7 @@ static void record_outcome(struct fanout *m, struct map_item *item, struct job_q
         workflow_map_set_outcome(&m->w, &m->map, item->index, has_result ? &text : NULL);
         item->result_type = job->result_type;
         workflow_map_move(&m->w, &m->map, item, MAP_ITEM_DONE);
-    } else if (!(job->flags & JOB_IS_RUN) || !workflow_job_is_halted(q, job)) {
+    } else if (!has_stopped_child(q, job)) {
         job_queue_text(q, job, JOB_ERROR, &text);
         fail_item(m, item, MAP_ITEM_FAILED, family_kept_copy(q->f, KEEP_JOB_TEXT, text));
     }
@@ -175,7 +183,7 @@ static void cancel_open_items(struct family *f, struct bytes name, bool is_aband
     struct fanout m;
     struct map_item item = {0};
     while (fanout_open(f, name, &m) && workflow_map_next_open(&m.w, &m.map, item.index, &item)) {
-        bool cancels_active = is_abandoned || (workflow_is_ending(&m.w) && !workflow_will_undo(&m.w));
+        bool cancels_active = is_abandoned || (workflow_is_ending(&m.w) && workflow_may_cut_short(&m.w));
         if (!is_spared(&m, &item, is_abandoned))
             cancel_job(f, job_key_bytes(&m.map.queue), job_name_bytes(&item.job_id), cancels_active,
                        m.w.run.skips_undo);

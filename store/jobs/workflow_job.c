@@ -89,13 +89,12 @@ void workflow_job_suspend(struct workflow *w, uint64_t job_token)
 {
     struct job_queue q;
     struct job job;
-    if (w->f->level >= LEVEL_FOURTH && job_token != 0)
-        workflow_job_suspended(w->f, job_token);
+    bool is_needed_now = w->f->level >= LEVEL_FOURTH && job_token != 0 && workflow_job_suspended(w->f, job_token);
     if (w->run.is_defined) {
         follow_closed(w);
         return;
     }
-    int64_t delay_ms = blocked_for_ms(w);
+    int64_t delay_ms = is_needed_now ? 0 : blocked_for_ms(w);
     if (!workflow_job_find(w, &q, &job) || !queue_job_is_held(&job, job_token))
         return;
     job.attempt--;

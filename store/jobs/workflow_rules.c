@@ -259,6 +259,7 @@ static void lose(struct family *f, struct bytes name, const char *reason)
     if (!workflow_open(f, name, &w))
         return; /* A read has failed, and the store stops. */
     workflow_interrupt(&w, bytes_of_text(reason));
+    workflow_settle(&w);
     workflow_save(&w);
 }
 
@@ -274,15 +275,17 @@ void workflow_job_ended(struct family *f, uint64_t job_token)
         lose(f, job_key_bytes(&name), "the worker lost its job");
 }
 
-void workflow_job_suspended(struct family *f, uint64_t job_token)
+bool workflow_job_suspended(struct family *f, uint64_t job_token)
 {
+    bool is_ending = false;
     struct job_key name;
     struct workflow w;
     struct workflow_step step;
     for (unsigned n = 0; n < WORKFLOWS_PER_JOB_MAX && workflows_of_job(f, job_token, &name) > 0; n++) {
         if (!workflow_open(f, job_key_bytes(&name), &w))
-            return; /* A read has failed, and the store stops. */
+            break; /* A read has failed, and the store stops. */
         bool is_in_step = workflow_current_step(&w, &step) && step.state == STEP_RUNNING;
+        is_ending = is_ending || (is_in_step && workflow_is_ending(&w) && step.kind != STEP_KIND_UNDO);
         if (is_in_step && step.stops_if_interrupted) {
             workflow_interrupt(&w, bytes_of_text("a workflow inside the step has suspended the job"));
         } else {
@@ -290,6 +293,8 @@ void workflow_job_suspended(struct family *f, uint64_t job_token)
                 move_step(&w, &step, STEP_READY, ROW_NO_EXPIRY);
             workflow_leave(&w, WORKFLOW_IDLE);
         }
+        workflow_settle(&w);
         workflow_save(&w);
     }
+    return is_ending;
 }

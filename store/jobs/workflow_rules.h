@@ -36,5 +36,6 @@ void workflow_timer(struct family *f, struct bytes name);
 void workflow_worker_lost(struct family *f, struct bytes name);
 /* An attempt of a job has ended. Interrupts the runs that are tied to it. Does not open the job's queue. */
 void workflow_job_ended(struct family *f, uint64_t job_token);
-/* A run is about to suspend that job. The steps in which it is nested begin again later, and count no interruption. */
-void workflow_job_suspended(struct family *f, uint64_t job_token);
+/* A run is about to suspend that job. The steps in which it is nested begin again later, and count no interruption.
+ * True: one of them will not begin again because its run is ending, so the job must not wait. */
+bool workflow_job_suspended(struct family *f, uint64_t job_token);

@@ -158,6 +158,7 @@ static void workflow_op_release(struct family *f, const struct command *c)
         workflow_interrupt(&w, bytes_of_text("the worker released the workflow"));
     else
         workflow_leave(&w, WORKFLOW_IDLE);
+    workflow_settle(&w);
     workflow_save(&w);
     if (a.has[ARG_SUSPEND])
         workflow_job_suspend(&w, job_token);
