@@ -132,11 +132,17 @@ static void workflow_op_abort(struct family *f, const struct command *c)
     struct workflow_step step;
     if (!workflow_demand_held(f, c, &a, &w))
         return;
-    if (workflow_current_step(&w, &step) && step.state == STEP_RUNNING)
+    bool is_in_step = workflow_current_step(&w, &step) && step.state == STEP_RUNNING;
+    if (is_in_step)
         workflow_fail_attempt(&w, &step, failure_of(&a), -1);
     else if (a.has[ARG_TRACE])
         workflow_record_attempt(&w, NULL, failure_of(&a));
-    workflow_fail(&w, a.text[ARG_REASON]);
+    if (is_in_step || !workflow_is_ending(&w)) {
+        workflow_fail(&w, a.text[ARG_REASON]);
+    } else { /* The worker cannot reach the next undo step, and another start would fail in the same way. */
+        workflow_set_text(&w, 0, WORKFLOW_ERROR, jobs_truncate_reason(a.text[ARG_REASON]));
+        workflow_leave(&w, WORKFLOW_STOPPED);
+    }
     workflow_save(&w);
     workflow_job_follow(&w);
     outcome_ok(f->out);
