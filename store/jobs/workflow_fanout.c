@@ -257,6 +257,7 @@ static bool put_item(struct fanout *m, struct job_queue *q, struct map_item *ite
                            .at_ms = jobs_after_ms(f, 0),
                            .created_ms = jobs_time_ms(f),
                            .flags = JOB_IS_ITEM,
+                           .retried_ms = item->job_id.len > 0 ? jobs_time_ms(f) : 0,
                            .id = item->job_id,
                            .group = item->group};
     struct map_link link = {.position = m->step.position, .index = item->index};

@@ -44,6 +44,17 @@ static void copy_text(struct workflow *w, enum workflow_text from, struct job_qu
         job_queue_set_text(q, job, to, family_kept_copy(w->f, KEEP_JOB_TEXT, text));
 }
 
+/* A start retries a failed run if its job has been retried since. That must not hit a run that is only ending. */
+static void start_over(struct workflow *w, struct job_queue *q, struct job *job, int64_t delay_ms)
+{
+    if (w->f->level >= LEVEL_FOURTH && job_state_is_finished(job->state) && !workflow_is_ending(w) &&
+        w->run.state != WORKFLOW_FAILED)
+        job->retried_ms = jobs_time_ms(w->f);
+    job->attempt = 0;
+    job->finished_ms = 0;
+    job_queue_requeue(q, job, delay_ms);
+}
+
 /* Returns whether the job has changed. */
 static bool follow(struct workflow *w, struct job_queue *q, struct job *job)
 {
@@ -63,9 +74,7 @@ static bool follow(struct workflow *w, struct job_queue *q, struct job *job)
     int64_t delay_ms = blocked_for_ms(w);
     if (job->state == JOB_WAITING && delay_ms == 0)
         return false;
-    job->attempt = 0;
-    job->finished_ms = 0;
-    job_queue_requeue(q, job, delay_ms);
+    start_over(w, q, job, delay_ms);
     return true;
 }
 
@@ -134,7 +143,7 @@ bool workflow_job_wake(struct workflow *w, bool revives)
     if (!starts_over && job.state != JOB_DELAYED)
         return false;
     if (starts_over)
-        queue_revive(&q, &job);
+        start_over(w, &q, &job, 0);
     else
         job_queue_requeue(&q, &job, 0);
     job_queue_close(&q);

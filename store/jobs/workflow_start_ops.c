@@ -212,6 +212,8 @@ static bool adopt(struct job_queue *q, struct job *job, const struct job_args *a
         if (job_queue_text(q, job, JOB_PARENT, &text))
             workflow_set_text(w, 0, WORKFLOW_PARENT, family_kept_copy(q->f, KEEP_JOB_TEXT, text));
     }
+    if (job->retried_ms != 0 && w->run.state != WORKFLOW_DONE && workflow_state_is_outcome(w->run.state))
+        workflow_retry(w);
     workflow_job_tie(w, q->name, job);
     workflow_job_mark(w, q, job);
     workflow_close(w);
