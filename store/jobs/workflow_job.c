@@ -229,6 +229,7 @@ void workflow_job_define(struct workflow *w, struct job_queue *q, const struct j
 void workflow_job_mark(struct workflow *w, struct job_queue *q, struct job *job)
 {
     job->flags |= JOB_HAS_RUN;
+    job->unique.len = 0; /* A suspended run must not stand for a later job with its key, or be canceled for one. */
     if (w->run.is_defined) {
         job->flags |= JOB_IS_RUN;
         job->attempts = DEFINED_ATTEMPTS;

@@ -42,7 +42,7 @@ void workflow_job_define(struct workflow *w, struct job_queue *q, const struct j
                          enum value_type type);
 /* Adds the job of a defined run, with the options and the ID in *job. */
 void workflow_job_put(struct workflow *w, struct job_queue *q, struct job *job);
-/* Stores in a job that it has started this run. */
+/* Stores in a job that it has started this run. The job is active, or has no unique key. */
 void workflow_job_mark(struct workflow *w, struct job_queue *q, struct job *job);
 
 /* ---- For the queues. The job's run must not be open. ---- */
