@@ -209,6 +209,7 @@ static void import_map(struct workflow *w, struct workflow_step *step, const str
                                    item->has[FIELD_PARALLEL] ? (uint32_t)n[FIELD_PARALLEL] : WORKFLOW_PARALLEL_MAX,
                                .max_failures = (uint32_t)n[FIELD_MAX_FAILURES],
                                .starts_runs = n[FIELD_DEFINED] != 0,
+                               .awaits_queue = step->state == STEP_MAPPING,
                                .priority = (int32_t)n[FIELD_PRIORITY],
                                .attempts = (uint32_t)n[FIELD_JOB_ATTEMPTS],
                                .timeout_ms = item->has[FIELD_TIMEOUT] ? n[FIELD_TIMEOUT] : -1,

@@ -71,6 +71,7 @@ static void begin_ending(struct workflow *w, enum workflow_state state)
         w->run.ending = state;
     if (is_mapping(w, &step) && workflow_map_load(w, step.position, &map)) {
         step.due_ms = map.check_ms = jobs_after_ms(w->f, 0);
+        map.awaits_queue = false;
         workflow_put_step(w, &step);
         workflow_map_store(w, &map);
         workflow_leave(w, WORKFLOW_IDLE);

@@ -151,18 +151,18 @@ bool workflow_fanout_needs_child(struct workflow *child)
 
 /* ---- Canceling jobs. The parent is not open meanwhile, because each job reports to it. ---- */
 
-/* A child has undo steps of its own, so it is only asked to cancel. */
+/* A child has undo steps of its own, so it is only asked to cancel. It may have lost its job with its queue. */
 static void cancel_job(struct family *f, struct bytes queue, struct bytes id, bool cancels_active, bool is_forced)
 {
     struct job_queue q;
     struct job job;
     struct job_key name;
     struct workflow child;
-    if (!job_queue_open(f, queue, &q) || !job_queue_find(&q, id, &job))
-        return;
-    if ((job.flags & JOB_IS_RUN) && workflow_job_open_run(&q, &job, &name, &child)) {
+    bool has_job = job_queue_open(f, queue, &q) && job_queue_find(&q, id, &job) && (job.flags & JOB_IS_ITEM);
+    if (workflow_job_name_run(queue, id, &name) && workflow_open(f, job_key_bytes(&name), &child) &&
+        workflow_text(&child, 0, WORKFLOW_PARENT, &(struct bytes){0})) {
         workflow_request_cancel(&child, is_forced);
-    } else if (!job_state_is_finished(job.state) && (job.state != JOB_ACTIVE || cancels_active)) {
+    } else if (has_job && !job_state_is_finished(job.state) && (job.state != JOB_ACTIVE || cancels_active)) {
         job_queue_finish(&q, &job, JOB_CANCELED);
         job_queue_close(&q);
     }
@@ -264,10 +264,15 @@ static bool put_item(struct fanout *m, struct job_queue *q, struct map_item *ite
     struct job_key buffer;
     struct bytes payload;
     bool has_job = job.id.len > 0 && job_queue_find(q, job_name_bytes(&job.id), &old);
-    if (has_job && job_state_is_finished(old.state) && (old.flags & JOB_IS_ITEM))
-        job_queue_remove(q, &old);
-    else if (has_job)
+    if (has_job && !(old.flags & JOB_IS_ITEM)) {
         job.id.len = 0;
+    } else if (has_job && job_state_is_finished(old.state)) {
+        job_queue_remove(q, &old);
+    } else if (
+        has_job) { /* A child was retried by hand after its queue was deleted, or an import has brought the job. */
+        workflow_map_move(&m->w, &m->map, item, MAP_ITEM_OPEN);
+        return true;
+    }
     if (job.id.len == 0 || (m->map.starts_runs && is_name_taken(m, job_name_bytes(&job.id))))
         workflow_job_generate_id(q, ID_PREFIX, &job.id);
     job_key_add(&link.run, m->w.name);
@@ -324,7 +329,7 @@ static void finish_map(struct fanout *m)
     workflow_job_wake(&m->w, false);
 }
 
-/* A map waits for a queue that does not exist, because an import writes the queues after the runs. */
+/* An imported map waits for its queue, because an import writes the queues after the runs. */
 void workflow_fanout_advance(struct family *f, struct bytes name)
 {
     struct fanout m;
@@ -335,12 +340,13 @@ void workflow_fanout_advance(struct family *f, struct bytes name)
         return;
     bool was_stopping = is_stopping(&m), is_check_due = m.map.check_ms <= jobs_after_ms(f, 0);
     job_queue_open(f, job_key_bytes(&m.map.queue), &q);
-    if (is_check_due && (q.exists || was_stopping))
+    m.map.awaits_queue = m.map.awaits_queue && !q.exists;
+    if (is_check_due && !m.map.awaits_queue)
         check_open_items(&m, &q);
     if (is_check_due)
         m.map.check_ms = jobs_after_ms(f, CHECK_MS);
     int64_t due_ms = is_stopping(&m) && !was_stopping ? jobs_after_ms(f, 0) : m.map.check_ms;
-    if (q.exists && !is_stopping(&m) && m.map.counts[MAP_ITEM_PENDING] > 0) {
+    if (!m.map.awaits_queue && !is_stopping(&m) && m.map.counts[MAP_ITEM_PENDING] > 0 && job_queue_create(&q)) {
         due_ms = put_items(&m, &q);
         job_queue_close(&q);
     }

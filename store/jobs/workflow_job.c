@@ -123,7 +123,12 @@ static bool replace_job(struct workflow *w)
         return false;
     if (job_queue_find(&q, job_name_bytes(&job.id), &other) || bytes_begin(job_name_bytes(&job.id), JOB_AUTO_ID_PREFIX))
         workflow_job_generate_id(&q, "run-", &job.id);
+    struct bytes parent;
+    job.flags = workflow_text(w, 0, WORKFLOW_PARENT, &parent) ? JOB_IS_ITEM : 0;
+    parent = family_kept_copy(w->f, KEEP_JOB_TEXT, parent);
     workflow_job_put(w, &q, &job);
+    if (job.flags & JOB_IS_ITEM)
+        job_queue_set_text(&q, &job, JOB_PARENT, parent);
     job_queue_close(&q);
     workflow_close(w);
     return true;

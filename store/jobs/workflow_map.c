@@ -59,6 +59,7 @@ bool workflow_map_load(struct workflow *w, uint32_t position, struct workflow_ma
     ret->parallel = take_u32(&at);
     ret->max_failures = take_u32(&at);
     ret->starts_runs = job_key_take_number(&at, 1) != 0;
+    ret->awaits_queue = job_key_take_number(&at, 1) != 0;
     ret->priority = JOB_PRIORITY_MAX - (int32_t)take_u32(&at);
     ret->attempts = take_u32(&at);
     ret->timeout_ms = (int64_t)job_key_take_number(&at, 8) - 1;
@@ -79,6 +80,7 @@ void workflow_map_store(struct workflow *w, const struct workflow_map *map)
     job_key_add_number(&value, map->parallel, 4);
     job_key_add_number(&value, map->max_failures, 4);
     job_key_add_number(&value, map->starts_runs, 1);
+    job_key_add_number(&value, map->awaits_queue, 1);
     job_key_add_number(&value, (uint64_t)(JOB_PRIORITY_MAX - map->priority), 4);
     job_key_add_number(&value, map->attempts, 4);
     job_key_add_number(&value, (uint64_t)(map->timeout_ms + 1), 8);
@@ -114,6 +116,7 @@ void workflow_map_restart(struct workflow_map *map)
     map->counts[MAP_ITEM_FAILED] = map->counts[MAP_ITEM_CANCELED] = 0;
     map->next = 1;
     map->round++;
+    map->awaits_queue = false;
 }
 
 /* ---- Items ---- */

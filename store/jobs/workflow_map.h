@@ -20,8 +20,9 @@ struct workflow_map {
     uint32_t next;                    /* No item before this one is pending. */
     uint32_t round;                   /* How often it has been retried. */
     uint32_t parallel, max_failures;
-    bool starts_runs; /* Its jobs are runs of a defined workflow. */
-    int32_t priority; /* These three are those of its jobs. */
+    bool starts_runs;  /* Its jobs are runs of a defined workflow. */
+    bool awaits_queue; /* It was imported, and its queue may still follow. */
+    int32_t priority;  /* These three are those of its jobs. */
     uint32_t attempts;
     int64_t timeout_ms;
     int64_t check_ms; /* On the replicated clock: when to verify that its open jobs exist. */

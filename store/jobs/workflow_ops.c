@@ -228,22 +228,20 @@ static bool load_open_map(struct workflow *w, struct workflow_map *ret)
            workflow_map_load(w, step.position, ret);
 }
 
-/* A map waits for a queue that has been deleted. A retry creates the queue, and the map finds out what it has lost. */
+/* The map looks for its jobs now. Returns whether its queue was missing. */
 static bool repair_map(struct family *f, struct bytes name)
 {
     struct workflow w;
     struct workflow_map map;
-    struct job_queue q;
     if (f->level < LEVEL_FOURTH || !workflow_open(f, name, &w) || !load_open_map(&w, &map))
         return false;
-    bool creates = !job_queue_open(f, job_key_bytes(&map.queue), &q) && job_queue_create(&q);
-    if (creates)
-        job_queue_close(&q);
+    bool lacked_queue = jobs_record(f, JOB_KIND_QUEUE, job_key_bytes(&map.queue)) == NULL;
+    map.awaits_queue = false;
     map.check_ms = 0;
     workflow_map_store(&w, &map);
     workflow_close(&w);
     workflow_fanout_advance(f, name);
-    return creates;
+    return lacked_queue;
 }
 
 /* False: the error has been replied. */
