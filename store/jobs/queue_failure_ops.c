@@ -20,8 +20,9 @@ const char *queue_admit_revival(struct job_queue *q, const struct job *job)
     struct job other;
     if (job->unique.len > 0 && job_queue_find_unique(q, job_name_bytes(&job->unique), &other))
         return "another job with the same unique key is waiting or delayed";
-    if ((job->flags & JOB_IS_ITEM) && !workflow_fanout_admits_revival(q, job))
-        return "it is an item of a workflow's map that has ended; retry that workflow instead";
+    const char *obstacle = (job->flags & JOB_IS_ITEM) ? workflow_fanout_admit_revival(q, job) : NULL;
+    if (obstacle != NULL)
+        return obstacle;
     if (q->f->level >= LEVEL_FOURTH && !schedule_admits_revival(q, job))
         return "its schedule forbids overlaps, and has another job that has not finished";
     return NULL;

@@ -280,6 +280,8 @@ static bool import_map_item(struct workflow *w, const struct job_item *part)
         return refuse_part(w, "a map has too many items");
     if (state == MAP_ITEM_OPEN && (step.state != STEP_MAPPING || !part->has[FIELD_ID]))
         return refuse_part(w, "an open map_item needs a job, and a step in the state 'mapping'");
+    if (state == MAP_ITEM_OPEN && map.counts[MAP_ITEM_OPEN] == MAP_OPEN_FACTOR * WORKFLOW_PARALLEL_MAX)
+        return refuse_part(w, "a map has too many open items");
     job_name_set(&item.group, part->text[FIELD_GROUP]);
     job_name_set(&item.job_id, part->text[FIELD_ID]);
     workflow_map_add(w, &map, &item, part->text[FIELD_PAYLOAD]);

@@ -41,6 +41,11 @@ static bool is_stopping(const struct fanout *m)
     return workflow_is_ending(&m->w) || workflow_map_failures(&m->map) > m->map.max_failures;
 }
 
+static bool can_reopen_item(const struct workflow_map *map)
+{
+    return map->counts[MAP_ITEM_OPEN] < MAP_OPEN_FACTOR * map->parallel;
+}
+
 static bool is_item_of(const struct workflow_map *map, const struct map_item *item, struct bytes queue,
                        const struct job_name *id)
 {
@@ -116,7 +121,7 @@ void workflow_fanout_job_changed(struct job_queue *q, const struct job *job, enu
         return;
     if (has_finished && item.state == MAP_ITEM_OPEN)
         record_outcome(&m, &item, q, job);
-    else if (!has_finished && item.state >= MAP_ITEM_FAILED)
+    else if (!has_finished && item.state >= MAP_ITEM_FAILED && can_reopen_item(&m.map))
         workflow_map_move(&m.w, &m.map, &item, MAP_ITEM_OPEN);
     else if (!is_stopping(&m))
         return;
@@ -125,13 +130,17 @@ void workflow_fanout_job_changed(struct job_queue *q, const struct job *job, enu
     fanout_close(&m, is_idle || m.step.due_ms < now_ms ? m.step.due_ms : now_ms);
 }
 
-bool workflow_fanout_admits_revival(struct job_queue *q, const struct job *job)
+const char *workflow_fanout_admit_revival(struct job_queue *q, const struct job *job)
 {
     struct map_link link;
     struct fanout m;
     struct map_item item;
-    return find_item(q, job, &link, &m, &item) &&
-           (item.state == MAP_ITEM_OPEN || (item.state >= MAP_ITEM_FAILED && !is_stopping(&m)));
+    bool is_found = find_item(q, job, &link, &m, &item);
+    if (is_found && item.state == MAP_ITEM_OPEN)
+        return NULL;
+    if (!is_found || item.state < MAP_ITEM_FAILED || is_stopping(&m))
+        return "it is an item of a workflow's map that has ended; retry that workflow instead";
+    return can_reopen_item(&m.map) ? NULL : "its map has too many unfinished items; try again when some have finished";
 }
 
 bool workflow_fanout_needs_child(struct workflow *child)

@@ -20,5 +20,5 @@ bool workflow_fanout_needs_child(struct workflow *child);
 /* False: the job is not an item. */
 bool workflow_fanout_link(struct job_queue *q, const struct job *job, struct map_link *ret);
 void workflow_fanout_job_changed(struct job_queue *q, const struct job *job, enum job_state from);
-/* Would the map still use the result of this dead or canceled job? */
-bool workflow_fanout_admits_revival(struct job_queue *q, const struct job *job);
+/* NULL if the map can take this dead or canceled job back; otherwise the reason. */
+const char *workflow_fanout_admit_revival(struct job_queue *q, const struct job *job);

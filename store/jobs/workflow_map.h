@@ -13,6 +13,9 @@ enum map_item_state {
 }; /* Stored. */
 const char *map_item_state_name(enum map_item_state state);
 
+/* Items that are retried by hand come on top of the window. One log entry may have to cancel all open items. */
+#define MAP_OPEN_FACTOR 2
+
 struct workflow_map {
     uint32_t position;                /* Of its step. */
     uint32_t size;                    /* The items that it has so far. */
