@@ -2,8 +2,8 @@
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/job_groups.h"
 #include "store/jobs/queue_rate.h"
-#include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_job.h"
+#include "store/jobs/workflow_ops.h"
 
 #define DELETED_HOLDS_MAX 2000
 #define BUSY_GROUPS_MAX (2 * QUEUE_ACTIVE_MAX) /* That a change of PERGROUP visits. */
@@ -142,7 +142,7 @@ static void queue_op_cancel(struct family *f, const struct command *c)
     struct job_key name;
     struct workflow run;
     if ((job.flags & JOB_IS_RUN) && workflow_job_open_run(&q, &job, &name, &run)) {
-        outcome_int(f->out, workflow_cancel(&run, false));
+        workflow_reply_to_cancel(&run, false);
         return;
     }
     outcome_int(f->out, !job_state_is_finished(job.state));

@@ -115,7 +115,7 @@ bool workflow_request_cancel(struct workflow *w, bool is_forced)
         return false;
     cancel(w, is_forced);
     workflow_save(w);
-    workflow_job_wake(w, w->run.is_defined || workflow_is_ending(w));
+    workflow_job_wake(w, workflow_is_ending(w) && workflow_will_undo(w));
     return true;
 }
 

@@ -102,13 +102,24 @@ static void workflow_op_signal(struct family *f, const struct command *c)
 
 /* ---- Ending a run ---- */
 
+static bool demand_job(struct workflow *w);
+
+/* The undo steps of a stopped run need its job again. */
+void workflow_reply_to_cancel(struct workflow *w, bool is_forced)
+{
+    bool needs_job =
+        w->run.next_undo != 0 && !is_forced && !workflow_is_ending(w) && !workflow_state_is_finished(w->run.state);
+    if (!needs_job || demand_job(w))
+        outcome_int(w->f->out, workflow_cancel(w, is_forced));
+}
+
 static void workflow_op_cancel(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct workflow w;
     if (!jobs_read_args(f, c, &a) || !workflow_demand(f, &a, &w))
         return;
-    outcome_int(f->out, workflow_cancel(&w, a.has[ARG_FORCE]));
+    workflow_reply_to_cancel(&w, a.has[ARG_FORCE]);
 }
 
 /* Cancels the jobs of a map that is about to be deleted, and opens the run again. */

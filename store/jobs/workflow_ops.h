@@ -24,6 +24,8 @@ bool workflow_demand(struct family *f, const struct job_args *a, struct workflow
 bool workflow_demand_room(struct workflow *w);
 /* Creates the run unless it exists. False: the error has been replied. */
 bool workflow_demand_creation(struct workflow *w);
+/* Cancels an open run, and closes it. No queue may be open for writing. */
+void workflow_reply_to_cancel(struct workflow *w, bool is_forced);
 
 /* workflow_read_ops.c: reading and waiting. */
 uint64_t workflow_supply(struct family *f, struct job_topic topic);
