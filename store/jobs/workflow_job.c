@@ -2,6 +2,7 @@
  * been deleted or replaced, so each use of a reference checks it. */
 #include "store/jobs/workflow_job.h"
 #include "store/jobs/queue_ops.h"
+#include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_rules.h"
 #include "store/text/number.h"
 
@@ -170,12 +171,18 @@ void workflow_job_drop(struct workflow *w, bool was_under_way)
 {
     struct job_queue q;
     struct job job;
+    struct job_key name;
+    struct workflow outer;
     if ((!was_under_way && !w->run.is_defined) || !workflow_job_find(w, &q, &job) ||
         (!w->run.is_defined && job_state_is_finished(job.state)))
         return;
-    if (was_under_way)
+    if (!w->run.is_defined && (job.flags & JOB_IS_RUN) && workflow_job_open_run(&q, &job, &name, &outer)) {
+        workflow_cancel(&outer, false);
+        return;
+    }
+    if (was_under_way || !job_state_is_finished(job.state))
         job_queue_finish(&q, &job, JOB_CANCELED);
-    if (w->run.is_defined && job_state_is_finished(job.state))
+    if (w->run.is_defined)
         job_queue_remove(&q, &job);
     job_queue_close(&q);
 }
