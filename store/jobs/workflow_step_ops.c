@@ -15,11 +15,11 @@
 
 /* ---- Checks. False: the error has been replied. ---- */
 
-/* May the worker turn from the current step to another one? */
-static bool demand_switch(struct workflow *w, bool is_named)
+/* May the worker turn from the step at that position to another one? */
+static bool demand_switch(struct workflow *w, uint32_t position, bool is_named)
 {
     struct workflow_step step;
-    if (!workflow_current_step(w, &step) || workflow_step_is_finished(&step) ||
+    if (!workflow_step(w, position, &step) || workflow_step_is_finished(&step) ||
         ((is_named || step.is_named) && step.state != STEP_RUNNING && !workflow_step_blocks(&step)))
         return true;
     jobs_refuse(w->f, "REFUSED step %u ('%.*s') of workflow '%.*s' has not finished: its state is %s", step.position,
@@ -30,7 +30,8 @@ static bool demand_switch(struct workflow *w, bool is_named)
 bool workflow_demand_next(struct workflow *w, uint32_t position, bool is_named)
 {
     if (position <= w->run.n_steps + 1)
-        return demand_switch(w, is_named);
+        return demand_switch(w, w->run.current, is_named) &&
+               (w->run.current == w->run.n_steps || demand_switch(w, w->run.n_steps, is_named));
     jobs_refuse(w->f, "REFUSED workflow '%.*s' has %u steps, so step %u is missing", SHOW(w->name), w->run.n_steps,
                 w->run.n_steps + 1);
     return false;
@@ -161,7 +162,7 @@ static bool admit(struct request *r)
         wait_or_suspend(r);
         return false;
     }
-    return r->is_new ? workflow_demand_next(w, r->position, is_named) : demand_switch(w, true);
+    return r->is_new ? workflow_demand_next(w, r->position, is_named) : demand_switch(w, w->run.current, true);
 }
 
 static void add_step(struct request *r)
