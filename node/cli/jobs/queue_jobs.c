@@ -339,7 +339,7 @@ static enum ctl_exit queue_remove(struct ctl *ctl)
                                  "'holdfast queue errors' prints."}
 
 const struct ctl_verb queue_jobs_verb = {
-    .name = "jobs", .usage = "QUEUE [--state STATE] [--batch BATCH] [--error PATTERN]", .args_min = 1, .args_max = 1,
+    .name = "jobs", .usage = "QUEUE [--state STATE] [--batch BATCH] [OPTION...]", .args_min = 1, .args_max = 1,
     .run = queue_jobs,
     .options = OPTIONS(
         OPTION_BATCH,
