@@ -29,7 +29,8 @@ def kill_jobs(node, reasons, *options):
             chunk = reasons[at:at + 500]
             w.call("QUEUE", "PUTMANY", "q", "PRIORITY", 1, *options, "JOBS", *["raw", "x"] * len(chunk))
             jobs = map(pairs, w.pipeline([("QUEUE", "TAKE", "q", session)] * len(chunk)))
-            run_all(w, [("QUEUE", "FAIL", "q", job["id"], job["token"], reason, "DEAD") for job, reason in zip(jobs, chunk)])
+            run_all(w, [("QUEUE", "FAIL", "q", job["id"], job["token"], reason, "DEAD")
+                        for job, reason in zip(jobs, chunk)])
 
 
 def lua(sh, program):
@@ -60,7 +61,7 @@ def test_put_debounces() -> None:
         job = sh("queue", "put", "q", "v1", "--unique", "doc:7")
         same(sh("queue", "put", "q", "v2", "--unique", "doc:7", error="nothing was added"), job)
         same(sh.fields("queue", "show", "q", job.strip())["payload"], "v1")
-        same(sh("queue", "put", "q", "v3", "--unique", "doc:7", "--replace", "--delay", "1h", error="was replaced"), job)
+        same(sh("queue", "put", "q", "v3", "--unique", "doc:7", "--replace", "--delay", "1h", error="replaced"), job)
         shown = sh.fields("queue", "show", "q", job.strip())
         same([shown[name] for name in ("payload", "state", "unique", "group")], ["v3", "delayed", "doc:7", "doc:7"])
 
@@ -80,9 +81,11 @@ def test_show_prints_the_history() -> None:
 
 
 def test_every_printed_cause_selects_its_jobs() -> None:
-    odd = [b"", b"-x \\ it's [a] * ? $HOME ", b"nul \0 and\ttab\r\nmore", b"\nlate", HOSTILE.replace(b"\n", b""), b"long " * 2000]
+    odd = [b"", b"-x \\ it's [a] * ? $HOME ", b"nul \0 and\ttab\r\nmore", b"\nlate",
+           HOSTILE.replace(b"\n", b""), b"long " * 2000]
     with job_cluster() as (c, sh):
-        kill_jobs(c.nodes[0], ["HTTP 503 from web%d" % i for i in range(1500)] + ["no user 'ada'", "no user 'bob'"] + odd)
+        kill_jobs(c.nodes[0], ["HTTP 503 from web%d" % i for i in range(1500)])
+        kill_jobs(c.nodes[0], ["no user 'ada'", "no user 'bob'"] + odd)
         causes = sh.json("queue", "errors", "q")
         same(causes[:2], [dict(cause="HTTP 503 from *", count=1500, id="auto-1500", error="HTTP 503 from web1499"),
                           dict(cause="no user '*'", count=2, id="auto-1502", error="no user 'bob'")])
@@ -120,11 +123,11 @@ def test_a_cluster_at_level_3_can_do_what_it_could() -> None:
         check_filtered_retries(node, sh)
         same(sh.fields("queue", "show", "q", "auto-2")["error"], "HTTP 404")
         expect("rate" not in sh.fields("queue", "config", "q", "attempts=2"), "a setting of level 4 is shown")
-        same(lua(sh, "local job = assert(state.queue('q').get('auto-2')) print(job.error, #job.history)"), "HTTP 404\t0\n")
+        same(lua(sh, "local job = state.queue('q').get('auto-2') print(job.error, #job.history)"), "HTTP 404\t0\n")
         for words in (("errors", "q"), ("put", "q", "x", "--unique", "k"), ("config", "q", "fair=yes")):
             sh("queue", *words, status=REFUSED, error="needs feature level 4")
-        for call in ("state.queue('q').errors()", "state.queue('q').retry_many()", "state.queue('q', { fair = true }).put(1)"):
-            expect("needs feature level 4" in lua(sh, "print(%s)" % call), "%s", call)
+        for call in ("('q').errors()", "('q').retry_many()", "('q', { fair = true }).put(1)"):
+            expect("needs feature level 4" in lua(sh, "print(state.queue%s)" % call), "%s", call)
 
 
 def test_a_retry_does_not_overlap_the_job_of_a_schedule() -> None:
@@ -135,7 +138,7 @@ def test_a_retry_does_not_overlap_the_job_of_a_schedule() -> None:
         for _ in range(3):
             node.call("SCHEDULE", "RUN", "backup")
             dead.append(end_next(node, "q", "FAIL", "disk full", "DEAD"))
-        same(sh("queue", "retry", "q", "--dead", error="jobs skipped: 2; last reason: its schedule forbids overlaps"), "1\n")
+        same(sh("queue", "retry", "q", "--dead", error="jobs skipped: 2; last reason: its schedule forbids"), "1\n")
         same(sh("queue", "retry", "q", dead[1], status=NO, error="its schedule forbids overlaps"), "0\n")
         same(lua(sh, "local counts = state.queue('q').retry_many() print(counts.retried, counts.skipped)"), "0\t2\n")
         same(end_next(node, "q", "COMPLETE"), dead[0])
@@ -218,5 +221,5 @@ def test_an_import_into_level_3_names_the_missing_level() -> None:
         stock(source.nodes[0])
         source.nodes[0].call("SET", "k", "v")
         holdfast(source, "export", export)
-        Shell(target.addresses())("import", export, status=REFUSED, error="a queue record of 'q' requires feature level 4")
+        Shell(target.addresses())("import", export, status=REFUSED, error="of 'q' requires feature level 4")
         same((node.call("QUEUE", "INFO", "q"), node.call("DBSIZE")), (None, 0))

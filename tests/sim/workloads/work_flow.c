@@ -1,7 +1,7 @@
 /* work_flow.c - flow control and failures of job queues, at feature level 4. Five producers put, cancel and retry jobs,
  * and seven workers take them from several queues. Most calls are transactions that list the jobs and then change them,
  * so a reply can be checked without a model of the calls that got none:
- *   - a take returns the first waiting job of a group, and a fair queue does not serve a group twice while another waits;
+ *   - a take returns the first waiting job of a group, and a fair queue serves no group twice while another waits;
  *   - in an ordered queue, a job that waits for its retry counts against the limit of its group;
  *   - no period has more attempts than the rate allows;
  *   - one job with each unique key is waiting or delayed, and REPLACE gives it the new payload;
