@@ -244,9 +244,28 @@ def load_jobs(leader, size):
     load(leader, [("QUEUE", "PUTMANY", "busy", "GROUP", "%0255d" % i, "JOBS", "raw", "x", "raw", "x") for i in range(active)])
     for chunk in chunks(active):
         load(leader, [("QUEUE", "TAKE", "busy", leader.call("SESSION", "OPEN", "TTL", 3600000))] * len(chunk))
+    load_failed_jobs(leader, "dead", active // 4, "DEAD")
+    load_failed_jobs(leader, "held", 2 * active, "DELAY", 3600000)
 
 
-def job_cases(size):
+def load_failed_jobs(leader, name, n, *how):
+    """Each job has a group and a cause of its own, and the dead ones have the longest error. The queue's rate remembers
+    every attempt."""
+    def cause(i):
+        return "".join(chr(ord("b") + int(digit)) for digit in str(i))
+
+    padding = "a" * (4096 if "DEAD" in how else 0)
+    leader.call("QUEUE", "CONFIG", name, "ORDERED", 1, "FAIR", 1, "RATE", 10 ** 6, "PER", 3600000)
+    with leader.wire(60) as wire:
+        session = wire.call("SESSION", "OPEN", "TTL", 3600000)
+        for chunk in chunks(n):
+            load(leader, [("QUEUE", "PUTMANY", name, "GROUP", "%0255d" % i, "JOBS", "raw", "x") for i in chunk])
+            taken = map(pairs_of, wire.pipeline([("QUEUE", "TAKE", name, session)] * len(chunk)))
+            load(leader, [("QUEUE", "FAIL", name, job["id"], job["token"], cause(i) + padding, "TRACE", padding, *how)
+                          for i, job in zip(chunk, taken)])
+
+
+def job_cases(size, session):
     payload, n = "v" * min(size.value, 512 << 10), min(size.args // 2, 10000)
     long_names = ("GROUP", "g" * 255, "BATCH", "b" * 255)
     pipelines = [
@@ -259,6 +278,16 @@ def job_cases(size):
         [("MULTI",), *(("QUEUE", "PUT", "name:%d" % (i % 5000), "x") for i in range(n)), ("EXEC",)],
         [("QUEUE", "LIST", "COUNT", 1000)] * 20,
         [("QUEUE", "CONFIG", "busy", "PERGROUP", 2), ("QUEUE", "CONFIG", "busy", "PERGROUP", 1)],
+        [("QUEUE", "CONFIG", "held", "PERGROUP", 2), ("QUEUE", "CONFIG", "held", "PERGROUP", 1)],
+        [("QUEUE", "CONFIG", "held", "RATE", 0)],
+        [("MULTI",), *(("QUEUE", "PUT", "unique", "x" * 600, "UNIQUE", "%0255d" % (i // 2), "REPLACE", "DELAY", 1) for i in range(n // 2)),
+         ("EXEC",)],
+        [("QUEUE", "TAKEANY", session, "WAIT", 1, "QUEUES", *("%0512d" % i for i in range(64)))] * (n // 100),
+        [("QUEUE", "GET", "dead", "auto-1", "HISTORY")] * n,
+        [("QUEUE", "ERRORS", "dead")] * 20,
+        [("QUEUE", "RETRYMANY", "dead", "MATCH", "*" + "a" * 510 + "b")] * 10,
+        [("MULTI",), *[("QUEUE", "RETRYMANY", "dead", "MATCH", "*" + "a" * 510 + "b")] * 100, ("EXEC",)],
+        [("QUEUE", "RETRYMANY", "dead")] * 5,
         [("QUEUE", "DELETE", "busy", "FORCE")],
         [("QUEUE", "DELETE", "queue", "FORCE")]]
     yield from (("queue", pipeline) for pipeline in pipelines)
@@ -425,7 +454,7 @@ def cases(size, session, token):
 
     yield from stream_cases(size)
 
-    yield from job_cases(size)
+    yield from job_cases(size, session)
 
     yield from workflow_cases(size)
 
