@@ -1,15 +1,11 @@
 /* cmd_workflow.c - the verbs of `holdfast workflow`, with their help. ctl->argv[1] is the name of the run. */
-#include "node/cli/jobs/job_call.h"
 #include "node/cli/base/payload.h"
-#include "node/cli/jobs/workflow_show.h"
+#include "node/cli/jobs/workflow.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/operator.h"
 #include "store/codec/job_args.h"
+#include <inttypes.h>
 #include <string.h>
-
-#define HELP_RESUMING                                                                                                  \
-    "If the run belongs to a job, the job becomes available, and a worker resumes the run. Otherwise the run resumes " \
-    "when a program starts it again."
 
 /* ---- Reading ---- */
 
@@ -20,19 +16,66 @@ static void print_last_step(FILE *to, const struct resp_value *run)
         fputc('-', to);
         return;
     }
-    view_print(to, step, "name");
+    workflow_print_step_name(to, step);
     fputs(" (", to);
     view_print(to, step, "state");
     fputc(')', to);
+}
+
+/* Returns false if the step does not block its run. */
+static bool print_blocking_step(FILE *to, const struct resp_value *step)
+{
+    if (workflow_in_state(step, "waiting")) {
+        fputs("signal ", to);
+        view_print(to, step, "name");
+    } else if (workflow_in_state(step, "sleeping") || workflow_in_state(step, "backoff")) {
+        view_print(to, step, "due-in");
+        fputs(workflow_in_state(step, "sleeping") ? " of sleep" : " of backoff", to);
+    } else if (workflow_in_state(step, "mapping") && view_field(step, "map") != NULL) {
+        const struct resp_value *map = view_field(step, "map");
+        fprintf(to, "%" PRId64 " of %" PRId64 " items", view_int(map, "pending") + view_int(map, "open"),
+                view_int(map, "size"));
+    } else {
+        return false;
+    }
+    return true;
+}
+
+static void print_waits_for(FILE *to, const struct resp_value *run)
+{
+    enum workflow_resumer resumer = workflow_known_resumer(run);
+    bool is_idle = workflow_in_state(run, "idle");
+    if (workflow_has_finished(run))
+        fputc('-', to);
+    else if (workflow_in_state(run, "pending"))
+        fputs("its start", to);
+    else if (workflow_in_state(run, "stopped"))
+        fputs("a decision", to);
+    else if (is_idle && resumer == RESUMER_DEAD_JOB)
+        fputs("a retry of its job", to);
+    else if (is_idle && resumer == RESUMER_LOST_JOB)
+        fputs("a new job", to);
+    else if (workflow_needs_code(run))
+        fputs("matching code", to);
+    else if (!print_blocking_step(to, view_field(run, "step")))
+        fputs(!is_idle ? "-" : resumer == RESUMER_PROGRAM ? "its program" : "a worker", to);
+}
+
+static void print_state(FILE *to, const struct resp_value *run)
+{
+    view_print(to, run, "state");
+    if (view_field(run, "ending") != NULL)
+        fputs(" (ending)", to);
 }
 
 static enum ctl_exit workflow_list(struct ctl *ctl)
 {
     static const struct view_column columns[] = {
         {"workflow", "name"},
-        {"state"},
+        {"state", .print = print_state},
         {"steps", "step-count"},
         {"last step", .print = print_last_step},
+        {"waits for", .print = print_waits_for},
         {"changed", "changed-at"},
         {"error", .width_max = 60},
         {NULL},
@@ -63,17 +106,6 @@ static enum ctl_exit workflow_wait(struct ctl *ctl)
 
 /* ---- Changing ---- */
 
-/* Prints a note if the run is in `state` and no job will start it. The write has succeeded, so errors are ignored. */
-static void note_if_unattended(const struct ctl *ctl, const char *state, const char *note)
-{
-    const char *const argv[] = {"WORKFLOW", "GET", ctl->argv[1], "BRIEF", "COUNT", "1"};
-    struct resp_value *run = NULL;
-    if (client_call(ctl->client, false, sizeof argv / sizeof *argv, argv, NULL, &run) == 0 &&
-        strcmp(view_text(run, "state"), state) == 0 && view_field(run, "job") == NULL)
-        job_say(CTL_OK, "workflow '%s' %s", ctl->argv[1], note);
-    resp_value_free(run);
-}
-
 /* Sends the write with the verb's optional argument at `index`, which follows `word`, and with its type. */
 static enum ctl_exit write_with_value(const struct ctl *ctl, struct job_call *call, int index, const char *word,
                                       int64_t *ret)
@@ -94,21 +126,48 @@ static enum ctl_exit write_with_value(const struct ctl *ctl, struct job_call *ca
     return status;
 }
 
+static void note_signal(const struct ctl *ctl, const struct resp_value *run)
+{
+    const char *name = ctl->argv[1];
+    if (workflow_in_state(run, "pending"))
+        job_say(CTL_OK, "workflow '%s' has not started; check the name if that is unexpected", name);
+    else if (view_field(run, "ending") != NULL)
+        job_say(CTL_OK, "workflow '%s' is ending, so no step will consume the signal", name);
+    else if (workflow_in_state(run, "failed") && workflow_survey(ctl, run).is_undone)
+        job_say(CTL_OK, "workflow '%s' has failed and been undone; send the signal after 'holdfast workflow retry'",
+                name);
+    else if (workflow_in_state(run, "failed") || workflow_in_state(run, "stopped"))
+        job_say(CTL_OK, "nothing will resume workflow '%s': it has %s; see 'holdfast workflow show'", name,
+                view_text(run, "state"));
+    else
+        workflow_note_resumer(ctl, run);
+    if (workflow_needs_code(run))
+        job_say(CTL_OK, "workflow '%s' waits for a worker with matching code; see 'holdfast workflow show'", name);
+}
+
 static enum ctl_exit workflow_signal(struct ctl *ctl)
 {
+    enum { STORED, DELIVERED, REPEATED }; /* The replies of WORKFLOW SIGNAL. */
     struct job_call call;
-    int64_t was_awaited = 0;
+    int64_t n = STORED;
     job_call_init(&call, "WORKFLOW", "SIGNAL", ctl->argv[1]);
     job_call_text(&call, ctl->argv[2]);
     job_call_int_option(&call, ctl->options, "ttl", "KEEP");
-    enum ctl_exit status = write_with_value(ctl, &call, 3, "PAYLOAD", &was_awaited);
+    job_call_option(&call, "ID", option_text(ctl->options, "id"));
+    enum ctl_exit status = write_with_value(ctl, &call, 3, "PAYLOAD", &n);
     if (status != CTL_OK)
         return status;
-    if (was_awaited == 0)
-        note_if_unattended(ctl, "pending", "has not started; check the name if that is unexpected");
+    struct resp_value *run = workflow_peek(ctl, ctl->argv[1]);
+    if (n == REPEATED)
+        job_say(CTL_OK, "workflow '%s' has already received a signal with this ID, so nothing was sent", ctl->argv[1]);
+    if (run != NULL && (n == STORED || (view_field(run, "ending") == NULL && !workflow_has_finished(run))))
+        note_signal(ctl, run);
+    resp_value_free(run);
+    if (ctl->options->json && option_given(ctl->options, "id"))
+        return ctl_print_json(json_pack("{s:b, s:b}", "delivered", n == DELIVERED, "repeated", n == REPEATED));
     if (ctl->options->json)
-        return ctl_print_json(json_pack("{s:b}", "delivered", was_awaited != 0));
-    puts(was_awaited != 0 ? "delivered" : "stored");
+        return ctl_print_json(json_pack("{s:b}", "delivered", n == DELIVERED));
+    puts(n == DELIVERED ? "delivered" : n == REPEATED ? "repeated" : "stored");
     return CTL_OK;
 }
 
@@ -120,40 +179,67 @@ static void begin_decision(const struct ctl *ctl, struct job_call *call, const c
     job_call_init(call, "WORKFLOW", subcommand, ctl->argv[1]);
 }
 
-static enum ctl_exit report_decision(const struct ctl *ctl, int64_t has_changed, const char *why_not)
-{
-    if (has_changed == 0)
-        return job_say(CTL_NO, "workflow '%s' %s", ctl->argv[1], why_not);
-    note_if_unattended(ctl, "idle", "resumes when a program starts it again");
-    return view_changed(ctl, true);
-}
-
-static enum ctl_exit workflow_retry(struct ctl *ctl)
-{
-    struct job_call call;
-    int64_t n = 0;
-    begin_decision(ctl, &call, "RETRY", "workflow retry");
-    job_call_int_option(&call, ctl->options, "from-step", "FROMSTEP");
-    enum ctl_exit status = job_call_write(ctl, &call, &n);
-    return status == CTL_OK ? report_decision(ctl, n, "has nothing to retry") : status;
-}
-
 static enum ctl_exit workflow_skip(struct ctl *ctl)
 {
     struct job_call call;
     int64_t n = 0;
     begin_decision(ctl, &call, "SKIP", "workflow skip");
     enum ctl_exit status = write_with_value(ctl, &call, 2, "RESULT", &n);
-    return status == CTL_OK ? report_decision(ctl, n, "has no step to skip") : status;
+    if (status != CTL_OK)
+        return status;
+    if (n == 0)
+        return job_say(CTL_NO, "workflow '%s' has no step to skip", ctl->argv[1]);
+    struct resp_value *run = workflow_peek(ctl, ctl->argv[1]);
+    workflow_note_resumer(ctl, run);
+    resp_value_free(run);
+    return view_changed(ctl, true);
+}
+
+/* Says what must still happen before a run that is ending has finished. */
+static void note_ending(const struct ctl *ctl, const struct resp_value *run)
+{
+    const struct resp_value *step = view_field(run, "step"), *map = step != NULL ? view_field(step, "map") : NULL;
+    const char *name = ctl->argv[1];
+    int64_t n_undo = option_given(ctl->options, "force") ? 0 : workflow_survey(ctl, run).n_undo_left;
+    if (workflow_in_state(step, "running"))
+        job_say(CTL_OK, "workflow '%s' has not ended yet: its worker is still executing step '%s'", name,
+                view_text(step, "name"));
+    if (workflow_in_state(step, "mapping") && map != NULL)
+        job_say(CTL_OK,
+                "workflow '%s' has not ended yet: jobs or child runs in queue '%s' must end first (%" PRId64 " left)%s",
+                name, view_text(map, "queue"), view_int(map, "open"),
+                option_given(ctl->options, "force") ? "" : ", which needs their workers");
+    if (n_undo > 0)
+        job_say(CTL_OK,
+                "workflow '%s' has not ended yet: a worker must run its undo steps (%" PRId64
+                " left); --force omits them",
+                name, n_undo);
+    if (workflow_in_state(run, "stopped"))
+        job_say(CTL_OK, "workflow '%s' has stopped and needs a decision; see 'holdfast workflow show'", name);
+    workflow_note_resumer(ctl, run);
 }
 
 static enum ctl_exit workflow_cancel(struct ctl *ctl)
 {
     struct job_call call;
     int64_t n = 0;
-    begin_decision(ctl, &call, "CANCEL", "workflow cancel");
+    bool is_forced = option_given(ctl->options, "force");
+    begin_decision(ctl, &call, "CANCEL", is_forced ? "workflow cancel --force" : "workflow cancel");
+    if (is_forced)
+        job_call_text(&call, "FORCE");
     enum ctl_exit status = job_call_write(ctl, &call, &n);
-    return status == CTL_OK ? report_decision(ctl, n, "has already finished") : status;
+    if (status != CTL_OK)
+        return status;
+    struct resp_value *run = workflow_peek(ctl, ctl->argv[1]);
+    bool is_ending = run != NULL && view_field(run, "ending") != NULL;
+    if (n == 0)
+        job_say(CTL_NO, "workflow '%s' %s", ctl->argv[1], is_ending ? "is already ending" : "has already finished");
+    if (is_ending)
+        note_ending(ctl, run);
+    else if (n != 0 && workflow_has_finished(run) && workflow_survey(ctl, run).n_undo_left > 0)
+        job_say(CTL_OK, "workflow '%s' has ended without all of its undo steps; clean up by hand", ctl->argv[1]);
+    resp_value_free(run);
+    return n != 0 ? view_changed(ctl, true) : CTL_NO;
 }
 
 static enum ctl_exit workflow_delete(struct ctl *ctl)
@@ -166,15 +252,18 @@ static const struct ctl_verb signal_verb = {
     .name = "signal", .usage = "NAME SIGNAL [PAYLOAD]", .args_min = 2, .args_max = 3, .run = workflow_signal,
     .options = OPTIONS(
         OPTION_TTL("If the run does not exist, discard its signals unless it starts within TIME (default: 1d)."),
+        {"id", "ID", .help = "Send nothing if the run has received a signal with this ID. Needs feature level 4."},
         OPTION_TYPE_AND_JSON("the payload")),
     .help = {
         .summary = "Send a signal to a run",
         .details = "Prints 'delivered' if a step was waiting for SIGNAL. Otherwise it prints 'stored', and a later "
                    "step can consume the signal, even if the run has not started yet. PAYLOAD becomes the result of "
-                   "that step. If PAYLOAD is '-', it is read from standard input.",
-        .examples = "holdfast workflow signal deploy:v2 approved\n"
+                   "that step. If PAYLOAD is '-', it is read from standard input.\n"
+                   "Use --id if the command may be repeated; it then prints 'repeated'. If nothing will resume the "
+                   "run, a note on standard error says what to do.",
+        .examples = "holdfast workflow signal deploy:v2 approved alice --id request-7\n"
                     "holdfast workflow signal deploy:v2 sized '{\"replicas\": 3}' --json",
-        .exits = "0\tThe signal was delivered or stored.\n"
+        .exits = "0\tThe signal was delivered or stored, now or earlier.\n"
                  "5\tThe cluster rejected the signal, for example because the run is done or canceled."}};
 
 static const struct ctl_verb list_verb = {
@@ -184,7 +273,7 @@ static const struct ctl_verb list_verb = {
          .help = "Select the runs that are pending, running, idle, stopped, done, failed or canceled."},
         {"recent", .help = "List up to 1000 runs that changed most recently, newest first."}),
     .help = {
-        .summary = "List the runs with their last steps",
+        .summary = "List the runs, and what each waits for",
         .details = "Runs are ordered by name. PREFIX selects those whose names start with it.",
         .examples = "holdfast workflow list deploy:\n"
                     "holdfast workflow list --state stopped"}};
@@ -202,33 +291,27 @@ static const struct ctl_verb wait_verb = {
                  "9\tThe timeout expired."}};
 
 static const struct ctl_verb cancel_verb = {
-    .name = "cancel", .usage = "NAME", .args_min = 1, .args_max = 1, .run = workflow_cancel,
+    .name = "cancel", .usage = "NAME [--force]", .args_min = 1, .args_max = 1, .run = workflow_cancel,
+    .options = OPTIONS(
+        {"force", .help = "Omit the undo steps of the run and its child runs, and do not wait for work in progress. "
+                          "Needs feature level 4."}),
     .help = {
         .summary = "Cancel a run",
-        .details = "The worker loses the run. Recorded steps stay, and their effects are not undone.",
-        .examples = "holdfast workflow cancel deploy:v2",
-        .exits = "0\tThe run was canceled.\n"
-                 "1\tThe run does not exist or has already finished."}};
-
-static const struct ctl_verb retry_verb = {
-    .name = "retry", .usage = "NAME [--from-step N]", .args_min = 1, .args_max = 1, .run = workflow_retry,
-    .options = OPTIONS(
-        {"from-step", "N", OPTION_INTEGER, 1, INT64_MAX, .expected = "the position of a step, from 1",
-         .help = "Delete step N and all later steps, so that they are executed again. Use this after changing a "
-                 "workflow's steps."}),
-    .help = {
-        .summary = "Let a stopped, failed or canceled run continue",
-        .details = "The last step is executed again, unless it is done or skipped. For a run in a backoff or a "
-                   "sleep, the rest of the delay is skipped. A run that is done never runs again.\n" HELP_RESUMING,
-        .examples = "holdfast workflow retry deploy:v2",
-        .exits = "0\tThe run can continue.\n"
-                 "1\tThe run or the step does not exist, or there is nothing to retry."}};
+        .details = "The worker loses the run, and the jobs and child runs of its map are canceled. Recorded steps "
+                   "stay.\n"
+                   "A run with undo steps first lets its running step and its active jobs finish. A worker then "
+                   "executes the undo steps in reverse order. The command does not wait for that, but reports on "
+                   "standard error what is left. Use 'holdfast workflow wait' to wait.",
+        .examples = "holdfast workflow cancel deploy:v2\n"
+                    "holdfast workflow cancel deploy:v3 --force",
+        .exits = "0\tThe run was canceled, or has begun to end.\n"
+                 "1\tThe run does not exist, has already finished, or is already ending."}};
 
 static const struct ctl_verb skip_verb = {
     .name = "skip", .usage = "NAME [RESULT]", .args_min = 1, .args_max = 2, .run = workflow_skip,
     .options = OPTIONS(OPTION_TYPE_AND_JSON("RESULT")),
     .help = {
-        .summary = "Skip the last step of a run, and let the run continue",
+        .summary = "Skip the current step of a run, and let the run continue",
         .details = "Use this command when you have finished an interrupted or failed step by hand, or to end a "
                    "sleep or a wait. The worker receives RESULT as the step's result. If RESULT is '-', it is read "
                    "from standard input.\n" HELP_RESUMING,
@@ -243,16 +326,17 @@ static const struct ctl_verb delete_verb = {
     .help = {
         .summary = "Delete a run with its steps and signals",
         .details = "Afterward, the same name starts a new run, which repeats all steps. Deleting an unfinished run "
-                   "also cancels its job. To stop a run and keep its record, cancel it instead.",
+                   "also cancels its job and the jobs of its map, and omits its undo steps. To stop a run and keep "
+                   "its record, cancel it instead.",
         .examples = "holdfast workflow delete deploy:v2 --force"}};
 
 const struct ctl_command workflow_command = {
     .name = "workflow", .group = GROUP_JOBS, .run = ctl_run_verb, .args_min = 1, .args_max = INT_MAX,
     .writes_once = true, .has_json = true,
-    .verbs = VERBS(&signal_verb, &list_verb, &workflow_show_verb, &wait_verb, &cancel_verb, &retry_verb, &skip_verb,
-                   &delete_verb),
+    .verbs = VERBS(&workflow_start_verb, &signal_verb, &list_verb, &workflow_show_verb, &wait_verb, &cancel_verb,
+                   &workflow_retry_verb, &skip_verb, &delete_verb),
     .help = {
-        .summary = "Inspect, signal and repair the runs of workflows",
+        .summary = "Start, inspect, signal and repair the runs of workflows",
         .exits = "0\tSuccess.\n"
                  "1\tThe run does not exist.\n"
                  "5\tThe cluster rejected the request. The message gives the reason."}};

@@ -1,14 +1,12 @@
-/* workflow_show.c - prints a run, the timeline of its steps, and what a person must do to let it continue. */
-#include "node/cli/jobs/workflow_show.h"
-#include "node/cli/jobs/job_call.h"
+/* workflow_show.c - prints a run, the timeline of its steps, and the failures of its items and attempts. */
 #include "node/cli/base/json.h"
 #include "node/cli/base/text.h"
-#include <string.h>
+#include "node/cli/jobs/history.h"
+#include "node/cli/jobs/workflow.h"
+#include <inttypes.h>
 
-static bool is_in_state(const struct resp_value *map, const char *state)
-{
-    return strcmp(view_text(map, "state"), state) == 0;
-}
+#define FAILED_ITEMS_MAX 5 /* Of one map. */
+#define ITEM_PAGES_MAX 200 /* That are searched for them. */
 
 /* ---- The timeline ---- */
 
@@ -31,26 +29,44 @@ static void print_detail(FILE *to, const struct resp_value *step, const char *la
     *separator = "; ";
 }
 
+static void print_progress(FILE *to, const struct resp_value *map)
+{
+    static const char *const states[] = {"open", "failed", "canceled", NULL};
+    fprintf(to, "%" PRId64 " of %" PRId64 " done", view_int(map, "done"), view_int(map, "size"));
+    for (const char *const *state = states; *state != NULL; state++)
+        if (view_int(map, *state) > 0)
+            fprintf(to, ", %" PRId64 " %s", view_int(map, *state), *state);
+}
+
 static void print_details(FILE *to, const struct resp_value *step)
 {
     const char *separator = "";
-    const char *deadline = is_in_state(step, "backoff")    ? "next attempt in"
-                           : is_in_state(step, "sleeping") ? "ends in"
-                                                           : "times out in";
+    const char *deadline = workflow_in_state(step, "backoff")    ? "next attempt in"
+                           : workflow_in_state(step, "sleeping") ? "ends in"
+                                                                 : "times out in";
+    const struct resp_value *map = view_field(step, "map");
+    if (map != NULL) {
+        print_progress(to, map);
+        separator = "; ";
+        print_detail(to, map, "queue:", "queue", &separator);
+    }
     print_detail(to, step, deadline, "due-in", &separator);
     print_detail(to, step, "result:", "result", &separator);
-    print_detail(to, step, is_in_state(step, "done") ? "earlier error:" : "error:", "error", &separator);
+    if (map == NULL) /* The failed items of a map have their own table. */
+        print_detail(to, step, workflow_in_state(step, "done") ? "earlier error:" : "error:", "error", &separator);
     print_detail(to, step, "checkpoint:", "checkpoint", &separator);
     if (separator[0] == '\0')
         fputc('-', to);
 }
 
-static enum ctl_exit fetch(const struct ctl *ctl, int64_t from_step, struct resp_value **ret)
+static enum ctl_exit fetch(const struct ctl *ctl, int64_t from_step, bool has_history, struct resp_value **ret)
 {
     struct job_call call;
     job_call_init(&call, "WORKFLOW", "GET", ctl->argv[1]);
     job_call_text(&call, "FROMSTEP");
     job_call_int(&call, from_step);
+    if (has_history)
+        job_call_text(&call, "HISTORY");
     return job_call_get(ctl, &call, "workflow", ctl->argv[1], ret);
 }
 
@@ -69,7 +85,7 @@ static enum ctl_exit visit_steps(const struct ctl *ctl, const struct resp_value 
             break;
         resp_value_free(later);
         later = NULL;
-        status = fetch(ctl, n_seen + 1, &later);
+        status = fetch(ctl, n_seen + 1, workflow_has_level_4(run), &later);
     }
     resp_value_free(later);
     return status;
@@ -79,7 +95,7 @@ static enum ctl_exit print_timeline(const struct ctl *ctl, const struct resp_val
 {
     static const struct view_column columns[] = {
         {"#", "position"},
-        {"step", "name"},
+        {"step", .print = workflow_print_step_name},
         {"kind"},
         {"state"},
         {"attempt"},
@@ -106,76 +122,119 @@ static void print_signals(const struct resp_value *run)
     putchar('\n');
 }
 
-/* ---- Advice ---- */
+/* ---- Failures ---- */
 
-/* Prints a command that can be pasted into a shell. `argument` may be NULL. */
-static void suggest(const char *verb, const char *name, const char *argument, const char *effect)
+static int64_t count_failed_items(const struct resp_value *step)
 {
-    bool looks_like_option = name[0] == '-' || (argument != NULL && argument[0] == '-');
-    printf("  %s:\n    holdfast workflow %s %s", effect, verb, looks_like_option ? "-- " : "");
-    text_print_shell_word(name);
-    if (argument != NULL) {
-        putchar(' ');
-        text_print_shell_word(argument);
-    }
-    putchar('\n');
+    const struct resp_value *map = view_field(step, "map");
+    return map != NULL ? view_int(map, "failed") : 0;
 }
 
-static void advise_on_stop(const char *name, const struct resp_value *step)
+/* Visits the first failed items of a step, one at a time. */
+static enum ctl_exit visit_failed_items(const struct ctl *ctl, const struct resp_value *step, job_page_fn *visit,
+                                        void *context)
 {
-    fputs("\nThe run needs a decision. Step '", stdout);
-    view_print(stdout, step, "name");
-    puts("' was interrupted, so its work may be partly done.\nCheck its effects, and then choose:");
-    suggest("retry", name, NULL, "To execute the step again");
-    suggest("skip", name, NULL, "To continue after the step, once its work is complete");
-    suggest("cancel", name, NULL, "To give up the run");
+    int64_t n_left = count_failed_items(step) < FAILED_ITEMS_MAX ? count_failed_items(step) : FAILED_ITEMS_MAX;
+    enum ctl_exit status = CTL_OK;
+    for (int64_t n_pages = 0, index = 1, n = 1; status == CTL_OK && n_left > 0 && n > 0 && n_pages < ITEM_PAGES_MAX;
+         n_pages++, index += n) {
+        struct job_call call;
+        job_call_init(&call, "WORKFLOW", "RESULTS", ctl->argv[1]);
+        job_call_int(&call, view_int(step, "position"));
+        job_call_text(&call, "INDEX");
+        job_call_int(&call, index);
+        struct resp_value *items = workflow_read(ctl, &call);
+        n = items != NULL && items->type == RESP_ARRAY ? items->n : 0;
+        for (int64_t i = 0; i < n && n_left > 0 && status == CTL_OK; i++) {
+            if (!workflow_in_state(&items->parts[i], "failed"))
+                continue;
+            status = visit(ctl, &items->parts[i], 1, context);
+            n_left--;
+        }
+        resp_value_free(items);
+    }
+    return status;
 }
 
-static void advise(const char *name, const struct resp_value *run)
+static void print_heading(const char *subject, const struct resp_value *step)
 {
-    const struct resp_value *step = view_field(run, "step");
-    bool is_live = is_in_state(run, "running") || is_in_state(run, "idle");
-    if (is_in_state(run, "pending"))
-        puts("\nThe run has received a signal, but no worker has started it.");
-    if (is_in_state(run, "stopped") && step != NULL)
-        advise_on_stop(name, step);
-    if (is_in_state(run, "failed")) {
-        puts("\nThe run has failed, and does not continue by itself.");
-        suggest("retry", name, NULL, "To resume it after fixing the cause");
+    printf("\n%s of step %" PRId64 " (", subject, view_int(step, "position"));
+    workflow_print_step_name(stdout, step);
+    puts("):");
+}
+
+static enum ctl_exit print_failed_items(const struct ctl *ctl, const struct resp_value *step)
+{
+    static const struct view_column columns[] = {
+        {"item", "index"}, {"job"}, {"payload", .width_max = 30}, {"error", .width_max = 80}, {NULL},
+    };
+    struct view_table table = {.columns = columns};
+    print_heading("Failed items", step);
+    enum ctl_exit status = visit_failed_items(ctl, step, job_call_print_page, &table);
+    status = view_end(ctl, &table, status, "no failed item is near the beginning of the list");
+    if (status == CTL_OK && table.n_rows < count_failed_items(step))
+        printf("Failed items not shown: %" PRId64 "\n", count_failed_items(step) - table.n_rows);
+    return status;
+}
+
+static enum ctl_exit print_failures(const struct ctl *ctl, struct resp_value *steps, int64_t n, void *unused)
+{
+    enum ctl_exit status = CTL_OK;
+    (void)unused;
+    for (int64_t i = 0; i < n && status == CTL_OK; i++) {
+        if (count_failed_items(&steps[i]) > 0)
+            status = print_failed_items(ctl, &steps[i]);
+        if (status == CTL_OK && history_exists(&steps[i])) {
+            print_heading("Failed attempts", &steps[i]);
+            status = history_print(ctl, &steps[i]);
+        }
     }
-    if (is_in_state(run, "idle") && view_field(run, "job") != NULL)
-        puts("\nThe run has no worker. It resumes when a worker takes its job.\n"
-             "If that job is dead or canceled, use 'holdfast workflow retry'.");
-    else if (is_in_state(run, "idle"))
-        puts("\nThe run has no worker. It resumes when a program starts it again.");
-    if (is_live && step != NULL && is_in_state(step, "waiting")) {
-        puts("\nThe run is waiting for a signal.");
-        suggest("signal", name, view_text(step, "name"), "To send it");
-    }
+    return status;
 }
 
 /* ---- The command ---- */
 
 static enum ctl_exit print_for_people(const struct ctl *ctl, const struct resp_value *run)
 {
-    static const char *const fields[] = {"name", "state",  "result",     "error",      "worker",      "queue",
-                                         "job",  "starts", "created-at", "changed-at", "finished-at", NULL};
+    static const char *const fields[] = {"name",       "state",      "ending",      "input", "result",    "error",
+                                         "parent",     "worker",     "queue",       "job",   "job-state", "starts",
+                                         "created-at", "changed-at", "finished-at", NULL};
     enum ctl_exit status = view_map(ctl, run, fields);
     if (status == CTL_OK && view_int(run, "step-count") > 0)
         status = print_timeline(ctl, run);
+    if (status == CTL_OK && workflow_has_level_4(run))
+        status = visit_steps(ctl, run, print_failures, NULL);
+    if (status == CTL_OK && history_exists(run)) {
+        puts("\nFailures outside the steps:");
+        status = history_print(ctl, run);
+    }
     if (status != CTL_OK)
         return status;
     print_signals(run);
-    advise(ctl->argv[1], run);
+    workflow_advise(ctl, run);
+    return CTL_OK;
+}
+
+static enum ctl_exit append_items(const struct ctl *ctl, struct resp_value *items, int64_t n, void *array)
+{
+    for (int64_t i = 0; i < n; i++)
+        if (json_array_append_new(array, view_json(&items[i])) != 0)
+            return ctl_failed(ctl, CLIENT_ENOMEM);
     return CTL_OK;
 }
 
 static enum ctl_exit append_steps(const struct ctl *ctl, struct resp_value *steps, int64_t n, void *array)
 {
-    for (int64_t i = 0; i < n; i++)
-        if (json_array_append_new(array, view_json(&steps[i])) != 0)
-            return ctl_failed(ctl, CLIENT_ENOMEM);
-    return CTL_OK;
+    enum ctl_exit status = CTL_OK;
+    for (int64_t i = 0; i < n && status == CTL_OK; i++) {
+        status = append_items(ctl, &steps[i], 1, array);
+        json_t *map = json_object_get(json_array_get(array, json_array_size(array) - 1), "map");
+        if (status != CTL_OK || map == NULL)
+            continue;
+        json_object_set_new(map, "failed_items", json_array());
+        status = visit_failed_items(ctl, &steps[i], append_items, json_object_get(map, "failed_items"));
+    }
+    return status;
 }
 
 static enum ctl_exit print_json(const struct ctl *ctl, const struct resp_value *run)
@@ -192,7 +251,12 @@ static enum ctl_exit print_json(const struct ctl *ctl, const struct resp_value *
 static enum ctl_exit workflow_show(struct ctl *ctl)
 {
     struct resp_value *run = NULL;
-    enum ctl_exit status = fetch(ctl, 1, &run);
+    enum ctl_exit status = fetch(ctl, 1, false, &run);
+    if (status == CTL_OK && workflow_has_level_4(run)) { /* An older cluster rejects HISTORY. */
+        resp_value_free(run);
+        run = NULL;
+        status = fetch(ctl, 1, true, &run);
+    }
     if (status == CTL_OK)
         status = ctl->options->json ? print_json(ctl, run) : print_for_people(ctl, run);
     resp_value_free(run);
@@ -204,7 +268,9 @@ const struct ctl_verb workflow_show_verb = {
     .name = "show", .usage = "NAME", .args_min = 1, .args_max = 1, .run = workflow_show,
     .help = {
         .summary = "Show a run and the timeline of its steps",
-        .details = "If the run has stopped, has failed or waits for a signal, the output ends with the commands "
-                   "that let it continue. TOOK includes all attempts of a step and the delays between them.",
+        .details = "The key of a step follows its name in brackets. TOOK includes all attempts of a step and the "
+                   "delays between them. From feature level 4, the first five failed items of each map follow, and "
+                   "the failed attempts of each step with their workers and tracebacks. If the run cannot continue by "
+                   "itself, the output ends with the commands that let it continue.",
         .examples = "holdfast workflow show deploy:v2"}};
 // clang-format on

@@ -1,0 +1,185 @@
+/* workflow_advice.c - the end of `holdfast workflow show`: why a run does not continue, and what a person can do. */
+#include "node/cli/base/text.h"
+#include "node/cli/jobs/workflow.h"
+#include <inttypes.h>
+#include <string.h>
+
+#define STOPPED_CHILDREN_MAX 5
+
+/* Prints a command that can be pasted into a shell. `argument` may be NULL. */
+static void suggest(const char *command, const char *name, const char *argument, const char *effect)
+{
+    bool looks_like_option = name[0] == '-' || (argument != NULL && argument[0] == '-');
+    printf("  %s:\n    holdfast %s %s", effect, command, looks_like_option ? "-- " : "");
+    text_print_shell_word(name);
+    if (argument != NULL) {
+        putchar(' ');
+        text_print_shell_word(argument);
+    }
+    putchar('\n');
+}
+
+/* ---- Runs that need a decision ---- */
+
+static void ask_about_step(const char *noun, const struct resp_value *step)
+{
+    printf("\nThe run needs a decision. %s '", noun);
+    workflow_print_step_name(stdout, step);
+    printf("' %s, so its work may be partly done.\nCheck its effects, and then choose:\n",
+           workflow_in_state(step, "failed") ? "has failed" : "was interrupted");
+}
+
+static void advise_on_stop(const struct ctl *ctl, const char *name, const struct resp_value *run)
+{
+    const struct resp_value *step = view_field(run, "step");
+    bool is_ending = view_field(run, "ending") != NULL, is_interrupted = workflow_in_state(step, "interrupted");
+    bool is_undo = step != NULL && strcmp(view_text(step, "kind"), "undo") == 0;
+    if (is_undo ? is_interrupted || workflow_in_state(step, "failed") : is_interrupted && !is_ending) {
+        ask_about_step(is_undo ? "Undo step" : "Step", step);
+        suggest("workflow retry", name, NULL, "To execute the step again");
+        suggest("workflow skip", name, NULL, "To continue after the step, once its work is complete");
+    } else {
+        puts("\nThe run needs a decision. Check the cause that its error gives, and then choose:");
+        suggest("workflow retry", name, NULL, is_ending ? "To continue with its undo steps" : "To resume it");
+    }
+    if (is_ending)
+        suggest("workflow cancel --force", name, NULL, "To end the run without its remaining undo steps");
+    else
+        suggest("workflow cancel", name, NULL,
+                workflow_survey(ctl, run).n_undo_left > 0 ? "To give up the run, and execute its undo steps"
+                                                          : "To give up the run");
+}
+
+static void advise_on_failure(const struct ctl *ctl, const char *name, const struct resp_value *run)
+{
+    puts("\nThe run has failed, and does not continue by itself.");
+    if (view_field(run, "parent") != NULL)
+        suggest("workflow show", view_text(run, "parent"), NULL, "Its parent decides whether it runs again. To see it");
+    else
+        suggest("workflow retry", name, NULL,
+                workflow_survey(ctl, run).is_undone
+                    ? "It has been undone. To start it over from its first step after fixing the cause"
+                    : "To resume it after fixing the cause");
+}
+
+/* ---- Runs without a worker ---- */
+
+static void advise_on_lost_job(const char *name, const struct resp_value *run)
+{
+    const struct resp_value *step = view_field(run, "step");
+    if (view_int(run, "defined") == 0) {
+        puts("\nNothing will resume the run: its job is done or gone.\n"
+             "Put a job that starts the run, or start its program.");
+        return;
+    }
+    puts("\nNothing will resume the run: its job is gone.");
+    suggest("workflow retry", name, NULL,
+            workflow_in_state(step, "waiting") ? "To add a job, and begin the wait again"
+            : workflow_in_state(step, "sleeping") || workflow_in_state(step, "backoff")
+                ? "To add a job, and skip the rest of the delay"
+                : "To add a job");
+}
+
+static void advise_on_idle(const struct ctl *ctl, const char *name, const struct resp_value *run)
+{
+    switch (workflow_find_resumer(ctl, run)) {
+    case RESUMER_WORKER:
+        puts("\nThe run has no worker. It resumes when its job is available and a worker takes it.");
+        break;
+    case RESUMER_PAUSED:
+        puts("\nThe run has no worker, and its queue is paused.");
+        suggest("queue resume", view_text(run, "queue"), NULL, "To resume the queue");
+        break;
+    case RESUMER_PROGRAM:
+        puts("\nThe run has no worker. It resumes when a program starts it again.");
+        break;
+    case RESUMER_DEAD_JOB:
+        puts("\nNothing will resume the run: its job is dead or canceled.");
+        suggest("queue retry", view_text(run, "queue"), view_text(run, "job"), "To retry the job");
+        break;
+    case RESUMER_LOST_JOB:
+        advise_on_lost_job(name, run);
+        break;
+    }
+}
+
+static void advise_on_code(const char *name, const struct resp_value *run)
+{
+    puts("\nThe code of the last worker does not match the recorded steps.\n"
+         "The run continues when a worker with matching code receives it.");
+    if (view_field(run, "ending") != NULL)
+        suggest("workflow cancel --force", name, NULL, "To end the run without its remaining undo steps");
+    else if (view_int(run, "step-count") > 0)
+        suggest("workflow retry --from-step 1", name, NULL,
+                "If there will be none, to repeat all steps with their effects");
+}
+
+/* ---- Maps ---- */
+
+/* The item of a stopped child stays open. */
+static void advise_on_children(const struct ctl *ctl, const char *name, const char *queue)
+{
+    struct job_call call;
+    job_call_init(&call, "WORKFLOW", "LIST", NULL);
+    job_call_option(&call, "STATE", "stopped");
+    job_call_option(&call, "PREFIX", queue);
+    job_call_text(&call, "COUNT");
+    job_call_int(&call, JOB_CALL_PAGE);
+    struct resp_value *page = workflow_read(ctl, &call);
+    const struct resp_value *runs = page != NULL && page->n == 2 ? &page->parts[1] : NULL;
+    for (int64_t i = 0, n = 0; runs != NULL && runs->type == RESP_ARRAY && i < runs->n && n < STOPPED_CHILDREN_MAX;
+         i++) {
+        if (strcmp(view_text(&runs->parts[i], "parent"), name) != 0)
+            continue;
+        suggest("workflow show", view_text(&runs->parts[i], "name"), NULL, "A child run needs a decision. To see it");
+        n++;
+    }
+    resp_value_free(page);
+}
+
+static void advise_on_map(const struct ctl *ctl, const char *name, const struct resp_value *map)
+{
+    const char *const argv[] = {"QUEUE", "INFO", view_text(map, "queue")};
+    struct resp_value *queue = NULL;
+    if (argv[2][0] == '\0' || client_call(ctl->client, false, 3, argv, NULL, &queue) != 0)
+        return;
+    fputs("\nThe run is waiting for the workers of queue '", stdout);
+    view_print(stdout, map, "queue");
+    puts("'.");
+    if (queue->type == RESP_NIL)
+        suggest("workflow retry", name, NULL, "That queue was deleted. To create it, and fail the items that it had");
+    else if (view_int(queue, "paused") != 0)
+        suggest("queue resume", argv[2], NULL, "That queue is paused. To resume it");
+    resp_value_free(queue);
+    advise_on_children(ctl, name, argv[2]);
+}
+
+/* ---- Any run ---- */
+
+void workflow_advise(const struct ctl *ctl, const struct resp_value *run)
+{
+    const struct resp_value *step = view_field(run, "step");
+    const char *name = ctl->argv[1];
+    bool is_live = workflow_in_state(run, "running") || workflow_in_state(run, "idle");
+    if (view_field(run, "ending") != NULL)
+        printf("\nThe run is ending. It becomes %s once its work in progress has stopped\nand its undo steps have "
+               "succeeded. Undo steps left: %" PRId64 ".\n",
+               strcmp(view_text(run, "ending"), "failed") == 0 ? "failed" : "canceled",
+               workflow_survey(ctl, run).n_undo_left);
+    if (workflow_in_state(run, "pending"))
+        puts("\nThe run has received a signal, but no worker has started it.");
+    else if (workflow_in_state(run, "stopped"))
+        advise_on_stop(ctl, name, run);
+    else if (workflow_in_state(run, "failed"))
+        advise_on_failure(ctl, name, run);
+    else if (workflow_in_state(run, "idle"))
+        advise_on_idle(ctl, name, run);
+    if (workflow_needs_code(run))
+        advise_on_code(name, run);
+    if (is_live && workflow_in_state(step, "mapping") && view_field(step, "map") != NULL)
+        advise_on_map(ctl, name, view_field(step, "map"));
+    if (is_live && workflow_in_state(step, "waiting")) {
+        puts("\nThe run is waiting for a signal.");
+        suggest("workflow signal", name, view_text(step, "name"), "To send it");
+    }
+}

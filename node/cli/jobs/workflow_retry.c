@@ -1,0 +1,203 @@
+/* workflow_retry.c - `holdfast workflow retry`: one run, or all runs in a state. WORKFLOW RETRY returns only a number,
+ * so each run is read first to report what the retry discards. */
+#include "node/cli/base/json.h"
+#include "node/cli/base/operator.h"
+#include "node/cli/import/record.h"
+#include "node/cli/jobs/workflow.h"
+#include "node/client/leader_conn.h"
+#include "store/codec/job_args.h"
+#include <inttypes.h>
+#include <string.h>
+
+/* ---- One run ---- */
+
+static void note_discarded(const struct ctl *ctl, const struct resp_value *before, const struct workflow_survey *survey)
+{
+    const char *name = view_text(before, "name");
+    int64_t from_step = option_number(ctl->options, "from-step", survey->is_undone ? 1 : 0);
+    int64_t n_signals = view_int(before, "signal-count");
+    if (survey->is_undone && !option_given(ctl->options, "from-step"))
+        job_say(CTL_OK, "workflow '%s' had been undone, so it starts over from its first step", name);
+    if (from_step > 0 && survey->last_succeeded >= from_step && n_signals > 0)
+        job_say(CTL_OK, "stored signals dropped from workflow '%s': %" PRId64 "; send them again, with new IDs if any",
+                name, n_signals);
+}
+
+/* `before` is the run, or NULL if it cannot be read. *ret is the reply, which may be an error. */
+static enum ctl_exit retry(const struct ctl *ctl, struct bytes name, const struct resp_value *before,
+                           struct resp_value **ret)
+{
+    struct job_call call;
+    struct workflow_survey survey = workflow_survey(ctl, before);
+    job_call_init(&call, "WORKFLOW", "RETRY", NULL);
+    job_call_bytes(&call, (const char *)name.base, name.len);
+    job_call_int_option(&call, ctl->options, "from-step", "FROMSTEP");
+    enum ctl_exit status = ctl_call(ctl, true, call.argc, call.argv, call.lens, ret);
+    if (status != CTL_OK || (*ret)->type == RESP_ERROR)
+        return status;
+    if ((*ret)->type != RESP_INT)
+        return ctl_surprised();
+    if ((*ret)->n == 0 || before == NULL)
+        return CTL_OK;
+    note_discarded(ctl, before, &survey);
+    struct resp_value *after = workflow_peek(ctl, view_text(before, "name"));
+    workflow_note_resumer(ctl, after);
+    resp_value_free(after);
+    return CTL_OK;
+}
+
+static enum ctl_exit retry_one(const struct ctl *ctl, const char *name)
+{
+    struct resp_value *reply = NULL, *before = workflow_peek(ctl, name);
+    enum ctl_exit status = retry(ctl, bytes_of_text(name), before, &reply);
+    if (status == CTL_OK)
+        status = job_call_check(&reply);
+    if (status == CTL_OK)
+        status = reply->n != 0 ? view_changed(ctl, true) : job_say(CTL_NO, "workflow '%s' has nothing to retry", name);
+    if (status == CTL_REFUSED && before != NULL && view_field(before, "ending") != NULL)
+        job_say(status, "to give up its undo steps, use 'holdfast workflow cancel --force'");
+    resp_value_free(reply);
+    resp_value_free(before);
+    return status;
+}
+
+/* ---- All runs in a state ---- */
+
+struct bulk {
+    const char *state;
+    struct buf roots, children; /* The names of the selected runs. */
+    int64_t n_retried, n_refused;
+};
+
+static enum ctl_exit collect_names(const struct ctl *ctl, struct resp_value *runs, int64_t n, void *context)
+{
+    struct bulk *b = context;
+    for (int64_t i = 0; i < n; i++) {
+        const struct resp_value *name = view_field(&runs[i], "name");
+        if (name == NULL || name->bytes == NULL)
+            return ctl_surprised();
+        pieces_add(view_field(&runs[i], "parent") != NULL ? &b->children : &b->roots, bytes_at(name->bytes, name->len));
+    }
+    return b->roots.failed || b->children.failed ? ctl_failed(ctl, CLIENT_ENOMEM) : CTL_OK;
+}
+
+static bool concerns_one_run(const struct resp_value *error)
+{
+    return leader_conn_reply_is(error, "REFUSED") || leader_conn_reply_is(error, "NOTFOUND") ||
+           leader_conn_reply_is(error, "QUEUEFULL") || leader_conn_reply_is(error, "NOPERM");
+}
+
+/* A run that has left the state since the listing is left alone: a second retry would cut a sleep short. */
+static enum ctl_exit retry_selected(const struct ctl *ctl, struct bulk *b, struct bytes name)
+{
+    struct job_call call;
+    struct resp_value *before = NULL, *reply = NULL;
+    job_call_init(&call, "WORKFLOW", "GET", NULL);
+    job_call_bytes(&call, (const char *)name.base, name.len);
+    job_call_text(&call, "BRIEF");
+    job_call_option(&call, "COUNT", "1");
+    enum ctl_exit status = job_call_send(ctl, false, &call, &before);
+    if (status == CTL_OK && workflow_in_state(before, b->state))
+        status = retry(ctl, name, before, &reply);
+    if (status == CTL_OK && reply != NULL && concerns_one_run(reply)) {
+        b->n_refused++;
+        job_say(CTL_NO, "workflow '%s' was not retried: %s", view_text(before, "name"), reply->bytes);
+    } else if (status == CTL_OK && reply != NULL && (status = job_call_check(&reply)) == CTL_OK) {
+        b->n_retried += reply->n != 0;
+    }
+    resp_value_free(reply);
+    resp_value_free(before);
+    return status;
+}
+
+static enum ctl_exit retry_each(const struct ctl *ctl, struct bulk *b, const struct buf *names)
+{
+    struct bytes name;
+    enum ctl_exit status = CTL_OK;
+    int64_t limit = option_number(ctl->options, "limit", INT64_MAX);
+    for (size_t at = 0; status == CTL_OK && b->n_retried < limit && pieces_next(names, &at, &name);)
+        status = retry_selected(ctl, b, name);
+    return status;
+}
+
+static enum ctl_exit print_counts(const struct ctl *ctl, const struct bulk *b)
+{
+    enum ctl_exit status = CTL_OK;
+    if (ctl->options->json)
+        status = ctl_print_json(
+            json_pack("{s:I, s:I}", "retried", (json_int_t)b->n_retried, "refused", (json_int_t)b->n_refused));
+    else
+        printf("%" PRId64 "\n", b->n_retried);
+    return status == CTL_OK && b->n_refused > 0 ? CTL_NO : status;
+}
+
+/* The names are collected first, so a run that fails again at once is retried only once. Child runs come last, because
+ * the retry of a parent retries its children. */
+static enum ctl_exit retry_many(const struct ctl *ctl, const char *state, const char *prefix)
+{
+    struct bulk b = {.state = state};
+    struct job_call call;
+    job_call_init(&call, "WORKFLOW", "LIST", NULL);
+    job_call_option(&call, "STATE", state);
+    job_call_option(&call, "PREFIX", prefix);
+    enum ctl_exit status = job_call_pages(ctl, &call, "FROM", collect_names, &b);
+    if (status == CTL_OK)
+        status = retry_each(ctl, &b, &b.roots);
+    if (status == CTL_OK)
+        status = retry_each(ctl, &b, &b.children);
+    buf_release(&b.roots);
+    buf_release(&b.children);
+    if (status == CTL_OK)
+        return print_counts(ctl, &b);
+    return b.n_retried == 0 ? status : ctl_say(status, "runs retried before the error: %" PRId64, b.n_retried);
+}
+
+static bool can_be_retried(const char *state)
+{
+    return strcmp(state, "failed") == 0 || strcmp(state, "stopped") == 0 || strcmp(state, "canceled") == 0;
+}
+
+static enum ctl_exit workflow_retry(struct ctl *ctl)
+{
+    const char *state = option_text(ctl->options, "state"), *name = ctl->argc > 1 ? ctl->argv[1] : NULL;
+    if (state == NULL && name == NULL)
+        return ctl_say(CTL_USAGE, "give the NAME of a run, or --state; see 'holdfast help workflow retry'");
+    if (state == NULL && option_given(ctl->options, "limit"))
+        return ctl_say(CTL_USAGE, "--limit needs --state");
+    operator_sign(ctl->client);
+    if (state == NULL) {
+        operator_audit(ctl->client, "workflow retry", name);
+        return retry_one(ctl, name);
+    }
+    char selection[JOB_NAME_BYTES_MAX + 32];
+    snprintf(selection, sizeof selection, "--state %s %s", state, name != NULL ? name : "");
+    operator_audit(ctl->client, "workflow retry", selection);
+    return retry_many(ctl, state, name);
+}
+
+// clang-format off
+const struct ctl_verb workflow_retry_verb = {
+    .name = "retry", .usage = "NAME [--from-step N]\n--state STATE [PREFIX] [OPTION...]", .args_max = 1,
+    .run = workflow_retry,
+    .options = OPTIONS(
+        {"from-step", "N", OPTION_INTEGER, 1, INT64_MAX, .expected = "the position of a step, from 1",
+         .help = "Delete step N and all later steps, so that they are executed again. If one of them had succeeded, "
+                 "stored signals are dropped too."},
+        {"state", "STATE", .only_one = "--state or --dead", .is_valid = can_be_retried,
+         .expected = "failed, stopped or canceled", .help = "Select the runs that are failed, stopped or canceled."},
+        {"limit", "N", OPTION_INTEGER, 1, QUEUE_JOBS_MAX, .help = "Retry at most N runs (default: all)."}),
+    .help = {
+        .summary = "Let stopped, failed or canceled runs continue",
+        .details = "The current step is executed again, unless it is done or skipped. A map repeats only the items "
+                   "that are not done. A run that has been undone starts over from its first step. For a run in a "
+                   "backoff or a sleep, the rest of the delay is skipped, and a wait begins again. A run that is done "
+                   "never runs again.\n" HELP_RESUMING "\n"
+                   "With --state, the command retries each run in that state whose name starts with PREFIX. It is not "
+                   "atomic. It prints the number of runs that it retried, and reports each refusal on standard error.",
+        .examples = "holdfast workflow retry deploy:v2\n"
+                    "holdfast workflow retry --state failed deploy:",
+        .exits = "0\tThe run can continue. With --state, no run was refused.\n"
+                 "1\tThe run or the step does not exist, or there is nothing to retry. With --state, a run was "
+                 "refused.\n"
+                 "5\tThe cluster rejected the request. The message gives the reason."}};
+// clang-format on

@@ -1,0 +1,174 @@
+/* workflow_run.c - reads a run, its job and its steps. */
+#include "node/cli/jobs/workflow_run.h"
+#include "node/cli/base/show.h"
+#include <string.h>
+
+struct resp_value *workflow_read(const struct ctl *ctl, const struct job_call *call)
+{
+    struct resp_value *reply = NULL;
+    if (client_call(ctl->client, false, call->argc, call->argv, call->lens, &reply) != 0)
+        return NULL;
+    if (reply->type == RESP_ARRAY || show_pairs(reply) > 0)
+        return reply;
+    resp_value_free(reply);
+    return NULL;
+}
+
+struct resp_value *workflow_peek(const struct ctl *ctl, const char *name)
+{
+    struct job_call call;
+    job_call_init(&call, "WORKFLOW", "GET", name);
+    job_call_text(&call, "BRIEF");
+    job_call_option(&call, "COUNT", "1");
+    return workflow_read(ctl, &call);
+}
+
+bool workflow_in_state(const struct resp_value *map, const char *state)
+{
+    return map != NULL && strcmp(view_text(map, "state"), state) == 0;
+}
+
+bool workflow_has_finished(const struct resp_value *run)
+{
+    return workflow_in_state(run, "done") || workflow_in_state(run, "failed") || workflow_in_state(run, "canceled");
+}
+
+bool workflow_has_level_4(const struct resp_value *run)
+{
+    return view_field(run, "defined") != NULL;
+}
+
+bool workflow_needs_code(const struct resp_value *run)
+{
+    static const char code[] = "STEPMISMATCH ";
+    return workflow_in_state(run, "idle") && strncmp(view_text(run, "error"), code, sizeof code - 1) == 0;
+}
+
+void workflow_print_step_name(FILE *to, const struct resp_value *step)
+{
+    const struct resp_value *key = view_field(step, "key");
+    view_print(to, step, "name");
+    if (key == NULL || key->len == 0)
+        return;
+    fputc('[', to);
+    view_print(to, step, "key");
+    fputc(']', to);
+}
+
+/* ---- What resumes a run ---- */
+
+/* The state is "" if the job does not exist. */
+static enum workflow_resumer resumer_of_job(const char *state)
+{
+    if (strcmp(state, "dead") == 0 || strcmp(state, "canceled") == 0)
+        return RESUMER_DEAD_JOB;
+    return state[0] == '\0' || strcmp(state, "done") == 0 ? RESUMER_LOST_JOB : RESUMER_WORKER;
+}
+
+/* A defined run always names a job, unless the user may not see its queue. */
+enum workflow_resumer workflow_known_resumer(const struct resp_value *run)
+{
+    if (view_field(run, "job") == NULL)
+        return view_int(run, "defined") != 0 ? RESUMER_WORKER : RESUMER_PROGRAM;
+    return workflow_has_level_4(run) ? resumer_of_job(view_text(run, "job-state")) : RESUMER_WORKER;
+}
+
+static enum workflow_resumer read_job(const struct ctl *ctl, const struct resp_value *run)
+{
+    const char *const argv[] = {"QUEUE", "GET", view_text(run, "queue"), view_text(run, "job"), "BRIEF"};
+    struct resp_value *job = NULL;
+    bool is_known =
+        client_call(ctl->client, false, sizeof argv / sizeof *argv, argv, NULL, &job) == 0 && job->type != RESP_ERROR;
+    enum workflow_resumer resumer = is_known ? resumer_of_job(view_text(job, "state")) : RESUMER_WORKER;
+    resp_value_free(job);
+    return resumer;
+}
+
+enum workflow_resumer workflow_find_resumer(const struct ctl *ctl, const struct resp_value *run)
+{
+    struct job_call call;
+    enum workflow_resumer resumer = workflow_known_resumer(run);
+    if (resumer == RESUMER_WORKER && !workflow_has_level_4(run))
+        resumer = read_job(ctl, run);
+    if (resumer != RESUMER_WORKER || view_field(run, "queue") == NULL)
+        return resumer;
+    job_call_init(&call, "QUEUE", "INFO", view_text(run, "queue"));
+    struct resp_value *queue = workflow_read(ctl, &call);
+    bool is_paused = queue != NULL && view_int(queue, "paused") != 0;
+    resp_value_free(queue);
+    return is_paused ? RESUMER_PAUSED : RESUMER_WORKER;
+}
+
+void workflow_note_resumer(const struct ctl *ctl, const struct resp_value *run)
+{
+    if (!workflow_in_state(run, "idle"))
+        return;
+    const char *name = view_text(run, "name"), *queue = view_text(run, "queue"), *job = view_text(run, "job");
+    switch (workflow_find_resumer(ctl, run)) {
+    case RESUMER_WORKER:
+        break;
+    case RESUMER_PAUSED:
+        job_say(CTL_OK, "workflow '%s' waits because queue '%s' is paused; use 'holdfast queue resume'", name, queue);
+        break;
+    case RESUMER_PROGRAM:
+        job_say(CTL_OK, "workflow '%s' resumes when a program starts it again", name);
+        break;
+    case RESUMER_DEAD_JOB:
+        job_say(CTL_OK,
+                "nothing will resume workflow '%s': job '%s' of queue '%s' is dead or canceled; retry that job with "
+                "'holdfast queue retry'",
+                name, job, queue);
+        break;
+    case RESUMER_LOST_JOB:
+        if (view_int(run, "defined") != 0)
+            job_say(CTL_OK, "nothing will resume workflow '%s': its job is gone; 'holdfast workflow retry' adds one",
+                    name);
+        else
+            job_say(CTL_OK,
+                    "nothing will resume workflow '%s': job '%s' of queue '%s' is done or gone; put a job that starts "
+                    "the run, or start its program",
+                    name, job, queue);
+        break;
+    }
+}
+
+/* ---- The steps ---- */
+
+static void survey_step(const struct resp_value *step, struct workflow_survey *s)
+{
+    bool has_succeeded = workflow_in_state(step, "done") || workflow_in_state(step, "skipped");
+    if (has_succeeded)
+        s->last_succeeded = view_int(step, "position");
+    if (strcmp(view_text(step, "kind"), "undo") != 0)
+        return;
+    s->n_undo_left += !has_succeeded;
+    s->is_undone |= !workflow_in_state(step, "registered");
+}
+
+/* Returns the number of steps that it has read. */
+static int64_t survey_page(const struct ctl *ctl, const char *name, int64_t from_step, struct workflow_survey *s)
+{
+    struct job_call call;
+    job_call_init(&call, "WORKFLOW", "GET", name);
+    job_call_text(&call, "BRIEF");
+    job_call_text(&call, "FROMSTEP");
+    job_call_int(&call, from_step);
+    struct resp_value *page = workflow_read(ctl, &call);
+    const struct resp_value *steps = page != NULL ? view_field(page, "steps") : NULL;
+    int64_t n = steps != NULL && steps->type == RESP_ARRAY ? steps->n : 0;
+    for (int64_t i = 0; i < n; i++)
+        survey_step(&steps->parts[i], s);
+    resp_value_free(page);
+    return n;
+}
+
+struct workflow_survey workflow_survey(const struct ctl *ctl, const struct resp_value *run)
+{
+    struct workflow_survey s = {0};
+    if (run == NULL || !workflow_has_level_4(run))
+        return s;
+    for (int64_t n_seen = 0, n = 1; n > 0 && n_seen < view_int(run, "step-count"); n_seen += n)
+        n = survey_page(ctl, view_text(run, "name"), n_seen + 1, &s);
+    s.is_undone = s.is_undone && workflow_has_finished(run);
+    return s;
+}

@@ -1,0 +1,42 @@
+/* workflow_run.h - finds out what a run needs, so that the verbs of `holdfast workflow` can report it.
+ *
+ * `run` is a map of WORKFLOW GET or LIST. The reads here only add notes to a command's own result. They report no
+ * error, because a user who may signal or start a run need not have the permission to read it. */
+#pragma once
+#include "node/cli/jobs/job_call.h"
+
+/* Returns the reply if it is a map or an array, and otherwise NULL. */
+struct resp_value *workflow_read(const struct ctl *ctl, const struct job_call *call);
+/* The run without its steps, or NULL. */
+struct resp_value *workflow_peek(const struct ctl *ctl, const char *name);
+
+/* `map` is a run, a step, an item or a job. It may be NULL. */
+bool workflow_in_state(const struct resp_value *map, const char *state);
+bool workflow_has_finished(const struct resp_value *run);
+bool workflow_has_level_4(const struct resp_value *run);
+/* Has its last worker given up the run because the code does not match the recorded steps? */
+bool workflow_needs_code(const struct resp_value *run);
+/* The name of a step, and its key in brackets. */
+void workflow_print_step_name(FILE *to, const struct resp_value *step);
+
+/* What resumes an idle run. */
+enum workflow_resumer {
+    RESUMER_WORKER,   /* The next worker of its job. */
+    RESUMER_PAUSED,   /* The same, but the queue is paused. */
+    RESUMER_PROGRAM,  /* It has no job. */
+    RESUMER_DEAD_JOB, /* Nothing: its job is dead or canceled. */
+    RESUMER_LOST_JOB, /* Nothing: its job is done or does not exist. */
+};
+/* Sends no request, so it misses a paused queue, and below feature level 4 the state of the job. */
+enum workflow_resumer workflow_known_resumer(const struct resp_value *run);
+enum workflow_resumer workflow_find_resumer(const struct ctl *ctl, const struct resp_value *run);
+/* Prints a note if the run is idle and no worker will receive it. */
+void workflow_note_resumer(const struct ctl *ctl, const struct resp_value *run);
+
+/* What the steps of a run say about undoing and rewinding it. All 0 below feature level 4. */
+struct workflow_survey {
+    int64_t n_undo_left;    /* Undo steps that have not succeeded. */
+    int64_t last_succeeded; /* The position of the last step that is done or skipped. */
+    bool is_undone;         /* The run has finished after an undo step had begun, so a retry starts it over. */
+};
+struct workflow_survey workflow_survey(const struct ctl *ctl, const struct resp_value *run);

@@ -1,0 +1,117 @@
+/* workflow_start.c - `holdfast workflow start`: creates the run of a defined workflow, and may wait for its outcome. */
+#include "node/cli/base/json.h"
+#include "node/cli/base/payload.h"
+#include "node/cli/base/text.h"
+#include "node/cli/jobs/workflow.h"
+#include "store/codec/job_args.h"
+#include <string.h>
+
+static enum ctl_exit create(const struct ctl *ctl, struct resp_value **ret)
+{
+    const struct command_line *o = ctl->options;
+    struct job_call call;
+    struct buf input = {0};
+    enum ctl_exit status = CTL_OK;
+    job_call_init(&call, "WORKFLOW", "CREATE", ctl->argv[1]);
+    job_call_option(&call, "ID", ctl->argc > 2 && ctl->argv[2][0] != '\0' ? ctl->argv[2] : NULL);
+    job_call_int_option(&call, o, "keep", "KEEP");
+    job_call_int_option(&call, o, "delay", "DELAY");
+    job_call_int_option(&call, o, "priority", "PRIORITY");
+    job_call_option(&call, "GROUP", option_text(o, "group"));
+    if (ctl->argc > 3) {
+        status = payload_read_at_most(ctl->argv[3], JOB_PAYLOAD_BYTES_MAX, &input);
+        job_call_text(&call, "INPUT");
+        job_call_bytes(&call, input.text, input.len);
+        job_call_option(&call, "TYPE", option_text(o, "type"));
+    }
+    if (status == CTL_OK)
+        status = job_call_send(ctl, true, &call, ret);
+    buf_release(&input);
+    return status;
+}
+
+static void note_state(const struct ctl *ctl, const char *name, bool is_new)
+{
+    struct resp_value *run = workflow_peek(ctl, name);
+    if (!is_new)
+        job_say(CTL_OK, "workflow '%s' already exists%s%s, so nothing was started and its input is unchanged", name,
+                run != NULL ? " in state " : "", run != NULL ? view_text(run, "state") : "");
+    workflow_note_resumer(ctl, run);
+    resp_value_free(run);
+}
+
+static enum ctl_exit print_name(const struct ctl *ctl, const struct resp_value *reply)
+{
+    const char *name = view_text(reply, "name"), *id = view_text(reply, "id");
+    if (ctl->options->json)
+        return ctl_print_json(json_pack("{s:o, s:o, s:b}", "name", ctl_json_bytes(name, strlen(name)), "id",
+                                        ctl_json_bytes(id, strlen(id)), "created", view_int(reply, "new") != 0));
+    text_print_value(name, strlen(name));
+    return CTL_OK;
+}
+
+static enum ctl_exit print_outcome(const struct ctl *ctl, const char *name)
+{
+    struct job_call call;
+    struct resp_value *run = NULL;
+    job_call_init(&call, "WORKFLOW", "WAIT", name);
+    enum ctl_exit status =
+        job_call_wait_for(ctl, &call, "workflow", name, option_number(ctl->options, "wait", 0), &run);
+    if (status == CTL_TIMED_OUT)
+        job_say(status, "workflow '%s' is not canceled; use 'holdfast workflow wait' to wait longer", name);
+    if (status != CTL_OK)
+        return status;
+    status = job_print_outcome(ctl, run, "workflow", name);
+    resp_value_free(run);
+    return status;
+}
+
+static enum ctl_exit workflow_start(struct ctl *ctl)
+{
+    struct resp_value *reply = NULL;
+    if (ctl->argc < 4 && option_text(ctl->options, "type") != NULL)
+        return ctl_say(CTL_USAGE, "--type and --json need an INPUT, which follows the ID");
+    enum ctl_exit status = create(ctl, &reply);
+    if (status != CTL_OK)
+        return status;
+    const char *name = view_text(reply, "name");
+    if (name[0] == '\0') {
+        status = ctl_surprised();
+    } else {
+        note_state(ctl, name, view_int(reply, "new") != 0);
+        status = option_given(ctl->options, "wait") ? print_outcome(ctl, name) : print_name(ctl, reply);
+    }
+    resp_value_free(reply);
+    return status;
+}
+
+// clang-format off
+const struct ctl_verb workflow_start_verb = {
+    .name = "start", .usage = "WORKFLOW [ID [INPUT]] [OPTION...]", .args_min = 1, .args_max = 3, .run = workflow_start,
+    .options = OPTIONS(
+        OPTION_TYPE_AND_JSON("the input"),
+        {"delay", "TIME", OPTION_DURATION_OR_ZERO, .expected = "0 or a duration such as 30 or 2h",
+         .help = "Keep the run from workers for TIME (default: 0)."},
+        {"priority", "N", OPTION_INTEGER, -JOB_PRIORITY_MAX, JOB_PRIORITY_MAX,
+         .help = "Set the priority, from -1000000 to 1000000. Higher goes first (default: 0)."},
+        {"group", "GROUP", .help = "Put the run's job into a group of the queue WORKFLOW."},
+        {"keep", "TIME", OPTION_DURATION_OR_ZERO, .expected = "0 or a duration such as 30 or 2h",
+         .help = "Keep the run for TIME after it has finished (default: 30d)."},
+        {"wait", "TIME", OPTION_DURATION,
+         .help = "Wait at most TIME until the run has finished or stopped, and print its result instead of its name."}),
+    .help = {
+        .summary = "Start a run of a defined workflow, and print its name",
+        .details = "The run is named WORKFLOW:ID, and a worker of the queue WORKFLOW executes it. If ID is omitted or "
+                   "empty, the cluster generates one. The command is idempotent by ID: if the run exists, nothing "
+                   "changes, even if the run has failed or INPUT differs. Needs feature level 4.\n"
+                   "INPUT may have 512 KiB. If INPUT is '-', it is read from standard input. With --json, a Lua "
+                   "worker receives it as a table.",
+        .examples = "holdfast workflow start deploy v2 '{\"version\": \"v2\"}' --json\n"
+                    "holdfast workflow start report --delay 1h\n"
+                    "holdfast workflow start deploy v3 --wait 100ms || echo $?",
+        .exits = "0\tThe run was started or exists. With --wait, it is done.\n"
+                 "1\tWith --wait, the run has failed or stopped, or was canceled.\n"
+                 "4\tThe outcome is unknown. The run was started once or not at all.\n"
+                 "5\tThe cluster rejected the run, for example because its queue is full.\n"
+                 "9\tThe time of --wait expired. The run continues."}};
+// clang-format on
