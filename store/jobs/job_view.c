@@ -73,11 +73,12 @@ uint64_t job_view_count_workflows(struct family *f, enum workflow_state state)
 static void copy_workflow_error(struct workflow *w, struct workflow_view *v)
 {
     struct bytes error;
-    const struct workflow_step *last = v->n_steps > 0 ? &v->steps[v->n_steps - 1] : NULL;
-    bool has_trouble = last != NULL && last->state != STEP_DONE && last->state != STEP_SKIPPED;
+    struct workflow_step step;
+    bool has_trouble = workflow_current_step(w, &step) && !workflow_step_has_succeeded(&step);
     v->error.len = 0;
     if (w->run.state != WORKFLOW_DONE && (workflow_text(w, 0, WORKFLOW_ERROR, &error) ||
-                                          (has_trouble && workflow_text(w, last->position, WORKFLOW_ERROR, &error))))
+                                          (has_trouble && workflow_text(w, step.position, WORKFLOW_ERROR, &error)) ||
+                                          workflow_text(w, 0, WORKFLOW_CAUSE, &error)))
         copy_error(error, &v->error);
 }
 
@@ -93,7 +94,10 @@ bool job_view_recent_workflow(struct family *f, enum workflow_state state, uint6
     ret->run = w.run;
     ret->n_steps = 0;
     uint32_t position = w.run.n_steps > JOB_VIEW_STEPS_MAX ? w.run.n_steps - JOB_VIEW_STEPS_MAX : 0;
-    while (position < w.run.n_steps && workflow_step(&w, ++position, &ret->steps[ret->n_steps]))
+    if (w.run.current > 0 && w.run.current <= position)
+        position = w.run.current - 1;
+    while (position < w.run.n_steps && ret->n_steps < JOB_VIEW_STEPS_MAX &&
+           workflow_step(&w, ++position, &ret->steps[ret->n_steps]))
         ret->n_steps++;
     copy_workflow_error(&w, ret);
     return true;

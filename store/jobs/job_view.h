@@ -53,9 +53,10 @@ bool job_view_dead(struct family *f, struct bytes queue, uint64_t n_newer, struc
 struct workflow_view {
     struct job_view_name name;
     struct workflow_run run;
-    struct job_view_error error; /* Of the run, or else of its last step unless that has succeeded. */
+    struct job_view_error error; /* Of the run, or else of its current step unless that has succeeded. */
     size_t n_steps;
-    struct workflow_step steps[JOB_VIEW_STEPS_MAX]; /* The last ones. */
+    struct workflow_step
+        steps[JOB_VIEW_STEPS_MAX]; /* The last ones, or those from the current step if it is earlier. */
 };
 uint64_t job_view_count_workflows(struct family *f, enum workflow_state state);
 /* The run that workflows_recent() finds. */

@@ -4,6 +4,7 @@ import signal
 
 from browser import Browser
 from cluster import expect, wait_for
+from job_shell import pairs
 from job_states import EXPOSED, create_one_of_each
 from releases import release_prefix
 from sessions import HOUR_MS, contend, session, waiter
@@ -91,6 +92,19 @@ def look_at_panels(b):
     expect(b.value("document.querySelectorAll('main img').length") == 0, "a name became markup")
 
 
+def undo_a_long_run(node):
+    """The run is executing an undo step that is not among its last 20 steps."""
+    worker = node.call("SESSION", "OPEN", "TTL", HOUR_MS)
+
+    def play(*calls):
+        token = pairs(node.call("WORKFLOW", "START", "long", worker))[b"token"]
+        for verb, *words in calls:
+            node.call("WORKFLOW", verb, "long", token, *words)
+
+    play(("ONUNDO", "rollback", "KEY", "eu"), ("PATCH", "waves"), *[("SLEEP", "*", "nap", 0, "KEY", i) for i in range(21)], ("ABORT", "the cause"))
+    play(("STEP", 1, "rollback"))
+
+
 def look_at_jobs(b, node):
     b.value("document.querySelector('nav a:nth-child(2)').click()")
     for panel, text in [("job-queues", "No queues yet"), ("dead", "No dead jobs"), ("workflows", "No workflows yet"), ("schedules", "No schedules yet")]:
@@ -102,6 +116,8 @@ def look_at_jobs(b, node):
     b.wait_text("job-queues", name, "1 dead")
     b.wait_text("dead", name + " / " + name, MARKUP + "\\x09€")
     b.wait_text("workflows", name + " needs a person", "build", name + "interrupted", MARKUP + "\\x09€")
+    undo_a_long_run(node)
+    b.wait_text("workflows", "long ending", "rollback[eu]undo: running for", "wavespatch", "3 later steps", "the cause")
     b.wait_text("schedules", name + "@yearly UTC" + name, "never")
     b.wait_text("attention", "1 stopped", "1 dead")
     expect(b.value("document.querySelectorAll('main img').length") == 0, "a name became markup")

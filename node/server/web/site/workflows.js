@@ -6,19 +6,25 @@ const RUN_TONES = { stopped: "warn", running: "blue", idle: "violet", pending: "
 const STEP_TONES = {
   running: "blue", backoff: "orange", ready: "grey", interrupted: "warn", sleeping: "violet", waiting: "pink",
   done: "good", failed: "bad", skipped: "grey", expired: "orange",
+  loading: "blue", mapping: "blue", registered: "grey", canceled: "grey",
 };
 
-const stepName = (step) => step.name ?? `${step.kind} ${step.position}`;
-const endOf = (step, run, nowMs) => step.finished_ms ?? run.finished_ms ?? (step.state === "interrupted" ? run.changed_ms : nowMs);
+const stepName = (step) => (step.name === null ? `${step.kind} ${step.position}` : step.key === null ? step.name : `${step.name}[${step.key}]`);
+// A patch, and an undo step that has not begun, are only records.
+const isRecord = (step) => step.kind === "patch" || step.state === "registered";
+const endOf = (step, run, nowMs) => (isRecord(step) ? step.started_ms
+  : step.finished_ms ?? run.finished_ms ?? (step.state === "interrupted" ? run.changed_ms : nowMs));
 
 function stepStatus(step, run, nowMs) {
   const took = millis(Math.max(0, endOf(step, run, nowMs) - step.started_ms));
   const left = step.due_in_ms !== null && millis(step.due_in_ms);
+  if (isRecord(step)) return step.kind === "patch" ? "patch" : "not begun";
   if (step.finished_ms !== null) return step.state === "done" ? took : `${step.state} after ${took}`;
   if (run.finished_ms !== null) return "not finished";
   return {
     running: `running for ${took}`,
     backoff: `retries in ${left}`,
+    mapping: `waits for its jobs, ${took} so far`,
     sleeping: `sleeps for ${left} more`,
     waiting: `waits for a signal${left ? `, ${left} left` : ""}`,
   }[step.state] ?? step.state;
@@ -27,16 +33,17 @@ function stepStatus(step, run, nowMs) {
 // Each step has the width that its text needs, and the rest of the line is shared by duration.
 function timeline(run, nowMs) {
   const duration = (step) => Math.max(1, endOf(step, run, nowMs) - step.started_ms), longest = Math.max(...run.steps.map(duration));
-  const earlier = run.n_steps - run.steps.length;
+  const earlier = run.steps[0].position - 1, later = run.n_steps - run.steps.at(-1).position;
   const item = (step) => {
-    const isCurrent = step.finished_ms === null && run.finished_ms === null;
+    const isCurrent = step.finished_ms === null && run.finished_ms === null && !isRecord(step);
     const li = html("li", { class: `${STEP_TONES[step.state]}${isCurrent ? " current" : ""}`, title: `started at ${when(step.started_ms)}` },
       html("div", {}, name(stepName(step))),
-      html("small", {}, stepStatus(step, run, nowMs), step.attempt > 1 && `, attempt\u00a0${step.attempt}`));
+      html("small", {}, step.kind === "undo" && "undo: ", stepStatus(step, run, nowMs), step.attempt > 1 && `, attempt\u00a0${step.attempt}`));
     li.style.flexGrow = Math.ceil(100 * duration(step) / longest);
     return li;
   };
-  return html("ol", {}, earlier > 0 && html("li", { class: "grey" }, faint(several(earlier, "earlier step"))), run.steps.map(item));
+  return html("ol", {}, earlier > 0 && html("li", { class: "grey" }, faint(several(earlier, "earlier step"))), run.steps.map(item),
+    later > 0 && html("li", { class: "grey" }, faint(several(later, "later step"))));
 }
 
 function runItem(run, nowMs) {
@@ -44,11 +51,11 @@ function runItem(run, nowMs) {
   const age = millis(Math.max(0, (run.finished_ms ?? nowMs) - run.created_ms));
   return html("div", { class: `run ${RUN_TONES[run.state]}${isStopped ? " stopped" : ""}` },
     html("div", { class: "head" },
-      html("span", {}, run.name === null ? "(name hidden)" : code(run.name), " ", badge(RUN_TONES[run.state], isStopped ? "needs a person" : run.state)),
+      html("span", {}, run.name === null ? "(name hidden)" : code(run.name), " ", badge(RUN_TONES[run.state], isStopped ? "needs a person" : run.ending ? "ending" : run.state)),
       faint(`started ${when(run.created_ms)}, `, run.finished_ms === null ? `${age} ago` : `took ${age}`, run.worker && [", on ", name(run.worker)])),
     run.steps.length > 0 && timeline(run, nowMs),
     run.error && html("p", { class: `trouble ${isStopped ? "warn" : "bad"}` }, reason(run.error)),
-    isStopped && note("Check what the last step has done. Then run ", code("holdfast workflow retry NAME"), " to repeat it, or ", code("holdfast workflow skip NAME"), " to go on."));
+    isStopped && note("Check what the run has done. ", code("holdfast workflow show NAME"), " prints the commands that let it continue."));
 }
 
 export function showWorkflows({ workflows, time_ms }) {
