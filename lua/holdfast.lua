@@ -127,6 +127,7 @@ local PAGES = {
   "jobs.queues",
   "jobs.worker_calls",
   "jobs.workflows",
+  "jobs.workflow_definitions",
   "jobs.workflow_controls",
   "jobs.schedules",
   "session.client",

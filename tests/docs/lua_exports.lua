@@ -6,7 +6,7 @@ function wire.answer(command)
   if command == "QUEUE" then
     return true, { "id", "1", "token", 1, "payload", "", "type", "raw" }
   elseif command == "WORKFLOW" then
-    return true, { "state", "running", "token", 1 }
+    return true, { "state", "running", "token", 1, "position", 1 }
   end
   return true, 1 -- Grants the lock below.
 end
@@ -24,6 +24,7 @@ local OBJECTS = {
   job = state.queue("name").take(),
   batch = state.queue("name").batch("name"),
   schedule = state.schedule("name"),
+  workflow = state.define_workflow("name"),
   control = state.workflow_control("name"),
 }
 

@@ -233,6 +233,22 @@ local function tx_new(conn, command)
     return add(full, by)
   end
 
+  ---@param q holdfast.QueueState
+  ---@param words string[]
+  ---@param fault string? why the payload is too large
+  local function add_job(q, words, fault)
+    t.commands[#t.commands + 1] = words
+    t.n_puts = t.n_puts + 1
+    if fault or t.n_puts > PUTS_MAX then
+      give_up(fault or format("the transaction puts too many jobs (limit: %d)", PUTS_MAX), "too_large")
+    end
+    local ok, message, code = job_link.configure(q)
+    if not ok then
+      t.unreachable = t.unreachable or code == "unavailable" and { message, code }
+      give_up(message, code)
+    end
+  end
+
   --- Adds a job to a [queue](#statequeue) when the transaction commits. A transaction can put up to 1,000 jobs. If the
   --- queue is full, nothing is written and the transaction fails with `queue_full`.
   ---
@@ -253,17 +269,32 @@ local function tx_new(conn, command)
     local q = job_options.queue(conn, "put", target)
     local bytes, kind = check_value("put", payload, 2)
     local words = { "QUEUE", "PUT", q.full, bytes, "TYPE", kind }
-    t.commands[#t.commands + 1] = job_options.add(words, job_options.PUT_IN_TRANSACTION, "put", options, 3)
-    t.n_puts = t.n_puts + 1
-    local fault = job_options.size_fault("payload", bytes)
-    if fault or t.n_puts > PUTS_MAX then
-      give_up(fault or format("the transaction puts too many jobs (limit: %d)", PUTS_MAX), "too_large")
+    add_job(q, job_options.add(words, job_options.PUT_IN_TRANSACTION, "put", options, 3), job_options.size_fault("payload", bytes))
+  end
+
+  --- Starts a run of a [defined workflow](#statedefine_workflow) when the transaction commits. The run counts as one of the
+  --- transaction's jobs.
+  ---
+  --- Returns nothing.
+  ---
+  --- ```lua
+  --- local fulfill = state.define_workflow("fulfill")
+  --- assert(state.transaction(function(tx)
+  ---   tx.set("order:8", "paid")
+  ---   tx.start(fulfill, 8, { items = 2 })
+  --- end))
+  --- print(fulfill.run(8).get().state) --> idle
+  --- ```
+  ---@param workflow holdfast.Definition a defined workflow of the same client
+  ---@param id? holdfast.Key as for `workflow.start`
+  ---@param input? holdfast.Value as for `workflow.start`
+  ---@param options? table as for `workflow.start`
+  function tx.start(workflow, id, input, options)
+    local meta = getmetatable(workflow)
+    if type(meta) ~= "table" or meta.__name ~= "holdfast.Definition" or meta.queue.conn.main ~= conn.main then
+      check.bad_argument(1, "start", check.expected("a defined workflow of this client", workflow))
     end
-    local ok, message, code = job_link.configure(q)
-    if not ok then
-      t.unreachable = t.unreachable or code == "unavailable" and { message, code }
-      give_up(message, code)
-    end
+    add_job(meta.queue, meta.create_command(meta, 2, id, input, options))
   end
 
   --- Ends the transaction without writing anything. `state.transaction` then returns `false, message, "refused"`.

@@ -195,7 +195,8 @@ local function definition_of(conn, cron, options)
   if options == nil or options.queue == nil then
     bad_argument(3, "schedule", "the option queue is required")
   end
-  local queue = type(options.queue) == "table" and job_options.queue(conn, "schedule", options.queue, 3) or nil
+  local target = type(options.queue) == "table" and (options.queue.queue or options.queue) -- A defined workflow has a queue.
+  local queue = target and job_options.queue(conn, "schedule", target, 3) or nil
   words[2] = queue and queue.full or job_options.name(conn, "schedule", options.queue, 3)
   if options.payload ~= nil then
     local n, bytes, kind = #words, check.value("schedule", options.payload, 3)

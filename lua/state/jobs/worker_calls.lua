@@ -22,7 +22,9 @@ end
 ---@return string? fault
 local function source_of(entry)
   local definition = meta_named(entry, "holdfast.Definition")
-  if definition then
+  if definition and not definition.handler then
+    return nil, "the workflow has no function; pass one to state.define_workflow"
+  elseif definition then
     return { queue = definition.queue, handler = definition.handler }, nil
   elseif meta_named(entry, "holdfast.Queue") then
     return nil, "a queue needs a function; pass { { queue, fn } }"

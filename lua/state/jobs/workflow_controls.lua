@@ -5,6 +5,7 @@ local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
 local job_options = require "state.session.job_options"
+local link = require "state.session.link"
 local workflow_options = require "state.jobs.workflow_options"
 
 local ipairs = ipairs
@@ -13,10 +14,23 @@ local seconds, value = job_link.seconds, job_link.value
 local PAGE_MAX = 1000
 local STATES = check.set_of "pending running idle stopped done failed canceled"
 
+---@param replies any[][]
+---@return table[]
+local function describe_history(replies)
+  local history = {}
+  for i, reply in ipairs(replies) do
+    local attempt = job_link.fields(reply)
+    history[i] = { attempt = attempt.attempt, outcome = attempt.outcome, worker = attempt.worker, error = attempt.error,
+      started_at = seconds(attempt["started-at"]), ended_at = seconds(attempt["ended-at"]), traceback = attempt.trace }
+  end
+  return history
+end
+
 ---@class holdfast.StepInfo
 ---@field position integer counted from 1
 ---@field name string the name of the step or signal
----@field kind string `"step"`, `"sleep"` or `"wait"`
+---@field kind string `"step"`, `"sleep"`, `"wait"`, `"map"`, `"undo"` or `"patch"`
+---@field key? string the option `key`
 ---@field state string one of the [states of a step](commands.md#workflows)
 ---@field attempt integer the number of attempts that have begun
 ---@field result any the recorded result, or the payload of a signal
@@ -25,6 +39,8 @@ local STATES = check.set_of "pending running idle stopped done failed canceled"
 ---@field due_in? number seconds until its timeout, or the end of its backoff, sleep or wait
 ---@field started_at number when the first attempt began, in seconds since the Unix epoch
 ---@field finished_at? number when the step finished
+---@field items? table of a map: the counts `size`, `pending`, `open`, `done`, `failed` and `canceled`
+---@field history? table[] from `control.get`: the latest failed attempts, as in [`queue.get`](#queueget)
 
 ---@param reply any[]
 ---@return holdfast.StepInfo
@@ -33,7 +49,8 @@ local function describe_step(reply)
   return { position = step.position, name = step.name, kind = step.kind, state = step.state, attempt = step.attempt,
     result = value(step.result, step["result-type"]), checkpoint = value(step.checkpoint, step["checkpoint-type"]),
     error = step.error, due_in = seconds(step["due-in"]), started_at = seconds(step["started-at"]) or 0,
-    finished_at = seconds(step["finished-at"]) }
+    finished_at = seconds(step["finished-at"]), key = step.key ~= "" and step.key or nil,
+    items = step.map and job_link.fields(step.map), history = step.history and describe_history(step.history) }
 end
 
 ---@class holdfast.RunInfo
@@ -43,7 +60,11 @@ end
 ---@field error? string why the run has failed, stopped or lost its worker
 ---@field worker? string the name of the session that holds the run
 ---@field starts integer how often a worker has received the run
----@field step? table the last step, without its result and checkpoint
+---@field input any the input of a defined workflow
+---@field parent? string the run whose map has started this one
+---@field ending? string `"failed"` or `"canceled"` while the run waits for its jobs or executes its undo steps
+---@field history? table[] from `control.get`: the errors that the function has raised outside its steps
+---@field step? table the current step, without its result and checkpoint
 ---@field steps? table[] from `control.get`: all steps
 ---@field signals? string[] from `control.get`: the names of the signals that no step has consumed
 ---@field created_at number when the run was created, in seconds since the Unix epoch
@@ -57,7 +78,8 @@ local function describe(conn, run)
   return { name = run.name:sub(#conn.prefix + 1), state = run.state, result = value(run.result, run["result-type"]),
     error = run.error, worker = run.worker, starts = run.starts, step = run.step and describe_step(run.step),
     signals = run.signals, created_at = seconds(run["created-at"]) or 0, changed_at = seconds(run["changed-at"]) or 0,
-    finished_at = seconds(run["finished-at"]) }
+    finished_at = seconds(run["finished-at"]), input = value(run.input, run["input-type"]), ending = run.ending,
+    parent = run.parent and run.parent:sub(#conn.prefix + 1), history = run.history and describe_history(run.history) }
 end
 
 ---@param conn table
@@ -68,7 +90,10 @@ end
 local function get(conn, full)
   local steps = {}
   while true do
-    local ok, reply, code = job_link.read(conn, "WORKFLOW", "GET", full, "FROMSTEP", integers.text(#steps + 1))
+    local ok, reply, code = job_link.read(conn, "WORKFLOW", "GET", full, "FROMSTEP", integers.text(#steps + 1), "HISTORY")
+    if not ok and link.is_err_reply(reply, code) then -- HISTORY needs feature level 4.
+      ok, reply, code = job_link.read(conn, "WORKFLOW", "GET", full, "FROMSTEP", integers.text(#steps + 1))
+    end
     if not ok then
       return nil, reply, code
     elseif not reply then
@@ -123,7 +148,8 @@ local function add_observing(object, conn, full)
   local control = object
 
   --- Sends a signal to the run. The run keeps the signal until a `w.wait` consumes it. A signal for a run that does not
-  --- exist yet is kept for a day.
+  --- exist yet is kept for a day. A signal whose `id` the run has received before is ignored, so a sender can safely
+  --- repeat it.
   ---
   --- Returns `true`. On failure, returns `false, message, code`. The code is `refused` if the run is done or canceled, or
   --- has 1,000 unconsumed signals.
@@ -133,7 +159,7 @@ local function add_observing(object, conn, full)
   --- ```
   ---@param signal holdfast.Key the name of the signal
   ---@param payload? holdfast.Value up to 256 KiB when encoded
-  ---@param options? { keep: number? } `keep` is the number of seconds to keep a signal for a run that does not exist yet
+  ---@param options? { id: holdfast.Key?, keep: number? } `keep` is the seconds to keep a signal for a run that does not exist
   ---@return boolean ok
   ---@return string? message
   ---@return holdfast.Code? code
@@ -188,7 +214,8 @@ local function add_managing(object, conn, full)
   ---@class holdfast.WorkflowControl
   local control = object
 
-  --- Lets a failed, stopped or canceled run continue, by trying its last step again. The run's job returns to its queue. A
+  --- Lets a failed, stopped or canceled run continue, by trying its last step again. A run whose undo steps have run begins
+  --- again at its first step. The run's job returns to its queue. A
   --- run without a job continues at the next `state.workflow`. [`WORKFLOW RETRY`](commands.md#workflow-retry) describes the
   --- effect on other runs.
   ---
@@ -230,7 +257,8 @@ local function add_managing(object, conn, full)
   end
 
   --- Cancels the run. A sleep or a wait ends at once. A step's function keeps running until it returns or saves a
-  --- checkpoint, but its result is not recorded.
+  --- checkpoint, but its result is not recorded. The jobs of a map are canceled too. A run with undo steps first lets its
+  --- running step and jobs finish, and is canceled when a worker has executed the undo steps.
   ---
   --- Returns `true`, or `false` if the run had finished. Fails as `control.retry` does.
   ---
@@ -239,11 +267,13 @@ local function add_managing(object, conn, full)
   --- assert(control.signal("approved"))
   --- print(control.cancel()) --> true
   --- ```
+  ---@param options? { force: boolean? } with `force = true`, nothing is awaited and no undo step runs
   ---@return boolean is_canceled
   ---@return string? message
   ---@return holdfast.Code? code
-  function control.cancel()
-    return change(conn, "CANCEL", full, {})
+  function control.cancel(options)
+    local given = type(options) == "table" and options or nil -- Release 0.3 ignored any argument.
+    return change(conn, "CANCEL", full, job_options.add({}, job_options.DELETE, "cancel", given, 1))
   end
 
   --- Deletes the run. Afterward, the same name starts a new run, which repeats all steps. Deleting an
@@ -263,6 +293,16 @@ local function add_managing(object, conn, full)
   function control.delete(options)
     return change(conn, "DELETE", full, job_options.add({}, job_options.DELETE, "delete", options, 1))
   end
+end
+
+---@param conn table
+---@param full string
+---@return holdfast.WorkflowControl
+local function control_new(conn, full)
+  local control = { name = full:sub(#conn.prefix + 1) }
+  add_observing(control, conn, full)
+  add_managing(control, conn, full)
+  return api.expose(conn, "control", control)
 end
 
 ---@param conn table
@@ -293,7 +333,7 @@ local function bind_controls(state, conn)
 
   --- Creates a handle with which any client can signal, inspect and manage the run of a workflow.
   ---
-  --- Returns a control object. The call sends no request.
+  --- Returns a control object, whose field `name` is the name of the run. The call sends no request.
   ---
   --- ```lua
   --- local control = state.workflow_control("release:8")
@@ -302,10 +342,7 @@ local function bind_controls(state, conn)
   ---@param name holdfast.Key the name of the run
   ---@return holdfast.WorkflowControl
   function s.workflow_control(name)
-    local full, control = job_options.name(conn, "workflow_control", name, 1), {}
-    add_observing(control, conn, full)
-    add_managing(control, conn, full)
-    return api.expose(conn, "control", control)
+    return control_new(conn, job_options.name(conn, "workflow_control", name, 1))
   end
 
   --- Lists runs in the order of their names. The client reads up to 1,000 runs at a time, so a longer list is not a snapshot.
@@ -333,4 +370,4 @@ local function bind_controls(state, conn)
   end
 end
 
-return { bind = bind_controls }
+return { bind = bind_controls, new = control_new }

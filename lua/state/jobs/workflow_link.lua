@@ -4,6 +4,7 @@
 -- reason is stored in `hold.exit`, and an error unwinds the user's function. The user may catch that error, so only
 -- `hold.exit` decides what happens next.
 local attempts = require "state.jobs.attempts"
+local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
 local owners = require "state.session.owners"
@@ -19,8 +20,18 @@ local WAIT_MS_MAX = job_link.WAIT_MS_MAX
 ---@field token string
 ---@field job holdfast.Attempt? the attempt that the run is tied to
 ---@field suspends boolean release the job instead of blocking
----@field position integer of the latest step
+---@field may_drain boolean release the job when its worker drains
+---@field is_level_4 boolean
+---@field is_defined boolean every step is named
+---@field is_ending boolean the run has failed or was canceled, so the function is replayed only to find its undo steps
+---@field replay holdfast.Replay
+---@field undo table<integer, holdfast.UndoStep> by position
+---@field patched table<string, boolean> the answers of `w.patched`
+---@field n_skipped integer calls that an ending run has passed over
+---@field outer? holdfast.WorkflowHold the run whose function has started this one
+---@field has_failed_step boolean? its history has the traceback that matters
 ---@field is_in_step boolean?
+---@field step_stops boolean? the running step must not be interrupted
 ---@field exit { message: string, code: holdfast.Code }? why the worker cannot continue
 
 local workflow_link = {}
@@ -70,6 +81,48 @@ function workflow_link.write(hold, verb, words)
   end)
 end
 
+--- Sends a command that needs no token, and unwinds if it fails.
+---@param hold holdfast.WorkflowHold
+---@param verb string
+---@param words string[] those after the run's name
+---@return any reply
+function workflow_link.read(hold, verb, words)
+  local ok, reply, code = workflow_link.persist(hold, function()
+    return job_link.read(hold.conn, "WORKFLOW", verb, hold.full, words)
+  end)
+  if not ok then
+    workflow_link.exit(hold, reply, code == "not_found" and "lost" or code --[[@as holdfast.Code]])
+  end
+  return reply
+end
+
+--- Sends WORKFLOW ONUNDO or PATCH, and unwinds if it fails.
+---@param hold holdfast.WorkflowHold
+---@param verb string
+---@param words string[] those after the token
+---@return integer position
+function workflow_link.record(hold, verb, words)
+  local ok, reply, code = workflow_link.write(hold, verb, words)
+  if not ok then
+    workflow_link.exit(hold, reply, code --[[@as holdfast.Code]])
+  end
+  local position = job_link.fields(reply).position
+  hold.replay.n_steps = math.max(hold.replay.n_steps, position)
+  return position
+end
+
+--- Appends TRACE if the cluster stores it.
+---@param hold holdfast.WorkflowHold
+---@param words string[]
+---@param traceback string?
+---@return string[] words
+function workflow_link.add_trace(hold, words, traceback)
+  if traceback and hold.is_level_4 then
+    compat.move({ "TRACE", traceback }, 1, 2, #words + 1, words)
+  end
+  return words
+end
+
 --- Did an earlier sending of this WORKFLOW COMPLETE succeed?
 ---@param message any
 ---@param code holdfast.Code?
@@ -79,37 +132,48 @@ function workflow_link.was_completed(message, code)
 end
 
 ---@param hold holdfast.WorkflowHold
+local function leave_suspended(hold)
+  hold.job.is_suspended = true
+  attempts.mark_ended(hold.job --[[@as holdfast.Attempt]], "released")
+  workflow_link.exit(hold, "the workflow is suspended until it can continue", "suspended")
+end
+
+---@param hold holdfast.WorkflowHold
 local function suspend(hold)
   local ok, message, code = workflow_link.write(hold, "RELEASE", { "SUSPEND" })
   if ok then
-    hold.job.is_suspended = true
-    attempts.mark_ended(hold.job --[[@as holdfast.Attempt]], "released")
-    message, code = "the workflow is suspended until it can continue", "suspended"
+    leave_suspended(hold)
   end
   workflow_link.exit(hold, message, code --[[@as holdfast.Code]])
 end
 
---- Sends WORKFLOW STEP, SLEEP or AWAIT until the step no longer blocks.
+--- Sends a command that begins a step, until the step no longer blocks. A worker that drains leaves the run to another.
 ---@param hold holdfast.WorkflowHold
 ---@param verb string
----@param words string[] those after the position
+---@param words string[] those after the token
+---@param last? string[] those that must end the command
 ---@return table<string, any> step the fields of the reply
-function workflow_link.reach(hold, verb, words)
+function workflow_link.reach(hold, verb, words, last)
   local wait_ms = hold.suspends and 0 or WAIT_MS_MAX
-  local all = { "WORKFLOW", verb, hold.full, hold.token, integers.text(hold.position) }
-  for i = 1, #words do
-    all[#all + 1] = words[i]
-  end
-  all[#all + 1] = "WAIT"
-  all[#all + 1] = integers.text(wait_ms)
+  local all = compat.move(words, 1, #words, 5, { "WORKFLOW", verb, hold.full, hold.token })
+  compat.move({ "WAIT", integers.text(wait_ms) }, 1, 2, #all + 1, all)
+  all[#all + 1] = hold.suspends and hold.is_level_4 and "SUSPEND" or nil
+  compat.move(last or {}, 1, last and #last or 0, #all + 1, all)
   while true do
+    if hold.may_drain and attempts.is_stopping(hold.job) then
+      suspend(hold)
+    end
     local ok, reply, code = workflow_link.persist(hold, function()
       return job_link.translate(owners.send(hold.owner, "wait", wait_ms, all))
     end)
     if not ok then
       workflow_link.exit(hold, reply, code --[[@as holdfast.Code]])
+    elseif reply == "SUSPENDED" then
+      leave_suspended(hold)
     elseif reply then
-      return job_link.fields(reply)
+      local step = job_link.fields(reply)
+      hold.replay.n_steps = math.max(hold.replay.n_steps, step.position)
+      return step
     elseif hold.suspends then
       suspend(hold)
     end

@@ -1,56 +1,104 @@
 --- state/jobs/workflow_objects.lua - the object that a workflow's function gets.
 local api = require "state.session.api"
 local check = require "state.session.check"
-local job_link = require "state.session.job_link"
+local compat = require "state.runtime.compat"
+local integers = require "state.runtime.integers"
 local job_options = require "state.session.job_options"
 local raising = require "state.runtime.raising"
 local workflow_link = require "state.jobs.workflow_link"
-local workflow_steps = require "state.jobs.workflow_steps"
+local workflow_maps = require "state.jobs.workflow_maps"
 local workflow_options = require "state.jobs.workflow_options"
+local workflow_replay = require "state.jobs.workflow_replay"
+local workflow_steps = require "state.jobs.workflow_steps"
+local workflow_undo = require "state.jobs.workflow_undo"
+local workflow_values = require "state.jobs.workflow_values"
 
 local type = type
 local format = string.format
 
---- Steps are recorded by position, so they must run one after another.
+--- Steps run one after another.
 ---@param hold holdfast.WorkflowHold
 ---@param call string
-local function enter(hold, call)
+local function check_between_steps(hold, call)
   workflow_link.check_held(hold)
   if hold.is_in_step then
     raising.mistake(format("cannot call w.%s while another step of the workflow is under way", call))
   end
-  hold.position, hold.is_in_step = hold.position + 1, true
+end
+
+---@param options? table checked options
+---@return string?
+local function key_of(options)
+  return options and options.key ~= nil and check.string("", options.key, 0) or nil
+end
+
+--- Finds the record of a step, and decides whether to execute it.
+---@param hold holdfast.WorkflowHold
+---@param kind "step"|"sleep"|"wait"|"map"
+---@param name string
+---@param options? table
+---@return table? record
+---@return string? position with which to send the step; nil if it has finished, or if an ending run passes over it
+local function locate(hold, kind, name, options)
+  check_between_steps(hold, kind)
+  local key = key_of(options)
+  local is_named = hold.is_defined or key or kind == "map"
+  local record
+  if is_named then
+    record = workflow_replay.find_named(hold, kind, name, key)
+  else
+    record = workflow_replay.find_next(hold)
+  end
+  local is_finished = record and workflow_replay.is_finished(record) and record.kind == kind and record.name == name
+  if hold.is_ending then
+    return workflow_undo.admit(hold, is_finished and record or nil, options) and record or nil, nil
+  elseif is_finished then
+    return record, nil
+  elseif is_named and not record then
+    workflow_replay.check_new_named(hold, name)
+  end
+  workflow_replay.check_patches(hold)
+  return record, is_named and "*" or integers.text(record and record.position or hold.replay.n_steps + 1)
+end
+
+--- Returns a finished sleep or wait.
+---@param hold holdfast.WorkflowHold
+---@param kind "sleep"|"wait"
+---@param words string[] those after the position
+---@param options? table
+---@return table step
+local function block(hold, kind, words, options)
+  local record, position = locate(hold, kind, words[1], options)
+  if not position then
+    return record or {}
+  end
+  hold.is_in_step = true
+  local step = workflow_link.reach(hold, kind == "sleep" and "SLEEP" or "AWAIT", compat.move(words, 1, #words, 2, { position }))
+  hold.is_in_step = false
+  return step
 end
 
 --- A workflow must not continue past a failure that its code does not check.
+---@param hold holdfast.WorkflowHold
 ---@param options? { on_failure: string? }
 ---@param message string
 ---@param code holdfast.Code
 ---@return nil
 ---@return string message
 ---@return holdfast.Code code
-local function report(options, message, code)
+local function report(hold, options, message, code)
   if not options or options.on_failure ~= "return" then
+    hold.has_failed_step = true
     raising.failure(code, message)
   end
   return nil, message, code
 end
 
----@param hold holdfast.WorkflowHold
----@param words string[]
----@param fn fun(step: holdfast.Step): ...
----@return any result
----@return string? reason why the step has failed
-local function run_step(hold, words, fn)
-  while true do
-    local step = workflow_link.reach(hold, "STEP", words)
-    if step.state ~= "running" then
-      return job_link.value(step.result, step["result-type"]), step.state == "failed" and (step.error or "") or nil
-    end
-    local is_done, result = workflow_steps.attempt(hold, step, fn)
-    if is_done then
-      return result, nil
-    end
+---@param call string
+---@param fn any
+local function check_function(call, fn)
+  if type(fn) ~= "function" then
+    check.bad_argument(2, call, check.expected("function", fn))
   end
 end
 
@@ -65,10 +113,10 @@ local function duration(call, seconds)
 end
 
 ---@param hold holdfast.WorkflowHold
----@return holdfast.Workflow
-local function workflow_new(hold)
+---@param object table
+local function add_steps(hold, object)
   ---@class holdfast.Workflow
-  local w = {}
+  local w = object
 
   --- Calls `fn` and records its first result, unless the step has finished in an earlier start. An attempt fails if `fn`
   --- raises an error, or returns `nil, message` or `false, message`. `fn` runs **at least once**: it runs again if the worker
@@ -86,7 +134,7 @@ local function workflow_new(hold)
   ---   print(image) --> app:v1
   --- end))
   --- ```
-  ---@param name holdfast.Key up to 255 bytes; several steps may have the same name
+  ---@param name holdfast.Key up to 255 bytes; in a defined workflow, steps of the same name need the option `key`
   ---@param fn fun(step: holdfast.Step): ... does the work; its result may have 256 KiB when encoded
   ---@param options? holdfast.StepOptions
   ---@return any result
@@ -94,15 +142,19 @@ local function workflow_new(hold)
   ---@return holdfast.Code? code
   function w.step(name, fn, options)
     local words = { job_options.id("step", name, "step name") }
-    if type(fn) ~= "function" then
-      check.bad_argument(2, "step", check.expected("function", fn))
-    end
+    check_function("step", fn)
     job_options.add(words, workflow_options.STEP, "step", options, 3)
-    enter(hold, "step")
-    local result, reason = run_step(hold, words, fn)
-    hold.is_in_step = false
+    local record, position = locate(hold, "step", words[1], options)
+    local result, reason
+    if position then
+      hold.is_in_step, hold.step_stops = true, options and options.if_interrupted == "stop"
+      result, reason = workflow_steps.run(hold, compat.move(words, 1, #words, 2, { position }), fn)
+      hold.is_in_step, hold.step_stops = false, false
+    elseif record then
+      result, reason = workflow_steps.outcome(record)
+    end
     if reason then
-      return report(options, format("step '%s' failed: %s", words[1], reason), "failed")
+      return report(hold, options, format("step '%s' failed: %s", words[1], reason), "failed")
     end
     return result
   end
@@ -119,11 +171,10 @@ local function workflow_new(hold)
   --- ```
   ---@param name holdfast.Key up to 255 bytes
   ---@param seconds number from 0 to 100 years
-  function w.sleep(name, seconds)
+  ---@param options? { key: holdfast.Key? } as for `w.step`
+  function w.sleep(name, seconds, options)
     local words = { job_options.id("sleep", name, "step name"), duration("sleep", seconds) }
-    enter(hold, "sleep")
-    workflow_link.reach(hold, "SLEEP", words)
-    hold.is_in_step = false
+    block(hold, "sleep", job_options.add(words, workflow_options.SLEEP, "sleep", options, 3), options)
   end
 
   --- Waits for a signal, and records its payload. Each call consumes the oldest signal of that name. The signal may have
@@ -140,7 +191,7 @@ local function workflow_new(hold)
   --- ```
   ---@param signal holdfast.Key the name of the signal, up to 255 bytes
   ---@param timeout? number seconds to wait, from 0 to 100 years (default: no limit)
-  ---@param options? { on_failure: string? } as for `w.step`
+  ---@param options? { on_failure: string?, key: holdfast.Key? } as for `w.step`
   ---@return any payload
   ---@return string? message
   ---@return holdfast.Code? code
@@ -149,16 +200,129 @@ local function workflow_new(hold)
     if timeout ~= nil then
       words[2], words[3] = "TIMEOUT", duration("wait", timeout)
     end
-    job_options.add(words, workflow_options.AWAIT, "wait", options, 3)
-    enter(hold, "wait")
-    local step = workflow_link.reach(hold, "AWAIT", words)
-    hold.is_in_step = false
+    local step = block(hold, "wait", job_options.add(words, workflow_options.AWAIT, "wait", options, 3), options)
     if step.state == "expired" then
-      return report(options, format("timed out waiting for signal '%s'", words[1]), "timeout")
+      return report(hold, options, format("timed out waiting for signal '%s'", words[1]), "timeout")
     end
-    return not step.result or job_link.value(step.result, step["result-type"])
+    return not step.result or workflow_values.decode(step.result, step["result-type"])
+  end
+end
+
+---@param hold holdfast.WorkflowHold
+---@param object table
+local function add_structure(hold, object)
+  ---@class holdfast.Workflow
+  local w = object
+
+  --- Puts one job for each item of a list, exactly once, and waits for all of them. Given a defined workflow instead of a
+  --- queue, it starts one child run for each item. The run owns these jobs: it keeps their results, cancels them when it is
+  --- canceled, and puts them again when it is rewound. The list must have the same items at every start, in any order.
+  ---
+  --- When more than `max_failures` items have failed, no further item begins, and the map fails as soon as the running ones
+  --- have ended. A retry of the run repeats only the items that are not done. The function needs feature level 4.
+  ---
+  --- Returns an array of the results in the order of the list, and a table of errors by index. A result is `true` if the job
+  --- has none, and `false` if the item has failed. A map that has failed is reported as by `w.step`.
+  ---
+  --- ```lua
+  --- local doublings = state.queue("doublings")
+  --- local sum = state.define_workflow("sum", function(w, numbers)
+  ---   local doubled = w.map("double", doublings, numbers, { parallel = 2 })
+  ---   return doubled[1] + doubled[2] + doubled[3]
+  --- end)
+  --- local run = assert(sum.start("small", { 1, 2, 3 }))
+  --- assert(state.work({ sum, { doublings, function(job) return 2 * job.payload end } }, { until_empty = true }))
+  --- print(run.get().result) --> 12
+  --- ```
+  ---@param name holdfast.Key up to 255 bytes; maps of the same name need the option `key`
+  ---@param target table a queue or a defined workflow
+  ---@param items holdfast.Value[] the payloads or inputs, up to 1,000,000
+  ---@param options? holdfast.MapOptions
+  ---@return any[]? results
+  ---@return table|string errors or message
+  ---@return holdfast.Code? code
+  function w.map(name, target, items, options)
+    local text, words = job_options.id("map", name, "step name"), job_options.add({}, workflow_options.MAP, "map", options, 4)
+    local map = workflow_maps.new(hold.conn, text, target, items, words, options or {})
+    local step, position = locate(hold, "map", text, options)
+    if position then
+      hold.is_in_step = true
+      step = workflow_maps.run(hold, map, step)
+      hold.is_in_step = false
+    end
+    if not step then
+      return {}, {}
+    elseif step.state == "failed" then
+      return report(hold, options, format("map '%s' failed: %s", text, step.error or ""), "failed")
+    elseif step.result then
+      return workflow_values.decode(step.result, step["result-type"]), {}
+    end
+    return workflow_maps.results(hold, map, step)
   end
 
+  --- Registers a step that runs only if the run fails or is canceled. Such steps run in reverse order, after the running step
+  --- and the running jobs of a map have ended. Register one before the work that it undoes, because that work can fail when
+  --- it is half done. If an undo step fails, the run stops until you retry or skip that step. The function needs feature
+  --- level 4.
+  ---
+  --- Returns nothing.
+  ---
+  --- ```lua
+  --- print(select(3, state.workflow("order:1044", function(w)
+  ---   w.on_undo("unreserve", function() print("unreserved") end)
+  ---   w.step("reserve", function() end)
+  ---   w.step("charge", function() error("card declined") end)
+  --- end)))
+  --- --> unreserved
+  --- --> failed
+  --- ```
+  ---@param name holdfast.Key up to 255 bytes; undo steps of the same name need the option `key`
+  ---@param fn fun(step: holdfast.Step): ... as for `w.step`
+  ---@param options? table those of `w.step` except `on_failure`
+  function w.on_undo(name, fn, options)
+    local text = job_options.id("on_undo", name, "step name")
+    check_function("on_undo", fn)
+    local words = job_options.add({}, workflow_options.UNDO, "on_undo", options, 3)
+    check_between_steps(hold, "on_undo")
+    workflow_undo.register(hold, { name = text, key = key_of(options), words = words, fn = fn })
+  end
+
+  --- Decides between old and new code, so that you can change a workflow while its runs are under way. Each run always gets
+  --- the same answer. A worker whose code lacks the call leaves a run that has taken the new path to other workers. The
+  --- function needs feature level 4.
+  ---
+  --- Returns `false` if the run passed this point under code without the call, and otherwise `true`.
+  ---
+  --- ```lua
+  --- assert(state.workflow("deploy:v5", function(w)
+  ---   if w.patched("smoke-test") then
+  ---     w.step("smoke", function() print("smoke test") end) --> smoke test
+  ---   end
+  --- end))
+  --- ```
+  ---@param name holdfast.Key names the change; up to 255 bytes
+  ---@return boolean
+  function w.patched(name)
+    local text = job_options.id("patched", name, "patch name")
+    check_between_steps(hold, "patched")
+    if hold.patched[text] == nil then
+      local is_recorded = workflow_replay.find_named(hold, "patch", text) ~= nil
+      local is_new = not is_recorded and not hold.is_ending and hold.replay.last_unreached == 0
+      if is_new then
+        workflow_link.record(hold, "PATCH", { text })
+      end
+      hold.patched[text] = is_recorded or is_new
+    end
+    return hold.patched[text]
+  end
+end
+
+---@param hold holdfast.WorkflowHold
+---@return holdfast.Workflow
+local function workflow_new(hold)
+  local w = { name = hold.full:sub(#hold.conn.prefix + 1) }
+  add_steps(hold, w)
+  add_structure(hold, w)
   -- With `raise = true`, `on_failure = "return"` must still return.
   return api.expose({ raises = false }, "w", w)
 end

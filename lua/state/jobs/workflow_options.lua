@@ -38,17 +38,57 @@ workflow_options.WORKFLOW = { keep = duration("KEEP"), wait = no_words, job = no
 ---@field timeout? number seconds that each attempt may take, after which the worker loses the run (default: no limit)
 ---@field if_interrupted? string `"stop"` leaves an attempt that was cut off or timed out to a person (default: `"retry"`)
 ---@field on_failure? string `"return"` returns the failure of the step (default: `"raise"`)
+---@field key? holdfast.Key tells steps of the same name apart, as in a loop; such a step is found by its name and key
 
-workflow_options.AWAIT = { on_failure = choice("raise", "return") }
+local key = rules.text("KEY")
+
+workflow_options.SLEEP = { key = key }
+workflow_options.AWAIT = { key = key, on_failure = choice("raise", "return") }
 workflow_options.STEP = { attempts = job_options.QUEUE.attempts, backoff = job_options.QUEUE.backoff, timeout = job_options.QUEUE.timeout,
-  if_interrupted = choice("retry", "stop", "IFINTERRUPTED"), on_failure = workflow_options.AWAIT.on_failure }
+  if_interrupted = choice("retry", "stop", "IFINTERRUPTED"), on_failure = workflow_options.AWAIT.on_failure, key = key }
+workflow_options.UNDO = { attempts = job_options.QUEUE.attempts, backoff = job_options.QUEUE.backoff,
+  timeout = job_options.QUEUE.timeout, if_interrupted = workflow_options.STEP.if_interrupted,
+  key = function(_, value) return key({}, value) end }
+
+---@class holdfast.MapOptions
+---@field parallel? integer items whose jobs exist at a time, up to 1,000 (default: 1,000)
+---@field max_failures? integer items that may fail before the map fails (default: 0)
+---@field group? holdfast.Key|function the group of all jobs, or a function that returns the group of an item
+---@field priority? integer as for `queue.put`
+---@field attempts? integer as for `queue.put`; not for child runs
+---@field timeout? number as for `queue.put`; not for child runs
+---@field on_failure? string as for `w.step`
+---@field key? holdfast.Key as for `w.step`
+
+workflow_options.MAP = { parallel = integer("PARALLEL", 1, 1000), max_failures = integer("MAXFAILURES", 0, 1000000),
+  group = no_words, priority = job_options.PUT.priority, attempts = job_options.PUT.attempts, timeout = job_options.PUT.timeout,
+  on_failure = workflow_options.AWAIT.on_failure, key = key }
+
+---@class holdfast.DefinitionOptions
+---@field keep? number seconds to keep a run after it has finished (default: 30 days)
+---@field concurrency? integer as for `state.queue`; a run counts only while a worker executes it
+---@field per_group? integer as for `state.queue`
+---@field ordered? boolean a run keeps its place in its group while it sleeps or waits, so the runs of a group do not overlap
+---@field fair? boolean as for `state.queue`
+---@field max_jobs? integer unfinished runs (default: 1,000,000)
+
+workflow_options.DEFINITION = { keep = no_words, concurrency = no_words, per_group = no_words, ordered = no_words,
+  fair = no_words, max_jobs = no_words }
+
+---@class holdfast.StartOptions
+---@field delay? number as for `queue.put`
+---@field priority? integer as for `queue.put`
+---@field group? holdfast.Key as for `queue.put`
+
+workflow_options.START = { delay = job_options.PUT.delay, priority = job_options.PUT.priority, group = job_options.PUT.group }
+workflow_options.KEEP = { keep = duration("KEEP") }
 
 ---@class holdfast.StepFailOptions
 ---@field delay? number seconds until the next attempt (default: the step's backoff)
 ---@field final? boolean fail the step even if it has attempts left
 
 workflow_options.STEP_FAIL = { delay = duration("DELAY"), final = flag("FINAL") }
-workflow_options.SIGNAL = { keep = duration("KEEP") }
+workflow_options.SIGNAL = { keep = duration("KEEP"), id = rules.text("ID") }
 workflow_options.WORKFLOW_RETRY = { from_step = integer("FROMSTEP", 1, 10000) }
 
 return workflow_options

@@ -11,11 +11,13 @@ local job_link = require "state.session.job_link"
 local job_options = require "state.session.job_options"
 local outages = require "state.jobs.outages"
 local raising = require "state.runtime.raising"
+local reasons = require "state.runtime.reasons"
 local transaction = require "state.data.transaction"
 local workflow_link = require "state.jobs.workflow_link"
 local workflow_options = require "state.jobs.workflow_options"
+local workflow_values = require "state.jobs.workflow_values"
 
-local tostring, type = tostring, type
+local type = type
 local format, sub = string.format, string.sub
 
 local REASON_BYTES_MAX = 4100 -- The server truncates to 4,096 bytes, between two characters.
@@ -37,19 +39,6 @@ local REASON_BYTES_MAX = 4100 -- The server truncates to 4,096 bytes, between tw
 
 local workflow_steps = {}
 
---- Why has a step's or a workflow's function failed?
----@param outcome holdfast.Outcome
----@return string? reason nil if it has succeeded
-function workflow_steps.reason_of(outcome)
-  local result, message = outcome[2], outcome[3]
-  if not outcome[1] then
-    return sub(raising.is_error(result) and result.message or tostring(result), 1, REASON_BYTES_MAX)
-  elseif not result and message ~= nil then
-    return sub(tostring(message) .. (outcome[4] ~= nil and " (" .. tostring(outcome[4]) .. ")" or ""), 1, REASON_BYTES_MAX)
-  end
-  return nil
-end
-
 --- Appends RESULT and TYPE, unless the result is nil.
 ---@param words string[]
 ---@param result any
@@ -64,7 +53,7 @@ function workflow_steps.add_result(words, result)
     return "cannot encode the result: " .. kind, nil
   end
   compat.move({ "RESULT", bytes, "TYPE", kind }, 1, 4, #words + 1, words)
-  return job_options.size_fault("result", bytes), job_link.value(bytes, kind)
+  return job_options.size_fault("result", bytes), workflow_values.decode(bytes, kind)
 end
 
 --- Sends a command for the running step, in a transaction if there are effects.
@@ -282,12 +271,12 @@ local function step_new(attempt)
   ---   end, { attempts = 5 })
   --- end))) --> failed
   --- ```
-  ---@param reason any converted with `tostring`; the first 4,096 bytes are stored
+  ---@param reason any a table is stored with its contents; the first 4,096 bytes are stored
   ---@param options? holdfast.StepFailOptions
   function step.fail(reason, options)
     local words = job_options.add({}, workflow_options.STEP_FAIL, "fail", options, 2)
     check_open(attempt, "fail")
-    fail(attempt, reason == nil and "no reason given" or tostring(reason), words)
+    fail(attempt, reason == nil and "no reason given" or reasons.text(reason), words)
   end
 
   --- Runs a command, and stops it with all its descendants if the run is canceled or lost, if the step or the run's job
@@ -325,19 +314,19 @@ end
 ---@param fn fun(step: holdfast.Step): ...
 ---@return boolean is_done
 ---@return any result
-function workflow_steps.attempt(hold, fields, fn)
+local function run_attempt(hold, fields, fn)
   ---@type holdfast.StepAttempt
-  local attempt = { hold = hold, fields = fields, position = integers.text(hold.position),
+  local attempt = { hold = hold, fields = fields, position = integers.text(fields.position),
     checkpoint = { fields.checkpoint, fields["checkpoint-type"] }, n_unserved = hold.conn.n_unserved }
   local outcome = errors.try(fn, step_new(attempt))
   workflow_link.check_held(hold)
-  local reason = workflow_steps.reason_of(outcome) or attempt.failure
+  local reason = reasons.of(outcome) or attempt.failure
   if not attempt.ended and reason then
     if outages.excuse(hold.conn, attempt, "WORKFLOW", hold.full, attempt.position) then
       workflow_link.write(hold, "RELEASE", { "REASON", reason }) -- The step counts as interrupted, not as failed.
       workflow_link.exit(hold, reason, "lost")
     end
-    fail(attempt, reason, {})
+    fail(attempt, reason, workflow_link.add_trace(hold, {}, reasons.traceback(outcome)))
   elseif not attempt.ended then
     local ok, message = complete(attempt, outcome[2])
     if not ok then
@@ -346,6 +335,32 @@ function workflow_steps.attempt(hold, fields, fn)
   end
   hold.n_unserved = hold.conn.n_unserved
   return attempt.ended == "done", attempt.result
+end
+
+--- Makes attempts until the step has finished.
+---@param hold holdfast.WorkflowHold
+---@param words string[] of WORKFLOW STEP, after the token
+---@param fn fun(step: holdfast.Step): ...
+---@return any result
+---@return string? reason why the step has failed
+function workflow_steps.run(hold, words, fn)
+  while true do
+    local step = workflow_link.reach(hold, "STEP", words)
+    if step.state ~= "running" then
+      return workflow_steps.outcome(step)
+    end
+    local is_done, result = run_attempt(hold, step, fn)
+    if is_done then
+      return result, nil
+    end
+  end
+end
+
+---@param step table the fields of a finished step
+---@return any result
+---@return string? reason why the step has failed
+function workflow_steps.outcome(step)
+  return workflow_values.decode(step.result, step["result-type"]), step.state == "failed" and (step.error or "") or nil
 end
 
 return workflow_steps

@@ -10,21 +10,18 @@ local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
 local job_options = require "state.session.job_options"
 local link = require "state.session.link"
-local outages = require "state.jobs.outages"
 local owners = require "state.session.owners"
 local raising = require "state.runtime.raising"
 local threads = require "state.runtime.threads"
-local workflow_link = require "state.jobs.workflow_link"
-local workflow_objects = require "state.jobs.workflow_objects"
-local workflow_steps = require "state.jobs.workflow_steps"
+local workflow_starts = require "state.jobs.workflow_starts"
 local workflow_options = require "state.jobs.workflow_options"
 
 local getmetatable, type = getmetatable, type
-local format, max, min = string.format, math.max, math.min
+local max, min = math.max, math.min
 local WAIT_MS_MAX = job_link.WAIT_MS_MAX
 
 local NEEDS_A_PERSON = check.set_of "failed stopped canceled"
-local MAIN_THREAD = {}
+local CONCERNS_OUTER_RUN = check.set_of "suspended steps_changed"
 
 ---@class holdfast.WorkflowCall one call of state.workflow
 ---@field conn table
@@ -33,19 +30,16 @@ local MAIN_THREAD = {}
 ---@field words string[] the options of WORKFLOW START
 ---@field wait_ms number how long to wait for another worker
 ---@field job holdfast.Attempt?
+---@field outer holdfast.WorkflowHold? the run whose function makes this call
 ---@field suspends boolean
+---@field may_drain boolean
 ---@field owner holdfast.Owner?
 ---@field has_started boolean? the cluster has replied, so outages no longer end the call
-
----@class holdfast.WorkflowEnd
----@field result any
----@field message? string
----@field code? holdfast.Code
 
 ---@param call holdfast.WorkflowCall
 ---@return string
 local function label(call)
-  return format("workflow '%s'", call.full:sub(#call.conn.prefix + 1))
+  return workflow_starts.label(call.conn, call.full)
 end
 
 ---@param call holdfast.WorkflowCall
@@ -108,50 +102,14 @@ local function start(call)
 end
 
 ---@param call holdfast.WorkflowCall
----@param state string
----@param reason string?
+---@param fields table the reply of WORKFLOW START
 ---@return holdfast.WorkflowEnd
-local function needs_a_person(call, state, reason)
-  local verb = state == "canceled" and "was canceled" or "has " .. state
-  return { message = format("%s %s%s", label(call), verb, reason and ": " .. reason or ""), code = state }
-end
-
---- Records what the workflow's function has returned or raised.
----@param call holdfast.WorkflowCall
----@param hold holdfast.WorkflowHold
----@param outcome holdfast.Outcome
----@return holdfast.WorkflowEnd
-local function finish(call, hold, outcome)
-  local words, reason, result = { integers.text(hold.position) }, workflow_steps.reason_of(outcome), nil
-  if not reason then
-    reason, result = workflow_steps.add_result(words, outcome[2])
-  elseif outages.excuse(hold.conn, hold, "WORKFLOW", hold.full, "") then
-    return { message = reason, code = "lost" }
-  end
-  local ok, message, code = workflow_link.write(hold, reason and "ABORT" or "FINISH", reason and { reason } or words)
-  if not ok then
-    return { message = message, code = code }
-  end
-  return reason and needs_a_person(call, "failed", reason) or { result = result }
-end
-
---- Calls the workflow's function under one token.
----@param call holdfast.WorkflowCall
----@param token any
----@return holdfast.WorkflowEnd
-local function run_held(call, token)
+local function run_held(call, fields)
   local owner = call.owner --[[@as holdfast.Owner]]
-  ---@type holdfast.WorkflowHold
-  local hold = { conn = link.through(call.conn, owner), owner = owner, full = call.full, token = integers.text(token),
-    job = call.job, suspends = call.suspends, position = 0, n_unserved = call.conn.n_unserved }
-  local outcome = errors.try(call.fn, workflow_objects.new(hold))
-  local ended = hold.exit or finish(call, hold, outcome)
-  hold.exit = hold.exit or { message = label(call) .. " has ended", code = "lost" }
-  if ended.code == "steps_changed" then
-    workflow_link.write(hold, "RELEASE", { "REASON", ended.message })
-  end
+  local ended = workflow_starts.execute({ conn = link.through(call.conn, owner), owner = owner, full = call.full, job = call.job,
+    suspends = call.suspends, may_drain = call.may_drain }, fields, call.fn)
   leave_owner(call, ended.code ~= nil and ended.code ~= "failed" and ended.code ~= "suspended")
-  return ended --[[@as holdfast.WorkflowEnd]]
+  return ended
 end
 
 ---@param call holdfast.WorkflowCall
@@ -164,9 +122,9 @@ local function run(call)
     elseif fields.state == "done" then
       return { result = job_link.value(fields.result, fields["result-type"]) }
     elseif fields.state ~= "running" then
-      return needs_a_person(call, fields.state, fields.error)
+      return workflow_starts.halted(call.conn, call.full, fields.state, fields.error)
     end
-    local ended = run_held(call, fields.token)
+    local ended = run_held(call, fields)
     if ended.code ~= "lost" then
       return ended
     end
@@ -187,17 +145,29 @@ local function bury(call, job, reason)
   end
 end
 
---- A job must not complete just because its handler ignores the results of state.workflow.
+--- A job must not complete just because its handler ignores the results of state.workflow. Inside a step, the step's function
+--- decides what a failure means.
 ---@param call holdfast.WorkflowCall
 ---@param ended holdfast.WorkflowEnd
-local function report_to_job(call, ended)
-  local job = call.job
-  if job and ended.code and not job.ended then
+local function report_failure(call, ended)
+  local job, outer = call.job, call.outer
+  if outer and job and outer.job == job and CONCERNS_OUTER_RUN[ended.code] then
+    outer.exit = outer.exit or { message = ended.message, code = ended.code }
+  elseif job and not job.ended and not (outer and outer.is_in_step) then
     job.failure = ended.message
     job.on_failure = NEEDS_A_PERSON[ended.code] and function(reason)
       bury(call, job, reason)
+    end or ended.code == "steps_changed" and function()
+      workflow_starts.pass_on(job, call.full)
     end or nil
   end
+end
+
+--- Suspending the job ends the steps in which the call is nested.
+---@param hold holdfast.WorkflowHold?
+---@return boolean
+local function may_interrupt(hold)
+  return not hold or not hold.step_stops and may_interrupt(hold.outer)
 end
 
 ---@param conn table
@@ -231,28 +201,29 @@ local function call_new(conn, name, fn, options)
   if job then
     compat.move({ "QUEUE", job.queue, "ID", job.id, "TOKEN", job.token }, 1, 6, #words + 1, words)
   end
-  return { conn = conn, full = full, fn = fn, words = words, job = job, suspends = job ~= nil and options.suspend == true,
+  local outer = workflow_starts.current(conn)
+  local may_suspend = job ~= nil and may_interrupt(outer)
+  return { conn = conn, full = full, fn = fn, words = words, job = job, outer = outer,
+    suspends = may_suspend and options.suspend == true,
+    may_drain = may_suspend and (options.suspend == true or job ~= nil and job.fields.attempts ~= 1),
     wait_ms = options.wait and job_options.wait("workflow", options.wait, 3) or compat.INFINITY }
 end
 
 --- A workflow that started itself would wait forever.
 ---@param call holdfast.WorkflowCall
 ---@return holdfast.WorkflowEnd
-local function run_unless_nested(call)
-  local conn, thread = call.conn, threads.current() or MAIN_THREAD
-  conn.workflows_of = conn.workflows_of or {}
-  local names = conn.workflows_of[thread] or {}
-  if names[call.full] then
-    raising.mistake(label(call) .. " cannot start itself")
+local function run_unless_recursive(call)
+  local outer, returned = call.outer, {}
+  while outer do
+    if outer.full == call.full then
+      raising.mistake(label(call) .. " cannot start itself")
+    end
+    outer = outer.outer
   end
-  conn.workflows_of[thread], names[call.full] = names, true
-  local returned = {}
   return errors.finally(function()
     returned.ended = run(call)
     return returned.ended
   end, function()
-    names[call.full] = nil
-    conn.workflows_of[thread] = next(names) and names or nil
     leave_owner(call, not returned.ended)
   end)
 end
@@ -267,14 +238,14 @@ local function bind_workflows(state, conn)
   --- the finished steps and gives `fn` their recorded results. If the run is done, `fn` is not called. One worker runs a
   --- workflow at a time; others wait, and then take over or return the outcome.
   ---
-  --- `fn` runs from its beginning at each start, so it must call the same steps in the same order. Put everything that has an
-  --- effect or may vary into a step. If the worker loses the run, as after a step's timeout, the call starts it again. Once
+  --- `fn` runs from its beginning at each start, so it must call its steps without a `key` in the same order. Put everything
+  --- that has an effect or may vary into a step. If the worker loses the run, as after a step's timeout, the call starts it again. Once
   --- the run has started, the call continues through outages. The workflow fails if `fn` raises an error or returns
   --- `nil, message`.
   ---
   --- Inside `queue.work`, the run is tied to the job. If the workflow does not succeed, the attempt fails even if the
   --- handler ignores the results. After `failed`, `stopped` and `canceled`, the job becomes dead until you retry the workflow.
-  --- Call `job.complete` to complete the job anyway.
+  --- Call `job.complete` to complete the job anyway. After `steps_changed`, the job waits for a worker with matching code.
   ---
   --- Returns the recorded first result of `fn`, or `true` if that is `nil`. On failure, returns `nil, message, code`. The code
   --- is `failed`, `stopped` or `canceled` for a run in that state, `steps_changed` if `fn` does not match the recorded steps,
@@ -295,16 +266,16 @@ local function bind_workflows(state, conn)
   --- --> deployed app:v4
   --- ```
   ---@param name holdfast.Key names the run; up to 512 bytes
-  ---@param fn fun(w: holdfast.Workflow): ... calls `w.step`, `w.sleep` and `w.wait`
+  ---@param fn fun(w: holdfast.Workflow): ... calls the functions of `w`
   ---@param options? holdfast.WorkflowOptions
   ---@return any result
   ---@return string? message
   ---@return holdfast.Code? code
   function s.workflow(name, fn, options)
     local call = call_new(conn, name, fn, options)
-    local ended = run_unless_nested(call)
-    report_to_job(call, ended)
+    local ended = run_unless_recursive(call)
     if ended.code then
+      report_failure(call, ended)
       return nil, ended.message, ended.code
     end
     return ended.result == nil or ended.result

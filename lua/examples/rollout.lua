@@ -1,0 +1,27 @@
+-- Deploys to 20 hosts: a canary, an approval, waves of five, and a rollback after a failure or `holdfast workflow cancel`.
+-- Usage: lua rollout.lua [VERSION PREVIOUS]; without arguments, it is one more worker.
+-- Approve with: holdfast workflow signal deploy:VERSION approved
+local state = require("holdfast").connect({ timeout = 30, raise = true })
+local INSTALL = os.getenv("INSTALL") or "echo" -- Called with a host and a version. It can run twice.
+local installs = state.queue("installs", { attempts = 5, timeout = 600 })
+
+local function jobs(version, first, last)
+  local list = {}
+  for i = first, last do list[#list + 1] = { host = "web" .. i, version = version } end
+  return list
+end
+
+local deploy = state.define_workflow("deploy", function(w, input)
+  w.on_undo("rollback", function(step)
+    for _, job in ipairs(jobs(input.previous, 1, 20)) do step.execute({ INSTALL, job.host, job.version }) end
+  end, { attempts = 5 })
+  w.map("canary", installs, jobs(input.version, 1, 1))
+  w.wait("approved", 86400)
+  w.map("rollout", installs, jobs(input.version, 2, 20), { parallel = 5 })
+  return "deployed " .. input.version
+end, { ordered = true })
+
+if arg[1] then deploy.start(arg[1], { version = arg[1], previous = arg[2] or "v1" }, { group = "web" }) end
+state.work({ deploy, { installs, function(job)
+  return job.execute({ INSTALL, job.payload.host, job.payload.version })
+end } }, { until_empty = true })

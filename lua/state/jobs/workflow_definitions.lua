@@ -1,0 +1,199 @@
+--- state/jobs/workflow_definitions.lua - `state.define_workflow`: starts the runs of a defined workflow, and executes their jobs.
+--
+-- The server ends the job's attempt together with the run's hold, so the handler only records how the attempt has ended.
+local api = require "state.session.api"
+local attempts = require "state.jobs.attempts"
+local check = require "state.session.check"
+local job_link = require "state.session.job_link"
+local job_options = require "state.session.job_options"
+local workflow_controls = require "state.jobs.workflow_controls"
+local workflow_link = require "state.jobs.workflow_link"
+local workflow_options = require "state.jobs.workflow_options"
+local workflow_starts = require "state.jobs.workflow_starts"
+local workflow_values = require "state.jobs.workflow_values"
+
+local getmetatable, next, type = getmetatable, next, type
+
+local NEEDS_A_PERSON = check.set_of "failed stopped canceled"
+
+--- Finds out why the worker no longer holds the run.
+---@param hold holdfast.WorkflowHold
+---@param ended holdfast.WorkflowEnd
+---@return holdfast.WorkflowEnd
+local function explain_loss(hold, ended)
+  local ok, reply = job_link.read(hold.conn, "WORKFLOW", "GET", hold.full, "BRIEF", "COUNT", "1")
+  local run = job_link.fields(ok and reply or {})
+  if NEEDS_A_PERSON[run.state] then
+    return workflow_starts.halted(hold.conn, hold.full, run.state, run.error)
+  elseif run.ending and not hold.is_ending then
+    return { code = "suspended" }
+  end
+  return ended
+end
+
+---@param attempt holdfast.Attempt
+---@param hold holdfast.WorkflowHold
+---@param ended holdfast.WorkflowEnd
+local function end_attempt(attempt, hold, ended)
+  attempt.failure = ended.code ~= "suspended" and ended.message or nil
+  if not ended.code or NEEDS_A_PERSON[ended.code] then
+    attempts.mark_ended(attempt, not ended.code and "done" or ended.code == "canceled" and "lost" or "failed")
+  elseif ended.code == "suspended" then
+    attempts.mark_ended(attempt, "released")
+  elseif ended.code == "steps_changed" then
+    workflow_starts.pass_on(attempt, hold.full)
+  elseif ended.code == "lost" or job_link.is_temporary(ended.code) then
+    attempts.release(attempt, {})
+  end
+end
+
+---@param attempt holdfast.Attempt
+---@param fn fun(w: holdfast.Workflow, input: any): ...
+---@param keep string[] the option KEEP
+local function execute(attempt, fn, keep)
+  local hold = { conn = attempt.conn, owner = attempt.owner, job = attempt, suspends = true, may_drain = true }
+  local ok, reply, code = workflow_link.persist(hold, function()
+    return job_link.write(attempt.conn, "WORKFLOW", "RESUME", attempt.queue, attempt.id, attempt.token, keep)
+  end)
+  if not ok then
+    end_attempt(attempt, hold, { message = reply, code = code })
+    return
+  end
+  local run = job_link.fields(reply)
+  hold.full = run.name
+  if run.state ~= "running" then
+    end_attempt(attempt, hold, run.state == "done" and {} or workflow_starts.halted(hold.conn, run.name, run.state, run.error))
+    return
+  end
+  local ended = workflow_starts.execute(hold, run, function(w)
+    return fn(w, workflow_values.decode(run.input, run["input-type"]))
+  end)
+  end_attempt(attempt, hold, ended.code == "lost" and explain_loss(hold, ended) or ended)
+end
+
+--- Checks the arguments of a start, which begin at position `n` of the call.
+---@param definition table the metatable of a defined workflow
+---@param n integer
+---@param id any
+---@param input any
+---@param options any
+---@return string[] words WORKFLOW CREATE
+---@return string? fault why the input is too large
+local function create_command(definition, n, id, input, options)
+  local words, fault = { "WORKFLOW", "CREATE", definition.queue.full, definition.keep[1], definition.keep[2] }, nil
+  job_options.add(words, job_options.PUT, "start", { id = id }, n)
+  if input ~= nil then
+    local bytes, kind = check.value("start", input, n + 1)
+    words[#words + 1], words[#words + 2], words[#words + 3], words[#words + 4] = "INPUT", bytes, "TYPE", kind
+    fault = job_options.size_fault("payload", bytes)
+  end
+  return job_options.add(words, workflow_options.START, "start", options, n + 2), fault
+end
+
+---@param conn table
+---@param meta table
+---@param queue holdfast.Queue
+---@return holdfast.Definition
+local function definition_new(conn, meta, queue)
+  ---@class holdfast.Definition
+  local workflow = { queue = queue }
+
+  --- Creates the run `NAME:ID` with its input, and leaves it to a worker. The call is idempotent by ID: while that run is
+  --- kept, the call changes nothing, whatever the input is.
+  ---
+  --- Returns the [control object](#managing-workflows) of the run, and whether the run is new. On failure, returns
+  --- `nil, message, code`.
+  ---
+  --- ```lua
+  --- local export = state.define_workflow("export")
+  --- local run, is_new = export.start("2026-12", { format = "csv" })
+  --- print(run.name, is_new, run.get().input.format) --> export:2026-12 true csv
+  --- ```
+  ---@param id? holdfast.Key up to 255 bytes; `nil` generates one
+  ---@param input? holdfast.Value up to 512 KiB when encoded
+  ---@param options? holdfast.StartOptions
+  ---@return holdfast.WorkflowControl? run
+  ---@return boolean|string is_new or message
+  ---@return holdfast.Code? code
+  function workflow.start(id, input, options)
+    local words, fault = create_command(meta, 1, id, input, options)
+    if fault then
+      return nil, fault, "too_large"
+    end
+    local ok, reply, code = job_link.configure(meta.queue)
+    if ok then
+      ok, reply, code = job_link.write(conn, words)
+    end
+    if not ok then
+      return nil, reply --[[@as string]], code
+    end
+    local created = job_link.fields(reply --[[@as table]])
+    return workflow_controls.new(conn, created.name), created.new == 1
+  end
+
+  --- Creates a handle for the run with this ID.
+  ---
+  --- Returns a control object. The call sends no request.
+  ---
+  --- ```lua
+  --- print(state.define_workflow("export").run("2027-01").name) --> export:2027-01
+  --- ```
+  ---@param id holdfast.Key
+  ---@return holdfast.WorkflowControl
+  function workflow.run(id)
+    return workflow_controls.new(conn, meta.queue.full .. ":" .. job_options.id("run", id, "ID"))
+  end
+
+  return setmetatable(api.expose(conn, "workflow", workflow), meta)
+end
+
+---@param state table
+---@param conn table
+local function bind_definitions(state, conn)
+  ---@class holdfast.State
+  local s = state
+
+  --- Defines a workflow, whose runs any client can start and any worker of [`state.work`](#statework) executes. `fn` receives
+  --- the run's input. It is called from its beginning at each start, and its steps are found by their name and `key`, in any
+  --- order. A sleep, a wait, a backoff or a map frees the worker. The run fails if `fn` raises an error or returns
+  --- `nil, message`. Defined workflows need feature level 4.
+  ---
+  --- Each run is a job of the queue `name`, which the field `queue` gives you. A job that `queue.put` or a schedule adds to
+  --- that queue becomes a run too, with its payload as the input.
+  ---
+  --- Returns a defined workflow, which has the functions `start` and `run`. The call sends no request.
+  ---
+  --- ```lua
+  --- local greet = state.define_workflow("greet", function(w, input)
+  ---   return w.step("compose", function() return "hello " .. input.name end)
+  --- end)
+  --- local run = assert(greet.start("ada", { name = "Ada" }))
+  --- assert(state.work({ greet }, { until_empty = true }))
+  --- print(run.wait().result) --> hello Ada
+  --- ```
+  ---@param name holdfast.Key up to 480 bytes
+  ---@param fn? fun(w: holdfast.Workflow, input: any): ... omit it in a program that only starts runs
+  ---@param options? holdfast.DefinitionOptions
+  ---@return holdfast.Definition
+  function s.define_workflow(name, fn, options)
+    local full = job_options.name(conn, "define_workflow", name, 1, 480)
+    if fn ~= nil and type(fn) ~= "function" then
+      check.bad_argument(2, "define_workflow", check.expected("function", fn))
+    end
+    job_options.add({}, workflow_options.DEFINITION, "define_workflow", options, 3)
+    local settings = {}
+    for option, value in next, options or {}, nil do
+      settings[option] = value
+    end
+    local keep = job_options.add({}, workflow_options.KEEP, "define_workflow", { keep = settings.keep }, 3)
+    settings.keep = nil
+    job_options.add({}, job_options.QUEUE, "define_workflow", settings, 3)
+    local queue = s.queue(full:sub(#conn.prefix + 1), settings)
+    return definition_new(conn, { __name = "holdfast.Definition", queue = getmetatable(queue).queue, keep = keep,
+      create_command = create_command, handler = fn and function(job)
+        execute(getmetatable(job).attempt, fn, keep)
+      end }, queue)
+  end
+end
+
+return { bind = bind_definitions }

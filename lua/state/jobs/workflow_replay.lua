@@ -1,0 +1,154 @@
+--- state/jobs/workflow_replay.lua - matches the calls of a workflow's function with the steps that earlier starts have recorded.
+--
+-- A start reads all records at once, so a finished step costs no request. A named step is found by its kind, name and key.
+-- Any other step is matched with the next record that has no name of its own.
+local check = require "state.session.check"
+local integers = require "state.runtime.integers"
+local job_link = require "state.session.job_link"
+local raising = require "state.runtime.raising"
+local workflow_link = require "state.jobs.workflow_link"
+
+local ipairs = ipairs
+local format = string.format
+
+local FINISHED = check.set_of "done failed skipped expired"
+
+---@class holdfast.Replay
+---@field n_steps integer the run's steps, with those of this start
+---@field named table<string, table|true> the records that no call has reached, and `true` for those that one has
+---@field positional table[] the other records, in order
+---@field n_positional integer how many of those the function has reached
+---@field unreached table<integer, table> by position
+---@field last_unreached integer a position; 0 if every record has been reached
+---@field patches table[]
+---@field undos table[] the undo steps that have not succeeded, in order
+
+local workflow_replay = {}
+
+---@param kind string
+---@param name string
+---@param key? string
+---@return string
+local function id_of(kind, name, key)
+  return kind .. " " .. #name .. " " .. name .. (key or "")
+end
+
+---@param replay holdfast.Replay
+---@param record table
+local function add(replay, record)
+  replay.n_steps, replay.last_unreached, replay.unreached[record.position] = record.position, record.position, record
+  if record.key then
+    replay.named[id_of(record.kind, record.name, record.key)] = record
+  else
+    replay.positional[#replay.positional + 1] = record
+  end
+  if record.kind == "patch" then
+    replay.patches[#replay.patches + 1] = record
+  elseif record.kind == "undo" and record.state ~= "done" and record.state ~= "skipped" then
+    replay.undos[#replay.undos + 1] = record
+  end
+end
+
+--- Sets `hold.replay`.
+---@param hold holdfast.WorkflowHold
+---@param n_steps integer
+function workflow_replay.load(hold, n_steps)
+  local replay = { n_steps = 0, named = {}, positional = {}, n_positional = 0, unreached = {}, last_unreached = 0, patches = {},
+    undos = {} }
+  hold.replay = replay
+  while replay.n_steps < n_steps do
+    local run = job_link.fields(workflow_link.read(hold, "GET", { "FROMSTEP", integers.text(replay.n_steps + 1) }) or {})
+    if not run.token or integers.text(run.token) ~= hold.token then
+      workflow_link.exit(hold, "the worker no longer holds the run", "lost")
+    end
+    for _, reply in ipairs(run.steps) do
+      add(replay, job_link.fields(reply))
+    end
+  end
+end
+
+---@param replay holdfast.Replay
+---@param record table
+local function mark_reached(replay, record)
+  replay.unreached[record.position] = nil
+  while replay.last_unreached > 0 and not replay.unreached[replay.last_unreached] do
+    replay.last_unreached = replay.last_unreached - 1
+  end
+end
+
+--- Finds the record of a named step. Raises an error if the function has already used that name and key.
+---@param hold holdfast.WorkflowHold
+---@param kind string
+---@param name string
+---@param key? string
+---@return table? record
+function workflow_replay.find_named(hold, kind, name, key)
+  local replay, id = hold.replay, id_of(kind, name, key)
+  local record = replay.named[id]
+  if record == true then
+    raising.mistake(key and format("the workflow has two steps '%s' with the key '%s'; each needs a key of its own", name, key)
+      or format("the workflow has two steps '%s'; give each a key of its own, as in { key = host }", name))
+  end
+  replay.named[id] = true
+  if record then
+    mark_reached(replay, record --[[@as table]])
+  end
+  return record --[[@as table?]]
+end
+
+--- Finds the record of a step that is matched by its position.
+---@param hold holdfast.WorkflowHold
+---@return table? record it may be that of another step, which the server then reports
+function workflow_replay.find_next(hold)
+  local replay = hold.replay
+  local record = replay.positional[replay.n_positional + 1]
+  if record then
+    replay.n_positional = replay.n_positional + 1
+    mark_reached(replay, record)
+  end
+  return record
+end
+
+---@param record table?
+---@return boolean
+function workflow_replay.is_finished(record)
+  return record ~= nil and FINISHED[record.state] == true
+end
+
+---@param hold holdfast.WorkflowHold
+---@param text string
+function workflow_replay.mismatch(hold, text)
+  workflow_link.exit(hold, format("STEPMISMATCH workflow '%s' %s", hold.full, text), "steps_changed")
+end
+
+--- Call it before the worker executes anything. Older code must not continue a run that has taken the path of a patch.
+---@param hold holdfast.WorkflowHold
+function workflow_replay.check_patches(hold)
+  local replay = hold.replay
+  for _, patch in ipairs(replay.patches) do
+    if replay.unreached[patch.position] and replay.last_unreached > patch.position then
+      workflow_replay.mismatch(hold, format("follows the patch '%s', which the worker's code lacks; run the newer code", patch.name))
+    end
+  end
+end
+
+--- Call it before the worker adds a named step. Giving a recorded step a key must not execute it again.
+---@param hold holdfast.WorkflowHold
+---@param name string
+function workflow_replay.check_new_named(hold, name)
+  local record = hold.replay.positional[hold.replay.n_positional + 1]
+  if record then
+    workflow_replay.mismatch(hold, format("has %s '%s' as step %d, but the worker now runs '%s' before it; run the earlier code, "
+      .. "or retry the workflow from step %d", record.kind, record.name, record.position, name, record.position))
+  end
+end
+
+--- The number of steps that WORKFLOW FINISH confirms.
+---@param hold holdfast.WorkflowHold
+---@return integer
+function workflow_replay.count_reached(hold)
+  local record = hold.replay.positional[hold.replay.n_positional + 1]
+  return record and record.position - 1 or hold.replay.n_steps
+end
+
+return workflow_replay

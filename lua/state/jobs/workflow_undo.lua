@@ -1,0 +1,90 @@
+--- state/jobs/workflow_undo.lua - registers the undo steps of a run, and executes them when the run is ending.
+--
+-- An undo step is a closure, so the worker first replays the workflow's function to get it. That replay executes nothing, and
+-- ends at the first step that has not succeeded. In a loop over a hash table, that step may come before some registrations.
+-- The replay then passes over such steps until it has every closure.
+local compat = require "state.runtime.compat"
+local integers = require "state.runtime.integers"
+local job_link = require "state.session.job_link"
+local workflow_link = require "state.jobs.workflow_link"
+local workflow_replay = require "state.jobs.workflow_replay"
+local workflow_steps = require "state.jobs.workflow_steps"
+
+local format = string.format
+
+local SKIPPED_MAX = 10000 -- A loop may wait for a result that no skipped step returns.
+
+---@class holdfast.UndoStep
+---@field name string
+---@field key? string
+---@field words string[] its options
+---@field fn fun(step: holdfast.Step): ...
+
+local workflow_undo = { REPLAYED = "ending" }
+
+---@param hold holdfast.WorkflowHold
+---@param undo holdfast.UndoStep
+function workflow_undo.register(hold, undo)
+  local record = workflow_replay.find_named(hold, "undo", undo.name, undo.key)
+  if record then
+    hold.undo[record.position] = undo
+  elseif not hold.is_ending then
+    hold.undo[workflow_link.record(hold, "ONUNDO", { undo.name, undo.key and "KEY", undo.key })] = undo
+  end
+end
+
+---@param hold holdfast.WorkflowHold
+---@return table? record of an undo step that the function has not registered
+local function find_missing(hold)
+  local undos = hold.replay.undos
+  for i = #undos, 1, -1 do
+    if not hold.undo[undos[i].position] then
+      return undos[i]
+    end
+  end
+  return nil
+end
+
+--- For a step of an ending run. Unwinds the function if the replay is complete.
+---@param hold holdfast.WorkflowHold
+---@param record table? if the step has finished
+---@param options? table
+---@return boolean is_replayed false if the call is to be passed over
+function workflow_undo.admit(hold, record, options)
+  local raises = record and (record.state == "failed" or record.state == "expired") and not (options and options.on_failure == "return")
+  if record and not raises then
+    return true
+  end
+  hold.n_skipped = hold.n_skipped + 1
+  if hold.n_skipped > SKIPPED_MAX or not find_missing(hold) then
+    workflow_link.exit(hold, "the workflow is ending", workflow_undo.REPLAYED --[[@as holdfast.Code]])
+  end
+  return false
+end
+
+--- The undo steps wait for the jobs of a map. The worker loses the run when those have ended.
+---@param hold holdfast.WorkflowHold
+---@param current any[]? the run's current step
+function workflow_undo.await_map(hold, current)
+  local step = job_link.fields(current or {})
+  if step.state == "mapping" then
+    workflow_link.reach(hold, "MAP", { step.name, hold.full, "0", step.key ~= "" and "KEY" or nil, step.key ~= "" and step.key or nil })
+  end
+end
+
+--- Executes the undo steps. The server ends the run with the last one, or stops it if one fails.
+---@param hold holdfast.WorkflowHold
+function workflow_undo.run(hold)
+  local missing, undos = find_missing(hold), hold.replay.undos
+  if missing then
+    workflow_replay.mismatch(hold, format("has an undo step '%s' that the worker's code does not register; run the earlier code, "
+      .. "or cancel the workflow by force", missing.name))
+  end
+  hold.is_in_step = true
+  for i = #undos, 1, -1 do
+    local undo = hold.undo[undos[i].position]
+    workflow_steps.run(hold, compat.move(undo.words, 1, #undo.words, 3, { integers.text(undos[i].position), undo.name }), undo.fn)
+  end
+end
+
+return workflow_undo

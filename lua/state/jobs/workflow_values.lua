@@ -1,0 +1,65 @@
+--- state/jobs/workflow_values.lua - decodes the recorded values that a workflow's function receives.
+--
+-- Lua iterates over a table in an order that differs between processes. A loop over a recorded table should call its steps in
+-- the same order at every start, so `pairs` visits such a table in the order of its keys. Lua 5.1 ignores `__pairs`.
+local job_link = require "state.session.job_link"
+
+local getmetatable, next, rawget, setmetatable, type = getmetatable, next, rawget, setmetatable, type
+
+local workflow_values = {}
+
+---@param a any
+---@param b any
+---@return boolean
+local function precedes(a, b)
+  if type(a) ~= type(b) then
+    return type(a) < type(b)
+  end
+  return (type(a) == "number" or type(a) == "string") and a < b
+end
+
+local SORTED = {}
+
+---@param t table
+---@return function iterator
+---@return table t
+function SORTED.__pairs(t)
+  local keys, i = {}, 0
+  for key in next, t, nil do
+    keys[#keys + 1] = key
+  end
+  table.sort(keys, precedes)
+  return function()
+    repeat
+      i = i + 1
+    until keys[i] == nil or rawget(t, keys[i]) ~= nil
+    if keys[i] ~= nil then
+      return keys[i], rawget(t, keys[i])
+    end
+  end, t
+end
+
+---@param t table
+local function sort_pairs(t)
+  for _, value in next, t, nil do
+    if type(value) == "table" then
+      sort_pairs(value)
+    end
+  end
+  if t[1] == nil and getmetatable(t) == nil then
+    setmetatable(t, SORTED)
+  end
+end
+
+---@param bytes? string
+---@param kind string
+---@return any
+function workflow_values.decode(bytes, kind)
+  local value = job_link.value(bytes, kind)
+  if type(value) == "table" then
+    sort_pairs(value)
+  end
+  return value
+end
+
+return workflow_values
