@@ -150,7 +150,7 @@ enum ctl_exit job_call_delete(const struct ctl *ctl, const char *command)
     enum ctl_exit status = ctl_call(ctl, true, call.argc, call.argv, call.lens, &reply);
     if (status != CTL_OK)
         return status;
-    if (leader_conn_reply_is(reply, "REFUSED"))
+    if (leader_conn_reply_is(reply, "REFUSED") && !option_given(ctl->options, "force"))
         status = job_say(CTL_REFUSED, "REFUSED %s '%s' has unfinished work; use --force to delete it anyway", command,
                          ctl->argv[1]);
     else if ((status = job_call_check(&reply)) == CTL_OK)

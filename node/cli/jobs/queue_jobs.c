@@ -312,7 +312,8 @@ static enum ctl_exit queue_retry(struct ctl *ctl)
 static enum ctl_exit queue_cancel(struct ctl *ctl)
 {
     static const char *const states[] = {"delayed", "waiting", "active", NULL};
-    return change_jobs(ctl, &(struct change){"CANCEL", "canceled", states, "it has already finished"}, change_each);
+    const char *why_not = "it has already finished, or its workflow is already ending";
+    return change_jobs(ctl, &(struct change){"CANCEL", "canceled", states, why_not, true}, change_each);
 }
 
 static enum ctl_exit queue_remove(struct ctl *ctl)

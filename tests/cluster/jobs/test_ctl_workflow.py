@@ -260,6 +260,7 @@ def test_undo_steps_need_a_worker_or_a_decision() -> None:
         sh("workflow", "cancel", w.name, error="still executing step 'install'")
         w("COMPLETE", 4)
         sh("workflow", "cancel", w.name, status=NO, error="a worker must run its undo steps (3 left)")
+        sh("queue", "cancel", "deploy", "1", status=NO, error="already ending")
         sh("workflow", "retry", w.name, "--from-step", 1, status=REFUSED, error="cancel --force")
         expect("idle (ending)" in sh("workflow", "list") and "install[web1]" in sh("workflow", "list"), "the listing")
         for position, name, verb in [(3, "third", "retry"), (3, "third", "skip"), (2, "second", "cancel")]:
