@@ -187,6 +187,13 @@ static void workflow_op_create(struct family *f, const struct command *c)
     jobs_reply_int(f, "new", is_new);
 }
 
+static bool has_job(struct workflow *w)
+{
+    struct job_queue q;
+    struct job job;
+    return w->run.state == WORKFLOW_RUNNING || workflow_job_find(w, &q, &job);
+}
+
 /* A job that QUEUE PUT or a schedule has added becomes a run when it is first resumed. A generated ID can occur again
  * after QUEUE DELETE, so the name of such a run includes the job's time. False: the error has been replied. */
 static bool adopt(struct job_queue *q, struct job *job, const struct job_args *a, struct job_key *name,
@@ -198,8 +205,9 @@ static bool adopt(struct job_queue *q, struct job *job, const struct job_args *a
     bool is_generated = bytes_begin(job_name_bytes(&job->id), JOB_AUTO_ID_PREFIX);
     if (!demand_defined(q->f, q->name, is_generated ? bytes_of_text(id) : job_name_bytes(&job->id), name, w))
         return false;
-    if (w->run.state == WORKFLOW_RUNNING) {
-        jobs_refuse(q->f, "REFUSED another job is executing workflow '%.*s'", SHOW(w->name));
+    if (has_job(w)) {
+        jobs_refuse(q->f, "REFUSED workflow '%.*s' belongs to job '%.*s'; use another ID", SHOW(w->name),
+                    SHOW(w->run.job_id));
         return false;
     }
     if (!demand_room_to_run(w, job->session))
