@@ -73,7 +73,8 @@ static bool follow(struct workflow *w, struct job_queue *q, struct job *job)
         return true;
     }
     int64_t delay_ms = blocked_for_ms(w);
-    if (job->state == JOB_WAITING && delay_ms == 0)
+    if (delay_ms == 0 ? job->state == JOB_WAITING
+                      : job->state == JOB_DELAYED && job->at_ms <= jobs_after_ms(w->f, delay_ms))
         return false;
     start_over(w, q, job, delay_ms);
     return true;

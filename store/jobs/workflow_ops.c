@@ -210,7 +210,14 @@ static void resume(struct workflow *w)
     outcome_int(w->f->out, 1);
 }
 
-/* False: the run needs no change. */
+static bool has_lost_job(struct workflow *w)
+{
+    struct job_queue q;
+    struct job job;
+    return w->run.is_defined && !workflow_job_find(w, &q, &job);
+}
+
+/* False: the run needs no change. A run that only lacks its job keeps its sleep or wait. */
 static bool retry_current_step(struct workflow *w)
 {
     struct workflow_step step;
@@ -219,7 +226,7 @@ static bool retry_current_step(struct workflow *w)
         workflow_retry(w);
         return true;
     }
-    if (!workflow_current_step(w, &step))
+    if (!workflow_current_step(w, &step) || has_lost_job(w))
         return is_outcome;
     if (is_outcome || (w->run.state == WORKFLOW_IDLE && step.state == STEP_FAILED && !workflow_is_ending(w)))
         workflow_start_over(w, &step);
