@@ -411,11 +411,13 @@ void job_queue_postpone(struct job_queue *q, struct job *job, int64_t at_ms)
 void job_queue_requeue(struct job_queue *q, struct job *job, int64_t delay_ms)
 {
     struct job newer;
-    if (job->unique.len > 0 && job->state == JOB_ACTIVE &&
-        job_queue_find_unique(q, job_name_bytes(&job->unique), &newer))
+    bool was_active = job->state == JOB_ACTIVE;
+    if (job->unique.len > 0 && was_active && job_queue_find_unique(q, job_name_bytes(&job->unique), &newer))
         job_queue_finish(q, job, JOB_CANCELED);
     else
         job_queue_move(q, job, delay_ms > 0 ? JOB_DELAYED : JOB_WAITING, jobs_after_ms(q->f, delay_ms));
+    if (was_active && (job->flags & JOB_IS_RUN))
+        workflow_job_requeued(q, job);
 }
 
 void job_queue_finish(struct job_queue *q, struct job *job, enum job_state state)

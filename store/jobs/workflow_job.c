@@ -299,6 +299,14 @@ void workflow_job_changed(struct job_queue *q, const struct job *job, enum job_s
     }
 }
 
+void workflow_job_requeued(struct job_queue *q, struct job *job)
+{
+    struct job_key name;
+    struct workflow w;
+    if (workflow_job_open_run(q, job, &name, &w) && workflow_state_is_outcome(w.run.state))
+        follow(&w, q, job);
+}
+
 /* A step limits its own interruptions. A job with a single attempt must not run twice. */
 void workflow_job_excuse(struct job_queue *q, struct job *job)
 {

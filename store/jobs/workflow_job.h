@@ -53,6 +53,8 @@ bool workflow_job_run_name(struct job_queue *q, const struct job *job, struct jo
 bool workflow_job_open_run(struct job_queue *q, const struct job *job, struct job_key *name, struct workflow *ret);
 /* A job with JOB_IS_RUN has changed. */
 void workflow_job_changed(struct job_queue *q, const struct job *job, enum job_state from);
+/* Such a job was active, and is to be taken again. Finishes it instead if the run has got an outcome by that. */
+void workflow_job_requeued(struct job_queue *q, struct job *job);
 /* The job's worker is lost. Lowers job->attempt if the job cannot be the reason. */
 void workflow_job_excuse(struct job_queue *q, struct job *job);
 /* Has the job's run stopped, or was it canceled? */
