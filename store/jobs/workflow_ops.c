@@ -83,7 +83,7 @@ static void workflow_op_signal(struct family *f, const struct command *c)
                     WORKFLOW_SIGNAL_IDS_MAX);
     } else if (w.run.state == WORKFLOW_DONE || w.run.state == WORKFLOW_CANCELED || w.run.ending == WORKFLOW_CANCELED) {
         jobs_refuse(f, "REFUSED cannot signal workflow '%.*s': it is %s", SHOW(w.name),
-                    workflow_state_name(workflow_is_ending(&w) ? w.run.ending : w.run.state));
+                    workflow_is_ending(&w) ? "being canceled" : workflow_state_name(w.run.state));
     } else if (workflow_current_step(&w, &step) && step.state == STEP_WAITING &&
                bytes_equal(job_name_bytes(&step.name), a.text[ARG_SIGNAL])) {
         step.result_type = workflow_set_result(&w, step.position, &a);
@@ -349,8 +349,9 @@ static void workflow_op_skip(struct family *f, const struct command *c)
     } else if (!find_step_to_skip(&w, &step)) {
         outcome_int(f->out, 0);
     } else if (step.state == STEP_RUNNING || step.state == STEP_MAPPING) {
-        jobs_refuse(f, "REFUSED a worker is executing step %u ('%.*s') of workflow '%.*s'; cancel the workflow first",
-                    step.position, SHOW(step.name), SHOW(w.name));
+        jobs_refuse(f, "REFUSED %s step %u ('%.*s') of workflow '%.*s'; cancel the workflow%s first",
+                    step.state == STEP_RUNNING ? "a worker is executing" : "the items are still running in",
+                    step.position, SHOW(step.name), SHOW(w.name), w.run.next_undo != 0 ? " with FORCE" : "");
     } else if (demand_job(&w)) {
         step.result_type = workflow_set_result(&w, step.position, &a);
         workflow_finish_step(&w, &step, STEP_SKIPPED);
