@@ -52,11 +52,10 @@ static struct {
 static struct outcome_buf state_out;
 
 const struct workload *const workloads[] = {
-    &work_counter,  &work_register, &work_set,    &work_pair,  &work_ttl,    &work_pipeline,
-    &work_once,     &work_lock,     &work_bank,   &work_list,  &work_limit,  &work_breaker,
-    &work_watch,    &work_await,    &work_any,    &work_move,  &work_revoke, &work_ephemeral,
-    &work_members,  &work_zset,     &work_stream, &work_queue, &work_flow,   &work_workflow,
-    &work_schedule, &work_pubsub,   NULL};
+    &work_counter, &work_register, &work_set,      &work_pair,      &work_ttl,     &work_pipeline, &work_once,
+    &work_lock,    &work_bank,     &work_list,     &work_limit,     &work_breaker, &work_watch,    &work_await,
+    &work_any,     &work_move,     &work_revoke,   &work_ephemeral, &work_members, &work_zset,     &work_stream,
+    &work_queue,   &work_flow,     &work_workflow, &work_schedule,  &work_pubsub,  &work_deploy,   NULL};
 
 static struct conn *sim_conn_ref(struct conn *c)
 {
@@ -437,6 +436,8 @@ static void draw_workloads(void)
         list[0] = (const struct workload *[]){&work_queue, &work_workflow, &work_schedule}[world.seed % 3];
         if (world.seed % 6 == 0)
             list[0] = &work_flow;
+        else if (world.seed % 6 == 4)
+            list[0] = &work_deploy;
         n = 1;
     } else if (percent(CHANCE_ANY, ANY_PERCENT) ||
                profile.anything) { /* It leaves nothing alone that others count on. */

@@ -99,6 +99,13 @@ static const char *const job_writes[] = {
     "WORKFLOW RELEASE $W $U REASON $v", "WORKFLOW RELEASE $W $U SUSPEND", "WORKFLOW WAIT $w $t",
     "WORKFLOW WAIT $W $t TOKEN $U", "WORKFLOW RETRY $w", "WORKFLOW RETRY $w FROMSTEP $n", "WORKFLOW SKIP $w RESULT $v",
     "WORKFLOW DELETE $w",
+    /* Defined workflows. */
+    "WORKFLOW CREATE $q ID $j INPUT $v KEEP $t", "WORKFLOW CREATE $q DELAY $t GROUP $g", "WORKFLOW RESUME $Q $J $T",
+    "WORKFLOW RESUME $Q $J $T KEEP $t", "WORKFLOW STEP $W $U * $f KEY $n SUSPEND",
+    "WORKFLOW SLEEP $W $U * $f $t SUSPEND",
+    "WORKFLOW MAP $W $U $f $q 2 PARALLEL $n MAXFAILURES 1 WAIT $t ITEMS raw $g $v int $g $n",
+    "WORKFLOW MAP $W $U $f $q $n CHILDREN SUSPEND INDEX $n ITEMS raw $g $v", "WORKFLOW ONUNDO $W $U f0",
+    "WORKFLOW PATCH $W $U $f", "WORKFLOW SIGNAL $W $f ID $n", "WORKFLOW CANCEL $W", "WORKFLOW RETRY $W",
     /* $r: a cron expression. */
     "SCHEDULE SET $c $r $q PAYLOAD $v", "SCHEDULE SET $c $r $q NOOVERLAP MISSED all GROUP $g BATCH $a",
     "SCHEDULE RUN $c", "SCHEDULE PAUSE $c", "SCHEDULE RESUME $c", "SCHEDULE DUE $c $n000"};
@@ -112,6 +119,8 @@ static const char *const job_reads[] = {"QUEUE GET $q $j",
                                         "QUEUE INFO $q",
                                         "QUEUE LIST COUNT $n",
                                         "WORKFLOW GET $w",
+                                        "WORKFLOW GET $W HISTORY",
+                                        "WORKFLOW RESULTS $W $n",
                                         "WORKFLOW LIST RECENT",
                                         "WORKFLOW LIST STATE idle",
                                         "WORKFLOW COUNTS",
@@ -127,6 +136,8 @@ static const char *const job_seldom[] = {
     "QUEUE DELETE $q FORCE",
     "QUEUE PUT $q $b",
     "WORKFLOW CANCEL $w",
+    "WORKFLOW CANCEL $W FORCE",
+    "WORKFLOW DELETE $W FORCE",
     "WORKFLOW DELETE $w FORCE",
     "SCHEDULE DELETE $c"};
 static const char *const seldom[] = {"FLUSHALL",

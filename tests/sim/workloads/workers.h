@@ -1,4 +1,4 @@
-/* workers.h - the clients of the workloads `queue`, `workflow` and `schedule`. Only one of these runs at a time.
+/* workers.h - the clients of the workloads of queues, workflows and schedules. Only one of these runs at a time.
  *
  * A worker has a session and makes one call at a time. Half of the workers send their writes through ONCE, and retry
  * until they have a reply or the session has expired. The others give a call up or, if it is repeatable, send it again
