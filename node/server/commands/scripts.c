@@ -177,6 +177,8 @@ static enum script_verdict encode_for_script(const struct script_request *r, str
         return r->level >= LEVEL_THIRD ? refuse_unknown(r, error) : SCRIPT_UNKNOWN;
     bool is_allowed = row->encode != NULL && (row->flags & ROW_NOSCRIPT) == 0;
     bool has_arity = row->arity >= 0 ? r->n == (size_t)row->arity : r->n >= (size_t)-row->arity;
+    if (r->level < LEVEL_FOURTH && (row->op == OP_WORKFLOW_CANCEL || row->op == OP_WORKFLOW_ABORT))
+        has_arity = r->n == (size_t)-row->arity; /* They had no options. */
     if (!has_arity && (is_allowed || r->level >= LEVEL_THIRD))
         return SCRIPT_ARITY;
     if (!is_allowed)
