@@ -7,7 +7,7 @@ import subprocess
 import threading
 
 import lua_programs
-from cluster import PATIENCE, SEED, Cluster, expect, wait_for
+from cluster import BUILD, PATIENCE, SEED, Cluster, expect, wait_for
 from levels import wait_level
 from members import pairs
 from workers import Session
@@ -87,7 +87,7 @@ class Deploy:
 
     def start_worker(self, worker, crash_at, code="old"):
         env = dict(lua_programs.environment(self.c), HOLDFAST_NAMESPACE=self.name, HOSTS=self.hosts, CRASH_AT=str(crash_at),
-                   INSTALL=self.c.dir + "/install", WORKER=self.name + "/" + worker)
+                   HOLDFAST_PROGRAM=BUILD + "/holdfast", INSTALL=self.c.dir + "/install", WORKER=self.name + "/" + worker)
         return subprocess.Popen(["lua5.4", "-e", CRASH, "%s/%s.lua" % (self.c.dir, code), "v2", "v1"],
                                 env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
