@@ -129,6 +129,15 @@ function reasons.of(outcome)
   return nil
 end
 
+--- The frames of this library, and of its protected calls, would bury those of the user's code. A long path loses its start.
+---@param line string
+---@return string?
+local function drop_library_frame(line)
+  local is_ours = find(line, "state/%a+/[%w_]+%.lua:%d+:") or find(line, "[C]: in function 'xpcall'", 1, true)
+    or find(line, "(...tail calls...)", 1, true)
+  return is_ours and "" or nil
+end
+
 --- Where has a function raised its error? An error object keeps the place where it was first raised.
 ---@param outcome holdfast.Outcome
 ---@return string? traceback nil if the function has returned, or if the runtime provides none
@@ -139,7 +148,7 @@ function reasons.traceback(outcome)
     return nil
   end
   local trimmed = gsub(stack, "^%s+", "")
-  return sub(trimmed, 1, TEXT_BYTES_MAX)
+  return sub((gsub(trimmed, "\n[^\n]*", drop_library_frame)), 1, TEXT_BYTES_MAX)
 end
 
 return reasons

@@ -1,0 +1,141 @@
+"""Programs that tie `state.workflow` to the jobs of a queue, in the situations where the two could disagree."""
+import signal
+
+import lua_programs
+from cluster import Cluster, expect, wait_for
+from levels import wait_level
+from members import pairs
+
+
+def output_of(program):
+    with Cluster(1) as c:
+        wait_level(c)
+        return lua_programs.run(c, program).split()
+
+
+def test_a_loop_over_the_result_of_a_step_keeps_its_order_after_a_crash():
+    program = """
+    assert(state.connect { session_ttl = 0.3 }.workflow("deploy", function(w)
+      local n = 0
+      for host in pairs(w.step("list", function()
+        local hosts = {}
+        for i = 1, 20 do hosts["web" .. i] = true end
+        return hosts
+      end)) do
+        n = n + 1
+        if n == 11 and os.getenv("CRASH") then os.execute("kill -9 $PPID") end
+        w.step("install", function() print(host) end)
+      end
+    end))"""
+    with Cluster(1) as c:
+        wait_level(c)
+        first = lua_programs.finish(lua_programs.start(c, program, CRASH="1"), -signal.SIGKILL)
+        hosts = (first + lua_programs.run(c, program)).split()
+        expect(sorted(hosts) == sorted("web%d" % i for i in range(1, 21)), "installed on %s", hosts)
+
+
+def test_a_worker_with_other_code_costs_a_job_no_attempt():
+    words = output_of("""
+    local jobs = state.queue("jobs", { attempts = 2, backoff = 0 })
+    local function handler(first)
+      return function()
+        return state.workflow("run", function(w) w.step(first, function() end) w.sleep("nap", 0.01) end, { suspend = true })
+      end
+    end
+    jobs.put("", { id = "job" })
+    jobs.work(handler("old"), { limit = 1 })
+    print(jobs.work(handler("new"), { limit = 3, idle = 30 }).released, state.workflow_control("run").get().error:match("^%u+"))
+    jobs.work(handler("old"), { until_empty = true })
+    print(jobs.get("job").state)""")
+    expect(words == ["3", "STEPMISMATCH", "done"], "%s", words)
+
+
+def test_a_step_decides_what_the_failure_of_a_workflow_inside_it_means():
+    words = output_of("""
+    local jobs = state.queue("jobs")
+    jobs.put("", { id = "job" })
+    jobs.work(function()
+      return state.workflow("outer", function(w)
+        return w.step("try", function() return state.workflow("inner", error) or "fallback" end)
+      end)
+    end, { until_empty = true })
+    print(jobs.get("job").state, jobs.get("job").result)""")
+    expect(words == ["done", "fallback"], "%s", words)
+
+
+def test_the_suspensions_of_a_workflow_inside_a_step_do_not_stop_its_parent():
+    words = output_of("""
+    local jobs = state.queue("jobs")
+    for _, policy in ipairs({ "retry", "stop" }) do
+      jobs.put("", { id = policy })
+      jobs.work(function()
+        return state.workflow("outer-" .. policy, function(w)
+          return w.step("poll", function()
+            return state.workflow("inner-" .. policy, function(inner)
+              for _ = 1, 12 do inner.sleep("nap", 0.01) end
+              return "polled"
+            end, { suspend = true })
+          end, { if_interrupted = policy })
+        end)
+      end, { until_empty = true, on_error = print })
+      print(jobs.get(policy).result)
+    end""")
+    expect(words == ["polled", "polled"], "%s", words)
+
+
+def test_retrying_a_dead_job_retries_its_failed_workflows():
+    words = output_of("""
+    local jobs, is_broken = state.queue("jobs"), true
+    local function work()
+      jobs.work(function()
+        return state.workflow("outer", function(w)
+          w.step("charge", function(step) step.complete(nil, function(tx) tx.increment("charged", 40) end) end)
+          w.step("ship", function() return state.workflow("inner", function() assert(not is_broken) end) end)
+        end)
+      end, { until_empty = true })
+      print(jobs.get("job").state)
+    end
+    jobs.put("", { id = "job" })
+    work()
+    is_broken = false
+    jobs.retry("job")
+    work()
+    print(state.get("charged"))""")
+    expect(words == ["dead", "done", "40"], "%s", words)
+
+
+WAITER = """
+local client = state.connect { session_ttl = 0.3 }
+client.queue("jobs").work(function()
+  return client.workflow("run", function(w) return w.wait("approved") end)
+end, { until_empty = true, drain = tonumber(os.getenv("DRAIN")) })"""
+
+
+def restart_during_an_approval(drain, status):
+    with Cluster(1) as c:
+        wait_level(c)
+        call = c.wait_leader().call
+        call("QUEUE", "PUT", "jobs", "", "ID", "job")
+        for starts in range(1, 5):
+            worker = lua_programs.start(c, WAITER, DRAIN=drain)
+
+            def is_waiting():
+                run = pairs(call("WORKFLOW", "GET", "run") or [])
+                return run.get("starts", 0) >= starts and run["state"] == b"running" and run["step-count"] == 1
+            wait_for(is_waiting, 30, "start %d waits for the approval" % starts)
+            worker.terminate()
+            lua_programs.finish(worker, status)
+            if drain:
+                call("QUEUE", "RETRY", "jobs", "job")  # Ends the suspension, so that the next worker waits too.
+        call("WORKFLOW", "SIGNAL", "run", "approved", "PAYLOAD", "alice")
+        lua_programs.run(c, WAITER, DRAIN=drain)
+        job = pairs(call("QUEUE", "GET", "jobs", "job"))
+        expect((job["state"], job["result"]) == (b"done", b"alice"), "the job is %s", job)
+
+
+def test_killing_the_workers_of_a_run_that_waits_costs_its_job_no_attempt():
+    restart_during_an_approval("", -signal.SIGTERM)
+
+
+def test_a_draining_worker_suspends_a_run_that_waits():
+    restart_during_an_approval("60", 0)
