@@ -1,5 +1,5 @@
-"""Runs lua/examples/rollout.lua while its workers crash. Mock hosts write a log, and only that log decides whether a deploy
-was right: the state of the run merely says which of the two right outcomes to expect."""
+"""Runs lua/examples/rollout.lua while its workers crash. Mock hosts write a log, and only that log decides whether a
+deploy was right: the state of the run merely says which of the two right outcomes to expect."""
 import concurrent.futures
 import os
 import random
@@ -32,13 +32,17 @@ local function count(...)
   if n_left == 0 then os.execute("kill -9 $PPID") end
   return ...
 end
+local function intercept(methods, name)
+  local send = methods[name]
+  methods[name] = function(...) count() return count(send(...)) end
+end
 for _, meta in pairs(debug.getregistry()) do
   local methods = type(meta) == "table" and rawget(meta, "__index")
-  for _, name in ipairs(type(methods) == "table" and methods.wait_unless and { "read", "write", "wait", "wait_unless" } or {}) do
-    local send = methods[name]
-    methods[name] = function(...) count() return count(send(...)) end
+  for _, name in ipairs(type(methods) == "table" and methods.set_cleanup and { "read", "write", "wait" } or {}) do
+    intercept(methods, name)
   end
 end
+intercept(require("state.session.loop"), "wait_unless")
 local holdfast = require("holdfast")
 local connect = holdfast.connect
 function holdfast.connect(given)
@@ -47,7 +51,9 @@ function holdfast.connect(given)
 end
 """
 
-PATCH = """  if w.patched("smoke") then w.step("smoke", function(step) step.execute({ INSTALL, "smoke", "test" }) end) end
+PATCH = """  if w.patched("smoke") then
+    w.step("smoke", function(step) step.execute({ INSTALL, "smoke", "test" }) end)
+  end
   w.wait("approved\""""
 
 
@@ -86,15 +92,17 @@ class Deploy:
         return dict(run, step=fields(run.get("step")))
 
     def start_worker(self, worker, crash_at, code="old"):
-        env = dict(lua_programs.environment(self.c), HOLDFAST_NAMESPACE=self.name, HOSTS=self.hosts, CRASH_AT=str(crash_at),
-                   HOLDFAST_PROGRAM=BUILD + "/holdfast", INSTALL=self.c.dir + "/install", WORKER=self.name + "/" + worker)
-        return subprocess.Popen(["lua5.4", "-e", CRASH, "%s/%s.lua" % (self.c.dir, code), "v2", "v1"],
-                                env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        env = dict(lua_programs.environment(self.c), HOLDFAST_NAMESPACE=self.name, HOSTS=self.hosts,
+                   CRASH_AT=str(crash_at), HOLDFAST_PROGRAM=BUILD + "/holdfast", INSTALL=self.c.dir + "/install",
+                   WORKER=self.name + "/" + worker)
+        return subprocess.Popen(["lua5.4", "-e", CRASH, "%s/%s.lua" % (self.c.dir, code), "v2", "v1"], env=env,
+                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                                preexec_fn=lua_programs.prepare_process)
 
     def reap(self, process, worker):
         """Ends the sessions of a worker that has exited, as their TTL would. Returns whether it had crashed."""
         output = process.communicate(timeout=120 * PATIENCE)[0]
-        expect(process.returncode in (0, CRASHED), "%s: a worker exited with %d: %s", self.name, process.returncode, output)
+        expect(process.returncode in (0, CRASHED), "%s: exit status %d: %s", self.name, process.returncode, output)
         for session in map(fields, self.read("SESSION", "LIST")):
             if session["name"] == self.name + "/" + worker:
                 self.read("SESSION", "CLOSE", session["id"])
@@ -116,7 +124,7 @@ class Deploy:
             elif line[0] == "begin" and line[2] == "v1":
                 is_approved = False
             elif line[0] == "begin" and line[1] in HOSTS[1:]:
-                expect(is_approved, "%s: line %d installs on %s without an approved canary: %s", self.name, n, line[1], self.lines())
+                expect(is_approved, "%s: line %d lacks an approved canary: %s", self.name, n, self.lines())
             elif line[0] == "installed" and line[1] in HOSTS:
                 versions[line[1]] = line[2]
         wanted = "v2" if state == "done" else "v1"
@@ -130,7 +138,9 @@ def prepare(c):
         source = file.read()
     expect(source.count("\n") <= 30, "the example has %d lines", source.count("\n"))
     source = source.replace("attempts = 5, timeout", "attempts = 5, backoff = 0, keep = 0, keep_dead = 0, timeout")
-    for name, text in ("install", INSTALL), ("old.lua", source), ("new.lua", source.replace('  w.wait("approved"', PATCH)):
+    patched = source.replace('  w.wait("approved"', PATCH)
+    expect(patched != source and "keep = 0" in source, "the example has changed")
+    for name, text in ("install", INSTALL), ("old.lua", source), ("new.lua", patched):
         with open(os.path.join(c.dir, name), "w") as file:
             file.write(text)
     os.chmod(c.dir + "/install", 0o755)
@@ -144,13 +154,13 @@ def crash_once(c, crash_at, fails):
     crashes = []
     for worker, at in ("first", crash_at), ("second", 0):
         process = deploy.start_worker(worker, at)
-        wait_for(lambda: process.poll() is not None or deploy.approve_if_asked(), 120, "the worker of %s ends" % deploy.name)
+        wait_for(lambda: process.poll() is not None or deploy.approve_if_asked(), 120, deploy.name + " ends")
         crashes.append(deploy.reap(process, worker))
     state = deploy.info()["state"]
     expect(state == ("failed" if fails else "done"), "%s is %s", deploy.name, deploy.info())
     deploy.judge(state)
     n_installs = sum(line[0] == "installed" for line in deploy.lines())
-    expect(fails or n_installs <= len(HOSTS) + 1, "%s: one crash repeated several installs: %s", deploy.name, deploy.lines())
+    expect(fails or n_installs <= len(HOSTS) + 1, "%s: installs were repeated: %s", deploy.name, deploy.lines())
     return crashes[0]
 
 
@@ -191,10 +201,11 @@ class Chaos(Deploy):
 
     def meddle(self):
         broken = os.path.join(self.hosts, self.random.choice(HOSTS[:6]))
+        has_ended = self.info()["state"] in ("failed", "canceled")
         self.random.choice([
             lambda: self.send("WORKFLOW", "CANCEL", self.run),
             lambda: self.send("WORKFLOW", "RETRY", self.run),
-            lambda: self.send("WORKFLOW", "RETRY", self.run, "FROMSTEP", 4) if self.info()["state"] in ("failed", "canceled") else None,
+            lambda: self.send("WORKFLOW", "RETRY", self.run, "FROMSTEP", 4) if has_ended else None,
             lambda: self.send("QUEUE", "RETRYMANY", self.name + ":installs"),
             lambda: self.send("QUEUE", "RETRYMANY", self.name + ":deploy"),
             lambda: open(broken, "w").close(),
