@@ -66,18 +66,13 @@ static void advise_on_failure(const struct ctl *ctl, const char *name, const str
 
 static void advise_on_lost_job(const char *name, const struct resp_value *run)
 {
-    const struct resp_value *step = view_field(run, "step");
     if (view_int(run, "defined") == 0) {
         puts("\nNothing will resume the run: its job is done or gone.\n"
              "Put a job that starts the run, or start its program.");
         return;
     }
     puts("\nNothing will resume the run: its job is gone.");
-    suggest("workflow retry", name, NULL,
-            workflow_in_state(step, "waiting") ? "To add a job, and begin the wait again"
-            : workflow_in_state(step, "sleeping") || workflow_in_state(step, "backoff")
-                ? "To add a job, and skip the rest of the delay"
-                : "To add a job");
+    suggest("workflow retry", name, NULL, "To add a job");
 }
 
 static void advise_on_idle(const struct ctl *ctl, const char *name, const struct resp_value *run)
