@@ -105,7 +105,7 @@ return {
     local flow = state.define_workflow("ordered", function(w)
       seen.starts = seen.starts + 1
       check.equal(w.map("nothing", tens, {}), {})
-      return (w.map("multiply", tens, seen.starts == 1 and { 1, 2, 2, 3 } or { 3, 2, 1, 2 }, { parallel = 2 }))
+      return w.map("multiply", tens, seen.starts == 1 and { 1, 2, 2, 3 } or { 3, 2, 1, 2 }, { parallel = 2 })
     end)
     local run = assert(flow.start("x"))
     work(state, { flow, { tens, function(job)
@@ -118,7 +118,7 @@ return {
   { "a list that has changed does not get the results of the old one", function()
     local state = connect()
     local jobs, seen = state.queue("changed-jobs"), { list = { "a" } }
-    local flow = state.define_workflow("changed", function(w) return (w.map("each", jobs, seen.list)) end)
+    local flow = state.define_workflow("changed", function(w) return w.map("each", jobs, seen.list) end)
     local entries, run = { flow, { jobs, function(job) return job.payload end } }, assert(flow.start("x"))
     work_once(state, entries)
     seen.list = { "b" }

@@ -73,6 +73,16 @@ local function describe_attempt(reply)
   }
 end
 
+---@param replies any[][] the history of a job, a step or a run
+---@return table[]
+function job_listing.history(replies)
+  local history = {}
+  for i, reply in ipairs(replies) do
+    history[i] = describe_attempt(reply)
+  end
+  return history
+end
+
 --- Reads a job with its history. Only a job with an error has a history, and feature level 3 rejects HISTORY with ERR.
 ---@param queue holdfast.QueueState
 ---@param id string
@@ -94,10 +104,7 @@ function job_listing.get(queue, id)
     return nil, "job not found: " .. id
   end
   local job = job_listing.describe(reply)
-  job.history = {}
-  for i, attempt in ipairs(job_link.fields(reply).history or {}) do
-    job.history[i] = describe_attempt(attempt)
-  end
+  job.history = job_listing.history(job_link.fields(reply).history or {})
   return job
 end
 

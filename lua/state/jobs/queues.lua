@@ -316,7 +316,9 @@ local function add_reading(object, q)
   --- ```lua
   --- local hooks = state.queue("hooks", { attempts = 1 })
   --- assert(hooks.put_many({ "web1", "web2" }))
-  --- assert(hooks.work(function(job) return nil, "HTTP 503 from " .. job.payload end, { until_empty = true }))
+  --- assert(hooks.work(function(job)
+  ---   return nil, "HTTP 503 from " .. job.payload
+  --- end, { until_empty = true }))
   --- for _, entry in ipairs(assert(hooks.errors())) do
   ---   print(entry.count, entry.cause) --> 2 HTTP 503 from *
   --- end

@@ -4,6 +4,7 @@ local check = require "state.session.check"
 local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
+local job_listing = require "state.jobs.job_listing"
 local job_options = require "state.session.job_options"
 local link = require "state.session.link"
 local workflow_options = require "state.jobs.workflow_options"
@@ -13,18 +14,6 @@ local seconds, value = job_link.seconds, job_link.value
 
 local PAGE_MAX = 1000
 local STATES = check.set_of "pending running idle stopped done failed canceled"
-
----@param replies any[][]
----@return table[]
-local function describe_history(replies)
-  local history = {}
-  for i, reply in ipairs(replies) do
-    local attempt = job_link.fields(reply)
-    history[i] = { attempt = attempt.attempt, outcome = attempt.outcome, worker = attempt.worker, error = attempt.error,
-      started_at = seconds(attempt["started-at"]), ended_at = seconds(attempt["ended-at"]), traceback = attempt.trace }
-  end
-  return history
-end
 
 ---@class holdfast.StepInfo
 ---@field position integer counted from 1
@@ -50,7 +39,7 @@ local function describe_step(reply)
     result = value(step.result, step["result-type"]), checkpoint = value(step.checkpoint, step["checkpoint-type"]),
     error = step.error, due_in = seconds(step["due-in"]), started_at = seconds(step["started-at"]) or 0,
     finished_at = seconds(step["finished-at"]), key = step.key ~= "" and step.key or nil,
-    items = step.map and job_link.fields(step.map), history = step.history and describe_history(step.history) }
+    items = step.map and job_link.fields(step.map), history = step.history and job_listing.history(step.history) }
 end
 
 ---@class holdfast.RunInfo
@@ -79,7 +68,7 @@ local function describe(conn, run)
     error = run.error, worker = run.worker, starts = run.starts, step = run.step and describe_step(run.step),
     signals = run.signals, created_at = seconds(run["created-at"]) or 0, changed_at = seconds(run["changed-at"]) or 0,
     finished_at = seconds(run["finished-at"]), input = value(run.input, run["input-type"]), ending = run.ending,
-    parent = run.parent and run.parent:sub(#conn.prefix + 1), history = run.history and describe_history(run.history) }
+    parent = run.parent and run.parent:sub(#conn.prefix + 1), history = run.history and job_listing.history(run.history) }
 end
 
 ---@param conn table

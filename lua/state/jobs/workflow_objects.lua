@@ -231,7 +231,8 @@ local function add_structure(hold, object)
   ---   return doubled[1] + doubled[2] + doubled[3]
   --- end)
   --- local run = assert(sum.start("small", { 1, 2, 3 }))
-  --- assert(state.work({ sum, { doublings, function(job) return 2 * job.payload end } }, { until_empty = true }))
+  --- local function double(job) return 2 * job.payload end
+  --- assert(state.work({ sum, { doublings, double } }, { until_empty = true }))
   --- print(run.get().result) --> 12
   --- ```
   ---@param name holdfast.Key up to 255 bytes; maps of the same name need the option `key`
