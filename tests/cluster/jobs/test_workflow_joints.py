@@ -39,12 +39,16 @@ def test_a_worker_with_other_code_costs_a_job_no_attempt():
     local jobs = state.queue("jobs", { attempts = 2, backoff = 0 })
     local function handler(first)
       return function()
-        return state.workflow("run", function(w) w.step(first, function() end) w.sleep("nap", 0.01) end, { suspend = true })
+        return state.workflow("run", function(w)
+          w.step(first, function() end)
+          w.sleep("nap", 0.01)
+        end, { suspend = true })
       end
     end
     jobs.put("", { id = "job" })
     jobs.work(handler("old"), { limit = 1 })
-    print(jobs.work(handler("new"), { limit = 3, idle = 30 }).released, state.workflow_control("run").get().error:match("^%u+"))
+    print(jobs.work(handler("new"), { limit = 3, idle = 30 }).released)
+    print(state.workflow_control("run").get().error:match("^%u+"))
     jobs.work(handler("old"), { until_empty = true })
     print(jobs.get("job").state)""")
     expect(words == ["3", "STEPMISMATCH", "done"], "%s", words)
@@ -102,6 +106,20 @@ def test_retrying_a_dead_job_retries_its_failed_workflows():
     work()
     print(state.get("charged"))""")
     expect(words == ["dead", "done", "40"], "%s", words)
+
+
+def test_resuming_sends_nothing_for_finished_steps():
+    with Cluster(1) as c:
+        wait_level(c)
+        lua_programs.run(c, """
+        state.queue("jobs").put("")
+        assert(state.queue("jobs").work(function()
+          return state.workflow("poller", function(w)
+            for _ = 1, 30 do w.step("poll", function() end) w.sleep("nap", 0.005) end
+          end, { suspend = true })
+        end, { until_empty = true }).done == 1)""")
+        stats = c.wait_leader().info("commandstats")
+        expect(stats["cmdstat_workflow|step"].startswith("calls=30,"), "%s", stats)
 
 
 WAITER = """
