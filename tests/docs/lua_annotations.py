@@ -11,7 +11,7 @@ from pathlib import Path
 OLDER = "Older name: use "
 BLOCK = re.compile(r"((?:^ *---.*\n)+)(.*)", re.MULTILINE)
 # The tables that hold public functions.
-PUBLIC = "s|module|lock|tx|semaphore|election|latch|barrier|circuit|queue|job|batch|w|step|control|schedule"
+PUBLIC = "s|module|lock|tx|semaphore|election|latch|barrier|circuit|queue|job|batch|w|step|control|workflow|schedule"
 DEFINITION = re.compile(rf" *(?:function ({PUBLIC})\.(\w+)\((.*)\)|(s)\.(\w+) = s\.\w+)$")
 CODE = re.compile(r"^```(\w+)\n(.*?)\n```$", re.MULTILINE | re.DOTALL)
 # A type has spaces only inside brackets, and after the colon of a function type.
