@@ -103,7 +103,7 @@ def queue_of(w, info):
 
 def workflow_of(w, name):
     """A copy interrupts the runs that have a worker, so their state and error differ."""
-    changing = ("state", "error", "token", "worker", "changed-at", "due-in") if name in (b"held", b"careful") else ()
+    changing = ("state", "error", "token", "worker", "changed-at", "due-in", "job-state") if name in (b"held", b"careful") else ()
     run = without(w.call("WORKFLOW", "GET", name), "step", *changing)
     return dict(run, steps=[without(step, *(changing if step is run["steps"][-1] else ())) for step in run["steps"]])
 

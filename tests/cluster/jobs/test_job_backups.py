@@ -9,6 +9,7 @@ import time
 from cli import answer, holdfast
 from cluster import Cluster, expect, wait_for
 from job_stock import CENTURY, ORDER, job_holdings, stock_jobs
+from levels import wait_level
 from logins import says
 from members import pairs
 from recovery import kill_all, recovered
@@ -136,6 +137,7 @@ def test_a_bad_line_stops_the_import_before_any_write():
              ([run, step, step], "line 4: step 1 has not finished"),
              ([run, dict(step, kind="sleep")], "invalid state 'ready' for the kind 'sleep'"),
              ([run] + [dict(record="signal", workflow="w", name="s")] * 1001, "too many signals (limit: 1000)"),
+             ([run, dict(step, kind="map", state="mapping")], "must have the field queue"),
              ([dict(schedule, cron="61 * * * *")], "line 2: invalid cron expression"),
              ([dict(schedule, zone="Europe/Berlin")], "needs a valid zone_rule"),
              ([dict(schedule, ran="5-4")], "ran must be up to 4 ascending ranges"),
@@ -184,6 +186,163 @@ def test_restore_and_recover():
         kill_all(source)
         (new,), _ = recovered(source, path)
         check_copy(new, before, token)
+
+
+class Worker:
+    """Holds one run of a defined workflow at a time."""
+
+    def __init__(self, node):
+        self.node, self.session = node, node.call("SESSION", "OPEN", "TTL", 600000)
+
+    def take(self, queue):
+        job = self.node.call("QUEUE", "TAKE", queue, self.session, "WAIT", 20000, timeout=30)
+        expect(job, "queue %s has no job", queue)
+        return pairs(job)
+
+    def resume(self, workflow):
+        job = self.take(workflow)
+        self.run = pairs(self.node.call("WORKFLOW", "RESUME", workflow, job["id"], job["token"]))
+        return self.run
+
+    def begin(self, workflow, *commands):
+        self.node.call("WORKFLOW", "CREATE", workflow, "ID", 1, "INPUT", "[1]", "TYPE", "json")
+        self.resume(workflow)
+        self.send(*commands)
+
+    def send(self, *commands):
+        """Returns the last reply."""
+        return [self.node.call("WORKFLOW", words[0], self.run["name"], self.run["token"], *words[1:])
+                for words in (command.split(" ") for command in commands)][-1]
+
+    def complete(self, queue):
+        """Doubles the payload of the next job, and returns that payload."""
+        job = self.take(queue)
+        self.node.call("QUEUE", "COMPLETE", queue, job["id"], job["token"], "RESULT", 2 * int(job["payload"]), "TYPE", "int")
+        return int(job["payload"])
+
+
+DEFINED_RUNS = ("mapping", "parent", "draining", "undoing", "stopped", "loading", "unordered")
+
+
+def stock_defined_runs(node):
+    w = Worker(node)
+    w.begin("mapping", "PATCH new", "MAP m items 4 PARALLEL 2 MAXFAILURES 1 PRIORITY 3 SUSPEND ITEMS int  1 int  2 int g 3 int  4")
+    w.complete("items")
+    job = w.take("items")
+    node.call("QUEUE", "FAIL", "items", job["id"], job["token"], "broken", "DEAD")
+    w.take("items")
+    w.begin("parent", "MAP m child 2 CHILDREN PARALLEL 1 SUSPEND ITEMS int  1 int  2")
+    w.resume("child")
+    w.send("AWAIT * go SUSPEND")
+    w.begin("draining", "ONUNDO u", "MAP m slow 2 SUSPEND ITEMS int  1 int  2")
+    w.take("slow")
+    node.call("WORKFLOW", "CANCEL", "draining:1")
+    for name, last in (("undoing", "CHECKPOINT 2 half"), ("stopped", "FAIL 2 stuck TRACE here")):
+        w.begin(name, "ONUNDO u KEY a", "ONUNDO u KEY b", "ONUNDO u KEY c", "ABORT broken")
+        w.resume(name)
+        w.send("STEP 3 u", "COMPLETE 3", "STEP 2 u", last)
+    w.begin("loading", "MAP m rest 2 ITEMS int  1", "RELEASE SUSPEND")
+    w.begin("unordered", "STEP * s KEY a ATTEMPTS 2", "FAIL 1 broken DELAY 0", "STEP * s KEY b", "COMPLETE 2 RESULT kept", "RELEASE SUSPEND")
+    node.call("WORKFLOW", "SIGNAL", "unordered:1", "go", "ID", "once")
+
+
+def settled_runs(node):
+    """A copy interrupts the run `undoing`, and takes the active job from `draining`."""
+    names = ("mapping:1", "parent:1", "stopped:1", "loading:1", "unordered:1")
+    runs = {name: dict(pairs(node.call("WORKFLOW", "GET", name, "HISTORY")), **{"changed-at": None}) for name in names}
+    return dict(runs, items=node.call("WORKFLOW", "RESULTS", "mapping:1", 2))
+
+
+def check_defined_runs_continue(node, before):
+    def outcome(name):
+        run = pairs(node.call("WORKFLOW", "WAIT", name + ":1", 20000, timeout=30))
+        return run["state"], run["error"]
+
+    def results(name, position):
+        return [pairs(item)["result"] for item in node.call("WORKFLOW", "RESULTS", name + ":1", position)]
+
+    expect_same(settled_runs(node), before)
+    w = Worker(node)
+    expect({w.complete("items"), w.complete("items")} == {3, 4}, "the items that were left")
+    expect(w.resume("mapping")["input"] == b"[1]" and results("mapping", 2) == [b"2", None, b"6", b"8"], "the map")
+    w.send("FINISH 2")
+
+    child = pairs(node.call("WORKFLOW", "RESULTS", "parent:1", 1)[0])["job"]
+    node.call("WORKFLOW", "SIGNAL", b"child:" + child, "go")
+    for steps in (1, 0):
+        w.send("FINISH %d RESULT %s" % (steps, w.resume("child")["input"].decode()))
+    expect(w.resume("parent") and results("parent", 1) == [b"1", b"2"], "the children")
+    w.send("FINISH 1")
+
+    expect(w.resume("draining")["ending"] == b"canceled" and node.call("QUEUE", "TAKE", "slow", w.session) is None, "the canceled map")
+    w.send("STEP 1 u", "COMPLETE 1")
+    node.call("WORKFLOW", "RETRY", "stopped:1")
+    for name, checkpoint in (("undoing", b"half"), ("stopped", None)):
+        w.resume(name)
+        done, again = pairs(w.send("STEP 3 u")), pairs(w.send("STEP 2 u"))
+        expect((done["state"], again["attempt"], again["checkpoint"]) == (b"done", 2, checkpoint), "%s: %s, %s", name, done, again)
+        w.send("COMPLETE 2", "STEP 1 u", "COMPLETE 1")
+
+    w.resume("loading")
+    w.send("MAP m rest 2 INDEX 2 SUSPEND ITEMS int  2")
+    expect([w.complete("rest"), w.complete("rest")] == [1, 2] and w.resume("loading"), "the map that lacked an item")
+    w.send("FINISH 1")
+
+    w.resume("unordered")
+    expect(node.call("WORKFLOW", "SIGNAL", "unordered:1", "go", "ID", "once") == 2, "the ID of the signal")
+    expect(pairs(w.send("STEP * s KEY b"))["result"] == b"kept" and pairs(w.send("STEP * s KEY a"))["attempt"] == 2, "the named steps")
+    w.send("COMPLETE 1", "FINISH 2")
+    wanted = dict(draining=(b"canceled", None), undoing=(b"failed", b"broken"), stopped=(b"failed", b"broken"))
+    expect_same({name: outcome(name) for name in DEFINED_RUNS}, {name: wanted.get(name, (b"done", None)) for name in DEFINED_RUNS})
+
+
+def test_defined_runs_continue_in_a_copy():
+    with Cluster(1) as source:
+        export, backup = os.path.join(source.dir, "export"), os.path.join(source.dir, "backup.db")
+        stock_defined_runs(wait_level(source))
+        before = settled_runs(source.nodes[0])
+        holdfast(source, "export", export)
+        holdfast(source, "backup", backup)
+        for command in (("import", export), ("restore", backup)):
+            with Cluster(1) as target:
+                node = wait_level(target)
+                holdfast(target, *command)
+                check_defined_runs_continue(node, before)
+        kill_all(source)
+        (new,), _ = recovered(source, backup)
+        check_defined_runs_continue(new, before)
+
+
+def test_an_imported_map_waits_for_its_queue():
+    run = dict(record="workflow", name="w", state="idle")
+    step = dict(record="step", workflow="w", name="m", kind="map", state="mapping", queue="q", named=True)
+    with Cluster(1) as c:
+        node = wait_level(c)
+        holdfast(c, "import", lines_file(c, run, step, dict(record="map_item", workflow="w", payload="7")))
+        expect(node.call("QUEUE", "INFO", "q") is None and node.call("WORKFLOW", "RETRY", "w") == 1, "a retry ends the wait")
+        expect(Worker(node).complete("q") == 7, "the item")
+
+
+def test_contradictory_runs_are_not_imported():
+    def record(kind, n_earlier, fields):
+        return "%s %d %d %s " % (kind, n_earlier, len(fields.split()) // 2, fields)
+
+    mapping = record("step", 0, "workflow w name m kind map state mapping queue q named 1")
+    cases = [(mapping + record("workflow", 1, "name w state done"), "a run that is ending or has an unfinished map"),
+             (record("workflow", 0, "name w state failed ending failed"), "a run that is ending"),
+             (record("workflow", 0, "name w state idle defined 1"), "a defined run needs the fields queue and job"),
+             (mapping + record("step", 1, "workflow w name s state running named 1"), "two steps are running or blocked"),
+             (mapping + record("step", 1, "workflow w name m kind map state done queue q named 1"), "two named steps"),
+             (mapping + record("map_item", 1, "workflow w payload x state open"), "an open map_item needs a job"),
+             (record("map_item", 0, "workflow w payload x"), "a map_item record must follow a step")]
+    with Cluster(1) as c, wait_level(c).wire() as w:
+        for records, message in cases:
+            says(w, "IMPORTJOBS KEEP " + records.strip(), "ERR workflow 'w': " + message)
+        items = [record("map_item", i, "workflow w payload x state open job j%d" % i) for i in range(1, 2002)]
+        for records in ([mapping], items[:1000], items[1000:2000]):
+            says(w, "IMPORTJOBS KEEP " + "".join(records).strip(), "0")
+        says(w, "IMPORTJOBS KEEP " + items[2000].strip(), "ERR workflow 'w': a map has too many open items")
+        expect(job_holdings(c.nodes[0]) == {}, "something was written")
 
 
 def test_jobs_survive_flushall_a_snapshot_and_a_restart():

@@ -72,9 +72,13 @@ def test_what_each_command_needs():
         "START NAME SESSION", "START own SESSION KEEP 1 QUEUE NAME ID a TOKEN 1", "STEP NAME 1 1 a", "CHECKPOINT NAME 1 1 x",
         "COMPLETE NAME 1 1", "FAIL NAME 1 1 why", "SLEEP NAME 1 1 a 0", "AWAIT NAME 1 1 go", "FINISH NAME 1 0", "ABORT NAME 1 why",
         "RELEASE NAME 1", "CANCEL NAME", "RETRY NAME", "SKIP NAME", "DELETE NAME")]
+    needs["r"] += ["WORKFLOW RESULTS NAME 1"]
+    needs["w"] += ["WORKFLOW CREATE NAME", "WORKFLOW CREATE NAME INPUT id ID a", "WORKFLOW SIGNAL NAME go ID a"]
+    needs["rw"] += ["WORKFLOW " + rest for rest in (
+        "RESUME NAME a 1", "MAP NAME 1 m own 0", "MAP own 1 m NAME 0", "ONUNDO NAME 1 a", "PATCH NAME 1 a", "CANCEL NAME FORCE")]
     with LockedCluster(1) as c:
         node = wait_level(c)
-        w = new_user(c, node, "app", "~own ~rw %R~r %W~w " + EVERYTHING)
+        w = new_user(c, node, "app", "~own ~rw %R~r %W~w ~rw:* %R~r:* %W~w:* " + EVERYTHING)
         session = w.call("SESSION", "OPEN", "TTL", 600000)
         guard = w.call("LOCK", "ACQUIRE", "own", session)
         for letters, commands in needs.items():
@@ -117,6 +121,34 @@ def test_a_workflow_does_not_reveal_its_queue():
         node.call("QUEUE", "PUT", "hush", "x")
         shown = [says(w, "WORKFLOW RETRY own", "QUEUEFULL"), w.call("WORKFLOW", "GET", "own"), w.call("WORKFLOW", "LIST")]
         expect("hush" not in str(shown) and "hush" in str(node.call("WORKFLOW", "GET", "own")), "%s", shown)
+
+
+def test_a_defined_run_needs_the_permission_for_its_own_name():
+    with LockedCluster(1) as c:
+        node = wait_level(c)
+        w = new_user(c, node, "app", "~d ~d:own " + EVERYTHING)
+        session = w.call("SESSION", "OPEN", "TTL", 600000)
+        says(w, "WORKFLOW CREATE d ID hush", "NOPERM")
+        w.call("WORKFLOW", "CREATE", "d", "ID", "own")
+        node.call("WORKFLOW", "CREATE", "d", "ID", "hush", "INPUT", "secret")
+        own, hush = (pairs(w.call("QUEUE", "TAKE", "d", session)) for _ in range(2))
+        expect("secret" not in str(hush), "the job reveals the input: %s", hush)
+        says(w, "WORKFLOW RESUME d hush %d" % hush["token"], "NOPERM")
+        expect(pairs(w.call("WORKFLOW", "RESUME", "d", "own", own["token"]))["state"] == b"running", "the user's own run")
+
+
+def test_parents_and_children_do_not_reveal_each_other():
+    with LockedCluster(1) as c:
+        node = wait_level(c)
+        session = node.call("SESSION", "OPEN", "TTL", 600000)
+        token = pairs(node.call("WORKFLOW", "START", "upper", session))["token"]
+        node.call("WORKFLOW", "MAP", "upper", token, "m", "lower", 1, "CHILDREN", "ITEMS", "raw", "", "x")
+        item = pairs(node.call("WORKFLOW", "RESULTS", "upper", 1)[0])["job"].decode()
+        for own, other, commands in (("upper", "lower", ["WORKFLOW GET upper", "WORKFLOW RESULTS upper 1"]),
+                                     ("lower", "upper", ["WORKFLOW GET lower:" + item, "QUEUE GET lower " + item])):
+            w = new_user(c, node, own, "~%s* %s" % (own, EVERYTHING))
+            shown, everything = ([caller.call(*command.split()) for command in commands] for caller in (w, node))
+            expect(other not in str(shown) and other in str(everything), "%s sees %s", own, shown)
 
 
 def test_categories_of_other_types_grant_nothing():
