@@ -13,14 +13,15 @@
 #include <string.h>
 
 #define OPERATORS 2
-#define OPEN_RUNS_MAX 3
+#define OPEN_RUNS_MAX 4
 #define RUNS_MAX 512
 #define BUILDS_MAX 4096
 #define JOB_HOSTS 4
 #define HOSTS 6
 #define UNDOING_HOST 5
 #define WINDOW 2
-#define WORK_US_MAX 300000
+#define WORK_US_MAX 100000
+#define SLOW_WORK_US_MAX 1200000
 #define NAME_BYTES 64
 
 /* An item is the number of its build times 10, plus its host. */
@@ -172,6 +173,16 @@ static void plan_retry(struct worker *w, size_t run, const char *options)
     worker_command(w, "WORKFLOW RETRY deploy:%zu%s", run, options);
 }
 
+/* A cancellation is most likely to go wrong while a worker has much left to do for a host. */
+static bool has_slow_work(size_t run)
+{
+    for (int i = 0; i < CLIENTS; i++)
+        if (states[i].next != END_UNDO && states[i].busy_until_us > world.now_us + WORK_US_MAX &&
+            BUILD_OF(states[i].input)->run == run)
+            return true;
+    return false;
+}
+
 static void plan_for_run(struct worker *w, size_t number)
 {
     struct run *run = &d.runs[number];
@@ -179,7 +190,7 @@ static void plan_for_run(struct worker *w, size_t number)
     if (!run->exists) {
         w->call.kind = CREATE;
         worker_command(w, "WORKFLOW CREATE deploy ID %zu INPUT %zu", number, number);
-    } else if (sometimes(1)) {
+    } else if (has_slow_work(number) ? sometimes(10) : sometimes(1) && sometimes(30)) {
         w->call.kind = STEER;
         run->was_canceled = true;
         worker_command(w, "WORKFLOW CANCEL deploy:%zu", number);
@@ -347,7 +358,8 @@ static void plan(struct worker *w)
 static void begin_work(struct client_state *s, enum kind end)
 {
     s->next = end;
-    s->busy_until_us = world.now_us + 1 + below(CHANCE_CLIENTS, WORK_US_MAX);
+    s->busy_until_us =
+        world.now_us + 1 + below(CHANCE_CLIENTS, sometimes(s->is_child ? 40 : 10) ? SLOW_WORK_US_MAX : WORK_US_MAX);
 }
 
 static void judge_taken(const struct call *call, struct client_state *s, struct response r)
