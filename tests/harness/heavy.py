@@ -318,6 +318,33 @@ def load_workflows(leader, size):
     load(leader, steps + [("WORKFLOW", "SIGNAL", "long", "%0255d" % i, "PAYLOAD", "x" * 600) for i in range(min(size.args, 1000))])
 
 
+def load_maps(leader, size):
+    """The run "wide" has a map with as many items as a map may have, and "family" one of child runs. Both have as many
+    open items as a map may have. The run "undone" has as many undo steps as a run may have. Returns the token of
+    the run "loading"."""
+    with leader.wire(60) as wire:
+        session = wire.call("SESSION", "OPEN", "TTL", 3600000)
+        tokens = {name: pairs_of(wire.call("WORKFLOW", "START", name, session))["token"] for name in ("wide", "family", "undone", "loading")}
+    for name, queue, n, options in (("wide", "i" * 512, size.n, ()), ("family", "c" * 480, min(size.n // 100, 2000), ("CHILDREN",))):
+        load(leader, [("WORKFLOW", "MAP", name, tokens[name], "m", queue, n, *options, "INDEX", at + 1,
+                       "ITEMS", *(word for i in range(at, min(at + 1000, n)) for word in ("int", "", i))) for at in range(0, n, 1000)])
+    load(leader, [("WORKFLOW", "ONUNDO", "undone", tokens["undone"], "u" * 255, "KEY", "%0255d" % i) for i in range(min(size.args, 10000))])
+    return tokens["loading"]
+
+
+def map_cases(size, token):
+    n = min(size.args // 2, 10000)
+    pipelines = [
+        [("WORKFLOW", "MAP", "loading", token, "m", "q", 1000000, "ITEMS", *("raw", "", "v" * (size.value // 2000)) * min(size.args, 1000))],
+        [("WORKFLOW", "RESULTS", "wide", 1)] * 20,
+        [("WORKFLOW", "CANCEL", "wide"), ("WORKFLOW", "RETRY", "wide")] * 5,
+        [("WORKFLOW", "CANCEL", "family"), ("WORKFLOW", "RETRY", "family")] * 5,
+        [("WORKFLOW", "CANCEL", "undone", "FORCE"), ("WORKFLOW", "RETRY", "undone")] * 20,
+        [("WORKFLOW", "DELETE", name, "FORCE") for name in ("wide", "family", "undone")],
+        [("MULTI",), *(("WORKFLOW", "CREATE", "created", "ID", "%0255d" % i, "INPUT", "x" * 600) for i in range(n // 2)), ("EXEC",)]]
+    yield from (("workflow", pipeline) for pipeline in pipelines)
+
+
 def workflow_cases(size):
     n = min(size.args // 2, 10000)
     pipelines = [
@@ -530,10 +557,11 @@ def run_cases(c, size, wanted, report):
     load(leader, entries("stream", size.n))
     load_jobs(leader, size)
     load_workflows(leader, size)
+    run_token = load_maps(leader, size)
     leader.call("SCRIPT", "LOAD", size.loop + " end")
     session = leader.call("SESSION", "OPEN", "TTL", 3600000)
     token = leader.call("LOCK", "ACQUIRE", "a" * 512, session)
-    all_cases = list(cases(size, session, token))
+    all_cases = [*map_cases(size, run_token), *cases(size, session, token)]
     check_all_commands_have_a_case(leader, {name for name, _ in all_cases})
     leader.call("XGROUP", "CREATE", "crowd:stream", "g", "$", "MKSTREAM")
     crowds = [(command[0].lower(), pipeline, (c.nodes * n, command)) for n, command, pipeline in crowd_cases(size)]

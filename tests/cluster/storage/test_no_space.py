@@ -18,9 +18,11 @@ from command_entries import VARIABLE, read_sections  # noqa: E402
 REJECTED = """
 append bitfield bitop blmove breaker brpoplpush cas copy decr decrby getset hincrby hincrbyfloat hmset hset hsetnx
 importjobs incr incrby incrbyfloat limit linsert lmove lpush lpushx lset move mset msetnx persist pfadd pfmerge psetex
-queue|put queue|putmany queue|retry rename renamenx rpoplpush rpush rpushx sadd schedule|due schedule|run schedule|set sdiffstore set
+queue|put queue|putmany queue|retry queue|retrymany
+rename renamenx rpoplpush rpush rpushx sadd schedule|due schedule|run schedule|set sdiffstore set
 setbit setex setnx setrange sinterstore smove sunionstore swapdb vappend vincr vpush vset workflow|await
-workflow|checkpoint workflow|retry workflow|signal workflow|skip workflow|sleep workflow|start workflow|step xadd
+workflow|checkpoint workflow|create workflow|map workflow|onundo workflow|patch workflow|resume
+workflow|retry workflow|signal workflow|skip workflow|sleep workflow|start workflow|step xadd
 xgroup|create xgroup|createconsumer xgroup|setid xsetid zadd zdiffstore zincrby zinterstore zrangestore zunionstore
 """.split()
 # These run other commands, and are judged by them.
