@@ -14,8 +14,8 @@ static inline bool workflow_will_undo(const struct workflow *w)
     return w->run.next_undo != 0 && !w->run.skips_undo;
 }
 
-/* May a cancellation take work from the workers that are doing it? Not if an undo step could overlap that work. The undo
- * step may be one of any ancestor. */
+/* May a cancellation take work from the workers that are doing it? Not if an undo step could overlap that work.
+ * The undo step may be one of any ancestor. */
 bool workflow_may_cut_short(struct workflow *w);
 
 /* Lets an open run fail. None of its steps is running. */

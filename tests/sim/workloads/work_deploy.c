@@ -1,7 +1,7 @@
-/* work_deploy.c - a defined workflow deploys to mock hosts, at feature level 4. It builds, installs on four hosts with a
- * map of jobs, and on two more with child runs. Most runs register a rollback, and the last child has an undo step of its
- * own. Two operators create, cancel, retry and rewind runs. The hosts are outside the cluster, so nothing fences them: a
- * worker only checks its session's lease before it acts. The checks are on what the hosts have received:
+/* work_deploy.c - a defined workflow deploys to mock hosts, at feature level 4. It builds, installs on four hosts
+ * with a map of jobs, and on two more with child runs. Most runs register a rollback, and the last child has an undo
+ * step of its own. Two operators create, cancel, retry and rewind runs. The hosts are outside the cluster, so nothing
+ * fences them: a worker only checks its session's lease before it acts. The checks are on what the hosts have received:
  *   - all hosts have the build of a run that is done, and no host has a build of a run that was undone;
  *   - nothing is installed after its rollback, or again after its completion was acknowledged;
  *   - no more hosts are being changed than the window allows, and the results are in the order of the list;

@@ -1,5 +1,5 @@
-/* test_node_workflow_defined.c - defined runs, named steps, undo steps and signal IDs, and what feature level 4 corrects
- * where runs and jobs meet. */
+/* test_node_workflow_defined.c - defined runs, named steps, undo steps and signal IDs, and what feature level 4
+ * corrects where runs and jobs meet. */
 #include "store/jobs/workflow.h"
 #include "tests/support/workflow_words.h"
 

@@ -17,7 +17,8 @@
 static const char *const queues[] = {"d0", "d1", "q0", "q1"};
 
 /* $W: a held run and its token; $J: a held job, with its queue and token; $p: the position of that run's current step;
- * $w: any run; $j: any job, with its queue; $d: a defined workflow; $q: another queue; $Q: either; $n: 1 to 3; $t: ms. */
+ * $w: any run; $j: any job, with its queue; $d: a defined workflow; $q: another queue; $Q: either;
+ * $n: 1 to 3; $t: ms. */
 static const char *const worker_commands[] = {
     "WORKFLOW STEP $W * s$n ATTEMPTS $n BACKOFF $t SUSPEND",
     "WORKFLOW STEP $W * s$n KEY $n TIMEOUT $t",
