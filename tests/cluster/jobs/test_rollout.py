@@ -188,6 +188,8 @@ class Chaos(Deploy):
     def __init__(self, c, n):
         super().__init__(c, "chaos%d" % n)
         self.random, self.workers, self.n_started, self.n_crashes = random.Random("%d %d" % (SEED, n)), {}, 0, 0
+        if n % 3 == 0:
+            open(self.hosts + "/web1", "w").close()
 
     def keep_workers(self, is_calm):
         for name, process in list(self.workers.items()):
@@ -218,7 +220,7 @@ class Chaos(Deploy):
             run = self.info()
             if run.get("state") == "stopped":
                 self.send("WORKFLOW", "RETRY", self.run)
-            return run.get("state") in ("done", "failed", "canceled") or run and ends()
+            return run.get("state") in ("done", "failed", "canceled") or "state" in run and ends()
         wait_for(step, 120, "%s advances" % self.name)
 
     def play(self):
@@ -233,6 +235,8 @@ class Chaos(Deploy):
                 outcomes.append(state)
                 self.send("WORKFLOW", "RETRY", self.run)
             self.meddle()
+        if "web1" in os.listdir(self.hosts):
+            self.advance(False, lambda: False)
         for host in set(HOSTS) & set(os.listdir(self.hosts)):
             os.remove(os.path.join(self.hosts, host))
         while "done" not in outcomes:

@@ -118,8 +118,8 @@ def test_resuming_sends_nothing_for_finished_steps():
             for _ = 1, 30 do w.step("poll", function() end) w.sleep("nap", 0.005) end
           end, { suspend = true })
         end, { until_empty = true }).done == 1)""")
-        stats = c.wait_leader().info("commandstats")
-        expect(stats["cmdstat_workflow|step"].startswith("calls=30,"), "%s", stats)
+        n_writes = int(c.wait_leader().info("commandstats")["cmdstat_once"].split(",")[0].split("=")[1])
+        expect(n_writes <= 6 * 30, "30 polls took %d writes", n_writes)
 
 
 WAITER = """
