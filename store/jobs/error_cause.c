@@ -1,9 +1,11 @@
 /* error_cause.c - the details of an error are its words with a digit or an `@`, the texts in quotes, and all that
  * follows the first line. A number stays if it says what went wrong: an HTTP status, a line number between colons, or a
- * number after a word such as "status". */
+ * number after a word such as "status". A first line that ends with a colon only introduces the cause, as in a Python
+ * traceback, so the last line is added. */
 #include "store/jobs/error_cause.h"
 
-#define CAUSE_BYTES_MAX 200
+#define CAUSE_BYTES_MAX 200 /* Escapes can double it, and the result must be a valid pattern. */
+#define LAST_LINE_BYTES_MAX 120
 
 static bool is_digit(uint8_t c)
 {
@@ -77,6 +79,26 @@ static size_t add_token(struct job_key *cause, struct bytes line, size_t start)
     return end;
 }
 
+static void add_line(struct job_key *cause, struct bytes line, bool has_more)
+{
+    for (size_t at = 0; at < line.len;)
+        at = add_token(cause, line, at);
+    if (has_more)
+        add_wildcard(cause);
+}
+
+static void add_last_line(struct job_key *cause, struct bytes rest)
+{
+    size_t end = rest.len;
+    while (end > 0 && rest.base[end - 1] == '\n')
+        end--;
+    size_t start = end;
+    while (start > 0 && rest.base[start - 1] != '\n')
+        start--;
+    struct bytes line = jobs_truncate(bytes_at(rest.base + start, end - start), LAST_LINE_BYTES_MAX);
+    add_line(cause, line, start + line.len < rest.len);
+}
+
 void error_cause(struct bytes error, struct job_key *ret)
 {
     struct bytes line = jobs_truncate(error, CAUSE_BYTES_MAX);
@@ -86,8 +108,7 @@ void error_cause(struct bytes error, struct job_key *ret)
     const uint8_t *newline = start == line.len ? NULL : memchr(line.base + start, '\n', line.len - start);
     line.len = newline != NULL ? (size_t)(newline - line.base) : line.len;
     ret->len = 0;
-    for (size_t at = 0; at < line.len;)
-        at = add_token(ret, line, at);
-    if (line.len < error.len)
-        add_wildcard(ret);
+    add_line(ret, line, line.len < error.len);
+    if (newline != NULL && ends_with(line, ":") && line.len <= LAST_LINE_BYTES_MAX)
+        add_last_line(ret, bytes_at(newline, error.len - line.len));
 }

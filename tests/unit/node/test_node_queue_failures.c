@@ -123,6 +123,8 @@ static void a_cause_drops_details_and_keeps_codes(void **state)
         {"a*b [c?] \\d", "a\\*b \\[c\\?] \\\\d"},
         {"a\tb\x1b\r\nc", "a?b??*"},
         {"\n\ndisk full\nagain", "??disk full*"},
+        {"Traceback (most recent call last):\n  File \"a.py\"\nKeyError: 'id'",
+         "Traceback (most recent call last):*KeyError: '*'"},
         {"", ""},
     };
     struct job_key cause;
