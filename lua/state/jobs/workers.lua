@@ -173,16 +173,16 @@ local function take_once(worker, queues, wait_ms)
     return nil, message, code
   end
   local owner = worker.owner --[[@as holdfast.Owner]]
-  -- The guard must know the session before a long wait, because another coroutine may block the event loop meanwhile.
-  local is_trial = worker.seat and worker.stop.guard and wait_ms > 0 and owner.handle and owner.handle:session() == 0
+  -- The guard must know the session before a job is taken, because another coroutine may block the event loop meanwhile.
+  if worker.seat and worker.stop.guard and owner.handle and owner.handle:session() == 0 then
+    job_link.write(worker.conn, "QUEUE", "RELEASE", queues[1].full, "auto-0", "1") -- Opens the session, and changes nothing.
+  end
   stopping.watch(worker.stop, owner, queues[1].full)
-  local attempt, why, cause = attempts.take(queues, owner, is_trial and 0 or wait_ms, worker.options.until_empty, worker.should_pause)
+  local attempt, why, cause = attempts.take(queues, owner, wait_ms, worker.options.until_empty, worker.should_pause)
   if type(attempt) == "table" then
     rotate(worker, attempt.queue)
   elseif cause == "stopped" then
     leave_owner(worker)
-    return nil, nil, "stopped"
-  elseif is_trial and not attempt and not cause then
     return nil, nil, "stopped"
   end
   return attempt, why, cause

@@ -4,6 +4,7 @@ import subprocess
 
 import lua_programs as lua
 from cluster import PATIENCE, TOP, Cluster, expect, wait_for
+from levels import wait_level
 from lua_runtimes import GOPHER, USUAL
 
 NATIVE = [runtime for runtime in USUAL if runtime.transport == "native"]
@@ -158,6 +159,7 @@ def test_the_drain_time_ends_a_handler_that_hangs():
 
 def test_a_second_sigterm_ends_the_drain():
     with Cluster(1, feature_level_max=3) as c:
+        wait_level(c, 3)
         put(c, "q", "a")
         worker = start(c, HANGS % ("io.read()", 3600), Q="q")
         lua.expect_line(worker, "running")
@@ -207,6 +209,17 @@ def test_jobs_that_idle_workers_take_while_the_event_loop_is_blocked_lose_no_att
         await_exit(worker, -signal.SIGTERM)
         for queue, job_id in (("q", "a"), ("q", "b"), ("s", "c")):
             wait_for(lambda q=queue, i=job_id: job(c, q, i) == ("waiting", 0), 20, "the job to return")
+
+
+def test_jobs_that_new_workers_take_while_the_event_loop_is_blocked_lose_no_attempt():
+    with Cluster(1) as c:
+        put(c, "q", *"abc")
+        worker = start(c, BLOCKS_THE_LOOP)
+        lua.expect_line(worker, "running")
+        worker.terminate()
+        await_exit(worker, -signal.SIGTERM)
+        for job_id in "abc":
+            wait_for(lambda i=job_id: job(c, "q", i) == ("waiting", 0), 20, "the job to return")
 
 
 HANDLERS = """
@@ -286,6 +299,7 @@ end)
 def test_a_job_that_crashes_its_process_spares_its_neighbors():
     for level, poison in ((4, "a"), (4, "h"), (3, "d")):
         with Cluster(1, feature_level_max=level) as c:
+            wait_level(c, level)
             put(c, "q", *"abcdefgh")
             for _ in range(3):
                 await_exit(start(c, CRASHES, POISON=poison, HOLDFAST_SESSION_TTL="2"), -signal.SIGKILL)
@@ -305,6 +319,7 @@ report(state.work({ { q, error } }))
 
 def test_a_worker_at_level_3_fails_jobs_and_drains():
     with Cluster(1, feature_level_max=3) as c:
+        wait_level(c, 3)
         put(c, "q", "a", attempts=1)
         worker = start(c, AT_LEVEL_3)
         lua.expect_line(worker, "1\t{code = 1}")
@@ -327,6 +342,7 @@ end, { limit = 1 }))
 def test_the_bridge_keeps_the_job_of_a_handler_that_sends_no_request():
     for level in (3, 4):
         with Cluster(1, feature_level_max=level) as c:
+            wait_level(c, level)
             put(c, "q", "a")
             worker = start(c, BUSY, GOPHER)
             lua.expect_line(worker, "running")
