@@ -52,14 +52,20 @@ static void advise_on_stop(const struct ctl *ctl, const char *name, const struct
 
 static void advise_on_failure(const struct ctl *ctl, const char *name, const struct resp_value *run)
 {
+    char command[64];
+    struct workflow_survey survey = workflow_survey(ctl, run);
     puts("\nThe run has failed, and does not continue by itself.");
-    if (view_field(run, "parent") != NULL)
+    if (view_field(run, "parent") != NULL) {
         suggest("workflow show", view_text(run, "parent"), NULL, "Its parent decides whether it runs again. To see it");
-    else
+    } else if (survey.is_undone) {
         suggest("workflow retry", name, NULL,
-                workflow_survey(ctl, run).is_undone
-                    ? "It has been undone. To start it over from its first step after fixing the cause"
-                    : "To resume it after fixing the cause");
+                "It has been undone. To start it over from its first step after fixing the cause");
+    } else if (workflow_has_passed_failure(run, &survey)) {
+        snprintf(command, sizeof command, "workflow retry --from-step %" PRId64, survey.last_failed);
+        suggest(command, name, NULL, "It continued after a step had failed. To repeat that step and all later ones");
+    } else {
+        suggest("workflow retry", name, NULL, "To resume it after fixing the cause");
+    }
 }
 
 /* ---- Runs without a worker ---- */

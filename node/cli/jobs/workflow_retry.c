@@ -18,6 +18,16 @@ static void note_discarded(const struct ctl *ctl, const struct resp_value *befor
     int64_t n_signals = view_int(before, "signal-count");
     if (survey->is_undone && !option_given(ctl->options, "from-step"))
         job_say(CTL_OK, "workflow '%s' had been undone, so it starts over from its first step", name);
+    if (from_step == 0 && workflow_has_passed_failure(before, survey))
+        job_say(CTL_OK,
+                "step %" PRId64 " of workflow '%s' stays failed, because the run continued after it; to repeat it, add "
+                                "--from-step %" PRId64,
+                survey->last_failed, name, survey->last_failed);
+    if (from_step > 0 && survey->last_undo_left >= from_step)
+        job_say(CTL_OK,
+                "undo steps of workflow '%s' were discarded without running; they apply again once the run has "
+                "registered them",
+                name);
     if (from_step > 0 && survey->last_succeeded >= from_step && n_signals > 0)
         job_say(CTL_OK, "stored signals dropped from workflow '%s': %" PRId64 "; send them again, with new IDs if any",
                 name, n_signals);

@@ -139,8 +139,12 @@ static void survey_step(const struct resp_value *step, struct workflow_survey *s
     bool has_succeeded = workflow_in_state(step, "done") || workflow_in_state(step, "skipped");
     if (has_succeeded)
         s->last_succeeded = view_int(step, "position");
+    if (workflow_in_state(step, "failed") || workflow_in_state(step, "expired"))
+        s->last_failed = view_int(step, "position");
     if (strcmp(view_text(step, "kind"), "undo") != 0)
         return;
+    if (!has_succeeded)
+        s->last_undo_left = view_int(step, "position");
     s->n_undo_left += !has_succeeded;
     s->is_undone |= !workflow_in_state(step, "registered");
 }
@@ -171,4 +175,11 @@ struct workflow_survey workflow_survey(const struct ctl *ctl, const struct resp_
         n = survey_page(ctl, view_text(run, "name"), n_seen + 1, &s);
     s.is_undone = s.is_undone && workflow_has_finished(run);
     return s;
+}
+
+bool workflow_has_passed_failure(const struct resp_value *run, const struct workflow_survey *survey)
+{
+    const struct resp_value *step = view_field(run, "step");
+    return workflow_in_state(run, "failed") && survey->last_failed > 0 &&
+           (workflow_in_state(step, "done") || workflow_in_state(step, "skipped"));
 }

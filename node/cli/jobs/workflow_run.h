@@ -37,6 +37,10 @@ void workflow_note_resumer(const struct ctl *ctl, const struct resp_value *run);
 struct workflow_survey {
     int64_t n_undo_left;    /* Undo steps that have not succeeded. */
     int64_t last_succeeded; /* The position of the last step that is done or skipped. */
+    int64_t last_undo_left; /* The position of the last one. */
+    int64_t last_failed;    /* The position of the last step that has failed or expired. */
     bool is_undone;         /* The run has finished after an undo step had begun, so a retry starts it over. */
 };
 struct workflow_survey workflow_survey(const struct ctl *ctl, const struct resp_value *run);
+/* Has a failed run continued after the failure of a step? A plain retry does not repeat that step. */
+bool workflow_has_passed_failure(const struct resp_value *run, const struct workflow_survey *survey);

@@ -239,6 +239,27 @@ def test_a_defined_run_gets_a_new_job() -> None:
         same(pairs(Resumer(c.nodes[0], "deploy")("AWAIT", "*", "go"))[b"state"], b"done")
 
 
+def test_the_advice_repeats_a_failure_that_the_run_has_handled() -> None:
+    with job_cluster() as (c, sh):
+        def fail(w):
+            w("STEP", "*", "page")
+            w("ABORT", "gave up")
+
+        w = start(c, sh, "deploy")
+        w("STEP", "*", "install")
+        w("FAIL", 1, "disk full")
+        w("STEP", "*", "page")
+        w("COMPLETE", 2)
+        w("ONUNDO", "clean")
+        sh("workflow", "cancel", w.name, "--force")
+        sh("workflow", "retry", w.name, "--from-step", 3, error="discarded without running")
+        fail(Resumer(c.nodes[0], "deploy"))
+        sh("workflow", "retry", w.name, error="step 1 of workflow 'deploy:1' stays failed")
+        fail(Resumer(c.nodes[0], "deploy"))
+        follow_advice(sh, w.name, "retry")
+        same(pairs(Resumer(c.nodes[0], "deploy")("STEP", "*", "install"))[b"state"], b"running")
+
+
 def test_a_mismatch_is_visible() -> None:
     with job_cluster() as (c, sh):
         w = start(c, sh, "deploy")
