@@ -286,6 +286,10 @@ return {
     contains(error_of(function(w) w.map("m", state.queue("q"), { a = 1 }) end), "consecutive integer keys")
     contains(error_of(function(w) w.map("m", state.queue("q"), { 1 }, { parallel = 0 }) end), "parallel")
     contains(error_of(function(w) w.on_undo("u") end), "function")
+    local outer = state.define_workflow("outer", function(w) w.step("nest", function() state.workflow("inner", error) end) end)
+    local run = assert(outer.start("x"))
+    work(state, { outer })
+    contains(run.get().error, "start a child run with w.map")
     check.raises("has no function", function() state.work({ state.define_workflow("startable") }) end)
     check.raises("attempts", function() state.define_workflow("d", nil, { attempts = 3 }) end)
   end },

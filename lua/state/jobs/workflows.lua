@@ -202,6 +202,10 @@ local function call_new(conn, name, fn, options)
     compat.move({ "QUEUE", job.queue, "ID", job.id, "TOKEN", job.token }, 1, 6, #words + 1, words)
   end
   local outer = workflow_starts.current(conn)
+  if outer and outer.is_defined then
+    raising.mistake("cannot call state.workflow inside a defined workflow, which could not rewind or cancel it; start a child run "
+      .. "with w.map")
+  end
   local may_suspend = job ~= nil and may_interrupt(outer)
   return { conn = conn, full = full, fn = fn, words = words, job = job, outer = outer,
     suspends = may_suspend and options.suspend == true,
