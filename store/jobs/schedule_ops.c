@@ -129,9 +129,10 @@ static bool may_run(const struct schedule *s, struct job_queue *q)
         jobs_refuse(f, "NOPERM the user may not write '%.*s', the queue of schedule '%.*s'", SHOW(q->name),
                     SHOW(s->name));
     else if (schedule_overlaps(s, q, &job))
-        jobs_refuse(
-            f, "REFUSED schedule '%.*s' allows no overlap, and its job '%.*s' is %s; wait for that job, or cancel it",
-            SHOW(s->name), SHOW(job.id), job_state_name(job.state));
+        jobs_refuse(f,
+                    "REFUSED schedule '%.*s' allows no overlap, and its job '%.*s' is %s; wait for that job, or cancel "
+                    "it and wait until its worker has stopped",
+                    SHOW(s->name), SHOW(job.id), job_state_name(job.state));
     else if (job_queue_unfinished(q) >= q->fields[QUEUE_MAX_JOBS])
         jobs_refuse(f, "QUEUEFULL queue '%.*s' of schedule '%.*s' is full (limit: %lld); add workers or raise MAXJOBS",
                     SHOW(q->name), SHOW(s->name), (long long)q->fields[QUEUE_MAX_JOBS]);
