@@ -18,7 +18,8 @@ bool workflow_job_is_tied(const struct workflow *w, struct bytes queue, const st
     return bytes_equal(workflow_queue_name(run), queue) &&
            bytes_equal(job_name_bytes(&run->job_id), job_name_bytes(&job->id)) &&
            (w->f->level < LEVEL_FOURTH || run->job_created_ms == 0 || job->created_ms <= run->job_created_ms) &&
-           (!run->is_defined || (job->flags & JOB_IS_RUN));
+           (!run->is_defined ||
+            ((job->flags & JOB_IS_RUN) && (run->job_created_ms == 0 || job->created_ms == run->job_created_ms)));
 }
 
 bool workflow_job_find(struct workflow *w, struct job_queue *ret_queue, struct job *ret)

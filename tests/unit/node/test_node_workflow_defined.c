@@ -95,6 +95,19 @@ static void a_plain_job_becomes_a_run(void **state)
     assert_contains(f->text, "input: 'new'");
 }
 
+static void a_run_knows_its_job_after_the_clock_was_set_back(void **state)
+{
+    struct coord *f = *state;
+    run(f, "QUEUE PUT d old");
+    struct held old = resume(f);
+    run(f, "QUEUE DELETE d FORCE");
+    coord_run(f, &(struct coord_command){OP_JOBS_TIME, .n_nums = 2, .nums = {WALL_MS - HOUR_MS}});
+    run(f, "QUEUE PUT d new");
+    struct held w = resume(f);
+    run(f, "WORKFLOW CANCEL %s", old.name);
+    assert_string_equal(with_run(f, w, "FINISH", " 0"), "OK");
+}
+
 static void a_suspended_run_does_not_hold_a_unique_key(void **state)
 {
     struct coord *f = *state;
@@ -489,6 +502,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_run_is_created_once_and_its_job_follows_it),
         TEST(a_plain_job_becomes_a_run),
+        TEST(a_run_knows_its_job_after_the_clock_was_set_back),
         TEST(a_suspended_run_does_not_hold_a_unique_key),
         TEST(a_retry_replaces_a_deleted_job),
         TEST(a_new_job_does_not_end_a_sleep),
