@@ -173,6 +173,7 @@ static const struct field_row step_fields[] = {
     {"checkpoint", FIELD_CHECKPOINT, TEXT(0, JOB_RESULT_BYTES_MAX)},
     {"checkpoint_type", FIELD_CHECKPOINT_TYPE, CHOICE(types)},
     {"named", FIELD_NAMED, BOOLEAN, LEVEL_4},
+    {"has_writes", FIELD_HAS_WRITES, BOOLEAN, LEVEL_4},
     {"key", FIELD_KEY, ID, LEVEL_4},
     {"queue", FIELD_QUEUE, TEXT(1, JOB_NAME_BYTES_MAX), LEVEL_4},
     {"children", FIELD_DEFINED, BOOLEAN, LEVEL_4},

@@ -42,6 +42,8 @@ static const char *admit_retry(struct job_queue *q, const struct job *job)
 {
     if (workflow_job_is_halted(q, job))
         return "its workflow has stopped or was canceled; retry that workflow instead";
+    if (workflow_job_needs_position(q, job))
+        return "its workflow has been undone, and must be retried from a step that you choose";
     return queue_admit_revival(q, job);
 }
 

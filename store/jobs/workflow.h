@@ -128,6 +128,7 @@ struct workflow_step {
     int64_t due_ms;
     int64_t started_ms, finished_ms; /* Unix times; 0: not yet. */
     int64_t attempt_ms;              /* When the latest attempt began, unless that is the first. */
+    bool has_writes;                 /* It was completed or saved inside a transaction or a script. Feature level 4. */
     bool is_named;                   /* It is found by its name and key, and not by its position. */
     struct job_name name, key;
 };

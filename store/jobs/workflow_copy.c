@@ -145,6 +145,7 @@ static bool export_step(struct job_export *e, struct workflow *w, const struct w
     job_export_nonzero(e, FIELD_FINISHED_AT, step->finished_ms);
     export_texts(e, w, step->position);
     job_export_nonzero(e, FIELD_NAMED, step->is_named);
+    job_export_nonzero(e, FIELD_HAS_WRITES, step->has_writes);
     job_export_nonempty(e, FIELD_KEY, job_name_bytes(&step->key));
     if (is_map)
         export_map(e, &map);
@@ -243,6 +244,7 @@ static bool import_step(struct workflow *w, struct job_stage *stage, const struc
                                  .due_ms = ROW_NO_EXPIRY,
                                  .started_ms = n[FIELD_STARTED_AT],
                                  .finished_ms = n[FIELD_FINISHED_AT],
+                                 .has_writes = n[FIELD_HAS_WRITES] != 0,
                                  .is_named = n[FIELD_NAMED] != 0};
     struct workflow_step other;
     bool is_active = w->f->level >= LEVEL_FOURTH && (step.state == STEP_RUNNING || workflow_step_blocks(&step));

@@ -342,3 +342,18 @@ bool workflow_job_is_needed(struct job_queue *q, const struct job *job)
     struct workflow w;
     return (job->flags & JOB_IS_RUN) && job->state != JOB_DONE && workflow_job_open_run(q, job, &name, &w);
 }
+
+bool workflow_job_is_unfinished(struct job_queue *q, const struct job *job)
+{
+    struct job_key name;
+    struct workflow w;
+    return workflow_job_open_run(q, job, &name, &w) && !workflow_state_is_finished(w.run.state);
+}
+
+bool workflow_job_needs_position(struct job_queue *q, const struct job *job)
+{
+    struct job_key name;
+    struct workflow w;
+    return workflow_job_open_run(q, job, &name, &w) && w.run.state == WORKFLOW_FAILED &&
+           workflow_retry_repeats_writes(&w) != 0;
+}

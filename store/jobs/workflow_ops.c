@@ -285,6 +285,18 @@ static bool demand_rewind(struct workflow *w, uint32_t position)
     return false;
 }
 
+/* False: the error has been replied. */
+static bool demand_no_repeated_writes(struct workflow *w)
+{
+    uint32_t position = workflow_retry_repeats_writes(w);
+    if (position != 0)
+        jobs_refuse(w->f,
+                    "REFUSED workflow '%.*s' has been undone, and starting over would repeat the writes of step %u; "
+                    "retry it from step %u to keep them, or from step 1",
+                    SHOW(w->name), position, position + 1);
+    return position == 0;
+}
+
 static void rewind_by_hand(struct workflow *w, uint32_t position)
 {
     if (w->run.current >= position)
@@ -304,7 +316,7 @@ static void workflow_op_retry(struct family *f, const struct command *c)
         outcome_int(f->out, 0);
         return;
     }
-    if ((position > 0 && !demand_rewind(&w, position)) || !demand_job(&w))
+    if (!(position > 0 ? demand_rewind(&w, position) : demand_no_repeated_writes(&w)) || !demand_job(&w))
         return;
     if (position > 0)
         rewind_by_hand(&w, position);
@@ -344,7 +356,7 @@ static void workflow_op_skip(struct family *f, const struct command *c)
     struct workflow_step step;
     if (!jobs_read_args(f, c, &a) || !workflow_demand(f, &a, &w))
         return;
-    if (workflow_state_is_finished(w.run.state) && workflow_undone_from(&w) != 0) {
+    if (!workflow_is_ending(&w) && workflow_undone_from(&w) != 0) {
         jobs_refuse(f, "REFUSED workflow '%.*s' has been undone, so it cannot continue; retry it", SHOW(w.name));
     } else if (!find_step_to_skip(&w, &step)) {
         outcome_int(f->out, 0);

@@ -6,6 +6,8 @@
 #define TIME_BYTES 6 /* Enough for a Unix time in ms, and for JOB_MS_MAX. */
 #define EXTENDED 0x80u
 
+enum { IS_NAMED = 1, HAS_WRITES = 2 }; /* The flags of a step. */
+
 const char *workflow_state_name(enum workflow_state state)
 {
     static const char *const names[WORKFLOW_STATES] = {"pending", "running", "idle",    "stopped",
@@ -125,10 +127,10 @@ struct bytes workflow_record_encode_step(const struct workflow_step *step, struc
     job_key_add_number(ret, (uint64_t)step->due_ms, 8);
     job_key_add_number(ret, (uint64_t)step->started_ms, TIME_BYTES);
     job_key_add_number(ret, (uint64_t)step->finished_ms, TIME_BYTES);
-    if (step->is_named || step->attempt_ms != 0) {
+    if (step->is_named || step->has_writes || step->attempt_ms != 0) {
         ret->base[0] |= EXTENDED;
         job_key_add_number(ret, (uint64_t)step->attempt_ms, TIME_BYTES);
-        job_key_add_number(ret, step->is_named, 1);
+        job_key_add_number(ret, (step->is_named ? IS_NAMED : 0) | (step->has_writes ? HAS_WRITES : 0), 1);
         job_key_add_counted(ret, job_name_bytes(&step->key));
     }
     job_key_add(ret, job_name_bytes(&step->name));
@@ -153,7 +155,9 @@ void workflow_record_decode_step(struct bytes value, struct workflow_step *ret)
     ret->started_ms = (int64_t)job_key_take_number(&at, TIME_BYTES);
     ret->finished_ms = (int64_t)job_key_take_number(&at, TIME_BYTES);
     ret->attempt_ms = is_extended ? (int64_t)job_key_take_number(&at, TIME_BYTES) : 0;
-    ret->is_named = is_extended && job_key_take_number(&at, 1) != 0;
+    uint64_t flags = is_extended ? job_key_take_number(&at, 1) : 0;
+    ret->is_named = (flags & IS_NAMED) != 0;
+    ret->has_writes = (flags & HAS_WRITES) != 0;
     size_t key_len = is_extended ? job_key_take_number(&at, 1) : 0;
     job_name_set(&ret->key, bytes_at(at, key_len));
     at += key_len;

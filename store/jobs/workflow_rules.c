@@ -153,6 +153,16 @@ uint32_t workflow_undone_from(struct workflow *w)
     return 0;
 }
 
+uint32_t workflow_retry_repeats_writes(struct workflow *w)
+{
+    struct workflow_step step;
+    uint32_t position = workflow_is_ending(w) ? 0 : workflow_undone_from(w);
+    while (position > 0 && workflow_step(w, --position, &step))
+        if (step.has_writes)
+            return position;
+    return 0;
+}
+
 static void restart_map(struct workflow *w, struct workflow_step *step)
 {
     struct workflow_map map;
@@ -186,6 +196,12 @@ void workflow_start_over(struct workflow *w, struct workflow_step *step)
 void workflow_retry(struct workflow *w)
 {
     struct workflow_step step;
+    if (workflow_retry_repeats_writes(w) != 0) {
+        workflow_set_text(w, 0, WORKFLOW_ERROR,
+                          bytes_of_text("the run has been undone, and must be retried from a step that you choose"));
+        workflow_leave(w, WORKFLOW_STOPPED);
+        return;
+    }
     if (!workflow_is_ending(w) && workflow_undone_from(w) != 0)
         workflow_rewind(w, 1);
     else if (workflow_current_step(w, &step))

@@ -27,9 +27,12 @@ void workflow_interrupt(struct workflow *w, struct bytes reason);
 void workflow_rewind(struct workflow *w, uint32_t position);
 /* The position of the first undo step if any undo step has begun; otherwise 0. Reads every step. */
 uint32_t workflow_undone_from(struct workflow *w);
+/* For a run that has been undone: the last step before its first undo step that has committed writes; otherwise 0. No
+ * record says whether those writes were reversed, so a person must choose where the run continues. */
+uint32_t workflow_retry_repeats_writes(struct workflow *w);
 /* Lets the current step begin again, as WORKFLOW RETRY does for a run with an outcome. */
 void workflow_start_over(struct workflow *w, struct workflow_step *step);
-/* Makes a stopped, failed or canceled run IDLE. Feature level 4. */
+/* Makes a stopped, failed or canceled run IDLE, or STOPPED if that would repeat writes. Feature level 4. */
 void workflow_retry(struct workflow *w);
 
 void workflow_timer(struct family *f, struct bytes name);

@@ -81,7 +81,8 @@ static void delete_if_overdue(struct workflow *w, struct bytes queue, const stru
 static void start(struct workflow *w, const struct job_args *a, const struct job *job, uint64_t session)
 {
     delete_if_overdue(w, a->text[ARG_QUEUE], job);
-    bool is_retried = w->run.state == WORKFLOW_FAILED && job->retried_ms != 0 && job->retried_ms >= w->run.finished_ms;
+    bool is_retried = w->run.state == WORKFLOW_FAILED && job->retried_ms != 0 &&
+                      job->retried_ms >= w->run.finished_ms && workflow_retry_repeats_writes(w) == 0;
     if (!workflow_state_is_outcome(w->run.state) || is_retried) {
         if (!demand_room_to_run(w, session))
             return;

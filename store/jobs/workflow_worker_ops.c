@@ -46,6 +46,11 @@ static bool demand_running(struct family *f, const struct command *c, struct job
     return false;
 }
 
+static void note_writes(const struct family *f, struct workflow_step *step)
+{
+    step->has_writes = step->has_writes || (f->level >= LEVEL_FOURTH && f->at_once);
+}
+
 static void workflow_op_checkpoint(struct family *f, const struct command *c)
 {
     struct job_args a;
@@ -53,6 +58,7 @@ static void workflow_op_checkpoint(struct family *f, const struct command *c)
     struct workflow_step step;
     if (!demand_running(f, c, &a, &w, &step))
         return;
+    note_writes(f, &step);
     step.checkpoint_type = (enum value_type)a.number[ARG_TYPE];
     workflow_put_step(&w, &step);
     workflow_set_text(&w, step.position, WORKFLOW_CHECKPOINT, a.text[ARG_CHECKPOINT]);
@@ -75,6 +81,7 @@ static void workflow_op_complete(struct family *f, const struct command *c)
     struct workflow_step step;
     if (!demand_running(f, c, &a, &w, &step))
         return;
+    note_writes(f, &step);
     step.result_type = workflow_set_result(&w, step.position, &a);
     workflow_finish_step(&w, &step, STEP_DONE);
     save_after_step(&w);
