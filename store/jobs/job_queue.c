@@ -13,7 +13,7 @@
  *               'b', batch                           its counts
  *               'm', batch, sequence                 ID
  *               't', at_ms, token                    nothing: an attempt has begun that counts against the rate
- *               'u', unique key                      ID of the waiting or delayed job
+ *               'u', unique key                      ID of the waiting, delayed or dead job
  *
  * job_groups.c maintains the entries of groups, job_batches.c those of batches, and queue_rate.c those of the rate. */
 #include "store/jobs/job_queue.h"
@@ -291,26 +291,21 @@ static void wake_job(struct job_queue *q, const struct job *job, uint64_t token)
     jobs_wake(q->f, (struct job_topic){TOPIC_JOB, q->name, job_name_bytes(&job->id), token});
 }
 
-static bool holds_unique_key(const struct job *job)
-{
-    return job->unique.len > 0 && (job->state == JOB_WAITING || job->state == JOB_DELAYED);
-}
-
 static void leave_state(struct job_queue *q, const struct job *job)
 {
     struct job_key key;
     q->fields[job->state]--;
     btree_delete(queue_tree(q, tree_of_state(job->state)),
                  state_key(job->state, (struct job_cursor){job->at_ms, job->sequence}, &key));
-    if (holds_unique_key(job))
+    if (job_holds_unique_key(job))
         btree_delete(queue_tree(q, TREE_REST), named_key(KEY_UNIQUE, job_name_bytes(&job->unique), &key));
     if (job->flags & JOB_HOLDS_GROUP)
-        job_groups_add_active(q, job_name_bytes(&job->group), -1);
+        job_groups_add_active(q, job_name_bytes(&job->group), -job_weight(job));
     if (job->state == JOB_WAITING) {
         q->fields[QUEUE_UNGROUPED] -= job->group.len == 0;
         btree_delete(queue_tree(q, TREE_WAITING), order_key(job, &key));
     } else if (job->state == JOB_ACTIVE) {
-        job_groups_add_active(q, job_name_bytes(&job->group), -1);
+        job_groups_add_active(q, job_name_bytes(&job->group), -job_weight(job));
         job_holds_remove(q->f, job->session, job->token);
         workflow_job_ended(q->f, job->token);
         wake_job(q, job, job->token);
@@ -324,10 +319,10 @@ static void enter_state(struct job_queue *q, const struct job *job)
     q->fields[job->state]++;
     btree_put(queue_tree(q, tree_of_state(job->state)),
               state_key(job->state, (struct job_cursor){job->at_ms, job->sequence}, &key), id, NULL);
-    if (holds_unique_key(job))
+    if (job_holds_unique_key(job))
         btree_put(queue_tree(q, TREE_REST), named_key(KEY_UNIQUE, job_name_bytes(&job->unique), &key), id, NULL);
     if (job->flags & JOB_HOLDS_GROUP)
-        job_groups_add_active(q, job_name_bytes(&job->group), 1);
+        job_groups_add_active(q, job_name_bytes(&job->group), job_weight(job));
     if (job->state == JOB_WAITING) {
         q->fields[QUEUE_UNGROUPED] += job->group.len == 0;
         btree_put(queue_tree(q, TREE_WAITING), order_key(job, &key), id, NULL);
@@ -338,7 +333,7 @@ static void enter_state(struct job_queue *q, const struct job *job)
         q->due_ms = smaller(q->due_ms, job->at_ms);
     }
     if (job->state == JOB_ACTIVE) {
-        job_groups_add_active(q, job_name_bytes(&job->group), 1);
+        job_groups_add_active(q, job_name_bytes(&job->group), job_weight(job));
         job_holds_add(q->f, job->session, job->token, JOB_KIND_QUEUE, q->name, id);
     }
 }
@@ -348,11 +343,14 @@ static bool affects_ready(const struct job *job, enum job_state state)
     return state == JOB_WAITING || (state == JOB_ACTIVE && job->group.len > 0);
 }
 
-/* A job that has begun keeps the later jobs of its group waiting. An imported job keeps its flag. */
-static bool will_hold_group(const struct job_queue *q, const struct job *job, enum job_state from, enum job_state to)
+/* A job that has begun keeps the later jobs of its group waiting. So does a run that has stopped, because a person may
+ * let it continue. An imported job keeps its flag. */
+static bool will_hold_group(struct job_queue *q, const struct job *job, enum job_state from, enum job_state to)
 {
-    return to == JOB_DELAYED && job->group.len > 0 &&
-           ((job->flags & JOB_HOLDS_GROUP) != 0 || (from == JOB_ACTIVE && q->fields[QUEUE_ORDERED]));
+    if (job->group.len == 0 || !((job->flags & JOB_HOLDS_GROUP) || (from == JOB_ACTIVE && q->fields[QUEUE_ORDERED])))
+        return false;
+    return to == JOB_DELAYED ||
+           (to == JOB_DEAD && (job->flags & JOB_IS_RUN) && (from == JOB_STATES || workflow_job_is_unfinished(q, job)));
 }
 
 /* `from` is JOB_STATES for a new job. */
@@ -379,7 +377,10 @@ static void change_state(struct job_queue *q, struct job *job, enum job_state fr
 
 void job_queue_add(struct job_queue *q, struct job *job, struct bytes payload)
 {
+    struct job older;
     assert(q->exists && job->state != JOB_ACTIVE);
+    if (job_holds_unique_key(job) && job_queue_find_unique(q, job_name_bytes(&job->unique), &older))
+        job_queue_finish(q, &older, JOB_CANCELED);
     job->sequence = (uint64_t)++q->fields[QUEUE_SEQUENCE];
     if (job->id.len == 0)
         job_ids_generate(q, job);
@@ -422,6 +423,9 @@ void job_queue_requeue(struct job_queue *q, struct job *job, int64_t delay_ms)
 
 void job_queue_finish(struct job_queue *q, struct job *job, enum job_state state)
 {
+    struct job newer;
+    if (state == JOB_DEAD && job->unique.len > 0 && job_queue_find_unique(q, job_name_bytes(&job->unique), &newer))
+        state = JOB_CANCELED;
     q->fields[QUEUE_TOTAL_DONE] += state == JOB_DONE;
     q->fields[QUEUE_TOTAL_DEAD] += state == JOB_DEAD;
     job->finished_ms = jobs_time_ms(q->f);
@@ -433,8 +437,13 @@ void job_queue_finish(struct job_queue *q, struct job *job, enum job_state state
 void job_queue_remove(struct job_queue *q, const struct job *job)
 {
     struct job_key key;
+    struct ready before;
     assert(job_state_is_finished(job->state));
+    if (job->flags & JOB_HOLDS_GROUP)
+        job_groups_find_ready(q, job_name_bytes(&job->group), q->fields[QUEUE_PER_GROUP], &before);
     leave_state(q, job);
+    if (job->flags & JOB_HOLDS_GROUP)
+        job_groups_update_ready(q, job_name_bytes(&job->group), &before);
     job_batches_update(q, job, job->state, JOB_STATES);
     for (unsigned which = 0; which < (job->flags != 0 ? JOB_TEXTS : JOB_HISTORY); which++)
         btree_delete(queue_tree(q, TREE_JOBS), text_key(job_name_bytes(&job->id), which, &key));

@@ -40,10 +40,12 @@ static inline struct bytes job_name_bytes(const struct job_name *name)
 /* Stored. A job has flags only from feature level 4. */
 enum job_flag {
     JOB_HAS_HISTORY = 1 << 0,
-    JOB_HOLDS_GROUP = 1 << 1, /* It is delayed in an ordered queue, and still counts against the limit of its group. */
-    JOB_HAS_RUN = 1 << 2,     /* It has started the run that JOB_RUN names. */
-    JOB_IS_RUN = 1 << 3,      /* That run is of a defined workflow, and decides the job's state (workflow_job.h). */
-    JOB_IS_ITEM = 1 << 4,     /* Of the map that JOB_PARENT refers to (workflow_fanout.h). */
+    JOB_HOLDS_GROUP =
+        1 << 1,            /* It has begun in an ordered queue, and counts against its group while it is not active. */
+    JOB_HAS_RUN = 1 << 2,  /* It has started the run that JOB_RUN names. */
+    JOB_IS_RUN = 1 << 3,   /* That run is of a defined workflow, and decides the job's state (workflow_job.h). */
+    JOB_IS_ITEM = 1 << 4,  /* Of the map that JOB_PARENT refers to (workflow_fanout.h). */
+    JOB_IS_ALONE = 1 << 5, /* Its group is its unique key. It fills that group, whatever the limit is. */
 };
 
 struct job {
@@ -62,8 +64,18 @@ struct job {
     unsigned flags;
     int64_t retried_ms; /* The Unix time at which it was last revived at feature level 4; 0: never. */
     struct job_name id, group, batch;
-    struct job_name unique; /* At most one job with this key is waiting or delayed. */
+    struct job_name unique; /* At most one job with this key is waiting, delayed or dead. */
 };
+
+static inline bool job_holds_unique_key(const struct job *job)
+{
+    return job->unique.len > 0 && (job->state == JOB_WAITING || job->state == JOB_DELAYED || job->state == JOB_DEAD);
+}
+/* How much it counts against the limit of its group. */
+static inline int job_weight(const struct job *job)
+{
+    return (job->flags & JOB_IS_ALONE) ? QUEUE_ACTIVE_MAX : 1;
+}
 
 /* Texts are stored next to the job, so that a change of state does not rewrite them. */
 enum job_text { JOB_PAYLOAD = 1, JOB_RESULT, JOB_ERROR, JOB_PROGRESS, JOB_HISTORY, JOB_RUN, JOB_PARENT, JOB_TEXTS };
@@ -152,7 +164,7 @@ uint64_t job_queue_available(const struct job_queue *q);
 bool job_queue_find(struct job_queue *q, struct bytes id, struct job *ret);
 /* The job that a worker gets next. False: none can be taken now. */
 bool job_queue_next(struct job_queue *q, struct job *ret);
-/* The waiting or delayed job with that unique key. */
+/* The waiting, delayed or dead job with that unique key. */
 bool job_queue_find_unique(struct job_queue *q, struct bytes unique, struct job *ret);
 /* The bytes are borrowed, like those of a tree's entry. */
 bool job_queue_text(struct job_queue *q, const struct job *job, enum job_text which, struct bytes *ret);
@@ -169,7 +181,8 @@ bool job_queue_seek(struct job_queue *q, enum job_state state, struct job_cursor
 /* The job of a state that has n_newer jobs after it in the order of at_ms. Skips those that are kept for a batch. */
 bool job_queue_seek_newest(struct job_queue *q, enum job_state state, uint64_t n_newer, struct job *ret);
 
-/* Adds a job whose ID is new, in any state but ACTIVE. Sets its sequence number, and its ID if that is empty. */
+/* Adds a job whose ID is new, in any state but ACTIVE. Sets its sequence number, and its ID if that is empty.
+ * Cancels the job that holds its unique key. */
 void job_queue_add(struct job_queue *q, struct job *job, struct bytes payload);
 /* Changes the state of a job as it was found, and stores it with its other fields. `session` and `token` must be new
  * for ACTIVE, and otherwise unchanged. */
@@ -178,9 +191,9 @@ void job_queue_move(struct job_queue *q, struct job *job, enum job_state state, 
 void job_queue_store(struct job_queue *q, const struct job *job);
 /* Changes at_ms of an active or finished job. */
 void job_queue_postpone(struct job_queue *q, struct job *job, int64_t at_ms);
-/* Moves it to DELAYED, or to WAITING if the delay is 0. Cancels it if another job with its unique key waits. */
+/* Moves it to DELAYED, or to WAITING if the delay is 0. Cancels it if another job holds its unique key. */
 void job_queue_requeue(struct job_queue *q, struct job *job, int64_t delay_ms);
-/* Moves it to a finished state. */
+/* Moves it to a finished state. Cancels it instead of making it dead if another job holds its unique key. */
 void job_queue_finish(struct job_queue *q, struct job *job, enum job_state state);
 /* Removes a finished job. */
 void job_queue_remove(struct job_queue *q, const struct job *job);

@@ -37,11 +37,12 @@ static void add_job(struct invariants *c, struct job_queue *q, const struct job 
     } else if (job->state == JOB_ACTIVE) {
         jobs_check_hold(c, job->session, job->token, JOB_KIND_QUEUE, q->name, id);
     }
-    invariant(c, !(job->flags & JOB_HOLDS_GROUP) || job->state == JOB_DELAYED,
-              "queue: only a delayed job holds its group");
+    invariant(c, !(job->flags & JOB_HOLDS_GROUP) || job->state == JOB_DELAYED || job->state == JOB_DEAD,
+              "queue: only a delayed or dead job holds its group");
     if (job->group.len > 0 && (job->state == JOB_ACTIVE || (job->flags & JOB_HOLDS_GROUP)))
-        d->groups += fact_hash(0, 0, named_key(KEY_GROUP, job_name_bytes(&job->group), &key));
-    if (job->unique.len > 0 && (job->state == JOB_WAITING || job->state == JOB_DELAYED))
+        d->groups +=
+            (uint64_t)job_weight(job) * fact_hash(0, 0, named_key(KEY_GROUP, job_name_bytes(&job->group), &key));
+    if (job_holds_unique_key(job))
         d->unique += fact_hash_pair(named_key(KEY_UNIQUE, job_name_bytes(&job->unique), &key), id);
     if (batch.len > 0) {
         d->batches += fact_hash_pair(member_key(batch, job->sequence, &key), id);
@@ -137,7 +138,7 @@ void job_queue_check_invariants(struct invariants *c, struct bytes name)
     invariant(c, d.groups == 0, "queue: a group counts its active jobs");
     invariant(c, d.ready == 0, "queue: exactly the first job of each group below its limit is ready");
     invariant(c, d.batches == 0, "queue: a batch lists and counts its jobs");
-    invariant(c, d.unique == 0, "queue: one waiting or delayed job has each unique key");
+    invariant(c, d.unique == 0, "queue: one waiting, delayed or dead job has each unique key");
     invariant(c, d.n_starts == q.fields[QUEUE_RECENT_STARTS], "queue: the record counts the recent attempts");
     invariant(c, d.n_turns == q.fields[QUEUE_TURNS], "queue: the record counts the turns");
     invariant(c, memcmp(d.fields, q.fields, sizeof d.fields) == 0, "queue: the record counts the jobs");

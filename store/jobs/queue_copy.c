@@ -209,15 +209,8 @@ static void describe_job(struct family *f, const struct job_item *item, struct j
     job_name_set(&ret->group, item->text[FIELD_GROUP]);
     job_name_set(&ret->batch, item->text[FIELD_BATCH]);
     job_name_set(&ret->unique, item->text[FIELD_UNIQUE]);
-}
-
-/* A job that was active is waiting again, and so may a newer one with its unique key. The newer one remains. */
-static void cancel_duplicate(struct job_queue *q, const struct job *job)
-{
-    struct job older;
-    if (job->unique.len > 0 && !job_state_is_finished(job->state) &&
-        job_queue_find_unique(q, job_name_bytes(&job->unique), &older))
-        job_queue_finish(q, &older, JOB_CANCELED);
+    if (item->has[FIELD_UNIQUE] && bytes_equal(item->text[FIELD_UNIQUE], item->text[FIELD_GROUP]))
+        ret->flags |= JOB_IS_ALONE;
 }
 
 static bool import_attempt(struct job_queue *q, const struct job_item *item)
@@ -242,7 +235,6 @@ static bool import_job(struct job_queue *q, const struct job_item *item)
         return false;
     }
     describe_job(q->f, item, &job);
-    cancel_duplicate(q, &job);
     job_ids_reserve(q, item->text[FIELD_ID]);
     job_queue_add(q, &job, item->text[FIELD_PAYLOAD]);
     for (enum job_text which = JOB_RESULT; which <= JOB_PROGRESS; which++)

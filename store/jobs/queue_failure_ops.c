@@ -18,8 +18,8 @@
 const char *queue_admit_revival(struct job_queue *q, const struct job *job)
 {
     struct job other;
-    if (job->unique.len > 0 && job_queue_find_unique(q, job_name_bytes(&job->unique), &other))
-        return "another job with the same unique key is waiting or delayed";
+    if (job->unique.len > 0 && job->state != JOB_DEAD && job_queue_find_unique(q, job_name_bytes(&job->unique), &other))
+        return "another job with the same unique key is waiting, delayed or dead";
     const char *obstacle = (job->flags & JOB_IS_ITEM) ? workflow_fanout_admit_revival(q, job) : NULL;
     if (obstacle != NULL)
         return obstacle;

@@ -51,6 +51,8 @@ void queue_describe_job(struct family *f, const struct job_args *a, struct job *
     job_name_set(&ret->id, a->text[ARG_ID]);
     job_name_set(&ret->group, a->text[a->has[ARG_GROUP] ? ARG_GROUP : ARG_UNIQUE]);
     job_name_set(&ret->unique, a->text[ARG_UNIQUE]);
+    ret->flags =
+        ret->unique.len > 0 && bytes_equal(job_name_bytes(&ret->group), a->text[ARG_UNIQUE]) ? JOB_IS_ALONE : 0;
     job_name_set(&ret->batch, a->text[ARG_BATCH]);
 }
 
@@ -91,7 +93,7 @@ static void queue_op_put(struct family *f, const struct command *c)
         jobs_refuse(f, "ERR syntax error: REPLACE needs UNIQUE");
     } else if (a.has[ARG_UNIQUE] && (a.has[ARG_ID] || a.has[ARG_BATCH])) {
         jobs_refuse(f, "ERR syntax error: UNIQUE cannot be combined with ID or BATCH");
-    } else if (a.has[ARG_UNIQUE] && job_queue_find_unique(&q, a.text[ARG_UNIQUE], &job)) {
+    } else if (a.has[ARG_UNIQUE] && job_queue_find_unique(&q, a.text[ARG_UNIQUE], &job) && job.state != JOB_DEAD) {
         if (a.has[ARG_REPLACE])
             replace_payload(&q, &job, &a);
         reply_put(f, &job, false);

@@ -10,7 +10,8 @@
 bool workflow_may_cut_short(struct workflow *w)
 {
     return w->run.skips_undo ||
-           (w->run.next_undo == 0 && !(w->run.is_defined && workflow_text(w, 0, WORKFLOW_PARENT, &(struct bytes){0})));
+           (w->run.next_undo == 0 && !(w->run.is_defined && workflow_text(w, 0, WORKFLOW_PARENT, &(struct bytes){0})) &&
+            !workflow_job_is_in_order(w));
 }
 
 static void finish(struct workflow *w)

@@ -15,7 +15,7 @@ static inline bool workflow_will_undo(const struct workflow *w)
 }
 
 /* May a cancellation take work from the workers that are doing it? Not if an undo step could overlap that work.
- * The undo step may be one of any ancestor. */
+ * The undo step may be one of any ancestor. The next run of an ordered group must not overlap the work either. */
 bool workflow_may_cut_short(struct workflow *w);
 
 /* Lets an open run fail. None of its steps is running. */

@@ -196,6 +196,13 @@ bool workflow_job_needs_run(struct workflow *w)
     return !w->run.is_defined && workflow_job_find(w, &q, &job) && job.state != JOB_DONE;
 }
 
+bool workflow_job_is_in_order(struct workflow *w)
+{
+    struct job_queue q;
+    struct job job;
+    return w->run.is_defined && workflow_job_find(w, &q, &job) && q.fields[QUEUE_ORDERED] && job.group.len > 0;
+}
+
 /* ---- Tying ---- */
 
 bool workflow_job_name_run(struct bytes queue, struct bytes id, struct job_key *ret)

@@ -27,6 +27,8 @@ void workflow_job_untie(struct workflow *w);
 void workflow_job_drop(struct workflow *w, bool was_under_way);
 /* May the run's job still be retried? The run must then outlive its retention. */
 bool workflow_job_needs_run(struct workflow *w);
+/* Is it a defined run for which the later runs of its group wait? */
+bool workflow_job_is_in_order(struct workflow *w);
 
 /* ---- For an open run and an open queue ---- */
 

@@ -175,6 +175,55 @@ return {
     check.equal({ run.get().state, log[5], log[6], #log }, { "done", "reserve 1", "reserve 2", 6 })
   end },
 
+  { "no retry of a run that was undone repeats the writes of an earlier step by itself", function()
+    local state, seen = connect(), { is_broken = true }
+    local paid = state.define_workflow("paid", function(w)
+      w.step("charge", function(step) step.complete(nil, function(tx) tx.increment("charged", 40) end) end)
+      w.on_undo("recall", function() end)
+      w.step("ship", function() assert(not seen.is_broken) end)
+    end)
+    local parent = state.define_workflow("payer", function(w) w.map("pay", paid, { 1 }) end)
+    local run, outer = assert(paid.start("x")), assert(parent.start("x"))
+    work(state, { paid, parent })
+    seen.is_broken = false
+    contains(select(2, run.retry()), "retry it from step 2 to keep them")
+    check.equal(select(3, paid.queue.retry("x")), "refused")
+    assert(run.retry({ from_step = 2 }) and outer.retry())
+    work_once(state, { paid }, 2)
+    local child = assert(state.workflows("paid:", "stopped"))[1]
+    assert(state.workflow_control(child.name).retry({ from_step = 2 }))
+    work(state, { paid, parent })
+    check.equal({ run.get().state, outer.get().state, state.get("charged") }, { "done", "done", 80 })
+  end },
+
+  { "the next run of an ordered group waits for a run that has stopped, and for the step of one that is canceled", function()
+    local state, log = connect(), {}
+    local note, seen = recorder(log), { is_broken = true }
+    local flow
+    flow = state.define_workflow("serial", function(w, version)
+      if version == 1 then
+        w.on_undo("rollback", function() return not seen.is_broken and note("rollback")(), seen.is_broken and "down" or nil end)
+        return nil, "bad build"
+      end
+      w.step("install", function()
+        if version == 2 then
+          assert(flow.run(2).cancel())
+          check.equal(flow.queue.take(0), nil)
+        end
+        note("install " .. version)()
+      end)
+    end, { ordered = true })
+    for version = 1, 3 do
+      assert(flow.start(version, version, { group = "web" }))
+    end
+    work_once(state, { flow }, 2)
+    check.equal({ flow.run(1).get().state, (flow.queue.take(0)) }, { "stopped" })
+    seen.is_broken = false
+    assert(flow.run(1).retry())
+    work(state, { flow })
+    check.equal({ log, flow.run(2).get().state }, { { "rollback", "install 2", "install 3" }, "canceled" })
+  end },
+
   { "an ending run finds all its undo steps, whatever the order of its loop", function()
     local state, log = connect(), {}
     local note, seen = recorder(log), { starts = 0 }

@@ -269,7 +269,7 @@ static struct groups check_groups(size_t queue, struct response replies)
         }
     }
     for (size_t group = 1; group < GROUPS; group++)
-        if (g.n_busy[group] > settings[queue].per_group)
+        if (g.n_busy[group] > (group == UNIQUE_GROUP ? 1 : settings[queue].per_group))
             fail("flow: group %zu of queue %zu has %u jobs that have begun (limit: %u)", group, queue, g.n_busy[group],
                  settings[queue].per_group);
     queues[queue].to_cancel = g.waiting[draw(GROUPS)][0];
@@ -376,7 +376,7 @@ static void note_taken(const struct worker *w, size_t queue, struct response job
 static bool is_surely_ready(size_t queue, const struct groups *g, size_t group)
 {
     return g->n_waiting[group] > 0 && !(group == UNIQUE_GROUP && settings[queue].is_ordered) &&
-           (group == 0 || g->n_busy[group] < settings[queue].per_group);
+           (group == 0 || g->n_busy[group] < (group == UNIQUE_GROUP ? 1 : settings[queue].per_group));
 }
 
 static void check_choice(size_t queue, const struct groups *g, struct response job, size_t previous_group)

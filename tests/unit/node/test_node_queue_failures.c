@@ -229,15 +229,16 @@ static void a_bulk_retry_stops_at_a_full_queue(void **state)
     assert_begins(run(f, "QUEUE RETRYMANY q CURSOR %s", cursor), "{cursor: '0', retried: 2,");
 }
 
-static void a_bulk_retry_skips_a_second_job_with_the_same_unique_key(void **state)
+static void a_bulk_retry_revives_only_the_newest_job_with_a_unique_key(void **state)
 {
     struct coord *f = *state;
     for (int i = 0; i < 2; i++) {
         run(f, "QUEUE PUT q x UNIQUE k");
         end_next(f, open_session(f), "FAIL", "why DEAD");
     }
-    assert_contains(run(f, "QUEUE RETRYMANY q"),
-                    "retried: 1, skipped: 1, skip-reason: 'another job with the same unique key is waiting");
+    assert_contains(run(f, "QUEUE RETRY q auto-1"), "another job with the same unique key");
+    assert_contains(run(f, "QUEUE RETRYMANY q"), "retried: 1, skipped: 0");
+    assert_contains(run(f, "QUEUE GET q auto-2"), "state: 'waiting'");
 }
 
 static void the_empty_cause_selects_the_jobs_without_a_reason(void **state)
@@ -367,7 +368,7 @@ int main(void)
         TEST(errors_are_counted_page_by_page),
         TEST(a_bulk_retry_ends_although_its_jobs_die_again),
         TEST(a_bulk_retry_stops_at_a_full_queue),
-        TEST(a_bulk_retry_skips_a_second_job_with_the_same_unique_key),
+        TEST(a_bulk_retry_revives_only_the_newest_job_with_a_unique_key),
         TEST(the_empty_cause_selects_the_jobs_without_a_reason),
         TEST(a_pending_batch_keeps_its_results_past_keep),
         TEST(a_pending_batch_keeps_its_results_past_keep_count),

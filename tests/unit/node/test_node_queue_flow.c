@@ -60,10 +60,10 @@ static bool is_pending(const struct model_job *job)
     return job->state == JOB_WAITING || job->state == JOB_DELAYED;
 }
 
-static struct model_job *pending_with_key(struct model *m, int key)
+static struct model_job *holder_of_key(struct model *m, int key)
 {
     for (struct model_job *job = m->jobs; key != 0 && job < m->jobs + m->n; job++)
-        if (job->key == key && is_pending(job))
+        if (job->key == key && (is_pending(job) || job->state == JOB_DEAD))
             return job;
     return NULL;
 }
@@ -90,7 +90,7 @@ static void move(struct model *m, struct model_job *job, enum job_state state, u
 
 static void requeue(struct model *m, struct model_job *job, uint64_t delay_ms)
 {
-    bool is_superseded = job->state == JOB_ACTIVE && pending_with_key(m, job->key) != NULL;
+    bool is_superseded = job->state == JOB_ACTIVE && holder_of_key(m, job->key) != NULL;
     move(m, job, is_superseded ? JOB_CANCELED : delay_ms > 0 ? JOB_DELAYED : JOB_WAITING, delay_ms);
 }
 
@@ -107,7 +107,7 @@ static struct model_job *model_next(struct model *m)
         m->f->clock_ms - m->starts_ms[m->n_starts - MODEL_RATE] < MODEL_PERIOD_MS)
         return NULL;
     for (const struct model_job *job = m->jobs; job < m->jobs + m->n; job++)
-        busy[job->group] += job->state == JOB_ACTIVE || job->holds_group;
+        busy[job->group] += (job->state == JOB_ACTIVE || job->holds_group) * (job->key != 0 ? m->per_group : 1);
     for (int group = 0; group < MODEL_GROUPS; group++) {
         struct model_job *job = group == 0 || busy[group] < m->per_group ? first_of_group(m, group) : NULL;
         if (job != NULL && (best == NULL || job->priority > best->priority ||
@@ -128,7 +128,11 @@ static void model_put(struct model *m)
     int delay_ms = draw(m, 4) == 0 ? 1 + draw(m, 100) : 0, group = draw(m, MODEL_GROUPS), payload = ++m->moment;
     int key = group <= MODEL_KEYS && draw(m, 3) > 0 ? group : 0, priority = draw(m, 8) == 0;
     bool replaces = key != 0 && draw(m, 2) == 0;
-    struct model_job *job = pending_with_key(m, key);
+    struct model_job *job = holder_of_key(m, key);
+    if (job != NULL && job->state == JOB_DEAD) {
+        move(m, job, JOB_CANCELED, 0);
+        job = NULL;
+    }
     if (group != 0)
         snprintf(options, sizeof options, " %s g%d%s", key != 0 ? "UNIQUE" : "GROUP", group,
                  replaces ? " REPLACE" : "");
@@ -173,7 +177,7 @@ static void model_take(struct model *m)
 static void fail_with_backoff(struct model *m, struct model_job *job)
 {
     if (job->attempt >= MODEL_ATTEMPTS) {
-        move(m, job, JOB_DEAD, 0);
+        move(m, job, holder_of_key(m, job->key) != NULL ? JOB_CANCELED : JOB_DEAD, 0);
         return;
     }
     requeue(m, job, MODEL_BACKOFF_MS);
@@ -230,7 +234,7 @@ static void model_retry(struct model *m)
     if (job->state != state)
         return;
     const char *reply = run(m->f, "QUEUE RETRY q auto-%d", id_of(m, job));
-    if (state != JOB_DELAYED && pending_with_key(m, job->key) != NULL) {
+    if (state == JOB_CANCELED && holder_of_key(m, job->key) != NULL) {
         assert_begins(reply, "!330 REFUSED cannot retry job");
         return;
     }
