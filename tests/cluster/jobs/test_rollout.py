@@ -51,6 +51,17 @@ function holdfast.connect(given)
 end
 """
 
+# The same host without a process, for the tests that deploy a hundred times.
+QUICK_INSTALL = """
+local function install(command)
+  local hosts, host, version = os.getenv("HOSTS"), command[2], command[3]
+  local log, is_broken = io.open(hosts .. "/log", "a"), version == "v2" and io.open(hosts .. "/" .. host)
+  log:write("begin ", host, " ", version, "\\n", is_broken and "" or "installed " .. host .. " " .. version .. "\\n")
+  log:close()
+  assert(not is_broken, "rejected")
+end
+"""
+
 PATCH = """  if w.patched("smoke") then
     w.step("smoke", function(step) step.execute({ INSTALL, "smoke", "test" }) end)
   end
@@ -91,7 +102,7 @@ class Deploy:
         run = fields(self.read("WORKFLOW", "GET", self.run, "BRIEF", "COUNT", 1))
         return dict(run, step=fields(run.get("step")))
 
-    def start_worker(self, worker, crash_at, code="old"):
+    def start_worker(self, worker, crash_at, code):
         env = dict(lua_programs.environment(self.c), HOLDFAST_NAMESPACE=self.name, HOSTS=self.hosts,
                    CRASH_AT=str(crash_at), HOLDFAST_PROGRAM=BUILD + "/holdfast", INSTALL=self.c.dir + "/install",
                    WORKER=self.name + "/" + worker)
@@ -140,7 +151,8 @@ def prepare(c):
     source = source.replace("attempts = 5, timeout", "attempts = 5, backoff = 0, keep = 0, keep_dead = 0, timeout")
     patched = source.replace('  w.wait("approved"', PATCH)
     expect(patched != source and "keep = 0" in source, "the example has changed")
-    for name, text in ("install", INSTALL), ("old.lua", source), ("new.lua", patched):
+    quick = QUICK_INSTALL + source.replace("job.execute(", "install(").replace("step.execute(", "install(")
+    for name, text in ("install", INSTALL), ("old.lua", source), ("new.lua", patched), ("quick.lua", quick):
         with open(os.path.join(c.dir, name), "w") as file:
             file.write(text)
     os.chmod(c.dir + "/install", 0o755)
@@ -153,7 +165,7 @@ def crash_once(c, crash_at, fails):
         open(deploy.hosts + "/web4", "w").close()
     crashes = []
     for worker, at in ("first", crash_at), ("second", 0):
-        process = deploy.start_worker(worker, at)
+        process = deploy.start_worker(worker, at, "quick")
         wait_for(lambda: process.poll() is not None or deploy.approve_if_asked(), 120, deploy.name + " ends")
         crashes.append(deploy.reap(process, worker))
     state = deploy.info()["state"]
@@ -197,11 +209,21 @@ class Chaos(Deploy):
                 self.n_crashes += self.reap(self.workers.pop(name), name)
         if len(self.workers) < 3:
             self.n_started += 1
-            code = "new" if is_calm or not self.workers else self.random.choice(["old", "new"])
-            name = "w%d" % self.n_started
-            self.workers[name] = self.start_worker(name, 0 if is_calm else self.random.randint(8, 60), code)
+            has_new = any(name.startswith("new") for name in self.workers)
+            code = self.random.choice(["old", "new"]) if has_new else "new"
+            crash_at = 0 if is_calm else self.random.randint(8, self.random.choice([40, 400]))  # A rollback is long.
+            name = code + str(self.n_started)
+            self.workers[name] = self.start_worker(name, crash_at, code)
+
+    def remove_finished_jobs(self):
+        """Does at once what retention does after 5 s."""
+        for state in "done", "dead", "canceled":
+            for job in self.read("QUEUE", "JOBS", self.name + ":installs", "STATE", state, "BRIEF")[1]:
+                self.send("QUEUE", "REMOVE", self.name + ":installs", fields(job)["id"])
 
     def meddle(self):
+        if self.random.random() < 0.5:
+            self.remove_finished_jobs()
         broken = os.path.join(self.hosts, self.random.choice(HOSTS[:6]))
         has_ended = self.info()["state"] in ("failed", "canceled")
         self.random.choice([
@@ -236,7 +258,7 @@ class Chaos(Deploy):
                 self.send("WORKFLOW", "RETRY", self.run)
             self.meddle()
         if "web1" in os.listdir(self.hosts):
-            self.advance(False, lambda: False)
+            self.advance(True, lambda: False)
         for host in set(HOSTS) & set(os.listdir(self.hosts)):
             os.remove(os.path.join(self.hosts, host))
         while "done" not in outcomes:
