@@ -38,10 +38,10 @@ local COMMON_READS = set_of [[get mget strlen getrange substr getbit bitcount bi
   ping echo time info pubsub memory acl|whoami scard smembers sismember smismember srandmember sscan zcard zcount zscore
   zmscore zrank zrevrank zrange zrangebyscore zrevrange zscan xlen xrange xrevrange xread xpending xinfo
   queue|get queue|batch queue|jobs queue|info queue|list queue|wait queue|waitbatch workflow|get workflow|list
-  workflow|counts workflow|wait schedule|get schedule|list schedule|now]]
+  queue|errors workflow|results workflow|counts workflow|wait schedule|get schedule|list schedule|now]]
 
 -- Where a blocking command has its timeout: at a position, which counts from the end if it is negative, or after a word
--- among the options, which begin at `from`, or after BLOCK among the options before STREAMS.
+-- among the options, which begin at `from` and end at the word `before`, or after BLOCK among the options before STREAMS.
 local POP = { at = -1, unit_ms = 1000 }
 local STREAM_READ = { unit_ms = 1 }
 local WAITS = {
@@ -61,12 +61,14 @@ local WAITS = {
   waitfor = { after = "timeout", from = 3, unit_ms = 1, allows_zero = true },
   ["lock|acquire"] = { after = "wait", from = 5, unit_ms = 1, allows_zero = true },
   ["queue|take"] = { after = "wait", from = 5, unit_ms = 1, allows_zero = true },
+  ["queue|takeany"] = { after = "wait", from = 4, before = "queues", unit_ms = 1, allows_zero = true },
   ["queue|wait"] = { at = 5, unit_ms = 1, allows_zero = true },
   ["queue|waitbatch"] = { at = 5, unit_ms = 1, allows_zero = true },
   ["workflow|start"] = { after = "wait", from = 5, unit_ms = 1, allows_zero = true },
   ["workflow|step"] = { after = "wait", from = 7, unit_ms = 1, allows_zero = true },
   ["workflow|sleep"] = { after = "wait", from = 8, unit_ms = 1, allows_zero = true },
   ["workflow|await"] = { after = "wait", from = 7, unit_ms = 1, allows_zero = true },
+  ["workflow|map"] = { after = "wait", from = 8, before = "items", unit_ms = 1, allows_zero = true },
   ["workflow|wait"] = { at = 4, unit_ms = 1, allows_zero = true },
 }
 
@@ -124,7 +126,8 @@ local function session_fault(request)
     return nil
   elseif request.name == "lock" and words[base + 4] == "-" and request.full_name ~= "lock|break" then
     return "the client manages the locks of its own session; use state.lock and the lock object"
-  elseif request.full_name == "queue|take" and words[base + 4] == "-" then
+  elseif request.full_name == "queue|take" and words[base + 4] == "-"
+    or request.full_name == "queue|takeany" and words[base + 3] == "-" then
     return "the client manages the jobs of its own sessions; use state.queue"
   elseif request.full_name == "workflow|start" and words[base + 4] == "-" then
     return "the client manages the runs of its own sessions; use state.workflow"
@@ -172,7 +175,11 @@ local function timeout_position(request, rule)
   elseif rule.at then
     return rule.at < 0 and #words + 1 + rule.at or request.base + rule.at
   end
-  for i = #words - 1, request.base + rule.from, -1 do
+  local last = request.base + rule.from
+  while last < #words and lower(words[last]) ~= rule.before do
+    last = last + 1
+  end
+  for i = last - 1, request.base + rule.from, -1 do
     if lower(words[i]) == rule.after and tonumber(words[i + 1]) then
       return i + 1
     end
