@@ -50,7 +50,7 @@ const struct command_row queues_commands[] = {
     {"queue", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "jobs", "7.2.0", "depends on the subcommand", "Manage job queues",
      .level = LEVEL_THIRD},
     {"queue|put", -4, WRITE | OOM | FAST, JOB_COMMAND, "O(log N)", "Add a job to a queue",
-     "name payload [TYPE " JOB_TYPES "] [ID id] " PUT_OPTIONS " [UNIQUE key [REPLACE]]", JOB_OP(OP_QUEUE_PUT)},
+     "name payload [TYPE " JOB_TYPES "] [ID id] " PUT_OPTIONS " [UNIQUE unique-key [REPLACE]]", JOB_OP(OP_QUEUE_PUT)},
     {"queue|putmany", -6, WRITE | OOM, JOB_COMMAND, "O(log N) for each job", "Add several jobs atomically",
      "name " PUT_OPTIONS " JOBS (" JOB_TYPES " payload)...", JOB_OP(OP_QUEUE_PUTMANY)},
     {"queue|take", -4, WRITE | BLOCK, JOB_COMMAND, "O(log N)", "Take the next job, or wait for one",

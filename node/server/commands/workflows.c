@@ -4,7 +4,7 @@
 #define HELD "name token:int "
 #define RESULT_OPTIONS "[RESULT result] [TYPE " JOB_TYPES "]"
 #define WAIT_OPTION "[WAIT milliseconds:int]"
-#define STEP_OPTIONS "[KEY key] " WAIT_OPTION " [SUSPEND]"
+#define STEP_OPTIONS "[KEY step-key] " WAIT_OPTION " [SUSPEND]"
 
 const struct command_row workflows_commands[] = {
     {"workflow", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "jobs", "7.2.0", "depends on the subcommand",
@@ -43,7 +43,8 @@ const struct command_row workflows_commands[] = {
      "Return the items of a map with their results", "name position:int [INDEX index:int] [COUNT count:int]",
      JOB_OP_4(OP_WORKFLOW_RESULTS)},
     {"workflow|onundo", -5, WRITE | OOM | FAST, JOB_COMMAND, "O(log N)",
-     "Register a step that runs if the run fails or is canceled", HELD "step [KEY key]", JOB_OP_4(OP_WORKFLOW_ONUNDO)},
+     "Register a step that runs if the run fails or is canceled", HELD "step [KEY step-key]",
+     JOB_OP_4(OP_WORKFLOW_ONUNDO)},
     {"workflow|patch", 5, WRITE | OOM | FAST, JOB_COMMAND, "O(log N)", "Record that a run follows a change of the code",
      HELD "patch", JOB_OP_4(OP_WORKFLOW_PATCH)},
     {"workflow|signal", -4, WRITE | OOM | FAST, JOB_COMMAND, "O(log N)", "Send a signal to a run",
