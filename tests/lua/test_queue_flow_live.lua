@@ -86,12 +86,13 @@ return {
   end },
 
   { "a bulk retry reports the jobs that it skips", function()
-    local q = connect().queue("skipped", { attempts = 1 })
-    local id = assert(q.put("broken", { unique = "k" }))
-    assert(q.work(fail_with_payload, UNTIL_EMPTY))
-    assert(q.put("newer", { unique = "k" }))
+    local state = connect()
+    local q = state.queue("skipped")
+    local id = assert(q.put("x"))
+    assert(state.workflow_control("halted").signal("never") and state.workflow_control("halted").cancel())
+    assert(q.work(function() return state.workflow("halted", error) end, UNTIL_EMPTY))
     local counts = assert(q.retry_many())
-    check.equal({ counts.retried, counts.skipped, counts.skip_reason:match("unique key") }, { 0, 1, "unique key" })
+    check.equal({ counts.retried, counts.skipped, counts.skip_reason:match("canceled") }, { 0, 1, "canceled" })
     check.equal(select(3, q.retry(id)), "refused")
   end },
 

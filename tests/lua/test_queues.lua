@@ -175,7 +175,7 @@ return {
 
   { "a step's effects that have committed without a reply do not run again", function()
     local state, wire = fake.new()
-    local replies = { START = { "state", "running", "token", 5 }, STEP = { "name", "pay", "state", "running" },
+    local replies = { START = { "state", "running", "token", 5 }, STEP = { "position", 1, "name", "pay", "state", "running" },
       GET = { "state", "running", "token", 5, "step", { "state", "done" } }, FINISH = "OK" }
     function wire.answer(command, verb)
       if command == "EVAL" then

@@ -203,8 +203,8 @@ static const char *corrupt_records(int which, struct job_queue *q, struct workfl
         w->run.n_signals++;
         return "counts the steps and signals";
     case 3:
-        workflow_put_step(w, &(struct workflow_step){.position = 1, .state = STEP_READY});
-        return "only the last step is unfinished";
+        workflow_put_step(w, &(struct workflow_step){.position = 1, .state = STEP_SLEEPING});
+        return "only the current step runs or blocks";
     case 4:
         w->run.state = WORKFLOW_IDLE;
         w->run.token = 0;
