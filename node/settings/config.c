@@ -54,7 +54,8 @@ static const struct config_setting settings[] = {
     {"page_lock_names", GROUP_NETWORK, SETTING_SWITCH, true, FIELD(page_lock_names), 0, 1, "no",
      "Show lock names in the web UI. Lock names often contain key names."},
     {"expose_job_names", GROUP_NETWORK, SETTING_SWITCH, true, FIELD(expose_job_names), 0, 1, "no",
-     "Show the names of queues, workflows, steps and schedules and the IDs of jobs in the web UI, and report queues and schedules by "
+     "Show the names of queues, workflows, steps and schedules and the IDs of jobs in the web UI, and report queues "
+     "and schedules by "
      "name in the metrics and INFO."},
     {"expose_job_errors", GROUP_NETWORK, SETTING_SWITCH, true, FIELD(expose_job_errors), 0, 1, "no",
      "Show in the web UI why jobs and workflows have failed. Error messages often quote payloads. This has no "

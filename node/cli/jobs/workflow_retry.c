@@ -21,7 +21,7 @@ static void note_discarded(const struct ctl *ctl, const struct resp_value *befor
     if (from_step == 0 && workflow_has_passed_failure(before, survey))
         job_say(CTL_OK,
                 "step %" PRId64 " of workflow '%s' stays failed, because the run continued after it; to repeat it, add "
-                                "--from-step %" PRId64,
+                "--from-step %" PRId64,
                 survey->last_failed, name, survey->last_failed);
     if (from_step > 0 && survey->last_undo_left >= from_step)
         job_say(CTL_OK,
