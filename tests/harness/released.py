@@ -49,6 +49,9 @@ LEVEL_3_READS = ["SORT_RO tags ALPHA", "SORT_RO crowd ALPHA", "ZRANGE ranks 0 -1
                  "XINFO STREAM drained FULL", "XINFO STREAM unused FULL", "BITPOS bits 1", "PFCOUNT visitors", "VGET ephemeral",
                  "ACL GETUSER reader", "SELECT 15", "ZRANGE scores 0 -1 WITHSCORES"]
 SCHEDULE_PROGRESS = ("next-at", "last-at", "last-job", "total-put", "total-missed", "total-overlapped", "skipped-at")
+# The reply fields that version 0.4 added, by the kind of object. The digests of 0.3 do not cover them.
+FIELDS_OF_LEVEL_4 = {"queue": ("rate", "rate-period", "fair", "ordered", "jitter", "workflow", "parent"),
+                     "workflow": ("defined", "ending", "job-state", "parent"), "schedule": ("succeeded-at", "overdue-at")}
 
 
 def write_rows(node: Node) -> None:
@@ -120,12 +123,19 @@ def canonical(value: typing.Any) -> str:
     return "[%s]" % ",".join(map(canonical, value)) if isinstance(value, (list, tuple)) else repr(value)
 
 
+def drop_fields(value: typing.Any, names: tuple[str, ...]) -> typing.Any:
+    """Removes the fields from every dictionary within the value."""
+    if isinstance(value, dict):
+        return {name: drop_fields(part, names) for name, part in value.items() if name not in names}
+    return [drop_fields(part, names) for part in value] if isinstance(value, (list, tuple)) else value
+
+
 def level_3_digests(node: Node) -> dict[str, str]:
     """A digest of each thing that write_level_3() wrote, without the parts that depend on today's date."""
-    found = {"%s %r" % name: value for name, value in job_holdings(node).items()}
-    for name in found:
-        if name.startswith("schedule"):
-            found[name] = without(found[name], *SCHEDULE_PROGRESS)
+    found = {}
+    for (kind, name), value in job_holdings(node).items():
+        fields = without(value, *SCHEDULE_PROGRESS) if kind == "schedule" else value
+        found["%s %r" % (kind, name)] = drop_fields(fields, FIELDS_OF_LEVEL_4[kind])
     with node.wire(30) as w:
         for command in LEVEL_3_READS:
             found[command] = w.call(*command.split())
