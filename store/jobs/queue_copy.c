@@ -7,6 +7,7 @@
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/queue_rate.h"
 #include "store/jobs/workflow_copy.h"
+#include "store/jobs/workflow_job.h"
 #include <stdlib.h>
 
 #define STAGED_PER_GROUP 1 /* The limit under which the ready list of a stage is built. */
@@ -235,6 +236,8 @@ static bool import_job(struct job_queue *q, const struct job_item *item)
         return false;
     }
     describe_job(q->f, item, &job);
+    if (item->has[FIELD_RUN])
+        workflow_job_catch_up(q, &job, item->text[FIELD_RUN]);
     job_ids_reserve(q, item->text[FIELD_ID]);
     job_queue_add(q, &job, item->text[FIELD_PAYLOAD]);
     for (enum job_text which = JOB_RESULT; which <= JOB_PROGRESS; which++)

@@ -335,6 +335,15 @@ void workflow_job_excuse(struct job_queue *q, struct job *job)
     }
 }
 
+void workflow_job_catch_up(struct job_queue *q, struct job *job, struct bytes run)
+{
+    struct workflow w;
+    int64_t latest_ms = jobs_after_ms(q->f, UNTIED_DELAY_MS);
+    if (job->state == JOB_DELAYED && job->at_ms > latest_ms && workflow_open(q->f, run, &w) &&
+        w.run.state != WORKFLOW_FAILED && blocked_for_ms(&w) == 0)
+        job->at_ms = latest_ms;
+}
+
 bool workflow_job_is_halted(struct job_queue *q, const struct job *job)
 {
     struct job_key name;

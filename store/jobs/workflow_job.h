@@ -59,6 +59,9 @@ void workflow_job_changed(struct job_queue *q, const struct job *job, enum job_s
 void workflow_job_requeued(struct job_queue *q, struct job *job);
 /* The job's worker is lost. Lowers job->attempt if the job cannot be the reason. */
 void workflow_job_excuse(struct job_queue *q, struct job *job);
+/* For a job that is being imported, after its run. A signal or a cancellation in between could not wake the job, so its
+ * delay is shortened unless the run is still blocked. */
+void workflow_job_catch_up(struct job_queue *q, struct job *job, struct bytes run);
 /* Has the job's run stopped, or was it canceled? */
 bool workflow_job_is_halted(struct job_queue *q, const struct job *job);
 /* Is this finished job that of a defined run that can be retried? */

@@ -323,6 +323,20 @@ def test_an_imported_map_waits_for_its_queue():
         expect(Worker(node).complete("q") == 7, "the item")
 
 
+def test_a_run_that_is_woken_before_its_queue_is_imported_resumes():
+    with Cluster(1) as c:
+        node = wait_level(c)
+        for name in ("woken", "waiting"):
+            holdfast(c, "import", lines_file(c, dict(record="workflow", name="q:" + name, state="idle", defined=True, queue="q", job=name),
+                                             dict(record="step", workflow="q:" + name, name="go", kind="wait", state="waiting")))
+        node.call("WORKFLOW", "SIGNAL", "q:woken", "go")
+        job = dict(record="job", queue="q", payload="", state="delayed", due_in_ms=CENTURY // 2, defined=True)
+        holdfast(c, "import", lines_file(c, dict(record="queue", name="q"), dict(job, id="woken", workflow="q:woken"),
+                                         dict(job, id="waiting", workflow="q:waiting")))
+        due = {name: pairs(node.call("QUEUE", "GET", "q", name))["due-in"] for name in ("woken", "waiting")}
+        expect(due["woken"] <= 60000 < due["waiting"], "the jobs are due in %s ms", due)
+
+
 def test_contradictory_runs_are_not_imported():
     def record(kind, n_earlier, fields):
         return "%s %d %d %s " % (kind, n_earlier, len(fields.split()) // 2, fields)
