@@ -247,6 +247,27 @@ static uint32_t first_index(const struct job_args *a)
     return a->has[ARG_INDEX] ? (uint32_t)a->number[ARG_INDEX] : 1;
 }
 
+/* The run's job holds its group in an ordered queue until the run has finished. */
+static bool demand_other_group(struct request *r)
+{
+    struct job_queue q;
+    struct job job;
+    const struct job_args *a = &r->a;
+    if (!bytes_equal(a->text[ARG_QUEUE], workflow_queue_name(&r->w.run)) || !workflow_job_find(&r->w, &q, &job) ||
+        !q.fields[QUEUE_ORDERED] || job.group.len == 0)
+        return true;
+    for (uint32_t i = 0; i < a->n_rest / 3; i++) {
+        if (bytes_equal(a->rest[3 * i + 1], job_name_bytes(&job.group))) {
+            jobs_refuse(r->w.f,
+                        "REFUSED item %u of map '%.*s' would wait forever behind its own run, in group '%.*s' of an "
+                        "ordered queue; give it another group",
+                        first_index(a) + i, SHOW(r->name), SHOW(job.group));
+            return false;
+        }
+    }
+    return true;
+}
+
 /* The items may replace those that the map has, but must leave no gap. Creates the queue. */
 static bool demand_items(struct request *r)
 {
@@ -311,7 +332,7 @@ static void workflow_op_map(struct family *f, const struct command *c)
     if (!find_step(f, c, STEP_KIND_MAP, &r) || !admit(&r))
         return;
     if (r.is_new || r.step.state == STEP_LOADING) {
-        if (!demand_items(&r))
+        if (!demand_other_group(&r) || !demand_items(&r))
             return;
         if (r.is_new)
             add_step(&r);

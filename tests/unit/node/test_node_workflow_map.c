@@ -376,6 +376,18 @@ static void children_are_kept_as_long_as_their_parent(void **state)
     assert_string_equal(run(f, "QUEUE GET child %s", child.id), "nil");
 }
 
+static void an_item_cannot_wait_behind_its_own_run(void **state)
+{
+    struct coord *f = *state;
+    session = open_session(f);
+    run(f, "QUEUE CONFIG d ORDERED 1");
+    run(f, "WORKFLOW CREATE d ID 1 GROUP g");
+    struct held w = resume(f, "d");
+    assert_contains(with_run(f, w, "MAP", " m d 2 CHILDREN SUSPEND ITEMS raw h a raw g b"),
+                    "REFUSED item 2 of map 'm' would wait forever behind its own run");
+    assert_string_equal(with_run(f, w, "MAP", " m d 2 CHILDREN SUSPEND ITEMS raw h a raw  b"), "+SUSPENDED");
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, workflow_words_setup, coord_teardown)
@@ -400,6 +412,7 @@ int main(void)
         TEST(a_child_without_a_job_is_still_undone),
         TEST(a_child_that_was_retried_by_hand_does_not_run_twice),
         TEST(children_are_kept_as_long_as_their_parent),
+        TEST(an_item_cannot_wait_behind_its_own_run),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
