@@ -536,6 +536,11 @@ bool clients_are_calm(uint64_t since_us)
     return since_us >= calm_us;
 }
 
+bool clients_expect_prompt_nodes(uint64_t since_us)
+{
+    return clients_are_calm(since_us) && profile.backlog_bytes == 0;
+}
+
 /* Some limits and breakers, and one counter, have a long TTL. */
 static uint64_t n_that_may_last(int node)
 {

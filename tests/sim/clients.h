@@ -67,8 +67,10 @@ void clients_quiet(void);                 /* Ask nothing new. */
 bool clients_are_quiet(void);             /* Since that call. */
 void clients_calm(void);                  /* Faults have ceased for good and the cluster has had time to heal. */
 bool clients_are_calm(uint64_t since_us); /* And have been since then? */
-void clients_check_nodes(void);           /* Has every member that was up through the calm done writes? */
-void clients_finish(void);                /* Every workload's finish(); no request may be unanswered. */
+/* The same, but never under tight memory limits: a node may then fall behind, and remove expired keys late. */
+bool clients_expect_prompt_nodes(uint64_t since_us);
+void clients_check_nodes(void); /* Has every member that was up through the calm done writes? */
+void clients_finish(void);      /* Every workload's finish(); no request may be unanswered. */
 void clients_node_ended(int i);
 /* No request of this node is unanswered long after its deadline. */
 void clients_check_deadlines(int i);

@@ -195,7 +195,7 @@ static bool keeps_up(int node)
 /* What it waited for was told to others. */
 static void check_missed(const struct op *op)
 {
-    bool is_calm = clients_are_calm(world.now_us - MISSED_US) && keeps_up(op->node);
+    bool is_calm = clients_expect_prompt_nodes(world.now_us - MISSED_US) && keeps_up(op->node);
     for (size_t i = 1; i < n_writes; i++) {
         const struct write_seen *w = &writes[i];
         if (w->version == 0 || w->key != op->key || w->version <= op->value)
@@ -231,9 +231,7 @@ static void take_nothing(const struct op *op)
         check_unheard(op);
     if (op->kind == NEWER)
         check_missed(op);
-    bool may_remove_late = profile.backlog_bytes != 0; /* The key may not have fit into the expiration queue. */
-    if (op->kind == GONE && !may_remove_late && clients_are_calm(mine->asked_us) && keeps_up(op->node) &&
-        gone_us < world.now_us)
+    if (op->kind == GONE && clients_expect_prompt_nodes(mine->asked_us) && keeps_up(op->node) && gone_us < world.now_us)
         fail("client %d waited in vain for its key to be gone, whose time was over %.3f ms ago", op->client,
              (double)(world.now_us - gone_us) / 1e3);
     in_vain++;

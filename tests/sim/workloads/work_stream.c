@@ -161,7 +161,7 @@ static void judge_timeout(const struct request *r)
         if (item->key != r->keys[0] || item->added == ITEM_NEVER)
             continue;
         bool is_wanted = r->kind == FOLLOW ? stream_id_less(r->after, item->id) : item->add_asked > r->queued;
-        bool is_overdue = clients_are_calm(r->began_us) && item->added_us + LAG_US < world.now_us;
+        bool is_overdue = clients_expect_prompt_nodes(r->began_us) && item->added_us + LAG_US < world.now_us;
         if (is_wanted && (item->added < r->asked || is_overdue))
             fail("stream: XREAD of client %d has timed out on item %zu", r->client, item_number(item));
     }
