@@ -304,6 +304,81 @@ return {
     check.equal(log, { "ship first", "ship second", "smoke second" })
   end },
 
+  { "old code records nothing in a run that has taken a patch, however early that run was left", function()
+    local state = connect()
+    for n_done = 0, 1 do
+      local log, name = {}, "branches" .. n_done
+      local note = recorder(log)
+      local function version(has_patch, pauses)
+        return state.define_workflow(name, function(w)
+          local is_new = has_patch and w.patched("helm")
+          if pauses and n_done == 0 then
+            state.stop_workers()
+          end
+          w.step("build", function() return pauses and state.stop_workers() end)
+          local tool = is_new and "helm" or "rsync"
+          if not pauses then
+            w.on_undo("undo " .. tool, note("undo " .. tool))
+          end
+          w.step(tool, note(tool))
+          error("unhealthy")
+        end)
+      end
+      local run = assert(version(true).start("1"))
+      work(state, { version(true, true) })
+      check.equal(#run.get().steps, 1 + n_done)
+      check.equal(work_once(state, { version(false) }).released, 1)
+      check.equal({ #run.get().steps, log }, { 1 + n_done, {} })
+      work(state, { version(true) })
+      check.equal({ run.get().state, log }, { "failed", { "helm", "undo helm" } })
+    end
+  end },
+
+  { "old code does not undo a run that has taken a patch", function()
+    local state, log = connect(), {}
+    local function version(has_patch)
+      return state.define_workflow("patched-undo", function(w)
+        w.on_undo("undo", recorder(log)(has_patch and w.patched("helm") and "helm" or "rsync"))
+        w.wait("go")
+      end)
+    end
+    local run = assert(version(true).start("1"))
+    work_once(state, { version(true) })
+    assert(run.cancel())
+    check.equal(work_once(state, { version(false) }).released, 1)
+    work(state, { version(true) })
+    check.equal({ run.get().state, log }, { "canceled", { "helm" } })
+  end },
+
+  { "an optional patch can be removed while its runs are under way", function()
+    local state, log = connect(), {}
+    local function version(options)
+      return state.define_workflow("retiring", function(w, name)
+        if not options or w.patched("smoke", options) then
+          w.step("smoke", recorder(log)("smoke " .. name))
+        end
+        w.wait("first")
+        w.wait("second")
+        return not options and w.patched("later")
+      end)
+    end
+    local required, optional, removed = version({}), version({ optional = true }), version(nil)
+    local function advance(run, signal, code)
+      assert(not signal or run.signal(signal))
+      work_once(state, { code })
+      return run.get()
+    end
+    local early = assert(required.start("early", "early"))
+    advance(early, nil, required)
+    contains(advance(early, "first", removed).error, "follows the patch 'smoke'")
+    advance(early, nil, optional)
+    check.equal(advance(early, "second", optional).state, "done")
+    local late = assert(optional.start("late", "late"))
+    advance(late, nil, optional)
+    advance(late, "first", required)
+    check.equal({ advance(late, "second", removed).result, log }, { true, { "smoke early", "smoke late" } })
+  end },
+
   { "a signal with an ID counts once, and a rewind discards the approvals of the old result", function()
     local state = connect()
     local flow = state.define_workflow("approvals", function(w)

@@ -15,6 +15,7 @@ local workflow_values = require "state.jobs.workflow_values"
 
 local type = type
 local format = string.format
+local OPTIONAL = workflow_replay.OPTIONAL
 
 --- Steps run one after another.
 ---@param hold holdfast.WorkflowHold
@@ -290,8 +291,8 @@ local function add_structure(hold, object)
   end
 
   --- Decides between old and new code, so that you can change a workflow while its runs are under way. Each run always gets
-  --- the same answer. A worker whose code lacks the call leaves a run that has taken the new path to other workers. The
-  --- function needs feature level 4.
+  --- the same answer. A worker that would begin a step without having made the call leaves a run that has taken the new path
+  --- to other workers. The function needs feature level 4.
   ---
   --- Returns `false` if the run passed this point under code without the call, and otherwise `true`.
   ---
@@ -303,15 +304,18 @@ local function add_structure(hold, object)
   --- end))
   --- ```
   ---@param name holdfast.Key names the change; up to 255 bytes
+  ---@param options? { optional: boolean? } `optional` lets code without the call continue the runs that take the new path from now on
   ---@return boolean
-  function w.patched(name)
+  function w.patched(name, options)
     local text = job_options.id("patched", name, "patch name")
+    job_options.add({}, workflow_options.PATCH, "patched", options, 2)
     check_between_steps(hold, "patched")
     if hold.patched[text] == nil then
-      local is_recorded = workflow_replay.find_named(hold, "patch", text) ~= nil
+      local is_recorded = (workflow_replay.find_named(hold, "patch", text)
+        or workflow_replay.find_named(hold, "patch", text, OPTIONAL)) ~= nil
       local is_new = not is_recorded and not hold.is_ending and hold.replay.last_unreached == 0
       if is_new then
-        workflow_link.record(hold, "PATCH", { text })
+        workflow_link.record(hold, "PATCH", options and options.optional and { text, "KEY", OPTIONAL } or { text })
       end
       hold.patched[text] = is_recorded or is_new
     end

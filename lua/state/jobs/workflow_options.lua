@@ -43,6 +43,7 @@ workflow_options.WORKFLOW = { keep = duration("KEEP"), wait = no_words, job = no
 local key = rules.text("KEY")
 
 workflow_options.SLEEP = { key = key }
+workflow_options.PATCH = { optional = flag(nil) }
 workflow_options.AWAIT = { key = key, on_failure = choice("raise", "return") }
 workflow_options.STEP = { attempts = job_options.QUEUE.attempts, backoff = job_options.QUEUE.backoff, timeout = job_options.QUEUE.timeout,
   if_interrupted = choice("retry", "stop", "IFINTERRUPTED"), on_failure = workflow_options.AWAIT.on_failure, key = key }

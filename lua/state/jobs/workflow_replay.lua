@@ -20,10 +20,10 @@ local FINISHED = check.set_of "done failed skipped expired"
 ---@field n_positional integer how many of those the function has reached
 ---@field unreached table<integer, table> by position
 ---@field last_unreached integer a position; 0 if every record has been reached
----@field patches table[]
+---@field patches table[] except the optional ones
 ---@field undos table[] the undo steps that have not succeeded, in order
 
-local workflow_replay = {}
+local workflow_replay = { OPTIONAL = "optional" } -- The key of a patch that the code may lack.
 
 ---@param kind string
 ---@param name string
@@ -36,12 +36,16 @@ end
 ---@param replay holdfast.Replay
 ---@param record table
 local function add(replay, record)
-  replay.n_steps, replay.last_unreached, replay.unreached[record.position] = record.position, record.position, record
+  replay.n_steps = record.position
   if record.key then
     replay.named[id_of(record.kind, record.name, record.key)] = record
   else
     replay.positional[#replay.positional + 1] = record
   end
+  if record.kind == "patch" and record.key == workflow_replay.OPTIONAL then
+    return
+  end
+  replay.last_unreached, replay.unreached[record.position] = record.position, record
   if record.kind == "patch" then
     replay.patches[#replay.patches + 1] = record
   elseif record.kind == "undo" and record.state ~= "done" and record.state ~= "skipped" then
@@ -121,13 +125,15 @@ function workflow_replay.mismatch(hold, text)
   workflow_link.exit(hold, format("STEPMISMATCH workflow '%s' %s", hold.full, text), "steps_changed")
 end
 
---- Call it before the worker executes anything. Older code must not continue a run that has taken the path of a patch.
+--- Call it before the worker executes or records anything. Older code must not continue a run that has taken a patch.
 ---@param hold holdfast.WorkflowHold
-function workflow_replay.check_patches(hold)
+---@param before? integer ignore the patches after this position
+function workflow_replay.check_patches(hold, before)
   local replay = hold.replay
   for _, patch in ipairs(replay.patches) do
-    if replay.unreached[patch.position] and replay.last_unreached > patch.position then
-      workflow_replay.mismatch(hold, format("follows the patch '%s', which the worker's code lacks; run the newer code", patch.name))
+    if replay.unreached[patch.position] and patch.position <= (before or replay.n_steps) then
+      workflow_replay.mismatch(hold, format("follows the patch '%s', which the worker's code has not reached; run code that calls "
+        .. "w.patched there", patch.name))
     end
   end
 end

@@ -29,6 +29,7 @@ function workflow_undo.register(hold, undo)
   if record then
     hold.undo[record.position] = undo
   elseif not hold.is_ending then
+    workflow_replay.check_patches(hold)
     hold.undo[workflow_link.record(hold, "ONUNDO", { undo.name, undo.key and "KEY", undo.key })] = undo
   end
 end
@@ -76,6 +77,7 @@ end
 ---@param hold holdfast.WorkflowHold
 function workflow_undo.run(hold)
   local missing, undos = find_missing(hold), hold.replay.undos
+  workflow_replay.check_patches(hold, undos[1] and undos[#undos].position or 0)
   if missing then
     workflow_replay.mismatch(hold, format("has an undo step '%s' that the worker's code does not register; run the earlier code, "
       .. "or cancel the workflow by force", missing.name))
