@@ -379,6 +379,17 @@ return {
     check.equal({ advance(late, "second", removed).result, log }, { true, { "smoke early", "smoke late" } })
   end },
 
+  { "a run shows why the cluster has rejected its request", function()
+    local state = connect()
+    local flow
+    flow = state.define_workflow("behind-itself", function(w)
+      w.map("again", flow, { 1 }, { group = "g" })
+    end, { ordered = true })
+    local run = assert(flow.start("1", nil, { group = "g" }))
+    check.equal(work_once(state, { flow }).failed, 1)
+    contains(run.get().error, "would wait forever behind its own run")
+  end },
+
   { "a signal with an ID counts once, and a rewind discards the approvals of the old result", function()
     local state = connect()
     local flow = state.define_workflow("approvals", function(w)

@@ -2,6 +2,7 @@
 local attempts = require "state.jobs.attempts"
 local errors = require "state.runtime.errors"
 local integers = require "state.runtime.integers"
+local job_link = require "state.session.job_link"
 local outages = require "state.jobs.outages"
 local reasons = require "state.runtime.reasons"
 local threads = require "state.runtime.threads"
@@ -14,6 +15,7 @@ local workflow_undo = require "state.jobs.workflow_undo"
 local format, min = string.format, math.min
 
 local MAIN_THREAD = {}
+local ENDS_HOLD = { failed = true, suspended = true, lost = true }
 local MISMATCH_FIRST_MS, MISMATCH_MAX_MS = 100, 30000
 local MISMATCHES_REMEMBERED_MAX = 10000
 
@@ -112,7 +114,8 @@ function workflow_starts.execute(hold, run, fn)
     conn.hold_of[thread] = outer
   end)
   hold.exit = hold.exit or { message = workflow_starts.label(conn, hold.full) .. " has ended", code = "lost" }
-  if ended.code == "steps_changed" then
+  local was_rejected = ended.code and not ENDS_HOLD[ended.code] and not job_link.is_temporary(ended.code)
+  if ended.code == "steps_changed" or hold.is_defined and was_rejected then -- The run then shows the reason.
     workflow_link.write(hold, "RELEASE", { "REASON", ended.message })
   end
   return ended
