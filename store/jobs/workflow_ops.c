@@ -262,11 +262,24 @@ static bool repair_map(struct family *f, struct bytes name)
     return lacked_queue;
 }
 
+static bool has_active_item(struct workflow *w, const struct workflow_map *map)
+{
+    struct job_queue q;
+    struct job job;
+    struct map_item item = {0};
+    job_queue_open(w->f, job_key_bytes(&map->queue), &q);
+    while (workflow_map_next_open(w, map, item.index, &item))
+        if (job_queue_find(&q, job_name_bytes(&item.job_id), &job) && job.state == JOB_ACTIVE)
+            return true;
+    return false;
+}
+
 /* False: the error has been replied. */
 static bool demand_rewind(struct workflow *w, uint32_t position)
 {
     struct workflow_map map;
     uint32_t undone_from = workflow_undone_from(w);
+    bool drops_map = load_open_map(w, &map) && map.position >= position;
     if (position > w->run.n_steps)
         jobs_refuse(w->f, "NOTFOUND workflow '%.*s' has no step %u; it has %u steps", SHOW(w->name), position,
                     w->run.n_steps);
@@ -277,8 +290,13 @@ static bool demand_rewind(struct workflow *w, uint32_t position)
         jobs_refuse(w->f,
                     "REFUSED workflow '%.*s' has been undone; retry it from step %u or an earlier step, not from %u",
                     SHOW(w->name), undone_from, position);
-    else if (load_open_map(w, &map) && map.starts_runs && map.position >= position)
+    else if (drops_map && map.starts_runs)
         jobs_refuse(w->f, "REFUSED workflow '%.*s' has child runs that have not finished; cancel it first",
+                    SHOW(w->name));
+    else if (drops_map && has_active_item(w, &map))
+        jobs_refuse(w->f,
+                    "REFUSED workers are running items of workflow '%.*s', which could overwrite the repeated ones; "
+                    "pause their queue, and wait until they have ended",
                     SHOW(w->name));
     else
         return true;

@@ -197,6 +197,8 @@ static void a_rewound_map_runs_every_item_again(void **state)
     begin(f, false, "q 2 SUSPEND ITEMS raw  v1 raw  v1");
     with_job(f, take_item(f, "v1"), "COMPLETE", "");
     struct held late = take_item(f, "v1");
+    assert_contains(run(f, "WORKFLOW RETRY d:1 FROMSTEP 1"), "REFUSED workers are running items of workflow 'd:1'");
+    with_job(f, late, "RELEASE", "");
     assert_string_equal(run(f, "WORKFLOW RETRY d:1 FROMSTEP 1"), "1");
     with_run(f, resume(f, "d"), "MAP", " m q 2 SUSPEND ITEMS raw  v2 raw  v2");
     assert_begins(with_job(f, late, "COMPLETE", ""), "!330 STALETOKEN");
