@@ -123,6 +123,13 @@ static void workflow_op_start(struct family *f, const struct command *c)
 
 /* ---- Defined workflows ---- */
 
+/* A pending run may have been canceled, and then retried. */
+static bool has_never_started(const struct workflow_run *run)
+{
+    return run->state == WORKFLOW_PENDING ||
+           ((run->state == WORKFLOW_CANCELED || run->state == WORKFLOW_IDLE) && run->starts == 0 && run->n_steps == 0);
+}
+
 /* Opens the run WORKFLOW:ID, which borrows `name`. False: the error has been replied. */
 static bool demand_defined(struct family *f, struct bytes workflow, struct bytes id, struct job_key *name,
                            struct workflow *ret)
@@ -133,8 +140,7 @@ static bool demand_defined(struct family *f, struct bytes workflow, struct bytes
         return false;
     }
     workflow_open(f, job_key_bytes(name), ret);
-    if (ret->run.is_defined ? bytes_equal(workflow_queue_name(&ret->run), workflow)
-                            : ret->run.state == WORKFLOW_PENDING)
+    if (ret->run.is_defined ? bytes_equal(workflow_queue_name(&ret->run), workflow) : has_never_started(&ret->run))
         return true;
     jobs_refuse(f, "REFUSED '%.*s' is the name of a run of another workflow; use another ID", SHOW(ret->name));
     return false;
@@ -171,6 +177,11 @@ static void workflow_op_create(struct family *f, const struct command *c)
     if (!demand_defined(f, q.name, job_name_bytes(&job.id), &name, &w))
         return;
     bool is_new = !w.run.is_defined;
+    if (is_new && w.run.state == WORKFLOW_CANCELED) {
+        jobs_refuse(f, "REFUSED workflow '%.*s' was canceled before it started; retry it first, or use another ID",
+                    SHOW(w.name));
+        return;
+    }
     if (is_new) {
         if (!demand_free_id(&q, &job) || !workflow_demand_room(&w) || !queue_demand_room(&q, 1))
             return;
@@ -214,12 +225,15 @@ static bool adopt(struct job_queue *q, struct job *job, const struct job_args *a
     if (!demand_room_to_run(w, job->session))
         return false;
     if (!w->run.is_defined) {
+        bool is_canceled = w->run.state == WORKFLOW_CANCELED;
         job_queue_text(q, job, JOB_PAYLOAD, &text);
         text = family_kept_copy(q->f, KEEP_JOB_TEXT, text);
         workflow_job_define(w, q, job, &text, job->payload_type);
         w->run.keep_ms = a->has[ARG_KEEP] ? a->number[ARG_KEEP] : w->run.keep_ms;
         if (job_queue_text(q, job, JOB_PARENT, &text))
             workflow_set_text(w, 0, WORKFLOW_PARENT, family_kept_copy(q->f, KEEP_JOB_TEXT, text));
+        if (is_canceled)
+            workflow_leave(w, WORKFLOW_CANCELED);
     }
     if (job->retried_ms != 0 && w->run.state != WORKFLOW_DONE && workflow_state_is_outcome(w->run.state))
         workflow_retry(w);
