@@ -1,5 +1,6 @@
 /* schedule_jobs.c - a job has no reference to its schedule, which is found from the job's ID. */
 #include "store/jobs/schedule_jobs.h"
+#include "store/jobs/workflow_job.h"
 #include "store/text/calendar.h"
 #include <stdio.h>
 
@@ -59,7 +60,8 @@ static bool is_unfinished(const struct schedule *s, struct job_queue *q, struct 
     if (which.at_s == 0)
         return false;
     schedule_job_id(s, which, &id);
-    return job_queue_find(q, job_name_bytes(&id), job) && !job_state_is_finished(job->state);
+    return job_queue_find(q, job_name_bytes(&id), job) &&
+           (!job_state_is_finished(job->state) || ((job->flags & JOB_IS_RUN) && workflow_job_is_unfinished(q, job)));
 }
 
 static bool find_unfinished(const struct schedule *s, struct job_queue *q, struct job *ret)
@@ -133,7 +135,8 @@ bool schedule_admits_revival(struct job_queue *q, const struct job *job)
     struct schedule_job which;
     if (!find_owner(q, job, &s, &which))
         return true;
-    if (schedule_overlaps(&s, q, &(struct job){0}))
+    struct job other;
+    if (schedule_overlaps(&s, q, &other) && !bytes_equal(job_name_bytes(&other.id), job_name_bytes(&job->id)))
         return false;
     s.fields[SCHEDULE_EXTRA_S] = which.at_s;
     s.fields[SCHEDULE_EXTRA_RUN] = which.run;

@@ -6,7 +6,8 @@
  *     NAME@runN@SECOND    the N-th job of SCHEDULE RUN
  *
  * A schedule with NOOVERLAP has at most one unfinished job. That is the job of its latest slot, or the latest job that
- * was run by hand or retried. The record names both, so no check walks over a queue. */
+ * was run by hand or retried. The record names both, so no check walks over a queue. The dead job of a defined run
+ * that has stopped counts as unfinished. */
 #pragma once
 #include "store/jobs/schedule.h"
 

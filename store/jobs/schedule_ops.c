@@ -125,10 +125,17 @@ static bool may_run(const struct schedule *s, struct job_queue *q)
 {
     struct family *f = q->f;
     struct job job;
+    bool overlaps = schedule_overlaps(s, q, &job);
     if (f->caller.rights.len > 0 && !user_may_write(f->caller.rights, q->name))
         jobs_refuse(f, "NOPERM the user may not write '%.*s', the queue of schedule '%.*s'", SHOW(q->name),
                     SHOW(s->name));
-    else if (schedule_overlaps(s, q, &job))
+    else if (overlaps && job.state == JOB_DEAD)
+        jobs_refuse(
+            f,
+            "REFUSED schedule '%.*s' allows no overlap, and the workflow of its job '%.*s' has stopped; retry or "
+            "cancel that workflow",
+            SHOW(s->name), SHOW(job.id));
+    else if (overlaps)
         jobs_refuse(f,
                     "REFUSED schedule '%.*s' allows no overlap, and its job '%.*s' is %s; wait for that job, or cancel "
                     "it and wait until its worker has stopped",

@@ -186,9 +186,12 @@ static bool demand_job(struct workflow *w)
     struct job job;
     if (w->f->level < LEVEL_FOURTH)
         return demand_job_at_level_3(w);
-    if (!workflow_job_find(w, &q, &job) || !is_dead_or_canceled(&job))
+    bool has_job = workflow_job_find(w, &q, &job);
+    if (has_job ? !is_dead_or_canceled(&job) : !w->run.is_defined)
         return true;
-    if (job_queue_unfinished(&q) >= q.fields[QUEUE_MAX_JOBS]) {
+    if (!has_job) { /* It will get a new job with the same ID. */
+        job = (struct job){.id = w->run.job_id};
+    } else if (job_queue_unfinished(&q) >= q.fields[QUEUE_MAX_JOBS]) {
         refuse_full_queue(w, &q);
         return false;
     }

@@ -485,15 +485,54 @@ static void no_retry_or_undo_overlaps_the_job_of_a_schedule(void **state)
     struct coord *f = *state;
     run(f, "SCHEDULE SET s @yearly d NOOVERLAP");
     run(f, "SCHEDULE RUN s");
-    struct held job = take_job(f, "d"), w = resume_job(f, job);
+    struct held w = resume(f);
     with_run(f, w, "ONUNDO", " undo");
-    with_job(f, job, "FAIL", " broken DEAD");
+    run(f, "QUEUE DELETE d FORCE");
     run(f, "SCHEDULE RUN s");
     assert_contains(run(f, "WORKFLOW RETRY %s", w.name), "its schedule forbids overlaps");
     assert_contains(run(f, "WORKFLOW CANCEL %s", w.name), "its schedule forbids overlaps");
-    with_run(f, resume(f), "FINISH", " 0");
+    struct held second = resume(f);
+    with_run(f, second, "ABORT", " broken");
     assert_string_equal(run(f, "WORKFLOW RETRY %s", w.name), "1");
+    assert_contains(run(f, "WORKFLOW RETRY %s", second.name), "its schedule forbids overlaps");
     assert_begins(run(f, "SCHEDULE RUN s"), "!330 REFUSED");
+}
+
+static void a_stopped_run_holds_up_its_schedule(void **state)
+{
+    struct coord *f = *state;
+    run(f, "SCHEDULE SET s @yearly d NOOVERLAP");
+    run(f, "SCHEDULE RUN s");
+    struct held job = take_job(f, "d"), w = resume_job(f, job);
+    with_run(f, w, "ONUNDO", " undo");
+    with_job(f, job, "FAIL", " broken DEAD");
+    assert_contains(run(f, "SCHEDULE RUN s"), "has stopped; retry or cancel that workflow");
+    assert_string_equal(run(f, "WORKFLOW CANCEL %s", w.name), "1");
+    w = resume(f);
+    with_run(f, w, "STEP", " 1 undo");
+    with_run(f, w, "COMPLETE", " 1");
+    assert_contains(run(f, "SCHEDULE RUN s"), "s@run2@");
+}
+
+static void a_run_can_be_canceled_before_its_plain_job_is_taken(void **state)
+{
+    struct coord *f = *state;
+    run(f, "QUEUE PUT d x ID 1");
+    run(f, "WORKFLOW SIGNAL d:1 go");
+    assert_string_equal(run(f, "WORKFLOW CANCEL d:1"), "1");
+    assert_contains(run(f, "WORKFLOW RESUME d 1 %lld", take_job(f, "d").token), "state: 'canceled'");
+    assert_contains(run(f, "QUEUE GET d 1"), "state: 'canceled'");
+    assert_invariants(f);
+    assert_string_equal(run(f, "WORKFLOW RETRY d:1"), "1");
+    assert_true(resume(f).token != 0);
+
+    run(f, "WORKFLOW SIGNAL d:2 go");
+    run(f, "WORKFLOW CANCEL d:2");
+    assert_contains(run(f, "WORKFLOW CREATE d ID 2"), "was canceled before it started; retry it first");
+    run(f, "WORKFLOW RETRY d:2");
+    assert_contains(run(f, "WORKFLOW CREATE d ID 2"), "new: 1");
+    assert_true(resume(f).token != 0);
+    assert_invariants(f);
 }
 
 int main(void)
@@ -529,6 +568,8 @@ int main(void)
         TEST(deleting_a_nested_run_cancels_the_defined_one),
         TEST(a_retry_reaches_a_nested_run),
         TEST(no_retry_or_undo_overlaps_the_job_of_a_schedule),
+        TEST(a_stopped_run_holds_up_its_schedule),
+        TEST(a_run_can_be_canceled_before_its_plain_job_is_taken),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
