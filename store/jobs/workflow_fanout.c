@@ -138,8 +138,11 @@ const char *workflow_fanout_admit_revival(struct job_queue *q, const struct job 
     bool is_found = find_item(q, job, &link, &m, &item);
     if (is_found && item.state == MAP_ITEM_OPEN)
         return NULL;
-    if (!is_found || item.state < MAP_ITEM_FAILED || is_stopping(&m))
-        return "it is an item of a workflow's map that has ended; retry that workflow instead";
+    if (!is_found || item.state < MAP_ITEM_FAILED)
+        return "it is an item of a workflow's map that has ended; only a retry of its parent, unless that is done, can "
+               "repeat it";
+    if (is_stopping(&m))
+        return "its map is ending, and waits for its other items; retry its parent when those have ended";
     return can_reopen_item(&m.map) ? NULL : "its map has too many unfinished items; try again when some have finished";
 }
 

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#define STOPPED_CHILDREN_MAX 5
+#define CHILDREN_MAX 5
 
 /* Prints a command that can be pasted into a shell. `argument` may be NULL. */
 static void suggest(const char *command, const char *name, const char *argument, const char *effect)
@@ -117,22 +117,24 @@ static void advise_on_code(const char *name, const struct resp_value *run)
 
 /* ---- Maps ---- */
 
-/* The item of a stopped child stays open. */
-static void advise_on_children(const struct ctl *ctl, const char *name, const char *queue)
+/* Names the children that no worker can advance: those that have stopped, or those that wait for a signal. */
+static void advise_on_children(const struct ctl *ctl, const char *name, const char *queue, bool is_stopped)
 {
     struct job_call call;
     job_call_init(&call, "WORKFLOW", "LIST", NULL);
-    job_call_option(&call, "STATE", "stopped");
+    job_call_option(&call, "STATE", is_stopped ? "stopped" : "idle");
     job_call_option(&call, "PREFIX", queue);
     job_call_text(&call, "COUNT");
     job_call_int(&call, JOB_CALL_PAGE);
     struct resp_value *page = workflow_read(ctl, &call);
     const struct resp_value *runs = page != NULL && page->n == 2 ? &page->parts[1] : NULL;
-    for (int64_t i = 0, n = 0; runs != NULL && runs->type == RESP_ARRAY && i < runs->n && n < STOPPED_CHILDREN_MAX;
-         i++) {
-        if (strcmp(view_text(&runs->parts[i], "parent"), name) != 0)
+    for (int64_t i = 0, n = 0; runs != NULL && runs->type == RESP_ARRAY && i < runs->n && n < CHILDREN_MAX; i++) {
+        const struct resp_value *child = &runs->parts[i];
+        if (strcmp(view_text(child, "parent"), name) != 0 ||
+            (!is_stopped && !workflow_in_state(view_field(child, "step"), "waiting")))
             continue;
-        suggest("workflow show", view_text(&runs->parts[i], "name"), NULL, "A child run needs a decision. To see it");
+        suggest("workflow show", view_text(child, "name"), NULL,
+                is_stopped ? "A child run needs a decision. To see it" : "A child run waits for a signal. To see it");
         n++;
     }
     resp_value_free(page);
@@ -147,12 +149,16 @@ static void advise_on_map(const struct ctl *ctl, const char *name, const struct 
     fputs("\nThe run is waiting for the workers of queue '", stdout);
     view_print(stdout, map, "queue");
     puts("'.");
+    if (view_int(map, "failed") > 0)
+        printf("Failed items: %" PRId64 ". If the map allows fewer, it fails when its open items have ended.\n",
+               view_int(map, "failed"));
     if (queue->type == RESP_NIL)
         suggest("workflow retry", name, NULL, "That queue was deleted. To create it, and fail the items that it had");
     else if (view_int(queue, "paused") != 0)
         suggest("queue resume", argv[2], NULL, "That queue is paused. To resume it");
     resp_value_free(queue);
-    advise_on_children(ctl, name, argv[2]);
+    advise_on_children(ctl, name, argv[2], true);
+    advise_on_children(ctl, name, argv[2], false);
 }
 
 /* ---- Any run ---- */

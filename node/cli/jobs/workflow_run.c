@@ -139,7 +139,9 @@ static void survey_step(const struct resp_value *step, struct workflow_survey *s
     bool has_succeeded = workflow_in_state(step, "done") || workflow_in_state(step, "skipped");
     if (has_succeeded)
         s->last_succeeded = view_int(step, "position");
-    if (workflow_in_state(step, "failed") || workflow_in_state(step, "expired"))
+    const struct resp_value *map = view_field(step, "map");
+    if (workflow_in_state(step, "failed") || workflow_in_state(step, "expired") ||
+        (workflow_in_state(step, "done") && map != NULL && view_int(map, "done") < view_int(map, "size")))
         s->last_failed = view_int(step, "position");
     if (strcmp(view_text(step, "kind"), "undo") != 0)
         return;

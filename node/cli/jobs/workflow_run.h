@@ -38,7 +38,7 @@ struct workflow_survey {
     int64_t n_undo_left;    /* Undo steps that have not succeeded. */
     int64_t last_succeeded; /* The position of the last step that is done or skipped. */
     int64_t last_undo_left; /* The position of the last one. */
-    int64_t last_failed;    /* The position of the last step that has failed or expired. */
+    int64_t last_failed;    /* The position of the last step that has failed, wholly or in part. */
     bool is_undone;         /* The run has finished after an undo step had begun, so a retry starts it over. */
 };
 struct workflow_survey workflow_survey(const struct ctl *ctl, const struct resp_value *run);

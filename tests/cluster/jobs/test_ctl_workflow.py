@@ -260,6 +260,29 @@ def test_the_advice_repeats_a_failure_that_the_run_has_handled() -> None:
         same(pairs(Resumer(c.nodes[0], "deploy")("STEP", "*", "install"))[b"state"], b"running")
 
 
+def test_the_advice_repeats_a_map_that_has_tolerated_failures() -> None:
+    with job_cluster() as (c, sh):
+        node, w = c.nodes[0], start(c, sh, "deploy")
+        words = "install", "installs", 1, "MAXFAILURES", 1, "SUSPEND", "ITEMS", "str", "", "web1"
+        w("MAP", *words)
+        node.call("QUEUE", "FAIL", "installs", w.take("installs"), w.job_token, "down", "DEAD")
+        Resumer(node, "deploy")("ABORT", "some hosts have failed")
+        follow_advice(sh, w.name, "retry")
+        same(Resumer(node, "deploy")("MAP", *words), "SUSPENDED")
+
+
+def test_a_failing_map_names_the_child_that_holds_it_up() -> None:
+    with job_cluster() as (c, sh):
+        node, w = c.nodes[0], start(c, sh, "deploy")
+        w("MAP", "regions", "region", 2, "CHILDREN", "SUSPEND", "ITEMS", "str", "", "eu", "str", "", "us")
+        waiting, failed = Resumer(node, "region"), Resumer(node, "region")
+        waiting("AWAIT", "*", "go", "SUSPEND")
+        failed("ABORT", "no capacity")
+        sh("workflow", "retry", failed.name, status=REFUSED, error="waits for its other items")
+        expect("Failed items: 1" in sh("workflow", "show", w.name), "the failure is not mentioned")
+        expect("workflow signal %s go" % waiting.name.decode() in follow_advice(sh, w.name, "show"), "the child is not shown")
+
+
 def test_a_mismatch_is_visible() -> None:
     with job_cluster() as (c, sh):
         w = start(c, sh, "deploy")
@@ -336,7 +359,7 @@ def test_a_map_shows_its_failed_items() -> None:
                and "patch" in out and "\x1b" not in out, out)
         node.call("QUEUE", "FAIL", "installs", job[b"id"], job[b"token"], "refused", "DEAD")
         Resumer(node, "deploy")("ABORT", "the map has failed")
-        same(sh("queue", "retry", "installs", "--dead", error="retry that workflow"), "0\n")
+        same(sh("queue", "retry", "installs", "--dead", error="a retry of its parent"), "0\n")
         follow_advice(sh, w.name, "retry")
         same(pairs(node.call("QUEUE", "TAKE", "installs", w.session, "WAIT", 60000))[b"payload"], b"web2")
         sh("queue", "delete", "installs", "--force")

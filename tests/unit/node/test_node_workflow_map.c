@@ -108,7 +108,7 @@ static void a_failure_stops_the_map_and_a_retry_repeats_only_the_rest(void **sta
     with_job(f, a, "FAIL", " broken DEAD");
     assert_contains(get(f), "pending: 1, open: 1, done: 0, failed: 1, canceled: 1");
     assert_no_job(f, "d");
-    assert_contains(run(f, "QUEUE RETRY q %s", a.id), "retry that workflow instead");
+    assert_contains(run(f, "QUEUE RETRY q %s", a.id), "its parent");
     assert_string_equal(with_job(f, b, "COMPLETE", ""), "OK");
     assert_contains(get(f), "error: '1 of 4 items are done; item 1: broken'");
     with_run(f, resume(f, "d"), "ABORT", " why");
@@ -259,7 +259,7 @@ static void children_get_their_items_and_return_their_results(void **state)
     with_run(f, second, "ABORT", " broken");
     assert_contains(get(f), "1 of 2 items are done; item 2: broken");
     with_run(f, resume(f, "d"), "ABORT", " why");
-    assert_contains(run(f, "WORKFLOW RETRY %s", second.name), "retry that workflow instead");
+    assert_contains(run(f, "WORKFLOW RETRY %s", second.name), "its parent");
 
     run(f, "WORKFLOW RETRY d:1");
     struct held again = resume(f, "child");
