@@ -154,17 +154,25 @@ end, "native")
 add("coroutines share a failure, or take turns", function(_, namespace)
   local s = in_loop(namespace, true)
   for _, shares in ipairs({ true, false }) do
-    local seen = { runs = 0 }
+    local seen, flights = { runs = 0, waits = 0 }, require "state.cache.flights"
+    local await = flights.await
+    function flights.await(...)
+      seen.waits = seen.waits + 1
+      return await(...)
+    end
     round_robin.run(10, function()
       local outcome = require("state.runtime.threads").call(function()
         s.cached("k", 600, function()
           seen.runs = seen.runs + 1
-          s.sleep(0.001)
+          repeat -- A caller that arrives after the failure does not share it.
+            s.sleep(0.001)
+          until seen.waits >= 9
           error("boom", 0)
         end, { timeout = 100, share_failure = shares })
       end)
       check.equal({ outcome[2].code, outcome[2].message }, { "failed", "Function execution failed: boom" })
     end)
+    flights.await = await
     check.equal(seen.runs, shares and 1 or 10)
   end
 end, "native")
