@@ -419,6 +419,11 @@ return {
     end
     contains(error_of(function(w) w.map("m", "installs", {}) end), "a queue or a defined workflow")
     contains(error_of(function(w) w.map("m", state.queue("q"), { a = 1 }) end), "consecutive integer keys")
+    local long = {}
+    for i = 1, 1000001 do
+      long[i] = true
+    end
+    contains(error_of(function(w) w.map("m", state.queue("q"), long) end), "the list has 1000001 items (limit: 1000000)")
     contains(error_of(function(w) w.map("m", state.queue("q"), { 1 }, { parallel = 0 }) end), "parallel")
     contains(error_of(function(w) w.on_undo("u") end), "function")
     local outer = state.define_workflow("outer", function(w) w.step("nest", function() state.workflow("inner", error) end) end)

@@ -48,21 +48,6 @@ function producers.put(queue, payload, options)
   return reply[1], reply[2] == 1
 end
 
---- Raises an error unless the value is an array without gaps, so that no payload is skipped silently.
----@param payloads any
-local function check_array(payloads)
-  if type(payloads) ~= "table" then
-    check.bad_argument(1, "put_many", check.expected("payloads (array)", payloads))
-  end
-  local n = 0
-  for _ in next, payloads, nil do
-    n = n + 1
-  end
-  if n ~= #payloads then
-    check.bad_argument(1, "put_many", "payloads must have consecutive integer keys from 1")
-  end
-end
-
 --- Encodes all payloads before the first is sent.
 ---@param payloads any[]
 ---@param head string[] the words before the first job of each chunk
@@ -98,7 +83,7 @@ end
 ---@return holdfast.Code? code
 ---@return string[]? ids of the jobs that were put before a failure
 function producers.put_many(queue, payloads, options)
-  check_array(payloads)
+  check.array("put_many", payloads, 1, "payloads")
   local head = job_options.add({}, job_options.PUT_MANY, "put_many", options, 2)
   local conn = check.fenced(queue.conn, "put_many", options and options.lock, 2)
   head[#head + 1] = "JOBS"

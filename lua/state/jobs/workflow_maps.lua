@@ -9,7 +9,7 @@ local workflow_link = require "state.jobs.workflow_link"
 local workflow_replay = require "state.jobs.workflow_replay"
 local workflow_values = require "state.jobs.workflow_values"
 
-local getmetatable, ipairs, next, type = getmetatable, ipairs, next, type
+local getmetatable, ipairs, type = getmetatable, ipairs, type
 local format = string.format
 
 local ITEMS_MAX = 1000000
@@ -24,22 +24,6 @@ local CHUNK_BYTES_MAX = 256 * 1024
 ---@field size integer
 
 local workflow_maps = {}
-
----@param list any
-local function check_list(list)
-  if type(list) ~= "table" then
-    check.bad_argument(3, "map", check.expected("items (array)", list))
-  end
-  local n = 0
-  for _ in next, list, nil do
-    n = n + 1
-  end
-  if n ~= #list then
-    check.bad_argument(3, "map", "items must have consecutive integer keys from 1")
-  elseif n > ITEMS_MAX then
-    check.bad_argument(3, "map", format("the list has %d items (limit: %d)", n, ITEMS_MAX))
-  end
-end
 
 ---@param group any
 ---@param item any
@@ -83,7 +67,10 @@ function workflow_maps.new(conn, name, target, list, option_words, options)
   elseif kind == "holdfast.Definition" and (options.attempts or options.timeout) then
     check.bad_argument(4, "map", "attempts and timeout do not apply to child runs; set them on the child's steps")
   end
-  check_list(list)
+  check.array("map", list, 3, "items")
+  if #list > ITEMS_MAX then
+    check.bad_argument(3, "map", format("the list has %d items (limit: %d)", #list, ITEMS_MAX))
+  end
   local words = compat.move(option_words, 1, #option_words, 4, { name, meta.queue.full, integers.text(#list) })
   words[#words + 1] = kind == "holdfast.Definition" and "CHILDREN" or nil
   return { name = name, queue = meta.queue, words = words, items = encode(list, options.group), size = #list }

@@ -112,6 +112,24 @@ local function check_string(name, value, n)
   return value
 end
 
+--- Accepts only an array without gaps, so that no item is skipped silently.
+---@param name string the function
+---@param value any
+---@param n integer the argument's position
+---@param what string the argument's name, such as "payloads"
+local function check_array(name, value, n, what)
+  if type(value) ~= "table" then
+    bad_argument(n, name, expected(what .. " (array)", value))
+  end
+  local n_keys = 0
+  for _ in next, value, nil do
+    n_keys = n_keys + 1
+  end
+  if n_keys ~= #value then
+    bad_argument(n, name, what .. " must have consecutive integer keys from 1")
+  end
+end
+
 -- Seconds -> milliseconds as text; or nil and the reason.
 local function milliseconds(seconds)
   if type(seconds) ~= "number" then
@@ -312,6 +330,7 @@ return {
   key = check_key,
   value = check_value,
   string = check_string,
+  array = check_array,
   milliseconds = milliseconds,
   ttl = check_ttl,
   set_of = set_of,
