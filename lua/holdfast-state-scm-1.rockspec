@@ -77,6 +77,7 @@ build = {
     ["state.runtime.errors"] = "lua/state/runtime/errors.lua",
     ["state.runtime.float_bits"] = "lua/state/runtime/float_bits.lua",
     ["state.runtime.integers"] = "lua/state/runtime/integers.lua",
+    ["state.runtime.key_order"] = "lua/state/runtime/key_order.lua",
     ["state.runtime.luv"] = "lua/state/runtime/luv.lua",
     ["state.runtime.raising"] = "lua/state/runtime/raising.lua",
     ["state.runtime.reasons"] = "lua/state/runtime/reasons.lua",

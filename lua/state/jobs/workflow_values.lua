@@ -3,20 +3,11 @@
 -- Lua iterates over a table in an order that differs between processes. A loop over a recorded table should call its steps in
 -- the same order at every start, so `pairs` visits such a table in the order of its keys. Lua 5.1 ignores `__pairs`.
 local job_link = require "state.session.job_link"
+local key_order = require "state.runtime.key_order"
 
 local getmetatable, next, rawget, setmetatable, type = getmetatable, next, rawget, setmetatable, type
 
 local workflow_values = {}
-
----@param a any
----@param b any
----@return boolean
-local function precedes(a, b)
-  if type(a) ~= type(b) then
-    return type(a) < type(b)
-  end
-  return (type(a) == "number" or type(a) == "string") and a < b
-end
 
 local SORTED = {}
 
@@ -24,11 +15,7 @@ local SORTED = {}
 ---@return function iterator
 ---@return table t
 function SORTED.__pairs(t)
-  local keys, i = {}, 0
-  for key in next, t, nil do
-    keys[#keys + 1] = key
-  end
-  table.sort(keys, precedes)
+  local keys, i = key_order.sorted(t), 0
   return function()
     repeat
       i = i + 1

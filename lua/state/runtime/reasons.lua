@@ -1,9 +1,10 @@
 --- state/runtime/reasons.lua - describes the failure of a user's function as text that a person can read later.
+local key_order = require "state.runtime.key_order"
 local raising = require "state.runtime.raising"
 local threads = require "state.runtime.threads"
 
-local getmetatable, next, rawget, tostring, type = getmetatable, next, rawget, tostring, type
-local concat, sort = table.concat, table.sort
+local getmetatable, rawget, tostring, type = getmetatable, rawget, tostring, type
+local concat = table.concat
 local find, gsub, sub = string.find, string.gsub, string.sub
 
 local TEXT_BYTES_MAX = 4100 -- The server truncates to 4,096 bytes, between two characters.
@@ -32,17 +33,6 @@ local function own_text(value)
   return outcome and outcome[1] and type(outcome[2]) == "string" and outcome[2] or nil
 end
 
---- Numbers come first, then strings. The order is stable, so that equal errors can be grouped by their text.
----@param a any
----@param b any
----@return boolean
-local function precedes(a, b)
-  if type(a) ~= type(b) then
-    return type(a) < type(b)
-  end
-  return (type(a) == "number" or type(a) == "string") and a < b
-end
-
 local render
 
 ---@param fields table
@@ -51,11 +41,7 @@ local render
 ---@param omitted? string a key to leave out
 ---@return string
 local function render_fields(fields, rendering, depth, omitted)
-  local keys, parts = {}, {}
-  for key in next, fields, nil do
-    keys[#keys + 1] = key ~= omitted and key or nil
-  end
-  sort(keys, precedes)
+  local keys, parts = key_order.sorted(fields, omitted), {} -- Sorted, so that equal errors can be grouped by their text.
   rendering.is_open[fields] = true
   for i = 1, #keys do
     if rendering.n_left == 0 then
