@@ -29,6 +29,17 @@ assert(state.workflow("%s", function(w)
   end, { timeout = %d })
 end))
 """
+DEFINED = """
+local items, has_paused = state.queue("items", { attempts = 1 }), false
+local flow = state.define_workflow("%s", function(w)
+  if not has_paused then has_paused = true print("running") io.read() end
+  %s
+  w.step("count", function(step) step.complete(true, function(tx) tx.increment("runs") end) end)
+end)
+local run = assert(flow.start("j"))
+assert(state.work({ flow, { items, function() end } }, { until_empty = true }))
+assert(run.get().state == "done", run.get().error)
+"""
 
 
 def fields(c: Cluster, *command: Any) -> dict[str, Any]:
@@ -128,6 +139,29 @@ def test_steps_survive_the_quota() -> None:
         c.nodes[0].call("CONFIG", "SET", "data_quota_bytes", 0)
         for worker in workers:
             lua.finish(worker)
+
+
+def test_defined_workflows_survive_the_quota() -> None:
+    """Each worker holds a run, and sends the first request that needs space above the quota."""
+    calls = {"step": "", "undo": "w.on_undo('u', error)", "patch": "assert(w.patched('p'))",
+             "sleep": "w.sleep('s', 0.001)", "map": "w.map('m', items, { 1, 2 })"}
+    with Cluster(1, data_quota_bytes="1g") as c:
+        node = c.nodes[0]
+        workers = [lua.start(c, DEFINED % each) for each in calls.items()]
+        for worker in workers:
+            lua.expect_line(worker, "running")
+        wait_for(lambda: node.info()["data_bytes"] != "0", 10, "the data to be measured")
+        node.call("CONFIG", "SET", "data_quota_bytes", 1)
+        for worker in workers:
+            resume(worker)
+        let_time_pass(c, TTL_S)
+        expect(node.call("GET", "runs") is None, "a step committed above the quota")
+        node.call("CONFIG", "SET", "data_quota_bytes", 0)
+        for worker in workers:
+            lua.finish(worker)
+        expect(node.call("GET", "runs") == b"%d" % len(calls), "the runs did not each commit once")
+        for queue in calls:
+            expect_job(c, queue)
 
 
 def test_a_lost_quorum_costs_no_attempt() -> None:
