@@ -11,6 +11,7 @@ from wire import Lost, ReplyError
 
 EXIT_DISK = 4
 SIZE_MIB = 160
+FILL_KEYS_MAX = 400000
 SETTINGS = dict(segment_bytes="1m", checkpoint_bytes="1m", log_keep_entries=100, log_keep_bytes="1m", flush_interval_ms=20, disk_reserve_bytes="32m")
 # With their replies, for the values of stock_trees().
 REMOVALS = [("SREM crowd 1", 1), ("SREM tags a", 1), ("ZREM ranks 7", 1), ("ZPOPMIN scores", [b"low", b"-inf"]),
@@ -58,12 +59,15 @@ def fill(node, mode="wb"):
     return path
 
 
-def write_until_refused(node, codes, most=400000):
+def filling_writes(start):
+    return [("SET", "fill:%d" % i, "v" * 1000) for i in range(start, start + 100)]
+
+
+def write_until_refused(node, codes):
     """Write new keys until one is refused; the refusal. A busy machine may leave some without an answer before."""
-    value = "v" * 1000
     with node.wire(20) as w:
-        for start in range(0, most, 100):
-            for reply in w.pipeline([("SET", "fill:%d" % i, value) for i in range(start, start + 100)]):
+        for start in range(0, FILL_KEYS_MAX, 100):
+            for reply in w.pipeline(filling_writes(start)):
                 if isinstance(reply, ReplyError) and (reply.code != "UNKNOWN" or "UNKNOWN" in codes):
                     expect(reply.code in codes, "a write to a full disk was refused with '%s'", reply)
                     return reply
@@ -208,15 +212,14 @@ def test_a_voter_with_a_full_disk_does_not_count() -> None:
 
 
 def expect_rejected(node, command):
-    """A full node deletes its preallocated log files, so the cluster may have space again, or be changing its leader."""
-    replies = []
-    for _ in range(5):
-        with node.wire(20) as w:
-            replies += w.pipeline([command.split()])
-        if isinstance(replies[-1], ReplyError) and replies[-1].code == "MISCONF":
-            return
-        write_until_refused(node, {"MISCONF", "OVERLOADED", "CLUSTERDOWN"})
-    expect(False, "%s on a full disk returned %s", command, replies)
+    """A full node deletes its preallocated log files, and each merge frees space too. The leader may therefore accept
+    writes between two rejections, so the command is sent along with writes that keep the disk full."""
+    with node.wire(20) as w:
+        for start in range(0, FILL_KEYS_MAX, 100):
+            reply = w.pipeline([*filling_writes(start), command.split()])[-1]
+            if isinstance(reply, ReplyError) and reply.code == "MISCONF":
+                return
+    expect(False, "%s on a full disk returned %s", command, reply)
 
 
 def test_all_disks_are_filled_by_others():
