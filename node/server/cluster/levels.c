@@ -46,6 +46,14 @@ static void update_change_bytes(struct levels *l)
     }
 }
 
+/* Starts the clock for a member that has not reported yet. */
+static void expect_report(struct levels *l, uint64_t peer, uint64_t now_ms)
+{
+    struct level_heard *h = &l->heard[place_of(l, peer)];
+    if (h->peer != peer)
+        *h = (struct level_heard){.peer = peer, .level = LEVEL_NEWEST, .until_ms = now_ms + LEVELS_BELIEVED_MS};
+}
+
 void levels_tick(struct levels *l, uint64_t now_ms)
 {
     struct replica_status s;
@@ -54,9 +62,13 @@ void levels_tick(struct levels *l, uint64_t now_ms)
     l->tell_ms = now_ms + LEVELS_TELL_MS;
     update_change_bytes(l);
     replica_status(l->replica, &s);
-    for (size_t i = 0; i < s.n_members; i++)
-        if (s.members[i].member.id != s.id && s.members[i].link_up)
-            tell(l, s.members[i].member.id);
+    for (size_t i = 0; i < s.n_members; i++) {
+        uint64_t id = s.members[i].member.id;
+        if (id != s.id && s.members[i].was_met)
+            expect_report(l, id, now_ms);
+        if (id != s.id && s.members[i].link_up)
+            tell(l, id);
+    }
 }
 
 void levels_link(struct levels *l, uint64_t peer, bool up)
@@ -65,7 +77,7 @@ void levels_link(struct levels *l, uint64_t peer, bool up)
     if (up)
         tell(l, peer);
     else if (h->peer == peer)
-        h->level = LEVEL_FIRST;
+        h->is_current = false;
 }
 
 void levels_hear(struct levels *l, uint64_t from, const uint8_t *payload, size_t len, uint64_t now_ms)
@@ -73,28 +85,42 @@ void levels_hear(struct levels *l, uint64_t from, const uint8_t *payload, size_t
     uint64_t change_bytes = len >= 16 ? little_u64(payload + 8) : 0;
     if (len >= 8)
         l->heard[place_of(l, from)] =
-            (struct level_heard){from, little_u64(payload), now_ms + LEVELS_BELIEVED_MS, change_bytes};
+            (struct level_heard){from, little_u64(payload), now_ms + LEVELS_BELIEVED_MS, true, change_bytes};
     update_change_bytes(l);
 }
 
 static uint64_t allowed_by(const struct levels *l, uint64_t peer, uint64_t now_ms)
 {
     const struct level_heard *h = &l->heard[place_of(l, peer)];
-    return h->peer == peer && now_ms < h->until_ms ? h->level : LEVEL_FIRST;
+    return h->peer == peer && h->is_current && now_ms < h->until_ms ? h->level : LEVEL_FIRST;
 }
 
-unsigned levels_agreed(const struct levels *l, uint64_t now_ms, uint64_t *ret_holder)
+unsigned levels_agreed(const struct levels *l, uint64_t now_ms)
 {
     struct replica_status s;
     unsigned agreed = l->own;
     replica_status(l->replica, &s);
-    *ret_holder = agreed < LEVEL_NEWEST ? s.id : 0;
     for (size_t i = 0; i < s.n_members; i++) {
         uint64_t id = s.members[i].member.id, allowed = allowed_by(l, id, now_ms);
-        if (id == s.id || !s.members[i].was_met || allowed >= agreed)
-            continue;
-        agreed = (unsigned)allowed;
-        *ret_holder = id;
+        if (id != s.id && s.members[i].was_met && allowed < agreed)
+            agreed = (unsigned)allowed;
     }
     return agreed;
+}
+
+uint64_t levels_holder(const struct levels *l, unsigned level, uint64_t now_ms)
+{
+    struct replica_status s;
+    if (level >= LEVEL_NEWEST)
+        return 0;
+    replica_status(l->replica, &s);
+    if (l->own <= level)
+        return s.id;
+    for (size_t i = 0; i < s.n_members; i++) {
+        uint64_t id = s.members[i].member.id;
+        const struct level_heard *h = &l->heard[place_of(l, id)];
+        if (h->peer == id && (h->level <= level || now_ms >= h->until_ms))
+            return id;
+    }
+    return 0;
 }

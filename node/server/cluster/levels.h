@@ -13,7 +13,10 @@ struct levels {
     uint64_t change_bytes; /* The least of this node and of the members that have reported since it started. */
     uint64_t tell_ms;      /* When to tell the others next. */
     struct level_heard {
-        uint64_t peer, level, until_ms;
+        uint64_t peer;
+        uint64_t level;        /* As last reported. LEVEL_NEWEST before the first report. */
+        uint64_t until_ms;     /* The member counts as silent from this time on. */
+        bool is_current;       /* The report arrived over the link that is up now. */
         uint64_t change_bytes; /* Does not expire: a member that is down applies the entries later. 0: unknown. */
     } heard[REPLICA_MEMBERS_MAX];
 };
@@ -24,5 +27,8 @@ void levels_tick(struct levels *l, uint64_t now_ms);
 /* The link to a peer came up, or went down: it may come back as another version. */
 void levels_link(struct levels *l, uint64_t peer, bool up);
 void levels_hear(struct levels *l, uint64_t from, const uint8_t *payload, size_t len, uint64_t now_ms);
-/* The highest level that all allow. ret_holder: a member that keeps it below the newest, or 0. */
-unsigned levels_agreed(const struct levels *l, uint64_t now_ms, uint64_t *ret_holder);
+/* The highest level that all members allow now. */
+unsigned levels_agreed(const struct levels *l, uint64_t now_ms);
+/* Returns a member that keeps the cluster at `level`, or 0. Clients get a permanent error if there is such a member, so
+ * a member that has just connected, and whose first report is still on its way, is not returned. */
+uint64_t levels_holder(const struct levels *l, unsigned level, uint64_t now_ms);

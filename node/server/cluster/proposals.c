@@ -106,10 +106,9 @@ bool proposals_add(struct cluster *c, struct buf *batch, uint32_t n)
 
 void proposals_raise_level(struct cluster *c)
 {
-    uint64_t holder;
     if (store_level(c->store) >= c->levels.own || !may_propose_own(c))
         return;
-    unsigned level = levels_agreed(&c->levels, cluster_now_ms(c), &holder);
+    unsigned level = levels_agreed(&c->levels, cluster_now_ms(c));
     if (level <= store_level(c->store))
         return;
     struct buf buf = {0};

@@ -5,8 +5,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#define NODE_YOUNG_MS 3000 /* Until then others may not have had their say. */
-
 uv_loop_t *node_loop(const struct node *n)
 {
     return n->loop;
@@ -226,11 +224,10 @@ unsigned node_level(const struct node *n)
 
 uint64_t node_level_holder(const struct node *n)
 {
-    uint64_t holder = 0;
     /* The entry that raised the level may be among the last few that a node lacks when it counts as caught up. */
-    if (n->caught_up && store_applied(n->cluster.store) >= n->caught_up_index && node_level(n) < LEVEL_NEWEST)
-        levels_agreed(&n->cluster.levels, node_now_ms(n), &holder);
-    return holder == n->config.node_id || node_now_ms(n) >= n->began_ms + NODE_YOUNG_MS ? holder : 0;
+    if (!n->caught_up || store_applied(n->cluster.store) < n->caught_up_index)
+        return 0;
+    return levels_holder(&n->cluster.levels, node_level(n), node_now_ms(n));
 }
 
 void node_limit_level(struct node *n, unsigned most)

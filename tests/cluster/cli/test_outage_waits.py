@@ -49,8 +49,8 @@ def test_waiting_outlasts_a_cluster_that_is_down_and_then_has_no_leader():
         run(HOLDFAST, "queue", "put", "q", "x", HOLDFAST_NODES=c.addresses())
         for process in programs.values():
             lua.finish(process)
-        statuses = [process.wait(WAIT_S) for process in (*commands, limit)]
-        expect(statuses == [0, 0, 0, 1, 1, 0], "exit statuses: %s", statuses)
+        for process, status in zip((*commands, limit), (0, 0, 0, 1, 1, 0), strict=True):
+            expect(process.wait(WAIT_S) == status, "%s exited with %d: %s", process.args, process.returncode, process.stderr.read())
         expect(any(" listed " in line for line in watch.stdout), "the watch has ended")
 
 

@@ -210,6 +210,16 @@ def test_the_first_client_of_a_new_cluster_gets_its_database():
         c.close()
 
 
+def test_a_new_cluster_with_a_limit_serves_its_first_client():
+    """The level is about to rise to the limit, so no member holds it back from what the command needs."""
+    with closing(Cluster(request_timeout_ms=60000, feature_level_max=3)) as c:
+        first = c.nodes[0].start()
+        with wait_for(lambda: first.wire(60), 10, "the first node") as wire:
+            wire.send("SADD", "s", "a")
+            c.nodes[1].start()
+            expect(wire.reply() == 1, "the member was not added")
+
+
 def contents(node):
     names = [name for name in os.listdir(node.dir) if name in ("meta", "state.db") or name.startswith("log-")]
     return {name: open(os.path.join(node.dir, name), "rb").read() for name in names}

@@ -1,0 +1,120 @@
+/* test_node_levels.c - how far the feature level may rise, and which member is named as holding it back. */
+#include "node/server/cluster/levels.h"
+#include "store/base/little.h"
+#include "store/codec/level.h"
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#define SELF 1
+#define PEER 2
+#define START_MS 60000 /* The node has been waiting for its peer for a long time. */
+#define SILENCE_MS 3000
+
+/* ---- A replica with two members ---- */
+
+static bool has_met_peer;
+
+void replica_status(const struct replica *r, struct replica_status *ret)
+{
+    (void)r;
+    *ret = (struct replica_status){.id = SELF, .n_members = 2};
+    ret->members[0].member.id = SELF;
+    ret->members[1].member.id = PEER;
+    ret->members[1].was_met = has_met_peer;
+}
+
+void replica_send(struct replica *r, uint64_t peer, uint8_t kind, const void *head, size_t head_len,
+                  const struct io_slice *slices, size_t n)
+{
+    (void)r, (void)peer, (void)kind, (void)head, (void)head_len, (void)slices, (void)n;
+    fail_msg("no link is up");
+}
+
+static struct levels meet_peer(unsigned own_limit)
+{
+    struct levels l = {0};
+    has_met_peer = false;
+    levels_limit(&l, own_limit);
+    levels_tick(&l, 0);
+    has_met_peer = true;
+    return l;
+}
+
+static void report(struct levels *l, unsigned level)
+{
+    uint8_t payload[8];
+    little_put_u64(payload, level);
+    levels_hear(l, PEER, payload, sizeof payload, START_MS);
+}
+
+/* ---- Tests ---- */
+
+static void a_member_that_has_just_connected_is_awaited_but_not_named(void **state)
+{
+    (void)state;
+    struct levels l = meet_peer(0);
+    assert_int_equal(levels_holder(&l, LEVEL_FIRST, START_MS), 0);
+    levels_tick(&l, START_MS);
+    assert_int_equal(levels_holder(&l, LEVEL_FIRST, START_MS), 0);
+    assert_int_equal(levels_agreed(&l, START_MS), LEVEL_FIRST);
+    report(&l, LEVEL_NEWEST);
+    assert_int_equal(levels_holder(&l, LEVEL_FIRST, START_MS), 0);
+    assert_int_equal(levels_agreed(&l, START_MS), LEVEL_NEWEST);
+}
+
+static void a_member_that_never_reports_is_named(void **state)
+{
+    (void)state;
+    struct levels l = meet_peer(0);
+    for (uint64_t now_ms = START_MS; now_ms <= START_MS + SILENCE_MS; now_ms += 100)
+        levels_tick(&l, now_ms);
+    assert_int_equal(levels_holder(&l, LEVEL_FIRST, START_MS + SILENCE_MS), PEER);
+    assert_int_equal(levels_holder(&l, LEVEL_NEWEST, START_MS + SILENCE_MS), 0);
+}
+
+static void a_member_whose_link_breaks_is_named_after_a_silence(void **state)
+{
+    (void)state;
+    struct levels l = meet_peer(0);
+    report(&l, LEVEL_NEWEST);
+    levels_link(&l, PEER, false);
+    assert_int_equal(levels_agreed(&l, START_MS), LEVEL_FIRST);
+    assert_int_equal(levels_holder(&l, LEVEL_FIRST, START_MS), 0);
+    assert_int_equal(levels_holder(&l, LEVEL_FIRST, START_MS + SILENCE_MS), PEER);
+}
+
+static void an_older_member_is_named_once_its_level_is_reached(void **state)
+{
+    (void)state;
+    struct levels l = meet_peer(0);
+    report(&l, LEVEL_THIRD);
+    assert_int_equal(levels_holder(&l, LEVEL_FIRST, START_MS), 0);
+    assert_int_equal(levels_holder(&l, LEVEL_THIRD, START_MS), PEER);
+    levels_link(&l, PEER, false);
+    assert_int_equal(levels_holder(&l, LEVEL_THIRD, START_MS), PEER);
+}
+
+static void this_node_is_named_once_its_limit_is_reached(void **state)
+{
+    (void)state;
+    struct levels l = meet_peer(LEVEL_THIRD);
+    report(&l, LEVEL_NEWEST);
+    assert_int_equal(levels_agreed(&l, START_MS), LEVEL_THIRD);
+    assert_int_equal(levels_holder(&l, LEVEL_FIRST, START_MS), 0);
+    assert_int_equal(levels_holder(&l, LEVEL_THIRD, START_MS), SELF);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_member_that_has_just_connected_is_awaited_but_not_named),
+        cmocka_unit_test(a_member_that_never_reports_is_named),
+        cmocka_unit_test(a_member_whose_link_breaks_is_named_after_a_silence),
+        cmocka_unit_test(an_older_member_is_named_once_its_level_is_reached),
+        cmocka_unit_test(this_node_is_named_once_its_limit_is_reached),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
