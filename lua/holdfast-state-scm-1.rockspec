@@ -81,6 +81,7 @@ build = {
     ["state.runtime.luv"] = "lua/state/runtime/luv.lua",
     ["state.runtime.raising"] = "lua/state/runtime/raising.lua",
     ["state.runtime.reasons"] = "lua/state/runtime/reasons.lua",
+    ["state.runtime.standard"] = "lua/state/runtime/standard.lua",
     ["state.runtime.task_states"] = "lua/state/runtime/task_states.lua",
     ["state.runtime.threads"] = "lua/state/runtime/threads.lua",
     ["state.session.api"] = "lua/state/session/api.lua",

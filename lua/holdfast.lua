@@ -98,6 +98,7 @@
 --   increment. `state.integer` makes one from text.
 -- - `increment` and `decrement` raise an error for a plain number beyond that range.
 
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local api = require "state.session.api"
 local client_options = require "state.session.options"

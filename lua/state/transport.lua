@@ -1,5 +1,6 @@
 --- state/transport.lua - chooses how the client reaches the cluster: through the C module `state.core` if it loads, and
 --- otherwise through a `holdfast bridge` process. Both have the same interface.
+local _ENV = require "state.runtime.standard"()
 local integers = require "state.runtime.integers"
 
 ---@return table core

@@ -6,7 +6,10 @@ tests/lint/python.sh
 grep -rlZE '^#!.*(ba)?sh$' .ci deploy tests --exclude-dir=corpus --exclude='*.py' | xargs -0 shellcheck --external-sources --severity=warning
 luacheck=(luacheck --quiet --no-color --no-max-line-length)
 # The client and its tests may use only what all Lua versions have in common.
-"${luacheck[@]}" --std min lua tests/lua --exclude-files 'tests/lua/sloth/*'
+"${luacheck[@]}" --std min lua tests/lua --ignore 211/_ENV --exclude-files 'tests/lua/sloth/*'
+# No file of the client may depend on the program's globals.
+grep -rLxF 'local _ENV = require "state.runtime.standard"()' lua/holdfast.lua lua/state --exclude={standard,version}.lua |
+    awk '{ print $0 " does not begin with the standard environment; see lua/state/runtime/standard.lua" } END { exit NR > 0 }'
 "${luacheck[@]}" --std lua54 tests deploy --exclude-files 'tests/lua/**'
 # Sloth Runner's scripts are tasks as a workflow has them, with the globals of prelude.lua.
 "${luacheck[@]}" --std min tests/lua/sloth --allow-defined-top --ignore 611 '211/.*_task'

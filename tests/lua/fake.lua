@@ -142,9 +142,10 @@ function fake.new(environment)
     pause = function(ms) wire.now_ms = wire.now_ms + ms end,
     sleep = function(ms) wire.now_ms = wire.now_ms + ms end,
   }, { __index = real })
-  local allowed = { os = setmetatable({ getenv = function(name)
+  local libraries = { os = setmetatable({ getenv = function(name)
     return environment and environment[name]
   end }, { __index = os }) }
+  local allowed = { package = { loaded = setmetatable(libraries, { __index = package.loaded }) } }
   -- The real transport decodes values, so the client must share its big integers.
   local loaded = { ["state.core"] = core, ["state.transport"] = core,
     ["state.runtime.integers"] = package.loaded["state.runtime.integers"] }

@@ -3,6 +3,7 @@
 -- With an event loop, a wait for a lock costs a connection, a session and threads. Only one coroutine at a time
 -- therefore asks the cluster for the lock of a key. That attempt is a flight, and the other coroutines poll in memory
 -- for its end. The lock still provides the mutual exclusion, so ignoring a flight is always safe.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local errors = require "state.runtime.errors"
 local loop = require "state.session.loop"

@@ -4,6 +4,7 @@
 -- JSON cannot express is wrapped: { ["holdfast.result"] = its serialization }. Further results are in a second key,
 -- together with a copy of the first key's bytes. They count only while that copy matches, because any client may
 -- overwrite or delete the first key without knowing of the second.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local compat = require "state.runtime.compat"
 local link = require "state.session.link"

@@ -7,6 +7,7 @@
 --
 -- With the option `stale`, the key's TTL is `ttl + stale`, and the value is stale once no more than `stale` is left.
 -- The stored data therefore has no new format, and only the cluster's clock decides.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local check = require "state.session.check"
 local compat = require "state.runtime.compat"
@@ -95,6 +96,8 @@ local function run(job, lock)
   if not got[1] then
     job.raised = got -- With `raise = true`, `fail` raises it once the failure is shared and the lock is released.
     return nil, errors.describe(got)
+  elseif got.failed_command then
+    return nil, got.failed_command, "refused"
   elseif got.n == 1 and job.is_once then
     return pack(true)
   elseif got[2] then
@@ -474,7 +477,8 @@ local function bind_results(state, conn)
   --- If `fn` raises an error, or its first result is nil or false, nothing is recorded and the next caller runs the
   --- step. A step also runs again if its worker dies or loses its session before the record is written, so make steps
   --- idempotent. A function that returns nothing counts as returning `true`. Functions, threads and userdata are
-  --- recorded as nil. A first result that cannot be stored is recorded as `true`.
+  --- recorded as nil. A first result that cannot be stored is recorded as `true`. `return os.execute(...)` fails if the
+  --- command fails, also in a Lua where `os.execute` returns a number.
   ---
   --- Returns the first result of `fn`, whether this call ran the step, and any further results. On failure, returns
   --- `nil, message, code`. If `fn` returns `nil, reason` or `false, reason`, the message is that reason and the code is

@@ -7,6 +7,7 @@
 ---     sN;BYTES             a string of N bytes
 ---     { KEY VALUE ... }    a table; it opens with [ if it is marked as a JSON array
 ---     rN;                  the Nth table of this text again
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local float_bits = require "state.runtime.float_bits"
 local integers = require "state.runtime.integers"

@@ -3,6 +3,7 @@
 -- The holder of the lock stores its failure in a key next to the cached one. Each caller notes that key's version at
 -- its first read. A different version at a later read is a failure that happened during the call. No clocks are
 -- compared.
+local _ENV = require "state.runtime.standard"()
 local check = require "state.session.check"
 local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"

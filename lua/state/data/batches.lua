@@ -1,4 +1,5 @@
 --- state/data/batches.lua - reads or writes several keys in one atomic request.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local check = require "state.session.check"
 local integers = require "state.runtime.integers"

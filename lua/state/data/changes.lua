@@ -1,4 +1,5 @@
 --- state/data/changes.lua - changes that depend on what is there.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local check = require "state.session.check"
 local compat = require "state.runtime.compat"

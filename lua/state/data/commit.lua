@@ -6,6 +6,7 @@
 -- Commands run first: the fenced command, the puts, and then the increments that the server applies. Each may fail. The
 -- first is always a command of a queue or a workflow, after which the server rolls back a script that raises an error.
 -- Without commands, nothing is rolled back. The writes of keys can fail only by their size, so the largest comes first.
+local _ENV = require "state.runtime.standard"()
 local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"

@@ -1,4 +1,5 @@
 --- state/data/counters.lua - numbers and strings that grow in one step.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local check = require "state.session.check"
 local compat = require "state.runtime.compat"

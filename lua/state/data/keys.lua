@@ -1,4 +1,5 @@
 --- state/data/keys.lua - many keys at once.
+local _ENV = require "state.runtime.standard"()
 local check = require "state.session.check"
 local compat = require "state.runtime.compat"
 local link = require "state.session.link"

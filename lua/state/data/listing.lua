@@ -1,4 +1,5 @@
 --- state/data/listing.lua - reads the keys with a prefix in order, with VLIST.
+local _ENV = require "state.runtime.standard"()
 local link = require "state.session.link"
 
 local ipairs = ipairs

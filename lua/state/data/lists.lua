@@ -3,6 +3,7 @@
 -- VPUSH, VPOP and VLEN do the work in one step. If the server rejects one of them, the client reads the array and
 -- rewrites it by compare-and-swap. That covers a cluster below feature level 3 and a user without permission for these
 -- commands. It also gives every unusual value the same result as on such a cluster.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local check = require "state.session.check"
 local link = require "state.session.link"

@@ -4,6 +4,7 @@
 --
 -- The reads of one run happen at different times, so together they may show a state that never existed. No outcome of a
 -- run reaches the caller before its reads are validated: not a result, not an abort and not an error.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local api = require "state.session.api"
 local check = require "state.session.check"

@@ -1,4 +1,5 @@
 --- state/data/ttl.lua - time to live.
+local _ENV = require "state.runtime.standard"()
 local check = require "state.session.check"
 local link = require "state.session.link"
 

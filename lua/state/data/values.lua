@@ -1,4 +1,5 @@
 --- state/data/values.lua - values by their keys: set, get, delete, exists.
+local _ENV = require "state.runtime.standard"()
 local check = require "state.session.check"
 local compat = require "state.runtime.compat"
 local link = require "state.session.link"

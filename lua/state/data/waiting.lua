@@ -2,6 +2,7 @@
 -- A look reads the key, with its type; when that is not what is waited for, WAITFOR answers as soon as the key has a
 -- newer version, and the next look follows. A node that is cut off from the others hears of no change: so one WAITFOR
 -- lasts WAITFOR_MS_MAX at most, and the look behind it finds a node that hears.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local check = require "state.session.check"
 local integers = require "state.runtime.integers"

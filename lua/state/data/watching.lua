@@ -1,6 +1,7 @@
 --- state/data/watching.lua - every change of keys below a prefix, in order.
 -- A node serves HISTORY from its own memory, so a partitioned node reports no changes and no error. A request therefore
 -- waits at most BLOCK_MS_MAX, and a linearizable read after an empty reply moves the client to a connected node.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local check = require "state.session.check"
 local integers = require "state.runtime.integers"

@@ -4,6 +4,7 @@
 -- the outcome of a request is unknown, the session may hold a job that the client does not know. The client then closes
 -- that session as soon as its known jobs have ended, and the cluster requeues the rest. `owner.was_aborted` marks such a
 -- session. Each attempt counts as one user of its owner.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local compat = require "state.runtime.compat"
 local errors = require "state.runtime.errors"

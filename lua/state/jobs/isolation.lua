@@ -6,6 +6,7 @@
 --
 -- A job may depend on another job that only this process serves. To avoid a deadlock, a job is exempt from isolation once it
 -- has blocked on the cluster for BLOCKED_MS, and a claim lasts for CLAIM_MS at most.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local attempts = require "state.jobs.attempts"
 local job_link = require "state.session.job_link"

@@ -1,4 +1,5 @@
 --- state/jobs/job_batches.lua - the object that `queue.batch` returns.
+local _ENV = require "state.runtime.standard"()
 local api = require "state.session.api"
 local check = require "state.session.check"
 local job_link = require "state.session.job_link"

@@ -1,4 +1,5 @@
 --- state/jobs/job_listing.lua - describes jobs and queues, and reads jobs and their errors page by page.
+local _ENV = require "state.runtime.standard"()
 local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"

@@ -1,4 +1,5 @@
 --- state/jobs/job_objects.lua - the object that a worker gets for a job.
+local _ENV = require "state.runtime.standard"()
 local api = require "state.session.api"
 local attempts = require "state.jobs.attempts"
 local check = require "state.session.check"

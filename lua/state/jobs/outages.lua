@@ -1,4 +1,5 @@
 --- state/jobs/outages.lua - decides whether an attempt has failed because of the cluster.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local job_link = require "state.session.job_link"
 local loop = require "state.session.loop"

@@ -1,4 +1,5 @@
 --- state/jobs/producers.lua - `queue.put` and `queue.put_many`.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local check = require "state.session.check"
 local compat = require "state.runtime.compat"

@@ -1,4 +1,5 @@
 --- state/jobs/queues.lua - `state.queue` and the queue object.
+local _ENV = require "state.runtime.standard"()
 local api = require "state.session.api"
 local check = require "state.session.check"
 local compat = require "state.runtime.compat"

@@ -1,4 +1,5 @@
 --- state/jobs/schedules.lua - `state.due`, `state.now`, `state.schedule` and the schedule object.
+local _ENV = require "state.runtime.standard"()
 local api = require "state.session.api"
 local check = require "state.session.check"
 local job_link = require "state.session.job_link"

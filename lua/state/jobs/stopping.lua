@@ -3,6 +3,7 @@
 -- A worker begins to drain at SIGTERM, at `state.stop_workers`, or when its `stop_when` function returns true. A handler may
 -- hang, so the C module enforces the deadline from a thread of its own: see lua/native/drain.h. The bridge transport has no
 -- such guard, so it receives no signals, and its deadline takes effect only when the handler calls this library.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local compat = require "state.runtime.compat"
 

@@ -1,4 +1,5 @@
 --- state/jobs/worker_calls.lua - `state.work` and `state.stop_workers`.
+local _ENV = require "state.runtime.standard"()
 local check = require "state.session.check"
 local workers = require "state.jobs.workers"
 

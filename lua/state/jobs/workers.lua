@@ -1,4 +1,5 @@
 --- state/jobs/workers.lua - the loop of `queue.work` and `state.work`, and `queue.take`.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local attempts = require "state.jobs.attempts"
 local check = require "state.session.check"

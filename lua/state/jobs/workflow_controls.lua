@@ -1,4 +1,5 @@
 --- state/jobs/workflow_controls.lua - inspects, signals and manages the runs of workflows from outside.
+local _ENV = require "state.runtime.standard"()
 local api = require "state.session.api"
 local check = require "state.session.check"
 local compat = require "state.runtime.compat"

@@ -1,6 +1,7 @@
 --- state/jobs/workflow_definitions.lua - `state.define_workflow`: starts the runs of a defined workflow, and executes their jobs.
 --
 -- The server ends the job's attempt together with the run's hold, so the handler only records how the attempt has ended.
+local _ENV = require "state.runtime.standard"()
 local api = require "state.session.api"
 local attempts = require "state.jobs.attempts"
 local check = require "state.session.check"

@@ -3,6 +3,7 @@
 -- The token fences each request, so a request can be repeated after an outage. When the worker cannot continue, the
 -- reason is stored in `hold.exit`, and an error unwinds the user's function. The user may catch that error, so only
 -- `hold.exit` decides what happens next.
+local _ENV = require "state.runtime.standard"()
 local attempts = require "state.jobs.attempts"
 local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"

@@ -1,4 +1,5 @@
 --- state/jobs/workflow_maps.lua - sends the list of `w.map`, and reads its results.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local check = require "state.session.check"
 local compat = require "state.runtime.compat"

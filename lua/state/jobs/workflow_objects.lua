@@ -1,4 +1,5 @@
 --- state/jobs/workflow_objects.lua - the object that a workflow's function gets.
+local _ENV = require "state.runtime.standard"()
 local api = require "state.session.api"
 local check = require "state.session.check"
 local compat = require "state.runtime.compat"

@@ -1,4 +1,5 @@
 --- state/jobs/workflow_options.lua - the options of workflows and their steps, as rules for `job_options.add`.
+local _ENV = require "state.runtime.standard"()
 local check = require "state.session.check"
 local job_options = require "state.session.job_options"
 

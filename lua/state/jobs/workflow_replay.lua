@@ -2,6 +2,7 @@
 --
 -- A start reads all records at once, so a finished step costs no request. A named step is found by its kind, name and key.
 -- Any other step is matched with the next record that has no name of its own.
+local _ENV = require "state.runtime.standard"()
 local check = require "state.session.check"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"

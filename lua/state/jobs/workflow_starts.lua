@@ -1,4 +1,5 @@
 --- state/jobs/workflow_starts.lua - one start of a run: calls the workflow's function under one token, and records its outcome.
+local _ENV = require "state.runtime.standard"()
 local attempts = require "state.jobs.attempts"
 local errors = require "state.runtime.errors"
 local integers = require "state.runtime.integers"

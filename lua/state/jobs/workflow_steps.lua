@@ -1,4 +1,5 @@
 --- state/jobs/workflow_steps.lua - runs one attempt of a step, and creates the object that the step's function gets.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local api = require "state.session.api"
 local check = require "state.session.check"

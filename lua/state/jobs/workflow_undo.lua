@@ -3,6 +3,7 @@
 -- An undo step is a closure, so the worker first replays the workflow's function to get it. That replay executes nothing, and
 -- ends at the first step that has not succeeded. In a loop over a hash table, that step may come before some registrations.
 -- The replay then passes over such steps until it has every closure.
+local _ENV = require "state.runtime.standard"()
 local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"

@@ -2,6 +2,7 @@
 --
 -- Lua iterates over a table in an order that differs between processes. A loop over a recorded table should call its steps in
 -- the same order at every start, so `pairs` visits such a table in the order of its keys. Lua 5.1 ignores `__pairs`.
+local _ENV = require "state.runtime.standard"()
 local job_link = require "state.session.job_link"
 local key_order = require "state.runtime.key_order"
 

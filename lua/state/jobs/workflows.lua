@@ -1,6 +1,7 @@
 --- state/jobs/workflows.lua - `state.workflow`: starts a run, calls its function, and starts again if the worker loses the run.
 --
 -- Each start has a session of its own, as jobs do. Closing that session gives up the run in any state of doubt.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local attempts = require "state.jobs.attempts"
 local check = require "state.session.check"

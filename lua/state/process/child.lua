@@ -2,6 +2,7 @@
 --
 -- A separate process supervises the command, and kills it before a deadline. This file keeps moving that deadline to the
 -- time for which the hold is certain to last. So the command also ends in time if this process stalls.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local check = require "state.session.check"
 local child_options = require "state.process.child_options"

@@ -1,4 +1,5 @@
 --- state/process/child_covers.lua - describes a job or a workflow's step as the hold that `execute` runs a command under.
+local _ENV = require "state.runtime.standard"()
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
 local stopping = require "state.jobs.stopping"

@@ -1,4 +1,5 @@
 --- state/process/child_options.lua - checks the arguments of `execute`.
+local _ENV = require "state.runtime.standard"()
 local check = require "state.session.check"
 
 local next, tostring, type = next, tostring, type

@@ -1,7 +1,11 @@
---- state/runtime/commands.lua - detects Ctrl-C during os.execute() in a function that the library runs.
+--- state/runtime/commands.lua - detects Ctrl-C and failed commands of os.execute() in a function that the library runs.
 --
 -- system() ignores SIGINT in the calling process, so only the command's result shows the interrupt. While a watched
 -- function runs, os.execute is therefore a wrapper that checks each result, whatever the caller does with it.
+--
+-- In Lua 5.1, LuaJIT and gopher-lua, os.execute() returns a number, which is true even if the command has failed. The
+-- wrapper notes that number, so that the library can recognize a function that returns it.
+local _ENV = require "state.runtime.standard"()
 local error, next, rawget, rawset, setmetatable, type = error, next, rawget, rawset, setmetatable, type
 local coroutine, os = coroutine, os -- A host may lack either.
 
@@ -23,22 +27,32 @@ local function was_interrupted(ok, how, number)
   return ok == nil and (how == "signal" and number == SIGINT or how == "exit" and number == EXIT_INTERRUPTED)
 end
 
--- Marks the watched functions that are on the call stack. A suspended coroutine is left alone. -> true if there is one
-local function mark_interrupted()
+--- Sets a field in the watched functions that are on the call stack. A suspended coroutine is left alone.
+---@param field string
+---@param value any
+---@return boolean is_watched there is such a function
+local function mark(field, value)
   local is_watched = false
   for watch in next, watches, nil do
     local state = watch.thread and coroutine.status(watch.thread) or "running"
     if state == "running" or state == "normal" then
-      watch.interrupted, is_watched = true, true
+      watch[field] = value
+      is_watched = true
     end
   end
   return is_watched
 end
 
+local function mark_interrupted()
+  return mark("interrupted", true)
+end
+
 local function check_results(...)
-  if (was_interrupted(...) or is_interrupt_status((...))) and mark_interrupted() then
+  local status = ...
+  if (was_interrupted(...) or is_interrupt_status(status)) and mark_interrupted() then
     error("interrupted!", 0)
   end
+  mark("failed_status", type(status) == "number" and status ~= 0 and status or nil)
   return ...
 end
 
@@ -46,6 +60,9 @@ local function install()
   local execute = type(os) == "table" and rawget(os, "execute")
   if type(execute) == "function" and execute ~= wrapper then
     original, wrapper = execute, function(...)
+      if (...) == nil then -- This call asks whether there is a shell.
+        return execute(...)
+      end
       return check_results(execute(...))
     end
     rawset(os, "execute", wrapper)
@@ -61,6 +78,7 @@ local function unwatch(watch)
 end
 
 -- Until `unwatch(watch)`, an interrupted command raises "interrupted!" and sets watch.interrupted.
+-- watch.failed_status is the number that the latest command has returned, if that command has failed.
 local function watch_new()
   local watch = { thread = coroutine and coroutine.running() }
   watches[watch] = true

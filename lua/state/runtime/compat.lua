@@ -1,4 +1,5 @@
 --- state/runtime/compat.lua - standard functions that some of Lua 5.1, LuaJIT and gopher-lua lack.
+local _ENV = require "state.runtime.standard"()
 local rawget, select, table = rawget, select, table
 
 local compat = {}

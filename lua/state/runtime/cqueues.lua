@@ -1,4 +1,5 @@
 --- state/runtime/cqueues.lua - `event_loop = "cqueues"`.
+local _ENV = require "state.runtime.standard"()
 local cqueues = require "cqueues"
 
 ---@param fd? integer

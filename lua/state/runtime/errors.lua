@@ -2,6 +2,7 @@
 --
 -- On Ctrl-C the Lua interpreter raises "interrupted!" at the next instruction, in the caller's code or in ours. Every
 -- pcall in this library must therefore raise that error again, and code that holds a lock must expect an error anywhere.
+local _ENV = require "state.runtime.standard"()
 local commands = require "state.runtime.commands"
 local compat = require "state.runtime.compat"
 local raising = require "state.runtime.raising"
@@ -9,7 +10,7 @@ local reasons = require "state.runtime.reasons"
 local threads = require "state.runtime.threads"
 
 local error, type = error, type
-local find = string.find
+local find, format = string.find, string.format
 local pack, unpack = compat.pack, compat.unpack
 local running = coroutine and coroutine.running
 local gethook = debug and debug.gethook
@@ -75,6 +76,9 @@ local function try(fn, ...)
     error("interrupted!", 0)
   end
   raise_pending_interrupt()
+  if outcome[1] and watch.failed_status and outcome[2] == watch.failed_status then
+    outcome.failed_command = format("the function returned %d, the status of a failed os.execute", outcome[2])
+  end
   return outcome
 end
 

@@ -1,4 +1,5 @@
 --- state/runtime/float_bits.lua - converts between a float and the signed integer that has the same 64 bits (IEEE 754).
+local _ENV = require "state.runtime.standard"()
 local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 

@@ -2,6 +2,7 @@
 --
 -- Lua 5.1, LuaJIT and gopher-lua have only floats, which hold whole numbers exactly up to 2^53. An integer beyond that
 -- range is a big integer there: a table that keeps the decimal text. Lua 5.3 and 5.4 never see a big integer.
+local _ENV = require "state.runtime.standard"()
 local error, getmetatable, setmetatable, tonumber, tostring, type = error, getmetatable, setmetatable, tonumber, tostring, type
 local format, match, sub = string.format, string.match, string.sub
 local abs, floor = math.abs, math.floor

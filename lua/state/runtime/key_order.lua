@@ -1,4 +1,5 @@
 --- state/runtime/key_order.lua - lists the keys of a table in an order that is the same in every process.
+local _ENV = require "state.runtime.standard"()
 local next, type = next, type
 local sort = table.sort
 

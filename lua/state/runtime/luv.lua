@@ -1,4 +1,5 @@
 --- state/runtime/luv.lua - `event_loop = "luv"`.
+local _ENV = require "state.runtime.standard"()
 local uv = require "luv"
 
 local polls = {} -- By descriptor, because libuv allows only one poll handle for each.

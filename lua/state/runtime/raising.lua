@@ -1,4 +1,5 @@
 --- state/runtime/raising.lua - raises errors at the caller's line, and makes the error objects of `raise = true`.
+local _ENV = require "state.runtime.standard"()
 local threads = require "state.runtime.threads"
 
 local error, getmetatable, pcall, setmetatable, tostring, type, xpcall = error, getmetatable, pcall, setmetatable, tostring, type, xpcall

@@ -1,4 +1,5 @@
 --- state/runtime/reasons.lua - describes the failure of a user's function as text that a person can read later.
+local _ENV = require "state.runtime.standard"()
 local key_order = require "state.runtime.key_order"
 local raising = require "state.runtime.raising"
 local threads = require "state.runtime.threads"
@@ -102,7 +103,8 @@ function reasons.of_error(err)
   return raising.is_error(err) and err.message or reasons.text(err)
 end
 
---- Why has a function failed? It fails by raising an error, or by returning `nil, message` or `false, message`.
+--- Why has a function failed? It fails by raising an error, or by returning `nil, message`, `false, message` or the
+--- status of a failed command.
 ---@param outcome holdfast.Outcome
 ---@return string? reason nil if the function has succeeded; cut to about the length that the server stores
 function reasons.of(outcome)
@@ -112,7 +114,7 @@ function reasons.of(outcome)
   elseif not result and message ~= nil then
     return sub(reasons.text(message) .. (code ~= nil and " (" .. reasons.text(code) .. ")" or ""), 1, TEXT_BYTES_MAX)
   end
-  return nil
+  return outcome.failed_command
 end
 
 --- The frames of this library, and of its protected calls, would bury those of the user's code. A long path loses its start.

@@ -3,6 +3,7 @@
 -- Sloth Runner loads a workflow in one gopher-lua state, and calls each task's function in a new state. The function
 -- keeps the workflow's globals, but `require` consults the modules of the running state, and would return the host's
 -- own `state`. Tasks may run in parallel, so each state gets its own copy of the module rather than the workflow's.
+local _ENV = require "state.runtime.standard"()
 local task_states = {}
 
 --- Loads the module in the running state, with the workflow's search path and options.

@@ -2,12 +2,13 @@
 --
 -- Lua 5.1 and gopher-lua cannot yield across pcall. Inside a coroutine, a protected call therefore runs in a nested
 -- coroutine there, and passes each yield on. `current` hides the nested coroutine.
+local _ENV = require "state.runtime.standard"()
 local compat = require "state.runtime.compat"
 
 local next, setmetatable, xpcall = next, setmetatable, xpcall
 local pack, unpack = compat.pack, compat.unpack
 local getinfo, traceback = debug.getinfo, debug.traceback
-local coroutine = rawget(_G, "coroutine") or {} -- A host may lack this library.
+local coroutine = coroutine or {} -- A host may lack this library.
 local running, isyieldable = coroutine.running, rawget(coroutine, "isyieldable")
 
 local ONE_ITEM = { true }
@@ -53,6 +54,7 @@ end
 ---@class holdfast.Outcome what pcall returns, packed
 ---@field n integer
 ---@field traceback? string the call stack at the error
+---@field failed_command? string a message, if the function returned the status of a command that failed
 ---@field [integer] any
 
 ---@param fn function

@@ -1,5 +1,6 @@
 --- state/session/api.lua - wraps the functions that programs call. The wrapper reports a colon that should be a dot, and with
 --- `raise = true` it raises a failure instead of returning it. The library itself calls the unwrapped functions.
+local _ENV = require "state.runtime.standard"()
 local check = require "state.session.check"
 local raising = require "state.runtime.raising"
 

@@ -1,4 +1,5 @@
 --- state/session/check.lua - what callers pass: checked before anything is sent.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"

@@ -1,4 +1,5 @@
 --- state/session/client.lua - the client itself: what the cluster says of itself, and the end.
+local _ENV = require "state.runtime.standard"()
 local check = require "state.session.check"
 local integers = require "state.runtime.integers"
 local link = require "state.session.link"

@@ -1,4 +1,5 @@
 --- state/session/command.lua - sends any command of the server. routes.lua decides how.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local check = require "state.session.check"
 local compat = require "state.runtime.compat"

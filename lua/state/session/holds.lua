@@ -2,6 +2,7 @@
 --
 -- `owner.doubts` lists the names under which the session may hold more than `owner.held` shows: a request has an unknown
 -- outcome, a release failed, or a lock expired by our clock first. The value is the shortest lease of those holds.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local compat = require "state.runtime.compat"
 local owners = require "state.session.owners"

@@ -1,4 +1,5 @@
 --- state/session/job_link.lua - sends the commands of queues, workflows and schedules, and reads their replies.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local integers = require "state.runtime.integers"
 local link = require "state.session.link"

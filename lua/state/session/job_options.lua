@@ -1,4 +1,5 @@
 --- state/session/job_options.lua - checks the arguments of queues and schedules, and converts them to the words of their commands.
+local _ENV = require "state.runtime.standard"()
 local check = require "state.session.check"
 local integers = require "state.runtime.integers"
 

@@ -1,4 +1,5 @@
 --- state/session/link.lua - the connection under a client: one request and its answer, and writes that depend on a version.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local compat = require "state.runtime.compat"
 local lock_holds = require "state.session.holds"

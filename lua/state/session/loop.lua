@@ -1,5 +1,6 @@
 --- state/session/loop.lua - waits for a reply or for time to pass: by yielding to the client's event loop if there is one and the
 --- caller can yield, and by blocking otherwise.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local compat = require "state.runtime.compat"
 local errors = require "state.runtime.errors"

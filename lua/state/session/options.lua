@@ -1,4 +1,5 @@
 --- state/session/options.lua - the options of `connect` and `configure`, and their environment variables.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local check = require "state.session.check"
 local compat = require "state.runtime.compat"

@@ -8,6 +8,7 @@
 --   - Other requests of coroutines go through a few shared owners, which hold no locks.
 --
 -- Jobs have separate owners, with or without an event loop: see attempts.lua.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local compat = require "state.runtime.compat"
 local errors = require "state.runtime.errors"

@@ -2,6 +2,7 @@
 --
 -- COMMAND INFO supplies the flags and the key positions, so commands of newer servers work too. The tables below have
 -- only what COMMAND INFO does not report.
+local _ENV = require "state.runtime.standard"()
 local check = require "state.session.check"
 local compat = require "state.runtime.compat"
 local link = require "state.session.link"

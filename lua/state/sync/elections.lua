@@ -1,6 +1,7 @@
 --- state/sync/elections.lua - one of many leads, until it resigns or its session ends.
 -- An election is a lock; who campaigns waits for it, in the order of arrival. Its token is the epoch. Who has won
 -- writes its id beside the name, guarded by the token, so that an id is never that of an older leader.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local api = require "state.session.api"
 local check = require "state.session.check"

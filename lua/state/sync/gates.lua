@@ -2,6 +2,7 @@
 -- What opens is a list with elements in it, and who waits, waits for an element: the cluster wakes waiters of a list in
 -- the order of arrival, at whatever node. A latch's list keeps its one element, which goes round; a barrier's has one
 -- for each who waits.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local api = require "state.session.api"
 local check = require "state.session.check"

@@ -8,6 +8,7 @@
 --
 -- Requests go straight to the owner. Through link.lua they could run on_lost callbacks, or give back the very grant
 -- that is being renewed, because it is not in owner.held yet.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"

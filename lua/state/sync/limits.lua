@@ -1,4 +1,5 @@
 --- state/sync/limits.lua - rate limits and circuit breakers that all workers share; each call is one step of the cluster.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local api = require "state.session.api"
 local check = require "state.session.check"
@@ -130,7 +131,8 @@ local function call_and_report(conn, words_for, is_probe, fn, arguments)
   local report = { verb = "FAILURE" }
   return errors.protect(function()
     local outcome = errors.try(fn, unpack(arguments, 1, arguments.n))
-    report.verb = outcome[1] and (outcome.n == 1 or outcome[2]) and "SUCCESS" or "FAILURE"
+    local has_succeeded = outcome[1] and (outcome.n == 1 or outcome[2]) and not outcome.failed_command
+    report.verb = has_succeeded and "SUCCESS" or "FAILURE"
     if conn.main.handle and (is_probe or report.verb == "FAILURE") then
       write(conn, "BREAKER", words_for(report.verb))
     end

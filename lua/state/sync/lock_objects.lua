@@ -1,6 +1,7 @@
 --- state/sync/lock_objects.lua - the object that a program gets for a lock, and the requests that release and extend a lock.
 --
 -- With `raise = true` the object's own functions raise, so the library uses `release(lock)` of this file.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local api = require "state.session.api"
 local check = require "state.session.check"

@@ -1,4 +1,5 @@
 --- state/sync/locks.lua - acquires and describes locks.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local check = require "state.session.check"
 local compat = require "state.runtime.compat"

@@ -1,4 +1,5 @@
 --- state/sync/self_wait.lua - detects a wait for a lock that only the waiting code itself could release.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local integers = require "state.runtime.integers"
 local loop = require "state.session.loop"

@@ -1,4 +1,5 @@
 --- state/sync/semaphores.lua - locks that several may hold.
+local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local api = require "state.session.api"
 local check = require "state.session.check"

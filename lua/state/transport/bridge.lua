@@ -1,5 +1,6 @@
 --- state/transport/bridge.lua - the transport for hosts that cannot load `state.core`. It has the same interface, except
 --- for event loops, and needs only the `io` library and the `holdfast` program. Loading it starts no process.
+local _ENV = require "state.runtime.standard"()
 local clock = require "state.transport.clock"
 local codec = require "state.transport.codec"
 local handle = require "state.transport.handle"

@@ -1,5 +1,6 @@
 --- state/transport/clock.lua - time and random numbers without the C module. Plain Lua has no clock finer than a second
 --- and cannot sleep, so the bridge does both. The fallbacks keep deadlines working while no bridge can be started.
+local _ENV = require "state.runtime.standard"()
 local pipes = require "state.transport.pipes"
 
 local ceil, floor, format, max = math.ceil, math.floor, string.format, math.max

@@ -1,4 +1,5 @@
 --- state/transport/codec.lua - converts between Lua values and the typed bytes that a cluster stores, as value.c does.
+local _ENV = require "state.runtime.standard"()
 local integers = require "state.runtime.integers"
 local json_reader = require "state.transport.json_reader"
 local json_writer = require "state.transport.json_writer"

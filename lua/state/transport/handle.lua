@@ -2,6 +2,7 @@
 --
 -- Each reply carries the client's session and counters, so reading those costs no request. If the bridge dies, the
 -- session counts as lost, and the next request opens the client again in a new bridge.
+local _ENV = require "state.runtime.standard"()
 local integers = require "state.runtime.integers"
 local pieces = require "state.transport.pieces"
 local pipes = require "state.transport.pipes"

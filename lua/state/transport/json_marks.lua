@@ -1,4 +1,5 @@
 --- state/transport/json_marks.lua - stands in for the parts of JSON that Lua lacks: null, and the empty array.
+local _ENV = require "state.runtime.standard"()
 
 --- As in the C module, null is a userdata, so that nothing mistakes it for a table. Each runtime has a different
 --- function that returns one.

@@ -2,6 +2,7 @@
 --
 -- The reader keeps its own stack of tables, because gopher-lua allows only 256 nested calls. Its functions
 -- return every result, even a nil, because Debian's gopher-lua fills missing results with stale values.
+local _ENV = require "state.runtime.standard"()
 local marks = require "state.transport.json_marks"
 local advance = require("state.transport.json_tokens").advance
 

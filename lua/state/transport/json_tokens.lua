@@ -1,4 +1,5 @@
 --- state/transport/json_tokens.lua - splits JSON into tokens. Errors have the wording of jansson, which table.c uses.
+local _ENV = require "state.runtime.standard"()
 local integers = require "state.runtime.integers"
 local marks = require "state.transport.json_marks"
 local numbers = require "state.transport.numbers"

@@ -1,6 +1,7 @@
 --- state/transport/json_writer.lua - writes a table as JSON, with the bytes and the error messages of table.c.
 --
 -- The writer keeps its own stack of tables, because gopher-lua allows only 256 nested calls.
+local _ENV = require "state.runtime.standard"()
 local integers = require "state.runtime.integers"
 local marks = require "state.transport.json_marks"
 local numbers = require "state.transport.numbers"

@@ -1,4 +1,5 @@
 --- state/transport/numbers.lua - numbers as text, and back. The results are those of number.c, in any locale.
+local _ENV = require "state.runtime.standard"()
 local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 

@@ -1,4 +1,5 @@
 --- state/transport/pieces.lua - joins any number of strings. gopher-lua's table.concat needs two stack slots for each.
+local _ENV = require "state.runtime.standard"()
 local concat, min = table.concat, math.min
 
 local GROUP_MAX = 256

@@ -2,6 +2,7 @@
 --
 -- docs/internals/lua-bridge.md describes the protocol. Two rules keep a dead bridge from harming the host. The request
 -- pipe is open for reading too, so a write never raises SIGPIPE. No write exceeds `capacity`, so a write never blocks.
+local _ENV = require "state.runtime.standard"()
 local errors = require "state.runtime.errors"
 
 local tonumber = tonumber

@@ -1,4 +1,5 @@
 --- state/transport/replies.lua - turns the RESP3 body of a bridge's reply into the Lua values that core.c returns.
+local _ENV = require "state.runtime.standard"()
 local integers = require "state.runtime.integers"
 local numbers = require "state.transport.numbers"
 

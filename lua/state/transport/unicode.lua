@@ -1,4 +1,5 @@
 --- state/transport/unicode.lua - checks and writes UTF-8, for JSON. Source: RFC 3629.
+local _ENV = require "state.runtime.standard"()
 local byte, char, find, floor = string.byte, string.char, string.find, math.floor
 
 local unicode = {}
