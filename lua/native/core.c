@@ -1,9 +1,11 @@
 /* core.c - the module "state.core", the native transport of the Lua client. It builds for Lua 5.1, 5.3 and 5.4.
  * This file has the module's functions for values, time and random numbers. See also handle.c, request.c and guard.c. */
+#include "lua/native/bell_object.h"
 #include "lua/native/guard.h"
 #include "lua/native/handle.h"
 #include "lua/native/integer.h"
 #include "lua/native/interrupt.h"
+#include "lua/native/nginx.h"
 #include "lua/native/request.h"
 #include "lua/native/table.h"
 #include "lua/native/value.h"
@@ -77,8 +79,7 @@ static int core_now_ms(lua_State *L)
 static void sleep_ns(lua_State *L, int64_t ns)
 {
     struct interrupt watch = interrupt_watch(L);
-    for (int64_t until_ns = clock_boot_ns() + ns; ns > 0 && !interrupt_is_pending(&watch);
-         ns = until_ns - clock_boot_ns()) {
+    for (int64_t until_ns = clock_boot_ns() + ns; ns > 0 && !interrupt_run(&watch); ns = until_ns - clock_boot_ns()) {
         int64_t step_ns = ns < INTERRUPT_CHECK_MS * NS_PER_MS ? ns : INTERRUPT_CHECK_MS * NS_PER_MS;
         nanosleep(&(struct timespec){.tv_nsec = (long)step_ns}, NULL);
     }
@@ -129,6 +130,10 @@ int luaopen_state_core(lua_State *L)
     static const luaL_Reg functions[] = {
         {"open", handle_open},
         {"request", request_open},
+        {"bell", bell_object_open},
+        {"nginx_watch", nginx_watch},
+        {"nginx_is_yieldable", nginx_is_yieldable},
+        {"is_interrupted", interrupt_check},
         {"encode", core_encode},
         {"decode", core_decode},
         {"list", core_list},
@@ -142,11 +147,13 @@ int luaopen_state_core(lua_State *L)
         {NULL, NULL},
     };
     prevent_unloading();
-    interrupt_watch(L); /* Remembers the main coroutine in Lua 5.1. */
+    interrupt_init(L);
     integer_init(L);
     value_init(L);
     handle_init(L);
     request_init(L);
+    bell_object_init(L);
+    nginx_init(L);
     guard_init(L);
     compat_new_library(L, functions);
     lua_pushliteral(L, "native");

@@ -1,7 +1,7 @@
 /* handle.c - the methods of a handle.
  * A failure returns false, message, code. Only an invalid argument or a failed allocation raises an error.
  * Any allocation by Lua can run a finalizer that closes the handle, so a call reads its arguments before it checks the
- * handle. */
+ * handle. A signal handler can run inside a blocking call, and may use or close the same handle. */
 #include "lua/native/handle.h"
 #include "lua/native/arguments.h"
 #include "lua/native/blocking.h"
@@ -18,44 +18,73 @@
 #define WAIT_MS_MAX (24 * 3600 * 1000)
 #define UNDO_ARGS 4
 
+/* See handle:on_interrupt. */
+struct undo {
+    char *words[UNDO_ARGS]; /* NULL: none. */
+    size_t lens[UNDO_ARGS];
+};
+
 struct handle {
-    struct client *client;        /* NULL once closed. */
-    struct client_thread *thread; /* NULL until the first handle:start. */
-    struct at_exit *at_exit;      /* os.exit() runs no finalizers unless it is asked to close the state. */
+    struct client *client; /* NULL once it is closed and no call is in progress. */
+    struct client_queue *queue;
+    struct at_exit *at_exit; /* os.exit() runs no finalizers unless it is asked to close the state. */
+    bool is_closed;
+    unsigned n_calls; /* Blocking calls in progress. */
     unsigned timeout_ms;
-    char *undo[UNDO_ARGS]; /* See handle:on_interrupt. NULL: none. */
-    size_t undo_lens[UNDO_ARGS];
+    struct undo undo;
     int64_t cleanup_until_ms; /* Blocking calls end at this time. 0: no limit. */
 };
 
 static struct handle *handle_check(lua_State *L)
 {
     struct handle *h = luaL_checkudata(L, 1, HANDLE_METATABLE);
-    if (h->client == NULL)
+    if (h->is_closed)
         luaL_error(L, "the client is closed");
     at_exit_claim(h->at_exit);
     return h;
 }
 
-static void undo_free(struct handle *h)
+static void undo_free(struct undo *undo)
 {
     for (size_t i = 0; i < UNDO_ARGS; i++) {
-        free(h->undo[i]);
-        h->undo[i] = NULL;
+        free(undo->words[i]);
+        undo->words[i] = NULL;
     }
+}
+
+/* The client for a call. A nested call needs another connection, and closes it afterwards. NULL: out of memory. */
+static struct client *client_for_call(struct handle *h)
+{
+    struct client *c = h->n_calls == 0 ? h->client : client_open_like(h->client);
+    if (c != NULL && c != h->client) {
+        client_check_process(h->client);
+        client_act_for(c, h->client);
+    }
+    return c;
+}
+
+/* A call in progress keeps the handle's memory, but the session ends at once. */
+static void release(struct handle *h)
+{
+    h->is_closed = true;
+    undo_free(&h->undo);
+    if (h->n_calls > 0) {
+        struct client *c = client_for_call(h);
+        if (c != NULL && client_queue_count(h->queue) == 0)
+            client_end_session(c);
+        client_close(c);
+        return;
+    }
+    at_exit_remove(h->at_exit);
+    client_queue_close(h->queue);
+    client_close(h->client);
+    *h = (struct handle){.is_closed = true};
 }
 
 /* Also __gc and __close; closing twice is fine. */
 static int handle_close(lua_State *L)
 {
-    struct handle *h = luaL_checkudata(L, 1, HANDLE_METATABLE);
-    undo_free(h);
-    at_exit_remove(h->at_exit);
-    h->at_exit = NULL;
-    client_thread_close(h->thread);
-    h->thread = NULL;
-    client_close(h->client);
-    h->client = NULL;
+    release(luaL_checkudata(L, 1, HANDLE_METATABLE));
     return 0;
 }
 
@@ -88,13 +117,25 @@ static int call(lua_State *L, enum method method)
     struct client_job job = job_check(L, method, 2, &storage);
     struct blocking_options options = {.watch = interrupt_watch(L)};
     struct handle *h = handle_check(L);
+    struct client *c = client_for_call(h);
+    if (c == NULL)
+        return luaL_error(L, "not enough memory");
+    struct undo undo = h->undo;
+    h->undo = (struct undo){0};
     job.timeout_ms = h->timeout_ms;
-    options.thread = h->thread;
+    options.queue = h->queue;
+    options.is_closed = &h->is_closed;
     options.until_ms = h->cleanup_until_ms;
-    if (h->undo[UNDO_ARGS - 1] != NULL)
-        options.undo = (struct client_request){UNDO_ARGS, (const char *const *)h->undo, h->undo_lens};
-    blocking_run(h->client, &job, &options, &result);
-    undo_free(h);
+    if (undo.words[UNDO_ARGS - 1] != NULL)
+        options.undo = (struct client_request){UNDO_ARGS, (const char *const *)undo.words, undo.lens};
+    h->n_calls++;
+    blocking_run(c, &job, &options, &result);
+    h->n_calls--;
+    undo_free(&undo);
+    if (c != h->client)
+        client_close(c);
+    if (h->is_closed)
+        release(h);
     return reply_push_result(L, &result);
 }
 
@@ -150,17 +191,23 @@ static int handle_start(lua_State *L)
     struct arguments storage;
     luaL_checkudata(L, 1, HANDLE_METATABLE);
     struct client_job job = job_check(L, (enum method)luaL_checkoption(L, 3, NULL, names), 4, &storage);
-    struct client_future *future = request_check_idle(L, 2);
+    struct request *request = request_check_idle(L, 2);
     struct handle *h = handle_check(L);
+    if (h->n_calls > 0)
+        return reply_push_failure(L, "the request was not executed: a signal handler has interrupted another call",
+                                  "unavailable");
     job.timeout_ms = h->timeout_ms;
-    undo_free(h);
-    if (h->thread == NULL && (h->thread = client_thread_open(h->client)) == NULL)
+    undo_free(&h->undo);
+    if (!request_start(request, h->queue, &job))
         return luaL_error(L, "not enough memory");
-    at_exit_set_thread(h->at_exit, h->thread);
-    int error = client_future_start(future, h->thread, &job);
-    if (error != 0)
-        return request_push_error(L, error);
     lua_pushboolean(L, true);
+    return 1;
+}
+
+/* handle:pending() -> how many started requests are not done. */
+static int handle_pending(lua_State *L)
+{
+    integer_push(L, (int64_t)client_queue_count(handle_check(L)->queue));
     return 1;
 }
 
@@ -190,13 +237,13 @@ static int handle_on_interrupt(lua_State *L)
     const char *words[UNDO_ARGS];
     for (int i = 0; i < UNDO_ARGS; i++)
         words[i] = luaL_checklstring(L, i + 2, &lens[i]);
-    undo_free(h);
+    undo_free(&h->undo);
     for (int i = 0; i < UNDO_ARGS; i++) {
-        h->undo[i] = malloc(lens[i] + 1);
-        h->undo_lens[i] = lens[i];
-        if (h->undo[i] == NULL)
+        h->undo.words[i] = malloc(lens[i] + 1);
+        h->undo.lens[i] = lens[i];
+        if (h->undo.words[i] == NULL)
             return luaL_error(L, "not enough memory");
-        memcpy(h->undo[i], words[i], lens[i] + 1);
+        memcpy(h->undo.words[i], words[i], lens[i] + 1);
     }
     return 0;
 }
@@ -220,7 +267,8 @@ static int handle_sessions_lost(lua_State *L)
 /* handle:replacements() -> how often the client has found its cluster replaced by another one. */
 static int handle_replacements(lua_State *L)
 {
-    integer_push(L, (int64_t)client_replacements(handle_check(L)->client));
+    struct handle *h = handle_check(L);
+    integer_push(L, (int64_t)(client_replacements(h->client) + client_queue_replacements(h->queue)));
     return 1;
 }
 
@@ -238,15 +286,8 @@ static int handle_alive(lua_State *L)
     struct handle *h = luaL_checkudata(L, 1, HANDLE_METATABLE);
     uint64_t session = (uint64_t)integer_check(L, 2);
     int64_t ms = lua_isnoneornil(L, 3) ? 0 : integer_check(L, 3);
-    bool alive = h->client != NULL && client_session_alive(h->client, session);
+    bool alive = !h->is_closed && client_session_alive(h->client, session);
     lua_pushboolean(L, alive && (ms == 0 || client_session_left_ms(h->client, session) > ms));
-    return 1;
-}
-
-/* handle:node() -> "host:port" of the last answer, "" before the first. */
-static int handle_node(lua_State *L)
-{
-    lua_pushstring(L, client_node(handle_check(L)->client));
     return 1;
 }
 
@@ -294,22 +335,32 @@ struct client_options handle_check_options(lua_State *L)
     };
 }
 
+/* The environment and the files may have changed since the sibling was opened. nginx clears the environment of its
+ * workers, for example. */
+static int open_sibling(const struct handle *sibling, struct client **ret)
+{
+    *ret = client_open_like(sibling->client);
+    return *ret != NULL && client_copy_session_options(*ret, sibling->client) ? 0 : CLIENT_ENOMEM;
+}
+
 int handle_open(lua_State *L)
 {
+    struct handle *sibling = lua_isuserdata(L, 2) ? luaL_checkudata(L, 2, HANDLE_METATABLE) : NULL;
     bool is_extra = lua_toboolean(L, 2);
     struct client_options options = handle_check_options(L);
     options.is_extra = is_extra;
     struct handle *h = compat_new_userdata(L, sizeof *h);
     *h = (struct handle){.timeout_ms = options.timeout_ms};
     luaL_setmetatable(L, HANDLE_METATABLE); /* From here on, __gc frees whatever a failure leaves behind. */
-    int rc = client_open(&options, &h->client);
-    if (rc == 0 && (h->at_exit = at_exit_add(h->client)) != NULL)
+    luaL_argcheck(L, sibling == NULL || !sibling->is_closed, 2, "the client is closed");
+    int rc = sibling != NULL ? open_sibling(sibling, &h->client) : client_open(&options, &h->client);
+    if (rc == 0 && (h->queue = client_queue_open(h->client, sibling != NULL ? sibling->queue : NULL)) != NULL &&
+        (h->at_exit = at_exit_add(h->client, h->queue)) != NULL)
         return 1;
     if (rc == 0 || rc == CLIENT_ENOMEM)
         return luaL_error(L, "not enough memory");
     reply_push_failure(L, client_message(h->client), "refused");
-    client_close(h->client);
-    h->client = NULL;
+    release(h);
     return 3;
 }
 
@@ -323,6 +374,7 @@ void handle_init(lua_State *L)
         {"lengths", handle_lengths},
         {"end_session", handle_end_session},
         {"start", handle_start},
+        {"pending", handle_pending},
         {"set_timeout", handle_set_timeout},
         {"set_cleanup", handle_set_cleanup},
         {"on_interrupt", handle_on_interrupt},
@@ -331,7 +383,6 @@ void handle_init(lua_State *L)
         {"replacements", handle_replacements},
         {"failures", handle_failures},
         {"alive", handle_alive},
-        {"node", handle_node},
         {"nodes", handle_nodes},
         {"close", handle_close},
         {NULL, NULL},

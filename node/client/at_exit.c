@@ -9,8 +9,8 @@
 struct at_exit {
     struct at_exit *next, **link; /* `link` is the pointer that points to this entry. */
     struct client *client;
-    struct client_thread *client_thread; /* NULL: none. */
-    _Atomic pthread_t thread;            /* The last thread that used the client. */
+    struct client_queue *queue;
+    _Atomic pthread_t thread; /* The last thread that used the client. */
 };
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
@@ -29,7 +29,7 @@ static void unlock(void)
 static bool needs_closing(const struct at_exit *entry)
 {
     return pthread_equal(entry->thread, pthread_self()) &&
-           (client_thread_is_running(entry->client_thread) || client_session(entry->client) != 0);
+           ((entry->queue != NULL && client_queue_has_threads(entry->queue)) || client_session(entry->client) != 0);
 }
 
 static struct at_exit *next_entry(void)
@@ -46,8 +46,12 @@ static void close_sessions(void)
 {
     for (struct at_exit *entry = next_entry(); entry != NULL; entry = next_entry()) {
         fflush(NULL); /* exit() flushes only after this handler, and the next holder must see what was written. */
-        client_thread_stop(entry->client_thread);
+        if (entry->queue != NULL)
+            client_queue_stop_pool(entry->queue);
+        client_disconnect(entry->client); /* A signal handler may be exiting in the middle of a call. */
+        client_resume(entry->client);
         client_end_session(entry->client);
+        client_disconnect(entry->client);
     }
 }
 
@@ -59,7 +63,7 @@ static void install(void)
     atexit(close_sessions); /* If this fails, sessions end by their TTL. */
 }
 
-struct at_exit *at_exit_add(struct client *client)
+struct at_exit *at_exit_add(struct client *client, struct client_queue *queue)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     struct at_exit *entry = calloc(1, sizeof *entry);
@@ -67,6 +71,7 @@ struct at_exit *at_exit_add(struct client *client)
         return NULL;
     pthread_once(&once, install);
     entry->client = client;
+    entry->queue = queue;
     at_exit_claim(entry);
     lock();
     entry->next = entries;
@@ -76,11 +81,6 @@ struct at_exit *at_exit_add(struct client *client)
     entries = entry;
     unlock();
     return entry;
-}
-
-void at_exit_set_thread(struct at_exit *entry, struct client_thread *thread)
-{
-    entry->client_thread = thread;
 }
 
 void at_exit_claim(struct at_exit *entry)

@@ -94,7 +94,7 @@ static bool reply_is_one_of(const struct resp_value *reply, const char *const *w
 }
 
 /* An UNKNOWN write with a serial is asked about again, to learn what became of it. */
-static enum attempt judge(const struct resp_value *reply, struct call *call)
+enum attempt call_judge(const struct resp_value *reply, struct call *call)
 {
     static const char *const not_now[] = {"CLUSTERDOWN", "TRYAGAIN", "OVERLOADED", "LOADING", "UNBLOCKED", NULL};
     static const char *const denied[] = {"NOAUTH", "WRONGPASS", "NOPERM", NULL};
@@ -117,7 +117,7 @@ static enum attempt judge(const struct resp_value *reply, struct call *call)
 static enum attempt judge_all(struct client *c, struct call *call)
 {
     for (size_t i = 0; i < call->n; i++) {
-        enum attempt verdict = judge(call->replies[i], call);
+        enum attempt verdict = call_judge(call->replies[i], call);
         if (verdict == ATTEMPT_DONE)
             continue;
         snprintf(c->message, sizeof c->message, "%s: %s", c->node, call->replies[i]->bytes);
@@ -216,7 +216,7 @@ static bool may_have_history_elsewhere(const struct client *c, const struct call
            leader_conn_reply_is(call->replies[0], "COMPACTED");
 }
 
-enum attempt call_attempt(struct client *c, struct call *call)
+enum attempt call_exchange(struct client *c, struct call *call)
 {
     struct channel *channel = &c->leader_conn.channel;
     c->leader_conn.nodes.allows_learned = may_use_learned(c, call);
@@ -233,6 +233,20 @@ enum attempt call_attempt(struct client *c, struct call *call)
     if (rc != 0)
         return lost(c, call, rc);
     c->node = c->leader_conn.nodes.all[c->leader_conn.at].address.name;
+    return ATTEMPT_DONE;
+}
+
+void call_served(struct client *c)
+{
+    leader_conn_served(&c->leader_conn);
+    client_group_set_served(c->group);
+}
+
+enum attempt call_attempt(struct client *c, struct call *call)
+{
+    enum attempt outcome = call_exchange(c, call);
+    if (outcome != ATTEMPT_DONE)
+        return outcome;
     if (may_have_history_elsewhere(c, call)) {
         call->was_compacted[c->leader_conn.at] = true;
         record_error(call, RANK_REPLY, call->replies[0]->bytes);
@@ -244,10 +258,8 @@ enum attempt call_attempt(struct client *c, struct call *call)
         return ATTEMPT_NEXT;
     }
     enum attempt verdict = judge_all(c, call);
-    if (verdict == ATTEMPT_DONE && needed_quorum(c, call)) {
-        leader_conn_served(&c->leader_conn);
-        client_group_set_served(c->group);
-    }
+    if (verdict == ATTEMPT_DONE && needed_quorum(c, call))
+        call_served(c);
     return verdict;
 }
 
@@ -330,7 +342,7 @@ int call_run(struct client *c, struct call *call)
         if (outcome == ATTEMPT_LATER && took_ms >= call->refusal_ms)
             call->refusal_ms = took_ms + 1; /* Rounded up, so that 0 stays "none". */
         n_failed++;
-        c->n_failures++;
+        c->session->n_failures++;
         if (outcome == ATTEMPT_LATER || n_failed % (unsigned)count_usable(c) == 0)
             pause_before_retry(n_pauses++, call->deadline_ms);
         if (is_resolving && call->sent_ms == 0)

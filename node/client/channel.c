@@ -35,12 +35,28 @@ void channel_init(struct channel *ch)
     *ch = (struct channel){.fd = -1};
 }
 
+static bool has_socket(const struct channel *ch)
+{
+    return ch->fd >= 0 && (ch->inode == 0 || descriptor_is_socket(ch->fd, ch->inode));
+}
+
+void channel_shut_down(const struct channel *ch)
+{
+    if (has_socket(ch))
+        shutdown(ch->fd, SHUT_RDWR);
+}
+
+void channel_abandon(const struct channel *ch)
+{
+    if (has_socket(ch))
+        close(ch->fd);
+}
+
 void channel_close(struct channel *ch)
 {
-    int fd = ch->fd;
-    ch->fd = -1; /* First, so that a forked child cannot close a number that has been reused. */
-    if (fd >= 0)
-        close(fd);
+    channel_abandon(ch);
+    ch->fd = -1;
+    ch->inode = 0;
     cipher_close(ch->tls);
     ch->tls = NULL;
     ch->has_ended = false;
@@ -84,6 +100,11 @@ static int fail_errno(struct channel *ch, int rc, int error)
                         strerrordesc_np(error) != NULL ? strerrordesc_np(error) : "system error");
 }
 
+static int fail_without_socket(struct channel *ch)
+{
+    return fail_because(ch, CHANNEL_ECLOSED, CAUSE_CLOSED, "the program has closed the connection's file descriptor");
+}
+
 static _Thread_local bool (*signal_ends)(void);
 static _Thread_local int wake_fd = -1; /* poll() ignores -1. */
 
@@ -117,6 +138,8 @@ static int wait_any(struct channel *ch, struct pollfd *fds, unsigned n_fds, int6
             return 0;
         if (n < 0 && errno != EINTR)
             return fail_errno(ch, CHANNEL_ECLOSED, errno);
+        if (n == 0 && channel_is_open(ch) && !has_socket(ch))
+            return fail_without_socket(ch);
         if (n == 0 && left <= 0)
             return fail(ch, CHANNEL_EDEADLINE, "timed out");
     }
@@ -135,13 +158,13 @@ static int wait_ready(struct channel *ch, short events, int64_t deadline_ms, sho
 /* Connections to the addresses of one host start one after another, and the first to succeed is used (RFC 8305). */
 struct race {
     struct pollfd fds[RESOLVER_ENDPOINTS_MAX + 1]; /* fd -1: failed. */
+    ino_t inodes[RESOLVER_ENDPOINTS_MAX];
     unsigned n_started, n_open;
 };
 
 static int race_start(struct race *r, struct channel *ch, const union endpoint *to)
 {
-    int rc = 0,
-        fd = descriptor_above_standard(socket(to->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+    int rc = 0, fd = descriptor_open_socket(to->any.sa_family, SOCK_STREAM, &r->inodes[r->n_started]);
     if (fd < 0 || (connect(fd, &to->any, endpoint_len(to)) != 0 && errno != EINPROGRESS))
         rc = fail_errno(ch, CHANNEL_ECONNECT, errno);
     if (rc != 0 && fd >= 0)
@@ -163,6 +186,8 @@ static int race_await(struct race *r, struct channel *ch, int64_t deadline_ms, u
     int fd = r->fds[i].fd;
     r->fds[i].fd = -1;
     r->n_open--;
+    if (!descriptor_is_socket(fd, r->inodes[i]))
+        return fail_errno(ch, CHANNEL_ECONNECT, EBADF);
     if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &(socklen_t){sizeof error}) != 0)
         error = errno;
     if (error != 0) {
@@ -170,6 +195,7 @@ static int race_await(struct race *r, struct channel *ch, int64_t deadline_ms, u
         return fail_errno(ch, CHANNEL_ECONNECT, error);
     }
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)); /* Only a matter of speed. */
+    ch->inode = r->inodes[i];
     ch->fd = fd;
     *ret_winner = i;
     return 0;
@@ -191,8 +217,7 @@ static int connect_any(struct channel *ch, const struct endpoints *to, unsigned 
     while (rc == CHANNEL_ECONNECT && r.n_open > 0)
         rc = race_await(&r, ch, deadline_ms, &winner);
     for (unsigned i = 0; i < r.n_started; i++)
-        if (r.fds[i].fd >= 0)
-            close(r.fds[i].fd);
+        descriptor_close_socket(r.fds[i].fd, r.inodes[i]);
     ch->endpoint = (first + winner) % to->n;
     return rc;
 }
@@ -255,6 +280,8 @@ static int decipher(struct channel *ch, const char *bytes, size_t len)
 static int read_some(struct channel *ch)
 {
     char wire[READ_BYTES];
+    if (!has_socket(ch))
+        return fail_without_socket(ch);
     in_compact(ch);
     if (!buf_reserve(&ch->in, READ_BYTES))
         return fail(ch, CHANNEL_ENOMEM, "out of memory");
@@ -274,6 +301,8 @@ static int read_some(struct channel *ch)
 /* As much as the kernel takes now. */
 static int write_some(struct channel *ch, const char *bytes, size_t len, size_t *sent)
 {
+    if (!has_socket(ch))
+        return fail_without_socket(ch);
     ssize_t n = send(ch->fd, bytes, len, MSG_NOSIGNAL);
     if (n >= 0)
         *sent += (size_t)n;
@@ -290,7 +319,7 @@ static bool has_input(const struct channel *ch)
 bool channel_is_quiet(struct channel *ch)
 {
     char byte;
-    if (has_input(ch))
+    if (has_input(ch) || !has_socket(ch))
         return false;
     if (ch->tls != NULL) /* Which may have things of its own to say. */
         return read_some(ch) == 0 && !has_input(ch) && !ch->has_ended;

@@ -5,6 +5,7 @@
 #include "node/client/cause.h"
 #include "node/resp/resp.h"
 #include "raft/tls/stream.h"
+#include <sys/types.h>
 
 enum channel_err {
     CHANNEL_ENOMEM = -1,
@@ -23,6 +24,7 @@ void channel_pause(int ms);
 
 struct channel {
     int fd;        /* -1: closed */
+    ino_t inode;   /* Of the socket (descriptor.h); 0 if the caller has opened it. */
     struct buf in; /* Received; the first `taken` bytes are replies already given out. */
     size_t taken;
     unsigned endpoint;                  /* Which of the host's IP addresses accepted the connection. */
@@ -43,6 +45,10 @@ void channel_init(struct channel *ch);
 /* Closes without sending anything; the why stays readable. */
 void channel_close(struct channel *ch);
 bool channel_is_open(const struct channel *ch);
+/* Ends the connection but keeps the descriptor, which wakes a thread that waits on it. Safe in a signal handler. */
+void channel_shut_down(const struct channel *ch);
+/* In a forked child: closes the inherited descriptor. Another thread may have been changing the rest, so it stays. */
+void channel_abandon(const struct channel *ch);
 
 /* Waits a moment for the first lookup of the host. True if that lookup is still in progress. */
 bool channel_awaits_lookup(const struct address *to, int64_t deadline_ms);

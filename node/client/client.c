@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 /* ---- Opening ---- */
@@ -36,28 +35,61 @@ const char *client_ignored_profile(const struct client *c)
     return p->is_ignored ? p->path : NULL;
 }
 
-int client_open(const struct client_options *options, struct client **ret)
+static struct client *client_new(void)
 {
     struct client *c = calloc(1, sizeof *c);
     if (c == NULL)
-        return CLIENT_ENOMEM;
+        return NULL;
     channel_init(&c->leader_conn.channel);
-    pthread_mutex_init(&c->mutex, NULL);
+    pthread_mutex_init(&c->own_session.mutex, NULL);
+    c->session = &c->own_session;
     c->pid = getpid();
     c->node = "";
+    return c;
+}
+
+int client_open(const struct client_options *options, struct client **ret)
+{
+    struct client *c = client_new();
+    if (c == NULL)
+        return CLIENT_ENOMEM;
     client_set_timeout(c, options->timeout_ms);
     c->extended_timeout_ms = options->extended_timeout_ms;
-    c->session_ttl_ms = options->session_ttl_ms;
+    c->session->ttl_ms = options->session_ttl_ms;
     int rc = client_group_open(options, c->message, &c->group);
     if (rc == 0)
         leader_conn_init(&c->leader_conn, c->group);
-    if (options->session_name != NULL && (c->session_name = strdup(options->session_name)) == NULL)
+    if (options->session_name != NULL && (c->session->name = strdup(options->session_name)) == NULL)
         rc = CLIENT_ENOMEM;
     if (rc == CLIENT_ENOMEM)
         client_close(c);
     else
         *ret = c;
     return rc;
+}
+
+struct client *client_open_like(const struct client *like)
+{
+    struct client *c = client_new();
+    if (c == NULL)
+        return NULL;
+    client_set_timeout(c, 0);
+    c->extended_timeout_ms = like->extended_timeout_ms;
+    c->group = client_group_share(like->group);
+    leader_conn_init(&c->leader_conn, c->group);
+    return c;
+}
+
+bool client_copy_session_options(struct client *c, const struct client *like)
+{
+    const char *name = like->own_session.name;
+    c->own_session.ttl_ms = like->own_session.ttl_ms;
+    return name == NULL || (c->own_session.name = strdup(name)) != NULL;
+}
+
+void client_act_for(struct client *c, struct client *owner)
+{
+    c->session = &owner->own_session;
 }
 
 void client_set_name(struct client *c, const char *name)
@@ -76,15 +108,9 @@ void client_set_delay(struct client *c, unsigned delay_ms)
     c->delay_ms = delay_ms;
 }
 
-int64_t client_clock_ms(const struct client *c)
+int64_t client_lookup_ms(const struct client *c)
 {
-    return channel_now_ms() - c->lookup_ms;
-}
-
-unsigned client_elapsed_ms(const struct client *c, int64_t since_ms)
-{
-    int64_t ms = client_clock_ms(c) - since_ms; /* The clock steps back after an attempt that waited for a lookup. */
-    return ms > 0 ? (unsigned)ms : 0;
+    return c->lookup_ms;
 }
 
 static int64_t extension_left_ms(const struct client *c)
@@ -155,23 +181,22 @@ void client_check_process(struct client *c)
 {
     if (c->pid == getpid())
         return;
-    if (c->is_shared) { /* The parent's other thread may have been changing these, so they cannot be freed. */
-        channel_init(&c->leader_conn.channel);
-        c->out = (struct buf){0};
-        c->is_interrupted = 0;
-        pthread_mutex_init(&c->mutex, NULL);
-    }
-    channel_close(&c->leader_conn.channel); /* Only our copy of it: the parent's goes on undisturbed. */
-    keepalive_abandon(c->keepalive);
-    c->keepalive = NULL;
-    c->session = 0;
+    channel_close(&c->leader_conn.channel);          /* Only our copy of it: the parent's goes on undisturbed. */
+    pthread_mutex_init(&c->own_session.mutex, NULL); /* Another thread of the parent may have held it. */
+    c->own_session.keepalive = NULL;
+    c->own_session.id = 0;
+    c->own_session.outer_serial = 0;
     c->pid = getpid();
 }
 
-void client_share(struct client *c)
+bool client_is_connected(const struct client *c)
 {
-    client_check_process(c); /* From here on, the two threads only read c->pid. */
-    c->is_shared = true;
+    return channel_is_open(&c->leader_conn.channel);
+}
+
+const char *client_cluster(const struct client *c)
+{
+    return c->leader_conn.cluster;
 }
 
 void client_disconnect(struct client *c)
@@ -191,21 +216,11 @@ uint64_t client_replacements(const struct client *c)
     return c->leader_conn.n_replacements;
 }
 
-uint64_t client_failures(struct client *c)
-{
-    client_check_process(c);
-    pthread_mutex_lock(&c->mutex);
-    uint64_t n = c->n_failures + c->n_sessions_lost + keepalive_failures(c->keepalive);
-    pthread_mutex_unlock(&c->mutex);
-    return n;
-}
-
 /* Hanging up wakes whoever waits for an answer. */
 void client_interrupt(struct client *c)
 {
     c->is_interrupted = 1;
-    if (c->leader_conn.channel.fd >= 0)
-        shutdown(c->leader_conn.channel.fd, SHUT_RDWR);
+    channel_shut_down(&c->leader_conn.channel);
 }
 
 void client_resume(struct client *c)
@@ -217,29 +232,43 @@ void client_close(struct client *c)
 {
     if (c == NULL)
         return;
+    client_act_for(c, c);
     client_end_session(c);
     leader_conn_release(&c->leader_conn);
     client_group_close(c->group);
     buf_release(&c->out);
-    pthread_mutex_destroy(&c->mutex);
-    free(c->session_name);
+    pthread_mutex_destroy(&c->own_session.mutex);
+    free(c->own_session.name);
     free(c);
 }
 
 /* ---- The calls ---- */
 
+int client_continue_call(struct client *c, bool is_write, unsigned wait_ms, const struct client_request *request,
+                         const struct client_progress *progress, struct resp_value **ret)
+{
+    struct resp_value *reply = NULL;
+    struct call call = {.is_write = is_write,
+                        .deadline_ms = deadline_from_now(c) + wait_ms,
+                        .sent_ms = progress->sent_ms,
+                        .wait_ms = wait_ms,
+                        .session = progress->session,
+                        .serial = progress->serial,
+                        .maybe = progress->may_be_done,
+                        .n = 1,
+                        .replies = &reply};
+    client_check_process(c);
+    int rc = is_write && c->session->ttl_ms != 0 ? call_once(c, &call, request) : call_many(c, &call, request);
+    if (rc == 0)
+        *ret = reply;
+    return rc;
+}
+
 int client_call_wait(struct client *c, bool is_write, unsigned wait_ms, int argc, const char *const *argv,
                      const size_t *lens, struct resp_value **ret)
 {
     const struct client_request request = {argc, argv, lens};
-    struct resp_value *reply = NULL;
-    struct call call = {.is_write = is_write, .wait_ms = wait_ms, .n = 1, .replies = &reply};
-    call.deadline_ms = deadline_from_now(c) + wait_ms;
-    client_check_process(c);
-    int rc = is_write && c->session_ttl_ms != 0 ? call_once(c, &call, &request) : call_many(c, &call, &request);
-    if (rc == 0)
-        *ret = reply;
-    return rc;
+    return client_continue_call(c, is_write, wait_ms, &request, &(struct client_progress){0}, ret);
 }
 
 int client_call(struct client *c, bool is_write, int argc, const char *const *argv, const size_t *lens,

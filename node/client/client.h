@@ -1,5 +1,5 @@
 /* client.h - a connection to a Holdfast cluster: finds the leader, follows it, retries what is safe.
- * Used by the command line and by Lua. Blocking, one thread at a time per client, except as client_share() says.
+ * Used by the command line and by Lua. Blocking, one thread at a time per client, except as client_act_for() says.
  *
  * Which retries are safe: a request that was certainly not executed (no connection, one that broke before the whole
  * request was handed over, CLUSTERDOWN, TRYAGAIN, OVERLOADED, LOADING) is sent again, to the next node, until the
@@ -10,7 +10,7 @@
  * The client also fails over to members that it has learned from the cluster (discovery.h). The functions that take or
  * count nodes see only the listed ones.
  *
- * The session is opened by the first write that needs it and kept alive by a thread with a connection of its own. When
+ * The session is opened by the first write that needs it and kept alive by a background thread. When
  * it is lost all the same (the client was cut off, or stopped, for longer than its time to live), the next write opens
  * a new one; only a write that was under way just then may end as CLIENT_EUNKNOWN. */
 #pragma once
@@ -77,13 +77,20 @@ void client_set_name(struct client *c, const char *name);
 void client_set_timeout(struct client *c, unsigned timeout_ms);
 /* The calls that follow have already spent this much of their timeout, for example in a queue. */
 void client_set_delay(struct client *c, unsigned delay_ms);
-/* The clock of timeouts: channel_now_ms(), less the time by which lookups have extended them. Thread-safe. */
-int64_t client_clock_ms(const struct client *c);
-unsigned client_elapsed_ms(const struct client *c, int64_t since_ms);
-/* Call this before another thread begins to make the calls. Meanwhile the caller may fork(), and may use client_node(),
- * client_node_count(), client_node_name(), client_session(), client_sessions_lost(), client_replacements(),
- * client_failures(), client_session_alive() and client_session_left_ms(). */
-void client_share(struct client *c);
+/* The total time by which name lookups have extended the client's timeouts. */
+int64_t client_lookup_ms(const struct client *c);
+/* Another connection to the same cluster, without a session of its own. NULL: out of memory. Thread-safe. */
+struct client *client_open_like(const struct client *like);
+/* Lets such a client open sessions as `like` does. False: out of memory. */
+bool client_copy_session_options(struct client *c, const struct client *like);
+/* The calls that follow use the session of `owner`, which may be `c` itself. One thread at a time may make calls with a
+ * session. Meanwhile the owner's thread may fork(), and may use the owner's client_node_count(), client_node_name(),
+ * client_session(), client_sessions_lost(), client_replacements(), client_failures(), client_session_alive() and
+ * client_session_left_ms(). */
+void client_act_for(struct client *c, struct client *owner);
+bool client_is_connected(const struct client *c);
+/* The cluster that the client has pinned, as text that begins with the cluster ID; "" before the first connection. */
+const char *client_cluster(const struct client *c);
 /* Closes the connection between two calls. The session and the pinned cluster stay, and the next call reconnects. */
 void client_disconnect(struct client *c);
 /* What went wrong last, for people; "" when nothing. Lives until the next call. */
@@ -128,6 +135,15 @@ struct client_request {
     const size_t *lens;
 };
 int client_read_many(struct client *c, size_t n, const struct client_request *requests, struct resp_value **ret);
+/* What earlier attempts at a write have done. All zero for a new request. */
+struct client_progress {
+    uint64_t session, serial;
+    int64_t sent_ms;
+    bool may_be_done;
+};
+/* client_call_wait() for a request that may have been sent before, in a pipeline. */
+int client_continue_call(struct client *c, bool is_write, unsigned wait_ms, const struct client_request *request,
+                         const struct client_progress *progress, struct resp_value **ret);
 /* One request to one given node by its place in the list, without following the leader and without retry
  * (status asks every node). client_node_count() says how many there are; client_node_name() what they are. */
 int client_call_node(struct client *c, int node, int argc, const char *const *argv, const size_t *lens,
@@ -147,4 +163,6 @@ const char *client_node_name(const struct client *c, int node);
  * or the list is full. */
 int client_add_node(struct client *c, const char *address);
 /* A fork()ed child must not share its parent's sockets: every call checks whether the process changed since
- * client_open(), and if so lets go of the inherited connection and session, saying nothing on it, and makes its own. */
+ * client_open(), and if so lets go of the inherited connection and session, saying nothing on it, and makes its own.
+ * Call this function before another client acts for `c`. */
+void client_check_process(struct client *c);

@@ -11,6 +11,7 @@
 #include <sys/queue.h>
 
 #define RELOAD_EVERY_MS 100
+#define CLOSE_SKIP_MS 100
 
 struct client_group {
     LIST_ENTRY(client_group) link;
@@ -22,6 +23,7 @@ struct client_group {
     char cluster[LEADER_CONN_CLUSTER_MAX]; /* The cluster of those members. */
     _Atomic uint64_t version;              /* Grows when the fields above may have changed. */
     _Atomic bool was_served;
+    _Atomic int64_t close_failed_ms;
     struct tls_context *tls;
     struct member_poll *poll; /* NULL: not started in this process. */
 };
@@ -109,6 +111,14 @@ int client_group_open(const struct client_options *options, char why[CLIENT_CONF
     if (rc == 0)
         *ret = joined;
     return rc;
+}
+
+struct client_group *client_group_share(struct client_group *g)
+{
+    lock();
+    g->n_clients++;
+    unlock();
+    return g;
 }
 
 void client_group_close(struct client_group *g)
@@ -263,4 +273,14 @@ void client_group_set_served(struct client_group *g)
 bool client_group_was_served(const struct client_group *g)
 {
     return g->was_served;
+}
+
+void client_group_set_close_failed(struct client_group *g)
+{
+    g->close_failed_ms = channel_now_ms();
+}
+
+bool client_group_close_has_just_failed(const struct client_group *g)
+{
+    return g->close_failed_ms != 0 && channel_now_ms() - g->close_failed_ms < CLOSE_SKIP_MS;
 }

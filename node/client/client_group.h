@@ -9,6 +9,8 @@ struct leader_conn;
 
 /* Joins or creates a group. Returns 0, CLIENT_ENOMEM, or CLIENT_EINVAL with a message. */
 int client_group_open(const struct client_options *options, char why[CLIENT_CONFIG_WHY_MAX], struct client_group **ret);
+/* Another reference, to be closed too. */
+struct client_group *client_group_share(struct client_group *g);
 void client_group_close(struct client_group *g);
 
 /* These three never change. */
@@ -34,3 +36,6 @@ void client_group_poll_members(struct client_group *g, const struct leader_conn 
 /* The cluster has executed a request of the group. */
 void client_group_set_served(struct client_group *g);
 bool client_group_was_served(const struct client_group *g);
+/* A session could not be closed in time. A program that exits in an outage must not wait as long for each other one. */
+void client_group_set_close_failed(struct client_group *g);
+bool client_group_close_has_just_failed(const struct client_group *g);

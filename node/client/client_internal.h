@@ -1,4 +1,4 @@
-/* client_internal.h - what client.c, call.c and session.c share. */
+/* client_internal.h - what client.c, call.c, session.c and pipeline.c share. */
 #pragma once
 #include "node/client/client.h"
 #include "node/client/keepalive.h"
@@ -7,24 +7,29 @@
 
 #pragma GCC visibility push(hidden)
 
+struct session {
+    unsigned ttl_ms;       /* 0: there are no sessions. */
+    char *name;            /* NULL: the host and the process. */
+    uint64_t serial;       /* Of the last write. */
+    uint64_t outer_serial; /* Of the write in progress, which a nested write must not acknowledge; 0: none. */
+    pthread_mutex_t mutex; /* Held to replace `id` and `keepalive`, and by other threads to use `keepalive`. */
+    _Atomic uint64_t id;   /* 0: none. */
+    struct keepalive *keepalive;
+    _Atomic uint64_t n_lost;
+    _Atomic uint64_t n_failures; /* Failed attempts, and failed renewals of earlier sessions. */
+};
+
 struct client {
     struct client_group *group; /* NULL if the options are invalid. */
     struct leader_conn leader_conn;
     unsigned timeout_ms, extended_timeout_ms, delay_ms;
     bool has_default_timeout;
     pid_t pid;                /* The process that may use leader_conn. */
-    bool is_shared;           /* See client_share(). */
     struct buf out;           /* The call under way as bytes. */
     const char *_Atomic node; /* Name of the last node that answered. */
-    unsigned session_ttl_ms;  /* 0: there are no sessions. */
-    char *session_name;       /* NULL: the host and the process. */
-    uint64_t serial;          /* Of the last write. */
-    pthread_mutex_t mutex;    /* Held to replace `session` and `keepalive`, and by other threads to use `keepalive`. */
-    _Atomic uint64_t session; /* 0: none. */
-    struct keepalive *keepalive;
-    _Atomic uint64_t n_sessions_lost;
-    _Atomic uint64_t n_failures; /* Failed attempts, and failed renewals of earlier sessions. */
-    _Atomic int64_t lookup_ms;   /* See client_clock_ms(). */
+    struct session own_session;
+    struct session *session; /* That of the calls: see client_act_for(). */
+    int64_t lookup_ms;       /* See client_lookup_ms(). */
     volatile sig_atomic_t is_interrupted;
     char message[CLIENT_CONFIG_WHY_MAX];
     enum cause cause;
@@ -51,6 +56,7 @@ struct call {
     int64_t sent_ms;             /* When the request was first sent; 0: not yet. */
     unsigned wait_ms;            /* How long the server may take on purpose. */
     bool is_once;                /* A write that may be sent again. */
+    uint64_t session, serial;    /* Of such a write, once it has them. */
     bool maybe;                  /* It may have been done. */
     bool is_logged_out;          /* The last error reply was NOAUTH. */
     int n_strangers;             /* Nodes in a row that do not speak RESP. */
@@ -65,16 +71,20 @@ struct call {
     bool was_compacted[NODE_LIST_MAX];
 };
 
-/* In a forked child: drops the parent's connection and session. */
-void client_check_process(struct client *c);
 /* A call has waited so long for a first lookup. Returns the part that extends its timeout. */
 int64_t client_discount_lookup(struct client *c, int64_t took_ms);
 /* Sets the message, and returns CLIENT_ENOMEM. */
 int client_no_memory(struct client *c);
 /* Encodes the requests into c->out. */
 int call_begin(struct client *c, size_t n, const struct client_request *requests);
-/* Sends c->out to one node. */
+/* Sends c->out to one node, and receives the replies. After a failure, the replies that have arrived remain. */
+enum attempt call_exchange(struct client *c, struct call *call);
+/* Is this reply the answer to its request, or must the request be retried, or does the call fail? */
+enum attempt call_judge(const struct resp_value *reply, struct call *call);
+/* call_exchange(), and the verdict on its replies. */
 enum attempt call_attempt(struct client *c, struct call *call);
+/* Notes that the cluster has executed a request on the current connection. */
+void call_served(struct client *c);
 /* Repeats attempts until a reply or the deadline. */
 int call_run(struct client *c, struct call *call);
 /* call_begin() and call_run(). */
@@ -82,5 +92,17 @@ int call_many(struct client *c, struct call *call, const struct client_request *
 void call_drop_replies(struct call *call);
 /* A write through the session, which is opened or replaced if necessary. */
 int call_once(struct client *c, struct call *call, const struct client_request *request);
+
+/* The parts of call_once() and client_end_session(), for c->session. The encoders append to c->out. */
+void session_encode_open(struct client *c);
+/* Begins to use the session of this reply to a request that was sent at sent_ms. */
+int session_adopt(struct client *c, const struct resp_value *reply, int64_t sent_ms);
+void session_encode_write(struct client *c, uint64_t serial, uint64_t acknowledged,
+                          const struct client_request *request);
+void session_encode_close(struct client *c, uint64_t id);
+/* Stops using and renewing the session, and returns its ID, or 0 if there is none. */
+uint64_t session_drop(struct client *c);
+/* Closes a session that has been dropped. */
+void session_close(struct client *c, uint64_t id);
 
 #pragma GCC visibility pop

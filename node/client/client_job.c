@@ -1,5 +1,6 @@
 /* client_job.c - maps each kind of job to the calls of client.h. */
 #include "node/client/client_job.h"
+#include "node/client/client_internal.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -54,8 +55,8 @@ static int run(const struct client_job *job, struct client *c, struct resp_value
     if (job->kind == CLIENT_JOB_LENGTHS)
         return read_lengths(c, args, ret);
     if (job->kind != CLIENT_JOB_END_SESSION)
-        return client_call_wait(c, job->kind == CLIENT_JOB_WRITE, job->wait_ms, args->argc, args->argv, args->lens,
-                                ret);
+        return client_continue_call(c, job->kind == CLIENT_JOB_WRITE, job->wait_ms, args, &job->progress, ret);
+    session_close(c, job->progress.session); /* A pipeline has dropped this session, but has failed to close it. */
     client_end_session(c);
     return 0;
 }
@@ -77,9 +78,11 @@ void client_job_run(const struct client_job *job, struct client *c, struct clien
 
 void client_job_time_out(const struct client_job *job, const char *last_error, struct client_result *ret)
 {
-    *ret = (struct client_result){.rc = CLIENT_EUNAVAILABLE};
-    snprintf(ret->message, sizeof ret->message,
-             "the request was not executed within %u ms: earlier requests on its connection had not finished%s%.400s",
+    bool is_unknown = job->progress.may_be_done;
+    *ret = (struct client_result){.rc = is_unknown ? CLIENT_EUNKNOWN : CLIENT_EUNAVAILABLE};
+    snprintf(ret->message, sizeof ret->message, "%s within %u ms: earlier requests had not finished%s%.400s",
+             is_unknown ? "the outcome is unknown: the request was sent, but could not be retried"
+                        : "the request was not executed",
              client_job_timeout_ms(job), last_error[0] != '\0' ? "; their last error: " : "", last_error);
 }
 

@@ -17,6 +17,7 @@ struct client_job {
     unsigned timeout_ms;        /* 0: the default. */
     unsigned delay_ms;          /* The part of the timeout that was spent in waiting for earlier jobs. */
     unsigned wait_ms;           /* As for client_call_wait(). */
+    struct client_progress progress;
 };
 
 unsigned client_job_timeout_ms(const struct client_job *job);
@@ -28,7 +29,7 @@ struct client_result {
 };
 
 void client_job_run(const struct client_job *job, struct client *c, struct client_result *ret);
-/* The result of a job whose timeout expired while it waited for earlier jobs. last_error is theirs, or "". */
+/* The result of a job whose timeout expired while it waited for other jobs. last_error is theirs, or "". */
 void client_job_time_out(const struct client_job *job, const char *last_error, struct client_result *ret);
 /* Makes *result a failure. Does not free a previous reply. */
 void client_result_fail(struct client_result *result, int rc, const char *message);

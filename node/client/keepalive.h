@@ -1,5 +1,5 @@
-/* keepalive.h - keeps a session alive from a thread with a connection of its own, while its owner works or sleeps.
- * All calls are the owner's, from one thread at a time. */
+/* keepalive.h - keeps a session alive in the background, while its owner works or sleeps. Sessions with the same cluster,
+ * login and TTL share one thread and one connection. A forked child must forget its parent's keepalives. */
 #pragma once
 #include "node/client/leader_conn.h"
 
@@ -13,11 +13,8 @@ void keepalive_renew_only_if(bool (*may_renew)(void));
  * `like`. Errors: CLIENT_ENOMEM; CLIENT_EUNAVAILABLE if no thread can be started. */
 int keepalive_start(const struct leader_conn *like, uint64_t session, unsigned ttl_ms, int64_t renewed_ms,
                     struct keepalive **ret);
-/* Ends the thread; waits for a renewal under way, a second at most. NULL is fine. */
+/* For the last session of a thread, waits for a renewal under way, a second at most. NULL is fine. */
 void keepalive_stop(struct keepalive *k);
-/* In a child of fork(), where there is no such thread: lets go of what was inherited, without a word on the wire. What
- * the thread may have been changing just then is not touched, and so not freed. */
-void keepalive_abandon(struct keepalive *k);
 /* Something that names the session, sent at sent_ms, was answered well. */
 void keepalive_renewed(struct keepalive *k, int64_t sent_ms);
 /* For how long the session is certain to live if nothing renews it; 0 if it may have ended. Measured on this machine's

@@ -226,6 +226,11 @@ static bool may_be_same(const char *a, const char *b)
     return begins_with(a, b) || begins_with(b, a);
 }
 
+bool leader_conn_may_be_same_cluster(const char *a, const char *b)
+{
+    return may_be_same(a, b);
+}
+
 static bool may_be_of_our_cluster(const struct leader_conn *s, const struct resp_value *reply)
 {
     char cluster[LEADER_CONN_CLUSTER_MAX];

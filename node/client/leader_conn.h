@@ -49,6 +49,8 @@ void leader_conn_move_on(struct leader_conn *s, bool failed);
 int leader_conn_dial(struct leader_conn *s, int node, int64_t deadline_ms, struct channel *ret);
 /* The cluster that a node reports now, or "" if the node cannot be queried. */
 void leader_conn_ask_cluster(struct leader_conn *s, int node, int64_t deadline_ms, char ret[LEADER_CONN_CLUSTER_MAX]);
+/* Compares two values of `cluster`. Either may lack the cluster identity, or be empty. */
+bool leader_conn_may_be_same_cluster(const char *a, const char *b);
 void leader_conn_release(struct leader_conn *s);
 /* Another one with the same nodes and credentials, not open yet. It may use learned nodes. */
 void leader_conn_init_like(struct leader_conn *ret, const struct leader_conn *like);

@@ -1,12 +1,10 @@
 /* member_poll.c - the thread sleeps before its first request, so a short program never opens the connection. */
 #include "node/client/member_poll.h"
-#include "node/client/descriptor.h"
+#include "node/client/waker.h"
 #include "store/base/clock.h"
 #include "store/base/thread.h"
 #include <poll.h>
 #include <stdlib.h>
-#include <sys/eventfd.h>
-#include <unistd.h>
 
 #define FIRST_POLL_MS 200
 #define PAUSE_MS_MIN 20
@@ -16,14 +14,19 @@
 struct member_poll {
     struct leader_conn leader_conn;
     struct thread thread;
-    int wake_fd;
+    struct waker waker; /* Under the thread's lock. */
     _Atomic bool is_stopping;
 };
 
 static _Thread_local struct member_poll *self;
 
+/* Also replaces a descriptor that the program has closed. */
 static bool is_stopping(void)
 {
+    thread_lock(&self->thread);
+    waker_open(&self->waker);
+    channel_wake_on(self->waker.fd);
+    thread_unlock(&self->thread);
     return self->is_stopping;
 }
 
@@ -53,8 +56,12 @@ static unsigned with_jitter(unsigned ms)
 /* Ends early if the node closes the connection, as it does when a member joins. False: the thread must stop. */
 static bool pause_for(struct member_poll *p, unsigned ms)
 {
-    struct pollfd fds[] = {{p->wake_fd, POLLIN}, {p->leader_conn.channel.fd, POLLRDHUP}};
-    poll(fds, 2, (int)with_jitter(ms));
+    int64_t until_ms = channel_now_ms() + with_jitter(ms);
+    for (int64_t left_ms; !is_stopping() && (left_ms = until_ms - channel_now_ms()) > 0;) {
+        struct pollfd fds[] = {{p->waker.fd, POLLIN}, {p->leader_conn.channel.fd, POLLRDHUP}};
+        if (poll(fds, 2, left_ms < POLL_EVERY_MS ? (int)left_ms : POLL_EVERY_MS) > 0)
+            break;
+    }
     return thread_sleep_ms(&p->thread, PAUSE_MS_MIN) && !p->is_stopping;
 }
 
@@ -62,7 +69,6 @@ static void *poll_main(void *arg)
 {
     struct member_poll *p = self = arg;
     channel_on_signal(is_stopping);
-    channel_wake_on(p->wake_fd);
     for (unsigned pause_ms = FIRST_POLL_MS; pause_for(p, pause_ms);) {
         if (!poll_once(&p->leader_conn) || pause_ms < POLL_EVERY_MS)
             pause_ms = POLL_EVERY_MS;
@@ -81,8 +87,8 @@ struct member_poll *member_poll_start(const struct leader_conn *like)
     p->leader_conn.is_poll = true;
     p->leader_conn.search_ms = 1; /* A slow first search of the client must not postpone those of the poll. */
     thread_init(&p->thread);
-    p->wake_fd = descriptor_open_event();
-    if (p->wake_fd >= 0 && thread_start(&p->thread, poll_main, p))
+    p->waker = WAKER_CLOSED;
+    if (waker_open(&p->waker) == 0 && thread_start(&p->thread, poll_main, p))
         return p;
     member_poll_stop(p);
     return NULL;
@@ -92,12 +98,12 @@ void member_poll_stop(struct member_poll *p)
 {
     if (p == NULL)
         return;
+    thread_lock(&p->thread);
     p->is_stopping = true;
-    if (p->wake_fd >= 0)
-        eventfd_write(p->wake_fd, 1);
+    waker_wake(&p->waker);
+    thread_unlock(&p->thread);
     thread_release(&p->thread);
-    if (p->wake_fd >= 0)
-        close(p->wake_fd);
+    waker_close(&p->waker);
     leader_conn_release(&p->leader_conn);
     free(p);
 }
@@ -106,7 +112,6 @@ void member_poll_abandon(struct member_poll *p)
 {
     if (p == NULL)
         return;
-    close(p->wake_fd);
-    if (p->leader_conn.channel.fd >= 0)
-        close(p->leader_conn.channel.fd);
+    waker_close(&p->waker);
+    channel_abandon(&p->leader_conn.channel);
 }

@@ -8,22 +8,42 @@
 #define CLOSE_MS_MAX 1000 /* For closing the session. */
 #define ONCE_ARGS 5       /* ONCE session serial ACK n */
 
-static void drop_session(struct client *c)
+static void encode_number(struct buf *out, uint64_t n)
 {
-    struct keepalive *keepalive = c->keepalive;
-    pthread_mutex_lock(&c->mutex);
-    c->n_failures += keepalive_failures(keepalive);
-    c->keepalive = NULL;
-    c->session = 0;
-    pthread_mutex_unlock(&c->mutex);
-    keepalive_stop(keepalive); /* Can take a second, so it is not under the mutex. */
+    char digits[24];
+    resp_bulk(out, digits, (size_t)snprintf(digits, sizeof digits, "%llu", (unsigned long long)n));
 }
 
-/* Begins to use a session that was opened by a request sent at sent_ms. */
-static int adopt_session(struct client *c, uint64_t session, int64_t sent_ms)
+static void encode_word(struct buf *out, const char *word)
 {
+    resp_bulk(out, word, strlen(word));
+}
+
+/* ---- Opening ---- */
+
+void session_encode_open(struct client *c)
+{
+    char ttl[16], host[HOST_NAME_MAX + 1] = "", name[HOST_NAME_MAX + 32];
+    const char *const argv[] = {"SESSION", "OPEN", "TTL",
+                                ttl,       "NAME", c->session->name != NULL ? c->session->name : name};
+    snprintf(ttl, sizeof ttl, "%u", c->session->ttl_ms);
+    gethostname(host, sizeof host - 1);
+    snprintf(name, sizeof name, "%s:%ld", host, (long)getpid());
+    leader_conn_encode(&c->out, 6, argv, NULL);
+}
+
+int session_adopt(struct client *c, const struct resp_value *reply, int64_t sent_ms)
+{
+    struct session *s = c->session;
     struct keepalive *keepalive;
-    int rc = keepalive_start(&c->leader_conn, session, c->session_ttl_ms, sent_ms, &keepalive);
+    if (reply->type != RESP_INT) {
+        snprintf(c->message, sizeof c->message, "%s: cannot open a session: %s", c->node,
+                 reply->type == RESP_ERROR ? reply->bytes : "unexpected reply type");
+        return CLIENT_EPROTOCOL;
+    }
+    if (s->id != 0) /* A nested call has opened one meanwhile. */
+        return 0;
+    int rc = keepalive_start(&c->leader_conn, (uint64_t)reply->n, s->ttl_ms, sent_ms, &keepalive);
     if (rc == CLIENT_ENOMEM)
         return client_no_memory(c);
     if (rc != 0) {
@@ -31,51 +51,72 @@ static int adopt_session(struct client *c, uint64_t session, int64_t sent_ms)
                  "the request was not executed: cannot start a thread to keep the session alive (see ulimit -u)");
         return rc;
     }
-    pthread_mutex_lock(&c->mutex);
-    c->keepalive = keepalive;
-    c->session = session;
-    pthread_mutex_unlock(&c->mutex);
-    c->serial = 0;
+    pthread_mutex_lock(&s->mutex);
+    s->keepalive = keepalive;
+    s->id = (uint64_t)reply->n;
+    pthread_mutex_unlock(&s->mutex);
+    s->serial = 0;
     return 0;
+}
+
+/* call_run() for what the caller has encoded after call_begin(). */
+static int run_encoded(struct client *c, struct call *call)
+{
+    int rc = c->out.failed ? client_no_memory(c) : call_run(c, call);
+    if (rc == 0)
+        c->message[0] = '\0';
+    return rc;
 }
 
 /* An opening whose answer is lost leaves a session behind that nobody renews. So it may be sent again like a read. */
 static int open_session(struct client *c, int64_t deadline_ms)
 {
-    char ttl[16], host[HOST_NAME_MAX + 1] = "", name[HOST_NAME_MAX + 32];
-    const char *const argv[] = {"SESSION", "OPEN", "TTL",
-                                ttl,       "NAME", c->session_name != NULL ? c->session_name : name};
-    const struct client_request request = {6, argv, NULL};
     struct resp_value *reply = NULL;
     struct call call = {.deadline_ms = deadline_ms, .n = 1, .replies = &reply};
-    snprintf(ttl, sizeof ttl, "%u", c->session_ttl_ms);
-    gethostname(host, sizeof host - 1);
-    snprintf(name, sizeof name, "%s:%ld", host, (long)getpid());
-    int rc = call_many(c, &call, &request);
-    if (rc == 0 && reply->type != RESP_INT) {
-        snprintf(c->message, sizeof c->message, "%s: cannot open a session: %s", c->node,
-                 reply->type == RESP_ERROR ? reply->bytes : "unexpected reply type");
-        rc = CLIENT_EPROTOCOL;
-    }
-    uint64_t session = rc == 0 ? (uint64_t)reply->n : 0;
+    call_begin(c, 0, NULL);
+    session_encode_open(c);
+    int rc = run_encoded(c, &call);
+    if (rc == 0)
+        rc = session_adopt(c, reply, call.sent_ms);
     resp_value_free(reply);
-    return rc == 0 ? adopt_session(c, session, call.sent_ms) : rc;
+    return rc;
 }
 
-void client_repeat_write(struct client *c)
+uint64_t session_drop(struct client *c)
 {
-    if (c->session != 0 && c->serial > 0)
-        c->serial--;
+    struct session *s = c->session;
+    struct keepalive *keepalive = s->keepalive;
+    uint64_t id = s->id;
+    pthread_mutex_lock(&s->mutex);
+    s->n_failures += keepalive_failures(keepalive);
+    s->keepalive = NULL;
+    s->id = 0;
+    pthread_mutex_unlock(&s->mutex);
+    s->outer_serial = 0;
+    keepalive_stop(keepalive); /* Can take a second, so it is not under the mutex. */
+    return id;
 }
+
+/* ---- Status ---- */
 
 uint64_t client_session(const struct client *c)
 {
-    return c->session;
+    return c->own_session.id;
 }
 
 uint64_t client_sessions_lost(const struct client *c)
 {
-    return c->n_sessions_lost;
+    return c->own_session.n_lost;
+}
+
+uint64_t client_failures(struct client *c)
+{
+    struct session *s = &c->own_session;
+    client_check_process(c);
+    pthread_mutex_lock(&s->mutex);
+    uint64_t n = s->n_failures + s->n_lost + keepalive_failures(s->keepalive);
+    pthread_mutex_unlock(&s->mutex);
+    return n;
 }
 
 bool client_session_alive(struct client *c, uint64_t session)
@@ -85,53 +126,67 @@ bool client_session_alive(struct client *c, uint64_t session)
 
 int64_t client_session_left_ms(struct client *c, uint64_t session)
 {
+    struct session *s = &c->own_session;
     client_check_process(c);
-    pthread_mutex_lock(&c->mutex);
-    int64_t left_ms = session != 0 && session == c->session ? keepalive_left_ms(c->keepalive) : 0;
-    pthread_mutex_unlock(&c->mutex);
+    pthread_mutex_lock(&s->mutex);
+    int64_t left_ms = session != 0 && session == s->id ? keepalive_left_ms(s->keepalive) : 0;
+    pthread_mutex_unlock(&s->mutex);
     return left_ms;
 }
 
-/* The request with ONCE session serial ACK n before it. */
-static void encode_once(struct client *c, const struct client_request *request)
+/* ---- Writes ---- */
+
+void client_repeat_write(struct client *c)
 {
-    char numbers[3][24];
-    const uint64_t values[3] = {c->session, c->serial, c->serial - 1};
-    const char *const head[ONCE_ARGS] = {"ONCE", numbers[0], numbers[1], "ACK", numbers[2]};
-    for (int i = 0; i < 3; i++)
-        snprintf(numbers[i], sizeof numbers[i], "%llu", (unsigned long long)values[i]);
+    if (c->session->id != 0 && c->session->serial > 0)
+        c->session->serial--;
+}
+
+void session_encode_write(struct client *c, uint64_t serial, uint64_t acknowledged,
+                          const struct client_request *request)
+{
     resp_array(&c->out, (size_t)request->argc + ONCE_ARGS);
-    for (int i = 0; i < ONCE_ARGS; i++)
-        resp_bulk(&c->out, head[i], strlen(head[i]));
+    encode_word(&c->out, "ONCE");
+    encode_number(&c->out, c->session->id);
+    encode_number(&c->out, serial);
+    encode_word(&c->out, "ACK");
+    encode_number(&c->out, acknowledged);
     for (int i = 0; i < request->argc; i++)
         resp_bulk(&c->out, request->argv[i], request->lens != NULL ? request->lens[i] : strlen(request->argv[i]));
 }
 
-/* One write through the session there is, under a serial of its own. */
+/* One write through the session there is. A signal handler of the Lua module may make nested calls meanwhile, which
+ * may even replace the session. */
 static int run_once(struct client *c, struct call *call, const struct client_request *request)
 {
-    c->serial++;
-    int rc = call_begin(c, 0, NULL);
-    if (rc == 0)
-        encode_once(c, request);
-    if (rc == 0 && c->out.failed)
-        rc = client_no_memory(c);
-    if (rc == 0)
-        rc = call_run(c, call);
-    if (rc != 0)
-        return rc;
-    c->message[0] = '\0';
-    if (call->replies[0]->type != RESP_ERROR) /* A refusal may be the node's own, which renews nothing. */
-        keepalive_renewed(c->keepalive, call->sent_ms);
-    return 0;
+    struct session *s = c->session;
+    if (call->serial == 0) {
+        call->session = s->id;
+        call->serial = ++s->serial;
+    }
+    bool is_outermost = s->outer_serial == 0;
+    if (is_outermost)
+        s->outer_serial = call->serial;
+    call_begin(c, 0, NULL);
+    session_encode_write(c, call->serial, s->outer_serial - 1, request);
+    int rc = run_encoded(c, call);
+    if (is_outermost)
+        s->outer_serial = 0;
+    call->serial = 0;
+    if (rc == 0 && call->session == s->id && call->replies[0]->type != RESP_ERROR)
+        keepalive_renewed(s->keepalive, call->sent_ms); /* A refusal may be the node's own, which renews nothing. */
+    return rc;
 }
 
-/* The session has ended. A write that was never sent before was not done: it may go through a new session. One that was
- * may have been done while the session lived. */
+/* The call's session has ended. A write that was never sent before was not done: it may go through a new session. One
+ * that was may have been done while the session lived. */
 static int session_ended(struct client *c, struct call *call)
 {
-    c->n_sessions_lost++;
-    drop_session(c);
+    if (call->session == c->session->id) {
+        c->session->n_lost++;
+        session_drop(c);
+    }
+    call->serial = 0;
     call_drop_replies(call);
     snprintf(c->message, sizeof c->message, "the session expired or was closed before the write's outcome was known");
     if (call->maybe)
@@ -147,7 +202,7 @@ static bool own_session_lives(struct client *c, int64_t deadline_ms)
     const struct client_request request = {3, argv, NULL};
     struct resp_value *reply = NULL;
     struct call call = {.deadline_ms = deadline_ms, .n = 1, .replies = &reply};
-    snprintf(session, sizeof session, "%llu", (unsigned long long)c->session);
+    snprintf(session, sizeof session, "%llu", (unsigned long long)c->session->id);
     bool lives = call_many(c, &call, &request) == 0 && reply->type != RESP_ERROR;
     resp_value_free(reply);
     return lives;
@@ -157,7 +212,7 @@ static bool own_session_lives(struct client *c, int64_t deadline_ms)
  * every retry. If the same login can renew the session, the NOAUTH was such a record, and nothing was executed. */
 static bool wait_was_revoked(struct client *c, const struct call *call)
 {
-    if (!call->is_logged_out || call->wait_ms == 0)
+    if (!call->is_logged_out || call->wait_ms == 0 || call->session != c->session->id)
         return false;
     char message[sizeof c->message];
     struct client_login login = c->leader_conn.login;
@@ -171,9 +226,10 @@ static bool wait_was_revoked(struct client *c, const struct call *call)
 int call_once(struct client *c, struct call *call, const struct client_request *request)
 {
     call->is_once = true;
-    for (;;) {
+    int rc = call->serial != 0 && call->session != c->session->id ? session_ended(c, call) : 0;
+    while (rc == 0) {
         int64_t lookup_ms = c->lookup_ms;
-        int rc = c->session == 0 ? open_session(c, call->deadline_ms - call->wait_ms) : 0;
+        rc = c->session->id == 0 ? open_session(c, call->deadline_ms - call->wait_ms) : 0;
         call->deadline_ms += c->lookup_ms - lookup_ms;
         if (rc == 0)
             rc = run_once(c, call, request);
@@ -181,33 +237,49 @@ int call_once(struct client *c, struct call *call, const struct client_request *
             rc = run_once(c, call, request);
         if (rc != 0 || !leader_conn_reply_is(call->replies[0], "SESSIONEXPIRED"))
             return rc;
-        if (own_session_lives(c, call->deadline_ms))
+        if (call->session == c->session->id && own_session_lives(c, call->deadline_ms))
             return 0;
         rc = session_ended(c, call);
-        if (rc != 0)
-            return rc;
     }
+    return rc;
+}
+
+/* ---- Closing ---- */
+
+void session_encode_close(struct client *c, uint64_t id)
+{
+    resp_array(&c->out, 3);
+    encode_word(&c->out, "SESSION");
+    encode_word(&c->out, "CLOSE");
+    encode_number(&c->out, id);
 }
 
 /* Closing twice is harmless, so each node is tried once. The deadline is short, because a session that is not closed
  * expires anyway. */
-void client_end_session(struct client *c)
+void session_close(struct client *c, uint64_t id)
 {
-    char session[24];
-    const char *const argv[] = {"SESSION", "CLOSE", session};
-    const struct client_request request = {3, argv, NULL};
     struct resp_value *reply = NULL;
     struct call call = {.n = 1, .replies = &reply};
-    client_check_process(c);
-    if (c->session == 0)
+    if (id == 0 || client_group_close_has_just_failed(c->group))
         return;
-    snprintf(session, sizeof session, "%llu", (unsigned long long)c->session);
-    drop_session(c);
     call.deadline_ms = channel_now_ms() + (c->timeout_ms < CLOSE_MS_MAX ? c->timeout_ms : CLOSE_MS_MAX);
-    bool again = call_begin(c, 1, &request) == 0;
+    call_begin(c, 0, NULL);
+    session_encode_close(c, id);
+    bool again = !c->out.failed;
     for (int i = 0; again && i < node_list_count_usable(&c->leader_conn.nodes); i++) {
         enum attempt outcome = call_attempt(c, &call);
         call_drop_replies(&call);
-        again = (outcome == ATTEMPT_NEXT || outcome == ATTEMPT_LATER) && channel_now_ms() < call.deadline_ms;
+        again = outcome == ATTEMPT_NEXT || outcome == ATTEMPT_LATER;
+        if (again && channel_now_ms() >= call.deadline_ms) {
+            if (c->timeout_ms >= CLOSE_MS_MAX)
+                client_group_set_close_failed(c->group);
+            return;
+        }
     }
+}
+
+void client_end_session(struct client *c)
+{
+    client_check_process(c);
+    session_close(c, session_drop(c));
 }

@@ -1,6 +1,7 @@
-/* fork.c - fork() for the tests of the Lua client: require "fork" -> fork(), leave(status), wait(pid). */
+/* fork.c - fork() for the tests of the Lua client: require "fork" -> fork(), leave(status), wait(pid), and is_readable(fd). */
 #include <lua.h>
 #include <lauxlib.h>
+#include <poll.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -27,7 +28,14 @@ static int fork_wait(lua_State *L)
     return 1;
 }
 
-static const luaL_Reg functions[] = {{"fork", fork_fork}, {"leave", fork_leave}, {"wait", fork_wait}, {NULL, NULL}};
+static int fork_is_readable(lua_State *L)
+{
+    lua_pushboolean(L, poll(&(struct pollfd){.fd = (int)luaL_checkinteger(L, 1), .events = POLLIN}, 1, 0) == 1);
+    return 1;
+}
+
+static const luaL_Reg functions[] = {
+    {"fork", fork_fork}, {"leave", fork_leave}, {"wait", fork_wait}, {"is_readable", fork_is_readable}, {NULL, NULL}};
 
 int luaopen_fork(lua_State *L)
 {

@@ -129,7 +129,7 @@ add("an invalid variable or option is named", function()
   check.raises("bad argument #1 to 'configure' (unknown option 'rais'", state.configure, { rais = true })
   check.raises("raise: boolean expected, got string", state.configure, { raise = "yes" })
   check.raises("name: at most 255 bytes expected, got 256", state.configure, { name = ("n"):rep(256) })
-  check.raises("event_loop: 'cqueues', 'luv' or a function expected, got 'uv'", state.configure, { event_loop = "uv" })
+  check.raises("event_loop: 'cqueues', 'luv', 'nginx' or a function expected, got 'uv'", state.configure, { event_loop = "uv" })
   check.raises("nodes: a list of host:port expected", state.configure, { nodes = "bad" })
 end)
 

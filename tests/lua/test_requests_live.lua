@@ -21,10 +21,7 @@ local function start(handle, ...)
 end
 
 local function is_readable(request)
-  local file = assert(io.open("/proc/self/fdinfo/" .. request:fd()))
-  local count = file:read("*a"):match("eventfd%-count:%s*(%x+)")
-  file:close()
-  return count ~= "0"
+  return context.fork_module().is_readable(request:fd())
 end
 
 local function has_waiter(lock)
@@ -77,8 +74,8 @@ add("the descriptor is readable from completion until finish or cancel", functio
   for _, ending in ipairs({ "finish", "cancel", "finish" }) do
     check.equal({ request:is_done(), is_readable(request) }, { false, false })
     assert(handle:start(request, "read", "PING"))
-    context.until_true(function() return request:is_done() end, "the reply")
-    check.truthy(is_readable(request), "readable")
+    context.until_true(function() return is_readable(request) end, "the reply")
+    check.truthy(request:is_done(), "done")
     request[ending](request)
   end
   request:cancel()
@@ -112,7 +109,7 @@ add("a call behind a wait times out without being sent", function()
   local handle, key = open(), run .. "never"
   local wait, _, holder = start_wait(handle, "behind")
   local failure = {
-    false, "the request was not executed within 20 ms: earlier requests on its connection had not finished", "unavailable",
+    false, "the request was not executed within 20 ms: earlier requests had not finished", "unavailable",
   }
   handle:set_timeout(20)
   check.returns(failure, start(handle, "write", "SET", key, "1"):finish())
@@ -216,7 +213,7 @@ add("a process without free descriptors gets 'unavailable', and recovers", funct
       requests[i] = core.request() or nil
     end
     print(core.request())
-    print(select(3, handle:start(requests[1], "read", "PING")))
+    print(handle:start(requests[1], "read", "PING") and select(3, requests[1]:finish()))
     requests = { requests[1] }
     collectgarbage()
     print(handle:start(requests[1], "read", "PING"), requests[1]:finish())]]),
@@ -228,7 +225,9 @@ end)
 add("a process that cannot start a thread gets 'unavailable'", function()
   check.equal(output_of("ulimit -s 4000000; ulimit -v 2000000;", [[
     local handle = core.open({ timeout_ms = 60000, session_ttl_ms = 1000 })
-    for _, results in ipairs({ { handle:start(core.request(), "read", "PING") }, { handle:write("DEL", "none") } }) do
+    local request = core.request()
+    assert(handle:start(request, "read", "PING"))
+    for _, results in ipairs({ { request:finish() }, { handle:write("DEL", "none") } }) do
       print(results[2]:match("cannot start a thread"), results[3])
     end
     print(handle:read("PING"))]]),

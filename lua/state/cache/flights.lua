@@ -1,6 +1,6 @@
 --- state/cache/flights.lua - lets the coroutines of one client take turns with a key of `once` or `cached`.
 --
--- With an event loop, a wait for a lock costs a connection, a session and threads. Only one coroutine at a time
+-- Otherwise each coroutine would acquire and release the lock in turn, only to read the result. One coroutine at a time
 -- therefore asks the cluster for the lock of a key. That attempt is a flight, and the other coroutines poll in memory
 -- for its end. The lock still provides the mutual exclusion, so ignoring a flight is always safe.
 local _ENV = require "state.runtime.standard"()
@@ -16,7 +16,9 @@ local POLL_MS_MIN, POLL_MS_MAX = 4, 200 -- Between these bounds, a waiter sleeps
 local WEAK_VALUES = { __mode = "v" }
 
 ---@class holdfast.Flight
----@field thread thread[] a weak reference to the coroutine
+---@field thread holdfast.Task[] a weak reference to the coroutine
+---@field all table<string, holdfast.Flight> the flights of its client
+---@field full string
 ---@field has_ended? boolean
 ---@field function_failed? boolean set by the coroutine: the user's function failed, so there is no new value
 
@@ -26,7 +28,7 @@ local flights = {}
 ---@return boolean
 local function is_active(flight)
   local thread = flight.thread[1]
-  return not flight.has_ended and thread ~= nil and coroutine.status(thread) ~= "dead"
+  return not flight.has_ended and thread ~= nil and not threads.has_ended(thread)
 end
 
 --- The flight that the caller should wait for. A caller that holds the key's lock would wait for itself.
@@ -35,7 +37,7 @@ end
 ---@return holdfast.Flight?
 function flights.ahead(conn, full)
   local flight = conn.flights[full]
-  if not flight or not is_active(flight) or flight.thread[1] == threads.current() or not loop.yields(conn) then
+  if not flight or not is_active(flight) or flight.thread[1] == threads.task() or not loop.yields(conn) then
     return nil
   end
   local owner = owners.find(conn)
@@ -59,24 +61,32 @@ function flights.await(conn, flight, started_ms, deadline_ms)
   return true
 end
 
+---@param flight holdfast.Flight
+local function land(flight)
+  flight.has_ended = true
+  if flight.all[flight.full] == flight then
+    flight.all[flight.full] = nil
+  end
+end
+
 --- Calls `body` as the flight of this key, unless the key has one.
 ---@param conn table
 ---@param full string
 ---@param body fun(flight: holdfast.Flight): ...
 ---@return any ... the results of body
 function flights.lead(conn, full, body)
-  local flight, current = { thread = setmetatable({ threads.current() }, WEAK_VALUES) }, conn.flights[full]
+  local flight = { thread = setmetatable({ threads.task() }, WEAK_VALUES), all = conn.flights, full = full }
+  local current = conn.flights[full]
   if not loop.yields(conn) or current and is_active(current) then
     return body(flight)
   end
   conn.flights[full] = flight
+  local cleanups = threads.on_end(flight, land)
   return errors.finally(function()
     return body(flight)
   end, function()
-    flight.has_ended = true
-    if conn.flights[full] == flight then
-      conn.flights[full] = nil
-    end
+    cleanups[flight] = nil
+    land(flight)
   end)
 end
 

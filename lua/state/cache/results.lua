@@ -20,6 +20,7 @@ local owners = require "state.session.owners"
 local raising = require "state.runtime.raising"
 local records = require "state.cache.records"
 local shared_failures = require "state.cache.shared_failures"
+local threads = require "state.runtime.threads"
 
 local tonumber, tostring, type = tonumber, tostring, type
 local pack, unpack = compat.pack, compat.unpack
@@ -169,18 +170,27 @@ local function unrecorded_results(conn, job)
   return step and (not job.ttl_ms or core.now_ms() - step.ended_ms < tonumber(job.ttl_ms)) and step.results or nil
 end
 
+--- After a lost lock, another coroutine may be running the same step.
+---@param job table
+local function note_step_end(job)
+  if job.running[job.full] == job then
+    job.running[job.full] = nil
+  end
+end
+
 -- Runs the function and records its results. -> packed results; or nil, message, code
 local function compute(conn, job, lock, replaces_rest)
   local results = unrecorded_results(conn, job)
   local ok, message, code
   if not results then
     conn.running[job.full] = job.is_once and job or conn.running[job.full]
+    job.running = conn.running
+    local cleanups = threads.on_end(job, note_step_end)
     results, message, code = errors.finally(function()
       return run(job, lock)
     end, function()
-      if conn.running[job.full] == job then -- After a lost lock, another coroutine may be running the same step.
-        conn.running[job.full] = nil
-      end
+      cleanups[job] = nil
+      note_step_end(job)
     end)
     if not results then
       return nil, message, code

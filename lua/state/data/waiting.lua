@@ -6,6 +6,7 @@ local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local check = require "state.session.check"
 local integers = require "state.runtime.integers"
+local lines = require "state.session.lines"
 local link = require "state.session.link"
 local loop = require "state.session.loop"
 
@@ -35,9 +36,14 @@ end
 
 -- -> true when it is time for another look; or false, message, code
 local function sleep_until_newer(conn, full, version, ms)
-  ms = ms < WAITFOR_MS_MAX and ms or WAITFOR_MS_MAX
-  local ok, message, code = wait_read(conn, ms, "WAITFOR", full, "VERSION", integers.text(version), "TIMEOUT",
-    format("%d", ms))
+  local since = integers.text(version)
+  local ok, message, code = lines.wait(conn, "key " .. since .. " " .. full, 1, core.now_ms() + ms, function(left)
+    if left == 0 then
+      return true
+    end
+    left = left < WAITFOR_MS_MAX and left or WAITFOR_MS_MAX
+    return wait_read(conn, left, "WAITFOR", full, "VERSION", since, "TIMEOUT", format("%d", left))
+  end)
   if not ok and code ~= "unavailable" then -- Whether the cluster is there at all, the look finds out.
     return false, message, code
   end

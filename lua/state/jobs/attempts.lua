@@ -54,11 +54,11 @@ local attempts = {}
 ---@param conn table
 ---@return holdfast.Attempt?
 function attempts.current(conn)
-  return conn.attempt_of and conn.attempt_of[threads.current() or MAIN_THREAD]
+  return conn.attempt_of and conn.attempt_of[threads.task(true) or MAIN_THREAD]
 end
 
 ---@param conn table
----@param thread thread? nil for the main thread
+---@param thread holdfast.Task? nil for the main thread
 ---@param attempt holdfast.Attempt?
 function attempts.set_current(conn, thread, attempt)
   conn.attempt_of = conn.attempt_of or setmetatable({}, { __mode = "k" })

@@ -23,7 +23,7 @@ local TAKES_MAX = 16 -- Under one claim, because other jobs may precede the rele
 
 ---@class holdfast.Seat
 ---@field conn table
----@field thread thread
+---@field thread holdfast.Task
 ---@field stop holdfast.Stop
 ---@field state "parked"|"taking"|"running"|"exempt"
 
@@ -41,7 +41,7 @@ local seats = setmetatable({}, { __mode = "k" })
 local process = {} ---@type { claim: holdfast.Claim? }
 
 ---@param conn table
----@param thread thread
+---@param thread holdfast.Task
 ---@param stop holdfast.Stop
 ---@return holdfast.Seat
 function isolation.join(conn, thread, stop)

@@ -1,4 +1,5 @@
 --- state/jobs/workers.lua - the loop of `queue.work` and `state.work`, and `queue.take`.
+local TAKE_WIDTH = 3 -- How many coroutines of a client wait in the cluster for `queue.take`.
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local attempts = require "state.jobs.attempts"
@@ -8,6 +9,7 @@ local errors = require "state.runtime.errors"
 local isolation = require "state.jobs.isolation"
 local job_link = require "state.session.job_link"
 local job_objects = require "state.jobs.job_objects"
+local lines = require "state.session.lines"
 local link = require "state.session.link"
 local loop = require "state.session.loop"
 local outages = require "state.jobs.outages"
@@ -58,7 +60,7 @@ local CLOSED = "the client was closed"
 ---@field should_pause? fun(): boolean interrupts a wait for a job; nil if nothing can
 ---@field options holdfast.WorkOptions
 ---@field counts holdfast.WorkCounts
----@field thread thread?
+---@field thread holdfast.Task?
 ---@field outer holdfast.Attempt? the attempt whose handler has called `queue.work`
 ---@field owner holdfast.Owner?
 ---@field conn table? a view that sends through `owner`
@@ -137,7 +139,7 @@ local function prepare_owner(worker)
     if not owner then
       return false, message, code
     end
-    owner.thread = worker.thread and setmetatable({ worker.thread }, { __mode = "v" }) -- For owners.sweep.
+    owners.tie_to_task(owner)
     worker.owner, worker.conn = owner, link.through(worker.client, owner)
   end
   return true, nil, nil
@@ -415,7 +417,7 @@ end
 local function worker_new(sources, options, stop)
   local conn = sources[1].queue.conn
   local worker = { client = conn, sources = {}, queues = {}, n_streak = 0, streak_end_ms = 0, options = options, stop = stop,
-    thread = threads.current(), outer = attempts.current(conn), n_left = options.limit or INFINITY,
+    thread = threads.task(), outer = attempts.current(conn), n_left = options.limit or INFINITY,
     counts = { done = 0, failed = 0, released = 0, lost = 0 } }
   for i, source in ipairs(sources) do
     worker.queues[i], worker.sources[source.queue.full] = source.queue, source
@@ -508,6 +510,12 @@ local function owner_for_take(queue)
   return attempts.open_owner(queue)
 end
 
+---@param call { owner: holdfast.Owner }
+local function abandon_take(call)
+  call.owner.was_aborted = true
+  owners.leave(call.owner)
+end
+
 ---@param queue holdfast.QueueState
 ---@param wait_ms integer
 ---@return holdfast.Attempt? attempt
@@ -518,16 +526,38 @@ local function take_by_hand(queue, wait_ms)
   if not owner then
     return nil, message, code
   end
+  local call = { owner = owner }
+  local cleanups = threads.on_end(call, abandon_take, true)
   local attempt, why, cause = errors.protect(function()
     return attempts.take({ queue }, owner, wait_ms)
   end, function()
-    owner.was_aborted = true
-    owners.leave(owner)
+    cleanups[call] = nil
+    abandon_take(call)
   end)
+  cleanups[call] = nil
   local is_closed = not owner.handle
   queue.conn.last_taker = owner
   owners.leave(owner)
   return attempt, why, is_closed and cause and "closed" or cause
+end
+
+--- A coroutine first asks without waiting, and then queues behind the other coroutines: see lines.lua.
+---@param queue holdfast.QueueState
+---@param ms integer
+---@return holdfast.Attempt? attempt
+---@return string? message
+---@return string? code
+local function take_in_line(queue, ms)
+  local line, deadline = "queue " .. queue.full, core.now_ms() + ms
+  if ms > 0 and loop.yields(queue.conn) and not lines.exists(queue.conn, line) then
+    local attempt, message, code = take_by_hand(queue, 0)
+    if attempt or code then
+      return attempt, message, code
+    end
+  end
+  return lines.wait(queue.conn, line, TAKE_WIDTH, deadline, function(left_ms)
+    return take_by_hand(queue, left_ms)
+  end)
 end
 
 ---@param queue holdfast.QueueState
@@ -545,7 +575,7 @@ function workers.take(queue, ms)
   end
   ms = max(deadline - core.now_ms(), 0)
   while true do
-    local attempt, message, code = take_by_hand(queue, min(ms, WAIT_MS_MAX))
+    local attempt, message, code = take_in_line(queue, min(ms, WAIT_MS_MAX))
     if attempt and not attempt.failure then
       return job_objects.new(attempt)
     elseif attempt then

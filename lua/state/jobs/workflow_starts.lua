@@ -49,7 +49,7 @@ end
 ---@param conn table
 ---@return holdfast.WorkflowHold?
 function workflow_starts.current(conn)
-  return conn.hold_of and conn.hold_of[threads.current() or MAIN_THREAD]
+  return conn.hold_of and conn.hold_of[threads.task(true) or MAIN_THREAD]
 end
 
 --- Records what the workflow's function has returned or raised.
@@ -103,7 +103,7 @@ end
 ---@param fn fun(w: holdfast.Workflow): ...
 ---@return holdfast.WorkflowEnd
 function workflow_starts.execute(hold, run, fn)
-  local conn, thread, outer = hold.conn, threads.current() or MAIN_THREAD, workflow_starts.current(hold.conn)
+  local conn, thread, outer = hold.conn, threads.task() or MAIN_THREAD, workflow_starts.current(hold.conn)
   hold.token, hold.n_unserved, hold.outer = integers.text(run.token), conn.n_unserved, outer
   hold.is_level_4, hold.is_defined, hold.is_ending = run.defined ~= nil, run.defined == 1, run.ending ~= nil
   hold.undo, hold.patched, hold.n_skipped = {}, {}, 0

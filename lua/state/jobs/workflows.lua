@@ -13,7 +13,6 @@ local job_options = require "state.session.job_options"
 local link = require "state.session.link"
 local owners = require "state.session.owners"
 local raising = require "state.runtime.raising"
-local threads = require "state.runtime.threads"
 local workflow_starts = require "state.jobs.workflow_starts"
 local workflow_options = require "state.jobs.workflow_options"
 
@@ -66,7 +65,7 @@ local function start_once(call, wait_ms)
     if not owner then
       return false, message, code
     end
-    owner.thread = threads.current() and setmetatable({ threads.current() }, { __mode = "v" }) -- For owners.sweep.
+    owners.tie_to_task(owner)
     call.owner = owner
   end
   return job_link.translate(owners.send(call.owner, "wait", wait_ms, "WORKFLOW", "START", call.full, "-", "WAIT",

@@ -22,11 +22,13 @@ local function is_interrupt(err)
 end
 
 -- The interpreter raises its error from a hook on the main thread, so a coroutine runs on after Ctrl-C. This function
--- raises the error in the coroutine if that hook is set.
+-- raises the error in the coroutine if that hook is set. A handler of another signal sets the same kind of hook, and only
+-- the C module can run the hook to find out which it is.
 local function raise_pending_interrupt()
   if type(main_thread) == "thread" and running() ~= main_thread then
     local hook, mask, count = gethook(main_thread)
-    if hook == "external hook" and count == 1 and find(mask, "^cr") then
+    local native = hook == "external hook" and package and package.loaded["state.core"]
+    if hook == "external hook" and count == 1 and find(mask, "^cr") and (not native or native.is_interrupted()) then
       error("interrupted!", 0)
     end
   end

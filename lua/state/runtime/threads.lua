@@ -2,6 +2,8 @@
 --
 -- Lua 5.1 and gopher-lua cannot yield across pcall. Inside a coroutine, a protected call therefore runs in a nested
 -- coroutine there, and passes each yield on. `current` hides the nested coroutine.
+--
+-- A task is what owns locks and jobs under an event loop. It is a coroutine, unless the host has tasks of its own.
 local _ENV = require "state.runtime.standard"()
 local compat = require "state.runtime.compat"
 
@@ -11,9 +13,10 @@ local getinfo, traceback = debug.getinfo, debug.traceback
 local coroutine = coroutine or {} -- A host may lack this library.
 local running, isyieldable = coroutine.running, rawget(coroutine, "isyieldable")
 
-local ONE_ITEM = { true }
+local ONE_ITEM, NO_CLEANUPS = { true }, {}
 
-local threads = { PCALL_CAN_YIELD = isyieldable ~= nil }
+-- nginx runs LuaJIT with a `coroutine` of its own, which lacks isyieldable.
+local threads = { PCALL_CAN_YIELD = isyieldable ~= nil or package ~= nil and package.loaded.jit ~= nil }
 
 local outer_of = setmetatable({}, { __mode = "kv" }) -- Maps a nested coroutine to the program's own coroutine.
 
@@ -24,6 +27,60 @@ function threads.current()
   end
   local thread, is_main = running()
   return not is_main and thread and (outer_of[thread] or thread) or nil
+end
+
+---@class holdfast.HostTask
+---@field cleanups table<table, fun(subject: table)> see `threads.on_end`
+---@field late_cleanups table<table, fun(subject: table)>
+---@field has_ended? boolean
+
+---@alias holdfast.Task thread|holdfast.HostTask
+
+--- Returns the running task. If `may_create` is false, it may return a placeholder that owns nothing.
+---@alias holdfast.Host fun(may_create: boolean): holdfast.HostTask?
+
+local host ---@type holdfast.Host?
+
+---@param task_of_host holdfast.Host
+---@param is_yieldable fun(): boolean as coroutine.isyieldable
+function threads.use_host(task_of_host, is_yieldable)
+  host = task_of_host
+  isyieldable = is_yieldable
+end
+
+---@param is_lookup? boolean the caller only looks up what the task owns
+---@return holdfast.Task? task nil in the main thread
+function threads.task(is_lookup)
+  if host then
+    return host(not is_lookup)
+  end
+  return threads.current()
+end
+
+---@param task holdfast.Task
+---@return boolean
+function threads.has_ended(task)
+  if type(task) == "table" then
+    return task.has_ended == true
+  end
+  return coroutine.status(task --[[@as thread]]) == "dead"
+end
+
+--- Asks for the call `cleanup(subject)` if the host ends the running task. `cleanup` must not be a closure over a call in
+--- progress, because nginx reuses the stack of an abandoned coroutine. Cleanups that may yield run after the others.
+---@generic T: table
+---@param subject T
+---@param cleanup fun(subject: T)
+---@param may_yield? boolean
+---@return table<table, function> cleanups set `cleanups[subject]` to nil to withdraw the request
+function threads.on_end(subject, cleanup, may_yield)
+  local task = host and host(true)
+  if not task then
+    return NO_CLEANUPS
+  end
+  local cleanups = may_yield and task.late_cleanups or task.cleanups
+  cleanups[subject] = cleanup
+  return cleanups
 end
 
 --- Makes `coroutine.running` hide the nested coroutines too, because a scheduler resumes what that function returns.
@@ -41,10 +98,12 @@ function threads.can_yield()
     return isyieldable()
   end
   for level = 2, compat.INFINITY do
-    local frame = getinfo(level, "Sn")
+    local frame = getinfo(level, "fSn")
     if not frame then
       break
-    elseif frame.what == "C" or frame.what == "G" or frame.name == "(for generator)" then
+    end
+    local is_passable = threads.PCALL_CAN_YIELD and (frame.func == pcall or frame.func == xpcall)
+    if not is_passable and (frame.what == "C" or frame.what == "G" or frame.name == "(for generator)") then
       return false
     end
   end

@@ -2,10 +2,11 @@
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local integers = require "state.runtime.integers"
+local lines = require "state.session.lines"
 local link = require "state.session.link"
 local loop = require "state.session.loop"
 
-local max, min, sub = math.max, math.min, string.sub
+local min, sub = math.min, string.sub
 
 local WAIT_MS_MAX = 60000 -- Of one request. A longer wait takes several.
 local READ_WAIT_MS_MAX = 10000 -- A node that is cut off cannot wake its readers.
@@ -62,11 +63,13 @@ end
 ---@return string? message
 ---@return holdfast.Code? code
 function job_link.wait(conn, ms, words)
-  local deadline, at = core.now_ms() + ms, #words + 1
+  local deadline, at, line = core.now_ms() + ms, #words + 1, table.concat(words, " ")
+  local function request(left_ms)
+    words[at] = integers.text(min(left_ms, READ_WAIT_MS_MAX))
+    return left_ms, job_link.translate(link.wait_read(conn, min(left_ms, READ_WAIT_MS_MAX), words))
+  end
   while true do
-    local wait_ms = min(max(deadline - core.now_ms(), 0), READ_WAIT_MS_MAX)
-    words[at] = integers.text(wait_ms)
-    local ok, reply, code = job_link.translate(link.wait_read(conn, wait_ms, words))
+    local wait_ms, ok, reply, code = lines.wait(conn, line, 1, deadline, request)
     if ok and reply then
       return reply, nil, nil
     elseif not ok and not job_link.is_temporary(code) then

@@ -68,8 +68,10 @@ local function send(conn, method, ...)
   if handle and not conn.event_loop then
     return owners.count_unserved(conn, handle[method](handle, ...))
   end
-  local arguments = compat.pack(...)
-  local owner = conn.owner or handle and loop.yields(conn) and owners.shared(conn) or conn.main
+  if not conn.owner then
+    return owners.send(handle and loop.yields(conn) and owners.shared(conn, method == "write") or conn.main, method, ...)
+  end
+  local arguments, owner = compat.pack(...), conn.owner
   return owners.using(owner, function()
     return owners.send(owner, method, compat.unpack(arguments, 1, arguments.n))
   end)

@@ -2,109 +2,112 @@
 --- caller can yield, and by blocking otherwise.
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
-local compat = require "state.runtime.compat"
+local custom = require "state.loops.custom"
 local errors = require "state.runtime.errors"
 local threads = require "state.runtime.threads"
 
-local remove = table.remove
-
 local WAKE_SECONDS = 0.25 -- A waiting call wakes this often to run `conn.on_wake`.
-local POLL_FIRST_SECONDS, POLL_MAX_SECONDS = 0.001, 0.05 -- Between two checks of a request without a descriptor.
-local SHORT_DESCRIPTORS_MAX = 64
-
--- Requests are reused and never closed, because an event loop may remember their descriptors. A burst must not keep all
--- descriptors of the process, so short requests beyond `n_left` have none and are polled.
-local short_requests = { n_left = SHORT_DESCRIPTORS_MAX }
-local waiting_requests = { n_left = compat.INFINITY }
-local POOLS = { wait = waiting_requests, wait_read = waiting_requests }
+local IS_LONG = { wait = true, wait_read = true }
 local NOBODY = {}
 
 local loop = {}
 
-local waiting_since = setmetatable({}, { __mode = "k" }) -- By coroutine.
+local waiting_since = setmetatable({}, { __mode = "k" }) -- By task.
+
+-- Waits for a request without an event loop.
+local BLOCKING = {
+  take = custom.take,
+  recycle = custom.recycle,
+  ---@param waiter holdfast.Waiter
+  ---@param seconds number
+  wait = function(waiter, seconds)
+    waiter.request:wait(math.ceil(seconds * 1000))
+    errors.raise_pending_interrupt()
+  end,
+}
 
 ---@param conn table
 ---@return boolean
 function loop.yields(conn)
-  return conn.event_loop ~= nil and threads.can_yield()
+  return conn.event_loop ~= nil and threads.can_yield() and conn.event_loop.can_yield()
 end
 
----@param pool table
----@return table|false request
----@return string? message
----@return holdfast.Code? code
-local function take(pool)
-  if pool[1] then
-    return remove(pool), nil, nil
-  end
-  local request, message, code = core.request(pool.n_left == 0)
-  if request and pool.n_left > 0 then
-    pool.n_left = pool.n_left - 1
-  end
-  return request, message, code
+--- Calls `fn`, which waits on purpose. See `loop.waiting_since`.
+---@param fn function
+---@param ... any
+---@return any result the first result of fn
+function loop.while_waiting(fn, ...)
+  local task = threads.task() or NOBODY
+  waiting_since[task] = core.now_ms()
+  local result = fn(...)
+  waiting_since[task] = nil
+  return result
 end
 
----@param pool table
----@param request table
+---@param conn table
+---@param event_loop holdfast.Loop
+---@param waiter holdfast.Waiter
+---@param should_end? fun(): boolean
+---@return boolean is_done
+local function await(conn, event_loop, waiter, should_end)
+  local request = waiter.request
+  event_loop.wait(waiter, WAKE_SECONDS)
+  while not request:is_done() do
+    if should_end and should_end() then
+      return request:is_done()
+    end
+    conn.on_wake()
+    if not request:is_done() then -- on_wake may have yielded.
+      event_loop.wait(waiter, WAKE_SECONDS)
+    end
+  end
+  return true
+end
+
+---@param call { event_loop: holdfast.Loop, waiter: holdfast.Waiter, task: table }
+local function abandon(call)
+  waiting_since[call.task] = nil
+  call.waiter.request:cancel()
+  call.event_loop.recycle(call.waiter)
+end
+
+--- As `await`, but the request is abandoned unless it is done: after an error, or if the task ends.
+---@param conn table
+---@param event_loop holdfast.Loop
+---@param waiter holdfast.Waiter
+---@param is_long boolean
+---@param should_end? fun(): boolean
+---@return boolean is_done
+local function await_or_abandon(conn, event_loop, waiter, is_long, should_end)
+  local call = { event_loop = event_loop, waiter = waiter, task = is_long and threads.task() or NOBODY }
+  local cleanups = threads.on_end(call, abandon)
+  local is_done = errors.protect(function()
+    if is_long then
+      return loop.while_waiting(await, conn, event_loop, waiter, should_end)
+    end
+    return await(conn, event_loop, waiter)
+  end, function()
+    cleanups[call] = nil
+    abandon(call)
+  end)
+  cleanups[call] = nil
+  if not is_done then
+    abandon(call)
+  end
+  return is_done
+end
+
+---@param event_loop holdfast.Loop
+---@param waiter holdfast.Waiter
 ---@param ... any
 ---@return any ... the further arguments
-local function recycle(pool, request, ...)
-  if request:fd() >= 0 then
-    pool[#pool + 1] = request
-  end
+local function recycle(event_loop, waiter, ...)
+  event_loop.recycle(waiter)
   return ...
 end
 
---- Waits for a request without an event loop.
----@param request table
----@return fun(fd: integer?, seconds: number)
-local function blocking_wait(request)
-  return function(_, seconds)
-    request:wait(math.ceil(seconds * 1000))
-    errors.raise_pending_interrupt()
-  end
-end
-
 ---@param conn table
----@param pool table
----@param request table
----@param should_end? fun(): boolean
----@return boolean ok
----@return any reply or message
----@return holdfast.Code? code
-local function await(conn, pool, request, should_end)
-  local wait, fd = loop.yields(conn) and conn.event_loop or blocking_wait(request), request:fd() >= 0 and request:fd() or nil
-  local waiter = pool == waiting_requests and threads.current() or NOBODY
-  local function abandon()
-    waiting_since[waiter] = nil
-    request:cancel()
-    recycle(pool, request)
-  end
-  waiting_since[waiter] = core.now_ms()
-  local is_done = errors.protect(function()
-    local seconds = fd and WAKE_SECONDS or POLL_FIRST_SECONDS
-    wait(fd, seconds)
-    while not request:is_done() do
-      if should_end and should_end() then
-        return request:is_done()
-      end
-      conn.on_wake()
-      if not fd then
-        seconds = math.min(2 * seconds, POLL_MAX_SECONDS)
-      end
-      wait(fd, seconds)
-    end
-    return true
-  end, abandon)
-  if not is_done then
-    abandon()
-    return false, "the wait was abandoned", "stopped"
-  end
-  waiting_since[waiter] = nil
-  return recycle(pool, request, request:finish())
-end
-
----@param conn table
+---@param event_loop holdfast.Loop
 ---@param handle table
 ---@param should_end? fun(): boolean
 ---@param method string
@@ -112,18 +115,22 @@ end
 ---@return boolean ok
 ---@return any reply or message
 ---@return holdfast.Code? code
-local function start_and_await(conn, handle, should_end, method, ...)
-  local pool = POOLS[method] or short_requests
-  local request, message, code = take(pool)
-  if not request then
+local function start_and_await(conn, event_loop, handle, should_end, method, ...)
+  local is_long = IS_LONG[method] == true and (should_end ~= nil or (...) > 0)
+  local waiter, message, code = event_loop.take(is_long)
+  if not waiter then
     return false, message, code
   end
   local is_started
-  is_started, message, code = handle:start(request, method, ...)
+  is_started, message, code = handle:start(waiter.request, method, ...)
   if not is_started then
-    return recycle(pool, request, false, message, code)
+    return recycle(event_loop, waiter, false, message, code)
+  elseif event_loop.never_raises and not is_long then
+    await(conn, event_loop, waiter)
+  elseif not await_or_abandon(conn, event_loop, waiter, is_long, should_end) then
+    return false, "the wait was abandoned", "stopped"
   end
-  return await(conn, pool, request, should_end)
+  return recycle(event_loop, waiter, waiter.request:finish())
 end
 
 --- Calls a method of a transport's handle that sends a request.
@@ -138,7 +145,7 @@ function loop.send(conn, handle, method, ...)
   if not loop.yields(conn) then
     return handle[method](handle, ...)
   end
-  return start_and_await(conn, handle, nil, method, ...)
+  return start_and_await(conn, conn.event_loop, handle, nil, method, ...)
 end
 
 --- As `send` with the method "wait", but calls `should_end` about four times a second. If that returns true, the request is
@@ -154,13 +161,13 @@ function loop.wait_unless(conn, handle, should_end, ...)
   if not handle.start then
     return handle:wait_unless(should_end, ...)
   end
-  return start_and_await(conn, handle, should_end, "wait", ...)
+  return start_and_await(conn, loop.yields(conn) and conn.event_loop or BLOCKING, handle, should_end, "wait", ...)
 end
 
----@param thread thread
----@return integer? ms when the coroutine sent the blocking command that it is waiting for
-function loop.waiting_since(thread)
-  return waiting_since[thread]
+---@param task holdfast.Task
+---@return integer? ms when the task began the wait that it is in
+function loop.waiting_since(task)
+  return waiting_since[task]
 end
 
 ---@param conn table
@@ -171,10 +178,10 @@ function loop.sleep(conn, ms)
     errors.raise_pending_interrupt()
     return
   end
-  local wait, deadline = conn.event_loop, core.now_ms() + ms
+  local sleep, deadline = conn.event_loop.sleep, core.now_ms() + ms
   local left = ms
   repeat
-    wait(nil, left / 1000)
+    sleep(left / 1000)
     left = deadline - core.now_ms()
   until left <= 0
 end

@@ -22,7 +22,7 @@ local NAMESPACE_BYTES_MAX = floor(check.KEY_BYTES_MAX / 2)
 ---@field timeout? number seconds for one request, including retries but not a requested wait (default: `HOLDFAST_TIMEOUT`, or 5)
 ---@field session_ttl? number seconds without a renewal until the session expires, from 0.1 to 86,400 (default: `HOLDFAST_SESSION_TTL`, or 10)
 ---@field name? string the name that others see for a lock's holder, up to 255 bytes (default: `HOLDFAST_NAME`, or host name and process ID)
----@field event_loop? "cqueues"|"luv"|false|fun(fd: integer?, seconds: number) makes calls in coroutines yield; see [Event loops](../guides/event-loops.md) (default: none)
+---@field event_loop? "cqueues"|"luv"|"nginx"|false|fun(fd: integer?, seconds: number) makes calls in coroutines yield; see [Event loops](../guides/event-loops.md) (default: `"nginx"` inside nginx, otherwise none)
 ---@field database? integer the database, from 0 to 15 (default: `HOLDFAST_DATABASE`, or 0)
 ---@field user? string the user name (default: `HOLDFAST_USER`)
 ---@field password? string the password (default: `HOLDFAST_PASSWORD`, or the content of `HOLDFAST_PASSWORD_FILE`)
@@ -47,7 +47,7 @@ local TYPES = {
 }
 local SECONDS_MIN = { timeout = 0.001, session_ttl = 0.1 }
 local BYTES_MAX = { namespace = NAMESPACE_BYTES_MAX, name = NAME_BYTES_MAX }
-local EVENT_LOOPS = { cqueues = "state.runtime.cqueues", luv = "state.runtime.luv" }
+local EVENT_LOOPS = { cqueues = true, luv = true, nginx = true }
 local CHANGES_ANY_TIME = { raise = true, timeout = true }
 
 local SWITCHES = { ["true"] = true, yes = true, on = true, ["1"] = true, ["false"] = false, no = false, off = false, ["0"] = false }
@@ -55,13 +55,31 @@ local UNITS = { [""] = 1, ms = 0.001, s = 1, m = 60, h = 3600 }
 
 local options = {}
 
+---@return boolean
+local function is_inside_nginx()
+  local ngx = package and package.loaded.ngx
+  return type(ngx) == "table" and type(ngx.config) == "table" and ngx.config.subsystem == "http"
+end
+
+---@param setting any the option event_loop
+---@return holdfast.Loop?
+local function event_loop_of(setting)
+  if type(setting) == "function" then
+    return require("state.loops.custom").new(setting)
+  end
+  local name = setting == nil and core.request and is_inside_nginx() and "nginx" or setting
+  return name and require("state.loops." .. name) or nil
+end
+
 ---@param value any
 ---@return string? fault
 local function event_loop_fault(value)
   if value ~= false and type(value) ~= "function" and not EVENT_LOOPS[value] then
-    return check.invalid("'cqueues', 'luv' or a function", value)
+    return check.invalid("'cqueues', 'luv', 'nginx' or a function", value)
   elseif value and not core.request then
     return "an event loop needs the C module state.core, which this program has not loaded"
+  elseif value == "nginx" and not is_inside_nginx() then
+    return "this program is not the HTTP server of nginx"
   end
 end
 
@@ -126,7 +144,7 @@ end
 --- Checks the argument of `connect` or `configure`.
 ---@param call string
 ---@param argument any
----@return table given a copy, in which `nodes` is a string and `event_loop` is a function or false
+---@return table given a copy, in which `nodes` is a string
 function options.check(call, argument)
   if argument ~= nil and type(argument) ~= "table" then
     check.bad_argument(1, call, check.expected("options (table)", argument))
@@ -139,9 +157,7 @@ function options.check(call, argument)
       check.bad_argument(1, call, fault and name .. ": " .. fault or check.unknown_option(name, TYPES))
     end
   end
-  if EVENT_LOOPS[given.event_loop or false] then
-    given.event_loop = require(EVENT_LOOPS[given.event_loop])
-  end
+  event_loop_of(given.event_loop or false) -- Raises an error if the loop's library is missing.
   return given
 end
 
@@ -168,7 +184,7 @@ local function apply(conn, settings)
   conn.settings, conn.options = settings, transport_options(settings)
   conn.prefix = (settings.namespace or "") == "" and "" or settings.namespace .. ":"
   conn.timeout_ms = floor((settings.timeout or TIMEOUT_DEFAULT) * 1000)
-  conn.raises, conn.event_loop = settings.raise, settings.event_loop or nil
+  conn.raises, conn.event_loop = settings.raise, event_loop_of(settings.event_loop)
   if conn.event_loop then
     owners.follow_coroutines(conn)
   end

@@ -1,17 +1,21 @@
 --- state/session/owners.lua - which session sends a request and owns a lock.
 --
--- An owner is a transport handle, which has one connection and one session, and the locks of that session. Without an
+-- An owner is a transport handle, which has one session, and the locks of that session. Without an
 -- event loop a client has only `conn.main`. With an event loop:
 --
 --   - A coroutine has its own owner while it holds a lock or waits. The cluster therefore treats coroutines as separate
 --     clients, and closing one session releases everything that a coroutine held.
 --   - Other requests of coroutines go through a few shared owners, which hold no locks.
+--   - All these handles share the threads and connections of `conn.main`: see node/client/client_queue.h.
+--
+-- In nginx, read "task" for "coroutine": see threads.lua.
 --
 -- Jobs have separate owners, with or without an event loop: see attempts.lua.
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local compat = require "state.runtime.compat"
 local errors = require "state.runtime.errors"
+local lines = require "state.session.lines"
 local loop = require "state.session.loop"
 local raising = require "state.runtime.raising"
 local threads = require "state.runtime.threads"
@@ -19,8 +23,7 @@ local threads = require "state.runtime.threads"
 local ipairs, next, setmetatable = ipairs, next, setmetatable
 local remove = table.remove
 
-local SHARED_MAX = 8
-local IDLE_MAX = 16 -- Handles that are kept for the next coroutine.
+local IDLE_MAX = 64 -- Handles that are kept for the next coroutine.
 local SWEEP_EVERY_MS = 100
 local CLOSED = "the client was closed, or the coroutine that owned the session has ended"
 local AWAIT_MS_MAX = 10000 -- Of one request, so that a node that has frozen is given up.
@@ -39,7 +42,8 @@ local WEAK_KEYS, WEAK_VALUES = { __mode = "k" }, { __mode = "v" }
 ---@field was_aborted boolean? an error or coroutine.close has ended a call, so the session must not be reused
 ---@field is_extended_by_others? boolean another coroutine has extended one of the leases
 ---@field watch table see holds.lua
----@field thread thread[]? a weak reference to the coroutine
+---@field thread holdfast.Task[]? a weak reference to the coroutine
+---@field cleanups table? see `threads.on_end`
 
 local owners = {}
 
@@ -58,8 +62,9 @@ function owners.init(conn)
   conn.shared, conn.idle, conn.active = {}, {}, {} -- `active` is the set of the coroutines' owners.
   conn.owner_of = setmetatable({}, WEAK_KEYS)
   conn.past = { failures = 0, replacements = 0 } -- The counters of closed handles.
-  conn.sweep_ms = 0
+  conn.sweep_ms, conn.lines = 0, {}
   function conn.on_wake()
+    lines.keep_place()
     owners.sweep_if_due(conn)
   end
 end
@@ -71,7 +76,7 @@ local function open(conn)
   if conn.closed then
     raising.mistake("the client is closed; create a new client with state.connect")
   end
-  return core.open(conn.options, conn.main.handle ~= nil)
+  return core.open(conn.options, conn.main.handle)
 end
 
 --- Gives `conn.main` a handle. The handle connects at its first request.
@@ -193,6 +198,9 @@ end
 local function detach(owner)
   local conn, handle, thread = owner.conn, owner.handle, owner.thread and owner.thread[1]
   owner.handle, conn.active[owner] = nil, nil
+  if owner.cleanups then
+    owner.cleanups[owner] = nil
+  end
   if thread and conn.owner_of[thread] == owner then
     conn.owner_of[thread] = nil
   end
@@ -216,12 +224,27 @@ local function retire(owner, may_yield)
   close_handle(conn, handle)
 end
 
+--- The host has ended the owner's task, and has canceled its wait.
+---@param owner holdfast.Owner
+local function retire_abandoned(owner)
+  owner.n_users = 0
+  retire(owner, true)
+end
+
+--- Makes the owner end with the running task, unless that is the main thread.
+---@param owner holdfast.Owner
+function owners.tie_to_task(owner)
+  local task = threads.task()
+  owner.thread = task and setmetatable({ task }, WEAK_VALUES)
+  owner.cleanups = threads.on_end(owner, retire_abandoned, true)
+end
+
 --- Has the owner's coroutine ended, or was it collected?
 ---@param owner holdfast.Owner
 ---@return boolean
 local function has_ended(owner)
   local thread = owner.thread and owner.thread[1]
-  return owner.thread ~= nil and (not thread or coroutine.status(thread) == "dead")
+  return owner.thread ~= nil and (not thread or threads.has_ended(thread))
 end
 
 --- Retires the owners whose coroutine has ended or was collected.
@@ -251,7 +274,7 @@ end
 ---@param conn table
 ---@return holdfast.Owner? owner nil in a coroutine that has none
 function owners.find(conn)
-  local thread = conn.event_loop and threads.current()
+  local thread = conn.event_loop and threads.task(true)
   if thread then
     return conn.owner_of[thread]
   end
@@ -290,8 +313,8 @@ local function attach(conn)
   if not handle then
     return nil, message
   end
-  local owner, thread = owner_new(conn.main.conn, handle), assert(threads.current())
-  owner.thread = setmetatable({ thread }, WEAK_VALUES)
+  local owner, thread = owner_new(conn.main.conn, handle), assert(threads.task())
+  owners.tie_to_task(owner)
   conn.active[owner], conn.owner_of[thread] = true, owner
   return owner
 end
@@ -356,24 +379,23 @@ function owners.using_own(conn, body)
   return owners.using(owner, body)
 end
 
---- The least busy owner for a short request.
+--- The owner for a short request. Each one has one pipeline in progress at a time, and reads do not queue behind writes.
 ---@param conn table
+---@param is_write boolean
 ---@return holdfast.Owner
-function owners.shared(conn)
-  local best
-  for _, owner in ipairs(conn.shared) do
-    if not best or owner.n_users < best.n_users then
-      best = owner
-    end
-  end
-  if (not best or best.n_users > 0) and #conn.shared < SHARED_MAX then
+function owners.shared(conn, is_write)
+  local shared = conn.shared
+  while #shared < 3 do
     local handle = open(conn)
-    if handle then
-      best = owner_new(conn.main.conn, handle)
-      conn.shared[#conn.shared + 1] = best
+    if not handle then
+      return conn.main
     end
+    shared[#shared + 1] = owner_new(conn.main.conn, handle)
   end
-  return best or conn.main
+  if not is_write then
+    return shared[1]
+  end
+  return shared[shared[2].handle:pending() <= shared[3].handle:pending() and 2 or 3]
 end
 
 ---@param conn table
@@ -425,7 +447,8 @@ end
 ---@return boolean
 function owners.is_in_use(conn)
   for _, owner in ipairs(owners.all(conn)) do
-    if not has_ended(owner) and (owner.n_users > 0 or has_locks(owner)) then
+    local is_sending = owner.handle and owner.handle.pending and owner.handle:pending() > 0
+    if not has_ended(owner) and (owner.n_users > 0 or is_sending or has_locks(owner)) then
       return true
     end
   end

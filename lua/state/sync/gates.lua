@@ -7,6 +7,7 @@ local core = require "state.transport"
 local api = require "state.session.api"
 local check = require "state.session.check"
 local integers = require "state.runtime.integers"
+local lines = require "state.session.lines"
 local link = require "state.session.link"
 
 local floor, format = math.floor, string.format
@@ -155,6 +156,14 @@ local function bind_gates(state, conn)
     ---@class holdfast.Latch
     local latch = {}
 
+    local function is_open()
+      local ok, length, code = read(conn, "LLEN", gate)
+      if not ok then
+        return false, length, code
+      end
+      return true, length > 0
+    end
+
     --- Atomically lowers the count. The count never drops below zero.
     ---
     --- Returns the remaining count. On failure, returns `nil, message, code`.
@@ -193,16 +202,18 @@ local function bind_gates(state, conn)
       if not ms then
         bad_argument(1, "await", why)
       elseif ms == 0 then
-        local ok, length, code = read(conn, "LLEN", gate)
-        if ok then
-          length = length > 0
-        end
-        return pass(ok, length, code)
+        return pass(is_open())
       end
       local deadline = core.now_ms() + ms
-      return pass(link.patiently(conn, deadline, function()
+      local function request()
         local left = time_left(deadline)
         return wait(conn, left, "BLMOVE", gate, gate, "LEFT", "RIGHT", seconds(left))
+      end
+      return pass(lines.wait(conn, "latch " .. full, 1, deadline, function(left)
+        if left == 0 then
+          return is_open()
+        end
+        return link.patiently(conn, deadline, request)
       end))
     end
 

@@ -157,8 +157,8 @@ end
 --   grant          the holdfast.Grant; it may have expired already if the lease is very short
 --   message, code  instead of a grant if a request failed; neither if the lock was not free in time
 --   in_doubt       true if the session may have a hold or a place in the queue besides the grant
-local function obtain(owner, full, ask, lease_of)
-  local deadline = core.now_ms() + ask.wait_ms
+local function obtain(owner, full, ask, wait_ms, lease_of)
+  local deadline = core.now_ms() + wait_ms
   local outcome, grant = {}, nil
   for _ = 1, ROUNDS_MAX do
     local sent_ms, ok, token, code = request_explained(owner, full, ask, deadline, grant ~= nil)

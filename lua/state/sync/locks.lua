@@ -7,8 +7,10 @@ local errors = require "state.runtime.errors"
 local grants = require "state.sync.grants"
 local holds = require "state.session.holds"
 local integers = require "state.runtime.integers"
+local lines = require "state.session.lines"
 local link = require "state.session.link"
 local lock_objects = require "state.sync.lock_objects"
+local loop = require "state.session.loop"
 local owners = require "state.session.owners"
 local self_wait = require "state.sync.self_wait"
 
@@ -25,6 +27,8 @@ local holder_key, release, release_after_error = lock_objects.holder_key, lock_o
 
 local LOCK_TIMEOUT_DEFAULT = 30 -- Seconds.
 local LOCK_OPTIONS = { ttl = true, timeout = true, wait = true, reentrant = true, shared = true }
+local SHARED_WIDTH = 3 -- How many coroutines of a client request a shared lock or permits at once.
+local IS_WORTH_WAITING = { unavailable = true, unknown = true, lost = true }
 local NOT_HELD = holds.NOT_HELD
 local EXPIRED = "the lease or the session expired before the lock could be used: "
 
@@ -103,16 +107,21 @@ local function not_granted(owner, full, ask, outcome)
   return false, format("lock '%s' is not free%s", sub(full, #owner.conn.prefix + 1), ours), "refused"
 end
 
+---@class holdfast.LockAttempt
+---@field lock? holdfast.Lock
+---@field wait_ms? integer of the current request
+---@field is_probe? boolean the current request only checks whether a wait is needed, and fails without a code if so
+
 --- Sets `attempt.lock` as soon as there is a lock, so that the caller can release it after an error.
 ---@param owner holdfast.Owner
 ---@param full string
 ---@param ask table
----@param attempt { lock: holdfast.Lock? }
+---@param attempt holdfast.LockAttempt
 ---@return boolean ok
 ---@return holdfast.Lock|string lock or message
 ---@return holdfast.Code? code
 local function request_lock(owner, full, ask, attempt)
-  local outcome = grants.obtain(owner, full, ask, function(token)
+  local outcome = grants.obtain(owner, full, ask, attempt.wait_ms, function(token)
     return lease_of(owner, full, token, ask)
   end)
   attempt.lock = outcome.grant and lock_objects.new(owner, full, outcome.grant, ask)
@@ -120,7 +129,9 @@ local function request_lock(owner, full, ask, attempt)
   if outcome.in_doubt then
     holds.add_doubt(owner, full, tonumber(ask.ttl_ms or ""))
   end
-  if not lock then
+  if not lock and attempt.is_probe and not outcome.code then
+    return false, "the lock is not free"
+  elseif not lock then
     return not_granted(owner, full, ask, outcome)
   elseif ask.holder then
     write_holder(owner.conn, full, lock, ask)
@@ -135,7 +146,7 @@ end
 ---@param owner holdfast.Owner
 ---@param full string
 ---@param ask table
----@param attempt { lock: holdfast.Lock? }
+---@param attempt holdfast.LockAttempt
 ---@return boolean ok
 ---@return holdfast.Lock|string lock or message
 ---@return holdfast.Code? code
@@ -157,12 +168,56 @@ local function acquire_for(owner, full, ask, attempt)
   end)
 end
 
+--- A request that waits needs a thread and a connection, so a coroutine first asks without waiting, and then queues
+--- behind the other coroutines. It queues before it asks for an exclusive lock, which keeps their order.
+---@param conn table
+---@param full string
+---@param ask table
+---@param request fun(wait_ms: integer, is_probe: boolean?): boolean, any, any
+---@return boolean ok
+---@return holdfast.Lock|string lock or message
+---@return holdfast.Code? code
+local function acquire_in_line(conn, full, ask, request)
+  local line, deadline, is_exclusive = "lock " .. full, core.now_ms() + ask.wait_ms, not (ask.shared or ask.permits)
+  local function probe_then(wait)
+    local ok, lock, code = request(0, true)
+    if ok or code and not (IS_WORTH_WAITING[code] and core.now_ms() < deadline) then
+      return ok, lock, code
+    end
+    return wait()
+  end
+  local function wait_in_cluster()
+    return request(math.max(deadline - core.now_ms(), 0))
+  end
+  local function wait_in_line()
+    return lines.wait(conn, line, is_exclusive and 1 or SHARED_WIDTH, deadline, function(_, has_queued)
+      if is_exclusive and not has_queued then
+        return probe_then(wait_in_cluster)
+      end
+      return wait_in_cluster()
+    end)
+  end
+  if is_exclusive or lines.exists(conn, line) then
+    return wait_in_line()
+  end
+  return probe_then(wait_in_line)
+end
+
 -- Never returns a lock that is known to be dead. -> true, lock; or false, message, code
 local function acquire(conn, full, ask, attempt)
+  local progress = attempt or {}
+  local function request(wait_ms, is_probe)
+    progress.wait_ms, progress.is_probe = wait_ms, is_probe
+    return link.with_own_session(conn, function(own)
+      return acquire_for(own.owner, full, ask, progress)
+    end)
+  end
   owners.sweep(conn)
-  return link.with_own_session(conn, function(own)
-    return acquire_for(own.owner, full, ask, attempt or {})
-  end)
+  local owner = owners.find(conn)
+  if ask.wait_ms == 0 or not loop.yields(conn) or owner and owner.held[full] then
+    return request(ask.wait_ms)
+  end
+  return acquire_in_line(conn, full, ask, request)
 end
 
 -- Acquires a lock and calls body(lock), which must call locks.release(lock) before it returns. The lock is also released

@@ -1,6 +1,7 @@
-/* test_client_thread.c - the client's thread and its futures, against a scripted node. Also runs with ThreadSanitizer. */
+/* test_client_thread.c - the client's queues, pipelines and renewals, against a scripted node. Also runs with
+ * ThreadSanitizer. */
 #include "node/client/channel.h"
-#include "node/client/client_future.h"
+#include "node/client/client_queue.h"
 #include "node/client/keepalive.h"
 #include "tests/support/scripted_node.h"
 #include <poll.h>
@@ -11,33 +12,44 @@
 #include <cmocka.h>
 
 #define PATIENT_MS 600000 /* Never reached unless something is wrong. */
-#define N_FUTURES 40
+#define N_TASKS 40
 
 struct fixture {
     struct fake node;
-    struct client *client;
-    struct client_thread *thread;
-    struct client_future futures[N_FUTURES];
+    struct client *client, *other_client;
+    struct client_queue *queue, *other_queue;
+    struct bell *bell;
+    struct client_task *tasks[N_TASKS];
+    bool has_rung[N_TASKS];
 };
 
 static int setup(void **state)
 {
     struct fixture *f = test_calloc(1, sizeof *f);
     fake_start(&f->node);
-    for (int i = 0; i < N_FUTURES; i++)
-        assert_int_equal(client_future_init(&f->futures[i]), 0);
+    assert_int_equal(bell_open(&f->bell), 0);
     alarm(120); /* A lost wakeup would hang. */
     *state = f;
     return 0;
 }
 
+static void cancel(struct fixture *f, int i)
+{
+    if (f->tasks[i] != NULL)
+        client_task_cancel(f->tasks[i]);
+    f->tasks[i] = NULL;
+}
+
 static int teardown(void **state)
 {
     struct fixture *f = *state;
-    client_thread_close(f->thread);
+    client_queue_close(f->queue);
+    client_queue_close(f->other_queue);
     client_close(f->client);
-    for (int i = 0; i < N_FUTURES; i++)
-        client_future_release(&f->futures[i]);
+    client_close(f->other_client);
+    for (int i = 0; i < N_TASKS; i++)
+        cancel(f, i);
+    bell_close(f->bell);
     keepalive_renew_only_if(NULL);
     fake_stop(&f->node);
     test_free(f);
@@ -48,31 +60,45 @@ static void open_client(struct fixture *f, unsigned session_ttl_ms)
 {
     struct client_options options = {.nodes = f->node.name, .session_ttl_ms = session_ttl_ms, .session_name = "me"};
     assert_int_equal(client_open(&options, &f->client), 0);
-    f->thread = client_thread_open(f->client);
+    assert_int_equal(client_open(&options, &f->other_client), 0);
+    f->queue = client_queue_open(f->client, NULL);
+    f->other_queue = client_queue_open(f->other_client, f->queue);
 }
 
-/* Starts ECHO text with the i-th future. */
-static void start(struct fixture *f, int i, enum client_job_kind kind, unsigned timeout_ms, const char *text)
+/* Starts ECHO text as the i-th task. */
+static void start_in(struct fixture *f, struct client_queue *q, int i, enum client_job_kind kind, unsigned timeout_ms,
+                     const char *text)
 {
     const char *argv[] = {"ECHO", text};
     size_t lens[] = {4, strlen(text)};
     struct client_job job = {.kind = kind, .args = {2, argv, lens}, .timeout_ms = timeout_ms};
-    assert_int_equal(client_future_start(&f->futures[i], f->thread, &job), 0);
+    cancel(f, i);
+    f->has_rung[i] = false;
+    f->tasks[i] = client_queue_submit(q, &job, f->bell, (uint32_t)i);
 }
 
-static bool is_readable(struct fixture *f, int i, int ms)
+static void start(struct fixture *f, int i, enum client_job_kind kind, unsigned timeout_ms, const char *text)
 {
-    return poll(&(struct pollfd){.fd = client_future_fd(&f->futures[i]), .events = POLLIN}, 1, ms) == 1;
+    start_in(f, f->queue, i, kind, timeout_ms, text);
+}
+
+static void take_rings(struct fixture *f, int ms)
+{
+    size_t n;
+    poll(&(struct pollfd){.fd = bell_fd(f->bell), .events = POLLIN}, 1, ms);
+    const uint32_t *ids = bell_take(f->bell, &n);
+    for (size_t i = 0; i < n; i++)
+        f->has_rung[ids[i]] = true;
 }
 
 /* Expects this reply if rc is 0, and otherwise this part of the message. */
 static void expect(struct fixture *f, int i, int rc, const char *text)
 {
     struct client_result result;
-    assert_true(is_readable(f, i, -1));
-    assert_true(client_future_wait(&f->futures[i], 0));
-    client_future_finish(&f->futures[i], &result);
-    assert_false(is_readable(f, i, 0));
+    while (!f->has_rung[i] || !client_task_is_done(f->tasks[i]))
+        take_rings(f, -1);
+    client_task_finish(f->tasks[i], &result);
+    f->tasks[i] = NULL;
     assert_int_equal(result.rc, rc);
     if (rc == 0)
         assert_string_equal(result.reply->bytes, text);
@@ -81,7 +107,7 @@ static void expect(struct fixture *f, int i, int rc, const char *text)
     resp_value_free(result.reply);
 }
 
-/* Starts a write with future 0, which the node receives and never answers. */
+/* Starts a write as task 0, which the node receives and never answers. */
 static void start_stuck(struct fixture *f)
 {
     open_client(f, 0);
@@ -90,15 +116,85 @@ static void start_stuck(struct fixture *f)
     fake_await(&f->node, &f->node.n_seen, 1);
 }
 
+/* Opens session 7 with the write "a" as task 0. The writes "b", "c" and "d" then go into one pipeline, and get these
+ * replies. The node stands still while the tasks are queued. */
+static void start_pipeline(struct fixture *f, const char *const *script)
+{
+    char text[] = "a";
+    open_client(f, PATIENT_MS);
+    fake_says(&f->node, ":7\r\n");
+    fake_says(&f->node, "+a\r\n");
+    for (; *script != NULL; script++)
+        fake_says(&f->node, *script);
+    pthread_mutex_lock(&f->node.mutex);
+    for (int i = 0; i < 4; i++, text[0]++)
+        start(f, i, CLIENT_JOB_WRITE, PATIENT_MS, text);
+    pthread_mutex_unlock(&f->node.mutex);
+    expect(f, 0, 0, "a");
+}
+
+#define PIPELINE_SEEN                                                                                                  \
+    "SESSION OPEN TTL 600000 NAME me|ONCE 7 1 ACK 0 ECHO a|ONCE 7 2 ACK 1 ECHO b|ONCE 7 3 ACK 1 ECHO c|"
+
+static void cut_pipeline_is_retried_with_the_same_serials(void **state)
+{
+    struct fixture *f = *state;
+    start_pipeline(f, (const char *const[]){"+b\r\n", CUT, "+c\r\n", "+d\r\n", NULL});
+    expect(f, 1, 0, "b");
+    expect(f, 2, 0, "c");
+    expect(f, 3, 0, "d");
+    expect_seen(&f->node, PIPELINE_SEEN "ONCE 7 3 ACK 2 ECHO c|ONCE 7 4 ACK 3 ECHO d|");
+}
+
+static void error_in_a_pipeline_concerns_only_its_own_job(void **state)
+{
+    struct fixture *f = *state;
+    start_pipeline(f, (const char *const[]){"-NOPERM no\r\n", "-WRONGTYPE c\r\n", "+d\r\n", "-NOPERM no\r\n", NULL});
+    expect(f, 1, CLIENT_EDENIED, "NOPERM no");
+    expect(f, 2, 0, "WRONGTYPE c");
+    expect(f, 3, 0, "d");
+    expect_seen(&f->node, PIPELINE_SEEN "ONCE 7 4 ACK 1 ECHO d|ONCE 7 2 ACK 1 ECHO b|");
+}
+
+static void write_that_was_sent_never_moves_to_another_session(void **state)
+{
+    struct fixture *f = *state;
+    const char *gone = "-SESSIONEXPIRED gone\r\n";
+    start_pipeline(f, (const char *const[]){"+b\r\n", CUT, gone, gone, NULL});
+    expect(f, 2, CLIENT_EUNKNOWN, "session expired");
+    expect(f, 3, CLIENT_EUNKNOWN, "session expired");
+    expect_seen(&f->node, PIPELINE_SEEN "ONCE 7 3 ACK 2 ECHO c|SESSION KEEPALIVE 7|");
+}
+
+static void rejected_write_moves_to_a_new_session(void **state)
+{
+    struct fixture *f = *state;
+    const char *gone = "-SESSIONEXPIRED gone\r\n";
+    start_pipeline(f, (const char *const[]){"+b\r\n", gone, gone, gone, gone, ":8\r\n", "+c\r\n", "+d\r\n", NULL});
+    expect(f, 2, 0, "c");
+    expect(f, 3, 0, "d");
+    assert_int_equal(client_session(f->client), 8);
+    assert_int_equal(client_sessions_lost(f->client), 1);
+}
+
+static void stuck_queue_does_not_hold_up_its_sibling(void **state)
+{
+    struct fixture *f = *state;
+    start_stuck(f);
+    start_in(f, f->other_queue, 1, CLIENT_JOB_READ, PATIENT_MS, "other");
+    expect(f, 1, 0, "other");
+    assert_false(client_task_is_done(f->tasks[0]));
+}
+
 static void tasks_run_in_order_with_copied_arguments(void **state)
 {
     struct fixture *f = *state;
     char text[] = "0";
     open_client(f, 0);
-    assert_false(client_thread_is_running(f->thread));
+    assert_false(client_queue_has_threads(f->queue));
     for (int i = 0; i < 3; i++, text[0]++)
         start(f, i, CLIENT_JOB_READ, PATIENT_MS, text);
-    assert_true(client_thread_wait_idle(f->thread, PATIENT_MS));
+    assert_true(client_queue_wait_idle(f->queue, PATIENT_MS));
     expect_seen(&f->node, "ECHO 0|ECHO 1|ECHO 2|");
     expect(f, 2, 0, "2");
     expect(f, 0, 0, "0");
@@ -109,12 +205,12 @@ static void cancel_frees_the_thread_and_skips_a_queued_task(void **state)
     struct fixture *f = *state;
     start_stuck(f);
     start(f, 1, CLIENT_JOB_WRITE, PATIENT_MS, "cancelled");
-    assert_false(client_thread_wait_idle(f->thread, 0));
-    client_future_cancel(&f->futures[1]);
-    client_future_cancel(&f->futures[0]);
+    assert_false(client_queue_wait_idle(f->queue, 0));
+    cancel(f, 1);
+    cancel(f, 0);
     start(f, 0, CLIENT_JOB_WRITE, PATIENT_MS, "next");
     expect(f, 0, 0, "next");
-    assert_false(is_readable(f, 1, 0));
+    assert_false(f->has_rung[1]);
     expect_seen(&f->node, "ECHO stuck|ECHO next|");
 }
 
@@ -125,7 +221,7 @@ static void queued_task_times_out_behind_a_running_one(void **state)
     start(f, 1, CLIENT_JOB_WRITE, PATIENT_MS, "patient");
     start(f, 2, CLIENT_JOB_WRITE, 1, "hasty");
     expect(f, 2, CLIENT_EUNAVAILABLE, "not executed within 1 ms");
-    assert_false(client_future_wait(&f->futures[1], 0));
+    assert_false(client_task_is_done(f->tasks[1]));
     expect_seen(&f->node, "ECHO stuck|");
 }
 
@@ -159,8 +255,8 @@ static void stop_ends_all_tasks_and_the_thread_can_start_again(void **state)
     struct fixture *f = *state;
     start_stuck(f);
     start(f, 1, CLIENT_JOB_WRITE, PATIENT_MS, "queued");
-    client_thread_stop(f->thread);
-    assert_false(client_thread_is_running(f->thread));
+    client_queue_stop_pool(f->queue);
+    assert_false(client_queue_has_threads(f->queue));
     expect(f, 0, CLIENT_EUNKNOWN, "closed");
     expect(f, 1, CLIENT_EUNAVAILABLE, "closed");
     start(f, 0, CLIENT_JOB_WRITE, PATIENT_MS, "again");
@@ -172,15 +268,14 @@ static void cancel_races_with_completion(void **state)
     struct fixture *f = *state;
     open_client(f, 0);
     for (int round = 0; round < 20; round++) {
-        for (int i = 0; i < N_FUTURES; i++)
+        for (int i = 0; i < N_TASKS; i++)
             start(f, i, CLIENT_JOB_READ, PATIENT_MS, i % 2 == 0 ? "kept" : "cancelled");
-        for (int i = 0; i < N_FUTURES; i += 2) {
+        for (int i = 0; i < N_TASKS; i += 2) {
             expect(f, i, 0, "kept");
-            client_future_cancel(&f->futures[i + 1]);
+            cancel(f, i + 1);
         }
-        assert_true(client_thread_wait_idle(f->thread, PATIENT_MS));
-        for (int i = 0; i < N_FUTURES; i++)
-            assert_false(is_readable(f, i, 0));
+        assert_true(client_queue_wait_idle(f->queue, PATIENT_MS));
+        take_rings(f, 0);
     }
 }
 
@@ -196,12 +291,11 @@ static void status_is_readable_while_the_thread_replaces_sessions(void **state)
     fake_says(&f->node, ":8\r\n");
     open_client(f, PATIENT_MS);
     start(f, 0, CLIENT_JOB_WRITE, PATIENT_MS, "x");
-    while (!client_future_wait(&f->futures[0], 0)) {
+    while (!client_task_is_done(f->tasks[0])) {
         uint64_t before = failures;
         failures = client_failures(f->client);
         assert_true(failures >= before && client_sessions_lost(f->client) <= 15 && client_replacements(f->client) == 0);
         assert_true(client_session_left_ms(f->client, client_session(f->client)) <= PATIENT_MS);
-        assert_non_null(client_node(f->client));
     }
     expect(f, 0, 0, "OK");
     assert_int_equal(client_sessions_lost(f->client), 15);
@@ -232,9 +326,9 @@ static void disconnect_keeps_the_session(void **state)
     fake_says(&f->node, ":7\r\n");
     open_client(f, PATIENT_MS);
     for (int i = 1; i <= 2; i++) {
-        start(f, 0, CLIENT_JOB_WRITE, PATIENT_MS, "x");
-        assert_true(client_thread_wait_idle(f->thread, PATIENT_MS));
-        expect(f, 0, 0, "OK");
+        struct resp_value *reply;
+        assert_int_equal(client_call(f->client, true, 2, (const char *const[]){"ECHO", "x"}, NULL, &reply), 0);
+        resp_value_free(reply);
         client_disconnect(f->client);
         fake_await(&f->node, &f->node.n_closed, i);
     }
@@ -246,6 +340,11 @@ static void disconnect_keeps_the_session(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        T(cut_pipeline_is_retried_with_the_same_serials),
+        T(error_in_a_pipeline_concerns_only_its_own_job),
+        T(write_that_was_sent_never_moves_to_another_session),
+        T(rejected_write_moves_to_a_new_session),
+        T(stuck_queue_does_not_hold_up_its_sibling),
         T(tasks_run_in_order_with_copied_arguments),
         T(cancel_frees_the_thread_and_skips_a_queued_task),
         T(queued_task_times_out_behind_a_running_one),

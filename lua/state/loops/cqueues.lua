@@ -1,0 +1,54 @@
+--- state/loops/cqueues.lua - `event_loop = "cqueues"`. While calls wait, a coroutine of their controller listens to the bell.
+local _ENV = require "state.runtime.standard"()
+local cqueues = require "cqueues"
+local condition = require "cqueues.condition"
+local waiters = require "state.loops.waiters"
+
+local LISTEN_SECONDS = 0.25 -- The descriptor can change, for example in a forked child.
+
+local waiters_of = setmetatable({}, { __mode = "k" }) -- By controller.
+
+---@param waiter holdfast.Waiter
+local function wake(waiter)
+  waiter.condition:signal()
+end
+
+---@param all holdfast.Waiters
+local function listen(all)
+  while all.n_expected > 0 do
+    local fd = all.bell:fd()
+    cqueues.poll(fd >= 0 and { pollfd = fd, events = "r" } or nil, LISTEN_SECONDS)
+    waiters.deliver(all, wake)
+  end
+  all.is_listening = false
+end
+
+local loop = { sleep = cqueues.sleep, recycle = waiters.recycle }
+
+---@return boolean
+function loop.can_yield()
+  return cqueues.running() ~= nil
+end
+
+---@return holdfast.Waiter|false waiter
+---@return string? message
+---@return holdfast.Code? code
+function loop.take()
+  local controller = cqueues.running()
+  waiters_of[controller] = waiters_of[controller] or waiters.new()
+  return waiters.take(waiters_of[controller])
+end
+
+---@param waiter holdfast.Waiter
+---@param seconds number
+function loop.wait(waiter, seconds)
+  waiter.condition = waiter.condition or condition.new()
+  waiters.expect(waiter)
+  if not waiter.all.is_listening then
+    waiter.all.is_listening = true
+    cqueues.running():wrap(listen, waiter.all)
+  end
+  cqueues.poll(waiter.condition, seconds)
+end
+
+return loop

@@ -1,0 +1,97 @@
+--- state/loops/luv.lua - `event_loop = "luv"`. A waiting coroutine has a timer, and one poll handle listens to the bell.
+local _ENV = require "state.runtime.standard"()
+local uv = require "luv"
+local waiters = require "state.loops.waiters"
+
+local all = waiters.new()
+local poll, poll_fd
+
+--- Yields until `sleeper.resume()` is called or the time is over.
+---@param sleeper table
+---@param seconds number
+local function suspend(sleeper, seconds)
+  local thread, timer = coroutine.running(), uv.new_timer()
+  function sleeper.resume()
+    if timer:is_closing() then
+      return
+    end
+    timer:close()
+    if coroutine.status(thread) == "suspended" then -- The program may have closed the coroutine.
+      local ok, err = coroutine.resume(thread)
+      if not ok then
+        error(debug.traceback(thread, tostring(err)), 0)
+      end
+    end
+  end
+  uv.update_time()
+  timer:start(math.ceil(seconds * 1000), 0, sleeper.resume)
+  coroutine.yield()
+  sleeper.resume = nil
+  if not timer:is_closing() then -- The program has resumed the coroutine itself.
+    timer:close()
+  end
+end
+
+---@param waiter holdfast.Waiter
+local function wake(waiter)
+  if waiter.resume then
+    waiter.resume()
+  end
+end
+
+local function on_ring()
+  waiters.deliver(all, wake)
+end
+
+--- The timers keep the loop running, so the poll handle need not. The program may have closed the handle.
+local function listen()
+  local fd = all.bell:fd()
+  if poll and not poll:is_closing() and poll_fd ~= fd then
+    poll:close()
+  end
+  if fd >= 0 and (not poll or poll:is_closing()) then
+    poll, poll_fd = assert(uv.new_poll(fd)), fd
+    poll:unref()
+  end
+  if fd >= 0 and not poll:is_active() then
+    poll:start("r", on_ring)
+  end
+end
+
+local loop = {}
+
+---@return boolean
+function loop.can_yield()
+  return true
+end
+
+---@param seconds number
+function loop.sleep(seconds)
+  suspend({}, seconds)
+end
+
+---@return holdfast.Waiter|false waiter
+---@return string? message
+---@return holdfast.Code? code
+function loop.take()
+  return waiters.take(all)
+end
+
+---@param waiter holdfast.Waiter
+---@param seconds number
+function loop.wait(waiter, seconds)
+  waiters.expect(waiter)
+  listen()
+  suspend(waiter, seconds)
+end
+
+--- The handle stops with the last call, because libuv aborts if the program closes a descriptor that it watches.
+---@param waiter holdfast.Waiter
+function loop.recycle(waiter)
+  waiters.recycle(waiter)
+  if all.n_expected == 0 and poll and not poll:is_closing() then
+    poll:stop()
+  end
+end
+
+return loop
