@@ -1,0 +1,188 @@
+"""The Lua client in Debian's nginx: calls yield, and a lock belongs to its request however that request ends."""
+import contextlib
+import os
+import signal
+import socket
+import urllib.parse
+
+import nginx
+from cluster import IMPATIENT, PATIENCE, Cluster, expect, wait_for
+
+# Each phase runs the Lua code in the query argument of its name. The master has already used the client.
+HTTP = """
+lua_check_client_abort on;
+init_by_lua_block {
+  state = require "holdfast"
+  state.configure({ timeout = 60, session_ttl = 600, name = "web" })
+  assert(state.increment("starts"))
+  shared = {}
+  function run(phase)
+    return assert(loadstring(ngx.unescape_uri(ngx.var["arg_" .. phase] or "")))()
+  end
+}
+"""
+SERVER = """
+location / {
+  access_by_lua_block { run("access") }
+  content_by_lua_block { ngx.print(table.concat({ run("content") }, " ")) }
+  header_filter_by_lua_block { run("header") }
+  log_by_lua_block { run("log") }
+}
+"""
+
+
+class Request:
+    def __init__(self, server, content="", **phases):
+        self.socket = socket.create_connection(("127.0.0.1", server.port), 60 * PATIENCE)
+        query = urllib.parse.urlencode(dict(phases, content=content), quote_via=urllib.parse.quote)
+        self.socket.sendall(b"GET /?%s HTTP/1.0\r\n\r\n" % query.encode())
+
+    def reply(self):
+        """The status and the body."""
+        with self.socket, self.socket.makefile("rb") as file:
+            head, _, body = file.read().decode().partition("\r\n\r\n")
+        return head[9:12] + " " + body
+
+
+def get(server, wanted, content="", **phases):
+    got = Request(server, content, **phases).reply()
+    expect(got.startswith(wanted) if len(wanted) == 3 else got == wanted, "%r, not %r: %s", got, wanted, server.log())
+
+
+@contextlib.contextmanager
+def site(n_nodes=1, allowed=()):
+    """Yields the cluster and nginx. Afterwards, nginx must have logged nothing but the `allowed` texts."""
+    with Cluster(n_nodes, **IMPATIENT) as c:
+        with nginx.running(c.dir, c.addresses(), SERVER, HTTP) as server:
+            yield c, server
+        lines = [line for line in server.log().splitlines() if " [" in line[:25] and not any(text in line for text in allowed)]
+        expect(not lines, "nginx has logged: %s", lines)
+
+
+def lock_info(c, name):
+    info = c.wait_leader().call("LOCK", "INFO", name)
+    return dict(zip(info[::2], info[1::2])) if info else {b"holders": [], b"waiters": []}
+
+
+def await_lock(c, name, n_holders, n_waiters=0):
+    def matches():
+        info = lock_info(c, name)
+        return (len(info[b"holders"]), len(info[b"waiters"])) == (n_holders, n_waiters)
+    wait_for(matches, 20, "%d holders and %d waiters of %s" % (n_holders, n_waiters, name))
+
+
+def test_a_waiting_call_does_not_block_the_worker():
+    with site() as (c, server):
+        waiting = Request(server, 'shared.waits = true return state.wait("flag", "on", 60)')
+        get(server, "200 true 1", 'while not shared.waits do state.sleep(0.01) end '
+            'return tostring(state.set("flag", "on")), state.get("starts")')
+        expect(waiting.reply() == "200 on", "the wait")
+        limited = 'if not state.rate_limit("ip", 2, 600) then ngx.exit(429) end'
+        for status in ("200", "200", "429"):
+            get(server, status, access=limited)
+        get(server, "200 ", header='assert(state.increment("n"))', log='assert(state.increment("n"))')
+        get(server, "200 2", 'return (state.wait("n", 2, 60))')
+
+
+def test_a_lock_ends_with_its_request():
+    with site(allowed=["boom"]) as (c, server):
+        for status, phases in (
+            ("403", {"content": 'state.with_lock("l", function() ngx.exit(403) end)'}),
+            ("302", {"access": 'state.once("l", function() ngx.redirect("/elsewhere") end)'}),
+            ("500", {"content": 'assert(state.lock("l")) error("boom")'}),
+            ("200", {"content": 'assert(state.semaphore("l", 1).acquire())'}),
+            ("200", {"content": 'ngx.thread.wait(ngx.thread.spawn(function() state.get("k") assert(state.lock("l")) end))'}),
+            ("200", {"log": 'assert(state.lock("l"))'}),
+            ("200", {"content": 'ngx.timer.at(0, function() assert(state.lock("l")) state.set("timer", 1) end) state.wait("timer", 1)'}),
+        ):
+            get(server, status, **phases)
+            get(server, "200 free", 'return assert(state.with_lock("l", function() return "free" end, { wait = 20 }))')
+
+
+def test_a_lock_lasts_through_the_phases_of_its_request():
+    with site() as (c, server):
+        get(server, "200 true true true", access='ngx.ctx.lock = assert(state.hold("l"))', content='''
+            ngx.sleep(0.3)
+            local is_reentered = state.with_lock("l", ngx.ctx.lock.alive, { reentrant = true, wait = 0 })
+            return tostring(is_reentered), tostring(state.unlock("l")), tostring(not state.is_locked("l"))''')
+
+
+def test_a_client_that_leaves_frees_its_lock_and_its_place():
+    with site() as (c, server):
+        worker, = server.workers()
+        holder = Request(server, 'state.with_lock("l", function() ngx.sleep(600) end)')
+        await_lock(c, "l", 1)
+        waiters = [Request(server, 'shared[#shared + 1] = 1 state.lock("l", 600)') for _ in range(20)]
+        takers = [Request(server, 'shared[#shared + 1] = 1 state.queue("q").take(600)') for _ in range(5)]
+        get(server, "200", "while #shared < 25 do ngx.sleep(0.01) end")
+        await_lock(c, "l", 1, 1)
+        for request in waiters + takers:
+            request.socket.close()
+        await_lock(c, "l", 1, 0)
+        holder.socket.close()
+        await_lock(c, "l", 0)
+        get(server, "200 job", 'collectgarbage() state.queue("q").put("job") return state.queue("q").take(20).payload')
+        expect(server.workers() == [worker], "the worker has died")
+
+
+TAKES_A_TURN = """
+local function turn()
+  return assert(state.with_lock("l", function()
+    shared.inside = (shared.inside or 0) + 1
+    ngx.sleep(0.001)
+    local inside = assert(state.with_lock("l", function() return shared.inside end, { reentrant = true }))
+    shared.inside = shared.inside - 1
+    return inside
+  end, { reentrant = true, wait = 60 }))
+end
+local thread = ngx.thread.spawn(turn)
+return turn(), (select(2, ngx.thread.wait(thread)))
+"""
+
+
+def test_requests_and_light_threads_exclude_each_other():
+    with site() as (c, server):
+        for _ in range(2):  # The second round runs in reused coroutines.
+            replies = {request.reply() for request in [Request(server, TAKES_A_TURN) for _ in range(30)]}
+            expect(replies == {"200 1 1"}, "requests inside the lock: %s", replies)
+
+
+def test_writes_are_applied_once_through_a_failover():
+    count = 'local n = 0 while not shared.stop do assert(state.increment("n")) n = n + 1 end return n'
+    with site(3) as (c, server):
+        requests = [Request(server, count) for _ in range(50)]
+        for _ in range(2):
+            leader = c.wait_leader()
+            before = int(leader.call("GET", "n") or 0)
+            wait_for(lambda: int(leader.call("GET", "n") or 0) > before + 200, 20, "writes")
+            leader.kill()
+            c.wait_leader(not_node=leader)
+            leader.start()
+        get(server, "200", "shared.stop = true")
+        total = sum(int(request.reply()[4:]) for request in requests)
+        get(server, "200 %d" % total, 'return state.get("n")')
+
+
+def test_requests_with_different_locks_share_a_few_threads():
+    with site() as (c, server):
+        worker, = server.workers()
+        hold = 'return state.with_lock("l%d", function() state.increment("n") return (state.wait("go", true, 60)) and "done" end)'
+        requests = [Request(server, hold % i) for i in range(300)]
+        wait_for(lambda: c.nodes[0].call("GET", "n") == b"300", 30, "300 holders")
+        n_threads, n_descriptors = (len(os.listdir(f"/proc/{worker}/{kind}")) for kind in ("task", "fd"))
+        expect(n_threads < 10 and n_descriptors < 300 + 30, "%d threads, %d descriptors", n_threads, n_descriptors)
+        get(server, "200", 'state.set("go", true)')
+        expect({request.reply() for request in requests} == {"200 done"}, "the replies")
+
+
+def test_a_reload_finishes_requests_and_closes_sessions():
+    with site() as (c, server):
+        old, = server.workers()
+        request = Request(server, 'return state.with_lock("l", function() return (state.wait("go", "on", 60)) end)')
+        await_lock(c, "l", 1)
+        server.process.send_signal(signal.SIGHUP)
+        wait_for(lambda: c.nodes[0].call("GET", "starts") == b"2" and len(server.workers()) == 2, 20, "the new worker")
+        c.nodes[0].call("SET", "go", "on")
+        expect(request.reply() == "200 on", "the request")
+        wait_for(lambda: old not in server.workers(), 20, "the exit of the old worker")
+        wait_for(lambda: len(c.nodes[0].call("SESSION", "LIST")) == 1, 20, "only the session of the master")
