@@ -20,7 +20,7 @@
 --
 -- If your own function raises an error, `transaction`, `atomic_update`, `wait` and `watch` propagate the error.
 -- `with_lock`, `once` and `cached` release their lock and return `nil, "Function execution failed: ..."` without a
--- code. Ctrl-C is never turned into a result: these three functions release the lock and raise the interrupt again.
+-- code. If the error is not a string, it is also the fourth result. Ctrl-C is never turned into a result: these three functions release the lock and raise the interrupt again.
 -- Lua's limit on nested protected calls lets them nest about 60 levels deep.
 --
 -- ### Raising failures
@@ -54,7 +54,8 @@
 -- separate from keys, so a lock and a key can have the same name.
 --
 -- Durations are in seconds. They may have a fraction, and are rounded to milliseconds. A wait can last up to 86,400
--- seconds, and a TTL up to 100 years.
+-- seconds, and a TTL up to 100 years. Every function that waits accepts `{ wait = seconds }`, and every function with a
+-- TTL accepts `{ ttl = seconds }`.
 --
 -- ### Fenced writes
 --

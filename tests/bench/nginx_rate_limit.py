@@ -1,8 +1,8 @@
 #!/usr/bin/python3
-"""nginx_rate_limit.py [--rounds N] [--seconds N] - requests per second of a rate-limited nginx location, on three nodes.
+"""nginx_rate_limit.py [--rounds N] [--seconds N] - requests per second of a rate-limited location in nginx.
 
-One location calls state.rate_limit. The other sends the same LIMIT command to the leader with lua-resty-redis and its
-connection pool, so its writes have no session and are not retried. Both locations take turns under wrk, in one worker.
+One location calls state.rate_limit. The other sends the same LIMIT command to the leader of three nodes with
+lua-resty-redis, so its writes have no session and are not retried. Both locations take turns under wrk, in one worker.
 A rate is the median of the rounds, and a ratio is the median of the ratios within each round. HOLDFAST_BUILD names
 another build. `deploy/install bench` installs wrk."""
 import argparse
@@ -15,6 +15,7 @@ import nginx
 from cluster import Cluster, expect
 
 CONNECTIONS = (1, 16, 64, 256)
+LOCATIONS = ("holdfast", "redis")
 SERVER = """
 location /holdfast {
   access_by_lua_block {
@@ -37,8 +38,8 @@ location /redis {
 
 
 def rate(port: int, location: str, connections: int, seconds: int) -> float:
-    output = subprocess.check_output(["wrk", "-t1", f"-c{connections}", f"-d{seconds}s", f"http://127.0.0.1:{port}/{location}"],
-                                     text=True)
+    url = f"http://127.0.0.1:{port}/{location}"
+    output = subprocess.check_output(["wrk", "-t1", f"-c{connections}", f"-d{seconds}s", url], text=True)
     found = re.search(r"Requests/sec:\s*([\d.]+)", output)
     expect(found and "Non-2xx" not in output and "Socket errors" not in output, "wrk: %s", output)
     assert found
@@ -55,7 +56,7 @@ def main() -> None:
         with nginx.running(c.dir, c.addresses(), SERVER % c.wait_leader().port, http) as server:
             print("| Connections | Holdfast client | lua-resty-redis | Ratio |\n| --- | --- | --- | --- |")
             for connections in CONNECTIONS:
-                rounds = [[rate(server.port, location, connections, given.seconds) for location in ("holdfast", "redis")]
+                rounds = [[rate(server.port, location, connections, given.seconds) for location in LOCATIONS]
                           for _ in range(given.rounds)]
                 ours, theirs = (statistics.median(column) for column in zip(*rounds))
                 ratio = statistics.median(a / b for a, b in rounds)

@@ -53,7 +53,8 @@ def unpack() -> None:
         with open("/etc/debian_version") as version:
             packages = PACKAGES + (DEBIAN_12_PACKAGES if version.read().startswith("12") else [])
         with tempfile.TemporaryDirectory(dir=BUILD) as work:
-            subprocess.run(["apt-get", "-qq", "-o", "APT::Sandbox::User=root", "download", *packages], cwd=work, check=True)
+            download = ["apt-get", "-qq", "-o", "APT::Sandbox::User=root", "download", *packages]
+            subprocess.run(download, cwd=work, check=True)
             for package in glob.glob(work + "/*.deb"):
                 subprocess.run(["dpkg", "-x", package, work + "/root"], check=True)
             os.rename(work + "/root", ROOT)

@@ -213,7 +213,7 @@ add("coroutines behind a slow one time out, or get the stale value", function(_,
   programs.says(nested, "would deadlock")
   round_robin.run(2, function()
     check.returns({ "old" }, s.cached("stale", 600, boom, STALE))
-    check.returns({ nil, "timeout", "timeout", n = 3 }, s.cached("k", 600, boom, { timeout = 0.02 }))
+    check.returns({ "timeout" }, select(3, s.cached("k", 600, boom, { timeout = 0.02 })))
     check.returns({ nil, "lock 'k' is not free", "refused", n = 3 }, s.cached("k", 600, boom, { timeout = 0 }))
   end)
   round_robin.resume({ refreshing, computing })

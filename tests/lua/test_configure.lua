@@ -63,7 +63,7 @@ add("with raise, answers are still returned", function()
   check.returns({ false, "lock 'l' is not free", "refused" }, state.try_lock("l"))
   check.equal(caught(state.lock, "l", 0).code, "refused")
   state.configure({ raise = false })
-  check.returns({ false, "timeout", "timeout" }, state.lock("l"))
+  check.returns({ false, "timeout waiting for lock 'l'", "timeout" }, state.lock("l"))
 end)
 
 add("an error object names the caller's line", function()

@@ -118,7 +118,7 @@ return {
       local check, a, b = ...
       local lock <close> = a.hold("block")
       check.truthy(lock.alive())
-      check.returns({ nil, "timeout", "timeout", n = 3 }, b.hold("block", 0.05))
+      check.returns({ "timeout" }, select(3, b.hold("block", 0.05)))
       error("no luck")]]), check, a, b)
     check.returns({ false }, a.is_locked("block"))
     local lock, _, code = b.hold("block", { timeout = 0 })

@@ -58,6 +58,8 @@ local function modelled(delays)
     wire.session_until_ms = wire.session_until_ms and wire.now_ms + 10000
     if verb == "ACQUIRE" then
       return true, acquire({ ... })
+    elseif verb == "INFO" then
+      return true, nil
     end
     local hold = server.hold(option({ ... }, "TOKEN"))
     if hold and verb == "EXTEND" then
@@ -104,7 +106,7 @@ end)
 
 add("a function does not start under a grant that has gone to another worker", function()
   local state = modelled({ { 1000, 3000, then_taken = true } })
-  check.returns({ nil, "timeout", "timeout", n = 3 }, state.with_lock("l", error, { ttl = 2.5, wait = 2 }))
+  check.returns({ nil, "timeout waiting for lock 'l'", "timeout", n = 3 }, state.with_lock("l", error, { ttl = 2.5, wait = 2 }))
 end)
 
 add("a lease shorter than a request is reported as lost", function()

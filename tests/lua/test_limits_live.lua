@@ -74,13 +74,17 @@ end, "close native")
 
 add("arguments out of range are described in Lua's terms", function(s)
   local function fails(message, ...)
-    check.returns({ nil, "bad argument " .. message, "protocol", n = 3 }, ...)
+    check.returns({ nil, "bad argument " .. message, "too_large", n = 3 }, ...)
   end
   fails("#3 to 'rate_limit' (at most 31622400 seconds (366 days) expected, got 40000000)", s.rate_limit("k", 1, 40000000))
   fails("#4 to 'rate_limit' (cost: at most 5 (the limit) expected, got 6)", s.rate_limit("k", 5, 1, { cost = 6 }))
   fails("#4 to 'rate_limit' (cost: at most 2 (the burst) expected, got 3)", s.rate_limit("k", 5, 1, { algo = "gcra", burst = 2, cost = 3 }))
   fails("#2 to 'circuit' (probes: integer from 1 to 100 expected, got 101)", s.circuit("c", { probes = 101 }).call(error))
   fails("#2 to 'circuit' (failures: integer from 1 to 1000 expected, got 1001)", s.circuit("c", { failures = 1001 }).allow())
+  fails("#4 to 'rate_limit' (burst: at most 10 (a refill of 10 years) expected, got 11)",
+    s.rate_limit("g", 1, 366 * 86400, { algo = "gcra", burst = 11 }))
+  check.truthy(s.rate_limit("g", 1, 366 * 86400, { algo = "gcra", burst = 10 }))
+  check.equal(select(3, s.rate_limit("g", 1, 1)), "wrong_type")
   check.truthy(s.rate_limit("k", 5, 366 * 86400, { cost = 5 }))
   check.truthy(s.circuit("c", { failures = 1000, probes = 100, window = 366 * 86400, cooldown = 366 * 86400 }).allow())
   check.raises("#4 to 'rate_limit' (wait: 0 to 86400 seconds expected, got -1)", s.rate_limit, "k", 1, 1, { wait = -1 })

@@ -115,7 +115,7 @@ local tests = {
     check.equal(select(2, one.campaign()), lock)
     check.returns({ "one", lock.token }, two.leader())
     check.equal(one.epoch(), lock.token)
-    check.returns({ false, "timeout", "timeout" }, two.campaign(0.05))
+    check.returns({ "timeout" }, select(3, two.campaign(0.05)))
     check.equal(two.epoch(), nil)
     a.close() -- The session ends, and with it the leadership.
     check.truthy(two.campaign())

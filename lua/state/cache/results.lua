@@ -32,8 +32,8 @@ local fenced = check.fenced
 local check_fields, wait_milliseconds = check.fields, check.wait_milliseconds
 
 local OPTIONS = {
-  once = { timeout = true, record_timeout = true },
-  cached = { timeout = true, record_timeout = true, stale = true, share_failure = true, on_refresh_error = true },
+  once = { ttl = true, wait = true, timeout = true, record_timeout = true },
+  cached = { ttl = true, wait = true, timeout = true, record_timeout = true, stale = true, share_failure = true, on_refresh_error = true },
 }
 local RECORD_TIMEOUT_DEFAULT = { once = 300, cached = 30 } -- Seconds.
 local RETRY_PAUSE_MS = 200 -- Upper bound of the random pause between two attempts to write a record.
@@ -49,40 +49,56 @@ local function check_seconds(name, seconds, n)
   return ms
 end
 
--- Checks the arguments that once and cached share, and describes the call. fn is argument number `fn_n`.
-local function job_new(conn, name, key, fn, fn_n, options)
+-- Checks the arguments that once and cached share, and describes the call. fn and options are the arguments
+-- number `fn_n` and `options_n`.
+local function job_new(conn, name, key, fn, fn_n, options, options_n)
   local full = check_key(conn, name, key)
   check_lock_name(conn, name, key)
   if type(fn) ~= "function" then
     bad_argument(fn_n, name, expected("function", fn))
   elseif options ~= nil and type(options) ~= "table" then
-    bad_argument(4, name, expected("options (table)", options))
+    bad_argument(options_n, name, expected("options (table)", options))
   end
   options = options or {}
-  check_fields(name, options, 4, OPTIONS[name])
+  check_fields(name, options, options_n, OPTIONS[name])
   return {
     full = full,
     fn = fn,
     is_once = name == "once",
-    wait_ms = check_seconds(name, options.timeout or locks.LOCK_TIMEOUT_DEFAULT, 4),
-    record_ms = check_seconds(name, options.record_timeout or RECORD_TIMEOUT_DEFAULT[name], 4),
+    wait_ms = check_seconds(name, options.wait or options.timeout or locks.LOCK_TIMEOUT_DEFAULT, options_n),
+    record_ms = check_seconds(name, options.record_timeout or RECORD_TIMEOUT_DEFAULT[name], options_n),
   }
+end
+
+--- The TTL of a call in which it may be an argument or an option.
+---@param name string
+---@param ttl any
+---@param options any
+---@return any seconds not checked yet
+local function ttl_of(name, ttl, options)
+  if type(options) ~= "table" or options.ttl == nil then
+    return ttl
+  elseif ttl ~= nil then
+    bad_argument(4, name, "the TTL is given twice, as an argument and as the option ttl")
+  end
+  return options.ttl
 end
 
 --- Adds the TTL and the options that only `cached` has.
 ---@param job table
 ---@param ttl number
 ---@param options holdfast.CachedOptions
-local function add_cached_options(job, ttl, options)
+---@param n integer the position of the options
+local function add_cached_options(job, ttl, options, n)
   local stale, shares, callback = options.stale, options.share_failure, options.on_refresh_error
   if shares ~= nil and type(shares) ~= "boolean" then
-    bad_argument(4, "cached", "share_failure: " .. expected("boolean", shares))
+    bad_argument(n, "cached", "share_failure: " .. expected("boolean", shares))
   elseif callback ~= nil and type(callback) ~= "function" then
-    bad_argument(4, "cached", "on_refresh_error: " .. expected("function", callback))
+    bad_argument(n, "cached", "on_refresh_error: " .. expected("function", callback))
   elseif stale ~= nil and not (type(stale) == "number" and stale >= 0) then
-    bad_argument(4, "cached", check.invalid("stale: 0 or more seconds", stale))
+    bad_argument(n, "cached", check.invalid("stale: 0 or more seconds", stale))
   end
-  job.ttl_ms = check_ttl("cached", ttl + (stale or 0), 4)
+  job.ttl_ms = check_ttl("cached", ttl + (stale or 0), n)
   job.stale_ms = stale and stale > 0 and tonumber(job.ttl_ms) - tonumber(check_ttl("cached", ttl, 2))
   job.on_refresh_error = callback
   if shares or shares == nil and stale then
@@ -317,7 +333,7 @@ local function follow(conn, job, flight, deadline)
   if job.wait_ms == 0 then
     return nil, format("lock '%s' is not free", job.full:sub(#conn.prefix + 1)), "refused"
   elseif not flights.await(conn, flight, job.started_ms, deadline) then
-    return nil, "timeout", "timeout"
+    return nil, locks.describe_timeout(conn, job.full), "timeout"
   elseif flight.function_failed and not job.failure_key then
     return nil, nil
   end
@@ -348,7 +364,7 @@ local function await_outcome(conn, job)
     if results or detail ~= nil then
       return results, detail, code
     elseif wait_ms == 0 and flight then
-      return nil, "timeout", "timeout"
+      return nil, locks.describe_timeout(conn, job.full), "timeout"
     elseif wait_ms == 0 then
       return nil, locks.EXPIRED .. job.full:sub(#conn.prefix + 1), "lost"
     end
@@ -412,9 +428,12 @@ end
 ---@return nil
 ---@return any message
 ---@return holdfast.Code? code
+---@return any cause
 local function fail(conn, job, message, code)
-  if job.raised then
+  if job.raised and type(job.raised[2]) == "string" then
     return nil, errors.failed(conn, job.raised), nil
+  elseif job.raised then
+    return errors.failure(conn, job.raised)
   elseif conn.raises and not code then -- The function raised the error in another caller.
     raising.failure("failed", message)
   end
@@ -422,11 +441,15 @@ local function fail(conn, job, message, code)
 end
 
 ---@class holdfast.OnceOptions
----@field timeout? number seconds to wait while another client runs the step (default: 30)
+---@field ttl? number seconds to keep the record (default: forever)
+---@field wait? number seconds to wait while another client runs the step (default: 30)
+---@field timeout? number another name for `wait`
 ---@field record_timeout? number seconds to retry storing the result in an outage (default: 300)
 
 ---@class holdfast.CachedOptions
----@field timeout? number seconds to wait while another client runs the function (default: 30)
+---@field ttl? number seconds to keep the result; required unless it is an argument
+---@field wait? number seconds to wait while another client runs the function (default: 30)
+---@field timeout? number another name for `wait`
 ---@field record_timeout? number seconds to retry storing the result in an outage (default: 30)
 ---@field stale? number seconds after `ttl` for which the old result is served while one caller refreshes it (default: 0)
 ---@field share_failure? boolean waiters return the failure of the caller that ran the function (default: true if `stale` is given)
@@ -452,27 +475,41 @@ local function bind_results(state, conn)
   --- `false, reason`, the message is that reason and the code is `refused`. If `fn` raises an error, returns
   --- `nil, "Function execution failed: ..."` without a code.
   ---
+  --- ```text
+  --- state.cached(key, fn, options)
+  --- state.cached(key, ttl, fn [, options])
+  --- ```
+  ---
   --- ```lua
   --- local function build_report()
   ---   print("computing")
   ---   return { rows = 3 }
   --- end
-  --- print(assert(state.cached("report", 3600, build_report)).rows)
-  --- print(assert(state.cached("report", 3600, build_report)).rows)
+  --- print(assert(state.cached("report", build_report, { ttl = 3600 })).rows)
+  --- print(assert(state.cached("report", build_report, { ttl = 3600 })).rows)
   --- --> computing
   --- --> 3
   --- --> 3
   --- ```
   ---@param key holdfast.Key also the name of the lock, so at most 512 bytes including the namespace
-  ---@param ttl number seconds to keep the result
+  ---@param ttl number|holdfast.CachedOptions seconds to keep the result, or the options
   ---@param fn fun(lock: holdfast.Lock): ... computes the result; receives the lock object for fenced writes
   ---@param options? holdfast.CachedOptions
   ---@return any ... the results of fn; or nil, message, code
+  ---@overload fun(key: holdfast.Key, fn: function, options: holdfast.CachedOptions): ...
   function s.cached(key, ttl, fn, options)
     check_key(conn, "cached", key)
-    check_ttl("cached", ttl, 2)
-    local job = job_new(conn, "cached", key, fn, 3, options)
-    add_cached_options(job, ttl, options or {})
+    local call = { ttl = ttl, ttl_n = 2, fn = fn, fn_n = 3, options = options, options_n = 4 }
+    if type(ttl) == "function" and type(fn) == "table" then
+      call = { ttl = fn.ttl, ttl_n = 3, fn = ttl, fn_n = 2, options = fn, options_n = 3 }
+    elseif type(ttl) == "table" and options == nil then
+      call = { ttl = ttl.ttl, ttl_n = 2, fn = fn, fn_n = 3, options = ttl, options_n = 2 }
+    else
+      call.ttl = ttl_of("cached", ttl, options)
+    end
+    check_ttl("cached", call.ttl, call.ttl_n)
+    local job = job_new(conn, "cached", key, call.fn, call.fn_n, call.options, call.options_n)
+    add_cached_options(job, call.ttl, call.options or {}, call.options_n)
     local results, message, code = results_of(conn, job)
     if not results then
       return fail(conn, job, message, code)
@@ -503,14 +540,21 @@ local function bind_results(state, conn)
   --- ```
   ---@param key holdfast.Key also the name of the lock, so at most 512 bytes including the namespace
   ---@param fn fun(lock: holdfast.Lock): ... the step; receives the lock object for fenced writes
-  ---@param ttl? number seconds to keep the record (default: forever)
+  ---@param ttl? number|holdfast.OnceOptions the options, or just `ttl`
   ---@param options? holdfast.OnceOptions
   ---@return any value
   ---@return boolean|string|nil ran or message
   ---@return any ... the further results of fn; or code
   function s.once(key, fn, ttl, options)
-    local job = job_new(conn, "once", key, fn, 2, options)
-    job.ttl_ms = ttl ~= nil and check_ttl("once", ttl, 3) or nil
+    local has_options_only = type(ttl) == "table" and options == nil
+    local job = job_new(conn, "once", key, fn, 2, has_options_only and ttl or options, has_options_only and 3 or 4)
+    local seconds
+    if has_options_only then
+      seconds = ttl.ttl
+    else
+      seconds = ttl_of("once", ttl, options)
+    end
+    job.ttl_ms = seconds ~= nil and check_ttl("once", seconds, 3) or nil
     local results, ran, code = results_of(conn, job)
     if not results then
       return fail(conn, job, ran, code)

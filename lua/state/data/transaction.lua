@@ -177,19 +177,20 @@ local function tx_new(conn, command)
   --- ```lua
   --- assert(state.transaction(function(tx)
   ---   tx.set("release", "v2")
-  ---   tx.set("release_banner", "v2 is out", 3600)
+  ---   tx.set("release_banner", "v2 is out", { ttl = 3600 })
   --- end))
   --- ```
   ---@param key holdfast.Key
   ---@param value holdfast.Value
-  ---@param ttl? number seconds until the key expires (default: no TTL)
+  ---@param ttl? number|{ ttl: number? } seconds until the key expires (default: no TTL)
   function tx.set(key, value, ttl)
     local full = check_key(conn, "set", key)
     local bytes, kind = check_value("set", value, 2)
-    if ttl == nil then
+    local seconds = check.option_or_value("set", ttl, 3, "ttl")
+    if seconds == nil then
       queue(full, value, bytes, kind)
     else
-      queue(full, value, bytes, kind, "PX", check_ttl("set", ttl, 3))
+      queue(full, value, bytes, kind, "PX", check_ttl("set", seconds, 3))
     end
   end
 

@@ -4,7 +4,7 @@ local check = require "state.session.check"
 local link = require "state.session.link"
 
 local type = type
-local check_key, check_ttl, check_fence = check.key, check.ttl, check.fence
+local check_key, check_ttl = check.key, check.ttl
 local read, write = link.read, link.write
 
 local function bind_ttl(state, conn)
@@ -31,14 +31,14 @@ local function bind_ttl(state, conn)
   --- print(state.set_ttl("upload:8", 600)) --> false key not found: upload:8
   --- ```
   ---@param key holdfast.Key
-  ---@param seconds number seconds from now until the key expires; 0 or less removes the TTL
+  ---@param ttl number|{ ttl: number, lock: holdfast.Lock? } seconds from now until the key expires; 0 or less removes the TTL
   ---@param fence? holdfast.Fence
   ---@return boolean ok
   ---@return string? message
   ---@return holdfast.Code? code
-  function s.set_ttl(key, seconds, fence)
+  function s.set_ttl(key, ttl, fence)
     local full = check_key(conn, "set_ttl", key)
-    local through = check_fence(conn, "set_ttl", fence, 3)
+    local seconds, through = check.ttl_and_fence(conn, "set_ttl", ttl, fence, 2)
     local ok, done, code
     if type(seconds) == "number" and seconds <= 0 then
       ok, done, code = persist(through, full)

@@ -134,7 +134,7 @@ local function bind_values(state, conn)
   --- ```
   ---@param key holdfast.Key
   ---@param value holdfast.Value
-  ---@param ttl number seconds until the key expires
+  ---@param ttl number|{ ttl: number, lock: holdfast.Lock? } seconds until the key expires
   ---@param fence? holdfast.Fence
   ---@return boolean ok
   ---@return string? message
@@ -142,8 +142,8 @@ local function bind_values(state, conn)
   function s.set_with_ttl(key, value, ttl, fence)
     local full = check_key(conn, "set_with_ttl", key)
     local bytes, kind = check_value("set_with_ttl", value, 2)
-    local ms = check_ttl("set_with_ttl", ttl, 3)
-    return store(check_fence(conn, "set_with_ttl", fence, 4), full, bytes, kind, { "PX", ms })
+    local seconds, through = check.ttl_and_fence(conn, "set_with_ttl", ttl, fence, 3)
+    return store(through, full, bytes, kind, { "PX", check_ttl("set_with_ttl", seconds, 3) })
   end
 
   --- Reads the value of a key. A stored `false` is a value, so the default does not replace it.

@@ -15,7 +15,6 @@ local format = string.format
 local bad_argument, check_key, wait_milliseconds = check.bad_argument, check.key, check.wait_milliseconds
 local read_version, wait_read, holds = link.read_version, link.wait_read, link.holds
 
-local TIMEOUT_DEFAULT = 30 -- Seconds.
 local WAITFOR_MS_MAX = 10000
 
 -- The second argument of wait -> a function that says whether a value is the one; or nil and the reason
@@ -71,7 +70,7 @@ local function bind_waiting(state, conn)
   --- ```
   ---@param key holdfast.Key
   ---@param value_or_predicate holdfast.Value|fun(value: any): any the value to wait for, or a predicate
-  ---@param timeout? number seconds to wait; 0 checks once (default: 30)
+  ---@param timeout? number|{ wait: number? } seconds to wait; 0 checks once (default: 30)
   ---@return any value
   ---@return string? message
   ---@return holdfast.Code? code
@@ -81,10 +80,7 @@ local function bind_waiting(state, conn)
     if not is_it then
       bad_argument(2, "wait", reason)
     end
-    local ms, why = wait_milliseconds(timeout or TIMEOUT_DEFAULT)
-    if not ms then
-      bad_argument(3, "wait", why)
-    end
+    local ms = check.wait("wait", timeout, 3)
     local deadline, seen = core.now_ms() + ms, 0
     local function look()
       return read_version(conn, full)

@@ -21,7 +21,7 @@ local read, wait_read = link.read, link.wait_read
 local BLOCK_MS_MAX = 10000
 local RETRY_PAUSE_MS = 200
 local PARTIAL_MAX = 64 -- A client remembers so many watches that ended between two changes of one version.
-local WATCH_OPTIONS = { from = true, initial = true, timeout = true, values = true }
+local WATCH_OPTIONS = { from = true, initial = true, timeout = true, wait = true, values = true }
 local OMITTED = { notstring = "wrong_type", toolarge = "too_large", compacted = "compacted" } -- By HISTORY's reason.
 
 ---@class holdfast.Change
@@ -35,7 +35,8 @@ local OMITTED = { notstring = "wrong_type", toolarge = "too_large", compacted = 
 ---@class holdfast.WatchOptions
 ---@field from? integer deliver the changes after this version (default: the changes from now on)
 ---@field initial? boolean first deliver the existing keys; not with `from`; needs feature level 3 (default: false)
----@field timeout? number seconds until the watch ends (default: no limit)
+---@field wait? number seconds until the watch ends (default: no limit)
+---@field timeout? number another name for `wait`
 ---@field values? boolean include the value in each change (default: false)
 
 -- The third argument of watch -> the version to go on after, milliseconds; each nil when not given. Or nil, nil, reason
@@ -47,10 +48,11 @@ local function watch_options(options)
   elseif from ~= nil and options.initial then
     return nil, nil, "the options from and initial cannot be combined"
   end
-  if options.timeout ~= nil then
-    ms, why = wait_milliseconds(options.timeout)
+  local name = options.wait ~= nil and "wait" or "timeout"
+  if options[name] ~= nil then
+    ms, why = wait_milliseconds(options[name])
     if not ms then
-      return nil, nil, "timeout: " .. why
+      return nil, nil, name .. ": " .. why
     end
   end
   return check.version(from), ms, nil
@@ -290,7 +292,7 @@ local function bind_watching(state, conn)
   --- assert(state.watch("config:", function(change)
   ---   print(change.event, change.key, change.value)
   ---   return change.event ~= "del" -- false ends the watch.
-  --- end, { from = start, timeout = 60, values = true }))
+  --- end, { from = start, wait = 60, values = true }))
   --- --> set config:retries 3
   --- --> del config:retries nil
   --- ```

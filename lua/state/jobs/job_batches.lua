@@ -4,7 +4,6 @@ local api = require "state.session.api"
 local check = require "state.session.check"
 local job_link = require "state.session.job_link"
 local job_listing = require "state.jobs.job_listing"
-local job_options = require "state.session.job_options"
 
 local FINISHED = check.set_of "done dead canceled"
 
@@ -78,12 +77,12 @@ local function batch_new(queue, name)
   --- local outcome = assert(squares.batch("small").wait(600))
   --- print(outcome.done, outcome.missing, outcome.results[ids[2]]) --> 2 0 9
   --- ```
-  ---@param timeout? number seconds to wait; 0 checks once (default: 30)
+  ---@param timeout? number|{ wait: number? } seconds to wait; 0 checks once (default: 30)
   ---@return holdfast.BatchCounts? outcome
   ---@return string? message
   ---@return holdfast.Code? code
   function batch.wait(timeout)
-    local ms = job_options.wait("wait", timeout, 1)
+    local ms = check.wait("wait", timeout, 1)
     local counts, message, code = counts_of(queue, name, job_link.wait(queue.conn, ms, { "QUEUE", "WAITBATCH", queue.full, name }))
     if not counts then
       return nil, message, code

@@ -147,13 +147,13 @@ local function add_producing(object, q)
   --- print(builds.wait(id, 60).result) --> passed
   --- ```
   ---@param id holdfast.Key
-  ---@param timeout? number seconds to wait; 0 checks once (default: 30)
+  ---@param timeout? number|{ wait: number? } seconds to wait; 0 checks once (default: 30)
   ---@return table? job
   ---@return string? message
   ---@return holdfast.Code? code
   function queue.wait(id, timeout)
     local words = { "QUEUE", "WAIT", q.full, job_options.id("wait", id, "job ID") }
-    local reply, message, code = job_link.wait(q.conn, job_options.wait("wait", timeout, 2), words)
+    local reply, message, code = job_link.wait(q.conn, check.wait("wait", timeout, 2), words)
     if not reply then
       return nil, message, code
     end
@@ -224,12 +224,12 @@ local function add_working(object, q)
   --- print(job.payload, job.complete()) --> monthly true
   --- print(reports.take(0)) --> nil timeout timeout
   --- ```
-  ---@param timeout? number seconds to wait; 0 does not wait (default: 30)
+  ---@param timeout? number|{ wait: number? } seconds to wait; 0 does not wait (default: 30)
   ---@return table? job
   ---@return string? message
   ---@return holdfast.Code? code
   function queue.take(timeout)
-    return workers.take(q, job_options.wait("take", timeout, 1))
+    return workers.take(q, check.wait("take", timeout, 1))
   end
 end
 

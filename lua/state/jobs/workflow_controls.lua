@@ -184,12 +184,12 @@ local function add_observing(object, conn, full)
   --- assert(state.workflow("release:3", function() return "shipped" end))
   --- print(state.workflow_control("release:3").wait(60).result) --> shipped
   --- ```
-  ---@param timeout? number seconds to wait; 0 checks once (default: 30)
+  ---@param timeout? number|{ wait: number? } seconds to wait; 0 checks once (default: 30)
   ---@return table? run
   ---@return string? message
   ---@return holdfast.Code? code
   function control.wait(timeout)
-    local reply, message, code = job_link.wait(conn, job_options.wait("wait", timeout, 1), { "WORKFLOW", "WAIT", full })
+    local reply, message, code = job_link.wait(conn, check.wait("wait", timeout, 1), { "WORKFLOW", "WAIT", full })
     if not reply then
       return nil, message, code
     end

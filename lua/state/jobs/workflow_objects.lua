@@ -193,13 +193,21 @@ local function add_steps(hold, object)
   --- end))
   --- ```
   ---@param signal holdfast.Key the name of the signal, up to 255 bytes
-  ---@param timeout? number seconds to wait, from 0 to 100 years (default: no limit)
+  ---@param timeout? number|{ wait: number? } seconds to wait, from 0 to 100 years; a table may also have the `options` (default: no limit)
   ---@param options? { on_failure: string?, key: holdfast.Key? } as for `w.step`
   ---@return any payload
   ---@return string? message
   ---@return holdfast.Code? code
   function w.wait(signal, timeout, options)
     local words = { job_options.id("wait", signal, "signal name") }
+    if type(timeout) == "table" and options == nil then
+      options = {}
+      for name, value in next, timeout, nil do
+        options[name] = value
+      end
+      timeout = timeout.wait
+      rawset(options, "wait", nil)
+    end
     if timeout ~= nil then
       words[2], words[3] = "TIMEOUT", duration("wait", timeout)
     end

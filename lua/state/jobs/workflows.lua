@@ -210,7 +210,7 @@ local function call_new(conn, name, fn, options)
   return { conn = conn, full = full, fn = fn, words = words, job = job, outer = outer,
     suspends = may_suspend and options.suspend == true,
     may_drain = may_suspend and (options.suspend == true or job ~= nil and job.fields.attempts ~= 1),
-    wait_ms = options.wait and job_options.wait("workflow", options.wait, 3) or compat.INFINITY }
+    wait_ms = options.wait and check.wait("workflow", options.wait, 3) or compat.INFINITY }
 end
 
 --- A workflow that started itself would wait forever.

@@ -50,7 +50,8 @@ local function listen()
     poll:close()
   end
   if fd >= 0 and (not poll or poll:is_closing()) then
-    poll, poll_fd = assert(uv.new_poll(fd)), fd
+    poll = assert(uv.new_poll(fd))
+    poll_fd = fd
     poll:unref()
   end
   if fd >= 0 and not poll:is_active() then

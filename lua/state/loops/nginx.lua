@@ -13,6 +13,7 @@ local waiters = require "state.loops.waiters"
 local format, max, min = string.format, math.max, math.min
 
 local RESTART_MS = 1000 -- A timer that has not started the listener by then has been dropped, or has failed.
+local LISTEN_SECONDS_MIN = 0.25 -- Saves the calls of a quiet worker from starting a listener each.
 local POLL_SECONDS = 0.01
 local RECEIVE_MS = 2147483647 -- nginx logs each timeout as an error.
 
@@ -28,6 +29,14 @@ local function wake(waiter)
   end
 end
 
+--- Counts as a waiter for a while.
+local function linger()
+  local placeholder = { id = assert(waiters.new_id(all)), all = all }
+  waiters.expect(placeholder)
+  ngx.sleep(LISTEN_SECONDS_MIN)
+  waiters.forget(placeholder)
+end
+
 ---@param socket table
 local function receive_rings(socket)
   local port, secret = assert(all.bell:listen()), format("%.17f%.17f", core.random(), core.random())
@@ -36,6 +45,7 @@ local function receive_rings(socket)
   assert(all.bell:accept(secret), "the datagram did not arrive")
   socket:settimeout(RECEIVE_MS)
   start_ms = nil
+  ngx.thread.spawn(linger)
   waiters.deliver(all, wake)
   while all.n_expected > 0 do
     assert(socket:receive(1))

@@ -41,8 +41,11 @@ end
 
 ---@param cleanups table<table, function>
 local function run(cleanups)
-  while next(cleanups) do
+  while true do
     local subject, cleanup = next(cleanups)
+    if not subject or not cleanup then
+      return
+    end
     cleanups[subject] = nil
     local ok, err = pcall(cleanup, subject)
     if not ok then

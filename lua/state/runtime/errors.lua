@@ -107,6 +107,22 @@ local function failed(conn, outcome)
   return describe(outcome)
 end
 
+--- The results of a call whose function has raised an error. A value other than a string is returned too, because the
+--- message cannot carry it.
+---@param conn table
+---@param outcome holdfast.Outcome
+---@return nil
+---@return string message
+---@return nil code
+---@return any cause
+local function failure(conn, outcome)
+  local message = failed(conn, outcome)
+  if type(outcome[2]) == "string" then
+    return nil, message
+  end
+  return nil, message, nil, outcome[2]
+end
+
 return {
   is_interrupt = is_interrupt,
   protect = protect,
@@ -114,5 +130,6 @@ return {
   try = try,
   describe = describe,
   failed = failed,
+  failure = failure,
   raise_pending_interrupt = raise_pending_interrupt,
 }

@@ -13,6 +13,7 @@ local abs, floor = math.abs, math.floor
 local raise = raising.mistake
 
 local KEY_BYTES_MAX = 64 * 1024
+local WAIT_DEFAULT = 30 -- Seconds.
 local TTL_MAX = 100 * 365 * 86400
 local LOCK_NAME_BYTES_MAX = 512
 local WAIT_MAX = 24 * 3600 -- Seconds.
@@ -144,6 +145,16 @@ local function milliseconds(seconds)
   return integers.text(ms < 1 and 1 or ms), nil
 end
 
+-- Seconds to wait -> milliseconds; 0 is fine. Or nil and the reason.
+local function wait_milliseconds(seconds)
+  if type(seconds) ~= "number" then
+    return nil, expected("seconds (number)", seconds)
+  elseif not (seconds >= 0 and seconds <= WAIT_MAX) then
+    return nil, invalid("0 to 86400 seconds", seconds)
+  end
+  return floor(seconds * 1000 + 0.5)
+end
+
 local function check_ttl(name, seconds, n)
   local ms, why = milliseconds(seconds)
   if not ms then
@@ -175,6 +186,33 @@ local function check_fields(name, options, n, known)
   end
 end
 
+--- Accepts a duration that is given alone or as the only option of a table, such as `{ wait = 10 }`.
+---@param name string the function
+---@param value any
+---@param n integer the argument's position
+---@param field "wait"|"ttl"
+---@return any seconds not checked yet
+local function option_or_value(name, value, n, field)
+  if type(value) ~= "table" or integers.is_big(value) then
+    return value
+  end
+  check_fields(name, value, n, { [field] = true })
+  return value[field]
+end
+
+--- Checks a time to wait, which is a number or `{ wait = seconds }` (default: 30 s).
+---@param name string the function
+---@param value any
+---@param n integer the argument's position
+---@return integer ms
+local function check_wait(name, value, n)
+  local ms, why = wait_milliseconds(option_or_value(name, value, n, "wait") or WAIT_DEFAULT)
+  if not ms then
+    bad_argument(n, name, why)
+  end
+  return ms --[[@as integer]]
+end
+
 -- What a write goes through: the client itself, or with a lock one whose writes the cluster refuses when the lock has
 -- gone to somebody else (link.lua).
 local function fenced(conn, name, lock, n)
@@ -201,6 +239,24 @@ local function check_fence(conn, name, options, n)
   end
   check_fields(name, options, n, FENCE_OPTIONS)
   return fenced(conn, name, options.lock, n)
+end
+
+local TTL_OPTIONS = { ttl = true, lock = true }
+
+--- Accepts the arguments `seconds, fence`, or one table `{ ttl = seconds, lock = lock }`.
+---@param conn table
+---@param name string the function
+---@param ttl any
+---@param fence any
+---@param n integer the position of `ttl`
+---@return any seconds not checked yet
+---@return table conn as `fenced` returns it
+local function ttl_and_fence(conn, name, ttl, fence, n)
+  if type(ttl) ~= "table" or integers.is_big(ttl) then
+    return ttl, check_fence(conn, name, fence, n + 1)
+  end
+  check_fields(name, ttl, n, TTL_OPTIONS)
+  return ttl.ttl, fence ~= nil and check_fence(conn, name, fence, n + 1) or fenced(conn, name, ttl.lock, n)
 end
 
 local SET_OPTIONS = { ttl = true, if_absent = true, if_present = true, if_version = true, ephemeral = true, lock = true }
@@ -311,16 +367,6 @@ local function check_lock_name(conn, name, lock_name, n)
   return conn.prefix .. lock_name
 end
 
--- Seconds to wait -> milliseconds; 0 is fine. Or nil and the reason.
-local function wait_milliseconds(seconds)
-  if type(seconds) ~= "number" then
-    return nil, expected("seconds (number)", seconds)
-  elseif not (seconds >= 0 and seconds <= WAIT_MAX) then
-    return nil, invalid("0 to 86400 seconds", seconds)
-  end
-  return floor(seconds * 1000 + 0.5)
-end
-
 return {
   KEY_BYTES_MAX = KEY_BYTES_MAX,
   raise = raise,
@@ -345,4 +391,7 @@ return {
   glob = check_glob,
   lock_name = check_lock_name,
   wait_milliseconds = wait_milliseconds,
+  wait = check_wait,
+  option_or_value = option_or_value,
+  ttl_and_fence = ttl_and_fence,
 }

@@ -59,19 +59,6 @@ function job_options.id(call, value, what)
   return text --[[@as string]]
 end
 
---- Checks the first or second argument, which is a time to wait (default: 30 s).
----@param call string
----@param seconds any
----@param n integer the argument's position
----@return integer ms
-function job_options.wait(call, seconds, n)
-  local ms, why = check.wait_milliseconds(seconds == nil and 30 or seconds)
-  if not ms then
-    bad_argument(n, call, why)
-  end
-  return ms --[[@as integer]]
-end
-
 ---@param what "payload"|"result"
 ---@param bytes string
 ---@return string? message nil if the server accepts this size

@@ -12,8 +12,7 @@ local locks = require "state.sync.locks"
 
 local type = type
 local sub = string.sub
-local bad_argument, check_lock_name, check_string = check.bad_argument, check.lock_name, check.string
-local wait_milliseconds = check.wait_milliseconds
+local check_lock_name, check_string = check.lock_name, check.string
 local read_version, write = link.read_version, link.write
 local acquire, lock_state, holder_name = locks.acquire, locks.lock_state, locks.holder_name
 
@@ -64,15 +63,13 @@ local function bind_elections(state, conn)
     --- local _, leadership = assert(state.election("scheduler").campaign(60))
     --- print(state.set("schedule", { "backup" }, { lock = leadership })) --> true
     --- ```
-    ---@param timeout? number seconds to wait (default: 30)
+    ---@param timeout? number|{ wait: number? } seconds to wait (default: 30)
     ---@return boolean ok
     ---@return holdfast.Lock|string lock or message
     ---@return holdfast.Code? code
     function election.campaign(timeout)
-      local ms, why = wait_milliseconds(timeout or locks.LOCK_TIMEOUT_DEFAULT)
-      if not ms then
-        bad_argument(1, "campaign", why)
-      elseif mine and mine.alive() then
+      local ms = check.wait("campaign", timeout, 1)
+      if mine and mine.alive() then
         return true, mine
       end
       local ok, lock, code = acquire(conn, full, { wait_ms = ms, words = {} })

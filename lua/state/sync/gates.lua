@@ -11,11 +11,10 @@ local lines = require "state.session.lines"
 local link = require "state.session.link"
 
 local floor, format = math.floor, string.format
-local bad_argument, check_key, wait_milliseconds = check.bad_argument, check.key, check.wait_milliseconds
+local check_key = check.key
 local check_fence = check.fence
 local read, write, wait = link.read, link.write, link.wait
 
-local TIMEOUT_DEFAULT = 30 -- Seconds.
 local LATCH_MAX = 1000000
 local BARRIER_MAX = 1000
 local GATE_TTL_S = "90000" -- What is left of a barrier's round is gone a little after the longest wait.
@@ -193,15 +192,13 @@ local function bind_gates(state, conn)
     --- ```lua
     --- print(state.latch("shards_done", 5).await(0.1)) --> false timeout timeout
     --- ```
-    ---@param timeout? number seconds to wait; 0 checks once (default: 30)
+    ---@param timeout? number|{ wait: number? } seconds to wait; 0 checks once (default: 30)
     ---@return boolean ok
     ---@return string? message
     ---@return holdfast.Code? code
     function latch.await(timeout)
-      local ms, why = wait_milliseconds(timeout or TIMEOUT_DEFAULT)
-      if not ms then
-        bad_argument(1, "await", why)
-      elseif ms == 0 then
+      local ms = check.wait("await", timeout, 1)
+      if ms == 0 then
         return pass(is_open())
       end
       local deadline = core.now_ms() + ms
@@ -288,15 +285,12 @@ local function bind_gates(state, conn)
     --- local ok, was_last = state.barrier("phase", 1).await(60)
     --- print(ok, was_last) --> true true
     --- ```
-    ---@param timeout? number seconds to wait (default: 30)
+    ---@param timeout? number|{ wait: number? } seconds to wait (default: 30)
     ---@return boolean ok
     ---@return boolean|string|nil was_last or message
     ---@return holdfast.Code? code
     function barrier.await(timeout)
-      local ms, why = wait_milliseconds(timeout or TIMEOUT_DEFAULT)
-      if not ms then
-        bad_argument(1, "await", why)
-      end
+      local ms = check.wait("await", timeout, 1)
       local deadline = core.now_ms() + ms
       return link.with_own_session(conn, function(own)
         local ok, message, code = link.patiently(own, deadline, function()

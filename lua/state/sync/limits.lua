@@ -19,6 +19,7 @@ local write = link.write
 
 local RATE_MAX = 1000000
 local PERIOD_SECONDS_MAX = 366 * 86400
+local REFILL_SECONDS_MAX = 10 * PERIOD_SECONDS_MAX
 local FIRST_SPREAD_MS_MAX, SPREAD_MS_MAX = 100, 5000 -- Bounds of the random delay that a waiter adds to `retry_after`.
 local LIMIT_OPTIONS = { cost = true, burst = true, algo = true, wait = true }
 local CIRCUIT_OPTIONS = { failures = true, window = true, cooldown = true, probes = true }
@@ -63,6 +64,8 @@ local function limit_fault(limit, window, options)
   local cost_range = options.burst and "cost: at most %d (the burst)" or "cost: at most %d (the limit)"
   return out_of_range("rate_limit", 3, "at most %d seconds (366 days)", window, PERIOD_SECONDS_MAX)
     or out_of_range("rate_limit", 4, cost_range, options.cost, options.burst or limit)
+    or out_of_range("rate_limit", 4, "burst: at most %d (a refill of 10 years)", options.burst,
+      min(math.floor(REFILL_SECONDS_MAX * limit / window), RATE_MAX))
 end
 
 ---@param options holdfast.CircuitOptions
@@ -209,7 +212,8 @@ local function bind_limits(state, conn)
   --- algorithm for a key.
   ---
   --- Returns whether the call is allowed, the number of calls that remain, and the seconds to wait before a retry (0 if
-  --- the call is allowed). On failure, returns `nil, message, code`.
+  --- the call is allowed). On failure, returns `nil, message, code`. The code is `too_large` if `cost` exceeds the limit,
+  --- so that no wait could allow the call.
   ---
   --- With the option `wait`, the function retries until the call is allowed. Waiters are not served in order. A denied
   --- call is then a failure: `false, message, "timeout"` and the seconds to wait. The function returns that failure as
@@ -247,12 +251,12 @@ local function bind_limits(state, conn)
     end
     local fault = limit_fault(limit, window, options)
     if fault then
-      return nil, fault, "protocol"
+      return nil, fault, "too_large"
     end
     local ok, answer, code = take_within(conn, { full, "ALGO", algo, "RATE", rate, "PER", per, unpack(words) }, wait_ms,
       tonumber(per) * (options.cost or 1) / limit)
-    if not ok then
-      return nil, answer, code
+    if not ok then -- The arguments are valid, so ERR means that the key has a limit with the other algorithm.
+      return nil, answer, link.is_err_reply(answer, code) and "wrong_type" or code
     elseif answer[1] == 0 and options.wait then
       return false, format("rate limit '%s' allows no call within the wait of %d ms; retry in %d ms",
         full:sub(#conn.prefix + 1), wait_ms, answer[3]), "timeout", answer[3] / 1000
@@ -292,7 +296,7 @@ local function bind_limits(state, conn)
     local function ask(verb, fence)
       local through = check_fence(conn, verb:lower(), fence, 1)
       if fault then
-        return nil, fault, "protocol"
+        return nil, fault, "too_large"
       end
       local ok, answer, code = write(through, "BREAKER", words_for(verb))
       if not ok then
@@ -355,7 +359,7 @@ local function bind_limits(state, conn)
       end
       local outcome = call_and_report(conn, words_for, is == "half-open", fn, arguments)
       if not outcome[1] then
-        return nil, errors.failed(conn, outcome)
+        return errors.failure(conn, outcome)
       end
       return unpack(outcome, 2, outcome.n)
     end

@@ -291,12 +291,12 @@ local function functions_of(hold)
   --- print(lock.extend(600)) --> true
   --- print(state.lock_info("deploy").ttl > 60) --> true
   --- ```
-  ---@param seconds number the new length of the lease
+  ---@param seconds number|{ ttl: number } the new length of the lease
   ---@return boolean ok
   ---@return string? message
   ---@return holdfast.Code? code
   function lock.extend(seconds)
-    return extend(hold, check.ttl("extend", seconds, 1) --[[@as string]])
+    return extend(hold, check.ttl("extend", check.option_or_value("extend", seconds, 1, "ttl"), 1) --[[@as string]])
   end
 
   --- Runs a command, and stops it with all its descendants if the lock is lost or this process dies. A string runs in

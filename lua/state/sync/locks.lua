@@ -96,13 +96,60 @@ end
 ---@field ttl number seconds until the lease expires, or -1 without a lease
 ---@field waiters integer the number of queued requests
 
+-- RESP2 has no maps: names and values by turns.
+local function fields_of(flat)
+  local fields = {}
+  for i = 1, #flat, 2 do
+    fields[flat[i]] = flat[i + 1]
+  end
+  return fields
+end
+
+-- -> holder's fields or false, waiters; or nil, message, code
+local function lock_state(conn, full)
+  local ok, info, code = read(conn, "LOCK", "INFO", full)
+  if not ok then
+    return nil, info, code
+  elseif not info then
+    return false, {}
+  end
+  local fields = fields_of(info)
+  local first = fields.holders[1]
+  return first and fields_of(first) or false, fields.waiters
+end
+
+local function holder_name(holder)
+  return holder.name ~= "" and holder.name or "session " .. integers.text(holder.session)
+end
+
+-- The name it was given, else that of its session.
+local function told_name(conn, full, holder)
+  local ok, told = read_version(conn, holder_key(full))
+  if ok and type(told) == "table" and told.token == holder.token then
+    return told.id
+  end
+  return holder_name(holder)
+end
+
+--- The message for a wait that has timed out. It asks the cluster who holds the lock now.
+---@param conn table
+---@param full string
+---@return string
+local function describe_timeout(conn, full)
+  local holder, name = lock_state(conn, full), sub(full, #conn.prefix + 1)
+  if not holder then
+    return format("timeout waiting for lock '%s'", name)
+  end
+  return format("timeout waiting for lock '%s', which %s has held for %.1f s", name, told_name(conn, full, holder), holder.held / 1000)
+end
+
 -- -> false, message, code
 local function not_granted(owner, full, ask, outcome)
   local ours = owner.held[full] and not ask.permits and " (this client already holds the lock)" or ""
   if outcome.code then
     return false, outcome.message, outcome.code
   elseif ask.wait_ms > 0 then
-    return false, "timeout" .. ours, "timeout"
+    return false, describe_timeout(owner.conn, full) .. ours, "timeout"
   end
   return false, format("lock '%s' is not free%s", sub(full, #owner.conn.prefix + 1), ours), "refused"
 end
@@ -245,46 +292,11 @@ local function run_locked(conn, lock, fn)
   local may_be_lost = not hold.dropped and not holds.is_alive(hold)
   local released, _, code = release(lock)
   if not results[1] then
-    return nil, errors.failed(conn, results)
+    return errors.failure(conn, results)
   elseif code == "lost" or may_be_lost and not released then
     return nil, format("lock '%s' was lost before the function returned", lock.name), "lost"
   end
   return unpack(results, 2, results.n)
-end
-
--- RESP2 has no maps: names and values by turns.
-local function fields_of(flat)
-  local fields = {}
-  for i = 1, #flat, 2 do
-    fields[flat[i]] = flat[i + 1]
-  end
-  return fields
-end
-
--- -> holder's fields or false, waiters; or nil, message, code
-local function lock_state(conn, full)
-  local ok, info, code = read(conn, "LOCK", "INFO", full)
-  if not ok then
-    return nil, info, code
-  elseif not info then
-    return false, {}
-  end
-  local fields = fields_of(info)
-  local first = fields.holders[1]
-  return first and fields_of(first) or false, fields.waiters
-end
-
-local function holder_name(holder)
-  return holder.name ~= "" and holder.name or "session " .. integers.text(holder.session)
-end
-
--- The name it was given, else that of its session.
-local function told_name(conn, full, holder)
-  local ok, told = read_version(conn, holder_key(full))
-  if ok and type(told) == "table" and told.token == holder.token then
-    return told.id
-  end
-  return holder_name(holder)
 end
 
 -- with_lock(name, fn, timeout) or with_lock(name, holder, secs, fn) -> fn, what to ask for
@@ -434,18 +446,19 @@ local function bind_locks(state, conn)
   ---
   --- Returns the results of `fn`. On failure, returns `nil, message, code`. The code is `timeout` if the wait timed
   --- out, and `lost` if the lock was lost before `fn` returned. If `fn` raises an error, returns
-  --- `nil, "Function execution failed: ..."` without a code, even if the lock was lost.
+  --- `nil, "Function execution failed: ..."` without a code, even if the lock was lost. A function that returns nothing
+  --- makes `assert` fail, so use [`raise = true`](#raising-failures) to stop at a failure.
   ---
   --- ```text
   --- state.with_lock(name, fn [, options])
   --- ```
   ---
   --- ```lua
-  --- local version = assert(state.with_lock("deploy", function(lock)
-  ---   assert(state.set("deployed", "v2", { lock = lock }))
-  ---   return "v2"
-  --- end, { wait = 60 }))
-  --- print(version) --> v2
+  --- state.configure({ raise = true })
+  --- state.with_lock("deploy", function(lock)
+  ---   state.set("deployed", "v2", { lock = lock })
+  --- end, { wait = 60 })
+  --- print(state.get("deployed")) --> v2
   --- ```
   ---@param name holdfast.Key
   ---@param fn fun(lock: holdfast.Lock): ... receives the lock object
@@ -529,6 +542,7 @@ return {
   release = release,
   while_held = while_held,
   lock_state = lock_state,
+  describe_timeout = describe_timeout,
   holder_name = holder_name,
   bind = bind_locks,
 }

@@ -7,9 +7,9 @@ local locks = require "state.sync.locks"
 local loop = require "state.session.loop"
 
 local format = string.format
-local bad_argument, check_lock_name, wait_milliseconds = check.bad_argument, check.lock_name, check.wait_milliseconds
+local check_lock_name = check.lock_name
 
-local acquire, LOCK_TIMEOUT_DEFAULT = locks.acquire, locks.LOCK_TIMEOUT_DEFAULT
+local acquire = locks.acquire
 
 local PERMITS_MAX = 1000000
 local OTHER_PERMITS_MS = 200 -- Longest pause before a lock with another number is asked for again.
@@ -71,17 +71,13 @@ local function bind_semaphores(state, conn)
     --- local _, permits = assert(state.semaphore("cpus", 8).acquire(10, 4))
     --- print(permits.release()) --> true
     --- ```
-    ---@param timeout? number seconds to wait (default: 30)
+    ---@param timeout? number|{ wait: number? } seconds to wait (default: 30)
     ---@param n? integer the number of permits (default: 1)
     ---@return boolean ok
     ---@return holdfast.Lock|string lock or message
     ---@return holdfast.Code? code
     function semaphore.acquire(timeout, n)
-      local ms, why = wait_milliseconds(timeout or LOCK_TIMEOUT_DEFAULT)
-      if not ms then
-        bad_argument(1, "acquire", why)
-      end
-      return take(ms, check_permits("acquire", n or 1, 2, permits))
+      return take(check.wait("acquire", timeout, 1), check_permits("acquire", n or 1, 2, permits))
     end
 
     --- Acquires permits if they are free, without waiting.

@@ -1,4 +1,4 @@
-"""The C module in a program that daemonizes, closes descriptors, handles signals, or has a thousand waiting coroutines."""
+"""The C module in a program that daemonizes, closes descriptors, handles signals, or has many waiting coroutines."""
 import os
 import signal
 import subprocess
@@ -13,8 +13,9 @@ LANGUAGES = {"lua5.3": "5.3", "luajit": "5.1"}
 def start(c, language, program, limits=":"):
     variables = dict(lua.environment(c), HOLDFAST_TIMEOUT="60", LUA_CPATH=f"{BUILD}/lua/{LANGUAGES[language]}/?.so;;")
     program = "io.stdout:setvbuf('no') state = require 'state' " + program
-    return subprocess.Popen(["sh", "-c", limits + '; exec "$@"', "-", language, "-e", program], env=variables, cwd=c.dir, text=True,
-                            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, preexec_fn=lua.prepare_process)
+    command = ["sh", "-c", limits + '; exec "$@"', "-", language, "-e", program]
+    return subprocess.Popen(command, env=variables, cwd=c.dir, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                            stderr=subprocess.STDOUT, preexec_fn=lua.prepare_process)
 
 
 def hold(node, name):
@@ -38,7 +39,7 @@ end
 state.configure({ session_ttl = 3 })
 local lock = assert(state.hold("l" .. arg[1]))
 use(1)
-while #state.command("CLIENT", "LIST"):gsub("[^\\n]", "") < 6 do state.sleep(0.05) end -- The background threads connect.
+while #state.command("CLIENT", "LIST"):gsub("[^\\n]", "") < 6 do state.sleep(0.05) end -- All threads connect.
 if arg[1] == "fork" and unistd.fork() ~= 0 then
   return os.exit(0)
 end
@@ -134,7 +135,7 @@ if name == "luv" then uv.run() else assert(queue:loop()) end
 for i, place in ipairs(order) do assert(i == place, "the order") end
 print("done")
 """
-LOCKS = 'return state.with_lock("l", function() order[#order + 1] = place return state.increment("n") end, { wait = 600 })'
+LOCKS = 'return state.with_lock("l", function() order[#order + 1] = place return state.increment("n") end, 600)'
 
 
 def crowd_waits(c, loop, call, release, before=""):
@@ -144,8 +145,9 @@ def crowd_waits(c, loop, call, release, before=""):
     n_threads, n_descriptors = (len(os.listdir(f"/proc/{program.pid}/{kind}")) for kind in ("task", "fd"))
     release()
     expect(lua.finish(program) == "done\n", "the program's output")
-    expect(n_threads < 10 and n_descriptors < 30, "%s, %s: %d threads, %d descriptors", loop, call, n_threads, n_descriptors)
-    return "%s: %d threads, %d descriptors; " % (loop, n_threads, n_descriptors)
+    usage = "%s: %d threads, %d descriptors; " % (loop, n_threads, n_descriptors)
+    expect(n_threads < 10 and n_descriptors < 30, usage + call)
+    return usage
 
 
 def test_a_thousand_waiters_for_a_lock_share_a_few_threads():
@@ -164,9 +166,11 @@ def test_so_do_the_waiters_for_permits_keys_latches_and_jobs():
         session = node.call("SESSION", "OPEN", "TTL", 600000)
         node.call("LOCK", "ACQUIRE", "s", session, "PERMITS", 5, "OF", 5)
         for call, release in (
-            ('local s = state.semaphore("s", 5) return s.acquire(600) and s.release()', lambda: node.call("SESSION", "CLOSE", session)),
+            ('local s = state.semaphore("s", 5) return s.acquire(600) and s.release()',
+             lambda: node.call("SESSION", "CLOSE", session)),
             ('return state.wait("k", "v", 600)', lambda: node.call("SET", "k", "v")),
             ('return state.latch("latch", 1).await(600)', lambda: lua.run(c, 'state.latch("latch", 1).count_down()')),
-            ('return state.queue("q").take(600).complete()', lambda: lua.run(c, 'for _ = 1, 1000 do state.queue("q").put(1) end')),
+            ('return state.queue("q").take(600).complete()',
+             lambda: lua.run(c, 'for _ = 1, 1000 do state.queue("q").put(1) end')),
         ):
             crowd_waits(c, "cqueues", call, release)

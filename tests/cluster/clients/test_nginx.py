@@ -55,7 +55,8 @@ def site(n_nodes=1, allowed=()):
     with Cluster(n_nodes, **IMPATIENT) as c:
         with nginx.running(c.dir, c.addresses(), SERVER, HTTP) as server:
             yield c, server
-        lines = [line for line in server.log().splitlines() if " [" in line[:25] and not any(text in line for text in allowed)]
+        lines = [line for line in server.log().splitlines() if " [" in line[:25]]
+        lines = [line for line in lines if not any(text in line for text in allowed)]
         expect(not lines, "nginx has logged: %s", lines)
 
 
@@ -91,9 +92,10 @@ def test_a_lock_ends_with_its_request():
             ("302", {"access": 'state.once("l", function() ngx.redirect("/elsewhere") end)'}),
             ("500", {"content": 'assert(state.lock("l")) error("boom")'}),
             ("200", {"content": 'assert(state.semaphore("l", 1).acquire())'}),
-            ("200", {"content": 'ngx.thread.wait(ngx.thread.spawn(function() state.get("k") assert(state.lock("l")) end))'}),
+            ("200", {"content": 'ngx.thread.wait(ngx.thread.spawn(function() assert(state.lock("l")) end))'}),
             ("200", {"log": 'assert(state.lock("l"))'}),
-            ("200", {"content": 'ngx.timer.at(0, function() assert(state.lock("l")) state.set("timer", 1) end) state.wait("timer", 1)'}),
+            ("200", {"content": 'ngx.timer.at(0, function() assert(state.lock("l")) state.set("timer", 1) end) '
+                                'state.wait("timer", 1)'}),
         ):
             get(server, status, **phases)
             get(server, "200 free", 'return assert(state.with_lock("l", function() return "free" end, { wait = 20 }))')
@@ -166,12 +168,12 @@ def test_writes_are_applied_once_through_a_failover():
 def test_requests_with_different_locks_share_a_few_threads():
     with site() as (c, server):
         worker, = server.workers()
-        hold = 'return state.with_lock("l%d", function() state.increment("n") return (state.wait("go", true, 60)) and "done" end)'
+        hold = 'return state.with_lock("l%d", function() state.increment("n") return (state.wait("go", "done")) end)'
         requests = [Request(server, hold % i) for i in range(300)]
         wait_for(lambda: c.nodes[0].call("GET", "n") == b"300", 30, "300 holders")
         n_threads, n_descriptors = (len(os.listdir(f"/proc/{worker}/{kind}")) for kind in ("task", "fd"))
         expect(n_threads < 10 and n_descriptors < 300 + 30, "%d threads, %d descriptors", n_threads, n_descriptors)
-        get(server, "200", 'state.set("go", true)')
+        get(server, "200", 'state.set("go", "done")')
         expect({request.reply() for request in requests} == {"200 done"}, "the replies")
 
 
