@@ -2,6 +2,7 @@
  * Both must decide alike where the batch is cut short, although a dry run sees scripts and the log has their effects. */
 #include "store/apply_mark.h"
 #include "store/base/little.h"
+#include "store/codec/feed.h"
 #include "store/context/footprint.h"
 #include "store/coordination/users.h"
 #include "store/ops/op_table.h"
@@ -109,8 +110,14 @@ static void note_replay_work(struct store *s, const struct batch_header *h, uint
         lag_add(&s->lag, us - h->n < UINT32_MAX ? (uint32_t)(us - h->n) : UINT32_MAX, 0);
 }
 
+static void set_feed_position(struct family *f, uint32_t position)
+{
+    if (f->feed != NULL)
+        f->feed->position = position;
+}
+
 /* Runs s->command, which was decoded from len bytes. Returns its work, and adds its footprint and reply to *bytes. */
-static uint64_t run_command(struct store *s, struct family *f, size_t len, size_t *bytes)
+static uint64_t run_command(struct store *s, struct family *f, uint32_t position, size_t len, size_t *bytes)
 {
     uint64_t before = f->work.done;
     size_t at = f->out->len;
@@ -119,8 +126,10 @@ static uint64_t run_command(struct store *s, struct family *f, size_t len, size_
     f->grown = 0;
     f->cost = 0;
     f->work.limit = f->level >= LEVEL_THIRD ? before + WORK_COMMAND_MAX : 0;
+    set_feed_position(f, position);
     if (f->node == 0 || users_admit(f, &s->command))
         family_run(f, &s->command);
+    set_feed_position(f, 0);
     if (op_is(s->command.op, TRAIT_USERS))
         store_checkpoint_calmly(s); /* A node that starts goes by its file until it has heard from a leader. */
     *bytes += rows_footprint(f->rows) + f->out->len - at;
@@ -191,7 +200,7 @@ static bool run_next(struct store *s, struct batch_run *b, uint32_t position, st
         return false;
     }
     apply_mark_command(s->mark, position, b->header->node, &s->command);
-    uint64_t work = run_command(s, f, f->effects != NULL ? f->effects->command_len : command.len, &b->bytes);
+    uint64_t work = run_command(s, f, position, f->effects != NULL ? f->effects->command_len : command.len, &b->bytes);
     if (f->out->failed || rows_failed(s->rows))
         return false; /* The store stops, and the mark names this command. */
     *(f->effects != NULL ? &b->bytes : &b->bytes_max) += record_command(b, command);

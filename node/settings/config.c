@@ -165,6 +165,9 @@ static const struct config_setting settings[] = {
      "connection."},
     {"max_output_bytes", GROUP_LIMITS, SETTING_BYTES, true, FIELD(max_output_bytes), 64 * KIB, 64 * GIB, "64m",
      "The maximum size of the replies that a client has not read yet. The node disconnects a client that exceeds it."},
+    {"max_tracking_bytes", GROUP_LIMITS, SETTING_BYTES, true, FIELD(max_tracking_bytes), 1 * KIB, 64 * GIB, "64m",
+     "The memory for the keys that this node's clients cache with CLIENT TRACKING. At the limit, the node invalidates "
+     "the keys that were read least recently."},
     {"max_queue_bytes", GROUP_LIMITS, SETTING_BYTES, false, FIELD(max_queue_bytes), 1 * MIB, 64 * GIB, "256m",
      "The maximum total size of the commands that wait for the cluster on this node. Further commands fail with "
      "OVERLOADED. It must be at least max_request_bytes. Beyond 64 MiB, the node uses at most an eighth of its "

@@ -52,6 +52,7 @@ struct config {
     size_t max_key_bytes, max_value_bytes, max_request_bytes, max_args, max_inline_bytes; /* 64K 8M 16M 65536 64K */
     size_t max_pipeline;           /* 10000 commands under way per connection */
     size_t max_output_bytes;       /* 64M per connection */
+    size_t max_tracking_bytes;     /* 64M of keys that clients cache */
     unsigned max_clients;          /* 60000 */
     size_t max_queue_bytes;        /* 256M of requests waiting in this node: past it -OVERLOADED */
     size_t history_bytes;          /* 16M of changes for HISTORY */

@@ -31,6 +31,7 @@ void feed_put(struct feed *f, const struct feed_item *item)
         return;
     }
     memcpy(f->base + f->len, item, sizeof *item);
+    memcpy(f->base + f->len + offsetof(struct feed_item, position), &f->position, sizeof f->position);
     f->len += sizeof *item;
     put_bytes(f, item->key);
     put_bytes(f, item->message);

@@ -27,6 +27,7 @@ struct feed_item {
     uint8_t type;      /* VALUE: enum value_type. */
     bool is_too_large; /* VALUE: the message is left out. */
     bool is_shard;     /* MESSAGE: it is for a shard channel. */
+    uint32_t position; /* That of the feed when the item was put. */
     uint64_t revision;
     const char *event; /* CHANGE, TOLD; lives for ever. */
     struct bytes key, message;
@@ -36,6 +37,7 @@ struct feed_item {
 struct feed {
     uint8_t *base;
     size_t len, cap;
+    uint32_t position; /* Of the running command in its batch, from 1; 0 while waiters are served. */
     bool wants_values; /* Only then are there items of FEED_VALUE. */
     bool failed;       /* Memory ran out: some of it is missing. */
     /* How many would hear a message here now; NULL: nobody does. */

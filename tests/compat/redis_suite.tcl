@@ -41,8 +41,8 @@ proc send_data_packet {fd status data {elapsed 0}} {
     }
 }
 
-# These parameters choose how Redis stores a value. If the server lacks one, this script keeps its value instead.
-set storage_parameters {^(.*-max-(ziplist|listpack|intset)-.*|list-compress-depth|stream-node-max-.*|hll-sparse-.*)$}
+# These parameters choose how Redis stores its data. If the server lacks one, this script keeps its value instead.
+set storage_parameters {^(.*-max-(ziplist|listpack|intset)-.*|list-compress-depth|stream-node-max-.*|hll-sparse-.*|tracking-table-max-keys)$}
 set storage_values {}
 
 proc storage_parameter {id verb name value} {

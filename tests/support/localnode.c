@@ -105,7 +105,7 @@ static void apply(struct node *n, uint64_t origin, const uint8_t *commands, size
     batch_stamp(batch.base, n->clock_ms);
     listeners_begin(&n->listeners);
     int rc = leader_apply(n->store, ++n->index, 1, batch.base, batch.len, out, &applied);
-    listeners_end(&n->listeners);
+    listeners_end(&n->listeners, 0);
     assert(rc == 0 && applied == STORE_APPLIED);
     buf_release(&batch);
 }
@@ -356,6 +356,20 @@ void requests_phases(struct requests *q, uint64_t begun_us, struct phases *ret)
     const struct node *n = node_of(q);
     *ret = (struct phases){{0}};
     ret->us[n->reading ? PHASE_ROUND : PHASE_SYNC] = requests_now_us(q) - begun_us;
+}
+
+/* This node applies a write before it answers, and a held read runs when it is answered. */
+bool requests_answering_write(const struct requests *q, uint64_t *ret_seq, uint32_t *ret_position)
+{
+    (void)q;
+    (void)ret_seq;
+    (void)ret_position;
+    return false;
+}
+
+bool requests_answering_fresh_read(const struct requests *q)
+{
+    return node_of(q)->reading;
 }
 
 /* ---- node.h ---- */

@@ -103,7 +103,7 @@ static void apply_batch(struct cluster *c, uint64_t index, uint64_t term, const 
         route_answer(&c->requests, &h, index, done_us, &c->outcomes);
     if (c->events_len > 0)
         route_events(&c->requests, c->events, c->events_len);
-    listeners_end(&c->listeners);
+    listeners_end(&c->listeners, ours && became == STORE_APPLIED ? h.seq : 0);
     c->requests.duplicates += became == STORE_DUPLICATE;
     if (c->outcomes.cap > BUFFER_KEPT_BYTES)
         outcome_buf_release(&c->outcomes);

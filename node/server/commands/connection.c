@@ -1,10 +1,12 @@
 /* connection.c - commands about the connection itself. All are local: they run when nothing of the connection is
  * unanswered, so a change (of protocol, of name, of mode) takes effect between two requests. */
+#include "node/server/commands/client_tracking.h"
 #include "node/server/commands/clients.h"
 #include "node/server/commands/commands_internal.h"
 #include "node/server/conn/login.h"
 #include "node/server/conn/monitors.h"
 #include "node/server/conn/refused_state.h"
+#include "node/server/conn/tracker.h"
 #include "node/server/conn/tx.h"
 #include "node/server/events/listeners.h"
 #include "node/server/logging/log.h"
@@ -65,6 +67,7 @@ static void run_reset(struct call *call)
     facts->name[0] = '\0';
     login_reset(call->conn);
     monitors_remove(call->conn);
+    tracker_close(call->conn);
     tx_reset(call->tx);
     pubsub_drop(&node_listeners(call->node)->pubsub, conn_subscriptions(call->conn));
     resp_simple(call->out, "RESET");
@@ -343,43 +346,6 @@ static void run_client_deadline(struct call *call)
     resp_ok(call->out);
 }
 
-/* Tracking would have to tell every change of a key that was read; a client that asks for it must not believe it has
- * it. */
-static void run_client_tracking(struct call *call)
-{
-    if (arg_is(&call->args[2], "off"))
-        resp_ok(call->out);
-    else if (arg_is(&call->args[2], "on"))
-        resp_error(call->out, REPLY_NO_TRACKING);
-    else
-        resp_error(call->out, REPLY_SYNTAX);
-}
-
-static void run_client_trackinginfo(struct call *call)
-{
-    resp_map(call->out, call->proto, 3);
-    resp_text(call->out, "flags");
-    resp_set(call->out, call->proto, 1);
-    resp_text(call->out, "off");
-    resp_text(call->out, "redirect");
-    resp_int(call->out, -1);
-    resp_text(call->out, "prefixes");
-    resp_array(call->out, 0);
-}
-
-static void run_client_caching(struct call *call)
-{
-    if (arg_is(&call->args[2], "yes") || arg_is(&call->args[2], "no"))
-        resp_error(call->out, REPLY_CACHING);
-    else
-        resp_error(call->out, REPLY_SYNTAX);
-}
-
-static void run_client_getredir(struct call *call)
-{
-    resp_int(call->out, -1);
-}
-
 const struct command_row connection_commands[] = {
     {"ping", -1, FAST | ROW_SUBSCRIBER | ROW_CONNECTION, NO_KEYS, LOCAL(run_ping), "connection", "1.0.0", "O(1)",
      "Check that the node responds", "[message]", .view = VIEW_MESSAGES},
@@ -405,7 +371,7 @@ const struct command_row connection_commands[] = {
     {"client", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "connection", "2.4.0", "depends on the subcommand",
      "Inspect and manage client connections"},
     {"client|caching", 3, CONN, NO_KEYS, LOCAL(run_client_caching), "connection", "6.0.0", "O(1)",
-     "Not supported: requires client tracking", "(YES | NO)"},
+     "Choose whether the next command is tracked", "(YES | NO)"},
     {"client|capa", -3, CONN, NO_KEYS, LOCAL(run_client_capa), "connection", "7.2.0", "O(1)",
      "Declare the capabilities of the client", "capability..."},
     {"client|deadline", 3, CONN, NO_KEYS, LOCAL(run_client_deadline), "connection", "7.2.0", "O(1)",
@@ -413,7 +379,7 @@ const struct command_row connection_commands[] = {
     {"client|getname", 2, CONN, NO_KEYS, LOCAL(run_client_getname), "connection", "2.6.9", "O(1)",
      "Return the name of this connection"},
     {"client|getredir", 2, CONN, NO_KEYS, LOCAL(run_client_getredir), "connection", "6.0.0", "O(1)",
-     "Return -1, because client tracking is not supported"},
+     "Return the ID of the connection that receives the invalidations"},
     {"client|help", 2, ANYTIME | ROW_CONNECTION, NO_KEYS, LOCAL(run_help), "connection", "5.0.0", "O(1)",
      "List the subcommands"},
     {"client|id", 2, CONN, NO_KEYS, LOCAL(run_client_id), "connection", "5.0.0", "O(1)",
@@ -440,9 +406,10 @@ const struct command_row connection_commands[] = {
     {"client|setname", 3, CONN, NO_KEYS, LOCAL(run_client_setname), "connection", "2.6.9", "O(1)",
      "Give this connection a name", "name"},
     {"client|tracking", -3, CONN, NO_KEYS, LOCAL(run_client_tracking), "connection", "6.0.0", "O(1)",
-     "Not supported: only OFF is accepted", "(ON | OFF)"},
+     "Turn invalidation messages for a client-side cache on or off",
+     "(ON | OFF) [REDIRECT id:int] [BCAST] [PREFIX prefix]... [OPTIN | OPTOUT] [NOLOOP]", .view = VIEW_TRACKING},
     {"client|trackinginfo", 2, CONN, NO_KEYS, LOCAL(run_client_trackinginfo), "connection", "6.2.0", "O(1)",
-     "Report that client tracking is off"},
+     "Describe the tracking mode of this connection"},
     {"client|unblock", -3, ADMIN_CONN, NO_KEYS, LOCAL(run_client_unblock), "connection", "5.0.0",
      "O(N) in the number of connections", "Interrupt the blocking command of another connection",
      "id:int [TIMEOUT | ERROR]"},

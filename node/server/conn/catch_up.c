@@ -35,6 +35,11 @@ bool conn_subscribes_to_log(const struct conn *c)
     return pubsub_any(s, TOPIC_CHANNEL, &name) && !is_leader_channel(name);
 }
 
+static bool may_have_cached_keys(const struct conn *c)
+{
+    return c->tracker != NULL && tracking_is_watching(&c->tracker->client);
+}
+
 static enum need need_of_command(const struct conn *c, const struct command_row *row, const struct bytes *args,
                                  size_t n)
 {
@@ -44,11 +49,12 @@ static enum need need_of_command(const struct conn *c, const struct command_row 
     case VIEW_UNSUBSCRIBE:
         return conn_subscribes_to_log(c) ? NEED_UNSUBSCRIBE : NEED_NOTHING;
     case VIEW_MESSAGES:
-        return conn_subscribes_to_log(c) ? NEED_FLUSH : NEED_NOTHING;
+        return conn_subscribes_to_log(c) || may_have_cached_keys(c) ? NEED_FLUSH : NEED_NOTHING;
     case VIEW_HISTORY:
         return arg_is(&args[3], "0") && !c->facts.readonly ? NEED_BRIEF : NEED_NOTHING;
     case VIEW_HELLO:
         return n >= 5 ? NEED_BRIEF : NEED_NOTHING; /* HELLO 3 AUTH user password */
+    case VIEW_TRACKING:
     case VIEW_USERS:
         return NEED_BRIEF;
     default:
@@ -91,6 +97,8 @@ enum catch_up_verdict catch_up_request(struct conn *c, const struct command_row 
         return CATCH_UP_WAIT;
     if (u->before.has_passed)
         return CATCH_UP_RUN;
+    if (need == NEED_FLUSH)
+        tracker_flush(c);
     if (need == NEED_BRIEF)
         u->covered_bytes = 0; /* The next request gets its full time. */
     u->has_failed |= need >= NEED_SUBSCRIBE;
@@ -102,18 +110,24 @@ static void after_ended(struct barrier *b)
 {
     struct conn *c = container_of(b, struct conn, catch_up.after);
     server_mark_dirty(c->server, c);
-    if (!conn_is_delayed(c) && c->owner == NULL)
+    if (!b->has_passed)
+        tracker_flush(c);
+    tracker_send(c);
+    if (c->life != CONN_CLOSED && !conn_is_delayed(c) && c->owner == NULL)
         conn_write_out(c);
 }
 
-/* The node reports its subscriptions ahead of the barrier, on the same link. */
+/* The node reports its subscriptions ahead of the barrier, on the same link. A follower may get the reply to a write
+ * before it applies the write. A tracking client would then read its own old value from its cache. */
 bool catch_up_finish(struct conn *c)
 {
     if (c->catch_up.has_failed && c->life == CONN_OPEN)
         conn_dismiss(c, "the subscriber may have missed messages");
-    if (!c->subscriptions.has_changed)
+    if (!c->subscriptions.has_changed && (c->tracker == NULL || !c->tracker->has_written))
         return false;
     c->subscriptions.has_changed = false;
+    if (c->tracker != NULL)
+        c->tracker->has_written = false;
     if (c->life != CONN_OPEN || !barriers_ask_leader(node_barriers(c->node)))
         return false;
     barrier_cancel(&c->catch_up.after);

@@ -8,7 +8,8 @@
 /* Zero-initialize. */
 struct catch_up {
     struct barrier before; /* The next request waits for it. */
-    struct barrier after;  /* The output waits for it, until the leader counts the changed subscriptions. */
+    struct barrier after;  /* The output waits for it, until the leader counts the changed subscriptions, or until
+                              this node has applied the writes of a tracking client. */
     size_t covered_bytes;  /* The input that had arrived when `before` began, and has not been run. */
     bool has_failed;       /* After a timeout or a gap. The connection gets no more messages, and ends. */
 };

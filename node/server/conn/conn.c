@@ -127,24 +127,27 @@ int conn_describe(struct conn *c, char *line, size_t cap)
     struct server *s = conn_server(c);
     const struct conn_facts *f = conn_facts(c);
     uint64_t now = uv_now(server_loop(s));
-    char flags[8];
+    char flags[16];
     pulse_add(PULSE_CONNECTION + cap / WORK_BYTES_A_UNIT);
     const struct subscriptions *subs = conn_subscriptions(c);
-    snprintf(flags, sizeof flags, "%s%s%s%s%s", f->is_monitor ? "O" : "", pubsub_is_subscribed(subs) ? "P" : "",
-             conn_is_waiting(c) ? "b" : "", f->readonly ? "r" : "", conn_multi_commands(c) >= 0 ? "x" : "");
+    const struct tracker *t = c->tracker;
+    snprintf(flags, sizeof flags, "%s%s%s%s%s%s%s%s", f->is_monitor ? "O" : "", pubsub_is_subscribed(subs) ? "P" : "",
+             conn_is_waiting(c) ? "b" : "", f->readonly ? "r" : "", conn_multi_commands(c) >= 0 ? "x" : "",
+             t != NULL ? "t" : "", t != NULL && t->is_redirect_broken ? "R" : "",
+             t != NULL && t->mode == TRACKER_BCAST ? "B" : "");
     size_t out = conn_output_bytes(c), out_cap = conn_output_cap(c), in = conn_input_bytes(c),
            in_cap = conn_input_cap(c);
     return snprintf(
         line, cap,
         "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=%s db=%u sub=%zu psub=%zu ssub=%zu multi=%ld "
         "qbuf=%zu qbuf-free=%zu argv-mem=0 multi-mem=%zu rbs=%zu rbp=%zu obl=%zu oll=0 omem=0 tot-mem=%zu events=r "
-        "cmd=%s user=%s redir=-1 resp=%d lib-name=%s lib-ver=%s tot-cmds=%llu node=%llu",
+        "cmd=%s user=%s redir=%lld resp=%d lib-name=%s lib-ver=%s tot-cmds=%llu node=%llu",
         (unsigned long long)f->id, f->address, f->local_address, conn_fd(c), f->name,
         (unsigned long long)(now - f->created_ms) / 1000, (unsigned long long)(now - f->last_ms) / 1000,
         *flags != '\0' ? flags : "N", f->database, subs->n[TOPIC_CHANNEL], subs->n[TOPIC_PATTERN], subs->n[TOPIC_SHARD],
         conn_multi_commands(c), in, in_cap - in, conn_multi_bytes(c), out_cap, out_cap, out, in_cap + out_cap,
-        f->last_row != NULL ? f->last_row->name : "NULL", login_user(c), f->proto, f->lib_name, f->lib_version,
-        (unsigned long long)f->commands, (unsigned long long)server_node_id(s));
+        f->last_row != NULL ? f->last_row->name : "NULL", login_user(c), (long long)tracker_redirect_id(c), f->proto,
+        f->lib_name, f->lib_version, (unsigned long long)f->commands, (unsigned long long)server_node_id(s));
 }
 
 void conn_put_description(struct conn *c, struct buf *out)
@@ -176,6 +179,7 @@ void conn_unref(struct conn *c)
 static void on_closed(uv_handle_t *handle)
 {
     struct conn *c = container_of(handle, struct conn, tcp);
+    tracker_connection_closed(c);
     resp_parser_release(&c->parser);
     buf_release(&c->out);
     buf_release(&c->sending);
@@ -466,6 +470,7 @@ bool conn_tick(struct conn *c)
     if (c->life != CONN_CLOSED)
         advance_end(c);
     ran |= catch_up_finish(c);
+    tracker_send(c);
     if (c->life != CONN_CLOSED && !conn_is_delayed(c) && !barrier_is_waiting(&c->catch_up.after))
         conn_write_out(c);
     if (c->life == CONN_ENDING && c->unanswered == 0 && c->out.len == 0 && !c->is_writing)

@@ -9,6 +9,7 @@
 #include "node/server/conn/refused_state.h"
 #include "node/server/conn/slow_args.h"
 #include "node/server/conn/timing.h"
+#include "node/server/conn/tracker.h"
 #include "node/server/conn/tx.h"
 #include "node/server/events/pubsub.h"
 #include "raft/tls/stream.h"
@@ -84,6 +85,7 @@ struct conn {
     size_t out_cap_reported; /* The capacity of `out` when its growth was last reported to pulse_add(). */
     struct tx tx;
     struct subscriptions subscriptions;
+    struct tracker *tracker; /* NULL unless CLIENT TRACKING is on. */
     unsigned wait_replicas;
     bool wait_is_aof;
     uint64_t wait_index, wait_since_ms, wait_until_ms, closing_since_ms;

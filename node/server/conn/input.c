@@ -37,6 +37,8 @@ bool conn_may_run(struct conn *c)
         return false;
     if (c->hold == HOLD_BARRIER && barrier_is_waiting(&c->catch_up.before))
         return false;
+    if (c->tracker != NULL && barrier_is_waiting(&c->catch_up.after))
+        return false; /* Each further write would extend the wait. */
     if (c->hold == HOLD_PAUSE && server_is_paused(c->server, c->held_is_write))
         return false;
     if (waits_for_cluster(c)) {
@@ -89,6 +91,8 @@ static size_t run_requests(struct conn *c, const char *base, size_t len)
             c->stalled = true;
             break;
         }
+        if (c->tracker != NULL && c->parser.n_args > 0)
+            tracker_request_parsed(c);
         used += took;
         c->catch_up.covered_bytes -= took < c->catch_up.covered_bytes ? took : c->catch_up.covered_bytes;
     }

@@ -25,6 +25,8 @@ static bool must_leave(const struct isolation *i, const struct conn *c, bool kee
         return true;
     if (c->facts.readonly)
         return c->is_blocked && c->queue == QUEUE_WRITES;
+    if (c->tracker != NULL)
+        return true;
     if (c->facts.is_monitor || last_command_has(c, ROW_ADMIN))
         return false;
     if (conn_is_waiting(c))

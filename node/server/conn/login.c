@@ -57,6 +57,12 @@ const char *login_user(const struct conn *c)
     return c->login.user;
 }
 
+uint64_t login_narrowed(struct conn *c)
+{
+    struct user u;
+    return find(c, &u) ? u.narrowed : 0;
+}
+
 /* ---- Logging in ---- */
 
 /* Strangers get no memory to speak of. */
@@ -98,6 +104,8 @@ bool login_try(struct conn *c, struct bytes user, struct bytes password)
     }
     if (denials_suspect(c))
         conn_delay(c, LOGIN_WRONG_MS); /* Else who guesses need not wait for the answer to know it. */
+    if (strcmp(c->login.user, l.user) != 0)
+        tracker_flush(c);
     c->login = l;
     limit_requests(c, true);
     audit_login(c);
@@ -263,12 +271,13 @@ static bool has_lapsed(struct conn *c)
         return true;
     bool waits = conn_is_waiting(c) && (c->facts.last_row == NULL || (c->facts.last_row->flags & ROW_NO_AUTH) == 0);
     if (!opens(c->server, &c->login, &u))
-        return waits || pubsub_is_subscribed(&c->subscriptions);
+        return waits || pubsub_is_subscribed(&c->subscriptions) || c->tracker != NULL;
     return waits && c->login.version < u.narrowed;
 }
 
 void login_enforce(struct conn *c)
 {
+    tracker_review_login(c);
     if (c->life != CONN_OPEN || conn_is_delayed(c) || !has_lapsed(c))
         return;
     log_warning(

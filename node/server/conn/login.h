@@ -23,6 +23,8 @@ bool login_holds(struct conn *c);
 /* False if any password would log its user in. */
 bool login_needed_password(struct conn *c);
 const char *login_user(const struct conn *c);
+/* Changes whenever its user loses a permission. */
+uint64_t login_narrowed(struct conn *c);
 /* Is whoever connects logged in? */
 bool login_is_needless(struct server *s);
 

@@ -82,6 +82,7 @@ static const struct command_row *count_answer(struct conn *c)
     assert(c->unanswered > 0);
     struct timed timed = timing_end(&c->timing, requests_now_us(c->requests));
     c->unanswered--;
+    tracker_request_ended(c);
     if (c->life != CONN_CLOSED) {
         struct bytes args = slow_args_pop(&c->slow_args);
         if (timed.row != NULL && timed.us >= server_slow(c->server)->floor_us)
@@ -118,6 +119,7 @@ static bool admit_reply(struct conn *c, size_t len)
 void conn_answer(struct conn *c, const uint8_t *outcome, size_t len)
 {
     bool is_withheld = login_withholds_reply(c);
+    tracker_request_answered(c);
     const struct command_row *row = count_answer(c);
     if (is_withheld) {
         conn_end_because(c, "its user was deleted or lost permissions");
@@ -288,6 +290,7 @@ static bool submit(struct conn *c, const struct encoding *e)
     c->is_blocked = err == 0 && e->blocks && c->unanswered > 0;       /* A local read may be answered by now. */
     if (err == 0) {
         c->flood_until_ms = is_write ? 0 : c->flood_until_ms;
+        tracker_request_sent(c, e->row);
         return true;
     }
     if (c->unanswered > 0) /* The refusal must not overtake the answers before it; perhaps there is room by then. */
@@ -318,6 +321,9 @@ static bool replies_with_pushes(const struct command_row *row)
 static void run_local(struct conn *c, const struct command_row *row, void (*run)(struct call *call))
 {
     struct call call = call_of(c, row);
+    tracker_send(c);
+    if (c->life == CONN_CLOSED)
+        return;
     size_t mark = c->out.len;
     c->now_us = 0; /* It may take its time. */
     run(&call);

@@ -13,6 +13,7 @@
 #include "node/server/conn/monitors.h"
 #include "node/server/conn/peer_clients.h"
 #include "node/server/conn/slow.h"
+#include "node/server/conn/tracker.h"
 #include "node/server/dispatch/rules.h"
 #include "node/server/dispatch/table.h"
 #include "node/server/events/listeners.h"
@@ -78,6 +79,7 @@ struct server {
     struct monitors monitors;
     struct buffer_budget buffer_budget;
     struct isolation isolation;
+    struct barrier tracking_probe; /* See trackers_tick(). */
     struct peer_clients peer_clients;
     struct login_watch logins;
     char password_hash[USER_HASH_CHARS + 1];
@@ -220,6 +222,7 @@ void server_apply_limits(struct server *s)
         .request_bytes_max = request,
     };
     s->buffer_budget.limit_bytes = memory_limits_of(config, memory_available()).client_bytes;
+    tracking_set_limit(&node_listeners(s->node)->tracking, config->max_tracking_bytes);
     slow_set(&s->slow, config->slowlog_log_slower_than, config->slowlog_max_len, config->latency_monitor_threshold);
     snprintf(node_listeners(s->node)->pubsub.key_events, KEY_EVENTS_LETTERS_MAX, "%s", config->notify_keyspace_events);
     s->password_hash[0] = '\0';
@@ -252,6 +255,11 @@ struct buffer_budget *server_buffer_budget(struct server *s)
 struct isolation *server_isolation(struct server *s)
 {
     return &s->isolation;
+}
+
+struct barrier *server_tracking_probe(struct server *s)
+{
+    return &s->tracking_probe;
 }
 
 struct peer_clients *server_peer_clients(struct server *s)
@@ -604,6 +612,7 @@ static void on_cron(uv_timer_t *timer)
     s->cron_commands = s->stats.commands;
     audit_cron(s);
     trust_tick();
+    trackers_tick(s);
     isolation_tick(s);
     for (struct conn *c = s->first, *next; c != NULL; c = next) {
         next = server_next_conn(c);
@@ -857,6 +866,7 @@ void server_close(struct server *s, void (*on_closed)(void *ctx), void *ctx)
         conn_finish(c, "the node is shutting down");
     }
     barrier_cancel(&s->isolation.probe);
+    barrier_cancel(&s->tracking_probe);
     peer_clients_release(&s->peer_clients);
     drop_dirty(s);
     uv_close((uv_handle_t *)&s->prepare, on_handle_closed);

@@ -145,6 +145,7 @@ struct denials *server_denials(struct server *s);
 struct monitors *server_monitors(struct server *s);
 struct buffer_budget *server_buffer_budget(struct server *s);
 struct isolation *server_isolation(struct server *s);
+struct barrier *server_tracking_probe(struct server *s);
 struct peer_clients *server_peer_clients(struct server *s);
 /* Of the setting requirepass; "": there is none. */
 const char *server_password_hash(const struct server *s);

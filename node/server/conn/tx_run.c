@@ -8,6 +8,7 @@
 #include "node/server/conn/login.h"
 #include "node/server/conn/monitors.h"
 #include "node/server/conn/refused_state.h"
+#include "node/server/conn/tracker.h"
 #include "node/server/conn/tx.h"
 #include "node/server/dispatch/reply.h"
 #include "node/server/member/node.h"
@@ -236,10 +237,12 @@ static void ask_exec(struct call *call, bool writes)
                          .n_args = (uint32_t)n_args};
     bool may_be_stale = t->n_watches == 0;
     t->step = TX_EXECUTING;
+    tracker_sending_transaction(call->conn);
     int err = args == NULL ? REQUESTS_ENOMEM : conn_ask(call->conn, &e, may_be_stale);
     free(args);
     if (err == 0)
         return; /* The transaction may be answered, and so empty, by now. */
+    tracker_request_ended(call->conn);
     refused_state_note_transaction(call->conn);
     reply_refused(call->out, node_requests(call->node), err);
     tx_reset(t);

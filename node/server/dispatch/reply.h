@@ -91,6 +91,19 @@
 #define REPLY_PAUSE_MODE "ERR CLIENT PAUSE mode must be WRITE or ALL"
 #define REPLY_CACHING                                                                                                  \
     "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled"
+#define REPLY_CACHING_MODE "ERR CLIENT CACHING %s is only valid when tracking is enabled in %s mode."
+#define REPLY_REDIRECT_TWICE "ERR A client can only redirect to a single other client"
+#define REPLY_PREFIX_NEEDS_BCAST "ERR PREFIX option requires BCAST mode to be enabled"
+#define REPLY_PREFIX_OVERLAPS                                                                                          \
+    "ERR Prefix '%.*s' overlaps with %s prefix '%.*s'. Prefixes for a single client must not overlap."
+#define REPLY_TRACKING_SWITCH_BCAST                                                                                    \
+    "ERR You can't switch BCAST mode on/off before disabling tracking for this client, and then re-enabling it with "  \
+    "a different mode."
+#define REPLY_TRACKING_SWITCH_OPT                                                                                      \
+    "ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and then re-enabling it with "  \
+    "a different mode."
+#define REPLY_TRACKING_OPT_BCAST "ERR OPTIN and OPTOUT are not compatible with BCAST"
+#define REPLY_TRACKING_OPT_BOTH "ERR You can't specify both OPTIN mode and OPTOUT mode"
 #define REPLY_NO_PASSWORD                                                                                              \
     "ERR AUTH <password> called without any password configured for the default user. Are you sure your "              \
     "configuration is correct?"
@@ -174,7 +187,12 @@
 #define REPLY_TYPE_NAME "ERR unknown value type '%.32s'"
 #define REPLY_NOT_OF_TYPE "ERR the value is not a valid %s"
 #define REPLY_UNBLOCKED_BY_CLIENT "UNBLOCKED client unblocked via CLIENT UNBLOCK"
-#define REPLY_NO_TRACKING "ERR client tracking is not supported"
+#define REPLY_TRACKING_NEEDS_RESP3 "ERR CLIENT TRACKING needs RESP3: send HELLO 3 first, or use REDIRECT"
+#define REPLY_REDIRECT_UNKNOWN "ERR The client ID you want redirect to does not exist on this node"
+#define REPLY_REDIRECT_USER "ERR the connection in REDIRECT must be logged in as the same user as this connection"
+#define REPLY_PREFIX_TOO_LONG "TOOLARGE the prefix is %zu bytes long (limit: %d)"
+#define REPLY_PREFIXES_TOO_MANY "TOOLARGE the connection tracks too many prefixes (limit: %d)"
+#define REPLY_PREFIXES_FULL "OVERLOADED the clients of this node track too many prefixes (limit: %u bytes)"
 #define REPLY_LCS_IDX "ERR LCS with IDX is not supported"
 #define REPLY_SORT_STORE "ERR SORT with STORE is not supported"
 #define REPLY_DEADLINE_RANGE "ERR the deadline must be from 1 to %u milliseconds, or 0 for request_timeout_ms"

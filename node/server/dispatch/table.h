@@ -86,6 +86,7 @@ enum command_view {
     VIEW_UNSUBSCRIBE,
     VIEW_MESSAGES, /* On a subscribed connection, its reply follows the messages that were published before it. */
     VIEW_HISTORY,
+    VIEW_TRACKING, /* Writes that were acknowledged before it cause no invalidations. */
     VIEW_USERS,
     VIEW_HELLO, /* As VIEW_USERS, if it logs in. */
 };

@@ -22,6 +22,7 @@ void listeners_init(struct listeners *l, struct store *store, const struct conn_
         .feed = {.receivers = receivers, .ctx = l},
         .pubsub = {.conns = conns, .changed = audience_changed, .ctx = l, .key_events = KEY_EVENTS_ALL}};
     key_waiters_init(&l->key_waiters, store, conns);
+    tracking_init(&l->tracking);
 }
 
 void listeners_keep(struct listeners *l, size_t bytes, size_t value_bytes)
@@ -37,18 +38,19 @@ void listeners_release(struct listeners *l)
     key_waiters_release(&l->key_waiters);
     pubsub_release(&l->pubsub);
     audience_release(&l->audience);
+    tracking_release(&l->tracking);
     feed_release(&l->feed);
 }
 
 void listeners_begin(struct listeners *l)
 {
     bool listens = pubsub_listens(&l->pubsub) || l->key_waiters.by_conn.n > 0 || history_on(&l->history) ||
-                   audience_is_there(&l->audience);
+                   audience_is_there(&l->audience) || l->tracking.n_clients > 0;
     feed_clear(&l->feed);
     store_feed(l->store, listens ? &l->feed : NULL);
 }
 
-static void hand_out(struct listeners *l, const struct feed_item *item)
+static void hand_out(struct listeners *l, const struct feed_item *item, uint64_t own_seq)
 {
     pulse_add(WORK_ROW_CHANGED + item->key.len);
     if (item->kind == FEED_VALUE) {
@@ -62,6 +64,8 @@ static void hand_out(struct listeners *l, const struct feed_item *item)
     if (item->kind == FEED_MESSAGE || item->kind == FEED_TOLD)
         return;
     key_waiters_changed(&l->key_waiters, item);
+    if (l->tracking.n_clients > 0)
+        tracking_changed(&l->tracking, item, own_seq);
     if (history_on(&l->history))
         history_add(&l->history, item);
 }
@@ -71,14 +75,16 @@ void listeners_recheck(struct listeners *l)
     pubsub_report_gap(&l->pubsub);
     history_reset(&l->history, store_revision(l->store));
     key_waiters_recheck(&l->key_waiters);
+    tracking_flush_all(&l->tracking);
 }
 
-void listeners_end(struct listeners *l)
+void listeners_end(struct listeners *l, uint64_t own_seq)
 {
     struct feed_item item;
     size_t at = 0;
     while (feed_next(&l->feed, &at, &item))
-        hand_out(l, &item);
+        hand_out(l, &item, own_seq);
+    tracking_end_entry(&l->tracking, own_seq);
     if (l->feed.failed) /* Something is missing: messages are told at most once, waits must not be forgotten. */
         listeners_recheck(l);
     history_told(&l->history, store_revision(l->store));

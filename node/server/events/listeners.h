@@ -1,10 +1,12 @@
-/* listeners.h - all who want to hear at this node what entries do: subscribers, those who wait for a key, and
- * the history. Between listeners_begin() and listeners_end() the store applies an entry. Loop thread. */
+/* listeners.h - all who want to hear at this node what entries do: subscribers, those who wait for a key,
+ * tracking clients, and the history. Between listeners_begin() and listeners_end() the store applies an entry.
+ * Loop thread. */
 #pragma once
 #include "node/server/events/audience.h"
 #include "node/server/events/history.h"
 #include "node/server/events/key_waiters.h"
 #include "node/server/events/pubsub.h"
+#include "node/server/events/tracking.h"
 
 struct listeners {
     struct store *store;
@@ -13,6 +15,7 @@ struct listeners {
     struct audience audience; /* At the other nodes. */
     struct key_waiters key_waiters;
     struct history history;
+    struct tracking tracking;
 };
 
 void listeners_init(struct listeners *l, struct store *store, const struct conn_calls *conns);
@@ -21,6 +24,7 @@ void listeners_keep(struct listeners *l, size_t bytes, size_t value_bytes);
 /* No connection is left. */
 void listeners_release(struct listeners *l);
 void listeners_begin(struct listeners *l);
-void listeners_end(struct listeners *l);
+/* own_seq: the sequence number of the entry's batch if this node has sent it, and otherwise 0. */
+void listeners_end(struct listeners *l, uint64_t own_seq);
 /* The state has jumped ahead. */
 void listeners_recheck(struct listeners *l);

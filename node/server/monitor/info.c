@@ -137,7 +137,8 @@ static void put_clients(struct facts *f)
     /** Clients that are blocked, such as on a lock, a list or a key. */
     say(f, "blocked_clients:%zu",
         server_n_blocked(f->server) + requests_n_waiting(node_requests(server_node(f->server))));
-    constant(f, "tracking_clients:0");
+    /** Connections with `CLIENT TRACKING` on. */
+    say(f, "tracking_clients:%zu", node_listeners(server_node(f->server))->tracking.n_clients);
     constant(f, "clients_in_timeout_table:0");
 }
 
@@ -248,6 +249,15 @@ static void put_stats(struct facts *f)
     /** Reads that found nothing. A missing hash field counts too. */
     say(f, "keyspace_misses:%" PRIu64, s->misses);
     constant(f, "evicted_clients:0");
+    const struct tracking *tracking = &node_listeners(server_node(f->server))->tracking;
+    /** Keys that this node's clients may have cached with `CLIENT TRACKING`. */
+    say(f, "tracking_total_keys:%zu", tracking->keys.n);
+    /** The same, counted once for each connection that has read the key. */
+    say(f, "tracking_total_items:%zu", tracking->reads.n);
+    /** Prefixes of `CLIENT TRACKING BCAST`, counted once for each connection. */
+    say(f, "tracking_total_prefixes:%zu", tracking->prefixes.n);
+    /** The memory for tracked keys, which `max_tracking_bytes` limits. */
+    say(f, "tracking_bytes:%zu", tracking->bytes);
     /** Channels that have a subscriber on this node. */
     say(f, "pubsub_channels:%zu", node_listeners(server_node(f->server))->pubsub.topics[TOPIC_CHANNEL].n);
     /** Patterns that have a subscriber on this node. */

@@ -169,6 +169,22 @@ static bool is_notice(const uint8_t *outcome, size_t len, enum refusal code, uin
     return true;
 }
 
+bool requests_answering_write(const struct requests *q, uint64_t *ret_seq, uint32_t *ret_position)
+{
+    const struct batch *b = q->answering.batch;
+    if (b == NULL || !q->answering.writes)
+        return false;
+    *ret_seq = b->seq;
+    *ret_position = b->n_answered;
+    return true;
+}
+
+bool requests_answering_fresh_read(const struct requests *q)
+{
+    const struct batch *b = q->answering.batch;
+    return b != NULL && b == q->round_reads.first && !q->answering.fails;
+}
+
 void requests_answer_read(struct requests *q, struct conn *conn, const uint8_t *outcome, size_t len)
 {
     struct outcome o;

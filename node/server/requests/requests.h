@@ -60,6 +60,11 @@ size_t requests_n_waiting(const struct requests *q);
 /* Inside a connection's answer() and fail(): where the time has gone of the request that is being answered, which was
  * read at begun_us. */
 void requests_phases(struct requests *q, uint64_t begun_us, struct phases *ret);
+/* Inside a connection's answer(): the batch of the write that is being answered, and its position there, from 1. False:
+ * no batch of writes is being answered. */
+bool requests_answering_write(const struct requests *q, uint64_t *ret_seq, uint32_t *ret_position);
+/* Inside a connection's answer(): has the read just run on this node's present state? */
+bool requests_answering_fresh_read(const struct requests *q);
 /* Now, for measuring; while a batch is answered it is the time at which that began. */
 uint64_t requests_now_us(const struct requests *q);
 
