@@ -5,7 +5,8 @@
 static void run_info(struct call *call)
 {
     struct buf text = {0};
-    info_write(call->server, call->args + 1, call->n - 1, &text);
+    bool as_sentinel = call->facts != NULL && call->facts->sentinel_mode == SENTINEL_MODE_ON;
+    info_write(call->server, as_sentinel, call->args + 1, call->n - 1, &text);
     if (text.failed)
         resp_error(call->out, REPLY_NO_MEMORY);
     else

@@ -32,6 +32,7 @@
  *     FLOOD    there is room; or its deadline, and it is refused  NONE */
 #pragma once
 #include "node/server/requests/requests.h"
+#include "node/server/conn/sentinel_mode.h"
 #include "node/server/conn/server.h"
 #include "node/resp/resp.h"
 #include <uv.h>
@@ -54,6 +55,7 @@ struct conn_facts {
     bool no_evict, no_touch, capa_redirect;
     bool is_monitor; /* Set by monitors.h. */
     enum conn_reply_mode reply_mode;
+    enum sentinel_mode sentinel_mode;
     unsigned deadline_ms;         /* CLIENT DEADLINE; 0: the setting. */
     uint64_t created_ms, last_ms; /* loop clock */
     uint64_t commands;

@@ -37,6 +37,7 @@ struct facts {
     struct node_status node;
     uint64_t uptime_s;
     struct buf *text;
+    bool as_sentinel;
     bool has_server, has_replication; /* These sections are told, too. */
 };
 
@@ -93,8 +94,8 @@ static void put_server(struct facts *f)
     constant(f, "redis_git_sha1:00000000");
     constant(f, "redis_git_dirty:0");
     constant(f, "redis_build_id:0000000000000000");
-    /** `cluster` with `cluster_facade`, otherwise `standalone`. */
-    say(f, "redis_mode:%s", f->config->cluster_facade ? "cluster" : "standalone");
+    /** `cluster` with `cluster_facade`, otherwise `standalone`; `sentinel` after an opening `SENTINEL MASTERS`. */
+    say(f, "redis_mode:%s", f->as_sentinel ? "sentinel" : f->config->cluster_facade ? "cluster" : "standalone");
     /** The Holdfast version. */
     say(f, "holdfast_version:" HOLDFAST_VERSION);
     /** The kernel name, the kernel release and the CPU architecture. */
@@ -855,9 +856,10 @@ static bool is_wanted(size_t section, const struct bytes *args, size_t n)
     return false;
 }
 
-void info_write(struct server *s, const struct bytes *args, size_t n, struct buf *text)
+void info_write(struct server *s, bool as_sentinel, const struct bytes *args, size_t n, struct buf *text)
 {
-    struct facts f = {.server = s, .stats = server_stats(s), .config = server_config(s), .text = text};
+    struct facts f = {
+        .server = s, .stats = server_stats(s), .config = server_config(s), .text = text, .as_sentinel = as_sentinel};
     node_status(server_node(s), &f.node);
     for (size_t i = 0; i < sizeof sections / sizeof *sections; i++) {
         f.has_server |= sections[i].put == put_server && is_wanted(i, args, n);
