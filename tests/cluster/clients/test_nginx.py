@@ -1,12 +1,15 @@
 """The Lua client in Debian's nginx: calls yield, and a lock belongs to its request however that request ends."""
 import contextlib
 import os
+import re
 import signal
 import socket
+import urllib.error
 import urllib.parse
+import urllib.request
 
 import nginx
-from cluster import IMPATIENT, PATIENCE, Cluster, expect, wait_for
+from cluster import IMPATIENT, PATIENCE, TOP, Cluster, expect, wait_for
 
 # Each phase runs the Lua code in the query argument of its name. The master has already used the client.
 HTTP = """
@@ -188,3 +191,24 @@ def test_a_reload_finishes_requests_and_closes_sessions():
         expect(request.reply() == "200 on", "the request")
         wait_for(lambda: old not in server.workers(), 20, "the exit of the old worker")
         wait_for(lambda: len(c.nodes[0].call("SESSION", "LIST")) == 1, 20, "only the session of the master")
+
+
+def test_the_configuration_of_the_guide():
+    def fetch(path):
+        try:
+            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url + path, timeout=60) as reply:
+                return reply.read().decode()
+        except urllib.error.HTTPError as e:
+            return e.code
+
+    with open(TOP + "/docs/guides/nginx.md") as page, Cluster(1) as c:
+        http, *locations = re.findall(r"```nginx\n(.*?)```", page.read(), re.DOTALL)
+        http = re.sub(r'"10\.0.*?", timeout = 1', '"%s", timeout = 60' % c.addresses(), http)
+        with nginx.running(c.dir, "", "".join(locations), http) as server:
+            url = "http://127.0.0.1:%d" % server.port
+            expect([fetch("/api") for _ in range(101)] == ["ok\n"] * 100 + [429], "the rate limit")
+            expect([fetch("/checkout?cart=7") for _ in range(2)] == ["order 1\n", "order 2\n"], "the orders")
+            report = fetch("/report")
+            expect(report.startswith("built at") and fetch("/report") == report, "the report: %s", report)
+            c.nodes[0].call("SET", "maintenance", "true")
+            expect(fetch("/report") == 503, "the flag")
