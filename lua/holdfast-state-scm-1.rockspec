@@ -101,6 +101,7 @@ build = {
     ["state.session.options"] = "lua/state/session/options.lua",
     ["state.session.owners"] = "lua/state/session/owners.lua",
     ["state.session.routes"] = "lua/state/session/routes.lua",
+    ["state.sync.acquisition"] = "lua/state/sync/acquisition.lua",
     ["state.sync.elections"] = "lua/state/sync/elections.lua",
     ["state.sync.gates"] = "lua/state/sync/gates.lua",
     ["state.sync.grants"] = "lua/state/sync/grants.lua",

@@ -9,12 +9,13 @@
 -- The stored data therefore has no new format, and only the cluster's clock decides.
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
+local acquisition = require "state.sync.acquisition"
 local check = require "state.session.check"
 local compat = require "state.runtime.compat"
 local errors = require "state.runtime.errors"
 local flights = require "state.cache.flights"
 local link = require "state.session.link"
-local locks = require "state.sync.locks"
+local lock_objects = require "state.sync.lock_objects"
 local loop = require "state.session.loop"
 local owners = require "state.session.owners"
 local raising = require "state.runtime.raising"
@@ -65,7 +66,7 @@ local function job_new(conn, name, key, fn, fn_n, options, options_n)
     full = full,
     fn = fn,
     is_once = name == "once",
-    wait_ms = check_seconds(name, options.wait or options.timeout or locks.LOCK_TIMEOUT_DEFAULT, options_n),
+    wait_ms = check_seconds(name, options.wait or options.timeout or check.WAIT_DEFAULT, options_n),
     record_ms = check_seconds(name, options.record_timeout or RECORD_TIMEOUT_DEFAULT[name], options_n),
   }
 end
@@ -312,10 +313,10 @@ end
 ---@return holdfast.Code? code
 local function attempt(conn, job, wait_ms)
   return flights.lead(conn, job.full, function(flight)
-    return locks.while_held(conn, job.full, { wait_ms = wait_ms, words = {} }, function(lock)
+    return acquisition.while_held(conn, job.full, { wait_ms = wait_ms, words = {} }, function(lock)
       job.had_lock = true
       local results, detail, code = load_or_compute(conn, job, lock, flight)
-      locks.release(lock)
+      lock_objects.release(lock)
       return results, detail, code
     end)
   end)
@@ -333,7 +334,7 @@ local function follow(conn, job, flight, deadline)
   if job.wait_ms == 0 then
     return nil, format("lock '%s' is not free", job.full:sub(#conn.prefix + 1)), "refused"
   elseif not flights.await(conn, flight, job.started_ms, deadline) then
-    return nil, locks.describe_timeout(conn, job.full), "timeout"
+    return nil, acquisition.describe_timeout(conn, job.full), "timeout"
   elseif flight.function_failed and not job.failure_key then
     return nil, nil
   end
@@ -364,9 +365,9 @@ local function await_outcome(conn, job)
     if results or detail ~= nil then
       return results, detail, code
     elseif wait_ms == 0 and flight then
-      return nil, locks.describe_timeout(conn, job.full), "timeout"
+      return nil, acquisition.describe_timeout(conn, job.full), "timeout"
     elseif wait_ms == 0 then
-      return nil, locks.EXPIRED .. job.full:sub(#conn.prefix + 1), "lost"
+      return nil, acquisition.EXPIRED .. job.full:sub(#conn.prefix + 1), "lost"
     end
   end
 end

@@ -391,6 +391,7 @@ return {
   glob = check_glob,
   lock_name = check_lock_name,
   wait_milliseconds = wait_milliseconds,
+  WAIT_DEFAULT = WAIT_DEFAULT,
   wait = check_wait,
   option_or_value = option_or_value,
   ttl_and_fence = ttl_and_fence,

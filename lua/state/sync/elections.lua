@@ -3,18 +3,20 @@
 -- writes its id beside the name, guarded by the token, so that an id is never that of an older leader.
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
+local acquisition = require "state.sync.acquisition"
 local api = require "state.session.api"
 local check = require "state.session.check"
 local errors = require "state.runtime.errors"
+local holds = require "state.session.holds"
 local integers = require "state.runtime.integers"
 local link = require "state.session.link"
-local locks = require "state.sync.locks"
+local lock_objects = require "state.sync.lock_objects"
 
 local type = type
 local sub = string.sub
 local check_lock_name, check_string = check.lock_name, check.string
 local read_version, write = link.read_version, link.write
-local acquire, lock_state, holder_name = locks.acquire, locks.lock_state, locks.holder_name
+local acquire, lock_state, holder_name = acquisition.acquire, acquisition.lock_state, acquisition.holder_name
 
 -- Where the leader's id stands. It is a key of the namespace like any other.
 local function id_key(full)
@@ -81,14 +83,14 @@ local function bind_elections(state, conn)
         ok, message, code = errors.protect(function()
           return write_id(conn, full, lock, id)
         end, function()
-          locks.release(lock)
+          lock_objects.release(lock)
         end)
       end
       if ok and not lock.alive() then
-        ok, message, code = false, locks.EXPIRED .. lock.name, "lost"
+        ok, message, code = false, acquisition.EXPIRED .. lock.name, "lost"
       end
       if not ok then
-        locks.release(lock)
+        lock_objects.release(lock)
         return false, message, code
       end
       mine = lock
@@ -109,11 +111,11 @@ local function bind_elections(state, conn)
     ---@return holdfast.Code? code
     function election.resign()
       if not mine then
-        return false, locks.NOT_HELD
+        return false, holds.NOT_HELD
       end
       local lock = mine
       mine = nil
-      return locks.release(lock)
+      return lock_objects.release(lock)
     end
 
     --- Reads the current leader from the cluster. A client can call this function without campaigning. Until a new

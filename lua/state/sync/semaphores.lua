@@ -1,15 +1,15 @@
 --- state/sync/semaphores.lua - locks that several may hold.
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
+local acquisition = require "state.sync.acquisition"
 local api = require "state.session.api"
 local check = require "state.session.check"
-local locks = require "state.sync.locks"
 local loop = require "state.session.loop"
 
 local format = string.format
 local check_lock_name = check.lock_name
 
-local acquire = locks.acquire
+local acquire = acquisition.acquire
 
 local PERMITS_MAX = 1000000
 local OTHER_PERMITS_MS = 200 -- Longest pause before a lock with another number is asked for again.
