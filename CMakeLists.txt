@@ -123,10 +123,11 @@ target_link_libraries(holdfast -Wl,--as-needed hf_node_cli)
 # The Lua client, in lua/ of the build directory. The target state_core builds the C module for every Lua version whose
 # headers are installed: lua/state/core.so for 5.4, and lua/VERSION/state/core.so for the others. LuaJIT loads 5.1's.
 file(GLOB LUA_SOURCES CONFIGURE_DEPENDS lua/native/*.c)
+set(LUA_EXPORTS ${CMAKE_SOURCE_DIR}/lua/exports.ld)
 function(lua_module target headers directory)
   add_library(${target} MODULE ${LUA_SOURCES})
   target_include_directories(${target} SYSTEM PRIVATE ${headers})
-  target_link_libraries(${target} hf_node_client lib_jansson m)
+  target_link_libraries(${target} ${LUA_EXPORTS} hf_node_client lib_jansson m)
   set_target_properties(${target} PROPERTIES PREFIX "" OUTPUT_NAME core
     LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/${directory}/state)
 endfunction()

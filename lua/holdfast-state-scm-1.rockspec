@@ -189,8 +189,8 @@ build = {
       },
       defines = { "_GNU_SOURCE" },
       incdirs = { ".", "$(JANSSON_INCDIR)", "$(OPENSSL_INCDIR)" },
-      libdirs = { "$(JANSSON_LIBDIR)", "$(OPENSSL_LIBDIR)" },
-      libraries = { "jansson", "ssl", "crypto", "pthread" },
+      libdirs = { "lua", "$(JANSSON_LIBDIR)", "$(OPENSSL_LIBDIR)" },
+      libraries = { ":exports.ld", "jansson", "ssl", "crypto", "pthread" },
     },
   },
 }

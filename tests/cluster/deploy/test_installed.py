@@ -8,6 +8,7 @@ import subprocess
 from cluster import BUILD, HOLDFAST, TOP, Cluster, expect
 from help_pages import command_pages, read_page
 from stock import read, write
+from symbols import check_exports
 
 INTERPRETERS = {"5.1": ("lua5.1", "luajit"), "5.3": ("lua5.3",), "5.4": ("lua5.4",)}
 
@@ -35,6 +36,7 @@ def check_client(c: Cluster, root: str, version: str) -> None:
     shared = find(root, "share/lua/" + version)
     difference = sources(shared, ".lua") ^ sources(TOP + "/lua", ".lua")
     expect(not difference, "%s differs from lua/ in %s", shared, difference)
+    check_exports(find(root, version + "/state/core.so"))
     program = """local s = require "holdfast"
         print(s._VERSION, s == require "state", require("state.transport").name, s.connect{timeout = 60}.set("k", {1}))"""
     for interpreter in INTERPRETERS[version]:
