@@ -6,8 +6,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#pragma GCC visibility push(hidden)
-
 #define RESOLVER_ENDPOINTS_MAX 32 /* Further addresses of a name are ignored. */
 #define RESOLVER_PENDING 1        /* Other errors are those of getaddrinfo(), which are negative. */
 
@@ -36,5 +34,3 @@ int resolver_peek(const char *host, const char *port, struct endpoints *ret);
  * address. Waits for the whole first lookup of the name. */
 int resolver_find_local(const char *host, const char *port, union endpoint *ret);
 const char *resolver_strerror(int rc);
-
-#pragma GCC visibility pop

@@ -2,8 +2,6 @@
 #pragma once
 #include "store/base/bytes.h"
 
-#pragma GCC visibility push(hidden)
-
 /* A vector is a pointer and a capacity, both zero at first. Its owner counts the items and calls free().
  * vec_reserve(&list, &cap, n) makes space for n items in total, and may move the list. If memory runs out, it returns
  * false and changes nothing. The arguments are evaluated more than once. */
@@ -58,5 +56,3 @@ static inline struct bytes buf_bytes(const struct buf *b)
 {
     return bytes_at(b->base, b->len);
 }
-
-#pragma GCC visibility pop

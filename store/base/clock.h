@@ -2,8 +2,6 @@
 #pragma once
 #include <stdint.h>
 
-#pragma GCC visibility push(hidden)
-
 /* For durations. This clock never jumps, and it stops while the machine is suspended. */
 uint64_t clock_monotonic_us(void);
 uint64_t clock_monotonic_ms(void);
@@ -18,5 +16,3 @@ int64_t clock_wall_ms(void);
 #define CLOCK_TEXT_BYTES 32
 /* Writes the time like "2024-01-31T23:59:59.123Z". */
 void clock_wall_text(char ret[CLOCK_TEXT_BYTES]);
-
-#pragma GCC visibility pop

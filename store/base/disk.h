@@ -11,8 +11,6 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-#pragma GCC visibility push(hidden)
-
 /* Sets the handler of this process. Call it before any thread starts. The handler runs on the thread that failed. */
 void disk_on_failure(void (*handler)(void *ctx, const char *why), void *ctx);
 /* Passes "cannot ACTION NAME: errno's text" to the handler. Returns false. */
@@ -49,5 +47,3 @@ static inline bool is_no_space(int error)
 {
     return error == ENOSPC || error == EDQUOT;
 }
-
-#pragma GCC visibility pop

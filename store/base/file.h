@@ -4,8 +4,6 @@
 #include <stdio.h>
 #include <sys/types.h>
 
-#pragma GCC visibility push(hidden)
-
 /* Reads the first `cap` bytes of a file or a pipe, or all of a shorter one. Returns the count, or -1. For a file in the
  * data directory, where a failed read is fatal, use disk_read_file(). */
 ssize_t file_read_into(const char *path, void *ret, size_t cap);
@@ -23,5 +21,3 @@ bool file_sync_parent(const char *path);
 bool file_publish(int fd, const char *draft, const char *path);
 /* Writes PATH.new and publishes it as `path`. Only one process may do that at a time. */
 bool file_replace(const char *path, struct bytes contents, mode_t mode);
-
-#pragma GCC visibility pop

@@ -7,8 +7,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#pragma GCC visibility push(hidden)
-
 #define GENERATION_ID_BYTES 16
 
 struct generation {
@@ -29,5 +27,3 @@ bool generation_must_stop(struct generation own, struct generation other, bool h
 /* Makes the ID of a cluster that supersedes `source`, whatever the wall clock shows. */
 void generation_next_id(struct generation source, int64_t wall_ms, uint16_t nonce, bool is_confirmed,
                         uint8_t ret[GENERATION_ID_BYTES]);
-
-#pragma GCC visibility pop

@@ -2,8 +2,6 @@
 #pragma once
 #include "store/base/bytes.h"
 
-#pragma GCC visibility push(hidden)
-
 struct host_port {
     char host[256]; /* Without brackets. May be empty. */
     char port[16];  /* The digits of 0 to 65535, as given. Empty if the address has no port. */
@@ -13,5 +11,3 @@ struct host_port {
 bool host_port_parse(struct bytes text, struct host_port *ret);
 /* Writes "HOST:PORT", with an IPv6 host in brackets. Truncates like snprintf(). */
 void host_port_format(const char *host, unsigned port, char *ret, size_t cap);
-
-#pragma GCC visibility pop

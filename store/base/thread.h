@@ -5,8 +5,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#pragma GCC visibility push(hidden)
-
 struct thread {
     pthread_t id;
     pthread_mutex_t mutex;
@@ -34,5 +32,3 @@ void thread_wake(struct thread *t);
 void thread_wait(struct thread *t);
 /* until_ms: by clock_monotonic_ms(). False: that time has come. */
 bool thread_wait_until(struct thread *t, uint64_t until_ms);
-
-#pragma GCC visibility pop
