@@ -35,6 +35,10 @@ module(store/jobs store/text store/codec store/rows store/context store/coordina
 # the ops on keys, and the table of all ops
 module(store/ops store/text store/codec store/rows store/context store/types store/coordination store/jobs lib_xxhash)
 
+# reading the keys, scripts and jobs of a backup
+module(store/dump store/text store/codec store/rows store/files store/context store/types store/jobs store/ops
+  lib_sqlite)
+
 # Lua scripts inside the state machine
 module(store/script store/text store/codec store/rows store/context store/coordination store/ops lib_lua lib_ssl)
 
@@ -62,6 +66,9 @@ module(raft raft/io raft/log raft/link lib_raft lib_uv)
 
 # RESP parsing and encoding
 module(node/resp)
+
+# the rules for typed values and hash slots, which the server and the CLI share
+module(node/values store/text store/codec node/resp lib_jansson)
 
 # flags, environment variables and the configuration file
 module(node/settings)
@@ -109,7 +116,7 @@ module(node/server/monitor store store/jobs
 
 # one file per command group: table rows, encoders, handlers, documentation
 module(node/server/commands store/text store/codec store/types store/coordination store/ops store/script raft/io
-  node/resp node/settings node/server/logging node/server/events node/server/requests node/server/cluster
+  node/resp node/values node/settings node/server/logging node/server/events node/server/requests node/server/cluster
   node/server/member node/server/dispatch node/server/conn node/server/monitor lib_jansson)
 
 # the web UI: JSON panels and logins; HTML and scripts in `site/`
@@ -134,7 +141,7 @@ module(node/cli/recover store/text store/codec store/rows store/files store raft
   node/server/commands lib_uv)
 
 # import and export of keys and jobs: backups, JSON, Redis, etcd and Consul
-module(node/cli/import store/text store/codec store node/resp node/settings node/client node/server/commands
+module(node/cli/import store/text store/codec store/dump node/resp node/values node/settings node/client
   node/cli/spawn node/cli/transfer lib_xxhash lib_ssl lib_jansson lib_sockets)
 
 # what all CLI commands share: options, errors, tables, JSON output and prompts
@@ -157,7 +164,7 @@ module(node/cli/backup store/text store/codec store/rows store/files store raft/
   node/cli/setup lib_sockets)
 
 # `queue`, `workflow` and `schedule`
-module(node/cli/jobs store/text store/codec node/resp node/client node/server/commands node/cli/bridge node/cli/import
+module(node/cli/jobs store/text store/codec node/resp node/values node/client node/cli/bridge node/cli/import
   node/cli/base node/cli/process)
 
 # the commands for keys, locks, sessions, limits and watches

@@ -439,6 +439,7 @@ int value_type_from_name(const void *name, size_t len);
 #define EXEC_COMMANDS_MAX 10000 /* In one OP_EXEC. */
 #define VLIST_COUNT_MAX 10000
 #define EXEC_VERSION_BYTES 8
+#define SCRIPT_SHA_LEN 40
 #define DATABASES 16 /* Each has keys of its own; all else there is once. Four bits: for ever. */
 #define BATCH_HEADER_BYTES 48
 #define BATCH_VERSION 1

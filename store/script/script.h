@@ -12,7 +12,6 @@
 #define SCRIPT_SOURCE_BYTES_MAX (1u << 20)
 #define SCRIPT_KEPT_MAX 10000       /* Scripts that SCRIPT LOAD keeps ... */
 #define SCRIPT_KEPT_BY_EVAL_MAX 500 /* ... and those that EVAL keeps (stored.h). */
-#define SCRIPT_SHA_LEN 40
 #define SCRIPT_ERROR_MAX 1024
 
 enum script_verdict {

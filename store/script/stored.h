@@ -7,11 +7,6 @@
 #include "store/script/script_cache.h"
 
 const struct row *stored_find(struct family *f, const char *sha);
-/* Is this row of SPACE_SCRIPTS a script, and not the list? */
-static inline bool stored_is_script(const struct row *row)
-{
-    return row->key_len == SCRIPT_SHA_LEN;
-}
 /* How many scripts cannot be evicted. */
 uint64_t stored_count_permanent(struct family *f);
 

@@ -1,6 +1,6 @@
 /* json_in.c - one JSON document after another, however they are spread over lines. What people write by hand is taken,
  * too: numbers, booleans, arrays and objects without a type. */
-#include "node/server/commands/value_text.h"
+#include "node/values/value_text.h"
 #include "node/cli/import/json_items.h"
 #include "node/cli/import/json_out.h"
 #include "node/cli/import/sources.h"

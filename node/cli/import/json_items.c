@@ -1,6 +1,6 @@
 /* json_items.c - a line is a flat object. Each field has one JSON type, so that a mistake is reported, not guessed at. */
 #include "node/cli/import/json_items.h"
-#include "node/server/commands/import_jobs.h"
+#include "node/values/import_jobs.h"
 #include "node/cli/import/json_out.h"
 #include "store/text/number.h"
 #include "store/base/hex.h"

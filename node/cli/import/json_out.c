@@ -1,6 +1,6 @@
 /* json_out.c - numbers stay the text that they are stored as: JSON's would lose digits. */
 #include "node/cli/import/json_out.h"
-#include "node/server/commands/value_text.h"
+#include "node/values/value_text.h"
 #include "store/text/number.h"
 #include "store/base/hex.h"
 #include <stdlib.h>

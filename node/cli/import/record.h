@@ -3,7 +3,7 @@
 #include "node/resp/resp.h"
 #include "node/resp/value.h"
 #include "node/cli/transfer/job.h"
-#include "store/dump.h"
+#include "store/dump/dump.h"
 #include "store/text/stream_id.h"
 
 /* For "%.*s": as much of a key as a sentence has room for. */

@@ -1,6 +1,6 @@
 /* redis.h - what the readers of Redis and Valkey share. False means that the job has failed. */
 #pragma once
-#include "node/server/commands/key_slot.h"
+#include "node/values/key_slot.h"
 #include "node/cli/import/sources.h"
 #include "node/cli/transfer/dialog.h"
 #include <limits.h>

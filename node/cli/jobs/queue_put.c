@@ -1,5 +1,5 @@
 /* queue_put.c - `holdfast queue put`: one job, or one job for each line of standard input. */
-#include "node/server/commands/value_text.h"
+#include "node/values/value_text.h"
 #include "node/cli/base/payload.h"
 #include "node/cli/jobs/queue.h"
 #include "node/cli/base/json.h"

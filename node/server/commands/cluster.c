@@ -2,7 +2,7 @@
  * Without it clients that probe for one are told no, and only what is true of any cluster (is it up, how many nodes,
  * which am I, which slot would that key have) is answered. */
 #include "node/server/commands/commands_internal.h"
-#include "node/server/commands/key_slot.h"
+#include "node/values/key_slot.h"
 #include "node/server/member/facade.h"
 #include "node/server/member/node.h"
 #include <inttypes.h>

@@ -1,29 +1,9 @@
 /* import_jobs.c - IMPORTJOBS, with which `holdfast import` and `holdfast restore` write queues, workflows and
  * schedules. */
-#include "node/server/commands/import_jobs.h"
 #include "node/server/commands/commands_internal.h"
-#include "node/server/commands/value_text.h"
-#include <stdio.h>
+#include "node/values/import_jobs.h"
 
 #define RECORDS_MAX 1000 /* In one command. */
-
-bool import_jobs_check_types(const struct job_item *item, char error[JOB_ERROR_TEXT_BYTES])
-{
-    static const struct {
-        const char *noun;
-        enum item_field value, type;
-    } pairs[] = {{"payload", FIELD_PAYLOAD, FIELD_TYPE},
-                 {"result", FIELD_RESULT, FIELD_RESULT_TYPE},
-                 {"checkpoint", FIELD_CHECKPOINT, FIELD_CHECKPOINT_TYPE}};
-    for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++) {
-        int type = (int)item->number[pairs[i].type];
-        if (item->has[pairs[i].value] && !value_text_fits(type, &item->text[pairs[i].value])) {
-            snprintf(error, JOB_ERROR_TEXT_BYTES, "the %s is not a valid %s", pairs[i].noun, value_type_name(type));
-            return false;
-        }
-    }
-    return true;
-}
 
 static int encode_import_jobs(struct encoding *e)
 {

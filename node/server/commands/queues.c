@@ -1,6 +1,6 @@
 /* queues.c - QUEUE, and the encoder that it shares with WORKFLOW and SCHEDULE. */
 #include "node/server/commands/commands_internal.h"
-#include "node/server/commands/value_text.h"
+#include "node/values/value_text.h"
 #include "store/codec/job_args.h"
 
 static int check_type(struct encoding *e, int type, const struct bytes *value)

@@ -1,7 +1,7 @@
 /* typed.c - values with a type and a version, as the Lua client keeps them. */
 #include "node/server/commands/commands_internal.h"
 #include "node/server/commands/set_options.h"
-#include "node/server/commands/value_text.h"
+#include "node/values/value_text.h"
 #include "store/types/list.h"
 
 #define VLIST_COUNT_DEFAULT 1000

@@ -1,5 +1,5 @@
 /* test_node_value_text.c - what may be stored under which type. */
-#include "node/server/commands/value_text.h"
+#include "node/values/value_text.h"
 #include "store/codec/command.h"
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 /* test_node_workflow_random.c - random commands of workers and operators keep the invariants of runs, maps and jobs.
  * Whatever state they leave can be exported and imported. Correct workers then finish every run, with an operator only
  * where a run shows that it needs one. Deleting everything leaves no row behind. */
-#include "store/dump.h"
+#include "store/dump/dump.h"
 #include "tests/support/workflow_words.h"
 
 #define ROUNDS 40

@@ -1,5 +1,5 @@
 /* key_slot.c - CRC-16 of the key, or of its hash tag. */
-#include "node/server/commands/key_slot.h"
+#include "node/values/key_slot.h"
 
 /* CRC-16/XMODEM, the hash of Redis Cluster's specification. */
 static uint16_t crc16(const char *bytes, size_t len)

@@ -1,6 +1,6 @@
 /* dump.c - keys come straight from SQLite; values with parts are read by the code that serves them, through a small
  * cache of its own. */
-#include "store/dump.h"
+#include "store/dump/dump.h"
 #include "store/files/copy.h"
 #include "store/text/number.h"
 #include "store/text/score.h"
@@ -10,7 +10,6 @@
 #include "store/types/set.h"
 #include "store/ops/stream_ops.h"
 #include "store/types/zset.h"
-#include "store/script/stored.h"
 #include "store/rows/rows_internal.h"
 #include "store/rows/schema.h"
 #include <stdlib.h>
@@ -25,6 +24,12 @@ struct dump {
     struct outcome_buf out; /* Says only whether memory ran out. */
     bool goes_on;
 };
+
+/* One row of SPACE_SCRIPTS is not a script, but the list of those that EVAL has stored. */
+static bool is_script(const struct row *row)
+{
+    return row->key_len == SCRIPT_SHA_LEN;
+}
 
 static void dump_list(struct dump *d, struct bytes key, const struct row *row)
 {
@@ -191,7 +196,7 @@ static int dump_space(struct dump *d, enum space space)
     while (rc == 0 && d->goes_on && (step = sqlite3_step(stmt)) != SQLITE_DONE) {
         rc = step == SQLITE_ROW ? schema_row_read(stmt, space, &row) : schema_err(step);
         if (rc == 0 && space == SPACE_SCRIPTS)
-            d->goes_on = !stored_is_script(&row) || d->calls->script(d->calls->ctx, family_value(&row));
+            d->goes_on = !is_script(&row) || d->calls->script(d->calls->ctx, family_value(&row));
         else if (rc == 0)
             rc = dump_key(d, &row);
     }

@@ -1,5 +1,5 @@
 /* value_text.c - see value_text.h. */
-#include "node/server/commands/value_text.h"
+#include "node/values/value_text.h"
 #include "store/codec/command.h"
 #include "store/text/number.h"
 #include <jansson.h>
