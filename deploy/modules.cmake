@@ -154,14 +154,13 @@ module(node/cli/process node/client node/cli/spawn node/cli/bridge node/cli/base
 module(node/cli/cluster raft/tls node/resp node/client node/health node/cli/base node/cli/process lib_jansson
   lib_sockets)
 
-# `setup` and `cert`: making and installing bundles, and starting their nodes
-module(node/cli/setup store raft/io raft/net raft/tls raft node/resp node/settings node/client node/server/member
-  node/cli/spawn node/cli/transfer node/cli/base node/cli/cluster lib_ssl lib_jansson lib_sockets)
+# `setup` and `cert`: certificates, bundles and the client profile
+module(node/cli/setup raft/io raft/tls node/settings node/client node/cli/transfer node/cli/base lib_ssl lib_jansson
+  lib_sockets)
 
-# `backup`, `restore`, `export`, `import` and `recover`
-module(node/cli/backup store/text store/codec store/rows store/files store raft/log raft node/settings node/client
-  node/health node/server/member node/cli/transfer node/cli/recover node/cli/import node/cli/base node/cli/cluster
-  node/cli/setup lib_sockets)
+# `backup`, `restore`, `export` and `import`; the options of `recover`
+module(node/cli/backup store/text store/codec store/rows store/files node/client node/health node/cli/transfer
+  node/cli/import node/cli/base node/cli/cluster lib_sockets)
 
 # `queue`, `workflow` and `schedule`
 module(node/cli/jobs store/text store/codec node/resp node/values node/client node/cli/bridge node/cli/import
@@ -170,9 +169,14 @@ module(node/cli/jobs store/text store/codec node/resp node/values node/client no
 # the commands for keys, locks, sessions, limits and watches
 module(node/cli/keys store/codec node/resp node/client node/cli/import node/cli/base node/cli/process node/cli/cluster)
 
-# `main()` of `holdfast`: dispatch, help, completion
+# `main()` of the client-only `holdfast`; dispatch, help, completion
 module(node/cli node/settings node/client node/cli/bridge node/cli/base node/cli/process node/cli/cluster node/cli/setup
   node/cli/backup node/cli/jobs node/cli/keys)
+
+# `main()` of the full `holdfast`; installing and starting this machine's node; `recover`
+module(node/cli/full store/rows store/files store raft/io raft/log raft/net raft node/resp node/settings node/client
+  node/health node/server/member node/cli/spawn node/cli/recover node/cli/base node/cli/cluster node/cli/setup
+  node/cli/backup node/cli lib_uv lib_jansson lib_sockets)
 
 # `state.core`, the C part of the Lua client
 module(lua/native node/resp node/client lib_lua lib_jansson)

@@ -26,8 +26,8 @@ support(test_node_requests ${CMAKE_CURRENT_SOURCE_DIR}/support/requests_fixture.
 # The programs with commands that crash or hang (support/buggy_ops.c).
 add_executable(buggy_holdfastd ../node/server/main.c support/buggy_ops.c)
 target_link_libraries(buggy_holdfastd hf_node_server -Wl,--wrap=family_run)
-add_executable(buggy_holdfast ../node/cli/main.c support/buggy_ops.c)
-target_link_libraries(buggy_holdfast hf_node_cli -Wl,--wrap=family_run)
+add_executable(buggy_holdfast ../node/cli/full/main.c support/buggy_ops.c)
+target_link_libraries(buggy_holdfast hf_node_cli_full -Wl,--wrap=family_run)
 set_target_properties(buggy_holdfastd buggy_holdfast PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 
 # The simulator: a whole cluster in one process, on virtual time, from one seed. The calls to files that store/ makes
@@ -120,7 +120,6 @@ if(TARGET test_node_config)
 endif()
 
 # The disk that the tests of real nodes put under them: harness/faults/disks.py.
-need(lib_fuse fuse3/fuse.h fuse3 libfuse3-dev)
 add_executable(faultdisk harness/faults/disk/main.c harness/faults/disk/unsynced.c)
 target_compile_definitions(faultdisk PRIVATE _FILE_OFFSET_BITS=64)
 target_link_libraries(faultdisk lib_fuse Threads::Threads)

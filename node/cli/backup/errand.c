@@ -1,7 +1,7 @@
 /* errand.c - a node that fails, or dies half-way, costs only time: the next one is asked. */
 #include "node/cli/backup/errand.h"
 #include "node/cli/base/operator.h"
-#include "node/cli/recover/bare_state.h"
+#include "node/cli/backup/bare_state.h"
 #include "node/cli/transfer/cleanup.h"
 #include <poll.h>
 #include <stdlib.h>
@@ -119,7 +119,7 @@ bool errand_fetch(struct errand *e, struct draft *into)
 bool errand_verify(struct errand *e, const char *path)
 {
     char error[256];
-    if (!bare_state_is_current(path, error) || copy_look(path, true, error, &e->info) != 0)
+    if (!bare_state_is_current(e->ctl.server, path, error) || copy_look(path, true, error, &e->info) != 0)
         return job_fail(&e->job, JOB_INPUT, "%s: %s", path, error);
     if (e->info.made_s == 0) {
         progress_end(&e->progress);

@@ -32,6 +32,7 @@ struct ctl {
     int argc;            /* The command's own arguments. */
     char **argv;
     const struct ctl_command *command;
+    const struct server_code *server; /* NULL in the client-only program. */
 };
 
 /* A client of one's own, for commands that run without one; 0: no session; 0: the default time. NULL: why was told on

@@ -1,11 +1,9 @@
 /* cmd_setup.c - `holdfast setup`: the verbs that make bundles in a cluster's directory, and the verbs that install a
- * bundle and run its node. The parts are in node/cli/setup/. */
+ * bundle and run its node. The parts that need a node are in node/cli/full/. */
+#include "node/cli/base/server_code.h"
 #include "node/cli/setup/certificate.h"
-#include "node/cli/setup/admission.h"
-#include "node/cli/setup/install.h"
+#include "node/cli/setup/client_files.h"
 #include "node/cli/setup/inventory.h"
-#include "node/cli/setup/startup.h"
-#include "node/cli/setup/data_dir.h"
 #include "raft/tls/context.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -290,94 +288,59 @@ static enum ctl_exit run_renew(struct ctl *ctl)
 
 /* ---- Verbs for a machine ---- */
 
+static enum ctl_exit install_client(const struct ctl *ctl, const struct bundle *b)
+{
+    struct layout l;
+    enum ctl_exit status = layout_for_client(&l, option_text(ctl->options, "into"));
+    if (status == CTL_OK)
+        status = layout_open(&l);
+    if (status == CTL_OK && !option_given(ctl->options, "force"))
+        status = client_files_check(&l, b);
+    if (status == CTL_OK)
+        status = client_files_install(&l, b);
+    if (status != CTL_OK)
+        return status;
+    printf("The client profile is %s/" CLIENT_PROFILE_FILE ".\n", l.dir.text);
+    if (l.is_system && l.group != FILE_OWN)
+        puts("Root and the group " LAYOUT_USER " can use it. To add a user, run: sudo usermod -aG " LAYOUT_USER
+             " USER");
+    else if (l.is_system)
+        puts("Only root can use it. For another user, install the bundle as that user.");
+    printf("Next: %sholdfast status\n",
+           l.is_system || option_given(ctl->options, "into") ? layout_command_prefix(&l).text : "");
+    return CTL_OK;
+}
+
+static enum ctl_exit install(const struct ctl *ctl, const struct bundle *b)
+{
+    if (b->node == NULL)
+        return install_client(ctl, b);
+    if (ctl->server != NULL)
+        return ctl->server->install_node(ctl, b);
+    return ctl_say(CTL_INPUT,
+                   "installing the bundle of node %" PRId64 " " SERVER_CODE_NEEDED
+                   ". On a worker host, install " MACHINE_CLIENT_BUNDLE " instead",
+                   b->node->id);
+}
+
 static enum ctl_exit run_install(struct ctl *ctl)
 {
     struct bundle b;
     enum ctl_exit status = bundle_read(&b, ctl->argv[1]);
     if (status == CTL_OK)
-        status = b.node != NULL ? install_node(ctl, &b) : install_client(ctl, &b);
+        status = install(ctl, &b);
     bundle_release(&b);
     return status;
 }
 
-static enum ctl_exit open_service(const struct ctl *ctl, struct layout *l, struct service *s)
+static enum ctl_exit run_start(struct ctl *ctl)
 {
-    int64_t instance = 0;
-    if (ctl->argc > 1 && !options_integer(ctl->argv[1], 1, UINT16_MAX, &instance))
-        return ctl_say(CTL_USAGE, "invalid instance '%s': expected a port, such as 7402", ctl->argv[1]);
-    enum ctl_exit status = layout_for_node(l, option_text(ctl->options, "into"), (unsigned)instance);
-    if (status != CTL_OK)
-        return status;
-    if (!file_exists(l->receipt.text))
-        return ctl_say(CTL_INPUT,
-                       "'holdfast setup install' has not installed the node %s in %s; on a machine with several "
-                       "nodes, give the node's port",
-                       l->unit, l->dir.text);
-    status = layout_open(l);
-    service_init(s, l);
-    return status;
-}
-
-static enum ctl_exit stop(const struct service *s)
-{
-    struct data_dir data;
-    enum ctl_exit status = service_stop(s);
-    if (status == CTL_OK)
-        status = data_dir_inspect(s->layout, &data);
-    if (status == CTL_OK && data.is_locked)
-        return ctl_say(CTL_INPUT, "a node that was started by other means is using %s; stop it by the same means",
-                       s->layout->data_dir.text);
-    return status;
+    return ctl->server != NULL ? ctl->server->start_node(ctl) : server_code_reject(ctl);
 }
 
 static enum ctl_exit run_stop(struct ctl *ctl)
 {
-    struct layout l;
-    struct service s = {.layout = &l};
-    enum ctl_exit status = open_service(ctl, &l, &s);
-    if (status == CTL_OK)
-        status = stop(&s);
-    if (status == CTL_OK)
-        printf("The node is stopped. To start it, run: holdfast setup start%s\n", l.arguments.text);
-    return status;
-}
-
-/* The settings of every node list `members`, so a node that should join would bootstrap a second cluster instead. */
-static enum ctl_exit check_has_data(const struct layout *l, const struct bundle *b)
-{
-    struct data_dir data;
-    enum ctl_exit status = data_dir_inspect(l, &data);
-    if (status != CTL_OK || data.has_data || b->bootstraps)
-        return status;
-    ctl_say(CTL_INPUT,
-            "node %" PRId64 " was not started, because %s is empty; mount its disk, or repeat 'holdfast setup install' "
-            "if that command failed",
-            b->node->id, l->data_dir.text);
-    admission_advise_replacing(b->node);
-    return CTL_INPUT;
-}
-
-/* Also runs the verb restart. */
-static enum ctl_exit run_start(struct ctl *ctl)
-{
-    struct layout l;
-    struct service s = {.layout = &l};
-    struct bundle b = {0};
-    enum ctl_exit status = open_service(ctl, &l, &s);
-    if (status == CTL_OK)
-        status = bundle_read_node(&b, l.receipt.text);
-    if (status == CTL_OK)
-        status = check_has_data(&l, &b);
-    if (status == CTL_OK && strcmp(ctl->argv[0], "restart") == 0)
-        status = (status = service_check(&s)) == CTL_OK ? stop(&s) : status;
-    if (status == CTL_OK)
-        status = service_start(&s);
-    if (status == CTL_OK) {
-        startup_use_profile(&l);
-        status = startup_await(ctl, &s, &b, STARTUP_READY, 0);
-    }
-    bundle_release(&b);
-    return status;
+    return ctl->server != NULL ? ctl->server->stop_node(ctl) : server_code_reject(ctl);
 }
 
 #define INTO_NOTE "Select the node that was installed with --into DIR."

@@ -1,4 +1,4 @@
-#include "node/cli/backup/replay_guard.h"
+#include "node/cli/full/replay_guard.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <poll.h>

@@ -1,7 +1,7 @@
 /* startup.h - waits for a node that was started, and prints its state and the next step. */
 #pragma once
 #include "node/cli/setup/bundle.h"
-#include "node/cli/setup/service.h"
+#include "node/cli/full/service.h"
 
 /* Makes this process's clients use the layout's profile, whatever cluster the environment names. */
 void startup_use_profile(const struct layout *l);

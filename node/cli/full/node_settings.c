@@ -1,6 +1,6 @@
 /* node_settings.c - a node that joins also gets `members`. Its own entry there is the address that it announces if it
  * listens on a wildcard. */
-#include "node/cli/setup/node_settings.h"
+#include "node/cli/full/node_settings.h"
 #include "node/cli/setup/client_files.h"
 #include "node/cli/setup/settings_edit.h"
 #include <inttypes.h>

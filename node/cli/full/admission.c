@@ -1,6 +1,6 @@
 /* admission.c - `setup install` joins the cluster on the node's behalf. It logs in, creates a join token and uses it at
  * once. No token can therefore expire in a bundle, and the node's settings never contain anything temporary. */
-#include "node/cli/setup/admission.h"
+#include "node/cli/full/admission.h"
 #include "node/client/leader_conn.h"
 #include "node/cli/cluster/ask.h"
 #include "node/cli/cluster/members.h"

@@ -1,6 +1,6 @@
 /* daemon.c - the node holds a POSIX lock on a file for as long as it runs. The kernel reports the holder of that lock,
  * so there is no process ID file that could become stale. */
-#include "node/cli/setup/daemon.h"
+#include "node/cli/full/daemon.h"
 #include "node/settings/env_file.h"
 #include "node/cli/spawn/spawn.h"
 #include <errno.h>

@@ -1,6 +1,6 @@
 /* data_dir.c - the node's user controls the directory's contents, so root changes them only as that user. Otherwise, a
  * symbolic link there could make root overwrite any file. */
-#include "node/cli/setup/data_dir.h"
+#include "node/cli/full/data_dir.h"
 #include "node/server/member/bootstrap.h"
 #include "raft/io_uv.h"
 #include "raft/replica.h"

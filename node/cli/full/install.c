@@ -9,13 +9,13 @@
  * receipt, a copy of the installed bundle, shows which node the machine has. It is written after the old data has been
  * moved and before any new data exists, so an interrupted installation can be repeated. A receipt with neither data nor
  * a bootstrap permit means that the data is lost or not mounted (node/server/member/bootstrap.h). */
-#include "node/cli/setup/install.h"
-#include "node/cli/setup/admission.h"
+#include "node/cli/full/install.h"
+#include "node/cli/full/admission.h"
 #include "node/cli/setup/client_files.h"
-#include "node/cli/setup/data_dir.h"
-#include "node/cli/setup/network.h"
-#include "node/cli/setup/node_settings.h"
-#include "node/cli/setup/startup.h"
+#include "node/cli/full/data_dir.h"
+#include "node/cli/full/network.h"
+#include "node/cli/full/node_settings.h"
+#include "node/cli/full/startup.h"
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
@@ -40,29 +40,6 @@ struct install {
     bool must_join;  /* The bundle is of an initial member, but the cluster was recovered since. */
     struct join join;
 };
-
-enum ctl_exit install_client(const struct ctl *ctl, const struct bundle *b)
-{
-    struct layout l;
-    enum ctl_exit status = layout_for_client(&l, option_text(ctl->options, "into"));
-    if (status == CTL_OK)
-        status = layout_open(&l);
-    if (status == CTL_OK && !option_given(ctl->options, "force"))
-        status = client_files_check(&l, b);
-    if (status == CTL_OK)
-        status = client_files_install(&l, b);
-    if (status != CTL_OK)
-        return status;
-    printf("The client profile is %s/" CLIENT_PROFILE_FILE ".\n", l.dir.text);
-    if (l.is_system && l.group != FILE_OWN)
-        puts("Root and the group " LAYOUT_USER " can use it. To add a user, run: sudo usermod -aG " LAYOUT_USER
-             " USER");
-    else if (l.is_system)
-        puts("Only root can use it. For another user, install the bundle as that user.");
-    printf("Next: %sholdfast status\n",
-           l.is_system || option_given(ctl->options, "into") ? layout_command_prefix(&l).text : "");
-    return CTL_OK;
-}
 
 /* ---- Check ---- */
 

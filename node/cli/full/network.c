@@ -1,5 +1,5 @@
 /* network.c - an address belongs to this machine if a socket can bind to it. */
-#include "node/cli/setup/network.h"
+#include "node/cli/full/network.h"
 #include "raft/net/resolver.h"
 #include <errno.h>
 #include <netinet/in.h>

@@ -1,29 +1,9 @@
-/* bare_state.c - see bare_state.h. A node that shut down cleanly has merged everything, so its state.db passes. */
-#include "node/cli/recover/bare_state.h"
+/* state_file.c - a node that shut down cleanly has merged everything, so its state.db passes. */
+#include "node/cli/recover/state_file.h"
 #include "node/cli/recover/remains.h"
-#include "store/base/hex.h"
-#include <dirent.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
-
-static int is_log_or_run(const struct dirent *entry)
-{
-    return (strncmp(entry->d_name, "log-", 4) == 0 || strncmp(entry->d_name, "run-", 4) == 0) &&
-           strspn(entry->d_name + 4, HEX_DIGITS) == 16;
-}
-
-static bool has_log_or_runs(const char *dir)
-{
-    struct dirent **entries;
-    int n = scandir(dir, &entries, is_log_or_run, NULL);
-    for (int i = 0; i < n; i++)
-        free(entries[i]);
-    if (n >= 0)
-        free(entries);
-    return n != 0;
-}
 
 static bool is_current(const struct remains *r, char error[256])
 {
@@ -50,15 +30,10 @@ static bool is_current(const struct remains *r, char error[256])
     return false;
 }
 
-bool bare_state_is_current(const char *path, char error[256])
+bool state_file_is_current(const char *dir, char error[256])
 {
-    char dir[PATH_MAX], why[256];
+    char why[256];
     struct remains r;
-    if (realpath(path, dir) == NULL || strcmp(basename(dir), STORE_FILE) != 0)
-        return true;
-    strrchr(dir, '/')[1] = '\0';
-    if (!has_log_or_runs(dir))
-        return true;
     bool opened = remains_open(&r, dir, why);
     if (r.is_in_use)
         snprintf(error, 256,

@@ -1,7 +1,7 @@
 /* bare_state.h - the state.db of a data directory is not a backup: the runs and the log beside it may hold later writes. */
 #pragma once
-#include <stdbool.h>
+#include "node/cli/base/server_code.h"
 
 /* False, with a message, if path is such a file and its directory has later writes, is in use or cannot be read.
- * Symbolic links are followed. Any other file passes. */
-bool bare_state_is_current(const char *path, char error[256]);
+ * Without the server's code, the directory cannot be read. Symbolic links are followed. Any other file passes. */
+bool bare_state_is_current(const struct server_code *server, const char *path, char error[256]);

@@ -1,6 +1,6 @@
 /* service.c - chooses between systemctl and daemon.c. */
-#include "node/cli/setup/service.h"
-#include "node/cli/setup/daemon.h"
+#include "node/cli/full/service.h"
+#include "node/cli/full/daemon.h"
 #include "node/cli/setup/settings_edit.h"
 #include "store/base/clock.h"
 #include "node/cli/spawn/spawn.h"

@@ -1,10 +1,10 @@
 /* startup.c - polls the node through its client port, so success also proves that the certificate and the password
  * work. */
-#include "node/cli/setup/startup.h"
+#include "node/cli/full/startup.h"
 #include "node/client/fields.h"
 #include "node/cli/cluster/ask.h"
 #include "node/cli/cluster/members.h"
-#include "node/cli/setup/admission.h"
+#include "node/cli/full/admission.h"
 #include "node/cli/setup/client_files.h"
 #include "store/base/clock.h"
 #include <inttypes.h>

@@ -1,0 +1,39 @@
+/* bare_state.c - see bare_state.h. */
+#include "node/cli/backup/bare_state.h"
+#include "store/base/hex.h"
+#include "store/rows/state_file.h"
+#include <dirent.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+static int is_log_or_run(const struct dirent *entry)
+{
+    return (strncmp(entry->d_name, "log-", 4) == 0 || strncmp(entry->d_name, "run-", 4) == 0) &&
+           strspn(entry->d_name + 4, HEX_DIGITS) == 16;
+}
+
+static bool has_log_or_runs(const char *dir)
+{
+    struct dirent **entries;
+    int n = scandir(dir, &entries, is_log_or_run, NULL);
+    for (int i = 0; i < n; i++)
+        free(entries[i]);
+    if (n >= 0)
+        free(entries);
+    return n != 0;
+}
+
+bool bare_state_is_current(const struct server_code *server, const char *path, char error[256])
+{
+    char dir[PATH_MAX];
+    if (realpath(path, dir) == NULL || strcmp(basename(dir), STORE_FILE) != 0)
+        return true;
+    strrchr(dir, '/')[1] = '\0';
+    if (!has_log_or_runs(dir))
+        return true;
+    if (server != NULL)
+        return server->state_file_is_current(dir, error);
+    snprintf(error, 256, "it is a node's state file. Checking its log for later entries " SERVER_CODE_NEEDED);
+    return false;
+}

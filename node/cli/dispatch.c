@@ -1,0 +1,112 @@
+/* dispatch.c - dispatches a command line, and turns errors into exit statuses. */
+#include "node/cli/dispatch.h"
+#include "node/cli/help.h"
+#include <stdio.h>
+
+/* The session holds nothing but the replies to writes, so it can be long enough to outlast any failover. */
+#define WRITE_SESSION_TTL_MS 60000
+
+static bool check_usage(const struct ctl_command *command, const struct command_line *o)
+{
+    int n = o->argc - 1;
+    for (const struct option_slot *slot = o->slots; slot < o->slots + o->n_slots; slot++) {
+        if (!slot->is_given || ctl_accepts(command, NULL, slot->name))
+            continue;
+        ctl_say(CTL_USAGE, "'%s' does not accept --%s; see 'holdfast help %s'", command->name, slot->name,
+                command->name);
+        return false;
+    }
+    if (n < command->args_min || n > command->args_max) {
+        ctl_usage(command, find_verb(command, o->argv[1]));
+        return false;
+    }
+    return true;
+}
+
+static enum ctl_exit run_with_client(const struct ctl_command *command, struct ctl *ctl)
+{
+    unsigned session_ttl_ms = command->writes_once ? WRITE_SESSION_TTL_MS : 0;
+    int rc = open_client(ctl->options, command->timeout_ms, session_ttl_ms, &ctl->client);
+    enum ctl_exit status = rc == 0 ? command->run(ctl) : ctl_failed(ctl, rc);
+    client_close(ctl->client);
+    return status;
+}
+
+static enum ctl_exit run_command(const struct command_line *o, const struct server_code *server)
+{
+    const struct ctl_command *command = find_command(o->argv[0]);
+    if (command == NULL)
+        return unknown_command(o->argv[0]);
+    if (option_given(o, "help")) {
+        print_command_help(command, o->argv[1]);
+        return CTL_OK;
+    }
+    if (!check_usage(command, o))
+        return CTL_USAGE;
+    struct ctl ctl = {.command = command,
+                      .options = o,
+                      .timeout_ms = effective_timeout_ms(o, command->timeout_ms),
+                      .argc = o->argc - 1,
+                      .argv = o->argv + 1,
+                      .server = server};
+    return command->is_local ? command->run(&ctl) : run_with_client(command, &ctl);
+}
+
+static enum ctl_exit run(const struct command_line *o, const struct server_code *server)
+{
+    if (option_given(o, "version")) {
+        puts("holdfast " HOLDFAST_VERSION);
+        return CTL_OK;
+    }
+    if (o->argc > 0)
+        return run_command(o, server);
+    if (!option_given(o, "help")) {
+        fputs("Usage: holdfast [OPTION...] COMMAND [ARGUMENT...]\nRun 'holdfast help' for a list of commands.\n",
+              stderr);
+        return CTL_USAGE;
+    }
+    print_help();
+    return CTL_OK;
+}
+
+static bool declare_options_of(struct command_line *line, const struct ctl_command *command)
+{
+    const struct ctl_verb *v;
+    for (size_t i = 0; (v = verb_at(command, i)) != NULL; i++)
+        if (!options_declare(line, v->options))
+            return false;
+    return options_declare(line, command->options);
+}
+
+/* Finding the command's name needs the options of all commands. The rows of that command and of its verb are then
+ * declared again, so that they decide which values are valid. */
+static enum ctl_exit parse(struct command_line *line, char **argv)
+{
+    char *words[2];
+    bool ok = options_declare(line, global_options) && options_declare(line, output_options);
+    for (size_t i = 0; ok && i < n_commands; i++)
+        ok = declare_options_of(line, commands[i]);
+    if (!ok)
+        return ctl_say(CTL_UNAVAILABLE, "out of memory");
+    if (!options_peek(line, argv, words))
+        return CTL_USAGE;
+    const struct ctl_command *command = find_command(words[0]);
+    if (command != NULL) {
+        const struct ctl_verb *verb = find_verb(command, words[1]);
+        declare_options_of(line, command);
+        options_declare(line, verb != NULL ? verb->options : NULL);
+    }
+    return options_parse(line, argv, command != NULL ? command->ends_options : NULL) ? CTL_OK : CTL_USAGE;
+}
+
+int dispatch_command_line(int argc, char **argv, const struct server_code *server)
+{
+    struct command_line line = {0};
+    enum ctl_exit status = parse(&line, argv + (argc > 0));
+    if (status == CTL_OK)
+        status = run(&line, server);
+    options_release(&line);
+    if (fflush(stdout) != 0 || ferror(stdout))
+        return ctl_say(CTL_OUTPUT, "cannot write to standard output");
+    return status;
+}

@@ -1,0 +1,378 @@
+/* recovery.c - recover plan and apply: what node/cli/recover finds and does, for people and programs. */
+#include "node/cli/full/recovery.h"
+#include "node/cli/backup/paused.h"
+#include "node/cli/full/replay_guard.h"
+#include "node/cli/base/json.h"
+#include "node/cli/base/progress.h"
+#include "node/cli/cluster/report.h"
+#include "node/cli/setup/file.h"
+#include "node/cli/base/show.h"
+#include "node/cli/recover/rebuild.h"
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct recovery {
+    const struct command_line *options;
+    struct remains *all;
+    size_t n;
+    struct plan plan;
+    struct rebuild rebuild;
+    struct progress progress;
+    struct paused paused;
+};
+
+/* ---- For people ---- */
+
+static void print_state(const struct remains *r)
+{
+    char when[SHOW_TIME_BYTES], contents[SHOW_CONTENTS_BYTES];
+    const struct copy_info *c = &r->copy;
+    if (!r->has_state) {
+        printf("  state    unusable: %s\n", r->state_trouble);
+        return;
+    }
+    printf(
+        "  state    intact: index %" PRIu64 ", term %" PRIu64 ", %s, hash %016" PRIx64 ", feature level %" PRIu64 "\n",
+        c->state.applied, c->state.applied_term, show_contents(c->keys, &c->jobs, contents), c->state.hash, c->level);
+    if (r->is_directory && strcmp(basename(r->state_path), STORE_FILE) != 0)
+        printf("  file     %s\n", basename(r->state_path));
+    if (c->made_s != 0 && r->log == NULL)
+        printf("  created  %s\n", show_time(c->made_s, when));
+    if (r->runs_index > c->state.applied)
+        printf("  runs     continue to index %" PRIu64 ", term %" PRIu64 "\n", r->runs_index, r->runs_term);
+}
+
+static void print_failure(const struct apply_failure *f)
+{
+    char text[APPLY_FAILURE_TEXT_BYTES];
+    if (apply_failure_blames_entry(f))
+        printf("  note     its node %s;\n           see " APPLY_MARK_RUNBOOK "\n", apply_failure_text(f, text));
+}
+
+/* On standard error, so that JSON output does not hide it. */
+static void print_skips(const struct skips *s)
+{
+    char text[APPLY_MARK_TEXT_BYTES];
+    for (const struct skip *skip = s->all; skip < s->all + s->n; skip++)
+        if (skip->mark.index != 0)
+            ctl_say(CTL_OK, "omitted %s", apply_mark_text(&skip->mark, text));
+        else
+            ctl_say(CTL_OK, "log entry %" PRIu64 " was kept, because the recovered state has already applied it",
+                    skip->index);
+}
+
+static void print_remains(const struct remains *r)
+{
+    char cluster[SHOW_CLUSTER_BYTES], who[32] = "a copy";
+    if (r->node_id != 0)
+        snprintf(who, sizeof who, "n%" PRIu64, r->node_id);
+    printf("%s\n", r->path);
+    if (remains_hold_anything(r))
+        printf("  source   %s of cluster %s\n", who, show_cluster(r->cluster_id, r->identity.value, cluster));
+    print_state(r);
+    if (r->log != NULL)
+        printf("  log      index %" PRIu64 " to %" PRIu64 ", term %" PRIu64 "%s%s\n", log_first(r->log),
+               log_last(r->log), log_term_at(r->log, log_last(r->log)), r->log_trouble[0] != '\0' ? "; then " : "",
+               r->log_trouble);
+    else if (r->is_directory)
+        printf("  log      unusable: %s\n", r->log_trouble);
+    print_failure(&r->failure);
+    if (r->was_rejected)
+        puts("  note     other nodes rejected this directory, so it may lack writes that its node acknowledged");
+    for (size_t i = 0; i < r->n_members; i++)
+        printf("  %-7s  n%" PRIu64 " at %s%s\n", i == 0 ? "members" : "", r->members[i].id, r->members[i].address,
+               r->members[i].voter ? "" : ", a learner");
+    putchar('\n');
+}
+
+static void print_plan(const struct plan *p)
+{
+    if (p->state != NULL && p->state == p->log)
+        printf("Best: the state and the log of %s", p->state->path);
+    else
+        printf("Best: %s%s%s%s", p->state != NULL ? "the state of " : "an empty state",
+               p->state != NULL ? p->state->path : "", p->log != NULL ? " with the log of " : "",
+               p->log != NULL ? p->log->path : "");
+    printf(", up to index %" PRIu64 " of term %" PRIu64 ".\nMay be missing: %s.\n", p->index, p->term, p->words);
+}
+
+static void print_join(const char *id, const char *address)
+{
+    printf("       holdfastd --data-dir EMPTY --listen HOST:PORT%s --peer-listen %s \\\n"
+           "                 --join FIRST --join-token \"$(holdfast --nodes FIRST member token)\"\n",
+           id, address);
+}
+
+static void print_rebuilt(const struct rebuild *b)
+{
+    const struct join *j = &b->join;
+    char id[40], contents[SHOW_CONTENTS_BYTES];
+    printf("\n%s is n%" PRIu64 " of the new cluster %s, with %s. Sessions closed and their locks released: %" PRIu64
+           ".\n",
+           b->into, j->node_id, j->cluster_id, show_contents(b->keys, &b->jobs, contents), b->sessions);
+    if (b->successor != SUCCESSOR_CLONE)
+        puts("Starting this node can stop the old cluster. For a rehearsal, recover with --clone instead.");
+    printf("\nWhat to do next (with systemd, TLS or 'holdfast setup', follow\n"
+           "docs/operating/runbook.md#most-nodes-are-lost instead):\n"
+           "  1. start this node, which serves requests on its own. FIRST is its client address (HOST:PORT):\n"
+           "       holdfastd --data-dir %s --listen FIRST\n"
+           "  2. join the other nodes. Without --join, they would bootstrap a second, empty cluster:\n",
+           path_quote(b->into).text);
+    for (size_t i = 0; i < j->n_members; i++) {
+        snprintf(id, sizeof id, " --node-id %" PRIu64, j->members[i].id);
+        if (j->members[i].id != j->node_id)
+            print_join(id, j->members[i].address);
+    }
+    if (j->n_members == 1)
+        print_join("", "HOST:PORT");
+    puts(
+        "  3. unless this is a rehearsal: prevent the old nodes from starting, restart the clients, and take a backup");
+}
+
+/* ---- For programs ---- */
+
+static json_t *json_remains(const struct remains *r)
+{
+    char hex[STORE_CLUSTER_HEX_BYTES], identity[STORE_IDENTITY_HEX_BYTES];
+    json_t *members = json_array(), *log = json_null();
+    for (size_t i = 0; i < r->n_members; i++)
+        json_array_append_new(members,
+                              json_pack("{s:I, s:o, s:b}", "id", (json_int_t)r->members[i].id, "peer_address",
+                                        report_json_text(r->members[i].address), "voter", r->members[i].voter));
+    if (r->log != NULL)
+        log = json_pack("{s:I, s:I, s:I}", "first_index", (json_int_t)log_first(r->log), "last_index",
+                        (json_int_t)log_last(r->log), "term", (json_int_t)log_term_at(r->log, log_last(r->log)));
+    return json_pack("{s:o, s:s, s:o, s:I, s:o, s:o, s:o, s:o, s:o}", "path", report_json_text(r->path), "cluster_id",
+                     store_cluster_hex(r->cluster_id, hex), "cluster_identity",
+                     ctl_json_identity(store_identity_hex(r->identity.value, identity)), "id", (json_int_t)r->node_id,
+                     "state", r->has_state ? ctl_json_copy(&r->copy) : json_null(), "state_trouble",
+                     report_json_text(r->state_trouble), "log", log, "log_trouble", report_json_text(r->log_trouble),
+                     "members", members);
+}
+
+static json_t *json_path(const struct remains *r)
+{
+    return r != NULL ? report_json_text(r->path) : json_null();
+}
+
+static enum ctl_exit print_json(const struct recovery *v)
+{
+    const struct plan *p = &v->plan;
+    const struct rebuild *b = &v->rebuild;
+    json_t *copies = json_array();
+    for (size_t i = 0; i < v->n; i++)
+        json_array_append_new(copies, json_remains(&v->all[i]));
+    json_t *made = b->into == NULL ? json_null()
+                                   : json_pack("{s:s, s:I, s:I}", "cluster_id", b->join.cluster_id, "id",
+                                               (json_int_t)b->join.node_id, "keys", (json_int_t)b->keys);
+    return ctl_print_json(json_pack("{s:o, s:o, s:o, s:I, s:I, s:b, s:o, s:o}", "copies", copies, "state_from",
+                                    json_path(p->state), "log_from", json_path(p->log), "index", (json_int_t)p->index,
+                                    "term", (json_int_t)p->term, "complete", p->is_complete, "missing",
+                                    report_json_text(p->words), "made", made));
+}
+
+/* ---- Doing it ---- */
+
+static void warn_if_diverged(const struct remains *a, const struct remains *b)
+{
+    if (a->has_state && b->has_state && memcmp(a->cluster_id, b->cluster_id, sizeof a->cluster_id) == 0 &&
+        a->copy.state.applied == b->copy.state.applied && a->copy.state.hash != b->copy.state.hash)
+        ctl_say(CTL_OK,
+                "warning: the states of %s and %s differ at index %" PRIu64
+                ", and the plan may use the wrong one; see docs/operating/runbook.md#states-have-diverged",
+                a->path, b->path, a->copy.state.applied);
+}
+
+static enum ctl_exit make_plan(struct recovery *v, int n, char **paths)
+{
+    char error[256];
+    uint64_t until = (uint64_t)option_number(v->options, "until", 0);
+    for (int i = 0; i < n; i++) {
+        progress_say(&v->progress, "checking %s", paths[i]);
+        bool opened = remains_open(&v->all[v->n++], paths[i], error);
+        progress_end(&v->progress);
+        if (!opened)
+            return ctl_say(CTL_INPUT, "%s: %s", paths[i], error);
+        if (!v->options->json)
+            print_remains(&v->all[i]);
+    }
+    if (!plan_make(v->all, v->n, until != 0 ? until : UINT64_MAX, &v->plan))
+        return ctl_say(CTL_INPUT, "%s", v->plan.words);
+    if (!v->options->json)
+        print_plan(&v->plan);
+    for (int i = 0; i < n; i++)
+        for (int k = 0; k < i; k++)
+            warn_if_diverged(&v->all[k], &v->all[i]);
+    if (until != 0 && v->plan.committed < v->plan.index)
+        ctl_say(CTL_OK,
+                "warning: the copies do not show that the entries after index %" PRIu64
+                " were committed, so the result may contain writes that never took effect. To be sure, use the data "
+                "directory of a node that was up to date and shut down cleanly",
+                v->plan.committed);
+    return CTL_OK;
+}
+
+static enum ctl_exit read_members(const char *text, struct join *ret)
+{
+    static struct config config;
+    char error[CONFIG_ERROR_MAX] = "the list is empty; expected ID=HOST:PORT,...";
+    if (config_set(&config, config_setting_find("members", strlen("members")), text, error) != 0 ||
+        config.n_members == 0)
+        return ctl_say(CTL_USAGE, "--members: %s", error);
+    for (size_t i = 0; i < config.n_members; i++)
+        if (replica_address_is_any(config.members[i].address))
+            return ctl_say(CTL_USAGE,
+                           "--members: %s is a wildcard address; use an address that the other nodes can connect to",
+                           config.members[i].address);
+    memcpy(ret->members, config.members, sizeof ret->members);
+    ret->n_members = config.n_members;
+    ret->node_id = config.members[0].id;
+    return CTL_OK;
+}
+
+static uint64_t id_at(const struct remains *r, const char *address, size_t len)
+{
+    for (size_t i = 0; i < r->n_members; i++)
+        if (strlen(r->members[i].address) == len && memcmp(r->members[i].address, address, len) == 0)
+            return r->members[i].id;
+    return 0;
+}
+
+/* An address without an ID keeps the ID that it has in `source`, which is also the ID in its node's certificate. */
+static enum ctl_exit choose_members(const char *text, const struct remains *source, struct join *ret)
+{
+    char list[JOIN_TEXT_MAX] = "";
+    for (size_t at = 0, len; *(text += strspn(text, ", ")) != '\0'; text += len) {
+        char id[24] = "";
+        len = strcspn(text, ",");
+        bool has_id = memchr(text, '=', len) != NULL;
+        if (!has_id && id_at(source, text, len) == 0)
+            return ctl_say(CTL_USAGE,
+                           "--members: %s has no member at '%.*s'; use a listed peer address, or ID=HOST:PORT",
+                           source->path, (int)len, text);
+        if (!has_id)
+            snprintf(id, sizeof id, "%" PRIu64 "=", id_at(source, text, len));
+        at += (size_t)snprintf(list + at, sizeof list - at, "%s%s%.*s", at > 0 ? "," : "", id, (int)len, text);
+        if (at >= sizeof list)
+            return ctl_say(CTL_USAGE, "--members: the list is too long (limit: %zu bytes)", sizeof list - 1);
+    }
+    return read_members(list, ret);
+}
+
+/* Without --members it is the node that was named first, alone and where it was. */
+static enum ctl_exit keep_member(const struct remains *r, struct join *ret)
+{
+    for (size_t i = 0; i < r->n_members; i++) {
+        if (r->members[i].id != r->node_id)
+            continue;
+        ret->node_id = ret->members[0].id = r->node_id;
+        memcpy(ret->members[0].address, r->members[i].address, sizeof ret->members[0].address);
+        ret->n_members = 1;
+        return CTL_OK;
+    }
+    return ctl_say(CTL_USAGE, "%s does not identify a member: use --members ID=HOST:PORT,...", r->path);
+}
+
+static void on_progress(void *ctx, uint64_t index)
+{
+    struct recovery *v = ctx;
+    progress_say(&v->progress, "applying the log: index %" PRIu64 " of %" PRIu64, index, v->plan.index);
+}
+
+static void on_was_paused(void *ctx, bool is_schedule, struct bytes name)
+{
+    struct recovery *v = ctx;
+    paused_add(&v->paused, is_schedule, name);
+}
+
+static enum ctl_exit read_skips(const char *text, const struct plan *p, struct skips *ret)
+{
+    if (text != NULL && !skips_parse(text, ret))
+        return ctl_say(CTL_USAGE,
+                       "invalid value '%s' for --omit-command: expected up to %d of INDEX:N, such as 4711:2,4713:1",
+                       text, SKIPS_MAX);
+    for (size_t i = 0; i < ret->n; i++)
+        if (ret->all[i].index > p->index)
+            return ctl_say(CTL_USAGE, "--omit-command: the copies end at index %" PRIu64 ", before log entry %" PRIu64,
+                           p->index, ret->all[i].index);
+    return CTL_OK;
+}
+
+/* Operators rehearse with backups, and inspect earlier states, while the old cluster is in production. */
+static enum successor_kind choose_successor(const struct recovery *v)
+{
+    if (option_given(v->options, "supersede"))
+        return SUCCESSOR_ANNOUNCED;
+    if (option_given(v->options, "clone"))
+        return SUCCESSOR_CLONE;
+    if (option_given(v->options, "until"))
+        return option_given(v->options, "members") ? SUCCESSOR_DEFAULT : SUCCESSOR_CLONE;
+    return plan_source(&v->plan)->is_directory ? SUCCESSOR_CONFIRMED : SUCCESSOR_DEFAULT;
+}
+
+static enum ctl_exit apply(struct recovery *v)
+{
+    const char *members = option_text(v->options, "members");
+    if ((members != NULL ? choose_members(members, plan_source(&v->plan), &v->rebuild.join)
+                         : keep_member(&v->all[0], &v->rebuild.join)) != CTL_OK)
+        return CTL_USAGE;
+    if (read_skips(option_text(v->options, "omit-command"), &v->plan, &v->rebuild.skips) != CTL_OK)
+        return CTL_USAGE;
+    v->rebuild.successor = choose_successor(v);
+    bool ok = rebuild_run(&v->rebuild);
+    progress_end(&v->progress);
+    if (!ok)
+        return ctl_say(v->rebuild.skips.is_rejected ? CTL_USAGE : CTL_OUTPUT, "%s; no cluster was created",
+                       v->rebuild.error);
+    print_skips(&v->rebuild.skips);
+    if (!v->options->json && option_given(v->options, "until") && members == NULL)
+        printf("\nWhat to do next: holdfast restore %s/" STORE_FILE " --database N --prefix TEXT\n",
+               path_quote(v->rebuild.into).text);
+    else if (!v->options->json)
+        print_rebuilt(&v->rebuild);
+    if (v->rebuild.pauses && v->rebuild.jobs.queues + v->rebuild.jobs.schedules > 0)
+        paused_advise(&v->paused);
+    return CTL_OK;
+}
+
+static enum ctl_exit recover(struct ctl *ctl, struct apply_mark *mark)
+{
+    const struct command_line *o = ctl->options;
+    struct recovery v = {
+        .options = o, .rebuild = {.plan = &v.plan, .into = option_text(o, "into"), .progress = on_progress, .ctx = &v}};
+    v.rebuild.forgets_users = option_given(o, "forget-users");
+    v.rebuild.pauses = option_given(o, "paused");
+    v.rebuild.was_paused = on_was_paused;
+    v.rebuild.mark = mark;
+    v.all = calloc((size_t)ctl->argc, sizeof *v.all);
+    progress_begin(&v.progress);
+    enum ctl_exit status = v.all != NULL ? make_plan(&v, ctl->argc - 1, ctl->argv + 1) : ctl_failed(ctl, CLIENT_ENOMEM);
+    if (status == CTL_OK && option_given(o, "into"))
+        status = apply(&v);
+    if (status == CTL_OK && o->json)
+        status = print_json(&v);
+    else if (status == CTL_OK && !option_given(o, "into"))
+        puts("\nWhat to do next: run 'holdfast recover apply' with the same copies, --into DIR and --members "
+             "HOST:PORT,...");
+    while (v.n > 0)
+        remains_close(&v.all[--v.n]);
+    free(v.all);
+    paused_release(&v.paused);
+    return status;
+}
+
+enum ctl_exit recovery_plan(struct ctl *ctl)
+{
+    return recover(ctl, NULL);
+}
+
+enum ctl_exit recovery_apply(struct ctl *ctl)
+{
+    if (option_given(ctl->options, "clone") && option_given(ctl->options, "supersede"))
+        return ctl_say(CTL_USAGE, "--clone and --supersede cannot be combined");
+    return option_given(ctl->options, "into")
+               ? replay_guard_run(ctl, recover)
+               : ctl_say(CTL_USAGE, "--into DIR is required: it names the new data directory");
+}
