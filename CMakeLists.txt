@@ -110,12 +110,14 @@ endif()
 # The Lua client, in lua/ of the build directory. The target state_core builds the C module for every Lua version whose
 # headers are installed: lua/state/core.so for 5.4, and lua/VERSION/state/core.so for the others. LuaJIT loads 5.1's.
 file(GLOB LUA_SOURCES CONFIGURE_DEPENDS lua/native/*.c)
+set(LUA_EXPORTS ${CMAKE_SOURCE_DIR}/lua/exports.map)
 add_custom_target(state_core)
 foreach(lua ${LUA_VERSIONS})
   string(REPLACE /5.4 "" directory lua/${lua}/state)
   add_library(state_core_${lua} MODULE ${LUA_SOURCES})
-  target_link_libraries(state_core_${lua} ${CMAKE_SOURCE_DIR}/lua/exports.ld lua_headers_${lua} hf_node_client lib_jansson m)
-  set_target_properties(state_core_${lua} PROPERTIES PREFIX "" OUTPUT_NAME core
+  target_link_libraries(state_core_${lua} lua_headers_${lua} hf_node_client lib_jansson m)
+  target_link_options(state_core_${lua} PRIVATE LINKER:--version-script=${LUA_EXPORTS})
+  set_target_properties(state_core_${lua} PROPERTIES PREFIX "" OUTPUT_NAME core LINK_DEPENDS ${LUA_EXPORTS}
     LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/${directory})
   add_dependencies(state_core state_core_${lua})
 endforeach()

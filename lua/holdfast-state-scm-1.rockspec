@@ -21,9 +21,22 @@ external_dependencies = {
   JANSSON = { header = "jansson.h", library = "jansson" },
   OPENSSL = { header = "openssl/ssl.h", library = "ssl" },
 }
+-- The type "builtin" cannot pass the linker option that hides the module's symbols.
 build = {
-  type = "builtin",
-  modules = {
+  type = "command",
+  build_command = [[mkdir -p state && $(CC) $(CFLAGS) $(LIBFLAG) -D_GNU_SOURCE -o state/core.so \
+    -I. -I"$(LUA_INCDIR)" -I"$(JANSSON_INCDIR)" -I"$(OPENSSL_INCDIR)" \
+    lua/native/*.c node/client/*.c \
+    node/resp/digits.c node/resp/value.c node/resp/write.c node/settings/settings_file.c \
+    raft/net/resolver.c raft/tls/context.c raft/tls/secrets.c raft/tls/stream.c \
+    store/base/buf.c store/base/clock.c store/base/disk.c store/base/file.c store/base/generation.c \
+    store/base/host_port.c store/base/thread.c \
+    -Wl,--version-script=lua/exports.map -L"$(JANSSON_LIBDIR)" -L"$(OPENSSL_LIBDIR)" \
+    -Wl,-rpath,"$(JANSSON_LIBDIR)" -Wl,-rpath,"$(OPENSSL_LIBDIR)" -ljansson -lssl -lcrypto -lpthread]],
+}
+build.install = {
+  lib = { ["state.core"] = "state/core.so" },
+  lua = {
     ["holdfast"] = "lua/holdfast.lua",
     ["state"] = "lua/state.lua",
     ["state.cache.flights"] = "lua/state/cache/flights.lua",
@@ -125,72 +138,5 @@ build = {
     ["state.transport.replies"] = "lua/state/transport/replies.lua",
     ["state.transport.unicode"] = "lua/state/transport/unicode.lua",
     ["state.version"] = "lua/state/version.lua",
-    ["state.core"] = {
-      sources = {
-        "lua/native/arguments.c",
-        "lua/native/bell_object.c",
-        "lua/native/blocking.c",
-        "lua/native/core.c",
-        "lua/native/drain.c",
-        "lua/native/guard.c",
-        "lua/native/handle.c",
-        "lua/native/held_job.c",
-        "lua/native/integer.c",
-        "lua/native/interrupt.c",
-        "lua/native/nginx.c",
-        "lua/native/number.c",
-        "lua/native/reply.c",
-        "lua/native/request.c",
-        "lua/native/table.c",
-        "lua/native/value.c",
-        "node/client/address.c",
-        "node/client/at_exit.c",
-        "node/client/bell.c",
-        "node/client/call.c",
-        "node/client/cause.c",
-        "node/client/certs.c",
-        "node/client/channel.c",
-        "node/client/cipher.c",
-        "node/client/client.c",
-        "node/client/client_config.c",
-        "node/client/client_group.c",
-        "node/client/client_job.c",
-        "node/client/client_pool.c",
-        "node/client/client_queue.c",
-        "node/client/codes.c",
-        "node/client/descriptor.c",
-        "node/client/discovery.c",
-        "node/client/fields.c",
-        "node/client/keepalive.c",
-        "node/client/member_poll.c",
-        "node/client/node_list.c",
-        "node/client/pipeline.c",
-        "node/client/profile.c",
-        "node/client/pulse.c",
-        "node/client/leader_conn.c",
-        "node/client/session.c",
-        "node/client/successor.c",
-        "node/client/waker.c",
-        "node/resp/digits.c",
-        "node/resp/value.c",
-        "node/resp/write.c",
-        "node/settings/settings_file.c",
-        "raft/net/resolver.c",
-        "raft/tls/context.c",
-        "raft/tls/secrets.c",
-        "raft/tls/stream.c",
-        "store/base/buf.c",
-        "store/base/clock.c",
-        "store/base/disk.c",
-        "store/base/file.c",
-        "store/base/generation.c",
-        "store/base/host_port.c",
-        "store/base/thread.c",
-      },
-      defines = { "_GNU_SOURCE" },
-      incdirs = { ".", "$(JANSSON_INCDIR)", "$(OPENSSL_INCDIR)" },
-      libdirs = { "lua", "$(JANSSON_LIBDIR)", "$(OPENSSL_LIBDIR)" },
-      libraries = { ":exports.ld", "jansson", "ssl", "crypto", "pthread" },
-    },
   },
 }

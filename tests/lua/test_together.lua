@@ -187,22 +187,4 @@ add("a lease that ended by this clock is given back before the next lock", funct
   })
 end)
 
--- A rock that lacks a file builds, and fails where it is installed.
-add("the rockspec names every page and source", function()
-  local top, spec = context.here .. "../../", {}
-  runtime.loadfile(top .. "lua/holdfast-state-scm-1.rockspec", spec)()
-  local named = {}
-  for name, module in pairs(spec.build.modules) do
-    for _, file in ipairs(type(module) == "table" and module.sources or { module }) do
-      check.truthy(io.open(top .. file), file):close()
-      named[file] = name
-    end
-  end
-  local listed = assert(io.popen("cd '" .. top .. "' && ls lua/native/*.c lua/state/*.lua lua/state/*/*.lua node/client/*.c"))
-  for file in listed:lines() do
-    check.truthy(named[file], file .. " in the rockspec")
-  end
-  listed:close()
-end)
-
 return tests

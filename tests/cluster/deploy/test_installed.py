@@ -79,8 +79,7 @@ def test_cmake_install() -> None:
 
 def test_the_rockspec_lists_every_file() -> None:
     rockspec = read(TOP + "/lua/holdfast-state-scm-1.rockspec").decode()
-    expected = ['"lua/%s"' % path for path in sources(TOP + "/lua", ".c")]
-    expected += ['["%s"] = "lua/%s"' % (path[:-4].replace("/", "."), path) for path in sources(TOP + "/lua", ".lua")]
+    expected = ['["%s"] = "lua/%s"' % (path[:-4].replace("/", "."), path) for path in sources(TOP + "/lua", ".lua")]
     missing = sorted(entry for entry in expected if entry not in rockspec)
     expect(not missing, "the rockspec lacks %s", ", ".join(missing))
 
