@@ -1,6 +1,7 @@
 #include "node/cli/recover/successor.h"
 #include "node/server/member/predecessors.h"
 #include "store/base/clock.h"
+#include "store/base/entropy.h"
 #include "store/base/file.h"
 #include "store/base/generation.h"
 #include <errno.h>
@@ -23,10 +24,10 @@ bool successor_prepare(enum successor_kind kind, const struct remains *source, c
     char path[PATH_MAX + sizeof PREDECESSORS_FILE];
     snprintf(path, sizeof path, "%s/" PREDECESSORS_FILE, dir);
     if (kind == SUCCESSOR_CLONE)
-        arc4random_buf(ret_id, STORE_CLUSTER_ID_BYTES);
+        entropy_fill(ret_id, STORE_CLUSTER_ID_BYTES);
     else
         generation_next_id(generation_of(source->cluster_id, source->identity.value), clock_wall_ms(),
-                           (uint16_t)arc4random(), kind != SUCCESSOR_DEFAULT, ret_id);
+                           (uint16_t)entropy_u32(), kind != SUCCESSOR_DEFAULT, ret_id);
     if (kind == SUCCESSOR_ANNOUNCED)
         return write_members(source, path);
     return unlink(path) == 0 || errno == ENOENT; /* An interrupted recovery may have left the file. */

@@ -7,6 +7,7 @@
 #include "raft/io/directory.h"
 #include "node/cli/setup/file.h"
 #include "store/base/disk.h"
+#include "store/base/entropy.h"
 #include <errno.h>
 #include <limits.h>
 #include <string.h>
@@ -77,7 +78,7 @@ static enum ctl_exit run_authority(struct ctl *ctl)
         return ctl_say(CTL_OUTPUT, "cannot create the directory %s: %s", folder, strerror(errno));
     if (file_exists(path_format("%s/ca.key", folder).text) || file_exists(path_format("%s/ca.crt", folder).text))
         return ctl_say(CTL_INPUT, "%s already contains a CA; use another directory for a new CA", folder);
-    snprintf(name, sizeof name, "Holdfast authority %08x", arc4random()); /* The next one is told apart by it. */
+    snprintf(name, sizeof name, "Holdfast authority %08x", entropy_u32()); /* The next one is told apart by it. */
     return make(ctl, "ca", (struct certificate_wish){.name = name}, NULL);
 }
 

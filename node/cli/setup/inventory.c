@@ -3,6 +3,7 @@
 #include "node/cli/setup/inventory.h"
 #include "node/cli/setup/client_files.h"
 #include "node/settings/settings_file.h"
+#include "store/base/entropy.h"
 #include "store/base/hex.h"
 #include <dirent.h>
 #include <errno.h>
@@ -31,7 +32,7 @@ static void advance_serial(struct roster *r)
 void inventory_init(struct inventory *v, const char *dir)
 {
     *v = (struct inventory){.dir = dir};
-    snprintf(v->roster.cluster, sizeof v->roster.cluster, "holdfast-%08x", arc4random());
+    snprintf(v->roster.cluster, sizeof v->roster.cluster, "holdfast-%08x", entropy_u32());
     advance_serial(&v->roster);
 }
 
@@ -54,7 +55,7 @@ static enum ctl_exit make_password(const struct inventory *v)
     char text[2 * PASSWORD_BYTES + 2];
     if (file_exists(inventory_path(v, CLIENT_PASSWORD_FILE).text))
         return CTL_OK;
-    arc4random_buf(random, sizeof random);
+    entropy_fill(random, sizeof random);
     strcpy(hex_encode(random, sizeof random, text), "\n");
     return file_write(inventory_path(v, CLIENT_PASSWORD_FILE).text, text, FILE_PRIVATE);
 }
