@@ -4,7 +4,7 @@
 # Other directories are left out, because their libraries may belong to another toolchain. The cache variables
 # lib_NAME_INCLUDE and lib_NAME_LIBRARY override the search.
 find_package(PkgConfig QUIET)
-set(SYSTEMS "Debian, Ubuntu" Fedora Arch Alpine openSUSE Nix conda-forge) # The order of PACKAGES below.
+set(SYSTEMS "Debian, Ubuntu" Fedora Arch openSUSE Nix conda-forge) # The order of PACKAGES below.
 
 # The validator of find_path(). It reads the arguments of search().
 function(has_suitable_version result directory)
@@ -88,11 +88,13 @@ function(need target description)
 endfunction()
 
 function(fail_with_missing_libraries)
-  set(text "Holdfast needs these libraries, with their headers:\n${missing}The packages are usually named:\n")
+  set(text "Holdfast needs these libraries, with their headers:\n${missing}")
+  set(heading "The packages are usually named:\n")
   foreach(system ${SYSTEMS})
     get_property(packages GLOBAL PROPERTY "packages of ${system}")
     if(packages)
-      string(APPEND text "  ${system}:${packages}\n")
+      string(APPEND text "${heading}  ${system}:${packages}\n")
+      set(heading "")
     endif()
   endforeach()
   if(NOT PKG_CONFIG_FOUND)
@@ -123,9 +125,17 @@ endfunction()
 
 set(missing "")
 set(server_lacks FALSE)
+include(CheckCSourceCompiles)
+check_c_source_compiles([[
+  #include <features.h>
+  _Static_assert(__GLIBC_PREREQ(2, 34), "");
+  int main(void) { return 0; }]] HAS_GLIBC)
+if(NOT HAS_GLIBC)
+  string(APPEND missing "  * glibc 2.34 or later\n      other C libraries, such as Alpine's musl, are not supported\n")
+endif()
 need(lib_ssl "OpenSSL 3.0 or later" PKG_CONFIG libssl openssl HEADER openssl/opensslv.h LIBRARY ssl
   VERSION_MACROS OPENSSL_VERSION_MAJOR MIN 3
-  PACKAGES libssl-dev openssl-devel openssl openssl-dev libopenssl-devel openssl openssl)
+  PACKAGES libssl-dev openssl-devel openssl libopenssl-devel openssl openssl)
 if(TARGET lib_ssl)
   cmake_path(GET lib_ssl_LIBRARY PARENT_PATH directory)
   find_library(lib_crypto_LIBRARY crypto HINTS ${directory} NO_DEFAULT_PATH REQUIRED)
@@ -133,37 +143,36 @@ if(TARGET lib_ssl)
 endif()
 need(lib_jansson "Jansson 2.14 or later" PKG_CONFIG jansson HEADER jansson.h LIBRARY jansson
   VERSION_MACROS JANSSON_VERSION MIN 2.14
-  PACKAGES libjansson-dev jansson-devel jansson jansson-dev libjansson-devel jansson jansson)
+  PACKAGES libjansson-dev jansson-devel jansson libjansson-devel jansson jansson)
 need(lib_sqlite "SQLite 3" PKG_CONFIG sqlite3 HEADER sqlite3.h LIBRARY sqlite3
-  PACKAGES libsqlite3-dev sqlite-devel sqlite sqlite-dev sqlite3-devel sqlite libsqlite)
+  PACKAGES libsqlite3-dev sqlite-devel sqlite sqlite3-devel sqlite libsqlite)
 need(lib_xxhash "xxHash 0.8 or later" PKG_CONFIG libxxhash xxhash HEADER xxhash.h LIBRARY xxhash
   VERSION_MACROS XXH_VERSION_MAJOR XXH_VERSION_MINOR MIN 0.8
-  PACKAGES libxxhash-dev xxhash-devel xxhash xxhash-dev xxhash-devel xxHash xxhash)
+  PACKAGES libxxhash-dev xxhash-devel xxhash xxhash-devel xxHash xxhash)
 
 if(NOT HOLDFAST_CLIENT_ONLY)
   set(missing_for_client "${missing}")
   need(lib_raft "libraft 0.22.1 (server)" PKG_CONFIG raft libraft HEADER raft.h LIBRARY raft
     VERSION_MACROS RAFT_VERSION_MAJOR RAFT_VERSION_MINOR RAFT_VERSION_RELEASE MIN 0.22.1 BELOW 0.23
-    PACKAGES libraft-dev raft-devel raft raft-dev raft-devel raft-cowsql -)
+    PACKAGES libraft-dev raft-devel raft raft-devel raft-cowsql -)
   need(lib_uv "libuv (server)" PKG_CONFIG libuv HEADER uv.h LIBRARY uv
-    PACKAGES libuv1-dev libuv-devel libuv libuv-dev libuv-devel libuv libuv)
+    PACKAGES libuv1-dev libuv-devel libuv libuv-devel libuv libuv)
   need(lib_gnutls "GnuTLS (server)" PKG_CONFIG gnutls HEADER gnutls/abstract.h LIBRARY gnutls
-    PACKAGES libgnutls28-dev gnutls-devel gnutls gnutls-dev libgnutls-devel gnutls gnutls)
+    PACKAGES libgnutls28-dev gnutls-devel gnutls libgnutls-devel gnutls gnutls)
   need(lib_microhttpd "GNU libmicrohttpd (server)" PKG_CONFIG libmicrohttpd HEADER microhttpd.h LIBRARY microhttpd
-    PACKAGES libmicrohttpd-dev libmicrohttpd-devel libmicrohttpd libmicrohttpd-dev libmicrohttpd-devel libmicrohttpd
-      libmicrohttpd)
+    PACKAGES libmicrohttpd-dev libmicrohttpd-devel libmicrohttpd libmicrohttpd-devel libmicrohttpd libmicrohttpd)
   lua_search_arguments(lua 4)
   need(lib_lua "Lua 5.4 (server)" ${lua} LIBRARY lua5.4 lua-5.4 lua54 lua
-    PACKAGES liblua5.4-dev lua-devel lua54 lua5.4-dev lua54-devel lua5_4 lua=5.4)
+    PACKAGES liblua5.4-dev lua-devel lua54 lua54-devel lua5_4 lua=5.4)
   if(NOT missing STREQUAL missing_for_client)
     set(server_lacks TRUE)
   endif()
 endif()
 if(HOLDFAST_TESTS)
   need(lib_cmocka "cmocka (tests)" PKG_CONFIG cmocka HEADER cmocka.h LIBRARY cmocka
-    PACKAGES libcmocka-dev libcmocka-devel cmocka cmocka-dev libcmocka-devel cmocka cmocka)
+    PACKAGES libcmocka-dev libcmocka-devel cmocka libcmocka-devel cmocka cmocka)
   need(lib_fuse "libfuse 3 (tests)" PKG_CONFIG fuse3 HEADER fuse3/fuse.h LIBRARY fuse3
-    PACKAGES libfuse3-dev fuse3-devel fuse3 fuse3-dev fuse3-devel fuse3 libfuse3)
+    PACKAGES libfuse3-dev fuse3-devel fuse3 fuse3-devel fuse3 libfuse3)
 endif()
 if(NOT missing STREQUAL "")
   fail_with_missing_libraries()
