@@ -4,6 +4,18 @@
 get() { apt-get install -y --no-install-recommends "$@"; }
 
 apt-get update
+# A worker host needs neither the backports nor a library of the server.
+steps=$(sed -n '/^## Install on worker hosts/,/^## /p' /src/docs/operating/installing.md | sed -n '/^```sh/,/^```$/{/^```$/q;/^```/!p}')
+[ -n "$steps" ]
+(cd /new && bash -exc "$steps")
+fails says '^lib(raft|uv|microhttpd)' dpkg-query -W
+fails command -v holdfastd
+says 'client-only' holdfast recover plan /none
+holdfast setup create /root/cluster n1
+holdfast setup install /root/cluster/client.bundle
+[ "$(stat -c '%G %a' /etc/holdfast/password)" = 'holdfast 640' ]
+rm -r /root/cluster /etc/holdfast
+
 # Without the backports, apt must refuse the package rather than install it with an unsafe libraft.
 ! grep -q bookworm /etc/os-release || says 'libraft0 \(>= 0.22.1\)' get /new/*.deb
 steps=$(sed -n '/^2\. Copy the packages/,/^3\. /p' /src/docs/operating/installing.md | sed -n '/```sh/,/```$/{/```/!p}')
@@ -20,5 +32,11 @@ fails command -v cc
 diff -r --exclude=copyright /src/docs /usr/share/doc/holdfast
 page=$(grep -o '/usr/share/doc/.*\.md' /lib/systemd/system/holdfast.service)
 [ -f "$page" ]
-dpkg --purge holdfast lua-holdfast
+# The server's program replaces the client's for as long as both packages are installed.
+get --reinstall /new/holdfast-client_*.deb
+fails says 'client-only' holdfast recover plan /none
+dpkg --purge holdfast
+says 'client-only' holdfast recover plan /none
+[ -z "$(dpkg --verify holdfast-client)" ]
+dpkg --purge holdfast-client lua-holdfast
 get /old/*.deb iproute2 libnss-systemd

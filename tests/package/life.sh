@@ -19,7 +19,7 @@ done
 [ "$(count)" = 1 ]
 
 echo 'max_clients = 77' >>/etc/holdfast/holdfast.conf
-dpkg --force-confold -i /new/*.deb
+dpkg --force-confold -i /new/{,lua-}holdfast_*.deb
 grep 'max_clients = 77' /etc/holdfast/holdfast.conf
 for n in 1 2 3; do
     stop $n
@@ -37,6 +37,12 @@ for lua in "${LUAS[@]}"; do
     done
 done
 for n in 1 2 3; do stop $n; done
+
+# A downgrade leaves no diversion behind.
+dpkg --force-confold -i /old/holdfast_*.deb
+holdfast --version
+[ -z "$(dpkg-divert --list holdfast)" ]
+dpkg --force-confold -i /new/holdfast_*.deb
 
 dpkg --remove holdfast lua-holdfast
 [ ! -e /usr/bin/holdfastd ]

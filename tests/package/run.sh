@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # run.sh DEBIAN [PART...] - try what deploy/package has made for Debian 12 or 13, in clean trees of it. Needs root. The parts:
 #
+#   symbols   the C modules export only their entry point
 #   life      the version before is installed, upgraded under a cluster of three, removed and purged
 #   setup     three network namespaces follow docs/operating/setup.md with the installed packages
 #   systemd   the tree boots in an emulated amd64 machine without a network, and runs the units
@@ -30,6 +31,13 @@ fresh_tree() {
     cp -r "$released/out" "$tree/old"
     cp -r "$work/debian$debian" "$tree/new"
     in_tree "$tree" /src/tests/package/install.sh "$mirror"
+}
+
+symbols() {
+    rm -rf --one-file-system "$tree"
+    dpkg-deb -x "$work/debian$debian"/lua-holdfast_*.deb "$tree"
+    diff <(printf 'luaopen_state_core\n%.0s' 5.1 5.3 5.4) \
+        <(find "$tree" -name core.so -exec nm --dynamic --defined-only --format=just-symbols {} \;)
 }
 
 life() {
@@ -73,6 +81,6 @@ image() {
 }
 
 shift
-[ $# -gt 0 ] || set -- life setup systemd image
+[ $# -gt 0 ] || set -- symbols life setup systemd image
 for part in "$@"; do "$part"; done
 rm -rf --one-file-system "$tree"
