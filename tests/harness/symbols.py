@@ -6,5 +6,6 @@ from cluster import expect
 
 def check_exports(module: str) -> None:
     """The dynamic linker can replace only the symbols that a module exports."""
-    names = subprocess.check_output(["nm", "--dynamic", "--defined-only", "--format=just-symbols", module], text=True).split()
+    line = ["nm", "--dynamic", "--defined-only", "--format=just-symbols", module]
+    names = subprocess.check_output(line, text=True).split()
     expect(names == ["luaopen_state_core"], "%s exports %d symbols, such as %s", module, len(names), names[:5])

@@ -1,7 +1,8 @@
-"""The C module inside programs that embed Lua: Neovim, HAProxy, and a host that defines every name that the module has."""
+"""The C module in programs that embed Lua: Neovim, HAProxy, and a host that has every name that the module has."""
 import contextlib
 import glob
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -57,7 +58,7 @@ def test_the_module_exports_only_its_entry_point() -> None:
 def test_no_function_of_the_host_replaces_one_of_the_module() -> str:
     """A preloaded library comes before the module in the search order, as the host's program does."""
     symbols = [line.split() for line in run("nm", "--defined-only", BUILD + "/lua/state/core.so").splitlines()]
-    names = {name for _, kind, name in symbols if kind in "Tt" and name.isidentifier() and not name.startswith(("_", "luaopen_"))}
+    names = {name for _, kind, name in symbols if kind in "Tt" and re.fullmatch(r"(?!_|luaopen_)\w+", name)}
     names -= {"atexit", "pthread_atfork"}  # Each program has its own copy of these parts of libc.
     expect({"channel_close", "thread_release"} <= names, "the module's functions are %s", names)
     with Cluster(1) as c:
@@ -79,8 +80,8 @@ def neovim(c: Cluster, program: str, **variables: str) -> Iterator[subprocess.Po
     script.write_text(program)
     variables = dict(Runtime("luajit", "native").environment(c.addresses()), HOME=c.dir, **variables)
     line = [find_program("nvim"), "--headless", "--clean", "-n", "-c", "luafile " + str(script)]
-    with subprocess.Popen(line, env=variables, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          preexec_fn=die_with_parent) as process:
+    with subprocess.Popen(line, env=variables, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True, preexec_fn=die_with_parent) as process:
         try:
             yield process
         finally:
@@ -177,7 +178,7 @@ end)
 
 
 class Haproxy:
-    """Each of its two threads has a port. It does not run as root, because its ban on new threads does not bind root."""
+    """Each of its two threads has a port. It drops root, because its ban on new threads does not apply to root."""
 
     def __init__(self, c: Cluster, directive: str, *settings: str, **variables: str) -> None:
         self.ports = free_ports(2)
@@ -190,9 +191,11 @@ class Haproxy:
                                                 port=self.ports[0], second_port=self.ports[1]))
         shutil.copytree(BUILD + "/lua", c.dir + "/lua")  # The build may be where only its owner can read it.
         run("chmod", "-R", "a+rX", c.dir)
-        variables = dict(Runtime("lua5.3", "native").environment(c.addresses(), c.dir), **variables)
+        program = find_program("haproxy")
+        version = re.findall(r"Built with Lua version : Lua (5\.\d)", run(program, "-vv"))[0]
+        variables = dict(Runtime("lua" + version, "native").environment(c.addresses(), c.dir), **variables)
         with self.log.open("wb") as log:
-            self.process = subprocess.Popen([find_program("haproxy"), "-db", "-f", config], env=variables, stdout=log, stderr=log,
+            self.process = subprocess.Popen([program, "-db", "-f", config], env=variables, stdout=log, stderr=log,
                                             preexec_fn=die_with_parent)
 
     def __enter__(self) -> "Haproxy":
@@ -207,7 +210,8 @@ class Haproxy:
 
     def get(self, path: str, thread: int = 0) -> str:
         def ask() -> str:
-            expect(self.process.poll() is None, "HAProxy exited with %s: %s", self.process.returncode, self.log.read_text())
+            status = self.process.poll()
+            expect(status is None, "HAProxy exited with %s: %s", status, self.log.read_text())
             opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
             try:
                 with opener.open("http://127.0.0.1:%d%s" % (self.ports[thread], path), timeout=WAIT_S) as response:

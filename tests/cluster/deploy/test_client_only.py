@@ -1,4 +1,4 @@
-"""The client-only CLI, and how CMake finds libraries. tests/package/conda.sh compiles and runs a whole client-only build."""
+"""The client-only CLI, and how CMake finds libraries. tests/package/conda.sh runs a whole client-only build."""
 import os
 import re
 import tempfile
@@ -8,6 +8,7 @@ from certs import run
 from cluster import BUILD, HOLDFAST, TOP, Cluster, expect
 
 CLIENT = BUILD + "/client/holdfast"
+ADVICE = "this is the client-only program; install the package 'holdfast', or build without HOLDFAST_CLIENT_ONLY"
 SERVER_LIBRARIES = r"(?:lib_?|-l)(?:raft|uv|gnutls|microhttpd|lua)\b"
 
 
@@ -34,7 +35,7 @@ def test_the_client_only_cli_works_with_a_cluster() -> None:
 def test_work_on_a_data_directory_needs_the_full_cli() -> None:
     with Cluster(1) as c:
         def rejects(status: int, *words: str) -> None:
-            run(CLIENT, *words, status=status, says="this is the client-only program; install the package 'holdfast', or build without HOLDFAST_CLIENT_ONLY")
+            run(CLIENT, *words, status=status, says=ADVICE)
 
         data, into = c.nodes[0].dir, c.dir + "/into"
         c.nodes[0].kill()
@@ -52,7 +53,7 @@ def test_work_on_a_data_directory_needs_the_full_cli() -> None:
 
 
 class System:
-    """A directory in which CMake searches instead of this machine's. Each library has a prefix that only pkg-config knows."""
+    """The only directory in which CMake searches. Each library has a prefix that only pkg-config knows."""
 
     def __init__(self, root: str) -> None:
         self.root, self.build = root, root + "/build"
@@ -63,11 +64,13 @@ class System:
         file.write_text(text)
 
     def add(self, name: str, header: str, *libraries: str, **macros: object) -> None:
-        self.write(f"store/{name}/headers/{header}", "".join(f"#define {macro} {value}\n" for macro, value in macros.items()))
+        text = "".join(f"#define {macro} {value}\n" for macro, value in macros.items())
+        self.write(f"store/{name}/headers/{header}", text)
         for library in libraries:
             self.write(f"store/{name}/libraries/lib{library}.so")
         prefix = f"{self.root}/store/{name}"
-        self.write(f"pc/{name}.pc", f"Name: {name}\nDescription:\nVersion: 1\nCflags: -I{prefix}/headers\nLibs: -L{prefix}/libraries\n")
+        self.write(f"pc/{name}.pc", f"Name: {name}\nDescription:\nVersion: 1\n"
+                                    f"Cflags: -I{prefix}/headers\nLibs: -L{prefix}/libraries\n")
 
     def configure(self, *options: str, status: int = 0) -> str:
         return run("cmake", "-S", TOP, "-B", self.build, "-G", "Ninja", "-DCMAKE_FIND_ROOT_PATH=" + self.root,
@@ -87,8 +90,10 @@ def test_configure_lists_all_that_is_missing_and_finds_what_is_added() -> None:
         system.add("raft", "raft.h", "raft", RAFT_VERSION_MAJOR=0, RAFT_VERSION_MINOR=22, RAFT_VERSION_RELEASE=0)
         system.add("lua", "lua.h", "lua", LUA_VERSION_NUM=503)
         said = system.configure(status=1)
-        expect(missing_libraries(said) == ["Jansson", "SQLite", "xxHash", "libraft", "libuv", "GnuTLS", "libmicrohttpd", "Lua"], "%s", said)
-        for words in ("Fedora: jansson-devel sqlite-devel", "another version is installed: %s/store/raft" % root, "-DHOLDFAST_CLIENT_ONLY=ON"):
+        missing = ["Jansson", "SQLite", "xxHash", "libraft", "libuv", "GnuTLS", "libmicrohttpd", "Lua"]
+        expect(missing_libraries(said) == missing, "%s", said)
+        for words in ("Fedora: jansson-devel sqlite-devel", "another version is installed: %s/store/raft" % root,
+                      "-DHOLDFAST_CLIENT_ONLY=ON"):
             expect(words in said, "%r is not in: %s", words, said)
         said = system.configure("-DHOLDFAST_CLIENT_ONLY=ON", status=1)
         expect(missing_libraries(said) == ["Jansson", "SQLite", "xxHash"] and "raft" not in said, "%s", said)
@@ -102,5 +107,5 @@ def test_configure_lists_all_that_is_missing_and_finds_what_is_added() -> None:
         found = re.findall(r"Lua (5\.\d): building .*/store/(\w+)/", said)
         expect(found == [("5.1", "luajit"), ("5.3", "lua"), ("5.4", "lua54")], "%s", said)
         commands = run("ninja", "-C", system.build, "-t", "commands", "all")
-        expect(commands.count("state/core.so ") == 3 and "-o holdfast " in commands, "the build has the CLI and three modules")
+        expect(commands.count("state/core.so ") == 3 and "-o holdfast " in commands, "a CLI and three modules")
         expect(not re.search(SERVER_LIBRARIES, commands), "the build links %s", re.findall(SERVER_LIBRARIES, commands))
