@@ -116,7 +116,7 @@ def test_neovim_runs_while_a_coroutine_waits() -> None:
 
 
 def test_neovim_closes_the_lua_states_of_its_threads() -> None:
-    """Only the threads load the module, so Lua unloads it each time, while a name lookup may still be running."""
+    """Only the threads load the module. It must stay loaded, because a name lookup can outlive their Lua states."""
     program = """
         for _ = 1, 5 do
           local threads = {}
@@ -125,9 +125,10 @@ def test_neovim_closes_the_lua_states_of_its_threads() -> None:
           end
           for _, thread in ipairs(threads) do thread:join() end
         end
+        io.write(io.open("/proc/self/maps"):read("*a"):find("state/core.so") and "still loaded" or "unloaded")
         vim.cmd("quit")""" % COUNTER
     with Cluster(1) as c, neovim(c, program, HOLDFAST_NODES="localhost:%d" % c.nodes[0].port) as process:
-        check_exit(process, 0, "")
+        check_exit(process, 0, "still loaded")
         expect(c.nodes[0].call("GET", "n") == b"20", "each thread has counted")
 
 
