@@ -1,0 +1,24 @@
+"""The Python client of Holdfast. docs/guides/python.md is its guide."""
+from ._client import Client
+from ._errors import (Canceled, CommandError, Denied, Error, Failed, Lost, NotFound, ProtocolError, QueueFull, Refused,
+                      SessionExpired, StepsChanged, Stopped, Timeout, TooLarge, Unavailable, Unknown, WrongType)
+from ._jobs import Job, Transaction
+from ._locks import Lock
+from ._queues import JobInfo, Queue
+from ._replay import Step, Workflow
+from ._sessions import Session
+from ._values import as_bytes, as_dict
+from ._workers import Counts
+from ._workflows import Definition, Run, RunInfo
+
+__version__ = "0.4.0"  # Must equal lua/state/version.lua.
+
+__all__ = [
+    "Canceled", "Client", "CommandError", "Counts", "Definition", "Denied", "Error", "Failed", "Job", "JobInfo", "Lock",
+    "Lost", "NotFound", "ProtocolError", "Queue", "QueueFull", "Refused", "Run", "RunInfo", "Session", "SessionExpired",
+    "Step", "StepsChanged", "Stopped", "Timeout", "TooLarge", "Transaction", "Unavailable", "Unknown", "Workflow",
+    "WrongType", "as_bytes", "as_dict",
+]
+
+for _error in (Error, *Error.__subclasses__()):  # Tracebacks show the public names.
+    _error.__module__ = __name__

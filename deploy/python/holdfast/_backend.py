@@ -1,0 +1,83 @@
+"""The state that a client shares with its locks, queues and workflows. Each process has its own connections and
+sessions, so a forked child never uses those of its parent."""
+import atexit
+import os
+import weakref
+from typing import Any
+
+from ._errors import Timeout, Unavailable
+from ._link import Link
+from ._nodes import now
+from ._profile import Settings
+from ._sessions import Sessions
+from ._values import Key, Word, as_bytes, check_seconds, milliseconds
+
+_READ_WAIT_MAX_S = 10  # Of one request.
+
+# The renewal thread keeps sessions that are in use alive, even if their client has been garbage collected.
+_all_sessions: "weakref.WeakSet[Sessions]" = weakref.WeakSet()
+
+
+class Backend:
+    def __init__(self, settings: Settings) -> None:
+        self.settings = settings
+        self._by_pid: dict[int, Sessions] = {}
+
+    @property
+    def sessions(self) -> Sessions:
+        """A host that forks in C may run no hook, so the process ID decides."""
+        pid = os.getpid()
+        if pid not in self._by_pid:
+            _all_sessions.add(self._by_pid.setdefault(pid, Sessions(Link(self.settings))))
+            for other in self._by_pid.keys() - {pid}:
+                self._by_pid.pop(other, None)
+        return self._by_pid[pid]
+
+    @property
+    def link(self) -> Link:
+        return self.sessions.link
+
+    def name(self, name: Key) -> bytes:
+        """Add the namespace to the name of a key, a lock, a queue or a workflow."""
+        if not isinstance(name, (str, bytes)):
+            raise TypeError(f"expected a name of type str or bytes, got {type(name).__name__}")
+        if not name:
+            raise ValueError("the name is empty")
+        return as_bytes(self.settings.prefix) + as_bytes(name)
+
+    def write(self, *words: Word) -> Any:
+        return self.sessions.write(words)
+
+    def wait_for(self, what: str, seconds: float, *words: Word) -> Any:
+        """Repeat a read whose last argument is the time to block, until it has a reply. Outages do not end the wait."""
+        deadline = now() + check_seconds("wait", seconds)
+        while True:
+            wait = min(max(deadline - now(), 0), _READ_WAIT_MAX_S)
+            try:
+                reply = self.link.call(*words, milliseconds(wait), wait=wait)
+            except Unavailable:
+                if now() >= deadline:
+                    raise
+                self.link.back_off(4)
+                continue
+            if reply is not None:
+                return reply
+            if wait < _READ_WAIT_MAX_S:
+                raise Timeout(f"timed out after {seconds:g} s waiting for {what}")
+
+
+@atexit.register
+def _close_sessions() -> None:
+    """A daemon thread may still be inside its lock, so its session must expire instead."""
+    for sessions in list(_all_sessions):
+        if sessions.pid == os.getpid():
+            sessions.close_all(spare_other_threads=True)
+
+
+def _close_inherited_connections() -> None:
+    """Later, the child may have reused the descriptors."""
+    for sessions in list(_all_sessions):
+        sessions.link.nodes.disconnect()
+
+
+os.register_at_fork(after_in_child=_close_inherited_connections)

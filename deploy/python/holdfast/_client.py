@@ -1,0 +1,167 @@
+"""The client: keys, commands, and the entry points to locks, queues and workflows."""
+import contextlib
+import threading
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from . import _commands, _locks
+from ._backend import Backend
+from ._errors import Refused, SessionExpired
+from ._locks import Lock
+from ._profile import Settings
+from ._queues import Handler, Queue
+from ._sessions import Session
+from ._values import Backoff, Key, Word, as_text, check_seconds, decode, duration, flags, options, retry_options
+from ._workers import Counts, Worker
+from ._workflows import Definition, WorkflowFunction
+
+
+class Client:
+    """A client of one cluster. It connects on its first call, and is safe to use from threads and after a fork.
+
+    An argument that is None comes from its variable, such as HOLDFAST_NODES, or else from the client profile.
+    All times are in seconds."""
+
+    def __init__(self, nodes: str | Sequence[str] | None = None, *, user: str | None = None,
+                 password: str | None = None, password_file: str | None = None, ca: str | None = None,
+                 cert: str | None = None, key: str | None = None, profile: str | None = None,
+                 namespace: str | None = None, database: int | None = None, name: str | None = None,
+                 timeout: float | None = None, session_ttl: float | None = None) -> None:
+        texts = {"nodes": nodes if nodes is None or isinstance(nodes, str) else ",".join(nodes), "user": user,
+                 "password": password, "password_file": password_file, "ca": ca, "cert": cert, "key": key,
+                 "profile": profile, "namespace": namespace, "name": name,
+                 "database": None if database is None else str(database)}
+        self._backend = Backend(Settings(texts, timeout, session_ttl))
+
+    def close(self) -> None:
+        """Close all sessions, which frees their locks and ephemeral keys. Later calls raise `Unavailable`."""
+        self._backend.sessions.close_all(spare_other_threads=False)
+        self._backend.link.is_closed = True
+        self._backend.link.nodes.disconnect()
+
+    def __enter__(self) -> "Client":
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+    def get(self, key: Key, default: Any = None) -> Any:
+        """Return the value of a key, or `default` if the key does not exist."""
+        value, version = self.get_with_version(key)
+        return value if version else default
+
+    def get_with_version(self, key: Key) -> tuple[Any, int]:
+        """Return the value and the version of a key, or `(None, 0)` if the key does not exist."""
+        reply = self._backend.link.call("VGET", self._backend.name(key))
+        return (decode(reply[0], reply[1]), reply[2]) if reply else (None, 0)
+
+    def set(self, key: Key, value: object, *, ttl: float | None = None, if_absent: bool = False,
+            if_present: bool = False, if_version: int | None = None, ephemeral: bool = False,
+            lock: Lock | None = None) -> int:
+        """Store a value, and return the key's new version. Raises `Refused` if a condition is not met."""
+        words = [*_commands.set_value(self._backend.name(key), value, ttl), *flags(NX=if_absent, XX=if_present),
+                 *options(IFVER=if_version)]
+        version: int | None = self._set_ephemeral(words, lock) if ephemeral \
+            else _locks.write(self._backend, lock, words)
+        if version is None:
+            raise Refused(f"key {key!r} " + ("already exists" if if_absent else "does not exist" if if_present
+                                             else f"does not have version {if_version}"))
+        return version
+
+    def _set_ephemeral(self, words: list[Word], lock: Lock | None) -> Any:
+        sessions = self._backend.sessions
+        owner = sessions.for_keys()
+        try:
+            return _locks.write(self._backend, lock, [*words, "SESSION", owner.id])
+        except SessionExpired:
+            sessions.forget(owner)
+            return _locks.write(self._backend, lock, [*words, "SESSION", sessions.for_keys().id])
+
+    def delete(self, key: Key, *, lock: Lock | None = None) -> bool:
+        """Delete a key, and return whether it existed."""
+        return bool(_locks.write(self._backend, lock, ("DEL", self._backend.name(key))))
+
+    def increment(self, key: Key, by: float = 1, *, ttl: float | None = None, lock: Lock | None = None) -> Any:
+        """Add to a number, and return the sum. `ttl` applies only if the key has no TTL."""
+        text, kind = _locks.write(self._backend, lock, _commands.increment(self._backend.name(key), by, ttl))
+        return decode(text, kind)
+
+    def key(self, name: Key) -> Key:
+        """Add the namespace to a name, for `read` and `write`. All other methods add it themselves."""
+        return as_text(self._backend.name(name))
+
+    def read(self, *command: Word, wait: float = 0) -> Any:
+        """Send a command that is safe to repeat. `wait` is the time for which the command may block."""
+        return self._backend.link.call(*_commands.checked(command), wait=check_seconds("wait", wait))
+
+    def write(self, *command: Word, wait: float = 0, lock: Lock | None = None) -> Any:
+        """Apply a write or a script exactly once. `wait` is the time for which the command may block."""
+        return _locks.write(self._backend, lock, _commands.checked(command), check_seconds("wait", wait))
+
+    @contextlib.contextmanager
+    def session(self) -> Iterator[Session]:
+        """Open a session for commands that name one. The client renews it until the end of the `with` block."""
+        lease = self._backend.sessions.take()
+        try:
+            yield Session(lease)
+        finally:
+            lease.close()
+
+    def hold(self, name: Key, *, wait: float = 30, ttl: float | None = None, shared: bool = False,
+             permits: tuple[int, int] | None = None) -> Lock:
+        """Acquire a lock as `lock` does. The caller must call `release`."""
+        mode = flags(SHARED=shared) + (options(PERMITS=permits[0], OF=permits[1]) if permits else [])
+        return _locks.acquire(self._backend, name, wait, ttl, mode)
+
+    @contextlib.contextmanager
+    def lock(self, name: Key, *, wait: float = 30, ttl: float | None = None, shared: bool = False,
+             permits: tuple[int, int] | None = None) -> Iterator[Lock]:
+        """Hold a lock during a `with` block. The end of the block raises `Lost` if the lock was lost.
+
+        Raises `Timeout` after `wait` seconds, or `Refused` if `wait` is 0. `ttl` is a lease, after which the lock is
+        lost unless it is extended. `permits=(count, total)` uses the lock as a semaphore."""
+        yield from _locks.holding(self.hold(name, wait=wait, ttl=ttl, shared=shared, permits=permits))
+
+    def queue(self, name: Key, *, attempts: int | None = None, backoff: Backoff | None = None,
+              timeout: float | None = None, per_group: int | None = None, concurrency: int | None = None,
+              max_jobs: int | None = None, keep: float | None = None, keep_count: int | None = None,
+              keep_dead: float | None = None, keep_dead_count: int | None = None,
+              rate: tuple[int, float] | None = None, fair: bool | None = None, ordered: bool | None = None,
+              jitter: float | None = None) -> Queue:
+        """Return a handle for a queue. The given settings are sent before the handle's first write."""
+        if jitter is not None and not 0 <= jitter <= 1:
+            raise ValueError(f"jitter: expected a number from 0 to 1, got {jitter}")
+        return Queue(self._backend, name, retry_options(attempts, backoff, timeout) + options(
+            PERGROUP=per_group, CONCURRENCY=concurrency, MAXJOBS=max_jobs, KEEP=duration("keep", keep),
+            KEEPCOUNT=keep_count, KEEPDEAD=duration("keep_dead", keep_dead), KEEPDEADCOUNT=keep_dead_count,
+            RATE=rate[0] if rate else None, PER=duration("rate", rate[1]) if rate else None,
+            FAIR=None if fair is None else int(fair), ORDERED=None if ordered is None else int(ordered),
+            JITTER=None if jitter is None else round(jitter * 100)))
+
+    def define_workflow(self, name: Key, function: WorkflowFunction | None = None, *, keep: float | None = None,
+                        concurrency: int | None = None, per_group: int | None = None, max_jobs: int | None = None,
+                        fair: bool | None = None, ordered: bool | None = None) -> Definition:
+        """Define a workflow. `function(w, input)` is called from its beginning at each start of a run.
+
+        A program that only starts runs needs no function."""
+        return Definition(self.queue(name, concurrency=concurrency, per_group=per_group, max_jobs=max_jobs, fair=fair,
+                                     ordered=ordered), function, keep)
+
+    def work(self, *entries: Definition | tuple[Queue, Handler], until_empty: bool = False, limit: int | None = None,
+             drain: float = 25, stop: threading.Event | None = None) -> Counts:
+        """Run the jobs of workflows and of `(queue, handler)` pairs, one at a time, through any outage.
+
+        SIGTERM and `stop` let the running job finish. `drain` seconds after SIGTERM, the job is released and the
+        process ends. `limit` is the largest number of attempts."""
+        sources = []
+        for entry in entries:
+            if isinstance(entry, Definition):
+                queue, source = entry.queue, entry._source()
+            elif isinstance(entry, tuple) and len(entry) == 2 and isinstance(entry[0], Queue):
+                queue, source = entry[0], entry[0]._source(entry[1])
+            else:
+                raise TypeError(f"expected a defined workflow or a pair (queue, handler), got {entry!r:.60}")
+            if queue._backend is not self._backend:
+                raise ValueError(f"{queue.name!r} belongs to another client")
+            sources.append(source)
+        return Worker(self._backend, sources, until_empty, stop).run(limit, drain)

@@ -1,0 +1,46 @@
+"""Builds and checks the commands that both a client and a transaction send."""
+import re
+from collections.abc import Sequence
+
+from ._values import Word, as_bytes, duration, encode, flags, options, typed
+
+# The client shares its connections among calls, and replaces them after a failure.
+_CHANGES_CONNECTION = re.compile(
+    rb"(MULTI|EXEC|DISCARD|(UN)?WATCH|[PS]?(UN)?SUBSCRIBE|MONITOR|SELECT|AUTH|HELLO|QUIT|RESET|READONLY|READWRITE|"
+    rb"CLIENT (REPLY|TRACKING|CACHING|DEADLINE))(?= |$)")
+
+
+def checked(command: Sequence[Word]) -> list[Word]:
+    """Check a command that the caller has written."""
+    if not command or len(as_bytes(command[0]).split()) != 1:
+        raise ValueError("pass the name of a command, and each of its words as a separate argument")
+    words = [as_bytes(word) for word in command]
+    head = [word[:32].upper() for word in words]
+    if match := _CHANGES_CONNECTION.match(b" ".join(head[:2])):
+        raise ValueError(f"{match[1].decode()} changes the state of a connection, which the client manages; "
+                         "use redis-py for it")
+    holder = {b"LOCK ACQUIRE": 3, b"QUEUE TAKE": 3, b"QUEUE TAKEANY": 2, b"WORKFLOW START": 3}.get(b" ".join(head[:2]))
+    is_ephemeral = head[0] == b"VSET" and (b"SESSION", b"-") in zip(head[3:], head[4:])
+    if is_ephemeral or holder and head[holder:holder + 1] == [b"-"]:
+        raise ValueError("the client does not renew the session of a single write; send this command through "
+                         "client.session()")
+    return list(words)
+
+
+def set_value(key: bytes, value: object, ttl: float | None) -> list[Word]:
+    return ["VSET", key, *typed(value), *options(PX=duration("ttl", ttl, 0.001))]
+
+
+def increment(key: bytes, by: float, ttl: float | None) -> list[Word]:
+    if isinstance(by, bool) or not isinstance(by, (int, float)):
+        raise TypeError(f"by: expected int or float, got {type(by).__name__}")
+    text, kind = encode(by)
+    return ["VINCR", key, text, "TYPE", kind, *options(TTLNX=duration("ttl", ttl, 0.001))]
+
+
+def put(queue: bytes, payload: object, *, id: Word | None, delay: float | None, priority: int | None,
+        group: Word | None, batch: Word | None = None, attempts: int | None = None, timeout: float | None = None,
+        unique: Word | None = None, replace: bool = False) -> list[Word]:
+    return ["QUEUE", "PUT", queue, *typed(payload),
+            *options(ID=id, DELAY=duration("delay", delay), PRIORITY=priority, GROUP=group, BATCH=batch,
+                     ATTEMPTS=attempts, TIMEOUT=duration("timeout", timeout), UNIQUE=unique), *flags(REPLACE=replace)]

@@ -1,0 +1,98 @@
+"""One connection to one node. This is the only module that uses redis-py.
+
+It uses the class Connection and not the class Redis, whose retries, timeouts and conversions of replies differ between
+versions."""
+import contextlib
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+import redis
+import redis.connection
+
+from ._errors import ProtocolError, from_reply
+from ._profile import Access, Address
+from ._values import as_bytes, as_text
+
+Command = Sequence[bytes]
+
+_CHUNK_BYTES = 256 * 1024
+_redis: Any = redis  # Only newer versions have type information.
+
+
+class NodeFailed(Exception):
+    """The node cannot serve now. Another node may."""
+
+
+def _keep_error_text(*arguments: Any) -> Any:
+    """redis-py removes the codes that it knows from an error, and each version knows different ones."""
+    return redis.ResponseError(arguments[-1])
+
+
+_Parser = type("Parser", (_redis.connection.DefaultParser,), {"parse_error": _keep_error_text})
+
+
+def _convert(reply: Any) -> Any:
+    if isinstance(reply, bytes):
+        return as_text(reply)
+    if isinstance(reply, list):
+        return [_convert(item) for item in reply]
+    return from_reply(str(reply)) if isinstance(reply, redis.ResponseError) else reply
+
+
+class Connection:
+    """`timeout` limits each pause in the middle of a handshake, a request or a reply."""
+
+    def __init__(self, address: Address, access: Access, database: int, timeout: float) -> None:
+        self.address = address
+        self.check_at = 0.0  # When to ask this node for the leader again.
+        options: dict[str, Any] = {"host": address.host, "port": address.port, "db": database, "parser_class": _Parser,
+                                   "socket_timeout": timeout, "socket_connect_timeout": timeout}
+        if _redis.VERSION[0] != 4:
+            options.update(protocol=2)
+        if access.password is not None:
+            options.update(username=access.user, password=as_bytes(access.password))
+        if access.ca is not None:
+            options.update(ssl_ca_certs=access.ca, ssl_certfile=access.cert, ssl_keyfile=access.key,
+                           ssl_cert_reqs="required", ssl_check_hostname=True)
+        self._raw = (_redis.Connection if access.ca is None else _redis.SSLConnection)(**options)
+        with self._closing_on_error():
+            self._raw.connect()
+
+    @contextlib.contextmanager
+    def _closing_on_error(self) -> Iterator[None]:
+        try:
+            yield
+        except BaseException as error:
+            self.close()
+            if isinstance(error, redis.ResponseError):  # Of AUTH or SELECT.
+                raise from_reply(str(error)) from None
+            if isinstance(error, redis.InvalidResponse):
+                raise ProtocolError(f"{self.address} is not a Holdfast node: {error!s:.100}") from None
+            if isinstance(error, (redis.RedisError, OSError)):
+                raise NodeFailed(str(error)) from None
+            raise
+
+    def send(self, commands: Sequence[Command]) -> None:
+        data = memoryview(b"".join(self._raw.pack_commands([tuple(command) for command in commands])))
+        with self._closing_on_error():
+            self._raw.send_packed_command([data[at:at + _CHUNK_BYTES] for at in range(0, len(data), _CHUNK_BYTES)])
+
+    def can_read(self, seconds: float) -> bool:
+        with self._closing_on_error():
+            return bool(self._raw.can_read(seconds))
+
+    def receive(self) -> Any:
+        """Return the next reply. An error reply is returned as an exception object."""
+        with self._closing_on_error():
+            try:
+                return _convert(self._raw.read_response())
+            except redis.ResponseError as error:
+                return _convert(error)
+
+    def call(self, *command: bytes) -> Any:
+        self.send([command])
+        return self.receive()
+
+    def close(self) -> None:
+        """In a forked child, redis-py leaves the parent's connection intact."""
+        self._raw.disconnect()

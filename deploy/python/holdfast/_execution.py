@@ -1,0 +1,128 @@
+"""One start of a workflow's run: its recorded steps, and the requests of the worker that holds it.
+
+When the worker cannot continue, `Exit` unwinds the workflow's function. That function may catch even this exception,
+so every later call raises it again."""
+import contextlib
+from collections.abc import Callable
+from functools import partial
+from typing import Any, NoReturn, TypeVar
+
+from ._errors import TEMPORARY, Error, Lost, NotFound, StepsChanged
+from ._jobs import Attempt, Effects
+from ._values import Word, as_bytes, as_dict
+
+T = TypeVar("T")
+Record = dict[str, Any]
+StepId = tuple[str, bytes, bytes]  # The kind, the name and the key.
+
+OPTIONAL = "optional"  # The key of a patch that the code may lack.
+
+
+class Exit(BaseException):
+    """`except Exception` in a workflow does not catch it. `error` is None if the run is suspended."""
+
+    def __init__(self, error: Error | None) -> None:
+        self.error = error
+
+
+class Execution:
+    def __init__(self, attempt: Attempt, run: Record) -> None:
+        self.attempt, self.run = attempt, run
+        self.held: tuple[Word, Word] = (run["name"], run["token"])
+        self.is_ending = run["ending"] is not None  # The function is replayed only to find its undo steps.
+        self.exit: Exit | None = None
+        self.records: list[Record] = []
+        self.n_steps = 0  # With those of this start.
+        self._unreached: dict[StepId, Record] = {}
+        self._reached: set[StepId] = set()
+        self._patches: list[StepId] = []
+
+    def leave(self, error: Error | None) -> NoReturn:
+        self.exit = self.exit or Exit(error)
+        raise self.exit
+
+    def check_held(self) -> None:
+        if self.exit:
+            raise self.exit
+
+    def mismatch(self, text: str) -> NoReturn:
+        self.leave(StepsChanged(f"STEPMISMATCH workflow '{self.run['name']}' {text}"))
+
+    def or_leave(self, send: Callable[[], T]) -> T:
+        self.check_held()
+        try:
+            return send()
+        except Error as error:
+            self.leave(Lost(str(error)) if isinstance(error, NotFound) else error)
+
+    def read(self, verb: str, *words: Word) -> Any:
+        return self.or_leave(partial(self.attempt.read, "WORKFLOW", verb, self.held[0], *words))
+
+    def write(self, verb: str, *words: Word) -> Any:
+        return self.or_leave(partial(self.attempt.write, "WORKFLOW", verb, *self.held, *words))
+
+    def try_write(self, verb: str, *words: Word, effects: Effects | None = None) -> None:
+        """Raise a rejection as an ordinary exception. A repeated completion is a success."""
+        self.check_held()
+        try:
+            self.attempt.write("WORKFLOW", verb, *self.held, *words, effects=effects)
+        except Error as error:
+            is_guard = effects and error.reply_code == "STALETOKEN" and self.or_leave(self.attempt.is_held)
+            if isinstance(error, (Lost, StepsChanged, *TEMPORARY)) and not is_guard:
+                self.leave(error)
+            if error.reply_code != "COMPLETED":
+                raise
+
+    def record(self, verb: str, *words: Word) -> Record:
+        """Send a command that adds a step, or finds it."""
+        reply = self.write(verb, *words)
+        if reply == "SUSPENDED":
+            self.leave(None)
+        step = as_dict(reply)
+        self.n_steps = max(self.n_steps, step["position"])
+        return step
+
+    def begin(self, verb: str, *words: Word, last: list[Word] | None = None) -> Record:
+        """Begin a step. If the step blocks, or the worker is draining, the run is left to a later start."""
+        if self.attempt.is_stopping():
+            self.write("RELEASE", "SUSPEND")
+            self.leave(None)
+        return self.record(verb, *words, "SUSPEND", *(last or ()))
+
+    def give_up(self, reason: bytes | str) -> None:
+        """Release the run, and show the reason."""
+        with contextlib.suppress(Error):
+            self.attempt.write("WORKFLOW", "RELEASE", *self.held, "REASON", reason)
+
+    def load(self) -> None:
+        """Read all records at once, so that a finished step costs no request."""
+        while len(self.records) < self.run["step-count"]:
+            run = as_dict(self.read("GET", "FROMSTEP", len(self.records) + 1))
+            if run.get("token") != self.run["token"]:
+                self.leave(Lost("the worker no longer holds the run"))
+            self.records += map(as_dict, run["steps"])
+        self.n_steps = len(self.records)
+        for record in self.records:
+            step_id = (record["kind"], as_bytes(record["name"]), as_bytes(record["key"] or ""))
+            self._unreached[step_id] = record
+            if record["kind"] == "patch" and record["key"] != OPTIONAL:
+                self._patches.append(step_id)
+
+    def find(self, kind: str, name: str, key: Word | None) -> Record | None:
+        step_id = (kind, as_bytes(name), b"" if key is None else as_bytes(key))
+        if step_id in self._reached:
+            raise ValueError(f"the workflow has two steps {name!r}" + ("" if key is None else f" with the key {key!r}")
+                             + "; give each a key of its own, as in key=host")
+        self._reached.add(step_id)
+        return self._unreached.pop(step_id, None)
+
+    def has_reached_all(self) -> bool:
+        return all(kind == "patch" and key == OPTIONAL.encode() for kind, _, key in self._unreached)
+
+    def check_patches(self, before: int | None = None) -> None:
+        """Older code must not continue a run that has taken a patch."""
+        for step_id in self._patches:
+            patch = self._unreached.get(step_id)
+            if patch and (before is None or patch["position"] <= before):
+                self.mismatch(f"follows the patch '{patch['name']}', which the worker's code has not reached; "
+                              "run code that calls w.patched there")

@@ -1,0 +1,211 @@
+"""One attempt at a job. The token fences every request, so a worker can repeat it until an outage has ended."""
+import contextlib
+import traceback
+from collections import Counter
+from collections.abc import Callable
+from functools import partial
+from typing import TYPE_CHECKING, Any, Literal, TypeVar
+
+from . import _commands
+from ._backend import Backend
+from ._errors import TEMPORARY, Error, Lost, Refused, Unavailable, Unknown
+from ._link import Request, Stop, encode, unwrap
+from ._nodes import now
+from ._sessions import CLEANUP_S
+from ._values import Key, Word, as_dict, decode, duration, flags, optional, options
+
+if TYPE_CHECKING:
+    from ._queues import Queue
+
+T = TypeVar("T")
+Ending = Literal["done", "failed", "released", "lost"]
+Effects = Callable[["Transaction"], object]
+
+NO_JOB = "auto-0"  # No job has this ID.
+_SENDS_MAX = 5  # Of a request that keeps failing although the cluster accepts other writes.
+_EXCUSES_MAX = 3  # For one attempt. A job whose own requests always time out must become dead eventually.
+_OUTAGE_WAIT_S = 30  # Then the worker turns to other jobs, which may need no disk space.
+_TEXT_MAX = 4096
+
+
+def describe(error: BaseException) -> tuple[bytes, bytes]:
+    """Return the reason and the traceback to store. The end of a traceback matters most."""
+    reason = "".join(traceback.format_exception_only(type(error), error)).strip()
+    trace = "".join(traceback.format_exception(error)).encode(errors="replace")[-_TEXT_MAX:]
+    return reason[:_TEXT_MAX].encode(errors="replace"), trace.decode(errors="ignore").encode()
+
+
+class Transaction:
+    """Collects the writes that commit together with a job or a step. Its methods return nothing."""
+
+    def __init__(self, backend: Backend) -> None:
+        self._backend = backend
+        self._commands: list[list[Word]] = []
+
+    def set(self, key: Key, value: object, *, ttl: float | None = None) -> None:
+        self._commands.append(_commands.set_value(self._backend.name(key), value, ttl))
+
+    def increment(self, key: Key, by: float = 1, *, ttl: float | None = None) -> None:
+        self._commands.append(_commands.increment(self._backend.name(key), by, ttl))
+
+    def delete(self, key: Key) -> None:
+        self._commands.append(["DEL", self._backend.name(key)])
+
+    def put(self, queue: "Queue", payload: object, *, id: Word | None = None, delay: float | None = None,
+            priority: int | None = None, group: Word | None = None) -> None:
+        queue._configure()
+        self._commands.append(_commands.put(queue._full_name, payload, id=id, delay=delay, priority=priority,
+                                            group=group))
+
+    def write(self, *command: Word) -> None:
+        """Add any command. Its keys do not get the namespace."""
+        self._commands.append(_commands.checked(command))
+
+
+class Attempt:
+    def __init__(self, backend: Backend, queue: bytes, fields: dict[str, Any], is_stopping: Stop,
+                 excuses: Counter[object]) -> None:
+        self.backend, self.queue, self.fields, self.is_stopping = backend, queue, fields, is_stopping
+        self.held: tuple[Word, ...] = (queue, fields["id"], fields["token"])
+        self.ended: Ending | None = None
+        self.failure: BaseException | None = None  # Fails the job even if its function returns.
+        self._excuses = excuses
+
+    def __str__(self) -> str:
+        return f"job {self.fields['id']!r} of queue {self.queue.decode(errors='replace')!r}"
+
+    def rejects_writes(self) -> bool:
+        """Send a write that needs disk space, but changes nothing."""
+        try:
+            self.backend.link.call("QUEUE", "RETRY", self.queue, NO_JOB)
+        except Error as error:
+            return isinstance(error, TEMPORARY)
+        return False
+
+    def persist(self, send: Callable[[], T]) -> T:
+        n_failures, n_sends = 0, 0
+        while True:
+            try:
+                return send()
+            except TEMPORARY:
+                n_failures += 1
+                n_sends += not self.rejects_writes()
+                if n_sends == _SENDS_MAX:
+                    raise
+                self.backend.link.back_off(n_failures)
+
+    def read(self, *words: Word) -> Any:
+        return self.persist(partial(self.backend.link.call, *words))
+
+    def write(self, *words: Word, effects: Effects | None = None) -> Any:
+        """With `effects`, the command must be one that the server rejects when it is repeated."""
+        if effects is None:
+            return self.persist(partial(self.backend.write, *words))
+        transaction = Transaction(self.backend)
+        effects(transaction)
+        commands = [encode(command) for command in (words, *transaction._commands, ["EXEC"])]
+        request = Request(commands, self.backend.settings.timeout, is_write=True, is_transaction=True)
+        return self.persist(lambda: [unwrap(reply) for reply in self.backend.link.send(request)])
+
+    def end(self, how: Ending, verb: str, *words: Word, effects: Effects | None = None) -> None:
+        if self.ended == "lost":
+            raise Lost(f"{self} is no longer held by this worker")
+        if self.ended:
+            raise Refused(f"the attempt at {self} has already ended ({self.ended})")
+        try:
+            self.write("QUEUE", verb, *self.held, *words, effects=effects)
+        except (Lost, Refused) as error:
+            if error.reply_code == "STALETOKEN" and not (effects and self.is_held()):  # An effect may be guarded.
+                self.ended = "lost"
+            if error.reply_code != "COMPLETED":
+                raise
+            how = "done"
+        self.ended = how
+
+    def is_held(self) -> bool:
+        job = as_dict(self.read("QUEUE", "GET", *self.held[:2], "BRIEF"))
+        return job.get("state") == "active" and job["token"] == self.fields["token"]
+
+    def is_excused(self, error: BaseException | None, part: object = None) -> bool:
+        """Is the cluster to blame for this exception? If so, the failure costs no attempt."""
+        seen = set()
+        while error and not isinstance(error, (Unavailable, Unknown)) and id(error) not in seen:
+            seen.add(id(error))
+            error = error.__cause__ or error.__context__
+        if not isinstance(error, (Unavailable, Unknown)):
+            return False
+        if self.rejects_writes():
+            return True
+        if len(self._excuses) >= 1000:
+            self._excuses.clear()
+        key = (self.queue, self.fields["id"], self.fields["attempt"], part)
+        self._excuses[key] += 1
+        return self._excuses[key] <= _EXCUSES_MAX
+
+    def end_after(self, error: BaseException) -> None:
+        """A job with a single attempt must not run twice, so it fails even if the cluster is to blame."""
+        if self.fields["attempts"] == 1 or not self.is_excused(error):
+            reason, trace = describe(error)
+            try:
+                self.end("failed", "FAIL", reason, "TRACE", trace)
+            except Error as rejection:
+                if rejection.reply_code != "ERR":  # TRACE needs feature level 4.
+                    raise
+                self.end("failed", "FAIL", reason)
+            return
+        deadline = now() + _OUTAGE_WAIT_S
+        while not self.is_stopping() and now() < deadline and self.rejects_writes():
+            self.backend.link.back_off(6)
+        self.end("released", "RELEASE", *options(DELAY=_OUTAGE_WAIT_S * 1000 if now() >= deadline else None))
+
+    def give_back(self) -> None:
+        """Return a started job because its worker must stop. An outage delays this by a second at most."""
+        verb, *reason = ("FAIL", "the worker stopped before the job had finished") if self.fields["attempts"] == 1 \
+            else ("RELEASE",)
+        if not self.ended:
+            with contextlib.suppress(Error):
+                self.backend.link.call("QUEUE", verb, *self.held, *reason, timeout=CLEANUP_S)
+
+
+class Job:
+    """The argument of a worker's function."""
+
+    def __init__(self, attempt: Attempt) -> None:
+        fields = attempt.fields
+        self._attempt = attempt
+        self.id: str = fields["id"]
+        self.payload: Any = decode(fields["payload"], fields["type"])
+        self.token: int = fields["token"]
+        self.attempt: int = fields["attempt"]
+        self.attempts: int = fields["attempts"]
+        self.group: str | None = fields["group"]
+        self.batch: str | None = fields["batch"]
+
+    def stopping(self) -> bool:
+        """Return True if the worker is draining."""
+        return self._attempt.is_stopping()
+
+    def alive(self) -> bool:
+        """Ask the cluster whether this worker still holds the job."""
+        return not self._attempt.ended and self._attempt.is_held()
+
+    def progress(self, text: Word) -> None:
+        """Store up to 256 bytes for people to read. Raises `Lost` if the worker no longer holds the job."""
+        self._attempt.write("QUEUE", "PROGRESS", *self._attempt.held, text)
+
+    def complete(self, result: object = None, effects: Effects | None = None) -> None:
+        """Complete the job now. The writes that `effects(tx)` adds commit with the completion, exactly once."""
+        try:
+            self._attempt.end("done", "COMPLETE", *optional("RESULT", result), effects=effects)
+        except Exception as error:
+            self._attempt.failure = error  # The job must not complete without its effects.
+            raise
+
+    def fail(self, reason: str, *, delay: float | None = None, dead: bool = False) -> None:
+        """Fail this attempt. `delay` replaces the queue's backoff, and `dead` gives up the remaining attempts."""
+        self._attempt.end("failed", "FAIL", str(reason)[:_TEXT_MAX], *options(DELAY=duration("delay", delay)),
+                          *flags(DEAD=dead))
+
+    def release(self, *, delay: float | None = None) -> None:
+        """Return the job to its queue without counting this attempt."""
+        self._attempt.end("released", "RELEASE", *options(DELAY=duration("delay", delay)))

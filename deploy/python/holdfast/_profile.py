@@ -1,0 +1,184 @@
+"""Reads a client's settings. Arguments override variables, and variables override the client profile.
+
+The rules are those of node/client/profile.c and client_config.c."""
+import os
+import re
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from ._values import check_seconds
+
+_NODES_DEFAULT = "127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403"
+_SYSTEM_PROFILE = "/etc/holdfast/client.conf"
+_PATHS = ("ca", "cert", "key", "password_file")
+_FILE_BYTES_MAX = 1 << 20
+_UNITS = {"": 1, "ms": 0.001, "s": 1, "m": 60, "h": 3600}
+
+
+class Address(NamedTuple):
+    host: str
+    port: int
+
+    def __str__(self) -> str:
+        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+
+
+def parse_address(text: str) -> Address | None:
+    match = re.fullmatch(r"(?:\[([^\]]*)\]|([^:\[]*))(?::([0-9]{1,5}))?", text)
+    if not text or not match or not 0 < int(match[3] or 7401) < 65536:
+        return None
+    return Address((match[1] or match[2] or "127.0.0.1").lower(), int(match[3] or 7401))
+
+
+def _parse_nodes(text: str, source: str = "nodes") -> list[Address]:
+    nodes = []
+    for entry in text.replace(",", " ").split():
+        address = parse_address(entry)
+        if address is None:
+            raise ValueError(f"{source}: {entry!r:.80} is not host:port")
+        nodes.append(address)
+    if not nodes:
+        raise ValueError(f"{source}: the list of nodes is empty; expected a list such as n1:7401,n2:7401,n3:7401")
+    return list(dict.fromkeys(nodes))
+
+
+def _read_text(path: str, what: str) -> str:
+    try:
+        with open(path, "rb") as file:
+            data = file.read(_FILE_BYTES_MAX)
+    except OSError as error:
+        raise ValueError(f"cannot read the {what} {path}: {error.strerror}") from None
+    is_wide = data.startswith((b"\xff\xfe", b"\xfe\xff"))
+    return re.sub("\r\n?", "\n", data.decode("utf-16" if is_wide else "utf-8-sig", "surrogateescape"))
+
+
+def _read_password(path: str) -> str:
+    password, _, rest = _read_text(path, "password file").partition("\n")
+    if not password.strip() or rest.strip():
+        raise ValueError(f"the password file {path} must contain one line")
+    return password
+
+
+def _read_profile(path: str) -> dict[str, str]:
+    """Errors quote no value, because a user may have put a password there."""
+    values: dict[str, str] = {}
+    for number, line in enumerate(_read_text(path, "client profile").split("\n"), 1):
+        if re.match(r"\s*([#;]|$)", line):
+            continue
+        match = re.fullmatch(r"""\s*(\w+)\s*[=:]\s*(?:"([^"]+)"|'([^']+)'|([^\s"'#;].*?))(?:\s+[#;].*)?\s*""", line)
+        where = f"client profile {path}, line {number}"
+        if not match:
+            raise ValueError(f"{where}: expected 'name = value'")
+        name, value = match[1].lower(), match[2] or match[3] or match[4]
+        if name not in ("nodes", "user", *_PATHS):
+            raise ValueError(f"{where}: unknown name {name!r:.40}; "
+                             "expected nodes, ca, cert, key, user or password_file")
+        if name in values:
+            raise ValueError(f"{where}: {name} is set twice")
+        values[name] = os.path.join(os.path.dirname(path), value) if name in _PATHS else value
+    _parse_nodes(values.get("nodes", ""), f"client profile {path}: nodes")
+    return values
+
+
+def _search_profile() -> str | None:
+    config, home = os.environ.get("XDG_CONFIG_HOME", ""), os.environ.get("HOME", "")
+    own = os.path.join(config if os.path.isabs(config) else os.path.join(home, ".config"), "holdfast/client.conf")
+    return next((path for path in (own, _SYSTEM_PROFILE) if os.path.isabs(path) and os.path.lexists(path)), None)
+
+
+def _seconds(name: str, given: float | None, default: float, least: float) -> float:
+    variable = "HOLDFAST_" + name.upper()
+    text = os.environ.get(variable, "")
+    if given is not None or not text:
+        return check_seconds(name, default if given is None else given, least, 86400)
+    match = re.fullmatch(r"\s*([0-9]+\.?[0-9]*|\.[0-9]+)\s*(ms|s|m|h|)\s*", text.lower())
+    if not match:
+        raise ValueError(f"{variable}: expected seconds, or a duration such as 500ms or 2m, got {text!r:.40}")
+    return check_seconds(variable, float(match[1]) * _UNITS[match[2]], least, 86400)
+
+
+@dataclass(frozen=True)
+class Access:
+    """The settings that can change while the client runs, because they come from files."""
+
+    nodes: list[Address]
+    ca: str | None
+    cert: str | None
+    key: str | None
+    user: str | None
+    password: str | None = field(repr=False)
+
+
+class Settings:
+    """Reads the environment only once, so that a later change cannot redirect a running client."""
+
+    def __init__(self, texts: dict[str, str | None], timeout: float | None, session_ttl: float | None) -> None:
+        given = {}
+        for name, argument in texts.items():
+            value = os.environ.get("HOLDFAST_" + name.upper()) if argument is None else argument
+            # An empty TLS path is an error, so that a slip cannot send the password in the clear.
+            if value or value == "" and (name in ("ca", "cert", "key") or name == "nodes" and argument == ""):
+                given[name] = os.path.abspath(value) if value and name in _PATHS else value
+        if "cert" not in given and texts["key"] is None:
+            given.pop("key", None)
+        self._given = given
+        self.timeout = _seconds("timeout", timeout, 5, 0.001)
+        self.session_ttl = _seconds("session_ttl", session_ttl, 10, 0.1)
+        self.name = given.get("name")
+        self.prefix = given["namespace"] + ":" if "namespace" in given else ""
+        if not re.fullmatch("0*([0-9]|1[0-5])", given.get("database", "0")):
+            raise ValueError(f"database: {given['database']!r:.40} is not an integer from 0 to 15")
+        self.database = int(given.get("database", "0"))
+        self.ignored_profile: str | None = None
+        self._profile = self._choose_profile()
+        self._password_file: str | None = None
+        self.access = self._load()
+
+    def _choose_profile(self) -> str | None:
+        """A profile that the user has not named applies only to its own cluster."""
+        named = self._given.get("profile")
+        if named:
+            return None if named == "none" else os.path.abspath(named)
+        path = _search_profile()
+        if path is None or "nodes" not in self._given:
+            return path
+        if not os.access(path, os.R_OK):
+            return None
+        if set(_parse_nodes(_read_profile(path)["nodes"])) & set(_parse_nodes(self._given["nodes"])):
+            return path
+        self.ignored_profile = path
+        return None
+
+    def _load(self) -> Access:
+        profile = _read_profile(self._profile) if self._profile else {}
+        if "user" in self._given and self._given["user"] != profile.get("user", "default"):
+            profile.pop("password_file", None)
+        if "cert" in self._given:
+            profile.pop("key", None)
+        merged = profile | self._given
+        for name in ("ca", "cert", "key"):
+            if name in merged and not os.access(merged[name], os.R_OK):
+                shown = "the contents of a PEM file" if "-----BEGIN" in merged[name] else repr(merged[name])
+                raise ValueError(f"{name} (HOLDFAST_{name.upper()}): expected the path of a readable file, got {shown}")
+        if ("cert" in merged or "key" in merged) and not ("ca" in merged and "cert" in merged):
+            raise ValueError("a client certificate requires both ca (HOLDFAST_CA) and cert (HOLDFAST_CERT)")
+        password = merged.get("password")
+        if password is None and "password_file" in merged:
+            path = merged["password_file"]
+            is_used_up = path == self._password_file and not os.path.isfile(path)  # A pipe can be read only once.
+            password, self._password_file = self.access.password if is_used_up else _read_password(path), path
+        return Access(_parse_nodes(merged.get("nodes", _NODES_DEFAULT)), merged.get("ca"), merged.get("cert"),
+                      merged.get("key"), merged.get("user"), password)
+
+    def reload(self) -> bool:
+        """Read the files again, and return whether they have changed. A half-written file changes nothing."""
+        if self._profile and not os.path.isfile(self._profile):
+            return False
+        try:
+            old, new = self.access, self._load()
+        except ValueError:
+            return False
+        if old.ca and not new.ca or old.cert and not new.cert or old.password and not new.password:
+            return False
+        self.access = new
+        return new != old

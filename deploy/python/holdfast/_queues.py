@@ -1,0 +1,94 @@
+"""Job queues."""
+import threading
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from . import _commands, _locks
+from ._backend import Backend
+from ._errors import Canceled, Failed, Unavailable, Unknown
+from ._jobs import Attempt, Job
+from ._link import Stop
+from ._values import Key, Word, as_dict, decode, decode_field
+from ._workers import Counts, Source, Worker
+
+Handler = Callable[[Job], object]
+
+
+@dataclass(frozen=True)
+class JobInfo:
+    """A job as the cluster has recorded it."""
+
+    id: str
+    state: str
+    attempt: int
+    payload: Any
+    result: Any
+    error: str | None
+    progress: str | None
+
+
+class Queue:
+    """A handle for a queue. See `Client.queue`."""
+
+    def __init__(self, backend: Backend, name: Key, settings: list[Word]) -> None:
+        self.name = name
+        self._backend, self._full_name, self._unsent_settings = backend, backend.name(name), settings
+
+    def put(self, payload: object, *, id: Word | None = None, delay: float | None = None, priority: int | None = None,
+            group: Word | None = None, batch: Word | None = None, attempts: int | None = None,
+            timeout: float | None = None, unique: Word | None = None, replace: bool = False,
+            lock: _locks.Lock | None = None) -> str:
+        """Add a job exactly once, and return its ID. Nothing is added while the queue has a job with this `id`."""
+        command = _commands.put(self._full_name, payload, id=id, delay=delay, priority=priority, group=group,
+                                batch=batch, attempts=attempts, timeout=timeout, unique=unique, replace=replace)
+        self._configure()
+        job_id: str = _locks.write(self._backend, lock, command)[0]
+        return job_id
+
+    def get(self, id: Word) -> JobInfo | None:
+        """Return the job, or None if there is no such job."""
+        job = as_dict(self._backend.link.call("QUEUE", "GET", self._full_name, id))
+        return JobInfo(job["id"], job["state"], job["attempt"], decode(job["payload"], job["type"]),
+                       decode_field(job, "result"), job["error"], job["progress"]) if job else None
+
+    def result(self, id: Word, *, wait: float = 30) -> Any:
+        """Wait until the job has finished, and return its result. Raises `Failed`, `Canceled` or `Timeout`."""
+        what = f"job {id!r} of queue {self.name!r}"
+        job = as_dict(self._backend.wait_for(what, wait, "QUEUE", "WAIT", self._full_name, id))
+        if job["state"] != "done":
+            raise Failed(f"{what} is dead: {job['error']}") if job["state"] == "dead" \
+                else Canceled(f"{what} was canceled")
+        return decode_field(job, "result")
+
+    def cancel(self, id: Word) -> bool:
+        """Cancel the job. Return False if it had finished."""
+        return bool(self._backend.write("QUEUE", "CANCEL", self._full_name, id))
+
+    def work(self, handler: Handler, *, until_empty: bool = False, limit: int | None = None, drain: float = 25,
+             stop: threading.Event | None = None) -> Counts:
+        """Call `handler(job)` for one job after another. See `Client.work`."""
+        return Worker(self._backend, [self._source(handler)], until_empty, stop).run(limit, drain)
+
+    def _configure(self, stop: Stop | None = None) -> None:
+        """Send the queue's settings before its first write."""
+        if settings := self._unsent_settings:
+            try:
+                self._backend.sessions.write(("QUEUE", "CONFIG", self._full_name, *settings), stop=stop)
+            except Unknown as error:  # The caller's own write has not been sent.
+                raise Unavailable(f"cannot configure queue {self.name!r}: {error}") from None
+            self._unsent_settings = []
+
+    def _source(self, handler: Handler) -> Source:
+        if not callable(handler):
+            raise TypeError(f"handler: expected a function, got {type(handler).__name__}")
+
+        def run(attempt: Attempt) -> None:
+            job = Job(attempt)
+            result = handler(job)
+            if attempt.failure and not attempt.ended:
+                raise attempt.failure
+            if not attempt.ended:
+                job.complete(result)
+
+        return Source(self._full_name, self._configure, run)

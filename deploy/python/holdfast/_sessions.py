@@ -1,0 +1,226 @@
+"""Sessions, and the writes that they make exactly once.
+
+A session has one user at a time: a write, a lock or a worker. Threads therefore never wait for each other, and a
+session whose state is in doubt can be closed without harm to others. One thread renews the sessions that are in use.
+An idle session holds nothing, and is either used again soon or left to expire."""
+import contextlib
+import logging
+import os
+import socket
+import threading
+import time
+from collections.abc import Sequence
+from typing import Any
+
+from ._errors import Denied, Error, SessionExpired, Unavailable, Unknown
+from ._link import Link, Request, Stop, encode, unwrap
+from ._nodes import now
+from ._values import Word, check_seconds, milliseconds
+
+CLEANUP_S = 1.0  # For a request whose effect also follows from the session's expiry.
+
+log = logging.getLogger("holdfast")
+
+
+class Session:
+    """A session that the client renews. See `Client.session`."""
+
+    def __init__(self, lease: "Lease") -> None:
+        self.id: int = lease.id
+        self._lease = lease
+        self._mutex = threading.Lock()
+
+    def alive(self) -> bool:
+        """Return False if the session may have ended. Sends no request."""
+        return self._lease.left() > 0
+
+    def write(self, *command: Word, wait: float = 0) -> Any:
+        """Apply a command once. `-` stands for this session. After `Unknown`, the session is closed."""
+        with self._mutex:
+            return self._lease.write(command, check_seconds("wait", wait))
+
+
+class Lease:
+    """The client's record of one session."""
+
+    def __init__(self, pool: "Sessions", session_id: int, renewed_at: float) -> None:
+        self.pool: Sessions = pool
+        self.link: Link = pool.link
+        self.id: int = session_id
+        self.renewed_at = renewed_at  # When the latest successful renewal was sent. The server's TTL began later.
+        self.thread: threading.Thread | None = None
+        self.has_ended = False
+        self.in_doubt = False  # The write with this sequence number has no definite reply yet.
+        self.sequence = 0
+
+    def is_usable(self) -> bool:
+        return not self.has_ended and self.pool.pid == os.getpid()
+
+    def left(self) -> float:
+        return self.renewed_at + self.pool.ttl - now() if self.is_usable() else 0
+
+    def renewed(self, sent_at: float) -> None:
+        self.renewed_at = max(self.renewed_at, sent_at)
+
+    def write(self, words: Sequence[Word], wait: float = 0, stop: Stop | None = None) -> Any:
+        """Close the session unless the outcome is known, because the write may have acquired something."""
+        try:
+            return self.write_or_repeat(words, wait, stop)
+        finally:
+            if self.in_doubt:
+                self.close()
+
+    def write_or_repeat(self, words: Sequence[Word], wait: float = 0, stop: Stop | None = None) -> Any:
+        """If the previous write is in doubt, `words` must be the same write. The server then applies it only once."""
+        if not self.is_usable():
+            raise SessionExpired(f"session {self.id} has ended, or belongs to the parent process")
+        sent_at = now()
+        request, reply = self._send(words, wait, stop)
+        if isinstance(reply, Denied) and reply.reply_code == "NOAUTH":  # The waiter's old password was removed.
+            request, reply = self._send(words, wait, stop)
+        if isinstance(reply, SessionExpired) and not self._is_renewable():  # A command can name another session.
+            self.pool.forget(self)
+            if request.in_doubt:
+                raise Unknown("the session ended before the write's outcome was known")
+        if not isinstance(reply, Error) and not request.in_doubt:
+            self.renewed(sent_at)
+        return unwrap(reply)
+
+    def _send(self, words: Sequence[Word], wait: float, stop: Stop | None) -> tuple[Request, Any]:
+        sequence = self.sequence + (not self.in_doubt)
+        request = Request([encode(("ONCE", self.id, sequence, "ACK", sequence - 1, *words))],
+                          self.link.settings.timeout, wait, is_write=True, stop=stop, in_doubt=self.in_doubt)
+        self.sequence, self.in_doubt = sequence, True
+        try:
+            [reply] = self.link.send(request)
+        except Error:
+            self.in_doubt = request.in_doubt
+            raise
+        self.in_doubt = False
+        return request, reply
+
+    def _is_renewable(self) -> bool:
+        with contextlib.suppress(Error):
+            return bool(self.link.call("SESSION", "KEEPALIVE", self.id))
+        return False
+
+    def close(self) -> None:
+        """Free everything that the session holds: now if possible, and otherwise when the session expires."""
+        self.pool.close([self])
+
+
+class Sessions:
+    """The sessions of one client in one process."""
+
+    def __init__(self, link: Link) -> None:
+        self.link, self.ttl, self.pid = link, link.settings.session_ttl, os.getpid()
+        self._mutex = threading.RLock()  # The garbage collector can end a `with client.lock` at any point.
+        self._idle: list[Lease] = []
+        self._in_use: set[Lease] = set()
+        self._is_renewing = False
+        self._for_keys: Lease | None = None
+        self._for_keys_mutex = threading.Lock()
+
+    def take(self, stop: Stop | None = None) -> Lease:
+        """Return a session that holds nothing. Pass it to `put_back` when it holds nothing again, or close it."""
+        with self._mutex:
+            lease = self._idle.pop() if self._idle else None
+            if lease and lease.left() < self.ttl / 2:
+                lease, self._idle = None, []
+        if lease is None:
+            sent_at, name = now(), self.link.settings.name or f"{socket.gethostname()}:{self.pid}"
+            session_id = self.link.call("SESSION", "OPEN", "TTL", milliseconds(self.ttl), "NAME", name, stop=stop)
+            lease = Lease(self, session_id, sent_at)
+        lease.thread = threading.current_thread()
+        with self._mutex:
+            self._in_use.add(lease)
+            if not self._is_renewing:
+                self._start_renewing()
+        return lease
+
+    def put_back(self, lease: Lease) -> None:
+        if lease.is_usable():
+            with self._mutex:
+                self._in_use.discard(lease)
+                self._idle.append(lease)
+
+    def forget(self, lease: Lease) -> None:
+        lease.has_ended = True
+        with self._mutex:
+            self._in_use.discard(lease)
+
+    def write(self, words: Sequence[Word], wait: float = 0, stop: Stop | None = None) -> Any:
+        """Apply a write once, in any session."""
+        deadline = now() + self.link.settings.timeout
+        while True:
+            lease = self.take(stop)
+            try:
+                return lease.write(words, wait, stop)
+            except SessionExpired as error:
+                if lease.is_usable():
+                    raise
+                if now() >= deadline:
+                    raise Unavailable(f"the request was not executed: {error}") from None
+            finally:
+                self.put_back(lease)
+
+    def for_keys(self) -> Lease:
+        """Return the session that owns the client's ephemeral keys."""
+        with self._for_keys_mutex:
+            if self._for_keys is None or self._for_keys.has_ended:
+                self._for_keys = self.take()
+                self._for_keys.thread = None
+            return self._for_keys
+
+    def close(self, leases: Sequence[Lease]) -> None:
+        leases = [lease for lease in leases if lease.is_usable()]
+        for lease in leases:
+            self.forget(lease)
+        if leases:
+            with contextlib.suppress(Error):
+                self.link.send(Request([encode(("SESSION", "CLOSE", lease.id)) for lease in leases],
+                                       min(CLEANUP_S, self.link.settings.timeout)))
+
+    def close_all(self, spare_other_threads: bool) -> None:
+        with self._mutex:
+            leases, self._idle = self._idle, []
+            for lease in list(self._in_use):
+                is_busy = lease.thread and lease.thread.is_alive() and lease.thread is not threading.current_thread()
+                if not (is_busy and spare_other_threads):
+                    leases.append(lease)
+        self.close(leases)
+
+    def _start_renewing(self) -> None:
+        try:
+            threading.Thread(target=self._renew_while_in_use, name="holdfast-renewal", daemon=True).start()
+            self._is_renewing = True
+        except RuntimeError as error:  # The interpreter is exiting, or the process has too many threads.
+            log.warning("cannot start the thread that renews sessions: %s", error)
+
+    def _renew_while_in_use(self) -> None:
+        """Renew a session when a third of its TTL has passed. Sessions that are nearly due join the same request."""
+        pause = self.ttl / 12
+        while True:
+            time.sleep(pause)
+            with self._mutex:
+                leases = list(self._in_use)
+                if not leases:
+                    self._is_renewing = False
+                    return
+            due = [lease for lease in leases if now() - lease.renewed_at >= self.ttl / 4]
+            pause = self.ttl / 12 if not due or self._renew(due) else max(self.ttl / 50, 0.02)
+
+    def _renew(self, leases: list[Lease]) -> bool:
+        sent_at = now()
+        try:
+            replies = self.link.send(Request([encode(("SESSION", "KEEPALIVE", lease.id)) for lease in leases],
+                                             2 * min(self.ttl / 3, 1)))
+        except Exception as error:  # This thread must survive any error.
+            log.debug("cannot renew sessions: %s", error)
+            return False
+        for lease, reply in zip(leases, replies):
+            if isinstance(reply, SessionExpired):
+                self.forget(lease)
+            elif not isinstance(reply, Error):
+                lease.renewed(sent_at)
+        return True

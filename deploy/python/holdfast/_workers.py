@@ -1,0 +1,198 @@
+"""The loop of a worker, and its handling of SIGTERM."""
+import contextlib
+import ctypes
+import os
+import queue
+import signal
+import threading
+from collections import Counter
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from typing import Any
+
+from ._backend import Backend
+from ._errors import TEMPORARY, Error, Lost
+from ._jobs import NO_JOB, Attempt
+from ._link import Interrupted, Stop
+from ._sessions import CLEANUP_S, Lease, log
+from ._values import Word, as_bytes, as_dict, check_seconds, flags, milliseconds
+
+_QUEUES_MAX = 64
+_WAIT_S = 60  # Of one request for a job.
+
+
+@dataclass
+class Counts:
+    """How the attempts of a worker have ended. `stopped` is true after SIGTERM or `stop`."""
+
+    done: int = 0
+    failed: int = 0
+    released: int = 0
+    lost: int = 0
+    stopped: bool = False
+
+
+@dataclass
+class Source:
+    queue: bytes
+    configure: Callable[[Stop], None]
+    run: Callable[[Attempt], None]  # Ends the attempt, or raises the reason for its failure.
+
+
+def _end_by_sigterm() -> None:
+    """signal.signal works only in the main thread, which may be stuck in a C function."""
+    ctypes.CDLL(None).signal(signal.SIGTERM, None)  # NULL is SIG_DFL.
+    signal.raise_signal(signal.SIGTERM)
+    os._exit(128 + signal.SIGTERM)  # The first process of a container ignores the signal.
+
+
+class Worker:
+    def __init__(self, backend: Backend, sources: list[Source], until_empty: bool,
+                 stop: threading.Event | None) -> None:
+        if not 0 < len(sources) <= _QUEUES_MAX:
+            raise ValueError(f"a worker needs 1 to {_QUEUES_MAX} queues or workflows, got {len(sources)}")
+        if len({source.queue for source in sources}) < len(sources):
+            raise ValueError("a worker cannot have two entries for one queue or workflow")
+        self._backend, self._sources, self._until_empty, self._stop = backend, sources, until_empty, stop
+        self._pid = os.getpid()
+        self._is_terminated = False
+        self._lease: Lease | None = None
+        self._attempt: Attempt | None = None
+        self._excuses: Counter[object] = Counter()
+
+    def _is_stopping(self) -> bool:
+        return self._is_terminated or self._stop is not None and self._stop.is_set()
+
+    def run(self, limit: int | None, drain: float) -> Counts:
+        check_seconds("drain", drain, most=86400)
+        endings: Counter[str] = Counter()
+        with self._draining_at_sigterm(drain):
+            try:
+                while limit is None or endings.total() < limit:
+                    self._attempt = self._take()
+                    if self._attempt is None:
+                        break
+                    endings[self._run_attempt(self._attempt)] += 1
+            finally:
+                if os.getpid() == self._pid:  # A child that a job has forked may exit through here.
+                    self._leave()
+        return Counts(endings["done"], endings["failed"], endings["released"], endings["lost"], self._is_stopping())
+
+    def _take_command(self) -> list[Word]:
+        names = [source.queue for source in self._sources]
+        how: list[Word] = ["-", "WAIT", milliseconds(_WAIT_S), *flags(UNTILEMPTY=self._until_empty)]
+        return ["QUEUE", "TAKEANY", *how, "QUEUES", *names] if names[1:] else ["QUEUE", "TAKE", *names, *how]
+
+    def _take(self) -> Attempt | None:
+        """Wait for a job, through any outage. A request with an unknown outcome is repeated, so it loses no job."""
+        n_failures = 0
+        with contextlib.suppress(Interrupted):
+            while not self._is_stopping():
+                try:
+                    for source in self._sources:
+                        source.configure(self._is_stopping)
+                    if self._lease is None or self._lease.has_ended:
+                        self._lease = self._backend.sessions.take(self._is_stopping)
+                    reply = self._lease.write_or_repeat(self._take_command(), _WAIT_S, self._is_stopping)
+                except TEMPORARY as error:
+                    n_failures += 1
+                    self._backend.link.back_off(n_failures)
+                    log.warning("the worker cannot take a job, and will retry: %s", error)
+                    continue
+                if reply == "EMPTY":
+                    break
+                if reply is not None:
+                    return self._new_attempt(as_dict(reply))
+        return None
+
+    def _new_attempt(self, fields: dict[str, Any]) -> Attempt:
+        """The queue that has supplied a job moves to the end, so that a backlog starves no other queue."""
+        name = as_bytes(fields.get("queue") or self._sources[0].queue)
+        while self._sources[-1].queue != name:
+            self._sources.append(self._sources.pop(0))
+        return Attempt(self._backend, name, fields, self._is_stopping, self._excuses)
+
+    def _run_attempt(self, attempt: Attempt) -> str:
+        try:
+            if self._is_stopping():
+                attempt.end("released", "RELEASE")
+            else:
+                self._sources[-1].run(attempt)
+        except Exception as error:
+            if os.getpid() != self._pid:
+                raise
+            log.warning("%s: attempt %d has failed", attempt, attempt.fields["attempt"],
+                        exc_info=not isinstance(error, Lost) or attempt.ended != "lost")
+            if not attempt.ended:
+                with contextlib.suppress(Error):
+                    attempt.end_after(error)
+        if not attempt.ended and self._lease:
+            self._lease.close()  # This is the last way to return the job.
+        attempt.ended = attempt.ended or "lost"
+        return attempt.ended
+
+    def _leave(self) -> None:
+        """Closing the session would cost its job an attempt, so the job is returned first."""
+        if self._attempt:
+            self._attempt.give_back()
+        if self._lease:
+            try:
+                if self._lease.in_doubt and self._lease.is_usable():
+                    self._release_unknown_job(self._lease)
+            finally:
+                self._lease.close()
+
+    def _release_unknown_job(self, lease: Lease) -> None:
+        """An abandoned request may have taken a job. ONCE returns that reply, whichever command is repeated."""
+        def call(*words: Word) -> Any:
+            try:
+                return lease.link.call(*words, timeout=CLEANUP_S)
+            except TEMPORARY:
+                raise
+            except Error:
+                return None
+
+        no_change = ("QUEUE", "RELEASE", self._sources[0].queue, NO_JOB, 1)
+        with contextlib.suppress(*TEMPORARY):
+            call(*no_change)  # This write commits after the abandoned one.
+            if as_dict(call("SESSION", "INFO", lease.id)).get("jobs") == 0:
+                return  # The request may still be waiting, and ONCE would then block.
+            reply = call("ONCE", lease.id, lease.sequence, *no_change)
+            if isinstance(reply, list):
+                call("QUEUE", "RELEASE", *self._new_attempt(as_dict(reply)).held)
+
+    @contextlib.contextmanager
+    def _draining_at_sigterm(self, drain: float) -> Iterator[None]:
+        """A program that has its own handler keeps it."""
+        if (threading.current_thread() is not threading.main_thread()
+                or signal.getsignal(signal.SIGTERM) is not signal.SIG_DFL):
+            yield
+            return
+        signals: queue.SimpleQueue[bool] = queue.SimpleQueue()  # Unlike an Event, it is safe in a signal handler.
+
+        def on_sigterm(*_: object) -> None:
+            if os.getpid() != self._pid:  # A child that a job has forked.
+                _end_by_sigterm()
+            self._is_terminated = True
+            signals.put(True)
+
+        def enforce_deadline() -> None:
+            if not signals.get():
+                return
+            if self._stop:
+                self._stop.set()
+            with contextlib.suppress(queue.Empty):
+                if not signals.get(timeout=drain):
+                    return
+            if attempt := self._attempt:
+                attempt.give_back()
+            _end_by_sigterm()
+
+        threading.Thread(target=enforce_deadline, name="holdfast-drain", daemon=True).start()
+        signal.signal(signal.SIGTERM, on_sigterm)
+        try:
+            yield
+        finally:
+            if signal.getsignal(signal.SIGTERM) is on_sigterm:
+                signal.signal(signal.SIGTERM, signal.SIG_DFL)
+            signals.put(False)
