@@ -18,7 +18,7 @@ HOSTILE, ESCAPED = b"\x1b[2J\n\xc2\x9b\xff\xc3\xa9", r"\x1b[2J\x0a\xc2\x9b\xffé
 
 class Shell:
     def __init__(self, nodes):
-        self.env = dict(os.environ, HOLDFAST_NODES=nodes)
+        self.nodes, self.env = nodes, dict(os.environ, HOLDFAST_NODES=nodes)
 
     def start(self, *words, stdout=subprocess.PIPE):
         words = [word if isinstance(word, bytes) else str(word) for word in words]

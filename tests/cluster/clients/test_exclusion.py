@@ -1,6 +1,6 @@
-"""Mutual exclusion as callers of the Lua client and of `holdfast lock` see it, while nodes and workers are killed and paused.
+"""Mutual exclusion as callers of the Lua and Python clients and of `holdfast lock` see it, while nodes and workers are killed and paused.
 
-Every worker records when it was inside a critical section (exclusion_worker.lua). Only those records are checked. A worker counts
+Every worker records when it was inside a critical section (exclusion_worker.*). Only those records are checked. A worker counts
 as holding its lock
   - up to the last moment at which lock.alive() returned true;
   - for the first PROMISED_MS of a section, without asking, because a section never starts under a lock that is about to end;
@@ -16,19 +16,21 @@ import os
 import random
 import signal
 import subprocess
+import sys
 import time
 
-import lua_programs
+import python_programs
 from cluster import CLIENTS, HOLDFAST, SEED, Cluster, Failed, die_with_parent, expect, wait_for
 
 RUN_S = float(os.environ.get("HOLDFAST_EXCLUSION_S", "10"))
 WORKER = os.path.join(CLIENTS, "exclusion_worker.lua")
-LUA_WORKERS, CLI_WORKERS = 8, 2
+PYTHON_WORKER = os.path.join(CLIENTS, "exclusion_worker.py")
+KINDS = ["lua"] * 8 + ["cli"] * 2 + ["python"] * 4
 SESSION_TTL_S, LEASE_S = 1.5, 1.0
 PROMISED_MS = 150  # The client promises 750 ms. The rest allows for a stall of the machine.
 STALL_MS = 100  # A paused worker may have got its lock this long before it recorded that.
 PERMITS = 3
-SECTIONS_MIN = 40
+SECTIONS_MIN = {"lua": 40, "python": 20}
 
 Section = collections.namedtuple("Section", "worker lock mode token way begin end is_sure")
 
@@ -41,7 +43,7 @@ class Worker:
     """A process group that is started again whenever it has exited."""
 
     def __init__(self, c, number):
-        self.c, self.is_cli = c, number >= LUA_WORKERS
+        self.c, self.kind, self.is_cli = c, KINDS[number], KINDS[number] == "cli"
         self.rng = random.Random(SEED * 100 + number)
         self.path = os.path.join(c.dir, "worker-%d.records" % number)
         self.process = None
@@ -51,6 +53,8 @@ class Worker:
 
     def command(self):
         lua = ["lua5.4", WORKER, self.path, self.seed]
+        if self.kind == "python":
+            return [sys.executable, PYTHON_WORKER, self.path, self.seed, SESSION_TTL_S, LEASE_S]
         if not self.is_cli:
             return lua + [SESSION_TTL_S, LEASE_S]
         n = self.rng.randint(1, PERMITS)
@@ -73,7 +77,7 @@ class Worker:
                 raise Failed("a worker exited with %d: %s" % (self.process.returncode, log.read()))
         self.seed, self.resume_ms = str(self.rng.getrandbits(48)), None
         with open(self.path + ".log", "w") as log:
-            self.process = subprocess.Popen(list(map(str, self.command())), env=lua_programs.environment(self.c), stdin=subprocess.DEVNULL,
+            self.process = subprocess.Popen(list(map(str, self.command())), env=python_programs.environment(self.c), stdin=subprocess.DEVNULL,
                                             stdout=log, stderr=log, start_new_session=True, preexec_fn=die_with_parent)
 
     def signal(self, how):
@@ -153,7 +157,7 @@ def node_fault(c, rng, workers):
 def test_callers_exclude_each_other_under_faults():
     rng, faults = random.Random(SEED), collections.Counter()
     with Cluster() as c, contextlib.ExitStack() as cleanup:
-        workers = [Worker(c, number) for number in range(LUA_WORKERS + CLI_WORKERS)]
+        workers = [Worker(c, number) for number in range(len(KINDS))]
         for w in workers:
             cleanup.callback(w.stop)
         end = time.monotonic() + RUN_S
@@ -167,7 +171,8 @@ def test_callers_exclude_each_other_under_faults():
                     rng.choice(workers).signal(signal.SIGKILL)
                 else:
                     rng.choice(workers).pause(rng.randrange(100, 2500))
-        wait_for(lambda: tend(workers) or sum(1 for w in workers for _ in w.sections()) >= SECTIONS_MIN, 30, "enough sections")
+        for kind, n in SECTIONS_MIN.items():
+            wait_for(lambda: tend(workers) or sum(1 for w in workers if w.kind == kind for _ in w.sections()) >= n, 30, "enough sections")
         cleanup.close()
         sections = [s for w in workers for s in w.sections()]
         check(sections)

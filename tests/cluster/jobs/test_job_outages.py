@@ -7,6 +7,7 @@ from typing import Any
 
 import cli
 import lua_programs as lua
+import python_programs as python
 from cluster import HOLDFAST, IMPATIENT, PATIENCE, Cluster, expect, wait_for
 
 FULL = 1 << 50  # As disk_reserve_bytes.
@@ -39,6 +40,28 @@ end)
 local run = assert(flow.start("j"))
 assert(state.work({ flow, { items, function() end } }, { until_empty = true }))
 assert(run.get().state == "done", run.get().error)
+"""
+PYTHON_HANDLERS = {
+    "python-effects": "job.complete(None, lambda tx: tx.increment('python-effects'))",
+    "python-write": "client.set('k', 1)",
+}
+PYTHON_WORKER = """
+client = holdfast.Client(session_ttl=%d)
+client.queue("%s", backoff=0).work(lambda job: %s, until_empty=True)
+"""
+PYTHON_DEFINED = """
+items, pauses = client.queue("python-items", attempts=1), [lambda: input("running\\n")]
+name = "%s"
+
+def flow(w, _):
+    pauses and pauses.pop()()
+    %s
+    w.step("count", lambda step: step.complete(True, lambda tx: tx.increment("runs")))
+
+defined = client.define_workflow(name, flow)
+run = defined.start("j")
+client.work(defined, (items, lambda job: None), until_empty=True)
+run.result()
 """
 
 
@@ -82,28 +105,31 @@ def shell_worker(c: Cluster, script: str) -> Iterator[subprocess.Popen]:
 def test_a_full_disk_costs_no_attempt() -> None:
     with Cluster(1) as c:
         node = c.nodes[0]
-        for queue in (*HANDLERS, "shell"):
-            put(c, queue, "ATTEMPTS", 2 if queue in ("write", "shell") else 1,
+        for queue in (*HANDLERS, *PYTHON_HANDLERS, "shell"):
+            put(c, queue, "ATTEMPTS", 2 if queue in ("write", "python-write", "shell") else 1,
                 "TIMEOUT", 0 if queue == "shell" else 1000)
-        for queue in ("once", "buggy", "crash"):
+        for queue in ("once", "buggy", "crash", "python-once", "python-buggy"):
             put(c, queue, "ATTEMPTS", 1)
         node.kill()
         node.start(disk_reserve_bytes=FULL)
         c.wait_ready()
         workers = [lua.start(c, WORKER % (60, *each)) for each in HANDLERS.items()]
+        workers += [python.start(c, PYTHON_WORKER % (60, *each)) for each in PYTHON_HANDLERS.items()]
         with shell_worker(c, "redis-cli -e -p %d SET k 1" % node.port):
             lua.run(c, WORKER % (60, "once", HANDLERS["write"]))
             lua.run(c, WORKER % (60, "buggy", "error('a bug')"))
+            python.run(c, PYTHON_WORKER % (60, "python-once", PYTHON_HANDLERS["python-write"]))
+            python.run(c, PYTHON_WORKER % (60, "python-buggy", "1 / 0"))
             node.call("QUEUE", "TAKE", "crash", node.call("SESSION", "OPEN", "TTL", int(TTL_S * 1000)))
-            for queue in ("once", "buggy", "crash"):
+            for queue in ("once", "buggy", "crash", "python-once", "python-buggy"):
                 expect_job(c, queue, b"dead")
             node.kill()
             node.start(disk_reserve_bytes=None)
-            for queue in (*HANDLERS, "shell"):
+            for queue in (*HANDLERS, *PYTHON_HANDLERS, "shell"):
                 expect_job(c, queue)
         for worker in workers:
             lua.finish(worker)
-        expect(node.call("GET", "effects") == b"1", "the effects did not commit once")
+        expect(node.call("MGET", "effects", "python-effects") == [b"1", b"1"], "the effects did not commit once")
 
 
 def test_a_command_that_times_out_in_an_outage_keeps_its_attempt() -> None:
@@ -145,9 +171,12 @@ def test_defined_workflows_survive_the_quota() -> None:
     """Each worker holds a run, and sends the first request that needs space above the quota."""
     calls = {"step": "", "undo": "w.on_undo('u', error)", "patch": "assert(w.patched('p'))",
              "sleep": "w.sleep('s', 0.001)", "map": "w.map('m', items, { 1, 2 })"}
+    python_calls = {"python-step": "w.step('s', lambda step: client.set('k', 1))", "python-undo": "w.on_undo('u', id)",
+                    "python-sleep": "w.sleep('s', 0.001)", "python-map": "w.map('m', items, [1, 2])"}
     with Cluster(1, data_quota_bytes="1g") as c:
         node = c.nodes[0]
         workers = [lua.start(c, DEFINED % each) for each in calls.items()]
+        workers += [python.start(c, PYTHON_DEFINED % each) for each in python_calls.items()]
         for worker in workers:
             lua.expect_line(worker, "running")
         wait_for(lambda: node.info()["data_bytes"] != "0", 10, "the data to be measured")
@@ -159,8 +188,8 @@ def test_defined_workflows_survive_the_quota() -> None:
         node.call("CONFIG", "SET", "data_quota_bytes", 0)
         for worker in workers:
             lua.finish(worker)
-        expect(node.call("GET", "runs") == b"%d" % len(calls), "the runs did not each commit once")
-        for queue in calls:
+        expect(node.call("GET", "runs") == b"%d" % len(workers), "the runs did not each commit once")
+        for queue in calls | python_calls:
             expect_job(c, queue)
 
 
@@ -169,10 +198,13 @@ def test_a_lost_quorum_costs_no_attempt() -> None:
     with Cluster(**IMPATIENT) as c:
         leader, followers, flag = c.wait_leader(), c.followers(), os.path.join(c.dir, "ran")
         put(c, "lua", "ATTEMPTS", 1, "TIMEOUT", int(TTL_S * 1000))
+        put(c, "python", "ATTEMPTS", 1)
         put(c, "crash", "ATTEMPTS", 1)
         put(c, "shell")
         with shell_worker(c, "test -e %s || { touch %s; sleep 600; }" % (flag, flag)) as shell:
             wait_for(lambda: os.path.exists(flag), 20, "the command to start")
+            python_worker = python.start(c, PYTHON_WORKER % (TTL_S, "python", "input('running\\n')"))
+            python.expect_line(python_worker, "running")
             worker = lua.start(c, WORKER % (TTL_S, "lua", "print('running') io.read()"))
             lua.expect_line(worker, "running")
             leader.call("QUEUE", "TAKE", "crash", leader.call("SESSION", "OPEN", "TTL", int(TTL_S * 1000)))
@@ -184,10 +216,13 @@ def test_a_lost_quorum_costs_no_attempt() -> None:
                 node.resume()
             wait_for(lambda: c.wait_leader().call("SET", "k", 1), 20, "a commit")
             resume(worker)
+            resume(python_worker)
             expect_job(c, "lua")
+            expect_job(c, "python")
             expect_job(c, "shell")
             expect_job(c, "crash", b"dead")
         lua.finish(worker)
+        python.finish(python_worker)
 
 
 def test_a_take_with_an_unknown_outcome_costs_no_attempt() -> None:

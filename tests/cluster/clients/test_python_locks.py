@@ -1,0 +1,143 @@
+"""The locks of the Python client. test_exclusion.py checks them under faults."""
+import signal
+from concurrent.futures import ThreadPoolExecutor
+
+import lua_programs as lua
+import python_programs as python
+from cluster import IMPATIENT, Cluster, expect, wait_for
+from job_shell import losing_reply, same
+from python_programs import connect, holdfast, raises
+
+
+def waiters(client, name):
+    return len(holdfast.as_dict(client.read("LOCK", "INFO", name)).get("waiters", []))
+
+
+def test_a_timeout_names_the_lock_and_its_holder():
+    with Cluster(1) as c, connect(c, namespace="app") as client:
+        holder = lua.start(c, "assert(state.lock('l')) print('held') io.read()", HOLDFAST_NAMESPACE="app",
+                           HOLDFAST_NAME="deployer")
+        lua.expect_line(holder, "held")
+        with raises(holdfast.Timeout, "lock 'l'; it is held by deployer"), client.lock("l", wait=0.05):
+            pass
+        with raises(holdfast.Refused, "lock 'l' is not free; it is held by deployer"), client.lock("l", wait=0):
+            pass
+        lua.finish(holder)
+        client.hold("l", wait=0).release()
+
+
+def test_threads_exclude_each_other():
+    def add(_):
+        with client.lock("l", wait=120) as lock:
+            client.set("n", client.get("n", 0) + 1, lock=lock)
+            return lock.token
+
+    with Cluster(1) as c, connect(c) as client, ThreadPoolExecutor(20) as pool:
+        same(len(set(pool.map(add, range(100)))), 100)
+        same(client.get("n"), 100)
+
+
+def test_any_exception_releases_the_lock():
+    with Cluster(1) as c, connect(c) as client:
+        for kind in (ValueError, KeyboardInterrupt, SystemExit):
+            with raises(kind, "mine"), client.lock("l", wait=0):
+                raise kind("mine")
+            same(client.read("LOCK", "INFO", "l"), None)
+        with raises(ValueError, "mine"), client.lock("l"):
+            client.write("LOCK", "BREAK", "l")
+            raise ValueError("mine")
+
+
+def test_a_lost_lock_is_never_a_success():
+    with Cluster(1) as c, connect(c) as client:
+        def close_session():
+            holder = holdfast.as_dict(client.read("LOCK", "INFO", "l"))["holders"][0]
+            c.nodes[0].call("SESSION", "CLOSE", holdfast.as_dict(holder)["session"])
+
+        def await_expiry():
+            wait_for(lambda: client.read("LOCK", "INFO", "l") is None, 20, "the lease to end")
+
+        for lose, ttl in ((lambda: client.write("LOCK", "BREAK", "l"), None), (close_session, None), (await_expiry, 1)):
+            for notice in (None, lambda lock: lock.check(), lambda lock: client.set("k", 1, lock=lock)):
+                with raises(holdfast.Lost, "lock 'l' was lost"), client.lock("l", ttl=ttl) as lock:
+                    lose()
+                    if notice:
+                        with raises(holdfast.Lost, "lock 'l' is no longer held"):
+                            notice(lock)
+                    expect(not (notice or ttl) or not lock.alive(), "a lost lock is alive")
+        same(client.get("k"), None)
+
+
+def test_a_lock_outlives_the_ttl_of_its_session_and_an_extended_lease():
+    with Cluster(1) as c, connect(c, session_ttl=1.5) as client, client.lock("l", ttl=1.5) as lock:
+        lock.extend(60)
+        client.write("BLPOP", "nothing", 2.5, wait=2.5)
+        expect(lock.alive(), "the lock is not alive")
+
+
+def test_a_grant_after_a_long_wait_has_its_whole_lease():
+    with Cluster(1) as c, connect(c) as client:
+        client.hold("l", ttl=2.5)
+        with client.lock("l", ttl=2) as lock:
+            expect(lock.alive(), "the lease was counted from the beginning of the wait")
+
+
+def test_a_grant_that_nobody_received_is_freed():
+    with Cluster(1) as c, losing_reply(c.nodes[0], b"ACQUIRE", hangs=True) as relay:
+        with holdfast.Client(relay.nodes, profile="none", timeout=2, session_ttl=600) as client:
+            with raises(holdfast.Unavailable, "lock 'l'"):
+                client.hold("l", wait=0)
+            same(client.read("LOCK", "INFO", "l"), None)
+
+
+def test_a_waiter_keeps_its_place_when_its_node_freezes():
+    with Cluster(**IMPATIENT) as c, connect(c) as client, ThreadPoolExecutor(2) as pool:
+        leader, order = c.wait_leader(), []
+
+        def enter(name):
+            with client.lock("l", wait=120):
+                order.append(name)
+
+        with client.lock("l"):
+            entered = []
+            for n in (1, 2):
+                entered.append(pool.submit(enter, n))
+                wait_for(lambda: waiters(client, "l") == n, 20, "a waiter")
+            leader.pause()
+        for future in entered:
+            future.result(30)
+        leader.resume()
+        same(order, [1, 2])
+
+
+WAITS = """
+import signal
+signal.signal(signal.SIGUSR1, lambda *_: print("handled"))
+try:
+    with client.lock("l", wait=600):
+        print("inside")
+        input()
+except KeyboardInterrupt:
+    print("interrupted")
+    sys.stdin.read()
+"""
+
+
+def test_ctrl_c_leaves_the_queue_and_the_lock_but_a_handled_signal_does_not():
+    with Cluster(1) as c, connect(c) as client:
+        with client.lock("l"):
+            first = python.start(c, WAITS, HOLDFAST_SESSION_TTL="600")
+            wait_for(lambda: waiters(client, "l") == 1, 20, "a waiter")
+            second = python.start(c, WAITS, HOLDFAST_SESSION_TTL="600")
+            wait_for(lambda: waiters(client, "l") == 2, 20, "two waiters")
+            first.send_signal(signal.SIGINT)
+            python.expect_line(first, "interrupted")
+            same(waiters(client, "l"), 1)
+            second.send_signal(signal.SIGUSR1)
+            python.expect_line(second, "handled")
+        python.expect_line(second, "inside")
+        second.send_signal(signal.SIGINT)
+        python.expect_line(second, "interrupted")
+        same(client.read("LOCK", "INFO", "l"), None)
+        python.finish(first)
+        python.finish(second)

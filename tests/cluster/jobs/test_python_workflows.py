@@ -1,0 +1,202 @@
+"""Defined workflows in Python, alone and together with Lua. test_workflow_faults.py runs them under faults."""
+import signal
+
+import lua_programs as lua
+import python_programs as python
+from cluster import Cluster, expect, wait_for
+from job_shell import same
+from python_programs import connect, holdfast, raises
+
+
+def test_steps_run_once_and_a_replay_sees_the_same_values():
+    calls, seen = [], []
+
+    def copy(step):
+        calls.append(("copy", step.checkpoint))
+        step.save(step.attempt)
+        return 1 / (step.attempt - 1)
+
+    def flow(w, given):
+        seen.append(repr(w.step("build", lambda step: calls.append("build") or {"z": (1, 2), "a": b"text"})))
+        w.step("copy", copy, attempts=2, backoff=0.001)
+        try:
+            w.step("optional", lambda step: calls.append("optional") or step.fail("no", final=True), attempts=5)
+        except holdfast.Failed as error:
+            seen.append(str(error))
+        try:
+            w.wait("never", 0.001)
+        except holdfast.Timeout:
+            w.sleep("nap", 0.001)
+        return [w.name, given, w.wait("approved")]
+
+    with Cluster(1) as c, connect(c, namespace="app") as client:
+        defined = client.define_workflow("deploy", flow)
+        run = defined.start("v1", 7)
+        defined.start("v1", "ignored").signal("approved", "ada")
+        client.work(defined, until_empty=True)
+        same(run.result(), ["deploy:v1", 7, "ada"])
+        same(calls, ["build", ("copy", None), ("copy", 1), "optional"])
+        same(set(seen), {"{'a': 'text', 'z': [1, 2]}", "step 'optional' failed: no"})
+
+
+def test_a_mistake_fails_the_run_with_its_reason():
+    def swallows(step):
+        try:
+            step.complete(1, lambda tx: tx.increment("text"))
+        except holdfast.WrongType:
+            return "as if done"
+
+    cases = {
+        "two steps 's'": lambda w: [w.step("s", lambda step: 1) for _ in range(2)],
+        "another step": lambda w: w.step("outer", lambda step: w.sleep("inner", 1)),
+        "cannot store the result": lambda w: w.step("s", lambda step: object(), attempts=1000),
+        "type object": lambda w: object(),
+        "TOOLARGE": lambda w: "x" * 300000,
+        "WrongType": lambda w: w.step("s", swallows),
+    }
+    with Cluster(1) as c, connect(c) as client:
+        client.set("text", "a")
+        defined = client.define_workflow("flow", lambda w, text: cases[text](w))
+        runs = {text: defined.start(None, text) for text in cases}
+        same(client.work(defined, until_empty=True), holdfast.Counts(failed=len(cases)))
+        for text, run in runs.items():
+            with raises(holdfast.Failed, text):
+                run.result()
+
+
+def test_maps_keep_their_order_and_report_failed_items():
+    def flow(w, n):
+        children = w.map("children", child, range(3))
+        numbers = w.map("numbers", inverses, [4, 0, 2, 4], max_failures=1, group=str, parallel=2)
+        many = w.map("many", inverses, range(1, n + 1))
+        return [children, [getattr(x, "code", x) for x in numbers], w.map("none", inverses, []), len(many), many[-1]]
+
+    with Cluster(1) as c, connect(c) as client:
+        inverses = client.queue("inverses", attempts=1)
+        child = client.define_workflow("child", lambda w, n: w.step("s", lambda step: n or None))
+        parent = client.define_workflow("parent", flow)
+        strict = client.define_workflow("strict", lambda w, _: w.map("m", inverses, [0]))
+        run, failing = parent.start("a", 1024), strict.start()
+        client.work(parent, child, strict, (inverses, lambda job: 1 / job.payload), until_empty=True)
+        same(run.result(), [[None, 1, 2], [0.25, "failed", 0.5, 0.25], [], 1024, 1 / 1024])
+        with raises(holdfast.Failed, "map 'm' failed"):
+            failing.result()
+
+
+def test_undo_steps_run_in_reverse_after_a_failure_or_a_cancellation():
+    undone, is_broken = [], [True]
+
+    def flow(w, how):
+        for host in ("a", "b"):
+            w.on_undo("remove", lambda step, host=host: undone.append(host), key=host)
+            w.step("install", lambda step: None, key=host)
+        if how == "stuck":
+            w.on_undo("broken", lambda step: 1 / (not is_broken))
+        if how == "waits":
+            w.wait("never")
+        if how == "maps":
+            w.map("m", client.queue("unserved"), [1])
+        w.step("check", lambda step: 1 / 0)
+
+    with Cluster(1) as c, connect(c) as client:
+        defined = client.define_workflow("flow", flow)
+        for how, kind in (("fails", holdfast.Failed), ("waits", holdfast.Canceled), ("maps", holdfast.Canceled),
+                          ("stuck", holdfast.Failed)):
+            undone.clear()
+            run = defined.start(how, how)
+            if kind is holdfast.Canceled:
+                client.work(defined, limit=1)
+                run.cancel()
+            client.work(defined, until_empty=True)
+            if how == "stuck":
+                with raises(holdfast.Stopped, "ZeroDivisionError"):
+                    run.result()
+                is_broken.clear()
+                run.retry()
+                client.work(defined, until_empty=True)
+            with raises(kind):
+                run.result()
+            same((how, undone), (how, ["b", "a"]))
+
+
+def test_older_code_leaves_a_patched_run_to_newer_code():
+    def old(w, _):
+        w.step("first", lambda step: 1)
+        return w.wait("go")
+
+    def new(w, _):
+        is_patched = w.patched("change")
+        w.step("first", lambda step: 1)
+        return [is_patched, w.wait("go")]
+
+    with Cluster(1) as c, connect(c) as client:
+        before, after = client.define_workflow("flow", old), client.define_workflow("flow", new)
+        runs = []
+        for defined in (before, after):
+            runs.append(defined.start())
+            client.work(defined, limit=1)
+        runs[1].signal("go", 2)
+        same(client.work(before, limit=2), holdfast.Counts(released=2))
+        expect("STEPMISMATCH" in runs[1].get().error, "the run shows no reason: %s", runs[1].get())
+        runs[0].signal("go", 1)
+        client.work(after, until_empty=True)
+        same([run.result() for run in runs], [[False, 1], [True, 2]])
+
+
+IN_LUA = """
+local echoes = state.queue("echoes")
+local flow = state.define_workflow("flow", function(w, input)
+  w.on_undo("undo", function() assert(state.set("undone", "lua")) end, { key = 1.5 })
+  local first = w.step("first", function() return "lua" end, { key = 7 })
+  local echoed = w.map("echo", echoes, { input, { b = 1.0, a = "\\31" }, 0.1 + 0.2 })
+  assert(w.patched("p") and w.wait("go") ~= "fail")
+  return { first, echoed, w.step("last", function() return "lua" end) }
+end)
+assert(state.work({ flow }, { limit = 1 }))"""
+
+
+def test_python_and_lua_take_turns_at_one_run():
+    def flow(w, given):
+        w.on_undo("undo", lambda step: client.set("undone", "python"), key=1.5)
+        first = w.step("first", lambda step: "python", key=7)
+        echoed = w.map("echo", echoes, [given, {"b": 1.0, "a": "\x1f"}, 0.1 + 0.2])
+        assert w.patched("p") and w.wait("go") != "fail"
+        return [first, echoed, w.step("last", lambda step: "python")]
+
+    with Cluster(1) as c, connect(c) as client:
+        echoes, defined = client.queue("echoes"), client.define_workflow("flow", flow)
+        turn = {"lua": lambda: lua.run(c, IN_LUA), "python": lambda: client.work(defined, limit=1)}
+        for first, second in (("lua", "python"), ("python", "lua")):
+            for payload in ("succeed", "fail"):
+                run = defined.start(None, 2**63 - 1)
+                turn[first]()
+                echoes.work(lambda job: job.payload, until_empty=True)
+                run.signal("go", payload)
+                turn[second]()
+                if payload == "succeed":
+                    same(run.result(), [first, [2**63 - 1, {"a": "\x1f", "b": 1.0}, 0.1 + 0.2], second])
+                else:
+                    turn[first]()
+                    same((run.get().state, client.get("undone")), ("failed", first))
+
+
+INTERRUPTED = """
+def flow(w, how):
+    w.step("first", lambda step: print("first") or sys.stdin.readline(), if_interrupted=how)
+    w.step("second", lambda step: print("second"))
+client.work(client.define_workflow("flow", flow), until_empty=True)
+"""
+
+
+def test_sigterm_suspends_a_run_and_a_crash_repeats_or_stops_its_step():
+    with Cluster(1) as c, connect(c) as client:
+        defined = client.define_workflow("flow")
+        for how, sent, rest in (("stop", signal.SIGTERM, "second\n"), ("retry", signal.SIGKILL, "first\nsecond\n"),
+                                ("stop", signal.SIGKILL, "")):
+            run = defined.start(None, how)
+            worker = python.start(c, INTERRUPTED, HOLDFAST_SESSION_TTL="1.5")
+            python.expect_line(worker, "first")
+            worker.send_signal(sent)
+            same(python.finish(worker, 0 if sent == signal.SIGTERM else -sent), "")
+            same(python.run(c, INTERRUPTED), rest)
+            wait_for(lambda: run.get().state == ("done" if rest else "stopped"), 20, "the run to end")
