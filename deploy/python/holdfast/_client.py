@@ -6,7 +6,7 @@ from typing import Any
 
 from . import _commands, _locks
 from ._backend import Backend
-from ._errors import Refused, SessionExpired
+from ._errors import Lost, Refused, SessionExpired
 from ._locks import Lock
 from ._profile import Settings
 from ._queues import Handler, Queue
@@ -64,8 +64,8 @@ class Client:
         version: int | None = self._set_ephemeral(words, lock) if ephemeral \
             else _locks.write(self._backend, lock, words)
         if version is None:
-            raise Refused(f"key {key!r} " + ("already exists" if if_absent else "does not exist" if if_present
-                                             else f"does not have version {if_version}"))
+            raise Refused(f"key {key!r} " + ("already exists" if if_absent or if_version == 0 else "does not exist"
+                                             if if_present else f"does not have version {if_version}"))
         return version
 
     def _set_ephemeral(self, words: list[Word], lock: Lock | None) -> Any:
@@ -110,8 +110,13 @@ class Client:
     def hold(self, name: Key, *, wait: float = 30, ttl: float | None = None, shared: bool = False,
              permits: tuple[int, int] | None = None) -> Lock:
         """Acquire a lock as `lock` does. The caller must call `release`."""
-        mode = flags(SHARED=shared) + (options(PERMITS=permits[0], OF=permits[1]) if permits else [])
-        return _locks.acquire(self._backend, name, wait, ttl, mode)
+        lock = Lock(self._backend, name)
+        try:
+            lock._acquire(wait, ttl, shared, permits)
+            return lock
+        except BaseException:
+            lock._abandon()
+            raise
 
     @contextlib.contextmanager
     def lock(self, name: Key, *, wait: float = 30, ttl: float | None = None, shared: bool = False,
@@ -120,7 +125,18 @@ class Client:
 
         Raises `Timeout` after `wait` seconds, or `Refused` if `wait` is 0. `ttl` is a lease, after which the lock is
         lost unless it is extended. `permits=(count, total)` uses the lock as a semaphore."""
-        yield from _locks.holding(self.hold(name, wait=wait, ttl=ttl, shared=shared, permits=permits))
+        lock = Lock(self._backend, name)
+        try:
+            lock._acquire(wait, ttl, shared, permits)
+            try:
+                yield lock
+            except Exception:
+                with contextlib.suppress(Lost):
+                    lock.release()
+                raise
+            lock.release()
+        finally:
+            lock._abandon()
 
     def queue(self, name: Key, *, attempts: int | None = None, backoff: Backoff | None = None,
               timeout: float | None = None, per_group: int | None = None, concurrency: int | None = None,

@@ -3,6 +3,8 @@
 It uses the class Connection and not the class Redis, whose retries, timeouts and conversions of replies differ between
 versions."""
 import contextlib
+import socket
+import ssl
 from collections.abc import Iterator, Sequence
 from typing import Any
 
@@ -16,6 +18,8 @@ from ._values import as_bytes, as_text
 Command = Sequence[bytes]
 
 _CHUNK_BYTES = 256 * 1024
+_KEEPALIVE = {getattr(socket, name): value for name, value in (("TCP_KEEPIDLE", 10), ("TCP_KEEPINTVL", 5))
+              if hasattr(socket, name)}  # Otherwise a NAT gateway may silently drop the connection of a waiter.
 _redis: Any = redis  # Only newer versions have type information.
 
 
@@ -28,7 +32,19 @@ def _keep_error_text(*arguments: Any) -> Any:
     return redis.ResponseError(arguments[-1])
 
 
+def _connect_with_tls(connection: Any) -> ssl.SSLSocket:
+    """redis-py would trust the system's CAs in addition to the cluster's."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    context.load_verify_locations(connection.ca_certs)
+    if connection.certfile:
+        context.load_cert_chain(connection.certfile, connection.keyfile, password="")
+    with _redis.Connection._connect(connection) as plain:
+        return context.wrap_socket(plain, server_hostname=connection.host)
+
+
 _Parser = type("Parser", (_redis.connection.DefaultParser,), {"parse_error": _keep_error_text})
+_TlsConnection = type("TlsConnection", (_redis.SSLConnection,), {"_connect": _connect_with_tls})
 
 
 def _convert(reply: Any) -> Any:
@@ -46,7 +62,8 @@ class Connection:
         self.address = address
         self.check_at = 0.0  # When to ask this node for the leader again.
         options: dict[str, Any] = {"host": address.host, "port": address.port, "db": database, "parser_class": _Parser,
-                                   "socket_timeout": timeout, "socket_connect_timeout": timeout}
+                                   "socket_timeout": timeout, "socket_connect_timeout": timeout,
+                                   "socket_keepalive": True, "socket_keepalive_options": _KEEPALIVE}
         if _redis.VERSION[0] != 4:
             options.update(protocol=2)
         if access.password is not None:
@@ -54,7 +71,7 @@ class Connection:
         if access.ca is not None:
             options.update(ssl_ca_certs=access.ca, ssl_certfile=access.cert, ssl_keyfile=access.key,
                            ssl_cert_reqs="required", ssl_check_hostname=True)
-        self._raw = (_redis.Connection if access.ca is None else _redis.SSLConnection)(**options)
+        self._raw = (_redis.Connection if access.ca is None else _TlsConnection)(**options)
         with self._closing_on_error():
             self._raw.connect()
 

@@ -5,14 +5,14 @@ import contextlib
 import math
 import os
 import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from ._backend import Backend
 from ._errors import TEMPORARY, Error, Lost, Refused, SessionExpired, Timeout, Unavailable
 from ._nodes import now
 from ._sessions import CLEANUP_S, Lease
-from ._values import Key, Word, as_dict, check_seconds, milliseconds, options
+from ._values import Key, Word, as_dict, check_seconds, duration, flags, milliseconds, options
 
 _RENEWALS_MAX = 6  # Of a late grant. Only a lease that is shorter than a few commits needs them all.
 
@@ -20,9 +20,14 @@ _RENEWALS_MAX = 6  # Of a late grant. Only a lease that is shorter than a few co
 class Lock:
     """A lock that the client has acquired. `token` is its fencing token."""
 
-    def __init__(self, backend: Backend, name: Key, lease: Lease, token: int, expires_at: float) -> None:
-        self.name, self.token = name, token
-        self._full_name, self._lease, self._expires_at = backend.name(name), lease, expires_at
+    _lease: Lease
+
+    def __init__(self, backend: Backend, name: Key) -> None:
+        """The object exists before its request, so that `_abandon` can clean up after an interrupt at any point."""
+        self.name, self.token = name, 0
+        self._backend, self._full_name = backend, backend.name(name)
+        self._expires_at = math.inf
+        self._has_lease = False
         self._is_lost = False
         self._released = threading.Lock()  # Only the first release acquires it.
 
@@ -53,9 +58,9 @@ class Lock:
         was_held = False
         try:
             was_held = self._lease.write(("LOCK", "RELEASE", self._full_name, "-", "TOKEN", self.token)) == 1
-            self._lease.pool.put_back(self._lease)
+            self._put_back()
         except BaseException as error:
-            self._lease.close()
+            self._abandon()
             if not isinstance(error, Error):
                 raise
             was_held = was_alive and not isinstance(error, SessionExpired)
@@ -64,6 +69,42 @@ class Lock:
             is_inherited = self._lease.pool.pid != os.getpid()
             raise Lost(f"lock {self.name!r} " + ("belongs to the parent process" if is_inherited
                                                  else "was lost before it was released"))
+
+    def _acquire(self, wait: float, ttl: float | None, shared: bool, permits: tuple[int, int] | None) -> None:
+        """Neither an outage nor the end of a session ends the wait. After an exception, call `_abandon`."""
+        deadline = now() + check_seconds("wait", wait)
+        mode = options(TTL=duration("ttl", ttl, 0.001)) + flags(SHARED=shared)
+        if permits is not None:
+            if not isinstance(permits, tuple) or len(permits) != 2:
+                raise TypeError(f"permits: expected (count, total), such as (1, 3), got {permits!r:.40}")
+            mode += options(PERMITS=permits[0], OF=permits[1])
+        n_expired = 0
+        while True:
+            try:
+                if not self._request(max(deadline - now(), 0), ttl, mode):
+                    raise _not_granted(self._backend, self.name, wait, None)
+                if self._refresh(ttl):
+                    return
+                n_expired += 1
+                if n_expired == _RENEWALS_MAX or now() >= deadline:
+                    raise Lost(f"the lease or the session of lock {self.name!r} expired before the lock could be used")
+                self._abandon()
+            except TEMPORARY as error:
+                self._abandon()
+                # The cluster may have closed an idle session, which must not fail even a request that does not wait.
+                if now() >= deadline + (self._backend.settings.timeout if isinstance(error, SessionExpired) else 0):
+                    raise _not_granted(self._backend, self.name, wait, error) from None
+                self._backend.link.back_off(3)
+
+    def _request(self, wait: float, ttl: float | None, mode: list[Word]) -> bool:
+        self._lease = self._backend.sessions.take()
+        self._has_lease, self._is_lost, self._expires_at = True, False, now() + ttl if ttl else math.inf
+        token = self._lease.write(("LOCK", "ACQUIRE", self._full_name, "-", *mode, "WAIT", milliseconds(wait)), wait)
+        if token is None:
+            self._put_back()
+            return False
+        self.token = token
+        return True
 
     def _renew(self, ttl: float) -> bool:
         sent_at = now()
@@ -88,10 +129,15 @@ class Lock:
             allowed = (ttl or 0) / 4
         return self.alive()
 
+    def _put_back(self) -> None:
+        self._has_lease = False
+        self._lease.pool.put_back(self._lease)
+
     def _abandon(self) -> None:
-        """Release the lock without letting an outage delay the caller."""
-        if self._released.acquire(blocking=False):
+        """Free the lock without letting an outage delay the caller."""
+        if self._has_lease:
             self._lease.close()
+            self._has_lease = False
 
 
 def write(backend: Backend, lock: Lock | None, words: Sequence[Word], wait: float = 0) -> Any:
@@ -112,71 +158,13 @@ def write(backend: Backend, lock: Lock | None, words: Sequence[Word], wait: floa
 
 
 def _not_granted(backend: Backend, name: Key, wait: float, failure: Error | None) -> Error:
-    try:
+    holders = None
+    with contextlib.suppress(Error):
         holders = as_dict(backend.link.call("LOCK", "INFO", backend.name(name), timeout=CLEANUP_S)).get("holders")
-    except Error:
-        if failure:
-            return Unavailable(f"cannot acquire lock {name!r}: {failure}")
-        holders = None
+    if failure and not holders:
+        return Unavailable(f"cannot acquire lock {name!r}: {failure}")
     holder = as_dict(holders[0]) if holders else None
     held_by = f"; it is held by {holder['name'] or 'session %d' % holder['session']}" if holder else ""
     if wait:
         return Timeout(f"timed out after {wait:g} s waiting for lock {name!r}{held_by}")
     return Refused(f"lock {name!r} is not free{held_by}")
-
-
-def _request(backend: Backend, name: Key, wait: float, ttl: float | None, mode: list[Word]) -> Lock | None:
-    lease, sent_at = backend.sessions.take(), now()
-    try:
-        token = lease.write(("LOCK", "ACQUIRE", backend.name(name), "-", *mode,
-                             *options(WAIT=milliseconds(wait), TTL=ttl and milliseconds(ttl))), wait)
-        if token is None:
-            backend.sessions.put_back(lease)
-            return None
-        lock = Lock(backend, name, lease, token, sent_at + ttl if ttl else math.inf)
-        if not lock._refresh(ttl):
-            raise Lost(f"the lease or the session of lock {name!r} expired before the lock could be used")
-        return lock
-    except BaseException:
-        lease.close()
-        raise
-
-
-def acquire(backend: Backend, name: Key, wait: float, ttl: float | None, mode: list[Word]) -> Lock:
-    """Neither an outage nor the end of a session ends the wait."""
-    deadline = now() + check_seconds("wait", wait)
-    backend.name(name)
-    if ttl is not None:
-        check_seconds("ttl", ttl, 0.001)
-    n_expired = 0
-    while True:
-        try:
-            lock = _request(backend, name, max(deadline - now(), 0), ttl, mode)
-        except Lost:
-            n_expired += 1
-            if n_expired == _RENEWALS_MAX or now() >= deadline:
-                raise
-        except TEMPORARY as error:
-            # The cluster may have closed an idle session, which must not fail even a request that does not wait.
-            if now() >= deadline + (backend.settings.timeout if isinstance(error, SessionExpired) else 0):
-                raise (_not_granted(backend, name, wait, error) if wait
-                       else Unavailable(f"cannot acquire lock {name!r}: {error}")) from None
-            backend.link.back_off(3)
-        else:
-            if lock is None:
-                raise _not_granted(backend, name, wait, None)
-            return lock
-
-
-def holding(lock: Lock) -> Iterator[Lock]:
-    """The body of a context manager. An exception of the `with` block takes precedence over `Lost`."""
-    try:
-        try:
-            yield lock
-        except Exception:
-            with contextlib.suppress(Lost):
-                lock.release()
-            raise
-        lock.release()
-    finally:
-        lock._abandon()

@@ -139,15 +139,17 @@ class Sessions:
         return lease
 
     def put_back(self, lease: Lease) -> None:
-        if lease.is_usable():
+        if lease.in_doubt:  # An interrupt has kept `write` from closing it.
+            lease.close()
+        elif lease.is_usable():
             with self._mutex:
                 self._in_use.discard(lease)
                 self._idle.append(lease)
 
     def forget(self, lease: Lease) -> None:
-        lease.has_ended = True
         with self._mutex:
             self._in_use.discard(lease)
+        lease.has_ended = True
 
     def write(self, words: Sequence[Word], wait: float = 0, stop: Stop | None = None) -> Any:
         """Apply a write once, in any session."""

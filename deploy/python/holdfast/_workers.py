@@ -91,7 +91,7 @@ class Worker:
                 try:
                     for source in self._sources:
                         source.configure(self._is_stopping)
-                    if self._lease is None or self._lease.has_ended:
+                    if self._lease is None or not self._lease.is_usable():
                         self._lease = self._backend.sessions.take(self._is_stopping)
                     reply = self._lease.write_or_repeat(self._take_command(), _WAIT_S, self._is_stopping)
                 except TEMPORARY as error:

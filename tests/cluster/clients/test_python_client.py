@@ -4,6 +4,7 @@ import os
 import re
 import signal
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 import lua_programs as lua
 import python_programs as python
@@ -284,5 +285,6 @@ def test_tls_verifies_the_ca_and_the_name():
         other_ca = type(c.authority)(c.dir + "/other").ca
         for nodes, changes in ((f"localhost:{c.nodes[0].port}", {}), (c.addresses(), {"ca": other_ca})):
             with holdfast.Client(nodes, timeout=1, **files | changes) as client:
-                with raises(holdfast.Unavailable, "certificate verify failed"):
-                    client.get("k")
+                with mock.patch.dict(os.environ, SSL_CERT_FILE=c.authority.ca):  # The system's CAs do not count.
+                    with raises(holdfast.Unavailable, "certificate verify failed"):
+                        client.get("k")

@@ -110,6 +110,39 @@ def test_a_waiter_keeps_its_place_when_its_node_freezes():
         same(order, [1, 2])
 
 
+INTERRUPTED = """
+import itertools
+
+def interrupt_at(n):
+    def profile(frame, event, _):
+        if event in ("call", "c_return") and frame.f_globals["__name__"].startswith("holdfast") and next(points) == n:
+            raise KeyboardInterrupt
+    sys.setprofile(profile)
+
+for n in itertools.count():
+    client.increment("n")
+    points = itertools.count()
+    try:
+        interrupt_at(n)
+        with client.lock("l", wait=0):
+            pass
+        sys.setprofile(None)
+    except KeyboardInterrupt:
+        pass
+    assert client.read("LOCK", "INFO", "l") is None, n
+    assert client.increment("n", 0) == n + 1, n
+    if next(points) <= n:
+        break
+assert n > 100, n
+"""
+
+
+def test_an_interrupt_at_any_point_frees_the_lock():
+    """Python runs signal handlers when a function begins, and when a C function returns."""
+    with Cluster(1) as c:
+        python.run(c, INTERRUPTED, HOLDFAST_SESSION_TTL="600", HOLDFAST_TIMEOUT="60")
+
+
 WAITS = """
 import signal
 signal.signal(signal.SIGUSR1, lambda *_: print("handled"))

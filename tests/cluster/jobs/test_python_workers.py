@@ -1,7 +1,9 @@
 """Python workers: results and failures, outages, and draining. test_job_faults.py and test_job_outages.py have more."""
+import itertools
 import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 import python_programs as python
 from cluster import PATIENCE, Cluster, expect, wait_for
@@ -100,14 +102,15 @@ print(client.queue("q").work(lambda job: print("running") or sys.stdin.readline(
 
 
 def test_a_lost_reply_costs_no_attempt_and_doubles_no_effect():
-    with Cluster(1) as c, connect(c) as client:
-        for word, hangs in ((b"TAKE", False), (b"EXEC", False), (b"EXEC", True)):
+    """A request whose connection hangs ends as Unknown, and the worker must repeat it."""
+    with Cluster(1) as c, connect(c) as client, mock.patch("holdfast._workers._WAIT_S", 0.1):
+        for word, hangs in itertools.product((b"TAKE", b"EXEC"), (False, True)):
             job_id = client.queue("q").put("", attempts=1)
             with losing_reply(c.nodes[0], word, hangs) as relay:
                 with holdfast.Client(relay.nodes, profile="none", timeout=1) as relayed:
                     counts = relayed.queue("q").work(lambda job: job.complete(1, lambda tx: tx.increment("n")), limit=1)
             same((counts.done, states(client.queue("q"), job_id)), (1, [("done", 1)]))
-        same(client.get("n"), 3)
+        same(client.get("n"), 4)
 
 
 def test_a_job_that_is_taken_while_the_worker_stops_is_released():
