@@ -2,7 +2,7 @@
 
 Each page is a test with a new cluster, a new directory and one shell, so a block may depend on the blocks before it.
 The ports 7401 to 7403 are replaced by those of the cluster. The directory has `build` and `run/nN.pid` as after
-deploy/run, and PATH, LUA_PATH, LUA_CPATH and HOLDFAST_NODES are set. A page may end a node with kill -9.
+deploy/run, and HOLDFAST_NODES and the search paths are set. A page may end a node with kill -9.
 
     lua, python   a complete program, which must exit with status 0
     js, go        the same, but run by test_ioredis and test_go: these blocks must not depend on blocks in other languages
@@ -37,6 +37,7 @@ from cluster import BUILD, TOP, Cluster, Failed, Unavailable, expect
 from manual_blocks import Block, matches, parse, transcript
 from manual_shell import Shell
 from npm_packages import NODE_MODULES, need_npm_package
+from python_programs import PACKAGE
 
 PAGES = ("README.md", "docs/start.md", "docs/concepts/*.md", "docs/guides/*.md")
 NOT_RUN = (
@@ -89,7 +90,8 @@ class Reader:
         inherited = {name: value for name, value in os.environ.items() if not name.startswith(("HOLDFAST_", "REDISCLI_"))}
         return dict(inherited, PATH="%s/bin:%s:%s" % (self.dir, BUILD_DIR, os.environ["PATH"]), TERM="dumb", NO_COLOR="1",
                     HOLDFAST_NODES=self.cluster.addresses(), LUA_PATH=BUILD_DIR + "/lua/?.lua;;", LUA_CPATH=BUILD_DIR + "/lua/?.so;;",
-                    NODE_PATH=NODE_MODULES, GO111MODULE="off", GOPATH=GOPATH, GOFLAGS="", GOCACHE=BUILD_DIR + "/manual/go-cache")
+                    PYTHONPATH=PACKAGE, NODE_PATH=NODE_MODULES,
+                    GO111MODULE="off", GOPATH=GOPATH, GOFLAGS="", GOCACHE=BUILD_DIR + "/manual/go-cache")
 
     def save(self, name: str, text: str) -> None:
         path = os.path.join(self.dir, name)
@@ -179,30 +181,6 @@ def test_go() -> str:
     if shutil.which("go") is None or not os.path.isdir(GOPATH + "/src/github.com/gomodule/redigo"):
         raise Unavailable("golang-go or golang-github-gomodule-redigo-dev is not installed")
     return follow([block for block in all_blocks() if block.is_run() and block.language == "go"])
-
-
-FAILOVER_PROGRAM = """
-import os, signal
-from holdfast_helper import Session
-
-def signal_node(index, how):
-    with open("run/n%d.pid" % (index + 1)) as f:
-        os.kill(int(f.read()), how)
-
-with Session(ttl=120) as session, session.lock("job") as token:
-    frozen = session.client.current
-    signal_node(frozen, signal.SIGSTOP)
-    print(session.write("GUARD", "job", token, "INCR", "n"))
-    signal_node(frozen, signal.SIGCONT)  # This node now reads the first attempt.
-    signal_node(session.client.current, signal.SIGKILL)
-    print(session.write("GUARD", "job", token, "INCR", "n"))
-print(session.client.call("GET", "n"), session.client.call("LOCK", "INFO", "job"))
-"""
-
-
-def test_python_helper_fails_over() -> None:
-    """The module of the sessions guide keeps its lock and writes once when its node freezes or dies."""
-    follow([Block("FAILOVER_PROGRAM", "python", FAILOVER_PROGRAM, output="1\n2\n2 None\n")])
 
 
 def test_saved_files_are_used() -> None:
