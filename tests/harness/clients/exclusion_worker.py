@@ -21,7 +21,7 @@ def now_ms() -> int:
 def section(lock: holdfast.Lock, mode: object, way: str) -> None:
     """Stays inside for a random time, whatever alive() returns."""
     entered = now = now_ms()
-    number, ms, reads = next(sections), LEASE * 1200 if rng.random() < 0.04 else rng.randrange(80), rng.random() < 0.75
+    number, ms, reads = next(sections), LEASE * 1200 if rng.random() < 0.1 else rng.randrange(80), rng.random() < 0.75
     while now <= entered + ms:
         fields = (f"{sys.argv[2]}.{number}", lock.name, mode, lock.token, "python-" + way, entered, now, lock.alive())
         records.write(" ".join(map(str, fields)).lower() + "\n")
