@@ -86,12 +86,17 @@ def test_a_worker_rides_out_an_outage_that_is_longer_than_its_timeouts():
         queue = client.queue("q")
         program = """
 logging.disable(logging.NOTSET)
-print(client.queue("q").work(lambda job: print("running") or sys.stdin.readline(), limit=2).done)"""
+holdfast._workers._WAIT_S = 0.2
+def handle(job):
+    logging.disable()
+    print("running")
+    sys.stdin.readline()
+print(client.queue("q").work(handle, limit=2).done)"""
         worker = python.start(c, program, HOLDFAST_TIMEOUT="200ms", HOLDFAST_SESSION_TTL="2")
         python.await_blocked(c, 1)
         c.nodes[0].kill()
-        with raises(holdfast.Unavailable):
-            holdfast.Client(c.addresses(), profile="none", timeout=3).queue("q").result("any", wait=0)
+        for _ in range(6):  # Each takes 0.4 s, so the session expires too.
+            expect("will retry" in worker.stdout.readline(), "the worker has not reported the outage")
         c.nodes[0].start()
         queue.put("", id="first")
         queue.put("", id="second")
