@@ -10,8 +10,6 @@
 #pragma once
 #include "lua/native/held_job.h"
 
-#pragma GCC visibility push(hidden)
-
 struct drain;
 
 /* Takes ownership of the client, which has no session, even on failure. Returns 0, ENOMEM, or EAGAIN if there is no
@@ -26,5 +24,3 @@ bool drain_has_begun(struct drain *d);
 bool drain_watch(struct drain *d, const struct held_view *view);
 /* The watched job is released with a delay of at least ms. */
 void drain_delay(struct drain *d, unsigned ms);
-
-#pragma GCC visibility pop

@@ -5,8 +5,6 @@
 #include "node/client/client.h"
 #include "store/base/buf.h"
 
-#pragma GCC visibility push(hidden)
-
 enum held_word { HELD_QUEUE, HELD_ID, HELD_TOKEN, HELD_WORDS };
 
 struct held_view {
@@ -34,5 +32,3 @@ bool held_job_return_running(struct held_job *j, struct client *c, unsigned dela
 /* Returns a job that the session's latest request has taken, but that the worker has not started. That happens while a
  * handler blocks the event loop. Needs feature level 4. Call this function after held_job_return_running(). */
 void held_job_return_unseen(const struct held_job *j, struct client *c, unsigned delay_ms, int64_t until_ms);
-
-#pragma GCC visibility pop

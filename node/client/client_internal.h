@@ -5,8 +5,6 @@
 #include <pthread.h>
 #include <signal.h>
 
-#pragma GCC visibility push(hidden)
-
 struct session {
     unsigned ttl_ms;       /* 0: there are no sessions. */
     char *name;            /* NULL: the host and the process. */
@@ -104,5 +102,3 @@ void session_encode_close(struct client *c, uint64_t id);
 uint64_t session_drop(struct client *c);
 /* Closes a session that has been dropped. */
 void session_close(struct client *c, uint64_t id);
-
-#pragma GCC visibility pop

@@ -6,8 +6,6 @@
 #include <pthread.h>
 #include <sys/queue.h>
 
-#pragma GCC visibility push(hidden)
-
 struct client_task {
     TAILQ_ENTRY(client_task) link; /* While queued. */
     struct client_queue *queue;
@@ -60,5 +58,3 @@ void client_pool_interrupt(struct worker *w, bool force);
 /* Aborts all tasks, and waits for all workers to exit. */
 void client_pool_stop(struct client_pool *p);
 void client_task_free(struct client_task *task);
-
-#pragma GCC visibility pop

@@ -3,8 +3,6 @@
 #pragma once
 #include "node/client/client_job.h"
 
-#pragma GCC visibility push(hidden)
-
 /* A session remembers 256 replies. Those of a repeated pipeline and of its successor must fit. */
 #define PIPELINE_JOBS_MAX 128
 
@@ -25,5 +23,3 @@ bool pipeline_accepts(const struct client_job *job, const struct client *owner);
 /* Either all jobs are reads or none is. The jobs of an owner must be its oldest unfinished ones, in their order,
  * because a write acknowledges the replies before the first of them. After any trouble, `c` is disconnected. */
 void pipeline_run(struct client *c, struct pipeline_entry *entries, size_t n);
-
-#pragma GCC visibility pop

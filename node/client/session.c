@@ -78,6 +78,12 @@ static int open_session(struct client *c, int64_t deadline_ms)
     int rc = run_encoded(c, &call);
     if (rc == 0)
         rc = session_adopt(c, reply, call.sent_ms);
+    if (rc != 0 && reply != NULL && reply->type == RESP_INT) { /* Nothing can renew the session. */
+        char message[sizeof c->message];
+        memcpy(message, c->message, sizeof message);
+        session_close(c, (uint64_t)reply->n);
+        memcpy(c->message, message, sizeof message);
+    }
     resp_value_free(reply);
     return rc;
 }

@@ -224,7 +224,7 @@ end)
 -- A thread's stack has the size of the stack limit, and here that exceeds the limit of the address space.
 add("a process that cannot start a thread gets 'unavailable'", function()
   check.equal(output_of("ulimit -s 4000000; ulimit -v 2000000;", [[
-    local handle = core.open({ timeout_ms = 60000, session_ttl_ms = 1000 })
+    local handle = core.open({ timeout_ms = 60000, session_ttl_ms = 60000, session_name = "threadless" })
     local request = core.request()
     assert(handle:start(request, "read", "PING"))
     for _, results in ipairs({ { request:finish() }, { handle:write("DEL", "none") } }) do
@@ -232,6 +232,9 @@ add("a process that cannot start a thread gets 'unavailable'", function()
     end
     print(handle:read("PING"))]]),
     ("cannot start a thread\tunavailable\n"):rep(2) .. "true\tPONG\nstatus 0\n")
+  for _, session in ipairs(context.call("SESSION", "LIST")) do
+    check.truthy(session[4] ~= "threadless", "no session is left")
+  end
 end)
 
 return tests
