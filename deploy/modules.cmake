@@ -179,4 +179,4 @@ module(node/cli/full store/rows store/files store raft/io raft/log raft/net raft
   node/cli/backup node/cli lib_uv lib_jansson lib_sockets)
 
 # `state.core`, the C part of the Lua client
-module(lua/native node/resp node/client lib_lua lib_jansson)
+module(lua/native node/resp node/client lib_lua lib_jansson lib_sockets)
