@@ -140,9 +140,9 @@ module(node/cli/transfer store/files node/resp node/client lib_sockets)
 module(node/cli/recover store/text store/codec store/rows store/files store raft/io raft/log raft node/server/member
   node/server/commands lib_uv)
 
-# import and export of keys and jobs: backups, JSON, Redis, etcd and Consul
+# import and export of keys and jobs: backups, JSON, Redis, etcd, Consul and Sloth Runner
 module(node/cli/import store/text store/codec store/dump node/resp node/values node/settings node/client
-  node/cli/spawn node/cli/transfer lib_xxhash lib_ssl lib_jansson lib_sockets)
+  node/cli/spawn node/cli/transfer lib_sqlite lib_xxhash lib_ssl lib_jansson lib_sockets)
 
 # what all CLI commands share: options, errors, tables, JSON output and prompts
 module(node/cli/base store/rows store/files node/resp node/client node/cli/import lib_jansson lib_sockets)

@@ -410,7 +410,7 @@ const struct ctl_command import_command = {
         OPTION_DRY_RUN,
         OPTION_SOURCE_DATABASE),
     .help = {
-        .summary = "Import keys from JSON Lines, Redis, etcd or Consul",
+        .summary = "Import keys from JSON, Redis, etcd, Consul or Sloth Runner",
         .details = "The entire source is read and validated before any key is written. Each key is written "
                    "atomically, to the same database number as in the source. Existing keys are kept unless you use "
                    "--replace. The same holds for each queue, workflow and schedule of an export. TTLs keep running "
@@ -422,6 +422,8 @@ const struct ctl_command import_command = {
                    "reads standard input.\n"
                    "dump.rdb, FILE.aof, appendonlydir\tRedis or Valkey data files. An RDB file or AOF may come from "
                    "standard input. Requires redis-server or valkey-server in PATH.\n"
+                   "state.db\tThe SQLite file of Sloth Runner, usually ~/.sloth-runner/state.db. A copy must have "
+                   "state.db-wal in the same directory.\n"
                    "redis://HOST[:PORT][/DATABASE]\tA running Redis or Valkey server, or any node of a Redis "
                    "Cluster, which is imported as a whole. Put its password in REDISCLI_AUTH, or write "
                    "'USER:PASSWORD@' before HOST.\n"

@@ -178,7 +178,7 @@ static bool read_file(const struct source *source, FILE *file, struct buf *text,
                         "%s is an etcd snapshot: import the output of \"etcdctl get --prefix '' -w json\" instead",
                         source->name);
     if (begins(text, SQLITE_MAGIC))
-        return job_fail(s->job, JOB_INPUT, "%s is an SQLite file: use 'holdfast restore' for backups", source->name);
+        return source_read_sloth(source, &opened, s);
     return check_unpacked(source->name, opened.head, s->job) && read_text(source, file, text, s);
 }
 

@@ -15,7 +15,7 @@ struct source {
 bool source_read(const struct source *source, struct sink *s);
 bool source_is_url(const char *name);
 
-enum source_kind { SOURCE_JSON, SOURCE_ETCD, SOURCE_REDIS_SERVER, SOURCE_REDIS_FILES };
+enum source_kind { SOURCE_JSON, SOURCE_ETCD, SOURCE_REDIS_SERVER, SOURCE_REDIS_FILES, SOURCE_SLOTH };
 /* Fails with JOB_USAGE if an option would have no effect on that kind of source. */
 bool source_check_options(const struct source *source, enum source_kind kind, struct job *j);
 
@@ -37,3 +37,5 @@ bool source_read_json(const struct source *source, struct bytes text, struct sin
 bool source_read_redis(const struct source *source, struct sink *s);
 /* An RDB file, an AOF, or the directory or manifest of a multi-part AOF. */
 bool source_read_redis_files(const struct source *source, const struct source_file *file, struct sink *s);
+/* The SQLite file of Sloth Runner's module `state`. Fails with advice for any other SQLite file. */
+bool source_read_sloth(const struct source *source, const struct source_file *file, struct sink *s);
