@@ -7,7 +7,7 @@ GO111MODULE=off GOPATH=/usr/share/gocode GOFLAGS='' GOCACHE=$build/manual/go-cac
     go build -o "$build/gopher_lint" tests/lint/gopher/main.go
 
 for planted in 'for k in next, t do end' 'return (f())' 'a, b = f(), 1' 'a, b = c or {}, 1' 'a, t.k = 1, b' \
-    'x = a and b or x' 'local function g(x) x = x or f() end'; do
+    'a, b = b, a' 'x = a and b or x' 'local function g(x) x = x or f() end'; do
     found=$("$build/gopher_lint" <(echo "$planted") || true)
     [[ $found == *'in gopher-lua'* ]] || { echo "FAIL the check misses: $planted" && exit 1; }
 done

@@ -6,6 +6,7 @@ local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
 local job_options = require "state.session.job_options"
+local sharing = require "state.runtime.sharing"
 local workflow_link = require "state.jobs.workflow_link"
 local workflow_replay = require "state.jobs.workflow_replay"
 local workflow_values = require "state.jobs.workflow_values"
@@ -61,7 +62,7 @@ end
 ---@param options holdfast.MapOptions
 ---@return holdfast.Map
 function workflow_maps.new(conn, name, target, list, option_words, options)
-  local meta = getmetatable(target)
+  local meta = getmetatable(sharing.own(target))
   local kind = type(meta) == "table" and meta.__name
   if kind ~= "holdfast.Queue" and kind ~= "holdfast.Definition" or meta.queue.conn.main ~= conn.main then
     check.bad_argument(2, "map", check.expected("a queue or a defined workflow of this client", target))
@@ -96,7 +97,8 @@ function workflow_maps.run(hold, map, record)
     local chunk, first, n_bytes = { "INDEX", integers.text(index), "ITEMS" }, index, 0
     repeat
       compat.move(map.items, 3 * index - 2, 3 * index, #chunk + 1, chunk)
-      index, n_bytes = index + 1, n_bytes + #map.items[3 * index - 1] + #map.items[3 * index]
+      n_bytes = n_bytes + #map.items[3 * index - 1] + #map.items[3 * index]
+      index = index + 1
     until index > map.size or index - first == CHUNK_ITEMS_MAX or n_bytes >= CHUNK_BYTES_MAX
     step = workflow_link.reach(hold, "MAP", map.words, chunk)
   end

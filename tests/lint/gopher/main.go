@@ -1,5 +1,5 @@
-// Finds valid Lua that Debian's gopher-lua compiles wrongly. Most of these mistakes raise no error: they overwrite
-// another variable.
+// Finds valid Lua that Debian's gopher-lua or version 1.1.1 compiles wrongly. Most of these mistakes raise no error:
+// they overwrite another variable.
 //
 //	gopher FILE...
 package main
@@ -67,6 +67,11 @@ func assignmentFault(stmt *ast.AssignStmt, lastParameter string) string {
 		hasVariable = hasVariable || isVariable
 		if i >= len(stmt.Rhs) {
 			continue
+		}
+		for _, later := range stmt.Rhs[i+1:] {
+			if isVariable && mentions(later, variable.Value) {
+				return "a multiple assignment changes a variable before a later value reads it; split the statement"
+			}
 		}
 		value := stmt.Rhs[i]
 		if call, ok := value.(*ast.FuncCallExpr); ok && !call.AdjustRet && i == len(stmt.Rhs)-1 {
