@@ -1,22 +1,28 @@
 /* pipes.c - the bridge holds Lua's ends of the pipes too until the first input arrives. Without them, the request pipe
  * would report end of file before Lua has opened it. */
 #include "node/cli/bridge/pipes.h"
+#include "node/cli/bridge/sentinel.h"
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 
 #define READ_BYTES 4096
 #define ARGS_MAX (1u << 24)
+#define SENTINEL_POLL_MS 100
 
 enum { READ_END, WRITE_END };
 
 struct pipes {
     int requests[2], replies[2]; /* -1: closed. */
     int exit_fd;
+    struct sentinel sentinel;
+    bool is_kept_open;
     struct buf in; /* The first `taken` bytes are requests that were returned. */
     size_t taken;
     struct resp_parser parser;
@@ -32,7 +38,7 @@ struct pipes *pipes_open(int exit_fd)
     struct pipes *p = malloc(sizeof *p);
     if (p == NULL)
         return NULL;
-    *p = (struct pipes){.requests = {-1, -1}, .replies = {-1, -1}, .exit_fd = exit_fd};
+    *p = (struct pipes){.requests = {-1, -1}, .replies = {-1, -1}, .exit_fd = exit_fd, .sentinel.fd = -1};
     resp_parser_init(&p->parser, &limits);
     if (pipe2(p->requests, O_NONBLOCK) == 0 && pipe2(p->replies, O_NONBLOCK) == 0)
         return p;
@@ -62,6 +68,7 @@ void pipes_close(struct pipes *p)
     close_lua_ends(p);
     close_end(&p->requests[READ_END]);
     close_end(&p->replies[WRITE_END]);
+    sentinel_close(&p->sentinel);
     resp_parser_release(&p->parser);
     buf_release(&p->in);
     free(p);
@@ -84,12 +91,46 @@ size_t pipes_capacity(const struct pipes *p)
     return (size_t)(bytes > PIPE_BUF ? bytes : PIPE_BUF) / 2;
 }
 
-static enum pipes_input wait_for(const struct pipes *p, int fd, short events, int timeout_ms)
+void pipes_set_sentinel(struct pipes *p, pid_t host, const char *name)
+{
+    sentinel_close(&p->sentinel);
+    sentinel_open(&p->sentinel, host, name);
+}
+
+static void reopen_end(int *fd, int other_end, int access)
+{
+    char path[32];
+    snprintf(path, sizeof path, "/proc/self/fd/%d", other_end);
+    if (*fd < 0)
+        *fd = open(path, access | O_NONBLOCK);
+}
+
+void pipes_keep_open(struct pipes *p)
+{
+    p->is_kept_open = true;
+    reopen_end(&p->requests[WRITE_END], p->requests[READ_END], O_WRONLY);
+    reopen_end(&p->replies[READ_END], p->replies[WRITE_END], O_RDONLY);
+}
+
+static enum pipes_input poll_for(const struct pipes *p, int fd, short events, int timeout_ms)
 {
     struct pollfd fds[] = {{.fd = fd, .events = events}, {.fd = p->exit_fd, .events = POLLIN}};
     if (poll(fds, 2, timeout_ms) <= 0)
         return PIPES_QUIET;
     return fds[1].revents == 0 && (fds[0].revents & events) != 0 ? PIPES_INPUT : PIPES_ENDED;
+}
+
+static enum pipes_input wait_for(const struct pipes *p, int fd, short events, int timeout_ms)
+{
+    for (int left_ms = timeout_ms;;) {
+        bool is_last = p->sentinel.fd < 0 || (left_ms >= 0 && left_ms <= SENTINEL_POLL_MS);
+        enum pipes_input input = poll_for(p, fd, events, is_last ? left_ms : SENTINEL_POLL_MS);
+        if (input == PIPES_QUIET && sentinel_is_gone(&p->sentinel))
+            return PIPES_ENDED;
+        if (input != PIPES_QUIET || is_last)
+            return input;
+        left_ms -= left_ms > 0 ? SENTINEL_POLL_MS : 0;
+    }
 }
 
 enum pipes_input pipes_wait(struct pipes *p, int timeout_ms)
@@ -108,7 +149,8 @@ static enum pipes_input read_more(struct pipes *p, int timeout_ms)
     if (len <= 0)
         return len < 0 && errno == EAGAIN ? PIPES_INPUT : PIPES_ENDED;
     p->in.len += (size_t)len;
-    close_lua_ends(p);
+    if (!p->is_kept_open)
+        close_lua_ends(p);
     return PIPES_INPUT;
 }
 
@@ -151,6 +193,20 @@ bool pipes_send(struct pipes *p, const void *bytes, size_t len)
             return false;
     }
     return true;
+}
+
+bool pipes_send_reply(struct pipes *p, const char *head, struct bytes body)
+{
+    char first[PIPE_BUF];
+    size_t len = body.len < PIPES_PIECE_BYTES ? body.len : PIPES_PIECE_BYTES;
+    assert(strlen(head) <= sizeof first - PIPES_PIECE_BYTES);
+    char *end = mempcpy(mempcpy(first, head, strlen(head)), body.base, len);
+    bool ok = pipes_send(p, first, (size_t)(end - first));
+    for (size_t at = len; ok && at < body.len; at += len) {
+        len = body.len - at < PIPES_PIECE_BYTES ? body.len - at : PIPES_PIECE_BYTES;
+        ok = pipes_send(p, body.base + at, len);
+    }
+    return ok;
 }
 
 size_t pipes_unread(const struct pipes *p)

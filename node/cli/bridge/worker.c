@@ -8,6 +8,7 @@
 #include "store/base/buf.h"
 #include <assert.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -17,6 +18,7 @@
 #define IDLE_AGAIN_MS 30000 /* A session that owned something may have lost it since. */
 #define SLEEP_MS_MAX (INT64_MAX / 2)
 #define BUFFER_BYTES_KEPT (16 << 10)
+#define MARKER_BYTES_MAX 64
 #define RESP3 3
 
 static_assert(HANDLES_MAX == 4096 && PIPES_REQUEST_BYTES_MAX == 256u << 20, "error messages name these limits");
@@ -27,7 +29,7 @@ struct worker {
     struct handle **handles; /* Indexed by the handle's number. NULL: the number is free. */
     size_t n_handles, handles_cap;
     struct buf parts; /* A large request, as far as it has arrived. */
-    struct buf body, out;
+    struct buf body;
 };
 
 /* A request without its name, and without the handle's number if it has one. */
@@ -156,6 +158,18 @@ static void run_part(struct job *job)
     buf_release(parts);
 }
 
+static void run_sentinel(struct job *job)
+{
+    char name[NAME_MAX + 1];
+    snprintf(name, sizeof name, "%.*s", (int)job->rest.args[0].len, (const char *)job->rest.args[0].base);
+    pipes_set_sentinel(job->worker->pipes, job->worker->host->pid, name);
+}
+
+static void run_keep(struct job *job)
+{
+    pipes_keep_open(job->worker->pipes);
+}
+
 static const struct request_type {
     const char *name;
     bool has_handle;
@@ -174,6 +188,8 @@ static const struct request_type {
     {"open", false, 0, run_open},
     {"close", true, 0, run_close},
     {"part", false, 1, run_part},
+    {"sentinel", false, 1, run_sentinel},
+    {"keep", false, 0, run_keep},
 };
 
 /* ---- Serving ---- */
@@ -200,14 +216,6 @@ static void recycle(struct buf *buffer)
     buffer->len = 0;
 }
 
-static bool flush(struct worker *w)
-{
-    bool ok = !w->body.failed && !w->out.failed && pipes_send(w->pipes, w->out.text, w->out.len);
-    recycle(&w->body);
-    recycle(&w->out);
-    return ok;
-}
-
 static bool send_reply(struct worker *w, struct handle *handle)
 {
     char status[HANDLE_STATUS_MAX] = "", head[HANDLE_STATUS_MAX + 48];
@@ -215,10 +223,10 @@ static bool send_reply(struct worker *w, struct handle *handle)
         handle_status(handle, status);
     if (w->body.len == 0)
         resp_nil(&w->body, RESP3);
-    int len = snprintf(head, sizeof head, "%zu\n%" PRId64 "\n%s\n", w->body.len, channel_now_ms(), status);
-    buf_append(&w->out, head, (size_t)len);
-    buf_append(&w->out, w->body.text, w->body.len);
-    return flush(w);
+    snprintf(head, sizeof head, "%zu\n%" PRId64 "\n%s\n", w->body.len, channel_now_ms(), status);
+    bool ok = !w->body.failed && pipes_send_reply(w->pipes, head, buf_bytes(&w->body));
+    recycle(&w->body);
+    return ok;
 }
 
 static bool run(struct worker *w, struct request request)
@@ -242,16 +250,19 @@ static bool run(struct worker *w, struct request request)
 static bool resync(struct worker *w, struct bytes marker)
 {
     buf_release(&w->parts);
-    buf_append(&w->out, "\n\n", 2);
-    buf_append(&w->out, marker.base, marker.len);
-    buf_append(&w->out, "\n", 1);
-    return flush(w);
+    char lines[MARKER_BYTES_MAX + 4];
+    if (marker.len > MARKER_BYTES_MAX)
+        return false;
+    int len = snprintf(lines, sizeof lines, "\n\n%.*s\n", (int)marker.len, (const char *)marker.base);
+    return pipes_send(w->pipes, lines, (size_t)len);
 }
 
 static bool serve(struct worker *w, struct request request)
 {
     if (is_named(request, "resync"))
         return request.n == 2 && resync(w, request.args[1]);
+    if (is_named(request, "end"))
+        return false;
     if (!is_named(request, "join"))
         return run(w, request);
     struct buf whole = w->parts;
@@ -294,5 +305,4 @@ void worker_run(struct pipes *pipes, const struct host *host)
     free(w.handles);
     buf_release(&w.parts);
     buf_release(&w.body);
-    buf_release(&w.out);
 }
