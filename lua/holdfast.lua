@@ -100,64 +100,24 @@
 -- - `increment` and `decrement` raise an error for a plain number beyond that range.
 
 local _ENV = require "state.runtime.standard"()
+local modules = require "state.runtime.modules" -- First, because it replaces `require` in gopher-lua.
 local core = require "state.transport"
 local api = require "state.session.api"
 local client_options = require "state.session.options"
-local compat = require "state.runtime.compat"
+local pages = require "state.session.pages"
+local sharing = require "state.runtime.sharing"
 
-local ipairs, setmetatable = ipairs, setmetatable
+local task_states = modules.ARE_PER_STATE and require "state.runtime.task_states"
 
--- Each page adds its calls to a client.
-local PAGES = {
-  "data.values",
-  "data.changes",
-  "data.counters",
-  "data.lists",
-  "data.ttl",
-  "data.waiting",
-  "data.watching",
-  "data.keys",
-  "data.batches",
-  "session.command",
-  "data.transaction",
-  "sync.locks",
-  "sync.semaphores",
-  "sync.elections",
-  "sync.gates",
-  "sync.limits",
-  "cache.results",
-  "jobs.queues",
-  "jobs.worker_calls",
-  "jobs.workflows",
-  "jobs.workflow_definitions",
-  "jobs.workflow_controls",
-  "jobs.schedules",
-  "session.client",
-}
+-- A Go host may load a workflow that makes no call, and Sloth Runner loads each one twice. The transport and the state of
+-- the default client therefore wait for the first call there.
+local is_deferred = task_states and not os.getenv("HOLDFAST_TRANSPORT")
+local transport = is_deferred and { name = "bridge", null = require("state.transport.json_marks").NULL } or core
 
-local binds = {}
-for i, page in ipairs(PAGES) do
-  binds[i] = require("state." .. page).bind
+---@param client holdfast.State
+local function close_client(client)
+  client.close()
 end
-
----@param state table
----@param conn table
----@return holdfast.State
-local function bind(state, conn)
-  for _, bind_page in ipairs(binds) do
-    bind_page(state, conn)
-  end
-  state.null = core.null
-  return api.expose(conn, "state", state)
-end
-
--- `local s <close> = state.connect{}` works too.
-local client_meta = {
-  __name = "holdfast.State",
-  __close = function(client)
-    client.close()
-  end,
-}
 
 ---@class holdfast.State
 local module = {}
@@ -166,7 +126,7 @@ local module = {}
 module._VERSION = require "state.version"
 
 ---@type "native"|"bridge"
-module._TRANSPORT = core.name
+module._TRANSPORT = transport.name
 
 --- Creates a client with its own options, connection and session. The client has the same functions as the module,
 --- except `connect`. It connects at its first call. Close it with `client.close()`, or in Lua 5.4 assign it to a
@@ -185,13 +145,86 @@ module._TRANSPORT = core.name
 function module.connect(options)
   local conn = client_options.conn_new(client_options.check("connect", options))
   conn.main.handle = client_options.open("connect", conn.settings)
-  return setmetatable(bind({}, conn), client_meta)
+  -- `local s <close> = state.connect{}` works too.
+  local client = setmetatable(api.expose(conn, "state", pages.bind(conn)), { __name = "holdfast.State", __close = close_client })
+  client.null = transport.null
+  if task_states then
+    sharing.share_client(client, conn, function(settings)
+      local copy = require("holdfast").connect(settings)
+      return copy
+    end)
+  end
+  return client
 end
 
-local module_conn = client_options.conn_new({})
-module_conn.reopens = true
-if compat.IS_GOPHER_LUA then
-  require("state.runtime.task_states").follow(module_conn)
+local module_conn = setmetatable({ reopens = true }, {
+  __index = function(conn, field)
+    return client_options.conn_new({}, conn)[field]
+  end,
+})
+if not is_deferred then
+  client_options.conn_new({}, module_conn)
+end
+local functions = pages.bind(module_conn)
+
+local sloth ---@type table?
+
+--- The default client, with the functions of Sloth Runner's module in place of its own.
+---@return table
+local function sloth_table()
+  if sloth then
+    return sloth
+  end
+  sloth = api.expose(module_conn, "state", pages.bind_sloth(module_conn))
+  for name, value in pairs(module) do
+    sloth[name] = sloth[name] or value
+  end
+  if task_states then
+    sharing.set_recipe(setmetatable(sloth, { is_adopted = true }), function()
+      return getmetatable(sharing.own(module)).sloth_table()
+    end)
+  end
+  return sloth
 end
 
-return bind(module, module_conn)
+--- Takes over the global `state` and `require "state"` from a host that has a module of that name, such as Sloth Runner.
+--- Tasks and goroutines then use the cluster too. Under both names, the functions of Sloth Runner's module return
+--- [its results](../guides/embedded-lua.md#results-after-adopt), and all other functions are those of this module.
+--- `require "holdfast"` is not changed.
+---
+--- Returns the table that both names now refer to.
+---
+--- ```lua
+--- local adopted = require("holdfast").adopt()
+--- assert(adopted.set("w_1", true))
+--- print(adopted.get("w_1") == "true", adopted.keys("w_").w_1) --> true true
+--- ```
+---@return holdfast.State adopted
+function module.adopt()
+  local state = sloth_table()
+  if task_states then
+    task_states.adopt(module, state)
+  else
+    rawset(_G, "state", state)
+  end
+  local loaded = task_states and modules.package().loaded or package.loaded
+  loaded.state = state
+  return state
+end
+
+module.null = transport.null
+api.expose(module_conn, "state", functions, module)
+if task_states then
+  sharing.share_client(module, module_conn, function(settings)
+    local copy = require "holdfast"
+    if next(settings) then
+      copy.configure(settings)
+    end
+    return copy
+  end)
+  getmetatable(module).sloth_table = sloth_table
+  task_states.follow(module)
+  task_states.watch_commands()
+end
+
+return module

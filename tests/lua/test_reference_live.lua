@@ -2,6 +2,7 @@
 -- The examples are written for Lua 5.4. The page is generated from the annotations in lua/. `--> text` in an example is a line that it must print.
 local context = ...
 local check, runtime = context.check, context.runtime
+local programs = require "programs"
 
 local run = context.unique("reference")
 
@@ -17,7 +18,16 @@ local function module_in(namespace)
   return setmetatable({ connect = connect }, { __index = connect() }), clients
 end
 
+-- `adopt` changes globals and the default client, so its example gets a process of its own.
+local function run_in_new_process(code, namespace)
+  local output = programs.finish(programs.open(string.format("HOLDFAST_NAMESPACE='%s' %s -e '%s'", namespace, context.lua, code)))
+  check.equal((output:gsub("\t", " ")), code:match("%-%-> ([^\n]*)") .. "\n")
+end
+
 local function run_example(name, code, namespace)
+  if name == "state.adopt" then
+    return run_in_new_process(code, namespace)
+  end
   local state, clients = module_in(namespace)
   local printed, wanted = {}, {}
   local globals = setmetatable({ state = state }, { __index = _G })

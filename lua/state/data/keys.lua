@@ -49,7 +49,7 @@ end
 
 -- Read the keys first to last into `map`. A key that is gone by now, or of another kind, is left out.
 -- -> true; or false, message, code
-local function read_range(conn, keys, first, last, map)
+local function read_range(conn, keys, first, last, map, convert)
   local ok, answers, code = read(conn, "VMGET", unpack(keys, first, last))
   if not ok then
     return false, answers, code
@@ -57,7 +57,7 @@ local function read_range(conn, keys, first, last, map)
   for i, answer in ipairs(answers) do
     if answer then
       local key = sub(keys[first + i - 1], #conn.prefix + 1)
-      local value, message, why = decode(answer, key)
+      local value, message, why = convert(answer, key)
       if value == nil then
         return false, message, why
       end
@@ -69,7 +69,7 @@ end
 
 -- Read the keys of one piece into `map`, in as many requests as their values need.
 -- -> true; or false, message, code
-local function read_piece(conn, piece, map)
+local function read_piece(conn, piece, map, convert)
   local ok, lengths, code = link.lengths(conn, piece)
   if not ok then
     return false, lengths, code
@@ -79,7 +79,7 @@ local function read_piece(conn, piece, map)
     bytes = bytes + length
     if i == #lengths or bytes + lengths[i + 1] > BYTES_PER_PIECE then
       local message
-      ok, message, code = read_range(conn, piece, first, i, map)
+      ok, message, code = read_range(conn, piece, first, i, map, convert)
       if not ok then
         return false, message, code
       end
@@ -89,21 +89,22 @@ local function read_piece(conn, piece, map)
   return true
 end
 
---- `state.list` for a cluster below feature level 3, and for a user who may not run VLIST.
+--- Reads the keys that match a glob pattern, with their values. Needs neither feature level 3 nor VLIST.
 ---@param conn table
----@param prefix string
+---@param glob string
+---@param convert fun(answer: table, key: string): any, string?, holdfast.Code? makes a value from a reply of VGET
 ---@return table<string, any>? map
 ---@return string? message
 ---@return holdfast.Code? code
-local function list_by_names(conn, prefix)
-  local keys, message, code = matching(conn, glob_escape(prefix) .. "*")
+local function read_matching(conn, glob, convert)
+  local keys, message, code = matching(conn, glob)
   if not keys then
     return nil, message, code
   end
   local map = {}
   for piece in pieces(keys) do
     local ok
-    ok, message, code = read_piece(conn, piece, map)
+    ok, message, code = read_piece(conn, piece, map, convert)
     if not ok then
       return nil, message, code
     end
@@ -245,7 +246,7 @@ local function bind_keys(state, conn)
     local start = prefix == nil and "" or check_string("list", prefix, 1)
     local map, message, code = list_by_pages(conn, start)
     if code == "denied" or link.is_err_reply(message --[[@as string]], code) then
-      return list_by_names(conn, start)
+      return read_matching(conn, glob_escape(start) .. "*", decode)
     elseif not map then
       return nil, message, code
     end
@@ -331,4 +332,4 @@ local function bind_keys(state, conn)
   end
 end
 
-return { bind = bind_keys }
+return { bind = bind_keys, read_matching = read_matching }

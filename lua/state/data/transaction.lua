@@ -17,6 +17,7 @@ local job_options = require "state.session.job_options"
 local link = require "state.session.link"
 local loop = require "state.session.loop"
 local raising = require "state.runtime.raising"
+local sharing = require "state.runtime.sharing"
 
 local error, next, tostring, type = error, next, tostring, type
 local unpack = compat.unpack
@@ -292,7 +293,7 @@ local function tx_new(conn, command)
   ---@param input? holdfast.Value as for `workflow.start`
   ---@param options? table as for `workflow.start`
   function tx.start(workflow, id, input, options)
-    local meta = getmetatable(workflow)
+    local meta = getmetatable(sharing.own(workflow))
     if type(meta) ~= "table" or meta.__name ~= "holdfast.Definition" or meta.queue.conn.main ~= conn.main then
       check.bad_argument(1, "start", check.expected("a defined workflow of this client", workflow))
     end

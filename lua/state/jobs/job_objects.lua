@@ -8,6 +8,7 @@ local child_covers = require "state.process.child_covers"
 local compat = require "state.runtime.compat"
 local job_link = require "state.session.job_link"
 local job_options = require "state.session.job_options"
+local modules = require "state.runtime.modules"
 local reasons = require "state.runtime.reasons"
 local stopping = require "state.jobs.stopping"
 
@@ -275,6 +276,9 @@ local function job_new(attempt)
   local job = { id = attempt.id, payload = attempt.payload, attempt = fields.attempt, attempts = fields.attempts,
     token = fields.token, timeout = job_link.seconds(fields.timeout), group = fields.group, batch = fields.batch }
   setmetatable(job, { __name = "holdfast.Job", __index = add_functions, attempt = attempt })
+  if modules.ARE_PER_STATE then -- Otherwise another goroutine could be the first to use the job.
+    add_functions(job, "id")
+  end
   return job
 end
 

@@ -1,6 +1,7 @@
 --- state/jobs/worker_calls.lua - `state.work` and `state.stop_workers`.
 local _ENV = require "state.runtime.standard"()
 local check = require "state.session.check"
+local sharing = require "state.runtime.sharing"
 local workers = require "state.jobs.workers"
 
 local getmetatable, type = getmetatable, type
@@ -14,7 +15,7 @@ local STOP_OPTIONS = check.set_of "release"
 ---@param name string
 ---@return table? meta the value's metatable, if it has this name
 local function meta_named(value, name)
-  local meta = getmetatable(value)
+  local meta = getmetatable(sharing.own(value))
   return type(meta) == "table" and meta.__name == name and meta or nil
 end
 

@@ -6,6 +6,8 @@
 -- In Lua 5.1, LuaJIT and gopher-lua, os.execute() returns a number, which is true even if the command has failed. The
 -- wrapper notes that number, so that the library can recognize a function that returns it.
 local _ENV = require "state.runtime.standard"()
+local modules = require "state.runtime.modules"
+
 local error, next, rawget, rawset, setmetatable, type = error, next, rawget, rawset, setmetatable, type
 local coroutine, os = coroutine, os -- A host may lack either.
 
@@ -82,8 +84,11 @@ end
 local function watch_new()
   local watch = { thread = coroutine and coroutine.running() }
   watches[watch] = true
-  install()
+  if not modules.ARE_PER_STATE then -- Goroutines share the table `os`, so task_states.lua has wrapped it for good.
+    install()
+  end
   return watch
 end
 
-return { watch = watch_new, unwatch = unwatch, was_interrupted = was_interrupted, mark_interrupted = mark_interrupted }
+return { watch = watch_new, unwatch = unwatch, was_interrupted = was_interrupted, mark_interrupted = mark_interrupted,
+  check_results = check_results }

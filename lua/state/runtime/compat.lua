@@ -33,6 +33,27 @@ function compat.move(from, first, last, at, to)
   return to
 end
 
+---@param words string separated by white space
+---@return table<string, true>
+function compat.set_of(words)
+  local set = {}
+  for word in words:gmatch("%S+") do
+    set[word] = true
+  end
+  return set
+end
+
+local newproxy = rawget(_G, "newproxy")
+
+--- In Lua 5.1 and LuaJIT only a userdata can have a finalizer. gopher-lua runs none.
+---@param fn fun()
+---@return any object calls `fn` when it is collected
+function compat.finalizer(fn)
+  local object = newproxy and newproxy(true) or setmetatable({}, { __gc = fn })
+  getmetatable(object).__gc = fn
+  return object
+end
+
 --- As `tonumber` in the C locale. Stock Lua 5.1 reads only the decimal separator of the program's locale.
 ---@param text string
 ---@return number?

@@ -21,14 +21,28 @@ local function is_interrupt(err)
   return type(err) == "string" and find(": " .. err .. "\n", ": interrupted!\n", 1, true) ~= nil
 end
 
+--- luaposix sets the same kind of hook for any signal that it handles. The C module can run the hook to find out which it
+--- is. Otherwise /proc shows it: at Ctrl-C the interpreter removes its handler of SIGINT, the second bit of SigCgt.
+---@return boolean
+local function is_hook_of_ctrl_c()
+  local native = package and package.loaded["state.core"]
+  if native then
+    return native.is_interrupted()
+  end
+  local file = io and io.open("/proc/self/status")
+  local digit = file and (file:read("*a") or ""):match("SigCgt:%s*%x*(%x)")
+  if file then
+    file:close()
+  end
+  return not digit or tonumber(digit, 16) % 4 < 2
+end
+
 -- The interpreter raises its error from a hook on the main thread, so a coroutine runs on after Ctrl-C. This function
--- raises the error in the coroutine if that hook is set. A handler of another signal sets the same kind of hook, and only
--- the C module can run the hook to find out which it is.
+-- raises the error in the coroutine if that hook is set.
 local function raise_pending_interrupt()
   if type(main_thread) == "thread" and running() ~= main_thread then
     local hook, mask, count = gethook(main_thread)
-    local native = hook == "external hook" and package and package.loaded["state.core"]
-    if hook == "external hook" and count == 1 and find(mask, "^cr") and (not native or native.is_interrupted()) then
+    if hook == "external hook" and count == 1 and find(mask, "^cr") and is_hook_of_ctrl_c() then
       error("interrupted!", 0)
     end
   end

@@ -1,43 +1,144 @@
---- state/runtime/task_states.lua - carries `package.loaded.state = require "holdfast"` into the Lua states that run tasks.
+--- state/runtime/task_states.lua - makes a workflow's globals work in the Lua states that run its tasks and goroutines.
 --
--- Sloth Runner loads a workflow in one gopher-lua state, and calls each task's function in a new state. The function
--- keeps the workflow's globals, but `require` consults the modules of the running state, and would return the host's
--- own `state`. Tasks may run in parallel, so each state gets its own copy of the module rather than the workflow's.
+-- Sloth Runner loads a workflow in one gopher-lua state, and calls its functions in new states. Such a function keeps the
+-- workflow's globals. But `require` consults the modules of the running state, and a file that is loaded there gets that
+-- state's globals. Both would find the host's own `state`.
+--
+-- Other goroutines may be reading a table of globals, so each function in it is wrapped once, and never restored.
 local _ENV = require "state.runtime.standard"()
+local modules = require "state.runtime.modules"
+local sharing = require "state.runtime.sharing"
+
+local getfenv = modules.getfenv
+
+local LOADERS = { "require", "dofile", "loadfile", "load", "loadstring", "import" } -- The last one is Sloth Runner's.
+local SOURCE = debug.getinfo(1, "S").source
+local PACKAGE = modules.package()
+local ENTERED = "state.entered" -- A key of package.loaded.
+
 local task_states = {}
 
---- Loads the module in the running state, with the workflow's search path and options.
----@param host_require function
----@param task_package table the running state's `package`
----@param settings table
-local function load_copy(host_require, task_package, settings)
-  task_package.path = package.path .. ";" .. task_package.path
-  host_require("holdfast").configure(settings)
+---@param ... any
+---@return any ...
+local function all(...) -- See api.lua.
+  return ...
 end
 
---- Replaces the global `require`. The replacement differs only when it runs in another state.
----@param conn table the state of the default client
-function task_states.follow(conn)
-  -- The entry `_G` identifies the running state. A sandbox with a `require` of its own is left alone.
-  if package.loaded._G == nil or rawget(_G, "require") ~= require then
+--- The globals of the running state, and those of the functions on its call stack.
+---@return table[]
+local function globals_in_use()
+  local list = { modules.running_state() }
+  local level, frame = 1, debug.getinfo(1, "f")
+  while frame do
+    local globals = getfenv(frame.func)
+    if rawget(globals, "_G") == globals and globals ~= list[1] and globals ~= list[#list] then
+      list[#list + 1] = globals
+    end
+    level = level + 1
+    frame = debug.getinfo(level, "f")
+  end
+  return list
+end
+
+---@param library any
+---@param name string
+---@param wrap fun(original: function): function
+local function wrap_once(library, name, wrap)
+  local original = type(library) == "table" and rawget(library, name)
+  if type(original) == "function" and debug.getinfo(original, "S").source ~= SOURCE then
+    rawset(library, name, wrap(original))
+  end
+end
+
+--- Reports each result to the running state's instance of commands.lua.
+---@param execute function
+---@return function
+local function watched(execute)
+  return function(...)
+    local commands = modules.package().loaded["state.runtime.commands"]
+    if type(commands) == "table" and (...) ~= nil then
+      return all(commands.check_results(execute(...)))
+    end
+    return all(execute(...))
+  end
+end
+
+--- Call this function when the module is loaded.
+function task_states.watch_commands()
+  for _, globals in ipairs(globals_in_use()) do
+    wrap_once(rawget(globals, "os"), "execute", watched)
+  end
+end
+
+---@param value any
+---@return boolean
+local function is_adopted(value)
+  local meta = type(value) == "table" and getmetatable(value)
+  return type(meta) == "table" and rawget(meta, "is_adopted") == true
+end
+
+local adopt_in ---@type fun(globals: table, module: holdfast.State, state: table)
+
+--- Gives the running state the workflow's search path, and the modules that replace the host's.
+---@param globals table of the workflow
+---@param module holdfast.State the workflow's default client
+---@param name any the first argument of the loader
+local function enter(globals, module, name)
+  local running = modules.package()
+  if running == PACKAGE or running.loaded[ENTERED] then
     return
   end
-  local host_require = require
-  ---@param name string
-  ---@return any
-  local function require_in_any_state(name)
-    local task_package = host_require("_G").package
-    local is_adopted = type(package.loaded.state) == "table" and rawget(package.loaded.state, "_TRANSPORT") ~= nil
-    if task_package ~= package and (is_adopted or name == "holdfast") and not task_package.loaded.holdfast then
-      load_copy(host_require, task_package, conn.settings)
-      if is_adopted then
-        task_package.loaded.state = task_package.loaded.holdfast
-      end
-    end
-    local module = host_require(name)
-    return module
+  -- A program may also assign the module itself to package.loaded.state.
+  local state = is_adopted(rawget(globals, "state")) and rawget(globals, "state") or PACKAGE.loaded.state
+  local is_ours = type(state) == "table" and rawget(state, "_TRANSPORT") ~= nil
+  if not is_ours and name ~= "holdfast" then
+    return
   end
-  rawset(_G, "require", require_in_any_state)
+  running.loaded[ENTERED] = true
+  running.path = PACKAGE.path .. ";" .. running.path
+  local own = sharing.own(module)
+  if is_adopted(state) then
+    running.loaded.state = state
+    adopt_in(modules.running_state(), own, state)
+  elseif is_ours then
+    running.loaded.state = own
+  end
+end
+
+---@param globals table
+---@param name string
+---@param module holdfast.State
+local function wrap_loader(globals, name, module)
+  wrap_once(globals, name, function(loader)
+    return function(...)
+      enter(globals, module, (...))
+      return all(loader(...))
+    end
+  end)
+end
+
+function adopt_in(globals, module, state)
+  if rawget(globals, "state") ~= state then
+    rawset(globals, "state", state)
+  end
+  for _, name in ipairs(LOADERS) do
+    wrap_loader(globals, name, module)
+  end
+end
+
+--- Makes `require` in other states return a client with the options of this one.
+---@param module holdfast.State the running state's default client
+function task_states.follow(module)
+  wrap_loader(modules.running_state(), "require", module)
+end
+
+--- Sets the global `state` for the caller, and for all states that will run the caller's functions.
+---@param module holdfast.State the running state's default client
+---@param state table
+function task_states.adopt(module, state)
+  for _, globals in ipairs(globals_in_use()) do
+    adopt_in(globals, module, state)
+  end
 end
 
 return task_states

@@ -1,17 +1,19 @@
 --- state/session/api.lua - wraps the functions that programs call. The wrapper reports a colon that should be a dot, and with
 --- `raise = true` it raises a failure instead of returning it. The library itself calls the unwrapped functions.
 local _ENV = require "state.runtime.standard"()
-local check = require "state.session.check"
+local compat = require "state.runtime.compat"
+local modules = require "state.runtime.modules"
 local raising = require "state.runtime.raising"
+local sharing = require "state.runtime.sharing"
 
 local next, rawequal, select, type = next, rawequal, select, type
-local format, set_of = string.format, check.set_of
+local format, set_of = string.format, compat.set_of
 
 local CODES = set_of [[unavailable unknown timeout refused lost session_expired denied wrong_type too_large protocol
   command_error not_found queue_full failed stopped canceled steps_changed suspended]]
 
--- The failure value of these functions is not nil or false.
-local TRUE_ON_FAILURE = set_of "state.append state.list_push state.list_length state.get_ttl state.ttl state.flag"
+-- The failure value of these functions is not nil or false. For `increment`, that is so only after `adopt`.
+local TRUE_ON_FAILURE = set_of "state.append state.list_push state.list_length state.get_ttl state.ttl state.flag state.increment"
 
 -- For these functions, `refused` answers the caller's question and is not a failure.
 local MAY_BE_REFUSED = set_of "state.set state.try_lock semaphore.try_acquire"
@@ -72,7 +74,22 @@ local function expose(conn, kind, object, into)
   for name, value in next, object, nil do
     public[name] = type(value) == "function" and wrap(conn, public, kind, name, value) or value
   end
+  if modules.ARE_PER_STATE then
+    sharing.protect(conn, kind, public)
+  end
   return public
 end
 
-return { expose = expose }
+--- Does with the results of an unwrapped function what the wrapper would do.
+---@param conn table
+---@param label string
+---@param ... any
+---@return any ...
+local function results(conn, label, ...)
+  if conn.raises then
+    return raise_failure(label, ...)
+  end
+  return ...
+end
+
+return { expose = expose, results = results }

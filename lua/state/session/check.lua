@@ -4,6 +4,7 @@ local core = require "state.transport"
 local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local raising = require "state.runtime.raising"
+local sharing = require "state.runtime.sharing"
 
 local next, setmetatable, tostring, type = next, setmetatable, tostring, type
 local getmetatable = getmetatable
@@ -163,16 +164,6 @@ local function check_ttl(name, seconds, n)
   return ms
 end
 
----@param names string separated by spaces
----@return table<string, boolean>
-local function set_of(names)
-  local set = {}
-  for name in names:gmatch("%S+") do
-    set[name] = true
-  end
-  return set
-end
-
 -- Only these fields may be in an options table: a misspelt one must not be ignored.
 local function check_fields(name, options, n, known)
   for field in next, options, nil do
@@ -219,12 +210,12 @@ local function fenced(conn, name, lock, n)
   if lock == nil then
     return conn
   end
-  local meta = getmetatable(lock)
+  local meta, foreign = getmetatable(lock), sharing.foreign_lock_name(lock)
   local hold = type(meta) == "table" and meta.__name == "holdfast.Lock" and meta.hold
-  if not hold or hold.owner.conn.main ~= conn.main then
+  if not foreign and (not hold or hold.owner.conn.main ~= conn.main) then
     bad_argument(n, name, "lock: " .. expected("a lock object acquired by this client", lock))
   end
-  local fence = { name = hold.full, token = integers.text(hold.token) }
+  local fence = { name = foreign or hold.full, token = integers.text(foreign and lock.token or hold.token) }
   return setmetatable({ fence = fence }, { __index = conn, __newindex = conn })
 end
 
@@ -380,7 +371,7 @@ return {
   array = check_array,
   milliseconds = milliseconds,
   ttl = check_ttl,
-  set_of = set_of,
+  set_of = compat.set_of,
   fields = check_fields,
   fenced = fenced,
   fence = check_fence,

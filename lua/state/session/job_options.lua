@@ -2,6 +2,7 @@
 local _ENV = require "state.runtime.standard"()
 local check = require "state.session.check"
 local integers = require "state.runtime.integers"
+local sharing = require "state.runtime.sharing"
 
 local getmetatable, next, type = getmetatable, next, type
 local format = string.format
@@ -347,7 +348,7 @@ end
 ---@param n? integer the argument's position (default: 1)
 ---@return holdfast.QueueState
 function job_options.queue(conn, call, value, n)
-  local meta = getmetatable(value)
+  local meta = getmetatable(sharing.own(value))
   local queue = type(meta) == "table" and meta.__name == "holdfast.Queue" and meta.queue
   if not queue or queue.conn.main ~= conn.main then
     bad_argument(n or 1, call, check.expected("a queue object of this client", value))

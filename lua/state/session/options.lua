@@ -192,11 +192,13 @@ end
 
 --- Creates the state of a client, which has no handle yet.
 ---@param given table
+---@param into? table becomes the state, and loses its metatable (default: a new table)
 ---@return table conn
-function options.conn_new(given)
-  local conn = {}
+function options.conn_new(given, into)
+  local settings = with_environment(given)
+  local conn = setmetatable(into or {}, nil)
   owners.init(conn)
-  apply(conn, with_environment(given))
+  apply(conn, settings)
   return conn
 end
 

@@ -12,6 +12,7 @@ local last = pipes.clock
 local has_no_program = false -- Only a request to the cluster tries to start the bridge again.
 local wall_offset_ms ---@type number?
 local seed ---@type number?
+local seeded_for ---@type holdfast.Pipes? a forked child has other pipes, and must not repeat its parent's numbers
 
 local clock = {}
 
@@ -81,7 +82,9 @@ end
 --- Leaves math.random alone, because a program may depend on its sequence.
 ---@return number x from 0 to below 1
 function clock.random()
-  if not seed then
+  local p = pipes.get(true)
+  if not seed or p ~= seeded_for then
+    seeded_for = p
     local bytes, mixed = read_file("/dev/urandom", 8) or tostring({}) .. os.time(), 0
     for i = 1, #bytes do
       mixed = (mixed * 256 + bytes:byte(i)) % (MODULUS - 1)

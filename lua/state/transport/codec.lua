@@ -53,16 +53,6 @@ local function decode_raw(bytes)
   return x and numbers.write_float(x) == bytes and x or bytes
 end
 
----@type table<string, fun(bytes: string): any, string?>
-local DECODERS = {
-  int = numbers.read_integer,
-  float = numbers.read_float,
-  json = json_reader.read,
-  raw = decode_raw,
-  bool = function(bytes)
-    return BOOLEANS[bytes]
-  end,
-}
 local INVALID = { int = "an invalid integer", float = "an invalid float", bool = "an invalid boolean" }
 
 ---@param bytes string
@@ -70,12 +60,22 @@ local INVALID = { int = "an invalid integer", float = "an invalid float", bool =
 ---@return any value nil if the bytes are invalid
 ---@return string? fault
 function codec.decode(bytes, kind)
+  local value, fault
   if kind == "str" then
-    return bytes
-  elseif not DECODERS[kind] then
-    return nil, "a value of unknown type '" .. kind .. "'"
+    value = bytes
+  elseif kind == "raw" then
+    value = decode_raw(bytes)
+  elseif kind == "int" then
+    value = numbers.read_integer(bytes)
+  elseif kind == "float" then
+    value = numbers.read_float(bytes)
+  elseif kind == "bool" then
+    value = BOOLEANS[bytes]
+  elseif kind == "json" then
+    value, fault = json_reader.read(bytes)
+  else
+    fault = "a value of unknown type '" .. kind .. "'"
   end
-  local value, fault = DECODERS[kind](bytes)
   if value == nil then
     return nil, INVALID[kind] or fault
   end

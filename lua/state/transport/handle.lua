@@ -1,8 +1,9 @@
 --- state/transport/handle.lua - a client that lives in the bridge process, with the methods of core.c's client.
 --
--- Each reply carries the client's session and counters, so reading those costs no request. If the bridge dies, the
--- session counts as lost, and the next request opens the client again in a new bridge.
+-- Each reply carries the client's session and counters, so reading those costs no request. If the bridge dies or
+-- the host forks, the session counts as lost, and the next request opens the client again in a new bridge.
 local _ENV = require "state.runtime.standard"()
+local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local pieces = require "state.transport.pieces"
 local pipes = require "state.transport.pipes"
@@ -14,7 +15,7 @@ local format, match, remove = string.format, string.match, table.remove
 
 local WAIT_MS_MAX = 24 * 3600 * 1000
 local NO_WAIT = "$1\r\n0\r\n"
-local GONE = "the 'holdfast bridge' process exited, or a signal interrupted its reply"
+local GONE = "the 'holdfast bridge' process exited, or a signal handler sent another request during this one"
 local COUNTERS = { "sessions_lost", "replacements", "failures" }
 
 ---@class holdfast.BridgeStatus
@@ -33,7 +34,7 @@ local COUNTERS = { "sessions_lost", "replacements", "failures" }
 ---@field status holdfast.BridgeStatus
 ---@field past table<string, integer> the counters of earlier bridges
 ---@field is_closed boolean
----@field guard any finalizes the handle in Lua 5.1
+---@field guard any finalizes the handle
 local Handle = {}
 local meta = { __index = Handle, __name = "holdfast.client" }
 
@@ -50,13 +51,16 @@ local function status_from(line)
     replacements = tonumber(replacements), failures = tonumber(failures) }
 end
 
---- Takes note of a bridge that has died, and raises an error for a closed client.
+--- Takes note of a fork or of a bridge that has died, and raises an error for a closed client.
 ---@param self holdfast.BridgeHandle
 ---@return holdfast.BridgeStatus
 local function status_of(self)
   if self.is_closed then
     error("the client is closed", 3)
-  elseif self.pipes and self.pipes.is_lost then
+  elseif self.pipes then
+    pipes.notice_fork(self.pipes)
+  end
+  if self.pipes and self.pipes.is_lost then
     local past = self.past
     for _, name in ipairs(COUNTERS) do
       past[name] = past[name] + self.status[name]
@@ -161,7 +165,7 @@ end
 ---@param ... string|number
 ---@return any reply false if there is none
 local function ask_if_attached(self, name, ...)
-  if self.is_closed or not self.pipes or self.pipes.is_lost then
+  if self.is_closed or not (status_of(self) and self.pipes) then
     return false
   end
   local ok, reply = ask(self, exchange, name, encode(...))
@@ -301,11 +305,11 @@ end
 local function close(self, is_finalizer)
   local p = self.pipes
   self.pipes, self.is_closed = nil, true
-  if not p or io.type(p.requests) ~= "file" then
+  if not p then
     return
   end
   local request = "*2\r\n$5\r\nclose\r\n" .. self.number
-  if is_finalizer and p.is_busy then
+  if is_finalizer and pipes.are_in_use(p) then
     p.dropped[#p.dropped + 1] = request
   else
     exchange(p, request)
@@ -319,23 +323,6 @@ end
 
 meta.__close = Handle.close
 
----@param self holdfast.BridgeHandle
-function meta.__gc(self)
-  close(self, true)
-end
-
---- In Lua 5.1 and LuaJIT only a userdata can have a finalizer. gopher-lua has none.
----@param self holdfast.BridgeHandle
-local function add_guard(self)
-  local newproxy = rawget(_G, "newproxy")
-  if newproxy then
-    self.guard = newproxy(true)
-    getmetatable(self.guard).__gc = function()
-      close(self, true)
-    end
-  end
-end
-
 ---@param settings table<string, string|number>
 ---@return holdfast.BridgeHandle|false handle
 ---@return string? message
@@ -346,7 +333,9 @@ local function open(settings)
   if not ok then
     return false, message, code
   end
-  add_guard(self) -- Finalizers run in reverse order, so the handle's runs before those of the pipes.
+  self.guard = compat.finalizer(function() -- Finalizers run in reverse order, so this one runs before that of the pipes.
+    close(self, true)
+  end)
   setmetatable(self, meta)
   return self
 end

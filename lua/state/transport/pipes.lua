@@ -3,28 +3,37 @@
 -- docs/internals/lua-bridge.md describes the protocol. Two rules keep a dead bridge from harming the host. The request
 -- pipe is open for reading too, so a write never raises SIGPIPE. No write exceeds `capacity`, so a write never blocks.
 local _ENV = require "state.runtime.standard"()
+local compat = require "state.runtime.compat"
 local errors = require "state.runtime.errors"
+local host = require(compat.IS_GOPHER_LUA and "state.transport.go_hosts" or "state.transport.c_hosts")
 
 local tonumber = tonumber
-local format, sub = string.format, string.sub
+local format, min, sub = string.format, math.min, string.sub
 
 local PROTOCOL = 1
 local EINTR = 4
 local PART_OVERHEAD = 32 -- The bytes that a "part" request adds to its data.
+local PIECE_BYTES = 3584 -- The bridge writes a reply's body in atomic pieces of this size.
 local JOIN, FAILURE = "*1\r\n$4\r\njoin\r\n", "!"
 
 ---@class holdfast.Pipes
----@field requests file*
----@field replies file*
+---@field requests holdfast.Descriptor
+---@field replies holdfast.Descriptor
+---@field paths table<"requests"|"replies", string>
 ---@field capacity integer
 ---@field nonce string
 ---@field n_resyncs integer
----@field is_busy boolean a reply is outstanding; at the start of an exchange, an error has abandoned that reply
+---@field is_busy boolean a reply is outstanding; at the start of an exchange, that reply has been abandoned
 ---@field is_lost boolean
----@field should_end? fun(): boolean called at each heartbeat; true interrupts the request
 ---@field dropped string[] requests that close collected handles
+---@field process? string this field and the next two belong to c_hosts.lua
+---@field thread? thread
+---@field guard? any
 
-local pipes = {}
+--- `pause` lets other Lua code run, which may send requests. It returns true if the caller has stopped waiting.
+---@alias holdfast.PipesBody fun(p: holdfast.Pipes, pause: (fun(): boolean?), request: any): string?, string?
+
+local pipes = { notice_fork = host.notice_fork }
 
 --- The bridge's clock at the last reply, in milliseconds.
 pipes.clock = { recent_ms = 0 }
@@ -33,6 +42,26 @@ pipes.clock = { recent_ms = 0 }
 ---@return string
 function pipes.bulk(text)
   return "$" .. #text .. "\r\n" .. text .. "\r\n"
+end
+
+---@param file file*
+---@param what string|integer a format of file:read
+---@return string? text
+local function read_despite_signals(file, what)
+  while true do
+    local text, _, errno = file:read(what)
+    if errno ~= EINTR then
+      return text
+    end
+  end
+end
+
+---@param file file*
+---@return fun(): string? iterator
+local function lines(file)
+  return function()
+    return read_despite_signals(file, "*l")
+  end
 end
 
 --- Runs `holdfast bridge`, which prints one line and exits. Closing its pipe reaps it.
@@ -47,7 +76,10 @@ local function launch(program)
   if not process then
     return tostring(message)
   end
-  local output = process:read("*a") or ""
+  local output = ""
+  for line in lines(process) do
+    output = output .. line .. "\n"
+  end
   process:close()
   return output
 end
@@ -60,17 +92,21 @@ local function connect(output)
   if not greeting then
     return nil, output:match("[^\n]+") or "the program printed nothing"
   end
-  local replies, message = io.open(reply_path, "r")
+  local replies, message = host.open(reply_path, "r")
   local requests
-  if replies and replies:read("*l") == greeting then
-    requests, message = io.open(request_path, "r+")
+  if replies and replies.file:read("*l") == greeting then
+    requests, message = host.open(request_path, "r+")
   end
   if replies and requests then
-    requests:setvbuf("no")
-    return { requests = requests, replies = replies, capacity = tonumber(capacity), nonce = nonce, n_resyncs = 0,
-      is_busy = false, is_lost = false, dropped = {} }
+    requests.file:setvbuf("no")
+    local p = { requests = requests, replies = replies, paths = { requests = request_path, replies = reply_path },
+      capacity = tonumber(capacity), nonce = nonce, n_resyncs = 0, is_busy = false, is_lost = false, dropped = {} }
+    local first_request = host.prepare(p)
+    if not first_request or pipes.exchange(p, first_request) then
+      return p, nil
+    end
   elseif replies then
-    replies:close()
+    host.close(replies)
   end
   return nil, message or "the bridge exited at once"
 end
@@ -82,6 +118,9 @@ local current ---@type holdfast.Pipes?
 ---@return holdfast.Pipes? pipes
 ---@return string? message
 function pipes.get(only_if_open)
+  if current then
+    host.notice_fork(current)
+  end
   if current and not current.is_lost then
     return current
   elseif only_if_open then
@@ -98,114 +137,120 @@ function pipes.get(only_if_open)
   return current
 end
 
----@param p holdfast.Pipes
-local function lose(p)
-  p.is_lost = true
-  p.requests:close()
-  p.replies:close()
-end
-
---- A request that `should_end` sends discards the outstanding reply.
----@param p holdfast.Pipes
----@return boolean
-local function is_abandoned(p)
-  local should_end, n_resyncs = p.should_end, p.n_resyncs
-  if not should_end then
-    return false
-  end
-  p.should_end = nil
-  local is_over = should_end() or p.n_resyncs ~= n_resyncs
-  p.should_end = should_end
-  return is_over
-end
-
---- Skips heartbeats, which are empty lines.
----@param p holdfast.Pipes
----@return string? line nil once the bridge is gone, or the request is abandoned
-local function read_line(p)
-  while true do
-    local line, _, errno = p.replies:read("*l")
-    if line ~= "" and errno ~= EINTR then
-      return line
-    end
-    errors.raise_pending_interrupt()
-    if is_abandoned(p) then
-      return nil
-    end
-  end
-end
-
 --- Interrupts the request whose reply is outstanding, if there is one, and discards that reply.
 ---@param p holdfast.Pipes
-function pipes.resync(p)
-  if not p.is_busy or p.is_lost then
+local function resync(p)
+  if not p.is_busy or not host.verify(p) then
     return
   end
   p.n_resyncs = p.n_resyncs + 1
   local marker = p.nonce .. "-" .. p.n_resyncs
-  p.requests:write("*2\r\n$6\r\nresync\r\n" .. pipes.bulk(marker))
-  repeat
-    local line, _, errno = p.replies:read("*l")
-    if not line and errno ~= EINTR then
-      lose(p)
+  p.requests.file:write("*2\r\n$6\r\nresync\r\n" .. pipes.bulk(marker))
+  for line in lines(p.replies.file) do
+    if line == marker then
+      p.is_busy = false
       return
     end
-  until line == marker
-  p.is_busy = false
+  end
+  p.is_lost = true
+  host.close(p.requests)
+  host.close(p.replies)
 end
 
+--- Skips heartbeats, which are empty lines. A request that other code sends during a pause discards the outstanding reply.
 ---@param p holdfast.Pipes
----@param request string
+---@param pause fun(): boolean?
+---@return string? line nil once the bridge is gone, or the request is abandoned
+local function read_line(p, pause)
+  local n_resyncs = p.n_resyncs
+  repeat
+    local line = read_despite_signals(p.replies.file, "*l")
+    if line ~= "" then
+      return line
+    end
+  until pause() or p.n_resyncs ~= n_resyncs or not host.verify(p)
+  return nil
+end
+
+--- stdio drops what it has read if a signal interrupts it, so no read may wait for more than one piece.
+---@param file file*
+---@param size integer
 ---@return string? body
----@return string? status
-local function round_trip(p, request)
-  local line = p.requests:write(request) and read_line(p)
-  local size = line and tonumber(line)
+local function read_body(file, size)
+  if size <= PIECE_BYTES or not host.READS_IN_PIECES then
+    local body = file:read(size)
+    return body
+  end
+  local pieces = {}
+  for at = 0, size - 1, PIECE_BYTES do
+    pieces[#pieces + 1] = read_despite_signals(file, min(PIECE_BYTES, size - at))
+  end
+  return table.concat(pieces)
+end
+
+---@type holdfast.PipesBody
+local function round_trip(p, pause, request)
+  local line = p.requests.file:write(request) and read_line(p, pause)
+  local size = line and tonumber(line) --[[@as integer?]]
   if not size then
-    return nil
+    return nil, nil
   end
-  local clock, status, body = p.replies:read("*l", "*l", size)
-  if clock and type(body) == "string" and #body == size then
-    pipes.clock.recent_ms = tonumber(clock)
-    return body, status
+  local clock, status = p.replies.file:read("*l", "*l")
+  local body = clock and status and read_body(p.replies.file, size)
+  if not body or #body ~= size then
+    return nil, nil
   end
+  pipes.clock.recent_ms = tonumber(clock)
+  return body, status
 end
 
----@param p holdfast.Pipes
----@param request string
----@return string? body
----@return string? status
-local function round_trips(p, request)
+---@type holdfast.PipesBody
+local function round_trips(p, pause, request)
   local step = p.capacity - PART_OVERHEAD
   for first = 1, #request, step do
-    local body, status = round_trip(p, "*2\r\n$4\r\npart\r\n" .. pipes.bulk(sub(request, first, first + step - 1)))
+    local part = "*2\r\n$4\r\npart\r\n" .. pipes.bulk(sub(request, first, first + step - 1))
+    local body, status = round_trip(p, pause, part)
     if not body or sub(body, 1, 1) == FAILURE then
       return body, status
     end
   end
-  return round_trip(p, JOIN)
+  return round_trip(p, pause, JOIN)
+end
+
+---@type holdfast.PipesBody
+local function exchange(p, pause, request)
+  resync(p)
+  if p.is_busy then
+    return nil, nil
+  end
+  p.is_busy = true
+  local body, status = (#request <= p.capacity and round_trip or round_trips)(p, pause, request)
+  if body then
+    p.is_busy = false
+  else
+    resync(p)
+  end
+  return body, status
+end
+
+--- Would a request from a finalizer disturb another request?
+---@param p holdfast.Pipes
+---@return boolean
+function pipes.are_in_use(p)
+  return p.is_busy or host.is_inside(p)
+end
+
+local function notice_interrupt()
+  errors.raise_pending_interrupt()
 end
 
 --- Sends a request and reads its reply.
 ---@param p holdfast.Pipes
 ---@param request string
----@return string? body nil if the bridge is gone, or if a signal has cut the reply short
+---@return string? body nil if the bridge is gone, or if a signal handler has sent another request meanwhile
 ---@return string? status
 function pipes.exchange(p, request)
-  if p.is_busy then
-    pipes.resync(p)
-  end
-  if p.is_lost then
-    return nil
-  end
-  p.is_busy = true
-  local body, status = (#request <= p.capacity and round_trip or round_trips)(p, request)
-  if body then
-    p.is_busy = false
-  else
-    pipes.resync(p)
-  end
-  return body, status
+  return host.atomically(p, exchange, notice_interrupt, request)
 end
 
 --- As `exchange`, for a request that waits on purpose. An error, such as Ctrl-C, ends the wait in the bridge too.
@@ -215,12 +260,14 @@ end
 ---@return string? body
 ---@return string? status
 function pipes.wait(p, request, should_end)
-  p.should_end = should_end
-  return errors.finally(function()
-    return pipes.exchange(p, request)
+  local function on_pause()
+    errors.raise_pending_interrupt()
+    return should_end and should_end()
+  end
+  return errors.protect(function()
+    return host.atomically(p, exchange, on_pause, request)
   end, function()
-    p.should_end = nil
-    pipes.resync(p)
+    host.atomically(p, resync, on_pause)
   end)
 end
 

@@ -11,16 +11,10 @@ import lua_programs as lua
 from certs import TlsCluster
 from cluster import HOLDFAST, TOP, Cluster, Unavailable, expect, wait_for
 from logins import PASSWORD, LockedCluster
+from lua_hosts import PATIENT, hold, holders, proceed, sessions, start, waiters
 from lua_runtimes import GOPHER, Runtime
 
 ADOPT = 'package.loaded.state = require "holdfast"'
-PATIENT = dict(HOLDFAST_TIMEOUT="60")
-
-
-def start(c, *arguments, runtime=GOPHER, **variables):
-    return subprocess.Popen([runtime.interpreter(), *arguments], env={**runtime.environment(c.addresses()), **PATIENT, **variables},
-                            cwd=c.dir, text=True, errors="replace", stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                            stderr=subprocess.STDOUT, preexec_fn=lua.prepare_process)
 
 
 def start_program(c, program, *options, **how):
@@ -30,11 +24,6 @@ def start_program(c, program, *options, **how):
 
 def run(c, program, **how):
     return lua.finish(start_program(c, program, **how))
-
-
-def proceed(host):
-    host.stdin.write("\n")
-    host.stdin.flush()
 
 
 def read_each(pattern):
@@ -57,26 +46,6 @@ def kill_bridge(host):
     [pid] = bridges(host)
     os.kill(pid, signal.SIGKILL)
     wait_for(lambda: not bridges(host), 5, "the bridge to die")
-
-
-def fields(reply):
-    return dict(zip(reply[::2], reply[1::2]))
-
-
-def sessions(c):
-    return [fields(session) for session in c.nodes[0].call("SESSION", "LIST")]
-
-
-def holders(c, name):
-    return fields(c.nodes[0].call("LOCK", "INFO", name) or []).get(b"holders", [])
-
-
-def waiters(c, name):
-    return c.nodes[0].call("LOCK", "INFO", name)[-1]
-
-
-def hold(c, name):
-    c.nodes[0].call("LOCK", "ACQUIRE", name, c.nodes[0].call("SESSION", "OPEN", "TTL", 600000, "NAME", "test"))
 
 
 # ---- Sloth Runner's scripts ----
@@ -289,9 +258,8 @@ def test_many_states_share_one_bridge_and_leave_nothing():
             lua.expect_line(host, "closed")
             expect(len(bridges(host)) == 1 and not children(host), "bridges %s, children %s", bridges(host), children(host))
         expect(c.nodes[0].call("GET", "n") == b"%d" % STATES, "not every state has counted")
-        n_left = 1 + len(hosts)  # The test's connection, and one per bridge that polls for the members.
-        wait_for(lambda: not sessions(c) and int(c.nodes[0].info("clients")["connected_clients"]) == n_left, 10,
-                 "the abandoned states to give up their sessions and connections")
+        wait_for(lambda: not sessions(c) and int(c.nodes[0].info("clients")["connected_clients"]) == 1, 10,
+                 "the closed states to give up their sessions and connections")
         for host in hosts:
             lua.finish(host)
             wait_for(lambda: not bridges(host), 5, "the bridge to exit")
@@ -333,7 +301,7 @@ def test_a_collected_client_is_closed():
             expect(output == "false\ttrue\n" and not sessions(c), "%s: %r, %s", language, output, sessions(c))
 
 
-# Go's garbage collector closes the pipes of the first state.
+# Without a temporary file, the bridge cannot see that a state is closed. Go's garbage collector then closes the pipes.
 FORGETS_A_LOCK = """
 if STATE_NUMBER == 1 then
   assert(state.lock("a"))
@@ -346,7 +314,7 @@ end
 
 def test_the_locks_of_a_collected_state_are_released():
     with Cluster(1) as c:
-        output = lua.finish(start_program(c, FORGETS_A_LOCK, "-states", "2", HOLDFAST_SESSION_TTL="600"))
+        output = lua.finish(start_program(c, FORGETS_A_LOCK, "-states", "2", HOLDFAST_SESSION_TTL="600", TMPDIR="/missing"))
         expect(output == "locked\n", "%r", output)
 
 

@@ -1,22 +1,32 @@
 // A Go program that embeds gopher-lua as Sloth Runner does: it loads no C module, and it preloads a module
 // named "state" of its own. The tests use it as a Lua interpreter.
 //
-//	host [-states N] [-parallel] [-stay] [-e CODE]... [SCRIPT [ARGUMENT...]]
+//	host [-states N] [-parallel] [-stay] [-sloth] [-e CODE]... [SCRIPT [ARGUMENT...]]
 //
 // Each -e, and then the script, runs in every one of N fresh Lua states. The global STATE_NUMBER counts the
 // states from 1. The exit status is 1 if any of them raised an error.
 //
-// The global run_task(fn) calls a function in a new Lua state, as Sloth Runner calls the function of a task.
+// These globals call a function in a new Lua state, as Sloth Runner calls tasks and goroutines:
+//
+//	run_task(fn)             calls fn with a context that SIGUSR1 cancels, and raises its error
+//	goroutine.async(fn)      calls fn in a goroutine; goroutine.await(handle) returns what pcall would
+//	task(fn)                 with -sloth: runs fn as a task after the script's state has been closed
+//
+// With -sloth, the states of the script and of its tasks also get Sloth Runner's globals: its own "state", and
+// a "math" without modf, fmod, frexp and huge.
 package main
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 
 	lua "github.com/yuin/gopher-lua"
 )
@@ -41,6 +51,13 @@ package.preload.state = function()
    }
 end`
 
+const slothGlobals = `
+state = package.preload.state()
+math = { abs = math.abs, ceil = math.ceil, floor = math.floor, max = math.max, min = math.min }
+workflow = {}`
+
+var isSloth = flag.Bool("sloth", false, "set Sloth Runner's globals")
+
 // runScript sets the global "arg" as the standard interpreter does, and runs the script.
 func runScript(L *lua.LState, words []string) error {
 	arg := L.NewTable()
@@ -60,25 +77,79 @@ func runScript(L *lua.LState, words []string) error {
 	return L.PCall(len(words)-1, 0, nil)
 }
 
-func runTask(workflow *lua.LState) int {
-	L := lua.NewState()
-	defer L.Close()
-	err := L.DoString(ownState)
-	if err == nil {
-		err = L.CallByParam(lua.P{Fn: workflow.CheckFunction(1), Protect: true})
-	}
-	if err != nil {
-		workflow.RaiseError("%s", err)
-	}
-	return 0
+type outcome struct {
+	done   chan struct{}
+	values []lua.LValue
 }
 
-func runState(number int, code chunks, words []string) error {
+// async gives the goroutine a bare state, without a context and without the host's modules.
+func async(caller *lua.LState) int {
+	fn, result := caller.CheckFunction(1), &outcome{done: make(chan struct{})}
+	go func() {
+		defer close(result.done)
+		L := lua.NewState()
+		defer L.Close()
+		if err := L.CallByParam(lua.P{Fn: fn, NRet: lua.MultRet, Protect: true}); err != nil {
+			result.values = []lua.LValue{lua.LFalse, lua.LString(err.Error())}
+			return
+		}
+		result.values = []lua.LValue{lua.LTrue}
+		for i := 1; i <= L.GetTop(); i++ {
+			result.values = append(result.values, L.Get(i))
+		}
+	}()
+	handle := caller.NewUserData()
+	handle.Value = result
+	caller.Push(handle)
+	return 1
+}
+
+func await(L *lua.LState) int {
+	result := L.CheckUserData(1).Value.(*outcome)
+	<-result.done
+	for _, value := range result.values {
+		L.Push(value)
+	}
+	return len(result.values)
+}
+
+// newState returns a state with the host's modules. Its global task appends to tasks.
+func newState(tasks *[]*lua.LFunction) *lua.LState {
 	L := lua.NewState()
+	L.SetGlobal("goroutine", L.SetFuncs(L.NewTable(), map[string]lua.LGFunction{"async": async, "await": await}))
+	L.SetGlobal("run_task", L.NewFunction(func(caller *lua.LState) int {
+		if err := runTask(caller.CheckFunction(1)); err != nil {
+			caller.RaiseError("%s", err)
+		}
+		return 0
+	}))
+	setup := ownState
+	if *isSloth {
+		setup += slothGlobals
+		L.SetGlobal("task", L.NewFunction(func(caller *lua.LState) int {
+			*tasks = append(*tasks, caller.CheckFunction(1))
+			return 0
+		}))
+	}
+	if err := L.DoString(setup); err != nil {
+		panic(err)
+	}
+	return L
+}
+
+func runTask(fn *lua.LFunction) error {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGUSR1)
+	defer stop()
+	L := newState(new([]*lua.LFunction))
 	defer L.Close()
-	L.SetGlobal("STATE_NUMBER", lua.LNumber(number))
-	L.SetGlobal("run_task", L.NewFunction(runTask))
-	for _, chunk := range append(chunks{ownState}, code...) {
+	L.SetContext(ctx)
+	L.SetGlobal("__task_context", L.NewTable())
+	return L.CallByParam(lua.P{Fn: fn, Protect: true})
+}
+
+func runChunks(L *lua.LState, code chunks, words []string) error {
+	defer L.Close()
+	for _, chunk := range code {
 		if err := L.DoString(chunk); err != nil {
 			return err
 		}
@@ -87,6 +158,22 @@ func runState(number int, code chunks, words []string) error {
 		return nil
 	}
 	return runScript(L, words)
+}
+
+// runState prints the error of a task and goes on with the next task.
+func runState(number int, code chunks, words []string) error {
+	var tasks []*lua.LFunction
+	L := newState(&tasks)
+	L.SetGlobal("STATE_NUMBER", lua.LNumber(number))
+	if err := runChunks(L, code, words); err != nil {
+		return err
+	}
+	for _, fn := range tasks {
+		if err := runTask(fn); err != nil {
+			fmt.Println("task failed:", strings.SplitN(err.Error(), "\n", 2)[0])
+		}
+	}
+	return nil
 }
 
 func main() {

@@ -1,0 +1,94 @@
+--- state/session/pages.lua - the files that add functions to a client. In gopher-lua, a file is loaded when the program
+--- first calls one of its functions. tests/lua/test_pages.lua checks the names.
+local _ENV = require "state.runtime.standard"()
+local modules = require "state.runtime.modules"
+
+local FUNCTIONS = {
+  ["state.data.values"] = "delete exists flag get get_with_version has set set_with_ttl",
+  ["state.data.changes"] = "atomic_update changed compare_and_swap compare_swap",
+  ["state.data.counters"] = "append atomic_increment average decrement increment",
+  ["state.data.lists"] = "array list_length list_pop list_push",
+  ["state.data.ttl"] = "get_ttl set_ttl ttl",
+  ["state.data.waiting"] = "sleep wait",
+  ["state.data.watching"] = "watch",
+  ["state.data.keys"] = "clear get_all keys list scan",
+  ["state.data.batches"] = "get_many set_many",
+  ["state.data.transaction"] = "transaction",
+  ["state.sync.locks"] = "hold is_locked lock lock_info try_lock unlock with_lock",
+  ["state.sync.semaphores"] = "semaphore",
+  ["state.sync.elections"] = "election",
+  ["state.sync.gates"] = "barrier latch",
+  ["state.sync.limits"] = "circuit rate_limit",
+  ["state.cache.results"] = "cached once",
+  ["state.jobs.queues"] = "queue",
+  ["state.jobs.worker_calls"] = "stop_workers work",
+  ["state.jobs.workflows"] = "workflow",
+  ["state.jobs.workflow_definitions"] = "define_workflow",
+  ["state.jobs.workflow_controls"] = "workflow_control workflows",
+  ["state.jobs.schedules"] = "due now schedule schedules",
+  ["state.session.command"] = "command key",
+  ["state.session.client"] = "close configure integer stats",
+}
+
+local SLOTH_FUNCTIONS = { ["state.sloth.calls"] = "clear delete exists get increment keys set set_with_ttl stats" }
+
+local pages = { FUNCTIONS = FUNCTIONS, SLOTH_FUNCTIONS = SLOTH_FUNCTIONS }
+
+local binds = {} -- Keeps the files, so that `connect` needs no `require`.
+
+---@param state table
+---@param conn table
+---@param page string
+local function bind_page(state, conn, page)
+  binds[page] = binds[page] or require(page).bind
+  binds[page](state, conn)
+end
+
+---@param state table
+---@param conn table
+---@param page string
+---@param names string
+local function bind_on_first_use(state, conn, page, names)
+  for name in names:gmatch("%S+") do
+    local function stub(...)
+      if state[name] == stub then
+        bind_page(state, conn, page)
+      end
+      return state[name](...)
+    end
+    state[name] = stub
+  end
+end
+
+---@param conn table
+---@param functions table<string, string>
+---@return table state
+local function bind_all(conn, functions)
+  local state = {}
+  for page, names in pairs(functions) do
+    if modules.ARE_PER_STATE then
+      bind_on_first_use(state, conn, page, names)
+    else
+      bind_page(state, conn, page)
+    end
+  end
+  return state
+end
+
+--- Creates the unwrapped functions of a client.
+---@param conn table
+---@return table state
+function pages.bind(conn)
+  conn.running = {} -- See link.lua.
+  conn.functions = bind_all(conn, FUNCTIONS)
+  return conn.functions
+end
+
+--- Creates the unwrapped functions that `adopt` puts in place of the client's own.
+---@param conn table
+---@return table sloth
+function pages.bind_sloth(conn)
+  return bind_all(conn, SLOTH_FUNCTIONS)
+end
+
+return pages

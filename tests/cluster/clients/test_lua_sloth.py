@@ -1,0 +1,302 @@
+"""The Lua client in a Go host that runs workflows as Sloth Runner does: goroutines that share objects, adopt(),
+canceled tasks, files that load on first use, and the import of Sloth Runner's SQLite file."""
+import contextlib
+import os
+import shutil
+import signal
+import sqlite3
+import subprocess
+
+import lua_programs as lua
+from cli import answer, holdfast
+from cluster import TOP, Cluster, expect, wait_for
+from lua_hosts import hold, holders, proceed, sessions, start, waiters
+from lua_runtimes import GOPHER, REFERENCE
+
+# all(n, fn) calls fn(1) to fn(n) in goroutines, and prints their results.
+PRELUDE = """
+io.stdout:setvbuf("no")
+local function bound(fn, i) return function() return fn(i) end end
+function all(n, fn)
+  local handles = {}
+  for i = 1, n do handles[i] = goroutine.async(bound(fn, i)) end
+  for i = 1, n do print(select(2, goroutine.await(handles[i]))) end
+end
+"""
+
+
+def start_workflow(c: Cluster, workflow: str, **variables: str) -> "subprocess.Popen[str]":
+    return start(c, "-sloth", "-e", PRELUDE, "-e", workflow, **variables)
+
+
+def expect_output(c: Cluster, workflow: str, *lines: str) -> None:
+    output = lua.finish(start_workflow(c, workflow))
+    expect(output.splitlines() == list(lines), "%s", output)
+
+
+# ---- Goroutines ----
+
+SHARES_CLIENTS = """
+local state = require "holdfast"
+local get, other = state.get, state.connect({ namespace = "other" })
+task(function()
+  state.configure({ namespace = "flow" })
+  assert(state.set("sum", 0))
+  all(4, function(i)
+    for n = 1, 25 do
+      assert(state.set("k" .. i, { n, state.null }) and other.set("k" .. i, -n))
+      local value = get("k" .. i)
+      assert(value[1] == n and value[2] == state.null and other.get("k" .. i) == -n)
+      assert(state.with_lock("sum", function() return state.set("sum", state.get("sum") + 1) end))
+    end
+    return select(2, pcall(state.get, state, "k")):match("use a dot")
+  end)
+end)
+task(function() print(state.key("sum"), state.get("sum"), other.key("k")) end)
+"""
+
+
+def test_goroutines_share_clients_and_exclude_each_other() -> None:
+    with Cluster(1) as c:
+        expect_output(c, SHARES_CLIENTS, *["use a dot"] * 4, "flow:sum\t100\tother:k")
+
+
+SHARES_OBJECTS = """
+local state = require "holdfast"
+local queue, semaphore, latch = state.queue("q"), state.semaphore("s", 1), state.latch("l", 3)
+local barrier, circuit, batch = state.barrier("b", 3), state.circuit("c"), queue.batch("batch")
+local flow = state.define_workflow("flow", function() return 7 end)
+local schedule, run = assert(state.schedule("nightly", "0 0 * * *", { queue = queue })), flow.start("first")
+task(function()
+  all(3, function(i)
+    assert(barrier.await(60) and semaphore.acquire(60) and semaphore.release() and latch.count_down())
+    assert(queue.put(i) and state.transaction(function(tx) tx.put(queue, i) tx.start(flow, i) return true end))
+    assert(require("holdfast").schedule("s" .. i, "0 0 * * *", { queue = queue }))
+    return circuit.call(function() return "called" end), type(batch.counts), schedule.get().cron, run.get().state
+  end)
+  print(latch.count(), queue.counts().waiting, flow.queue.counts().waiting)
+  state.work({ flow, { queue, function() end } }, { until_empty = true })
+  print(run.wait(1).result, queue.counts().waiting)
+
+  queue.put("text")
+  local job, iterator = queue.take(), state.scan()
+  all(1, function() return job.payload, select(2, pcall(job.complete)):match("job.complete: .* Lua state") end)
+  all(1, function() return select(2, pcall(iterator)):match("state.scan: .* Lua state") end)
+  print(job.complete())
+end)
+"""
+
+
+def test_goroutines_share_queues_and_other_objects() -> None:
+    with Cluster(1) as c:
+        expect_output(c, SHARES_OBJECTS, *["called\tfunction\t0 0 * * *\tidle"] * 3, "0\t6\t4", "7\t0",
+                      "text\tjob.complete: this job belongs to another Lua state",
+                      "state.scan: this iterator belongs to another Lua state", "true")
+
+
+SHARES_LOCKS = """
+local state = require "holdfast"
+task(function()
+  local lock = assert(state.hold("a", { ttl = 600 }))
+  all(2, function(i)
+    return lock.alive(), state.set("k", i, { lock = lock }), lock.extend({ ttl = 6000 }), (state.try_lock("a"))
+  end)
+  print(state.lock_info("a").ttl > 600)
+  all(1, function() return lock.release(), lock.alive(), (select(3, state.set("k", 3, { lock = lock }))) end)
+  print(lock.alive(), (state.try_lock("a")))
+end)
+"""
+
+
+def test_a_goroutine_uses_the_lock_of_its_task() -> None:
+    with Cluster(1) as c:
+        expect_output(c, SHARES_LOCKS, *["true\ttrue\ttrue\tfalse"] * 2, "true", "true\tfalse\tlost", "false\ttrue")
+
+
+# The function of a task sees the workflow's `os`, whichever state has loaded the module.
+RUNS_A_FAILING_STEP = """
+%s
+local function try(i)
+  local state = require "holdfast"
+  state.once("failed" .. i, function() return os.execute("exit 3") end)
+  state.once("done" .. i, function() return true, "ok", { seconds = 1.5 } end)
+  return state.exists("failed" .. i), state.exists("done" .. i)
+end
+task(function() print(try(0)) all(2, try) end)
+"""
+
+
+def test_once_sees_a_failed_command_in_every_state() -> None:
+    with Cluster(1) as c:
+        for first_line in ('require "holdfast"', ""):
+            c.nodes[0].call("FLUSHALL")
+            expect_output(c, RUNS_A_FAILING_STEP % first_line, *["false\ttrue"] * 3)
+
+
+# ---- adopt ----
+
+ADOPTS = """
+%s
+task(function()
+  %s
+  local function count() return state.increment("n") > 0, require("state").increment("n") > 0 end
+  print(count())
+  all(2, count)
+  require("library").run()
+  print(require("holdfast").get("n") + 0, state.get("n") .. "", state.with_lock("a", function() return "locked" end))
+end)
+task(function() dofile("library.lua").run() print(require("state").get("n")) end)
+"""
+LIBRARY = """
+return { run = function()
+  state.increment("n")
+  goroutine.await(goroutine.async(function() require("state").increment("n") end))
+end }
+"""
+
+
+def test_adopt_takes_over_both_names_everywhere() -> None:
+    line = 'require("holdfast").adopt()'
+    with Cluster(1) as c:
+        with open(c.dir + "/library.lua", "w", encoding="utf-8") as f:
+            f.write(LIBRARY)
+        for lines in ((line, ""), ("", line), ('local holdfast = require "holdfast"', "holdfast.adopt()")):
+            c.nodes[0].call("FLUSHALL")
+            expect_output(c, ADOPTS % lines, *["true\ttrue"] * 3, "8\t8\tlocked", "10")
+
+
+def test_adopted_functions_return_what_sloth_runner_returns() -> None:
+    with open(TOP + "/tests/lua/sloth/results.txt", encoding="utf-8") as f:
+        expected = f.read()
+    program = f'require("holdfast").adopt() io.write(dofile("{TOP}/tests/lua/sloth/results.lua")(state))'
+    with Cluster(1) as c:
+        for runtime, namespace in ((GOPHER, ""), (REFERENCE, "flow")):
+            output = lua.finish(start(c, "-e", program, runtime=runtime, HOLDFAST_NAMESPACE=namespace))
+            differences = set(output.splitlines()) ^ set(expected.splitlines())
+            expect(output == expected, "%s: %s", runtime.name, sorted(differences))
+
+
+KEEPS_WHAT_SLOTH_LACKS = """
+local holdfast = require "holdfast"
+holdfast.adopt()
+task(function()
+  local lock = assert(state.hold("a"))
+  lock.release()
+  local fence = { lock = lock }
+  print(select(3, state.set("k", 1, fence)), select(3, state.delete("k", fence)), (pcall(state.clear, "k*")))
+  print(holdfast.set("k", true), holdfast.get("k") == true, state.get("k") == "true", holdfast.keys("k*")[1])
+  state.command("RPUSH", "list", "item")
+  print(state.increment("list") == 0, state.keys("list").list)
+  state.configure({ raise = true })
+  print(select(2, pcall(state.increment, "list")).code)
+end)
+"""
+
+
+def test_adopt_keeps_fences_and_the_plain_module() -> None:
+    with Cluster(1) as c:
+        expect_output(c, KEEPS_WHAT_SLOTH_LACKS, "lost\tlost\tfalse", "true\ttrue\ttrue\tk", "true\tnil", "wrong_type")
+
+
+# ---- Canceled tasks ----
+
+# No test may pass because Go's garbage collector has closed the pipes, or because a session has expired.
+NO_HELP = dict(GOGC="off", HOLDFAST_SESSION_TTL="600")
+IS_CANCELED = """
+require("holdfast").adopt()
+local function spin() print("running") while true do os.execute("sleep 0.02") end end
+task(function() state.with_lock("a", spin) end)
+task(function() assert(state.lock("a", 10)) spin() end)
+task(function() assert(state.connect().lock("a", 10)) print("running") state.lock("taken", 600) end)
+task(function() print((state.lock("a", 10))) io.read() end)
+"""
+
+
+def test_a_canceled_task_loses_its_locks() -> None:
+    with Cluster(1) as c:
+        hold(c, "taken")
+        host = start_workflow(c, IS_CANCELED, **NO_HELP)
+        for is_waiting in (False, False, True):
+            lua.expect_line(host, "running")
+            expect(holders(c, "a"), "the task has no lock")
+            if is_waiting:
+                wait_for(lambda: waiters(c, "taken"), 10, "the task to wait")
+            host.send_signal(signal.SIGUSR1)
+            line = host.stdout.readline() if host.stdout else ""
+            expect(line.startswith("task failed"), "%r", line)
+        lua.expect_line(host, "true")
+        expect(not waiters(c, "taken"), "the canceled task still waits")
+        lua.finish(host)
+
+
+OUTLIVES_ITS_CONTEXT = """
+local state = require "holdfast"
+local whole_run = assert(state.hold("workflow"))
+task(function()
+  state.with_lock("task", function()
+    os.execute("rm -r tmp; echo running; until [ -e go ]; do sleep 0.02; done")
+  end)
+end)
+task(function() io.read() print(whole_run.alive(), whole_run.release()) end)
+"""
+
+
+def test_a_lock_stays_while_its_code_can_run() -> None:
+    with Cluster(1) as c:
+        os.mkdir(c.dir + "/tmp")
+        host = start_workflow(c, OUTLIVES_ITS_CONTEXT, GOGC="off", HOLDFAST_SESSION_TTL="1.5", TMPDIR=c.dir + "/tmp")
+        lua.expect_line(host, "running")
+        host.send_signal(signal.SIGUSR1)
+        wait_for(lambda: sum(s[b"age"] > 4000 for s in sessions(c)) == 2, 10, "both sessions to outlive their TTL")
+        expect(holders(c, "task"), "the command runs without its lock")
+        open(c.dir + "/go", "w", encoding="utf-8").close()
+        wait_for(lambda: not holders(c, "task"), 5, "the task's lock to be released")
+        proceed(host)
+        output = lua.finish(host)
+        expect(output.startswith("task failed") and output.endswith("\ntrue\ttrue\n"), "%r", output)
+
+
+# ---- Loading ----
+
+LOADS_ON_FIRST_USE = """
+local compiled, real_loadfile = {}, loadfile
+function loadfile(path) compiled[#compiled + 1] = path return real_loadfile(path) end
+require("holdfast").adopt()
+local function names() return table.concat(compiled, " ") end
+print(names():match("pipes") or names():match("options"))
+task(function()
+  state.set("k", 1)
+  print(names():match("/jobs/") or names():match("/sync/") or names():match("json_reader"))
+end)
+task(function() local before = #compiled state.set("k", 2) print(#compiled - before) end)
+task(function() package = "nginx" print(type(state.queue("q").put), names():match("jobs/queues")) end)
+"""
+
+
+def test_a_file_is_compiled_on_first_use_and_only_once() -> None:
+    with Cluster(1) as c:
+        expect_output(c, LOADS_ON_FIRST_USE, "nil", "nil", "0", "function\tjobs/queues")
+
+
+# ---- Import ----
+
+def test_import_reads_the_sqlite_file() -> None:
+    rows = {"version": "v1.2.3", "done": "true", "n": "41", "big": "1e+06", "empty": "", "bytes": "a\0Ä\n"}
+    with Cluster(1) as c, contextlib.closing(sqlite3.connect(c.dir + "/sloth.db")) as db:
+        db.execute("PRAGMA journal_mode = WAL")  # Sloth Runner never closes the file, so its rows are only in the WAL.
+        db.execute("CREATE TABLE state (key TEXT PRIMARY KEY, value TEXT NOT NULL, created_at DATETIME)")
+        db.executemany("INSERT INTO state (key, value) VALUES (?, ?)", rows.items())
+        db.commit()
+        shutil.copy(c.dir + "/sloth.db", c.dir + "/copy.db")
+        holdfast(c, "import", "copy.db", status=8, says="together with state.db-wal")
+        holdfast(c, "import", "sloth.db", "--ttl", 5, status=2, says="--ttl applies only")
+        with open(c.dir + "/sloth.db", "rb") as f:
+            holdfast(c, "import", "-", stdin=f, status=8, says="cannot be read from standard input")
+        holdfast(c, "backup", "backup.db")
+        holdfast(c, "import", "backup.db", status=8, says="use 'holdfast restore'")
+
+        expect(answer(c, "import", "sloth.db", "--prefix", "ver")["written"] == 1, "--prefix was ignored")
+        expect(answer(c, "import", "sloth.db")["written"] == len(rows) - 1, "not every key was written")
+        expect(c.nodes[0].call("MGET", *rows) == [value.encode() for value in rows.values()], "the values differ")
+        reads = 'task(function() print(state.get("done") == "true", state.increment("n")) end)'
+        expect_output(c, 'require("holdfast").adopt() ' + reads, "true\t42")

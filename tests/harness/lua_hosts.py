@@ -1,0 +1,42 @@
+"""lua_hosts.py - starts a Lua host that uses the bridge, and looks at its sessions and locks."""
+import subprocess
+from typing import Any
+
+import lua_programs as lua
+from cluster import Cluster
+from lua_runtimes import GOPHER, Runtime
+
+PATIENT = dict(HOLDFAST_TIMEOUT="60")
+
+
+def start(c: Cluster, *arguments: str, runtime: Runtime = GOPHER, **variables: str) -> "subprocess.Popen[str]":
+    environment = {**runtime.environment(c.addresses()), **PATIENT, **variables}
+    return subprocess.Popen([runtime.interpreter(), *arguments], env=environment, cwd=c.dir, text=True,
+                            errors="replace", stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                            preexec_fn=lua.prepare_process)
+
+
+def proceed(host: "subprocess.Popen[str]") -> None:
+    assert host.stdin
+    host.stdin.write("\n")
+    host.stdin.flush()
+
+
+def fields(reply: list[Any]) -> dict[bytes, Any]:
+    return dict(zip(reply[::2], reply[1::2]))
+
+
+def sessions(c: Cluster) -> list[dict[bytes, Any]]:
+    return [fields(session) for session in c.nodes[0].call("SESSION", "LIST")]
+
+
+def holders(c: Cluster, name: str) -> Any:
+    return fields(c.nodes[0].call("LOCK", "INFO", name) or []).get(b"holders", [])
+
+
+def waiters(c: Cluster, name: str) -> Any:
+    return c.nodes[0].call("LOCK", "INFO", name)[-1]
+
+
+def hold(c: Cluster, name: str) -> None:
+    c.nodes[0].call("LOCK", "ACQUIRE", name, c.nodes[0].call("SESSION", "OPEN", "TTL", 600000, "NAME", "test"))

@@ -1,0 +1,21 @@
+--- test_pages.lua - the names by which gopher-lua loads a file on first use are those that the file defines.
+local context = ...
+local pages = require "state.session.pages"
+
+local function lists_every_function()
+  local all = { ["state.sloth.calls"] = pages.SLOTH_FUNCTIONS["state.sloth.calls"] }
+  for page, listed in pairs(pages.FUNCTIONS) do
+    all[page] = listed
+  end
+  for page, listed in pairs(all) do
+    local state, names = {}, {}
+    require(page).bind(state, {})
+    for name in pairs(state) do
+      names[#names + 1] = name
+    end
+    table.sort(names)
+    context.check.equal(table.concat(names, " "), listed)
+  end
+end
+
+return { { "pages.lua lists every function", lists_every_function } }
