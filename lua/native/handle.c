@@ -211,6 +211,13 @@ static int handle_pending(lua_State *L)
     return 1;
 }
 
+/* handle:busy_ms() -> for how long the requests in progress have run. */
+static int handle_busy_ms(lua_State *L)
+{
+    integer_push(L, client_queue_busy_ms(handle_check(L)->queue));
+    return 1;
+}
+
 /* ---- Settings ---- */
 
 /* handle:set_timeout(ms), for later calls. 0 means the default. */
@@ -375,6 +382,7 @@ void handle_init(lua_State *L)
         {"end_session", handle_end_session},
         {"start", handle_start},
         {"pending", handle_pending},
+        {"busy_ms", handle_busy_ms},
         {"set_timeout", handle_set_timeout},
         {"set_cleanup", handle_set_cleanup},
         {"on_interrupt", handle_on_interrupt},

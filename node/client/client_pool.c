@@ -147,6 +147,7 @@ static void take_tasks(struct worker *w)
         TAILQ_REMOVE(&p->tasks, task, link);
         task->is_running = true;
         task->queue->worker = w;
+        task->queue->started_ms = now_ms;
         task->job.delay_ms = now_ms > task->submitted_ms ? (unsigned)(now_ms - task->submitted_ms) : 0;
         w->entries[w->n_tasks] = (struct pipeline_entry){task->queue->client, &task->job, &task->result, PIPELINE_DONE};
         w->tasks[w->n_tasks++] = task;

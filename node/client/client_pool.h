@@ -27,6 +27,7 @@ struct client_queue {
     pid_t pid;             /* The process that the fields below belong to. */
     size_t n_tasks;        /* Queued or running. */
     struct worker *worker; /* The worker that runs tasks of this queue, if any. */
+    int64_t started_ms;    /* When that worker took them, on the clock of client_pool_now_ms(). */
     uint64_t skipped_scan; /* In this scan of the pool, a task of this queue was left out. */
     uint64_t n_replacements;
 };

@@ -99,6 +99,14 @@ size_t client_queue_count(struct client_queue *q)
     return n;
 }
 
+int64_t client_queue_busy_ms(struct client_queue *q)
+{
+    struct client_pool *p = lock(q);
+    int64_t ms = q->worker != NULL ? client_pool_now_ms(p) - q->started_ms : 0;
+    unlock(p);
+    return ms;
+}
+
 uint64_t client_queue_replacements(struct client_queue *q)
 {
     struct client_pool *p = lock(q);

@@ -25,6 +25,8 @@ void client_queue_stop_pool(struct client_queue *q);
 bool client_queue_has_threads(struct client_queue *q);
 /* How many tasks are queued or running. */
 size_t client_queue_count(struct client_queue *q);
+/* For how long the running tasks have run; 0 if there are none. */
+int64_t client_queue_busy_ms(struct client_queue *q);
 /* As client_replacements(), for what the queue's tasks have noticed. */
 uint64_t client_queue_replacements(struct client_queue *q);
 /* Waits for up to `ms` until no task is pending. If it returns true, the owner may use the client directly until it

@@ -14,7 +14,7 @@ import sides  # noqa: F401  (puts the harness on the path)
 import nginx
 from cluster import Cluster, expect
 
-CONNECTIONS = (1, 16, 64, 256)
+CONNECTIONS = (1, 4, 16, 64, 256)
 LOCATIONS = ("holdfast", "redis")
 SERVER = """
 location /holdfast {

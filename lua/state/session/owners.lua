@@ -23,6 +23,7 @@ local threads = require "state.runtime.threads"
 local ipairs, next, setmetatable = ipairs, next, setmetatable
 local remove = table.remove
 
+local SLOW_MS = 20
 local IDLE_MAX = 64 -- Handles that are kept for the next coroutine.
 local SWEEP_EVERY_MS = 100
 local CLOSED = "the client was closed, or the coroutine that owned the session has ended"
@@ -379,7 +380,8 @@ function owners.using_own(conn, body)
   return owners.using(owner, body)
 end
 
---- The owner for a short request. Each one has one pipeline in progress at a time, and reads do not queue behind writes.
+--- The owner for a short request. Each one has one pipeline in progress at a time. Reads do not queue behind writes.
+--- Writes that travel together share a commit, so they take the second owner only while the first is slow.
 ---@param conn table
 ---@param is_write boolean
 ---@return holdfast.Owner
@@ -395,7 +397,8 @@ function owners.shared(conn, is_write)
   if not is_write then
     return shared[1]
   end
-  return shared[shared[2].handle:pending() <= shared[3].handle:pending() and 2 or 3]
+  local busy_ms = shared[2].handle:busy_ms()
+  return shared[busy_ms >= SLOW_MS and shared[3].handle:busy_ms() < busy_ms and 3 or 2]
 end
 
 ---@param conn table
