@@ -10,6 +10,7 @@ import lua_programs
 from cluster import BUILD, PATIENCE, SEED, Cluster, expect, wait_for
 from levels import wait_level
 from members import pairs
+from wire import ReplyError
 from workers import Session
 
 EXAMPLE = os.path.join(os.path.dirname(__file__), "../../../lua/examples/rollout.lua")
@@ -221,6 +222,13 @@ class Chaos(Deploy):
             for job in self.read("QUEUE", "JOBS", self.name + ":installs", "STATE", state, "BRIEF")[1]:
                 self.send("QUEUE", "REMOVE", self.name + ":installs", fields(job)["id"])
 
+    def retry_from(self, step):
+        """The cluster refuses if an earlier step has been undone."""
+        try:
+            self.send("WORKFLOW", "RETRY", self.run, "FROMSTEP", step)
+        except ReplyError as e:
+            expect(e.code == "REFUSED", "the retry has failed: %s", e)
+
     def meddle(self):
         if self.random.random() < 0.5:
             self.remove_finished_jobs()
@@ -229,7 +237,7 @@ class Chaos(Deploy):
         self.random.choice([
             lambda: self.send("WORKFLOW", "CANCEL", self.run),
             lambda: self.send("WORKFLOW", "RETRY", self.run),
-            lambda: self.send("WORKFLOW", "RETRY", self.run, "FROMSTEP", 4) if has_ended else None,
+            lambda: self.retry_from(4) if has_ended else None,
             lambda: self.send("QUEUE", "RETRYMANY", self.name + ":installs"),
             lambda: self.send("QUEUE", "RETRYMANY", self.name + ":deploy"),
             lambda: open(broken, "w").close(),
