@@ -14,6 +14,8 @@ __typeof__(client_call) __wrap_client_call;
 __typeof__(client_call_wait) __wrap_client_call_wait;
 __typeof__(client_read_many) __wrap_client_read_many;
 __typeof__(pipes_send) __wrap_pipes_send;
+__typeof__(pipes_send_reply) __wrap_pipes_send_reply;
+__typeof__(pipes_keep_open) __wrap_pipes_keep_open;
 int __wrap_socket(int domain, int type, int protocol);
 
 /* ---- In place of the cluster ---- */
@@ -86,20 +88,31 @@ static void check_body(const char *body, size_t len)
     resp_value_free(v);
 }
 
-/* A reply has three lines before its body: the body's length, the clock and the status. */
 bool __wrap_pipes_send(struct pipes *p, const void *bytes, size_t len)
 {
-    const char *at = bytes, *end = at + len;
     (void)p;
-    if (at[0] == '\n') /* A heartbeat, or the marker of a resync. */
-        return true;
+    fuzz_must(len > 0 && *(const char *)bytes == '\n', "anything but a reply is a heartbeat or the marker of a resync");
+    return true;
+}
+
+/* A reply has three lines before its body: the body's length, the clock and the status. */
+bool __wrap_pipes_send_reply(struct pipes *p, const char *head, struct bytes body)
+{
+    const char *at = head;
+    (void)p;
     for (int line = 0; line < 3; line++, at++) {
-        at = memchr(at, '\n', (size_t)(end - at));
+        at = strchr(at, '\n');
         fuzz_must(at != NULL, "a reply has a header");
     }
-    fuzz_must(strtol(bytes, NULL, 10) == end - at, "the header has the length of the body");
-    check_body(at, (size_t)(end - at));
+    fuzz_must(*at == '\0' && strtoul(head, NULL, 10) == body.len, "the header has the length of the body");
+    check_body((const char *)body.base, body.len);
     return true;
+}
+
+/* The input must end. */
+void __wrap_pipes_keep_open(struct pipes *p)
+{
+    (void)p;
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
