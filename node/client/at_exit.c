@@ -48,8 +48,7 @@ static void close_sessions(void)
         fflush(NULL); /* exit() flushes only after this handler, and the next holder must see what was written. */
         if (entry->queue != NULL)
             client_queue_stop_pool(entry->queue);
-        client_disconnect(entry->client); /* A signal handler may be exiting in the middle of a call. */
-        client_resume(entry->client);
+        client_abandon_call(entry->client); /* A signal handler may be exiting in the middle of one. */
         client_end_session(entry->client);
         client_disconnect(entry->client);
     }

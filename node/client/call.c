@@ -244,7 +244,9 @@ void call_served(struct client *c)
 
 enum attempt call_attempt(struct client *c, struct call *call)
 {
+    c->is_exchanging = true;
     enum attempt outcome = call_exchange(c, call);
+    c->is_exchanging = false;
     if (outcome != ATTEMPT_DONE)
         return outcome;
     if (may_have_history_elsewhere(c, call)) {

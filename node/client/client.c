@@ -223,6 +223,13 @@ void client_interrupt(struct client *c)
     channel_shut_down(&c->leader_conn.channel);
 }
 
+void client_abandon_call(struct client *c)
+{
+    if (c->is_exchanging)
+        client_disconnect(c);
+    client_resume(c);
+}
+
 void client_resume(struct client *c)
 {
     c->is_interrupted = 0;

@@ -126,6 +126,8 @@ void client_end_session(struct client *c);
 /* From a signal handler or another thread: the call under way, and all that follow, end soon, as if their time were
  * over. */
 void client_interrupt(struct client *c);
+/* If a call is in progress and will never return, makes the client ready for the next. */
+void client_abandon_call(struct client *c);
 /* Calls are taken again. */
 void client_resume(struct client *c);
 /* n requests at once in one pipeline to one node, reads only. On 0 ret[0..n) are the replies. */

@@ -23,6 +23,7 @@ struct client {
     unsigned timeout_ms, extended_timeout_ms, delay_ms;
     bool has_default_timeout;
     pid_t pid;                /* The process that may use leader_conn. */
+    bool is_exchanging;       /* The connection may owe a reply. */
     struct buf out;           /* The call under way as bytes. */
     const char *_Atomic node; /* Name of the last node that answered. */
     struct session own_session;
