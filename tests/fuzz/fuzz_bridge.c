@@ -4,6 +4,7 @@
  * The linker redirects the calls that would open files or connections to this file. The reply to a command is its last
  * argument, parsed as RESP. */
 #include "node/cli/bridge/body.h"
+#include "node/cli/bridge/orphan.h"
 #include "node/cli/bridge/worker.h"
 #include "node/client/client.h"
 #include "tests/fuzz/fuzz.h"
@@ -16,6 +17,7 @@ __typeof__(client_read_many) __wrap_client_read_many;
 __typeof__(pipes_send) __wrap_pipes_send;
 __typeof__(pipes_send_reply) __wrap_pipes_send_reply;
 __typeof__(pipes_keep_open) __wrap_pipes_keep_open;
+__typeof__(orphan_stop) __wrap_orphan_stop;
 int __wrap_socket(int domain, int type, int protocol);
 
 /* ---- In place of the cluster ---- */
@@ -107,6 +109,11 @@ bool __wrap_pipes_send_reply(struct pipes *p, const char *head, struct bytes bod
     fuzz_must(*at == '\0' && strtoul(head, NULL, 10) == body.len, "the header has the length of the body");
     check_body((const char *)body.base, body.len);
     return true;
+}
+
+void __wrap_orphan_stop(const char *directory)
+{
+    (void)directory;
 }
 
 /* The input must end. */

@@ -11,6 +11,7 @@ local errors = require "state.runtime.errors"
 local integers = require "state.runtime.integers"
 local link = require "state.session.link"
 local loop = require "state.session.loop"
+local threads = require "state.runtime.threads"
 
 local ipairs, next = ipairs, next
 local floor, max, min, format = math.floor, math.max, math.min, string.format
@@ -136,6 +137,16 @@ local function await_outcome(run)
   return outcome
 end
 
+--- A Go host may close the Lua state without running any cleanup, so the bridge must know of the command.
+---@param run holdfast.Execution
+---@param directory string
+local function register_with_bridge(run, directory)
+  local handle = run.covers[1].owner.handle
+  if handle and handle.set_command then
+    handle:set_command(directory)
+  end
+end
+
 --- After an error, such as Ctrl-C, the caller goes on to release the hold. So this function blocks until the command
 --- has ended.
 ---@param run holdfast.Execution
@@ -147,9 +158,20 @@ local function clean_up(run)
     core.sleep(10)
   end
   child_process.close(run.process)
+  register_with_bridge(run, "")
   if run.asker then
     run.asker:close()
   end
+end
+
+--- The host has ended the task. As `clean_up`, but yields while the command ends.
+---@param run holdfast.Execution
+local function abandon(run)
+  child_process.write(run.process, "stop", "")
+  while child_process.is_running(run.process) do
+    loop.sleep(run.conn, 10)
+  end
+  clean_up(run)
 end
 
 ---@param run holdfast.Execution
@@ -255,9 +277,12 @@ function child.execute(cover, command, given)
   local process, message = child_process.new()
   local run, outcome = { covers = covers, conn = conn, ttl_ms = ttl_ms, process = process }, nil
   if process then
+    local cleanups = threads.on_end(run, abandon, "command")
+    register_with_bridge(run, process.directory)
     outcome, message = errors.finally(function()
       return supervise(run, files, argv, grace_ms --[[@as string]])
     end, function()
+      cleanups[run] = nil
       clean_up(run)
     end)
   end

@@ -253,6 +253,12 @@ function Handle:set_cleanup(on)
   ask_if_attached(self, "set_cleanup", on and "1" or "0")
 end
 
+--- The bridge stops this command of `execute` before it closes the sessions of a Lua state that has gone.
+---@param directory string "" for none
+function Handle:set_command(directory)
+  ask_if_attached(self, "set_command", directory)
+end
+
 ---@param ms integer
 function Handle:set_timeout(ms)
   self.settings.timeout_ms = format("%d", ms)

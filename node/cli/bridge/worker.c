@@ -3,6 +3,7 @@
 #include "node/cli/bridge/worker.h"
 #include "node/cli/bridge/handle.h"
 #include "node/cli/bridge/interrupt.h"
+#include "node/cli/bridge/orphan.h"
 #include "node/cli/bridge/body.h"
 #include "node/client/channel.h"
 #include "store/base/buf.h"
@@ -30,6 +31,7 @@ struct worker {
     size_t n_handles, handles_cap;
     struct buf parts; /* A large request, as far as it has arrived. */
     struct buf body;
+    char command_directory[PATH_MAX]; /* Of the command that `execute` is running; "": none. */
 };
 
 /* A request without its name, and without the handle's number if it has one. */
@@ -165,6 +167,12 @@ static void run_sentinel(struct job *job)
     pipes_set_sentinel(job->worker->pipes, job->worker->host->pid, name);
 }
 
+static void run_set_command(struct job *job)
+{
+    struct bytes path = job->rest.args[0];
+    snprintf(job->worker->command_directory, PATH_MAX, "%.*s", (int)path.len, (const char *)path.base);
+}
+
 static void run_keep(struct job *job)
 {
     pipes_keep_open(job->worker->pipes);
@@ -189,6 +197,7 @@ static const struct request_type {
     {"close", true, 0, run_close},
     {"part", false, 1, run_part},
     {"sentinel", false, 1, run_sentinel},
+    {"set_command", true, 1, run_set_command},
     {"keep", false, 0, run_keep},
 };
 
@@ -300,6 +309,8 @@ void worker_run(struct pipes *pipes, const struct host *host)
         timeout_ms = input == PIPES_QUIET ? rest_handles(&w) : IDLE_MS;
         is_open = input == PIPES_QUIET || (input == PIPES_INPUT && serve(&w, request));
     }
+    if (w.command_directory[0] != '\0')
+        orphan_stop(w.command_directory);
     for (size_t i = 0; i < w.n_handles; i++)
         handle_close(w.handles[i]);
     free(w.handles);
