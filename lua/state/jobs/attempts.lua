@@ -363,9 +363,9 @@ function attempts.release_unknown(conn, queue)
   local info = ok and job_link.fields(reply)
   if info and info.jobs == 0 then -- The request may still be in a wait queue, where ONCE would block.
     return true, nil, nil
-  elseif info then
-    ok, reply, code = job_link.read(conn, "ONCE", session, integers.text(info["last-serial"]), "QUEUE", "RELEASE", queue,
-      "auto-0", "1")
+  elseif info then -- Below feature level 4, this request may block, so it must not share a connection.
+    ok, reply, code = job_link.translate(owners.send(conn.owner, "wait_read", 1, "ONCE", session,
+      integers.text(info["last-serial"]), "QUEUE", "RELEASE", queue, "auto-0", "1"))
   end
   local job = ok and type(reply) == "table" and job_link.fields(reply)
   if job and job.token then -- The release uses no sequence number.
