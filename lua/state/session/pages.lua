@@ -30,7 +30,10 @@ local FUNCTIONS = {
   ["state.session.client"] = "close configure integer stats",
 }
 
-local SLOTH_FUNCTIONS = { ["state.sloth.calls"] = "clear delete exists get increment keys set set_with_ttl stats" }
+local SLOTH_FUNCTIONS = {
+  ["state.sloth.calls"] = "cached changed clear compare_and_swap compare_swap delete exists get increment keys once set "
+    .. "set_with_ttl stats wait",
+}
 
 local pages = { FUNCTIONS = FUNCTIONS, SLOTH_FUNCTIONS = SLOTH_FUNCTIONS }
 

@@ -3,6 +3,7 @@
 -- Sloth Runner stores every value as text. These functions store that text without a type, as `SET` and `holdfast import`
 -- do, so the other functions of the client read "5" as a number. docs/guides/embedded-lua.md lists the differences.
 local _ENV = require "state.runtime.standard"()
+local core = require "state.transport"
 local check = require "state.session.check"
 local integers = require "state.runtime.integers"
 local link = require "state.session.link"
@@ -170,11 +171,96 @@ local function bind_reads(sloth, state, conn)
   end
 end
 
+--- `get` returns text, so the client's functions that compare must accept the text of a number or a boolean.
+---@param sloth table receives the functions
+---@param state holdfast.State the unwrapped functions of the client
+---@param conn table
+local function bind_comparisons(sloth, state, conn)
+  --- The stored value if `value` is its text, and otherwise `value`.
+  ---@param name string
+  ---@param key any
+  ---@param value any
+  ---@return boolean ok
+  ---@return any value or message
+  ---@return holdfast.Code? code
+  local function as_stored(name, key, value)
+    if type(value) ~= "string" then
+      return true, value, nil
+    end
+    local ok, stored, code, answer = link.read_version(conn, check.key(conn, name, key))
+    if ok and not (answer and answer[1] == value) then
+      return true, value, nil
+    end
+    return ok, stored, not ok and code or nil
+  end
+
+  function sloth.compare_swap(key, old, ...)
+    local ok, value, code = as_stored("compare_swap", key, old)
+    if not ok then
+      return false, value, code
+    end
+    return state.compare_swap(key, value, ...)
+  end
+
+  sloth.compare_and_swap = sloth.compare_swap
+
+  function sloth.changed(key, new, fence)
+    local ok, value, code = as_stored("changed", key, new)
+    if not ok then
+      return false, value, code
+    end
+    return state.changed(key, value, fence)
+  end
+
+  function sloth.wait(key, wanted, timeout)
+    if type(wanted) ~= "string" then
+      return state.wait(key, wanted, timeout)
+    end
+    local value, message, code = state.wait(key, function(found)
+      return core.encode(found) == wanted
+    end, timeout)
+    return value ~= nil and wanted or nil, message, code
+  end
+end
+
+--- Sloth Runner's `exec.run` reports a failed command in a table, which would count as a success.
+---@param ... any the results of a step
+---@return any ...
+local function fail_with_command(...)
+  local result = ...
+  if type(result) == "table" and result.success == false and type(result.exit_code) == "number" then
+    return nil, string.format("the function returned the result of a command that exited with %d", result.exit_code)
+  end
+  return ...
+end
+
+---@param fn any
+---@return any
+local function checking_commands(fn)
+  return type(fn) == "function" and function(...)
+    return fail_with_command(fn(...))
+  end or fn
+end
+
+---@param sloth table receives the functions
+---@param state holdfast.State the unwrapped functions of the client
+local function bind_steps(sloth, state)
+  function sloth.once(key, fn, ...)
+    return state.once(key, checking_commands(fn), ...)
+  end
+
+  function sloth.cached(key, second, third, ...)
+    return state.cached(key, checking_commands(second), checking_commands(third), ...)
+  end
+end
+
 ---@param sloth table
 ---@param conn table
 local function bind(sloth, conn)
   bind_writes(sloth, conn.functions, conn)
   bind_reads(sloth, conn.functions, conn)
+  bind_comparisons(sloth, conn.functions, conn)
+  bind_steps(sloth, conn.functions)
 end
 
 return { bind = bind }

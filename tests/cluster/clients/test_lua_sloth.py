@@ -198,6 +198,23 @@ def test_adopt_keeps_fences_and_the_plain_module() -> None:
         expect_output(c, KEEPS_WHAT_SLOTH_LACKS, "lost\tlost\tfalse", "true\ttrue\ttrue\tk", "true\tnil", "wrong_type")
 
 
+COMPARES_TEXT = """
+require("holdfast").adopt()
+task(function()
+  state.increment("v")
+  print(state.wait("v", state.get("v"), 0), state.changed("v", state.get("v")))
+  print(state.compare_swap("v", "2", "3"), state.compare_swap("v", state.get("v"), "2"), (state.get("v")))
+  local function run(status) return function() return { success = status == 0, exit_code = status } end end
+  print(select(3, state.once("step", run(3))), (select(2, state.once("step", run(0)))))
+end)
+"""
+
+
+def test_after_adopt_the_client_understands_sloth_runners_results() -> None:
+    with Cluster(1) as c:
+        expect_output(c, COMPARES_TEXT, "1\tfalse", "false\ttrue\t2", "refused\ttrue")
+
+
 # ---- Canceled tasks ----
 
 # No test may pass because Go's garbage collector has closed the pipes, or because a session has expired.
@@ -227,6 +244,23 @@ def test_a_canceled_task_loses_its_locks() -> None:
         lua.expect_line(host, "true")
         expect(not waiters(c, "taken"), "the canceled task still waits")
         lua.finish(host)
+
+
+EXECUTES = """
+local state = require "holdfast"
+local script = "trap 'sleep 0.3; echo >ended; exit' TERM; echo running; while :; do sleep 0.02; done"
+task(function() state.with_lock("a", function(lock) lock.execute(script) end) end)
+task(function() print(state.with_lock("a", function() return io.open("ended") ~= nil end, 60)) end)
+"""
+
+
+def test_the_command_of_a_canceled_task_ends_before_its_lock() -> None:
+    with Cluster(1) as c:
+        host = start_workflow(c, EXECUTES, **NO_HELP)
+        lua.expect_line(host, "running")
+        host.send_signal(signal.SIGUSR1)
+        output = lua.finish(host)
+        expect(output.endswith("true\n"), "%r", output)
 
 
 OUTLIVES_ITS_CONTEXT = """
