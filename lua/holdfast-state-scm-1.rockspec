@@ -84,6 +84,7 @@ build.install = {
     ["state.loops.custom"] = "lua/state/loops/custom.lua",
     ["state.loops.luv"] = "lua/state/loops/luv.lua",
     ["state.loops.nginx"] = "lua/state/loops/nginx.lua",
+    ["state.loops.nginx_cleanup"] = "lua/state/loops/nginx_cleanup.lua",
     ["state.loops.nginx_requests"] = "lua/state/loops/nginx_requests.lua",
     ["state.loops.waiters"] = "lua/state/loops/waiters.lua",
     ["state.process.child"] = "lua/state/process/child.lua",

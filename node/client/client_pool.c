@@ -348,10 +348,12 @@ static void fail_without_worker(struct client_pool *p, struct client_task *task,
     pthread_cond_broadcast(&p->changed);
 }
 
-static size_t waiting_workers_max(void)
+/* Reads leave a quarter of the workers to writes, because the holder of a job or a workflow needs those. */
+static size_t waiting_workers_max(const struct client_task *task)
 {
     struct rlimit limit;
-    return getrlimit(RLIMIT_NOFILE, &limit) == 0 ? (size_t)(limit.rlim_cur / DESCRIPTORS_PER_WAITER) : SIZE_MAX;
+    size_t n = getrlimit(RLIMIT_NOFILE, &limit) == 0 ? (size_t)(limit.rlim_cur / DESCRIPTORS_PER_WAITER) : SIZE_MAX;
+    return task->job.kind == CLIENT_JOB_READ ? n - n / 4 : n;
 }
 
 /* One worker is enough: it calls this function again once it has taken its tasks. The oldest idle worker is chosen, so
@@ -375,7 +377,7 @@ static void dispatch(struct client_pool *p, bool for_waits)
         return;
     }
     for (; task != NULL && (for_waits || n_workers < SHORT_WORKERS_MAX); task = first_runnable(p, for_waits)) {
-        int error = for_waits && n_workers >= waiting_workers_max() ? EMFILE : start_worker(p, task);
+        int error = for_waits && n_workers >= waiting_workers_max(task) ? EMFILE : start_worker(p, task);
         if (error == 0 || (!for_waits && n_workers > 0))
             return;
         fail_without_worker(p, task, error);

@@ -27,6 +27,7 @@ daemon off;
 pid nginx.pid;
 error_log error.log warn;
 env HOLDFAST_NODES;
+env HOLDFAST_PROGRAM={build}/holdfast;
 events {{ worker_connections 4096; }}
 worker_rlimit_nofile 8192;
 http {{

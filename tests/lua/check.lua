@@ -73,4 +73,9 @@ function check.truthy(value, what)
   return value
 end
 
+-- The results of a wait that has timed out, whose failure value is `wanted`.
+function check.timed_out(wanted, value, message, code)
+  check.equal({ value, message:match("^timeout waiting for .*'.+'$") ~= nil, code }, { wanted, true, "timeout" }, message)
+end
+
 return check

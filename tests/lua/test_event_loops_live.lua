@@ -172,6 +172,23 @@ add("each of many coroutines gets its own replies", function(client, loop)
   check.equal(client.get("n"), 100)
 end)
 
+add("coroutines that change one key take turns", function(client, loop)
+  local calls = { n = 0 }
+  local function add_one(n)
+    calls.n = calls.n + 1
+    return (n or 0) + 1
+  end
+  loop.run(times(200, function(i)
+    if i % 2 == 0 then
+      assert(client.atomic_update("n", add_one))
+    else
+      assert(client.transaction(function(tx) tx.set("n", add_one(tx.get("n"))) end))
+    end
+  end))
+  check.equal(client.get("n"), 200)
+  check.truthy(calls.n < 600, "fewer than three tries each")
+end)
+
 add("a burst of short calls keeps few descriptors", function(client, loop)
   local function descriptors()
     local pipe = assert(io.popen("ls /proc/" .. runtime.pid() .. "/fd | wc -l"))
@@ -378,7 +395,7 @@ add_by_hand("a closed coroutine gives up its place at a barrier", "native close"
     local session = field:match("^s:(%d+)$")
     context.until_true(function() return not session or not other.command("SESSION", "INFO", session) end, "the session to end")
   end
-  check.returns({ false, "timeout", "timeout" }, other.barrier("b", 2).await(0))
+  check.timed_out(false, other.barrier("b", 2).await(0))
 end)
 
 add_by_hand("a lock that is being released is not alive, and waiting for it is no deadlock", "native", function(connect)

@@ -33,11 +33,12 @@ add("every call that waits accepts the option wait", function(s, namespace)
     job = function() return s.queue("busy").wait(id, brief) end,
     batch = function() return s.queue("busy").batch("b").wait(brief) end,
   }) do
-    check.equal(select(3, call()), "timeout", name)
+    check.timed_out(({ latch = false, barrier = false })[name], call())
   end
   check.truthy(s.watch("k", nothing, brief))
   check.returns({ "timeout" }, (s.workflow("w", function(w)
-    check.equal(select(3, s.workflow_control("w").wait(brief)), "timeout")
+    check.timed_out(nil, s.workflow_control("w").wait(brief))
+    programs.says(select(2, holder.workflow("w", error, brief)), "another worker is running workflow 'w': ")
     return select(3, w.wait("signal", { wait = 0.01, on_failure = "return" }))
   end)))
   check.raises("bad argument #1 to 'take' (unknown option 'timeout'; valid options: wait)", queue.take, { timeout = 1 })
@@ -62,6 +63,8 @@ add("every call with a TTL accepts the option ttl", function(s)
     check.truthy(s.get_ttl(key) > 500, key)
   end
   check.truthy(lock.extend(ttl) and s.lock_info("l").ttl > 500, "the lease")
+  check.truthy(s.semaphore("s", 2).acquire(ttl) and s.lock_info("s").ttl > 500, "the lease of a permit")
+  check.raises("use tx.set to give the key a TTL", s.transaction, function(tx) tx.increment("n", 1, ttl) end)
   lock.release()
   check.equal(select(3, s.set_ttl("tx", { ttl = 1, lock = lock })), "lost")
   check.raises("the TTL is given twice", s.cached, "k", 1, value, ttl)

@@ -46,7 +46,7 @@ return {
     local job = q.take(0)
     check.equal({ job.id, job.payload, job.attempt, job.attempts, job.timeout, job.group, job.batch },
       { "7", "low", 1, 9, 100.0, "g", "b" })
-    check.returns({ nil, "timeout", "timeout", n = 3 }, q.take(0.01))
+    check.timed_out(nil, q.take(0.01))
     check.truthy(q.get("later").due_in > 900)
     check.truthy(context.call("QUEUE", "INFO", run .. ":options"))
   end },

@@ -251,8 +251,8 @@ local tests = {
     local a = connect()
     local latch = a.latch("latch", 2)
     check.returns({ 2 }, latch.count())
-    check.returns({ false, "timeout", "timeout" }, latch.await(0.05))
-    check.returns({ false, "timeout", "timeout" }, latch.await(0))
+    check.timed_out(false, latch.await(0.05))
+    check.timed_out(false, latch.await(0))
     check.returns({ 1 }, latch.count_down())
     check.returns({ 1 }, latch.count())
     check.returns({ 0 }, latch.count_down())
@@ -260,12 +260,12 @@ local tests = {
     check.returns({ true }, latch.await())
     check.returns({ true }, latch.await(0))
     check.returns({ true }, latch.reset())
-    check.returns({ false, "timeout", "timeout" }, latch.await(0))
+    check.timed_out(false, latch.await(0))
     local alone = a.barrier("alone", 1)
     check.returns({ true, true }, alone.await())
     local barrier = a.barrier("barrier", 2)
-    check.returns({ false, "timeout", "timeout" }, barrier.await(0.05)) -- And is off the count again.
-    check.returns({ false, "timeout", "timeout" }, barrier.await(0.05))
+    check.timed_out(false, barrier.await(0.05)) -- And is off the count again.
+    check.timed_out(false, barrier.await(0.05))
     check.raises("bad argument #2 to 'latch' (integer from 1 to 1000000 expected, got 0)", a.latch, "l", 0)
     check.raises("bad argument #2 to 'barrier' (integer from 1 to 1000 expected, got 1001)", a.barrier, "b", 1001)
   end },
@@ -318,7 +318,7 @@ add("the place of a worker that was killed is free when its session is over", fu
   os.execute("kill -9 " .. pid)
   programs.finish(worker, 128 + 9)
   check.truthy(a.lock("orphan", 30))
-  check.returns({ false, "timeout", "timeout" }, a.barrier("orphans", 2).await(0.05))
+  check.timed_out(false, a.barrier("orphans", 2).await(0.05))
 end)
 
 add("one computes while the others wait for its value", function()

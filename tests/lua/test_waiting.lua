@@ -76,11 +76,11 @@ add("a wait ends at its deadline with a last look", function()
     function(_, w) w.now_ms = 10000 return true, nil end,
     function(_, w) w.now_ms = 12500 return true, nil end,
   })
-  check.returns({ nil, "timeout", "timeout", n = 3 }, state.wait("k", 1, 12.5))
+  check.timed_out(nil, state.wait("k", 1, 12.5))
   check.equal(wire.waited, 2500)
   check.equal(wire.calls[#wire.calls], "r VGET k")
   local once = stepping({})
-  check.returns({ nil, "timeout", "timeout", n = 3 }, once.wait("k", 1, 0))
+  check.timed_out(nil, once.wait("k", 1, 0))
 end)
 
 add("a node that is gone is no reason to give up, a refusal is", function()

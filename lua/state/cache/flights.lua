@@ -81,7 +81,7 @@ function flights.lead(conn, full, body)
     return body(flight)
   end
   conn.flights[full] = flight
-  local cleanups = threads.on_end(flight, land)
+  local cleanups = threads.on_end(flight, land, "wait")
   return errors.finally(function()
     return body(flight)
   end, function()

@@ -202,7 +202,7 @@ local function compute(conn, job, lock, replaces_rest)
   if not results then
     conn.running[job.full] = job.is_once and job or conn.running[job.full]
     job.running = conn.running
-    local cleanups = threads.on_end(job, note_step_end)
+    local cleanups = threads.on_end(job, note_step_end, "wait")
     results, message, code = errors.finally(function()
       return run(job, lock)
     end, function()

@@ -15,7 +15,6 @@ local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
 local job_options = require "state.session.job_options"
 local link = require "state.session.link"
-local loop = require "state.session.loop"
 local raising = require "state.runtime.raising"
 local sharing = require "state.runtime.sharing"
 
@@ -28,7 +27,6 @@ local read_version = link.read_version
 
 local KEYS_MAX = 1000 -- In one transaction, read or written.
 local PUTS_MAX = 1000
-local PAUSE_FIRST_MS, PAUSE_MAX_MS = 2, 128 -- Upper bounds of the random pauses between two runs.
 
 -- What VINCR takes a value for: decimal text counts, as an integer only where it is written as one. nil: no number
 local function number_of(value)
@@ -222,9 +220,13 @@ local function tx_new(conn, command)
   --- ```
   ---@param key holdfast.Key
   ---@param delta? number the amount to add (default: 1)
+  ---@param options? nil unlike `state.increment`, this function has none
   ---@return number? new
-  function tx.increment(key, delta)
+  function tx.increment(key, delta, options)
     local full = check_key(conn, "increment", key)
+    if type(options) == "table" and next(options) then
+      bad_argument(3, "increment", "a transaction's increment has no options; use tx.set to give the key a TTL")
+    end
     local by = check_delta("increment", delta, 2)
     local pending = command and not t.seen[full] and not t.queued[full] and sum_of(t.deltas[full] or 0, by)
     if pending then
@@ -323,7 +325,7 @@ local function tx_new(conn, command)
 end
 
 -- Runs fn once, then commits its writes. If fn failed, only its reads are validated, and an error that it raised goes on.
--- -> the packed return values of transaction; nil if a read has changed
+-- -> the packed return values of transaction; nil and a key that it has read, if a read has changed
 local function run(conn, through, fn, command)
   local t = tx_new(conn, command)
   local results = errors.try(fn, t.tx)
@@ -340,7 +342,7 @@ local function run(conn, through, fn, command)
   if not ok then
     return { false, valid, code, n = 3 }
   elseif not valid then
-    return nil
+    return nil, (next(t.seen))
   elseif t.failure then
     return { false, t.failure[1], t.failure[2], n = 3 }
   elseif not results[1] and conn.raises then
@@ -358,15 +360,12 @@ end
 ---@return boolean ok
 ---@return any ... the results of fn; or message, code
 local function run_until_valid(conn, through, fn, command)
-  local deadline, pause = core.now_ms() + conn.timeout_ms, PAUSE_FIRST_MS
-  repeat
-    local results = run(conn, through, fn, command)
-    if results then
-      return unpack(results, 1, results.n)
-    end
-    loop.pause(conn, pause)
-    pause = pause * 2 < PAUSE_MAX_MS and pause * 2 or PAUSE_MAX_MS
-  until core.now_ms() >= deadline
+  local results = link.retry_conflicts(conn, nil, function()
+    return run(conn, through, fn, command)
+  end)
+  if results then
+    return unpack(results, 1, results.n)
+  end
   return false, "transaction timed out: other clients kept changing the keys that it read", "timeout"
 end
 

@@ -66,7 +66,7 @@ local function bind_waiting(state, conn)
   --- ```lua
   --- assert(state.set("workers_ready", 5))
   --- print(state.wait("workers_ready", function(n) return n >= 3 end, 60)) --> 5
-  --- print(state.wait("release", "done", 0.1)) --> nil timeout timeout
+  --- print(state.wait("release", "done", 0.1)) --> nil timeout waiting for the value of key 'release' timeout
   --- ```
   ---@param key holdfast.Key
   ---@param value_or_predicate holdfast.Value|fun(value: any): any the value to wait for, or a predicate
@@ -94,7 +94,7 @@ local function bind_waiting(state, conn)
       end
       local left = deadline - core.now_ms()
       if left <= 0 then
-        return nil, "timeout", "timeout"
+        return nil, format("timeout waiting for the value of key '%s'", full:sub(#conn.prefix + 1)), "timeout"
       end
       seen = version
       local message, code

@@ -83,7 +83,8 @@ local function batch_new(queue, name)
   ---@return holdfast.Code? code
   function batch.wait(timeout)
     local ms = check.wait("wait", timeout, 1)
-    local counts, message, code = counts_of(queue, name, job_link.wait(queue.conn, ms, { "QUEUE", "WAITBATCH", queue.full, name }))
+    local counts, message, code = counts_of(queue, name, job_link.wait(queue.conn, ms, { "QUEUE", "WAITBATCH", queue.full, name },
+      "batch '" .. name .. "'"))
     if not counts then
       return nil, message, code
     end

@@ -153,7 +153,7 @@ local function add_producing(object, q)
   ---@return holdfast.Code? code
   function queue.wait(id, timeout)
     local words = { "QUEUE", "WAIT", q.full, job_options.id("wait", id, "job ID") }
-    local reply, message, code = job_link.wait(q.conn, check.wait("wait", timeout, 2), words)
+    local reply, message, code = job_link.wait(q.conn, check.wait("wait", timeout, 2), words, "job '" .. words[4] .. "'")
     if not reply then
       return nil, message, code
     end
@@ -222,7 +222,7 @@ local function add_working(object, q)
   --- assert(reports.put("monthly"))
   --- local job = assert(reports.take(10))
   --- print(job.payload, job.complete()) --> monthly true
-  --- print(reports.take(0)) --> nil timeout timeout
+  --- print(reports.take(0)) --> nil timeout waiting for a job in queue 'reports' timeout
   --- ```
   ---@param timeout? number|{ wait: number? } seconds to wait; 0 does not wait (default: 30)
   ---@return table? job

@@ -139,7 +139,7 @@ local function prepare_owner(worker)
     if not owner then
       return false, message, code
     end
-    owners.tie_to_task(owner)
+    owners.tie_to_task(owner, "call")
     worker.owner, worker.conn = owner, link.through(worker.client, owner)
   end
   return true, nil, nil
@@ -527,7 +527,7 @@ local function take_by_hand(queue, wait_ms)
     return nil, message, code
   end
   local call = { owner = owner }
-  local cleanups = threads.on_end(call, abandon_take, true)
+  local cleanups = threads.on_end(call, abandon_take, "call")
   local attempt, why, cause = errors.protect(function()
     return attempts.take({ queue }, owner, wait_ms)
   end, function()
@@ -582,7 +582,7 @@ function workers.take(queue, ms)
       attempts.fail(attempt, attempt.failure, {})
       attempts.mark_ended(attempt, attempt.ended or "unknown")
     elseif not code and ms <= WAIT_MS_MAX then
-      return nil, "timeout", "timeout"
+      return nil, string.format("timeout waiting for a job in queue '%s'", queue.full:sub(#queue.conn.prefix + 1)), "timeout"
     elseif code == "closed" then
       return nil, CLOSED, "unavailable"
     elseif code and (core.now_ms() >= deadline or not job_link.is_temporary(code)) then

@@ -189,7 +189,8 @@ local function add_observing(object, conn, full)
   ---@return string? message
   ---@return holdfast.Code? code
   function control.wait(timeout)
-    local reply, message, code = job_link.wait(conn, check.wait("wait", timeout, 1), { "WORKFLOW", "WAIT", full })
+    local reply, message, code = job_link.wait(conn, check.wait("wait", timeout, 1), { "WORKFLOW", "WAIT", full },
+      "workflow '" .. full:sub(#conn.prefix + 1) .. "'")
     if not reply then
       return nil, message, code
     end

@@ -10,6 +10,7 @@ local errors = require "state.runtime.errors"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
 local job_options = require "state.session.job_options"
+local lines = require "state.session.lines"
 local link = require "state.session.link"
 local owners = require "state.session.owners"
 local raising = require "state.runtime.raising"
@@ -65,11 +66,19 @@ local function start_once(call, wait_ms)
     if not owner then
       return false, message, code
     end
-    owners.tie_to_task(owner)
+    owners.tie_to_task(owner, "call")
     call.owner = owner
   end
   return job_link.translate(owners.send(call.owner, "wait", wait_ms, "WORKFLOW", "START", call.full, "-", "WAIT",
     integers.text(wait_ms), call.words))
+end
+
+---@param call holdfast.WorkflowCall
+---@return string suffix the name of the worker that holds the run, if the cluster reports one
+local function name_worker(call)
+  local ok, run = link.read(call.conn, "WORKFLOW", "GET", call.full, "BRIEF", "COUNT", "1")
+  local worker = ok and run and job_link.fields(run).worker
+  return worker and ": " .. worker or ""
 end
 
 --- Waits until this worker holds the run, or the run has an outcome.
@@ -79,13 +88,16 @@ end
 ---@return holdfast.Code? code
 local function start(call)
   local left_ms, deadline, n_failures = call.wait_ms, core.now_ms() + call.wait_ms, 0
+  local function request(wait_ms)
+    return start_once(call, wait_ms)
+  end
   while true do
-    local ok, reply, code = start_once(call, min(left_ms, WAIT_MS_MAX))
+    local ok, reply, code = lines.wait(call.conn, "workflow " .. call.full, 1, core.now_ms() + min(left_ms, WAIT_MS_MAX), request)
     call.has_started = call.has_started or ok
     if ok and reply then
       return job_link.fields(reply), nil, nil
     elseif ok and left_ms <= WAIT_MS_MAX then
-      return nil, "another worker is running " .. label(call), "timeout"
+      return nil, "another worker is running " .. label(call) .. name_worker(call), "timeout"
     end
     left_ms = max(deadline - core.now_ms(), 0)
     if not ok then

@@ -25,7 +25,7 @@ local function wake(waiter)
   if waiter.semaphore then
     waiter.semaphore:post(1)
   else
-    requests.finish(waiter)
+    requests.on_ring(waiter)
   end
 end
 

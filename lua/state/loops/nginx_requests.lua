@@ -2,17 +2,18 @@
 --
 -- A request runs each phase in another coroutine, and nginx reuses coroutines, so a coroutine does not identify a request.
 -- The coroutines of successive phases are one task. A light thread that runs alongside is a task of its own, so that two
--- such threads exclude each other. All tasks of a request end with it. After ngx.exit, or if the client has left, their
--- coroutines are never resumed, so this module runs the cleanups of `threads.on_end`.
+-- such threads exclude each other. All tasks of a request end with it.
+--
+-- nginx never resumes a coroutine after ngx.exit, ngx.exec, ngx.redirect or ngx.thread.kill, although the request may go on
+-- for long. Those functions are therefore wrapped, so that the calls in progress end at once.
 local _ENV = require "state.runtime.standard"()
+local cleanup = require "state.loops.nginx_cleanup"
 local core = require "state.transport"
 local get_request = require("resty.core.base").get_request
 local ffi = require "ffi"
 local ngx = require "ngx"
 local raising = require "state.runtime.raising"
 local waiters = require "state.loops.waiters"
-
-local remove = table.remove
 
 local YIELDS = { server_rewrite = true, rewrite = true, access = true, content = true, timer = true,
   ssl_client_hello = true, ssl_cert = true, ssl_session_fetch = true }
@@ -26,68 +27,115 @@ local WEAK_KEYS = { __mode = "k" }
 ---@field all holdfast.Waiters
 ---@field watch table? nil if the request was already in its log phase
 ---@field runner thread? the coroutine of `tasks[1]`
----@field tasks holdfast.HostTask[]
----@field task_of table<thread, holdfast.HostTask> of the light threads
+---@field is_leaving? boolean a function such as ngx.exit has abandoned all coroutines
+---@field tasks holdfast.NginxTask[]
+---@field task_of table<thread, holdfast.NginxTask> of the light threads
 
 local requests = {}
 
 local by_address = {} ---@type table<number, holdfast.NginxRequest>
-local ended = {} ---@type holdfast.HostTask[] the tasks that have late cleanups
 
 ---@return boolean
 function requests.can_yield()
   return get_request() ~= nil and YIELDS[ngx.get_phase()] == true
 end
 
----@param cleanups table<table, function>
-local function run(cleanups)
-  while true do
-    local subject, cleanup = next(cleanups)
-    if not subject or not cleanup then
-      return
-    end
-    cleanups[subject] = nil
-    local ok, err = pcall(cleanup, subject)
-    if not ok then
-      ngx.log(ngx.ERR, "holdfast: cannot clean up after a request: ", tostring(err))
-    end
-  end
-end
-
---- Until the task counts as ended, no other call closes its session, which would block.
----@param task holdfast.HostTask
-local function clean_up(task)
-  run(task.late_cleanups)
-  task.has_ended = true
-end
-
-local function clean_up_ended()
-  while ended[1] do
-    ngx.thread.spawn(clean_up, remove(ended))
-  end
-end
-
---- Call this function when the request has ended. If nginx has no timer to spare, the next end of a request tries again.
 ---@param request holdfast.NginxRequest
-function requests.finish(request)
-  if by_address[request.address] == request then
+---@return holdfast.NginxTask
+local function add_task(request)
+  request.tasks[#request.tasks + 1] = { cleanups = {} }
+  return request.tasks[#request.tasks]
+end
+
+--- The task keeps its other locks until the request ends. Later phases get a new task, which can wait for its locks.
+---@param request holdfast.NginxRequest
+---@param task holdfast.NginxTask?
+local function abandon_calls(request, task)
+  if not task or not cleanup.has_calls(task) then
+    return
+  elseif task == request.tasks[1] then
+    request.tasks[1] = add_task(request)
+    request.tasks[#request.tasks] = task
+    request.runner = nil
+  end
+  cleanup.start(task, false)
+end
+
+---@param request holdfast.NginxRequest
+local function finish_leaving(request)
+  request.is_leaving = false
+  for i = #request.tasks, 1, -1 do
+    abandon_calls(request, request.tasks[i])
+  end
+end
+
+--- Call this function when the bell has rung for the request.
+---@param request holdfast.NginxRequest
+function requests.on_ring(request)
+  if request.watch and not request.watch:has_ended() then
+    waiters.expect(request)
+    return request.is_leaving and finish_leaving(request)
+  elseif by_address[request.address] == request then
     by_address[request.address] = nil
   end
   for _, task in ipairs(request.tasks) do
-    run(task.cleanups)
-    task.has_ended = next(task.late_cleanups) == nil
-    ended[#ended + 1] = not task.has_ended and task or nil
-  end
-  if ended[1] then
-    ngx.timer.at(0, clean_up_ended)
+    cleanup.start(task, true)
   end
 end
 
+---@return number? address nil outside a request
+local function running_address()
+  local pointer = get_request()
+  return pointer and tonumber(ffi.cast("uintptr_t", pointer))
+end
+
+---@return holdfast.NginxRequest? request nil if it has needed no task so far
+local function running_request()
+  local request = by_address[running_address()]
+  return request and request.watch and not request.watch:has_ended() and request or nil
+end
+
+--- The function has not left after all.
 ---@param request holdfast.NginxRequest
----@return holdfast.HostTask
-local function add_task(request)
-  request.tasks[#request.tasks + 1] = { cleanups = {}, late_cleanups = {} }
-  return request.tasks[#request.tasks]
+---@param ok boolean
+---@param ... any
+---@return any ...
+local function stay(request, ok, ...)
+  request.is_leaving = false
+  if not ok then
+    error((...), 0)
+  end
+  return ...
+end
+
+--- The listener runs only after the function has yielded, so a function that fails abandons nothing.
+---@param leave function
+---@return function
+local function wrap_leaving(leave)
+  return function(...)
+    local request = running_request()
+    if not request then
+      return leave(...)
+    end
+    request.is_leaving = true
+    request.all.bell:ring(request.id)
+    return stay(request, pcall(leave, ...))
+  end
+end
+
+---@param kill fun(thread: thread): any, string?
+---@return function
+local function wrap_kill(kill)
+  return function(thread)
+    local ok, message = kill(thread)
+    local request = running_request()
+    if not ok then
+      return ok, message
+    elseif request then
+      abandon_calls(request, thread == request.runner and request.tasks[1] or request.task_of[thread])
+    end
+    return ok
+  end
 end
 
 --- A phase that cannot yield may run in the middle of another, as a filter does. It has no light threads.
@@ -95,6 +143,9 @@ end
 ---@param phase string
 ---@return holdfast.HostTask
 local function task_in(request, phase)
+  if request.is_leaving then
+    finish_leaving(request)
+  end
   local thread = YIELDS[phase] and coroutine.running()
   if not thread or thread == request.runner then
     return request.tasks[1]
@@ -107,9 +158,14 @@ local function task_in(request, phase)
 end
 
 ---@param all holdfast.Waiters
----@param expect fun(request: holdfast.NginxRequest) makes the listener call `requests.finish` when the bell rings
+---@param expect fun(request: holdfast.NginxRequest) makes the listener call `requests.on_ring` when the bell rings
 ---@return holdfast.Host
 function requests.host(all, expect)
+  for _, name in ipairs({ "exit", "exec", "redirect" }) do
+    ngx[name] = wrap_leaving(ngx[name])
+  end
+  ngx.thread.kill = wrap_kill(ngx.thread.kill)
+
   --- nginx runs the cleanup handlers of a request before its log phase, which cannot yield. A request that is first
   --- seen in that phase has therefore ended by the time the listener runs.
   ---@param address number
@@ -133,12 +189,11 @@ function requests.host(all, expect)
   end
 
   return function(may_create)
-    local pointer = get_request()
-    local phase = pointer and ngx.get_phase()
-    if not pointer or BELONGS_TO_WORKER[phase] then
+    local address = running_address()
+    local phase = address and ngx.get_phase()
+    if not address or BELONGS_TO_WORKER[phase] then
       return nil
     end
-    local address = tonumber(ffi.cast("uintptr_t", pointer)) --[[@as number]]
     local request = by_address[address]
     if not request or phase ~= "log" and (not request.watch or request.watch:has_ended()) then
       if not may_create then

@@ -30,8 +30,7 @@ function threads.current()
 end
 
 ---@class holdfast.HostTask
----@field cleanups table<table, fun(subject: table)> see `threads.on_end`
----@field late_cleanups table<table, fun(subject: table)>
+---@field cleanups table<holdfast.Stage, table<table, fun(subject: table)>> see `threads.on_end`
 ---@field has_ended? boolean
 
 ---@alias holdfast.Task thread|holdfast.HostTask
@@ -66,21 +65,25 @@ function threads.has_ended(task)
   return coroutine.status(task --[[@as thread]]) == "dead"
 end
 
+--- Cleanups run in this order. "wait" must not yield, and "command" stops a child process before its hold ends. All stages
+--- but "task" also run if the host abandons only the calls in progress.
+---@alias holdfast.Stage "wait"|"command"|"call"|"task"
+
 --- Asks for the call `cleanup(subject)` if the host ends the running task. `cleanup` must not be a closure over a call in
---- progress, because nginx reuses the stack of an abandoned coroutine. Cleanups that may yield run after the others.
+--- progress, because nginx reuses the stack of an abandoned coroutine.
 ---@generic T: table
 ---@param subject T
 ---@param cleanup fun(subject: T)
----@param may_yield? boolean
+---@param stage holdfast.Stage
 ---@return table<table, function> cleanups set `cleanups[subject]` to nil to withdraw the request
-function threads.on_end(subject, cleanup, may_yield)
+function threads.on_end(subject, cleanup, stage)
   local task = host and host(true)
   if not task then
     return NO_CLEANUPS
   end
-  local cleanups = may_yield and task.late_cleanups or task.cleanups
-  cleanups[subject] = cleanup
-  return cleanups
+  task.cleanups[stage] = task.cleanups[stage] or {}
+  task.cleanups[stage][subject] = cleanup
+  return task.cleanups[stage]
 end
 
 --- Makes `coroutine.running` hide the nested coroutines too, because a scheduler resumes what that function returns.

@@ -59,10 +59,11 @@ end
 ---@param conn table
 ---@param ms integer
 ---@param words string[] the command without its last argument, which is the time to wait
+---@param label string what the command waits for, such as "job '7'"
 ---@return any reply nil on failure
 ---@return string? message
 ---@return holdfast.Code? code
-function job_link.wait(conn, ms, words)
+function job_link.wait(conn, ms, words, label)
   local deadline, at, line = core.now_ms() + ms, #words + 1, table.concat(words, " ")
   local function request(left_ms)
     words[at] = integers.text(min(left_ms, READ_WAIT_MS_MAX))
@@ -75,7 +76,7 @@ function job_link.wait(conn, ms, words)
     elseif not ok and not job_link.is_temporary(code) then
       return nil, reply, code
     elseif core.now_ms() >= deadline or ok and wait_ms < READ_WAIT_MS_MAX then
-      return nil, ok and "timeout" or reply, ok and "timeout" or "unavailable"
+      return nil, ok and "timeout waiting for " .. label or reply, ok and "timeout" or "unavailable"
     elseif not ok then
       loop.pause(conn, PAUSE_MS)
     end

@@ -157,7 +157,7 @@ function lines.wait(conn, name, width, deadline, body)
     return body(math.max(deadline - core.now_ms(), 0), false)
   end
   local place, thread = join(conn, name, width), assert(threads.current())
-  local cleanups = threads.on_end(place, leave)
+  local cleanups = threads.on_end(place, leave, "wait")
   place_of[thread] = place
   return errors.finally(function()
     local has_queued = not place.is_admitted

@@ -4,6 +4,7 @@ local core = require "state.transport"
 local compat = require "state.runtime.compat"
 local lock_holds = require "state.session.holds"
 local integers = require "state.runtime.integers"
+local lines = require "state.session.lines"
 local loop = require "state.session.loop"
 local owners = require "state.session.owners"
 
@@ -260,30 +261,52 @@ local function write_version(conn, key, version, bytes, kind)
   return true, written ~= nil
 end
 
+--- Repeats `try` after a random pause until it returns something, or the client's timeout is over. Coroutines that
+--- conflict take turns, because otherwise most of them would lose every round.
+---@param conn table
+---@param key? string the key that the first try will use, if that is known
+---@param try fun(): table?, string? packed results; or nil and a key of the conflict
+---@return table? results nil after the timeout
+local function retry_conflicts(conn, key, try)
+  local deadline, pause = core.now_ms() + conn.timeout_ms, PAUSE_FIRST_MS
+  local results, contended = nil, key
+  if not (key and conn.event_loop and lines.exists(conn, "change " .. key)) then
+    results, contended = try()
+  end
+  return results or lines.wait(conn, "change " .. (contended or ""), 1, deadline, function(_, has_queued)
+    local found = has_queued and try() or nil
+    while not found and core.now_ms() < deadline do
+      loop.pause(conn, pause)
+      pause = pause * 2 < PAUSE_MAX_MS and pause * 2 or PAUSE_MAX_MS
+      found = try()
+    end
+    return found
+  end)
+end
+
 -- Read the key, let `step(value, answer)` decide, write what it returns if nobody wrote in between; until the deadline.
 -- step gets nil for a missing key and returns bytes and type, or nothing to leave the key alone. It may run often.
 -- -> true; or false, message, code
 local function change(conn, key, step)
-  local deadline, pause = core.now_ms() + conn.timeout_ms, PAUSE_FIRST_MS
-  repeat
+  local results = retry_conflicts(conn, key, function()
     local ok, value, version, answer = read_version(conn, key)
     if not ok then
-      return false, value, version
+      return { false, value, version }
     end
     local bytes, kind = step(value, answer)
     if not bytes then
-      return true
+      return { true }
     end
     local written, code
     ok, written, code = write_version(conn, key, version, bytes, kind)
     if not ok then
-      return false, written, code
-    elseif written then
-      return true
+      return { false, written, code }
     end
-    loop.pause(conn, pause)
-    pause = pause * 2 < PAUSE_MAX_MS and pause * 2 or PAUSE_MAX_MS
-  until core.now_ms() >= deadline
+    return written and { true } or nil, key
+  end)
+  if results then
+    return results[1], results[2], results[3]
+  end
   return false, format("update of key '%s' timed out after %d ms: other clients kept changing the key",
     sub(key, #conn.prefix + 1), conn.timeout_ms), "timeout"
 end
@@ -303,5 +326,6 @@ return {
   is_err_reply = is_err_reply,
   read_version = read_version,
   holds = holds,
+  retry_conflicts = retry_conflicts,
   change = change,
 }

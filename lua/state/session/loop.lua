@@ -80,7 +80,7 @@ end
 ---@return boolean is_done
 local function await_or_abandon(conn, event_loop, waiter, is_long, should_end)
   local call = { event_loop = event_loop, waiter = waiter, task = is_long and threads.task() or NOBODY }
-  local cleanups = threads.on_end(call, abandon)
+  local cleanups = threads.on_end(call, abandon, "wait")
   local is_done = errors.protect(function()
     if is_long then
       return loop.while_waiting(await, conn, event_loop, waiter, should_end)

@@ -234,10 +234,11 @@ end
 
 --- Makes the owner end with the running task, unless that is the main thread.
 ---@param owner holdfast.Owner
-function owners.tie_to_task(owner)
+---@param stage "call"|"task" does the owner serve only the call in progress?
+function owners.tie_to_task(owner, stage)
   local task = threads.task()
   owner.thread = task and setmetatable({ task }, WEAK_VALUES)
-  owner.cleanups = threads.on_end(owner, retire_abandoned, true)
+  owner.cleanups = threads.on_end(owner, retire_abandoned, stage)
 end
 
 --- Has the owner's coroutine ended, or was it collected?
@@ -315,7 +316,7 @@ local function attach(conn)
     return nil, message
   end
   local owner, thread = owner_new(conn.main.conn, handle), assert(threads.task())
-  owners.tie_to_task(owner)
+  owners.tie_to_task(owner, "task")
   conn.active[owner], conn.owner_of[thread] = true, owner
   return owner
 end

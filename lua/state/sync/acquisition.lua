@@ -14,6 +14,7 @@ local lock_objects = require "state.sync.lock_objects"
 local loop = require "state.session.loop"
 local owners = require "state.session.owners"
 local self_wait = require "state.sync.self_wait"
+local threads = require "state.runtime.threads"
 
 local getmetatable, ipairs, tonumber, type = getmetatable, ipairs, tonumber, type
 local INFINITY = compat.INFINITY
@@ -108,6 +109,8 @@ local function not_granted(owner, full, ask, outcome)
 end
 
 ---@class holdfast.LockAttempt
+---@field full string
+---@field owner? holdfast.Owner while a request is in progress
 ---@field lock? holdfast.Lock
 ---@field wait_ms? integer of the current request
 ---@field is_probe? boolean the current request only checks whether a wait is needed, and fails without a code if so
@@ -203,13 +206,21 @@ local function acquire_in_line(conn, full, ask, request)
   return probe_then(wait_in_line)
 end
 
--- Never returns a lock that is known to be dead. -> true, lock; or false, message, code
-local function acquire(conn, full, ask, attempt)
-  local progress = attempt or {}
+---@param conn table
+---@param ask table
+---@param attempt holdfast.LockAttempt
+---@return boolean ok
+---@return holdfast.Lock|string lock or message
+---@return holdfast.Code? code
+local function run_attempt(conn, ask, attempt)
+  local full = attempt.full
   local function request(wait_ms, is_probe)
-    progress.wait_ms, progress.is_probe = wait_ms, is_probe
+    attempt.wait_ms, attempt.is_probe = wait_ms, is_probe
     return link.with_own_session(conn, function(own)
-      return acquire_for(own.owner, full, ask, progress)
+      attempt.owner = own.owner
+      local ok, lock, code = acquire_for(own.owner, full, ask, attempt)
+      attempt.owner = nil
+      return ok, lock, code
     end)
   end
   owners.sweep(conn)
@@ -220,12 +231,34 @@ local function acquire(conn, full, ask, attempt)
   return acquire_in_line(conn, full, ask, request)
 end
 
--- Acquires a lock and calls body(lock), which must call lock_objects.release(lock) before it returns. The lock is also released
--- if body raises an error, which goes on, or if the coroutine is closed. -> what body returns; or nil, message, code
+--- The host has abandoned the call.
+---@param attempt holdfast.LockAttempt
+local function abandon(attempt)
+  if attempt.lock then
+    release(attempt.lock)
+  end
+  if attempt.owner then
+    holds.add_doubt(attempt.owner, attempt.full)
+    holds.give_back(attempt.owner, attempt.full)
+  end
+end
+
+-- Never returns a lock that is known to be dead. -> true, lock; or false, message, code
+local function acquire(conn, full, ask)
+  local attempt = { full = full }
+  local cleanups = threads.on_end(attempt, abandon, "call")
+  local ok, lock, code = run_attempt(conn, ask, attempt)
+  cleanups[attempt] = nil
+  return ok, lock, code
+end
+
+-- Acquires a lock and calls body(lock), which must call lock_objects.release(lock) before it returns. The lock is also
+-- released if body raises an error, which goes on, or if the call is abandoned. -> what body returns; or nil, message, code
 local function while_held(conn, full, ask, body)
-  local attempt = {}
-  return errors.protect(function()
-    local ok, lock, code = acquire(conn, full, ask, attempt)
+  local attempt = { full = full }
+  local cleanups = threads.on_end(attempt, abandon, "call")
+  local results = compat.pack(errors.protect(function()
+    local ok, lock, code = run_attempt(conn, ask, attempt)
     if not ok then
       return nil, lock, code
     end
@@ -235,7 +268,10 @@ local function while_held(conn, full, ask, body)
     if attempt.lock then
       release_after_error(attempt.lock, err)
     end
-  end)
+    cleanups[attempt] = nil
+  end))
+  cleanups[attempt] = nil
+  return compat.unpack(results, 1, results.n)
 end
 
 return {

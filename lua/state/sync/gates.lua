@@ -85,18 +85,18 @@ local function time_left(deadline)
 end
 
 -- -> true; or false, message, code
-local function pass(ok, answer, code)
+local function pass(label, ok, answer, code)
   if not ok then
     return false, answer, code
   elseif not answer then
-    return false, "timeout", "timeout"
+    return false, "timeout waiting for " .. label, "timeout"
   end
   return true
 end
 
 -- The round's gate has an element for each of them.
 local function pass_gate(conn, full, round, ms)
-  return pass(wait(conn, ms, "BLPOP", full .. ":" .. format("%d", round), seconds(ms)))
+  return pass(format("barrier '%s'", full:sub(#conn.prefix + 1)), wait(conn, ms, "BLPOP", full .. ":" .. format("%d", round), seconds(ms)))
 end
 
 --- A place at a barrier belongs to a session, so all requests must use the same one.
@@ -154,6 +154,7 @@ local function bind_gates(state, conn)
     local gate, first = full .. ":gate", format("%d", n)
     ---@class holdfast.Latch
     local latch = {}
+    local label = format("latch '%s'", full:sub(#conn.prefix + 1))
 
     local function is_open()
       local ok, length, code = read(conn, "LLEN", gate)
@@ -190,7 +191,7 @@ local function bind_gates(state, conn)
     --- Returns `true`. On failure, returns `false, message, code`. The code is `timeout` if the wait timed out.
     ---
     --- ```lua
-    --- print(state.latch("shards_done", 5).await(0.1)) --> false timeout timeout
+    --- print(state.latch("shards_done", 5).await(0.1)) --> false timeout waiting for latch 'shards_done' timeout
     --- ```
     ---@param timeout? number|{ wait: number? } seconds to wait; 0 checks once (default: 30)
     ---@return boolean ok
@@ -199,14 +200,14 @@ local function bind_gates(state, conn)
     function latch.await(timeout)
       local ms = check.wait("await", timeout, 1)
       if ms == 0 then
-        return pass(is_open())
+        return pass(label, is_open())
       end
       local deadline = core.now_ms() + ms
       local function request()
         local left = time_left(deadline)
         return wait(conn, left, "BLMOVE", gate, gate, "LEFT", "RIGHT", seconds(left))
       end
-      return pass(lines.wait(conn, "latch " .. full, 1, deadline, function(left)
+      return pass(label, lines.wait(conn, "latch " .. full, 1, deadline, function(left)
         if left == 0 then
           return is_open()
         end
@@ -263,7 +264,7 @@ local function bind_gates(state, conn)
   ---
   --- ```lua
   --- local phase = state.barrier("phase", 3)
-  --- print(phase.await(0.1)) --> false timeout timeout
+  --- print(phase.await(0.1)) --> false timeout waiting for barrier 'phase' timeout
   --- -- The other two workers did not arrive.
   --- ```
   ---@param name holdfast.Key

@@ -8,6 +8,7 @@ local errors = require "state.runtime.errors"
 local integers = require "state.runtime.integers"
 local link = require "state.session.link"
 local loop = require "state.session.loop"
+local threads = require "state.runtime.threads"
 
 local ipairs, tonumber, type = ipairs, tonumber, type
 local min = math.min
@@ -121,6 +122,11 @@ local function report_abandoned(conn, words, err)
   end
 end
 
+---@param report { conn: table, failure: string[] }
+local function report_failure(report)
+  report_abandoned(report.conn, report.failure)
+end
+
 --- Calls a function that the breaker has allowed, and reports the outcome. A closed breaker needs no report of a
 --- success. An abandoned call says nothing about the service, so it is reported only if it is a probe. The breaker can
 --- end a probe only with a success or a failure.
@@ -131,7 +137,8 @@ end
 ---@param arguments table packed
 ---@return holdfast.Outcome
 local function call_and_report(conn, words_for, is_probe, fn, arguments)
-  local report = { verb = "FAILURE" }
+  local report = { verb = "FAILURE", conn = conn, failure = is_probe and words_for("FAILURE") }
+  local cleanups = is_probe and threads.on_end(report, report_failure, "call") or {}
   return errors.protect(function()
     local outcome = errors.try(fn, unpack(arguments, 1, arguments.n))
     local has_succeeded = outcome[1] and (outcome.n == 1 or outcome[2]) and not outcome.failed_command
@@ -139,8 +146,10 @@ local function call_and_report(conn, words_for, is_probe, fn, arguments)
     if conn.main.handle and (is_probe or report.verb == "FAILURE") then
       write(conn, "BREAKER", words_for(report.verb))
     end
+    cleanups[report] = nil
     return outcome
   end, function(err)
+    cleanups[report] = nil
     if is_probe then
       report_abandoned(conn, words_for(report.verb), err)
     end

@@ -81,7 +81,7 @@ local function check_with_lock(second, third, fourth)
   local fn, ask = second
   if type(second) == "string" then
     fn = fourth
-    ask = { words = {}, wait_ms = 0, ttl_ms = check_ttl("with_lock", third, 3), holder = second }
+    ask = { words = {}, wait_ms = 0, ttl_ms = check_ttl("with_lock", check.option_or_value("with_lock", third, 3, "ttl"), 3), holder = second }
   else
     ask = check_lock_options("with_lock", third, 3, "timeout", check.WAIT_DEFAULT)
   end
@@ -147,7 +147,7 @@ local function bind_locks(state, conn)
     local full = check_lock_name(conn, "lock", name)
     local ask
     if type(options) == "string" then
-      ask = { words = {}, wait_ms = 0, ttl_ms = check_ttl("lock", secs, 3), holder = options }
+      ask = { words = {}, wait_ms = 0, ttl_ms = check_ttl("lock", check.option_or_value("lock", secs, 3, "ttl"), 3), holder = options }
     else
       ask = check_lock_options("lock", options, 2, "timeout", check.WAIT_DEFAULT)
     end

@@ -12,6 +12,7 @@ local check_lock_name = check.lock_name
 local acquire = acquisition.acquire
 
 local PERMITS_MAX = 1000000
+local ACQUIRE_OPTIONS = { wait = true, ttl = true }
 local OTHER_PERMITS_MS = 200 -- Longest pause before a lock with another number is asked for again.
 
 local function check_permits(name, permits, n, max)
@@ -46,13 +47,13 @@ local function bind_semaphores(state, conn)
 
     -- The server does not queue a request while the lock has a different number of permits, so the client polls.
     -- A request that may wait is "refused" for no other reason.
-    local function take(wait_ms, n)
+    local function take(wait_ms, n, ttl_ms)
       local words = { "PERMITS", format("%d", n), "OF", format("%d", permits) }
       local deadline = core.now_ms() + wait_ms
       local ok, lock, code
       repeat
         local left = deadline - core.now_ms()
-        local ask = { wait_ms = left > 0 and left or 0, words = words, permits = permits, count = n }
+        local ask = { wait_ms = left > 0 and left or 0, words = words, permits = permits, count = n, ttl_ms = ttl_ms }
         ok, lock, code = acquire(conn, full, ask)
         local other = code == "refused" and left > 0
         if other then
@@ -71,13 +72,16 @@ local function bind_semaphores(state, conn)
     --- local _, permits = assert(state.semaphore("cpus", 8).acquire(10, 4))
     --- print(permits.release()) --> true
     --- ```
-    ---@param timeout? number|{ wait: number? } seconds to wait (default: 30)
+    ---@param timeout? number|{ wait: number?, ttl: number? } seconds to wait (default: 30); `ttl` makes the permits a lease
     ---@param n? integer the number of permits (default: 1)
     ---@return boolean ok
     ---@return holdfast.Lock|string lock or message
     ---@return holdfast.Code? code
     function semaphore.acquire(timeout, n)
-      return take(check.wait("acquire", timeout, 1), check_permits("acquire", n or 1, 2, permits))
+      local options = type(timeout) == "table" and timeout or { wait = timeout }
+      check.fields("acquire", options, 1, ACQUIRE_OPTIONS)
+      return take(check.wait("acquire", options.wait, 1), check_permits("acquire", n or 1, 2, permits),
+        options.ttl and check.ttl("acquire", options.ttl, 1))
     end
 
     --- Acquires permits if they are free, without waiting.

@@ -160,7 +160,7 @@ def test_a_thousand_waiters_for_a_lock_share_a_few_threads():
         return note
 
 
-def test_so_do_the_waiters_for_permits_keys_latches_and_jobs():
+def test_so_do_the_waiters_for_permits_keys_latches_workflows_and_jobs():
     with Cluster(1) as c:
         node = c.nodes[0]
         session = node.call("SESSION", "OPEN", "TTL", 600000)
@@ -170,6 +170,8 @@ def test_so_do_the_waiters_for_permits_keys_latches_and_jobs():
              lambda: node.call("SESSION", "CLOSE", session)),
             ('return state.wait("k", "v", 600)', lambda: node.call("SET", "k", "v")),
             ('return state.latch("latch", 1).await(600)', lambda: lua.run(c, 'state.latch("latch", 1).count_down()')),
+            ('return state.workflow("w", function() return (state.wait("go", 1, 600)) end)',
+             lambda: node.call("SET", "go", 1)),
             ('return state.queue("q").take(600).complete()',
              lambda: lua.run(c, 'for _ = 1, 1000 do state.queue("q").put(1) end')),
         ):

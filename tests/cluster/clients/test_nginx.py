@@ -31,6 +31,9 @@ location / {
   header_filter_by_lua_block { run("header") }
   log_by_lua_block { run("log") }
 }
+location /next {
+  content_by_lua_block { ngx.print(table.concat({ run("next") }, " ")) }
+}
 """
 
 
@@ -102,6 +105,36 @@ def test_a_lock_ends_with_its_request():
         ):
             get(server, status, **phases)
             get(server, "200 free", 'return assert(state.with_lock("l", function() return "free" end, { wait = 20 }))')
+
+
+def test_a_call_ends_at_once_when_nginx_abandons_its_coroutine():
+    """The request goes on, and needs the same lock. Its other locks stay."""
+    again = 'return assert(state.with_lock("l", function() return tostring(state.is_locked("kept")) end, 20))'
+    kept = 'assert(state.lock("kept")) '
+    killed = 'local thread = ngx.thread.spawn(%s) state.sleep(0.05) assert(ngx.thread.kill(thread)) '
+    with site() as (c, server):
+        get(server, "200 true", kept + 'state.with_lock("l", function() ngx.exec("/next", ngx.var.args) end)', next=again)
+        get(server, "200 true", again, access=kept + 'state.once("l", function() ngx.exit(ngx.OK) end)')
+        get(server, "200 true", kept + killed % 'state.with_lock, "l", function() ngx.sleep(600) end' + again)
+        get(server, "200 true", kept + 'local lock = state.hold("l") ' + killed % 'state.lock, "l", 600'
+            + "lock.release() " + again)
+        get(server, "200 done", 'state.workflow("w", function() ngx.exec("/next", ngx.var.args) end)',
+            next='return (assert(state.workflow("w", function() return "done" end, { wait = 20 })))')
+        get(server, "200 false true", """return state.with_lock("l", function(lock)
+            local has_left = pcall(ngx.exec, {})
+            ngx.sleep(0.05)
+            return tostring(has_left), tostring(lock.alive())
+          end)""")
+
+
+def test_the_command_of_a_request_ends_before_its_lock():
+    with site() as (c, server):
+        script = "cd %s; trap 'sleep 0.3; echo >ended; exit' TERM; echo >running; while :; do sleep 0.02; done" % c.dir
+        request = Request(server, 'state.with_lock("l", function(lock) assert(lock.execute([[%s]])) end)' % script)
+        wait_for(lambda: os.path.exists(c.dir + "/running"), 20, "the command")
+        request.socket.close()
+        await_lock(c, "l", 0)
+        expect(os.path.exists(c.dir + "/ended"), "the lock was free while the command ran")
 
 
 def test_a_lock_lasts_through_the_phases_of_its_request():
