@@ -158,13 +158,16 @@ class Attempt:
             self.backend.link.back_off(6)
         self.end("released", "RELEASE", *options(DELAY=_OUTAGE_WAIT_S * 1000 if now() >= deadline else None))
 
-    def give_back(self) -> None:
-        """Return a started job because its worker must stop. An outage delays this by a second at most."""
-        verb, *reason = ("FAIL", "the worker stopped before the job had finished") if self.fields["attempts"] == 1 \
-            else ("RELEASE",)
+    def give_back(self, reason: Word | None = None) -> None:
+        """Return a started job because its worker must stop. A `reason` costs the job an attempt.
+
+        An outage delays this by a second at most."""
+        if reason is None and self.fields["attempts"] == 1:
+            reason = "the worker stopped before the job had finished"
+        words = ("RELEASE", *self.held) if reason is None else ("FAIL", *self.held, reason)
         if not self.ended:
             with contextlib.suppress(Error):
-                self.backend.link.call("QUEUE", verb, *self.held, *reason, timeout=CLEANUP_S)
+                self.backend.link.call("QUEUE", *words, timeout=CLEANUP_S)
 
 
 class Job:

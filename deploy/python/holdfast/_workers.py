@@ -12,7 +12,7 @@ from typing import Any
 
 from ._backend import Backend
 from ._errors import TEMPORARY, Error, Lost
-from ._jobs import NO_JOB, Attempt
+from ._jobs import NO_JOB, Attempt, describe
 from ._link import Interrupted, Stop
 from ._sessions import CLEANUP_S, Lease, log
 from ._values import Word, as_bytes, as_dict, check_seconds, flags, milliseconds
@@ -118,8 +118,11 @@ class Worker:
                 attempt.end("released", "RELEASE")
             else:
                 self._sources[-1].run(attempt)
-        except Exception as error:
-            if os.getpid() != self._pid:
+        except BaseException as error:
+            if os.getpid() != self._pid or isinstance(error, KeyboardInterrupt):
+                raise
+            if isinstance(error, SystemExit) and threading.current_thread() is threading.main_thread():
+                attempt.give_back(describe(error)[0])  # The program's own signal handler may have called sys.exit.
                 raise
             log.warning("%s: attempt %d has failed", attempt, attempt.fields["attempt"],
                         exc_info=not isinstance(error, Lost) or attempt.ended != "lost")

@@ -1,4 +1,5 @@
 """Python workers: results and failures, outages, and draining. test_job_faults.py and test_job_outages.py have more."""
+import asyncio
 import itertools
 import signal
 import threading
@@ -56,6 +57,23 @@ def test_each_way_to_end_an_attempt():
             queue.result("canceled")
         history = holdfast.as_dict(client.read("QUEUE", "GET", client.key("q"), "raises", "HISTORY"))["history"]
         expect("test_python_workers.py" in holdfast.as_dict(history[0])["trace"], "no traceback in %s", history)
+
+
+def test_any_exception_costs_an_attempt_and_only_an_exit_of_the_main_thread_ends_the_worker():
+    def handle(job):
+        raise {"SystemExit": SystemExit, "CancelledError": asyncio.CancelledError}[job.id]
+
+    with Cluster(1) as c, connect(c) as client, ThreadPoolExecutor(1) as pool:
+        queue, names = client.queue("q", attempts=2, backoff=0), ("SystemExit", "CancelledError")
+        for name in names:
+            queue.put("", id=name)
+        worker = pool.submit(queue.work, handle, until_empty=True)
+        same(worker.exception(60) or worker.result(), holdfast.Counts(failed=4))
+        queue.put("", id="main")
+        for _ in range(2):
+            python.finish(python.start(c, "client.queue('q').work(lambda job: sys.exit(3))"), 3)
+        same(states(queue, *names, "main"), [("dead", 2)] * 3)
+        same(queue.get("main").error, "SystemExit: 3")
 
 
 def test_a_worker_at_level_3_fails_jobs():

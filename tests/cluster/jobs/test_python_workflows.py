@@ -1,5 +1,7 @@
 """Defined workflows in Python, alone and together with Lua. test_workflow_faults.py runs them under faults."""
 import signal
+import sys
+from concurrent.futures import ThreadPoolExecutor
 
 import lua_programs as lua
 import python_programs as python
@@ -62,6 +64,18 @@ def test_a_mistake_fails_the_run_with_its_reason():
         for text, run in runs.items():
             with raises(holdfast.Failed, text):
                 run.result()
+
+
+def test_an_exit_counts_as_a_crash_and_eventually_stops_the_run():
+    with Cluster(1) as c, connect(c) as client, ThreadPoolExecutor(1) as pool:
+        defined = client.define_workflow("flow", lambda w, in_step: w.step("s", sys.exit) if in_step else sys.exit(1))
+        client.write("QUEUE", "CONFIG", "flow", "BACKOFF", 0)
+        runs = [defined.start(None, in_step) for in_step in (False, True)]
+        worker = pool.submit(client.work, defined, until_empty=True)
+        same(worker.exception(60) or worker.result(), holdfast.Counts(failed=20))
+        for run, reason in zip(runs, ("SystemExit", "step 's' was interrupted")):
+            with raises(holdfast.Stopped, reason):
+                run.result(wait=0)
 
 
 def test_maps_keep_their_order_and_report_failed_items():
