@@ -180,4 +180,4 @@ class Client:
             if queue._backend is not self._backend:
                 raise ValueError(f"{queue.name!r} belongs to another client")
             sources.append(source)
-        return Worker(self._backend, sources, until_empty, stop).run(limit, drain)
+        return Worker(self._backend, sources, until_empty, stop, drain).run(limit)

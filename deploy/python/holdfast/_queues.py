@@ -68,7 +68,7 @@ class Queue:
     def work(self, handler: Handler, *, until_empty: bool = False, limit: int | None = None, drain: float = 25,
              stop: threading.Event | None = None) -> Counts:
         """Call `handler(job)` for one job after another. See `Client.work`."""
-        return Worker(self._backend, [self._source(handler)], until_empty, stop).run(limit, drain)
+        return Worker(self._backend, [self._source(handler)], until_empty, stop, drain).run(limit)
 
     def _configure(self, stop: Stop | None = None) -> None:
         """Send the queue's settings before its first write."""

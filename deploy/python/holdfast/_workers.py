@@ -1,16 +1,14 @@
-"""The loop of a worker, and its handling of SIGTERM."""
+"""The loop of a worker."""
 import contextlib
-import ctypes
 import os
-import queue
-import signal
 import threading
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
 from ._backend import Backend
+from ._drain import Drain
 from ._errors import TEMPORARY, Error, Lost
 from ._jobs import NO_JOB, Attempt, describe
 from ._link import Interrupted, Stop
@@ -39,39 +37,33 @@ class Source:
     run: Callable[[Attempt], None]  # Ends the attempt, or raises the reason for its failure.
 
 
-def _end_by_sigterm() -> None:
-    """signal.signal works only in the main thread, which may be stuck in a C function."""
-    ctypes.CDLL(None).signal(signal.SIGTERM, None)  # NULL is SIG_DFL.
-    signal.raise_signal(signal.SIGTERM)
-    os._exit(128 + signal.SIGTERM)  # The first process of a container ignores the signal.
-
-
 class Worker:
     def __init__(self, backend: Backend, sources: list[Source], until_empty: bool,
-                 stop: threading.Event | None) -> None:
+                 stop: threading.Event | None, drain: float) -> None:
         if not 0 < len(sources) <= _QUEUES_MAX:
             raise ValueError(f"a worker needs 1 to {_QUEUES_MAX} queues or workflows, got {len(sources)}")
         if len({source.queue for source in sources}) < len(sources):
             raise ValueError("a worker cannot have two entries for one queue or workflow")
         self._backend, self._sources, self._until_empty, self._stop = backend, sources, until_empty, stop
         self._pid = os.getpid()
-        self._is_terminated = False
+        self._drain = Drain(check_seconds("drain", drain, most=86400), stop.set if stop else lambda: None,
+                            self._give_back)
         self._lease: Lease | None = None
         self._attempt: Attempt | None = None
         self._excuses: Counter[object] = Counter()
 
     def _is_stopping(self) -> bool:
-        return self._is_terminated or self._stop is not None and self._stop.is_set()
+        return self._drain.has_begun or self._stop is not None and self._stop.is_set()
 
-    def run(self, limit: int | None, drain: float) -> Counts:
-        check_seconds("drain", drain, most=86400)
+    def run(self, limit: int | None) -> Counts:
         endings: Counter[str] = Counter()
-        with self._draining_at_sigterm(drain):
+        with self._drain:
             try:
                 while limit is None or endings.total() < limit:
                     self._attempt = self._take()
                     if self._attempt is None:
                         break
+                    self._drain.claim_wakeup_fd()
                     endings[self._run_attempt(self._attempt)] += 1
             finally:
                 if os.getpid() == self._pid:  # A child that a job has forked may exit through here.
@@ -134,10 +126,13 @@ class Worker:
         attempt.ended = attempt.ended or "lost"
         return attempt.ended
 
+    def _give_back(self) -> None:
+        if attempt := self._attempt:
+            attempt.give_back()
+
     def _leave(self) -> None:
         """Closing the session would cost its job an attempt, so the job is returned first."""
-        if self._attempt:
-            self._attempt.give_back()
+        self._give_back()
         if self._lease:
             try:
                 if self._lease.in_doubt and self._lease.is_usable():
@@ -163,39 +158,3 @@ class Worker:
             reply = call("ONCE", lease.id, lease.sequence, *no_change)
             if isinstance(reply, list):
                 call("QUEUE", "RELEASE", *self._new_attempt(as_dict(reply)).held)
-
-    @contextlib.contextmanager
-    def _draining_at_sigterm(self, drain: float) -> Iterator[None]:
-        """A program that has its own handler keeps it."""
-        if (threading.current_thread() is not threading.main_thread()
-                or signal.getsignal(signal.SIGTERM) is not signal.SIG_DFL):
-            yield
-            return
-        signals: queue.SimpleQueue[bool] = queue.SimpleQueue()  # Unlike an Event, it is safe in a signal handler.
-
-        def on_sigterm(*_: object) -> None:
-            if os.getpid() != self._pid:  # A child that a job has forked.
-                _end_by_sigterm()
-            self._is_terminated = True
-            signals.put(True)
-
-        def enforce_deadline() -> None:
-            if not signals.get():
-                return
-            if self._stop:
-                self._stop.set()
-            with contextlib.suppress(queue.Empty):
-                if not signals.get(timeout=drain):
-                    return
-            if attempt := self._attempt:
-                attempt.give_back()
-            _end_by_sigterm()
-
-        threading.Thread(target=enforce_deadline, name="holdfast-drain", daemon=True).start()
-        signal.signal(signal.SIGTERM, on_sigterm)
-        try:
-            yield
-        finally:
-            if signal.getsignal(signal.SIGTERM) is on_sigterm:
-                signal.signal(signal.SIGTERM, signal.SIG_DFL)
-            signals.put(False)

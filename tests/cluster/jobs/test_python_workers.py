@@ -183,6 +183,42 @@ def test_sigterm_drains_a_worker():
             same((i, states(queue, "a", "b")), (i, [wanted, ("waiting", 0)]))
 
 
+OWN_WAKEUP_FD = """
+import ctypes, signal, socket
+ours, theirs = socket.socketpair()
+theirs.setblocking(False)
+signal.set_wakeup_fd(theirs.fileno())
+signal.signal(signal.SIGUSR1, lambda *_: None)
+client.queue("q").work(lambda job: signal.raise_signal(signal.SIGUSR1), limit=1)
+print(list(ours.recv(9)) == [signal.SIGUSR1], signal.set_wakeup_fd(-1) == theirs.fileno())
+
+def handle(job):
+    if job.id == "resets":
+        return signal.set_wakeup_fd(-1)  # As an event loop does when it closes.
+    # The C function ignores signals, and tells the test that it has begun.
+    libc = ctypes.CDLL(None)
+    libc.pclose.argtypes, libc.popen.restype = [ctypes.c_void_p], ctypes.c_void_p
+    libc.pclose(libc.popen(b"read line; echo running; cat <&%d" % copy, b"w"))
+copy = os.dup(0)
+os.set_inheritable(copy, True)
+client.queue("q").work(handle, drain=0.1)
+"""
+
+
+def test_sigterm_reaches_a_job_inside_a_c_function_and_the_program_keeps_its_wakeup_fd():
+    with Cluster(1) as c, connect(c) as client:
+        queue = client.queue("q")
+        for name in ("signals", "resets", "hangs"):
+            queue.put("", id=name)
+        worker = python.start(c, OWN_WAKEUP_FD, HOLDFAST_SESSION_TTL="600")
+        python.expect_line(worker, "True True")
+        python.expect_line(worker, "running")
+        worker.terminate()
+        worker.wait(20 * PATIENCE)
+        python.finish(worker, -signal.SIGTERM)
+        same(states(queue, "hangs"), [("waiting", 0)])
+
+
 def test_sigterm_ends_an_idle_worker_even_in_an_outage():
     with Cluster(1) as c:
         for has_outage in (False, True):
@@ -203,19 +239,18 @@ def handle(job):
         sys.exit(0)
     os.wait()
     fork = multiprocessing.get_context("fork")
-    started = fork.Event()
-    child = fork.Process(target=lambda: started.set() or time.sleep(600))
+    child = fork.Process(target=time.sleep, args=[600])
     child.start()
-    started.wait()
     child.terminate()
     child.join()
     return child.exitcode
-print(client.queue("q").work(handle, limit=1).done, signal.getsignal(signal.SIGTERM) is signal.SIG_DFL)
+counts = client.queue("q").work(handle, limit=1, drain=0)
+print(counts.done, counts.stopped, signal.getsignal(signal.SIGTERM) is signal.SIG_DFL)
 """
 
 
 def test_the_children_of_a_job_neither_end_it_nor_inherit_its_handling_of_sigterm():
     with Cluster(1) as c, connect(c) as client:
         job_id = client.queue("q").put("")
-        same(python.run(c, FORKS, PYTHONWARNINGS="ignore"), "1 True\n")
+        same(python.run(c, FORKS, PYTHONWARNINGS="ignore"), "1 False True\n")
         same(client.queue("q").result(job_id), -signal.SIGTERM)
