@@ -1,7 +1,10 @@
 """The state that a client shares with its locks, queues and workflows. Each process has its own connections and
 sessions, so a forked child never uses those of its parent."""
 import atexit
+import functools
 import os
+import sys
+import threading
 import weakref
 from typing import Any
 
@@ -31,6 +34,7 @@ class Backend:
             _all_sessions.add(self._by_pid.setdefault(pid, Sessions(Link(self.settings))))
             for other in self._by_pid.keys() - {pid}:
                 self._by_pid.pop(other, None)
+            _register_finalizer(pid)
         return self._by_pid[pid]
 
     @property
@@ -72,6 +76,37 @@ def _close_sessions() -> None:
     for sessions in list(_all_sessions):
         if sessions.pid == os.getpid():
             sessions.close_all(spare_other_threads=True)
+
+
+@functools.cache
+def _register_finalizer(pid: int) -> None:
+    """A child of multiprocessing skips atexit. It also drops the finalizers from before its start."""
+    util: Any = sys.modules.get("multiprocessing.util")
+    if util:
+        def register(_: object) -> None:
+            util.Finalize(None, _close_sessions_of_child, exitpriority=-1)
+
+        register(None)
+        util.register_after_fork(_all_sessions, register)
+
+
+def _close_sessions_of_child() -> None:
+    """Some versions of Python run finalizers before they wait for the threads, which may still need the sessions."""
+    def running() -> list[threading.Thread]:
+        return [thread for thread in threading.enumerate()
+                if thread.is_alive() and not thread.daemon and thread is not threading.current_thread()]
+
+    def close_last() -> None:
+        while threads := running():
+            threads[0].join()
+        _close_sessions()
+
+    if sys.modules["multiprocessing"].parent_process() is None:
+        return
+    if not running():
+        _close_sessions()
+    elif not any(thread.name == "holdfast-exit" for thread in running()):
+        threading.Thread(target=close_last, name="holdfast-exit", daemon=False).start()
 
 
 def _close_inherited_connections() -> None:

@@ -205,6 +205,28 @@ def test_a_forked_child_has_its_own_connections_and_sessions():
         same(c.nodes[0].call("SESSION", "LIST"), [])
 
 
+CHILDREN = """
+import multiprocessing, threading
+
+def child(has_thread):
+    lock = client.hold("l", wait=0)
+    client.set("up", 1, ephemeral=True)
+    if has_thread:
+        threading.Thread(target=lambda: threading.main_thread().join() or print(lock.alive(), client.get("up"))).start()
+
+for has_thread in (False, True):
+    process = multiprocessing.get_context("fork").Process(target=child, args=[has_thread])
+    process.start()
+    process.join()
+    print(client.read("SESSION", "LIST"))
+"""
+
+
+def test_a_child_of_multiprocessing_closes_its_sessions_after_its_last_thread():
+    with Cluster(1) as c:
+        same(python.run(c, CHILDREN, HOLDFAST_SESSION_TTL="600", HOLDFAST_TIMEOUT="60"), "[]\nTrue 1\n[]\n")
+
+
 def test_an_ephemeral_key_lives_as_long_as_its_process():
     with Cluster(1) as c:
         node = c.nodes[0]
