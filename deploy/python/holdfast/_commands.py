@@ -27,6 +27,11 @@ def checked(command: Sequence[Word]) -> list[Word]:
     return list(words)
 
 
+def is_script(command: Sequence[Word]) -> bool:
+    name = as_bytes(command[0]).upper() if command else b""
+    return is_script(command[3:]) if name == b"GUARD" else name in (b"EVAL", b"EVALSHA")
+
+
 def set_value(key: bytes, value: object, ttl: float | None) -> list[Word]:
     return ["VSET", key, *typed(value), *options(PX=duration("ttl", ttl, 0.001))]
 

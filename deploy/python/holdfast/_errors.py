@@ -99,7 +99,7 @@ class StepsChanged(Error):
 
 
 class CommandError(Error):
-    """The server sent an error that has no other class. A script keeps its earlier writes."""
+    """The server sent an error that has no other class, or a script did. A script keeps its earlier writes."""
 
     code = "command_error"
 
@@ -131,7 +131,8 @@ _PREFIXES: dict[type[Error], tuple[str, ...]] = {
 }
 
 
-def from_reply(text: str) -> Error:
-    error = next((kind for kind, prefixes in _PREFIXES.items() if text.startswith(prefixes)), CommandError)(text)
+def from_reply(text: str, kind: type[Error] | None = None) -> Error:
+    usual = next((each for each, prefixes in _PREFIXES.items() if text.startswith(prefixes)), CommandError)
+    error = (kind or usual)(text)
     error.reply_code = text.partition(" ")[0]
     return error

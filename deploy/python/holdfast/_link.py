@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from ._connection import Command, Connection, NodeFailed
-from ._errors import Denied, Error, Unavailable, Unknown
+from ._errors import CommandError, Denied, Error, Unavailable, Unknown, from_reply
 from ._nodes import Nodes, now
 from ._profile import Address, Settings
-from ._values import Word, as_bytes
+from ._values import Word, as_bytes, as_dict
 
 Stop = Callable[[], bool]
 
@@ -33,6 +33,7 @@ class Request:
     is_transaction: bool = False
     stop: Stop | None = None
     in_doubt: bool = False  # An attempt without a definite reply may have been applied.
+    script: tuple[int, int] | None = None  # The session and the sequence number, if the write is a script.
 
 
 def encode(words: Sequence[Word]) -> Command:
@@ -43,6 +44,19 @@ def unwrap(reply: Any) -> Any:
     if isinstance(reply, Error):
         raise reply
     return reply
+
+
+def _may_imitate_refusal(reply: Any) -> bool:
+    """A script can write, and then return any error code. Most real refusals say that nothing was done."""
+    is_refusal = isinstance(reply, Error) and (isinstance(reply, Unavailable) or reply.reply_code == "UNBLOCKED")
+    return is_refusal and "; nothing was " not in str(reply)
+
+
+def _has_run(connection: Connection, session: int, sequence: int) -> bool:
+    reply = connection.call(*encode(("SESSION", "INFO", session)))
+    if not isinstance(reply, list):
+        raise NodeFailed(f"cannot find out whether the script has run: {reply}")
+    return bool(as_dict(reply)["last-serial"] >= sequence)
 
 
 class Link:
@@ -114,6 +128,12 @@ class Link:
                 request.in_doubt = True
                 connection.send(request.commands)
                 replies = self._receive(request, connection, deadline)
+                if request.script and _may_imitate_refusal(replies[0]) and _has_run(connection, *request.script):
+                    if was_in_doubt:  # This may be a real refusal, after an earlier attempt with another reply.
+                        raise NodeFailed(str(replies[0]))
+                    self.nodes.keep(connection)
+                    request.in_doubt = False
+                    return [from_reply(str(replies[0]), CommandError)]
         except BaseException:
             connection.close()
             raise

@@ -12,7 +12,8 @@ import time
 from collections.abc import Sequence
 from typing import Any
 
-from ._errors import Denied, Error, SessionExpired, Unavailable, Unknown
+from ._commands import is_script
+from ._errors import CommandError, Denied, Error, SessionExpired, Unavailable, Unknown, from_reply
 from ._link import Link, Request, Stop, encode, unwrap
 from ._nodes import now
 from ._values import Word, check_seconds, milliseconds
@@ -76,12 +77,14 @@ class Lease:
             raise SessionExpired(f"session {self.id} has ended, or belongs to the parent process")
         sent_at = now()
         request, reply = self._send(words, wait, stop)
-        if isinstance(reply, Denied) and reply.reply_code == "NOAUTH":  # The waiter's old password was removed.
-            request, reply = self._send(words, wait, stop)
+        if isinstance(reply, Denied) and reply.reply_code == "NOAUTH" and not request.script:
+            request, reply = self._send(words, wait, stop)  # The waiter's old password was removed.
         if isinstance(reply, SessionExpired) and not self._is_renewable():  # A command can name another session.
             self.pool.forget(self)
             if request.in_doubt:
                 raise Unknown("the session ended before the write's outcome was known")
+        elif isinstance(reply, SessionExpired) and request.script:
+            reply = from_reply(str(reply), CommandError)
         if not isinstance(reply, Error) and not request.in_doubt:
             self.renewed(sent_at)
         return unwrap(reply)
@@ -89,7 +92,8 @@ class Lease:
     def _send(self, words: Sequence[Word], wait: float, stop: Stop | None) -> tuple[Request, Any]:
         sequence = self.sequence + (not self.in_doubt)
         request = Request([encode(("ONCE", self.id, sequence, "ACK", sequence - 1, *words))],
-                          self.link.settings.timeout, wait, is_write=True, stop=stop, in_doubt=self.in_doubt)
+                          self.link.settings.timeout, wait, is_write=True, stop=stop, in_doubt=self.in_doubt,
+                          script=(self.id, sequence) if is_script(words) else None)
         self.sequence, self.in_doubt = sequence, True
         try:
             [reply] = self.link.send(request)

@@ -125,6 +125,17 @@ def test_a_write_whose_reply_is_lost_is_applied_once():
                 client.increment("n")
 
 
+def test_a_script_that_imitates_a_refusal_is_not_reported_as_unapplied():
+    script = "redis.call('INCR', 'n') return redis.error_reply(ARGV[1] .. ' later')"
+    codes = ("TRYAGAIN", "MISCONF", "READONLY", "UNBLOCKED", "SESSIONEXPIRED")
+    with Cluster(1) as c, connect(c, timeout=10) as client, client.lock("l") as lock:
+        for code in codes:
+            for fence in (None, lock):
+                with raises(holdfast.CommandError, code + " later"):
+                    client.write("EVAL", script, 0, code, lock=fence)
+        same(client.get("n"), 2 * len(codes))
+
+
 def test_threads_write_once_while_leaders_freeze_and_die():
     """The client is given one node, and learns the others."""
     with Cluster(**IMPATIENT) as c, ThreadPoolExecutor(8) as pool:
