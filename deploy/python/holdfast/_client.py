@@ -92,7 +92,8 @@ class Client:
 
     def read(self, *command: Word, wait: float = 0) -> Any:
         """Send a command that is safe to repeat. `wait` is the time for which the command may block."""
-        return self._backend.link.call(*_commands.checked(command), wait=check_seconds("wait", wait))
+        return self._backend.link.call(*_commands.checked(command), wait=check_seconds("wait", wait),
+                                       is_write=_commands.check_repeatable(command))
 
     def write(self, *command: Word, wait: float = 0, lock: Lock | None = None) -> Any:
         """Apply a write or a script exactly once. `wait` is the time for which the command may block."""

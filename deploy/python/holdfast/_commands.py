@@ -9,6 +9,24 @@ _CHANGES_CONNECTION = re.compile(
     rb"(MULTI|EXEC|DISCARD|(UN)?WATCH|[PS]?(UN)?SUBSCRIBE|MONITOR|SELECT|AUTH|HELLO|QUIT|RESET|READONLY|READWRITE|"
     rb"CLIENT (REPLY|TRACKING|CACHING|DEADLINE))(?= |$)")
 
+# The writes that ONCE can wrap. A test compares this list with the server's.
+_WRITES = re.compile(
+    rb"(P?SETEX|M?SET(NX)?|SET(RANGE|BIT)|GET(SET|DEL|EX)|V?APPEND|(IN|DE)CR(BY)?|H?INCRBYFLOAT|DEL(IFEQ|EX)?|UNLINK|"
+    rb"BIT(OP|FIELD)|PF(ADD|MERGE)|CAS|V(SET|INCR|PUSH|POP)|[LR]PUSHX?|L(INSERT|SET|REM|TRIM)|"
+    rb"B?([LR]POP|[LZ]MPOP|LMOVE|RPOPLPUSH|ZPOP(MIN|MAX))|H(M?SET|SETNX|DEL|INCRBY)|S(ADD|REM|MOVE|POP)|"
+    rb"[SZ](INTER|UNION|DIFF)STORE|Z(ADD|INCRBY|REM|RANGESTORE|REMRANGEBY\w+)|"
+    rb"X(ADD|DEL|TRIM|SETID|READGROUP|ACK|(AUTO)?CLAIM)|XGROUP (?!HELP)\w+|RENAME(NX)?|COPY|MOVE|FLUSH(DB|ALL)|SWAPDB|"
+    rb"SORT|P?EXPIRE(AT)?|PERSIST|EVAL(SHA)?|S?PUBLISH|GUARD|LIMIT|BREAKER|STAGED|IMPORTJOBS|"
+    rb"(LOCK|QUEUE|WORKFLOW|SCHEDULE) (?!GET|INFO|LIST|HELP|WAIT|BATCH|JOBS|ERRORS|RESULTS|COUNTS|NOW)\w+)(?= |$)")
+
+# The writes that ONCE cannot wrap, so `read` sends them.
+_OTHER_WRITES = re.compile(rb"(ONCE|SESSION (OPEN|KEEPALIVE|CLOSE)|ACL (SET|DEL)USER|CONFIG SET|SCRIPT (LOAD|FLUSH)|"
+                           rb"MEMBER (?!LIST|DISCOVER|HELP)\S+)(?= |$)")
+
+
+def _name(command: Sequence[Word]) -> bytes:
+    return b" ".join(as_bytes(word)[:32].upper() for word in command[:2])
+
 
 def checked(command: Sequence[Word]) -> list[Word]:
     """Check a command that the caller has written."""
@@ -16,15 +34,23 @@ def checked(command: Sequence[Word]) -> list[Word]:
         raise ValueError("pass the name of a command, and each of its words as a separate argument")
     words = [as_bytes(word) for word in command]
     head = [word[:32].upper() for word in words]
-    if match := _CHANGES_CONNECTION.match(b" ".join(head[:2])):
+    if match := _CHANGES_CONNECTION.match(_name(words)):
         raise ValueError(f"{match[1].decode()} changes the state of a connection, which the client manages; "
                          "use redis-py for it")
-    holder = {b"LOCK ACQUIRE": 3, b"QUEUE TAKE": 3, b"QUEUE TAKEANY": 2, b"WORKFLOW START": 3}.get(b" ".join(head[:2]))
+    holder = {b"LOCK ACQUIRE": 3, b"QUEUE TAKE": 3, b"QUEUE TAKEANY": 2, b"WORKFLOW START": 3}.get(_name(words))
     is_ephemeral = head[0] == b"VSET" and (b"SESSION", b"-") in zip(head[3:], head[4:])
     if is_ephemeral or holder and head[holder:holder + 1] == [b"-"]:
         raise ValueError("the client does not renew the session of a single write; send this command through "
                          "client.session()")
     return list(words)
+
+
+def check_repeatable(command: Sequence[Word]) -> bool:
+    """Reject a command that needs ONCE, and return whether the command changes anything."""
+    match = _WRITES.match(_name(command))
+    if match and (match[1] != b"SORT" or any(as_bytes(word).upper() == b"STORE" for word in command)):
+        raise ValueError(f"{match[1].decode()} can write, and read may send a command twice; use client.write")
+    return bool(_OTHER_WRITES.match(_name(command)))
 
 
 def is_script(command: Sequence[Word]) -> bool:

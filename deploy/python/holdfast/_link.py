@@ -66,8 +66,10 @@ class Link:
         self.is_closed = False
         self._probed_at: dict[Address, float] = {}
 
-    def call(self, *words: Word, wait: float = 0, timeout: float | None = None, stop: Stop | None = None) -> Any:
-        return unwrap(self.send(Request([encode(words)], timeout or self.settings.timeout, wait, stop=stop))[0])
+    def call(self, *words: Word, wait: float = 0, timeout: float | None = None, stop: Stop | None = None,
+             is_write: bool = False) -> Any:
+        request = Request([encode(words)], timeout or self.settings.timeout, wait, is_write, stop=stop)
+        return unwrap(self.send(request)[0])
 
     def check_open(self) -> None:
         if self.is_closed:

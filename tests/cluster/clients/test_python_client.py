@@ -83,6 +83,26 @@ def test_invalid_arguments_send_nothing():
         same(c.nodes[0].call("DBSIZE"), 0)
 
 
+def test_read_rejects_exactly_the_writes_that_write_can_send():
+    def is_rejected(name):
+        try:
+            holdfast._commands.check_repeatable(name.split("|"))
+        except ValueError:
+            return True
+        return False
+
+    with Cluster(1) as c, connect(c) as client:
+        commands = [each for command in client.read("COMMAND") for each in command[9] or [command]]
+        writes = {name for name, _, flags, *_ in commands if "write" in flags and not re.match("once|session", name)}
+        rejected = {name for name, *_ in commands if is_rejected(name)}
+        same(rejected ^ writes, {"eval", "evalsha", "publish", "spublish", "sort"})
+        with raises(ValueError, "INCR can write"):
+            client.read("incr", "n")
+        with raises(ValueError, "SORT can write"):
+            client.read("SORT", "n", "STORE", "m")
+        same(client.read("SORT", "n"), [])
+
+
 def test_errors_have_the_codes_of_the_lua_client():
     with open(TOP + "/node/client/codes.c") as source:
         rows = re.findall(r'\{"([A-Z][^"]*)", "(\w+)"\}', source.read())
@@ -119,6 +139,9 @@ def test_a_write_whose_reply_is_lost_is_applied_once():
                 with raises(holdfast.Unknown):
                     client.increment("n")
                 same(client.increment("n"), 4)
+        with losing_reply(c.nodes[0], b"SETUSER", hangs=True) as relay:
+            with holdfast.Client(relay.nodes, profile="none", timeout=1) as client, raises(holdfast.Unknown):
+                client.read("ACL", "SETUSER", "app")
         with holdfast.Client(c.addresses(), profile="none", timeout=0.3) as client:
             c.nodes[0].kill()
             with raises(holdfast.Unavailable, c.nodes[0].address()):
