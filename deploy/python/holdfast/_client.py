@@ -119,16 +119,21 @@ class Client:
             lock._abandon()
             raise
 
-    @contextlib.contextmanager
     def lock(self, name: Key, *, wait: float = 30, ttl: float | None = None, shared: bool = False,
-             permits: tuple[int, int] | None = None) -> Iterator[Lock]:
+             permits: tuple[int, int] | None = None) -> _locks.Block:
         """Hold a lock during a `with` block. The end of the block raises `Lost` if the lock was lost.
 
         Raises `Timeout` after `wait` seconds, or `Refused` if `wait` is 0. `ttl` is a lease, after which the lock is
         lost unless it is extended. `permits=(count, total)` uses the lock as a semaphore."""
+        return _locks.Block(lambda: self._locked(name, wait, ttl, shared, permits))
+
+    @contextlib.contextmanager
+    def _locked(self, name: Key, wait: float, ttl: float | None, shared: bool,
+                permits: tuple[int, int] | None) -> Iterator[Lock]:
         lock = Lock(self._backend, name)
         try:
             lock._acquire(wait, ttl, shared, permits)
+            lock._enter_block()
             try:
                 yield lock
             except Exception:

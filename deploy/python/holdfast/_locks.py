@@ -2,11 +2,12 @@
 
 The server counts a lease from the grant. The client counts from its request, so its deadline is never the later one."""
 import contextlib
+import functools
 import math
 import os
 import threading
-from collections.abc import Sequence
-from typing import Any
+from collections.abc import Callable, Sequence
+from typing import Any, ParamSpec, TypeVar
 
 from ._backend import Backend
 from ._errors import TEMPORARY, Error, Lost, Refused, SessionExpired, Timeout, Unavailable
@@ -15,6 +16,12 @@ from ._sessions import CLEANUP_S, Lease
 from ._values import Key, Word, as_dict, check_seconds, duration, flags, milliseconds, options
 
 _RENEWALS_MAX = 6  # Of a late grant. Only a lease that is shorter than a few commits needs them all.
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+# `locks` lists the locks of the thread's `with` blocks. Any thread may release a lock from `hold`, so those are absent.
+_in_blocks = threading.local()
 
 
 class Lock:
@@ -27,6 +34,8 @@ class Lock:
         self.name, self.token = name, 0
         self._backend, self._full_name = backend, backend.name(name)
         self._expires_at = math.inf
+        self._shared = False
+        self._permits: tuple[int, int] | None = None
         self._has_lease = False
         self._is_lost = False
         self._released = threading.Lock()  # Only the first release acquires it.
@@ -77,7 +86,13 @@ class Lock:
         if permits is not None:
             if not isinstance(permits, tuple) or len(permits) != 2:
                 raise TypeError(f"permits: expected (count, total), such as (1, 3), got {permits!r:.40}")
+            if shared:
+                raise ValueError("shared and permits exclude each other: a lock is either shared or a semaphore")
             mode += options(PERMITS=permits[0], OF=permits[1])
+        self._shared, self._permits = shared, permits
+        if wait and self._waits_for_own_thread(deadline):
+            raise Timeout(f"this thread already holds the lock {self.name!r}, so waiting for it would deadlock; "
+                          "release it first")
         n_expired = 0
         while True:
             try:
@@ -95,6 +110,24 @@ class Lock:
                 if now() >= deadline + (self._backend.settings.timeout if isinstance(error, SessionExpired) else 0):
                     raise _not_granted(self._backend, self.name, wait, error) from None
                 self._backend.link.back_off(3)
+
+    def _enter_block(self) -> None:
+        _in_blocks.locks = [lock for lock in getattr(_in_blocks, "locks", ()) if lock._has_lease] + [self]
+
+    def _waits_for_own_thread(self, deadline: float) -> bool:
+        own = [lock for lock in getattr(_in_blocks, "locks", ())
+               if (lock._backend, lock._full_name) == (self._backend, self._full_name) and lock._has_lease
+               and lock._lease.is_usable() and lock._expires_at > deadline]
+        with contextlib.suppress(Error):  # The cluster must confirm the locks, because they may have been broken.
+            return self._is_excluded_by(own) and self._is_excluded_by([lock for lock in own if lock._renew(0.001)])
+        return False
+
+    def _is_excluded_by(self, locks: list["Lock"]) -> bool:
+        if self._permits:
+            count, total = self._permits
+            taken = sum(lock._permits[0] for lock in locks if lock._permits and lock._permits[1] == total)
+            return taken > 0 and taken + count > total
+        return any(not (lock._permits or self._shared and lock._shared) for lock in locks)
 
     def _request(self, wait: float, ttl: float | None, mode: list[Word]) -> bool:
         self._lease = self._backend.sessions.take()
@@ -138,6 +171,31 @@ class Lock:
         if self._has_lease:
             self._lease.close()
             self._has_lease = False
+
+
+class Block:
+    """The result of `Client.lock`: a context manager for one use, or a decorator."""
+
+    def __init__(self, create: Callable[[], contextlib.AbstractContextManager[Lock]]) -> None:
+        self._create, self._manager = create, create()
+        self._entered = threading.Lock()
+
+    def __enter__(self) -> Lock:
+        if not self._entered.acquire(blocking=False):
+            raise RuntimeError("the result of client.lock() can be entered only once; call client.lock() in each "
+                               "with statement")
+        return self._manager.__enter__()
+
+    def __exit__(self, *exception: Any) -> None:
+        self._manager.__exit__(*exception)
+
+    def __call__(self, function: Callable[P, T]) -> Callable[P, T]:
+        @functools.wraps(function)
+        def locked(*arguments: P.args, **keywords: P.kwargs) -> T:
+            with self._create():
+                return function(*arguments, **keywords)
+
+        return locked
 
 
 def write(backend: Backend, lock: Lock | None, words: Sequence[Word], wait: float = 0) -> Any:

@@ -37,6 +37,30 @@ def test_threads_exclude_each_other():
         same(client.get("n"), 100)
 
 
+def test_a_thread_that_would_wait_for_itself_fails_at_once():
+    with Cluster(1) as c, connect(c) as client:
+        for outer, inner in (({}, {}), ({"shared": True}, {}), ({"permits": (2, 3)}, {"permits": (2, 3)})):
+            with client.lock("l", **outer), raises(holdfast.Timeout, "deadlock"), client.lock("l", wait=5, **inner):
+                pass
+        for mode in ({"shared": True}, {"permits": (1, 2)}):
+            with client.lock("l", **mode), client.lock("l", **mode):
+                pass
+        with raises(holdfast.Lost), client.lock("l"):
+            client.write("LOCK", "BREAK", "l")
+            client.hold("l").release()
+
+
+def test_a_lock_can_decorate_a_function_but_is_entered_once():
+    with Cluster(1) as c, connect(c) as client:
+        block = client.lock("l")
+        with block, raises(RuntimeError, "only once"), block:
+            pass
+        is_held = block(lambda: client.read("LOCK", "INFO", "l") is not None)
+        same([is_held(), is_held(), client.read("LOCK", "INFO", "l")], [True, True, None])
+        with raises(ValueError, "shared and permits"):
+            client.hold("l", shared=True, permits=(1, 2))
+
+
 def test_any_exception_releases_the_lock():
     with Cluster(1) as c, connect(c) as client:
         for kind in (ValueError, KeyboardInterrupt, SystemExit):
