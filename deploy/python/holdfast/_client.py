@@ -1,7 +1,7 @@
 """The client: keys, commands, and the entry points to locks, queues and workflows."""
 import contextlib
 import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from typing import Any
 
 from . import _commands, _locks
@@ -27,9 +27,12 @@ class Client:
                  cert: str | None = None, key: str | None = None, profile: str | None = None,
                  namespace: str | None = None, database: int | None = None, name: str | None = None,
                  timeout: float | None = None, session_ttl: float | None = None) -> None:
-        texts = {"nodes": nodes if nodes is None or isinstance(nodes, str) else ",".join(nodes), "user": user,
-                 "password": password, "password_file": password_file, "ca": ca, "cert": cert, "key": key,
-                 "profile": profile, "namespace": namespace, "name": name,
+        if nodes is not None and not isinstance(nodes, str):
+            if not isinstance(nodes, Collection) or not all(isinstance(node, str) for node in nodes):
+                raise TypeError(f"nodes: expected strings such as ['n1:7401', 'n2:7401'], got {nodes!r:.60}")
+            nodes = ",".join(nodes)
+        texts = {"nodes": nodes, "user": user, "password": password, "password_file": password_file, "ca": ca,
+                 "cert": cert, "key": key, "profile": profile, "namespace": namespace, "name": name,
                  "database": None if database is None else str(database)}
         self._backend = Backend(Settings(texts, timeout, session_ttl))
 
@@ -59,6 +62,8 @@ class Client:
             if_present: bool = False, if_version: int | None = None, ephemeral: bool = False,
             lock: Lock | None = None) -> int:
         """Store a value, and return the key's new version. Raises `Refused` if a condition is not met."""
+        if if_absent and if_present:
+            raise ValueError("if_absent and if_present exclude each other; pass at most one of them")
         words = [*_commands.set_value(self._backend.name(key), value, ttl), *flags(NX=if_absent, XX=if_present),
                  *options(IFVER=if_version)]
         version: int | None = self._set_ephemeral(words, lock) if ephemeral \

@@ -1,5 +1,6 @@
 """One attempt at a job. The token fences every request, so a worker can repeat it until an outage has ended."""
 import contextlib
+import inspect
 import traceback
 from collections import Counter
 from collections.abc import Callable
@@ -12,7 +13,7 @@ from ._errors import TEMPORARY, Error, Lost, Refused, Unavailable, Unknown
 from ._link import Request, Stop, encode, unwrap
 from ._nodes import now
 from ._sessions import CLEANUP_S
-from ._values import Key, Word, as_dict, decode, duration, flags, optional, options
+from ._values import Key, Word, as_dict, check_function, decode, duration, flags, optional, options
 
 if TYPE_CHECKING:
     from ._queues import Queue
@@ -102,7 +103,10 @@ class Attempt:
         if effects is None:
             return self.persist(partial(self.backend.write, *words))
         transaction = Transaction(self.backend)
-        effects(transaction)
+        check_function("effects", effects)
+        returned = effects(transaction)
+        if inspect.isawaitable(returned) or inspect.isgenerator(returned):
+            raise TypeError(f"effects: the function returned a {type(returned).__name__}, whose writes would be lost")
         commands = [encode(command) for command in (words, *transaction._commands, ["EXEC"])]
         request = Request(commands, self.backend.settings.timeout, is_write=True, is_transaction=True)
         return self.persist(lambda: [unwrap(reply) for reply in self.backend.link.send(request)])

@@ -9,7 +9,7 @@ from ._backend import Backend
 from ._errors import Canceled, Failed, Unavailable, Unknown
 from ._jobs import Attempt, Job
 from ._link import Stop
-from ._values import Key, Word, as_dict, decode, decode_field
+from ._values import Key, Word, as_dict, check_function, decode, decode_field
 from ._workers import Counts, Source, Worker
 
 Handler = Callable[[Job], object]
@@ -80,8 +80,7 @@ class Queue:
             self._unsent_settings = []
 
     def _source(self, handler: Handler) -> Source:
-        if not callable(handler):
-            raise TypeError(f"handler: expected a function, got {type(handler).__name__}")
+        check_function("handler", handler)
 
         def run(attempt: Attempt) -> None:
             job = Job(attempt)

@@ -8,8 +8,8 @@ from ._errors import Failed, Lost, Refused, Timeout
 from ._execution import OPTIONAL, Execution, Record
 from ._jobs import Effects, describe
 from ._queues import Queue
-from ._values import (Backoff, Word, as_bytes, as_dict, as_text, decode, decode_field, duration, encode, flags,
-                      optional, options, retry_options, typed)
+from ._values import (Backoff, Word, as_bytes, as_dict, as_text, check_function, decode, decode_field, duration, encode,
+                      flags, optional, options, retry_options, typed)
 
 if TYPE_CHECKING:
     from ._workflows import Definition
@@ -139,7 +139,11 @@ class Workflow:
         """Put one job, or start one child run, for each item. Return the results in the order of the items.
 
         Raises `Failed` if more than `max_failures` items fail. The result of a failed item is a `Failed` object."""
-        queue = target if isinstance(target, Queue) else target.queue
+        queue: Any = getattr(target, "queue", target)
+        if not isinstance(queue, Queue):
+            raise TypeError(f"target: expected the result of client.queue or define_workflow, got {target!r:.40}")
+        if isinstance(items, (str, bytes, bytearray, set, frozenset)):
+            raise TypeError(f"items: expected a list, got {type(items).__name__}; pass [item] or sorted(items)")
         triples = []
         for item in items:
             data, kind = encode(item)
@@ -280,8 +284,7 @@ class Workflow:
 
 def _step_options(function: StepFunction, attempts: int | None, backoff: Backoff | None, timeout: float | None,
                   if_interrupted: IfInterrupted) -> list[Word]:
-    if not callable(function):
-        raise TypeError(f"a step needs a function, got {type(function).__name__}")
+    check_function("step", function)
     if if_interrupted not in ("retry", "stop"):
         raise ValueError(f"if_interrupted: expected 'retry' or 'stop', got {if_interrupted!r}")
     return [*retry_options(attempts, backoff, timeout), "IFINTERRUPTED", if_interrupted]

@@ -1,6 +1,7 @@
 """Converts values and arguments to the bytes that the Lua client writes, and back.
 
 The bytes must be equal, not only equivalent: CAS compares them, and a map finds its recorded items by them."""
+import inspect
 import json
 import math
 import re
@@ -131,6 +132,16 @@ def decode(text: Key | None, kind: str) -> Any:
 
 def decode_field(fields: dict[str, Any], name: str) -> Any:
     return decode(fields.get(name), fields.get(name + "-type", ""))
+
+
+def check_function(name: str, function: object) -> None:
+    """A call of an async function or a generator would not run its body."""
+    if not callable(function):
+        raise TypeError(f"{name}: expected a function, got {type(function).__name__}")
+    for test in (inspect.iscoroutinefunction, inspect.isasyncgenfunction, inspect.isgeneratorfunction):
+        if test(function) or test(type(function).__call__):
+            raise TypeError(f"{name}: expected a plain function, got an async function or a generator; "
+                            "a plain function can call asyncio.run")
 
 
 def check_seconds(name: str, seconds: float, least: float = 0, most: float = _SECONDS_MAX) -> float:

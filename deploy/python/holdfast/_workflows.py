@@ -14,7 +14,7 @@ from ._jobs import Attempt, Ending, describe
 from ._queues import Queue
 from ._replay import Replayed, Workflow
 from ._sessions import log
-from ._values import Word, as_bytes, as_dict, decode_field, duration, flags, optional, options
+from ._values import Word, as_bytes, as_dict, check_function, decode_field, duration, flags, optional, options
 from ._workers import Source
 
 WorkflowFunction = Callable[[Workflow, Any], object]
@@ -76,8 +76,8 @@ class Definition:
     """A defined workflow. Each run is a job of `queue`. See `Client.define_workflow`."""
 
     def __init__(self, queue: Queue, function: WorkflowFunction | None, keep: float | None) -> None:
-        if function is not None and not callable(function):
-            raise TypeError(f"a workflow needs a function, got {type(function).__name__}")
+        if function is not None:
+            check_function("workflow", function)
         self.queue = queue
         self._backend, self._function, self._keep = queue._backend, function, options(KEEP=duration("keep", keep))
         self._mismatch_delays: dict[Word, int] = {}

@@ -1,4 +1,5 @@
 """The Python client: its values, errors, settings, failover, threads and forks."""
+import asyncio
 import math
 import os
 import re
@@ -80,6 +81,13 @@ def test_invalid_arguments_send_nothing():
                               (("LOCK", "ACQUIRE", "l", "-"), "client.session()")):
             with raises(ValueError, text):
                 client.write(*command)
+        with raises(ValueError, "if_absent and if_present"):
+            client.set("k", 1, if_absent=True, if_present=True)
+        with raises(TypeError, "nodes: expected strings"):
+            holdfast.Client([("127.0.0.1", c.nodes[0].port)])
+        for call in (client.queue("q").work, lambda function: client.define_workflow("w", function)):
+            with raises(TypeError, "async"):
+                call(asyncio.sleep)
         same(c.nodes[0].call("DBSIZE"), 0)
 
 

@@ -1,4 +1,5 @@
 """Defined workflows in Python, alone and together with Lua. test_workflow_faults.py runs them under faults."""
+import asyncio
 import signal
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -54,6 +55,12 @@ def test_a_mistake_fails_the_run_with_its_reason():
         "cannot store the result": lambda w: w.step("s", lambda step: object(), attempts=1000),
         "type object": lambda w: object(),
         "TOOLARGE": lambda w: "x" * 300000,
+        "step: expected a plain function": lambda w: w.step("s", asyncio.sleep),
+        "effects: expected a plain function": lambda w: w.step("s", lambda step: step.complete(1, asyncio.sleep)),
+        "would be lost": lambda w: w.step("s", lambda step: step.complete(1, lambda tx: (tx.delete(k) for k in "ab"))),
+        "target: expected": lambda w: w.map("m", "q", [1]),
+        "got str": lambda w: w.map("m", client.queue("q"), ""),
+        "got set": lambda w: w.map("m", client.queue("q"), set()),
         "WrongType": lambda w: w.step("s", swallows),
     }
     with Cluster(1) as c, connect(c) as client:
