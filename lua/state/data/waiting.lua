@@ -66,7 +66,7 @@ local function bind_waiting(state, conn)
   --- ```lua
   --- assert(state.set("workers_ready", 5))
   --- print(state.wait("workers_ready", function(n) return n >= 3 end, 60)) --> 5
-  --- print(state.wait("release", "done", 0.1)) --> nil timeout waiting for the value of key 'release' timeout
+  --- print(select(3, state.wait("release", "done", { wait = 0.1 }))) --> timeout
   --- ```
   ---@param key holdfast.Key
   ---@param value_or_predicate holdfast.Value|fun(value: any): any the value to wait for, or a predicate

@@ -77,7 +77,7 @@ end
 ---@return string suffix the name of the worker that holds the run, if the cluster reports one
 local function name_worker(call)
   local ok, run = link.read(call.conn, "WORKFLOW", "GET", call.full, "BRIEF", "COUNT", "1")
-  local worker = ok and run and job_link.fields(run).worker
+  local worker = ok and run and job_link.fields(run --[[@as table]]).worker
   return worker and ": " .. worker or ""
 end
 

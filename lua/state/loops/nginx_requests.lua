@@ -74,7 +74,10 @@ end
 function requests.on_ring(request)
   if request.watch and not request.watch:has_ended() then
     waiters.expect(request)
-    return request.is_leaving and finish_leaving(request)
+    if request.is_leaving then
+      finish_leaving(request)
+    end
+    return
   elseif by_address[request.address] == request then
     by_address[request.address] = nil
   end
@@ -190,7 +193,7 @@ function requests.host(all, expect)
 
   return function(may_create)
     local address = running_address()
-    local phase = address and ngx.get_phase()
+    local phase = address and ngx.get_phase() or "init"
     if not address or BELONGS_TO_WORKER[phase] then
       return nil
     end

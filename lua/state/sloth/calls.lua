@@ -191,7 +191,7 @@ local function bind_comparisons(sloth, state, conn)
     if ok and not (answer and answer[1] == value) then
       return true, value, nil
     end
-    return ok, stored, not ok and code or nil
+    return ok, stored, not ok and code --[[@as holdfast.Code]] or nil
   end
 
   function sloth.compare_swap(key, old, ...)
@@ -225,6 +225,7 @@ end
 
 --- Sloth Runner's `exec.run` reports a failed command in a table, which would count as a success.
 ---@param ... any the results of a step
+---@return any result
 ---@return any ...
 local function fail_with_command(...)
   local result = ...

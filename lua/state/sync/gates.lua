@@ -191,7 +191,7 @@ local function bind_gates(state, conn)
     --- Returns `true`. On failure, returns `false, message, code`. The code is `timeout` if the wait timed out.
     ---
     --- ```lua
-    --- print(state.latch("shards_done", 5).await(0.1)) --> false timeout waiting for latch 'shards_done' timeout
+    --- print(select(3, state.latch("shards_done", 5).await({ wait = 0.1 }))) --> timeout
     --- ```
     ---@param timeout? number|{ wait: number? } seconds to wait; 0 checks once (default: 30)
     ---@return boolean ok

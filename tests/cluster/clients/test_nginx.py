@@ -113,7 +113,8 @@ def test_a_call_ends_at_once_when_nginx_abandons_its_coroutine():
     kept = 'assert(state.lock("kept")) '
     killed = 'local thread = ngx.thread.spawn(%s) state.sleep(0.05) assert(ngx.thread.kill(thread)) '
     with site() as (c, server):
-        get(server, "200 true", kept + 'state.with_lock("l", function() ngx.exec("/next", ngx.var.args) end)', next=again)
+        get(server, "200 true", kept + 'state.with_lock("l", function() ngx.exec("/next", ngx.var.args) end)',
+            next=again)
         get(server, "200 true", again, access=kept + 'state.once("l", function() ngx.exit(ngx.OK) end)')
         get(server, "200 true", kept + killed % 'state.with_lock, "l", function() ngx.sleep(600) end' + again)
         get(server, "200 true", kept + 'local lock = state.hold("l") ' + killed % 'state.lock, "l", 600'
