@@ -236,11 +236,12 @@ static void drop_read(struct tracking *t, struct tracking_read *read)
     free(key);
 }
 
-static void drop_reads(struct tracking *t, struct tracking_client *c)
+static void drop_reads_up_to(struct tracking *t, struct tracking_client *c, uint64_t request)
 {
     for (struct tracking_read *read = LIST_FIRST(&c->reads), *next; read != NULL; read = next) {
         next = LIST_NEXT(read, of_client);
-        drop_read(t, read);
+        if (read->last_request <= request)
+            drop_read(t, read);
     }
 }
 
@@ -345,7 +346,7 @@ void tracking_add(struct tracking *t, struct tracking_client *c)
 
 void tracking_remove(struct tracking *t, struct tracking_client *c)
 {
-    drop_reads(t, c);
+    drop_reads_up_to(t, c, UINT64_MAX);
     tracking_truncate_prefixes(t, c, 0);
     free(c->prefixes);
     drop_queue(t, c);
@@ -358,10 +359,11 @@ bool tracking_is_watching(const struct tracking_client *c)
     return c->n_prefixes > 0 || !LIST_EMPTY(&c->reads);
 }
 
+/* node-redis caches a reply that was on its way during a flush, so the keys of such requests stay watched. */
 void tracking_flush(struct tracking *t, struct tracking_client *c)
 {
     pulse_add(PULSE_LOOKUP);
-    drop_reads(t, c);
+    drop_reads_up_to(t, c, c->last_answered);
     queue_flush(t, c);
 }
 

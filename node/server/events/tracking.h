@@ -95,7 +95,7 @@ bool tracking_is_watching(const struct tracking_client *c);
 
 /* Queues an invalidation that follows the reply to `request`. */
 void tracking_invalidate(struct tracking *t, struct tracking_client *c, struct bytes key, uint64_t request);
-/* Forgets the client's keys, and queues a flush. */
+/* Forgets the keys of the client's answered requests, and queues a flush. */
 void tracking_flush(struct tracking *t, struct tracking_client *c);
 void tracking_flush_all(struct tracking *t);
 
