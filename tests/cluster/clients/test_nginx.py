@@ -186,7 +186,7 @@ def test_requests_and_light_threads_exclude_each_other():
             expect(replies == {"200 1 1"}, "requests inside the lock: %s", replies)
 
 
-def test_writes_are_applied_once_through_a_failover():
+def test_writes_are_applied_once_while_leaders_are_killed():
     count = 'local n = 0 while not shared.stop do assert(state.increment("n")) n = n + 1 end return n'
     with site(3) as (c, server):
         requests = [Request(server, count) for _ in range(50)]
