@@ -32,8 +32,3 @@ const struct ctl_command *find_command(const char *name)
             return commands[i];
     return NULL;
 }
-
-enum ctl_exit unknown_command(const char *name)
-{
-    return ctl_say(CTL_USAGE, "unknown command '%s'; run 'holdfast help' for a list", name);
-}

@@ -3,6 +3,8 @@
 #include "node/cli/base/server_code.h"
 #include "node/cli/setup/certificate.h"
 #include "node/cli/setup/client_files.h"
+#include "node/cli/setup/client_install.h"
+#include "node/cli/setup/inventory_bundles.h"
 #include "node/cli/setup/inventory.h"
 #include "raft/tls/context.h"
 #include <inttypes.h>
@@ -288,33 +290,10 @@ static enum ctl_exit run_renew(struct ctl *ctl)
 
 /* ---- Verbs for a machine ---- */
 
-static enum ctl_exit install_client(const struct ctl *ctl, const struct bundle *b)
-{
-    struct layout l;
-    enum ctl_exit status = layout_for_client(&l, option_text(ctl->options, "into"));
-    if (status == CTL_OK)
-        status = layout_open(&l);
-    if (status == CTL_OK && !option_given(ctl->options, "force"))
-        status = client_files_check(&l, b);
-    if (status == CTL_OK)
-        status = client_files_install(&l, b);
-    if (status != CTL_OK)
-        return status;
-    printf("The client profile is %s/" CLIENT_PROFILE_FILE ".\n", l.dir.text);
-    if (l.is_system && l.group != FILE_OWN)
-        puts("Root and the group " LAYOUT_USER " can use it. To add a user, run: sudo usermod -aG " LAYOUT_USER
-             " USER");
-    else if (l.is_system)
-        puts("Only root can use it. For another user, install the bundle as that user.");
-    printf("Next: %sholdfast status\n",
-           l.is_system || option_given(ctl->options, "into") ? layout_command_prefix(&l).text : "");
-    return CTL_OK;
-}
-
 static enum ctl_exit install(const struct ctl *ctl, const struct bundle *b)
 {
     if (b->node == NULL)
-        return install_client(ctl, b);
+        return client_install(ctl, b);
     if (ctl->server != NULL)
         return ctl->server->install_node(ctl, b);
     return ctl_say(CTL_INPUT,

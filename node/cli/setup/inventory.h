@@ -29,7 +29,5 @@ bool inventory_shares_host(const struct inventory *v, const struct machine *m);
 enum ctl_exit inventory_add(struct inventory *v, const struct machine *m);
 void inventory_remove(struct inventory *v, struct machine *m);
 
-/* Writes the bundle of one machine, with the certificate that the directory holds for its ID. */
-enum ctl_exit inventory_write_bundle(const struct inventory *v, const struct machine *m, bool bootstraps);
 /* Writes the profile, the bundle for clients, and last the list of machines. */
 enum ctl_exit inventory_save(const struct inventory *v);
