@@ -352,6 +352,8 @@ enum command_op {
     OP_WORKFLOW_ONUNDO = 265,
     OP_WORKFLOW_PATCH = 266,
     OP_EFFECTS = 267, /* A command whose scripts the leader has run (store/script/effects.h). It has no row. */
+    OP_QUEUE_CANCELMANY = 268,
+    OP_QUEUE_WORKERS = 269,
     OP_END,
 };
 

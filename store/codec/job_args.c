@@ -38,6 +38,7 @@ static const struct arg_row arg_rows[ARG_N] = {
     [ARG_FORCE] = {"FORCE", "FORCE", FLAG},
     [ARG_TRACE] = {"TRACE", "the trace", TEXT, 0, INT64_MAX}, /* A long one is truncated. */
     [ARG_HISTORY] = {"HISTORY", "HISTORY", FLAG},
+    [ARG_SEARCH] = {"SEARCH", "the text to search for", TEXT, 0, JOB_SEARCH_BYTES_MAX},
 
     /* QUEUE */
     [ARG_ID] = {"ID", "the job ID", TEXT, 1, JOB_ID_BYTES_MAX},
@@ -71,6 +72,8 @@ static const struct arg_row arg_rows[ARG_N] = {
     [ARG_JITTER] = {"JITTER", "the jitter in percent", INTEGER, 0, 100},
     [ARG_MATCH] = {"MATCH", "the pattern", TEXT, 0, JOB_NAME_BYTES_MAX},
     [ARG_SCAN_CURSOR] = {"CURSOR", "the cursor", TEXT, 1, 3 * NUMBER_INT_BYTES_MAX + 2},
+    [ARG_REVERSE] = {"REVERSE", "REVERSE", FLAG},
+    [ARG_OPEN_STATE] = {"STATE", "the state", CHOICE, .choices = "waiting, delayed, active"},
 
     /* WORKFLOW */
     [ARG_POSITION] = {"POSITION", "the position of the step", INTEGER, 1, WORKFLOW_STEPS_MAX},
@@ -99,6 +102,9 @@ static const struct arg_row arg_rows[ARG_N] = {
     [ARG_CHILDREN] = {"CHILDREN", "CHILDREN", FLAG},
     [ARG_INDEX] = {"INDEX", "INDEX", INTEGER, 1, WORKFLOW_MAP_SIZE_MAX + 1},
     [ARG_ITEMS] = {"ITEMS", "ITEMS", REST},
+    [ARG_RUN_CURSOR] = {"CURSOR", "the cursor", INTEGER, 0, INT64_MAX},
+    [ARG_AWAITING] = {"AWAITING", "AWAITING", FLAG},
+    [ARG_FAILED] = {"FAILED", "FAILED", FLAG},
 
     /* SCHEDULE */
     [ARG_CRON] = {"CRON", "the cron expression", TEXT, 1, CRON_BYTES_MAX},
@@ -132,7 +138,9 @@ static const struct syntax syntaxes[OP_END] = {
     [OP_QUEUE_PROGRESS] = {{ARG_NAME, ARG_ID, ARG_TOKEN, ARG_PROGRESS}},
     [OP_QUEUE_CANCEL] = {{ARG_NAME, ARG_ID}},
     [OP_QUEUE_RETRY] = {{ARG_NAME, ARG_ID}},
-    [OP_QUEUE_RETRYMANY] = {{ARG_NAME}, {ARG_MATCH, ARG_SCAN_CURSOR, ARG_COUNT}},
+    [OP_QUEUE_RETRYMANY] = {{ARG_NAME}, {ARG_MATCH, ARG_SEARCH, ARG_SCAN_CURSOR, ARG_COUNT}},
+    [OP_QUEUE_CANCELMANY] = {{ARG_NAME, ARG_OPEN_STATE}, {ARG_MATCH, ARG_SEARCH, ARG_SCAN_CURSOR, ARG_COUNT}},
+    [OP_QUEUE_WORKERS] = {{ARG_NAME}},
     [OP_QUEUE_ERRORS] = {{ARG_NAME}, {ARG_STATE, ARG_SCAN_CURSOR}},
     [OP_QUEUE_REMOVE] = {{ARG_NAME, ARG_ID}},
     [OP_QUEUE_PAUSE] = {{ARG_NAME}},
@@ -146,7 +154,9 @@ static const struct syntax syntaxes[OP_END] = {
     [OP_QUEUE_WAITBATCH] = {{ARG_NAME, ARG_BATCH, ARG_WAIT}},
     [OP_QUEUE_GET] = {{ARG_NAME, ARG_ID}, {ARG_BRIEF}, {ARG_HISTORY}},
     [OP_QUEUE_BATCH] = {{ARG_NAME, ARG_BATCH}},
-    [OP_QUEUE_JOBS] = {{ARG_NAME}, {ARG_STATE, ARG_BATCH, ARG_CURSOR, ARG_COUNT, ARG_BRIEF}},
+    [OP_QUEUE_JOBS] = {{ARG_NAME},
+                       {ARG_STATE, ARG_BATCH, ARG_CURSOR, ARG_COUNT, ARG_BRIEF},
+                       {ARG_REVERSE, ARG_MATCH, ARG_SEARCH}},
     [OP_QUEUE_INFO] = {{ARG_NAME}},
     [OP_QUEUE_LIST] = {{ARG_END}, {ARG_PREFIX, ARG_FROM, ARG_COUNT}},
 
@@ -169,7 +179,7 @@ static const struct syntax syntaxes[OP_END] = {
     [OP_WORKFLOW_MAP] = {{ARG_NAME, ARG_TOKEN, ARG_STEP, ARG_QUEUE, ARG_SIZE},
                          {ARG_KEY, ARG_PARALLEL, ARG_MAXFAILURES, ARG_CHILDREN, ARG_PRIORITY, ARG_ATTEMPTS, ARG_TIMEOUT,
                           ARG_WAIT, ARG_SUSPEND, ARG_INDEX, ARG_ITEMS}},
-    [OP_WORKFLOW_RESULTS] = {{ARG_NAME, ARG_POSITION}, {ARG_INDEX, ARG_COUNT}},
+    [OP_WORKFLOW_RESULTS] = {{ARG_NAME, ARG_POSITION}, {ARG_INDEX, ARG_COUNT, ARG_FAILED}},
     [OP_WORKFLOW_ONUNDO] = {{ARG_NAME, ARG_TOKEN, ARG_STEP}, {ARG_KEY}},
     [OP_WORKFLOW_PATCH] = {{ARG_NAME, ARG_TOKEN, ARG_STEP}, {ARG_KEY}},
     [OP_WORKFLOW_SIGNAL] = {{ARG_NAME, ARG_SIGNAL}, {ARG_SIGNAL_PAYLOAD, ARG_TYPE, ARG_KEEP}, {ARG_SIGNAL_ID}},
@@ -182,7 +192,10 @@ static const struct syntax syntaxes[OP_END] = {
     [OP_WORKFLOW_DELETE] = {{ARG_NAME}, {ARG_FORCE}},
     [OP_WORKFLOW_WAIT] = {{ARG_NAME, ARG_WAIT}, {ARG_TOKEN}},
     [OP_WORKFLOW_GET] = {{ARG_NAME}, {ARG_BRIEF, ARG_FROMSTEP, ARG_COUNT}, {ARG_HISTORY}},
-    [OP_WORKFLOW_LIST] = {{ARG_END}, {ARG_RUN_STATE, ARG_PREFIX, ARG_FROM, ARG_COUNT, ARG_RECENT}},
+    [OP_WORKFLOW_LIST] = {{ARG_END},
+                          {ARG_RUN_STATE, ARG_PREFIX, ARG_FROM, ARG_COUNT, ARG_RECENT},
+                          {ARG_RUN_CURSOR, ARG_SEARCH, ARG_AWAITING}},
+    [OP_WORKFLOW_COUNTS] = {{ARG_END}, {ARG_END}, {ARG_PREFIX}},
 
     /* SCHEDULE */
     [OP_SCHEDULE_SET] = {{ARG_NAME, ARG_CRON, ARG_TARGET_QUEUE},

@@ -15,6 +15,7 @@
 #define JOB_ATTEMPTS_MAX 1000000
 #define JOB_PRIORITY_MAX 1000000
 #define JOB_PAGE_MAX 1000
+#define JOB_SEARCH_BYTES_MAX 100
 #define QUEUE_ACTIVE_MAX 20000
 #define QUEUE_JOBS_MAX 100000000
 #define QUEUE_PUT_MANY_MAX 1000
@@ -53,6 +54,7 @@ enum job_arg {
     ARG_FORCE,
     ARG_TRACE,
     ARG_HISTORY,
+    ARG_SEARCH,
     /* QUEUE */
     ARG_ID,
     ARG_DELAY,
@@ -84,6 +86,8 @@ enum job_arg {
     ARG_JITTER,
     ARG_MATCH,
     ARG_SCAN_CURSOR,
+    ARG_REVERSE,
+    ARG_OPEN_STATE,
     /* WORKFLOW */
     ARG_POSITION,
     ARG_FROMSTEP,
@@ -109,6 +113,9 @@ enum job_arg {
     ARG_CHILDREN,
     ARG_INDEX,
     ARG_ITEMS,
+    ARG_RUN_CURSOR,
+    ARG_AWAITING,
+    ARG_FAILED,
 
     /* SCHEDULE */
     ARG_CRON,

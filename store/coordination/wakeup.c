@@ -102,6 +102,26 @@ bool wakeup_queue_full(struct family *f, const struct wait *want, struct bytes k
     return (n > 0 ? n : row_queue_length(f, ids_of(f, key))) >= WAIT_QUEUE_MAX;
 }
 
+void wakeup_each_of_topic(struct family *f, struct bytes topic, void (*each)(void *ctx, const struct command *c),
+                          void *ctx)
+{
+    struct command c = {0};
+    for (uint64_t token = 0;
+         family_step(f, WORK_ROW_WALKED) && (token = row_queue_next(f, waiters_of(topic, ID_JOBS), token)) != 0;) {
+        struct waiter w;
+        const struct row *row = waiter_row(f->rows, token);
+        if (row == NULL)
+            continue;
+        waiter_parse(family_value(row), token, &w);
+        struct bytes encoded = tail_of(&w).command;
+        if (command_decode(encoded.base, encoded.len, &c, &(size_t){0}) == 0)
+            each(ctx, &c);
+        else
+            f->out->failed = true;
+    }
+    command_release(&c);
+}
+
 /* Inside GUARD it is the whole GUARD command, so that the token is checked again when the elements are taken. */
 static void encode_running(struct family *f, struct buf *ret)
 {

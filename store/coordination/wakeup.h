@@ -19,6 +19,9 @@ void wakeup_note(struct family *f, struct bytes key);
 void wakeup_note_all(struct family *f, unsigned database);
 /* The command is done: wakes the waiters of the keys that were noted. */
 void wakeup_serve(struct family *f);
+/* Calls `each` with the command of every waiter of the topic, in their order. */
+void wakeup_each_of_topic(struct family *f, struct bytes topic, void (*each)(void *ctx, const struct command *c),
+                          void *ctx);
 
 /* The rest is for wait.c. The current database is that of the waiter. */
 bool wakeup_queue_full(struct family *f, const struct wait *want, struct bytes key);

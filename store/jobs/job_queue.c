@@ -218,6 +218,28 @@ bool job_queue_seek(struct job_queue *q, enum job_state state, struct job_cursor
     return seek(q, tree_of_state(state), state_key(state, from, &key), 1, ret);
 }
 
+static bool seek_before(struct job_queue *q, enum job_state state, struct job_cursor before, struct job *ret)
+{
+    struct job_key key;
+    struct btree_entry entry;
+    struct btree *t = queue_tree(q, tree_of_state(state));
+    uint64_t rank = btree_rank(t, state_key(state, before, &key), NULL);
+    return rank > 0 && btree_at(t, rank - 1, &entry) && entry.key.base[0] == state &&
+           job_queue_find(q, entry.value, ret);
+}
+
+bool job_queue_seek_back(struct job_queue *q, enum job_state state, struct job_cursor before, struct job *ret)
+{
+    const struct job_cursor end = {INT64_MAX, UINT64_MAX}, first_kept = {JOB_KEPT_FOR_BATCH, 0};
+    bool is_start = before.at_ms == 0 && before.sequence == 0;
+    if (!job_state_is_finished(state))
+        return seek_before(q, state, is_start ? end : before, ret);
+    bool is_among_kept = before.at_ms >= JOB_KEPT_FOR_BATCH;
+    if (!is_among_kept && seek_before(q, state, is_start ? first_kept : before, ret))
+        return true;
+    return seek_before(q, state, is_among_kept ? before : end, ret) && ret->at_ms >= JOB_KEPT_FOR_BATCH;
+}
+
 int64_t job_queue_count_kept(struct job_queue *q, enum job_state state)
 {
     const uint8_t first = (uint8_t)state;

@@ -178,6 +178,8 @@ struct job_cursor {
 };
 /* The first job of a state at or after the cursor, in the order of at_ms. */
 bool job_queue_seek(struct job_queue *q, enum job_state state, struct job_cursor from, struct job *ret);
+/* The job before the cursor, where zero is after the newest job. Jobs that are kept for a batch count as oldest. */
+bool job_queue_seek_back(struct job_queue *q, enum job_state state, struct job_cursor before, struct job *ret);
 /* The job of a state that has n_newer jobs after it in the order of at_ms. Skips those that are kept for a batch. */
 bool job_queue_seek_newest(struct job_queue *q, enum job_state state, uint64_t n_newer, struct job *ret);
 

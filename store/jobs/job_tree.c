@@ -117,12 +117,18 @@ static struct bytes name_key(enum job_kind kind, struct bytes name, struct job_k
     return job_key_bytes(ret);
 }
 
-uint64_t job_names_count(struct family *f, enum job_kind kind)
+uint64_t job_names_count_with(struct family *f, enum job_kind kind, struct bytes prefix)
 {
     struct job_tree t;
-    const uint8_t first = (uint8_t)kind;
+    struct job_key key;
+    struct bytes first = name_key(kind, prefix, &key);
     job_tree_open_shared(f, NAMES, false, &t);
-    return btree_rank_after_prefix(&t.tree, bytes_at(&first, 1)) - btree_rank(&t.tree, bytes_at(&first, 1), NULL);
+    return btree_rank_after_prefix(&t.tree, first) - btree_rank(&t.tree, first, NULL);
+}
+
+uint64_t job_names_count(struct family *f, enum job_kind kind)
+{
+    return job_names_count_with(f, kind, bytes_of_text(""));
 }
 
 static void charge_name(struct family *f, struct bytes name)

@@ -52,6 +52,7 @@ uint64_t job_key_take_number(const uint8_t **at, unsigned bytes);
 /* ---- The names of all queues, all workflows or all schedules ---- */
 
 uint64_t job_names_count(struct family *f, enum job_kind kind);
+uint64_t job_names_count_with(struct family *f, enum job_kind kind, struct bytes prefix);
 void job_names_add(struct family *f, enum job_kind kind, struct bytes name);
 void job_names_remove(struct family *f, enum job_kind kind, struct bytes name);
 /* Copies the first name that is not less than `from`, which may point into *ret. False: there is none. */

@@ -193,6 +193,22 @@ struct bytes jobs_truncate(struct bytes text, size_t len_max)
     return bytes_at(text.base, len);
 }
 
+static uint8_t lower_case(uint8_t byte)
+{
+    return byte >= 'A' && byte <= 'Z' ? (uint8_t)(byte - 'A' + 'a') : byte;
+}
+
+bool jobs_text_contains(struct family *f, struct bytes text, struct bytes wanted)
+{
+    size_t n_equal = 0, steps = 0;
+    for (size_t at = 0; n_equal < wanted.len && at + wanted.len <= text.len; at++, steps += n_equal + 1)
+        for (n_equal = 0;
+             n_equal < wanted.len && lower_case(text.base[at + n_equal]) == lower_case(wanted.base[n_equal]);)
+            n_equal++;
+    work_add(&f->work, WORK_ELEMENT + steps / 2);
+    return n_equal == wanted.len;
+}
+
 void jobs_reply_name(struct family *f, const char *name)
 {
     outcome_bulk(f->out, name, strlen(name));
@@ -298,6 +314,13 @@ void jobs_wake(struct family *f, struct job_topic topic)
 void jobs_wake_all(struct family *f)
 {
     wakeup_note_all(f, 0);
+}
+
+void jobs_each_waiter(struct family *f, struct job_topic topic, void (*each)(void *ctx, const struct command *c),
+                      void *ctx)
+{
+    uint8_t buffer[TOPIC_BYTES_MAX];
+    wakeup_each_of_topic(f, topic_encode(topic, buffer), each, ctx);
 }
 
 uint64_t jobs_supply(struct family *f, struct bytes encoded)

@@ -62,6 +62,10 @@ static inline struct bytes jobs_truncate_reason(struct bytes reason)
 {
     return jobs_truncate(reason, JOBS_ERROR_BYTES_MAX);
 }
+/* For the option SEARCH. Ignores the case of ASCII letters, and charges its work. */
+bool jobs_text_contains(struct family *f, struct bytes text, struct bytes wanted);
+/* After so much work, a command that searches or changes many jobs or runs returns a cursor. */
+#define JOBS_PAGE_WORK (10000 * WORK_A_US)
 
 /* Each appends a name and a value to a MAP. */
 void jobs_reply_name(struct family *f, const char *name);
@@ -104,6 +108,9 @@ static inline void jobs_wait(struct family *f, struct job_topic topic, int64_t w
 void jobs_wake(struct family *f, struct job_topic topic);
 /* The same for all topics, at the cost of a walk over all waiters. */
 void jobs_wake_all(struct family *f);
+/* Calls `each` with the command of every waiter of the topic. */
+void jobs_each_waiter(struct family *f, struct job_topic topic, void (*each)(void *ctx, const struct command *c),
+                      void *ctx);
 /* For wakeup.c: how many waiters of the encoded topic can continue; WAKEUP_EVERYBODY if all. */
 uint64_t jobs_supply(struct family *f, struct bytes topic);
 

@@ -1,16 +1,13 @@
 /* queue_failure_ops.c - the commands that examine failed jobs and retry them. */
 #include "store/jobs/error_cause.h"
 #include "store/jobs/queue_ops.h"
+#include "store/jobs/queue_scan.h"
 #include "store/jobs/schedule_jobs.h"
 #include "store/jobs/workflow_fanout.h"
 #include "store/jobs/workflow_job.h"
-#include "store/text/glob.h"
-#include "store/text/number.h"
-#include <stdio.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
-#define PAGE_WORK_MAX (10000 * WORK_A_US) /* After so much, QUEUE RETRYMANY returns a cursor. */
 #define WORK_CAUSE (2 * WORK_A_US)
 
 /* ---- Retrying one job ---- */
@@ -82,88 +79,25 @@ static void queue_op_retry(struct family *f, const struct command *c)
     outcome_int(f->out, 1);
 }
 
-/* ---- Scanning the jobs of a state ---- */
-
-/* A scan leaves out the jobs that have finished since it began. A retried job that dies again is not found twice. */
-struct scan {
-    enum job_state state;
-    struct job_cursor at;
-    int64_t until_ms;
-    bool has_ended;
-};
-
-/* The cursor is "0", or three numbers with hyphens between them. False: the error has been replied. */
-static bool scan_begin(struct family *f, enum job_state state, struct bytes cursor, struct scan *ret)
-{
-    int64_t numbers[3] = {0, 0, jobs_after_ms(f, 0)};
-    bool is_valid = true;
-    for (size_t i = 0, at = 0, end; cursor.len > 0 && !bytes_is_word(cursor, "0") && is_valid && i < 3;
-         i++, at = end + 1) {
-        for (end = at; end < cursor.len && cursor.base[end] != '-';)
-            end++;
-        is_valid = (end == cursor.len) == (i == 2) && number_read_int(cursor.base + at, end - at, &numbers[i]);
-    }
-    *ret = (struct scan){.state = state, .at = {numbers[0], (uint64_t)numbers[1]}, .until_ms = numbers[2]};
-    if (!is_valid)
-        family_refuse(f, REFUSAL_INVALID_CURSOR);
-    return is_valid;
-}
-
-static bool scan_next(struct job_queue *q, struct scan *s, struct job *ret)
-{
-    work_add(&q->f->work, WORK_ROW_WALKED);
-    s->has_ended = !job_queue_seek(q, s->state, s->at, ret);
-    if (!s->has_ended && job_state_is_finished(s->state) && ret->at_ms > s->until_ms && ret->at_ms < JOB_KEPT_FOR_BATCH)
-        s->has_ended = !job_queue_seek(q, s->state, (struct job_cursor){JOB_KEPT_FOR_BATCH, 0}, ret);
-    if (!s->has_ended)
-        s->at = (struct job_cursor){ret->at_ms, ret->sequence + 1};
-    return !s->has_ended;
-}
-
-static void scan_reply_cursor(struct family *f, const struct scan *s)
-{
-    char text[3 * NUMBER_INT_BYTES_MAX + 3] = "0";
-    if (!s->has_ended)
-        snprintf(text, sizeof text, "%lld-%llu-%lld", (long long)s->at.at_ms, (unsigned long long)s->at.sequence,
-                 (long long)s->until_ms);
-    jobs_reply_text(f, "cursor", bytes_of_text(text));
-}
-
 /* ---- Retrying in bulk ---- */
-
-/* Never stops a match, because earlier jobs have changed already. The lengths of both texts are bounded. */
-static bool charge_match(void *work, uint64_t steps)
-{
-    work_add(work, steps / 2);
-    return true;
-}
-
-static bool has_matching_error(struct job_queue *q, const struct job *job, const struct job_args *a)
-{
-    struct bytes error;
-    job_queue_text(q, job, JOB_ERROR, &error);
-    return !a->has[ARG_MATCH] ||
-           glob_match_metered(a->text[ARG_MATCH], error, &(struct glob_meter){charge_match, &q->f->work});
-}
 
 static void queue_op_retry_many(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
     struct job job;
-    struct scan scan;
+    struct queue_scan scan;
     int64_t n_retried = 0, n_skipped = 0;
     const char *reason = "";
-    if (!jobs_read_args(f, c, &a) || !scan_begin(f, JOB_DEAD, a.text[ARG_SCAN_CURSOR], &scan))
+    if (!jobs_read_args(f, c, &a) || !queue_scan_begin(f, &a, JOB_DEAD, &q, &scan))
         return;
-    job_queue_open(f, a.text[ARG_NAME], &q);
     if (q.fields[JOB_DEAD] > 0 && !queue_demand_room(&q, 1))
         return;
     int64_t count = a.has[ARG_COUNT] ? a.number[ARG_COUNT] : JOB_PAGE_MAX;
-    uint64_t work_max = f->work.done + PAGE_WORK_MAX;
+    uint64_t work_max = f->work.done + JOBS_PAGE_WORK;
     while (n_retried < count && job_queue_unfinished(&q) < q.fields[QUEUE_MAX_JOBS] && f->work.done < work_max &&
-           scan_next(&q, &scan, &job)) {
-        if (!has_matching_error(&q, &job, &a))
+           queue_scan_next(&q, &scan, &job)) {
+        if (!queue_job_is_selected(&q, &job, &a))
             continue;
         const char *obstacle = admit_retry(&q, &job);
         if (obstacle == NULL)
@@ -176,7 +110,7 @@ static void queue_op_retry_many(struct family *f, const struct command *c)
     if (n_retried > 0)
         job_queue_close(&q);
     outcome_map(f->out, 4);
-    scan_reply_cursor(f, &scan);
+    queue_scan_reply_cursor(f, &scan);
     jobs_reply_int(f, "retried", n_retried);
     jobs_reply_int(f, "skipped", n_skipped);
     jobs_reply_text_or_nil(f, "skip-reason", bytes_of_text(reason));
@@ -225,19 +159,18 @@ static void queue_op_errors(struct family *f, const struct command *c)
     struct job_args a;
     struct job_queue q;
     struct job job;
-    struct scan scan;
+    struct queue_scan scan;
     uint32_t n = 0;
-    if (!jobs_read_args(f, c, &a) || !scan_begin(f, a.has[ARG_STATE] ? (enum job_state)a.number[ARG_STATE] : JOB_DEAD,
-                                                 a.text[ARG_SCAN_CURSOR], &scan))
+    if (!jobs_read_args(f, c, &a) ||
+        !queue_scan_begin(f, &a, a.has[ARG_STATE] ? (enum job_state)a.number[ARG_STATE] : JOB_DEAD, &q, &scan))
         return;
     struct cause *causes = family_scratch(f, JOB_PAGE_MAX * sizeof *causes);
     if (causes == NULL)
         return;
-    job_queue_open(f, a.text[ARG_NAME], &q);
-    for (int n_jobs = 0; n_jobs < JOB_PAGE_MAX && scan_next(&q, &scan, &job); n_jobs++)
+    for (int n_jobs = 0; n_jobs < JOB_PAGE_MAX && queue_scan_next(&q, &scan, &job); n_jobs++)
         n = count_cause(&q, &job, causes, n);
     outcome_map(f->out, 2);
-    scan_reply_cursor(f, &scan);
+    queue_scan_reply_cursor(f, &scan);
     jobs_reply_name(f, "causes");
     outcome_array(f->out, n);
     for (uint32_t i = 0; i < n; i++)

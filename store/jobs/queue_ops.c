@@ -2,6 +2,8 @@
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/job_groups.h"
 #include "store/jobs/queue_rate.h"
+#include "store/jobs/queue_scan.h"
+#include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_job.h"
 #include "store/jobs/workflow_ops.h"
 
@@ -154,6 +156,42 @@ static void queue_op_cancel(struct family *f, const struct command *c)
     job_queue_close(&q);
 }
 
+/* Cancels an unfinished job as QUEUE CANCEL does. False: its run was ending already. */
+static bool cancel_open_job(struct job_queue *q, struct job *job)
+{
+    struct job_key name;
+    struct workflow run;
+    if (!(job->flags & JOB_IS_RUN) || !workflow_job_open_run(q, job, &name, &run)) {
+        job_queue_finish(q, job, JOB_CANCELED);
+        return true;
+    }
+    job_queue_close(q); /* The run changes its job. */
+    bool has_changed = workflow_cancel(&run, false);
+    job_queue_open(q->f, q->name, q);
+    return has_changed;
+}
+
+static void queue_op_cancel_many(struct family *f, const struct command *c)
+{
+    struct job_args a;
+    struct job_queue q;
+    struct job job;
+    struct queue_scan scan;
+    int64_t n_canceled = 0;
+    if (!jobs_read_args(f, c, &a) || !queue_scan_begin(f, &a, (enum job_state)a.number[ARG_OPEN_STATE], &q, &scan))
+        return;
+    int64_t count = a.has[ARG_COUNT] ? a.number[ARG_COUNT] : JOB_PAGE_MAX;
+    uint64_t work_max = f->work.done + JOBS_PAGE_WORK;
+    while (n_canceled < count && f->work.done < work_max && queue_scan_next(&q, &scan, &job))
+        if (queue_scan_covers(&scan, &job) && queue_job_is_selected(&q, &job, &a))
+            n_canceled += cancel_open_job(&q, &job);
+    if (n_canceled > 0)
+        job_queue_close(&q);
+    outcome_map(f->out, 2);
+    queue_scan_reply_cursor(f, &scan);
+    jobs_reply_int(f, "canceled", n_canceled);
+}
+
 static void queue_op_remove(struct family *f, const struct command *c)
 {
     struct job_args a;
@@ -289,6 +327,7 @@ const struct op_row queue_ops[] = {
     {OP_QUEUE_PUT, queue_op_put, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
     {OP_QUEUE_PUTMANY, queue_op_put_many, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_HEAVY},
     {OP_QUEUE_CANCEL, queue_op_cancel, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    {OP_QUEUE_CANCELMANY, queue_op_cancel_many, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE | TRAIT_HEAVY},
     {OP_QUEUE_REMOVE, queue_op_remove, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
     {OP_QUEUE_PAUSE, queue_op_pause, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
     {OP_QUEUE_RESUME, queue_op_pause, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},

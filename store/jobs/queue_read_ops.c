@@ -2,6 +2,7 @@
 #include "store/text/number.h"
 #include "store/jobs/job_batches.h"
 #include "store/jobs/queue_ops.h"
+#include "store/jobs/queue_scan.h"
 #include "store/jobs/workflow_fanout.h"
 #include "store/jobs/workflow_job.h"
 #include "store/coordination/session.h"
@@ -160,7 +161,8 @@ static bool seek(struct job_queue *q, const struct job_args *a, struct job_curso
 {
     if (a->has[ARG_BATCH])
         return job_queue_seek_batch(q, a->text[ARG_BATCH], from, ret);
-    return job_queue_seek(q, (enum job_state)a->number[ARG_STATE], from, ret);
+    enum job_state state = (enum job_state)a->number[ARG_STATE];
+    return a->has[ARG_REVERSE] ? job_queue_seek_back(q, state, from, ret) : job_queue_seek(q, state, from, ret);
 }
 
 /* Appends the jobs to f->out and counts them. Returns whether there are more, from *at on. */
@@ -168,11 +170,15 @@ static bool reply_page(struct job_queue *q, const struct job_args *a, struct job
 {
     struct job job;
     int64_t count = a->has[ARG_COUNT] ? a->number[ARG_COUNT] : PAGE_DEFAULT;
-    for (; family_step(q->f, WORK_ROW_WALKED) && seek(q, a, *at, &job); ++*n) {
-        if (*n == count || q->f->out->len > PAGE_BYTES_MAX)
+    uint64_t work_max = a->has[ARG_MATCH] || a->has[ARG_SEARCH] ? q->f->work.done + JOBS_PAGE_WORK : UINT64_MAX;
+    while (family_step(q->f, WORK_ROW_WALKED) && seek(q, a, *at, &job)) {
+        if (*n == count || q->f->out->len > PAGE_BYTES_MAX || q->f->work.done > work_max)
             return true;
-        reply_job(q, &job, a->has[ARG_BRIEF], false);
-        *at = (struct job_cursor){job.at_ms, job.sequence + 1};
+        if (queue_job_is_selected(q, &job, a)) {
+            reply_job(q, &job, a->has[ARG_BRIEF], false);
+            ++*n;
+        }
+        *at = (struct job_cursor){job.at_ms, job.sequence + !a->has[ARG_REVERSE]};
     }
     return false;
 }
@@ -189,6 +195,10 @@ static void queue_op_jobs(struct family *f, const struct command *c)
         return;
     if (a.has[ARG_STATE] == a.has[ARG_BATCH]) {
         jobs_refuse(f, "ERR syntax error: give either STATE or BATCH");
+        return;
+    }
+    if (a.has[ARG_BATCH] && a.has[ARG_REVERSE]) {
+        jobs_refuse(f, "ERR syntax error: REVERSE cannot be combined with BATCH");
         return;
     }
     if (!read_cursor(a.text[ARG_CURSOR], &at)) {

@@ -255,10 +255,14 @@ static void workflow_op_results(struct family *f, const struct command *c)
     uint32_t first = a.has[ARG_INDEX] ? (uint32_t)a.number[ARG_INDEX] : 1, n = 0;
     int64_t count = a.has[ARG_COUNT] ? a.number[ARG_COUNT] : JOB_PAGE_MAX;
     f->out = &items;
-    for (; n < count && items.len <= STEPS_BYTES_MAX && family_step(f, WORK_ROW_WALKED) &&
-           workflow_map_item(&w, &map, first + n, &item);
-         n++)
+    for (uint32_t i = 0; i < count && items.len <= STEPS_BYTES_MAX && family_step(f, WORK_ROW_WALKED) &&
+                         workflow_map_item(&w, &map, first + i, &item);
+         i++) {
+        if (a.has[ARG_FAILED] && item.state < MAP_ITEM_FAILED)
+            continue;
         reply_item(&w, &map, &item);
+        n++;
+    }
     f->out = out;
     jobs_reply_items(out, &items, n);
 }
@@ -274,19 +278,45 @@ static bool describe(struct family *f, struct bytes name, const struct job_args 
     return w.exists;
 }
 
+static bool is_selected(struct workflow *w, const struct job_args *a)
+{
+    struct workflow_step step;
+    struct bytes error;
+    if (a->has[ARG_AWAITING] &&
+        (workflow_state_is_outcome(w->run.state) || !workflow_current_step(w, &step) || step.state != STEP_WAITING))
+        return false;
+    return !a->has[ARG_SEARCH] || jobs_text_contains(w->f, w->name, a->text[ARG_SEARCH]) ||
+           (workflow_text(w, 0, WORKFLOW_ERROR, &error) && jobs_text_contains(w->f, error, a->text[ARG_SEARCH]));
+}
+
+static bool describe_if_selected(struct family *f, struct bytes name, const struct job_args *a)
+{
+    struct workflow w;
+    if (!users_caller_sees(f, name) || !workflow_open(f, name, &w) || !is_selected(&w, a))
+        return false;
+    workflow_reply_run(&w, true);
+    return true;
+}
+
+/* The cursor is the revision of the last run that was examined. It reveals no name. */
 static void reply_recent(struct family *f, enum workflow_state state, const struct job_args *a)
 {
     struct job_key name;
     struct outcome_buf items = {0}, *out = f->out;
-    uint64_t revision = UINT64_MAX;
+    bool is_paged = a->has[ARG_RUN_CURSOR], has_more = true;
+    uint64_t revision = a->number[ARG_RUN_CURSOR] > 0 ? (uint64_t)a->number[ARG_RUN_CURSOR] : UINT64_MAX;
+    uint64_t work_max = is_paged ? f->work.done + JOBS_PAGE_WORK : UINT64_MAX;
     uint32_t n = 0, count = a->has[ARG_COUNT] ? (uint32_t)a->number[ARG_COUNT] : RUNS_PAGE_DEFAULT;
     f->out = &items;
-    while (n < count && !family_page_is_full(f) && family_step(f, WORK_ROW_WALKED) &&
-           workflows_recent(f, state, &revision, &name))
-        n += users_caller_sees(f, job_key_bytes(&name)) && describe(f, job_key_bytes(&name), a);
+    while (n < count && !family_page_is_full(f) && f->work.done < work_max && family_step(f, WORK_ROW_WALKED) &&
+           (has_more = workflows_recent(f, state, &revision, &name)))
+        n += describe_if_selected(f, job_key_bytes(&name), a);
     f->out = out;
     outcome_array(out, 2);
-    outcome_nil(out);
+    if (is_paged)
+        outcome_int(out, has_more && workflows_recent(f, state, &(uint64_t){revision}, &name) ? (int64_t)revision : 0);
+    else
+        outcome_nil(out);
     jobs_reply_items(out, &items, n);
 }
 
@@ -296,7 +326,9 @@ static void workflow_op_list(struct family *f, const struct command *c)
     if (!jobs_read_args(f, c, &a))
         return;
     enum workflow_state state = a.has[ARG_RUN_STATE] ? (enum workflow_state)a.number[ARG_RUN_STATE] : WORKFLOW_STATES;
-    if (!a.has[ARG_RECENT])
+    if (!a.has[ARG_RECENT] && (a.has[ARG_RUN_CURSOR] || a.has[ARG_SEARCH] || a.has[ARG_AWAITING]))
+        jobs_refuse(f, "ERR syntax error: CURSOR, SEARCH and AWAITING need RECENT");
+    else if (!a.has[ARG_RECENT])
         job_names_reply(f, a.has[ARG_RUN_STATE] ? workflows_names_kind(state) : JOB_KIND_WORKFLOW, &a, describe);
     else if (a.has[ARG_PREFIX] || a.has[ARG_FROM])
         jobs_refuse(f, "ERR syntax error: RECENT cannot be combined with PREFIX or FROM");
@@ -306,10 +338,13 @@ static void workflow_op_list(struct family *f, const struct command *c)
 
 static void workflow_op_counts(struct family *f, const struct command *c)
 {
-    (void)c;
+    struct job_args a = {0};
+    if (c->n_args > 0 && !jobs_read_args(f, c, &a))
+        return;
     outcome_map(f->out, WORKFLOW_STATES);
     for (enum workflow_state state = WORKFLOW_PENDING; state < WORKFLOW_STATES; state++)
-        jobs_reply_int(f, workflow_state_name(state), (int64_t)workflows_count(f, state));
+        jobs_reply_int(f, workflow_state_name(state),
+                       (int64_t)job_names_count_with(f, workflows_names_kind(state), a.text[ARG_PREFIX]));
 }
 
 /* ---- Waiters ---- */

@@ -287,7 +287,10 @@ def job_cases(size, session):
         [("QUEUE", "ERRORS", "dead")] * 20,
         [("QUEUE", "RETRYMANY", "dead", "MATCH", "*" + "a" * 510 + "b")] * 10,
         [("MULTI",), *[("QUEUE", "RETRYMANY", "dead", "MATCH", "*" + "a" * 510 + "b")] * 100, ("EXEC",)],
+        [("QUEUE", "JOBS", "dead", "STATE", "dead", "REVERSE", "SEARCH", "a" * 99 + "b")] * 10,
         [("QUEUE", "RETRYMANY", "dead")] * 5,
+        [("QUEUE", "WORKERS", "busy")] * 10,
+        [("QUEUE", "CANCELMANY", "queue", "waiting", "SEARCH", "x" * 99 + "b"), ("QUEUE", "CANCELMANY", "queue", "waiting")] * 5,
         [("QUEUE", "DELETE", "busy", "FORCE")],
         [("QUEUE", "DELETE", "queue", "FORCE")]]
     yield from (("queue", pipeline) for pipeline in pipelines)

@@ -190,7 +190,8 @@ static enum script_verdict encode_for_script(const struct script_request *r, str
     bool asks_node = r->level >= LEVEL_FOURTH && is_for_node(row);
     bool is_allowed = asks_node || (row->encode != NULL && may_be_scripted(row, r->level));
     bool has_arity = row->arity >= 0 ? r->n == (size_t)row->arity : r->n >= (size_t)-row->arity;
-    if (r->level < LEVEL_FOURTH && (row->op == OP_WORKFLOW_CANCEL || row->op == OP_WORKFLOW_ABORT))
+    if (r->level < LEVEL_FOURTH &&
+        (row->op == OP_WORKFLOW_CANCEL || row->op == OP_WORKFLOW_ABORT || row->op == OP_WORKFLOW_COUNTS))
         has_arity = r->n == (size_t)-row->arity; /* They had no options. */
     if (!has_arity && (is_allowed || r->level >= LEVEL_THIRD))
         return SCRIPT_ARITY;

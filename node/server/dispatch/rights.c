@@ -292,6 +292,8 @@ static struct denial judge_channels(struct bytes rights, const struct bytes *cha
 static struct denial judge_reach(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n)
 {
     unsigned needs = (row->flags & ROW_WRITE) != 0 ? MAY_WRITE : MAY_READ;
+    if (row->op == OP_WORKFLOW_COUNTS && n > 3)
+        return judge_key(rights, args[3], MAY_READ | OF_PREFIX);
     switch (row->reach) {
     case REACH_ALL_KEYS:
         return judge_key(rights, bytes_of_text(""), needs | OF_PREFIX);

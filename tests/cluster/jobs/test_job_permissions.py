@@ -63,7 +63,8 @@ def test_what_each_command_needs():
                "SCHEDULE SET NAME @yearly own", "SCHEDULE PAUSE NAME", "SCHEDULE RESUME NAME", "SCHEDULE DELETE NAME",
                "SCHEDULE DUE NAME 1000", "SCHEDULE RUN NAME"],
     }
-    needs["r"] += ["QUEUE ERRORS NAME", "QUEUE GET NAME a HISTORY"]
+    needs["r"] += ["QUEUE ERRORS NAME", "QUEUE GET NAME a HISTORY", "QUEUE WORKERS NAME"]
+    needs["rw"] += ["QUEUE CANCELMANY NAME waiting"]
     needs["w"] += ["QUEUE PUT NAME x UNIQUE k REPLACE"]
     needs["rw"] += ["QUEUE RETRYMANY NAME", "QUEUE TAKEANY SESSION QUEUES NAME", "QUEUE TAKEANY SESSION WAIT 0 queues own NAME own"]
     needs["r"] += ["WORKFLOW GET NAME", "WORKFLOW WAIT NAME 0"]

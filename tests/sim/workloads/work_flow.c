@@ -7,6 +7,7 @@
  *   - one job with each unique key is waiting or delayed, and REPLACE gives it the new payload;
  *   - a failure is the last entry of a bounded history, and its backoff is within the jitter;
  *   - QUEUE ERRORS counts all dead jobs, and QUEUE RETRYMANY retries exactly those that match;
+ *   - QUEUE CANCELMANY cancels exactly the jobs that QUEUE JOBS finds with the same SEARCH, in either order;
  *   - a pending batch has all its jobs, although the queue keeps no others;
  *   - after the faults, the workers finish all jobs. */
 #include "store/jobs/attempt_history.h"
@@ -31,7 +32,21 @@
 #define HELD_MAX 2
 #define TRANSIENT "http:503:/host"
 
-enum kind { CONFIG, LIST, PUT, PUT_UNIQUE, CANCEL, RETRY, PUT_BATCH, LIST_BATCH, TAKE_ANY, TAKE_TWO, COMPLETE, FAIL };
+enum kind {
+    CONFIG,
+    LIST,
+    PUT,
+    PUT_UNIQUE,
+    CANCEL,
+    CANCEL_MANY,
+    RETRY,
+    PUT_BATCH,
+    LIST_BATCH,
+    TAKE_ANY,
+    TAKE_TWO,
+    COMPLETE,
+    FAIL
+};
 enum { RATED, FAIR, ORDERED, ALL, BATCHED, QUEUES };
 
 static const struct settings {
@@ -137,6 +152,18 @@ static void plan_retry(struct worker *w)
     list_state(w, "dead");
 }
 
+/* Selects the jobs whose IDs begin with the digits of `id`. */
+static void plan_cancel_many(struct worker *w, uint64_t id)
+{
+    w->call.kind = CANCEL_MANY;
+    w->call.number = id;
+    list_state(w, "waiting");
+    worker_command(w, "QUEUE JOBS q%zu STATE waiting REVERSE SEARCH AUTO-%llu", w->call.subject,
+                   (unsigned long long)id);
+    worker_command(w, "QUEUE CANCELMANY q%zu waiting SEARCH AUTO-%llu", w->call.subject, (unsigned long long)id);
+    list_state(w, "waiting");
+}
+
 static void plan_batch(struct worker *w)
 {
     if (!workers_are_calm() && run.n_batches < BATCHES_MAX && world.now_us >= run.next_batch_us) {
@@ -163,7 +190,9 @@ static void plan_producer(struct worker *w)
         plan_batch(w);
     } else if (at < 65 && q->backlog < BACKLOG_MAX) {
         plan_put(w);
-    } else if (at >= 65 && at < 75 && q->to_cancel != 0) {
+    } else if (at >= 65 && at < 69 && q->to_cancel != 0) {
+        plan_cancel_many(w, q->to_cancel);
+    } else if (at >= 69 && at < 75 && q->to_cancel != 0) {
         w->call.kind = CANCEL;
         worker_command(w, "QUEUE CANCEL q%zu auto-%llu", w->call.subject, (unsigned long long)q->to_cancel);
     } else if (at >= 75 && at < 90) {
@@ -338,6 +367,28 @@ static void judge_retry(const struct call *call, struct response r)
     run.retried += n_retried;
 }
 
+static uint64_t count_ids_that_begin_with(struct response jobs, uint64_t digits)
+{
+    uint64_t n = 0;
+    for (size_t i = 0; i < response_count(jobs); i++) {
+        uint64_t id = response_field_number(response_at(jobs, i), "id");
+        while (id > digits)
+            id /= 10;
+        n += id == digits;
+    }
+    return n;
+}
+
+static void judge_cancel_many(const struct call *call, struct response r)
+{
+    struct response before = jobs_at(r, 0), after = jobs_at(r, 3);
+    uint64_t n = count_ids_that_begin_with(before, call->number);
+    if (response_count(jobs_at(r, 1)) != n || response_field_number(response_at(r, 2), "canceled") != n ||
+        response_count(before) - response_count(after) != n || count_ids_that_begin_with(after, call->number) != 0)
+        fail("flow: a bulk cancellation in queue %zu has not canceled exactly the %llu jobs that match", call->subject,
+             (unsigned long long)n);
+}
+
 static void judge_batch(const struct call *call, struct response r)
 {
     struct response counts = response_at(r, 0);
@@ -462,6 +513,8 @@ static void judge(struct worker *w, struct response r)
         check_groups(call->subject, r);
     else if (call->kind == PUT_UNIQUE)
         judge_unique(call, r);
+    else if (call->kind == CANCEL_MANY)
+        judge_cancel_many(call, r);
     else if (call->kind == RETRY)
         judge_retry(call, r);
     else if (call->kind == LIST_BATCH)

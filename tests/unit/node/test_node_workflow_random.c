@@ -70,7 +70,12 @@ static const char *const operator_commands[] = {"WORKFLOW CREATE $d ID $n INPUT 
                                                 "QUEUE RETRY $j",
                                                 "QUEUE REMOVE $j",
                                                 "QUEUE RETRYMANY $Q"};
-static const char *const rare_commands[] = {"WORKFLOW DELETE $w FORCE", "QUEUE DELETE $Q FORCE", "QUEUE DELETE $Q",
+static const char *const rare_commands[] = {"QUEUE CANCELMANY $Q waiting",
+                                            "QUEUE CANCELMANY $Q delayed",
+                                            "QUEUE CANCELMANY $Q active",
+                                            "WORKFLOW DELETE $w FORCE",
+                                            "QUEUE DELETE $Q FORCE",
+                                            "QUEUE DELETE $Q",
                                             "QUEUE CONFIG $Q MAXJOBS $n KEEP 1 KEEPDEAD 1",
                                             "QUEUE CONFIG $Q MAXJOBS 100 FAIR 1 TIMEOUT $t"};
 
