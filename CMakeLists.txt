@@ -86,7 +86,7 @@ list(TRANSFORM op_names REPLACE "\n    OP_(.+)" "OP_NAME(\\1)")
 list(JOIN op_names "" op_names)
 set_source_files_properties(store/apply_mark.c PROPERTIES COMPILE_DEFINITIONS "OP_NAMES=${op_names}")
 
-file(GLOB SITE_FILES CONFIGURE_DEPENDS node/server/web/site/*)
+file(GLOB_RECURSE SITE_FILES CONFIGURE_DEPENDS node/server/web/site/*)
 add_custom_command(OUTPUT site_files.c DEPENDS ${SITE_FILES} VERBATIM
   COMMAND ${CMAKE_COMMAND} -DOUT=site_files.c -P ${CMAKE_SOURCE_DIR}/node/server/web/site/embed.cmake)
 target_sources(hf_node_server_web PRIVATE ${CMAKE_BINARY_DIR}/site_files.c)

@@ -1,15 +1,15 @@
 // browse.js - the tabs behind the login. One loop refreshes the panels of the current tab, one request at a time.
-import { forgetDenials, isTemporary, login, post, receivedBytes, setLogin } from "./api.js";
-import { html, name, note } from "./draw.js";
-import { changeList, forgetChanges, keyList } from "./keys.js";
-import { lockDetails, lockList, sessionDetails, sessionList } from "./locks.js";
-import { loginCard } from "./login.js";
-import { ReplyError } from "./resp.js";
-import { currentRoute, href } from "./route.js";
-import { fromInput, label, toInput } from "./text.js";
-import { keyDetails } from "./values.js";
+import { forgetDenials, isTemporary, login, post, receivedBytes, setLogin } from "./base/api.js";
+import { html, name, note } from "./base/draw.js";
+import { changeList, forgetChanges, keyList } from "./data/keys.js";
+import { lockDetails, lockList, sessionDetails, sessionList } from "./data/locks.js";
+import { loginCard } from "./base/login.js";
+import { ReplyError } from "./base/resp.js";
+import { currentRoute, href } from "./base/route.js";
+import { fromInput, label, toInput } from "./base/text.js";
+import { keyDetails } from "./data/values.js";
 
-/** @typedef {import("./route.js").Route} Route */
+/** @typedef {import("./base/route.js").Route} Route */
 
 const EVERY_MS = 1000, PAUSE_MS_MAX = 30000, BYTES_PER_MS = 256, DATABASES = 16;
 const LOGIN_ERRORS = ["NOAUTH", "DISABLED", "NEEDTLS", "NEEDCERT"];

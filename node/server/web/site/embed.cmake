@@ -1,9 +1,9 @@
-# cmake -DOUT=FILE.c -P embed.cmake: the files of this folder as site_files[] of node/server/web/site.h.
+# cmake -DOUT=FILE.c -P embed.cmake: the files of this directory as site_files[] of node/server/web/site.h.
 set(type.html "text/html; charset=utf-8")
 set(type.css "text/css; charset=utf-8")
 set(type.js "text/javascript; charset=utf-8")
 set(type.svg "image/svg+xml")
-file(GLOB names RELATIVE ${CMAKE_CURRENT_LIST_DIR} ${CMAKE_CURRENT_LIST_DIR}/*)
+file(GLOB_RECURSE names RELATIVE ${CMAKE_CURRENT_LIST_DIR} ${CMAKE_CURRENT_LIST_DIR}/*)
 foreach(name ${names})
   get_filename_component(ending ${name} LAST_EXT)
   if(NOT DEFINED type${ending})

@@ -1,12 +1,12 @@
 // main.js - asks the node once a second while the page is in sight. The hour is fetched once and continued from the
 // samples that come with each answer; anew after a gap, or when another process answers.
 import { browseTab } from "./browse.js";
-import { when } from "./draw.js";
-import { showHealth, showVerdict } from "./health.js";
-import { showHistory, showThroughput } from "./history.js";
-import { showJobs, showJobsTab } from "./jobs.js";
-import { isAwaited, showMembers } from "./members.js";
-import { showTables } from "./tables.js";
+import { when } from "./base/draw.js";
+import { showHealth, showVerdict } from "./cluster/health.js";
+import { showHistory, showThroughput } from "./cluster/history.js";
+import { showJobs, showJobsTab } from "./cluster/jobs.js";
+import { isAwaited, showMembers } from "./cluster/members.js";
+import { showTables } from "./cluster/tables.js";
 
 const EVERY_MS = 1000, PATIENCE_MS = 5000, HOUR_SAMPLES = 720;
 const BLINKS_MS = [20, 40, 80, 160, 320];

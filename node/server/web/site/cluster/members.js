@@ -1,5 +1,5 @@
 // members.js - a card for each member.
-import { badge, bytes, count, faint, html, micros, millis, name, nodeLabel, several, show } from "./draw.js";
+import { badge, bytes, count, faint, html, micros, millis, name, nodeLabel, several, show } from "../base/draw.js";
 
 const isAway = (m) => !m.linked || m.silent;
 export const isAwaited = (m) => !m.says && !m.untelling && !isAway(m);

@@ -1,13 +1,13 @@
 // values.js - the value of one key, a page at a time. In the route, `at` is the page of a collection, `cell` an element
 // that is opened from that page, `byte` the page of a string or of that element, and `as` is "text" or "hex".
-import { isDenied, read, readAll } from "./api.js";
-import { bytes as size, count, faint, html, millis, note, several, table, when } from "./draw.js";
+import { isDenied, read, readAll } from "../base/api.js";
+import { bytes as size, count, faint, html, millis, note, several, table, when } from "../base/draw.js";
 import { typeBadge } from "./keys.js";
-import { ReplyError, pairs } from "./resp.js";
-import { link, offsetPager, pager, position } from "./route.js";
-import { block, characterStart, hexDump, indentedJson, isBinary, label } from "./text.js";
+import { ReplyError, pairs } from "../base/resp.js";
+import { link, offsetPager, pager, position } from "../base/route.js";
+import { block, characterStart, hexDump, indentedJson, isBinary, label } from "../base/text.js";
 
-/** @typedef {import("./route.js").Route} Route */
+/** @typedef {import("../base/route.js").Route} Route */
 /** @typedef {{kind?: string, facts: Array<any[] | false>, body: any}} View */
 
 const PAGE_BYTES = 16 * 1024, WHOLE_BYTES_MAX = 256 * 1024, CELL_BYTES = 200, PAGE_ITEMS = 50, PAGE_ROWS_MAX = 2000;

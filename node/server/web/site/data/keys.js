@@ -1,11 +1,11 @@
 // keys.js - the list of keys with a prefix, and their recent changes.
-import { isDenied, read, readAll } from "./api.js";
-import { badge, clock, code, count, faint, html, millis, note, several, table } from "./draw.js";
-import { ReplyError } from "./resp.js";
-import { itemLink, pager } from "./route.js";
-import { label, literalPattern } from "./text.js";
+import { isDenied, read, readAll } from "../base/api.js";
+import { badge, clock, code, count, faint, html, millis, note, several, table } from "../base/draw.js";
+import { ReplyError } from "../base/resp.js";
+import { itemLink, pager } from "../base/route.js";
+import { label, literalPattern } from "../base/text.js";
 
-/** @typedef {import("./route.js").Route} Route */
+/** @typedef {import("../base/route.js").Route} Route */
 /** @typedef {{keys: string[], next: ?Object<string, string>}} Page */
 
 const PAGE_KEYS = 50, SCAN_COUNTS = [50, 200, ...Array(10).fill(1000)];

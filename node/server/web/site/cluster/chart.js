@@ -1,5 +1,5 @@
 // chart.js - lines over time. The legend has the newest values, or those under the pointer.
-import { clock, dot, faint, html, show, svg } from "./draw.js";
+import { clock, dot, faint, html, show, svg } from "../base/draw.js";
 
 const HEIGHT = 190, LEFT = 58, TOP = 8, FLOOR = HEIGHT - 22;
 const pointers = new Map(); // Of each chart: how far from its left edge.

@@ -1,5 +1,5 @@
 // tables.js - waiting requests, locks, slow requests and clients.
-import { PHASE_TONES, badge, bar, code, count, faint, html, micros, millis, name, nodeLabel, nodeList, note, several, show, table, when } from "./draw.js";
+import { PHASE_TONES, badge, bar, code, count, faint, html, micros, millis, name, nodeLabel, nodeList, note, several, show, table, when } from "../base/draw.js";
 
 const QUEUES = {
   writes: "Writes in flight", reads: "Reads in flight", list: "Blocked on lists or jobs", key: "Waiting for keys", lock: "Waiting for locks",

@@ -1,5 +1,5 @@
 // jobs.js - the panels of queues, dead jobs and schedules. A name or a reason that the node does not expose is null.
-import { about, badge, code, count, faint, html, millis, name, note, reason, several, show, table, when } from "./draw.js";
+import { about, badge, code, count, faint, html, millis, name, note, reason, several, show, table, when } from "../base/draw.js";
 import { showWorkflows } from "./workflows.js";
 
 const byPosition = (a, b) => a.position - b.position;

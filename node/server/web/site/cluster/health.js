@@ -1,5 +1,5 @@
 // health.js - shows the node's health report. The judging happens in C (node/health), as for `holdfast status`.
-import { badge, faint, html, millis, name, note, several, show } from "./draw.js";
+import { badge, faint, html, millis, name, note, several, show } from "../base/draw.js";
 
 /**
  * @typedef {{node: number, time: number, in_s: number}} Moment A Unix time, its distance from now, and its node.

@@ -1,6 +1,6 @@
 // history.js - the panels that look back: traffic, latency, data size, leaders, jobs. Times are the node's, shown by the browser's clock.
 import { binary, chart, linear, logarithmic } from "./chart.js";
-import { PHASE_TONES, about, bar, bytes, micros, millis, nodeLabel, nodeTone, show, table, when } from "./draw.js";
+import { PHASE_TONES, about, bar, bytes, micros, millis, nodeLabel, nodeTone, show, table, when } from "../base/draw.js";
 
 const MINUTE_MS = 60000;
 const rate = (column) => (sample) => (sample[column] === null ? null : 1000 * sample[column] / sample.span_ms);

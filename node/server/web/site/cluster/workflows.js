@@ -1,5 +1,5 @@
 // workflows.js - each run of a workflow as a timeline of its steps. Times are the cluster's Unix time.
-import { badge, code, count, faint, html, millis, name, note, reason, several, show, when } from "./draw.js";
+import { badge, code, count, faint, html, millis, name, note, reason, several, show, when } from "../base/draw.js";
 
 // In the order in which runs are shown.
 const RUN_TONES = { stopped: "warn", running: "blue", idle: "violet", pending: "grey", failed: "bad", done: "good", canceled: "grey" };

@@ -1,11 +1,11 @@
 // locks.js - locks and sessions by name. Both belong to the cluster, not to a database.
-import { isDenied, read } from "./api.js";
-import { code, count, faint, html, millis, note, table } from "./draw.js";
-import { itemLink, link, offsetPager, position } from "./route.js";
-import { label, literalPattern } from "./text.js";
+import { isDenied, read } from "../base/api.js";
+import { code, count, faint, html, millis, note, table } from "../base/draw.js";
+import { itemLink, link, offsetPager, position } from "../base/route.js";
+import { label, literalPattern } from "../base/text.js";
 import { factList } from "./values.js";
 
-/** @typedef {import("./route.js").Route} Route */
+/** @typedef {import("../base/route.js").Route} Route */
 
 const PAGE_ROWS = 50;
 
