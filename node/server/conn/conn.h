@@ -59,7 +59,8 @@ struct conn_facts {
     unsigned deadline_ms;         /* CLIENT DEADLINE; 0: the setting. */
     uint64_t created_ms, last_ms; /* loop clock */
     uint64_t commands;
-    const struct command_row *last_row; /* NULL before the first command. */
+    const struct command_row *last_row;       /* NULL before the first command. */
+    const struct command_row *last_inner_row; /* The same, but the command inside ONCE or GUARD. */
 };
 
 /* How the cluster side answers connections. */

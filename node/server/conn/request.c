@@ -347,6 +347,8 @@ static void count(struct conn *c, const struct command_row *row, bool rejected)
     if (row == NULL)
         return;
     c->facts.last_row = row;
+    c->facts.last_inner_row =
+        row->flags & ROW_FRAMED ? command_row_innermost(row, c->parser.args, c->parser.n_args, &(size_t){0}) : row;
     c->facts.sentinel_mode = sentinel_mode_after(c->facts.sentinel_mode, row);
     struct command_counts *counts = commands_counts(row);
     counts->calls += !rejected;

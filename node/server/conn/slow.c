@@ -1,6 +1,7 @@
 /* slow.c - a ring that is made when the first request is noted, or too short for what the setting allows by now.
  * Without memory the request is counted and not kept. */
 #include "node/server/conn/slow.h"
+#include "node/server/conn/slow_args.h"
 #include "node/server/dispatch/table.h"
 #include "store/base/buf.h"
 #include <stdlib.h>
@@ -108,6 +109,14 @@ const struct slow_entry *slow_at(const struct slow *s, size_t i)
 struct bytes slow_entry_args(const struct slow_entry *e)
 {
     return bytes_at(e->args_len > 0 ? e->bytes : NULL, e->args_len);
+}
+
+const struct command_row *slow_entry_command(const struct slow_entry *e)
+{
+    struct bytes args[SLOW_ARGS_MAX];
+    size_t n = slow_args_read(slow_entry_args(e), args);
+    const struct command_row *inner = n > 0 ? command_row_innermost(e->row, args, n, &(size_t){0}) : NULL;
+    return inner != NULL ? inner : e->row;
 }
 
 void slow_reset(struct slow *s)

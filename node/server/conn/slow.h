@@ -47,4 +47,6 @@ void slow_note(struct slow *s, const struct slow_request *r);
 /* The i-th entry, newest first; NULL past the last. */
 const struct slow_entry *slow_at(const struct slow *s, size_t i);
 struct bytes slow_entry_args(const struct slow_entry *e);
+/* The command inside ONCE or GUARD, if the arguments were kept. Otherwise the entry's own row. */
+const struct command_row *slow_entry_command(const struct slow_entry *e);
 void slow_reset(struct slow *s);

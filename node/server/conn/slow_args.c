@@ -127,6 +127,17 @@ void slow_args_release(struct slow_args *w)
 
 /* ---- Showing ---- */
 
+size_t slow_args_read(struct bytes args, struct bytes ret[SLOW_ARGS_MAX])
+{
+    size_t n = args.base != NULL ? kept_args(number_at((const char *)args.base + sizeof(uint32_t))) : 0,
+           at = HEAD_BYTES;
+    for (size_t i = 0; i < n; i++) {
+        ret[i] = bytes_at(args.base + at + sizeof(uint32_t), kept_bytes(number_at((const char *)args.base + at)));
+        at += sizeof(uint32_t) + ret[i].len;
+    }
+    return n;
+}
+
 static void write_arg(struct buf *out, const char *bytes, size_t len)
 {
     char text[SLOW_ARG_BYTES_MAX + 48];

@@ -26,5 +26,7 @@ struct bytes slow_args_pop(struct slow_args *w);
 void slow_args_shrink(struct slow_args *w);
 void slow_args_release(struct slow_args *w);
 
+/* Points ret at the first arguments, which may be shortened. Returns their number. */
+size_t slow_args_read(struct bytes args, struct bytes ret[SLOW_ARGS_MAX]);
 /* The arguments as a RESP array of strings, as SLOWLOG GET answers them. */
 void slow_args_write(struct buf *out, struct bytes args);

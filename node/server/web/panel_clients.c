@@ -65,8 +65,8 @@ static json_t *client_json(const struct ranked *one, uint64_t now_ms)
     const struct conn_facts *f = conn_facts(one->conn);
     return json_pack("{so so sI ss? sI ss? sI}", "address", panel_text(bytes_of_text(f->address)), "name",
                      panel_text(bytes_of_text(f->name)), "commands", (json_int_t)f->commands, "last",
-                     f->last_row != NULL ? f->last_row->name : NULL, "age_ms", panel_age(f->created_ms, now_ms),
-                     "waits", one->waits, "quiet_ms",
+                     f->last_inner_row != NULL ? f->last_inner_row->name : NULL, "age_ms",
+                     panel_age(f->created_ms, now_ms), "waits", one->waits, "quiet_ms",
                      one->waits != NULL ? (json_int_t)(one->score / 1000) : panel_age(f->last_ms, now_ms));
 }
 

@@ -53,7 +53,7 @@ static struct account_slow slow_of(const struct slow_entry *e)
     return (struct account_slow){.wall_s = (uint64_t)e->wall_s,
                                  .us = e->us,
                                  .phases = e->phases,
-                                 .command = bytes_of_text(e->row != NULL ? e->row->name : "?"),
+                                 .command = bytes_of_text(e->row != NULL ? slow_entry_command(e)->name : "?"),
                                  .address = bytes_of_text(e->client),
                                  .name = bytes_at(e->name_len > 0 ? e->bytes + e->args_len : NULL, e->name_len)};
 }
