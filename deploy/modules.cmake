@@ -121,7 +121,8 @@ module(node/server/commands store/text store/codec store/types store/coordinatio
 
 # the web UI: JSON panels and logins; HTML and scripts in `site/`
 module(node/server/web store/codec store/jobs raft/io node/resp node/client node/health node/server/requests
-  node/server/member node/server/dispatch node/server/conn node/server/monitor lib_ssl lib_jansson lib_sockets)
+  node/server/member node/server/dispatch node/server/conn node/server/monitor lib_ssl lib_jansson lib_xxhash
+  lib_sockets)
 
 # `main()` of `holdfastd`, reloading settings, systemd notifications
 module(node/server raft/net node/settings node/server/logging node/server/tls node/server/member node/server/conn

@@ -39,9 +39,11 @@ static const struct config_setting settings[] = {
      "The address on which the node accepts other nodes.", "this node's entry in 'members', or 127.0.0.1:7501"},
     {"metrics_listen", GROUP_NETWORK, SETTING_ADDRESS, false, FIELD(metrics_listen), 0, 0, "",
      "The HTTP address for the web UI, /metrics, /livez and /readyz. The port is opened only if this is set. Only "
-     "the web UI's key browser needs a login."},
+     "some pages of the web UI need a login."},
     {"web_login", GROUP_NETWORK, SETTING_SWITCH, true, FIELD(web_login), 0, 1, "yes",
-     "Let the cluster's users log in to the web UI, where they can read keys, locks and sessions."},
+     "Let the cluster's users log in to the web UI, where they can read jobs, keys, locks and sessions."},
+    {"web_actions", GROUP_NETWORK, SETTING_SWITCH, true, FIELD(web_actions), 0, 1, "yes",
+     "Let users who have logged in to the web UI manage jobs and break locks, as far as their permissions allow."},
     {"web_login_without_tls", GROUP_NETWORK, SETTING_SWITCH, true, FIELD(web_login_without_tls), 0, 1, "no",
      "Allow web UI logins over plain HTTP from other machines. Passwords and data can then be read in transit."},
     {"web_login_without_password", GROUP_NETWORK, SETTING_SWITCH, true, FIELD(web_login_without_password), 0, 1, "no",

@@ -83,7 +83,7 @@ struct config {
     char tls_cert_file[1024], tls_key_file[1024], tls_ca_file[1024], peer_secret_file[1024];
     char tls_listen[256];
     bool tls_only, tls_client_certs, metrics_tls;
-    bool web_login, web_login_without_tls, web_login_without_password;
+    bool web_login, web_actions, web_login_without_tls, web_login_without_password;
     unsigned web_login_idle_s, web_login_max_s;
     char peer_tls[16], peer_secret_use[16]; /* config_step_named(); the second may be "": by whether there is one */
 

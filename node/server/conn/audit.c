@@ -20,7 +20,9 @@ bool audit_wants(struct conn *c, const struct command_row *row)
 {
     c->audit.in_transaction &= c->tx.queueing;
     row = command_row_innermost(row, c->parser.args, c->parser.n_args, &(size_t){0});
-    return row != NULL && (row->flags & (ROW_AUDITED | (c->audit.in_transaction ? ROW_TX_NOW : 0))) != 0;
+    bool is_from_web_ui = c->owner != NULL;
+    return row != NULL && (row->flags & (ROW_AUDITED | (c->audit.in_transaction ? ROW_TX_NOW : 0) |
+                                         (is_from_web_ui ? ROW_WRITE : 0))) != 0;
 }
 
 static bool precedes_secret(const struct bytes *word)

@@ -12,7 +12,7 @@ struct audit {
     bool in_transaction; /* One was queued since MULTI. */
 };
 
-/* Is the request that the parser has found one to be noted? */
+/* Is the request that the parser has found one to be noted? Every write of the web UI is. */
 bool audit_wants(struct conn *c, const struct command_row *row);
 /* Before it runs, with nothing unanswered. is_doubtful: its encoder has not accepted it. */
 void audit_request(struct conn *c, const struct command_row *row, bool is_doubtful);

@@ -94,3 +94,13 @@ const char *access_check_passwordless(struct server *s, const struct http_post *
         return "NEEDADDRESS a login without a password needs HTTPS, or an IP address instead of a host name in the URL";
     return NULL;
 }
+
+/* web_login_without_password opens a node to readers. It lets nobody on another machine change anything. */
+const char *access_check_actions(struct server *s, const struct http_post *request, bool has_password)
+{
+    if (!server_config(s)->web_actions)
+        return "READONLY the web UI of this node is read-only (web_actions = no)";
+    if (!has_password && !(is_loopback(&request->remote) && origin_kind(request) == HOST_LOOPBACK))
+        return "READONLY a login without a password can change something only through a loopback address";
+    return NULL;
+}

@@ -11,3 +11,5 @@ const char *access_check_origin(const struct http_post *request);
 const char *access_check_transport(struct server *s, const struct http_post *request);
 /* The further check for a user who has no password. */
 const char *access_check_passwordless(struct server *s, const struct http_post *request);
+/* The further check for a request that changes something. */
+const char *access_check_actions(struct server *s, const struct http_post *request, bool has_password);

@@ -4,6 +4,7 @@
 #include "node/server/dispatch/arg.h"
 #include "node/server/member/node.h"
 #include "node/server/web/access.h"
+#include "node/server/web/permissions.h"
 
 #define STRANGER_BODY_BYTES_MAX ((size_t)16 << 10)
 #define BODY_BYTES_MAX ((size_t)256 << 10)
@@ -59,16 +60,64 @@ static void serve_logout(struct logins *logins, struct http_post *request)
     http_post_respond(request, MHD_HTTP_OK, &body);
 }
 
-static void serve_read(struct logins *logins, struct http_post *request, struct bytes number)
+static void serve_read(struct web_login *l, struct http_post *request, struct bytes number)
 {
     int64_t database;
-    struct web_login *l = login_of(logins, request);
-    if (l == NULL)
-        http_post_fail(request, MHD_HTTP_FORBIDDEN, "NOAUTH the request has no valid token: log in");
-    else if (!arg_int(&number, &database) || database < 0 || database >= DATABASES)
+    if (!arg_int(&number, &database) || database < 0 || database >= DATABASES)
         http_post_fail(request, MHD_HTTP_BAD_REQUEST, "ERR invalid database: expected a number from 0 to 15");
     else
         logins_read(l, request, (unsigned)database);
+}
+
+static const char *check_actions(struct server *s, const struct web_login *l, const struct http_post *request)
+{
+    return access_check_actions(s, request, login_needed_password(logins_conn(l)));
+}
+
+static void serve_act(struct server *s, struct web_login *l, struct http_post *request)
+{
+    const char *error = check_actions(s, l, request);
+    if (error != NULL)
+        http_post_fail(request, MHD_HTTP_FORBIDDEN, error);
+    else
+        logins_act(l, request);
+}
+
+static void serve_user(struct server *s, const struct web_login *l, struct http_post *request)
+{
+    struct buf body = {0};
+    permissions_describe(s, logins_conn(l), &body);
+    http_post_respond(request, MHD_HTTP_OK, &body);
+}
+
+static void serve_may(struct server *s, const struct web_login *l, struct http_post *request)
+{
+    struct buf body = {0};
+    const char *error = permissions_test(s, logins_conn(l), check_actions(s, l, request) == NULL,
+                                         bytes_at(request->body.text, request->body.len), &body);
+    if (error != NULL)
+        http_post_fail(request, MHD_HTTP_BAD_REQUEST, error);
+    else
+        http_post_respond(request, MHD_HTTP_OK, &body);
+    buf_release(&body);
+}
+
+static void serve_logged_in(struct logins *logins, struct http_post *request)
+{
+    const char *name = request->name;
+    struct web_login *l = login_of(logins, request);
+    if (l == NULL)
+        http_post_fail(request, MHD_HTTP_FORBIDDEN, "NOAUTH the request has no valid token: log in");
+    else if (strncmp(name, "read/", strlen("read/")) == 0)
+        serve_read(l, request, bytes_of_text(name + strlen("read/")));
+    else if (strcmp(name, "act") == 0)
+        serve_act(logins->server, l, request);
+    else if (strcmp(name, "user") == 0)
+        serve_user(logins->server, l, request);
+    else if (strcmp(name, "may") == 0)
+        serve_may(logins->server, l, request);
+    else
+        http_post_fail(request, MHD_HTTP_NOT_FOUND, "ERR the web UI has no such request");
 }
 
 void api_serve(struct logins *logins, struct http_post *request)
@@ -84,8 +133,6 @@ void api_serve(struct logins *logins, struct http_post *request)
         serve_login(logins, request);
     else if (strcmp(name, "logout") == 0)
         serve_logout(logins, request);
-    else if (strncmp(name, "read/", strlen("read/")) == 0)
-        serve_read(logins, request, bytes_of_text(name + strlen("read/")));
     else
-        http_post_fail(request, MHD_HTTP_NOT_FOUND, "ERR the web UI has no such request");
+        serve_logged_in(logins, request);
 }

@@ -3,8 +3,9 @@
 #include "node/server/web/logins.h"
 #include "node/server/conn/login.h"
 #include "node/server/web/access.h"
-#include "node/server/web/reads.h"
+#include "node/server/web/relay.h"
 #include "node/resp/value.h"
+#include "store/base/entropy.h"
 #include <assert.h>
 #include <openssl/crypto.h>
 #include <openssl/rand.h>
@@ -16,13 +17,14 @@
 #define OF_USER_MAX 16 /* A further login of the user replaces the one that has been idle for longest. */
 #define AUTHENTICATING_MAX 12
 #define AUTHENTICATING_OF_HOST_MAX 4 /* So that one host that guesses passwords does not lock out the others. */
-#define READING_MAX 8
+#define RUNNING_MAX 8
 #define SWEEP_MS 1000
 #define ERROR_ENDED "NOAUTH the login has ended: log in again"
+#define ERROR_ENDED_IN_ACTION "UNKNOWN the login has ended while the action was in progress"
 
-static_assert(AUTHENTICATING_MAX + READING_MAX < HTTP_CONNECTIONS_MIN, "probes always find a connection");
+static_assert(AUTHENTICATING_MAX + RUNNING_MAX < HTTP_CONNECTIONS_MIN, "probes always find a connection");
 
-enum login_state { AUTHENTICATING, IDLE, SELECTING, READING };
+enum login_state { AUTHENTICATING, IDLE, SELECTING, RUNNING };
 
 struct web_login {
     struct conn_owner owner; /* First, so that the two pointers convert. */
@@ -30,11 +32,12 @@ struct web_login {
     struct conn *conn; /* NULL: the node has closed it. */
     enum login_state state;
     char host[INET6_ADDRSTRLEN];
+    struct throttle_source source;
     char token[TOKEN_CHARS + 1];
     uint64_t began_ms, used_ms;
     struct http_post *request;
     struct buf commands; /* To be sent after SELECT. */
-    struct reads reads;
+    struct relay relay;
 };
 
 static uint64_t now_ms(const struct logins *all)
@@ -69,11 +72,12 @@ void logins_end(struct web_login *l)
     all->all[at] = all->all[--all->n];
     if (all->n == 0)
         uv_timer_stop(&all->timer);
+    const char *error = l->state == RUNNING && l->relay.kind == RELAY_ACTIONS ? ERROR_ENDED_IN_ACTION : ERROR_ENDED;
     if (l->request != NULL)
-        http_post_fail(take_request(l), MHD_HTTP_FORBIDDEN, ERROR_ENDED);
+        http_post_fail(take_request(l), MHD_HTTP_FORBIDDEN, error);
     if (l->conn != NULL)
         conn_close_owned(l->conn);
-    reads_release(&l->reads);
+    relay_release(&l->relay);
     explicit_bzero(l, sizeof *l);
     free(l);
 }
@@ -117,11 +121,11 @@ static void send_commands(struct web_login *l, struct buf commands)
     buf_release(&commands);
 }
 
-static void begin_reading(struct web_login *l)
+static void begin_running(struct web_login *l)
 {
     struct buf commands = l->commands;
     l->commands = (struct buf){0};
-    l->state = READING;
+    l->state = RUNNING;
     send_commands(l, commands);
 }
 
@@ -157,6 +161,7 @@ static void on_hello(struct web_login *l, struct bytes reply)
         logins_end(l);
         return;
     }
+    throttle_succeed(&l->all->throttle, l->source);
     const char *error = login_needed_password(l->conn) ? NULL : access_check_passwordless(l->all->server, l->request);
     if (error == NULL && !make_token(l->token))
         error = "ERR the random number generator failed";
@@ -175,23 +180,23 @@ static void on_selected(struct web_login *l, struct bytes reply)
     if (reply.base[0] == '-')
         respond_with(l, MHD_HTTP_BAD_REQUEST, reply);
     else
-        begin_reading(l);
+        begin_running(l);
 }
 
-static void on_read_replies(struct web_login *l, struct bytes replies)
+static void on_command_replies(struct web_login *l, struct bytes replies)
 {
     while (replies.len > 0) {
         struct resp_scan scan = {0};
-        if (l->reads.n_answered == l->reads.n ||
+        if (l->relay.n_answered == l->relay.n ||
             resp_value_scan(&scan, (const char *)replies.base, replies.len) != RESP_VALUE_DONE) {
             logins_end(l); /* Requests and replies no longer match. */
             return;
         }
-        reads_add_reply(&l->reads, l->conn, bytes_at(replies.base, scan.pos));
+        relay_add_reply(&l->relay, l->conn, bytes_at(replies.base, scan.pos));
         replies = bytes_at(replies.base + scan.pos, replies.len - scan.pos);
     }
-    if (l->reads.n_answered == l->reads.n)
-        http_post_respond(take_request(l), MHD_HTTP_OK, &l->reads.replies);
+    if (l->relay.n_answered == l->relay.n)
+        http_post_respond(take_request(l), MHD_HTTP_OK, &l->relay.replies);
 }
 
 static void on_replies(struct conn_owner *owner, struct bytes replies)
@@ -204,7 +209,7 @@ static void on_replies(struct conn_owner *owner, struct bytes replies)
     else if (l->state == SELECTING)
         on_selected(l, replies);
     else
-        on_read_replies(l, replies);
+        on_command_replies(l, replies);
 }
 
 /* ---- Requests ---- */
@@ -248,8 +253,22 @@ static struct buf hello_command(struct bytes user, struct bytes password)
     return command;
 }
 
+static void reject_throttled(struct http_post *request, uint64_t wait_ms)
+{
+    char error[100];
+    snprintf(error, sizeof error, "THROTTLED too many failed logins from this host; try again in %u s",
+             (unsigned)((wait_ms + 999) / 1000));
+    http_post_fail(request, MHD_HTTP_TOO_MANY_REQUESTS, error);
+}
+
 void logins_open(struct logins *all, struct http_post *request, struct bytes user, struct bytes password)
 {
+    struct throttle_source source = throttle_source(&all->throttle, &request->remote, user);
+    uint64_t wait_ms = throttle_wait_ms(&all->throttle, source, now_ms(all));
+    if (wait_ms > 0) {
+        reject_throttled(request, wait_ms);
+        return;
+    }
     struct web_login *l = malloc(sizeof *l);
     if (l == NULL) {
         http_post_fail(request, MHD_HTTP_SERVICE_UNAVAILABLE, "ERR out of memory");
@@ -263,6 +282,8 @@ void logins_open(struct logins *all, struct http_post *request, struct bytes use
         http_post_fail(request, MHD_HTTP_TOO_MANY_REQUESTS, error);
         return;
     }
+    l->source = source;
+    throttle_attempt(&all->throttle, source, now_ms(all));
     send_commands(l, hello_command(user, password));
 }
 
@@ -294,28 +315,45 @@ static void begin_selecting(struct web_login *l, unsigned database)
     send_commands(l, command);
 }
 
-void logins_read(struct web_login *l, struct http_post *request, unsigned database)
+static void run(struct web_login *l, struct http_post *request, enum relay_kind kind, unsigned database)
 {
     if (l->state != IDLE ||
-        count_logins(l->all, SELECTING, NULL) + count_logins(l->all, READING, NULL) >= READING_MAX) {
+        count_logins(l->all, SELECTING, NULL) + count_logins(l->all, RUNNING, NULL) >= RUNNING_MAX) {
         http_post_fail(request, MHD_HTTP_TOO_MANY_REQUESTS,
-                       "OVERLOADED too many reads are in progress (limit: 8, and 1 for each login); retry later");
+                       "OVERLOADED too many requests are in progress (limit: 8, and 1 for each login); retry later");
         return;
     }
     l->used_ms = now_ms(l->all);
     l->request = request;
-    const char *error = reads_init(&l->reads, bytes_at(request->body.text, request->body.len), &l->commands);
+    const char *error = relay_init(&l->relay, kind, bytes_at(request->body.text, request->body.len), &l->commands);
     if (error != NULL)
         http_post_fail(take_request(l), MHD_HTTP_BAD_REQUEST, error);
     else if (conn_facts(l->conn)->database != database)
         begin_selecting(l, database);
     else
-        begin_reading(l);
+        begin_running(l);
+}
+
+void logins_read(struct web_login *l, struct http_post *request, unsigned database)
+{
+    run(l, request, RELAY_READS, database);
+}
+
+/* Jobs and locks belong to no database. */
+void logins_act(struct web_login *l, struct http_post *request)
+{
+    run(l, request, RELAY_ACTIONS, conn_facts(l->conn)->database);
+}
+
+struct conn *logins_conn(const struct web_login *l)
+{
+    return l->conn;
 }
 
 void logins_init(struct logins *all, struct server *server)
 {
     *all = (struct logins){.server = server};
+    entropy_fill(&all->throttle.seed, sizeof all->throttle.seed);
     uv_timer_init(server_loop(server), &all->timer);
     all->timer.data = all;
 }

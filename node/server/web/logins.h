@@ -5,15 +5,16 @@
  *     state           event                                                         then
  *     AUTHENTICATING  the password is right                                         IDLE
  *                     it is wrong                                                   freed
- *     IDLE            logins_read() in the connection's database                    READING
+ *     IDLE            logins_act(), or logins_read() in the connection's database   RUNNING
  *                     logins_read() in another database                             SELECTING
- *     SELECTING       the reply to SELECT                                           READING, or IDLE after an error
- *     READING         the last reply                                                IDLE
+ *     SELECTING       the reply to SELECT                                           RUNNING, or IDLE after an error
+ *     RUNNING         the last reply                                                IDLE
  *     any             logout; expiry; the password no longer logs the user in;      freed
  *                     the node closes the connection */
 #pragma once
 #include "node/server/conn/server.h"
 #include "node/server/monitor/http_post.h"
+#include "node/server/web/throttle.h"
 
 #define LOGINS_MAX 128
 
@@ -24,6 +25,7 @@ struct logins {
     uv_timer_t timer; /* Active while there are logins. */
     struct web_login *all[LOGINS_MAX];
     size_t n;
+    struct throttle throttle;
 };
 
 void logins_init(struct logins *all, struct server *server);
@@ -33,6 +35,8 @@ void logins_release(struct logins *all);
 void logins_open(struct logins *all, struct http_post *request, struct bytes user, struct bytes password);
 /* The login that has this token and is still valid, or NULL. Accepts NULL. */
 struct web_login *logins_find(struct logins *all, const char *token);
-/* Runs the commands in the request's body (reads.h), and responds now or later. */
+/* Runs the commands in the request's body (relay.h), and responds now or later. */
 void logins_read(struct web_login *l, struct http_post *request, unsigned database);
+void logins_act(struct web_login *l, struct http_post *request);
+struct conn *logins_conn(const struct web_login *l);
 void logins_end(struct web_login *l);

@@ -54,6 +54,9 @@ class Tab:
     def read(self, *commands, db=0):
         return self.post("read/%s" % db, b"".join(encode(c) for c in commands))
 
+    def act(self, *commands, name="act"):
+        return self.post(name, b"".join(encode(c) for c in commands))
+
     def has_ended(self):
         return self.read(["DBSIZE"]).startswith(b"-NOAUTH") and self.response.status == 403
 
@@ -114,6 +117,41 @@ def test_no_request_writes_or_exceeds_a_limit():
             node.call("RPUSH", "large", "x" * 6000000)
         reply = tab.read(["LRANGE", "large", 0, 2], ["LLEN", "large"])
         expect(reply.startswith(b"-TOOLARGE") and reply.endswith(b":3\r\n"), "%r", reply[:200])
+
+
+def test_an_action_needs_a_login_a_permission_and_the_own_site():
+    with Protected() as c:
+        node = c.nodes[0]
+        node.call("ACL", "SETUSER", "app", "on", ">pw", "~app:*", "%R~shown:*", "%W~inbox:*", "+@all", "-@dangerous")
+        tab, pause = Tab(node.http).login("app", "pw"), ["QUEUE", "PAUSE", "app:q"]
+        token = tab.headers["X-Holdfast-Token"]
+        expect_error(Tab(node.http).act(pause), "NOAUTH")
+        for headers in (dict(Origin="https://other.test"), dict(Sec_Fetch_Site="cross-site"), dict(Content_Type="text/plain")):
+            expect_error(Tab(node.http, X_Holdfast_Token=token, **headers).act(pause), "BADORIGIN")
+        expect_error(tab.read(pause), "ERR")
+        for command in (["SET", "app:k", "v"], ["QUEUE", "DELETE", "app:q"], ["QUEUE", "PAUSE"], ["GUARD", "app:l", 1, "DEL", "app:k"]):
+            expect_error(tab.act(pause, command), "ERR")
+        forbidden = [["QUEUE", "PAUSE", "shown:q"], ["GUARD", "app:l", 1, "LOCK", "BREAK", "app:l"]]
+        for command in forbidden:
+            expect_error(tab.act(command), "NOPERM")
+        expect_error(tab.read(["WORKFLOW", "COUNTS", "PREFIX", "ap"]), "NOPERM")
+        expect_equal(tab.act(pause, *forbidden, ["NONSENSE"], name="may"), b"#t\r\n" + b"#f\r\n" * 3)
+        expect(tab.post("user").endswith(b"*2\r\n$5\r\napp:*\r\n$7\r\nshown:*\r\n"), "%r", tab.post("user"))
+        node.call("CONFIG", "SET", "web_actions", "no")
+        expect_error(tab.act(pause), "READONLY")
+        expect_equal(tab.act(pause, name="may"), b"#f\r\n")
+        node.call("CONFIG", "SET", "web_actions", "yes")
+        expect_equal(tab.act(pause), b":1\r\n")  # No earlier request has paused the queue.
+        wait_for(lambda: "(web-ui) requested as app" in node.log_text(), 20, "the action to be logged")
+
+
+def test_failed_logins_are_throttled_across_connections():
+    with Protected() as c:
+        port = c.nodes[0].http
+        wait_for(lambda: Tab(port).try_login("default", "wrong") == "THROTTLED", 15, "a login to be throttled")
+        expect_equal(Tab(port).try_login(), "THROTTLED")
+        with contextlib.closing(Tab(port).send("POST", "/page/api/login", encode(["default", PASSWORD]), "127.0.0.2")) as other:
+            expect_equal(other.getresponse().status, 200)
 
 
 def test_a_login_ends():
@@ -204,6 +242,15 @@ def test_other_sites_and_unencrypted_routes_are_refused():
         expect(tab.response.status == 405 and not tab.response.getheader("Access-Control-Allow-Origin"), "a preflight is granted")
 
 
+def test_slow_requests_and_clients_show_the_command_inside_once():
+    with Scraped(1, slowlog_log_slower_than=0) as c, c.nodes[0].wire() as w:
+        session = w.call("SESSION", "OPEN")
+        w.call("ONCE", session, 1, "GUARD", "l", w.call("LOCK", "ACQUIRE", "l", session), "QUEUE", "PUT", "q", "x" * 1000)
+        now = json.loads(Tab(c.nodes[0].http).request("GET", "/page/now.json"))
+        expect("queue|put" in [r["command"] for r in now["slow"]], "the slow requests are %s", now["slow"])
+        expect("queue|put" in [client["last"] for client in now["clients"]["top"]], "the clients are %s", now["clients"])
+
+
 def log_in_from_another_address():
     """Runs in a network namespace of its own."""
     subprocess.run("ip link set lo up && ip address add 192.0.2.1/32 dev lo", shell=True, check=True)
@@ -233,7 +280,8 @@ def test_a_cluster_without_a_password_stays_closed():
         node.call("CONFIG", "SET", "web_login_without_password", "yes", "web_login_without_tls", "yes")
         expect_equal(Tab(node.http, Origin="http://rebound.test", Host="rebound.test").try_login("default", ""), "NEEDADDRESS")
         tab = Tab(node.http).login("default", "")
-        expect(not tab.has_ended(), "the login does not work")
+        expect_equal(tab.act(["QUEUE", "PAUSE", "q"]), b":1\r\n")
+        expect_error(Tab(node.http, Origin="http://192.0.2.1", Host="192.0.2.1").login("default", "").act(["QUEUE", "RESUME", "q"]), "READONLY")
         node.call("CONFIG", "SET", "web_login_without_password", "no")
         expect(tab.has_ended(), "the login survives the setting")
 
