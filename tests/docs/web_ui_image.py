@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""Take the screenshots docs/images/web-ui.png and web-ui-jobs.png: a three-node cluster under light load, with a few
-locks, queues, workflows and schedules.
+"""Take the screenshots docs/images/web-ui.png and web-ui-run.png: a three-node cluster under light load with a few
+locks, and a deploy that has failed.
 
 It takes two minutes, and needs the packages of `deploy/install screenshot`. It uses the default ports, so run it in a
 private network namespace:
@@ -8,7 +8,6 @@ private network namespace:
     unshare -n sh -c 'ip link set lo up && tests/docs/web_ui_image.py'
 """
 import base64
-import itertools
 import math
 import subprocess
 import sys
@@ -21,9 +20,9 @@ sys.path.append(str(TOP / "tests" / "harness"))
 
 from browser import Browser  # noqa: E402
 from cluster import Cluster, Node  # noqa: E402
-from job_states import EXPOSED  # noqa: E402
 from replies import fields  # noqa: E402
 from sessions import open_session  # noqa: E402
+from web_pages import log_in  # noqa: E402
 from wire import Wire  # noqa: E402
 
 WIDTH = 1200
@@ -35,12 +34,6 @@ LOCKS = {
     "migrate:orders": ["orders-api-1", "orders-api-2"],
     "report:daily": ["scheduler-1"],
 }
-# The arguments of run_workflow().
-WORKFLOWS = [
-    ("deploy:api:v1.4.0", dict(build=24, test=41, backup=17), "STEP", "migrate", "IFINTERRUPTED", "STOP"),
-    ("deploy:web:v2.8.1", dict(build=31, test=22, canary=38), "AWAIT", "approved", "TIMEOUT", str(24 * HOUR_MS)),
-    ("invoices:2026-12", dict(collect=12, render=47, send=19, archive=4)),
-]
 
 
 def start_cluster(cluster: Cluster) -> Node:
@@ -72,49 +65,26 @@ def run_load(cluster: Cluster, stop: threading.Event) -> None:
             wire.pipeline([("GET", f"counter:{i}") for i in range(2 * n)])
 
 
-def work(wire: Wire, session: int, queue: str, n: int, *outcome: str) -> None:
-    """Take up to n jobs, and end each with a subcommand and its arguments."""
-    jobs = [fields(job) for job in wire.pipeline([("QUEUE", "TAKE", queue, session)] * n) if job]
-    wire.pipeline([("QUEUE", outcome[0], queue, job["id"], job["token"], *outcome[1:]) for job in jobs])
-
-
-def run_queues(node: Node, stop: threading.Event) -> None:
-    """The workers of "mail" keep up, those of "thumbnails" fall behind, and some webhooks fail."""
-    wire = node.wire()
-    session, began = open_session(wire), time.monotonic()
-    wire.pipeline([("QUEUE", "PUT", "deploys", host) for host in ("web1", "web2", "web3")])
-    wire.call("QUEUE", "PAUSE", "deploys")
-    wire.pipeline([("QUEUE", "PUT", "thumbnails", "a.jpg")] * 8 + [("QUEUE", "TAKE", "thumbnails", session)] * 8)
-    wire.call("SCHEDULE", "SET", "nightly-report", "30 2 * * *", "reports", "ZONE", "Europe/Berlin")
-    wire.call("SCHEDULE", "SET", "digest", "*/30 * * * * *", "mail", "NOOVERLAP")
-    fatal = {100: "HTTP 410 Gone", 250: "connection refused", 400: "HTTP 500 Internal Server Error"}
-    for turn in itertools.count():
-        if stop.wait(0.2):
-            return
-        n = round(8 + 4 * math.sin((time.monotonic() - began) / 12))
-        wire.pipeline([("QUEUE", "PUT", queue, "x") for queue in ["mail"] * n + ["thumbnails"] * 4 + ["webhooks"]])
-        work(wire, session, "mail", n + 1, "COMPLETE")
-        work(wire, session, "thumbnails", 3, "COMPLETE")
-        outcome = ["FAIL", fatal[turn], "DEAD"] if turn in fatal else ["COMPLETE"] if turn % 7 else ["FAIL", "timeout"]
-        work(wire, session, "webhooks", 2, *outcome)
-
-
-def run_workflow(node: Node, name: str, steps: dict[str, int], *last: str) -> None:
-    """Run steps of so many seconds. Then finish, or begin a last step, whose worker is lost if it is a STEP."""
+def run_deploy(node: Node) -> None:
+    """Two steps succeed, and then the rollout fails on one of twelve hosts."""
     wire = node.wire()
     session = open_session(wire, "ci-runner-1")
-    run = (name, fields(wire.call("WORKFLOW", "START", name, session))["token"])
-    for position, (step, seconds) in enumerate(steps.items(), 1):
-        wire.call("WORKFLOW", "STEP", *run, position, step)
+    wire.call("WORKFLOW", "CREATE", "deploy", "ID", "v2.8.1", "INPUT", '{"version":"v2.8.1"}', "TYPE", "json")
+    job = fields(wire.call("QUEUE", "TAKE", "deploy", session))
+    run = ("deploy:v2.8.1", fields(wire.call("WORKFLOW", "RESUME", "deploy", job["id"], job["token"]))["token"])
+    for position, (step, seconds, result) in enumerate([("build", 24, "app:v2.8.1"), ("test", 31, "412 passed")], 1):
+        wire.call("WORKFLOW", "STEP", *run, "*", step)
         time.sleep(seconds)
-        wire.call("WORKFLOW", "COMPLETE", *run, position)
-    if not last:
-        wire.call("WORKFLOW", "FINISH", *run, len(steps))
-        return
-    wire.call("WORKFLOW", last[0], *run, len(steps) + 1, *last[1:])
-    if last[0] == "STEP":
-        time.sleep(15)
-        wire.call("SESSION", "CLOSE", session)
+        wire.call("WORKFLOW", "COMPLETE", *run, position, "RESULT", result)
+    hosts = [word for i in range(1, 13) for word in ("str", "", f"web{i}")]
+    rollout = ("WORKFLOW", "MAP", *run, "rollout", "installs", 12, "PARALLEL", 1, "ATTEMPTS", 1)
+    wire.call(*rollout, "ITEMS", *hosts)
+    for i in range(1, 10):
+        job = fields(wire.call("QUEUE", "TAKE", "installs", session, "WAIT", 5000))
+        time.sleep(3)
+        outcome = ["COMPLETE"] if i < 9 else ["FAIL", "no space left on device"]
+        wire.call("QUEUE", outcome[0], "installs", job["id"], job["token"], *outcome[1:])
+    wire.call("WORKFLOW", "ABORT", *run, b"map 'rollout' failed: " + fields(wire.call(*rollout, "WAIT", 5000))["error"])
 
 
 def capture(node: Node, view: str, last_panel: str, *texts: str) -> bytes:
@@ -123,10 +93,12 @@ def capture(node: Node, view: str, last_panel: str, *texts: str) -> bytes:
         browser.open(f"http://127.0.0.1:{7600 + node.id}/")
         browser.become(WIDTH, "light")
         browser.value(f"location.hash = '{view}'")
+        if view != "cluster":
+            log_in(browser, "default", "")
         browser.wait_text("verdict", "Healthy")
         browser.wait_text(last_panel, *texts)
-        height = browser.value(f"document.getElementById('{last_panel}').parentNode.getBoundingClientRect().bottom")
-        clip = dict(x=0, y=0, width=WIDTH, height=round(height) + 12, scale=1)
+        height = browser.value(f"document.getElementById('{last_panel}').getBoundingClientRect().bottom")
+        clip = dict(x=0, y=0, width=WIDTH, height=round(height) + 20, scale=1)
         return base64.b64decode(browser.call("Page.captureScreenshot", captureBeyondViewport=True, clip=clip)["data"])
 
 
@@ -138,20 +110,19 @@ def save(name: str, png: bytes) -> None:
 
 def main() -> None:
     stop = threading.Event()
-    cluster = Cluster(3, page_lock_names="yes", **EXPOSED)
+    cluster = Cluster(3, page_lock_names="yes", web_login_without_password="yes")
     try:
         leader = start_cluster(cluster)
         wires = [request_lock(leader, lock, client) for lock, clients in LOCKS.items() for client in clients]
         threads = [threading.Thread(target=run_load, args=(cluster, stop))]
-        threads += [threading.Thread(target=run_queues, args=(leader, stop))]
-        threads += [threading.Thread(target=run_workflow, args=(leader, *workflow)) for workflow in WORKFLOWS]
+        threads += [threading.Thread(target=run_deploy, args=(leader,))]
         for thread in threads:
             thread.start()
         time.sleep(LOAD_S / 2)
         leader.call("SAVE")
         time.sleep(LOAD_S / 2)
         save("web-ui.png", capture(leader, "cluster", "locks", *LOCKS))
-        save("web-ui-jobs.png", capture(leader, "jobs", "schedules", "nightly-report"))
+        save("web-ui-run.png", capture(leader, "run?name=deploy:v2.8.1", "browse-page", "no space left"))
         stop.set()
         for thread in threads:
             thread.join()

@@ -1,6 +1,5 @@
 """The login and the key browser in a real browser."""
 import json
-import urllib.parse
 
 from browser import Browser
 from certs import TlsCluster
@@ -8,6 +7,7 @@ from cluster import expect, free_ports, wait_for
 from releases import release_prefix
 from sessions import HOUR_MS, contend
 from web import MARKUP, PASSWORD, Protected, Scraped, n_logins
+from web_pages import expect_no_harm, go, log_in, look_with_devices
 from wire import encode
 
 ODD = MARKUP.encode() + "\u202e€&=%#\\ ".encode() + b"\xff\0"
@@ -28,17 +28,6 @@ class OverHttps(TlsCluster):
         return nodes
 
 
-def log_in(b, user, password):
-    b.fill("user", user)
-    b.press("Tab")
-    b.call("Input.insertText", text=password)
-    b.press("Enter")
-
-
-def go(b, tab, **fields):
-    b.value("location.hash = %s" % json.dumps("#%s?%s" % (tab, urllib.parse.urlencode(fields, quote_via=urllib.parse.quote))))
-
-
 def follow(b, panel, text):
     """Opens a link with the keyboard."""
     link = "[...document.querySelectorAll('#browse-%s a')].find(a => a.textContent.includes(%s))" % (panel, json.dumps(text))
@@ -50,18 +39,6 @@ def follow(b, panel, text):
 def expect_value(b, key, *parts, **fields):
     go(b, "keys", key=key, **fields)
     b.wait_text("browse-details", *parts)
-
-
-def look_with_devices(b, name):
-    for device, width, scheme in [("phone", 360, "dark"), ("desktop", 1280, "light")]:
-        b.become(width, scheme)
-        b.wait("[...document.querySelectorAll('html, section > div, pre')].every(e => e.scrollWidth <= Math.min(%d, e.clientWidth))" % width)
-        b.screenshot("%s-%s" % (name, device))
-
-
-def expect_no_harm(b):
-    expect(b.value("document.querySelectorAll('main img').length") == 0, "a name became markup")
-    expect(not b.complaints(), "the browser complains: %s", b.complaints())
 
 
 def embed(b, url):
@@ -126,13 +103,26 @@ def look_at_types(b):
     b.wait_text("browse-details", "xthe end")
 
 
+def look_at_folders(b, w):
+    w.call("MSET", *[x for i in range(500) for x in ("tree/big:%d" % i, i, "tree/f%02d/%d" % (i % 60, i), i)], "tree/only:one", 1, "tree/z", 1)
+    go(b, "keys")
+    b.wait_text("browse-list", "page:folder120 keys", "tree/folderover")
+    follow(b, "list", "tree/")
+    b.wait_text("browse-list", "tree/big:folderover 200 keys", "tree/f48/folder8 keys", "50 folders")
+    look_with_devices(b, "folders")
+    follow(b, "list", "Next")
+    b.wait_text("browse-list", "tree/f49/", "tree/only:onestring", "11 folders and 2 keys")
+    follow(b, "list", "Show all keys")
+    b.wait_text("browse-list", "tree/big:0", "50 keys shown")
+
+
 def look_at_lists(b, w):
     b.fill("browse-prefix", "page:")
     b.press("Enter")
     b.wait_text("browse-list", "page:049", "50 keys shown")
     follow(b, "list", "Next")
     b.wait_text("browse-list", "page:050", "page:099", "50 keys shown")
-    b.value("document.querySelector('#browse-list a').focus()")
+    b.value("document.querySelector('#browse-list td a').focus()")
     w.call("EXPIRE", "page:050", 7200)
     b.wait_text("browse-list", "page:050string2 h")
     expect(b.value("document.activeElement.textContent") == "page:050", "a refresh takes the focus away")
@@ -143,6 +133,7 @@ def look_at_lists(b, w):
     follow(b, "list", "long:nnn")
     b.wait_text("browse-details", "(63 KiB)", "size4 B")
     look_with_devices(b, "long")
+    look_at_folders(b, w)
     go(b, "keys", db=5)
     b.wait_text("browse-list", "in-five", "1 in database 5")
     go(b, "keys", prefix="app:", key="app:config")
@@ -172,8 +163,9 @@ def look_as_restricted_user(b, w):
     go(b, "locks")
     b.wait_text("browse-list", "No locks that you may read")
     expect_value(b, "page:001", "NOPERM")
-    b.wait_text("browse-list", "app:config", "14 keys shown")
     b.wait_text("browse-changes", "enter a prefix")
+    follow(b, "list", "app:")
+    b.wait_text("browse-list", "app:config", "14 keys shown")
     look_with_devices(b, "restricted")
     w.call("ACL", "SETUSER", "app", "off")
     b.wait_text("login", "Your login has ended")
@@ -187,7 +179,7 @@ def test_every_type_over_https_slow():
         b.wait_text("login", "password is wrong")
         look_with_devices(b, "login")
         log_in(b, "default", PASSWORD)
-        b.wait_text("browse-list", "app:config")
+        b.wait_text("browse-list", "app:folder")
         b.call("Page.reload")
         look_at_types(b)
         look_at_lists(b, w)

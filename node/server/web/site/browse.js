@@ -1,58 +1,47 @@
-// browse.js - the tabs behind the login. One loop refreshes the panels of the current tab, one request at a time.
-import { forgetDenials, isTemporary, login, post, receivedBytes, setLogin } from "./base/api.js";
-import { html, name, note } from "./base/draw.js";
-import { changeList, forgetChanges, keyList } from "./data/keys.js";
-import { lockDetails, lockList, sessionDetails, sessionList } from "./data/locks.js";
+// browse.js - the views behind the login. One loop refreshes the panels of the current view, one request at a time.
+import { login, setLogin } from "./base/account.js";
+import { button } from "./base/actions.js";
+import { forgetPermissions, isTemporary, post, receivedBytes } from "./base/api.js";
+import { html, name, note, show } from "./base/draw.js";
 import { loginCard } from "./base/login.js";
+import { patch } from "./base/patch.js";
 import { ReplyError } from "./base/resp.js";
 import { currentRoute, href } from "./base/route.js";
-import { fromInput, label, toInput } from "./base/text.js";
-import { keyDetails } from "./data/values.js";
+import { label } from "./base/text.js";
+import { showOwnLocks } from "./cluster/own_locks.js";
+import { DATA_VIEWS } from "./data/views.js";
+import { showAttention } from "./jobs/overview.js";
+import { JOB_VIEWS } from "./jobs/views.js";
 
 /** @typedef {import("./base/route.js").Route} Route */
+/**
+ * @typedef {object} View
+ * @property {string} tab The link in the navigation that stands for this view.
+ * @property {string} kind The class of the element around it.
+ * @property {() => any} frame Draws what stays, with an element browse-ID for each panel.
+ * @property {Object<string, (route: Route) => Promise<any>>} panels By ID, in the order in which they are read.
+ * @property {(route: Route, before: ?Route) => void} [enter] `before` is the previous route in the same view.
+ */
 
-const EVERY_MS = 1000, PAUSE_MS_MAX = 30000, BYTES_PER_MS = 256, DATABASES = 16;
+const EVERY_MS = 1000, PAUSE_MS_MAX = 30000, BYTES_PER_MS = 256, REST_FACTOR = 4, ATTENTION_EVERY_MS = 5000;
 const LOGIN_ERRORS = ["NOAUTH", "DISABLED", "NEEDTLS", "NEEDCERT"];
-/** `item` is the field of the route that selects an item. Panels are read in this order. */
-const TABS = {
-  keys: { item: "key", panels: { details: ["Value", keyDetails], changes: ["Live changes", changeList], list: ["Keys", keyList] } },
-  locks: { item: "lock", panels: { details: ["Lock", lockDetails], list: ["Locks", lockList] } },
-  sessions: { item: "id", panels: { details: ["Session", sessionDetails], list: ["Sessions", sessionList] } },
-};
-const view = document.getElementById("browse-view"), element = (id) => document.getElementById(`browse-${id}`);
-let layout = "", shownRoute = {}, notice = "", generation = 0, wake = () => {};
+/** @type {Object<string, View>} */
+const VIEWS = { ...JOB_VIEWS, ...DATA_VIEWS };
+const main = document.getElementById("browse-view"), element = (id) => document.getElementById(`browse-${id}`);
+let layout = "", shownRoute = null, notice = "", generation = 0, attentionDueMs = 0, wake = () => {};
 
-/** @returns {?string} The current tab, if it is one of these. */
-export const browseTab = () => (Object.hasOwn(TABS, currentRoute().tab) ? currentRoute().tab : null);
-
-/** Changes only what differs, which keeps the focus, the selection and scroll positions. @param {Node} old @param {Node} fresh */
-function patchChildren(old, fresh) {
-  const children = [...fresh.childNodes];
-  while (old.childNodes.length > children.length) old.lastChild.remove();
-  children.forEach((child, i) => {
-    const before = old.childNodes[i];
-    if (!before) return old.append(child);
-    if (before.nodeName !== child.nodeName) return before.replaceWith(child);
-    if (before.isEqualNode(child)) return;
-    if (child.nodeType === Node.TEXT_NODE) return before.replaceData(0, before.length, child.data);
-    for (const key of before.getAttributeNames()) if (!child.hasAttribute(key)) before.removeAttribute(key);
-    for (const { name: key, value } of child.attributes) before.setAttribute(key, value);
-    patchChildren(before, child);
-  });
+/** Without a login, #jobs is the public view. @returns {?View} The current view, if it is one of these. */
+export function browseView() {
+  const { tab } = currentRoute();
+  return Object.hasOwn(VIEWS, tab) && (login || tab !== "jobs") ? VIEWS[tab] : null;
 }
 
-const patch = (id, ...children) => patchChildren(element(id), html("div", {}, children));
-
-// ---- The layout ----
+// ---- The login ----
 
 /** @param {string} message Shown above the login form. */
 function endLogin(message) {
-  setLogin(null);
-  forgetChanges();
   notice = message;
-  layout = "";
-  view.replaceChildren();
-  refreshNow();
+  setLogin(null);
 }
 
 async function logOut() {
@@ -60,84 +49,85 @@ async function logOut() {
   endLogin(confirmed ? "" : "This tab has discarded the login, but the node did not confirm the logout.");
 }
 
-/** @param {string} tab @returns {HTMLElement} */
-function toolbar(tab) {
-  const options = Array.from({ length: DATABASES }, (_, db) => html("option", { value: db }, `DB ${db}`));
-  const db = html("select", { id: "browse-db", "aria-label": "Database", ...(tab !== "keys" && { hidden: "" }) }, options);
-  const prefix = html("input", {
-    id: "browse-prefix", type: "search", "aria-label": "Prefix", placeholder: "Name prefix",
-    title: "Write \\xNN for any byte, and \\\\ for a backslash", autocomplete: "off", autocapitalize: "none", spellcheck: "false",
-  });
-  const search = html("form", { role: "search" }, db, prefix, html("button", {}, "Show")), leave = html("button", { id: "logout" }, "Log out");
-  const go = (event) => {
-    event.preventDefault();
-    location.hash = href({ tab, db: Number(db.value), prefix: fromInput(prefix.value) });
-    navigate();
-  };
-  search.addEventListener("submit", go);
-  db.addEventListener("change", go);
-  leave.addEventListener("click", logOut);
-  return html("div", { class: "toolbar wide" }, search, html("div", {}, html("span", { class: "faint" }, name(login.user), ", read-only"), leave));
+function onLogin() {
+  if (login) notice = "";
+  layout = "";
+  attentionDueMs = 0;
+  main.replaceChildren();
+  for (const id of ["attention", "locks"]) document.getElementById(id).replaceChildren();
+  patch(document.getElementById("account"),
+    login ? [name(login.user), button("Log out", logOut, { id: "logout" })] : html("a", { href: "#queues" }, "Log in"));
+  refreshNow();
 }
 
-/** @param {Route} route */
-function drawLayout(route) {
-  const { item, panels } = TABS[route.tab], isNew = layout !== route.tab;
-  const section = (id) => id in panels && html("section", { id: `browse-${id}-section`, tabindex: -1 },
-    html("h2", {}, panels[id][0]), html("div", { id: `browse-${id}` }, note("Loading…")));
-  if (isNew) {
-    view.replaceChildren(toolbar(route.tab), html("div", { id: "browse-problem", class: "wide", role: "status" }),
-      section("list"), html("div", { class: "side" }, section("details"), section("changes")));
-  }
-  layout = route.tab;
-  element("db").value = route.db;
-  if (isNew || shownRoute.prefix !== route.prefix) element("prefix").value = toInput(route.prefix);
-  view.classList.toggle("selected", route[item] !== undefined);
-  if (!isNew && route[item] !== undefined && route[item] !== shownRoute[item]) {
-    element("details-section").focus({ preventScroll: true });
-    element("details-section").scrollIntoView({ block: "nearest" });
-  }
-  if (["key", "at", "byte"].some((field) => route[field] !== shownRoute[field])) element("details").querySelector(".rows, pre")?.scrollTo(0, 0);
-  shownRoute = route;
+/** @param {() => boolean} isCurrent */
+async function refreshLogin(isCurrent) {
+  const card = await loginCard().catch(() => null); // The header reports a node that does not respond.
+  if (!card || !isCurrent() || layout === card.state) return;
+  layout = card.state;
+  main.className = "";
+  main.replaceChildren(html("section", { id: "login", class: "wide" }, card.draw(), notice && html("p", { class: "trouble warn", role: "status" }, notice)));
+  main.querySelector("section > form #password")?.focus();
 }
 
 // ---- Refreshing ----
 
-/** @param {() => boolean} isCurrent */
-async function refreshLogin(isCurrent) {
-  const card = await loginCard(() => {
-    notice = "";
-    refreshNow();
-  }).catch(() => null); // The header reports a node that does not respond.
-  if (!card || !isCurrent() || layout === card.state) return;
-  layout = card.state;
-  view.replaceChildren(html("section", { id: "login", class: "wide" }, card.draw(), notice && html("p", { class: "trouble warn", role: "status" }, notice)));
-  view.querySelector("section > form #password")?.focus();
+/** @param {Route} route */
+function drawFrame(route) {
+  const view = VIEWS[route.tab], isNew = layout !== route.tab;
+  if (isNew) {
+    main.className = view.kind;
+    main.replaceChildren(html("div", {}, html("div", { id: "browse-problem", class: "wide", role: "status" }), view.frame()));
+    scrollTo(0, 0);
+  }
+  layout = route.tab;
+  if (isNew || href(route) !== href(shownRoute)) view.enter?.(route, isNew ? null : shownRoute);
+  shownRoute = route;
 }
 
 /** A panel keeps its old content only if that content belongs to this route. @param {Route} route @param {Error} error */
 function showFailure(route, error) {
-  const reason = error instanceof ReplyError ? label(error.message) : "The node is not responding.";
-  patch("problem", html("p", { class: "trouble warn" }, "Cannot refresh; retrying. ", reason));
-  for (const id of Object.keys(TABS[route.tab].panels)) {
-    if (element(id).dataset.route !== href(route)) patch(id, note("Loading…"));
+  patch(element("problem"), html("p", { class: "trouble warn" }, "Cannot refresh; retrying. ", error instanceof ReplyError ? label(error.message) : error.message));
+  for (const id of Object.keys(VIEWS[route.tab].panels)) {
+    if (element(id).dataset.route !== href(route)) patch(element(id), note("Loading…"));
     element(id).classList.add("outdated");
   }
 }
 
 /** @param {Route} route @param {() => boolean} isCurrent */
 async function refreshPanels(route, isCurrent) {
-  drawLayout(route);
-  for (const [id, [, load]] of Object.entries(TABS[route.tab].panels)) {
+  drawFrame(route);
+  for (const [id, load] of Object.entries(VIEWS[route.tab].panels)) {
     const content = await load(route).catch((error) => error);
     if (!isCurrent()) return;
-    if (LOGIN_ERRORS.includes(content.code)) return endLogin("Your login has ended.");
+    if (LOGIN_ERRORS.includes(content?.code)) throw content;
     if (isTemporary(content)) return showFailure(route, content);
-    patch(id, content instanceof Error ? html("p", { class: "trouble bad" }, label(content.message, 400)) : content);
+    if (content instanceof Error && !(content instanceof ReplyError)) reportError(content);
+    patch(element(id), content instanceof Error ? html("p", { class: "trouble bad" }, label(content.message, 400)) : content);
     element(id).dataset.route = href(route);
     element(id).classList.remove("outdated");
   }
-  patch("problem");
+  patch(element("problem"));
+}
+
+/** @param {() => boolean} isCurrent */
+async function refreshAsUser(isCurrent) {
+  const showIfCurrent = (...content) => isCurrent() && show(...content);
+  await (browseView() ? refreshPanels(currentRoute(), isCurrent) : showOwnLocks(showIfCurrent));
+  if (!isCurrent() || performance.now() < attentionDueMs) return;
+  await showAttention(showIfCurrent);
+  attentionDueMs = isCurrent() ? performance.now() + ATTENTION_EVERY_MS : 0;
+}
+
+/** @param {() => boolean} isCurrent */
+async function refresh(isCurrent) {
+  try {
+    if (login) await refreshAsUser(isCurrent);
+    else if (browseView()) await refreshLogin(isCurrent);
+  } catch (error) {
+    if (LOGIN_ERRORS.includes(error.code) && isCurrent()) endLogin("Your login has ended.");
+    else if (!isTemporary(error)) reportError(error);
+  }
 }
 
 function refreshNow() {
@@ -146,22 +136,26 @@ function refreshNow() {
 }
 
 function navigate() {
-  forgetDenials();
-  if (location.hash === "#locks") scrollTo(0, 0); // The browser has scrolled to the Cluster tab's element with this ID.
-  if (login && browseTab()) drawLayout(currentRoute());
+  forgetPermissions();
+  if (Object.hasOwn(VIEWS, location.hash.slice(1))) scrollTo(0, 0); // The browser has scrolled to a public panel with this ID.
+  if (login && browseView()) drawFrame(currentRoute());
   refreshNow();
 }
 
-/** Large responses are refreshed less often. */
+/** Large responses and long searches are refreshed less often. */
 async function loop() {
   for (;;) {
-    const began = generation, bytesBefore = receivedBytes, isCurrent = () => generation === began;
-    if (browseTab() && !document.hidden) await (login ? refreshPanels(currentRoute(), isCurrent) : refreshLogin(isCurrent)).catch(reportError);
-    const pauseMs = Math.min(PAUSE_MS_MAX, EVERY_MS + (receivedBytes - bytesBefore) / BYTES_PER_MS);
+    const began = generation, beganMs = performance.now(), bytesBefore = receivedBytes, isCurrent = () => generation === began;
+    if (!document.hidden) await refresh(isCurrent);
+    const restMs = element("problem")?.hasChildNodes() ? 0 : REST_FACTOR * (performance.now() - beganMs);
+    const pauseMs = Math.min(PAUSE_MS_MAX, Math.max(EVERY_MS + (receivedBytes - bytesBefore) / BYTES_PER_MS, restMs));
     if (isCurrent()) await new Promise((resolve) => setTimeout(wake = resolve, pauseMs));
   }
 }
 
 addEventListener("hashchange", navigate);
-addEventListener("visibilitychange", refreshNow);
+addEventListener("login", onLogin);
+addEventListener("acted", () => (attentionDueMs = 0));
+for (const event of ["visibilitychange", "acted", "selected"]) addEventListener(event, refreshNow);
+onLogin();
 loop();

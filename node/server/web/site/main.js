@@ -1,17 +1,18 @@
 // main.js - asks the node once a second while the page is in sight. The hour is fetched once and continued from the
 // samples that come with each answer; anew after a gap, or when another process answers.
-import { browseTab } from "./browse.js";
+import { login } from "./base/account.js";
 import { when } from "./base/draw.js";
+import { browseView } from "./browse.js";
 import { showHealth, showVerdict } from "./cluster/health.js";
 import { showHistory, showThroughput } from "./cluster/history.js";
 import { showJobs, showJobsTab } from "./cluster/jobs.js";
 import { isAwaited, showMembers } from "./cluster/members.js";
-import { showTables } from "./cluster/tables.js";
+import { showLocks, showTables } from "./cluster/tables.js";
 
 const EVERY_MS = 1000, PATIENCE_MS = 5000, HOUR_SAMPLES = 720;
 const BLINKS_MS = [20, 40, 80, 160, 320];
 let now, jobs, heardMs, wallOffsetMs = 0, hour = {};
-const view = () => (browseTab() ? "browse" : location.hash === "#jobs" ? "jobs" : "cluster");
+const view = () => (browseView() ? "browse" : location.hash === "#jobs" ? "jobs" : "cluster");
 
 async function get(file) {
   const reply = await fetch(`page/${file}.json`, { signal: AbortSignal.timeout(PATIENCE_MS) });
@@ -53,12 +54,13 @@ async function ask() {
 }
 
 function redrawHistory() {
-  if (now && view() !== "browse") (view() === "jobs" ? showThroughput : showHistory)(now, hour.samples, wallOffsetMs);
+  if (now && view() === "cluster") showHistory(now, hour.samples, wallOffsetMs);
+  for (const place of document.querySelectorAll("main:not([hidden]) .throughput")) if (now) showThroughput(place.id, now, hour.samples, wallOffsetMs);
 }
 
 function switchView() {
   for (const main of document.querySelectorAll("main")) main.hidden = main.id !== `${view()}-view`;
-  for (const tab of document.querySelectorAll("nav a")) tab.setAttribute("aria-current", tab.hash === `#${browseTab() ?? view()}`);
+  for (const tab of document.querySelectorAll("nav a")) tab.setAttribute("aria-current", tab.hash === `#${browseView()?.tab ?? view()}`);
   redrawHistory();
   if (now && view() === "jobs") get("jobs").then(showJobs, () => {}); // The next refresh reports a failure.
 }
@@ -70,7 +72,7 @@ async function refresh() {
   showHealth(now.health);
   showMembers(now);
   showTables(now);
-  showJobsTab(now);
+  if (!login) for (const panel of [showLocks, showJobsTab]) panel(now); // After a login, browse.js fills these.
   if (jobs !== undefined) showJobs(jobs);
   redrawHistory();
 }
@@ -87,5 +89,6 @@ async function turn() {
 addEventListener("resize", redrawHistory);
 addEventListener("change", redrawHistory);
 addEventListener("hashchange", switchView);
+addEventListener("login", switchView);
 switchView();
 turn();

@@ -1,54 +1,69 @@
-// api.js - the requests of node/server/web/api.h. The token stays in this tab's sessionStorage; the password is not kept.
+// api.js - the requests of node/server/web/api.h.
+import { login } from "./account.js";
 import { ReplyError, decode, encode, fromArray, toArray } from "./resp.js";
 
 /** @typedef {import("./resp.js").Reply} Reply */
 /** @typedef {Array<string | number | bigint>} Command */
+/**
+ * @typedef {object} Scope What the user may read.
+ * @property {number} level The cluster's feature level.
+ * @property {string[]} prefixes The user may read all names with these prefixes. None begins with another.
+ * @property {boolean} isComplete The user may read no other names.
+ */
 
-const TIMEOUT_MS = 15000, RETRIES_MS = [100, 200, 400, 800];
+const TIMEOUT_MS = 15000, RETRIES_MS = [100, 200, 400, 800], SCOPE_FRESH_MS = 5000;
 const BATCH_COMMANDS_MAX = 256, BATCH_BYTES_MAX = 256 * 1024;
-const STORAGE_KEY = `holdfast-login ${location.pathname}`; // A proxy may serve several nodes under one origin.
-const PERMANENT_ERRORS = ["NOPERM", "TOOLARGE", "WRONGTYPE", "NOSESSION", "COMPACTED", "ERR"];
-const denied = new Map();
+const PERMANENT_ERRORS = ["NOPERM", "TOOLARGE", "WRONGTYPE", "NOSESSION", "NOTFOUND", "COMPACTED", "ERR"];
+const denied = new Map(), allowed = new Map();
+let lastRequest = Promise.resolve(), known = null;
+
+/** The node has sent no usable response. */
+export class Unreachable extends Error {}
 
 /** The bytes of all responses so far. */
 export let receivedBytes = 0;
-/** A page in a frame has no login, because the site around it could disguise it and trick the user (clickjacking). */
-export const isFramed = top !== self;
-/** @type {?{user: string, token: string}} */
-export let login = isFramed ? null : withStorage((storage) => JSON.parse(storage.getItem(STORAGE_KEY)));
 
-/** A browser that blocks site data throws. The login then lasts until the page is reloaded. @param {(s: Storage) => any} use */
-function withStorage(use) {
-  try {
-    return use(sessionStorage);
-  } catch {
-    return null;
-  }
+/** Permissions are remembered until this call, so that refreshing does not flood the audit log with denials. */
+export function forgetPermissions() {
+  denied.clear();
+  allowed.clear();
 }
 
-/** @param {?{user: string, token: string}} value */
-export function setLogin(value) {
-  login = value;
-  forgetDenials();
-  withStorage((storage) => (value ? storage.setItem(STORAGE_KEY, JSON.stringify(value)) : storage.removeItem(STORAGE_KEY)));
-}
+addEventListener("login", () => {
+  forgetPermissions();
+  known = null;
+});
 
-/** A denied command is not sent again until this call, so that refreshing does not flood the audit log. */
-export const forgetDenials = () => denied.clear();
-
-/** @param {string} path @param {string} body @param {string} [token] @returns {Promise<Reply[]>} Rejects with a ReplyError if the node does. */
-export async function post(path, body = "", token = undefined) {
+/** @param {string} path @param {string} body @param {string} [token] @returns {Promise<{isOk: boolean, replies: Reply[]}>} */
+async function exchange(path, body, token) {
   const headers = { "Content-Type": "application/x-resp", ...(token && { "X-Holdfast-Token": token }) };
-  for (let attempt = 0; ; attempt++) {
+  try {
     const response = await fetch(`page/api/${path}`,
       { method: "POST", headers, body: toArray(body), redirect: "error", signal: AbortSignal.timeout(TIMEOUT_MS) });
     const bytes = fromArray(new Uint8Array(await response.arrayBuffer()));
     if (response.headers.get("Content-Type") !== headers["Content-Type"]) throw new Error(`HTTP status ${response.status}`);
     receivedBytes += bytes.length;
-    if (response.ok) return decode(bytes);
-    if (response.status !== 429 || attempt === RETRIES_MS.length) throw decode(bytes)[0];
+    return { isOk: response.ok, replies: decode(bytes) };
+  } catch (cause) {
+    throw new Unreachable("The node is not responding.", { cause });
+  }
+}
+
+/** @param {string} path @param {string} body @param {string} [token] @returns {Promise<Reply[]>} Rejects with a ReplyError if the node does. */
+export async function post(path, body = "", token = undefined) {
+  for (let attempt = 0; ; attempt++) {
+    const { isOk, replies } = await exchange(path, body, token);
+    if (isOk) return replies;
+    if (replies[0].code !== "OVERLOADED" || attempt === RETRIES_MS.length) throw replies[0];
     await new Promise((resolve) => setTimeout(resolve, RETRIES_MS[attempt]));
   }
+}
+
+/** A login serves one request at a time. @param {string} path @param {string} [body] @returns {Promise<Reply[]>} */
+function postAsUser(path, body) {
+  const token = login?.token, request = lastRequest.then(() => post(path, body, token));
+  lastRequest = request.catch(() => {});
+  return request;
 }
 
 /** @param {string[]} requests @returns {string[][]} */
@@ -68,26 +83,54 @@ function batches(requests) {
 
 /** @param {Reply} reply @returns {boolean} */
 export const isDenied = (reply) => reply instanceof ReplyError && reply.code === "NOPERM";
+/** For catch(): turns a missing permission into null. @param {Error} error */
+export const nullIfDenied = (error) => (isDenied(error) ? null : Promise.reject(error));
 /** @param {any} value @returns {boolean} True for a failure that a retry may overcome, such as a missing leader. */
-export const isTemporary = (value) => value instanceof Error && !PERMANENT_ERRORS.includes(value.code);
+export const isTemporary = (value) => value instanceof Unreachable || (value instanceof ReplyError && !PERMANENT_ERRORS.includes(value.code));
 
 /** @param {number} db @param {Command[]} commands @returns {Promise<Reply[]>} Rejects only with a temporary error. */
 export async function readAll(db, commands) {
-  const requests = commands.map(encode), replies = new Map(), token = login?.token;
-  for (const batch of batches(requests.filter((request) => !denied.has(db + request)))) {
-    const results = await post(`read/${db}`, batch.join(""), token).catch((error) => {
+  const requests = commands.map(encode), replies = new Map(requests.map((request) => [request, denied.get(db + request)]));
+  for (const batch of batches(requests.filter((request) => !replies.get(request)))) {
+    const results = await postAsUser(`read/${db}`, batch.join("")).catch((error) => {
       if (isDenied(error)) return batch.map(() => error); // The user may not run SELECT.
       throw error;
     });
     if (results.some(isTemporary)) throw results.find(isTemporary);
-    results.forEach((reply, i) => (isDenied(reply) ? denied.set(db + batch[i], reply) : replies.set(batch[i], reply)));
+    results.forEach((reply, i) => {
+      replies.set(batch[i], reply);
+      if (isDenied(reply)) denied.set(db + batch[i], reply);
+    });
   }
-  return requests.map((request) => (replies.has(request) ? replies.get(request) : denied.get(db + request)));
+  return requests.map((request) => replies.get(request));
+}
+
+/** @param {Reply} reply @returns {any} Throws if the reply is an error. */
+export function succeeded(reply) {
+  if (reply instanceof ReplyError) throw reply;
+  return reply;
 }
 
 /** @param {number} db @param {Command} command @returns {Promise<any>} Rejects with the command's error. */
-export async function read(db, ...command) {
-  const [reply] = await readAll(db, [command]);
-  if (reply instanceof ReplyError) throw reply;
-  return reply;
+export const read = async (db, ...command) => succeeded((await readAll(db, [command]))[0]);
+
+/** @param {Command[]} commands At most 256. @returns {Promise<Reply[]>} */
+export const act = (commands) => postAsUser("act", commands.map(encode).join(""));
+
+/** @param {Command[]} commands @returns {Promise<boolean[]>} Whether the user may run each one. Nothing is run or logged. */
+export async function may(commands) {
+  const requests = commands.map(encode), answers = new Map(requests.map((request) => [request, allowed.get(request)]));
+  for (const batch of batches(requests.filter((request) => answers.get(request) === undefined)))
+    (await postAsUser("may", batch.join(""))).forEach((answer, i) => [answers, allowed].forEach((map) => map.set(batch[i], answer)));
+  return requests.map((request) => answers.get(request));
+}
+
+/** @returns {Promise<Scope>} */
+export async function scope() {
+  if (known && performance.now() - known.atMs < SCOPE_FRESH_MS) return known;
+  const [{ level, patterns }] = await postAsUser("user"), isPrefix = (pattern) => /^[^\\*?[]*\*$/.test(pattern), prefixes = [];
+  for (const prefix of patterns.filter(isPrefix).map((pattern) => pattern.slice(0, -1)).sort())
+    if (prefixes.length === 0 || !prefix.startsWith(prefixes.at(-1))) prefixes.push(prefix);
+  known = { level: Number(level), prefixes, isComplete: prefixes[0] === "" || patterns.every(isPrefix), atMs: performance.now() };
+  return known;
 }

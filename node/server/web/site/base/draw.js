@@ -32,6 +32,9 @@ export function table(columns, rows) {
   return rows.length > 0 && html("table", {}, head, html("tbody", {}, rows.map(row)));
 }
 
+/** @param {Array<any[] | false>} facts Pairs of a name and a value. @returns {HTMLElement} */
+export const factList = (facts) => html("dl", {}, facts.filter(Boolean).map(([name, value]) => html("div", {}, html("dt", {}, name), html("dd", {}, value))));
+
 // parts: {from, share, tone, title}, of a whole of 1. The smallest is still seen.
 export function bar(parts) {
   const rect = (p) => svg("rect", { class: p.tone, x: `${100 * p.from}%`, width: `${Math.max(100 * p.share, 0.4)}%`, height: "100%" },

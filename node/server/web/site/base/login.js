@@ -1,5 +1,6 @@
 // login.js - the login form. It exists only after the node has confirmed that it accepts credentials from this page.
-import { isFramed, post, setLogin } from "./api.js";
+import { isFramed, setLogin } from "./account.js";
+import { post } from "./api.js";
 import { code, html, note } from "./draw.js";
 import { ReplyError, encode } from "./resp.js";
 import { utf8 } from "./text.js";
@@ -8,16 +9,16 @@ const paragraph = (...text) => html("p", {}, text);
 
 /** The title and the explanation for each error code of node/server/web/access.c. */
 const REFUSALS = {
-  DISABLED: () => ["The login is turned off", paragraph("To browse keys, locks and sessions on this node, set ", code("web_login = yes"), ".")],
+  DISABLED: () => ["The login is turned off", paragraph("To see jobs, keys, locks and sessions on this node, set ", code("web_login = yes"), ".")],
   NEEDTLS: () => ["The login needs HTTPS",
     paragraph("Your password would cross the network unencrypted. Set ", code("metrics_tls = yes"), " on this node, or open the web UI through an SSH tunnel."),
     note("On a network that you trust, ", code("web_login_without_tls = yes"), " allows logins over plain HTTP.")],
   NEEDCERT: () => ["The login needs a client certificate",
     paragraph("This cluster has ", code("tls_client_certs"), ". Import a client certificate into your browser, restart the browser, and open the web UI over HTTPS.")],
-  NEEDPASSWORD: () => ["The key browser is closed",
+  NEEDPASSWORD: () => ["The login is closed",
     paragraph("This cluster has no password, so a login would protect nothing. Set ", code("requirepass_file"), " on every node, and then log in here."),
-    paragraph("To open the key browser to everyone who can log in here, run ", code("CONFIG SET web_login_without_password yes"), " on this node.")],
-  NEEDADDRESS: () => ["The key browser is closed",
+    paragraph("To let everyone log in here, run ", code("CONFIG SET web_login_without_password yes"), " on this node.")],
+  NEEDADDRESS: () => ["The login is closed",
     paragraph("Without a password, it opens only over HTTPS, or with an IP address instead of a host name in the URL.")],
 };
 
@@ -31,11 +32,11 @@ function refusal(error) {
 const framed = () => [html("h2", {}, "The login is not available in a frame"),
   paragraph(html("a", { href: location.href, target: "_blank", rel: "noopener" }, "Open this page in a new tab"), " to log in.")];
 
-/** @param {boolean} needsPassword @param {() => void} onLogin @returns {HTMLElement} */
-function form(needsPassword, onLogin) {
+/** @param {boolean} needsPassword @returns {HTMLElement} */
+function form(needsPassword) {
   const user = html("input", { id: "user", value: "default", autocomplete: "username", autocapitalize: "none", spellcheck: "false", required: "" });
   const password = html("input", { id: "password", type: "password", autocomplete: "current-password", ...(needsPassword && { required: "" }) });
-  const button = html("button", {}, "Log in"), problem = html("p", { class: "trouble bad", role: "alert" });
+  const button = html("button", { class: "primary" }, "Log in"), problem = html("p", { class: "trouble bad", role: "alert" });
   const element = html("form", { method: "post" }, html("label", {}, "User", user), html("label", {}, "Password", password), button, problem);
   element.addEventListener("submit", async (event) => {
     event.preventDefault();
@@ -44,10 +45,9 @@ function form(needsPassword, onLogin) {
     try {
       const name = user.value, [token] = await post("login", encode([utf8(name), utf8(password.value)]));
       setLogin({ user: name, token });
-      onLogin();
     } catch (error) {
       problem.textContent = error.code === "WRONGPASS" ? "The user name or password is wrong, or the user is disabled."
-        : error instanceof ReplyError ? error.message : "This node is not responding.";
+        : error.message;
       password.select();
     }
     button.disabled = false;
@@ -58,21 +58,20 @@ function form(needsPassword, onLogin) {
 /**
  * Asks the node. `state` changes when the card must be drawn again. The page checks its own URL as well, because a
  * proxy can hide from the node how the browser is connected.
- * @param {() => void} onLogin
  * @returns {Promise<{state: string, draw: () => any[]}>}
  */
-export async function loginCard(onLogin) {
+export async function loginCard() {
   if (isFramed) return { state: `framed ${location.hash}`, draw: framed };
   const [access] = await post("access").catch((error) => (error instanceof ReplyError ? [error] : Promise.reject(error)));
   const error = access.code ? access : !isSecureContext && !access.without_tls && { code: "NEEDTLS" };
   if (error) return { state: error.code, draw: () => refusal(error) };
   const { passwordless } = access;
   if (passwordless?.code) {
-    const other = () => html("details", {}, html("summary", {}, "Log in as a user that has a password"), form(true, onLogin));
+    const other = () => html("details", {}, html("summary", {}, "Log in as a user that has a password"), form(true));
     return { state: passwordless.code, draw: () => [refusal(passwordless), other()] };
   }
   const draw = () => [html("h2", {}, "Log in"),
-    note("Log in as one of the cluster's users to read keys, locks and sessions.", passwordless && " The user default needs no password."),
-    !isSecureContext && html("p", { class: "trouble warn" }, "This connection is not encrypted."), form(!passwordless, onLogin)];
+    note("Log in as one of the cluster's users to manage jobs, and to see keys, locks and sessions.", passwordless && " The user default needs no password."),
+    !isSecureContext && html("p", { class: "trouble warn" }, "This connection is not encrypted."), form(!passwordless)];
   return { state: `form ${passwordless}`, draw };
 }

@@ -1,4 +1,4 @@
-// resp.js - RESP3, the format of the key browser's requests and responses. Keys and values are byte strings: each
+// resp.js - RESP3, the format of the logged-in views' requests and responses. Keys and values are byte strings: each
 // character stands for one byte. Integers are BigInts and scores stay text, so no number is rounded.
 
 /** @typedef {string | bigint | boolean | null | ReplyError | Array<any> | Object<string, any>} Reply */

@@ -1,9 +1,10 @@
 // route.js - the fragment of the URL, such as #keys?db=1&prefix=user:&key=user:7. Its values are byte strings.
-import { html } from "./draw.js";
+import { html, table } from "./draw.js";
 import { hex } from "./text.js";
 
 /** @typedef {{tab: string, db: number} & Object<string, any>} Route */
 
+const PAGE_ROWS = 50;
 const encoded = (bytes) => String(bytes).replace(/[^\w.:/-]/g, (byte) => `%${hex(byte)}`);
 const decoded = (text) => text.replace(/%([0-9a-f]{2})/gi, (_, nn) => String.fromCharCode(parseInt(nn, 16)));
 
@@ -25,8 +26,8 @@ export const link = (route, ...children) => html("a", { href: href(route) }, chi
 
 /** A link in a list that opens one item beside the list. @param {Route} route @param {string} field @param {string} value @param {any} text */
 export function itemLink(route, field, value, text) {
-  const { tab, db, prefix, from, cursor } = route;
-  return html("a", { href: href({ tab, db, prefix, from, cursor, [field]: value }), "aria-current": route[field] === value }, text);
+  const { tab, db, prefix, flat, from, cursor } = route;
+  return html("a", { href: href({ tab, db, prefix, flat, from, cursor, [field]: value }), "aria-current": route[field] === value }, text);
 }
 
 /** @param {string} [text] @returns {number} A position from the URL; 0 if it is missing or invalid. */
@@ -44,4 +45,10 @@ export function offsetPager(route, field, step, total, unit) {
     First: at > 0 && to(0), Previous: at > 0 && to(Math.max(0, at - step)), Next: at + step < total && to(at + step),
     Last: at + step < total && to(Math.floor((total - 1) / step) * step),
   });
+}
+
+/** @param {Route} route @param {string} field Holds the offset. @param {any[]} items @param {string[]} columns @param {(item: any) => any[]} row */
+export function pagedTable(route, field, items, columns, row) {
+  const at = position(route[field]);
+  return [table(columns, items.slice(at, at + PAGE_ROWS).map(row)), offsetPager(route, field, PAGE_ROWS, items.length, "rows")];
 }

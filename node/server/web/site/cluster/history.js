@@ -50,9 +50,9 @@ function timeRange(node, minutes, wallOffsetMs) {
   return { from: node.now_ms - (MINUTE_MS * minutes || lived), to: node.now_ms, wall: (ms) => ms + wallOffsetMs };
 }
 
-export function showThroughput({ node }, samples, wallOffsetMs) {
+export function showThroughput(id, { node }, samples, wallOffsetMs) {
   const time = timeRange(node, 0, wallOffsetMs);
-  chart("throughput", { lines: THROUGHPUT, scale: linear, format: about }, samples.filter((sample) => sample.at_ms >= time.from), time);
+  chart(id, { lines: THROUGHPUT, scale: linear, format: about }, samples.filter((sample) => sample.at_ms >= time.from), time);
 }
 
 export function showHistory({ node, leaders }, samples, wallOffsetMs) {

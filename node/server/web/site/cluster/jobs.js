@@ -9,9 +9,9 @@ const amount = (n, tone) => (n === 0 ? faint("0") : html("span", tone ? { class:
 const perSecond = (rate) => (rate === 0 ? faint("0") : about(Math.max(rate, 0.1)));
 
 function showPrivacy({ exposes_names, exposes_errors, queues, workflows, schedules }) {
-  const [what, settings] = exposes_names ? ["Error messages", ""] : ["Names and error messages", "expose_job_names yes "];
-  show("privacy", !exposes_errors && queues.n + workflows.n + schedules.n > 0 &&
-    note(`${what} are hidden because this tab needs no login. To show them, run `, code(`CONFIG SET ${settings}expose_job_errors yes`), "."));
+  const [what, settings] = exposes_names ? ["Error messages", "expose_job_errors"] : ["Names and error messages", "expose_job_names and expose_job_errors"];
+  show("privacy", html("p", {}, html("a", { href: "#queues" }, "Log in"), " to inspect, retry and cancel your jobs. ",
+    !exposes_errors && queues.n + workflows.n + schedules.n > 0 && faint(`${what} are hidden without a login (${settings}).`)));
 }
 
 function queueRow(q) {
@@ -68,5 +68,9 @@ export function showJobs(jobs) {
     for (const id of ["job-queues", "dead", "workflows", "schedules"]) show(id, note("No data yet: this node is reading or repairing its state."));
     return;
   }
+  const markProblem = (id, hasProblem) => document.getElementById(id).parentNode.classList.toggle("first", hasProblem);
+  markProblem("workflows", jobs.workflows.states.stopped > 0);
+  markProblem("dead", jobs.dead.length > 0);
+  markProblem("schedules", jobs.schedules.top.some((s) => s.obstacle));
   for (const panel of [showPrivacy, showQueues, showDead, showWorkflows, showSchedules]) panel(jobs);
 }

@@ -4,6 +4,7 @@ import { badge, bytes, count, faint, html, micros, millis, name, nodeLabel, seve
 const isAway = (m) => !m.linked || m.silent;
 export const isAwaited = (m) => !m.says && !m.untelling && !isAway(m);
 const complaint = (m) => (isAwaited(m) ? "Connected, but not reporting its status." : m.says?.readyz !== "ready" && m.says?.readyz);
+const hasTrouble = (m) => isAway(m) || (!isAwaited(m) && Boolean(complaint(m)));
 
 function role(m, node) {
   if (isAway(m)) return badge("bad", m.linked ? "not responding" : "unreachable");
@@ -31,5 +32,6 @@ export function showMembers(now) {
   const { node, members } = now;
   show("where", "cluster ", name(node.cluster), ` · ${several(node.keys, "key")} · ${several(node.sessions, "session")}`,
     ` · viewed from node\u00a0${node.id}, up\u00a0${millis(node.now_ms - node.started_ms)}`);
-  show("members", members.map((m) => card(m, node)));
+  show("members", [...members].sort((a, b) => hasTrouble(b) - hasTrouble(a)).map((m) => card(m, node)));
+  document.getElementById("members").classList.toggle("first", members.some(isAway));
 }

@@ -27,11 +27,11 @@ function lockRow(lock) {
     parties(lock.holders, lock.n_holders), parties(lock.waiters, lock.n_waiters)];
 }
 
-function showLocks({ locks }) {
+export function showLocks({ locks }) {
   if (!locks?.n) return show("locks", note(locks ? "No locks are held." : "Loading…"));
   show("locks",
     note(`${several(locks.n, "lock")} held`, locks.n > locks.top.length && `, ${locks.top.length} shown`, ".",
-      locks.top[0].name === null && [" Lock names are hidden because they can contain key names. To show them, run ", code("CONFIG SET page_lock_names yes"), "."]),
+      locks.top[0].name === null && [" Lock names are hidden because they can contain key names. ", html("a", { href: "#locks" }, "Log in"), " to see them, or set ", code("page_lock_names = yes"), "."]),
     table(["lock", "holders", "waiters"], locks.top.map(lockRow)));
 }
 
@@ -76,5 +76,5 @@ function showClients({ clients }) {
 }
 
 export function showTables(now) {
-  for (const panel of [showQueues, showLocks, showSlow, showClients]) panel(now);
+  for (const panel of [showQueues, showSlow, showClients]) panel(now);
 }

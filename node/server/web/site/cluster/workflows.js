@@ -1,13 +1,6 @@
 // workflows.js - each run of a workflow as a timeline of its steps. Times are the cluster's Unix time.
 import { badge, code, count, faint, html, millis, name, note, reason, several, show, when } from "../base/draw.js";
-
-// In the order in which runs are shown.
-const RUN_TONES = { stopped: "warn", running: "blue", idle: "violet", pending: "grey", failed: "bad", done: "good", canceled: "grey" };
-const STEP_TONES = {
-  running: "blue", backoff: "orange", ready: "grey", interrupted: "warn", sleeping: "violet", waiting: "pink",
-  done: "good", failed: "bad", skipped: "grey", expired: "orange",
-  loading: "blue", mapping: "blue", registered: "grey", canceled: "grey",
-};
+import { RUN_TONES, STEP_TONES } from "../jobs/states.js";
 
 const stepName = (step) => (step.name === null ? `${step.kind} ${step.position}` : step.key === null ? step.name : `${step.name}[${step.key}]`);
 // A patch, and an undo step that has not begun, are only records.
@@ -55,7 +48,7 @@ function runItem(run, nowMs) {
       faint(`started ${when(run.created_ms)}, `, run.finished_ms === null ? `${age} ago` : `took ${age}`, run.worker && [", on ", name(run.worker)])),
     run.steps.length > 0 && timeline(run, nowMs),
     run.error && html("p", { class: `trouble ${isStopped ? "warn" : "bad"}` }, reason(run.error)),
-    isStopped && note("Check what the run has done. ", code("holdfast workflow show NAME"), " prints the commands that let it continue."));
+    isStopped && note(html("a", { href: "#runs?state=stopped" }, "Log in"), " to check what the run has done, and to let it continue."));
 }
 
 export function showWorkflows({ workflows, time_ms }) {

@@ -1,28 +1,19 @@
 // locks.js - locks and sessions by name. Both belong to the cluster, not to a database.
-import { isDenied, read } from "../base/api.js";
-import { code, count, faint, html, millis, note, table } from "../base/draw.js";
-import { itemLink, link, offsetPager, position } from "../base/route.js";
-import { label, literalPattern } from "../base/text.js";
-import { factList } from "./values.js";
+import { Outdated, buttons, send } from "../base/actions.js";
+import { nullIfDenied, read } from "../base/api.js";
+import { code, count, factList, faint, html, millis, note, several, table } from "../base/draw.js";
+import { itemLink, link, pagedTable } from "../base/route.js";
+import { label, literalPattern, utf8 } from "../base/text.js";
 
 /** @typedef {import("../base/route.js").Route} Route */
-
-const PAGE_ROWS = 50;
 
 const duration = (ms) => (ms < 0 ? faint("no limit") : millis(Number(ms)));
 const byName = (a, b) => (a.name === b.name ? Number(a.id - b.id) : a.name < b.name ? -1 : 1);
 const sessionName = (id, name) => (name ? label(name) : `session ${id}`);
-const orNull = (error) => (isDenied(error) ? null : Promise.reject(error));
-
-/** @param {Route} route @param {string} field Holds the offset. @param {any[]} items @param {string[]} columns @param {(item: any) => any[]} row */
-function pagedTable(route, field, items, columns, row) {
-  const at = position(route[field]);
-  return [table(columns, items.slice(at, at + PAGE_ROWS).map(row)), offsetPager(route, field, PAGE_ROWS, items.length, "rows")];
-}
 
 /** @param {Route} route @returns {Promise<any[]>} */
 export async function lockList(route) {
-  const locks = await read(0, "LOCK", "LIST", "MATCH", `${literalPattern(route.prefix)}*`).catch(orNull);
+  const locks = await read(0, "LOCK", "LIST", "MATCH", `${literalPattern(route.prefix)}*`).catch(nullIfDenied);
   if (!locks) {
     return [note("You may not list locks. That needs the permission ", code("+lock|list"), ". ",
       route.prefix ? ["Open the lock ", itemLink(route, "lock", route.prefix, label(route.prefix)), "."] : "To open a lock, enter its full name.")];
@@ -32,6 +23,24 @@ export async function lockList(route) {
     (l) => [itemLink(route, "lock", l.name, label(l.name)), String(l.token), count(l.holders), count(l.waiters)]);
 }
 
+/** GUARD ensures that the lock has not passed to another holder while the user was reading the question. @param {string} name @param {any} lock */
+function breaking(name, { holders }) {
+  const command = ["GUARD", name, holders[0].token, "LOCK", "BREAK", name];
+  const whose = holders.length === 1 ? sessionName(holders[0].session, holders[0].name) : several(holders.length, "holder");
+  return {
+    label: "Break the lock", kind: "danger", command,
+    ask: {
+      title: ["Break the lock ", label(name), "?"], fields: [{ name: "reason", label: "Reason, for the log (optional)" }],
+      text: ["This takes the lock from ", whose, ", and the next waiter gets it. A holder that is still working can overlap with the next one, unless its writes use the fencing token."],
+    },
+    async run({ reason }) {
+      await send(...command, ...(reason ? ["REASON", utf8(reason)] : []))
+        .catch((error) => Promise.reject(error.code === "STALETOKEN" ? new Outdated("that holder no longer has the lock.") : error));
+      return "The lock was broken.";
+    },
+  };
+}
+
 /** @param {Route} route @returns {Promise<any[]>} */
 export async function lockDetails(route) {
   if (route.lock === undefined) return [note("Select a lock to see its holders and waiters.")];
@@ -39,7 +48,7 @@ export async function lockDetails(route) {
   if (!lock) return [title, note("This lock is free.")];
   const party = (p) => [link({ tab: "sessions", id: p.session }, sessionName(p.session, p.name)),
     p.mode === "shared" && faint(" shared"), p.permits > 0 && faint(` permits: ${p.permits}`), p.depth > 1 && faint(` entered ${p.depth} times`)];
-  return [title,
+  return [html("div", { class: "head" }, title, await buttons([lock.holders.length > 0 && breaking(route.lock, lock)])),
     factList([["holders", count(lock.holders.length)], ["waiters", count(lock.waiters.length)], lock.permits > 0 && ["permits", count(lock.permits)]]),
     pagedTable(route, "holders", lock.holders, ["holder", "token", "held for", "expires in"], (p) => [party(p), String(p.token), duration(p.held), duration(p.left)]),
     pagedTable(route, "waiters", lock.waiters, ["waiter, in order", "waiting for", "gives up in"], (p) => [party(p), duration(p.waiting), duration(p.left)])];
@@ -47,7 +56,7 @@ export async function lockDetails(route) {
 
 /** @param {Route} route @returns {Promise<any[]>} */
 export async function sessionList(route) {
-  const all = await read(0, "SESSION", "LIST").catch(orNull);
+  const all = await read(0, "SESSION", "LIST").catch(nullIfDenied);
   if (!all) return [note("You may not list sessions. That needs the permission ", code("+session|list"), ".")];
   const sessions = all.filter((s) => s.name.startsWith(route.prefix) || String(s.id) === route.prefix);
   if (sessions.length === 0) return [note(`No sessions that you may see are open${route.prefix ? " with this prefix" : ""}.`)];

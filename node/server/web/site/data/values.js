@@ -1,7 +1,7 @@
 // values.js - the value of one key, a page at a time. In the route, `at` is the page of a collection, `cell` an element
 // that is opened from that page, `byte` the page of a string or of that element, and `as` is "text" or "hex".
 import { isDenied, read, readAll } from "../base/api.js";
-import { bytes as size, count, faint, html, millis, note, several, table, when } from "../base/draw.js";
+import { bytes as size, count, factList, faint, html, millis, note, several, table, when } from "../base/draw.js";
 import { typeBadge } from "./keys.js";
 import { ReplyError, pairs } from "../base/resp.js";
 import { link, offsetPager, pager, position } from "../base/route.js";
@@ -14,9 +14,6 @@ const PAGE_BYTES = 16 * 1024, WHOLE_BYTES_MAX = 256 * 1024, CELL_BYTES = 200, PA
 const DATED_TTL_MS_MAX = 300 * 864e5; // Dates are shown without a year.
 const LUA_TYPES = { str: "string (Lua)", int: "integer", float: "float", bool: "boolean", json: "JSON" };
 let pageSize = {};
-
-/** @param {Array<any[] | false>} facts Pairs of a name and a value. @returns {HTMLElement} */
-export const factList = (facts) => html("dl", {}, facts.filter(Boolean).map(([name, value]) => html("div", {}, html("dt", {}, name), html("dd", {}, value))));
 
 // ---- Strings ----
 

@@ -1,0 +1,122 @@
+// run.js - one run: what it needs from a person, its input, its result and its steps. In the route, `at` is the offset of
+// the page of steps.
+import { buttons } from "../base/actions.js";
+import { may, read } from "../base/api.js";
+import { badge, bar, count, factList, faint, html, note, several } from "../base/draw.js";
+import { link, offsetPager, pager, position } from "../base/route.js";
+import { block, label } from "../base/text.js";
+import { itemTable, mapProgress, readFailedItems } from "./items.js";
+import { callout, duration, failedAttempts, hasLevel4, heading, jobLink, moment, nowMs, queueLink, readTimed, runLink, section, storedValue, took } from "./parts.js";
+import { answerWait, retryFrom, runActions } from "./run_actions.js";
+import { RETRIED_STATES, isAwaiting, runBadge, stepName } from "./runs.js";
+import { STEP_TONES } from "./states.js";
+
+/** @typedef {import("../base/route.js").Route} Route */
+
+const PAGE_STEPS = 50, INLINE_BYTES = 120, FAILED_ITEMS_SHOWN = 5;
+
+/** A patch, and an undo step that has not begun, are only records. */
+const isRecord = (step) => step.kind === "patch" || step.state === "registered";
+const endOf = (run, step) => Number(step["finished-at"] ?? (RETRIED_STATES.includes(run.state) ? run["changed-at"] : nowMs()));
+
+// ---- What the run needs ----
+
+/** The step that has failed is not the current one if undo steps have followed it. @param {any} run @returns {Promise<any>} */
+async function findFailedStep(run) {
+  if (!run.step || !await hasLevel4()) return null;
+  const first = run["step-count"] > 1000n ? run["step-count"] - 999n : 1n;
+  const { steps = [] } = await read(0, "WORKFLOW", "GET", run.name, "BRIEF", "HISTORY", "FROMSTEP", first) ?? {};
+  const failed = steps.filter((step) => ["failed", "interrupted", "expired"].includes(step.state));
+  return failed.find((step) => step.position === run.step.position) ?? (run.step.kind === "undo" ? failed.at(-1) : null);
+}
+
+/** @param {any} run @returns {Promise<HTMLElement>} */
+async function failure(run) {
+  const step = await findFailedStep(run), ending = run.state === "stopped" ? "has stopped" : run.state === "failed" ? "has failed" : "is ending after a failure";
+  const trace = (step?.history.at(-1)?.trace ?? run.history?.at(-1)?.trace);
+  const items = step?.map ? await readFailedItems(run.name, step, 0, FAILED_ITEMS_SHOWN) : [];
+  return callout(run.state === "stopped" ? "warn" : "bad", html("b", {}, `The run ${ending}`, step && [" at ", stepName(step)]), run.error && block(run.error),
+    step?.map && itemTable(step.map, items), trace && html("details", { open: "" }, html("summary", {}, "Traceback"), block(trace)));
+}
+
+/** @param {any} run @returns {Promise<any>} */
+async function need(run) {
+  if (run.state === "stopped" || run.state === "failed" || run.ending === "failed") return failure(run);
+  if (isAwaiting(run)) {
+    const left = run.step["due-in"] !== null && faint(` ${duration(run.step["due-in"])} left`);
+    return callout("pink", html("div", { class: "head" }, html("span", {}, html("b", {}, "Waiting for the signal ", label(run.step.name)), left), await buttons([answerWait(run)])));
+  }
+  if (run.state !== "idle" || ["backoff", "sleeping", "mapping"].includes(run.step?.state)) return null;
+  return callout("violet", run["job-state"] === "waiting" ? ["The run waits for a worker of the queue ", queueLink(run.queue, "waiting"), "."]
+    : run["job-state"] === "delayed" ? "The run's job is delayed." : "The run has no worker. It continues when a program starts it again.", run.error && block(run.error));
+}
+
+// ---- Steps ----
+
+/** @param {any} run @param {any} step @returns {any} */
+function timing(run, step) {
+  if (isRecord(step) || !step["started-at"]) return null;
+  const due = step["due-in"] !== null && step["finished-at"] === null && `, ${duration(step["due-in"])} left`;
+  return [step.attempt > 1 && `${several(Number(step.attempt), "attempt")}, `, took(step["started-at"], endOf(run, step)), due];
+}
+
+/** Where the step lies in the time of the whole run. @param {any} run @param {any} step @returns {HTMLElement} */
+function span(run, step) {
+  const from = Number(run["created-at"]), whole = Math.max(1, endOf(run, run) - from), began = Number(step["started-at"]);
+  const share = (ms) => Math.min(1, Math.max(0, ms / whole));
+  return bar(isRecord(step) || !began ? [] : [{ from: Math.min(0.996, share(began - from)), share: share(endOf(run, step) - began), tone: STEP_TONES[step.state], title: step.state }]);
+}
+
+/** @param {string} name @param {?string} bytes @returns {any} */
+function stepValue(name, bytes) {
+  if (bytes === null) return null;
+  if (bytes.length <= INLINE_BYTES && !bytes.includes("\n")) return html("div", {}, faint(`${name} `), label(bytes));
+  return html("details", {}, html("summary", {}, `${name} `, label(bytes, 60)), storedValue(bytes, name));
+}
+
+/** @param {any} run @param {any} step @returns {Promise<HTMLElement>} */
+async function stepRow(run, step) {
+  const failures = step.history ?? [], items = (fields) => ({ tab: "items", name: run.name, step: step.position, ...fields });
+  return html("li", { "data-key": step.position },
+    html("div", { class: "step" },
+      html("span", {}, faint(`${step.position} `), stepName(step), step.kind !== "step" && faint(` ${step.kind}`), " ", badge(STEP_TONES[step.state], step.state)),
+      span(run, step), faint(timing(run, step))),
+    step.map && [mapProgress(step.map), pager("", { "Failed items": step.map.failed + step.map.canceled > 0 && items({ failed: 1 }), "All items": items() })],
+    step.error && step.state !== "done" && html("div", { class: "trouble bad" }, label(step.error, 400)),
+    stepValue("result", step.result), stepValue("checkpoint", step.checkpoint),
+    failures.length > 0 && html("details", {}, html("summary", {}, several(failures.length, "failed attempt")), failedAttempts(failures)),
+    RETRIED_STATES.includes(run.state) && !isRecord(step) && step.kind !== "undo" && await buttons([retryFrom(run, step)]));
+}
+
+/** @param {Route} route @param {any} run @returns {Promise<HTMLElement>} */
+async function stepList(route, run) {
+  const rows = [], total = Number(run["step-count"]), end = position(route.at) + run.steps.length;
+  if (RETRIED_STATES.includes(run.state)) await may(run.steps.map((step) => retryFrom(run, step).command)); // One request for all buttons.
+  for (const step of run.steps) rows.push(await stepRow(run, step));
+  const isShort = run.steps.length < PAGE_STEPS && end < total; // Large results end a page early.
+  return section("Steps", total > 0 && count(total), rows.length > 0 ? html("ol", { class: "steps" }, rows) : note("No steps yet."),
+    isShort ? pager("", { First: end > run.steps.length && { ...route, at: undefined }, Next: { ...route, at: end } }) : offsetPager(route, "at", PAGE_STEPS, total, "steps"));
+}
+
+// ---- The page ----
+
+/** @param {any} run @returns {HTMLElement} */
+const facts = (run) => factList([
+  run["created-at"] && ["created", moment(run["created-at"])], run["finished-at"] && ["finished", moment(run["finished-at"])],
+  run["created-at"] && ["duration", took(run["created-at"], run["finished-at"])], run.worker && ["worker", label(run.worker)],
+  run.job && ["job", [queueLink(run.queue), faint(" / "), jobLink(run.queue, run.job)]], run.parent && ["parent run", runLink(run.parent)],
+  run.signals.length > 0 && ["stored signals", [run.signals.slice(0, 10).map((signal) => [label(signal), " "]), run.signals.length > 10 && "…"]]]);
+
+/** @param {Route} route @returns {Promise<any>} */
+export async function runPage(route) {
+  const { name = "" } = route, path = link({ tab: "runs" }, "Runs");
+  const run = await readTimed("WORKFLOW", "GET", name, "FROMSTEP", position(route.at) + 1, "COUNT", PAGE_STEPS, ...(await hasLevel4() ? ["HISTORY"] : []));
+  if (!run) return heading(path, label(name), null, note("This run does not exist. A finished run is removed after its retention."));
+  return [
+    heading(path, [label(name, 512), " ", runBadge(run)], await buttons(runActions(run)), html("div", {}, await need(run)), facts(run)),
+    typeof run.input === "string" && section("Input", run["input-type"], storedValue(run.input, "input")),
+    await stepList(route, run),
+    run.result !== null && section("Result", run["result-type"], storedValue(run.result, "result")),
+    run.history?.length > 0 && section("Failures outside steps", "newest first", failedAttempts(run.history, false)),
+  ];
+}

@@ -1,0 +1,108 @@
+// runs.js - the list of runs, from the one that changed last. In the route, `state` may also be "awaiting".
+import { buttons } from "../base/actions.js";
+import { read, readAll, scope } from "../base/api.js";
+import { badge, faint, html, note, several } from "../base/draw.js";
+import { pager } from "../base/route.js";
+import { label } from "../base/text.js";
+import { PAGE_ITEMS, collect, describeTally, heldPage, newTally, selectableTable, sendEach } from "./listing.js";
+import { ago, errorLine, filterTabs, hasLevel4, readTimed, runLink, searchForm, section, took } from "./parts.js";
+import { RUN_TONES } from "./states.js";
+
+/** @typedef {import("../base/route.js").Route} Route */
+/** @typedef {import("./listing.js").Page} Page */
+
+const FILTERS = { "": "all", stopped: "stopped", failed: "failed", awaiting: "waiting for a signal", running: "running", idle: "idle", pending: "pending", done: "done", canceled: "canceled" };
+export const RETRIED_STATES = ["stopped", "failed", "canceled"], OPEN_STATES = ["pending", "running", "idle", "stopped"];
+
+/** @param {any} run @returns {boolean} */
+export const isAwaiting = (run) => run.step?.state === "waiting" && (run.state === "idle" || run.state === "running");
+/** @param {any} step @returns {any[]} */
+export const stepName = (step) => [label(step.name), step.key && [faint(" "), label(`[${step.key}]`)]];
+/** @param {any} run @returns {HTMLElement} */
+export const runBadge = (run) => (run.state === "stopped" ? badge("warn", "needs a person") : run.ending ? badge("orange", "ending")
+  : isAwaiting(run) ? badge("pink", "waits for a signal") : badge(RUN_TONES[run.state], run.state));
+
+/** @returns {Promise<?Object<string, bigint>>} The user's runs by state. Null: the user's permissions are not plain prefixes. */
+export async function runCounts() {
+  const { prefixes, isComplete, level } = await scope();
+  if (!isComplete || (level < 4 && prefixes[0] !== "")) return null;
+  const parts = await readAll(0, prefixes.map((prefix) => ["WORKFLOW", "COUNTS", ...(prefix ? ["PREFIX", prefix] : [])]));
+  if (parts.some((part) => part instanceof Error)) return null;
+  return Object.fromEntries(Object.keys(RUN_TONES).map((state) => [state, parts.reduce((sum, part) => sum + part[state], 0n)]));
+}
+
+/** Only idle and running runs can wait, so "awaiting" reads those two states in turn, and the cursor names the state. */
+async function readAwaiting(options, cursor, n) {
+  const [state, at] = cursor === "0" ? ["idle", "0"] : cursor.split("-");
+  const [next, runs] = await read(0, "WORKFLOW", "LIST", "RECENT", "STATE", state, "AWAITING", ...options, "CURSOR", at, "COUNT", n);
+  return [next !== 0n ? `${state}-${next}` : state === "idle" ? "running-0" : "0", runs];
+}
+
+/** @param {{state?: string, search?: string, cursor?: string}} filter @param {number} [wanted] @param {number} [readsMax] @returns {Promise<Page>} */
+export async function readRuns({ state, search, cursor }, wanted = PAGE_ITEMS, readsMax = undefined) {
+  const options = search ? ["SEARCH", search] : [], ofState = state && state !== "awaiting" ? ["STATE", state] : [];
+  if (!await hasLevel4()) {
+    const [, runs] = await readTimed("WORKFLOW", "LIST", "RECENT", ...ofState, "COUNT", state === "awaiting" ? 1000 : wanted);
+    return { items: state === "awaiting" ? runs.filter(isAwaiting).slice(0, wanted) : runs, next: null };
+  }
+  return collect((at, n) => (state === "awaiting" ? readAwaiting(options, at, n)
+    : readTimed("WORKFLOW", "LIST", "RECENT", ...ofState, ...options, "CURSOR", at, "COUNT", n)), cursor, wanted, readsMax);
+}
+
+// ---- Actions on many runs ----
+
+const VERBS = [
+  { word: "RETRY", verb: "Retry", past: "Retried", kind: "primary", states: RETRIED_STATES, text: "Each run repeats the step at which it ended. A run that has been undone starts over." },
+  { word: "CANCEL", verb: "Cancel", past: "Canceled", kind: "danger", states: OPEN_STATES, text: "Each run loses its worker, and its undo steps are executed." },
+];
+
+/** A retry of a run that is under way would skip its sleep, so the states are read again first. */
+async function changeRuns(tally, { word, states }, names) {
+  const runs = await readAll(0, names.map((name) => ["WORKFLOW", "GET", name, "BRIEF", "COUNT", 1]));
+  const fitting = names.filter((_, i) => states.includes(runs[i]?.state));
+  if (fitting.length < names.length) Object.assign(tally, { skipped: tally.skipped + names.length - fitting.length, reason: `the run is not ${states.join(" or ")}` });
+  return sendEach(tally, fitting.map((name) => ["WORKFLOW", word, name]));
+}
+
+/** @param {any[]} runs @returns {import("../base/actions.js").Action[]} */
+const actionsOnSelection = (runs) => VERBS.filter(({ states }) => runs.some((run) => states.includes(run.state))).map((verb) => ({
+  label: `${verb.verb} ${several(runs.length, "run")}`, kind: verb.kind, command: ["WORKFLOW", verb.word, runs[0].name],
+  ask: { title: `${verb.verb} ${several(runs.length, "run")}?`, text: verb.text },
+  run: async (_, progress) => describeTally(await changeRuns(newTally(), verb, runs.map((run) => run.name)), verb.past, "run", progress),
+}));
+
+/** A run that changes moves before the cursor, so none is found twice. @param {Route} route @param {any} example @returns {import("../base/actions.js").Action[]} */
+const actionsOnAll = ({ state, search }, example) => VERBS.filter(({ states }) => states.includes(state)).map((verb) => ({
+  label: `${verb.verb} all${search ? " that match" : ""}`, kind: verb.kind, command: ["WORKFLOW", verb.word, example.name],
+  ask: { title: [`${verb.verb} all of your ${state} runs`, search && [" that contain ", label(search)], "?"], text: verb.text },
+  async run(_, progress) {
+    const tally = newTally();
+    for (let cursor = "0"; cursor !== null && !progress.isStopped;) {
+      const page = await readRuns({ state, search, cursor });
+      await changeRuns(tally, verb, page.items.map((run) => run.name));
+      progress.report(`${verb.past} ${several(tally.n, "run")}`);
+      cursor = page.next;
+    }
+    return describeTally(tally, verb.past, "run", progress);
+  },
+}));
+
+// ---- The page ----
+
+const cells = (run) => [runLink(run.name), runBadge(run), run.step && run.state !== "done" && stepName(run.step), run.state !== "done" && errorLine(run.error),
+  run["created-at"] && took(run["created-at"], run["finished-at"]), ago(run["changed-at"])];
+
+/** @param {Route} route @returns {Promise<any>} */
+export async function runsPage(route) {
+  const state = Object.hasOwn(FILTERS, route.state) ? route.state : "", { search } = route, first = { tab: "runs", state: state || undefined, search };
+  const counts = await runCounts(), canSearch = await hasLevel4();
+  const { items, next, selected } = await heldPage(route, () => readRuns({ ...route, state }));
+  const canSelect = (await buttons(actionsOnSelection(items))).hasChildNodes();
+  const tab = ([s, text]) => ({ text, route: { ...first, state: s || undefined }, isCurrent: s === state, n: counts?.[s], tone: { stopped: "warn", failed: "bad" }[s] });
+  return section("Runs", "of workflows, from the one that changed last", filterTabs(Object.entries(FILTERS).map(tab)),
+    html("div", { class: "tools" }, canSearch && searchForm(first, "search", "Name or error"),
+      await buttons(selected.size > 0 ? actionsOnSelection(items.filter((run) => selected.has(run.name))) : canSearch && items.length > 0 ? actionsOnAll({ state, search }, items[0]) : [])),
+    selectableTable(canSelect ? selected : null, ["run", "state", "step", "error", "duration", "changed"], items, (run) => run.name, cells) ||
+      note(next ? "No run has matched so far. The search continues on the next page." : state || search ? "No run matches." : "No runs yet."),
+    pager(items.length > 0 && `${several(items.length, "run")} shown`, { First: route.cursor !== undefined && first, Next: next && { ...first, cursor: next } }));
+}

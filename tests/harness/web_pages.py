@@ -1,0 +1,56 @@
+"""Uses the pages of the web UI in a browser, as a person does."""
+import json
+import urllib.parse
+
+from browser import Browser
+from cluster import expect
+
+
+def log_in(b: Browser, user: str, password: str) -> None:
+    b.fill("user", user)
+    b.press("Tab")
+    b.call("Input.insertText", text=password)
+    b.press("Enter")
+
+
+def go(b: Browser, tab: str, **fields: object) -> None:
+    fragment = "#%s?%s" % (tab, urllib.parse.urlencode(fields, quote_via=urllib.parse.quote))
+    b.value("location.hash = %s" % json.dumps(fragment))
+
+
+def find(selector: str, text: str) -> str:
+    """A script for the first element that is up to date and contains the text."""
+    return "[...document.querySelectorAll(%s)].find(e => !e.closest('.outdated') && e.textContent.includes(%s))" % (
+        json.dumps(selector), json.dumps(text))
+
+
+def click(b: Browser, text: str, selector: str = "main :is(a, button)") -> None:
+    element = find(selector, text)
+    b.wait("!!" + element)
+    b.value(element + ".click()")
+
+
+def confirm(b: Browser, question: str, button: str, **answers: str) -> None:
+    b.wait("document.getElementById('question').open")
+    b.wait_text("question", question)
+    for name, text in answers.items():
+        b.value("document.querySelector('#question [name=%s]').value = %s" % (name, json.dumps(text)))
+    click(b, button, "#question button")
+
+
+def shown_text(b: Browser) -> str:
+    return str(b.value("document.body.innerText"))
+
+
+def look_with_devices(b: Browser, name: str) -> None:
+    """Checks that nothing is wider than the screen."""
+    for device, width, scheme in [("phone", 360, "dark"), ("desktop", 1280, "light")]:
+        b.become(width, scheme)
+        b.wait("[...document.querySelectorAll('html, section > div, pre')]"
+               ".every(e => e.scrollWidth <= Math.min(%d, e.clientWidth))" % width)
+        b.screenshot("%s-%s" % (name, device))
+
+
+def expect_no_harm(b: Browser) -> None:
+    expect(b.value("document.querySelectorAll(':is(main, dialog, #outcome) img').length") == 0, "a name became markup")
+    expect(not b.complaints(), "the browser complains: %s", b.complaints())
