@@ -1,0 +1,32 @@
+/* text_file.h - the reader for every file that a user types, whichever editor or shell has saved it. Any thread.
+ *
+ * The input is UTF-8, UTF-16 or UTF-32, with or without a byte order mark. The result is UTF-8, and its lines end in LF.
+ * - CRLF ends a line. So does a CR alone, if the file has no LF.
+ * - A byte order mark is removed from the start of every line, because `cat` joins files that have one.
+ * - Other bytes that are not UTF-8 stay as they are, since a path or a password may contain them.
+ * - A NUL character is an error, so the result is also a C string.
+ * deploy/python/holdfast/_text_file.py has the same rules. */
+#pragma once
+#include "store/base/buf.h"
+#include <stdio.h>
+
+#define TEXT_FILE_BYTES_MAX ((size_t)1 << 20) /* Enough for settings, secrets and certificates. */
+#define TEXT_FILE_WHY_MAX 100
+
+/* Reads a file or a pipe of at most bytes_max bytes into *ret, which the caller releases after a success.
+ * A failure sets errno, to EILSEQ if the file is not text, and `why`, which gives the line but not the path, and quotes
+ * nothing from the file. Print it as "PATH: WHY". */
+bool text_file_read(const char *path, size_t bytes_max, struct buf *ret, char why[TEXT_FILE_WHY_MAX]);
+/* The same for the rest of a stream, which stays open. */
+bool text_file_read_stream(FILE *stream, size_t bytes_max, struct buf *ret, char why[TEXT_FILE_WHY_MAX]);
+/* The same for bytes that have been read already. Replaces *text, which the caller releases in any case. */
+bool text_file_decode(struct buf *text, char why[TEXT_FILE_WHY_MAX]);
+
+/* The lines of a decoded text. Set `rest`, and zero `number`. */
+struct text_lines {
+    struct bytes rest;
+    size_t number; /* Of the line that was returned last, from 1. */
+};
+
+/* Returns the next line without its LF, or false at the end. The last line needs no LF. */
+bool text_lines_next(struct text_lines *lines, struct bytes *ret);

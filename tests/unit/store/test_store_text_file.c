@@ -1,0 +1,86 @@
+/* test_store_text_file.c - the reader of typed files. */
+#include "store/base/text_file.h"
+#include <errno.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <cmocka.h>
+
+#define RAW(literal) {(const uint8_t *)(literal), sizeof(literal) - 1}
+
+struct example {
+    struct bytes raw;
+    const char *want;
+};
+
+static void every_encoding_gives_the_same_text(void **state)
+{
+    (void)state;
+    static const struct example examples[] = {
+        {RAW(""), ""},
+        {RAW("\xff\xfe"), ""},
+        {RAW("x\r\ny\r\r\n\r\nz"), "x\ny\n\nz"},
+        {RAW("x\ry\r"), "x\ny\n"},
+        {RAW("x\ry\n"), "x\ry\n"},
+        {RAW("\xef\xbb\xbfx\n\xef\xbb\xbfy\n"), "x\ny\n"},
+        {RAW("caf\xe9\n"), "caf\xe9\n"},
+        {RAW("\xff\xfex\0\r\0\n\0\xe9\0\x3d\xd8\x00\xde"), "x\n\u00e9\U0001f600"},
+        {RAW("\xfe\xff\0x\0\n\x65\xe5"), "x\n\u65e5"},
+        {RAW("x\0y\0"), "xy"},
+        {RAW("\0x\x65\xe5\x65\xe5\0\n"), "x\u65e5\u65e5\n"},
+        {RAW("\xff\xfe\0\0x\0\0\0\0\xf6\x01\0"), "x\U0001f600"},
+        {RAW("\0\0\xfe\xff\0\0\0x"), "x"},
+        {RAW("x\0\0\0\n\0\0\0"), "x\n"},
+    };
+    for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
+        struct buf text = {0};
+        char why[TEXT_FILE_WHY_MAX];
+        buf_append(&text, examples[i].raw.base, examples[i].raw.len);
+        assert_true(text_file_decode(&text, why));
+        assert_string_equal(text.text, examples[i].want);
+        assert_int_equal(text.len, strlen(examples[i].want));
+        buf_release(&text);
+    }
+}
+
+static void an_error_gives_the_line(void **state)
+{
+    (void)state;
+    static const struct example examples[] = {
+        {RAW("one\0two\0"), "line 1 contains a NUL byte"},
+        {RAW("x\0y\n"), "line 1 contains a NUL byte"},
+        {RAW("first line\nsecond line\n\xff\xfex\0\n\0"), "line 3 contains a NUL byte"},
+        {RAW("first line\nx\0y\0z\0w\0v\0u\0t\0s\0\r\0\n\0\n"), "line 2 contains a NUL byte"},
+        {RAW("\xff\xfex\0\n\0y"), "line 2 is not valid UTF-16"},
+        {RAW("\xff\xfe\x3d\xd8x\0"), "line 1 is not valid UTF-16"},
+        {RAW("\xff\xfe\0\0\0\0\x11\0"), "line 1 is not valid UTF-32"},
+    };
+    for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
+        struct buf text = {0};
+        char why[TEXT_FILE_WHY_MAX];
+        buf_append(&text, examples[i].raw.base, examples[i].raw.len);
+        assert_false(text_file_decode(&text, why));
+        assert_int_equal(errno, EILSEQ);
+        why[strcspn(why, ";")] = '\0';
+        assert_string_equal(why, examples[i].want);
+        buf_release(&text);
+    }
+}
+
+static void an_endless_file_stops_at_the_limit(void **state)
+{
+    (void)state;
+    struct buf text;
+    char why[TEXT_FILE_WHY_MAX];
+    assert_false(text_file_read("/dev/zero", 100, &text, why));
+    assert_string_equal(why, "the file is too large (limit: 100 bytes)");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_encoding_gives_the_same_text),
+        cmocka_unit_test(an_error_gives_the_line),
+        cmocka_unit_test(an_endless_file_stops_at_the_limit),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
