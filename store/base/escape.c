@@ -90,6 +90,10 @@ void escape_print_shell_word(FILE *to, const char *text)
         return;
     }
     bool needs_escapes = !is_plain(bytes_of_text(text));
+    if (!needs_escapes && strchr(text, '\'') != NULL && strpbrk(text, "\"$`\\!") == NULL) {
+        fprintf(to, "\"%s\"", text);
+        return;
+    }
     fputs(needs_escapes ? "$'" : "'", to);
     while (*text != '\0') {
         size_t len = strcspn(text, needs_escapes ? "'\\" : "'");

@@ -19,7 +19,7 @@ size_t escape_some(struct bytes *text, enum escape_style style, char *ret, size_
 /* One line for printf("%s"), cut to fit. Returns ret. */
 const char *escape_line(struct bytes text, char *ret, size_t cap);
 void escape_print(FILE *to, struct bytes text, enum escape_style style);
-/* Prints `text` so that a shell reads it as one word: in '...' if necessary, or in $'...' if it needs escapes. */
+/* Prints `text` so that a shell reads it as one word: in quotes if necessary, or in $'...' if it needs escapes. */
 void escape_print_shell_word(FILE *to, const char *text);
 
 /* The length of the first character of `text`, which is not empty, or 0 if that character must be escaped. */

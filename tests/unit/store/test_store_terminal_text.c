@@ -37,7 +37,9 @@ static void shell_words_are_quoted_as_simply_as_possible(void **state)
 {
     (void)state;
     static const char *const words[][2] = {
-        {"a/b.c", "a/b.c"}, {"", "''"}, {"a $b\\", "'a $b\\'"}, {"it's", "'it'\\''s'"}, {"'\\\n", "$'\\'\\\\\\x0a'"},
+        {"a/b.c", "a/b.c"},       {"", "''"},
+        {"a $b\\", "'a $b\\'"},   {"it's", "\"it's\""},
+        {"it's!", "'it'\\''s!'"}, {"'\\\n", "$'\\'\\\\\\x0a'"},
     };
     for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
         char *got;
