@@ -4,7 +4,6 @@
 #include "node/client/profile.h"
 #include "node/client/address.h"
 #include "node/settings/settings_file.h"
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -103,8 +102,8 @@ static int read_lines(struct profile *p, struct settings_file *file, char why[PR
         rc = take_line(p, &line, fault);
     if (rc == 0 && file->why[0] == '\0')
         return 0;
-    snprintf(why, PROFILE_WHY_MAX, "client profile %.150s, line %u: %s", p->path, file->line,
-             rc != 0 ? fault : file->why);
+    snprintf(why, PROFILE_WHY_MAX, "client profile %.150s, line %u: %.150s%s", p->path, file->line,
+             rc != 0 ? fault : file->why, rc != 0 ? settings_hint(&line) : "");
     return rc != 0 ? rc : CLIENT_EINVAL;
 }
 
@@ -112,8 +111,7 @@ static int read_file(struct profile *p, char why[PROFILE_WHY_MAX])
 {
     struct settings_file file;
     if (!settings_open(&file, p->path)) {
-        snprintf(why, PROFILE_WHY_MAX, "cannot read the client profile %.150s: %s", p->path,
-                 errno != 0 ? strerror(errno) : SETTINGS_NOT_TEXT);
+        snprintf(why, PROFILE_WHY_MAX, "cannot read the client profile %.150s: %s", p->path, file.why);
         return CLIENT_EINVAL;
     }
     int rc = read_lines(p, &file, why);

@@ -1,5 +1,6 @@
 /* env_file.c - follows systemd.exec(5). Unlike in a settings file, a comment must have a line of its own, and a byte
- * order mark is part of the first name. Entries are unquoted in place, because they never grow. */
+ * order mark is part of the first name. This is why text_file.h is not used: --check must see what systemd
+ * will see. Entries are unquoted in place, because they never grow. */
 #include "node/settings/env_file.h"
 #include "store/base/file.h"
 #include <errno.h>

@@ -1,81 +1,28 @@
 /* settings_file.c - see settings_file.h */
 #include "node/settings/settings_file.h"
-#include "store/base/file.h"
 #include <errno.h>
-#include <iconv.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define FILE_BYTES_MAX ((size_t)1 << 20)
 #define BLANKS " \t\f\v"
 
 /* ---- The text ---- */
 
-/* By its mark, or by the first letter, which is one that everybody has. NULL: it is in none of these. */
-static const char *wide_encoding(const char *bytes, size_t len)
-{
-    if (len < 2)
-        return NULL;
-    if (memcmp(bytes, "\xff\xfe", 2) == 0 || (bytes[0] != '\0' && bytes[1] == '\0'))
-        return "UTF-16LE";
-    return memcmp(bytes, "\xfe\xff", 2) == 0 || (bytes[0] == '\0' && bytes[1] != '\0') ? "UTF-16BE" : NULL;
-}
-
-static char *narrow(char *bytes, size_t *len, const char *encoding)
-{
-    size_t left = *len, room = 2 * *len, cap = room;
-    char *in = bytes, *text = malloc(cap + 2), *out = text;
-    iconv_t with = iconv_open("UTF-8", encoding);
-    bool done = text != NULL && with != (iconv_t)-1 && iconv(with, &in, &left, &out, &room) != (size_t)-1;
-    if (with != (iconv_t)-1)
-        iconv_close(with);
-    free(bytes);
-    if (!done) {
-        free(text);
-        errno = 0;
-        return NULL;
-    }
-    *len = cap - room;
-    return text;
-}
-
 bool settings_open_stream(struct settings_file *f, FILE *file)
 {
-    struct buf all = {0};
+    struct buf text = {0};
     *f = (struct settings_file){0};
-    if (!file_read_stream(file, FILE_BYTES_MAX, &all)) {
-        buf_release(&all);
-        return false;
-    }
-    char *text = all.text;
-    size_t len = all.len;
-    const char *encoding = wide_encoding(text, len);
-    f->starts_with_nul = encoding != NULL && text[0] == '\0';
-    if (encoding != NULL)
-        text = narrow(text, &len, encoding);
-    if (text == NULL)
-        return false;
-    text[len] = '\0';
-    f->text = text;
-    f->next = text + (strncmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0);
-    if (strlen(text) == len)
-        return true;
-    settings_close(f);
-    errno = 0;
-    return false;
+    bool ok = text_file_read_stream(file, TEXT_FILE_BYTES_MAX, &text, f->why);
+    f->text = f->next = text.text;
+    return ok;
 }
 
 bool settings_open(struct settings_file *f, const char *path)
 {
+    struct buf text = {0};
     *f = (struct settings_file){0};
-    FILE *file = fopen(path, "re");
-    if (file == NULL)
-        return false;
-    bool ok = settings_open_stream(f, file);
-    int error = errno;
-    fclose(file);
-    errno = error;
+    bool ok = text_file_read(path, TEXT_FILE_BYTES_MAX, &text, f->why);
+    f->text = f->next = text.text;
     return ok;
 }
 
@@ -87,11 +34,11 @@ void settings_close(struct settings_file *f)
 
 /* ---- Lines ---- */
 
-/* Ends at \n, \r\n or \r. */
+/* A setting cannot contain a CR, so one that the reader has left ends the line too. */
 static char *take_line(struct settings_file *f)
 {
     char *line = f->next, *end = line + strcspn(line, "\r\n");
-    f->next = end[0] == '\r' && end[1] == '\n' ? end + 2 : end[0] != '\0' ? end + 1 : end;
+    f->next = end + (*end != '\0');
     *end = '\0';
     f->line++;
     return line;
@@ -164,26 +111,24 @@ bool settings_next(struct settings_file *f, struct settings_line *ret)
     return false;
 }
 
-static bool is_ascii(const char *text)
+const char *settings_hint(const struct settings_line *line)
 {
-    while (*text != '\0' && (unsigned char)*text < 0x80)
-        text++;
-    return *text == '\0';
+    if (strstr(line->all, "\u00a0") != NULL)
+        return " (the line contains a no-break space)";
+    bool has_quote = strstr(line->all, "\u201c") != NULL || strstr(line->all, "\u2018") != NULL;
+    return has_quote ? " (the line contains a typographic quote)" : "";
 }
 
 bool settings_read_secret(const char *path, char *ret, size_t cap, char why[SETTINGS_WHY_MAX])
 {
     struct settings_file f;
     if (!settings_open(&f, path)) {
-        snprintf(why, SETTINGS_WHY_MAX, "%s", errno != 0 ? strerror(errno) : SETTINGS_NOT_TEXT);
+        snprintf(why, SETTINGS_WHY_MAX, "%.*s", SETTINGS_WHY_MAX - 1, f.why);
         return false;
     }
     size_t len = strcspn(f.next, "\r\n");
     bool ok = strspn(f.next, BLANKS) < len && len < cap && f.next[len + strspn(f.next + len, "\r\n \t")] == '\0';
-    bool is_binary = f.starts_with_nul && !is_ascii(f.next); /* Most bytes decode as some UTF-16 text. */
-    if (is_binary)
-        snprintf(why, SETTINGS_WHY_MAX, "the file starts with a NUL byte: save the secret as UTF-8 text");
-    else if (ok)
+    if (ok)
         snprintf(ret, cap, "%.*s", (int)len, f.next);
     else
         snprintf(why, SETTINGS_WHY_MAX, "the file must contain one line of 1 to %zu bytes", cap - 1);
@@ -191,5 +136,5 @@ bool settings_read_secret(const char *path, char *ret, size_t cap, char why[SETT
     explicit_bzero(f.next, len);
     settings_close(&f);
     errno = is_blank ? ENODATA : 0;
-    return ok && !is_binary;
+    return ok;
 }

@@ -1,16 +1,12 @@
-/* settings_file.h - a file of settings as people, their editors and other systems save it: lines of "name = value", in
- * UTF-8 or UTF-16, with any line ends; comments behind # or ; at the start of a line or behind a blank; quotes around a
- * value are none of it. */
+/* settings_file.h - a file of settings: lines of "name = value", read by store/base/text_file.h. A comment starts with
+ * # or ; at the start of a line or after a blank. Quotes around a value are not part of it. */
 #pragma once
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdio.h>
+#include "store/base/text_file.h"
 
 struct settings_file {
     char *text, *next;
     unsigned line;
-    bool starts_with_nul; /* The file was therefore read as UTF-16 without a byte order mark. */
-    char why[128];        /* What is wrong with the line that settings_next() stopped at; "": nothing. */
+    char why[128]; /* Why the file could not be opened, or why settings_next() stopped at a line; "": no error. */
 };
 
 /* One line that says something. What is pointed to lives as long as the file is open. */
@@ -23,16 +19,17 @@ struct settings_line {
     bool may_be_cut; /* An unquoted value ended at a comment that could be part of it, as in "abc #def". */
 };
 
-#define SETTINGS_NOT_TEXT "the file is not UTF-8 or UTF-16 text"
-/* False: it cannot be read; errno says why, or 0 when it is no text. */
+/* Returns false, and sets errno and f->why, if the file cannot be read or is not text. */
 bool settings_open(struct settings_file *f, const char *path);
 /* The same for a stream, which is read to its end and stays open. */
 bool settings_open_stream(struct settings_file *f, FILE *file);
 /* False at the end, or at a line with something wrong in it. */
 bool settings_next(struct settings_file *f, struct settings_line *ret);
+/* Returns an addition for an error about this line if the line has a character that looks like ASCII, or else "". */
+const char *settings_hint(const struct settings_line *line);
 void settings_close(struct settings_file *f);
 
 /* A file of one line, taken as it is but for the line's end. False: why, which quotes nothing of it.
  * errno is then ENODATA if the file is empty or blank. */
-#define SETTINGS_WHY_MAX 80
+#define SETTINGS_WHY_MAX TEXT_FILE_WHY_MAX
 bool settings_read_secret(const char *path, char *ret, size_t cap, char why[SETTINGS_WHY_MAX]);

@@ -115,11 +115,11 @@ static int load_file(struct config *config, const char *path, char error[CONFIG_
     struct settings_line line;
     int rc = 0;
     if (!settings_open(&file, path))
-        return config_fail(error, "cannot read config file %.300s: %s", path,
-                           errno != 0 ? strerror(errno) : SETTINGS_NOT_TEXT);
+        return config_fail(error, "cannot read config file %.300s: %s", path, file.why);
     config->n_members = 0; /* Lines of members add up, but not to a default. */
     while (rc == 0 && settings_next(&file, &line))
-        rc = take_line(&r, &line);
+        if ((rc = take_line(&r, &line)) != 0)
+            snprintf(error + strlen(error), CONFIG_ERROR_MAX - strlen(error), "%s", settings_hint(&line));
     if (rc == 0 && file.why[0] != '\0')
         rc = config_fail(error, "%.300s:%u: %s", path, file.line, file.why);
     settings_close(&file);
@@ -190,7 +190,8 @@ static int load_env_file(struct config *config, char error[CONFIG_ERROR_MAX])
         return errno == ENOENT || errno == EACCES
                    ? 0
                    : config_fail(error, "cannot read %.300s: %s", path,
-                                 errno == EILSEQ ? "the file is not UTF-8 text" : strerror(errno));
+                                 errno == EILSEQ ? "the file is not UTF-8 text, which systemd requires"
+                                                 : strerror(errno));
     config->sources.has_env_file = true;
     config->sources.ignored_env_line = file.ignored_line;
     return load_environment(config, file.variables, why) == 0 ? 0 : config_fail(error, "%.100s: %.400s", path, why);

@@ -4,6 +4,7 @@
 #include "store/base/utf8.h"
 #include <errno.h>
 
+#define LOAD_BYTES_MAX ((size_t)64 << 20)
 #define MARK 0xfeff
 #define MARK_UTF8 "\xef\xbb\xbf"
 
@@ -188,4 +189,10 @@ bool text_file_read(const char *path, size_t bytes_max, struct buf *ret, char wh
     fclose(stream);
     errno = error;
     return ok;
+}
+
+char *text_file_load(const char *path, char why[TEXT_FILE_WHY_MAX])
+{
+    struct buf text;
+    return text_file_read(path, LOAD_BYTES_MAX, &text, why) ? text.text : NULL;
 }

@@ -10,7 +10,7 @@
 #include "store/base/buf.h"
 #include <stdio.h>
 
-#define TEXT_FILE_BYTES_MAX ((size_t)1 << 20) /* Enough for settings, secrets and certificates. */
+#define TEXT_FILE_BYTES_MAX ((size_t)1 << 20) /* Enough for settings and secrets. */
 #define TEXT_FILE_WHY_MAX 100
 
 /* Reads a file or a pipe of at most bytes_max bytes into *ret, which the caller releases after a success.
@@ -21,6 +21,10 @@ bool text_file_read(const char *path, size_t bytes_max, struct buf *ret, char wh
 bool text_file_read_stream(FILE *stream, size_t bytes_max, struct buf *ret, char why[TEXT_FILE_WHY_MAX]);
 /* The same for bytes that have been read already. Replaces *text, which the caller releases in any case. */
 bool text_file_decode(struct buf *text, char why[TEXT_FILE_WHY_MAX]);
+
+/* As text_file_read(), with a limit that fits any bundle of certificates. Returns the text for the caller to free, or
+ * NULL. It is the reader for raft/tls, which cannot use this module. */
+char *text_file_load(const char *path, char why[TEXT_FILE_WHY_MAX]);
 
 /* The lines of a decoded text. Set `rest`, and zero `number`. */
 struct text_lines {
