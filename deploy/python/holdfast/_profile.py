@@ -6,12 +6,14 @@ import re
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from ._text_file import read_text
 from ._values import check_seconds
 
 _NODES_DEFAULT = "127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403"
 _SYSTEM_PROFILE = "/etc/holdfast/client.conf"
 _PATHS = ("ca", "cert", "key", "password_file")
-_FILE_BYTES_MAX = 1 << 20
+_SETTING = re.compile(r"""\s*([^=:]*?)\s*[=:]\s*(?:[#;].*|(?:"([^"]*)"|'([^']*)'|([^\s"'#;].*?))(?:\s+[#;].*)?)?\s*""",
+                      re.ASCII)
 _UNITS = {"": 1, "ms": 0.001, "s": 1, "m": 60, "h": 3600}
 
 
@@ -42,30 +44,33 @@ def _parse_nodes(text: str, source: str = "nodes") -> list[Address]:
     return list(dict.fromkeys(nodes))
 
 
-def _read_text(path: str, what: str) -> str:
-    try:
-        with open(path, "rb") as file:
-            data = file.read(_FILE_BYTES_MAX)
-    except OSError as error:
-        raise ValueError(f"cannot read the {what} {path}: {error.strerror}") from None
-    is_wide = data.startswith((b"\xff\xfe", b"\xfe\xff"))
-    return re.sub("\r\n?", "\n", data.decode("utf-16" if is_wide else "utf-8-sig", "surrogateescape"))
-
-
 def _read_password(path: str) -> str:
-    password, _, rest = _read_text(path, "password file").partition("\n")
-    if not password.strip() or rest.strip():
+    match = re.fullmatch(r"([^\r\n]*)(?:[\r\n][\r\n \t]*)?", read_text(path, "password file"))
+    password = match[1] if match else ""
+    if not password.strip(" \t\f\v"):
         raise ValueError(f"the password file {path} must contain one line")
     return password
+
+
+def password_oddity(password: str) -> str | None:
+    """Name a character that is easy to overlook, as node/settings/secret_text.h does."""
+    trimmed = password.removeprefix("\ufeff").rstrip("\r\n")
+    if trimmed != trimmed.strip(" \t"):
+        return "begins or ends with a space or tab"
+    if len(trimmed) > 2 and trimmed[0] == trimmed[-1] and trimmed[0] in "\"'":
+        return "includes the quotes around it"
+    if password.startswith("\ufeff"):
+        return "begins with a byte order mark"
+    return "ends with a line break" if trimmed != password else None
 
 
 def _read_profile(path: str) -> dict[str, str]:
     """Errors quote no value, because a user may have put a password there."""
     values: dict[str, str] = {}
-    for number, line in enumerate(_read_text(path, "client profile").split("\n"), 1):
-        if re.match(r"\s*([#;]|$)", line):
+    for number, line in enumerate(re.split("[\r\n]", read_text(path, "client profile")), 1):
+        if re.match(r"\s*([#;]|$)", line, re.ASCII):
             continue
-        match = re.fullmatch(r"""\s*(\w+)\s*[=:]\s*(?:"([^"]+)"|'([^']+)'|([^\s"'#;].*?))(?:\s+[#;].*)?\s*""", line)
+        match = _SETTING.fullmatch(line)
         where = f"client profile {path}, line {number}"
         if not match:
             raise ValueError(f"{where}: expected 'name = value'")
@@ -73,6 +78,8 @@ def _read_profile(path: str) -> dict[str, str]:
         if name not in ("nodes", "user", *_PATHS):
             raise ValueError(f"{where}: unknown name {name!r:.40}; "
                              "expected nodes, ca, cert, key, user or password_file")
+        if not value:
+            raise ValueError(f"{where}: {name} has no value")
         if name in values:
             raise ValueError(f"{where}: {name} is set twice")
         values[name] = os.path.join(os.path.dirname(path), value) if name in _PATHS else value
