@@ -4,6 +4,7 @@
 #include "node/server/logging/log.h"
 #include "node/server/logging/quote.h"
 #include "store/base/clock.h"
+#include "store/base/escape.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>
@@ -137,24 +138,16 @@ static size_t put_line(char *line, size_t cap, enum log_level level, const char 
     return (size_t)snprintf(line, cap, "%s %-7s %s\n", when, name, message);
 }
 
-/* Text from outside (names, error words of peers) must not forge a line of its own. */
-static void blank_controls(char *text)
-{
-    for (; *text != '\0'; text++)
-        if ((unsigned char)*text < 0x20 || *text == 0x7f)
-            *text = ' ';
-}
-
 void log_write(enum log_level level, const char *format, ...)
 {
     if (level > out.level)
         return;
-    char message[LOG_MESSAGE_MAX], line[2 * LOG_MESSAGE_MAX + LOG_FRAME_MAX];
+    char message[LOG_MESSAGE_MAX], escaped[LOG_MESSAGE_MAX], line[2 * LOG_MESSAGE_MAX + LOG_FRAME_MAX];
     va_list args;
     va_start(args, format);
     vsnprintf(message, sizeof message, format, args);
     va_end(args);
-    blank_controls(message);
-    ssize_t written = write(out.fd, line, put_line(line, sizeof line, level, message));
+    escape_line(bytes_of_text(message), escaped, sizeof escaped); /* Text from outside must not forge a line. */
+    ssize_t written = write(out.fd, line, put_line(line, sizeof line, level, escaped));
     (void)written;
 }

@@ -2,7 +2,7 @@
 #pragma once
 #include <stddef.h>
 
-/* Controls become blanks, and what is not UTF-8 question marks. `to` has room for twice the length of text.
+/* Quotes a result of escape_line() for JSON. `to` has space for twice the length of text.
  * Returns the length, without a terminator. */
 size_t quote_json(const char *text, char *to);
 /* Writes %XX for control characters, bytes that are not UTF-8, and the characters " \ % , and =. Different bytes give
