@@ -1,8 +1,10 @@
 /* ctl.c - what all commands share: opening a client, reporting errors and printing usage. */
 #include "node/cli/base/ctl.h"
 #include "node/client/leader_conn.h"
+#include "store/base/escape.h"
 #include <limits.h>
 #include <stdarg.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum ctl_exit ctl_unknown_verb(const char *command, const char *word)
@@ -44,19 +46,25 @@ enum ctl_exit ctl_run_verb(struct ctl *ctl)
 
 enum ctl_exit ctl_say(enum ctl_exit status, const char *format, ...)
 {
+    char *message;
     va_list args;
-    fflush(stdout);
-    fprintf(stderr, "holdfast: ");
     va_start(args, format);
-    vfprintf(stderr, format, args);
+    int len = vasprintf(&message, format, args);
     va_end(args);
+    fflush(stdout);
+    /* Only the format can make several lines. A line break in a name must not pass for another message. */
+    enum escape_style style = strchr(format, '\n') != NULL ? ESCAPE_LINES : ESCAPE_LINE;
+    fputs("holdfast: ", stderr);
+    escape_print(stderr, bytes_of_text(len >= 0 ? message : "out of memory"), style);
     fputc('\n', stderr);
+    if (len >= 0)
+        free(message);
     return status;
 }
 
 enum ctl_exit ctl_failed(const struct ctl *ctl, int rc)
 {
-    fprintf(stderr, "holdfast: %s\n", rc == CLIENT_ENOMEM ? "out of memory" : client_message(ctl->client));
+    ctl_say(CTL_OK, "%s", rc == CLIENT_ENOMEM ? "out of memory" : client_message(ctl->client));
     if (rc != CLIENT_ENOMEM && rc != CLIENT_EINVAL && rc != CLIENT_EUNKNOWN && rc != CLIENT_EDENIED &&
         client_ignored_profile(ctl->client))
         ctl_say(CTL_OK, "the client profile %s " CLIENT_PROFILE_IGNORED, client_ignored_profile(ctl->client));
@@ -88,7 +96,7 @@ enum ctl_exit ctl_reply(struct resp_value **reply)
     if ((*reply)->type != RESP_ERROR)
         return CTL_OK;
     enum ctl_exit status = ctl_error_status(*reply);
-    fprintf(stderr, "holdfast: %s\n", (*reply)->bytes);
+    ctl_say(status, "%s", (*reply)->bytes);
     resp_value_free(*reply);
     *reply = NULL;
     return status;

@@ -1,9 +1,11 @@
 /* json.c - what is not text must not be lost in text's clothes. */
 #include "node/cli/base/json.h"
 #include "node/cli/import/json_out.h"
+#include "store/base/escape.h"
 #include "store/files/copy.h"
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 json_t *ctl_json_bytes(const char *bytes, size_t len)
 {
@@ -30,10 +32,14 @@ json_t *ctl_json_copy(const struct copy_info *c)
 
 static enum ctl_exit print(json_t *json, size_t flags)
 {
-    int rc = json == NULL ? -1 : json_dumpf(json, stdout, JSON_ENCODE_ANY | flags);
-    putchar('\n');
+    char *text = json != NULL ? json_dumps(json, JSON_ENCODE_ANY | flags) : NULL;
     json_decref(json);
-    return rc == 0 ? CTL_OK : CTL_OUTPUT;
+    if (text == NULL)
+        return ctl_say(CTL_OUTPUT, "cannot format the output as JSON");
+    escape_print(stdout, bytes_of_text(text), ESCAPE_JSON);
+    free(text);
+    putchar('\n');
+    return ferror(stdout) ? CTL_OUTPUT : CTL_OK;
 }
 
 enum ctl_exit ctl_print_json(json_t *json)

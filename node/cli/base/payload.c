@@ -1,6 +1,7 @@
 /* payload.c - reads a value from an argument or from standard input. */
 #include "node/cli/base/payload.h"
 #include "store/base/file.h"
+#include "store/base/text_file.h"
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -17,19 +18,67 @@ static enum ctl_exit read_input(struct buf *ret)
                    INPUT_BYTES_MAX >> 20);
 }
 
-enum ctl_exit payload_read(const char *argument, struct buf *ret)
+static enum ctl_exit decode(struct buf *input)
+{
+    char why[TEXT_FILE_WHY_MAX];
+    return text_file_decode(input, why) ? CTL_OK : ctl_say(CTL_INPUT, "standard input: %s", why);
+}
+
+enum ctl_exit payload_read_text(struct buf *ret)
+{
+    enum ctl_exit status = read_input(ret);
+    return status == CTL_OK ? decode(ret) : status;
+}
+
+static bool has_mark(struct bytes input)
+{
+    return bytes_begin(input, "\xef\xbb\xbf") || bytes_begin(input, "\xff\xfe") || bytes_begin(input, "\xfe\xff");
+}
+
+/* JSON in plain UTF-8 is stored byte for byte, with its line ends. Input that is not text goes to the cluster as it is,
+ * which rejects it for its type. */
+static void decode_typed(const char *type, struct buf *input)
+{
+    bool is_json = strcasecmp(type, "json") == 0;
+    if (is_json && !has_mark(buf_bytes(input)) && memchr(input->base, '\0', input->len) == NULL)
+        return;
+    struct buf text = {0};
+    char why[TEXT_FILE_WHY_MAX];
+    if (buf_append(&text, input->base, input->len) && text_file_decode(&text, why)) {
+        while (!is_json && text.len > 0 && text.text[text.len - 1] == '\n')
+            text.len--;
+        struct buf raw = *input;
+        *input = text;
+        text = raw;
+    }
+    buf_release(&text);
+}
+
+static enum ctl_exit read_value(const char *type, struct buf *ret)
+{
+    enum ctl_exit status = read_input(ret);
+    if (status != CTL_OK)
+        return status;
+    if (type != NULL && strcasecmp(type, "str") != 0 && strcasecmp(type, "raw") != 0)
+        decode_typed(type, ret);
+    else if (has_mark(buf_bytes(ret)))
+        ctl_say(CTL_OK, "warning: standard input starts with a byte order mark, which becomes part of the value");
+    return CTL_OK;
+}
+
+enum ctl_exit payload_read(const struct ctl *ctl, const char *argument, struct buf *ret)
 {
     if (strcmp(argument, "-") == 0)
-        return read_input(ret);
+        return read_value(option_text(ctl->options, "type"), ret);
     if (!buf_reserve(ret, strlen(argument) + 1))
         return ctl_say(CTL_UNAVAILABLE, "out of memory");
     buf_append(ret, argument, strlen(argument));
     return CTL_OK;
 }
 
-enum ctl_exit payload_read_at_most(const char *argument, size_t len_max, struct buf *ret)
+enum ctl_exit payload_read_at_most(const struct ctl *ctl, const char *argument, size_t len_max, struct buf *ret)
 {
-    enum ctl_exit status = payload_read(argument, ret);
+    enum ctl_exit status = payload_read(ctl, argument, ret);
     if (status == CTL_OK && ret->len > len_max)
         return ctl_say(CTL_REFUSED, "TOOLARGE the value has %zu bytes (limit: %zu)", ret->len, len_max);
     return status;

@@ -4,7 +4,10 @@
 #include "store/base/buf.h"
 
 /* Appends the argument to *ret, or all of standard input if the argument is "-". On success ret->base is not NULL.
+ * The input is bytes, unless --type says that it is JSON, a number or a boolean: those are read as text.
  * The caller releases *ret, also after a failure, which has been reported. */
-enum ctl_exit payload_read(const char *argument, struct buf *ret);
+enum ctl_exit payload_read(const struct ctl *ctl, const char *argument, struct buf *ret);
 /* The same, but rejects a longer value as the cluster would. A node disconnects after a very large request. */
-enum ctl_exit payload_read_at_most(const char *argument, size_t len_max, struct buf *ret);
+enum ctl_exit payload_read_at_most(const struct ctl *ctl, const char *argument, size_t len_max, struct buf *ret);
+/* Reads all of standard input as text (store/base/text_file.h), for a command that takes one value from each line. */
+enum ctl_exit payload_read_text(struct buf *ret);

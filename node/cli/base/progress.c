@@ -1,10 +1,13 @@
 /* progress.c - silent for the first second: what is quick needs no words. */
 #include "node/cli/base/progress.h"
 #include "node/client/channel.h"
+#include "store/base/escape.h"
 #include <stdarg.h>
 #include <stdio.h>
 #include <unistd.h>
 
+#define CLEAR_LINE "\r\033[K" /* It bypasses `stderr`, which would escape it. */
+#define LINE_BYTES 1024
 #define QUIET_MS 1000
 #define LINES_EVERY_MS 10000 /* Without a terminal: a log of it, no flood. */
 
@@ -24,17 +27,16 @@ void progress_say(struct progress *p, const char *format, ...)
         return;
     p->said_ms = now_ms;
     p->on_line = on_terminal;
-    fputs(on_terminal ? "\r\033[K" : "", stderr);
+    char text[LINE_BYTES], line[LINE_BYTES];
     va_start(args, format);
-    vfprintf(stderr, format, args);
+    vsnprintf(text, sizeof text, format, args);
     va_end(args);
-    fputs(on_terminal ? "" : "\n", stderr);
-    fflush(stderr);
+    dprintf(STDERR_FILENO, on_terminal ? CLEAR_LINE "%s" : "%s\n", escape_line(bytes_of_text(text), line, sizeof line));
 }
 
 void progress_end(struct progress *p)
 {
     if (p->on_line)
-        fputs("\r\033[K", stderr);
+        dprintf(STDERR_FILENO, CLEAR_LINE);
     p->on_line = 0;
 }

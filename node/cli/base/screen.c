@@ -2,6 +2,7 @@
  * end. It keeps nothing that has scrolled away, so a picture is drawn into memory first, and cut where the screen ends:
  * what matters most is at the top. Signals end the wait between two pictures, and the loop sees that they came. */
 #include "node/cli/base/screen.h"
+#include "store/base/terminal.h"
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -10,10 +11,6 @@
 #include <sys/ioctl.h>
 #include <time.h>
 #include <unistd.h>
-
-#define ENTER "\033[?1049h\033[?25l" /* The alternate screen, without a cursor. */
-#define LEAVE "\033[?25h\033[?1049l"
-#define CLEAR "\033[H\033[2J"
 
 static volatile sig_atomic_t ended;
 static bool repeating, is_first;
@@ -24,11 +21,19 @@ static bool is_terminal(void)
     return isatty(STDOUT_FILENO) && term != NULL && strcmp(term, "dumb") != 0;
 }
 
+static void send_controls(const char *first, const char *second)
+{
+    char texts[2][TERMINAL_CONTROL_BYTES];
+    printf("%s%s", terminal_control(first, texts[0]), terminal_control(second, texts[1]));
+}
+
 const char *screen_color(enum screen_color color)
 {
-    static const char *const codes[] = {"\033[0m", "\033[32m", "\033[33m", "\033[1;31m", "\033[2m"};
+    static const char *const codes[] = {"[0m", "[32m", "[33m", "[1;31m", "[2m"};
+    static char texts[sizeof codes / sizeof *codes][TERMINAL_CONTROL_BYTES];
     const char *no_color = getenv("NO_COLOR");
-    return is_terminal() && (no_color == NULL || no_color[0] == '\0') ? codes[color] : "";
+    return is_terminal() && (no_color == NULL || no_color[0] == '\0') ? terminal_control(codes[color], texts[color])
+                                                                      : "";
 }
 
 static void on_signal(int signum)
@@ -52,10 +57,12 @@ void screen_picture(void)
     if (!repeating)
         return;
     strftime(when, sizeof when, "%Y-%m-%d %H:%M:%S", localtime_r(&now, &tm));
-    if (is_terminal())
-        printf(CLEAR "%s%s, press Ctrl-C to stop%s\n", screen_color(SCREEN_FAINT), when, screen_color(SCREEN_PLAIN));
-    else
+    if (is_terminal()) {
+        send_controls("[H", "[2J"); /* Clear the screen. */
+        printf("%s%s, press Ctrl-C to stop%s\n", screen_color(SCREEN_FAINT), when, screen_color(SCREEN_PLAIN));
+    } else {
         printf("%s%s\n", is_first ? "" : "\n", when);
+    }
     is_first = false;
 }
 
@@ -124,7 +131,7 @@ enum ctl_exit screen_repeat(struct ctl *ctl, int64_t every_ms, enum ctl_exit (*d
     is_first = true;
     watch_signals();
     if (on_terminal)
-        fputs(ENTER, stdout);
+        send_controls("[?1049h", "[?25l"); /* The alternate screen, without a cursor. */
     do {
         status = on_terminal ? draw_to_fit(ctl, draw) : draw(ctl);
         if (fflush(stdout) != 0)
@@ -132,6 +139,6 @@ enum ctl_exit screen_repeat(struct ctl *ctl, int64_t every_ms, enum ctl_exit (*d
         poll(NULL, 0, (int)every_ms);
     } while (!ended);
     if (on_terminal)
-        fputs(LEAVE, stdout);
+        send_controls("[?25h", "[?1049l");
     return status;
 }

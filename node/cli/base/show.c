@@ -1,5 +1,6 @@
 /* show.c - the cluster's own field names are the columns, so what a newer node tells besides is shown, too. */
 #include "node/cli/base/show.h"
+#include "store/base/escape.h"
 #include "store/files/copy.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/table.h"
@@ -9,8 +10,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
-
-#define CELL_BYTES 64
 
 int64_t show_pairs(const struct resp_value *v)
 {
@@ -24,13 +23,7 @@ int64_t show_pairs(const struct resp_value *v)
 
 void show_key(const char *bytes, size_t len)
 {
-    for (size_t i = 0; i < len; i++) {
-        unsigned char c = (unsigned char)bytes[i];
-        if (c < ' ' || c == 0x7f)
-            printf("\\x%02x", c);
-        else
-            putchar(c);
-    }
+    escape_print(stdout, bytes_at(bytes, len), ESCAPE_LINE);
 }
 
 const char *show_time(int64_t s, char text[SHOW_TIME_BYTES])
@@ -67,17 +60,14 @@ static json_t *to_json(const struct resp_value *v)
     }
 }
 
-static void cell(const struct resp_value *v, char ret[CELL_BYTES])
+static void print_cell(FILE *to, const struct resp_value *v)
 {
     if (v->type == RESP_INT || v->type == RESP_BOOL)
-        snprintf(ret, CELL_BYTES, "%" PRId64, v->n);
+        fprintf(to, "%" PRId64, v->n);
     else if (v->type == RESP_ARRAY || v->type == RESP_MAP)
-        snprintf(ret, CELL_BYTES, "%" PRId64 " item%s", v->n, v->n == 1 ? "" : "s");
+        fprintf(to, "%" PRId64 " item%s", v->n, v->n == 1 ? "" : "s");
     else
-        snprintf(ret, CELL_BYTES, "%s", v->bytes != NULL ? v->bytes : "-");
-    for (char *c = ret; *c != '\0'; c++)
-        if ((unsigned char)*c < ' ' || *c == 0x7f)
-            *c = '?'; /* A terminal must not obey it. */
+        escape_print(to, v->bytes != NULL ? bytes_at(v->bytes, v->len) : bytes_of_text("-"), ESCAPE_LINE);
 }
 
 const struct resp_value *show_field(const struct resp_value *map, const char *name)
@@ -92,21 +82,18 @@ const struct resp_value *show_field(const struct resp_value *map, const char *na
 /* "session=5  token=7" */
 static void print_inline(const struct resp_value *map)
 {
-    char name[CELL_BYTES], value[CELL_BYTES];
     for (int64_t i = 0; i < show_pairs(map); i++) {
-        cell(&map->parts[2 * i], name);
-        cell(&map->parts[2 * i + 1], value);
-        printf("  %s=%s", name, value);
+        printf("  %s=", map->parts[2 * i].bytes);
+        print_cell(stdout, &map->parts[2 * i + 1]);
     }
     putchar('\n');
 }
 
 static void print_field(const struct resp_value *name, const struct resp_value *value)
 {
-    char left[CELL_BYTES], right[CELL_BYTES];
-    cell(name, left);
-    cell(value, right);
-    printf("%-10s  %s\n", left, right);
+    printf("%-10s  ", name->bytes);
+    print_cell(stdout, value);
+    putchar('\n');
     for (int64_t i = 0; value->type == RESP_ARRAY && i < value->n; i++)
         if (show_pairs(&value->parts[i]) >= 0)
             print_inline(&value->parts[i]);
@@ -154,11 +141,8 @@ static enum ctl_exit show_maps(const struct ctl *ctl, const struct resp_value *m
     if (t.columns == NULL)
         return ctl_failed(ctl, CLIENT_ENOMEM);
     for (int64_t row = -1; row < maps->n && table_row(&t, SCREEN_PLAIN); row++) { /* Row -1 has the fields' names. */
-        for (int64_t c = 0; c < columns; c++) {
-            char text[CELL_BYTES];
-            cell(row < 0 ? &maps->parts[0].parts[2 * c] : &maps->parts[row].parts[2 * c + 1], text);
-            fputs(text, table_cell(&t));
-        }
+        for (int64_t c = 0; c < columns; c++)
+            print_cell(table_cell(&t), row < 0 ? &maps->parts[0].parts[2 * c] : &maps->parts[row].parts[2 * c + 1]);
     }
     enum ctl_exit status = table_flush(&t);
     free(t.columns);

@@ -2,7 +2,7 @@
 #pragma once
 #include "node/cli/base/ctl.h"
 
-/* A key on a line for people: it may hold anything, a terminal may not; control characters appear as \xNN. */
+/* Prints a key within a line of stdout, escaped by store/base/escape.h. */
 void show_key(const char *bytes, size_t len);
 /* Unix time, in UTC. Returns text. */
 #define SHOW_TIME_BYTES 40

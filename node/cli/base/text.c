@@ -1,93 +1,67 @@
-/* text.c - escapes text for terminals, and formats durations. */
+/* text.c - fits users' text into columns, and formats durations. */
 #include "node/cli/base/text.h"
+#include "store/base/escape.h"
+#include "store/base/utf8.h"
 #include <inttypes.h>
-#include <string.h>
-#include <unistd.h>
+#include <locale.h>
+#include <wchar.h>
 
 #define ELLIPSIS "..."
-#define SHELL_SAFE "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+.,:/@"
 #define ESCAPE_WIDTH (sizeof "\\x00" - 1)
 
-/* Returns the length of the printable UTF-8 character at s, or 0. U+0080 to U+009F are control characters too. */
-static size_t printable_len(const unsigned char *s, size_t len)
+/* A Chinese character takes two columns, and a combining accent takes none. */
+static size_t columns_of(struct bytes character)
 {
-    static const uint32_t smallest[] = {[2] = 0xa0, [3] = 0x800, [4] = 0x10000};
-    if (s[0] < 0x80)
-        return s[0] >= ' ' && s[0] != 0x7f;
-    size_t n = s[0] >= 0xf0 ? 4 : s[0] >= 0xe0 ? 3 : 2;
-    if (s[0] < 0xc0 || s[0] > 0xf4 || n > len)
-        return 0;
-    uint32_t code = s[0] & (0x7fu >> n);
-    for (size_t i = 1; i < n; i++) {
-        if ((s[i] & 0xc0) != 0x80)
-            return 0;
-        code = code << 6 | (s[i] & 0x3f);
-    }
-    return code >= smallest[n] && code <= 0x10ffff && (code < 0xd800 || code > 0xdfff) ? n : 0;
+    static locale_t utf8;
+    uint32_t code = 0;
+    if (character.len == 1 || (utf8 == NULL && (utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL)) == NULL))
+        return 1;
+    utf8_decode(character, &code);
+    locale_t before = uselocale(utf8);
+    int n = wcwidth((wchar_t)code);
+    uselocale(before);
+    return n >= 0 ? (size_t)n : 1;
 }
 
-/* Prints as much as fits into width_max, and adds its width to *width. Returns the number of bytes consumed. */
-static size_t print_prefix(FILE *to, const char *bytes, size_t len, size_t width_max, size_t *width)
+/* Returns the length of the longest prefix that fits into width_max when it is escaped. */
+static size_t measure_prefix(const char *bytes, size_t len, size_t width_max, size_t *ret_width)
 {
-    size_t at = 0;
+    size_t at = 0, width = 0;
     while (at < len) {
-        size_t n = printable_len((const unsigned char *)bytes + at, len - at), step = n > 0 ? 1 : ESCAPE_WIDTH;
-        if (step > width_max - *width)
+        size_t n = escape_plain_len(bytes_at(bytes + at, len - at));
+        size_t step = n > 0 ? columns_of(bytes_at(bytes + at, n)) : ESCAPE_WIDTH;
+        if (step > width_max - width)
             break;
-        if (to != NULL && n > 0)
-            fwrite(bytes + at, 1, n, to);
-        else if (to != NULL)
-            fprintf(to, "\\x%02x", (unsigned char)bytes[at]);
-        *width += step;
+        width += step;
         at += n > 0 ? n : 1;
     }
+    *ret_width = width;
     return at;
 }
 
 size_t text_print(FILE *to, const char *bytes, size_t len, size_t width_max)
 {
-    size_t width = 0, full_width = 0;
-    if (print_prefix(NULL, bytes, len, width_max, &full_width) == len) {
-        print_prefix(to, bytes, len, width_max, &width);
-        return width;
+    size_t width, shown = measure_prefix(bytes, len, width_max, &width);
+    const char *ending = shown < len ? ELLIPSIS : "";
+    if (shown < len)
+        shown = measure_prefix(bytes, len, width_max - strlen(ELLIPSIS), &width);
+    if (to != NULL) {
+        escape_print(to, bytes_at(bytes, shown), ESCAPE_LINE);
+        fputs(ending, to);
     }
-    print_prefix(to, bytes, len, width_max - strlen(ELLIPSIS), &width);
-    if (to != NULL)
-        fputs(ELLIPSIS, to);
-    return width + strlen(ELLIPSIS);
+    return width + strlen(ending);
 }
 
 void text_print_value(const char *bytes, size_t len)
 {
-    int is_terminal = isatty(STDOUT_FILENO);
-    for (size_t at = 0; at < len;) {
-        const char *end = memchr(bytes + at, '\n', len - at);
-        size_t line_len = end != NULL ? (size_t)(end - bytes) - at : len - at;
-        if (is_terminal)
-            text_print(stdout, bytes + at, line_len, TEXT_UNLIMITED);
-        else
-            fwrite(bytes + at, 1, line_len, stdout);
+    fwrite(bytes, 1, len, stdout);
+    if (len > 0 && bytes[len - 1] != '\n')
         putchar('\n');
-        at += line_len + 1;
-    }
 }
 
 void text_print_shell_word(const char *text)
 {
-    size_t len = strlen(text);
-    if (len > 0 && strspn(text, SHELL_SAFE) == len) {
-        fputs(text, stdout);
-        return;
-    }
-    fputs("$'", stdout);
-    for (size_t at = 0; at < len;) {
-        size_t plain = strcspn(text + at, "'\\");
-        text_print(stdout, text + at, plain, TEXT_UNLIMITED);
-        at += plain;
-        if (at < len)
-            printf("\\%c", text[at++]);
-    }
-    putchar('\'');
+    escape_print_shell_word(stdout, text);
 }
 
 const char *text_duration(int64_t ms, char ret[TEXT_DURATION_BYTES])

@@ -7,12 +7,11 @@
 #define TEXT_UNLIMITED SIZE_MAX
 #define TEXT_DURATION_BYTES 48
 
-/* Prints bytes on one line. Control characters and bytes that are not UTF-8 appear as \xNN, so that a terminal cannot
- * interpret them. Text of more than `width_max` characters is cut and ends in "...". Returns the number of characters
- * printed. If `to` is NULL, it only counts them. */
+/* Prints bytes on one line, escaped by store/base/escape.h. Text of more than `width_max` columns is cut and ends in
+ * "...". Returns the number of columns. If `to` is NULL, it only counts them. */
 size_t text_print(FILE *to, const char *bytes, size_t len, size_t width_max);
 /* Prints a value to stdout, with a newline unless it ends in one. A file or pipe gets the bytes unchanged. On a
- * terminal, each line is escaped as by text_print(). */
+ * terminal, store/base/terminal.h escapes them. */
 void text_print_value(const char *bytes, size_t len);
 /* Prints text to stdout, quoted if necessary, so that bash or zsh reads it as one word. */
 void text_print_shell_word(const char *text);

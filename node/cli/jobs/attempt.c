@@ -6,8 +6,8 @@
 #include "node/cli/jobs/job_call.h"
 #include "node/cli/process/guard.h"
 #include "node/cli/process/stop_request.h"
+#include "store/base/escape.h"
 #include "store/codec/job_args.h"
-#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -16,10 +16,9 @@
 
 static void tell(const struct taken_job *job, const char *what)
 {
-    char id[JOB_ID_BYTES_MAX + 1] = "";
-    for (size_t i = 0; i < job->id->len && i < JOB_ID_BYTES_MAX; i++)
-        id[i] = iscntrl((unsigned char)job->id->bytes[i]) ? '?' : job->id->bytes[i];
-    job_say(CTL_OK, "job '%s', attempt %" PRId64 ": %s", id, job->attempt, what);
+    char id[ESCAPE_GROWTH_MAX * JOB_ID_BYTES_MAX + 1];
+    escape_line(bytes_at(job->id->bytes, job->id->len), id, sizeof id);
+    ctl_say(CTL_OK, "job '%s', attempt %" PRId64 ": %s", id, job->attempt, what);
 }
 
 static void begin_call(struct job_call *call, const struct taken_job *job, const char *verb)

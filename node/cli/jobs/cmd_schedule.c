@@ -49,7 +49,7 @@ static enum ctl_exit schedule_set(struct ctl *ctl)
     if (ctl->argc - 1 > SET_ARGS_MAX)
         return ctl_say(CTL_USAGE, "too many arguments; put CRON in quotes, as in '30 2 * * *'");
     const char *source = ctl->argc - 1 == SET_ARGS_MAX ? ctl->argv[SET_ARGS_MAX] : "";
-    enum ctl_exit status = payload_read_at_most(source, JOB_PAYLOAD_BYTES_MAX, &payload);
+    enum ctl_exit status = payload_read_at_most(ctl, source, JOB_PAYLOAD_BYTES_MAX, &payload);
     if (status == CTL_OK)
         status = send_definition(ctl, &payload);
     buf_release(&payload);
@@ -128,7 +128,7 @@ static enum ctl_exit schedule_due(struct ctl *ctl)
     struct job_call call;
     int64_t period_ms, is_due = 0;
     if (!options_duration(ctl->argv[2], &period_ms))
-        return job_say(CTL_USAGE, "invalid PERIOD '%s': expected a duration such as 60, 15m or 1d", ctl->argv[2]);
+        return ctl_say(CTL_USAGE, "invalid PERIOD '%s': expected a duration such as 60, 15m or 1d", ctl->argv[2]);
     job_call_init(&call, "SCHEDULE", "DUE", ctl->argv[1]);
     job_call_int(&call, period_ms);
     job_call_int_option(&call, ctl->options, "early", "EARLY");

@@ -115,7 +115,7 @@ static enum ctl_exit write_with_value(const struct ctl *ctl, struct job_call *ca
         return ctl_say(CTL_USAGE, "--type and --json need a %s", word);
     if (index >= ctl->argc)
         return job_call_write(ctl, call, ret);
-    enum ctl_exit status = payload_read_at_most(ctl->argv[index], JOB_RESULT_BYTES_MAX, &value);
+    enum ctl_exit status = payload_read_at_most(ctl, ctl->argv[index], JOB_RESULT_BYTES_MAX, &value);
     if (status == CTL_OK) {
         job_call_text(call, word);
         job_call_bytes(call, value.text, value.len);
@@ -130,19 +130,19 @@ static void note_signal(const struct ctl *ctl, const struct resp_value *run)
 {
     const char *name = ctl->argv[1];
     if (workflow_in_state(run, "pending"))
-        job_say(CTL_OK, "workflow '%s' has not started; check the name if that is unexpected", name);
+        ctl_say(CTL_OK, "workflow '%s' has not started; check the name if that is unexpected", name);
     else if (view_field(run, "ending") != NULL)
-        job_say(CTL_OK, "workflow '%s' is ending, so no step will consume the signal", name);
+        ctl_say(CTL_OK, "workflow '%s' is ending, so no step will consume the signal", name);
     else if (workflow_in_state(run, "failed") && workflow_survey(ctl, run).is_undone)
-        job_say(CTL_OK, "workflow '%s' has failed and been undone; send the signal after 'holdfast workflow retry'",
+        ctl_say(CTL_OK, "workflow '%s' has failed and been undone; send the signal after 'holdfast workflow retry'",
                 name);
     else if (workflow_in_state(run, "failed") || workflow_in_state(run, "stopped"))
-        job_say(CTL_OK, "nothing will resume workflow '%s': it has %s; see 'holdfast workflow show'", name,
+        ctl_say(CTL_OK, "nothing will resume workflow '%s': it has %s; see 'holdfast workflow show'", name,
                 view_text(run, "state"));
     else
         workflow_note_resumer(ctl, run);
     if (workflow_needs_code(run))
-        job_say(CTL_OK, "workflow '%s' waits for a worker with matching code; see 'holdfast workflow show'", name);
+        ctl_say(CTL_OK, "workflow '%s' waits for a worker with matching code; see 'holdfast workflow show'", name);
 }
 
 static enum ctl_exit workflow_signal(struct ctl *ctl)
@@ -159,7 +159,7 @@ static enum ctl_exit workflow_signal(struct ctl *ctl)
         return status;
     struct resp_value *run = workflow_peek(ctl, ctl->argv[1]);
     if (n == REPEATED)
-        job_say(CTL_OK, "workflow '%s' has already received a signal with this ID, so nothing was sent", ctl->argv[1]);
+        ctl_say(CTL_OK, "workflow '%s' has already received a signal with this ID, so nothing was sent", ctl->argv[1]);
     if (run != NULL && (n == STORED || (view_field(run, "ending") == NULL && !workflow_has_finished(run))))
         note_signal(ctl, run);
     resp_value_free(run);
@@ -188,7 +188,7 @@ static enum ctl_exit workflow_skip(struct ctl *ctl)
     if (status != CTL_OK)
         return status;
     if (n == 0)
-        return job_say(CTL_NO, "workflow '%s' has no step to skip", ctl->argv[1]);
+        return ctl_say(CTL_NO, "workflow '%s' has no step to skip", ctl->argv[1]);
     struct resp_value *run = workflow_peek(ctl, ctl->argv[1]);
     workflow_note_resumer(ctl, run);
     resp_value_free(run);
@@ -202,20 +202,20 @@ static void note_ending(const struct ctl *ctl, const struct resp_value *run)
     const char *name = ctl->argv[1];
     int64_t n_undo = option_given(ctl->options, "force") ? 0 : workflow_survey(ctl, run).n_undo_left;
     if (workflow_in_state(step, "running"))
-        job_say(CTL_OK, "workflow '%s' has not ended yet: its worker is still executing step '%s'", name,
+        ctl_say(CTL_OK, "workflow '%s' has not ended yet: its worker is still executing step '%s'", name,
                 view_text(step, "name"));
     if (workflow_in_state(step, "mapping") && map != NULL)
-        job_say(CTL_OK,
+        ctl_say(CTL_OK,
                 "workflow '%s' has not ended yet: jobs or child runs in queue '%s' must end first (%" PRId64 " left)%s",
                 name, view_text(map, "queue"), view_int(map, "open"),
                 option_given(ctl->options, "force") ? "" : ", which needs their workers");
     if (n_undo > 0)
-        job_say(CTL_OK,
+        ctl_say(CTL_OK,
                 "workflow '%s' has not ended yet: a worker must run its undo steps (%" PRId64
                 " left); --force omits them",
                 name, n_undo);
     if (workflow_in_state(run, "stopped"))
-        job_say(CTL_OK, "workflow '%s' has stopped and needs a decision; see 'holdfast workflow show'", name);
+        ctl_say(CTL_OK, "workflow '%s' has stopped and needs a decision; see 'holdfast workflow show'", name);
     workflow_note_resumer(ctl, run);
 }
 
@@ -233,11 +233,11 @@ static enum ctl_exit workflow_cancel(struct ctl *ctl)
     struct resp_value *run = workflow_peek(ctl, ctl->argv[1]);
     bool is_ending = run != NULL && view_field(run, "ending") != NULL;
     if (n == 0)
-        job_say(CTL_NO, "workflow '%s' %s", ctl->argv[1], is_ending ? "is already ending" : "has already finished");
+        ctl_say(CTL_NO, "workflow '%s' %s", ctl->argv[1], is_ending ? "is already ending" : "has already finished");
     if (is_ending)
         note_ending(ctl, run);
     else if (n != 0 && workflow_has_finished(run) && workflow_survey(ctl, run).n_undo_left > 0)
-        job_say(CTL_OK, "workflow '%s' has ended without all of its undo steps; clean up by hand", ctl->argv[1]);
+        ctl_say(CTL_OK, "workflow '%s' has ended without all of its undo steps; clean up by hand", ctl->argv[1]);
     resp_value_free(run);
     return n != 0 ? view_changed(ctl, true) : CTL_NO;
 }

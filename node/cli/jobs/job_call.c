@@ -9,10 +9,8 @@
 #include "node/cli/base/text.h"
 #include <assert.h>
 #include <inttypes.h>
-#include <stdarg.h>
 #include <string.h>
 
-#define MESSAGE_BYTES_MAX 8192 /* Enough for two names and the reason of a failure. */
 /* A node that is cut off cannot wake its clients, so a long wait is split into requests that can change nodes. */
 #define BLOCK_MS_MAX 10000
 
@@ -64,20 +62,6 @@ void job_call_int_option(struct job_call *call, const struct command_line *o, co
 
 /* ---- Sending ---- */
 
-enum ctl_exit job_say(enum ctl_exit status, const char *format, ...)
-{
-    char message[MESSAGE_BYTES_MAX];
-    va_list args;
-    va_start(args, format);
-    vsnprintf(message, sizeof message, format, args);
-    va_end(args);
-    fflush(stdout);
-    fputs("holdfast: ", stderr);
-    text_print(stderr, message, strlen(message), TEXT_UNLIMITED);
-    fputc('\n', stderr);
-    return status;
-}
-
 enum ctl_exit job_call_check(struct resp_value **reply)
 {
     const struct resp_value *error = *reply;
@@ -85,11 +69,11 @@ enum ctl_exit job_call_check(struct resp_value **reply)
     if (error->type != RESP_ERROR)
         return CTL_OK;
     if (cause_from_reply(error) == CAUSE_UNKNOWN_COMMAND)
-        status = job_say(CTL_PROTOCOL, "the node does not support queues, workflows and schedules, which need feature "
+        status = ctl_say(CTL_PROTOCOL, "the node does not support queues, workflows and schedules, which need feature "
                                        "level 3; upgrade all nodes of the cluster");
     else
         status =
-            job_say(leader_conn_reply_is(error, "NOTFOUND") ? CTL_NO : ctl_error_status(error), "%s", error->bytes);
+            ctl_say(leader_conn_reply_is(error, "NOTFOUND") ? CTL_NO : ctl_error_status(error), "%s", error->bytes);
     resp_value_free(*reply);
     *reply = NULL;
     return status;
@@ -151,10 +135,10 @@ enum ctl_exit job_call_delete(const struct ctl *ctl, const char *command)
     if (status != CTL_OK)
         return status;
     if (leader_conn_reply_is(reply, "REFUSED") && !option_given(ctl->options, "force"))
-        status = job_say(CTL_REFUSED, "REFUSED %s '%s' has unfinished work; use --force to delete it anyway", command,
+        status = ctl_say(CTL_REFUSED, "REFUSED %s '%s' has unfinished work; use --force to delete it anyway", command,
                          ctl->argv[1]);
     else if ((status = job_call_check(&reply)) == CTL_OK)
-        status = reply->n != 0 ? view_changed(ctl, true) : job_say(CTL_NO, "no such %s: '%s'", command, ctl->argv[1]);
+        status = reply->n != 0 ? view_changed(ctl, true) : ctl_say(CTL_NO, "no such %s: '%s'", command, ctl->argv[1]);
     resp_value_free(reply);
     return status;
 }
@@ -170,7 +154,7 @@ enum ctl_exit job_call_get(const struct ctl *ctl, const struct job_call *call, c
         *ret = reply;
         return CTL_OK;
     }
-    status = reply->type == RESP_NIL ? job_say(CTL_NO, "no such %s: '%s'", kind, name) : ctl_surprised();
+    status = reply->type == RESP_NIL ? ctl_say(CTL_NO, "no such %s: '%s'", kind, name) : ctl_surprised();
     resp_value_free(reply);
     return status;
 }
@@ -209,7 +193,7 @@ enum ctl_exit job_call_wait_for(const struct ctl *ctl, struct job_call *call, co
         if (rc == 0)
             resp_value_free(*ret);
         if (left_ms <= 0)
-            return rc == 0 ? job_say(CTL_TIMED_OUT, "timed out waiting for %s '%s'", kind, name) : ctl_failed(ctl, rc);
+            return rc == 0 ? ctl_say(CTL_TIMED_OUT, "timed out waiting for %s '%s'", kind, name) : ctl_failed(ctl, rc);
         rc = wait_once(ctl, call, left_ms < BLOCK_MS_MAX ? left_ms : BLOCK_MS_MAX, ret);
     }
     enum ctl_exit status = rc == 0 ? job_call_check(ret) : ctl_failed(ctl, rc);
@@ -233,7 +217,7 @@ enum ctl_exit job_print_outcome(const struct ctl *ctl, const struct resp_value *
     if (ctl->options->json && ctl_print_json(view_json(map)) != CTL_OK)
         return CTL_OUTPUT;
     if (strcmp(state, "done") != 0)
-        return job_say(CTL_NO, "%s '%s' is in state %s%s%s", kind, name, state,
+        return ctl_say(CTL_NO, "%s '%s' is in state %s%s%s", kind, name, state,
                        error[0] != '\0' ? "; last error: " : "", error);
     if (!ctl->options->json && result != NULL && result->bytes != NULL)
         text_print_value(result->bytes, result->len);

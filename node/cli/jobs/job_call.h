@@ -65,6 +65,3 @@ job_page_fn job_call_print_page;
 /* Prints all pages of a LIST subcommand, restricted to the verb's optional argument PREFIX. */
 enum ctl_exit job_call_list(const struct ctl *ctl, struct job_call *call, const struct view_column *columns,
                             const char *none);
-
-/* As ctl_say(), for a message that contains users' text. */
-enum ctl_exit job_say(enum ctl_exit status, const char *format, ...) __attribute__((format(printf, 2, 3)));

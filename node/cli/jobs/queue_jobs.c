@@ -82,7 +82,7 @@ enum ctl_exit queue_check_state(const struct ctl *ctl)
     const char *wanted = option_text(ctl->options, "state");
     if (wanted == NULL || has_state(all_states, wanted))
         return CTL_OK;
-    return job_say(CTL_USAGE,
+    return ctl_say(CTL_USAGE,
                    "invalid value '%s' for --state: expected waiting, delayed, active, done, dead or canceled", wanted);
 }
 
@@ -198,7 +198,7 @@ static enum ctl_exit tally_end(const struct ctl *ctl, struct tally *t, enum ctl_
         return status;
     if (ctl->argc > 2)
         return CTL_NO;
-    return job_say(CTL_OK, "jobs skipped: %" PRId64 "; last reason: %s", t->n_skipped, t->reason);
+    return ctl_say(CTL_OK, "jobs skipped: %" PRId64 "; last reason: %s", t->n_skipped, t->reason);
 }
 
 /* Returns NULL if the job has changed, or if the reply is an error that does not concern this job alone. */
@@ -224,7 +224,7 @@ static enum ctl_exit change_job(const struct ctl *ctl, struct tally *t, struct b
     if (reason == NULL)
         status = job_call_check(&reply);
     else if (ctl->argc > 2)
-        job_say(CTL_NO, "job '%.*s' of queue '%s' was not %s: %s", (int)id.len, id.base, ctl->argv[1],
+        ctl_say(CTL_NO, "job '%.*s' of queue '%s' was not %s: %s", (int)id.len, id.base, ctl->argv[1],
                 t->change->participle, reason);
     if (status == CTL_OK)
         tally_add(t, reason == NULL, reason != NULL, reason);

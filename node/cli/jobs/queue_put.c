@@ -4,6 +4,8 @@
 #include "node/cli/jobs/queue.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/text.h"
+#include "store/base/text_file.h"
+#include "store/base/utf8.h"
 #include "store/codec/job_args.h"
 #include <stdlib.h>
 #include <string.h>
@@ -30,7 +32,7 @@ static enum ctl_exit print_id(const struct ctl *ctl, const struct resp_value *id
     text_print_value(id->bytes, id->len);
     if (is_new)
         return CTL_OK;
-    return job_say(CTL_OK, "job '%s' already exists, so %s", id->bytes,
+    return ctl_say(CTL_OK, "job '%s' already exists, so %s", id->bytes,
                    option_given(ctl->options, "replace") ? "its payload was replaced" : "nothing was added");
 }
 
@@ -59,38 +61,23 @@ static enum ctl_exit put_one(const struct ctl *ctl, const struct buf *payload)
 
 /* ---- One job for each line ---- */
 
-struct lines {
-    const struct buf *input;
-    size_t at;
-    size_t number; /* Of the line that was returned last. */
-};
-
-/* A line ends with LF or CRLF. Skips empty lines. */
-static bool next_line(struct lines *lines, struct bytes *ret)
+/* Skips empty lines. */
+static bool next_line(struct text_lines *lines, struct bytes *ret)
 {
-    while (lines->at < lines->input->len) {
-        const char *start = lines->input->text + lines->at;
-        const char *end = memchr(start, '\n', lines->input->len - lines->at);
-        size_t len = end != NULL ? (size_t)(end - start) : lines->input->len - lines->at;
-        lines->at += len + 1;
-        lines->number++;
-        if (len > 0 && start[len - 1] == '\r')
-            len--;
-        if (len > 0) {
-            *ret = bytes_at(start, len);
+    while (text_lines_next(lines, ret))
+        if (ret->len > 0)
             return true;
-        }
-    }
     return false;
 }
 
 /* Large input takes several requests, so a bad line must be found before the first. */
 static enum ctl_exit check_lines(const struct buf *input, const char *type_name)
 {
-    struct lines lines = {.input = input};
+    struct text_lines lines = {buf_bytes(input)};
     int type = value_type_from_name(type_name, strlen(type_name));
     if (type < 0)
-        return job_say(CTL_USAGE, "invalid value '%s' for --type: expected str, int, float, bool or json", type_name);
+        return ctl_say(CTL_USAGE, "invalid value '%s' for --type: expected str, int, float, bool or json", type_name);
+    size_t first_not_utf8 = 0;
     for (struct bytes line; next_line(&lines, &line);) {
         if (line.len > JOB_PAYLOAD_BYTES_MAX)
             return ctl_say(CTL_INPUT, "line %zu has %zu bytes (limit: %d); no job was put", lines.number, line.len,
@@ -98,7 +85,13 @@ static enum ctl_exit check_lines(const struct buf *input, const char *type_name)
         if (!value_text_fits(type, &line))
             return ctl_say(CTL_INPUT, "line %zu is not a valid value of type %s; no job was put", lines.number,
                            type_name);
+        if (first_not_utf8 == 0 && !utf8_is_valid(line))
+            first_not_utf8 = lines.number;
     }
+    if (input->len == strspn(input->text, "\n"))
+        ctl_say(CTL_OK, "warning: standard input is empty, so no job was put");
+    if (first_not_utf8 != 0) /* Such a line may be the name of a file. */
+        ctl_say(CTL_OK, "warning: line %zu is not UTF-8; its bytes are not converted", first_not_utf8);
     return CTL_OK;
 }
 
@@ -110,7 +103,7 @@ struct chunk {
 };
 
 /* Returns the number of jobs, which is 0 at the end of the input. */
-static int fill_chunk(struct chunk *chunk, const struct job_call *head, const char *type, struct lines *lines)
+static int fill_chunk(struct chunk *chunk, const struct job_call *head, const char *type, struct text_lines *lines)
 {
     int n = 0;
     size_t bytes = 0;
@@ -145,7 +138,7 @@ static enum ctl_exit send_chunk(const struct ctl *ctl, const struct chunk *chunk
 static enum ctl_exit put_lines(const struct ctl *ctl, const struct buf *input)
 {
     const char *type = option_text(ctl->options, "type") != NULL ? option_text(ctl->options, "type") : "raw";
-    struct lines lines = {.input = input};
+    struct text_lines lines = {buf_bytes(input)};
     struct job_call head;
     enum ctl_exit status = check_lines(input, type);
     if (status != CTL_OK)
@@ -182,7 +175,8 @@ static enum ctl_exit queue_put(struct ctl *ctl)
     if (!is_unique && option_given(ctl->options, "replace"))
         return ctl_say(CTL_USAGE, "--replace needs --unique");
     struct buf input = {0};
-    enum ctl_exit status = payload_read_at_most(source, by_lines ? SIZE_MAX : JOB_PAYLOAD_BYTES_MAX, &input);
+    enum ctl_exit status =
+        by_lines ? payload_read_text(&input) : payload_read_at_most(ctl, source, JOB_PAYLOAD_BYTES_MAX, &input);
     if (status == CTL_OK)
         status = by_lines ? put_lines(ctl, &input) : put_one(ctl, &input);
     buf_release(&input);
@@ -195,7 +189,7 @@ const struct ctl_verb queue_put_verb = {
     .run = queue_put,
     .options = OPTIONS(
         OPTION_TYPE_AND_JSON("the payload"),
-        {"lines", .help = "Put one job for each nonempty line of standard input, without its LF or CRLF."},
+        {"lines", .help = "Put one job for each nonempty line of standard input, without its line end."},
         {"id", "ID",
          .help = "Set the job's ID. Nothing is added while the queue has a job with this ID (default: auto-N)."},
         {"unique", "KEY",
@@ -208,7 +202,8 @@ const struct ctl_verb queue_put_verb = {
         .details = "Creates the queue if it does not exist. If PAYLOAD is '-', the payload is read from standard "
                    "input, byte for byte. A payload may have 512 KiB. With --json, a Lua worker receives it as a "
                    "table. Without --type, a Lua worker infers the type from the text, as for a key.\n"
-                   "With --lines, the entire input is read and validated first. The jobs are then added in order, "
+                   "With --lines, the input is text in UTF-8, UTF-16 or UTF-32, and the payloads are UTF-8. The "
+                   "entire input is read and validated first. The jobs are then added in order, "
                    "in atomic requests of up to 1000 jobs or about 4 MiB.\n"
                    "A failover does not duplicate a job. Use --id if the command itself may be repeated. --timeout "
                    "limits this command; the time limit of the job is --job-timeout.",
@@ -220,5 +215,5 @@ const struct ctl_verb queue_put_verb = {
         .exits = "0\tThe job was added, or a job with the same --id or --unique exists.\n"
                  "4\tThe outcome is unknown. The job was added once or not at all.\n"
                  "5\tThe cluster rejected the job, for example because the queue is full.\n"
-                 "8\tA line of the input is too long or not valid for --type. No job was added."}};
+                 "8\tA line of the input is too long, not text, or not valid for --type. No job was added."}};
 // clang-format on

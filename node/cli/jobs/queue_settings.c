@@ -63,13 +63,13 @@ static enum ctl_exit read_value(const struct setting *s, const char *value, int6
     if (s->is_switch) {
         *ret = strcmp(value, "yes") == 0;
         if (*ret == 0 && strcmp(value, "no") != 0)
-            return job_say(CTL_USAGE, "invalid value '%s' for %s: expected yes or no", value, s->name);
+            return ctl_say(CTL_USAGE, "invalid value '%s' for %s: expected yes or no", value, s->name);
     } else if (s->max == 0) {
         if (!options_duration_or_zero(value, ret))
-            return job_say(CTL_USAGE, "invalid value '%s' for %s: expected 0 or a duration such as 30, 500ms or 2h",
+            return ctl_say(CTL_USAGE, "invalid value '%s' for %s: expected 0 or a duration such as 30, 500ms or 2h",
                            value, s->name);
     } else if (!options_integer(value, s->min, s->max, ret)) {
-        return job_say(CTL_USAGE, "invalid value '%s' for %s: expected an integer from %" PRId64 " to %" PRId64, value,
+        return ctl_say(CTL_USAGE, "invalid value '%s' for %s: expected an integer from %" PRId64 " to %" PRId64, value,
                        s->name, s->min, s->max);
     }
     return CTL_OK;
@@ -80,7 +80,7 @@ static enum ctl_exit add_setting(struct job_call *call, const char *assignment, 
     const struct setting *s = find_setting(assignment);
     int64_t n = 0;
     if (s == NULL)
-        return job_say(CTL_USAGE, "'%s' is not SETTING=VALUE with a known setting; see 'holdfast help queue config'",
+        return ctl_say(CTL_USAGE, "'%s' is not SETTING=VALUE with a known setting; see 'holdfast help queue config'",
                        assignment);
     if (is_given[s - settings])
         return ctl_say(CTL_USAGE, "the setting %s is given twice", s->name);

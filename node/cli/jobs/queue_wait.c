@@ -15,11 +15,11 @@ static enum ctl_exit report_batch(const struct ctl *ctl, const struct resp_value
     int64_t total = view_int(counts, "total"), n_listed = 0;
     enum ctl_exit status = queue_print_jobs(ctl, columns, &n_listed);
     if (status == CTL_OK && n_listed < total)
-        job_say(status, "the list lacks %" PRId64 " of the %" PRId64 " jobs of batch '%s', which have been removed",
+        ctl_say(status, "the list lacks %" PRId64 " of the %" PRId64 " jobs of batch '%s', which have been removed",
                 total - n_listed, total, option_text(ctl->options, "batch"));
     if (status != CTL_OK || dead + canceled == 0)
         return status;
-    return job_say(CTL_NO, "batch '%s' has failed: %" PRId64 " done, %" PRId64 " dead, %" PRId64 " canceled",
+    return ctl_say(CTL_NO, "batch '%s' has failed: %" PRId64 " done, %" PRId64 " dead, %" PRId64 " canceled",
                    option_text(ctl->options, "batch"), done, dead, canceled);
 }
 

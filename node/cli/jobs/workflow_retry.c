@@ -17,19 +17,19 @@ static void note_discarded(const struct ctl *ctl, const struct resp_value *befor
     int64_t from_step = option_number(ctl->options, "from-step", survey->is_undone ? 1 : 0);
     int64_t n_signals = view_int(before, "signal-count");
     if (survey->is_undone && !option_given(ctl->options, "from-step"))
-        job_say(CTL_OK, "workflow '%s' had been undone, so it starts over from its first step", name);
+        ctl_say(CTL_OK, "workflow '%s' had been undone, so it starts over from its first step", name);
     if (from_step == 0 && workflow_has_passed_failure(before, survey))
-        job_say(CTL_OK,
+        ctl_say(CTL_OK,
                 "step %" PRId64 " of workflow '%s' stays failed, because the run continued after it; to repeat it, add "
                 "--from-step %" PRId64,
                 survey->last_failed, name, survey->last_failed);
     if (from_step > 0 && survey->last_undo_left >= from_step)
-        job_say(CTL_OK,
+        ctl_say(CTL_OK,
                 "undo steps of workflow '%s' were discarded without running; they apply again once the run has "
                 "registered them",
                 name);
     if (from_step > 0 && survey->last_succeeded >= from_step && n_signals > 0)
-        job_say(CTL_OK, "stored signals dropped from workflow '%s': %" PRId64 "; send them again, with new IDs if any",
+        ctl_say(CTL_OK, "stored signals dropped from workflow '%s': %" PRId64 "; send them again, with new IDs if any",
                 name, n_signals);
 }
 
@@ -63,9 +63,9 @@ static enum ctl_exit retry_one(const struct ctl *ctl, const char *name)
     if (status == CTL_OK)
         status = job_call_check(&reply);
     if (status == CTL_OK)
-        status = reply->n != 0 ? view_changed(ctl, true) : job_say(CTL_NO, "workflow '%s' has nothing to retry", name);
+        status = reply->n != 0 ? view_changed(ctl, true) : ctl_say(CTL_NO, "workflow '%s' has nothing to retry", name);
     if (status == CTL_REFUSED && before != NULL && view_field(before, "ending") != NULL)
-        job_say(status, "to give up its undo steps, use 'holdfast workflow cancel --force'");
+        ctl_say(status, "to give up its undo steps, use 'holdfast workflow cancel --force'");
     resp_value_free(reply);
     resp_value_free(before);
     return status;
@@ -111,7 +111,7 @@ static enum ctl_exit retry_selected(const struct ctl *ctl, struct bulk *b, struc
         status = retry(ctl, name, before, &reply);
     if (status == CTL_OK && reply != NULL && concerns_one_run(reply)) {
         b->n_refused++;
-        job_say(CTL_NO, "workflow '%s' was not retried: %s", view_text(before, "name"), reply->bytes);
+        ctl_say(CTL_NO, "workflow '%s' was not retried: %s", view_text(before, "name"), reply->bytes);
     } else if (status == CTL_OK && reply != NULL && (status = job_call_check(&reply)) == CTL_OK) {
         b->n_retried += reply->n != 0;
     }

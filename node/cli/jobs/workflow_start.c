@@ -19,7 +19,7 @@ static enum ctl_exit create(const struct ctl *ctl, struct resp_value **ret)
     job_call_int_option(&call, o, "priority", "PRIORITY");
     job_call_option(&call, "GROUP", option_text(o, "group"));
     if (ctl->argc > 3) {
-        status = payload_read_at_most(ctl->argv[3], JOB_PAYLOAD_BYTES_MAX, &input);
+        status = payload_read_at_most(ctl, ctl->argv[3], JOB_PAYLOAD_BYTES_MAX, &input);
         job_call_text(&call, "INPUT");
         job_call_bytes(&call, input.text, input.len);
         job_call_option(&call, "TYPE", option_text(o, "type"));
@@ -34,7 +34,7 @@ static void note_state(const struct ctl *ctl, const char *name, bool is_new)
 {
     struct resp_value *run = workflow_peek(ctl, name);
     if (!is_new)
-        job_say(CTL_OK, "workflow '%s' already exists%s%s, so nothing was started and its input is unchanged", name,
+        ctl_say(CTL_OK, "workflow '%s' already exists%s%s, so nothing was started and its input is unchanged", name,
                 run != NULL ? " in state " : "", run != NULL ? view_text(run, "state") : "");
     workflow_note_resumer(ctl, run);
     resp_value_free(run);
@@ -58,7 +58,7 @@ static enum ctl_exit print_outcome(const struct ctl *ctl, const char *name)
     enum ctl_exit status =
         job_call_wait_for(ctl, &call, "workflow", name, option_number(ctl->options, "wait", 0), &run);
     if (status == CTL_TIMED_OUT)
-        job_say(status, "workflow '%s' is not canceled; use 'holdfast workflow wait' to wait longer", name);
+        ctl_say(status, "workflow '%s' is not canceled; use 'holdfast workflow wait' to wait longer", name);
     if (status != CTL_OK)
         return status;
     status = job_print_outcome(ctl, run, "workflow", name);

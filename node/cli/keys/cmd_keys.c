@@ -111,7 +111,7 @@ static enum ctl_exit cmd_set(struct ctl *ctl)
     if (option_given(ctl->options, "nx") && option_given(ctl->options, "xx"))
         return ctl_say(CTL_USAGE, "--nx and --xx cannot be used together");
     struct buf input = {0};
-    enum ctl_exit status = payload_read(ctl->argv[1], &input);
+    enum ctl_exit status = payload_read(ctl, ctl->argv[1], &input);
     if (status == CTL_OK)
         status = set_value(ctl, input.text, input.len);
     buf_release(&input);
@@ -236,7 +236,8 @@ const struct ctl_command get_command = {
         OPTION_DATABASE),
     .help = {
         .summary = "Print the value of a key",
-        .details = "A string is printed as it is. Other types are printed with one line for each element of a list, "
+        .details = "A file or pipe gets a string byte for byte; a terminal shows its control characters as \\xNN. "
+                   "Other types are printed with one line for each element of a list, "
                    "member of a set, field and value of a hash, member and score of a sorted set, or ID, fields and "
                    "values of a stream entry. Tabs separate the strings of a line, and control characters appear as "
                    "\\xNN.\n"
@@ -262,7 +263,8 @@ const struct ctl_command incr_command = {
 
 const struct ctl_command keys_command = {
     .name = "keys", .usage = "[PATTERN]", .group = GROUP_KEYS, .run = cmd_keys, .args_max = 1, .has_json = true,
-    .options = OPTIONS({"raw", .help = "Print control characters unchanged instead of as '\\xNN'."}, OPTION_DATABASE),
+    .options = OPTIONS({"raw", .help = "Write control characters to a file or pipe unchanged, instead of as '\\xNN'."},
+                       OPTION_DATABASE),
     .help = {
         .summary = "List keys",
         .details = "PATTERN is a glob pattern that may use '*', '?' and '[a-z]' (default: all keys). Keys are "

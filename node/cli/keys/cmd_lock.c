@@ -202,7 +202,7 @@ static int run_held(struct hold *h, struct client *asker, char **argv)
     free(name);
     h->interrupted = s.child.interrupted && s.cause == STOP_NONE;
     if (s.cause != STOP_NONE)
-        fprintf(stderr, "holdfast: lock '%s' was lost: %s\n", h->name,
+        ctl_say(CTL_OK, "lock '%s' was lost: %s", h->name,
                 s.cause == STOP_REVOKED ? "it was broken" : "the session could not be renewed");
     holdwatch_stop(h->watch);
     return s.cause != STOP_NONE ? CTL_LOCK_LOST : status;
@@ -271,7 +271,7 @@ static enum ctl_exit lock_info(struct ctl *ctl)
     if (status != CTL_OK)
         return status;
     if (reply->type == RESP_NIL) {
-        fprintf(stderr, "holdfast: lock '%s' is free\n", ctl->argv[1]);
+        ctl_say(CTL_OK, "lock '%s' is free", ctl->argv[1]);
         status = CTL_NO;
     } else {
         status = show_map(ctl, reply);

@@ -3,6 +3,7 @@
 #include "node/cli/base/json.h"
 #include "node/cli/base/operator.h"
 #include "node/cli/import/record.h"
+#include "store/base/escape.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -113,7 +114,9 @@ static enum ctl_exit delete_counted(const struct ctl *ctl, struct doomed *d)
     const char *prefix = option_text(o, "prefix"), *match = option_text(o, "match");
     const char *text = prefix != NULL ? prefix : match;
     bool deletes = d->n > 0 && !option_given(o, "dry-run");
-    fprintf(stderr, "keys that %s '%s': %" PRId64 "\n", prefix != NULL ? "start with" : "match", text, d->n);
+    fprintf(stderr, "keys that %s '", prefix != NULL ? "start with" : "match");
+    escape_print(stderr, bytes_of_text(text), ESCAPE_LINE);
+    fprintf(stderr, "': %" PRId64 "\n", d->n);
     enum ctl_exit status = deletes ? confirm(o) : CTL_OK;
     if (deletes && status == CTL_OK)
         operator_audit(ctl->client, prefix != NULL ? "del --prefix" : "del --match", text);

@@ -6,6 +6,7 @@
 #include "node/cli/base/ctl.h"
 #include "node/cli/process/guard.h"
 #include "node/cli/process/offspring.h"
+#include "store/base/escape.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -102,7 +103,9 @@ static void on_exec_error(const void *child)
     const struct child *c = child;
     int error = errno;
     eventfd_write(c->error_fd, (eventfd_t)error);
-    dprintf(STDERR_FILENO, "holdfast: %s: %s\n", c->program, strerror(error));
+    char program[BUFSIZ];
+    escape_line(bytes_of_text(c->program), program, sizeof program);
+    dprintf(STDERR_FILENO, "holdfast: %s: %s\n", program, strerror(error));
 }
 
 bool child_start(struct child *c, const struct spawn *command)
