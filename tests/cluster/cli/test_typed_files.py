@@ -1,0 +1,129 @@
+"""A file means the same however an editor or a shell has saved it, and a secret the same from every source."""
+import os
+import subprocess
+
+from certs import TlsCluster
+from cluster import HOLDFAST, HOLDFASTD, Cluster, expect, wait_for
+from logins import PASSWORD, says, stranger
+from python_programs import holdfast
+from releases import release_prefix
+
+ENCODINGS = (("utf-8", "\r"), ("utf-8-sig", "\r\n"), ("utf-16", "\r\n"), ("utf-16-be", "\n"), ("utf-32", "\r\n"))
+
+
+def save(path: str, text: str, encoding: str = "utf-8", line_end: str = "\n") -> str:
+    with open(path, "w", encoding=encoding, newline=line_end) as file:
+        file.write(text)
+    return path
+
+
+def run(*words: str, stdin: bytes = b"", status: int = 0, warns: str = "", **variables: str) -> bytes:
+    done = subprocess.run(words, input=stdin, capture_output=True, env=os.environ | variables, check=False)
+    expect(done.returncode == status and warns in done.stderr.decode() and bool(warns) == bool(done.stderr), "%s", done)
+    return done.stdout
+
+
+def test_lines_are_text_and_payloads_are_bytes() -> None:
+    with Cluster(1) as c:
+        cli = (HOLDFAST, "--nodes", c.addresses())
+
+        def put(data: bytes, status: int = 0, warns: str = "") -> list[bytes]:
+            ids = run(*cli, "queue", "put", "q", "--lines", stdin=data, status=status, warns=warns).split()
+            jobs = [c.nodes[0].call("QUEUE", "GET", "q", job) for job in ids]
+            return [job[job.index(b"payload") + 1] for job in jobs]
+
+        for encoding, end in ENCODINGS:
+            payloads = put(f"één{end}{end}日本 😀".encode(encoding))
+            expect(payloads == ["één".encode(), "日本 😀".encode()], "%s: %s", encoding, payloads)
+        expect(put(b"a\ncaf\xe9\n", warns="line 2 is not UTF-8") == [b"a", b"caf\xe9"], "Latin-1 must be kept")
+        expect(put(b"\xef\xbb\xbf\r\n", warns="no job was put") == [], "jobs were put")
+        expect(put(b"one\ntwo\0three\0", 8, "standard input: line 2 contains a NUL byte") == [], "jobs were put")
+        expect(put("a\nb\n".encode("utf-16")[:-1], 8, "line 2 is not valid UTF-16") == [], "jobs were put")
+
+        wide = "[1]\r\n".encode("utf-16")
+        for options, data, stored, warning in (((), wide, wide, "byte order mark"), ((), b"\0\r\n", b"\0\r\n", ""),
+                                               (("--json",), wide, b"[1]\n", ""),
+                                               (("--json",), b"[1]\r\n", b"[1]\r\n", ""),
+                                               (("--type", "int"), b"\xef\xbb\xbf5\r\n", b"5", "")):
+            run(*cli, "set", "k", "-", *options, stdin=data, warns=warning)
+            expect(c.nodes[0].call("GET", "k") == stored, "%s %r: %r", options, data, c.nodes[0].call("GET", "k"))
+
+
+def test_profiles_passwords_and_certificates_in_every_encoding() -> None:
+    with TlsCluster(1) as c:
+        node = c.nodes[0]
+        node.call("ACL", "SETUSER", "app", "on", ">pässword", "~*", "+@all")
+        texts = {"password": "pässword\n", "client.conf": f"nodes = {node.address()}\nca = ca\ncert = cert\nkey = key\n"
+                                                          "user = app\npassword_file = password"}
+        for name, path in dict(ca=c.authority.ca, cert=node.stem + ".crt", key=node.stem + ".key").items():
+            with open(path, encoding="ascii") as file:
+                texts[name] = file.read()
+        texts["node.conf"] = "".join(f"tls_{name}_file = {c.dir}/{name}\n" for name in ("ca", "cert", "key"))
+        profile = c.dir + "/client.conf"
+        for encoding, end in ENCODINGS:
+            for name, text in texts.items():
+                save(f"{c.dir}/{name}", text, encoding, end)
+            run(HOLDFAST, "set", "k", "v", HOLDFAST_PROFILE=profile)
+            run(*node.arguments(tls_ca_file=None, tls_cert_file=None, tls_key_file=None), "--check",
+                "--config", c.dir + "/node.conf", "--requirepass-file", c.dir + "/password")
+            with holdfast.Client(profile=profile, timeout=60) as client:
+                expect(client.read("ACL", "WHOAMI") == "app", "Python did not log in with %s", encoding)
+
+        save(profile, "nodes = n1\nuser = \0\0\n")
+        fault = "client.conf: line 2 contains a NUL byte"
+        run(HOLDFAST, "get", "k", status=2, warns=fault, HOLDFAST_PROFILE=profile)
+        run(HOLDFASTD, "--check", "--config", profile, status=1, warns=fault)
+        try:
+            holdfast.Client(profile=profile)
+        except ValueError as error:
+            expect(fault in str(error), "%s", error)
+        else:
+            expect(False, "Python accepted the profile")
+
+
+def test_a_line_break_after_a_secret_does_not_count() -> None:
+    class Locked(Cluster):
+        login = (PASSWORD + "\n",)
+
+    variables = {"HOLDFAST_REQUIREPASS": PASSWORD + "\n", "HOLDFAST_JOIN_TOKEN": "standing\r\n"}
+    with Locked(1, environment=variables) as c:
+        node = c.nodes[0]
+        warning = "requirepass ends with a line break"
+        expect(warning in node.log_text() and PASSWORD not in node.log_text(), "the log: %s", node.log_text())
+        run(*node.arguments(), "--check", warns=warning, **variables)
+        run(*node.arguments(), "--check", warns="includes the quotes", HOLDFAST_REQUIREPASS='"quoted"')
+        for sent in (PASSWORD, PASSWORD + "\n", "\ufeff" + PASSWORD + "\r"):
+            with stranger(node) as w:
+                says(w, ("AUTH", sent), "OK")
+                says(w, "SET k v", "OK")
+        for sent in (PASSWORD + " ", PASSWORD + "\nx", "\n", ""):
+            with stranger(node) as w:
+                says(w, ("AUTH", sent), "WRONGPASS")
+        cli = (HOLDFAST, "--nodes", c.addresses(), "get", "k")
+        run(*cli, HOLDFAST_PASSWORD_FILE=save(c.dir + "/password", PASSWORD + "\n"))
+        run(*cli, status=5, warns="password begins or ends with a space", HOLDFAST_PASSWORD=PASSWORD + " ")
+
+        c.environment = {}
+        joiner = c.newcomer(2).start(join=node.address(), join_token_file=save(c.dir + "/token", "standing\n"),
+                                     requirepass_file=c.dir + "/password")
+        wait_for(lambda: joiner.call("GET", "k") == b"v", 30, "a node that has the same secrets in files")
+
+
+def test_secrets_with_stray_characters_survive_an_upgrade_from_0_3() -> None:
+    c = Cluster(2, environment={"HOLDFAST_REQUIREPASS": PASSWORD + "\n"})
+    c.login = (PASSWORD + "\n",)
+    secret = "a peer secret, long enough\n"
+    c.settings["peer-secret-file"] = save(c.dir + "/secret", secret, "utf-8-sig", "\r\n")
+    try:
+        c.nodes[0].prefix = release_prefix("0.3")
+    except BaseException:
+        c.close()
+        raise
+    with c:
+        with stranger(c.nodes[1]) as w:
+            says(w, ("AUTH", PASSWORD), "OK")
+            says(w, "SET k v", "OK")
+        c.nodes[0].kill()
+        c.nodes[0].prefix = []
+        c.nodes[0].start(peer_secret_file=save(c.dir + "/wide", secret, "utf-16", "\r\n"))
+        wait_for(lambda: c.nodes[0].call("GET", "k") == b"v", 30, "a link between nodes with differently saved secrets")
