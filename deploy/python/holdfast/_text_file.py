@@ -22,7 +22,7 @@ def _is_likely(encoding: str, data: bytes) -> bool:
 def _find_encoding(data: bytes) -> str:
     marked = (name for name in _WIDE_ENCODINGS if data.startswith(_MARK.encode(name)))
     likely = (name for name in _WIDE_ENCODINGS if b"\0" in data and _is_likely(name, data))
-    return next(marked, None) or next(likely, "utf-8")
+    return next(marked, "") or next(likely, "utf-8")
 
 
 def _not_text(before: str, fault: str) -> ValueError:
