@@ -9,5 +9,5 @@ extern const size_t n_commands;
 
 /* Returns NULL if there is no such command. `name` may be NULL. */
 const struct ctl_command *find_command(const char *name);
-/* Prints an error, and returns CTL_USAGE. */
-enum ctl_exit unknown_command(const char *name);
+/* Prints an error with suggestions, and returns CTL_USAGE. `next` is the following argument, or NULL. */
+enum ctl_exit unknown_command(const char *name, const char *next);

@@ -1,19 +1,29 @@
 /* dispatch.c - dispatches a command line, and turns errors into exit statuses. */
 #include "node/cli/dispatch.h"
 #include "node/cli/help.h"
+#include "node/cli/suggest.h"
 #include <stdio.h>
+#include <string.h>
 
 /* The session holds nothing but the replies to writes, so it can be long enough to outlast any failover. */
 #define WRITE_SESSION_TTL_MS 60000
 
+/* Returns the first given option that the verb, or else the command, does not accept. */
+static const char *find_foreign_option(const struct ctl_command *command, const struct ctl_verb *verb,
+                                       const struct command_line *o)
+{
+    for (const struct option_slot *slot = o->slots; slot < o->slots + o->n_slots; slot++)
+        if (slot->is_given && !ctl_accepts(command, verb, slot->name))
+            return slot->name;
+    return NULL;
+}
+
 static bool check_usage(const struct ctl_command *command, const struct command_line *o)
 {
     int n = o->argc - 1;
-    for (const struct option_slot *slot = o->slots; slot < o->slots + o->n_slots; slot++) {
-        if (!slot->is_given || ctl_accepts(command, NULL, slot->name))
-            continue;
-        ctl_say(CTL_USAGE, "'%s' does not accept --%s; see 'holdfast help %s'", command->name, slot->name,
-                command->name);
+    const char *option = find_foreign_option(command, NULL, o);
+    if (option != NULL) {
+        ctl_say(CTL_USAGE, "'%s' does not accept --%s; see 'holdfast help %s'", command->name, option, command->name);
         return false;
     }
     if (n < command->args_min || n > command->args_max) {
@@ -21,6 +31,17 @@ static bool check_usage(const struct ctl_command *command, const struct command_
         return false;
     }
     return true;
+}
+
+/* Follows a usage error of a known command. With "--", the word after `lock` is the name of a lock. */
+static void suggest_correction(const struct ctl_command *command, const struct command_line *o)
+{
+    const struct ctl_verb *verb = find_verb(command, o->argv[1]);
+    const char *option = find_foreign_option(command, o->n_before < 0 || command->usage == NULL ? verb : NULL, o);
+    if (option != NULL)
+        suggest_option(command, verb, option);
+    else if (command->verbs != NULL && verb == NULL && o->argc > 1 && (command->usage == NULL || o->n_before < 0))
+        suggest_command(command->name, o->argv[1]);
 }
 
 static enum ctl_exit run_with_client(const struct ctl_command *command, struct ctl *ctl)
@@ -36,20 +57,23 @@ static enum ctl_exit run_command(const struct command_line *o, const struct serv
 {
     const struct ctl_command *command = find_command(o->argv[0]);
     if (command == NULL)
-        return unknown_command(o->argv[0]);
+        return unknown_command(o->argv[0], o->argv[1]);
     if (option_given(o, "help")) {
         print_command_help(command, o->argv[1]);
         return CTL_OK;
     }
-    if (!check_usage(command, o))
-        return CTL_USAGE;
     struct ctl ctl = {.command = command,
                       .options = o,
                       .timeout_ms = effective_timeout_ms(o, command->timeout_ms),
                       .argc = o->argc - 1,
                       .argv = o->argv + 1,
                       .server = server};
-    return command->is_local ? command->run(&ctl) : run_with_client(command, &ctl);
+    enum ctl_exit status = CTL_USAGE;
+    if (check_usage(command, o))
+        status = command->is_local ? command->run(&ctl) : run_with_client(command, &ctl);
+    if (status == CTL_USAGE)
+        suggest_correction(command, o);
+    return status;
 }
 
 static enum ctl_exit run(const struct command_line *o, const struct server_code *server)
@@ -78,6 +102,26 @@ static bool declare_options_of(struct command_line *line, const struct ctl_comma
     return options_declare(line, command->options);
 }
 
+/* `words` are the arguments before the option. Its value is not repeated, because it may be a password. */
+static enum ctl_exit reject_option(const struct command_line *line, char *const words[2])
+{
+    char name[64];
+    const char *word = line->unknown_option;
+    const struct ctl_command *command = find_command(words[0]);
+    if (word == NULL)
+        return CTL_USAGE;
+    if (words[0] != NULL && command == NULL && resembles_command(words[0], words[1]))
+        return unknown_command(words[0], words[1]);
+    word += strspn(word, "-");
+    snprintf(name, sizeof name, "%.*s", (int)strcspn(word, "="), word);
+    if (line->unknown_letter != 0)
+        ctl_say(CTL_USAGE, "unknown option -%c; try --help", line->unknown_letter);
+    else
+        ctl_say(CTL_USAGE, "unknown or ambiguous option --%s; try --help", name);
+    suggest_option(command, command != NULL ? find_verb(command, words[1]) : NULL, name);
+    return CTL_USAGE;
+}
+
 /* Finding the command's name needs the options of all commands. The rows of that command and of its verb are then
  * declared again, so that they decide which values are valid. */
 static enum ctl_exit parse(struct command_line *line, char **argv)
@@ -89,14 +133,15 @@ static enum ctl_exit parse(struct command_line *line, char **argv)
     if (!ok)
         return ctl_say(CTL_UNAVAILABLE, "out of memory");
     if (!options_peek(line, argv, words))
-        return CTL_USAGE;
+        return reject_option(line, words);
     const struct ctl_command *command = find_command(words[0]);
     if (command != NULL) {
         const struct ctl_verb *verb = find_verb(command, words[1]);
         declare_options_of(line, command);
         options_declare(line, verb != NULL ? verb->options : NULL);
     }
-    return options_parse(line, argv, command != NULL ? command->ends_options : NULL) ? CTL_OK : CTL_USAGE;
+    return options_parse(line, argv, command != NULL ? command->ends_options : NULL) ? CTL_OK
+                                                                                     : reject_option(line, words);
 }
 
 int dispatch_command_line(int argc, char **argv, const struct server_code *server)

@@ -1,5 +1,6 @@
 /* help.c - prints the help pages from the tables of commands and options, wrapped to 80 columns. */
 #include "node/cli/help.h"
+#include "node/cli/suggest.h"
 #include "node/settings/help_format.h"
 
 #include <stdio.h>
@@ -193,9 +194,12 @@ static enum ctl_exit cmd_help(struct ctl *ctl)
     }
     const struct ctl_command *command = find_command(ctl->argv[0]);
     if (command == NULL)
-        return unknown_command(ctl->argv[0]);
-    if (ctl->argc > 1 && find_verb(command, ctl->argv[1]) == NULL)
-        return ctl_unknown_verb(command->name, ctl->argv[1]);
+        return unknown_command(ctl->argv[0], ctl->argv[1]);
+    if (ctl->argc > 1 && find_verb(command, ctl->argv[1]) == NULL) {
+        ctl_unknown_verb(command->name, ctl->argv[1]);
+        suggest_command(command->name, ctl->argv[1]);
+        return CTL_USAGE;
+    }
     print_command_help(command, ctl->argv[1]);
     return CTL_OK;
 }

@@ -234,7 +234,8 @@ void options_release(struct command_line *line)
 struct parser {
     struct command_line *line;
     char **next;
-    bool is_peeking; /* The command is not known yet, so values are skipped. */
+    const char *word; /* The one being parsed. */
+    bool is_peeking;  /* The command is not known yet, so values are skipped. */
 };
 
 static bool has_one_of(const struct command_line *line, const char *only_one)
@@ -266,12 +267,19 @@ static enum ctl_exit parse_value(struct parser *p, struct option_slot *slot, con
     return CTL_OK;
 }
 
+static enum ctl_exit note_unknown(struct parser *p, char letter)
+{
+    p->line->unknown_option = p->word;
+    p->line->unknown_letter = letter;
+    return CTL_USAGE;
+}
+
 static enum ctl_exit parse_name(struct parser *p, const char *name)
 {
     size_t len = strcspn(name, "=");
     struct option_slot *slot = find_name(p->line, name, len);
     if (slot == NULL && (slot = find_abbreviation(p->line, name, len)) == NULL)
-        return ctl_say(CTL_USAGE, "unknown or ambiguous option --%.*s; try --help", (int)len, name);
+        return note_unknown(p, 0);
     return parse_value(p, slot, name[len] == '=' ? name + len + 1 : NULL);
 }
 
@@ -281,7 +289,7 @@ static enum ctl_exit parse_letters(struct parser *p, const char *letters)
     for (; status == CTL_OK && *letters != '\0'; letters++) {
         struct option_slot *slot = find_letter(p->line, *letters);
         if (slot == NULL)
-            return ctl_say(CTL_USAGE, "unknown option -%c; try --help", *letters);
+            return note_unknown(p, *letters);
         if (slot->row->value != NULL && letters[1] != '\0')
             return parse_value(p, slot, letters + 1);
         status = parse_value(p, slot, NULL);
@@ -295,6 +303,7 @@ static bool parse(struct parser *p, bool (*ends_options)(int argc, char **argv))
     bool has_ended = false;
     while (*p->next != NULL && !(p->is_peeking && line->argc == 2)) {
         char *word = *p->next++;
+        p->word = word;
         if (has_ended || word[0] != '-' || word[1] == '\0' || isdigit((unsigned char)word[1])) {
             line->argv[line->argc++] = word;
             has_ended |= ends_options != NULL && ends_options(line->argc, line->argv);
@@ -308,11 +317,14 @@ static bool parse(struct parser *p, bool (*ends_options)(int argc, char **argv))
     return true;
 }
 
-bool options_peek(const struct command_line *line, char **argv, char *ret[2])
+bool options_peek(struct command_line *line, char **argv, char *ret[2])
 {
     struct command_line copy = {.slots = line->slots, .n_slots = line->n_slots, .argv = ret};
     ret[0] = ret[1] = NULL;
-    return parse(&(struct parser){&copy, argv, .is_peeking = true}, NULL);
+    bool ok = parse(&(struct parser){&copy, argv, .is_peeking = true}, NULL);
+    line->unknown_option = copy.unknown_option;
+    line->unknown_letter = copy.unknown_letter;
+    return ok;
 }
 
 bool options_parse(struct command_line *line, char **argv, bool (*ends_options)(int argc, char **argv))

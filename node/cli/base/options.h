@@ -71,6 +71,9 @@ struct command_line {
     const char *nodes, *user, *database;
     int64_t timeout_ms;
     bool json;
+
+    const char *unknown_option; /* The word that made parsing fail, with its dashes and value; or NULL. */
+    char unknown_letter;        /* The letter in that word, or 0 if the option is a long one. */
 };
 
 /* ---- For commands. Some table must declare `name`. ---- */
@@ -96,8 +99,9 @@ const struct option_row *options_find(const struct option_row *table, const char
  * Returns false if memory runs out. */
 bool options_declare(struct command_line *line, const struct option_row *table);
 /* Finds the first two arguments, which select the command and its verb. Those that are missing are NULL.
- * This function and the next print an error and return false if the line is invalid. */
-bool options_peek(const struct command_line *line, char **argv, char *ret[2]);
+ * This function and the next return false if the line is invalid. They print the error, unless they set
+ * `unknown_option`. */
+bool options_peek(struct command_line *line, char **argv, char *ret[2]);
 /* Borrows and reorders argv, which lacks the program's name. If ends_options() returns true for the arguments so far,
  * the rest are arguments too. It may be NULL. */
 bool options_parse(struct command_line *line, char **argv, bool (*ends_options)(int argc, char **argv));
