@@ -380,6 +380,7 @@ static void on_housekeeping(uv_timer_t *h)
     node_keep_users_mark(n);
     node_keep_protection(n);
     round_trips_ask(n);
+    node_ask_backup_time(n);
     if (n->cluster.promotion.done)
         note_promotion(n);
     node_settle_place(n);

@@ -32,6 +32,12 @@ struct node_access {
     const char *logged_missing; /* The last result of node_missing_setting(). */
 };
 
+/* backup_time.c */
+struct backup_time {
+    uint64_t checked_ms, asked_ms;
+    uint64_t asked; /* A bit for each peer, by its ID modulo 64, that was asked since asked_ms and is still linked. */
+};
+
 struct node {
     uv_loop_t *loop;
     uint64_t woke_ms; /* When the loop last had something to read. */
@@ -79,6 +85,7 @@ struct node {
 
     struct scrubber scrubber;
     struct saver saver;
+    struct backup_time backup_time;
     struct damage damage;
     struct node_access access;
     bool has_users_mark, awaits_users;
@@ -143,6 +150,10 @@ int node_check_superseded(const struct node *n, char error[256]);
 /* True at startup, while the first dial to some member has no result. A successor may hold that address, so the node
  * does not vote yet. */
 bool node_awaits_first_dials(const struct node *n);
+
+/* backup_time.c. Ask periodically. The second function returns false if the PEER_INFO replies to another request. */
+void node_ask_backup_time(struct node *n);
+bool node_receive_backup_time(struct node *n, struct bytes payload);
 
 /* users_mark.c */
 void node_read_users_mark(struct node *n);

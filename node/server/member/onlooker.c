@@ -92,6 +92,8 @@ bool node_send_info(struct node *n, uint64_t peer, bool is_request, struct bytes
 
 void node_receive_info(struct node *n, uint64_t peer, uint8_t kind, struct bytes payload)
 {
+    if (kind == PEER_INFO && node_receive_backup_time(n, payload))
+        return;
     if (n->info_listener.received != NULL)
         n->info_listener.received(n->info_listener.ctx, peer, kind == PEER_INFO_WANTED, payload);
 }

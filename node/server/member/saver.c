@@ -180,13 +180,26 @@ void saver_tick(struct saver *s, uint64_t now_ms)
         saver_end(s, false);
 }
 
-void saver_note_fetched(struct saver *s)
+static void record_fetched(struct saver *s, int64_t at_s)
 {
     char path[PATH_BYTES];
     int fd = open(path_of(s, FETCHED_FILE, path), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (fd >= 0)
+    if (fd >= 0) {
+        futimens(fd, (struct timespec[]){{.tv_sec = at_s}, {.tv_sec = at_s}});
         close(fd);
-    s->fetched_s = time(NULL);
+    }
+    s->fetched_s = at_s;
+}
+
+void saver_note_fetched(struct saver *s)
+{
+    record_fetched(s, time(NULL));
+}
+
+void saver_learn(struct saver *s, int64_t at_s)
+{
+    if (at_s > saver_last_s(s) && at_s <= time(NULL))
+        record_fetched(s, at_s);
 }
 
 bool saver_is_saving(const struct saver *s)

@@ -56,6 +56,8 @@ void saver_tick(struct saver *s, uint64_t now_ms);
 void saver_end(struct saver *s, bool waits);
 /* A client says that it holds a good backup of now, from whichever node. */
 void saver_note_fetched(struct saver *s);
+/* A peer knows of a backup at this Unix time. A time in the future is ignored, because it would hide later backups. */
+void saver_learn(struct saver *s, int64_t at_s);
 bool saver_is_saving(const struct saver *s);
 /* The later of saved_s and fetched_s. */
 int64_t saver_last_s(const struct saver *s);
