@@ -26,8 +26,12 @@ void report_advise(struct report *r, const char *format, ...)
     va_list args;
     assert(r->n_findings > 0);
     struct finding *f = &r->findings[r->n_findings - 1];
+    bool is_note = f->weight == FINDING_NOTE;
+    if (is_note)
+        strncat(f->text, "; ", sizeof f->text - strlen(f->text) - 1);
+    size_t len = strlen(f->text);
     va_start(args, format);
-    vsnprintf(f->advice, sizeof f->advice, format, args);
+    vsnprintf(is_note ? f->text + len : f->advice, is_note ? sizeof f->text - len : sizeof f->advice, format, args);
     va_end(args);
 }
 
@@ -90,7 +94,6 @@ static void read_node(struct report_node *node, int64_t sent_us, int64_t came_us
     fields_copy(info, "holdfast_version", node->version, sizeof node->version);
     read_numbers(node);
     read_wall_clock(node, sent_us, came_us);
-    snprintf(node->name, sizeof node->name, "n%" PRId64, node->id);
 }
 
 /* ---- The member list ---- */
@@ -256,6 +259,7 @@ static void measure_lag(struct report *r)
 
 void report_conclude(struct report *r)
 {
+    report_name_nodes(r);
     find_leader(r);
     find_followed(r);
     for (int i = 0; i < r->n_nodes; i++)

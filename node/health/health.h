@@ -2,11 +2,12 @@
  * `holdfast status` and the web UI gather INFO in different ways, and share this judgment. Nothing here does I/O. */
 #pragma once
 #include "node/client/client.h"
+#include "node/health/naming.h"
 #include "node/health/obstacle.h"
 
 struct report_node {
     const char *address;             /* As in the node list, or as the cluster lists it. */
-    char name[24];                   /* "n2", or the address while nobody knows its id. */
+    char name[NODE_NAME_MAX];        /* "node 2 (n2:7401)", or the address if the ID is unknown. */
     bool is_stray;                   /* No member serves there, as far as one can tell. */
     bool up;                         /* It answered as a Holdfast node. */
     char why[240];                   /* Otherwise what it does instead: "does not respond: ...". */
@@ -40,8 +41,8 @@ enum finding_weight {
 };
 struct finding {
     enum finding_weight weight;
-    char text[480];
-    char advice[400]; /* What to do about it; "": nothing of its own. */
+    char text[1024];
+    char advice[800]; /* What to do about it; "": nothing of its own. */
 };
 
 /* The commands differ between clusters, so advice names the procedure. */
@@ -52,7 +53,7 @@ struct finding {
 #define REPORT_LAG_WORTH_TELLING 1000 /* Entries; less is the traffic of a moment. */
 #define REPORT_CLOCK_APART_MS 1000    /* Clocks further apart than what a working NTP leaves. */
 #define REPORT_FINDINGS_MAX 64
-#define REPORT_SUMMARY_MAX 256
+#define REPORT_SUMMARY_MAX 560
 struct report {
     struct report_node nodes[CLIENT_NODES_MAX];
     int n_nodes, n_up, n_strays;
@@ -77,7 +78,7 @@ void report_read_info(struct report *r, struct report_node *node, struct resp_va
 void report_conclude(struct report *r);
 /* The obstacle of the first node that has one, or NULL. */
 const struct obstacle *report_obstacle(const struct report *r);
-/* "3 of 3 nodes up, leader n1, term 4" */
+/* "3 of 3 nodes up, leader node 1 (n1:7401), term 4" */
 void report_summary(const struct report *r, char ret[REPORT_SUMMARY_MAX]);
 /* The cluster serves, and no finding is more than a note. */
 bool report_is_healthy(const struct report *r);
@@ -87,7 +88,8 @@ size_t report_steps(const struct report *r, const char *ret[REPORT_FINDINGS_MAX]
 void report_judge(struct report *r);
 void report_find(struct report *r, enum finding_weight weight, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* What to do about the last finding. */
+/* What to do about the last finding. The advice for a note becomes part of its text, because a healthy cluster has no
+ * steps to take. */
 void report_advise(struct report *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* A node that reports no cluster identity yet is compared by its cluster id alone. */

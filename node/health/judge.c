@@ -34,12 +34,10 @@ static const char *in_words(int64_t ms, char ret[32])
     return ret;
 }
 
-/* "n1, the leader," or "n2" */
-static const char *titled(const struct report *r, const struct report_node *node, char ret[48])
+/* Follows the node's name. */
+static const char *title_of(const struct report *r, const struct report_node *node)
 {
-    bool leads = r->leader >= 0 && node == &r->nodes[r->leader];
-    snprintf(ret, 48, "%s%s", node->name, leads ? ", the leader," : "");
-    return ret;
+    return r->leader >= 0 && node == &r->nodes[r->leader] ? ", the leader," : "";
 }
 
 /* It goes on until it hears of that. */
@@ -76,10 +74,7 @@ static bool runs_elsewhere(const struct report *r, const struct report_node *nod
 static void judge_obstacle(struct report *r, const struct report_node *node)
 {
     r->is_denied |= cause_is_denial(node->cause);
-    if (node->id != 0)
-        report_find(r, FINDING_WRONG, "%s (%s) %s", node->name, node->address, node->why);
-    else
-        report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
+    report_find(r, FINDING_WRONG, "%s %s", node->name, node->why);
     report_advise(r, "%s", node->obstacle->advice);
 }
 
@@ -88,15 +83,17 @@ static void advise_on_member(struct report *r, const struct report_node *node)
     if (node->advice != NULL)
         report_advise(r, "%s", node->advice);
     else if (runs_elsewhere(r, node))
-        report_advise(r, "%s is in contact with other nodes: check the network and the firewalls between here and %s",
-                      node->name, node->name);
+        report_advise(
+            r, "%s is in contact with other nodes: check the network and the firewalls between here and its host",
+            node->name);
     else
-        report_advise(r, "start %s, or read its log; if its data is lost, see " RUNBOOK_ONE_LOST, node->name);
+        report_advise(r, "%s, or read its log; if its data is lost, see " RUNBOOK_ONE_LOST,
+                      report_start_advice(r, node->id, node->address).text);
 }
 
 static void judge_silent(struct report *r, const struct report_node *node)
 {
-    char since[96] = "", words[32];
+    char since[NODE_NAME_MAX + 80] = "", words[32];
     if (node->heard_ms >= 0 && r->leader >= 0)
         snprintf(since, sizeof since, "; its last contact with %s was %s ago", r->nodes[r->leader].name,
                  in_words(node->heard_ms, words));
@@ -107,10 +104,10 @@ static void judge_silent(struct report *r, const struct report_node *node)
         judge_obstacle(r, node);
     } else if (node->id == 0) {
         report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
-        report_advise(r, "start the node at %s, or correct your node list; if its data is lost, see " RUNBOOK_ONE_LOST,
-                      node->address);
+        report_advise(r, "%s, or correct your node list; if its data is lost, see " RUNBOOK_ONE_LOST,
+                      report_start_advice(r, 0, node->address).text);
     } else {
-        report_find(r, FINDING_WRONG, "%s (%s) %s%s", node->name, node->address, node->why, since);
+        report_find(r, FINDING_WRONG, "%s %s%s", node->name, node->why, since);
         advise_on_member(r, node);
     }
 }
@@ -123,11 +120,13 @@ static void judge_unasked(struct report *r)
         if (member->linked || report_node_by_id(r, member->id) != NULL)
             continue;
         if (!member->voter && member->heard_ms < 0)
-            report_find(r, FINDING_NOTE, "n%" PRId64 " was added as a learner and has not connected yet", member->id);
+            report_find(r, FINDING_NOTE, "%s was added as a learner and has not connected yet",
+                        report_name(r, member->id).text);
         else {
-            report_find(r, FINDING_WRONG,
-                        "n%" PRId64 " is unreachable from the leader, and its client address is unknown", member->id);
-            report_advise(r, "start n%" PRId64 "; if its data is lost, see " RUNBOOK_ONE_LOST, member->id);
+            report_find(r, FINDING_WRONG, "%s is unreachable from the leader, and its client address is unknown",
+                        report_name(r, member->id).text);
+            report_advise(r, "%s; if its data is lost, see " RUNBOOK_ONE_LOST,
+                          report_start_advice(r, member->id, NULL).text);
         }
     }
 }
@@ -198,8 +197,9 @@ static void judge_unqueried_leader(struct report *r)
 {
     const struct report_node *leader = report_node_by_id(r, r->followed_id);
     bool has_obstacle = leader != NULL && leader->obstacle != NULL;
-    report_find(r, FINDING_WRONG, "n%" PRId64 ", the leader, %s, so the number of connected voters is unknown",
-                r->followed_id, has_obstacle ? "could not be queried" : "is unreachable from this machine");
+    report_find(r, FINDING_WRONG, "%s, the leader, %s, so the number of connected voters is unknown",
+                report_name(r, r->followed_id).text,
+                has_obstacle ? "could not be queried" : "is unreachable from this machine");
     if (!has_obstacle)
         report_advise(r, "run holdfast status on a machine that can reach the leader's client address");
 }
@@ -258,7 +258,7 @@ static void copy_trouble(const struct report_node *by, int64_t id, char *ret, si
 static void judge_link(struct report *r, const struct report_node *a, const struct report_node *b)
 {
     struct report_member seen;
-    char why[200], title[48];
+    char why[200];
     bool cut = (report_seen(a, b->id, &seen) && !seen.linked) || (report_seen(b, a->id, &seen) && !seen.linked);
     bool stalls = a->healing == 0 && b->healing == 0 && (is_stalled(a, b->id) || is_stalled(b, a->id));
     if (!(cut || stalls) || !report_same_cluster(a, b))
@@ -274,7 +274,7 @@ static void judge_link(struct report *r, const struct report_node *a, const stru
     if (!cut)
         snprintf(why, sizeof why,
                  "they connect, but get no replies; the network may drop large packets (check the MTU)");
-    report_find(r, FINDING_WRONG, "%s and %s cannot reach each other%s%s", titled(r, a, title), b->name,
+    report_find(r, FINDING_WRONG, "%s%s and %s cannot reach each other%s%s", a->name, title_of(r, a), b->name,
                 why[0] != '\0' ? ": " : "", why);
     report_advise(r,
                   "check the network and the firewalls between the peer addresses, which 'holdfast member list' shows");
@@ -326,11 +326,10 @@ static void judge_turned_away(struct report *r)
         for (int i = 0; i < r->n_nodes; i++) {
             if (!was_rejected(&r->nodes[i], "turned_away", r->members[m].id, &ms, why, sizeof why))
                 continue;
-            report_find(r, FINDING_WRONG, "n%" PRId64 " was rejected by %s %s ago: %s", r->members[m].id,
+            report_find(r, FINDING_WRONG, "%s was rejected by %s %s ago: %s", report_name(r, r->members[m].id).text,
                         r->nodes[i].name, in_words(ms, words), why);
-            report_advise(
-                r, "start n%" PRId64 " with its own data directory and a compatible version, or see " RUNBOOK_ONE_LOST,
-                r->members[m].id);
+            report_advise(r, "start %s with its own data directory and a compatible version, or see " RUNBOOK_ONE_LOST,
+                          report_name(r, r->members[m].id).text);
             break;
         }
     }
@@ -347,9 +346,8 @@ static void judge_other_clusters(struct report *r)
                 !was_rejected(node, "other_cluster", m->id, &ms, why, sizeof why) || ms >= SILENCE_MS)
                 continue;
             two_clusters_withdraw_advice(r);
-            report_find(r, FINDING_WRONG,
-                        "a node of another cluster uses the ID or the address of n%" PRId64 " (%s): %s", m->id,
-                        m->peer_address, why);
+            report_find(r, FINDING_WRONG, "a node of another cluster uses the ID or the address of %s: %s",
+                        node_name(m->id, m->peer_address).text, why);
             report_advise(r,
                           "keep every data directory: the other node may be the one with your data (%s has %" PRId64
                           " keys); "
@@ -381,9 +379,8 @@ static void judge_dispute(struct report *r, const struct report_node *node)
     int64_t by = report_number(node, "disputed_by");
     if (by == 0)
         return;
-    report_find(r, FINDING_WRONG,
-                "%s does not vote: n%" PRId64 " reports that its data directory was lost or rolled back", node->name,
-                by);
+    report_find(r, FINDING_WRONG, "%s does not vote: %s reports that its data directory was lost or rolled back",
+                node->name, report_name(r, by).text);
     report_advise(r,
                   "stop %s and replace it: see " RUNBOOK_ONE_LOST "; if its data directory is intact, see "
                   "docs/operating/membership.md#disputed-nodes",
@@ -396,11 +393,10 @@ static void judge_addresses(struct report *r)
 {
     for (int m = 0; m < r->n_members; m++)
         if (report_is_wildcard(r->members[m].client_address)) {
-            report_find(r, FINDING_WRONG,
-                        "n%" PRId64 " advertises the wildcard address %s, which clients cannot connect to",
-                        r->members[m].id, r->members[m].client_address);
-            report_advise(r, "set advertise on n%" PRId64 " to an address that clients can reach, and restart it",
-                          r->members[m].id);
+            report_find(r, FINDING_WRONG, "%s advertises the wildcard address %s, which clients cannot connect to",
+                        report_name(r, r->members[m].id).text, r->members[m].client_address);
+            report_advise(r, "set advertise on %s to an address that clients can reach, and restart it",
+                          report_name(r, r->members[m].id).text);
         }
 }
 
@@ -431,9 +427,9 @@ static void judge_healing(struct report *r, const struct report_node *node)
         report_find(r, FINDING_WRONG, "the state of %s is corrupt, and the node is about to resync: %s", node->name,
                     why);
     else if (node->healing == 1 && of > 0)
-        report_find(r, FINDING_WRONG,
-                    "%s has no state and is resyncing from n%" PRId64 ": %" PRId64 " of %" PRId64 " MiB", node->name,
-                    report_number(node, "healing_from"), report_number(node, "healing_bytes") / MIB, of / MIB);
+        report_find(r, FINDING_WRONG, "%s has no state and is resyncing from %s: %" PRId64 " of %" PRId64 " MiB",
+                    node->name, report_name(r, report_number(node, "healing_from")).text,
+                    report_number(node, "healing_bytes") / MIB, of / MIB);
     else if (node->healing != 0)
         report_find(r, FINDING_WRONG, "%s has no state and is waiting to resync from another node%s%s", node->name,
                     waits_for[0] != '\0' ? ": " : "", waits_for);
@@ -447,10 +443,12 @@ static void judge_lost_file(struct report *r, const struct report_node *node)
         report_find(r, FINDING_WRONG, "the state file of %s was deleted while the node was running: %s", node->name,
                     r->n_members > 1 ? "restart the node to resync it"
                                      : "do not stop the node until another node has joined, or its data will be lost");
-        report_advise(r,
-                      r->n_members > 1 ? "run 'holdfast drain %s', then start the node again"
-                                       : "join another node to %s; 'holdfast member token' shows how",
-                      node->name);
+        if (r->n_members > 1)
+            report_advise(r, "run 'holdfast drain %" PRId64 "', then %s", node->id,
+                          report_start_advice(r, node->id, node->address).text);
+        else
+            report_advise(r, "join another node to %s; see 'holdfast help setup add' or 'holdfast help member token'",
+                          node->name);
     }
 }
 
@@ -562,7 +560,7 @@ static void judge_pair(struct report *r, const struct report_node *a, const stru
 
 static void judge_versions(struct report *r)
 {
-    char all[200] = "";
+    char all[900] = "";
     bool differ = false;
     const struct report_node *first = NULL;
     for (int i = 0; i < r->n_nodes; i++) {
@@ -572,7 +570,7 @@ static void judge_versions(struct report *r)
             continue;
         first = first != NULL ? first : node;
         differ = differ || strcmp(first->version, node->version) != 0;
-        snprintf(all + len, sizeof all - len, "%s%s %s", len > 0 ? ", " : "", node->name, node->version);
+        snprintf(all + len, sizeof all - len, "%s%s runs %s", len > 0 ? ", " : "", node->name, node->version);
     }
     if (differ) {
         report_find(r, FINDING_WRONG, "the nodes run different versions: %s", all);
@@ -587,17 +585,18 @@ static void judge_level(struct report *r)
     int64_t holder = leader != NULL ? report_number(leader, "feature_level_held_by") : 0;
     if (holder != 0)
         report_find(r, FINDING_NOTE,
-                    "the feature level stays at %" PRId64 " of %" PRId64 " while n%" PRId64
-                    " runs an older version, is down, or is limited by feature_level_max",
-                    report_number(leader, "feature_level"), report_number(leader, "feature_level_known"), holder);
+                    "the feature level stays at %" PRId64 " of %" PRId64
+                    " while %s runs an older version, is down, or is limited by feature_level_max",
+                    report_number(leader, "feature_level"), report_number(leader, "feature_level_known"),
+                    report_name(r, holder).text);
 }
 
 static void judge_protection(struct report *r)
 {
-    char names[96] = "";
+    char names[800] = "";
     for (int i = 0; i < r->n_nodes; i++)
         if (r->nodes[i].up && report_number(&r->nodes[i], "unprotected") == 1)
-            snprintf(names + strlen(names), sizeof names - strlen(names), "%s%.12s", *names != '\0' ? ", " : "",
+            snprintf(names + strlen(names), sizeof names - strlen(names), "%s%s", *names != '\0' ? ", " : "",
                      r->nodes[i].name);
     if (*names != '\0')
         report_find(r, FINDING_NOTE, "open to other machines without a password: %s; set requirepass_file", names);

@@ -3,6 +3,7 @@
 #include "node/client/fields.h"
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 /* Behind a name or a proxy a node listens at another address than it is known by, and has not moved. */
@@ -54,8 +55,8 @@ void moves_judge(struct report *r)
     struct move moves[CLIENT_NODES_MAX];
     size_t n = moves_find(r, moves);
     for (const struct move *m = moves; m < moves + n; m++) {
-        report_find(r, FINDING_WRONG, "n%s is configured with the peer address %s, but the cluster lists it at %s",
-                    m->id, m->to, m->from);
+        report_find(r, FINDING_WRONG, "%s is configured with the peer address %s, but the cluster lists it at %s",
+                    report_name(r, strtoll(m->id, NULL, 10)).text, m->to, m->from);
         if (n == 1 && r->serves && r->n_reachable == r->n_voters)
             report_advise(r, "if the node has moved, run: holdfast member update-address %s %s", m->id, m->to);
         else

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#define LEADER_MAX (NODE_NAME_MAX + 40)
+
 const struct obstacle *report_obstacle(const struct report *r)
 {
     for (int i = 0; i < r->n_nodes; i++)
@@ -12,22 +14,22 @@ const struct obstacle *report_obstacle(const struct report *r)
     return NULL;
 }
 
-/* "leader n1, term 4" */
-static void describe_leader(const struct report *r, char ret[64])
+/* "leader node 1 (n1:7401), term 4" */
+static void describe_leader(const struct report *r, char ret[LEADER_MAX])
 {
-    int64_t id = r->leader >= 0 ? r->nodes[r->leader].id : r->followed_id;
     int64_t term = r->leader >= 0 ? r->nodes[r->leader].term : r->followed_term;
-    if (r->leader >= 0 || id != 0)
-        snprintf(ret, 64, "leader n%" PRId64 ", term %" PRId64, id, term);
+    if (r->leader >= 0 || r->followed_id != 0)
+        snprintf(ret, LEADER_MAX, "leader %s, term %" PRId64,
+                 r->leader >= 0 ? r->nodes[r->leader].name : report_name(r, r->followed_id).text, term);
     else
-        snprintf(ret, 64, "%s", r->is_undetermined ? "leader unknown" : "no leader");
+        snprintf(ret, LEADER_MAX, "%s", r->is_undetermined ? "leader unknown" : "no leader");
 }
 
 void report_summary(const struct report *r, char ret[REPORT_SUMMARY_MAX])
 {
     const struct obstacle *obstacle = report_obstacle(r);
     int n_listed = r->n_nodes - r->n_strays;
-    char leader[64];
+    char leader[LEADER_MAX];
     describe_leader(r, leader);
     if (obstacle != NULL && r->n_up == 0)
         snprintf(ret, REPORT_SUMMARY_MAX, "status unknown: %s", obstacle->summary);

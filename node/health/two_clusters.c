@@ -45,8 +45,8 @@ void two_clusters_judge(struct report *r)
             if (!a->up || !b->up || report_same_cluster(a, b))
                 continue;
             two_clusters_withdraw_advice(r);
-            report_find(r, FINDING_WRONG, "%s (%s) and %s (%s) belong to different clusters", a->name, a->address,
-                        b->name, b->address);
+            report_find(r, FINDING_WRONG, "%s and %s belong to different clusters", node_name(a->id, a->address).text,
+                        node_name(b->id, b->address).text);
             advise(r, a, b);
         }
     }

@@ -27,6 +27,16 @@ def answer(c, *words, status=0):
     return json.loads(holdfast(c, "-o", "json", *words, status=status, stderr=subprocess.DEVNULL))
 
 
+def name(node):
+    """How the CLI and the web UI refer to a node."""
+    return "node %d (%s)" % (node.id, node.address())
+
+
+def with_names(words, nodes):
+    """Replaces {1} by the name of the first node, and so on."""
+    return [word.format(None, *map(name, nodes)) for word in words]
+
+
 def command_line(c, *args):
     return [HOLDFAST, "--nodes", c.addresses()] + [str(a) for a in args]
 

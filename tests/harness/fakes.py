@@ -26,7 +26,7 @@ class Fake(socketserver.ThreadingTCPServer):
 
     def __init__(self, others, number, **fields):
         super().__init__(("127.0.0.1", fields.pop("port", 0)), Answer)
-        self.others = others
+        self.others, self.id = others, number
         self.ahead_s = fields.pop("ahead_s", 0)
         self.silent_s = fields.pop("silent_s", 0)
         self.cut = fields.pop("cut", ())  # The numbers of those it has no link with.

@@ -55,12 +55,10 @@ static bool is_spared(const struct members *list, const struct member *node)
     if (!is_needed(list, node) || others >= v.needed)
         return true;
     fprintf(stderr,
-            "holdfast: the cluster would lose its quorum: without n%" PRId64
-            ", %zu of %zu voters would be up and ready, and %zu are required. Repair the other voters first ('holdfast "
-            "status' "
-            "names them), "
-            "or use --force\n",
-            node->id, others, v.voters, v.needed);
+            "holdfast: the cluster would lose its quorum: without %s, %zu of %zu voters would be up and ready, and %zu "
+            "are required. Repair the other voters first "
+            "('holdfast status' names them), or use --force\n",
+            members_name(list, node->id).text, others, v.voters, v.needed);
     return false;
 }
 
@@ -70,6 +68,15 @@ static bool is_spared(const struct members *list, const struct member *node)
  * node has ended, and the next looks after that. Where this cannot be written (a full disk), it is done without. */
 #define TURN_KEY "holdfast:drain"
 #define TURN_MORE_MS 5000 /* A node that has not ended in time may yet. */
+
+/* `turn` is the value of TURN_KEY: "n" and a node ID, as all versions write it. */
+static void report_taken_turn(const struct ctl *ctl, const char *turn)
+{
+    struct members list = {.n = 0};
+    members_get(ctl, &list);
+    ctl_say(CTL_REFUSED, "another operator is draining %s; retry after that node has exited",
+            members_name(&list, strtoll(turn + (turn[0] == 'n'), NULL, 10)).text);
+}
 
 enum ctl_exit drain_take_turn(struct ctl *ctl, int64_t id)
 {
@@ -81,7 +88,7 @@ enum ctl_exit drain_take_turn(struct ctl *ctl, int64_t id)
     int rc = client_call(ctl->client, true, 7, set, NULL, &reply);
     bool taken = rc == 0 && reply->type == RESP_BULK && strcmp(reply->bytes, name) != 0;
     if (taken)
-        fprintf(stderr, "holdfast: another operator is draining %s; retry after that node has exited\n", reply->bytes);
+        report_taken_turn(ctl, reply->bytes);
     resp_value_free(reply);
     return taken ? CTL_REFUSED : CTL_OK;
 }
@@ -107,11 +114,11 @@ static size_t add_others(struct ctl *ctl, const struct members *list, int64_t id
 static void say_ended(struct ctl *ctl, const char *address, int64_t id, bool has_others)
 {
     struct members list;
-    printf("%s has exited", address);
+    printf("%s has exited", node_name(id, address).text);
     if (has_others && members_get(ctl, &list) == CTL_OK)
         for (size_t i = 0; i < list.n; i++)
             if (list.all[i].leader != 0 && list.all[i].id != id)
-                printf("; n%" PRId64 " is the leader", list.all[i].id);
+                printf("; %s is the leader", members_name(&list, list.all[i].id).text);
     putchar('\n');
 }
 
@@ -156,7 +163,7 @@ static enum ctl_exit only_say(struct ctl *ctl, int node, bool leads)
     if (status != CTL_OK)
         return status;
     resp_value_free(reply);
-    printf("dry run: the node would be drained%s\n",
+    printf("dry run: the node at %s would be drained%s\n", client_node_name(ctl->client, node),
            leads ? "; it is the leader and would transfer leadership first" : "");
     return CTL_OK;
 }
@@ -254,13 +261,14 @@ static enum ctl_exit choose(struct ctl *ctl, int *ret_node, struct members *ret,
         return status;
     *ret_member = find_node(ret, name, id);
     if (!has_address && *ret_member == NULL)
-        return ctl_say(CTL_REFUSED, "%s is not a member; see 'holdfast member list'", name);
+        return ctl_say(CTL_REFUSED, "node %s is not a member; see 'holdfast member list'", id);
     if (*ret_member == NULL)
         return meet(ctl, *ret_node, ret, ret_member);
     *ret_node = members_place(ctl, *ret_member);
     if (*ret_node >= 0)
         return CTL_OK;
-    return ctl_say(CTL_REFUSED, "the client address of %s is unknown; specify the node as HOST:PORT", name);
+    return ctl_say(CTL_REFUSED, "the client address of %s is unknown; specify the node as HOST:PORT",
+                   members_name(ret, (*ret_member)->id).text);
 }
 
 static enum ctl_exit drain_in_turn(struct ctl *ctl, int node, int64_t id)
@@ -322,8 +330,8 @@ const struct ctl_command drain_command = {
         .summary = "Shut a node down cleanly",
         .details = "The node transfers leadership if it is the leader, finishes the requests in flight, and exits. "
                    "It remains a member. Its clients must reconnect to the other nodes.\n" CTL_HELP_NODE,
-        .examples = "holdfast drain n2 --dry-run\n"
-                    "holdfast drain n2",
+        .examples = "holdfast drain 2 --dry-run\n"
+                    "holdfast drain 2",
         .exits = "0\tThe node has exited.\n"
                  "4\tThe node did not exit within the timeout. It may still exit.\n"
                  "5\tThe drain was rejected, for example because the cluster would lose its quorum or another drain "

@@ -23,7 +23,7 @@ static enum ctl_exit member_list(struct ctl *ctl)
         return status;
     if (ctl->options->json)
         return ctl_print_json_indented(members_json(&list));
-    members_print(&list);
+    members_print(ctl, &list);
     return CTL_OK;
 }
 
@@ -40,13 +40,13 @@ static enum ctl_exit show(const struct ctl *ctl, const struct members *before, c
                                                  (json_int_t)view_int(reply, "index"), "note", note, "before",
                                                  members_json(before), "after", members_json(after)));
     puts("before:");
-    members_print(before);
+    members_print(ctl, before);
     if (dry) {
         printf("dry run: the change would be accepted%s%s\n", note[0] != '\0' ? ": " : "", note);
         return CTL_OK;
     }
     puts("after:");
-    members_print(after);
+    members_print(ctl, after);
     if (note[0] != '\0')
         puts(note);
     return CTL_OK;
@@ -67,15 +67,16 @@ static int other_than(const struct ctl *ctl, const struct members *list, int64_t
     return best != NULL ? members_place(ctl, best) : -1;
 }
 
-/* At the node in that place of the client's list; -1, or when that one is not there: at any. */
+/* At the node in that place of the client's list; -1, or when that one is not there: at any. The reply
+ * may be an error. */
 static enum ctl_exit ask_for_change(struct ctl *ctl, int *place, int argc, const char *const *argv,
                                     struct resp_value **ret)
 {
     int rc = *place >= 0 ? ctl_call_node(ctl, *place, argc, argv, ret) : CLIENT_EUNAVAILABLE;
     if (rc != CLIENT_EUNAVAILABLE)
-        return rc == 0 ? ctl_reply(ret) : ctl_failed(ctl, rc);
+        return rc == 0 ? CTL_OK : ctl_failed(ctl, rc);
     *place = -1;
-    return ctl_ask(ctl, true, argc, argv, NULL, ret);
+    return ctl_call(ctl, true, argc, argv, NULL, ret);
 }
 
 /* Words of ours are given as they are; options follow. leaves: whom it puts out; 0: nobody. */
@@ -100,6 +101,12 @@ static enum ctl_exit change(struct ctl *ctl, int64_t leaves, int n, const char *
     status = ask_for_change(ctl, &place, n, argv, &reply);
     if (status != CTL_OK)
         return status;
+    if (reply->type == RESP_ERROR) {
+        status = ctl_say(ctl_error_status(reply), "%s", reply->bytes);
+        members_locate(&before, reply->bytes);
+        resp_value_free(reply);
+        return status;
+    }
     if (members_get_at(ctl, place, &after) != CTL_OK) { /* What was done stays done. */
         fprintf(stderr, "holdfast: the change was applied, but the new member list is not available yet\n");
         after.n = 0;
@@ -193,20 +200,20 @@ static enum ctl_exit member_token(struct ctl *ctl)
 }
 
 /* Nobody is there to take its place yet: say how to start it. */
-static enum ctl_exit explain_replace(struct ctl *ctl, const char *old)
+static enum ctl_exit explain_replace(struct ctl *ctl, const struct members *list, const char *old)
 {
     struct resp_value *reply;
     enum ctl_exit status = ask_token(ctl, NULL, &reply);
     if (status != CTL_OK)
         return status;
     fprintf(stderr,
-            "holdfast: there is no learner to replace n%s. Start a new node with an empty data directory:\n"
+            "holdfast: there is no learner to replace %s. Start a new node with an empty data directory:\n"
             "  holdfastd --data-dir DIR --listen HOST:PORT --peer-listen HOST:PORT --join %s --join-token %s \\\n"
             "            --replace %s\n"
-            "The new node replaces n%s automatically when it has caught up. The token is valid for one hour.\n"
+            "The new node replaces node %s automatically when it has caught up. The token is valid for one hour.\n"
             "If the cluster uses peer_tls, the new node needs a certificate for an unused node ID.\n"
             "With systemd or 'holdfast setup', follow " RUNBOOK_ONE_LOST " instead.\n",
-            old, client_node(ctl->client), reply->bytes, old, old);
+            members_name(list, strtoll(old, NULL, 10)).text, client_node(ctl->client), reply->bytes, old, old);
     resp_value_free(reply);
     return CTL_REFUSED;
 }
@@ -229,7 +236,7 @@ static enum ctl_exit choose_new(struct ctl *ctl, const struct members *list, con
 {
     size_t n = count_learners(list, ret);
     if (n == 0)
-        return explain_replace(ctl, old);
+        return explain_replace(ctl, list, old);
     if (n == 1)
         return CTL_OK;
     return ctl_say(CTL_REFUSED, "there are %zu learners; choose one with: holdfast member replace %s NEW", n, old);
@@ -245,7 +252,7 @@ static enum ctl_exit member_replace(struct ctl *ctl)
     if (status != CTL_OK)
         return status;
     if (ctl->argc == 2 && members_find(&list, strtoll(old, NULL, 10)) == NULL)
-        return ctl_say(CTL_REFUSED, "n%s is not a member; see 'holdfast member list'", old);
+        return ctl_say(CTL_REFUSED, "node %s is not a member; see 'holdfast member list'", old);
     if (ctl->argc == 2)
         status = choose_new(ctl, &list, old, new);
     if (status != CTL_OK)
@@ -309,7 +316,7 @@ static const struct ctl_verb promote_verb = {
     .help = {
         .summary = "Make a learner a voter",
         .details = "The learner must be reachable and must have caught up with the leader.\n" CTL_HELP_NODE,
-        .examples = "holdfast member promote n4"}};
+        .examples = "holdfast member promote 4"}};
 
 static const struct ctl_verb demote_verb = {
     .name = "demote", .usage = "NODE", .args_min = 1, .args_max = 1, .run = member_demote,
@@ -317,7 +324,7 @@ static const struct ctl_verb demote_verb = {
     .help = {
         .summary = "Make a voter a learner",
         .details = CTL_HELP_NODE,
-        .examples = "holdfast member demote n4"}};
+        .examples = "holdfast member demote 4"}};
 
 static const struct ctl_verb remove_verb = {
     .name = "remove", .usage = "NODE", .args_min = 1, .args_max = 1, .run = member_remove,
@@ -325,7 +332,7 @@ static const struct ctl_verb remove_verb = {
     .help = {
         .summary = "Remove a node permanently",
         .details = "The node exits when it learns of its removal.\n" CTL_HELP_NODE,
-        .examples = "holdfast member remove n4 --dry-run"}};
+        .examples = "holdfast member remove 4 --dry-run"}};
 
 static const struct ctl_verb replace_verb = {
     .name = "replace", .usage = "OLD [NEW]", .args_min = 1, .args_max = 2, .run = member_replace,
@@ -334,8 +341,8 @@ static const struct ctl_verb replace_verb = {
         .summary = "Replace a member with a learner",
         .details = "Removes the member OLD and promotes the learner NEW (default: the only learner). If there is no "
                    "learner, the command prints how to start a replacement node and exits with status 5.\n"
-                   "OLD and NEW are node IDs, such as n1 or 1, or client or peer addresses as HOST:PORT.",
-        .examples = "holdfast member replace n2 n4"}};
+                   "OLD and NEW are node IDs, such as 2, or client or peer addresses as HOST:PORT.",
+        .examples = "holdfast member replace 2 4"}};
 
 static const struct ctl_verb update_address_verb = {
     .name = "update-address", .usage = "NODE HOST:PORT", .args_min = 2, .args_max = 2, .run = member_update_address,
@@ -343,7 +350,7 @@ static const struct ctl_verb update_address_verb = {
     .help = {
         .summary = "Change the peer address of a member",
         .details = CTL_HELP_NODE,
-        .examples = "holdfast member update-address n2 192.0.2.12:7501"}};
+        .examples = "holdfast member update-address 2 192.0.2.12:7501"}};
 
 const struct ctl_command member_command = {
     .name = "member", .group = GROUP_ADMINISTRATION, .run = cmd_member, .args_min = 1, .args_max = 3, .has_json = true,
@@ -363,7 +370,7 @@ static const struct ctl_verb transfer_verb = {
         .summary = "Make another voter the leader",
         .details = "Transfers leadership to NODE (default: the voter with the most up-to-date log), and prints the "
                    "member list before and after the transfer.\n" CTL_HELP_NODE,
-        .examples = "holdfast leader transfer n2"}};
+        .examples = "holdfast leader transfer 2"}};
 
 const struct ctl_command leader_command = {
     .name = "leader", .group = GROUP_ADMINISTRATION, .run = cmd_leader, .args_min = 1, .args_max = 2, .has_json = true,

@@ -33,6 +33,7 @@
 struct target {
     int64_t id;
     char address[256];
+    char name[NODE_NAME_MAX];
     int64_t start, process_id, uptime_s; /* Of its process, just before the latest command. */
     bool is_done;
 };
@@ -149,19 +150,19 @@ static void say_state(struct restart *r, const struct target *t)
     observe(r);
     const struct report_node *node = report_node_by_id(&r->report, t->id);
     if (fitness_of_member(&r->report, t->id, why))
-        fail("n%" PRId64 " at %s is up", t->id, t->address);
+        fail("%s is up", t->name);
     else if (node != NULL && (node->up || node->cause != CAUSE_OTHER) && !node->draining)
-        fail("n%" PRId64 " at %s is running, but %s; read its log", t->id, t->address, why);
+        fail("%s is running, but %s; read its log", t->name, why);
     else
-        fail("n%" PRId64 " at %s is DOWN; start it by hand, or read its log", t->id, t->address);
+        fail("%s is DOWN; %s, or read its log", t->name, report_start_advice(&r->report, t->id, t->address).text);
 }
 
 static void say_progress(const struct restart *r)
 {
-    char names[2][CLIENT_NODES_MAX * 24] = {"", ""};
+    char names[2][CLIENT_NODES_MAX * (NODE_NAME_MAX + 2)] = {"", ""};
     for (const struct target *t = r->targets; t < r->targets + r->n_targets; t++) {
         char *list = names[t->is_done];
-        snprintf(list + strlen(list), sizeof *names - strlen(list), " n%" PRId64, t->id);
+        snprintf(list + strlen(list), sizeof *names - strlen(list), "%s %s", list[0] != '\0' ? "," : "", t->name);
     }
     fail("finished:%s; not finished:%s", names[1][0] != '\0' ? names[1] : " none", names[0]);
 }
@@ -188,6 +189,7 @@ static void add_target(struct restart *r, const struct report_node *node)
 {
     struct target *t = &r->targets[r->n_targets++];
     t->id = node->id;
+    memcpy(t->name, node->name, sizeof t->name);
     snprintf(t->address, sizeof t->address, "%s", node->address);
 }
 
@@ -224,7 +226,7 @@ static bool may_drain(struct restart *r)
     bool ok = ask_all(&r->ctl, asks, (size_t)r->n_targets, 2, argv) == 0;
     for (int i = 0; ok && i < r->n_targets; i++)
         if (asks[i].reply == NULL || asks[i].cause != CAUSE_OTHER)
-            ok = fail("cannot drain n%" PRId64 ": %s", r->targets[i].id,
+            ok = fail("cannot drain %s: %s", r->targets[i].name,
                       asks[i].reply != NULL ? asks[i].reply->bytes : asks[i].why);
     ask_release(asks, (size_t)r->n_targets);
     return ok && members_get(&r->ctl, &ignored) == CTL_OK;
@@ -243,11 +245,11 @@ static bool try_start_command(struct restart *r, struct target *t)
     if (has_worked && !was_stopped && !has_restarted(r, t))
         return is_healthy(r);
     if (!has_worked)
-        fail("the start command failed in a trial on the running node n%" PRId64 ": %s", t->id, why);
+        fail("the start command failed in a trial on the running %s: %s", t->name, why);
     else
-        fail("the command must leave a running node alone, but it stopped n%" PRId64 "; use --restart for a command "
+        fail("the command must leave a running node alone, but it stopped %s; use --restart for a command "
              "that restarts a node",
-             t->id);
+             t->name);
     say_state(r, t);
     return false;
 }
@@ -273,17 +275,17 @@ static bool check(struct restart *r)
 
 static bool drain_and_start(struct restart *r, const struct target *t)
 {
-    char name[24], why[OPERATOR_COMMAND_WHY_MAX];
-    char *argv[] = {name, NULL};
+    char id[MEMBERS_ID_MAX], why[OPERATOR_COMMAND_WHY_MAX];
+    char *argv[] = {id, NULL};
     struct ctl drain = {r->ctl.client, &r->options, DRAIN_TIMEOUT_MS, 1, argv};
-    snprintf(name, sizeof name, "n%" PRId64, t->id);
+    snprintf(id, sizeof id, "%" PRId64, t->id);
     client_set_timeout(r->ctl.client, DRAIN_TIMEOUT_MS);
     enum ctl_exit status = drain_quietly(&drain);
     client_set_timeout(r->ctl.client, ASK_MS);
     if (status != CTL_OK)
-        return fail("could not drain %s at %s; the remaining nodes were not restarted%s", name, t->address,
+        return fail("could not drain %s; the remaining nodes were not restarted%s", t->name,
                     status == CTL_UNKNOWN ? ". The node may still exit, and must then be started" : "");
-    return run_command(r, t, why) || fail("could not start %s: %s", name, why);
+    return run_command(r, t, why) || fail("could not start %s: %s", t->name, why);
 }
 
 static bool restart_by_command(struct restart *r, const struct target *t)
@@ -292,7 +294,7 @@ static bool restart_by_command(struct restart *r, const struct target *t)
     struct ctl turn = {r->ctl.client, &r->options, READY_MS_DEFAULT};
     if (drain_take_turn(&turn, t->id) != CTL_OK)
         return false;
-    bool ok = is_healthy(r) && (run_command(r, t, why) || fail("could not restart n%" PRId64 ": %s", t->id, why));
+    bool ok = is_healthy(r) && (run_command(r, t, why) || fail("could not restart %s: %s", t->name, why));
     drain_end_turn(&turn);
     return ok;
 }
@@ -305,11 +307,11 @@ static bool restart_one(struct restart *r, struct target *t)
     if (!(has_option(r, "restart") ? restart_by_command(r, t) : drain_and_start(r, t)))
         return false;
     if (!await_health(r, t, r->ready_ms, why))
-        return is_aborted() ? fail("aborted while waiting for n%" PRId64, t->id)
-                            : fail("n%" PRId64 " is not healthy after %g s; the remaining nodes were not restarted: %s",
-                                   t->id, (double)r->ready_ms / 1000, why);
+        return is_aborted() ? fail("aborted while waiting for %s", t->name)
+                            : fail("%s is not healthy after %g s; the remaining nodes were not restarted: %s", t->name,
+                                   (double)r->ready_ms / 1000, why);
     t->is_done = true;
-    printf("n%" PRId64 " at %s: restarted in %" PRId64 " ms\n", t->id, t->address, channel_now_ms() - began_ms);
+    printf("%s: restarted in %" PRId64 " ms\n", t->name, channel_now_ms() - began_ms);
     fflush(stdout);
     return true;
 }
@@ -333,7 +335,7 @@ static bool restart_each(struct restart *r)
         if (n_signals > 0)
             return fail("interrupted; all nodes are up");
         if (report_node_by_id(&r->report, t->id) == NULL)
-            return fail("n%" PRId64 " is no longer a member; the remaining nodes were not restarted", t->id);
+            return fail("%s is no longer a member; the remaining nodes were not restarted", t->name);
         if (!restart_one(r, t)) {
             say_state(r, t);
             return false;
@@ -366,7 +368,7 @@ static bool run(struct restart *r)
         return restart_all(r);
     printf("dry run: the checks passed, but the command was not run; the order would be");
     for (int i = 0; i < r->n_targets; i++)
-        printf(" n%" PRId64, r->targets[i].id);
+        printf("%s %s", i > 0 ? "," : "", r->targets[i].name);
     putchar('\n');
     return true;
 }

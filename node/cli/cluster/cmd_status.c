@@ -1,6 +1,7 @@
 /* cmd_status.c - the report for people, as a table, and for programs, as JSON whose names stay. */
 #include "node/cli/base/ctl.h"
 #include "node/cli/base/json.h"
+#include "node/cli/cluster/members.h"
 #include "node/cli/cluster/report.h"
 #include "node/cli/base/progress.h"
 #include "node/cli/base/screen.h"
@@ -19,7 +20,7 @@
 
 enum column { NODE, ROLE, ADDRESS, TERM, COMMIT, APPLIED, LAG, UPTIME, HEARD, FREE, N_COLUMNS };
 
-static const char *const titles[N_COLUMNS] = {"NODE",    "ROLE", "ADDRESS", "TERM",  "COMMIT",
+static const char *const titles[N_COLUMNS] = {"ID",      "ROLE", "ADDRESS", "TERM",  "COMMIT",
                                               "APPLIED", "LAG",  "UPTIME",  "HEARD", "FREE"};
 
 struct node_row {
@@ -58,11 +59,12 @@ static void show_heard(char *cell, size_t size, int64_t ms)
         show_duration(cell, size, ms / 1000);
 }
 
-static void fill_row(struct node_row *row, const struct report *r, const struct report_node *node)
+static void fill_row(const struct ctl *ctl, struct node_row *row, const struct report *r,
+                     const struct report_node *node)
 {
     const size_t size = sizeof row->cells[0];
     bool leads = r->leader >= 0 && node == &r->nodes[r->leader];
-    snprintf(row->cells[NODE], size, "%s", node->id != 0 ? node->name : "-");
+    members_id_cell(ctl, node->id, row->cells[NODE]);
     snprintf(row->cells[ROLE], size, "%s",
              node->up                 ? node->role
              : node->is_stray         ? "-"
@@ -89,7 +91,7 @@ static void fill_row(struct node_row *row, const struct report *r, const struct 
         show_bytes(row->cells[FREE], size, node->disk_free);
 }
 
-static enum ctl_exit print_table(const struct report *r)
+static enum ctl_exit print_table(const struct ctl *ctl, const struct report *r)
 {
     struct table t = {(struct table_column[N_COLUMNS]){{0}}, N_COLUMNS};
     bool ok = table_row(&t, SCREEN_FAINT);
@@ -99,7 +101,7 @@ static enum ctl_exit print_table(const struct report *r)
     }
     for (int i = 0; i < r->n_nodes; i++) {
         struct node_row row;
-        fill_row(&row, r, &r->nodes[i]);
+        fill_row(ctl, &row, r, &r->nodes[i]);
         ok = table_row(&t, row.color);
         for (int c = 0; ok && c < N_COLUMNS; c++)
             fputs(row.cells[c], table_cell(&t));
@@ -119,12 +121,12 @@ static void print_summary(const struct report *r)
            summary, status == CTL_OK ? ": healthy" : "", screen_color(SCREEN_PLAIN));
 }
 
-static enum ctl_exit print_report(const struct report *r)
+static enum ctl_exit print_report(const struct ctl *ctl, const struct report *r)
 {
     print_summary(r);
     report_print_findings(r);
     puts("");
-    enum ctl_exit status = print_table(r);
+    enum ctl_exit status = print_table(ctl, r);
     report_print_advice(r);
     return status;
 }
@@ -238,8 +240,10 @@ static enum ctl_exit look(struct ctl *ctl)
     int rc = gather_settled(ctl, option_number(ctl->options, "wait", 0), &report);
     int64_t learner = rc == 0 && waits ? learner_to_promote(&report) : 0;
     if (learner != 0) {
-        report_find(&report, FINDING_WRONG, "timed out waiting for n%" PRId64 " to become a voter", learner);
-        report_advise(&report, "check that n%" PRId64 " is running and catches up, and read its log", learner);
+        report_find(&report, FINDING_WRONG, "timed out waiting for %s to become a voter",
+                    report_name(&report, learner).text);
+        report_advise(&report, "check that %s is running and catches up, and read its log",
+                      report_name(&report, learner).text);
     }
     screen_picture();
     if (rc != 0)
@@ -247,7 +251,7 @@ static enum ctl_exit look(struct ctl *ctl)
     else if (ctl->options->json)
         status = print_json(ctl, &report);
     else
-        status = print_report(&report);
+        status = print_report(ctl, &report);
     if (status == CTL_OK)
         status = report_status(&report);
     report_release(&report);
@@ -282,6 +286,7 @@ const struct ctl_command status_command = {
         .details = "Queries the nodes in --nodes and all other members in parallel, and works without a leader. The "
                    "output has a summary, problems (marked '!'), notes (marked '-'), a table of nodes, and advice. "
                    "The table includes these columns:\n"
+                   "ID\tThe node ID, which is not a host name.\n"
                    "LAG\tCommitted log entries that the node has not applied yet.\n"
                    "UPTIME\tTime since the node started.\n"
                    "HEARD\tTime since the leader last received a message from the node.\n"

@@ -28,7 +28,7 @@ bool fitness_of_member(const struct report *r, int64_t id, char why[FITNESS_WHY_
     else if (!readiness_of(node->info->bytes, reason))
         snprintf(why, FITNESS_WHY_MAX, "is not ready: %s", reason);
     else if (missing_link(r, node) != 0)
-        snprintf(why, FITNESS_WHY_MAX, "is not linked with n%" PRId64, missing_link(r, node));
+        snprintf(why, FITNESS_WHY_MAX, "is not linked with %s", report_name(r, missing_link(r, node)).text);
     else if (r->leader < 0 || node->leader_id != r->nodes[r->leader].id)
         snprintf(why, FITNESS_WHY_MAX, "has no leader");
     else if (node->lag > REPORT_LAG_WORTH_TELLING || !r->serves)
@@ -53,8 +53,7 @@ bool fitness_of_cluster(const struct report *r, char why[FITNESS_WHY_MAX])
     for (const struct report_member *m = r->members; m < r->members + r->n_members; m++) {
         if (fitness_of_member(r, m->id, reason) || (!is_fit && is_up(r, m->id)))
             continue;
-        snprintf(why, FITNESS_WHY_MAX, "n%" PRId64 "%s%s %.300s", m->id, m->client_address[0] != '\0' ? " at " : "",
-                 m->client_address, reason);
+        snprintf(why, FITNESS_WHY_MAX, "%s %.400s", report_name(r, m->id).text, reason);
         is_fit = false;
     }
     return is_fit;

@@ -3,10 +3,10 @@
 #pragma once
 #include "node/health/health.h"
 
-#define FITNESS_WHY_MAX 600
+#define FITNESS_WHY_MAX 720
 
 /* Is this member up, linked with all others, following a leader and caught up? If not, `why` continues the sentence
- * "n2 ...". */
+ * "node 2 (n2:7401) ...". */
 bool fitness_of_member(const struct report *r, int64_t id, char why[FITNESS_WHY_MAX]);
 /* Does that hold for all members? If not, `why` is a sentence, about a member that is down if there is one. */
 bool fitness_of_cluster(const struct report *r, char why[FITNESS_WHY_MAX]);

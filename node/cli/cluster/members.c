@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <unistd.h>
 
 #define SEARCH_MS 1000
 #define SEARCH_NODES_MAX (2 * MEMBERS_MAX)
@@ -137,6 +138,39 @@ int members_place(const struct ctl *ctl, const struct member *m)
     return m->client_address[0] != '\0' && client_add_node(ctl->client, m->client_address) == 0 ? n : -1;
 }
 
+struct node_name members_name(const struct members *list, int64_t id)
+{
+    const struct member *m = members_find(list, id);
+    return node_name(id, m != NULL ? member_address(m->client_address, m->peer_address) : NULL);
+}
+
+/* "n5" looks like a host name, but the rolling-restart script of 0.2 finds its rows by that form. Scripts for
+ * that version have no client profile. */
+void members_id_cell(const struct ctl *ctl, int64_t id, char ret[MEMBERS_ID_MAX])
+{
+    bool may_be_old_script = !isatty(STDOUT_FILENO) && client_profile(ctl->client) == NULL;
+    if (id == 0)
+        strcpy(ret, "-");
+    else
+        snprintf(ret, MEMBERS_ID_MAX, "%s%" PRId64, may_be_old_script ? "n" : "", id);
+}
+
+static bool mentions(const char *message, int64_t id)
+{
+    static const char word[] = "node ";
+    for (const char *at = message; (at = strstr(at, word)) != NULL; at++)
+        if (strtoll(at + strlen(word), NULL, 10) == id)
+            return true;
+    return false;
+}
+
+void members_locate(const struct members *list, const char *message)
+{
+    for (const struct member *m = list->all; m < list->all + list->n; m++)
+        if (mentions(message, m->id))
+            ctl_say(CTL_OK, "node %" PRId64 " is at %s", m->id, member_address(m->client_address, m->peer_address));
+}
+
 /* The rolling-restart script of 0.2 reads "leader" and "not linked" from the table. */
 static void describe(const struct member *m, char words[48])
 {
@@ -146,13 +180,13 @@ static void describe(const struct member *m, char words[48])
         snprintf(words, 48, "%s", m->leader != 0 ? "leader" : m->linked != 0 ? "" : "not linked");
 }
 
-void members_print(const struct members *list)
+void members_print(const struct ctl *ctl, const struct members *list)
 {
-    printf("  %-6s %-8s %-24s %s\n", "NODE", "ROLE", "PEERS", "CLIENTS");
+    printf("  %-6s %-8s %-24s %s\n", "ID", "ROLE", "PEERS", "CLIENTS");
     for (size_t i = 0; i < list->n; i++) {
         const struct member *m = &list->all[i];
-        char name[24], more[48];
-        snprintf(name, sizeof name, "n%" PRId64, m->id);
+        char name[MEMBERS_ID_MAX], more[48];
+        members_id_cell(ctl, m->id, name);
         describe(m, more);
         printf("  %-6s %-8s %-24s %*s%s%s\n", name, m->role, m->peer_address, more[0] != '\0' ? -24 : 0,
                m->client_address[0] != '\0' ? m->client_address : "-", more[0] != '\0' ? " " : "", more);
@@ -236,5 +270,5 @@ enum ctl_exit members_node(const struct ctl *ctl, const char *text, char ret[MEM
         memcpy(ret, digits, len + 1);
         return digits != text ? check_unambiguous(ctl, text) : CTL_OK;
     }
-    return ctl_say(CTL_USAGE, "invalid node '%s': expected an ID such as n1 or 1, or HOST:PORT", text);
+    return ctl_say(CTL_USAGE, "invalid node '%s': expected an ID such as 2, or HOST:PORT", text);
 }

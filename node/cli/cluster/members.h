@@ -1,6 +1,7 @@
 /* members.h - who the members of the cluster are, as a node tells it, for the commands that show or change them. */
 #pragma once
 #include "node/cli/base/ctl.h"
+#include "node/health/naming.h"
 #include <jansson.h>
 
 #define MEMBERS_MAX 16
@@ -35,7 +36,13 @@ const struct member *members_find(const struct members *list, int64_t id);
 const struct member *members_find_at(const struct members *list, const char *address);
 /* Its place in the client's list, where it is put if it is not there. -1: its address is not known. */
 int members_place(const struct ctl *ctl, const struct member *m);
-void members_print(const struct members *list);
+/* "node 5 (n3:7401)", or "node 5" if it is not in the list. */
+struct node_name members_name(const struct members *list, int64_t id);
+/* The cell of the column ID in a table: "5", or "-" for the ID 0. In a pipe without a client profile: "n5". */
+void members_id_cell(const struct ctl *ctl, int64_t id, char ret[MEMBERS_ID_MAX]);
+/* Prints the address of each member that a node's message refers to as "node ID". */
+void members_locate(const struct members *list, const char *message);
+void members_print(const struct ctl *ctl, const struct members *list);
 /* NULL: no memory. */
 json_t *members_json(const struct members *list);
 /* The number of the node that text names: "n3", "3", or host:port, where a member serves clients or peers. The digits
@@ -43,4 +50,6 @@ json_t *members_json(const struct members *list);
  * error if the host n3 runs another member than node 3. */
 enum ctl_exit members_node(const struct ctl *ctl, const char *text, char ret[MEMBERS_ID_MAX]);
 
-#define CTL_HELP_NODE "NODE is a node ID, such as n1 or 1, or the node's client or peer address as HOST:PORT."
+#define CTL_HELP_NODE                                                                                                  \
+    "NODE is a node ID, such as 2, or the node's client or peer address as HOST:PORT. 'n2' means the ID 2, not the "   \
+    "host n2."

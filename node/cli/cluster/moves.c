@@ -75,7 +75,7 @@ static enum ctl_exit show(const struct ctl *ctl, const struct move *moves, size_
             json_array_append_new(list, json_pack("{s:I, s:s, s:s}", "id", (json_int_t)strtoll(m->id, NULL, 10), "from",
                                                   m->from, "to", m->to));
         else
-            printf("n%s: from %s to %s\n", m->id, m->from, m->to);
+            printf("node %s: from %s to %s\n", m->id, m->from, m->to);
     return ctl->options->json ? ctl_print_json(list) : CTL_OK;
 }
 

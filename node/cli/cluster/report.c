@@ -6,7 +6,6 @@
 #include "node/cli/base/progress.h"
 #include "node/health/expiry.h"
 #include "raft/tls/context.h"
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -46,7 +45,6 @@ static int ask_nodes(const struct ctl *ctl, struct report *r)
     for (size_t i = 0; rc == 0 && i < n; i++) {
         struct report_node *node = &r->nodes[first + (int)i];
         node->address = asks[i].address;
-        snprintf(node->name, sizeof node->name, "%.*s", (int)sizeof node->name - 1, node->address);
         read_reply(r, node, &asks[i]);
     }
     ask_release(asks, n);
@@ -107,20 +105,6 @@ static int ask_again(const struct ctl *ctl, struct report *r)
 }
 
 /* ---- Who is who ---- */
-
-/* Who does not answer has a name all the same. */
-static void name_the_silent(struct report *r)
-{
-    for (int i = 0; i < r->n_nodes; i++) {
-        struct report_node *node = &r->nodes[i];
-        for (int m = 0; !node->up && m < r->n_members; m++) {
-            if (strcmp(r->members[m].client_address, node->address) != 0)
-                continue;
-            node->id = r->members[m].id;
-            snprintf(node->name, sizeof node->name, "n%" PRId64, node->id);
-        }
-    }
-}
 
 /* Each under its own address; do they answer, too? */
 static bool all_members_asked(const struct report *r, bool and_answer)
@@ -219,7 +203,7 @@ int report_gather(const struct ctl *ctl, struct report *ret)
         rc = ask_again(ctl, ret);
     if (rc != 0)
         return rc;
-    name_the_silent(ret);
+    report_identify_silent(ret);
     bool guessed = client_guesses_nodes(ctl->client);
     find_strays(ret, guessed);
     if (guessed && ret->n_up == 0 && any_responded(ret))

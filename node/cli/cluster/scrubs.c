@@ -87,14 +87,14 @@ static bool any_runs(const struct report *r, const struct scrub *scrubs)
     return false;
 }
 
-/* "n1 45%, n3 80%" */
+/* "n1:7401 45%, n3:7401 80%" */
 static void tell_progress(struct progress *p, const struct report *r, const struct scrub *scrubs)
 {
-    char line[256] = "";
+    char line[1024] = "";
     for (int i = 0; i < r->n_nodes; i++) {
         size_t len = strlen(line);
         if (scrubs[i].state == SCRUB_RUNNING)
-            snprintf(line + len, sizeof line - len, "%s%s %d%%", len > 0 ? ", " : "", r->nodes[i].name,
+            snprintf(line + len, sizeof line - len, "%s%s %d%%", len > 0 ? ", " : "", r->nodes[i].address,
                      scrubs[i].of > 0 ? (int)(100 * scrubs[i].rows / scrubs[i].of) : 0);
     }
     progress_say(p, "verifying the state files: %s", line);

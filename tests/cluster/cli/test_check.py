@@ -4,6 +4,7 @@ import os
 import signal
 import subprocess
 
+from cli import name, with_names
 from cluster import HOLDFAST, PATIENCE, Cluster, expect, wait_for
 from fakes import MIB, fakes
 from load import Load
@@ -59,9 +60,9 @@ def test_under_load_and_with_a_damaged_file():
         sick.start()
         c.wait_ready()
         code, text = check(c.addresses())
-        expect(code == WRONG and "2 of 3 state files are intact" in text and "! n%d" % sick.id in text, "a flipped bit: %s", text)
+        expect(code == WRONG and "2 of 3 state files are intact" in text and "! " + name(sick) in text, "a flipped bit: %s", text)
         # It gets another state by itself; for a day that is told.
-        is_well(c.addresses(), "3 of 3 state files are intact", "- n%d resynced its state" % sick.id)
+        is_well(c.addresses(), "3 of 3 state files are intact", "- %s resynced its state" % name(sick))
 
 
 def test_no_gap_in_the_log_of_a_node_that_was_killed():
@@ -80,26 +81,26 @@ def test_what_nodes_say_is_judged():
     busy = {"applied_index": 90, "mark_64": "a" * 16}
     for given, code, words in (
             ((), WELL, ["identical on 3 nodes at index 100", "no gaps", "3 of 3 state files are intact: 21 rows", "no problems found"]),
-            ((None, {"state_hash": "1" * 16}), WRONG, ["BAD   states", "the state of n2 differs from the state that 2 of 3 nodes share"]),
+            ((None, {"state_hash": "1" * 16}), WRONG, ["BAD   states", "the state of {2} differs from the state that 2 of 3 nodes share"]),
             ((None, busy, {"applied_index": 95, "mark_64": "a" * 16}), WRONG, ["could not be compared"]),
             (({"mark_64": "a" * 16}, busy, {"mark_64": "a" * 16}), WELL, ["identical on 3 nodes at index 64"]),
-            (({"mark_64": "a" * 16}, busy, {"mark_64": "b" * 16}), WRONG, ["the state of n3 differs from"]),
+            (({"mark_64": "a" * 16}, busy, {"mark_64": "b" * 16}), WRONG, ["the state of {3} differs from"]),
             (({"role": "follower", "cluster_id": "d" * 32, "state_hash": "1" * 16}, {"role": "leader", "ready": 1}), WRONG,
              ["identical on 2 nodes", "belong to different clusters"]),
-            ((None, {"peer": "y:1"}), WRONG, ["BAD   members", "the member list of n2 differs"]),
-            (({"commit_index": 5000, "last_index": 5000}, {"peer": "y:1"}), WRONG, ["ok    members", "n2 is 4900 entries behind"]),
-            ((None, None, {"first_index": 52}), WRONG, ["BAD   logs", "the log of n3 has a gap"]),
+            ((None, {"peer": "y:1"}), WRONG, ["BAD   members", "the member list of {2} differs"]),
+            (({"commit_index": 5000, "last_index": 5000}, {"peer": "y:1"}), WRONG, ["ok    members", "{2} is 4900 entries behind"]),
+            ((None, None, {"first_index": 52}), WRONG, ["BAD   logs", "the log of {3} has a gap"]),
             ((None, None, {"first_index": 51}), WELL, ["ok    logs"]),
-            ((None, {"scrub": None}), WRONG, ["n2 cannot verify its state file: ERR unknown command", "2 of 3 state files"]),
-            ((None, {"scrub": {"state": "damaged", "error": "row 3"}}), WRONG, ["BAD   files", "! n2: row 3"]),
-            ((None, {"scrub": {"state": "never"}}), WRONG, ["BAD   files", "n2 exited or restarted"]),
-            ((None, {"scrub": {"state": "failed", "error": "no disk"}}), WRONG, ["state file of n2 could not be verified: no disk"]),
+            ((None, {"scrub": None}), WRONG, ["{2} cannot verify its state file: ERR unknown command", "2 of 3 state files"]),
+            ((None, {"scrub": {"state": "damaged", "error": "row 3"}}), WRONG, ["BAD   files", "! {2}: row 3"]),
+            ((None, {"scrub": {"state": "never"}}), WRONG, ["BAD   files", "{2} exited or restarted"]),
+            ((None, {"scrub": {"state": "failed", "error": "no disk"}}), WRONG, ["state file of {2} could not be verified: no disk"]),
             ((None, {"disk_free_bytes": 3 * MIB, "disk_reserve": 0}), WRONG, ["BAD   disks", "at least 3 MiB"]),
             ((None, {"ahead_s": 90, "holdfast_version": "2"}), WRONG, ["BAD   clocks", "BAD   versions", "2 problems found"]),
     ):
         with fakes(*(given + (None,) * 3)[:3]) as nodes:
             got, text = check(",".join(n.address() for n in nodes))
-            expect(got == code and all(w in text for w in words), "%s: status %d: %s", given, got, text)
+            expect(got == code and all(w in text for w in with_names(words, nodes)), "%s: status %d: %s", given, got, text)
 
 
 def test_who_has_not_come_yet_is_no_trouble():

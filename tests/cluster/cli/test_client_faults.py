@@ -92,7 +92,7 @@ def test_addresses():
 
 def test_some_nodes_reject_the_client():
     no_leader = {"role": "follower", "leader_id": 0}
-    for first, code, summary in ((None, 1, "1 of 3 nodes up, 2 unknown (this client is not logged in), leader n1"),
+    for first, code, summary in ((None, 1, "1 of 3 nodes up, 2 unknown (this client is not logged in), leader node 1"),
                                  (no_leader, REFUSED, "1 of 3 nodes up, 2 unknown (this client is not logged in), leader unknown")):
         with fakes(first, None, None) as nodes:
             for node in nodes[1:]:
@@ -102,7 +102,7 @@ def test_some_nodes_reject_the_client():
 
 
 def test_a_member_whose_name_does_not_resolve_is_down_only_if_the_cluster_misses_it():
-    for cut, summary, advice in (((), "1 unknown (this client cannot resolve", "DNS"), ([3], "2 of 3 nodes up, leader n1", "start n3")):
+    for cut, summary, advice in (((), "1 unknown (this client cannot resolve", "DNS"), ([3], "2 of 3 nodes up, leader node 1", "start node 3")):
         with fakes({"cut": cut}, {"cut": cut}, None) as nodes:
             nodes[2].address = lambda: UNRESOLVABLE
             text = output("status", HOLDFAST_NODES=nodes[0].address())[1]

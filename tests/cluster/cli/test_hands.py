@@ -53,7 +53,7 @@ def replace_under(c, chance, load, leader, old):
     wait_voters(c, sorted(n.id for n in c.nodes if n is not old))
     wait_for(lambda: not old.alive(), 20, "the old one to end")
     old.wait_exit()
-    refused(c, "member", "replace", old.id, word="n%d is not a member" % old.id)
+    refused(c, "member", "replace", old.id, word="node %d is not a member" % old.id)
     load.stop()
     done_, unknown = load.check(int(c.wait_leader().call("GET", "counter")))
     return "told %s %s; %d increments, %d of unknown outcome" % ([code for code, _, _ in told], told[0][2].strip(), done_, unknown)
@@ -99,7 +99,7 @@ def test_drain_with_another_node_down():
         expect("transfer leadership first" in must(c, "drain", leader.id, "--dry-run"), "a dry run of the leader's drain")
         expect(leader.alive() and c.wait_leader() is leader, "a dry run drained it")
         out = must(c, "drain", leader.address())
-        expect(leader.wait_exit() == 0 and "has exited" in out and "n%d is the leader" % leader.id not in out, "it says %s", out)
+        expect(leader.wait_exit() == 0 and "has exited" in out and "; node %d " % leader.id not in out, "it says %s", out)
         leader.start()
         c.wait_ready()
         named = c.followers()[0]
@@ -157,7 +157,7 @@ def test_rolling_restart_stops_at_a_node_that_does_not_come_back():
         done = roll("true")
         ended = wait_for(lambda: [n for n in c.nodes if not n.alive()], 10, "the drained node's end")
         expect(done.returncode != 0 and len(ended) == 1, "it went on with %s: %s", ended, done.stdout)
-        expect("n%d is not healthy after 1 s; the remaining nodes were not restarted" % ended[0].id in done.stderr, "it says %s", done.stderr)
+        expect("(%s) is not healthy after 1 s; the remaining nodes were not restarted" % ended[0].address() in done.stderr, "it says %s", done.stderr)
         expect(ended[0].wait_exit() == 0 and c.wait_leader().call("SET", "k", "v") == "OK", "the others")
         again = roll("true")
         expect(again.returncode != 0 and "all nodes must be healthy first" in again.stderr.lower() and len(c.up()) == 2, "asked again it says %s",

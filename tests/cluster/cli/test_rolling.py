@@ -11,6 +11,7 @@ import time
 
 from admin import ROLLING_RESTART
 from certs import WAIT_S, TlsCluster, run
+from cli import name
 from cluster import HOLDFAST, PATIENCE, Cluster, expect, wait_for
 from load import Load
 
@@ -119,13 +120,13 @@ def test_a_secured_cluster_is_checked_and_restarted():
         first_processes = [n.process for n in c.nodes]
         Machines(c).finish(1, "NOAUTH")
         Machines(c, HOLDFAST_USER="junior", HOLDFAST_PASSWORD="pw").finish(1, "NOPERM")
-        Machines(c, "--dry-run", HOLDFAST_PASSWORD="secret").finish(0, "n%d\n" % c.wait_leader().id)
+        Machines(c, "--dry-run", HOLDFAST_PASSWORD="secret").finish(0, name(c.wait_leader()) + "\n")
 
         machines = Machines(c, HOLDFAST_PASSWORD="secret")
         for status in (0, 0, 255):
             with machines.command(status) as node:
                 pass
-        machines.finish(1, "running node n%d: the command exited with status 255: ssh says 255" % node.id)
+        machines.finish(1, "running %s: the command exited with status 255: ssh says 255" % name(node))
         expect(all(p.poll() is None for p in first_processes), "a failed check has stopped a node")
 
         machines = Machines(c, HOLDFAST_PASSWORD="secret")
@@ -143,7 +144,7 @@ def test_a_restart_command_must_restart():
         machines = Machines(c)
         with machines.command() as node:
             restart(node)
-        machines.finish(1, "use --restart", "n%d at %s is up" % (node.id, node.address()))
+        machines.finish(1, "use --restart", name(node) + " is up")
 
         machines = Machines(c, "--restart", "--wait", "200ms")
         with machines.command():
@@ -166,7 +167,7 @@ def test_a_node_is_never_left_down_silently():
             machines.press_ctrl_c()
             node.wait_exit()
             node.start()
-        machines.finish(-signal.SIGINT, "all nodes are up", "finished: n%d;" % node.id)
+        machines.finish(-signal.SIGINT, "all nodes are up", "finished: %s;" % name(node))
 
         machines = Machines(c, "--quick")
         with machines.command() as node:  # A closed terminal: the shell sends SIGHUP, and then the kernel does.
@@ -175,14 +176,14 @@ def test_a_node_is_never_left_down_silently():
             os.killpg(machines.process.pid, signal.SIGHUP)
             node.wait_exit()
             node.start()
-        machines.finish(-signal.SIGHUP, "all nodes are up", "finished: n%d;" % node.id)
+        machines.finish(-signal.SIGHUP, "all nodes are up", "finished: %s;" % name(node))
 
         machines = Machines(c, "--quick")
         with machines.command() as node:
             machines.press_ctrl_c()
             wait_for(lambda: "press Ctrl-C again" in os.read(machines.process.stdout.fileno(), 4096).decode(), 10, "the notice")
             machines.press_ctrl_c()
-            machines.finish(-signal.SIGINT, "n%d at %s is DOWN" % (node.id, node.address()))
+            machines.finish(-signal.SIGINT, name(node) + " is DOWN")
         node.wait_exit()
         node.start()
         c.wait_ready()
@@ -190,7 +191,7 @@ def test_a_node_is_never_left_down_silently():
         said = run(HOLDFAST, "rolling-restart", "--quick", "--timeout", "100ms", "--", "sleep", "600", status=1, says="did not exit within",
                    HOLDFAST_NODES=c.addresses())
         down = wait_for(lambda: [n for n in c.nodes if not n.alive()], 10, "the drained node's exit")
-        expect(len(down) == 1 and down[0].wait_exit() == 0 and "n%d at %s is DOWN" % (down[0].id, down[0].address()) in said, "%s", said)
+        expect(len(down) == 1 and down[0].wait_exit() == 0 and name(down[0]) + " is DOWN" in said, "%s", said)
 
 
 def test_two_voters_need_force():

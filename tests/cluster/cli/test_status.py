@@ -56,7 +56,7 @@ def test_from_all_is_well_to_nothing():
         expect([n["voter"] for n in report(c.addresses())["nodes"]] == [True, True, True, False], "who votes")
         one, two = [n for n in c.founders if n is not c.wait_leader()]
         one.pause()
-        text = says(c.addresses(), WRONG, "n%d" % one.id, "its last contact with")
+        text = says(c.addresses(), WRONG, cli.name(one), "its last contact with")
         expect("\033" not in text, "colours in a pipe: %r", text)
         two.kill()
         says(c.addresses(), STOPPED, "reads and writes are unavailable")
@@ -69,65 +69,66 @@ def test_who_cannot_hear_whom_and_who_was_turned_away():
         a, b = c.followers()
         c.switch.both_ways(a.id, b.id, hole=True)
         c.switch.reset(a.id, b.id)
-        says(c.addresses(), WRONG, "n%d and n%d cannot reach each other" % tuple(sorted([a.id, b.id])))
+        says(c.addresses(), WRONG, "%s and %s cannot reach each other" % tuple(sorted(map(cli.name, (a, b)))))
         a.kill()
         shutil.rmtree(a.dir)
         a.start()
         a.wait_exit()
-        says(c.addresses(), WRONG, "n%d was rejected by n" % a.id, "data directory is not the one")
+        says(c.addresses(), WRONG, cli.name(a) + " was rejected by node ", "data directory is not the one")
 
 
 # ---- Nodes that say what we like ----
 
 def said(*given):
-    """What `holdfast status` makes of three nodes: exit status, words, and as JSON."""
+    """What `holdfast status` makes of three nodes: exit status, words, JSON, and the nodes."""
     with fakes(*given) as nodes:
         code, text = status(",".join(n.address() for n in nodes), "--timeout", "20s")
-        return code, text, report(nodes[0].address(), "20s")
+        return code, text, report(nodes[0].address(), "20s"), nodes
 
 
 def test_what_nodes_say_is_judged():
     no_leader = {"role": "follower", "leader_id": 0, "leaderless_ms": 4000}
     for given, code, words in (
-            ({}, WELL, [": healthy", "leader n1"]),
-            ({"two": {"holdfast_version": "1.1.0"}}, WRONG, ["different versions: n1 1.0.0, n2 1.1.0, n3 1.0.0"]),
-            ({"two": {"disk_free_bytes": 90 * MIB}}, WRONG, ["disk of n2 is nearly full: 90 MiB are free"]),
-            ({"one": {"disk_reserve": 0}}, WRONG, ["n1 is low on disk space: writes are rejected"]),
-            ({"three": {"ahead_s": 3630}}, WRONG, ["clock of n3 is 60 min ahead of"]),
-            ({"two": {"ahead_s": -30}}, WRONG, ["clock of n2 is ", " s behind the other nodes"]),
-            ({"two": {"applied_index": 100, "state_hash": "1" * 16}}, WRONG, ["states of n1 and n2 differ at index 100"]),
-            ({"three": {"applied_index": 1, "commit_index": 5000}}, WRONG, ["n3 is 4999 entries behind"]),
-            ({"two": {"heard_ms": 12000}}, WRONG, ["n1, the leader, has received nothing from n2 for 12 s", "one more failure"]),
+            ({}, WELL, [": healthy", "leader {1}"]),
+            ({"two": {"holdfast_version": "1.1.0"}}, WRONG, ["different versions: {1} runs 1.0.0, {2} runs 1.1.0, {3} runs 1.0.0"]),
+            ({"two": {"disk_free_bytes": 90 * MIB}}, WRONG, ["disk of {2} is nearly full: 90 MiB are free"]),
+            ({"one": {"disk_reserve": 0}}, WRONG, ["{1} is low on disk space: writes are rejected"]),
+            ({"three": {"ahead_s": 3630}}, WRONG, ["clock of {3} is 60 min ahead of"]),
+            ({"two": {"ahead_s": -30}}, WRONG, ["clock of {2} is ", " s behind the other nodes"]),
+            ({"two": {"applied_index": 100, "state_hash": "1" * 16}}, WRONG, ["states of {1} and {2} differ at index 100"]),
+            ({"three": {"applied_index": 1, "commit_index": 5000}}, WRONG, ["{3} is 4999 entries behind"]),
+            ({"two": {"heard_ms": 12000}}, WRONG, ["{1}, the leader, has received nothing from {2} for 12 s", "one more failure"]),
             ({"two": {"cut": [3], "unlinked_3": "refused: no wire version in common: node 3 speaks 2 to 2"}}, WRONG,
-             ["n2 and n3 cannot reach each other: refused: no wire version in common: node 3 speaks 2 to 2"]),
-            ({"one": {"cut": [2]}}, WRONG, ["n1, the leader, and n2 cannot reach each other", "one more failure"]),
-            ({"two": {"cut": [3], "uptime_in_seconds": 1}}, WELL, ["- n2 and n3 are not connected yet: n2 has just started"]),
-            ({"one": {"turned_away_3": "2000,another disk"}}, WRONG, ["n3 was rejected by n1 2 s ago: another disk"]),
+             ["{2} and {3} cannot reach each other: refused: no wire version in common: node 3 speaks 2 to 2"]),
+            ({"one": {"cut": [2]}}, WRONG, ["{1}, the leader, and {2} cannot reach each other", "one more failure"]),
+            ({"two": {"cut": [3], "uptime_in_seconds": 1}}, WELL, ["- {2} and {3} are not connected yet: {2} has just started"]),
+            ({"one": {"turned_away_3": "2000,another disk"}}, WRONG, ["{3} was rejected by {1} 2 s ago: another disk"]),
             ({"one": {"turned_away_3": "200000,another disk"}}, WELL, []),
-            ({"three": {"voter": 0, "wants_vote": 1, "applied_index": 40}}, WELL, ["- n3 is a learner that is catching up", "40 of 100"]),
-            ({"three": {"installing": 1, "applied_index": 0}}, WRONG, ["n3 is 100 entries behind and is installing a snapshot"]),
+            ({"three": {"voter": 0, "wants_vote": 1, "applied_index": 40}}, WELL, ["- {3} is a learner that is catching up", "40 of 100"]),
+            ({"three": {"installing": 1, "applied_index": 0}}, WRONG, ["{3} is 100 entries behind and is installing a snapshot"]),
             ({"one": {"change_index": 7}}, WELL, ["- a membership change is in progress"]),
-            ({"two": {"healing": 2, "damage_why": "row 5"}}, WRONG, ["state of n2 is corrupt, and the node is about to resync: row 5"]),
+            ({"two": {"healing": 2, "damage_why": "row 5"}}, WRONG, ["state of {2} is corrupt, and the node is about to resync: row 5"]),
             ({"two": {"healing": 1, "healing_from": 3, "healing_bytes": 5 * MIB, "healing_of_bytes": 9 * MIB}}, WRONG,
-             ["n2 has no state and is resyncing from n3: 5 of 9 MiB"]),
+             ["{2} has no state and is resyncing from {3}: 5 of 9 MiB"]),
             ({"two": {"healing": 1, "healing_waits_for": "nobody has one"}}, WRONG, ["is waiting to resync from another node: nobody has one"]),
             ({"two": {"damage_healed_ms": int(time.time() * 1000) - 12000000, "damage_why": "row 5", "damage_kept": "state.db.damaged-7"}},
-             WELL, ["- n2 resynced its state 3 h ago (row 5); the old state file is kept as state.db.damaged-7"]),
+             WELL, ["- {2} resynced its state 3 h ago (row 5); the old state file is kept as state.db.damaged-7"]),
             ({"two": {"damage_healed_ms": 1}}, WELL, []),
-            ({"two": {"state_file_lost": 1}}, WRONG, ["state file of n2 was deleted while the node was running: restart the node"]),
+            ({"two": {"state_file_lost": 1}}, WRONG, ["state file of {2} was deleted while the node was running: restart the node"]),
             ({"two": {"states_split": 1}, "three": {"states_split": 1}}, WRONG, ["! the nodes have different states, and no majority"]),
-            ({"two": {"draining": 1}}, WELL, ["- n2 is draining"]),
+            ({"two": {"tls_expires": int(time.time()) + 20 * 86400}}, WELL, ["- the certificate of {2} expires", "holdfast help setup renew"]),
+            ({"two": {"draining": 1}}, WELL, ["- {2} is draining"]),
             ({"two": {"voter": 0}, "three": {"voter": 0}}, WELL, ["- the cluster has only 1 voter: if it fails, reads and writes stop"]),
             ({"one": {"draining": 1}, "two": {"draining": 1}, "three": {"disk_free_bytes": 90 * MIB}}, WRONG,
-             ["\n  ! the disk of n3 is nearly full: 90 MiB are free, and a leader rejects writes below 64 MiB\n  - n1 is draining"]),
-            ({"one": {"ready": 0, "role": "leader"}}, STOPPED, ["n1 was just elected leader"]),
-            ({"two": {"role": "leader", "term": 4}}, WRONG, ["n1 and n2 both report that they are the leader; the node in the lower term (4)"]),
+             ["\n  ! the disk of {3} is nearly full: 90 MiB are free, and a leader rejects writes below 64 MiB\n  - {1} is draining"]),
+            ({"one": {"ready": 0, "role": "leader"}}, STOPPED, ["{1} was just elected leader"]),
+            ({"two": {"role": "leader", "term": 4}}, WRONG, ["{1} and {2} both report that they are the leader; the node in the lower term (4)"]),
             ({"two": {"cluster_id": "d" * 32}}, WRONG, ["belong to different clusters"]),
             ({"two": {"node_id": 3}}, WRONG, ["both run as node 3"]),
             ({"one": no_leader, "two": no_leader, "three": no_leader}, STOPPED, ["! no leader for 4 s"]),
     ):
-        got, text, as_json = said(*[given.get(who) for who in ("one", "two", "three")])
-        expect(got == code and all(w in text for w in words), "%s: status %d: %s", given, got, text)
+        got, text, as_json, nodes = said(*[given.get(who) for who in ("one", "two", "three")])
+        expect(got == code and all(w in text for w in cli.with_names(words, nodes)), "%s: status %d: %s", given, got, text)
         if "node_id" not in str(given):
             expect(as_json["well"] == (code == WELL) and as_json["serves"] == (code != STOPPED), "%s: %s", given, as_json)
 
@@ -189,7 +190,7 @@ def test_a_node_that_was_removed_and_has_not_ended():
         for n in nodes[:3]:
             n.others = nodes[:3]
         code, text = status(",".join(n.address() for n in nodes), "--timeout", "20s")
-        expect(code == WELL and "- n4 is no longer a member" in text, "status %d: %s", code, text)
+        expect(code == WELL and "- %s is no longer a member" % cli.name(nodes[3]) in text, "status %d: %s", code, text)
 
 
 def test_nobody_answers():
@@ -260,7 +261,7 @@ def test_watch_on_a_small_terminal():
     """What does not fit is cut at the end: the first lines say what is wrong, and none may scroll away."""
     with fakes({"holdfast_version": "2"}, None, None) as nodes:
         ours, theirs = pty.openpty()
-        fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("HHHH", 5, 40, 0, 0))
+        fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("HHHH", 8, 40, 0, 0))
         line = [HOLDFAST, "--nodes", nodes[0].address(), "status", "--watch=50ms"]
         watch = subprocess.Popen(line, stdout=theirs, env=dict(os.environ, TERM="xterm"))
         os.close(theirs)
@@ -269,8 +270,8 @@ def test_watch_on_a_small_terminal():
         read_until(ours, b"\033[?1049l")
         watch.wait(60 * PATIENCE)
         os.close(ours)
-        # Of 40 columns, the time takes two lines, the summary one, and the finding two.
-        expect(b"different versions" in first and b"NODE" not in first, "it shows %r", first)
+        # Of 40 columns, the time takes two lines, the summary two, and the finding four.
+        expect(b"different versions" in first and b"ROLE" not in first, "it shows %r", first)
         expect(first.count(b"\n") == 2, "the last line has an end: %r", first)
 
 
@@ -302,5 +303,5 @@ def test_wait_is_bounded():
         wait_for(c.newcomer(4).join(c.wait_ready()).info, 20, "the new node to start")
         cli.holdfast(c, "status", "--wait", "3m", says="4 of 4 nodes up")
         expect(cli.answer(c, "status", status=None)["voters"] == 4, "the wait ended before the promotion")
-        cli.holdfast(c, "member", "add", c.newcomer(5).peer_address())
-        cli.holdfast(c, "status", "--wait", "300ms", status=1, says="timed out waiting for n5 to become a voter")
+        cli.holdfast(c, "member", "add", address := c.newcomer(5).peer_address())
+        cli.holdfast(c, "status", "--wait", "300ms", status=1, says="timed out waiting for node 5 (%s) to become a voter" % address)

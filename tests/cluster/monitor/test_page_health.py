@@ -8,6 +8,7 @@ import signal
 import time
 
 from certs import TlsCluster, run
+from cli import name
 from cluster import HOLDFAST, Failed, expect, free_ports, wait_for
 from faults.network import own_network
 from faults.switch import SwitchedCluster
@@ -71,9 +72,9 @@ def test_a_short_disk_a_lost_node_and_a_lost_quorum():
         backup = wait_for(lambda: page(shown)["backup"], 30, "the backup of another node")
         expect(backup["node"] == other.id and backup["time"] == other.call("LASTSAVE"), "the backup: %s", backup)
         other.kill()
-        agree(c, shown, "warn", "one more failure", "start n%d" % other.id, "one-node-is-lost")
+        agree(c, shown, "warn", "one more failure", "start node %d on the host 127.0.0.1" % other.id, "one-node-is-lost")
         other.start(disk_reserve_bytes=1 << 40)
-        agree(c, shown, "warn", "3 of 3 nodes up", "n%d is low on disk space" % other.id)
+        agree(c, shown, "warn", "3 of 3 nodes up", name(other) + " is low on disk space")
         other.kill()
         leader.kill()
         agree(c, shown, "bad", "no leader", "no quorum")
@@ -85,7 +86,7 @@ def test_an_expiring_certificate_on_another_node():
     shown = show_page(c.nodes[0])
     c.authority.node(3, days=5)
     with c:
-        report = agree(c, shown, "warn", "the certificate of n3 expires on", HOLDFAST_PASSWORD=PASSWORD, **c.client_environment())
+        report = agree(c, shown, "warn", "the certificate of %s expires on" % name(c.nodes[2]), HOLDFAST_PASSWORD=PASSWORD, **c.client_environment())
         expect(report["certificate"]["node"] == 3 and report["certificate"]["time"] == int(c.nodes[2].info()["tls_expires"]), "%s", report)
         expect([report[key] for key in ("client_tls", "peer_auth", "login_required")] == ["required", "tls", "1"], "%s", report)
         expect(report["next"] and "canary" not in json.dumps(report) and c.dir not in json.dumps(report), "%s", report)
@@ -98,7 +99,7 @@ def test_no_password_on_a_public_address():
         arguments = other.arguments
         other.arguments = lambda **settings: arguments(listen="0.0.0.0:%d" % other.port, advertise=other.address(), **settings)
         with c:
-            agree(c, c.nodes[0], "good", "open to other machines without a password: n2")
+            agree(c, c.nodes[0], "good", "open to other machines without a password: node 2 (")
 
 
 def test_a_member_that_hangs_is_never_healthy():
@@ -107,7 +108,7 @@ def test_a_member_that_hangs_is_never_healthy():
         agree(c, shown, "good")
         other.pause()
         report = wait_for(lambda: (seen := page(shown))["level"] != "good" and seen, 30, "a problem")
-        expect(report["nodes_up"] == 2 and "n%d" % other.id in report["problems"][0], "%s", report)
+        expect(report["nodes_up"] == 2 and name(other) in report["problems"][0], "%s", report)
         other.resume()
         agree(c, shown, "good")
 
@@ -128,7 +129,7 @@ def test_a_member_that_only_this_node_cannot_reach_is_not_to_be_replaced():
 def test_a_member_at_max_clients():
     with Scraped(2) as c, c.nodes[1].wire() as w:
         w.call("CONFIG", "SET", "maxclients", 1)
-        report = wait_for(lambda: "n2 has reached max_clients" in json.dumps(seen := page(c.nodes[0])) and seen, 30, "the finding")
+        report = wait_for(lambda: name(c.nodes[1]) + " has reached max_clients" in json.dumps(seen := page(c.nodes[0])) and seen, 30, "the finding")
         expect(report["level"] == "warn" and report["next"][0] in status(c)["next"], "%s", report)
 
 
@@ -139,7 +140,7 @@ def test_a_member_that_lacks_a_required_setting():
         other.kill()
         other.start(tls_only=None, tls_ca_file=None, tls_cert_file=None, tls_key_file=None)
         report = wait_for(lambda: "requires tls_cert_file" in json.dumps(seen := page(shown)) and seen["level"] == "warn" and seen, 30, "the finding")
-        expect("set tls_cert_file on n2, and restart it" in report["next"], "%s", report)
+        expect("set tls_cert_file on %s, and restart it" % name(c.nodes[1]) in report["next"], "%s", report)
         wait_for(lambda: status(c, **c.client_environment())["level"] == "warn", 30, "status")
 
 
@@ -176,6 +177,7 @@ def test_every_text_that_the_judge_reads_reaches_the_web_ui():
     read = {field for path in source.glob("health/*.c") for field in re.findall(r'fields_copy\([^,]+, "(\w+)"', path.read_text())}
     passed = set(re.findall(r'"(\w+):', (source / "server/web/public_info.c").read_text()))
     passed.add("failed_entry")  # It names a user, so the web UI reports only failed_entry_index.
+    passed.add("config_file")  # It is a path, and only refines the command that starts a node.
     expect("role" in read and read <= passed, "public_info.c lacks %s", read - passed)
 
 

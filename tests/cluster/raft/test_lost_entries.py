@@ -101,7 +101,7 @@ def test_loss_is_reported_and_survives_restarts() -> None:
             wait_incomplete(damaged.start())
             expect("lost fsynced entries" in damaged.info()["readyz"], "the node is ready")
             for command in ("status", "check"):
-                holdfast(c, command, status=None, says=f"n{damaged.id} has lost fsynced log entries")
+                holdfast(c, command, status=None, says=f"({damaged.address()}) has lost fsynced log entries")
             damaged.kill(signal.SIGTERM)
         expect(any(Path(damaged.dir).glob("damaged-log-*")), "the corrupt file was not kept")
 

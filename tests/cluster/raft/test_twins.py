@@ -182,7 +182,7 @@ def test_a_rollback_that_only_the_leader_sees_keeps_the_node_from_voting():
         node.start(data_dir=node.dir + ".old")
         wait_for(lambda: node.info()["disputed_by"] == str(leader.id), 10, "the dispute")
         expect("lost or rolled back" in node.info()["readyz"], "readyz: %s", node.info()["readyz"])
-        holdfast(c, "status", status=CLI_NO, says="n%d does not vote" % node.id)
+        holdfast(c, "status", status=CLI_NO, says="(%s) does not vote" % node.address())
         for first in (node, other, leader):  # The disputed node knows no leader, so its own view of the cluster is wrong.
             holdfast(c, "--nodes", first.address() + "," + c.addresses(), "drain", other.id, status=5, says="would lose its quorum")
 
@@ -356,6 +356,6 @@ def test_drain_does_not_take_the_leader_of_another_listed_cluster():
         for n in c.nodes[1:]:
             n.kill()
         wait_for(lambda: node.info()["leaderless_ms"] != "0", 10, "the node to lose its leader")
-        holdfast(c, "--nodes", node.address() + "," + other.addresses(), "drain", node.id, says=node.address() + " has exited")
+        holdfast(c, "--nodes", node.address() + "," + other.addresses(), "drain", node.id, says=node.address() + ") has exited")
         expect(node.wait_exit() == 0, "the node was not drained")
         expect(other.nodes[0].call("SET", "k", "v") == "OK", "the other cluster does not serve")

@@ -26,7 +26,7 @@ static void expect_one_finding(const char *text, const char *finding, const char
 static void an_unknown_resync_phase_is_a_finding(void **state)
 {
     (void)state;
-    expect_one_finding(SOUND_LEADER "healing:3\n", "resync", "wait until n1");
+    expect_one_finding(SOUND_LEADER "healing:3\n", "resync", "wait until node 1");
 }
 
 static void the_longest_time_does_not_overflow(void **state)
