@@ -1,6 +1,7 @@
 /* judge.c - what is wrong, from what the nodes say, in words an operator can act on. Each function looks for one kind
  * of trouble; the order of the calls is that of the findings. */
 #include "node/client/fields.h"
+#include "node/health/backups.h"
 #include "node/health/expiry.h"
 #include "node/health/failed_entry.h"
 #include "node/health/health.h"
@@ -691,6 +692,7 @@ void report_judge(struct report *r)
     near_limits_judge(r);
     judge_split(r);
     judge_change(r);
+    backups_judge(r);
     judge_other_clusters(r);
     two_clusters_judge(r);
 }

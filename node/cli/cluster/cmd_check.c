@@ -2,6 +2,7 @@
  * agree on the members, whether log and state file of each join, whether all have the same state at one index, and
  * whether the state files are whole. A line for each, then what is wrong. */
 #include "node/cli/cluster/compare.h"
+#include "node/cli/cluster/job_notes.h"
 #include "node/cli/base/screen.h"
 #include "node/cli/cluster/scrubs.h"
 #include "node/cli/base/json.h"
@@ -305,6 +306,7 @@ static int look(const struct ctl *ctl, struct check *c)
     int rc = report_gather(ctl, &c->report);
     if (rc != 0 || c->report.n_up == 0)
         return rc;
+    job_notes_add(ctl, &c->report);
     check_members(c);
     check_versions(c);
     check_clocks(c);

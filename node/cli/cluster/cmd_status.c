@@ -1,6 +1,7 @@
 /* cmd_status.c - the report for people, as a table, and for programs, as JSON whose names stay. */
 #include "node/cli/base/ctl.h"
 #include "node/cli/base/json.h"
+#include "node/cli/cluster/job_notes.h"
 #include "node/cli/cluster/members.h"
 #include "node/cli/cluster/report.h"
 #include "node/cli/base/progress.h"
@@ -245,6 +246,8 @@ static enum ctl_exit look(struct ctl *ctl)
         report_advise(&report, "check that %s is running and catches up, and read its log",
                       report_name(&report, learner).text);
     }
+    if (rc == 0)
+        job_notes_add(ctl, &report);
     screen_picture();
     if (rc != 0)
         status = ctl_failed(ctl, rc);
@@ -285,6 +288,8 @@ const struct ctl_command status_command = {
         .summary = "Show the state of every node and any problems",
         .details = "Queries the nodes in --nodes and all other members in parallel, and works without a leader. The "
                    "output has a summary, problems (marked '!'), notes (marked '-'), a table of nodes, and advice. "
+                   "Notes do not affect the exit status. They include missing backups, and the jobs, workflows and "
+                   "schedules that need attention and that your user may read.\n"
                    "The table includes these columns:\n"
                    "ID\tThe node ID, which is not a host name.\n"
                    "LAG\tCommitted log entries that the node has not applied yet.\n"

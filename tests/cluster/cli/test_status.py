@@ -116,6 +116,8 @@ def test_what_nodes_say_is_judged():
             ({"two": {"damage_healed_ms": 1}}, WELL, []),
             ({"two": {"state_file_lost": 1}}, WRONG, ["state file of {2} was deleted while the node was running: restart the node"]),
             ({"two": {"states_split": 1}, "three": {"states_split": 1}}, WRONG, ["! the nodes have different states, and no majority"]),
+            ({"one": {"last_backup_time": 0}}, WELL, ["- the cluster has never been backed up; ", "'holdfast backup FILE'"]),
+            ({"one": {"last_backup_time": 0}, "two": {"last_backup_time": int(time.time()) - 3 * 86400}}, WELL, ["- the last backup is 3 days old"]),
             ({"two": {"tls_expires": int(time.time()) + 20 * 86400}}, WELL, ["- the certificate of {2} expires", "holdfast help setup renew"]),
             ({"two": {"draining": 1}}, WELL, ["- {2} is draining"]),
             ({"two": {"voter": 0}, "three": {"voter": 0}}, WELL, ["- the cluster has only 1 voter: if it fails, reads and writes stop"]),

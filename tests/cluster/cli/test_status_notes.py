@@ -1,0 +1,115 @@
+"""`holdfast status` names the host of a node, and has notes for jobs and backups that need attention."""
+import json
+import re
+
+import cli
+from cluster import Cluster, expect, wait_for
+from fakes import fakes, flat_map
+
+
+def notes(c, **environment) -> str:
+    report = json.loads(cli.holdfast(c, "status", "-o", "json", env=environment))
+    expect(report["well"] and report["next"] == [], "a note has changed the verdict: %s", report)
+    return "\n".join(report["notes"])
+
+
+def status_of(node) -> dict:
+    return json.loads(cli.tool(FakeCluster(node), "status", "-o", "json", "--timeout", "20s")[1])
+
+
+class FakeCluster:
+    def __init__(self, node):
+        self.addresses = node.address
+
+
+def test_a_node_that_was_never_reached_is_named_by_its_host():
+    for others, port in (("", ""), ("n3:7501", " 7402")):
+        command = "'ssh n3 sudo holdfast setup start%s'" % port
+        with fakes({"member_5": "address=n3:7502,client=,voter=1,linked=0,match=0,last_heard_ms=-1"}, None) as nodes:
+            if others:
+                nodes[0].fields["member_6"] = "address=%s,client=,voter=0,linked=0,match=0,last_heard_ms=-1" % others
+            report = status_of(nodes[0])
+            expect("node 5 (n3:7502) is unreachable" in report["problems"][0], "%s", report)
+            expect("start node 5 on the host n3" in report["next"][0] and command in report["next"][0], "%s", report)
+            expect(not re.search(r"\bn[1256]\b", json.dumps(report)), "an ID looks like a host: %s", report)
+
+
+def test_a_rejected_change_names_the_host():
+    with Cluster(1) as c:
+        cli.holdfast(c, "member", "add", "127.0.0.1:1")
+        cli.holdfast(c, "member", "promote", 2, status=5, says="node 2 is at 127.0.0.1:1")
+
+
+def test_each_user_gets_the_notes_for_its_own_jobs():
+    with Cluster(1) as c:
+        node = c.wait_ready()
+        wait_for(lambda: node.info()["feature_level"] == node.info()["feature_level_known"], 20, "the feature level")
+        expect("job" not in notes(c), "an empty cluster has notes about jobs")
+        for queue in ("red:mail", "blue:\033[2J x"):
+            cli.holdfast(c, "queue", "put", queue, "x", "--attempts", 1)
+            cli.holdfast(c, "queue", "work", queue, "--until-empty", "--", "false", status=None)
+        cli.holdfast(c, "queue", "put", "red:sms", "x")
+        cli.holdfast(c, "queue", "pause", "red:sms")
+        for team in ("red", "blue", "green"):
+            node.call("ACL", "SETUSER", team, "on", ">secret", "%%R~%s:*" % team, "+@read", "+@connection", "+info")
+        red, blue, green = (notes(c, HOLDFAST_USER=team, HOLDFAST_PASSWORD="secret")
+                            for team in ("red", "blue", "green"))
+        expect("2 jobs are dead in 2 queues; run 'holdfast queue list'" in notes(c), "%s", notes(c))
+        expect("1 job is dead in the queue red:mail" in red and "blue" not in red, "%s", red)
+        expect("'holdfast queue resume red:sms'" in red, "%s", red)
+        expect("1 job is dead in 1 queue" in blue and "red" not in blue and "\033" not in blue, "%s", blue)
+        expect("job" not in green, "%s", green)
+        for command in re.findall(r"'holdfast (queue [^']*)'", red):
+            cli.holdfast(c, *command.split())
+        expect("pause" not in notes(c), "%s", notes(c))
+
+
+def test_runs_schedules_and_idle_queues():
+    listed = {
+        "QUEUE": [{"name": "idle", "waiting": 4, "oldest": 60000},
+                  {"name": "busy", "waiting": 9, "active": 1, "oldest": 60000},
+                  {"name": "fresh", "waiting": 2, "oldest": 10}],
+        "stopped": [{"name": "deploy:1"}], "failed": [{"name": "deploy:2"}, {"name": "deploy:3"}],
+        "SCHEDULE": [{"name": "full", "error": "the queue is full"},
+                     {"name": "late", "overdue-at": 5}, {"name": "fine"}]}
+
+    def answer(args):
+        if args[0] == "INFO":
+            return answer_info(args)
+        entries = listed[args[-1] if args[0] == "WORKFLOW" else args[0]]
+        return b"*2\r\n$-1\r\n*%d\r\n" % len(entries) + b"".join(map(flat_map, entries))
+
+    info = {"jobs": "queues=3,backlog_age_ms=60000", "workflows_stopped": 1, "workflows_failed": 2,
+            "schedules_overdue": 1}
+    with fakes(info) as (node,):
+        answer_info, node.answer = node.answer, answer
+        report = status_of(node)
+        expect(report["well"] and [note.split("'")[1] for note in report["notes"]] == [
+            "holdfast queue show idle", "holdfast workflow show deploy:1", "holdfast workflow list --state failed",
+            "holdfast schedule show full", "holdfast schedule show late"], "%s", report["notes"])
+
+
+def test_the_time_of_a_backup_reaches_a_node_that_was_down():
+    with Cluster() as c:
+        cli.holdfast(c, "status", "--wait", "1m", says="- the cluster has never been backed up; ")
+        absent = c.followers()[0]
+        absent.kill()
+        cli.holdfast(c, "backup", "copy.db")
+        absent.start()
+        expect("backed up" not in cli.holdfast(c, "status", "--wait", "1m"), "the note has stayed")
+        made = wait_for(lambda: int(absent.info()["last_backup_time"]), 20, "the node to learn of the backup")
+        for node in c.nodes:
+            node.kill()
+        absent.start()
+        expect(int(wait_for(absent.info, 20, "the restart")["last_backup_time"]) == made, "the time was not stored")
+
+
+def test_a_run_whose_job_has_died_needs_a_person():
+    with Cluster(1) as c:
+        node = c.wait_ready()
+        wait_for(lambda: node.info()["feature_level"] == node.info()["feature_level_known"], 20, "the feature level")
+        cli.holdfast(c, "queue", "config", "deploy", "backoff=1ms", "max-backoff=1ms")
+        cli.holdfast(c, "workflow", "start", "deploy", "v1")
+        cli.holdfast(c, "queue", "work", "deploy", "--until-empty", "--", "false", status=None)
+        expect("1 workflow run has stopped and needs a person; see 'holdfast workflow show deploy:v1'" in notes(c),
+               "%s", notes(c))
