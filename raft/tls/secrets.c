@@ -1,64 +1,54 @@
 /* secrets.c - key and name are two HMACs under the secret, so neither tells of the other. */
 #include "raft/tls/tls_internal.h"
 #include <ctype.h>
-#include <errno.h>
 #include <openssl/hmac.h>
 #include <stdio.h>
 #include <string.h>
 
-#define FILE_BYTES_MAX 4096
+#define MARK "\xef\xbb\xbf"
 
 static bool derive(const char *text, size_t len, const char *purpose, uint8_t ret[32])
 {
     return HMAC(EVP_sha256(), text, (int)len, (const uint8_t *)purpose, strlen(purpose), ret, NULL) != NULL;
 }
 
-static int add_line(struct tls_secrets *all, const char *line, const char *path, char why[TLS_WHY_MAX])
+static bool add_form(struct tls_secrets *all, bool has_mark, const char *secret, size_t secret_len)
 {
-    uint8_t name[32];
+    char text[sizeof MARK + TLS_SECRET_BYTES_MAX];
+    uint8_t name[32] = {0};
+    size_t len = (size_t)snprintf(text, sizeof text, "%s%.*s", has_mark ? MARK : "", (int)secret_len, secret);
+    struct tls_secret *s = &all->list[all->n++];
+    bool ok = derive(text, len, "holdfast peer key", s->key) && derive(text, len, "holdfast peer name", name);
+    explicit_bzero(text, sizeof text);
+    for (size_t i = 0; i < sizeof s->name / 2; i++)
+        snprintf(s->name + 2 * i, 3, "%02x", name[i]);
+    return ok;
+}
+
+static int add_line(struct tls_secrets *all, const char *line, bool had_mark, const char *path, char why[TLS_WHY_MAX])
+{
     line += strspn(line, " \t");
     size_t len = strlen(line);
     while (len > 0 && isspace((unsigned char)line[len - 1]))
         len--;
     if (len == 0 || line[0] == '#')
         return 0;
-    if (all->n == TLS_SECRETS_MAX)
+    if (all->n == sizeof all->list / sizeof *all->list)
         return tls_fail(why, "%.150s has more than %d secrets", path, TLS_SECRETS_MAX);
     if (len < TLS_SECRET_BYTES_MIN || len > TLS_SECRET_BYTES_MAX)
         return tls_fail(why, "%.150s: a secret must have %d to %d bytes, not %zu", path, TLS_SECRET_BYTES_MIN,
                         TLS_SECRET_BYTES_MAX, len);
-    struct tls_secret *s = &all->list[all->n++];
-    if (!derive(line, len, "holdfast peer key", s->key) || !derive(line, len, "holdfast peer name", name))
+    if (!add_form(all, had_mark, line, len) || !add_form(all, !had_mark, line, len))
         return tls_fail(why, "%.150s: %s", path, tls_reason());
-    for (size_t i = 0; i < sizeof s->name / 2; i++)
-        snprintf(s->name + 2 * i, 3, "%02x", name[i]);
     return 0;
 }
 
-static int read_text(const char *path, char text[FILE_BYTES_MAX + 1], char why[TLS_WHY_MAX])
+int tls_secrets_parse(char *text, bool had_mark, const char *path, char why[TLS_WHY_MAX], struct tls_secrets *ret)
 {
-    FILE *file = fopen(path, "re");
-    if (file == NULL)
-        return tls_fail(why, "%.150s: %s", path, strerror(errno));
-    size_t len = fread(text, 1, FILE_BYTES_MAX, file);
-    int error = ferror(file) ? errno : 0;
-    fclose(file);
-    text[len] = '\0';
-    if (error != 0)
-        return tls_fail(why, "%.150s: %s", path, strerror(error));
-    if (len == FILE_BYTES_MAX || strlen(text) != len)
-        return tls_fail(why, "%.150s must be a text file of less than %d bytes", path, FILE_BYTES_MAX);
-    return 0;
-}
-
-int tls_secrets_load(const char *path, char why[TLS_WHY_MAX], struct tls_secrets *ret)
-{
-    char text[FILE_BYTES_MAX + 1], *rest = text;
-    int rc = read_text(path, text, why);
+    int rc = 0;
     ret->n = 0;
-    while (rc == 0 && rest != NULL)
-        rc = add_line(ret, strsep(&rest, "\n"), path, why);
-    explicit_bzero(text, sizeof text);
+    for (; rc == 0 && text != NULL; had_mark = false)
+        rc = add_line(ret, strsep(&text, "\n"), had_mark, path, why);
     return rc == 0 && ret->n == 0 ? tls_fail(why, "%.150s contains no secret", path) : rc;
 }
 

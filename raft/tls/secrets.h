@@ -14,9 +14,11 @@ struct tls_secret {
 
 /* The first is used for dialling; all are accepted. */
 struct tls_secrets {
-    struct tls_secret list[TLS_SECRETS_MAX];
+    struct tls_secret list[2 * TLS_SECRETS_MAX];
     size_t n;
 };
 
-/* One a line, without the blanks around it. 0, or -1 with a sentence. */
-int tls_secrets_load(const char *path, char why[TLS_WHY_MAX], struct tls_secrets *ret);
+/* Takes one secret from each line of the file `path`, without the blanks around it, and overwrites the text's line ends.
+ * Version 0.3 counts a UTF-8 byte order mark as part of the first secret. So each secret is accepted with and without a
+ * mark, and a node whose file `had_mark` dials with it. Returns 0, or -1 with a sentence. */
+int tls_secrets_parse(char *text, bool had_mark, const char *path, char why[TLS_WHY_MAX], struct tls_secrets *ret);

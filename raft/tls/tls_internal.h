@@ -11,6 +11,7 @@ struct tls_context {
     enum tls_role role;
     struct tls_expiry expiry;
     struct tls_secrets secrets;
+    tls_reader *read;
 };
 
 /* context.c */
@@ -19,6 +20,11 @@ int tls_fail(char why[TLS_WHY_MAX], const char *format, ...) __attribute__((form
 const char *tls_reason(void);
 /* 0: it names no node, or several. NULL is fine. */
 uint64_t tls_node_of(const X509 *cert);
+
+/* pem.c: each reads a file with x->read, and returns false with a reason. */
+bool tls_pem_trust(const struct tls_context *x, const char *path, X509_STORE *store, char why[TLS_READ_WHY_MAX]);
+bool tls_pem_use_chain(struct tls_context *x, const char *path, char why[TLS_READ_WHY_MAX]);
+bool tls_pem_use_key(struct tls_context *x, const char *path, char why[TLS_READ_WHY_MAX]);
 
 /* secrets.c: OpenSSL's callbacks. */
 unsigned tls_secret_offer(SSL *ssl, const char *hint, char *name, unsigned name_cap, uint8_t *key, unsigned key_cap);

@@ -3,7 +3,11 @@
  * is found next time. */
 #include "node/server/tls/trust.h"
 #include "node/server/logging/log.h"
+#include "node/settings/secret_text.h"
 #include "raft/tls/secrets.h"
+#include "store/base/file.h"
+#include "store/base/text_file.h"
+#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,6 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define SECRETS_BYTES_MAX 16384
 #define RETRY_TICKS 60 /* Bad files may become good unchanged: a certificate's time begins. */
 
 enum { FILE_CA, FILE_CERT, FILE_KEY, FILE_SECRET, FILES_N };
@@ -39,7 +44,7 @@ static const char *path_of(int file)
 
 static struct tls_files own_files(const char *ca)
 {
-    return (struct tls_files){.ca = ca, .cert = path_of(FILE_CERT), .key = path_of(FILE_KEY)};
+    return (struct tls_files){.ca = ca, .cert = path_of(FILE_CERT), .key = path_of(FILE_KEY), .read = text_file_load};
 }
 
 /* ---- Reading ---- */
@@ -67,11 +72,32 @@ static int check_node(uint64_t named, uint64_t id, char why[TLS_WHY_MAX])
     return -1;
 }
 
+static int load_secrets(const char *path, char why[TLS_WHY_MAX], struct tls_secrets *ret)
+{
+    struct buf text = {0};
+    char reason[TEXT_FILE_WHY_MAX];
+    ssize_t len =
+        buf_reserve(&text, SECRETS_BYTES_MAX + 1) ? file_read_into(path, text.base, SECRETS_BYTES_MAX + 1) : -1;
+    text.len = len > 0 ? (size_t)len : 0;
+    bool had_mark = bytes_begin(buf_bytes(&text), SECRET_MARK);
+    int rc = -1;
+    if (len > SECRETS_BYTES_MAX)
+        snprintf(why, TLS_WHY_MAX, "%.150s is too large (limit: %d bytes)", path, SECRETS_BYTES_MAX);
+    else if (len < 0 || !text_file_decode(&text, reason))
+        snprintf(why, TLS_WHY_MAX, "%.150s: %s", path, len < 0 ? strerror(errno) : reason);
+    else
+        rc = tls_secrets_parse(text.text, had_mark, path, why, ret);
+    if (text.base != NULL)
+        explicit_bzero(text.base, text.cap);
+    buf_release(&text);
+    return rc;
+}
+
 static int open_for_peers(char why[TLS_WHY_MAX], struct tls_context **ret)
 {
     struct tls_files files = trust.peer_tls != STEP_NO ? own_files(path_of(FILE_CA)) : (struct tls_files){0};
     struct tls_secrets secrets = {.n = 0};
-    int rc = trust.peer_secret != STEP_NO ? tls_secrets_load(path_of(FILE_SECRET), why, &secrets) : 0;
+    int rc = trust.peer_secret != STEP_NO ? load_secrets(path_of(FILE_SECRET), why, &secrets) : 0;
     if (rc == 0)
         rc = tls_context_open(TLS_PEER, &files, &secrets, why, ret);
     explicit_bzero(&secrets, sizeof secrets);
