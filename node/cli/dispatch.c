@@ -2,6 +2,7 @@
 #include "node/cli/dispatch.h"
 #include "node/cli/help.h"
 #include "node/cli/suggest.h"
+#include "store/base/terminal.h"
 #include <stdio.h>
 #include <string.h>
 
@@ -147,6 +148,7 @@ static enum ctl_exit parse(struct command_line *line, char **argv)
 int dispatch_command_line(int argc, char **argv, const struct server_code *server)
 {
     struct command_line line = {0};
+    terminal_guard();
     enum ctl_exit status = parse(&line, argv + (argc > 0));
     if (status == CTL_OK)
         status = run(&line, server);

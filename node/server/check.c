@@ -228,6 +228,9 @@ int check_run(struct config *config)
         fprintf(stderr, "holdfastd: %s\n", error);
         return NODE_EXIT_USAGE;
     }
+    for (size_t i = 0; i < SECRETS_N; i++)
+        if (secrets_warning(config, i, error))
+            fprintf(stderr, "holdfastd: warning: %s\n", error);
     int status = check_as_service_user(config, &user);
     if (status == 0)
         print_scope(config, &user);

@@ -26,6 +26,7 @@
 #include "node/server/tls/trust.h"
 #include "node/server/whereabouts.h"
 #include "node/settings/memory.h"
+#include "store/base/terminal.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -190,6 +191,10 @@ static int start_log(const struct config *config)
     }
     log_set_json(config->log_json);
     int rc = log_begin(config->log_file, level);
+    char warning[CONFIG_ERROR_MAX];
+    for (size_t i = 0; rc == 0 && i < SECRETS_N; i++)
+        if (secrets_warning(config, i, warning))
+            log_warning("%s", warning);
     if (rc == 0)
         return 0;
     fprintf(stderr, "holdfastd: log_file: cannot open %s: %s\n", config->log_file, strerror(-rc));
@@ -309,6 +314,7 @@ int main(int argc, char **argv)
     enum config_action action;
     secrets_hide(argc, argv);
     fill_standard_files();
+    terminal_guard();
     memory_tune_allocator();
     take_early_signals();
     if (config_load(argc, argv, environ, &config, &action, error) != 0 ||

@@ -6,6 +6,7 @@
 #include "node/server/conn/login.h"
 #include "node/server/member/join.h"
 #include "node/server/member/node.h"
+#include "node/settings/secret_text.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -207,9 +208,9 @@ static void run_member_transfer(struct call *call)
 
 static bool token_is_good(const struct call *call, const struct bytes *token)
 {
-    const char *standing = node_config(call->node)->join_token;
-    return tokens_same(standing, strlen(standing), (const char *)token->base, token->len) ||
-           tokens_accept(node_tokens(call->node), (const char *)token->base, token->len, node_now_ms(call->node));
+    struct bytes standing = secret_trim(bytes_of_text(node_config(call->node)->join_token)), sent = secret_trim(*token);
+    return tokens_same((const char *)standing.base, standing.len, (const char *)sent.base, sent.len) ||
+           tokens_accept(node_tokens(call->node), (const char *)sent.base, sent.len, node_now_ms(call->node));
 }
 
 static const struct node_member *member_at(const struct node_status *s, const char *address)

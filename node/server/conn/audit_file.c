@@ -3,6 +3,7 @@
 #include "node/server/conn/audit_file.h"
 #include "node/server/logging/log.h"
 #include "store/base/clock.h"
+#include "store/base/escape.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -29,13 +30,10 @@ int audit_file_check(const struct config *config)
 
 json_t *audit_file_text(struct bytes text)
 {
-    char escaped[4 * AUDIT_TEXT_BYTES + 1] = "";
+    char escaped[4 * AUDIT_TEXT_BYTES + 1];
     size_t len = text.len < AUDIT_TEXT_BYTES ? text.len : AUDIT_TEXT_BYTES;
     json_t *plain = json_stringn((const char *)text.base, len);
-    for (size_t i = 0, at = 0; plain == NULL && i < len; i++)
-        at += (size_t)snprintf(escaped + at, sizeof escaped - at,
-                               text.base[i] < ' ' || text.base[i] > '~' ? "\\x%02x" : "%c", text.base[i]);
-    return plain != NULL ? plain : json_string(escaped);
+    return plain != NULL ? plain : json_string(escape_line(bytes_at(text.base, len), escaped, sizeof escaped));
 }
 
 static json_t *time_now(void)
@@ -45,10 +43,23 @@ static json_t *time_now(void)
     return json_string(text);
 }
 
+/* People read the file on terminals. The result is for the caller to free, or NULL. */
+static char *dump_escaped(const json_t *json)
+{
+    char *text = json_dumps(json, JSON_COMPACT);
+    struct bytes rest = bytes_of_text(text != NULL ? text : "");
+    size_t cap = ESCAPE_GROWTH_MAX * rest.len + 1;
+    char *line = text != NULL ? malloc(cap) : NULL;
+    if (line != NULL)
+        escape_some(&rest, ESCAPE_JSON, line, cap);
+    free(text);
+    return line;
+}
+
 void audit_file_write(const struct config *config, const char *event, json_t *fields)
 {
     json_t *all = json_pack("{so sI ss}", "time", time_now(), "node", (json_int_t)config->node_id, "event", event);
-    char *line = json_object_update_new(all, fields) == 0 ? json_dumps(all, JSON_COMPACT) : NULL;
+    char *line = json_object_update_new(all, fields) == 0 ? dump_escaped(all) : NULL;
     json_decref(all);
     if (line == NULL) {
         log_error("audit_file: out of memory; a '%s' event was not recorded", event);

@@ -1,6 +1,7 @@
 /* roll_call.c - a call is a UDP datagram between peer addresses, which nodes that run do not hear: the HMAC-SHA-256 of
  * the cluster's name and the caller's address under the join token. Lost ones are made up for by the next round. */
 #include "node/server/member/roll_call.h"
+#include "node/settings/secret_text.h"
 #include "raft/net/resolver.h"
 #include <errno.h>
 #include <openssl/crypto.h>
@@ -35,8 +36,8 @@ static bool call_of(const struct config *c, const struct config_member *m, uint8
 {
     char text[sizeof "empty" + sizeof c->cluster_name + sizeof m->address];
     int len = snprintf(text, sizeof text, "empty %s %s", c->cluster_name, m->address);
-    return HMAC(EVP_sha256(), c->join_token, (int)strlen(c->join_token), (uint8_t *)text, (size_t)len, ret, NULL) !=
-           NULL;
+    struct bytes token = secret_trim(bytes_of_text(c->join_token));
+    return HMAC(EVP_sha256(), token.base, (int)token.len, (uint8_t *)text, (size_t)len, ret, NULL) != NULL;
 }
 
 static bool bind_own(struct roll_call *r, char why[256])

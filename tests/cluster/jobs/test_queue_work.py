@@ -123,7 +123,7 @@ def test_a_job_id_cannot_control_the_terminal():
         put(c, "", "ID", "a\x1b\u009b".encode(), "ATTEMPTS", 1)
         with worker(c, "exit 1", "--until-empty", stderr=subprocess.PIPE) as process:
             said = process.communicate(timeout=WAIT_S)[1]
-        expect(r"job 'a?\xc2\x9b'" in said, "%r", said)
+        expect(r"job 'a\x1b\xc2\x9b'" in said, "%r", said)
 
 
 def test_a_command_that_cannot_start_costs_no_attempt():
