@@ -11,7 +11,6 @@
 #include "store/base/clock.h"
 #include "store/base/little.h"
 #include <assert.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -42,6 +41,7 @@ struct round {
 struct survey {
     struct server *server;
     uint64_t self;
+    struct node_name self_name;
     bool is_running, has_report, was_missed;
     struct round running, judged;
     struct report report; /* Points into `judged`. */
@@ -74,17 +74,18 @@ static void round_release(struct round *round)
 
 static void explain_absence(const struct survey *s, enum answer_state state, struct report_node *node)
 {
+    const char *self = s->self_name.text;
     if (state == ANSWER_TOO_OLD) {
         snprintf(node->why, sizeof node->why, "runs an older version, which does not report its health to the web UI");
         node->obstacle = &too_old;
     } else if (state == ANSWER_SELF_RESYNCS) {
-        snprintf(node->why, sizeof node->why, "was not queried, because n%" PRIu64 " is resyncing", s->self);
+        snprintf(node->why, sizeof node->why, "was not queried, because %.170s is resyncing", self);
         node->obstacle = &self_resyncs;
     } else if (state == ANSWER_UNLINKED) {
-        snprintf(node->why, sizeof node->why, "does not respond: it is not connected to n%" PRIu64, s->self);
+        snprintf(node->why, sizeof node->why, "does not respond: it is not connected to %.160s", self);
     } else {
         snprintf(node->why, sizeof node->why,
-                 "does not respond: it is connected to n%" PRIu64 ", but hangs or is resyncing its state", s->self);
+                 "does not respond: it is connected to %.160s, but hangs or is resyncing its state", self);
         node->advice = "run holdfast status, which shows the progress of a resync; or read the silent node's log";
     }
 }
@@ -94,7 +95,6 @@ static struct report_node *add_node(struct report *r, int64_t id, const char *ad
     struct report_node *node = &r->nodes[r->n_nodes++];
     node->id = id;
     node->address = address;
-    snprintf(node->name, sizeof node->name, "n%" PRId64, id);
     return node;
 }
 
@@ -153,6 +153,7 @@ static void add_self(struct survey *s, const char *address)
     struct answer *a = &s->running.answers[s->running.n++];
     *a = (struct answer){.id = s->self, .state = ANSWER_AWAITED};
     snprintf(a->address, sizeof a->address, "%s", address);
+    s->self_name = node_name((int64_t)s->self, address);
     write_own_info(s, &text);
     if (!text.failed)
         take_info(a, bytes_at(text.text, text.len));

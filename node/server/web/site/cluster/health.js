@@ -50,7 +50,7 @@ function findings({ level, problems, notes, next }) {
 function relative({ node, time, in_s }) {
   const distance = millis(1000 * Math.max(1, Math.abs(in_s)));
   const utc = `${new Date(1000 * time).toISOString().slice(0, 16).replace("T", " ")} UTC`;
-  return [in_s > 0 ? `in ${distance}` : `${distance} ago`, html("br", {}), faint(`${utc}, n${node}`)];
+  return [in_s > 0 ? `in ${distance}` : `${distance} ago`, html("br", {}), faint(`${utc}, node\u00a0${node}`)];
 }
 
 /** @param {Health} health */
