@@ -40,6 +40,7 @@ struct key_scan {
     void *saved_set;               /* A tsearch() tree, which owns the saved keys. */
     struct saved_key *unmatched;   /* The saved keys that have not been matched yet. */
     struct listing listing;        /* In SCAN_COLLECT. */
+    struct buf rights;             /* Of the caller of KEYS, at the instant that the scan shows. */
     struct outcome_buf out;
     uint32_t n_keys;
 };
@@ -120,6 +121,8 @@ static void start_keys(struct slice *slice)
     rows_observe(f->rows, &scan->observer);
     scan->out.bound = FAMILY_REPLY_BYTES_MAX;
     outcome_array(&scan->out, 0);
+    if (f->caller.rights.len > 0 && !buf_append(&scan->rights, f->caller.rights.base, f->caller.rights.len))
+        scan->out.failed = true;
     bool uses_index = key_prefix_open(f, scan->command.args[0], &scan->prefix) &&
                       scan->prefix.n_keys <= rows_total(f->rows, f->keys).count / INDEX_SHARE_MAX;
     scan->phase = uses_index ? SCAN_INDEX : SCAN_WALK;
@@ -128,7 +131,7 @@ static void start_keys(struct slice *slice)
 static void match(struct slice *slice, struct bytes key)
 {
     struct key_scan *scan = slice->scan;
-    if (!family_matches(&slice->family, scan->command.args[0], key))
+    if (!family_matches(&slice->family, scan->command.args[0], key) || !users_caller_lists(&slice->family, key))
         return;
     outcome_bulk(&scan->out, key.base, key.len);
     scan->n_keys++;
@@ -258,6 +261,7 @@ static void reset(struct key_scan *scan)
     free(scan->next_name);
     key_prefix_close(&scan->prefix);
     listing_release(&scan->listing);
+    buf_release(&scan->rights);
     outcome_buf_release(&scan->out);
     *scan = (struct key_scan){.store = scan->store, .command = scan->command, .phase = SCAN_START};
 }
@@ -316,6 +320,8 @@ int key_scan_step(struct key_scan *scan, uint64_t work, uint64_t now_ms, const s
         reset(scan);
     if (scan->phase == SCAN_START)
         start(&slice);
+    else
+        slice.family.caller.rights = buf_bytes(&scan->rights);
     if (scan->phase == SCAN_WALK || scan->phase == SCAN_INDEX)
         walk_keys(&slice);
     if (scan->phase == SCAN_SAVED)

@@ -42,6 +42,8 @@ enum user_word user_word_kind(struct bytes word)
     case '-':
         return word.len > 1 ? WORD_COMMANDS : WORD_OTHER;
     default:
+        if (is(word, USER_HIDE_NAMES))
+            return WORD_HIDE;
         return is(word, "on") || is(word, "off") ? WORD_SWITCH : is(word, "nopass") ? WORD_NOPASS : WORD_OTHER;
     }
 }
@@ -102,6 +104,12 @@ bool user_may_write(struct bytes rights, struct bytes name)
     return may_access(rights, 'W', &name);
 }
 
+bool user_hides_names(struct bytes rights)
+{
+    size_t len = strlen(" " USER_HIDE_NAMES);
+    return rights.len >= len && is(rest_of(rights, rights.len - len), " " USER_HIDE_NAMES);
+}
+
 /* ---- Changing: in a draft a blank follows each word ---- */
 
 static bool append(struct user_draft *d, struct bytes words)
@@ -132,6 +140,10 @@ static const char *take_away(struct user_draft *d, struct bytes rule)
     if (is(rule, "resetpass")) {
         drop(d, WORD_NOPASS, NULL);
         drop(d, WORD_HASH, NULL);
+        return NULL;
+    }
+    if (is(rule, USER_SHOW_NAMES)) {
+        drop(d, WORD_HIDE, NULL);
         return NULL;
     }
     d->narrows = true;

@@ -16,6 +16,9 @@
 #define USER_ALL_RIGHTS "~* &* +@all"
 #define USER_TEXT_DEFAULT "on nopass\n" USER_ALL_RIGHTS
 #define USER_TEXT_NEW "off\n-@all"
+/* From feature level 4: listings omit the names that the user may not read, and the rule that undoes this. */
+#define USER_HIDE_NAMES "hide-names"
+#define USER_SHOW_NAMES "show-names"
 
 struct user {
     struct bytes text, rights; /* Both lines; the second. */
@@ -26,7 +29,7 @@ struct user {
 };
 
 /* In the order in which they stand. */
-enum user_word { WORD_SWITCH, WORD_NOPASS, WORD_HASH, WORD_KEYS, WORD_CHANNELS, WORD_COMMANDS, WORD_OTHER };
+enum user_word { WORD_SWITCH, WORD_NOPASS, WORD_HASH, WORD_KEYS, WORD_CHANNELS, WORD_COMMANDS, WORD_HIDE, WORD_OTHER };
 
 struct user user_parse(struct bytes text);
 /* Take the first word off a text. False: there is none. */
@@ -39,6 +42,7 @@ bool user_may_all(const struct user *u);
 bool user_may_read(struct bytes rights, struct bytes name);
 bool user_may_read_all(struct bytes rights);
 bool user_may_write(struct bytes rights, struct bytes name);
+bool user_hides_names(struct bytes rights);
 
 struct user_draft {
     size_t len;

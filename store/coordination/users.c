@@ -148,6 +148,14 @@ bool users_caller_sees_all(const struct family *f)
     return sees_everything(f) || user_may_read_all(f->caller.rights);
 }
 
+bool users_caller_lists(struct family *f, struct bytes key)
+{
+    if (!user_hides_names(f->caller.rights))
+        return true;
+    work_add(&f->work, f->caller.rights.len);
+    return user_may_read(f->caller.rights, key);
+}
+
 /* ---- Changes ---- */
 
 static void put(struct family *f, struct bytes name, struct bytes text, uint64_t narrowed, uint64_t created)

@@ -2,6 +2,7 @@
  * the keys whose hashes lie in a window that starts at the cursor. The next call can therefore go to a node that has no
  * index, or to an older version. */
 #include "store/ops/key_prefix.h"
+#include "store/coordination/users.h"
 #include "store/text/glob.h"
 #include "store/text/number.h"
 #include <stdlib.h>
@@ -45,7 +46,8 @@ struct matches {
 static bool add_if_matches(void *ctx, struct bytes name)
 {
     struct matches *m = ctx;
-    const struct row *row = family_matches(m->f, m->glob, name) ? family_live(m->f, name) : NULL;
+    const struct row *row =
+        family_matches(m->f, m->glob, name) && users_caller_lists(m->f, name) ? family_live(m->f, name) : NULL;
     if (row != NULL && (m->kind < 0 || m->kind == (int64_t)value_kind(row->type))) {
         outcome_bulk(m->out, name.base, name.len);
         m->n++;

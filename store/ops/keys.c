@@ -5,6 +5,7 @@
 #include "store/ops/key_prefix.h"
 #include "store/context/parts.h"
 #include "store/context/session_keys.h"
+#include "store/coordination/users.h"
 #include "store/coordination/wait.h"
 #include "store/rows/due.h"
 #include "store/ops/cost.h"
@@ -180,6 +181,11 @@ static void keys_ttl(struct family *f, const struct command *c)
 }
 
 /* An empty pattern and a lone star match all, without looking. */
+static bool keys_is_listed(struct family *f, const struct row *row)
+{
+    return users_caller_lists(f, bytes_at(row->key, row->key_len));
+}
+
 static bool keys_match(struct family *f, struct bytes glob, const struct row *row)
 {
     if (glob.len == 0 || (glob.len == 1 && glob.base[0] == '*'))
@@ -196,7 +202,8 @@ struct keys_walk {
 static bool keys_keys_each(void *ctx, const struct row *row)
 {
     struct keys_walk *w = ctx;
-    if (!family_row_due(w->f, row) && family_matches(w->f, w->glob, bytes_at(row->key, row->key_len))) {
+    if (!family_row_due(w->f, row) && family_matches(w->f, w->glob, bytes_at(row->key, row->key_len)) &&
+        keys_is_listed(w->f, row)) {
         outcome_bulk(w->f->out, row->key, row->key_len);
         w->n++;
     }
@@ -243,7 +250,8 @@ static bool keys_scan_each(void *ctx, const struct row *row)
     if (family_row_due(s->f, row))
         return true;
     s->live_left -= s->live_left > 0;
-    if ((s->kind >= 0 && s->kind != (int64_t)value_kind(row->type)) || !keys_match(s->f, s->glob, row))
+    if ((s->kind >= 0 && s->kind != (int64_t)value_kind(row->type)) || !keys_match(s->f, s->glob, row) ||
+        !keys_is_listed(s->f, row))
         return true;
     outcome_bulk(&s->keys, row->key, row->key_len);
     s->n++;
@@ -291,7 +299,7 @@ static bool keys_random_each(void *ctx, const struct row *row)
     work_add(&r->f->work, WORK_ROW_WALKED);
     if (r->is_limited && !family_step(r->f, 0))
         return false;
-    if (family_row_due(r->f, row))
+    if (family_row_due(r->f, row) || !keys_is_listed(r->f, row))
         return true;
     r->n_live++;
     if (r->steps-- > 0)

@@ -80,10 +80,12 @@ static void run_acl_getuser(struct call *call)
     bool nopass = u.nopass && hashes.len == 0;
     resp_map(call->out, call->proto, 6);
     resp_text(call->out, "flags");
-    resp_set(call->out, call->proto, nopass ? 2 : 1);
+    resp_set(call->out, call->proto, 1 + (size_t)nopass + user_hides_names(u.rights));
     resp_text(call->out, u.on ? "on" : "off");
     if (nopass)
         resp_text(call->out, "nopass");
+    if (user_hides_names(u.rights))
+        resp_text(call->out, USER_HIDE_NAMES);
     resp_text(call->out, "passwords");
     resp_array(call->out, (hashes.len + 1) / sizeof room);
     for (struct bytes word; user_next_word(&hashes, &word);)
@@ -119,6 +121,7 @@ static void list_rules(void *ctx, struct bytes name, const struct user *u)
                                   name,
                                   words_of(u, WORD_SWITCH),
                                   hashes.len > 0 ? hashes : words_of(u, WORD_NOPASS),
+                                  words_of(u, WORD_HIDE),
                                   words_of(u, WORD_KEYS),
                                   bytes_of_text(arg_is(&channels, "&*") ? "" : "resetchannels"),
                                   channels};
@@ -300,6 +303,7 @@ static void run_acl_help(struct call *call)
         "    Keys:      ~pattern, %R~pattern (read only), %W~pattern (write only)",
         "    Channels:  &pattern",
         "    Commands:  +command, -command, +@category, -@category",
+        "    Listings:  hide-names, show-names",
         "    Reset:     resetpass, resetkeys, resetchannels, reset",
         NULL,
     };

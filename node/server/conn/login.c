@@ -264,6 +264,12 @@ bool login_reads_all_keys(struct conn *c)
     return find(c, &u) && user_may_read_all(u.rights);
 }
 
+bool login_hides_names(struct conn *c)
+{
+    struct user u;
+    return !find(c, &u) || user_hides_names(u.rights);
+}
+
 static bool has_lapsed(struct conn *c)
 {
     struct user u;

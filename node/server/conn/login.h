@@ -47,6 +47,8 @@ bool login_may_monitor(struct conn *c, struct user *ret);
 bool login_sees_message(struct conn *c, struct bytes channel, struct bytes message);
 bool login_reads_key(struct conn *c, struct bytes key);
 bool login_reads_all_keys(struct conn *c);
+/* Must listings omit the names that the user has no permission for? */
+bool login_hides_names(struct conn *c);
 /* Close the connection if its user is deleted, or if it waits and its user has lost a permission or its login. Replies
  * that are under way are still sent, so a popped list element is not lost. */
 void login_enforce(struct conn *c);
