@@ -78,6 +78,7 @@ static bool renew(struct renewer *r, size_t n)
     unsigned third = r->ttl_ms / 3;
     int64_t deadline_ms = channel_now_ms() + (third < ATTEMPT_MS_MAX ? third : ATTEMPT_MS_MAX);
     size_t n_answered = 0;
+    bool is_logged_out = false;
     int rc = leader_conn_open(&r->leader_conn, deadline_ms);
     if (rc == 0)
         rc = send_round(r, n, deadline_ms);
@@ -89,12 +90,13 @@ static bool renew(struct renewer *r, size_t n)
             r->round[i].outcome = GONE;
         else
             r->round[i].outcome = rc == 0 && reply->type != RESP_ERROR ? RENEWED : FAILED;
+        is_logged_out |= rc == 0 && leader_conn_reply_is(reply, "NOAUTH");
         n_answered += r->round[i].outcome != FAILED;
         resp_value_free(reply);
     }
     if (n_answered == n)
         leader_conn_served(&r->leader_conn);
-    else
+    else if (!is_logged_out || !leader_conn_renew_login(&r->leader_conn))
         leader_conn_move_on(&r->leader_conn, rc != 0);
     return n_answered == n;
 }
