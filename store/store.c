@@ -149,7 +149,8 @@ uint64_t store_locks(const struct store *s)
 
 bool store_has_deadlines(const struct store *s)
 {
-    return s->rows != NULL && rows_all_expiring(s->rows) > 0;
+    return s->rows != NULL &&
+           (rows_all_expiring(s->rows) > 0 || rotation_timer_next_ms(&s->rotations, s->rows) != INT64_MAX);
 }
 
 bool store_has_jobs(const struct store *s)

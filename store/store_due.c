@@ -175,6 +175,8 @@ uint64_t store_next_due_ms(const struct store *s)
             next = due_first_ms(s->due, kind);
     if (s->named != NULL && s->named->retry_ms < next)
         next = s->named->retry_ms;
+    if (rotation_timer_next_ms(&s->rotations, s->rows) < next)
+        next = rotation_timer_next_ms(&s->rotations, s->rows);
     /* Keys beyond the horizon: without traffic it is the leader's asking that moves it. */
     if (rows_all_expiring(s->rows) > 0 && due_horizon_ms(s->due) - STORE_DUE_WINDOW_MS / 2 < next)
         next = due_horizon_ms(s->due) - STORE_DUE_WINDOW_MS / 2;
@@ -345,6 +347,7 @@ uint32_t store_due(struct store *s, uint64_t clock_ms, size_t max, struct buf *r
             commands += due_names_encode(&names, s, (enum space)i, ret);
     }
     due_names_release(&names);
+    commands += rotation_timer_fire(&s->rotations, s->rows, store_plus_ms(clock_ms, 0), ret);
     if (commands == 0 && next_tick_ms(s) <= store_plus_ms(clock_ms, 0)) {
         s->kinds_named |= 1u << DUE_KEYS;
         commands += command_add(ret, OP_TICK, 0, NULL, 0, NULL, 0) >= 0;

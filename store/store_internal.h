@@ -2,6 +2,7 @@
  * store_flush.c writes files when it is time, store_warm.c reads them ahead, store_open.c opens, installs and
  * closes. */
 #pragma once
+#include "store/coordination/rotation.h"
 #include "store/files/flush.h"
 #include "store/files/lag.h"
 #include "store/files/merge.h"
@@ -112,6 +113,7 @@ struct store {
     } proposed[DUE_KINDS];            /* The last entry that named rows of this kind. */
     struct named *named, **named_end; /* Oldest first. */
     size_t named_bytes;
+    struct rotation_timer rotations;
 
     int fatal;
     bool bad_entry; /* What made it fail was an entry. */

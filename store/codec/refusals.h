@@ -57,6 +57,9 @@ REFUSAL(LOGGED_OUT, 94, "NOAUTH Authentication required.")
 REFUSAL(RIGHTS_CHANGED, 95, "TRYAGAIN this user's permissions have just changed; nothing was done")
 REFUSAL(FOREIGN_SESSION, 96, "NOPERM another user has opened that session")
 REFUSAL(USER_RULE, 97, "ERR Error in ACL SETUSER: %.*s")
+REFUSAL(ROTATION, 98, "ERR %.*s")
+REFUSAL(ROTATION_PENDING, 99, "INPROGRESS the previous rotation of this user's password is still waiting for hosts")
+REFUSAL(TOO_MANY_HOSTS, 119, "TOOLARGE the user has too many hosts (limit: 128 KiB of names); a rotation frees space")
 REFUSAL(WORK_LIMIT, 120,
         "TOOLARGE the command exceeds the work limit of about half a second; use SCAN, a smaller range or a simpler "
         "pattern")

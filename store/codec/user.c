@@ -3,6 +3,11 @@
 #include "store/codec/user.h"
 #include "store/text/glob.h"
 #include "store/base/pulse.h"
+#include <inttypes.h>
+#include <stdio.h>
+
+#define MARK_CREATED '@'
+#define MARK_ROTATION '='
 
 static bool is(struct bytes word, const char *text)
 {
@@ -56,6 +61,44 @@ struct user user_parse(struct bytes text)
                          .rights = rest_of(text, end != NULL ? first + 1 : text.len),
                          .on = first >= 2 && text.base[1] == 'n',
                          .nopass = first > 0 && end[-1] == 's'};
+}
+
+/* Removes a marked number from the front of a row's value. Returns 0 if the value has none. */
+static uint64_t take_number(struct bytes *value, char mark)
+{
+    uint64_t number = 0;
+    size_t at = 1;
+    if (value->len < 2 || value->base[0] != mark)
+        return 0;
+    for (; at + 1 < value->len && value->base[at] != ' '; at++)
+        number = number * 10 + (uint64_t)(value->base[at] - '0');
+    *value = rest_of(*value, at + 1);
+    return number;
+}
+
+static void put_number(struct buf *value, char mark, uint64_t number)
+{
+    char text[24];
+    if (number != 0)
+        buf_append(value, text, (size_t)snprintf(text, sizeof text, "%c%" PRIu64 " ", mark, number));
+}
+
+struct user user_from_value(struct bytes value)
+{
+    uint64_t created = take_number(&value, MARK_CREATED), len = take_number(&value, MARK_ROTATION);
+    len = len < value.len ? len : value.len;
+    struct user u = user_parse(rest_of(value, len));
+    u.created = created;
+    u.rotation = bytes_at(value.base, len);
+    return u;
+}
+
+void user_to_value(const struct user *u, struct buf *ret)
+{
+    put_number(ret, MARK_CREATED, u->created);
+    put_number(ret, MARK_ROTATION, u->rotation.len);
+    buf_append(ret, u->rotation.base, u->rotation.len);
+    buf_append(ret, u->text.base, u->text.len);
 }
 
 bool user_has_hash(const struct user *u, struct bytes hex)

@@ -5,12 +5,14 @@
  *
  * What the second line allows says node/server/dispatch/rights.h, which knows the commands. Any thread. */
 #pragma once
-#include "store/base/bytes.h"
+#include "store/base/buf.h"
 
 #define USERS_MAX 10000
 #define USER_NAME_BYTES_MAX 128
 #define USER_BYTES_MAX 16384
 #define USER_TOO_LONG "the user's rules are too long (limit: 16384 bytes)"
+#define USER_HOST_BYTES_MAX 1024
+#define USER_ROTATION_BYTES_MAX (128 << 10)
 #define USER_HASH_CHARS 64
 #define USER_DEFAULT "default" /* Who has not logged in. */
 #define USER_ALL_RIGHTS "~* &* +@all"
@@ -23,15 +25,19 @@
 struct user {
     struct bytes text, rights; /* Both lines; the second. */
     bool on, nopass;
-    uint64_t version;  /* Of its row; 0: the default user of a cluster that never had another. */
-    uint64_t narrowed; /* The version that made it, or last took a right away. */
-    uint64_t created;  /* The version that created it; 0 for the default user, and for users from before level 3. */
+    uint64_t version;      /* Of its row; 0: the default user of a cluster that never had another. */
+    uint64_t narrowed;     /* The version that made it, or last took a right away. */
+    uint64_t created;      /* The version that created it; 0 for the default user, and for users from before level 3. */
+    struct bytes rotation; /* The hosts and the pending password change (store/coordination/rotation.h), or empty. */
 };
 
 /* In the order in which they stand. */
 enum user_word { WORD_SWITCH, WORD_NOPASS, WORD_HASH, WORD_KEYS, WORD_CHANNELS, WORD_COMMANDS, WORD_HIDE, WORD_OTHER };
 
 struct user user_parse(struct bytes text);
+/* A row's value is the text, after "@CREATED " unless that is 0, and after "=LENGTH ROTATION" unless that is empty. */
+struct user user_from_value(struct bytes value);
+void user_to_value(const struct user *u, struct buf *ret);
 /* Take the first word off a text. False: there is none. */
 bool user_next_word(struct bytes *text, struct bytes *ret);
 enum user_word user_word_kind(struct bytes word);

@@ -1,41 +1,17 @@
 /* users.c - a user is one row: its key the name, its value the text, wall_ms when it was narrowed. Every change of any
- * user writes the default user's row, too: so that is there if any is, and its version is that of them all.
- *
- * If the user was created at level 3 or later, the text is preceded by "@", that revision in decimal, and a space. */
+ * user writes the default user's row, too: so that is there if any is, and its version is that of them all. */
 #include "store/coordination/users.h"
 #include "store/base/little.h"
-#include <assert.h>
-#include <inttypes.h>
-#include <stdio.h>
 #include <xxhash.h>
-
-#define CREATED_MARK '@'
-#define CREATED_BYTES_MAX 24
 
 static bool is_default(struct bytes name)
 {
     return bytes_equal(name, bytes_of_text(USER_DEFAULT));
 }
 
-/* Removes the creation revision from the front of a row's value. Returns 0 if the value has none. */
-static uint64_t take_created(struct bytes *value)
-{
-    uint64_t created = 0;
-    size_t at = 1;
-    if (value->len == 0 || value->base[0] != CREATED_MARK)
-        return 0;
-    for (; at + 1 < value->len && value->base[at] != ' '; at++)
-        created = created * 10 + (uint64_t)(value->base[at] - '0');
-    *value = bytes_at(value->base + at + 1, value->len - at - 1);
-    return created;
-}
-
 static struct user user_of(const struct row *row)
 {
-    struct bytes text = family_value(row);
-    uint64_t created = take_created(&text);
-    struct user u = user_parse(text);
-    u.created = created;
+    struct user u = user_from_value(family_value(row));
     u.version = row->version;
     u.narrowed = (uint64_t)row->wall_ms;
     return u;
@@ -158,34 +134,44 @@ bool users_caller_lists(struct family *f, struct bytes key)
 
 /* ---- Changes ---- */
 
-static void put(struct family *f, struct bytes name, struct bytes text, uint64_t narrowed, uint64_t created)
+static void put(struct family *f, struct bytes name, struct buf *value, uint64_t narrowed)
 {
-    char value[CREATED_BYTES_MAX + USER_BYTES_MAX];
-    size_t head =
-        created == 0 ? 0 : (size_t)snprintf(value, CREATED_BYTES_MAX, "%c%" PRIu64 " ", CREATED_MARK, created);
-    assert(text.len <= USER_BYTES_MAX);
-    memcpy(value + head, text.base, text.len);
-    rows_put_in(f->rows, SPACE_USERS, name.base, name.len, 0, value, head + text.len, ++*f->revision, ROW_NO_EXPIRY,
-                (int64_t)narrowed);
+    if (value->failed)
+        f->out->failed = true;
+    else
+        rows_put_in(f->rows, SPACE_USERS, name.base, name.len, 0, value->base, value->len, ++*f->revision,
+                    ROW_NO_EXPIRY, (int64_t)narrowed);
+    buf_release(value);
 }
 
 static void note_change(struct family *f)
 {
     struct user u;
-    if (users_find(f->rows, bytes_of_text(USER_DEFAULT), &u))
-        put(f, bytes_of_text(USER_DEFAULT), u.text, u.narrowed, 0);
+    struct buf value = {0};
+    if (!users_find(f->rows, bytes_of_text(USER_DEFAULT), &u))
+        return;
+    user_to_value(&u, &value);
+    put(f, bytes_of_text(USER_DEFAULT), &value, u.narrowed);
+}
+
+void users_put(struct family *f, struct bytes name, const struct user *u)
+{
+    struct buf value = {0};
+    user_to_value(u, &value);
+    note_change(f);
+    put(f, name, &value, u->narrowed);
 }
 
 static void users_set(struct family *f, const struct command *c)
 {
-    struct user old;
+    struct user u = {0};
     struct user_draft draft;
     if (f->level < LEVEL_DATABASES || c->args[0].len > USER_NAME_BYTES_MAX) {
         family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
         return;
     }
-    bool is_new = !users_find(f->rows, c->args[0], &old);
-    const char *why = user_change(is_new ? bytes_of_text(USER_TEXT_NEW) : old.text, c->args[1], &draft);
+    bool is_new = !users_find(f->rows, c->args[0], &u);
+    const char *why = user_change(is_new ? bytes_of_text(USER_TEXT_NEW) : u.text, c->args[1], &draft);
     _Static_assert(USERS_MAX == 10000, "as is said here");
     if (is_new && rows_total(f->rows, SPACE_USERS).count >= USERS_MAX)
         why = "too many users (limit: 10000)";
@@ -193,10 +179,13 @@ static void users_set(struct family *f, const struct command *c)
         outcome_refusal(f->out, REFUSAL_USER_RULE, why, strlen(why));
         return;
     }
-    note_change(f);
-    uint64_t version = *f->revision + 1;
-    uint64_t created = !is_new ? old.created : f->level >= LEVEL_THIRD ? version : 0;
-    put(f, c->args[0], bytes_at(draft.text, draft.len), is_new || draft.narrows ? version : old.narrowed, created);
+    uint64_t version = *f->revision + 2; /* The row of the default user is written first. */
+    u.text = bytes_at(draft.text, draft.len);
+    if (is_new)
+        u.created = f->level >= LEVEL_THIRD ? version : 0;
+    if (is_new || draft.narrows)
+        u.narrowed = version;
+    users_put(f, c->args[0], &u);
     outcome_ok(f->out);
 }
 

@@ -6,6 +6,8 @@
 /* Borrowed as a row is. False: there is none of that name. */
 bool users_find(struct rows *rows, struct bytes name, struct user *ret);
 void users_each(struct rows *rows, void (*each)(void *ctx, struct bytes name, const struct user *u), void *ctx);
+/* Stores the text, rotation, created and narrowed of `u`, which may be borrowed from a row. */
+void users_put(struct family *f, struct bytes name, const struct user *u);
 /* Before a command that came from a node's client side: sets f->caller. False: the refusal is answered. */
 bool users_admit(struct family *f, const struct command *c);
 /* Would a command with this stamp, which may be empty, still be admitted? If not, *ret_why is the refusal. */

@@ -41,6 +41,69 @@ static void run_acl_save(struct call *call)
     resp_ok(call->out);
 }
 
+/* ---- Rotating a password ---- */
+
+static int check_hosts(struct encoding *e, size_t first)
+{
+    for (size_t i = first; i < e->argc; i++) {
+        struct bytes rest = e->argv[i], word;
+        if (!user_next_word(&rest, &word) || word.len != e->argv[i].len || word.len > USER_HOST_BYTES_MAX)
+            return encode_refuse(e,
+                                 "ERR a host or address must have 1 to %d bytes, without blanks or control characters",
+                                 USER_HOST_BYTES_MAX);
+    }
+    return 0;
+}
+
+static int encode_acl_rotate(struct encoding *e)
+{
+    static uint8_t hosts[USER_ROTATION_BYTES_MAX];
+    size_t len = 0;
+    int64_t grace_ms;
+    if (!encoding_has_level(e, LEVEL_FOURTH))
+        return encode_refuse(e, REPLY_SYNTAX);
+    if (!bytes_begin(e->argv[3], ">") && !bytes_begin(e->argv[3], "#"))
+        return encode_refuse(e, "ERR expected the new password as >password or #hash");
+    if (!arg_int(&e->argv[4], &grace_ms) || grace_ms < 0)
+        return encode_refuse(e, REPLY_NOT_INTEGER);
+    if (check_hosts(e, 5) != 0 || encode_user(e, e->argv[2], e->argv + 3, 1) != 0)
+        return -1;
+    for (size_t i = 5; i < e->argc; i++) {
+        if (e->argv[i].len >= sizeof hosts - len)
+            return encode_refuse(e, "ERR the list of hosts is too long (limit: %zu bytes)", sizeof hosts);
+        memcpy(hosts + len, e->argv[i].base, e->argv[i].len);
+        len += e->argv[i].len;
+        hosts[len++] = ' ';
+    }
+    encode_arg(e, bytes_at(hosts, len));
+    encode_num(e, grace_ms);
+    return encode_op(e, OP_USER_ROTATE);
+}
+
+static int encode_acl_retire(struct encoding *e)
+{
+    if (!encoding_has_level(e, LEVEL_FOURTH))
+        return encode_refuse(e, REPLY_SYNTAX);
+    encode_num(e, 0);
+    return encode_args(e, OP_USER_RETIRE, 2, 1);
+}
+
+static int encode_acl_installed(struct encoding *e)
+{
+    if (!encoding_has_level(e, LEVEL_FOURTH))
+        return encode_refuse(e, REPLY_SYNTAX);
+    if (e->argc > 4)
+        return encode_refuse(e, REPLY_ARITY, e->row->name);
+    return check_hosts(e, 2) != 0 ? -1 : encode_args(e, OP_USER_INSTALLED, 2, e->argc - 2);
+}
+
+static int encode_acl_hosts(struct encoding *e)
+{
+    if (!encoding_has_level(e, LEVEL_FOURTH))
+        return encode_refuse(e, REPLY_SYNTAX);
+    return encode_args(e, OP_USER_HOSTS, 2, 1);
+}
+
 /* ---- Users ---- */
 
 /* Its words of one kind, which stand together. */
@@ -329,10 +392,22 @@ const struct command_row acl_commands[] = {
      "Return the rules of a user", "username", .level = LEVEL_DATABASES, .view = VIEW_USERS},
     {"acl|help", 2, ANYTIME, NO_KEYS, LOCAL(run_acl_help), "server", "6.0.0", "O(1)", "List the subcommands",
      .level = LEVEL_DATABASES},
+    {"acl|hosts", 3, ADMIN | ROW_NO_MULTI, NO_KEYS, DATA(encode_acl_hosts), "server", "7.2.0",
+     "O(N) in the number of hosts", "List the hosts of a user, and the state of its password rotation", "username",
+     .level = LEVEL_FOURTH},
+    {"acl|installed", -3, ROW_NOSCRIPT | ROW_NO_MULTI | ROW_ANY_USER | ROW_AUDITED, NO_KEYS, DATA(encode_acl_installed),
+     "server", "7.2.0", "O(N) in the number of hosts", "Report that a host has the password of this connection",
+     "host [address]", .level = LEVEL_FOURTH},
     {"acl|list", 2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_acl_list), "server", "6.0.0", "O(N) in the number of users",
      "List all users with their rules", .level = LEVEL_DATABASES, .view = VIEW_USERS},
     {"acl|log", -2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_acl_log), "server", "6.0.0", "O(1)",
      "List or clear the requests that this node recently denied", "[count:int | RESET]", .level = LEVEL_DATABASES},
+    {"acl|retire", 3, ADMIN | ROW_NO_MULTI | ROW_AUDITED, NO_KEYS, DATA(encode_acl_retire), "server", "7.2.0",
+     "O(N) in the number of hosts", "End a password rotation, and remove the old passwords", "username",
+     .level = LEVEL_FOURTH},
+    {"acl|rotate", -5, CHANGE, NO_KEYS, DATA(encode_acl_rotate), "server", "7.2.0", "O(N) in the number of hosts",
+     "Add a password, and remove the others when all hosts have it", "username password grace-ms:int [host...]",
+     .level = LEVEL_FOURTH},
     {"acl|save", 2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_acl_save), "server", "6.0.0", "O(1)",
      "Do nothing, because changes to users are always durable", .level = LEVEL_DATABASES},
     {"acl|setuser", -3, CHANGE, NO_KEYS, DATA(encode_acl_setuser), "server", "6.0.0", "O(1)",

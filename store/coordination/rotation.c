@@ -1,0 +1,395 @@
+/* rotation.c - the field `rotation` of a user consists of words, each followed by a blank:
+ *
+ *     DEADLINE HASH  NAME ADDRESS PROOF  NAME ADDRESS PROOF ...
+ *
+ * HASH is the new password. A user's hashes are in the order in which they were added, so the old passwords are those
+ * before HASH. Removing HASH by hand therefore cancels the rotation, and a password added by hand survives it.
+ * PROOF is the start of the hash of the password that the host has. A host with the PROOF "-" has no recorded
+ * installation, and is listed only for the current rotation. */
+#include "store/coordination/rotation.h"
+#include "store/coordination/users.h"
+#include "store/text/number.h"
+
+#define NONE "-"
+#define SEARCH_EVERY_MS 1000
+#define RETIRE_BATCH_MAX 100
+
+enum host_state { HOST_CURRENT, HOST_AWAITED, HOST_REJECTED, HOST_OBSOLETE };
+
+struct host {
+    struct bytes name, address, proof;
+};
+
+/* Borrows from the user's row. */
+struct rotation {
+    struct user user;
+    int64_t deadline_ms;
+    struct bytes hash, hosts;
+    struct bytes old_hashes; /* Empty: no rotation is in progress. */
+};
+
+static bool is_none(struct bytes word)
+{
+    return bytes_equal(word, bytes_of_text(NONE));
+}
+
+static struct bytes hashes_before(const struct user *u, struct bytes hash)
+{
+    const uint8_t *first = NULL;
+    for (struct bytes text = u->text, word; user_next_word(&text, &word) && user_word_kind(word) <= WORD_HASH;) {
+        if (first == NULL && user_word_kind(word) == WORD_HASH)
+            first = word.base;
+        if (first != NULL && bytes_equal(word, hash))
+            return bytes_at(first, (size_t)(word.base - first));
+    }
+    return bytes_of_text("");
+}
+
+static struct rotation rotation_of(const struct user *u)
+{
+    struct rotation r = {.user = *u, .hosts = u->rotation.len > 0 ? u->rotation : bytes_of_text("")};
+    struct bytes deadline;
+    if (user_next_word(&r.hosts, &deadline))
+        number_read_int(deadline.base, deadline.len, &r.deadline_ms);
+    user_next_word(&r.hosts, &r.hash);
+    r.old_hashes = hashes_before(u, r.hash);
+    return r;
+}
+
+static bool next_host(struct bytes *hosts, struct host *ret)
+{
+    return user_next_word(hosts, &ret->name) && user_next_word(hosts, &ret->address) &&
+           user_next_word(hosts, &ret->proof);
+}
+
+static bool is_old(const struct rotation *r, struct bytes proof)
+{
+    for (struct bytes text = r->old_hashes, word; user_next_word(&text, &word);)
+        if (bytes_have_prefix(bytes_at(word.base + 1, word.len - 1), proof))
+            return true;
+    return false;
+}
+
+static enum host_state state_of(const struct rotation *r, const struct host *h)
+{
+    if (is_none(h->proof))
+        return r->old_hashes.len > 0 ? HOST_AWAITED : HOST_OBSOLETE;
+    if (is_old(r, h->proof))
+        return HOST_AWAITED;
+    bool is_valid = h->proof.len == USER_PROOF_CHARS && (r->user.nopass || user_has_hash(&r->user, h->proof));
+    return is_valid ? HOST_CURRENT : HOST_REJECTED;
+}
+
+static uint32_t count_hosts(const struct rotation *r, enum host_state state)
+{
+    uint32_t n = 0;
+    struct host h;
+    for (struct bytes hosts = r->hosts; next_host(&hosts, &h);)
+        n += state_of(r, &h) == state;
+    return n;
+}
+
+/* ---- Writing ---- */
+
+static void put_word(struct buf *b, struct bytes word)
+{
+    buf_append(b, word.base, word.len);
+    buf_append(b, " ", 1);
+}
+
+static void put_host(struct buf *b, const struct host *h)
+{
+    put_word(b, h->name);
+    put_word(b, h->address);
+    put_word(b, h->proof);
+}
+
+/* Removes the old passwords. The user's text is then in `draft`. */
+static void retire(struct rotation *r, struct user_draft *draft)
+{
+    const struct bytes text = r->user.text, old = r->old_hashes;
+    if (old.len > 0) {
+        size_t head = (size_t)(old.base - text.base);
+        draft->len = text.len - old.len;
+        memcpy(mempcpy(draft->text, text.base, head), old.base + old.len, draft->len - head);
+        r->user.text = bytes_at(draft->text, draft->len);
+        r->user.rights = user_parse(r->user.text).rights;
+    }
+    r->old_hashes.len = 0;
+}
+
+static void encode(const struct rotation *r, bool keeps_rejected, struct buf *ret)
+{
+    char deadline[NUMBER_INT_BYTES_MAX];
+    struct host h;
+    bool is_pending = r->old_hashes.len > 0;
+    ret->len = 0;
+    put_word(ret, bytes_at(deadline, number_write_int(deadline, is_pending ? r->deadline_ms : 0)));
+    put_word(ret, is_pending ? r->hash : bytes_of_text(NONE));
+    for (struct bytes hosts = r->hosts; next_host(&hosts, &h);)
+        if (state_of(r, &h) != HOST_OBSOLETE && (keeps_rejected || state_of(r, &h) != HOST_REJECTED))
+            put_host(ret, &h);
+}
+
+static void refuse(struct family *f, const char *why)
+{
+    outcome_refusal(f->out, REFUSAL_ROTATION, why, strlen(why));
+}
+
+/* Replies with `reply`, or with an error if the hosts have grown past the limit. */
+static void save(struct family *f, struct bytes name, struct rotation *r, int64_t reply)
+{
+    struct buf words = {0};
+    encode(r, true, &words);
+    if (words.len > USER_ROTATION_BYTES_MAX)
+        encode(r, false, &words);
+    work_add(&f->work, words.len);
+    f->out->failed = f->out->failed || words.failed;
+    _Static_assert(USER_ROTATION_BYTES_MAX == 128 << 10, "as the refusal says");
+    if (words.len > USER_ROTATION_BYTES_MAX && words.len > r->user.rotation.len) {
+        family_refuse(f, REFUSAL_TOO_MANY_HOSTS);
+    } else {
+        r->user.rotation = buf_bytes(&words);
+        users_put(f, name, &r->user);
+        outcome_int(f->out, reply);
+    }
+    buf_release(&words);
+}
+
+/* ---- Ops ---- */
+
+static bool demand(struct family *f, struct bytes name, struct rotation *ret)
+{
+    struct user u;
+    if (f->level < LEVEL_FOURTH) {
+        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        return false;
+    }
+    if (!users_find(f->rows, name, &u)) {
+        refuse(f, "no such user");
+        return false;
+    }
+    *ret = rotation_of(&u);
+    work_add(&f->work, u.rotation.len);
+    return true;
+}
+
+static struct bytes last_word(struct bytes text)
+{
+    struct bytes last = bytes_of_text(NONE);
+    for (struct bytes word; user_next_word(&text, &word);)
+        last = word;
+    return last;
+}
+
+static void add_expected(const struct rotation *r, struct bytes names, struct buf *ret)
+{
+    struct host h;
+    for (struct bytes hosts = r->hosts; next_host(&hosts, &h);)
+        if (!is_none(h.proof))
+            put_host(ret, &h);
+    for (struct bytes name; user_next_word(&names, &name);)
+        put_host(ret, &(struct host){name, bytes_of_text(NONE), bytes_of_text(NONE)});
+    buf_append(ret, " ", 1);
+}
+
+/* A second rotation could only postpone the first one's deadline, or cut its hosts off. So it must be immediate. */
+static void rotation_begin(struct family *f, const struct command *c)
+{
+    struct rotation r;
+    struct user_draft before, added, after;
+    struct buf hosts = {0};
+    struct bytes hash = last_word(c->args[1]);
+    int64_t grace_ms = c->nums[0];
+    if (!demand(f, c->args[0], &r))
+        return;
+    if (grace_ms > 0 && r.old_hashes.len > 0 && bytes_equal(hash, r.hash)) {
+        outcome_int(f->out, count_hosts(&r, HOST_AWAITED));
+        return;
+    }
+    if (grace_ms > 0 && count_hosts(&r, HOST_AWAITED) > 0) {
+        family_refuse(f, REFUSAL_ROTATION_PENDING);
+        return;
+    }
+    retire(&r, &before);
+    const char *why = user_change(r.user.text, c->args[1], &added);
+    if (why != NULL) {
+        refuse(f, why);
+        return;
+    }
+    const struct user changed = user_parse(bytes_at(added.text, added.len));
+    r.user.text = changed.text;
+    r.user.rights = changed.rights;
+    r.user.nopass = changed.nopass;
+    r.hash = hash;
+    r.old_hashes = hashes_before(&r.user, hash);
+    r.deadline_ms = family_expiry(f, grace_ms > 0 ? grace_ms : 0, 0).ms;
+    if (grace_ms <= 0)
+        retire(&r, &after);
+    add_expected(&r, c->args[2], &hosts);
+    f->out->failed = f->out->failed || hosts.failed;
+    r.hosts = hosts.failed ? r.hosts : buf_bytes(&hosts);
+    save(f, c->args[0], &r, count_hosts(&r, HOST_AWAITED));
+    buf_release(&hosts);
+}
+
+static void rotation_retire(struct family *f, const struct command *c)
+{
+    struct rotation r;
+    struct user_draft draft;
+    if (!demand(f, c->args[0], &r))
+        return;
+    if (r.old_hashes.len == 0 || (c->nums[0] != 0 && (uint64_t)r.deadline_ms > f->clock_ms)) {
+        outcome_int(f->out, 0);
+        return;
+    }
+    retire(&r, &draft);
+    save(f, c->args[0], &r, 1);
+}
+
+static bool is_proof(struct bytes proof)
+{
+    for (size_t i = 0; i < proof.len; i++)
+        if (proof.base[i] < '0')
+            return false;
+    return proof.len == USER_PROOF_CHARS;
+}
+
+/* Cloned machines can have the same name, so a recorded host is identified by its name and address. */
+static void update_hosts(const struct rotation *r, const struct host *installed, struct buf *ret)
+{
+    struct host h;
+    for (struct bytes hosts = r->hosts; next_host(&hosts, &h);) {
+        bool is_replaced = is_none(h.proof) ? !is_old(r, installed->proof) : bytes_equal(h.address, installed->address);
+        if (!is_replaced || !bytes_equal(h.name, installed->name))
+            put_host(ret, &h);
+    }
+    if (installed->address.len > 0)
+        put_host(ret, installed);
+    buf_append(ret, " ", 1);
+}
+
+static void rotation_installed(struct family *f, const struct command *c)
+{
+    struct rotation r;
+    struct user_draft draft;
+    struct buf hosts = {0};
+    struct bytes name = f->caller.name.len > 0 ? f->caller.name : bytes_of_text(USER_DEFAULT);
+    struct host h = {.name = c->args[0], .address = c->n_args > 1 ? c->args[1] : bytes_of_text("")};
+    if (c->stamp.len >= USER_STAMP_HEAD)
+        h.proof = bytes_at(c->stamp.base + 8, USER_PROOF_CHARS);
+    if (!is_proof(h.proof)) {
+        refuse(f, "this connection has not logged in with a password, or has changed its own user");
+        return;
+    }
+    if (!demand(f, name, &r))
+        return;
+    if (h.address.len == 0 && r.old_hashes.len == 0) {
+        outcome_int(f->out, 0);
+        return;
+    }
+    update_hosts(&r, &h, &hosts);
+    f->out->failed = f->out->failed || hosts.failed;
+    r.hosts = hosts.failed ? r.hosts : buf_bytes(&hosts);
+    uint32_t n_awaited = count_hosts(&r, HOST_AWAITED);
+    if (n_awaited == 0 && !is_old(&r, h.proof))
+        retire(&r, &draft);
+    save(f, name, &r, n_awaited);
+    buf_release(&hosts);
+}
+
+static void reply_text(struct family *f, const char *text)
+{
+    outcome_bulk(f->out, text, strlen(text));
+}
+
+static void reply_host(struct family *f, const struct host *h, enum host_state state)
+{
+    static const char *const states[] = {"current", "awaited", "rejected"};
+    outcome_map(f->out, 3);
+    reply_text(f, "host");
+    outcome_bulk(f->out, h->name.base, h->name.len);
+    reply_text(f, "address");
+    if (is_none(h->proof))
+        outcome_nil(f->out);
+    else
+        outcome_bulk(f->out, h->address.base, h->address.len);
+    reply_text(f, "state");
+    reply_text(f, states[state]);
+}
+
+static void rotation_hosts(struct family *f, const struct command *c)
+{
+    struct rotation r;
+    struct host h;
+    uint32_t n = 0;
+    if (!demand(f, c->args[0], &r))
+        return;
+    outcome_map(f->out, 2);
+    reply_text(f, "rotation-left-ms");
+    if (r.old_hashes.len == 0)
+        outcome_nil(f->out);
+    else
+        outcome_int(f->out, (uint64_t)r.deadline_ms > f->now_ms ? r.deadline_ms - (int64_t)f->now_ms : 0);
+    reply_text(f, "hosts");
+    size_t at = f->out->len;
+    outcome_array(f->out, 0);
+    for (struct bytes hosts = r.hosts; next_host(&hosts, &h);) {
+        if (state_of(&r, &h) == HOST_OBSOLETE)
+            continue;
+        reply_host(f, &h, state_of(&r, &h));
+        n++;
+    }
+    outcome_array_recount(f->out, at, n);
+}
+
+#define CHANGES (TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_USERS)
+const struct op_row rotation_ops[] = {
+    {OP_USER_ROTATE, rotation_begin, 3, 3, 1, ANY_KIND, CHANGES},
+    {OP_USER_RETIRE, rotation_retire, 1, 1, 1, ANY_KIND, CHANGES},
+    {OP_USER_INSTALLED, rotation_installed, 1, 2, 0, ANY_KIND, CHANGES},
+    {OP_USER_HOSTS, rotation_hosts, 1, 1, 0, ANY_KIND, TRAIT_READS | TRAIT_NO_SCRIPT},
+    {0},
+};
+
+/* ---- The leader's timer ---- */
+
+int64_t rotation_timer_next_ms(const struct rotation_timer *t, struct rows *rows)
+{
+    const struct rows_total users = rows_total(rows, SPACE_USERS);
+    if (users.count == 0)
+        return INT64_MAX;
+    int64_t search_ms = users.hash != t->users_hash ? t->searched_ms + SEARCH_EVERY_MS : INT64_MAX;
+    return search_ms < t->next_ms ? search_ms : t->next_ms;
+}
+
+struct search {
+    struct rotation_timer *timer;
+    struct buf *commands;
+    uint32_t n;
+};
+
+static void search_user(void *ctx, struct bytes name, const struct user *u)
+{
+    struct search *s = ctx;
+    const struct rotation r = rotation_of(u);
+    if (r.old_hashes.len == 0)
+        return;
+    bool is_due = r.deadline_ms <= s->timer->searched_ms;
+    if (is_due && s->n < RETIRE_BATCH_MAX)
+        s->n += command_add(s->commands, OP_USER_RETIRE, 0, (const int64_t[]){1}, 1, &name, 1) >= 0;
+    /* The proposal may be lost. */
+    int64_t next_ms = is_due ? s->timer->searched_ms + SEARCH_EVERY_MS : r.deadline_ms;
+    if (next_ms < s->timer->next_ms)
+        s->timer->next_ms = next_ms;
+}
+
+uint32_t rotation_timer_fire(struct rotation_timer *t, struct rows *rows, int64_t clock_ms, struct buf *ret)
+{
+    struct search s = {.timer = t, .commands = ret};
+    if (rotation_timer_next_ms(t, rows) > clock_ms)
+        return 0;
+    *t = (struct rotation_timer){rows_total(rows, SPACE_USERS).hash, clock_ms, INT64_MAX};
+    users_each(rows, search_user, &s);
+    return s.n;
+}

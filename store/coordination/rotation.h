@@ -1,0 +1,17 @@
+/* rotation.h - changing a user's password without locking out its hosts. Feature level 4.
+ *
+ * The state records which password each host has installed. A rotation adds a password. It removes the older ones when
+ * the last awaited host has installed the new one, or at a deadline on the replicated clock. */
+#pragma once
+#include "store/context/family.h"
+
+/* The leader's knowledge of the next deadline. It is not replicated. Zero-initialize. */
+struct rotation_timer {
+    uint64_t users_hash; /* Of the users at the last search. */
+    int64_t searched_ms, next_ms;
+};
+
+/* When rotation_timer_fire() has work to do, on the replicated clock. INT64_MAX: never. */
+int64_t rotation_timer_next_ms(const struct rotation_timer *t, struct rows *rows);
+/* Appends a command for each rotation whose deadline has passed, and returns their number. */
+uint32_t rotation_timer_fire(struct rotation_timer *t, struct rows *rows, int64_t clock_ms, struct buf *ret);
