@@ -156,7 +156,7 @@ module(node/cli/cluster raft/tls node/resp node/client node/health node/cli/base
   lib_sockets)
 
 # `setup` and `cert`: certificates, bundles and the client profile
-module(node/cli/setup raft/io raft/tls node/settings node/client node/cli/transfer node/cli/base lib_ssl lib_jansson
+module(node/cli/setup raft/io raft/tls node/resp node/settings node/client node/cli/transfer node/cli/base lib_ssl lib_jansson
   lib_sockets)
 
 # `backup`, `restore`, `export` and `import`; the options of `recover`

@@ -3,6 +3,7 @@
 #include "node/cli/setup/bundle.h"
 #include "node/cli/setup/file.h"
 #include "store/base/hex.h"
+#include <ctype.h>
 #include <errno.h>
 #include <openssl/evp.h>
 #include <stdio.h>
@@ -12,8 +13,22 @@
 
 #define FORMAT_FIELD "holdfast_setup"
 #define FORMAT 1
+#define FORMAT_USER 2 /* A reader of format 1 would ignore the user, and install its password as that of default. */
 #define CLUSTER_CHARACTERS "abcdefghijklmnopqrstuvwxyz0123456789-"
 #define CHECKSUM_BYTES 16
+
+const char *bundle_user(const struct bundle *b)
+{
+    return b->user != NULL ? b->user : BUNDLE_USER_DEFAULT;
+}
+
+bool bundle_allows_user(const char *name)
+{
+    for (const char *c = name; *c != '\0'; c++)
+        if (!isalnum((unsigned char)*c) && strchr("._-@", *c) == NULL)
+            return false;
+    return isalnum((unsigned char)name[0]) && strlen(name) <= BUNDLE_USER_BYTES_MAX;
+}
 
 struct checksum {
     char hex[2 * CHECKSUM_BYTES + 1];
@@ -71,7 +86,11 @@ enum ctl_exit roster_write(const struct roster *r, const char *path)
 enum ctl_exit bundle_write(const struct bundle *b, const char *path)
 {
     json_t *json = roster_to_json(&b->roster);
-    int rc = json_object_update_new(json, json_pack("{s:s, s:s}", "ca", b->ca, "password", b->password));
+    int rc = json_object_update_new(json, json_pack("{s:s}", "password", b->password));
+    if (b->ca != NULL)
+        rc |= json_object_set_new(json, "ca", json_string(b->ca));
+    if (b->user != NULL)
+        rc |= json_object_update_new(json, json_pack("{s:i, s:s}", FORMAT_FIELD, FORMAT_USER, "user", b->user));
     if (b->node != NULL)
         rc |= json_object_update_new(json, json_pack("{s:I, s:b, s:s, s:s}", "node", (json_int_t)b->node->id,
                                                      "bootstraps", b->bootstraps, "cert", b->cert, "key", b->key));
@@ -84,7 +103,7 @@ enum ctl_exit bundle_write(const struct bundle *b, const char *path)
 
 /* ---- Reading ---- */
 
-static bool machine_from_json(json_t *json, struct machine *ret)
+static bool machine_from_json(json_t *json, json_int_t id_min, struct machine *ret)
 {
     json_int_t id;
     int instance;
@@ -92,7 +111,7 @@ static bool machine_from_json(json_t *json, struct machine *ret)
     json_t *replaces;
     if (json_unpack(json, "{s:I, s:s, s:i, s:o}", "id", &id, "address", &address, "instance", &instance, "replaces",
                     &replaces) != 0 ||
-        machine_parse(address, ret) != NULL || id < 1 || id > UINT32_MAX || instance < 0)
+        machine_parse(address, ret) != NULL || id < id_min || id > UINT32_MAX || instance < 0)
         return false;
     ret->id = id;
     ret->instance = (unsigned)instance;
@@ -113,8 +132,9 @@ static bool roster_from_json(json_t *json, struct roster *ret)
         return false;
     strcpy(ret->cluster, cluster);
     ret->serial = serial;
+    json_int_t id_min = json_object_get(json, "user") != NULL ? 0 : 1; /* 0: made without the cluster's directory. */
     for (ret->machines.n = 0; ret->machines.n < json_array_size(machines); ret->machines.n++)
-        if (!machine_from_json(json_array_get(machines, ret->machines.n), &ret->machines.all[ret->machines.n]))
+        if (!machine_from_json(json_array_get(machines, ret->machines.n), id_min, &ret->machines.all[ret->machines.n]))
             return false;
     return true;
 }
@@ -133,14 +153,16 @@ static bool bundle_from_json(struct bundle *b)
     json_int_t id = 0;
     int bootstraps = 0;
     if (!has_valid_checksum(b->json) || !roster_from_json(b->json, &b->roster) ||
-        json_unpack(b->json, "{s:s, s:s, s?I, s?b, s?s, s?s}", "ca", &b->ca, "password", &b->password, "node", &id,
-                    "bootstraps", &bootstraps, "cert", &b->cert, "key", &b->key) != 0)
+        json_unpack(b->json, "{s?s, s?s, s:s, s?I, s?b, s?s, s?s}", "ca", &b->ca, "user", &b->user, "password",
+                    &b->password, "node", &id, "bootstraps", &bootstraps, "cert", &b->cert, "key", &b->key) != 0)
         return false;
+    if (b->user != NULL)
+        return id == 0 && bundle_allows_user(b->user);
     b->bootstraps = bootstraps != 0;
     for (size_t i = 0; i < b->roster.machines.n; i++)
         if (b->roster.machines.all[i].id == id)
             b->node = &b->roster.machines.all[i];
-    return id == 0 || (b->node != NULL && b->cert != NULL && b->key != NULL);
+    return b->ca != NULL && (id == 0 || (b->node != NULL && b->cert != NULL && b->key != NULL));
 }
 
 /* Sets *ret to NULL if the file is not JSON. The parser's message is not shown, because it may quote a secret. */
@@ -152,9 +174,9 @@ static enum ctl_exit read_json(const char *path, const char *name, json_t **ret)
     *ret = text != NULL ? json_loads(text, 0, NULL) : NULL;
     free(text);
     json_int_t format = json_integer_value(json_object_get(*ret, FORMAT_FIELD));
-    if (format > FORMAT)
+    if (format > FORMAT_USER)
         return ctl_say(CTL_INPUT, "%s has format %lld, but this version of holdfast reads format %d; upgrade it", name,
-                       format, FORMAT);
+                       format, FORMAT_USER);
     return CTL_OK;
 }
 

@@ -6,6 +6,9 @@
 #include <jansson.h>
 
 #define BUNDLE_CLUSTER_NAME_BYTES 64
+#define BUNDLE_USER_DEFAULT "default"
+#define BUNDLE_USER_BYTES_MAX 128
+#define BUNDLE_PASSWORD_BYTES_MAX 1024
 
 /* The part of a bundle that is the same for all machines, and holds no secret. */
 struct roster {
@@ -16,12 +19,19 @@ struct roster {
 
 struct bundle {
     struct roster roster;
-    const char *ca, *password;
+    const char *ca;   /* NULL: the cluster has no TLS. Only in the bundle of a user. */
+    const char *user; /* NULL: client.bundle or the bundle of a node, whose password is that of the user default. */
+    const char *password;
     const struct machine *node; /* An element of the roster, or NULL in the bundle for clients. */
     const char *cert, *key;
     bool bootstraps; /* With an empty data directory, the node is an initial member. Otherwise it joins. */
     json_t *json;    /* Owns the strings of a bundle that was read. NULL: nothing was read. */
 };
+
+const char *bundle_user(const struct bundle *b);
+/* Users with bundles have names that can be part of a file name. */
+bool bundle_allows_user(const char *name);
+#define BUNDLE_USER_RULE "1 to 128 letters, digits and the characters . _ - @, starting with a letter or digit"
 
 /* Reads a file, or standard input if the path is "-". Call bundle_release() in every case. */
 enum ctl_exit bundle_read(struct bundle *b, const char *path);

@@ -1,100 +1,73 @@
-/* client_files.c - a copy of the installed bundle shows which cluster the files belong to, and which of them the
- * operator has changed since. */
+/* client_files.c - a receipt is a copy of an installed bundle. It shows which cluster and user the files belong to, and
+ * which of them the operator has changed since. Each user's password has its own file, so no bundle can overwrite the
+ * password of another user, or that of a node. */
 #include "node/cli/setup/client_files.h"
-#include "node/cli/setup/settings_edit.h"
+#include <dirent.h>
+#include <fnmatch.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
-#define RECEIPT_FILE ".client.installed"
+#define DEFAULT_RECEIPT ".client.installed"
+#define USER_RECEIPT ".user.installed"
+#define NODE_RECEIPTS ".node*.installed"
 
 static struct path path_in(const struct layout *l, const char *name)
 {
     return path_format("%s/%s", l->dir.text, name);
 }
 
-/* Leaves ret->json NULL if no bundle was installed. */
-static enum ctl_exit read_receipt(const struct layout *l, struct bundle *ret)
+static bool is_for(const struct bundle *b, const char *user)
 {
-    *ret = (struct bundle){0};
-    return file_exists(path_in(l, RECEIPT_FILE).text) ? bundle_read(ret, path_in(l, RECEIPT_FILE).text) : CTL_OK;
+    return strcmp(bundle_user(b), user) == 0;
+}
+
+static struct path password_path(const struct layout *l, const struct bundle *b)
+{
+    return path_in(l, client_profile_password_name(bundle_user(b)).text);
+}
+
+static struct path receipt_path(const struct layout *l, const struct bundle *b)
+{
+    return path_in(l, is_for(b, BUNDLE_USER_DEFAULT) ? DEFAULT_RECEIPT : USER_RECEIPT);
+}
+
+static bool has_profile(const struct layout *l)
+{
+    return file_exists(client_profile_path(l->dir.text).text);
+}
+
+size_t client_files_nodes(const struct layout *l, int64_t ret[MACHINES_MAX])
+{
+    size_t n = 0;
+    DIR *dir = opendir(l->dir.text);
+    for (const struct dirent *e; dir != NULL && n < MACHINES_MAX && (e = readdir(dir)) != NULL;) {
+        struct bundle b = {0};
+        if (fnmatch(NODE_RECEIPTS, e->d_name, 0) == 0 && bundle_read_node(&b, path_in(l, e->d_name).text) == CTL_OK)
+            ret[n++] = b.node->id;
+        bundle_release(&b);
+    }
+    if (dir != NULL)
+        closedir(dir);
+    return n;
+}
+
+static bool has_node(const struct layout *l)
+{
+    return client_files_nodes(l, (int64_t[MACHINES_MAX]){0}) > 0;
+}
+
+/* ---- Planning ---- */
+
+static enum ctl_exit read_receipt(const struct layout *l, const char *name, struct bundle *ret)
+{
+    return file_exists(path_in(l, name).text) ? bundle_read(ret, path_in(l, name).text) : CTL_OK;
 }
 
 static bool is_same_cluster(const struct bundle *installed, const struct bundle *b)
 {
     return installed->json != NULL && strcmp(installed->roster.cluster, b->roster.cluster) == 0;
-}
-
-static bool has_other_profile(const struct layout *l, const struct bundle *b)
-{
-    struct path profile = path_in(l, CLIENT_PROFILE_FILE);
-    return file_exists(profile.text) &&
-           strcmp(settings_value(profile.text, "nodes").text, machines_client_addresses(&b->roster.machines).text) != 0;
-}
-
-static const char *foreign_file(const struct layout *l, const struct bundle *b)
-{
-    if (file_differs(path_in(l, CLIENT_CA_FILE).text, b->ca))
-        return CLIENT_CA_FILE;
-    if (file_differs(path_in(l, CLIENT_PASSWORD_FILE).text, b->password))
-        return CLIENT_PASSWORD_FILE;
-    return has_other_profile(l, b) ? CLIENT_PROFILE_FILE : NULL;
-}
-
-enum ctl_exit client_files_check(const struct layout *l, const struct bundle *b)
-{
-    struct bundle installed;
-    enum ctl_exit status = read_receipt(l, &installed);
-    const char *foreign = status != CTL_OK || is_same_cluster(&installed, b) ? NULL : foreign_file(l, b);
-    bundle_release(&installed);
-    if (foreign == NULL)
-        return status;
-    return ctl_say(CTL_INPUT,
-                   "%s belongs to another cluster or was not made by 'holdfast setup', and nothing was changed; use "
-                   "--into DIR to install elsewhere, or --force to move it aside",
-                   path_in(l, foreign).text);
-}
-
-enum ctl_exit client_files_write_profile(const char *dir, const struct machines *machines)
-{
-    struct path path = path_format("%s/" CLIENT_PROFILE_FILE, dir);
-    struct machines_text nodes = machines_client_addresses(machines);
-    const struct settings_edit edits[] = {
-        {"nodes", nodes.text}, {"ca", CLIENT_CA_FILE}, {"password_file", CLIENT_PASSWORD_FILE}};
-    return settings_apply(path.text, edits, file_exists(path.text) ? 1 : sizeof edits / sizeof *edits, FILE_PUBLIC);
-}
-
-/* `previous` is the installed bundle of the same cluster, or NULL. */
-static enum ctl_exit install_profile(const struct layout *l, const struct bundle *b, const struct bundle *previous)
-{
-    struct path profile = path_in(l, CLIENT_PROFILE_FILE);
-    if (file_exists(profile.text) && previous != NULL &&
-        strcmp(machines_client_addresses(&previous->roster.machines).text,
-               machines_client_addresses(&b->roster.machines).text) == 0)
-        return CTL_OK;
-    if (file_exists(profile.text) && has_other_profile(l, previous != NULL ? previous : b)) {
-        enum ctl_exit status = file_save_copy(profile.text);
-        if (status != CTL_OK)
-            return status;
-        if (previous == NULL)
-            unlink(profile.text);
-    }
-    return client_files_write_profile(l->dir.text, &b->roster.machines);
-}
-
-static enum ctl_exit install(const struct layout *l, const struct bundle *b, const struct bundle *previous)
-{
-    const struct bundle receipt = {.roster = b->roster, .ca = b->ca, .password = b->password};
-    enum ctl_exit status =
-        file_update(path_in(l, CLIENT_CA_FILE).text, b->ca, previous != NULL ? previous->ca : NULL, FILE_PUBLIC);
-    if (status == CTL_OK)
-        status =
-            file_update(path_in(l, CLIENT_PASSWORD_FILE).text, path_format("%s\n", b->password).text,
-                        previous != NULL ? path_format("%s\n", previous->password).text : NULL, layout_for_group(l));
-    if (status == CTL_OK)
-        status = install_profile(l, b, previous);
-    return status == CTL_OK ? bundle_write(&receipt, path_in(l, RECEIPT_FILE).text) : status;
 }
 
 /* A bundle from an old copy of the cluster's directory has a new serial, but may also have an old password or CA.
@@ -109,27 +82,205 @@ static int64_t find_replaced_node(const struct bundle *installed, const struct b
     return 0;
 }
 
-static bool is_outdated(const struct layout *l, const struct bundle *installed, const struct bundle *b)
+static void keep_newer_parts(struct client_plan *p, const struct bundle *b)
 {
-    bool is_older = installed->roster.serial > b->roster.serial;
-    int64_t replaced = is_older ? 0 : find_replaced_node(installed, b);
-    if (replaced != 0)
+    bool is_older = p->previous->roster.serial > b->roster.serial;
+    p->replaced_node = is_older ? 0 : find_replaced_node(p->previous, b);
+    p->is_outdated = is_older || p->replaced_node != 0;
+    if (!p->is_outdated)
+        return;
+    p->bundle.roster = p->previous->roster;
+    p->bundle.ca = p->previous->ca != NULL ? p->previous->ca : b->ca;
+    if (p->own == NULL || (is_older && p->own->roster.serial <= b->roster.serial))
+        return;
+    p->bundle.password = p->own->password;
+    p->bundle.user = p->own->user;
+}
+
+/* A profile that logs in as a user keeps that login through a bundle of default, if the operator has typed it, or if
+ * the machine's node needs the bundle. */
+static bool may_keep_user(const struct client_plan *p, const struct layout *l, const struct bundle *b)
+{
+    struct path user = client_profile_user(l->dir.text);
+    if (!is_for(b, BUNDLE_USER_DEFAULT) || is_for(b, user.text) || p->previous == NULL)
+        return false;
+    bool shares_file = strcmp(client_profile_file(l->dir.text, "password_file").text, password_path(l, b).text) == 0;
+    if (has_node(l))
+        return !shares_file;
+    return b->node == NULL && (p->receipts.of_user.json == NULL || !is_for(&p->receipts.of_user, user.text));
+}
+
+enum ctl_exit client_plan_init(struct client_plan *p, const struct layout *l, const struct bundle *b, bool is_forced)
+{
+    *p = (struct client_plan){.bundle = {.roster = b->roster, .ca = b->ca, .user = b->user, .password = b->password}};
+    enum ctl_exit status = read_receipt(l, DEFAULT_RECEIPT, &p->receipts.of_default);
+    if (status == CTL_OK)
+        status = read_receipt(l, USER_RECEIPT, &p->receipts.of_user);
+    if (status != CTL_OK)
+        return status;
+    const struct bundle *receipts[] = {&p->receipts.of_default, &p->receipts.of_user};
+    for (size_t i = 0; i < sizeof receipts / sizeof *receipts; i++) {
+        if (!is_same_cluster(receipts[i], b))
+            continue;
+        if (p->previous == NULL || receipts[i]->roster.serial > p->previous->roster.serial)
+            p->previous = receipts[i];
+        if (is_for(receipts[i], bundle_user(b)))
+            p->own = receipts[i];
+    }
+    if (p->previous != NULL && !(is_forced && b->user != NULL))
+        keep_newer_parts(p, b);
+    p->keeps_user = !is_forced && may_keep_user(p, l, b);
+    p->writes_password = !p->keeps_user || has_node(l);
+    return CTL_OK;
+}
+
+void client_plan_release(struct client_plan *p)
+{
+    bundle_release(&p->receipts.of_default);
+    bundle_release(&p->receipts.of_user);
+}
+
+/* ---- Checking ---- */
+
+static struct path foreign_file(const struct layout *l, const struct bundle *b)
+{
+    if (b->ca != NULL && file_differs(path_in(l, CLIENT_CA_FILE).text, b->ca))
+        return path_in(l, CLIENT_CA_FILE);
+    if (file_differs(password_path(l, b).text, b->password))
+        return password_path(l, b);
+    return has_profile(l) && !client_profile_lists_nodes(l->dir.text, b) ? client_profile_path(l->dir.text)
+                                                                         : (struct path){""};
+}
+
+static enum ctl_exit reject_other_user(const struct layout *l, const struct bundle *b)
+{
+    struct path user = client_profile_user(l->dir.text);
+    ctl_say(CTL_INPUT, "%s logs in as the user %s, but this bundle is for the user %s; nothing was changed",
+            client_profile_path(l->dir.text).text, user.text, bundle_user(b));
+    if (b->node != NULL)
+        fprintf(stderr,
+                "A node needs this profile and the file " CLIENT_PASSWORD_FILE ". Install the bundle of %s as "
+                "its workers' Unix account, or with --into DIR. Then repeat this command with --force.\n",
+                user.text);
+    else
+        fprintf(stderr,
+                "To keep both, install this bundle as its workers' Unix account, without sudo. Or install it "
+                "with --into DIR, and set HOLDFAST_PROFILE=DIR/" CLIENT_PROFILE_FILE " for those workers.\n"
+                "To replace the user %s, add --force.\n",
+                user.text);
+    return CTL_INPUT;
+}
+
+static enum ctl_exit check(const struct layout *l, const struct client_plan *p, const struct bundle *b)
+{
+    struct path foreign = p->previous == NULL ? foreign_file(l, b) : (struct path){""};
+    if (foreign.text[0] != '\0')
+        return ctl_say(
+            CTL_INPUT,
+            "%s belongs to another cluster or was not made by 'holdfast setup', and nothing was changed; use "
+            "--into DIR to install elsewhere, or --force to move it aside",
+            foreign.text);
+    if (has_profile(l) && !p->keeps_user && !is_for(b, client_profile_user(l->dir.text).text))
+        return reject_other_user(l, b);
+    return CTL_OK;
+}
+
+enum ctl_exit client_files_check(const struct layout *l, const struct bundle *b)
+{
+    struct client_plan p;
+    enum ctl_exit status = client_plan_init(&p, l, b, false);
+    if (status == CTL_OK)
+        status = check(l, &p, b);
+    client_plan_release(&p);
+    return status;
+}
+
+/* ---- Writing ---- */
+
+/* A password that a bundle installed does not stay behind when another user takes the profile over. */
+static void remove_other_login(const struct layout *l, const struct bundle *receipt, const struct bundle *b)
+{
+    if (receipt->json == NULL || is_for(receipt, bundle_user(b)) ||
+        (is_for(receipt, BUNDLE_USER_DEFAULT) && has_node(l)))
+        return;
+    struct path password = password_path(l, receipt);
+    if (!file_differs(password.text, receipt->password) && unlink(password.text) == 0)
+        printf("Removed %s.\n", password.text);
+    unlink(receipt_path(l, receipt).text);
+}
+
+static enum ctl_exit write_profile(const struct layout *l, const struct client_plan *p)
+{
+    const char *dir = l->dir.text;
+    const struct bundle *b = &p->bundle;
+    struct path user = client_profile_user(dir);
+    bool changes_user = has_profile(l) && !p->keeps_user && !is_for(b, user.text);
+    enum ctl_exit status = CTL_OK;
+    if (!has_profile(l) || p->previous == NULL) {
+        status = client_profile_create(dir, b);
+    } else {
+        if (changes_user || (p->own == NULL && !p->keeps_user))
+            status = file_save_copy(client_profile_path(dir).text);
+        if (status == CTL_OK && (changes_user || (p->own == NULL && !p->keeps_user)))
+            status = client_profile_set_login(dir, bundle_user(b), client_profile_password_name(bundle_user(b)).text);
+        if (status == CTL_OK)
+            status = client_profile_update_nodes(dir, b, p->previous);
+    }
+    if (status != CTL_OK || !changes_user)
+        return status;
+    printf("The profile now logs in as %s instead of %s. Restart the programs that use it.\n", bundle_user(b),
+           user.text);
+    remove_other_login(l, &p->receipts.of_default, b);
+    remove_other_login(l, &p->receipts.of_user, b);
+    return CTL_OK;
+}
+
+static void describe(const struct layout *l, const struct client_plan *p)
+{
+    struct path own_lines = client_profile_own_lines(l->dir.text, &p->bundle, NULL);
+    if (p->replaced_node != 0)
         ctl_say(CTL_OK,
                 "warning: this bundle comes from an old copy of the cluster's directory: it lists node %" PRId64
                 ", which has been replaced",
-                replaced);
-    if (is_older || replaced != 0)
+                p->replaced_node);
+    if (p->is_outdated)
         printf("Kept the client profile in %s, which is newer than this bundle.\n", l->dir.text);
-    return is_older || replaced != 0;
+    if (own_lines.text[0] != '\0')
+        printf("Kept your settings in %s, which override the bundle: %s.\n", client_profile_path(l->dir.text).text,
+               own_lines.text);
+    if (!p->writes_password)
+        printf("The profile logs in as %s, so the password of default was not installed.\n",
+               client_profile_user(l->dir.text).text);
+}
+
+enum ctl_exit client_files_write(const struct layout *l, const struct client_plan *p)
+{
+    const struct bundle *b = &p->bundle;
+    struct bundle receipt = *b;
+    enum ctl_exit status = CTL_OK;
+    if (b->ca != NULL)
+        status = file_update(path_in(l, CLIENT_CA_FILE).text, b->ca, p->previous != NULL ? p->previous->ca : NULL,
+                             FILE_PUBLIC);
+    if (status == CTL_OK && p->writes_password)
+        status = file_update(password_path(l, b).text, path_format("%s\n", b->password).text,
+                             p->own != NULL ? path_format("%s\n", p->own->password).text : NULL, layout_for_group(l));
+    if (status == CTL_OK)
+        status = write_profile(l, p);
+    if (!p->writes_password)
+        receipt.password = p->own != NULL ? p->own->password : "";
+    if (status == CTL_OK)
+        status = bundle_write(&receipt, receipt_path(l, b).text);
+    if (status == CTL_OK)
+        describe(l, p);
+    return status;
 }
 
 enum ctl_exit client_files_install(const struct layout *l, const struct bundle *b)
 {
-    struct bundle installed;
-    enum ctl_exit status = read_receipt(l, &installed);
-    const struct bundle *previous = status == CTL_OK && is_same_cluster(&installed, b) ? &installed : NULL;
+    struct client_plan p;
+    enum ctl_exit status = client_plan_init(&p, l, b, false);
     if (status == CTL_OK)
-        status = install(l, previous != NULL && is_outdated(l, previous, b) ? previous : b, previous);
-    bundle_release(&installed);
+        status = client_files_write(l, &p);
+    client_plan_release(&p);
     return status;
 }

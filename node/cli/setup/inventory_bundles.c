@@ -1,13 +1,28 @@
 /* inventory_bundles.c - collects the files of a cluster's directory into bundles. */
 #include "node/cli/setup/inventory_bundles.h"
 #include "node/cli/setup/client_files.h"
+#include "node/cli/setup/client_profile.h"
 #include "node/settings/settings_file.h"
+#include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define PASSWORD_LEN_MAX 1024
+#define PASSWORD_SUFFIX ".password"
+
+struct path inventory_password_path(const struct inventory *v, const char *user)
+{
+    bool is_default = strcmp(user, BUNDLE_USER_DEFAULT) == 0;
+    return inventory_path(v, is_default ? CLIENT_PASSWORD_FILE
+                                        : path_format(INVENTORY_USERS "/%s" PASSWORD_SUFFIX, user).text);
+}
+
+struct path inventory_bundle_path(const struct inventory *v, const char *user)
+{
+    bool is_default = strcmp(user, BUNDLE_USER_DEFAULT) == 0;
+    return inventory_path(v, is_default ? MACHINE_CLIENT_BUNDLE : path_format(INVENTORY_USERS "/%s.bundle", user).text);
+}
 
 static char *read_part(const struct inventory *v, const char *name)
 {
@@ -18,11 +33,12 @@ static char *read_part(const struct inventory *v, const char *name)
 }
 
 /* Adds the parts that all bundles share. */
-static enum ctl_exit write_bundle(const struct inventory *v, struct bundle b, const char *name)
+static enum ctl_exit write_bundle(const struct inventory *v, struct bundle b, struct path path)
 {
-    char password[PASSWORD_LEN_MAX + 1], why[SETTINGS_WHY_MAX];
-    if (!settings_read_secret(inventory_path(v, CLIENT_PASSWORD_FILE).text, password, sizeof password, why))
-        return ctl_say(CTL_INPUT, "cannot use %s: %s", inventory_path(v, CLIENT_PASSWORD_FILE).text, why);
+    char password[BUNDLE_PASSWORD_BYTES_MAX + 1], why[SETTINGS_WHY_MAX];
+    struct path password_file = inventory_password_path(v, bundle_user(&b));
+    if (!settings_read_secret(password_file.text, password, sizeof password, why))
+        return ctl_say(CTL_INPUT, "cannot use %s: %s", password_file.text, why);
     char *ca = read_part(v, CLIENT_CA_FILE);
     enum ctl_exit status = ca != NULL ? CTL_OK : CTL_INPUT;
     if (ca != NULL && strstr(ca, "PRIVATE KEY-----") != NULL)
@@ -32,7 +48,7 @@ static enum ctl_exit write_bundle(const struct inventory *v, struct bundle b, co
     b.ca = ca;
     b.password = password;
     if (status == CTL_OK)
-        status = bundle_write(&b, inventory_path(v, name).text);
+        status = bundle_write(&b, path.text);
     free(ca);
     return status;
 }
@@ -42,14 +58,69 @@ enum ctl_exit inventory_write_bundle(const struct inventory *v, const struct mac
     char *cert = read_part(v, path_format("node-%" PRId64 ".crt", m->id).text);
     char *key = cert != NULL ? read_part(v, path_format("node-%" PRId64 ".key", m->id).text) : NULL;
     const struct bundle b = {.node = m, .cert = cert, .key = key, .bootstraps = bootstraps};
-    enum ctl_exit status = key != NULL ? write_bundle(v, b, machine_bundle_name(m).text) : CTL_INPUT;
+    enum ctl_exit status = key != NULL ? write_bundle(v, b, inventory_path(v, machine_bundle_name(m).text)) : CTL_INPUT;
     free(cert);
     free(key);
     return status;
 }
 
+enum ctl_exit inventory_refresh_node_bundles(const struct inventory *v)
+{
+    enum ctl_exit status = CTL_OK;
+    for (size_t i = 0; status == CTL_OK && i < v->roster.machines.n; i++) {
+        const struct machine *m = &v->roster.machines.all[i];
+        struct path path = inventory_path(v, machine_bundle_name(m).text);
+        struct bundle old = {0};
+        bool bootstraps = file_exists(path.text) && bundle_read(&old, path.text) == CTL_OK && old.bootstraps;
+        bundle_release(&old);
+        status = inventory_write_bundle(v, m, bootstraps);
+    }
+    return status;
+}
+
+static enum ctl_exit write_user_bundles(const struct inventory *v)
+{
+    struct path users = inventory_path(v, INVENTORY_USERS);
+    DIR *dir = opendir(users.text);
+    if (dir == NULL)
+        return errno == ENOENT ? CTL_OK : ctl_say(CTL_INPUT, "cannot read %s: %s", users.text, strerror(errno));
+    enum ctl_exit status = CTL_OK;
+    for (const struct dirent *e; status == CTL_OK && (e = readdir(dir)) != NULL;) {
+        const char *suffix = strrchr(e->d_name, '.');
+        if (suffix == NULL || strcmp(suffix, PASSWORD_SUFFIX) != 0)
+            continue;
+        struct path user = path_format("%.*s", (int)(suffix - e->d_name), e->d_name);
+        if (bundle_allows_user(user.text) && strcmp(user.text, BUNDLE_USER_DEFAULT) != 0)
+            status = write_bundle(v, (struct bundle){.user = user.text}, inventory_bundle_path(v, user.text));
+    }
+    closedir(dir);
+    return status;
+}
+
+static void note_own_lines(const struct inventory *v, const struct bundle *b)
+{
+    struct path lines = client_profile_own_lines(v->dir, b, INVENTORY_USERS "/");
+    if (lines.text[0] != '\0')
+        ctl_say(CTL_OK,
+                "note: your settings in %s (%s) apply to that profile only, and are in no bundle; add them to "
+                "each host's " CLIENT_PROFILE_FILE ", where 'holdfast setup install' keeps them",
+                inventory_path(v, CLIENT_PROFILE_FILE).text, lines.text);
+}
+
+/* The previous client.bundle shows whether the operator has changed the profile's list of nodes. */
 enum ctl_exit inventory_write_client_bundles(const struct inventory *v)
 {
-    enum ctl_exit status = write_bundle(v, (struct bundle){0}, MACHINE_CLIENT_BUNDLE);
-    return status == CTL_OK ? client_files_write_profile(v->dir, &v->roster.machines) : status;
+    struct path path = inventory_bundle_path(v, BUNDLE_USER_DEFAULT);
+    struct bundle previous = {0};
+    const struct bundle b = {.roster = v->roster, .ca = ""};
+    bool has_previous = file_exists(path.text) && bundle_read(&previous, path.text) == CTL_OK;
+    enum ctl_exit status = file_exists(inventory_path(v, CLIENT_PROFILE_FILE).text)
+                               ? client_profile_update_nodes(v->dir, &b, has_previous ? &previous : NULL)
+                               : client_profile_create(v->dir, &b);
+    bundle_release(&previous);
+    if (status == CTL_OK)
+        status = write_bundle(v, (struct bundle){0}, path);
+    if (status == CTL_OK)
+        note_own_lines(v, &b);
+    return status == CTL_OK ? write_user_bundles(v) : status;
 }

@@ -3,7 +3,14 @@
 #pragma once
 #include "node/cli/setup/inventory.h"
 
+#define INVENTORY_USERS "users" /* The subdirectory with NAME.password and NAME.bundle for each user but default. */
+
+struct path inventory_password_path(const struct inventory *v, const char *user);
+struct path inventory_bundle_path(const struct inventory *v, const char *user);
+
 /* Writes the bundle of one machine, with the certificate that the directory holds for its ID. */
 enum ctl_exit inventory_write_bundle(const struct inventory *v, const struct machine *m, bool bootstraps);
-/* Writes the profile and the bundle for clients. */
+/* Writes the bundles of all machines again, with the same certificates. */
+enum ctl_exit inventory_refresh_node_bundles(const struct inventory *v);
+/* Writes the profile, client.bundle and the bundles of all users. */
 enum ctl_exit inventory_write_client_bundles(const struct inventory *v);
