@@ -159,6 +159,10 @@ module(node/cli/cluster raft/tls node/resp node/client node/health node/cli/base
 module(node/cli/setup raft/io raft/tls node/resp node/settings node/client node/cli/transfer node/cli/base lib_ssl lib_jansson
   lib_sockets)
 
+# `user`: roles, users' bundles and password rotation
+module(node/cli/users raft/tls node/resp node/settings node/client node/cli/base node/cli/cluster node/cli/setup lib_ssl
+  lib_jansson lib_sockets)
+
 # `backup`, `restore`, `export` and `import`; the options of `recover`
 module(node/cli/backup store/text store/codec store/rows store/files node/client node/health node/cli/transfer
   node/cli/import node/cli/base node/cli/cluster lib_sockets)
@@ -172,7 +176,7 @@ module(node/cli/keys store/codec node/resp node/client node/cli/import node/cli/
 
 # `main()` of the client-only `holdfast`; dispatch, help, completion
 module(node/cli node/settings node/client node/cli/bridge node/cli/base node/cli/process node/cli/cluster node/cli/setup
-  node/cli/backup node/cli/jobs node/cli/keys)
+  node/cli/users node/cli/backup node/cli/jobs node/cli/keys)
 
 # `main()` of the full `holdfast`; installing and starting this machine's node; `recover`
 module(node/cli/full store/rows store/files store raft/io raft/log raft/net raft node/resp node/settings node/client

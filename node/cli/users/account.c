@@ -1,0 +1,126 @@
+/* account.c - a line of ACL LIST is "user NAME on|off", then "nopass" or the hashes, then the permissions. */
+#include "node/cli/users/account.h"
+#include "node/cli/users/role.h"
+#include "node/client/fields.h"
+#include "node/client/leader_conn.h"
+#include "store/base/hex.h"
+#include <inttypes.h>
+#include <openssl/evp.h>
+#include <stdlib.h>
+
+#define LEVEL_NEEDED 4
+
+enum ctl_exit account_list(const struct ctl *ctl, struct resp_value **ret)
+{
+    enum ctl_exit status = ctl_ask(ctl, false, 2, (const char *const[]){"ACL", "LIST"}, NULL, ret);
+    if (status == CTL_REFUSED)
+        fputs("Managing users needs the login of an administrator of all keys. Run the command where the cluster's "
+              "directory is, or set HOLDFAST_USER and HOLDFAST_PASSWORD_FILE.\n",
+              stderr);
+    if (status != CTL_OK)
+        return status;
+    bool is_valid = (*ret)->type == RESP_ARRAY;
+    for (int64_t i = 0; is_valid && i < (*ret)->n; i++)
+        is_valid = (*ret)->parts[i].type == RESP_BULK;
+    return is_valid ? CTL_OK : ctl_surprised();
+}
+
+struct account account_at(const struct resp_value *list, int64_t i)
+{
+    struct account a = {.line = bytes_at(list->parts[i].bytes, list->parts[i].len)};
+    struct bytes rest = a.line, word = rest;
+    role_next(&rest, ' ', &word);
+    role_next(&rest, ' ', &word);
+    snprintf(a.name, sizeof a.name, "%.*s", (int)word.len, word.base);
+    a.is_enabled = role_next(&rest, ' ', &word) && bytes_is_word(word, "on");
+    while (role_next(&rest, ' ', &word) && (word.base[0] == '#' || bytes_is_word(word, "nopass"))) {
+        a.n_passwords += word.base[0] == '#';
+        a.takes_any_password |= word.base[0] != '#';
+    }
+    a.rules = bytes_at(word.base, (size_t)(a.line.base + a.line.len - word.base));
+    return a;
+}
+
+bool account_find(const struct resp_value *list, const char *name, struct account *ret)
+{
+    for (int64_t i = 0; i < list->n; i++) {
+        *ret = account_at(list, i);
+        if (strcmp(ret->name, name) == 0)
+            return true;
+    }
+    return false;
+}
+
+enum ctl_exit account_demand(const struct resp_value *list, const char *name, struct account *ret)
+{
+    return account_find(list, name, ret) ? CTL_OK
+                                         : ctl_say(CTL_NO, "there is no user '%s'; see 'holdfast user list'", name);
+}
+
+void account_hash(const char *password, char ret[ACCOUNT_HASH_BYTES])
+{
+    uint8_t digest[EVP_MAX_MD_SIZE];
+    unsigned len = 0;
+    if (EVP_Digest(password, strlen(password), digest, &len, EVP_sha256(), NULL) != 1)
+        len = 0; /* The cluster rejects an empty hash. */
+    ret[0] = '#';
+    *hex_encode(digest, len, ret + 1) = '\0';
+}
+
+bool account_has_password(const struct account *a, const char *password)
+{
+    char hash[ACCOUNT_HASH_BYTES];
+    account_hash(password, hash);
+    return hash[1] != '\0' && memmem(a->line.base, a->line.len - a->rules.len, hash, strlen(hash)) != NULL;
+}
+
+enum ctl_exit account_hosts(const struct ctl *ctl, const char *name, struct resp_value **ret)
+{
+    enum ctl_exit status = ctl_call(ctl, false, 3, (const char *const[]){"ACL", "HOSTS", name}, NULL, ret);
+    if (status != CTL_OK || !leader_conn_reply_is(*ret, "ERR"))
+        return status == CTL_OK ? ctl_reply(ret) : status;
+    resp_value_free(*ret);
+    *ret = NULL;
+    return CTL_OK;
+}
+
+enum ctl_exit account_change(const struct ctl *ctl, const char *const *head, const struct buf *words,
+                             struct resp_value **ret)
+{
+    size_t n = 0, n_max = words->len + 8;
+    const char **argv = calloc(n_max, sizeof *argv);
+    size_t *lens = calloc(n_max, sizeof *lens);
+    enum ctl_exit status = CTL_UNAVAILABLE;
+    if (argv == NULL || lens == NULL || words->failed) {
+        ctl_say(status, "out of memory");
+    } else {
+        for (; head[n] != NULL; n++)
+            lens[n] = strlen(argv[n] = head[n]);
+        for (struct bytes rest = buf_bytes(words), word; role_next(&rest, ' ', &word); n++) {
+            argv[n] = (const char *)word.base;
+            lens[n] = word.len;
+        }
+        status = ctl_ask(ctl, true, (int)n, argv, lens, ret);
+    }
+    free(argv);
+    free(lens);
+    if (status == CTL_UNKNOWN)
+        fputs("Repeat the command to complete it.\n", stderr);
+    return status;
+}
+
+enum ctl_exit account_demand_level(const struct ctl *ctl, const char *feature)
+{
+    struct resp_value *info = NULL;
+    int64_t level = 1;
+    enum ctl_exit status = ctl_ask(ctl, false, 2, (const char *const[]){"INFO", "holdfast"}, NULL, &info);
+    if (status == CTL_OK && (info->type == RESP_BULK || info->type == RESP_VERBATIM))
+        fields_number(info->bytes, "feature_level", &level);
+    resp_value_free(info);
+    if (status != CTL_OK || level >= LEVEL_NEEDED)
+        return status;
+    return ctl_say(CTL_REFUSED,
+                   "%s needs feature level %d, but the cluster is at level %" PRId64 "; nothing was "
+                   "changed; upgrade all nodes first",
+                   feature, LEVEL_NEEDED, level);
+}

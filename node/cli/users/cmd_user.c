@@ -1,0 +1,358 @@
+/* cmd_user.c - `holdfast user`: its definition, and the verbs that create, change and remove users. */
+#include "node/cli/base/operator.h"
+#include "node/cli/users/role.h"
+#include "node/cli/users/user.h"
+
+static enum ctl_exit run_with_users(struct ctl *ctl, enum ctl_exit (*verb)(struct user_call *call))
+{
+    struct user_call call = {.ctl = ctl, .name = ctl->argc > 1 ? ctl->argv[1] : NULL};
+    enum ctl_exit status = user_files_find(&call.files, ctl);
+    if (status != CTL_OK || (ctl->client = ctl_open(ctl, 0, 0, &status)) == NULL)
+        return status;
+    if (verb == user_rotate)
+        user_rotate_recover_login(&call);
+    operator_sign(ctl->client);
+    status = account_list(ctl, &call.users);
+    if (status == CTL_OK)
+        status = verb(&call);
+    resp_value_free(call.users);
+    client_close(ctl->client);
+    ctl->client = NULL;
+    return status;
+}
+
+static enum ctl_exit set_user(const struct user_call *call, const struct buf *rules)
+{
+    struct resp_value *reply = NULL;
+    enum ctl_exit status =
+        account_change(call->ctl, (const char *const[]){"ACL", "SETUSER", call->name, NULL}, rules, &reply);
+    resp_value_free(reply);
+    return status;
+}
+
+static void add_rules(struct buf *rules, const char *text)
+{
+    buf_append(rules, text, strlen(text));
+    buf_append(rules, " ", 1);
+}
+
+/* The caller is an administrator, so no verb can leave the cluster without one. */
+static enum ctl_exit demand_other_caller(const struct user_call *call, struct path *ret_caller)
+{
+    struct resp_value *reply = NULL;
+    enum ctl_exit status = ctl_ask(call->ctl, false, 2, (const char *const[]){"ACL", "WHOAMI"}, NULL, &reply);
+    *ret_caller = path_format("%s", status == CTL_OK && reply->bytes != NULL ? reply->bytes : "");
+    resp_value_free(reply);
+    if (status != CTL_OK || strcmp(ret_caller->text, call->name) != 0)
+        return status;
+    return ctl_say(CTL_REFUSED,
+                   "you are logged in as %s, and nothing was changed; create another administrator with "
+                   "'holdfast user add ops --role admin --all-keys', and repeat this command with --user ops",
+                   call->name);
+}
+
+/* ---- Permissions ---- */
+
+static enum ctl_exit check_custom_rules(const char *rules)
+{
+    for (struct bytes rest = bytes_of_text(rules), word; role_next(&rest, ' ', &word);)
+        if (strchr("~%&+-", word.base[0]) == NULL && !bytes_is_word(word, "hide-names") &&
+            !bytes_is_word(word, "resetchannels"))
+            return ctl_say(CTL_USAGE,
+                           "--rules takes only permissions: hide-names, and rules that begin with ~ %% & + or -");
+    return CTL_OK;
+}
+
+static enum ctl_exit read_permissions(const struct ctl *ctl, struct buf *ret)
+{
+    const struct command_line *o = ctl->options;
+    const char *role = option_text(o, "role"), *prefixes = option_text(o, "prefix"), *custom = option_text(o, "rules");
+    bool has_scope = prefixes != NULL || option_given(o, "all-keys");
+    if (!has_scope && (custom == NULL || role != NULL))
+        return ctl_say(CTL_USAGE, "say which names the user may access: --prefix %s: or --all-keys", ctl->argv[1]);
+    if ((prefixes != NULL && role_check_prefixes(prefixes) != CTL_OK) ||
+        (custom != NULL && check_custom_rules(custom) != CTL_OK))
+        return CTL_USAGE;
+    if (has_scope)
+        role_rules(role != NULL ? role_by_name(role) : ROLE_WORKER, prefixes != NULL ? prefixes : "", ret);
+    if (custom != NULL)
+        add_rules(ret, custom);
+    return prefixes != NULL ? account_demand_level(ctl, "a user with a prefix") : CTL_OK;
+}
+
+/* Describes what the cluster has stored. */
+static void print_permissions(const struct user_call *call, const char *action)
+{
+    struct resp_value *users = NULL;
+    struct account a;
+    struct buf prefixes = {0};
+    if (account_list(call->ctl, &users) == CTL_OK && account_find(users, call->name, &a)) {
+        printf("%s the user %s (role: %s; access: ", action, call->name, role_name(role_of(a.rules, &prefixes)));
+        user_print_access(stdout, &a);
+        puts(").");
+    }
+    buf_release(&prefixes);
+    resp_value_free(users);
+}
+
+static enum ctl_exit create(struct user_call *call, struct buf *rules)
+{
+    struct account a;
+    char hash[ACCOUNT_HASH_BYTES];
+    bool exists = account_find(call->users, call->name, &a);
+    if (exists && (!user_files_resume(&call->files, call->name) || !account_has_password(&a, call->files.password)))
+        return ctl_say(CTL_REFUSED,
+                       "the user %s exists, and nothing was changed; 'holdfast user change' sets its role, "
+                       "and 'holdfast user rotate' makes a new password and bundle",
+                       call->name);
+    enum ctl_exit status = user_files_stage(&call->files, call->ctl, call->name);
+    account_hash(call->files.password, hash);
+    add_rules(rules, hash);
+    if (status == CTL_OK)
+        status = set_user(call, rules);
+    if (status == CTL_REFUSED && !exists)
+        user_files_discard(&call->files, call->name);
+    return status == CTL_OK ? user_files_publish(&call->files, call->ctl, call->name) : status;
+}
+
+static enum ctl_exit add(struct user_call *call)
+{
+    struct buf rules = {0};
+    struct account anyone;
+    add_rules(&rules, "reset on");
+    enum ctl_exit status = read_permissions(call->ctl, &rules);
+    if (status == CTL_OK)
+        status = user_files_open(&call->files, call->ctl, call->name);
+    if (status == CTL_OK)
+        status = create(call, &rules);
+    buf_release(&rules);
+    if (status != CTL_OK)
+        return status;
+    print_permissions(call, "Created");
+    user_files_print(&call->files, call->name);
+    puts("Next: install the bundle on each host that runs programs as this user:");
+    user_print_install("HOST", user_files_bundle(&call->files, call->name).text);
+    if (account_find(call->users, BUNDLE_USER_DEFAULT, &anyone) && anyone.is_enabled && anyone.takes_any_password)
+        ctl_say(
+            CTL_OK,
+            "warning: clients still get in without a password, as the user default; see 'holdfast help user disable'");
+    return CTL_OK;
+}
+
+static enum ctl_exit change(struct user_call *call)
+{
+    struct buf rules = {0};
+    struct account a;
+    struct path caller;
+    enum ctl_exit status = account_demand(call->users, call->name, &a);
+    if (status != CTL_OK)
+        return status;
+    if (!option_given(call->ctl->options, "role") && !option_given(call->ctl->options, "rules"))
+        return ctl_say(CTL_USAGE, "'user change' replaces all permissions, so it needs --role or --rules");
+    add_rules(&rules, "resetkeys resetchannels -@all");
+    if (bytes_begin(a.rules, "hide-names "))
+        add_rules(&rules, "show-names");
+    status = read_permissions(call->ctl, &rules);
+    if (status == CTL_OK)
+        status = demand_other_caller(call, &caller);
+    if (status == CTL_OK)
+        status = set_user(call, &rules);
+    buf_release(&rules);
+    if (status == CTL_OK)
+        print_permissions(call, "Changed");
+    return status;
+}
+
+/* ---- Switching off and removing ---- */
+
+static enum ctl_exit switch_user(struct user_call *call, const char *rule)
+{
+    struct buf rules = {0};
+    struct account a;
+    add_rules(&rules, rule);
+    enum ctl_exit status = account_demand(call->users, call->name, &a);
+    if (status == CTL_OK)
+        status = set_user(call, &rules);
+    buf_release(&rules);
+    return status;
+}
+
+static enum ctl_exit enable(struct user_call *call)
+{
+    enum ctl_exit status = switch_user(call, "on");
+    if (status == CTL_OK)
+        printf("Enabled the user %s.\n", call->name);
+    return status;
+}
+
+static enum ctl_exit disable(struct user_call *call)
+{
+    struct path caller;
+    enum ctl_exit status = demand_other_caller(call, &caller);
+    if (status == CTL_OK)
+        status = switch_user(call, "off");
+    if (status != CTL_OK)
+        return status;
+    printf("Disabled the user %s. Its clients are logged out.\n", call->name);
+    if (strcmp(call->name, BUNDLE_USER_DEFAULT) == 0)
+        puts("The backups and the CLI on the nodes need another login; see "
+             "docs/operating/users.md#disable-the-user-default.");
+    return user_files_hand_over(&call->files, call->name, caller.text);
+}
+
+static enum ctl_exit remove_user(struct user_call *call)
+{
+    struct account a;
+    struct path caller;
+    struct resp_value *reply = NULL;
+    if (strcmp(call->name, BUNDLE_USER_DEFAULT) == 0)
+        return ctl_say(CTL_REFUSED, "the user default cannot be removed; use 'holdfast user disable default'");
+    if (!account_find(call->users, call->name, &a)) {
+        if (user_files_delete(&call->files, call->name))
+            printf("Deleted the files of %s from %s.\n", call->name, call->files.dir.text);
+        return account_demand(call->users, call->name, &a);
+    }
+    enum ctl_exit status = demand_other_caller(call, &caller);
+    if (status == CTL_OK)
+        status = account_change(call->ctl, (const char *const[]){"ACL", "DELUSER", call->name, NULL}, &(struct buf){0},
+                                &reply);
+    resp_value_free(reply);
+    if (status != CTL_OK)
+        return status;
+    printf("Removed the user %s%s. Its keys and jobs remain, and its sessions will expire.\n", call->name,
+           user_files_delete(&call->files, call->name) ? " and its bundle" : "");
+    return user_files_hand_over(&call->files, call->name, caller.text);
+}
+
+static enum ctl_exit run(struct ctl *ctl)
+{
+    static const struct {
+        const char *name;
+        enum ctl_exit (*run)(struct user_call *call);
+    } verbs[] = {{"add", add},       {"list", user_list},     {"show", user_show},
+                 {"change", change}, {"rotate", user_rotate}, {"disable", disable},
+                 {"enable", enable}, {"remove", remove_user}};
+    for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++)
+        if (strcmp(verbs[i].name, ctl->argv[0]) == 0)
+            return run_with_users(ctl, verbs[i].run);
+    return ctl_unknown_verb("user", ctl->argv[0]);
+}
+
+static bool is_role(const char *text)
+{
+    return role_by_name(text) != ROLE_CUSTOM;
+}
+
+// clang-format off
+#define OPTION_DIR {"dir", "DIR", .help = "Use the cluster's directory DIR, and its profile."}
+#define OPTION_JSON {"json", .help = "The same as '--output json'."}
+#define ONE_SCOPE "--prefix or --all-keys; separate several prefixes with commas"
+#define OPTIONS_PERMISSIONS(role_default) \
+    {"role", "ROLE", .is_valid = is_role, .expected = "reader, worker or admin", \
+     .help = "Grant the role reader, worker or admin" role_default "."}, \
+    {"prefix", "TEXT", .only_one = ONE_SCOPE, \
+     .help = "Allow the keys, locks, queues, workflows, schedules and channels that start with TEXT. Separate several " \
+             "prefixes with commas."}, \
+    {"all-keys", .only_one = ONE_SCOPE, .help = "Allow all names."}, \
+    {"rules", "RULES", .help = "Apply these ACL rules after those of the role, or instead of a role."}
+#define OPTIONS_PASSWORD \
+    {"password-file", "FILE", .help = "Use the password in FILE (default: a random one)."}, \
+    {"into", "DIR", .help = "Without a cluster's directory, write NAME.bundle and NAME.password into DIR (default: the " \
+                            "working directory)."}
+
+static const struct ctl_verb add_verb = {
+    .name = "add", .usage = "NAME", .args_min = 1, .args_max = 1, .run = run,
+    .options = OPTIONS(OPTIONS_PERMISSIONS(" (default: worker)"), OPTIONS_PASSWORD, OPTION_DIR),
+    .help = {
+        .summary = "Create a user with a password and a client bundle",
+        .details = "Install the bundle with 'holdfast setup install'. The roles are:\n"
+                   "reader\tReads, watches and subscribes.\n"
+                   "worker\tAlso writes, locks, and runs and manages jobs.\n"
+                   "admin\tWith --prefix, also breaks locks. With --all-keys, administers the cluster and its users.",
+        .omits_output = true,
+        .examples = "holdfast user add billing --prefix billing: --into users\n"
+                    "holdfast user add ann --role reader --prefix billing:,mail: --into users"}};
+
+static const struct ctl_verb list_verb = {
+    .name = "list", .usage = "", .run = run, .options = OPTIONS(OPTION_JSON, OPTION_DIR),
+    .help = {
+        .summary = "List the users",
+        .details = "A user whose ACL rules differ from every role has the role 'custom', and is shown with its rules.",
+        .examples = "holdfast user list"}};
+
+static const struct ctl_verb show_verb = {
+    .name = "show", .usage = "NAME", .args_min = 1, .args_max = 1, .run = run,
+    .options = OPTIONS(OPTION_JSON, OPTION_DIR),
+    .help = {
+        .summary = "Show a user, its password file and its hosts",
+        .details = "During a rotation, it shows which hosts still have the old password.",
+        .examples = "holdfast user show billing"}};
+
+static const struct ctl_verb change_verb = {
+    .name = "change", .usage = "NAME", .args_min = 1, .args_max = 1, .run = run,
+    .options = OPTIONS(OPTIONS_PERMISSIONS(""), OPTION_DIR),
+    .help = {
+        .summary = "Replace the role and the prefixes of a user",
+        .details = "The password and the bundle stay valid.",
+        .omits_output = true,
+        .examples = "holdfast user change ann --role admin --prefix billing:"}};
+
+#define ONE_END "of --grace, --now and --finish"
+static const struct ctl_verb rotate_verb = {
+    .name = "rotate", .usage = "NAME", .args_min = 1, .args_max = 1, .run = run,
+    .options = OPTIONS(
+        {"grace", "TIME", OPTION_DURATION, .only_one = ONE_END,
+         .help = "Accept the old password for at most TIME (default: 24 h)."},
+        {"now", .only_one = ONE_END, .help = "Reject the old password at once, for example because it has leaked."},
+        {"finish", .only_one = ONE_END, .help = "Make no new password, but stop waiting for the remaining hosts."},
+        OPTIONS_PASSWORD, OPTION_DIR),
+    .help = {
+        .summary = "Give a user a new password and bundle",
+        .details = "Install the new bundle on each of the user's hosts. The cluster accepts the old password until the "
+                   "last host has the new one. Running workers keep their sessions and locks.",
+        .omits_output = true,
+        .examples = "holdfast user rotate billing --into users\n"
+                    "holdfast user rotate billing --now --into users"}};
+
+static const struct ctl_verb disable_verb = {
+    .name = "disable", .usage = "NAME", .args_min = 1, .args_max = 1, .run = run, .options = OPTIONS(OPTION_DIR),
+    .help = {
+        .summary = "Log a user out, and reject its logins",
+        .details = "To disable the user default, log in as another administrator with --user. The profile in the "
+                   "cluster's directory then switches to that administrator.",
+        .omits_output = true,
+        .examples = "holdfast user disable ann"}};
+
+static const struct ctl_verb enable_verb = {
+    .name = "enable", .usage = "NAME", .args_min = 1, .args_max = 1, .run = run, .options = OPTIONS(OPTION_DIR),
+    .help = {
+        .summary = "Accept the logins of a disabled user again",
+        .omits_output = true,
+        .examples = "holdfast user enable ann"}};
+
+static const struct ctl_verb remove_verb = {
+    .name = "remove", .usage = "NAME", .args_min = 1, .args_max = 1, .run = run, .options = OPTIONS(OPTION_DIR),
+    .help = {
+        .summary = "Remove a user, and its files in the cluster's directory",
+        .details = "The user's keys and jobs remain.",
+        .omits_output = true,
+        .examples = "holdfast user remove ann"}};
+
+const struct ctl_command user_command = {
+    .name = "user", .group = GROUP_ADMINISTRATION, .run = ctl_run_verb, .args_min = 1, .args_max = INT_MAX,
+    .has_json = true, .is_local = true,
+    .verbs = VERBS(&add_verb, &list_verb, &show_verb, &change_verb, &rotate_verb, &disable_verb, &enable_verb,
+                   &remove_verb),
+    .help = {
+        .summary = "Manage users, their passwords and their bundles",
+        .details = "The command uses the directory that 'holdfast setup create' made, and logs in with its profile. It "
+                   "looks for that directory alongside HOLDFAST_PROFILE. If no variable or option selects a cluster, it "
+                   "tries the working directory and ./cluster. Without such a directory, it connects as other commands "
+                   "do. See docs/operating/users.md.",
+        .exits = "0\tThe command succeeded.\n"
+                 "1\tThere is no such user.\n"
+                 "4\tThe outcome is unknown. Repeat the command.\n"
+                 "5\tThe login or the change was rejected.\n"
+                 "7\tA file could not be written.\n"
+                 "8\tA file or directory is unusable."}};
+// clang-format on

@@ -1,0 +1,36 @@
+/* user_files.h - where `holdfast user` keeps passwords and bundles: in the cluster's directory, or else in any directory.
+ * A function that fails has reported why on standard error.
+ *
+ * A new password is staged in a file before the cluster gets it, and is published afterward. A command that was
+ * interrupted in between can therefore be repeated. */
+#pragma once
+#include "node/cli/setup/inventory.h"
+
+struct user_files {
+    bool has_inventory;
+    struct path dir;
+    struct inventory inventory; /* Without a cluster's directory, only the roster is used. */
+    bool is_from_setup;         /* `holdfast setup` created the cluster. Known after user_files_open(). */
+    char password[BUNDLE_PASSWORD_BYTES_MAX + 1]; /* The staged one. */
+};
+
+/* Looks for the cluster's directory, and makes the clients that are opened later use its profile. */
+enum ctl_exit user_files_find(struct user_files *u, const struct ctl *ctl);
+/* Prepares for writing the files of this user. Without a cluster's directory, it needs ctl->client. */
+enum ctl_exit user_files_open(struct user_files *u, const struct ctl *ctl, const char *name);
+struct path user_files_password(const struct user_files *u, const char *name);
+struct path user_files_bundle(const struct user_files *u, const char *name);
+
+/* Reads a password that an earlier command has staged. False: there is none. */
+bool user_files_resume(struct user_files *u, const char *name);
+/* Stages the password of --password-file, or else a random one unless one is staged already. */
+enum ctl_exit user_files_stage(struct user_files *u, const struct ctl *ctl, const char *name);
+/* Call it when the cluster certainly does not have the staged password. */
+void user_files_discard(const struct user_files *u, const char *name);
+/* Makes the staged password the current one, and writes the bundles. */
+enum ctl_exit user_files_publish(struct user_files *u, const struct ctl *ctl, const char *name);
+/* Deletes the user's files from the cluster's directory. Returns true if there were any. */
+bool user_files_delete(const struct user_files *u, const char *name);
+/* If the profile of the cluster's directory logs in as `name`, makes it log in as `successor`. */
+enum ctl_exit user_files_hand_over(const struct user_files *u, const char *name, const char *successor);
+void user_files_print(const struct user_files *u, const char *name);

@@ -1,0 +1,223 @@
+/* user_rotate.c - `holdfast user rotate`. The cluster awaits the hosts that have reported an installation
+ * (store/coordination/rotation.h). This file adds those that it cannot know: the nodes, and the addresses of running
+ * clients that got the password in another way, such as from an image. */
+#include "node/cli/base/text.h"
+#include "node/cli/base/view.h"
+#include "node/cli/cluster/members.h"
+#include "node/cli/setup/client_login.h"
+#include "node/cli/users/role.h"
+#include "node/cli/users/user.h"
+#include "node/settings/settings_file.h"
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define GRACE_MS (24 * 3600 * INT64_C(1000))
+
+static bool is_default(const struct user_call *call)
+{
+    return strcmp(call->name, BUNDLE_USER_DEFAULT) == 0;
+}
+
+void user_rotate_recover_login(struct user_call *call)
+{
+    struct client *c = NULL;
+    struct resp_value *reply = NULL;
+    if (!bundle_allows_user(call->name) || !user_files_resume(&call->files, call->name))
+        return;
+    const struct client_options options = {.nodes = call->ctl->options->nodes,
+                                           .user = call->name,
+                                           .password = call->files.password,
+                                           .timeout_ms = call->ctl->timeout_ms};
+    if (client_open(&options, &c) == 0 &&
+        client_call(c, false, 2, (const char *const[]){"ACL", "USERS"}, NULL, &reply) == 0) {
+        client_close(call->ctl->client);
+        call->ctl->client = c;
+    } else {
+        client_close(c);
+    }
+    resp_value_free(reply);
+}
+
+/* ---- Hosts to await ---- */
+
+static void add_host(struct buf *hosts, const char *name)
+{
+    struct path word = path_format(" %s ", name);
+    if (hosts->len == 0 || memmem(hosts->base, hosts->len, word.text, strlen(word.text)) == NULL)
+        buf_append(hosts, word.text, strlen(word.text));
+}
+
+static bool is_recorded(const struct resp_value *recorded, const char *address)
+{
+    const struct resp_value *list = view_field(recorded, "hosts");
+    for (int64_t i = 0; list != NULL && i < list->n; i++)
+        if (strcmp(view_text(&list->parts[i], "address"), address) == 0 &&
+            strcmp(view_text(&list->parts[i], "state"), "rejected") != 0)
+            return true;
+    return false;
+}
+
+static bool has_field(const char *line, const char *name, const char *value)
+{
+    return strstr(line, path_format(" %s=%s ", name, value).text) != NULL;
+}
+
+static enum ctl_exit add_connected(const struct user_call *call, const struct resp_value *recorded, struct buf *hosts)
+{
+    struct resp_value *own = NULL, *all = NULL;
+    enum ctl_exit status = ctl_ask(call->ctl, false, 2, (const char *const[]){"CLIENT", "INFO"}, NULL, &own);
+    if (status == CTL_OK)
+        status = ctl_ask(call->ctl, false, 2, (const char *const[]){"CLIENT", "LIST"}, NULL, &all);
+    if (status == CTL_OK && own->bytes != NULL && all->bytes != NULL) {
+        struct path own_address = client_login_address(own->bytes);
+        for (struct bytes rest = bytes_at(all->bytes, all->len), part; role_next(&rest, '\n', &part);) {
+            struct path line = path_format("%.*s ", (int)part.len, part.base),
+                        address = client_login_address(line.text);
+            if (has_field(line.text, "user", call->name) && !has_field(line.text, "name", "web-ui") &&
+                address.text[0] != '\0' && strcmp(address.text, own_address.text) != 0 &&
+                !is_recorded(recorded, address.text))
+                add_host(hosts, address.text);
+        }
+    }
+    resp_value_free(own);
+    resp_value_free(all);
+    return status;
+}
+
+static enum ctl_exit add_nodes(const struct user_call *call, struct buf *hosts)
+{
+    struct members members;
+    enum ctl_exit status = members_get(call->ctl, &members);
+    for (size_t i = 0; status == CTL_OK && i < members.n; i++)
+        add_host(hosts, client_login_node_name(members.all[i].id).text);
+    return status;
+}
+
+/* ---- Rotating ---- */
+
+void user_print_install(const char *host, const char *bundle)
+{
+    printf("  ssh %s sudo holdfast setup install - <%s\n", host, path_quote(bundle).text);
+}
+
+static void print_installs(const struct user_call *call)
+{
+    const struct inventory *v = &call->files.inventory;
+    puts("Next: install the new bundle on each host, in the same way as the last one. Nothing needs a restart.");
+    for (size_t i = 0; is_default(call) && call->files.has_inventory && i < v->roster.machines.n; i++) {
+        const struct machine *m = &v->roster.machines.all[i];
+        user_print_install(m->host, inventory_path(v, machine_bundle_name(m).text).text);
+    }
+    user_print_install("HOST", user_files_bundle(&call->files, call->name).text);
+}
+
+static void print_result(const struct user_call *call, int64_t grace_ms, int64_t n_awaited)
+{
+    char grace[TEXT_DURATION_BYTES];
+    struct resp_value *hosts = NULL;
+    printf("The user %s has a new password.\n", call->name);
+    user_files_print(&call->files, call->name);
+    if (grace_ms == 0)
+        puts("The cluster now rejects the old password.");
+    else if (n_awaited == 0)
+        printf("No host is known to have the old password. It stays valid until the first installation of the new one, "
+               "for at most %s. To reject it now, run: holdfast user rotate %s --finish\n",
+               text_duration(grace_ms, grace), call->name);
+    else
+        printf("The old password stays valid until these hosts have the new one, for at most %s:\n",
+               text_duration(grace_ms, grace));
+    if (grace_ms > 0 && n_awaited > 0 && account_hosts(call->ctl, call->name, &hosts) == CTL_OK)
+        user_print_hosts(hosts);
+    resp_value_free(hosts);
+    print_installs(call);
+}
+
+static bool awaits_hosts(const struct resp_value *recorded)
+{
+    const struct resp_value *list = view_field(recorded, "hosts");
+    for (int64_t i = 0; list != NULL && i < list->n; i++)
+        if (strcmp(view_text(&list->parts[i], "state"), "awaited") == 0)
+            return true;
+    return false;
+}
+
+static enum ctl_exit reject_second(const struct user_call *call, const struct resp_value *recorded)
+{
+    user_print_hosts(recorded);
+    return ctl_say(CTL_REFUSED,
+                   "the previous rotation of %s is still waiting for hosts, and nothing was changed; install "
+                   "its bundle on them, or end it with --finish, or reject all current passwords with --now",
+                   call->name);
+}
+
+static enum ctl_exit rotate(struct user_call *call, const struct account *a, const struct resp_value *recorded)
+{
+    const struct command_line *o = call->ctl->options;
+    int64_t grace_ms = option_given(o, "now") ? 0 : option_number(o, "grace", GRACE_MS);
+    bool is_resumed = user_files_resume(&call->files, a->name) && account_has_password(a, call->files.password);
+    if (grace_ms > 0 && !is_resumed && awaits_hosts(recorded))
+        return reject_second(call, recorded);
+    if (grace_ms > 0 && a->takes_any_password)
+        return ctl_say(CTL_REFUSED,
+                       "%s has no password yet, so a password locks out its clients at once; give them the "
+                       "password first, and then use --now --password-file FILE",
+                       a->name);
+    char hash[ACCOUNT_HASH_BYTES];
+    struct buf hosts = {0};
+    struct resp_value *reply = NULL;
+    enum ctl_exit status = grace_ms > 0 ? add_connected(call, recorded, &hosts) : CTL_OK;
+    if (status == CTL_OK && grace_ms > 0 && is_default(call) && call->files.is_from_setup)
+        status = add_nodes(call, &hosts);
+    if (status == CTL_OK)
+        status = user_files_stage(&call->files, call->ctl, a->name);
+    account_hash(call->files.password, hash);
+    if (status == CTL_OK)
+        status = account_change(
+            call->ctl,
+            (const char *const[]){"ACL", "ROTATE", a->name, hash, path_format("%" PRId64, grace_ms).text, NULL}, &hosts,
+            &reply);
+    if (status == CTL_REFUSED && !is_resumed)
+        user_files_discard(&call->files, a->name);
+    if (status == CTL_OK)
+        status = user_files_publish(&call->files, call->ctl, a->name);
+    if (status == CTL_OK)
+        print_result(call, a->n_passwords > 0 ? grace_ms : 0, reply->n);
+    resp_value_free(reply);
+    buf_release(&hosts);
+    return status;
+}
+
+static enum ctl_exit finish(const struct user_call *call, const struct account *a)
+{
+    struct resp_value *reply = NULL;
+    if (option_given(call->ctl->options, "password-file"))
+        return ctl_say(CTL_USAGE, "--finish sets no password, so it does not accept --password-file");
+    enum ctl_exit status = ctl_ask(call->ctl, true, 3, (const char *const[]){"ACL", "RETIRE", a->name}, NULL, &reply);
+    bool has_ended = status == CTL_OK && reply->n > 0;
+    resp_value_free(reply);
+    if (status == CTL_OK && !has_ended && a->n_passwords > 1)
+        return ctl_say(CTL_NO, "%s has %zu passwords that were added by hand; a rotation replaces them all", a->name,
+                       a->n_passwords);
+    if (status == CTL_OK)
+        puts(has_ended ? "The cluster now rejects the old password." : "No rotation is in progress.");
+    return status;
+}
+
+enum ctl_exit user_rotate(struct user_call *call)
+{
+    struct account a;
+    struct resp_value *recorded = NULL;
+    enum ctl_exit status = account_demand(call->users, call->name, &a);
+    if (status == CTL_OK)
+        status = account_demand_level(call->ctl, "rotating a password");
+    if (status == CTL_OK && option_given(call->ctl->options, "finish"))
+        return finish(call, &a);
+    if (status == CTL_OK)
+        status = user_files_open(&call->files, call->ctl, a.name);
+    if (status == CTL_OK)
+        status = ctl_ask(call->ctl, false, 3, (const char *const[]){"ACL", "HOSTS", a.name}, NULL, &recorded);
+    if (status == CTL_OK)
+        status = rotate(call, &a, recorded);
+    resp_value_free(recorded);
+    return status;
+}

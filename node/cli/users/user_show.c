@@ -1,0 +1,218 @@
+/* user_show.c - `holdfast user list` and `holdfast user show`. */
+#include "node/cli/base/json.h"
+#include "node/cli/base/text.h"
+#include "node/cli/base/view.h"
+#include "node/cli/users/role.h"
+#include "node/cli/users/user.h"
+#include "node/settings/settings_file.h"
+
+static bool wants_json(const struct ctl *ctl)
+{
+    return ctl->options->json || option_given(ctl->options, "json");
+}
+
+static void print_bytes(FILE *to, struct bytes text)
+{
+    text_print(to, (const char *)text.base, text.len, TEXT_UNLIMITED);
+}
+
+/* Returns -1 if no rotation is in progress. */
+static int64_t rotation_left_ms(const struct resp_value *hosts)
+{
+    return hosts != NULL && view_field(hosts, "rotation-left-ms") != NULL ? view_int(hosts, "rotation-left-ms") : -1;
+}
+
+static const struct resp_value *host_list(const struct resp_value *hosts)
+{
+    static const struct resp_value none = {.type = RESP_ARRAY};
+    const struct resp_value *list = hosts != NULL ? view_field(hosts, "hosts") : NULL;
+    return list != NULL && list->type == RESP_ARRAY ? list : &none;
+}
+
+/* Returns false if the cluster's directory has no password that the cluster accepts. */
+static bool has_valid_files(const struct user_files *u, const struct account *a)
+{
+    char password[BUNDLE_PASSWORD_BYTES_MAX + 1], why[SETTINGS_WHY_MAX];
+    return bundle_allows_user(a->name) &&
+           settings_read_secret(user_files_password(u, a->name).text, password, sizeof password, why) &&
+           account_has_password(a, password);
+}
+
+/* ---- JSON ---- */
+
+static json_t *json_of(struct bytes text)
+{
+    return ctl_json_bytes((const char *)text.base, text.len);
+}
+
+static json_t *prefixes_json(const char *prefixes)
+{
+    json_t *list = json_array();
+    for (struct bytes rest = bytes_of_text(prefixes), prefix; role_next(&rest, ',', &prefix);)
+        json_array_append_new(list, json_of(prefix));
+    return list;
+}
+
+static json_t *path_json(bool is_valid, struct path path)
+{
+    return is_valid ? json_of(bytes_of_text(path.text)) : json_null();
+}
+
+static enum ctl_exit print_json(const struct user_files *u, const struct account *a, const struct resp_value *hosts)
+{
+    struct buf prefixes = {0};
+    enum role role = role_of(a->rules, &prefixes);
+    bool has_files = has_valid_files(u, a);
+    int64_t left_ms = rotation_left_ms(hosts);
+    json_t *list = json_array();
+    for (int64_t i = 0; i < host_list(hosts)->n; i++) {
+        const struct resp_value *h = &host_list(hosts)->parts[i];
+        const char *address = view_text(h, "address");
+        json_array_append_new(list,
+                              json_pack("{s:o, s:o, s:s}", "host", json_of(bytes_of_text(view_text(h, "host"))),
+                                        "address", address[0] != '\0' ? json_of(bytes_of_text(address)) : json_null(),
+                                        "state", view_text(h, "state")));
+    }
+    json_t *json = json_pack(
+        "{s:o, s:s, s:o, s:o, s:b, s:I, s:b, s:o, s:o, s:o, s:o}", "name", json_of(bytes_of_text(a->name)), "role",
+        role_name(role), "prefixes", role != ROLE_CUSTOM ? prefixes_json(prefixes.text) : json_null(), "rules",
+        json_of(a->rules), "enabled", a->is_enabled, "passwords", (json_int_t)a->n_passwords, "any_password",
+        a->takes_any_password, "password_file", path_json(has_files, user_files_password(u, a->name)), "bundle",
+        path_json(has_files && file_exists(user_files_bundle(u, a->name).text), user_files_bundle(u, a->name)),
+        "rotation_left_ms", left_ms >= 0 ? json_integer(left_ms) : json_null(), "hosts", list);
+    buf_release(&prefixes);
+    return ctl_print_json(json);
+}
+
+/* ---- Text ---- */
+
+static void print_role(FILE *to, const struct account *a)
+{
+    struct buf prefixes = {0};
+    fputs(role_name(role_of(a->rules, &prefixes)), to);
+    buf_release(&prefixes);
+}
+
+void user_print_access(FILE *to, const struct account *a)
+{
+    struct buf prefixes = {0};
+    if (role_of(a->rules, &prefixes) == ROLE_CUSTOM)
+        print_bytes(to, a->rules);
+    else
+        print_bytes(to, bytes_of_text(prefixes.text[0] != '\0' ? prefixes.text : "all keys"));
+    buf_release(&prefixes);
+}
+
+static void print_login(FILE *to, const struct account *a, const struct resp_value *hosts)
+{
+    if (!a->is_enabled)
+        fputs("disabled", to);
+    else if (a->takes_any_password)
+        fputs("open to anyone", to);
+    else if (rotation_left_ms(hosts) >= 0)
+        fputs("rotating", to);
+    else if (a->n_passwords > 1)
+        fprintf(to, "%zu passwords", a->n_passwords);
+    else
+        fputs(a->n_passwords == 1 ? "password" : "impossible", to);
+}
+
+static bool add_titles(struct table *t, const char *const *titles)
+{
+    bool ok = table_row(t, SCREEN_PLAIN);
+    for (size_t i = 0; ok && i < t->n_columns; i++)
+        fputs(titles[i], table_cell(t));
+    return ok;
+}
+
+enum ctl_exit user_print_hosts(const struct resp_value *hosts)
+{
+    struct table t = {.columns = (struct table_column[3]){{0}}, .n_columns = 3};
+    const struct resp_value *list = host_list(hosts);
+    if (list->n == 0)
+        return CTL_OK;
+    add_titles(&t, (const char *const[]){"host", "address", "password"});
+    for (const struct resp_value *h = list->parts; h < list->parts + list->n && table_row(&t, SCREEN_PLAIN); h++) {
+        const char *state = view_text(h, "state");
+        view_print(table_cell(&t), h, "host");
+        view_print(table_cell(&t), h, "address");
+        fputs(strcmp(state, "awaited") == 0    ? "old: install the bundle"
+              : strcmp(state, "rejected") == 0 ? "rejected: install the bundle"
+                                               : state,
+              table_cell(&t));
+    }
+    return table_flush(&t);
+}
+
+static enum ctl_exit print_text(const struct user_files *u, const struct account *a, const struct resp_value *hosts)
+{
+    char left[TEXT_DURATION_BYTES];
+    fputs("name      ", stdout);
+    print_bytes(stdout, bytes_of_text(a->name));
+    fputs("\nrole      ", stdout);
+    print_role(stdout, a);
+    fputs("\naccess    ", stdout);
+    user_print_access(stdout, a);
+    fputs("\nlogin     ", stdout);
+    print_login(stdout, a, hosts);
+    if (rotation_left_ms(hosts) >= 0)
+        printf(": the old password is valid until all hosts have the new one, for at most %s",
+               text_duration((rotation_left_ms(hosts) + 999) / 1000 * 1000, left));
+    if (!has_valid_files(u, a))
+        printf("\npassword  not in the directory %s; 'holdfast user rotate' makes a new one, with a bundle\n",
+               u->dir.text);
+    else
+        printf("\npassword  in %s\n", user_files_password(u, a->name).text);
+    if (has_valid_files(u, a) && file_exists(user_files_bundle(u, a->name).text))
+        printf("bundle    %s\n", user_files_bundle(u, a->name).text);
+    if (host_list(hosts)->n > 0)
+        putchar('\n');
+    return user_print_hosts(hosts);
+}
+
+/* ---- Verbs ---- */
+
+enum ctl_exit user_show(struct user_call *call)
+{
+    struct account a;
+    struct resp_value *hosts = NULL;
+    enum ctl_exit status = account_demand(call->users, call->name, &a);
+    if (status == CTL_OK)
+        status = account_hosts(call->ctl, a.name, &hosts);
+    if (status == CTL_OK)
+        status = (wants_json(call->ctl) ? print_json : print_text)(&call->files, &a, hosts);
+    resp_value_free(hosts);
+    return status;
+}
+
+static void add_row(struct table *t, const struct account *a, const struct resp_value *hosts)
+{
+    if (!table_row(t, SCREEN_PLAIN))
+        return;
+    fputs(a->name, table_cell(t));
+    print_role(table_cell(t), a);
+    print_login(table_cell(t), a, hosts);
+    user_print_access(table_cell(t), a);
+}
+
+enum ctl_exit user_list(struct user_call *call)
+{
+    struct table t = {.columns = (struct table_column[4]){{0}}, .n_columns = 4};
+    bool is_json = wants_json(call->ctl);
+    enum ctl_exit status = CTL_OK;
+    if (!is_json)
+        add_titles(&t, (const char *const[]){"name", "role", "login", "access"});
+    for (int64_t i = 0; status == CTL_OK && i < call->users->n; i++) {
+        struct account a = account_at(call->users, i);
+        struct resp_value *hosts = NULL;
+        if (is_json || a.n_passwords > 1)
+            status = account_hosts(call->ctl, a.name, &hosts);
+        if (status == CTL_OK && is_json)
+            status = print_json(&call->files, &a, hosts);
+        else if (status == CTL_OK)
+            add_row(&t, &a, hosts);
+        resp_value_free(hosts);
+    }
+    enum ctl_exit printed = is_json ? CTL_OK : table_flush(&t);
+    return status != CTL_OK ? status : printed;
+}

@@ -1,0 +1,156 @@
+"""Users on a cluster that `holdfast setup` made: docs/operating/users.md as written, and bundles on shared hosts."""
+import json
+import re
+from pathlib import Path
+
+from cluster import TOP, Failed, expect, wait_for
+from hosts.machines import Machines
+
+REFUSED, INPUT = 5, 8
+SNAPSHOT = "cd /etc/holdfast; find . -type f -exec cksum {} + | sort"
+# Each holds a lock until the file `stop` exists, and then writes under it. A lost lock or session leaves no file.
+WORKERS = """
+cat >worker.lua <<'END'
+local s = require("state").connect({ namespace = "billing", raise = true })
+s.with_lock(arg[1], function()
+  io.open(arg[1] .. ".began", "w"):close()
+  while not io.open("stop") do s.increment("ticks"); os.execute("sleep 0.2") end
+end)
+io.open(arg[1] .. ".ended", "w"):close()
+END
+cat >worker.py <<'END'
+import holdfast, os, time
+client = holdfast.Client(namespace="billing")
+with client.lock("python") as lock:
+    open("python.began", "w").close()
+    while not os.path.exists("stop"):
+        client.set("tick", 1, lock=lock)
+        time.sleep(0.2)
+open("python.ended", "w").close()
+END
+HOLD='touch $0.began; until [ -e stop ]; do sleep 0.2; done'
+holdfast queue put billing:q x
+exec >workers.log 2>&1
+lua5.4 worker.lua native &
+HOLDFAST_TRANSPORT=bridge lua5.4 worker.lua bridge &
+PYTHONPATH=python /usr/bin/python3 worker.py &
+(holdfast lock billing:lock -- sh -c "$HOLD" lock && touch lock.ended) &
+(holdfast queue work billing:q --until-empty -- sh -c "$HOLD" queue && touch queue.ended) &
+"""
+KINDS = "native", "bridge", "python", "lock", "queue"
+
+
+def page_blocks() -> dict[str, list[str]]:
+    sections = Path(TOP, "docs/operating/users.md").read_text(encoding="utf-8").split("\n## ")[1:]
+    return {text.split("\n")[0]: re.findall(r"```sh\n(.*?)```", text, re.S) for text in sections}
+
+
+def install(m: Machines, host: str, bundle: str, options: str = "", status: int = 0, says: str = "") -> str:
+    return m.on(host, f"holdfast setup install cluster/{bundle}.bundle {options}", status, says)
+
+
+def expect_refusal(m: Machines, host: str, bundle: str, status: int, says: str) -> None:
+    before = m.on(host, SNAPSHOT)
+    install(m, host, bundle, status=status, says=says)
+    expect(m.on(host, SNAPSHOT) == before, "a refused installation changed files on %s", host)
+
+
+def start_cluster(m: Machines, *hosts: str) -> None:
+    m.run("holdfast setup create cluster " + " ".join(hosts))
+    for host in hosts:
+        install(m, host, host)
+    wait_for(lambda: "Created" in m.run("holdfast user add probe --prefix probe: || true"), 20, "feature level 4")
+
+
+def awaited(m: Machines, user: str) -> list[str]:
+    hosts = json.loads(m.run(f"holdfast user show {user} --json"))["hosts"]
+    return sorted(h["address"] or h["host"] for h in hosts if h["state"] == "awaited")
+
+
+def expect_login(m: Machines, user: str, password_file: str, hosts: str, is_accepted: bool) -> None:
+    for host in hosts.split():
+        m.run(f"HOLDFAST_PROFILE=cluster/client.conf HOLDFAST_PASSWORD_FILE={password_file} "
+              f"holdfast --user {user} --nodes {host} keys", 0 if is_accepted else REFUSED)
+
+
+def wait_for_workers(m: Machines, event: str) -> None:
+    try:
+        for kind in KINDS:
+            wait_for(Path(m.shared, f"{kind}.{event}").exists, 60, f"{kind}.{event}")
+    except Failed as error:
+        raise Failed(f"{error}: {m.run('cat workers.log')}") from error
+
+
+def test_page_slow() -> None:
+    page = page_blocks()
+    with Machines("n1", "n2", "n3", "n4", "w1", "w2", "w3") as m:
+        start_cluster(m, "n1", "n2", "n3")
+        m.run("\n".join(page["Create a user"]))
+        m.run(f"cp -r {TOP}/deploy/python python; cp cluster/users/billing.password old; cp cluster/password old-default")
+        m.on("w1", "tar -C /etc -cf image.tar holdfast")
+        m.on("w3", "tar -C /etc -xf image.tar")  # The cluster has no record of this host.
+        m.on("w3", WORKERS)
+        wait_for_workers(m, "began")
+
+        rotate, leaked = page["Rotate a password"]
+        m.run(rotate)
+        expect(awaited(m, "billing") == ["10.79.0.7"], "the rotation awaits %s", awaited(m, "billing"))
+        m.run("holdfast user rotate billing", REFUSED, "still waiting")
+        m.on("n1", "holdfast setup restart")
+        expect_login(m, "billing", "old", "n1 n2 n3", True)
+        install(m, "w3", "users/billing")
+        expect_login(m, "billing", "old", "n1 n2 n3", False)
+        m.on("n2", "holdfast setup restart")
+        m.run("touch stop")
+        wait_for_workers(m, "ended")
+        m.on("w1", "holdfast queue list --output json", says='"done":1')
+
+        m.run("holdfast user rotate default")
+        for host in "n1", "n2", "n3":
+            expect_login(m, "default", "old-default", host, True)
+            install(m, host, host)
+        m.run("holdfast setup add cluster n4")
+        install(m, "n4", "n4")
+        m.on("n3", "holdfast setup restart")
+        expect_login(m, "default", "old-default", "n1 n2 n3 n4", False)
+        m.run("grep -q n4:7401 cluster/users/billing.bundle; cp cluster/users/billing.bundle cluster/stale.bundle")
+        m.run(leaked)
+        expect_refusal(m, "w1", "stale", REFUSED, "WRONGPASS")
+
+        m.run("\n".join(page["Change or remove a user"] + page["Custom permissions"] + page["Disable the user default"]))
+        m.run("holdfast user list; holdfast setup renew cluster", says="disabled")
+        install(m, "n1", "n1")
+        m.on("n1", "holdfast status --wait 1m")
+
+
+def test_no_bundle_replaces_another_login() -> None:
+    with Machines("n1", "w1", "w2") as m:
+        start_cluster(m, "n1")
+        m.run("holdfast user add a --prefix a:; holdfast user add b --prefix b:; holdfast setup renew cluster")
+        m.run("grep -q '\"holdfast_setup\": 2' cluster/users/a.bundle; grep -q '\"holdfast_setup\": 1' cluster/client.bundle")
+        install(m, "w1", "users/a")
+        for host, bundle in ("w1", "users/b"), ("w1", "client"), ("n1", "users/a"):
+            expect_refusal(m, host, bundle, INPUT, "logs in as the user")
+        install(m, "w1", "users/b", "--into /etc/holdfast/b")
+        m.on("w1", "holdfast set a:k 1; HOLDFAST_PROFILE=/etc/holdfast/b/client.conf holdfast set b:k 1")
+
+        install(m, "n1", "users/a", "--force", says="now logs in as a")
+        install(m, "n1", "n1", says="Kept your settings")
+        m.on("n1", "cmp /etc/holdfast/password cluster/password; holdfast set b:k 1", REFUSED, "NOPERM")
+
+        # The only way to give a host its own user in release 0.3.
+        install(m, "w2", "client")
+        m.on("w2", "echo user = a >>/etc/holdfast/client.conf; cp cluster/users/a.password /etc/holdfast/password")
+        m.run("holdfast user rotate default --now")
+        install(m, "w2", "client", says="was not installed")
+        m.on("w2", "holdfast set a:k 2; ! grep -rf cluster/password /etc/holdfast")
+        m.on("w2", "echo colour = red >>/etc/holdfast/client.conf")
+        install(m, "w2", "client", status=INPUT, says="unknown name 'colour'")
+
+        m.run("echo cert = mine.crt >>cluster/client.conf; holdfast setup renew cluster", says="(cert)")
+        m.run("sed -i /mine.crt/d cluster/client.conf; holdfast setup create other n1; cp other/ca.crt other/ca.key cluster/")
+        m.run("holdfast setup renew cluster")
+        expect_refusal(m, "w1", "users/a", REFUSED, "TLS fails")
+        m.on("n1", "holdfast setup stop")
+        install(m, "w1", "users/a", says="not verified")
+        m.on("w1", "test -e /etc/holdfast/ca.crt.old")

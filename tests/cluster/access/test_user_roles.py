@@ -1,0 +1,165 @@
+"""`holdfast user` on a cluster without a directory: the roles work with every client, and confine their users."""
+import json
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import python_programs
+from cli import holdfast
+from cluster import HOLDFAST, expect, wait_for
+from levels import wait_level
+from logins import PASSWORD, LockedCluster, says, stranger
+from wire import ReplyError, Wire
+
+ADMIN = {"HOLDFAST_PASSWORD": PASSWORD}
+USAGE, REFUSED, INPUT = 2, 5, 8
+SHELL = """
+holdfast set a:k 1; holdfast incr a:k; holdfast get a:k; holdfast wait a:k 2; holdfast keys; holdfast keys 'a:*'
+holdfast lock a:l -- holdfast lock list; holdfast session list; holdfast limit a:rate --rate 5 --per 1
+holdfast queue put a:q x; holdfast queue work a:q --until-empty -- true; holdfast queue list; holdfast queue jobs a:q
+holdfast workflow start a:w r1; holdfast workflow list; holdfast workflow show a:w:r1; holdfast workflow cancel a:w:r1
+holdfast schedule set a:s @daily a:q; holdfast schedule run a:s; holdfast schedule list
+holdfast status; holdfast member list; holdfast ping; holdfast set a:gone:1 x; holdfast del --prefix a:gone:
+"""
+LUA = """
+local s = require("state").connect({ namespace = "a", raise = true })
+s.set("lua", { 1 }); s.set_many({ x = 1 }); s.increment("n"); s.list_push("list", 1); s.list_pop("list")
+s.transaction(function(tx) tx.set("y", tx.get("x")) end)
+s.with_lock("l", function() end)
+s.cached("cached", 60, function() return 1 end)
+s.queue("lq").put(1); s.queue("lq").work(function() end, { until_empty = true })
+local flow = s.define_workflow("flow", function(w) return w.step("one", function() return 1 end) end)
+flow.start(arg[1]); s.work({ flow }, { until_empty = true })
+local all = require("state").connect({ raise = true })
+print(table.concat(all.keys(), " "))
+for key in pairs(all.list()) do print(key) end
+"""
+PYTHON = """
+import holdfast
+client = holdfast.Client(namespace="a")
+with client.lock("l") as lock:
+    client.set("python", 1, lock=lock)
+queue = client.queue("pq")
+flow = client.define_workflow("pflow", lambda w, _: w.map("each", queue, [1, 2]))
+run = flow.start("r1", None)
+client.work(flow, (queue, lambda job: job.payload), until_empty=True)
+assert run.result() == [1, 2]
+"""
+LISTINGS = ("KEYS *", "KEYS b*", "SCAN 0 COUNT 1000", "SCAN 0 MATCH b:* COUNT 1000", "RANDOMKEY", "LOCK LIST", "SESSION LIST",
+            "QUEUE LIST", "WORKFLOW LIST", "SCHEDULE LIST", "PUBSUB CHANNELS", "PUBSUB NUMPAT", "INFO everything", "DBSIZE")
+DENIED = ("GET b:secret", "VLIST b:", "CLIENT LIST", "SLOWLOG GET", "MONITOR", "ACL LIST", "ACL LOG", "CONFIG GET *",
+          "SCRIPT FLUSH", "FLUSHDB", "SUBSCRIBE b:secret", "PSUBSCRIBE *", "QUEUE INFO b:secret", "LOCK BREAK b:secret")
+
+
+def add(c: LockedCluster, name: str, *options: str) -> Wire:
+    holdfast(c, "user", "add", name, "--into", "users", *options, env=ADMIN)
+    w = stranger(c.nodes[0])
+    w.call("AUTH", name, Path(c.dir, "users", name + ".password").read_text(encoding="utf-8").strip())
+    return w
+
+
+def run_as(c: LockedCluster, name: str, *argv: str, **variables: str) -> str:
+    env = dict(python_programs.environment(c), HOLDFAST_PROFILE=f"{c.dir}/{name}/client.conf", **variables)
+    env["PATH"] = os.path.dirname(os.path.abspath(HOLDFAST)) + os.pathsep + env["PATH"]
+    done = subprocess.run(argv, env=env, cwd=c.dir, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                          timeout=120, check=False)
+    expect(done.returncode == 0, "%s failed: %s", argv, done.stdout)
+    return done.stdout
+
+
+def fill_other_team(c: LockedCluster) -> Wire:
+    other = add(c, "other", "--prefix", "b:")
+    session = other.call("SESSION", "OPEN", "TTL", 600000, "NAME", "secret")
+    for command in ("SET b:secret 1", f"LOCK ACQUIRE b:secret {session}", "QUEUE PUT b:secret x",
+                    "WORKFLOW CREATE b:secret", "SCHEDULE SET b:secret @daily b:secret", "SUBSCRIBE b:secret"):
+        says(other, command, "")
+    return other
+
+
+def test_roles_work_and_confine() -> None:
+    with LockedCluster(1, expose_job_names="yes") as c:
+        node = wait_level(c)
+        other = fill_other_team(c)
+        wait_for(lambda: b"b:secret" in node.call("INFO", "jobs"), 20, "the census of queues")
+        worker, reader, lead = (add(c, role, "--role", role, "--prefix", "a:,c:") for role in ("worker", "reader", "admin"))
+        holdfast(c, "setup", "install", "users/worker.bundle", "--into", "worker", says="accepts the login")
+        Path(c.dir, "worker.lua").write_text(LUA, encoding="utf-8")
+        said = run_as(c, "worker", "bash", "-exc", SHELL) + run_as(c, "worker", sys.executable, "-c", PYTHON)
+        for transport in "native", "bridge":
+            said += run_as(c, "worker", "lua5.4", "worker.lua", transport, HOLDFAST_TRANSPORT=transport)
+        expect("secret" not in said and "a:python" in said, "the worker's listings are wrong: %s", said)
+
+        for w in worker, reader, lead:
+            for command in (*map(str.split, LISTINGS), ["EVAL_RO", "return redis.call('keys', '*')", 0]):
+                reply = w.pipeline([command])[0]
+                expect(not isinstance(reply, ReplyError) and "secret" not in str(reply), "%s: %s", command, reply)
+            for line in DENIED:
+                says(w, line, "NOPERM")
+            expect(w.call("PUBSUB", "NUMSUB", "b:secret")[1] == 0, "the subscribers of another team are counted")
+        for line in "ACL WHOAMI", "HISTORY a: FROM 1", "QUEUE JOBS a:q DONE", "WORKFLOW GET a:w:r1", "SCHEDULE GET a:s":
+            says(reader, line, "")
+        for line in "SET a:k 1", "QUEUE PUT a:q x", "PUBLISH a:news x", "SESSION OPEN":
+            says(reader, line, "NOPERM")
+        says(worker, "LOCK BREAK a:l", "NOPERM")
+        says(lead, "LOCK BREAK a:l", "")
+        says(reader, "PSUBSCRIBE c:news.*", "")
+        expect(worker.call("PUBLISH", "c:news.today", "x") == 1, "the reader does not get the message")
+        other.close()
+
+
+def test_users_are_described_and_mistakes_change_nothing() -> None:
+    with LockedCluster(1) as c:
+        node = wait_level(c)
+        node.call("SET", "b:key", 1)
+        node.call("ACL", "SETUSER", "by-hand", "on", ">one", ">two", "~a:*", "+@all")
+        w = stranger(node)
+        w.call("AUTH", "by-hand", "one")
+        expect(w.call("KEYS", "*") == [b"b:key"], "a user without hide-names no longer sees all names")
+        add(c, "team", "--prefix", "a:,c:")
+        add(c, "almost", "--prefix", "a:", "--rules=-publish")
+        for words, status in ((["team", "--prefix", "x:"], REFUSED), (["new"], USAGE), (["new", "--prefix", "a:*"], USAGE),
+                              (["../new", "--all-keys"], USAGE), (["new", "--prefix", "a:", "--prefix", "b:"], USAGE),
+                              (["new", "--rules", "+nonsense"], REFUSED), (["new", "--rules", "nopass"], USAGE),
+                              (["new", "--all-keys", "--password-file", "missing"], INPUT)):
+            holdfast(c, "user", "add", *words, "--into", "users", env=ADMIN, status=status)
+        for verb in "disable", "remove":
+            holdfast(c, "user", verb, "default", env=ADMIN, status=REFUSED)
+        holdfast(c, "user", "change", "team", "--role", "reader", "--prefix", "a:,d:", env=ADMIN)
+        users = map(json.loads, holdfast(c, "user", "list", "--json", env=ADMIN).splitlines())
+        found = [(u["name"], u["role"], u["prefixes"], u["passwords"]) for u in users]
+        expect(found == [("almost", "custom", None, 1), ("by-hand", "custom", None, 2), ("default", "admin", [], 1),
+                         ("team", "reader", ["a:", "d:"], 1)], "the users are %s", found)
+        expect(not list(Path(c.dir, "users").glob("new*")), "a failed command has left files")
+        holdfast(c, "user", "show", "by-hand", env=ADMIN, says="~a:* resetchannels +@all")
+        holdfast(c, "user", "remove", "team", env=ADMIN)
+        holdfast(c, "setup", "install", "users/team.bundle", "--into", "team", status=REFUSED, says="WRONGPASS")
+        expect(not list(Path(c.dir, "team").iterdir()), "a rejected bundle has left files")
+
+
+def accepts(c: LockedCluster, user: str, password: str) -> list[bool]:
+    return [stranger(node).pipeline([["AUTH", user, password]])[0] == "OK" for node in c.up()]
+
+
+def test_a_rotation_ends_at_its_deadline_after_a_restart() -> None:
+    with LockedCluster(3) as c:
+        wait_level(c)
+        add(c, "team", "--prefix", "a:")
+        old = Path(c.dir, "users/team.password").read_text(encoding="utf-8").strip()
+        for host in "one", "two":
+            holdfast(c, "setup", "install", "users/team.bundle", "--into", host)
+        holdfast(c, "user", "rotate", "team", "--into", "users", "--grace", "4s", env=ADMIN)
+        holdfast(c, "setup", "install", "users/team.bundle", "--into", "one")
+        for node in c.nodes:
+            node.kill()
+        for node in c.nodes:
+            node.start()
+        c.wait_ready()
+        wait_for(lambda: not any(accepts(c, "team", old)), 30, "the end of the old password")
+        shown = json.loads(holdfast(c, "user", "show", "team", "--json", env=ADMIN))
+        states = {Path(h["host"]).name: h["state"] for h in shown["hosts"]}
+        expect(states == {"one": "current", "two": "rejected"} and shown["passwords"] == 1, "the user is %s", shown)
+
+        holdfast(c, "user", "rotate", "default", "--into", "users", "--now", env=ADMIN)
+        expect(not any(accepts(c, "default", PASSWORD)), "the nodes' requirepass is still accepted")
+        holdfast(c, "user", "list", env={"HOLDFAST_PASSWORD_FILE": c.dir + "/users/default.password"})
