@@ -104,9 +104,8 @@ static bool may_keep_user(const struct client_plan *p, const struct layout *l, c
     struct path user = client_profile_user(l->dir.text);
     if (!is_for(b, BUNDLE_USER_DEFAULT) || is_for(b, user.text) || p->previous == NULL)
         return false;
-    bool shares_file = strcmp(client_profile_file(l->dir.text, "password_file").text, password_path(l, b).text) == 0;
     if (has_node(l))
-        return !shares_file;
+        return true;
     return b->node == NULL && (p->receipts.of_user.json == NULL || !is_for(&p->receipts.of_user, user.text));
 }
 
@@ -130,7 +129,8 @@ enum ctl_exit client_plan_init(struct client_plan *p, const struct layout *l, co
     if (p->previous != NULL && !(is_forced && b->user != NULL))
         keep_newer_parts(p, b);
     p->keeps_user = !is_forced && may_keep_user(p, l, b);
-    p->writes_password = !p->keeps_user || has_node(l);
+    bool is_in_use = strcmp(client_profile_file(l->dir.text, "password_file").text, password_path(l, b).text) == 0;
+    p->writes_password = !p->keeps_user || (has_node(l) && !is_in_use);
     return CTL_OK;
 }
 
@@ -215,17 +215,10 @@ static enum ctl_exit write_profile(const struct layout *l, const struct client_p
     const struct bundle *b = &p->bundle;
     struct path user = client_profile_user(dir);
     bool changes_user = has_profile(l) && !p->keeps_user && !is_for(b, user.text);
-    enum ctl_exit status = CTL_OK;
-    if (!has_profile(l) || p->previous == NULL) {
-        status = client_profile_create(dir, b);
-    } else {
-        if (changes_user || (p->own == NULL && !p->keeps_user))
-            status = file_save_copy(client_profile_path(dir).text);
-        if (status == CTL_OK && (changes_user || (p->own == NULL && !p->keeps_user)))
-            status = client_profile_set_login(dir, bundle_user(b), client_profile_password_name(bundle_user(b)).text);
-        if (status == CTL_OK)
-            status = client_profile_update_nodes(dir, b, p->previous);
-    }
+    bool sets_login = changes_user || (p->own == NULL && !p->keeps_user);
+    enum ctl_exit status = !has_profile(l) || p->previous == NULL || sets_login
+                               ? client_profile_create(dir, b)
+                               : client_profile_update_nodes(dir, b, p->previous);
     if (status != CTL_OK || !changes_user)
         return status;
     printf("The profile now logs in as %s instead of %s. Restart the programs that use it.\n", bundle_user(b),

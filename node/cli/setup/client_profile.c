@@ -71,7 +71,14 @@ enum ctl_exit client_profile_create(const char *dir, const struct bundle *b)
                                           {"password_file", password_file.text}};
     struct path path = client_profile_path(dir);
     size_t n = sizeof edits / sizeof *edits;
-    enum ctl_exit status = settings_conflict(path.text, edits, n) != NULL ? file_save_copy(path.text) : CTL_OK;
+    bool has_conflict = false;
+    for (size_t i = 0; i < n; i++) {
+        if (settings_conflict(path.text, &edits[i], 1) == NULL)
+            continue;
+        printf("The bundle replaces the setting %s in %s.\n", edits[i].name, path.text);
+        has_conflict = true;
+    }
+    enum ctl_exit status = has_conflict ? file_save_copy(path.text) : CTL_OK;
     return status == CTL_OK ? settings_apply(path.text, edits, n, FILE_PUBLIC) : status;
 }
 

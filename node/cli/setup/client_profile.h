@@ -20,7 +20,7 @@ bool client_profile_lists_nodes(const char *dir, const struct bundle *b);
  * `known_login` is left out, unless that is NULL. */
 struct path client_profile_own_lines(const char *dir, const struct bundle *b, const char *known_login);
 
-/* Sets all lines that a bundle determines. Other lines of an existing file stay. */
+/* Sets all lines that a bundle determines. Other lines stay, and a file in which a line changes is saved first. */
 enum ctl_exit client_profile_create(const char *dir, const struct bundle *b);
 /* `previous` is the bundle that the list came from, or NULL. A list that the operator has changed stays until the
  * cluster's machines change, and is then saved. */
