@@ -36,8 +36,14 @@ HOLDFAST_TRANSPORT=bridge lua5.4 worker.lua bridge &
 PYTHONPATH=python /usr/bin/python3 worker.py &
 (holdfast lock billing:lock -- sh -c "$HOLD" lock && touch lock.ended) &
 (holdfast queue work billing:q --until-empty -- sh -c "$HOLD" queue && touch queue.ended) &
+holdfast queue work billing:idle-shell -- touch idle-shell.ended &
+lua5.4 -e 'require("state").queue("billing:idle-lua").work(function() io.open("idle-lua.ended", "w"):close() end)' &
+PYTHONPATH=python /usr/bin/python3 -c '
+import holdfast
+holdfast.Client().queue("billing:idle-python").work(lambda job: open("idle-python.ended", "w").close())' &
 """
 KINDS = "native", "bridge", "python", "lock", "queue"
+IDLE = "idle-shell", "idle-lua", "idle-python"  # Blocked in the server while their password ends.
 
 
 def page_blocks() -> dict[str, list[str]]:
@@ -73,9 +79,9 @@ def expect_login(m: Machines, user: str, password_file: str, hosts: str, is_acce
               f"holdfast --user {user} --nodes {host} keys", 0 if is_accepted else REFUSED)
 
 
-def wait_for_workers(m: Machines, event: str) -> None:
+def wait_for_workers(m: Machines, event: str, kinds: tuple[str, ...] = KINDS) -> None:
     try:
-        for kind in KINDS:
+        for kind in kinds:
             wait_for(Path(m.shared, f"{kind}.{event}").exists, 60, f"{kind}.{event}")
     except Failed as error:
         raise Failed(f"{error}: {m.run('cat workers.log')}") from error
@@ -86,7 +92,8 @@ def test_page_slow() -> None:
     with Machines("n1", "n2", "n3", "n4", "w1", "w2", "w3") as m:
         start_cluster(m, "n1", "n2", "n3")
         m.run("\n".join(page["Create a user"]))
-        m.run(f"cp -r {TOP}/deploy/python python; cp cluster/users/billing.password old; cp cluster/password old-default")
+        m.run(f"cp -r {TOP}/deploy/python python")
+        m.run("cp cluster/users/billing.password old; cp cluster/password old-default")
         m.on("w1", "tar -C /etc -cf image.tar holdfast")
         m.on("w3", "tar -C /etc -xf image.tar")  # The cluster has no record of this host.
         m.on("w3", WORKERS)
@@ -102,7 +109,8 @@ def test_page_slow() -> None:
         expect_login(m, "billing", "old", "n1 n2 n3", False)
         m.on("n2", "holdfast setup restart")
         m.run("touch stop")
-        wait_for_workers(m, "ended")
+        m.on("w1", "; ".join(f"holdfast queue put billing:{kind} x" for kind in IDLE))
+        wait_for_workers(m, "ended", KINDS + IDLE)
         m.on("w1", "holdfast queue list --output json", says='"done":1')
 
         m.run("holdfast user rotate default")
@@ -117,7 +125,8 @@ def test_page_slow() -> None:
         m.run(leaked)
         expect_refusal(m, "w1", "stale", REFUSED, "WRONGPASS")
 
-        m.run("\n".join(page["Change or remove a user"] + page["Custom permissions"] + page["Disable the user default"]))
+        for title in "Change or remove a user", "Custom permissions", "Disable the user default":
+            m.run(*page[title])
         m.run("holdfast user list; holdfast setup renew cluster", says="disabled")
         install(m, "n1", "n1")
         m.on("n1", "holdfast status --wait 1m")
@@ -127,7 +136,8 @@ def test_no_bundle_replaces_another_login() -> None:
     with Machines("n1", "w1", "w2") as m:
         start_cluster(m, "n1")
         m.run("holdfast user add a --prefix a:; holdfast user add b --prefix b:; holdfast setup renew cluster")
-        m.run("grep -q '\"holdfast_setup\": 2' cluster/users/a.bundle; grep -q '\"holdfast_setup\": 1' cluster/client.bundle")
+        m.run("grep -q '\"holdfast_setup\": 2' cluster/users/a.bundle")
+        m.run("grep -q '\"holdfast_setup\": 1' cluster/client.bundle")
         install(m, "w1", "users/a")
         for host, bundle in ("w1", "users/b"), ("w1", "client"), ("n1", "users/a"):
             expect_refusal(m, host, bundle, INPUT, "logs in as the user")
@@ -137,6 +147,10 @@ def test_no_bundle_replaces_another_login() -> None:
         install(m, "n1", "users/a", "--force", says="now logs in as a")
         install(m, "n1", "n1", says="Kept your settings")
         m.on("n1", "cmp /etc/holdfast/password cluster/password; holdfast set b:k 1", REFUSED, "NOPERM")
+
+        m.on("n1", "cd /etc/holdfast; cp a.password password; sed -i s/a.password/password/ client.conf")
+        m.on("n1", "holdfast setup install cluster/client.bundle; holdfast set a:k 1", says="was not installed")
+        m.on("n1", "cp cluster/password /etc/holdfast/")
 
         # The only way to give a host its own user in release 0.3.
         install(m, "w2", "client")
@@ -148,8 +162,8 @@ def test_no_bundle_replaces_another_login() -> None:
         install(m, "w2", "client", status=INPUT, says="unknown name 'colour'")
 
         m.run("echo cert = mine.crt >>cluster/client.conf; holdfast setup renew cluster", says="(cert)")
-        m.run("sed -i /mine.crt/d cluster/client.conf; holdfast setup create other n1; cp other/ca.crt other/ca.key cluster/")
-        m.run("holdfast setup renew cluster")
+        m.run("sed -i /mine.crt/d cluster/client.conf; holdfast setup create other n1")
+        m.run("cp other/ca.crt other/ca.key cluster/; holdfast setup renew cluster")
         expect_refusal(m, "w1", "users/a", REFUSED, "TLS fails")
         m.on("n1", "holdfast setup stop")
         install(m, "w1", "users/a", says="not verified")

@@ -10,6 +10,7 @@ from cli import holdfast
 from cluster import HOLDFAST, expect, wait_for
 from levels import wait_level
 from logins import PASSWORD, LockedCluster, says, stranger
+from releases import release_build, release_prefix
 from wire import ReplyError, Wire
 
 ADMIN = {"HOLDFAST_PASSWORD": PASSWORD}
@@ -46,8 +47,9 @@ run = flow.start("r1", None)
 client.work(flow, (queue, lambda job: job.payload), until_empty=True)
 assert run.result() == [1, 2]
 """
-LISTINGS = ("KEYS *", "KEYS b*", "SCAN 0 COUNT 1000", "SCAN 0 MATCH b:* COUNT 1000", "RANDOMKEY", "LOCK LIST", "SESSION LIST",
-            "QUEUE LIST", "WORKFLOW LIST", "SCHEDULE LIST", "PUBSUB CHANNELS", "PUBSUB NUMPAT", "INFO everything", "DBSIZE")
+LISTINGS = ("KEYS *", "KEYS b*", "SCAN 0 COUNT 1000", "SCAN 0 MATCH b:* COUNT 1000", "RANDOMKEY", "LOCK LIST",
+            "SESSION LIST", "QUEUE LIST", "WORKFLOW LIST", "SCHEDULE LIST", "PUBSUB CHANNELS", "PUBSUB NUMPAT",
+            "INFO everything", "DBSIZE")
 DENIED = ("GET b:secret", "VLIST b:", "CLIENT LIST", "SLOWLOG GET", "MONITOR", "ACL LIST", "ACL LOG", "CONFIG GET *",
           "SCRIPT FLUSH", "FLUSHDB", "SUBSCRIBE b:secret", "PSUBSCRIBE *", "QUEUE INFO b:secret", "LOCK BREAK b:secret")
 
@@ -70,6 +72,8 @@ def run_as(c: LockedCluster, name: str, *argv: str, **variables: str) -> str:
 
 def fill_other_team(c: LockedCluster) -> Wire:
     other = add(c, "other", "--prefix", "b:")
+    for i in range(10):  # KEYS needs several slices for these.
+        other.call("MSET", *(word for k in range(5000) for word in (f"b:secret:{i}:{k}", 1)))
     session = other.call("SESSION", "OPEN", "TTL", 600000, "NAME", "secret")
     for command in ("SET b:secret 1", f"LOCK ACQUIRE b:secret {session}", "QUEUE PUT b:secret x",
                     "WORKFLOW CREATE b:secret", "SCHEDULE SET b:secret @daily b:secret", "SUBSCRIBE b:secret"):
@@ -82,7 +86,8 @@ def test_roles_work_and_confine() -> None:
         node = wait_level(c)
         other = fill_other_team(c)
         wait_for(lambda: b"b:secret" in node.call("INFO", "jobs"), 20, "the census of queues")
-        worker, reader, lead = (add(c, role, "--role", role, "--prefix", "a:,c:") for role in ("worker", "reader", "admin"))
+        roles = "worker", "reader", "admin"
+        worker, reader, lead = (add(c, role, "--role", role, "--prefix", "a:,c:") for role in roles)
         holdfast(c, "setup", "install", "users/worker.bundle", "--into", "worker", says="accepts the login")
         Path(c.dir, "worker.lua").write_text(LUA, encoding="utf-8")
         said = run_as(c, "worker", "bash", "-exc", SHELL) + run_as(c, "worker", sys.executable, "-c", PYTHON)
@@ -97,7 +102,7 @@ def test_roles_work_and_confine() -> None:
             for line in DENIED:
                 says(w, line, "NOPERM")
             expect(w.call("PUBSUB", "NUMSUB", "b:secret")[1] == 0, "the subscribers of another team are counted")
-        for line in "ACL WHOAMI", "HISTORY a: FROM 1", "QUEUE JOBS a:q DONE", "WORKFLOW GET a:w:r1", "SCHEDULE GET a:s":
+        for line in "ACL WHOAMI", "HISTORY a: FROM 1", "QUEUE INFO a:q", "WORKFLOW GET a:w:r1", "SCHEDULE GET a:s":
             says(reader, line, "")
         for line in "SET a:k 1", "QUEUE PUT a:q x", "PUBLISH a:news x", "SESSION OPEN":
             says(reader, line, "NOPERM")
@@ -118,11 +123,11 @@ def test_users_are_described_and_mistakes_change_nothing() -> None:
         expect(w.call("KEYS", "*") == [b"b:key"], "a user without hide-names no longer sees all names")
         add(c, "team", "--prefix", "a:,c:")
         add(c, "almost", "--prefix", "a:", "--rules=-publish")
-        for words, status in ((["team", "--prefix", "x:"], REFUSED), (["new"], USAGE), (["new", "--prefix", "a:*"], USAGE),
-                              (["../new", "--all-keys"], USAGE), (["new", "--prefix", "a:", "--prefix", "b:"], USAGE),
-                              (["new", "--rules", "+nonsense"], REFUSED), (["new", "--rules", "nopass"], USAGE),
-                              (["new", "--all-keys", "--password-file", "missing"], INPUT)):
-            holdfast(c, "user", "add", *words, "--into", "users", env=ADMIN, status=status)
+        for words, status in (("team --prefix x:", REFUSED), ("new", USAGE), ("new --prefix a:*", USAGE),
+                              ("../new --all-keys", USAGE), ("new --prefix a: --prefix b:", USAGE),
+                              ("new --rules +nonsense", REFUSED), ("new --rules nopass", USAGE),
+                              ("new --all-keys --password-file missing", INPUT)):
+            holdfast(c, "user", "add", *words.split(), "--into", "users", env=ADMIN, status=status)
         for verb in "disable", "remove":
             holdfast(c, "user", verb, "default", env=ADMIN, status=REFUSED)
         holdfast(c, "user", "change", "team", "--role", "reader", "--prefix", "a:,d:", env=ADMIN)
@@ -163,3 +168,39 @@ def test_a_rotation_ends_at_its_deadline_after_a_restart() -> None:
         holdfast(c, "user", "rotate", "default", "--into", "users", "--now", env=ADMIN)
         expect(not any(accepts(c, "default", PASSWORD)), "the nodes' requirepass is still accepted")
         holdfast(c, "user", "list", env={"HOLDFAST_PASSWORD_FILE": c.dir + "/users/default.password"})
+
+
+def test_release_0_3_misreads_nothing() -> None:
+    c = LockedCluster(1)
+    c.nodes[0].prefix = release_prefix("0.3")
+    with c:
+        wait_level(c, 3)
+        for words in "add team --prefix a: --into users", "rotate default --into users":
+            holdfast(c, "user", *words.split(), env=ADMIN, status=REFUSED, says="needs feature level 4")
+        add(c, "viewer", "--role", "reader", "--all-keys")
+        holdfast(c, "user", "show", "viewer", env=ADMIN, says="reader")
+        expect("warning" not in holdfast(c, "setup", "install", "users/viewer.bundle", "--into", "new"), "a warning")
+        old = subprocess.run([release_build("0.3") + "/holdfast", "setup", "install", "users/viewer.bundle", "--into",
+                              "old"], cwd=c.dir, capture_output=True, text=True, check=False)
+        expect(old.returncode != 0 and not Path(c.dir, "old/password").exists(), "0.3 installed it: %s", old.stdout)
+
+
+def test_rotations_and_changes_by_hand() -> None:
+    with LockedCluster(1) as c:
+        node, w = wait_level(c), stranger(c.nodes[0])
+        node.call("ACL", "SETUSER", "u", "on", ">a")
+        for _ in "first", "retry":
+            expect(node.call("ACL", "ROTATE", "u", ">b", 600000, "host") == 1, "the host is not awaited")
+        says(node.wire(), "ACL ROTATE u >c 600000", "INPROGRESS")
+        w.call("AUTH", "u", "a")
+        expect(w.call("ACL", "INSTALLED", "host") == 1, "an installation of the old password counts")
+        node.call("ACL", "SETUSER", "u", ">by-hand")
+        node.call("ACL", "RETIRE", "u")
+        expect([accepts(c, "u", p) for p in ("b", "by-hand", "a")] == [[True], [True], [False]], "wrong passwords")
+        node.call("ACL", "ROTATE", "u", ">c", 600000, "host")
+        node.call("ACL", "SETUSER", "u", "<c")
+        expect(node.call("ACL", "RETIRE", "u") == 0 and accepts(c, "u", "b") == [True], "the user is locked out")
+        w = stranger(node)
+        w.call("AUTH", "u", "b")
+        for line in ["ACL", "INSTALLED", "a b"], ["ACL", "INSTALLED", "x" * 1025], ["ACL", "INSTALLED", ""]:
+            says(w, line, "ERR a host")

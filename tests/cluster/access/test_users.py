@@ -2,13 +2,12 @@
 import glob
 import json
 import os
-import re
 import shutil
 import signal
 import subprocess
 
 from cli import begin, holdfast
-from cluster import BUILD, TOP, Cluster, Unavailable, die_with_parent, expect, free_ports, wait_for
+from cluster import BUILD, Cluster, Unavailable, die_with_parent, expect, free_ports, wait_for
 from logins import PASSWORD, LockedCluster, new_user, says, set_user, stranger
 from stock import read
 from wire import Wire
@@ -102,10 +101,11 @@ def test_rights_taken_away_in_the_middle():
         expect(c.wait_leader().call("ACL", "DELUSER", "app", "nobody") == 1 and tx.at_eof(20), "a deleted user stays")
 
 
-def test_the_users_of_the_manual_can_work():
+def test_users_with_their_own_rules_can_work():
     with Cluster(1) as c, c.nodes[0].wire() as w:
-        for line in re.findall(r"(?m)^ACL SETUSER .*", read(TOP + "/docs/operating/authentication.md").decode()):
-            w.call(*line.split())
+        for line in ("worker on >PASSWORD ~jobs:* %R~flags:* &jobs:* +@all -@dangerous +info +keys",
+                     "viewer on >PASSWORD %R~* +@read +@connection +info +eval_ro", "default off"):
+            w.call("ACL", "SETUSER", *line.split())
         for user, program in LUA.items():
             env = dict(HOLDFAST_USER=user, HOLDFAST_PASSWORD="PASSWORD")
             subprocess.run(["lua5.4", "-e", "s = require 'state'.connect { timeout = 60 } " + program], check=True, env=dict(

@@ -18,6 +18,8 @@ static void rules_change_a_user(void **state)
         {USER_TEXT_DEFAULT, "reset on nopass +@all ~* &*", USER_TEXT_DEFAULT},
         {"on\n-@all +get +@read", "-get", "on\n-@all +@read -get", true},
         {USER_TEXT_DEFAULT, "resetkeys ~a resetpass", "on\n~a &* +@all", true},
+        {USER_TEXT_NEW, "hide-names +get hide-names ~k", "off\n~k -@all +get hide-names"},
+        {"on\n+@all hide-names", "show-names", "on\n+@all"},
         {USER_TEXT_DEFAULT, "reset", USER_TEXT_NEW, true},
         {USER_TEXT_DEFAULT, "?#" A " #" B, "on #" A " #" B "\n" USER_ALL_RIGHTS},
         {"on #" B "\n-@all", "?#" A " +get", "on #" B "\n-@all +get"},
