@@ -2,6 +2,7 @@
  * What SUBSCRIBE answers are messages themselves, one for each name. A message goes through the log, so that the
  * subscribers of all nodes hear it, in one order. Source: https://redis.io/docs/latest/develop/pubsub/ */
 #include "node/server/commands/commands_internal.h"
+#include "node/server/conn/login.h"
 #include "node/server/events/listeners.h"
 #include "node/server/member/node.h"
 #include <stdlib.h>
@@ -109,7 +110,13 @@ static void run_sunsubscribe(struct call *call)
 
 /* ---- PUBSUB: of all nodes that are linked ---- */
 
+static bool is_hidden(struct conn *c, enum topic_kind kind, struct bytes name)
+{
+    return c != NULL && login_hides_names(c) && !login_hears(c, kind, name);
+}
+
 struct listing {
+    struct conn *conn;
     const struct pubsub *own;
     enum topic_kind kind;
     const struct bytes *glob; /* NULL: all */
@@ -119,7 +126,7 @@ struct listing {
 
 static void list_name(struct listing *l, struct bytes channel)
 {
-    if (l->glob != NULL && !pattern_matches(*l->glob, channel))
+    if ((l->glob != NULL && !pattern_matches(*l->glob, channel)) || is_hidden(l->conn, l->kind, channel))
         return;
     l->n++;
     if (l->out != NULL)
@@ -144,6 +151,7 @@ static void list_others(void *ctx, struct bytes name)
 /* Each once, whoever listens to it. */
 static void list(const struct call *call, struct listing *l)
 {
+    l->conn = call->conn;
     l->own = pubsub_of(call);
     pubsub_each_topic(l->own, false, list_own, l);
     audience_each(&node_listeners(call->node)->audience, l->kind, list_others, l);
@@ -168,8 +176,9 @@ static void put_subscriber_counts(struct call *call, enum topic_kind kind)
     for (size_t i = 2; i < call->n; i++) {
         resp_bulk(call->out, call->args[i].base, call->args[i].len);
         struct bytes name = call->args[i];
-        resp_int(call->out, pubsub_n_listeners(pubsub_of(call), kind, name) +
-                                audience_listeners(&node_listeners(call->node)->audience, kind, name));
+        int64_t n = pubsub_n_listeners(pubsub_of(call), kind, name) +
+                    audience_listeners(&node_listeners(call->node)->audience, kind, name);
+        resp_int(call->out, is_hidden(call->conn, kind, name) ? 0 : n);
     }
 }
 

@@ -266,14 +266,22 @@ static struct denial judge_job_command(struct bytes rights, const struct command
 
 /* ---- Channels ---- */
 
+/* Redis allows only the user's own patterns. With hide-names, PREFIX* also allows the patterns that begin with PREFIX. */
+static bool covers_pattern(struct bytes rights, struct bytes own, struct bytes pattern)
+{
+    return bytes_equal(own, pattern) ||
+           (user_hides_names(rights) && is_open_ended(own) && memchr(own.base, '?', own.len) == NULL &&
+            bytes_have_prefix(pattern, bytes_at(own.base, own.len - 1)));
+}
+
 static bool rights_allow_channel(struct bytes rights, struct bytes channel, bool is_pattern)
 {
     for (struct bytes word; user_next_word(&rights, &word);) {
         struct bytes own = bytes_at(word.base + 1, word.len - 1);
         if (word.base[0] != '&')
             continue;
-        if (arg_is(&own, "*") ||
-            (is_pattern ? bytes_equal(own, channel) : glob_match(own.base, own.len, channel.base, channel.len)))
+        if (arg_is(&own, "*") || (is_pattern ? covers_pattern(rights, own, channel)
+                                             : glob_match(own.base, own.len, channel.base, channel.len)))
             return true;
     }
     return false;

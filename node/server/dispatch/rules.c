@@ -94,6 +94,8 @@ static const char *put_word(struct user_draft *d, struct bytes word)
         {"resetkeys"},
         {"resetchannels"},
         {"reset"},
+        {USER_HIDE_NAMES},
+        {USER_SHOW_NAMES},
         {"allkeys", "~*"},
         {"allchannels", "&*"},
         {"allcommands", "+@all"},
@@ -185,6 +187,9 @@ int encode_user(struct encoding *e, struct bytes name, const struct bytes *rules
     if (has_node_password && edits_passwords(rules, n))
         put_node_password(&words, e);
     for (size_t i = 0; i < n; i++) {
+        if ((arg_is(&rules[i], USER_HIDE_NAMES) || arg_is(&rules[i], USER_SHOW_NAMES)) &&
+            !encoding_has_level(e, LEVEL_FOURTH))
+            return encode_refuse(e, REPLY_SYNTAX);
         const char *why = rules[i].len > 0 ? put_rule(&words, rules[i]) : NULL;
         int shown = (int)(rules[i].len < RULE_SHOWN_MAX ? rules[i].len : RULE_SHOWN_MAX);
         if (why != NULL)
