@@ -16,11 +16,12 @@ FLAGS = ["--headless", "--remote-debugging-pipe", "--disable-gpu", "--disable-qu
 
 
 class Browser:
-    def __init__(self, *flags):
+    def __init__(self, *flags, home=None):
+        """`home` is a directory for the profile, which is deleted at the end."""
         program = shutil.which("chromium")
         if program is None:
             raise Unavailable("there is no chromium")
-        self.dir = tempfile.mkdtemp(prefix="holdfast-browser-")
+        self.dir = home or tempfile.mkdtemp(prefix="holdfast-browser-")
         self.pipe, theirs = socket.socketpair()
         self.pipe.settimeout(60 * BUSY * PATIENCE)
         self.unread, self.events, self.serial, self.tab = b"", [], 0, {}

@@ -190,8 +190,8 @@ enum ctl_exit bundle_read(struct bundle *b, const char *path)
     enum ctl_exit status = read_json(is_input ? NULL : path, name, &b->json);
     if (status == CTL_OK && (b->json == NULL || !bundle_from_json(b)))
         return ctl_say(CTL_INPUT,
-                       "%s is not a bundle, or it is truncated or corrupt; copy the .bundle file again from the "
-                       "directory that 'holdfast setup create' made",
+                       "%s is not a bundle, or it is edited, truncated or corrupt; copy the .bundle file again from "
+                       "the directory that 'holdfast setup create' made",
                        name);
     return status;
 }
@@ -200,6 +200,14 @@ enum ctl_exit bundle_read_node(struct bundle *b, const char *path)
 {
     enum ctl_exit status = bundle_read(b, path);
     return status == CTL_OK && b->node == NULL ? ctl_say(CTL_INPUT, "%s is not the bundle of a node", path) : status;
+}
+
+bool bundle_peek(struct bundle *b, const char *path)
+{
+    char *text = file_read(path);
+    *b = (struct bundle){.json = text != NULL ? json_loads(text, 0, NULL) : NULL};
+    free(text);
+    return b->json != NULL && bundle_from_json(b);
 }
 
 void bundle_release(struct bundle *b)

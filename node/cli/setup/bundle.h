@@ -37,6 +37,8 @@ bool bundle_allows_user(const char *name);
 enum ctl_exit bundle_read(struct bundle *b, const char *path);
 /* The same, but fails for the bundle of clients. */
 enum ctl_exit bundle_read_node(struct bundle *b, const char *path);
+/* Reads a file without any message. Returns false unless it is an intact bundle. */
+bool bundle_peek(struct bundle *b, const char *path);
 /* Only the file's owner can read it. */
 enum ctl_exit bundle_write(const struct bundle *b, const char *path);
 void bundle_release(struct bundle *b);
