@@ -42,13 +42,18 @@ static bool set_uses(X509 *x, X509 *issuer, const struct certificate_wish *wish)
            extend(x, issuer, NID_subject_alt_name, wish->other_names);
 }
 
-static bool set_names(X509 *x, const X509 *issuer, const char *name)
+static bool set_serial(X509 *x)
 {
     BIGNUM *serial = BN_new();
     bool ok = serial != NULL && BN_rand(serial, SERIAL_BITS, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) == 1 &&
               BN_to_ASN1_INTEGER(serial, X509_get_serialNumber(x)) != NULL;
     BN_free(serial);
-    return ok &&
+    return ok;
+}
+
+static bool set_names(X509 *x, const X509 *issuer, const char *name)
+{
+    return set_serial(x) &&
            X509_NAME_add_entry_by_txt(X509_get_subject_name(x), "CN", MBSTRING_UTF8, (const uint8_t *)name, -1, -1,
                                       0) == 1 &&
            X509_set_issuer_name(x, X509_get_subject_name(issuer)) == 1;
@@ -105,6 +110,13 @@ static bool is_usable(X509 *x, X509 *ca)
     return verdict == X509_V_OK;
 }
 
+static bool report_failure(void)
+{
+    const char *why = ERR_reason_error_string(ERR_peek_error());
+    ctl_say(CTL_INPUT, "cannot create the certificate: %s", why != NULL ? why : "out of memory");
+    return false;
+}
+
 bool certificate_make(struct certificate *c, const struct certificate_wish *wish, const struct certificate *by)
 {
     X509 *x = c->x509 = X509_new();
@@ -116,9 +128,7 @@ bool certificate_make(struct certificate *c, const struct certificate_wish *wish
         set_names(x, by->x509, wish->name) && set_times(x, by->x509, wish->days) && set_uses(x, by->x509, wish) &&
         set_issuers(c, by) && X509_sign(x, by->key, NULL) > 0)
         return by == c || is_usable(x, by->x509);
-    const char *why = ERR_reason_error_string(ERR_peek_error());
-    ctl_say(CTL_INPUT, "cannot create the certificate: %s", why != NULL ? why : "out of memory");
-    return false;
+    return report_failure();
 }
 
 void certificate_release(struct certificate *c)
@@ -128,7 +138,95 @@ void certificate_release(struct certificate *c)
     sk_X509_pop_free(c->issuers, X509_free);
 }
 
+/* ---- Anchors ---- */
+
+/* Verifiers find an issuer by its subject and its key identifier. */
+static bool copy_identity(X509 *x, const X509 *ca)
+{
+    int key_id = X509_get_ext_by_NID(ca, NID_subject_key_identifier, -1);
+    return X509_set_pubkey(x, X509_get0_pubkey(ca)) == 1 && X509_set_subject_name(x, X509_get_subject_name(ca)) == 1 &&
+           X509_set_issuer_name(x, X509_get_subject_name(ca)) == 1 &&
+           X509_set1_notBefore(x, X509_get0_notBefore(ca)) == 1 && X509_set1_notAfter(x, X509_get0_notAfter(ca)) == 1 &&
+           (key_id < 0 || X509_add_ext(x, X509_get_ext(ca, key_id), -1) == 1);
+}
+
+bool certificate_make_anchor(struct certificate *c, const struct certificate *ca, const char *constraints)
+{
+    X509 *x = c->x509 = X509_new();
+    bool ok = x != NULL && X509_set_version(x, X509_VERSION_3) == 1 && set_serial(x) && copy_identity(x, ca->x509) &&
+              extend(x, x, NID_basic_constraints, "critical,CA:TRUE,pathlen:0") &&
+              extend(x, x, NID_key_usage, "critical,keyCertSign") && extend(x, x, NID_ext_key_usage, "serverAuth") &&
+              extend(x, x, NID_name_constraints, constraints) && X509_sign(x, ca->key, NULL) > 0;
+    return ok || report_failure();
+}
+
+static const ASN1_OCTET_STRING *constraints_of(const X509 *x)
+{
+    int at = X509_get_ext_by_NID(x, NID_name_constraints, -1);
+    return at >= 0 ? X509_EXTENSION_get_data(X509_get_ext(x, at)) : NULL;
+}
+
+bool certificate_is_anchor(X509 *x)
+{
+    return is_root(x) && constraints_of(x) != NULL && X509_get_extended_key_usage(x) == XKU_SSL_SERVER;
+}
+
+bool certificate_same_anchor(const X509 *a, const X509 *b)
+{
+    return constraints_of(a) != NULL && constraints_of(b) != NULL &&
+           ASN1_OCTET_STRING_cmp(constraints_of(a), constraints_of(b)) == 0 && X509_subject_name_cmp(a, b) == 0 &&
+           EVP_PKEY_eq(X509_get0_pubkey(a), X509_get0_pubkey(b)) == 1 &&
+           ASN1_TIME_compare(X509_get0_notAfter(a), X509_get0_notAfter(b)) == 0;
+}
+
 /* ---- Reading ---- */
+
+/* Returns NULL unless there is a certificate and none is corrupt. Frees `source`, which may be NULL. */
+static STACK_OF(X509) * read_certificates(BIO *source)
+{
+    STACK_OF(X509) *all = source != NULL ? sk_X509_new_null() : NULL;
+    ERR_clear_error();
+    for (X509 *x; all != NULL && (x = PEM_read_bio_X509(source, NULL, NULL, NULL)) != NULL;)
+        if (sk_X509_push(all, x) <= 0)
+            X509_free(x);
+    bool is_at_end = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
+    ERR_clear_error();
+    BIO_free(source);
+    if (is_at_end && sk_X509_num(all) > 0)
+        return all;
+    sk_X509_pop_free(all, X509_free);
+    return NULL;
+}
+
+static bool take_chain(struct certificate *c, STACK_OF(X509) * all)
+{
+    *c = (struct certificate){.x509 = sk_X509_shift(all), .issuers = all};
+    return c->x509 != NULL;
+}
+
+bool certificate_peek(struct certificate *c, const char *path)
+{
+    return take_chain(c, read_certificates(BIO_new_file(path, "re")));
+}
+
+bool certificate_parse(struct certificate *c, const char *text)
+{
+    return take_chain(c, read_certificates(BIO_new_mem_buf(text, -1)));
+}
+
+static X509 *chain_at(const struct certificate *c, int i)
+{
+    return i == 0 ? c->x509 : sk_X509_value(c->issuers, i - 1);
+}
+
+bool certificate_is_issued_by(const struct certificate *c, const struct certificate *authorities)
+{
+    for (int i = 0; chain_at(c, i) != NULL; i++)
+        for (int k = 0; chain_at(authorities, k) != NULL; k++)
+            if (X509_check_issued(chain_at(authorities, k), chain_at(c, i)) == X509_V_OK)
+                return true;
+    return false;
+}
 
 static FILE *open_part(const char *stem, const char *ending)
 {
@@ -148,17 +246,11 @@ static STACK_OF(X509) * load_certificates(const char *stem)
     FILE *file = open_part(stem, "crt");
     if (file == NULL)
         return NULL;
-    STACK_OF(X509) *all = sk_X509_new_null();
-    for (X509 *x; all != NULL && (x = PEM_read_X509(file, NULL, NULL, NULL)) != NULL;)
-        if (sk_X509_push(all, x) <= 0)
-            X509_free(x);
+    STACK_OF(X509) *all = read_certificates(BIO_new_fp(file, BIO_NOCLOSE));
     fclose(file);
-    ERR_clear_error();
-    if (sk_X509_num(all) > 0)
-        return all;
-    sk_X509_free(all);
-    ctl_say(CTL_INPUT, "%s.crt is not a certificate in PEM format", stem);
-    return NULL;
+    if (all == NULL)
+        ctl_say(CTL_INPUT, "%s.crt is not a certificate in PEM format, or one of its certificates is corrupt", stem);
+    return all;
 }
 
 /* Asks on the terminal, or reads standard input if there is no terminal. */
@@ -231,6 +323,16 @@ bool certificate_load_authority(struct certificate *c, const char *stem)
 }
 
 /* ---- Writing ---- */
+
+char *certificate_format(X509 *x)
+{
+    char *bytes = NULL;
+    BIO *pem = BIO_new(BIO_s_mem());
+    long len = pem != NULL && PEM_write_bio_X509(pem, x) == 1 ? BIO_get_mem_data(pem, &bytes) : 0;
+    char *text = len > 0 ? strndup(bytes, (size_t)len) : NULL;
+    BIO_free(pem);
+    return text;
+}
 
 struct part {
     bool is_key;

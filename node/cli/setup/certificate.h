@@ -26,6 +26,22 @@ bool certificate_load_authority(struct certificate *c, const char *stem);
 bool certificate_store(const struct certificate *c, const char *stem);
 void certificate_release(struct certificate *c);
 
+/* Reads the first certificate of a file, and the others as its `issuers`. Returns false without a message if the file
+ * is missing or corrupt. */
+bool certificate_peek(struct certificate *c, const char *path);
+/* The same for a text in PEM format. */
+bool certificate_parse(struct certificate *c, const char *text);
+/* True if a certificate of `c` names one of `authorities` as its issuer. Verifies no signature. */
+bool certificate_is_issued_by(const struct certificate *c, const struct certificate *authorities);
+/* Returns the certificate in PEM format, for the caller to free, or NULL. */
+char *certificate_format(X509 *x);
+
+/* An anchor is a self-signed copy of a CA that may certify only servers, and only those within its name constraints. */
+bool certificate_make_anchor(struct certificate *c, const struct certificate *ca, const char *constraints);
+bool certificate_is_anchor(X509 *x);
+/* True if the two anchors differ only in their serial numbers and signatures. */
+bool certificate_same_anchor(const X509 *a, const X509 *b);
+
 #define CERTIFICATE_DAYS_MAX 36500
 // clang-format off
 #define OPTION_DAYS \

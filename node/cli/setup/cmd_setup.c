@@ -4,16 +4,11 @@
 #include "node/cli/setup/certificate.h"
 #include "node/cli/setup/client_files.h"
 #include "node/cli/setup/client_install.h"
-#include "node/cli/setup/inventory_bundles.h"
-#include "node/cli/setup/inventory.h"
-#include "raft/tls/context.h"
+#include "node/cli/setup/publish.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
-#include <unistd.h>
 
-#define DAY_S 86400
 #define SETUP_TIMEOUT_MS 60000 /* A node that joins must copy the data. */
 
 /* ---- Certificates and bundles ---- */
@@ -30,66 +25,6 @@ static enum ctl_exit make_authority(const struct inventory *v)
     bool ok = certificate_make(&ca, &wish, NULL) && certificate_store(&ca, inventory_path(v, "ca").text);
     certificate_release(&ca);
     return ok ? CTL_OK : CTL_OUTPUT;
-}
-
-static int certificate_days(const struct ctl *ctl)
-{
-    return (int)option_number(ctl->options, "days", CERTIFICATE_DAYS);
-}
-
-/* No certificate outlives its CA, so a renewal may gain little or no time. */
-static void warn_if_shortened(const struct ctl *ctl, const struct certificate *ca)
-{
-    struct tm end;
-    char day[32];
-    if (ASN1_TIME_to_tm(X509_get0_notAfter(ca->x509), &end) != 1 ||
-        (timegm(&end) - time(NULL)) / DAY_S + 1 >= certificate_days(ctl))
-        return;
-    strftime(day, sizeof day, "%Y-%m-%d", &end);
-    ctl_say(CTL_OK,
-            "warning: the CA expires on %s, and so do the new certificates; rotate the CA before then, as in "
-            "docs/operating/setup.md#renew-the-certificates",
-            day);
-}
-
-static enum ctl_exit issue(const struct ctl *ctl, const struct inventory *v, const struct machine *m,
-                           const struct certificate *ca)
-{
-    struct certificate c = {0};
-    struct path name = path_format("node-%" PRId64, m->id);
-    struct path names =
-        path_format("URI:" TLS_NODE_URI "%" PRId64 ",%s:%s", m->id, machine_has_ip_address(m) ? "IP" : "DNS", m->host);
-    const struct certificate_wish wish = {.name = name.text,
-                                          .purposes = "serverAuth,clientAuth",
-                                          .other_names = names.text,
-                                          .days = certificate_days(ctl)};
-    enum ctl_exit status = !certificate_make(&c, &wish, ca)                           ? CTL_INPUT
-                           : certificate_store(&c, inventory_path(v, name.text).text) ? CTL_OK
-                                                                                      : CTL_OUTPUT;
-    certificate_release(&c);
-    return status;
-}
-
-/* Gives `n` machines of the inventory new certificates and bundles, and saves the inventory. */
-static enum ctl_exit make_bundles(const struct ctl *ctl, const struct inventory *v, const struct machine *machines,
-                                  size_t n, bool bootstraps)
-{
-    struct certificate ca = {0};
-    enum ctl_exit status = certificate_load_authority(&ca, inventory_path(v, "ca").text) ? CTL_OK : CTL_INPUT;
-    for (size_t i = 0; status == CTL_OK && i < n; i++) {
-        status = issue(ctl, v, &machines[i], &ca);
-        if (status == CTL_OK)
-            status = inventory_write_bundle(v, &machines[i], bootstraps);
-    }
-    if (status == CTL_OK)
-        warn_if_shortened(ctl, &ca);
-    certificate_release(&ca);
-    return status == CTL_OK ? inventory_save(v) : status;
-}
-
-static void delete_bundle(const struct inventory *v, const struct machine *m)
-{
-    unlink(inventory_path(v, machine_bundle_name(m).text).text);
 }
 
 static void print_install(const struct inventory *v, const char *host, const char *bundle)
@@ -145,11 +80,15 @@ static enum ctl_exit run_create(struct ctl *ctl)
     inventory_init(&v, ctl->argv[1]);
     if (path_check_directory(v.dir) != CTL_OK || list_machines(ctl, &v) != CTL_OK)
         return CTL_USAGE;
+    const struct node_batch batch = {list->all, list->n, .is_new = true, .bootstraps = true};
+    struct names names[MACHINES_MAX];
+    if (node_names_plan(ctl, &v, &batch, names) != CTL_OK) /* An invalid name must not leave a directory. */
+        return CTL_USAGE;
     enum ctl_exit status = inventory_create(&v);
     if (status == CTL_OK)
         status = make_authority(&v);
     if (status == CTL_OK)
-        status = make_bundles(ctl, &v, list->all, list->n, true);
+        status = publish_batch(ctl, &v, &batch);
     if (status != CTL_OK)
         return status;
     printf("Created the directory %s for the nodes %s.\n", v.dir, machines_client_addresses(list).text);
@@ -171,12 +110,14 @@ static enum ctl_exit parse_newcomer(const struct inventory *v, const char *text,
     return status;
 }
 
-/* Appends the machine to the inventory, and makes its bundle. */
-static enum ctl_exit enroll(const struct ctl *ctl, struct inventory *v, const struct machine *m)
+/* Appends the machine to the inventory, and makes its bundle. `former` is the machine that it replaces, or NULL. */
+static enum ctl_exit enroll(const struct ctl *ctl, struct inventory *v, const struct machine *m,
+                            const struct machine *former)
 {
+    const struct node_batch batch = {&v->roster.machines.all[v->roster.machines.n], 1, former,
+                                     .is_new = former == NULL};
     enum ctl_exit status = inventory_add(v, m);
-    return status == CTL_OK ? make_bundles(ctl, v, &v->roster.machines.all[v->roster.machines.n - 1], 1, false)
-                            : status;
+    return status == CTL_OK ? publish_batch(ctl, v, &batch) : status;
 }
 
 static enum ctl_exit run_add(struct ctl *ctl)
@@ -187,7 +128,7 @@ static enum ctl_exit run_add(struct ctl *ctl)
     if (status == CTL_OK)
         status = parse_newcomer(&v, ctl->argv[2], NULL, &m);
     if (status == CTL_OK)
-        status = enroll(ctl, &v, &m);
+        status = enroll(ctl, &v, &m, NULL);
     if (status != CTL_OK)
         return status;
     printf("Made a bundle for the new node %" PRId64 " at %s.\n", m.id, machine_address(&m, PORT_CLIENT).text);
@@ -217,15 +158,14 @@ static enum ctl_exit run_replace(struct ctl *ctl)
         return CTL_USAGE;
     machine_succeed(&m, &old);
     inventory_remove(&v, listed);
-    if ((status = enroll(ctl, &v, &m)) != CTL_OK)
+    if ((status = enroll(ctl, &v, &m, &old)) != CTL_OK ||
+        (moves && (status = publish_delete_bundle(&v, &old)) != CTL_OK))
         return status;
     printf("Made a bundle for node %" PRId64 " at %s, which will replace node %" PRId64 ".\n", m.id,
            machine_address(&m, PORT_CLIENT).text, old.id);
     print_installs(&v, &m, 1);
-    if (moves) {
-        delete_bundle(&v, &old);
+    if (moves)
         print_profile_update(&v);
-    }
     return CTL_OK;
 }
 
@@ -240,10 +180,11 @@ static enum ctl_exit run_move(struct ctl *ctl)
     struct machine old = *listed;
     strcpy(listed->host, to.host);
     listed->port = to.port;
-    if ((status = make_bundles(ctl, &v, listed, 1, false)) != CTL_OK)
+    status = publish_batch(ctl, &v, &(struct node_batch){listed, 1, .former = &old});
+    if (status == CTL_OK && strcmp(machine_bundle_name(&old).text, machine_bundle_name(listed).text) != 0)
+        status = publish_delete_bundle(&v, &old);
+    if (status != CTL_OK)
         return status;
-    if (strcmp(machine_bundle_name(&old).text, machine_bundle_name(listed).text) != 0)
-        delete_bundle(&v, &old);
     printf("Made a bundle for node %" PRId64 " at its new address %s.\n", old.id,
            machine_address(listed, PORT_CLIENT).text);
     print_installs(&v, listed, 1);
@@ -262,9 +203,8 @@ static enum ctl_exit run_remove(struct ctl *ctl)
         return ctl_say(CTL_INPUT, "%s is the last machine in %s, and cannot be removed", ctl->argv[2], v.dir);
     struct machine old = *listed;
     inventory_remove(&v, listed);
-    if ((status = inventory_save(&v)) != CTL_OK)
+    if ((status = publish_removal(&v)) != CTL_OK || (status = publish_delete_bundle(&v, &old)) != CTL_OK)
         return status;
-    delete_bundle(&v, &old);
     printf("Removed %s from the directory %s. The cluster itself was not changed.\n", machine_name(&old).text, v.dir);
     print_tolerance(&v);
     printf("Next: if node %" PRId64 " is still a member, run on another node: sudo holdfast member remove %" PRId64
@@ -280,7 +220,7 @@ static enum ctl_exit run_renew(struct ctl *ctl)
     const struct machines *list = &v.roster.machines;
     enum ctl_exit status = inventory_open(&v, ctl->argv[1]);
     if (status == CTL_OK)
-        status = make_bundles(ctl, &v, list->all, list->n, false);
+        status = publish_batch(ctl, &v, &(struct node_batch){list->all, list->n});
     if (status != CTL_OK)
         return status;
     puts("Made bundles with new certificates. Installing them restarts no node.");
@@ -324,6 +264,11 @@ static enum ctl_exit run_stop(struct ctl *ctl)
 
 #define INTO_NOTE "Select the node that was installed with --into DIR."
 #define WAIT_NOTE "Wait at most TIME for the cluster and for the node (default: 60 s)."
+#define NAMES_NOTE                                                                                                     \
+    "Add further host names or IP addresses to all certificates, such as that of a load balancer. LIST has commas "    \
+    "between the names. HOST=NAME adds a name for one machine."
+#define ONE_NAMES_NOTE                                                                                                 \
+    "Add further host names or IP addresses to this machine's certificate. LIST has commas between the names."
 #define INSTANCE_HELP "On a machine with several nodes, PORT selects the node by the port that it was installed with."
 
 static enum ctl_exit cmd_setup(struct ctl *ctl)
@@ -336,11 +281,12 @@ static enum ctl_exit cmd_setup(struct ctl *ctl)
 // clang-format off
 static const struct ctl_verb create_verb = {
     .name = "create", .usage = "DIR HOST...", .args_min = 2, .args_max = INT_MAX, .run = run_create,
-    .options = OPTIONS(OPTION_DAYS),
+    .options = OPTIONS(OPTION_DAYS, OPTION_NAMES(NAMES_NOTE)),
     .help = {
         .summary = "Create the CA, the password and the bundles of a new cluster",
-        .details = "Writes HOST.bundle for each machine, and client.bundle for worker hosts. If DIR already has "
-                   "ca.crt and ca.key, that CA is used. A cluster's directory is never overwritten.",
+        .details = "Writes HOST.bundle for each machine, client.bundle for worker hosts, browser.crt for browsers, and "
+                   "prometheus.yml. If DIR already has ca.crt and ca.key, that CA is used. A cluster's directory is "
+                   "never overwritten.",
         .is_offline = true,
         .examples = "holdfast setup create cluster n1 n2 n3\n"
                     "holdfast setup create lab 10.0.0.1:6379 10.0.0.2:6379 10.0.0.3:6379"}};
@@ -364,17 +310,17 @@ static const struct ctl_verb install_verb = {
 
 static const struct ctl_verb add_verb = {
     .name = "add", .usage = "DIR HOST", .args_min = 2, .args_max = 2, .run = run_add,
-    .options = OPTIONS(OPTION_DAYS),
+    .options = OPTIONS(OPTION_DAYS, OPTION_NAMES(ONE_NAMES_NOTE), OPTION_DROP_NAMES),
     .help = {
         .summary = "Make the bundle of an additional machine",
         .details = "The node joins when you install the bundle. Install several new bundles in the order in which "
-                   "you made them.",
+                   "you made them. The certificate gets the further names that all other nodes have.",
         .is_offline = true,
         .examples = "holdfast setup add cluster n4"}};
 
 static const struct ctl_verb replace_verb = {
     .name = "replace", .usage = "DIR HOST [NEW-HOST]", .args_min = 2, .args_max = 3, .run = run_replace,
-    .options = OPTIONS(OPTION_DAYS),
+    .options = OPTIONS(OPTION_DAYS, OPTION_NAMES(ONE_NAMES_NOTE), OPTION_DROP_NAMES),
     .help = {
         .summary = "Make the bundle of a new node that replaces another",
         .details = "The new node has a new ID, and runs on NEW-HOST (default: HOST). The cluster removes the old "
@@ -385,7 +331,7 @@ static const struct ctl_verb replace_verb = {
 
 static const struct ctl_verb move_verb = {
     .name = "move", .usage = "DIR HOST NEW-HOST", .args_min = 3, .args_max = 3, .run = run_move,
-    .options = OPTIONS(OPTION_DAYS),
+    .options = OPTIONS(OPTION_DAYS, OPTION_NAMES(ONE_NAMES_NOTE), OPTION_DROP_NAMES),
     .help = {
         .summary = "Make a bundle that gives a node a new address",
         .details = "The node keeps its ID and its data. After installing the bundle, run 'holdfast member relocate'.",
@@ -402,11 +348,13 @@ static const struct ctl_verb remove_verb = {
 
 static const struct ctl_verb renew_verb = {
     .name = "renew", .usage = "DIR", .args_min = 1, .args_max = 1, .run = run_renew,
-    .options = OPTIONS(OPTION_DAYS),
+    .options = OPTIONS(OPTION_DAYS, OPTION_NAMES(NAMES_NOTE), OPTION_DROP_NAMES),
     .help = {
         .summary = "Make bundles with new certificates for all machines",
+        .details = "Each certificate keeps its names.",
         .is_offline = true,
-        .examples = "holdfast setup renew cluster"}};
+        .examples = "holdfast setup renew cluster\n"
+                    "holdfast setup renew cluster --names lb.example.org,m1=192.0.2.1"}};
 
 static const struct ctl_verb start_verb = {
     .name = "start", .usage = "[PORT]", .args_max = 1, .run = run_start,
@@ -450,7 +398,7 @@ const struct ctl_command setup_command = {
         .exits = "0\tThe command succeeded. A node may still be waiting for a quorum.\n"
                  "1\tThe node exited after it was started.\n"
                  "3\tThe node could not join, because the cluster is unavailable.\n"
-                 "5\tThe cluster rejected the node or the login.\n"
+                 "5\tThe cluster rejected the node, its certificate or the login.\n"
                  "7\tA file could not be written, or the node could not be started.\n"
                  "8\tThe directory or the bundle is unusable, or does not fit this machine.\n"
                  "9\tThe node was not ready within --timeout. It keeps running."}};

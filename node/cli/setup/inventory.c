@@ -2,11 +2,13 @@
  * former nodes stay in the directory: their names record which IDs have been used. */
 #include "node/cli/setup/inventory.h"
 #include "node/cli/setup/client_files.h"
+#include "node/cli/setup/hand_edits.h"
 #include "node/cli/setup/inventory_bundles.h"
 #include "store/base/entropy.h"
 #include "store/base/hex.h"
 #include <dirent.h>
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -76,6 +78,22 @@ enum ctl_exit inventory_create(struct inventory *v)
     return make_password(v);
 }
 
+/* Two such entries would share a certificate or a bundle. */
+static enum ctl_exit check_distinct(const struct inventory *v)
+{
+    const struct machines *list = &v->roster.machines;
+    for (const struct machine *a = list->all; a < list->all + list->n; a++)
+        for (const struct machine *b = list->all; b < a; b++)
+            if (a->id == b->id || machine_collides(a, b))
+                return ctl_say(
+                    CTL_INPUT,
+                    "%s gives node %" PRId64 " at %s and node %" PRId64
+                    " at %s the same %s; undo that edit, and use 'holdfast setup add' or 'holdfast setup move'",
+                    inventory_path(v, ROSTER_FILE).text, b->id, machine_name(b).text, a->id, machine_name(a).text,
+                    a->id == b->id ? "ID" : "port");
+    return CTL_OK;
+}
+
 enum ctl_exit inventory_open(struct inventory *v, const char *dir)
 {
     *v = (struct inventory){.dir = dir};
@@ -89,7 +107,7 @@ enum ctl_exit inventory_open(struct inventory *v, const char *dir)
     if (status == CTL_OK)
         status = roster_read(&v->roster, inventory_path(v, ROSTER_FILE).text);
     advance_serial(&v->roster);
-    return status;
+    return status == CTL_OK ? check_distinct(v) : status;
 }
 
 /* ---- Machines ---- */
@@ -176,5 +194,5 @@ void inventory_remove(struct inventory *v, struct machine *m)
 enum ctl_exit inventory_save(const struct inventory *v)
 {
     enum ctl_exit status = inventory_write_client_bundles(v);
-    return status == CTL_OK ? roster_write(&v->roster, inventory_path(v, ROSTER_FILE).text) : status;
+    return status == CTL_OK ? hand_edits_write_roster(&v->roster, inventory_path(v, ROSTER_FILE).text) : status;
 }

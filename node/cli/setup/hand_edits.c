@@ -1,0 +1,181 @@
+/* hand_edits.c - the directory has no record of what `holdfast setup` wrote. An edit shows in a bundle's checksum, in a
+ * difference between a bundle and its sources, or in a difference between an old file and its successor. */
+#include "node/cli/setup/hand_edits.h"
+#include "node/cli/setup/client_files.h"
+#include <inttypes.h>
+#include <openssl/x509v3.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* ---- Bundles ---- */
+
+enum ctl_exit hand_edits_save_bundle(const struct inventory *v, const char *name)
+{
+    struct bundle b;
+    struct path path = inventory_path(v, name);
+    bool is_intact = bundle_peek(&b, path.text);
+    bundle_release(&b);
+    if (is_intact || !file_exists(path.text))
+        return CTL_OK;
+    ctl_say(CTL_OK,
+            "warning: %s was edited or is corrupt, and its changes are not used; bundles are made from the other files "
+            "of the directory",
+            path.text);
+    return file_save_copy(path.text);
+}
+
+static void warn_if_changed(const struct inventory *v, const char *name, const char *bundled, struct names *reported)
+{
+    if (bundled == NULL || names_have(reported, name) || !file_differs(inventory_path(v, name).text, bundled))
+        return;
+    names_add(reported, name);
+    ctl_say(CTL_OK,
+            "warning: %s has changed since the bundles of the existing nodes were made; run 'holdfast setup renew %s', "
+            "and install the new bundles",
+            inventory_path(v, name).text, path_quote(v->dir).text);
+}
+
+void hand_edits_warn_about_bundles(const struct inventory *v)
+{
+    struct names reported = {.n = 0};
+    for (size_t i = 0; i < v->roster.machines.n; i++) {
+        const struct machine *m = &v->roster.machines.all[i];
+        struct bundle b;
+        if (bundle_peek(&b, inventory_path(v, machine_bundle_name(m).text).text)) {
+            warn_if_changed(v, CLIENT_CA_FILE, b.ca, &reported);
+            warn_if_changed(v, CLIENT_PASSWORD_FILE, b.password, &reported);
+            warn_if_changed(v, path_format("node-%" PRId64 ".crt", m->id).text, b.cert, &reported);
+        }
+        bundle_release(&b);
+    }
+}
+
+/* ---- Certificates ---- */
+
+static bool has_usual_subject(const X509 *x, const struct machine *m)
+{
+    char name[32];
+    const X509_NAME *subject = X509_get_subject_name(x);
+    return X509_NAME_entry_count(subject) == 1 &&
+           X509_NAME_get_text_by_NID(subject, NID_commonName, name, sizeof name) > 0 &&
+           strcmp(name, path_format("node-%" PRId64, m->id).text) == 0;
+}
+
+static bool has_more_extensions(const X509 *old, const X509 *fresh)
+{
+    for (int i = 0; i < X509_get_ext_count(old); i++)
+        if (X509_get_ext_by_OBJ(fresh, X509_EXTENSION_get_object(X509_get_ext(old, i)), -1) < 0)
+            return true;
+    return false;
+}
+
+static bool is_from_directory(const struct inventory *v, const struct certificate *c)
+{
+    struct certificate authorities = {0};
+    bool is_issued = certificate_peek(&authorities, inventory_path(v, CLIENT_CA_FILE).text) &&
+                     certificate_is_issued_by(c, &authorities);
+    certificate_release(&authorities);
+    return is_issued;
+}
+
+/* Returns what `old` has and `fresh` lacks, or NULL. */
+static const char *find_loss(const struct inventory *v, const struct machine *m, const struct certificate *old,
+                             const struct certificate *fresh)
+{
+    struct names names;
+    if (!is_from_directory(v, old))
+        return "an issuer that is not in " CLIENT_CA_FILE;
+    if (!names_from_certificate(old->x509, &names))
+        return "too many names, or a name that is neither a host name nor an IP address";
+    if (sk_X509_num(old->issuers) > 0 && sk_X509_num(old->issuers) > sk_X509_num(fresh->issuers))
+        return "a longer chain, which belongs into " CLIENT_CA_FILE;
+    if (!has_usual_subject(old->x509, m))
+        return "a subject of its own";
+    if (EVP_PKEY_parameters_eq(X509_get0_pubkey(old->x509), fresh->key) != 1)
+        return "another type of key";
+    return has_more_extensions(old->x509, fresh->x509) ? "further extensions" : NULL;
+}
+
+enum ctl_exit hand_edits_save_certificate(const struct inventory *v, const struct machine *m,
+                                          const struct certificate *fresh)
+{
+    struct certificate old = {0};
+    struct path stem = node_names_stem(v, m), cert = path_format("%s.crt", stem.text);
+    bool is_readable = certificate_peek(&old, cert.text);
+    const char *loss = is_readable ? find_loss(v, m, &old, fresh) : NULL;
+    certificate_release(&old);
+    if (is_readable && loss == NULL)
+        return CTL_OK;
+    if (is_readable)
+        ctl_say(CTL_OK, "warning: %s has %s; the new certificate keeps only its host names and IP addresses", cert.text,
+                loss);
+    else
+        ctl_say(CTL_OK,
+                "warning: %s is missing or corrupt; the new certificate has only the names that all nodes share",
+                cert.text);
+    struct path key = path_format("%s.key", stem.text);
+    enum ctl_exit status = file_exists(cert.text) ? file_save_copy(cert.text) : CTL_OK;
+    return status == CTL_OK && is_readable && file_exists(key.text) ? file_save_copy(key.text) : status;
+}
+
+/* ---- The list of machines ---- */
+
+static json_t *read_json(const char *path)
+{
+    char *text = file_read(path);
+    json_t *json = text != NULL ? json_loads(text, 0, NULL) : NULL;
+    free(text);
+    return json;
+}
+
+/* Also collects the names of the copied fields as the keys of `copied`. */
+static void copy_missing_fields(json_t *from, json_t *to, json_t *copied)
+{
+    for (void *field = json_object_iter(from); field != NULL; field = json_object_iter_next(from, field)) {
+        const char *key = json_object_iter_key(field);
+        if (json_object_get(to, key) == NULL && json_object_set(to, key, json_object_iter_value(field)) == 0)
+            json_object_set_new(copied, key, json_true());
+    }
+}
+
+/* Finds the entry of the same node, or of the node that it replaces. */
+static json_t *find_machine(const json_t *machines, const struct machine *m)
+{
+    for (size_t i = 0; i < json_array_size(machines); i++) {
+        int64_t id = json_integer_value(json_object_get(json_array_get(machines, i), "id"));
+        if (id == m->id || machine_succeeds(m, id))
+            return json_array_get(machines, i);
+    }
+    return NULL;
+}
+
+static enum ctl_exit write_with_fields(const char *path, const json_t *json, json_t *copied)
+{
+    for (void *field = json_object_iter(copied); field != NULL; field = json_object_iter_next(copied, field))
+        ctl_say(CTL_OK, "warning: the field '%s' in %s is kept, but has no effect", json_object_iter_key(field), path);
+    char *text = json_dumps(json, JSON_INDENT(2)), *line = NULL;
+    bool is_made = text != NULL && asprintf(&line, "%s\n", text) >= 0;
+    free(text);
+    if (!is_made)
+        return ctl_say(CTL_OUTPUT, "cannot write %s: out of memory", path);
+    enum ctl_exit status = file_write(path, line, FILE_PRIVATE);
+    free(line);
+    return status;
+}
+
+enum ctl_exit hand_edits_write_roster(const struct roster *r, const char *path)
+{
+    json_t *old = read_json(path), *copied = json_object();
+    enum ctl_exit status = roster_write(r, path);
+    json_t *fresh = status == CTL_OK ? read_json(path) : NULL;
+    copy_missing_fields(old, fresh, copied);
+    for (size_t i = 0; i < r->machines.n; i++)
+        copy_missing_fields(find_machine(json_object_get(old, "machines"), &r->machines.all[i]),
+                            json_array_get(json_object_get(fresh, "machines"), i), copied);
+    if (json_object_size(copied) > 0)
+        status = write_with_fields(path, fresh, copied);
+    json_decref(old);
+    json_decref(fresh);
+    json_decref(copied);
+    return status;
+}

@@ -1,0 +1,16 @@
+/* hand_edits.h - keeps or reports what an operator has changed by hand in a cluster's directory. A function that fails
+ * has reported why on standard error. */
+#pragma once
+#include "node/cli/setup/certificate.h"
+#include "node/cli/setup/node_names.h"
+
+/* Call this before a bundle is overwritten or deleted. If it was edited, this warns and saves a copy. */
+enum ctl_exit hand_edits_save_bundle(const struct inventory *v, const char *name);
+/* Call this before `fresh` succeeds the certificate of `m`. If that certificate has more than `fresh` inherits from it,
+ * this warns and saves a copy with the key. */
+enum ctl_exit hand_edits_save_certificate(const struct inventory *v, const struct machine *m,
+                                          const struct certificate *fresh);
+/* Warns about each file that has changed since the nodes' bundles were made. */
+void hand_edits_warn_about_bundles(const struct inventory *v);
+/* Writes the list of machines, with the fields that the operator has added to it. */
+enum ctl_exit hand_edits_write_roster(const struct roster *r, const char *path);
