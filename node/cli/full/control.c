@@ -80,7 +80,7 @@ enum ctl_exit control_start(struct ctl *ctl)
         status = service_start(&s);
     if (status == CTL_OK) {
         startup_use_profile(&l);
-        status = startup_await(ctl, &s, &b, STARTUP_READY, 0);
+        status = startup_await(ctl, &s, &b, (struct startup_wish){STARTUP_READY});
     }
     bundle_release(&b);
     return status;

@@ -3,19 +3,26 @@
  *   check   compares the bundle with what the machine has, and changes nothing
  *   admit   installs the client files, and asks the cluster about a node that has no data yet
  *   write   stops a node that must restart, moves old data aside, and writes the node's files
- *   start   starts or reloads the node, and waits for it
+ *   start   starts or reloads the node, waits for it, and verifies that it uses the certificate and the password
  *
  * The cluster admits a new node before the old one is stopped, so its quorum checks protect a running cluster. The
  * receipt, a copy of the installed bundle, shows which node the machine has. It is written after the old data has been
  * moved and before any new data exists, so an interrupted installation can be repeated. A receipt with neither data nor
- * a bootstrap permit means that the data is lost or not mounted (node/server/member/bootstrap.h). */
+ * a bootstrap permit means that the data is lost or not mounted (node/server/member/bootstrap.h).
+ *
+ * Only the node can judge its settings and the password. If it rejects either, the previous files are restored.
+ * They are also restored if the cluster does not admit the successor of the machine's node. */
 #include "node/cli/full/install.h"
 #include "node/cli/full/admission.h"
 #include "node/cli/setup/client_files.h"
 #include "node/cli/full/data_dir.h"
+#include "node/cli/full/loaded.h"
 #include "node/cli/full/network.h"
 #include "node/cli/full/node_settings.h"
+#include "node/cli/full/overrides.h"
 #include "node/cli/full/startup.h"
+#include "node/cli/full/rollback.h"
+#include "node/cli/setup/credentials.h"
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
@@ -39,6 +46,8 @@ struct install {
     bool keeps_data; /* The data directory holds the bundle's node. */
     bool must_join;  /* The bundle is of an initial member, but the cluster was recovered since. */
     struct join join;
+    struct rollback rollback;
+    bool reloads; /* The node keeps running, and gets a signal. */
 };
 
 /* ---- Check ---- */
@@ -148,6 +157,10 @@ static enum ctl_exit check(struct install *in)
     status = check_data(in);
     if (status == CTL_OK && !in->is_forced)
         status = check_files(in);
+    if (status == CTL_OK)
+        status = credentials_check(&in->layout, in->bundle, in->previous);
+    if (status == CTL_OK)
+        status = overrides_check(&in->layout, in->bundle, in->previous, in->is_forced);
     if (status != CTL_OK || in->is_running)
         return status;
     if (in->data.is_locked && !(in->keeps_data && has_same_address(in)))
@@ -237,18 +250,64 @@ static enum ctl_exit write_node(struct install *in, bool restarts)
 
 /* ---- Start ---- */
 
-static enum ctl_exit start(const struct install *in)
+/* A node that was started with the new files may depend on them, so it gets only its password back. With --force, all
+ * files stay, for a node that can load them only by restarting. */
+static void roll_back(const struct install *in)
+{
+    pid_t pid = service_pid(&in->service);
+    if (pid > 0 && !in->is_forced && rollback_apply(&in->rollback, in->reloads ? ROLLBACK_ALL : ROLLBACK_PASSWORD))
+        kill(pid, SIGHUP);
+}
+
+static enum ctl_exit verify_password(const struct install *in, bool is_logged_in)
 {
     const struct layout *l = &in->layout;
-    pid_t pid = service_pid(&in->service);
-    if (pid == 0 && in->data.is_locked && !in->is_running) {
-        puts("The node was started by other means, and loads a new certificate by itself.");
-        printf("Next: %sholdfast status\n", layout_command_prefix(l).text);
+    struct path path = path_format("%s/" CLIENT_PASSWORD_FILE, l->dir.text);
+    bool is_new = rollback_has_changed(&in->rollback, path.text);
+    if (!loaded_rejects_password(l, in->bundle->node))
         return CTL_OK;
-    }
-    if (pid > 0)
+    if (!is_new && is_logged_in && loaded_has_other_login(in->ctl, l))
+        return ctl_say(
+            CTL_OK, "warning: the node rejects the password in %s; ignore this if you have disabled the user default",
+            path.text);
+    enum ctl_exit status = loaded_report_password(&in->service, in->bundle->node);
+    if (is_new)
+        roll_back(in);
+    return status;
+}
+
+static enum ctl_exit verify(void *arg, bool is_logged_in)
+{
+    const struct install *in = arg;
+    enum ctl_exit status = loaded_check_certificate(&in->service, in->bundle->node);
+    return status == CTL_OK ? verify_password(in, is_logged_in) : status;
+}
+
+/* A node with invalid settings would not load the password. */
+static enum ctl_exit reload(const struct install *in, pid_t pid)
+{
+    enum ctl_exit status = service_check(&in->service);
+    if (status != CTL_OK)
+        roll_back(in);
+    else
         kill(pid, SIGHUP);
-    enum ctl_exit status = service_enable(&in->service);
+    return status;
+}
+
+static enum ctl_exit start(struct install *in)
+{
+    const struct layout *l = &in->layout;
+    struct startup_wish wish = {STARTUP_READY, (int64_t)in->join.replaces, .verify = verify, .arg = in};
+    pid_t pid = service_pid(&in->service);
+    in->reloads = pid > 0;
+    wish.is_foreign = pid == 0 && in->data.is_locked && !in->is_running;
+    if (wish.is_foreign) {
+        puts("The node was started by other means, and loads a new certificate by itself.");
+        return startup_await(in->ctl, &in->service, in->bundle, wish);
+    }
+    enum ctl_exit status = in->reloads ? reload(in, pid) : CTL_OK;
+    if (status == CTL_OK)
+        status = service_enable(&in->service);
     if (status == CTL_OK)
         status = service_start(&in->service);
     if (status != CTL_OK)
@@ -258,8 +317,24 @@ static enum ctl_exit start(const struct install *in)
                "  Log:   %s\n  Stop:  holdfast setup stop%s\n  Start: holdfast setup start%s\n",
                l->log.text, l->arguments.text, l->arguments.text);
     bool has_moved = in->keeps_data && in->previous != NULL && !has_same_address(in);
-    enum startup_goal goal = joins(in) ? STARTUP_VOTER : has_moved ? STARTUP_LISTENING : STARTUP_READY;
-    return startup_await(in->ctl, &in->service, in->bundle, goal, (int64_t)in->join.replaces);
+    wish.goal = joins(in) ? STARTUP_VOTER : has_moved ? STARTUP_LISTENING : STARTUP_READY;
+    return startup_await(in->ctl, &in->service, in->bundle, wish);
+}
+
+static enum ctl_exit apply(struct install *in)
+{
+    credentials_warn(&in->layout, in->bundle, in->previous);
+    rollback_init(&in->rollback, &in->layout);
+    enum ctl_exit status = admit(in);
+    if (status != CTL_OK && in->previous != NULL)
+        rollback_apply(&in->rollback, ROLLBACK_ALL);
+    if (status == CTL_OK)
+        status = write_node(in, !only_refreshes(in));
+    fflush(stdout);
+    if (status == CTL_OK)
+        status = start(in);
+    rollback_release(&in->rollback);
+    return status;
 }
 
 enum ctl_exit install_node(const struct ctl *ctl, const struct bundle *b)
@@ -273,11 +348,7 @@ enum ctl_exit install_node(const struct ctl *ctl, const struct bundle *b)
     service_init(&in.service, &in.layout);
     status = check(&in);
     if (status == CTL_OK)
-        status = admit(&in);
-    if (status == CTL_OK)
-        status = write_node(&in, !only_refreshes(&in));
-    if (status == CTL_OK)
-        status = start(&in);
+        status = apply(&in);
     bundle_release(&in.receipt);
     return status;
 }

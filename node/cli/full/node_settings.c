@@ -96,6 +96,23 @@ enum ctl_exit node_settings_check(const struct layout *l, const struct bundle *b
                    l->settings.text, name);
 }
 
+/* Returns true if a line is removed. The value of such a line may be a secret. */
+static bool print_changes(const struct wanted *w, const struct layout *l)
+{
+    bool removes = false;
+    for (const struct settings_edit *e = w->edits; e < w->edits + w->n; e++) {
+        if (settings_conflict(l->settings.text, e, 1) == NULL)
+            continue;
+        if (e->value == NULL)
+            printf("Removing the setting %s.\n", e->name);
+        else
+            printf("Changing the setting %s from %s to %s.\n", e->name, settings_value(l->settings.text, e->name).text,
+                   e->value);
+        removes |= e->value == NULL;
+    }
+    return removes;
+}
+
 enum ctl_exit node_settings_write(const struct layout *l, const struct bundle *b, const char *listen_host,
                                   enum node_settings_extent extent)
 {
@@ -103,7 +120,7 @@ enum ctl_exit node_settings_write(const struct layout *l, const struct bundle *b
     struct path dir = l->settings;
     wanted_init(&w, l, b, listen_host, extent);
     enum ctl_exit status = file_make_directory(dirname(dir.text), (struct file_access){0755, FILE_OWN, FILE_OWN});
-    if (status == CTL_OK && extent == NODE_SETTINGS_ALL && find_conflict(&w, l) != NULL)
+    if (status == CTL_OK && (extent == NODE_SETTINGS_ALL ? find_conflict(&w, l) != NULL : print_changes(&w, l)))
         status = file_save_copy(l->settings.text);
     return status == CTL_OK ? settings_apply(l->settings.text, w.edits, w.n, layout_for_group(l)) : status;
 }

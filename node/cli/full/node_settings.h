@@ -11,6 +11,7 @@ enum node_settings_extent { NODE_SETTINGS_IDENTITY, NODE_SETTINGS_ADDRESSES, NOD
 bool node_settings_match_cluster(const struct layout *l, const struct bundle *b);
 /* Fails if writing all settings would change or remove one that the operator has made. */
 enum ctl_exit node_settings_check(const struct layout *l, const struct bundle *b, const char *listen_host);
-/* Keeps all other lines. Before NODE_SETTINGS_ALL overrides a line of the operator, the file is saved. */
+/* Keeps all other lines. Prints the lines that it overrides, and saves the file before it drops a line of the
+ * operator. */
 enum ctl_exit node_settings_write(const struct layout *l, const struct bundle *b, const char *listen_host,
                                   enum node_settings_extent extent);

@@ -15,21 +15,22 @@
 
 #define PROBE_MS 2000
 #define POLL_MS 100
-#define DENIALS_MAX 5 /* A node that is reloading its password may deny the first logins. */
+#define DENIALS_MAX 5       /* A node that is reloading its password may deny the first logins. */
+#define TLS_FAILURES_MAX 25 /* A node that is reloading its files may present its old certificate. */
 #define REASON_BYTES 256
 
 struct startup {
     struct ctl ctl; /* With the timeout of one probe. */
     const struct service *service;
     const struct bundle *bundle;
-    enum startup_goal goal;
-    int64_t replaced;
+    struct startup_wish wish;
 
     bool has_replied, is_ready;
-    unsigned n_denials;
-    char reason[REASON_BYTES]; /* Why the goal has not been reached. */
+    unsigned n_denials, n_tls_failures; /* In a row. */
+    char reason[REASON_BYTES];          /* Why the goal has not been reached. */
     struct members members;
-    struct machines silent; /* The other machines that did not reply. */
+    struct machines silent;    /* The other machines that did not reply. */
+    struct machines untrusted; /* Those of them whose certificates come from another CA. */
 };
 
 void startup_use_profile(const struct layout *l)
@@ -57,6 +58,7 @@ static void probe_readiness(struct startup *s)
     const struct resp_value *reply = ask.reply;
     s->has_replied = reply != NULL && (reply->type == RESP_BULK || reply->type == RESP_VERBATIM);
     s->n_denials = cause_is_denial(ask.cause) ? s->n_denials + 1 : 0;
+    s->n_tls_failures = cause_is_tls_failure(ask.cause) ? s->n_tls_failures + 1 : 0;
     if (s->has_replied)
         fields_copy(reply->bytes, "readyz", s->reason, sizeof s->reason);
     else
@@ -84,10 +86,14 @@ static void probe_other_machines(struct startup *s)
         asks[i] = (struct ask){.address = addresses[i].text};
     }
     ask_all(&s->ctl, asks, list->n, 1, (const char *const[]){"PING"});
-    s->silent.n = 0;
-    for (size_t i = 0; i < list->n; i++)
-        if (asks[i].reply == NULL && !cause_is_denial(asks[i].cause) && &list->all[i] != s->bundle->node)
-            s->silent.all[s->silent.n++] = list->all[i];
+    s->silent.n = s->untrusted.n = 0;
+    for (size_t i = 0; i < list->n; i++) {
+        if (asks[i].reply != NULL || cause_is_denial(asks[i].cause) || &list->all[i] == s->bundle->node)
+            continue;
+        s->silent.all[s->silent.n++] = list->all[i];
+        if (asks[i].cause == CAUSE_TLS_UNTRUSTED)
+            s->untrusted.all[s->untrusted.n++] = list->all[i];
+    }
     ask_release(asks, list->n);
 }
 
@@ -100,12 +106,13 @@ static bool is_voter(const struct member *m)
 
 static bool is_done(struct startup *s)
 {
-    if (s->goal != STARTUP_VOTER || !s->is_ready)
-        return s->goal == STARTUP_LISTENING ? s->has_replied : s->is_ready;
+    if (s->wish.goal != STARTUP_VOTER || !s->is_ready)
+        return s->wish.goal == STARTUP_LISTENING ? s->has_replied : s->is_ready;
     if (!is_voter(members_find(&s->members, s->bundle->node->id)))
         snprintf(s->reason, sizeof s->reason, "it is still a learner");
-    else if (members_find(&s->members, s->replaced) != NULL)
-        snprintf(s->reason, sizeof s->reason, "node %" PRId64 ", which it replaces, is still a member", s->replaced);
+    else if (members_find(&s->members, s->wish.replaced) != NULL)
+        snprintf(s->reason, sizeof s->reason, "node %" PRId64 ", which it replaces, is still a member",
+                 s->wish.replaced);
     else
         return true;
     return false;
@@ -114,7 +121,7 @@ static bool is_done(struct startup *s)
 /* A node that has just started lacks a leader for a moment anyway, so this asks the other machines. */
 static bool lacks_quorum(struct startup *s)
 {
-    if (s->goal != STARTUP_READY || !s->has_replied)
+    if (s->wish.goal != STARTUP_READY || !s->has_replied)
         return false;
     probe_other_machines(s);
     size_t n_voters = 0, n_running = 0;
@@ -138,6 +145,13 @@ static void print_node(const struct startup *s, const char *state)
 
 static void print_silent(const struct startup *s)
 {
+    if (s->untrusted.n > 0) {
+        ctl_say(CTL_OK, "warning: this node cannot open connections to %s, whose certificates come from another CA",
+                machines_client_addresses(&s->untrusted).text);
+        puts("Next: install bundles with the same CA on all machines.");
+    }
+    if (s->untrusted.n == s->silent.n)
+        return;
     printf("No reply from %s.\n", machines_client_addresses(&s->silent).text);
     printf("Next: install the remaining bundles, or start those nodes. If they are running, check DNS and the "
            "firewall.\n");
@@ -146,12 +160,12 @@ static void print_silent(const struct startup *s)
 static enum ctl_exit report_done(struct startup *s)
 {
     struct path prefix = layout_command_prefix(s->service->layout);
-    if (s->goal == STARTUP_LISTENING) {
+    if (s->wish.goal == STARTUP_LISTENING) {
         print_node(s, "is running at its new address");
         printf("Next: when all moved nodes are running, run: %sholdfast member relocate\n", prefix.text);
         return CTL_OK;
     }
-    print_node(s, s->goal == STARTUP_VOTER ? "has joined the cluster as a voter" : "is serving clients");
+    print_node(s, s->wish.goal == STARTUP_VOTER ? "has joined the cluster as a voter" : "is serving clients");
     printf("Web UI: https://%s\n", machine_address(s->bundle->node, PORT_WEB).text);
     probe_other_machines(s);
     if (s->silent.n > 0)
@@ -165,7 +179,13 @@ static enum ctl_exit report_no_quorum(const struct startup *s)
 {
     print_node(s, "is running, but cannot serve clients until a majority of the nodes is running");
     print_silent(s);
-    return CTL_OK;
+    return s->untrusted.n > 0 ? CTL_REFUSED : CTL_OK;
+}
+
+static enum ctl_exit report_tls_failure(const struct startup *s)
+{
+    return ctl_say(CTL_REFUSED, "node %" PRId64 " is running, but the client profile cannot connect to it: %s",
+                   s->bundle->node->id, s->reason);
 }
 
 static enum ctl_exit report_denial(const struct startup *s)
@@ -174,7 +194,7 @@ static enum ctl_exit report_denial(const struct startup *s)
     printf("The reply was: %s\n", s->reason);
     printf("Next: run 'holdfast status' with a valid login. A recovered cluster has the passwords of its backup: "
            "see docs/operating/runbook.md#all-nodes-are-lost\n");
-    return CTL_OK;
+    return s->wish.verify != NULL ? CTL_REFUSED : CTL_OK;
 }
 
 static enum ctl_exit report_exit(const struct startup *s)
@@ -199,24 +219,32 @@ static enum ctl_exit report_timeout(const struct startup *s, unsigned timeout_ms
     return CTL_TIMED_OUT;
 }
 
-enum ctl_exit startup_await(const struct ctl *ctl, const struct service *service, const struct bundle *b,
-                            enum startup_goal goal, int64_t replaced)
+static enum ctl_exit verify(const struct startup *s)
 {
-    struct startup s = {.ctl = *ctl, .service = service, .bundle = b, .goal = goal, .replaced = replaced};
+    return s->wish.verify != NULL ? s->wish.verify(s->wish.arg, s->has_replied) : CTL_OK;
+}
+
+enum ctl_exit startup_await(const struct ctl *ctl, const struct service *service, const struct bundle *b,
+                            struct startup_wish wish)
+{
+    struct startup s = {.ctl = *ctl, .service = service, .bundle = b, .wish = wish};
     s.ctl.timeout_ms = PROBE_MS;
     fflush(stdout);
     for (uint64_t deadline_ms = clock_monotonic_ms() + ctl->timeout_ms;; poll(NULL, 0, POLL_MS)) {
         probe_readiness(&s);
         if (s.has_replied)
             probe_members(&s);
-        if (service_has_failed(service))
+        if (service_has_failed(service) && !wish.is_foreign)
             return report_exit(&s);
+        enum ctl_exit status;
         if (is_done(&s))
-            return report_done(&s);
+            return (status = verify(&s)) == CTL_OK ? report_done(&s) : status;
         if (s.n_denials == DENIALS_MAX)
-            return report_denial(&s);
+            return (status = verify(&s)) == CTL_OK ? report_denial(&s) : status;
+        if (s.n_tls_failures == TLS_FAILURES_MAX)
+            return (status = verify(&s)) == CTL_OK ? report_tls_failure(&s) : status;
         if (lacks_quorum(&s))
-            return report_no_quorum(&s);
+            return (status = verify(&s)) == CTL_OK ? report_no_quorum(&s) : status;
         if (clock_monotonic_ms() >= deadline_ms)
             return report_timeout(&s, ctl->timeout_ms);
     }

@@ -12,7 +12,17 @@ enum startup_goal {
     STARTUP_LISTENING, /* The node has moved, so the other nodes may not find it yet. */
 };
 
-/* Waits at most ctl->timeout_ms. `replaced` is the ID of the node that must leave, or 0. Fails if the node exits or the
- * time is over, and has then reported why on standard error. */
+struct startup_wish {
+    enum startup_goal goal;
+    int64_t replaced; /* The ID of the node that must leave, or 0. */
+    bool is_foreign;  /* The node was started by other means than the service. */
+    /* May be NULL. Is called once the node has responded, before its state is printed. A failure ends the wait. With
+     * this function, a rejected login is a failure too. */
+    enum ctl_exit (*verify)(void *arg, bool is_logged_in);
+    void *arg;
+};
+
+/* Waits at most ctl->timeout_ms. Fails if the node exits or the time is over, and has then reported why on standard
+ * error. */
 enum ctl_exit startup_await(const struct ctl *ctl, const struct service *s, const struct bundle *b,
-                            enum startup_goal goal, int64_t replaced);
+                            struct startup_wish wish);

@@ -123,6 +123,17 @@ enum ctl_exit file_save_copy(const char *path)
     return status;
 }
 
+/* The operator's owner and mode are not kept, because they may be the reason why a node cannot read the file. */
+static void report_access(const char *path, struct file_access access)
+{
+    struct stat old;
+    if (stat(path, &old) == 0 &&
+        ((old.st_mode & ALLPERMS) != access.mode || (access.user != FILE_OWN && old.st_uid != access.user) ||
+         (access.group != FILE_OWN && old.st_gid != access.group)))
+        printf("Resetting the owner and mode of %s, which were %u:%u and %o.\n", path, old.st_uid, old.st_gid,
+               old.st_mode & ALLPERMS);
+}
+
 enum ctl_exit file_update(const char *path, const char *text, const char *previous, struct file_access access)
 {
     bool is_edited = file_differs(path, text) && (previous == NULL || file_differs(path, previous));
@@ -131,6 +142,8 @@ enum ctl_exit file_update(const char *path, const char *text, const char *previo
             printf("Kept your version of %s.\n", path);
         return CTL_OK;
     }
+    if (previous != NULL)
+        report_access(path, access);
     enum ctl_exit status = is_edited ? file_save_copy(path) : CTL_OK;
     return status == CTL_OK ? file_write(path, text, access) : status;
 }

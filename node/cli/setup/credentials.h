@@ -1,0 +1,10 @@
+/* credentials.h - checks a node's certificate, key and CA before they are installed. */
+#pragma once
+#include "node/cli/setup/bundle.h"
+#include "node/cli/setup/layout.h"
+
+/* Fails if the node would reject the files that it has after the installation, and has then reported why on standard
+ * error. `previous` is the installed bundle of the same cluster, or NULL. Changes no file. */
+enum ctl_exit credentials_check(const struct layout *l, const struct bundle *b, const struct bundle *previous);
+/* Warns about what the node loses with the bundle's certificate. Call this before the installation. */
+void credentials_warn(const struct layout *l, const struct bundle *b, const struct bundle *previous);

@@ -1,0 +1,207 @@
+"""`holdfast setup` keeps or reports what an operator has changed, and fails if a node does not use its bundle."""
+import glob
+import json
+import os
+import re
+import shutil
+import tempfile
+from pathlib import Path
+
+import yaml
+from certs import Ca, run
+from clocks import LIBRARIES
+from cluster import HOLDFAST, TOP, expect
+from hosts.machines import Machines
+from hosts.packaged_site import PackagedSite
+from releases import release_build
+
+USAGE, REFUSED, INPUT = 2, 5, 8
+SETTINGS, VARIABLES = "/etc/holdfast/holdfast.conf", "/etc/holdfast/holdfast.env"
+SNAPSHOT = "cd /etc/holdfast; ls -A | sort | xargs cksum; stat -c '%n %U:%G %a' * .*installed"
+INSTALL = "holdfast setup install cluster/n1.bundle"
+
+
+class Directory(tempfile.TemporaryDirectory):
+    def __enter__(self):
+        self.path = Path(self.name, "cluster")
+        return self
+
+    def setup(self, verb, *words, **expected):
+        return run(HOLDFAST, "setup", verb, self.path, *words, **expected)
+
+    def text(self, name):
+        return (self.path / name).read_text()
+
+    def edit(self, name, old, new):
+        expect(old in self.text(name), "%s lacks %r", name, old)
+        (self.path / name).write_text(self.text(name).replace(old, new, 1))
+
+    def files(self):
+        return {path.name: path.read_bytes() for path in self.path.iterdir()}
+
+    def expect_names(self, bundle, *names):
+        Path(self.name, "bundled.crt").write_text(json.loads(self.text(bundle + ".bundle"))["cert"])
+        shown = run("openssl", "x509", "-noout", "-ext", "subjectAltName", "-in", self.name + "/bundled.crt")
+        found = re.findall(r"(?:DNS|IP Address):([^,\s]+)", shown)
+        expect(sorted(found) == sorted(names), "%s is valid for %s, not for %s", bundle, found, names)
+        run("openssl", "verify", "-CAfile", self.path / "browser.crt", self.name + "/bundled.crt")
+
+    def targets(self):
+        job, = yaml.safe_load(self.text("prometheus.yml"))["scrape_configs"]
+        return job["static_configs"][0]["targets"]
+
+
+# ---- The cluster's directory ----
+
+def test_further_names_survive_every_command():
+    with Directory() as d:
+        for names in ("", "a,", "a b", "a:7401", "n9=a", "=a", "a.*", "10.0.0.256", "URI:urn:holdfast:node:2",
+                      "a" * 254, ",".join("a%d" % i for i in range(32))):
+            d.setup("create", "n1", "--names", names, status=USAGE)
+            expect(not d.path.exists(), "%r left a directory", names)
+        d.setup("create", "n1", "--names", "a", "--names", "b", status=USAGE, says="commas")
+
+        d.setup("create", "n1", "n2", "n3", "--names", "LB.example.org,n1=192.0.2.1")
+        run(HOLDFAST, "cert", "node", d.path, 2, "n2", "lb.example.org", "fd00::2")
+        expect("warning" not in d.setup("renew"), "a certificate of 'holdfast cert' got a warning")
+        d.expect_names("n1", "n1", "lb.example.org", "192.0.2.1")
+        d.expect_names("n2", "n2", "lb.example.org", "FD00:0:0:0:0:0:0:2")
+        d.setup("move", "n1", "m1")
+        d.setup("replace", "m1")
+        d.setup("replace", "m1", "p1", says="is valid for p1,lb.example.org,192.0.2.1")
+        d.expect_names("p1", "p1", "lb.example.org", "192.0.2.1")
+        d.setup("add", "n4", "--names", "*.n4.example.org", says="all subdomains of n4.example.org")
+        d.expect_names("n4", "n4", "lb.example.org", "*.n4.example.org")
+
+        before = d.files()
+        for names in ("typo", "n3", "n3=192.0.2.1"):
+            d.setup("renew", "--drop-names", names, status=USAGE, says="not a further name")
+        expect(d.files() == before, "a rejected command changed the directory")
+        d.setup("renew", "--drop-names", "lb.example.org", says="Import it into your browser")
+        d.expect_names("p1", "p1", "192.0.2.1")
+        browser = d.text("browser.crt")
+        expect("browser" not in d.setup("renew") and d.text("browser.crt") == browser, "browser.crt has changed")
+
+
+def test_edits_in_the_directory_are_kept_or_reported():
+    with Directory() as d:
+        d.setup("create", "n1", "n2", "fd00::3")
+        expect(d.text("alerts.yml") == Path(TOP, "deploy/monitoring/alerts.yml").read_text(), "the rules differ")
+        d.edit("cluster.json", '"id": 2,', '"id": 2, "rack": "b",')
+        d.edit("prometheus.yml", "15s", "5s")
+        d.edit("alerts.yml", "for: 30s", "for: 31s")
+        d.edit("n1.bundle", '"password": "', '"password": "mine')
+        other = Ca(d.name + "/other")
+        d.edit("ca.crt", "END CERTIFICATE-----\n", "END CERTIFICATE-----\n" + Path(other.ca).read_text())
+        said = d.setup("replace", "n2", "n4")
+        for words in ("'rack'", "ca.crt has changed", "Kept %s/alerts.yml" % d.path, "Copy it to Prometheus"):
+            expect(words in said, "%r is missing from %s", words, said)
+        expect(d.targets() == ["n1:7601", "[fd00::3]:7601", "n4:7601"], "the targets are %s", d.targets())
+
+        run(HOLDFAST, "cert", "node", other.dir, 1, "n1", "public")
+        for name in ("node-1.crt", "node-1.key"):
+            shutil.copy(other.dir + "/" + name, d.path)
+        d.edit("node-3.crt", "END CERTIFICATE-----\n", "END CERTIFICATE-----\n" + Path(other.ca).read_text())
+        os.remove(d.path / "node-4.crt")
+        d.edit("prometheus.yml", "# holdfast setup updates", "#")
+        said = d.setup("renew")
+        for words in ("n1.bundle was edited", "a longer chain", "node-4.crt is missing", "prometheus.yml was not"):
+            expect(words in said, "%r is missing from %s", words, said)
+        d.expect_names("n1", "n1", "public")
+        for name, words in (("n1.bundle.old", "mine"), ("cluster.json", "rack"), ("prometheus.yml", ": 5s"),
+                            ("alerts.yml", "31s"), ("n4.bundle", Path(other.ca).read_text().split("\n")[3])):
+            expect(words in d.text(name), "%s has lost %r", name, words)
+
+        unknown = Ca(d.name + "/unknown").node(1)
+        for ending in (".crt", ".key"):
+            shutil.copy(unknown + ending, d.path)
+        d.setup("renew", says="an issuer that is not in ca.crt")
+        expect(d.text("node-1.key.old") == Path(unknown + ".key").read_text(), "the operator's key is lost")
+
+        d.edit("cluster.json", '"id": 3', '"id": 1')
+        d.setup("renew", status=INPUT, says="the same ID")
+        d.edit("cluster.json", '"id": 1', '"id": 9')
+        d.edit("ca.crt", Path(other.ca).read_text().split("\n")[3], "")
+        d.setup("renew", status=INPUT, says="corrupt")
+
+
+def test_a_directory_of_version_0_3():
+    with Directory() as d:
+        old = release_build("0.3") + "/holdfast"
+        run(old, "setup", "create", d.path, "n1", "10.0.0.2")
+        shutil.copy(d.path / "node-2.crt", d.name + "/installed.crt")
+        expect("warning" not in d.setup("renew"), "an unchanged directory got a warning")
+        run("openssl", "verify", "-CAfile", d.path / "browser.crt", d.name + "/installed.crt")
+        expect(d.targets() == ["n1:7601", "10.0.0.2:7601"], "the targets are %s", d.targets())
+        run(old, "setup", "add", d.path, "n3")
+
+
+# ---- A machine ----
+
+def expect_unchanged(machine, status, says, command=INSTALL):
+    before = machine.run(SNAPSHOT + " || true")
+    machine.run(command, status, says)
+    expect(machine.run(SNAPSHOT + " || true") == before, "a failed installation changed files")
+
+
+def check_rejected_renewals(site):
+    n1 = site.by_name["n1"]
+
+    def renew(script="", clock="+0"):
+        n1.run("%s\nLD_PRELOAD=%s FAKETIME=%s holdfast setup renew cluster --days 1" % (script, library, clock))
+
+    library = glob.glob(LIBRARIES)[0]
+    n1.run("holdfast setup create cluster n1")
+    n1.run(INSTALL)
+    renew(clock="+2d")
+    expect_unchanged(n1, INPUT, "the bundle's certificate: the certificate is not yet valid")
+
+    renew("cp -p /etc/holdfast/node.crt /etc/own.crt; echo HOLDFAST_TLS_CERT_FILE=/etc/own.crt >>" + VARIABLES)
+    expect_unchanged(n1, INPUT, "holdfast.env sets tls_cert_file to /etc/own.crt")
+    n1.run("holdfast setup restart; sed -i /CERT_FILE/d " + VARIABLES)
+    n1.run(INSTALL, REFUSED, "has not loaded /etc/holdfast/node.crt")
+    n1.run("holdfast setup restart; " + INSTALL, says="is serving clients")
+
+    renew("echo second >cluster/password; echo max_clints = 5 >>" + SETTINGS)
+    expect_unchanged(n1, INPUT, "max_clints")
+    n1.run("sed -i /max_clints/d %s; %s" % (SETTINGS, INSTALL))
+    n1.run("REDISCLI_AUTH=second redis-cli --tls --cacert cluster/ca.crt -h n1 -p 7401 config set requirepass second")
+    renew("echo third >cluster/password")
+    expect_unchanged(n1, REFUSED, "rejects the password")
+    expect_unchanged(n1, REFUSED, "rejects the password", "HOLDFAST_PASSWORD=second " + INSTALL)
+    n1.run("holdfast setup stop; " + INSTALL, REFUSED, "the previous password was restored")
+    n1.run("holdfast set k v")
+    return n1
+
+
+def test_install_fails_if_the_node_does_not_use_the_bundle():
+    with Machines("n1") as m:
+        n1 = check_rejected_renewals(m)
+        n1.run("holdfast setup replace cluster n1")
+        expect_unchanged(n1, REFUSED, "If the password has changed")
+
+
+def test_install_fails_under_systemd_slow():
+    with PackagedSite() as site:
+        check_rejected_renewals(site)
+
+
+def test_edits_on_a_machine_are_kept_or_reported():
+    with Machines("n1") as m:
+        n1 = m.by_name["n1"]
+        n1.run("holdfast setup create cluster n1; echo HOLDFAST_REQUIREPASS=mine >>" + VARIABLES)
+        expect_unchanged(n1, INPUT, "holdfast.env sets requirepass")
+        n1.run("sed -i s/REQUIREPASS=mine/METRICS_TLS=no/ %s; %s" % (VARIABLES, INSTALL), says="sets metrics_tls to no")
+
+        own = "cp -r cluster own; holdfast cert node own 1 %s; cat own/node-1.crt >/etc/holdfast/node.crt; "
+        n1.run(own % "n1 public")
+        expect_unchanged(n1, INPUT, "Delete it to use the bundle's certificate")
+        n1.run("cat own/node-1.key >/etc/holdfast/node.key; " + INSTALL, says="Kept your version")
+        n1.run("holdfast setup renew cluster; " + INSTALL, says="--names public")
+        n1.run("chmod 640 /etc/holdfast/node.key; holdfast setup renew cluster; " + INSTALL, says="and 640")
+
+        n1.run("holdfast cert authority next; cp next/ca.* cluster/; holdfast setup renew cluster")
+        n1.run(INSTALL, says="did not trust before")
+        n1.run("sed -i 's/^metrics_listen.*/metrics_listen = 127.0.0.1:9000/' " + SETTINGS)
+        n1.run("holdfast setup move cluster n1 10.79.0.1; holdfast setup install cluster/10.79.0.1.bundle",
+               says="metrics_listen from 127.0.0.1:9000 to 10.79.0.1:7601")
