@@ -11,6 +11,7 @@ import shutil
 from cluster import BUILD, HOLDFASTD, TOP, expect, wait_for
 from hosts.machines import WORKSTATION
 from hosts.packaged_site import NUMBERS, PackagedSite
+from manual_blocks import parse, transcript
 from releases import release_build
 from stock import read
 
@@ -263,6 +264,46 @@ def bad_upgrade(site):
     site.follow("An upgrade goes wrong")
 
 
+# The sections whose examples do not apply to a running cluster of `holdfast setup`.
+NOT_FOR_SETUP = {
+    "health-checks": (),
+    "monitoring": (),
+    "membership": ("Add a node", "Remove a node", "Replace a node", "Change a node's address"),  # As in setup.md.
+    "backups": ("Scheduled backups", "Restore into an empty cluster", "Recover a cluster"),  # Need systemd, or an incident.
+}
+
+
+def examples_of(page):
+    text = read("%s/docs/operating/%s.md" % (TOP, page)).decode()
+    for section in re.split(r"(?m)^##+ ", text)[1:]:
+        heading = section.split("\n")[0]
+        for block in parse(page, section) if heading not in NOT_FOR_SETUP[page] else ():
+            if block.language == "console":
+                yield from (command for command, _ in transcript(block))
+            elif block.language == "sh":
+                yield block.code
+
+
+def operating_pages(site):
+    """The examples of the other operating pages, on the workstation. n3 runs Prometheus."""
+    n3 = site.machines[3]
+    site.run("holdfast setup install cluster/client.bundle; mkdir /srv/backups; holdfast set config:1 a")
+    site.run("REDISCLI_AUTH=$(cat cluster/password) redis-cli --tls --cacert cluster/ca.crt -h n1 -p 7401 acl setuser app")
+    for page in ("monitoring", "health-checks", "backups", "membership"):
+        for example in examples_of(page):
+            site.run("set -o pipefail\n" + example.replace("ssh mon ", "ssh n3 "))
+            if "holdfast drain" in example:
+                site.machines[2].run("systemctl restart holdfast; holdfast status --wait 2m")
+        if page == "monitoring":
+            n3.run("install -d -o nobody /run/series\n"
+                   "setpriv --reuid nobody prometheus --config.file=/etc/prometheus/prometheus.yml "
+                   "--storage.tsdb.path=/run/series &>/run/prometheus.log &")
+    query = "promtool query instant http://localhost:9090 'count(holdfast_ready)'"
+    wait_for(lambda: "=> 3 " in n3.run(query, status=None), 60, "Prometheus to scrape all nodes")
+    n3.run("curl -sf localhost:9090/api/v1/rules", says="HoldfastNoLeader")
+    site.check()
+
+
 def play(kind, *incidents):
     with kind() as site:
         for incident in incidents:
@@ -316,7 +357,7 @@ def test_secured_backups():
 
 
 def test_setup_lost_nodes():
-    play(Setup, most_nodes)
+    play(Setup, operating_pages, most_nodes)
 
 
 def test_setup_failed_entry():

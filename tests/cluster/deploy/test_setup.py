@@ -66,6 +66,15 @@ def check_protection(m: Machines) -> None:
     m.run("REDISCLI_AUTH=$(cat cluster/password) redis-cli --tls --cacert cluster/ca.crt -h n3 -p 7401 info holdfast", says="peer_auth:tls")
 
 
+def check_load_balancer(m: Machines) -> None:
+    """With the changes to haproxy.cfg that connecting.md describes."""
+    write(m.shared + "/haproxy.cfg", read(TOP + "/deploy/haproxy.cfg").replace(b"#default-server check-ssl", b"default-server check-ssl"))
+    m.on("w1", """echo 127.0.0.1 lb.example.org >>/etc/hosts; echo '    option log-health-checks' >>haproxy.cfg
+        haproxy -db -dW -f haproxy.cfg &>/run/haproxy.log &""")
+    wait_for(lambda: len(set(re.findall(r"n\d succeeded", m.on("w1", "cat /run/haproxy.log")))) == 3, 20, "HAProxy's checks to pass")
+    m.on("w1", "HOLDFAST_PROFILE=/etc/holdfast/client.conf holdfast --nodes lb.example.org:6379 get greeting", says="hello")
+
+
 def test_page() -> None:
     page = page_blocks()
     with Machines("n1", "n2", "n3", "n4", "n5", "w1") as m:
@@ -74,10 +83,13 @@ def test_page() -> None:
         said = m.run(installs)
         expect(said.count("cannot serve clients") == 1 and said.count("is serving clients") == 2, "the installations said %s", said)
         m.run(status)
+        m.run(*page.pop("Open the web UI"))
         lua, redis = page.pop("Connect clients")
         expect(m.run(lua).endswith("hello\n"), "the Lua worker did not read the key")
         m.run(redis, says="PONG")
         check_protection(m)
+        m.run(*page.pop("Add further names"))
+        check_load_balancer(m)
 
         add, update = page.pop("Add a machine")
         m.run(add, says="as a voter")
@@ -356,7 +368,7 @@ def test_recovery_from_a_backup_that_predates_the_password_slow() -> None:
         m.reinstall("n1")
         recover = "holdfast recover apply backup.db --into /var/lib/holdfast --members n1:7501"
         m.on("n1", recover)
-        install(m, "n1", says="the passwords of its backup")
+        install(m, "n1", status=REFUSED, says="the passwords of its backup")
         m.on("n1", "holdfast setup stop; rm /var/lib/holdfast/*; %s --forget-users" % recover)
         install(m, "n1", says="is serving clients")
         m.on("n1", "holdfast get greeting", says="hello")
