@@ -15,6 +15,7 @@
 #include "node/cli/full/install.h"
 #include "node/cli/full/admission.h"
 #include "node/cli/setup/client_files.h"
+#include "node/cli/setup/client_login.h"
 #include "node/cli/full/data_dir.h"
 #include "node/cli/full/loaded.h"
 #include "node/cli/full/network.h"
@@ -349,6 +350,8 @@ enum ctl_exit install_node(const struct ctl *ctl, const struct bundle *b)
     status = check(&in);
     if (status == CTL_OK)
         status = apply(&in);
+    if (status == CTL_OK && in.previous != NULL)
+        client_login_report(ctl, &in.layout, in.bundle);
     bundle_release(&in.receipt);
     return status;
 }
