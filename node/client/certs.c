@@ -1,6 +1,7 @@
 /* certs.c - whatever looks like a wish for TLS, an empty HOLDFAST_CA too, gets TLS or an error: passwords must not go
  * out in the clear by a slip. */
 #include "node/client/certs.h"
+#include "store/base/text_file.h"
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -46,5 +47,6 @@ static const char *or_none(const char *path)
 
 struct tls_files certs_files(const struct certs *c)
 {
-    return (struct tls_files){.ca = or_none(c->ca), .cert = or_none(c->cert), .key = or_none(c->key)};
+    return (struct tls_files){
+        .ca = or_none(c->ca), .cert = or_none(c->cert), .key = or_none(c->key), .read = text_file_load};
 }

@@ -6,6 +6,7 @@
 #include "node/client/discovery.h"
 #include "node/client/fields.h"
 #include "node/client/successor.h"
+#include "node/settings/secret_text.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -102,6 +103,10 @@ static int authenticate(struct leader_conn *s, int node, struct channel *ch, int
     if (rc != 0)
         return rc;
     rc = judge_auth(s, node, reply);
+    if (rc != 0 && s->cause == CAUSE_WRONG_PASSWORD && secret_oddity(password) != NULL) {
+        size_t len = strlen(s->message);
+        snprintf(s->message + len, sizeof s->message - len, " (this client's password %s)", secret_oddity(password));
+    }
     resp_value_free(reply);
     return rc;
 }

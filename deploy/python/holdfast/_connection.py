@@ -12,7 +12,8 @@ import redis
 import redis.connection
 
 from ._errors import ProtocolError, from_reply
-from ._profile import Access, Address
+from ._profile import Access, Address, password_oddity
+from ._text_file import pem_path
 from ._values import as_bytes, as_text
 
 Command = Sequence[bytes]
@@ -36,9 +37,11 @@ def _connect_with_tls(connection: Any) -> ssl.SSLSocket:
     """redis-py would trust the system's CAs in addition to the cluster's."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
-    context.load_verify_locations(connection.ca_certs)
+    with pem_path(connection.ca_certs) as ca:
+        context.load_verify_locations(ca)
     if connection.certfile:
-        context.load_cert_chain(connection.certfile, connection.keyfile, password="")
+        with pem_path(connection.certfile) as cert, pem_path(connection.keyfile or connection.certfile) as key:
+            context.load_cert_chain(cert, key, password="")
     with _redis.Connection._connect(connection) as plain:
         return context.wrap_socket(plain, server_hostname=connection.host)
 
@@ -60,6 +63,7 @@ class Connection:
 
     def __init__(self, address: Address, access: Access, database: int, timeout: float) -> None:
         self.address = address
+        self._oddity = password_oddity(access.password or "")
         self.check_at = 0.0  # When to ask this node for the leader again.
         options: dict[str, Any] = {"host": address.host, "port": address.port, "db": database, "parser_class": _Parser,
                                    "socket_timeout": timeout, "socket_connect_timeout": timeout,
@@ -82,7 +86,9 @@ class Connection:
         except BaseException as error:
             self.close()
             if isinstance(error, redis.ResponseError):  # Of AUTH or SELECT.
-                raise from_reply(str(error)) from None
+                has_hint = self._oddity and str(error).startswith("WRONGPASS ")
+                hint = f" (this client's password {self._oddity})" if has_hint else ""
+                raise from_reply(f"{error}{hint}") from None
             if isinstance(error, redis.InvalidResponse):
                 raise ProtocolError(f"{self.address} is not a Holdfast node: {error!s:.100}") from None
             if isinstance(error, (redis.RedisError, OSError)):

@@ -3,6 +3,7 @@
 #include "node/cli/base/ctl.h"
 #include "node/cli/transfer/replace.h"
 #include "store/base/file.h"
+#include "store/base/text_file.h"
 #include <errno.h>
 #include <limits.h>
 #include <openssl/err.h>
@@ -204,9 +205,25 @@ static bool take_chain(struct certificate *c, STACK_OF(X509) * all)
     return c->x509 != NULL;
 }
 
+static BIO *open_pem(const char *path, char why[TEXT_FILE_WHY_MAX])
+{
+    char *text = text_file_load(path, why);
+    if (text == NULL)
+        return NULL;
+    BIO *pem = BIO_new(BIO_s_secmem());
+    if (pem != NULL) {
+        BIO_set_mem_eof_return(pem, 0);
+        BIO_puts(pem, text);
+    }
+    explicit_bzero(text, strlen(text));
+    free(text);
+    return pem;
+}
+
 bool certificate_peek(struct certificate *c, const char *path)
 {
-    return take_chain(c, read_certificates(BIO_new_file(path, "re")));
+    char why[TEXT_FILE_WHY_MAX];
+    return take_chain(c, read_certificates(open_pem(path, why)));
 }
 
 bool certificate_parse(struct certificate *c, const char *text)
@@ -228,13 +245,14 @@ bool certificate_is_issued_by(const struct certificate *c, const struct certific
     return false;
 }
 
-static FILE *open_part(const char *stem, const char *ending)
+static BIO *open_part(const char *stem, const char *ending)
 {
     char path[PATH_MAX];
     snprintf(path, sizeof path, "%s.%s", stem, ending);
-    FILE *file = fopen(path, "re");
+    char why[TEXT_FILE_WHY_MAX] = "out of memory";
+    BIO *file = open_pem(path, why);
     if (file == NULL)
-        ctl_say(CTL_INPUT, "%s: %s%s", path, strerror(errno),
+        ctl_say(CTL_INPUT, "%s: %s%s", path, why,
                 errno == ENOENT
                     ? "; the directory needs ca.crt and ca.key, as 'holdfast cert authority DIR' creates them"
                     : "");
@@ -243,11 +261,10 @@ static FILE *open_part(const char *stem, const char *ending)
 
 static STACK_OF(X509) * load_certificates(const char *stem)
 {
-    FILE *file = open_part(stem, "crt");
+    BIO *file = open_part(stem, "crt");
     if (file == NULL)
         return NULL;
-    STACK_OF(X509) *all = read_certificates(BIO_new_fp(file, BIO_NOCLOSE));
-    fclose(file);
+    STACK_OF(X509) *all = read_certificates(file);
     if (all == NULL)
         ctl_say(CTL_INPUT, "%s.crt is not a certificate in PEM format, or one of its certificates is corrupt", stem);
     return all;
@@ -264,11 +281,11 @@ static int ask_passphrase(char *buffer, int size, int is_writing, void *is_encry
 static bool load_key(struct certificate *c, const char *stem)
 {
     bool is_encrypted = false;
-    FILE *file = open_part(stem, "key");
+    BIO *file = open_part(stem, "key");
     if (file == NULL)
         return false;
-    c->key = PEM_read_PrivateKey(file, NULL, ask_passphrase, &is_encrypted);
-    fclose(file);
+    c->key = PEM_read_bio_PrivateKey(file, NULL, ask_passphrase, &is_encrypted);
+    BIO_free(file);
     if (c->key == NULL)
         ctl_say(CTL_INPUT, "%s.key %s", stem,
                 is_encrypted ? "is encrypted, and the passphrase is missing or wrong"

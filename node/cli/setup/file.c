@@ -1,7 +1,8 @@
 /* file.c - a file is written under a private temporary name, and gets its owner and mode before it gets its name. */
 #include "node/cli/setup/file.h"
-#include "node/settings/settings_file.h"
+#include "store/base/escape.h"
 #include "store/base/file.h"
+#include "store/base/text_file.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <pwd.h>
@@ -12,8 +13,6 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-#define SHELL_SAFE "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/.-_+:@"
 
 struct path path_format(const char *format, ...)
 {
@@ -27,13 +26,12 @@ struct path path_format(const char *format, ...)
 
 struct path path_quote(const char *path)
 {
-    if (path[strspn(path, SHELL_SAFE)] == '\0')
-        return path_format("%s", path);
-    struct path p = {"'"};
-    char *end = p.text + 1;
-    for (; *path != '\0' && end < p.text + sizeof p.text - sizeof "'\\'''"; path++)
-        end = stpcpy(end, *path == '\'' ? "'\\''" : (char[]){*path, '\0'});
-    *end = '\'';
+    struct path p = {""};
+    FILE *to = fmemopen(p.text, sizeof p.text - 1, "w");
+    if (to == NULL)
+        return p;
+    escape_print_shell_word(to, path);
+    fclose(to);
     return p;
 }
 
@@ -54,14 +52,13 @@ bool file_exists(const char *path)
 
 char *file_read(const char *path)
 {
-    struct settings_file file;
-    if (!(path != NULL ? settings_open(&file, path) : settings_open_stream(&file, stdin))) {
-        errno = errno != 0 ? errno : EILSEQ;
-        return NULL;
-    }
-    char *text = strdup(file.next);
-    settings_close(&file);
-    return text;
+    struct buf text = {0};
+    char why[TEXT_FILE_WHY_MAX];
+    if (path != NULL)
+        text_file_read(path, TEXT_FILE_BYTES_MAX, &text, why);
+    else
+        text_file_read_stream(stdin, TEXT_FILE_BYTES_MAX, &text, why);
+    return text.text;
 }
 
 /* Ignores the ends of the last lines, which editors add and remove. */
@@ -110,9 +107,9 @@ enum ctl_exit file_write(const char *path, const char *text, struct file_access 
 
 enum ctl_exit file_save_copy(const char *path)
 {
-    char *text = file_read(path);
+    char why[TEXT_FILE_WHY_MAX], *text = text_file_load(path, why);
     if (text == NULL)
-        return ctl_say(CTL_INPUT, "cannot read %s: %s; move it away", path, strerror(errno));
+        return ctl_say(CTL_INPUT, "cannot read %s: %s; move it away", path, why);
     struct path copy = path_format("%s.old", path);
     for (unsigned i = 2; file_exists(copy.text); i++)
         copy = path_format("%s.old%u", path, i);

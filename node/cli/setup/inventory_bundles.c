@@ -3,6 +3,7 @@
 #include "node/cli/setup/client_files.h"
 #include "node/cli/setup/client_profile.h"
 #include "node/settings/settings_file.h"
+#include "store/base/text_file.h"
 #include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -26,9 +27,9 @@ struct path inventory_bundle_path(const struct inventory *v, const char *user)
 
 static char *read_part(const struct inventory *v, const char *name)
 {
-    char *text = file_read(inventory_path(v, name).text);
+    char why[TEXT_FILE_WHY_MAX], *text = text_file_load(inventory_path(v, name).text, why);
     if (text == NULL)
-        ctl_say(CTL_INPUT, "cannot read %s: %s", inventory_path(v, name).text, strerror(errno));
+        ctl_say(CTL_INPUT, "cannot read %s: %s", inventory_path(v, name).text, why);
     return text;
 }
 

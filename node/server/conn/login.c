@@ -3,6 +3,7 @@
 #include "node/server/conn/login.h"
 #include "node/server/conn/conn_internal.h"
 #include "node/server/conn/denials.h"
+#include "node/server/conn/password_forms.h"
 #include "node/server/dispatch/reply.h"
 #include "node/server/dispatch/rules.h"
 #include "node/server/logging/log.h"
@@ -89,15 +90,24 @@ void login_refuse(struct conn *c, struct bytes user, const char *command)
     denials_note(c, user, &(struct denial){DENIED_AUTH, bytes_of_text(command)}, c->tx.queueing ? "multi" : "toplevel");
 }
 
+/* Sets l->hash to that of the form that matched. */
+static bool opens_with(struct server *s, struct login *l, const struct user *u, struct bytes password)
+{
+    for (size_t i = 0; i < PASSWORD_FORMS; i++)
+        if (password_form_hash(password, i, l->hash) && opens(s, l, u))
+            return true;
+    return false;
+}
+
 bool login_try(struct conn *c, struct bytes user, struct bytes password)
 {
     struct login l = {0};
     struct user u;
     bool is_right = conn_now_ms(c) >= c->login.next_try_ms && /* A transaction could hold many tries. */
-                    user.len <= USER_NAME_BYTES_MAX && password_hash(password, l.hash) && node_user(c->node, user, &u);
+                    user.len <= USER_NAME_BYTES_MAX && node_user(c->node, user, &u);
     if (is_right)
         memcpy(l.user, user.base, user.len);
-    if (!is_right || !opens(c->server, &l, &u)) {
+    if (!is_right || !opens_with(c->server, &l, &u, password)) {
         /* A name that is nobody's may be the password. */
         login_refuse(c, node_user(c->node, user, &u) ? user : bytes_of_text("(unknown)"), "AUTH");
         return false;
