@@ -7,6 +7,17 @@
 #include <stdio.h>
 #include <string.h>
 
+/* The first node of a machine is not an instance. Its port selects it too, because `holdfast status` cannot tell. */
+static void try_first_node(const struct ctl *ctl, unsigned port, struct layout *l)
+{
+    struct layout first;
+    struct bundle b = {0};
+    if (layout_for_node(&first, option_text(ctl->options, "into"), 0) == CTL_OK && file_exists(first.receipt.text) &&
+        bundle_read_node(&b, first.receipt.text) == CTL_OK && b.node->port == port)
+        *l = first;
+    bundle_release(&b);
+}
+
 static enum ctl_exit open_service(const struct ctl *ctl, struct layout *l, struct service *s)
 {
     int64_t instance = 0;
@@ -15,6 +26,8 @@ static enum ctl_exit open_service(const struct ctl *ctl, struct layout *l, struc
     enum ctl_exit status = layout_for_node(l, option_text(ctl->options, "into"), (unsigned)instance);
     if (status != CTL_OK)
         return status;
+    if (instance != 0 && !file_exists(l->receipt.text))
+        try_first_node(ctl, (unsigned)instance, l);
     if (!file_exists(l->receipt.text))
         return ctl_say(CTL_INPUT,
                        "'holdfast setup install' has not installed the node %s in %s; on a machine with several "

@@ -67,7 +67,7 @@ static void print_remains(const struct remains *r)
 {
     char cluster[SHOW_CLUSTER_BYTES], who[32] = "a copy";
     if (r->node_id != 0)
-        snprintf(who, sizeof who, "n%" PRIu64, r->node_id);
+        snprintf(who, sizeof who, "node %" PRIu64, r->node_id);
     printf("%s\n", r->path);
     if (remains_hold_anything(r))
         printf("  source   %s of cluster %s\n", who, show_cluster(r->cluster_id, r->identity.value, cluster));
@@ -82,7 +82,7 @@ static void print_remains(const struct remains *r)
     if (r->was_rejected)
         puts("  note     other nodes rejected this directory, so it may lack writes that its node acknowledged");
     for (size_t i = 0; i < r->n_members; i++)
-        printf("  %-7s  n%" PRIu64 " at %s%s\n", i == 0 ? "members" : "", r->members[i].id, r->members[i].address,
+        printf("  %-7s  node %" PRIu64 " at %s%s\n", i == 0 ? "members" : "", r->members[i].id, r->members[i].address,
                r->members[i].voter ? "" : ", a learner");
     putchar('\n');
 }
@@ -109,7 +109,7 @@ static void print_rebuilt(const struct rebuild *b)
 {
     const struct join *j = &b->join;
     char id[40], contents[SHOW_CONTENTS_BYTES];
-    printf("\n%s is n%" PRIu64 " of the new cluster %s, with %s. Sessions closed and their locks released: %" PRIu64
+    printf("\n%s is node %" PRIu64 " of the new cluster %s, with %s. Sessions closed and their locks released: %" PRIu64
            ".\n",
            b->into, j->node_id, j->cluster_id, show_contents(b->keys, &b->jobs, contents), b->sessions);
     if (b->successor != SUCCESSOR_CLONE)

@@ -161,7 +161,7 @@ def test_certificates_are_read_again():
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=c.context))
         with opener.open("https://127.0.0.1:%d/metrics" % port) as page:
             expect(b"holdfast_tls_expires_timestamp_seconds %d\n" % end() in page.read(), "the metric")
-        c.holdfast("status", status=1, says="the certificate of n1 expires on")
+        c.holdfast("status", status=1, says="the certificate of node 1 (%s) expires on" % c.nodes[0].address())
         expect(before.call("PING") == "PONG", "a connection from before")
 
 

@@ -37,9 +37,9 @@ def test_the_chain_and_the_ca_count_but_an_unrelated_ca_does_not():
         run("openssl", "x509", "-in", node.stem + ".crt", "-out", leaf)
         short_root, short_ours, short_old = reissued(root, root, 4), reissued(ours, root, 5), reissued(old, old, 1)
         for chain, cas, peer_tls, wanted, finding in [
-            ([short_ours], [], "no", ("intermediate", 5, "/CN=ours"), "the intermediate CA certificate of n1 expires"),
+            ([short_ours], [], "no", ("intermediate", 5, "/CN=ours"), "the intermediate CA certificate of node 1 ("),
             ([short_ours], [ours.ca], "require", ("intermediate", 5, "/CN=ours"), None),
-            ([ours.ca], [short_root], "no", ("ca", 4, "/CN=root"), "the CA certificate of n1 expires"),
+            ([ours.ca], [short_root], "no", ("ca", 4, "/CN=root"), "the CA certificate of node 1 ("),
             ([], [short_old, short_ours], "require", ("ca", 5, "/CN=ours"), None),
             ([ours.ca], [short_old, short_root, root.ca], "require", ("node", 100, "/CN=node-1"), None),
         ]:

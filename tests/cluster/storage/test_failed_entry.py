@@ -82,7 +82,7 @@ def test_a_minority_applies_the_entry_and_continues() -> None:
         holdfast(c, "leader", "transfer", "n1")
         with healthy.wire() as w:
             send_bug(w, "bug:kill")
-            index = c.wait_status(r"n2 was killed while applying log entry (\d+).* n3 was killed")[1]
+            index = c.wait_status(r"node 2 \S+ was killed while applying log entry (\d+).* node 3 \S+ was killed")[1]
         wait_for(lambda: healthy.call("SET", "later", 1), 20, "a later write")
         healthy.kill(signal.SIGTERM)
         c.end_processes()

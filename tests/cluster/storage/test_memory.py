@@ -87,7 +87,7 @@ def test_a_follower_that_stays_behind_is_not_ready() -> None:
         c.disk(slow).slow(600000, "sync", "run-")
         write(leader, 20, slow)
         wait_for(lambda: "stopped applying" in slow.info()["readyz"], 30, "the follower to report its stall")
-        holdfast(c, "status", status=1, says="n%d is not ready" % slow.id)
+        holdfast(c, "status", status=1, says="(%s) is not ready" % slow.address())
         c.disk(slow).heal()
         wait_for(lambda: slow.info()["readyz"].startswith("ready"), 60, "the follower to be ready")
 
