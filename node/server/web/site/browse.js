@@ -1,12 +1,12 @@
 // browse.js - the views behind the login. One loop refreshes the panels of the current view, one request at a time.
 import { login, setLogin } from "./base/account.js";
 import { button } from "./base/actions.js";
-import { forgetPermissions, isTemporary, post, receivedBytes } from "./base/api.js";
+import { forgetPermissions, isDenied, isTemporary, post, receivedBytes } from "./base/api.js";
 import { html, name, note, show } from "./base/draw.js";
 import { loginCard } from "./base/login.js";
 import { patch } from "./base/patch.js";
 import { ReplyError } from "./base/resp.js";
-import { currentRoute, href } from "./base/route.js";
+import { currentRoute, href, link } from "./base/route.js";
 import { label } from "./base/text.js";
 import { showOwnLocks } from "./cluster/own_locks.js";
 import { DATA_VIEWS } from "./data/views.js";
@@ -45,6 +45,7 @@ function endLogin(message) {
 }
 
 async function logOut() {
+  patch(document.getElementById("outcome"));
   const confirmed = await post("logout", "", login.token).then(() => true, () => false);
   endLogin(confirmed ? "" : "This tab has discarded the login, but the node did not confirm the logout.");
 }
@@ -94,6 +95,10 @@ function showFailure(route, error) {
   }
 }
 
+/** @param {Route} route @param {Error} error @returns {HTMLElement} */
+const errorPanel = (route, error) => html("div", {}, isDenied(error) && html("p", {}, "You may not see this."),
+  html("p", { class: "trouble bad" }, label(error.message, 400)), html("p", {}, link({ tab: VIEWS[route.tab].tab }, "Back to the list")));
+
 /** @param {Route} route @param {() => boolean} isCurrent */
 async function refreshPanels(route, isCurrent) {
   drawFrame(route);
@@ -103,7 +108,7 @@ async function refreshPanels(route, isCurrent) {
     if (LOGIN_ERRORS.includes(content?.code)) throw content;
     if (isTemporary(content)) return showFailure(route, content);
     if (content instanceof Error && !(content instanceof ReplyError)) reportError(content);
-    patch(element(id), content instanceof Error ? html("p", { class: "trouble bad" }, label(content.message, 400)) : content);
+    patch(element(id), content instanceof Error ? errorPanel(route, content) : content);
     element(id).dataset.route = href(route);
     element(id).classList.remove("outdated");
   }

@@ -1,6 +1,6 @@
 // actions.js - buttons that change something: their permission, their question, and the report of their outcome. An action
 // is never sent twice. If its outcome is unknown, the report says so.
-import { act, may, succeeded } from "./api.js";
+import { act, may, read, succeeded } from "./api.js";
 import { html } from "./draw.js";
 import { patch } from "./patch.js";
 import { ReplyError } from "./resp.js";
@@ -14,7 +14,8 @@ import { label } from "./text.js";
  * @property {string} label
  * @property {Command} command The button appears only if the user may run it.
  * @property {"primary" | "danger"} [kind]
- * @property {{title: any, text?: any, fields?: Field[]}} [ask] A question that the user must confirm.
+ * @property {{title: any, text?: any, fields?: Field[], check?: (answers: Object<string, string>) => ?string}} [ask] A question
+ *   that the user must confirm. `check` returns what is wrong with the answers.
  * @property {(reply: any) => any} [outcome] Describes the reply to `command`.
  * @property {(answers: Object<string, string>, progress: Progress) => Promise<any>} [run] Replaces `command` and `outcome`.
  */
@@ -30,6 +31,10 @@ export const button = (text, onclick, attributes = {}) => Object.assign(html("bu
 /** @param {Command} command @returns {Promise<any>} Rejects with the command's error. */
 export const send = async (...command) => succeeded((await act([command]))[0]);
 
+/** A read before an action. If it fails, the action has not been sent. @param {Command} command @returns {Promise<any>} */
+export const readFirst = (...command) => read(0, ...command)
+  .catch((error) => Promise.reject(error instanceof ReplyError && error.code !== "UNKNOWN" ? error : new Outdated("the current state cannot be read.")));
+
 /** @param {Field} field @returns {HTMLElement} */
 function input({ name, label: text, value = "", choices, isRequired }) {
   const control = choices ? html("select", { name }, Object.entries(choices).map(([choice, shown]) => html("option", { value: choice }, shown)))
@@ -38,14 +43,17 @@ function input({ name, label: text, value = "", choices, isRequired }) {
 }
 
 /** The focus begins on "Back", so that a repeated key press confirms nothing. @param {Action} action @returns {Promise<?Object<string, string>>} */
-function ask({ label: verb, kind, ask: { title, text, fields = [] } }) {
+function ask({ label: verb, kind, ask: { title, text, fields = [], check } }) {
   return new Promise((resolve) => {
-    const back = button("Back", () => dialog.close(), { autofocus: "" });
-    const form = html("form", {}, html("h2", { id: "question-title" }, title), text && html("p", {}, text), fields.map(input),
+    const back = button("Back", () => dialog.close(), { autofocus: "" }), problem = html("p", { class: "trouble bad", role: "alert" });
+    const form = html("form", {}, html("h2", { id: "question-title" }, title), text && html("p", {}, text), fields.map(input), problem,
       html("div", { class: "actions" }, back, html("button", { class: kind ?? "primary" }, verb.replace(/…$/, ""))));
     form.onsubmit = (event) => {
       event.preventDefault();
-      resolve(Object.fromEntries(new FormData(form)));
+      const answers = Object.fromEntries(new FormData(form));
+      problem.textContent = check?.(answers) ?? "";
+      if (problem.textContent) return;
+      resolve(answers);
       dialog.close();
     };
     dialog.onclose = () => resolve(null);
@@ -71,6 +79,7 @@ async function run(action, answers) {
   const stop = button("Stop", () => Object.assign(progress, { isStopped: true }));
   const progress = { isStopped: false, tone: "good", report: (...text) => report("blue", [soFar = text, " so far…"], stop) };
   running = progress;
+  document.body.classList.add("busy");
   report("blue", "Working…");
   try {
     const text = await (action.run ? action.run(answers, progress) : send(...action.command).then(action.outcome));
@@ -79,6 +88,7 @@ async function run(action, answers) {
     report("bad", [soFar && [soFar, ". The next part failed. "], failure(error)], button("Close", clear));
   }
   running = null;
+  document.body.classList.remove("busy");
   dispatchEvent(new Event("acted"));
 }
 
@@ -96,10 +106,10 @@ export async function buttons(actions) {
     .map((action) => button(action.label, () => perform(action), { class: action.kind ?? "", "data-key": action.label })));
 }
 
-/** An open question and a finished report belong to the view that the user has left. */
+/** An open question and the report of a success belong to the view that the user has left. Other reports stay until they are closed. */
 function leaveView() {
   dialog.close();
-  if (!running) clear();
+  if (bar.querySelector(".good")) clear();
 }
 
 addEventListener("hashchange", leaveView);
@@ -107,3 +117,4 @@ addEventListener("login", () => {
   if (running) running.isStopped = true;
   leaveView();
 });
+addEventListener("beforeunload", (event) => running && event.preventDefault());

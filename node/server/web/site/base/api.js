@@ -11,7 +11,7 @@ import { ReplyError, decode, encode, fromArray, toArray } from "./resp.js";
  * @property {boolean} isComplete The user may read no other names.
  */
 
-const TIMEOUT_MS = 15000, RETRIES_MS = [100, 200, 400, 800], SCOPE_FRESH_MS = 5000;
+const TIMEOUT_MS = 15000, RETRIES_MS = [100, 200, 400, 800], SCOPE_FRESH_MS = 5000, PERMISSIONS_FRESH_MS = 30000;
 const BATCH_COMMANDS_MAX = 256, BATCH_BYTES_MAX = 256 * 1024;
 const PERMANENT_ERRORS = ["NOPERM", "TOOLARGE", "WRONGTYPE", "NOSESSION", "NOTFOUND", "COMPACTED", "ERR"];
 const denied = new Map(), allowed = new Map();
@@ -29,6 +29,7 @@ export function forgetPermissions() {
   allowed.clear();
 }
 
+setInterval(forgetPermissions, PERMISSIONS_FRESH_MS);
 addEventListener("login", () => {
   forgetPermissions();
   known = null;

@@ -40,8 +40,8 @@ export const pager = (summary, pages) => html("p", { class: "pager" }, html("spa
 /** The pager of something that is read by offset. @param {Route} route @param {string} field @param {number} step @param {number} total @param {string} unit */
 export function offsetPager(route, field, step, total, unit) {
   const at = position(route[field]), to = (offset) => ({ ...route, [field]: offset || undefined });
-  const range = at < total ? `${(at + 1).toLocaleString("en")}–${Math.min(at + step, total).toLocaleString("en")}` : "none";
-  return (at > 0 || total > step) && pager(`${unit} ${range} of ${total.toLocaleString("en")}`, {
+  const range = `${(at + 1).toLocaleString("en")}–${Math.min(at + step, total).toLocaleString("en")}`;
+  return (at > 0 || total > step) && pager(`${at < total ? `${unit} ${range} of` : `This page is after the last of the ${unit}:`} ${total.toLocaleString("en")}`, {
     First: at > 0 && to(0), Previous: at > 0 && to(Math.max(0, at - step)), Next: at + step < total && to(at + step),
     Last: at + step < total && to(Math.floor((total - 1) / step) * step),
   });

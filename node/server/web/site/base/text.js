@@ -4,7 +4,7 @@ import { bytes as size, faint, html } from "./draw.js";
 import { fromArray, toArray } from "./resp.js";
 
 const UTF8_RUN = /((?:[\0-\x7f]|[\xc2-\xdf][\x80-\xbf]|(?:\xe0[\xa0-\xbf]|[\xe1-\xec\xee\xef][\x80-\xbf]|\xed[\x80-\x9f]|(?:\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf])[\x80-\xbf]){1,4096})/;
-const HIDDEN = /([\p{C}\p{Zl}\p{Zp}]+)/u, HIDDEN_IN_LINES = /((?:(?![\n\t])[\p{C}\p{Zl}\p{Zp}])+)/u;
+const HIDDEN = /([\p{C}\p{Zl}\p{Zp}]+)/u, HIDDEN_IN_LINES = /((?:(?![\n\t]|\u200c|\u200d)[\p{C}\p{Zl}\p{Zp}])+)/u;
 const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:"]+/g;
 const INDENT_MAX = 32;
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });

@@ -1,5 +1,5 @@
 // job.js - one job: why it failed, its payload, its result and its attempts.
-import { buttons } from "../base/actions.js";
+import { Outdated, buttons, readFirst, send } from "../base/actions.js";
 import { badge, count, factList, html, note } from "../base/draw.js";
 import { link } from "../base/route.js";
 import { block, label } from "../base/text.js";
@@ -9,20 +9,27 @@ import { JOB_TONES } from "./states.js";
 /** @typedef {import("../base/route.js").Route} Route */
 
 /** @param {string} queue @param {any} job @returns {Array<import("../base/actions.js").Action | false>} */
-function actions(queue, { id, state, workflow }) {
-  const command = (verb) => ["QUEUE", verb, queue, id], isFinished = ["done", "dead", "canceled"].includes(state);
-  const outcome = (text) => (reply) => (reply === 0n ? "Nothing was done: the job's state has changed." : text);
+function actions(queue, { id, state, token, workflow }) {
+  const isFinished = ["done", "dead", "canceled"].includes(state), isRun = workflow === `${queue}:${id}`;
+  const action = (verb, outcome, rest) => ({
+    ...rest, command: ["QUEUE", verb, queue, id],
+    async run() {
+      const now = await readFirst("QUEUE", "GET", queue, id, "BRIEF");
+      if (now?.state !== state || now.token !== token || await send("QUEUE", verb, queue, id) === 0n) throw new Outdated("the job has changed meanwhile.");
+      return outcome;
+    },
+  });
   return [
-    (state === "dead" || state === "canceled") && { label: "Retry", kind: "primary", command: command("RETRY"), outcome: outcome("The job is waiting for a worker.") },
-    state === "delayed" && !workflow && { label: "Run now", kind: "primary", command: command("RETRY"), outcome: outcome("The job is waiting for a worker.") },
-    !isFinished && {
-      label: "Cancel the job", kind: "danger", command: command("CANCEL"), outcome: outcome("The job was canceled."),
+    (state === "dead" || state === "canceled") && action("RETRY", "The job is waiting for a worker.", { label: "Retry", kind: "primary" }),
+    state === "delayed" && !workflow && action("RETRY", "The job is waiting for a worker.", { label: "Run now", kind: "primary" }),
+    !isFinished && action("CANCEL", "The job was canceled.", {
+      label: "Cancel the job", kind: "danger",
       ask: { title: ["Cancel the job ", label(id), "?"], text: [state === "active" ? "Its worker loses the job." : "The job will not run.", workflow && " Its run cannot continue."] },
-    },
-    isFinished && {
-      label: "Remove", kind: "danger", command: command("REMOVE"), outcome: outcome("The job was removed."),
+    }),
+    isFinished && !isRun && action("REMOVE", "The job was removed.", {
+      label: "Remove", kind: "danger",
       ask: { title: ["Remove the job ", label(id), "?"], text: "Its payload, result and errors are deleted, and its ID can be used again. This cannot be undone." },
-    },
+    }),
   ];
 }
 

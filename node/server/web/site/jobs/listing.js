@@ -1,12 +1,14 @@
 // listing.js - a page of jobs or runs, and the user's selection in it. While something is selected the page is not read
 // again, so that no row moves under the pointer.
-import { act } from "../base/api.js";
+import { Outdated } from "../base/actions.js";
+import { act, readAll } from "../base/api.js";
 import { count, html, several, table } from "../base/draw.js";
 import { ReplyError } from "../base/resp.js";
 import { href } from "../base/route.js";
 import { label } from "../base/text.js";
 
 /** @typedef {import("../base/route.js").Route} Route */
+/** @typedef {import("../base/api.js").Command} Command */
 /** @typedef {{items: any[], next: ?string}} Page `next` is the cursor of the next page. */
 /** @typedef {{n: number, skipped: number, reason: ?string}} Tally */
 
@@ -65,11 +67,25 @@ export function selectableTable(selected, columns, items, nameOf, cells) {
     table(columns, items.map(row))];
 }
 
-/** Runs one command for each item. A reply of 0 means that the item has changed. @param {Tally} tally @param {any[][]} commands */
-export async function sendEach(tally, commands) {
+/**
+ * Changes jobs or runs, unless they have changed since the page showed them.
+ * @param {Tally} tally
+ * @param {string[]} names
+ * @param {object} how
+ * @param {(name: string) => Command} how.get Reads one.
+ * @param {(item: any) => ?string} how.objection Why that one must not be changed, if it must not.
+ * @param {(name: string) => Command} how.change Its reply is 0 if it has done nothing.
+ * @returns {Promise<Tally>}
+ */
+export async function changeEach(tally, names, { get, objection, change }) {
+  const skip = (reason) => Object.assign(tally, { skipped: tally.skipped + 1, reason });
+  const items = await readAll(0, names.map(get)).catch(() => Promise.reject(new Outdated("the current state cannot be read.")));
+  const reasons = items.map((item) => (item instanceof ReplyError ? item.message : item === null ? "it no longer exists" : objection(item)));
+  const commands = names.filter((_, i) => !reasons[i]).map(change);
+  reasons.filter(Boolean).forEach(skip);
   for (const reply of commands.length > 0 ? await act(commands) : []) {
     if (reply?.code === "UNKNOWN") throw reply;
-    if (reply instanceof ReplyError || reply === 0n) Object.assign(tally, { skipped: tally.skipped + 1, reason: reply.message ?? "its state has changed" });
+    if (reply instanceof ReplyError || reply === 0n) skip(reply.message ?? "its state has changed");
     else tally.n++;
   }
   return tally;

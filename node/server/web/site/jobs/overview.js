@@ -1,11 +1,11 @@
 // overview.js - the Jobs tab after a login: what needs attention, and the user's queues.
-import { isDenied, nullIfDenied, readAll, scope } from "../base/api.js";
-import { about, badge, count, faint, html, note, several } from "../base/draw.js";
+import { isDenied, may, nullIfDenied, readAll, scope } from "../base/api.js";
+import { about, badge, code, count, faint, html, note, several } from "../base/draw.js";
 import { link, pagedTable, pager } from "../base/route.js";
 import { label } from "../base/text.js";
 import { ago, duration, errorLine, hasLevel4, queueLink, readTimed, runLink, searchForm, section } from "./parts.js";
 import { isStalled } from "./queue.js";
-import { readRuns, runBadge, runCounts } from "./runs.js";
+import { MISMATCH, isMismatched, readRuns, runBadge, runCounts } from "./runs.js";
 import { readSchedules, scheduleLink, scheduleProblem } from "./schedules.js";
 
 /** @typedef {import("../base/route.js").Route} Route */
@@ -39,6 +39,20 @@ async function runIncidents(state, total) {
   return { runs, rows: [runs.map((run) => incident([runLink(run.name), " ", runBadge(run)], ago(run["changed-at"]), text(run))), hasMore && more({ tab: "runs", state }, all)] };
 }
 
+/** @returns {Promise<any[]>} */
+async function mismatchIncidents() {
+  const filter = { state: "idle", search: MISMATCH }, page = await hasLevel4() && await readRuns(filter, SHOWN + 1, RUN_READS_MAX).catch(nullIfDenied);
+  const runs = page?.items?.filter(isMismatched) ?? [];
+  return [runs.slice(0, SHOWN).map((run) => incident([runLink(run.name), " ", runBadge(run)], ago(run["changed-at"]), errorLine(run.error, 300))),
+    runs.length > SHOWN && more({ tab: "runs", ...filter }, "All runs that do not fit the code")];
+}
+
+/** @returns {Promise<any>} */
+async function missingPermissions() {
+  const groups = ["queue", "workflow", "schedule"], isAllowed = await may(groups.map((group) => [group, "LIST"]));
+  return isAllowed.includes(false) && note("This page is incomplete, because you lack these permissions:", groups.map((group, i) => !isAllowed[i] && [" ", code(`+${group}|list`)]));
+}
+
 /** A queue is left out if all its dead jobs belong to runs that are shown. @param {any[]} queues @param {any[]} shownRuns @returns {Promise<any[]>} */
 async function deadIncidents(queues, shownRuns) {
   const nShown = (queue) => shownRuns.filter((run) => run.queue === queue.name && run["job-state"] === "dead").length;
@@ -46,9 +60,10 @@ async function deadIncidents(queues, shownRuns) {
   const pages = await readAll(0, dying.slice(0, SHOWN).map((queue) => ["QUEUE", "JOBS", queue.name, "STATE", "dead", "COUNT", 1, "BRIEF", ...order]));
   const row = (page, i) => {
     const job = isDenied(page) ? null : page[1][0];
-    return incident([queueLink(dying[i].name, "dead"), " ", badge("bad", several(Number(dying[i].dead), "dead job"))], job && ago(job["finished-at"]), errorLine(job?.error, 300));
+    return incident([queueLink(dying[i].name, "dead"), " ", badge("bad", several(Number(dying[i].dead), "dead job"))], job && ago(job["finished-at"]),
+      errorLine(job?.error, 300), job?.parent && [faint(" in the run "), runLink(job.parent)]);
   };
-  return [pages.map(row), dying.length > SHOWN && note(`${several(dying.length - SHOWN, "more queue")} below have dead jobs.`)];
+  return [pages.map(row), dying.length > SHOWN && note(`Further queues with dead jobs: ${count(dying.length - SHOWN)}.`)];
 }
 
 /** @param {any[]} queues @returns {Promise<any[]>} */
@@ -70,7 +85,7 @@ async function scheduleIncidents() {
 async function attention(queues, isPartial) {
   const counts = await runCounts(), stopped = await runIncidents("stopped", counts?.stopped), failed = await runIncidents("failed", counts?.failed);
   const awaiting = await runIncidents("awaiting", counts && counts.idle + counts.running === 0n ? 0n : undefined);
-  const rows = html("div", {}, stopped.rows, failed.rows, await deadIncidents(queues, [...stopped.runs, ...failed.runs]),
+  const rows = html("div", {}, await missingPermissions(), stopped.rows, counts?.idle !== 0n && await mismatchIncidents(), failed.rows, await deadIncidents(queues, [...stopped.runs, ...failed.runs]),
     await scheduleIncidents(), await unservedIncidents(queues), awaiting.rows);
   return section("Needs attention", isPartial && "in the queues listed below", rows.hasChildNodes() ? rows : note("Nothing needs your attention."));
 }

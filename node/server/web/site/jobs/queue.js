@@ -3,35 +3,41 @@
 import { buttons, send } from "../base/actions.js";
 import { nullIfDenied, read } from "../base/api.js";
 import { badge, count, factList, faint, html, note, several, table } from "../base/draw.js";
-import { link, pagedTable, pager } from "../base/route.js";
+import { currentRoute, href, link, pagedTable, pager } from "../base/route.js";
 import { label } from "../base/text.js";
-import { collect, describeTally, heldPage, newTally, selectableTable, sendEach } from "./listing.js";
+import { changeEach, collect, describeTally, heldPage, newTally, selectableTable } from "./listing.js";
 import { ago, callout, duration, errorLine, filterTabs, hasLevel4, heading, jobLink, readTimed, runLink, searchForm, section } from "./parts.js";
 import { JOB_TONES } from "./states.js";
 
 /** @typedef {import("../base/route.js").Route} Route */
 /** @typedef {import("../base/actions.js").Action} Action */
 
-const PREVIEW_BYTES = 100, CAUSES_SHOWN = 8, CAUSE_READS_MAX = 100, UNSERVED_MS = 10000;
+const PREVIEW_BYTES = 100, CAUSES_SHOWN = 8, CAUSE_READS_MAX = 100, UNSERVED_MS = 10000, BULK_JOBS = 1000;
 const OPEN_STATES = ["waiting", "delayed", "active"];
 let info = null, causes = {};
 addEventListener("login", () => (causes = {}));
 
 /** @param {any} queue @returns {boolean} True if jobs have been waiting for a while, and none is active. */
 export const isStalled = (queue) => queue.waiting > 0 && queue.active === 0n && !queue.paused && queue.oldest > UNSERVED_MS;
-/** @param {Route} route @returns {string} */
-const stateOf = (route) => (Object.hasOwn(JOB_TONES, route.state) ? route.state : info.dead > 0 ? "dead" : "waiting");
 /** @param {Route} route @returns {string[]} */
 const filters = ({ search, cause }) => [...(search ? ["SEARCH", search] : []), ...(cause === undefined ? [] : ["MATCH", cause])];
 
 // ---- The heading ----
 
+/** The state goes into the URL, so that the list and its buttons do not change when the last dead job leaves. @param {Route} route */
+function chooseState(route) {
+  if (route.batch || Object.hasOwn(JOB_TONES, route.state) || href(route) !== href(currentRoute())) return;
+  route.state = info.dead > 0 ? "dead" : "waiting";
+  history.replaceState(null, "", href(route));
+}
+
 /** @param {Route} route @returns {Promise<any>} */
-export async function queueHeading({ name = "" }) {
-  const path = link({ tab: "jobs" }, "Queues");
+export async function queueHeading(route) {
+  const { name = "" } = route, path = link({ tab: "jobs" }, "Queues");
   info = null;
   info = await readTimed("QUEUE", "INFO", name);
   if (!info) return heading(path, label(name), null, note("This queue does not exist."));
+  chooseState(route);
   const toggle = info.paused ? { label: "Resume", kind: "primary", command: ["QUEUE", "RESUME", name], outcome: () => "The queue hands out jobs again." }
     : { label: "Pause", command: ["QUEUE", "PAUSE", name], outcome: () => "The queue is paused. Its active jobs continue." };
   return heading(path, [label(name, 512), info.paused > 0 && [" ", badge("warn", "paused")]], await buttons([toggle]), factList([
@@ -54,26 +60,31 @@ const actionsOnSelection = (name, state, ids) => Object.entries(VERBS).filter(([
   .map(([key, { word = key, verb, past, kind, text }]) => ({
     label: `${verb} ${several(ids.length, "job")}`, kind, command: ["QUEUE", word, name, ""],
     ask: { title: [`${verb} ${several(ids.length, `${state} job`)} of `, label(name), "?"], text },
-    run: async (_, progress) => describeTally(await sendEach(newTally(), ids.map((id) => ["QUEUE", word, name, id])), past, "job", progress),
+    run: async (_, progress) => describeTally(await changeEach(newTally(), ids, {
+      get: (id) => ["QUEUE", "GET", name, id, "BRIEF"], change: (id) => ["QUEUE", word, name, id],
+      objection: (job) => (job.state !== state ? `it is ${job.state} now` : key === "RUN" && job.workflow && "its run decides when it continues"),
+    }), past, "job", progress),
   }));
 
-/** All jobs that the filters select, on every page. @param {Route} route @param {string} state @returns {Action | false} */
+/** All jobs that the filters select, on every page, but no more than the question names. @param {Route} route @param {string} state @returns {Action | false} */
 function actionOnAll(route, state) {
   if (state !== "dead" && !OPEN_STATES.includes(state)) return false;
   const { verb, past, kind, text } = VERBS[state === "dead" ? "RETRY" : "CANCEL"], isFiltered = filters(route).length > 0;
+  const total = Math.max(1, Number(info[state]));
   const command = [...(state === "dead" ? ["QUEUE", "RETRYMANY", route.name] : ["QUEUE", "CANCELMANY", route.name, state]), ...filters(route)];
   const which = [route.search && [" that contain ", label(route.search)], route.cause !== undefined && [" with the error ", label(route.cause)]];
   return {
     label: isFiltered ? `${verb} all that match` : `${verb} all`, kind, command,
-    ask: { title: [`${verb} all ${isFiltered ? `${state} jobs` : several(Number(info[state]), `${state} job`)} of `, label(route.name), which, "?"], text },
+    ask: { title: [`${verb} all ${isFiltered ? `${state} jobs` : several(total, `${state} job`)} of `, label(route.name), which, "?"], text },
     async run(_, progress) {
       const tally = newTally();
-      for (let cursor = "0", isFirst = true; (isFirst || cursor !== "0") && !progress.isStopped; isFirst = false) {
-        const page = await send(...command, "CURSOR", cursor);
+      let cursor = "0";
+      do {
+        const page = await send(...command, "CURSOR", cursor, "COUNT", Math.min(BULK_JOBS, total - tally.n));
         Object.assign(tally, { n: tally.n + Number(page.retried ?? page.canceled), skipped: tally.skipped + Number(page.skipped ?? 0), reason: page["skip-reason"] ?? tally.reason });
         progress.report(`${past} ${several(tally.n, "job")}`);
         cursor = page.cursor;
-      }
+      } while (cursor !== "0" && tally.n < total && !progress.isStopped);
       return describeTally(tally, past, "job", progress);
     },
   };
@@ -104,8 +115,8 @@ function readJobs(route, state, canSearch) {
 /** @param {Route} route @returns {Promise<any>} */
 export async function queueJobs(route) {
   if (!info) return null;
-  const { name, search } = route, state = route.batch ? "batch" : stateOf(route), canSearch = await hasLevel4();
-  const { items, next, selected } = await heldPage({ ...route, state }, () => readJobs(route, state, canSearch));
+  const { name, search } = route, state = route.batch ? "batch" : route.state, canSearch = await hasLevel4();
+  const { items, next, selected } = await heldPage(route, () => readJobs(route, state, canSearch));
   const first = { ...route, state: route.batch ? undefined : state, cursor: undefined }, columns = COLUMNS[state];
   const onSelection = await buttons(actionsOnSelection(name, state, [...selected])), canSelect = onSelection.hasChildNodes();
   const cells = (job) => [html("span", {}, jobLink(name, job.id), job.workflow && html("div", {}, faint("run "), runLink(job.workflow))),
@@ -139,7 +150,7 @@ async function countCauses(name) {
 
 /** The dead jobs are counted again only if they have changed. @param {Route} route @returns {Promise<any>} */
 export async function queueCauses(route) {
-  if (!info || route.batch || stateOf(route) !== "dead" || info.dead < 2 || !await hasLevel4()) return null;
+  if (!info || route.batch || route.state !== "dead" || info.dead < 2 || !await hasLevel4()) return null;
   const version = `${info.dead} ${info["total-dead"]} ${route.name}`;
   if (causes.version !== version || causes.isAbandoned) causes = { version, ...await countCauses(route.name) };
   const row = ({ cause, count: n }) => [link({ tab: "queue", name: route.name, state: "dead", cause }, label(cause)), count(n)];

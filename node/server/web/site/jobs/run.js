@@ -8,15 +8,15 @@ import { block, label } from "../base/text.js";
 import { itemTable, mapProgress, readFailedItems } from "./items.js";
 import { callout, duration, failedAttempts, hasLevel4, heading, jobLink, moment, nowMs, queueLink, readTimed, runLink, section, storedValue, took } from "./parts.js";
 import { answerWait, retryFrom, runActions } from "./run_actions.js";
-import { RETRIED_STATES, isAwaiting, runBadge, stepName } from "./runs.js";
+import { RETRIED_STATES, isAwaiting, isCause, isMismatched, runBadge, stepName } from "./runs.js";
 import { STEP_TONES } from "./states.js";
 
 /** @typedef {import("../base/route.js").Route} Route */
 
 const PAGE_STEPS = 50, INLINE_BYTES = 120, FAILED_ITEMS_SHOWN = 5;
 
-/** A patch, and an undo step that has not begun, are only records. */
-const isRecord = (step) => step.kind === "patch" || step.state === "registered";
+/** The start of a patch or an undo step is the time at which it was recorded. */
+const isRecord = (step) => step.kind === "patch" || step.kind === "undo";
 const endOf = (run, step) => Number(step["finished-at"] ?? (RETRIED_STATES.includes(run.state) ? run["changed-at"] : nowMs()));
 
 // ---- What the run needs ----
@@ -26,14 +26,13 @@ async function findFailedStep(run) {
   if (!run.step || !await hasLevel4()) return null;
   const first = run["step-count"] > 1000n ? run["step-count"] - 999n : 1n;
   const { steps = [] } = await read(0, "WORKFLOW", "GET", run.name, "BRIEF", "HISTORY", "FROMSTEP", first) ?? {};
-  const failed = steps.filter((step) => ["failed", "interrupted", "expired"].includes(step.state));
-  return failed.find((step) => step.position === run.step.position) ?? (run.step.kind === "undo" ? failed.at(-1) : null);
+  return steps.findLast((step) => isCause(run, step));
 }
 
 /** @param {any} run @returns {Promise<HTMLElement>} */
 async function failure(run) {
   const step = await findFailedStep(run), ending = run.state === "stopped" ? "has stopped" : run.state === "failed" ? "has failed" : "is ending after a failure";
-  const trace = (step?.history.at(-1)?.trace ?? run.history?.at(-1)?.trace);
+  const trace = (step ? step.history.at(-1) : run.history?.at(-1))?.trace;
   const items = step?.map ? await readFailedItems(run.name, step, 0, FAILED_ITEMS_SHOWN) : [];
   return callout(run.state === "stopped" ? "warn" : "bad", html("b", {}, `The run ${ending}`, step && [" at ", stepName(step)]), run.error && block(run.error),
     step?.map && itemTable(step.map, items), trace && html("details", { open: "" }, html("summary", {}, "Traceback"), block(trace)));
@@ -41,7 +40,10 @@ async function failure(run) {
 
 /** @param {any} run @returns {Promise<any>} */
 async function need(run) {
-  if (run.state === "stopped" || run.state === "failed" || run.ending === "failed") return failure(run);
+  const rest = run.ending && run.state !== "stopped" && note("The run ends when its running step, its active jobs and its undo steps have finished. Those need workers.");
+  if (run.state === "stopped" || run.state === "failed" || run.ending === "failed") return [await failure(run), rest];
+  if (run.ending) return callout("orange", html("b", {}, "The run is being canceled"), rest);
+  if (isMismatched(run)) return callout("warn", html("b", {}, "The workers' code does not fit the recorded steps"), block(run.error));
   if (isAwaiting(run)) {
     const left = run.step["due-in"] !== null && faint(` ${duration(run.step["due-in"])} left`);
     return callout("pink", html("div", { class: "head" }, html("span", {}, html("b", {}, "Waiting for the signal ", label(run.step.name)), left), await buttons([answerWait(run)])));
@@ -56,7 +58,7 @@ async function need(run) {
 /** @param {any} run @param {any} step @returns {any} */
 function timing(run, step) {
   if (isRecord(step) || !step["started-at"]) return null;
-  const due = step["due-in"] !== null && step["finished-at"] === null && `, ${duration(step["due-in"])} left`;
+  const due = step["due-in"] !== null && step["finished-at"] === null && run["finished-at"] === null && `, ${duration(step["due-in"])} left`;
   return [step.attempt > 1 && `${several(Number(step.attempt), "attempt")}, `, took(step["started-at"], endOf(run, step)), due];
 }
 
@@ -74,25 +76,34 @@ function stepValue(name, bytes) {
   return html("details", {}, html("summary", {}, `${name} `, label(bytes, 60)), storedValue(bytes, name));
 }
 
-/** @param {any} run @param {any} step @returns {Promise<HTMLElement>} */
-async function stepRow(run, step) {
+/** A run that has been undone must register all its undo steps again. @param {any} run @returns {Promise<number>} The last position from which it can be retried. */
+async function lastRetryPosition(run) {
+  if (run.ending || !(RETRIED_STATES.includes(run.state) || isMismatched(run))) return 0;
+  if (run.step?.kind !== "undo" || run.step.state === "registered") return Infinity;
+  const { steps = [] } = await read(0, "WORKFLOW", "GET", run.name, "BRIEF") ?? {};
+  return Number(steps.find((step) => step.kind === "undo")?.position ?? run.step.position);
+}
+
+/** @param {any} run @param {any} step @param {boolean} canRetry @returns {Promise<HTMLElement>} */
+async function stepRow(run, step, canRetry) {
   const failures = step.history ?? [], items = (fields) => ({ tab: "items", name: run.name, step: step.position, ...fields });
   return html("li", { "data-key": step.position },
     html("div", { class: "step" },
       html("span", {}, faint(`${step.position} `), stepName(step), step.kind !== "step" && faint(` ${step.kind}`), " ", badge(STEP_TONES[step.state], step.state)),
       span(run, step), faint(timing(run, step))),
     step.map && [mapProgress(step.map), pager("", { "Failed items": step.map.failed + step.map.canceled > 0 && items({ failed: 1 }), "All items": items() })],
-    step.error && step.state !== "done" && html("div", { class: "trouble bad" }, label(step.error, 400)),
+    step.error && step.state !== "done" && html("div", { class: "trouble bad" }, block(step.error)),
     stepValue("result", step.result), stepValue("checkpoint", step.checkpoint),
     failures.length > 0 && html("details", {}, html("summary", {}, several(failures.length, "failed attempt")), failedAttempts(failures)),
-    RETRIED_STATES.includes(run.state) && !isRecord(step) && step.kind !== "undo" && await buttons([retryFrom(run, step)]));
+    canRetry && await buttons([retryFrom(run, step)]));
 }
 
 /** @param {Route} route @param {any} run @returns {Promise<HTMLElement>} */
 async function stepList(route, run) {
   const rows = [], total = Number(run["step-count"]), end = position(route.at) + run.steps.length;
-  if (RETRIED_STATES.includes(run.state)) await may(run.steps.map((step) => retryFrom(run, step).command)); // One request for all buttons.
-  for (const step of run.steps) rows.push(await stepRow(run, step));
+  const last = await lastRetryPosition(run);
+  if (last > 0) await may(run.steps.map((step) => retryFrom(run, step).command)); // One request for all buttons.
+  for (const step of run.steps) rows.push(await stepRow(run, step, step.position <= last));
   const isShort = run.steps.length < PAGE_STEPS && end < total; // Large results end a page early.
   return section("Steps", total > 0 && count(total), rows.length > 0 ? html("ol", { class: "steps" }, rows) : note("No steps yet."),
     isShort ? pager("", { First: end > run.steps.length && { ...route, at: undefined }, Next: { ...route, at: end } }) : offsetPager(route, "at", PAGE_STEPS, total, "steps"));

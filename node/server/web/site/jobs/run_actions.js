@@ -1,9 +1,8 @@
 // run_actions.js - what a person can do to one run.
-import { Outdated, send } from "../base/actions.js";
-import { read } from "../base/api.js";
+import { Outdated, readFirst, send } from "../base/actions.js";
 import { label, utf8 } from "../base/text.js";
 import { hasLevel4 } from "./parts.js";
-import { OPEN_STATES, RETRIED_STATES, isAwaiting, stepName } from "./runs.js";
+import { OPEN_STATES, RETRIED_STATES, isAwaiting, isCause, stepName } from "./runs.js";
 
 /** @typedef {import("../base/actions.js").Action} Action */
 
@@ -12,9 +11,19 @@ const valueFields = (what) => [{ name: "value", label: `${what} (optional)` }, {
 const valueArguments = (word, { value, type }) => (value ? [word, utf8(value), "TYPE", type] : []);
 const positionOf = (run) => [run?.state === "running" ? "idle" : run?.state, run?.step?.position, run?.step?.state, run?.step?.["started-at"]].join();
 
+/** @param {Object<string, string>} answers @returns {?string} */
+function check({ value, type }) {
+  try {
+    if (value && type === "json") JSON.parse(value);
+    return null;
+  } catch (error) {
+    return `This is not JSON: ${error.message}`;
+  }
+}
+
 /** These commands act on whatever step is current. Another person may have been faster. @param {any} run @param {...any} command */
 async function sendIfUnchanged(run, ...command) {
-  const now = await read(0, "WORKFLOW", "GET", run.name, "BRIEF", "COUNT", 1).catch((error) => Promise.reject(new Outdated(`the run cannot be read. ${error.message}`)));
+  const now = await readFirst("WORKFLOW", "GET", run.name, "BRIEF", "COUNT", 1);
   const reply = positionOf(now) === positionOf(run) ? await send(...command) : null;
   if (reply === null || (reply === 0n && command[1] !== "SIGNAL")) throw new Outdated("the run has changed meanwhile.");
   return reply;
@@ -30,7 +39,7 @@ export function answerWait(run) {
   const { name, position, "started-at": since } = run.step, command = ["WORKFLOW", "SIGNAL", run.name, name];
   return {
     label: "Send the signal", kind: "primary", command,
-    ask: { title: ["Send ", label(name), " to ", label(run.name), "?"], text: "The run continues, and receives the payload as the result of this step.", fields: valueFields("Payload") },
+    ask: { title: ["Send ", label(name), " to ", label(run.name), "?"], text: "The run continues, and receives the payload as the result of this step.", fields: valueFields("Payload"), check },
     async run(answers) {
       const id = await hasLevel4() ? ["ID", `web-ui-${position}-${since}`] : [];
       const reply = await sendIfUnchanged(run, ...command, ...valueArguments("PAYLOAD", answers), ...id);
@@ -45,7 +54,7 @@ const otherSignal = (run) => ({
   label: "Send a signal…", command: ["WORKFLOW", "SIGNAL", run.name, ""],
   ask: {
     title: ["Send a signal to ", label(run.name)], text: "If no step waits for the signal yet, the run stores it.",
-    fields: [{ name: "signal", label: "Name of the signal", isRequired: true }, ...valueFields("Payload")],
+    fields: [{ name: "signal", label: "Name of the signal", isRequired: true }, ...valueFields("Payload")], check,
   },
   async run(answers) {
     const reply = await send("WORKFLOW", "SIGNAL", run.name, utf8(answers.signal), ...valueArguments("PAYLOAD", answers));
@@ -56,7 +65,7 @@ const otherSignal = (run) => ({
 /** @param {any} run @param {any} step @returns {Action} */
 export const retryFrom = (run, step) => onCurrentStep(run, {
   label: "Retry from here", kind: "danger", command: ["WORKFLOW", "RETRY", run.name, "FROMSTEP", step.position],
-  ask: { title: ["Retry ", label(run.name), " from ", stepName(step), "?"], text: "The results of this step and of all later steps are deleted, and those steps are executed again." },
+  ask: { title: ["Retry ", label(run.name), " from ", stepName(step), "?"], text: "The results of this step and of all later steps are deleted, and those steps are executed again, with their writes and other effects." },
 }, "The run starts again from that step.");
 
 /** @param {any} run @returns {any} */
@@ -74,14 +83,14 @@ function cancel(run) {
   const text = run.ending ? "The run ends now. Its remaining undo steps are not executed." : "The run loses its worker, its jobs are canceled, and its undo steps are executed.";
   return {
     label: run.ending ? "Cancel without undoing" : "Cancel the run", kind: "danger", command, ask: { title: ["Cancel ", label(run.name), "?"], text },
-    outcome: (reply) => (reply === 0n ? "Nothing was done: the run has ended already." : "The run was canceled."),
+    outcome: (reply) => (reply === 0n ? "Nothing was done: the run has ended already." : "The run was canceled, and ends after any active jobs and undo steps."),
   };
 }
 
 /** @param {any} run @returns {Array<Action | false>} */
 export function runActions(run) {
   const { name, state, step } = run, isDelayed = OPEN_STATES.includes(state) && ["backoff", "sleeping"].includes(step?.state);
-  const isStuck = ["stopped", "failed"].includes(state) && ["failed", "interrupted", "expired"].includes(step?.state);
+  const isStuck = ["stopped", "failed"].includes(state) && isCause(run, step);
   return [
     RETRIED_STATES.includes(state) && onCurrentStep(run, {
       label: "Retry", kind: "primary", command: ["WORKFLOW", "RETRY", name], ask: { title: ["Retry ", label(name), "?"], text: retryText(run) },
@@ -91,7 +100,7 @@ export function runActions(run) {
     }, "The run continues."),
     isStuck && onCurrentStep(run, {
       label: "Skip the step", kind: "danger", command: ["WORKFLOW", "SKIP", name],
-      ask: { title: ["Skip ", stepName(step), "?"], text: "The run continues as if this step had succeeded. Use this if you have finished the step by hand.", fields: valueFields("Result") },
+      ask: { title: ["Skip ", stepName(step), "?"], text: "The run continues as if this step had succeeded. Use this if you have finished the step by hand.", fields: valueFields("Result"), check },
     }, "The step was skipped, and the run continues."),
     OPEN_STATES.includes(state) && !run.ending && !isAwaiting(run) && otherSignal(run),
     OPEN_STATES.includes(state) && cancel(run),

@@ -4,8 +4,8 @@ import { read, readAll, scope } from "../base/api.js";
 import { badge, faint, html, note, several } from "../base/draw.js";
 import { pager } from "../base/route.js";
 import { label } from "../base/text.js";
-import { PAGE_ITEMS, collect, describeTally, heldPage, newTally, selectableTable, sendEach } from "./listing.js";
-import { ago, errorLine, filterTabs, hasLevel4, readTimed, runLink, searchForm, section, took } from "./parts.js";
+import { PAGE_ITEMS, changeEach, collect, describeTally, heldPage, newTally, selectableTable } from "./listing.js";
+import { ago, errorLine, filterTabs, hasLevel4, nowMs, readTimed, runLink, searchForm, section, took } from "./parts.js";
 import { RUN_TONES } from "./states.js";
 
 /** @typedef {import("../base/route.js").Route} Route */
@@ -16,11 +16,17 @@ export const RETRIED_STATES = ["stopped", "failed", "canceled"], OPEN_STATES = [
 
 /** @param {any} run @returns {boolean} */
 export const isAwaiting = (run) => run.step?.state === "waiting" && (run.state === "idle" || run.state === "running");
+export const MISMATCH = "STEPMISMATCH";
+/** @param {any} run @returns {boolean} True if the code of the workers does not fit the recorded steps. */
+export const isMismatched = (run) => run.state === "idle" && Boolean(run.error?.startsWith(MISMATCH));
+/** The code may have handled a step's failure, and failed later. A run that fails because of a step quotes that step's error. @param {any} run @param {any} step */
+export const isCause = (run, step) => ["failed", "interrupted", "expired"].includes(step?.state) &&
+  ((run.state === "stopped" && step.position === run.step.position) || Boolean(run.error?.includes(step.error?.slice(0, 200) ?? step.name)));
 /** @param {any} step @returns {any[]} */
 export const stepName = (step) => [label(step.name), step.key && [faint(" "), label(`[${step.key}]`)]];
 /** @param {any} run @returns {HTMLElement} */
 export const runBadge = (run) => (run.state === "stopped" ? badge("warn", "needs a person") : run.ending ? badge("orange", "ending")
-  : isAwaiting(run) ? badge("pink", "waits for a signal") : badge(RUN_TONES[run.state], run.state));
+  : isMismatched(run) ? badge("warn", "does not fit the code") : isAwaiting(run) ? badge("pink", "waits for a signal") : badge(RUN_TONES[run.state], run.state));
 
 /** @returns {Promise<?Object<string, bigint>>} The user's runs by state. Null: the user's permissions are not plain prefixes. */
 export async function runCounts() {
@@ -56,30 +62,32 @@ const VERBS = [
   { word: "CANCEL", verb: "Cancel", past: "Canceled", kind: "danger", states: OPEN_STATES, text: "Each run loses its worker, and its undo steps are executed." },
 ];
 
-/** A retry of a run that is under way would skip its sleep, so the states are read again first. */
-async function changeRuns(tally, { word, states }, names) {
-  const runs = await readAll(0, names.map((name) => ["WORKFLOW", "GET", name, "BRIEF", "COUNT", 1]));
-  const fitting = names.filter((_, i) => states.includes(runs[i]?.state));
-  if (fitting.length < names.length) Object.assign(tally, { skipped: tally.skipped + names.length - fitting.length, reason: `the run is not ${states.join(" or ")}` });
-  return sendEach(tally, fitting.map((name) => ["WORKFLOW", word, name]));
-}
+/** A retry of a run that is under way would skip its sleep. @param {import("./listing.js").Tally} tally @param {any} verb @param {any[]} runs */
+const changeRuns = (tally, { word, states }, runs) => changeEach(tally, runs.map((run) => run.name), {
+  get: (name) => ["WORKFLOW", "GET", name, "BRIEF", "COUNT", 1], change: (name) => ["WORKFLOW", word, name],
+  objection: (run) => !states.includes(run.state) && `it is ${run.state}`,
+});
 
 /** @param {any[]} runs @returns {import("../base/actions.js").Action[]} */
 const actionsOnSelection = (runs) => VERBS.filter(({ states }) => runs.some((run) => states.includes(run.state))).map((verb) => ({
   label: `${verb.verb} ${several(runs.length, "run")}`, kind: verb.kind, command: ["WORKFLOW", verb.word, runs[0].name],
   ask: { title: `${verb.verb} ${several(runs.length, "run")}?`, text: verb.text },
-  run: async (_, progress) => describeTally(await changeRuns(newTally(), verb, runs.map((run) => run.name)), verb.past, "run", progress),
+  run: async (_, progress) => describeTally(await changeRuns(newTally(), verb, runs), verb.past, "run", progress),
 }));
 
-/** A run that changes moves before the cursor, so none is found twice. @param {Route} route @param {any} example @returns {import("../base/actions.js").Action[]} */
-const actionsOnAll = ({ state, search }, example) => VERBS.filter(({ states }) => states.includes(state)).map((verb) => ({
+/**
+ * Runs that have changed since the page was drawn are left out. A run that is changed moves before the cursor, so none is found twice.
+ * @param {{state: string, search?: string}} filter @param {any} example @param {bigint} [total] @param {number} [drawnMs]
+ * @returns {import("../base/actions.js").Action[]}
+ */
+const actionsOnAll = ({ state, search }, example, total, drawnMs = nowMs()) => VERBS.filter(({ states }) => states.includes(state)).map((verb) => ({
   label: `${verb.verb} all${search ? " that match" : ""}`, kind: verb.kind, command: ["WORKFLOW", verb.word, example.name],
-  ask: { title: [`${verb.verb} all of your ${state} runs`, search && [" that contain ", label(search)], "?"], text: verb.text },
+  ask: { title: [`${verb.verb} all ${search || !total ? `${state} runs` : several(Number(total), `${state} run`)}`, search && [" that contain ", label(search)], "?"], text: verb.text },
   async run(_, progress) {
     const tally = newTally();
     for (let cursor = "0"; cursor !== null && !progress.isStopped;) {
       const page = await readRuns({ state, search, cursor });
-      await changeRuns(tally, verb, page.items.map((run) => run.name));
+      await changeRuns(tally, verb, page.items.filter((run) => run["changed-at"] <= drawnMs));
       progress.report(`${verb.past} ${several(tally.n, "run")}`);
       cursor = page.next;
     }
@@ -89,7 +97,7 @@ const actionsOnAll = ({ state, search }, example) => VERBS.filter(({ states }) =
 
 // ---- The page ----
 
-const cells = (run) => [runLink(run.name), runBadge(run), run.step && run.state !== "done" && stepName(run.step), run.state !== "done" && errorLine(run.error),
+const cells = (run) => [runLink(run.name), runBadge(run), run.step && (OPEN_STATES.includes(run.state) || isCause(run, run.step)) && stepName(run.step), run.state !== "done" && errorLine(run.error),
   run["created-at"] && took(run["created-at"], run["finished-at"]), ago(run["changed-at"])];
 
 /** @param {Route} route @returns {Promise<any>} */
@@ -101,7 +109,7 @@ export async function runsPage(route) {
   const tab = ([s, text]) => ({ text, route: { ...first, state: s || undefined }, isCurrent: s === state, n: counts?.[s], tone: { stopped: "warn", failed: "bad" }[s] });
   return section("Runs", "of workflows, from the one that changed last", filterTabs(Object.entries(FILTERS).map(tab)),
     html("div", { class: "tools" }, canSearch && searchForm(first, "search", "Name or error"),
-      await buttons(selected.size > 0 ? actionsOnSelection(items.filter((run) => selected.has(run.name))) : canSearch && items.length > 0 ? actionsOnAll({ state, search }, items[0]) : [])),
+      await buttons(selected.size > 0 ? actionsOnSelection(items.filter((run) => selected.has(run.name))) : canSearch && items.length > 0 ? actionsOnAll({ state, search }, items[0], counts?.[state]) : [])),
     selectableTable(canSelect ? selected : null, ["run", "state", "step", "error", "duration", "changed"], items, (run) => run.name, cells) ||
       note(next ? "No run has matched so far. The search continues on the next page." : state || search ? "No run matches." : "No runs yet."),
     pager(items.length > 0 && `${several(items.length, "run")} shown`, { First: route.cursor !== undefined && first, Next: next && { ...first, cursor: next } }));
