@@ -1,5 +1,6 @@
 /* export_lines.c - connects the sources of `holdfast import` to the output of `holdfast export`, in memory. */
 #include "tests/fuzz/export_lines.h"
+#include "node/cli/import/export_marks.h"
 #include "node/cli/import/json_items.h"
 #include "node/cli/import/json_out.h"
 #include "node/cli/import/sources.h"
@@ -7,22 +8,23 @@
 
 struct lines {
     struct job job;
-    struct sink sink; /* Its context is the stream that writes `text`. */
+    struct sink sink;
+    struct export_writer out; /* Writes `text`. */
     char *text;
     size_t len;
 };
 
 static const struct source source = {.name = "input"};
 
-static bool put_record(void *file, const struct record *r)
+static bool put_record(void *out, const struct record *r)
 {
-    fuzz_must(json_out_record(r, file), "a key can be exported");
+    fuzz_must(export_writer_add(out, json_out_record(r)), "a key can be exported");
     return true;
 }
 
-static bool put_item(void *file, const struct job_item *item)
+static bool put_item(void *out, const struct job_item *item)
 {
-    fuzz_must(json_items_write(item, file), "an item can be exported");
+    fuzz_must(export_writer_add(out, json_items_line(item)), "an item can be exported");
     return true;
 }
 
@@ -35,13 +37,14 @@ static void lines_begin(struct lines *l)
 {
     *l = (struct lines){.job = {.progress = ignore_progress},
                         .sink = {.job = &l->job, .database = -1, .put = put_record, .put_item = put_item}};
-    l->sink.ctx = open_memstream(&l->text, &l->len);
-    fuzz_must(l->sink.ctx != NULL, "there is enough memory");
+    l->sink.ctx = &l->out;
+    l->out.file = open_memstream(&l->text, &l->len);
+    fuzz_must(l->out.file != NULL, "there is enough memory");
 }
 
 static void lines_end(struct lines *l)
 {
-    fuzz_must(fclose(l->sink.ctx) == 0, "there is enough memory");
+    fuzz_must(export_writer_end(&l->out, true) && fclose(l->out.file) == 0, "there is enough memory");
     sink_release(&l->sink);
 }
 

@@ -4,6 +4,7 @@
 #include "node/cli/base/json.h"
 #include "node/cli/base/operator.h"
 #include "node/cli/base/text.h"
+#include "node/cli/import/export_marks.h"
 #include "node/cli/import/json_items.h"
 #include "node/cli/import/json_out.h"
 #include "node/cli/import/loader.h"
@@ -24,7 +25,7 @@
 struct carry {
     struct errand errand;
     struct sink sink;
-    FILE *out; /* export */
+    struct export_writer out;
     const char *out_name;
 };
 
@@ -84,17 +85,17 @@ static void print_omissions(FILE *to, const char *heading, const struct omission
 static bool put_line(void *ctx, const struct record *r)
 {
     struct carry *c = ctx;
-    return json_out_record(r, c->out) || job_fail_errno(c->sink.job, JOB_OUTPUT, c->out_name);
+    return export_writer_add(&c->out, json_out_record(r)) || job_fail_errno(c->sink.job, JOB_OUTPUT, c->out_name);
 }
 
 static bool put_item_line(void *ctx, const struct job_item *item)
 {
     struct carry *c = ctx;
-    return json_items_write(item, c->out) || job_fail_errno(c->sink.job, JOB_OUTPUT, c->out_name);
+    return export_writer_add(&c->out, json_items_line(item)) || job_fail_errno(c->sink.job, JOB_OUTPUT, c->out_name);
 }
 
 /* From a backup, so that all of it is of one instant. */
-static bool export_lines(struct carry *c, const char *backup)
+static bool write_lines(struct carry *c, const char *backup)
 {
     struct draft copy;
     c->sink.put = put_line;
@@ -109,7 +110,13 @@ static bool export_lines(struct carry *c, const char *backup)
     return ok;
 }
 
-/* Who means --backup FILE must not lose that file. */
+static bool export_lines(struct carry *c, const char *backup)
+{
+    bool ok = write_lines(c, backup);
+    return (export_writer_end(&c->out, ok) || job_fail_errno(c->sink.job, JOB_OUTPUT, c->out_name)) && ok;
+}
+
+/* A user who means --backup FILE must not lose that file. */
 static bool may_replace(struct job *j, const char *path)
 {
     struct stat st;
@@ -131,7 +138,7 @@ static bool export_to(struct carry *c, const char *named, const char *backup)
         !draft_open(c->sink.job, &draft, path))
         return false;
     cleanup_set_message("the export was incomplete, and has been removed");
-    c->out = draft.file;
+    c->out.file = draft.file;
     c->out_name = named;
     bool ok = export_lines(c, backup) && draft_publish(c->sink.job, &draft, path);
     draft_close(&draft);
@@ -143,15 +150,15 @@ static bool export_to_stdout(struct carry *c, const char *backup)
 {
     cleanup_set_message("the export is partial");
     cleanup_set_last_output(JSON_INCOMPLETE_LINE);
-    bool ok = export_lines(c, backup) && (fflush(stdout) == 0 || job_fail_errno(c->sink.job, JOB_OUTPUT, c->out_name));
-    if (!ok && c->sink.n + c->sink.n_heads > 0)
+    bool ok = export_lines(c, backup);
+    if (!ok && c->out.n_lines > 0)
         fputs(JSON_INCOMPLETE_LINE, stdout);
     return ok;
 }
 
 static enum ctl_exit cmd_export(struct ctl *ctl)
 {
-    struct carry c = {.out = stdout, .out_name = "standard output"};
+    struct carry c = {.out.file = stdout, .out_name = "standard output"};
     enum ctl_exit status = begin(&c, ctl, 0);
     if (status != CTL_OK)
         return status;
@@ -180,6 +187,7 @@ static bool import(struct carry *c, struct loader *l)
                                   .lease_ms = option_number(ctl->options, "ttl", 0),
                                   .has_empty_values = option_given(ctl->options, "empty-values"),
                                   .is_shard = option_given(ctl->options, "shard"),
+                                  .is_partial = option_given(ctl->options, "partial"),
                                   .timeout_ms = ctl->timeout_ms,
                                   .probe_ms = option_given(ctl->options, "timeout") ? ctl->timeout_ms : PROBE_MS};
     const char *login_end = source_is_url(source.name) ? strrchr(source.name, '@') : NULL;
@@ -246,8 +254,8 @@ static json_t *loaded_json(const struct loader *l)
         json_object_set_new(json, "source_changed", json_true());
     if (l->sink->may_lack_values)
         json_object_set_new(json, "all_values_empty", json_true());
-    if (l->sink->warning_code != NULL)
-        json_object_set_new(json, l->sink->warning_code, json_true());
+    for (size_t i = 0; i < l->sink->n_warnings; i++)
+        json_object_set_new(json, l->sink->warnings[i].code, json_true());
     json_decref(left_out);
     return json;
 }
@@ -274,8 +282,8 @@ static enum ctl_exit show_loaded(const struct ctl *ctl, const struct loader *l)
     if (s->has_source_been_written)
         ctl_say(CTL_OK, "warning: the source executed writes while it was read, and the copy may lack some of them; "
                         "stop its writers, then import with --replace");
-    if (s->warning_code != NULL)
-        ctl_say(CTL_OK, "warning: %s", s->warning);
+    for (size_t i = 0; i < s->n_warnings; i++)
+        ctl_say(CTL_OK, "warning: %s", s->warnings[i].text);
     if (s->may_lack_values)
         ctl_say(CTL_OK, "warning: " MAY_LACK_VALUES "; if you used that option, import the full output with --replace");
     if (l->n > 0 || l->jobs.n > 0)
@@ -293,7 +301,7 @@ static void on_was_paused(void *paused, bool is_schedule, struct bytes name)
 
 static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct loader *l))
 {
-    struct carry c = {.out = NULL};
+    struct carry c = {0};
     enum ctl_exit status = begin(&c, ctl, LOADER_SESSION_MS);
     if (status != CTL_OK)
         return status;
@@ -406,6 +414,8 @@ const struct ctl_command import_command = {
         {"empty-values",
          .help = "Confirm that all values in the etcd output are empty, which looks like --keys-only. --replace "
                  "needs this."},
+        {"partial", .help = "Accept an export from which you have removed lines. Without this option, an export that "
+                            "lacks its last line is rejected as truncated."},
         {"shard", .help = "Accept the RDB or AOF files of one node of a Redis Cluster."},
         OPTION_DRY_RUN,
         OPTION_SOURCE_DATABASE),

@@ -1,11 +1,13 @@
 /* json_in.c - one JSON document after another, however they are spread over lines. What people write by hand is taken,
  * too: numbers, booleans, arrays and objects without a type. */
 #include "node/values/value_text.h"
+#include "node/cli/import/export_marks.h"
 #include "node/cli/import/json_items.h"
 #include "node/cli/import/json_out.h"
 #include "node/cli/import/sources.h"
 #include "store/text/score.h"
 #include <ctype.h>
+#include <inttypes.h>
 #include <jansson.h>
 #include <openssl/evp.h>
 
@@ -17,6 +19,7 @@ struct reading {
     size_t line; /* Where the document begins. */
     struct buf scratch;
     struct json_items items;
+    struct export_marks marks;
     bool has_etcd; /* Some document was etcd's. */
 };
 
@@ -489,7 +492,28 @@ static size_t read_next(struct reading *r, const char *text, size_t len)
         job_add_advice(r->sink->job,
                        "expected JSON, as from 'holdfast export', 'etcdctl get -w json' or 'consul kv export'");
     json_decref(json);
+    if (ok)
+        export_marks_add(&r->marks, bytes_at(text, (size_t)error.position));
     return ok ? (size_t)error.position : 0;
+}
+
+/* Only a filter removes lines and keeps the last one. Such files have always been imported. */
+static bool check_complete(const struct reading *r)
+{
+    const struct export_marks *m = &r->marks;
+    if (r->source->is_partial)
+        return true;
+    if (m->n_first > m->n_last)
+        return job_fail(r->sink->job, JOB_INPUT,
+                        "%s is truncated: the last line of the export is missing (lines read: %" PRIu64
+                        "). Copy or export the file again, or use --partial if you removed lines on purpose",
+                        r->source->name, m->n_lines);
+    if (m->n_lines < m->n_lines_written)
+        sink_warn(r->sink, "lines_missing",
+                  "%.400s has only %" PRIu64 " of the %" PRIu64
+                  " lines that were exported; use --partial if you removed lines on purpose",
+                  r->source->name, m->n_lines, m->n_lines_written);
+    return true;
 }
 
 bool source_read_json(const struct source *source, struct bytes text, struct sink *s)
@@ -504,5 +528,6 @@ bool source_read_json(const struct source *source, struct bytes text, struct sin
     buf_release(&r.scratch);
     json_items_release(&r.items);
     /* Empty input has no kind. It is usually from a command that has failed. */
-    return used > 0 && (text.len == 0 || source_check_options(source, r.has_etcd ? SOURCE_ETCD : SOURCE_JSON, s->job));
+    return used > 0 && check_complete(&r) &&
+           (text.len == 0 || source_check_options(source, r.has_etcd ? SOURCE_ETCD : SOURCE_JSON, s->job));
 }

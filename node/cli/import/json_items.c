@@ -17,15 +17,16 @@ static json_t *value_of(const struct job_item *item, const struct field_row *row
     return row->type == FIELD_IS_BOOLEAN ? json_boolean(n != 0) : json_integer(n);
 }
 
-bool json_items_write(const struct job_item *item, FILE *file)
+json_t *json_items_line(const struct job_item *item)
 {
     json_t *line = json_pack("{s:s}", JSON_ITEM_KIND, job_item_kind_name(item->kind));
     bool ok = line != NULL;
     for (const struct field_row *row = job_item_fields(item->kind); ok && row->name != NULL; row++)
         ok = !item->has[row->field] || json_object_set_new(line, row->name, value_of(item, row)) == 0;
-    ok = ok && json_dumpf(line, file, JSON_COMPACT) == 0 && fputc('\n', file) != EOF;
+    if (ok)
+        return line;
     json_decref(line);
-    return ok;
+    return NULL;
 }
 
 /* ---- Reading ---- */

@@ -5,8 +5,8 @@
 
 #define JSON_ITEM_KIND "record" /* Only these lines have this field. */
 
-/* False: errno says why. */
-bool json_items_write(const struct job_item *item, FILE *file);
+/* NULL: out of memory. */
+json_t *json_items_line(const struct job_item *item);
 
 /* Checks what the lines of one file must have in common. Zero-initialize it. */
 struct json_items {

@@ -152,12 +152,12 @@ json_t *json_out_key(const struct record *r)
     return json_pack("{s:o, s:s, s:o}", "key", key, "type", type_of(r, at), "value", value_of(r, at));
 }
 
-bool json_out_record(const struct record *r, FILE *file)
+json_t *json_out_record(const struct record *r)
 {
     json_t *line = json_out_key(r);
-    bool ok = line != NULL && (r->ttl_ms == 0 || json_object_set_new(line, "ttl_ms", json_integer(r->ttl_ms)) == 0) &&
-              (r->database == 0 || json_object_set_new(line, "database", json_integer(r->database)) == 0) &&
-              json_dumpf(line, file, JSON_COMPACT) == 0 && fputc('\n', file) != EOF;
+    if ((r->ttl_ms == 0 || set(line, "ttl_ms", json_integer(r->ttl_ms))) &&
+        (r->database == 0 || set(line, "database", json_integer(r->database))))
+        return line;
     json_decref(line);
-    return ok;
+    return NULL;
 }

@@ -11,5 +11,5 @@
 json_t *json_out_bytes(struct bytes bytes);
 /* An object with the key, the type and the value. NULL: out of memory. */
 json_t *json_out_key(const struct record *r);
-/* False: errno says why. */
-bool json_out_record(const struct record *r, FILE *file);
+/* The same with the TTL and the database: a line of an export. */
+json_t *json_out_record(const struct record *r);

@@ -1,6 +1,7 @@
 /* sink.c - selects records, passes them on, and counts the rest. */
 #include "node/cli/import/sink.h"
 #include "store/text/glob.h"
+#include <assert.h>
 #include <inttypes.h>
 #include <stdarg.h>
 
@@ -101,9 +102,11 @@ void sink_skip_unnamed(struct sink *s, enum omission reason, uint64_t n, const c
 void sink_warn(struct sink *s, const char *code, const char *format, ...)
 {
     va_list args;
-    s->warning_code = code;
+    assert(s->n_warnings < SINK_WARNINGS_MAX);
+    struct sink_warning *w = &s->warnings[s->n_warnings++];
+    w->code = code;
     va_start(args, format);
-    vsnprintf(s->warning, sizeof s->warning, format, args);
+    vsnprintf(w->text, sizeof w->text, format, args);
     va_end(args);
 }
 

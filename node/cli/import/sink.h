@@ -6,6 +6,13 @@
 
 #define LOADER_NAME "holdfast:loading" /* Of the loader's lock, and of the key in which it builds a large value. */
 
+#define SINK_WARNINGS_MAX 3
+
+struct sink_warning {
+    const char *code;
+    char text[800];
+};
+
 struct sink {
     struct job *job;
     const char *prefix, *match; /* NULL: any key. */
@@ -26,8 +33,8 @@ struct sink {
     bool has_source_been_written; /* A running Redis server executed writes while it was read. */
     bool may_lack_values;         /* All values of an etcd output are empty, as they are with --keys-only. */
     bool is_export;               /* The source has records in the format of `holdfast export`. */
-    const char *warning_code;     /* Of sink_warn(); NULL: none. */
-    char warning[800];
+    struct sink_warning warnings[SINK_WARNINGS_MAX];
+    size_t n_warnings;
 };
 
 /* Is the key wanted? Call it once for each key, because it counts some of those that are not. */
@@ -47,8 +54,7 @@ bool sink_put_item(struct sink *s, const struct job_item *item);
 bool sink_skip(struct sink *s, enum omission reason, struct bytes key, const char *why);
 /* The same for keys whose names are unknown. `why` is a whole sentence. */
 void sink_skip_unnamed(struct sink *s, enum omission reason, uint64_t n, const char *why);
-/* The source may lack data, but cannot be shown to. `code` is a literal, and becomes a field of the JSON output. A
- * source has at most one such warning. */
+/* The source may lack data, but cannot be shown to. `code` is a literal, and becomes a field of the JSON output. */
 void sink_warn(struct sink *s, const char *code, const char *format, ...) __attribute__((format(printf, 3, 4)));
 /* The source has ended. Fails if keys were skipped without permission. */
 bool sink_end(struct sink *s);

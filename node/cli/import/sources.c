@@ -2,7 +2,7 @@
 #include "node/cli/import/sources.h"
 #include "node/client/channel.h"
 #include "store/base/file.h"
-#include <iconv.h>
+#include "store/base/text_file.h"
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -130,33 +130,14 @@ static bool begins(const struct buf *text, const char *with)
     return has_at(buf_bytes(text), 0, with);
 }
 
-/* As a redirection in PowerShell leaves it. */
-static bool from_utf16(struct buf *text)
-{
-    struct buf utf8 = {0};
-    iconv_t converter = iconv_open("UTF-8", "UTF-16");
-    if (converter == (iconv_t)-1)
-        return false;
-    bool ok = buf_reserve(&utf8, 2 * text->len);
-    char *in = text->text, *out = utf8.text;
-    size_t room = utf8.cap;
-    ok = ok && iconv(converter, &in, &text->len, &out, &room) != (size_t)-1;
-    iconv_close(converter);
-    utf8.len = utf8.cap - room;
-    buf_release(text);
-    *text = utf8;
-    return ok;
-}
-
 static bool read_text(const struct source *source, FILE *file, struct buf *text, struct sink *s)
 {
+    char why[TEXT_FILE_WHY_MAX];
     if (ferror(file) || !file_read_stream(file, SIZE_MAX, text))
         return job_fail_errno(s->job, JOB_INPUT, source->name);
-    if ((begins(text, "\xff\xfe") || begins(text, "\xfe\xff")) && !from_utf16(text))
-        return job_fail(s->job, JOB_INPUT, "%s starts with a UTF-16 byte order mark but is not valid UTF-16",
-                        source->name);
-    size_t at = begins(text, BYTE_ORDER_MARK) ? strlen(BYTE_ORDER_MARK) : 0;
-    return source_read_json(source, bytes_at(text->base + at, text->len - at), s);
+    if (!text_file_decode(text, why))
+        return job_fail(s->job, JOB_INPUT, "%s: %s", source->name, why);
+    return source_read_json(source, buf_bytes(text), s);
 }
 
 static bool read_file(const struct source *source, FILE *file, struct buf *text, struct sink *s)
@@ -190,6 +171,8 @@ bool source_check_options(const struct source *source, enum source_kind kind, st
                         "TTLs: remove the option");
     if (source->has_empty_values && kind != SOURCE_ETCD)
         return job_fail(j, JOB_USAGE, "--empty-values applies only to etcd output: remove the option");
+    if (source->is_partial && kind != SOURCE_JSON)
+        return job_fail(j, JOB_USAGE, "--partial applies only to the output of 'holdfast export': remove the option");
     if (source->is_shard && kind != SOURCE_REDIS_FILES)
         return job_fail(j, JOB_USAGE, "--shard applies only to RDB and AOF files: remove the option");
     return true;

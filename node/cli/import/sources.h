@@ -7,6 +7,7 @@ struct source {
     int64_t lease_ms;      /* --ttl, for etcd's keys that have a lease; 0: not given. */
     bool has_empty_values; /* --empty-values: etcd output without any value is complete. */
     bool is_shard;         /* --shard: Redis files may be those of one node of a Redis Cluster. */
+    bool is_partial;       /* --partial: lines of an export may be missing. */
     unsigned timeout_ms;   /* For each reply of Redis. */
     unsigned probe_ms;     /* For the TLS handshake with Redis, and for each step of checking a replica. */
 };
