@@ -27,6 +27,7 @@ struct carry {
     struct sink sink;
     struct export_writer out;
     const char *out_name;
+    struct paused paused;
 };
 
 /* Release 0.2 accepted the options of a connection beside --backup, so they are not an error. */
@@ -294,9 +295,16 @@ static enum ctl_exit show_loaded(const struct ctl *ctl, const struct loader *l)
                    s->database >= 0 ? " (--database selects the source database, not the destination)" : "");
 }
 
-static void on_was_paused(void *paused, bool is_schedule, struct bytes name)
+static void on_was_paused(void *ctx, bool is_schedule, struct bytes name)
 {
-    paused_add(paused, is_schedule, name);
+    struct carry *c = ctx;
+    paused_add(&c->paused, is_schedule, name);
+}
+
+static struct client *on_connect(void *ctx, unsigned database)
+{
+    const struct carry *c = ctx;
+    return errand_open_database(&c->errand, database);
 }
 
 static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct loader *l))
@@ -305,13 +313,13 @@ static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct l
     enum ctl_exit status = begin(&c, ctl, LOADER_SESSION_MS);
     if (status != CTL_OK)
         return status;
-    struct paused paused = {0};
     struct loader l = {.job = c.sink.job,
                        .client = c.errand.ctl.client,
                        .replaces = option_given(ctl->options, "replace"),
                        .pauses = option_given(ctl->options, "paused"),
                        .was_paused = on_was_paused,
-                       .ctx = &paused,
+                       .connect = on_connect,
+                       .ctx = &c,
                        .is_dry = option_given(ctl->options, "dry-run")};
     cleanup_set_message("no key was written");
     bool ok = loader_open(&l, &c.sink) && how(&c, &l);
@@ -320,8 +328,8 @@ static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct l
     if (ok)
         status = show_loaded(ctl, &l);
     if (ok && l.pauses && l.jobs.n_written > 0)
-        paused_advise(&paused);
-    paused_release(&paused);
+        paused_advise(&c.paused);
+    paused_release(&c.paused);
     if (ok)
         return status;
     if (!c.sink.skips && c.sink.first_skip[0] != '\0')

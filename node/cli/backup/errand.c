@@ -21,20 +21,34 @@ void errand_begin(struct errand *e, const struct ctl *ctl)
     progress_begin(&e->progress);
 }
 
-/* Its connections stay in database 0: --database only says which keys are meant. */
+static struct client *open_in(const struct errand *e, unsigned database, unsigned session_ttl_ms,
+                              enum ctl_exit *ret_status)
+{
+    char number[12];
+    struct command_line options = *e->ctl.options;
+    snprintf(number, sizeof number, "%u", database);
+    options.database = number;
+    struct client *client = ctl_open(&(struct ctl){.options = &options}, session_ttl_ms, e->ctl.timeout_ms, ret_status);
+    if (client != NULL)
+        operator_sign(client);
+    return client;
+}
+
+/* The connection is in database 0, because --database only selects keys. */
 enum ctl_exit errand_connect(struct errand *e, unsigned session_ttl_ms)
 {
     enum ctl_exit status = CTL_OK;
-    struct command_line options = *e->ctl.options;
-    options.database = "0";
     if (!cleanup_start(&e->job))
         return ctl_say(CTL_OUTPUT, "%s", e->job.why);
-    e->ctl.client = ctl_open(&(struct ctl){.options = &options}, session_ttl_ms, e->ctl.timeout_ms, &status);
-    if (e->ctl.client != NULL)
-        operator_sign(e->ctl.client);
-    else
+    e->ctl.client = open_in(e, 0, session_ttl_ms, &status);
+    if (e->ctl.client == NULL)
         cleanup_stop();
     return status;
+}
+
+struct client *errand_open_database(const struct errand *e, unsigned database)
+{
+    return open_in(e, database, 0, &(enum ctl_exit){CTL_OK});
 }
 
 /* ---- From which node ---- */

@@ -17,6 +17,8 @@ struct errand {
 void errand_begin(struct errand *e, const struct ctl *ctl);
 /* session_ttl_ms: 0, none. Anything but CTL_OK has been told. Also starts the watchdog of cleanup.h. */
 enum ctl_exit errand_connect(struct errand *e, unsigned session_ttl_ms);
+/* Another client, without a session, which the caller closes. NULL: the reason has been printed. */
+struct client *errand_open_database(const struct errand *e, unsigned database);
 /* From a follower if one can, else from the leader. Fills from and info. */
 bool errand_fetch(struct errand *e, struct draft *into);
 /* Check all of a backup that is there. Fills info. */

@@ -13,7 +13,11 @@
 #define LOCK_WAIT "15000" /* Longer than the session of a loader that was killed. */
 #define REQUEST_ARGS 4000
 #define REQUEST_BYTES (256 << 10)
-#define SCRIPT_KEY_BYTES (64 << 10)
+#define SCRIPT_KEY_BYTES (64 << 10)  /* Scripts have this limit, whatever the settings. */
+#define SCRIPT_UNIT_BYTES (12 << 20) /* Far below the memory of a script. */
+#define COMMAND_BYTES_MAX (63 << 20)
+#define STRING_WORDS_BYTES 40 /* Of VSET and its options. */
+#define WHY_BYTES 200
 #define TTL_MS_MAX (INT64_MAX / 2)
 
 /* ARGV: replaces; then for each: database, key, type, ttl, is it the first and the last stretch, n, n pieces.
@@ -105,22 +109,31 @@ static void add_number(struct loader *l, int64_t n)
     loader_add(l, bytes_of_text(text));
 }
 
-bool loader_ask(struct loader *l, bool is_write, unsigned wait_ms)
+static int send_request(struct loader *l, bool is_write, unsigned wait_ms)
 {
-    const char *argv[REQUEST_ARGS + LOADER_SLACK_ARGS];
-    size_t lens[REQUEST_ARGS + LOADER_SLACK_ARGS], at = 0;
-    int argc = 0;
-    for (struct bytes arg; pieces_next(&l->request, &at, &arg); argc++) {
+    const char **argv = calloc((size_t)l->n_args, sizeof *argv);
+    size_t *lens = calloc((size_t)l->n_args, sizeof *lens), at = 0;
+    int argc = 0, rc = argv == NULL || lens == NULL || l->request.failed ? CLIENT_ENOMEM : 0;
+    for (struct bytes arg; rc == 0 && pieces_next(&l->request, &at, &arg); argc++) {
         argv[argc] = (const char *)arg.base;
         lens[argc] = arg.len;
     }
-    l->request.len = 0;
-    l->n_args = 0;
+    if (rc == 0)
+        rc = client_call_wait(l->client, is_write, wait_ms, argc, argv, lens, &l->reply);
+    free(argv);
+    free(lens);
+    return rc;
+}
+
+bool loader_ask(struct loader *l, bool is_write, unsigned wait_ms)
+{
     resp_value_free(l->reply);
     l->reply = NULL;
-    if (l->request.failed)
+    int rc = send_request(l, is_write, wait_ms);
+    l->request.len = 0;
+    l->n_args = 0;
+    if (rc == CLIENT_ENOMEM)
         return job_fail(l->job, JOB_OUTPUT, "out of memory");
-    int rc = client_call_wait(l->client, is_write, wait_ms, argc, argv, lens, &l->reply);
     if (rc != 0)
         return job_fail(l->job,
                         rc == CLIENT_EUNKNOWN  ? JOB_UNKNOWN
@@ -144,31 +157,29 @@ static bool read_limit(struct loader *l, const char *name, int64_t *ret)
     return is_told || job_fail(l->job, JOB_REFUSED, "%s is not a Holdfast node", client_node(l->client));
 }
 
-static bool is_past(int64_t n, int64_t most, const char *what, const char *limit, char why[160])
+static bool is_past(int64_t n, int64_t most, const char *what, const char *limit, char why[WHY_BYTES])
 {
     if (n > most)
-        snprintf(why, 160, "%s %" PRId64 ", which exceeds %" PRId64 " (%s)", what, n, most, limit);
+        snprintf(why, WHY_BYTES, "%s %" PRId64 ", which exceeds %" PRId64 " (%s)", what, n, most, limit);
     return n > most;
 }
 
-/* The n pieces at `at` must go into one request. */
-static bool is_unit_too_large(const struct loader *l, const struct record *r, size_t at, size_t n, char why[160])
+/* The n pieces at `at` must go into one command of loader_plain.c. */
+static bool is_unit_too_large(const struct loader *l, const struct record *r, size_t at, size_t n, char why[WHY_BYTES])
 {
-    int64_t args_max = (l->args_max < REQUEST_ARGS ? l->args_max : REQUEST_ARGS) - 2 * LOADER_SLACK_ARGS;
-    size_t len = record_key(r).len;
+    size_t len = value_has_parts(r->type) ? strlen("RPUSH" LOADER_NAME) : record_key(r).len + STRING_WORDS_BYTES;
     struct bytes piece;
     for (size_t i = 0; i < n && pieces_next(&r->pieces, &at, &piece); i++) {
         len += piece.len;
-        if (is_past((int64_t)piece.len, l->value_max, "has a value of length", "max_value_bytes", why))
+        if (is_past((int64_t)piece.len, l->value_max, "has a value of length", "raise max_value_bytes", why))
             return true;
     }
-    return is_past((int64_t)len, l->bytes_max - LOADER_SLACK_BYTES, "needs a request of length", "max_request_bytes",
-                   why) ||
-           (r->type == VALUE_STREAM && is_past((int64_t)n, args_max, "has an entry that needs an argument count of",
-                                               "max_args, at most 4000, minus 32", why));
+    return is_past((int64_t)len, COMMAND_BYTES_MAX, "needs a request of length", "the limit for a command", why) ||
+           is_past((int64_t)len, l->bytes_max, "needs a request of length", "raise max_request_bytes", why) ||
+           is_past((int64_t)n, l->args_max, "has an entry that needs an argument count of", "raise max_args", why);
 }
 
-static bool is_name_too_long(const struct record *r, size_t at, char why[160])
+static bool is_name_too_long(const struct record *r, size_t at, char why[WHY_BYTES])
 {
     enum stream_item item;
     size_t n_parts;
@@ -182,7 +193,7 @@ static bool is_name_too_long(const struct record *r, size_t at, char why[160])
     return false;
 }
 
-static bool is_too_large(const struct loader *l, const struct record *r, char why[160])
+static bool is_too_large(const struct loader *l, const struct record *r, char why[WHY_BYTES])
 {
     struct bytes key;
     size_t at = 0;
@@ -190,8 +201,7 @@ static bool is_too_large(const struct loader *l, const struct record *r, char wh
     for (size_t unit = at, n; (n = record_next_unit(r, &at)) > 0; unit = at)
         if (is_unit_too_large(l, r, unit, n, why) || (r->type == VALUE_STREAM && is_name_too_long(r, unit, why)))
             return true;
-    return is_past((int64_t)key.len, l->key_max < SCRIPT_KEY_BYTES ? l->key_max : SCRIPT_KEY_BYTES,
-                   "has a key length of", "max_key_bytes, at most 64 KiB", why) ||
+    return is_past((int64_t)key.len, l->key_max, "has a key length of", "raise max_key_bytes", why) ||
            is_past(r->database, DATABASES - 1, "is in database", "the highest database number", why);
 }
 
@@ -210,7 +220,7 @@ bool loader_probe_level(struct loader *l)
 static bool take_record(void *ctx, const struct record *r)
 {
     struct loader *l = ctx;
-    char why[160];
+    char why[WHY_BYTES];
     if (is_too_large(l, r, why))
         return sink_skip(l->sink, OMIT_LIMIT, record_key(r), why);
     if (value_has_trees(r->type) && !loader_probe_level(l))
@@ -280,6 +290,8 @@ void loader_close(struct loader *l)
 {
     draft_close(&l->spool);
     loader_jobs_close(l);
+    for (size_t i = 0; i < DATABASES; i++)
+        client_close(l->plain_clients[i]);
     buf_release(&l->scripts);
     buf_release(&l->request);
     resp_value_free(l->reply);
@@ -287,14 +299,19 @@ void loader_close(struct loader *l)
 
 /* ---- Writing them ---- */
 
-static bool flush(struct loader *l)
+static void note_progress(const struct loader *l)
 {
-    if (l->n_args == 0)
-        return true;
     if (!l->is_staging)
         cleanup_set_message("the copy is partial: at least %" PRIu64 " of %" PRIu64
                             " keys were written, each atomically; run the same command again to write the rest",
                             l->n_written, l->n);
+}
+
+static bool flush(struct loader *l)
+{
+    if (l->n_args == 0)
+        return true;
+    note_progress(l);
     if (!loader_ask(l, true, 0))
         return false;
     if (l->reply->type != RESP_ARRAY || l->reply->n == 0)
@@ -312,6 +329,13 @@ static int64_t ttl_left_ms(const struct record *r)
     return r->since_ms == 0 ? r->ttl_ms : r->ttl_ms - (channel_now_ms() - r->since_ms);
 }
 
+struct bytes loader_ttl(const struct record *r, char room[LOADER_NUMBER_BYTES])
+{
+    int64_t left_ms = ttl_left_ms(r);
+    snprintf(room, LOADER_NUMBER_BYTES, "%" PRId64, r->ttl_ms == 0 ? 0 : left_ms > 0 ? left_ms : 1);
+    return bytes_of_text(room);
+}
+
 bool loader_has_room(const struct loader *l, int args, size_t bytes)
 {
     args += l->n_args + 2 * LOADER_SLACK_ARGS;
@@ -319,8 +343,7 @@ bool loader_has_room(const struct loader *l, int args, size_t bytes)
     return args <= REQUEST_ARGS && args <= l->args_max && bytes <= REQUEST_BYTES && (int64_t)bytes <= l->bytes_max / 2;
 }
 
-/* How many pieces from there on go into the request: at least one unit. */
-static int measure(const struct loader *l, const struct record *r, size_t from, size_t *ret_end)
+int loader_measure(const struct loader *l, const struct record *r, size_t from, size_t *ret_end)
 {
     size_t at = from;
     int fit = 0;
@@ -335,18 +358,33 @@ static int measure(const struct loader *l, const struct record *r, size_t from, 
 static void add_stretch(struct loader *l, const struct record *r, bool is_first, size_t *at)
 {
     size_t end = *at;
-    int n = measure(l, r, *at, &end);
+    char ttl[LOADER_NUMBER_BYTES];
+    int n = loader_measure(l, r, *at, &end);
     if (l->n_args == 0)
         ADD(l, "GUARD", LOADER_NAME, l->token, "EVAL", write_script, "1", LOADER_NAME, l->replaces ? "1" : "0");
     add_number(l, r->database);
     loader_add(l, record_key(r));
     ADD(l, value_has_parts(r->type) ? record_type_name(r->type) : value_type_name(r->type));
-    int64_t left_ms = ttl_left_ms(r);
-    add_number(l, r->ttl_ms == 0 ? 0 : left_ms > 0 ? left_ms : 1);
+    loader_add(l, loader_ttl(r, ttl));
     loader_add(l, bytes_at((const char[]){is_first ? '[' : '-', end == r->pieces.len ? ']' : '-'}, 2));
     add_number(l, n);
     for (struct bytes piece; *at < end && pieces_next(&r->pieces, at, &piece);)
         loader_add(l, piece);
+}
+
+/* The script and the key are arguments, for which max_value_bytes applies. */
+static bool fits_script(const struct loader *l, const struct record *r)
+{
+    int64_t args_max = (l->args_max < REQUEST_ARGS ? l->args_max : REQUEST_ARGS) - 2 * LOADER_SLACK_ARGS;
+    int64_t bytes_max = (l->bytes_max < SCRIPT_UNIT_BYTES ? l->bytes_max : SCRIPT_UNIT_BYTES) - LOADER_SLACK_BYTES;
+    struct bytes key;
+    size_t at = 0;
+    pieces_next(&r->pieces, &at, &key);
+    for (size_t unit = at, n; (n = record_next_unit(r, &at)) > 0; unit = at)
+        if ((int64_t)n > args_max || (int64_t)(key.len + at - unit) > bytes_max)
+            return false;
+    return key.len <= SCRIPT_KEY_BYTES && (int64_t)key.len <= l->value_max &&
+           (int64_t)sizeof write_script <= l->value_max;
 }
 
 static bool write_record(struct loader *l, const struct record *r)
@@ -358,6 +396,10 @@ static bool write_record(struct loader *l, const struct record *r)
         l->n_expired++;
         omissions_add(&l->sink->omissions, OMIT_EXPIRED, record_key(r));
         return true;
+    }
+    if (!fits_script(l, r)) {
+        note_progress(l);
+        return flush(l) && loader_plain_write(l, r);
     }
     while (n < REQUEST_ARGS && pieces_next(&r->pieces, &at, &piece))
         n++;

@@ -26,6 +26,8 @@ struct loader {
     bool pauses;           /* Queues and schedules are written paused. */
     /* With `pauses`: called for each queue or schedule that the source has paused already. */
     void (*was_paused)(void *ctx, bool is_schedule, struct bytes name);
+    /* Returns a client without a session for that database, or NULL. */
+    struct client *(*connect)(void *ctx, unsigned database);
     void *ctx;
     uint64_t revision;     /* The cluster continues from it, if it is higher. Set it before the source is read. */
     uint64_t identity;     /* Of the cluster, after loader_open(); 0: unknown. */
@@ -44,6 +46,7 @@ struct loader {
     int64_t key_max, value_max, args_max, bytes_max;
     enum { TREES_UNKNOWN, TREES_MISSING, TREES_SUPPORTED } tree_support; /* And of jobs: feature level 3. */
     char token[24];
+    struct client *plain_clients[DATABASES];
     struct buf request; /* Pieces: */
     int n_args;         /* so many. */
     struct resp_value *reply;

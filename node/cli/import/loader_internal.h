@@ -5,6 +5,8 @@
 #define LOADER_SLACK_ARGS 16    /* For ONCE, and the head of one more record; */
 #define LOADER_SLACK_BYTES 4096 /* and for the script. */
 
+#define LOADER_NUMBER_BYTES 24
+
 /* ---- loader.c ---- */
 
 /* These append arguments to the request. */
@@ -13,10 +15,19 @@ void loader_add_words(struct loader *l, const char *const *words);
 #define ADD(l, ...) loader_add_words(l, (const char *const[]){__VA_ARGS__, NULL})
 /* Would the request have room for so many more arguments and bytes? */
 bool loader_has_room(const struct loader *l, int args, size_t bytes);
+/* How many pieces from `from` on fit into the request: at least one unit. They end at *ret_end. */
+int loader_measure(const struct loader *l, const struct record *r, size_t from, size_t *ret_end);
+/* The time that is left of the record's TTL, at least 1 ms; "0" if it has no TTL. */
+struct bytes loader_ttl(const struct record *r, char room[LOADER_NUMBER_BYTES]);
 /* Sends the request. True: l->reply is its reply, and no error. */
 bool loader_ask(struct loader *l, bool is_write, unsigned wait_ms);
 /* Sets l->tree_support by sending a command of feature level 3. */
 bool loader_probe_level(struct loader *l);
+
+/* ---- loader_plain.c ---- */
+
+/* Writes and counts one key without a script. Needs the lock, and an empty request. */
+bool loader_plain_write(struct loader *l, const struct record *r);
 
 /* ---- loader_jobs.c ---- */
 

@@ -8,6 +8,7 @@
 #include <inttypes.h>
 
 #define JOB_KINDS "queues, workflows and schedules"
+#define FRAME_BYTES 256 /* ONCE, GUARD, IMPORTJOBS and the counts of a record. */
 
 /* ---- Reading the source ---- */
 
@@ -40,16 +41,22 @@ static int encode_fields(const struct job_item *item, struct buf *ret)
 /* --skip does not apply, because a queue without one of its jobs is not a copy. */
 static bool check_size(struct loader *l, const struct job_item *item, const struct buf *fields, int n_fields)
 {
-    const char *limit = NULL;
+    int64_t longest = 0;
     for (size_t i = 0; i < ITEM_FIELDS; i++)
-        if ((int64_t)item->text[i].len > l->value_max)
-            limit = "max_value_bytes";
-    if ((int64_t)fields->len > l->bytes_max - LOADER_SLACK_BYTES)
-        limit = "max_request_bytes";
-    if (2 * n_fields > l->args_max - LOADER_SLACK_ARGS)
-        limit = "max_args";
-    return limit == NULL || job_fail(l->job, JOB_INPUT, "a %s record of '%.*s' exceeds %s: raise that setting",
-                                     job_item_kind_name(item->kind), RECORD_SHOWN(item->text[FIELD_NAME]), limit);
+        longest = (int64_t)item->text[i].len > longest ? (int64_t)item->text[i].len : longest;
+    const struct {
+        const char *setting;
+        int64_t needed, max;
+    } limits[] = {{"max_value_bytes", longest, l->value_max},
+                  {"max_request_bytes", (int64_t)fields->len + FRAME_BYTES, l->bytes_max},
+                  {"max_args", 2 * n_fields + LOADER_SLACK_ARGS, l->args_max}};
+    for (size_t i = 0; i < sizeof limits / sizeof *limits; i++)
+        if (limits[i].needed > limits[i].max)
+            return job_fail(l->job, JOB_INPUT,
+                            "a %s record of '%.*s' exceeds %s (%" PRId64 "): raise that setting to at least %" PRId64,
+                            job_item_kind_name(item->kind), RECORD_SHOWN(item->text[FIELD_NAME]), limits[i].setting,
+                            limits[i].max, limits[i].needed);
+    return true;
 }
 
 static bool spool(struct loader *l, enum item_kind kind, const struct buf *fields, int n_fields)
