@@ -6,6 +6,7 @@
 #include "store/text/score.h"
 #include "store/types/hash.h"
 #include "store/jobs/job_export.h"
+#include "store/jobs/job_queue.h"
 #include "store/types/list.h"
 #include "store/types/set.h"
 #include "store/ops/stream_ops.h"
@@ -23,6 +24,7 @@ struct dump {
     struct family_keeps keeps;
     struct outcome_buf out; /* Says only whether memory ran out. */
     bool goes_on;
+    uint64_t n_jobs, n_users; /* Of dump_count(). */
 };
 
 /* One row of SPACE_SCRIPTS is not a script, but the list of those that EVAL has stored. */
@@ -212,7 +214,37 @@ static int dump_jobs(struct dump *d)
     return d->out.failed ? STORE_ENOMEM : rows_error(d->family.rows);
 }
 
-static int dump_all(struct dump *d, struct meta *m)
+static int dump_all(struct dump *d)
+{
+    int rc = 0;
+    for (unsigned i = 0; rc == 0 && i < DATABASES; i++) {
+        family_enter(&d->family, i);
+        rc = dump_space(d, d->family.keys);
+    }
+    if (rc == 0 && d->goes_on)
+        rc = dump_jobs(d);
+    return rc == 0 ? dump_space(d, SPACE_SCRIPTS) : rc;
+}
+
+static int count_all(struct dump *d)
+{
+    struct family *f = &d->family;
+    struct job_key name = {0};
+    struct job_queue q;
+    uint64_t n_user_rows = rows_total(f->rows, SPACE_USERS).count;
+    d->n_users = n_user_rows - (n_user_rows > 0);
+    if (rows_total(f->rows, SPACE_JOBS).count == 0)
+        return 0;
+    for (; job_names_seek(f, JOB_KIND_QUEUE, job_key_bytes(&name), &name); job_key_add_number(&name, 0, 1)) {
+        job_queue_open(f, job_key_bytes(&name), &q);
+        for (enum job_state state = JOB_WAITING; state < JOB_STATES; state++)
+            d->n_jobs += (uint64_t)q.fields[state];
+        rows_trim(f->rows);
+    }
+    return d->out.failed ? STORE_ENOMEM : rows_error(f->rows);
+}
+
+static int visit_rows(struct dump *d, struct meta *m, int (*visit)(struct dump *d))
 {
     struct family *f = &d->family;
     *f = (struct family){.databases = &m->databases,
@@ -223,32 +255,41 @@ static int dump_all(struct dump *d, struct meta *m)
                          .keeps = &d->keeps,
                          .out = &d->out};
     int rc = rows_open(d->db, DUMP_CACHE_BYTES, m->totals, &f->rows);
-    for (unsigned i = 0; rc == 0 && i < DATABASES; i++) {
-        family_enter(f, i);
-        rc = dump_space(d, f->keys);
-    }
-    if (rc == 0 && d->goes_on)
-        rc = dump_jobs(d);
     if (rc == 0)
-        rc = dump_space(d, SPACE_SCRIPTS);
+        rc = visit(d);
     rows_close(f->rows);
     family_keeps_release(&d->keeps);
     return rc;
 }
 
-int dump_file(const char *path, const struct dump_calls *calls, char error[256])
+static int visit_file(struct dump *d, const char *path, int (*visit)(struct dump *d), char error[256])
 {
-    struct dump d = {.calls = calls, .goes_on = true};
     struct meta m = {0};
-    int rc = copy_open(path, error, &d.db);
+    int rc = copy_open(path, error, &d->db);
     if (rc != 0)
         return rc;
-    rc = schema_meta_load(d.db, &m);
+    rc = schema_meta_load(d->db, &m);
     if (rc == 0)
-        rc = dump_all(&d, &m);
+        rc = visit_rows(d, &m, visit);
     if (rc != 0)
-        schema_explain(d.db, rc, "cannot read the rows", error);
+        schema_explain(d->db, rc, "cannot read the rows", error);
     free(m.conf);
-    sqlite3_close(d.db);
+    sqlite3_close(d->db);
+    return rc;
+}
+
+int dump_file(const char *path, const struct dump_calls *calls, char error[256])
+{
+    return visit_file(&(struct dump){.calls = calls, .goes_on = true}, path, dump_all, error);
+}
+
+int dump_count(const char *path, char error[256], uint64_t *ret_jobs, uint64_t *ret_users)
+{
+    struct dump d = {0};
+    int rc = visit_file(&d, path, count_all, error);
+    if (rc == 0) {
+        *ret_jobs = d.n_jobs;
+        *ret_users = d.n_users;
+    }
     return rc;
 }

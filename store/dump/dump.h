@@ -33,3 +33,5 @@ struct dump_calls {
 
 /* Errors: enum store_err, with a sentence. Being told to stop is none. */
 int dump_file(const char *path, const struct dump_calls *calls, char error[256]);
+/* Counts the jobs of all queues, and the users apart from `default`. Errors: the same. */
+int dump_count(const char *path, char error[256], uint64_t *ret_jobs, uint64_t *ret_users);

@@ -4,6 +4,7 @@
 #include "node/cli/backup/errand.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/show.h"
+#include "node/cli/import/sources.h"
 #include "node/cli/transfer/replace.h"
 #include "node/cli/transfer/cleanup.h"
 #include <dirent.h>
@@ -23,17 +24,24 @@
 static void show(struct errand *e, const char *path)
 {
     const struct copy_info *c = &e->info;
-    char when[SHOW_TIME_BYTES], cluster[SHOW_CLUSTER_BYTES], contents[SHOW_CONTENTS_BYTES];
+    char when[SHOW_TIME_BYTES], cluster[SHOW_CLUSTER_BYTES], text[CONTENTS_TEXT_BYTES];
+    struct contents contents = {{[CONTENT_KEYS] = c->keys,
+                                 [CONTENT_QUEUES] = (uint64_t)c->jobs.queues,
+                                 [CONTENT_WORKFLOWS] = (uint64_t)c->jobs.workflows,
+                                 [CONTENT_SCHEDULES] = (uint64_t)c->jobs.schedules}};
+    if (!source_count_backup(path, &e->job, &contents))
+        return;
     progress_end(&e->progress);
     if (e->ctl.options->json) {
         json_t *json = ctl_json_copy(c);
+        json_object_set_new(json, "counts", contents_json(&contents));
         json_object_set_new(json, "path", report_json_text(path));
         json_object_set_new(json, "from", e->from != NULL ? json_string(e->from) : json_null());
         ctl_print_json(json);
         return;
     }
     printf("%s is intact: %s in %.1f MiB, index %" PRIu64 " of cluster %s, feature level %" PRIu64 "%s%s%s%s\n", path,
-           show_contents(c->keys, &c->jobs, contents), (double)c->state.bytes / (1 << 20), c->state.applied,
+           contents_text(&contents, text), (double)c->state.bytes / (1 << 20), c->state.applied,
            show_cluster(c->cluster_id, c->identity.value, cluster), c->level, c->made_s != 0 ? ", created " : "",
            c->made_s != 0 ? show_time(c->made_s, when) : "", e->from != NULL ? " by " : "",
            e->from != NULL ? e->from : "");
@@ -122,7 +130,7 @@ static void back_up(struct errand *e, const char *target, bool is_folder)
                         option_given(e->ctl.options, "keep") ? ", but older ones may not have been removed" : "");
     tell_nodes(e);
     show(e, path);
-    if (option_given(e->ctl.options, "keep"))
+    if (e->job.fault == JOB_FINE && option_given(e->ctl.options, "keep"))
         prune(e, target, path);
 }
 

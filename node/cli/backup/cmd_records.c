@@ -1,9 +1,8 @@
 /* cmd_records.c - export, import and restore: a source of records, and where they go. */
 #include "node/cli/backup/errand.h"
 #include "node/cli/backup/paused.h"
-#include "node/cli/base/json.h"
+#include "node/cli/backup/summary.h"
 #include "node/cli/base/operator.h"
-#include "node/cli/base/text.h"
 #include "node/cli/import/export_marks.h"
 #include "node/cli/import/json_items.h"
 #include "node/cli/import/json_out.h"
@@ -20,7 +19,6 @@
 
 #define LOADER_SESSION_MS 10000
 #define PROBE_MS 5000 /* A Redis server without TLS may never reply to a handshake, and a master may be unreachable. */
-#define JOB_KINDS "queues, workflows and schedules"
 
 struct carry {
     struct errand errand;
@@ -62,23 +60,6 @@ static enum ctl_exit end(struct carry *c)
 {
     sink_release(&c->sink);
     return errand_end(&c->errand);
-}
-
-static void print_omissions(FILE *to, const char *heading, const struct omissions *o)
-{
-    for (enum omission reason = 0; reason < OMISSIONS; reason++) {
-        const struct omission_row *row = &o->rows[reason];
-        if (row->n == 0)
-            continue;
-        fprintf(to, "%s  %s: %" PRIu64, heading, omission_text(reason), row->n);
-        heading = "";
-        for (size_t i = 0; i < row->n_examples; i++) {
-            fputs(i > 0 ? ", '" : ", such as '", to);
-            text_print(to, row->examples[i], row->lens[i], TEXT_UNLIMITED);
-            fputc('\'', to);
-        }
-        fputc('\n', to);
-    }
 }
 
 /* ---- export ---- */
@@ -167,19 +148,16 @@ static enum ctl_exit cmd_export(struct ctl *ctl)
     bool to_file = ctl->argc > 0 && strcmp(ctl->argv[0], "-") != 0 && strcmp(ctl->argv[0], "/dev/stdout") != 0;
     bool ok = to_file ? export_to(&c, ctl->argv[0], backup) : export_to_stdout(&c, backup);
     status = end(&c);
+    char contents[CONTENTS_TEXT_BYTES];
     if (ok && to_file)
-        printf("exported %" PRIu64 " keys to %s\n", c.sink.n, ctl->argv[0]);
-    if (ok && to_file && c.sink.n_heads > 0)
-        printf(JOB_KINDS " exported: %" PRIu64 "\n", c.sink.n_heads);
+        printf("exported %s to %s\n", contents_text(&c.sink.read, contents), ctl->argv[0]);
     fflush(stdout);
     if (ok)
-        print_omissions(stderr, "left out:\n", &c.sink.omissions);
+        summary_print_omissions(stderr, "left out:\n", &c.sink.omissions);
     return status;
 }
 
 /* ---- import, restore ---- */
-
-#define MAY_LACK_VALUES "all values in the etcd output are empty, as they also are with 'etcdctl get --keys-only'"
 
 static bool import(struct carry *c, struct loader *l)
 {
@@ -231,70 +209,6 @@ static bool restore(struct carry *c, struct loader *l)
     return is_partial ? loader_merge(l) : loader_fill(l);
 }
 
-static json_t *counts_json(uint64_t n, uint64_t n_written, uint64_t n_kept)
-{
-    return json_pack("{s:I, s:I, s:I}", "read", (json_int_t)n, "written", (json_int_t)n_written, "kept",
-                     (json_int_t)n_kept);
-}
-
-static uint64_t count_kept_jobs(const struct loader *l)
-{
-    return l->is_dry ? 0 : l->jobs.n - l->jobs.n_written;
-}
-
-static json_t *loaded_json(const struct loader *l)
-{
-    const struct omissions *o = &l->sink->omissions;
-    json_t *json = counts_json(l->n, l->n_written, loader_count_kept(l)), *left_out = omissions_json(o);
-    json_object_set_new(json, "skipped", json_integer((json_int_t)omissions_skipped(o)));
-    if (l->jobs.n > 0)
-        json_object_set_new(json, "jobs", counts_json(l->jobs.n, l->jobs.n_written, count_kept_jobs(l)));
-    if (json_array_size(left_out) > 0)
-        json_object_set(json, "left_out", left_out);
-    if (l->sink->has_source_been_written)
-        json_object_set_new(json, "source_changed", json_true());
-    if (l->sink->may_lack_values)
-        json_object_set_new(json, "all_values_empty", json_true());
-    for (size_t i = 0; i < l->sink->n_warnings; i++)
-        json_object_set_new(json, l->sink->warnings[i].code, json_true());
-    json_decref(left_out);
-    return json;
-}
-
-static void print_loaded(const struct loader *l)
-{
-    const char *dry = l->is_dry ? " (dry run)" : "";
-    printf("keys read: %" PRIu64 ", written: %" PRIu64 "%s\n", l->n, l->n_written, dry);
-    if (l->jobs.n > 0)
-        printf(JOB_KINDS " read: %" PRIu64 ", written: %" PRIu64 "%s\n", l->jobs.n, l->jobs.n_written, dry);
-    if (count_kept_jobs(l) > 0)
-        printf("existing " JOB_KINDS " kept: %" PRIu64 " (use --replace to overwrite them)\n", count_kept_jobs(l));
-    print_omissions(stdout, "left out:\n", &l->sink->omissions);
-}
-
-static enum ctl_exit show_loaded(const struct ctl *ctl, const struct loader *l)
-{
-    const struct sink *s = l->sink;
-    enum ctl_exit status = CTL_OK;
-    if (ctl->options->json)
-        status = ctl_print_json(loaded_json(l));
-    else
-        print_loaded(l);
-    if (s->has_source_been_written)
-        ctl_say(CTL_OK, "warning: the source executed writes while it was read, and the copy may lack some of them; "
-                        "stop its writers, then import with --replace");
-    for (size_t i = 0; i < s->n_warnings; i++)
-        ctl_say(CTL_OK, "warning: %s", s->warnings[i].text);
-    if (s->may_lack_values)
-        ctl_say(CTL_OK, "warning: " MAY_LACK_VALUES "; if you used that option, import the full output with --replace");
-    if (l->n > 0 || l->jobs.n > 0)
-        return status;
-    if (omissions_skipped(&s->omissions) > 0)
-        return ctl_say(CTL_NO, "all matching keys were left out");
-    return ctl_say(CTL_NO, "the source has no matching keys%s",
-                   s->database >= 0 ? " (--database selects the source database, not the destination)" : "");
-}
-
 static void on_was_paused(void *ctx, bool is_schedule, struct bytes name)
 {
     struct carry *c = ctx;
@@ -326,14 +240,14 @@ static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct l
     loader_close(&l);
     status = end(&c);
     if (ok)
-        status = show_loaded(ctl, &l);
+        status = summary_print_loaded(ctl, &l);
     if (ok && l.pauses && l.jobs.n_written > 0)
         paused_advise(&c.paused);
     paused_release(&c.paused);
     if (ok)
         return status;
     if (!c.sink.skips && c.sink.first_skip[0] != '\0')
-        print_omissions(stderr, "--skip would leave out:\n", &c.sink.omissions);
+        summary_print_omissions(stderr, "--skip would leave out:\n", &c.sink.omissions);
     if (l.has_filled || l.jobs.has_begun)
         return ctl_say(CTL_UNKNOWN,
                        "the keys are in place, and at least %" PRIu64 " of %" PRIu64 " " JOB_KINDS

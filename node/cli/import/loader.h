@@ -4,9 +4,12 @@
 #include "node/cli/import/sink.h"
 #include "node/cli/transfer/draft.h"
 
+#define JOB_KINDS "queues, workflows and schedules"
+
 /* Queues, workflows and schedules. Each is written atomically, after all keys. */
 struct loader_jobs {
     uint64_t n, n_written;
+    uint64_t n_heads_written[ITEM_HEADS], n_jobs_written;
     bool has_begun; /* A request with some of them has been sent. */
 
     struct draft spools[ITEM_HEADS];
@@ -15,7 +18,10 @@ struct loader_jobs {
     enum item_kind head;
     int n_head_fields;
     int64_t n_parts;
+    uint64_t n_head_jobs;
     struct buf head_fields, part_fields, record; /* Pieces. */
+    uint64_t n_sent_queues, n_sent_jobs;         /* In the request. */
+    bool may_keep_queues;
 };
 
 struct loader {

@@ -1,14 +1,18 @@
 /* loader_jobs.c - queues, workflows and schedules on their way into a cluster. Each kind waits in a spool file of its
  * own, so that the kinds are written in the order of enum item_kind. A spool holds the records of IMPORTJOBS, each as
- * u64 number of arguments, u64 length, and the arguments as pieces. A head is spooled after its parts. */
+ * a struct spooled and the arguments as pieces. A head is spooled after its parts. */
 #include "node/cli/import/loader_internal.h"
 #include "node/cli/transfer/cleanup.h"
 #include "store/codec/level.h"
 #include "store/text/number.h"
 #include <inttypes.h>
 
-#define JOB_KINDS "queues, workflows and schedules"
 #define FRAME_BYTES 256 /* ONCE, GUARD, IMPORTJOBS and the counts of a record. */
+
+struct spooled {
+    uint64_t n_args, len;
+    uint64_t is_queue, n_jobs; /* For the head of a queue; else 0. */
+};
 
 /* ---- Reading the source ---- */
 
@@ -72,9 +76,10 @@ static bool spool(struct loader *l, enum item_kind kind, const struct buf *field
     buf_append(&j->record, fields->text, fields->len);
     if (j->record.failed || fields->failed)
         return job_fail(l->job, JOB_OUTPUT, "out of memory");
-    const uint64_t head[] = {ITEM_FRAME_ARGS + 2 * (uint64_t)n_fields, j->record.len};
+    const struct spooled head = {ITEM_FRAME_ARGS + 2 * (uint64_t)n_fields, j->record.len, kind == ITEM_QUEUE,
+                                 kind == ITEM_QUEUE ? j->n_head_jobs : 0};
     j->n_records[j->head]++;
-    return (fwrite(head, sizeof head, 1, d->file) == 1 && fwrite(j->record.text, j->record.len, 1, d->file) == 1) ||
+    return (fwrite(&head, sizeof head, 1, d->file) == 1 && fwrite(j->record.text, j->record.len, 1, d->file) == 1) ||
            draft_fail(l->job, d);
 }
 
@@ -84,6 +89,7 @@ static bool end_head(struct loader *l)
     bool ok = j->n_head_fields == 0 || spool(l, j->head, &j->head_fields, j->n_head_fields);
     j->n_head_fields = 0;
     j->n_parts = 0;
+    j->n_head_jobs = 0;
     return ok;
 }
 
@@ -146,10 +152,16 @@ bool loader_jobs_take(void *ctx, const struct job_item *item)
     int n_fields = encode_fields(item, &j->part_fields);
     bool ok = check_size(l, item, &j->part_fields, n_fields) && spool(l, item->kind, &j->part_fields, n_fields);
     j->n_parts++;
+    j->n_head_jobs += item->kind == ITEM_JOB;
     return ok;
 }
 
 /* ---- Writing ---- */
+
+static bool is_empty_list(const struct resp_value *reply)
+{
+    return reply->type == RESP_ARRAY && reply->n == 2 && reply->parts[1].n == 0;
+}
 
 bool loader_jobs_check_empty(struct loader *l)
 {
@@ -159,7 +171,7 @@ bool loader_jobs_check_empty(struct loader *l)
         ADD(l, kind, "LIST", "COUNT", "1");
         if (!loader_ask(l, false, 0))
             return false;
-        if (l->reply->type != RESP_ARRAY || l->reply->n != 2 || l->reply->parts[1].n > 0)
+        if (!is_empty_list(l->reply))
             return job_fail(l->job, JOB_REFUSED,
                             "the cluster has a %s, but a full restore requires an empty cluster. Use --replace to "
                             "overwrite the " JOB_KINDS " that the backup has, --prefix '' to keep them, or "
@@ -177,28 +189,35 @@ static bool flush(struct loader *l)
     cleanup_set_message("the copy is partial: the keys are in place, but only some " JOB_KINDS
                         "; run the same command again%s to write the rest",
                         l->has_filled ? " with --prefix ''" : "");
-    bool ok = loader_ask(l, true, 0);
-    l->jobs.n_written += ok ? (uint64_t)l->reply->n : 0;
-    return ok;
+    if (!loader_ask(l, true, 0))
+        return false;
+    struct loader_jobs *j = &l->jobs;
+    j->n_written += (uint64_t)l->reply->n;
+    j->n_jobs_written += (uint64_t)l->reply->n == j->n_sent_queues ? j->n_sent_jobs : 0;
+    j->n_sent_queues = j->n_sent_jobs = 0;
+    return true;
 }
 
 static bool write_next(struct loader *l, struct draft *d)
 {
-    struct buf *record = &l->jobs.record;
-    uint64_t head[2];
+    struct loader_jobs *j = &l->jobs;
+    struct buf *record = &j->record;
+    struct spooled head;
     record->len = 0;
-    if (fread(head, sizeof head, 1, d->file) != 1 || !buf_reserve(record, head[1]) ||
-        fread(record->text, head[1], 1, d->file) != 1)
+    if (fread(&head, sizeof head, 1, d->file) != 1 || !buf_reserve(record, head.len) ||
+        fread(record->text, head.len, 1, d->file) != 1)
         return job_fail_errno(l->job, JOB_OUTPUT, d->path);
-    record->len = head[1];
-    if (!loader_has_room(l, (int)head[0], record->len) && !flush(l))
+    record->len = head.len;
+    if (!loader_has_room(l, (int)head.n_args, record->len) && !flush(l))
         return false;
     if (l->n_args == 0)
         ADD(l, "GUARD", LOADER_NAME, l->token, "IMPORTJOBS", l->replaces ? "REPLACE" : "KEEP");
     struct bytes piece;
     for (size_t at = 0; pieces_next(record, &at, &piece);)
         loader_add(l, piece);
-    return true;
+    j->n_sent_queues += head.is_queue;
+    j->n_sent_jobs += head.n_jobs;
+    return !(head.is_queue && j->may_keep_queues) || flush(l);
 }
 
 /* The spools are flushed before the first key is written, so that a full disk changes nothing. */
@@ -224,14 +243,29 @@ static bool write_kind(struct loader *l, enum item_kind kind)
     return flush(l);
 }
 
+/* IMPORTJOBS returns only the number of queues that it wrote. If it may keep some, each queue needs a request of its
+ * own to show whose jobs were written. A user who may not list the queues gets the same. */
+static bool probe_queues(struct loader *l)
+{
+    if (l->replaces || l->jobs.n_heads[ITEM_QUEUE] == 0)
+        return true;
+    ADD(l, "QUEUE", "LIST", "COUNT", "1");
+    if (!loader_ask(l, false, 0) && l->reply == NULL)
+        return false;
+    l->job->fault = JOB_FINE;
+    l->jobs.may_keep_queues = !is_empty_list(l->reply);
+    return true;
+}
+
 /* A claim of SCHEDULE DUE that exists is newer than the backup's, so keeping it loses nothing. */
 bool loader_jobs_write(struct loader *l, bool is_full)
 {
     for (enum item_kind kind = 0; kind < ITEM_HEADS; kind++) {
-        uint64_t expected = l->jobs.n_written + l->jobs.n_heads[kind];
-        if (!write_kind(l, kind))
+        uint64_t before = l->jobs.n_written;
+        if ((kind == ITEM_QUEUE && !probe_queues(l)) || !write_kind(l, kind))
             return false;
-        if (is_full && kind != ITEM_DUE && l->jobs.n_written < expected)
+        l->jobs.n_heads_written[kind] = l->jobs.n_written - before;
+        if (is_full && kind != ITEM_DUE && l->jobs.n_heads_written[kind] < l->jobs.n_heads[kind])
             return job_fail(l->job, JOB_REFUSED,
                             "during the restore, another client created a %s that the backup has too: stop that client",
                             job_item_kind_name(kind));

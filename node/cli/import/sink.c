@@ -51,8 +51,12 @@ bool sink_put_item(struct sink *s, const struct job_item *item)
     struct bytes name = item->text[FIELD_NAME];
     if (!(item->kind < ITEM_HEADS ? sink_select_job(s, name) : wants_job(s, name)))
         return true;
-    s->n_heads += item->kind < ITEM_HEADS;
-    job_tell(s->job, "%" PRIu64 " queues, workflows and schedules read", s->n_heads);
+    s->read.n[CONTENT_QUEUES] += item->kind == ITEM_QUEUE;
+    s->read.n[CONTENT_JOBS] += item->kind == ITEM_JOB;
+    s->read.n[CONTENT_WORKFLOWS] += item->kind == ITEM_WORKFLOW;
+    s->read.n[CONTENT_SCHEDULES] += item->kind == ITEM_SCHEDULE;
+    job_tell(s->job, "%" PRIu64 " jobs and %" PRIu64 " workflows read", s->read.n[CONTENT_JOBS],
+             s->read.n[CONTENT_WORKFLOWS]);
     return s->put_item(s->ctx, item);
 }
 
@@ -67,7 +71,7 @@ bool sink_put(struct sink *s)
         omissions_add(&s->omissions, OMIT_EMPTY, key);
         return true;
     }
-    job_tell(s->job, "%" PRIu64 " keys read", ++s->n);
+    job_tell(s->job, "%" PRIu64 " keys read", ++s->read.n[CONTENT_KEYS]);
     return s->put(s->ctx, r);
 }
 

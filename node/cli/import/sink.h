@@ -1,5 +1,6 @@
 /* sink.h - where a source puts its records. The sink selects keys, and counts the ones that are left out. */
 #pragma once
+#include "node/cli/import/contents.h"
 #include "node/cli/import/key_set.h"
 #include "node/cli/import/omissions.h"
 #include "node/cli/import/record.h"
@@ -26,8 +27,7 @@ struct sink {
     int64_t began_ms;     /* When a file began to arrive; its TTLs count from then. */
     struct record record; /* The source fills it. */
     struct key_set seen;  /* For sources that can repeat a key. */
-    uint64_t n;
-    uint64_t n_heads; /* Queues, workflows and schedules; `n` counts only keys. */
+    struct contents read; /* What was passed on. */
     struct omissions omissions;
     char first_skip[400];         /* The reason for the first call of sink_skip(). */
     bool has_source_been_written; /* A running Redis server executed writes while it was read. */

@@ -123,6 +123,13 @@ bool source_read_backup(const char *path, struct sink *s)
     return s->job->fault == JOB_FINE && sink_end(s);
 }
 
+bool source_count_backup(const char *path, struct job *j, struct contents *ret)
+{
+    char error[256];
+    return dump_count(path, error, &ret->n[CONTENT_JOBS], &ret->n[CONTENT_USERS]) == 0 ||
+           job_fail(j, JOB_INPUT, "%s: %s", path, error);
+}
+
 /* ---- Any file ---- */
 
 static bool begins(const struct buf *text, const char *with)

@@ -32,6 +32,8 @@ struct source_file {
 bool source_check_backup(const char *path, struct job *j);
 /* Rate limits and circuit breakers are left out, because their state refers to another cluster's clock. */
 bool source_read_backup(const char *path, struct sink *s);
+/* Fills in the jobs and users of a backup, without reading them. */
+bool source_count_backup(const char *path, struct job *j, struct contents *ret);
 /* JSON Lines, an array of such objects, or the output of `etcdctl get -w json` or `consul kv export`. */
 bool source_read_json(const struct source *source, struct bytes text, struct sink *s);
 /* A running Redis server, or the whole Redis Cluster that it belongs to. */

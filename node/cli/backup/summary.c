@@ -1,0 +1,107 @@
+/* summary.c - see summary.h. */
+#include "node/cli/backup/summary.h"
+#include "node/cli/base/json.h"
+#include "node/cli/base/text.h"
+#include <inttypes.h>
+
+void summary_print_omissions(FILE *to, const char *heading, const struct omissions *o)
+{
+    for (enum omission reason = 0; reason < OMISSIONS; reason++) {
+        const struct omission_row *row = &o->rows[reason];
+        if (row->n == 0)
+            continue;
+        fprintf(to, "%s  %s: %" PRIu64, heading, omission_text(reason), row->n);
+        heading = "";
+        for (size_t i = 0; i < row->n_examples; i++) {
+            fputs(i > 0 ? ", '" : ", such as '", to);
+            text_print(to, row->examples[i], row->lens[i], TEXT_UNLIMITED);
+            fputc('\'', to);
+        }
+        fputc('\n', to);
+    }
+}
+
+static json_t *counts_json(uint64_t n, uint64_t n_written, uint64_t n_kept)
+{
+    return json_pack("{s:I, s:I, s:I}", "read", (json_int_t)n, "written", (json_int_t)n_written, "kept",
+                     (json_int_t)n_kept);
+}
+
+/* A key that exceeds a limit is read from the source, but has never counted as read. */
+static struct contents count_read(const struct loader *l)
+{
+    struct contents read = l->sink->read;
+    read.n[CONTENT_KEYS] = l->n;
+    return read;
+}
+
+static struct contents count_written(const struct loader *l)
+{
+    return (struct contents){{[CONTENT_KEYS] = l->n_written,
+                              [CONTENT_QUEUES] = l->jobs.n_heads_written[ITEM_QUEUE],
+                              [CONTENT_JOBS] = l->jobs.n_jobs_written,
+                              [CONTENT_WORKFLOWS] = l->jobs.n_heads_written[ITEM_WORKFLOW],
+                              [CONTENT_SCHEDULES] = l->jobs.n_heads_written[ITEM_SCHEDULE]}};
+}
+
+static uint64_t count_kept_jobs(const struct loader *l)
+{
+    return l->is_dry ? 0 : l->jobs.n - l->jobs.n_written;
+}
+
+static json_t *loaded_json(const struct loader *l)
+{
+    const struct omissions *o = &l->sink->omissions;
+    const struct contents read = count_read(l), written = count_written(l);
+    json_t *json = counts_json(l->n, l->n_written, loader_count_kept(l)), *left_out = omissions_json(o);
+    json_object_set_new(json, "skipped", json_integer((json_int_t)omissions_skipped(o)));
+    if (l->jobs.n > 0)
+        json_object_set_new(json, "jobs", counts_json(l->jobs.n, l->jobs.n_written, count_kept_jobs(l)));
+    json_object_set_new(json, "counts",
+                        json_pack("{s:o, s:o}", "read", contents_json(&read), "written", contents_json(&written)));
+    if (json_array_size(left_out) > 0)
+        json_object_set(json, "left_out", left_out);
+    if (l->sink->has_source_been_written)
+        json_object_set_new(json, "source_changed", json_true());
+    if (l->sink->may_lack_values)
+        json_object_set_new(json, "all_values_empty", json_true());
+    for (size_t i = 0; i < l->sink->n_warnings; i++)
+        json_object_set_new(json, l->sink->warnings[i].code, json_true());
+    json_decref(left_out);
+    return json;
+}
+
+static void print_loaded(const struct loader *l)
+{
+    const struct contents read = count_read(l), written = count_written(l);
+    for (enum content kind = CONTENT_KEYS; kind < CONTENTS; kind++)
+        if (kind == CONTENT_KEYS || read.n[kind] > 0)
+            printf("%s read: %" PRIu64 ", written: %" PRIu64 "%s\n", content_name(kind), read.n[kind], written.n[kind],
+                   l->is_dry ? " (dry run)" : "");
+    if (count_kept_jobs(l) > 0)
+        printf("existing " JOB_KINDS " kept: %" PRIu64 " (use --replace to overwrite them)\n", count_kept_jobs(l));
+    summary_print_omissions(stdout, "left out:\n", &l->sink->omissions);
+}
+
+enum ctl_exit summary_print_loaded(const struct ctl *ctl, const struct loader *l)
+{
+    const struct sink *s = l->sink;
+    enum ctl_exit status = CTL_OK;
+    if (ctl->options->json)
+        status = ctl_print_json(loaded_json(l));
+    else
+        print_loaded(l);
+    if (s->has_source_been_written)
+        ctl_say(CTL_OK, "warning: the source executed writes while it was read, and the copy may lack some of them; "
+                        "stop its writers, then import with --replace");
+    for (size_t i = 0; i < s->n_warnings; i++)
+        ctl_say(CTL_OK, "warning: %s", s->warnings[i].text);
+    if (s->may_lack_values)
+        ctl_say(CTL_OK, "warning: " MAY_LACK_VALUES "; if you used that option, import the full output with --replace");
+    if (l->n > 0 || l->jobs.n > 0)
+        return status;
+    if (omissions_skipped(&s->omissions) > 0)
+        return ctl_say(CTL_NO, "all matching keys were left out");
+    return ctl_say(CTL_NO, "the source has no matching keys%s",
+                   s->database >= 0 ? " (--database selects the source database, not the destination)" : "");
+}

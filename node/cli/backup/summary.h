@@ -1,0 +1,11 @@
+/* summary.h - what export, import and restore print at their end: the counts, what was left out, and warnings. */
+#pragma once
+#include "node/cli/base/ctl.h"
+#include "node/cli/import/loader.h"
+
+#define MAY_LACK_VALUES "all values in the etcd output are empty, as they also are with 'etcdctl get --keys-only'"
+
+/* Prints nothing, not even the heading, if nothing was left out. */
+void summary_print_omissions(FILE *to, const char *heading, const struct omissions *o);
+/* For a loader that has succeeded. Returns the exit status. */
+enum ctl_exit summary_print_loaded(const struct ctl *ctl, const struct loader *l);

@@ -1,0 +1,27 @@
+/* contents.h - the counts by which a user compares a backup, an export, and what was imported from them. */
+#pragma once
+#include <jansson.h>
+#include <stdint.h>
+
+enum content {
+    CONTENT_KEYS,
+    CONTENT_QUEUES,
+    CONTENT_JOBS,
+    CONTENT_WORKFLOWS,
+    CONTENT_SCHEDULES,
+    CONTENT_USERS,
+    CONTENTS
+};
+
+struct contents {
+    uint64_t n[CONTENTS];
+};
+
+#define CONTENTS_TEXT_BYTES 200
+
+/* A plural noun. It is also a field of the JSON output, and never changes. */
+const char *content_name(enum content kind);
+/* "5 keys, 1 queues and 100 jobs": the keys, and the other counts that are not 0. Returns ret. */
+const char *contents_text(const struct contents *c, char ret[CONTENTS_TEXT_BYTES]);
+/* An object with all counts. NULL: out of memory. */
+json_t *contents_json(const struct contents *c);
