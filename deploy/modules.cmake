@@ -35,9 +35,9 @@ module(store/jobs store/text store/codec store/rows store/context store/coordina
 # the ops on keys, and the table of all ops
 module(store/ops store/text store/codec store/rows store/context store/types store/coordination store/jobs lib_xxhash)
 
-# reading the keys, scripts and jobs of a backup
-module(store/dump store/text store/codec store/rows store/files store/context store/types store/jobs store/ops
-  lib_sqlite)
+# reading the keys, scripts, jobs and users of a backup
+module(store/dump store/text store/codec store/rows store/files store/context store/types store/coordination
+  store/jobs store/ops lib_sqlite)
 
 # Lua scripts inside the state machine
 module(store/script store/text store/codec store/rows store/context store/coordination store/ops lib_lua lib_ssl)

@@ -1,6 +1,7 @@
 /* dump.c - keys come straight from SQLite; values with parts are read by the code that serves them, through a small
  * cache of its own. */
 #include "store/dump/dump.h"
+#include "store/coordination/users.h"
 #include "store/files/copy.h"
 #include "store/text/number.h"
 #include "store/text/score.h"
@@ -26,12 +27,6 @@ struct dump {
     bool goes_on;
     uint64_t n_jobs, n_users; /* Of dump_count(). */
 };
-
-/* One row of SPACE_SCRIPTS is not a script, but the list of those that EVAL has stored. */
-static bool is_script(const struct row *row)
-{
-    return row->key_len == SCRIPT_SHA_LEN;
-}
 
 static void dump_list(struct dump *d, struct bytes key, const struct row *row)
 {
@@ -188,6 +183,16 @@ static int dump_key(struct dump *d, const struct row *row)
     return rc;
 }
 
+/* One row of SPACE_SCRIPTS is not a script, but the list of those that EVAL has stored (store/script/stored.c). */
+static void dump_script(struct dump *d, const struct row *row)
+{
+    if (row->key_len != SCRIPT_SHA_LEN)
+        return;
+    const struct row *list = rows_get_in(d->family.rows, SPACE_SCRIPTS, "evictable", strlen("evictable"));
+    if (list == NULL || memmem(list->value, list->value_len, row->key, row->key_len) == NULL)
+        d->goes_on = d->calls->script(d->calls->ctx, bytes_at(row->key, row->key_len), family_value(row));
+}
+
 static int dump_space(struct dump *d, enum space space)
 {
     sqlite3_stmt *stmt = NULL;
@@ -198,7 +203,9 @@ static int dump_space(struct dump *d, enum space space)
     while (rc == 0 && d->goes_on && (step = sqlite3_step(stmt)) != SQLITE_DONE) {
         rc = step == SQLITE_ROW ? schema_row_read(stmt, space, &row) : schema_err(step);
         if (rc == 0 && space == SPACE_SCRIPTS)
-            d->goes_on = !is_script(&row) || d->calls->script(d->calls->ctx, family_value(&row));
+            dump_script(d, &row);
+        else if (rc == 0 && space == SPACE_LOCKS)
+            d->calls->lock(d->calls->ctx, bytes_at(row.key, row.key_len));
         else if (rc == 0)
             rc = dump_key(d, &row);
     }
@@ -214,6 +221,19 @@ static int dump_jobs(struct dump *d)
     return d->out.failed ? STORE_ENOMEM : rows_error(d->family.rows);
 }
 
+static void dump_user(void *ctx, struct bytes name, const struct user *u)
+{
+    struct dump *d = ctx;
+    d->goes_on = d->goes_on && d->calls->user(d->calls->ctx, &(struct dump_user){name, u->text});
+}
+
+static int dump_users(struct dump *d)
+{
+    if (d->calls->user != NULL && rows_total(d->family.rows, SPACE_USERS).count > 0)
+        users_each(d->family.rows, dump_user, d);
+    return rows_error(d->family.rows);
+}
+
 static int dump_all(struct dump *d)
 {
     int rc = 0;
@@ -223,7 +243,11 @@ static int dump_all(struct dump *d)
     }
     if (rc == 0 && d->goes_on)
         rc = dump_jobs(d);
-    return rc == 0 ? dump_space(d, SPACE_SCRIPTS) : rc;
+    if (rc == 0)
+        rc = dump_space(d, SPACE_SCRIPTS);
+    if (rc == 0 && d->calls->lock != NULL)
+        rc = dump_space(d, SPACE_LOCKS);
+    return rc == 0 ? dump_users(d) : rc;
 }
 
 static int count_all(struct dump *d)

@@ -1,7 +1,8 @@
-/* dump.h - the keys, scripts, queues, workflows and schedules of a state file that no node has open, as clients would
- * see them. Any thread. */
+/* dump.h - the keys, scripts, queues, workflows, schedules and users of a state file that no node has open, as clients
+ * would see them. Any thread. */
 #pragma once
 #include "store/codec/job_items.h"
+#include "store/codec/user.h"
 
 /* A stream is a sequence of items, each with the parts listed here. Every group is followed by its consumers and its
  * pending entries. The entries follow the last group, and the counters come last. Numbers and IDs are text. */
@@ -13,7 +14,11 @@ enum stream_item {
     STREAM_ITEM_COUNTERS = 'n', /* last ID, entries added, greatest deleted ID */
 };
 
-/* Bytes are borrowed for the call. `end`, `script` and `job_item` answer whether to go on. */
+struct dump_user {
+    struct bytes name, text; /* The text consists of rules of ACL SETUSER. */
+};
+
+/* Bytes are borrowed for the call. `end`, `script`, `job_item` and `user` return whether to go on. */
 struct dump_calls {
     void *ctx;
     /* ttl_ms: what was left when the copy was made; 0: it stays. True: its parts and its end are wanted. */
@@ -23,12 +28,17 @@ struct dump_calls {
     /* The next n_parts parts form one item of a stream. */
     void (*item)(void *ctx, enum stream_item item, size_t n_parts);
     bool (*end)(void *ctx);
-    bool (*script)(void *ctx, struct bytes source);
+    /* Scripts that only EVAL has stored are not dumped, because the cluster may evict them at any time. */
+    bool (*script)(void *ctx, struct bytes sha, struct bytes source);
     /* Is the queue, workflow or schedule of that name wanted? Its head then comes before its parts. */
     bool (*job_name)(void *ctx, struct bytes name);
     bool (*job_item)(void *ctx, const struct job_item *item);
     /* Optional. An ephemeral key is not dumped. */
     void (*ephemeral_key)(void *ctx, unsigned database, struct bytes key);
+    /* Optional. Only the names of locks are dumped. */
+    void (*lock)(void *ctx, struct bytes name);
+    /* Optional. It includes `default` once any user has been changed. */
+    bool (*user)(void *ctx, const struct dump_user *user);
 };
 
 /* Errors: enum store_err, with a sentence. Being told to stop is none. */

@@ -52,7 +52,8 @@ static enum ctl_exit begin(struct carry *c, const struct ctl *ctl, unsigned sess
                             .prefix = option_text(o, "prefix"),
                             .match = option_text(o, "match"),
                             .database = (int)database,
-                            .skips = option_given(o, "skip")};
+                            .skips = option_given(o, "skip"),
+                            .wants_only_users = option_given(o, "only-users")};
     return option_given(o, "backup") ? begin_offline(c, o) : errand_connect(&c->errand, session_ttl_ms);
 }
 
@@ -184,6 +185,11 @@ static bool import(struct carry *c, struct loader *l)
     return loader_merge(l);
 }
 
+static bool wants_users(const struct command_line *o)
+{
+    return option_given(o, "users") || option_given(o, "only-users");
+}
+
 static bool restore(struct carry *c, struct loader *l)
 {
     struct errand *e = &c->errand;
@@ -194,7 +200,8 @@ static bool restore(struct carry *c, struct loader *l)
     if (!source_check_backup(path, c->sink.job) || !errand_verify(e, path))
         return false;
     const struct command_line *o = e->ctl.options;
-    bool is_partial = option_given(o, "prefix") || option_given(o, "match") || option_given(o, "database");
+    bool is_partial = option_given(o, "prefix") || option_given(o, "match") || option_given(o, "database") ||
+                      c->sink.wants_only_users;
     /* The cluster that made the backup has lost none of its numbers, unless it is below feature level 4. */
     bool has_all_numbers = l->identity == e->info.identity.value && e->info.level >= LEVEL_FOURTH;
     int64_t made_ms = copy_made_ms(path, &e->info);
@@ -202,11 +209,13 @@ static bool restore(struct carry *c, struct loader *l)
         l->revision = revision_after_restore(e->info.state.revision, made_ms, clock_wall_ms());
     else if (!has_all_numbers)
         l->revision = revision_after_partial_restore(e->info.state.revision, made_ms, clock_wall_ms());
-    if (!source_read_backup(path, &c->sink))
+    if (!is_partial)
+        loader_want_scripts(l);
+    if ((wants_users(o) && !loader_users_open(l)) || !source_read_backup(path, &c->sink))
         return false;
     if (!l->is_dry)
         operator_audit(l->client, "restore", path);
-    return is_partial ? loader_merge(l) : loader_fill(l);
+    return (c->sink.wants_only_users || (is_partial ? loader_merge(l) : loader_fill(l))) && loader_users_write(l);
 }
 
 static void on_was_paused(void *ctx, bool is_schedule, struct bytes name)
@@ -248,6 +257,8 @@ static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct l
         return status;
     if (!c.sink.skips && c.sink.first_skip[0] != '\0')
         summary_print_omissions(stderr, "--skip would leave out:\n", &c.sink.omissions);
+    if (l.users.has_begun)
+        return ctl_say(CTL_UNKNOWN, USERS_ARE_PARTIAL, l.users.n_written);
     if (l.has_filled || l.jobs.has_begun)
         return ctl_say(CTL_UNKNOWN,
                        "the keys are in place, and at least %" PRIu64 " of %" PRIu64 " " JOB_KINDS
@@ -268,11 +279,15 @@ static enum ctl_exit cmd_import(struct ctl *ctl)
 
 static enum ctl_exit cmd_restore(struct ctl *ctl)
 {
+    const struct command_line *o = ctl->options;
+    if (wants_users(o) && (option_given(o, "match") || option_given(o, "database")))
+        return ctl_say(CTL_USAGE, "--match and --database cannot select users: use --prefix, or restore the users "
+                                  "separately with --only-users");
     return load(ctl, restore);
 }
 
 // clang-format off
-#define OPTION_REPLACE {"replace", .help = "Overwrite existing keys."}
+#define OPTION_REPLACE {"replace", .help = "Overwrite what already exists under the same name."}
 #define OPTION_SKIP \
     {"skip", .help = "Leave out and report the keys that cannot be copied intact, instead of failing."}
 #define OPTION_SOURCE_DATABASE \
@@ -282,7 +297,9 @@ const struct ctl_command restore_command = {
     .name = "restore", .usage = "FILE", .group = GROUP_BACKUP, .run = cmd_restore, .args_min = 1, .args_max = 1,
     .timeout_ms = BULK_TIMEOUT_MS, .is_local = true, .has_json = true,
     .options = OPTIONS(OPTION_PREFIX_AND_MATCH, OPTION_REPLACE, OPTION_PAUSED, OPTION_SKIP, OPTION_DRY_RUN,
-                       OPTION_SOURCE_DATABASE),
+                       OPTION_SOURCE_DATABASE,
+                       {"users", .help = "Also restore the users, with their passwords and permissions."},
+                       {"only-users", .help = "Restore the users and nothing else. The cluster need not be empty."}),
     .help = {
         .summary = "Restore all keys or selected keys from a backup",
         .details = "A full restore requires a cluster without keys, and is atomic. After any restore, fencing "
@@ -290,12 +307,17 @@ const struct ctl_command restore_command = {
                    "With --prefix, --match or --database, the selected keys are added to any cluster. Each key is "
                    "written atomically, and existing keys are kept unless you use --replace.\n"
                    "Keys get the TTL that remained when the backup was made, counted from the start of the restore. "
-                   "Users, sessions, locks, rate limits and circuit breakers are not restored.\n"
+                   "Sessions, locks, rate limits and circuit breakers are not restored. The output lists what was "
+                   "left out.\n"
                    "Queues, workflows and schedules are restored after the keys, each atomically. --prefix and "
                    "--match select them by name, and --database leaves them out. A full restore requires a cluster "
-                   "that has none, unless you use --replace.",
+                   "that has none, unless you use --replace.\n"
+                   "Users are restored only with --users or --only-users. Existing users are kept unless you use "
+                   "--replace. --prefix selects the users that are limited to keys with that prefix. The user "
+                   "'default' and the user that runs the command are never changed.",
         .timeout = BULK_TIMEOUT_NOTE,
-        .examples = "holdfast restore backup.db --prefix config --replace",
+        .examples = "holdfast restore backup.db --prefix config --replace\n"
+                    "holdfast restore backup.db --prefix config --users --dry-run",
         .exits = "0\tThe keys were restored.\n"
                  "1\tThe backup has no matching key.\n"
                  "4\tThe restore was interrupted. Run the same command again.\n"
@@ -312,9 +334,11 @@ const struct ctl_command export_command = {
         .summary = "Write keys and jobs as JSON Lines",
         .details = "Writes one JSON object per key to FILE (default: standard output). An object has the fields "
                    "'key', 'type' and 'value', and may have 'ttl_ms' and 'database'. Bytes that are not valid UTF-8 "
-                   "appear as '{\"hex\":\"00ff\"}'. Rate limits and circuit breakers are not exported.\n"
+                   "appear as '{\"hex\":\"00ff\"}'. Users, locks, scripts, rate limits and circuit breakers are "
+                   "not exported.\n"
                    "Queues, jobs, workflows, steps and schedules follow as objects with the field 'record'. "
                    "--prefix and --match select them by name, and --database leaves them out.\n"
+                   "White space in the first and the last line lets 'holdfast import' detect a truncated file.\n"
                    "The export is a consistent snapshot. To get one, the command fetches a backup into TMPDIR "
                    "(default: /var/tmp).",
         .timeout = BULK_TIMEOUT_NOTE,

@@ -41,7 +41,8 @@ static struct contents count_written(const struct loader *l)
                               [CONTENT_QUEUES] = l->jobs.n_heads_written[ITEM_QUEUE],
                               [CONTENT_JOBS] = l->jobs.n_jobs_written,
                               [CONTENT_WORKFLOWS] = l->jobs.n_heads_written[ITEM_WORKFLOW],
-                              [CONTENT_SCHEDULES] = l->jobs.n_heads_written[ITEM_SCHEDULE]}};
+                              [CONTENT_SCHEDULES] = l->jobs.n_heads_written[ITEM_SCHEDULE],
+                              [CONTENT_USERS] = l->users.n_written}};
 }
 
 static uint64_t count_kept_jobs(const struct loader *l)
@@ -75,7 +76,8 @@ static void print_loaded(const struct loader *l)
 {
     const struct contents read = count_read(l), written = count_written(l);
     for (enum content kind = CONTENT_KEYS; kind < CONTENTS; kind++)
-        if (kind == CONTENT_KEYS || read.n[kind] > 0)
+        if (read.n[kind] > 0 || (kind == CONTENT_KEYS && !l->sink->wants_only_users) ||
+            (kind == CONTENT_USERS && l->sink->put_user != NULL))
             printf("%s read: %" PRIu64 ", written: %" PRIu64 "%s\n", content_name(kind), read.n[kind], written.n[kind],
                    l->is_dry ? " (dry run)" : "");
     if (count_kept_jobs(l) > 0)
@@ -98,8 +100,10 @@ enum ctl_exit summary_print_loaded(const struct ctl *ctl, const struct loader *l
         ctl_say(CTL_OK, "warning: %s", s->warnings[i].text);
     if (s->may_lack_values)
         ctl_say(CTL_OK, "warning: " MAY_LACK_VALUES "; if you used that option, import the full output with --replace");
-    if (l->n > 0 || l->jobs.n > 0)
+    if (l->n > 0 || l->jobs.n > 0 || s->read.n[CONTENT_USERS] > 0)
         return status;
+    if (s->wants_only_users)
+        return ctl_say(CTL_NO, "the backup has no matching users");
     if (omissions_skipped(&s->omissions) > 0)
         return ctl_say(CTL_NO, "all matching keys were left out");
     return ctl_say(CTL_NO, "the source has no matching keys%s",

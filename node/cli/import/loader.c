@@ -258,6 +258,11 @@ static bool take_script(void *ctx, struct bytes source)
     return !l->scripts.failed || job_fail(l->job, JOB_OUTPUT, "out of memory");
 }
 
+void loader_want_scripts(struct loader *l)
+{
+    l->sink->put_script = take_script;
+}
+
 /* A user may lack the permission for INFO. */
 static bool read_info(struct loader *l)
 {
@@ -278,7 +283,6 @@ bool loader_open(struct loader *l, struct sink *sink)
 {
     l->sink = sink;
     sink->put = take_record;
-    sink->put_script = take_script;
     sink->put_item = loader_jobs_take;
     sink->ctx = l;
     return draft_open_unnamed(l->job, &l->spool) && read_limit(l, "max_key_bytes", &l->key_max) &&
@@ -290,6 +294,7 @@ void loader_close(struct loader *l)
 {
     draft_close(&l->spool);
     loader_jobs_close(l);
+    loader_users_close(l);
     for (size_t i = 0; i < DATABASES; i++)
         client_close(l->plain_clients[i]);
     buf_release(&l->scripts);
@@ -529,8 +534,8 @@ static bool is_empty(struct loader *l)
            (l->reply->n == 0 || job_fail(l->job, JOB_REFUSED,
                                          "the cluster has %" PRId64
                                          " keys, but a full restore requires an empty cluster. Select the keys to add "
-                                         "with --prefix, --match or --database; --prefix '' selects all keys",
-                                         l->reply->n));
+                                         "with --prefix, --match or --database; --prefix '' selects all keys%s",
+                                         l->reply->n, l->sink->put_user != NULL ? ", and --only-users none" : ""));
 }
 
 /* Clients may have chosen one of those databases: what they wrote is neither dropped nor moved unasked. */

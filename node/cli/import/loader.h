@@ -24,6 +24,19 @@ struct loader_jobs {
     bool may_keep_queues;
 };
 
+struct loader_users {
+    uint64_t n_written;
+    bool has_begun; /* All keys and jobs are written, and a user has been sent. */
+
+    char own_name[USER_NAME_BYTES_MAX + 1];
+    struct resp_value *existing; /* The reply to ACL USERS. */
+    uint64_t n_new;
+    struct buf pending; /* Pieces. */
+};
+
+#define USERS_ARE_PARTIAL                                                                                              \
+    "only %" PRIu64 " users were written; to write the rest, run the command again with --only-users"
+
 struct loader {
     struct job *job;
     struct client *client; /* With a session. */
@@ -43,6 +56,7 @@ struct loader {
     bool is_staging;       /* For a full restore. */
     bool has_filled;       /* A full restore has put all keys in place. */
     struct loader_jobs jobs;
+    struct loader_users users;
 
     struct sink *sink;
     struct draft spool;
@@ -60,6 +74,9 @@ struct loader {
 
 /* Become where the sink puts its records. Close it, also when this fails. */
 bool loader_open(struct loader *l, struct sink *sink);
+/* Call these before the source is read, to take its scripts or its users too. */
+void loader_want_scripts(struct loader *l);
+bool loader_users_open(struct loader *l);
 /* The records that were not written because their keys exist. */
 uint64_t loader_count_kept(const struct loader *l);
 /* Add them to what the cluster has. Broken off, some keys are there, and doing it again brings the rest. */
@@ -67,4 +84,6 @@ bool loader_merge(struct loader *l);
 /* Installs the loaded keys and the scripts atomically in a cluster without keys.
  * Queues, workflows and schedules follow, so that no job runs without the keys. */
 bool loader_fill(struct loader *l);
+/* Call it last, so that no client of these users writes while a full restore needs an empty cluster. */
+bool loader_users_write(struct loader *l);
 void loader_close(struct loader *l);

@@ -40,3 +40,7 @@ bool loader_jobs_check_empty(struct loader *l);
 /* Needs the lock. is_full: a name that exists is a failure. */
 bool loader_jobs_write(struct loader *l, bool is_full);
 void loader_jobs_close(struct loader *l);
+
+/* ---- loader_users.c ---- */
+
+void loader_users_close(struct loader *l);

@@ -25,6 +25,13 @@ static const struct {
     [OMIT_EPHEMERAL] = {"ephemeral", "ephemeral keys, which end with their sessions"},
     [OMIT_JOBS] = {"jobs", "queues, workflows and schedules (--database selects only keys)"},
     [OMIT_PRODUCER_IDS] = {"producer_ids", "the IDs that streams remember for XADD IDMP"},
+    [OMIT_LOCKS] = {"lock", "locks, which end with their sessions"},
+    [OMIT_SCRIPTS] = {"script", "loaded scripts (only a full restore loads them)"},
+    [OMIT_USERS] = {"user", "users (add them from a backup with 'holdfast restore FILE --only-users')"},
+    [OMIT_USER_EXISTS] = {"user_exists", "users that already exist (use --replace to overwrite them)"},
+    [OMIT_USER_PREFIX] = {"user_outside_prefix", "users that are not limited to the prefix"},
+    [OMIT_OWN_USER] = {"own_user", "the user that runs this command, which stays unchanged"},
+    [OMIT_DEFAULT_USER] = {"default_user", "the password and rules of the default user, which stays unchanged"},
 };
 
 void omissions_add_count(struct omissions *o, enum omission reason, uint64_t n)

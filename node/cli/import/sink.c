@@ -7,6 +7,8 @@
 
 static bool name_matches(const struct sink *s, struct bytes name)
 {
+    if (s->wants_only_users)
+        return false;
     if (s->prefix != NULL)
         return bytes_have_prefix(name, bytes_of_text(s->prefix));
     return s->match == NULL || glob_match((const uint8_t *)s->match, strlen(s->match), name.base, name.len);
@@ -86,6 +88,31 @@ bool sink_put_from_file(struct sink *s)
     if (result == KEY_SET_OTHER_CONTENT)
         omissions_add(&s->omissions, OMIT_CONFLICT, key);
     return sink_put(s);
+}
+
+bool sink_put_script(struct sink *s, struct bytes sha, struct bytes source)
+{
+    if (s->put_script != NULL)
+        return s->put_script(s->ctx, source);
+    if (!s->wants_only_users)
+        omissions_add(&s->omissions, OMIT_SCRIPTS, sha);
+    return true;
+}
+
+bool sink_put_user(struct sink *s, const struct dump_user *user)
+{
+    bool is_default = bytes_equal(user->name, bytes_of_text(USER_DEFAULT));
+    if (!is_default && s->put_user != NULL)
+        return s->put_user(s->ctx, user);
+    if (!is_default || !bytes_equal(user->text, bytes_of_text(USER_TEXT_DEFAULT)))
+        omissions_add(&s->omissions, is_default ? OMIT_DEFAULT_USER : OMIT_USERS, user->name);
+    return true;
+}
+
+void sink_omit_lock(struct sink *s, struct bytes name)
+{
+    if (name_matches(s, name))
+        omissions_add(&s->omissions, OMIT_LOCKS, name);
 }
 
 bool sink_skip(struct sink *s, enum omission reason, struct bytes key, const char *why)

@@ -19,9 +19,12 @@ struct sink {
     const char *prefix, *match; /* NULL: any key. */
     int database;               /* -1: any. */
     bool skips;                 /* What Holdfast cannot hold is left out, instead of failing. */
+    bool wants_only_users;
     bool (*put)(void *ctx, const struct record *r);
-    bool (*put_script)(void *ctx, struct bytes source); /* NULL: they are not wanted. */
     bool (*put_item)(void *ctx, const struct job_item *item);
+    /* Without these two, scripts and users count as left out. */
+    bool (*put_script)(void *ctx, struct bytes source);
+    bool (*put_user)(void *ctx, const struct dump_user *user);
     void *ctx;
 
     int64_t began_ms;     /* When a file began to arrive; its TTLs count from then. */
@@ -49,6 +52,10 @@ bool sink_put_from_file(struct sink *s);
 bool sink_select_job(struct sink *s, struct bytes name);
 /* Passes the item on if it is wanted. */
 bool sink_put_item(struct sink *s, const struct job_item *item);
+/* These three take what only a backup has. */
+bool sink_put_script(struct sink *s, struct bytes sha, struct bytes source);
+bool sink_put_user(struct sink *s, const struct dump_user *user);
+void sink_omit_lock(struct sink *s, struct bytes name);
 /* Leaves out a selected key that cannot be copied intact. why: "is in database 20, ...". Returns true, so that the
  * source goes on and all such keys are counted. */
 bool sink_skip(struct sink *s, enum omission reason, struct bytes key, const char *why);

@@ -89,10 +89,19 @@ static bool on_end(void *ctx)
     return sink_put(ctx);
 }
 
-static bool on_script(void *ctx, struct bytes source)
+static bool on_script(void *ctx, struct bytes sha, struct bytes source)
 {
-    const struct sink *s = ctx;
-    return s->put_script != NULL && s->put_script(s->ctx, source);
+    return sink_put_script(ctx, sha, source);
+}
+
+static void on_lock(void *ctx, struct bytes name)
+{
+    sink_omit_lock(ctx, name);
+}
+
+static bool on_user(void *ctx, const struct dump_user *user)
+{
+    return sink_put_user(ctx, user);
 }
 
 static bool on_job_name(void *ctx, struct bytes name)
@@ -115,8 +124,8 @@ static void on_ephemeral_key(void *ctx, unsigned database, struct bytes key)
 bool source_read_backup(const char *path, struct sink *s)
 {
     char error[256];
-    const struct dump_calls calls = {s,         on_key,      on_part,     on_item,         on_end,
-                                     on_script, on_job_name, on_job_item, on_ephemeral_key};
+    const struct dump_calls calls = {s,           on_key,      on_part,          on_item, on_end, on_script,
+                                     on_job_name, on_job_item, on_ephemeral_key, on_lock, on_user};
     s->began_ms = channel_now_ms();
     if (dump_file(path, &calls, error) != 0)
         job_fail(s->job, JOB_INPUT, "%s: %s", path, error);

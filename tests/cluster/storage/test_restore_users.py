@@ -1,0 +1,72 @@
+"""`restore` reports the users that it leaves out, and restores them on request without locking anybody out."""
+import os
+
+from cli import answer, holdfast
+from cluster import Cluster, expect
+from levels import wait_level
+from redis_source import left_out
+from wire import ReplyError
+
+USERS = {"ops": "on >old ~* &* +@all", "shop": "on >s1 >s2 ~shop:* %R~shop:flags* &shop:* +@all -@dangerous +info -config|set",
+         "both": "off >b ~shop:* ~ci:* +get", "open": "on nopass +ping"}
+
+
+def logs_in(node, user, password):
+    with node.wire() as w:
+        try:
+            return w.call("AUTH", user, password) == "OK"
+        except ReplyError:
+            return False
+
+
+def backup_with_users(c):
+    with wait_level(c).wire() as w:
+        w.call("MSET", "shop:a", 1, "ci:a", 1)
+        w.call("SCRIPT", "LOAD", "return 1")
+        w.call("LOCK", "ACQUIRE", "shop:lock", w.call("SESSION", "OPEN", "TTL", 600000))
+        for name, rules in USERS.items():
+            w.call("ACL", "SETUSER", name, *rules.split())
+        rules = {name: w.call("ACL", "GETUSER", name) for name in USERS}
+        w.call("ACL", "SETUSER", "default", "off")
+    path = os.path.join(c.dir, "backup.db")
+    holdfast(c, "backup", path, env=dict(HOLDFAST_USER="ops", HOLDFAST_PASSWORD="old"), says="2 keys and 4 users")
+    return path, rules
+
+
+def reasons(result):
+    return {reason: count for reason, (count, _) in left_out(result).items()}
+
+
+def test_users_are_reported_and_restored():
+    with Cluster(1) as source, Cluster(1) as c:
+        (path, rules), node = backup_with_users(source), wait_level(c)
+        holdfast(c, "export", "--backup", path, "all.jsonl", says="restore FILE --only-users'): 4")
+        expect(reasons(answer(c, "restore", path, "--prefix", "ci:", "--dry-run")) == dict(user=4, default_user=1, script=1), "a partial restore")
+        holdfast(c, "restore", path, "--users", "--dry-run", says="users read: 4, written: 0 (dry run)")
+        holdfast(c, "restore", path, "--users", "--match", "*", status=2)
+        expect(reasons(answer(c, "restore", path)) == dict(user=4, default_user=1, lock=1), "a full restore")
+        holdfast(c, "restore", path, "--users", status=5, says="--only-users")
+        expect(node.call("ACL", "USERS") == [b"default"], "users were written")
+
+        holdfast(c, "restore", path, "--only-users", "--prefix", "nobody:", status=1)
+        result = answer(c, "restore", path, "--only-users", "--prefix", "shop:")
+        expect(node.call("ACL", "USERS") == [b"default", b"shop"] and reasons(result)["user_outside_prefix"] == 3, "%s", result)
+        node.call("FLUSHALL")
+        result = answer(c, "restore", path, "--users")
+        expect(result["counts"]["written"]["users"] == 3 and left_out(result)["user_exists"] == (1, ["shop"]), "%s", result)
+        expect({name: node.call("ACL", "GETUSER", name) for name in USERS} == rules and node.call("DBSIZE") == 2, "the rules differ")
+        expect(logs_in(node, "shop", "s2") and not logs_in(node, "both", "b"), "the logins")
+
+
+def test_replacing_users_locks_no_operator_out():
+    with Cluster(1) as source, Cluster(1) as c:
+        (path, rules), node = backup_with_users(source), wait_level(c)
+        node.call("ACL", "SETUSER", "ops", "on", ">new", "~*", "&*", "+@all")
+        node.call("ACL", "SETUSER", "shop", "on", ">other", "~*", "+@all", "-@admin", "+config|get")
+        holdfast(c, "restore", path, "--prefix", "", "--users", env=dict(HOLDFAST_USER="shop", HOLDFAST_PASSWORD="other"),
+                 status=5, says="only an administrator can restore users")
+        expect(node.call("DBSIZE") == 0, "the rejected restore has written keys")
+        holdfast(c, "restore", path, "--only-users", "--replace", env=dict(HOLDFAST_USER="ops", HOLDFAST_PASSWORD="new"),
+                 says="the user that runs this command, which stays unchanged: 1, such as 'ops'")
+        expect(logs_in(node, "ops", "new") and not logs_in(node, "ops", "old"), "the operator's password has changed")
+        expect(node.call("ACL", "GETUSER", "shop") == rules["shop"] and node.call("DBSIZE") == 0, "--replace")
