@@ -5,9 +5,13 @@
 #include "store/base/hex.h"
 #include <stdlib.h>
 
+/* JSON needs six bytes for a zero byte, and an import reads at most 2 GiB per line. */
+#define TEXT_WITH_NUL_BYTES_MAX (64 << 20)
+
 json_t *json_out_bytes(struct bytes bytes)
 {
-    json_t *text = json_stringn((const char *)bytes.base, bytes.len);
+    bool is_large_bitmap = bytes.len > TEXT_WITH_NUL_BYTES_MAX && memchr(bytes.base, '\0', bytes.len) != NULL;
+    json_t *text = is_large_bitmap ? NULL : json_stringn((const char *)bytes.base, bytes.len);
     if (text != NULL)
         return text;
     char *hex = malloc(2 * bytes.len + 1);

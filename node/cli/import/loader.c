@@ -15,8 +15,7 @@
 #define REQUEST_BYTES (256 << 10)
 #define SCRIPT_KEY_BYTES (64 << 10)  /* Scripts have this limit, whatever the settings. */
 #define SCRIPT_UNIT_BYTES (12 << 20) /* Far below the memory of a script. */
-#define COMMAND_BYTES_MAX (63 << 20)
-#define STRING_WORDS_BYTES 40 /* Of VSET and its options. */
+#define STRING_WORDS_BYTES 40        /* Of VSET and its options. */
 #define WHY_BYTES 200
 #define TTL_MS_MAX (INT64_MAX / 2)
 
@@ -174,7 +173,10 @@ static bool is_unit_too_large(const struct loader *l, const struct record *r, si
         if (is_past((int64_t)piece.len, l->value_max, "has a value of length", "raise max_value_bytes", why))
             return true;
     }
-    return is_past((int64_t)len, COMMAND_BYTES_MAX, "needs a request of length", "the limit for a command", why) ||
+    if (r->type == VALUE_RAW)
+        return false; /* It can be written in parts. */
+    return is_past((int64_t)len, LOADER_COMMAND_BYTES_MAX, "needs a request of length", "the limit for a command",
+                   why) ||
            is_past((int64_t)len, l->bytes_max, "needs a request of length", "raise max_request_bytes", why) ||
            is_past((int64_t)n, l->args_max, "has an entry that needs an argument count of", "raise max_args", why);
 }

@@ -6,6 +6,7 @@
 #define LOADER_SLACK_BYTES 4096 /* and for the script. */
 
 #define LOADER_NUMBER_BYTES 24
+#define LOADER_COMMAND_BYTES_MAX (63 << 20) /* Whatever the settings. */
 
 /* ---- loader.c ---- */
 

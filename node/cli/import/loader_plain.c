@@ -10,6 +10,7 @@
 #define GUARD_ARGS 3
 #define FRAME_BYTES 128 /* GUARD and the words of any command here. */
 #define ITEM_PARTS_MAX 5
+#define APPEND_BYTES_MAX (16 << 20)
 
 /* n_args and `bytes` are upper bounds for the command that follows. */
 static void begin(struct loader *l, size_t n_args, size_t bytes)
@@ -82,7 +83,7 @@ static bool add_item(struct loader *l, const struct record *r, size_t *at)
            remove_placeholder(l);
 }
 
-/* ---- Collections ---- */
+/* ---- Values that take several commands ---- */
 
 static bool add_elements(struct loader *l, const struct record *r, size_t *at)
 {
@@ -105,23 +106,47 @@ static bool check_present(struct loader *l)
     return l->reply->n == 1 || job_fail(l->job, JOB_REFUSED, LOADER_NAME " was deleted during the load");
 }
 
-/* The value expires if the import is interrupted. A value that has lost its TTL was deleted and created again. */
-static bool build(struct loader *l, const struct record *r, size_t at)
+/* The value expires if the import is interrupted. */
+static bool set_expiry(struct loader *l)
+{
+    return SEND(l, WORD("EXPIRE"), TEMPORARY, WORD("60"));
+}
+
+/* A value that has lost its TTL was deleted and created again. */
+static bool extend_expiry(struct loader *l)
+{
+    return SEND(l, WORD("EXPIRE"), TEMPORARY, WORD("60"), WORD("XX")) && check_present(l);
+}
+
+static bool build_collection(struct loader *l, const struct record *r, size_t at)
 {
     bool is_stream = r->type == VALUE_STREAM;
     bool ok = SEND(l, WORD("DEL"), TEMPORARY) &&
               (is_stream ? add_placeholder(l, WORD("0-1")) && remove_placeholder(l) : add_elements(l, r, &at)) &&
-              SEND(l, WORD("EXPIRE"), TEMPORARY, WORD("60"));
+              set_expiry(l);
     while (ok && at < r->pieces.len)
-        ok = (is_stream ? add_item(l, r, &at) : add_elements(l, r, &at)) &&
-             SEND(l, WORD("EXPIRE"), TEMPORARY, WORD("60"), WORD("XX")) && check_present(l);
+        ok = (is_stream ? add_item(l, r, &at) : add_elements(l, r, &at)) && extend_expiry(l);
     return ok;
 }
 
-static bool write_collection(struct loader *l, const struct record *r, size_t at, bool *ret_is_written)
+/* APPEND and SETRANGE can grow a string beyond the size of a request. */
+static bool build_string(struct loader *l, const struct record *r, size_t at)
+{
+    struct bytes value;
+    size_t step = l->bytes_max / 2 < APPEND_BYTES_MAX ? (size_t)l->bytes_max / 2 : APPEND_BYTES_MAX;
+    pieces_next(&r->pieces, &at, &value);
+    bool ok = SEND(l, WORD("SET"), TEMPORARY, WORD("")) && set_expiry(l);
+    for (size_t i = 0; ok && i < value.len; i += step)
+        ok =
+            SEND(l, WORD("APPEND"), TEMPORARY, bytes_at(value.base + i, value.len - i < step ? value.len - i : step)) &&
+            extend_expiry(l);
+    return ok;
+}
+
+static bool write_in_parts(struct loader *l, const struct record *r, size_t at, bool *ret_is_written)
 {
     char ttl[LOADER_NUMBER_BYTES];
-    bool ok = build(l, r, at) &&
+    bool ok = (value_has_parts(r->type) ? build_collection : build_string)(l, r, at) &&
               (r->ttl_ms == 0 ? SEND(l, WORD("PERSIST"), TEMPORARY)
                               : SEND(l, WORD("PEXPIRE"), TEMPORARY, loader_ttl(r, ttl))) &&
               check_present(l);
@@ -164,8 +189,11 @@ bool loader_plain_write(struct loader *l, const struct record *r)
     if (*plain == NULL && (*plain = l->connect(l->ctx, r->database)) == NULL)
         return job_fail(l->job, JOB_UNAVAILABLE, "cannot open a connection to database %u", r->database);
     pieces_next(&r->pieces, &at, &key);
+    int64_t bytes_max = l->bytes_max < LOADER_COMMAND_BYTES_MAX ? l->bytes_max : LOADER_COMMAND_BYTES_MAX;
+    bool has_parts =
+        value_has_parts(r->type) || (r->type == VALUE_RAW && (int64_t)r->pieces.len + FRAME_BYTES > bytes_max);
     l->client = *plain;
-    bool ok = (value_has_parts(r->type) ? write_collection : write_string)(l, r, at, &is_written);
+    bool ok = (has_parts ? write_in_parts : write_string)(l, r, at, &is_written);
     l->client = own;
     l->n_written += ok && is_written;
     if (ok && !is_written)

@@ -107,7 +107,7 @@ def test_a_bad_line_writes_nothing():
     for kind, value, says in [("zset", dict(a="nan"), "invalid score 'nan' of member 'a'"), ("set", dict(a=1), "must be an array")] + [
             ("stream", dict(dict(entries=[entry]), **fields), says) for fields, says in (
                 (dict(entries=[entry, entry]), "ascending"), (dict(entries=[dict(entry, id="*")]), "invalid stream ID '*'"),
-                (dict(entries=[dict(entry, fields=[])]), "not empty"), (dict(entries=[dict(entry, fields=["a"] * 4000)]), "argument count"),
+                (dict(entries=[dict(entry, fields=[])]), "not empty"), (dict(entries=[dict(entry, fields=["a"] * 70000)]), "raise max_args"),
                 (dict(last_id="1"), "last_id"), (dict(max_deleted_id="3"), "last_id"), (dict(entries_added=0), "entries_added"),
                 (dict(length=1), "length"), (dict(groups=[group, group]), "same name"),
                 (dict(groups=[dict(group, consumers=["c" * 1025])]), "name of length 1025"),
