@@ -97,6 +97,19 @@ static void put_word(struct buf *b, struct bytes word)
     buf_append(b, " ", 1);
 }
 
+struct rotation_summary rotation_summarize(const struct user *u, struct buf *ret_awaited)
+{
+    const struct rotation r = rotation_of(u);
+    struct rotation_summary summary = {.old_hashes = r.old_hashes, .deadline_ms = r.deadline_ms};
+    struct host h;
+    for (struct bytes hosts = r.hosts; next_host(&hosts, &h);) {
+        summary.has_recorded_hosts |= !is_none(h.proof);
+        if (state_of(&r, &h) == HOST_AWAITED)
+            put_word(ret_awaited, h.name);
+    }
+    return summary;
+}
+
 static void put_host(struct buf *b, const struct host *h)
 {
     put_word(b, h->name);

@@ -3,7 +3,18 @@
  * The state records which password each host has installed. A rotation adds a password. It removes the older ones when
  * the last awaited host has installed the new one, or at a deadline on the replicated clock. */
 #pragma once
+#include "store/codec/user.h"
 #include "store/context/family.h"
+
+/* What a restore needs to continue a rotation. */
+struct rotation_summary {
+    struct bytes old_hashes; /* A part of the user's text, before the new hash. Empty: no rotation is in progress. */
+    int64_t deadline_ms;
+    bool has_recorded_hosts;
+};
+
+/* Also appends the names of the awaited hosts to ret_awaited, each followed by a blank. */
+struct rotation_summary rotation_summarize(const struct user *u, struct buf *ret_awaited);
 
 /* The leader's knowledge of the next deadline. It is not replicated. Zero-initialize. */
 struct rotation_timer {

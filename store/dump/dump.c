@@ -1,6 +1,7 @@
 /* dump.c - keys come straight from SQLite; values with parts are read by the code that serves them, through a small
  * cache of its own. */
 #include "store/dump/dump.h"
+#include "store/coordination/rotation.h"
 #include "store/coordination/users.h"
 #include "store/files/copy.h"
 #include "store/text/number.h"
@@ -224,14 +225,24 @@ static int dump_jobs(struct dump *d)
 static void dump_user(void *ctx, struct bytes name, const struct user *u)
 {
     struct dump *d = ctx;
-    d->goes_on = d->goes_on && d->calls->user(d->calls->ctx, &(struct dump_user){name, u->text});
+    struct buf awaited = {0};
+    const struct rotation_summary r = rotation_summarize(u, &awaited);
+    const struct dump_user user = {.name = name,
+                                   .text = u->text,
+                                   .has_recorded_hosts = r.has_recorded_hosts,
+                                   .old_hashes = r.old_hashes,
+                                   .awaited_hosts = buf_bytes(&awaited),
+                                   .rotation_left_ms = r.deadline_ms - (int64_t)d->family.clock_ms};
+    d->out.failed = d->out.failed || awaited.failed;
+    d->goes_on = d->goes_on && !awaited.failed && d->calls->user(d->calls->ctx, &user);
+    buf_release(&awaited);
 }
 
 static int dump_users(struct dump *d)
 {
     if (d->calls->user != NULL && rows_total(d->family.rows, SPACE_USERS).count > 0)
         users_each(d->family.rows, dump_user, d);
-    return rows_error(d->family.rows);
+    return d->out.failed ? STORE_ENOMEM : rows_error(d->family.rows);
 }
 
 static int dump_all(struct dump *d)

@@ -16,6 +16,10 @@ enum stream_item {
 
 struct dump_user {
     struct bytes name, text; /* The text consists of rules of ACL SETUSER. */
+    bool has_recorded_hosts;
+    /* A password rotation that was in progress. The hashes are a part of `text`, and the new hash follows them. */
+    struct bytes old_hashes, awaited_hosts;
+    int64_t rotation_left_ms;
 };
 
 /* Bytes are borrowed for the call. `end`, `script`, `job_item` and `user` return whether to go on. */

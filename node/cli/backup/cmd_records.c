@@ -211,7 +211,7 @@ static bool restore(struct carry *c, struct loader *l)
         l->revision = revision_after_partial_restore(e->info.state.revision, made_ms, clock_wall_ms());
     if (!is_partial)
         loader_want_scripts(l);
-    if ((wants_users(o) && !loader_users_open(l)) || !source_read_backup(path, &c->sink))
+    if ((wants_users(o) && !loader_users_open(l, clock_wall_ms() - made_ms)) || !source_read_backup(path, &c->sink))
         return false;
     if (!l->is_dry)
         operator_audit(l->client, "restore", path);

@@ -31,7 +31,8 @@ struct loader_users {
     char own_name[USER_NAME_BYTES_MAX + 1];
     struct resp_value *existing; /* The reply to ACL USERS. */
     uint64_t n_new;
-    struct buf pending; /* Pieces. */
+    int64_t backup_age_ms;
+    struct buf pending; /* Pieces: see loader_users.c. */
 };
 
 #define USERS_ARE_PARTIAL                                                                                              \
@@ -76,7 +77,7 @@ struct loader {
 bool loader_open(struct loader *l, struct sink *sink);
 /* Call these before the source is read, to take its scripts or its users too. */
 void loader_want_scripts(struct loader *l);
-bool loader_users_open(struct loader *l);
+bool loader_users_open(struct loader *l, int64_t backup_age_ms);
 /* The records that were not written because their keys exist. */
 uint64_t loader_count_kept(const struct loader *l);
 /* Add them to what the cluster has. Broken off, some keys are there, and doing it again brings the rest. */

@@ -2,9 +2,15 @@
  * atomic and can be repeated.
  *
  * Two users are never written: the one that this command has logged in as, and `default`, whose password belongs to the
- * settings of the cluster's nodes. So a restore cannot lock out its own connection or its operator. */
+ * settings of the cluster's nodes. So a restore cannot lock out its own connection or its operator.
+ *
+ * A password rotation keeps its deadline, so that an old backup does not revive an old password. If the deadline has
+ * not passed, the user needs three commands, and is disabled until the old passwords have that deadline again.
+ * A pending user is therefore four pieces: the name, the first rules, the arguments of ACL ROTATE, and the last rules.
+ * The last two are usually empty. */
 #include "node/cli/import/loader_internal.h"
 #include "node/cli/transfer/cleanup.h"
+#include "store/codec/level.h"
 #include <inttypes.h>
 
 /* ---- Selecting ---- */
@@ -50,6 +56,41 @@ static bool leave_out(struct loader *l, enum omission reason, struct bytes name)
     return true;
 }
 
+static void add_joined(struct buf *pieces, struct bytes a, struct bytes b, struct bytes c)
+{
+    struct buf words = {0};
+    buf_append(&words, a.base, a.len);
+    buf_append(&words, b.base, b.len);
+    buf_append(&words, c.base, c.len);
+    pieces_add(pieces, buf_bytes(&words));
+    pieces->failed |= words.failed;
+    buf_release(&words);
+}
+
+static void add_pending(struct loader *l, const struct dump_user *user)
+{
+    struct buf *pending = &l->users.pending;
+    const struct bytes none = bytes_of_text(""), text = user->text, rights = user_parse(text).rights;
+    const struct bytes old = user->old_hashes.len > 0 ? user->old_hashes : bytes_at(text.base, 0);
+    const struct bytes before = bytes_at(text.base, (size_t)(old.base - text.base));
+    const struct bytes after = bytes_at(old.base + old.len, text.len - before.len - old.len);
+    int64_t left_ms = user->rotation_left_ms - l->users.backup_age_ms;
+    char grace[LOADER_NUMBER_BYTES];
+    pieces_add(pending, user->name);
+    if (old.len > 0 && left_ms > 0 && l->level >= LEVEL_FOURTH) {
+        snprintf(grace, sizeof grace, " %" PRId64 " ", left_ms);
+        add_joined(pending, old, rights, none);
+        add_joined(pending, bytes_at(after.base, 1 + USER_HASH_CHARS), bytes_of_text(grace), user->awaited_hosts);
+        add_joined(pending, before, bytes_at(after.base, after.len - rights.len), none);
+        return;
+    }
+    if (old.len > 0)
+        leave_out(l, OMIT_OLD_PASSWORD, user->name);
+    add_joined(pending, before, after, none);
+    pieces_add(pending, none);
+    pieces_add(pending, none);
+}
+
 static bool take_user(void *ctx, const struct dump_user *user)
 {
     struct loader *l = ctx;
@@ -65,14 +106,21 @@ static bool take_user(void *ctx, const struct dump_user *user)
         return leave_out(l, OMIT_USER_EXISTS, user->name);
     if (!exists && (uint64_t)l->users.existing->n + ++u->n_new > USERS_MAX)
         return job_fail(l->job, JOB_REFUSED, "the cluster would have too many users (limit: %d)", USERS_MAX);
-    pieces_add(&u->pending, user->name);
-    pieces_add(&u->pending, user->text);
+    if (l->level != 0 && l->level < LEVEL_FOURTH && user_hides_names(user_parse(user->text).rights))
+        return job_fail(l->job, JOB_REFUSED,
+                        "the user '%.*s' has the rule " USER_HIDE_NAMES
+                        ", which requires feature level %d: finish the upgrade",
+                        RECORD_SHOWN(user->name), LEVEL_FOURTH);
+    if (user->has_recorded_hosts && !exists)
+        leave_out(l, OMIT_USER_HOSTS, user->name);
+    add_pending(l, user);
     return !u->pending.failed || job_fail(l->job, JOB_OUTPUT, "out of memory");
 }
 
-bool loader_users_open(struct loader *l)
+bool loader_users_open(struct loader *l, int64_t backup_age_ms)
 {
     struct loader_users *u = &l->users;
+    u->backup_age_ms = backup_age_ms > 0 ? backup_age_ms : 0;
     ADD(l, "ACL", "WHOAMI");
     if (!loader_ask(l, false, 0))
         return false;
@@ -90,35 +138,43 @@ bool loader_users_open(struct loader *l)
 
 /* ---- Writing ---- */
 
-static void add_rules(struct loader *l, struct bytes text)
+/* The command is sent as a read, because ONCE cannot wrap it and a repetition does no harm. */
+static bool send_acl(struct loader *l, const char *verb, struct bytes name, bool resets, struct bytes words)
 {
-    for (struct bytes word; user_next_word(&text, &word);)
+    ADD(l, "ACL", verb);
+    loader_add(l, name);
+    if (resets)
+        ADD(l, "reset");
+    for (struct bytes word; user_next_word(&words, &word);)
         loader_add(l, word);
+    return loader_ask(l, false, 0);
 }
 
-/* It is sent as a read, because ONCE cannot wrap it and a repetition does no harm. */
-static bool write_user(struct loader *l, struct bytes name, struct bytes text)
+static bool write_user(struct loader *l, struct bytes name, size_t *at)
 {
-    ADD(l, "ACL", "SETUSER");
-    loader_add(l, name);
-    ADD(l, "reset");
-    add_rules(l, text);
-    return loader_ask(l, false, 0);
+    struct bytes first, rotation, last;
+    char message[USER_NAME_BYTES_MAX + 100];
+    pieces_next(&l->users.pending, at, &first);
+    pieces_next(&l->users.pending, at, &rotation);
+    pieces_next(&l->users.pending, at, &last);
+    snprintf(message, sizeof message, "the user '%.*s' %s", (int)name.len, name.base,
+             rotation.len > 0 ? "may be disabled, and then needs --replace" : "may not have been restored");
+    cleanup_set_message("%s; " USERS_ARE_PARTIAL, message, l->users.n_written);
+    return (send_acl(l, "SETUSER", name, true, first) &&
+            (rotation.len == 0 ||
+             (send_acl(l, "ROTATE", name, false, rotation) && send_acl(l, "SETUSER", name, false, last)))) ||
+           job_add_advice(l->job, message);
 }
 
 bool loader_users_write(struct loader *l)
 {
     struct loader_users *u = &l->users;
-    struct bytes name, text;
-    char advice[USER_NAME_BYTES_MAX + 40];
-    for (size_t at = 0; !l->is_dry && pieces_next(&u->pending, &at, &name) && pieces_next(&u->pending, &at, &text);) {
+    struct bytes name;
+    for (size_t at = 0; !l->is_dry && pieces_next(&u->pending, &at, &name); u->n_written++) {
         u->has_begun = true;
-        cleanup_set_message(USERS_ARE_PARTIAL, u->n_written);
         job_tell(l->job, "%" PRIu64 " users written", u->n_written);
-        snprintf(advice, sizeof advice, "the user '%.*s' was not restored", (int)name.len, name.base);
-        if (!write_user(l, name, text))
-            return job_add_advice(l->job, advice);
-        u->n_written++;
+        if (!write_user(l, name, &at))
+            return false;
     }
     return true;
 }

@@ -37,6 +37,8 @@ enum omission {
     OMIT_USER_PREFIX,
     OMIT_OWN_USER,
     OMIT_DEFAULT_USER,
+    OMIT_OLD_PASSWORD,
+    OMIT_USER_HOSTS,
     OMISSIONS,
 };
 

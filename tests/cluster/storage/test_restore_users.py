@@ -1,13 +1,15 @@
 """`restore` reports the users that it leaves out, and restores them on request without locking anybody out."""
 import os
+import sqlite3
 
 from cli import answer, holdfast
 from cluster import Cluster, expect
 from levels import wait_level
+from members import pairs
 from redis_source import left_out
 from wire import ReplyError
 
-USERS = {"ops": "on >old ~* &* +@all", "shop": "on >s1 >s2 ~shop:* %R~shop:flags* &shop:* +@all -@dangerous +info -config|set",
+USERS = {"ops": "on >old ~* &* +@all", "shop": "on >s1 >s2 ~shop:* %R~shop:flags* &shop:* +@all -@dangerous +info -config|set hide-names",
          "both": "off >b ~shop:* ~ci:* +get", "open": "on nopass +ping"}
 
 
@@ -70,3 +72,29 @@ def test_replacing_users_locks_no_operator_out():
                  says="the user that runs this command, which stays unchanged: 1, such as 'ops'")
         expect(logs_in(node, "ops", "new") and not logs_in(node, "ops", "old"), "the operator's password has changed")
         expect(node.call("ACL", "GETUSER", "shop") == rules["shop"] and node.call("DBSIZE") == 0, "--replace")
+
+
+def test_a_password_rotation_keeps_its_deadline():
+    with Cluster(1) as c:
+        node = wait_level(c)
+        node.call("ACL", "SETUSER", "app", "on", ">old", "~app:*", "+get")
+        with node.wire() as w:
+            w.call("AUTH", "app", "old")
+            w.call("ACL", "INSTALLED", "w1", "10.0.0.1")
+        node.call("ACL", "ROTATE", "app", ">new", 3600000, "w2")
+        node.call("ACL", "SETUSER", "app", ">extra")
+        rules = node.call("ACL", "GETUSER", "app")
+        holdfast(c, "backup", "b.db")
+        node.call("ACL", "DELUSER", "app")
+
+        expect(reasons(answer(c, "restore", "b.db", "--only-users")) == dict(user_hosts=1), "the report")
+        rotation = pairs(node.call("ACL", "HOSTS", "app"))
+        expect(node.call("ACL", "GETUSER", "app") == rules and 0 < rotation["rotation-left-ms"] < 3600000, "%s", rotation)
+        expect([pairs(host)["host"] for host in rotation["hosts"]] == [b"w1", b"w2"], "%s", rotation)
+        node.call("ACL", "RETIRE", "app")
+        expect([logs_in(node, "app", p) for p in ("old", "new", "extra")] == [False, True, True], "after the rotation")
+
+        with sqlite3.connect(os.path.join(c.dir, "b.db")) as backup:
+            backup.execute("UPDATE meta SET value = value - 3600 WHERE name = 'backup_time'")
+        expect(reasons(answer(c, "restore", "b.db", "--only-users", "--replace")) == dict(old_password=1), "the report")
+        expect([logs_in(node, "app", p) for p in ("old", "new", "extra")] == [False, True, True], "from an old backup")
