@@ -103,6 +103,7 @@ static const struct field_row job_fields[] = {
     {"retried_at", FIELD_RETRIED_AT, UNIX_TIME, LEVEL_4},
     {"workflow", FIELD_RUN, TEXT(1, JOB_NAME_BYTES_MAX), LEVEL_4},
     {"defined", FIELD_DEFINED, BOOLEAN, LEVEL_4},
+    {"keeps_delay", FIELD_KEEPS_DELAY, BOOLEAN, LEVEL_4},
     PARENT_FIELDS,
     {NULL},
 };

@@ -123,6 +123,7 @@ enum item_field {
     FIELD_EXTRA_AT,
     FIELD_EXTRA_RUN,
     FIELD_FORMER_QUEUE,
+    FIELD_KEEPS_DELAY,
     ITEM_FIELDS
 };
 

@@ -44,6 +44,18 @@ static const enum item_field text_fields[] = {[JOB_PAYLOAD] = FIELD_PAYLOAD,
 
 /* ---- Export ---- */
 
+/* An import wakes a delayed job whose run is not blocked, in case a signal has arrived meanwhile. That would be wrong
+ * for a delay that has another cause, such as the DELAY of WORKFLOW CREATE or a backoff. */
+static void export_run_of(struct job_export *e, struct job_queue *q, const struct job *job, struct bytes run)
+{
+    struct job_key name = {0};
+    struct job imported = *job;
+    job_key_add(&name, run);
+    job_export_text(e, FIELD_RUN, run);
+    workflow_job_catch_up(q, &imported, job_key_bytes(&name));
+    job_export_nonzero(e, FIELD_KEEPS_DELAY, imported.at_ms != job->at_ms);
+}
+
 static bool export_job(struct job_export *e, struct job_queue *q, const struct job *job)
 {
     bool is_active = job->state == JOB_ACTIVE;
@@ -74,7 +86,7 @@ static bool export_job(struct job_export *e, struct job_queue *q, const struct j
     job_export_nonzero(e, FIELD_RETRIED_AT, job->retried_ms);
     job_export_nonzero(e, FIELD_DEFINED, (job->flags & JOB_IS_RUN) != 0);
     if ((job->flags & JOB_HAS_RUN) && job_queue_text(q, job, JOB_RUN, &text))
-        job_export_text(e, FIELD_RUN, text);
+        export_run_of(e, q, job, text);
     if ((job->flags & JOB_IS_ITEM) && job_queue_text(q, job, JOB_PARENT, &text))
         workflow_export_parent(e, text);
     for (enum job_text which = JOB_PAYLOAD; which <= JOB_PROGRESS; which++)
@@ -236,7 +248,7 @@ static bool import_job(struct job_queue *q, const struct job_item *item)
         return false;
     }
     describe_job(q->f, item, &job);
-    if (item->has[FIELD_RUN])
+    if (item->has[FIELD_RUN] && !item->number[FIELD_KEEPS_DELAY])
         workflow_job_catch_up(q, &job, item->text[FIELD_RUN]);
     job_ids_reserve(q, item->text[FIELD_ID]);
     job_queue_add(q, &job, item->text[FIELD_PAYLOAD]);
