@@ -17,6 +17,7 @@
 #define SCRIPT_UNIT_BYTES (12 << 20) /* Far below the memory of a script. */
 #define STRING_WORDS_BYTES 40        /* Of VSET and its options. */
 #define WHY_BYTES 200
+#define SPOOL_HEAD_BYTES (5 * sizeof(int64_t))
 #define TTL_MS_MAX (INT64_MAX / 2)
 
 /* ARGV: replaces; then for each: database, key, type, ttl, is it the first and the last stretch, n, n pieces.
@@ -319,8 +320,11 @@ static bool flush(struct loader *l)
     if (l->n_args == 0)
         return true;
     note_progress(l);
-    if (!loader_ask(l, true, 0))
+    if (!loader_ask(l, true, 0)) {
+        l->has_script_failed =
+            l->reply != NULL && (leader_conn_reply_is(l->reply, "ERR") || leader_conn_reply_is(l->reply, "TOOLARGE"));
         return false;
+    }
     if (l->reply->type != RESP_ARRAY || l->reply->n == 0)
         return job_fail(l->job, JOB_UNKNOWN, "%s: unexpected reply to a write", client_node(l->client));
     l->n_written += (uint64_t)l->reply->parts[0].n;
@@ -394,7 +398,7 @@ static bool fits_script(const struct loader *l, const struct record *r)
            (int64_t)sizeof write_script <= l->value_max;
 }
 
-static bool write_record(struct loader *l, const struct record *r)
+static bool write_record(struct loader *l, const struct record *r, bool may_use_script)
 {
     struct bytes piece;
     size_t at = 0;
@@ -404,7 +408,7 @@ static bool write_record(struct loader *l, const struct record *r)
         omissions_add(&l->sink->omissions, OMIT_EXPIRED, record_key(r));
         return true;
     }
-    if (!fits_script(l, r)) {
+    if (!may_use_script || !fits_script(l, r)) {
         note_progress(l);
         return flush(l) && loader_plain_write(l, r);
     }
@@ -415,20 +419,48 @@ static bool write_record(struct loader *l, const struct record *r)
     for (bool is_first = true; at < r->pieces.len; is_first = false) {
         if (!(is_first && loader_has_room(l, n, r->pieces.len)) && !flush(l))
             return false;
+        if (l->n_args == 0)
+            l->unwritten = l->current;
         add_stretch(l, r, is_first, &at);
     }
     return true;
 }
 
+static bool write_until(struct loader *l, uint64_t end, bool may_use_script)
+{
+    struct loader_position *at = &l->current;
+    for (; at->index < end; at->index++) {
+        job_tell(l->job, "%" PRIu64 " of %" PRIu64 " keys written", at->index, l->n);
+        *at = (struct loader_position){at->index, at->offset, l->sink->omissions.rows[OMIT_EXPIRED], l->n_expired};
+        if (!read_back(l, &l->sink->record) || !write_record(l, &l->sink->record, may_use_script))
+            return false;
+        at->offset += (off_t)(SPOOL_HEAD_BYTES + l->sink->record.pieces.len);
+    }
+    return flush(l);
+}
+
+/* A script is stopped if it exceeds its limits, for example because it replaces large values. It then changes nothing.
+ * The codes do not show that cause, but any other error comes again without the script. */
+static bool write_request_again(struct loader *l)
+{
+    uint64_t end = l->current.index < l->n ? l->current.index + 1 : l->n;
+    if (!l->has_script_failed)
+        return false;
+    l->has_script_failed = false;
+    l->job->fault = JOB_FINE;
+    l->current = l->unwritten;
+    l->n_expired = l->current.n_expired;
+    l->sink->omissions.rows[OMIT_EXPIRED] = l->current.expired;
+    return (fseeko(l->spool.file, l->current.offset, SEEK_SET) == 0 || draft_fail(l->job, &l->spool)) &&
+           write_until(l, end, false);
+}
+
 static bool write_all(struct loader *l)
 {
-    struct record *r = &l->sink->record;
-    bool ok = true;
-    for (uint64_t i = 0; ok && i < l->n; i++) {
-        job_tell(l->job, "%" PRIu64 " of %" PRIu64 " keys written", i, l->n);
-        ok = read_back(l, r) && write_record(l, r);
-    }
-    return ok && flush(l);
+    while (!write_until(l, l->n, true))
+        if (!write_request_again(l))
+            return false;
+    return true;
 }
 
 static bool take_lock(struct loader *l)
@@ -568,9 +600,9 @@ static bool stage(struct loader *l)
         snprintf(target, sizeof target, "%u", i);
         record_begin(r, l->places[i], bytes_of_text(STAGED_KEY), VALUE_RAW, 0);
         pieces_add(&r->pieces, bytes_of_text(target));
-        ok = !l->uses[i] || write_record(l, r);
+        ok = !l->uses[i] || write_record(l, r, true);
     }
-    return ok && write_all(l);
+    return ok && flush(l) && write_all(l);
 }
 
 static bool adopt(struct loader *l)

@@ -38,6 +38,14 @@ struct loader_users {
 #define USERS_ARE_PARTIAL                                                                                              \
     "only %" PRIu64 " users were written; to write the rest, run the command again with --only-users"
 
+/* A place in the spool of keys, and the records before it that have expired. */
+struct loader_position {
+    uint64_t index;
+    off_t offset;
+    struct omission_row expired;
+    uint64_t n_expired;
+};
+
 struct loader {
     struct job *job;
     struct client *client; /* With a session. */
@@ -61,6 +69,8 @@ struct loader {
 
     struct sink *sink;
     struct draft spool;
+    struct loader_position current, unwritten; /* Of the record in hand, and of the first one in the request. */
+    bool has_script_failed;
     struct buf scripts; /* Pieces. */
     bool uses[DATABASES];
     unsigned places[DATABASES]; /* Where the keys of each database are written. */
