@@ -17,6 +17,7 @@ from short_log import SMALL, cut_log, write_keys
 from stock import BINARY, write
 
 COUNT = 15  # Of the queues, workflows, schedules and claims of stock_jobs().
+CONTENTS = "3 queues, 410 jobs, 8 workflows and 3 schedules"
 
 
 def expect_same(found, wanted):
@@ -56,7 +57,7 @@ def test_export_and_import():
         token = stock_jobs(source.nodes[0])
         source.nodes[0].call("SET", "mail", "a key")
         before = job_holdings(source.nodes[0])
-        holdfast(source, "export", path, says="schedules exported: %d" % COUNT)
+        holdfast(source, "export", path, says="exported 1 keys, %s to" % CONTENTS)
         for options, kinds in ((("--prefix", "ma"), {None, "queue", "job", "job_attempt", "batch"}), (("--database", 0), {None})):
             lines = [json.loads(line) for line in holdfast(source, "export", *options, stderr=subprocess.DEVNULL).splitlines()]
             expect({line.get("record") for line in lines} == kinds and "bulk" not in str(lines), "export %s", options)
@@ -171,13 +172,13 @@ def test_restore_and_recover():
         token = stock_jobs(source.nodes[0])
         source.nodes[0].call("SET", "k", "v")
         before = job_holdings(source.nodes[0])
-        holdfast(source, "backup", path, says="1 keys, 3 queues, 8 workflows and 3 schedules")
+        holdfast(source, "backup", path, says="1 keys, %s in" % CONTENTS)
 
         node.call("QUEUE", "PUT", "mail", "own")
         holdfast(target, "restore", path, status=5, says="the cluster has a queue, but a full restore requires an empty cluster")
         expect(node.call("DBSIZE") == 0, "a refused restore has written keys")
         node.call("QUEUE", "DELETE", "mail", "FORCE")
-        holdfast(target, "restore", path, says="schedules read: %d, written: %d" % (COUNT, COUNT))
+        holdfast(target, "restore", path, says="jobs read: 410, written: 410")
         check_copy(node, before, token)
         node.call("FLUSHALL")
         holdfast(target, "restore", path, "--replace")
