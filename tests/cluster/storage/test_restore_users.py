@@ -9,7 +9,8 @@ from members import pairs
 from redis_source import left_out
 from wire import ReplyError
 
-USERS = {"ops": "on >old ~* &* +@all", "shop": "on >s1 >s2 ~shop:* %R~shop:flags* &shop:* +@all -@dangerous +info -config|set hide-names",
+USERS = {"ops": "on >old ~* &* +@all",
+         "shop": "on >s1 >s2 ~shop:* %R~shop:flags* &shop:* +@all -@dangerous +info -config|set hide-names",
          "both": "off >b ~shop:* ~ci:* +get", "open": "on nopass +ping"}
 
 
@@ -43,7 +44,8 @@ def test_users_are_reported_and_restored():
     with Cluster(1) as source, Cluster(1) as c:
         (path, rules), node = backup_with_users(source), wait_level(c)
         holdfast(c, "export", "--backup", path, "all.jsonl", says="restore FILE --only-users'): 4")
-        expect(reasons(answer(c, "restore", path, "--prefix", "ci:", "--dry-run")) == dict(user=4, default_user=1, script=1), "a partial restore")
+        expect(reasons(answer(c, "restore", path, "--prefix", "ci:",
+                              "--dry-run")) == dict(user=4, default_user=1, script=1), "a partial restore")
         holdfast(c, "restore", path, "--users", "--dry-run", says="users read: 4, written: 0 (dry run)")
         holdfast(c, "restore", path, "--users", "--match", "*", status=2)
         expect(reasons(answer(c, "restore", path)) == dict(user=4, default_user=1, lock=1), "a full restore")
@@ -52,11 +54,14 @@ def test_users_are_reported_and_restored():
 
         holdfast(c, "restore", path, "--only-users", "--prefix", "nobody:", status=1)
         result = answer(c, "restore", path, "--only-users", "--prefix", "shop:")
-        expect(node.call("ACL", "USERS") == [b"default", b"shop"] and reasons(result)["user_outside_prefix"] == 3, "%s", result)
+        expect(node.call("ACL", "USERS") == [b"default", b"shop"] and reasons(result)["user_outside_prefix"] == 3, "%s",
+               result)
         node.call("FLUSHALL")
         result = answer(c, "restore", path, "--users")
-        expect(result["counts"]["written"]["users"] == 3 and left_out(result)["user_exists"] == (1, ["shop"]), "%s", result)
-        expect({name: node.call("ACL", "GETUSER", name) for name in USERS} == rules and node.call("DBSIZE") == 2, "the rules differ")
+        expect(result["counts"]["written"]["users"] == 3 and left_out(result)["user_exists"] == (1, ["shop"]), "%s",
+               result)
+        expect({name: node.call("ACL", "GETUSER", name) for name in USERS} == rules and node.call("DBSIZE") == 2,
+               "the rules differ")
         expect(logs_in(node, "shop", "s2") and not logs_in(node, "both", "b"), "the logins")
 
 
@@ -65,10 +70,12 @@ def test_replacing_users_locks_no_operator_out():
         (path, rules), node = backup_with_users(source), wait_level(c)
         node.call("ACL", "SETUSER", "ops", "on", ">new", "~*", "&*", "+@all")
         node.call("ACL", "SETUSER", "shop", "on", ">other", "~*", "+@all", "-@admin", "+config|get")
-        holdfast(c, "restore", path, "--prefix", "", "--users", env=dict(HOLDFAST_USER="shop", HOLDFAST_PASSWORD="other"),
+        holdfast(c, "restore", path, "--prefix", "", "--users",
+                 env=dict(HOLDFAST_USER="shop", HOLDFAST_PASSWORD="other"),
                  status=5, says="only an administrator can restore users")
         expect(node.call("DBSIZE") == 0, "the rejected restore has written keys")
-        holdfast(c, "restore", path, "--only-users", "--replace", env=dict(HOLDFAST_USER="ops", HOLDFAST_PASSWORD="new"),
+        holdfast(c, "restore", path, "--only-users", "--replace",
+                 env=dict(HOLDFAST_USER="ops", HOLDFAST_PASSWORD="new"),
                  says="the user that runs this command, which stays unchanged: 1, such as 'ops'")
         expect(logs_in(node, "ops", "new") and not logs_in(node, "ops", "old"), "the operator's password has changed")
         expect(node.call("ACL", "GETUSER", "shop") == rules["shop"] and node.call("DBSIZE") == 0, "--replace")
@@ -89,7 +96,8 @@ def test_a_password_rotation_keeps_its_deadline():
 
         expect(reasons(answer(c, "restore", "b.db", "--only-users")) == dict(user_hosts=1), "the report")
         rotation = pairs(node.call("ACL", "HOSTS", "app"))
-        expect(node.call("ACL", "GETUSER", "app") == rules and 0 < rotation["rotation-left-ms"] < 3600000, "%s", rotation)
+        expect(node.call("ACL", "GETUSER", "app") == rules and 0 < rotation["rotation-left-ms"] < 3600000, "%s",
+               rotation)
         expect([pairs(host)["host"] for host in rotation["hosts"]] == [b"w1", b"w2"], "%s", rotation)
         node.call("ACL", "RETIRE", "app")
         expect([logs_in(node, "app", p) for p in ("old", "new", "extra")] == [False, True, True], "after the rotation")

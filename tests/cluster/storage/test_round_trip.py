@@ -13,11 +13,10 @@ from stock import holdings, stock
 CHANGING = {"ttl_ms", "age_ms", "due_in_ms", "removed_in_ms", "handled_at", "watched_at"}
 
 
-def without_idle_times(value):
+def round_idle_times(value):
     for group in value.get("groups", []):
         for pending in group["pending"]:
             pending["idle_ms"] = round(pending["idle_ms"], -6)
-    return value
 
 
 def comparable(line):
@@ -29,7 +28,7 @@ def comparable(line):
     elif line.get("type") == "hash" and isinstance(line["value"], list):
         found["value"] = sorted(map(json.dumps, zip(line["value"][::2], line["value"][1::2])))
     elif line.get("type") == "stream":
-        without_idle_times(found["value"])
+        round_idle_times(found["value"])
     if line.get("state") in ("delayed", "backoff"):
         found["state"] = "waiting" if line["record"] == "job" else "ready"
     found["hours"] = [round(line.get(field, 0) / 3600000) for field in ("due_in_ms", "removed_in_ms")]
@@ -56,7 +55,8 @@ def copy_both_ways(source, compares=True, **settings):
             result = json.loads(holdfast(target, "-o", "json", *command).splitlines()[-1])
             expect(result["counts"] == dict(read=counts, written=counts), "%s: %s, not %s", command, result, counts)
             found = exported(target) if compares else wanted
-            expect(found == wanted, "%s lost %s and made %s", command, shortened({*wanted} - {*found}), shortened({*found} - {*wanted}))
+            expect(found == wanted, "%s lost %s and made %s", command, shortened({*wanted} - {*found}),
+                   shortened({*found} - {*wanted}))
 
 
 def check_seed(seed):
@@ -69,9 +69,8 @@ def check_seed(seed):
         copy_both_ways(source, compares=not has_workers)
 
 
-def test_random_states():
-    for seed in (1, 3):
-        check_seed(seed)
+def test_a_random_state():
+    check_seed(1)
 
 
 def test_many_random_states_slow():
@@ -96,7 +95,8 @@ def test_keys_at_the_limits_of_a_request():
         w.call("SET", "s" * (1 << 20), "own")
         w.call("ZADD", "z" * 70000, 9, "a")
         before = holdings(source.nodes[0])
-        expect(answer(source, "import", "export")["kept"] == 5 and holdings(source.nodes[0]) == before, "existing keys were changed")
+        expect(answer(source, "import", "export")["kept"] == 5 and holdings(source.nodes[0]) == before,
+               "existing keys were changed")
         expect(answer(source, "import", "export", "--replace")["written"] == 5, "--replace")
         expect(w.call("ZSCORE", "z" * 70000, "a") == b"1.5", "--replace has kept a key")
 
@@ -104,7 +104,8 @@ def test_keys_at_the_limits_of_a_request():
 def test_limits_that_are_too_low_for_a_script():
     for settings in (dict(max_value_bytes=1024), dict(max_args=16)):
         with Cluster(1, **settings) as source, wait_level(source).wire(30) as w:
-            for command in ("MSET a 1 b 2", "RPUSH l a b", "SADD s a b", "HSET h a b", "XADD x 1-1 a b", "XADD x 2-1 a b", "XGROUP CREATE x g 0",
+            for command in ("MSET a 1 b 2", "RPUSH l a b", "SADD s a b", "HSET h a b", "XADD x 1-1 a b",
+                            "XADD x 2-1 a b", "XGROUP CREATE x g 0",
                             "XREADGROUP GROUP g c STREAMS x >", "XDEL x 1-1", "XGROUP CREATE empty g 0 MKSTREAM"):
                 w.call(*command.split())
             copy_both_ways(source, **settings)
@@ -131,5 +132,6 @@ def test_a_lower_limit_is_named_before_any_write():
         stock(w)
         holdfast(source, "export", "all.jsonl")
         path = os.path.join(source.dir, "all.jsonl")
-        holdfast(target, "import", path, status=8, says="'large' has a value of length 400000, which exceeds 102400 (raise max_value_bytes)")
+        holdfast(target, "import", path, status=8,
+                 says="'large' has a value of length 400000, which exceeds 102400 (raise max_value_bytes)")
         expect(holdings(target.nodes[0]) == {}, "something was written")

@@ -33,14 +33,16 @@ def test_an_export_that_is_cut_anywhere_is_rejected():
         whole = b"".join(lines)
         for n in (1, 2, 3, 41, len(lines) - 1):
             cut = b"".join(lines[:n])
-            for content in (cut, cut[:-1], cut.replace(b"\n", b"\r\n").decode().encode("utf-16"), cut + whole, whole + cut):
+            for content in (cut, cut[:-1], cut.replace(b"\n", b"\r\n").decode().encode("utf-16"), cut + whole,
+                            whole + cut):
                 load(c, content, status=8, says="is truncated")
         for end in [*range(len(lines[0]) - 8, len(lines[0]) + 2), *range(len(whole) - 14, len(whole) - 1)]:
             load(c, whole[:end], status=8)
         load(c, whole.decode().encode("utf-16")[:2001], status=8)
         load(c, gzip.compress(whole)[:-30], status=8)
         load(c, b"", status=1)
-        expect(c.nodes[0].call("DBSIZE") == 0 and c.nodes[0].call("QUEUE", "INFO", "mail") is None, "something was written")
+        expect(c.nodes[0].call("DBSIZE") == 0 and c.nodes[0].call("QUEUE", "INFO", "mail") is None,
+               "something was written")
         load(c, b"".join(lines[:43]), "--partial", says="jobs read: 40, written: 40")
         load(c, whole, says="jobs read: 100, written: 0")
 
@@ -50,14 +52,17 @@ def test_an_export_that_is_saved_again_or_filtered_is_imported():
         lines = stocked_export(c)
         whole = b"".join(lines)
         rewritten = [json.dumps(json.loads(line)).encode() + b"\n" for line in lines]
-        for content in (whole[:-1], whole + b'\n{"key": "c", "value": 1}', whole.replace(b"\n", b"\r\n").decode().encode("utf-16"),
-                        whole.decode().encode("utf-16-le"), whole.decode().encode("utf-8-sig"), whole.expandtabs(), b"".join(rewritten)):
+        for content in (whole[:-1], whole + b'\n{"key": "c", "value": 1}',
+                        whole.replace(b"\n", b"\r\n").decode().encode("utf-16"),
+                        whole.decode().encode("utf-16-le"), whole.decode().encode("utf-8-sig"), whole.expandtabs(),
+                        b"".join(rewritten)):
             said = load(c, content, "--replace", says="jobs read: 100, written: 100")
             expect("warning" not in said and c.nodes[0].call("GET", "b").decode() == "caf\u00e9", "%s", said)
         for kept in (lines[1:], lines[:50] + lines[51:]):
             load(c, b"".join(kept), says="warning: - has only 102 of the 103 lines that were exported")
             expect("warning" not in load(c, b"".join(kept), "--partial"), "a warning despite --partial")
-        expect(answer(c, "import", write(os.path.join(c.dir, "in"), b"".join(lines[1:])))["lines_missing"], "the JSON output")
+        expect(answer(c, "import", write(os.path.join(c.dir, "in"), b"".join(lines[1:])))["lines_missing"],
+               "the JSON output")
 
 
 def test_released_versions_read_todays_exports():
@@ -66,7 +71,8 @@ def test_released_versions_read_todays_exports():
         holdfast(c, "export", "all.jsonl")
         for version in ("0.2", "0.3"):
             c.nodes[0].call("FLUSHALL")
-            subprocess.run([os.path.join(release_build(version), "holdfast"), "--nodes", c.addresses(), "import", "all.jsonl"],
+            subprocess.run([os.path.join(release_build(version), "holdfast"), "--nodes", c.addresses(), "import",
+                            "all.jsonl"],
                            cwd=c.dir, check=True, stdout=subprocess.DEVNULL)
             expect(c.nodes[0].call("DBSIZE") == 3, "the import of %s", version)
 
@@ -78,11 +84,13 @@ def test_other_sources_that_are_cut_are_rejected():
         c.nodes[0].call("FLUSHALL")
         sloth = sqlite3.connect(os.path.join(c.dir, "sloth.db"))
         sloth.execute("CREATE TABLE state (key TEXT PRIMARY KEY, value TEXT)")
-        sloth.executemany("INSERT INTO state VALUES (?, ?)", [(str(i), "x" * 100) for i in range(300)] + [("large", "x" * 20000)])
+        sloth.executemany("INSERT INTO state VALUES (?, ?)",
+                          [(str(i), "x" * 100) for i in range(300)] + [("large", "x" * 20000)])
         sloth.commit()
         sloth.close()
         consul = json.dumps([dict(key=key, flags=0, value="eA==") for key in "abc"], indent="\t").encode()
-        for command, whole in (("restore", read(os.path.join(c.dir, "b.db"))), ("import", read(os.path.join(c.dir, "sloth.db"))), ("import", consul)):
+        for command, whole in (("restore", read(os.path.join(c.dir, "b.db"))),
+                               ("import", read(os.path.join(c.dir, "sloth.db"))), ("import", consul)):
             for end in {10, 100, len(whole) // 2, len(whole) - 1, len(whole) - 100, max(len(whole) - 4096, 1)}:
                 holdfast(c, command, write(os.path.join(c.dir, "cut"), whole[:end]), status=8)
         expect(c.nodes[0].call("DBSIZE") == 0, "something was written")
