@@ -58,8 +58,9 @@ static json_t *loaded_json(const struct loader *l)
     json_object_set_new(json, "skipped", json_integer((json_int_t)omissions_skipped(o)));
     if (l->jobs.n > 0)
         json_object_set_new(json, "jobs", counts_json(l->jobs.n, l->jobs.n_written, count_kept_jobs(l)));
-    json_object_set_new(json, "counts",
-                        json_pack("{s:o, s:o}", "read", contents_json(&read), "written", contents_json(&written)));
+    if (l->jobs.n > 0 || l->sink->put_user != NULL)
+        json_object_set_new(json, "counts",
+                            json_pack("{s:o, s:o}", "read", contents_json(&read), "written", contents_json(&written)));
     if (json_array_size(left_out) > 0)
         json_object_set(json, "left_out", left_out);
     if (l->sink->has_source_been_written)

@@ -53,7 +53,8 @@ def copy_both_ways(source, compares=True, **settings):
         with Cluster(1, **settings) as target:
             wait_level(target)
             result = json.loads(holdfast(target, "-o", "json", *command).splitlines()[-1])
-            expect(result["counts"] == dict(read=counts, written=counts), "%s: %s, not %s", command, result, counts)
+            both = dict(read=counts, written=counts)
+            expect(result["written"] == counts["keys"] and result.get("counts", both) == both, "%s: %s", counts, result)
             found = exported(target) if compares else wanted
             expect(found == wanted, "%s lost %s and made %s", command, shortened({*wanted} - {*found}),
                    shortened({*found} - {*wanted}))
