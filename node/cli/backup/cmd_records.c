@@ -9,6 +9,7 @@
 #include "node/cli/import/loader.h"
 #include "node/cli/import/sources.h"
 #include "node/cli/transfer/cleanup.h"
+#include "store/base/terminal.h"
 #include "store/text/number.h"
 #include "node/cli/transfer/replace.h"
 #include "store/base/clock.h"
@@ -131,6 +132,7 @@ static bool export_to(struct carry *c, const char *named, const char *backup)
 /* Standard output cannot be taken back, so an incomplete export gets a last line that `import` rejects. */
 static bool export_to_stdout(struct carry *c, const char *backup)
 {
+    terminal_expect_json();
     cleanup_set_message("the export is partial");
     cleanup_set_last_output(JSON_INCOMPLETE_LINE);
     bool ok = export_lines(c, backup);

@@ -1,22 +1,22 @@
 #include "node/cli/backup/paused.h"
-#include <ctype.h>
-#include <stdio.h>
-
-static bool is_plain(uint8_t c)
-{
-    return isalnum(c) || (c != '\0' && strchr("-_.:/", c) != NULL);
-}
+#include "store/base/escape.h"
+#include <stdlib.h>
 
 /* Clients choose the names, so other bytes must reach neither the terminal nor the shell. */
 void paused_add(struct paused *p, bool is_schedule, struct bytes name)
 {
     struct buf *words = is_schedule ? &p->schedules : &p->queues;
-    buf_append(words, " ", 1);
-    for (size_t i = 0; i < name.len; i++) {
-        char text[16];
-        int len = snprintf(text, sizeof text, is_plain(name.base[i]) ? "%c" : "$'\\x%02x'", name.base[i]);
-        buf_append(words, text, (size_t)len);
+    char *text = strndup((const char *)name.base, name.len), *word = NULL;
+    size_t len = 0;
+    FILE *to = text != NULL ? open_memstream(&word, &len) : NULL;
+    if (to != NULL) {
+        fputc(' ', to);
+        escape_print_shell_word(to, text);
+        fclose(to);
     }
+    buf_append(words, word, len);
+    free(word);
+    free(text);
 }
 
 static void print_command(const char *kind, const struct buf *names)

@@ -5,6 +5,7 @@
 #include "node/cli/transfer/cleanup.h"
 #include "node/cli/transfer/draft.h"
 #include "store/base/hex.h"
+#include "store/base/text_file.h"
 #include <ctype.h>
 #include <dirent.h>
 #include <fnmatch.h>
@@ -15,7 +16,6 @@
 #define MANIFEST_PATTERN "*.manifest"
 #define PATH_BYTES (PATH_MAX + NAME_MAX + 64)
 #define COPY_BYTES (64u << 10)
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define RDB_END_BYTES 9 /* 0xff and the checksum. */
 #define END_MARK_BYTES 40
 
@@ -109,16 +109,11 @@ static bool copy_part(struct redis_copy *c, const char *manifest, char *line, FI
     return ok;
 }
 
-static bool copy_listed(struct redis_copy *c, const char *manifest, FILE *from, FILE *to)
+static bool copy_listed(struct redis_copy *c, const char *manifest, char *text, FILE *to)
 {
-    char line[4 * NAME_MAX + 128];
     bool ok = true;
-    while (ok && fgets(line, sizeof line, from) != NULL) {
-        size_t mark_len = strncmp(line, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0 ? strlen(BYTE_ORDER_MARK) : 0;
-        ok = copy_part(c, manifest, line + mark_len, to);
-    }
-    if (ok && ferror(from))
-        return job_fail_errno(c->job, JOB_INPUT, manifest);
+    while (ok && text != NULL && *text != '\0')
+        ok = copy_part(c, manifest, strsep(&text, "\n"), to);
     return ok && (c->n_parts > 0 || job_fail(c->job, JOB_INPUT, "%s lists no file", manifest));
 }
 
@@ -126,14 +121,14 @@ static bool copy_parts(struct redis_copy *c, const char *manifest)
 {
     char path[PATH_BYTES];
     snprintf(path, sizeof path, "%s/manifest", c->directory);
-    FILE *from = fopen(manifest, "re");
+    char why[TEXT_FILE_WHY_MAX], *from = text_file_load(manifest, why);
     if (from == NULL)
-        return job_fail_errno(c->job, JOB_INPUT, manifest);
+        return job_fail(c->job, JOB_INPUT, "%s: %s", manifest, why);
     FILE *to = fopen(path, "we");
     bool ok = to != NULL && copy_listed(c, manifest, from, to);
     if (to == NULL || fclose(to) != 0)
         ok = draft_fail_temporary(c->job);
-    fclose(from);
+    free(from);
     return ok;
 }
 

@@ -4,6 +4,7 @@
 #include "node/cli/import/redis.h"
 #include "store/base/hex.h"
 #include "store/base/host_port.h"
+#include "store/base/text_file.h"
 #include <stdlib.h>
 
 #define PORT_DEFAULT "6379"
@@ -81,7 +82,8 @@ static bool parse_url(const char *url, char text[URL_BYTES_MAX], struct redis_lo
 /* Redis has TLS files of its own: those of the Holdfast cluster must not be presented to another server. */
 static bool dial(const struct redis_login *login, const struct address *address, const char *name, struct channel *ch)
 {
-    const struct tls_files files = {.ca = getenv("REDIS_CA"), .cert = getenv("REDIS_CERT"), .key = getenv("REDIS_KEY")};
+    const struct tls_files files = {
+        .ca = getenv("REDIS_CA"), .cert = getenv("REDIS_CERT"), .key = getenv("REDIS_KEY"), .read = text_file_load};
     int64_t deadline_ms = channel_now_ms() + login->source->timeout_ms;
     while (channel_awaits_lookup(address, deadline_ms))
         ;

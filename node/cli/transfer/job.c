@@ -17,9 +17,6 @@ bool job_fail(struct job *j, enum job_fault fault, const char *format, ...)
     va_start(args, format);
     vsnprintf(j->why, sizeof j->why, format, args);
     va_end(args);
-    for (char *c = j->why; *c != '\0'; c++)
-        if ((unsigned char)*c < ' ')
-            *c = '?'; /* Keys are quoted, and a terminal must not obey them. */
     return false;
 }
 
