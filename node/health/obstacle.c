@@ -23,7 +23,7 @@ static const struct {
      {true, "this client's user name or password was rejected", "log in as a user of the cluster: " SET_LOGIN}},
     {CAUSE_NO_PERMISSION,
      {true, "this client's user lacks a permission",
-      "grant the permission with ACL SETUSER, or log in as another user: " SET_LOGIN}},
+      "grant the permission with 'holdfast user change', or log in as another user: " SET_LOGIN}},
     {CAUSE_NO_PASSWORD_SET,
      {true, "this client sent a password to a node that has no password",
       "set requirepass on the node that has no password, or unset HOLDFAST_PASSWORD, HOLDFAST_PASSWORD_FILE and "
