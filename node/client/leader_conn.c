@@ -86,7 +86,8 @@ static const char *given_or_loaded(const char *given, const char *loaded)
 
 const char *leader_conn_password(const struct leader_conn *s)
 {
-    return given_or_loaded(client_group_options(s->group)->password, s->login.password);
+    const struct client_options *given = client_group_options(s->group);
+    return given->is_anonymous ? NULL : given_or_loaded(given->password, s->login.password);
 }
 
 static int authenticate(struct leader_conn *s, int node, struct channel *ch, int64_t deadline_ms)

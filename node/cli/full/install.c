@@ -267,6 +267,8 @@ static enum ctl_exit verify_password(const struct install *in, bool is_logged_in
     bool is_new = rollback_has_changed(&in->rollback, path.text);
     if (!loaded_rejects_password(l, in->bundle->node))
         return CTL_OK;
+    if (loaded_default_is_disabled(in->bundle->node))
+        return ctl_say(CTL_OK, "the user default is disabled, so the password in %s was not verified", path.text);
     if (!is_new && is_logged_in && loaded_has_other_login(in->ctl, l))
         return ctl_say(
             CTL_OK, "warning: the node rejects the password in %s; ignore this if you have disabled the user default",

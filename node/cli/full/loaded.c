@@ -54,6 +54,21 @@ bool loaded_rejects_password(const struct layout *l, const struct machine *m)
     return is_rejected;
 }
 
+bool loaded_default_is_disabled(const struct machine *m)
+{
+    struct machine_text address = machine_address(m, PORT_CLIENT);
+    const struct client_options options = {.only_node = address.text, .is_anonymous = true, .timeout_ms = PROBE_MS};
+    struct client *client = NULL;
+    struct resp_value *reply = NULL;
+    bool is_disabled =
+        client_open(&options, &client) == 0 &&
+        client_call_node(client, 0, 2, (const char *const[]){"ACL", "DEFAULTENABLED"}, NULL, &reply) == 0 &&
+        reply->type == RESP_INT && reply->n == 0;
+    resp_value_free(reply);
+    client_close(client);
+    return is_disabled;
+}
+
 bool loaded_has_other_login(const struct ctl *ctl, const struct layout *l)
 {
     struct path in_profile = settings_value(path_format("%s/" CLIENT_PROFILE_FILE, l->dir.text).text, "user");
@@ -71,8 +86,7 @@ enum ctl_exit loaded_report_password(const struct service *s, const struct machi
               stderr);
     fputs("A password that is stored in the cluster overrides that file: see "
           "docs/operating/authentication.md#change-the-password\n"
-          "A recovered cluster has the passwords of its backup: see docs/operating/runbook.md#all-nodes-are-lost\n"
-          "If the user default is disabled, set HOLDFAST_USER and HOLDFAST_PASSWORD_FILE.\n",
+          "A recovered cluster has the passwords of its backup: see docs/operating/runbook.md#all-nodes-are-lost\n",
           stderr);
     return CTL_REFUSED;
 }

@@ -8,6 +8,8 @@
 enum ctl_exit loaded_check_certificate(const struct service *s, const struct machine *m);
 /* True if the node rejects the installed password for the user `default`. */
 bool loaded_rejects_password(const struct layout *l, const struct machine *m);
+/* False also if the node cannot say, as below feature level 4. */
+bool loaded_default_is_disabled(const struct machine *m);
 /* True if this command logs in as another user than `default`. */
 bool loaded_has_other_login(const struct ctl *ctl, const struct layout *l);
 /* Reports the rejected password, and returns the exit status. */

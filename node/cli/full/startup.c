@@ -5,6 +5,7 @@
 #include "node/cli/cluster/ask.h"
 #include "node/cli/cluster/members.h"
 #include "node/cli/full/admission.h"
+#include "node/cli/full/loaded.h"
 #include "node/cli/setup/client_files.h"
 #include "store/base/clock.h"
 #include <inttypes.h>
@@ -194,7 +195,9 @@ static enum ctl_exit report_denial(const struct startup *s)
     printf("The reply was: %s\n", s->reason);
     printf("Next: run 'holdfast status' with a valid login. A recovered cluster has the passwords of its backup: "
            "see docs/operating/runbook.md#all-nodes-are-lost\n");
-    return s->wish.verify != NULL ? CTL_REFUSED : CTL_OK;
+    bool is_expected =
+        !loaded_has_other_login(&s->ctl, s->service->layout) && loaded_default_is_disabled(s->bundle->node);
+    return s->wish.verify != NULL && !is_expected ? CTL_REFUSED : CTL_OK;
 }
 
 static enum ctl_exit report_exit(const struct startup *s)

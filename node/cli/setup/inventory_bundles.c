@@ -2,6 +2,7 @@
 #include "node/cli/setup/inventory_bundles.h"
 #include "node/cli/setup/client_files.h"
 #include "node/cli/setup/client_profile.h"
+#include "node/cli/setup/hand_edits.h"
 #include "node/settings/settings_file.h"
 #include "store/base/text_file.h"
 #include <dirent.h>
@@ -74,7 +75,9 @@ enum ctl_exit inventory_refresh_node_bundles(const struct inventory *v)
         struct bundle old = {0};
         bool bootstraps = file_exists(path.text) && bundle_read(&old, path.text) == CTL_OK && old.bootstraps;
         bundle_release(&old);
-        status = inventory_write_bundle(v, m, bootstraps);
+        status = hand_edits_save_bundle(v, machine_bundle_name(m).text);
+        if (status == CTL_OK)
+            status = inventory_write_bundle(v, m, bootstraps);
     }
     return status;
 }

@@ -229,6 +229,12 @@ static void run_acl_users(struct call *call)
     put_sorted(call, list_name);
 }
 
+static void run_acl_defaultenabled(struct call *call)
+{
+    struct user u;
+    resp_int(call->out, node_user(call->node, bytes_of_text(USER_DEFAULT), &u) && u.on);
+}
+
 static void run_acl_whoami(struct call *call)
 {
     resp_text(call->out, login_user(call->conn));
@@ -381,6 +387,8 @@ const struct command_row acl_commands[] = {
      "Manage users and their permissions", .level = LEVEL_DATABASES},
     {"acl|cat", -2, ANYBODY, NO_KEYS, LOCAL(run_acl_cat), "server", "6.0.0", "O(1)",
      "List the command categories, or the commands in one category", "[category]", .level = LEVEL_DATABASES},
+    {"acl|defaultenabled", 2, ANYBODY | ROW_NO_AUTH, NO_KEYS, LOCAL(run_acl_defaultenabled), "server", "7.2.0", "O(1)",
+     "Return whether the user default is enabled", .level = LEVEL_FOURTH},
     {"acl|deluser", -3, CHANGE, NO_KEYS, DATA(encode_acl_deluser), "server", "6.0.0", "O(1)",
      "Delete users from the cluster and close their connections", "username...", .level = LEVEL_DATABASES},
     {"acl|dryrun", -4, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_acl_dryrun), "server", "7.0.0", "O(1)",

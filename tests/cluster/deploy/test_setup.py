@@ -314,6 +314,8 @@ def test_outdated_bundles_and_lost_quorum_slow() -> None:
         login = "HOLDFAST_USER=ops HOLDFAST_PASSWORD=secret"
         m.on("n4", login + " holdfast setup install cluster/n4.bundle", says="as a voter")
         m.on("n4", "holdfast setup restart", says="rejected the profile's login")
+        m.run("holdfast setup renew cluster")
+        install(m, "n4", says="default is disabled")
         expect_healthy(m, "n4", [1, 6, 8, 9], login)
 
 
