@@ -39,7 +39,7 @@ local COMMON_READS = set_of [[get mget strlen getrange substr getbit bitcount bi
   ping echo time info pubsub memory acl|whoami scard smembers sismember smismember srandmember sscan zcard zcount zscore
   zmscore zrank zrevrank zrange zrangebyscore zrevrange zscan xlen xrange xrevrange xread xpending xinfo
   queue|get queue|batch queue|jobs queue|info queue|list queue|wait queue|waitbatch workflow|get workflow|list
-  queue|errors workflow|results workflow|counts workflow|wait schedule|get schedule|list schedule|now]]
+  queue|errors queue|workers workflow|results workflow|counts workflow|wait schedule|get schedule|list schedule|now]]
 
 -- Where a blocking command has its timeout: at a position, which counts from the end if it is negative, or after a word
 -- among the options, which begin at `from` and end at the word `before`, or after BLOCK among the options before STREAMS.
