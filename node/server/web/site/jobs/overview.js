@@ -77,7 +77,7 @@ async function unservedIncidents(queues) {
 /** @returns {Promise<any[]>} */
 async function scheduleIncidents() {
   const troubled = (await readSchedules({}).catch(nullIfDenied))?.[1].filter(scheduleProblem) ?? [];
-  return [troubled.slice(0, SHOWN).map((s) => incident([scheduleLink(s.name), " ", badge("bad", "schedule")], null, faint(scheduleProblem(s)))),
+  return [troubled.slice(0, SHOWN).map((s) => incident([scheduleLink(s.name), " ", badge("bad", s.error ? "blocked schedule" : "overdue schedule")], null, faint(scheduleProblem(s)))),
     troubled.length > SHOWN && more({ tab: "schedules" }, `All ${count(troubled.length)} schedules with problems`)];
 }
 
