@@ -1,5 +1,6 @@
 /* driver.c - each request becomes a batch of its own. */
 #include "tests/fuzz/driver.h"
+#include "store/base/little.h"
 #include "node/server/commands/commands.h"
 #include "node/server/dispatch/table.h"
 #include "node/settings/config.h"
@@ -131,10 +132,21 @@ static void run_exec(struct driver *d)
     d->is_in_multi = false;
 }
 
+static void stamp(struct driver *d)
+{
+    uint8_t bytes[USER_STAMP_HEAD + sizeof USER_DEFAULT];
+    little_put_u64(bytes, store_users_version(d->store));
+    memcpy(bytes + 8, d->proof, USER_PROOF_CHARS);
+    memcpy(bytes + USER_STAMP_HEAD, USER_DEFAULT, sizeof USER_DEFAULT);
+    fuzz_must(command_stamp(&d->encoded, 0, bytes_at(bytes, sizeof bytes - 1)), "the command can be stamped");
+}
+
 /* A read runs twice, because it goes through the log if it follows a write of its connection. */
 static void run_encoded(struct driver *d, const struct encoding *e)
 {
     fuzz_must(encoding_add(e, &d->encoded) >= 0, "the command can be encoded");
+    if (d->proof[0] != '\0' && store_level(d->store) >= LEVEL_DATABASES)
+        stamp(d);
     if (!op_is_write(e->op))
         read_directly(d->store, &d->encoded);
     if (!d->is_in_multi) {
@@ -181,6 +193,8 @@ static void run_request(struct driver *d, const struct bytes *args, size_t n)
         apply_op(d, LEADER, OP_JOBS_TIME, (const int64_t[]){WALL_MS + number, number & 1}, 2);
     else if (arg_is(args, "@take") || arg_is(args, "@leave"))
         apply_op(d, NODE, arg_is(args, "@take") ? OP_WAIT_TAKE : OP_WAIT_LEAVE, &d->waiter, 1);
+    else if (arg_is(args, "@login") && n > 1 && args[1].len >= USER_PROOF_CHARS)
+        memcpy(d->proof, args[1].base, USER_PROOF_CHARS);
     else if (arg_is(args, "@restart"))
         d->restarts = true;
     else if (arg_is(args, "@flush"))

@@ -9,12 +9,14 @@
  *     @time MS     corrects the cluster's Unix time
  *     @take        takes what was offered to the last blocked client
  *     @leave       disconnects the last blocked client
+ *     @login HASH  sends further commands as the user default, with the password that has this hash
  *     @restart     restarts the node that sends the requests
  *     @flush       writes all changes to the state file
  *
  * Encoders get a fixed wall clock and random seed, as they do in scripts. They therefore read no time zone files. */
 #pragma once
 #include "node/server/dispatch/encoding.h"
+#include "store/codec/user.h"
 #include "store/store.h"
 
 #define DRIVER_QUEUED_MAX 8
@@ -24,6 +26,7 @@ struct driver {
     unsigned database;
     bool restarts; /* The next batch is the first after a restart. */
     int64_t session, token, waiter;
+    char proof[USER_PROOF_CHARS]; /* Of @login. */
     bool is_in_multi;
     uint32_t n_queued;
     struct buf queued;

@@ -5,6 +5,7 @@
 
 #define SCRIPT "'return redis.call(\"GET\",KEYS[1])'"
 #define SCRIPT_SHA1 "e4c38c69bba84a1142e79b1323ecf44eee500feb"
+#define HASH "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 #define SESSION "session open TTL 60000\n"
 #define TAKEN_JOB SESSION "queue put a 1 ID j GROUP 1 BATCH 1\nqueue put a 2 ID k GROUP 1\nqueue take a $session\n"
 #define RUN TAKEN_JOB "workflow start a $session QUEUE a ID j TOKEN $token\n"
@@ -19,6 +20,7 @@ const struct example_setup example_setups[] = {
     {"hyperloglog", "pfadd a x y\n"},
     {"limit", "limit b ALGO GCRA RATE 1 PER 1000\n"},
     {"scripting", "set a 1\nscript load " SCRIPT "\n"},
+    {"acl|installed", "acl setuser default #" HASH "\n@login " HASH "\nacl rotate default >new 1000 1\n"},
     {"acl", "acl setuser 1 on nopass ~a* +@read\n"},
     {"session", SESSION "lock acquire a $session TTL 5000\nvset b 1 SESSION $session\n"},
     {"queue|retry queue|remove", TAKEN_JOB "queue fail a j $token why DEAD\n"},
@@ -40,6 +42,7 @@ static const struct {
     const char *candidates[EXAMPLE_CANDIDATES];
 } values[] = {
     {"bitmap", "type", {"u8"}},
+    {"acl|rotate", "password", {">new"}},
     {"scan", "type", {"string"}},
     {"sorted-set", "min start", {"0", "-"}},
     {"sorted-set", "max stop", {"2", "+"}},

@@ -18,7 +18,7 @@ def test_a_stranger_can_only_log_in():
     with LockedCluster(1) as c, stranger(c.nodes[0]) as w:
         rows = [sub for row in c.nodes[0].call("COMMAND") for sub in row[9] or [row]]
         free = {row[0] for row in rows if "no_auth" in row[2]}
-        expect(free == {b"auth", b"hello", b"quit", b"reset", b"member|join"}, "without a password: %s", free)
+        expect(free == {b"auth", b"hello", b"quit", b"reset", b"member|join", b"acl|defaultenabled"}, "without a password: %s", free)
         for name, arity in (row[:2] for row in rows if row[0] not in free):
             says(w, (name.split(b"|") + [1] * 9)[:abs(arity)], "EXECABORT" if name == b"exec" else "NOAUTH")
         for command, reply in (("HELLO 2", "NOAUTH"), ("AUTH default anything", "WRONGPASS"), ("HELLO 2 AUTH default x", "WRONGPASS"),

@@ -43,7 +43,7 @@ def test_logins():
         nodes = dict(HOLDFAST_NODES=c.addresses())
         c.nodes[0].call("ACL", "SETUSER", "app", "on", ">hush", "+get", "~*")
         all_name(REFUSED, "is not logged in", "password_file (and user) in the client profile", **nodes)
-        all_name(REFUSED, "lacks a permission", "ACL SETUSER", HOLDFAST_USER="app", HOLDFAST_PASSWORD="hush", **nodes)
+        all_name(REFUSED, "lacks a permission", "holdfast user change", HOLDFAST_USER="app", HOLDFAST_PASSWORD="hush", **nodes)
         all_name(REFUSED, "password was rejected", "HOLDFAST_PASSWORD_FILE", HOLDFAST_PASSWORD="guess", **nodes)
         os.mkdir(c.dir + "/holdfast")
         with open(profile := c.dir + "/holdfast/client.conf", "w") as f:

@@ -92,4 +92,4 @@ def test_the_log_suits_who_reads_it() -> None:
         expect(last_line(False)[23:].startswith("Z error   cannot start"), "a file: %s", node.log_text())
         expect(last_line(True, log_json="yes").startswith('<3>{"time"'), "JSON in the journal: %s", node.log_text())
         line = json.loads(last_line(False, log_json="yes"))
-        expect(line["level"] == "error" and '/"\\ \xe4????:' in line["message"], "JSON: %s", line)
+        expect(line["level"] == "error" and '/"\\\\x0a\xe4\\xff\\xed\\xa0\\x80:' in line["message"], "JSON: %s", line)

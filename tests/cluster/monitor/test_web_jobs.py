@@ -124,7 +124,8 @@ def manage_a_queue(b, w):
     click(b, "Cancel all that match")
     confirm(b, "10.0.0.2", "Cancel all")
     b.wait_text("outcome", "Canceled 1 job")
-    expect([state_of(w, "QUEUE", "GET", MARKUP, j) for j in ("job0", "job1")] == [b"waiting", b"canceled"], "wrong jobs")
+    states = [state_of(w, "QUEUE", "GET", MARKUP, job) for job in ("job0", "job1")]
+    expect(states == [b"waiting", b"canceled"], "the jobs are %s", states)
 
 
 def manage_runs(b, w):
@@ -145,7 +146,7 @@ def manage_runs(b, w):
     w.call("WORKFLOW", "SLEEP", *start_workflow(w, "batch:0", open_session(w), []), 2, "soak", HOUR_MS)
     confirm(b, "batch:0", "Retry")
     b.wait_text("outcome", "Nothing was done")
-    expect(fields(fields(w.call("WORKFLOW", "GET", "batch:0"))["step"])["state"] == b"sleeping", "the sleep was skipped")
+    expect(fields(fields(w.call("WORKFLOW", "GET", "batch:0"))["step"])["state"] == b"sleeping", "the sleep has ended")
 
 
 def manage_a_schedule_and_a_lock(b, w, node):
@@ -258,7 +259,7 @@ def test_a_new_tab_shares_the_login_slow():
 
 def put_many(w, queue, n):
     for first in range(0, n, 1000):
-        payloads = [json.dumps(dict(order=i, customer="customer-%d@example.org" % i)) for i in range(first, first + 1000)]
+        payloads = [json.dumps(dict(order=i, to="customer-%d@example.org" % i)) for i in range(first, first + 1000)]
         w.call("QUEUE", "PUTMANY", queue, "ATTEMPTS", 1, "JOBS", *[x for p in payloads for x in ("json", p)])
 
 

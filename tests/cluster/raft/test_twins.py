@@ -92,7 +92,7 @@ def test_a_twin_at_a_members_address_harms_neither_cluster():
         for n in c.nodes:
             expect("belong to different clusters" in n.log_text(), "the log of %s does not report the twin", n)
         said = holdfast(c, "--nodes", member.address(), "status", status=CLI_NO)
-        expect("a node of another cluster uses the ID or the address of n3" in said, "status: %s", said)
+        expect("a node of another cluster uses the ID or the address of node 3 (" in said, "status: %s", said)
         holdfast(c, "check", status=CLI_NO, says="belong to different clusters")
         holdfast(c, "backup", "mixed.db", status=5, says="belong to different clusters")
         identities = [n["cluster_identity"] for n in answer(c, "status", status=CLI_NO)["nodes"]]
