@@ -115,7 +115,8 @@ struct login_verdict client_login_try_profile(const struct ctl *ctl, const struc
 
 /* ---- Reporting ---- */
 
-struct path client_login_address(const char *line)
+/* Returns "" for a loopback address, which is the same on every host. */
+static struct path client_address(const char *line)
 {
     const char *start = strstr(line, " addr=");
     start = start != NULL ? start + strlen(" addr=") : "";
@@ -126,6 +127,46 @@ struct path client_login_address(const char *line)
             path_format("%.*s", (int)(strlen(address.text) - strlen("[::ffff:]")), address.text + strlen("[::ffff:"));
     bool is_loopback = strncmp(address.text, "127.", strlen("127.")) == 0 || strcmp(address.text, "[::1]") == 0;
     return is_loopback ? (struct path){""} : address;
+}
+
+struct path client_login_origin(const char *line)
+{
+    struct path address = client_address(line);
+    const char *node = strstr(line, " node=");
+    if (address.text[0] != '\0' || node == NULL)
+        return address;
+    return path_format("host-of-node-%lld", strtoll(node + strlen(" node="), NULL, 10));
+}
+
+/* Returns "" on failure. The node -1 is the leader. */
+static struct path own_line(struct client *c, int node)
+{
+    struct resp_value *reply = NULL;
+    const char *const argv[] = {"CLIENT", "INFO"};
+    int rc = node < 0 ? client_call(c, false, 2, argv, NULL, &reply) : client_call_node(c, node, 2, argv, NULL, &reply);
+    struct path line =
+        path_format("%s", rc == 0 && (reply->type == RESP_BULK || reply->type == RESP_VERBATIM) ? reply->bytes : "");
+    resp_value_free(reply);
+    return line;
+}
+
+bool client_login_has_origin(const struct origins *list, const char *origin)
+{
+    for (size_t i = 0; i < list->n; i++)
+        if (strcmp(list->all[i], origin) == 0)
+            return true;
+    return false;
+}
+
+struct origins client_login_own_origins(struct client *c)
+{
+    struct origins list = {0};
+    for (int node = -1; node < client_node_count(c) && node < CLIENT_NODES_MAX; node++) {
+        struct path origin = client_login_origin(own_line(c, node).text);
+        if (origin.text[0] != '\0' && !client_login_has_origin(&list, origin.text))
+            snprintf(list.all[list.n++], ORIGIN_BYTES, "%.*s", ORIGIN_BYTES - 1, origin.text);
+    }
+    return list;
 }
 
 struct path client_login_node_name(int64_t id)
@@ -148,19 +189,10 @@ static struct path own_name(const struct layout *l)
 
 static struct path own_address(struct client *c)
 {
-    struct path address = {""};
-    for (int node = -1; node < client_node_count(c) && address.text[0] == '\0'; node++) {
-        struct resp_value *reply = NULL;
-        const char *const argv[] = {"CLIENT", "INFO"};
-        int rc =
-            node < 0 ? client_call(c, false, 2, argv, NULL, &reply) : client_call_node(c, node, 2, argv, NULL, &reply);
-        if (rc == 0 && (reply->type == RESP_BULK || reply->type == RESP_VERBATIM))
-            address = client_login_address(reply->bytes);
-        resp_value_free(reply);
-        if (rc != 0 && node < 0)
-            break;
-    }
-    return address;
+    struct path line = own_line(c, -1), address = client_address(line.text);
+    for (int node = 0; line.text[0] != '\0' && node < client_node_count(c) && address.text[0] == '\0'; node++)
+        address = client_address(own_line(c, node).text);
+    return address.text[0] != '\0' ? address : path_format("local");
 }
 
 /* Returns the number of hosts that a rotation still awaits, or -1. The request is idempotent. A cluster below feature
@@ -183,12 +215,12 @@ static int64_t report(struct client *c, const char *host, const char *address)
 /* The machines of nodes are not recorded: the members at the time of a rotation say which of them still exist. */
 static void report_all(struct client *c, const struct layout *l, const int64_t *nodes, size_t n_nodes)
 {
-    struct path address = own_address(c);
-    int64_t n_awaited = n_nodes > 0 ? 1 : report(c, own_name(l).text, address.text[0] != '\0' ? address.text : "local");
+    int64_t n_awaited = n_nodes > 0 ? 1 : report(c, own_name(l).text, own_address(c).text);
     for (size_t i = 0; n_awaited > 0 && i < n_nodes; i++)
         n_awaited = report(c, client_login_node_name(nodes[i]).text, NULL);
-    if (n_awaited > 0 && address.text[0] != '\0')
-        n_awaited = report(c, address.text, NULL);
+    const struct origins origins = n_awaited > 0 ? client_login_own_origins(c) : (struct origins){0};
+    for (size_t i = 0; n_awaited > 0 && i < origins.n; i++)
+        n_awaited = report(c, origins.all[i], NULL);
     if (n_awaited > 0)
         printf("The password is being rotated. Hosts that have not installed the new one: %" PRId64 ".\n", n_awaited);
 }

@@ -21,7 +21,17 @@ struct login_verdict client_login_try_profile(const struct ctl *ctl, const struc
  * files are written. A failure is only a warning. */
 void client_login_report(const struct ctl *ctl, const struct layout *l, const struct bundle *b);
 
-/* The IP address in a line of CLIENT LIST, or "" if it is a loopback address, which identifies no host. */
-struct path client_login_address(const char *line);
+/* The origin of a line of CLIENT LIST identifies the client's host. It is the IP address, or "host-of-node-ID" if the
+ * client has reached that node over loopback. */
+struct path client_login_origin(const char *line);
+
+#define ORIGIN_BYTES 80
+struct origins {
+    char all[CLIENT_NODES_MAX + 1][ORIGIN_BYTES];
+    size_t n;
+};
+/* Asks every node, because a host can have another origin at each of them. */
+struct origins client_login_own_origins(struct client *c);
+bool client_login_has_origin(const struct origins *list, const char *origin);
 /* The name under which a rotation of the user default awaits a node. */
 struct path client_login_node_name(int64_t id);

@@ -60,11 +60,18 @@ static bool search(struct user_files *u, const struct ctl *ctl)
            (try_directory(u, ".") || try_directory(u, USUAL_DIRECTORY));
 }
 
-static void use_own_login(const struct user_files *u, const struct ctl *ctl)
+static const char *given_user(const struct ctl *ctl)
 {
-    const char *user = ctl->options->user != NULL ? ctl->options->user : getenv("HOLDFAST_USER");
-    if (user != NULL && bundle_allows_user(user) && !is_set("HOLDFAST_PASSWORD") && !is_set("HOLDFAST_PASSWORD_FILE") &&
-        file_exists(user_files_password(u, user).text))
+    return ctl->options->user != NULL ? ctl->options->user : is_set("HOLDFAST_USER") ? getenv("HOLDFAST_USER") : NULL;
+}
+
+static void use_own_login(struct user_files *u, const struct ctl *ctl)
+{
+    const char *user = given_user(ctl);
+    if (user == NULL)
+        u->login = client_profile_user(u->dir.text);
+    else if (bundle_allows_user(user) && !is_set("HOLDFAST_PASSWORD") && !is_set("HOLDFAST_PASSWORD_FILE") &&
+             file_exists(user_files_password(u, user).text))
         setenv("HOLDFAST_PASSWORD_FILE", user_files_password(u, user).text, 1);
 }
 
@@ -72,6 +79,7 @@ enum ctl_exit user_files_find(struct user_files *u, const struct ctl *ctl)
 {
     const char *dir = option_text(ctl->options, "dir"), *into = option_text(ctl->options, "into");
     *u = (struct user_files){.inventory.dir = u->dir.text};
+    u->login = path_format("%s", given_user(ctl) != NULL ? given_user(ctl) : BUNDLE_USER_DEFAULT);
     if ((dir != NULL && path_check_directory(dir) != CTL_OK) || (into != NULL && path_check_directory(into) != CTL_OK))
         return CTL_USAGE;
     u->has_inventory = dir != NULL ? try_directory(u, dir) : search(u, ctl);

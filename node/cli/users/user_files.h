@@ -9,6 +9,7 @@
 struct user_files {
     bool has_inventory;
     struct path dir;
+    struct path login; /* The user of the options, the environment or the directory's profile, or else default. */
     struct inventory inventory; /* Without a cluster's directory, only the roster is used. */
     bool is_from_setup;         /* `holdfast setup` created the cluster. Known after user_files_open(). */
     char password[BUNDLE_PASSWORD_BYTES_MAX + 1]; /* The staged one. */

@@ -62,26 +62,34 @@ static bool has_field(const char *line, const char *name, const char *value)
     return strstr(line, path_format(" %s=%s ", name, value).text) != NULL;
 }
 
+/* The clients on this machine may read the password from the cluster's directory. No installation would then end the
+ * wait for them. */
 static enum ctl_exit add_connected(const struct user_call *call, const struct resp_value *recorded, struct buf *hosts)
 {
-    struct resp_value *own = NULL, *all = NULL;
-    enum ctl_exit status = ctl_ask(call->ctl, false, 2, (const char *const[]){"CLIENT", "INFO"}, NULL, &own);
-    if (status == CTL_OK)
-        status = ctl_ask(call->ctl, false, 2, (const char *const[]){"CLIENT", "LIST"}, NULL, &all);
-    if (status == CTL_OK && own->bytes != NULL && all->bytes != NULL) {
-        struct path own_address = client_login_address(own->bytes);
-        for (struct bytes rest = bytes_at(all->bytes, all->len), part; role_next(&rest, '\n', &part);) {
-            struct path line = path_format("%.*s ", (int)part.len, part.base),
-                        address = client_login_address(line.text);
-            if (has_field(line.text, "user", call->name) && !has_field(line.text, "name", "web-ui") &&
-                address.text[0] != '\0' && strcmp(address.text, own_address.text) != 0 &&
-                !is_recorded(recorded, address.text))
-                add_host(hosts, address.text);
-        }
+    struct resp_value *all = NULL;
+    bool is_used_here = false;
+    enum ctl_exit status = ctl_ask(call->ctl, false, 2, (const char *const[]){"CLIENT", "LIST"}, NULL, &all);
+    if (status != CTL_OK)
+        return status;
+    const struct origins own = client_login_own_origins(call->ctl->client);
+    struct bytes rest = all->bytes != NULL ? bytes_at(all->bytes, all->len) : bytes_of_text("");
+    for (struct bytes part; role_next(&rest, '\n', &part);) {
+        struct path line = path_format("%.*s ", (int)part.len, part.base), origin = client_login_origin(line.text);
+        if (!has_field(line.text, "user", call->name) || has_field(line.text, "name", "web-ui") ||
+            origin.text[0] == '\0' || is_recorded(recorded, origin.text))
+            continue;
+        if (client_login_has_origin(&own, origin.text))
+            is_used_here = true;
+        else
+            add_host(hosts, origin.text);
     }
-    resp_value_free(own);
     resp_value_free(all);
-    return status;
+    if (is_used_here && strcmp(call->files.login.text, call->name) != 0)
+        ctl_say(CTL_OK,
+                "note: a client on this machine is logged in as %s; if its password was copied by hand, the rotation "
+                "does not wait for it, so update it before the other hosts",
+                call->name);
+    return CTL_OK;
 }
 
 static enum ctl_exit add_nodes(const struct user_call *call, struct buf *hosts)

@@ -168,3 +168,18 @@ def test_no_bundle_replaces_another_login() -> None:
         m.on("n1", "holdfast setup stop")
         install(m, "w1", "users/a", says="not verified")
         m.on("w1", "test -e /etc/holdfast/ca.crt.old")
+
+
+def test_no_rotation_locks_out_silently() -> None:
+    with Machines("n1", "w1") as m:
+        start_cluster(m, "n1")
+        m.run("holdfast user add t --prefix t:; cp cluster/users/t.password old")
+        m.run("cp cluster/users/t.bundle cluster/stale.bundle")
+        m.on("n1", "HOLDFAST_USER=t HOLDFAST_PASSWORD_FILE=old holdfast lock t:l -- sh -c 'touch began; sleep 600' "
+                   ">/dev/null 2>&1 &")
+        wait_for(Path(m.shared, "began").exists, 20, "the worker that connects over loopback")
+        m.run("holdfast user rotate t", says="host-of-node-1")
+        install(m, "w1", "users/t")
+        expect_login(m, "t", "old", "n1", True)
+        install(m, "n1", "users/t", "--into /etc/holdfast/t")
+        expect_login(m, "t", "old", "n1", False)
