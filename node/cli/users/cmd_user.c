@@ -105,7 +105,9 @@ static enum ctl_exit create(struct user_call *call, struct buf *rules)
                        "the user %s exists, and nothing was changed; 'holdfast user change' sets its role, "
                        "and 'holdfast user rotate' makes a new password and bundle",
                        call->name);
-    enum ctl_exit status = user_files_stage(&call->files, call->ctl, call->name);
+    enum ctl_exit status = user_files_choose(&call->files, call->ctl, call->name);
+    if (status == CTL_OK)
+        status = user_files_stage(&call->files, call->name);
     account_hash(call->files.password, hash);
     add_rules(rules, hash);
     if (status == CTL_OK)

@@ -161,7 +161,7 @@ static enum ctl_exit check_existing(struct user_files *u, const struct ctl *ctl,
     struct path bundle = user_files_bundle(u, name), password = user_files_password(u, name);
     struct bundle old = {0};
     const char *given = option_text(ctl->options, "password-file");
-    char *text = given != NULL && file_exists(password.text) ? file_read(given) : NULL;
+    char *text = given != NULL && file_exists(password.text) && !file_exists(bundle.text) ? file_read(given) : NULL;
     bool is_given = text != NULL && !file_differs(password.text, text);
     bool is_ours = file_exists(bundle.text) && bundle_read(&old, bundle.text) == CTL_OK && old.user != NULL &&
                    strcmp(old.roster.cluster, r->cluster) == 0 && strcmp(old.user, name) == 0;
@@ -225,7 +225,7 @@ bool user_files_resume(struct user_files *u, const char *name)
     return settings_read_secret(staged_path(u, name).text, u->password, sizeof u->password, why);
 }
 
-enum ctl_exit user_files_stage(struct user_files *u, const struct ctl *ctl, const char *name)
+enum ctl_exit user_files_choose(struct user_files *u, const struct ctl *ctl, const char *name)
 {
     const char *given = option_text(ctl->options, "password-file");
     char why[SETTINGS_WHY_MAX];
@@ -242,6 +242,11 @@ enum ctl_exit user_files_stage(struct user_files *u, const struct ctl *ctl, cons
     json_decref(text);
     if (text == NULL)
         return ctl_say(CTL_INPUT, "a bundle cannot hold this password, because it is not UTF-8 text");
+    return CTL_OK;
+}
+
+enum ctl_exit user_files_stage(const struct user_files *u, const char *name)
+{
     return file_write(staged_path(u, name).text, path_format("%s\n", u->password).text, FILE_PRIVATE);
 }
 

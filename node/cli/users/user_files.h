@@ -12,7 +12,7 @@ struct user_files {
     struct path login; /* The user of the options, the environment or the directory's profile, or else default. */
     struct inventory inventory; /* Without a cluster's directory, only the roster is used. */
     bool is_from_setup;         /* `holdfast setup` created the cluster. Known after user_files_open(). */
-    char password[BUNDLE_PASSWORD_BYTES_MAX + 1]; /* The staged one. */
+    char password[BUNDLE_PASSWORD_BYTES_MAX + 1]; /* The chosen or staged one. */
 };
 
 /* Looks for the cluster's directory, and makes the clients that are opened later use its profile. */
@@ -24,8 +24,9 @@ struct path user_files_bundle(const struct user_files *u, const char *name);
 
 /* Reads a password that an earlier command has staged. False: there is none. */
 bool user_files_resume(struct user_files *u, const char *name);
-/* Stages the password of --password-file, or else a random one unless one is staged already. */
-enum ctl_exit user_files_stage(struct user_files *u, const struct ctl *ctl, const char *name);
+/* Takes the password of --password-file, or else the staged one, or else a random one. */
+enum ctl_exit user_files_choose(struct user_files *u, const struct ctl *ctl, const char *name);
+enum ctl_exit user_files_stage(const struct user_files *u, const char *name);
 /* Call it when the cluster certainly does not have the staged password. */
 void user_files_discard(const struct user_files *u, const char *name);
 /* Makes the staged password the current one, and writes the bundles. */

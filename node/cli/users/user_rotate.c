@@ -158,11 +158,38 @@ static enum ctl_exit reject_second(const struct user_call *call, const struct re
                    call->name);
 }
 
+/* The cluster keeps the password that a rotation names, so a valid one would not be replaced. The staged password of an
+ * interrupted rotation may be the only valid one, and must not be overwritten. */
+static enum ctl_exit choose_password(struct user_call *call, const struct account *a, bool *ret_is_resumed)
+{
+    struct user_files *u = &call->files;
+    const char *given = option_text(call->ctl->options, "password-file");
+    char staged[ACCOUNT_HASH_BYTES], chosen[ACCOUNT_HASH_BYTES];
+    *ret_is_resumed = user_files_resume(u, a->name) && account_has_password(a, u->password);
+    account_hash(u->password, staged);
+    enum ctl_exit status = user_files_choose(u, call->ctl, a->name);
+    if (status != CTL_OK || given == NULL)
+        return status;
+    account_hash(u->password, chosen);
+    if (*ret_is_resumed && strcmp(staged, chosen) != 0)
+        return ctl_say(CTL_REFUSED,
+                       "a rotation of %s to another password was interrupted, and nothing was changed; complete it "
+                       "first by running this command without --password-file",
+                       a->name);
+    if (!*ret_is_resumed && account_has_password(a, u->password))
+        return ctl_say(CTL_REFUSED, "%s already has the password in %s, and nothing was changed; give a new password%s",
+                       a->name, given, a->n_passwords > 1 ? ", or end the current rotation with --finish" : "");
+    return CTL_OK;
+}
+
 static enum ctl_exit rotate(struct user_call *call, const struct account *a, const struct resp_value *recorded)
 {
     const struct command_line *o = call->ctl->options;
     int64_t grace_ms = option_given(o, "now") ? 0 : option_number(o, "grace", GRACE_MS);
-    bool is_resumed = user_files_resume(&call->files, a->name) && account_has_password(a, call->files.password);
+    bool is_resumed;
+    enum ctl_exit status = choose_password(call, a, &is_resumed);
+    if (status != CTL_OK)
+        return status;
     if (grace_ms > 0 && !is_resumed && awaits_hosts(recorded))
         return reject_second(call, recorded);
     if (grace_ms > 0 && a->takes_any_password)
@@ -173,11 +200,11 @@ static enum ctl_exit rotate(struct user_call *call, const struct account *a, con
     char hash[ACCOUNT_HASH_BYTES];
     struct buf hosts = {0};
     struct resp_value *reply = NULL;
-    enum ctl_exit status = grace_ms > 0 ? add_connected(call, recorded, &hosts) : CTL_OK;
+    status = grace_ms > 0 ? add_connected(call, recorded, &hosts) : CTL_OK;
     if (status == CTL_OK && grace_ms > 0 && is_default(call) && call->files.is_from_setup)
         status = add_nodes(call, &hosts);
     if (status == CTL_OK)
-        status = user_files_stage(&call->files, call->ctl, a->name);
+        status = user_files_stage(&call->files, a->name);
     account_hash(call->files.password, hash);
     if (status == CTL_OK)
         status = account_change(

@@ -179,6 +179,8 @@ def test_no_rotation_locks_out_silently() -> None:
                    ">/dev/null 2>&1 &")
         wait_for(Path(m.shared, "began").exists, 20, "the worker that connects over loopback")
         m.run("holdfast user rotate t", says="host-of-node-1")
+        for valid in "old", "cluster/users/t.password":
+            m.run(f"holdfast user rotate t --now --password-file {valid}", REFUSED, "already has the password")
         install(m, "w1", "users/t")
         expect_login(m, "t", "old", "n1", True)
         install(m, "n1", "users/t", "--into /etc/holdfast/t")
