@@ -355,7 +355,7 @@ enum command_op {
     /* Changing a password: store/coordination/rotation.c. */
     OP_USER_ROTATE = 268,    /* args: name, rules that end with the new hash, hosts to await; nums: grace in ms */
     OP_USER_RETIRE = 269,    /* args: name; nums: 1 if only after the deadline; answers 1 if a rotation has ended */
-    OP_USER_INSTALLED = 270, /* args: host [address]; answers how many hosts are still awaited */
+    OP_USER_INSTALLED = 270, /* args: host [address]; the reply is that of ACL INSTALLED */
     OP_USER_HOSTS = 271,     /* args: name */
     OP_QUEUE_CANCELMANY = 272,
     OP_QUEUE_WORKERS = 273,

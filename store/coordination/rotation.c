@@ -149,8 +149,8 @@ static void refuse(struct family *f, const char *why)
     outcome_refusal(f->out, REFUSAL_ROTATION, why, strlen(why));
 }
 
-/* Replies with `reply`, or with an error if the hosts have grown past the limit. */
-static void save(struct family *f, struct bytes name, struct rotation *r, int64_t reply)
+/* Returns false, and replies with an error, if the hosts have grown past the limit. */
+static bool save(struct family *f, struct bytes name, struct rotation *r)
 {
     struct buf words = {0};
     encode(r, true, &words);
@@ -159,14 +159,15 @@ static void save(struct family *f, struct bytes name, struct rotation *r, int64_
     work_add(&f->work, words.len);
     f->out->failed = f->out->failed || words.failed;
     _Static_assert(USER_ROTATION_BYTES_MAX == 128 << 10, "as the refusal says");
-    if (words.len > USER_ROTATION_BYTES_MAX && words.len > r->user.rotation.len) {
+    bool fits = words.len <= USER_ROTATION_BYTES_MAX || words.len <= r->user.rotation.len;
+    if (!fits) {
         family_refuse(f, REFUSAL_TOO_MANY_HOSTS);
     } else {
         r->user.rotation = buf_bytes(&words);
         users_put(f, name, &r->user);
-        outcome_int(f->out, reply);
     }
     buf_release(&words);
+    return fits;
 }
 
 /* ---- Ops ---- */
@@ -242,7 +243,9 @@ static void rotation_begin(struct family *f, const struct command *c)
     add_expected(&r, c->args[2], &hosts);
     f->out->failed = f->out->failed || hosts.failed;
     r.hosts = hosts.failed ? r.hosts : buf_bytes(&hosts);
-    save(f, c->args[0], &r, count_hosts(&r, HOST_AWAITED));
+    uint32_t n_awaited = count_hosts(&r, HOST_AWAITED);
+    if (save(f, c->args[0], &r))
+        outcome_int(f->out, n_awaited);
     buf_release(&hosts);
 }
 
@@ -257,7 +260,8 @@ static void rotation_retire(struct family *f, const struct command *c)
         return;
     }
     retire(&r, &draft);
-    save(f, c->args[0], &r, 1);
+    if (save(f, c->args[0], &r))
+        outcome_int(f->out, 1);
 }
 
 static bool is_proof(struct bytes proof)
@@ -282,6 +286,29 @@ static void update_hosts(const struct rotation *r, const struct host *installed,
     buf_append(ret, " ", 1);
 }
 
+static void reply_text(struct family *f, const char *text)
+{
+    outcome_bulk(f->out, text, strlen(text));
+}
+
+/* A negative left_ms means that the caller's password is not being replaced. */
+static void reply_installed(struct family *f, uint32_t n_awaited, int64_t left_ms)
+{
+    outcome_map(f->out, 2);
+    reply_text(f, "awaited");
+    outcome_int(f->out, n_awaited);
+    reply_text(f, "password-left-ms");
+    if (left_ms < 0)
+        outcome_nil(f->out);
+    else
+        outcome_int(f->out, left_ms);
+}
+
+static int64_t time_left_ms(const struct rotation *r, uint64_t now_ms)
+{
+    return (uint64_t)r->deadline_ms > now_ms ? r->deadline_ms - (int64_t)now_ms : 0;
+}
+
 static void rotation_installed(struct family *f, const struct command *c)
 {
     struct rotation r;
@@ -298,22 +325,19 @@ static void rotation_installed(struct family *f, const struct command *c)
     if (!demand(f, name, &r))
         return;
     if (h.address.len == 0 && r.old_hashes.len == 0) {
-        outcome_int(f->out, 0);
+        reply_installed(f, 0, -1);
         return;
     }
     update_hosts(&r, &h, &hosts);
     f->out->failed = f->out->failed || hosts.failed;
     r.hosts = hosts.failed ? r.hosts : buf_bytes(&hosts);
     uint32_t n_awaited = count_hosts(&r, HOST_AWAITED);
+    int64_t left_ms = is_old(&r, h.proof) ? time_left_ms(&r, f->clock_ms) : -1;
     if (n_awaited == 0 && !is_old(&r, h.proof))
         retire(&r, &draft);
-    save(f, name, &r, n_awaited);
+    if (save(f, name, &r))
+        reply_installed(f, n_awaited, left_ms);
     buf_release(&hosts);
-}
-
-static void reply_text(struct family *f, const char *text)
-{
-    outcome_bulk(f->out, text, strlen(text));
 }
 
 static void reply_host(struct family *f, const struct host *h, enum host_state state)
@@ -343,7 +367,7 @@ static void rotation_hosts(struct family *f, const struct command *c)
     if (r.old_hashes.len == 0)
         outcome_nil(f->out);
     else
-        outcome_int(f->out, (uint64_t)r.deadline_ms > f->now_ms ? r.deadline_ms - (int64_t)f->now_ms : 0);
+        outcome_int(f->out, time_left_ms(&r, f->now_ms));
     reply_text(f, "hosts");
     size_t at = f->out->len;
     outcome_array(f->out, 0);

@@ -352,7 +352,7 @@ enum ctl_exit install_node(const struct ctl *ctl, const struct bundle *b)
     status = check(&in);
     if (status == CTL_OK)
         status = apply(&in);
-    if (status == CTL_OK && in.previous != NULL)
+    if (status == CTL_OK && (in.previous != NULL || joins(&in)))
         client_login_report(ctl, &in.layout, in.bundle);
     bundle_release(&in.receipt);
     return status;

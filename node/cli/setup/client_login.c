@@ -1,5 +1,7 @@
 /* client_login.c - a node that is cut off judges a login by its old copy of the users, so the nodes vote. */
 #include "node/cli/setup/client_login.h"
+#include "node/cli/base/text.h"
+#include "node/cli/base/view.h"
 #include "node/cli/setup/client_files.h"
 #include "node/cli/setup/settings_edit.h"
 #include "node/client/leader_conn.h"
@@ -195,34 +197,59 @@ static struct path own_address(struct client *c)
     return address.text[0] != '\0' ? address : path_format("local");
 }
 
-/* Returns the number of hosts that a rotation still awaits, or -1. The request is idempotent. A cluster below feature
- * level 4 records no hosts, and a node's host need not be able to log in as default, so neither is worth a warning. */
-static int64_t report(struct client *c, const char *host, const char *address)
+struct progress {
+    int64_t n_awaited;        /* The hosts that a rotation still awaits, or -1 after a failure. */
+    int64_t password_left_ms; /* -1 unless this host has an old password. */
+};
+
+/* The request is idempotent. A cluster below feature level 4 records no hosts, and a node's host need not be able to
+ * log in as default, so neither is worth a warning. */
+static struct progress report(struct client *c, const char *host, const char *address)
 {
     struct resp_value *reply = NULL;
+    struct progress p = {-1, -1};
     int rc = client_call(c, false, address != NULL ? 4 : 3, (const char *const[]){"ACL", "INSTALLED", host, address},
                          NULL, &reply);
-    int64_t n_awaited = rc == 0 && reply->type == RESP_INT ? reply->n : -1;
-    if (n_awaited < 0 && rc != CLIENT_EDENIED && (rc != 0 || !leader_conn_reply_is(reply, "ERR")))
+    if (rc == 0 && reply->type != RESP_ERROR) {
+        p.n_awaited = view_int(reply, "awaited");
+        if (view_field(reply, "password-left-ms") != NULL)
+            p.password_left_ms = view_int(reply, "password-left-ms");
+    } else if (rc != CLIENT_EDENIED && (rc != 0 || !leader_conn_reply_is(reply, "ERR"))) {
         ctl_say(CTL_OK,
                 "warning: the cluster has not recorded which password this host has; install the bundle again "
                 "later: %s",
                 rc != 0 ? client_message(c) : reply->bytes);
+    }
     resp_value_free(reply);
-    return n_awaited;
+    return p;
 }
 
 /* The machines of nodes are not recorded: the members at the time of a rotation say which of them still exist. */
-static void report_all(struct client *c, const struct layout *l, const int64_t *nodes, size_t n_nodes)
+static struct progress report_all(struct client *c, const struct layout *l, const int64_t *nodes, size_t n_nodes)
 {
-    int64_t n_awaited = n_nodes > 0 ? 1 : report(c, own_name(l).text, own_address(c).text);
-    for (size_t i = 0; n_awaited > 0 && i < n_nodes; i++)
-        n_awaited = report(c, client_login_node_name(nodes[i]).text, NULL);
-    const struct origins origins = n_awaited > 0 ? client_login_own_origins(c) : (struct origins){0};
-    for (size_t i = 0; n_awaited > 0 && i < origins.n; i++)
-        n_awaited = report(c, origins.all[i], NULL);
-    if (n_awaited > 0)
-        printf("The password is being rotated. Hosts that have not installed the new one: %" PRId64 ".\n", n_awaited);
+    struct progress p = n_nodes > 0 ? (struct progress){1, -1} : report(c, own_name(l).text, own_address(c).text);
+    for (size_t i = 0; p.n_awaited > 0 && i < n_nodes; i++)
+        p = report(c, client_login_node_name(nodes[i]).text, NULL);
+    const struct origins origins =
+        p.n_awaited > 0 && p.password_left_ms < 0 ? client_login_own_origins(c) : (struct origins){0};
+    for (size_t i = 0; p.n_awaited > 0 && i < origins.n; i++)
+        p = report(c, origins.all[i], NULL);
+    return p;
+}
+
+static void print_progress(struct progress p, const char *user, const struct bundle *b)
+{
+    char left[TEXT_DURATION_BYTES];
+    struct path bundle = b->node != NULL                          ? path_format("%s", machine_bundle_name(b->node).text)
+                         : strcmp(user, BUNDLE_USER_DEFAULT) == 0 ? path_format(MACHINE_CLIENT_BUNDLE)
+                                                                  : path_format("%s.bundle", user);
+    if (p.password_left_ms >= 0)
+        ctl_say(CTL_OK,
+                "warning: this host has the old password of the user %s, which the cluster rejects when the rotation "
+                "ends, in %s at the latest; install the new %s, which 'holdfast user rotate' has written",
+                user, text_duration((p.password_left_ms + 999) / 1000 * 1000, left), bundle.text);
+    else if (p.n_awaited > 0)
+        printf("This host has the new password. Hosts that still have the old one: %" PRId64 ".\n", p.n_awaited);
 }
 
 void client_login_report(const struct ctl *ctl, const struct layout *l, const struct bundle *b)
@@ -237,6 +264,6 @@ void client_login_report(const struct ctl *ctl, const struct layout *l, const st
         a.password_file = path_format("%s/" CLIENT_PASSWORD_FILE, l->dir.text);
     }
     if (client_open(&a.options, &c) == 0)
-        report_all(c, l, nodes, n_nodes);
+        print_progress(report_all(c, l, nodes, n_nodes), a.user.text, b);
     client_close(c);
 }

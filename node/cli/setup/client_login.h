@@ -18,7 +18,7 @@ struct login_verdict client_login_try_bundle(const struct ctl *ctl, const struct
 /* Tries the installed profile. Both functions ignore the logins in the environment. */
 struct login_verdict client_login_try_profile(const struct ctl *ctl, const struct layout *l);
 /* Reports which password of the bundle's user this host has now. That may complete a rotation, so call it after the
- * files are written. A failure is only a warning. */
+ * files are written. A failure is only a warning, and so is a password that a rotation is replacing. */
 void client_login_report(const struct ctl *ctl, const struct layout *l, const struct bundle *b);
 
 /* The origin of a line of CLIENT LIST identifies the client's host. It is the IP address, or "host-of-node-ID" if the

@@ -181,7 +181,12 @@ def test_no_rotation_locks_out_silently() -> None:
         m.run("holdfast user rotate t", says="host-of-node-1")
         for valid in "old", "cluster/users/t.password":
             m.run(f"holdfast user rotate t --now --password-file {valid}", REFUSED, "already has the password")
-        install(m, "w1", "users/t")
+        install(m, "w1", "stale", says="at the latest; install the new t.bundle")
+        install(m, "w1", "users/t", says="This host has the new password")
         expect_login(m, "t", "old", "n1", True)
         install(m, "n1", "users/t", "--into /etc/holdfast/t")
         expect_login(m, "t", "old", "n1", False)
+
+        m.run("cp -r cluster copy; holdfast user rotate default")
+        m.on("n1", "holdfast setup install copy/n1.bundle", says="install the new n1.bundle")
+        install(m, "n1", "n1")

@@ -193,7 +193,7 @@ def test_rotations_and_changes_by_hand() -> None:
             expect(node.call("ACL", "ROTATE", "u", ">b", 600000, "host") == 1, "the host is not awaited")
         says(node.wire(), "ACL ROTATE u >c 600000", "INPROGRESS")
         w.call("AUTH", "u", "a")
-        expect(w.call("ACL", "INSTALLED", "host") == 1, "an installation of the old password counts")
+        expect(w.call("ACL", "INSTALLED", "host")[1] == 1, "an installation of the old password counts")
         node.call("ACL", "SETUSER", "u", ">by-hand")
         node.call("ACL", "RETIRE", "u")
         expect([accepts(c, "u", p) for p in ("b", "by-hand", "a")] == [[True], [True], [False]], "wrong passwords")
