@@ -362,12 +362,14 @@ static void rotation_hosts(struct family *f, const struct command *c)
     uint32_t n = 0;
     if (!demand(f, c->args[0], &r))
         return;
-    outcome_map(f->out, 2);
+    outcome_map(f->out, 3);
     reply_text(f, "rotation-left-ms");
     if (r.old_hashes.len == 0)
         outcome_nil(f->out);
     else
         outcome_int(f->out, time_left_ms(&r, f->now_ms));
+    reply_text(f, "old-passwords");
+    outcome_int(f->out, (int64_t)(r.old_hashes.len / (USER_HASH_CHARS + strlen("# "))));
     reply_text(f, "hosts");
     size_t at = f->out->len;
     outcome_array(f->out, 0);

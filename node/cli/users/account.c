@@ -13,10 +13,6 @@
 enum ctl_exit account_list(const struct ctl *ctl, struct resp_value **ret)
 {
     enum ctl_exit status = ctl_ask(ctl, false, 2, (const char *const[]){"ACL", "LIST"}, NULL, ret);
-    if (status == CTL_REFUSED)
-        fputs("Managing users needs the login of an administrator of all keys. Run the command where the cluster's "
-              "directory is, or set HOLDFAST_USER and HOLDFAST_PASSWORD_FILE.\n",
-              stderr);
     if (status != CTL_OK)
         return status;
     bool is_valid = (*ret)->type == RESP_ARRAY;
@@ -67,11 +63,22 @@ void account_hash(const char *password, char ret[ACCOUNT_HASH_BYTES])
     *hex_encode(digest, len, ret + 1) = '\0';
 }
 
-bool account_has_password(const struct account *a, const char *password)
+int64_t account_find_password(const struct account *a, const char *password)
 {
     char hash[ACCOUNT_HASH_BYTES];
+    int64_t i = 0;
     account_hash(password, hash);
-    return hash[1] != '\0' && memmem(a->line.base, a->line.len - a->rules.len, hash, strlen(hash)) != NULL;
+    for (struct bytes rest = bytes_at(a->line.base, a->line.len - a->rules.len), word; role_next(&rest, ' ', &word);) {
+        if (hash[1] != '\0' && bytes_equal(word, bytes_of_text(hash)))
+            return i;
+        i += word.len == strlen(hash) && word.base[0] == '#';
+    }
+    return -1;
+}
+
+bool account_has_password(const struct account *a, const char *password)
+{
+    return account_find_password(a, password) >= 0;
 }
 
 enum ctl_exit account_hosts(const struct ctl *ctl, const char *name, struct resp_value **ret)

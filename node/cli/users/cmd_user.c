@@ -15,6 +15,8 @@ static enum ctl_exit run_with_users(struct ctl *ctl, enum ctl_exit (*verb)(struc
     status = account_list(ctl, &call.users);
     if (status == CTL_OK)
         status = verb(&call);
+    else if (status == CTL_REFUSED)
+        user_files_advise_login(&call.files);
     resp_value_free(call.users);
     client_close(ctl->client);
     ctl->client = NULL;
@@ -124,7 +126,7 @@ static enum ctl_exit add(struct user_call *call)
     add_rules(&rules, "reset on");
     enum ctl_exit status = read_permissions(call->ctl, &rules);
     if (status == CTL_OK)
-        status = user_files_open(&call->files, call->ctl, call->name);
+        status = user_files_open(&call->files, call->ctl, call->name, true);
     if (status == CTL_OK)
         status = create(call, &rules);
     buf_release(&rules);
@@ -287,7 +289,8 @@ static const struct ctl_verb show_verb = {
     .options = OPTIONS(OPTION_JSON, OPTION_DIR),
     .help = {
         .summary = "Show a user, its password file and its hosts",
-        .details = "During a rotation, it shows which hosts still have the old password.",
+        .details = "It marks files that have an outdated password. During a rotation, it shows which hosts still have "
+                   "the old password.",
         .examples = "holdfast user show billing"}};
 
 static const struct ctl_verb change_verb = {

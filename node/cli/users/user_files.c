@@ -106,6 +106,22 @@ enum ctl_exit user_files_find(struct user_files *u, const struct ctl *ctl)
     return CTL_OK;
 }
 
+void user_files_advise_login(const struct user_files *u)
+{
+    fputs("Managing users needs the login of an administrator of all keys. ", stderr);
+    if (!u->has_inventory)
+        fputs("Run the command where the cluster's directory is, or set HOLDFAST_USER and HOLDFAST_PASSWORD_FILE.\n",
+              stderr);
+    else if (is_set("HOLDFAST_PASSWORD") || is_set("HOLDFAST_PASSWORD_FILE") || !bundle_allows_user(u->login.text))
+        fputs("Check the user, and the password in HOLDFAST_PASSWORD, HOLDFAST_PASSWORD_FILE or the user's file.\n",
+              stderr);
+    else
+        fprintf(stderr,
+                "Choose another one with --user NAME. If the password of %s was changed without this directory, write "
+                "the current one into %s, and run: holdfast setup renew %s\n",
+                u->login.text, user_files_password(u, u->login.text).text, path_quote(u->dir.text).text);
+}
+
 /* ---- A cluster without a directory ---- */
 
 /* The bundles of a cluster that `holdfast setup` created must agree on its name. */
@@ -176,7 +192,16 @@ static enum ctl_exit check_existing(struct user_files *u, const struct ctl *ctl,
                    file_exists(bundle.text) ? bundle.text : password.text);
 }
 
-static enum ctl_exit open_plain_directory(struct user_files *u, const struct ctl *ctl, const char *name)
+static enum ctl_exit demand_directory(const char *name)
+{
+    return ctl_say(CTL_REFUSED,
+                   "'holdfast setup' made this cluster, but its directory was not found, and nothing was changed; a "
+                   "rotation here would leave the old password of %s in that directory and its bundles; run the "
+                   "command where the directory is, or name it with --dir DIR; if it is lost, use --into DIR",
+                   name);
+}
+
+static enum ctl_exit open_plain_directory(struct user_files *u, const struct ctl *ctl, const char *name, bool is_new)
 {
     char *ca = NULL;
     enum ctl_exit status = list_nodes(u, ctl->client);
@@ -185,6 +210,8 @@ static enum ctl_exit open_plain_directory(struct user_files *u, const struct ctl
     free(ca);
     if (status == CTL_OK)
         status = ask_cluster_name(u, ctl);
+    if (status == CTL_OK && u->is_from_setup && !is_new && !option_given(ctl->options, "into"))
+        status = demand_directory(name);
     if (status == CTL_OK)
         status = file_make_directory(u->dir.text, (struct file_access){0700, FILE_OWN, FILE_OWN});
     if (status == CTL_OK && file_lock_directory(u->dir.text) != CTL_OK)
@@ -203,12 +230,12 @@ static enum ctl_exit write_plain_bundle(const struct user_files *u, const struct
     return status;
 }
 
-enum ctl_exit user_files_open(struct user_files *u, const struct ctl *ctl, const char *name)
+enum ctl_exit user_files_open(struct user_files *u, const struct ctl *ctl, const char *name, bool is_new)
 {
     if (!bundle_allows_user(name))
         return ctl_say(CTL_USAGE, "invalid name '%s' for a user with a bundle: expected " BUNDLE_USER_RULE, name);
     if (!u->has_inventory)
-        return open_plain_directory(u, ctl, name);
+        return open_plain_directory(u, ctl, name, is_new);
     u->is_from_setup = true;
     enum ctl_exit status = inventory_open(&u->inventory, u->dir.text);
     if (status != CTL_OK)

@@ -17,8 +17,10 @@ struct user_files {
 
 /* Looks for the cluster's directory, and makes the clients that are opened later use its profile. */
 enum ctl_exit user_files_find(struct user_files *u, const struct ctl *ctl);
-/* Prepares for writing the files of this user. Without a cluster's directory, it needs ctl->client. */
-enum ctl_exit user_files_open(struct user_files *u, const struct ctl *ctl, const char *name);
+/* Says on standard error what to do about a rejected login. */
+void user_files_advise_login(const struct user_files *u);
+/* Prepares for writing the files of a new or an existing user. Without a cluster's directory, it needs ctl->client. */
+enum ctl_exit user_files_open(struct user_files *u, const struct ctl *ctl, const char *name, bool is_new);
 struct path user_files_password(const struct user_files *u, const char *name);
 struct path user_files_bundle(const struct user_files *u, const char *name);
 

@@ -248,7 +248,7 @@ enum ctl_exit user_rotate(struct user_call *call)
     if (status == CTL_OK && option_given(call->ctl->options, "finish"))
         return finish(call, &a);
     if (status == CTL_OK)
-        status = user_files_open(&call->files, call->ctl, a.name);
+        status = user_files_open(&call->files, call->ctl, a.name, false);
     if (status == CTL_OK)
         status = ctl_ask(call->ctl, false, 3, (const char *const[]){"ACL", "HOSTS", a.name}, NULL, &recorded);
     if (status == CTL_OK)

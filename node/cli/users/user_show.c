@@ -29,13 +29,55 @@ static const struct resp_value *host_list(const struct resp_value *hosts)
     return list != NULL && list->type == RESP_ARRAY ? list : &none;
 }
 
-/* Returns false if the cluster's directory has no password that the cluster accepts. */
-static bool has_valid_files(const struct user_files *u, const struct account *a)
+/* ---- Files ---- */
+
+enum file_state { FILE_MISSING, FILE_REJECTED, FILE_OLD, FILE_CURRENT };
+static const char *const file_state_names[] = {"missing", "rejected", "old", "current"};
+
+static enum file_state judge_password(const struct account *a, const struct resp_value *hosts, const char *password)
+{
+    int64_t position = account_find_password(a, password);
+    if (position < 0)
+        return FILE_REJECTED;
+    return hosts != NULL && position < view_int(hosts, "old-passwords") ? FILE_OLD : FILE_CURRENT;
+}
+
+static enum file_state password_state(const struct user_files *u, const struct account *a,
+                                      const struct resp_value *hosts)
 {
     char password[BUNDLE_PASSWORD_BYTES_MAX + 1], why[SETTINGS_WHY_MAX];
-    return bundle_allows_user(a->name) &&
-           settings_read_secret(user_files_password(u, a->name).text, password, sizeof password, why) &&
-           account_has_password(a, password);
+    if (!bundle_allows_user(a->name) ||
+        !settings_read_secret(user_files_password(u, a->name).text, password, sizeof password, why))
+        return FILE_MISSING;
+    return judge_password(a, hosts, password);
+}
+
+static enum file_state bundle_state(const struct user_files *u, const struct account *a, const struct resp_value *hosts)
+{
+    struct bundle b = {0};
+    struct path path = user_files_bundle(u, a->name);
+    bool is_read = bundle_allows_user(a->name) && file_exists(path.text) && bundle_read(&b, path.text) == CTL_OK;
+    enum file_state state = is_read ? judge_password(a, hosts, b.password) : FILE_MISSING;
+    bundle_release(&b);
+    return state;
+}
+
+static void print_files(const struct user_files *u, const struct account *a, const struct resp_value *hosts)
+{
+    static const char *const marks[] = {"", " (outdated: the cluster rejects this password)",
+                                        " (outdated: this password ends with the rotation)", ""};
+    enum file_state password = password_state(u, a, hosts), bundle = bundle_state(u, a, hosts);
+    if (password == FILE_MISSING)
+        printf("password  not in the directory %s; 'holdfast user rotate' makes a new one, with a bundle\n",
+               u->dir.text);
+    else
+        printf("password  in %s%s\n", user_files_password(u, a->name).text, marks[password]);
+    if (bundle != FILE_MISSING)
+        printf("bundle    %s%s\n", user_files_bundle(u, a->name).text, marks[bundle]);
+    if (u->has_inventory && password != FILE_MISSING && (password != FILE_CURRENT || bundle != FILE_CURRENT))
+        printf("To update the %s, %srun: holdfast setup renew %s\n", password != FILE_CURRENT ? "files" : "bundle",
+               password != FILE_CURRENT ? "write the current password into the password file, and " : "",
+               path_quote(u->dir.text).text);
 }
 
 /* ---- JSON ---- */
@@ -53,16 +95,16 @@ static json_t *prefixes_json(const char *prefixes)
     return list;
 }
 
-static json_t *path_json(bool is_valid, struct path path)
+static json_t *path_json(bool exists, struct path path)
 {
-    return is_valid ? json_of(bytes_of_text(path.text)) : json_null();
+    return exists ? json_of(bytes_of_text(path.text)) : json_null();
 }
 
 static enum ctl_exit print_json(const struct user_files *u, const struct account *a, const struct resp_value *hosts)
 {
     struct buf prefixes = {0};
     enum role role = role_of(a->rules, &prefixes);
-    bool has_files = has_valid_files(u, a);
+    enum file_state password = password_state(u, a, hosts), bundle = bundle_state(u, a, hosts);
     int64_t left_ms = rotation_left_ms(hosts);
     json_t *list = json_array();
     for (int64_t i = 0; i < host_list(hosts)->n; i++) {
@@ -74,11 +116,12 @@ static enum ctl_exit print_json(const struct user_files *u, const struct account
                                         "state", view_text(h, "state")));
     }
     json_t *json = json_pack(
-        "{s:o, s:s, s:o, s:o, s:b, s:I, s:b, s:o, s:o, s:o, s:o}", "name", json_of(bytes_of_text(a->name)), "role",
-        role_name(role), "prefixes", role != ROLE_CUSTOM ? prefixes_json(prefixes.text) : json_null(), "rules",
+        "{s:o, s:s, s:o, s:o, s:b, s:I, s:b, s:o, s:s, s:o, s:s, s:o, s:o}", "name", json_of(bytes_of_text(a->name)),
+        "role", role_name(role), "prefixes", role != ROLE_CUSTOM ? prefixes_json(prefixes.text) : json_null(), "rules",
         json_of(a->rules), "enabled", a->is_enabled, "passwords", (json_int_t)a->n_passwords, "any_password",
-        a->takes_any_password, "password_file", path_json(has_files, user_files_password(u, a->name)), "bundle",
-        path_json(has_files && file_exists(user_files_bundle(u, a->name).text), user_files_bundle(u, a->name)),
+        a->takes_any_password, "password_file", path_json(password != FILE_MISSING, user_files_password(u, a->name)),
+        "password_file_state", file_state_names[password], "bundle",
+        path_json(bundle != FILE_MISSING, user_files_bundle(u, a->name)), "bundle_state", file_state_names[bundle],
         "rotation_left_ms", left_ms >= 0 ? json_integer(left_ms) : json_null(), "hosts", list);
     buf_release(&prefixes);
     return ctl_print_json(json);
@@ -158,13 +201,8 @@ static enum ctl_exit print_text(const struct user_files *u, const struct account
     if (rotation_left_ms(hosts) >= 0)
         printf(": the old password is valid until all hosts have the new one, for at most %s",
                text_duration((rotation_left_ms(hosts) + 999) / 1000 * 1000, left));
-    if (!has_valid_files(u, a))
-        printf("\npassword  not in the directory %s; 'holdfast user rotate' makes a new one, with a bundle\n",
-               u->dir.text);
-    else
-        printf("\npassword  in %s\n", user_files_password(u, a->name).text);
-    if (has_valid_files(u, a) && file_exists(user_files_bundle(u, a->name).text))
-        printf("bundle    %s\n", user_files_bundle(u, a->name).text);
+    putchar('\n');
+    print_files(u, a, hosts);
     if (host_list(hosts)->n > 0)
         putchar('\n');
     return user_print_hosts(hosts);

@@ -187,6 +187,12 @@ def test_no_rotation_locks_out_silently() -> None:
         install(m, "n1", "users/t", "--into /etc/holdfast/t")
         expect_login(m, "t", "old", "n1", False)
 
+        m.on("n1", "cd /root; holdfast user rotate default", REFUSED, "its directory was not found")
         m.run("cp -r cluster copy; holdfast user rotate default")
+        m.run("holdfast user show default --dir copy", says="copy/client.bundle (outdated: this password ends")
+        expect("outdated" not in m.run("holdfast user show default"), "the current files are marked")
         m.on("n1", "holdfast setup install copy/n1.bundle", says="install the new n1.bundle")
         install(m, "n1", "n1")
+        m.run("holdfast user list --dir copy", REFUSED, "into copy/password, and run: holdfast setup renew copy")
+        m.run("cp cluster/password copy/; holdfast setup renew copy")
+        expect("outdated" not in m.run("holdfast user show default --dir copy"), "the advice does not work")
