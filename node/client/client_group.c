@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/queue.h>
+#include <unistd.h>
 
 #define RELOAD_EVERY_MS 100
 #define CLOSE_SKIP_MS 100
@@ -154,6 +155,15 @@ bool client_group_guesses_nodes(const struct client_group *g)
 struct tls_context **client_group_tls(struct client_group *g)
 {
     return &g->tls;
+}
+
+bool client_group_find_staged_password(struct client_group *g, char *ret, size_t cap)
+{
+    lock();
+    bool has_file =
+        g->config.password_file[0] != '\0' && (size_t)snprintf(ret, cap, "%s.new", g->config.password_file) < cap;
+    unlock();
+    return has_file && access(ret, F_OK) == 0;
 }
 
 static void update(const struct client_group *g, struct leader_conn *s)

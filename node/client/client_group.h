@@ -29,6 +29,8 @@ void client_group_reload(struct client_group *g);
 /* After a node has rejected `login`: replaces it by the group's, which is read again only if it is the rejected one.
  * A login that works is thus never replaced by a half-written password. True if `login` has changed. */
 bool client_group_reload_login(struct client_group *g, struct client_login *login);
+/* The file in which an interrupted `holdfast user rotate` has left a new password. False: there is none. */
+bool client_group_find_staged_password(struct client_group *g, char *ret, size_t cap);
 
 void client_group_set_members(struct client_group *g, const char *cluster, const struct addresses *members);
 /* Starts to poll for members on a copy of this connection, unless the group does so already. */

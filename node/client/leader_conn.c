@@ -90,6 +90,18 @@ const char *leader_conn_password(const struct leader_conn *s)
     return given->is_anonymous ? NULL : given_or_loaded(given->password, s->login.password);
 }
 
+static void explain_wrong_password(struct leader_conn *s, const char *user, const char *password)
+{
+    char staged[PATH_MAX];
+    size_t len = strlen(s->message);
+    if (secret_oddity(password) != NULL)
+        snprintf(s->message + len, sizeof s->message - len, " (this client's password %s)", secret_oddity(password));
+    else if (client_group_find_staged_password(s->group, staged, sizeof staged))
+        snprintf(s->message + len, sizeof s->message - len,
+                 " (repeat the interrupted 'holdfast user rotate %.128s', which has left %.150s)",
+                 user != NULL ? user : "default", staged);
+}
+
 static int authenticate(struct leader_conn *s, int node, struct channel *ch, int64_t deadline_ms)
 {
     const char *user = given_or_loaded(client_group_options(s->group)->user, s->login.user);
@@ -104,10 +116,8 @@ static int authenticate(struct leader_conn *s, int node, struct channel *ch, int
     if (rc != 0)
         return rc;
     rc = judge_auth(s, node, reply);
-    if (rc != 0 && s->cause == CAUSE_WRONG_PASSWORD && secret_oddity(password) != NULL) {
-        size_t len = strlen(s->message);
-        snprintf(s->message + len, sizeof s->message - len, " (this client's password %s)", secret_oddity(password));
-    }
+    if (rc != 0 && s->cause == CAUSE_WRONG_PASSWORD)
+        explain_wrong_password(s, user, password);
     resp_value_free(reply);
     return rc;
 }

@@ -3,20 +3,24 @@
 #include "node/cli/users/role.h"
 #include "node/cli/users/user.h"
 
+static enum ctl_exit add(struct user_call *call);
+
 static enum ctl_exit run_with_users(struct ctl *ctl, enum ctl_exit (*verb)(struct user_call *call))
 {
     struct user_call call = {.ctl = ctl, .name = ctl->argc > 1 ? ctl->argv[1] : NULL};
     enum ctl_exit status = user_files_find(&call.files, ctl);
     if (status != CTL_OK || (ctl->client = ctl_open(ctl, 0, 0, &status)) == NULL)
         return status;
-    if (verb == user_rotate)
-        user_rotate_recover_login(&call);
+    user_rotate_recover_login(&call);
     operator_sign(ctl->client);
     status = account_list(ctl, &call.users);
-    if (status == CTL_OK)
+    if (status == CTL_OK) {
+        bool resumes = verb == add || (verb == user_rotate && !option_given(ctl->options, "finish"));
+        user_rotate_warn_interrupted(&call, resumes ? call.name : NULL);
         status = verb(&call);
-    else if (status == CTL_REFUSED)
+    } else if (status == CTL_REFUSED) {
         user_files_advise_login(&call.files);
+    }
     resp_value_free(call.users);
     client_close(ctl->client);
     ctl->client = NULL;

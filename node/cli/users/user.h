@@ -16,6 +16,8 @@ enum ctl_exit user_show(struct user_call *call);
 enum ctl_exit user_rotate(struct user_call *call);
 /* After an interrupted rotation of the caller's own password, only the staged password may still log in. */
 void user_rotate_recover_login(struct user_call *call);
+/* Warns of each user, other than `except`, whose staged password the cluster has. `except` may be NULL. */
+void user_rotate_warn_interrupted(struct user_call *call, const char *except);
 
 /* Prints the role and its prefixes, or the rules of a user that has no role. */
 void user_print_access(FILE *to, const struct account *a);

@@ -18,14 +18,17 @@ static bool is_default(const struct user_call *call)
     return strcmp(call->name, BUNDLE_USER_DEFAULT) == 0;
 }
 
+/* ---- Interrupted rotations ---- */
+
 void user_rotate_recover_login(struct user_call *call)
 {
     struct client *c = NULL;
     struct resp_value *reply = NULL;
-    if (!bundle_allows_user(call->name) || !user_files_resume(&call->files, call->name))
+    const char *user = call->files.has_inventory || call->name == NULL ? call->files.login.text : call->name;
+    if (!bundle_allows_user(user) || !user_files_resume(&call->files, user))
         return;
     const struct client_options options = {.nodes = call->ctl->options->nodes,
-                                           .user = call->name,
+                                           .user = user,
                                            .password = call->files.password,
                                            .timeout_ms = call->ctl->timeout_ms};
     if (client_open(&options, &c) == 0 &&
@@ -36,6 +39,19 @@ void user_rotate_recover_login(struct user_call *call)
         client_close(c);
     }
     resp_value_free(reply);
+}
+
+void user_rotate_warn_interrupted(struct user_call *call, const char *except)
+{
+    for (int64_t i = 0; i < call->users->n; i++) {
+        const struct account a = account_at(call->users, i);
+        if (bundle_allows_user(a.name) && (except == NULL || strcmp(a.name, except) != 0) &&
+            user_files_resume(&call->files, a.name) && account_has_password(&a, call->files.password))
+            ctl_say(CTL_OK,
+                    "warning: a command was interrupted, so the new password of %s is in %s.new and may be in no "
+                    "bundle; to complete it, run: holdfast user rotate %s",
+                    a.name, user_files_password(&call->files, a.name).text, a.name);
+    }
 }
 
 /* ---- Hosts to await ---- */
@@ -216,7 +232,7 @@ static enum ctl_exit rotate(struct user_call *call, const struct account *a, con
     if (status == CTL_OK)
         status = user_files_publish(&call->files, call->ctl, a->name);
     if (status == CTL_OK)
-        print_result(call, a->n_passwords > 0 ? grace_ms : 0, reply->n);
+        print_result(call, a->n_passwords > (is_resumed ? 1 : 0) ? grace_ms : 0, reply->n);
     resp_value_free(reply);
     buf_release(&hosts);
     return status;

@@ -196,3 +196,10 @@ def test_no_rotation_locks_out_silently() -> None:
         m.run("holdfast user list --dir copy", REFUSED, "into copy/password, and run: holdfast setup renew copy")
         m.run("cp cluster/password copy/; holdfast setup renew copy")
         expect("outdated" not in m.run("holdfast user show default --dir copy"), "the advice does not work")
+
+        # The state after an interruption between the cluster's change and the writing of the files.
+        m.run("holdfast user rotate default --now --dir copy; cp copy/password cluster/password.new")
+        m.run("HOLDFAST_PROFILE=cluster/client.conf holdfast status || true", says="cluster/password.new")
+        m.run("holdfast user list", says="to complete it, run: holdfast user rotate default")
+        m.run("holdfast user rotate default --now --password-file old", REFUSED, "was interrupted")
+        m.run("holdfast user rotate default; cmp copy/password cluster/password", says="now rejects the old password")
