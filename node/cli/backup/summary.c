@@ -101,6 +101,10 @@ enum ctl_exit summary_print_loaded(const struct ctl *ctl, const struct loader *l
         ctl_say(CTL_OK, "warning: %s", s->warnings[i].text);
     if (s->may_lack_values)
         ctl_say(CTL_OK, "warning: " MAY_LACK_VALUES "; if you used that option, import the full output with --replace");
+    if (l->users.n_written > 0)
+        ctl_say(CTL_OK, "note: a backup has no bundles, and those of another cluster do not work here; to get bundles, "
+                        "copy the users' password files into DIR/users/ and run 'holdfast setup renew DIR', or run "
+                        "'holdfast user rotate NAME'");
     if (l->n > 0 || l->jobs.n > 0 || s->read.n[CONTENT_USERS] > 0)
         return status;
     if (s->wants_only_users)

@@ -203,3 +203,10 @@ def test_no_rotation_locks_out_silently() -> None:
         m.run("holdfast user list", says="to complete it, run: holdfast user rotate default")
         m.run("holdfast user rotate default --now --password-file old", REFUSED, "was interrupted")
         m.run("holdfast user rotate default; cmp copy/password cluster/password", says="now rejects the old password")
+
+        m.run("HOLDFAST_PROFILE=cluster/client.conf holdfast backup b.db; mv cluster lost")
+        m.reinstall("n1")
+        start_cluster(m, "n1")
+        m.run("HOLDFAST_PROFILE=cluster/client.conf holdfast restore b.db --only-users", says="setup renew DIR")
+        m.run("cp -r lost/users cluster/; holdfast setup renew cluster")
+        install(m, "w1", "users/t", "--force", says="accepts the login")
