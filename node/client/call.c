@@ -101,6 +101,7 @@ enum attempt call_judge(const struct resp_value *reply, struct call *call)
     if (reply->type != RESP_ERROR)
         return ATTEMPT_DONE;
     call->is_logged_out = leader_conn_reply_is(reply, "NOAUTH");
+    call->lacks_permission = leader_conn_reply_is(reply, "NOPERM");
     if (reply_is_one_of(reply, not_now))
         return ATTEMPT_LATER;
     if (call->is_write && call->maybe && leader_conn_reply_is(reply, "MISCONF"))

@@ -58,6 +58,7 @@ struct call {
     uint64_t session, serial;    /* Of such a write, once it has them. */
     bool maybe;                  /* It may have been done. */
     bool is_logged_out;          /* The last error reply was NOAUTH. */
+    bool lacks_permission;       /* The last error reply was NOPERM. */
     int n_strangers;             /* Nodes in a row that do not speak RESP. */
     size_t n;                    /* Requests in c->out. */
     struct resp_value **replies; /* n of them; NULL where none has come. */

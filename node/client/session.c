@@ -78,6 +78,11 @@ static int open_session(struct client *c, int64_t deadline_ms)
     int rc = run_encoded(c, &call);
     if (rc == 0)
         rc = session_adopt(c, reply, call.sent_ms);
+    if (rc == CLIENT_EDENIED && call.lacks_permission) /* The reply names a command that the caller has not sent. */
+        snprintf(c->message, sizeof c->message,
+                 "%s: NOPERM this user may not write, lock or run jobs, because it may not open a session; "
+                 "an administrator can grant that with 'holdfast user change'",
+                 c->node);
     if (rc != 0 && reply != NULL && reply->type == RESP_INT) { /* Nothing can renew the session. */
         char message[sizeof c->message];
         memcpy(message, c->message, sizeof message);

@@ -124,11 +124,11 @@ bool login_try(struct conn *c, struct bytes user, struct bytes password)
 
 /* ---- Requests ---- */
 
-static bool has_rights(struct conn *c, const struct denial *d, char error[ENCODING_ERROR_MAX])
+static bool has_rights(struct conn *c, const struct user *u, const struct denial *d, char error[ENCODING_ERROR_MAX])
 {
     if (d->reason == DENIED_NOTHING)
         return true;
-    denial_reply(d, error);
+    denial_reply(d, c->login.user, u->rights, error);
     if (c->unanswered == 0) /* Else it is held back, and comes again. */
         denials_note(c, bytes_of_text(c->login.user), d, c->tx.queueing ? "multi" : "toplevel");
     return false;
@@ -184,7 +184,7 @@ bool login_admits(struct conn *c, const struct command_row *row, const struct by
     if (user_may_all(&u))
         return true;
     const struct denial d = rights_judge(u.rights, row, args, n);
-    return has_rights(c, &d, error);
+    return has_rights(c, &u, &d, error);
 }
 
 bool login_stamp(struct conn *c, struct buf *buf, size_t at)

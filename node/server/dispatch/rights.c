@@ -1,6 +1,7 @@
 /* rights.c - of the words about commands the last that fits decides; of those about keys and channels any. */
 #include "node/server/dispatch/rights.h"
 #include "node/server/dispatch/reply.h"
+#include "store/base/escape.h"
 #include "store/codec/bitfield.h"
 #include "store/text/glob.h"
 #include "store/codec/job_args.h"
@@ -68,9 +69,45 @@ const char *denial_reason_name(enum denial_reason reason)
     return names[reason];
 }
 
-void denial_reply(const struct denial *d, char error[ENCODING_ERROR_MAX])
+#define SHOWN_BYTES_MAX 160
+#define PATTERNS_BYTES_MAX 240
+
+/* Lists the user's patterns of keys or of channels, such as "a:*, b:* (read only)". */
+static void list_patterns(struct bytes rights, bool of_channels, char ret[PATTERNS_BYTES_MAX])
 {
+    size_t len = 0;
+    char shown[SHOWN_BYTES_MAX];
+    strcpy(ret, "none");
+    for (struct bytes word; len < PATTERNS_BYTES_MAX && user_next_word(&rights, &word);) {
+        if (of_channels ? word.base[0] != '&' : user_word_kind(word) != WORD_KEYS)
+            continue;
+        size_t head = word.base[0] == '%' ? strlen("%R~") : 1;
+        const char *limit = head == 1 ? "" : word.base[1] == 'R' ? " (read only)" : " (write only)";
+        len += (size_t)snprintf(ret + len, PATTERNS_BYTES_MAX - len, "%s%s%s", len > 0 ? ", " : "",
+                                escape_line(bytes_at(word.base + head, word.len - head), shown, sizeof shown), limit);
+    }
+    if (len >= PATTERNS_BYTES_MAX)
+        strcpy(ret + PATTERNS_BYTES_MAX - sizeof "...", "...");
+}
+
+static void explain(const struct denial *d, const char *user, struct bytes rights, char error[ENCODING_ERROR_MAX])
+{
+    char object[SHOWN_BYTES_MAX], patterns[PATTERNS_BYTES_MAX];
+    bool is_channel = d->reason == DENIED_CHANNEL;
+    escape_line(d->object, object, sizeof object);
+    list_patterns(rights, is_channel, patterns);
     if (d->reason == DENIED_COMMAND)
+        snprintf(error, ENCODING_ERROR_MAX, "NOPERM the user %s may not run the '%s' command", user, object);
+    else
+        snprintf(error, ENCODING_ERROR_MAX, "NOPERM the user %s lacks a permission for %s'%s'; allowed %s: %s", user,
+                 is_channel ? "the channel " : "", object, is_channel ? "channels" : "names", patterns);
+}
+
+void denial_reply(const struct denial *d, const char *user, struct bytes rights, char error[ENCODING_ERROR_MAX])
+{
+    if (user_hides_names(rights) && d->error == NULL)
+        explain(d, user, rights, error);
+    else if (d->reason == DENIED_COMMAND)
         snprintf(error, ENCODING_ERROR_MAX, REPLY_NOPERM_COMMAND, (int)d->object.len, (const char *)d->object.base);
     else if (d->reason == DENIED_CHANNEL)
         snprintf(error, ENCODING_ERROR_MAX, REPLY_NOPERM_CHANNEL);

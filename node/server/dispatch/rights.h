@@ -17,8 +17,8 @@ struct denial {
     const char *error;   /* For DENIED_KEY: the reply, if it is not the usual one. */
 };
 const char *denial_reason_name(enum denial_reason reason);
-/* The error that a client gets. */
-void denial_reply(const struct denial *d, char error[ENCODING_ERROR_MAX]);
+/* The error that a client gets. It has Redis's text, unless the user has hide-names, which Redis does not know. */
+void denial_reply(const struct denial *d, const char *user, struct bytes rights, char error[ENCODING_ERROR_MAX]);
 
 /* Of a request that has the arguments its row demands; of what stands in its frames, too. */
 struct denial rights_judge(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n);

@@ -106,6 +106,12 @@ def test_roles_work_and_confine() -> None:
             says(reader, line, "")
         for line in "SET a:k 1", "QUEUE PUT a:q x", "PUBLISH a:news x", "SESSION OPEN":
             says(reader, line, "NOPERM")
+        says(worker, ["GET", "k\r\n"],
+             r"NOPERM the user worker lacks a permission for 'k\x0d\x0a'; allowed names: a:*, c:*")
+        says(reader, "GET k", "NOPERM the user reader lacks a permission for 'k'; allowed names: a:* (read only), c:*")
+        for line in "queue put a:q x", "queue work a:q -- true":
+            holdfast(c, *line.split(), status=REFUSED, says="this user may not write",
+                     env={"HOLDFAST_USER": "reader", "HOLDFAST_PASSWORD_FILE": c.dir + "/users/reader.password"})
         says(worker, "LOCK BREAK a:l", "NOPERM")
         says(lead, "LOCK BREAK a:l", "")
         says(reader, "PSUBSCRIBE c:news.*", "")
@@ -121,6 +127,7 @@ def test_users_are_described_and_mistakes_change_nothing() -> None:
         w = stranger(node)
         w.call("AUTH", "by-hand", "one")
         expect(w.call("KEYS", "*") == [b"b:key"], "a user without hide-names no longer sees all names")
+        says(w, "GET b:key", "NOPERM this user has no permissions to access one of the keys used as arguments")
         add(c, "team", "--prefix", "a:,c:")
         add(c, "almost", "--prefix", "a:", "--rules=-publish")
         for words, status in (("team --prefix x:", REFUSED), ("new", USAGE), ("new --prefix a:*", USAGE),
