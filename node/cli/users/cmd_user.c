@@ -11,6 +11,10 @@ static enum ctl_exit run_with_users(struct ctl *ctl, enum ctl_exit (*verb)(struc
     enum ctl_exit status = user_files_find(&call.files, ctl);
     if (status != CTL_OK || (ctl->client = ctl_open(ctl, 0, 0, &status)) == NULL)
         return status;
+    if (client_guesses_nodes(ctl->client))
+        ctl_say(CTL_OK,
+                "note: found neither a cluster's directory nor a client profile, so trying " CLIENT_NODES_DEFAULT
+                "; name the directory with --dir DIR, or the nodes with --nodes");
     user_rotate_recover_login(&call);
     operator_sign(ctl->client);
     status = account_list(ctl, &call.users);
@@ -42,6 +46,36 @@ static void add_rules(struct buf *rules, const char *text)
     buf_append(rules, " ", 1);
 }
 
+static bool find_other_administrator(const struct user_call *call, struct account *ret)
+{
+    bool is_found = false;
+    for (int64_t i = 0; !is_found && i < call->users->n; i++) {
+        struct buf prefixes = {0};
+        *ret = account_at(call->users, i);
+        is_found = ret->is_enabled && ret->n_passwords > 0 && strcmp(ret->name, call->name) != 0 &&
+                   role_of(ret->rules, &prefixes) == ROLE_ADMIN && prefixes.text[0] == '\0';
+        buf_release(&prefixes);
+    }
+    return is_found;
+}
+
+static enum ctl_exit reject_own_user(const struct user_call *call)
+{
+    struct account a;
+    if (find_other_administrator(call, &a))
+        return ctl_say(CTL_REFUSED,
+                       "you are logged in as %s, and nothing was changed; repeat this command as another "
+                       "administrator, such as with --user %s",
+                       call->name, a.name);
+    struct path name = path_format("ops");
+    for (int i = 2; account_find(call->users, name.text, &a); i++)
+        name = path_format("ops%d", i);
+    return ctl_say(CTL_REFUSED,
+                   "you are logged in as %s, and nothing was changed; create another administrator with "
+                   "'holdfast user add %s --role admin --all-keys', and repeat this command with --user %s",
+                   call->name, name.text, name.text);
+}
+
 /* The caller is an administrator, so no verb can leave the cluster without one. */
 static enum ctl_exit demand_other_caller(const struct user_call *call, struct path *ret_caller)
 {
@@ -49,12 +83,7 @@ static enum ctl_exit demand_other_caller(const struct user_call *call, struct pa
     enum ctl_exit status = ctl_ask(call->ctl, false, 2, (const char *const[]){"ACL", "WHOAMI"}, NULL, &reply);
     *ret_caller = path_format("%s", status == CTL_OK && reply->bytes != NULL ? reply->bytes : "");
     resp_value_free(reply);
-    if (status != CTL_OK || strcmp(ret_caller->text, call->name) != 0)
-        return status;
-    return ctl_say(CTL_REFUSED,
-                   "you are logged in as %s, and nothing was changed; create another administrator with "
-                   "'holdfast user add ops --role admin --all-keys', and repeat this command with --user ops",
-                   call->name);
+    return status == CTL_OK && strcmp(ret_caller->text, call->name) == 0 ? reject_own_user(call) : status;
 }
 
 /* ---- Permissions ---- */

@@ -173,6 +173,9 @@ def test_no_bundle_replaces_another_login() -> None:
 def test_no_rotation_locks_out_silently() -> None:
     with Machines("n1", "w1") as m:
         start_cluster(m, "n1")
+        m.on("w1", "cd /root; holdfast user list --timeout 0.1 || true", says="found neither a cluster's directory")
+        m.run("holdfast user add ops --role admin --all-keys; holdfast user remove ops --user ops", REFUSED,
+              "--user default")
         m.run("holdfast user add t --prefix t:; cp cluster/users/t.password old")
         m.run("cp cluster/users/t.bundle cluster/stale.bundle")
         m.on("n1", "HOLDFAST_USER=t HOLDFAST_PASSWORD_FILE=old holdfast lock t:l -- sh -c 'touch began; sleep 600' "
