@@ -180,12 +180,12 @@ static void keys_ttl(struct family *f, const struct command *c)
     outcome_int(f->out, in_ms ? ms : keys_seconds(ms));
 }
 
-/* An empty pattern and a lone star match all, without looking. */
 static bool keys_is_listed(struct family *f, const struct row *row)
 {
     return users_caller_lists(f, bytes_at(row->key, row->key_len));
 }
 
+/* An empty pattern and a lone star match all, without looking. */
 static bool keys_match(struct family *f, struct bytes glob, const struct row *row)
 {
     if (glob.len == 0 || (glob.len == 1 && glob.base[0] == '*'))
