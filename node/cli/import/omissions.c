@@ -33,7 +33,7 @@ static const struct {
     [OMIT_OWN_USER] = {"own_user", "the user that runs this command, which stays unchanged"},
     [OMIT_DEFAULT_USER] = {"default_user", "the password and rules of the default user, which stays unchanged"},
     [OMIT_OLD_PASSWORD] = {"old_password", "users' old passwords that a rotation was about to remove"},
-    [OMIT_USER_HOSTS] = {"user_hosts", "users' lists of hosts (install their bundles again before a rotation)"},
+    [OMIT_USER_HOSTS] = {"user_hosts", "users' lists of hosts (install their current bundles before a rotation)"},
 };
 
 void omissions_add_count(struct omissions *o, enum omission reason, uint64_t n)
