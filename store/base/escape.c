@@ -3,6 +3,7 @@
 #include "store/base/utf8.h"
 
 #define SHELL_SAFE "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+.,:/@"
+#define C1_LAST 0x9f
 #define REPLACEMENT_CHARACTER 0xfffd
 
 /* The joiners U+200C and U+200D are not listed: Persian, Indic scripts and emoji need them. */
@@ -20,19 +21,22 @@ static bool is_unsafe(uint32_t code)
     return false;
 }
 
-size_t escape_plain_len(struct bytes text)
+size_t escape_plain_len(struct bytes text, enum escape_style style)
 {
     uint32_t code;
+    if (style == ESCAPE_PIPED_KEY && text.base[0] >= 0x80)
+        return 1;
+    if ((style == ESCAPE_LINES || style == ESCAPE_JSON) && (text.base[0] == '\n' || text.base[0] == '\t'))
+        return 1;
     size_t len = utf8_decode(text, &code);
-    return len > 0 && !is_unsafe(code) ? len : 0;
+    return len > 0 && ((style == ESCAPE_PIPED_TEXT && code > C1_LAST) || !is_unsafe(code)) ? len : 0;
 }
 
 /* Writes the form of the first character or byte. Returns its length, and in *ret_taken the length of the input. */
 static size_t escape_first(struct bytes text, enum escape_style style, char ret[ESCAPE_GROWTH_MAX + 1],
                            size_t *ret_taken)
 {
-    bool is_layout = style != ESCAPE_LINE && (text.base[0] == '\n' || text.base[0] == '\t');
-    size_t len = is_layout ? 1 : escape_plain_len(text);
+    size_t len = escape_plain_len(text, style);
     if (len > 0) {
         memcpy(ret, text.base, len);
         return *ret_taken = len;
@@ -78,7 +82,7 @@ void escape_print(FILE *to, struct bytes text, enum escape_style style)
 static bool is_plain(struct bytes text)
 {
     for (size_t at = 0, len; at < text.len; at += len)
-        if ((len = escape_plain_len(bytes_at(text.base + at, text.len - at))) == 0)
+        if ((len = escape_plain_len(bytes_at(text.base + at, text.len - at), ESCAPE_LINE)) == 0)
             return false;
     return true;
 }

@@ -10,6 +10,9 @@ enum escape_style {
     ESCAPE_LINE,  /* Each byte of such a character becomes \xNN. */
     ESCAPE_LINES, /* The same, but LF and tab stay. */
     ESCAPE_JSON,  /* For a JSON document, which keeps its meaning: \uNNNN. LF and tab stay. */
+    /* Scripts read a line from a file or pipe, so these two escape no more than version 0.3 did. */
+    ESCAPE_PIPED_TEXT, /* Only control characters and bytes that are not UTF-8. */
+    ESCAPE_PIPED_KEY,  /* Only C0 and DEL. */
 };
 
 /* Writes as many whole characters as fit into cap - 1 bytes, and a terminator. Advances *text past them, and returns
@@ -23,4 +26,4 @@ void escape_print(FILE *to, struct bytes text, enum escape_style style);
 void escape_print_shell_word(FILE *to, const char *text);
 
 /* The length of the first character of `text`, which is not empty, or 0 if that character must be escaped. */
-size_t escape_plain_len(struct bytes text);
+size_t escape_plain_len(struct bytes text, enum escape_style style);

@@ -1,5 +1,6 @@
 /* json.c - what is not text must not be lost in text's clothes. */
 #include "node/cli/base/json.h"
+#include "node/cli/base/text.h"
 #include "node/cli/import/json_out.h"
 #include "store/base/escape.h"
 #include "store/files/copy.h"
@@ -36,7 +37,10 @@ static enum ctl_exit print(json_t *json, size_t flags)
     json_decref(json);
     if (text == NULL)
         return ctl_say(CTL_OUTPUT, "cannot format the output as JSON");
-    escape_print(stdout, bytes_of_text(text), ESCAPE_JSON);
+    if (text_is_for_terminal())
+        escape_print(stdout, bytes_of_text(text), ESCAPE_JSON);
+    else
+        fputs(text, stdout);
     free(text);
     putchar('\n');
     return ferror(stdout) ? CTL_OUTPUT : CTL_OK;

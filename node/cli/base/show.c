@@ -4,6 +4,7 @@
 #include "store/files/copy.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/table.h"
+#include "node/cli/base/text.h"
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
@@ -23,7 +24,7 @@ int64_t show_pairs(const struct resp_value *v)
 
 void show_key(const char *bytes, size_t len)
 {
-    escape_print(stdout, bytes_at(bytes, len), ESCAPE_LINE);
+    escape_print(stdout, bytes_at(bytes, len), text_is_for_terminal() ? ESCAPE_LINE : ESCAPE_PIPED_KEY);
 }
 
 const char *show_time(int64_t s, char text[SHOW_TIME_BYTES])
@@ -60,6 +61,15 @@ static json_t *to_json(const struct resp_value *v)
     }
 }
 
+static void print_name(FILE *to, struct bytes name)
+{
+    if (text_is_for_terminal())
+        escape_print(to, name, ESCAPE_LINE);
+    else
+        for (size_t i = 0; i < name.len; i++)
+            fputc(escape_plain_len(bytes_at(name.base + i, 1), ESCAPE_PIPED_KEY) > 0 ? name.base[i] : '?', to);
+}
+
 static void print_cell(FILE *to, const struct resp_value *v)
 {
     if (v->type == RESP_INT || v->type == RESP_BOOL)
@@ -67,7 +77,7 @@ static void print_cell(FILE *to, const struct resp_value *v)
     else if (v->type == RESP_ARRAY || v->type == RESP_MAP)
         fprintf(to, "%" PRId64 " item%s", v->n, v->n == 1 ? "" : "s");
     else
-        escape_print(to, v->bytes != NULL ? bytes_at(v->bytes, v->len) : bytes_of_text("-"), ESCAPE_LINE);
+        print_name(to, v->bytes != NULL ? bytes_at(v->bytes, v->len) : bytes_of_text("-"));
 }
 
 const struct resp_value *show_field(const struct resp_value *map, const char *name)
@@ -137,7 +147,7 @@ static enum ctl_exit show_maps(const struct ctl *ctl, const struct resp_value *m
         fprintf(stderr, "%s\n", none);
         return CTL_OK;
     }
-    struct table t = {calloc((size_t)columns, sizeof *t.columns), (size_t)columns};
+    struct table t = {calloc((size_t)columns, sizeof *t.columns), (size_t)columns, .is_piped_raw = true};
     if (t.columns == NULL)
         return ctl_failed(ctl, CLIENT_ENOMEM);
     for (int64_t row = -1; row < maps->n && table_row(&t, SCREEN_PLAIN); row++) { /* Row -1 has the fields' names. */
@@ -189,10 +199,11 @@ const char *show_cluster(const uint8_t *cluster_id, uint64_t identity, char ret[
 
 const char *show_contents(uint64_t keys, const struct copy_jobs *jobs, char ret[SHOW_CONTENTS_BYTES])
 {
-    int len = snprintf(ret, SHOW_CONTENTS_BYTES, "%" PRIu64 " keys", keys);
+    int len = snprintf(ret, SHOW_CONTENTS_BYTES, "%" PRIu64 " key%s", keys, keys == 1 ? "" : "s");
     if (jobs->queues + jobs->workflows + jobs->schedules > 0)
         snprintf(ret + len, SHOW_CONTENTS_BYTES - (size_t)len,
-                 ", %" PRId64 " queues, %" PRId64 " workflows and %" PRId64 " schedules", jobs->queues, jobs->workflows,
-                 jobs->schedules);
+                 ", %" PRId64 " queue%s, %" PRId64 " workflow%s and %" PRId64 " schedule%s", jobs->queues,
+                 jobs->queues == 1 ? "" : "s", jobs->workflows, jobs->workflows == 1 ? "" : "s", jobs->schedules,
+                 jobs->schedules == 1 ? "" : "s");
     return ret;
 }

@@ -4,7 +4,6 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #define COLUMN_GAP 2
 
@@ -31,9 +30,13 @@ static const char *next_cell(const struct table *t, size_t *at)
     return cell;
 }
 
-static size_t print_cell(FILE *to, const char *cell, size_t width_max)
+static size_t print_cell(const struct table *t, FILE *to, const char *cell, size_t width_max)
 {
-    return text_print(to, cell, strlen(cell), width_max != 0 ? width_max : TEXT_UNLIMITED);
+    if (!t->is_piped_raw || text_is_for_terminal())
+        return text_print(to, cell, strlen(cell), width_max != 0 ? width_max : TEXT_UNLIMITED);
+    if (to != NULL)
+        fputs(cell, to);
+    return strlen(cell);
 }
 
 static void widen_columns(struct table *t)
@@ -41,7 +44,7 @@ static void widen_columns(struct table *t)
     for (size_t at = 0; at < t->len;) {
         next_cell(t, &at); /* The color. */
         for (struct table_column *c = t->columns; c < t->columns + t->n_columns; c++) {
-            size_t width = print_cell(NULL, next_cell(t, &at), c->width_max);
+            size_t width = print_cell(t, NULL, next_cell(t, &at), c->width_max);
             c->width = width > c->width ? width : c->width;
         }
     }
@@ -49,17 +52,17 @@ static void widen_columns(struct table *t)
 
 static void print_rows(const struct table *t)
 {
-    bool is_terminal = isatty(STDOUT_FILENO);
     for (size_t at = 0; at < t->len;) {
         const char *color = next_cell(t, &at);
         fputs(color, stdout);
         for (const struct table_column *c = t->columns, *last = c + t->n_columns - 1; c <= last; c++) {
             const char *cell = next_cell(t, &at);
-            size_t width = c->is_right_aligned ? c->width - print_cell(NULL, cell, c->width_max) : 0;
+            size_t width = c->is_right_aligned ? c->width - print_cell(t, NULL, cell, c->width_max) : 0;
             printf("%*s", (int)width, "");
-            width += print_cell(stdout, cell, is_terminal || c < last ? c->width_max : 0);
+            bool is_whole = !text_is_for_terminal() && (c == last || c->is_whole_in_pipe);
+            width += print_cell(t, stdout, cell, is_whole ? 0 : c->width_max);
             if (c < last)
-                printf("%*s", (int)(c->width + COLUMN_GAP - width), "");
+                printf("%*s", (int)(width < c->width ? c->width - width : 0) + COLUMN_GAP, "");
         }
         puts(color[0] != '\0' ? screen_color(SCREEN_PLAIN) : "");
     }

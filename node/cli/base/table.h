@@ -3,7 +3,8 @@
 #include "node/cli/base/screen.h"
 
 struct table_column {
-    size_t width_max; /* 0: no limit. The last column is cut only on a terminal. */
+    size_t width_max;      /* 0: no limit. The last column is cut only on a terminal. */
+    bool is_whole_in_pipe; /* So is this column, which was the last in a released version. */
     bool is_right_aligned;
     size_t width; /* Of the widest cell so far. */
 };
@@ -12,6 +13,7 @@ struct table_column {
 struct table {
     struct table_column *columns;
     size_t n_columns;
+    bool is_piped_raw; /* A file or pipe gets the cells unchanged, so they must have no control characters. */
     FILE *buffer; /* For each row, its color code and its cells, each preceded by a NUL. NULL if there is no row. */
     char *text;
     size_t len;

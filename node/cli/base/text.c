@@ -4,17 +4,32 @@
 #include "store/base/utf8.h"
 #include <inttypes.h>
 #include <locale.h>
+#include <unistd.h>
 #include <wchar.h>
 
 #define ELLIPSIS "..."
 #define ESCAPE_WIDTH (sizeof "\\x00" - 1)
 
-/* A Chinese character takes two columns, and a combining accent takes none. */
+bool text_is_for_terminal(void)
+{
+    static int is_terminal = -1;
+    if (is_terminal < 0)
+        is_terminal = isatty(STDOUT_FILENO);
+    return is_terminal;
+}
+
+static enum escape_style style(void)
+{
+    return text_is_for_terminal() ? ESCAPE_LINE : ESCAPE_PIPED_TEXT;
+}
+
+/* On a terminal, a Chinese character takes two columns, and a combining accent takes none. */
 static size_t columns_of(struct bytes character)
 {
     static locale_t utf8;
     uint32_t code = 0;
-    if (character.len == 1 || (utf8 == NULL && (utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL)) == NULL))
+    if (character.len == 1 || !text_is_for_terminal() ||
+        (utf8 == NULL && (utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL)) == NULL))
         return 1;
     utf8_decode(character, &code);
     locale_t before = uselocale(utf8);
@@ -28,7 +43,7 @@ static size_t measure_prefix(const char *bytes, size_t len, size_t width_max, si
 {
     size_t at = 0, width = 0;
     while (at < len) {
-        size_t n = escape_plain_len(bytes_at(bytes + at, len - at));
+        size_t n = escape_plain_len(bytes_at(bytes + at, len - at), style());
         size_t step = n > 0 ? columns_of(bytes_at(bytes + at, n)) : ESCAPE_WIDTH;
         if (step > width_max - width)
             break;
@@ -46,7 +61,7 @@ size_t text_print(FILE *to, const char *bytes, size_t len, size_t width_max)
     if (shown < len)
         shown = measure_prefix(bytes, len, width_max - strlen(ELLIPSIS), &width);
     if (to != NULL) {
-        escape_print(to, bytes_at(bytes, shown), ESCAPE_LINE);
+        escape_print(to, bytes_at(bytes, shown), style());
         fputs(ending, to);
     }
     return width + strlen(ending);

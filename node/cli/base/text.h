@@ -1,5 +1,6 @@
 /* text.h - users' text and durations in a form for people. */
 #pragma once
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -7,6 +8,8 @@
 #define TEXT_UNLIMITED SIZE_MAX
 #define TEXT_DURATION_BYTES 48
 
+/* Is standard output a terminal? If not, scripts may read it, and data keeps the form that version 0.3 gave it. */
+bool text_is_for_terminal(void);
 /* Prints bytes on one line, escaped by store/base/escape.h. Text of more than `width_max` columns is cut and ends in
  * "...". Returns the number of columns. If `to` is NULL, it only counts them. */
 size_t text_print(FILE *to, const char *bytes, size_t len, size_t width_max);

@@ -151,7 +151,8 @@ static void add_titles(struct view_table *view)
         return;
     for (const struct view_column *column = view->columns; column->title != NULL; column++) {
         assert(t->n_columns < VIEW_COLUMNS_MAX);
-        t->columns[t->n_columns++].width_max = column->width_max;
+        t->columns[t->n_columns++] =
+            (struct table_column){.width_max = column->width_max, .is_whole_in_pipe = column->is_whole_in_pipe};
         FILE *cell = table_cell(t);
         for (const char *c = column->title; *c != '\0'; c++)
             fputc(toupper((unsigned char)*c), cell);

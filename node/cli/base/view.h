@@ -24,11 +24,13 @@ json_t *view_json(const struct resp_value *value);
  * selects and orders the fields for people. */
 enum ctl_exit view_map(const struct ctl *ctl, const struct resp_value *map, const char *const *fields);
 
+/* Scripts count columns, so add a new one at the end. */
 struct view_column {
     const char *title;                                     /* NULL ends a list of columns. */
     const char *field;                                     /* NULL: the same as the title. */
     size_t width_max;                                      /* 0: no limit. The last column is cut only on a terminal. */
     void (*print)(FILE *to, const struct resp_value *map); /* Instead of `field`. It must escape users' text. */
+    bool is_whole_in_pipe;                                 /* As in table.h. */
 };
 
 /* A table that is printed about 1,000 rows at a time, so a long listing needs little memory. Columns widen when later

@@ -23,7 +23,7 @@ static enum ctl_exit member_list(struct ctl *ctl)
         return status;
     if (ctl->options->json)
         return ctl_print_json_indented(members_json(&list));
-    members_print(ctl, &list);
+    members_print(&list);
     return CTL_OK;
 }
 
@@ -40,13 +40,13 @@ static enum ctl_exit show(const struct ctl *ctl, const struct members *before, c
                                                  (json_int_t)view_int(reply, "index"), "note", note, "before",
                                                  members_json(before), "after", members_json(after)));
     puts("before:");
-    members_print(ctl, before);
+    members_print(before);
     if (dry) {
         printf("dry run: the change would be accepted%s%s\n", note[0] != '\0' ? ": " : "", note);
         return CTL_OK;
     }
     puts("after:");
-    members_print(ctl, after);
+    members_print(after);
     if (note[0] != '\0')
         puts(note);
     return CTL_OK;

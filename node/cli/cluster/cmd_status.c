@@ -21,7 +21,7 @@
 
 enum column { NODE, ROLE, ADDRESS, TERM, COMMIT, APPLIED, LAG, UPTIME, HEARD, FREE, N_COLUMNS };
 
-static const char *const titles[N_COLUMNS] = {"ID",      "ROLE", "ADDRESS", "TERM",  "COMMIT",
+static const char *const titles[N_COLUMNS] = {NULL,      "ROLE", "ADDRESS", "TERM",  "COMMIT",
                                               "APPLIED", "LAG",  "UPTIME",  "HEARD", "FREE"};
 
 struct node_row {
@@ -60,12 +60,11 @@ static void show_heard(char *cell, size_t size, int64_t ms)
         show_duration(cell, size, ms / 1000);
 }
 
-static void fill_row(const struct ctl *ctl, struct node_row *row, const struct report *r,
-                     const struct report_node *node)
+static void fill_row(struct node_row *row, const struct report *r, const struct report_node *node)
 {
     const size_t size = sizeof row->cells[0];
     bool leads = r->leader >= 0 && node == &r->nodes[r->leader];
-    members_id_cell(ctl, node->id, row->cells[NODE]);
+    members_id_cell(node->id, row->cells[NODE]);
     snprintf(row->cells[ROLE], size, "%s",
              node->up                 ? node->role
              : node->is_stray         ? "-"
@@ -92,17 +91,17 @@ static void fill_row(const struct ctl *ctl, struct node_row *row, const struct r
         show_bytes(row->cells[FREE], size, node->disk_free);
 }
 
-static enum ctl_exit print_table(const struct ctl *ctl, const struct report *r)
+static enum ctl_exit print_table(const struct report *r)
 {
     struct table t = {(struct table_column[N_COLUMNS]){{0}}, N_COLUMNS};
     bool ok = table_row(&t, SCREEN_FAINT);
     for (int c = 0; ok && c < N_COLUMNS; c++) {
         t.columns[c].is_right_aligned = c >= TERM;
-        fputs(titles[c], table_cell(&t));
+        fputs(c == NODE ? members_id_title() : titles[c], table_cell(&t));
     }
     for (int i = 0; i < r->n_nodes; i++) {
         struct node_row row;
-        fill_row(ctl, &row, r, &r->nodes[i]);
+        fill_row(&row, r, &r->nodes[i]);
         ok = table_row(&t, row.color);
         for (int c = 0; ok && c < N_COLUMNS; c++)
             fputs(row.cells[c], table_cell(&t));
@@ -122,12 +121,12 @@ static void print_summary(const struct report *r)
            summary, status == CTL_OK ? ": healthy" : "", screen_color(SCREEN_PLAIN));
 }
 
-static enum ctl_exit print_report(const struct ctl *ctl, const struct report *r)
+static enum ctl_exit print_report(const struct report *r)
 {
     print_summary(r);
     report_print_findings(r);
     puts("");
-    enum ctl_exit status = print_table(ctl, r);
+    enum ctl_exit status = print_table(r);
     report_print_advice(r);
     return status;
 }
@@ -254,7 +253,7 @@ static enum ctl_exit look(struct ctl *ctl)
     else if (ctl->options->json)
         status = print_json(ctl, &report);
     else
-        status = print_report(ctl, &report);
+        status = print_report(&report);
     if (status == CTL_OK)
         status = report_status(&report);
     report_release(&report);

@@ -1,13 +1,13 @@
 /* members.c - see members.h. Of a map of MEMBER LIST the fields that are known are taken; others are a newer node's. */
 #include "node/cli/cluster/members.h"
 #include "node/cli/cluster/ask.h"
+#include "node/cli/base/text.h"
 #include "node/cli/base/view.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <unistd.h>
 
 #define SEARCH_MS 1000
 #define SEARCH_NODES_MAX (2 * MEMBERS_MAX)
@@ -144,15 +144,18 @@ struct node_name members_name(const struct members *list, int64_t id)
     return node_name(id, m != NULL ? member_address(m->client_address, m->peer_address) : NULL);
 }
 
-/* "n5" looks like a host name, but the rolling-restart script of 0.2 finds its rows by that form. Scripts for
- * that version have no client profile. */
-void members_id_cell(const struct ctl *ctl, int64_t id, char ret[MEMBERS_ID_MAX])
+/* "n5" looks like a host name, but scripts find their rows by that form. */
+void members_id_cell(int64_t id, char ret[MEMBERS_ID_MAX])
 {
-    bool may_be_old_script = !isatty(STDOUT_FILENO) && client_profile(ctl->client) == NULL;
     if (id == 0)
         strcpy(ret, "-");
     else
-        snprintf(ret, MEMBERS_ID_MAX, "%s%" PRId64, may_be_old_script ? "n" : "", id);
+        snprintf(ret, MEMBERS_ID_MAX, "%s%" PRId64, text_is_for_terminal() ? "" : "n", id);
+}
+
+const char *members_id_title(void)
+{
+    return text_is_for_terminal() ? "ID" : "NODE";
 }
 
 static bool mentions(const char *message, int64_t id)
@@ -180,13 +183,13 @@ static void describe(const struct member *m, char words[48])
         snprintf(words, 48, "%s", m->leader != 0 ? "leader" : m->linked != 0 ? "" : "not linked");
 }
 
-void members_print(const struct ctl *ctl, const struct members *list)
+void members_print(const struct members *list)
 {
-    printf("  %-6s %-8s %-24s %s\n", "ID", "ROLE", "PEERS", "CLIENTS");
+    printf("  %-6s %-8s %-24s %s\n", members_id_title(), "ROLE", "PEERS", "CLIENTS");
     for (size_t i = 0; i < list->n; i++) {
         const struct member *m = &list->all[i];
         char name[MEMBERS_ID_MAX], more[48];
-        members_id_cell(ctl, m->id, name);
+        members_id_cell(m->id, name);
         describe(m, more);
         printf("  %-6s %-8s %-24s %*s%s%s\n", name, m->role, m->peer_address, more[0] != '\0' ? -24 : 0,
                m->client_address[0] != '\0' ? m->client_address : "-", more[0] != '\0' ? " " : "", more);

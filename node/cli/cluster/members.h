@@ -38,11 +38,12 @@ const struct member *members_find_at(const struct members *list, const char *add
 int members_place(const struct ctl *ctl, const struct member *m);
 /* "node 5 (n3:7401)", or "node 5" if it is not in the list. */
 struct node_name members_name(const struct members *list, int64_t id);
-/* The cell of the column ID in a table: "5", or "-" for the ID 0. In a pipe without a client profile: "n5". */
-void members_id_cell(const struct ctl *ctl, int64_t id, char ret[MEMBERS_ID_MAX]);
+/* The title and a cell of a table's first column: "ID" and "5" on a terminal, or else "NODE" and "n5". The ID 0 is "-". */
+const char *members_id_title(void);
+void members_id_cell(int64_t id, char ret[MEMBERS_ID_MAX]);
 /* Prints the address of each member that a node's message refers to as "node ID". */
 void members_locate(const struct members *list, const char *message);
-void members_print(const struct ctl *ctl, const struct members *list);
+void members_print(const struct members *list);
 /* NULL: no memory. */
 json_t *members_json(const struct members *list);
 /* The number of the node that text names: "n3", "3", or host:port, where a member serves clients or peers. The digits

@@ -80,8 +80,8 @@ static enum ctl_exit schedule_list(struct ctl *ctl)
         {"queue"},
         {"next", .print = print_next},
         {"last", "last-at"},
+        {"error", .width_max = 60, .is_whole_in_pipe = true},
         {"succeeded", .print = print_success},
-        {"error", .width_max = 60},
         {NULL},
     };
     struct job_call call;

@@ -75,9 +75,9 @@ static enum ctl_exit workflow_list(struct ctl *ctl)
         {"state", .print = print_state},
         {"steps", "step-count"},
         {"last step", .print = print_last_step},
-        {"waits for", .print = print_waits_for},
         {"changed", "changed-at"},
-        {"error", .width_max = 60},
+        {"error", .width_max = 60, .is_whole_in_pipe = true},
+        {"waits for", .print = print_waits_for},
         {NULL},
     };
     bool is_recent = option_given(ctl->options, "recent");

@@ -1,6 +1,7 @@
 """The command line as scripts use it: exit statuses, JSON, and commands under a lock while the cluster fails."""
 import json
 import os
+import pty
 import random
 import signal
 import subprocess
@@ -98,7 +99,12 @@ def test_tables_align_by_characters_and_escape_controls():
         names = ("äöüßé".encode(), "\x9b".encode())
         rows = [b"*4\r\n+name\r\n$%d\r\n%s\r\n+n\r\n:1\r\n" % (len(name), name) for name in names]
         node.answer = lambda args: b"*2\r\n" + b"".join(rows)
-        out = subprocess.check_output([HOLDFAST, "--nodes", node.address(), "lock", "list"]).decode()
+        screen, terminal = pty.openpty()
+        subprocess.run([HOLDFAST, "--nodes", node.address(), "lock", "list"], stdout=terminal, check=True)
+        os.write(terminal, b"END\n")
+        with open(screen, encoding="utf-8") as lines:
+            out = "".join(iter(lines.readline, "END\n"))
+        os.close(terminal)
         expect(out == "name      n\näöüßé     1\n\\xc2\\x9b  1\n", "the table is %r", out)
 
 

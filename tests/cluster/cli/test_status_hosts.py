@@ -17,7 +17,7 @@ def test_the_advice_starts_a_replaced_node_slow() -> None:
         # After this restart, no node knows the client address of n3.
         m.run("ssh n1 sudo holdfast setup start & ssh n2 sudo holdfast setup start; wait")
         said = m.on("n1", "holdfast status --wait 2s", 1, "! node 4 (n3:7401) does not respond")
-        expect(re.search(r"^4 +down +n3:7401", said, re.M) and "n4" not in said, "an ID looks like a host: %s", said)
+        expect(re.search(r"^n4 +down +n3:7401", said, re.M) and said.count("n4") == 1, "the ID in a message: %s", said)
         m.run(re.search(r"start node 4 on the host n3 [^']*'([^']*)'", said)[1])
         m.on("n1", "holdfast status --wait 1m")
         m.run("""export HOLDFAST_PROFILE=$PWD/cluster/client.conf

@@ -8,6 +8,7 @@ import subprocess
 import tty
 
 from cluster import HOLDFAST, HOLDFASTD, Cluster, expect, wait_for
+from releases import release_build
 
 # A window title, a color, C1's CSI, a right-to-left override and mark, CR and DEL; and text that must stay readable.
 TEXT = "a\033]0;t\a\033[31m\u009b\u202e\u200f\r\x7f'é日"
@@ -17,15 +18,16 @@ SHOWN = r"\x1b]0;t"
 
 OWN_CONTROLS = re.compile(r"\r\033\[K|\033\[(0m|32m|33m|1;31m|2m|H|2J|\?1049[hl]|\?25[hl])")
 UNSAFE = re.compile("[\0-\b\v-\x1f\x7f-\x9f\u200e\u200f\u202a-\u202e\udc80-\udcff]|^FORGED", re.MULTILINE)
+UNSAFE_IN_PIPE = re.compile("[\0-\b\v-\x1f\x7f]|^FORGED", re.MULTILINE)
 
 
 def raw(text: str) -> bytes:
     return os.fsencode(text)
 
 
-def check(what: object, output: bytes, shows: str) -> str:
+def check(what: object, output: bytes, shows: str, unsafe: re.Pattern[str] = UNSAFE) -> str:
     text = OWN_CONTROLS.sub("", os.fsdecode(output))
-    expect(not UNSAFE.search(text), "%a printed unescaped text: %a", what, text)
+    expect(not unsafe.search(text), "%a printed unescaped text: %a", what, text)
     expect(shows in text, "%a did not print %a: %a", what, shows, text)
     return text
 
@@ -48,15 +50,15 @@ def on_terminal(c: Cluster, *words: str, shows: str = SHOWN, stop: bool = False,
     return check(words, output, shows)
 
 
-def piped(c: Cluster, *words: str) -> bytes:
-    return subprocess.run([HOLDFAST, *words], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, check=False, cwd=c.dir,
+def piped(c: Cluster, *words: str, program: str = HOLDFAST) -> bytes:
+    return subprocess.run([program, *words], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, check=False, cwd=c.dir,
                           stderr=subprocess.STDOUT, env=dict(os.environ, HOLDFAST_NODES=c.addresses())).stdout
 
 
 def everywhere(c: Cluster, *words: str, shows: str = SHOWN) -> None:
-    """Output for people is also escaped in a pipe, which often ends at a terminal."""
+    """A pipe often ends at a terminal, so ASCII control characters are escaped there too."""
     on_terminal(c, *words, shows=shows)
-    check(words, piped(c, *words), shows)
+    check(words, piped(c, *words), shows, UNSAFE_IN_PIPE)
 
 
 def test_keys_locks_and_errors_are_escaped() -> None:
@@ -104,6 +106,34 @@ def test_jobs_are_escaped() -> None:
         everywhere(c, "status", shows="")
         piped(c, "export", "all.json")
         everywhere(c, "import", "all.json", shows="")
+
+
+def test_a_pipe_gets_the_data_as_from_0_3() -> None:
+    old = os.path.join(release_build("0.3"), "holdfast")
+    with Cluster(1) as c:
+        node = c.nodes[0]
+        for words in (("SET", NAME, TEXT), ("SET", TEXT, TEXT), ("HSET", "hash", NAME, NAME), ("RPUSH", "list", NAME)):
+            node.call(*map(raw, words))
+        piped(c, "queue", "put", NAME, "日" * 40, "--id", VALUE)
+        piped(c, "schedule", "set", NAME, "0 0 1 1 *", NAME, VALUE)
+        piped(c, "workflow", "start", "w", VALUE)
+        for words in (("keys",), ("keys", "-o", "json"), ("get", "hash"), ("get", "list"), ("get", TEXT, "-o", "json"),
+                      ("queue", "jobs", NAME)):
+            now, then = piped(c, *words), piped(c, *words, program=old)
+            expect(now == then, "%a: %a, but 0.3 printed %a", words, now, then)
+        for words in (("schedule", "list"), ("workflow", "list")):
+            now, then = piped(c, *words), piped(c, *words, program=old)
+            expect(all(new.startswith(row) for new, row in zip(now.splitlines(), then.splitlines(), strict=True)),
+                   "%a: %a, but 0.3 printed %a", words, now, then)
+        names = [piped(c, "lock", NAME, "--", program, "lock", "list").splitlines()[-1].split()[0]
+                 for program in (HOLDFAST, old)]
+        expect(names[0] == names[1], "lock list: %a", names)
+        with open(c.dir + "/client.conf", "w", encoding="ascii") as profile:
+            profile.write("nodes = " + c.addresses())
+        for words in (("status",), ("member", "list")):
+            table = piped(c, "HOLDFAST_PROFILE=client.conf", HOLDFAST, *words, program="env").decode()
+            expect(re.search(r"^ *NODE +ROLE.*\n *n1 ", table, re.M), "%s: %s", words, table)
+            expect(re.search(r"ID +ROLE.*\n *1 ", on_terminal(c, *words, shows="")), "%s on a terminal", words)
 
 
 def test_the_logs_are_escaped() -> None:
