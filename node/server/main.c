@@ -195,6 +195,8 @@ static int start_log(const struct config *config)
     for (size_t i = 0; rc == 0 && i < SECRETS_N; i++)
         if (secrets_warning(config, i, warning))
             log_warning("%s", warning);
+    for (size_t i = 0; rc == 0 && trust_warning(i) != NULL; i++)
+        log_warning("%s", trust_warning(i));
     if (rc == 0)
         return 0;
     fprintf(stderr, "holdfastd: log_file: cannot open %s: %s\n", config->log_file, strerror(-rc));

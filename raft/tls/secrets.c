@@ -25,7 +25,8 @@ static bool add_form(struct tls_secrets *all, bool has_mark, const char *secret,
     return ok;
 }
 
-static int add_line(struct tls_secrets *all, const char *line, bool had_mark, const char *path, char why[TLS_WHY_MAX])
+static int add_line(struct tls_secrets *all, const char *line, bool adds_marked, const char *path,
+                    char why[TLS_WHY_MAX])
 {
     line += strspn(line, " \t");
     size_t len = strlen(line);
@@ -33,23 +34,44 @@ static int add_line(struct tls_secrets *all, const char *line, bool had_mark, co
         len--;
     if (len == 0 || line[0] == '#')
         return 0;
-    if (all->n == sizeof all->list / sizeof *all->list)
+    if (all->n == (adds_marked ? 2 : 1) * TLS_SECRETS_MAX)
         return tls_fail(why, "%.150s has more than %d secrets", path, TLS_SECRETS_MAX);
     if (len < TLS_SECRET_BYTES_MIN || len > TLS_SECRET_BYTES_MAX)
         return tls_fail(why, "%.150s: a secret must have %d to %d bytes, not %zu", path, TLS_SECRET_BYTES_MIN,
                         TLS_SECRET_BYTES_MAX, len);
-    if (!add_form(all, had_mark, line, len) || !add_form(all, !had_mark, line, len))
+    if (!add_form(all, false, line, len) || (adds_marked && !add_form(all, true, line, len)))
         return tls_fail(why, "%.150s: %s", path, tls_reason());
     return 0;
 }
 
-int tls_secrets_parse(char *text, bool had_mark, const char *path, char why[TLS_WHY_MAX], struct tls_secrets *ret)
+int tls_secrets_parse(char *text, bool adds_marked, const char *path, char why[TLS_WHY_MAX], struct tls_secrets *ret)
 {
     int rc = 0;
     ret->n = 0;
-    for (; rc == 0 && text != NULL; had_mark = false)
-        rc = add_line(ret, strsep(&text, "\n"), had_mark, path, why);
+    while (rc == 0 && text != NULL)
+        rc = add_line(ret, strsep(&text, "\n"), adds_marked, path, why);
     return rc == 0 && ret->n == 0 ? tls_fail(why, "%.150s contains no secret", path) : rc;
+}
+
+static size_t find(const struct tls_secrets *all, const char *name)
+{
+    size_t i = 0;
+    while (i < all->n && strcmp(all->list[i].name, name) != 0)
+        i++;
+    return i;
+}
+
+bool tls_secrets_add_raw(struct tls_secrets *all, const struct tls_secrets *raw)
+{
+    size_t n_of_text = all->n;
+    for (const struct tls_secret *s = raw->list; s < raw->list + raw->n; s++)
+        if (find(all, s->name) == all->n)
+            all->list[all->n++] = *s;
+    if (find(raw, all->list[0].name) == raw->n) {
+        all->list[find(all, raw->list[0].name)] = all->list[0];
+        all->list[0] = raw->list[0];
+    }
+    return all->n == n_of_text;
 }
 
 static const struct tls_secrets *secrets_of(const SSL *ssl)
@@ -77,8 +99,6 @@ unsigned tls_secret_offer(SSL *ssl, const char *hint, char *name, unsigned name_
 unsigned tls_secret_find(SSL *ssl, const char *name, uint8_t *key, unsigned key_cap)
 {
     const struct tls_secrets *all = secrets_of(ssl);
-    for (size_t i = 0; i < all->n; i++)
-        if (strcmp(all->list[i].name, name) == 0)
-            return give_key(&all->list[i], key, key_cap);
-    return 0;
+    size_t i = find(all, name);
+    return i < all->n ? give_key(&all->list[i], key, key_cap) : 0;
 }

@@ -5,6 +5,7 @@
 #include <errno.h>
 
 #define LOAD_BYTES_MAX ((size_t)64 << 20)
+#define PEM_START "-----BEGIN "
 #define MARK 0xfeff
 #define MARK_UTF8 "\xef\xbb\xbf"
 
@@ -98,16 +99,22 @@ static bool append_as_utf8(const struct encoding *e, struct bytes raw, struct bu
     return true;
 }
 
-static bool convert_to_utf8(struct buf *text, char why[TEXT_FILE_WHY_MAX])
+bool text_file_convert(struct buf *text, char why[TEXT_FILE_WHY_MAX])
 {
+    if (!buf_reserve(text, 1))
+        return fail_with(ENOMEM, why);
     const struct encoding *e = find_wide_encoding(buf_bytes(text));
-    if (e == NULL)
-        return true;
-    struct buf raw = *text;
-    *text = (struct buf){0};
-    bool ok = append_as_utf8(e, buf_bytes(&raw), text, why);
-    buf_release(&raw);
-    return ok;
+    if (e != NULL) {
+        struct buf raw = *text;
+        *text = (struct buf){0};
+        bool ok = append_as_utf8(e, buf_bytes(&raw), text, why);
+        buf_release(&raw);
+        if (!ok)
+            return false;
+    }
+    text->text[text->len] = '\0';
+    size_t len = strlen(text->text);
+    return len == text->len || fail_after(bytes_at(text->base, len), "contains a NUL byte", why);
 }
 
 /* ---- Lines ---- */
@@ -153,21 +160,28 @@ static void normalize_lines(struct buf *text)
 
 bool text_file_decode(struct buf *text, char why[TEXT_FILE_WHY_MAX])
 {
-    if (!buf_reserve(text, 1))
-        return fail_with(ENOMEM, why);
-    if (!convert_to_utf8(text, why))
+    if (!text_file_convert(text, why))
         return false;
-    size_t len = strnlen(text->text, text->len);
-    if (len < text->len)
-        return fail_after(bytes_at(text->base, len), "contains a NUL byte", why);
     normalize_lines(text);
     return true;
 }
 
-bool text_file_read_stream(FILE *stream, size_t bytes_max, struct buf *ret, char why[TEXT_FILE_WHY_MAX])
+/* OpenSSL ignores whatever surrounds the blocks of a PEM file, so such a file need not be text. */
+static bool decode_pem_or_text(struct buf *text, char why[TEXT_FILE_WHY_MAX])
+{
+    if (memmem(text->base, text->len, PEM_START, strlen(PEM_START)) == NULL)
+        return text_file_decode(text, why);
+    for (size_t i = 0; i < text->len; i++)
+        text->base[i] = text->base[i] == '\0' ? ' ' : text->base[i];
+    normalize_lines(text);
+    return true;
+}
+
+static bool read_stream(FILE *stream, size_t bytes_max, text_file_decoder *decode, struct buf *ret,
+                        char why[TEXT_FILE_WHY_MAX])
 {
     struct buf text = {0};
-    if (file_read_stream(stream, bytes_max, &text) ? text_file_decode(&text, why) : fail_with(errno, why)) {
+    if (file_read_stream(stream, bytes_max, &text) ? decode(&text, why) : fail_with(errno, why)) {
         *ret = text;
         return true;
     }
@@ -179,20 +193,31 @@ bool text_file_read_stream(FILE *stream, size_t bytes_max, struct buf *ret, char
     return false;
 }
 
-bool text_file_read(const char *path, size_t bytes_max, struct buf *ret, char why[TEXT_FILE_WHY_MAX])
+bool text_file_read_with(const char *path, size_t bytes_max, text_file_decoder *decode, struct buf *ret,
+                         char why[TEXT_FILE_WHY_MAX])
 {
     FILE *stream = fopen(path, "re");
     if (stream == NULL)
         return fail_with(errno, why);
-    bool ok = text_file_read_stream(stream, bytes_max, ret, why);
+    bool ok = read_stream(stream, bytes_max, decode, ret, why);
     int error = errno;
     fclose(stream);
     errno = error;
     return ok;
 }
 
+bool text_file_read_stream(FILE *stream, size_t bytes_max, struct buf *ret, char why[TEXT_FILE_WHY_MAX])
+{
+    return read_stream(stream, bytes_max, text_file_decode, ret, why);
+}
+
+bool text_file_read(const char *path, size_t bytes_max, struct buf *ret, char why[TEXT_FILE_WHY_MAX])
+{
+    return text_file_read_with(path, bytes_max, text_file_decode, ret, why);
+}
+
 char *text_file_load(const char *path, char why[TEXT_FILE_WHY_MAX])
 {
     struct buf text;
-    return text_file_read(path, LOAD_BYTES_MAX, &text, why) ? text.text : NULL;
+    return text_file_read_with(path, LOAD_BYTES_MAX, decode_pem_or_text, &text, why) ? text.text : NULL;
 }

@@ -22,8 +22,16 @@ bool text_file_read_stream(FILE *stream, size_t bytes_max, struct buf *ret, char
 /* The same for bytes that have been read already. Replaces *text, which the caller releases in any case. */
 bool text_file_decode(struct buf *text, char why[TEXT_FILE_WHY_MAX]);
 
-/* As text_file_read(), with a limit that fits any bundle of certificates. Returns the text for the caller to free, or
- * NULL. It is the reader for raft/tls, which cannot use this module. */
+/* The first step of text_file_decode(). It leaves the line ends and the byte order marks, in UTF-8. */
+bool text_file_convert(struct buf *text, char why[TEXT_FILE_WHY_MAX]);
+/* As text_file_read(), with `decode` in place of text_file_decode(). */
+typedef bool text_file_decoder(struct buf *text, char why[TEXT_FILE_WHY_MAX]);
+bool text_file_read_with(const char *path, size_t bytes_max, text_file_decoder *decode, struct buf *ret,
+                         char why[TEXT_FILE_WHY_MAX]);
+
+/* As text_file_read(), with a limit that fits any bundle of certificates. A file with a PEM block in ASCII may have any
+ * other bytes, and its NUL bytes become spaces. Returns the text for the caller to free, or NULL. It is the reader for
+ * raft/tls, which cannot use this module. */
 char *text_file_load(const char *path, char why[TEXT_FILE_WHY_MAX]);
 
 /* The lines of a decoded text. Set `rest`, and zero `number`. */

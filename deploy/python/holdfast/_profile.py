@@ -6,7 +6,7 @@ import re
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from ._text_file import read_text
+from ._text_file import decode_secret, read_text
 from ._values import check_seconds
 
 _NODES_DEFAULT = "127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403"
@@ -45,7 +45,8 @@ def _parse_nodes(text: str, source: str = "nodes") -> list[Address]:
 
 
 def _read_password(path: str) -> str:
-    match = re.fullmatch(r"([^\r\n]*)(?:[\r\n][\r\n \t]*)?", read_text(path, "password file"))
+    text = read_text(path, "password file", decoder=decode_secret)
+    match = re.fullmatch(r"([^\r\n]*)(?:[\r\n][\r\n \t]*)?", text)
     password = match[1] if match else ""
     if not password.strip(" \t\f\v"):
         raise ValueError(f"the password file {path} must contain one line")

@@ -1,7 +1,7 @@
 """Reads the files that users type. The rules are those of store/base/text_file.h."""
 import contextlib
 import os
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 _FILE_BYTES_MAX = 1 << 20
 _PEM_BYTES_MAX = 64 << 20
@@ -30,8 +30,8 @@ def _not_text(before: str, fault: str) -> ValueError:
     return ValueError(f"line {line} {fault}; save the file as UTF-8 text")
 
 
-def decode(data: bytes) -> str:
-    """Return the text with LF as its line end. Bytes that are not UTF-8 become surrogates, as in os.environ."""
+def _convert(data: bytes) -> str:
+    """Bytes that are not UTF-8 become surrogates, as in os.environ."""
     encoding = _find_encoding(data)
     try:
         text = data.decode(encoding, "surrogateescape" if encoding == "utf-8" else "strict")
@@ -39,16 +39,28 @@ def decode(data: bytes) -> str:
         raise _not_text(data[:error.start].decode(encoding), f"is not valid {encoding[:6].upper()}") from None
     if "\0" in text:
         raise _not_text(text.partition("\0")[0], "contains a NUL byte")
+    return text
+
+
+def decode_secret(data: bytes) -> str:
+    """Every character of a secret counts. The rules are those of node/settings/settings_file.c."""
+    is_unmarked_utf16 = data[:1] != b"\0" and data[1:2] == b"\0" and data[2:4] != b"\0\0"
+    return _convert(b"\xff\xfe" + data if is_unmarked_utf16 else data).removeprefix(_MARK)
+
+
+def decode(data: bytes) -> str:
+    """Return the text with LF as its line end."""
+    text = _convert(data)
     return "\n".join(line.lstrip(_MARK).rstrip("\r") for line in text.split("\n" if "\n" in text else "\r"))
 
 
-def read_text(path: str, what: str, bytes_max: int = _FILE_BYTES_MAX) -> str:
+def read_text(path: str, what: str, bytes_max: int = _FILE_BYTES_MAX, decoder: Callable[[bytes], str] = decode) -> str:
     try:
         with open(path, "rb") as file:
             data = file.read(bytes_max + 1)
         if len(data) > bytes_max:
             raise ValueError(f"the file is too large (limit: {bytes_max} bytes)")
-        return decode(data)
+        return decoder(data)
     except (OSError, ValueError) as error:
         reason = error.strerror if isinstance(error, OSError) else error
         raise ValueError(f"cannot read the {what} {path}: {reason}") from None

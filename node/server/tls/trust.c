@@ -3,7 +3,6 @@
  * is found next time. */
 #include "node/server/tls/trust.h"
 #include "node/server/logging/log.h"
-#include "node/settings/secret_text.h"
 #include "raft/tls/secrets.h"
 #include "store/base/file.h"
 #include "store/base/text_file.h"
@@ -16,6 +15,7 @@
 #include <unistd.h>
 
 #define SECRETS_BYTES_MAX 16384
+#define WARNING_MAX 512
 #define RETRY_TICKS 60 /* Bad files may become good unchanged: a certificate's time begins. */
 
 enum { FILE_CA, FILE_CERT, FILE_KEY, FILE_SECRET, FILES_N };
@@ -30,6 +30,7 @@ struct contexts {
 
 static struct {
     char paths[FILES_N][PATH_MAX];
+    char warnings[FILES_N][WARNING_MAX];
     struct stamp stamps[FILES_N];
     enum config_step peer_tls, peer_secret;
     bool asks_clients;
@@ -72,25 +73,64 @@ static int check_node(uint64_t named, uint64_t id, char why[TLS_WHY_MAX])
     return -1;
 }
 
-static int load_secrets(const char *path, char why[TLS_WHY_MAX], struct tls_secrets *ret)
+static int parse_as_text(struct bytes file, const char *path, char why[TLS_WHY_MAX], struct tls_secrets *ret)
 {
     struct buf text = {0};
-    char reason[TEXT_FILE_WHY_MAX];
-    ssize_t len =
-        buf_reserve(&text, SECRETS_BYTES_MAX + 1) ? file_read_into(path, text.base, SECRETS_BYTES_MAX + 1) : -1;
-    text.len = len > 0 ? (size_t)len : 0;
-    bool had_mark = bytes_begin(buf_bytes(&text), SECRET_MARK);
+    char reason[TEXT_FILE_WHY_MAX] = "out of memory";
     int rc = -1;
-    if (len > SECRETS_BYTES_MAX)
-        snprintf(why, TLS_WHY_MAX, "%.150s is too large (limit: %d bytes)", path, SECRETS_BYTES_MAX);
-    else if (len < 0 || !text_file_decode(&text, reason))
-        snprintf(why, TLS_WHY_MAX, "%.150s: %s", path, len < 0 ? strerror(errno) : reason);
+    if (buf_append(&text, file.base, file.len) && text_file_decode(&text, reason))
+        rc = tls_secrets_parse(text.text, true, path, why, ret);
     else
-        rc = tls_secrets_parse(text.text, had_mark, path, why, ret);
+        snprintf(why, TLS_WHY_MAX, "%.150s: %s", path, reason);
     if (text.base != NULL)
         explicit_bzero(text.base, text.cap);
     buf_release(&text);
     return rc;
+}
+
+/* Version 0.3 reads the file byte for byte. Both readings are accepted, so that nodes can upgrade one at a time. */
+static int load_secrets(const char *path, char why[TLS_WHY_MAX], struct tls_secrets *ret)
+{
+    char file[SECRETS_BYTES_MAX + 2], ignored[TLS_WHY_MAX];
+    struct tls_secrets raw;
+    ssize_t len = file_read_text(path, file, sizeof file);
+    int rc = -1;
+    if (len < 0)
+        snprintf(why, TLS_WHY_MAX, "%.150s: %s", path, strerror(errno));
+    else if (len > SECRETS_BYTES_MAX)
+        snprintf(why, TLS_WHY_MAX, "%.150s is too large (limit: %d bytes)", path, SECRETS_BYTES_MAX);
+    else
+        rc = parse_as_text(bytes_at(file, (size_t)len), path, why, ret);
+    if (len <= SECRETS_BYTES_MAX && (ssize_t)strlen(file) == len &&
+        tls_secrets_parse(file, false, path, ignored, &raw) == 0) {
+        ret->n = rc == 0 ? ret->n : 0;
+        rc = 0;
+        if (!tls_secrets_add_raw(ret, &raw))
+            snprintf(
+                trust.warnings[FILE_SECRET], WARNING_MAX,
+                "%.300s has binary data or a comment after a byte order mark, and those bytes are accepted as a peer "
+                "secret, as in version 0.3; after all nodes are upgraded, keep only lines from 'openssl rand -hex 32'",
+                path);
+    }
+    explicit_bzero(file, sizeof file);
+    explicit_bzero(&raw, sizeof raw);
+    return rc;
+}
+
+static void check_is_text(int file)
+{
+    struct buf text;
+    struct stat st;
+    char reason[TEXT_FILE_WHY_MAX];
+    if (path_of(file) == NULL || stat(path_of(file), &st) != 0 || !S_ISREG(st.st_mode))
+        return;
+    if (text_file_read(path_of(file), TEXT_FILE_BYTES_MAX, &text, reason)) {
+        explicit_bzero(text.base, text.len);
+        buf_release(&text);
+    } else if (errno == EILSEQ) {
+        snprintf(trust.warnings[file], WARNING_MAX, "only the ASCII blocks of %.300s are used: %s", path_of(file),
+                 reason);
+    }
 }
 
 static int open_for_peers(char why[TLS_WHY_MAX], struct tls_context **ret)
@@ -109,6 +149,9 @@ static int read_all(char why[TLS_WHY_MAX])
     struct tls_files files = own_files(trust.asks_clients ? path_of(FILE_CA) : NULL);
     struct contexts fresh = {0};
     note_changes();
+    memset(trust.warnings, 0, sizeof trust.warnings);
+    for (int file = FILE_CA; file <= FILE_KEY; file++)
+        check_is_text(file);
     int rc = files.cert != NULL ? tls_context_open(TLS_SERVER, &files, NULL, why, &fresh.clients) : 0;
     if (fresh.clients != NULL) /* Peers get the same certificate. */
         tls_context_find_expiry(fresh.clients, path_of(FILE_CA));
@@ -157,6 +200,14 @@ int trust_begin(const struct config *config, char why[TLS_WHY_MAX])
     return -1;
 }
 
+const char *trust_warning(size_t i)
+{
+    for (int file = 0; file < FILES_N; file++)
+        if (trust.warnings[file][0] != '\0' && i-- == 0)
+            return trust.warnings[file];
+    return NULL;
+}
+
 void trust_reread(void)
 {
     char why[TLS_WHY_MAX];
@@ -167,6 +218,8 @@ void trust_reread(void)
         log_info("reloaded certificates and secrets");
     else
         log_warning("cannot reload certificates and secrets; the previous ones stay in use: %s", why);
+    for (size_t i = 0; trust.retry_ticks == 0 && trust_warning(i) != NULL; i++)
+        log_warning("%s", trust_warning(i));
 }
 
 bool trust_ask_clients(bool asks)
