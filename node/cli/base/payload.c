@@ -2,6 +2,7 @@
 #include "node/cli/base/payload.h"
 #include "store/base/file.h"
 #include "store/base/text_file.h"
+#include "store/base/utf8.h"
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -18,22 +19,63 @@ static enum ctl_exit read_input(struct buf *ret)
                    INPUT_BYTES_MAX >> 20);
 }
 
-static enum ctl_exit decode(struct buf *input)
-{
-    char why[TEXT_FILE_WHY_MAX];
-    return text_file_decode(input, why) ? CTL_OK : ctl_say(CTL_INPUT, "standard input: %s", why);
-}
-
-enum ctl_exit payload_read_text(struct buf *ret)
-{
-    enum ctl_exit status = read_input(ret);
-    return status == CTL_OK ? decode(ret) : status;
-}
-
 static bool has_mark(struct bytes input)
 {
     return bytes_begin(input, "\xef\xbb\xbf") || bytes_begin(input, "\xff\xfe") || bytes_begin(input, "\xfe\xff");
 }
+
+/* ---- Lines ---- */
+
+/* Almost any bytes are valid UTF-16, so the reader turns appended UTF-8 lines into other characters. Wide text has a
+ * NUL in each line end, so those lines are what follows the last NUL. */
+static bool ends_in_narrow_lines(struct bytes wide)
+{
+    const uint8_t *nul = memrchr(wide.base, '\0', wide.len);
+    size_t start = nul != NULL ? ((size_t)(nul - wide.base) | 1) + 1 : 2;
+    if (start >= wide.len)
+        return false;
+    struct bytes end = bytes_at(wide.base + start, wide.len - start);
+    return memchr(end.base, '\n', end.len) != NULL && utf8_is_valid(end);
+}
+
+/* A list from `find -print0` can look like UTF-16. Without a byte order mark, wide text must therefore have a line end. */
+static enum ctl_exit decode_lines(struct bytes raw, struct buf *ret)
+{
+    char why[TEXT_FILE_WHY_MAX];
+    bool has_wide_mark = bytes_begin(raw, "\xff\xfe") || bytes_begin(raw, "\xfe\xff") ||
+                         bytes_have_prefix(raw, bytes_at("\0\0\xfe\xff", 4));
+    bool has_nul = memchr(raw.base, '\0', raw.len) != NULL;
+    if (!buf_append(ret, raw.base, raw.len))
+        return ctl_say(CTL_UNAVAILABLE, "out of memory");
+    bool is_text = text_file_decode(ret, why);
+    if (has_nul && !has_wide_mark && (!is_text || strchr(ret->text, '\n') == NULL)) {
+        ret->len = 0;
+        if (!buf_append(ret, raw.base, raw.len))
+            return ctl_say(CTL_UNAVAILABLE, "out of memory");
+        return ctl_say(CTL_OK,
+                       "warning: standard input contains NUL bytes, which stay in the payloads; if they separate "
+                       "items, convert them with tr '\\0' '\\n'");
+    }
+    if (!is_text)
+        return ctl_say(CTL_INPUT, "standard input: %s", why);
+    if ((has_nul || has_wide_mark) && ends_in_narrow_lines(raw))
+        return ctl_say(
+            CTL_INPUT,
+            "standard input begins as UTF-16, but seems to end with UTF-8 lines; save all of it as UTF-8 text");
+    return CTL_OK;
+}
+
+enum ctl_exit payload_read_lines(struct buf *ret)
+{
+    struct buf raw = {0};
+    enum ctl_exit status = read_input(&raw);
+    if (status == CTL_OK)
+        status = decode_lines(buf_bytes(&raw), ret);
+    buf_release(&raw);
+    return status;
+}
+
+/* ---- Values ---- */
 
 /* JSON in plain UTF-8 is stored byte for byte, with its line ends. Input that is not text goes to the cluster as it is,
  * which rejects it for its type. */

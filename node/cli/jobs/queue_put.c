@@ -61,12 +61,14 @@ static enum ctl_exit put_one(const struct ctl *ctl, const struct buf *payload)
 
 /* ---- One job for each line ---- */
 
-/* Skips empty lines. */
+/* Skips empty lines. Input that is not text still has its CRLF. */
 static bool next_line(struct text_lines *lines, struct bytes *ret)
 {
-    while (text_lines_next(lines, ret))
+    while (text_lines_next(lines, ret)) {
+        ret->len -= ret->len > 0 && ret->base[ret->len - 1] == '\r';
         if (ret->len > 0)
             return true;
+    }
     return false;
 }
 
@@ -88,7 +90,7 @@ static enum ctl_exit check_lines(const struct buf *input, const char *type_name)
         if (first_not_utf8 == 0 && !utf8_is_valid(line))
             first_not_utf8 = lines.number;
     }
-    if (input->len == strspn(input->text, "\n"))
+    if (!next_line(&(struct text_lines){buf_bytes(input)}, &(struct bytes){0}))
         ctl_say(CTL_OK, "warning: standard input is empty, so no job was put");
     if (first_not_utf8 != 0) /* Such a line may be the name of a file. */
         ctl_say(CTL_OK, "warning: line %zu is not UTF-8; its bytes are not converted", first_not_utf8);
@@ -176,7 +178,7 @@ static enum ctl_exit queue_put(struct ctl *ctl)
         return ctl_say(CTL_USAGE, "--replace needs --unique");
     struct buf input = {0};
     enum ctl_exit status =
-        by_lines ? payload_read_text(&input) : payload_read_at_most(ctl, source, JOB_PAYLOAD_BYTES_MAX, &input);
+        by_lines ? payload_read_lines(&input) : payload_read_at_most(ctl, source, JOB_PAYLOAD_BYTES_MAX, &input);
     if (status == CTL_OK)
         status = by_lines ? put_lines(ctl, &input) : put_one(ctl, &input);
     buf_release(&input);
@@ -215,5 +217,5 @@ const struct ctl_verb queue_put_verb = {
         .exits = "0\tThe job was added, or a job with the same --id or --unique exists.\n"
                  "4\tThe outcome is unknown. The job was added once or not at all.\n"
                  "5\tThe cluster rejected the job, for example because the queue is full.\n"
-                 "8\tA line of the input is too long, not text, or not valid for --type. No job was added."}};
+                 "8\tA line of the input is too long, or not valid for its encoding or --type. No job was added."}};
 // clang-format on

@@ -37,7 +37,10 @@ def test_lines_are_text_and_payloads_are_bytes() -> None:
             expect(payloads == ["één".encode(), "日本 😀".encode()], "%s: %s", encoding, payloads)
         expect(put(b"a\ncaf\xe9\n", warns="line 2 is not UTF-8") == [b"a", b"caf\xe9"], "Latin-1 must be kept")
         expect(put(b"\xef\xbb\xbf\r\n", warns="no job was put") == [], "jobs were put")
-        expect(put(b"one\ntwo\0three\0", 8, "standard input: line 2 contains a NUL byte") == [], "jobs were put")
+        for data in (b"a\0b\nc\n", b"a\0b\0c\0", b"one\r\ntwo\0three\0"):
+            expect(put(data, warns="contains NUL bytes") == data.splitlines(), "the bytes of %r must be kept", data)
+        for encoding in ("utf-16", "utf-16-be"):
+            expect(put("one\ntwo\n".encode(encoding) + b"three\n", 8, "end with UTF-8") == [], "jobs were put")
         expect(put("a\nb\n".encode("utf-16")[:-1], 8, "line 2 is not valid UTF-16") == [], "jobs were put")
 
         wide = "[1]\r\n".encode("utf-16")
@@ -68,6 +71,18 @@ def test_profiles_passwords_and_certificates_in_every_encoding() -> None:
                 "--config", c.dir + "/node.conf", "--requirepass-file", c.dir + "/password")
             with holdfast.Client(profile=profile, timeout=60) as client:
                 expect(client.read("ACL", "WHOAMI") == "app", "Python did not log in with %s", encoding)
+
+        for name in ("ca", "cert", "key"):
+            save(f"{c.dir}/{name}", texts[name] + "\0")
+        run(HOLDFAST, "set", "k", "v", HOLDFAST_PROFILE=profile)
+        run(*node.arguments(tls_ca_file=None, tls_cert_file=None, tls_key_file=None), "--check",
+            "--config", c.dir + "/node.conf", warns="only the ASCII blocks")
+        for password, encoding in (("\ufeffmarked twice", "utf-8-sig"), ("a日本語", "utf-16-le")):
+            node.call("ACL", "SETUSER", "app", "resetpass", ">" + password)
+            save(c.dir + "/password", password, encoding)
+            run(HOLDFAST, "set", "k", "v", HOLDFAST_PROFILE=profile)
+            with holdfast.Client(profile=profile, timeout=60) as client:
+                expect(client.read("ACL", "WHOAMI") == "app", "Python did not log in with %a", password)
 
         save(profile, "nodes = n1\nuser = \0\0\n")
         fault = "client.conf: line 2 contains a NUL byte"
@@ -127,3 +142,15 @@ def test_secrets_with_stray_characters_survive_an_upgrade_from_0_3() -> None:
         c.nodes[0].prefix = []
         c.nodes[0].start(peer_secret_file=save(c.dir + "/wide", secret, "utf-16", "\r\n"))
         wait_for(lambda: c.nodes[0].call("GET", "k") == b"v", 30, "a link between nodes with differently saved secrets")
+
+
+def test_peer_secrets_that_are_not_plain_text_survive_an_upgrade_from_0_3() -> None:
+    old = release_prefix("0.3")
+    for secret in ("\xff\xfe" + "binary" * 5, "binary" * 3 + "\rx", "\xef\xbb\xbf# the peer secret\n" + "text" * 8):
+        c = Cluster(3)
+        c.settings["peer-secret-file"] = save(c.dir + "/secret", secret, "latin-1")
+        c.nodes[1].prefix = old  # It has a new peer with a lower ID, and one with a higher ID.
+        with c:
+            wait_for(lambda: c.nodes[1].call("SET", "k", "v") == "OK", 30, "a write through version 0.3")
+            wait_for(lambda: all("linked=0" not in str(node.info()) for node in c.nodes), 30, "all links")
+            expect("accepted as a peer secret" in c.nodes[0].log_text(), "no warning for %a", secret)
