@@ -84,6 +84,15 @@ static void print_loaded(const struct loader *l)
     if (count_kept_jobs(l) > 0)
         printf("existing " JOB_KINDS " kept: %" PRIu64 " (use --replace to overwrite them)\n", count_kept_jobs(l));
     summary_print_omissions(stdout, "left out:\n", &l->sink->omissions);
+    if (l->sink->n_lines_missing > 0)
+        printf("INCOMPLETE: the source lacks %" PRIu64 " line%s of the export\n", l->sink->n_lines_missing,
+               l->sink->n_lines_missing == 1 ? "" : "s");
+}
+
+void summary_print_warnings(struct sink *s)
+{
+    while (s->n_warnings_printed < s->n_warnings)
+        ctl_say(CTL_OK, "warning: %s", s->warnings[s->n_warnings_printed++].text);
 }
 
 enum ctl_exit summary_print_loaded(const struct ctl *ctl, const struct loader *l)
@@ -97,8 +106,7 @@ enum ctl_exit summary_print_loaded(const struct ctl *ctl, const struct loader *l
     if (s->has_source_been_written)
         ctl_say(CTL_OK, "warning: the source executed writes while it was read, and the copy may lack some of them; "
                         "stop its writers, then import with --replace");
-    for (size_t i = 0; i < s->n_warnings; i++)
-        ctl_say(CTL_OK, "warning: %s", s->warnings[i].text);
+    summary_print_warnings(l->sink);
     if (s->may_lack_values)
         ctl_say(CTL_OK, "warning: " MAY_LACK_VALUES "; if you used that option, import the full output with --replace");
     if (l->users.n_written > 0)
@@ -109,6 +117,10 @@ enum ctl_exit summary_print_loaded(const struct ctl *ctl, const struct loader *l
         return status;
     if (s->wants_only_users)
         return ctl_say(CTL_NO, "the backup has no matching users");
+    if (s->is_empty_file)
+        return ctl_say(CTL_NO,
+                       "the source is empty, so it has no matching keys: either the export selected nothing, or "
+                       "the command that wrote it has failed");
     if (omissions_skipped(&s->omissions) > 0)
         return ctl_say(CTL_NO, "all matching keys were left out");
     return ctl_say(CTL_NO, "the source has no matching keys%s",

@@ -9,3 +9,5 @@
 void summary_print_omissions(FILE *to, const char *heading, const struct omissions *o);
 /* For a loader that has succeeded. Returns the exit status. */
 enum ctl_exit summary_print_loaded(const struct ctl *ctl, const struct loader *l);
+/* Prints the warnings that have not been printed yet, so that those about the source can precede the first write. */
+void summary_print_warnings(struct sink *s);

@@ -1,6 +1,7 @@
 /* contents.c - see contents.h. */
 #include "node/cli/import/contents.h"
 #include <inttypes.h>
+#include <string.h>
 
 const char *content_name(enum content kind)
 {
@@ -17,8 +18,8 @@ const char *contents_text(const struct contents *c, char ret[CONTENTS_TEXT_BYTES
     for (enum content kind = CONTENT_KEYS; kind <= last; kind++) {
         const char *before = kind == CONTENT_KEYS ? "" : kind == last ? " and " : ", ";
         if (kind == CONTENT_KEYS || c->n[kind] > 0)
-            len += (size_t)snprintf(ret + len, CONTENTS_TEXT_BYTES - len, "%s%" PRIu64 " %s", before, c->n[kind],
-                                    content_name(kind));
+            len += (size_t)snprintf(ret + len, CONTENTS_TEXT_BYTES - len, "%s%" PRIu64 " %.*s", before, c->n[kind],
+                                    (int)strlen(content_name(kind)) - (c->n[kind] == 1), content_name(kind));
     }
     return ret;
 }

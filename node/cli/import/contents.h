@@ -21,7 +21,7 @@ struct contents {
 
 /* A plural noun. It is also a field of the JSON output, and never changes. */
 const char *content_name(enum content kind);
-/* "5 keys, 1 queues and 100 jobs": the keys, and the other counts that are not 0. Returns ret. */
+/* "5 keys, 1 queue and 100 jobs": the keys, and the other counts that are not 0. Returns ret. */
 const char *contents_text(const struct contents *c, char ret[CONTENTS_TEXT_BYTES]);
 /* An object with all counts. NULL: out of memory. */
 json_t *contents_json(const struct contents *c);

@@ -508,7 +508,8 @@ static bool check_complete(const struct reading *r)
                         "%s is truncated: the last line of the export is missing (lines read: %" PRIu64
                         "). Copy or export the file again, or use --partial if you removed lines on purpose",
                         r->source->name, m->n_lines);
-    if (m->n_lines < m->n_lines_written)
+    r->sink->n_lines_missing = m->n_lines < m->n_lines_written ? m->n_lines_written - m->n_lines : 0;
+    if (r->sink->n_lines_missing > 0)
         sink_warn(r->sink, "lines_missing",
                   "%.400s has only %" PRIu64 " of the %" PRIu64
                   " lines that were exported; use --partial if you removed lines on purpose",
@@ -527,6 +528,7 @@ bool source_read_json(const struct source *source, struct bytes text, struct sin
     }
     buf_release(&r.scratch);
     json_items_release(&r.items);
+    s->is_empty_file = text.len == 0;
     /* Empty input has no kind. It is usually from a command that has failed. */
     return used > 0 && check_complete(&r) &&
            (text.len == 0 || source_check_options(source, r.has_etcd ? SOURCE_ETCD : SOURCE_JSON, s->job));

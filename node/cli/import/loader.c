@@ -567,9 +567,10 @@ static bool is_empty(struct loader *l)
     return loader_ask(l, false, 0) &&
            (l->reply->n == 0 || job_fail(l->job, JOB_REFUSED,
                                          "the cluster has %" PRId64
-                                         " keys, but a full restore requires an empty cluster. Select the keys to add "
+                                         " key%s, but a full restore requires an empty cluster. Select the keys to add "
                                          "with --prefix, --match or --database; --prefix '' selects all keys%s",
-                                         l->reply->n, l->sink->put_user != NULL ? ", and --only-users none" : ""));
+                                         l->reply->n, l->reply->n == 1 ? "" : "s",
+                                         l->sink->put_user != NULL ? ", and --only-users none" : ""));
 }
 
 /* Clients may have chosen one of those databases: what they wrote is neither dropped nor moved unasked. */

@@ -91,8 +91,8 @@ static void compare(struct scan *scan, const struct resp_value *before, const st
     s->has_source_been_written |= was_written;
     if (was_written || scan->n_listed >= n)
         return;
-    snprintf(why, sizeof why, "%.100s has at least %" PRIu64 " keys, but lists only %" PRIu64 " to this user",
-             scan->reader.dialog->name, n, scan->n_listed);
+    snprintf(why, sizeof why, "%.100s has at least %" PRIu64 " key%s, but lists only %" PRIu64 " to this user",
+             scan->reader.dialog->name, n, n == 1 ? "" : "s", scan->n_listed);
     sink_skip_unnamed(s, OMIT_DENIED, n - scan->n_listed, why);
 }
 

@@ -36,8 +36,10 @@ struct sink {
     bool has_source_been_written; /* A running Redis server executed writes while it was read. */
     bool may_lack_values;         /* All values of an etcd output are empty, as they are with --keys-only. */
     bool is_export;               /* The source has records in the format of `holdfast export`. */
+    bool is_empty_file;
+    uint64_t n_lines_missing; /* According to the marks of an export. */
     struct sink_warning warnings[SINK_WARNINGS_MAX];
-    size_t n_warnings;
+    size_t n_warnings, n_warnings_printed;
 };
 
 /* Is the key wanted? Call it once for each key, because it counts some of those that are not. */

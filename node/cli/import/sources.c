@@ -216,7 +216,9 @@ bool source_read(const struct source *source, struct sink *s)
                               may_have_password(source->name)
                                   ? "the source (not shown, because it may be a mistyped redis:// URL with a password)"
                                   : source->name);
-    bool ok = read_file(source, file, &text, s);
+    struct source named = *source;
+    named.name = file == stdin ? "standard input" : source->name;
+    bool ok = read_file(&named, file, &text, s);
     buf_release(&text);
     fclose(file);
     return ok && sink_end(s);

@@ -57,7 +57,7 @@ def test_export_and_import():
         token = stock_jobs(source.nodes[0])
         source.nodes[0].call("SET", "mail", "a key")
         before = job_holdings(source.nodes[0])
-        holdfast(source, "export", path, says="exported 1 keys, %s to" % CONTENTS)
+        holdfast(source, "export", path, says="exported 1 key, %s to" % CONTENTS)
         for options, kinds in ((("--prefix", "ma"), {None, "queue", "job", "job_attempt", "batch"}), (("--database", 0), {None})):
             lines = [json.loads(line) for line in holdfast(source, "export", *options, stderr=subprocess.DEVNULL).splitlines()]
             expect({line.get("record") for line in lines} == kinds and "bulk" not in str(lines), "export %s", options)
@@ -172,7 +172,7 @@ def test_restore_and_recover():
         token = stock_jobs(source.nodes[0])
         source.nodes[0].call("SET", "k", "v")
         before = job_holdings(source.nodes[0])
-        holdfast(source, "backup", path, says="1 keys, %s in" % CONTENTS)
+        holdfast(source, "backup", path, says="1 key, %s in" % CONTENTS)
 
         node.call("QUEUE", "PUT", "mail", "own")
         holdfast(target, "restore", path, status=5, says="the cluster has a queue, but a full restore requires an empty cluster")

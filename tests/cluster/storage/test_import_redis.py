@@ -108,7 +108,7 @@ def test_servers_without_all_the_data():
         with proxy(r.port, lambda words: r.call("INFO").replace(b"\nloading:0", b"\nloading:1") if words[0] == b"INFO" else None) as port:
             holdfast(c, "import", "redis://127.0.0.1:%d" % port, status=8, says="still loading")
         with proxy(r.port, lambda words: [b"0", []] if words[0] == b"SCAN" else None) as port:
-            holdfast(c, "import", "redis://127.0.0.1:%d" % port, status=8, says="has at least 1 keys, but lists only 0")
+            holdfast(c, "import", "redis://127.0.0.1:%d" % port, status=8, says="has at least 1 key, but lists only 0")
         config = write(os.path.join(c.dir, "sentinel.conf"), b"sentinel monitor m 127.0.0.1 %d 1\n" % r.port)
         with server(c.dir, config, "--sentinel") as sentinel:
             holdfast(c, "import", sentinel.url, status=8, says="is a Sentinel, which has no keys: import from the master instead, such as 127.0.0.1:%d" % r.port)

@@ -16,7 +16,7 @@ def stocked_export(c):
     node = c.nodes[0]
     node.call("MSET", "a", 1, "b", "caf\u00e9")
     node.call("QUEUE", "PUTMANY", "mail", "JOBS", *(word for i in range(100) for word in ("int", i)))
-    holdfast(c, "export", "all.jsonl", says="exported 2 keys, 1 queues and 100 jobs to all.jsonl")
+    holdfast(c, "export", "all.jsonl", says="exported 2 keys, 1 queue and 100 jobs to all.jsonl")
     node.call("FLUSHALL")
     node.call("QUEUE", "DELETE", "mail", "FORCE")
     return read(os.path.join(c.dir, "all.jsonl")).splitlines(keepends=True)
@@ -40,7 +40,7 @@ def test_an_export_that_is_cut_anywhere_is_rejected():
             load(c, whole[:end], status=8)
         load(c, whole.decode().encode("utf-16")[:2001], status=8)
         load(c, gzip.compress(whole)[:-30], status=8)
-        load(c, b"", status=1)
+        load(c, b"", status=1, says="either the export selected nothing")
         expect(c.nodes[0].call("DBSIZE") == 0 and c.nodes[0].call("QUEUE", "INFO", "mail") is None,
                "something was written")
         load(c, b"".join(lines[:43]), "--partial", says="jobs read: 40, written: 40")
@@ -59,10 +59,14 @@ def test_an_export_that_is_saved_again_or_filtered_is_imported():
             said = load(c, content, "--replace", says="jobs read: 100, written: 100")
             expect("warning" not in said and c.nodes[0].call("GET", "b").decode() == "caf\u00e9", "%s", said)
         for kept in (lines[1:], lines[:50] + lines[51:]):
-            load(c, b"".join(kept), says="warning: - has only 102 of the 103 lines that were exported")
+            said = load(c, b"".join(kept), says="warning: standard input has only 102 of the 103 lines")
+            expect("INCOMPLETE: the source lacks 1 line of" in said, "the result looks complete: %s", said)
             expect("warning" not in load(c, b"".join(kept), "--partial"), "a warning despite --partial")
         expect(answer(c, "import", write(os.path.join(c.dir, "in"), b"".join(lines[1:])))["lines_missing"],
                "the JSON output")
+        c.nodes[0].call("ACL", "SETUSER", "reader", "on", ">secret", "%R~*", "+@all")
+        load(c, b"".join(lines[1:]), "--replace", env={"HOLDFAST_USER": "reader", "HOLDFAST_PASSWORD": "secret"},
+             status=5, says="has only 102")  # The warning precedes the first write.
 
 
 def test_released_versions_read_todays_exports():
