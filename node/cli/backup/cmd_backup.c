@@ -110,6 +110,22 @@ static void name_in(const char *folder, char path[PATH_BYTES])
     snprintf(path, PATH_BYTES, "%s/%s", folder, name);
 }
 
+/* `holdfast backup list` has always written a file named "list". */
+static void note_if_verb(struct errand *e, const char *target)
+{
+    static const char *const verbs[] = {"list", "ls",      "status", "show",  "info",   "check",  "create", "save",
+                                        "now",  "restore", "run",    "start", "latest", "delete", "remove", "prune"};
+    for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++) {
+        if (strcasecmp(target, verbs[i]) != 0)
+            continue;
+        progress_end(&e->progress);
+        ctl_say(CTL_OK, "warning: '%s' is not a subcommand, so a NEW BACKUP was written to the file ./%s", target,
+                target);
+        ctl_say(CTL_OK, "to inspect a backup, use 'holdfast backup verify FILE'; 'holdfast status' reports a missing "
+                        "or old backup");
+    }
+}
+
 static void back_up(struct errand *e, const char *target, bool is_folder)
 {
     char path[PATH_BYTES];
@@ -129,6 +145,8 @@ static void back_up(struct errand *e, const char *target, bool is_folder)
     cleanup_set_message("the backup is complete%s",
                         option_given(e->ctl.options, "keep") ? ", but older ones may not have been removed" : "");
     tell_nodes(e);
+    if (!is_folder)
+        note_if_verb(e, target);
     show(e, path);
     if (e->job.fault == JOB_FINE && option_given(e->ctl.options, "keep"))
         prune(e, target, path);

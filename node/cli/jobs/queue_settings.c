@@ -58,6 +58,30 @@ static const struct setting *find_setting(const char *assignment)
     return NULL;
 }
 
+/* Compares the name in `assignment` with `name`, without regard to case, hyphens and underscores. */
+static bool resembles(const char *assignment, const char *name)
+{
+    for (;; assignment++, name++) {
+        assignment += strspn(assignment, "-_");
+        name += strspn(name, "-");
+        if (*name == '\0')
+            return *assignment == '\0' || *assignment == '=';
+        if (strncasecmp(assignment, name, 1) != 0)
+            return false;
+    }
+}
+
+/* The errors of the server name a setting by its word. */
+static enum ctl_exit reject_setting(const char *assignment)
+{
+    const char *value = strchr(assignment, '=');
+    ctl_say(CTL_USAGE, "'%s' is not SETTING=VALUE with a known setting; see 'holdfast help queue config'", assignment);
+    for (const struct setting *s = settings; s < settings + N_SETTINGS; s++)
+        if (resembles(assignment, s->name) || resembles(assignment, s->word))
+            return ctl_say(CTL_USAGE, "did you mean %s%s?", s->name, value != NULL ? value : "=VALUE");
+    return CTL_USAGE;
+}
+
 static enum ctl_exit read_value(const struct setting *s, const char *value, int64_t *ret)
 {
     if (s->is_switch) {
@@ -80,8 +104,7 @@ static enum ctl_exit add_setting(struct job_call *call, const char *assignment, 
     const struct setting *s = find_setting(assignment);
     int64_t n = 0;
     if (s == NULL)
-        return ctl_say(CTL_USAGE, "'%s' is not SETTING=VALUE with a known setting; see 'holdfast help queue config'",
-                       assignment);
+        return reject_setting(assignment);
     if (is_given[s - settings])
         return ctl_say(CTL_USAGE, "the setting %s is given twice", s->name);
     is_given[s - settings] = true;

@@ -317,6 +317,11 @@ static enum ctl_exit cmd_lock(struct ctl *ctl)
 {
     if (is_verb(ctl->argv[0]) && (ctl->options->n_before < 0 || ctl->argc <= 2))
         return run_verb(ctl);
+    if (ctl->options->n_before < 0 && ctl->argc <= 2)
+        return ctl_say(CTL_USAGE,
+                       "unknown subcommand 'lock %s'; to run a command under a lock, use 'holdfast lock NAME "
+                       "[OPTION...] -- COMMAND'",
+                       ctl->argv[0]);
     if (ctl->options->n_before != 2 || ctl->argc < 2) /* "lock" and the name; or the "--" was forgotten. */
         return ctl_usage(ctl->command, NULL);
     return check_limits(ctl->options) ? (enum ctl_exit)run_under_lock(ctl) : CTL_USAGE;

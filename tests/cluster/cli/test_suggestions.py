@@ -26,6 +26,8 @@ def test_commands() -> None:
             ("queue lst", "queue list"), ("lock release l", "lock break"), ("backup restore f", "restore"),
             ("help put", "set"), ("help queue ls", "queue list"), ("put --lease 5 k v", "set")):
         expect(suggested(line)[:1] == [first], "%s: %s", line, errors_of(line))
+    for line in ("lock ls", "lock lsit", "lock release l"):
+        expect(errors_of(line).splitlines()[1] == "Did you mean this?", "%s: %s", line, errors_of(line))
     expect("queue put" in suggested("put"), "a verb without its command is not found")
     expect("redis-cli" in errors_of("hset k f v"), "a Redis command is not recognized")
 
@@ -36,6 +38,7 @@ def test_options() -> None:
             ("status --wa", "--wait or --watch?"), ("status --json", "--output json?"),
             ("set k v --ex 5", "--ttl?"), ("del -recurse a", "--prefix?"), ("get k --nx", "option of 'set'"),
             ("queue cancel q --dead", "--state?"), ("--cacert f ping", "HOLDFAST_CA"),
+            ("queue config q MAXJOBS=5", "max-jobs=5?"), ("queue config q keep_dead 1h", "keep-dead=VALUE?"),
             ("--password=canary ping", "HOLDFAST_PASSWORD"), ("-pcanary ping", "unknown option -p")):
         said = errors_of(line)
         expect(advice in said and "canary" not in said, "%s: %s", line, said)
