@@ -2,7 +2,6 @@
  * the member went down. The peer address is in the Raft configuration, and serves as the fallback. */
 #include "node/health/naming.h"
 #include "node/client/address.h"
-#include "node/client/fields.h"
 #include "node/health/health.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -123,29 +122,20 @@ static bool is_loopback(const char *host)
     return strncmp(host, "127.", 4) == 0 || strcmp(host, "::1") == 0 || strcmp(host, "localhost") == 0;
 }
 
-/* `setup install --into DIR` writes DIR/holdfast.conf or DIR/holdfast-PORT.conf. Nodes are usually installed alike. */
-static bool uses_own_directories(const struct report *r)
-{
-    char file[1024];
-    for (const struct report_node *node = r->nodes; node < r->nodes + r->n_nodes; node++)
-        if (node->up && fields_copy(node->info->bytes, "config_file", file, sizeof file) && file[0] == '/')
-            return strstr(file, "/etc/holdfast/") == NULL && strncmp(strrchr(file, '/'), "/holdfast", 9) == 0;
-    return false;
-}
-
+/* A node that is down cannot report how it was installed, so the advice covers both ways. */
 struct start_advice report_start_advice(const struct report *r, int64_t id, const char *address)
 {
     struct start_advice advice;
     const struct report_member *m = find_member(r, id);
     struct place place = m != NULL ? client_place(m) : place_of(address);
     char port[24] = "";
-    bool is_remote = !is_loopback(place.host), has_directory = uses_own_directories(r);
+    bool is_remote = !is_loopback(place.host);
     if (shares_host(r, &place))
         snprintf(port, sizeof port, " %ld", place.port);
     snprintf(advice.text, sizeof advice.text,
-             "start %.30s on the host %s (on a setup cluster: '%s%s%s%sholdfast setup start%s%s')",
+             "start %.30s on the host %s (on a setup cluster: '%s%s%ssudo holdfast setup start%s'; for a node that was "
+             "installed with --into, omit sudo and add that option)",
              id != 0 ? node_name(id, NULL).text : "the node", place.host, is_remote ? "ssh " : "",
-             is_remote ? place.host : "", is_remote ? " " : "", has_directory ? "" : "sudo ", port,
-             has_directory ? " --into DIR" : "");
+             is_remote ? place.host : "", is_remote ? " " : "", port);
     return advice;
 }

@@ -4,7 +4,7 @@
 #include <stdint.h>
 
 #define NODE_NAME_MAX 300
-#define START_ADVICE_MAX 640
+#define START_ADVICE_MAX 720
 
 struct report;
 

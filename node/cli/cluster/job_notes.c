@@ -65,11 +65,13 @@ static const struct kind {
     int64_t (*count)(const struct resp_value *entry);
     const char *one, *many; /* These follow the count. */
     const char *advice, *cli, *cli_options;
+    const char *condition; /* For a command that not every reader of the note may run. */
 } kinds[] = {
     {QUEUES, dead_jobs, "job is dead", "jobs are dead", "see the errors with", "queue jobs", " --dead"},
     {QUEUES, untaken_jobs, "job is waiting, and no job is active,", "jobs are waiting, and no job is active,",
      "check that a worker runs, and see", "queue show", ""},
-    {QUEUES, paused_jobs, "job is held by a pause", "jobs are held by a pause", "to continue, run", "queue resume", ""},
+    {QUEUES, paused_jobs, "job is held by a pause", "jobs are held by a pause", "to continue, run", "queue resume", "",
+     " as a user that may change the queue"},
     {STOPPED_RUNS, each, "workflow run has stopped and needs a person", "workflow runs have stopped and need a person",
      "see", "workflow show", ""},
     {FAILED_RUNS, each, "workflow run has failed", "workflow runs have failed", "see", "workflow show", ""},
@@ -151,11 +153,12 @@ static void add_note(struct report *r, const struct kind *kind, const struct tal
     else if (kind->listing == QUEUES)
         snprintf(where, sizeof where, " in %" PRId64 " queue%s", t->n_entries, t->n_entries == 1 ? "" : "s");
     report_find(r, FINDING_NOTE, "%" PRId64 " %s%s", t->n_things, t->n_things == 1 ? kind->one : kind->many, where);
+    const char *condition = kind->condition != NULL ? kind->condition : "";
     if (is_named)
-        report_advise(r, "%s 'holdfast %s %s%s'", kind->advice, kind->cli, t->name, kind->cli_options);
+        report_advise(r, "%s 'holdfast %s %s%s'%s", kind->advice, kind->cli, t->name, kind->cli_options, condition);
     else
-        report_advise(r, "run 'holdfast %s', then 'holdfast %s NAME%s'", listings[kind->listing].cli, kind->cli,
-                      kind->cli_options);
+        report_advise(r, "run 'holdfast %s', then 'holdfast %s NAME%s'%s", listings[kind->listing].cli, kind->cli,
+                      kind->cli_options, condition);
 }
 
 static int64_t number(const char *info, const char *field)

@@ -108,7 +108,10 @@ void workflow_note_resumer(const struct ctl *ctl, const struct resp_value *run)
     case RESUMER_WORKER:
         break;
     case RESUMER_PAUSED:
-        ctl_say(CTL_OK, "workflow '%s' waits because queue '%s' is paused; use 'holdfast queue resume'", name, queue);
+        ctl_say(CTL_OK,
+                "workflow '%s' waits because queue '%s' is paused; use 'holdfast queue resume' as a user that may "
+                "change the queue",
+                name, queue);
         break;
     case RESUMER_PROGRAM:
         ctl_say(CTL_OK, "workflow '%s' resumes when a program starts it again", name);

@@ -34,6 +34,11 @@ def test_a_node_that_was_never_reached_is_named_by_its_host():
             expect(not re.search(r"\bn[1256]\b", json.dumps(report)), "an ID looks like a host: %s", report)
 
 
+def test_the_advice_holds_for_any_installation_if_no_node_responds():
+    said = cli.tool(FakeCluster(type("Down", (), {"address": lambda: "127.0.0.1:1"})), "status")[1]
+    expect("'sudo holdfast setup start'; for a node that was installed with --into" in said, "%s", said)
+
+
 def test_a_rejected_change_names_the_host():
     with Cluster(1) as c:
         cli.holdfast(c, "member", "add", "127.0.0.1:1")
@@ -56,7 +61,7 @@ def test_each_user_gets_the_notes_for_its_own_jobs():
                             for team in ("red", "blue", "green"))
         expect("2 jobs are dead in 2 queues; run 'holdfast queue list'" in notes(c), "%s", notes(c))
         expect("1 job is dead in the queue red:mail" in red and "blue" not in red, "%s", red)
-        expect("'holdfast queue resume red:sms'" in red, "%s", red)
+        expect("'holdfast queue resume red:sms' as a user that may change the queue" in red, "%s", red)
         expect("1 job is dead in 1 queue" in blue and "red" not in blue and "\033" not in blue, "%s", blue)
         expect("job" not in green, "%s", green)
         for command in re.findall(r"'holdfast (queue [^']*)'", red):
@@ -94,7 +99,7 @@ def test_the_time_of_a_backup_reaches_a_node_that_was_down():
         cli.holdfast(c, "status", "--wait", "1m", says="- the cluster has never been backed up; ")
         absent = c.followers()[0]
         absent.kill()
-        cli.holdfast(c, "backup", "copy.db")
+        cli.holdfast(c, "backup", "status", says="a NEW BACKUP was written to the file ./status")
         absent.start()
         expect("backed up" not in cli.holdfast(c, "status", "--wait", "1m"), "the note has stayed")
         made = wait_for(lambda: int(absent.info()["last_backup_time"]), 20, "the node to learn of the backup")
