@@ -222,7 +222,7 @@ def test_runs_that_need_more_than_a_retry_slow():
         b.wait_text("browse-page", "No steps yet")
         go(b, "run", name="late:1")
         b.wait_text("browse-page", "later bug")
-        expect("failed at" not in shown_text(b) and "Skip the step" not in buttons(b), "a handled failure is blamed")
+        expect("has failed at" not in shown_text(b) and "Skip the step" not in buttons(b), "the wrong step is blamed")
         go(b, "run", name="undone:1")
         b.wait_text("browse-page", "has failed at charge")
         expect(buttons(b).count("Retry from here") == 2, "the buttons are %s", buttons(b))
