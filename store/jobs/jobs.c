@@ -205,7 +205,7 @@ bool jobs_text_contains(struct family *f, struct bytes text, struct bytes wanted
         for (n_equal = 0;
              n_equal < wanted.len && lower_case(text.base[at + n_equal]) == lower_case(wanted.base[n_equal]);)
             n_equal++;
-    work_add(&f->work, WORK_ELEMENT + steps / 2);
+    work_add(&f->work, WORK_ELEMENT + steps);
     return n_equal == wanted.len;
 }
 

@@ -48,7 +48,7 @@ void queue_scan_reply_cursor(struct family *f, const struct queue_scan *s)
 /* Never stops a match, because earlier jobs have changed already. The lengths of both texts are bounded. */
 static bool charge_match(void *work, uint64_t steps)
 {
-    work_add(work, steps / 2);
+    work_add(work, steps);
     return true;
 }
 
