@@ -79,7 +79,7 @@ def test_many_random_states_slow():
         check_seed(seed)
 
 
-def test_keys_at_the_limits_of_a_request():
+def test_keys_at_the_limits_of_a_request_slow():
     settings = dict(max_key_bytes="1m", max_value_bytes="1m", max_request_bytes="2m")
     with Cluster(1, **settings) as source, wait_level(source).wire(30) as w:
         w.call("SELECT", 2)
