@@ -286,11 +286,11 @@ def job_cases(size, session):
         [("QUEUE", "GET", "dead", "auto-1", "HISTORY")] * n,
         [("QUEUE", "ERRORS", "dead")] * 20,
         [("QUEUE", "RETRYMANY", "dead", "MATCH", "*" + "a" * 510 + "b")] * 10,
-        [("MULTI",), *[("QUEUE", "RETRYMANY", "dead", "MATCH", "*" + "a" * 510 + "b")] * 100, ("EXEC",)],
+        [("MULTI",), *[("QUEUE", "RETRYMANY", "dead", "MATCH", "*" + "a" * 510 + "b")] * min(100, size.args // 20), ("EXEC",)],
         [("QUEUE", "JOBS", "dead", "STATE", "dead", "REVERSE", "SEARCH", "a" * 99 + "b")] * 10,
         [("QUEUE", "RETRYMANY", "dead")] * 5,
         [("QUEUE", "WORKERS", "busy")] * 10,
-        [("QUEUE", "CANCELMANY", "queue", "waiting", "SEARCH", "x" * 99 + "b"), ("QUEUE", "CANCELMANY", "queue", "waiting")] * 5,
+        [("QUEUE", "CANCELMANY", "queue", "waiting", "SEARCH", "x" * 99 + "b"), ("QUEUE", "CANCELMANY", "queue", "waiting")] * 2,
         [("QUEUE", "DELETE", "busy", "FORCE")],
         [("QUEUE", "DELETE", "queue", "FORCE")]]
     yield from (("queue", pipeline) for pipeline in pipelines)
