@@ -193,6 +193,18 @@ def test_every_action():
         expect_no_harm(b)
 
 
+def test_a_question_can_follow_a_declined_one_at_once():
+    with Protected() as c, Browser() as b, c.nodes[0].wire() as w:
+        kill_job(w, "mail", "disk full")
+        open_as(b, c.nodes[0], "default", PASSWORD, "queue?name=mail")
+        click(b, "Retry all")
+        # The browser reports the closing of the first question only after the second one has opened.
+        b.value("%s.click(), %s.click(), new Promise(r => document.getElementById('question').addEventListener("
+                "'close', () => r()))" % (find("#question button", "Back"), find("main button", "Retry all")))
+        confirm(b, "1 dead job", "Retry all")
+        b.wait_text("outcome", "Retried 1 job")
+
+
 FAULTY = """
 local undone = state.define_workflow("undone", function(w)
   w.step("pay", function(step) step.complete(true, function(tx) tx.increment("payments") end) end)

@@ -42,24 +42,22 @@ function input({ name, label: text, value = "", choices, isRequired }) {
   return html("label", {}, text, control);
 }
 
-/** The focus begins on "Back", so that a repeated key press confirms nothing. @param {Action} action @returns {Promise<?Object<string, string>>} */
-function ask({ label: verb, kind, ask: { title, text, fields = [], check } }) {
-  return new Promise((resolve) => {
-    const back = button("Back", () => dialog.close(), { autofocus: "" }), problem = html("p", { class: "trouble bad", role: "alert" });
-    const form = html("form", {}, html("h2", { id: "question-title" }, title), text && html("p", {}, text), fields.map(input), problem,
-      html("div", { class: "actions" }, back, html("button", { class: kind ?? "primary" }, verb.replace(/…$/, ""))));
-    form.onsubmit = (event) => {
-      event.preventDefault();
-      const answers = Object.fromEntries(new FormData(form));
-      problem.textContent = check?.(answers) ?? "";
-      if (problem.textContent) return;
-      resolve(answers);
-      dialog.close();
-    };
-    dialog.onclose = () => resolve(null);
-    dialog.replaceChildren(form);
-    dialog.showModal();
-  });
+/** The focus begins on "Back", so that a repeated key press confirms nothing. @param {Action} action Runs if the user confirms. */
+function ask(action) {
+  const { label: verb, kind, ask: { title, text, fields = [], check } } = action;
+  const back = button("Back", () => dialog.close(), { autofocus: "" }), problem = html("p", { class: "trouble bad", role: "alert" });
+  const form = html("form", {}, html("h2", { id: "question-title" }, title), text && html("p", {}, text), fields.map(input), problem,
+    html("div", { class: "actions" }, back, html("button", { class: kind ?? "primary" }, verb.replace(/…$/, ""))));
+  form.onsubmit = (event) => {
+    event.preventDefault();
+    const answers = Object.fromEntries(new FormData(form));
+    problem.textContent = check?.(answers) ?? "";
+    if (problem.textContent || !dialog.open) return;
+    dialog.close();
+    run(action, answers);
+  };
+  dialog.replaceChildren(form);
+  dialog.showModal();
 }
 
 /** @param {string} tone @param {any} text @param {HTMLElement} control */
@@ -93,10 +91,10 @@ async function run(action, answers) {
 }
 
 /** @param {Action} action */
-async function perform(action) {
+function perform(action) {
   if (running || dialog.open) return;
-  const answers = action.ask ? await ask(action) : {};
-  if (answers) await run(action, answers);
+  if (action.ask) ask(action);
+  else run(action, {});
 }
 
 /** @param {Array<Action | false>} actions @returns {Promise<HTMLElement>} The buttons of those that the user may run. */
