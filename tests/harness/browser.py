@@ -63,8 +63,19 @@ class Browser:
         self.tab = self.call("Target.attachToTarget", targetId=tabs[0]["targetId"], flatten=True)
         for domain in ("Page", "Runtime", "Network", "Log"):
             self.call(domain + ".enable")
-        self.call("Page.navigate", url=url)
-        while not any(e["frame"]["url"] == url.partition("#")[0] for e in self.told("Page.frameNavigated")):
+        self.navigate(url)
+
+    def navigate(self, url=None):
+        """Loads a URL, or reloads the page. Returns after the old page is gone, because that ends any script that runs in it."""
+        first = len(self.events)
+        if url:
+            self.call("Page.navigate", url=url)
+        else:
+            self.call("Page.reload")
+
+        def has_arrived(event):
+            return event.get("method") == "Page.frameNavigated" and (not url or event["params"]["frame"]["url"] == url.partition("#")[0])
+        while not any(map(has_arrived, self.events[first:])):
             self.events.append(self.receive())
 
     def value(self, script):
@@ -74,8 +85,9 @@ class Browser:
 
     def wait(self, script):
         """Until it is true; looked at seldom, for each look costs three processes a turn."""
+        poll = "Promise.resolve(%s).then(result => result || new Promise(r => setTimeout(r, 250, false)))" % script
         try:
-            wait_for(lambda: self.value("(%s) || new Promise(r => setTimeout(r, 250, false))" % script), 30, script)
+            wait_for(lambda: self.value(poll), 30, script)
         except Failed as e:
             raise Failed("%s\n%s\n%s" % (e, self.value("document.body.innerText"), self.complaints())) from None
 

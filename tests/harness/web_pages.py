@@ -13,21 +13,30 @@ def log_in(b: Browser, user: str, password: str) -> None:
     b.press("Enter")
 
 
+def settled(script: str) -> str:
+    """A script that runs another and returns its result. If the URL has changed, it first lets the page handle that."""
+    return """(async () => {
+      const before = location.hash, result = %s;
+      if (location.hash !== before) await new Promise(done => addEventListener('hashchange', done, { once: true }));
+      return result;
+    })()""" % script
+
+
 def go(b: Browser, tab: str, **fields: object) -> None:
     fragment = "#%s?%s" % (tab, urllib.parse.urlencode(fields, quote_via=urllib.parse.quote))
-    b.value("location.hash = %s" % json.dumps(fragment))
+    b.value(settled("location.hash = %s" % json.dumps(fragment)))
 
 
 def find(selector: str, text: str) -> str:
-    """A script for the first element that is up to date and contains the text."""
-    return "[...document.querySelectorAll(%s)].find(e => !e.closest('.outdated') && e.textContent.includes(%s))" % (
-        json.dumps(selector), json.dumps(text))
+    """A script for the first element that contains the text, is up to date, and accepts a click."""
+    is_usable = "!e.closest('.outdated') && getComputedStyle(e).pointerEvents !== 'none'"
+    return "[...document.querySelectorAll(%s)].find(e => e.textContent.includes(%s) && %s)" % (
+        json.dumps(selector), json.dumps(text), is_usable)
 
 
 def click(b: Browser, text: str, selector: str = "main :is(a, button)") -> None:
-    element = find(selector, text)
-    b.wait("!!" + element)
-    b.value(element + ".click()")
+    """Finds and clicks in one script, because a refresh may replace the element between two scripts."""
+    b.wait(settled("(e => (e?.click(), !!e))(%s)" % find(selector, text)))
 
 
 def confirm(b: Browser, question: str, button: str, **answers: str) -> None:
