@@ -78,7 +78,7 @@ def judge(name, function):
         where = "%s:%d: " % (os.path.basename(last[0].filename), last[0].lineno) if last else ""
         print("FAIL %-44s %6.1f s  %s%s" % (name, time.monotonic() - began, where, e))
         return "failed"
-    except Exception:
+    except (Exception, SystemExit):
         print("FAIL %-44s %6.1f s\n%s" % (name, time.monotonic() - began, traceback.format_exc()))
         return "failed"
     print("ok   %-44s %6.1f s  %s" % (name, time.monotonic() - began, note or ""))
