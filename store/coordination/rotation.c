@@ -4,6 +4,7 @@
  *
  * HASH is the new password. A user's hashes are in the order in which they were added, so the old passwords are those
  * before HASH. Removing HASH by hand therefore cancels the rotation, and a password added by hand survives it.
+ * Repeating a password with ACL SETUSER makes it neither old nor new.
  * PROOF is the start of the hash of the password that the host has. A host with the PROOF "-" has no recorded
  * installation, and is listed only for the current rotation. */
 #include "store/coordination/rotation.h"
@@ -13,6 +14,7 @@
 #define NONE "-"
 #define SEARCH_EVERY_MS 1000
 #define RETIRE_BATCH_MAX 100
+#define HASH_BYTES_A_UNIT 4
 
 enum host_state { HOST_CURRENT, HOST_AWAITED, HOST_REJECTED, HOST_OBSOLETE };
 
@@ -26,6 +28,7 @@ struct rotation {
     int64_t deadline_ms;
     struct bytes hash, hosts;
     struct bytes old_hashes; /* Empty: no rotation is in progress. */
+    struct work *work;       /* NULL outside a command. */
 };
 
 static bool is_none(struct bytes word)
@@ -64,6 +67,8 @@ static bool next_host(struct bytes *hosts, struct host *ret)
 
 static bool is_old(const struct rotation *r, struct bytes proof)
 {
+    if (r->work != NULL) /* Also covers the search among the other hashes that may follow. */
+        work_add(r->work, (r->user.text.len - r->user.rights.len) / HASH_BYTES_A_UNIT);
     for (struct bytes text = r->old_hashes, word; user_next_word(&text, &word);)
         if (bytes_have_prefix(bytes_at(word.base + 1, word.len - 1), proof))
             return true;
@@ -170,6 +175,39 @@ static bool save(struct family *f, struct bytes name, struct rotation *r)
     return fits;
 }
 
+/* Adding a hash again moves it to the end. So these rules leave only old hashes before the new one. */
+static void write_order_rules(const struct rotation *before, const struct user *changed, struct user_draft *ret)
+{
+    ret->len = 0;
+    for (int pass = 0; pass < 2; pass++)
+        for (struct bytes text = changed->text, word; user_next_word(&text, &word);)
+            if (user_word_kind(word) == WORD_HASH && bytes_equal(word, before->hash) == (pass == 0) &&
+                !is_old(before, bytes_at(word.base + 1, word.len - 1))) {
+                *(uint8_t *)mempcpy(ret->text + ret->len, word.base, word.len) = ' ';
+                ret->len += word.len + 1;
+            }
+}
+
+void rotation_put_user(struct family *f, struct bytes name, const struct user *before, const struct user *changed)
+{
+    struct user_draft rules, ordered;
+    struct user u = *changed;
+    struct rotation r = before->rotation.len > 0 ? rotation_of(before) : (struct rotation){0};
+    if (r.old_hashes.len == 0) {
+        users_put(f, name, changed);
+        return;
+    }
+    r.work = &f->work;
+    write_order_rules(&r, changed, &rules);
+    if (user_change(changed->text, bytes_at(rules.text, rules.len), &ordered) == NULL)
+        u.text = bytes_at(ordered.text, ordered.len);
+    u.rights = user_parse(u.text).rights;
+    u.nopass = user_parse(u.text).nopass;
+    r = rotation_of(&u);
+    r.work = &f->work;
+    save(f, name, &r); /* The hosts have not grown. If no old password is left, this also erases the deadline. */
+}
+
 /* ---- Ops ---- */
 
 static bool demand(struct family *f, struct bytes name, struct rotation *ret)
@@ -184,6 +222,7 @@ static bool demand(struct family *f, struct bytes name, struct rotation *ret)
         return false;
     }
     *ret = rotation_of(&u);
+    ret->work = &f->work;
     work_add(&f->work, u.rotation.len);
     return true;
 }

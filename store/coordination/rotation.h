@@ -16,6 +16,9 @@ struct rotation_summary {
 /* Also appends the names of the awaited hosts to ret_awaited, each followed by a blank. */
 struct rotation_summary rotation_summarize(const struct user *u, struct buf *ret_awaited);
 
+/* Stores a user whose text ACL SETUSER has changed. A rotation in progress still removes the same passwords. */
+void rotation_put_user(struct family *f, struct bytes name, const struct user *before, const struct user *changed);
+
 /* The leader's knowledge of the next deadline. It is not replicated. Zero-initialize. */
 struct rotation_timer {
     uint64_t users_hash; /* Of the users at the last search. */

@@ -2,6 +2,7 @@
  * user writes the default user's row, too: so that is there if any is, and its version is that of them all. */
 #include "store/coordination/users.h"
 #include "store/base/little.h"
+#include "store/coordination/rotation.h"
 #include <xxhash.h>
 
 static bool is_default(struct bytes name)
@@ -180,12 +181,13 @@ static void users_set(struct family *f, const struct command *c)
         return;
     }
     uint64_t version = *f->revision + 2; /* The row of the default user is written first. */
+    const struct user before = u;
     u.text = bytes_at(draft.text, draft.len);
     if (is_new)
         u.created = f->level >= LEVEL_THIRD ? version : 0;
     if (is_new || draft.narrows)
         u.narrowed = version;
-    users_put(f, c->args[0], &u);
+    rotation_put_user(f, c->args[0], &before, &u);
     outcome_ok(f->out);
 }
 
