@@ -319,7 +319,9 @@ static void keys_randomkey(struct family *f, const struct command *c)
     uint64_t n = rows_total(f->rows, f->keys).count;
     struct keys_random r = {.f = f, .is_limited = f->ready == NULL || f->level >= LEVEL_FOURTH};
     if (n > 0) {
-        r.steps = steps % (n < KEYS_RANDOM_STEPS_MAX ? n : KEYS_RANDOM_STEPS_MAX);
+        /* Each step could pass all the hidden keys of a large database. */
+        bool takes_first = n > KEYS_RANDOM_STEPS_MAX && user_hides_names(f->caller.rights);
+        r.steps = takes_first ? 0 : steps % (n < KEYS_RANDOM_STEPS_MAX ? n : KEYS_RANDOM_STEPS_MAX);
         rows_walk_in(f->rows, f->keys, place, keys_random_each, &r);
     }
     bool again = n > 0 && !r.taken;
