@@ -200,12 +200,14 @@ static uint8_t lower_case(uint8_t byte)
 
 bool jobs_text_contains(struct family *f, struct bytes text, struct bytes wanted)
 {
-    size_t n_equal = 0, steps = 0;
-    for (size_t at = 0; n_equal < wanted.len && at + wanted.len <= text.len; at++, steps += n_equal + 1)
-        for (n_equal = 0;
-             n_equal < wanted.len && lower_case(text.base[at + n_equal]) == lower_case(wanted.base[n_equal]);)
+    size_t n_equal = 0;
+    work_add(&f->work, WORK_ELEMENT);
+    for (size_t at = 0; n_equal < wanted.len && at + wanted.len <= text.len; at++) {
+        n_equal = 0;
+        while (n_equal < wanted.len && lower_case(text.base[at + n_equal]) == lower_case(wanted.base[n_equal]))
             n_equal++;
-    work_add(&f->work, WORK_ELEMENT + steps);
+        work_add(&f->work, n_equal + 1);
+    }
     return n_equal == wanted.len;
 }
 
