@@ -307,7 +307,7 @@ static bool ask_node(lua_State *L, struct script_run *run, const struct bytes *a
 {
     const struct script_node *node = run->f->script_node;
     run->out.len = 0;
-    if (node == NULL || !node->ask(node->ctx, args, n, &run->out))
+    if (node == NULL || !node->ask(node->ctx, run->f->caller.rights, args, n, &run->out))
         return false;
     if (run->out.failed)
         script_stop(L, SCRIPT_STOP_SYSTEM);

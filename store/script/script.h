@@ -60,8 +60,9 @@ struct script_node {
     uint64_t (*elapsed_work)(void *ctx);
     void (*end)(void *ctx);
     uint32_t (*count_subscribers)(void *ctx, struct bytes channel, bool is_shard);
-    /* Appends the outcome of a command with SCRIPT_ASKS_NODE. False: this node cannot run such commands. */
-    bool (*ask)(void *ctx, const struct bytes *args, size_t n, struct outcome_buf *out);
+    /* Appends the outcome of a command with SCRIPT_ASKS_NODE, for a caller with these rights (empty: all).
+     * False: this node cannot run such commands. */
+    bool (*ask)(void *ctx, struct bytes rights, const struct bytes *args, size_t n, struct outcome_buf *out);
 };
 
 /* False: the hash seed of the installed Lua cannot be set, so scripts below feature level 4 might diverge here. */

@@ -147,11 +147,11 @@ static uint32_t on_count_subscribers(void *ctx, struct bytes channel, bool is_sh
     return feed->receivers(feed->ctx, channel, is_shard);
 }
 
-static bool on_ask(void *ctx, const struct bytes *args, size_t n, struct outcome_buf *out)
+static bool on_ask(void *ctx, struct bytes rights, const struct bytes *args, size_t n, struct outcome_buf *out)
 {
     const struct script_guard *g = &((struct cluster *)ctx)->script_guard;
     if (g->ask != NULL)
-        g->ask(g->ask_ctx, args, n, out);
+        g->ask(g->ask_ctx, rights, args, n, out);
     return g->ask != NULL;
 }
 

@@ -26,7 +26,7 @@ struct script_guard {
     struct script_node node; /* For the store. */
     unsigned timeout_ms;
     /* Answers INFO and PUBSUB for a script. NULL: scripts cannot call them. */
-    void (*ask)(void *ctx, const struct bytes *args, size_t n, struct outcome_buf *out);
+    void (*ask)(void *ctx, struct bytes rights, const struct bytes *args, size_t n, struct outcome_buf *out);
     void *ask_ctx;
 
     struct running_script running;

@@ -1,7 +1,7 @@
 /* info.c - INFO. Its sections are in node/server/monitor/info.c. */
 #include "node/server/commands/commands_internal.h"
-#include "node/server/conn/login.h"
 #include "node/server/monitor/info.h"
+#include "store/codec/user.h"
 #include <ctype.h>
 
 /* With expose_job_names, the lines queue_<n> name the queues of all users. */
@@ -24,7 +24,7 @@ static void run_info(struct call *call)
     struct buf text = {0};
     bool as_sentinel = call->facts != NULL && call->facts->sentinel_mode == SENTINEL_MODE_ON;
     info_write(call->server, as_sentinel, call->args + 1, call->n - 1, &text);
-    if (call->conn != NULL && login_hides_names(call->conn) && !login_reads_all_keys(call->conn))
+    if (user_hides_names(call_rights(call)) && !user_may_read_all(call_rights(call)))
         drop_queue_names(&text);
     if (text.failed)
         resp_error(call->out, REPLY_NO_MEMORY);

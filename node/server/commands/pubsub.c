@@ -110,13 +110,13 @@ static void run_sunsubscribe(struct call *call)
 
 /* ---- PUBSUB: of all nodes that are linked ---- */
 
-static bool is_hidden(struct conn *c, enum topic_kind kind, struct bytes name)
+static bool is_hidden(struct bytes rights, enum topic_kind kind, struct bytes name)
 {
-    return c != NULL && login_hides_names(c) && !login_hears(c, kind, name);
+    return user_hides_names(rights) && !login_rights_hear(rights, kind, name);
 }
 
 struct listing {
-    struct conn *conn;
+    struct bytes rights;
     const struct pubsub *own;
     enum topic_kind kind;
     const struct bytes *glob; /* NULL: all */
@@ -126,7 +126,7 @@ struct listing {
 
 static void list_name(struct listing *l, struct bytes channel)
 {
-    if ((l->glob != NULL && !pattern_matches(*l->glob, channel)) || is_hidden(l->conn, l->kind, channel))
+    if ((l->glob != NULL && !pattern_matches(*l->glob, channel)) || is_hidden(l->rights, l->kind, channel))
         return;
     l->n++;
     if (l->out != NULL)
@@ -151,7 +151,7 @@ static void list_others(void *ctx, struct bytes name)
 /* Each once, whoever listens to it. */
 static void list(const struct call *call, struct listing *l)
 {
-    l->conn = call->conn;
+    l->rights = call_rights(call);
     l->own = pubsub_of(call);
     pubsub_each_topic(l->own, false, list_own, l);
     audience_each(&node_listeners(call->node)->audience, l->kind, list_others, l);
@@ -178,7 +178,7 @@ static void put_subscriber_counts(struct call *call, enum topic_kind kind)
         struct bytes name = call->args[i];
         int64_t n = pubsub_n_listeners(pubsub_of(call), kind, name) +
                     audience_listeners(&node_listeners(call->node)->audience, kind, name);
-        resp_int(call->out, is_hidden(call->conn, kind, name) ? 0 : n);
+        resp_int(call->out, is_hidden(call_rights(call), kind, name) ? 0 : n);
     }
 }
 

@@ -20,7 +20,7 @@ static void add_reply(struct outcome_buf *out, const struct resp_value *v)
     }
 }
 
-void scripts_ask_node(void *server, const struct bytes *args, size_t n, struct outcome_buf *out)
+void scripts_ask_node(void *server, struct bytes rights, const struct bytes *args, size_t n, struct outcome_buf *out)
 {
     struct buf reply = {0};
     struct resp_value *value;
@@ -31,6 +31,7 @@ void scripts_ask_node(void *server, const struct bytes *args, size_t n, struct o
                         .args = args,
                         .n = n,
                         .out = &reply,
+                        .script_rights = rights,
                         .proto = 2};
     call.row->run(&call);
     if (!reply.failed && resp_value_parse(reply.text, reply.len, &used, &value) == RESP_VALUE_DONE) {

@@ -1,5 +1,6 @@
 /* call.c - what a connection may not ask of this cluster: for its feature level, or as it poses as a Redis Cluster. */
 #include "node/server/conn/call.h"
+#include "node/server/conn/login.h"
 #include "node/server/dispatch/reply.h"
 #include "node/server/member/node.h"
 #include <stdio.h>
@@ -46,4 +47,9 @@ bool select_target(const struct call *call, const struct bytes *arg, unsigned *r
         return false;
     *ret = (unsigned)database;
     return true;
+}
+
+struct bytes call_rights(const struct call *call)
+{
+    return call->conn != NULL ? login_rights(call->conn) : call->script_rights;
 }

@@ -15,8 +15,12 @@ struct call {
     struct buf *out;
     int proto;
     struct tx *tx;
-    bool in_exec; /* A part of EXEC's reply: it must be written at once. */
+    bool in_exec;               /* A part of EXEC's reply: it must be written at once. */
+    struct bytes script_rights; /* Only if conn is NULL: those of the script's caller. Empty: all. */
 };
+
+/* The rights by which a listing is filtered, whether a client or its script has called the command. */
+struct bytes call_rights(const struct call *call);
 
 /* The database that SELECT is to turn to; false, with the error, when it may not. */
 bool select_target(const struct call *call, const struct bytes *arg, unsigned *ret, char error[ENCODING_ERROR_MAX]);

@@ -228,14 +228,18 @@ void login_answered(struct conn *c, bool is_done)
 
 /* ---- Between requests ---- */
 
-bool login_hears(struct conn *c, enum topic_kind kind, struct bytes name)
+bool login_rights_hear(struct bytes rights, enum topic_kind kind, struct bytes name)
 {
     static const char *const commands[TOPIC_KINDS] = {"subscribe", "psubscribe", "ssubscribe"};
-    struct user u;
-    if (!find(c, &u) || !opens(c->server, &c->login, &u))
-        return false;
     const struct bytes args[] = {bytes_of_text(commands[kind]), name};
-    return user_may_all(&u) || rights_judge(u.rights, commands_match(args, 2), args, 2).reason == DENIED_NOTHING;
+    return rights_judge(rights, commands_match(args, 2), args, 2).reason == DENIED_NOTHING;
+}
+
+bool login_hears(struct conn *c, enum topic_kind kind, struct bytes name)
+{
+    struct user u;
+    return find(c, &u) && opens(c->server, &c->login, &u) &&
+           (user_may_all(&u) || login_rights_hear(u.rights, kind, name));
 }
 
 bool login_may_monitor(struct conn *c, struct user *ret)
@@ -274,10 +278,10 @@ bool login_reads_all_keys(struct conn *c)
     return find(c, &u) && user_may_read_all(u.rights);
 }
 
-bool login_hides_names(struct conn *c)
+struct bytes login_rights(struct conn *c)
 {
     struct user u;
-    return !find(c, &u) || user_hides_names(u.rights);
+    return find(c, &u) ? u.rights : bytes_of_text("-@all " USER_HIDE_NAMES);
 }
 
 static bool has_lapsed(struct conn *c)

@@ -39,6 +39,8 @@ void login_describe_password(struct conn *c, struct encoding *e);
 void login_changes_users(struct conn *c, const struct encoding *e);
 /* It has its answer. */
 void login_answered(struct conn *c, bool is_done);
+/* Do these rights allow subscribing to this channel, or pattern? */
+bool login_rights_hear(struct bytes rights, enum topic_kind kind, struct bytes name);
 /* May it still hear this channel, or pattern? */
 bool login_hears(struct conn *c, enum topic_kind kind, struct bytes name);
 /* Is it still logged in as a user who may run MONITOR? If so, *ret is that user. */
@@ -47,8 +49,8 @@ bool login_may_monitor(struct conn *c, struct user *ret);
 bool login_sees_message(struct conn *c, struct bytes channel, struct bytes message);
 bool login_reads_key(struct conn *c, struct bytes key);
 bool login_reads_all_keys(struct conn *c);
-/* Must listings omit the names that the user has no permission for? */
-bool login_hides_names(struct conn *c);
+/* Valid until the users change. A deleted user has no rights, and sees no names. */
+struct bytes login_rights(struct conn *c);
 /* Close the connection if its user is deleted, or if it waits and its user has lost a permission or its login. Replies
  * that are under way are still sent, so a popped list element is not lost. */
 void login_enforce(struct conn *c);

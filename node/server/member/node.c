@@ -105,7 +105,8 @@ static void on_damaged(void *ctx, const char *why)
 }
 
 void node_on_script_query(struct node *n,
-                          void (*ask)(void *ctx, const struct bytes *args, size_t n, struct outcome_buf *out),
+                          void (*ask)(void *ctx, struct bytes rights, const struct bytes *args, size_t n,
+                                      struct outcome_buf *out),
                           void *ctx)
 {
     n->cluster.script_guard.ask = ask;

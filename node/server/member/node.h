@@ -40,7 +40,8 @@ void node_on_damaged(struct node *n, void (*damaged)(void *ctx), void *ctx);
 
 /* Whom to ask when a script calls INFO or PUBSUB (struct script_node). */
 void node_on_script_query(struct node *n,
-                          void (*ask)(void *ctx, const struct bytes *args, size_t n, struct outcome_buf *out),
+                          void (*ask)(void *ctx, struct bytes rights, const struct bytes *args, size_t n,
+                                      struct outcome_buf *out),
                           void *ctx);
 
 struct requests *node_requests(const struct node *n);
