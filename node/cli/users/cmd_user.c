@@ -98,21 +98,29 @@ static enum ctl_exit check_custom_rules(const char *rules)
     return CTL_OK;
 }
 
-static enum ctl_exit read_permissions(const struct ctl *ctl, struct buf *ret)
+/* `role` and `prefixes` apply unless an option replaces them. `prefixes` is "" for all keys, and NULL for no default. */
+static enum ctl_exit read_permissions(const struct ctl *ctl, enum role role, const char *prefixes, struct buf *ret)
 {
     const struct command_line *o = ctl->options;
-    const char *role = option_text(o, "role"), *prefixes = option_text(o, "prefix"), *custom = option_text(o, "rules");
-    bool has_scope = prefixes != NULL || option_given(o, "all-keys");
-    if (!has_scope && (custom == NULL || role != NULL))
+    const char *given = option_text(o, "prefix"), *custom = option_text(o, "rules");
+    bool has_scope = given != NULL || option_given(o, "all-keys");
+    bool has_role = has_scope || custom == NULL || option_given(o, "role");
+    if (option_given(o, "role"))
+        role = role_by_name(option_text(o, "role"));
+    if (has_scope)
+        prefixes = given != NULL ? given : "";
+    if (has_role && role == ROLE_CUSTOM)
+        return ctl_say(CTL_USAGE, "%s has custom rules, so there is no role to keep; add --role", ctl->argv[1]);
+    if (has_role && prefixes == NULL)
         return ctl_say(CTL_USAGE, "say which names the user may access: --prefix %s: or --all-keys", ctl->argv[1]);
-    if ((prefixes != NULL && role_check_prefixes(prefixes) != CTL_OK) ||
+    if ((given != NULL && role_check_prefixes(given) != CTL_OK) ||
         (custom != NULL && check_custom_rules(custom) != CTL_OK))
         return CTL_USAGE;
-    if (has_scope)
-        role_rules(role != NULL ? role_by_name(role) : ROLE_WORKER, prefixes != NULL ? prefixes : "", ret);
+    if (has_role)
+        role_rules(role, prefixes, ret);
     if (custom != NULL)
         add_rules(ret, custom);
-    return prefixes != NULL ? account_demand_level(ctl, "a user with a prefix") : CTL_OK;
+    return given != NULL ? account_demand_level(ctl, "a user with a prefix") : CTL_OK;
 }
 
 /* Describes what the cluster has stored. */
@@ -157,7 +165,7 @@ static enum ctl_exit add(struct user_call *call)
     struct buf rules = {0};
     struct account anyone;
     add_rules(&rules, "reset on");
-    enum ctl_exit status = read_permissions(call->ctl, &rules);
+    enum ctl_exit status = read_permissions(call->ctl, ROLE_WORKER, NULL, &rules);
     if (status == CTL_OK)
         status = user_files_open(&call->files, call->ctl, call->name, true);
     if (status == CTL_OK)
@@ -178,18 +186,22 @@ static enum ctl_exit add(struct user_call *call)
 
 static enum ctl_exit change(struct user_call *call)
 {
-    struct buf rules = {0};
+    const struct command_line *o = call->ctl->options;
+    struct buf rules = {0}, prefixes = {0};
     struct account a;
     struct path caller;
     enum ctl_exit status = account_demand(call->users, call->name, &a);
     if (status != CTL_OK)
         return status;
-    if (!option_given(call->ctl->options, "role") && !option_given(call->ctl->options, "rules"))
-        return ctl_say(CTL_USAGE, "'user change' replaces all permissions, so it needs --role or --rules");
+    if (!option_given(o, "role") && !option_given(o, "rules") && !option_given(o, "prefix") &&
+        !option_given(o, "all-keys"))
+        return ctl_say(CTL_USAGE, "'user change' needs --role, --prefix, --all-keys or --rules");
     add_rules(&rules, "resetkeys resetchannels -@all");
     if (bytes_begin(a.rules, "hide-names "))
         add_rules(&rules, "show-names");
-    status = read_permissions(call->ctl, &rules);
+    enum role role = role_of(a.rules, &prefixes);
+    status = read_permissions(call->ctl, role, role != ROLE_CUSTOM ? prefixes.text : NULL, &rules);
+    buf_release(&prefixes);
     if (status == CTL_OK)
         status = demand_other_caller(call, &caller);
     if (status == CTL_OK)
@@ -330,8 +342,9 @@ static const struct ctl_verb change_verb = {
     .name = "change", .usage = "NAME", .args_min = 1, .args_max = 1, .run = run,
     .options = OPTIONS(OPTIONS_PERMISSIONS(""), OPTION_DIR),
     .help = {
-        .summary = "Replace the role and the prefixes of a user",
-        .details = "The password and the bundle stay valid.",
+        .summary = "Change the role or the prefixes of a user",
+        .details = "The user keeps its role or its prefixes if you give only the other. --rules on its own replaces "
+                   "both. The password and the bundle stay valid.",
         .omits_output = true,
         .examples = "holdfast user change ann --role admin --prefix billing:"}};
 

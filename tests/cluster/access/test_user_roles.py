@@ -211,3 +211,18 @@ def test_rotations_and_changes_by_hand() -> None:
         w.call("AUTH", "u", "b")
         for line in ["ACL", "INSTALLED", "a b"], ["ACL", "INSTALLED", "x" * 1025], ["ACL", "INSTALLED", ""]:
             says(w, line, "ERR a host")
+
+
+def test_a_change_keeps_what_is_not_given() -> None:
+    with LockedCluster(1) as c:
+        wait_level(c)
+        add(c, "ann", "--prefix", "a:,b:")
+        for words, role, prefixes in (("--role reader", "reader", ["a:", "b:"]), ("--prefix c:", "reader", ["c:"]),
+                                      ("--all-keys", "reader", []), ("--role worker", "worker", [])):
+            holdfast(c, "user", "change", "ann", *words.split(), env=ADMIN)
+            shown = json.loads(holdfast(c, "user", "show", "ann", "--json", env=ADMIN))
+            expect((shown["role"], shown["prefixes"]) == (role, prefixes), "after %s, the user is %s", words, shown)
+        holdfast(c, "user", "change", "ann", env=ADMIN, status=USAGE)
+        holdfast(c, "user", "change", "ann", "--rules", "~a:* +get", env=ADMIN)
+        for words, missing in ("--role reader", "--all-keys"), ("--prefix c:", "--role"):
+            holdfast(c, "user", "change", "ann", *words.split(), env=ADMIN, status=USAGE, says=missing)
