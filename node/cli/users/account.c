@@ -3,6 +3,7 @@
 #include "node/cli/users/role.h"
 #include "node/client/fields.h"
 #include "node/client/leader_conn.h"
+#include "node/settings/secret_forms.h"
 #include "store/base/hex.h"
 #include <inttypes.h>
 #include <openssl/evp.h>
@@ -63,7 +64,7 @@ void account_hash(const char *password, char ret[ACCOUNT_HASH_BYTES])
     *hex_encode(digest, len, ret + 1) = '\0';
 }
 
-int64_t account_find_password(const struct account *a, const char *password)
+static int64_t find_exact_password(const struct account *a, const char *password)
 {
     char hash[ACCOUNT_HASH_BYTES];
     int64_t i = 0;
@@ -74,6 +75,18 @@ int64_t account_find_password(const struct account *a, const char *password)
         i += word.len == strlen(hash) && word.base[0] == '#';
     }
     return -1;
+}
+
+int64_t account_find_password(const struct account *a, const char *password)
+{
+    int64_t position = -1;
+    for (size_t i = 0; position < 0 && i < SECRET_FORMS; i++) {
+        struct buf form = {0};
+        if (secret_form(bytes_of_text(password), i, &form) && buf_append(&form, "", 1))
+            position = find_exact_password(a, form.text);
+        buf_release(&form);
+    }
+    return position;
 }
 
 bool account_has_password(const struct account *a, const char *password)

@@ -22,7 +22,7 @@ enum ctl_exit account_demand(const struct resp_value *list, const char *name, st
 
 /* The rule that adds a password without revealing it. */
 void account_hash(const char *password, char ret[ACCOUNT_HASH_BYTES]);
-/* Returns the position among the user's passwords, from the oldest, or -1. */
+/* Compares as a login does. Returns the position among the user's passwords, from the oldest, or -1. */
 int64_t account_find_password(const struct account *a, const char *password);
 bool account_has_password(const struct account *a, const char *password);
 /* Sets *ret to the reply of ACL HOSTS, or to NULL if the cluster is below feature level 4. */

@@ -2,8 +2,9 @@
  * of a password, so a login tries each of them. */
 #pragma once
 #include "node/server/dispatch/rules.h"
+#include "node/settings/secret_forms.h"
 
-#define PASSWORD_FORMS 9
+#define PASSWORD_FORMS SECRET_FORMS
 
 /* Hashes form `i` of the password. Form 0 is the password as it was sent. Returns false if it has no such form, or
  * if memory has run out. */

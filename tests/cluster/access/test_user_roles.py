@@ -226,3 +226,12 @@ def test_a_change_keeps_what_is_not_given() -> None:
         holdfast(c, "user", "change", "ann", "--rules", "~a:* +get", env=ADMIN)
         for words, missing in ("--role reader", "--all-keys"), ("--prefix c:", "--role"):
             holdfast(c, "user", "change", "ann", *words.split(), env=ADMIN, status=USAGE, says=missing)
+
+
+def test_a_rotation_rejects_another_form_of_the_password() -> None:
+    with LockedCluster(1, requirepass=PASSWORD + "\n") as c:
+        wait_level(c).call("ACL", "SETUSER", "u", "on", ">\ufeff" + PASSWORD + "\r\n")
+        Path(c.dir, "same").write_text(PASSWORD, encoding="utf-8")
+        for user in "default", "u":
+            holdfast(c, "user", "rotate", user, "--now", "--password-file", "same", "--into", "users", env=ADMIN,
+                     status=REFUSED, says="already has the password")
