@@ -2,6 +2,8 @@
  * difference between a bundle and its sources, or in a difference between an old file and its successor. */
 #include "node/cli/setup/hand_edits.h"
 #include "node/cli/setup/client_files.h"
+#include "node/cli/setup/inventory_bundles.h"
+#include "node/settings/settings_file.h"
 #include <inttypes.h>
 #include <openssl/x509v3.h>
 #include <stdlib.h>
@@ -22,6 +24,25 @@ enum ctl_exit hand_edits_save_bundle(const struct inventory *v, const char *name
             "of the directory",
             path.text);
     return file_save_copy(path.text);
+}
+
+/* `holdfast user` keeps a new password in FILE.new until it has written the bundle. */
+enum ctl_exit hand_edits_save_user_bundle(const struct inventory *v, const char *user)
+{
+    char password[BUNDLE_PASSWORD_BYTES_MAX + 1], why[SETTINGS_WHY_MAX];
+    struct path file = inventory_password_path(v, user), bundle = inventory_bundle_path(v, user);
+    struct bundle b;
+    bool has_changed = bundle_peek(&b, bundle.text) && !file_exists(path_format("%s.new", file.text).text) &&
+                       settings_read_secret(file.text, password, sizeof password, why) &&
+                       strcmp(password, b.password) != 0;
+    bundle_release(&b);
+    if (!has_changed)
+        return hand_edits_save_bundle(v, path_format(INVENTORY_USERS "/%s.bundle", user).text);
+    ctl_say(CTL_OK,
+            "warning: %s has changed since the user's bundle was made; the new bundle has that password, but editing "
+            "the file does not change it in the cluster; check it with 'holdfast user show %s'",
+            file.text, user);
+    return file_save_copy(bundle.text);
 }
 
 static void warn_if_changed(const struct inventory *v, const char *name, const char *bundled, struct names *reported)

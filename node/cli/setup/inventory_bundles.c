@@ -94,7 +94,10 @@ static enum ctl_exit write_user_bundles(const struct inventory *v)
         if (suffix == NULL || strcmp(suffix, PASSWORD_SUFFIX) != 0)
             continue;
         struct path user = path_format("%.*s", (int)(suffix - e->d_name), e->d_name);
-        if (bundle_allows_user(user.text) && strcmp(user.text, BUNDLE_USER_DEFAULT) != 0)
+        if (!bundle_allows_user(user.text) || strcmp(user.text, BUNDLE_USER_DEFAULT) == 0)
+            continue;
+        status = hand_edits_save_user_bundle(v, user.text);
+        if (status == CTL_OK)
             status = write_bundle(v, (struct bundle){.user = user.text}, inventory_bundle_path(v, user.text));
     }
     closedir(dir);

@@ -205,3 +205,15 @@ def test_edits_on_a_machine_are_kept_or_reported():
         n1.run("sed -i 's/^metrics_listen.*/metrics_listen = 127.0.0.1:9000/' " + SETTINGS)
         n1.run("holdfast setup move cluster n1 10.79.0.1; holdfast setup install cluster/10.79.0.1.bundle",
                says="metrics_listen from 127.0.0.1:9000 to 10.79.0.1:7601")
+
+
+def test_a_changed_password_of_a_user_is_reported():
+    with Directory() as d:
+        d.setup("create", "n1")
+        (d.path / "users").mkdir()
+        (d.path / "users/shop.password").write_text("first\n")
+        expect("warning" not in d.setup("renew"), "a warning about a new user")
+        (d.path / "users/shop.password").write_text("mine\n")
+        d.setup("renew", says="shop.password has changed")
+        expect('"first"' in d.text("users/shop.bundle.old") and '"mine"' in d.text("users/shop.bundle"), "the bundles")
+        expect("warning" not in d.setup("renew"), "a second warning")
