@@ -294,6 +294,7 @@ static enum ctl_exit cmd_restore(struct ctl *ctl)
 #define OPTION_REPLACE {"replace", .help = "Overwrite what already exists under the same name."}
 #define OPTION_SKIP \
     {"skip", .help = "Leave out and report the keys that cannot be copied intact, instead of failing."}
+#define OPTION_ALLOW_EMPTY {"allow-empty", .help = "Exit with status 0 if the source has nothing to load."}
 #define OPTION_SOURCE_DATABASE \
     {"database", "N", .letter = 'd', .help = "Select only the keys of database N (default: all databases)."}
 
@@ -301,7 +302,7 @@ const struct ctl_command restore_command = {
     .name = "restore", .usage = "FILE", .group = GROUP_BACKUP, .run = cmd_restore, .args_min = 1, .args_max = 1,
     .timeout_ms = BULK_TIMEOUT_MS, .is_local = true, .has_json = true,
     .options = OPTIONS(OPTION_PREFIX_AND_MATCH, OPTION_REPLACE, OPTION_PAUSED, OPTION_SKIP, OPTION_DRY_RUN,
-                       OPTION_SOURCE_DATABASE,
+                       OPTION_ALLOW_EMPTY, OPTION_SOURCE_DATABASE,
                        {"users", .help = "Also restore the users, with their passwords and permissions."},
                        {"only-users", .help = "Restore the users and nothing else. The cluster need not be empty."}),
     .help = {
@@ -323,7 +324,7 @@ const struct ctl_command restore_command = {
         .examples = "holdfast restore backup.db --prefix config --replace\n"
                     "holdfast restore backup.db --prefix config --users --dry-run",
         .exits = "0\tThe keys were restored.\n"
-                 "1\tThe backup has no matching key.\n"
+                 "1\tThe backup has no matching key (see --allow-empty), or all were left out.\n"
                  "4\tThe restore was interrupted. Run the same command again.\n"
                  "8\tFILE is unreadable or corrupt."}};
 
@@ -367,6 +368,7 @@ const struct ctl_command import_command = {
         {"partial", .help = "Accept an export from which you have removed lines. Without this option, an export that "
                             "lacks its last line is rejected as truncated."},
         {"shard", .help = "Accept the RDB or AOF files of one node of a Redis Cluster."},
+        OPTION_ALLOW_EMPTY,
         OPTION_DRY_RUN,
         OPTION_SOURCE_DATABASE),
     .help = {
@@ -393,7 +395,7 @@ const struct ctl_command import_command = {
         .examples = "holdfast import keys.jsonl --dry-run\n"
                     "holdfast import keys.jsonl --replace",
         .exits = "0\tThe keys were imported.\n"
-                 "1\tThe source has no matching key.\n"
+                 "1\tThe source has no matching key (see --allow-empty), or all were left out.\n"
                  "2\tAn option does not apply to this source, or conflicts with its URL.\n"
                  "4\tThe import was interrupted. Run the same command again.\n"
                  "8\tSOURCE is unreadable, invalid or incomplete."}};

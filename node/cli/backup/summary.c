@@ -4,6 +4,8 @@
 #include "node/cli/base/text.h"
 #include <inttypes.h>
 
+#define ALLOW_EMPTY "; if you expect that, use --allow-empty"
+
 void summary_print_omissions(FILE *to, const char *heading, const struct omissions *o)
 {
     for (enum omission reason = 0; reason < OMISSIONS; reason++) {
@@ -115,14 +117,16 @@ enum ctl_exit summary_print_loaded(const struct ctl *ctl, const struct loader *l
                         "'holdfast user rotate NAME'");
     if (l->n > 0 || l->jobs.n > 0 || s->read.n[CONTENT_USERS] > 0)
         return status;
+    if (!s->wants_only_users && omissions_skipped(&s->omissions) > 0)
+        return ctl_say(CTL_NO, "all matching keys were left out");
+    if (option_given(ctl->options, "allow-empty"))
+        return status;
     if (s->wants_only_users)
-        return ctl_say(CTL_NO, "the backup has no matching users");
+        return ctl_say(CTL_NO, "the backup has no matching users" ALLOW_EMPTY);
     if (s->is_empty_file)
         return ctl_say(CTL_NO,
                        "the source is empty, so it has no matching keys: either the export selected nothing, or "
-                       "the command that wrote it has failed");
-    if (omissions_skipped(&s->omissions) > 0)
-        return ctl_say(CTL_NO, "all matching keys were left out");
-    return ctl_say(CTL_NO, "the source has no matching keys%s",
+                       "the command that wrote it has failed" ALLOW_EMPTY);
+    return ctl_say(CTL_NO, "the source has no matching keys%s" ALLOW_EMPTY,
                    s->database >= 0 ? " (--database selects the source database, not the destination)" : "");
 }

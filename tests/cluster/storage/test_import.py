@@ -209,3 +209,15 @@ def test_a_value_that_is_invalid_for_its_type_survives_an_export():
         node.call("FLUSHALL")
         holdfast(c, "import", "all.jsonl")
         expect(len(keys) == 5 and node.call("MGET", *keys) == before, "the values differ")
+
+
+def test_allow_empty():
+    with Cluster(1) as c:
+        holdfast(c, "export", "none.jsonl")
+        holdfast(c, "backup", "none.db")
+        for words in ("import", "none.jsonl"), ("restore", "none.db"), ("restore", "none.db", "--only-users"):
+            holdfast(c, *words, status=1, says="--allow-empty")
+            holdfast(c, *words, "--allow-empty")
+        leased = b'{"header":{},"kvs":[{"key":"L2w=","version":1,"value":"eHl6","lease":7}],"count":1}'
+        path = write(os.path.join(c.dir, "leased.json"), leased)
+        holdfast(c, "import", path, "--skip", "--allow-empty", status=1, says="all matching keys were left out")
