@@ -18,6 +18,11 @@ bool client_has_password(const struct client *c)
     return leader_conn_password(&c->leader_conn) != NULL;
 }
 
+const char *client_bundle_user(const struct client *c)
+{
+    return leader_conn_bundle_user(&c->leader_conn);
+}
+
 struct tls_files client_tls_files(const struct client *c)
 {
     return certs_files(&c->leader_conn.certs);

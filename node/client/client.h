@@ -62,6 +62,9 @@ void client_close(struct client *c); /* NULL is fine. */
 /* True if the client uses CLIENT_NODES_DEFAULT because nothing lists the nodes. */
 bool client_guesses_nodes(const struct client *c);
 bool client_has_password(const struct client *c);
+/* The user whose login comes from the profile, as after installing a user's bundle. NULL: the user is default, or the
+ * password has another source. */
+const char *client_bundle_user(const struct client *c);
 /* The TLS files in use. They live as long as the client. */
 struct tls_files client_tls_files(const struct client *c);
 /* The path of the profile in use, or NULL. */

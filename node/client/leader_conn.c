@@ -90,6 +90,13 @@ const char *leader_conn_password(const struct leader_conn *s)
     return given->is_anonymous ? NULL : given_or_loaded(given->password, s->login.password);
 }
 
+const char *leader_conn_bundle_user(const struct leader_conn *s)
+{
+    const struct client_options *given = client_group_options(s->group);
+    bool is_from_profile = given->password == NULL && given->password_file == NULL && s->login.password[0] != '\0';
+    return is_from_profile && s->login.user[0] != '\0' && strcmp(s->login.user, "default") != 0 ? s->login.user : NULL;
+}
+
 static void explain_wrong_password(struct leader_conn *s, const char *user, const char *password)
 {
     char staged[PATH_MAX];
@@ -100,6 +107,9 @@ static void explain_wrong_password(struct leader_conn *s, const char *user, cons
         snprintf(s->message + len, sizeof s->message - len,
                  " (repeat the interrupted 'holdfast user rotate %.128s', which has left %.150s)",
                  user != NULL ? user : "default", staged);
+    else if (leader_conn_bundle_user(s) != NULL)
+        snprintf(s->message + len, sizeof s->message - len,
+                 " (after a rotation, install the current bundle of the user %.128s)", s->login.user);
 }
 
 static int authenticate(struct leader_conn *s, int node, struct channel *ch, int64_t deadline_ms)

@@ -59,6 +59,8 @@ void leader_conn_init_like(struct leader_conn *ret, const struct leader_conn *li
 bool leader_conn_renew_login(struct leader_conn *s);
 /* NULL: none. */
 const char *leader_conn_password(const struct leader_conn *s);
+/* See client_bundle_user(). */
+const char *leader_conn_bundle_user(const struct leader_conn *s);
 /* One request of C strings and its reply, on a channel to that node. */
 int leader_conn_ask(struct leader_conn *s, int node, struct channel *ch, int argc, const char *const *argv,
                     int64_t deadline_ms, struct resp_value **ret);

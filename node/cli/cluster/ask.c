@@ -109,13 +109,24 @@ bool ask_profile_note(const struct ctl *ctl, char ret[ASK_PROFILE_NOTE_MAX])
     return used != NULL || ignored != NULL;
 }
 
+const struct obstacle *ask_obstacle(const struct ctl *ctl, enum cause cause, bool tls_works)
+{
+    static const struct obstacle old_bundle = {
+        true, "this client's user name or password was rejected",
+        "install the user's current bundle with 'holdfast setup install'; an administrator can check the user with "
+        "'holdfast user show'"};
+    if (cause == CAUSE_WRONG_PASSWORD && client_bundle_user(ctl->client) != NULL)
+        return &old_bundle;
+    return obstacle_from_cause(cause, tls_works);
+}
+
 static const struct obstacle *find_obstacle(const struct ctl *ctl, const struct ask *asks, size_t n)
 {
     bool any_replied = false;
     for (size_t i = 0; i < n; i++)
         any_replied |= asks[i].reply != NULL;
     for (size_t i = 0; i < n; i++) {
-        const struct obstacle *obstacle = obstacle_from_cause(asks[i].cause, any_replied);
+        const struct obstacle *obstacle = ask_obstacle(ctl, asks[i].cause, any_replied);
         if (obstacle != NULL)
             return obstacle;
     }

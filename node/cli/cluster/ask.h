@@ -1,6 +1,7 @@
 /* ask.h - one request to many nodes at the same time, so that those that are silent cost their deadline once. */
 #pragma once
 #include "node/cli/base/ctl.h"
+#include "node/health/obstacle.h"
 
 struct ask {
     const char *address;      /* host:port, borrowed */
@@ -18,6 +19,8 @@ void ask_release(struct ask *asks, size_t n);
 bool ask_got_error(const struct ask *ask);
 /* What a node did that sent no reply to the request, such as "does not respond". */
 const char *ask_failure(const struct ask *ask);
+/* obstacle_from_cause(), with advice that fits the source of this client's login. */
+const struct obstacle *ask_obstacle(const struct ctl *ctl, enum cause cause, bool tls_works);
 #define ASK_PROFILE_NOTE_MAX 400
 /* Says which client profile is in use, or was ignored. False: there is no profile. */
 bool ask_profile_note(const struct ctl *ctl, char ret[ASK_PROFILE_NOTE_MAX]);

@@ -153,14 +153,14 @@ static bool is_missed_by_cluster(const struct report *r, const struct report_nod
 }
 
 /* The name of a node that is down may stop resolving, as that of a pod does, and a proxy may hold its port. */
-static void find_obstacles(struct report *r, bool is_unconfigured)
+static void find_obstacles(const struct ctl *ctl, struct report *r, bool is_unconfigured)
 {
     for (struct report_node *node = r->nodes; node < r->nodes + r->n_nodes; node++) {
         bool may_be_down =
             node->cause == CAUSE_UNRESOLVED || node->cause == CAUSE_WRONG_SERVER || node->cause == CAUSE_CLOSED;
         if (node->up || node->is_stray || (may_be_down && is_missed_by_cluster(r, node)))
             continue;
-        node->obstacle = is_unconfigured ? &obstacle_no_configuration : obstacle_from_cause(node->cause, r->n_up > 0);
+        node->obstacle = is_unconfigured ? &obstacle_no_configuration : ask_obstacle(ctl, node->cause, r->n_up > 0);
     }
 }
 
@@ -210,7 +210,7 @@ int report_gather(const struct ctl *ctl, struct report *ret)
         find_unused_defaults(ret);
     if (guessed)
         drop_strays(ret);
-    find_obstacles(ret, guessed && !any_responded(ret));
+    find_obstacles(ctl, ret, guessed && !any_responded(ret));
     report_conclude(ret);
     judge_own_certificate(ctl, ret);
     char profile[ASK_PROFILE_NOTE_MAX];
