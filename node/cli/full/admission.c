@@ -5,6 +5,7 @@
 #include "node/cli/cluster/ask.h"
 #include "node/cli/cluster/members.h"
 #include "node/cli/base/operator.h"
+#include "node/cli/full/login_advice.h"
 #include "store/base/clock.h"
 #include <inttypes.h>
 #include <poll.h>
@@ -73,13 +74,10 @@ enum ctl_exit admission_check_unused(const struct ctl *ctl, const struct bundle 
 
 /* ---- Joining ---- */
 
-static enum ctl_exit advise_on_login(enum ctl_exit status)
+static enum ctl_exit advise_on_login(const struct ctl *ctl, const struct bundle *b, enum ctl_exit status)
 {
     if (status == CTL_REFUSED)
-        fputs("The node was not started. If the password has changed, write it to DIR/password, run 'holdfast setup "
-              "renew DIR', and install the new bundle.\n"
-              "To log in as another administrator, set HOLDFAST_USER and HOLDFAST_PASSWORD_FILE.\n",
-              stderr);
+        login_advise_join(ctl, b);
     return status;
 }
 
@@ -128,9 +126,10 @@ static enum ctl_exit check_id(const struct members *list, const struct machine *
 
 /* Sets *ret_retry if the cluster may accept the same request soon. A token is valid at the node that created it at
  * once, and at the other nodes a moment later. */
-static enum ctl_exit try_join(const struct ctl *ctl, const struct machine *m, int64_t replaced, bool *ret_retry,
+static enum ctl_exit try_join(const struct ctl *ctl, const struct bundle *b, int64_t replaced, bool *ret_retry,
                               struct join *ret)
 {
+    const struct machine *m = b->node;
     char id[MEMBERS_ID_MAX], old[MEMBERS_ID_MAX];
     struct resp_value *token = NULL, *reply = NULL;
     struct machine_text address = machine_address(m, PORT_PEER);
@@ -140,7 +139,7 @@ static enum ctl_exit try_join(const struct ctl *ctl, const struct machine *m, in
     snprintf(old, sizeof old, "%" PRId64, replaced);
     enum ctl_exit status = ctl_ask(ctl, false, 3, (const char *const[]){"MEMBER", "TOKEN", TOKEN_TTL_S}, NULL, &token);
     if (status != CTL_OK)
-        return advise_on_login(status);
+        return advise_on_login(ctl, b, status);
     const char *const argv[] = {"MEMBER", "JOIN", token->bytes, address.text, "ID", id, "REPLACES", old};
     status =
         token->type == RESP_BULK ? ctl_call(ctl, false, replaced != 0 ? 8 : 6, argv, NULL, &reply) : ctl_surprised();
@@ -156,19 +155,20 @@ static enum ctl_exit try_join(const struct ctl *ctl, const struct machine *m, in
     return status;
 }
 
-static enum ctl_exit join(const struct ctl *ctl, const struct machine *m, struct join *ret)
+static enum ctl_exit join(const struct ctl *ctl, const struct bundle *b, struct join *ret)
 {
+    const struct machine *m = b->node;
     struct members list;
     uint64_t deadline_ms = clock_monotonic_ms() + ctl->timeout_ms;
     enum ctl_exit status = members_get_from_leader(ctl, -1, &list);
     if (status != CTL_OK)
-        return advise_on_login(status);
+        return advise_on_login(ctl, b, status);
     if (check_id(&list, m) != CTL_OK)
         return CTL_REFUSED;
     int64_t replaced = find_replaced(&list, m);
     for (bool retry = true; retry; poll(NULL, 0, retry ? RETRY_MS : 0)) {
         retry = clock_monotonic_ms() < deadline_ms;
-        status = try_join(ctl, m, replaced, &retry, ret);
+        status = try_join(ctl, b, replaced, &retry, ret);
     }
     ret->wants_vote = true;
     ret->replaces = (uint64_t)replaced;
@@ -185,7 +185,7 @@ enum ctl_exit admission_join(const struct ctl *ctl, const struct bundle *b, stru
     operator_sign(asking.client);
     printf("Asking the cluster to admit node %" PRId64 " (timeout: %g s).\n", b->node->id, ctl->timeout_ms / 1000.0);
     fflush(stdout);
-    status = join(&asking, b->node, ret);
+    status = join(&asking, b, ret);
     client_close(asking.client);
     if (status == CTL_UNAVAILABLE)
         fputs("The node was not started: this bundle joins a running cluster, which needs a quorum.\n"

@@ -303,6 +303,7 @@ static enum ctl_exit start(struct install *in)
     struct startup_wish wish = {STARTUP_READY, (int64_t)in->join.replaces, .verify = verify, .arg = in};
     pid_t pid = service_pid(&in->service);
     in->reloads = pid > 0;
+    wish.is_recovered = in->data.is_recovered && in->keeps_data;
     wish.is_foreign = pid == 0 && in->data.is_locked && !in->is_running;
     if (wish.is_foreign) {
         puts("The node was started by other means, and loads a new certificate by itself.");

@@ -6,6 +6,7 @@
 #include "node/cli/cluster/members.h"
 #include "node/cli/full/admission.h"
 #include "node/cli/full/loaded.h"
+#include "node/cli/full/login_advice.h"
 #include "node/cli/setup/client_files.h"
 #include "store/base/clock.h"
 #include <inttypes.h>
@@ -171,7 +172,7 @@ static enum ctl_exit report_done(struct startup *s)
     probe_other_machines(s);
     if (s->silent.n > 0)
         print_silent(s);
-    else
+    if (!login_advise_profile(s->service->layout, s->bundle->node) && s->silent.n == 0)
         printf("Next: %sholdfast status\n", prefix.text);
     return CTL_OK;
 }
@@ -189,14 +190,14 @@ static enum ctl_exit report_tls_failure(const struct startup *s)
                    s->bundle->node->id, s->reason);
 }
 
+/* Renewing a node needs no login, so it succeeds without the user default. A recovery must show that the node serves. */
 static enum ctl_exit report_denial(const struct startup *s)
 {
     print_node(s, "is running, but its state is unknown, because it rejected the profile's login");
     printf("The reply was: %s\n", s->reason);
-    printf("Next: run 'holdfast status' with a valid login. A recovered cluster has the passwords of its backup: "
-           "see docs/operating/runbook.md#all-nodes-are-lost\n");
-    bool is_expected =
-        !loaded_has_other_login(&s->ctl, s->service->layout) && loaded_default_is_disabled(s->bundle->node);
+    login_advise_node(&s->ctl, s->service->layout, s->bundle->node);
+    bool is_expected = !s->wish.is_recovered && !loaded_has_other_login(&s->ctl, s->service->layout) &&
+                       loaded_default_is_disabled(s->bundle->node);
     return s->wish.verify != NULL && !is_expected ? CTL_REFUSED : CTL_OK;
 }
 

@@ -14,8 +14,9 @@ enum startup_goal {
 
 struct startup_wish {
     enum startup_goal goal;
-    int64_t replaced; /* The ID of the node that must leave, or 0. */
-    bool is_foreign;  /* The node was started by other means than the service. */
+    int64_t replaced;  /* The ID of the node that must leave, or 0. */
+    bool is_foreign;   /* The node was started by other means than the service. */
+    bool is_recovered; /* The node starts for the first time, on recovered data. */
     /* May be NULL. Is called once the node has responded, before its state is printed. A failure ends the wait. With
      * this function, a rejected login is a failure too. */
     enum ctl_exit (*verify)(void *arg, bool is_logged_in);

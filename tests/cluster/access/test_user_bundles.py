@@ -213,3 +213,35 @@ def test_no_rotation_locks_out_silently() -> None:
         m.run("HOLDFAST_PROFILE=cluster/client.conf holdfast restore b.db --only-users", says="setup renew DIR")
         m.run("cp -r lost/users cluster/; holdfast setup renew cluster")
         install(m, "w1", "users/t", "--force", says="accepts the login")
+
+
+def test_advice_without_the_user_default() -> None:
+    into, cli = "--into /root/node", "HOLDFAST_PROFILE=/root/node/client.conf holdfast"
+    with Machines("n1", "n4") as m:
+        m.run("holdfast setup create cluster n1")
+        install(m, "n1", "n1", into)
+        wait_for(lambda: "Created" in m.run("holdfast user add shop --prefix shop: || true"), 20, "feature level 4")
+        m.run("holdfast user add ops --role admin --all-keys; holdfast user disable default --user ops")
+        install(m, "n1", "users/ops", into + " --force")
+
+        expect("warning" not in m.run("holdfast user rotate ops --now"), "a rotation counts as an edit")
+        for command, status in ((f"holdfast setup restart {into}", 0), (f"{cli} get k", REFUSED),
+                                (f"holdfast setup install cluster/n1.bundle {into}", REFUSED),
+                                (f"{cli} status", REFUSED), (f"{cli} ping", REFUSED)):
+            said = m.on("n1", command, status, "install the current bundle of the user ops")
+            expect("recovered" not in said and "HOLDFAST_PASSWORD_FILE" not in said, "%s: %s", command, said)
+        expect("bundle" not in m.on("n1", f"HOLDFAST_PASSWORD=wrong {cli} status", REFUSED), "advice on a bundle")
+        install(m, "n1", "users/ops", into)
+
+        m.on("n1", f"{cli} backup b.db; holdfast setup stop {into}")
+        m.reinstall("n1")
+        m.on("n1", "mkdir -p /root/node/data; holdfast recover apply b.db --into /root/node/data --members n1:7501")
+        install(m, "n1", "n1", into, REFUSED, "install an administrator's bundle")
+        m.run("holdfast setup add cluster n4")
+        said = install(m, "n4", "n4", into, REFUSED, "the user default is disabled")
+        expect("If the password has changed" not in said, "the advice is: %s", said)
+        block, = page_blocks()["Install a node without the user default"]
+        for host in "n1", "n4":
+            m.run(block.replace("n4", host).replace("setup install", "setup install " + into),
+                  says="install an administrator's bundle")
+            m.on(host, f"{cli} status --wait 1m")
