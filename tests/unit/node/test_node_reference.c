@@ -216,7 +216,7 @@ static size_t split(char *line, const char *args[ARGS_MAX], size_t lens[ARGS_MAX
 
 struct difference {
     char name[16], command[512], reply[1024];
-    bool used, by_chance; /* by_chance: it need not occur. */
+    bool used;
 };
 
 static struct difference differences[DIFFERENCES_MAX];
@@ -238,7 +238,7 @@ static FILE *open_reference(const char *name)
     return file;
 }
 
-/* Lines "name: command  =>  reply", or "name?: ..." for what chance decides; those that begin with # say why. */
+/* Reads lines of the form "name: command  =>  reply". Lines that begin with # give the reason. */
 static void load_differences(void)
 {
     char line[LINE_MAX_BYTES];
@@ -250,8 +250,7 @@ static void load_differences(void)
             continue;
         assert_true(colon != NULL && arrow != NULL && n_differences < DIFFERENCES_MAX);
         struct difference *d = &differences[n_differences++];
-        d->by_chance = colon[-1] == '?';
-        snprintf(d->name, sizeof d->name, "%.*s", (int)(colon - line) - d->by_chance, line);
+        snprintf(d->name, sizeof d->name, "%.*s", (int)(colon - line), line);
         snprintf(d->command, sizeof d->command, "%.*s", (int)(arrow - colon - 2), colon + 2);
         snprintf(d->reply, sizeof d->reply, "%s", arrow + 6);
     }
@@ -288,11 +287,18 @@ static bool differs_by_design(const char *name, const char *command, const char 
     return found;
 }
 
+/* The list is checked first: a reply that varies from run to run can equal the recorded one, and its line in the list
+ * still counts as used then. */
+static bool is_expected(const char *name, const char *command, const char *reply, const char *recorded)
+{
+    return differs_by_design(name, command, reply) || strcmp(reply, recorded) == 0;
+}
+
 static size_t count_unused(const char *name)
 {
     size_t n = 0;
     for (size_t i = 0; i < n_differences; i++) {
-        if (strcmp(differences[i].name, name) != 0 || differences[i].used || differences[i].by_chance)
+        if (strcmp(differences[i].name, name) != 0 || differences[i].used)
             continue;
         print_error("%s: the difference '%s  =>  %s' does not occur\n", name, differences[i].command,
                     differences[i].reply);
@@ -376,7 +382,7 @@ static bool replay_blocked(struct replay *r, char *line)
     }
     assert_int_equal(strncmp(rest, " <- ", 4), 0);
     read_reply(c, &reply);
-    if (strcmp(reply.bytes, rest + 4) == 0 || differs_by_design(r->name, rest + 4, reply.bytes))
+    if (is_expected(r->name, rest + 4, reply.bytes, rest + 4))
         return true;
     r->n_wrong++;
     print_error("%s: @%s is told\n  Redis: %s\n  ours:  %s\n", r->name, name, rest + 4, reply.bytes);
@@ -401,7 +407,7 @@ static void replay_line(struct replay *r, char *line)
     if (strncmp(command, "BL", 2) == 0 || strncmp(command, "BR", 2) == 0)
         pass_time(r, 1000); /* Nobody else is going to end its wait. */
     read_reply(c, &reply);
-    if (strcmp(reply.bytes, want) == 0 || differs_by_design(r->name, line, reply.bytes))
+    if (is_expected(r->name, line, reply.bytes, want))
         return;
     r->n_wrong++;
     print_error("%s: %s\n  Redis: %s\n  ours:  %s\n", r->name, line, want, reply.bytes);
