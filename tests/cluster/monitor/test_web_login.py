@@ -150,8 +150,12 @@ def test_failed_logins_are_throttled_across_connections():
         port = c.nodes[0].http
         wait_for(lambda: Tab(port).try_login("default", "wrong") == "THROTTLED", 15, "a login to be throttled")
         expect_equal(Tab(port).try_login(), "THROTTLED")
-        with contextlib.closing(Tab(port).send("POST", "/page/api/login", encode(["default", PASSWORD]), "127.0.0.2")) as other:
-            expect_equal(other.getresponse().status, 200)
+        statuses = []
+        for host in "127.0.0.2", "127.0.0.3":  # A host shares the count of 127.0.0.1 if their hashes collide.
+            other = Tab(port).send("POST", "/page/api/login", encode(["default", PASSWORD]), host)
+            with contextlib.closing(other):
+                statuses.append(other.getresponse().status)
+        expect(200 in statuses, "other hosts are throttled too: %s", statuses)
 
 
 def test_a_login_ends():
@@ -204,8 +208,10 @@ def test_password_checks_in_progress_are_limited():
         node = c.nodes[0]
         node.call("CLIENT", "PAUSE", 600000)
         for host, n_sent in [(1, 5), (2, 5), (3, 5), (4, 1)]:  # Each host's last login exceeds a limit.
+            # With a single user name, two hosts whose hashes collide would be throttled before they reach a limit.
+            logins = [encode(["user%d" % i, PASSWORD]) for i in range(n_sent)]
             conns = [waiting.enter_context(contextlib.closing(
-                Tab(node.http).send("POST", "/page/api/login", encode(["default", PASSWORD]), "127.0.0.%d" % host))) for _ in range(n_sent)]
+                Tab(node.http).send("POST", "/page/api/login", login, "127.0.0.%d" % host))) for login in logins]
             answered = select.select([conn.sock for conn in conns], [], [], 60 * PATIENCE)[0]
             expect_equal([conn.getresponse().status for conn in conns if conn.sock in answered], [429])
         waiting.close()
