@@ -5,14 +5,13 @@ import os
 import pty
 import shutil
 import signal
-import socket
 import struct
 import subprocess
 import termios
 import time
 
 import cli
-from cluster import HOLDFAST, PATIENCE, Cluster, expect, wait_for
+from cluster import HOLDFAST, PATIENCE, Cluster, expect, free_ports, wait_for
 from fakes import MIB, fakes
 from faults.network import own_network
 from faults.switch import SwitchedCluster
@@ -152,8 +151,7 @@ def test_all_tell_of_the_same_moment():
 
 
 def unused_address():
-    with socket.create_server(("127.0.0.1", 0)) as s:
-        return "127.0.0.1:%d" % s.getsockname()[1]
+    return "127.0.0.1:%d" % free_ports(1)[0]
 
 
 def test_an_address_left_over_in_the_list():
