@@ -294,6 +294,7 @@ def test_errors_are_classified_by_code():
 def test_wait_is_bounded():
     with Cluster() as c:
         c.nodes[2].kill()
+        c.wait_ready()  # If that node was the leader, the election may take longer than the wait below.
         cli.holdfast(c, "status", "--wait", "300ms", status=1, says="2 of 3 nodes up")
         cli.holdfast(c, "status", "--wait", "1s", "--watch", status=2, says="cannot be used together")
         waiting = cli.begin(c, "status", "--wait", "3m")
