@@ -162,8 +162,8 @@ def test_a_client_that_hangs_up_leaves_the_queue():
             w.close()
             wait_for(lambda left=left: waiting(c.nodes[1], "l") == left, 10, "one fewer waits")
         w = c.nodes[2].wire()
-        w.send("LOCK", "ACQUIRE", "l", session, "WAIT", 300)
         began = time.monotonic()
+        w.send("LOCK", "ACQUIRE", "l", session, "WAIT", 300)
         expect(w.reply() is None, "a wait that ran out")
         took = time.monotonic() - began
         expect(0.28 <= took < 10 * PATIENCE, "a wait of 0.3 s took %.3f s", took)
