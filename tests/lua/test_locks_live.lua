@@ -47,12 +47,19 @@ return {
       .. "or configure event_loop if another coroutine holds it"
     check.returns({ nil, itself, "timeout", n = 3 }, a.with_lock("with", error, 0.05))
     a.unlock("with")
-    check.returns({ nil, "lock 'with' was lost before the function returned", "lost", n = 3 }, a.with_lock("with", "me", 0.2, function(lock)
+    local seen = {}
+    local function outlast(lock)
+      seen.has_run = true
       until_true(function()
         return not lock.alive() and not a.is_locked("with") -- It judges early, the cluster late.
       end, "the end of the lease")
       return "done"
-    end))
+    end
+    until_true(function() -- On a busy machine, the short lease can expire before the function is called.
+      seen.results = context.runtime.pack(a.with_lock("with", "me", 0.2, outlast))
+      return seen.has_run
+    end, "a call of the function")
+    check.equal(seen.results, { nil, "lock 'with' was lost before the function returned", "lost", n = 3 })
   end },
   { "the other dialect names a holder and bounds the hold", function()
     local a = connect()
@@ -67,7 +74,11 @@ return {
     check.returns({ "done" }, b.with_lock("dialect", "you", 60, function()
       return "done"
     end))
-    local _, lock = a.lock("dialect", "me", 0.2)
+    local is_held, lock
+    until_true(function() -- On a busy machine, the short lease can expire before the call returns.
+      is_held, lock = a.lock("dialect", "me", 0.2)
+      return is_held
+    end, "a short lease")
     until_true(function()
       return not lock.alive()
     end, "a lease that ends")
