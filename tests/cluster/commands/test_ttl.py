@@ -4,6 +4,7 @@ import time
 from cluster import Cluster, expect, wait_for
 from expiry import CLOCK_GRAIN_S, LATE_S, watch_until_gone
 from load import GOING_ON_WITHIN_S, Load
+from members import lead
 
 TTL_MS = 1500
 LONG_TTL_MS, PASSED_MS = 4000, 800
@@ -106,7 +107,7 @@ def test_a_node_that_was_just_started_leads():
             node.kill()
             node.start()
             c.wait_ready()
-            wait_for(lambda n=node: c.leader() is n or (c.leader().call("MEMBER", "TRANSFER", n.id) and None), 15, "%s to lead" % node)
+            lead(c, node)
             most = 60000 - (time.monotonic() - answered) * 1000
             left, least = node.call("PTTL", "k"), 60000 - (time.monotonic() - sent) * 1000
             expect(least - 50 < left < most + 500, "%d ms are left, and should be %d to %d", left, least, most)
