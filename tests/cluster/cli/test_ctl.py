@@ -235,7 +235,7 @@ def test_wait():
 def test_changes_are_watched():
     with Cluster() as c:
         c.wait_ready()
-        before = c.leader().call("HISTORY", "", "FROM", 0)[1]
+        before = c.wait_leader().call("HISTORY", "", "FROM", 0)[1]
         gives(c, 0, "set", "w:1", "v")
         gives(c, 0, "incr", "other")
         watch = subprocess.Popen(command_line(c, "watch", "w:", "--from", before), stdout=subprocess.PIPE, text=True)

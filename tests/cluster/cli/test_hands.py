@@ -144,7 +144,7 @@ def test_two_operators_drain_at_once():
             expect(down.wait_exit() == 0 and len(c.up()) == 2, "who is up: %s", c.up())
             down.start()
             c.wait_ready()
-        expect(c.leader().call("GET", "holdfast:drain") is None, "a drain that is over is remembered")
+        expect(c.wait_leader().call("GET", "holdfast:drain") is None, "a drain that is over is remembered")
 
 
 def test_rolling_restart_stops_at_a_node_that_does_not_come_back():
