@@ -127,5 +127,6 @@ def test_signals_while_it_waits_to_join():
         new.process.send_signal(signal.SIGHUP)
         code = new.kill(signal.SIGTERM)
         expect(code == 0, "TERM ended it with %s", code)
+        asked.kill()  # A running node may delete a file between the listing and stat().
         modes = {name: os.stat(os.path.join(c.nodes[0].dir, name)).st_mode & 0o777 for name in os.listdir(c.nodes[0].dir)}
         expect(set(modes.values()) == {0o600}, "others may read: %s", modes)
