@@ -1,6 +1,8 @@
-/* compact.c - forgetting the log behind a checkpoint. The owner's state file is the snapshot: once it is durable at an
- * index, entries up to there are needed only by followers that lag. Some are kept for those, by count and by size; a
- * follower behind even these gets the file. */
+/* compact.c - decides how much of the log stays on disk and in memory.
+ *
+ * The owner's state file is the snapshot. Once it is durable at an index, only followers that lag need the entries up
+ * to that index. They get up to keep_entries and keep_bytes; a follower that is further behind gets the file. While no
+ * follower lags, only a small margin is kept. */
 #include "raft/replica_internal.h"
 #include "raft/debug_log.h"
 #include <assert.h>
@@ -8,24 +10,48 @@
 
 /* So many times what is to be kept: small entries cost little, and each checkpoint writes whole pages. */
 #define COMPACT_ENTRIES_TIMES 16
+#define COMPACT_MARGIN_PART 8 /* Of keep_bytes: kept even if no follower needs it. */
+
+static uint64_t least(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
 
 static uint64_t keep_bytes(const struct replica *r)
 {
-    uint64_t max = log_keep_bytes_max(r->log);
-    return r->keep_bytes < max ? r->keep_bytes : max;
+    return least(r->keep_bytes, log_keep_bytes_max(r->log));
 }
 
-/* The index up to which the log may go: what is kept behind the checkpoint is the smaller of keep_entries and
- * keep_bytes, the latter judged by the log's mean entry size. */
+/* The index up to which no peer needs the log. Only a leader knows how far the others are. Any other node assumes
+ * that a connected peer keeps up: if that is wrong and the node becomes the leader, it sends a snapshot. */
+static uint64_t needed_by_none(const struct replica *r, bool counts_absent_peers)
+{
+    uint64_t index = r->applied;
+    bool leads = r->role == REPLICA_LEADER;
+    for (size_t k = 0; k < r->n_peers; k++) {
+        bool is_present = leads ? replica_hears(r, r->peers[k]) : r->up[k];
+        if (is_present ? leads : counts_absent_peers)
+            index = least(index, replica_match(r, r->peers[k]));
+    }
+    return index;
+}
+
+/* The last index that can go if keep_entries or this many bytes before `index` stay, judged by the mean entry size. */
+static uint64_t index_before(const struct replica *r, uint64_t index, uint64_t bytes)
+{
+    uint64_t n = log_last(r->log) + 1 - log_first(r->log);
+    uint64_t mean = n > 0 ? log_disk_bytes(r->log) / n : 0;
+    uint64_t keep = mean > 0 ? least(r->keep_entries, bytes / mean) : r->keep_entries;
+    return index - least(index, keep);
+}
+
 static uint64_t cut_index(const struct replica *r, uint64_t index)
 {
-    uint64_t n = log_last(r->log) + 1 - log_first(r->log), keep = r->keep_entries;
-    uint64_t mean = n > 0 ? log_disk_bytes(r->log) / n : 0;
-    if (mean > 0 && keep_bytes(r) / mean < keep)
-        keep = keep_bytes(r) / mean;
-    uint64_t cut = index > keep ? index - keep : 0;
-    uint64_t held = snapshot_send_holds(r);
-    return cut < held ? cut : held;
+    uint64_t at_least = index_before(r, index, keep_bytes(r));
+    uint64_t shared = needed_by_none(r, true);
+    shared -= shared > 0; /* The core needs the term of a follower's last entry to continue from there. */
+    uint64_t unneeded = index_before(r, least(index, shared), keep_bytes(r) / COMPACT_MARGIN_PART);
+    return least(unneeded > at_least ? unneeded : at_least, snapshot_send_holds(r));
 }
 
 void replica_checkpoint(struct replica *r, uint64_t index, uint64_t term)
@@ -71,4 +97,10 @@ bool replica_wants_checkpoint(const struct replica *r)
     uint64_t n = log_last(r->log) + 1 - log_first(r->log);
     return behind * 2 > n &&
            (n / COMPACT_ENTRIES_TIMES > r->keep_entries || log_disk_bytes(r->log) > 2 * keep_bytes(r));
+}
+
+void replica_poll_disk(struct replica *r)
+{
+    log_poll(r->log);
+    log_uncache(r->log, needed_by_none(r, false));
 }

@@ -785,11 +785,6 @@ bool replica_has_reserve(const struct replica *r)
     return log_has_reserve(r->log);
 }
 
-void replica_poll_disk(struct replica *r)
-{
-    log_poll(r->log);
-}
-
 bool replica_make_room_to_start(struct io *io)
 {
     return spares_give_to_start(io, START_ROOM_BYTES);

@@ -180,7 +180,8 @@ static const struct config_setting settings[] = {
      "the node uses up to an eighth more.",
      "a quarter of the memory of the machine or the cgroup"},
     {"history_bytes", GROUP_STORAGE, SETTING_BYTES, false, FIELD(history_bytes), 0, 64 * GIB, "16m",
-     "The memory for recent key changes, which HISTORY returns. 0 keeps no history."},
+     "The memory for recent key changes, which HISTORY returns. A change counts as its key plus 24 bytes. 0 keeps no "
+     "history."},
     {"history_value_bytes", GROUP_STORAGE, SETTING_BYTES, false, FIELD(history_value_bytes), 0, 64 * GIB, "16m",
      "The memory for the values of recent key changes, which HISTORY WITHVALUES returns. 0 keeps no values."},
     {"flush_interval_ms", GROUP_STORAGE, SETTING_MS, false, FIELD(flush_interval_ms), 1, 3600000, "300s",
@@ -189,16 +190,17 @@ static const struct config_setting settings[] = {
      "the Raft log before it is acknowledged."},
     {"checkpoint_bytes", GROUP_STORAGE, SETTING_BYTES, false, FIELD(checkpoint_bytes), 1 * MIB, 64 * GIB, "64m",
      "Checkpoint the state file when its SQLite write-ahead log reaches this size."},
-    {"segment_bytes", GROUP_STORAGE, SETTING_BYTES, false, FIELD(segment_bytes), 64 * KIB, 4 * GIB, "64m",
+    {"segment_bytes", GROUP_STORAGE, SETTING_BYTES, false, FIELD(segment_bytes), 64 * KIB, 4 * GIB, "32m",
      "The size of a segment file of the Raft log."},
     {"log_memory_bytes", GROUP_STORAGE, SETTING_BYTES, false, FIELD(log_memory_bytes), 1 * MIB, 64 * GIB, "64m",
-     "The memory for caching recent Raft log entries. The node uses at most a sixteenth of its memory for this cache."},
+     "The memory for caching Raft log entries that a slow follower has yet to receive. The node uses at most a "
+     "sixteenth of its memory for this cache."},
     {"log_keep_entries", GROUP_STORAGE, SETTING_COUNT64, false, FIELD(log_keep_entries), 0, UINT64_MAX / 2, "100000",
      "The number of entries before the last checkpoint that log compaction keeps, so that a follower can catch up "
      "without a snapshot. The lower of log_keep_entries and log_keep_bytes applies."},
     {"log_keep_bytes", GROUP_STORAGE, SETTING_BYTES64, false, FIELD(log_keep_bytes), 0, UINT64_MAX / 2, "256m",
-     "The size of the entries before the last checkpoint that log compaction keeps. Between checkpoints, the log can "
-     "grow to twice this size."},
+     "The size of the entries before the last checkpoint that log compaction keeps for a follower that is down or "
+     "behind. Otherwise it keeps an eighth of this size. Between checkpoints, the log can grow to twice this size."},
     {"snapshot_bytes_per_s", GROUP_STORAGE, SETTING_BYTES64, false, FIELD(snapshot_bytes_per_s), 0, UINT64_MAX / 2,
      "64m",
      "The rate limit, per second, for creating and sending a snapshot, and for creating a backup. 0 disables the "

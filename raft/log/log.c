@@ -15,6 +15,7 @@
 #include <string.h>
 
 #define ROOMY_BYTES (UINT64_C(8) << 30)
+#define CACHE_MARGIN_PART 64 /* Of memory_bytes: lets a new leader send the last entries without reading the disk. */
 #define WATERMARK_SYNC_MS 1000
 #define FULL_AGAIN_MS 100 /* Before what did not fit on the disk is written again. */
 
@@ -256,11 +257,18 @@ static void count_sync(struct log *l)
     histogram_record(&l->sync_times, us);
 }
 
+/* Drops cached entries up to index, but only durable and applied ones, until the cache has at most these bytes. */
+static void evict_to(struct log *l, uint64_t index, size_t bytes)
+{
+    uint64_t last = l->applied < l->durable ? l->applied : l->durable;
+    while (l->cache.bytes > bytes && l->cache.first < l->cache.next && l->cache.first <= last &&
+           l->cache.first <= index)
+        cache_drop_below(&l->cache, l->cache.first + 1);
+}
+
 static void evict(struct log *l)
 {
-    uint64_t free_below = (l->applied < l->durable ? l->applied : l->durable) + 1;
-    while (l->cache.bytes > l->options.memory_bytes && l->cache.first < l->cache.next && l->cache.first < free_below)
-        cache_drop_below(&l->cache, l->cache.first + 1);
+    evict_to(l, UINT64_MAX, l->options.memory_bytes);
 }
 
 /* What of the group became durable and is still in the log; 0: nothing. */
@@ -378,6 +386,8 @@ static void poll_watermark(struct log *l)
 void log_poll(struct log *l)
 {
     poll_watermark(l);
+    if (!l->failed)
+        spares_shed(&l->spares);
     if (l->again_ms == 0 || l->io->ops->now_ms(l->io) < l->again_ms)
         return;
     l->again_ms = 0;
@@ -479,6 +489,11 @@ void log_applied(struct log *l, uint64_t index)
     if (index > l->applied)
         l->applied = index;
     evict(l);
+}
+
+void log_uncache(struct log *l, uint64_t index)
+{
+    evict_to(l, index, l->options.memory_bytes / CACHE_MARGIN_PART);
 }
 
 bool log_pins_more_than(struct log *l, size_t bytes)

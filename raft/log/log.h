@@ -57,7 +57,7 @@ struct log_options {
     struct log_id applied;  /* The owner's state includes the entries up to this one. */
     bool has_peers;         /* Other nodes can supply lost entries. Without peers, a loss is LOG_ECORRUPT. */
     uint64_t past_start;    /* A start that was counted, whatever meta says: this one gets a higher number */
-    uint64_t segment_bytes; /* e.g. 64 MiB; a larger entry gets a larger segment */
+    uint64_t segment_bytes; /* e.g. 32 MiB; a larger entry gets a larger segment */
     size_t memory_bytes;    /* entries kept in memory beyond those not yet durable or applied */
     uint64_t reserve_bytes; /* free space below which log_has_reserve() says no; yes again from a quarter more on */
     unsigned spares;        /* prepared segments kept ready: the disk reserve (2) */
@@ -114,7 +114,7 @@ uint64_t log_last(const struct log *l);    /* Last index appended, durable or no
 uint64_t log_durable(const struct log *l); /* Highest index known to be on disk. */
 /* Term of an entry; also of first - 1 (the base), when known. 0 when not known. */
 uint64_t log_term_at(const struct log *l, uint64_t index);
-/* Now and then: what did not fit on the disk is written again, and the watermark is fsynced. */
+/* Now and then: what did not fit on the disk is written again, the watermark is fsynced, and unused spares go. */
 void log_poll(struct log *l);
 /* The disk is full, and others need some of it to give more back: true when a spare file goes for them. */
 bool log_make_room(struct log *l);
@@ -147,6 +147,8 @@ const struct log_entry *log_get(const struct log *l, uint64_t index);
 int log_read(struct log *l, uint64_t index, struct log_entry *ret);
 /* Entries up to index have been applied: they may leave memory when memory_bytes is exceeded. */
 void log_applied(struct log *l, uint64_t index);
+/* No peer needs the entries up to index soon: they leave memory once they are durable and applied, except for a few. */
+void log_uncache(struct log *l, uint64_t index);
 /* Do the entries that are not yet both durable and applied take more memory than this? bytes >= memory_bytes. */
 bool log_pins_more_than(struct log *l, size_t bytes);
 /* Forget entries up to and including index (a checkpoint holds them): free or recycle whole segments. The node keeps

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define RECYCLED_MAX 8 /* While is_roomy. */
+#define RECYCLED_MAX 16 /* While is_roomy. */
 #define GIVEN_BYTES (4u << 20)
 #define ZEROS_BYTES (64u << 10)
 #define ZEROS_PER_SYNC 4 /* Syncing small pieces keeps the log's own syncs short meanwhile. */
@@ -58,6 +58,7 @@ bool spares_take(struct spares *s, uint64_t *ret_number)
     if (s->n_ready == 0)
         return false;
     *ret_number = s->ready[--s->n_ready];
+    s->taken_ms = s->io->ops->now_ms(s->io);
     return true;
 }
 
@@ -82,16 +83,32 @@ unsigned spares_least(const struct spares *s)
     return s->keep > 4 ? s->keep / 4 : 1;
 }
 
+static bool remove_spare(struct spares *s)
+{
+    if (spares_reserve(s, 1) != 0)
+        return false;
+    s->removals[s->n_removals++] = (struct spares_removal){.number = s->ready[--s->n_ready], .is_spare = true};
+    return true;
+}
+
 bool spares_give(struct spares *s, unsigned least)
 {
     uint64_t bytes = 0;
-    for (; bytes < GIVEN_BYTES && s->n_ready > least && spares_reserve(s, 1) == 0; bytes += s->segment_bytes)
-        s->removals[s->n_removals++] = (struct spares_removal){.number = s->ready[--s->n_ready], .is_spare = true};
+    while (bytes < GIVEN_BYTES && s->n_ready > least && remove_spare(s))
+        bytes += s->segment_bytes;
     if (bytes == 0)
         return false;
     s->held_back = true;
     spares_pump(s);
     return true;
+}
+
+void spares_shed(struct spares *s)
+{
+    if (s->n_ready <= s->keep || s->state != SPARES_IDLE || s->io->ops->now_ms(s->io) < s->taken_ms + SPARES_UNUSED_MS)
+        return;
+    if (remove_spare(s))
+        spares_pump(s);
 }
 
 static void note_spare(void *ctx, const char *name)

@@ -253,16 +253,15 @@ static int tell_free_gib(struct io *io, uint64_t *ret)
     return 0;
 }
 
-static void more_are_recycled_while_there_is_room(void **state)
+static void recycle_many(struct logmodel *m)
 {
-    struct logmodel *m = *state;
     static struct io_ops ops;
     ops = *fakedisk_io(m->d)->ops;
     ops.space = tell_free_gib;
     fakedisk_io(m->d)->ops = &ops;
     free_gib = 100;
     assert_int_equal(logmodel_open(m), 0);
-    while (count_names(m->d, "log-") < 12) {
+    while (count_names(m->d, "log-") < 20) {
         logmodel_append(m, 5);
         fakedisk_run_all(m->d);
         assert_true(log_has_reserve(m->l));
@@ -270,9 +269,36 @@ static void more_are_recycled_while_there_is_room(void **state)
     logmodel_apply(m, log_last(m->l));
     logmodel_cut(m, log_last(m->l));
     fakedisk_run_all(m->d);
-    assert_int_equal(count_names(m->d, "spare-"), 8);
+    assert_int_equal(count_names(m->d, "spare-"), 16);
+}
+
+static void poll_for(struct logmodel *m, uint64_t ms)
+{
+    for (uint64_t passed_ms = 0; passed_ms < ms; passed_ms += 100) {
+        fakedisk_advance(m->d, 100);
+        log_poll(m->l);
+        fakedisk_run_all(m->d);
+    }
+}
+
+static void recycled_files_are_deleted_when_the_log_does_not_need_them(void **state)
+{
+    struct logmodel *m = *state;
+    recycle_many(m);
+    poll_for(m, SPARES_UNUSED_MS - 1000);
+    assert_int_equal(count_names(m->d, "spare-"), 16);
+    poll_for(m, 5000);
+    assert_int_equal(count_names(m->d, "spare-"), 2);
+    assert_true(log_has_reserve(m->l));
+    logmodel_check(m);
+}
+
+static void more_are_recycled_while_there_is_room(void **state)
+{
+    struct logmodel *m = *state;
+    recycle_many(m);
     free_gib = 1;
-    for (int i = 0; i < 10; i++) {
+    for (int i = 0; i < 20; i++) {
         fakedisk_advance(m->d, 100);
         assert_true(log_has_reserve(m->l));
         fakedisk_run_all(m->d);
@@ -541,6 +567,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(cut_while_resetting, setup, teardown),
         cmocka_unit_test_setup_teardown(memory_is_bounded, setup, teardown),
         cmocka_unit_test_setup_teardown(files_are_recycled, setup, teardown),
+        cmocka_unit_test_setup_teardown(recycled_files_are_deleted_when_the_log_does_not_need_them, setup, teardown),
         cmocka_unit_test_setup_teardown(more_are_recycled_while_there_is_room, setup, teardown),
         cmocka_unit_test_setup_teardown(spares_taken_away, setup, teardown),
         cmocka_unit_test_setup_teardown(full_disk, setup, teardown),
