@@ -1,27 +1,59 @@
-/* history.c - changes one behind the other in chunks, each of one or more whole changes; the oldest chunk goes when a
- * new one would be too many. A chunk that goes takes the floor with it to its last revision: another change of that
+/* history.c - changes one behind the other in chunks, each of one or more whole changes; the oldest chunk goes when
+ * they exceed the limit. A chunk that goes takes the floor with it to its last revision: another change of that
  * revision may stand in the next chunk, and is then not read any more, for its revision is not whole. Chunks are small
- * and found from the newest on: nearly all who read follow what happens. */
+ * and found from the newest on: nearly all who read follow what happens.
+ *
+ * A record has a byte for the event, a byte for the database, the revision minus that of the chunk's previous record,
+ * the length of the key, and the key. The two numbers take seven bits to a byte. */
 #include "node/server/events/history.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define CHUNK_BYTES (16u << 10)
-
-struct record {
-    uint64_t revision;
-    const char *event; /* NULL: all keys are gone. */
-    uint32_t key_len;  /* Bytes that follow. */
-    uint8_t database;
-};
+#define HEAD_BYTES_MAX 22 /* Of a record, without its key. Most have 4. */
+#define CHANGE_COST 24    /* What a change counts toward bytes_max, beside its key. */
 
 struct history_chunk {
     struct history_chunk *prev, *next;
     uint64_t last_revision;
-    size_t len, cap;
+    size_t len, cap, cost;
     uint8_t bytes[];
 };
+
+/* Event names are string constants, numbered when they first occur. Number 0 stands for a cleared database. */
+static const char *events[UINT8_MAX + 1];
+
+static bool number_event(const char *event, uint8_t *ret)
+{
+    for (size_t i = 1; i <= UINT8_MAX; i++) {
+        if (events[i] != NULL && events[i] != event)
+            continue;
+        events[i] = event;
+        *ret = (uint8_t)i;
+        return true;
+    }
+    return false;
+}
+
+static uint8_t *put_number(uint8_t *at, uint64_t n)
+{
+    for (; n >= 0x80; n >>= 7)
+        *at++ = (uint8_t)n | 0x80;
+    *at = (uint8_t)n;
+    return at + 1;
+}
+
+static uint64_t take_number(struct history_cursor *c)
+{
+    uint64_t n = 0;
+    for (unsigned shift = 0;; shift += 7) {
+        uint8_t byte = c->chunk->bytes[c->at++];
+        n |= (uint64_t)(byte & 0x7f) << shift;
+        if (byte < 0x80)
+            return n;
+    }
+}
 
 void history_init(struct history *h, size_t bytes_max, uint64_t revision)
 {
@@ -57,7 +89,7 @@ static void drop_first(struct history *h)
     struct history_chunk *c = h->first;
     h->floor = c->last_revision;
     h->first = c->next;
-    h->bytes -= c->cap;
+    h->bytes -= c->cost;
     if (h->first == NULL)
         h->last = NULL;
     else
@@ -68,8 +100,6 @@ static void drop_first(struct history *h)
 static bool grow(struct history *h, size_t need)
 {
     size_t cap = need > CHUNK_BYTES ? need : CHUNK_BYTES;
-    while (h->first != NULL && h->bytes + cap > h->bytes_max)
-        drop_first(h);
     struct history_chunk *c = malloc(sizeof *c + cap);
     if (c == NULL)
         return false;
@@ -79,29 +109,33 @@ static bool grow(struct history *h, size_t need)
     else
         h->first = c;
     h->last = c;
-    h->bytes += cap;
     return true;
 }
 
 void history_add(struct history *h, const struct feed_item *item)
 {
     assert(item->kind == FEED_CHANGE || item->kind == FEED_CLEARED);
-    struct record r = {.revision = item->revision,
-                       .event = item->kind == FEED_CLEARED ? NULL : item->event,
-                       .key_len = (uint32_t)item->key.len,
-                       .database = item->database};
-    size_t need = sizeof r + r.key_len;
+    size_t need = HEAD_BYTES_MAX + item->key.len, cost = CHANGE_COST + item->key.len;
+    uint8_t event = 0;
     history_watchers_changed(&h->watchers, item);
-    if ((h->last == NULL || h->last->cap - h->last->len < need) && !grow(h, need)) {
+    if ((item->kind == FEED_CHANGE && !number_event(item->event, &event)) ||
+        ((h->last == NULL || h->last->cap - h->last->len < need) && !grow(h, need))) {
         history_reset(h, item->revision);
         return;
     }
     struct history_chunk *c = h->last;
-    memcpy(c->bytes + c->len, &r, sizeof r);
-    if (r.key_len > 0)
-        memcpy(c->bytes + c->len + sizeof r, item->key.base, r.key_len);
-    c->len += need;
-    c->last_revision = r.revision;
+    uint8_t *at = c->bytes + c->len;
+    *at++ = event;
+    *at++ = item->database;
+    at = put_number(put_number(at, item->revision - c->last_revision), item->key.len);
+    if (item->key.len > 0)
+        memcpy(at, item->key.base, item->key.len);
+    c->len = (size_t)(at - c->bytes) + item->key.len;
+    c->last_revision = item->revision;
+    c->cost += cost;
+    h->bytes += cost;
+    while (h->first != c && h->bytes > h->bytes_max)
+        drop_first(h);
 }
 
 void history_told(struct history *h, uint64_t revision)
@@ -113,18 +147,19 @@ void history_told(struct history *h, uint64_t revision)
 
 static bool next_of_any(struct history_cursor *c, struct feed_item *ret)
 {
-    struct record r;
     while (c->chunk != NULL && c->at == c->chunk->len)
         *c = (struct history_cursor){.chunk = c->chunk->next};
     if (c->chunk == NULL)
         return false;
-    memcpy(&r, c->chunk->bytes + c->at, sizeof r);
-    *ret = (struct feed_item){.kind = r.event == NULL ? FEED_CLEARED : FEED_CHANGE,
-                              .database = r.database,
-                              .revision = r.revision,
-                              .event = r.event,
-                              .key = {.base = c->chunk->bytes + c->at + sizeof r, .len = r.key_len}};
-    c->at += sizeof r + r.key_len;
+    uint8_t event = c->chunk->bytes[c->at++], database = c->chunk->bytes[c->at++];
+    c->revision += take_number(c);
+    size_t key_len = take_number(c);
+    *ret = (struct feed_item){.kind = event == 0 ? FEED_CLEARED : FEED_CHANGE,
+                              .database = database,
+                              .revision = c->revision,
+                              .event = events[event],
+                              .key = {.base = c->chunk->bytes + c->at, .len = key_len}};
+    c->at += key_len;
     return true;
 }
 

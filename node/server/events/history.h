@@ -28,6 +28,7 @@ struct history {
 struct history_cursor {
     const struct history_chunk *chunk;
     size_t at;
+    uint64_t revision; /* Of the previous record in this chunk, or 0. */
 };
 
 struct history_page {

@@ -108,6 +108,21 @@ static void databases_have_their_own(void **state)
     history_release(&h);
 }
 
+static void large_revisions_and_long_keys_are_kept(void **state)
+{
+    struct history h;
+    char key[200] = "", want[512];
+    (void)state;
+    memset(key, 'k', sizeof key - 1);
+    history_init(&h, BYTES_MAX, 0);
+    add(&h, 127, "set", "");
+    add(&h, 255, "del", key);
+    add(&h, INT64_MAX, "set", "a");
+    snprintf(want, sizeof want, "127 set ;255 del %s;9223372036854775807 set a;", key);
+    reads(&h, "", 1, 9, want, (uint64_t)INT64_MAX + 1);
+    history_release(&h);
+}
+
 /* However much was added, what is read from the floor on is whole, in order, and ends with the newest. */
 static void the_oldest_go_first(void **state)
 {
@@ -193,6 +208,7 @@ int main(void)
         cmocka_unit_test(changes_come_by_revision_and_prefix),
         cmocka_unit_test(a_cleared_state_belongs_to_every_prefix),
         cmocka_unit_test(databases_have_their_own),
+        cmocka_unit_test(large_revisions_and_long_keys_are_kept),
         cmocka_unit_test(the_oldest_go_first),
         cmocka_unit_test(it_begins_anew_behind_a_jump),
         cmocka_unit_test(a_restart_in_order_keeps_it),
