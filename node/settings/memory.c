@@ -12,7 +12,7 @@
 #define SMALL_CACHE_BYTES (32u << 20) /* Unmerged rows may exceed a smaller cache, */
 #define SMALL_CACHE_TIMES 4           /* by up to this factor. */
 #define MAPPED_BYTES_MIN (4 << 20)
-#define HEAP_SLACK_BYTES (16 << 20)
+#define HEAP_SLACK_BYTES (1 << 20)
 #define LOG_PART_OF_MEMORY 16
 #define LOG_PENDING_BYTES_MIN (16u << 20) /* More than three nodes have in flight. */
 #define RESERVED_BYTES (64u << 20) /* Thread stacks and the like: mostly unused, but resource limits count them. */
@@ -99,6 +99,15 @@ uint64_t memory_available(void)
     uint64_t physical = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
     return least(least(physical, memory_cgroup_limit("")),
                  least(resource_limit(RLIMIT_AS), resource_limit(RLIMIT_DATA)));
+}
+
+size_t memory_resident_bytes(void)
+{
+    unsigned long pages = 0, resident = 0;
+    char text[64];
+    if (file_read_text("/proc/self/statm", text, sizeof text) < 0 || sscanf(text, "%lu %lu", &pages, &resident) != 2)
+        return 0;
+    return resident * (size_t)sysconf(_SC_PAGESIZE);
 }
 
 /* By default, glibc comes to keep buffers of up to 32 MiB in the heap of each thread. */

@@ -8,6 +8,8 @@
 uint64_t memory_cgroup_limit(const char *root);
 /* The least of that limit, the process's resource limits and the machine's physical memory. */
 uint64_t memory_available(void);
+/* What this process uses now, or 0 if that cannot be read. */
+size_t memory_resident_bytes(void);
 /* Makes the allocator return large buffers to the system when they are freed. Call it once, at startup. */
 void memory_tune_allocator(void);
 

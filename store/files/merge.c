@@ -271,6 +271,7 @@ static void run(void *ctx, void *job)
         m->rc = measure_space(f, (enum space)i, &m->space_bytes[i]);
     if (m->rc != 0)
         memcpy(m->error, f->error, sizeof m->error);
+    sqlite3_db_release_memory(f->db);
 }
 
 void merger_start(struct merger *f, struct merge *merge)

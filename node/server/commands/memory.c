@@ -1,7 +1,7 @@
 /* memory.c - MEMORY: what monitoring asks a Redis for, answered as far as it means something here. */
 #include "node/server/commands/commands_internal.h"
 #include "node/server/member/node.h"
-#include "node/server/monitor/info.h"
+#include "node/settings/memory.h"
 #include <inttypes.h>
 #include <malloc.h>
 #include <stdio.h>
@@ -14,7 +14,7 @@ static void run_memory_doctor(struct call *call)
     int len = snprintf(text, sizeof text,
                        "This node has %zu bytes resident in memory. The row cache uses %" PRIu64
                        " bytes, of which %" PRIu64 " bytes are not yet written to the state file.\n",
-                       info_resident_bytes(), s.cache_bytes, s.dirty_bytes);
+                       memory_resident_bytes(), s.cache_bytes, s.dirty_bytes);
     resp_verbatim(call->out, call->proto, text, (size_t)len);
 }
 
@@ -41,7 +41,7 @@ static void run_memory_stats(struct call *call)
         const char *name;
         uint64_t n;
     } fields[] = {
-        {"total.allocated", info_resident_bytes()},
+        {"total.allocated", memory_resident_bytes()},
         {"keys.count", s.keys},
         {"dataset.bytes", s.cache_bytes},
         {"dataset.dirty.bytes", s.dirty_bytes},

@@ -377,6 +377,7 @@ static void on_housekeeping(uv_timer_t *h)
     node_tick_saver(n);
     cluster_housekeep(&n->cluster);
     scrub_when_due(n);
+    heap_trim_tick(&n->heap_trim, store_is_busy(n->cluster.store));
     note_healing(n);
     node_keep_users_mark(n);
     node_keep_protection(n);

@@ -13,6 +13,7 @@
 #include "node/server/member/refused_peers.h"
 #include "node/server/member/saver.h"
 #include "node/server/member/round_trips.h"
+#include "node/server/member/heap_trim.h"
 #include "node/server/member/scrubber.h"
 #include "raft/link/link.h"
 #include <stdatomic.h>
@@ -84,6 +85,7 @@ struct node {
     atomic_bool stop_work;
 
     struct scrubber scrubber;
+    struct heap_trim heap_trim;
     struct saver saver;
     struct backup_time backup_time;
     struct damage damage;

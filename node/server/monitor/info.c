@@ -19,6 +19,7 @@
 #include "node/server/monitor/job_census.h"
 #include "node/server/monitor/metrics.h"
 #include "node/server/tls/trust.h"
+#include "node/settings/memory.h"
 #include "store/base/clock.h"
 #include "store/base/file.h"
 #include <inttypes.h>
@@ -59,15 +60,6 @@ static void say(struct facts *f, const char *format, ...)
 static void constant(struct facts *f, const char *line)
 {
     say(f, "%s", line);
-}
-
-size_t info_resident_bytes(void)
-{
-    unsigned long pages = 0, resident = 0;
-    char text[64];
-    if (file_read_text("/proc/self/statm", text, sizeof text) < 0 || sscanf(text, "%lu %lu", &pages, &resident) != 2)
-        return 0;
-    return resident * (size_t)sysconf(_SC_PAGESIZE);
 }
 
 static const struct node_member *leader_of(const struct facts *f)
@@ -158,7 +150,7 @@ static void put_memory(struct facts *f)
 {
     struct rusage usage;
     getrusage(RUSAGE_SELF, &usage);
-    size_t resident = info_resident_bytes();
+    size_t resident = memory_resident_bytes();
     uint64_t peak = (uint64_t)usage.ru_maxrss * 1024;
     if (peak < resident) /* The kernel notes the highest it saw a little late. */
         peak = resident;

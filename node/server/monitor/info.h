@@ -10,5 +10,3 @@ struct server;
 /* The sections named by args (n may be 0) into text. Unknown names give nothing. as_sentinel: the client expects a
  * Redis Sentinel. */
 void info_write(struct server *s, bool as_sentinel, const struct bytes *args, size_t n, struct buf *text);
-/* This process's resident memory, 0 when unknown. */
-size_t info_resident_bytes(void);

@@ -13,6 +13,7 @@
 #include "node/server/monitor/cluster_limits.h"
 #include "node/server/monitor/job_census.h"
 #include "node/server/tls/trust.h"
+#include "node/settings/memory.h"
 #include <dirent.h>
 #include <inttypes.h>
 #include <stdarg.h>
@@ -413,7 +414,7 @@ static void put_process(struct buf *text, const struct server *s)
                   (uint64_t)(u.ru_utime.tv_usec + u.ru_stime.tv_usec);
     head(text, "process_cpu_seconds_total", "counter", "User and system CPU time.");
     say(text, "process_cpu_seconds_total %" PRIu64 ".%06" PRIu64 "\n", us / 1000000, us % 1000000);
-    gauge(text, "process_resident_memory_bytes", "Resident memory.", info_resident_bytes());
+    gauge(text, "process_resident_memory_bytes", "Resident memory.", memory_resident_bytes());
     gauge(text, "process_start_time_seconds", "Unix time at which this node began to accept clients.",
           (uint64_t)server_started_wall_s(s));
     if (n_open > 0)

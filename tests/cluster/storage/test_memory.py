@@ -271,3 +271,18 @@ def test_more_keys_expire_together_than_fit_in_memory_slow() -> None:
         node.start()
         c.wait_ready(60)
         wait_for(lambda: node.info()["keys"] == "0", 300, "all keys to expire")
+
+
+def test_memory_and_disk_space_return_after_a_burst_slow() -> None:
+    def resident_mib(node: Node) -> int:
+        return int(node.info("memory")["used_memory_rss"]) // MIB
+
+    def disk_mib(node: Node) -> int:
+        return sum(path.stat().st_blocks for path in Path(node.dir).iterdir()) * 512 // MIB
+
+    with with_small_nodes(3, 3) as c, wait_level(c).wire(120) as w:
+        for _ in range(8):
+            for first in range(0, 50000, 1000):
+                w.call("MSET", *[word for i in range(first, first + 1000) for word in (i, b"v" * 1000)])
+        w.call("FLUSHALL")
+        wait_for(lambda: all(resident_mib(n) < 60 and disk_mib(n) < 200 for n in c.nodes), 120, "lean nodes")
