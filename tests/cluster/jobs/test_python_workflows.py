@@ -221,3 +221,18 @@ def test_sigterm_suspends_a_run_and_a_crash_repeats_or_stops_its_step():
             same(python.finish(worker, 0 if sent == signal.SIGTERM else -sent), "")
             same(python.run(c, INTERRUPTED), rest)
             wait_for(lambda: run.get().state == ("done" if rest else "stopped"), 20, "the run to end")
+
+
+def test_a_session_runs_a_workflow_with_plain_commands():
+    with Cluster(1) as c, connect(c) as client:
+        with client.session() as session:
+            def block(*command):
+                return holdfast.as_dict(session.write("WORKFLOW", *command, "WAIT", 30000, wait=30))
+
+            held = ("deploy", block("START", "deploy", session.id)["token"])
+            same(block("STEP", *held, 1, "build")["state"], "running")
+            session.write("WORKFLOW", "COMPLETE", *held, 1, "RESULT", "app")
+            same(block("STEP", *held, 1, "build")["result"], "app")
+            session.write("WORKFLOW", "FINISH", *held, 1, "RESULT", "deployed")
+            run = block("START", "deploy", session.id)
+            same((run["state"], run["result"]), ("done", "deployed"))
