@@ -18,7 +18,7 @@ rm -r /root/cluster /etc/holdfast
 
 # Without the backports, apt must refuse the package rather than install it with an unsafe libraft.
 ! grep -q bookworm /etc/os-release || says 'libraft0 \(>= 0.22.1\)' get /new/*.deb
-steps=$(sed -n '/^2\. Copy the packages/,/^3\. /p' /src/docs/operating/installing.md | sed -n '/```sh/,/```$/{/```/!p}')
+steps=$(sed -n '/^Copy the packages to each node/,/^## /p' /src/docs/operating/installing.md | sed -n '/```sh/,/```$/{/```/!p}')
 [ -n "$steps" ]
 for _ in 1 2; do (cd /new && bash -exc "${steps//http:\/\/deb.debian.org\/debian/$1}"); done
 get "${LUAS[@]}"

@@ -125,8 +125,14 @@ def test_page_slow() -> None:
         m.run(leaked)
         expect_refusal(m, "w1", "stale", REFUSED, "WRONGPASS")
 
-        for title in "Change or remove a user", "Custom permissions", "Disable the user default":
-            m.run(*page[title])
+        m.run("""holdfast user list
+            holdfast user change ann --role reader
+            holdfast user change ann --prefix billing:,mail:
+            holdfast user disable ann
+            holdfast user enable ann
+            holdfast user remove ann
+            holdfast user add producer --rules '%W~mail:* +@jobs +@connection +session +once +info'""")
+        m.run(*page["Disable the user default"])
         m.run("holdfast user list; holdfast setup renew cluster", says="disabled")
         install(m, "n1", "n1")
         m.on("n1", "holdfast status --wait 1m")

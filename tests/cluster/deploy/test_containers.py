@@ -88,6 +88,8 @@ def test_a_stateful_set_bootstraps_scales_and_drains_without_the_default_user() 
         check_round_trip(c)
         wait_healthy(c)
 
+        cli(c, "user", "add", "ops", "--role", "admin", "--all-keys", "--into", "/tmp/ops")  # The working directory is read-only.
+        expect(first.container.output("cat", "/tmp/ops/ops.password"), "the password file is empty")
         disable_default_user(first, "p")
         expect(first.container.execute("holdfast", "status").returncode == EXIT_DENIED, "the default user still works")
         c.follow("Disable the default user", password=OPS_PASSWORD)

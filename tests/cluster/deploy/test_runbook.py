@@ -1,8 +1,9 @@
 """Runs the commands of docs/operating/runbook.md, as written, after the incident that each heading describes.
 
-Each code block begins with a comment that names its machines, and the clusters that it is for. Only the values of the
-examples are replaced, as an operator would: host names, node IDs and the log index. The tests named *_slow run every
-recipe twice on every kind of cluster."""
+Each code block begins with a comment that names its machines. The recipes of other pages that the runbook links to are
+run too, and manually configured clusters take the steps of manual-configuration.md in place of `holdfast setup`. Only
+the values of the examples are replaced, as an operator would: host names, node IDs and the log index. The tests named
+*_slow run every recipe twice on every kind of cluster."""
 import json
 import os
 import re
@@ -15,10 +16,15 @@ from manual_blocks import parse, transcript
 from releases import release_build
 from stock import read
 
-RUNBOOK = read(os.path.join(TOP, "docs", "operating", "runbook.md")).decode()
-PAGE = dict(re.findall(r"^## (.*)\n((?:(?!## ).*\n)*)", RUNBOOK, re.MULTILINE))
+
+def sections_of(page):
+    text = read("%s/docs/operating/%s.md" % (TOP, page)).decode()
+    return dict(re.findall(r"^## (.*)\n((?:(?!## ).*\n)*)", text, re.MULTILINE))
+
+
+PAGE, MANUAL, MEMBERSHIP, BACKUPS, UPGRADING = map(sections_of, ("runbook", "manual-configuration", "membership", "backups", "upgrading"))
 BLOCK = re.compile(r"^ *```sh\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
-COMMENT = re.compile(r" *# On (any machine|your workstation|[nm]\d(?:, [nm]\d)*)(?: \((setup|manual|manual, TLS)\))?:\n")
+COMMENT = re.compile(r" *# On (any machine|your workstation|[nm]\d(?:, [nm]\d)*)(?: \((TLS)\))?:\n")
 OWN_VARIABLE = "HOLDFAST_MAX_ARGS=5000"  # The operator's own line in holdfast.env, without a line end.
 SMALL_FILES = "HOLDFAST_SEGMENT_BYTES=256k\nHOLDFAST_DISK_RESERVE_BYTES=1m\n"
 CONF, DATA = "/etc/holdfast/holdfast.conf", "/var/lib/holdfast"
@@ -30,8 +36,18 @@ def steps_of(heading):
     return PAGE[heading] + (PAGE[more[2]].split("\n%s. " % more[1])[1] if more else "")
 
 
+def block_on(machines, commands):
+    return "```sh\n# On %s:\n%s\n```\n" % (machines, commands)
+
+
+def blocks_on(machines, text):
+    """The blocks of a page that names no machines in comments."""
+    return "".join(block_on(machines, commands) for commands in BLOCK.findall(text))
+
+
 class Site(PackagedSite):
     marks = ()  # The marks of the blocks that apply.
+    replacement = change_of_addresses = ""  # The recipes.
     old_release = None  # To go back to; None: the current version.
 
     def start(self):
@@ -77,10 +93,17 @@ class Site(PackagedSite):
             for machine in [self.by_name[WORKSTATION]] if "workstation" in comment[1] else [self.machines[order[int(i) - 1]] for i in numbers]:
                 machine.run(script)
 
+    def adapt(self, recipe):
+        return recipe
+
+    def take_steps(self, recipe, **how):
+        expect(BLOCK.search(recipe), "the recipe has no commands: %s", recipe)
+        self.run_blocks(recipe, **how)
+        self.check()
+
     def follow(self, heading, **how):
         expect(BLOCK.search(PAGE[heading]), "'%s' has no commands", heading)
-        self.run_blocks(steps_of(heading), **how)
-        self.check()
+        self.take_steps(self.adapt(steps_of(heading)), **how)
 
     def check(self):
         status = json.loads(self.holdfast("-o json status --wait 2m 2>/dev/null"))
@@ -92,7 +115,7 @@ class Site(PackagedSite):
                 """ % (self.prefix, i, OWN_VARIABLE, DATA))
 
     def reload(self):
-        """Each node takes an edited setting, and the checks of the unit and of installing.md accept its files."""
+        """Each node takes an edited setting, and the checks of the unit and of the manual accept its files."""
         for machine in self.machines.values():
             before = machine.run("journalctl").count("reload: changed max_clients")
             machine.run("sed -i /^max_clients/d %s; echo max_clients = %d >>%s; systemctl reload holdfast" % (CONF, 500 + before, CONF))
@@ -106,10 +129,20 @@ class Site(PackagedSite):
 
 
 class Plain(Site):
-    """Configured as installing.md describes."""
-    marks = ("manual",)
+    """Configured as manual-configuration.md describes."""
+    replacement = MANUAL["Replace a node"] + MANUAL["Add a node"]
+    change_of_addresses = MANUAL["Change addresses"]
     old_release = "0.1"
     first_version = None
+
+    def adapt(self, recipe):
+        """As in the section "Recover a cluster"."""
+        def by_hand(block):
+            if "holdfast setup replace" in block[1]:
+                return MANUAL["Add a node"].replace("# On n3:", "# On n2, n3:")
+            return block_on("n1", "timeout 10m systemctl start holdfast") if "holdfast setup install" in block[1] else block[0]
+
+        return BLOCK.sub(by_hand, recipe)
 
     def settings(self, i):
         return ["node_id = %d" % i, "listen = n%d:7401" % i, "members = 1=n1:7501,2=n2:7501,3=n3:7501"]
@@ -128,8 +161,8 @@ class Plain(Site):
 
 
 class Secured(Plain):
-    """With TLS for peers and clients as tls.md describes, and a password as authentication.md does."""
-    marks = ("manual", "manual, TLS")
+    """With a password, and with TLS for peers and clients."""
+    marks = ("TLS",)
     old_release = "0.2"
 
     def settings(self, i):
@@ -149,7 +182,7 @@ class Secured(Plain):
 
 
 class Wildcard(Secured):
-    """Listens on all interfaces, as installing.md describes for a host name that resolves to loopback."""
+    """Listens on all interfaces, as the settings reference describes for a host name that resolves to loopback."""
 
     def settings(self, i):
         kept = [line for line in super().settings(i) if not line.startswith("listen")]
@@ -158,7 +191,10 @@ class Wildcard(Secured):
 
 class Setup(Site):
     """Created as setup.md describes. The operator's shell has no variables."""
-    marks = ("setup",)
+    replacement = blocks_on("your workstation", MEMBERSHIP["Replace a node"])
+    change_of_addresses = block_on("your workstation", """for i in 1 2 3; do holdfast setup move cluster n$i m$i; done
+        for i in 1 2 3; do ssh m$i sudo holdfast setup install - <cluster/m$i.bundle; done""") + block_on(
+        "any machine", "holdfast --nodes m1:7401,m2:7401,m3:7401 member relocate --wait 10m")  # membership.md has this in prose.
 
     def create_cluster(self):
         self.run("""holdfast setup create cluster n1 n2 n3
@@ -178,7 +214,7 @@ def one_node(site, lost=3):
     site.lose(lost)
     advice_names(site, "One node is lost", on=order[0])
     unused = max(before.values()) + 1
-    site.follow("One node is lost", order=order, words={"certs 4": "certs %d" % unused, "node-4": "node-%d" % unused})
+    site.take_steps(site.replacement, order=order, words={"certs 4": "certs %d" % unused, "node-4": "node-%d" % unused})
     expect(site.ids() == {**before, lost: unused}, "the members are %s", site.ids())
 
 
@@ -194,7 +230,7 @@ def most_nodes(site, survivor=1):
 
 def backups(site):
     site.machines[1].run("rm -f /srv/backup.db")  # A backup from before a recovery is never replaced.
-    site.follow("Backups")
+    site.take_steps(blocks_on("any machine", BACKUPS["Create a backup"] + BACKUPS["Recover a cluster"]))
 
 
 def all_nodes(site):
@@ -228,7 +264,7 @@ def new_addresses(site):
     for i, node_id in site.ids().items():
         words.update({"certs %d" % i: "certs %d" % node_id, "certs/node-%d" % i: "certs/node-%d" % node_id})
     site.move()
-    site.follow("Addresses change", words=words, old_prefix=old)
+    site.take_steps(site.change_of_addresses, words=words, old_prefix=old)
     site.holdfast("member list", says="%s3:7501" % site.prefix)
 
 
@@ -239,6 +275,7 @@ def wrong_delete(site):
     before = {i: len(machine.run("journalctl")) for i, machine in site.machines.items()}
     site.holdfast("del --prefix jobs: --yes")
     logged = "".join(machine.run("journalctl")[before[i]:] for i, machine in site.machines.items())
+    site.take_steps(blocks_on("any machine", BACKUPS["Restore into a running cluster"]))
     site.follow("Keys were deleted by mistake", words={"4711": re.search(r"after index (\d+)", logged)[1]})
     expect(site.holdfast("get jobs:2") == value, "the write after the backup did not come back")
 
@@ -261,15 +298,14 @@ def bad_upgrade(site):
     for name, program in (("new", HOLDFASTD), ("old", getattr(site, "first_version", None) or HOLDFASTD)):
         os.makedirs("%s/%s" % (site.shared, name), exist_ok=True)
         shutil.copy(program, "%s/%s/holdfast.deb" % (site.shared, name))
-    site.follow("An upgrade goes wrong")
+    site.take_steps(UPGRADING["Upgrade a cluster"] + UPGRADING["Rolling back"])
 
 
-# The sections whose examples do not apply to a running cluster of `holdfast setup`.
+# The sections whose examples operating_pages() does not run.
 NOT_FOR_SETUP = {
-    "health-checks": (),
-    "monitoring": (),
-    "membership": ("Add a node", "Remove a node", "Replace a node", "Change a node's address"),  # As in setup.md.
-    "backups": ("Scheduled backups", "Restore into an empty cluster", "Recover a cluster"),  # Need systemd, or an incident.
+    "monitoring": ("Web UI",),  # test_setup.py runs this and the next.
+    "membership": ("Add a node", "Replace a node", "Change an address", "Remove a node"),
+    "backups": ("Scheduled backups", "Recover a cluster"),  # The first needs systemd, and backups() runs the second.
 }
 
 
@@ -289,7 +325,7 @@ def operating_pages(site):
     n3 = site.machines[3]
     site.run("holdfast setup install cluster/client.bundle; mkdir /srv/backups; holdfast set config:1 a")
     site.run("REDISCLI_AUTH=$(cat cluster/password) redis-cli --tls --cacert cluster/ca.crt -h n1 -p 7401 acl setuser app")
-    for page in ("monitoring", "health-checks", "backups", "membership"):
+    for page in ("monitoring", "backups", "membership"):
         for example in examples_of(page):
             site.run("set -o pipefail\n" + example.replace("ssh mon ", "ssh n3 "))
             if "holdfast drain" in example:
@@ -298,6 +334,10 @@ def operating_pages(site):
             n3.run("install -d -o nobody /run/series\n"
                    "setpriv --reuid nobody prometheus --config.file=/etc/prometheus/prometheus.yml "
                    "--storage.tsdb.path=/run/series &>/run/prometheus.log &")
+    site.run("""set -o pipefail; holdfast backup /srv/backups --keep 48; holdfast restore /srv/backup.db --only-users
+        sqlite3 /srv/backup.db 'SELECT key, value FROM keys WHERE type < 7'
+        grep -v '"key":"config:old' config.jsonl | holdfast import - --partial
+        holdfast member list; holdfast member token; holdfast leader transfer n2""")
     query = "promtool query instant http://localhost:9090 'count(holdfast_ready)'"
     wait_for(lambda: "=> 3 " in n3.run(query, status=None), 60, "Prometheus to scrape all nodes")
     n3.run("curl -sf localhost:9090/api/v1/rules", says="HoldfastNoLeader")
@@ -415,7 +455,7 @@ def test_secured_upgrade_slow():
 
 
 def test_other_operating_pages_on_a_secured_cluster_slow():
-    """The procedures of membership.md, backups.md and authentication.md, and the recipes after them."""
+    """Changes of members, backups and users on a manually configured cluster, and the recipes after them."""
     with Secured() as site:
         n1, n3 = site.machines[1], site.machines[3]
         n1.run("holdfast leader transfer n2; holdfast drain n2")

@@ -1,4 +1,4 @@
-"""`holdfast setup`: the commands of docs/operating/setup.md as written, and the mistakes that operators make with them."""
+"""`holdfast setup`: the commands of docs/operating/setup.md and membership.md as written, and operators' mistakes with them."""
 import json
 import os
 import re
@@ -16,8 +16,8 @@ SNAPSHOT = "find /etc/holdfast /var/lib/holdfast* -type f -exec cksum {} + 2>&1 
 AS_USER = "setpriv --reuid 1234 --regid 1234 %s env HOME=/tmp/user "
 
 
-def page_blocks() -> dict[str, list[str]]:
-    sections = read(TOP + "/docs/operating/setup.md").decode().split("\n## ")[1:]
+def page_blocks(page: str) -> dict[str, list[str]]:
+    sections = read("%s/docs/operating/%s.md" % (TOP, page)).decode().split("\n## ")[1:]
     found = {text.split("\n")[0]: re.findall(r"```sh\n(.*?)```", text, re.S) for text in sections}
     return {title: blocks for title, blocks in found.items() if blocks}
 
@@ -76,22 +76,23 @@ def check_load_balancer(m: Machines) -> None:
 
 
 def test_page() -> None:
-    page = page_blocks()
+    page, membership = page_blocks("setup"), page_blocks("membership")
     with Machines("n1", "n2", "n3", "n4", "n5", "w1") as m:
-        create, installs, status = page.pop("Create the cluster")
+        create, installs = page.pop("Create the cluster")
         m.run(create)
         said = m.run(installs)
         expect(said.count("cannot serve clients") == 1 and said.count("is serving clients") == 2, "the installations said %s", said)
-        m.run(status)
-        m.run(*page.pop("Open the web UI"))
+        m.run(*page_blocks("monitoring")["Web UI"])
         lua, redis = page.pop("Connect clients")
         expect(m.run(lua).endswith("hello\n"), "the Lua worker did not read the key")
         m.run(redis, says="PONG")
         check_protection(m)
-        m.run(*page.pop("Add further names"))
+        m.run("holdfast setup renew cluster --names lb.example.org,n1=192.0.2.1")
+        for host in ("n1", "n2", "n3"):
+            install(m, host)
         check_load_balancer(m)
 
-        add, update = page.pop("Add a machine")
+        add, update = membership["Add a node"]
         m.run(add, says="as a voter")
         expect_healthy(m, "w1", [1, 2, 3, 4])
         m.on("w1", "holdfast --nodes n4 get greeting", REFUSED, "name the profile in HOLDFAST_PROFILE")
@@ -99,19 +100,21 @@ def test_page() -> None:
         m.run(update)
         m.on("w1", "cat /etc/holdfast/client.conf", says="n1:7401,n2:7401,n3:7401,n4:7401\n")
 
-        in_place, elsewhere = page.pop("Replace a machine")
+        in_place, = membership["Replace a node"]
         m.reinstall("n3")
         m.run(in_place)
         m.on("n3", "holdfast setup stop; rm -r /var/lib/holdfast/*")
         m.run(in_place)
-        m.run(elsewhere)
+        m.run("holdfast setup replace cluster n2 n5")
+        install(m, "n5")
         expect_healthy(m, "w1", [1, 4, 6, 7])
         m.rename("n4", "m4")
-        m.run(*page.pop("Change an address"))
-        m.run(*page.pop("Remove a machine"))
+        m.run(*membership["Change an address"])
+        m.run(*membership["Remove a node"])
 
         old = served_certificate(m, "n5")
-        m.run(*page.pop("Renew the certificates"))
+        renew, = page.pop("Renew the certificates")
+        m.run(renew.replace("n2", "n5"))
         wait_for(lambda: served_certificate(m, "n5") == read(m.shared + "/cluster/node-7.crt").decode() != old, 5, "the new certificate is served")
         expect("shutting down" not in m.on("n1", "cat /var/log/holdfast/holdfast.log"), "a renewal restarted the node")
         m.run(*page.pop("Stop and start a node"))
