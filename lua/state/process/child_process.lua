@@ -1,6 +1,6 @@
 --- state/process/child_process.lua - starts `holdfast supervise`, and talks to it through the files of a private directory.
 --
--- docs/internals/child-processes.md describes the files.
+-- docs/internals/client.md describes the files.
 local _ENV = require "state.runtime.standard"()
 local compat = require "state.runtime.compat"
 

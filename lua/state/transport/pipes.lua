@@ -1,6 +1,6 @@
 --- state/transport/pipes.lua - this Lua state's pair of pipes to the bridge process.
 --
--- docs/internals/lua-bridge.md describes the protocol. Two rules keep a dead bridge from harming the host. The request
+-- docs/internals/client.md describes the protocol. Two rules keep a dead bridge from harming the host. The request
 -- pipe is open for reading too, so a write never raises SIGPIPE. No write exceeds `capacity`, so a write never blocks.
 local _ENV = require "state.runtime.standard"()
 local compat = require "state.runtime.compat"

@@ -1,5 +1,5 @@
 /* bridge.h - runs node/client on behalf of a Lua host that cannot load the C module.
- * docs/internals/lua-bridge.md describes the design and the protocol. */
+ * docs/internals/client.md describes the design and the protocol. */
 #pragma once
 #include <stdbool.h>
 #include <sys/types.h>

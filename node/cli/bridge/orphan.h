@@ -1,5 +1,5 @@
 /* orphan.h - stops the command of `execute` after its Lua state has gone. The state's locks must outlast that command.
- * docs/internals/child-processes.md describes the directory. */
+ * docs/internals/client.md describes the directory. */
 #pragma once
 
 /* Asks the supervisor of this directory to stop its command, waits for it, and removes the directory. */

@@ -1,4 +1,4 @@
-/* worker.c - a table of requests. docs/internals/lua-bridge.md lists their arguments and results.
+/* worker.c - a table of requests. docs/internals/client.md lists their arguments and results.
  * Only the Lua module writes to the pipes, so a request that is not in the table ends the worker. */
 #include "node/cli/bridge/worker.h"
 #include "node/cli/bridge/handle.h"

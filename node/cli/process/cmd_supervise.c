@@ -1,6 +1,6 @@
 /* cmd_supervise.c - `holdfast supervise`, which runs a command for the Lua module. It never contacts the cluster: the
  * host process keeps writing how long its hold is certain to last, and the command ends if that time is not moved. The
- * two talk through files, because plain Lua cannot poll a pipe. docs/internals/child-processes.md has the protocol. */
+ * two talk through files, because plain Lua cannot poll a pipe. docs/internals/client.md has the protocol. */
 #include "node/cli/bridge/host.h"
 #include "node/client/channel.h"
 #include "node/client/descriptor.h"
