@@ -4,7 +4,7 @@
 --     assert(state.set("last_version", "v1.2.3"))
 --     local n = assert(state.increment("workers_completed"))
 --
--- Each function is documented where it is defined, in state/. tests/docs/lua_page.py generates docs/reference/lua.md
+-- Each function is documented where it is defined, in state/. tests/docs/lua_page.py generates the Lua reference
 -- from those annotations and from the sections below.
 --
 -- ## Conventions

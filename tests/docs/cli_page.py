@@ -1,9 +1,32 @@
-"""Render docs/reference/cli.md from `holdfast help`. The text is in node/cli: help.c and each command's file."""
+"""Render docs/reference/cli.md and the pages in docs/reference/cli from `holdfast help`.
+
+The text is in node/cli: help.c and each command's file."""
 import re
 
 import generate
 from help_pages import INTRODUCTION, Item, Page, command_groups, pages_of, read_page
 from layout import fenced, list_item, wrap
+from topics import assemble
+
+# The title, the purpose and the commands of each page.
+TOPICS = {
+    "keys": ("Keys and rate limits", "read, write and watch keys, and count requests against a rate limit",
+             "set get incr keys del wait watch limit"),
+    "locks": ("Locks and sessions", "run a program under a lock, and inspect locks and sessions", "lock session"),
+    "queues": ("Job queues", "put jobs into queues, run them and inspect them", "queue"),
+    "workflows": ("Workflows", "start, inspect, signal and repair the runs of workflows", "workflow"),
+    "schedules": ("Schedules", "put jobs on a cron schedule, or run a task once per period", "schedule"),
+    "monitoring": ("Monitoring", "report the health and the response times of a cluster", "status check ping slow"),
+    "setup": ("Cluster setup", "set up and maintain the machines of a cluster with TLS and a password", "setup"),
+    "membership": ("Membership and restarts", "change the members and the leader, and stop or restart nodes",
+                   "member leader drain rolling-restart"),
+    "users": ("Users and certificates", "manage users, their passwords and TLS certificates", "user cert"),
+    "backups": ("Backups and migration", "back up, restore, export and import data, and recover a lost cluster",
+                "backup restore export import recover"),
+    "other": ("Other commands", "serve the Lua module, and provide help and shell completion",
+              "bridge supervise completion help"),
+}
+NOTE = "Part of the [command-line reference](cli.md), which has the global options and exit statuses."
 
 # Quoted text, options, and the names of variables and settings are set as code.
 CODE = re.compile(r"(?<!\w)'([^']+)'(?!\w)|((?<![\w-])--[a-z][a-z-]*|\b[A-Za-z]+(?:_[A-Za-z]+)+\b)")
@@ -28,9 +51,9 @@ def link(*words: str) -> str:
     return f"[`{' '.join(words)}`](#holdfast-{'-'.join(words)})"
 
 
-def index(title: str, items: list[Item], *parent: str) -> str:
-    rows = [f"| {link(*parent, item.term)} | {item.text} |" for item in items if item.term]
-    return "\n".join([f"| {title} | Purpose |", "| --- | --- |", *rows])
+def subcommand_index(command: str, items: list[Item]) -> str:
+    rows = [f"| {link(command, item.term)} | {item.text} |" for item in items if item.term]
+    return "\n".join(["| Subcommand | Purpose |", "| --- | --- |", *rows])
 
 
 def section(page: Page, parent: Page) -> str:
@@ -40,10 +63,10 @@ def section(page: Page, parent: Page) -> str:
         if not page.terms(heading):
             raise ValueError(f"'holdfast help {name}' has nothing under '{heading}'")
     examples = [line for line in page.terms("Examples") if not any(f"{name} {verb}" in line for verb in verbs)]
-    parts = [f"{'#' * (2 + len(page.words))} holdfast {name}", fenced("text", "\n".join(page.usage)),
+    parts = [f"{'#' * (1 + len(page.words))} holdfast {name}", fenced("text", "\n".join(page.usage)),
              prose(page.sections[INTRODUCTION])]
     if verbs:
-        parts.append(index("Subcommand", page.sections["Subcommands"], name))
+        parts.append(subcommand_index(name, page.sections["Subcommands"]))
     if "Options" in page.sections:
         parts += ["Options:", prose(page.sections["Options"])]
     if examples:
@@ -53,18 +76,23 @@ def section(page: Page, parent: Page) -> str:
     return "\n\n".join(parts)
 
 
-def reference(overview: Page) -> str:
-    parts = []
-    for group in command_groups(overview):
-        parts.append(f"## {group}")
-        for name in overview.terms(group):
-            pages = pages_of(name)
-            parts += [section(page, pages[0]) for page in pages]
-    return "\n\n".join(parts)
+def topic(title: str, purpose: str, names: str) -> str:
+    commands = [pages_of(name) for name in names.split()]
+    sections = [section(page, pages[0]) for pages in commands for page in pages]
+    return "\n\n".join([f"# {title}", wrap(f"These commands {purpose}."), *sections])
+
+
+def topic_index(overview: Page) -> str:
+    items = {item.term: item for group in command_groups(overview) for item in overview.sections[group] if item.term}
+    if wrong := set(items) ^ {name for _, _, names in TOPICS.values() for name in names.split()}:
+        raise ValueError(f"the commands of 'holdfast help' and TOPICS in {__file__} differ: {sorted(wrong)}")
+    rows = [f"| {'' if i else f'[{title}](cli/{page}.md)'} | {link(name)} | {items[name].text} |"
+            for page, (title, _, names) in TOPICS.items() for i, name in enumerate(names.split())]
+    return "\n".join(["| Topic | Command | Purpose |", "| --- | --- | --- |", *rows])
 
 
 def check_variables(text: str) -> None:
-    """Fail if the CLI or the client library uses an environment variable that the page does not mention."""
+    """Fail if the CLI or the client library uses an environment variable that the reference does not mention."""
     for directory in ("client", "cli"):
         for path in (generate.TOP / "node" / directory).rglob("*.c"):
             for name in re.findall(r'"((?:HOLDFAST|REDIS)\w*_[A-Z_]+)"', path.read_text(encoding="utf-8")):
@@ -72,15 +100,14 @@ def check_variables(text: str) -> None:
                     raise ValueError(f"{path.name} uses {name}, which 'holdfast help' does not describe")
 
 
-def render() -> str:
+def render() -> dict[str, str]:
     overview = read_page()
-    groups = command_groups(overview)
-    text: str = generate.template("cli").format(
+    entry = generate.template("cli").format(
         usage=fenced("text", "\n".join(overview.usage)),
-        index="\n\n".join(index(group, overview.sections[group]) for group in groups),
+        index=topic_index(overview),
         options=prose(overview.sections["Global options"]),
         environment=prose(overview.sections["Environment"]),
-        exit_statuses=prose(overview.sections["Exit status"]),
-        commands=reference(overview))
-    check_variables(text)
-    return text
+        exit_statuses=prose(overview.sections["Exit status"]))
+    pages = assemble("cli", entry, {name: topic(*fields) for name, fields in TOPICS.items()}, NOTE)
+    check_variables("".join(pages.values()))
+    return pages

@@ -1,7 +1,7 @@
 """Read node/server/commands/docs, which holds the descriptions and examples of the commands.
 
-Each file is one section of the command reference. It has a "# Title", an introduction, and a "## NAME" entry for each
-command, container and subcommand other than HELP. Links are relative to docs/reference. An entry has an optional
+Each file becomes one page of the command reference. It has a "# Title", an introduction, and a "## NAME" entry for each
+command, container and subcommand other than HELP. topics.py describes the links. An entry has an optional
 description, a paragraph that starts with "**Reply:**" (except for a container), and an example as its last block:
 
     ```text

@@ -1,4 +1,4 @@
-"""Render docs/reference/commands.md.
+"""Render docs/reference/commands.md and the pages in docs/reference/commands.
 
 Summaries, syntax, complexity and ACL categories come from a running node. Descriptions and examples come from
 node/server/commands/docs (see command_entries.py)."""
@@ -9,12 +9,14 @@ import generate
 from cluster import Cluster
 from command_entries import SOURCES, VARIABLE, Entry, Section, read_sections
 from layout import GLUE, WIDTH, fenced, list_item, wrap
+from topics import assemble
 
-# The files of node/server/commands/docs, in the order of the page.
-OWN_SECTIONS = ["sessions", "locks", "typed", "watching", "limits", "queues", "workflows", "schedules",
-                "members", "maintenance"]
+# The files of node/server/commands/docs, in the order of the index.
+OWN_SECTIONS = ["sessions", "locks", "typed", "watching", "limits", "queues", "managing-queues", "workflows",
+                "managing-workflows", "schedules", "members", "maintenance"]
 REDIS_SECTIONS = ["strings", "bitmaps", "hyperloglog", "lists", "hashes", "sets", "zsets", "streams", "keys", "expiry",
                   "transactions", "scripting", "pubsub", "connection", "acl", "server", "sentinel", "cluster"]
+NOTE = "Part of the [command reference](commands.md), which explains the notation and the examples."
 
 
 @dataclass
@@ -101,7 +103,7 @@ def format_syntax(syntax: str) -> str:
 
 
 def format_entry(entry: Entry, command: Command, commands: dict[str, Command]) -> str:
-    blocks = [f"### {entry.name}", f"{command.summary}."]
+    blocks = [f"## {entry.name}", f"{command.summary}."]
     if command.subcommands:
         blocks += [entry.description,
                    "\n".join(list_item(f"{link(sub)}: {commands[sub].summary}.") for sub in command.subcommands),
@@ -116,24 +118,24 @@ def format_entry(entry: Entry, command: Command, commands: dict[str, Command]) -
 
 def format_section(section: Section, commands: dict[str, Command]) -> str:
     entries = [format_entry(entry, commands[entry.name], commands) for entry in section.entries]
-    return "\n\n".join([f"## {section.title}", section.introduction, *entries])
+    return "\n\n".join([f"# {section.title}", section.introduction, *entries])
 
 
-def format_index(sections: list[Section], commands: dict[str, Command], with_subcommands: bool) -> str:
+def format_index(sections: dict[str, Section], commands: dict[str, Command], with_subcommands: bool) -> str:
     """List the commands of each section, with either the subcommands or their containers."""
     lines = []
-    for section in sections:
+    for topic, section in sections.items():
         names = [entry.name for entry in section.entries]
         shown = [name for name in names if (not commands[name].subcommands if with_subcommands else " " not in name)]
-        lines.append(list_item(f"**{link(section.title)}:** {', '.join(map(link, shown))}"))
+        lines.append(list_item(f"**[{section.title}](commands/{topic}.md):** {', '.join(map(link, shown))}"))
     return "\n".join(lines)
 
 
-def render() -> str:
+def render() -> dict[str, str]:
     sections, commands = read_sections(), read_commands()
     check_complete(sections, commands)
-    own, redis = [sections[name] for name in OWN_SECTIONS], [sections[name] for name in REDIS_SECTIONS]
-    return generate.template("commands").format(
-        own_index=format_index(own, commands, with_subcommands=True),
-        redis_index=format_index(redis, commands, with_subcommands=False),
-        sections="\n\n".join(format_section(section, commands) for section in own + redis))
+    entry = generate.template("commands").format(
+        own_index=format_index({name: sections[name] for name in OWN_SECTIONS}, commands, with_subcommands=True),
+        redis_index=format_index({name: sections[name] for name in REDIS_SECTIONS}, commands, with_subcommands=False))
+    topics = {name: format_section(section, commands) for name, section in sections.items()}
+    return assemble("commands", entry, topics, NOTE)

@@ -1,7 +1,9 @@
-"""Render docs/reference/lua.md from the annotations in lua/ and from templates/lua.md.
+"""Render docs/reference/lua.md and the pages in docs/reference/lua from the annotations in lua/ and templates/lua.md.
 
 lua_annotations.py describes the annotations. A line of the template can be one of these directives:
 
+    {{page TOPIC}}       begins the page lua/TOPIC.md
+    {{index}}            the pages with their functions
     {{conventions}}      the Markdown sections at the top of lua/holdfast.lua
     {{codes}}            the table of error codes
     {{calls NAME...}}    these functions
@@ -17,8 +19,11 @@ import layout
 from cluster import BUILD
 from generate import HERE, TOP, template
 from lua_annotations import OLDER, Function, Item, Module, Undocumented, read_module
+from topics import assemble
 
 DIRECTIVE = re.compile(r"^\{\{(\w+)(.*)\}\}$", re.MULTILINE)
+PAGE = re.compile(r"^\{\{page ([\w-]+)\}\}\n+", re.MULTILINE)
+NOTE = "Part of the [Lua reference](lua.md), which explains the errors, durations and value types."
 CLASS = re.compile(r"holdfast\.\w+")
 # The conventions describe these types, so a parameter of such a type needs no description.
 CONVENTIONAL = {"holdfast.Key", "holdfast.Value", "holdfast.Fence"}
@@ -62,7 +67,7 @@ def bullet(item: Item, indent: str = "", suffix: str = "") -> str:
     return wrap(f"{text} {suffix}", indent + "- ", indent + "  ")
 
 
-class Page:
+class Renderer:
     def __init__(self, module: Module, text: str) -> None:
         self.module = module
         directives = DIRECTIVE.findall(text)
@@ -70,6 +75,7 @@ class Page:
         self.described = CONVENTIONAL | {name.strip() for verb, name in directives if verb == "fields"}
         self.first_users: dict[str, str] = {}
         self.rendered: list[str] = []
+        self.index: list[str] = []
 
     def fields(self, name: str, indent: str = "") -> str:
         for item in self.module.classes[name]:
@@ -91,14 +97,14 @@ class Page:
         first = self.first_users.setdefault(name, function.name)
         if first != function.name:
             return bullet(item, suffix=f"{'See' if item.text else 'see'} {link(first)}.")
-        return bullet(item) + "\n" + self.fields(name, "  ")
+        return bullet(item) + "\n" + self.fields(name, "    ")
 
     def function(self, function: Function) -> str:
         self.rendered.append(function.name)
         description, returns, results = function.prose.partition("\n\nReturns ")
         parameters = [p for p in function.parameters if p.text or p.type not in CONVENTIONAL]
         result_class = self.class_in(" ".join(function.result_types))
-        parts = [f"### {function.name}",
+        parts = [f"## {function.name}",
                  function.syntax and f"```text\n{function.syntax}\n```",
                  reflow(description),
                  "\n".join(self.parameter(function, p) for p in parameters),
@@ -118,6 +124,8 @@ class Page:
 
     def expand(self, directive: re.Match[str]) -> str:
         verb, arguments = directive[1], directive[2].split()
+        if verb == "index":
+            return "\n".join(self.index)
         if verb == "conventions":
             return conventions()
         if verb == "codes":
@@ -125,6 +133,14 @@ class Page:
         if verb == "fields":
             return self.fields(arguments[0])
         return "\n\n".join(map(self.function, self.functions_for(verb, arguments)))
+
+    def topic(self, name: str, text: str) -> str:
+        """Expand the template of a page, and add the page to the index."""
+        first, title = len(self.rendered), text.partition("\n")[0].removeprefix("# ")
+        text = DIRECTIVE.sub(self.expand, text)
+        links = ", ".join(map(link, self.rendered[first:]))
+        self.index.append(layout.list_item(f"**[{title}](lua/{name}.md):** {links}"))
+        return text
 
 
 def conventions() -> str:
@@ -144,11 +160,11 @@ def check_subset(names: set[str], others: set[str], problem: str) -> None:
         raise Undocumented(f"{', '.join(sorted(names - others))}: {problem}")
 
 
-def render() -> str:
+def render() -> dict[str, str]:
     module, exported, text = read_module(TOP / "lua"), exported_functions(), template("lua")
     check_subset(exported, set(module.functions), "exported, but not documented")
     check_subset(set(module.functions), exported, "documented, but not listed by tests/docs/lua_exports.lua")
-    page = Page(module, text)
-    text = DIRECTIVE.sub(page.expand, text)
-    check_subset(exported, set(page.rendered), "in no section of tests/docs/templates/lua.md")
-    return text
+    renderer, (entry, *parts) = Renderer(module, text), PAGE.split(text)
+    topics = {name: renderer.topic(name, part) for name, part in zip(parts[::2], parts[1::2])}
+    check_subset(exported, set(renderer.rendered), "on no page of tests/docs/templates/lua.md")
+    return assemble("lua", DIRECTIVE.sub(renderer.expand, entry), topics, NOTE)

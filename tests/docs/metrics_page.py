@@ -174,11 +174,11 @@ def query_node() -> tuple[str, str]:
             return reply.read().decode(), wire.call("INFO", "everything").decode()
 
 
-def render() -> str:
+def render() -> dict[str, str]:
     groups, sections = read_metrics(), read_sections()
     scraped, info = query_node()
     check_metrics([m for metrics in groups.values() for m in metrics], scraped)
     check_info(sections, info)
-    return generate.template("metrics").format(
+    return {"metrics.md": generate.template("metrics").format(
         metrics="\n\n".join(render_metrics(heading, metrics) for heading, metrics in groups.items()),
-        sections="\n\n".join(render_section(name, *section) for name, section in sections.items()))
+        sections="\n\n".join(render_section(name, *section) for name, section in sections.items()))}

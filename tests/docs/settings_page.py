@@ -97,10 +97,10 @@ def render_parameters() -> tuple[str, str]:
     return "\n".join(aliases), "\n".join(fixed)
 
 
-def render() -> str:
+def render() -> dict[str, str]:
     groups = read_groups()
     check_sample_file([s for settings in groups.values() for s in settings])
     aliases, fixed = render_parameters()
     sections = (f"## {heading}\n\n" + "\n\n".join(map(render_setting, group)) for heading, group in groups.items())
-    return generate.template("settings").format(
-        index=render_index(groups), aliases=aliases, fixed=fixed, settings="\n\n".join(sections))
+    return {"settings.md": generate.template("settings").format(
+        index=render_index(groups), aliases=aliases, fixed=fixed, settings="\n\n".join(sections))}

@@ -1,5 +1,5 @@
---- test_reference_live.lua - runs every example of docs/reference/lua.md; against a cluster.
--- The examples are written for Lua 5.4. The page is generated from the annotations in lua/. `--> text` in an example is a line that it must print.
+--- test_reference_live.lua - runs every example of docs/reference/lua.md and docs/reference/lua/; against a cluster.
+-- The examples are written for Lua 5.4. The pages are generated from the annotations in lua/. `--> text` in an example is a line that it must print.
 local context = ...
 local check, runtime = context.check, context.runtime
 local programs = require "programs"
@@ -53,7 +53,8 @@ local function run_example(name, code, namespace)
 end
 
 local tests, heading, lines = {}, nil, nil
-for line in io.lines(context.here .. "../../docs/reference/lua.md") do
+local pages = assert(io.popen("cd '" .. context.here .. "../../docs/reference' && cat lua.md lua/*.md"))
+for line in pages:lines() do
   if line == "```lua" then
     lines = {}
   elseif lines and line == "```" then
@@ -66,5 +67,6 @@ for line in io.lines(context.here .. "../../docs/reference/lua.md") do
     heading = line:match("^#+ (.*)") or heading
   end
 end
-assert(#tests > 0, "docs/reference/lua.md has no examples")
+pages:close()
+assert(#tests > 100, "the examples of docs/reference/lua/ were not found")
 return tests

@@ -230,7 +230,7 @@ local function functions_of(attempt)
   end
 
   --- Runs a command, and stops it with all its descendants if the job is canceled, times out or is lost, or if this
-  --- process dies. The command receives the variables of [`holdfast queue work`](cli.md#holdfast-queue-work), except for
+  --- process dies. The command receives the variables of [`holdfast queue work`](cli/queues.md#holdfast-queue-work), except for
   --- the payload. The call does not end the attempt.
   ---
   --- Returns the results of [`lock.execute`](#lockexecute), which has the same arguments. The code is `timeout` if the

@@ -21,7 +21,7 @@ local STATES = check.set_of "pending running idle stopped done failed canceled"
 ---@field name string the name of the step or signal
 ---@field kind string `"step"`, `"sleep"`, `"wait"`, `"map"`, `"undo"` or `"patch"`
 ---@field key? string the option `key`
----@field state string one of the [states of a step](commands.md#workflows)
+---@field state string one of the [states of a step](commands/workflows.md)
 ---@field attempt integer the number of attempts that have begun
 ---@field result any the recorded result, or the payload of a signal
 ---@field checkpoint any the latest checkpoint of a step that is not done
@@ -207,7 +207,7 @@ local function add_managing(object, conn, full)
 
   --- Lets a failed, stopped or canceled run continue, by trying its last step again. A run whose undo steps have run begins
   --- again at its first step. The run's job returns to its queue. A
-  --- run without a job continues at the next `state.workflow`. [`WORKFLOW RETRY`](commands.md#workflow-retry) describes the
+  --- run without a job continues at the next `state.workflow`. [`WORKFLOW RETRY`](commands/managing-workflows.md#workflow-retry) describes the
   --- effect on other runs.
   ---
   --- Returns `true`, or `false` if there is nothing to retry. On failure, returns `false, message, code`. The code is
