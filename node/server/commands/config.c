@@ -334,28 +334,12 @@ static void run_config_rewrite(struct call *call)
             "ERR Holdfast does not rewrite %s: edit the file, then send SIGHUP to reload it or restart the node", file);
 }
 
-static void run_config_help(struct call *call)
-{
-    static const char *const lines[] = {
-        "GET <pattern>",
-        "    Return parameters matching the glob-like <pattern> and their values.",
-        "SET <directive> <value>",
-        "    Set the configuration <directive> to <value>.",
-        "RESETSTAT",
-        "    Reset statistics reported by the INFO command.",
-        "REWRITE",
-        "    Rewrite the configuration file.",
-        NULL,
-    };
-    reply_help(call->out, "CONFIG", lines);
-}
-
 const struct command_row config_commands[] = {
     {"config", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "server", "2.0.0", "depends on the subcommand",
      "Read and change this node's settings"},
     {"config|get", -3, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_config_get), "server", "2.0.0",
      "O(N) in the number of settings", "Return the settings whose names match patterns", "pattern..."},
-    {"config|help", 2, ANYTIME, NO_KEYS, LOCAL(run_config_help), "server", "5.0.0", "O(1)", "List the subcommands"},
+    {"config|help", 2, ANYTIME, NO_KEYS, LOCAL(run_help), "server", "5.0.0", "O(1)", "List the subcommands"},
     {"config|resetstat", 2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_config_resetstat), "server", "2.0.0", "O(1)",
      "Reset the counters that INFO reports"},
     {"config|rewrite", 2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_config_rewrite), "server", "2.8.0", "O(1)",

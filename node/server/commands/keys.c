@@ -130,26 +130,6 @@ static int encode_object_freq(struct encoding *e)
     return object(e, 3);
 }
 
-static void run_object_help(struct call *call)
-{
-    static const char *const lines[] = {
-        "ENCODING <key>",
-        "    Return the kind of internal representation used in order to store the value",
-        "    associated with a <key>.",
-        "FREQ <key>",
-        "    Return the access frequency index of the <key>. The returned integer is",
-        "    proportional to the logarithm of the recent access frequency of the key.",
-        "IDLETIME <key>",
-        "    Return the idle time of the <key>, that is the approximated number of",
-        "    seconds elapsed since the last access to the key.",
-        "REFCOUNT <key>",
-        "    Return the number of references of the value associated with the specified",
-        "    <key>.",
-        NULL,
-    };
-    reply_help(call->out, "OBJECT", lines);
-}
-
 const struct command_row keys_commands[] = {
     {"del", -2, WRITE | KEYSPACE, ALL_KEYS(KEYS_RM_DELETE), DATA(encode_as_is), "generic", "1.0.0",
      "O(N) in the number of keys", "Delete keys", "key...", .op = OP_DEL},
@@ -199,7 +179,7 @@ const struct command_row keys_commands[] = {
      "Return 0, because Holdfast does not record access times", "key"},
     {"object|refcount", 3, READ | KEYSPACE, 2, 2, 1, KEYS_RO, DATA(encode_object_refcount), "generic", "2.2.3", "O(1)",
      "Return 1, because Holdfast does not share values between keys", "key"},
-    {"object|help", 2, ANYTIME | KEYSPACE, NO_KEYS, LOCAL(run_object_help), "generic", "6.2.0", "O(1)",
+    {"object|help", 2, ANYTIME | KEYSPACE, NO_KEYS, LOCAL(run_help), "generic", "6.2.0", "O(1)",
      "List the subcommands"},
     {NULL},
 };

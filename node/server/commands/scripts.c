@@ -77,22 +77,6 @@ static void run_script_kill(struct call *call)
     resp_error(call->out, REPLY_NOTBUSY); /* A script ends by itself before this command can be read. */
 }
 
-static void run_script_help(struct call *call)
-{
-    static const char *const lines[] = {
-        "EXISTS <sha1> [<sha1> ...]",
-        "    Return information about the existence of the scripts in the script cache.",
-        "FLUSH [ASYNC|SYNC]",
-        "    Flush the Lua scripts cache. Very dangerous on replicas.",
-        "KILL",
-        "    Kill the currently executing Lua script.",
-        "LOAD <script>",
-        "    Load a script into the scripts cache without executing it.",
-        NULL,
-    };
-    reply_help(call->out, "SCRIPT", lines);
-}
-
 /* ---- FUNCTION: there are none, and test suites begin by flushing them ---- */
 
 static void run_function_flush(struct call *call)
@@ -268,7 +252,7 @@ const struct command_row scripts_commands[] = {
      "2.6.0", "O(N) in the number of scripts requested", "Check which of the given scripts are stored", "sha1..."},
     {"script|flush", -2, ROW_NOSCRIPT | ROW_SCRIPTING | ROW_AUDITED, NO_KEYS, DATA(encode_script_flush), "scripting",
      "2.6.0", "O(1)", "Delete all stored scripts from the cluster", "[ASYNC | SYNC]"},
-    {"script|help", 2, ANYTIME | ROW_SCRIPTING, NO_KEYS, LOCAL(run_script_help), "scripting", "5.0.0", "O(1)",
+    {"script|help", 2, ANYTIME | ROW_SCRIPTING, NO_KEYS, LOCAL(run_help), "scripting", "5.0.0", "O(1)",
      "List the subcommands"},
     {"script|kill", 2, ROW_NOSCRIPT | ROW_SCRIPTING, NO_KEYS, LOCAL(run_script_kill), "scripting", "2.6.0", "O(1)",
      "Return NOTBUSY, because scripts stop at their own limits"},

@@ -110,25 +110,6 @@ static void run_slowlog_reset(struct call *call)
     resp_ok(call->out);
 }
 
-static void run_slowlog_help(struct call *call)
-{
-    static const char *const lines[] = {
-        "GET [<count>]",
-        "    Return top <count> entries from the slowlog (default: 10, -1 mean all).",
-        "    Entries are made of:",
-        "    id, timestamp, time in microseconds, arguments array, client IP and port,",
-        "    client name",
-        "LEN",
-        "    Return the length of the slowlog.",
-        "PHASES [<count>]",
-        "    Return the same entries with the microseconds spent in each phase.",
-        "RESET",
-        "    Reset the slowlog.",
-        NULL,
-    };
-    reply_help(call->out, "SLOWLOG", lines);
-}
-
 /* ---- LATENCY: spikes ---- */
 
 static struct latency *latency_of(struct call *call)
@@ -340,33 +321,12 @@ static void run_latency_histogram(struct call *call)
     }
 }
 
-static void run_latency_help(struct call *call)
-{
-    static const char *const lines[] = {
-        "DOCTOR",
-        "    Return a human readable latency analysis report.",
-        "HISTORY <event>",
-        "    Return time-latency samples for the <event> class.",
-        "LATEST",
-        "    Return the latest latency samples for all events.",
-        "RESET [<event> ...]",
-        "    Reset latency data of one or more <event> classes.",
-        "    (default: reset all data for all event classes)",
-        "HISTOGRAM [COMMAND ...]",
-        "    Return a cumulative distribution of latencies in the format of a",
-        "    histogram for the specified command names or groups (such as @string).",
-        "    If no commands are specified then all histograms are replied.",
-        NULL,
-    };
-    reply_help(call->out, "LATENCY", lines);
-}
-
 const struct command_row slow_commands[] = {
     {"latency", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "server", "2.8.13", "depends on the subcommand",
      "Inspect the latency of this node's requests"},
     {"latency|doctor", 2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_latency_doctor), "server", "2.8.13", "O(1)",
      "Describe recent latency spikes and suggest what to check"},
-    {"latency|help", 2, ANYTIME, NO_KEYS, LOCAL(run_latency_help), "server", "2.8.13", "O(1)", "List the subcommands"},
+    {"latency|help", 2, ANYTIME, NO_KEYS, LOCAL(run_help), "server", "2.8.13", "O(1)", "List the subcommands"},
     {"latency|histogram", -2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_latency_histogram), "server", "7.0.0",
      "O(N) in the number of commands", "Return latency histograms of commands or command groups", "[command...]"},
     {"latency|history", 3, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_latency_history), "server", "2.8.13", "O(1)",
@@ -379,7 +339,7 @@ const struct command_row slow_commands[] = {
      "Inspect this node's log of slow requests"},
     {"slowlog|get", -2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_slowlog_get), "server", "2.2.12",
      "O(N) in the number of entries returned", "Return slow requests, newest first", "[count:int]"},
-    {"slowlog|help", 2, ANYTIME, NO_KEYS, LOCAL(run_slowlog_help), "server", "6.2.0", "O(1)", "List the subcommands"},
+    {"slowlog|help", 2, ANYTIME, NO_KEYS, LOCAL(run_help), "server", "6.2.0", "O(1)", "List the subcommands"},
     {"slowlog|len", 2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_slowlog_len), "server", "2.2.12", "O(1)",
      "Count the entries in the slow log"},
     {"slowlog|phases", -2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_slowlog_phases), "server", "7.2.0",

@@ -238,18 +238,3 @@ void reply_unknown_command(char *text, size_t cap, const struct bytes *args, siz
         len += (size_t)snprintf(text + len, cap - len, "'%.*s' ", arg_len, args[i].base);
     }
 }
-
-void reply_help(struct buf *b, const char *command, const char *const *lines)
-{
-    size_t n = 0;
-    while (lines[n] != NULL)
-        n++;
-    char head[128];
-    snprintf(head, sizeof head, "%s <subcommand> [<arg> [value] [opt] ...]. Subcommands are:", command);
-    resp_array(b, n + 3);
-    resp_simple(b, head);
-    for (size_t i = 0; i < n; i++)
-        resp_simple(b, lines[i]);
-    resp_simple(b, "HELP");
-    resp_simple(b, "    Prints this help.");
-}

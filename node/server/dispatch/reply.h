@@ -241,8 +241,6 @@ void reply_failure(struct buf *b, const struct requests *q, enum request_failure
 void reply_refused(struct buf *b, const struct requests *q, int err);
 /* "unknown command 'NAME', with args beginning with: ...", as Redis words it, into text. */
 void reply_unknown_command(char *text, size_t cap, const struct bytes *args, size_t n);
-/* A HELP array: the usual head and tail around lines, which ends with NULL. */
-void reply_help(struct buf *b, const char *command, const char *const *lines);
 
 /* ---- Streams ---- */
 

@@ -9,6 +9,7 @@ import subprocess
 import sys
 
 from cluster import BUSY, PATIENCE, TOP, Cluster, Unavailable, expect, free_ports, wait_for
+from replies import fields
 from wire import Lost, ReplyError, Wire
 
 sys.path.append(os.path.join(TOP, "tests", "docs"))
@@ -136,13 +137,18 @@ def test_a_wrong_reply_does_not_match():
     expect(not matches(["OK"], ["OK", "OK"], {}), "an extra line")
 
 
-def test_help_lists_every_subcommand_within_80_columns():
+def test_help_lists_exactly_the_subcommands_with_their_summaries_within_80_columns():
     with Cluster(1) as c, c.nodes[0].wire() as w:
-        for info in w.call("COMMAND"):
-            lines = w.call(info[0], "HELP") if info[9] else []
-            missing = {sub[0].decode().split("|")[1].upper() for sub in info[9]} - {line.split()[0] for line in lines}
-            expect(not missing, "%s HELP omits %s", info[0], missing)
-            expect(all(len(line) <= 80 for line in lines), "%s HELP is too wide: %s", info[0], lines)
+        for name, docs in fields(w.call("COMMAND", "DOCS")).items():
+            if "subcommands" not in fields(docs):
+                continue
+            summaries = {sub.partition("|")[2].upper(): fields(pairs)["summary"].decode() + "."
+                         for sub, pairs in fields(fields(docs)["subcommands"]).items()}
+            lines = w.call(name, "HELP")
+            expect(all(len(line) <= 80 for line in lines), "%s HELP is too wide: %s", name, lines)
+            entries = re.findall(r"^([A-Z-]+)(?: .*)?\n(?: {8}.*\n)*((?: {4}.*\n)*)", "\n".join(lines[1:]) + "\n", re.M)
+            shown = {sub: " ".join(text.split()) for sub, text in entries}
+            expect(shown == summaries, "%s HELP shows %s, but the subcommands are %s", name, shown, summaries)
 
 
 def test_redis_cli_shows_help():
