@@ -1,4 +1,4 @@
-/* commands.h - the table of subcommands, from which dispatch, help, completion, the man page and docs/reference/cli.md
+/* commands.h - the table of subcommands, from which dispatch, help, completion, the man page and the CLI reference
  * are made. */
 #pragma once
 

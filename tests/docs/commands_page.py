@@ -110,8 +110,9 @@ def format_entry(entry: Entry, command: Command, commands: dict[str, Command]) -
                    f"`{entry.name} HELP` lists the subcommands with their syntax:"]
     else:
         categories = ", ".join(f"`{category}`" for category in command.categories)
+        complexity = command.complexity.replace("*", r"\*")
         blocks += [fenced("text", format_syntax(command.syntax)), entry.description,
-                   wrap(f"**Complexity:** {command.complexity}. **ACL{GLUE}categories:** {categories}.")]
+                   wrap(f"**Complexity:** {complexity}. **ACL{GLUE}categories:** {categories}.")]
     blocks.append(fenced("text", VARIABLE.sub(r"\1", entry.example)))
     return "\n\n".join(filter(None, blocks))
 

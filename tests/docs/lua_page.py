@@ -28,8 +28,7 @@ CLASS = re.compile(r"holdfast\.\w+")
 # The conventions describe these types, so a parameter of such a type needs no description.
 CONVENTIONAL = {"holdfast.Key", "holdfast.Value", "holdfast.Fence"}
 TYPE_NAMES = {"holdfast.Key": "string", "holdfast.Value": "any value", "holdfast.Lock": "lock object",
-              "string[]": "array of strings", "holdfast.Key[]": "array of strings",
-              "table<holdfast.Key, holdfast.Value>": "table"}
+              "string[]": "array of strings", "holdfast.Key[]": "array of strings"}
 
 
 def exported_functions() -> set[str]:
@@ -58,6 +57,7 @@ def link(name: str) -> str:
 
 def type_name(annotation: str) -> str:
     """Return a type in the reader's terms: the page does not use the names of classes."""
+    annotation = re.sub(r"table<[^>]*>", "table", annotation)
     parts = re.sub(r'"\w+"', "string", re.sub(r"fun\(.*", "function", annotation)).split("|")
     return " or ".join(dict.fromkeys(TYPE_NAMES.get(part, CLASS.sub("table", part)) for part in parts))
 

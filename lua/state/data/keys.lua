@@ -227,7 +227,7 @@ local function bind_keys(state, conn)
   end
 
   --- Reads all keys that start with a prefix, with their values. The client reads in batches of up to 10,000 keys
-  --- or about 4 MiB (512 keys below feature level 3). Each batch is atomic, but the call as a whole is not. Redis
+  --- or about 4 MiB. Each batch is atomic, but the call as a whole is not. Redis
   --- lists, hashes, sets, sorted sets, streams, rate limits and circuit breakers are skipped.
   ---
   --- Returns a table that maps each key to its value. On failure, returns `nil, message, code`.

@@ -64,7 +64,7 @@ local function batch_new(queue, name)
   local batch = {}
 
   --- Waits until every job of the batch is done, dead or canceled. Put all jobs before you wait. The counts are exact.
-  --- `results` and `errors` are complete if `missing` is 0. From feature level 4, retention spares the jobs of a batch
+  --- `results` and `errors` are complete if `missing` is 0. Retention spares the jobs of a batch
   --- that is [pending or has just finished](../guides/job-queues.md#wait-for-a-batch).
   ---
   --- Returns a table. On failure, returns `nil, message, code`. The code is `timeout` if the wait timed out, and

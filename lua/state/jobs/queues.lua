@@ -259,7 +259,7 @@ local function add_reading(object, q)
     return job_listing.counts(reply)
   end
 
-  --- Reads a job. Its `history` has the last ten failed attempts, and is empty at feature level 3. An entry has `attempt`,
+  --- Reads a job. Its `history` has the last ten failed attempts. An entry has `attempt`,
   --- `outcome` (`"failed"`, `"timeout"` or `"lost"`), `worker`, `started_at`, `ended_at` and `error`. The last three
   --- entries also have the `traceback`, if the worker sent one.
   ---

@@ -269,7 +269,7 @@ const struct ctl_verb workflow_show_verb = {
     .help = {
         .summary = "Show a run and the timeline of its steps",
         .details = "The key of a step follows its name in brackets. TOOK includes all attempts of a step and the "
-                   "delays between them. From feature level 4, the first five failed items of each map follow, and "
+                   "delays between them. The first five failed items of each map follow, and "
                    "the failed attempts of each step with their workers and tracebacks. If the run cannot continue by "
                    "itself, the output ends with the commands that let it continue.",
         .examples = "holdfast workflow show deploy:v2"}};
