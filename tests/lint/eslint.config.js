@@ -2,11 +2,11 @@
 const js = require("@eslint/js");
 const globals = require("globals");
 
-const WEB_UI = ["node/server/web/site/**/*.js"];
+const IN_BROWSER = ["node/server/web/site/**/*.js", "deploy/site/theme/*.js"];
 
 module.exports = [
   js.configs.recommended,
   { rules: { eqeqeq: ["error", "smart"], "no-var": "error", "prefer-const": "error" } },
-  { files: WEB_UI, languageOptions: { globals: globals.browser } },
-  { ignores: WEB_UI, languageOptions: { globals: globals.node } },
+  { files: IN_BROWSER, languageOptions: { globals: globals.browser } },
+  { ignores: IN_BROWSER, languageOptions: { globals: globals.node } },
 ];

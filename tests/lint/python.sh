@@ -12,8 +12,8 @@ checked() { find "$@" -name '*.py' | { grep -vxFf $EXEMPT || true; }; }
 
 # This also fails if a listed file no longer exists.
 grep -v '^#' $EXEMPT | xargs /usr/bin/python3 -m flake8 --select=F,E9
-checked tests | xargs /usr/bin/python3 -m flake8 --max-line-length=120 tests/libraries deploy/python/holdfast
-/usr/bin/python3 -m mypy --config-file tests/lint/mypy.ini --cache-dir "$cache" --no-error-summary deploy/python/holdfast
+checked tests | xargs /usr/bin/python3 -m flake8 --max-line-length=120 tests/libraries deploy/python/holdfast deploy/site
+/usr/bin/python3 -m mypy --config-file tests/lint/mypy.ini --cache-dir "$cache" --no-error-summary deploy/python/holdfast deploy/site
 # Different suites have modules of the same name, so mypy checks one suite at a time.
 for suite in tests/*/; do
     checked "$suite" ! -name 'test_*' | MYPYPATH=$suite:tests/harness:deploy/python xargs -r /usr/bin/python3 -m mypy \

@@ -11,7 +11,7 @@ from cluster import HOLDFAST, TOP, expect
 from help_pages import command_pages
 
 # Without arguments, these do what their help says.
-HAVE_A_DEFAULT = ("run", "test", "package", "rockspec")
+HAVE_A_DEFAULT = ("build-site", "run", "test", "package", "rockspec")
 
 
 def status_of(words, directory, **variables):
