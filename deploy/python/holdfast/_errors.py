@@ -99,7 +99,9 @@ class StepsChanged(Error):
 
 
 class CommandError(Error):
-    """The server sent an error that has no other class, or a script did. A script keeps its earlier writes."""
+    """The server sent an error that has no other class, or a script did.
+
+    A script keeps its earlier writes, unless it has changed a queue, a workflow or a schedule."""
 
     code = "command_error"
 

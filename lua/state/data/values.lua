@@ -29,7 +29,7 @@ local read, write, decode, not_found = link.read, link.write, link.decode, link.
 ---| "canceled" # The workflow was canceled.
 ---| "steps_changed" # The workflow's function does not match the recorded steps. Nothing was lost.
 ---| "suspended" # The workflow has released its job, and a later attempt of that job resumes it.
----| "command_error" # The server rejected a `state.command`, or its script failed. A script keeps its earlier writes.
+---| "command_error" # The server rejected a `state.command`, or its script failed. A script keeps its earlier writes, unless it has changed jobs.
 ---| "protocol" # A node sent an invalid reply, or an error that has no other code.
 
 ---@class holdfast.SetOptions
