@@ -1,8 +1,8 @@
 /* compact.c - decides how much of the log stays on disk and in memory.
  *
  * The owner's state file is the snapshot. Once it is durable at an index, only followers that lag need the entries up
- * to that index. They get up to keep_entries and keep_bytes; a follower that is further behind gets the file. While no
- * follower lags, only a small margin is kept. */
+ * to that index. They get up to keep_entries and keep_bytes; a follower that is further behind gets the file. With
+ * keeps_on_demand, only a small margin is kept while no follower lags. */
 #include "raft/replica_internal.h"
 #include "raft/debug_log.h"
 #include <assert.h>
@@ -45,13 +45,17 @@ static uint64_t index_before(const struct replica *r, uint64_t index, uint64_t b
     return index - least(index, keep);
 }
 
-static uint64_t cut_index(const struct replica *r, uint64_t index)
+static uint64_t cut_on_demand(const struct replica *r, uint64_t index)
 {
-    uint64_t at_least = index_before(r, index, keep_bytes(r));
     uint64_t shared = needed_by_none(r, true);
     shared -= shared > 0; /* The core needs the term of a follower's last entry to continue from there. */
-    uint64_t unneeded = index_before(r, least(index, shared), keep_bytes(r) / COMPACT_MARGIN_PART);
-    return least(unneeded > at_least ? unneeded : at_least, snapshot_send_holds(r));
+    return index_before(r, least(index, shared), keep_bytes(r) / COMPACT_MARGIN_PART);
+}
+
+static uint64_t cut_index(const struct replica *r, uint64_t index)
+{
+    uint64_t cut = index_before(r, index, keep_bytes(r)), further = r->keeps_on_demand ? cut_on_demand(r, index) : 0;
+    return least(further > cut ? further : cut, snapshot_send_holds(r));
 }
 
 void replica_checkpoint(struct replica *r, uint64_t index, uint64_t term)

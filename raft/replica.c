@@ -522,6 +522,7 @@ int replica_open(const struct replica_options *o, char error[256], struct replic
     r->keep_entries = o->keep_entries;
     r->pending_bytes_max = o->pending_bytes_max;
     r->keep_bytes = o->keep_bytes;
+    r->keeps_on_demand = o->keeps_on_demand;
     r->reserve_bytes = o->reserve_bytes;
     r->snapshot_bytes_per_s = o->snapshot_bytes_per_s;
     r->election_timeout_ms = o->election_timeout_ms;

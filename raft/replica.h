@@ -86,6 +86,7 @@ struct replica_options {
     size_t pending_bytes_max; /* Of entries that await fsync or apply; at least log_memory_bytes. 0: no limit. */
     uint64_t reserve_bytes;   /* Free disk space below which replica_has_reserve() says no. */
     uint64_t keep_entries, keep_bytes; /* Log kept behind a checkpoint for slow followers: whichever is less. */
+    bool keeps_on_demand;              /* While no follower is down or behind, keep only an eighth of keep_bytes. */
     uint64_t snapshot_bytes_per_s;     /* 0: as fast as it goes. */
     /* Where the owner's state stands: 0 and NULL when it is empty. The configuration is what apply() was given last. */
     uint64_t applied, applied_term, conf_index;

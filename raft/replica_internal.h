@@ -70,6 +70,7 @@ struct replica {
     struct replica_owner owner;
     bool (*logs_debug)(void);
     uint64_t id, keep_entries, keep_bytes, reserve_bytes, snapshot_bytes_per_s;
+    bool keeps_on_demand;
     char address[REPLICA_ADDRESS_MAX];
     unsigned election_timeout_ms, heartbeat_ms;
     bool listens;             /* A time is over, and the loop reads once more before that counts. */

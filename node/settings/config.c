@@ -198,9 +198,10 @@ static const struct config_setting settings[] = {
     {"log_keep_entries", GROUP_STORAGE, SETTING_COUNT64, false, FIELD(log_keep_entries), 0, UINT64_MAX / 2, "100000",
      "The number of entries before the last checkpoint that log compaction keeps, so that a follower can catch up "
      "without a snapshot. The lower of log_keep_entries and log_keep_bytes applies."},
-    {"log_keep_bytes", GROUP_STORAGE, SETTING_BYTES64, false, FIELD(log_keep_bytes), 0, UINT64_MAX / 2, "256m",
-     "The size of the entries before the last checkpoint that log compaction keeps for a follower that is down or "
-     "behind. Otherwise it keeps an eighth of this size. Between checkpoints, the log can grow to twice this size."},
+    {"log_keep_bytes", GROUP_STORAGE, SETTING_BYTES64, false, FIELD(log_keep_bytes), 0, UINT64_MAX / 2, "",
+     "The size of the entries before the last checkpoint that log compaction keeps. Between checkpoints, the log can "
+     "grow to twice this size.",
+     "256m, but only 32m while no follower is down or behind"},
     {"snapshot_bytes_per_s", GROUP_STORAGE, SETTING_BYTES64, false, FIELD(snapshot_bytes_per_s), 0, UINT64_MAX / 2,
      "64m",
      "The rate limit, per second, for creating and sending a snapshot, and for creating a backup. 0 disables the "

@@ -60,10 +60,11 @@ struct config {
     size_t cache_bytes;            /* row cache */
     unsigned flush_interval_ms;    /* 10000 */
     size_t checkpoint_bytes;       /* 64M */
-    size_t segment_bytes;          /* 64M log segment */
+    size_t segment_bytes;          /* 32M log segment */
     size_t log_memory_bytes;       /* 64M */
     uint64_t log_keep_entries;     /* 100000 behind the checkpoint, for slow followers */
-    uint64_t log_keep_bytes;       /* 256M */
+    uint64_t log_keep_bytes;       /* CONFIG_UNSET until config_cross_check() */
+    bool log_keeps_on_demand;      /* log_keep_bytes was not set. */
     uint64_t snapshot_bytes_per_s; /* 64M; 0: no limit */
     uint64_t data_quota_bytes;     /* 0: none */
     uint64_t disk_reserve_bytes;   /* 64M */
@@ -109,6 +110,7 @@ struct config {
     } sources;
 };
 
+#define CONFIG_UNSET UINT64_MAX /* For a setting whose default depends on whether it is set. */
 #define CONFIG_ERROR_MAX 512
 
 /* What the command line asked for besides settings. */

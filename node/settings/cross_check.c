@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #define AUTO_JOIN_MEMBERS_MIN 3
+#define LOG_KEEP_BYTES (256u << 20)
 #define CACHE_PART_OF_MEMORY 4
 #define DEFAULT_PEER_ADDRESS "127.0.0.1:7501"
 #define HEARTBEATS_PER_ELECTION 5
@@ -162,6 +163,10 @@ int config_cross_check(struct config *config, char error[CONFIG_ERROR_MAX])
 {
     if (config->cache_bytes == 0)
         size_cache(config);
+    if (config->log_keep_bytes == CONFIG_UNSET) {
+        config->log_keep_bytes = LOG_KEEP_BYTES;
+        config->log_keeps_on_demand = true;
+    }
     if (check_members(config, error) != 0 || check_tls(config, error) != 0)
         return -1;
     if (config->listen[0] == '\0')

@@ -34,6 +34,7 @@ static void load_defaults(struct config *config)
 {
     char ignored[CONFIG_ERROR_MAX];
     memset(config, 0, sizeof *config);
+    config->log_keep_bytes = CONFIG_UNSET;
     const struct config_setting *setting;
     for (size_t i = 0; (setting = config_setting_at(i)) != NULL; i++)
         if (*setting->fallback != '\0')

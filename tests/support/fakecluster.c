@@ -742,6 +742,7 @@ int fakecluster_start(struct fakecluster *c, uint64_t id, char *error)
                                 .log_memory_bytes = c->options.log_memory_bytes,
                                 .keep_entries = c->options.keep_entries,
                                 .keep_bytes = c->options.keep_bytes,
+                                .keeps_on_demand = !c->options.keeps_always,
                                 .applied = n->machine.applied,
                                 .applied_term = n->machine.term,
                                 .conf_index = n->machine.conf_index,

@@ -19,10 +19,11 @@ struct fakecluster_options {
     size_t founders; /* The first set of members is nodes 1 to this, the others join; 0: all. */
     uint64_t seed;
     uint64_t keep_entries, keep_bytes; /* 0: 1000 and 1 MiB. */
-    size_t log_memory_bytes;           /* 0: 64 KiB. */
-    size_t state_bytes;                /* Size of the machine's file, hence of a snapshot. */
-    uint64_t snapshot_bytes_per_s;     /* 0: as fast as it goes. */
-    unsigned checkpoint_ms;            /* How often "state" is written; 0: only when told. */
+    bool keeps_always;
+    size_t log_memory_bytes;       /* 0: 64 KiB. */
+    size_t state_bytes;            /* Size of the machine's file, hence of a snapshot. */
+    uint64_t snapshot_bytes_per_s; /* 0: as fast as it goes. */
+    unsigned checkpoint_ms;        /* How often "state" is written; 0: only when told. */
 };
 
 /* May be changed at any time. */

@@ -557,6 +557,7 @@ static struct replica_options replica_options_of(const struct node *n, const str
                                 .reserve_bytes = n->config.disk_reserve_bytes,
                                 .keep_entries = n->config.log_keep_entries,
                                 .keep_bytes = n->config.log_keep_bytes,
+                                .keeps_on_demand = n->config.log_keeps_on_demand,
                                 .snapshot_bytes_per_s = n->config.snapshot_bytes_per_s,
                                 .logs_debug = log_is_debug};
     memcpy(o.cluster_id, n->cluster_id, sizeof o.cluster_id);

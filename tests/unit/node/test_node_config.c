@@ -397,6 +397,16 @@ static void the_cache_is_sized_by_the_memory_unless_it_is_set(void **state)
     assert_int_equal(l.config.cache_bytes, 8 << 20);
 }
 
+static void the_log_is_kept_on_demand_unless_its_size_is_set(void **state)
+{
+    struct load l;
+    (void)state;
+    load(&l, NULL, NULL, NULL);
+    assert_true(l.config.log_keeps_on_demand && l.config.log_keep_bytes == 256 << 20);
+    load(&l, NULL, NULL, FLAGS("--log-keep-bytes", "0"));
+    assert_true(!l.config.log_keeps_on_demand && l.config.log_keep_bytes == 0);
+}
+
 static void addresses_are_split(void **state)
 {
     char host[32], port[16];
@@ -440,6 +450,7 @@ int main(void)
         cmocka_unit_test(actions_are_seen),
         cmocka_unit_test(every_setting_reads_back),
         cmocka_unit_test(the_shipped_file_is_good),
+        cmocka_unit_test(the_log_is_kept_on_demand_unless_its_size_is_set),
         cmocka_unit_test(addresses_are_split),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

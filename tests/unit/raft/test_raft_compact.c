@@ -8,10 +8,10 @@
 
 static uint64_t leader, follower, third;
 
-static void begin(void)
+static void begin(bool keeps_always)
 {
-    c = fakecluster_new(
-        &(struct fakecluster_options){.n = 3, .seed = 1, .keep_bytes = KEEP_BYTES, .log_memory_bytes = KEEP_BYTES});
+    c = fakecluster_new(&(struct fakecluster_options){
+        .n = 3, .seed = 1, .keep_bytes = KEEP_BYTES, .keeps_always = keeps_always, .log_memory_bytes = KEEP_BYTES});
     fakecluster_start_all(c);
     check(fakecluster_until(c, fakecluster_has_leader, NULL, WAIT_MS));
     check(fakecluster_until(c, fakecluster_agrees, NULL, WAIT_MS));
@@ -56,7 +56,7 @@ static bool withhold_entries(void *ctx, uint64_t from, uint64_t to, uint8_t kind
 static void little_is_kept_while_all_keep_up(void **state)
 {
     (void)state;
-    begin();
+    begin(false);
     propose(ENTRIES);
     for (uint64_t id = 1; id <= 3; id++) {
         assert_in_range(cached_after_poll(id), 1, ENTRIES / 20);
@@ -64,10 +64,18 @@ static void little_is_kept_while_all_keep_up(void **state)
     }
 }
 
+static void a_configured_size_is_always_kept(void **state)
+{
+    (void)state;
+    begin(true);
+    propose(ENTRIES);
+    assert_true(kept_after_checkpoint(leader) >= ENTRIES);
+}
+
 static void a_node_that_was_down_needs_no_snapshot_from_either_peer(void **state)
 {
     (void)state;
-    begin();
+    begin(false);
     fakecluster_crash(c, third);
     propose(ENTRIES);
     assert_true(cached_after_poll(leader) <= ENTRIES / 20);
@@ -83,7 +91,7 @@ static void a_node_that_was_down_needs_no_snapshot_from_either_peer(void **state
 static void the_leader_keeps_what_a_slow_follower_lacks(void **state)
 {
     (void)state;
-    begin();
+    begin(false);
     fakecluster_set_tap(c, withhold_entries, NULL);
     propose(ENTRIES);
     assert_true(cached_after_poll(leader) >= ENTRIES);
@@ -93,7 +101,7 @@ static void the_leader_keeps_what_a_slow_follower_lacks(void **state)
 static void an_absent_node_pins_no_more_than_the_limit(void **state)
 {
     (void)state;
-    begin();
+    begin(false);
     fakecluster_crash(c, third);
     propose(3 * ENTRIES);
     assert_in_range(kept_after_checkpoint(leader), ENTRIES, 3 * ENTRIES / 2);
@@ -103,6 +111,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(little_is_kept_while_all_keep_up, clean),
+        cmocka_unit_test_teardown(a_configured_size_is_always_kept, clean),
         cmocka_unit_test_teardown(a_node_that_was_down_needs_no_snapshot_from_either_peer, clean),
         cmocka_unit_test_teardown(the_leader_keeps_what_a_slow_follower_lacks, clean),
         cmocka_unit_test_teardown(an_absent_node_pins_no_more_than_the_limit, clean),
