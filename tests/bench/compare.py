@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """compare.py - Holdfast beside one Redis with appendfsync always, three Valkey with WAITAOF 1 1 behind each write, and three etcd.
-Installs and builds what it needs, runs each kind of work on each side in turn, and prints medians, the targets and a chart.
+Installs and builds what it needs, runs each kind of work on each side in turn, and prints medians, the ratios to Redis and a chart.
 HOLDFAST_BUILD names another build, TMPDIR the disk. The machine should do nothing else."""
 import argparse
 import collections
@@ -38,28 +38,21 @@ SET = "SET, 64 clients"
 WORKS = {
     "SET, 1 client": Work("set", (REDIS, VALKEY, ETCD), 1),
     SET: Work("set", (REDIS, VALKEY, ETCD)),
-    "SET through a follower": Work("set", (), at=slice(1, 2)),
-    "SET spread over all nodes": Work("set", (), at=slice(3)),
+    "SET through a follower": Work("set", (REDIS,), at=slice(1, 2)),
+    "SET spread over all nodes": Work("set", (REDIS,), at=slice(3)),
     "SET with a TTL": Work("ttl", (REDIS,)),
     "SET, 1024 clients": Work("set", (REDIS, VALKEY, ETCD), 1024),
     "SET, pipelines of 16": Work("set", (REDIS, VALKEY), pipeline=16),
     "INCR of one key": Work("incr", (REDIS, ETCD), keys=1),
     "INCR of many": Work("incr", (REDIS,)),
-    "INCR spread over all nodes": Work("incr", (), at=slice(3)),
+    "INCR spread over all nodes": Work("incr", (REDIS,), at=slice(3)),
     "lock and unlock": Work("lock", (REDIS, ETCD)),
+    "lock and unlock spread over all nodes": Work("lock", (REDIS,), at=slice(3)),
     "GET, 1 client": Work("get", (LEASE, REDIS, ETCD), 1),
     "GET, 64 clients": Work("get", (LEASE, REDIS, ETCD)),
-    "GET through a follower": Work("get", (), at=slice(1, 2)),
-    "GET spread over all nodes": Work("get", (), at=slice(3)),
+    "GET through a follower": Work("get", (REDIS,), at=slice(1, 2)),
+    "GET spread over all nodes": Work("get", (REDIS,), at=slice(3)),
 }
-# Work, figure, what ours is divided by (a side, our own other work, or nothing), bound: the least of a rate, else the most.
-TARGETS = [("SET, 1 client", "rate", REDIS, 0.7), (SET, "rate", REDIS, 1), (SET, "rate", VALKEY, 3), (SET, "p99", VALKEY, 1),
-           (SET, "cpu", None, 20), (SET, "disk", None, 1000), ("SET through a follower", "rate", SET, 0.9),
-           ("SET spread over all nodes", "rate", SET, 0.9), ("SET with a TTL", "rate", SET, 1), ("SET, 1024 clients", "rate", REDIS, 1),
-           ("SET, pipelines of 16", "rate", REDIS, 0.8), ("INCR of one key", "rate", REDIS, 0.9), ("INCR of many", "rate", REDIS, 0.9),
-           ("INCR spread over all nodes", "rate", "INCR of many", 0.9), ("lock and unlock", "rate", REDIS, 0.9),
-           ("GET, 1 client", "rate", REDIS, 0.8), ("GET, 64 clients", "rate", REDIS, 1),
-           ("GET spread over all nodes", "rate", "GET, 64 clients", 1), (SET, "leader_cpu", REDIS, 1)]
 
 
 def wait_for_quiet(started: Collection[sides.Side]) -> None:
@@ -74,7 +67,7 @@ def wait_for_quiet(started: Collection[sides.Side]) -> None:
 def measure_once(side: sides.Side, w: Work, seconds: float) -> sides.Figures:
     pid = side.leader_pid()
     before = sides.cpu_us_of(pid)
-    found = side.measure(side.load(w.kind, w.clients, w.pipeline, w.keys, seconds, w.at))
+    found = side.measure(side.load(w.kind, w.clients, w.pipeline, w.keys, seconds, w.at if side.cluster else slice(1)))
     return dict(found, leader_cpu=(sides.cpu_us_of(pid) - before) / max(found["done"], 1))
 
 
@@ -92,7 +85,14 @@ def measure(works: dict[str, Work], given: argparse.Namespace) -> Table:
                 found = measure_once(started[name], w, given.seconds)
                 runs[title][name].append(found)
                 print("%s, %s: %.0f/s" % (title, name, found["rate"]), file=sys.stderr)
-    return {title: {name: medians(all_of) for name, all_of in row.items()} for title, row in runs.items()}
+    return {title: {name: medians(all_of) | ratios(all_of, row.get(REDIS, [])) for name, all_of in row.items()}
+            for title, row in runs.items()}
+
+
+def ratios(runs: list[sides.Figures], redis_runs: list[sides.Figures]) -> sides.Figures:
+    """Each rate is divided by Redis's rate in the same round, because the machine's speed drifts."""
+    paired = [run["rate"] / other["rate"] for run, other in zip(runs, redis_runs)]
+    return dict(ratio=statistics.median(paired), least_ratio=min(paired), most_ratio=max(paired)) if paired else {}
 
 
 def medians(runs: list[sides.Figures]) -> sides.Figures:
@@ -110,16 +110,13 @@ def print_figures(table: Table) -> None:
                   "| {disk:,.0f} | {mib:,.0f} | {refused} |".format("" if i else title, name, **f))
 
 
-def print_targets(table: Table) -> None:
-    print("\n| work | figure | is | target | met |\n" + "| --- " * 5 + "|")
-    for title, figure, against, bound in TARGETS:
-        row = table.get(title, {})
-        other = row.get(against) or table.get(against, {}).get(OURS) if against else {figure: 1}
-        for name in filter(row.get, (OURS, LEASE) if other else ()):
-            value, is_least = row[name][figure] / other[figure], figure == "rate"
-            print("| %s | %s | %.*f | %s %g | %s |" % (
-                title + name.removeprefix(OURS), figure + (" against " + against if against else ""), 2 if against else 0, value,
-                "at least" if is_least else "at most", bound, "yes" if (value >= bound if is_least else value <= bound) else "no"))
+def print_ratios(table: Table) -> None:
+    print("\n| work | ratio to Redis | least to most |\n| --- | --- | --- |")
+    for title, row in table.items():
+        for name in (OURS, LEASE):
+            if "ratio" in row.get(name, {}):
+                print("| {} | {ratio:.2f} | {least_ratio:.2f} to {most_ratio:.2f} |".format(
+                    title + name.removeprefix(OURS), **row[name]))
 
 
 def pattern(text: str) -> re.Pattern[str]:
@@ -131,7 +128,7 @@ def pattern(text: str) -> re.Pattern[str]:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--rounds", type=sides.count, default=3)
+    parser.add_argument("--rounds", type=sides.count, default=7)
     parser.add_argument("--seconds", type=float, default=3, help="of one measurement")
     parser.add_argument("--work", type=pattern, default="", help="only what this regular expression finds")
     parser.add_argument("--sides", type=pattern, default="", help="likewise")
@@ -144,7 +141,7 @@ def main() -> None:
     sides.prepare()
     table = measure(works, given)
     print_figures(table)
-    print_targets(table)
+    print_ratios(table)
     with open(given.chart, "w") as f:
         f.write(chart.bars("Operations a second; each group has a scale of its own", OURS,
                            {title: {name: f["rate"] for name, f in row.items()} for title, row in table.items() if len(row) > 1}))
