@@ -13,10 +13,11 @@
 #define REREADS_BITS 65536
 
 struct rereads {
-    size_t budget;                  /* In bytes. */
-    size_t bytes;                   /* Of the different values so far. */
-    uint32_t last_bit;              /* Of the previous value. */
-    uint8_t seen[REREADS_BITS / 8]; /* By the hash of the key. Valid only if `bytes` is not 0. */
+    size_t budget;     /* In bytes. */
+    size_t bytes;      /* Of the different values so far. */
+    uint32_t last_bit; /* Of the previous value. */
+    bool has_several;
+    uint8_t seen[REREADS_BITS / 8]; /* By the hash of the key. Valid only if has_several: most commands have one. */
 };
 
 /* Starts the count for a command, and returns r. */
