@@ -281,6 +281,7 @@ struct family store_family(struct store *s, struct outcome_buf *out, uint64_t no
                            .keys = space_of_database(s->databases, 0),
                            .due = s->dry_run == NULL ? s->due : NULL,
                            .revision = &s->revision,
+                           .entry_revision = s->revision,
                            .clock_ms = s->clock_ms,
                            .now_ms = now_ms,
                            .expired_total = &s->expired_total,

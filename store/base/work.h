@@ -15,6 +15,7 @@
 #define WORK_ARGUMENT 40     /* Most arguments are looked up. */
 #define WORK_ROW_WALKED 60   /* By KEYS, SCAN and other walks. */
 #define WORK_ROW_CHANGED 60  /* Beside its bytes. */
+#define WORK_ROW_PATCHED 300 /* Blocks are hashed, and it may be undone twice. Beside its bytes. */
 #define WORK_PART_READ 60    /* Beside its bytes. */
 #define WORK_ELEMENT 6       /* An element of a list or hash is compared or returned. */
 #define WORK_SCORE_TEXT 16   /* The score of a sorted set's member is written as text. */

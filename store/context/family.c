@@ -263,9 +263,9 @@ static void family_change_due(struct family *f, enum space space, struct bytes k
 }
 
 static void family_put_row(struct family *f, enum space space, struct bytes key, const struct row *old,
-                           enum value_type type, struct bytes value, struct expiry expiry, bool is_ephemeral)
+                           enum value_type type, struct bytes value, struct expiry expiry, unsigned flags)
 {
-    uint8_t stored_type = (uint8_t)(type | (is_ephemeral ? ROW_EPHEMERAL : 0));
+    uint8_t stored_type = (uint8_t)(type | flags);
     assert(expiry.ms != ROW_NO_EXPIRY || expiry.wall_ms == 0);
     family_change_due(f, space, key, old, expiry.ms);
     work_add(&f->work, WORK_ROW_CHANGED + (key.len + value.len) / WORK_BYTES_A_UNIT);
@@ -282,7 +282,13 @@ void family_put_in(struct family *f, enum space space, struct bytes key, const s
                    struct bytes value, struct expiry expiry)
 {
     assert(old == NULL || !old->ephemeral);
-    family_put_row(f, space, key, old, type, value, expiry, false);
+    family_put_row(f, space, key, old, type, value, expiry, 0);
+}
+
+/* The first patch of an entry may find the row frozen by a flush, and then copies it. */
+uint64_t family_patch_work(const struct family *f, const struct row *row)
+{
+    return WORK_ROW_PATCHED + (row->version > f->entry_revision ? 0 : row->value_len / WORK_PART_BYTES_A_UNIT);
 }
 
 void family_set_expiry_in(struct family *f, enum space space, struct bytes key, const struct row *old,
@@ -290,7 +296,10 @@ void family_set_expiry_in(struct family *f, enum space space, struct bytes key, 
 {
     assert(expiry.ms != ROW_NO_EXPIRY || expiry.wall_ms == 0);
     family_change_due(f, space, key, old, expiry.ms);
-    work_add(&f->work, WORK_ROW_CHANGED + (old == NULL ? 0 : old->value_len) / WORK_BYTES_A_UNIT);
+    if (old != NULL && row_is_patchable(old))
+        work_add(&f->work, family_patch_work(f, old));
+    else
+        work_add(&f->work, WORK_ROW_CHANGED + (old == NULL ? 0 : old->value_len) / WORK_BYTES_A_UNIT);
     ++*f->revision;
     if (space_has_keys(space) && old != NULL)
         notify_value(f, (enum value_type)old->type, family_value(old));
@@ -313,22 +322,34 @@ static bool may_wake(const struct family *f, const struct row *old, enum value_t
 }
 
 static void family_put_key(struct family *f, struct bytes key, const struct row *old, enum value_type type,
-                           struct bytes value, struct expiry expiry, bool is_ephemeral)
+                           struct bytes value, struct expiry expiry, unsigned flags)
 {
     struct parts gone = parts_of(old);
     bool kept = value_has_parts(type) && parts_id(value) == gone.id;
     bool wakes = may_wake(f, old, type);
-    family_put_row(f, f->keys, key, old, type, value, expiry, is_ephemeral);
+    family_put_row(f, f->keys, key, old, type, value, expiry, flags);
     if (wakes)
         f->hooks->wakeup_note(f, key);
     if (!kept)
         parts_discard(f, &gone);
 }
 
+static unsigned kept_flags(const struct row *old)
+{
+    return old != NULL && old->ephemeral ? ROW_EPHEMERAL : 0;
+}
+
 void family_put(struct family *f, struct bytes key, const struct row *old, enum value_type type, struct bytes value,
                 struct expiry expiry)
 {
-    family_put_key(f, key, old, type, value, expiry, old != NULL && old->ephemeral);
+    family_put_key(f, key, old, type, value, expiry, kept_flags(old));
+}
+
+void family_put_patchable(struct family *f, struct bytes key, const struct row *old, struct bytes value,
+                          struct expiry expiry)
+{
+    assert(f->level >= LEVEL_FOURTH);
+    family_put_key(f, key, old, VALUE_RAW, value, expiry, kept_flags(old) | ROW_PATCHABLE);
 }
 
 /* The key is written before the index, so that its version is the next revision, which VSET has already replied. */
@@ -336,7 +357,7 @@ void family_overwrite(struct family *f, struct bytes key, const struct row *old,
                       struct bytes value, struct expiry expiry, uint64_t owner)
 {
     bool was_ephemeral = old != NULL && old->ephemeral;
-    family_put_key(f, key, old, type, value, expiry, owner != 0);
+    family_put_key(f, key, old, type, value, expiry, owner != 0 ? ROW_EPHEMERAL : 0);
     if (owner != 0)
         session_keys_attach(f, owner, key);
     else if (was_ephemeral)

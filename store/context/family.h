@@ -70,15 +70,16 @@ struct family_hooks {
 /* What a command may see and use while it runs. */
 struct family {
     struct rows *rows;
-    unsigned database;   /* Whose keys the command is about: */
-    enum space keys;     /* they are here; see family_enter(). */
-    uint64_t *databases; /* space_of_database() */
-    unsigned level;      /* enum feature_level */
-    uint64_t identity;   /* The cluster's identity; 0 below feature level 3. */
-    struct due *due;     /* NULL in a dry run. */
-    uint64_t *revision;  /* ++ for each change of a row; the new number is the row's version */
-    uint64_t clock_ms;   /* the replicated clock; for reads, the last stamp applied */
-    uint64_t now_ms;     /* reads: a guess of the clock now, for time left only; in apply == clock_ms */
+    unsigned database;       /* Whose keys the command is about: */
+    enum space keys;         /* they are here; see family_enter(). */
+    uint64_t *databases;     /* space_of_database() */
+    unsigned level;          /* enum feature_level */
+    uint64_t identity;       /* The cluster's identity; 0 below feature level 3. */
+    struct due *due;         /* NULL in a dry run. */
+    uint64_t *revision;      /* ++ for each change of a row; the new number is the row's version */
+    uint64_t entry_revision; /* The revision when the log entry began. */
+    uint64_t clock_ms;       /* the replicated clock; for reads, the last stamp applied */
+    uint64_t now_ms;         /* reads: a guess of the clock now, for time left only; in apply == clock_ms */
     uint64_t *expired_total;
     size_t value_bytes_max, change_bytes_max;
     struct family_keeps *keeps;
@@ -213,6 +214,11 @@ int64_t family_left_ms(const struct family *f, const struct row *row);
  * session until it is overwritten or deleted. */
 void family_put(struct family *f, struct bytes key, const struct row *old, enum value_type type, struct bytes value,
                 struct expiry expiry);
+/* family_put() of raw bytes, which makes the row patchable (rows.h). */
+void family_put_patchable(struct family *f, struct bytes key, const struct row *old, struct bytes value,
+                          struct expiry expiry);
+/* The work of patching this row, without that for the bytes of the patch. */
+uint64_t family_patch_work(const struct family *f, const struct row *row);
 /* family_put() that also replaces the key's owner: with this session, or with none if it is 0 (session_keys.h). */
 void family_overwrite(struct family *f, struct bytes key, const struct row *old, enum value_type type,
                       struct bytes value, struct expiry expiry, uint64_t owner);

@@ -17,7 +17,7 @@ static size_t limit_of(const struct family *f)
 void footprint_begin(struct family *f, size_t command_len)
 {
     f->footprint_max = f->level >= LEVEL_FOURTH ? limit_of(f) + command_len : 0;
-    rows_footprint_begin(f->rows, *f->revision);
+    rows_footprint_begin(f->rows, *f->revision, f->entry_revision);
 }
 
 static size_t used_bytes(const struct family *f)

@@ -1,11 +1,12 @@
 /* bitmaps.c - strings as arrays of bits. Bit 0 is the most significant bit of the first byte, and the bits past the end
- * of a string are 0. A write stores the whole string again, as SETRANGE does. */
+ * of a string are 0. */
 #include "store/base/little.h"
 #include "store/codec/bitfield.h"
-#include "store/ops/ops.h"
+#include "store/ops/string_edit.h"
 #include <stdlib.h>
 
 #define SCANNED_BYTES_A_UNIT 8
+#define FIELD_BYTES_MAX 9 /* That 64 bits can touch. */
 
 __extension__ typedef __int128 wide_int; /* Holds the sum of any field and any increment. */
 
@@ -19,10 +20,34 @@ static bool bit_at(struct bytes value, uint64_t offset)
     return offset / 8 < value.len && (value.base[offset / 8] & 0x80 >> offset % 8) != 0;
 }
 
-static void put_bit(uint8_t *value, uint64_t offset, bool bit)
+/* Begins an edit of a string that has at least len bytes. False: the error has been replied, or memory ran out. */
+static bool begin_edit(struct string_edit *e, struct family *f, struct bytes key, const struct row *row, size_t len,
+                       size_t n_writes)
 {
-    unsigned mask = 0x80u >> offset % 8;
-    value[offset / 8] = (uint8_t)(bit ? value[offset / 8] | mask : value[offset / 8] & ~mask);
+    size_t old_len = value_or_empty(row).len;
+    if (len > old_len && len > f->value_bytes_max) {
+        family_refuse_too_long(f, f->value_bytes_max);
+        return false;
+    }
+    len = len > old_len ? len : old_len;
+    if (!family_may_grow(f, len - old_len) || !string_edit_begin(e, f, key, row, len, n_writes))
+        return false;
+    work_add(&f->work, e->copy != NULL ? len / WORK_BYTES_A_UNIT : 0);
+    return true;
+}
+
+/* Writes the low n_bits of `bits`, the most significant one first. */
+static void write_bits(struct string_edit *e, uint64_t offset, unsigned n_bits, uint64_t bits)
+{
+    uint8_t bytes[FIELD_BYTES_MAX] = {0};
+    size_t first = offset / 8, len = (offset % 8 + n_bits + 7) / 8;
+    for (size_t i = 0; i < len && first + i < e->value.len; i++)
+        bytes[i] = e->value.base[first + i];
+    for (unsigned at = offset % 8; n_bits-- > 0; at++) {
+        unsigned mask = 0x80u >> at % 8;
+        bytes[at / 8] = (uint8_t)((bits >> n_bits & 1) != 0 ? bytes[at / 8] | mask : bytes[at / 8] & ~mask);
+    }
+    string_edit_write(e, first, bytes_at(bytes, len));
 }
 
 /* ---- Single bits ---- */
@@ -39,13 +64,11 @@ static void bitmaps_set(struct family *f, const struct command *c)
     uint64_t offset = (uint64_t)c->nums[0];
     bool was = bit_at(old, offset), bit = c->nums[1] != 0;
     if (was != bit || offset / 8 >= old.len) {
-        size_t len = offset / 8 < old.len ? old.len : offset / 8 + 1;
-        uint8_t *value = strings_copy_extended(f, old, len);
-        if (value == NULL)
+        struct string_edit e;
+        if (!begin_edit(&e, f, c->args[0], row, offset / 8 + 1, 1))
             return;
-        put_bit(value, offset, bit);
-        strings_update(f, c->args[0], row, bytes_at(value, len));
-        free(value);
+        write_bits(&e, offset, 1, bit);
+        string_edit_end(&e);
     }
     outcome_int(f->out, was);
 }
@@ -190,12 +213,6 @@ static int64_t read_field(struct bytes value, const struct bitfield *field)
     return wrap(field, raw);
 }
 
-static void write_field(uint8_t *value, const struct bitfield *field, int64_t n)
-{
-    for (unsigned i = 0; i < field->bits; i++)
-        put_bit(value, field->offset + i, ((uint64_t)n >> (field->bits - 1 - i) & 1) != 0);
-}
-
 /* False: the new number does not fit, and the mode is FAIL. Like Redis, SET takes -1 for 2^64 - 1 if the field is
  * unsigned. */
 static bool new_number(const struct bitfield *field, int64_t old, int64_t *ret)
@@ -212,40 +229,34 @@ static bool new_number(const struct bitfield *field, int64_t old, int64_t *ret)
     return *ret == wanted || field->overflow == BITFIELD_WRAP;
 }
 
-/* `writable` is the same as value.base, or NULL if no subcommand writes. Returns whether a field has changed. */
-static bool run_fields(struct family *f, const struct command *c, struct bytes value, uint8_t *writable)
+/* `edit` is that of *value, or NULL if no subcommand writes. */
+static void run_fields(struct family *f, const struct command *c, const struct bytes *value, struct string_edit *edit)
 {
     struct bitfield_parser p = {c->args + 1, c->n_args - 1};
     struct bitfield field;
-    bool changed = false;
     while (bitfield_next(&p, &field) == BITFIELD_FOUND) {
-        int64_t old = read_field(value, &field), n;
+        int64_t old = read_field(*value, &field), n;
         work_add(&f->work, field.bits);
-        if (field.verb == BITFIELD_GET || writable == NULL) {
+        if (field.verb == BITFIELD_GET || edit == NULL) {
             outcome_int(f->out, old);
         } else if (new_number(&field, old, &n)) {
-            write_field(writable, &field, n);
-            changed = changed || n != old;
+            if (n != old)
+                write_bits(edit, field.offset, field.bits, (uint64_t)n);
             outcome_int(f->out, field.verb == BITFIELD_SET ? old : n);
         } else {
             outcome_nil(f->out);
         }
     }
-    return changed;
 }
 
 static void write_fields(struct family *f, const struct command *c, const struct bitfield_summary *summary)
 {
-    const struct row *row = family_live_for_write(f, c->args[0]);
-    struct bytes old = value_or_empty(row);
-    size_t len = summary->written_len > old.len ? summary->written_len : old.len;
-    uint8_t *value = strings_copy_extended(f, old, len);
-    if (value == NULL)
+    struct string_edit e;
+    if (!begin_edit(&e, f, c->args[0], family_live_for_write(f, c->args[0]), summary->written_len, summary->n))
         return;
     outcome_array(f->out, summary->n);
-    if (run_fields(f, c, bytes_at(value, len), value) || len > old.len)
-        strings_update(f, c->args[0], row, bytes_at(value, len));
-    free(value);
+    run_fields(f, c, &e.value, &e);
+    string_edit_end(&e);
 }
 
 static void bitmaps_fields(struct family *f, const struct command *c)
@@ -258,7 +269,8 @@ static void bitmaps_fields(struct family *f, const struct command *c)
         write_fields(f, c, &summary);
     } else {
         outcome_array(f->out, summary.n);
-        run_fields(f, c, value_or_empty(family_live(f, c->args[0])), NULL);
+        struct bytes value = value_or_empty(family_live(f, c->args[0]));
+        run_fields(f, c, &value, NULL);
     }
 }
 

@@ -1,6 +1,6 @@
 /* hll_ops.c - PFADD, PFCOUNT and PFMERGE. PFCOUNT is a read, so unlike in Redis it never updates the cached count. */
 #include "store/types/hll.h"
-#include "store/ops/ops.h"
+#include "store/ops/string_edit.h"
 
 #define WORK_REGISTERS 4000 /* One pass that handles every register. */
 #define WORK_SPARSE 400     /* One pass that skips empty registers, beside one unit for each encoded byte. */
@@ -54,7 +54,8 @@ static bool store(struct family *f, struct bytes key, const struct hll *h)
         family_refuse_too_long(f, f->value_bytes_max);
         return false;
     }
-    strings_update(f, key, family_live_for_write(f, key), encoded);
+    const struct row *row = family_live_for_write(f, key);
+    family_put(f, key, row, VALUE_RAW, encoded, row == NULL ? EXPIRY_NEVER : family_expiry_of(row));
     return true;
 }
 
@@ -64,20 +65,29 @@ static struct hll_update update_of(struct family *f, struct bytes element)
     return hll_update_of(element);
 }
 
+static void write_piece(struct string_edit *e, struct hll_piece piece)
+{
+    if (memcmp(e->value.base + piece.offset, piece.bytes, piece.len) != 0)
+        string_edit_write(e, piece.offset, bytes_at(piece.bytes, piece.len));
+}
+
 /* Most elements change nothing in a dense value, so it is neither unpacked nor copied for them. */
 static void add_to_dense(struct family *f, const struct command *c, const struct row *row)
 {
-    uint8_t value[HLL_DENSE_BYTES];
+    struct string_edit e;
     uint32_t i = 1;
     while (i < c->n_args && !hll_dense_is_raised_by(row->value, update_of(f, c->args[i])))
         i++;
     outcome_int(f->out, i < c->n_args);
-    if (i == c->n_args)
+    if (i == c->n_args || !string_edit_begin(&e, f, c->args[0], row, HLL_DENSE_BYTES, c->n_args - i + 1))
         return;
-    memcpy(value, row->value, sizeof value);
-    for (; i < c->n_args; i++)
-        hll_dense_raise(value, update_of(f, c->args[i]));
-    strings_update(f, c->args[0], row, bytes_at(value, sizeof value));
+    for (; i < c->n_args; i++) {
+        struct hll_update update = update_of(f, c->args[i]);
+        if (hll_dense_is_raised_by(e.value.base, update))
+            write_piece(&e, hll_dense_raise(e.value.base, update));
+    }
+    write_piece(&e, hll_invalidate_count());
+    string_edit_end(&e);
 }
 
 static void add_to_sparse(struct family *f, const struct command *c, const struct row *row)

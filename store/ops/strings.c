@@ -2,6 +2,7 @@
 #include "store/ops/ops.h"
 #include "store/context/notify.h"
 #include "store/ops/cost.h"
+#include "store/ops/string_edit.h"
 #include "store/context/footprint.h"
 #include <stdlib.h>
 #include <string.h>
@@ -86,24 +87,16 @@ static void strings_mset(struct family *f, const struct command *c)
         outcome_ok(f->out);
 }
 
-uint8_t *strings_copy_extended(struct family *f, struct bytes old, size_t len)
+/* Writes the piece, and replies with the new length. */
+static void strings_write(struct family *f, struct bytes key, const struct row *row, size_t len, size_t offset,
+                          struct bytes piece)
 {
-    if (len > old.len && len > f->value_bytes_max) {
-        family_refuse_too_long(f, f->value_bytes_max);
-        return NULL;
-    }
-    uint8_t *copy = family_may_grow(f, len - old.len) ? family_scratch(f, len) : NULL;
-    if (copy == NULL)
-        return NULL;
-    work_add(&f->work, len / WORK_BYTES_A_UNIT);
-    memcpy(copy, old.base, old.len);
-    memset(copy + old.len, 0, len - old.len);
-    return copy;
-}
-
-void strings_update(struct family *f, struct bytes key, const struct row *row, struct bytes value)
-{
-    family_put(f, key, row, VALUE_RAW, value, row == NULL ? EXPIRY_NEVER : family_expiry_of(row));
+    struct string_edit e;
+    if (!string_edit_begin(&e, f, key, row, len, 1))
+        return;
+    string_edit_write(&e, offset, piece);
+    string_edit_end(&e);
+    outcome_int(f->out, (int64_t)len);
 }
 
 static void strings_append(struct family *f, const struct command *c)
@@ -115,28 +108,7 @@ static void strings_append(struct family *f, const struct command *c)
         family_refuse_too_long(f, f->value_bytes_max);
         return;
     }
-    struct bytes grown = tail;
-    uint8_t *scratch = NULL;
-    if (old.len > 0) {
-        grown.len = old.len + tail.len;
-        grown.base = scratch = family_scratch(f, grown.len);
-        if (scratch == NULL)
-            return;
-        memcpy(scratch, old.base, old.len);
-        memcpy(scratch + old.len, tail.base, tail.len);
-    }
-    strings_update(f, key, row, grown);
-    outcome_int(f->out, (int64_t)grown.len);
-    free(scratch);
-}
-
-/* The old value with the piece over it, zeros where neither reaches. */
-static void strings_overlay(uint8_t *out, size_t len, struct bytes old, struct bytes piece, size_t offset)
-{
-    if (old.len > 0)
-        memcpy(out, old.base, old.len);
-    memset(out + old.len, 0, len - old.len);
-    memcpy(out + offset, piece.base, piece.len);
+    strings_write(f, key, row, old.len + tail.len, old.len, tail);
 }
 
 static void strings_setrange(struct family *f, const struct command *c)
@@ -158,15 +130,8 @@ static void strings_setrange(struct family *f, const struct command *c)
         return;
     }
     size_t len = offset + piece.len > old.len ? offset + piece.len : old.len;
-    if (!family_may_grow(f, len - old.len))
-        return;
-    uint8_t *scratch = family_scratch(f, len);
-    if (scratch == NULL)
-        return;
-    strings_overlay(scratch, len, old, piece, offset);
-    strings_update(f, key, row, bytes_at(scratch, len));
-    outcome_int(f->out, (int64_t)len);
-    free(scratch);
+    if (family_may_grow(f, len - old.len))
+        strings_write(f, key, row, len, offset, piece);
 }
 
 static void strings_getdel(struct family *f, const struct command *c)

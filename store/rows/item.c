@@ -1,6 +1,7 @@
 /* item.c - items and blobs. A short value lies behind the key in the item's one allocation; a longer one is a blob
  * with a count of the items that have it, so that a new expiry copies no value while the flusher reads the old item. */
 #include "store/rows/item.h"
+#include <assert.h>
 #include <endian.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,6 +9,7 @@
 #include <xxhash.h>
 
 #define ROWS_INLINE_MAX 512 /* Longer values are blobs. */
+_Static_assert(ROW_PATCHABLE_BYTES_MIN > ROWS_INLINE_MAX, "a patchable value is a blob");
 
 uint64_t rows_hash_in(enum space space, const void *key, size_t len)
 {
@@ -25,11 +27,6 @@ static uint64_t digest_with(const struct row *row, uint64_t value_hash)
     return XXH3_64bits(parts, sizeof parts);
 }
 
-uint64_t row_digest(const struct row *row)
-{
-    return digest_with(row, XXH3_64bits(row->value, row->value_len));
-}
-
 /* XXH3_64bits() with the widest vector instructions of this processor. Not every build of libxxhash exports it. */
 extern uint64_t XXH3_64bits_dispatch(const void *input, size_t len) __attribute__((weak));
 
@@ -38,6 +35,30 @@ static uint64_t blob_hash(const void *value, size_t len)
     return XXH3_64bits_dispatch != NULL ? XXH3_64bits_dispatch(value, len) : XXH3_64bits(value, len);
 }
 
+/* The sum for the blocks that have any of the bytes in [from, to). Each block's hash is seeded with its number. */
+static uint64_t blocks_hash(const uint8_t *value, size_t len, size_t from, size_t to)
+{
+    uint64_t sum = 0;
+    for (size_t at = from - from % ROW_BLOCK_BYTES; at < to && at < len; at += ROW_BLOCK_BYTES) {
+        uint64_t hash = htole64(blob_hash(value + at, len - at < ROW_BLOCK_BYTES ? len - at : ROW_BLOCK_BYTES));
+        sum += XXH3_64bits_withSeed(&hash, sizeof hash, at / ROW_BLOCK_BYTES);
+    }
+    return sum;
+}
+
+static uint64_t long_value_hash(const struct row *row)
+{
+    size_t len = row->value_len;
+    return row_is_patchable(row) ? blocks_hash(row->value, len, 0, len) : blob_hash(row->value, len);
+}
+
+uint64_t row_digest(const struct row *row)
+{
+    bool is_long = row->value_len > ROWS_INLINE_MAX;
+    return digest_with(row, is_long ? long_value_hash(row) : XXH3_64bits(row->value, row->value_len));
+}
+
+/* The caller sets the hash. */
 static struct blob *blob_new(const void *value, size_t len, size_t cap)
 {
     struct blob *b = malloc(sizeof *b + cap);
@@ -45,7 +66,6 @@ static struct blob *blob_new(const void *value, size_t len, size_t cap)
         return NULL;
     atomic_init(&b->refs, 1);
     b->cap = cap;
-    b->hash = blob_hash(value, len);
     memcpy(b->bytes, value, len);
     return b;
 }
@@ -120,7 +140,7 @@ struct item *item_of(const struct row *row)
     struct item *it = item_with(&at, row->value, row->value_len);
     if (it == NULL)
         return NULL;
-    row_set_stored_type(&it->change.row, row_stored_type(row));
+    item_set_type(it, row_stored_type(row), row->version);
     it->change.row.version = row->version;
     it->change.row.expire_ms = row->expire_ms;
     it->change.row.wall_ms = row->wall_ms;
@@ -162,7 +182,6 @@ static bool assign_to_blob(struct item *it, const void *value, size_t len)
     struct blob *old = item_blob(it);
     if (is_reusable(old, len)) {
         memmove(old->bytes, value, len);
-        old->hash = blob_hash(old->bytes, len);
         return true;
     }
     struct blob *b = blob_new(value, len, old == NULL ? len : len + len / 8);
@@ -185,6 +204,63 @@ bool item_assign(struct item *it, const void *value, size_t len)
     }
     it->change.row.value_len = len;
     return true;
+}
+
+void item_set_type(struct item *it, uint8_t stored_type, uint64_t version)
+{
+    struct blob *b = item_blob(it);
+    row_set_stored_type(&it->change.row, stored_type);
+    if (b == NULL)
+        return;
+    b->hash = long_value_hash(&it->change.row);
+    b->put_version = version;
+}
+
+/* Gives the item a blob of its own, with the value cut or extended to len bytes. NULL: no memory. */
+static struct blob *resize_blob(struct item *it, size_t len)
+{
+    struct blob *old = item_blob(it);
+    size_t old_len = it->change.row.value_len, kept = len < old_len ? len : old_len;
+    struct blob *b = is_reusable(old, len) ? old : blob_new(old->bytes, kept, len > old_len ? len + len / 8 : len);
+    if (b == NULL)
+        return NULL;
+    b->hash = old->hash;
+    b->put_version = old->put_version;
+    if (len != old_len) {
+        b->hash -= blocks_hash(old->bytes, old_len, kept, old_len);
+        memset(b->bytes + kept, 0, len - kept);
+        b->hash += blocks_hash(b->bytes, len, kept, len);
+    }
+    point_to_blob(it, b);
+    it->change.row.value_len = len;
+    if (b != old)
+        blob_unref(old);
+    return b;
+}
+
+bool item_patch(struct item *it, const struct row_patch *patch, uint64_t version)
+{
+    size_t end = patch->offset + patch->piece.len;
+    assert(row_is_patchable(&it->change.row));
+    assert(patch->len >= ROW_PATCHABLE_BYTES_MIN);
+    assert(end <= patch->len);
+    bool changes_bytes = patch->piece.len > 0 || patch->len != it->change.row.value_len;
+    struct blob *b = changes_bytes ? resize_blob(it, patch->len) : item_blob(it);
+    if (b == NULL)
+        return false;
+    if (patch->piece.len > 0) {
+        b->hash -= blocks_hash(b->bytes, patch->len, patch->offset, end);
+        memcpy(b->bytes + patch->offset, patch->piece.base, patch->piece.len);
+        b->hash += blocks_hash(b->bytes, patch->len, patch->offset, end);
+    }
+    if (b->put_version > version) /* A rollback. */
+        b->put_version = version;
+    return true;
+}
+
+uint64_t item_put_version(const struct item *it)
+{
+    return row_is_patchable(&it->change.row) ? item_blob(it)->put_version : it->change.row.version;
 }
 
 void item_digest(struct item *it)

@@ -11,6 +11,7 @@
 struct blob {
     atomic_uint refs; /* Above 1: shared with a frozen item, not to be changed. */
     uint64_t hash;
+    uint64_t put_version; /* Of a patchable row: see item_put_version(). */
     size_t cap;
     uint8_t bytes[];
 };
@@ -54,15 +55,22 @@ static inline size_t item_bytes(const struct item *it)
 
 /* An item for a key with inline_cap bytes for its value; its row is empty and deleted yet. NULL: no memory. */
 struct item *item_new(const struct place *at, size_t inline_cap);
-/* A new item with a copy of this value. NULL: no memory. */
+/* A new item with a copy of this value; item_set_type() must follow. NULL: no memory. */
 struct item *item_with(const struct place *at, const void *value, size_t value_len);
 /* A new item with all that this row has; its digest is yet to be noted. NULL: no memory. */
 struct item *item_of(const struct row *row);
 /* A new item for old's key and type, with its value; a blob is shared. NULL: no memory. */
 struct item *item_copy(const struct item *old);
 /* Replace the value of an item that nobody else reads. `value` may lie in the item's present value. False: no memory,
- * and the old value stays. */
+ * and the old value stays. Otherwise item_set_type() must follow. */
 bool item_assign(struct item *it, const void *value, size_t len);
+/* Completes a new value, which is put at this version, and hashes it as its stored type demands. */
+void item_set_type(struct item *it, uint8_t stored_type, uint64_t version);
+/* Patches an item that nobody else reads, for this version. False: no memory, and the old value stays. */
+bool item_patch(struct item *it, const struct row_patch *patch, uint64_t version);
+/* The version of the row's last change, not counting patches and expiry changes of a patchable row. For a row that was
+ * read from disk since, it is the version that the row had then. */
+uint64_t item_put_version(const struct item *it);
 /* Would item_assign() need no new memory? */
 bool item_has_space(const struct item *it, size_t len);
 /* Note the digest of the row as it is now. */

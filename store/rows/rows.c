@@ -434,9 +434,10 @@ const struct undo *rows_undo(const struct rows *r)
     return r->undo;
 }
 
-void rows_footprint_begin(struct rows *r, uint64_t revision)
+void rows_footprint_begin(struct rows *r, uint64_t revision, uint64_t entry_revision)
 {
     r->footprint_since = revision;
+    r->entry_since = entry_revision;
     r->footprint = 0;
 }
 
@@ -466,6 +467,12 @@ static void count_footprint(struct rows *r, const struct place *at, const struct
     r->footprint += value_len;
 }
 
+static void count_patch_footprint(struct rows *r, const struct row *old, size_t value_len)
+{
+    size_t counted = old->version > r->entry_since ? old->value_len : 0;
+    r->footprint += ROWS_FOOTPRINT_BYTES + old->key_len + (value_len > counted ? value_len - counted : 0);
+}
+
 void rows_observe(struct rows *r, struct rows_observer *o)
 {
     assert(o->rows == NULL);
@@ -485,14 +492,19 @@ void rows_unobserve(struct rows_observer *o)
     o->rows = NULL;
 }
 
-static void note_change(struct rows *r, const struct place *at, const struct item *old, size_t value_len)
+/* patch: NULL unless the change is one. */
+static void note_change(struct rows *r, const struct place *at, const struct item *old, size_t value_len,
+                        const struct row_patch *patch)
 {
     bool lives = old != NULL && !old->change.row.deleted;
-    count_footprint(r, at, lives ? &old->change.row : NULL, value_len);
+    if (lives && patch != NULL)
+        count_patch_footprint(r, &old->change.row, value_len);
+    else
+        count_footprint(r, at, lives ? &old->change.row : NULL, value_len);
     if (r->undo != NULL)
-        undo_note(r->undo, at->space, at->key, at->len, lives ? &old->change.row : NULL);
+        undo_note(r->undo, at->space, at->key, at->len, lives ? old : NULL, patch);
     if (r->dry_run.undo != NULL && !is_hidden(r, at->space))
-        undo_note(r->dry_run.undo, at->space, at->key, at->len, lives ? &old->change.row : NULL);
+        undo_note(r->dry_run.undo, at->space, at->key, at->len, lives ? old : NULL, patch);
     for (const struct rows_observer *o = r->observers; lives && o != NULL; o = o->next)
         if (o->space == at->space && o->changing != NULL)
             o->changing(o->ctx, &old->change.row);
@@ -514,7 +526,7 @@ void rows_put_in(struct rows *r, enum space space, const void *key, size_t len, 
     struct item *old = lookup(r, &at);
     if (r->error != 0)
         return; /* Nobody knows what the row was: the totals would go wrong. */
-    note_change(r, &at, old, value_len);
+    note_change(r, &at, old, value_len, NULL);
     if (old == NULL || old->change.row.deleted)
         note_creation(r, &at);
     if (r->undo != NULL)
@@ -525,7 +537,7 @@ void rows_put_in(struct rows *r, enum space space, const void *key, size_t len, 
         fail(r, STORE_ENOMEM);
         return;
     }
-    row_set_stored_type(&it->change.row, type);
+    item_set_type(it, type, version);
     settle(r, it, version, expire_ms, wall_ms);
     evict(r, NULL, evict_step(it));
 }
@@ -546,7 +558,8 @@ void rows_set_expiry_in(struct rows *r, enum space space, const void *key, size_
     struct item *it = lookup(r, &at);
     if (r->error != 0 || it == NULL || it->change.row.deleted)
         return;
-    note_change(r, &at, it, it->change.row.value_len);
+    const struct row_patch nothing = {.len = it->change.row.value_len};
+    note_change(r, &at, it, nothing.len, row_is_patchable(&it->change.row) ? &nothing : NULL);
     total_out(r, it);
     if (item_frozen(r, it))
         it = item_thawed(r, it);
@@ -558,13 +571,43 @@ void rows_set_expiry_in(struct rows *r, enum space space, const void *key, size_
     evict(r, NULL, ROWS_EVICT_STEP);
 }
 
+static bool patch_item(struct rows *r, struct item *it, const struct row_patch *patch, uint64_t version)
+{
+    uncharge(r, it);
+    bool done = item_patch(it, patch, version);
+    charge(r, it);
+    return done;
+}
+
+const struct row *rows_patch_in(struct rows *r, enum space space, const void *key, size_t len,
+                                const struct row_patch *patch, uint64_t version, int64_t expire_ms, int64_t wall_ms)
+{
+    const struct place at = place_of(space, key, len);
+    struct item *it = lookup(r, &at);
+    if (r->error != 0)
+        return NULL;
+    assert(it != NULL);
+    size_t bytes = r->bytes;
+    note_change(r, &at, it, patch->len, patch);
+    total_out(r, it);
+    if (item_frozen(r, it))
+        it = item_thawed(r, it);
+    if (it == NULL || !patch_item(r, it, patch, version)) {
+        fail(r, STORE_ENOMEM);
+        return NULL;
+    }
+    settle(r, it, version, expire_ms, wall_ms);
+    evict(r, NULL, r->bytes > bytes ? evict_step(it) : ROWS_EVICT_STEP);
+    return &it->change.row;
+}
+
 bool rows_delete_in(struct rows *r, enum space space, const void *key, size_t len)
 {
     const struct place at = place_of(space, key, len);
     struct item *it = lookup(r, &at);
     if (r->error != 0 || it == NULL || it->change.row.deleted)
         return false;
-    note_change(r, &at, it, 0);
+    note_change(r, &at, it, 0, NULL);
     if (!is_hidden(r, space))
         key_indexes_remove(&r->key_indexes, &at);
     total_out(r, it);

@@ -59,10 +59,11 @@ struct row {
     uint64_t key_hash; /* rows_hash_in(), 63 bits: the order of SCAN */
     const uint8_t *key;
     uint32_t key_len;
-    uint8_t space;  /* enum space */
-    uint8_t type;   /* enum value_type; 0 in other spaces than that of keys */
-    bool ephemeral; /* The key belongs to a session. */
-    bool deleted;   /* A tombstone, which readers never get. Only its key and hash mean anything. */
+    uint8_t space;      /* enum space */
+    uint8_t type;       /* enum value_type; 0 in other spaces than that of keys */
+    bool ephemeral : 1; /* The key belongs to a session. */
+    bool patchable : 1; /* The value is hashed in blocks: see struct row_patch. Feature level 4. */
+    bool deleted;       /* A tombstone, which readers never get. Only its key and hash mean anything. */
     const uint8_t *value;
     size_t value_len;
     uint64_t version;  /* Revision of the last change. */
@@ -70,18 +71,35 @@ struct row {
     int64_t wall_ms;   /* Keys: the unix time asked for, told back by EXPIRETIME; meaningless without expiry. */
 };
 
-/* In files and digests, the type and the flag `ephemeral` share one byte: the stored type. */
+/* In runs and digests, the type and the flags share one byte: the stored type. */
 #define ROW_EPHEMERAL 0x80
+#define ROW_PATCHABLE 0x40
 
 static inline uint8_t row_stored_type(const struct row *row)
 {
-    return (uint8_t)(row->type | (row->ephemeral ? ROW_EPHEMERAL : 0));
+    return (uint8_t)(row->type | (row->ephemeral ? ROW_EPHEMERAL : 0) | (row->patchable ? ROW_PATCHABLE : 0));
 }
 
 static inline void row_set_stored_type(struct row *row, uint8_t stored_type)
 {
-    row->type = stored_type & (ROW_EPHEMERAL - 1);
+    row->type = stored_type & (ROW_PATCHABLE - 1);
     row->ephemeral = (stored_type & ROW_EPHEMERAL) != 0;
+    row->patchable = (stored_type & ROW_PATCHABLE) != 0;
+}
+
+/* A change of a part of a value. The hash of a patchable value is the sum of the hashes of its blocks, so a patch has
+ * to hash only the blocks that it touches. */
+struct row_patch {
+    size_t len;         /* First the value is cut, or extended with zeros, to this length. */
+    size_t offset;      /* Then the bytes from here on */
+    struct bytes piece; /* are replaced by these, which must not point into a row. */
+};
+#define ROW_BLOCK_BYTES 512
+#define ROW_PATCHABLE_BYTES_MIN 4096 /* A shorter value is as cheap to replace. */
+
+static inline bool row_is_patchable(const struct row *row)
+{
+    return row->patchable && row->value_len >= ROW_PATCHABLE_BYTES_MIN;
 }
 
 static inline bool row_is_due(const struct row *row, uint64_t clock_ms)
@@ -105,6 +123,10 @@ void rows_put_in(struct rows *r, enum space space, const void *key, size_t len, 
 /* Change expiry and version only, value kept (no copy of the value). */
 void rows_set_expiry_in(struct rows *r, enum space space, const void *key, size_t len, uint64_t version,
                         int64_t expire_ms, int64_t wall_ms);
+/* Changes a patchable row, which must remain so, and returns it. NULL: rows_error() is set, and the value that was
+ * borrowed before is still valid. */
+const struct row *rows_patch_in(struct rows *r, enum space space, const void *key, size_t len,
+                                const struct row_patch *patch, uint64_t version, int64_t expire_ms, int64_t wall_ms);
 /* Delete; false when there was none. */
 bool rows_delete_in(struct rows *r, enum space space, const void *key, size_t len);
 /* All rows of a space at once, without walking them (FLUSHALL). */
@@ -119,9 +141,10 @@ void rows_begin_dry_run(struct rows *r, struct undo *u);
 int rows_end_dry_run(struct rows *r);
 
 /* The footprint estimates the memory of the rows that have changed since the state was at `revision`. It does not depend
- * on the cache, and is replicated behavior (store/context/footprint.h). */
+ * on the cache, and is replicated behavior (store/context/footprint.h). A patch counts the whole value only if the row
+ * has not changed since `entry_revision`, when the log entry began. Otherwise an earlier command has counted it. */
 #define ROWS_FOOTPRINT_BYTES 128 /* For a row, without its key and value. */
-void rows_footprint_begin(struct rows *r, uint64_t revision);
+void rows_footprint_begin(struct rows *r, uint64_t revision, uint64_t entry_revision);
 void rows_footprint_add(struct rows *r, size_t bytes);
 void rows_footprint_set(struct rows *r, size_t bytes);
 size_t rows_footprint(const struct rows *r);

@@ -27,7 +27,7 @@ struct rows {
     size_t discarded_bytes;
     struct undo *undo; /* Borrowed; NULL: nobody wants to take changes back. */
     uint64_t view;     /* Of SQLite: how often it has changed. */
-    uint64_t footprint_since;
+    uint64_t footprint_since, entry_since;
     size_t footprint;
     struct rows_observer *observers;
     struct key_indexes key_indexes;

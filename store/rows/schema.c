@@ -48,7 +48,8 @@ static const struct {
 
 /* Columns: hash: xxh3 of the space and the key, upper 63 bits. type: 0 raw 1 int 2 float 3 bool 4 json 5 str 7 list 8
  * hash 9 limit 10 breaker, plus 128 for an ephemeral key; 0 in other tables than keys. expire_ms: on the replicated
- * clock (meta: clock_ms); NULL: never. */
+ * clock (meta: clock_ms); NULL: never. No column has the flag `patchable`, because operators select strings by their
+ * type. The digest shows whether it is set. */
 #define SCHEMA_ROW_TABLE                                                                                               \
     "CREATE TABLE %s ("                                                                                                \
     " hash INTEGER NOT NULL,"                                                                                          \
@@ -573,6 +574,17 @@ const void *schema_column_bytes(sqlite3_stmt *stmt, int at, size_t *ret_len)
     return bytes == NULL ? "" : bytes;
 }
 
+/* Sets the flag `patchable` if the digest is that of a patchable row. */
+static bool match_digest(struct row *row, uint64_t digest)
+{
+    if (row->patchable)
+        return false;
+    if (digest == row_digest(row))
+        return true;
+    row->patchable = true;
+    return row_is_patchable(row) && digest == row_digest(row);
+}
+
 int schema_row_read(sqlite3_stmt *stmt, enum space space, struct row *ret)
 {
     int64_t type = sqlite3_column_int64(stmt, 2);
@@ -589,7 +601,7 @@ int schema_row_read(sqlite3_stmt *stmt, enum space space, struct row *ret)
     ret->expire_ms = expires ? sqlite3_column_int64(stmt, 5) : ROW_NO_EXPIRY;
     ret->wall_ms = sqlite3_column_int64(stmt, 6);
     bool whole = type >= 0 && type <= UINT8_MAX && ret->key_hash == rows_hash_in(space, ret->key, ret->key_len) &&
-                 (uint64_t)sqlite3_column_int64(stmt, 7) == row_digest(ret);
+                 match_digest(ret, (uint64_t)sqlite3_column_int64(stmt, 7));
     if (whole)
         return 0;
     /* A column that could not be read for want of memory looks damaged too. */
@@ -602,7 +614,7 @@ int schema_row_bind(sqlite3_stmt *stmt, const struct row *row, uint64_t digest)
     if (rc == 0)
         rc = schema_bind_bytes(stmt, 2, row->key, row->key_len);
     if (rc == 0)
-        rc = schema_err(sqlite3_bind_int64(stmt, 3, row_stored_type(row)));
+        rc = schema_err(sqlite3_bind_int64(stmt, 3, row_stored_type(row) & ~ROW_PATCHABLE));
     if (rc == 0)
         rc = schema_bind_bytes(stmt, 4, row->value, row->value_len);
     if (rc == 0)

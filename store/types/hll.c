@@ -102,24 +102,25 @@ static uint8_t dense_get(const uint8_t *dense, unsigned index)
     return little_u16(dense + p.at) >> p.shift & REGISTER_MASK;
 }
 
-static void dense_put(uint8_t *dense, unsigned index, unsigned value)
-{
-    struct place p = place_of(index);
-    little_put_u16(dense + p.at,
-                   (uint16_t)((little_u16(dense + p.at) & ~(REGISTER_MASK << p.shift)) | value << p.shift));
-}
-
 bool hll_dense_is_raised_by(const uint8_t *dense, struct hll_update update)
 {
     return dense_get(dense, update.index) < update.value;
 }
 
-void hll_dense_raise(uint8_t *dense, struct hll_update update)
+struct hll_piece hll_dense_raise(const uint8_t *dense, struct hll_update update)
 {
-    if (!hll_dense_is_raised_by(dense, update))
-        return;
-    dense_put(dense, update.index, update.value);
-    little_put_u64(dense + AT_CACHE, STALE);
+    struct place p = place_of(update.index);
+    struct hll_piece piece = {.offset = p.at, .len = 2};
+    little_put_u16(piece.bytes,
+                   (uint16_t)((little_u16(dense + p.at) & ~(REGISTER_MASK << p.shift)) | update.value << p.shift));
+    return piece;
+}
+
+struct hll_piece hll_invalidate_count(void)
+{
+    struct hll_piece piece = {.offset = AT_CACHE, .len = 8};
+    little_put_u64(piece.bytes, STALE);
+    return piece;
 }
 
 static size_t encode_dense(const struct hll *h, uint8_t *out)

@@ -36,7 +36,14 @@ bool hll_cached_count(struct bytes encoded, int64_t *ret);
 
 /* Would the update change this dense value? */
 bool hll_dense_is_raised_by(const uint8_t *dense, struct hll_update update);
-void hll_dense_raise(uint8_t *dense, struct hll_update update);
+/* Bytes to be written into an encoded value. */
+struct hll_piece {
+    size_t offset, len;
+    uint8_t bytes[8];
+};
+/* The piece that applies an update which raises this dense value. The cached count must then be invalidated. */
+struct hll_piece hll_dense_raise(const uint8_t *dense, struct hll_update update);
+struct hll_piece hll_invalidate_count(void);
 
 /* Raises each register to that of the encoded value. False: the value is corrupt, and `h` is unusable. */
 bool hll_merge(struct hll *h, struct bytes encoded);

@@ -46,6 +46,25 @@ def test_a_script_sees_subscribers_and_the_node():
         c.wait_same_state()
 
 
+def test_a_bloom_filter_is_changed_in_place_and_survives_crashes():
+    """Copying the string for each bit would exceed the work limit of the script."""
+    bits, expected = 2000, bytearray(1 << 20)
+    add = "for i = 1, ARGV[2] do redis.call('SETBIT', KEYS[1], i * 4001 + ARGV[1], 1) end"
+    with Cluster() as c:
+        wait_level(c)
+        c.wait_leader().call("SET", "filter", bytes(expected))
+        for item in range(3):
+            leader = c.wait_leader()
+            c.followers()[0].call("EVAL", add, 1, "filter", item, bits)
+            for bit in (i * 4001 + item for i in range(1, bits + 1)):
+                expected[bit // 8] |= 0x80 >> bit % 8
+            leader.kill()
+            leader.start()
+            c.wait_ready()
+        c.wait_same_state()
+        expect(c.wait_leader().call("GET", "filter") == expected, "the filter has other bits")
+
+
 def test_blocking_list_commands_return_at_once():
     with Cluster(1) as c:
         node = wait_level(c)

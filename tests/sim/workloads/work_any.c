@@ -50,6 +50,8 @@ static const char *const writes[] = {
     /* Bitmaps and HyperLogLog. */
     "PFADD $s $v $t", "PFMERGE $s $s", "SETBIT $s $t 1", "BITOP XOR $k $s $s",
     "BITFIELD $s INCRBY i5 $t $i OVERFLOW FAIL SET u2 #$n $i",
+    /* Strings that are long enough to be changed in place. */
+    "SETBIT $s $t99 1", "SETRANGE $s 4$t $v", "BITFIELD $s INCRBY i33 $t99 $i SET u9 $t $n",
     /* Sets. */
     "SADD $e $v $n $f", "SADD $e $n", "SREM $e $n $f", "SPOP $e", "SPOP $e $n", "SMOVE $e $e $n",
     "SUNIONSTORE $k $e $e", "SINTERSTORE $e $e $e", "SDIFFSTORE $e $e $k",

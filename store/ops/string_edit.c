@@ -1,0 +1,85 @@
+/* string_edit.c - whether an edit is made in place depends only on the replicated state, because it decides the work
+ * that is charged. */
+#include "store/ops/string_edit.h"
+#include "store/context/notify.h"
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+static size_t stored_len(const struct string_edit *e)
+{
+    return e->row == NULL ? 0 : e->row->value_len;
+}
+
+/* Each patch looks up the key, and hashes a block before and after the change. Many patches cost more than a copy. */
+static bool is_patch_cheaper(const struct string_edit *e, size_t n_writes)
+{
+    return e->row != NULL && row_is_patchable(e->row) && n_writes <= e->len / (2 * ROW_BLOCK_BYTES + e->key.len);
+}
+
+bool string_edit_begin(struct string_edit *e, struct family *f, struct bytes key, const struct row *row, size_t len,
+                       size_t n_writes)
+{
+    struct bytes old = row == NULL ? bytes_at("", 0) : family_value(row);
+    assert(len >= old.len);
+    *e = (struct string_edit){.value = old, .f = f, .key = key, .row = row, .len = len};
+    if (is_patch_cheaper(e, n_writes))
+        return true;
+    e->copy = family_scratch(f, len);
+    if (e->copy == NULL)
+        return false;
+    memcpy(e->copy, old.base, old.len);
+    memset(e->copy + old.len, 0, len - old.len);
+    e->value = bytes_at(e->copy, len);
+    return true;
+}
+
+/* All patches of an edit share one revision. */
+static void patch_row(struct string_edit *e, size_t offset, struct bytes piece)
+{
+    struct family *f = e->f;
+    const struct row_patch patch = {.len = e->len, .offset = offset, .piece = piece};
+    size_t hashed = e->key.len + piece.len + e->len - e->row->value_len;
+    work_add(&f->work, family_patch_work(f, e->row) + hashed / WORK_BYTES_A_UNIT);
+    *f->revision += !e->is_written;
+    const struct row *row = rows_patch_in(f->rows, f->keys, e->key.base, e->key.len, &patch, *f->revision,
+                                          e->row->expire_ms, e->row->wall_ms);
+    if (row == NULL) {
+        f->out->failed = true;
+        return;
+    }
+    e->row = row;
+    e->value = family_value(row);
+}
+
+void string_edit_write(struct string_edit *e, size_t offset, struct bytes piece)
+{
+    assert(offset + piece.len <= e->len);
+    if (e->copy == NULL)
+        patch_row(e, offset, piece);
+    else if (piece.len > 0)
+        memcpy(e->copy + offset, piece.base, piece.len);
+    e->is_written = true;
+}
+
+static void store_copy(const struct string_edit *e)
+{
+    struct expiry expiry = e->row == NULL ? EXPIRY_NEVER : family_expiry_of(e->row);
+    if (e->f->level >= LEVEL_FOURTH && e->len >= ROW_PATCHABLE_BYTES_MIN)
+        family_put_patchable(e->f, e->key, e->row, e->value, expiry);
+    else
+        family_put(e->f, e->key, e->row, VALUE_RAW, e->value, expiry);
+}
+
+void string_edit_end(struct string_edit *e)
+{
+    if (!e->is_written && e->len > stored_len(e))
+        string_edit_write(e, 0, bytes_at("", 0));
+    if (e->is_written && e->copy != NULL) {
+        store_copy(e);
+    } else if (e->is_written) {
+        notify_value(e->f, VALUE_RAW, e->value);
+        notify_put(e->f, e->key, e->row->expire_ms != ROW_NO_EXPIRY);
+    }
+    free(e->copy);
+}
