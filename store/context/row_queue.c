@@ -18,14 +18,19 @@ struct links {
     uint32_t length;
 };
 
+void row_queue_prefix(enum row_queue_kind kind, uint64_t owner, uint8_t ret[ROW_QUEUE_PREFIX_BYTES])
+{
+    ret[0] = (uint8_t)kind;
+    little_put_u64(ret + 1, owner);
+}
+
 /* Valid until the next call. Empty after a failure. */
 static struct bytes key_of(struct family *f, struct row_queue q, uint64_t token)
 {
     uint8_t *key = family_kept(f, KEEP_QUEUE_ROW, KEY_HEAD_BYTES + q.name.len);
     if (f->out->failed || rows_failed(f->rows))
         return (struct bytes){.len = 0};
-    key[0] = (uint8_t)q.kind;
-    little_put_u64(key + 1, q.owner);
+    row_queue_prefix(q.kind, q.owner, key);
     little_put_u64(key + 9, token);
     if (q.name.len > 0)
         memcpy(key + KEY_HEAD_BYTES, q.name.base, q.name.len);
@@ -92,13 +97,13 @@ uint64_t row_queue_next(struct family *f, struct row_queue q, uint64_t token)
     return get_links(f, q, token).next;
 }
 
-bool row_queue_is_head(const struct row *row, enum row_queue_kind kind, struct row_queue *ret)
+bool row_queue_is_head(struct bytes key, enum row_queue_kind kind, struct row_queue *ret)
 {
-    if (row->key_len < KEY_HEAD_BYTES || row->key[0] != kind || little_u64(row->key + 9) != HEAD)
+    if (key.len < KEY_HEAD_BYTES || key.base[0] != kind || little_u64(key.base + 9) != HEAD)
         return false;
     *ret = (struct row_queue){.kind = kind,
-                              .owner = little_u64(row->key + 1),
-                              .name = bytes_at(row->key + KEY_HEAD_BYTES, row->key_len - KEY_HEAD_BYTES)};
+                              .owner = little_u64(key.base + 1),
+                              .name = bytes_at(key.base + KEY_HEAD_BYTES, key.len - KEY_HEAD_BYTES)};
     return true;
 }
 

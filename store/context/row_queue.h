@@ -9,15 +9,15 @@
 /* The first byte of a row's key. In the same space, waiter.c uses 't', list_waiters.c uses 'k' and 128 to 143,
  * lock_rows.c uses 'r', session_locks.c uses 'l' and 'n', and session_keys.c uses 'a' and 'b'. */
 enum row_queue_kind {
-    QUEUE_LOCK_HOLDERS = 'h',   /* name: the lock */
-    QUEUE_LOCK_WAITERS = 'w',   /* name: the lock */
-    QUEUE_LOCK_SESSION = 'o',   /* name: the lock; owner: a session. That session's holds and waits. */
-    QUEUE_LIST_WAITERS = 'q',   /* name: the key; owner: its database */
-    QUEUE_WAKEUP_WAITERS = 'p', /* name: the key; owner: the queue's id (wakeup.c) */
-    QUEUE_WAKEUP_IDS = 'g',     /* name: the key; owner: its database. The ids of the key's queues. */
-    QUEUE_SESSION_WAITS = 's',  /* owner: a session. That session's waits for keys. */
-    QUEUE_SESSION_LOCKS = 'e',  /* owner: a session. The numbers of that session's lock names. */
-    QUEUE_SESSION_KEYS = 'c',   /* owner: a session. The numbers of that session's ephemeral keys. */
+    QUEUE_LOCK_HOLDERS = 'h',              /* name: the lock */
+    QUEUE_LOCK_WAITERS = 'w',              /* name: the lock */
+    QUEUE_LOCK_SESSION = 'o',              /* name: the lock; owner: a session. That session's holds and waits. */
+    QUEUE_LIST_WAITERS = 'q',              /* name: the key; owner: its database */
+    QUEUE_WAKEUP_WAITERS = 'p',            /* name: the key; owner: the queue's id (wakeup.c) */
+    QUEUE_WAKEUP_IDS = WAITS_MARK_WAKEUPS, /* name: the key; owner: its database. The ids of the key's queues. */
+    QUEUE_SESSION_WAITS = 's',             /* owner: a session. That session's waits for keys. */
+    QUEUE_SESSION_LOCKS = 'e',             /* owner: a session. The numbers of that session's lock names. */
+    QUEUE_SESSION_KEYS = 'c',              /* owner: a session. The numbers of that session's ephemeral keys. */
 };
 
 struct row_queue {
@@ -33,8 +33,11 @@ uint64_t row_queue_last(struct family *f, struct row_queue q);
 /* Token 0 comes before the first. */
 uint64_t row_queue_next(struct family *f, struct row_queue q, uint64_t token);
 
-/* For walks: is the row the head of a queue of this kind? ret->name points into the row. */
-bool row_queue_is_head(const struct row *row, enum row_queue_kind kind, struct row_queue *ret);
+/* For walks: is this the key of the head of a queue of this kind? ret->name points into the key. */
+bool row_queue_is_head(struct bytes key, enum row_queue_kind kind, struct row_queue *ret);
+/* The bytes with which the keys of all rows of an owner's queues begin. The first of them is the kind. */
+#define ROW_QUEUE_PREFIX_BYTES 9
+void row_queue_prefix(enum row_queue_kind kind, uint64_t owner, uint8_t ret[ROW_QUEUE_PREFIX_BYTES]);
 
 void row_queue_push(struct family *f, struct row_queue q, uint64_t token);
 /* Does nothing when the token is not in the queue. */

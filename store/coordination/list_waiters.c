@@ -12,6 +12,7 @@
 #include "store/base/little.h"
 #include "store/context/notify.h"
 #include "store/context/footprint.h"
+#include "store/coordination/wait_names.h"
 #include <stdlib.h>
 
 #define TOKEN_BYTES 8
@@ -21,7 +22,7 @@
 
 static uint8_t queue_mark(unsigned database)
 {
-    return database == 0 ? 'k' : (uint8_t)(LIST_WAITERS_MARK + database);
+    return database == 0 ? WAITS_MARK_LIST : (uint8_t)(WAITS_MARK_OTHER_LISTS + database);
 }
 
 /* The name of a key's queue, in kept memory. */
@@ -157,19 +158,20 @@ struct noting {
     unsigned database;
 };
 
-static bool note_queue(void *ctx, const struct row *row)
+static bool note_queue(void *ctx, struct bytes name)
 {
     struct noting *n = ctx;
     work_add(&n->f->work, WORK_ROW_WALKED);
-    if (row->key[0] == queue_mark(n->database))
-        noted_keys_add(n->f, &n->f->ready->lists, n->database, bytes_at(row->key + 1, row->key_len - 1));
+    if (name.base[0] == queue_mark(n->database))
+        noted_keys_add(n->f, &n->f->ready->lists, n->database, bytes_at(name.base + 1, name.len - 1));
     return !n->f->out->failed;
 }
 
 void list_waiters_note_all(struct family *f, unsigned database)
 {
+    const uint8_t mark = queue_mark(database);
     if (noted_keys_begin_database(f, &f->ready->lists, database))
-        rows_walk_in(f->rows, SPACE_WAITS, 0, note_queue, &(struct noting){f, database});
+        wait_names_walk(f, bytes_at(&mark, 1), note_queue, &(struct noting){f, database});
 }
 
 /* The waiter's row with what is offered behind its keys. */

@@ -3,8 +3,6 @@
 #pragma once
 #include "store/coordination/waiter.h"
 
-#define LIST_WAITERS_MARK 128 /* Plus the database: the first byte of a queue's key. Database 0 uses 'k'. */
-
 bool list_waiters_full(struct family *f, struct bytes key);
 void list_waiters_join(struct family *f, struct bytes key, uint64_t token);
 void list_waiters_note_all(struct family *f, unsigned database);

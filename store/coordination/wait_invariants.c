@@ -77,11 +77,11 @@ void wait_check_invariants(struct invariants *c, const struct row *row)
     struct row_queue ids;
     if (row->key[0] == 't' && waiter_load(f, little_u64(row->key + 1), &w)) {
         check_waiter(c, &w);
-    } else if (row->key[0] == 'k' || row->key[0] >= LIST_WAITERS_MARK) {
-        family_enter(f, row->key[0] == 'k' ? 0 : row->key[0] - LIST_WAITERS_MARK);
+    } else if (row->key[0] == WAITS_MARK_LIST || row->key[0] >= WAITS_MARK_OTHER_LISTS) {
+        family_enter(f, row->key[0] == WAITS_MARK_LIST ? 0 : row->key[0] - WAITS_MARK_OTHER_LISTS);
         row = rows_get_in(f->rows, SPACE_WAITS, row->key, row->key_len); /* Marks the row as owned. */
         check_list_queue(c, bytes_at(row->key + 1, row->key_len - 1), family_value(row));
-    } else if (row_queue_is_head(row, QUEUE_WAKEUP_IDS, &ids)) {
+    } else if (row_queue_is_head(bytes_at(row->key, row->key_len), QUEUE_WAKEUP_IDS, &ids)) {
         family_enter(f, (unsigned)ids.owner);
         row_queue_check_invariants(c, ids);
         for (uint64_t id = 0; c->violated == NULL && (id = row_queue_next(f, ids, id)) != 0;)

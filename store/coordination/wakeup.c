@@ -13,6 +13,7 @@
 #include "store/coordination/wakeup.h"
 #include "store/base/little.h"
 #include "store/coordination/users.h"
+#include "store/coordination/wait_names.h"
 #include <stdlib.h>
 #include <xxhash.h>
 
@@ -236,20 +237,23 @@ struct noting {
     unsigned database;
 };
 
-static bool note_row(void *ctx, const struct row *row)
+static bool note_row(void *ctx, struct bytes name)
 {
     struct noting *n = ctx;
     struct row_queue q;
-    work_add(&n->f->work, WORK_ROW_WALKED + row->key_len / WORK_BYTES_A_UNIT);
-    if (row_queue_is_head(row, QUEUE_WAKEUP_IDS, &q) && (n->database == DATABASES || q.owner == n->database))
+    work_add(&n->f->work, WORK_ROW_WALKED + name.len / WORK_BYTES_A_UNIT);
+    if (row_queue_is_head(name, QUEUE_WAKEUP_IDS, &q) && (n->database == DATABASES || q.owner == n->database))
         noted_keys_add(n->f, &n->f->ready->wakeups, (unsigned)q.owner, q.name);
     return !n->f->out->failed;
 }
 
 void wakeup_note_all(struct family *f, unsigned database)
 {
+    uint8_t prefix[ROW_QUEUE_PREFIX_BYTES];
+    row_queue_prefix(QUEUE_WAKEUP_IDS, database, prefix);
     if (f->level >= LEVEL_THIRD && noted_keys_begin_database(f, &f->ready->wakeups, database))
-        rows_walk_in(f->rows, SPACE_WAITS, 0, note_row, &(struct noting){f, database});
+        wait_names_walk(f, bytes_at(prefix, database == DATABASES ? 1 : sizeof prefix), note_row,
+                        &(struct noting){f, database});
 }
 
 static int compare_notes(const void *a, const void *b)

@@ -18,7 +18,7 @@ static void discard(struct key_indexes *k, enum space space)
 
 void key_indexes_reset(struct key_indexes *k, enum space space)
 {
-    if (!space_has_keys(space))
+    if (!space_has_keys(space) && space != SPACE_WAITS)
         return;
     discard(k, space);
     struct name_tree *names = name_tree_new();
@@ -58,10 +58,17 @@ static void apply_pending(struct key_indexes *k)
         discard(k, c->space);
 }
 
+static bool is_indexed(const struct place *at)
+{
+    const uint8_t *name = at->key;
+    return at->space != SPACE_WAITS || (at->len > 0 && (*name == WAITS_MARK_WAKEUPS || *name == WAITS_MARK_LIST ||
+                                                        *name >= WAITS_MARK_OTHER_LISTS));
+}
+
 static void note_change(struct key_indexes *k, const struct place *at, bool is_added)
 {
     struct key_changes *c = &k->pending;
-    if (at->hash >= k->of[at->space].next_hash)
+    if (at->hash >= k->of[at->space].next_hash || !is_indexed(at))
         return;
     if (c->space != at->space)
         apply_pending(k);
@@ -120,6 +127,15 @@ static void build(struct key_indexes *k, enum space space, const struct walk_fet
     index->next_hash = HASH_END;
 }
 
+bool key_indexes_advance(struct key_indexes *k, enum space space, const struct walk_fetch *fetch, size_t n)
+{
+    apply_pending(k);
+    if (k->of[space].state != KEY_INDEX_BUILDING)
+        return false;
+    build(k, space, fetch, n);
+    return true;
+}
+
 bool key_indexes_build(struct key_indexes *k, const struct walk_fetch *fetch, size_t n)
 {
     apply_pending(k);
@@ -127,10 +143,8 @@ bool key_indexes_build(struct key_indexes *k, const struct walk_fetch *fetch, si
         const struct key_index *index = &k->of[space];
         if (index->state == KEY_INDEX_DROPPED && k->areas[space].total.count <= index->retry_keys)
             key_indexes_reset(k, space);
-        if (index->state == KEY_INDEX_BUILDING) {
-            build(k, space, fetch, n);
-            return true;
-        }
+        if (index->state == KEY_INDEX_BUILDING)
+            return key_indexes_advance(k, space, fetch, n);
     }
     return false;
 }

@@ -26,7 +26,7 @@ struct key_changes {
 
 /* All indexes of a row cache. Zero-initialise, and set bytes_max, areas and trash. */
 struct key_indexes {
-    struct key_index of[SPACE_N]; /* Only spaces with keys have one. */
+    struct key_index of[SPACE_N]; /* Only SPACE_WAITS and the spaces with keys have one. */
     size_t bytes, bytes_max;      /* An index that takes the sum past the limit is dropped. */
     struct key_changes pending;
     struct area *areas;
@@ -42,5 +42,6 @@ void key_indexes_add(struct key_indexes *k, const struct place *at);
 void key_indexes_remove(struct key_indexes *k, const struct place *at);
 /* NULL unless the index is ready. */
 struct name_tree *key_indexes_names(struct key_indexes *k, enum space space);
-/* Indexes about n more keys. False: there was nothing to do. */
+/* Indexes about n more keys, of one space or of the first that needs it. False: there was nothing to do. */
+bool key_indexes_advance(struct key_indexes *k, enum space space, const struct walk_fetch *fetch, size_t n);
 bool key_indexes_build(struct key_indexes *k, const struct walk_fetch *fetch, size_t n);

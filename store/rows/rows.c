@@ -795,11 +795,17 @@ bool rows_build_key_index(struct rows *r, size_t n)
     return key_indexes_build(&r->key_indexes, r->recall == NULL ? NULL : &fetch, n);
 }
 
+bool rows_advance_key_index(struct rows *r, enum space space, size_t n)
+{
+    const struct walk_fetch fetch = {recall_range, r};
+    return key_indexes_advance(&r->key_indexes, space, r->recall == NULL ? NULL : &fetch, n);
+}
+
 struct key_index_status rows_key_index_status(const struct rows *r)
 {
     struct key_index_status status = {.bytes = r->key_indexes.bytes};
     for (size_t i = 0; i < SPACE_N; i++)
-        if (r->key_indexes.of[i].state > status.state)
+        if (space_has_keys((enum space)i) && r->key_indexes.of[i].state > status.state)
             status.state = r->key_indexes.of[i].state;
     return status;
 }

@@ -35,6 +35,11 @@ static inline bool space_has_keys(enum space space)
     return space == SPACE_KEYS || (space >= SPACE_MORE_KEYS && space < SPACE_USERS);
 }
 
+/* In SPACE_WAITS, the first bytes of the names of the queues of awaited keys. Only these rows are in its key index. */
+#define WAITS_MARK_WAKEUPS 'g'
+#define WAITS_MARK_LIST 'k'        /* In database 0. */
+#define WAITS_MARK_OTHER_LISTS 128 /* Plus the database. */
+
 /* Which space holds the keys of a database: databases change places (SWAPDB). In four bits for each, the lowest first,
  * it stands which of the spaces with keys it is; 0: nobody has ever used another database than 0. */
 #define DATABASES_IN_ORDER 0xfedcba9876543210u
@@ -185,9 +190,11 @@ void rows_walk_some(struct rows *r, enum space space, struct rows_filter filter,
                     bool (*each)(void *ctx, const struct row *row), void *ctx);
 
 /* The names of all rows of a space with keys, including those that have expired. NULL while this node's index is not
- * ready. Borrowed until the next change of any row; lookups do not affect it. */
+ * ready. Borrowed until the next change of any row; lookups do not affect it. SPACE_WAITS has an index too. */
 struct name_tree;
 struct name_tree *rows_key_index(struct rows *r, enum space space);
+/* Walks about n more rows for the index of the space. False: the index is ready, or is dropped. */
+bool rows_advance_key_index(struct rows *r, enum space space, size_t n);
 
 /* What a space holds, in memory or not. */
 struct rows_total {

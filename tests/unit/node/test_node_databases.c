@@ -1,6 +1,7 @@
 /* test_node_databases.c - sixteen databases with keys of their own, by the commands that users have: each against a
  * model, through flushes and a store opened anew. HOLDFAST_SEED replays a run. */
 #include "tests/support/store_words.h"
+#include "store/store_internal.h"
 #include <sqlite3.h>
 
 #define NAMES 6
@@ -112,6 +113,68 @@ static void who_waits_is_served_by_its_own(void **state)
     ASSERT_SAYS(f, 0, "LLEN l", "1");
 }
 
+/* Swaps databases 2 and 3, and returns the work. */
+static uint64_t swap_work(struct coord *f)
+{
+    struct family family = store_family(f->store, &f->out, f->clock_ms);
+    family.ready = &f->store->ready;
+    family_run(&family, &(struct command){.op = OP_SWAPDB, .nums = {2, 3}, .n_nums = 2});
+    wait_serve(&family);
+    return family.work.done;
+}
+
+static void a_swap_does_not_visit_ephemeral_keys(void **state)
+{
+    struct coord *f = *state;
+    coord_raise_level(f, LEVEL_THIRD);
+    say(f, 2, "BLPOP l 0");
+    say(f, 3, "BZPOPMIN z 0");
+    uint64_t before = swap_work(f), session = coord_open(f, "owner", 100000);
+    for (int i = 0; i < 100; i++)
+        say(f, 2, "VSET k%d v SESSION %d", i, (int)session);
+    assert_true(swap_work(f) > before + 300 * WORK_ROW_WALKED); /* The charges of level 3 are frozen. */
+    coord_raise_level(f, LEVEL_FOURTH);
+    assert_in_range(swap_work(f), 1, before);
+}
+
+/* The events of a swap that supplies many waiters. cache_bytes: for a restart before the swap, or 0. */
+static void swap_for_waiters(size_t cache_bytes, struct buf *ret)
+{
+    struct coord *f;
+    words_setup((void **)&f);
+    coord_raise_level(f, LEVEL_FOURTH);
+    for (int i = 0; i < 8; i++) {
+        say(f, 0, "BLPOP %0300d 0", i);
+        say(f, 2, "BZPOPMIN z%d 0", i);
+        say(f, 2, "RPUSH %0300d x", i);
+        say(f, 0, "ZADD z%d 1 x", i);
+    }
+    if (cache_bytes != 0) {
+        f->options.cache_bytes = cache_bytes;
+        coord_reopen(f);
+        assert_null(rows_key_index(f->store->rows, SPACE_WAITS));
+    }
+    say(f, 0, "SWAPDB 0 2");
+    assert_int_equal(rows_key_index(f->store->rows, SPACE_WAITS) == NULL, cache_bytes == 1);
+    buf_append(ret, f->events, strlen(f->events));
+    coord_teardown((void **)&f); /* Its invariants find a waiter that was not served. */
+}
+
+static void a_swap_serves_waiters_in_one_order_whatever_the_index(void **state)
+{
+    struct buf ready = {0}, building = {0}, dropped = {0};
+    (void)state;
+    swap_for_waiters(0, &ready);
+    swap_for_waiters(1 << 20, &building);
+    swap_for_waiters(1, &dropped);
+    assert_true(ready.len > 16 * strlen("offered "));
+    assert_true(bytes_equal(buf_bytes(&building), buf_bytes(&ready)));
+    assert_true(bytes_equal(buf_bytes(&dropped), buf_bytes(&ready)));
+    buf_release(&ready);
+    buf_release(&building);
+    buf_release(&dropped);
+}
+
 /* ---- A model ---- */
 
 struct model {
@@ -207,6 +270,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(keys_go_from_one_to_another, words_setup, coord_teardown),
         cmocka_unit_test_setup_teardown(a_script_is_in_one, words_setup, coord_teardown),
         cmocka_unit_test_setup_teardown(who_waits_is_served_by_its_own, words_setup, coord_teardown),
+        cmocka_unit_test_setup_teardown(a_swap_does_not_visit_ephemeral_keys, words_setup, coord_teardown),
+        cmocka_unit_test(a_swap_serves_waiters_in_one_order_whatever_the_index),
         cmocka_unit_test_setup_teardown(a_model_agrees, words_setup, coord_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
