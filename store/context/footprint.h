@@ -2,9 +2,9 @@
  *
  * A changed row stays in memory until it is merged, and a short command can change any number of rows. Such an entry
  * would exhaust the memory of every node, and again at every replay. The footprint of a command is the size of the rows
- * that it has changed (rows_footprint()), plus the messages that it has published and the replies that a transaction
- * has collected. The footprint and the undo log must each stay within the limit. Neither depends on the cache, so all
- * nodes stop at the same point.
+ * that it has changed (rows_footprint()), plus its messages and events, and the replies that a transaction has
+ * collected. The footprint and the undo log must each stay within the limit. Neither depends on the cache, so all nodes
+ * stop at the same point.
  *
  * The limit follows the memory of the smallest member. The leader writes it into the header of each batch.
  *

@@ -58,8 +58,10 @@ static void note(struct family *f, const char *event, struct bytes key)
         is_told_apart(f->command) || op_row_is(&f->ops[f->command->op], TRAIT_QUIET));
 }
 
+/* The footprint is all that shows such an event to a dry run, which must record the command. */
 void notify_told(struct family *f, const char *event, struct bytes key)
 {
+    rows_footprint_add(f->rows, ROWS_FOOTPRINT_BYTES + key.len);
     if (f->feed != NULL)
         put(f, FEED_TOLD, f->database, event, key, false);
 }

@@ -228,7 +228,7 @@ const struct command *effects_open_record(struct family *f, const struct command
     return NULL;
 }
 
-/* Differs after every command that has changed a row, published a message or woken a waiter. */
+/* Differs after every command that has changed a row, sent an event or a message, or woken a waiter. */
 static uint64_t state_sum(const struct family *f)
 {
     return rows_state_hash(f->rows) + (*f->revision << 32) + rows_footprint(f->rows) + f->ready->lists.len +

@@ -65,7 +65,7 @@ void effects_end_recording(struct effects *e, struct buf *batch);
 
 /* Starts a record, and returns the script that the placeholder stands for. NULL: an error has been replied. */
 const struct command *effects_open_record(struct family *f, const struct command *placeholder);
-/* Runs a command of the script, and records it if it has changed something. */
+/* Runs a command of the script, and records it if it has changed something or sent an event. */
 void effects_run(struct family *f, const struct command *c, struct bytes encoded);
 /* The size of the current record, and how many more bytes the log entry has room for. */
 size_t effects_record_bytes(const struct effects *e);

@@ -1,5 +1,6 @@
 /* test_node_script_effects.c - dry runs of scripts with the real commands, and the replay of their effects. */
 #include "tests/support/job_words.h"
+#include "store/codec/feed.h"
 #include "store/script/stored.h"
 
 #define PENDING_MAX 4
@@ -175,6 +176,28 @@ static void the_log_has_neither_the_script_nor_its_reads(void **state)
     }
 }
 
+static void a_write_that_only_sends_events_is_recorded(void **state)
+{
+    static const struct {
+        const char *call, *events;
+    } cases[] = {{"'LTRIM','l',0,-1", "ltrim "}, {"'SET','absent',1,'PXAT',1", "set expire expired "}};
+    struct coord *f = *state;
+    struct feed feed = {0};
+    run(f, "RPUSH l x");
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct feed_item item;
+        f->store->feed = &feed;
+        feed.len = 0;
+        run(f, "EVAL redis.call(%s) 0", cases[i].call);
+        f->store->feed = NULL;
+        f->text[0] = '\0';
+        for (size_t at = 0; feed_next(&feed, &at, &item);)
+            coord_add(f, "%s ", item.event);
+        assert_string_equal(f->text, cases[i].events);
+    }
+    feed_release(&feed);
+}
+
 static void a_script_without_a_dry_run_cuts_its_batch(void **state)
 {
     struct coord *f = *state;
@@ -348,6 +371,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_dry_run_over_pending_entries_equals_one_after_them),
         TEST(the_log_has_neither_the_script_nor_its_reads),
+        TEST(a_write_that_only_sends_events_is_recorded),
         TEST(a_script_without_a_dry_run_cuts_its_batch),
         TEST(effects_on_another_state_are_applied_and_reported),
         TEST(an_entry_stays_within_its_limit),
