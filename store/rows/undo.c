@@ -2,6 +2,7 @@
  * backwards. */
 #include "store/rows/undo.h"
 #include "store/base/buf.h"
+#include "store/base/pulse.h"
 #include "store/rows/item.h"
 #include <assert.h>
 #include <stdlib.h>
@@ -101,6 +102,7 @@ int undo_apply(const struct undo *u, struct rows *r, struct due *d)
         memcpy(&bytes, u->base + end - sizeof bytes, sizeof bytes);
         end -= bytes + sizeof bytes;
         rc = put_back(r, d, u->base + end, bytes);
+        pulse_add(WORK_ROW_CHANGED + bytes / WORK_BYTES_A_UNIT);
     }
     return rc;
 }

@@ -1,5 +1,6 @@
 /* test_node_script_effects.c - dry runs of scripts with the real commands, and the replay of their effects. */
 #include "tests/support/job_words.h"
+#include "store/base/pulse.h"
 #include "store/codec/feed.h"
 #include "store/script/stored.h"
 
@@ -198,6 +199,26 @@ static void a_write_that_only_sends_events_is_recorded(void **state)
     feed_release(&feed);
 }
 
+static void count_pulse(void *ctx)
+{
+    ++*(int *)ctx;
+}
+
+static void a_long_rollback_lets_the_node_send_heartbeats(void **state)
+{
+    struct coord *f = *state;
+    struct buf b = batch_of(1, "EVAL|for i = 1, 2000 do redis.call('SET', i, i) end|0"), entry = {0};
+    int pulses = 0;
+    assert_int_equal(store_dry_run_begin(f->store), 0);
+    assert_int_equal(store_dry_run_record(f->store, buf_bytes(&b), ENTRY_BYTES, &entry), 0);
+    pulse_observe((struct work_observer){count_pulse, &pulses});
+    assert_int_equal(store_dry_run_end(f->store), 0);
+    pulse_observe((struct work_observer){0});
+    assert_true(pulses > 1);
+    buf_release(&entry);
+    buf_release(&b);
+}
+
 static void a_script_without_a_dry_run_cuts_its_batch(void **state)
 {
     struct coord *f = *state;
@@ -372,6 +393,7 @@ int main(void)
         TEST(a_dry_run_over_pending_entries_equals_one_after_them),
         TEST(the_log_has_neither_the_script_nor_its_reads),
         TEST(a_write_that_only_sends_events_is_recorded),
+        TEST(a_long_rollback_lets_the_node_send_heartbeats),
         TEST(a_script_without_a_dry_run_cuts_its_batch),
         TEST(effects_on_another_state_are_applied_and_reported),
         TEST(an_entry_stays_within_its_limit),
