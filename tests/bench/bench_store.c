@@ -1,6 +1,8 @@
 /* bench_store.c - what one command costs in store_apply(), flushes going on beside it, and with them: in processor time
  * of all threads and in bytes for the disk. usage: bench_store [commands] [keys] [cache MiB] [commands a second] ;
  * prints one line a workload. Without a rate they come as fast as they are applied. */
+#include "store/codec/level.h"
+#include "store/ops/zset_ops.h"
 #include "store/store.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -43,7 +45,7 @@ struct bench {
     struct outcome_buf out;
     uint64_t index, stall_ns;
     size_t keys;
-    uint64_t rate;
+    uint64_t rate, n_set_changes;
     unsigned rng;
 };
 
@@ -78,6 +80,32 @@ static void add_incr(struct bench *b, const char *key)
     command_add(&b->batch, OP_INCRBY, 0, &one, 1, &arg, 1);
 }
 
+static void add_zadd(struct bench *b, const char *member)
+{
+    char score[24];
+    snprintf(score, sizeof score, "%zu", (size_t)rand_r(&b->rng) % b->keys);
+    int64_t nums[ZADD_NUMS] = {[ZADD_FIRST_SCORE] = 1};
+    struct bytes args[] = {bytes_of_text("zset"), bytes_of_text(score), bytes_of_text(member)};
+    command_add(&b->batch, OP_ZADD, 0, nums, ZADD_NUMS, args, 3);
+}
+
+static void add_sadd(struct bench *b, const char *member)
+{
+    struct bytes args[] = {bytes_of_text("set"), bytes_of_text(member)};
+    command_add(&b->batch, OP_SADD, 0, NULL, 0, args, 2);
+}
+
+/* One batch adds new members, and the next batch removes them. */
+static void add_sadd_or_srem(struct bench *b, const char *key)
+{
+    (void)key;
+    char member[32];
+    uint64_t round = b->n_set_changes / BATCH;
+    snprintf(member, sizeof member, "%" PRIu64 ":%" PRIu64, round / 2, b->n_set_changes++ % BATCH);
+    struct bytes args[] = {bytes_of_text("set"), bytes_of_text(member)};
+    command_add(&b->batch, round % 2 == 0 ? OP_SADD : OP_SREM, 0, NULL, 0, args, 2);
+}
+
 enum order { ALL_KEYS, RANDOM_KEYS, ONE_KEY };
 
 /* Returns nanoseconds spent in apply and poll; encoding is not counted. */
@@ -97,12 +125,14 @@ static uint64_t run(struct bench *b, const char *name, size_t n, void (*add)(str
             add(b, key);
         }
         batch_set_count(b->batch.base, BATCH);
+        batch_set_level(b->batch.base, LEVEL_FOURTH);
         if (order != ALL_KEYS)
             keep_rate(b, i, start);
         uint64_t began = now_ns(), cpu_began = clock_ns(CLOCK_THREAD_CPUTIME_ID);
         b->index++;
         must(store_apply(b->store, b->index, 1, b->batch.base, b->batch.len, &b->out, &applied), "apply");
         must(store_poll(b->store, began / 1000000), "poll");
+        (void)store_fingerprint(b->store); /* As a node does after each entry. */
         uint64_t took = now_ns() - began;
         spent += took;
         cpu += clock_ns(CLOCK_THREAD_CPUTIME_ID) - cpu_began;
@@ -148,6 +178,10 @@ int main(int argc, char **argv)
     must(store_flush_now(b.store), "flush");
     run_and_flush(&b, n);
     run(&b, "INCR one key", n, add_incr, ONE_KEY);
+    run(&b, "ZADD all members", b.keys, add_zadd, ALL_KEYS);
+    run(&b, "ZADD random members", n, add_zadd, RANDOM_KEYS);
+    run(&b, "SADD all members", b.keys, add_sadd, ALL_KEYS);
+    run(&b, "SADD and SREM in turn", n, add_sadd_or_srem, ONE_KEY);
     uint64_t began = now_ns();
     must(store_flush_now(b.store), "flush");
     printf("%-28s %8.1f ms  file %" PRIu64 " MiB\n", "last flush", (double)(now_ns() - began) / 1e6,
