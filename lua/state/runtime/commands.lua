@@ -60,7 +60,9 @@ end
 
 local function install()
   local execute = type(os) == "table" and rawget(os, "execute")
-  if type(execute) == "function" and execute ~= wrapper then
+  if wrapper and execute == original then
+    rawset(os, "execute", wrapper)
+  elseif type(execute) == "function" and execute ~= wrapper then
     original, wrapper = execute, function(...)
       if (...) == nil then -- This call asks whether there is a shell.
         return execute(...)
@@ -81,8 +83,16 @@ end
 
 -- Until `unwatch(watch)`, an interrupted command raises "interrupted!" and sets watch.interrupted.
 -- watch.failed_status is the number that the latest command has returned, if that command has failed.
+-- watch.thread is nil in the main thread.
 local function watch_new()
-  local watch = { thread = coroutine and coroutine.running() }
+  local thread, is_main
+  if coroutine then
+    thread, is_main = coroutine.running()
+  end
+  local watch = {}
+  if not is_main then
+    watch.thread = thread
+  end
   watches[watch] = true
   if not modules.ARE_PER_STATE then -- Goroutines share the table `os`, so task_states.lua has wrapped it for good.
     install()

@@ -76,22 +76,20 @@ end
 -- counts even if fn caught the error. The results of fn are checked too, because fn may have called a saved copy of
 -- os.execute.
 local function try(fn, ...)
-  local arguments, watch = pack(...), commands.watch()
-  local function unwatch()
+  local watch = commands.watch()
+  local outcome = threads.call(fn, watch.thread and function()
     commands.unwatch(watch)
-  end
-  local outcome = threads.call(function()
-    return fn(unpack(arguments, 1, arguments.n))
-  end, unwatch)
-  unwatch()
+  end, ...)
+  commands.unwatch(watch)
   if not outcome[1] and is_interrupt(outcome[2]) then
     commands.mark_interrupted()
     error(outcome[2], 0)
   elseif watch.interrupted or outcome.n == 4 and commands.was_interrupted(unpack(outcome, 2, 4)) then
     commands.mark_interrupted()
     error("interrupted!", 0)
+  elseif watch.thread then
+    raise_pending_interrupt()
   end
-  raise_pending_interrupt()
   if outcome[1] and watch.failed_status and outcome[2] == watch.failed_status then
     outcome.failed_command = format("the function returned %d, the status of a failed os.execute", outcome[2])
   end

@@ -138,13 +138,14 @@ local function call_nested(fn)
 end
 
 ---@param fn function
+---@param ... any
 ---@return holdfast.Outcome
-local function call_directly(fn)
+local function call_directly(fn, ...)
   local failure = {}
   local outcome = pack(xpcall(fn, function(err)
     failure.traceback = traceback("", 2)
     return err
-  end))
+  end, ...))
   outcome.traceback = failure.traceback
   return outcome
 end
@@ -158,18 +159,32 @@ local guard_meta = {
   end,
 }
 
---- Calls `fn` in protected mode. `fn` may yield. If `coroutine.close` ends the coroutine meanwhile, calls `on_close`.
+--- In Lua 5.1 and gopher-lua, xpcall passes no arguments to its function, and coroutine.create needs a Lua function.
+---@param fn function
+---@param arguments table packed
+---@return function
+local function bind(fn, arguments)
+  return function()
+    return fn(unpack(arguments, 1, arguments.n))
+  end
+end
+
+--- Calls `fn(...)` in protected mode. `fn` may yield. If `coroutine.close` ends the coroutine meanwhile, calls `on_close`.
 ---@param fn function
 ---@param on_close? fun()
+---@param ... any
 ---@return holdfast.Outcome
-function threads.call(fn, on_close)
+function threads.call(fn, on_close, ...)
   if not threads.PCALL_CAN_YIELD then
-    return threads.can_yield() and call_nested(fn) or call_directly(fn)
+    local bound = bind(fn, pack(...))
+    return threads.can_yield() and call_nested(bound) or call_directly(bound)
+  elseif not on_close or not threads.current() then
+    return call_directly(fn, ...)
   end
-  local guard, outcome = setmetatable({ on_close = threads.current() and on_close }, guard_meta), nil
+  local guard, outcome = setmetatable({ on_close = on_close }, guard_meta), nil
   -- Lua 5.4 treats the fourth value as a `<close>` variable. Older versions ignore it, and have no coroutine.close.
   for _ in next, ONE_ITEM, nil, guard do
-    outcome = call_directly(fn)
+    outcome = call_directly(fn, ...)
     guard.on_close = nil
   end
   return outcome --[[@as holdfast.Outcome]]
