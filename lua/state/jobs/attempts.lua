@@ -20,7 +20,7 @@ local threads = require "state.runtime.threads"
 local transaction = require "state.data.transaction"
 
 local format, min, sub = string.format, math.min, string.sub
-local is_temporary = job_link.is_temporary
+local is_temporary, WAIT_MS_MAX = job_link.is_temporary, job_link.WAIT_MS_MAX
 
 local REASON_BYTES_MAX = 4100 -- The server truncates to 4,096 bytes, between two characters.
 local SENDS_MAX = 5 -- Of a worker's request that keeps failing although the cluster accepts other writes.
@@ -132,15 +132,19 @@ function attempts.follows_loss(attempt)
   return job.error == SESSION_ENDED
 end
 
+---@alias holdfast.Send fun(attempt: holdfast.Attempt, words: string[]?): boolean, any, holdfast.Code?
+
 --- Calls `send` again after each outage. A repetition is safe, because the token fences the request.
 ---@param attempt holdfast.Attempt
----@param send fun(): boolean, any, holdfast.Code?
+---@param send holdfast.Send
+---@param words string[]?
+---@param reply string the message of the first call, which has failed
+---@param code holdfast.Code?
 ---@return boolean ok
 ---@return any reply or message
 ---@return holdfast.Code? code
-local function send_through_outages(attempt, send)
-  local ok, reply, code = send()
-  local n_sends, n_failures, is_in_doubt = 1, 0, code == "unknown"
+local function resend_through_outages(attempt, send, words, reply, code)
+  local ok, n_sends, n_failures, is_in_doubt = false, 1, 0, code == "unknown"
   while is_temporary(code) and n_sends < SENDS_MAX and attempt.owner.handle do
     n_failures = n_failures + 1
     attempts.back_off(attempt.conn, n_failures)
@@ -148,7 +152,7 @@ local function send_through_outages(attempt, send)
     if status == "done" then
       return false, "COMPLETED " .. label(attempt), "refused"
     elseif not is_temporary(why) then
-      ok, reply, code = send()
+      ok, reply, code = send(attempt, words)
       is_in_doubt = is_in_doubt or code == "unknown"
       if is_temporary(code) and (status == "lost" or not outages.rejects_writes(attempt.conn, "QUEUE", attempt.queue)) then
         n_sends = n_sends + 1
@@ -161,22 +165,22 @@ end
 --- Sends the request that ends the attempt. After a failure with a known outcome, the job is still held.
 ---@param attempt holdfast.Attempt
 ---@param how "done"|"failed"|"released"
----@param send fun(): boolean, any, holdfast.Code?
+---@param send holdfast.Send
+---@param words? string[] passed to `send`
 ---@return boolean ok
 ---@return any reply or message
 ---@return holdfast.Code? code
-local function finish(attempt, how, send)
+local function finish(attempt, how, send, words)
   if attempt.ended == "lost" or not attempt.ended and not attempt.owner.handle then
     attempts.mark_ended(attempt, "lost")
     return false, label(attempt) .. " is no longer held by this worker", "lost"
   elseif attempt.ended and attempt.ended ~= "unknown" then
     return false, format("the attempt at %s has already ended (%s)", label(attempt), attempt.ended), "refused"
   end
-  local ok, reply, code
-  if attempt.is_worker then
-    ok, reply, code = send_through_outages(attempt, send)
-  else
-    ok, reply, code = send()
+  local is_worker = attempt.is_worker
+  local ok, reply, code = send(attempt, words)
+  if not ok and is_worker then
+    ok, reply, code = resend_through_outages(attempt, send, words, reply, code)
   end
   if code == "refused" and sub(reply, 1, 10) == "COMPLETED " then
     attempts.mark_ended(attempt, "done")
@@ -245,8 +249,19 @@ local function note_take(owner, code)
   end
 end
 
---- Completes the job, and takes the next one in the same commit. The request gets the deadline of a wait, because an
---- unknown outcome delays the next job.
+--- The request gets the deadline of a wait, because an unknown outcome delays the next job.
+---@type holdfast.Send
+local function send_complete_and_take(attempt, words)
+  local ok, reply, code = owners.send(attempt.owner, "wait", WAIT_MS_MAX, "QUEUE", "COMPLETE", attempt.queue, attempt.id,
+    attempt.token, words)
+  if ok then
+    return true, reply, nil
+  end
+  note_take(attempt.owner, code)
+  return job_link.translate(ok, reply, code)
+end
+
+--- Completes the job, and takes the next one in the same commit.
 ---@param attempt holdfast.Attempt
 ---@param bytes? string the encoded result
 ---@param kind? string its type
@@ -254,18 +269,11 @@ end
 ---@return any reply that of QUEUE TAKE, or message
 ---@return holdfast.Code? code
 function attempts.complete_and_take(attempt, bytes, kind)
-  local owner = attempt.owner
-  if owner.was_aborted or bytes and job_options.size_fault("result", bytes) then
+  if attempt.owner.was_aborted or bytes and job_options.size_fault("result", bytes) then
     local ok, message, code = attempts.complete(attempt, bytes, kind)
     return ok, not ok and message or nil, code
   end
-  local words = bytes and { "NEXT", "RESULT", bytes, "TYPE", kind } or NEXT
-  return finish(attempt, "done", function()
-    local ok, reply, code = job_link.translate(owners.send(owner, "wait", job_link.WAIT_MS_MAX, "QUEUE", "COMPLETE",
-      attempt.queue, attempt.id, attempt.token, words))
-    note_take(owner, code)
-    return ok, reply, code
-  end)
+  return finish(attempt, "done", send_complete_and_take, bytes and { "NEXT", "RESULT", bytes, "TYPE", kind } or NEXT)
 end
 
 ---@param attempt holdfast.Attempt
@@ -341,7 +349,8 @@ end
 ---@param reply any[] of QUEUE TAKE, or of QUEUE TAKEANY, which names the job's queue
 ---@return holdfast.Attempt
 function attempts.new(queue, owner, reply)
-  local fields = job_link.fields(reply)
+  -- The nil fields give the table its size. Otherwise it would grow four times.
+  local fields = job_link.fields(reply, { id = nil, token = nil, attempt = nil, attempts = nil, payload = nil, type = nil })
   local payload, why = core.decode(fields.payload or "", fields.type)
   local attempt = { conn = queue.conn, owner = owner, queue = fields.queue or queue.full, id = fields.id, fields = fields,
     payload = payload, token = integers.text(fields.token), taken_ms = core.recent_ms(), is_worker = false }

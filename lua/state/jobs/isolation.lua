@@ -92,11 +92,10 @@ function isolation.excludes(seat)
   return process.claim ~= nil and process.claim.seat ~= seat
 end
 
---- May this worker take its next job in the commit that completes a job?
----@param seat holdfast.Seat?
+--- May a worker that has a seat take its next job in the commit that completes a job?
 ---@return boolean
-function isolation.allows_next(seat)
-  return not seat or not process.claim
+function isolation.allows_next()
+  return not process.claim
 end
 
 ---@param seat holdfast.Seat

@@ -250,7 +250,7 @@ local function may_take_next(worker)
       return false
     end
   end
-  return worker.n_left > 0 and not stopping.has_begun(worker.stop) and isolation.allows_next(worker.seat)
+  return worker.n_left > 0 and not stopping.has_begun(worker.stop) and (not worker.seat or isolation.allows_next())
 end
 
 --- Completes the job with the result of a handler that has succeeded.
@@ -327,7 +327,7 @@ local function run_attempt(worker, attempt)
     local outcome = errors.try(worker.sources[attempt.queue].handler, job)
     attempts.set_current(conn, worker.thread, worker.outer)
     reason = reasons.of(outcome) or complete_with(worker, attempt, outcome[2])
-    traceback = reasons.traceback(outcome)
+    traceback = reason and reasons.traceback(outcome)
   end
   if not attempt.ended then
     end_failed(attempt, reason --[[@as string]], traceback)

@@ -85,9 +85,10 @@ end
 
 --- Converts a map, which arrives as alternating names and values. A nil value is left out.
 ---@param flat any[]
+---@param into? table receives the fields (default: a new table)
 ---@return table<string, any>
-function job_link.fields(flat)
-  local fields = {}
+function job_link.fields(flat, into)
+  local fields = into or {}
   for i = 1, #flat, 2 do
     fields[flat[i]] = flat[i + 1] or nil
   end

@@ -165,12 +165,15 @@ end
 ---@return any reply or message
 ---@return holdfast.Code? code
 function owners.send(owner, method, ...)
-  if not owner.handle then
+  local conn, handle = owner.conn, owner.handle
+  if not handle then
     return false, CLOSED, "unavailable"
   elseif owner.is_stopping and method == "wait" and awaits_step(...) then
     return await_step(owner, ...)
+  elseif not conn.event_loop then
+    return owners.count_unserved(conn, handle[method](handle, ...))
   end
-  return owners.count_unserved(owner.conn, loop.send(owner.conn, owner.handle, method, ...))
+  return owners.count_unserved(conn, loop.send(conn, handle, method, ...))
 end
 
 --- For a call that waits, after a request has failed as `unavailable`: waits until a node replies to anything.
@@ -340,7 +343,9 @@ end
 ---@param owner holdfast.Owner
 function owners.leave(owner)
   owner.n_users = owner.n_users - 1
-  tidy(owner)
+  if owner.n_users <= 0 then
+    tidy(owner)
+  end
 end
 
 --- Calls `body(owner)`, and keeps the owner for that long.
