@@ -25,6 +25,7 @@ struct client_queue {
     struct client_pool *pool;
     struct client *client;
     pid_t pid;             /* The process that the fields below belong to. */
+    bool was_used;         /* A task has been submitted. Only the owner accesses this field, without the mutex. */
     size_t n_tasks;        /* Queued or running. */
     struct worker *worker; /* The worker that runs tasks of this queue, if any. */
     int64_t started_ms;    /* When that worker took them, on the clock of client_pool_now_ms(). */

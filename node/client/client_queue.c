@@ -117,6 +117,8 @@ uint64_t client_queue_replacements(struct client_queue *q)
 
 bool client_queue_wait_idle(struct client_queue *q, unsigned ms)
 {
+    if (!q->was_used) /* A program without an event loop comes here before each request. */
+        return true;
     uint64_t until_ms = clock_monotonic_ms() + ms;
     const struct timespec until = {.tv_sec = (time_t)(until_ms / 1000), .tv_nsec = (long)(until_ms % 1000) * 1000000};
     struct client_pool *p = lock(q);
@@ -161,6 +163,7 @@ struct client_task *client_queue_submit(struct client_queue *q, const struct cli
     task->bell = bell_share(bell);
     task->id = id;
     struct client_pool *p = lock(q);
+    q->was_used = true;
     task->submitted_ms = client_pool_now_ms(p);
     client_pool_add(p, task);
     unlock(p);
