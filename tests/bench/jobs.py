@@ -79,6 +79,7 @@ def rate(side: sides.Side, wire: Wire) -> None:
         print("%-26s %7.0f jobs/s, %.2f times BullMQ (rounds: %s)" % (
             name, statistics.median(r[i] for r in rounds), statistics.median(r[i] / r[2] for r in rounds),
             " ".join("%.0f" % r[i] for r in rounds)), flush=True)
+    print("the Lua processes reach %.2f of the connections' rate" % statistics.median(r[1] / r[0] for r in rounds), flush=True)
 
 
 def handoff(side: sides.Side, wire: Wire) -> None:
