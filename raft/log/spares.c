@@ -103,9 +103,11 @@ bool spares_give(struct spares *s, unsigned least)
     return true;
 }
 
+/* One extra file stays. Without it, each new segment would be replaced by a file of zeros before compaction frees one. */
 void spares_shed(struct spares *s)
 {
-    if (s->n_ready <= s->keep || s->state != SPARES_IDLE || s->io->ops->now_ms(s->io) < s->taken_ms + SPARES_UNUSED_MS)
+    if (s->n_ready <= s->keep + 1 || s->state != SPARES_IDLE ||
+        s->io->ops->now_ms(s->io) < s->taken_ms + SPARES_UNUSED_MS)
         return;
     if (remove_spare(s))
         spares_pump(s);

@@ -12,7 +12,7 @@
 #define SPARES_MAX 1024
 #define SPARES_BYTES (64u << 20) /* That small spares add up to, unless the reserve is smaller. */
 #define SPARES_NEEDED 2          /* Further spares are made only while the disk has space for all of them. */
-#define SPARES_UNUSED_MS 30000   /* If no spare is taken for this long, those beyond `keep` are deleted. */
+#define SPARES_UNUSED_MS 30000   /* If no spare is taken for this long, most beyond `keep` are deleted. */
 #define SPARES_NAME_NEW "spare.new"
 
 struct spares_removal {
@@ -71,7 +71,7 @@ void spares_remove(struct spares *s, uint64_t number, bool recyclable);
 unsigned spares_least(const struct spares *s);
 /* Gives up spares for their space: one, or a few MiB of small ones. At least `least` remain. */
 bool spares_give(struct spares *s, unsigned least);
-/* Deletes one recycled file beyond `keep` if the log has not needed any for SPARES_UNUSED_MS. Call it periodically. */
+/* Deletes one surplus recycled file if the log has not needed any for SPARES_UNUSED_MS. Call it periodically. */
 void spares_shed(struct spares *s);
 /* Before the log is opened: with less than this free nothing in the directory can be opened, so spares go for that. */
 bool spares_give_to_start(struct io *io, uint64_t least_bytes);

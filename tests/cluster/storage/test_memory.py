@@ -285,4 +285,4 @@ def test_memory_and_disk_space_return_after_a_burst_slow() -> None:
             for first in range(0, 50000, 1000):
                 w.call("MSET", *[word for i in range(first, first + 1000) for word in (i, b"v" * 1000)])
         w.call("FLUSHALL")
-        wait_for(lambda: all(resident_mib(n) < 60 and disk_mib(n) < 200 for n in c.nodes), 120, "lean nodes")
+        wait_for(lambda: all(resident_mib(n) < 60 and disk_mib(n) < 250 for n in c.nodes), 120, "lean nodes")

@@ -288,7 +288,7 @@ static void recycled_files_are_deleted_when_the_log_does_not_need_them(void **st
     poll_for(m, SPARES_UNUSED_MS - 1000);
     assert_int_equal(count_names(m->d, "spare-"), 16);
     poll_for(m, 5000);
-    assert_int_equal(count_names(m->d, "spare-"), 2);
+    assert_int_equal(count_names(m->d, "spare-"), 3);
     assert_true(log_has_reserve(m->l));
     logmodel_check(m);
 }
