@@ -103,7 +103,7 @@ bool spares_give(struct spares *s, unsigned least)
     return true;
 }
 
-/* One extra file stays. Without it, each new segment would be replaced by a file of zeros before compaction frees one. */
+/* One extra file stays. Otherwise each spare that is taken would be replaced by a new file of zeros. */
 void spares_shed(struct spares *s)
 {
     if (s->n_ready <= s->keep + 1 || s->state != SPARES_IDLE ||

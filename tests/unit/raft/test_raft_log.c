@@ -253,6 +253,15 @@ static int tell_free_gib(struct io *io, uint64_t *ret)
     return 0;
 }
 
+/* A segment that was made for a large entry cannot be recycled. */
+static size_t count_recyclable(const struct log *l)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < l->segments.n; i++)
+        n += l->segments.list[i].prepared;
+    return n;
+}
+
 static void recycle_many(struct logmodel *m)
 {
     static struct io_ops ops;
@@ -261,7 +270,7 @@ static void recycle_many(struct logmodel *m)
     fakedisk_io(m->d)->ops = &ops;
     free_gib = 100;
     assert_int_equal(logmodel_open(m), 0);
-    while (count_names(m->d, "log-") < 20) {
+    while (count_recyclable(m->l) < 20) {
         logmodel_append(m, 5);
         fakedisk_run_all(m->d);
         assert_true(log_has_reserve(m->l));
