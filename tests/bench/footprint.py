@@ -40,9 +40,10 @@ def main() -> None:
     given = parser.parse_args()
     sides.prepare()
     print("| Server | Seconds after the burst | Memory, MiB | Disk, MiB |\n| --- | --- | --- | --- |")
-    for name, server in ("the largest of three nodes", sides.holdfast), ("Redis", sides.redis):
-        with server() as side:
-            measure(name, side, given)
+    with sides.holdfast() as side:
+        measure("the largest of three nodes", side, given)
+    with sides.redis() as side:
+        measure("Redis", side, given)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
-"""A cluster of 0.3 is upgraded one node at a time, while jobs, suspended runs and scripts are in flight. The Lua workers
-are those of 0.3, and they are never restarted."""
+"""A cluster of 0.3 is upgraded one node at a time, while jobs, suspended runs and scripts are in flight. The Lua
+workers are those of 0.3, and they are never restarted."""
 import contextlib
 import signal
 import time
