@@ -57,6 +57,21 @@ static bool charge(const struct glob_meter *meter, uint64_t *steps)
     return may_continue;
 }
 
+/* How many of the first `max` bytes of the pattern are each a whole element that fits its byte of the text. */
+static size_t fitting_bytes(const uint8_t *pattern, const uint8_t *text, size_t max)
+{
+    static const bool is_special[256] = {['*'] = true, ['['] = true, ['\\'] = true};
+    size_t n = 0;
+    while (n < max && (pattern[n] == text[n] ? !is_special[pattern[n]] : pattern[n] == '?'))
+        n++;
+    return n;
+}
+
+static size_t least(size_t a, size_t b)
+{
+    return a < b ? a : b;
+}
+
 bool glob_match_metered(struct bytes pattern, struct bytes text, const struct glob_meter *meter)
 {
     const uint8_t *p = pattern.base, *p_end = pattern.base + pattern.len;
@@ -74,7 +89,12 @@ bool glob_match_metered(struct bytes pattern, struct bytes text, const struct gl
             after_star = ++p;
             star_text = t;
         } else if (fits) {
-            t++;
+            /* Take the simple steps that follow in a tight loop, until the next charge is due. */
+            size_t room = steps < GLOB_CHARGE_STEPS ? GLOB_CHARGE_STEPS - steps : 0;
+            size_t n = fitting_bytes(p, t + 1, least(least((size_t)(p_end - p), (size_t)(t_end - t) - 1), room));
+            p += n;
+            t += n + 1;
+            steps += n;
         } else if (after_star != NULL) {
             p = after_star;
             t = ++star_text;
