@@ -199,8 +199,14 @@ bool hll_merge(struct hll *h, struct bytes encoded)
 {
     if (!hll_is_dense(encoded))
         return merge_sparse(h, encoded);
-    for (unsigned i = 0; i < HLL_REGISTERS; i++)
-        raise_register(h, i, dense_get(encoded.base, i));
+    const uint8_t *in = encoded.base + HLL_HEADER_BYTES;
+    for (unsigned i = 0; i < HLL_REGISTERS; i += 4, in += 3) {
+        unsigned four = in[0] | in[1] << 8 | (unsigned)in[2] << 16;
+        raise_register(h, i, four & REGISTER_MASK);
+        raise_register(h, i + 1, four >> REGISTER_BITS & REGISTER_MASK);
+        raise_register(h, i + 2, four >> 2 * REGISTER_BITS & REGISTER_MASK);
+        raise_register(h, i + 3, (uint8_t)(four >> 3 * REGISTER_BITS));
+    }
     h->is_dense = true;
     return true;
 }
