@@ -328,9 +328,13 @@ static void sim_conn_answer(struct conn *conn, const uint8_t *outcome, size_t le
     trace((uint64_t)k << 32 ^ (uint64_t)o.n ^ (uint64_t)o.tag << 16 ^ op->ask_order);
     say("client %d, %s: n%d answers its request %llu (%d, key %llu): %c %lld", k, op->work->name, c->node + 1,
         (unsigned long long)op->ask_order, op->kind, (unsigned long long)op->key, (int)o.tag, (long long)o.n);
-    calm_writes[c->node].done += op->is_write && clients_are_calm(op->began_us);
-    op->work->answered(op, outcome, len);
-    free(op);
+    if (o.tag == OUTCOME_REFUSAL && o.n == REFUSAL_SCRIPT_BLOCKED) {
+        end_op(op, OP_REFUSED); /* A crash or a cut link can come between the two announcements of a script. */
+    } else {
+        calm_writes[c->node].done += op->is_write && clients_are_calm(op->began_us);
+        op->work->answered(op, outcome, len);
+        free(op);
+    }
     answered(k);
 }
 
