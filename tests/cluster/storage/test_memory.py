@@ -24,7 +24,7 @@ def with_small_nodes(n: int, n_small: int) -> Cluster:
     with open(HOLDFASTD, "rb") as program:
         if re.search(b"__[at]san_init", program.read()):
             raise Unavailable("sanitizers do not run under a memory limit")
-    c = Cluster(n, request_timeout_ms=60000)
+    c = Cluster(n, request_timeout_ms=60000, script_timeout_ms=10000)
     for node in c.nodes[-n_small:]:
         node.prefix = ["prlimit", "--data=%d" % (320 * MIB)]
     return c
