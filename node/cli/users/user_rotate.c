@@ -91,8 +91,8 @@ static enum ctl_exit add_connected(const struct user_call *call, const struct re
     struct bytes rest = all->bytes != NULL ? bytes_at(all->bytes, all->len) : bytes_of_text("");
     for (struct bytes part; role_next(&rest, '\n', &part);) {
         struct path line = path_format("%.*s ", (int)part.len, part.base), origin = client_login_origin(line.text);
-        if (!has_field(line.text, "user", call->name) || has_field(line.text, "name", "web-ui") ||
-            origin.text[0] == '\0' || is_recorded(recorded, origin.text))
+        if (!has_field(line.text, "user", call->name) || has_field(line.text, "logged-in", "0") ||
+            has_field(line.text, "name", "web-ui") || origin.text[0] == '\0' || is_recorded(recorded, origin.text))
             continue;
         if (client_login_has_origin(&own, origin.text))
             is_used_here = true;

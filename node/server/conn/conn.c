@@ -154,8 +154,9 @@ void conn_put_description(struct conn *c, struct buf *out)
 {
     char line[CONN_DESCRIPTION_MAX];
     conn_describe(c, line, sizeof line);
+    const char *end = conn_is_authenticated(c) ? " logged-in=1\n" : " logged-in=0\n";
     buf_append(out, line, strlen(line));
-    buf_append(out, "\n", 1);
+    buf_append(out, end, strlen(end));
 }
 
 /* ---- Its life ---- */

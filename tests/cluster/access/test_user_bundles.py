@@ -221,6 +221,16 @@ def test_no_rotation_locks_out_silently() -> None:
         install(m, "w1", "users/t", "--force", says="accepts the login")
 
 
+def test_a_rotation_does_not_await_a_connection_that_has_not_logged_in() -> None:
+    with Machines("n1", "w1") as m:
+        start_cluster(m, "n1")
+        m.on("w1", "bash -c 'exec 3<>/dev/tcp/n1/7401; touch connected; sleep 600' >/dev/null 2>&1 &")
+        wait_for(Path(m.shared, "connected").exists, 20, "the silent connection")
+        m.run("cp cluster/password old; holdfast user rotate default")
+        install(m, "n1", "n1")
+        expect_login(m, "default", "old", "n1", False)
+
+
 def test_advice_without_the_user_default() -> None:
     into, cli = "--into /root/node", "HOLDFAST_PROFILE=/root/node/client.conf holdfast"
     with Machines("n1", "n4") as m:
