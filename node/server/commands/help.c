@@ -9,7 +9,7 @@
 #include <string.h>
 
 #define HELP_COLUMNS 76 /* redis-cli prints a line number of up to 4 columns before each line. */
-#define HELP_TEXT_MAX 256
+#define HELP_TEXT_MAX 1024
 #define ARG_NAME_MAX 64
 
 /* ---- COMMAND DOCS ---- */
@@ -146,7 +146,9 @@ static void put_subcommand(struct help_lines *lines, const struct command_row *r
 {
     char text[HELP_TEXT_MAX];
     const char *name = strchr(row->name, '|') + 1;
-    snprintf(text, sizeof text, "%s%s%s", name, row->syntax != NULL ? " " : "", row->syntax != NULL ? row->syntax : "");
+    const char *syntax = row->syntax != NULL ? row->syntax : "";
+    int len = snprintf(text, sizeof text, "%s%s%s", name, *syntax != '\0' ? " " : "", syntax);
+    assert(len < HELP_TEXT_MAX);
     upper_case(text, strlen(name));
     remove_type_suffixes(text);
     put_wrapped(lines, 0, 8, text);

@@ -137,6 +137,15 @@ def test_a_wrong_reply_does_not_match():
     expect(not matches(["OK"], ["OK", "OK"], {}), "an extra line")
 
 
+def tokens(docs):
+    """The keywords of all arguments in a part of COMMAND DOCS."""
+    for previous, value in zip([None] + docs, docs):
+        if isinstance(value, list):
+            yield from tokens(value)
+        elif previous == b"token" and value != b"type":
+            yield value.decode()
+
+
 def test_help_lists_exactly_the_subcommands_with_their_summaries_within_80_columns():
     with Cluster(1) as c, c.nodes[0].wire() as w:
         for name, docs in fields(w.call("COMMAND", "DOCS")).items():
@@ -149,6 +158,9 @@ def test_help_lists_exactly_the_subcommands_with_their_summaries_within_80_colum
             entries = re.findall(r"^([A-Z-]+)(?: .*)?\n(?: {8}.*\n)*((?: {4}.*\n)*)", "\n".join(lines[1:]) + "\n", re.M)
             shown = {sub: " ".join(text.split()) for sub, text in entries}
             expect(shown == summaries, "%s HELP shows %s, but the subcommands are %s", name, shown, summaries)
+            words = set(re.split(r"[][()| ]", " ".join(lines)))
+            missing = set(tokens(fields(docs)["subcommands"])) - words
+            expect(not missing, "%s HELP lacks the options %s", name, missing)
 
 
 def test_redis_cli_shows_help():
