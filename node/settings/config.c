@@ -200,7 +200,8 @@ static const struct config_setting settings[] = {
      "without a snapshot. The lower of log_keep_entries and log_keep_bytes applies."},
     {"log_keep_bytes", GROUP_STORAGE, SETTING_BYTES64, false, FIELD(log_keep_bytes), 0, UINT64_MAX / 2, "",
      "The size of the entries before the last checkpoint that log compaction keeps. Between checkpoints, the log can "
-     "grow to twice this size.",
+     "grow to twice this size. If you set it, even to 256m, the node keeps this much at all times. CONFIG GET shows "
+     "256m in both cases.",
      "256m, but only 32m while no follower is down or behind"},
     {"snapshot_bytes_per_s", GROUP_STORAGE, SETTING_BYTES64, false, FIELD(snapshot_bytes_per_s), 0, UINT64_MAX / 2,
      "64m",

@@ -101,7 +101,7 @@ const struct command_row bitmaps_commands[] = {
     {"getbit", 3, READ | FAST | BITMAP, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_getbit), "bitmap", "2.2.0", "O(1)",
      "Return one bit of a string", "key offset:int", .level = LEVEL_DATABASES},
     {"setbit", 4, WRITE | OOM | BITMAP, ONE_KEY(KEYS_RW_ACCESS_UPDATE), DATA(encode_setbit), "bitmap", "2.2.0",
-     "O(N) in the length of the string", "Set or clear one bit of a string", "key offset:int bit:int",
+     "O(1), unless it copies the string", "Set or clear one bit of a string", "key offset:int bit:int",
      .level = LEVEL_THIRD},
     {"bitcount", -2, READ | BITMAP, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_bitcount), "bitmap", "2.6.0",
      "O(N) in the length of the range", "Count the bits of a string that are set",
@@ -113,7 +113,7 @@ const struct command_row bitmaps_commands[] = {
      "O(N*K) for K strings, the longest of which has N bytes", "Combine strings bit by bit and store the result",
      "(AND | OR | XOR | NOT) destination:key key...", .level = LEVEL_THIRD, .reach = REACH_STORE},
     {"bitfield", -2, WRITE | OOM | BITMAP, ONE_KEY(KEYS_RW_VARIABLE), DATA(encode_bitfield), "bitmap", "3.2.0",
-     "O(1) for each subcommand, and O(N) in the length of the string if any writes",
+     "O(1) for each subcommand, unless it copies the string",
      "Read, set and increment integers of any width in a string",
      "key [GET (type offset) | SET (type offset value:int) | INCRBY (type offset amount:int) | "
      "OVERFLOW (WRAP | SAT | FAIL)]...",
