@@ -223,11 +223,11 @@ class Chaos(Deploy):
                 self.send("QUEUE", "REMOVE", self.name + ":installs", fields(job)["id"])
 
     def retry_from(self, step):
-        """The cluster refuses if an earlier step has been undone."""
+        """The cluster refuses if an earlier step has been undone, or if the run was canceled before this step."""
         try:
             self.send("WORKFLOW", "RETRY", self.run, "FROMSTEP", step)
         except ReplyError as e:
-            expect(e.code == "REFUSED", "the retry has failed: %s", e)
+            expect(e.code == "REFUSED" or "has no step" in str(e), "the retry has failed: %s", e)
 
     def meddle(self):
         if self.random.random() < 0.5:
