@@ -302,8 +302,9 @@ def test_a_job_that_crashes_its_process_spares_its_neighbors():
             wait_level(c, level)
             put(c, "q", *"abcdefgh")
             for _ in range(3):
-                await_exit(start(c, CRASHES, POISON=poison, HOLDFAST_SESSION_TTL="2"), -signal.SIGKILL)
-                wait_for(lambda c=c: not c.nodes[0].call("SESSION", "LIST"), 20, "the sessions to expire")
+                await_exit(start(c, CRASHES, POISON=poison), -signal.SIGKILL)
+                for session in c.nodes[0].call("SESSION", "LIST"):  # A short TTL could expire while the process lives.
+                    c.nodes[0].call("SESSION", "CLOSE", pairs(session)["id"])
             await_exit(start(c, CRASHES, POISON=poison), 0)
             for job_id in "abcdefgh":
                 expect_job(c, "q", job_id, *(("dead", 3) if job_id == poison else ("done", 2)))
