@@ -121,8 +121,8 @@ size_t conn_multi_bytes(const struct conn *c)
     return c->tx.bytes;
 }
 
-/* In Redis's fields; those of things there are none of are zero. */
-int conn_describe(struct conn *c, char *line, size_t cap)
+/* In Redis's fields; those of things there are none of are zero. `node` stays last, as programs may expect. */
+static int describe(struct conn *c, const char *more_fields, char *line, size_t cap)
 {
     struct server *s = conn_server(c);
     const struct conn_facts *f = conn_facts(c);
@@ -141,22 +141,27 @@ int conn_describe(struct conn *c, char *line, size_t cap)
         line, cap,
         "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=%s db=%u sub=%zu psub=%zu ssub=%zu multi=%ld "
         "qbuf=%zu qbuf-free=%zu argv-mem=0 multi-mem=%zu rbs=%zu rbp=%zu obl=%zu oll=0 omem=0 tot-mem=%zu events=r "
-        "cmd=%s user=%s redir=%lld resp=%d lib-name=%s lib-ver=%s tot-cmds=%llu node=%llu",
+        "cmd=%s user=%s redir=%lld resp=%d lib-name=%s lib-ver=%s tot-cmds=%llu%s node=%llu",
         (unsigned long long)f->id, f->address, f->local_address, conn_fd(c), f->name,
         (unsigned long long)(now - f->created_ms) / 1000, (unsigned long long)(now - f->last_ms) / 1000,
         *flags != '\0' ? flags : "N", f->database, subs->n[TOPIC_CHANNEL], subs->n[TOPIC_PATTERN], subs->n[TOPIC_SHARD],
         conn_multi_commands(c), in, in_cap - in, conn_multi_bytes(c), out_cap, out_cap, out, in_cap + out_cap,
         f->last_row != NULL ? f->last_row->name : "NULL", login_user(c), (long long)tracker_redirect_id(c), f->proto,
-        f->lib_name, f->lib_version, (unsigned long long)f->commands, (unsigned long long)server_node_id(s));
+        f->lib_name, f->lib_version, (unsigned long long)f->commands, more_fields,
+        (unsigned long long)server_node_id(s));
+}
+
+int conn_describe(struct conn *c, char *line, size_t cap)
+{
+    return describe(c, "", line, cap);
 }
 
 void conn_put_description(struct conn *c, struct buf *out)
 {
     char line[CONN_DESCRIPTION_MAX];
-    conn_describe(c, line, sizeof line);
-    const char *end = conn_is_authenticated(c) ? " logged-in=1\n" : " logged-in=0\n";
+    describe(c, conn_is_authenticated(c) ? " logged-in=1" : " logged-in=0", line, sizeof line);
     buf_append(out, line, strlen(line));
-    buf_append(out, end, strlen(end));
+    buf_append(out, "\n", 1);
 }
 
 /* ---- Its life ---- */
