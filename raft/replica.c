@@ -13,21 +13,11 @@
 #include "raft/core_writes.h"
 #include "raft/guard.h"
 #include "raft/heap.h"
-#include "raft/log/spares.h"
 #include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 _Static_assert(CORE_SERVERS_MAX > REPLICA_MEMBERS_MAX, "core_voter_begin() has no room for a list and us");
-
-#define REPLICA_SEGMENT_SPARES 2
-#define START_ROOM_BYTES (4u << 20)
-/* A follower that takes longer to swallow a snapshot is sent it again; one that is still at it ignores that. Short,
- * as the core may wait for a later one than the one under way, when the log has been cut meanwhile. */
-#define REPLICA_INSTALL_RETRY_MS 1000
-#define SILENT_ELECTIONS 5 /* Who has said nothing for so many election timeouts counts as away. */
 
 void replica_say(struct replica *r, int level, const char *format, ...)
 {
@@ -227,8 +217,7 @@ static uint64_t leader_now(struct replica *r)
     return id;
 }
 
-/* What this start says from now on may last. */
-static void meet(struct replica *r)
+void replica_meet(struct replica *r)
 {
     if (!r->failed && log_met(r->log) != 0)
         replica_fail(r, "cannot persist that a peer has seen this startup: %s", io_error());
@@ -242,7 +231,7 @@ static void begin_to_lead(struct replica *r, bool has_barrier)
     assert(log_term(r->log) == raft_current_term(&r->raft));
     r->elections++;
     lease_elected(r);
-    meet(r);
+    replica_meet(r);
     r->handing_over = false;
     r->own_index = raft_last_index(&r->raft);
     if (has_barrier)
@@ -365,9 +354,9 @@ int replica_step(struct replica *r, struct raft_event *event, struct batch *give
     return rv;
 }
 
-/* ---- What the log reports ---- */
+/* ---- The log and the timer ---- */
 
-static void log_is_durable(void *ctx, uint64_t index, uint64_t term)
+void replica_log_is_durable(void *ctx, uint64_t index, uint64_t term)
 {
     struct replica *r = ctx;
     if (r->fetch.awaiting)
@@ -382,227 +371,11 @@ static void log_is_durable(void *ctx, uint64_t index, uint64_t term)
         transfer_continue(r);
 }
 
-static void log_has_failed(void *ctx, const char *why)
-{
-    replica_fail(ctx, "writing the Raft log failed: %s", why);
-}
-
-/* ---- Life ---- */
-
-static int take_scratch(struct replica *r)
-{
-    r->slices = calloc(FRAME_ENTRIES_MAX, sizeof *r->slices);
-    r->table = calloc(FRAME_ENTRIES_MAX, sizeof *r->table);
-    r->head = malloc(FRAME_HEAD_MAX);
-    r->entries = calloc(FRAME_ENTRIES_MAX, sizeof *r->entries);
-    r->log_entries = calloc(FRAME_ENTRIES_MAX, sizeof *r->log_entries);
-    return r->slices && r->table && r->head && r->entries && r->log_entries ? 0 : REPLICA_ENOMEM;
-}
-
-int replica_from_log(int rc)
-{
-    switch (rc) {
-    case LOG_ENOMEM:
-        return REPLICA_ENOMEM;
-    case LOG_ECORRUPT:
-        return REPLICA_ECORRUPT;
-    case LOG_EVERSION:
-    case LOG_EFOREIGN:
-        return REPLICA_EFOREIGN;
-    case LOG_ENOSPC:
-        return REPLICA_ENOSPC;
-    default:
-        return REPLICA_EIO;
-    }
-}
-
-/* The configuration cannot decide this, because it may be among the lost entries. */
-static bool has_had_peers(const struct replica *r)
-{
-    for (size_t i = 0; i < r->peer_dirs.n; i++)
-        if (r->peer_dirs.nodes[i].id != r->id && r->peer_dirs.nodes[i].incarnation != 0)
-            return true;
-    for (size_t i = 0; i < r->n_contacts; i++)
-        if (r->contacts[i].id != r->id)
-            return true;
-    return false;
-}
-
-static int open_log(struct replica *r, const struct replica_options *o, char error[256])
-{
-    struct log_options options = {.node_id = o->id,
-                                  .applied = {o->applied_term, o->applied},
-                                  .has_peers = has_had_peers(r),
-                                  .past_start = o->past_start,
-                                  .segment_bytes = o->segment_bytes,
-                                  .memory_bytes = o->log_memory_bytes,
-                                  .reserve_bytes = o->reserve_bytes,
-                                  .spares = REPLICA_SEGMENT_SPARES,
-                                  .on_durable = log_is_durable,
-                                  .on_failed = log_has_failed,
-                                  .ctx = r};
-    memcpy(options.cluster_id, o->cluster_id, sizeof options.cluster_id);
-    memcpy(options.cluster_name, o->cluster_name, sizeof options.cluster_name);
-    int rc = log_open(o->io, &options, error, &r->log);
-    if (rc == 0 && log_damage(r->log)[0] != '\0')
-        replica_say(r, 0,
-                    "the Raft log is corrupt (%s): kept the intact entries; any files named damaged-log-* are only for "
-                    "diagnosis. Check the disk",
-                    log_damage(r->log));
-    return rc == 0 ? 0 : replica_from_log(rc);
-}
-
-static int replica_from_peer_dirs(int rc)
-{
-    return rc == 0 ? 0 : rc == PEER_DIRS_ECORRUPT ? REPLICA_ECORRUPT : REPLICA_EIO;
-}
-
-static void configure_core(struct replica *r, const struct replica_options *o)
-{
-    core_disable_tracer(&r->raft);
-    raft_seed(&r->raft, (unsigned)o->io->ops->random(o->io));
-    raft_set_election_timeout(&r->raft, o->election_timeout_ms);
-    raft_set_heartbeat_timeout(&r->raft, o->heartbeat_ms);
-    raft_set_pre_vote(&r->raft, true);
-    raft_set_max_inflight_entries(&r->raft, REPLICA_INFLIGHT_ENTRIES);
-    raft_set_install_snapshot_timeout(&r->raft, REPLICA_INSTALL_RETRY_MS);
-}
-
-static void take_contacts(struct replica *r, const struct replica_options *o)
-{
-    r->n_contacts = o->n_members < REPLICA_MEMBERS_MAX ? o->n_members : REPLICA_MEMBERS_MAX;
-    memcpy(r->contacts, o->members, r->n_contacts * sizeof *o->members);
-}
-
-static int own_address(struct replica *r, const struct replica_options *o, char error[256])
-{
-    r->joins = o->joins;
-    r->joined_at = o->joined_at;
-    take_contacts(r, o);
-    if (o->joins) {
-        snprintf(r->address, sizeof r->address, "%s", o->address != NULL ? o->address : "");
-        return 0;
-    }
-    for (size_t i = 0; i < o->n_members; i++) {
-        if (o->members[i].id != o->id)
-            continue;
-        memcpy(r->address, o->members[i].address, sizeof r->address);
-        return 0;
-    }
-    snprintf(error, 256, "node %llu is not in the initial member list; check node_id and members",
-             (unsigned long long)o->id);
-    return REPLICA_EINVAL;
-}
-
-/* What an earlier process was about to send or to receive. */
-static void remove_leftovers(struct replica *r)
-{
-    r->io->ops->unlink(r->io, REPLICA_SNAPSHOT_FILE);
-    r->io->ops->unlink(r->io, REPLICA_SNAPSHOT_FILE ".part");
-    r->io->ops->unlink(r->io, REPLICA_INCOMING_FILE);
-}
-
-int replica_open(const struct replica_options *o, char error[256], struct replica **ret)
-{
-    heap_use();
-    snprintf(error, 256, "out of memory");
-    if (guard_library() != 0) {
-        if (heap_was_short())
-            return REPLICA_ENOMEM;
-        snprintf(error, 256, "the installed libraft is not compatible with this program; install libraft 0.22.1");
-        return REPLICA_EVERSION;
-    }
-    struct replica *r = calloc(1, sizeof *r);
-    if (r == NULL)
-        return REPLICA_ENOMEM;
-    r->io = o->io;
-    r->owner = o->owner;
-    r->logs_debug = o->logs_debug;
-    r->id = o->id;
-    r->keep_entries = o->keep_entries;
-    r->pending_bytes_max = o->pending_bytes_max;
-    r->keep_bytes = o->keep_bytes;
-    r->keeps_on_demand = o->keeps_on_demand;
-    r->reserve_bytes = o->reserve_bytes;
-    r->snapshot_bytes_per_s = o->snapshot_bytes_per_s;
-    r->election_timeout_ms = o->election_timeout_ms;
-    r->heartbeat_ms = o->heartbeat_ms;
-    r->lease.ms = o->lease_ms;
-    r->applied = o->applied;
-    r->apply_us = r->apply_left_us = o->apply_us > 0 ? o->apply_us : 1;
-    int rc = own_address(r, o, error);
-    if (rc == 0)
-        rc = take_scratch(r);
-    if (rc == 0)
-        rc = replica_from_peer_dirs(peer_dirs_open(&r->peer_dirs, o->io, error));
-    if (rc == 0)
-        rc = open_log(r, o, error);
-    if (rc == 0)
-        rc = identity_open(r, o->identity, error);
-    if (rc == 0)
-        rc = rejections_open(r, error);
-    if (rc == 0 && raft_init(&r->raft, NULL, NULL, o->id, r->address[0] != '\0' ? r->address : "joining") != 0)
-        rc = REPLICA_ENOMEM;
-    if (rc != 0)
-        goto fail;
-    configure_core(r, o);
-    o->io->replica = r;
-    remove_leftovers(r);
-    rc = start_core(r, o, error);
-    if (rc != 0)
-        goto fail;
-    if (o->applied != 0)
-        membership_know(r, o->past_id);
-    membership_remember_peers(r); /* A link may come up before the first timer. */
-    r->armed_ms = replica_now(r);
-    o->io->ops->timer(o->io, r->armed_ms);
-    *ret = r;
-    return 0;
-fail:
-    replica_close(r);
-    return rc;
-}
-
-void replica_stop(struct replica *r)
-{
-    r->failed = true; /* Nothing that still completes may step the core. */
-}
-
-bool replica_begins_log(const struct replica *r)
-{
-    return !r->failed && r->opened && !r->fetch.awaiting && log_durable(r->log) + 1 < log_first(r->log);
-}
-
-bool replica_busy(const struct replica *r)
-{
-    return r->receiving.writing || r->sending.working;
-}
-
-void replica_close(struct replica *r)
-{
-    if (r == NULL)
-        return;
-    assert(!replica_busy(r));
-    replica_stop(r);
-    snapshot_receive_release(r);
-    snapshot_send_release(r);
-    log_close(r->log);
-    if (r->raft.address != NULL && !r->core_broken)
-        raft_close(&r->raft, NULL);
-    r->io->replica = NULL;
-    free(r->slices);
-    free(r->table);
-    free(r->head);
-    free(r->entries);
-    free(r->log_entries);
-    free(r);
-}
-
 void replica_begin(struct replica *r)
 {
     r->opened = true;
     replica_follow_members(r);
-    log_is_durable(r, log_durable(r->log), log_term_at(r->log, log_durable(r->log)));
+    replica_log_is_durable(r, log_durable(r->log), log_term_at(r->log, log_durable(r->log)));
     apply_committed(r);
     replica_tell_owner(r);
     if (!r->failed)
@@ -641,17 +414,6 @@ void replica_timer(struct replica *r)
 
 /* ---- The owner's calls ---- */
 
-bool replica_ready(const struct replica *r)
-{
-    return r->ready && !r->failed && !r->distrusted && !r->handing_over && r->rejections.disputed_by == 0 &&
-           raft_state((struct raft *)&r->raft) == RAFT_LEADER;
-}
-
-uint64_t replica_uncommitted(const struct replica *r)
-{
-    return raft_last_index((struct raft *)&r->raft) - raft_commit_index(&r->raft);
-}
-
 int replica_propose(struct replica *r, struct blob *const *batches, size_t n)
 {
     struct raft_entry entries[REPLICA_PROPOSALS_MAX];
@@ -675,158 +437,14 @@ int replica_propose(struct replica *r, struct blob *const *batches, size_t n)
     return rv == 0 ? 0 : rv == RAFT_NOMEM ? REPLICA_ENOMEM : REPLICA_ENOTLEADER;
 }
 
-bool replica_payload(const struct replica *r, uint64_t index, const uint8_t **ret, size_t *ret_len)
-{
-    const struct log_entry *e = log_get(r->log, index);
-    if (e == NULL)
-        return false;
-    *ret_len = e->type == LOG_COMMAND ? e->len : 0;
-    *ret = *ret_len > 0 ? e->blob->bytes + e->offset : NULL;
-    return true;
-}
-
-size_t replica_place(const struct replica *r, uint64_t peer)
-{
-    size_t k = 0;
-    while (k < r->n_peers && r->peers[k] != peer)
-        k++;
-    return k;
-}
-
-void replica_link(struct replica *r, uint64_t peer, bool up)
-{
-    size_t k = replica_place(r, peer);
-    if (k == r->n_peers || r->failed)
-        return;
-    if (up)
-        meet(r);
-    if (r->failed)
-        return;
-    r->up[k] = up;
-    r->sent[k] = (struct sent){0};
-    r->told[k] = 0;
-    if (!up) {
-        snapshot_receive_peer_down(r, peer);
-        snapshot_send_stop(r, peer);
-    } else {
-        snapshot_receive_peer_up(r, peer);
-        rejections_accepted(r, peer);
-        identity_tell(r, peer);
-    }
-    if (r->opened)
-        r->owner.link(r->owner.ctx, peer, up);
-}
-
-bool replica_link_up(const struct replica *r, uint64_t peer)
-{
-    size_t k = replica_place(r, peer);
-    return k < r->n_peers && r->up[k];
-}
-
-void replica_heard(struct replica *r, uint64_t peer)
-{
-    size_t k = replica_place(r, peer);
-    if (k < r->n_peers)
-        r->heard_ms[k] = replica_now(r);
-}
-
-bool replica_hears(const struct replica *r, uint64_t peer)
-{
-    size_t k = replica_place(r, peer);
-    return k < r->n_peers && r->up[k] && replica_now(r) < r->heard_ms[k] + SILENT_ELECTIONS * r->election_timeout_ms;
-}
-
-void replica_send(struct replica *r, uint64_t peer, uint8_t kind, const void *head, size_t head_len,
-                  const struct io_slice *slices, size_t n)
-{
-    assert(kind >= FRAME_OWNER);
-    if (!r->failed)
-        r->io->ops->send(r->io, peer, kind, head, head_len, slices, n);
-}
-
-bool replica_is_voter(const struct replica *r, uint64_t id)
-{
-    const struct raft_configuration *c = &r->raft.configuration;
-    for (unsigned i = 0; i < c->n; i++)
-        if (c->servers[i].id == id)
-            return c->servers[i].role == RAFT_VOTER;
-    return false;
-}
-
-void replica_address_of(const struct replica *r, uint64_t id, char ret[REPLICA_ADDRESS_MAX])
-{
-    const struct raft_configuration *c = &r->raft.configuration;
-    size_t len = 0;
-    for (unsigned i = 0; i < c->n; i++) {
-        if (c->servers[i].id != id)
-            continue;
-        len = strnlen(c->servers[i].address, REPLICA_ADDRESS_MAX - 1);
-        memcpy(ret, c->servers[i].address, len);
-    }
-    ret[len] = '\0';
-}
-
-uint64_t replica_start(const struct replica *r)
-{
-    return log_start(r->log);
-}
-
-uint64_t replica_leader(const struct replica *r)
-{
-    return r->leader;
-}
-
 void replica_set_claim(struct replica *r, uint64_t bytes)
 {
     log_set_claim(r->log, bytes);
 }
 
-bool replica_has_reserve(const struct replica *r)
-{
-    return log_has_reserve(r->log);
-}
-
-bool replica_make_room_to_start(struct io *io)
-{
-    return spares_give_to_start(io, START_ROOM_BYTES);
-}
-
 bool replica_make_room(struct replica *r)
 {
     return log_make_room(r->log);
-}
-
-uint64_t replica_free_bytes(const struct replica *r)
-{
-    return log_free_bytes(r->log);
-}
-
-uint64_t replica_term(const struct replica *r)
-{
-    return r->term;
-}
-
-uint64_t replica_last(const struct replica *r)
-{
-    return log_last(r->log);
-}
-
-uint64_t replica_durable_us(const struct replica *r, uint64_t index)
-{
-    return log_durable_us(r->log, index);
-}
-
-uint64_t replica_match(const struct replica *r, uint64_t peer)
-{
-    raft_index match = 0;
-    if (raft_state((struct raft *)&r->raft) != RAFT_LEADER || raft_match_index(&r->raft, peer, &match) != 0)
-        return 0;
-    return match;
-}
-
-bool replica_awaits_state(const struct replica *r)
-{
-    return r->fetch.awaiting;
 }
 
 void replica_postpone(struct replica *r, uint64_t index)
@@ -839,64 +457,4 @@ void replica_distrust(struct replica *r)
     r->distrusted = true;
     r->ready = false;
     snapshot_send_stop(r, 0);
-}
-
-const struct histogram *replica_sync_times(const struct replica *r)
-{
-    return log_sync_times(r->log);
-}
-
-static uint64_t behind(const struct replica *r)
-{
-    uint64_t commit = raft_commit_index(&r->raft);
-    uint64_t newest = r->heard_commit > commit ? r->heard_commit : commit;
-    return newest > r->applied ? newest - r->applied : 0;
-}
-
-void replica_status(const struct replica *r, struct replica_status *ret)
-{
-    *ret = (struct replica_status){.role = r->role,
-                                   .ready = r->ready,
-                                   .installing =
-                                       r->receiving.state == RECEIVE_FILLING || r->receiving.state == RECEIVE_CHECKING,
-                                   .id = r->id,
-                                   .term = raft_current_term(&r->raft),
-                                   .leader = r->leader,
-                                   .start = log_start(r->log),
-                                   .commit = raft_commit_index(&r->raft),
-                                   .applied = r->applied,
-                                   .behind = behind(r),
-                                   .last = log_last(r->log),
-                                   .last_term = log_term_at(r->log, log_last(r->log)),
-                                   .first = log_first(r->log),
-                                   .durable = log_durable(r->log),
-                                   .log_bytes = log_disk_bytes(r->log),
-                                   .syncs = log_sync_count(r->log),
-                                   .sync_us_median = log_sync_us_median(r->log),
-                                   .elections = r->elections,
-                                   .read_rounds = r->read_rounds,
-                                   .read_rounds_saved = r->lease.rounds_saved,
-                                   .snapshots_sent = r->snapshots_sent,
-                                   .snapshots_installed = r->snapshots_installed,
-                                   .guarded = r->guarded,
-                                   .states_fetched = r->states_fetched,
-                                   .awaits_state = r->fetch.awaiting,
-                                   .awaits_words = r->fetch.words,
-                                   .has_reserve = log_has_reserve(r->log),
-                                   .waits_for_space = log_waits_for_space(r->log),
-                                   .free_bytes = log_free_bytes(r->log),
-                                   .members_index = r->raft.configuration_committed_index,
-                                   .change_index = r->raft.configuration_uncommitted_index};
-    snapshot_send_stream(r, &ret->sending);
-    snapshot_receive_stream(r, &ret->receiving);
-    const struct raft_configuration *c = &r->raft.configuration;
-    for (unsigned i = 0; i < c->n && i < REPLICA_MEMBERS_MAX; i++) {
-        ret->members[i].member.id = c->servers[i].id;
-        ret->members[i].member.voter = c->servers[i].role == RAFT_VOTER;
-        snprintf(ret->members[i].member.address, REPLICA_ADDRESS_MAX, "%s", c->servers[i].address);
-        ret->members[i].match = c->servers[i].id == r->id ? log_durable(r->log) : replica_match(r, c->servers[i].id);
-        ret->members[i].link_up = c->servers[i].id == r->id || replica_link_up(r, c->servers[i].id);
-        ret->members[i].was_met = peer_dirs_has_met(&r->peer_dirs, c->servers[i].id);
-        ret->n_members++;
-    }
 }

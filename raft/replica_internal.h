@@ -151,21 +151,30 @@ void replica_store_vote(struct replica *r);
 /* Leadership, as far as it has changed. */
 void replica_tell_owner(struct replica *r);
 void replica_fail(struct replica *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
-int replica_from_log(int rc); /* An error of the log as one of ours. */
 void replica_say(struct replica *r, int level, const char *format, ...) __attribute__((format(printf, 3, 4)));
 uint64_t replica_now(const struct replica *r);
+/* The core has been started: take part. */
+void replica_begin(struct replica *r);
+/* Records on disk that a peer may have seen this start of the node. Call it before the node sends anything. */
+void replica_meet(struct replica *r);
+/* The log's on_durable callback. */
+void replica_log_is_durable(void *ctx, uint64_t index, uint64_t term);
+
+/* replica_open.c */
+int replica_from_log(int rc); /* An error of the log as one of ours. */
+
+/* replica_status.c */
 bool replica_is_voter(const struct replica *r, uint64_t id);
+/* A copy ("" for a stranger): the core may free the configuration it stands in while it still uses it. */
+void replica_address_of(const struct replica *r, uint64_t id, char ret[REPLICA_ADDRESS_MAX]);
+
+/* peers.c */
 /* Its place in `peers`; n_peers: it has none. */
 size_t replica_place(const struct replica *r, uint64_t peer);
 /* A frame came from it. */
 void replica_heard(struct replica *r, uint64_t peer);
 /* Leader: does it answer? A process that is stopped, or a machine that hangs, keeps its links. */
 bool replica_hears(const struct replica *r, uint64_t peer);
-/* A copy ("" for a stranger): the core may free the configuration it stands in while it still uses it. */
-void replica_address_of(const struct replica *r, uint64_t id, char ret[REPLICA_ADDRESS_MAX]);
-
-/* The core has been started: take part. */
-void replica_begin(struct replica *r);
 
 /* election.c */
 void election_tick(struct replica *r);            /* By the timer, */
