@@ -173,6 +173,7 @@ static const struct option long_options[] = {{"seeds", required_argument, NULL, 
                                              {"jobs", no_argument, NULL, OPT_JOBS},
                                              {"scenarios", no_argument, NULL, OPT_SCENARIOS},
                                              {"workload", required_argument, NULL, OPT_WORKLOAD},
+                                             {"help", no_argument, NULL, 'h'},
                                              {0}};
 
 struct wishes {
@@ -183,6 +184,9 @@ struct wishes {
 static void take_option(int opt, struct wishes *w)
 {
     switch (opt) {
+    case 'h':
+        fputs(usage, stdout);
+        exit(0);
     case 'v':
         world.verbose = true;
         break;
@@ -307,7 +311,7 @@ static uint64_t run_file(const char *path)
 int main(int argc, char **argv)
 {
     struct wishes w = {0};
-    for (int opt; (opt = getopt_long(argc, argv, "v", long_options, NULL)) != -1;)
+    for (int opt; (opt = getopt_long(argc, argv, "hv", long_options, NULL)) != -1;)
         take_option(opt, &w);
     setvbuf(stdout, NULL, _IOLBF, 0);
     signal(SIGABRT, crashed);
