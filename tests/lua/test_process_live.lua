@@ -16,6 +16,13 @@ local function sockets()
   return count
 end
 
+-- The same, without the sockets of clients that were dropped. A finalizer can drop further objects.
+local function sockets_in_use()
+  collectgarbage()
+  collectgarbage()
+  return sockets()
+end
+
 local function increments(client, n)
   local last = 0
   for _ = 1, n do
@@ -30,7 +37,7 @@ end
 
 return {
   { "close leaves no socket open", function()
-    local before = sockets()
+    local before = sockets_in_use()
     for _ = 1, 20 do
       local client = connect("close")
       client.get("k")
@@ -39,13 +46,11 @@ return {
     check.equal(sockets(), before)
   end, needs = "native" },
   { "clients that are dropped are closed by the collector", function()
-    local before = sockets()
+    local before = sockets_in_use()
     for _ = 1, 20 do
       require("state").connect({ timeout = 60 }).get(run) -- context.connect would keep the client.
     end
-    collectgarbage()
-    collectgarbage()
-    check.equal(sockets(), before)
+    check.equal(sockets_in_use(), before)
   end, needs = "collector native" },
   { "all calls under an aggressive collector", function()
     collectgarbage("setpause", 1)
