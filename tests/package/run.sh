@@ -47,7 +47,7 @@ life() {
 
 setup() {
     fresh_tree
-    in_tree "$tree" sh -ec 'apt-get install -y --no-install-recommends /new/*.deb redis-tools openssl'
+    in_tree "$tree" sh -ec 'apt-get install -y --no-install-recommends /new/*.deb redis-tools openssl libnss3-tools haproxy'
     HOLDFAST_TREE=$tree HOLDFAST_BUILD=$tree/usr/bin /usr/bin/python3 "$top/tests/cluster/run.py" setup.page
 }
 

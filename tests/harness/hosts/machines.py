@@ -1,8 +1,8 @@
 """Machines with Holdfast installed, and a workstation that reaches them with ssh. Needs root.
 
 Each machine has its own network, processes and root file system, and no systemd. The root is a private overlay of this
-machine's, with the built programs. If HOLDFAST_TREE names a Debian tree with the packages, lua5.4 and redis-tools
-installed, that tree is the root instead."""
+machine's, with the built programs. If HOLDFAST_TREE names a Debian tree that tests/package/run.sh has prepared,
+that tree is the root instead."""
 import contextlib
 import os
 import shlex
