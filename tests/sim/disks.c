@@ -17,10 +17,12 @@
 #define DISKS_FD_FIRST (1 << 20) /* No real descriptor is as high. */
 
 static struct fakedisk *mounted[DISKS_MAX];
+static const struct fakedisk *tears_run; /* See disks_tear_next_run(). */
 
 static struct open_file {
     struct fakedisk *disk;
     struct io_file *file; /* NULL: the directory. */
+    bool is_new_run;
 } files[DISKS_FILES];
 
 int __real_open(const char *path, int flags, ...);
@@ -55,6 +57,11 @@ int __wrap_closedir(DIR *dir);
 void disks_mount(int number, struct fakedisk *disk)
 {
     mounted[number] = disk;
+}
+
+void disks_tear_next_run(const struct fakedisk *disk)
+{
+    tears_run = disk;
 }
 
 struct fakedisk *disks_find(const char *path, const char **ret_name)
@@ -105,6 +112,7 @@ int __wrap_open(const char *path, int flags, ...)
     if (answer(rc) != 0)
         return -1;
     files[i].disk = d;
+    files[i].is_new_run = (flags & O_CREAT) != 0 && strncmp(name, "run-", 4) == 0;
     return DISKS_FD_FIRST + i;
 }
 
@@ -122,6 +130,10 @@ int __wrap_close(int fd)
 /* A failed sync reports a full disk, the errno that most invites a retry. */
 static int sync_file(struct open_file *f)
 {
+    if (f->is_new_run && f->disk == tears_run) {
+        tears_run = NULL;
+        fakedisk_power_off(f->disk);
+    }
     struct io *io = fakedisk_io(f->disk);
     int rc = f->file != NULL ? io->ops->sync(f->file) : io->ops->sync_dir(io);
     return answer(rc == 0 ? 0 : IO_ENOSPC);

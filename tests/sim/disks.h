@@ -10,5 +10,7 @@
 void disks_init(void);
 /* What is now at /sim/nNUMBER. NULL: nothing. */
 void disks_mount(int number, struct fakedisk *disk);
+/* Cuts the power of this disk when the store has written its next run file, before the sync. NULL cancels that. */
+void disks_tear_next_run(const struct fakedisk *disk);
 /* The disk a path leads to and the name on it ("" for the directory); NULL: not ours. */
 struct fakedisk *disks_find(const char *path, const char **ret_name);

@@ -25,6 +25,7 @@ static const struct {
     {"only the leader serves reads", steady_reads_on_leader},
     {"the quorum is lost during an attempt", outage_during_attempt},
     {"the leader fails while unused queues are reclaimed", failover_during_sweep},
+    {"the power fails during a flush", power_loss_during_flush},
 };
 #define N_SCENARIOS (sizeof scenarios / sizeof scenarios[0])
 

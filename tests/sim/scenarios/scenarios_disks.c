@@ -1,10 +1,12 @@
 /* scenarios_disks.c - scenarios with interrupted writes, failed syncs and full disks. */
 #include "tests/sim/scenarios/scenarios_internal.h"
 #include "tests/sim/clients.h"
+#include "tests/sim/disks.h"
 #include "tests/sim/net.h"
 #include "tests/sim/peek.h"
 
 #define FORWARD_US 80000 /* Enough to commit a batch, or to notice a full disk. Two fit into an election timeout. */
+#define TORN_RUNS 4
 
 /* ---- Durable entries survive ---- */
 
@@ -70,6 +72,21 @@ void power_loss_after_failed_sync(void)
     fakedisk_fail_at(n->disk, UINT64_MAX, FAKEDISK_ERROR);
     if (has_failed && await(follower_runs))
         crash_follower(NODE_LOST_POWER);
+}
+
+/* The power fails while the follower flushes a run file, so any subset of the file's sectors survives. The follower must
+ * discard a torn file and replay its log, or its state will differ from that of the others. */
+void power_loss_during_flush(void)
+{
+    scene.follower = any_node_but(scene.leader);
+    for (int i = 0; i < TORN_RUNS; i++) {
+        disks_tear_next_run(nodes[scene.follower].disk);
+        bool is_down = await(follower_is_down);
+        disks_tear_next_run(NULL);
+        if (!is_down)
+            return;
+        expect(follower_runs, "a node has not started after it lost power during a flush");
+    }
 }
 
 /* ---- A committed batch is resent to a full disk ---- */

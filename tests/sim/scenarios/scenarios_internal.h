@@ -73,6 +73,7 @@ void steady_reads_on_leader(void);
 /* scenarios_disks.c */
 void truncation_during_write(void);
 void power_loss_after_failed_sync(void);
+void power_loss_during_flush(void);
 void resend_to_full_disk(void);
 
 /* scenarios_jobs.c */
