@@ -227,6 +227,8 @@ static const char *const reads[] = {"GET $s",
                                     "LOCK INFO $c",
                                     "SESSION INFO $S",
                                     "MEMORY USAGE $k"};
+#define LEAKED "a script sees the variables of an earlier call"
+
 /* Between them some make values of many parts, walk what a hash says, fail half-way, and are stopped. */
 static const char *const scripts[] = {
     "return redis.pcall(unpack(ARGV))",
@@ -238,7 +240,8 @@ static const char *const scripts[] = {
     "for k,v in pairs(t)do s=s..k..v end;redis.call('SET',KEYS[1],s..math.random(99));return s",
     "local t,x={},#ARGV[1];for i=1,90 do x=x*75%65537;t['k'..x%12]=x%5>2 and i or nil;t[x%25]=x%7>1 and i or nil end;"
     "redis.pcall('APPEND',KEYS[1],#t);return #t",
-    "string.n=(string.n or 0)+1;rawset(_G,'m',(rawget(_G,'m')or 0)+1);" /* No call may see an earlier one. */
+    "string.n=(string.n or 0)+1;rawset(_G,'m',(rawget(_G,'m')or 0)+1);if m>1 or string.n>1 then return '" LEAKED
+    "' end;"
     "redis.pcall('APPEND',KEYS[1],cmsgpack.pack(string.n,m)..struct.pack('d',tonumber('inf')));return m",
     "local r=redis.pcall(unpack(ARGV));redis.call('DEL',KEYS[1]);redis.call('LSET',KEYS[1],0,r);return r",
     "local r=redis.pcall(unpack(ARGV));redis.pcall('RENAME',KEYS[1],KEYS[2]);redis.pcall('RPUSH',KEYS[1],1);"
@@ -430,10 +433,15 @@ static void choose(struct op *op)
     op->is_write = op_is_write(e.op);
 }
 
-static long encode_script(struct asker *a, struct buf *buf)
+static const char *some_script(void)
+{
+    return percent(CHANCE_CLIENTS, 3) ? ONE_OF(large_scripts) : ONE_OF(scripts);
+}
+
+static long encode_script(struct asker *a, struct buf *buf, const char *script)
 {
     a->words[a->n++] = "EVAL";
-    a->words[a->n++] = percent(CHANCE_CLIENTS, 3) ? ONE_OF(large_scripts) : ONE_OF(scripts);
+    a->words[a->n++] = script;
     put_words(a, "2 $k $k");
     put_words(a, choose_template());
     return words_encode(buf, a->n, a->words);
@@ -445,11 +453,13 @@ static long encode_transaction(struct asker *a, struct buf *buf)
     struct buf inner = {0};
     struct bytes args[QUEUED_MAX];
     size_t ends[QUEUED_MAX + 1] = {0};
+    const char *script = some_script(); /* The same for all calls, so that one may follow itself. */
+    unsigned script_percent = percent(CHANCE_CLIENTS, 5) ? 60 : 2;
     int64_t n = 0;
     for (int64_t wanted = (int64_t)between(CHANCE_CLIENTS, 1, QUEUED_MAX); n < wanted; n++) {
         a->len = a->n = 0;
-        if (percent(CHANCE_CLIENTS, 5)) {
-            encode_script(a, &inner);
+        if (percent(CHANCE_CLIENTS, script_percent)) {
+            encode_script(a, &inner, script);
         } else {
             put_command(a, percent(CHANCE_CLIENTS, 60) ? some_write : some_read);
             words_encode(&inner, a->n, a->words);
@@ -468,11 +478,11 @@ static long encode(const struct op *op, struct buf *buf)
     struct asker *a = &askers[op->client];
     asked++;
     if (op->kind == SCRIPT)
-        return encode_script(a, buf);
+        return encode_script(a, buf, some_script());
     if (op->kind == TRANSACTION)
         return encode_transaction(a, buf);
     if (op->kind == KEPT && percent(CHANCE_CLIENTS, 10))
-        return encode_script(a, buf);
+        return encode_script(a, buf, some_script());
     if (op->kind == KEPT)
         put_command(a, some_write);
     return words_encode(buf, a->n, a->words);
@@ -506,6 +516,8 @@ static void answered(struct op *op, const uint8_t *outcome, size_t len)
     struct asker *a = &askers[op->client];
     struct outcome o;
     outcome_next(outcome, len, &o);
+    if (memmem(outcome, len, LEAKED, strlen(LEAKED)) != NULL)
+        fail(LEAKED);
     refused += o.tag == OUTCOME_REFUSAL;
     if (op->kind == OPEN && o.tag == OUTCOME_INT) {
         a->session = (uint64_t)o.n;
