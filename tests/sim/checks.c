@@ -37,6 +37,7 @@ static struct {
     struct point *points; /* CHECKS_INDEX_MAX */
     uint64_t *answers;    /* CHECKS_INDEX_MAX: digests of what entries were answered with; 0: not seen */
     uint64_t *changes;    /* The same of what those who listen are told. */
+    uint64_t *work;       /* The work of each entry, plus 1. */
     uint64_t answered;    /* The last of them. */
     uint8_t *leaders;     /* CHECKS_TERMS_MAX: node + 1 */
     struct entry_seen *entries;
@@ -261,6 +262,17 @@ int __real_store_apply(struct store *s, uint64_t index, uint64_t term, const uin
 int __wrap_store_apply(struct store *s, uint64_t index, uint64_t term, const uint8_t *batch, size_t len,
                        struct outcome_buf *ret_outcomes, enum store_applied *ret);
 
+void __real_family_run(struct family *f, const struct command *c);
+void __wrap_family_run(struct family *f, const struct command *c);
+
+static uint64_t last_work; /* Of a batch, up to the end of the last command that ran. */
+
+void __wrap_family_run(struct family *f, const struct command *c)
+{
+    __real_family_run(f, c);
+    last_work = f->work.done;
+}
+
 static int node_of(const struct store *s)
 {
     int i = 0;
@@ -312,6 +324,7 @@ int __wrap_store_apply(struct store *s, uint64_t index, uint64_t term, const uin
     check_backlog(s);
     check_leases(index, term);
     uint64_t lookups = s->script_cache.lookups;
+    last_work = 0;
     int i = node_of(s), rc = __real_store_apply(s, index, term, batch, len, ret_outcomes, ret);
     const struct listeners *l = &nodes[i].cluster.listeners;
     if (rc != 0 || index >= CHECKS_INDEX_MAX || nodes[i].may_heal)
@@ -322,6 +335,8 @@ int __wrap_store_apply(struct store *s, uint64_t index, uint64_t term, const uin
         fail("n%d finds that the effects in entry %llu do not fit its state", i + 1, (unsigned long long)index);
     compare(&all.answers[index], XXH3_64bits_withSeed(ret_outcomes->base, ret_outcomes->len, *ret) | 1, i, "answers",
             index);
+    if (store_level(s) >= LEVEL_THIRD) /* Work decides where a batch is cut, so any difference may change a result. */
+        compare(&all.work[index], last_work + 1, i, "counts the work of", index);
     if (history_on(&l->history))
         compare(&all.changes[index], digest_of(&l->feed), i, "tells of", index);
     all.answered = index > all.answered ? index : all.answered;
@@ -452,6 +467,7 @@ void checks_begin(void)
         all.points = must(calloc(CHECKS_INDEX_MAX, sizeof *all.points));
         all.answers = must(calloc(CHECKS_INDEX_MAX, sizeof *all.answers));
         all.changes = must(calloc(CHECKS_INDEX_MAX, sizeof *all.changes));
+        all.work = must(calloc(CHECKS_INDEX_MAX, sizeof *all.work));
         all.leaders = must(calloc(CHECKS_TERMS_MAX, 1));
         for (int i = 0; i < NODES_MAX; i++)
             each[i].verified = must(calloc(CHECKS_INDEX_MAX, sizeof *each[i].verified));
@@ -464,6 +480,7 @@ void checks_end(void)
     memset(all.points, 0, (all.highest + 1) * sizeof *all.points);
     memset(all.answers, 0, (all.answered + 1) * sizeof *all.answers);
     memset(all.changes, 0, (all.answered + 1) * sizeof *all.changes);
+    memset(all.work, 0, (all.answered + 1) * sizeof *all.work);
     memset(stamped_us, 0, sizeof stamped_us);
     memset(all.leaders, 0, all.touched + 1);
     memset(all.entries, 0, all.cap * sizeof *all.entries);
