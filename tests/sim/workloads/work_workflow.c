@@ -2,6 +2,7 @@
  * the queue "runs". Three coordinators create, signal, inspect, cancel, retry and skip. workflow_model.h has most of
  * the checks. These are here:
  *   - a call with a token succeeds while its hold is certain, and is rejected once the hold is over;
+ *   - a step that has ended cannot be completed again;
  *   - no wait times out early, or although its step or run was ready. This holds under all faults;
  *   - after the faults, the workers finish all runs. An acknowledged signal is never sent again. */
 #include "tests/sim/nodes.h"
@@ -27,6 +28,7 @@ enum kind {
     ANNOUNCE,
     CHECKPOINT,
     COMPLETE,
+    COMPLETE_AGAIN,
     FAIL,
     /* These end the hold. */
     RELEASE,
@@ -189,6 +191,8 @@ static void plan_with_token(struct worker *w, struct flow_hold *h, unsigned posi
     } else if (kind == COMPLETE) {
         worker_command(w, "HINCRBY effects:%zu %u 1", h->run, position);
         worker_command(w, "WORKFLOW COMPLETE r%zu %llu %u RESULT %llu", h->run, token, position, token);
+    } else if (kind == COMPLETE_AGAIN) {
+        worker_command(w, "WORKFLOW COMPLETE r%zu %llu %u RESULT again", h->run, token, position - 1);
     } else if (kind == FAIL) {
         worker_command(w, "WORKFLOW FAIL r%zu %llu %u broken", h->run, token, position);
     } else {
@@ -200,6 +204,8 @@ static enum kind next_with_token(const struct client_state *s)
 {
     const struct flow_run *run = &flows.runs[s->hold->run];
     unsigned at = workers_are_calm() ? 99 : (unsigned)below(CHANCE_CLIENTS, 100);
+    if (s->position > 1 && at == 98)
+        return COMPLETE_AGAIN;
     if (s->position > run->n_steps)
         return FINISH;
     if (s->is_blocked && at < 60)
@@ -389,7 +395,10 @@ static void judge(struct worker *w, struct response r)
     struct flow_run *run = &flows.runs[call->kind < ANNOUNCE ? call->subject : 0];
     if (response_is_refusal(r, REFUSAL_SESSION_EXPIRED))
         return;
-    if (call->kind >= ANNOUNCE) {
+    if (call->kind == COMPLETE_AGAIN) {
+        if (r.head.tag != OUTCOME_REFUSAL)
+            fail("workflow: '%.80s' has completed a step that had ended", call->lines[0]);
+    } else if (call->kind >= ANNOUNCE) {
         judge_token(w, r);
     } else if (r.head.tag == OUTCOME_REFUSAL) {
         judge_refusal(w, r);
