@@ -247,13 +247,22 @@ static int standing_now(const struct lock_waiters *w, struct bytes name, uint64_
     return store_lock_standing(w->store, name.base, name.len, token, ret, ret_left_ms);
 }
 
-/* It waits no more: it holds the lock, or there is something to be taken; or it was in vain; or it has been answered
- * on another connection, and only the session knows what: its client must ask once more. */
-static void end_decided(struct lock_waiters *w, struct conn *conn, size_t name_len, uint64_t token,
+static bool has_session_ended(const struct lock_waiters *w, uint64_t session)
+{
+    uint64_t version, ttl_ms;
+    return session != 0 && store_session_version(w->store, session, &version, &ttl_ms) == 0 && version == 0;
+}
+
+/* Replies to a request whose wait has ended without an event for it: in the entry that began the wait, or in entries
+ * that a snapshot has replaced. If another connection has received the reply, only the session knows it, so the client
+ * must repeat the request. */
+static void end_decided(struct lock_waiters *w, struct conn *conn, size_t name_len, uint64_t token, uint64_t session,
                         enum store_standing standing)
 {
     if (standing == STORE_ANSWERED)
         fail(w, conn, REQUEST_UNKNOWN);
+    else if (standing == STORE_GONE && has_session_ended(w, session))
+        answer_refusal(w, conn, REFUSAL_SESSION_EXPIRED);
     else if (standing == STORE_GONE)
         answer_nothing(w, conn, name_len);
     else if (waits_for_list(name_len))
@@ -274,7 +283,7 @@ void lock_waiters_add(struct lock_waiters *w, struct conn *conn, const struct ou
     uint64_t token = (uint64_t)later->n;
     int rc = standing_now(w, name, token, later->kept ? later->session : 0, &standing, &left_ms);
     if (rc == 0 && standing != STORE_WAITING) {
-        end_decided(w, conn, later->len, token, standing);
+        end_decided(w, conn, later->len, token, later->session, standing);
     } else if (w->ended) {
         leave_later(w, later);
         fail(w, conn, REQUEST_UNBLOCKED);
@@ -321,7 +330,7 @@ void lock_waiters_recheck(struct lock_waiters *w)
 {
     size_t chain = 0;
     for (struct waiting *x; (x = take_decided(w, &chain)) != NULL; free(x))
-        end_decided(w, x->conn, x->name_len, x->token, standing_of(w, x));
+        end_decided(w, x->conn, x->name_len, x->token, x->session, standing_of(w, x));
     for (size_t i = 0; i < w->by_token.cap; i++) /* Perhaps it has. */
         for (struct hashtable_link *x = w->by_token.list[i]; x != NULL; x = x->next)
             of_token(x)->again = true;

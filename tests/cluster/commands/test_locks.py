@@ -187,6 +187,22 @@ def test_who_is_unblocked_leaves_the_queue():
         w.close()
 
 
+def test_a_session_that_ends_as_its_wait_begins_is_no_timeout():
+    """The node is paused while both requests arrive, so it puts them into one log entry, usually in that order."""
+    with Cluster(1) as c, c.nodes[0].wire() as waiter, c.nodes[0].wire() as closer:
+        node = c.nodes[0]
+        closer.call("LOCK", "ACQUIRE", "l", closer.call("SESSION", "OPEN", "TTL", 600000))
+        for is_once in [False, True] * 10:
+            session = waiter.call("SESSION", "OPEN", "TTL", 600000)
+            node.pause()
+            waiter.send(*(("ONCE", session, 1) if is_once else ()), "LOCK", "ACQUIRE", "l", session, "WAIT", 600000)
+            closer.send("SESSION", "CLOSE", session)
+            node.resume()
+            closer.reply()
+            reply = waiter.reply()
+            expect(str(reply).startswith("SESSIONEXPIRED"), "the waiter received %r", reply)
+
+
 def test_who_waits_at_a_node_that_stops_is_told():
     with Cluster() as c:
         session = c.nodes[0].call("SESSION", "OPEN", "TTL", 600000)
