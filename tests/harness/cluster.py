@@ -255,8 +255,13 @@ class Cluster:
         return node
 
     def start(self):
-        for n in self.nodes:
+        """Nodes with a prefix may run a release, which holds the feature level back only once the others have met it. In a
+        mixed cluster they therefore start first, and each node connects to the earlier ones before the next starts."""
+        is_mixed = len({bool(n.prefix) for n in self.nodes}) > 1
+        for n_earlier, n in enumerate(sorted(self.nodes, key=lambda n: not n.prefix)):
             n.start()
+            if is_mixed:
+                wait_for(lambda n=n, n_earlier=n_earlier: n.peers_linked() >= n_earlier, 20, "%s to connect" % n)
         self.wait_ready()
         return self
 
