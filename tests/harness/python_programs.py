@@ -21,6 +21,8 @@ finish, expect_line = lua_programs.finish, lua_programs.expect_line
 # The workers' warnings would mix with the output of a test or a program.
 logging.getLogger("holdfast").addHandler(logging.NullHandler())
 PRELUDE = "import holdfast, logging, os, sys\nlogging.disable()\nclient = holdfast.Client()\n"
+# Python misses a signal that arrives just before a call blocks, until that call returns. input() would never return.
+AWAIT_INTERRUPT = "while True: __import__('time').sleep(0.01)"
 
 
 def environment(c: Cluster) -> dict[str, str]:

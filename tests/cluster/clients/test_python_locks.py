@@ -173,11 +173,11 @@ signal.signal(signal.SIGUSR1, lambda *_: print("handled"))
 try:
     with client.lock("l", wait=600):
         print("inside")
-        input()
+        %s
 except KeyboardInterrupt:
     print("interrupted")
     sys.stdin.read()
-"""
+""" % python.AWAIT_INTERRUPT
 
 
 def test_ctrl_c_leaves_the_queue_and_the_lock_but_a_handled_signal_does_not():

@@ -167,7 +167,7 @@ def test_sigterm_drains_a_worker():
         ("input()", 0.1, [signal.SIGTERM], 1, -signal.SIGTERM, ("dead", 1)),
         (BLOCKS_IN_C, 0.1, [signal.SIGTERM], 3, -signal.SIGTERM, ("waiting", 0)),
         ("input()", 600, [signal.SIGTERM, signal.SIGTERM], 3, -signal.SIGTERM, ("waiting", 0)),
-        ("input()", 600, [signal.SIGTERM, signal.SIGINT], 3, -signal.SIGINT, ("waiting", 0)),
+        (python.AWAIT_INTERRUPT, 600, [signal.SIGTERM, signal.SIGINT], 3, -signal.SIGINT, ("waiting", 0)),
     ]
     with Cluster(1) as c, connect(c) as client:
         for i, (rest, drain, signals, attempts, status, wanted) in enumerate(cases):
@@ -178,7 +178,7 @@ def test_sigterm_drains_a_worker():
             for line, how in zip(("running", "stopping"), signals):
                 python.expect_line(worker, line)
                 worker.send_signal(how)
-            worker.wait(20 * PATIENCE)
+            wait_for(lambda worker=worker: worker.poll() is not None, 20, f"the worker of case {i} to exit")
             python.finish(worker, status)
             same((i, states(queue, "a", "b")), (i, [wanted, ("waiting", 0)]))
 
