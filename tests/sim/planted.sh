@@ -40,6 +40,10 @@ count() {
     [ $failed -eq 0 ] && [ $passed -gt 0 ]
 }
 
+bugs=$("$here/plant.py" --names "$here/plants.txt")
+for name; do
+    cut -f 1 <<<"$bugs" | grep -xF -e "$name" >/dev/null || { echo "planted.sh: plants.txt has no bug '$name'" >&2 && exit 2; }
+done
 # shellcheck disable=SC2016 # The inner shell expands $1.
-"$here/plant.py" --names "$here/plants.txt" | awk -F '\t' -v wanted=" $* " 'wanted == "  " || index(wanted, " " $1 " ")' |
+awk -F '\t' -v wanted=" $* " 'wanted == "  " || index(wanted, " " $1 " ")' <<<"$bugs" |
     xargs -r -d '\n' -n 1 -P "$(nproc)" bash -c 'search "$1"' search | count
