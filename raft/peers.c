@@ -2,7 +2,7 @@
 #include "raft/replica_internal.h"
 #include <assert.h>
 
-#define SILENT_ELECTIONS 5 /* Who has said nothing for so many election timeouts counts as away. */
+#define SILENT_ELECTIONS 5 /* A peer that is silent for this many election timeouts counts as down. */
 
 size_t replica_place(const struct replica *r, uint64_t peer)
 {
