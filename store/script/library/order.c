@@ -70,9 +70,10 @@ static bool sort_before(lua_State *L, int a, int b, int compare)
     else if (compare ==
              0) /* Which keys are compared depends on the layout of their table, so those are charged ahead. */
         long_strings_charge_order(L, b);
-    if (compare == 0)
+    /* For two strings, < gives the order of keys, but Lua reads each of them twice. */
+    if (compare == 0 && (lua_type(L, a) != LUA_TSTRING || lua_type(L, b) != LUA_TSTRING))
         return lua_compare(L, a, b, LUA_OPLT) != 0;
-    if (compare < 0)
+    if (compare <= 0)
         return lib_key_before(L, a, b);
     rates_charge(L, RATE_CALL);
     lua_pushvalue(L, compare);

@@ -750,6 +750,9 @@ static void it_is_lua_5_1(void **state)
     EXPECT("return ('x'):rep(3) .. ('abc'):upper() .. (5 .. ''):len()", "'xxxABC1'");
     EXPECT("local t = {3, 1, 2} table.sort(t, function(a, b) return a > b end) return t", "[3 2 1]");
     EXPECT("local t = {'b', 'c', 'a'} table.sort(t) return table.concat(t, '-')", "'a-b-c'");
+    EXPECT("local t = {'\\200', 'a\\0b', 'a', 'a\\0', '', 'a\\0a', 'B'} table.sort(t) "
+           "for i = 2, #t do if not (t[i - 1] < t[i]) then return i end end return 0",
+           "0");
     EXPECT("local t = {1, 2} table.insert(t, 3) table.insert(t, 1, 0) table.remove(t, 2) return t", "[0 2 3]");
     EXPECT("return {table.getn({1, 2}), table.maxn({1, 2, [7] = 1}), math.mod(7, 3), math.pow(2, 3)}", "[2 7 1 8]");
     EXPECT("return setmetatable({}, {__concat = function(a, b) return 'cat' end}) .. 1", "'cat'");
