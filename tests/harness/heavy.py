@@ -596,7 +596,8 @@ def main():
         print("ok  " if failure is None else "FAIL", text, failure or "", flush=True)
         failures.append(failure is not None)
 
-    with Cluster(request_timeout_ms=int(DEADLINE_MS * PATIENCE)) as c:
+    # Two replies to XRANGE take 82 MB. The second can be ready before the client has read much of the first.
+    with Cluster(request_timeout_ms=int(DEADLINE_MS * PATIENCE), max_output_bytes="128m") as c:
         run_cases(c, size, lambda name, _: not names or name in names, report)
     print("%d passed, %d failed" % (failures.count(False), failures.count(True)))
     return 0 if failures and not any(failures) else 1
