@@ -322,6 +322,13 @@ class Cluster:
         leader = self.wait_leader()
         return [n for n in self.up() if n is not leader]
 
+    def kill_all_but(self, survivor):
+        """The leader goes last. Otherwise the survivor could win an election between two kills, and serve again."""
+        leader = self.wait_leader()
+        for n in sorted(self.up(), key=lambda n: n is leader):
+            if n is not survivor:
+                n.kill()
+
     def wait_ready(self, deadline_s=20):
         """A leader, and every running node linked with every other and able to serve."""
 

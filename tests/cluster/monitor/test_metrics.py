@@ -79,8 +79,7 @@ def test_ready_tells_why_not():
         left = c.nodes[0]
         wait_for(lambda: get(left.http, "/readyz") == (200, "ready\n"), 15, "a node that serves to be ready")
         expect(left.info()["readyz"] == "ready", "INFO says %s", left.info()["readyz"])
-        for node in c.nodes[1:]:
-            node.kill()
+        c.kill_all_but(left)
         status, why = wait_for(lambda: next((r for r in [get(left.http, "/readyz")] if r[0] != 200), None), 15,
                                "a node without the others to be not ready")
         expect(status == 503 and why.startswith("not ready: "), "it says %d %s", status, why)

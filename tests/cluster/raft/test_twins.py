@@ -353,8 +353,7 @@ def test_a_stray_twin_that_is_listed_first_does_not_capture_a_client():
 def test_drain_does_not_take_the_leader_of_another_listed_cluster():
     with Cluster() as c, Cluster(1) as other:
         node = c.nodes[0]
-        for n in c.nodes[1:]:
-            n.kill()
+        c.kill_all_but(node)
         wait_for(lambda: node.info()["leaderless_ms"] != "0", 10, "the node to lose its leader")
         holdfast(c, "--nodes", node.address() + "," + other.addresses(), "drain", node.id, says=node.address() + ") has exited")
         expect(node.wait_exit() == 0, "the node was not drained")

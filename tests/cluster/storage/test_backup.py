@@ -63,8 +63,7 @@ def test_not_from_a_node_that_is_cut_off():
     with Cluster() as c:
         c.nodes[0].call("INCR", "counter")
         c.wait_same_state()
-        for n in c.nodes[1:]:
-            n.kill()
+        c.kill_all_but(c.nodes[0])
         holdfast(c, "backup", "b.db", status=3, says="cannot confirm that this node has every committed write")
         expect(answer(c, "backup", "b.db", "--force")["keys"] == 1, "what it has")
         expect(c.nodes[0].info()["last_backup_time"] == "0", "that one silences no alert")
