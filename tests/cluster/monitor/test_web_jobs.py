@@ -165,7 +165,8 @@ def manage_a_schedule_and_a_lock(b, w, node):
         second.reply()
         confirm(b, "from first", "Break the lock")
         b.wait_text("outcome", "Nothing was done")
-        b.wait_text("browse-details", "second")
+        b.wait("(t => t.includes('second') && !t.includes('first'))"
+               "(document.getElementById('browse-details').textContent)")
         click(b, "Break the lock")
         confirm(b, "from second", "Break the lock", reason="it hangs")
         b.wait_text("browse-details", "This lock is free")
