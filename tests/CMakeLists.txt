@@ -44,6 +44,7 @@ list(APPEND SIM_WRAP -Wl,--wrap=store_apply,--wrap=family_run,--wrap=batch_stamp
 list(APPEND SIM_WRAP -Wl,--wrap=replica_read,--wrap=route_read_ready,--wrap=replica_send) # read_checks.c
 list(APPEND SIM_WRAP -Wl,--wrap=flusher_start,--wrap=flusher_take,--wrap=flusher_discard,--wrap=flusher_close,--wrap=lag_is_long)
 list(APPEND SIM_WRAP -Wl,--wrap=job_names_count) # scenarios_jobs.c
+list(APPEND SIM_WRAP -Wl,--wrap=script_guard_receive) # long_scripts.c
 add_executable(sim ${SIM_SOURCES} support/fakedisk.c)
 target_link_libraries(sim hf_node_server ${SIM_WRAP})
 if(HOLDFAST_SANITIZE) # Four times as slow.

@@ -1,6 +1,7 @@
 /* clients.c - see clients.h. The functions that requests.c expects of conn.c are here. */
 #include "tests/sim/clients.h"
 #include "tests/sim/checks.h"
+#include "tests/sim/long_scripts.h"
 #include "tests/sim/members.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/profile.h"
@@ -393,7 +394,8 @@ void clients_check_deadlines(int i)
         for (struct op *later = c->first->next; reads_long && later != NULL; later = later->next)
             if (later->deadline_ms < now_ms) /* Replies keep their order. */
                 later->deadline_ms = now_ms;
-        if (now_ms > from_ms + c->first->wait_ms + (reads_long ? LONG_READ_SLACK_MS : DEADLINE_SLACK_MS))
+        uint64_t slack_ms = (reads_long ? LONG_READ_SLACK_MS : DEADLINE_SLACK_MS) + long_scripts_extension_ms(n);
+        if (now_ms > from_ms + c->first->wait_ms + slack_ms)
             fail("client %d has had no answer from n%d since its deadline %llu ms ago", k, i + 1,
                  (unsigned long long)(now_ms - c->first->deadline_ms));
     }

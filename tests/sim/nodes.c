@@ -606,6 +606,7 @@ void node_start(int i)
     n->dying = n->turn_due = n->expelled = false;
     n->timer_ms = 0;
     n->paused_until_us = n->turn_us = n->awake_ms = 0;
+    memset(&n->scripts, 0, sizeof n->scripts);
     n->wounded = n->full || n->failing;
     new_clock(n);
     int rc = open_cluster(n, error);

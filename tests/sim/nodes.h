@@ -40,6 +40,11 @@ struct sim_node {
     uint64_t turn_us;    /* When the turn began in which it was stalled; 0: in none. */
     bool turn_due;
 
+    struct {
+        uint64_t long_at_ms[NODES_MAX]; /* When the script that a peer has announced becomes long; 0: none runs. */
+        bool has_seen_long;
+    } scripts; /* long_scripts.h */
+
     uint64_t slow_until_us;       /* Its disk. */
     uint64_t vote_kills_until_us; /* Until then it loses power whenever it has voted in a later term than */
     uint64_t vote_kills_term;     /* that. */
