@@ -21,6 +21,7 @@
 #define HEAL_BUSY_MS 1000 /* The first of them with as many requests as before. */
 #define CALM_MS 5000
 #define DRAIN_MS_MAX 90000
+#define SLOW_DRAIN_MS_MAX 450000 /* With a few KiB of memory, a cluster may complete only two jobs per second. */
 #define DRAIN_THINK_US 40000
 #define DRAIN_STEP_MS 100
 #define QUIET_MS 6000
@@ -45,10 +46,11 @@ static void run_for(uint64_t ms)
 static void drain_jobs(void)
 {
     const char *left;
+    unsigned limit_ms = profile.backlog_bytes != 0 ? SLOW_DRAIN_MS_MAX : DRAIN_MS_MAX;
     profile.think_us = DRAIN_THINK_US;
     for (uint64_t ms = 0; (left = workers_drain()) != NULL; ms += DRAIN_STEP_MS) {
-        if (ms >= DRAIN_MS_MAX)
-            fail("%d ms after the calm phase, %s", DRAIN_MS_MAX, left);
+        if (ms >= limit_ms)
+            fail("%u ms after the calm phase, %s", limit_ms, left);
         run_for(DRAIN_STEP_MS);
     }
 }
