@@ -19,7 +19,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define TIME_EARNED_BY_WORK 4                /* At the work limit, a script has so many more times script_timeout_ms. */
 #define NO_SPACE_RECORD_BYTES_MAX (1u << 20) /* What a script may add to the log of a full disk. */
 
 /* ---- Bounds ---- */
@@ -102,7 +101,7 @@ static uint64_t timer_work(const struct timer *t)
 {
     const struct script_node *node = t->f->script_node;
     uint64_t counted = t->f->work.done - t->work_before, elapsed = node->elapsed_work(node->ctx);
-    uint64_t earned = TIME_EARNED_BY_WORK * (counted < WORK_COMMAND_MAX ? counted : WORK_COMMAND_MAX);
+    uint64_t earned = (SCRIPT_TIME_FACTOR_MAX - 1) * (counted < WORK_COMMAND_MAX ? counted : WORK_COMMAND_MAX);
     return t->work_before + (elapsed > earned + counted ? elapsed - earned : counted);
 }
 

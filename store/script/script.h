@@ -6,6 +6,7 @@
 #include <stdbool.h>
 
 #define SCRIPT_MEMORY_BYTES_MAX (64u << 20) /* Of the script, its garbage included. */
+#define SCRIPT_TIME_FACTOR_MAX 5            /* At the work limit, a script gets this multiple of script_timeout_ms. */
 #define SCRIPT_UNDO_BYTES_MAX (128u << 20)  /* Rows as they were before it changed them. */
 #define SCRIPT_REPLY_BYTES_MAX (32u << 20)
 #define SCRIPT_NESTING_MAX 24 /* Tables in tables in a reply. */

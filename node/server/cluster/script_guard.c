@@ -123,8 +123,11 @@ static uint64_t on_elapsed_work(void *ctx)
     struct cluster *c = ctx;
     struct script_guard *g = &c->script_guard;
     uint64_t now_us = cluster_now_us(c), wall_us = (now_us - g->begun_us) / WALL_TIME_FACTOR;
-    if (now_us >= g->sampled_us + SAMPLE_US)
+    if (now_us >= g->sampled_us + SAMPLE_US) {
         sample(c, now_us);
+        if (wall_us / 1000 <= (uint64_t)g->timeout_ms * SCRIPT_TIME_FACTOR_MAX)
+            g->running.progress++;
+    }
     return (g->cpu_us > wall_us ? g->cpu_us : wall_us) * (WORK_COMMAND_MAX / 1000) / g->timeout_ms;
 }
 

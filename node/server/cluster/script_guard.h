@@ -16,9 +16,10 @@
 
 struct cluster;
 
-/* Other threads may read `serial`, and `sha` once `serial` has stopped changing. */
+/* Other threads may read the counters, and `sha` once `serial` has stopped changing. */
 struct running_script {
-    _Atomic uint64_t serial; /* Grows when a script begins and when it ends, so it is odd while one runs. */
+    _Atomic uint64_t serial;   /* Grows when a script begins and when it ends, so it is odd while one runs. */
+    _Atomic uint64_t progress; /* Grows while a script checks its time limit and can still be within it. */
     char sha[SCRIPT_SHA_LEN + 1];
 };
 

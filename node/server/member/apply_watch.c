@@ -161,7 +161,8 @@ static void *watch(void *ctx)
     char text[APPLY_MARK_TEXT_BYTES];
     for (struct stall stall = {0}; thread_sleep_ms(&w->thread, STALL_LOOK_MS_MAX);) {
         uint64_t before_ms = stall.ms, index = mark->index;
-        uint64_t serial = w->scripts.running->serial, place = (index << 32 | mark->position) + serial;
+        uint64_t serial = w->scripts.running->serial;
+        uint64_t place = (index << 32 | mark->position) + serial + w->scripts.running->progress;
         uint64_t ms = stall_look(&stall, clock_monotonic_ms(), index != 0 || serial % 2 == 1, place);
         if (index != 0 && before_ms < SLOW_MS && ms >= SLOW_MS)
             log_warning("this node has been applying %s for %d s", apply_mark_text(mark, text), SLOW_MS / 1000);

@@ -169,6 +169,14 @@ def test_a_new_script_that_hangs_its_leader_is_not_passed_on():
     fail_a_leader("bug:hang", is_proven=False)
 
 
+def test_a_script_within_its_time_limit_is_no_hang():
+    with Cluster(1, script_timeout_ms=4000, apply_timeout_ms=2000) as c:
+        node = wait_level(c)
+        with node.wire(60) as wire:
+            expect("script stopped" in error_of(wire, "EVAL", SLOW, 0), "the script was not stopped")
+        expect("hung" not in node.log_text(), "the node has restarted")
+
+
 def test_a_node_that_hangs_in_a_script_restarts_without_it():
     with BuggyCluster(1, apply_timeout_ms=1000) as c:
         node = wait_level(c)
