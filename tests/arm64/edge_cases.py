@@ -60,11 +60,12 @@ SCRIPTS = ["error({err = 0 / 0})", "error(0 / 0)", "return {0 / 0, 1 / 0, -1 / 0
            # The limits of depth and memory.
            "local n = 0 local function f() n = n + 1 pcall(f) end f() return n",
            "local n = 0 local function f() n = n + 1 return ('x'):gsub('x', f) end return {pcall(f), n}",
-           "local n = 0 local function f() n = n + 1 return 1 + f() end return {pcall(f), n}",
            "return {loadstring('return ' .. ('('):rep(300) .. 1 .. (')'):rep(300))}",
            "return #cjson.encode(cjson.decode(('['):rep(990) .. (']'):rep(990)))",
            "return type(cmsgpack.unpack(string.char(0x91):rep(990) .. '1'))",
            "return #('x'):rep(3e7):rep(3)"]
+# From feature level 4, the speed of the one node that runs this script decides whether time or memory runs out first.
+ENDLESS_RECURSION = "local n = 0 local function f() n = n + 1 return 1 + f() end return {pcall(f), n}"
 
 
 def float_commands(rng: random.Random) -> list[tuple]:
@@ -101,6 +102,8 @@ def hyperloglog_commands(rng: random.Random) -> list[tuple]:
 def script_commands(level: int) -> list[tuple]:
     """Below feature level 3, a script can see which of two NaNs an operation returns. The C library decides that."""
     commands: list[tuple] = [("EVAL", script, 0) for script in SCRIPTS]
+    if level < 4:
+        commands.append(("EVAL", ENDLESS_RECURSION, 0))
     for e in EXPRESSIONS:
         left_out = TOO_LARGE.get(e, "false") + (" or a ~= a and b ~= b" if level < 3 else "")
         commands.append(("EVAL", SWEEP % (e, VALUES, left_out), 1, e))
