@@ -7,6 +7,7 @@ import signal
 import socket
 import subprocess
 import tempfile
+import time
 
 from cluster import BUSY, PATIENCE, Failed, Unavailable, die_with_parent, expect, wait_for
 
@@ -40,6 +41,8 @@ class Browser:
         shutil.rmtree(self.dir, ignore_errors=True)
 
     def receive(self):
+        # A page that polls sends events forever, so the timeout of the pipe is not enough.
+        expect(time.monotonic() < self.deadline, "the browser has not finished its last command in time")
         while b"\0" not in self.unread:
             more = self.pipe.recv(1 << 20)
             expect(more, "the browser has ended")
@@ -49,6 +52,7 @@ class Browser:
 
     def call(self, method, **params):
         self.serial += 1
+        self.deadline = time.monotonic() + self.pipe.gettimeout()
         self.pipe.sendall(json.dumps(dict(self.tab, id=self.serial, method=method, params=params)).encode() + b"\0")
         while (message := self.receive()).get("id") != self.serial:
             self.events.append(message)
@@ -77,6 +81,16 @@ class Browser:
             return event.get("method") == "Page.frameNavigated" and (not url or event["params"]["frame"]["url"] == url.partition("#")[0])
         while not any(map(has_arrived, self.events[first:])):
             self.events.append(self.receive())
+
+    def load_error(self, url):
+        """Loads a URL in a new tab, where no earlier page can interfere. Returns the network error, if there is one."""
+        main_tab, self.tab = self.tab, {}
+        target = self.call("Target.createTarget", url="about:blank")
+        self.tab = self.call("Target.attachToTarget", flatten=True, **target)
+        self.wait("document.readyState == 'complete'")
+        error = self.call("Page.navigate", url=url).get("errorText", "")
+        self.tab = main_tab
+        return error
 
     def value(self, script):
         answer = self.call("Runtime.evaluate", expression=script, returnByValue=True, awaitPromise=True)

@@ -73,7 +73,7 @@ def chromium_with(anchor):
 
 def expect_verdicts(browser, anchor, host, port, is_accepted):
     url = "https://%s:%d/" % ("[%s]" % host if ":" in host else host, port)
-    error = browser.call("Page.navigate", url=url).get("errorText", "")
+    error = browser.load_error(url + "readyz")
     expect(error == "" if is_accepted else "ERR_CERT" in error, "Chromium reports %r for %s", error, url)
     said = run("curl", "-sS", "--noproxy", "*", "--cacert", anchor, "--connect-to", "::127.0.0.1:", "-o", os.devnull,
                "-w", "status %{http_code}", url + "readyz", status=None)
