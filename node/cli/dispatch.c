@@ -1,5 +1,6 @@
 /* dispatch.c - dispatches a command line, and turns errors into exit statuses. */
 #include "node/cli/dispatch.h"
+#include "node/cli/base/namespace.h"
 #include "node/cli/help.h"
 #include "node/cli/suggest.h"
 #include "store/base/terminal.h"
@@ -70,8 +71,11 @@ static enum ctl_exit run_command(const struct command_line *o, const struct serv
                       .argv = o->argv + 1,
                       .server = server};
     enum ctl_exit status = CTL_USAGE;
-    if (check_usage(command, o))
+    if (check_usage(command, o)) {
+        if (ctl_accepts(command, find_verb(command, o->argv[1]), "namespace"))
+            namespace_select(o);
         status = command->is_local ? command->run(&ctl) : run_with_client(command, &ctl);
+    }
     if (status == CTL_USAGE)
         suggest_correction(command, o);
     return status;

@@ -26,6 +26,8 @@ static const char environment[] =
     "~/.config/holdfast/client.conf, then /etc/holdfast/client.conf). Options and the other variables override it.\n"
     "HOLDFAST_NODES\tThe default for --nodes.\n"
     "HOLDFAST_DATABASE\tThe default for --database. It does not apply to export, import and restore.\n"
+    "HOLDFAST_NAMESPACE\tThe namespace of the Lua and Python clients. It is not a default for --namespace: a command "
+    "that accepts that option prints a warning if only the variable is set. --namespace '' selects no namespace.\n"
     "HOLDFAST_USER\tThe default for --user.\n"
     "HOLDFAST_PASSWORD\tThe password to log in with.\n"
     "HOLDFAST_PASSWORD_FILE\tA file with the password on one line. HOLDFAST_PASSWORD overrides it.\n"

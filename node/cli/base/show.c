@@ -3,6 +3,7 @@
 #include "store/base/escape.h"
 #include "store/files/copy.h"
 #include "node/cli/base/json.h"
+#include "node/cli/base/namespace.h"
 #include "node/cli/base/table.h"
 #include "node/cli/base/text.h"
 #include <inttypes.h>
@@ -163,6 +164,8 @@ enum ctl_exit show_listing(const struct ctl *ctl, int argc, const char *const *a
 {
     struct resp_value *reply = NULL;
     enum ctl_exit status = ctl_ask(ctl, false, argc, argv, NULL, &reply);
+    for (int64_t i = 0; status == CTL_OK && reply->type == RESP_ARRAY && i < reply->n; i++)
+        namespace_strip_field(&reply->parts[i], "name");
     if (status == CTL_OK)
         status = show_maps(ctl, reply, none);
     resp_value_free(reply);

@@ -9,7 +9,8 @@ void show_key(const char *bytes, size_t len);
 const char *show_time(int64_t s, char text[SHOW_TIME_BYTES]);
 /* A map, one field a line. */
 enum ctl_exit show_map(const struct ctl *ctl, const struct resp_value *map);
-/* Sends a read whose reply is an array of maps with the same fields, and prints a row for each, or else `none`. */
+/* Sends a read whose reply is an array of maps with the same fields, and prints a row for each, or else `none`.
+ * The field "name" is printed without the namespace. */
 enum ctl_exit show_listing(const struct ctl *ctl, int argc, const char *const *argv, const char *none);
 /* Sends a write whose reply is an integer, and prints that. `name` is its field in JSON. */
 enum ctl_exit show_write(const struct ctl *ctl, int argc, const char *const *argv, const char *name, int64_t *ret);

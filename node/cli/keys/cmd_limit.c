@@ -1,5 +1,5 @@
 /* cmd_limit.c - one more of something that is limited in rate. */
-#include "node/cli/base/ctl.h"
+#include "node/cli/base/namespace.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -43,7 +43,7 @@ static enum ctl_exit cmd_limit(struct ctl *ctl)
 {
     const struct command_line *o = ctl->options;
     char rate[24], per[24];
-    const char *const argv[] = {"LIMIT", ctl->argv[0], "ALGO", "window", "RATE", rate, "PER", per};
+    const char *const argv[] = {"LIMIT", namespace_key(ctl->argv[0]), "ALGO", "window", "RATE", rate, "PER", per};
     struct resp_value *reply;
     if (!option_given(o, "rate"))
         return ctl_usage(ctl->command, NULL);
@@ -66,7 +66,7 @@ const struct ctl_command limit_command = {
          .help = "Allow N requests per window (required)."},
         {"per", "TIME", OPTION_DURATION, .expected = "a duration such as 1s or 500ms",
          .help = "Set the length of the window (default: 1 s)."},
-        OPTION_DATABASE),
+        OPTION_DATABASE, OPTION_NAMESPACE),
     .help = {
         .summary = "Count one request against a rate limit",
         .details = "Allows at most N requests for KEY in any window of length TIME, across all clients of the "

@@ -2,6 +2,7 @@
  * The node that is asked looks, and is then woken by what it applies. One that is cut off from the others hears
  * nothing: so one question lasts PIECE_MS_MAX at most, and the next is asked of a node that serves. */
 #include "node/client/channel.h"
+#include "node/cli/base/namespace.h"
 #include "node/cli/base/outage.h"
 #include <stdio.h>
 
@@ -63,6 +64,7 @@ static enum ctl_exit cmd_wait(struct ctl *ctl)
     int64_t wait_ms = option_number(&own, "timeout", WAIT_MS_DEFAULT);
     if (own.timeout_ms > CLIENT_TIMEOUT_MS_DEFAULT)
         own.timeout_ms = CLIENT_TIMEOUT_MS_DEFAULT; /* A silent node is given up long before a long wait is over. */
+    ctl->argv[0] = namespace_key(ctl->argv[0]);
     struct ctl asking = *ctl;
     enum ctl_exit status;
     asking.options = &own;
@@ -78,7 +80,7 @@ static enum ctl_exit cmd_wait(struct ctl *ctl)
 const struct ctl_command wait_command = {
     .name = "wait", .usage = "KEY VALUE", .group = GROUP_COORDINATION, .run = cmd_wait, .args_min = 2, .args_max = 2,
     .is_local = true,
-    .options = OPTIONS(OPTION_DATABASE),
+    .options = OPTIONS(OPTION_DATABASE, OPTION_NAMESPACE),
     .help = {
         .summary = "Wait until a key has a value",
         .details = "The command blocks on the server and does not poll. It may miss a value that the key holds only "

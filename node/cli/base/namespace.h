@@ -1,0 +1,33 @@
+/* namespace.h - the option --namespace, which puts "NAME:" before keys and names as the Lua and Python clients do.
+ *
+ * A command that has OPTION_NAMESPACE converts its arguments to full names first, and uses those in requests, messages
+ * and the variables of its child processes. It strips the namespace only from the results that it prints. Without a
+ * namespace, the functions change no name.
+ *
+ * A process has one namespace. The functions that return full names are for arguments, on the main thread: their
+ * results live until the process exits, and they exit if memory runs out. */
+#pragma once
+#include "node/cli/base/ctl.h"
+
+// clang-format off
+#define OPTION_NAMESPACE {"namespace", "NAME", .is_valid = namespace_is_valid, .expected = "at most 32768 bytes", \
+    .help = "Put 'NAME:' before keys and names, as the Lua and Python clients do (default: none)."}
+// clang-format on
+
+bool namespace_is_valid(const char *name);
+/* For the dispatcher, before a command with OPTION_NAMESPACE runs. Warns if HOLDFAST_NAMESPACE is ignored. */
+void namespace_select(const struct command_line *o);
+
+/* Returns "NAME:", or "" without a namespace. */
+const char *namespace_prefix(void);
+/* Returns the full form of a key, or of a prefix of keys or names. */
+char *namespace_key(const char *key);
+/* The same for the name of a lock, queue, workflow or schedule. An empty name stays empty, and therefore invalid. */
+char *namespace_name(const char *name);
+/* Returns a glob pattern that matches the namespace and `text` literally, and then `glob`. */
+char *namespace_pattern(const char *text, const char *glob);
+
+/* Returns a full name without the namespace. A name outside the namespace is returned whole. */
+struct bytes namespace_strip(struct bytes full);
+/* Does that in place for a field of a map, if the map has the field. */
+void namespace_strip_field(struct resp_value *map, const char *field);
