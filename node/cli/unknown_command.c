@@ -8,7 +8,7 @@
 #include <strings.h>
 
 #define SUGGESTIONS_MAX 8
-#define REDIS_CLI "This is a Redis command: send it with redis-cli (see docs/reference/commands.md)."
+#define SERVER_COMMAND "This is a server command: send it with 'holdfast call' (see docs/reference/commands.md)."
 
 /* Phrases of other tools that cannot be translated word by word. */
 static const struct {
@@ -182,7 +182,7 @@ bool resembles_command(const char *first, const char *second)
 void suggest_command(const char *first, const char *second)
 {
     if (is_one_of(first, redis_commands)) {
-        fputs(REDIS_CLI "\n", stderr);
+        fputs(SERVER_COMMAND "\n", stderr);
         return;
     }
     struct suggestions found = search(first, second);

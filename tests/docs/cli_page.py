@@ -10,8 +10,8 @@ from topics import assemble
 
 # The title, the purpose and the commands of each page.
 TOPICS = {
-    "keys": ("Keys and rate limits", "read, write and watch keys, and count requests against a rate limit",
-             "set get incr keys del wait watch limit"),
+    "keys": ("Keys and rate limits", "read, write and watch keys, send any command, and apply a rate limit",
+             "set get incr keys del call wait watch limit"),
     "locks": ("Locks and sessions", "run a program under a lock, and inspect locks and sessions", "lock session"),
     "queues": ("Job queues", "put jobs into queues, run them and inspect them", "queue"),
     "workflows": ("Workflows", "start, inspect, signal and repair the runs of workflows", "workflow"),

@@ -29,7 +29,7 @@ def test_commands() -> None:
     for line in ("lock ls", "lock lsit", "lock release l"):
         expect(errors_of(line).splitlines()[1] == "Did you mean this?", "%s: %s", line, errors_of(line))
     expect("queue put" in suggested("put"), "a verb without its command is not found")
-    expect("redis-cli" in errors_of("hset k f v"), "a Redis command is not recognized")
+    expect("holdfast call" in errors_of("hset k f v"), "a Redis command is not recognized")
 
 
 def test_options() -> None:

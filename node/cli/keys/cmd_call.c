@@ -1,0 +1,227 @@
+/* cmd_call.c - `holdfast call`: sends any command of the server, and prints its reply. route.h decides how to send it. */
+#include "node/cli/base/json.h"
+#include "node/cli/base/patience.h"
+#include "node/cli/base/payload.h"
+#include "node/cli/base/show.h"
+#include "node/cli/base/text.h"
+#include "node/cli/keys/route.h"
+#include "node/cli/process/stop_request.h"
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* The session holds nothing but the reply, so it can be long enough to outlast any failover. */
+#define SESSION_TTL_MS 60000
+
+/* ---- The reply. The client speaks RESP2, so it has only strings, errors, integers, arrays and nil. ---- */
+
+static json_t *reply_json(const struct resp_value *v)
+{
+    if (v->type == RESP_INT)
+        return json_integer(v->n);
+    if (v->type == RESP_ERROR)
+        return json_pack("{s:o}", "error", ctl_json_bytes(v->bytes, v->len));
+    if (v->type != RESP_ARRAY)
+        return v->bytes != NULL ? ctl_json_bytes(v->bytes, v->len) : json_null();
+    json_t *array = json_array();
+    for (int64_t i = 0; i < v->n; i++) {
+        if (json_array_append_new(array, reply_json(&v->parts[i])) != 0) {
+            json_decref(array);
+            return NULL;
+        }
+    }
+    return array;
+}
+
+static void print_lines(const struct resp_value *v)
+{
+    if (v->type == RESP_ARRAY) {
+        for (int64_t i = 0; i < v->n; i++)
+            print_lines(&v->parts[i]);
+        return;
+    }
+    if (v->type == RESP_INT)
+        printf("%" PRId64, v->n);
+    else if (v->bytes != NULL)
+        show_key(v->bytes, v->len);
+    putchar('\n');
+}
+
+/* INFO ends its lines with CR LF, and a terminal would show each CR as an escape. */
+static void print_string(const struct resp_value *v)
+{
+    for (size_t i = 0; i < v->len; i++)
+        if (v->bytes[i] != '\r' || v->bytes[i + 1] != '\n' || !text_is_for_terminal())
+            putchar(v->bytes[i]);
+}
+
+static enum ctl_exit print_reply(const struct ctl *ctl, const struct resp_value *reply)
+{
+    enum ctl_exit status = CTL_OK;
+    if (ctl->options->json) {
+        status = ctl_print_json(reply_json(reply));
+    } else if (reply->bytes != NULL) {
+        print_string(reply);
+        if (!option_given(ctl->options, "raw"))
+            putchar('\n');
+    } else if (reply->type != RESP_NIL) {
+        print_lines(reply);
+    }
+    return status == CTL_OK && reply->type == RESP_NIL ? CTL_NO : status;
+}
+
+/* ---- The request ---- */
+
+static enum ctl_exit report_failure(const struct ctl *ctl, enum route_kind kind, int rc)
+{
+    if (kind == ROUTE_IDEMPOTENT && rc == CLIENT_EUNAVAILABLE)
+        return ctl_say(CTL_UNKNOWN, "the outcome is unknown: no node confirmed the request within %u ms",
+                       ctl->timeout_ms);
+    enum ctl_exit status = ctl_failed(ctl, rc);
+    if (kind == ROUTE_UNKNOWN && rc == CLIENT_EUNKNOWN)
+        ctl_say(CTL_OK, "the command was not retried, because this user may not run COMMAND INFO; grant +command|info");
+    return status;
+}
+
+/* A signal closes the session, so that the cluster does not hand an item to a blocked command whose process is gone. */
+static enum ctl_exit send_request(const struct ctl *ctl, enum route_kind kind, const struct client_request *r)
+{
+    bool is_write = kind != ROUTE_READ && kind != ROUTE_IDEMPOTENT;
+    unsigned wait_ms = route_wait_ms(r);
+    struct resp_value *reply;
+    struct patience patience;
+    stop_request_interrupts(ctl->client);
+    if (kind == ROUTE_WRITE && wait_ms > 0)
+        stop_request_watch();
+    patience_begin(&patience, ctl, ctl->timeout_ms + wait_ms);
+    int rc = client_call_wait(ctl->client, is_write, wait_ms, r->argc, r->argv, r->lens, &reply);
+    patience_end(&patience);
+    stop_request_interrupts(NULL);
+    if (rc != 0)
+        return stop_request_signal() != 0 ? CTL_UNKNOWN : report_failure(ctl, kind, rc);
+    enum ctl_exit status = ctl_reply(&reply);
+    if (status != CTL_OK) /* Here an unknown command is the user's mistake, and no sign of a wrong server. */
+        return status == CTL_PROTOCOL ? CTL_REFUSED : status;
+    status = print_reply(ctl, reply);
+    resp_value_free(reply);
+    return fflush(stdout) == 0 ? status : CTL_OUTPUT;
+}
+
+/* A client with a session wraps each write in ONCE, so a command that ONCE rejects needs a client without a session. */
+static enum ctl_exit route_and_send(struct ctl *ctl, const struct client_request *request)
+{
+    enum route_kind kind = ROUTE_UNKNOWN;
+    enum ctl_exit status = route_check(request);
+    if (status != CTL_OK || (ctl->client = ctl_open(ctl, SESSION_TTL_MS, 0, &status)) == NULL)
+        return status;
+    status = route_find(ctl, request, &kind);
+    if (status == CTL_OK && (kind == ROUTE_ADMIN || kind == ROUTE_UNKNOWN)) {
+        client_close(ctl->client);
+        ctl->client = ctl_open(ctl, 0, 0, &status);
+    }
+    if (status == CTL_OK)
+        status = send_request(ctl, kind, request);
+    client_close(ctl->client);
+    return status;
+}
+
+/* Puts standard input in place of the word that --stdin names, or else after the last argument. */
+static enum ctl_exit add_input(const struct ctl *ctl, struct buf *input, const char **argv, size_t *lens, int *argc)
+{
+    const char *word = option_text(ctl->options, "stdin");
+    int at = 1;
+    while (at < ctl->argc && (word == NULL || strcmp(ctl->argv[at], word) != 0))
+        at++;
+    if (word != NULL && at == ctl->argc)
+        return ctl_say(CTL_USAGE, "--stdin names the argument '%s', but the command has no such argument", word);
+    enum ctl_exit status = payload_read(ctl, "-", input);
+    if (status != CTL_OK)
+        return status;
+    if (!buf_append(input, "", 1)) /* route.c reads numbers as C strings. */
+        return ctl_failed(ctl, CLIENT_ENOMEM);
+    argv[at] = input->text;
+    lens[at] = input->len - 1;
+    *argc += word == NULL;
+    return CTL_OK;
+}
+
+/* An argument that starts with the namespace shows that the caller knows to pass full names. */
+static void warn_of_namespace(const struct ctl *ctl)
+{
+    const char *name = getenv("HOLDFAST_NAMESPACE");
+    size_t len = name != NULL ? strlen(name) : 0;
+    if (len == 0 || ctl->argc == 1)
+        return;
+    for (int i = 1; i < ctl->argc; i++)
+        if (strncmp(ctl->argv[i], name, len) == 0 && ctl->argv[i][len] == ':')
+            return;
+    ctl_say(CTL_OK,
+            "warning: HOLDFAST_NAMESPACE is '%s', but 'call' sends its arguments unchanged; start keys and names with "
+            "'%s:', or unset the variable",
+            name, name);
+}
+
+static enum ctl_exit cmd_call(struct ctl *ctl)
+{
+    int argc = ctl->argc;
+    struct buf input = {0};
+    const char **argv = calloc((size_t)argc + 1, sizeof *argv);
+    size_t *lens = calloc((size_t)argc + 1, sizeof *lens);
+    enum ctl_exit status = CTL_OK;
+    warn_of_namespace(ctl);
+    if (argv == NULL || lens == NULL) {
+        status = ctl_failed(ctl, CLIENT_ENOMEM);
+    } else {
+        for (int i = 0; i < argc; i++) {
+            argv[i] = ctl->argv[i];
+            lens[i] = strlen(argv[i]);
+        }
+        if (option_given(ctl->options, "stdin"))
+            status = add_input(ctl, &input, argv, lens, &argc);
+        if (status == CTL_OK)
+            status = route_and_send(ctl, &(struct client_request){argc, argv, lens});
+    }
+    buf_release(&input);
+    free(argv);
+    free(lens);
+    stop_request_obey();
+    return status;
+}
+
+static bool has_command_begun(int argc, char **argv)
+{
+    (void)argv;
+    return argc == 2;
+}
+
+// clang-format off
+const struct ctl_command call_command = {
+    .name = "call", .usage = "[OPTION...] COMMAND [ARGUMENT...]", .group = GROUP_KEYS, .run = cmd_call, .args_min = 1,
+    .args_max = INT_MAX, .is_local = true, .has_json = true, .ends_options = has_command_begun,
+    .options = OPTIONS(
+        {"stdin", "[WORD]", .help = "Read the last argument from standard input, byte for byte. With --stdin=WORD, "
+                                    "the input replaces the first ARGUMENT that equals WORD."},
+        {"raw", .help = "Do not print a newline after a reply that is a string."},
+        OPTION_DATABASE),
+    .help = {
+        .summary = "Send any server command, and print the reply",
+        .details = "Options must come before COMMAND. Everything after COMMAND is sent unchanged, even if it starts "
+                   "with '-', and no namespace is added to keys.\n"
+                   "A read is retried on other nodes. A write or a script is retried too, and is applied exactly "
+                   "once. An administrative command such as 'CONFIG SET' runs on one node, which --nodes can select, "
+                   "and is never retried once it was sent. The same holds for every command of a user who may not "
+                   "run 'COMMAND INFO'. Commands that need a connection to stay open, such as 'MULTI' and "
+                   "'SUBSCRIBE', are rejected.\n"
+                   "A string or an integer is printed as it is. An array is printed with one line for each element, "
+                   "also of nested arrays; control characters appear as \\xNN, and nil is an empty line. The JSON "
+                   "output keeps the nesting. A map is an array of alternating names and values.",
+        .timeout = "Give up after TIME, plus the wait of a blocking command such as 'BLPOP' (default: 5 s).",
+        .examples = "holdfast call HSET host:web1 cores 8 state up\n"
+                    "holdfast call --output json HGETALL host:web1\n"
+                    "printf s3cret | holdfast call --stdin HSET host:web1 token",
+        .exits = "0\tThe reply was printed.\n"
+                 "1\tThe reply is nil, as for a missing key, an unmet condition or a script without a result.\n"
+                 "3\tThe cluster is unavailable. The command was not executed.\n"
+                 "4\tThe outcome is unknown. The command was executed once or not at all.\n"
+                 "5\tThe reply is an error, which is printed to standard error."}};
+// clang-format on
