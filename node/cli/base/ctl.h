@@ -18,7 +18,7 @@ enum ctl_exit {
     CTL_TIMED_OUT = 9,   /* A job, batch or workflow did not finish within --timeout. */
     /* Of `holdfast lock`, which otherwise ends as its command does: */
     CTL_LOCK_TAKEN = 121,  /* Not got in time; the command was not run. */
-    CTL_LOCK_LOST = 122,   /* The command was ended, for its lock was lost. */
+    CTL_LOCK_LOST = 122,   /* The lock was not held until the command ended. */
     CTL_LOCK_FAILED = 123, /* The cluster could not be asked, or refused; the command was not run. */
     CTL_NOT_RUN = 126,     /* The command cannot be run. */
     CTL_NOT_FOUND = 127,   /* There is no such command. */

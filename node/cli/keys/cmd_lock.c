@@ -1,44 +1,26 @@
-/* cmd_lock.c - a command run under a lock, and the locks shown and broken.
- * The lock belongs to a session that the client keeps alive from a thread. The supervisor ends the command before that
- * session can expire. A signal during the wait for the lock ends the session, which leaves the wait queue. */
+/* cmd_lock.c - runs a command under a lock (see process/hold.h), and shows and breaks locks. */
 #include "node/client/channel.h"
-#include "node/cli/base/outage.h"
-#include "node/cli/process/guard.h"
-#include "node/cli/process/holdwatch.h"
+#include "node/cli/process/hold.h"
 #include "node/cli/process/stop_request.h"
-#include "node/cli/process/supervisor.h"
 #include "node/cli/base/operator.h"
 #include "node/cli/base/patience.h"
 #include "node/cli/base/show.h"
 #include "node/cli/base/view.h"
-#include <errno.h>
 #include <inttypes.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define LOCK_TTL_MS_DEFAULT 10000
-#define LOCK_TTL_MS_MIN 100
-#define LOCK_TTL_MS_MAX (24 * 3600 * 1000)
-#define LOCK_WAIT_MS_DEFAULT 30000
-#define LOCK_WAIT_MS_MAX INT32_MAX
-#define ASK_TIMEOUT_MS 1000 /* Whether the lock was broken. */
-#define LATE_MS 50          /* A grant whose reply took longer is confirmed before the command starts. */
-#define ROUNDS_MAX 6        /* Requests for one lock. */
+#define LATE_MS 50   /* A grant whose reply took longer is confirmed before the command starts. */
+#define ROUNDS_MAX 6 /* Requests for one lock. */
 
-struct hold {
-    struct client *client;
-    const char *name;
-    uint64_t session;
+struct grant {
     int64_t token;
-    unsigned ttl_ms;
     int depth; /* How often the hold was entered. */
-    struct holdwatch *watch;
-    bool interrupted;
+    char token_variable[48];
 };
 
-/* ---- Got and given back ---- */
+/* ---- Acquiring ---- */
 
 static bool read_permits(const char *text, unsigned *ret_n, unsigned *ret_of)
 {
@@ -78,27 +60,23 @@ static int request_lock(const struct ctl *ctl, int64_t wait_ms, bool again, stru
     return rc;
 }
 
-/* A session that has ended holds nothing and has left the queue, so the request is repeated with a new session. Without
- * --wait, a --timeout bounds the wait for the cluster. */
-static enum ctl_exit ask_for_lock(const struct ctl *ctl, int64_t deadline_ms, bool again, struct resp_value **ret)
+/* A session that has ended holds nothing and has left the queue, so the request is repeated with a new session. */
+static int ask_for_lock(const struct ctl *ctl, const struct hold *h, bool again, struct resp_value **ret)
 {
-    bool is_impatient = option_given(ctl->options, "timeout") && !option_given(ctl->options, "wait");
-    struct outage outage = {.deadline_ms = is_impatient ? 0 : deadline_ms};
+    struct outage outage = hold_outage(ctl, h);
     uint64_t sessions_lost = client_sessions_lost(ctl->client);
     bool is_requeued;
     int rc;
     do {
-        int64_t left_ms = deadline_ms - channel_now_ms();
+        int64_t left_ms = h->wait_until_ms - channel_now_ms();
         rc = request_lock(ctl, left_ms > 0 ? left_ms : 0, again, ret);
         is_requeued = (rc == CLIENT_EUNKNOWN || rc == CLIENT_EUNAVAILABLE) && left_ms > 0 &&
                       client_session(ctl->client) == 0 && client_sessions_lost(ctl->client) > sessions_lost;
     } while (stop_request_signal() == 0 && (outage_should_retry(&outage, ctl->client, rc) || is_requeued));
-    if (rc != 0 && stop_request_signal() != 0)
-        return CTL_LOCK_FAILED; /* Who told us to end knows why. */
-    return rc == 0 ? CTL_OK : ctl_failed(ctl, rc);
+    return rc;
 }
 
-static enum ctl_exit judge_answer(const struct ctl *ctl, const struct resp_value *reply, struct hold *h)
+static enum ctl_exit judge_answer(const struct ctl *ctl, const struct resp_value *reply, struct grant *g)
 {
     if (reply->type == RESP_NIL)
         return ctl_say(CTL_LOCK_TAKEN, "lock '%s' is held by another client and was not acquired in time (see --wait)",
@@ -109,51 +87,37 @@ static enum ctl_exit judge_answer(const struct ctl *ctl, const struct resp_value
         ctl_surprised();
         return CTL_LOCK_FAILED;
     }
-    h->depth = reply->n == h->token ? h->depth + 1 : 1;
-    h->token = reply->n;
-    h->session = client_session(ctl->client);
+    g->depth = reply->n == g->token ? g->depth + 1 : 1;
+    g->token = reply->n;
+    snprintf(g->token_variable, sizeof g->token_variable, "HOLDFAST_TOKEN=%" PRId64, g->token);
     return CTL_OK;
 }
 
 /* After a wait, a failover or a pause, the grant may be gone or the session close to its deadline. Repeating the
  * request with REENTRANT confirms the grant and renews the session. If the grant is gone, that request joins the queue
  * again for the rest of the wait. */
-static enum ctl_exit acquire(const struct ctl *ctl, struct hold *h, unsigned ttl_ms)
+static enum ctl_exit acquire(const struct ctl *ctl, const struct hold *h)
 {
-    const struct command_line *o = ctl->options;
-    int64_t wait_ms = option_number(o, "wait", LOCK_WAIT_MS_DEFAULT);
-    int64_t sent_ms = channel_now_ms(), deadline_ms = sent_ms + wait_ms;
+    struct grant *g = h->ctx;
+    int64_t sent_ms = channel_now_ms();
     for (int round = 0; round < ROUNDS_MAX && stop_request_signal() == 0; round++) {
         struct resp_value *reply;
-        if (ask_for_lock(ctl, deadline_ms, round > 0, &reply) != CTL_OK)
-            return CTL_LOCK_FAILED;
-        enum ctl_exit status = judge_answer(ctl, reply, h);
+        int rc = ask_for_lock(ctl, h, round > 0, &reply);
+        if (rc != 0)
+            return hold_failed(ctl, rc);
+        enum ctl_exit status = judge_answer(ctl, reply, g);
         resp_value_free(reply);
         if (status != CTL_OK)
             return status;
-        bool is_fresh = h->depth > 1 || channel_now_ms() - sent_ms <= LATE_MS;
-        if (is_fresh && client_session_left_ms(h->client, h->session) > ttl_ms / 2)
+        bool is_fresh = g->depth > 1 || channel_now_ms() - sent_ms <= LATE_MS;
+        if (is_fresh && client_session_left_ms(h->client, client_session(h->client)) > h->ttl_ms / 2)
             break;
         sent_ms = channel_now_ms();
     }
     return CTL_OK;
 }
 
-/* If the cluster cannot be reached, the end of the session releases the lock. */
-static void release(const struct hold *h)
-{
-    char token[24];
-    const char *const argv[] = {"LOCK", "RELEASE", h->name, "-", "TOKEN", token};
-    int rc = 0;
-    snprintf(token, sizeof token, "%" PRId64, h->token);
-    for (int i = 0; rc == 0 && i < h->depth; i++) {
-        struct resp_value *reply = NULL;
-        rc = client_call(h->client, true, 6, argv, NULL, &reply);
-        resp_value_free(reply);
-    }
-}
-
-/* ---- The command under it ---- */
+/* ---- Holding and releasing ---- */
 
 static bool is_among(const struct resp_value *holders, int64_t token)
 {
@@ -163,95 +127,62 @@ static bool is_among(const struct resp_value *holders, int64_t token)
     return false;
 }
 
-static bool ask_broken(struct client *client, const void *hold)
+static enum hold_state ask(struct client *client, const struct hold *h)
 {
-    const struct hold *h = hold;
+    const struct grant *g = h->ctx;
     const char *const argv[] = {"LOCK", "INFO", h->name};
     struct resp_value *reply;
     if (client_call(client, false, 3, argv, NULL, &reply) != 0)
-        return false;
-    bool answered = reply->type == RESP_NIL || show_pairs(reply) > 0;
-    bool gone = answered && (reply->type == RESP_NIL || !is_among(show_field(reply, "holders"), h->token));
+        return HOLD_UNKNOWN;
+    enum hold_state state = reply->type == RESP_NIL ? HOLD_GONE : HOLD_UNKNOWN;
+    if (show_pairs(reply) > 0)
+        state = is_among(show_field(reply, "holders"), g->token) ? HOLD_HELD : HOLD_GONE;
     resp_value_free(reply);
-    return gone;
+    return state;
 }
 
-static struct deadline lock_deadline(void *hold)
+/* A token is never granted twice, so releasing it proves that the hold was not interrupted. */
+static enum hold_state release_once(const struct hold *h)
 {
-    const struct hold *h = hold;
-    int64_t now_ms = channel_now_ms(), grace_ms = deadline_default_grace_ms(h->ttl_ms);
-    if (holdwatch_gone(h->watch))
-        return deadline_now(STOP_REVOKED, grace_ms);
-    return deadline_before(STOP_EXPIRING, now_ms + client_session_left_ms(h->client, h->session), h->ttl_ms, grace_ms);
+    const struct grant *g = h->ctx;
+    char token[24];
+    const char *const argv[] = {"LOCK", "RELEASE", h->name, "-", "TOKEN", token};
+    struct resp_value *reply = NULL;
+    snprintf(token, sizeof token, "%" PRId64, g->token);
+    enum hold_state state = HOLD_UNKNOWN;
+    if (client_call(h->client, true, 6, argv, NULL, &reply) == 0 && reply->type == RESP_INT)
+        state = reply->n > 0 ? HOLD_HELD : HOLD_GONE;
+    else if (client_session(h->client) != h->session) /* The cluster has replied that the session has ended. */
+        state = HOLD_GONE;
+    resp_value_free(reply);
+    return state;
 }
 
-static int run_held(struct hold *h, struct client *asker, char **argv)
+/* If the cluster cannot be reached, the end of the session releases the lock. */
+static enum hold_state release(const struct hold *h)
 {
-    char token[48], *name;
-    snprintf(token, sizeof token, "HOLDFAST_TOKEN=%" PRId64, h->token);
-    if (asprintf(&name, "HOLDFAST_LOCK=%s", h->name) < 0)
+    const struct grant *g = h->ctx;
+    enum hold_state first = release_once(h), last = first;
+    for (int i = 1; last == HOLD_HELD && i < g->depth; i++)
+        last = release_once(h);
+    return first;
+}
+
+/* argv has the name, and then the command. */
+static enum ctl_exit run_under_lock(struct ctl *ctl)
+{
+    static const struct hold_kind kind = {"lock", "it was broken, or its session has ended", acquire, ask, release};
+    struct grant g = {0};
+    char *name_variable;
+    if (option_given(ctl->options, "shared") && option_given(ctl->options, "permits"))
+        return ctl_say(CTL_USAGE, "--shared and --permits cannot be used together");
+    if (option_given(ctl->options, "reason"))
+        return ctl_say(CTL_USAGE, "--reason applies only to 'holdfast lock break'");
+    if (asprintf(&name_variable, "HOLDFAST_LOCK=%s", ctl->argv[0]) < 0)
         return ctl_say(CTL_LOCK_FAILED, "out of memory");
-    h->watch = holdwatch_start(asker, ask_broken, h, h->ttl_ms / 3);
-    if (h->watch == NULL) {
-        free(name);
-        return ctl_say(CTL_LOCK_FAILED, "out of memory");
-    }
-    struct supervisor s = {
-        .deadline = lock_deadline, .ctx = h, .span_ms = h->ttl_ms, .grace_ms = deadline_default_grace_ms(h->ttl_ms)};
-    int status = supervisor_run(&s, &(struct spawn){.argv = argv, .variables = (char *[]){token, name, NULL}});
-    free(name);
-    h->interrupted = s.child.interrupted && s.cause == STOP_NONE;
-    if (s.cause != STOP_NONE)
-        ctl_say(CTL_OK, "lock '%s' was lost: %s", h->name,
-                s.cause == STOP_REVOKED ? "it was broken" : "the session could not be renewed");
-    holdwatch_stop(h->watch);
-    return s.cause != STOP_NONE ? CTL_LOCK_LOST : status;
-}
-
-static bool check_limits(const struct command_line *o)
-{
-    int64_t ttl_ms = option_number(o, "ttl", LOCK_TTL_MS_DEFAULT), wait_ms = option_number(o, "wait", 0);
-    if (ttl_ms < LOCK_TTL_MS_MIN || ttl_ms > LOCK_TTL_MS_MAX)
-        ctl_say(CTL_USAGE, "--ttl of %" PRId64 " ms is out of range: expected 100ms to 1d", ttl_ms);
-    else if (wait_ms > LOCK_WAIT_MS_MAX)
-        ctl_say(CTL_USAGE, "--wait of %" PRId64 " ms is too long (limit: %d ms, about 24 days)", wait_ms,
-                LOCK_WAIT_MS_MAX);
-    else if (option_given(o, "shared") && option_given(o, "permits"))
-        ctl_say(CTL_USAGE, "--shared and --permits cannot be used together");
-    else if (option_given(o, "reason"))
-        ctl_say(CTL_USAGE, "--reason applies only to 'holdfast lock break'");
-    else
-        return true;
-    return false;
-}
-
-/* argv: the name, and behind it the command. */
-static int run_under_lock(struct ctl *ctl)
-{
-    const struct command_line *o = ctl->options;
-    unsigned ttl_ms = (unsigned)option_number(o, "ttl", LOCK_TTL_MS_DEFAULT);
-    struct hold h = {.name = ctl->argv[0], .ttl_ms = ttl_ms};
-    enum ctl_exit ignored; /* Told on stderr. */
-    int status = CTL_LOCK_FAILED;
-    if (!guard_begin())
-        return ctl_say(CTL_LOCK_FAILED, "cannot create a process: %s", strerror(errno));
-    struct client *asker = ctl_open(ctl, 0, ASK_TIMEOUT_MS, &ignored);
-    h.client = ctl->client = ctl_open(ctl, ttl_ms, 0, &ignored);
-    stop_request_interrupts(h.client);
-    stop_request_watch();
-    if (asker != NULL && h.client != NULL && stop_request_signal() == 0)
-        status = acquire(ctl, &h, ttl_ms);
-    child_block_signals();
-    if (status == CTL_OK && stop_request_signal() == 0) {
-        status = run_held(&h, asker, ctl->argv + 1);
-        if (status != CTL_LOCK_LOST)
-            release(&h);
-        stop_request_set(h.interrupted ? SIGINT : 0); /* As it would have been without us: a shell ends its loop. */
-    }
-    stop_request_interrupts(NULL);
-    client_close(h.client);
-    client_close(asker);
-    stop_request_obey();
+    struct hold h = {&kind, ctl->argv[0], (char *[]){g.token_variable, name_variable, NULL}, &g};
+    enum ctl_exit status = hold_run(ctl, &h, ctl->argv + 1);
+    free(name_variable);
     return status;
 }
 
@@ -324,7 +255,7 @@ static enum ctl_exit cmd_lock(struct ctl *ctl)
                        ctl->argv[0]);
     if (ctl->options->n_before != 2 || ctl->argc < 2) /* "lock" and the name; or the "--" was forgotten. */
         return ctl_usage(ctl->command, NULL);
-    return check_limits(ctl->options) ? (enum ctl_exit)run_under_lock(ctl) : CTL_USAGE;
+    return run_under_lock(ctl);
 }
 
 // clang-format off
@@ -361,7 +292,7 @@ const struct ctl_command lock_command = {
     .args_min = 1, .args_max = INT_MAX, .is_local = true, .has_json = true, .ends_options = has_command_begun,
     .verbs = VERBS(&list_verb, &info_verb, &break_verb),
     .options = OPTIONS(
-        OPTION_TTL("Set the session's TTL, from 100ms to 1d (default: 10 s)."),
+        OPTION_HOLD_TTL,
         {"wait", "TIME", OPTION_DURATION_OR_ZERO,
          .help = "Wait at most TIME for the lock, even while the cluster is unavailable; 0 means do not wait "
                  "(default: 30 s)."},
@@ -376,8 +307,12 @@ const struct ctl_command lock_command = {
                    "queue.\n"
                    "The lock belongs to a session that holdfast renews in the background. If the session cannot be "
                    "renewed, COMMAND receives SIGTERM, and then SIGKILL before the session's TTL expires. COMMAND "
-                   "therefore stops before another client can acquire the lock. If the lock is broken, COMMAND "
-                   "receives SIGTERM, and SIGKILL after a quarter of the TTL (at most 2 s).\n"
+                   "therefore stops before another client can acquire the lock. If the lock is broken or the session "
+                   "is closed, COMMAND receives SIGTERM within about 1 s, and SIGKILL after a quarter of the TTL (at "
+                   "most 2 s).\n"
+                   "The release shows whether the lock was held until COMMAND ended. If the cluster does not reply to "
+                   "the release, but the session cannot have expired, holdfast prints a warning and exits with the "
+                   "status of COMMAND. A break since the last reply of the cluster then goes unnoticed.\n"
                    "When the lock is lost, or holdfast is terminated or killed, all descendants of COMMAND are "
                    "stopped too, even those in another process group or session. This does not include processes "
                    "that run as another user or that a service such as at, Docker or systemd started for COMMAND. "
@@ -388,7 +323,7 @@ const struct ctl_command lock_command = {
                     "holdfast lock builders --permits 1/4 --wait 5m -- uname -n",
         .exits = "N\tCOMMAND exited with status N.\n"
                  "121\tThe lock was not acquired within --wait. COMMAND did not run.\n"
-                 "122\tThe lock was lost, and COMMAND was stopped.\n"
+                 "122\tThe lock was lost before its release. COMMAND was stopped, or its status is ignored.\n"
                  "123\tThe cluster is unavailable or rejected the request. COMMAND did not run.\n"
                  "126\tCOMMAND could not be executed.\n"
                  "127\tCOMMAND was not found.\n"

@@ -1,11 +1,12 @@
-"""`holdfast lock`: grants that are learned late, and how soon the command is killed when the lock is lost."""
+"""`holdfast lock`: grants that are learned late, and what happens to the command and its status when the lock is lost."""
 import contextlib
 import os
 import signal
 import subprocess
 
 import cli
-from cluster import PATIENCE, Cluster, expect, wait_for
+from cluster import HOLDFAST, PATIENCE, Cluster, expect, wait_for
+from job_shell import losing_reply
 from logins import LockedCluster, set_user
 
 LOST = 122
@@ -103,3 +104,31 @@ def test_a_command_is_killed_before_its_session_expires():
         while results[-3:] != [True] * 3:
             expect(len(results) < 12, "the command was dead when the next session got the lock: %s", results)
             results.append(is_dead_before_the_next_grant(c, 800 + 17 * len(results)))
+
+
+def test_a_lock_that_is_lost_just_before_the_command_ends_gives_122():
+    """The command ends before the first check of the lock, so only the release can show the loss."""
+    breaks = '"$0" lock break l && "$0" lock l --wait 0 -- true'
+    closes = '"$0" session close $("$0" call LOCK LIST | sed -n "/^session/{n;p}")'
+    with Cluster(1) as c:
+        for options, script in (([], breaks), (["--shared"], breaks + "; exit 3"), (["--permits", "1/2"], closes), ([], closes)):
+            cli.holdfast(c, "lock", "l", "--ttl", "1h", *options, "--", "sh", "-c", script, HOLDFAST, status=LOST, says="was lost")
+        expect(cli.holdfast(c, "lock", "l", "--", "sh", "-c", "exit 122", status=122) == "", "the command's own 122 was taken for a loss")
+
+
+def test_a_break_is_noticed_long_before_a_third_of_the_ttl():
+    with Cluster(1) as c:
+        cli.holdfast(c, "lock", "l", "--ttl", "1d", "--", "sh", "-c", '"$0" lock break l; exec sleep 3600', HOLDFAST, status=LOST)
+
+
+def test_a_release_without_a_reply():
+    with Cluster(1) as c:
+        node = c.nodes[0]
+        with losing_reply(node, b"RELEASE") as relay:
+            expect(cli.holdfast(c, "--nodes", relay.nodes, "lock", "l", "--", "true") == "", "a retried release was taken for a loss")
+        held = cli.begin(c, "--timeout", "1s", "lock", "l", "--ttl", "1h", "--wait", "1m", "--", "sh", "-c", "echo; cat; exit 3",
+                         stdin=subprocess.PIPE, stderr=subprocess.PIPE)
+        held.stdout.readline()
+        node.kill()
+        said = held.communicate(timeout=60 * PATIENCE)[1]
+        expect(held.returncode == 3 and "did not confirm" in said, "it exited with %d: %s", held.returncode, said)

@@ -1,0 +1,47 @@
+/* hold.h - runs a command while a session of this process holds something: a lock or an ephemeral key. */
+#pragma once
+#include "node/cli/base/outage.h"
+#include "node/cli/process/holdwatch.h"
+
+// clang-format off
+#define OPTION_HOLD_TTL OPTION_TTL("Set the session's TTL, from 100ms to 1d (default: 10 s).")
+// clang-format on
+
+/* What the cluster has replied about a hold. */
+enum hold_state { HOLD_HELD, HOLD_GONE, HOLD_UNKNOWN };
+
+struct hold;
+
+struct hold_kind {
+    const char *noun;    /* For messages, such as "lock". */
+    const char *revoked; /* For messages: how such a hold ends before its session expires. */
+    /* Acquires the hold through ctl->client. A failure has been reported. */
+    enum ctl_exit (*acquire)(const struct ctl *ctl, const struct hold *h);
+    /* Runs on another thread, with a client that has no session. */
+    enum hold_state (*ask)(struct client *client, const struct hold *h);
+    /* Gives up the hold, and returns its state just before that. */
+    enum hold_state (*release)(const struct hold *h);
+};
+
+struct hold {
+    /* Set by the caller. */
+    const struct hold_kind *kind;
+    const char *name;
+    char **variables; /* For the command, as in struct spawn. acquire() may still write the strings. */
+    void *ctx;
+
+    /* Set by hold_run(). */
+    struct client *client;
+    uint64_t session; /* After acquire(). */
+    unsigned ttl_ms;
+    int64_t wait_until_ms; /* The end of --wait. */
+    struct holdwatch *watch;
+};
+
+/* Uses the options --ttl and --wait. Returns the command's exit status, or CTL_LOCK_LOST if the hold did not last until
+ * the command ended, or the status of acquire(). After a signal, it may end this process by that signal. */
+enum ctl_exit hold_run(struct ctl *ctl, struct hold *h, char **command);
+/* For acquire(): how long to keep trying while the cluster is unavailable. */
+struct outage hold_outage(const struct ctl *ctl, const struct hold *h);
+/* For acquire(): reports a client's error, unless a signal has caused it. Returns CTL_LOCK_FAILED. */
+enum ctl_exit hold_failed(const struct ctl *ctl, int rc);
