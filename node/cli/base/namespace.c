@@ -78,6 +78,11 @@ struct bytes namespace_strip(struct bytes full)
     return len > 0 && bytes_begin(full, prefix) ? bytes_at(full.base + len, full.len - len) : full;
 }
 
+const char *namespace_strip_text(const char *full)
+{
+    return (const char *)namespace_strip(bytes_of_text(full)).base;
+}
+
 void namespace_strip_field(struct resp_value *map, const char *field)
 {
     const struct resp_value *found = show_field(map, field);

@@ -8,6 +8,7 @@
  * results live until the process exits, and they exit if memory runs out. */
 #pragma once
 #include "node/cli/base/ctl.h"
+#include "store/base/bytes.h"
 
 // clang-format off
 #define OPTION_NAMESPACE {"namespace", "NAME", .is_valid = namespace_is_valid, .expected = "at most 32768 bytes", \
@@ -29,5 +30,6 @@ char *namespace_pattern(const char *text, const char *glob);
 
 /* Returns a full name without the namespace. A name outside the namespace is returned whole. */
 struct bytes namespace_strip(struct bytes full);
+const char *namespace_strip_text(const char *full);
 /* Does that in place for a field of a map, if the map has the field. */
 void namespace_strip_field(struct resp_value *map, const char *field);

@@ -1,6 +1,7 @@
 /* view.c - formats the fields of jobs, workflows and schedules, and lays them out. */
 #include "node/cli/base/view.h"
 #include "node/cli/base/json.h"
+#include "node/cli/base/namespace.h"
 #include "node/cli/base/show.h"
 #include "node/cli/base/text.h"
 #include <assert.h>
@@ -62,14 +63,28 @@ static const char *format_number(const char *name, int64_t n, char buffer[NUMBER
     return buffer;
 }
 
+/* The name of a step, which has a position, is not in the namespace. */
+static struct resp_value without_namespace(const struct resp_value *map, const char *field, struct resp_value value)
+{
+    static const char *const names[] = {"name", "parent", "queue", NULL};
+    if (value.bytes != NULL && is_one_of(field, names) && show_field(map, "position") == NULL) {
+        struct bytes name = namespace_strip(bytes_at(value.bytes, value.len));
+        value.bytes = (const char *)name.base;
+        value.len = name.len;
+    }
+    return value;
+}
+
 void view_print(FILE *to, const struct resp_value *map, const char *field)
 {
     char buffer[NUMBER_BYTES];
     const struct resp_value *v = view_field(map, field);
-    if (v != NULL && v->bytes != NULL)
-        text_print(to, v->bytes, v->len, TEXT_UNLIMITED);
-    else
+    if (v != NULL && v->bytes != NULL) {
+        struct resp_value shown = without_namespace(map, field, *v);
+        text_print(to, shown.bytes, shown.len, TEXT_UNLIMITED);
+    } else {
         fputs(v != NULL ? format_number(field, v->n, buffer) : "-", to);
+    }
 }
 
 /* ---- JSON ---- */
@@ -78,13 +93,13 @@ static json_t *json_from_map(const struct resp_value *map)
 {
     json_t *object = json_object();
     for (int64_t i = 0, n = show_pairs(map); i < n; i++) {
-        const struct resp_value *value = &map->parts[2 * i + 1];
+        struct resp_value value = without_namespace(map, map->parts[2 * i].bytes, map->parts[2 * i + 1]);
         char name[FIELD_NAME_BYTES];
         snprintf(name, sizeof name, "%s", map->parts[2 * i].bytes);
-        bool is_flag = value->type == RESP_INT && is_one_of(name, flags);
+        bool is_flag = value.type == RESP_INT && is_one_of(name, flags);
         for (char *hyphen = name; (hyphen = strchr(hyphen, '-')) != NULL;)
             *hyphen = '_';
-        if (json_object_set_new(object, name, is_flag ? json_boolean(value->n) : view_json(value)) != 0) {
+        if (json_object_set_new(object, name, is_flag ? json_boolean(value.n) : view_json(&value)) != 0) {
             json_decref(object);
             return NULL;
         }

@@ -1,7 +1,8 @@
 /* view.h - prints the maps that QUEUE, WORKFLOW and SCHEDULE return, as text for people or as JSON.
  *
  * The name of a field selects its format for people: a time, a duration, or yes and no. All text is escaped. JSON has
- * every field, with underscores for the hyphens in its name. */
+ * every field, with underscores for the hyphens in its name. Both formats omit the namespace from the names of queues,
+ * runs and schedules. */
 #pragma once
 #include "node/cli/base/table.h"
 #include <jansson.h>

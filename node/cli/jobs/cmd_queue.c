@@ -22,6 +22,7 @@ static enum ctl_exit queue_delete(struct ctl *ctl)
 // clang-format off
 static const struct ctl_verb list_verb = {
     .name = "list", .usage = "[PREFIX]", .args_max = 1, .run = queue_list,
+    .options = OPTIONS(OPTION_NAMESPACE),
     .help = {
         .summary = "List the queues with their numbers of jobs",
         .details = "PREFIX selects the queues whose names start with it. OLDEST is how long the oldest waiting job "
@@ -30,13 +31,13 @@ static const struct ctl_verb list_verb = {
 
 static const struct ctl_verb delete_verb = {
     .name = "delete", .usage = "QUEUE [--force]", .args_min = 1, .args_max = 1, .run = queue_delete,
-    .options = OPTIONS({"force", .help = "Delete the queue even if it has unfinished jobs."}),
+    .options = OPTIONS({"force", .help = "Delete the queue even if it has unfinished jobs."}, OPTION_NAMESPACE),
     .help = {
         .summary = "Delete a queue with its jobs and settings",
         .examples = "holdfast queue delete mail --force"}};
 
 const struct ctl_command queue_command = {
-    .name = "queue", .group = GROUP_JOBS, .run = ctl_run_verb, .args_min = 1, .args_max = INT_MAX, .writes_once = true,
+    .name = "queue", .group = GROUP_JOBS, .run = job_run_verb, .args_min = 1, .args_max = INT_MAX, .writes_once = true,
     .has_json = true,
     .verbs = VERBS(&queue_put_verb, &queue_work_verb, &list_verb, &queue_show_verb, &queue_jobs_verb,
                    &queue_errors_verb, &queue_wait_verb, &queue_retry_verb, &queue_cancel_verb, &queue_remove_verb,

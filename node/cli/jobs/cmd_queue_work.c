@@ -154,6 +154,8 @@ static enum ctl_exit cmd_queue_work(struct ctl *ctl)
         return status;
     struct job_worker w = {
         .ctl = ctl, .queues = ctl->argv + 1, .n_queues = o->n_before - 2, .command = o->argv + o->n_before};
+    for (int i = 1; i < w.n_queues; i++)
+        w.queues[i] = namespace_name(w.queues[i]);
     w.ttl_ms = option_number(o, "ttl", TTL_MS_DEFAULT);
     w.grace_ms = option_number(o, "grace", deadline_default_grace_ms(w.ttl_ms));
     w.drain_ms = option_number(o, "drain", 0);
@@ -189,13 +191,14 @@ const struct ctl_verb queue_work_verb = {
                  "signal (default: 0)."},
         {"grace", "TIME", OPTION_DURATION,
          .help = "Wait at most TIME between SIGTERM and SIGKILL. Before a timeout or the end of the session, the "
-                 "wait is at most a quarter of that timeout or TTL (default: a quarter of the TTL, at most 2 s)."}),
+                 "wait is at most a quarter of that timeout or TTL (default: a quarter of the TTL, at most 2 s)."},
+        OPTION_NAMESPACE),
     .help = {
         .summary = "Run a command for each job",
         .details = "Takes jobs from QUEUE, and runs COMMAND for each, without a shell. Up to 64 queues are served in "
                    "rotation; more than one needs feature level 4. COMMAND receives the payload "
                    "on standard input, and these variables:\n"
-                   "HOLDFAST_JOB_QUEUE\tThe name of the job's queue.\n"
+                   "HOLDFAST_JOB_QUEUE\tThe name of the job's queue, with its namespace.\n"
                    "HOLDFAST_JOB_ID\tThe job's ID.\n"
                    "HOLDFAST_JOB_TOKEN\tThe fencing token of this attempt.\n"
                    "HOLDFAST_JOB_ATTEMPT\tThe number of this attempt, from 1.\n"

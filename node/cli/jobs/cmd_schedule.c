@@ -30,7 +30,7 @@ static enum ctl_exit send_definition(const struct ctl *ctl, const struct buf *pa
     int64_t has_changed = 0;
     job_call_init(&call, "SCHEDULE", "SET", ctl->argv[1]);
     job_call_text(&call, ctl->argv[2]);
-    job_call_text(&call, ctl->argv[3]);
+    job_call_text(&call, namespace_name(ctl->argv[3]));
     job_call_text(&call, "PAYLOAD");
     job_call_bytes(&call, payload->text, payload->len);
     job_call_option(&call, "TYPE", option_text(o, "type"));
@@ -168,7 +168,8 @@ static const struct ctl_verb set_verb = {
         {"missed", "POLICY",
          .help = "Choose which slots still get a job if they are more than a minute late: 'last' for the latest, "
                  "'all' for the latest 100, or 'skip' for none (default: last)."},
-        {"no-overlap", .help = "Skip a slot while the schedule's previous job has not finished."}),
+        {"no-overlap", .help = "Skip a slot while the schedule's previous job has not finished."},
+        OPTION_NAMESPACE),
     .help = {
         .summary = "Create a schedule, or replace its definition",
         .details = "The cluster puts one job into QUEUE for each slot, which is a time that CRON matches. CRON has "
@@ -184,6 +185,7 @@ static const struct ctl_verb set_verb = {
 
 static const struct ctl_verb list_verb = {
     .name = "list", .usage = "[PREFIX]", .args_max = 1, .run = schedule_list,
+    .options = OPTIONS(OPTION_NAMESPACE),
     .help = {
         .summary = "List the schedules with their next slots",
         .details = "PREFIX selects the schedules whose names start with it. SUCCEEDED is when a job of the "
@@ -193,12 +195,14 @@ static const struct ctl_verb list_verb = {
 
 static const struct ctl_verb show_verb = {
     .name = "show", .usage = "NAME", .args_min = 1, .args_max = 1, .run = schedule_show,
+    .options = OPTIONS(OPTION_NAMESPACE),
     .help = {
         .summary = "Show a schedule and count its slots",
         .examples = "holdfast schedule show nightly"}};
 
 static const struct ctl_verb run_verb = {
     .name = "run", .usage = "NAME", .args_min = 1, .args_max = 1, .run = schedule_run,
+    .options = OPTIONS(OPTION_NAMESPACE),
     .help = {
         .summary = "Put a job of a schedule now, and print its ID",
         .details = "The job has the schedule's payload and options, but no delay. The slots do not move, and a paused "
@@ -210,6 +214,7 @@ static const struct ctl_verb run_verb = {
 
 static const struct ctl_verb pause_verb = {
     .name = "pause", .usage = "NAME", .args_min = 1, .args_max = 1, .run = schedule_pause,
+    .options = OPTIONS(OPTION_NAMESPACE),
     .help = {
         .summary = "Stop putting the jobs of a schedule",
         .details = "Slots that pass during the pause get no job.",
@@ -224,6 +229,7 @@ static const struct ctl_verb resume_verb = {
 
 static const struct ctl_verb delete_verb = {
     .name = "delete", .usage = "NAME", .args_min = 1, .args_max = 1, .run = schedule_delete,
+    .options = OPTIONS(OPTION_NAMESPACE),
     .help = {
         .summary = "Delete a schedule",
         .details = "Jobs that the schedule has put stay in their queue.",
@@ -234,7 +240,8 @@ static const struct ctl_verb due_verb = {
     .options = OPTIONS(
         {"early", "TIME", OPTION_DURATION_OR_ZERO, .expected = "0 or a duration such as 30",
          .help = "Begin each period TIME sooner, to allow for hosts whose clocks are ahead (default: 30 s, or half "
-                 "the period if that is less)."}),
+                 "the period if that is less)."},
+        OPTION_NAMESPACE),
     .help = {
         .summary = "Succeed for one caller in each period",
         .details = "Use this command when crontab starts the same task on several hosts. It needs no schedule, and "
@@ -255,7 +262,7 @@ static const struct ctl_verb now_verb = {
         .examples = "holdfast schedule now"}};
 
 const struct ctl_command schedule_command = {
-    .name = "schedule", .group = GROUP_JOBS, .run = ctl_run_verb, .args_min = 1, .args_max = INT_MAX,
+    .name = "schedule", .group = GROUP_JOBS, .run = job_run_verb, .args_min = 1, .args_max = INT_MAX,
     .writes_once = true, .has_json = true,
     .verbs = VERBS(&set_verb, &list_verb, &show_verb, &run_verb, &pause_verb, &resume_verb, &delete_verb, &due_verb,
                    &now_verb),

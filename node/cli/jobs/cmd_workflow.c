@@ -68,6 +68,34 @@ static void print_state(FILE *to, const struct resp_value *run)
         fputs(" (ending)", to);
 }
 
+/* RECENT accepts no PREFIX, so the runs of other namespaces are skipped here. */
+static enum ctl_exit print_recent_in_namespace(const struct ctl *ctl, struct job_call *call, struct view_table *table)
+{
+    enum ctl_exit status;
+    int64_t cursor = 0, n_left = JOB_CALL_PAGE;
+    job_call_text(call, "COUNT");
+    job_call_int(call, JOB_CALL_PAGE);
+    job_call_text(call, "CURSOR");
+    do {
+        struct resp_value *page;
+        job_call_int(call, cursor);
+        if ((status = job_call_send(ctl, false, call, &page)) != CTL_OK)
+            return status;
+        call->argc--;
+        status = job_call_is_page(page) ? CTL_OK : ctl_surprised();
+        for (int64_t i = 0; status == CTL_OK && n_left > 0 && i < page->parts[1].n; i++) {
+            const struct resp_value *run = &page->parts[1].parts[i];
+            if (!bytes_begin(bytes_of_text(view_text(run, "name")), namespace_prefix()))
+                continue;
+            status = view_rows(ctl, table, run, 1);
+            n_left--;
+        }
+        cursor = status == CTL_OK ? page->parts[0].n : 0;
+        resp_value_free(page);
+    } while (cursor != 0 && n_left > 0);
+    return status;
+}
+
 static enum ctl_exit workflow_list(struct ctl *ctl)
 {
     static const struct view_column columns[] = {
@@ -88,7 +116,10 @@ static enum ctl_exit workflow_list(struct ctl *ctl)
     job_call_option(&call, "STATE", option_text(ctl->options, "state"));
     if (is_recent)
         job_call_text(&call, "RECENT");
-    return job_call_list(ctl, &call, columns, "no workflows");
+    if (!is_recent || namespace_prefix()[0] == '\0')
+        return job_call_list(ctl, &call, columns, "no workflows");
+    struct view_table table = {.columns = columns};
+    return view_end(ctl, &table, print_recent_in_namespace(ctl, &call, &table), "no workflows");
 }
 
 static enum ctl_exit workflow_wait(struct ctl *ctl)
@@ -253,7 +284,8 @@ static const struct ctl_verb signal_verb = {
     .options = OPTIONS(
         OPTION_TTL("If the run does not exist, discard its signals unless it starts within TIME (default: 1d)."),
         {"id", "ID", .help = "Send nothing if the run has received a signal with this ID. Needs feature level 4."},
-        OPTION_TYPE_AND_JSON("the payload")),
+        OPTION_TYPE_AND_JSON("the payload"),
+        OPTION_NAMESPACE),
     .help = {
         .summary = "Send a signal to a run",
         .details = "Prints 'delivered' if a step was waiting for SIGNAL. Otherwise it prints 'stored', and a later "
@@ -271,7 +303,9 @@ static const struct ctl_verb list_verb = {
     .options = OPTIONS(
         {"state", "STATE", .only_one = "--state or --dead",
          .help = "Select the runs that are pending, running, idle, stopped, done, failed or canceled."},
-        {"recent", .help = "List up to 1000 runs that changed most recently, newest first."}),
+        {"recent", .help = "List up to 1000 runs that changed most recently, newest first. With --namespace, this "
+                           "needs feature level 4."},
+        OPTION_NAMESPACE),
     .help = {
         .summary = "List the runs, and what each waits for",
         .details = "Runs are ordered by name. PREFIX selects those whose names start with it.",
@@ -280,6 +314,7 @@ static const struct ctl_verb list_verb = {
 
 static const struct ctl_verb wait_verb = {
     .name = "wait", .usage = "NAME", .args_min = 1, .args_max = 1, .run = workflow_wait,
+    .options = OPTIONS(OPTION_NAMESPACE),
     .help = {
         .summary = "Wait until a run has finished or stopped, and print its result",
         .details = "The command blocks on the server. Once it has reached the cluster, it keeps waiting through "
@@ -294,7 +329,8 @@ static const struct ctl_verb cancel_verb = {
     .name = "cancel", .usage = "NAME [--force]", .args_min = 1, .args_max = 1, .run = workflow_cancel,
     .options = OPTIONS(
         {"force", .help = "Omit the undo steps of the run and its child runs, and do not wait for work in progress. "
-                          "Needs feature level 4."}),
+                          "Needs feature level 4."},
+        OPTION_NAMESPACE),
     .help = {
         .summary = "Cancel a run",
         .details = "The worker loses the run, and the jobs and child runs of its map are canceled. Recorded steps "
@@ -309,7 +345,7 @@ static const struct ctl_verb cancel_verb = {
 
 static const struct ctl_verb skip_verb = {
     .name = "skip", .usage = "NAME [RESULT]", .args_min = 1, .args_max = 2, .run = workflow_skip,
-    .options = OPTIONS(OPTION_TYPE_AND_JSON("RESULT")),
+    .options = OPTIONS(OPTION_TYPE_AND_JSON("RESULT"), OPTION_NAMESPACE),
     .help = {
         .summary = "Skip the current step of a run, and let the run continue",
         .details = "Use this command when you have finished an interrupted or failed step by hand, or to end a "
@@ -322,7 +358,7 @@ static const struct ctl_verb skip_verb = {
 
 static const struct ctl_verb delete_verb = {
     .name = "delete", .usage = "NAME [--force]", .args_min = 1, .args_max = 1, .run = workflow_delete,
-    .options = OPTIONS({"force", .help = "Delete the run even if it has started and not finished."}),
+    .options = OPTIONS({"force", .help = "Delete the run even if it has started and not finished."}, OPTION_NAMESPACE),
     .help = {
         .summary = "Delete a run with its steps and signals",
         .details = "Afterward, the same name starts a new run, which repeats all steps. Deleting an unfinished run "
@@ -331,7 +367,7 @@ static const struct ctl_verb delete_verb = {
         .examples = "holdfast workflow delete deploy:v2 --force"}};
 
 const struct ctl_command workflow_command = {
-    .name = "workflow", .group = GROUP_JOBS, .run = ctl_run_verb, .args_min = 1, .args_max = INT_MAX,
+    .name = "workflow", .group = GROUP_JOBS, .run = job_run_verb, .args_min = 1, .args_max = INT_MAX,
     .writes_once = true, .has_json = true,
     .verbs = VERBS(&workflow_start_verb, &signal_verb, &list_verb, &workflow_show_verb, &wait_verb, &cancel_verb,
                    &workflow_retry_verb, &skip_verb, &delete_verb),

@@ -14,6 +14,13 @@
 /* A node that is cut off cannot wake its clients, so a long wait is split into requests that can change nodes. */
 #define BLOCK_MS_MAX 10000
 
+enum ctl_exit job_run_verb(struct ctl *ctl)
+{
+    if (ctl->argc > 1)
+        ctl->argv[1] = namespace_name(ctl->argv[1]);
+    return ctl_run_verb(ctl);
+}
+
 /* ---- Building ---- */
 
 void job_call_init(struct job_call *call, const char *command, const char *subcommand, const char *name)
@@ -58,6 +65,13 @@ void job_call_int_option(struct job_call *call, const struct command_line *o, co
         return;
     job_call_text(call, word);
     job_call_int(call, option_number(o, name, 0));
+}
+
+void job_call_prefix(struct job_call *call, const char *prefix)
+{
+    if ((prefix == NULL || prefix[0] == '\0') && namespace_prefix()[0] != '\0')
+        prefix = namespace_prefix();
+    job_call_option(call, "PREFIX", prefix);
 }
 
 /* ---- Sending ---- */
@@ -226,7 +240,7 @@ enum ctl_exit job_print_outcome(const struct ctl *ctl, const struct resp_value *
 
 /* ---- Listings ---- */
 
-static bool is_page(const struct resp_value *reply)
+bool job_call_is_page(const struct resp_value *reply)
 {
     return reply->type == RESP_ARRAY && reply->n == 2 && reply->parts[1].type == RESP_ARRAY;
 }
@@ -250,7 +264,7 @@ enum ctl_exit job_call_pages(const struct ctl *ctl, struct job_call *call, const
         resp_value_free(previous); /* The request pointed to its cursor. */
         if (status != CTL_OK)
             return status;
-        status = is_page(page) ? visit(ctl, page->parts[1].parts, page->parts[1].n, context) : ctl_surprised();
+        status = job_call_is_page(page) ? visit(ctl, page->parts[1].parts, page->parts[1].n, context) : ctl_surprised();
         if (status != CTL_OK || !has_next_page(&page->parts[0], cursor_word)) {
             resp_value_free(page);
             return status;
@@ -270,6 +284,6 @@ enum ctl_exit job_call_list(const struct ctl *ctl, struct job_call *call, const 
                             const char *none)
 {
     struct view_table table = {.columns = columns};
-    job_call_option(call, "PREFIX", ctl->argc > 1 ? ctl->argv[1] : NULL);
+    job_call_prefix(call, ctl->argc > 1 ? ctl->argv[1] : NULL);
     return view_end(ctl, &table, job_call_pages(ctl, call, "FROM", job_call_print_page, &table), none);
 }

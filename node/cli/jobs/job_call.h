@@ -3,7 +3,7 @@
  * Writes go through the client's session, so each is applied once even if it is retried during a failover. A function
  * that returns anything but CTL_OK has printed the reason, and has no result to free. */
 #pragma once
-#include "node/cli/base/ctl.h"
+#include "node/cli/base/namespace.h"
 #include "node/cli/base/view.h"
 
 #define JOB_CALL_ARGS_MAX 40
@@ -17,6 +17,9 @@ struct job_call {
     char numbers[JOB_CALL_ARGS_MAX][sizeof "-9223372036854775808"];
 };
 
+/* ctl_run_verb(), after the verb's first argument has become a full name. The verb converts any further names. */
+enum ctl_exit job_run_verb(struct ctl *ctl);
+
 /* `name` may be NULL. */
 void job_call_init(struct job_call *call, const char *command, const char *subcommand, const char *name);
 void job_call_bytes(struct job_call *call, const char *bytes, size_t len);
@@ -26,6 +29,8 @@ void job_call_int(struct job_call *call, int64_t n);
 void job_call_option(struct job_call *call, const char *word, const char *value);
 /* Adds nothing unless the command line has the option `name`. */
 void job_call_int_option(struct job_call *call, const struct command_line *o, const char *name, const char *word);
+/* Restricts a listing to the namespace, and to the full `prefix` unless that is NULL or empty. */
+void job_call_prefix(struct job_call *call, const char *prefix);
 
 /* If *reply is an error, prints and frees it, and returns its exit status. NOTFOUND becomes CTL_NO. */
 enum ctl_exit job_call_check(struct resp_value **reply);
@@ -55,6 +60,8 @@ enum ctl_exit job_call_wait_for(const struct ctl *ctl, struct job_call *call, co
 enum ctl_exit job_print_outcome(const struct ctl *ctl, const struct resp_value *map, const char *kind,
                                 const char *name);
 
+/* Is the reply an array of a cursor and an array? */
+bool job_call_is_page(const struct resp_value *reply);
 /* Receives one page of maps, and may reorder or overwrite them. */
 typedef enum ctl_exit job_page_fn(const struct ctl *ctl, struct resp_value *maps, int64_t n, void *context);
 /* Fetches all pages of a listing. `cursor_word` is the option that continues it: FROM or CURSOR. */

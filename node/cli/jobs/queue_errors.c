@@ -159,7 +159,8 @@ const struct ctl_verb queue_errors_verb = {
     .name = "errors", .usage = "QUEUE [--state STATE]", .args_min = 1, .args_max = 1, .run = queue_errors,
     .options = OPTIONS(
         {"state", "STATE", .help = "Count the jobs in STATE. Delayed jobs include those that wait for a retry "
-                                   "(default: dead)."}),
+                                   "(default: dead)."},
+        OPTION_NAMESPACE),
     .help = {
         .summary = "Count the errors of failed jobs by their cause",
         .details = "A cause is the first line of a job's last error, with '*' in place of IDs, addresses and quoted "

@@ -346,7 +346,8 @@ const struct ctl_verb queue_jobs_verb = {
         OPTION_BATCH,
         OPTION_STATE("Select the jobs that are waiting, delayed, active, done, dead or canceled."),
         OPTION_DEAD,
-        OPTION_ERROR),
+        OPTION_ERROR,
+        OPTION_NAMESPACE),
     .help = {
         .summary = "List jobs with their results or errors",
         .details = "With --dead, this is the dead-letter list. The table shortens long values; JSON output has them "
@@ -363,7 +364,8 @@ const struct ctl_verb queue_retry_verb = {
         OPTION_STATE("Select the jobs that are dead, canceled or delayed."),
         OPTION_DEAD,
         OPTION_ERROR,
-        {"limit", "N", OPTION_INTEGER, 1, QUEUE_JOBS_MAX, .help = "Retry at most N jobs (default: all)."}),
+        {"limit", "N", OPTION_INTEGER, 1, QUEUE_JOBS_MAX, .help = "Retry at most N jobs (default: all)."},
+        OPTION_NAMESPACE),
     .help = {
         .summary = "Make dead, canceled or delayed jobs available now",
         .details = "A dead or canceled job gets all its attempts again. A delayed job skips the rest of its delay. "
@@ -377,7 +379,9 @@ const struct ctl_verb queue_retry_verb = {
 const struct ctl_verb queue_cancel_verb = {
     .name = "cancel", .usage = "QUEUE ID...\nQUEUE [--state STATE] [--batch BATCH]", .args_min = 1,
     .args_max = INT_MAX, .run = queue_cancel,
-    .options = OPTIONS(OPTION_BATCH, OPTION_STATE("Select the jobs that are waiting, delayed or active.")),
+    .options = OPTIONS(
+        OPTION_BATCH, OPTION_STATE("Select the jobs that are waiting, delayed or active."),
+        OPTION_NAMESPACE),
     .help = {
         .summary = "Cancel jobs that have not finished",
         .details = "The worker of an active job can no longer complete it.\n" HELP_SELECTION,
@@ -388,7 +392,9 @@ const struct ctl_verb queue_cancel_verb = {
 const struct ctl_verb queue_remove_verb = {
     .name = "remove", .usage = "QUEUE ID...\nQUEUE [--state STATE] [--batch BATCH]", .args_min = 1,
     .args_max = INT_MAX, .run = queue_remove,
-    .options = OPTIONS(OPTION_BATCH, OPTION_STATE("Select the jobs that are done, dead or canceled."), OPTION_DEAD),
+    .options = OPTIONS(
+        OPTION_BATCH, OPTION_STATE("Select the jobs that are done, dead or canceled."), OPTION_DEAD,
+        OPTION_NAMESPACE),
     .help = {
         .summary = "Remove finished jobs, so that their IDs can be used again",
         .details = HELP_SELECTION,

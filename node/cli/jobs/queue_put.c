@@ -198,7 +198,8 @@ const struct ctl_verb queue_put_verb = {
          .help = "Add nothing while a job with this key is waiting or delayed. KEY is also the default of --group. "
                  "Needs feature level 4."},
         {"replace", .help = "With --unique, give that job this payload and this delay."},
-        OPTIONS_OF_JOB("Add the job to a batch, for which 'holdfast queue wait' can wait.")),
+        OPTIONS_OF_JOB("Add the job to a batch, for which 'holdfast queue wait' can wait."),
+        OPTION_NAMESPACE),
     .help = {
         .summary = "Add a job to a queue and print its ID",
         .details = "Creates the queue if it does not exist. If PAYLOAD is '-', the payload is read from standard "

@@ -158,6 +158,7 @@ static enum ctl_exit queue_resume(struct ctl *ctl)
 // clang-format off
 const struct ctl_verb queue_pause_verb = {
     .name = "pause", .usage = "QUEUE", .args_min = 1, .args_max = 1, .run = queue_pause,
+    .options = OPTIONS(OPTION_NAMESPACE),
     .help = {
         .summary = "Stop handing out the jobs of a queue",
         .details = "Active jobs continue, and jobs can still be put. The queue must exist; 'holdfast queue config' "
@@ -173,6 +174,7 @@ const struct ctl_verb queue_resume_verb = {
 
 const struct ctl_verb queue_config_verb = {
     .name = "config", .usage = "QUEUE [SETTING=VALUE...]", .args_min = 1, .args_max = INT_MAX, .run = queue_config,
+    .options = OPTIONS(OPTION_NAMESPACE),
     .help = {
         .summary = "Show or change the settings of a queue",
         .details = "Changes the given settings atomically, and then prints all settings. A change creates the queue "

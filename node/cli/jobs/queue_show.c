@@ -53,7 +53,7 @@ static enum ctl_exit queue_show(struct ctl *ctl)
 // clang-format off
 const struct ctl_verb queue_show_verb = {
     .name = "show", .usage = "QUEUE [ID]\nQUEUE --batch BATCH", .args_min = 1, .args_max = 2, .run = queue_show,
-    .options = OPTIONS({"batch", "BATCH", .help = "Show the numbers of jobs in BATCH."}),
+    .options = OPTIONS({"batch", "BATCH", .help = "Show the numbers of jobs in BATCH."}, OPTION_NAMESPACE),
     .help = {
         .summary = "Show a queue, a job or a batch",
         .details = "For a job, 'attempt' counts the attempts that have begun, and 'error' is the reason of the "

@@ -44,7 +44,7 @@ static enum ctl_exit queue_wait(struct ctl *ctl)
 // clang-format off
 const struct ctl_verb queue_wait_verb = {
     .name = "wait", .usage = "QUEUE ID\nQUEUE --batch BATCH", .args_min = 1, .args_max = 2, .run = queue_wait,
-    .options = OPTIONS({"batch", "BATCH", .help = "Wait until all jobs of BATCH have finished."}),
+    .options = OPTIONS({"batch", "BATCH", .help = "Wait until all jobs of BATCH have finished."}, OPTION_NAMESPACE),
     .help = {
         .summary = "Wait for a job or a batch, and print the results",
         .details = "For a job, the command prints its result. For a batch, it lists the jobs with their results or "

@@ -61,7 +61,10 @@ enum ctl_exit resume_all(const struct ctl *ctl, const char *command)
     struct job_call call;
     if (!option_given(ctl->options, "all") || option_given(ctl->options, "except") != (ctl->argc > 1))
         return ctl_say(CTL_USAGE, "usage: holdfast %s resume NAME | --all [--except NAME...]", command);
+    for (int i = 2; i < ctl->argc; i++)
+        ctl->argv[i] = namespace_name(ctl->argv[i]);
     job_call_init(&call, command, "LIST", NULL);
+    job_call_prefix(&call, NULL);
     enum ctl_exit status = check_exceptions(ctl, command);
     if (status == CTL_OK)
         status = job_call_pages(ctl, &call, "FROM", resume_page, &r);

@@ -5,7 +5,8 @@
 // clang-format off
 #define OPTIONS_RESUME OPTIONS( \
     {"all", .help = "Resume all that are paused, for example after a restore with --paused."}, \
-    {"except", .help = "With --all, leave those that the arguments name paused."})
+    {"except", .help = "With --all, leave those that the arguments name paused."}, \
+    OPTION_NAMESPACE)
 // clang-format on
 
 /* Does the command line have exactly one name, and neither option? */

@@ -7,11 +7,19 @@
 #define CHILDREN_MAX 5
 
 /* Prints a command that can be pasted into a shell. `argument` may be NULL. */
-static void suggest(const char *command, const char *name, const char *argument, const char *effect)
+static void suggest(const struct ctl *ctl, const char *command, const char *name, const char *argument,
+                    const char *effect)
 {
-    bool looks_like_option = name[0] == '-' || (argument != NULL && argument[0] == '-');
-    printf("  %s:\n    holdfast %s %s", effect, command, looks_like_option ? "-- " : "");
-    text_print_shell_word(name);
+    const char *short_name = namespace_strip_text(name);
+    bool looks_like_option = short_name[0] == '-' || (argument != NULL && argument[0] == '-');
+    printf("  %s:\n    holdfast %s ", effect, command);
+    if (short_name != name) {
+        fputs("--namespace ", stdout);
+        text_print_shell_word(option_text(ctl->options, "namespace"));
+        putchar(' ');
+    }
+    fputs(looks_like_option ? "-- " : "", stdout);
+    text_print_shell_word(short_name);
     if (argument != NULL) {
         putchar(' ');
         text_print_shell_word(argument);
@@ -36,16 +44,16 @@ static void advise_on_stop(const struct ctl *ctl, const char *name, const struct
     bool is_undo = step != NULL && strcmp(view_text(step, "kind"), "undo") == 0;
     if (is_undo ? is_interrupted || workflow_in_state(step, "failed") : is_interrupted && !is_ending) {
         ask_about_step(is_undo ? "Undo step" : "Step", step);
-        suggest("workflow retry", name, NULL, "To execute the step again");
-        suggest("workflow skip", name, NULL, "To continue after the step, once its work is complete");
+        suggest(ctl, "workflow retry", name, NULL, "To execute the step again");
+        suggest(ctl, "workflow skip", name, NULL, "To continue after the step, once its work is complete");
     } else {
         puts("\nThe run needs a decision. Check the cause that its error gives, and then choose:");
-        suggest("workflow retry", name, NULL, is_ending ? "To continue with its undo steps" : "To resume it");
+        suggest(ctl, "workflow retry", name, NULL, is_ending ? "To continue with its undo steps" : "To resume it");
     }
     if (is_ending)
-        suggest("workflow cancel --force", name, NULL, "To end the run without its remaining undo steps");
+        suggest(ctl, "workflow cancel --force", name, NULL, "To end the run without its remaining undo steps");
     else
-        suggest("workflow cancel", name, NULL,
+        suggest(ctl, "workflow cancel", name, NULL,
                 workflow_survey(ctl, run).n_undo_left > 0 ? "To give up the run, and execute its undo steps"
                                                           : "To give up the run");
 }
@@ -56,21 +64,23 @@ static void advise_on_failure(const struct ctl *ctl, const char *name, const str
     struct workflow_survey survey = workflow_survey(ctl, run);
     puts("\nThe run has failed, and does not continue by itself.");
     if (view_field(run, "parent") != NULL) {
-        suggest("workflow show", view_text(run, "parent"), NULL, "Its parent decides whether it runs again. To see it");
+        suggest(ctl, "workflow show", view_text(run, "parent"), NULL,
+                "Its parent decides whether it runs again. To see it");
     } else if (survey.is_undone) {
-        suggest("workflow retry", name, NULL,
+        suggest(ctl, "workflow retry", name, NULL,
                 "It has been undone. To start it over from its first step after fixing the cause");
     } else if (workflow_has_passed_failure(run, &survey)) {
         snprintf(command, sizeof command, "workflow retry --from-step %" PRId64, survey.last_failed);
-        suggest(command, name, NULL, "It continued after a step had failed. To repeat that step and all later ones");
+        suggest(ctl, command, name, NULL,
+                "It continued after a step had failed. To repeat that step and all later ones");
     } else {
-        suggest("workflow retry", name, NULL, "To resume it after fixing the cause");
+        suggest(ctl, "workflow retry", name, NULL, "To resume it after fixing the cause");
     }
 }
 
 /* ---- Runs without a worker ---- */
 
-static void advise_on_lost_job(const char *name, const struct resp_value *run)
+static void advise_on_lost_job(const struct ctl *ctl, const char *name, const struct resp_value *run)
 {
     if (view_int(run, "defined") == 0) {
         puts("\nNothing will resume the run: its job is done or gone.\n"
@@ -78,7 +88,7 @@ static void advise_on_lost_job(const char *name, const struct resp_value *run)
         return;
     }
     puts("\nNothing will resume the run: its job is gone.");
-    suggest("workflow retry", name, NULL, "To add a job");
+    suggest(ctl, "workflow retry", name, NULL, "To add a job");
 }
 
 static void advise_on_idle(const struct ctl *ctl, const char *name, const struct resp_value *run)
@@ -89,29 +99,29 @@ static void advise_on_idle(const struct ctl *ctl, const char *name, const struct
         break;
     case RESUMER_PAUSED:
         puts("\nThe run has no worker, and its queue is paused.");
-        suggest("queue resume", view_text(run, "queue"), NULL, "To resume the queue");
+        suggest(ctl, "queue resume", view_text(run, "queue"), NULL, "To resume the queue");
         break;
     case RESUMER_PROGRAM:
         puts("\nThe run has no worker. It resumes when a program starts it again.");
         break;
     case RESUMER_DEAD_JOB:
         puts("\nNothing will resume the run: its job is dead or canceled.");
-        suggest("queue retry", view_text(run, "queue"), view_text(run, "job"), "To retry the job");
+        suggest(ctl, "queue retry", view_text(run, "queue"), view_text(run, "job"), "To retry the job");
         break;
     case RESUMER_LOST_JOB:
-        advise_on_lost_job(name, run);
+        advise_on_lost_job(ctl, name, run);
         break;
     }
 }
 
-static void advise_on_code(const char *name, const struct resp_value *run)
+static void advise_on_code(const struct ctl *ctl, const char *name, const struct resp_value *run)
 {
     puts("\nThe code of the last worker does not match the recorded steps.\n"
          "The run continues when a worker with matching code receives it.");
     if (view_field(run, "ending") != NULL)
-        suggest("workflow cancel --force", name, NULL, "To end the run without its remaining undo steps");
+        suggest(ctl, "workflow cancel --force", name, NULL, "To end the run without its remaining undo steps");
     else if (view_int(run, "step-count") > 0)
-        suggest("workflow retry --from-step 1", name, NULL,
+        suggest(ctl, "workflow retry --from-step 1", name, NULL,
                 "If there will be none, to repeat all steps with their effects");
 }
 
@@ -133,7 +143,7 @@ static void advise_on_children(const struct ctl *ctl, const char *name, const ch
         if (strcmp(view_text(child, "parent"), name) != 0 ||
             (!is_stopped && !workflow_in_state(view_field(child, "step"), "waiting")))
             continue;
-        suggest("workflow show", view_text(child, "name"), NULL,
+        suggest(ctl, "workflow show", view_text(child, "name"), NULL,
                 is_stopped ? "A child run needs a decision. To see it" : "A child run waits for a signal. To see it");
         n++;
     }
@@ -153,9 +163,10 @@ static void advise_on_map(const struct ctl *ctl, const char *name, const struct 
         printf("Failed items: %" PRId64 ". If the map allows fewer, it fails when its open items have ended.\n",
                view_int(map, "failed"));
     if (queue->type == RESP_NIL)
-        suggest("workflow retry", name, NULL, "That queue was deleted. To create it, and fail the items that it had");
+        suggest(ctl, "workflow retry", name, NULL,
+                "That queue was deleted. To create it, and fail the items that it had");
     else if (view_int(queue, "paused") != 0)
-        suggest("queue resume", argv[2], NULL, "That queue is paused. To resume it");
+        suggest(ctl, "queue resume", argv[2], NULL, "That queue is paused. To resume it");
     resp_value_free(queue);
     advise_on_children(ctl, name, argv[2], true);
     advise_on_children(ctl, name, argv[2], false);
@@ -182,11 +193,11 @@ void workflow_advise(const struct ctl *ctl, const struct resp_value *run)
     else if (workflow_in_state(run, "idle"))
         advise_on_idle(ctl, name, run);
     if (workflow_needs_code(run))
-        advise_on_code(name, run);
+        advise_on_code(ctl, name, run);
     if (is_live && workflow_in_state(step, "mapping") && view_field(step, "map") != NULL)
         advise_on_map(ctl, name, view_field(step, "map"));
     if (is_live && workflow_in_state(step, "waiting")) {
         puts("\nThe run is waiting for a signal.");
-        suggest("workflow signal", name, view_text(step, "name"), "To send it");
+        suggest(ctl, "workflow signal", name, view_text(step, "name"), "To send it");
     }
 }

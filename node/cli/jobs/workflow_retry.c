@@ -149,7 +149,7 @@ static enum ctl_exit retry_many(const struct ctl *ctl, const char *state, const 
     struct job_call call;
     job_call_init(&call, "WORKFLOW", "LIST", NULL);
     job_call_option(&call, "STATE", state);
-    job_call_option(&call, "PREFIX", prefix);
+    job_call_prefix(&call, prefix);
     enum ctl_exit status = job_call_pages(ctl, &call, "FROM", collect_names, &b);
     if (status == CTL_OK)
         status = retry_each(ctl, &b, &b.roots);
@@ -180,7 +180,7 @@ static enum ctl_exit workflow_retry(struct ctl *ctl)
         return retry_one(ctl, name);
     }
     char selection[JOB_NAME_BYTES_MAX + 32];
-    snprintf(selection, sizeof selection, "--state %s %s", state, name != NULL ? name : "");
+    snprintf(selection, sizeof selection, "--state %s %s", state, name != NULL ? name : namespace_prefix());
     operator_audit(ctl->client, "workflow retry", selection);
     return retry_many(ctl, state, name);
 }
@@ -195,7 +195,8 @@ const struct ctl_verb workflow_retry_verb = {
                  "stored signals are dropped too."},
         {"state", "STATE", .only_one = "--state or --dead", .is_valid = can_be_retried,
          .expected = "failed, stopped or canceled", .help = "Select the runs that are failed, stopped or canceled."},
-        {"limit", "N", OPTION_INTEGER, 1, QUEUE_JOBS_MAX, .help = "Retry at most N runs (default: all)."}),
+        {"limit", "N", OPTION_INTEGER, 1, QUEUE_JOBS_MAX, .help = "Retry at most N runs (default: all)."},
+        OPTION_NAMESPACE),
     .help = {
         .summary = "Let stopped, failed or canceled runs continue",
         .details = "The current step is executed again, unless it is done or skipped. A map repeats only the items "

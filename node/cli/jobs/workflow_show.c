@@ -266,6 +266,7 @@ static enum ctl_exit workflow_show(struct ctl *ctl)
 // clang-format off
 const struct ctl_verb workflow_show_verb = {
     .name = "show", .usage = "NAME", .args_min = 1, .args_max = 1, .run = workflow_show,
+    .options = OPTIONS(OPTION_NAMESPACE),
     .help = {
         .summary = "Show a run and the timeline of its steps",
         .details = "The key of a step follows its name in brackets. TOOK includes all attempts of a step and the "

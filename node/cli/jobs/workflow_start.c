@@ -42,7 +42,7 @@ static void note_state(const struct ctl *ctl, const char *name, bool is_new)
 
 static enum ctl_exit print_name(const struct ctl *ctl, const struct resp_value *reply)
 {
-    const char *name = view_text(reply, "name"), *id = view_text(reply, "id");
+    const char *name = namespace_strip_text(view_text(reply, "name")), *id = view_text(reply, "id");
     if (ctl->options->json)
         return ctl_print_json(json_pack("{s:o, s:o, s:b}", "name", ctl_json_bytes(name, strlen(name)), "id",
                                         ctl_json_bytes(id, strlen(id)), "created", view_int(reply, "new") != 0));
@@ -98,7 +98,8 @@ const struct ctl_verb workflow_start_verb = {
         {"keep", "TIME", OPTION_DURATION_OR_ZERO, .expected = "0 or a duration such as 30 or 2h",
          .help = "Keep the run for TIME after it has finished (default: 30d)."},
         {"wait", "TIME", OPTION_DURATION,
-         .help = "Wait at most TIME until the run has finished or stopped, and print its result instead of its name."}),
+         .help = "Wait at most TIME until the run has finished or stopped, and print its result instead of its name."},
+        OPTION_NAMESPACE),
     .help = {
         .summary = "Start a run of a defined workflow, and print its name",
         .details = "The run is named WORKFLOW:ID, and a worker of the queue WORKFLOW executes it. If ID is omitted or "

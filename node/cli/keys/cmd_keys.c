@@ -4,6 +4,7 @@
 #include "node/cli/cluster/ask.h"
 #include "node/cli/keys/collection.h"
 #include "node/cli/base/json.h"
+#include "node/cli/base/namespace.h"
 #include "node/cli/base/payload.h"
 #include "node/cli/keys/scan.h"
 #include "node/cli/base/show.h"
@@ -23,9 +24,10 @@ static enum ctl_exit no(const char *why, const char *key)
 
 static enum ctl_exit print_value(const struct ctl *ctl, const struct resp_value *value)
 {
+    const char *key = namespace_strip_text(ctl->argv[0]);
     if (ctl->options->json)
-        return ctl_print_json(json_pack("{s:o, s:o}", "key", ctl_json_bytes(ctl->argv[0], strlen(ctl->argv[0])),
-                                        "value", ctl_json_bytes(value->bytes, value->len)));
+        return ctl_print_json(json_pack("{s:o, s:o}", "key", ctl_json_bytes(key, strlen(key)), "value",
+                                        ctl_json_bytes(value->bytes, value->len)));
     fwrite(value->bytes, 1, value->len, stdout);
     if (!option_given(ctl->options, "raw"))
         putchar('\n');
@@ -34,6 +36,7 @@ static enum ctl_exit print_value(const struct ctl *ctl, const struct resp_value 
 
 static enum ctl_exit cmd_get(struct ctl *ctl)
 {
+    ctl->argv[0] = namespace_key(ctl->argv[0]);
     const char *const argv[] = {"GET", ctl->argv[0]};
     struct resp_value *reply;
     enum ctl_exit status = ctl_call(ctl, false, 2, argv, NULL, &reply);
@@ -110,6 +113,7 @@ static enum ctl_exit cmd_set(struct ctl *ctl)
 {
     if (option_given(ctl->options, "nx") && option_given(ctl->options, "xx"))
         return ctl_say(CTL_USAGE, "--nx and --xx cannot be used together");
+    ctl->argv[0] = namespace_key(ctl->argv[0]);
     struct buf input = {0};
     enum ctl_exit status = payload_read(ctl, ctl->argv[1], &input);
     if (status == CTL_OK)
@@ -123,7 +127,7 @@ static enum ctl_exit cmd_set(struct ctl *ctl)
 static enum ctl_exit cmd_incr(struct ctl *ctl)
 {
     const char *by = ctl->argc > 1 ? ctl->argv[1] : "1";
-    const char *const argv[] = {"INCRBY", ctl->argv[0], by};
+    const char *const argv[] = {"INCRBY", namespace_key(ctl->argv[0]), by};
     return show_write(ctl, 3, argv, "value", &(int64_t){0});
 }
 
@@ -140,7 +144,7 @@ static enum ctl_exit cmd_del(struct ctl *ctl)
         return ctl_failed(ctl, CLIENT_ENOMEM);
     argv[0] = "DEL";
     for (int i = 0; i < ctl->argc; i++)
-        argv[i + 1] = ctl->argv[i];
+        argv[i + 1] = ctl->argv[i] = namespace_key(ctl->argv[i]);
     enum ctl_exit status = show_write(ctl, ctl->argc + 1, argv, "deleted", &n);
     free(argv);
     return status == CTL_OK && n == 0 ? no("no such key", ctl->argv[0]) : status;
@@ -151,19 +155,20 @@ static enum ctl_exit cmd_del(struct ctl *ctl)
 static enum ctl_exit print_key(const struct ctl *ctl, void *ctx, const struct resp_value *key)
 {
     (void)ctx;
+    struct bytes name = namespace_strip(bytes_at(key->bytes, key->len));
     if (ctl->options->json)
-        return ctl_print_json(ctl_json_bytes(key->bytes, key->len));
+        return ctl_print_json(ctl_json_bytes((const char *)name.base, name.len));
     if (option_given(ctl->options, "raw"))
-        fwrite(key->bytes, 1, key->len, stdout);
+        fwrite(name.base, 1, name.len, stdout);
     else
-        show_key(key->bytes, key->len);
+        show_key((const char *)name.base, name.len);
     putchar('\n');
     return CTL_OK;
 }
 
 static enum ctl_exit cmd_keys(struct ctl *ctl)
 {
-    return scan_keys(ctl, ctl->argc > 0 ? ctl->argv[0] : "*", print_key, NULL);
+    return scan_keys(ctl, namespace_pattern("", ctl->argc > 0 ? ctl->argv[0] : "*"), print_key, NULL);
 }
 
 /* ---- ping ---- */
@@ -215,7 +220,7 @@ const struct ctl_command set_command = {
         OPTION_TYPE_AND_JSON("the value"),
         {"nx", .help = "Set the key only if it does not exist."},
         {"xx", .help = "Set the key only if it exists."},
-        OPTION_DATABASE),
+        OPTION_DATABASE, OPTION_NAMESPACE),
     .help = {
         .summary = "Set a key to a value",
         .details = "If VALUE is '-', the value is read from standard input, byte for byte. Without --ttl the key "
@@ -233,7 +238,7 @@ const struct ctl_command get_command = {
     .name = "get", .usage = "KEY", .group = GROUP_KEYS, .run = cmd_get, .args_min = 1, .args_max = 1, .has_json = true,
     .options = OPTIONS(
         {"raw", .help = "Do not print a newline after the value, which must be a string."},
-        OPTION_DATABASE),
+        OPTION_DATABASE, OPTION_NAMESPACE),
     .help = {
         .summary = "Print the value of a key",
         .details = "A file or pipe gets a string byte for byte; a terminal shows its control characters as \\xNN. "
@@ -251,7 +256,7 @@ const struct ctl_command get_command = {
 const struct ctl_command incr_command = {
     .name = "incr", .usage = "KEY [BY]", .group = GROUP_KEYS, .run = cmd_incr, .args_min = 1, .args_max = 2,
     .has_json = true,
-    .options = OPTIONS(OPTION_DATABASE),
+    .options = OPTIONS(OPTION_DATABASE, OPTION_NAMESPACE),
     .help = {
         .summary = "Add to an integer atomically and print the result",
         .details = "BY is an integer and may be negative (default: 1). A missing key counts as 0.",
@@ -264,7 +269,7 @@ const struct ctl_command incr_command = {
 const struct ctl_command keys_command = {
     .name = "keys", .usage = "[PATTERN]", .group = GROUP_KEYS, .run = cmd_keys, .args_max = 1, .has_json = true,
     .options = OPTIONS({"raw", .help = "Write control characters to a file or pipe unchanged, instead of as '\\xNN'."},
-                       OPTION_DATABASE),
+                       OPTION_DATABASE, OPTION_NAMESPACE),
     .help = {
         .summary = "List keys",
         .details = "PATTERN is a glob pattern that may use '*', '?' and '[a-z]' (default: all keys). Keys are "
@@ -280,7 +285,7 @@ const struct ctl_command del_command = {
         OPTION_PREFIX_AND_MATCH,
         {"yes", .letter = 'y', .help = "Do not ask for confirmation."},
         {"dry-run", .help = "Only count the keys that --prefix or --match selects."},
-        OPTION_DATABASE),
+        OPTION_DATABASE, OPTION_NAMESPACE),
     .help = {
         .summary = "Delete keys and print how many were deleted",
         .details = "With --prefix or --match, the command first counts the matching keys. It then deletes them in "

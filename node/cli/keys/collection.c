@@ -1,6 +1,7 @@
 /* collection.c - the reply becomes a record, so that the JSON output has the format of `holdfast export`. */
 #include "node/cli/keys/collection.h"
 #include "node/cli/base/json.h"
+#include "node/cli/base/namespace.h"
 #include "node/cli/base/show.h"
 #include "node/cli/import/json_out.h"
 
@@ -80,7 +81,7 @@ enum ctl_exit collection_print(const struct ctl *ctl, const char *key)
     enum ctl_exit status = read_type(ctl, key, &type);
     if (status != CTL_OK)
         return status;
-    record_begin(&r, 0, bytes_of_text(key), type, 0);
+    record_begin(&r, 0, namespace_strip(bytes_of_text(key)), type, 0);
     status = read_value(ctl, key, &r);
     if (status == CTL_OK && ctl->options->json)
         status = ctl_print_json(json_out_key(&r));

@@ -1,6 +1,7 @@
 /* scan.c - what is deleted is what was counted: a key that comes while the question stands stays. */
 #include "node/cli/keys/scan.h"
 #include "node/cli/base/json.h"
+#include "node/cli/base/namespace.h"
 #include "node/cli/base/operator.h"
 #include "node/cli/import/record.h"
 #include "store/base/escape.h"
@@ -63,15 +64,9 @@ static enum ctl_exit doom(const struct ctl *ctl, void *ctx, const struct resp_va
 static enum ctl_exit count(const struct ctl *ctl, struct doomed *d)
 {
     const char *prefix = option_text(ctl->options, "prefix"), *match = option_text(ctl->options, "match");
-    struct buf pattern = {0};
     if (match != NULL)
-        return match[0] == '\0' ? CTL_OK : scan_keys(ctl, match, doom, d);
-    for (const char *c = prefix; *c != '\0'; c++)
-        buf_append(&pattern, (const char[]){'\\', *c}, 2);
-    buf_append(&pattern, "*", sizeof "*");
-    enum ctl_exit status = pattern.failed ? ctl_failed(ctl, CLIENT_ENOMEM) : scan_keys(ctl, pattern.text, doom, d);
-    buf_release(&pattern);
-    return status;
+        return match[0] == '\0' ? CTL_OK : scan_keys(ctl, namespace_pattern("", match), doom, d);
+    return scan_keys(ctl, namespace_pattern(prefix, "*"), doom, d);
 }
 
 static enum ctl_exit delete_some(const struct ctl *ctl, struct doomed *d)
@@ -112,7 +107,7 @@ static enum ctl_exit delete_counted(const struct ctl *ctl, struct doomed *d)
 {
     const struct command_line *o = ctl->options;
     const char *prefix = option_text(o, "prefix"), *match = option_text(o, "match");
-    const char *text = prefix != NULL ? prefix : match;
+    const char *text = prefix != NULL ? namespace_key(prefix) : namespace_pattern("", match);
     bool deletes = d->n > 0 && !option_given(o, "dry-run");
     fprintf(stderr, "keys that %s '", prefix != NULL ? "start with" : "match");
     escape_print(stderr, bytes_of_text(text), ESCAPE_LINE);
