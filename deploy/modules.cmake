@@ -172,7 +172,8 @@ module(node/cli/jobs store/text store/codec node/resp node/values node/client no
   node/cli/base node/cli/process)
 
 # the commands for keys, locks, sessions, limits and watches
-module(node/cli/keys store/codec node/resp node/client node/cli/import node/cli/base node/cli/process node/cli/cluster)
+module(node/cli/keys store/codec node/resp node/values node/client node/cli/import node/cli/base node/cli/process
+  node/cli/cluster)
 
 # `main()` of the client-only `holdfast`; dispatch, help, completion
 module(node/cli node/settings node/client node/cli/bridge node/cli/base node/cli/process node/cli/cluster node/cli/setup

@@ -46,9 +46,17 @@ static void suggest_correction(const struct ctl_command *command, const struct c
         suggest_command(command->name, o->argv[1]);
 }
 
+static bool writes_once(const struct ctl_command *command, const struct command_line *o)
+{
+    for (const struct option_slot *slot = o->slots; slot < o->slots + o->n_slots; slot++)
+        if (slot->is_given && slot->row->writes_once)
+            return true;
+    return command->writes_once;
+}
+
 static enum ctl_exit run_with_client(const struct ctl_command *command, struct ctl *ctl)
 {
-    unsigned session_ttl_ms = command->writes_once ? WRITE_SESSION_TTL_MS : 0;
+    unsigned session_ttl_ms = writes_once(command, ctl->options) ? WRITE_SESSION_TTL_MS : 0;
     int rc = open_client(ctl->options, command->timeout_ms, session_ttl_ms, &ctl->client);
     enum ctl_exit status = rc == 0 ? command->run(ctl) : ctl_failed(ctl, rc);
     client_close(ctl->client);

@@ -49,7 +49,9 @@ static const char exit_statuses[] =
     "7\tThe output or a file could not be written.\n"
     "8\tAn input file, directory or source is unusable. Nothing was changed.\n"
     "9\tA job, batch or workflow did not finish within --timeout.\n"
-    "121-127\tSee 'holdfast help lock' and 'holdfast help queue work'.";
+    "10\tThe condition of an --if option of set or del was not met. Nothing was changed.\n"
+    "121-127\tSee 'holdfast help lock' and 'holdfast help queue work'. A write with --fenced exits with 122 if its "
+    "lock was lost.";
 
 /* ---- Layout ---- */
 

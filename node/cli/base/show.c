@@ -184,6 +184,11 @@ enum ctl_exit show_write(const struct ctl *ctl, int argc, const char *const *arg
     if (!is_int)
         return ctl_surprised();
     *ret = n;
+    return show_integer(ctl, name, n);
+}
+
+enum ctl_exit show_integer(const struct ctl *ctl, const char *name, int64_t n)
+{
     if (ctl->options->json)
         return ctl_print_json(json_pack("{s:I}", name, (json_int_t)n));
     printf("%" PRId64 "\n", n);

@@ -12,7 +12,9 @@ enum ctl_exit show_map(const struct ctl *ctl, const struct resp_value *map);
 /* Sends a read whose reply is an array of maps with the same fields, and prints a row for each, or else `none`.
  * The field "name" is printed without the namespace. */
 enum ctl_exit show_listing(const struct ctl *ctl, int argc, const char *const *argv, const char *none);
-/* Sends a write whose reply is an integer, and prints that. `name` is its field in JSON. */
+/* `name` is the number's field in JSON. */
+enum ctl_exit show_integer(const struct ctl *ctl, const char *name, int64_t n);
+/* Sends a write whose reply is an integer, and prints that with show_integer(). */
 enum ctl_exit show_write(const struct ctl *ctl, int argc, const char *const *argv, const char *name, int64_t *ret);
 /* The pairs of a map, name before value in its parts; in RESP2, which has none, a flat array. -1: it is no map. */
 int64_t show_pairs(const struct resp_value *v);

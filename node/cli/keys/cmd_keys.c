@@ -1,8 +1,8 @@
-/* cmd_keys.c - get, set, incr, del, keys, ping: one request each, and what of its reply goes where.
+/* cmd_keys.c - the commands set, incr, del, keys and ping.
  * Results go to stdout, everything said to people to stderr, so that a script can use one and show the other. */
-#include "node/client/leader_conn.h"
 #include "node/cli/cluster/ask.h"
-#include "node/cli/keys/collection.h"
+#include "node/cli/keys/condition.h"
+#include "node/cli/keys/fence.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/namespace.h"
 #include "node/cli/base/payload.h"
@@ -13,78 +13,43 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* ---- Output ---- */
+/* The cluster has no command that deletes a key depending on its version. */
+#define DELETE_IF_VERSION                                                                                              \
+    "local row = redis.call('VGET', KEYS[1]) "                                                                         \
+    "return row and row[3] == tonumber(ARGV[1]) and redis.call('DEL', KEYS[1]) or 0"
 
-static enum ctl_exit no(const char *why, const char *key)
-{
-    return ctl_say(CTL_NO, "%s: '%s'", why, key);
-}
-
-/* ---- get ---- */
-
-static enum ctl_exit print_value(const struct ctl *ctl, const struct resp_value *value)
-{
-    const char *key = namespace_strip_text(ctl->argv[0]);
-    if (ctl->options->json)
-        return ctl_print_json(json_pack("{s:o, s:o}", "key", ctl_json_bytes(key, strlen(key)), "value",
-                                        ctl_json_bytes(value->bytes, value->len)));
-    fwrite(value->bytes, 1, value->len, stdout);
-    if (!option_given(ctl->options, "raw"))
-        putchar('\n');
-    return CTL_OK;
-}
-
-static enum ctl_exit cmd_get(struct ctl *ctl)
-{
-    ctl->argv[0] = namespace_key(ctl->argv[0]);
-    const char *const argv[] = {"GET", ctl->argv[0]};
-    struct resp_value *reply;
-    enum ctl_exit status = ctl_call(ctl, false, 2, argv, NULL, &reply);
-    if (status != CTL_OK)
-        return status;
-    if (leader_conn_reply_is(reply, "WRONGTYPE")) {
-        resp_value_free(reply);
-        if (option_given(ctl->options, "raw"))
-            return ctl_say(CTL_REFUSED, "WRONGTYPE --raw requires a string, but key '%s' has another type: omit --raw",
-                           ctl->argv[0]);
-        status = collection_print(ctl, ctl->argv[0]);
-        return status == CTL_NO ? no("no such key", ctl->argv[0]) : status;
-    }
-    if ((status = ctl_reply(&reply)) != CTL_OK)
-        return status;
-    if (reply->type == RESP_NIL)
-        status = no("no such key", ctl->argv[0]);
-    else if (reply->type == RESP_BULK)
-        status = print_value(ctl, reply);
-    else
-        status = ctl_surprised();
-    resp_value_free(reply);
-    return status;
-}
+#define SET_ARGS_MAX 9
 
 /* ---- set ---- */
 
-static enum ctl_exit judge_set(const struct ctl *ctl, const struct resp_value *reply)
+static bool reports_version(const struct ctl *ctl)
 {
-    bool done = reply->type == RESP_SIMPLE || reply->type == RESP_INT; /* VSET answers the version. */
-    if (done && ctl->options->json)
-        return ctl_print_json(json_pack("{s:b}", "set", 1));
-    if (done) {
-        puts("OK");
-        return CTL_OK;
-    }
-    if (reply->type != RESP_NIL)
-        return ctl_surprised();
-    return no(option_given(ctl->options, "nx") ? "not set because the key already exists"
-                                               : "not set because the key does not exist",
-              ctl->argv[0]);
+    return option_given(ctl->options, "with-version") || condition_is_given(ctl);
 }
 
-static enum ctl_exit set_value(const struct ctl *ctl, const char *value, size_t len)
+/* VSET returns the new version. */
+static enum ctl_exit judge_set(const struct ctl *ctl, const struct resp_value *reply, struct condition condition)
 {
+    if (reply->type == RESP_NIL && condition.word != NULL)
+        return CTL_NO;
+    if (reply->type != RESP_INT && (reply->type != RESP_SIMPLE || reports_version(ctl)))
+        return ctl_surprised();
+    if (ctl->options->json)
+        return ctl_print_json(
+            json_pack("{s:b, s:o*}", "set", 1, "version", reports_version(ctl) ? json_integer(reply->n) : NULL));
+    if (option_given(ctl->options, "with-version"))
+        printf("%" PRId64 "\n", reply->n);
+    else
+        puts("OK");
+    return CTL_OK;
+}
+
+static enum ctl_exit set_value(const struct ctl *ctl, struct condition condition, void *context)
+{
+    const struct buf *value = context;
     const char *type = option_text(ctl->options, "type");
     char ttl_ms[24];
-    const char *argv[8] = {type != NULL ? "VSET" : "SET", ctl->argv[0], value};
+    const char *argv[SET_ARGS_MAX] = {type != NULL || reports_version(ctl) ? "VSET" : "SET", ctl->argv[0], value->text};
     int argc = 3;
     if (type != NULL) {
         argv[argc++] = "TYPE";
@@ -94,60 +59,109 @@ static enum ctl_exit set_value(const struct ctl *ctl, const char *value, size_t 
     if (option_given(ctl->options, "ttl")) {
         argv[argc++] = "PX";
         argv[argc++] = ttl_ms;
+    } else if (option_given(ctl->options, "keep-ttl")) {
+        argv[argc++] = "KEEPTTL";
     }
-    if (option_given(ctl->options, "nx") || option_given(ctl->options, "xx"))
-        argv[argc++] = option_given(ctl->options, "nx") ? "NX" : "XX";
-    size_t lens[8];
+    if (condition.word != NULL)
+        argv[argc++] = condition.word;
+    if (condition.operand != NULL)
+        argv[argc++] = condition.operand;
+    size_t lens[SET_ARGS_MAX];
     for (int i = 0; i < argc; i++)
-        lens[i] = i == 2 ? len : strlen(argv[i]);
+        lens[i] = i == 2 ? value->len : strlen(argv[i]);
     struct resp_value *reply;
-    enum ctl_exit status = ctl_ask(ctl, true, argc, argv, lens, &reply);
+    enum ctl_exit status = fence_ask(ctl, true, argc, argv, lens, &reply);
     if (status != CTL_OK)
         return status;
-    status = judge_set(ctl, reply);
+    status = judge_set(ctl, reply, condition);
     resp_value_free(reply);
     return status;
 }
 
 static enum ctl_exit cmd_set(struct ctl *ctl)
 {
-    if (option_given(ctl->options, "nx") && option_given(ctl->options, "xx"))
-        return ctl_say(CTL_USAGE, "--nx and --xx cannot be used together");
+    if (condition_check(ctl) != CTL_OK || fence_check(ctl) != CTL_OK)
+        return CTL_USAGE;
+    if (option_given(ctl->options, "ttl") && option_given(ctl->options, "keep-ttl"))
+        return ctl_say(CTL_USAGE, "--ttl and --keep-ttl cannot be used together");
     ctl->argv[0] = namespace_key(ctl->argv[0]);
     struct buf input = {0};
     enum ctl_exit status = payload_read(ctl, ctl->argv[1], &input);
     if (status == CTL_OK)
-        status = set_value(ctl, input.text, input.len);
+        status = condition_write(ctl, set_value, &input);
     buf_release(&input);
     return status;
 }
 
 /* ---- incr, del ---- */
 
+/* Sends a write whose reply is an integer. */
+static enum ctl_exit write_integer(const struct ctl *ctl, int argc, const char *const *argv, int64_t *ret)
+{
+    struct resp_value *reply;
+    enum ctl_exit status = fence_ask(ctl, true, argc, argv, NULL, &reply);
+    if (status != CTL_OK)
+        return status;
+    *ret = reply->n;
+    status = reply->type == RESP_INT ? CTL_OK : ctl_surprised();
+    resp_value_free(reply);
+    return status;
+}
+
 static enum ctl_exit cmd_incr(struct ctl *ctl)
 {
     const char *by = ctl->argc > 1 ? ctl->argv[1] : "1";
     const char *const argv[] = {"INCRBY", namespace_key(ctl->argv[0]), by};
-    return show_write(ctl, 3, argv, "value", &(int64_t){0});
+    int64_t value = 0;
+    enum ctl_exit status = fence_check(ctl);
+    if (status == CTL_OK)
+        status = write_integer(ctl, 3, argv, &value);
+    return status == CTL_OK ? show_integer(ctl, "value", value) : status;
 }
 
-static enum ctl_exit cmd_del(struct ctl *ctl)
+static enum ctl_exit delete_if(const struct ctl *ctl, struct condition condition, void *unused)
 {
-    bool selects = option_given(ctl->options, "prefix") || option_given(ctl->options, "match");
-    if (ctl->argc == 0 && selects)
-        return scan_delete(ctl);
-    if (ctl->argc == 0 || selects || option_given(ctl->options, "dry-run"))
-        return ctl_usage(ctl->command, NULL);
+    const char *const by_value[] = {"DELIFEQ", ctl->argv[0], condition.operand};
+    const char *const by_version[] = {"EVAL", (DELETE_IF_VERSION), "1", ctl->argv[0], condition.operand};
+    int64_t n = 0;
+    (void)unused;
+    enum ctl_exit status = strcmp(condition.word, "IFEQ") == 0 ? write_integer(ctl, 3, by_value, &n)
+                                                               : write_integer(ctl, 5, by_version, &n);
+    if (status != CTL_OK)
+        return status;
+    return n > 0 ? show_integer(ctl, "deleted", n) : CTL_NO;
+}
+
+static enum ctl_exit delete_keys(const struct ctl *ctl)
+{
     const char **argv = malloc(((size_t)ctl->argc + 1) * sizeof *argv);
     int64_t n = 0;
     if (argv == NULL)
         return ctl_failed(ctl, CLIENT_ENOMEM);
     argv[0] = "DEL";
     for (int i = 0; i < ctl->argc; i++)
-        argv[i + 1] = ctl->argv[i] = namespace_key(ctl->argv[i]);
-    enum ctl_exit status = show_write(ctl, ctl->argc + 1, argv, "deleted", &n);
+        argv[i + 1] = ctl->argv[i];
+    enum ctl_exit status = write_integer(ctl, ctl->argc + 1, argv, &n);
     free(argv);
-    return status == CTL_OK && n == 0 ? no("no such key", ctl->argv[0]) : status;
+    if (status == CTL_OK)
+        status = show_integer(ctl, "deleted", n);
+    return status == CTL_OK && n == 0 ? ctl_say(CTL_NO, "no such key: '%s'", ctl->argv[0]) : status;
+}
+
+static enum ctl_exit cmd_del(struct ctl *ctl)
+{
+    bool selects = option_given(ctl->options, "prefix") || option_given(ctl->options, "match");
+    if (condition_check(ctl) != CTL_OK || fence_check(ctl) != CTL_OK)
+        return CTL_USAGE;
+    if (condition_is_given(ctl) && ctl->argc != 1)
+        return ctl_say(CTL_USAGE, "--if-value and --if-version need exactly one KEY");
+    if (ctl->argc == 0 && selects)
+        return scan_delete(ctl);
+    if (ctl->argc == 0 || selects || option_given(ctl->options, "dry-run"))
+        return ctl_usage(ctl->command, NULL);
+    for (int i = 0; i < ctl->argc; i++)
+        ctl->argv[i] = namespace_key(ctl->argv[i]);
+    return condition_is_given(ctl) ? condition_write(ctl, delete_if, NULL) : delete_keys(ctl);
 }
 
 /* ---- keys ---- */
@@ -218,45 +232,41 @@ const struct ctl_command set_command = {
     .options = OPTIONS(
         OPTION_TTL("Expire the key after TIME, such as 30, 500ms, 10m, 2h or 7d (default: never)."),
         OPTION_TYPE_AND_JSON("the value"),
-        {"nx", .help = "Set the key only if it does not exist."},
-        {"xx", .help = "Set the key only if it exists."},
-        OPTION_DATABASE, OPTION_NAMESPACE),
+        {"keep-ttl", .help = "Keep the key's TTL. An ephemeral key also keeps its session."},
+        {"if-absent", CONDITION_ROW, .help = "Write only if the key does not exist."},
+        {"if-present", CONDITION_ROW, .help = "Write only if the key exists."},
+        {"if-version", "N", OPTION_INTEGER, 0, INT64_MAX, CONDITION_ROW, .expected = "a version, or 0",
+         .help = "Write only if the key has version N, which 'holdfast get --with-version' prints. A missing key has "
+                 "version 0."},
+        OPTION_IF_VALUE,
+        OPTION_IF_TYPE("the value of --type, or raw"),
+        {"with-version", .help = "Print the key's new version instead of 'OK'."},
+        {"nx", .help = "Like --if-absent, but with exit status 1, and without a retry during a failover."},
+        {"xx", .help = "Like --if-present, with the same differences."},
+        OPTION_FENCED, OPTION_DATABASE, OPTION_NAMESPACE),
     .help = {
         .summary = "Set a key to a value",
-        .details = "If VALUE is '-', the value is read from standard input, byte for byte. Without --ttl the key "
-                   "does not expire, and an existing TTL is removed.\n"
+        .details = "If VALUE is '-', the value is read from standard input, byte for byte. Without --ttl or "
+                   "--keep-ttl, the key does not expire, and an existing TTL is removed.\n"
                    "Values are stored as text. Without --type, the Lua module infers the type from the text: it "
-                   "reads 2.1 as a number and 1.10 as a string.",
+                   "reads 2.1 as a number and 1.10 as a string.\n"
+                   "An --if option makes the command an atomic compare-and-set. With such an option or --fenced, the "
+                   "write is retried during a failover, and applied exactly once. With an --if option or "
+                   "--with-version, the JSON output has the new 'version'.",
         .examples = "holdfast set greeting hello\n"
-                    "holdfast set cache:report ready --ttl 10m --nx\n"
+                    "holdfast set cache:report ready --ttl 10m --if-absent\n"
+                    "holdfast set cache:report sent --if-value ready --keep-ttl --with-version\n"
+                    "holdfast lock deploy -- holdfast set release v2 --fenced\n"
                     "printf '{\"replicas\": 3}' | holdfast set config - --json",
         .exits = "0\tThe key was set.\n"
                  "1\tThe condition of --nx or --xx was not met.\n"
-                 "5\tThe cluster rejected the write, for example because VALUE is not valid for --type."}};
-
-const struct ctl_command get_command = {
-    .name = "get", .usage = "KEY", .group = GROUP_KEYS, .run = cmd_get, .args_min = 1, .args_max = 1, .has_json = true,
-    .options = OPTIONS(
-        {"raw", .help = "Do not print a newline after the value, which must be a string."},
-        OPTION_DATABASE, OPTION_NAMESPACE),
-    .help = {
-        .summary = "Print the value of a key",
-        .details = "A file or pipe gets a string byte for byte; a terminal shows its control characters as \\xNN. "
-                   "Other types are printed with one line for each element of a list, "
-                   "member of a set, field and value of a hash, member and score of a sorted set, or ID, fields and "
-                   "values of a stream entry. Tabs separate the strings of a line, and control characters appear as "
-                   "\\xNN.\n"
-                   "For these types, the JSON output has 'key', 'type' and 'value' as in 'holdfast export'; a "
-                   "stream has only its entries. Use 'holdfast export' for a value that is too large for one reply.",
-        .examples = "holdfast get greeting\n"
-                    "holdfast get config --raw > config.json",
-        .exits = "0\tThe value was printed.\n"
-                 "1\tThe key does not exist. Nothing is printed to standard output."}};
+                 "5\tThe cluster rejected the write, for example because VALUE is not valid for --type.\n"
+                 EXIT_CONFLICT "\n" EXIT_FENCED}};
 
 const struct ctl_command incr_command = {
     .name = "incr", .usage = "KEY [BY]", .group = GROUP_KEYS, .run = cmd_incr, .args_min = 1, .args_max = 2,
     .has_json = true,
-    .options = OPTIONS(OPTION_DATABASE, OPTION_NAMESPACE),
+    .options = OPTIONS(OPTION_FENCED, OPTION_DATABASE, OPTION_NAMESPACE),
     .help = {
         .summary = "Add to an integer atomically and print the result",
         .details = "BY is an integer and may be negative (default: 1). A missing key counts as 0.",
@@ -264,7 +274,8 @@ const struct ctl_command incr_command = {
                     "holdfast incr stock -5",
         .exits = "0\tThe key was incremented.\n"
                  "4\tThe outcome is unknown. The increment was applied once or not at all.\n"
-                 "5\tThe cluster rejected the write, for example because the value is not an integer."}};
+                 "5\tThe cluster rejected the write, for example because the value is not an integer.\n"
+                 EXIT_FENCED}};
 
 const struct ctl_command keys_command = {
     .name = "keys", .usage = "[PATTERN]", .group = GROUP_KEYS, .run = cmd_keys, .args_max = 1, .has_json = true,
@@ -285,16 +296,26 @@ const struct ctl_command del_command = {
         OPTION_PREFIX_AND_MATCH,
         {"yes", .letter = 'y', .help = "Do not ask for confirmation."},
         {"dry-run", .help = "Only count the keys that --prefix or --match selects."},
-        OPTION_DATABASE, OPTION_NAMESPACE),
+        {"if-version", "N", OPTION_INTEGER, 1, INT64_MAX, CONDITION_ROW,
+         .help = "Write only if the key has version N, which 'holdfast get --with-version' prints."},
+        OPTION_IF_VALUE,
+        OPTION_IF_TYPE("raw"),
+        OPTION_FENCED, OPTION_DATABASE, OPTION_NAMESPACE),
     .help = {
         .summary = "Delete keys and print how many were deleted",
         .details = "With --prefix or --match, the command first counts the matching keys. It then deletes them in "
                    "batches of up to 500, so the deletion is not atomic. On a terminal it asks for confirmation. In "
-                   "a script it does not ask, but requires --yes if the selection could be every key.",
+                   "a script it does not ask, but requires --yes if the selection could be every key. With --fenced, "
+                   "the deletion stops at the first batch after the lock is lost.\n"
+                   "An --if option needs a single KEY that holds a string. The comparison and the deletion are "
+                   "atomic, and happen exactly once through a failover. --if-version and --if-type need the "
+                   "permission to run EVAL.",
         .examples = "holdfast del builds stock\n"
+                    "holdfast del release --if-value v2\n"
                     "holdfast del --prefix cache: --dry-run",
         .exits = "0\tAt least one key was deleted, or would be with --dry-run.\n"
-                 "1\tNo key matched, or you declined the confirmation."}};
+                 "1\tNo key matched, or you declined the confirmation.\n"
+                 EXIT_CONFLICT "\n" EXIT_FENCED}};
 
 const struct ctl_command ping_command = {
     .name = "ping", .usage = "", .group = GROUP_MONITORING, .run = cmd_ping, .timeout_ms = QUICK_TIMEOUT_MS,

@@ -37,12 +37,16 @@ static enum ctl_exit read_type(const struct ctl *ctl, const char *key, enum valu
     return status;
 }
 
-static enum ctl_exit read_value(const struct ctl *ctl, const char *key, struct record *r)
+enum ctl_exit collection_read(const struct ctl *ctl, struct bytes key, enum value_type type, struct record *r)
 {
-    struct reader reader = readers[r->type];
+    struct reader reader = readers[type];
     struct resp_value *reply;
-    reader.argv[1] = key;
-    enum ctl_exit status = ctl_ask(ctl, false, reader.argc, reader.argv, NULL, &reply);
+    size_t lens[WORDS_MAX];
+    reader.argv[1] = (const char *)key.base;
+    for (int i = 0; i < reader.argc; i++)
+        lens[i] = i == 1 ? key.len : strlen(reader.argv[i]);
+    record_begin(r, 0, namespace_strip(key), type, 0);
+    enum ctl_exit status = ctl_ask(ctl, false, reader.argc, reader.argv, lens, &reply);
     if (status != CTL_OK)
         return status;
     if (reply->type != RESP_ARRAY)
@@ -57,20 +61,24 @@ static enum ctl_exit read_value(const struct ctl *ctl, const char *key, struct r
     return r->pieces.failed ? ctl_failed(ctl, CLIENT_ENOMEM) : status;
 }
 
-/* One line for each element, pair or entry, with tabs between its strings. */
-static void print_lines(const struct record *r)
+size_t collection_first_line(const struct record *r)
+{
+    size_t at = 0;
+    pieces_next(&r->pieces, &at, &(struct bytes){0}); /* The key. */
+    return at;
+}
+
+void collection_print_line(const struct record *r, size_t *at)
 {
     struct bytes piece;
     enum stream_item item;
-    size_t at = 0;
-    pieces_next(&r->pieces, &at, &piece); /* The key. */
-    for (size_t end = at; record_next_unit(r, &end) > 0;) {
-        if (r->type == VALUE_STREAM)
-            record_next_item(r, &at, &item, &(size_t){0});
-        while (at < end && pieces_next(&r->pieces, &at, &piece)) {
-            show_key((const char *)piece.base, piece.len);
-            putchar(at < end ? '\t' : '\n');
-        }
+    size_t end = *at;
+    record_next_unit(r, &end);
+    if (r->type == VALUE_STREAM)
+        record_next_item(r, at, &item, &(size_t){0});
+    while (*at < end && pieces_next(&r->pieces, at, &piece)) {
+        show_key((const char *)piece.base, piece.len);
+        putchar(*at < end ? '\t' : '\n');
     }
 }
 
@@ -81,12 +89,12 @@ enum ctl_exit collection_print(const struct ctl *ctl, const char *key)
     enum ctl_exit status = read_type(ctl, key, &type);
     if (status != CTL_OK)
         return status;
-    record_begin(&r, 0, namespace_strip(bytes_of_text(key)), type, 0);
-    status = read_value(ctl, key, &r);
+    status = collection_read(ctl, bytes_of_text(key), type, &r);
     if (status == CTL_OK && ctl->options->json)
         status = ctl_print_json(json_out_key(&r));
     else if (status == CTL_OK)
-        print_lines(&r);
+        for (size_t at = collection_first_line(&r); at < r.pieces.len;)
+            collection_print_line(&r, &at);
     buf_release(&r.pieces);
     return status;
 }

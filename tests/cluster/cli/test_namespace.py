@@ -39,8 +39,9 @@ def test_the_variable_is_ignored_with_a_warning():
             return errors.count(b"warning: HOLDFAST_NAMESPACE")
 
         sh.env["HOLDFAST_NAMESPACE"] = "app"
-        same([warnings("set", "k", "v"), warnings("queue", "work", "q", "--parallel", 2, "--until-empty", "--", "true")], [1, 1])
-        for words in (["get", "k", "--namespace", ""], ["keys", *INSIDE], ["ping"], ["session", "list"], ["schedule", "now"]):
+        same(warnings("set", "k", "v"), 1)
+        same(warnings("queue", "work", "q", "--parallel", 2, "--until-empty", "--", "true"), 1)
+        for words in (["get", "k", "--namespace", ""], ["keys", *INSIDE], ["ping"], ["schedule", "now"]):
             same(warnings(*words), 0)
         for words in (["status"], ["session", "list"], ["export", "-"], ["schedule", "now"]):
             sh(*words, *INSIDE, status=USAGE, error="does not accept --namespace")
@@ -50,7 +51,8 @@ def test_the_variable_is_ignored_with_a_warning():
 def test_queues_and_schedules():
     with job_cluster() as (c, sh):
         for name in (NAME, OTHER):
-            for words in ("queue put a x", "queue put b x", "queue pause a", "queue pause b", "schedule set s @yearly a"):
+            for words in ("queue put a x", "queue put b x", "queue pause a", "queue pause b",
+                          "schedule set s @yearly a"):
                 sh(*words.split(), "--namespace", name)
         same(lua(c, "print(state.schedule('s').get().queue, state.due('d', 86400 * 365))"), "a\ttrue\n")
         sh("schedule", "due", "d", "365d", *INSIDE, status=NO)
@@ -70,7 +72,8 @@ def test_workflows():
             same(sh("workflow", "start", "w", "1", "--namespace", name), "w:1\n")
             sh("workflow", "cancel", "w:1", "--namespace", name)
         for words in ([], ["w:"], ["--recent"]):
-            same([(run["name"], run["queue"]) for run in sh.json("workflow", "list", *words, *INSIDE)], [("w:1", "w")])
+            runs = sh.json("workflow", "list", *words, *INSIDE)
+            same([(run["name"], run["queue"]) for run in runs], [("w:1", "w")])
         same(sh("workflow", "retry", "--state", "canceled", *INSIDE), "1\n")
         node = c.nodes[0]
         token = node.call("WORKFLOW", "START", NAME + ":-run", node.call("SESSION", "OPEN", "TTL", 600000))[5]
