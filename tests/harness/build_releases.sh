@@ -18,6 +18,7 @@ build() {
     cmake --build "$dir" --target "$@"
 }
 
+build 0.4 6ecbb5a3 holdfastd holdfast state_core
 build 0.3 a0dd213 holdfastd holdfast state_core
 if [ "$(uname -m)" != x86_64 ]; then
     echo "skip releases 0.1 and 0.2: they build only on x86-64"
