@@ -11,6 +11,9 @@ enum feature_level {
      * owners, permission checks for waiters and listings, reworded errors in scripts, LOCK EXTEND and ephemeral
      * keys. */
     LEVEL_THIRD = 3,
-    LEVEL_FOURTH = 4, /* Version 0.4: escaped ops and flags (command.h). */
-    LEVEL_NEWEST = LEVEL_FOURTH,
+    /* Version 0.4: escaped ops and flags (command.h), the effects of scripts in the log, the limit on changes, password
+     * rotation, defined workflows and flow control. */
+    LEVEL_FOURTH = 4,
+    LEVEL_FIFTH = 5, /* Version 0.5, which is not released. New replicated behavior belongs here. */
+    LEVEL_NEWEST = LEVEL_FIFTH,
 };

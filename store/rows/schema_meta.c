@@ -42,8 +42,14 @@ static const struct meta_number {
     {"waits_hash", offsetof(struct meta, totals[SPACE_WAITS].hash)},
 };
 #define META_NUMBERS (sizeof meta_numbers / sizeof meta_numbers[0])
-static const size_t meta_numbers_by_version[SCHEMA_VERSION_NEWEST + 1] = {
-    0, 7, 15, META_NUMBERS, META_NUMBERS, META_NUMBERS, META_NUMBERS, META_NUMBERS};
+
+/* How many of them a file of this version has. Returns 0 for an unknown version. */
+static size_t meta_numbers_of(int64_t version)
+{
+    if (version < SCHEMA_VERSION_OLDEST || version > SCHEMA_VERSION_NEWEST)
+        return 0;
+    return version == 1 ? 7 : version == 2 ? 15 : META_NUMBERS;
+}
 
 /* With several databases: where they are, and of each space of them its total. In the file it is one value. */
 #define META_DATABASES (1 + 3 * (DATABASES - 1))
@@ -184,7 +190,7 @@ int schema_meta_load(sqlite3 *db, struct meta *ret)
         rc = schema_err(step);
     sqlite3_finalize(stmt);
     bool databases = version >= SCHEMA_VERSION_DATABASES;
-    n = meta_numbers_by_version[version >= 0 && version <= SCHEMA_VERSION_NEWEST ? version : 0];
+    n = meta_numbers_of(version);
     if (rc == 0 &&
         (n == 0 || found != n + 2 + databases || databases != (m.databases != 0) || digest != meta_digest(&m, n)))
         rc = STORE_ECORRUPT;

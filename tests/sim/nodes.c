@@ -457,8 +457,9 @@ static bool is_upgraded_for_jobs(void)
 static unsigned level_max_of(const struct sim_node *n)
 {
     bool is_first_start = n->level_max == 0 && n->join == NULL;
-    /* A quarter of the runs begin at level 3 where the others begin at the newest level. */
-    unsigned recent = world.seed / 3 % 4 == 1 && is_first_start ? LEVEL_THIRD : LEVEL_NEWEST;
+    /* Half of the runs begin at the level of a recent release, where the others begin at the newest level. */
+    static const unsigned first_levels[4] = {LEVEL_NEWEST, LEVEL_THIRD, LEVEL_NEWEST, LEVEL_FOURTH};
+    unsigned recent = is_first_start ? first_levels[world.seed / 3 % 4] : LEVEL_NEWEST;
     if (profile.jobs)
         return is_upgraded_for_jobs() && is_first_start ? LEVEL_FIRST : recent;
     bool is_old = world.seed % 3 == 2 || (world.seed % 3 == 1 && is_first_start);

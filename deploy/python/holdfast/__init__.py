@@ -11,7 +11,7 @@ from ._values import as_bytes, as_dict
 from ._workers import Counts
 from ._workflows import Definition, Run, RunInfo
 
-__version__ = "0.4.0"  # Must equal lua/state/version.lua.
+__version__ = "0.5.0"  # Must equal lua/state/version.lua.
 
 __all__ = [
     "Canceled", "Client", "CommandError", "Counts", "Definition", "Denied", "Error", "Failed", "Job", "JobInfo", "Lock",

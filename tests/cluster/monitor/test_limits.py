@@ -1,6 +1,7 @@
 """Cluster-wide limits give a warning before they run out, and unused queues are reclaimed."""
 import cli
 from cluster import Cluster, expect, wait_for
+from levels import wait_level
 from wire import ReplyError
 
 
@@ -27,7 +28,7 @@ def test_status_warns_at_80_percent():
 def test_unused_queues_are_reclaimed_and_others_stay():
     with Cluster() as c:
         node = c.wait_leader()
-        wait_for(lambda: node.info()["feature_level"] == "4", 20, "level 4")
+        wait_level(c)
         kept = ["PUT waiting x", "PUT finished x ID a", "CANCEL finished a", "PAUSE paused",
                 "CONFIG configured ATTEMPTS 9"]
         used_once = [step % i for i in range(9996) for step in ("PUT q%d x ID a", "CANCEL q%d a", "REMOVE q%d a")]
