@@ -2,6 +2,7 @@
 #include "node/client/channel.h"
 #include "node/cli/process/hold.h"
 #include "node/cli/process/stop_request.h"
+#include "node/cli/base/namespace.h"
 #include "node/cli/base/operator.h"
 #include "node/cli/base/patience.h"
 #include "node/cli/base/show.h"
@@ -178,6 +179,7 @@ static enum ctl_exit run_under_lock(struct ctl *ctl)
         return ctl_say(CTL_USAGE, "--shared and --permits cannot be used together");
     if (option_given(ctl->options, "reason"))
         return ctl_say(CTL_USAGE, "--reason applies only to 'holdfast lock break'");
+    ctl->argv[0] = namespace_name(ctl->argv[0]);
     if (asprintf(&name_variable, "HOLDFAST_LOCK=%s", ctl->argv[0]) < 0)
         return ctl_say(CTL_LOCK_FAILED, "out of memory");
     struct hold h = {&kind, ctl->argv[0], (char *[]){g.token_variable, name_variable, NULL}, &g};
@@ -190,21 +192,23 @@ static enum ctl_exit run_under_lock(struct ctl *ctl)
 
 static enum ctl_exit lock_list(struct ctl *ctl)
 {
-    const char *const argv[] = {"LOCK", "LIST", "MATCH", ctl->argc > 1 ? ctl->argv[1] : "*"};
+    const char *const argv[] = {"LOCK", "LIST", "MATCH", namespace_pattern("", ctl->argc > 1 ? ctl->argv[1] : "*")};
     return show_listing(ctl, 4, argv, "no locks are held");
 }
 
 static enum ctl_exit lock_info(struct ctl *ctl)
 {
-    const char *const argv[] = {"LOCK", "INFO", ctl->argv[1]};
+    const char *name = namespace_name(ctl->argv[1]);
+    const char *const argv[] = {"LOCK", "INFO", name};
     struct resp_value *reply;
     enum ctl_exit status = ctl_ask(ctl, false, 3, argv, NULL, &reply);
     if (status != CTL_OK)
         return status;
     if (reply->type == RESP_NIL) {
-        ctl_say(CTL_OK, "lock '%s' is free", ctl->argv[1]);
+        ctl_say(CTL_OK, "lock '%s' is free", name);
         status = CTL_NO;
     } else {
+        namespace_strip_field(reply, "name");
         status = show_map(ctl, reply);
     }
     resp_value_free(reply);
@@ -215,7 +219,7 @@ static enum ctl_exit lock_break(struct ctl *ctl)
 {
     operator_sign(ctl->client);
     const char *reason = option_text(ctl->options, "reason");
-    const char *const argv[] = {"LOCK", "BREAK", ctl->argv[1], "REASON", reason};
+    const char *const argv[] = {"LOCK", "BREAK", namespace_name(ctl->argv[1]), "REASON", reason};
     int64_t n = 0;
     enum ctl_exit status = show_write(ctl, reason != NULL ? 5 : 3, argv, "broken", &n);
     return status == CTL_OK && n == 0 ? CTL_NO : status;
@@ -260,7 +264,7 @@ static enum ctl_exit cmd_lock(struct ctl *ctl)
 
 // clang-format off
 static const struct ctl_verb list_verb = {
-    .name = "list", .usage = "[PATTERN]", .args_max = 1, .run = lock_list,
+    .name = "list", .usage = "[PATTERN]", .args_max = 1, .run = lock_list, .options = OPTIONS(OPTION_NAMESPACE),
     .help = {
         .summary = "List the locks that are held",
         .details = "PATTERN is a glob pattern for the names (default: all locks).",
@@ -269,6 +273,7 @@ static const struct ctl_verb list_verb = {
 
 static const struct ctl_verb info_verb = {
     .name = "info", .usage = "NAME", .args_min = 1, .args_max = 1, .run = lock_info,
+    .options = OPTIONS(OPTION_NAMESPACE),
     .help = {
         .summary = "Show the holders and waiters of a lock",
         .details = "Times are in milliseconds. A 'left' of -1 means that the hold has no time limit.",
@@ -278,7 +283,7 @@ static const struct ctl_verb info_verb = {
 
 static const struct ctl_verb break_verb = {
     .name = "break", .usage = "NAME [--reason TEXT]", .args_min = 1, .args_max = 1, .run = lock_break,
-    .options = OPTIONS({"reason", "TEXT", .help = "Record TEXT in the nodes' logs."}),
+    .options = OPTIONS({"reason", "TEXT", .help = "Record TEXT in the nodes' logs."}, OPTION_NAMESPACE),
     .help = {
         .summary = "Release a lock by force",
         .details = "Removes all holders of the lock, and prints how many there were. A holder may keep working "
@@ -298,13 +303,14 @@ const struct ctl_command lock_command = {
                  "(default: 30 s)."},
         {"shared", .help = "Acquire the lock in shared mode (default: exclusive)."},
         {"permits", "N/M", .is_valid = are_permits, .expected = "N/M with N from 1 to M, such as 1/4",
-         .help = "Use the lock as a semaphore, and acquire N of its M permits."}),
+         .help = "Use the lock as a semaphore, and acquire N of its M permits."},
+        OPTION_NAMESPACE),
     .help = {
         .summary = "Run a command under a lock, or inspect and break locks",
         .details = "Acquires the lock NAME, runs COMMAND, and releases the lock when COMMAND exits. COMMAND "
-                   "receives the lock's name in HOLDFAST_LOCK and its fencing token in HOLDFAST_TOKEN. Signals are "
-                   "forwarded to COMMAND. If holdfast is terminated while it waits for the lock, it leaves the wait "
-                   "queue.\n"
+                   "receives the lock's full name, with any namespace, in HOLDFAST_LOCK and its fencing token in "
+                   "HOLDFAST_TOKEN. Signals are forwarded to COMMAND. If holdfast is terminated while it waits for "
+                   "the lock, it leaves the wait queue.\n"
                    "The lock belongs to a session that holdfast renews in the background. If the session cannot be "
                    "renewed, COMMAND receives SIGTERM, and then SIGKILL before the session's TTL expires. COMMAND "
                    "therefore stops before another client can acquire the lock. If the lock is broken or the session "

@@ -1,5 +1,6 @@
 """`holdfast lock`: grants that are learned late, and what happens to the command and its status when the lock is lost."""
 import contextlib
+import json
 import os
 import signal
 import subprocess
@@ -126,9 +127,23 @@ def test_a_release_without_a_reply():
         node = c.nodes[0]
         with losing_reply(node, b"RELEASE") as relay:
             expect(cli.holdfast(c, "--nodes", relay.nodes, "lock", "l", "--", "true") == "", "a retried release was taken for a loss")
-        held = cli.begin(c, "--timeout", "1s", "lock", "l", "--ttl", "1h", "--wait", "1m", "--", "sh", "-c", "echo; cat; exit 3",
+        held = cli.begin(c, "--timeout", "%ds" % (3 * PATIENCE), "lock", "l", "--ttl", "1h", "--wait", "1m", "--", "sh", "-c", "echo; cat; exit 3",
                          stdin=subprocess.PIPE, stderr=subprocess.PIPE)
         held.stdout.readline()
         node.kill()
         said = held.communicate(timeout=60 * PATIENCE)[1]
         expect(held.returncode == 3 and "did not confirm" in said, "it exited with %d: %s", held.returncode, said)
+
+
+def test_namespaces():
+    script = 'echo $HOLDFAST_LOCK; for verb in list "info l" "break l"; do "$0" -o json lock $verb --namespace "a*"; done'
+    with Cluster(1) as c:
+        node = c.nodes[0]
+        session = node.call("SESSION", "OPEN", "TTL", 600000)
+        for name in ("l", "ab:l"):
+            node.call("LOCK", "ACQUIRE", name, session)
+        full, listed, info, broken = cli.holdfast(c, "lock", "l", "--namespace", "a*", "--", "sh", "-c", "trap '' TERM; " + script, HOLDFAST,
+                                                  status=LOST, stderr=subprocess.DEVNULL).splitlines()
+        shown = full, [lock["name"] for lock in json.loads(listed)], json.loads(info)["name"], json.loads(broken)
+        expect(shown == ("a*:l", ["l"], "l", {"broken": 1}), "the command saw %s", shown)
+        cli.holdfast(c, "lock", "other", "--", "true", env=dict(HOLDFAST_NAMESPACE="a"), says="HOLDFAST_NAMESPACE")
