@@ -12,7 +12,8 @@ from topics import assemble
 TOPICS = {
     "keys": ("Keys and rate limits", "read, write and watch keys, send any command, and apply a rate limit",
              "set get incr keys del call wait watch limit"),
-    "locks": ("Locks and sessions", "run a program under a lock, and inspect locks and sessions", "lock session"),
+    "locks": ("Locks and sessions", "run a program under a lock or an ephemeral key, and inspect locks and sessions",
+              "lock ephemeral session"),
     "queues": ("Job queues", "put jobs into queues, run them and inspect them", "queue"),
     "workflows": ("Workflows", "start, inspect, signal and repair the runs of workflows", "workflow"),
     "schedules": ("Schedules", "put jobs on a cron schedule, or run a task once per period", "schedule"),

@@ -17,7 +17,7 @@ enum ctl_exit {
     CTL_INPUT = 8,       /* A file, directory or source that was named cannot be used. */
     CTL_TIMED_OUT = 9,   /* A job, batch or workflow did not finish within --timeout. */
     CTL_CONFLICT = 10,   /* The condition of an --if option was not met. */
-    /* Of `holdfast lock`, which otherwise ends as its command does: */
+    /* Of `holdfast lock` and `holdfast ephemeral`, which otherwise exit as their command does: */
     CTL_LOCK_TAKEN = 121,  /* Not got in time; the command was not run. */
     CTL_LOCK_LOST = 122,   /* The lock was not held until the command ended. */
     CTL_LOCK_FAILED = 123, /* The cluster could not be asked, or refused; the command was not run. */
