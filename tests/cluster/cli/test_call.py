@@ -12,9 +12,10 @@ NIL, USAGE, UNKNOWN, REFUSED = 1, 2, 4, 5
 
 def call(nodes, *words, status=0, says=b"", stdin=b""):
     """Returns standard output. `says` must be in standard error."""
-    done = subprocess.run([HOLDFAST, "--nodes", nodes, "--timeout", "30", "call", *map(str, words)], input=stdin, capture_output=True,
-                          timeout=120 * PATIENCE, check=False)
-    expect(done.returncode == status and says in done.stderr, "call %s exited with %d: %s", words, done.returncode, done.stderr)
+    done = subprocess.run([HOLDFAST, "--nodes", nodes, "--timeout", "30", "call", *map(str, words)], input=stdin,
+                          capture_output=True, timeout=120 * PATIENCE, check=False)
+    expect(done.returncode == status and says in done.stderr,
+           "call %s exited with %d: %s", words, done.returncode, done.stderr)
     return done.stdout
 
 
@@ -42,12 +43,14 @@ def test_commands_that_once_rejects_work_and_those_that_need_a_connection_do_not
         nodes = c.addresses()
         session = int(call(nodes, "SESSION", "OPEN", "TTL", 600000))
         token = int(call(nodes, "LOCK", "ACQUIRE", "a", session))
-        for command in (f"ONCE {session} 1 SET k 1", f"GUARD a {token} GET k", "getex k", "SORT l BY store", "SORT l STORE m",
-                        "BITFIELD k GET u8 0", "CONFIG SET slowlog_max_len 5", "ACL SETUSER someone", "PUBLISH c m", "QUEUE LIST"):
+        for command in (f"ONCE {session} 1 SET k 1", f"GUARD a {token} GET k", "getex k", "SORT l BY store",
+                        "SORT l STORE m", "BITFIELD k GET u8 0", "CONFIG SET slowlog_max_len 5",
+                        "ACL SETUSER someone", "PUBLISH c m", "QUEUE LIST"):
             call(nodes, *command.split())
-        for command, advice in (("MULTI", b"EVAL"), ("subscribe c", b"holdfast watch"), ("SELECT 1", b"--database"),
-                                ("CLIENT REPLY OFF", b"Redis client"), ("LOCK ACQUIRE b -", b"holdfast lock"),
-                                (f"GUARD a {token} VSET k v SESSION -", b"SESSION OPEN")):
+        rejected = {"MULTI": b"EVAL", "subscribe c": b"holdfast watch", "SELECT 1": b"--database",
+                    "CLIENT REPLY OFF": b"Redis client", "LOCK ACQUIRE b -": b"holdfast lock",
+                    f"GUARD a {token} VSET k v SESSION -": b"SESSION OPEN"}
+        for command, advice in rejected.items():
             call(nodes, *command.split(), status=USAGE, says=advice)
         same(len(c.nodes[0].call("SESSION", "LIST")), 1)
 
@@ -55,8 +58,10 @@ def test_commands_that_once_rejects_work_and_those_that_need_a_connection_do_not
 def test_a_write_whose_reply_is_lost_is_applied_once():
     with Cluster(1) as c:
         node = c.nodes[0]
-        for marker, command, output in ((b"a", ["INCR", "a"], b"1\n"), (b"b", ["EVAL", "return redis.call('INCR', KEYS[1])", 1, "b"], b"1\n"),
-                                        (b"c", ["RPUSH", "c", "x"], b"1\n"), (b"c", ["BLPOP", "c", 1], b"c\nx\n")):
+        for marker, command, output in ((b"a", ["INCR", "a"], b"1\n"),
+                                        (b"b", ["EVAL", "return redis.call('INCR', KEYS[1])", 1, "b"], b"1\n"),
+                                        (b"c", ["RPUSH", "c", "x"], b"1\n"),
+                                        (b"c", ["BLPOP", "c", 1], b"c\nx\n")):
             with losing_reply(node, marker) as relay:
                 same(call(relay.nodes, *command), output)
         with losing_reply(node, b"slowlog_max_len") as relay:
@@ -69,7 +74,8 @@ def test_a_blocking_command_outlasts_the_timeout_and_a_failover():
 
     with Cluster() as c:
         c.wait_ready()
-        call(c.addresses(), "--timeout", "%ds" % (2 * PATIENCE), "WAITFOR", "k", "TIMEOUT", int(2500 * PATIENCE), status=NIL)
+        call(c.addresses(), "--timeout", "%ds" % (2 * PATIENCE), "WAITFOR", "k", "TIMEOUT", int(2500 * PATIENCE),
+             status=NIL)
         pop = cli.begin(c, "--timeout", 30, "call", "BLPOP", "l", 0)
         wait_for(is_blocked, 20, "BLPOP to wait")
         c.wait_leader().kill()
@@ -91,4 +97,4 @@ def test_a_user_who_may_not_run_command_info():
         login = dict(HOLDFAST_USER="app", HOLDFAST_PASSWORD="secret")
         same([cli.holdfast(c, "call", name, "n", env=login) for name in ("INCR", "GET")], ["1\n", "1\n"])
         cli.holdfast(c, "call", "DEL", "n", env=login, status=REFUSED, says="NOPERM")
-        cli.holdfast(c, "call", "GET", "n", env=dict(login, HOLDFAST_PASSWORD="wrong"), status=REFUSED, says="WRONGPASS")
+        cli.holdfast(c, "call", "GET", "n", env=dict(login, HOLDFAST_PASSWORD="no"), status=REFUSED, says="WRONGPASS")

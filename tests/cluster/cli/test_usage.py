@@ -45,7 +45,8 @@ def test_subcommands_slow():
         for page in command_pages():
             words = [HOLDFAST, "--nodes", "127.0.0.1:%d" % node.getsockname()[1], *page.words]
             needs_arguments = all(form.split()[1 + len(page.words):][:1] and not form.endswith("]") for form in page.usage)
-            cases = [(["--help"], 0), (["1", "-h"], 0), (["1", "--bogus"], 2)] + [([], 2)] * needs_arguments
+            first = [] if page.words == ("call",) else ["1"]  # `call` takes no option after its first argument.
+            cases = [(["--help"], 0), ([*first, "-h"], 0), ([*first, "--bogus"], 2)] + [([], 2)] * needs_arguments
             for arguments, status in cases:
                 expect(status_of(words + arguments, directory) == status, "%s %s", page.words, arguments)
             expect(not os.listdir(directory) and not select.select([node], [], [], 0)[0], "%s has done something", page.words)
