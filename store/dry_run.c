@@ -26,6 +26,13 @@ bool store_needs_dry_run(const struct store *s, struct bytes batch)
     return false;
 }
 
+bool store_may_replay(const struct store *s, struct bytes entry)
+{
+    struct batch_header h;
+    /* Without a valid header, the entry is either empty, or its replay reports the error. */
+    return batch_header_decode(entry.base, entry.len, &h) != 0 || h.level <= store_level(s);
+}
+
 int store_dry_run_begin(struct store *s)
 {
     assert(s->dry_run == NULL);
@@ -57,7 +64,7 @@ static int run(struct store *s, struct bytes batch, struct recording *recording)
     int rc = store_check_batch(s, s->applied + 1, batch, &h);
     if (rc != 0)
         return rc;
-    assert(h.level <= store_level(s)); /* A later level must keep dry runs from crossing the entry that raises it. */
+    assert(h.level <= store_level(s));
     s->dry_run->outcomes.len = 0;
     return store_run_batch(s, batch, &h, recording, &s->dry_run->outcomes, &judged);
 }

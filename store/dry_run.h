@@ -11,9 +11,11 @@
 
 /* Does the batch need a dry run before it is appended to the log? */
 bool store_needs_dry_run(const struct store *s, struct bytes batch);
+/* False if this entry of the log raises the feature level, which a dry run cannot undo. */
+bool store_may_replay(const struct store *s, struct bytes entry);
 
 int store_dry_run_begin(struct store *s);
-/* Replays the next entry of the log. */
+/* Replays the next entry of the log, for which store_may_replay() must be true. */
 int store_dry_run_replay(struct store *s, struct bytes batch);
 /* Runs a batch that has its final header, and writes its log entry of at most bytes_max bytes into the empty buffer
  * *ret. The entry is valid only directly after those that came before it in this dry run. */

@@ -98,7 +98,8 @@ static bool may_replay(const struct requests *q)
     size_t bytes = 0, len;
     const uint8_t *payload;
     for (uint64_t i = store_applied(q->store) + 1; i <= replica_last(q->replica); i++)
-        if (!replica_payload(q->replica, i, &payload, &len) || (bytes += len) > q->proposer.replay_bytes_max)
+        if (!replica_payload(q->replica, i, &payload, &len) || (bytes += len) > q->proposer.replay_bytes_max ||
+            !store_may_replay(q->store, bytes_at(payload, len)))
             return false;
     return true;
 }

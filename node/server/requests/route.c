@@ -242,7 +242,7 @@ static void forwarded(struct requests *q, uint64_t from, const uint8_t *payload,
     struct batch_header h;
     struct shortage shortage;
     if (len > LOG_ENTRY_BYTES_MAX || batch_header_decode(payload, len, &h) != 0 || h.node != from || h.seq == 0 ||
-        !batch_sound(payload, len, h.n)) {
+        h.level != 0 || !batch_sound(payload, len, h.n)) {
         q->log(q->ctx, 1, "dropped a malformed batch from a peer");
         return;
     }
