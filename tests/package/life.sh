@@ -18,6 +18,7 @@ for n in 1 2 3; do
 done
 [ "$(count)" = 1 ]
 
+old_diversions=$(dpkg-divert --list holdfast | sort)
 echo 'max_clients = 77' >>/etc/holdfast/holdfast.conf
 dpkg --force-confold -i /new/{,lua-}holdfast_*.deb
 grep 'max_clients = 77' /etc/holdfast/holdfast.conf
@@ -38,10 +39,10 @@ for lua in "${LUAS[@]}"; do
 done
 for n in 1 2 3; do stop $n; done
 
-# A downgrade leaves no diversion behind.
+# After a downgrade, the diversions are those of the old version. Versions before 0.4 have none.
 dpkg --force-confold -i /old/holdfast_*.deb
 holdfast --version
-[ -z "$(dpkg-divert --list holdfast)" ]
+[ "$(dpkg-divert --list holdfast | sort)" = "$old_diversions" ]
 dpkg --force-confold -i /new/holdfast_*.deb
 
 dpkg --remove holdfast lua-holdfast
