@@ -21,11 +21,13 @@ import urllib.request
 import cluster
 from cluster import Cluster, Node, expect, free_ports, wait_for
 from job_stock import job_holdings, stock_jobs, without
+from level_4_stock import level_4_values, write_level_4
+from releases import LEVELS
 from stock import stock_trees
 from wire import Lost, ReplyError
 
 HERE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "released")
-DIGESTS = "digests.json"  # In the archives of 0.3 and later: level_3_digests() as the release computed them.
+DIGESTS = "digests.json"  # In the archives of 0.3 and later: digests() as the release computed them.
 DAY_MS = 24 * 3600 * 1000
 YEAR_MS = 365 * DAY_MS
 MEMBERS = "1=127.0.0.1:7501"  # A cluster is known by these; where its node listens is another matter.
@@ -142,6 +144,24 @@ def level_3_digests(node: Node) -> dict[str, str]:
     return {name: hashlib.sha256(canonical(value).encode()).hexdigest() for name, value in found.items()}
 
 
+def write_levels(node: Node, level: int) -> None:
+    """Writes the kinds of data that levels 3 and later added, up to this level."""
+    if level >= 3:
+        write_level_3(node)
+    if level >= 4:
+        write_level_4(node)
+
+
+def digests(node: Node, level: int) -> dict[str, str]:
+    """Describes what write_levels() wrote. A later version may return more entries, but must not change any."""
+    return (level_3_digests(node) if level >= 3 else {}) | (level_4_values(node) if level >= 4 else {})
+
+
+def expect_digests(node: Node, level: int, expected: dict[str, str]) -> None:
+    changed = expected.items() - digests(node, level).items()
+    expect(not changed, "%s returns something else for: %s", node, sorted(name for name, _ in changed))
+
+
 def paths_of(value: typing.Any, path: str) -> typing.Iterator[str]:
     """The places of a JSON document; members of a list are one."""
     yield path
@@ -164,28 +184,32 @@ def output_of(*line: str, environment: typing.Optional[dict] = None) -> str:
     return done.stdout.decode()
 
 
-LUA = """
-local state = require "state"
-local function tell(name, value)
-  for key, part in pairs(value) do
-    if type(part) == "function" then print(name .. "." .. key) end
-  end
-end
-tell("state", state)
-local _, lock = state.lock("words")
-tell("lock", lock)
-tell("semaphore", state.semaphore("words-s", 1))
-tell("election", state.election("words-e"))
-tell("latch", state.latch("words-l", 1))
-tell("barrier", state.barrier("words-b", 1))
-tell("circuit", state.circuit("words-c"))
-tell("queue", state.queue("words-q"))
-state.transaction(function(tx) tell("tx", tx) end)
+PYTHON_NAMES = """
+import holdfast, inspect
+for name in holdfast.__all__:
+    value = getattr(holdfast, name)
+    members = {name + "." + m: getattr(value, m) for m in dir(value) if m[0] != "_"} if inspect.isclass(value) else {}
+    for path, member in {name: value, **members}.items():
+        function = member.__init__ if member is holdfast.Client else member  # Programs construct no other class.
+        if inspect.isfunction(function):
+            print(*(path + "(" + p + ")" for p in inspect.signature(function).parameters if p != "self"))
+        if not hasattr(Exception, path.split(".")[-1]):
+            print(path)
 """
 
 
+def client_words() -> typing.Set[str]:
+    """The functions of the Lua client, and the classes, members and parameters of the Python client."""
+    source = os.path.join(cluster.BUILD, "source")  # Only the build of a release has this directory.
+    top = source if os.path.isdir(source) else cluster.TOP
+    lua = output_of("lua5.4", top + "/tests/docs/lua_exports.lua", environment={
+        "LUA_PATH": "%s/lua/?.lua;%s/tests/lua/?.lua" % (top, top), "LUA_CPATH": cluster.BUILD + "/lua/?.so"})
+    python = output_of(sys.executable, "-B", "-c", PYTHON_NAMES, environment={"PYTHONPATH": top + "/deploy/python"})
+    return {"lua " + name for name in lua.split()} | {"python " + name for name in python.split()}
+
+
 def words_of(node: Node, metrics_port: int) -> typing.Set[str]:
-    """What a program can name of the version that this build is; the node has the data of write_level_3 and write_rows."""
+    """What a program can name of the version that this build is; the node has the data of write_levels and write_rows."""
     words = {"command " + c.decode().upper() for c in node.call("COMMAND", "LIST")}
     words |= {"setting " + name for name in re.findall(r"^  (?:-h, )?--([a-z-]+)", output_of(cluster.HOLDFASTD, "--help"), re.M)}
     for name, options, verbs in re.findall(r"^    ([a-z][a-z-]*)\) words='([^']*)'(?:;.*words\+=' ([^']*)')?",
@@ -200,12 +224,12 @@ def words_of(node: Node, metrics_port: int) -> typing.Set[str]:
     for command in ("status", "check", "ping", "slow", "get text", "keys", "member list", "lock list", "lock info deploy",
                     "session list", "session info %d" % session, "limit other --rate 5 --per 1s", "queue list",
                     "queue show mail", "queue show mail dead", "queue jobs mail", "workflow list", "workflow show held",
-                    "schedule list", "schedule show zoned"):
+                    "schedule list", "schedule show zoned", "queue show paced", "queue show paced flaky", "queue config paced",
+                    "queue errors paced", "workflow show release:asleep", "workflow show release:mapping",
+                    "workflow show release:undoing", "schedule show month-end", "user list", "user show shop"):
         for document in documents(output_of(cluster.HOLDFAST, "--nodes", node.address(), *command.split(), "-o", "json")):
             words |= {"json " + path for path in paths_of(document, command.split(" %d" % session)[0])}
-    lua = output_of("lua5.4", "-e", LUA, environment={
-        "HOLDFAST_NODES": node.address(), "LUA_PATH": cluster.BUILD + "/lua/?.lua;;", "LUA_CPATH": cluster.BUILD + "/lua/?.so;;"})
-    return words | {"lua " + line for line in lua.splitlines()}
+    return words | client_words()
 
 
 def alone(**settings: typing.Any) -> Cluster:
@@ -228,10 +252,10 @@ def load(node: Node, acknowledged: typing.List[int]) -> None:
         return
 
 
-def record(node: Node) -> None:
-    write_level_3(node)
+def record(node: Node, level: int) -> None:
+    write_levels(node, level)
     with open(os.path.join(node.dir, DIGESTS), "w", encoding="ascii") as f:
-        json.dump(level_3_digests(node), f)
+        json.dump(digests(node, level), f)
     write_rows(node)
 
 
@@ -239,13 +263,13 @@ def make(version: str) -> None:
     os.makedirs(os.path.join(HERE, version), exist_ok=True)
     port, = free_ports(1)
     with alone(metrics_listen="127.0.0.1:%d" % port) as c:
-        write_level_3(c.nodes[0])
+        write_levels(c.nodes[0], LEVELS[version])
         write_rows(c.nodes[0])
         with open(os.path.join(HERE, version, "words.txt"), "w", encoding="utf-8") as f:
             f.write("\n".join(sorted(words_of(c.nodes[0], port))) + "\n")
     with alone() as c:
         node = c.nodes[0]
-        record(node)
+        record(node, LEVELS[version])
         node.kill(signal.SIGTERM)
         pack(version, "stopped", node.dir)
         copy = os.path.join(c.dir, "copy")
@@ -258,7 +282,7 @@ def make(version: str) -> None:
         shutil.rmtree(node.dir)
         node.start()
         c.wait_ready()
-        record(node)
+        record(node, LEVELS[version])
         acknowledged = [0]
         thread = threading.Thread(target=load, args=(node, acknowledged))
         thread.start()

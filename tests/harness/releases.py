@@ -4,7 +4,7 @@ import os
 from cluster import BUILD, Unavailable
 
 RELEASES = os.environ.get("HOLDFAST_RELEASED", os.path.join(BUILD, "released"))
-LEVELS = {"0.1": 1, "0.2": 2, "0.3": 3}  # The highest feature level of each release.
+LEVELS = {"0.1": 1, "0.2": 2, "0.3": 3, "0.4": 4}  # The highest feature level of each release.
 
 
 def release_build(version: str) -> str:

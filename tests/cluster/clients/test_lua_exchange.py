@@ -1,4 +1,4 @@
-"""Every Lua runtime, and the clients of 0.2 and 0.3, read the values and the records of `once` that the others wrote."""
+"""Every Lua runtime, and the clients of 0.2 and later, read the values and the records of `once` that the others wrote."""
 import os
 import subprocess
 
@@ -7,7 +7,7 @@ from cluster import BUILD, PATIENCE, TOP, Cluster, expect
 from releases import release_build
 
 PROGRAM = os.path.join(TOP, "tests", "lua", "exchange.lua")
-RELEASED = {"lua5.4/0.2": "0.2", "lua5.4/0.3": "0.3"}  # exchange.lua knows the first name.
+RELEASED = {"lua5.4/0.2": "0.2", "lua5.4/0.3": "0.3", "lua5.4/0.4": "0.4"}  # exchange.lua knows the first name.
 
 
 def run(c, runtime, name, *arguments):

@@ -56,7 +56,7 @@ def test_order_holds_without_a_read_index() -> None:
 
 
 def test_order_holds_under_a_leader_of_an_older_release() -> None:
-    for version in ("0.2", "0.3"):
+    for version in ("0.2", "0.3", "0.4"):
         prefix = release_prefix(version)
         c = Cluster()
         for node in c.nodes:

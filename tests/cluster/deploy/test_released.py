@@ -7,12 +7,15 @@ import tarfile
 
 from clocks import Clock
 from cluster import expect, free_ports, wait_for
+from level_4_stock import continue_level_4
 from levels import wait_level
-from released import DIGESTS, HERE, YEAR_MS, alone, check_rows, level_3_digests, words_of, write_level_3, write_rows
+from released import DIGESTS, HERE, YEAR_MS, alone, check_rows, expect_digests, words_of, write_levels, write_rows
 from releases import LEVELS
 from replies import fields
 from sessions import open_session
 from stock import stock_trees, trees_of
+
+WITH_JOBS = [version for version, level in LEVELS.items() if level >= 3]
 
 
 def opened(version, name):
@@ -28,10 +31,11 @@ def opened(version, name):
 def check_data(node, version):
     if LEVELS[version] >= 3:
         with open(os.path.join(node.dir, DIGESTS), encoding="ascii") as f:
-            changed = json.load(f).items() - level_3_digests(node).items()
-        expect(not changed, "%s returned something else for: %s", version, sorted(name for name, _ in changed))
+            expect_digests(node, LEVELS[version], json.load(f))
         job = fields(node.call("QUEUE", "TAKE", "mail", open_session(node)))
         expect(job["id"] == b"urgent", "the next job is %s", job["id"])
+    if LEVELS[version] >= 4:
+        continue_level_4(node)
     check_rows(node)
 
 
@@ -66,22 +70,24 @@ def test_a_copy_of_the_state():
             check_data(c.nodes[0], version)
 
 
-def test_the_log_of_0_3_replays():
+def test_the_log_replays():
     """Without the state file, every entry is decoded and applied again."""
-    c = opened("0.3", "killed")
-    for path in glob.glob(c.nodes[0].dir + "/state.db*"):
-        os.remove(path)
-    with c:
-        check_data(c.nodes[0], "0.3")
+    for version in WITH_JOBS:
+        c = opened(version, "killed")
+        for path in glob.glob(c.nodes[0].dir + "/state.db*"):
+            os.remove(path)
+        with c:
+            check_data(c.nodes[0], version)
 
 
-def test_the_data_of_0_3_opens_ten_years_later():
+def test_the_data_opens_ten_years_later():
     """This also shows that the tests above do not depend on the date."""
-    c = opened("0.3", "stopped")
-    Clock(c.nodes[0]).set(10 * YEAR_MS // 1000)
-    with c:
-        wait_for(lambda: fields(c.nodes[0].call("SCHEDULE", "GET", "plain"))["total-put"], 15, "the schedule to run")
-        check_data(c.nodes[0], "0.3")
+    for version in WITH_JOBS:
+        c = opened(version, "stopped")
+        Clock(c.nodes[0]).set(10 * YEAR_MS // 1000)
+        with c:
+            wait_for(lambda: fields(c.nodes[0].call("SCHEDULE", "GET", "plain"))["total-put"], 15, "the schedule to run")
+            check_data(c.nodes[0], version)
 
 
 def test_words():
@@ -91,7 +97,7 @@ def test_words():
         with open(os.path.join(HERE, version, "words.txt"), encoding="utf-8") as f:
             then |= set(f.read().splitlines())
     with alone(metrics_listen="127.0.0.1:%d" % port) as c:
-        write_level_3(c.nodes[0])
+        write_levels(c.nodes[0], max(LEVELS.values()))
         write_rows(c.nodes[0])
         gone = sorted(then - words_of(c.nodes[0], port))
     expect(len(then) > 500 and not gone, "not known any more: %s", gone)

@@ -10,10 +10,12 @@ from functools import partial
 from cli import answer, holdfast
 from cluster import Cluster, expect, wait_for
 from job_stock import job_holdings
+from level_4_stock import continue_level_4
 from levels import NEWEST_LEVEL, NEWEST_STATE_FILE, wait_level
 from load import Load, counter
 from members import lead
-from released import check_rows, level_3_digests, write_level_3, write_rows
+from random_stock import RandomStock
+from released import check_rows, digests, expect_digests, write_levels, write_rows
 from releases import LEVELS, release_build, release_prefix
 from replies import refusal
 from short_log import SMALL, cut_log
@@ -54,19 +56,21 @@ def wait_held(node, by, level=1):
 
 
 def fill(c, version):
-    """Writes the kinds of data that this release supports. Returns the digests of the data of level 3, if any."""
+    """Writes the kinds of data that this release supports, and returns their digests."""
     if LEVELS[version] > 1:  # Version 0.1 does not report its level.
         wait_level(c, LEVELS[version])
     write_rows(c.nodes[0])
-    if LEVELS[version] < 3:
-        return None
-    write_level_3(c.nodes[0])
-    return level_3_digests(c.nodes[0])
+    write_levels(c.nodes[0], LEVELS[version])
+    return digests(c.nodes[0], LEVELS[version])
 
 
-def check_digests(c, digests):
+def check_digests(c, version, expected):
     c.wait_same_state()
-    expect(digests is None or all(level_3_digests(node) == digests for node in c.nodes), "the data of level 3 has changed")
+    for node in c.nodes:
+        expect_digests(node, LEVELS[version], expected)
+    if LEVELS[version] >= 4:
+        continue_level_4(c.nodes[0])
+        c.wait_same_state()
 
 
 def check_new_types_wait(c, new):
@@ -103,7 +107,7 @@ def check_jobs_wait(c, new):
 
 def upgrade(version, leader_first):
     with old_cluster(version) as c:
-        digests = fill(c, version)
+        expected = fill(c, version)
         with Load(c.nodes, readers=1) as load:
             for node in c.nodes:
                 expect(c.nodes[0].info().get("feature_level", "1") == str(LEVELS[version]), "it has risen beside an old node")
@@ -113,7 +117,7 @@ def upgrade(version, leader_first):
                     check_new_types_wait(c, node)
                     check_jobs_wait(c, node)
             wait_level(c)
-        check_digests(c, digests)
+        check_digests(c, version, expected)
         n_before = len(job_holdings(c.nodes[0]))
         with c.nodes[0].wire(30) as w:
             stock_trees(w)
@@ -131,7 +135,7 @@ def upgrade(version, leader_first):
 def upgrade_and_roll_back(version):
     """Any node can go back while the level is held."""
     with old_cluster(version) as c:
-        digests = fill(c, version)
+        expected = fill(c, version)
         with Load(c.nodes, readers=1) as load:
             for node in c.nodes:
                 swap(c, load, node, [], feature_level_max=LEVELS[version] if node.id == 1 else None)
@@ -139,28 +143,32 @@ def upgrade_and_roll_back(version):
                 wait_held(c.nodes[2], c.nodes[:1], LEVELS[version])
             for node, how in zip(c.nodes, (signal.SIGTERM, signal.SIGKILL, signal.SIGTERM)):
                 swap(c, load, node, release_prefix(version), how)
-        check_digests(c, digests)
+        check_digests(c, version, expected)
         check_rows(c.nodes[0])
         return "%d acknowledged, %d unknown" % load.check(counter(c))
 
 
-def test_0_3_and_this_version_replicate_to_each_other():
+def replicate_both_ways(version):
     """Each version leads once. Of its followers, one applies the log and the other installs a snapshot."""
-    old = release_prefix("0.3")
+    old, level = release_prefix(version), LEVELS[version]
     for leading, following in ((old, []), ([], old)):
-        c = Cluster(feature_level_max=3, **SMALL)
+        c = Cluster(feature_level_max=level, **SMALL)
         leader, follower, late = c.nodes
         leader.prefix, follower.prefix, late.prefix = leading, following, following
         with c:
-            wait_level(c, 3)
+            wait_level(c, level)
             late.kill()
             lead(c, leader)
-            write_level_3(follower)
+            write_levels(follower, level)
             cut_log(leader)
             late.start()
             c.wait_ready()
             c.wait_same_state()
-            expect(level_3_digests(leader) == level_3_digests(follower) == level_3_digests(late), "the nodes return different data")
+            check_digests(c, version, digests(leader if leading else follower, level))
+            if level >= 4:  # Both versions must compute the same state from unusual commands too.
+                with follower.wire(60) as w:
+                    RandomStock(w, seed=1).run(500)
+                c.wait_same_state()
             expect(all(n.info()["healings"] == "0" for n in c.nodes), "a state has differed")
 
 
@@ -249,6 +257,8 @@ def refuse_to_roll_back(version):
 def tests_of(version):
     tests = {"followers_first_from": partial(upgrade, version, False), "leader_first_from": partial(upgrade, version, True),
              "and_back_to": partial(upgrade_and_roll_back, version)}
+    if LEVELS[version] >= 3:
+        tests["replication_to_and_from"] = partial(replicate_both_ways, version)
     if LEVELS[version] < NEWEST_LEVEL:
         tests["no_way_back_to"] = partial(refuse_to_roll_back, version)
     return {"test_%s_%s" % (name, version.replace(".", "_")): test for name, test in tests.items()}

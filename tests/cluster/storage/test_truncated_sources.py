@@ -73,7 +73,7 @@ def test_released_versions_read_todays_exports():
     with Cluster(1) as c:
         c.nodes[0].call("MSET", "a", 1, "b", 2, "c", 3)
         holdfast(c, "export", "all.jsonl")
-        for version in ("0.2", "0.3"):
+        for version in ("0.2", "0.3", "0.4"):
             c.nodes[0].call("FLUSHALL")
             subprocess.run([os.path.join(release_build(version), "holdfast"), "--nodes", c.addresses(), "import",
                             "all.jsonl"],

@@ -1,0 +1,45 @@
+"""The backups, exports and bundles that the CLI of 0.4 writes stay usable."""
+import os
+import subprocess
+
+from cli import WAIT_S, holdfast
+from cluster import PATIENCE, Cluster, expect
+from level_4_stock import continue_workflows, write_level_4
+from levels import wait_level
+from logins import PASSWORD, LockedCluster
+from releases import release_build, release_prefix
+
+
+def old_holdfast(c: Cluster, *words: str, **variables: str) -> None:
+    done = subprocess.run([release_build("0.4") + "/holdfast", "--timeout", "30", *words], cwd=c.dir, check=False,
+                          env=os.environ | {"HOLDFAST_NODES": c.addresses()} | variables, capture_output=True,
+                          text=True, timeout=WAIT_S * PATIENCE)
+    expect(done.returncode == 0, "holdfast 0.4: %s", done)
+
+
+def test_a_backup_and_an_export_of_0_4_load() -> None:
+    old = Cluster(1)
+    old.nodes[0].prefix = release_prefix("0.4")
+    with old:
+        write_level_4(old.nodes[0])
+        for save, load in (("backup", "restore"), ("export", "import")):
+            old_holdfast(old, save, save)
+            with Cluster(1) as c, wait_level(c).wire(30) as w:
+                holdfast(c, load, os.path.join(old.dir, save))
+                expect(w.call("LRANGE", "effects", 0, -1) == old.nodes[0].call("LRANGE", "effects", 0, -1), "a key")
+                continue_workflows(w, w.call("SESSION", "OPEN", "TTL", 600000))
+
+
+def test_0_4_and_this_version_install_each_others_bundles() -> None:
+    """Worker hosts are upgraded last, so their CLI must also work with a cluster at the newest level."""
+    with LockedCluster(1) as c:
+        wait_level(c)
+        old_holdfast(c, "user", "add", "a", "--prefix", "a:", "--into", "users", HOLDFAST_PASSWORD=PASSWORD)
+        holdfast(c, "user", "add", "b", "--prefix", "b:", "--into", "users", env={"HOLDFAST_PASSWORD": PASSWORD})
+        holdfast(c, "setup", "install", "users/a.bundle", "--into", "a")
+        old_holdfast(c, "setup", "install", "users/b.bundle", "--into", "b")
+        for user in "ab":
+            profile = {"HOLDFAST_PROFILE": os.path.join(c.dir, user, "client.conf")}
+            old_holdfast(c, "set", user + ":key", "stored", **profile)
+            holdfast(c, "get", user + ":key", env=profile, says="stored")
+        old_holdfast(c, "check", HOLDFAST_PASSWORD=PASSWORD)
