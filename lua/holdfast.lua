@@ -23,6 +23,21 @@
 -- code. If the error is not a string, it is also the fourth result. Ctrl-C is never turned into a result: these three functions release the lock and raise the interrupt again.
 -- Lua's limit on nested protected calls lets them nest about 60 levels deep.
 --
+-- ### Failures of your functions
+--
+-- Jobs, steps, workflows, `once`, `cached` and circuit breakers use one rule, in every Lua. Your function has failed if it:
+--
+-- - raises an error;
+-- - returns `nil, message` or `false, message`, or the results of a failed call of this module;
+-- - ends with `return os.execute(...)`, and the command fails;
+-- - returns a table with `success = false` and a numeric `exit_code`, as Sloth Runner's `exec.run` does for a failed command.
+--
+-- Any other number is an ordinary result, even a status that you have saved in a variable. For such a status, write
+-- `return status == 0, "the command failed"` in Lua 5.1, LuaJIT and gopher-lua.
+--
+-- A `nil` or `false` without a message completes a job, a step or a workflow. `once`, `cached` and circuit breakers need
+-- a true result, so always give a message when you mean a failure.
+--
 -- ### Raising failures
 --
 -- With `state.configure({ raise = true })` or `HOLDFAST_RAISE=1`, a call raises every failure that it would have

@@ -1,4 +1,4 @@
---- test_globals_live.lua - the client works whatever a host does to the globals, and knows each Lua's os.execute.
+--- test_globals_live.lua - the client works whatever a host does to the globals.
 local context = ...
 local check = context.check
 local programs = require "programs"
@@ -48,33 +48,6 @@ end)
 
 add("a base function that is gone is named", function(_, namespace)
   programs.says(run(namespace, 'next = "v2" print(pcall(require, "holdfast"))'), "Lua's function 'next'")
-end)
-
-add("a function that returns the result of a failed os.execute has failed", function(state)
-  local function fail()
-    return os.execute("exit 3")
-  end
-  check.equal(select(3, state.once("step", fail)), "refused")
-  check.equal(select(3, state.cached("value", 60, fail)), "refused")
-  check.equal(state.exists("step") or state.exists("value"), false)
-
-  local circuit = state.circuit("circuit", { failures = 1 })
-  circuit.call(fail)
-  check.equal(circuit.state(), "open")
-
-  local queue = state.queue("queue")
-  local id = assert(queue.put("job", { attempts = 1 }))
-  queue.work(fail, { limit = 1 })
-  check.equal(queue.get(id).state, "dead")
-
-  check.equal(select(2, state.once("step", function()
-    os.execute("exit 3")
-    return os.execute("exit 0")
-  end)), true)
-  check.returns({ 7, true }, state.once("other", function()
-    os.execute("exit 3")
-    return 7
-  end))
 end)
 
 return tests

@@ -19,6 +19,7 @@ local lock_objects = require "state.sync.lock_objects"
 local loop = require "state.session.loop"
 local owners = require "state.session.owners"
 local raising = require "state.runtime.raising"
+local reasons = require "state.runtime.reasons"
 local records = require "state.cache.records"
 local shared_failures = require "state.cache.shared_failures"
 local threads = require "state.runtime.threads"
@@ -107,15 +108,16 @@ local function add_cached_options(job, ttl, options, n)
   end
 end
 
--- Calls the function. An error, or a first result of nil or false, is a failure.
+-- Calls the function. Besides a failure, a first result of nil or false leaves nothing to record.
 -- -> packed results; or nil, reason, code
 local function run(job, lock)
   local got = errors.try(job.fn, lock)
+  local reason = got[1] and got[2] and reasons.of(got)
   if not got[1] then
     job.raised = got -- With `raise = true`, `fail` raises it once the failure is shared and the lock is released.
     return nil, errors.describe(got)
-  elseif got.failed_command then
-    return nil, got.failed_command, "refused"
+  elseif reason then
+    return nil, reason, "refused"
   elseif got.n == 1 and job.is_once then
     return pack(true)
   elseif got[2] then
@@ -464,9 +466,9 @@ local function bind_results(state, conn)
   --- Returns a cached result, and computes it first if the key is missing. Only one client runs `fn`, under a lock with
   --- the key's name. Other clients wait for its result. Delete the key to invalidate the result.
   ---
-  --- Nothing is stored if `fn` raises an error, if its first result is nil or false, if a result contains a function,
-  --- a thread or a userdata, or if the lock is lost. The next waiter then runs `fn`, unless the waiters use
-  --- `share_failure`.
+  --- Nothing is stored if `fn` [fails](#failures-of-your-functions), if its first result is nil or false, if a result
+  --- contains a function, a thread or a userdata, or if the lock is lost. The next waiter then runs `fn`, unless the
+  --- waiters use `share_failure`.
   ---
   --- With the option `stale`, the key lives for `ttl + stale` seconds. After `ttl`, one caller runs `fn` again while
   --- the other callers get the old result at once. If that refresh fails, its caller gets the old result too. See
@@ -522,11 +524,10 @@ local function bind_results(state, conn)
   --- a lock with the key's name. Other clients wait and receive the recorded results. Delete the key to run the step
   --- again.
   ---
-  --- If `fn` raises an error, or its first result is nil or false, nothing is recorded and the next caller runs the
-  --- step. A step also runs again if its worker dies or loses its session before the record is written, so make steps
-  --- idempotent. A function that returns nothing counts as returning `true`. Functions, threads and userdata are
-  --- recorded as nil. A first result that cannot be stored is recorded as `true`. `return os.execute(...)` fails if the
-  --- command fails, also in a Lua where `os.execute` returns a number.
+  --- If `fn` [fails](#failures-of-your-functions), or its first result is nil or false, nothing is recorded and the next
+  --- caller runs the step. A step also runs again if its worker dies or loses its session before the record is written,
+  --- so make steps idempotent. A function that returns nothing counts as returning `true`. Functions, threads and
+  --- userdata are recorded as nil. A first result that cannot be stored is recorded as `true`.
   ---
   --- Returns the first result of `fn`, whether this call ran the step, and any further results. On failure, returns
   --- `nil, message, code`. If `fn` returns `nil, reason` or `false, reason`, the message is that reason and the code is

@@ -185,8 +185,8 @@ local function add_working(object, q)
   --- Calls `fn` for one job after another. The call blocks on the server while there is no job. It continues through
   --- failovers, outages, expired sessions and lost jobs. Without options, it runs forever.
   ---
-  --- The first result of `fn` completes the job. The attempt fails if `fn` raises an error, returns `nil, message` or
-  --- `false, message`, or returns a result that cannot be stored. `fn` can also end the attempt itself, with
+  --- The first result of `fn` completes the job. The attempt fails if `fn` [fails](#failures-of-your-functions), or
+  --- returns a result that cannot be stored. `fn` can also end the attempt itself, with
   --- `job.complete`, `job.fail` or `job.release`. Ctrl-C releases the job and raises the interrupt again.
   ---
   --- Returns a table of counts. On a permanent failure such as `denied`, or if `idle` ends during an outage, returns

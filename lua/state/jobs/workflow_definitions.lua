@@ -156,8 +156,8 @@ local function bind_definitions(state, conn)
 
   --- Defines a workflow, whose runs any client can start and any worker of [`state.work`](#statework) executes. `fn` receives
   --- the run's input. It is called from its beginning at each start, and its steps are found by their name and `key`, in any
-  --- order. A sleep, a wait, a backoff or a map frees the worker. The run fails if `fn` raises an error or returns
-  --- `nil, message`. Defined workflows need feature level 4.
+  --- order. A sleep, a wait, a backoff or a map frees the worker. The run fails if `fn`
+  --- [fails](#failures-of-your-functions). Defined workflows need feature level 4.
   ---
   --- Each run is a job of the queue `name`, which the field `queue` gives you. A job that `queue.put` or a schedule adds to
   --- that queue becomes a run too, with its payload as the input.

@@ -121,7 +121,7 @@ local function add_steps(hold, object)
   local w = object
 
   --- Calls `fn` and records its first result, unless the step has finished in an earlier start. An attempt fails if `fn`
-  --- raises an error, or returns `nil, message` or `false, message`. `fn` runs **at least once**: it runs again if the worker
+  --- [fails](#failures-of-your-functions). `fn` runs **at least once**: it runs again if the worker
   --- dies before the result is recorded.
   ---
   --- Returns the recorded result, which may be `nil`. If the step has failed, the call raises an error, which fails the

@@ -256,8 +256,8 @@ local function bind_workflows(state, conn)
   ---
   --- `fn` runs from its beginning at each start, so it must call its steps without a `key` in the same order. Put everything
   --- that has an effect or may vary into a step. If the worker loses the run, as after a step's timeout, the call starts it again. Once
-  --- the run has started, the call continues through outages. The workflow fails if `fn` raises an error or returns
-  --- `nil, message`.
+  --- the run has started, the call continues through outages. The workflow fails if `fn`
+  --- [fails](#failures-of-your-functions).
   ---
   --- Inside `queue.work`, the run is tied to the job. If the workflow does not succeed, the attempt fails even if the
   --- handler ignores the results. After `failed`, `stopped` and `canceled`, the job becomes dead until you retry the workflow.

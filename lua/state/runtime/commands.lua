@@ -4,9 +4,12 @@
 -- function runs, os.execute is therefore a wrapper that checks each result, whatever the caller does with it.
 --
 -- In Lua 5.1, LuaJIT and gopher-lua, os.execute() returns a number, which is true even if the command has failed. The
--- wrapper notes that number, so that the library can recognize a function that returns it.
+-- number alone cannot show that a function has failed: in gopher-lua it is always 1, which is also an ordinary result.
+-- The wrapper therefore notes the caller too. `return os.execute(...)` is a tail call, which removes the function from
+-- the call stack, so the wrapper then finds the same caller as the library does after the function has returned.
 local _ENV = require "state.runtime.standard"()
 local modules = require "state.runtime.modules"
+local raising = require "state.runtime.raising"
 
 local error, next, rawget, rawset, setmetatable, type = error, next, rawget, rawset, setmetatable, type
 local coroutine, os = coroutine, os -- A host may lack either.
@@ -16,6 +19,7 @@ local EXIT_INTERRUPTED = 128 + SIGINT -- The status of a shell, or of a command 
 
 local watches = setmetatable({}, { __mode = "k" }) -- Weak, because a suspended coroutine may be abandoned.
 local original, wrapper
+local has_warned = false
 
 -- Is this the wait status of such a command? Lua 5.1 and LuaJIT return only that number.
 ---@param status any
@@ -54,8 +58,26 @@ local function check_results(...)
   if (was_interrupted(...) or is_interrupt_status(status)) and mark_interrupted() then
     error("interrupted!", 0)
   end
-  mark("failed_status", type(status) == "number" and status ~= 0 and status or nil)
+  mark("failure", type(status) == "number" and status ~= 0 and { status = status, caller = raising.caller() } or nil)
   return ...
+end
+
+--- Has the watched function ended with `return os.execute(...)` of a command that failed?
+---@param watch table
+---@param result any the function's first result
+---@return boolean
+local function has_returned_failure(watch, result)
+  local failure = watch.failure
+  if not failure or result ~= failure.status then
+    return false
+  elseif not failure.caller or failure.caller.func == (raising.caller() or {}).func then
+    return true
+  elseif not has_warned then
+    has_warned = true
+    raising.warn("the function returned " .. result .. ", which counts as a success, although its last os.execute failed "
+      .. "with that status; to fail with a command, write 'return os.execute(...)'")
+  end
+  return false
 end
 
 local function install()
@@ -82,7 +104,6 @@ local function unwatch(watch)
 end
 
 -- Until `unwatch(watch)`, an interrupted command raises "interrupted!" and sets watch.interrupted.
--- watch.failed_status is the number that the latest command has returned, if that command has failed.
 -- watch.thread is nil in the main thread.
 local function watch_new()
   local thread, is_main
@@ -101,4 +122,4 @@ local function watch_new()
 end
 
 return { watch = watch_new, unwatch = unwatch, was_interrupted = was_interrupted, mark_interrupted = mark_interrupted,
-  check_results = check_results }
+  check_results = check_results, has_returned_failure = has_returned_failure }

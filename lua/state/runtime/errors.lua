@@ -10,7 +10,7 @@ local reasons = require "state.runtime.reasons"
 local threads = require "state.runtime.threads"
 
 local error, type = error, type
-local find, format = string.find, string.format
+local find = string.find
 local pack, unpack = compat.pack, compat.unpack
 local running = coroutine and coroutine.running
 local gethook = debug and debug.gethook
@@ -90,9 +90,7 @@ local function try(fn, ...)
   elseif watch.thread then
     raise_pending_interrupt()
   end
-  if outcome[1] and watch.failed_status and outcome[2] == watch.failed_status then
-    outcome.failed_command = format("the function returned %d, the status of a failed os.execute", outcome[2])
-  end
+  outcome.watch = watch
   return outcome
 end
 

@@ -1,5 +1,6 @@
 --- state/runtime/raising.lua - raises errors at the caller's line, and makes the error objects of `raise = true`.
 local _ENV = require "state.runtime.standard"()
+local compat = require "state.runtime.compat"
 local threads = require "state.runtime.threads"
 
 local error, getmetatable, pcall, setmetatable, tostring, type, xpcall = error, getmetatable, pcall, setmetatable, tostring, type, xpcall
@@ -8,7 +9,16 @@ local getinfo, traceback = debug.getinfo, debug.traceback
 
 local TOP = gsub(getinfo(1, "S").source, "state/runtime/raising%.lua$", "")
 
+local CODES = compat.set_of [[unavailable unknown timeout refused lost session_expired denied wrong_type too_large protocol
+  command_error not_found queue_full failed stopped canceled steps_changed suspended]]
+
 local raising = {}
+
+---@param value any
+---@return boolean
+function raising.is_code(value)
+  return CODES[value] == true
+end
 
 ---@param source string
 ---@return boolean
@@ -16,21 +26,36 @@ local function is_library(source)
   return source == TOP .. "holdfast.lua" or sub(source, 1, #TOP + 6) == TOP .. "state/"
 end
 
----@return string position "file:line: " of the innermost caller outside this library, or ""
-local function caller_position()
+--- The innermost Lua function on the call stack that is not part of this library.
+---@return debuginfo? frame
+function raising.caller()
   local level = 2
-  local frame = getinfo(level, "Sl")
+  local frame = getinfo(level, "Slf")
   while frame do
-    local outer = getinfo(level + 1, "Sl")
+    local outer = getinfo(level + 1, "Slf")
     -- For a frame that a tail call has replaced, gopher-lua reports the outermost frame.
     local is_replaced = not frame.short_src and frame.what == "main" and outer
     if frame.currentline > 0 and not is_replaced and not is_library(frame.source) then
-      return format("%s:%d: ", frame.short_src or frame.source, frame.currentline)
+      return frame
     end
     level = level + 1
     frame = outer
   end
-  return ""
+  return nil
+end
+
+---@return string position "file:line: " of that function, or ""
+local function caller_position()
+  local frame = raising.caller()
+  return frame and format("%s:%d: ", frame.short_src or frame.source, frame.currentline) or ""
+end
+
+--- Writes a line to standard error, if the host has one.
+---@param message string
+function raising.warn(message)
+  if io and io.stderr then
+    io.stderr:write("holdfast: " .. gsub(caller_position() .. message, "%c", " ") .. "\n")
+  end
 end
 
 --- Raises a message about a caller's mistake.

@@ -1,12 +1,13 @@
---- state/runtime/reasons.lua - describes the failure of a user's function as text that a person can read later.
+--- state/runtime/reasons.lua - decides whether a user's function has failed, and describes the failure as text.
 local _ENV = require "state.runtime.standard"()
+local commands = require "state.runtime.commands"
 local key_order = require "state.runtime.key_order"
 local raising = require "state.runtime.raising"
 local threads = require "state.runtime.threads"
 
 local getmetatable, rawget, tostring, type = getmetatable, rawget, tostring, type
 local concat = table.concat
-local find, gsub, sub = string.find, string.gsub, string.sub
+local find, format, gsub, sub = string.find, string.format, string.gsub, string.sub
 
 local TEXT_BYTES_MAX = 4100 -- The server truncates to 4,096 bytes, between two characters.
 local DEPTH_MAX = 5
@@ -103,18 +104,30 @@ function reasons.of_error(err)
   return raising.is_error(err) and err.message or reasons.text(err)
 end
 
---- Why has a function failed? It fails by raising an error, or by returning `nil, message`, `false, message` or the
---- status of a failed command.
+--- Sloth Runner's `exec.run` reports a failed command in a table.
+---@param result any
+---@return boolean
+local function is_failed_run(result)
+  return type(result) == "table" and rawget(result, "success") == false and type(rawget(result, "exit_code")) == "number"
+end
+
+--- The one rule for jobs, steps, workflows, `once`, `cached` and circuit breakers: see "Failures of your functions" in
+--- holdfast.lua. Call it from the function that has called errors.try.
 ---@param outcome holdfast.Outcome
----@return string? reason nil if the function has succeeded; cut to about the length that the server stores
+---@return string? reason nil if the function has not failed; cut to about the length that the server stores
 function reasons.of(outcome)
   local result, message, code = outcome[2], outcome[3], outcome[4]
+  local is_failure_value = not result or (result == -1 or result == 0) and raising.is_code(code) -- As from list_push.
   if not outcome[1] then
     return sub(reasons.of_error(result), 1, TEXT_BYTES_MAX)
-  elseif not result and message ~= nil then
+  elseif is_failure_value and message ~= nil then
     return sub(reasons.text(message) .. (code ~= nil and " (" .. reasons.text(code) .. ")" or ""), 1, TEXT_BYTES_MAX)
+  elseif is_failed_run(result) then
+    return "the function returned the result of a command that exited with " .. result.exit_code
+  elseif commands.has_returned_failure(outcome.watch, result) then
+    return format("the function returned %d, the status of a failed os.execute", result)
   end
-  return outcome.failed_command
+  return nil
 end
 
 --- The frames of this library, and of its protected calls, would bury those of the user's code. A long path loses its start.

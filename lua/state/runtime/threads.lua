@@ -116,7 +116,7 @@ end
 ---@class holdfast.Outcome what pcall returns, packed
 ---@field n integer
 ---@field traceback? string the call stack at the error
----@field failed_command? string a message, if the function returned the status of a command that failed
+---@field watch? table what commands.lua has noted about the function's calls of os.execute
 ---@field [integer] any
 
 ---@param fn function

@@ -9,9 +9,6 @@ local sharing = require "state.runtime.sharing"
 local next, rawequal, select, type = next, rawequal, select, type
 local format, set_of = string.format, compat.set_of
 
-local CODES = set_of [[unavailable unknown timeout refused lost session_expired denied wrong_type too_large protocol
-  command_error not_found queue_full failed stopped canceled steps_changed suspended]]
-
 -- The failure value of these functions is not nil or false. For `increment`, that is so only after `adopt`.
 local TRUE_ON_FAILURE = set_of "state.append state.list_push state.list_length state.get_ttl state.ttl state.flag state.increment"
 
@@ -27,7 +24,7 @@ local COLON_WORKS = set_of [[state.close state.stats state.get_all state.array l
 ---@return any ...
 local function raise_failure(label, ...)
   local value, message, code = ...
-  if CODES[code] and (not value or TRUE_ON_FAILURE[label]) and not (code == "refused" and MAY_BE_REFUSED[label]) then
+  if code and raising.is_code(code) and (not value or TRUE_ON_FAILURE[label]) and not (code == "refused" and MAY_BE_REFUSED[label]) then
     local err = raising.new(code, message)
     err.resume_version = label == "state.watch" and select(4, ...) or nil
     raising.throw(err)

@@ -8,6 +8,7 @@ local errors = require "state.runtime.errors"
 local integers = require "state.runtime.integers"
 local link = require "state.session.link"
 local loop = require "state.session.loop"
+local reasons = require "state.runtime.reasons"
 local threads = require "state.runtime.threads"
 
 local ipairs, tonumber, type = ipairs, tonumber, type
@@ -141,7 +142,7 @@ local function call_and_report(conn, words_for, is_probe, fn, arguments)
   local cleanups = is_probe and threads.on_end(report, report_failure, "call") or {}
   return errors.protect(function()
     local outcome = errors.try(fn, unpack(arguments, 1, arguments.n))
-    local has_succeeded = outcome[1] and (outcome.n == 1 or outcome[2]) and not outcome.failed_command
+    local has_succeeded = not reasons.of(outcome) and (outcome.n == 1 or outcome[2])
     report.verb = has_succeeded and "SUCCESS" or "FAILURE"
     if conn.main.handle and (is_probe or report.verb == "FAILURE") then
       write(conn, "BREAKER", words_for(report.verb))
@@ -330,8 +331,9 @@ local function bind_limits(state, conn)
     ---@class holdfast.Circuit
     local circuit = {}
 
-    --- Calls a function if the breaker allows it, and reports the outcome. The call has failed if `fn` raises an error,
-    --- or if its first result is nil or false. A function that returns nothing has succeeded.
+    --- Calls a function if the breaker allows it, and reports the outcome. The call has failed if `fn`
+    --- [fails](#failures-of-your-functions), or if its first result is nil or false. A function that returns nothing has
+    --- succeeded.
     ---
     --- If Ctrl-C or `coroutine.close` ends `fn`, a probe is reported as failed, and any other call does not count. If
     --- the cluster cannot take the report, you still get the results of `fn`, and a probe expires after `cooldown`.
