@@ -144,7 +144,7 @@ module._VERSION = require "state.version"
 module._TRANSPORT = transport.name
 
 --- Creates a client with its own options, connection and session. The client has the same functions as the module,
---- except `connect`. It connects at its first call. Close it with `client.close()`, or in Lua 5.4 assign it to a
+--- except `connect`, `as_state` and `adopt`. It connects at its first call. Close it with `client.close()`, or in Lua 5.4 assign it to a
 --- `<close>` variable. The client does not inherit options from `state.configure`.
 ---
 --- Returns the client. Invalid options raise an error.
@@ -182,30 +182,68 @@ if not is_deferred then
 end
 local functions = pages.bind(module_conn)
 
-local sloth ---@type table?
+local sloth_tables = {} ---@type table<string, table>
 
---- The default client, with the functions of Sloth Runner's module in place of its own.
+--- The default client, with the functions of a file in state/sloth/ in place of its own.
+---@param page string
 ---@return table
-local function sloth_table()
-  if sloth then
-    return sloth
+local function sloth_table(page)
+  if sloth_tables[page] then
+    return sloth_tables[page]
   end
-  sloth = api.expose(module_conn, "state", pages.bind_sloth(module_conn))
+  local reporting = setmetatable({ reports = true }, { __index = module_conn })
+  local sloth = api.expose(reporting, "state", pages.bind_sloth(module_conn, functions, page))
   for name, value in pairs(module) do
-    sloth[name] = sloth[name] or value
+    sloth[name] = name ~= "configure" and sloth[name] or value -- Other Lua states follow only the module's `configure`.
   end
   if task_states then
     sharing.set_recipe(setmetatable(sloth, { is_adopted = true }), function()
-      return getmetatable(sharing.own(module)).sloth_table()
+      return getmetatable(sharing.own(module)).sloth_table(page)
     end)
   end
+  sloth_tables[page] = sloth
   return sloth
 end
 
+---@param state table becomes the global `state` and the result of `require "state"`
+---@return holdfast.State state
+local function take_over(state)
+  if task_states then
+    task_states.adopt(module, state)
+  else
+    rawset(_G, "state", state)
+  end
+  local loaded = task_states and modules.package().loaded or package.loaded
+  loaded.state = state
+  return state
+end
+
 --- Takes over the global `state` and `require "state"` from a host that has a module of that name, such as Sloth Runner.
---- Tasks and goroutines then use the cluster too. Under both names, the functions of Sloth Runner's module return
---- [its results](../guides/embedded-lua.md#results-after-adopt), and all other functions are those of this module.
---- `require "holdfast"` is not changed.
+--- Tasks and goroutines then use the cluster too. The functions follow Sloth Runner's manual: values keep their types,
+--- and defaults and TTLs take effect. Failures [are raised](#raising-failures), because the call sets `raise = true` for
+--- the default client, which is also that of `require "holdfast"`.
+---
+--- The functions are those of this module, with three differences. `get` returns only `nil` for a missing key. `lock`
+--- returns `false` and a message if another client keeps the lock, except in the form with a holder name. `get` and
+--- `compare_swap` read Sloth Runner's text for a large number, such as `1e+06`, as that number.
+---
+--- Returns the table that both names now refer to.
+---
+--- ```lua
+--- local state = require("holdfast").as_state()
+--- state.set("config", { debug = true }, 3600)
+--- print(state.get("config").debug, state.get("workers", 0) < 5) --> true true
+--- ```
+---@return holdfast.State state
+function module.as_state()
+  module.configure({ raise = true })
+  return take_over(sloth_table("state.sloth.manual"))
+end
+
+--- Takes over both names as [`state.as_state`](#stateas_state) does, but for tasks that depend on the text that Sloth
+--- Runner's own module returns. Its nine functions have [these results](#results-after-adopt), and all other functions are
+--- those of this module. A failure is returned, and is also reported on standard error. A task that does not check for
+--- failures therefore continues with a wrong result, so prefer `as_state`. `require "holdfast"` is not changed.
 ---
 --- Returns the table that both names now refer to.
 ---
@@ -216,15 +254,7 @@ end
 --- ```
 ---@return holdfast.State adopted
 function module.adopt()
-  local state = sloth_table()
-  if task_states then
-    task_states.adopt(module, state)
-  else
-    rawset(_G, "state", state)
-  end
-  local loaded = task_states and modules.package().loaded or package.loaded
-  loaded.state = state
-  return state
+  return take_over(sloth_table("state.sloth.calls"))
 end
 
 module.null = transport.null

@@ -11,4 +11,4 @@ for planted in 'for k in next, t do end' 'return (f())' 'a, b = f(), 1' 'a, b = 
     found=$("$build/gopher_lint" <(echo "$planted") || true)
     [[ $found == *'in gopher-lua'* ]] || { echo "FAIL the check misses: $planted" && exit 1; }
 done
-find lua tests/lua tests/bench -name '*.lua' -not -path 'tests/lua/sloth/*' -exec "$build/gopher_lint" {} +
+find lua tests/lua tests/bench -name '*.lua' -exec "$build/gopher_lint" {} +

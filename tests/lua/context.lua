@@ -86,7 +86,6 @@ end
 local function new(here, interpreter)
   context.here = here
   context.examples = here .. "../../lua/examples/"
-  context.seed = here .. "sloth/"
   context.lua = string.format("LUA_PATH='%s' LUA_CPATH='%s' '%s'", package.path, package.cpath or "", interpreter)
   if runtime.NAME == "gopher-lua" then -- The host has a module named "state" of its own.
     package.loaded.state = require "holdfast"

@@ -3,9 +3,11 @@ local context = ...
 local pages = require "state.session.pages"
 
 local function lists_every_function()
-  local all = { ["state.sloth.calls"] = pages.SLOTH_FUNCTIONS["state.sloth.calls"] }
-  for page, listed in pairs(pages.FUNCTIONS) do
-    all[page] = listed
+  local all = {}
+  for _, functions in ipairs({ pages.FUNCTIONS, pages.SLOTH_FUNCTIONS }) do
+    for page, listed in pairs(functions) do
+      all[page] = listed
+    end
   end
   for page, listed in pairs(all) do
     local state, names = {}, {}

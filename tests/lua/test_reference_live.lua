@@ -18,14 +18,14 @@ local function module_in(namespace)
   return setmetatable({ connect = connect }, { __index = connect() }), clients
 end
 
--- `adopt` changes globals and the default client, so its example gets a process of its own.
+-- `adopt` and `as_state` change globals and the default client, so their examples get a process of their own.
 local function run_in_new_process(code, namespace)
   local output = programs.finish(programs.open(string.format("HOLDFAST_NAMESPACE='%s' %s -e '%s'", namespace, context.lua, code)))
   check.equal((output:gsub("\t", " ")), code:match("%-%-> ([^\n]*)") .. "\n")
 end
 
 local function run_example(name, code, namespace)
-  if name == "state.adopt" then
+  if name == "state.adopt" or name == "state.as_state" then
     return run_in_new_process(code, namespace)
   end
   local state, clients = module_in(namespace)

@@ -16,6 +16,8 @@ local running = coroutine and coroutine.running
 local gethook = debug and debug.gethook
 local main_thread = running and gethook and debug.getregistry and debug.getregistry()[1]
 
+local FUNCTION_FAILED = "Function execution failed: "
+
 -- The interpreter gives this error no code. It may have a position before it, or a traceback after it.
 local function is_interrupt(err)
   return type(err) == "string" and find(": " .. err .. "\n", ": interrupted!\n", 1, true) ~= nil
@@ -98,7 +100,13 @@ end
 ---@param outcome holdfast.Outcome
 ---@return string
 local function describe(outcome)
-  return "Function execution failed: " .. reasons.of_error(outcome[2])
+  return FUNCTION_FAILED .. reasons.of_error(outcome[2])
+end
+
+---@param message any
+---@return boolean
+local function is_description(message)
+  return type(message) == "string" and find(message, FUNCTION_FAILED, 1, true) == 1
 end
 
 --- Returns that message. With `raise = true`, raises an error object instead, which has the function's traceback. An
@@ -139,6 +147,7 @@ return {
   finally = finally,
   try = try,
   describe = describe,
+  is_description = is_description,
   failed = failed,
   failure = failure,
   raise_pending_interrupt = raise_pending_interrupt,

@@ -1,9 +1,12 @@
 --- state/session/api.lua - wraps the functions that programs call. The wrapper reports a colon that should be a dot, and with
---- `raise = true` it raises a failure instead of returning it. The library itself calls the unwrapped functions.
+--- `raise = true` it raises a failure instead of returning it. After `adopt`, it reports a failure that it returns.
+--- The library itself calls the unwrapped functions.
 local _ENV = require "state.runtime.standard"()
 local compat = require "state.runtime.compat"
+local errors = require "state.runtime.errors"
 local modules = require "state.runtime.modules"
 local raising = require "state.runtime.raising"
+local reasons = require "state.runtime.reasons"
 local sharing = require "state.runtime.sharing"
 
 local next, rawequal, select, type = next, rawequal, select, type
@@ -20,14 +23,35 @@ local COLON_WORKS = set_of [[state.close state.stats state.get_all state.array l
   semaphore.release election.resign election.leader election.is_leader election.epoch latch.count latch.reset]]
 
 ---@param label string
+---@param value any the first result of a call
+---@param code any its third result
+---@return boolean
+local function is_failure(label, value, code)
+  return code and raising.is_code(code) and (not value or TRUE_ON_FAILURE[label])
+    and not (code == "refused" and MAY_BE_REFUSED[label])
+end
+
+---@param label string
 ---@param ... any the results of a call
 ---@return any ...
 local function raise_failure(label, ...)
   local value, message, code = ...
-  if code and raising.is_code(code) and (not value or TRUE_ON_FAILURE[label]) and not (code == "refused" and MAY_BE_REFUSED[label]) then
+  if is_failure(label, value, code) then
     local err = raising.new(code, message)
     err.resume_version = label == "state.watch" and select(4, ...) or nil
     raising.throw(err)
+  end
+  return ...
+end
+
+--- Also reports an error that the caller's own function has raised, as in `with_lock`. That failure has no code.
+---@param label string
+---@param ... any the results of a call
+---@return any ...
+local function report_failure(label, ...)
+  local value, message, code = ...
+  if is_failure(label, value, code) or value == nil and errors.is_description(message) then
+    raising.warn(format("%s failed: %s (%s)", label, reasons.text(message), code or "failed"))
   end
   return ...
 end
@@ -54,6 +78,8 @@ local function wrap(conn, public, kind, name, fn)
       raising.mistake(format("use a dot, not a colon: %s(...) instead of %s:%s(...)", label, kind, name))
     elseif conn.raises then
       return raise_failure(label, fn(...))
+    elseif conn.reports then
+      return report_failure(label, fn(...))
     end
     return all(fn(...))
   end

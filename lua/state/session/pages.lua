@@ -30,9 +30,11 @@ local FUNCTIONS = {
   ["state.session.client"] = "close configure integer stats",
 }
 
+-- The functions that `adopt` and `as_state` replace.
 local SLOTH_FUNCTIONS = {
-  ["state.sloth.calls"] = "cached changed clear compare_and_swap compare_swap delete exists get increment keys once set "
-    .. "set_with_ttl stats wait",
+  ["state.sloth.calls"] = "changed clear compare_and_swap compare_swap delete exists get increment keys set set_with_ttl "
+    .. "stats wait",
+  ["state.sloth.manual"] = "compare_and_swap compare_swap get lock",
 }
 
 local pages = { FUNCTIONS = FUNCTIONS, SLOTH_FUNCTIONS = SLOTH_FUNCTIONS }
@@ -87,11 +89,17 @@ function pages.bind(conn)
   return conn.functions
 end
 
---- Creates the unwrapped functions that `adopt` puts in place of the client's own.
+--- Creates the unwrapped functions for Sloth Runner: those of a file in SLOTH_FUNCTIONS, and the client's other ones.
 ---@param conn table
+---@param functions table the client's unwrapped functions
+---@param page string
 ---@return table sloth
-function pages.bind_sloth(conn)
-  return bind_all(conn, SLOTH_FUNCTIONS)
+function pages.bind_sloth(conn, functions, page)
+  local sloth = bind_all(conn, { [page] = SLOTH_FUNCTIONS[page] })
+  for name, fn in pairs(functions) do
+    sloth[name] = sloth[name] or fn
+  end
+  return sloth
 end
 
 return pages

@@ -1,13 +1,15 @@
---- state/sloth/calls.lua - the nine functions of Sloth Runner's module `state`, with its results, for `adopt`.
+--- state/sloth/calls.lua - the nine functions of Sloth Runner's module `state`, which return text, for `adopt`.
 --
--- Sloth Runner stores every value as text. These functions store that text without a type, as `SET` and `holdfast import`
--- do, so the other functions of the client read "5" as a number. docs/guides/embedded-lua.md lists the differences.
+-- These functions store a string, a number or a boolean without a type, as `SET` and `holdfast import` do, so the other
+-- functions of the client read "5" as a number. docs/reference/lua/sloth-runner.md lists the results.
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local check = require "state.session.check"
+local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local link = require "state.session.link"
-local text = require "state.sloth.text"
+
+local SPECIAL = "^$*+?.()[]-\\" -- In a glob or in a Lua pattern.
 
 --- Sloth Runner allows the empty key.
 ---@param conn table
@@ -25,62 +27,82 @@ local function own_options(options)
   return type(options) == "table" and options or nil
 end
 
---- Drops the fraction, as Go's conversion to an integer does.
----@param delta any
----@return holdfast.Integer
-local function whole_delta(delta)
-  local n = check.delta("increment", delta, 2)
-  if integers.is_integer(n) then
-    return n
-  end
-  ---@cast n number
-  return n < 0 and math.ceil(n) or math.floor(n)
+--- Sloth Runner has one type of number, so 5.0 is 5. An object with `__tostring` is its text.
+---@param value any
+---@return string? bytes
+---@return string kind the type for VSET, or the reason why the value cannot be stored
+local function encode(value)
+  local meta = not integers.is_big(value) and getmetatable(value)
+  local has_text = type(meta) == "table" and rawget(meta, "__tostring")
+  return core.encode(has_text and tostring(value) or integers.whole(value) or value)
 end
 
---- Adds to text that the cluster does not accept as an integer. Sloth Runner reads "+5" and "05", and 0 for anything else.
----@param conn table
----@param full string
----@param delta holdfast.Integer
----@return boolean ok
----@return any sum or message
----@return holdfast.Code? code
-local function add_to_any_text(conn, full, delta)
-  local result = {}
-  local ok, message, code = link.change(conn, full, function(_, answer)
-    local old = answer and integers.from_text(answer[1]:match("^%+(%d+)$") or answer[1]) or 0
-    result.sum = integers.add(old, delta)
-    return result.sum and integers.text(result.sum), "raw"
-  end)
-  if not ok then
-    return false, message, code --[[@as holdfast.Code]]
-  elseif not result.sum then
-    return false, "the sum does not fit in 64 bits", "refused"
+--- Sloth Runner accepts any TTL, so a value that is no duration, such as 0, means none.
+---@param ttl any
+---@return number? seconds
+local function seconds_of(ttl)
+  local seconds = type(ttl) == "string" and compat.number(ttl) or ttl
+  return check.milliseconds(seconds) and seconds or nil
+end
+
+--- Translates a prefix with the rules of SQLite's LIKE: `_` is any character, `%` is any text, and the case of ASCII
+--- letters is ignored.
+---@param prefix string
+---@return string glob matches at least those keys
+---@return string pattern a Lua pattern that matches exactly those keys
+local function like(prefix)
+  local glob, pattern = "", "^"
+  for i = 1, #prefix do
+    local c = prefix:sub(i, i)
+    local in_glob, in_pattern = c, c
+    if c == "_" then
+      in_glob, in_pattern = "?*", "[^\128-\191][\128-\191]*"
+    elseif c == "%" then
+      in_glob, in_pattern = "*", ".-"
+    elseif c:find("[A-Za-z]") then
+      in_glob = "[" .. c:lower() .. c:upper() .. "]"
+      in_pattern = in_glob
+    elseif SPECIAL:find(c, 1, true) then
+      in_glob, in_pattern = "\\" .. c, "%" .. c
+    end
+    glob = glob .. in_glob
+    pattern = pattern .. in_pattern
   end
-  return true, result.sum, nil
+  return glob .. "*", pattern
 end
 
 ---@param sloth table receives the functions
 ---@param state holdfast.State the unwrapped functions of the client
 ---@param conn table
 local function bind_writes(sloth, state, conn)
-  local function store(name, key, bytes, options)
+  local function store(name, key, value, ttl, fence)
     local full = full_key(conn, name, key)
-    if options then
-      return state.set(key, bytes, options)
+    local bytes, kind = encode(value)
+    local options = { ttl = seconds_of(ttl) }
+    if not bytes then
+      return false, kind, "wrong_type"
+    elseif own_options(ttl) or own_options(fence) then
+      for _, given in ipairs({ own_options(ttl) or {}, own_options(fence) }) do
+        for field, option in pairs(given) do
+          options[field] = option
+        end
+      end
+      return state.set(key, kind == "json" and value or bytes, options)
     end
-    local ok, message, code = link.write(conn, "SET", full, bytes)
+    local ok, message, code = link.write(conn, "VSET", full, bytes, "TYPE", kind == "json" and kind or "raw",
+      check.set_options(name, options, 3))
     if not ok then
       return false, message, code
     end
     return true
   end
 
-  function sloth.set(key, value, options)
-    return store("set", key, text.of_set(value), own_options(options))
+  function sloth.set(key, value, ttl)
+    return store("set", key, value == nil and "" or value, ttl)
   end
 
-  function sloth.set_with_ttl(key, value, ttl, fence) -- Sloth Runner ignores a TTL in seconds.
-    return store("set_with_ttl", key, text.of_set_with_ttl(value), own_options(ttl) or own_options(fence))
+  function sloth.set_with_ttl(key, value, ttl, fence)
+    return store("set_with_ttl", key, value == nil and "<nil>" or value, ttl, fence)
   end
 
   function sloth.delete(key, fence)
@@ -93,18 +115,21 @@ local function bind_writes(sloth, state, conn)
   end
 
   function sloth.increment(key, delta, options)
-    local full, n = full_key(conn, "increment", key), whole_delta(delta)
     if own_options(options) then
-      return state.increment(key, n --[[@as number]], options)
+      return state.increment(key, delta, options)
     end
-    local ok, sum, code = link.write(conn, "INCRBY", full, integers.text(n))
-    if not ok and (code == "wrong_type" or link.is_err_reply(sum --[[@as string]], code)) then
-      ok, sum, code = add_to_any_text(conn, full, n)
+    local full, n = full_key(conn, "increment", key), check.delta("increment", delta, 2)
+    local bytes, kind = encode(n)
+    local ok, answer, code = link.write(conn, "VINCR", full, bytes, "TYPE", kind)
+    if code == "wrong_type" then -- `set(key, nil)` stores an empty string, which counts as 0.
+      link.write(conn, "CAS", full, "", "0", "TYPES", "str", "int")
+      ok, answer, code = link.write(conn, "VINCR", full, bytes, "TYPE", kind)
     end
     if not ok then
-      return 0, sum, code
+      return 0, code == "wrong_type" and "key '" .. key .. "' does not contain a number" or answer, code
     end
-    return sum
+    local sum = link.decode(answer, key)
+    return integers.whole(sum) or sum
   end
 
   function sloth.clear(pattern, fence)
@@ -143,7 +168,7 @@ local function bind_reads(sloth, state, conn)
   end
 
   function sloth.keys(prefix)
-    local glob, pattern = text.like(prefix == nil and "" or check.string("keys", prefix, 1))
+    local glob, pattern = like(prefix == nil and "" or check.string("keys", prefix, 1))
     local map, message, code = require("state.data.keys").read_matching(conn, glob, function(answer)
       return answer[1]
     end)
@@ -171,7 +196,7 @@ local function bind_reads(sloth, state, conn)
   end
 end
 
---- `get` returns text, so the client's functions that compare must accept the text of a number or a boolean.
+--- `get` returns text, so the client's functions that compare must accept the text of any value.
 ---@param sloth table receives the functions
 ---@param state holdfast.State the unwrapped functions of the client
 ---@param conn table
@@ -223,45 +248,12 @@ local function bind_comparisons(sloth, state, conn)
   end
 end
 
---- Sloth Runner's `exec.run` reports a failed command in a table, which would count as a success.
----@param ... any the results of a step
----@return any result
----@return any ...
-local function fail_with_command(...)
-  local result = ...
-  if type(result) == "table" and result.success == false and type(result.exit_code) == "number" then
-    return nil, string.format("the function returned the result of a command that exited with %d", result.exit_code)
-  end
-  return ...
-end
-
----@param fn any
----@return any
-local function checking_commands(fn)
-  return type(fn) == "function" and function(...)
-    return fail_with_command(fn(...))
-  end or fn
-end
-
----@param sloth table receives the functions
----@param state holdfast.State the unwrapped functions of the client
-local function bind_steps(sloth, state)
-  function sloth.once(key, fn, ...)
-    return state.once(key, checking_commands(fn), ...)
-  end
-
-  function sloth.cached(key, second, third, ...)
-    return state.cached(key, checking_commands(second), checking_commands(third), ...)
-  end
-end
-
 ---@param sloth table
 ---@param conn table
 local function bind(sloth, conn)
   bind_writes(sloth, conn.functions, conn)
   bind_reads(sloth, conn.functions, conn)
   bind_comparisons(sloth, conn.functions, conn)
-  bind_steps(sloth, conn.functions)
 end
 
 return { bind = bind }

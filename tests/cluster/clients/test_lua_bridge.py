@@ -9,12 +9,11 @@ import subprocess
 
 import lua_programs as lua
 from certs import TlsCluster
-from cluster import HOLDFAST, TOP, Cluster, Unavailable, expect, wait_for
+from cluster import HOLDFAST, Cluster, Unavailable, expect, wait_for
 from logins import PASSWORD, LockedCluster
 from lua_hosts import PATIENT, hold, holders, proceed, sessions, start, waiters
 from lua_runtimes import GOPHER, Runtime
 
-ADOPT = 'package.loaded.state = require "holdfast"'
 
 
 def start_program(c, program, *options, **how):
@@ -46,50 +45,6 @@ def kill_bridge(host):
     [pid] = bridges(host)
     os.kill(pid, signal.SIGKILL)
     wait_for(lambda: not bridges(host), 5, "the bridge to die")
-
-
-# ---- Sloth Runner's scripts ----
-
-WORKERS = 5
-SCRIPTS = ("01_deploy", "02_workers_original", "03_circuit_breaker", "04_metrics", "05_lock_original", "06_cache", "07_feature_flags")
-# Every worker has a session and a connection to the leader before the leader is killed.
-RUNS_THE_SCRIPTS = """
-assert(require("state").provider == "host")
-%s
-assert(require("state").increment("started"))
-print("ready") io.read()
-for path in os.getenv("SCRIPTS"):gmatch("[^;]+") do
-  arg = { [0] = path, path:find("02_") and "worker_process" or nil }
-  dofile(path)
-end
-""" % ADOPT
-
-
-def seed(name):
-    return "%s/tests/lua/sloth/%s.lua" % (TOP, name)
-
-
-def test_the_seven_scripts_survive_a_killed_leader():
-    with Cluster(3) as c:
-        leader = c.wait_leader()
-        leader.call("VSET", "feature_new_algorithm", "true", "TYPE", "str")
-        workers = [start(c, "-e", RUNS_THE_SCRIPTS, SCRIPTS=";".join(map(seed, SCRIPTS)), WORKER_ID=str(i), HOSTNAME="host%d" % i)
-                   for i in range(WORKERS)]
-        for worker in workers:
-            lua.expect_line(worker, "ready")
-        leader.pause()  # The workers' first requests go to a leader that dies without replying.
-        for worker in workers:
-            proceed(worker)
-        leader.kill()
-        for output in map(lua.finish, workers):
-            results = dict(re.findall(r"^(\w+): (true|false, Critical operation already running)", output, re.MULTILINE))
-            expect(len(results) == len(SCRIPTS) and "with the new algorithm" in output and "mean=2.5" in output, "%s", output)
-        master = lua.finish(start(c, "-e", ADOPT, seed("02_workers_original"), "master_coordinator"))
-        expect("true, All workers completed" in master, "%s", master)
-        node = c.wait_leader(not_node=leader)
-        got = node.call("MGET", "workers_completed", "total_deployments", "last_deployed_version", "critical_operation_lock")
-        calls = sum(int(node.call("GET", key)) for key in node.call("KEYS", "api_calls_*"))
-        expect(got == [b"5", b"5", b"v1.2.3", None] and calls == WORKERS, "the cluster has %s and %d API calls", got, calls)
 
 
 RUNS_TASKS_IN_NEW_STATES = """

@@ -1,7 +1,8 @@
-"""The Lua client in a Go host that runs workflows as Sloth Runner does: goroutines that share objects, adopt(),
-canceled tasks, files that load on first use, and the import of Sloth Runner's SQLite file."""
+"""The Lua client in a Go host that runs workflows as Sloth Runner does: goroutines that share objects, as_state(),
+adopt(), canceled tasks, files that load on first use, and the import of Sloth Runner's SQLite file."""
 import contextlib
 import os
+import re
 import shutil
 import signal
 import sqlite3
@@ -133,6 +134,68 @@ def test_once_sees_a_failed_command_in_every_state() -> None:
             expect_output(c, RUNS_A_FAILING_STEP % first_line, *["false\ttrue"] * 3)
 
 
+# ---- as_state ----
+
+TASKS = TOP + "/tests/lua/sloth/tasks.lua"
+WORKERS = 5
+# Every worker has a session and a connection to the leader before the leader is killed.
+AWAITS_THE_TEST = 'assert(require("holdfast").increment("started")) io.stdout:setvbuf("no") print("ready") io.read()'
+
+
+def outcomes(output: str) -> dict[str, str]:
+    return dict(re.findall(r"^(\w+): ((?:true|false|raised), .*)", output, re.MULTILINE))
+
+
+def test_tasks_survive_a_killed_leader() -> None:
+    with Cluster(3) as c:
+        leader = c.wait_leader()
+        workers = [start(c, "-sloth", "-e", AWAITS_THE_TEST, TASKS, AGENT=str(i)) for i in range(WORKERS)]
+        for worker in workers:
+            lua.expect_line(worker, "ready")
+        leader.pause()  # The workers' first requests go to a leader that dies without replying.
+        for worker in workers:
+            proceed(worker)
+        leader.kill()
+        outputs = [lua.finish(worker) for worker in workers]
+        expect(all(len(outcomes(output)) == 9 and "raised" not in output for output in outputs), "%s", outputs)
+        expect(any("merge: true" in output for output in outputs), "%s", outputs)
+        node = c.wait_leader(not_node=leader)
+        got = node.call("MGET", "shards:finished", "builds", "gateway:sent", "shop:release", "vacuum:owner")
+        expect(got == [b"5", b"5", b"5", b"2.4.0", None], "the cluster has %s", got)
+
+
+def test_no_task_does_its_work_in_an_outage() -> None:
+    with Cluster(3) as c:
+        leader = c.wait_leader()
+        leader.kill()
+        next(node for node in c.nodes if node is not leader).kill()
+        output = lua.finish(start(c, "-sloth", TASKS, HOLDFAST_TIMEOUT="0.1"))
+        raised = re.findall(r": raised, .*tasks.lua:\d+: .*\(unavailable\)\n", output)
+        expect(len(raised) == 9 and "performed" not in output, "%s", output)
+        installs = 'require("holdfast").adopt() task(function() print((state.exists("installed"))) end)'
+        output = lua.finish(start_workflow(c, installs, HOLDFAST_TIMEOUT="0.1"))
+        expect(re.fullmatch(r"holdfast: <string>:1: state.exists failed: .* \(unavailable\)\nfalse\n", output),
+               "%s", output)
+
+
+RAISES_EVERYWHERE = """
+%s
+local function code_of(client) return select(2, pcall(client.increment, "text")).code end
+local function code() return code_of(state), code_of(require "state") end
+task(function() %s state.set("text", "text") print(code()) all(1, code) end)
+task(function() print(code()) state.increment("text") end)
+"""
+
+
+def test_as_state_raises_in_every_task_and_goroutine() -> None:
+    line = 'require("holdfast").as_state()'
+    with Cluster(1) as c:
+        for lines in ((line, ""), ("", line), ('local holdfast = require "holdfast"', "holdfast.as_state()")):
+            output = lua.finish(start_workflow(c, RAISES_EVERYWHERE % lines)).splitlines()
+            expect(output[:3] == ["wrong_type\twrong_type"] * 3 and output[3].endswith("a number (wrong_type)"),
+                   "%s", output)
+
+
 # ---- adopt ----
 
 ADOPTS = """
@@ -165,13 +228,18 @@ def test_adopt_takes_over_both_names_everywhere() -> None:
             expect_output(c, ADOPTS % lines, *["true\ttrue"] * 3, "8\t8\tlocked", "10")
 
 
-def test_adopted_functions_return_what_sloth_runner_returns() -> None:
+def without_reports(output: str) -> str:
+    return re.sub(r"holdfast: .* failed: .*\n", "", output)
+
+
+def test_adopted_functions_return_text() -> None:
     with open(TOP + "/tests/lua/sloth/results.txt", encoding="utf-8") as f:
         expected = f.read()
     program = f'require("holdfast").adopt() io.write(dofile("{TOP}/tests/lua/sloth/results.lua")(state))'
     with Cluster(1) as c:
         for runtime, namespace in ((GOPHER, ""), (REFERENCE, "flow")):
             output = lua.finish(start(c, "-e", program, runtime=runtime, HOLDFAST_NAMESPACE=namespace))
+            output = without_reports(output)
             differences = set(output.splitlines()) ^ set(expected.splitlines())
             expect(output == expected, "%s: %s", runtime.name, sorted(differences))
 
@@ -195,7 +263,8 @@ end)
 
 def test_adopt_keeps_fences_and_the_plain_module() -> None:
     with Cluster(1) as c:
-        expect_output(c, KEEPS_WHAT_SLOTH_LACKS, "lost\tlost\tfalse", "true\ttrue\ttrue\tk", "true\tnil", "wrong_type")
+        output = without_reports(lua.finish(start_workflow(c, KEEPS_WHAT_SLOTH_LACKS))).splitlines()
+        expect(output == ["lost\tlost\tfalse", "true\ttrue\ttrue\tk", "true\tnil", "wrong_type"], "%s", output)
 
 
 COMPARES_TEXT = """
@@ -204,15 +273,13 @@ task(function()
   state.increment("v")
   print(state.wait("v", state.get("v"), 0), state.changed("v", state.get("v")))
   print(state.compare_swap("v", "2", "3"), state.compare_swap("v", state.get("v"), "2"), (state.get("v")))
-  local function run(status) return function() return { success = status == 0, exit_code = status } end end
-  print(select(3, state.once("step", run(3))), (select(2, state.once("step", run(0)))))
 end)
 """
 
 
 def test_after_adopt_the_client_understands_sloth_runners_results() -> None:
     with Cluster(1) as c:
-        expect_output(c, COMPARES_TEXT, "1\tfalse", "false\ttrue\t2", "refused\ttrue")
+        expect_output(c, COMPARES_TEXT, "1\tfalse", "false\ttrue\t2")
 
 
 # ---- Canceled tasks ----

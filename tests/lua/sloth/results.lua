@@ -1,5 +1,5 @@
 --- results.lua - returns a function that calls all of Sloth Runner's `state` module and returns the results as text.
--- results.txt has the text that Sloth Runner 7abd878 returns with its own module and an empty SQLite file.
+-- results.txt has the results after `adopt`. They are those of Sloth Runner 7abd878, except where that loses data.
 local function show(value)
   if type(value) ~= "table" then
     return type(value) == "string" and '"' .. value .. '"' or tostring(value)
@@ -32,15 +32,15 @@ return function(state)
   note("number as key", state.set(7, "seven"), state.get("7"))
   note("empty key", state.set("", "empty"), state.exists(""), state.get(""))
   note("nil", state.set("k", nil), state.get("k"))
-  note("table", state.set("k", {}), state.get("k"):sub(1, 7))
+  note("table", state.set("k", {}), (state.get("k")))
   local values = { true, false, "", "007", "line\tÄ", 0, 5, -5, 1.5, 0.1, 1 / 3, 100, 999999, 1000000, 1234567, 1798596000,
     123456.789, 0.0001, 0.00001234, 2 ^ 53, 1e300, 1 / 0, -1 / 0 }
   for i, value in ipairs(values) do
     note("value " .. i, state.set("k", value), state.get("k"), state.set_with_ttl("k", value, 60), state.get("k"))
   end
   note("set_with_ttl nil", state.set_with_ttl("k", nil, 60), state.get("k"))
-  note("set_with_ttl table", state.set_with_ttl("k", { 1, b = { c = true }, a = 2.5, ab = "x" }, 60), state.get("k"))
-  note("a TTL is ignored", state.set_with_ttl("t1", 1, 0), state.set("t2", 2, -1), state.get("t1"), state.get("t2"))
+  note("set_with_ttl table", state.set_with_ttl("k", { b = { c = true }, a = 2.5, ab = "x" }, 60), state.get("k"))
+  note("no duration is no TTL", state.set_with_ttl("t1", 1, 0), state.set("t2", 2, -1), state.get("t1"), state.get("t2"))
 
   note("increment", state.increment("n"))
   note("deltas", state.increment("n", 5), state.increment("n", 2.9), state.increment("n", -1.9), state.increment("n", "3"))

@@ -1,0 +1,124 @@
+--- test_sloth_live.lua - `as_state` and `adopt` in every Lua. Both change globals, so each program is a process.
+local context = ...
+local check, runtime = context.check, context.runtime
+local programs = require "programs"
+
+local WORKERS, finish, says = programs.WORKERS, programs.finish, programs.says
+local start, parallel = programs.of(context, context.here .. "sloth/")
+local tests, add = programs.tests(context, "sloth")
+
+local function run_tasks(namespace, variables, ...)
+  return finish(start(namespace, variables, "tasks", ...))
+end
+
+-- Runs source text after a call of the module's function `name`. -> the output
+local function run_after(name, namespace, source)
+  local prelude = 'local state = require("holdfast").%s() state.configure({ timeout = 60 }) io.stdout:setvbuf("no") '
+  return finish((programs.spawn(context, namespace, prelude:format(name) .. source)))
+end
+
+add("finished work is not repeated", function(client, namespace)
+  local results = "install: true, installed\n%ssummarize: true, size 2.5\n"
+  check.equal(run_tasks(namespace, "", "release", "install", "summarize"),
+    "performed: rollout\nrelease: true, released\nperformed: installation\n" .. results:format("performed: summary\n"))
+  check.equal(run_tasks(namespace, "", "release", "install", "summarize"), "release: true, up to date\n" .. results:format(""))
+  local left = client.get_ttl("summary")
+  check.truthy(left > 80000 and left <= 86400, "ttl " .. left)
+end)
+
+add("five workers count to exactly five", function(client, namespace)
+  says(run_tasks(namespace, "", "merge"), "merge: false, 0 of 5")
+  client.set("build:begun_at", os.time() - 10)
+  local ranks = {}
+  for i, text in ipairs(parallel(namespace, "AGENT=%d", "tasks", "shard", "measure")) do
+    ranks[i] = tonumber(text:match("shard: true, rank (%d+)"))
+  end
+  table.sort(ranks)
+  check.equal(ranks, { 1, 2, 3, 4, 5 })
+  says(run_tasks(namespace, "", "merge"), "merge: true, merging")
+  check.returns({ WORKERS }, client.get("builds"))
+  check.truthy(client.get("build:mean") >= 10)
+end)
+
+add("a quota and five failures stop the calls", function(client, namespace)
+  for _, text in ipairs(parallel(namespace, "GATEWAY_IS_DOWN=1", "tasks", "notify")) do
+    says(text, "notify: false, not sent")
+  end
+  check.truthy(runtime.is_integer(client.get("gateway:broken_at")))
+  says(run_tasks(namespace, "", "notify"), "notify: false, backing off")
+  client.set_many({ ["gateway:errors"] = 4, ["gateway:sent"] = 5 })
+  says(run_tasks(namespace, "", "notify"), "notify: true, sent")
+  says(run_tasks(namespace, "", "notify"), "notify: false, over quota")
+end)
+
+add("tasks see what an operator has set", function(client, namespace)
+  says(run_tasks(namespace, "", "vacuum", "render"), "vacuum: true, vacuumed\nperformed: rendering\nrender: true, list")
+  check.returns({ false }, client.exists("vacuum:owner"))
+  client.set("vacuum:owner", "operator")
+  client.command("SET", client.key("flags:grid"), "true")
+  says(run_tasks(namespace, "", "vacuum", "render"), "vacuum: false, busy\nperformed: rendering\nrender: true, grid")
+end)
+
+add("as_state keeps types, defaults and TTLs, and raises failures", function(client, namespace)
+  assert(client.lock("taken"))
+  client.command("MSET", client.key("old"), "1e+06", client.key("older"), "1.798596e+09")
+  check.equal(run_after("as_state", namespace, [[
+    state.set("config", { debug = true }, 3600)
+    state.set("n", 1000000)
+    state.set("text", "1e+06")
+    print(state.get("config").debug, state.get_ttl("config") > 3000, state.increment("n"), state.get("text"))
+    print(state.get("missing", "default"), state.get("missing"))
+    print(state.get("older"), state.compare_swap("old", 5, 6), state.compare_swap("old", state.get("old"), 7), state.get("old"))
+    print((state.try_lock("taken", 30)), (state.lock("taken", 0.01)), (state.lock("free", 60)), state.unlock("free"))
+    local function code(...) return select(2, pcall(...)).code end
+    print(code(state.increment, "config"), code(state.lock, "taken", "me", 30), code(state.with_lock, "taken", error, 0.01))
+    print(code(state.with_lock, "free", error), code(state.queue("queue").take, 0))
+  ]]), "true\ttrue\t1000001\t1e+06\ndefault\tnil\n1798596000\tfalse\ttrue\t7\nfalse\tfalse\ttrue\ttrue\n"
+    .. "wrong_type\trefused\ttimeout\nfailed\ttimeout\n")
+end)
+
+add("adopt loses no data and no TTL", function(client, namespace)
+  client.command("SET", client.key("old"), "1e+06")
+  check.equal(run_after("adopt", namespace, [[
+    local lock = assert(state.hold("lock"))
+    state.set("config", { debug = true }, 3600)
+    state.set_with_ttl("list", { 1, 2 }, 3600)
+    state.set_with_ttl("fenced", "text", 3600, { lock = lock })
+    state.set("n", 1000000)
+    state.set("object", setmetatable({}, { __tostring = function() return "text" end }))
+    assert(state.get("object") == "text")
+    print(state.get("config"), state.get("list"), state.increment("n"), state.increment("old"), state.increment("half", 0.5))
+  ]]), '{"debug":true}\t[1,2]\t1000001\t1000001\t0.5\n')
+  check.returns({ { debug = true } }, client.get("config"))
+  for _, key in ipairs({ "config", "list", "fenced" }) do
+    check.truthy(client.get_ttl(key) > 3000, key)
+  end
+end)
+
+add("adopt reports each failure", function(client, namespace)
+  client.set("text", "kept")
+  local output = run_after("adopt", namespace, [[
+    state.get("missing")
+    state.increment("text")
+    state.set("text", { print })
+    state.list_push("text", 1)
+    state.with_lock("lock", function() error("two\nlines", 0) end)
+  ]])
+  check.equal((output:gsub("holdfast: [^\n]-:(%d): state%.(%S+) failed: [^\n]* %((%S+)%)\n", "%1 %2 %3, ")),
+    "2 increment wrong_type, 3 set wrong_type, 4 list_push wrong_type, 5 with_lock failed, ")
+  check.returns({ "kept" }, client.get("text"))
+end)
+
+add("the counters of many processes lose nothing", function(client, namespace)
+  programs.spawn_many(context, namespace, WORKERS, [[
+    for i = 1, 40 do
+      assert(state.increment("n"))
+      assert(state.list_push("l", i) > 0)
+      assert(state.atomic_update("t", function(t) t = t or { n = 0 } t.n = t.n + 1 return t end))
+    end]])()
+  check.returns({ 40 * WORKERS }, client.get("n"))
+  check.returns({ 40 * WORKERS }, client.list_length("l"))
+  check.returns({ { n = 40 * WORKERS } }, client.get("t"))
+end)
+
+return tests
