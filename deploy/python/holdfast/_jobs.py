@@ -70,6 +70,7 @@ class Attempt:
         self.held: tuple[Word, ...] = (queue, fields["id"], fields["token"])
         self.ended: Ending | None = None
         self.failure: BaseException | None = None  # Fails the job even if its function returns.
+        self.mismatch: str | None = None  # Why the job was left to a worker with other code.
         self._excuses = excuses
 
     def __str__(self) -> str:

@@ -12,6 +12,7 @@ from ._drain import Drain
 from ._errors import TEMPORARY, Error, Lost
 from ._jobs import NO_JOB, Attempt, describe
 from ._link import Interrupted, Stop
+from ._mismatches import CHECK_S, Mismatch, Mismatches
 from ._sessions import CLEANUP_S, Lease, log
 from ._values import Word, as_bytes, as_dict, check_seconds, flags, milliseconds
 
@@ -21,13 +22,16 @@ _WAIT_S = 60  # Of one request for a job.
 
 @dataclass
 class Counts:
-    """How the attempts of a worker have ended. `stopped` is true after SIGTERM or `stop`."""
+    """How the attempts of a worker have ended. `stopped` is true after SIGTERM or `stop`.
+
+    With `until_empty`, `mismatched` has the jobs that the worker has left to other code."""
 
     done: int = 0
     failed: int = 0
     released: int = 0
     lost: int = 0
     stopped: bool = False
+    mismatched: tuple[Mismatch, ...] = ()
 
 
 @dataclass
@@ -51,6 +55,7 @@ class Worker:
         self._lease: Lease | None = None
         self._attempt: Attempt | None = None
         self._excuses: Counter[object] = Counter()
+        self._left = Mismatches(backend)
 
     def _is_stopping(self) -> bool:
         return self._drain.has_begun or self._stop is not None and self._stop.is_set()
@@ -65,14 +70,18 @@ class Worker:
                         break
                     self._drain.claim_wakeup_fd()
                     endings[self._run_attempt(self._attempt)] += 1
+                    if self._until_empty:
+                        self._left.note(self._attempt)
             finally:
                 if os.getpid() == self._pid:  # A child that a job has forked may exit through here.
                     self._leave()
-        return Counts(endings["done"], endings["failed"], endings["released"], endings["lost"], self._is_stopping())
+        return Counts(endings["done"], endings["failed"], endings["released"], endings["lost"], self._is_stopping(),
+                      tuple(self._left.jobs.values()))
 
     def _take_command(self) -> list[Word]:
         names = [source.queue for source in self._sources]
-        how: list[Word] = ["-", "WAIT", milliseconds(_WAIT_S), *flags(UNTILEMPTY=self._until_empty)]
+        wait = CHECK_S if self._left.jobs else _WAIT_S
+        how: list[Word] = ["-", "WAIT", milliseconds(wait), *flags(UNTILEMPTY=self._until_empty)]
         return ["QUEUE", "TAKEANY", *how, "QUEUES", *names] if names[1:] else ["QUEUE", "TAKE", *names, *how]
 
     def _take(self) -> Attempt | None:
@@ -83,6 +92,8 @@ class Worker:
                 try:
                     for source in self._sources:
                         source.configure(self._is_stopping)
+                    if self._left.is_stuck([source.queue for source in self._sources]):
+                        break
                     if self._lease is None or not self._lease.is_usable():
                         self._lease = self._backend.sessions.take(self._is_stopping)
                     reply = self._lease.write_or_repeat(self._take_command(), _WAIT_S, self._is_stopping)
@@ -92,6 +103,7 @@ class Worker:
                     log.warning("the worker cannot take a job, and will retry: %s", error)
                     continue
                 if reply == "EMPTY":
+                    self._left.jobs.clear()  # Other workers have finished them.
                     break
                 if reply is not None:
                     return self._new_attempt(as_dict(reply))

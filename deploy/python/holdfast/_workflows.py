@@ -125,6 +125,7 @@ class Definition:
             if not isinstance(error, StepsChanged):
                 raise error
             log.warning("%s", error)  # The run waits for a worker with other code, and loses no attempt.
+            attempt.mismatch = str(error)
             if len(self._mismatch_delays) >= _MISMATCHES_REMEMBERED_MAX:
                 self._mismatch_delays.clear()
             delay = self._mismatch_delays.get(name, _MISMATCH_FIRST_MS)

@@ -46,6 +46,7 @@ local NEXT = { "NEXT" }
 ---@field failure? string why decoding the payload, `job.complete` or a workflow has failed
 ---@field unconfirmed? string why the latest `job.alive` or `job.progress` got no reply
 ---@field on_failure? fun(reason: string) ends the attempt in place of an ordinary failure
+---@field mismatch? string why the job was left to a worker with other code
 ---@field is_suspended? boolean a workflow has released the job
 
 local attempts = {}

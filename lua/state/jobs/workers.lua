@@ -12,6 +12,7 @@ local job_objects = require "state.jobs.job_objects"
 local lines = require "state.session.lines"
 local link = require "state.session.link"
 local loop = require "state.session.loop"
+local mismatches = require "state.jobs.mismatches"
 local outages = require "state.jobs.outages"
 local owners = require "state.session.owners"
 local reasons = require "state.runtime.reasons"
@@ -30,9 +31,9 @@ local WORK_OPTIONS = check.set_of "until_empty limit idle on_error drain signals
 local CLOSED = "the client was closed"
 
 ---@class holdfast.WorkOptions
----@field until_empty? boolean return when no queue has a waiting, delayed or active job
+---@field until_empty? boolean return when no queue has a waiting, delayed or active job, except jobs that [wait for other code](../guides/workflow-operations.md#change-the-code)
 ---@field limit? integer return after this many attempts
----@field idle? number return after this many seconds without a job
+---@field idle? number return after this many seconds without a job that matches the code
 ---@field on_error? fun(message: string, job: holdfast.Job?) called after a failed or lost attempt, and without a job in an outage
 ---@field drain? number seconds that a job may continue after SIGTERM or a stop (default: 25 in `state.work`; in `queue.work`, no limit and no signal handler)
 ---@field signals? boolean `false` installs no handler for SIGTERM, even with `drain`
@@ -43,6 +44,7 @@ local CLOSED = "the client was closed"
 ---@field failed integer attempts that failed
 ---@field released integer jobs that your function released, or that returned because the cluster had failed
 ---@field lost integer attempts that were canceled, timed out or lost their session, or whose outcome is unknown
+---@field mismatched? holdfast.Mismatch[] with `until_empty`: the `queue`, `id` and `message` of each job that was left to other code, if there is one
 ---@field stopped? boolean `true` if the worker has returned because of SIGTERM, `stop_when` or `state.stop_workers`
 
 ---@class holdfast.Source
@@ -67,6 +69,8 @@ local CLOSED = "the client was closed"
 ---@field attempt holdfast.Attempt?
 ---@field next holdfast.Attempt? the attempt that the last completion has begun
 ---@field n_left number attempts that may still begin
+---@field left holdfast.Mismatches always empty without `until_empty`
+---@field idle_end_ms number? when `idle` ends; a job that does not match the code keeps this time
 
 local workers = {}
 
@@ -207,23 +211,33 @@ end
 ---@return holdfast.Code? code
 local function next_attempt(worker)
   local options, n_failures = worker.options, 0
-  local left_ms = options.idle and check.wait_milliseconds(options.idle) or INFINITY
+  local left_ms = worker.idle_end_ms and max(worker.idle_end_ms - core.now_ms(), 0)
+    or options.idle and check.wait_milliseconds(options.idle) or INFINITY
   local deadline = options.idle and core.now_ms() + left_ms
+  worker.idle_end_ms = deadline
   while not worker.owner or worker.owner.handle do
     local claimed = worker.seat and isolation.await_turn(worker.seat)
     if stopping.has_begun(worker.stop) then
       return nil, nil, nil
     end
-    local attempt, message, code
+    local is_stuck, message, code = mismatches.is_stuck(worker.left, worker.queues)
+    if is_stuck or code then
+      return nil, message, code
+    end
+    local wait_ms = next(worker.left.jobs) and mismatches.CHECK_MS or WAIT_MS_MAX
+    local attempt
     if claimed then
       attempt = take_claimed(worker, claimed)
       code = "stopped"
     else
-      attempt, message, code = take_once(worker, worker.queues, min(left_ms, WAIT_MS_MAX))
+      attempt, message, code = take_once(worker, worker.queues, min(left_ms, wait_ms))
     end
-    local has_timed_out = not code and left_ms <= WAIT_MS_MAX and (not worker.queues[2] or core.now_ms() >= deadline)
-    if attempt or has_timed_out then
-      return attempt ~= "EMPTY" and attempt --[[@as holdfast.Attempt]] or nil, nil, nil
+    local has_timed_out = not code and left_ms <= wait_ms and (not worker.queues[2] or core.now_ms() >= deadline)
+    if attempt == "EMPTY" then
+      worker.left.jobs = {} -- Other workers have finished them.
+      return nil, nil, nil
+    elseif attempt or has_timed_out then
+      return attempt --[[@as holdfast.Attempt?]], nil, nil
     end
     local has_failed = code and code ~= "stopped"
     if has_failed and (deadline and core.now_ms() >= deadline or not job_link.is_temporary(code)) then
@@ -375,12 +389,18 @@ local function run(worker)
       end
       worker.next = attempt
     end
-    run_or_release(worker, worker.next)
+    local attempt = worker.next --[[@as holdfast.Attempt]]
+    run_or_release(worker, attempt)
+    worker.idle_end_ms = attempt.mismatch and worker.idle_end_ms
+    if worker.options.until_empty then
+      mismatches.note(worker.left, attempt)
+    end
   end
   if worker.owner and worker.owner.has_take_in_doubt then
     attempts.release_unknown(worker.conn, worker.queues[#worker.queues].full)
   end
   worker.counts.stopped = stopping.has_begun(worker.stop) or nil
+  worker.counts.mismatched = mismatches.report(worker.left, not worker.options.on_error)
   return worker.counts, nil, nil
 end
 
@@ -417,7 +437,7 @@ end
 local function worker_new(sources, options, stop)
   local conn = sources[1].queue.conn
   local worker = { client = conn, sources = {}, queues = {}, n_streak = 0, streak_end_ms = 0, options = options, stop = stop,
-    thread = threads.task(), outer = attempts.current(conn), n_left = options.limit or INFINITY,
+    thread = threads.task(), outer = attempts.current(conn), n_left = options.limit or INFINITY, left = mismatches.new(),
     counts = { done = 0, failed = 0, released = 0, lost = 0 } }
   for i, source in ipairs(sources) do
     worker.queues[i], worker.sources[source.queue.full] = source.queue, source

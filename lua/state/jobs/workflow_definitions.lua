@@ -7,6 +7,7 @@ local attempts = require "state.jobs.attempts"
 local check = require "state.session.check"
 local job_link = require "state.session.job_link"
 local job_options = require "state.session.job_options"
+local mismatches = require "state.jobs.mismatches"
 local workflow_controls = require "state.jobs.workflow_controls"
 local workflow_link = require "state.jobs.workflow_link"
 local workflow_options = require "state.jobs.workflow_options"
@@ -42,7 +43,7 @@ local function end_attempt(attempt, hold, ended)
   elseif ended.code == "suspended" then
     attempts.mark_ended(attempt, "released")
   elseif ended.code == "steps_changed" then
-    workflow_starts.pass_on(attempt, hold.full)
+    mismatches.pass_on(attempt, hold.full, ended.message)
   elseif ended.code == "lost" or job_link.is_temporary(ended.code) then
     attempts.release(attempt, {})
   end

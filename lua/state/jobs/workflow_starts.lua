@@ -1,6 +1,5 @@
 --- state/jobs/workflow_starts.lua - one start of a run: calls the workflow's function under one token, and records its outcome.
 local _ENV = require "state.runtime.standard"()
-local attempts = require "state.jobs.attempts"
 local errors = require "state.runtime.errors"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
@@ -13,12 +12,10 @@ local workflow_replay = require "state.jobs.workflow_replay"
 local workflow_steps = require "state.jobs.workflow_steps"
 local workflow_undo = require "state.jobs.workflow_undo"
 
-local format, min = string.format, math.min
+local format = string.format
 
 local MAIN_THREAD = {}
 local ENDS_HOLD = { failed = true, suspended = true, lost = true }
-local MISMATCH_FIRST_MS, MISMATCH_MAX_MS = 100, 30000
-local MISMATCHES_REMEMBERED_MAX = 10000
 
 ---@class holdfast.WorkflowEnd
 ---@field result any
@@ -120,21 +117,6 @@ function workflow_starts.execute(hold, run, fn)
     workflow_link.write(hold, "RELEASE", { "REASON", ended.message })
   end
   return ended
-end
-
---- Leaves the job of a run whose code does not match to other workers, and counts no attempt. The delay doubles each time
---- that this client gets the run.
----@param job holdfast.Attempt
----@param full string
-function workflow_starts.pass_on(job, full)
-  local conn = job.conn
-  if not conn.mismatches or conn.mismatches.n >= MISMATCHES_REMEMBERED_MAX then
-    conn.mismatches = { n = 0, delay_ms = {} }
-  end
-  local known = conn.mismatches
-  local previous_ms = known.delay_ms[full]
-  known.n, known.delay_ms[full] = known.n + (previous_ms and 0 or 1), min(2 * (previous_ms or MISMATCH_FIRST_MS), MISMATCH_MAX_MS)
-  attempts.release(job, { "DELAY", integers.text(known.delay_ms[full]) })
 end
 
 return workflow_starts

@@ -12,6 +12,7 @@ local job_link = require "state.session.job_link"
 local job_options = require "state.session.job_options"
 local lines = require "state.session.lines"
 local link = require "state.session.link"
+local mismatches = require "state.jobs.mismatches"
 local owners = require "state.session.owners"
 local raising = require "state.runtime.raising"
 local workflow_starts = require "state.jobs.workflow_starts"
@@ -170,7 +171,7 @@ local function report_failure(call, ended)
     job.on_failure = NEEDS_A_PERSON[ended.code] and function(reason)
       bury(call, job, reason)
     end or ended.code == "steps_changed" and function()
-      workflow_starts.pass_on(job, call.full)
+      mismatches.pass_on(job, call.full, ended.message)
     end or nil
   end
 end

@@ -164,6 +164,44 @@ def test_older_code_leaves_a_patched_run_to_newer_code():
         same([run.result() for run in runs], [[False, 1], [True, 2]])
 
 
+OLDER_LUA_WORKER = """
+local child = state.define_workflow("child", function(w, waits) return waits and w.wait("go") end)
+local counts = assert(state.work({ child, state.define_workflow("parent", error) }, { until_empty = true }))
+print(counts.done, #counts.mismatched, counts.mismatched[1].queue, counts.mismatched[1].id)"""
+
+
+def test_until_empty_returns_when_all_jobs_wait_for_newer_code():
+    """A parent and the next job of an ordered group wait too. The worker must still run a job that is only delayed."""
+    def newer(w, waits):
+        return waits and w.patched("change") and w.wait("go")
+
+    def in_python():
+        counts = client.work(client.define_workflow("child", lambda w, waits: waits and w.wait("go")), parent,
+                             until_empty=True)
+        same((counts.done, len(counts.mismatched)), (1, 2))
+        expect(any(left.queue == "child" and left.id == "first" and "patch 'change'" in left.message
+                   for left in counts.mismatched), "%s", counts)
+
+    def in_lua():
+        output = lua.run(c, OLDER_LUA_WORKER)
+        expect("job 'first' of queue 'child' waits for a worker with other code (1 of 2" in output
+               and output.endswith("1\t2\tchild\tfirst\n"), "%s", output)
+
+    with Cluster(1) as c, connect(c) as client:
+        child = client.define_workflow("child", newer, ordered=True)
+        parent = client.define_workflow("parent", lambda w, _: w.map("all", child, [True]))
+        runs = [parent.start(), child.start("first", True, group="g"), child.start("second", False, group="g")]
+        client.work(parent, limit=1)
+        client.work(child, limit=2)
+        for job in client.read("QUEUE", "JOBS", "child", "STATE", "DELAYED")[1]:
+            child.run(holdfast.as_dict(job)["id"]).signal("go", 1)
+        for work in (in_python, in_lua):
+            child.start(input=False, delay=1)
+            work()
+        same(client.work(child, parent, until_empty=True).mismatched, ())
+        same([run.result() for run in runs], [[1], 1, False])
+
+
 IN_LUA = """
 local echoes = state.queue("echoes")
 local flow = state.define_workflow("flow", function(w, input)

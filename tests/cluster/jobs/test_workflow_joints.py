@@ -54,6 +54,26 @@ def test_a_worker_with_other_code_costs_a_job_no_attempt():
     expect(words == ["3", "STEPMISMATCH", "done"], "%s", words)
 
 
+def test_a_job_for_other_code_does_not_keep_a_worker_from_returning():
+    words = output_of("""
+    local jobs = state.queue("jobs")
+    local function handler(first)
+      return function(job)
+        return state.workflow(job.id, function(w)
+          w.step(first, function() end)
+          w.wait("go")
+        end, { suspend = true })
+      end
+    end
+    jobs.put("", { id = "job" })
+    jobs.work(handler("old"), { limit = 1 })
+    state.workflow_control("job").signal("go")
+    local left = jobs.work(handler("new"), { until_empty = true, on_error = function() end }).mismatched
+    print(#left, left[1].queue, left[1].id, left[1].message:match("^%u+"))
+    print(jobs.work(handler("old"), { until_empty = true }).mismatched, jobs.get("job").state)""")
+    expect(words == ["1", "jobs", "job", "STEPMISMATCH", "nil", "done"], "%s", words)
+
+
 def test_a_step_decides_what_the_failure_of_a_workflow_inside_it_means():
     words = output_of("""
     local jobs = state.queue("jobs")
