@@ -30,7 +30,7 @@
 -- - raises an error;
 -- - returns `nil, message` or `false, message`, or the results of a failed call of this module;
 -- - ends with `return os.execute(...)`, and the command fails;
--- - returns a table with `success = false` and a numeric `exit_code`, as Sloth Runner's `exec.run` does for a failed command.
+-- - returns a table with `success = false` and an `exit_code` or `stderr`, as Sloth Runner's `exec.run` does for a failed command.
 --
 -- Any other number is an ordinary result, even a status that you have saved in a variable. For such a status, write
 -- `return status == 0, "the command failed"` in Lua 5.1, LuaJIT and gopher-lua.

@@ -66,6 +66,7 @@ add("these callbacks have failed", function(state)
       return state.with_lock("lock", function() return shell("exit 1") end)
     end,
     ["exec.run"] = function() return { success = false, exit_code = 3, stdout = "", stderr = "" }, nil end,
+    ["a command without an exit code"] = function() return { success = false, stdout = "", stderr = "no\n" } end,
   })
 end)
 

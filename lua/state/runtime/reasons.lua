@@ -7,9 +7,10 @@ local threads = require "state.runtime.threads"
 
 local getmetatable, rawget, tostring, type = getmetatable, rawget, tostring, type
 local concat = table.concat
-local find, format, gsub, sub = string.find, string.format, string.gsub, string.sub
+local find, format, gsub, match, sub = string.find, string.format, string.gsub, string.match, string.sub
 
 local TEXT_BYTES_MAX = 4100 -- The server truncates to 4,096 bytes, between two characters.
+local STDERR_BYTES_MAX = 500 -- The end of a failed command's output.
 local DEPTH_MAX = 5
 local FIELDS_MAX = 100 -- Of a table and all tables inside it.
 local ESCAPES = { ['"'] = '\\"', ["\\"] = "\\\\", ["\n"] = "\\n" }
@@ -104,11 +105,12 @@ function reasons.of_error(err)
   return raising.is_error(err) and err.message or reasons.text(err)
 end
 
---- Sloth Runner's `exec.run` reports a failed command in a table.
+--- Sloth Runner's `exec.run` reports a failed command in a table. Some of its other modules leave out the exit code.
 ---@param result any
 ---@return boolean
 local function is_failed_run(result)
-  return type(result) == "table" and rawget(result, "success") == false and type(rawget(result, "exit_code")) == "number"
+  return type(result) == "table" and rawget(result, "success") == false
+    and (type(rawget(result, "exit_code")) == "number" or type(rawget(result, "stderr")) == "string")
 end
 
 --- The one rule for jobs, steps, workflows, `once`, `cached` and circuit breakers: see "Failures of your functions" in
@@ -123,7 +125,9 @@ function reasons.of(outcome)
   elseif is_failure_value and message ~= nil then
     return sub(reasons.text(message) .. (code ~= nil and " (" .. reasons.text(code) .. ")" or ""), 1, TEXT_BYTES_MAX)
   elseif is_failed_run(result) then
-    return "the function returned the result of a command that exited with " .. result.exit_code
+    local how = result.exit_code and "exited with " .. reasons.text(result.exit_code) or "has failed"
+    local output = type(result.stderr) == "string" and match(sub(result.stderr, -STDERR_BYTES_MAX), "%S.*%S")
+    return "the function returned the result of a command that " .. how .. (output and ": " .. output or "")
   elseif commands.has_returned_failure(outcome.watch, result) then
     return format("the function returned %d, the status of a failed os.execute", result)
   end
