@@ -13,6 +13,7 @@ from ._jobs import Attempt
 from ._values import as_bytes, as_dict, as_text
 
 CHECK_S = 0.25
+_PAUSE_FACTOR = 4  # Checks of long queues take at most a fifth of the time.
 _NO_DEADLINE_MS = 50 * 365 * 86400 * 1000  # The server delays the job of such a run by 100 years.
 
 
@@ -43,12 +44,13 @@ class Mismatches:
 
     def is_stuck(self, queues: list[bytes]) -> bool:
         """Should a worker with `until_empty` return? A check is not atomic, so two in a row must agree."""
-        if not self.jobs or time.monotonic() < self._check_at:
+        begun_at = time.monotonic()
+        if not self.jobs or begun_at < self._check_at:
             return False
         was_stuck, self._was_stuck = self._was_stuck, False
         found: dict[tuple[bytes, bytes], Mismatch] = {}
         self._was_stuck = all(self._is_queue_stuck(queue, found) for queue in queues)
-        self._check_at = time.monotonic() + CHECK_S
+        self._check_at = time.monotonic() + max(CHECK_S, _PAUSE_FACTOR * (time.monotonic() - begun_at))
         if self._was_stuck:  # Other workers may have finished some jobs, or all of them.
             self.jobs, self._was_stuck = found, bool(found)
         return was_stuck and self._was_stuck

@@ -19,7 +19,7 @@ from ._workers import Source
 
 WorkflowFunction = Callable[[Workflow, Any], object]
 
-_MISMATCH_FIRST_MS, _MISMATCH_MAX_MS = 200, 30000
+_MISMATCH_FIRST_MS, _MISMATCH_PER_RUN_MS, _MISMATCH_MAX_MS = 200, 20, 30000
 _MISMATCHES_REMEMBERED_MAX = 10000
 
 
@@ -128,7 +128,9 @@ class Definition:
             attempt.mismatch = str(error)
             if len(self._mismatch_delays) >= _MISMATCHES_REMEMBERED_MAX:
                 self._mismatch_delays.clear()
-            delay = self._mismatch_delays.get(name, _MISMATCH_FIRST_MS)
+            # A job keeps its place in the queue, so many short delays would starve the later jobs.
+            delay = max(self._mismatch_delays.get(name, _MISMATCH_FIRST_MS),
+                        min(len(self._mismatch_delays) * _MISMATCH_PER_RUN_MS, _MISMATCH_MAX_MS))
             self._mismatch_delays[name] = min(2 * delay, _MISMATCH_MAX_MS)
         with contextlib.suppress(Lost):
             attempt.end("released", "RELEASE", *options(DELAY=delay))

@@ -10,11 +10,12 @@ local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
 local raising = require "state.runtime.raising"
 
-local format, min = string.format, math.min
+local format, max, min = string.format, math.max, math.min
 
-local DELAY_FIRST_MS, DELAY_MAX_MS = 100, 30000
+local DELAY_FIRST_MS, DELAY_PER_RUN_MS, DELAY_MAX_MS = 200, 20, 30000
 local REMEMBERED_MAX = 10000
 local NO_DEADLINE_MS = 50 * 365 * 86400 * 1000 -- The server delays the job of such a run by 100 years.
+local PAUSE_FACTOR = 4 -- Checks of long queues take at most a fifth of the time.
 local WARNINGS_MAX = 10
 
 ---@class holdfast.Mismatch
@@ -36,7 +37,8 @@ local function key_of(queue, id)
   return #queue .. " " .. queue .. id
 end
 
---- Releases the job, and counts no attempt. The delay doubles each time that this client gets the run.
+--- Releases the job, and counts no attempt. The delay doubles each time that this client gets the run. It also grows
+--- with the number of such runs, because a job keeps its place in the queue, and many would starve the later ones.
 ---@param job holdfast.Attempt
 ---@param full string the run's name
 ---@param message string
@@ -47,7 +49,8 @@ function mismatches.pass_on(job, full, message)
   end
   local known = conn.mismatches
   local previous_ms = known.delay_ms[full]
-  known.n, known.delay_ms[full] = known.n + (previous_ms and 0 or 1), min(2 * (previous_ms or DELAY_FIRST_MS), DELAY_MAX_MS)
+  known.n = known.n + (previous_ms and 0 or 1)
+  known.delay_ms[full] = min(max(2 * (previous_ms or 0), DELAY_FIRST_MS, known.n * DELAY_PER_RUN_MS), DELAY_MAX_MS)
   job.mismatch = message
   attempts.release(job, { "DELAY", integers.text(known.delay_ms[full]) })
 end
@@ -127,7 +130,8 @@ end
 ---@return string? message
 ---@return holdfast.Code? code a failure that will not pass
 function mismatches.is_stuck(left, queues)
-  if not next(left.jobs) or core.now_ms() < left.check_ms then
+  local begun_ms = next(left.jobs) and core.now_ms()
+  if not begun_ms or begun_ms < left.check_ms then
     return false, nil, nil
   end
   local found, was_stuck, message, code = {}, left.was_stuck, nil, nil
@@ -137,7 +141,7 @@ function mismatches.is_stuck(left, queues)
       break
     end
   end
-  left.check_ms = core.now_ms() + mismatches.CHECK_MS
+  left.check_ms = core.now_ms() + max(mismatches.CHECK_MS, PAUSE_FACTOR * (core.now_ms() - begun_ms))
   if left.was_stuck then -- Other workers may have finished some jobs, or all of them.
     left.jobs, left.was_stuck = found, next(found) ~= nil
   end
