@@ -48,6 +48,6 @@ dpkg --force-confold -i /new/holdfast_*.deb
 dpkg --remove holdfast lua-holdfast
 [ ! -e /usr/bin/holdfastd ]
 [ -e /etc/holdfast/holdfast.conf ]
-dpkg --purge holdfast lua-holdfast
+dpkg --purge holdfast holdfast-client lua-holdfast # From 0.4, the old packages include the client.
 fails says . find /etc /usr -name '*holdfast*' -o -path '*/lua/5.?/state*'
 [ -s /var/lib/holdfast-1/state.db ]
