@@ -161,6 +161,20 @@ static void warn_of_namespace(const struct ctl *ctl)
             name, name);
 }
 
+/* Other commands accept options at the end, so such an argument is probably a mistake. */
+static void warn_of_late_option(const struct ctl *ctl)
+{
+    for (int i = 1; i < ctl->argc && ctl->options->n_before != 1; i++) {
+        const char *word = ctl->argv[i];
+        for (size_t k = 0; strncmp(word, "--", 2) == 0 && k < ctl->options->n_slots; k++)
+            if (strcmp(word + 2, ctl->options->slots[k].name) == 0)
+                ctl_say(CTL_OK,
+                        "warning: '%s' comes after COMMAND, so it is sent as an argument; if you mean that, put '--' "
+                        "before COMMAND",
+                        word);
+    }
+}
+
 static enum ctl_exit cmd_call(struct ctl *ctl)
 {
     int argc = ctl->argc;
@@ -169,6 +183,7 @@ static enum ctl_exit cmd_call(struct ctl *ctl)
     size_t *lens = calloc((size_t)argc + 1, sizeof *lens);
     enum ctl_exit status = CTL_OK;
     warn_of_namespace(ctl);
+    warn_of_late_option(ctl);
     if (argv == NULL || lens == NULL) {
         status = ctl_failed(ctl, CLIENT_ENOMEM);
     } else {

@@ -4,7 +4,8 @@
 
 // clang-format off
 #define OPTION_FENCED {"fenced", .writes_once = true, \
-    .help = "Write only while the enclosing 'holdfast lock' still holds its lock. The check and the write are atomic."}
+    .help = "Write only while the innermost enclosing 'holdfast lock' holds its lock. The check and the write are " \
+            "atomic."}
 #define EXIT_FENCED "122\tWith --fenced, the lock was lost, so the write was rejected."
 // clang-format on
 

@@ -35,6 +35,8 @@ def test_arguments_and_output():
         call(nodes, "--stdin=@", "SET", "k", "v", status=USAGE, says=b"'@'")
         cli.holdfast(c, "call", "GET", "k", env=dict(HOLDFAST_NAMESPACE="app"), says="HOLDFAST_NAMESPACE")
         same(cli.holdfast(c, "call", "INCR", "app:n", env=dict(HOLDFAST_NAMESPACE="app")), "1\n")
+        call(nodes, "ECHO", "--fenced", says=b"'--fenced' comes after COMMAND")
+        same(cli.holdfast(c, "call", "--", "ECHO", "--fenced"), "--fenced\n")
         cli.holdfast(c, "call", "--namespace", "app", "GET", "k", status=USAGE)
 
 
