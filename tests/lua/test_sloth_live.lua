@@ -95,6 +95,14 @@ add("adopt loses no data and no TTL", function(client, namespace)
   end
 end)
 
+add("adopt warns once of a TTL that may be the count of gsub", function(_, namespace)
+  local output = run_after("adopt", namespace, [[
+    state.set_with_ttl("short", "text", 1)
+    for _ = 1, 2 do state.set("version", ("v1\n"):gsub("\n", "")) end
+  ]])
+  check.truthy(output:find("^holdfast: [^\n]*:2: state.set: the key expires after 1 s[^\n]*\n$"), output)
+end)
+
 add("adopt reports each failure", function(client, namespace)
   client.set("text", "kept")
   local output = run_after("adopt", namespace, [[

@@ -8,7 +8,9 @@ local check = require "state.session.check"
 local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local link = require "state.session.link"
+local raising = require "state.runtime.raising"
 
+local COUNT_MAX = 59 -- A TTL up to this number may be the second result of gsub.
 local SPECIAL = "^$*+?.()[]-\\" -- In a glob or in a Lua pattern.
 
 --- Sloth Runner allows the empty key.
@@ -97,7 +99,16 @@ local function bind_writes(sloth, state, conn)
     return true
   end
 
+  local warned = setmetatable({}, { __mode = "k" }) -- The functions that have got the warning.
+
   function sloth.set(key, value, ttl)
+    local may_be_count = type(value) == "string" and integers.whole(ttl) and ttl > 0 and ttl <= COUNT_MAX
+    local caller = may_be_count and ((raising.caller() or {}).func or sloth)
+    if caller and not warned[caller] then
+      warned[caller] = true
+      raising.warn("state.set: the key expires after " .. ttl .. " s; if that number is the second result of a call such as "
+        .. "gsub, put the call in parentheses; if it is a TTL, set_with_ttl gives no warning")
+    end
     return store("set", key, value == nil and "" or value, ttl)
   end
 
