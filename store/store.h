@@ -196,6 +196,8 @@ struct store_outages *store_outages(struct store *s);
 
 /* Deadlines, for the leader. The earliest clock at which something is due, UINT64_MAX when nothing is known to be. */
 uint64_t store_next_due_ms(const struct store *s);
+/* Returns whether store_next_due_ms() covers all deadlines up to until_ms. If it does not, store_poll() loads them. */
+bool store_look_ahead(struct store *s, uint64_t until_ms);
 /* Appends commands that name what is due at clock_ms: up to max things of each kind (due.h), the most urgent kind first.
  * A large value, or a session with locks or keys, counts as several things. Returns how many commands. */
 uint32_t store_due(struct store *s, uint64_t clock_ms, size_t max, struct buf *ret);

@@ -64,7 +64,7 @@ int64_t store_plus_ms(uint64_t clock_ms, int64_t ms)
 void store_extend_horizon(struct store *s)
 {
     uint64_t now_ms = s->clock_ms > s->ahead_ms ? s->clock_ms : s->ahead_ms;
-    if (due_horizon_ms(s->due) >= store_plus_ms(now_ms, STORE_DUE_WINDOW_MS / 2))
+    if (due_horizon_ms(s->due) > store_plus_ms(now_ms, STORE_DUE_WINDOW_MS / 2))
         return;
     due_set_horizon(s->due, store_plus_ms(now_ms, STORE_DUE_WINDOW_MS));
     if (rows_all_expiring(s->rows) == 0)
@@ -152,6 +152,15 @@ void store_reread_dropped_keys(struct store *s)
         s->due_read_ms = due_dropped_from_ms(s->due) - 1;
     due_accept_dropped(s->due);
     s->is_rereading = true;
+}
+
+bool store_look_ahead(struct store *s, uint64_t until_ms)
+{
+    if (until_ms > s->ahead_ms)
+        s->ahead_ms = until_ms;
+    store_extend_horizon(s);
+    return s->due_read_ms == due_horizon_ms(s->due) && !(s->flushing && s->flush.due != NULL) && s->window == NULL &&
+           !s->is_rereading && s->reread_index == 0 && !needs_dropped_keys(s);
 }
 
 /* A key is invisible once the replicated clock has passed its expiry. While expired keys cannot be named, empty entries

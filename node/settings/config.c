@@ -146,6 +146,8 @@ static const struct config_setting settings[] = {
      "Let the leader serve reads for 5 ms after a quorum has confirmed it, which saves a round trip. Reads stay "
      "linearizable only if no node's monotonic clock stops or runs at less than half the speed of another's. A clock "
      "can stop when a virtual machine is suspended or migrated."},
+    {"manual_clock", GROUP_TIMING, SETTING_SWITCH, false, FIELD(manual_clock), 0, 1, "no",
+     "Stop the clock, so that time passes only with 'CLOCK ADVANCE'. This is for tests, and only for a single node."},
 
     {"max_clients", GROUP_LIMITS, SETTING_COUNT, true, FIELD(max_clients), 1, 1000000, "10000",
      "The maximum number of client connections. At startup, the node lowers it if the process cannot get enough file "

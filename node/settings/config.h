@@ -46,6 +46,7 @@ struct config {
     bool learner;               /* joining: stay without a vote */
     uint64_t replace;           /* joining: the node whose place it takes; 0: nobody's */
     bool read_lease;            /* raft/lease.h; default: no */
+    bool manual_clock;          /* Time moves only with CLOCK ADVANCE. */
     unsigned feature_level_max; /* 0: none */
     unsigned election_timeout_ms, heartbeat_ms; /* 600, 60 */
     unsigned request_timeout_ms;                /* 1500: a request's deadline */

@@ -3,6 +3,9 @@
 #include <stdio.h>
 #include <time.h>
 
+static int64_t (*override_ms)(const void *ctx);
+static const void *override_ctx;
+
 static int64_t read_clock(clockid_t clock, int64_t units_per_s)
 {
     struct timespec now;
@@ -38,6 +41,17 @@ int64_t clock_wall_us(void)
 int64_t clock_wall_ms(void)
 {
     return read_clock(CLOCK_REALTIME, 1000);
+}
+
+int64_t clock_wall_for_commands_us(void)
+{
+    return override_ms != NULL ? override_ms(override_ctx) * 1000 : clock_wall_us();
+}
+
+void clock_wall_override(int64_t (*read_ms)(const void *ctx), const void *ctx)
+{
+    override_ms = read_ms;
+    override_ctx = ctx;
 }
 
 void clock_wall_text(char ret[CLOCK_TEXT_BYTES])

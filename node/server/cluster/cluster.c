@@ -350,6 +350,7 @@ void cluster_apply(struct cluster *c)
     if (store_is_backlogged(c->store))
         cluster_poll_store(c);
     replica_apply(c->replica);
+    manual_clock_run(c);
 }
 
 void cluster_flush(struct cluster *c)
@@ -437,7 +438,6 @@ void cluster_housekeep(struct cluster *c)
     give_way(c);
     slow_disk_tick(c);
     lock_waiters_expire(&c->requests.lock_waiters, cluster_now_ms(c));
-    key_waiters_expire(&c->listeners.key_waiters, cluster_now_ms(c));
 }
 
 /* ---- Life ---- */

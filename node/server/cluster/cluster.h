@@ -6,6 +6,7 @@
 #include "node/server/cluster/clock.h"
 #include "node/server/cluster/compare.h"
 #include "node/server/cluster/levels.h"
+#include "node/server/cluster/manual_clock.h"
 #include "node/server/cluster/member_changes.h"
 #include "node/server/cluster/promotion.h"
 #include "node/server/requests/requests_internal.h"
@@ -95,6 +96,7 @@ struct cluster {
     char reused_name[STORE_QUARANTINE_NAME_MAX]; /* The quarantined file that opening took back, or "". */
 
     struct clock clock;
+    struct manual_clock manual;
     uint64_t clock_told_ms; /* When this node, leading, last told the others. */
     /* outages.c: the term of the last batch, the clock at the last sample, and how long writes had been paused. */
     uint64_t stamp_term, sampled_ms, paused_ms;
@@ -123,7 +125,7 @@ void cluster_flush(struct cluster *c);
 void cluster_housekeep(struct cluster *c);
 /* Take in what the store's flusher has done. */
 void cluster_poll_store(struct cluster *c);
-/* Leader: name keys that are due now. */
+/* Ends the blocked reads that have timed out. A leader also names what is due now. */
 void cluster_expire(struct cluster *c);
 /* When cluster_expire() next has something to do, as time from now; UINT64_MAX: not before housekeeping comes by. */
 uint64_t cluster_next_expiry_in_ms(const struct cluster *c);

@@ -27,6 +27,8 @@ void apply_committed_entry(void *ctx, uint64_t index, uint64_t term, enum log_ty
 
 /* proposals.c */
 void proposals_raise_level(struct cluster *c);
+/* Does this node serve as the leader, and has it applied the entries that it proposed by itself? */
+bool proposals_may_add(const struct cluster *c);
 /* Proposes OP_JOBS_TIME. False: it could not be proposed now. */
 bool proposals_set_time(struct cluster *c, int64_t offset_ms);
 /* Proposes a batch of n commands, and may take its memory. False: it could not be proposed now. */

@@ -10,10 +10,10 @@
 #define PAUSE_MS_MIN 500  /* Renewals get through between shorter pauses of the leader. */
 #define SAMPLE_MS_MAX 200
 
-/* Noting the same time twice has no effect. */
+/* Noting the same time twice has no effect. A manual clock stands still during an outage, so its gaps are none. */
 static void note(const struct cluster *c, struct outage *o, uint64_t from_ms, uint64_t to_ms)
 {
-    if (to_ms <= o->end_ms || to_ms <= from_ms)
+    if (c->manual.is_on || to_ms <= o->end_ms || to_ms <= from_ms)
         return;
     if (from_ms > o->end_ms + (o->length_ms < JOIN_MS_MAX ? o->length_ms : JOIN_MS_MAX))
         o->length_ms = 0;

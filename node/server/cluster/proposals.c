@@ -29,7 +29,7 @@ static bool is_serving(const struct cluster *c)
     return replica_ready(c->replica) && requests_may_serve(&c->requests);
 }
 
-static bool may_propose_own(const struct cluster *c)
+bool proposals_may_add(const struct cluster *c)
 {
     return is_serving(c) && store_applied(c->store) >= c->own_index;
 }
@@ -61,19 +61,27 @@ static void propose_tick(struct cluster *c)
 void cluster_expire(struct cluster *c)
 {
     uint64_t clock = cluster_clock_ms(c);
+    key_waiters_expire(&c->listeners.key_waiters, requests_wait_clock_ms(&c->requests));
     outages_sample(c, clock);
     if (is_serving(c) && store_next_due_ms(c->store) <= clock)
         propose_due(c, clock);
-    else if (may_propose_own(c) && store_has_deadlines(c->store) && clock >= store_clock_ms(c->store) + CLUSTER_TICK_MS)
+    else if (proposals_may_add(c) && store_has_deadlines(c->store) &&
+             clock >= store_clock_ms(c->store) + CLUSTER_TICK_MS)
         propose_tick(c);
+}
+
+/* Waiting brings a manual clock no closer to a deadline. */
+static uint64_t real_ms_until(const struct cluster *c, uint64_t at_ms, uint64_t now_ms)
+{
+    return at_ms <= now_ms ? 0 : at_ms == UINT64_MAX || c->manual.is_on ? UINT64_MAX : at_ms - now_ms;
 }
 
 uint64_t cluster_next_expiry_in_ms(const struct cluster *c)
 {
-    if (!is_serving(c))
-        return UINT64_MAX;
-    uint64_t at = store_next_due_ms(c->store), clock = cluster_clock_ms(c);
-    return at == UINT64_MAX ? UINT64_MAX : at > clock ? at - clock : 0;
+    uint64_t due_ms = is_serving(c) ? real_ms_until(c, store_next_due_ms(c->store), cluster_clock_ms(c)) : UINT64_MAX;
+    uint64_t wait_ms =
+        real_ms_until(c, key_waiters_next_ms(&c->listeners.key_waiters), requests_wait_clock_ms(&c->requests));
+    return c->manual.wants_turn ? 0 : due_ms < wait_ms ? due_ms : wait_ms;
 }
 
 /* ---- The Unix time ---- */
@@ -106,7 +114,7 @@ bool proposals_add(struct cluster *c, struct buf *batch, uint32_t n)
 
 void proposals_raise_level(struct cluster *c)
 {
-    if (store_level(c->store) >= c->levels.own || !may_propose_own(c))
+    if (store_level(c->store) >= c->levels.own || !proposals_may_add(c))
         return;
     unsigned level = levels_agreed(&c->levels, cluster_now_ms(c));
     if (level <= store_level(c->store))

@@ -15,7 +15,7 @@ uint64_t timekeeping_now_ms(const struct cluster *c)
 
 uint64_t cluster_clock_ms(const struct cluster *c)
 {
-    return clock_now(&c->clock, timekeeping_now_ms(c));
+    return c->manual.is_on ? manual_clock_now_ms(c) : clock_now(&c->clock, timekeeping_now_ms(c));
 }
 
 /* Count on from the stamp that the state stands at. */

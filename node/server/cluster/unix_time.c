@@ -58,6 +58,8 @@ static struct wall_verdict judge(const struct cluster *c, const struct replica_s
 {
     uint64_t voters[REPLICA_MEMBERS_MAX];
     size_t n = 0;
+    if (c->manual.is_on)
+        return (struct wall_verdict){.has_majority = true, .is_agreed = true, .offset_ms = c->manual.offset_ms};
     for (size_t i = 0; i < s->n_members; i++)
         if (s->members[i].member.voter)
             voters[n++] = s->members[i].member.id;

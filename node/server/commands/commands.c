@@ -11,6 +11,7 @@ static const struct command_row *const families[] = {
     status_commands,  scrub_commands,        backup_commands,      server_commands,    memory_commands,
     slow_commands,    module_commands,       cluster_commands,     sentinel_commands,  member_commands,
     acl_commands,     queues_commands,       workflows_commands,   schedules_commands, import_jobs_commands,
+    clock_commands,
 };
 
 void commands_init(void)

@@ -51,10 +51,10 @@ extern const struct command_row strings_commands[], typed_commands[], lists_comm
     keys_commands[], expiry_commands[], sessions_commands[], locks_commands[], limits_commands[],
     transactions_commands[], scripts_commands[], pubsub_commands[], history_commands[], waitfor_commands[],
     connection_commands[], info_commands[], command_commands[], config_commands[], status_commands[], scrub_commands[],
-    backup_commands[], server_commands[], memory_commands[], slow_commands[], module_commands[], cluster_commands[],
-    sentinel_commands[], member_commands[], acl_commands[], sets_commands[], bitmaps_commands[], hyperloglog_commands[],
-    zsets_commands[], streams_commands[], stream_groups_commands[], sort_commands[], queues_commands[],
-    workflows_commands[], schedules_commands[], import_jobs_commands[];
+    clock_commands[], backup_commands[], server_commands[], memory_commands[], slow_commands[], module_commands[],
+    cluster_commands[], sentinel_commands[], member_commands[], acl_commands[], sets_commands[], bitmaps_commands[],
+    hyperloglog_commands[], zsets_commands[], streams_commands[], stream_groups_commands[], sort_commands[],
+    queues_commands[], workflows_commands[], schedules_commands[], import_jobs_commands[];
 
 /* For the rows of QUEUE, WORKFLOW and SCHEDULE (store/codec/job_args.h). */
 int encode_job_command(struct encoding *e);

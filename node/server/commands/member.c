@@ -129,6 +129,10 @@ static bool read_options(struct call *call, size_t at, struct change_request *q)
 
 static void ask(struct call *call, const struct change_request *q, conn_change_reply reply)
 {
+    if (node_config(call->node)->manual_clock && (q->kind == REQUEST_ADD || q->kind == REQUEST_JOIN)) {
+        resp_error(call->out, REPLY_CLOCK_ALONE);
+        return;
+    }
     struct member_changes *changes = node_member_changes(call->node);
     uint64_t deadline_ms = node_now_ms(call->node) + MEMBER_DEADLINE_MS;
     uint64_t ticket = member_changes_ask(changes, q, deadline_ms);

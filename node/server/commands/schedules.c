@@ -1,7 +1,6 @@
 /* schedules.c - SCHEDULE. */
 #include "node/server/commands/commands_internal.h"
 #include "node/server/member/zone_files.h"
-#include "store/base/clock.h"
 #include "store/codec/cron.h"
 #include "store/codec/job_args.h"
 #include "store/text/calendar.h"
@@ -43,7 +42,7 @@ static int find_zone(struct encoding *e, struct bytes name, struct zone_edition 
     if (e->wall_ms != 0)
         return encode_refuse(e, "ERR scripts cannot use the time zone '%.*s'; use UTC, or send SCHEDULE SET directly",
                              len, name.base);
-    int64_t now_s = clock_wall_ms() / 1000;
+    int64_t now_s = encoding_wall_ms(e) / 1000;
     int rc = zone_files_find(zone_files_directory(), name, now_s - CALENDAR_DAY_S, ret);
     if (e->level >= LEVEL_FOURTH) {
         if (rc != 0)

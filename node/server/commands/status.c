@@ -17,7 +17,7 @@ static void put_number_text(struct buf *out, uint64_t n)
 static void run_time(struct call *call)
 {
     char text[32];
-    int64_t us = clock_wall_us();
+    int64_t us = clock_wall_for_commands_us();
     resp_array(call->out, 2);
     snprintf(text, sizeof text, "%" PRId64, us / 1000000);
     resp_text(call->out, text);

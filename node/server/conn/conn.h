@@ -127,6 +127,9 @@ void conn_wait_for(struct conn *c, uint64_t timeout_ms, conn_wait_answer answer,
  * release() frees ctx. */
 void conn_sleep_for(struct conn *c, uint64_t timeout_ms, conn_wait_answer answer, void (*release)(void *ctx),
                     void *ctx);
+/* Like conn_sleep_for(), for a timeout that the client has chosen, which follows a manual clock. */
+void conn_block_for(struct conn *c, uint64_t timeout_ms, conn_wait_answer answer, void (*release)(void *ctx),
+                    void *ctx);
 /* Like conn_sleep_for(), until the request timeout, for a command that does not block in Redis. The connection is not
  * reported as blocked, cannot be unblocked, and gets its reply even if the client has finished sending. */
 void conn_await_peers(struct conn *c, conn_wait_answer answer, void (*release)(void *ctx), void *ctx);

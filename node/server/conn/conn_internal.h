@@ -94,6 +94,7 @@ struct conn {
     conn_wait_answer wait_answer; /* Or this; NULL: no. */
     void *wait_ctx;
     void (*wait_release)(void *ctx); /* Set by conn_sleep_for(); otherwise NULL. */
+    uint64_t manual_until_ms;        /* The deadline of conn_block_for() on a manual clock; otherwise 0. */
 };
 
 static inline uv_stream_t *conn_stream(struct conn *c)

@@ -1,6 +1,7 @@
 /* wait.c - a connection that takes no requests until an answer is there that neither batch nor waiters bring: of
  * WAIT, of a change of membership, of anything else. server.c checks it in each loop iteration, unless it sleeps. */
 #include "node/server/conn/conn_internal.h"
+#include "node/server/cluster/manual_clock.h"
 #include "node/server/cluster/member_changes.h"
 #include "node/server/dispatch/reply.h"
 #include "node/server/member/node.h"
@@ -42,6 +43,7 @@ static void forget_answer(struct conn *c)
     c->wait_ctx = NULL;
     c->wait_answer = NULL;
     c->awaits_peers = false;
+    c->manual_until_ms = 0;
 }
 
 void conn_forget_wait(struct conn *c)
@@ -127,6 +129,17 @@ void conn_sleep_for(struct conn *c, uint64_t timeout_ms, conn_wait_answer answer
     server_sleep_blocked(c->server, c, c->wait_until_ms);
 }
 
+void conn_block_for(struct conn *c, uint64_t timeout_ms, conn_wait_answer answer, void (*release)(void *ctx), void *ctx)
+{
+    if (node_manual_clock(c->node) == NULL || timeout_ms == 0) {
+        conn_sleep_for(c, timeout_ms, answer, release, ctx);
+        return;
+    }
+    conn_wait_for(c, 0, answer, ctx);
+    c->wait_release = release;
+    c->manual_until_ms = node_clock_ms(c->node) + timeout_ms;
+}
+
 void conn_await_peers(struct conn *c, conn_wait_answer answer, void (*release)(void *ctx), void *ctx)
 {
     conn_sleep_for(c, conn_timeout_ms(c), answer, release, ctx);
@@ -143,8 +156,9 @@ void conn_wake(struct conn *c)
 static void check_wait(struct conn *c, bool now)
 {
     size_t mark = c->out.len;
+    now |= c->manual_until_ms != 0 && manual_clock_has_reached(node_manual_clock(c->node), c->manual_until_ms);
     if (!c->wait_answer(c->wait_ctx, &c->out, c->facts.proto, c->node, now)) {
-        if (c->wait_release != NULL)
+        if (c->wait_release != NULL && c->manual_until_ms == 0)
             server_sleep_blocked(c->server, c, c->wait_until_ms);
         return;
     }

@@ -18,7 +18,7 @@
 
 int64_t encoding_wall_ms(const struct encoding *e)
 {
-    return e->wall_ms != 0 ? e->wall_ms : clock_wall_ms();
+    return e->wall_ms != 0 ? e->wall_ms : clock_wall_for_commands_us() / 1000;
 }
 
 int64_t encoding_chance(const struct encoding *e)

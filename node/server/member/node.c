@@ -255,23 +255,13 @@ static void on_due(uv_timer_t *h)
 {
     struct node *n = h->data;
     cluster_expire(&n->cluster);
-    key_waiters_expire(&n->cluster.listeners.key_waiters, node_now_ms(n));
-}
-
-/* Until the next wait for a key is over. */
-static uint64_t next_wait_in_ms(const struct node *n)
-{
-    uint64_t at = key_waiters_next_ms(&n->cluster.listeners.key_waiters), now = node_now_ms(n);
-    return at == UINT64_MAX ? UINT64_MAX : at > now ? at - now : 0;
 }
 
 /* Expiries to the millisecond; those further away are seen by housekeeping first. */
 static void arm_due(struct node *n)
 {
-    uint64_t wait = cluster_next_expiry_in_ms(&n->cluster), other = next_wait_in_ms(n);
+    uint64_t wait = cluster_next_expiry_in_ms(&n->cluster), other = gathering_left_ms(&n->cluster.requests);
     uint64_t deferred = deferral_left_ms(&n->cluster.requests);
-    wait = other < wait ? other : wait;
-    other = gathering_left_ms(&n->cluster.requests);
     wait = other < wait ? other : wait;
     wait = deferred < wait ? deferred : wait;
     wait = route_has_reads(&n->cluster.requests) ? 0 : wait; /* They go on in the next turn. */
@@ -718,6 +708,8 @@ int node_open(uv_loop_t *loop, const struct config *config, const struct node_cl
     if (rc == 0)
         rc = node_check_members(n, error);
     if (rc == 0)
+        rc = node_open_clock(n, error);
+    if (rc == 0)
         rc = node_load_protection(n, error);
     if (rc == 0)
         rc = open_apply_watch(n, clients, error);
@@ -784,6 +776,7 @@ void node_close(struct node *n)
     struct replica *replica = n->cluster.replica;
     n->closing = true;
     pulse_observe((struct work_observer){0});
+    clock_wall_override(NULL, NULL);
     atomic_store(&n->stop_work, true);
     saver_end(&n->saver, true);
     scrubber_end(&n->scrubber);

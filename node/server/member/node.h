@@ -202,3 +202,5 @@ bool node_scrub(struct node *n);
 struct saver *node_saver(struct node *n);
 /* Best guess of the replicated clock now. */
 uint64_t node_clock_ms(const struct node *n);
+/* The argument for the functions of manual_clock.h, or NULL if the node runs on the real clock. */
+struct cluster *node_manual_clock(struct node *n);

@@ -109,6 +109,8 @@ int node_check_certificate(const struct node *n, char error[256]);
 /* After cluster_open(): do the settings name nodes that were never taken in? These would begin a cluster of their
  * own. */
 int node_check_members(const struct node *n, char error[256]);
+/* clock_file.c. Returns 0 or an enum node_exit. */
+int node_open_clock(struct node *n, char error[256]);
 /* After cluster_open(), before the links. */
 void node_choose_place(struct node *n);
 /* Where it listens by its own setting, unless that is no place to be found at. */

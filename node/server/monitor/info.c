@@ -627,6 +627,8 @@ static void put_data(struct facts *f)
     say(f, "revision:%" PRIu64, n->revision);
     /** This node's estimate of the replicated clock, in milliseconds. */
     say(f, "clock_ms:%" PRIu64, n->clock_ms);
+    /** 1 if the clock moves only on request, because of the setting `manual_clock`. */
+    say(f, "manual_clock:%d", server_config(f->server)->manual_clock);
     /** A hash of the data, as 16 hex digits. Equal on all nodes at the same `applied_index`. */
     say(f, "state_hash:%016" PRIx64, n->state_hash);
     /** Keys in all databases. */

@@ -189,7 +189,7 @@ void requests_answer_read(struct requests *q, struct conn *conn, const uint8_t *
 {
     struct outcome o;
     if (outcome[0] == OUTCOME_LATER && outcome_next(outcome, len, &o) > 0) {
-        key_waiters_add(&q->listeners->key_waiters, conn, &o, q->now_ms(q->ctx));
+        key_waiters_add(&q->listeners->key_waiters, conn, &o, requests_wait_clock_ms(q));
         return;
     }
     q->conns->answer(conn, outcome, len);
@@ -223,7 +223,7 @@ static void waiter_answer(struct requests *q, struct batch *b, struct waiter *w,
         --*waiting(q, writes);
     }
     if (writes && outcome[0] == OUTCOME_LATER && outcome_next(outcome, len, &o) > 0) {
-        lock_waiters_add(&q->lock_waiters, conn, &o, w->deadline_ms);
+        lock_waiters_add(&q->lock_waiters, conn, &o, q->has_manual_clock ? UINT64_MAX : w->deadline_ms);
     } else if (conn != NULL) {
         requests_answer_read(q, conn, outcome, len);
     }

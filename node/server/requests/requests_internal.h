@@ -169,6 +169,7 @@ struct requests {
     uint64_t self, start;
     bool is_held;     /* This node leads, but must check the Unix time before it serves requests (unix_time.c). */
     bool is_diverged; /* This node's state may be wrong (compare.h), so the node serves no data. */
+    bool has_manual_clock;
     size_t bytes, bytes_max; /* Of commands waiting or in flight. */
     size_t dirty_bytes_max;
     bool is_log_full;                       /* replica_log_is_full(), as of this turn of the loop. */
@@ -338,4 +339,10 @@ bool route_has_reads(const struct requests *q);
 static inline bool requests_may_serve(const struct requests *q)
 {
     return !q->is_held && !q->is_diverged;
+}
+
+/* The clock for the timeouts of blocked reads. */
+static inline uint64_t requests_wait_clock_ms(const struct requests *q)
+{
+    return q->has_manual_clock ? q->clock_ms(q->ctx) : q->now_ms(q->ctx);
 }
