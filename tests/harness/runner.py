@@ -3,6 +3,7 @@
 NAME is a part of file.function; without any, all are run except those whose names end in _slow. A final $ in NAME
 matches the end. A NAME with a slash, such as raft/, selects the tests of that directory, except the slow ones.
 -l lists them. Most of their time they wait, so N may be what the machine has of processors.
+A result shows the elapsed time, and the CPU time of the test and of the child processes that it has waited for.
 The environment: HOLDFAST_BUILD is the build folder (build), HOLDFAST_PATIENCE stretches waits on
 slow machines, HOLDFAST_KEEP keeps a failed test's files. The last line is the summary: N passed, N failed, N skipped.
 If CI is set, a skipped test fails unless expected_skips.txt lists it."""
@@ -11,8 +12,10 @@ import collections
 import concurrent.futures
 import contextlib
 import fnmatch
+import functools
 import glob
 import importlib
+import inspect
 import io
 import os
 import sys
@@ -20,11 +23,13 @@ import time
 import traceback
 
 import cluster
+from shared_node import NodeKeeper
 
 TESTS = os.path.join(cluster.TOP, "tests", "cluster")
 EXPECTED_SKIPS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "expected_skips.txt")
 # A node fills its spare log segments at startup. At the default size, that takes more CPU time than most tests do.
 SEGMENT_BYTES = "8m"
+LABELS = {"passed": "ok", "failed": "FAIL", "skipped": "skip"}
 
 
 def is_chosen(name: str, path: str, parts: list[str]) -> bool:
@@ -56,33 +61,51 @@ def may_skip(name: str, reason: str) -> bool:
     return any(fnmatch.fnmatchcase(name, pattern) and part in reason for pattern, part in rules)
 
 
-def run(name, function):
+def run(name, function, other_cpu_seconds=lambda: 0):
     """Returns "passed", "failed" or "skipped", and the output. A test may return a line to print with its result."""
+    def clocks():
+        return time.monotonic(), sum(os.times()[:4]) + other_cpu_seconds()
+
+    before = clocks()
     with contextlib.redirect_stdout(io.StringIO()) as said:
-        result = judge(name, function)
-    return result, said.getvalue()
+        result, note = judge(name, function)
+    wall_s, cpu_s = (now - then for now, then in zip(clocks(), before))
+    return result, "%s%-4s %-44s %6.1f s %6.2f s CPU  %s\n" % (said.getvalue(), LABELS[result], name, wall_s, cpu_s, note)
 
 
 def judge(name, function):
-    began = time.monotonic()
     try:
-        note = function()
+        return "passed", function() or ""
     except cluster.Unavailable as e:
         if may_skip(name, str(e)):
-            print("skip %-44s %6.1f s  %s" % (name, time.monotonic() - began, e))
-            return "skipped"
-        print("FAIL %-44s %6.1f s  skipped, and expected_skips.txt does not list it: %s" % (name, time.monotonic() - began, e))
-        return "failed"
+            return "skipped", e
+        return "failed", "skipped, and expected_skips.txt does not list it: %s" % e
     except cluster.Failed as e:
         last = [f for f in traceback.extract_tb(e.__traceback__) if os.path.basename(f.filename).startswith("test_")][-1:]
         where = "%s:%d: " % (os.path.basename(last[0].filename), last[0].lineno) if last else ""
-        print("FAIL %-44s %6.1f s  %s%s" % (name, time.monotonic() - began, where, e))
-        return "failed"
+        return "failed", "%s%s" % (where, e)
     except (Exception, SystemExit):
-        print("FAIL %-44s %6.1f s\n%s" % (name, time.monotonic() - began, traceback.format_exc()))
-        return "failed"
-    print("ok   %-44s %6.1f s  %s" % (name, time.monotonic() - began, note or ""))
-    return "passed"
+        return "failed", "\n" + traceback.format_exc()
+
+
+def shares_node(function):
+    return "node" in inspect.signature(function).parameters
+
+
+def group(tests):
+    """The tests of a file that share its node form one group, and any other test its own. Large groups come first."""
+    groups = collections.defaultdict(list)
+    for name, function in tests:
+        groups[function.__module__ if shares_node(function) else name].append((name, function))
+    return sorted(groups.values(), key=len, reverse=True)
+
+
+def run_group(tests):
+    first = tests[0][1]
+    if not shares_node(first):
+        return [run(*tests[0])]
+    with contextlib.closing(NodeKeeper(getattr(sys.modules[first.__module__], "NODE_SETTINGS", {}))) as keeper:
+        return [run(name, functools.partial(keeper.run, function), keeper.cpu_seconds) for name, function in tests]
 
 
 def main():
@@ -102,9 +125,9 @@ def main():
     print("seed %d (HOLDFAST_SEED)" % cluster.SEED, flush=True)
     results = collections.Counter()
     with concurrent.futures.ProcessPoolExecutor(given.jobs, initializer=cluster.die_with_parent) as pool:
-        for done in concurrent.futures.as_completed([pool.submit(run, *test) for test in tests]):
-            result, said = done.result()
-            results[result] += 1
-            print(said, end="", flush=True)
+        for done in concurrent.futures.as_completed([pool.submit(run_group, some) for some in group(tests)]):
+            for result, said in done.result():
+                results[result] += 1
+                print(said, end="", flush=True)
     print("%d passed, %d failed, %d skipped" % (results["passed"], results["failed"], results["skipped"]))
     return 0 if results and not results["failed"] else 1

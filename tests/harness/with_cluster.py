@@ -1,20 +1,25 @@
 #!/usr/bin/python3
-"""with_cluster.py COMMAND... - start three nodes, run the command with HOLDFAST_NODES naming them, stop the nodes. The exit
-code is the command's; 1 when a node did not live to the end."""
+"""with_cluster.py [--manual-clock] COMMAND... - start three nodes, run the command with HOLDFAST_NODES naming them, stop
+the nodes. The exit code is the command's; 1 when a node did not live to the end.
+
+--manual-clock starts a single node instead, whose time moves only with CLOCK ADVANCE."""
 import os
 import subprocess
 import sys
 
 from cluster import HOLDFAST, IMPATIENT, Cluster, Failed
+from shared_node import SharedNode
 
 
 def main():
-    if len(sys.argv) < 2:
+    is_manual = sys.argv[1:2] == ["--manual-clock"]
+    command = sys.argv[1 + is_manual:]
+    if not command:
         sys.exit(__doc__)
     try:
-        with Cluster(**IMPATIENT) as c:
+        with SharedNode() if is_manual else Cluster(**IMPATIENT) as c:
             variables = dict(os.environ, HOLDFAST_NODES=c.addresses(), HOLDFAST_PROGRAM=os.path.abspath(HOLDFAST))
-            code = subprocess.call(sys.argv[1:], env=variables)
+            code = subprocess.call(command, env=variables)
     except Failed as e:
         print("with_cluster.py: %s" % e)
         return 1
