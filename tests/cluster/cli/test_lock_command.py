@@ -4,6 +4,7 @@ import json
 import os
 import signal
 import subprocess
+import time
 
 import cli
 from cluster import HOLDFAST, PATIENCE, Cluster, expect, wait_for
@@ -19,18 +20,14 @@ def holders_and_waiters(node):
 
 
 @contextlib.contextmanager
-def granted_while_paused(c, ttl):
+def granted_while_paused(node, ttl):
     """Yields a `holdfast lock` that was granted the lock while it was stopped, and resumes it afterwards."""
-    node = c.nodes[0]
     session = node.call("SESSION", "OPEN", "TTL", 600000)
     node.call("LOCK", "ACQUIRE", "l", session)
-    waiter = cli.begin(c, "--timeout", 60, "lock", "l", "--ttl", ttl, "--wait", "120s", "--", "echo", "ran", start_new_session=True)
-
-    def has_waited():
-        waiters = node.call("LOCK", "INFO", "l")[-1]
-        return waiters and waiters[0][waiters[0].index(b"waiting") + 1] > 100
-
-    wait_for(has_waited, 20, "the command to wait")
+    waiter = cli.begin(node, "--timeout", 60, "lock", "l", "--ttl", ttl, "--wait", "120s", "--", "echo", "ran", start_new_session=True)
+    wait_for(lambda: holders_and_waiters(node) == (1, 1), 20, "the command to wait")
+    since = time.monotonic()
+    wait_for(lambda: time.monotonic() > since + 0.1, 20, "the wait to be long on the command's own clock")
     os.killpg(waiter.pid, signal.SIGSTOP)
     try:
         node.call("SESSION", "CLOSE", session)
@@ -44,24 +41,22 @@ def expect_success(waiter):
     expect((waiter.returncode, output) == (0, "ran\n"), "it exited with %d: %s", waiter.returncode, output)
 
 
-def test_a_grant_that_was_taken_away_is_waited_for_again():
-    with Cluster(1) as c:
-        node = c.nodes[0]
-        other = node.call("SESSION", "OPEN", "TTL", 600000)
-        with granted_while_paused(c, "60s") as waiter:
-            node.call("LOCK", "BREAK", "l")
-            expect(node.call("LOCK", "ACQUIRE", "l", other), "the lock is not free")
-        wait_for(lambda: waiter.poll() is not None or holders_and_waiters(node) == (1, 1), 20, "the command to wait again")
-        expect(waiter.poll() is None, "the command ran while another session held the lock")
-        node.call("SESSION", "CLOSE", other)
-        expect_success(waiter)
+def test_a_grant_that_was_taken_away_is_waited_for_again(node):
+    other = node.call("SESSION", "OPEN", "TTL", 600000)
+    with granted_while_paused(node, "60s") as waiter:
+        node.call("LOCK", "BREAK", "l")
+        expect(node.call("LOCK", "ACQUIRE", "l", other), "the lock is not free")
+    wait_for(lambda: waiter.poll() is not None or holders_and_waiters(node) == (1, 1), 20, "the command to wait again")
+    expect(waiter.poll() is None, "the command ran while another session held the lock")
+    node.call("SESSION", "CLOSE", other)
+    expect_success(waiter)
 
 
-def test_a_grant_whose_session_has_expired_is_requested_again():
-    with Cluster(1) as c:
-        with granted_while_paused(c, "2s") as waiter:
-            wait_for(lambda: holders_and_waiters(c.nodes[0]) == (0, 0), 20, "the session to expire")
-        expect_success(waiter)
+def test_a_grant_whose_session_has_expired_is_requested_again(node):
+    with granted_while_paused(node, "60s") as waiter:
+        node.advance(60)
+        expect(holders_and_waiters(node) == (0, 0), "the session has not expired")
+    expect_success(waiter)
 
 
 def test_a_blocked_stderr_does_not_keep_the_command_alive():
@@ -107,43 +102,37 @@ def test_a_command_is_killed_before_its_session_expires():
             results.append(is_dead_before_the_next_grant(c, 800 + 17 * len(results)))
 
 
-def test_a_lock_that_is_lost_just_before_the_command_ends_gives_122():
+def test_a_lock_that_is_lost_just_before_the_command_ends_gives_122(node):
     """The command ends before the first check of the lock, so only the release can show the loss."""
     breaks = '"$0" lock break l && "$0" lock l --wait 0 -- true'
     closes = '"$0" session close $("$0" call LOCK LIST | sed -n "/^session/{n;p}")'
-    with Cluster(1) as c:
-        for options, script in (([], breaks), (["--shared"], breaks + "; exit 3"), (["--permits", "1/2"], closes), ([], closes)):
-            cli.holdfast(c, "lock", "l", "--ttl", "1h", *options, "--", "sh", "-c", script, HOLDFAST, status=LOST, says="was lost")
-        expect(cli.holdfast(c, "lock", "l", "--", "sh", "-c", "exit 122", status=122) == "", "the command's own 122 was taken for a loss")
+    for options, script in (([], breaks), (["--shared"], breaks + "; exit 3"), (["--permits", "1/2"], closes), ([], closes)):
+        cli.holdfast(node, "lock", "l", "--ttl", "1h", *options, "--", "sh", "-c", script, HOLDFAST, status=LOST, says="was lost")
+    expect(cli.holdfast(node, "lock", "l", "--", "sh", "-c", "exit 122", status=122) == "", "the command's own 122 was taken for a loss")
 
 
-def test_a_break_is_noticed_long_before_a_third_of_the_ttl():
-    with Cluster(1) as c:
-        cli.holdfast(c, "lock", "l", "--ttl", "1d", "--", "sh", "-c", '"$0" lock break l; exec sleep 3600', HOLDFAST, status=LOST)
+def test_a_break_is_noticed_long_before_a_third_of_the_ttl(node):
+    cli.holdfast(node, "lock", "l", "--ttl", "1d", "--", "sh", "-c", '"$0" lock break l; exec sleep 3600', HOLDFAST, status=LOST)
 
 
-def test_a_release_without_a_reply():
-    with Cluster(1) as c:
-        node = c.nodes[0]
-        with losing_reply(node, b"RELEASE") as relay:
-            expect(cli.holdfast(c, "--nodes", relay.nodes, "lock", "l", "--", "true") == "", "a retried release was taken for a loss")
-        held = cli.begin(c, "--timeout", "%ds" % (3 * PATIENCE), "lock", "l", "--ttl", "1h", "--wait", "1m", "--", "sh", "-c", "echo; cat; exit 3",
-                         stdin=subprocess.PIPE, stderr=subprocess.PIPE)
-        held.stdout.readline()
-        node.kill()
-        said = held.communicate(timeout=60 * PATIENCE)[1]
-        expect(held.returncode == 3 and "did not confirm" in said, "it exited with %d: %s", held.returncode, said)
+def test_a_release_without_a_reply(node):
+    with losing_reply(node, b"RELEASE") as relay:
+        expect(cli.holdfast(node, "--nodes", relay.nodes, "lock", "l", "--", "true") == "", "a retried release was taken for a loss")
+    held = cli.begin(node, "--timeout", "%ds" % (3 * PATIENCE), "lock", "l", "--ttl", "1h", "--wait", "1m", "--", "sh", "-c", "echo; cat; exit 3",
+                     stdin=subprocess.PIPE, stderr=subprocess.PIPE)
+    held.stdout.readline()
+    node.kill()
+    said = held.communicate(timeout=60 * PATIENCE)[1]
+    expect(held.returncode == 3 and "did not confirm" in said, "it exited with %d: %s", held.returncode, said)
 
 
-def test_namespaces():
+def test_namespaces(node):
     script = 'echo $HOLDFAST_LOCK; for verb in list "info l" "break l"; do "$0" -o json lock $verb --namespace "a*"; done'
-    with Cluster(1) as c:
-        node = c.nodes[0]
-        session = node.call("SESSION", "OPEN", "TTL", 600000)
-        for name in ("l", "ab:l"):
-            node.call("LOCK", "ACQUIRE", name, session)
-        full, listed, info, broken = cli.holdfast(c, "lock", "l", "--namespace", "a*", "--", "sh", "-c", "trap '' TERM; " + script, HOLDFAST,
-                                                  status=LOST, stderr=subprocess.DEVNULL).splitlines()
-        shown = full, [lock["name"] for lock in json.loads(listed)], json.loads(info)["name"], json.loads(broken)
-        expect(shown == ("a*:l", ["l"], "l", {"broken": 1}), "the command saw %s", shown)
-        cli.holdfast(c, "lock", "other", "--", "true", env=dict(HOLDFAST_NAMESPACE="a"), says="HOLDFAST_NAMESPACE")
+    session = node.call("SESSION", "OPEN", "TTL", 600000)
+    for name in ("l", "ab:l"):
+        node.call("LOCK", "ACQUIRE", name, session)
+    full, listed, info, broken = cli.holdfast(node, "lock", "l", "--namespace", "a*", "--", "sh", "-c", "trap '' TERM; " + script, HOLDFAST,
+                                              status=LOST, stderr=subprocess.DEVNULL).splitlines()
+    shown = full, [lock["name"] for lock in json.loads(listed)], json.loads(info)["name"], json.loads(broken)
+    expect(shown == ("a*:l", ["l"], "l", {"broken": 1}), "the command saw %s", shown)
+    cli.holdfast(node, "lock", "other", "--", "true", env=dict(HOLDFAST_NAMESPACE="a"), says="HOLDFAST_NAMESPACE")

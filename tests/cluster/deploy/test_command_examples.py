@@ -114,8 +114,13 @@ def run_examples(cluster, entries, variables=()):
 
 def test_data_and_node_commands():
     entries = [e for name, section in read_sections().items() if name not in ("members", "cluster") for e in section.entries]
+    entries = [entry for entry in entries if entry.name != "CLOCK ADVANCE"]
     with Cluster() as c:
         return run_examples(c, sorted(entries, key=lambda entry: entry.name == "SHUTDOWN"))
+
+
+def test_manual_clock(node):
+    return run_examples(node, [e for e in read_sections()["maintenance"].entries if e.name == "CLOCK ADVANCE"])
 
 
 def test_membership():
