@@ -37,6 +37,7 @@ LIMIT_ERRORS = re.compile(rb"-(TOOLARGE|OVERLOADED|UNKNOWN|INPROGRESS|"
 # Commands without a case, and why.
 EXEMPT = {
     "shutdown": "ends the node",
+    "clock": "only for a single node, which has no elections",
     "member": "its expensive forms change the members or the leader on purpose",
     "quit": "closes the connection", "auth": "fails without users; failed logins are delayed",
     "debug": "always an error", "function": "stores nothing", "module": "stores nothing", "asking": "does nothing",

@@ -1,6 +1,7 @@
 /* localnode.c - two queues of encoded commands; each command becomes a batch of its own when its turn comes. */
 #include "tests/support/localnode.h"
 #include "tests/support/leader_apply.h"
+#include "node/server/cluster/manual_clock.h"
 #include "node/server/requests/barriers.h"
 #include "node/server/cluster/compare.h"
 #include "node/server/cluster/member_changes.h"
@@ -745,6 +746,37 @@ struct tokens *node_tokens(const struct node *n)
     (void)n;
     static struct tokens none;
     return &none;
+}
+
+struct cluster *node_manual_clock(struct node *n)
+{
+    (void)n;
+    return NULL;
+}
+
+/* Never called, because there is no manual clock. The real functions would link the real request path. */
+int64_t manual_clock_unix_ms(const struct cluster *c)
+{
+    (void)c;
+    abort();
+}
+
+int64_t manual_clock_advance_ms_max(const struct cluster *c)
+{
+    (void)c;
+    abort();
+}
+
+uint64_t manual_clock_advance(struct cluster *c, uint64_t ms)
+{
+    (void)c, (void)ms;
+    abort();
+}
+
+bool manual_clock_has_reached(struct cluster *c, uint64_t deadline_ms)
+{
+    (void)c, (void)deadline_ms;
+    abort();
 }
 
 uint64_t node_clock_ms(const struct node *n)
