@@ -8,6 +8,7 @@
 #include "node/server/events/history_file.h"
 #include "node/server/logging/log.h"
 #include "node/server/member/bootstrap.h"
+#include "node/server/member/exit_now.h"
 #include "node/settings/memory.h"
 #include "node/server/tls/trust.h"
 #include "raft/io_uv.h"
@@ -15,12 +16,10 @@
 #include "store/base/clock.h"
 #include "store/base/pulse.h"
 #include <assert.h>
-#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -43,29 +42,10 @@ void node_path_in(const struct node *n, const char *name, char path[NODE_PATH_BY
 
 /* ---- What the cluster asks ---- */
 
-/* A thread that waits for a dead disk keeps the process from going, and with it its connections: end these at least. */
-static void hang_up(void)
-{
-    DIR *dir = opendir("/proc/self/fd");
-    if (dir == NULL)
-        return;
-    for (struct dirent *e; (e = readdir(dir)) != NULL;)
-        shutdown(atoi(e->d_name), SHUT_RDWR); /* Only sockets take it. */
-    closedir(dir);
-}
-
 static void on_die(void *ctx, enum node_exit status, const char *why)
 {
-    static atomic_flag dying = ATOMIC_FLAG_INIT;
     (void)ctx;
-    while (atomic_flag_test_and_set(&dying))
-        pause();              /* A failing disk fails several threads at once. The first one ends the process. */
-    log_set_level(LOG_ERROR); /* The loop thread may still run, and would log the lost connections after the cause. */
-    apply_watch_exiting(status == NODE_EXIT_INTERNAL);
-    log_error("exiting immediately: %s", why);
-    log_end();
-    hang_up();
-    _exit((int)status);
+    exit_now(status, why);
 }
 
 /* A sync or a read has failed, or the disk no longer responds. On any thread. */

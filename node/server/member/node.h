@@ -21,7 +21,7 @@ struct node_clients {
 };
 
 /* Start everything of the cluster side: open the store and the log, start the replica and the peer listener.
- * The RESP server is started by main.c after it. Failure: an error sentence, and an exit code (see main.c). */
+ * The RESP server is started by daemon.c after it. Failure: an error sentence, and an exit code (exit.h). */
 int node_open(uv_loop_t *loop, const struct config *config, const struct node_clients *clients, char error[256],
               struct node **ret);
 /* Do the settings, the certificate and the data directory agree on which node this is? As node_open() decides it, but
