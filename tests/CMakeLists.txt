@@ -31,63 +31,7 @@ add_executable(buggy_holdfast ../node/cli/full/main.c support/buggy_ops.c)
 target_link_libraries(buggy_holdfast hf_node_cli_full -Wl,--wrap=family_run)
 set_target_properties(buggy_holdfastd buggy_holdfast PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 
-# The simulator: a whole cluster in one process, on virtual time, from one seed. The calls to files that store/ makes
-# itself are led to the simulated disks.
-file(GLOB_RECURSE SIM_SOURCES CONFIGURE_DEPENDS sim/*.c)
-if(HOLDFAST_SANITIZE OR HOLDFAST_FUZZ)
-  list(FILTER SIM_SOURCES EXCLUDE REGEX "sim/heap\\.c$")
-endif()
-set(SIM_WRAP -Wl,--wrap=open,--wrap=close,--wrap=fsync,--wrap=fdatasync,--wrap=rename,--wrap=unlink,--wrap=access,--wrap=stat)
-list(APPEND SIM_WRAP -Wl,--wrap=sync_file_range)
-list(APPEND SIM_WRAP -Wl,--wrap=pread,--wrap=pwrite,--wrap=opendir,--wrap=readdir,--wrap=closedir)
-list(APPEND SIM_WRAP -Wl,--wrap=store_apply,--wrap=family_run,--wrap=batch_stamp,--wrap=store_poll) # checks.c, flushes.c
-list(APPEND SIM_WRAP -Wl,--wrap=replica_read,--wrap=route_read_ready,--wrap=replica_send) # read_checks.c
-list(APPEND SIM_WRAP -Wl,--wrap=flusher_start,--wrap=flusher_take,--wrap=flusher_discard,--wrap=flusher_close,--wrap=lag_is_long)
-list(APPEND SIM_WRAP -Wl,--wrap=job_names_count) # scenarios_jobs.c
-list(APPEND SIM_WRAP -Wl,--wrap=script_guard_receive) # long_scripts.c
-add_executable(sim ${SIM_SOURCES} support/fakedisk.c)
-target_link_libraries(sim hf_node_server ${SIM_WRAP})
-if(HOLDFAST_SANITIZE) # Four times as slow.
-  add_test(NAME sim COMMAND sim 1 15)
-else()
-  add_test(NAME sim COMMAND sim --seeds ${CMAKE_CURRENT_SOURCE_DIR}/sim/seeds.txt 1 40)
-endif()
-add_test(NAME sim_fresh COMMAND sim fresh 10)
-add_test(NAME sim_campaign COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/sim/campaign_test.sh)
-add_test(NAME sim_twice COMMAND sim --twice 1 3)
-add_test(NAME sim_operators COMMAND sim --twice --operators 1 2)
-add_test(NAME sim_lose_pages COMMAND sim --lose-pages 1 6)
-add_test(NAME sim_lose_logs COMMAND sim --lose-logs 1 8)
-add_test(NAME sim_strangers COMMAND sim --strangers 1 6)
-add_test(NAME sim_revoke COMMAND sim --revoke 1 9)
-add_test(NAME sim_types COMMAND sim --types 1 6)
-add_test(NAME sim_jobs COMMAND sim --jobs 1 6)
-add_test(NAME sim_scenarios COMMAND sim --scenarios 1 3)
-add_test(NAME sim_crowd COMMAND sim --crowd 1 12)
-add_test(NAME sim_anything COMMAND sim --twice --anything 1 4)
-set_tests_properties(sim sim_fresh sim_twice sim_operators sim_lose_pages sim_lose_logs sim_strangers sim_crowd sim_revoke sim_types sim_jobs sim_scenarios sim_anything PROPERTIES TIMEOUT 1800)
-
-# The same with bugs planted in it (sim/plants.txt), to see that it finds them: sim/planted.sh. Not part of `all`. A test
-# checks that the replacements still apply, and `deploy/test planted` runs them.
-set(PLANT ${CMAKE_CURRENT_SOURCE_DIR}/sim/plant.py)
-set(PLANTS ${CMAKE_CURRENT_SOURCE_DIR}/sim/plants.txt)
-set(PLANTED_DIR ${CMAKE_CURRENT_BINARY_DIR}/planted)
-file(STRINGS ${PLANTS} PLANTED_IN REGEX "^in ")
-list(TRANSFORM PLANTED_IN REPLACE "^in " "")
-list(REMOVE_DUPLICATES PLANTED_IN)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PLANTS})
-set(PLANTED_OUT ${PLANTED_IN})
-list(TRANSFORM PLANTED_IN PREPEND ${CMAKE_SOURCE_DIR}/)
-list(TRANSFORM PLANTED_OUT PREPEND ${PLANTED_DIR}/)
-add_custom_command(OUTPUT ${PLANTED_OUT} ${PLANTED_DIR}/planted.h
-  COMMAND ${PLANT} ${PLANTS} ${CMAKE_SOURCE_DIR} ${PLANTED_DIR} DEPENDS ${PLANT} ${PLANTS} ${PLANTED_IN})
-add_test(NAME sim_plants COMMAND ${PLANT} ${PLANTS} ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_BINARY_DIR}/plants_fit)
-# What is linked first wins over its sound twin in the libraries.
-add_executable(sim_planted EXCLUDE_FROM_ALL ${SIM_SOURCES} support/fakedisk.c ${PLANTED_OUT})
-target_compile_definitions(sim_planted PRIVATE HOLDFAST_PLANT)
-target_include_directories(sim_planted PRIVATE ${PLANTED_DIR})
-target_link_libraries(sim_planted hf_node_server ${SIM_WRAP})
-set_target_properties(sim_planted PROPERTIES EXPORT_COMPILE_COMMANDS OFF) # Linters would miss planted.h until it is built.
+add_subdirectory(sim simulator) # The program is tests/sim in the build directory.
 
 # These stand in for the cluster side (node.c, requests.c) with a store alone: what is linked first wins.
 set(NODE_SUPPORT ${CMAKE_CURRENT_SOURCE_DIR}/support/localnode.c ${CMAKE_CURRENT_SOURCE_DIR}/support/nodeharness.c)

@@ -60,7 +60,7 @@ static struct {
 
 static struct replica *replica_at(int i)
 {
-    return nodes[i].cluster.replica;
+    return nodes[i].cluster->replica;
 }
 
 /* ---- Entries ---- */
@@ -149,10 +149,10 @@ static void check_leader(int i)
 static void check_leader_clock(int i)
 {
     const struct replica *r = replica_at(i);
-    bool was_ready = each[i].ready_term == peek_term(r), deposed = nodes[i].cluster.clock.told_term > peek_term(r);
+    bool was_ready = each[i].ready_term == peek_term(r), deposed = nodes[i].cluster->clock.told_term > peek_term(r);
     if (!peek_leads(r) || deposed || (!was_ready && !replica_ready(r)))
         return;
-    uint64_t clock_ms = cluster_clock_ms(&nodes[i].cluster);
+    uint64_t clock_ms = cluster_clock_ms(nodes[i].cluster);
     if (was_ready && clock_ms < each[i].clock_ms)
         fail("the clock of the leader n%d goes back by %llu ms", i + 1,
              (unsigned long long)(each[i].clock_ms - clock_ms));
@@ -200,7 +200,7 @@ static void check_commit(int i)
 
 static void check_state(int i)
 {
-    const struct store *s = nodes[i].cluster.store;
+    const struct store *s = nodes[i].cluster->store;
     uint64_t applied = store_applied(s);
     if (applied == each[i].applied)
         return;
@@ -248,7 +248,7 @@ void checks_node(int i)
     check_leader(i);
     check_leader_clock(i);
     check_commit(i);
-    if (!nodes[i].cluster.damaged) /* Else an entry may be applied by halves, and nothing is made of it. */
+    if (!nodes[i].cluster->damaged) /* Else an entry may be applied by halves, and nothing is made of it. */
         check_state(i);
     if (profile.operators)
         members_node(i);
@@ -276,7 +276,7 @@ void __wrap_family_run(struct family *f, const struct command *c)
 static int node_of(const struct store *s)
 {
     int i = 0;
-    while (i < n_nodes && nodes[i].cluster.store != s)
+    while (i < n_nodes && nodes[i].cluster->store != s)
         i++;
     return i;
 }
@@ -313,7 +313,7 @@ static void check_leases(uint64_t applied, uint64_t term)
 static void check_backlog(const struct store *s)
 {
     if (profile.backlog_bytes != 0 && node_of(s) < n_nodes && store_dirty_bytes(s) > profile.backlog_bytes &&
-        !nodes[node_of(s)].cluster.damaged)
+        !nodes[node_of(s)].cluster->damaged)
         fail("n%d applies an entry with %zu bytes of unmerged rows (limit: %zu)", node_of(s) + 1, store_dirty_bytes(s),
              profile.backlog_bytes);
 }
@@ -326,7 +326,7 @@ int __wrap_store_apply(struct store *s, uint64_t index, uint64_t term, const uin
     uint64_t lookups = s->script_cache.lookups;
     last_work = 0;
     int i = node_of(s), rc = __real_store_apply(s, index, term, batch, len, ret_outcomes, ret);
-    const struct listeners *l = &nodes[i].cluster.listeners;
+    const struct listeners *l = &nodes[i].cluster->listeners;
     if (rc != 0 || index >= CHECKS_INDEX_MAX || nodes[i].may_heal)
         return rc;
     if (store_level(s) >= LEVEL_FOURTH && s->script_cache.lookups != lookups)
@@ -388,7 +388,7 @@ static void check_level(const uint8_t *batch)
     if (batch_header_decode(batch, BATCH_HEADER_BYTES, &h) != 0 || h.level == 0)
         return;
     for (int i = 0; i < n_nodes; i++)
-        if (nodes[i].up && peek_leads(replica_at(i)) && (left = left_behind_by(i, h.level)) == 0)
+        if (node_is_open(&nodes[i]) && peek_leads(replica_at(i)) && (left = left_behind_by(i, h.level)) == 0)
             return;
     if (left != 0)
         fail("the feature level is raised to %u, which n%d does not allow", h.level, left);
@@ -397,9 +397,9 @@ static void check_level(const uint8_t *batch)
 void __wrap_batch_stamp(uint8_t *batch, uint64_t clock_ms)
 {
     check_level(batch);
-    for (int i = 0; i < n_nodes; i++)
-        if (node_counts(&nodes[i]) && peek_leads(replica_at(i)) && cluster_clock_ms(&nodes[i].cluster) == clock_ms)
-            check_step(i, store_clock_ms(nodes[i].cluster.store), clock_ms);
+    for (int i = 0; i < n_nodes && !profile.whole; i++) /* A process can read only its own clock. */
+        if (node_counts(&nodes[i]) && peek_leads(replica_at(i)) && cluster_clock_ms(nodes[i].cluster) == clock_ms)
+            check_step(i, store_clock_ms(nodes[i].cluster->store), clock_ms);
     if (clock_ms < CLOCK_MS_MAX && stamped_us[clock_ms] == 0)
         stamped_us[clock_ms] = world.now_us;
     __real_batch_stamp(batch, clock_ms);
@@ -414,7 +414,7 @@ void checks_remember_applied(void)
 
 bool checks_caught_up(int i)
 {
-    return store_applied(nodes[i].cluster.store) >= all.applied_before;
+    return store_applied(nodes[i].cluster->store) >= all.applied_before;
 }
 
 uint64_t checks_entries_behind(void)
@@ -422,16 +422,16 @@ uint64_t checks_entries_behind(void)
     uint64_t n = 0;
     for (int i = 0; i < n_nodes; i++)
         if (nodes[i].up && members_count(i) && !checks_caught_up(i))
-            n += all.applied_before - store_applied(nodes[i].cluster.store);
+            n += all.applied_before - store_applied(nodes[i].cluster->store);
     return n;
 }
 
 void checks_all_caught_up(void)
 {
     for (int i = 0; i < n_nodes; i++)
-        if (!nodes[i].gone && members_count(i) && store_applied(nodes[i].cluster.store) < all.applied_before)
+        if (!nodes[i].gone && members_count(i) && store_applied(nodes[i].cluster->store) < all.applied_before)
             fail("n%d has applied up to %llu only; long ago others were at %llu", i + 1,
-                 (unsigned long long)store_applied(nodes[i].cluster.store), (unsigned long long)all.applied_before);
+                 (unsigned long long)store_applied(nodes[i].cluster->store), (unsigned long long)all.applied_before);
 }
 
 void checks_describe(void)
@@ -440,7 +440,7 @@ void checks_describe(void)
     for (int i = 0; i < n_nodes && world.verbose; i++) {
         struct replica_status s;
         printf("n%d ", i + 1);
-        if (!nodes[i].up) {
+        if (!node_is_open(&nodes[i])) {
             printf("down\n");
             continue;
         }
@@ -491,4 +491,19 @@ void checks_end(void)
         forget(i);
         each[i].term = each[i].vote = 0;
     }
+}
+
+void checks_release(void)
+{
+    free(all.points);
+    free(all.answers);
+    free(all.changes);
+    free(all.work);
+    free(all.leaders);
+    free(all.entries);
+    for (int i = 0; i < NODES_MAX; i++)
+        free(each[i].verified);
+    memset(&all, 0, sizeof all);
+    memset(each, 0, sizeof each);
+    memset(stamped_us, 0, sizeof stamped_us);
 }

@@ -17,3 +17,5 @@ void checks_all_caught_up(void);
 uint64_t checks_last_batch(void);
 /* How each node stands, for the reader of a failing seed. */
 void checks_describe(void);
+/* Instead of checks_end(), if no other run follows soon: frees the memory. */
+void checks_release(void);

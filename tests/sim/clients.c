@@ -81,7 +81,7 @@ static bool sim_conn_waits(struct conn *c)
 
 static struct requests *requests_at(int i)
 {
-    return &nodes[i].cluster.requests;
+    return &nodes[i].cluster->requests;
 }
 
 uint64_t clients_answers(void)
@@ -560,7 +560,7 @@ static uint64_t n_that_may_last(int node)
 /* What is due is really gone, not only hidden from those who ask. */
 static void check_overdue(int node)
 {
-    uint64_t n = store_keys_with_ttl(nodes[node].cluster.store);
+    uint64_t n = store_keys_with_ttl(nodes[node].cluster->store);
     if (n > 0 && n > n_that_may_last(node))
         fail("n%d still has %llu keys whose time was over long ago", node + 1,
              (unsigned long long)(n - n_that_may_last(node)));
@@ -624,7 +624,7 @@ static struct outcome read_state(int node, struct buf *buf)
     struct outcome o;
     size_t used;
     state_out.len = 0;
-    if (store_read(nodes[node].cluster.store, buf->base, buf->len, 0, &state_out, &used) != 0 ||
+    if (store_read(nodes[node].cluster->store, buf->base, buf->len, 0, &state_out, &used) != 0 ||
         outcome_next(state_out.base, state_out.len, &o) == 0)
         fail("n%d cannot read its state", node + 1);
     buf_release(buf);

@@ -2,6 +2,7 @@
  * nothing else shows other things than one that meets everything now and then. */
 #include "tests/sim/faults.h"
 #include "tests/sim/clients.h"
+#include "tests/sim/daemons.h"
 #include "tests/sim/lost_logs.h"
 #include "tests/sim/members.h"
 #include "tests/sim/net.h"
@@ -66,6 +67,8 @@ enum fault_kind {
 /* Others of this run's kinds would spoil what these lead to. They take the nodes for those that the run began with. */
 #define CONTRIVED_PERCENT 15
 #define CONTRIVED_KINDS (1ull << FAULT_REBORN | 1ull << FAULT_LATE_VOTES | 1ull << FAULT_REGENT)
+/* These reach into a node's replica from outside of its process. */
+#define CORE_KINDS (CONTRIVED_KINDS | 1ull << FAULT_POWER_AT_VOTES)
 #define TRANSFERS_PERCENT 20 /* The share of the other runs that also have abandoned transfers. */
 #define STALLS_SHORTER 20    /* Than pauses: a turn of the loop that takes seconds is another fault. */
 
@@ -210,7 +213,7 @@ static void begin_late_votes(struct event *e)
         return;
     node_slow_clock(node, LATE_VOTES_US);
     nodes[node].vote_kills_until_us = world.now_us + LATE_VOTES_US;
-    nodes[node].vote_kills_term = peek_term(nodes[node].cluster.replica);
+    nodes[node].vote_kills_term = peek_term(nodes[node].cluster->replica);
     for (int k = 0; k < n_nodes; k++) {
         net_slow(node, k, LATE_LEADER_US);
         net_slow(k, node, (e->b >> k & 1) * LATE_VOTER_US);
@@ -251,7 +254,7 @@ static void watch_reign(struct event *e)
     if (regent.until_us <= world.now_us)
         return;
     world_in(REIGN_LOOK_US, -1, watch_reign);
-    if (leader < 0 || peek_term(nodes[leader].cluster.replica) == regent.term)
+    if (leader < 0 || peek_term(nodes[leader].cluster->replica) == regent.term)
         return;
     net_heal();
     if (leader == regent.node)
@@ -259,7 +262,7 @@ static void watch_reign(struct event *e)
     else if (regent.by_force && !ceased)
         node_stop(leader, NODE_KILLED, 20000 + (e->order & 15) * 20000);
     else
-        replica_transfer(nodes[leader].cluster.replica, (uint64_t)regent.node + 1);
+        replica_transfer(nodes[leader].cluster->replica, (uint64_t)regent.node + 1);
 }
 
 /* What it had begun as a leader is lost, and nobody else has done it when it leads again. */
@@ -269,7 +272,7 @@ static void exile(const struct fault *f, int node)
     bool watched = regent.until_us > world.now_us;
     isolate(&both_ways, node);
     regent.node = node;
-    regent.term = peek_term(nodes[node].cluster.replica);
+    regent.term = peek_term(nodes[node].cluster->replica);
     regent.until_us = world.now_us + f->for_us;
     regent.by_force = (f->what & 1) != 0;
     if (!watched)
@@ -321,7 +324,7 @@ static void set_quota(uint64_t bytes)
     say("the data quota is %llu bytes", (unsigned long long)bytes);
     for (int i = 0; i < n_nodes; i++)
         if (nodes[i].up)
-            admission_set_quota(&nodes[i].cluster.requests, bytes);
+            admission_set_quota(&nodes[i].cluster->requests, bytes);
 }
 
 static void raise_quota(struct event *e)
@@ -333,7 +336,7 @@ static void raise_quota(struct event *e)
 /* In some runs the data exceeds its quota instead. Nodes then measure their data, now and at every later startup. */
 static void fill_disk(const struct fault *f, struct sim_node *n)
 {
-    if (world.seed % QUOTA_EVERY_SEEDS == 0) {
+    if (world.seed % QUOTA_EVERY_SEEDS == 0 && !profile.whole) {
         set_quota(1);
         world_in(f->for_us, -1, raise_quota);
         return;
@@ -365,7 +368,7 @@ static void leader_falls(struct event *e)
 {
     (void)e;
     for (int i = 0; i < n_nodes && !ceased; i++)
-        if (node_counts(&nodes[i]) && peek_leads(nodes[i].cluster.replica))
+        if (node_counts(&nodes[i]) && peek_leads(nodes[i].cluster->replica))
             node_stop(i, NODE_KILLED, 200000 + below(CHANCE_TURNS, 1000000));
 }
 
@@ -435,7 +438,10 @@ static void happen_to(const struct fault *f, struct sim_node *n)
             node_pause(n->index, f->for_us);
         break;
     case FAULT_TRANSFER:
-        replica_transfer(n->cluster.replica, 0);
+        if (profile.whole) /* It transfers leadership, too. */
+            daemon_terminate(n);
+        else
+            replica_transfer(n->cluster->replica, 0);
         break;
     case FAULT_SLOW_DISK:
         n->slow_until_us = world.now_us + f->for_us;
@@ -523,13 +529,13 @@ static uint64_t draw_kinds(void)
     uint64_t some = 0;
     if (percent(CHANCE_FAULTS, OUSTED_PERCENT))
         return OUSTED_KINDS;
-    if (!profile.operators && percent(CHANCE_FAULTS, CONTRIVED_PERCENT))
+    if (!profile.operators && !profile.whole && percent(CHANCE_FAULTS, CONTRIVED_PERCENT))
         return CONTRIVED_KINDS;
     bool everything = percent(CHANCE_FAULTS, 30);
     for (int k = 0; k < FAULT_OPERATOR; k++)
         if ((1ull << k & (profile.operators ? CONTRIVED_KINDS : 0)) == 0 && (everything || percent(CHANCE_FAULTS, 35)))
             some |= 1u << k;
-    return some;
+    return profile.whole ? some & ~CORE_KINDS : some;
 }
 
 static enum fault_kind draw_kind(uint64_t some)
@@ -635,7 +641,8 @@ void faults_begin(const struct fault_options *o)
         draw_up_lost_pages(o);
     if (profile.logs_lost)
         draw_up_lost_logs(o);
-    if (some != OUSTED_KINDS && some != CONTRIVED_KINDS && percent(CHANCE_TRANSFERS, TRANSFERS_PERCENT))
+    if (!profile.whole && some != OUSTED_KINDS && some != CONTRIVED_KINDS &&
+        percent(CHANCE_TRANSFERS, TRANSFERS_PERCENT))
         draw_up_transfers(o);
     for (size_t i = 0; i < n_faults; i++)
         if (o->skip == NULL || !o->skip[i])

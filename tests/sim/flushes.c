@@ -30,12 +30,15 @@ struct flush *__wrap_flusher_take(struct flusher *f, bool wait);
 void __wrap_flusher_discard(struct flusher *f, struct trash trash);
 void __wrap_flusher_close(struct flusher *f);
 
+bool __real_lag_is_long(const struct lag *l, size_t rows);
 bool __wrap_lag_is_long(const struct lag *l, size_t rows);
 
 /* A run is written long before so much has come as a run needs time for: so there are many of them, one going on from
  * the other, when a node ends. */
 bool __wrap_lag_is_long(const struct lag *l, size_t rows)
 {
+    if (profile.whole)
+        return __real_lag_is_long(l, rows);
     return l->commands > 0 && rows > 0 && percent(CHANCE_FLUSHES, RUN_PERCENT);
 }
 

@@ -66,7 +66,7 @@ static void other_hung_up(struct event *e)
 {
     int k = e->node, i = (int)e->a;
     net_down(k, i);
-    replica_lost(nodes[k].cluster.replica, (uint64_t)i + 1);
+    replica_lost(nodes[k].cluster->replica, (uint64_t)i + 1);
     net_dial(k, i, 50000);
     node_wants_turn(k);
 }
@@ -82,7 +82,7 @@ static void hang_up(int i, int k)
 
 static void dialler_hung_up(struct event *e)
 {
-    replica_lost(nodes[e->node].cluster.replica, e->a + 1);
+    replica_lost(nodes[e->node].cluster->replica, e->a + 1);
     node_wants_turn(e->node);
 }
 
@@ -126,7 +126,7 @@ static void say_hello(uint64_t in_us, int to, void (*arrives)(struct event *e), 
 
 static void introduce(int i, struct frame_greeting *g)
 {
-    struct replica *r = nodes[i].cluster.replica;
+    struct replica *r = nodes[i].cluster->replica;
     g->from = (uint64_t)i + 1;
     g->start = replica_start(r);
     g->version_max = FRAME_VERSION_MAX;
@@ -148,7 +148,7 @@ static void answer_arrives(struct event *e)
         net_dial(i, k, GREET_NOBODY_US); /* It ended with its answer under way. */
         return;
     }
-    struct replica *r = nodes[i].cluster.replica;
+    struct replica *r = nodes[i].cluster->replica;
     if (h.g.kind == FRAME_WELCOME && replica_judge(r, &h.g, why) == 0) {
         net_up(i, k);
         return;
@@ -171,7 +171,7 @@ static void hello_arrives(struct event *e)
     answer.attempt = h.attempt;
     answer.dialled = h.dialled;
     answer.life = nodes[k].life;
-    answer.g.code = (uint16_t)(h.g.to == (uint64_t)k + 1 ? replica_judge(nodes[k].cluster.replica, &h.g, answer.g.text)
+    answer.g.code = (uint16_t)(h.g.to == (uint64_t)k + 1 ? replica_judge(nodes[k].cluster->replica, &h.g, answer.g.text)
                                                          : FRAME_REFUSED_TO);
     if (answer.g.code != 0)
         answer.g.kind = FRAME_REFUSED;

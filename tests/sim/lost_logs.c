@@ -72,7 +72,7 @@ static void delete_segments(struct fakedisk *disk)
 static void sync_watermark(struct sim_node *n)
 {
     fakedisk_fail_at(n->disk, UINT64_MAX, FAKEDISK_ERROR);
-    watermark_sync(&peek_log(n->cluster.replica)->watermark);
+    watermark_sync(&peek_log(n->cluster->replica)->watermark);
 }
 
 static void lose_watermark(struct sim_node *n)
@@ -88,7 +88,7 @@ static void lose_watermark(struct sim_node *n)
 static void stop_and_damage(struct sim_node *n, uint64_t down_us)
 {
     static const char *const words[] = {"truncated", "zeroed", "bit flipped", "deleted", "deleted with all others"};
-    const struct log *log = peek_log(n->cluster.replica);
+    const struct log *log = peek_log(n->cluster->replica);
     size_t n_segments = log->segments.n;
     struct segment s = log->segments.list[percent(CHANCE_LOGS, 60) ? n_segments - 1 : below(CHANCE_LOGS, n_segments)];
     uint64_t offset = between(CHANCE_LOGS, percent(CHANCE_LOGS, 20) ? 0 : SEGMENT_HEADER_BYTES, s.end);
@@ -135,7 +135,7 @@ static uint64_t cut_minority(int leader, int spared)
 {
     struct peek_list now, committed;
     uint64_t minority = 0;
-    peek_lists(nodes[leader].cluster.replica, &now, &committed);
+    peek_lists(nodes[leader].cluster->replica, &now, &committed);
     for (size_t k = 0, left = (now.n - 1) / 2; k < now.n && left > 0; k++) {
         int i = (int)now.members[k].id - 1;
         if (i == leader || i == spared || i >= n_nodes)
@@ -167,16 +167,16 @@ void lost_logs_damage(int node, uint64_t down_us)
 /* Such a leader would never send the entries again. Later faults would hide that by electing another leader. */
 static void check_match_index(int node)
 {
-    const struct replica *r = nodes[node].cluster.replica;
+    const struct replica *r = nodes[node].cluster->replica;
     int leader = nodes_leader();
-    if (leader >= 0 && peek_term(nodes[leader].cluster.replica) == peek_term(r) &&
-        replica_match(nodes[leader].cluster.replica, (uint64_t)node + 1) > log_last(peek_log(r)))
+    if (leader >= 0 && peek_term(nodes[leader].cluster->replica) == peek_term(r) &&
+        replica_match(nodes[leader].cluster->replica, (uint64_t)node + 1) > log_last(peek_log(r)))
         fail("n%d follows a leader that counts on its lost entries", node + 1);
 }
 
 void lost_logs_check(int node)
 {
-    const struct replica *r = nodes[node].cluster.replica;
+    const struct replica *r = nodes[node].cluster->replica;
     const struct log *log = peek_log(r);
     if (loss.checked_life[node] != nodes[node].life && node != loss.node && log_damage(log)[0] != '\0')
         fail("n%d finds its log damaged: %s", node + 1, log_damage(log));

@@ -3,6 +3,7 @@
 #include "tests/sim/disks.h"
 #include "tests/sim/run.h"
 #include "tests/sim/shrink.h"
+#include "tests/sim/whole/whole.h"
 #include "tests/sim/world.h"
 #include "tests/support/seed.h"
 #include <getopt.h>
@@ -42,6 +43,8 @@ static const char usage[] =
     "  --workload W  all clients run the workload W\n"
     "  --strangers   machines that are no members speak to the nodes, and were let in\n"
     "  --scenarios   every run has directed scenarios instead of random faults\n"
+    "  --whole       the nodes are all of holdfastd, and clients connect to them\n"
+    "  --program P   the same, and all clients run the program P\n"
     "  --shrink      SEED fails: look for the fewest faults with which it still does\n"
     "  --plant NAME  (sim_planted) with this bug of plants.txt\n";
 
@@ -151,6 +154,8 @@ enum {
     OPT_JOBS,
     OPT_SCENARIOS,
     OPT_WORKLOAD,
+    OPT_WHOLE,
+    OPT_PROGRAM,
     OPT_SHRINK,
     OPT_PLANT
 };
@@ -173,6 +178,8 @@ static const struct option long_options[] = {{"seeds", required_argument, NULL, 
                                              {"jobs", no_argument, NULL, OPT_JOBS},
                                              {"scenarios", no_argument, NULL, OPT_SCENARIOS},
                                              {"workload", required_argument, NULL, OPT_WORKLOAD},
+                                             {"whole", no_argument, NULL, OPT_WHOLE},
+                                             {"program", required_argument, NULL, OPT_PROGRAM},
                                              {"help", no_argument, NULL, 'h'},
                                              {0}};
 
@@ -246,6 +253,16 @@ static void take_option(int opt, struct wishes *w)
     case OPT_WORKLOAD:
         take_workload(optarg);
         remember("--workload", optarg);
+        break;
+    case OPT_WHOLE:
+        options.whole = true;
+        remember("--whole", "");
+        break;
+    case OPT_PROGRAM:
+        whole_check_program(optarg);
+        options.whole = true;
+        options.program = optarg;
+        remember("--program", optarg);
         break;
     case OPT_CROWD:
         options.crowd = true;

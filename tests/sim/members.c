@@ -169,7 +169,7 @@ static void check_one(int i, struct replica *r)
 
 void members_node(int i)
 {
-    struct replica *r = nodes[i].cluster.replica;
+    struct replica *r = nodes[i].cluster->replica;
     struct log *log = peek_log(r);
     uint64_t committed = peek_list_committed(r), uncommitted = peek_list_uncommitted(r);
     uint64_t term = uncommitted != 0 ? log_term_at(log, uncommitted) : 0;
@@ -244,7 +244,7 @@ bool members_may_expel(int i)
 {
     struct peek_list now, before;
     uint64_t id = (uint64_t)i + 1;
-    peek_lists(nodes[i].cluster.replica, &now, &before);
+    peek_lists(nodes[i].cluster->replica, &now, &before);
     return nodes[i].disk_lost || (was_member(id, UINT64_MAX) && members_find(members_now(), id) == NULL) ||
            (before.index > members_now()->index && members_find(&before, id) == NULL);
 }
@@ -253,7 +253,7 @@ bool members_may_expel(int i)
 static bool can_be_told(int i)
 {
     struct peek_list now, before;
-    peek_lists(nodes[i].cluster.replica, &now, &before);
+    peek_lists(nodes[i].cluster->replica, &now, &before);
     for (size_t k = 0; k < now.n; k++)
         if (now.members[k].id != (uint64_t)i + 1 && members_find(members_now(), now.members[k].id) != NULL)
             return true;
@@ -266,13 +266,13 @@ void members_finish(void)
         if (!nodes[i].up)
             continue;
         bool is_out = members_find(members_now(), (uint64_t)i + 1) == NULL || nodes[i].disk_lost;
-        if (is_out && peek_is_in_grace_period(nodes[i].cluster.replica))
+        if (is_out && peek_is_in_grace_period(nodes[i].cluster->replica))
             continue;
         if (members_find(members_now(), (uint64_t)i + 1) == NULL && can_be_told(i))
             fail("n%d is no member, and goes on", i + 1);
         if (nodes[i].disk_lost && can_be_told(i))
             fail("n%d has lost its disk, and goes on", i + 1);
-        if (nodes[i].cluster.promotion.wanted)
+        if (nodes[i].cluster->promotion.wanted)
             fail("n%d has joined, and is no voter yet", i + 1);
     }
     for (size_t k = 0; k < members_now()->n; k++) {

@@ -3,6 +3,7 @@
 #include "tests/sim/net.h"
 #include "tests/sim/greet.h"
 #include "tests/sim/nodes.h"
+#include "tests/sim/os/tcp.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/world.h"
 #include "raft/link/frames.h"
@@ -63,7 +64,7 @@ static void arrive(struct event *e)
     }
     if ((l->number != e->b && !profile.stragglers) || (profile.operators && !greet_accepts(from, to)))
         return;
-    replica_receive(nodes[to].cluster.replica, (uint64_t)from + 1, (uint8_t)e->a, e->bytes, e->len);
+    replica_receive(nodes[to].cluster->replica, (uint64_t)from + 1, (uint8_t)e->a, e->bytes, e->len);
     node_wants_turn(to);
 }
 
@@ -142,7 +143,7 @@ void net_down(int i, int k)
     if (!l->up)
         return;
     l->up = false;
-    replica_link(nodes[i].cluster.replica, (uint64_t)k + 1, false);
+    replica_link(nodes[i].cluster->replica, (uint64_t)k + 1, false);
 }
 
 void net_up(int i, int k)
@@ -155,7 +156,7 @@ void net_up(int i, int k)
     l->free_us = world.now_us;
     l->stalled = false;
     l->up = true;
-    replica_link(nodes[i].cluster.replica, (uint64_t)k + 1, true);
+    replica_link(nodes[i].cluster->replica, (uint64_t)k + 1, true);
     node_wants_turn(i);
 }
 
@@ -192,8 +193,20 @@ uint64_t net_under_way_us(int i, int k)
     return free_us > world.now_us ? free_us - world.now_us : 0;
 }
 
+static void reset_sockets(struct event *e)
+{
+    tcp_reset_between((int)e->a, (int)e->b);
+    tcp_reset_between((int)e->a, PROCESS_CLIENT_HOST);
+}
+
 void net_reset(int i, int k, uint64_t in_us)
 {
+    if (profile.whole) {
+        struct event *e = world_in(in_us, -1, reset_sockets);
+        e->a = (uint64_t)i;
+        e->b = (uint64_t)k;
+        return;
+    }
     if (nodes[i].up)
         net_dial(i, k, in_us);
     if (nodes[k].up)
@@ -211,7 +224,7 @@ static void ended(struct event *e)
 {
     int i = e->node, k = (int)e->a;
     net_down(i, k);
-    replica_lost(nodes[i].cluster.replica, (uint64_t)k + 1);
+    replica_lost(nodes[i].cluster->replica, (uint64_t)k + 1);
     net_dial(i, k, 1000 + below(CHANCE_NET, 50000));
     node_wants_turn(i);
 }
@@ -261,6 +274,11 @@ void net_slow(int i, int k, uint64_t us)
     links[i][k].slow_us = us;
 }
 
+uint64_t net_slowness_us(int i, int k)
+{
+    return links[i][k].slow_us;
+}
+
 bool net_is_cut(int i, int k)
 {
     return links[i][k].cut;
@@ -273,7 +291,7 @@ void net_heal(void)
             links[i][k].slow_us = links[k][i].slow_us = 0;
             bool was = links[i][k].cut || links[k][i].cut;
             links[i][k].cut = links[k][i].cut = false;
-            if (was)
+            if (was && !profile.whole) /* TCP retransmits. */
                 net_reset(i, k, 1000 + below(CHANCE_NET, 20000));
         }
     }

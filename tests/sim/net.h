@@ -1,5 +1,6 @@
 /* net.h - the links between nodes: one connection in each direction, first in, first out. Frames are lost only with
- * their connection. A cut swallows what is sent through it, so the connection stalls until it is given up or reset. */
+ * their connection. A cut swallows what is sent through it, so the connection stalls until it is given up or reset.
+ * Whole nodes have their own links over os/tcp.h, and only the cuts, delays and resets apply to them. */
 #pragma once
 #include "raft/io/io.h"
 #include <stdbool.h>
@@ -27,7 +28,8 @@ void net_cut(int i, int k);
 bool net_is_cut(int i, int k);
 /* Frames take so much longer, in their order, until all heals. */
 void net_slow(int i, int k, uint64_t us);
+uint64_t net_slowness_us(int i, int k);
 /* All cuts end; connections that were stalled are made anew. */
 void net_heal(void);
-/* Both connections between i and k break, and are made anew. */
+/* Both connections between i and k break, and are made anew. A whole node i also loses its clients. */
 void net_reset(int i, int k, uint64_t in_us);

@@ -1,6 +1,7 @@
 /* nodes.c - see nodes.h */
 #include "tests/sim/nodes.h"
 #include "tests/sim/clients.h"
+#include "tests/sim/daemons.h"
 #include "tests/sim/disks.h"
 #include "tests/sim/faults.h"
 #include "tests/sim/greet.h"
@@ -42,9 +43,14 @@ static struct sim_node *node_of_io(struct io *io)
     return (struct sim_node *)(void *)((char *)(uintptr_t)io->ops - offsetof(struct sim_node, ops));
 }
 
+bool node_is_open(const struct sim_node *n)
+{
+    return n->up && !n->lacks_cluster;
+}
+
 bool node_counts(const struct sim_node *n)
 {
-    return n->up && !n->dying && !n->stopping && fakedisk_powered(n->disk);
+    return node_is_open(n) && !n->dying && !n->stopping && fakedisk_powered(n->disk);
 }
 
 bool node_is_judged(int i)
@@ -66,7 +72,7 @@ static void apply(struct sim_node *n)
         return;
     if (profile.applies_singly && percent(CHANCE_APPLY, APPLY_SLOW_PERCENT))
         n->applies_us = world.now_us + below(CHANCE_APPLY, APPLY_SLOW_US);
-    cluster_apply(&n->cluster);
+    cluster_apply(n->cluster);
 }
 
 static void take_another_turn(struct event *e)
@@ -79,11 +85,11 @@ static void turn(struct event *e)
     struct sim_node *n = &nodes[e->node];
     n->turn_due = false;
     apply(n);
-    cluster_flush(&n->cluster);
-    if (route_has_reads(&n->cluster.requests)) /* Entries are applied between two slices of a long read. */
+    cluster_flush(n->cluster);
+    if (route_has_reads(&n->cluster->requests)) /* Entries are applied between two slices of a long read. */
         world_in(below(CHANCE_BUDGETS, SLICE_GAP_US), e->node, take_another_turn);
-    if (deferral_left_ms(&n->cluster.requests) != UINT64_MAX)
-        world_in(1000 * (deferral_left_ms(&n->cluster.requests) + 1), e->node, take_another_turn);
+    if (deferral_left_ms(&n->cluster->requests) != UINT64_MAX)
+        world_in(1000 * (deferral_left_ms(&n->cluster->requests) + 1), e->node, take_another_turn);
 }
 
 void node_wants_turn(int i)
@@ -132,7 +138,7 @@ static void timer_rings(struct event *e)
     if (n->timer_ms != e->a || n->timer_ms * 1000 > node_now_us(n))
         return; /* It was set anew, or the clock is slower than it was then. */
     n->timer_ms = 0;
-    replica_timer(n->cluster.replica);
+    replica_timer(n->cluster->replica);
     node_wants_turn(e->node);
 }
 
@@ -154,15 +160,21 @@ static void disk_works(struct event *e)
     node_wants_turn(e->node);
 }
 
-static void io_submit(struct io *io, enum io_lane lane, struct io_job *job)
+uint64_t node_disk_us(const struct sim_node *n)
 {
-    struct sim_node *n = node_of_io(io);
-    n->disk_ops->submit(io, lane, job);
     uint64_t us = 50 + below(CHANCE_DISKS, profile.disk_us);
     if (percent(CHANCE_DISKS, profile.disk_slow_percent))
         us += below(CHANCE_DISKS, 60000);
     if (n->slow_until_us > world.now_us)
         us += below(CHANCE_DISKS, 400000);
+    return us;
+}
+
+static void io_submit(struct io *io, enum io_lane lane, struct io_job *job)
+{
+    struct sim_node *n = node_of_io(io);
+    n->disk_ops->submit(io, lane, job);
+    uint64_t us = node_disk_us(n);
     if (!n->stopping)
         world_in(us, n->index, disk_works)->a = (uint64_t)lane;
 }
@@ -181,7 +193,7 @@ static void io_send(struct io *io, uint64_t peer, uint8_t kind, const void *head
         return;
     net_send(from->index, peer, kind, head, head_len, slices, n);
     if (kind == FRAME_VOTE_RESULT && from->vote_kills_until_us > world.now_us &&
-        peek_term(from->cluster.replica) > from->vote_kills_term && peek_vote(from->cluster.replica) != 0)
+        peek_term(from->cluster->replica) > from->vote_kills_term && peek_vote(from->cluster->replica) != 0)
         world_in(below(CHANCE_NODES, 2000), from->index, lose_power);
 }
 
@@ -256,8 +268,8 @@ static void owner_log(void *ctx, int level, const char *text)
 static void owner_die(void *ctx, enum node_exit status, const char *why)
 {
     struct sim_node *n = ctx;
-    if (n->cluster.replica != NULL)
-        replica_stop(n->cluster.replica); /* A process would not come back from this. */
+    if (n->cluster->replica != NULL)
+        replica_stop(n->cluster->replica); /* A process would not come back from this. */
     if (n->dying || n->stopping || !fakedisk_powered(n->disk))
         return;
     say("n%d stops with status %d: %s", n->index + 1, (int)status, why);
@@ -275,10 +287,10 @@ static void heal(struct event *e)
 {
     struct sim_node *n = &nodes[e->node];
     char error[256], name[STORE_QUARANTINE_NAME_MAX];
-    uint64_t index = store_applied(n->cluster.store);
-    int rc = replica_transfer(n->cluster.replica, 0);
-    bool in_flight = rc == 0 || rc == REPLICA_EBUSY || !requests_idle(&n->cluster.requests);
-    if ((e->a < DRAIN_TRIES && in_flight) || replica_begins_log(n->cluster.replica)) {
+    uint64_t index = store_applied(n->cluster->store);
+    int rc = replica_transfer(n->cluster->replica, 0);
+    bool in_flight = rc == 0 || rc == REPLICA_EBUSY || !requests_idle(&n->cluster->requests);
+    if ((e->a < DRAIN_TRIES && in_flight) || replica_begins_log(n->cluster->replica)) {
         world_in(20000, e->node, heal)->a = e->a + 1;
         return;
     }
@@ -300,7 +312,7 @@ static void owner_damaged(void *ctx, const char *why)
 static void note_healing(struct sim_node *n)
 {
     if (n->may_heal && n->quarantined)
-        n->may_heal = replica_awaits_state(n->cluster.replica);
+        n->may_heal = replica_awaits_state(n->cluster->replica);
 }
 
 void node_look_at_state(int i)
@@ -308,8 +320,8 @@ void node_look_at_state(int i)
     struct sim_node *n = &nodes[i];
     if (n->up)
         note_healing(n); /* A state that was fetched a moment ago is not the damaged one. */
-    if (n->up && n->may_heal && !n->cluster.damaged && !replica_awaits_state(n->cluster.replica))
-        cluster_condemn(&n->cluster, "a look at all of it");
+    if (n->up && n->may_heal && !n->cluster->damaged && !replica_awaits_state(n->cluster->replica))
+        cluster_condemn(n->cluster, "a look at all of it");
 }
 
 static bool others_are_whole(int i)
@@ -351,10 +363,10 @@ static void snapshot_made(struct event *e)
     snprintf(path, sizeof path, "%s/%s", n->dir, REPLICA_SNAPSHOT_FILE);
     int rc = snapshot_make(n->dir, path, NULL, error, &info);
     if (rc == STORE_ECORRUPT && n->may_heal)
-        cluster_condemn(&n->cluster, error);
+        cluster_condemn(n->cluster, error);
     else if (rc != 0 && !n->wounded && fakedisk_powered(n->disk))
         fail("n%d cannot make a snapshot: %s", n->index + 1, error);
-    cluster_snapshot_made(&n->cluster, rc == 0, &info);
+    cluster_snapshot_made(n->cluster, rc == 0, &info);
     node_wants_turn(e->node);
 }
 
@@ -373,7 +385,7 @@ static void snapshot_checked(struct event *e)
     int rc = snapshot_check(path, cluster_id, NULL, error, &info);
     if (rc != 0 && !n->wounded && !profile.pages_lost && fakedisk_powered(n->disk))
         fail("a snapshot came to n%d damaged: %s", n->index + 1, error);
-    cluster_snapshot_checked(&n->cluster, rc == 0);
+    cluster_snapshot_checked(n->cluster, rc == 0);
     node_wants_turn(e->node);
 }
 
@@ -393,14 +405,14 @@ static int owner_check(void *ctx)
 
 static void note_expiry(int i)
 {
-    const struct cluster *c = &nodes[i].cluster;
+    const struct cluster *c = nodes[i].cluster;
     if (c->own_index > store_applied(c->store))
         faults_at_expiry(i);
 }
 
 static void expire_keys(struct event *e)
 {
-    struct cluster *c = &nodes[e->node].cluster;
+    struct cluster *c = nodes[e->node].cluster;
     cluster_expire(c);
     note_expiry(e->node);
     node_wants_turn(e->node);
@@ -408,7 +420,7 @@ static void expire_keys(struct event *e)
 
 static void note_promotion(struct sim_node *n)
 {
-    n->cluster.promotion.done = false;
+    n->cluster->promotion.done = false;
     n->join->wants_vote = false;
     n->join->replaces = 0;
 }
@@ -416,7 +428,7 @@ static void note_promotion(struct sim_node *n)
 static void keep_house(struct event *e)
 {
     struct sim_node *n = &nodes[e->node];
-    struct cluster *c = &n->cluster;
+    struct cluster *c = n->cluster;
     if (n->paused_until_us + AWAKE_US >= world.now_us)
         n->awake_ms = node_now_us(n) / 1000;
     clients_check_deadlines(e->node);
@@ -534,11 +546,11 @@ static int open_cluster(struct sim_node *n, char error[256])
                   owner_cpu_us, owner_flush_links},
     };
     memcpy(o.replica.cluster_id, cluster_id, sizeof cluster_id);
-    int rc = cluster_open(&n->cluster, &o, error);
+    int rc = cluster_open(n->cluster, &o, error);
     if (rc == 0 && nodes_have_small_budgets())
-        n->cluster.requests.budgets = draw_small_budgets();
+        n->cluster->requests.budgets = draw_small_budgets();
     if (rc == 0 && world.seed % 7 < 2) /* Scripts then often wait for the entries before them. */
-        n->cluster.requests.proposer.replay_bytes_max = world.seed % 7 * 500;
+        n->cluster->requests.proposer.replay_bytes_max = world.seed % 7 * 500;
     return rc;
 }
 
@@ -555,7 +567,7 @@ static void give_back(struct sim_node *n)
     bool lost_power = !fakedisk_powered(n->disk) && !n->killed_soon;
     n->stopping = true;
     fakedisk_power_off(n->disk);
-    cluster_close(&n->cluster);
+    cluster_close(n->cluster);
     if (lost_power)
         fakedisk_crash(n->disk);
     else
@@ -573,14 +585,14 @@ static void start_again(struct event *e)
 static bool lacks_state(struct sim_node *n, char error[256])
 {
     struct replica_status s;
-    replica_status(n->cluster.replica, &s);
-    bool quarantined = n->cluster.quarantine_name[0] != '\0';
+    replica_status(n->cluster->replica, &s);
+    bool quarantined = n->cluster->quarantine_name[0] != '\0';
     n->may_heal = n->may_heal || (quarantined && n->wounded); /* A file that cannot be read may look damaged. */
     n->quarantined = n->quarantined || quarantined;
     if (n->may_heal || (!quarantined && !s.awaits_state))
         return false;
     snprintf(error, 256, "its log begins at %llu, and the state before is missing: %.120s", (unsigned long long)s.first,
-             n->cluster.quarantine_why);
+             n->cluster->quarantine_why);
     return true;
 }
 
@@ -610,6 +622,10 @@ void node_start(int i)
     memset(&n->scripts, 0, sizeof n->scripts);
     n->wounded = n->full || n->failing;
     new_clock(n);
+    if (profile.whole) {
+        daemon_start(n);
+        return;
+    }
     int rc = open_cluster(n, error);
     if (rc == 0 && lacks_state(n, error))
         rc = NODE_EXIT_DATA_DIR;
@@ -625,7 +641,7 @@ void node_start(int i)
     }
     n->up = true;
     n->killed_soon = false;
-    say("n%d starts: applied %llu", i + 1, (unsigned long long)store_applied(n->cluster.store));
+    say("n%d starts: applied %llu", i + 1, (unsigned long long)store_applied(n->cluster->store));
     world_in(1000, i, keep_house);
     net_node_started(i);
 }
@@ -644,18 +660,18 @@ static void cut_power(struct sim_node *n)
 
 static void tear_down(struct sim_node *n)
 {
-    replica_stop(n->cluster.replica);
-    while (replica_busy(n->cluster.replica)) /* One job's end may be the next one's beginning. */
+    replica_stop(n->cluster->replica);
+    while (replica_busy(n->cluster->replica)) /* One job's end may be the next one's beginning. */
         fakedisk_run_one(n->disk, IO_LANE_SPARE);
-    barriers_release(&n->cluster.barriers);
-    requests_release(&n->cluster.requests);
-    listeners_release(&n->cluster.listeners);
-    replica_close(n->cluster.replica);
-    store_abandon(n->cluster.store);
-    outcome_buf_release(&n->cluster.outcomes);
-    free(n->cluster.events);
-    zone_watch_reset(&n->cluster.zone_watch);
-    memset(&n->cluster, 0, sizeof n->cluster);
+    barriers_release(&n->cluster->barriers);
+    requests_release(&n->cluster->requests);
+    listeners_release(&n->cluster->listeners);
+    replica_close(n->cluster->replica);
+    store_abandon(n->cluster->store);
+    outcome_buf_release(&n->cluster->outcomes);
+    free(n->cluster->events);
+    zone_watch_reset(&n->cluster->zone_watch);
+    memset(&n->core, 0, sizeof n->core);
 }
 
 void node_stop(int i, enum node_end how, uint64_t restart_us)
@@ -665,20 +681,32 @@ void node_stop(int i, enum node_end how, uint64_t restart_us)
     if (!n->up)
         return;
     say("n%d %s", i + 1, words[how]);
-    clients_node_ended(i);
+    if (!profile.whole)
+        clients_node_ended(i);
     n->stopping = true;
     if (how == NODE_LOST_POWER)
         cut_power(n);
     fakedisk_power_off(n->disk); /* A process that is dead writes nothing more. */
-    tear_down(n);
+    if (profile.whole)
+        daemon_end(n, how == NODE_LOST_POWER);
+    else
+        tear_down(n);
     if (how == NODE_LOST_POWER)
         fakedisk_crash(n->disk);
     else
         fakedisk_kill(n->disk);
     n->up = n->dying = n->stopping = n->failing = false;
     n->life++;
-    net_node_ended(i);
+    if (!profile.whole)
+        net_node_ended(i);
     world_in(restart_us, -1, start_again)->a = (uint64_t)i;
+}
+
+/* A whole node that was killed has left files open. */
+static void free_disk(struct sim_node *n)
+{
+    if (!daemons_have_leaked())
+        fakedisk_free(n->disk);
 }
 
 void node_change_disk(int i, struct fakedisk *disk, const char *words)
@@ -686,7 +714,7 @@ void node_change_disk(int i, struct fakedisk *disk, const char *words)
     struct sim_node *n = &nodes[i];
     node_stop(i, NODE_LOST_POWER, 10000 + below(CHANCE_NODES, 2000000));
     say("n%d %s", i + 1, words);
-    fakedisk_free(n->disk);
+    free_disk(n);
     take_disk(n, disk);
     n->full = n->failing = false;
     n->disk_lost = true;
@@ -800,8 +828,8 @@ int nodes_leader(void)
 {
     int leader = -1;
     for (int i = 0; i < n_nodes; i++)
-        if (nodes[i].up && replica_ready(nodes[i].cluster.replica) &&
-            (leader < 0 || replica_term(nodes[i].cluster.replica) > replica_term(nodes[leader].cluster.replica)))
+        if (node_is_open(&nodes[i]) && replica_ready(nodes[i].cluster->replica) &&
+            (leader < 0 || replica_term(nodes[i].cluster->replica) > replica_term(nodes[leader].cluster->replica)))
             leader = i;
     return leader;
 }
@@ -817,13 +845,18 @@ static void furnish(int i)
     take_disk(n, fakedisk_new(chance(CHANCE_DISKS)));
 }
 
-void node_add(uint64_t id, const char *address, const struct sim_join *join)
+void nodes_extend(int i)
 {
-    int i = (int)id - 1;
     for (; n_nodes <= i; n_nodes++) {
         furnish(n_nodes);
         nodes[n_nodes].gone = true;
     }
+}
+
+void node_add(uint64_t id, const char *address, const struct sim_join *join)
+{
+    int i = (int)id - 1;
+    nodes_extend(i);
     struct sim_node *n = &nodes[i];
     n->gone = false;
     n->join = must(malloc(sizeof *join));
@@ -842,6 +875,8 @@ static void roll(struct event *e)
 void nodes_begin(void)
 {
     memset(nodes, 0, sizeof nodes);
+    for (int i = 0; i < NODES_MAX; i++)
+        nodes[i].cluster = &nodes[i].core;
     n_nodes = profile.n_nodes;
     for (int i = 0; i < n_nodes; i++)
         furnish(i);
@@ -862,7 +897,7 @@ void nodes_end(void)
 {
     for (int i = 0; i < n_nodes; i++) {
         node_stop(i, NODE_KILLED, 0);
-        fakedisk_free(nodes[i].disk);
+        free_disk(&nodes[i]);
         free(nodes[i].join);
         disks_mount(i + 1, NULL);
     }

@@ -1,5 +1,6 @@
 /* nodes.h - the cluster's members: each is node/server/cluster/cluster.c as the daemon runs it, on a disk of its own, with a
- * clock of its own, that starts, dies, loses power and pauses. */
+ * clock of its own, that starts, dies, loses power and pauses. With profile.whole, each is all of holdfastd instead
+ * (daemons.h). */
 #pragma once
 #include "node/server/cluster/cluster.h"
 #include "tests/sim/world.h"
@@ -24,9 +25,11 @@ struct sim_node {
     unsigned lot_of; /* The life that has drawn its lot, */
     uint64_t lot;    /* and which it was. */
     int index;
-    unsigned level_max; /* The feature level that it allows; 0: it has never started. */
-    struct cluster cluster;
-    char dir[24]; /* disks.h */
+    unsigned level_max;      /* The feature level that it allows; 0: it has never started. */
+    struct cluster *cluster; /* Points to `core`, unless a whole node has opened its own. */
+    struct cluster core;
+    bool lacks_cluster; /* A whole node is up, but is still starting or already closing. */
+    char dir[24];       /* disks.h */
     struct fakedisk *disk;
     struct io_ops ops;
     const struct io_ops *disk_ops;
@@ -50,6 +53,7 @@ struct sim_node {
     uint64_t vote_kills_term;     /* that. */
     bool stays_down;              /* It is not started again by itself. */
     bool killed_soon;             /* What looks like a power failure while it starts is the end of the process. */
+    bool disk_hangs;              /* Background fsyncs of a whole node wait for process_wake(&disk_hangs). */
     bool full, failing;           /* Its disk is full; one of its next calls fails. */
     bool is_low_on_space;         /* Its disk has less free space than the reserve, but writes succeed. */
     bool may_heal;                /* Its state may have been damaged; */
@@ -70,6 +74,8 @@ enum node_end { NODE_KILLED, NODE_LOST_POWER, NODE_DIED };
 void nodes_begin(void);
 void nodes_end(void);
 void nodes_ease(void); /* Write the state files seldom from now on. */
+/* Gives nodes up to index i a disk, without starting them. */
+void nodes_extend(int i);
 /* Start the process; it may fail to where its disk is in trouble, and is tried again then. */
 void node_start(int i);
 /* The process ends, at once; it is started again in restart_us. */
@@ -91,6 +97,8 @@ int node_at(const char *address);
 void node_lose_page(int i, uint64_t which);
 /* As a scrub would: a state that has lost something is found. */
 void node_look_at_state(int i);
+/* How long its next write to the disk takes. */
+uint64_t node_disk_us(const struct sim_node *n);
 uint64_t node_now_us(const struct sim_node *n);
 /* Let what has gathered leave at the end of this moment. */
 /* In this run, do the nodes have work budgets so small that all requests count as heavy? */
@@ -103,5 +111,7 @@ enum gate nodes_gate(const struct event *e, uint64_t *ret_until);
 void nodes_after(const struct event *e);
 /* Is its state to be as that of others in the end? It is up, and a member. */
 bool node_is_judged(int i);
+/* Is it up, with a cluster that can be inspected? */
+bool node_is_open(const struct sim_node *n);
 /* Is what this node does real? */
 bool node_counts(const struct sim_node *n);

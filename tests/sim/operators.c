@@ -113,7 +113,7 @@ static void take_in(const struct asking *a, uint64_t id, uint64_t index)
 {
     struct replica_status s;
     struct sim_join join = {.wants_vote = a->wants_vote, .replaces = a->q.other, .since = index};
-    replica_status(nodes[a->node].cluster.replica, &s);
+    replica_status(nodes[a->node].cluster->replica, &s);
     for (size_t i = 0; i < s.n_members; i++)
         if (s.members[i].member.id != id)
             join.members[join.n_members++] = s.members[i].member;
@@ -143,7 +143,7 @@ static void ended(struct asking *a, const struct change_answer *answer)
 /* A node that was removed may never hear of it, and on a slow clock its deadline outlasts the run. */
 static bool asks_in_vain(const struct asking *a)
 {
-    return ceased && !members_count(a->node) && replica_leader(nodes[a->node].cluster.replica) == 0;
+    return ceased && !members_count(a->node) && replica_leader(nodes[a->node].cluster->replica) == 0;
 }
 
 static void poll(struct event *e)
@@ -158,7 +158,7 @@ static void poll(struct event *e)
     }
     const struct change_answer *answer = NULL;
     if (n->paused_until_us <= world.now_us)
-        answer = member_changes_answer(&n->cluster.member_changes, a->ticket);
+        answer = member_changes_answer(&n->cluster->member_changes, a->ticket);
     if (answer == NULL && asks_in_vain(a))
         answer = &given_up;
     if (answer == NULL) {
@@ -166,7 +166,7 @@ static void poll(struct event *e)
         return;
     }
     struct change_answer its = *answer;
-    member_changes_forget(&n->cluster.member_changes, a->ticket);
+    member_changes_forget(&n->cluster->member_changes, a->ticket);
     ended(a, &its);
 }
 
@@ -191,7 +191,7 @@ static void ask(struct asking *a)
     uint64_t deadline_ms = node_now_us(n) / 1000 + between(CHANCE_OPERATORS, 500, 4000);
     a->life = n->life;
     a->n_lists = members_n();
-    a->ticket = member_changes_ask(&n->cluster.member_changes, &a->q, deadline_ms);
+    a->ticket = member_changes_ask(&n->cluster->member_changes, &a->q, deadline_ms);
     checks_node(a->node); /* Before a link goes down and the change looks as if it had been begun without it. */
     if (a->ticket == 0) {
         try_again(a);
@@ -275,7 +275,7 @@ static void remove_lost(uint64_t id)
  * node when it reports the dispute. */
 static void stop_if_disputed(int i)
 {
-    const struct replica *r = nodes[i].cluster.replica;
+    const struct replica *r = nodes[i].cluster->replica;
     if (ceased && node_counts(&nodes[i]) && replica_disputed_by(r) != 0 && !peek_is_in_grace_period(r))
         node_give_up(i);
 }
@@ -308,7 +308,7 @@ static bool is_known_to_all(int i, uint64_t start)
         uint64_t met = 0;
         if (nodes[k].gone || nodes[k].disk_lost || k == i || members_find(members_now(), (uint64_t)k + 1) == NULL)
             continue;
-        if (!nodes[k].up || nodes[k].wounded || !peek_met(nodes[k].cluster.replica, (uint64_t)i + 1, &met) ||
+        if (!nodes[k].up || nodes[k].wounded || !peek_met(nodes[k].cluster->replica, (uint64_t)i + 1, &met) ||
             met < start)
             return false;
     }
@@ -388,7 +388,7 @@ void operators_restore_copy(int i, uint64_t for_us)
         return;
     copy = fakedisk_clone(nodes[i].disk);
     copy_of = i;
-    copy_start = replica_start(nodes[i].cluster.replica);
+    copy_start = replica_start(nodes[i].cluster->replica);
     copy_starts = between(CHANCE_OPERATORS, 1, COPY_STARTS);
     world_in(for_us, -1, start_once_more)->a = copy_starts;
 }
@@ -532,8 +532,8 @@ static uint64_t newest_term(void)
 {
     uint64_t newest = 0;
     for (int i = 0; i < n_nodes; i++)
-        if (node_is_judged(i) && peek_term(nodes[i].cluster.replica) > newest)
-            newest = peek_term(nodes[i].cluster.replica);
+        if (node_is_judged(i) && peek_term(nodes[i].cluster->replica) > newest)
+            newest = peek_term(nodes[i].cluster->replica);
     return newest;
 }
 
@@ -566,7 +566,7 @@ void operators_settle(void)
         struct peek_list now, before;
         if (!nodes[i].up || nodes[i].join == NULL || members_find(members_now(), (uint64_t)i + 1) != NULL)
             continue;
-        peek_lists(nodes[i].cluster.replica, &now, &before);
+        peek_lists(nodes[i].cluster->replica, &now, &before);
         if (now.n == 0)
             node_give_up(i);
     }

@@ -87,3 +87,13 @@ void profile_begin(bool operators)
     draw_lease();
     draw_operators(operators);
 }
+
+void profile_make_whole(void)
+{
+    profile.whole = true;
+    profile.split_percent = (unsigned)ONE_OF(0, 10, 60);
+    profile.client_window_bytes = ONE_OF(0, 0, 100, 2000);
+    profile.operators = profile.upgrades = profile.flushes_last = profile.turns_last = false;
+    profile.lease_ms = 0;
+    profile.backlog_bytes = 0;
+}

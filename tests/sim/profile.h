@@ -42,6 +42,9 @@ struct profile {
     bool anything;                     /* Clients ask for all there is. Set by the run. */
     bool pages_lost;                   /* Pages of state files turn into zeros. Set by the run. */
     bool logs_lost;                    /* Logs lose fsynced entries. Set by the run. */
+    bool whole;                        /* The nodes are whole processes (daemons.h). Set by profile_make_whole(). */
+    unsigned split_percent;            /* With whole nodes: the share of writes that arrive in two pieces, */
+    size_t client_window_bytes;        /* and how much a client's connection buffers; 0: the default. */
     bool scenarios;                    /* They replace the schedule of faults. Set by scenarios_draw(). */
     const struct workload *workload;   /* Of all clients; NULL: they are drawn. Set by the run. */
     size_t voters_min;                 /* Operators leave so many, */
@@ -50,3 +53,5 @@ struct profile {
 extern struct profile profile;
 /* operators: in every run, not only in some. */
 void profile_begin(bool operators);
+/* Changes the profile to one with whole nodes, and drops what only the other kind of node supports. */
+void profile_make_whole(void);

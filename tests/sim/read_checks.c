@@ -35,7 +35,7 @@ void read_checks_begin(void)
 static int node_of(const struct replica *r)
 {
     for (int i = 0; i < n_nodes; i++)
-        if (node_counts(&nodes[i]) && nodes[i].cluster.replica == r)
+        if (node_counts(&nodes[i]) && nodes[i].cluster->replica == r)
             return i;
     return -1;
 }
@@ -44,8 +44,8 @@ static void note(struct request kept[REQUESTS_KEPT], uint64_t id)
 {
     uint64_t applied = 0;
     for (int i = 0; i < n_nodes; i++)
-        if (node_counts(&nodes[i]) && peek_applied(nodes[i].cluster.replica) > applied)
-            applied = peek_applied(nodes[i].cluster.replica);
+        if (node_counts(&nodes[i]) && peek_applied(nodes[i].cluster->replica) > applied)
+            applied = peek_applied(nodes[i].cluster->replica);
     /* A new leader commits its no-op while the old leader's lease may still hold. That entry changes no data. */
     if (profile.lease_ms > 0 && applied > checks_last_batch())
         applied = checks_last_batch();

@@ -12,6 +12,7 @@
 #include "tests/sim/strangers.h"
 #include "tests/sim/structures.h"
 #include "tests/sim/wall.h"
+#include "tests/sim/whole/whole.h"
 #include "tests/sim/workloads/workers.h"
 #include "tests/sim/world.h"
 #include <sqlite3.h>
@@ -59,7 +60,7 @@ static uint64_t keys_with_ttl(void)
 {
     uint64_t n = 0;
     for (int i = 0; i < n_nodes; i++)
-        n += nodes[i].up ? store_keys_with_ttl(nodes[i].cluster.store) : 0;
+        n += nodes[i].up ? store_keys_with_ttl(nodes[i].cluster->store) : 0;
     return n;
 }
 
@@ -135,6 +136,8 @@ static void tell(uint64_t seed)
 uint64_t run_seed(uint64_t seed, const struct run_options *o)
 {
     struct fault_options faults = {o->fault_ms * 1000, o->skip};
+    if (o->whole)
+        return whole_run_seed(seed, o);
     sqlite3_randomness(0, NULL); /* It keeps a state of its own, which must not come from the run before. */
     world_begin(seed);
     profile_begin(o->operators);

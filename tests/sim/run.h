@@ -14,6 +14,8 @@ struct run_options {
     bool types;                      /* In every run. */
     bool jobs;                       /* In every run. */
     bool scenarios;                  /* In every run. */
+    bool whole;                      /* See whole/whole.h. */
+    const char *program;             /* With whole: of all clients; NULL: each run draws its programs. */
     const struct workload *workload; /* Of all clients; NULL: each run draws its workloads. */
     const bool *skip;                /* Faults to leave out; NULL: none. */
 };

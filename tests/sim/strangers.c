@@ -15,7 +15,7 @@
 static void append(int to, uint64_t from, uint64_t term, unsigned n)
 {
     static uint8_t bytes[FRAME_HEAD_MAX + 8];
-    struct replica *r = nodes[to].cluster.replica;
+    struct replica *r = nodes[to].cluster->replica;
     uint64_t last = log_last(peek_log(r));
     struct raft_append_entries m = {.term = term,
                                     .prev_log_index = last,
@@ -39,7 +39,7 @@ static uint64_t n_guarded(const struct replica *r)
 static void reject(int to, uint64_t from, uint64_t index)
 {
     uint8_t kind, bytes[FRAME_SMALL_BYTES_MAX];
-    struct replica *r = nodes[to].cluster.replica;
+    struct replica *r = nodes[to].cluster->replica;
     struct raft_message m = {.type = RAFT_APPEND_ENTRIES_RESULT};
     m.append_entries_result.term = peek_term(r);
     m.append_entries_result.rejected = index;
@@ -53,7 +53,7 @@ static void reject(int to, uint64_t from, uint64_t index)
 
 static void speak(struct event *e)
 {
-    struct replica *r = nodes[e->node].cluster.replica;
+    struct replica *r = nodes[e->node].cluster->replica;
     struct peek_list now, before;
     peek_lists(r, &now, &before);
     if (now.n == 0)

@@ -24,14 +24,14 @@ static void report(int i, const char *violated)
 
 static void check_log(int i)
 {
-    const struct log *log = peek_log(nodes[i].cluster.replica);
+    const struct log *log = peek_log(nodes[i].cluster->replica);
     report(i, log_check_invariants(log));
     next.log_event[i] = world.events + LOG_PAUSE_EVENTS + (log_last(log) + 1 - log_first(log)) / LOG_ENTRIES_AN_EVENT;
 }
 
 static void check_store(int i)
 {
-    struct store *s = nodes[i].cluster.store;
+    struct store *s = nodes[i].cluster->store;
     report(i, store_check_invariants(s));
     next.store_event = world.events + STORE_PAUSE_EVENTS;
     for (enum space space = 0; space < SPACE_N; space++)
@@ -41,7 +41,7 @@ static void check_store(int i)
 
 static bool has_intact_store(const struct sim_node *n)
 {
-    return !n->may_heal && n->cluster.store->fatal == 0;
+    return !n->may_heal && n->cluster->store->fatal == 0;
 }
 
 /* Rows from runs would enter the row cache. Pages from the file would enter SQLite's cache, and hide their loss. */
@@ -63,7 +63,7 @@ void structures_sample(int i)
     if (world.events >= next.log_event[i])
         check_log(i);
     if (world.events >= next.store_event && has_intact_store(&nodes[i]) &&
-        !reading_has_effect(nodes[i].cluster.store->rows))
+        !reading_has_effect(nodes[i].cluster->store->rows))
         check_store(i);
 }
 

@@ -15,7 +15,7 @@ static struct {
 
 static struct replica *leader_replica(void)
 {
-    return nodes[fault.leader].cluster.replica;
+    return nodes[fault.leader].cluster->replica;
 }
 
 void transfers_cease(void)

@@ -17,7 +17,7 @@ static uint64_t identity; /* The first one that any node had. */
 
 static void check_identity(int i)
 {
-    const struct cluster *c = &nodes[i].cluster;
+    const struct cluster *c = nodes[i].cluster;
     uint64_t in_state = store_identity(c->store), known = replica_identity(c->replica);
     if (c->damaged)
         return;
@@ -40,7 +40,7 @@ static unsigned any_rejection(uint64_t random)
 /* The twin answers at a member's address, and dials with that member's id or with an id that only the twin has. */
 static void meet_twin(int i, uint64_t member, uint64_t random)
 {
-    struct replica *r = nodes[i].cluster.replica;
+    struct replica *r = nodes[i].cluster->replica;
     char why[FRAME_GREETING_TEXT_MAX + 1];
     struct frame_greeting g = {.kind = FRAME_REFUSED,
                                .version_max = FRAME_VERSION_MAX,
@@ -64,7 +64,7 @@ static void meet_twin(int i, uint64_t member, uint64_t random)
 static void meet_recovered(int i, uint64_t random)
 {
     static const uint8_t own_id[GENERATION_ID_BYTES] = "sim";
-    const struct replica *r = nodes[i].cluster.replica;
+    const struct replica *r = nodes[i].cluster->replica;
     bool is_of_twin = random & 1, is_confirmed = random & 2, holds_address = random & 4;
     uint8_t id[GENERATION_ID_BYTES];
     if (replica_identity(r) == 0)
@@ -81,19 +81,19 @@ static bool is_connected_to_majority(int i, const struct peek_list *list)
     size_t voters = 0, linked = 0;
     for (const struct peek_member *m = list->members; m < list->members + list->n; m++) {
         voters += m->voter;
-        linked += m->voter && (m->id == (uint64_t)i + 1 || replica_link_up(nodes[i].cluster.replica, m->id));
+        linked += m->voter && (m->id == (uint64_t)i + 1 || replica_link_up(nodes[i].cluster->replica, m->id));
     }
     return linked > voters / 2;
 }
 
 static void meet_mistaken_member(int i, uint64_t member, const struct peek_list *list, uint64_t random)
 {
-    struct replica *r = nodes[i].cluster.replica;
+    struct replica *r = nodes[i].cluster->replica;
     struct frame_greeting g = {.kind = FRAME_REFUSED, .code = (uint16_t)any_rejection(random), .from = member};
     if (member > (uint64_t)n_nodes || !nodes[member - 1].up || !replica_link_up(r, member) ||
         !is_connected_to_majority(i, list))
         return;
-    replica_introduce(nodes[member - 1].cluster.replica, &g);
+    replica_introduce(nodes[member - 1].cluster->replica, &g);
     g.configuration = FAR_AHEAD;
     replica_refused(r, member, &g);
 }
@@ -103,7 +103,7 @@ static void meet(struct event *e)
     struct peek_list now, before;
     check_identity(e->node);
     meet_recovered(e->node, e->b);
-    peek_lists(nodes[e->node].cluster.replica, &now, &before);
+    peek_lists(nodes[e->node].cluster->replica, &now, &before);
     uint64_t member = now.n > 0 ? now.members[e->a % now.n].id : 0;
     if (member == 0 || member == (uint64_t)e->node + 1)
         return;

@@ -2,6 +2,7 @@
  * goes with the last connection. Locks are kept honestly, though one thread seldom contends with itself. Files without
  * a name (SQLite's scratch) are memory. */
 #include "tests/sim/disks.h"
+#include "tests/sim/os/process.h"
 #include "tests/sim/world.h"
 #include <sqlite3.h>
 #include <stdio.h>
@@ -87,6 +88,17 @@ static void unshare(struct shared *s)
     *at = s->next;
     forget_regions(s);
     free(s);
+}
+
+void vfs_forget(const struct fakedisk *disk)
+{
+    for (struct shared *s = all_shared, *next; s != NULL; s = next) {
+        next = s->next;
+        if (s->disk != disk)
+            continue;
+        s->refs = 1;
+        unshare(s);
+    }
 }
 
 /* ---- Files ---- */
@@ -206,6 +218,7 @@ static int vfs_sync(sqlite3_file *base, int flags)
 {
     struct file *f = (struct file *)base;
     (void)flags;
+    disks_await_sync();
     return f->file == NULL || ops_of(f)->sync(f->file) == 0 ? SQLITE_OK : SQLITE_FULL; /* As in disks.c. */
 }
 
@@ -397,6 +410,8 @@ static int vfs_random(sqlite3_vfs *vfs, int bytes, char *ret)
 static int vfs_sleep(sqlite3_vfs *vfs, int us)
 {
     (void)vfs;
+    if (process_current() != NULL)
+        process_sleep_us((uint64_t)us);
     return us;
 }
 

@@ -1,5 +1,6 @@
 /* wall.c - see wall.h */
 #include "tests/sim/wall.h"
+#include "tests/sim/nodes.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/world.h"
 
@@ -9,7 +10,7 @@
 #define STEP_MS_MAX 4000
 
 struct wall wall;
-static int64_t offset_ms, highest_offset_ms, wrong_ms;
+static int64_t offset_ms, highest_offset_ms, wrong_ms[NODES_MAX];
 static int wrong_node;
 static uint64_t faults_end_us;
 
@@ -25,7 +26,12 @@ uint64_t wall_highest_ms(void)
 
 uint64_t wall_of_node_ms(int node)
 {
-    return wall_of_majority_ms() + (uint64_t)(node == wrong_node ? wrong_ms : 0);
+    return wall_of_majority_ms() + (uint64_t)wrong_ms[node];
+}
+
+void wall_step(int node, int64_t ms)
+{
+    wrong_ms[node] += ms;
 }
 
 static void set_all(int64_t ahead_ms)
@@ -47,8 +53,8 @@ static void disturb(struct event *e)
     bool is_last = world.now_us + gap_us >= faults_end_us;
     (void)e;
     if (wall.fault == WALL_ONE_WRONG) {
-        wrong_ms = some_error_ms(WRONG_MS_MAX);
-        say("the wall clock of n%d is set to %+lld ms", wrong_node + 1, (long long)wrong_ms);
+        wrong_ms[wrong_node] = some_error_ms(WRONG_MS_MAX);
+        say("the wall clock of n%d is set to %+lld ms", wrong_node + 1, (long long)wrong_ms[wrong_node]);
     } else if (wall.fault == WALL_STEPS) {
         set_all(some_error_ms(STEP_MS_MAX));
     } else if (wall.jumped_from_ms != 0 && wall.fault == WALL_JUMP_BACK) {
@@ -66,8 +72,8 @@ void wall_begin(uint64_t fault_ms)
     wall = (struct wall){.fault = profile.jobs ? (enum wall_fault)below(CHANCE_WALL, WALL_FAULTS) : WALL_RIGHT};
     if (wall.fault == WALL_ONE_WRONG && profile.operators) /* That node could become the only voter. */
         wall.fault = WALL_STEPS;
-    offset_ms = highest_offset_ms = profile.jobs ? EPOCH_MS : 0;
-    wrong_ms = 0;
+    offset_ms = highest_offset_ms = profile.jobs || profile.whole ? EPOCH_MS : 0;
+    memset(wrong_ms, 0, sizeof wrong_ms);
     wrong_node = (int)below(CHANCE_WALL, (uint64_t)profile.n_nodes);
     faults_end_us = world.now_us + fault_ms * 1000;
     if (wall.fault != WALL_RIGHT)

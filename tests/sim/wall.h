@@ -25,6 +25,8 @@ extern struct wall {
 void wall_begin(uint64_t fault_ms);
 uint64_t wall_of_node_ms(int node);
 uint64_t wall_of_majority_ms(void);
+/* Steps the clock of one node. */
+void wall_step(int node, int64_t ms);
 /* What the majority would show now if it had never stepped back. The cluster's time runs on like this until a leader
  * has read the clocks again. */
 uint64_t wall_highest_ms(void);

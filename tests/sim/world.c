@@ -83,7 +83,9 @@ void fail(const char *format, ...)
         hooks_now->describe();
     printf("FAILED at %.3f ms, seed %llu: ", (double)world.now_us / 1e3, (unsigned long long)world.seed);
     vprintf(format, args);
-    printf("\nreplay: sim %llu 1 -v%s\n", (unsigned long long)world.seed, world.options);
+    putchar('\n');
+    if (world.options != NULL)
+        printf("replay: sim %llu 1 -v%s\n", (unsigned long long)world.seed, world.options);
     va_end(args);
     fflush(stdout);
     _Exit(1);

@@ -53,7 +53,7 @@ struct event {
 struct world {
     uint64_t now_us, seed, digest, events;
     bool verbose;
-    const char *options; /* As given on the command line, for the replay. */
+    const char *options; /* As given on the command line, for the replay; NULL: this is not `sim`. */
 };
 extern struct world world;
 

@@ -702,6 +702,12 @@ void fakedisk_room(struct fakedisk *d, uint64_t bytes)
     d->room = bytes;
 }
 
+uint64_t fakedisk_space(const struct fakedisk *d)
+{
+    uint64_t room = d->room < UINT64_C(1) << 40 ? d->room : UINT64_C(1) << 40, used = fakedisk_used(d);
+    return room > used ? room - used : 0;
+}
+
 bool fakedisk_powered(const struct fakedisk *d)
 {
     return d->powered;

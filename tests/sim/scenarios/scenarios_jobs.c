@@ -15,7 +15,7 @@
 
 static bool is_applied_or_deposed(void)
 {
-    return !old_leader_leads() || store_applied(nodes[scene.leader].cluster.store) >= scene.index;
+    return !old_leader_leads() || store_applied(nodes[scene.leader].cluster->store) >= scene.index;
 }
 
 /* Commits a command as the leader's own. False: the leader has changed. */
@@ -72,7 +72,7 @@ static bool job_is(const char *state)
 
 static bool take_job(void)
 {
-    if (store_level(nodes[scene.leader].cluster.store) < LEVEL_FOURTH ||
+    if (store_level(nodes[scene.leader].cluster->store) < LEVEL_FOURTH ||
         number_before(NAME, WORDS("SESSION", "LIST")) >= 0 || !commit(WORDS("QUEUE", "DELETE", NAME, "FORCE")) ||
         !commit(WORDS("QUEUE", "PUT", NAME, "x", "ID", NAME, "ATTEMPTS", "1", "TIMEOUT", LIMIT_MS)) ||
         !commit(WORDS("SESSION", "OPEN", "TTL", LIMIT_MS, "NAME", NAME)))
@@ -131,7 +131,7 @@ static bool has_first_id(void)
 /* The job workloads check the totals of their queues, which a sweep may reset. */
 static bool start_sweep(void)
 {
-    return !profile.jobs && store_level(nodes[scene.leader].cluster.store) >= LEVEL_FOURTH && !has_queue("crowd") &&
+    return !profile.jobs && store_level(nodes[scene.leader].cluster->store) >= LEVEL_FOURTH && !has_queue("crowd") &&
            !has_queue("unused") && commit(WORDS("QUEUE", "PUT", "unused", "x")) && has_first_id() &&
            commit(WORDS("QUEUE", "CANCEL", "unused", "auto-1")) &&
            commit(WORDS("QUEUE", "REMOVE", "unused", "auto-1")) && commit(WORDS("QUEUE", "PUT", "crowd", "x")) &&

@@ -135,7 +135,7 @@ void steady_reads_on_leader(void)
         for (int i = 0; i < n_nodes; i++) {
             if (!node_counts(&nodes[i]))
                 return;
-            was_busy[i] |= k >= STEADY_READS / 2 && store_is_busy(nodes[i].cluster.store);
+            was_busy[i] |= k >= STEADY_READS / 2 && store_is_busy(nodes[i].cluster->store);
         }
     }
     uint64_t rounds = peek_read_confirmed(replica_at(scene.leader)) - first;

@@ -14,7 +14,7 @@ struct scene scene;
 
 struct replica *replica_at(int i)
 {
-    return nodes[i].cluster.replica;
+    return nodes[i].cluster->replica;
 }
 
 uint64_t id_of(int i)

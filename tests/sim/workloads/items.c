@@ -153,9 +153,9 @@ void items_choose(const struct item_workload *w, struct op *op)
 {
     struct asker *a = &askers[op->client];
     workload = w;
-    op->kind = store_level(nodes[op->node].cluster.store) < LEVEL_THIRD ? OP_IDLE
-               : a->uses_once && a->session == 0                        ? OP_OPEN
-                                                                        : OP_REQUEST;
+    op->kind = store_level(nodes[op->node].cluster->store) < LEVEL_THIRD ? OP_IDLE
+               : a->uses_once && a->session == 0                         ? OP_OPEN
+                                                                         : OP_REQUEST;
     op->is_write = op->kind == OP_OPEN;
     if (op->kind != OP_REQUEST)
         return;

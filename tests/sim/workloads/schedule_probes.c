@@ -33,7 +33,7 @@ bool schedule_probes_find_zone(int node, struct bytes name, struct zone_edition 
 static bool has_level(void)
 {
     for (int node = 0; node < n_nodes; node++)
-        if (nodes[node].up && store_level(nodes[node].cluster.store) >= LEVEL_FOURTH)
+        if (nodes[node].up && store_level(nodes[node].cluster->store) >= LEVEL_FOURTH)
             return true;
     return false;
 }

@@ -411,8 +411,8 @@ static void choose(struct op *op)
     struct asker *a = &askers[op->client];
     struct encoding e;
     const struct command_row *row;
-    if (store_level(nodes[op->node].cluster.store) > level)
-        level = store_level(nodes[op->node].cluster.store);
+    if (store_level(nodes[op->node].cluster->store) > level)
+        level = store_level(nodes[op->node].cluster->store);
     a->len = a->n = 0;
     op->kind = a->session == 0 ? OPEN : choose_kind();
     op->is_write = true;
@@ -580,7 +580,7 @@ static void finish(void)
             continue;
         uint64_t here = look_at_all(i);
         if (first >= 0 && here != digest &&
-            store_applied(nodes[i].cluster.store) == store_applied(nodes[first].cluster.store))
+            store_applied(nodes[i].cluster->store) == store_applied(nodes[first].cluster->store))
             fail("at the end n%d tells of another state than n%d", i + 1, first + 1);
         first = i;
         digest = here;

@@ -211,7 +211,7 @@ static void check_missed(const struct op *op)
  * before its removal is applied, which is what wakes those who wait for that.) */
 static void check_unheard(const struct op *op)
 {
-    if (nodes[op->node].cluster.damaged || nodes[op->node].may_heal)
+    if (nodes[op->node].cluster->damaged || nodes[op->node].may_heal)
         return; /* It is about to get another state, or will be once it reads what it has lost. */
     struct outcome o =
         state_words(op->node, WORDS("WAITFOR", key_of(op), "VERSION", digits(op->value), "TIMEOUT", "0"));

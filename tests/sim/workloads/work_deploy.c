@@ -485,7 +485,7 @@ static const char *unfinished(void)
 static void choose(struct op *op)
 {
     static const struct worker_workload workload = {"deploy", plan, judge, unanswered, unfinished};
-    d.has_level = d.has_level || store_level(nodes[op->node].cluster.store) >= LEVEL_FOURTH;
+    d.has_level = d.has_level || store_level(nodes[op->node].cluster->store) >= LEVEL_FOURTH;
     workers_choose(&workload, op);
 }
 

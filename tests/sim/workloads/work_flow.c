@@ -543,7 +543,7 @@ static const char *unfinished(void)
 static void choose(struct op *op)
 {
     static const struct worker_workload workload = {"flow", plan, judge, unanswered, unfinished};
-    run.has_level = run.has_level || store_level(nodes[op->node].cluster.store) >= LEVEL_FOURTH;
+    run.has_level = run.has_level || store_level(nodes[op->node].cluster->store) >= LEVEL_FOURTH;
     workers_choose(&workload, op);
 }
 

@@ -91,7 +91,7 @@ void subscriber_missed_messages(struct conn *c)
 static void disconnect(struct subscriber *s)
 {
     barrier_cancel(&s->barrier);
-    pubsub_drop(&nodes[s->node].cluster.listeners.pubsub, &s->subscriptions);
+    pubsub_drop(&nodes[s->node].cluster->listeners.pubsub, &s->subscriptions);
     *s = (struct subscriber){.node = -1};
 }
 
@@ -117,7 +117,7 @@ static void barrier_ended(struct barrier *b)
         fail("a barrier timed out at n%d in a healthy cluster", s->node + 1);
     if (b->has_passed && !pubsub_is_subscribed(&s->subscriptions)) {
         s->first_message = n_messages;
-        if (pubsub_subscribe(&nodes[s->node].cluster.listeners.pubsub, &s->subscriptions, (struct conn *)s,
+        if (pubsub_subscribe(&nodes[s->node].cluster->listeners.pubsub, &s->subscriptions, (struct conn *)s,
                              TOPIC_CHANNEL, text_of(CHANNEL)) == 0)
             return;
     } else if (b->has_passed && !s->has_gap && node_counts(&nodes[s->node])) {
@@ -138,7 +138,7 @@ static void step(struct event *e)
     *(s->node < 0 ? &s->subscribe_order : &s->unsubscribe_order) = clients_order();
     s->node = node;
     s->is_calm = clients_are_calm(world.now_us) && members_count(node) && checks_caught_up(node);
-    barrier_begin(&n->cluster.barriers, &s->barrier, node_now_us(n) / 1000 + BARRIER_MS, barrier_ended);
+    barrier_begin(&n->cluster->barriers, &s->barrier, node_now_us(n) / 1000 + BARRIER_MS, barrier_ended);
     node_wants_turn(node);
 }
 

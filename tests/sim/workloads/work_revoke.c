@@ -34,7 +34,7 @@ static int choose_kind(const struct op *op)
 {
     unsigned at = (unsigned)below(CHANCE_CLIENTS, 100);
     bool needs_user = user == 0 || users[user].revoked_before != 0;
-    if (needs_user && at < 15 && n_users + 1 < USERS_N && store_level(nodes[op->node].cluster.store) >= LEVEL_THIRD)
+    if (needs_user && at < 15 && n_users + 1 < USERS_N && store_level(nodes[op->node].cluster->store) >= LEVEL_THIRD)
         return CREATE;
     if (at >= 15 && at < 40 && next_element < ELEMENTS_N / 2) /* Fewer than pops, so that clients wait. */
         return PUSH;

@@ -213,7 +213,7 @@ static uint64_t take_page(const char *at, uint64_t from, const char *who)
 /* -> where to go on from. */
 static uint64_t take_answer(const struct buf *out, uint64_t from, int node, const char *who)
 {
-    const struct history *h = &nodes[node].cluster.listeners.history;
+    const struct history *h = &nodes[node].cluster->listeners.history;
     pages++;
     if (out->text[0] == '*')
         return take_page(out->text, from, who);
@@ -231,7 +231,7 @@ static uint64_t take_answer(const struct buf *out, uint64_t from, int node, cons
 
 static struct history *history_at(int node)
 {
-    return &nodes[node].cluster.listeners.history;
+    return &nodes[node].cluster->listeners.history;
 }
 
 /* r: who waits, if the words say BLOCK. */
@@ -244,7 +244,7 @@ static void run_words(struct reader *r, int node, size_t n, const char *const *w
     struct call call = {.facts = &facts, .args = args, .n = n, .out = out, .proto = 2};
     uint64_t block_ms = 0;
     struct history_query *query =
-        history_query_begin(&call, history_at(node), &nodes[node].cluster.barriers, &block_ms);
+        history_query_begin(&call, history_at(node), &nodes[node].cluster->barriers, &block_ms);
     if (query != NULL) {
         r->query = query;
         r->until_us = world.now_us + block_ms * 1000;
@@ -346,7 +346,7 @@ static void finish(void)
     for (int i = 0; i < n_nodes; i++) {
         if (!node_is_judged(i))
             continue;
-        uint64_t from = nodes[i].cluster.listeners.history.floor + 1, before = 0;
+        uint64_t from = nodes[i].cluster->listeners.history.floor + 1, before = 0;
         char who[48];
         snprintf(who, sizeof who, "at the end n%d", i + 1);
         while (from != before) {

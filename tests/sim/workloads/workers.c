@@ -150,7 +150,7 @@ static int choose_step(struct worker *w, const struct op *op)
 {
     if (w->is_busy)
         return STEP_CALL;
-    if (store_level(nodes[op->node].cluster.store) < LEVEL_THIRD || world.now_us < w->silent_until_us)
+    if (store_level(nodes[op->node].cluster->store) < LEVEL_THIRD || world.now_us < w->silent_until_us)
         return STEP_IDLE;
     has_begun = true;
     if (w->session == 0 || w->is_closing)

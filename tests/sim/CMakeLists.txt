@@ -1,0 +1,77 @@
+# The simulator: a whole cluster in one process, on virtual time, from one seed (docs/internals/simulator.md).
+set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
+file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.c)
+list(FILTER sources EXCLUDE REGEX "/main\\.c$")
+if(HOLDFAST_SANITIZE OR HOLDFAST_FUZZ)
+  list(FILTER sources EXCLUDE REGEX "/heap\\.c$")
+endif()
+# The functions whose calls go to the simulator.
+set(wrapped
+  open close fsync fdatasync rename unlink access stat sync_file_range pread pwrite opendir readdir closedir # disks.c
+  store_apply family_run batch_stamp # checks.c
+  store_poll flusher_start flusher_take flusher_discard flusher_close lag_is_long # flushes.c
+  replica_read route_read_ready replica_send # read_checks.c
+  job_names_count # scenarios_jobs.c
+  script_guard_receive # long_scripts.c
+  cluster_open cluster_close commands_counts exit_now execv # daemons.c
+  openat renameat unlinkat faccessat fdopendir mkdir flock fstat statvfs fstatvfs ftruncate posix_fallocate pwritev write
+  fopen fdopen # os/files.c
+  clock_gettime time getrandom getentropy RAND_bytes getpid gethostname getaddrinfo getenv getrlimit sysconf sigaction
+  timer_create # os/machine.c
+  socket bind connect getsockname getsockopt setsockopt send recv shutdown ioctl poll # os/sockets.c
+  pthread_create pthread_join pthread_detach pthread_mutex_lock pthread_mutex_unlock pthread_cond_wait
+  pthread_cond_clockwait pthread_cond_signal pthread_cond_broadcast nanosleep clock_nanosleep) # os/threads.c
+list(TRANSFORM wrapped PREPEND LINKER:--wrap=)
+add_library(simulator OBJECT ${sources} ../support/fakedisk.c)
+target_link_libraries(simulator PUBLIC hf_node_server)
+target_link_options(simulator PUBLIC ${wrapped})
+
+add_executable(sim main.c)
+target_link_libraries(sim simulator)
+
+function(sim_test name)
+  add_test(NAME ${name} COMMAND sim ${ARGN})
+  set_tests_properties(${name} PROPERTIES TIMEOUT 1800)
+endfunction()
+if(HOLDFAST_SANITIZE) # Four times as slow.
+  sim_test(sim 1 15)
+else()
+  sim_test(sim --seeds ${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt 1 40)
+endif()
+sim_test(sim_fresh fresh 10)
+sim_test(sim_twice --twice 1 3)
+sim_test(sim_operators --twice --operators 1 2)
+sim_test(sim_lose_pages --lose-pages 1 6)
+sim_test(sim_lose_logs --lose-logs 1 8)
+sim_test(sim_strangers --strangers 1 6)
+sim_test(sim_revoke --revoke 1 9)
+sim_test(sim_types --types 1 6)
+sim_test(sim_jobs --jobs 1 6)
+sim_test(sim_scenarios --scenarios 1 3)
+sim_test(sim_crowd --crowd 1 12)
+sim_test(sim_anything --twice --anything 1 4)
+sim_test(sim_whole --whole 1 14)
+sim_test(sim_whole_twice --twice --whole 15 1)
+add_test(NAME sim_campaign COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/campaign_test.sh)
+
+# The same with the bugs of plants.txt, to see that it finds them: planted.sh. Not part of `all`. A test checks that the
+# replacements still apply, and `deploy/test planted` runs them.
+set(PLANT ${CMAKE_CURRENT_SOURCE_DIR}/plant.py)
+set(PLANTS ${CMAKE_CURRENT_SOURCE_DIR}/plants.txt)
+set(PLANTED_DIR ${CMAKE_CURRENT_BINARY_DIR}/planted)
+file(STRINGS ${PLANTS} PLANTED_IN REGEX "^in ")
+list(TRANSFORM PLANTED_IN REPLACE "^in " "")
+list(REMOVE_DUPLICATES PLANTED_IN)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PLANTS})
+set(PLANTED_OUT ${PLANTED_IN})
+list(TRANSFORM PLANTED_IN PREPEND ${CMAKE_SOURCE_DIR}/)
+list(TRANSFORM PLANTED_OUT PREPEND ${PLANTED_DIR}/)
+add_custom_command(OUTPUT ${PLANTED_OUT} ${PLANTED_DIR}/planted.h
+  COMMAND ${PLANT} ${PLANTS} ${CMAKE_SOURCE_DIR} ${PLANTED_DIR} DEPENDS ${PLANT} ${PLANTS} ${PLANTED_IN})
+add_test(NAME sim_plants COMMAND ${PLANT} ${PLANTS} ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_BINARY_DIR}/plants_fit)
+# The linker prefers these objects to their originals in the libraries.
+add_executable(sim_planted EXCLUDE_FROM_ALL main.c ${PLANTED_OUT})
+target_compile_definitions(sim_planted PRIVATE HOLDFAST_PLANT)
+target_include_directories(sim_planted PRIVATE ${PLANTED_DIR})
+target_link_libraries(sim_planted simulator)
+set_target_properties(sim_planted PROPERTIES EXPORT_COMPILE_COMMANDS OFF) # Linters would miss planted.h until it is built.

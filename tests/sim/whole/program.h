@@ -1,0 +1,26 @@
+/* program.h - the clients of whole nodes. Each client is a simulated process, so a program is ordinary blocking code.
+ * Only one thread runs at a time, and it is never preempted: the clients of a program can share variables without
+ * locks, and order their events by world.now_us. A program calls fail() when a reply breaks a guarantee. */
+#pragma once
+#include "tests/sim/world.h"
+
+#define PROGRAM_CLIENTS 4 /* Of each program in a run. */
+
+struct program {
+    const char *name;
+    /* The life of client 0, 1 and so on. It returns soon after program_goes_on() has become false. */
+    void (*run)(int client);
+    /* Runs in one more process, when all clients have returned and all nodes are up. May be NULL. */
+    void (*finish)(void);
+};
+extern const struct program program_sessions;
+
+/* Pauses for a random time. False: the run is ending. */
+bool program_goes_on(void);
+/* The cluster has healed, and no more faults will come. */
+bool program_is_calm(void);
+/* Call this for each operation that has succeeded. A program must make progress while the cluster is calm. */
+void program_progresses(const struct program *p);
+/* "HOST:PORT" of the node with this index, and the list of all nodes. */
+const char *program_node(int i);
+const char *program_nodes(void);
