@@ -32,6 +32,7 @@ target_link_libraries(buggy_holdfast hf_node_cli_full -Wl,--wrap=family_run)
 set_target_properties(buggy_holdfastd buggy_holdfast PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 
 add_subdirectory(sim simulator) # The program is tests/sim in the build directory.
+add_subdirectory(transcripts)
 
 # These stand in for the cluster side (node.c, requests.c) with a store alone: what is linked first wins.
 set(NODE_SUPPORT ${CMAKE_CURRENT_SOURCE_DIR}/support/localnode.c ${CMAKE_CURRENT_SOURCE_DIR}/support/nodeharness.c)
