@@ -178,7 +178,8 @@ void lost_logs_check(int node)
 {
     const struct replica *r = nodes[node].cluster->replica;
     const struct log *log = peek_log(r);
-    if (loss.checked_life[node] != nodes[node].life && node != loss.node && log_damage(log)[0] != '\0')
+    if (loss.checked_life[node] != nodes[node].life && node != loss.node && !nodes[node].is_tampered &&
+        log_damage(log)[0] != '\0')
         fail("n%d finds its log damaged: %s", node + 1, log_damage(log));
     loss.checked_life[node] = nodes[node].life;
     if (node != loss.node)

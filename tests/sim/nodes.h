@@ -63,6 +63,7 @@ struct sim_node {
     char address[NODE_ADDRESS_BYTES]; /* It listens there, and at this with a dot and a number behind it. */
     struct sim_join *join;            /* NULL: one of the first members. */
     bool disk_lost;                   /* Its disk is not, or not as it was, what others have met. */
+    bool is_tampered;                 /* A transcript has deleted or corrupted some of its files. */
     bool expelled;                    /* It is stopping with status 6, as it should. */
     bool gone;                        /* Ended for good, or never was: an id that was given and not taken up. */
 };

@@ -2,9 +2,11 @@
 #include "tests/transcripts/runner/directives.h"
 #include "tests/sim/net.h"
 #include "tests/sim/os/process.h"
+#include "tests/sim/os/tcp.h"
 #include "tests/sim/testbed.h"
 #include "tests/sim/wall.h"
 #include "tests/transcripts/runner/connections.h"
+#include "tests/transcripts/runner/files.h"
 #include "tests/transcripts/runner/pattern.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -188,6 +190,12 @@ static void run_cut(struct words args)
     net_cut(from, node_argument(args, 1)->index);
 }
 
+static void run_reset(struct words args)
+{
+    int one = node_argument(args, 0)->index;
+    tcp_reset_between(one, node_argument(args, 1)->index);
+}
+
 static void run_delay(struct words args)
 {
     int from = node_argument(args, 0)->index;
@@ -278,9 +286,15 @@ static const struct directive {
     {"elect", 1, run_elect},
     {"partition", SIZE_MAX, run_partition},
     {"cut", 2, run_cut},
+    {"reset", 2, run_reset},
     {"delay", 3, run_delay},
     {"heal", 0, run_heal},
     {"disk", 2, run_disk},
+    {"files", 2, files_list},
+    {"remove", 2, files_remove},
+    {"corrupt", 3, files_corrupt},
+    {"save-disk", 1, files_save_disk},
+    {"restore-disk", 1, files_restore_disk},
     {"advance", 1, run_advance},
     {"wall-clock", 2, run_wall_clock},
     {"await", SIZE_MAX, run_await},
@@ -357,5 +371,6 @@ void directives_end(void)
 {
     if (!has_cluster)
         step_fail("the case has no steps");
+    files_end();
     testbed_end();
 }
