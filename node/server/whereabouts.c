@@ -39,13 +39,25 @@ static void look_up(const char *address, char why[128])
         snprintf(why, 128, "the host name does not resolve yet (%s)", gai_strerror(rc));
 }
 
-static void await(const char *setting, const char *address)
+static bool is_any_here(const struct config_member *members, size_t n)
+{
+    char why[128];
+    for (size_t i = 0; i < n; i++) {
+        look_up(members[i].address, why);
+        if (why[0] == '\0')
+            return true;
+    }
+    return false;
+}
+
+/* The address of any of the alternatives ends the wait too. */
+static void await(const char *setting, const char *address, const struct config_member *alternatives, size_t n)
 {
     const struct timespec pause = {.tv_nsec = LOOK_MS * 1000000L};
     char why[128];
     for (unsigned ms = 0;; ms += LOOK_MS) {
         look_up(address, why);
-        if (why[0] == '\0')
+        if (why[0] == '\0' || is_any_here(alternatives, n))
             return;
         if (ms % SAY_MS == 0)
             log_warning("waiting to start: %s %s: %s", setting, address, why);
@@ -66,7 +78,9 @@ void whereabouts_await(const struct config *config)
     start_lookup(config->tls_listen);
     for (size_t i = 0; i < config->n_members; i++)
         start_lookup(config->members[i].address);
-    await("peer_listen", config->peer_listen);
-    await("listen", config->listen);
-    await("metrics_listen", config->metrics_listen);
+    /* Without node_id and peer_listen, only the data directory will show which of the members this node is. */
+    bool is_guess = config->node_id_is_guessed && config->listens_by_members;
+    await("peer_listen", config->peer_listen, config->members, is_guess ? config->n_members : 0);
+    await("listen", config->listen, NULL, 0);
+    await("metrics_listen", config->metrics_listen, NULL, 0);
 }
