@@ -22,6 +22,7 @@
 WRAPPED(cluster_open);
 WRAPPED(cluster_close);
 WRAPPED(commands_counts);
+WRAPPED(commands_family);
 WRAPPED(exit_now);
 WRAPPED(execv);
 
@@ -110,6 +111,16 @@ struct command_counts *__wrap_commands_counts(const struct command_row *row)
     if (d->counts == NULL)
         d->counts = must(calloc(n_rows, sizeof *d->counts));
     return &d->counts[row - rows];
+}
+
+/* This function reads the program's table directly, so the node's counters are copied there first. */
+const char *__wrap_commands_family(const struct bytes *name, struct histogram *ret)
+{
+    size_t n_rows;
+    const struct command_row *rows = commands_table(&n_rows);
+    for (size_t i = 0; i < n_rows; i++)
+        *__real_commands_counts(&rows[i]) = *__wrap_commands_counts(&rows[i]);
+    return __real_commands_family(name, ret);
 }
 
 static void on_idle(struct process *p)
