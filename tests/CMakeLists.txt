@@ -34,16 +34,11 @@ set_target_properties(buggy_holdfastd buggy_holdfast PROPERTIES RUNTIME_OUTPUT_D
 add_subdirectory(sim simulator) # The program is tests/sim in the build directory.
 add_subdirectory(transcripts)
 
-# These stand in for the cluster side (node.c, requests.c) with a store alone: what is linked first wins.
-set(NODE_SUPPORT ${CMAKE_CURRENT_SOURCE_DIR}/support/localnode.c ${CMAKE_CURRENT_SOURCE_DIR}/support/nodeharness.c)
-support(test_node_reference ${NODE_SUPPORT})
-support(test_node_conn ${NODE_SUPPORT})
-support(test_node_facade ${NODE_SUPPORT})
-support(test_node_tx ${NODE_SUPPORT})
-support(test_node_pubsub ${NODE_SUPPORT})
-support(test_node_slow ${NODE_SUPPORT})
-support(test_node_admin ${NODE_SUPPORT})
-support(test_node_idle_waiters ${NODE_SUPPORT})
+# These run whole nodes (sim/testbed.h).
+foreach(name conn idle_waiters reference)
+  target_link_libraries(test_node_${name} simulator)
+endforeach()
+target_link_options(test_node_conn PRIVATE LINKER:--wrap=server_open,--wrap=pulse_observe)
 target_link_options(test_node_idle_waiters PRIVATE LINKER:--wrap=conn_check_blocked,--wrap=glob_match,--wrap=store_read_again)
 target_link_options(test_node_open PRIVATE LINKER:--wrap=cluster_open)
 target_link_options(test_node_requests PRIVATE LINKER:--wrap=realloc)

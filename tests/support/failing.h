@@ -20,6 +20,10 @@ void failing_init(void);
 void failing_arm(enum failing_kind kind, uint64_t nth, bool on);
 /* True: a call has failed. */
 bool failing_disarm(void);
+/* How many calls could have failed since failing_arm(). */
+uint64_t failing_calls(void);
 /* Between these nothing fails or counts. They nest. */
 void failing_pause(void);
 void failing_resume(void);
+/* Counts a call that can fail in this way, and returns whether it is to fail. */
+bool failing_now(enum failing_kind kind);

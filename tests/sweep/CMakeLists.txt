@@ -1,32 +1,42 @@
 # Failure sweeps: see sweep.h. --wrap leads the calls of everything linked here to tests/support/failing.c; the scenarios
 # and what stands in for the world call the real functions, since only the code under test is to fail.
-set(SWEEP_WRAP -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=strdup,--wrap=asprintf,--wrap=vasprintf
-  -Wl,--wrap=open,--wrap=fsync,--wrap=fdatasync,--wrap=rename,--wrap=unlink,--wrap=stat)
+set(WRAP_MEMORY LINKER:--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=strdup,--wrap=asprintf,--wrap=vasprintf)
+set(WRAP_FILES LINKER:--wrap=open,--wrap=fsync,--wrap=fdatasync,--wrap=rename,--wrap=unlink,--wrap=stat)
 set(SWEEP_REAL malloc=__real_malloc calloc=__real_calloc realloc=__real_realloc strdup=__real_strdup)
-function(sweep name)
-  cmake_parse_arguments(arg "" "" "LINK;SUPPORT" ${ARGN})
-  add_executable(sweep_${name} sweep_${name}.c ${CMAKE_SOURCE_DIR}/tests/support/failing.c ${arg_SUPPORT})
-  target_link_libraries(sweep_${name} ${arg_LINK} lib_sqlite lib_cmocka ${SWEEP_WRAP})
+add_library(failing_storage OBJECT ../support/failing_storage.c)
+target_link_libraries(failing_storage PUBLIC lib_sqlite)
+target_link_options(failing_storage PUBLIC ${WRAP_FILES})
+function(sweep name) # The other arguments are libraries.
+  add_executable(sweep_${name} sweep_${name}.c ../support/failing.c)
+  target_link_libraries(sweep_${name} ${ARGN} lib_cmocka)
+  target_link_options(sweep_${name} PRIVATE ${WRAP_MEMORY})
   add_test(NAME sweep_${name} COMMAND sweep_${name})
   set_tests_properties(sweep_${name} PROPERTIES TIMEOUT 1800 COST 1000) # First, so that none is left to run alone.
 endfunction()
-sweep(store LINK hf_store)
+sweep(store failing_storage hf_store)
+sweep(words failing_storage hf_node_server)
 # What stands in for the world, compiled so that it does not fail.
 add_library(sweep_support STATIC ${CMAKE_SOURCE_DIR}/tests/support/fakedisk.c
   ${CMAKE_SOURCE_DIR}/tests/support/fakecluster.c)
 target_compile_definitions(sweep_support PRIVATE ${SWEEP_REAL})
 target_link_libraries(sweep_support PUBLIC hf_raft)
-sweep(log LINK sweep_support hf_raft)
-sweep(replica LINK sweep_support hf_raft)
-add_library(sweep_node STATIC ${CMAKE_SOURCE_DIR}/tests/support/localnode.c
-  ${CMAKE_SOURCE_DIR}/tests/support/nodeharness.c)
-target_compile_definitions(sweep_node PRIVATE ${SWEEP_REAL})
-target_link_libraries(sweep_node PUBLIC hf_node_server lib_cmocka)
-sweep(conn LINK -Wl,--whole-archive sweep_node -Wl,--no-whole-archive
-  -Wl,--wrap=batch_begin,--wrap=store_apply,--wrap=store_read,--wrap=store_dry_run_begin,--wrap=store_dry_run_end)
-sweep(words LINK -Wl,--whole-archive sweep_node -Wl,--no-whole-archive)
-target_sources(sweep_node PRIVATE served.c)
-sweep(client LINK -Wl,--whole-archive sweep_node -Wl,--no-whole-archive hf_node_client)
+sweep(log failing_storage sweep_support hf_raft)
+sweep(replica failing_storage sweep_support hf_raft)
+
+sweep(conn simulator)
+target_compile_definitions(sweep_conn PRIVATE FAILING_IN_ALL_THREADS)
+set(bounds conn_accept conn_tick conn_cron conn_answer conn_fail uv_read_start route_flush listeners_end
+  proposer_flush node_keep_alive store_read_within handle_new uv_try_write uv_write world_in)
+list(TRANSFORM bounds PREPEND LINKER:--wrap=)
+target_link_options(sweep_conn PRIVATE ${bounds})
+
+add_library(served OBJECT served.c)
+target_link_libraries(served PUBLIC hf_node_client)
+target_compile_definitions(served PRIVATE HOLDFASTD="$<TARGET_FILE:holdfastd>")
+sweep(client served)
+add_dependencies(sweep_client holdfastd)
 if(LUA_SOURCES)
-  sweep(lua LINK -Wl,--whole-archive sweep_node -Wl,--no-whole-archive hf_node_client lib_jansson lib_lua SUPPORT ${LUA_SOURCES})
+  sweep(lua served lib_jansson lib_lua)
+  target_sources(sweep_lua PRIVATE ${LUA_SOURCES})
+  add_dependencies(sweep_lua holdfastd)
 endif()

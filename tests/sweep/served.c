@@ -1,42 +1,76 @@
-/* served.c - a server over a localnode; its loop runs until it is told to stop. */
+/* served.c - see served.h. */
 #include "tests/sweep/served.h"
-#include "tests/support/nodeharness.h"
-#include <pthread.h>
+#include "node/client/client.h"
+#include <err.h>
+#include <ftw.h>
+#include <netinet/in.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
-static struct harness *harness;
-static pthread_t thread;
-static uv_async_t stop;
+#define ADDRESS_BYTES 32
 
-static void on_stop(uv_async_t *handle)
+static char dir[512];
+static pid_t node;
+
+/* The socket stays bound, so the system gives its port to no other test. The node can still listen on that port. */
+static void reserve_address(char ret[ADDRESS_BYTES])
 {
-    uv_stop(handle->loop);
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t len = sizeof address;
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) != 0 ||
+        bind(fd, (struct sockaddr *)&address, len) != 0 || getsockname(fd, (struct sockaddr *)&address, &len) != 0)
+        err(1, "cannot reserve a port");
+    snprintf(ret, ADDRESS_BYTES, "127.0.0.1:%u", ntohs(address.sin_port));
 }
 
-static void *serve(void *arg)
+/* The client retries until the node is ready. */
+static void await_node(const char *address)
 {
-    (void)arg;
-    uv_run(&harness->loop, UV_RUN_DEFAULT);
-    return NULL;
+    static const char *const set[] = {"SET", "ready", "1"};
+    struct client *c;
+    struct resp_value *reply;
+    if (client_open(&(struct client_options){.nodes = address, .timeout_ms = SERVED_TIMEOUT_MS}, &c) != 0 ||
+        client_call(c, true, 3, set, NULL, &reply) != 0)
+        errx(1, "the node at %s does not accept writes", address);
+    resp_value_free(reply);
+    client_close(c);
 }
 
 const char *served_start(void)
 {
-    static char address[32];
-    harness = harness_new();
-    harness_start(harness);
-    localnode_knobs(harness->node)->is_leader = true;
-    snprintf(address, sizeof address, "127.0.0.1:%u", server_port(harness->server));
-    if (uv_async_init(&harness->loop, &stop, on_stop) != 0 || pthread_create(&thread, NULL, serve, NULL) != 0)
-        abort();
+    static char address[ADDRESS_BYTES], peer_address[ADDRESS_BYTES];
+    const char *tmp = getenv("TMPDIR");
+    snprintf(dir, sizeof dir, "%s/holdfast_sweep_XXXXXX", tmp != NULL ? tmp : "/tmp");
+    reserve_address(address);
+    reserve_address(peer_address);
+    if (mkdtemp(dir) == NULL || (node = fork()) < 0)
+        err(1, "cannot start a node in %s", dir);
+    if (node == 0) {
+        prctl(PR_SET_PDEATHSIG, SIGKILL);
+        execle(HOLDFASTD, HOLDFASTD, "--data-dir", dir, "--listen", address, "--peer-listen", peer_address,
+               "--segment-bytes", "1m", "--disk-reserve-bytes", "1m", "--log-level", "error", (char *)NULL,
+               (char *[]){NULL});
+        err(1, "cannot run %s", HOLDFASTD);
+    }
+    await_node(address);
     return address;
+}
+
+static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *walk)
+{
+    (void)st, (void)type, (void)walk;
+    return remove(path);
 }
 
 void served_stop(void)
 {
-    uv_async_send(&stop);
-    pthread_join(thread, NULL);
-    uv_close((uv_handle_t *)&stop, NULL);
-    harness_free(harness);
+    int status;
+    if (kill(node, SIGTERM) != 0 || waitpid(node, &status, 0) != node || status != 0)
+        errx(1, "the node in %s has not shut down cleanly", dir);
+    nftw(dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
 }

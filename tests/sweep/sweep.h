@@ -1,7 +1,8 @@
 /* sweep.h - a scenario is run again and again, and each time the next call that can fail does: first that one alone,
  * then it and all after it. The scenario arms what is to fail with sweep_arm() where it likes and, once done with
  * sweep_disarm(), checks that nothing wrong was said or kept.
- * HOLDFAST_SWEEP=N/STEP begins at call N and tries each STEP-th call. */
+ * By default a sweep tries only a sample of the calls. HOLDFAST_FULL=1 runs the full sweep, and HOLDFAST_SWEEP=N/STEP
+ * begins at call N and tries each STEP-th call. */
 #pragma once
 #include "store/codec/outcome.h"
 #include "tests/support/failing.h"
@@ -52,21 +53,46 @@ static inline uint64_t sweep_first(uint64_t *step)
     return first;
 }
 
-/* step: only each step-th call, for those that make many. */
-static inline void sweep(enum failing_kind kind, uint64_t step, void (*scenario)(void))
+static inline bool sweep_is_sample(void)
 {
-    static const char *const names[] = {"memory", "files", "full", "short read"};
+    const char *full = getenv("HOLDFAST_FULL");
+    return (full == NULL || strcmp(full, "1") != 0) && getenv("HOLDFAST_SWEEP") == NULL;
+}
+
+static inline void sweep_run(uint64_t nth, bool on, void (*scenario)(void))
+{
+    sweep_plan.nth = nth;
+    sweep_plan.on = on;
+    if (getenv("HOLDFAST_VERBOSE") != NULL) /* The last line is the one that failed. */
+        fprintf(stderr, "call %" PRIu64 "%s\n", nth, on ? " and all after it" : "");
+    scenario();
+}
+
+/* A run without a failure counts the calls. The other runs are spread evenly over them. */
+static inline void sweep_sample(uint64_t n_runs, void (*scenario)(void))
+{
+    sweep_run(UINT64_MAX, false, scenario);
+    uint64_t n_calls = failing_calls();
+    assert_true(n_calls > 0);
+    for (uint64_t i = 0; i < n_runs; i++)
+        sweep_run((2 * i + 1) * n_calls / (2 * n_runs), i % 2 == 1, scenario);
+    print_message("%" PRIu64 " runs for %" PRIu64 " calls\n", n_runs, n_calls);
+}
+
+/* The full sweep tries each step-th call. The sample has n_sampled runs. */
+static inline void sweep(enum failing_kind kind, uint64_t step, uint64_t n_sampled, void (*scenario)(void))
+{
     uint64_t first = sweep_first(&step);
+    sweep_plan.kind = kind;
+    if (sweep_is_sample()) {
+        sweep_sample(n_sampled, scenario);
+        return;
+    }
     for (int on = 0; on <= 1; on++) {
         uint64_t n = 0;
-        sweep_plan.kind = kind;
-        sweep_plan.on = on == 1;
-        for (sweep_plan.nth = first; sweep_plan.hit || sweep_plan.nth == first; sweep_plan.nth += step, n++) {
-            /* The last line is the one that failed. */
-            if (getenv("HOLDFAST_VERBOSE") != NULL)
-                fprintf(stderr, "%s: call %" PRIu64 "%s\n", names[kind], sweep_plan.nth, on ? " and all after it" : "");
-            scenario();
-        }
-        print_message("%s: %" PRIu64 " runs, %s\n", names[kind], n, on ? "it and all after it" : "one call fails");
+        do
+            sweep_run(first + n++ * step, on == 1, scenario);
+        while (sweep_plan.hit);
+        print_message("%" PRIu64 " runs, %s\n", n, on ? "a call and all after it fail" : "one call fails");
     }
 }

@@ -64,7 +64,7 @@ static bool live(struct client *c)
 
 static void scenario(void)
 {
-    struct client_options o = {.nodes = address, .timeout_ms = 3000, .user = "default", .password = NULL};
+    struct client_options o = {.nodes = address, .timeout_ms = SERVED_TIMEOUT_MS, .user = "default", .password = NULL};
     struct client *c = NULL;
     sweep_arm();
     int rc = client_open(&o, &c);
@@ -81,7 +81,7 @@ static void scenario(void)
 static void memory(void **state)
 {
     (void)state;
-    sweep(FAILING_MEMORY, 1, scenario);
+    sweep(FAILING_MEMORY, 1, 60, scenario);
 }
 
 int main(void)

@@ -1,8 +1,11 @@
-/* sweep_conn.c - a client's session with a server that finds no memory at any one call: each request is answered as
- * ever, or refused with nothing done, or the connection ends. The state behind it, and the clients, never lack
- * memory. */
-#include "node/resp/value.h"
-#include "tests/support/nodeharness.h"
+/* sweep_conn.c - a client's session with a whole node whose request path finds no memory at any one call: each request
+ * gets its usual reply, or is rejected with nothing done, or the connection ends. The node keeps running. */
+#include "node/server/conn/conn_internal.h"
+#include "node/server/requests/requests_internal.h"
+#include "node/server/member/node.h"
+#include "tests/sim/os/loop.h"
+#include "tests/sim/os/wrap.h"
+#include "tests/support/wire_expect.h"
 #include "tests/sweep/sweep.h"
 
 struct request {
@@ -12,6 +15,7 @@ struct request {
     size_t want_len;
 };
 
+static const struct testbed_options one_node = {.seed = 1, .n_nodes = 1};
 static char big_set[100000];
 static struct request script[] = {
     {"SET a 1\r\n"},
@@ -57,164 +61,186 @@ static struct request script[] = {
 };
 #define SCRIPT_N (sizeof script / sizeof *script)
 
-/* ---- What localnode does is not under test ---- */
+/* ---- Where allocations fail ---- */
 
-#include "store/store.h"
+static bool may_fail;
 
-void __real_batch_begin(struct buf *b, uint64_t node, uint64_t start, uint64_t seq);
-int __real_store_apply(struct store *s, uint64_t index, uint64_t term, const uint8_t *batch, size_t len,
-                       struct outcome_buf *ret_outcomes, enum store_applied *ret);
-int __real_store_read(struct store *s, const uint8_t *command, size_t len, uint64_t now_ms, struct outcome_buf *ret,
-                      size_t *ret_used);
-int __real_store_dry_run_begin(struct store *s);
-int __real_store_dry_run_end(struct store *s);
-int __wrap_store_dry_run_begin(struct store *s);
-int __wrap_store_dry_run_end(struct store *s);
-void __wrap_batch_begin(struct buf *b, uint64_t node, uint64_t start, uint64_t seq);
-int __wrap_store_apply(struct store *s, uint64_t index, uint64_t term, const uint8_t *batch, size_t len,
-                       struct outcome_buf *ret_outcomes, enum store_applied *ret);
-int __wrap_store_read(struct store *s, const uint8_t *command, size_t len, uint64_t now_ms, struct outcome_buf *ret,
-                      size_t *ret_used);
-
-int __wrap_store_dry_run_begin(struct store *s)
+/* Returns the earlier value. */
+static bool set_may_fail(bool now)
 {
-    failing_pause();
-    return __real_store_dry_run_begin(s);
+    bool before = may_fail;
+    if (now && !before)
+        failing_resume();
+    if (before && !now)
+        failing_pause();
+    may_fail = now;
+    return before;
 }
 
-int __wrap_store_dry_run_end(struct store *s)
+static void restore_may_fail(const bool *before)
 {
-    int rc = __real_store_dry_run_end(s);
-    failing_resume();
-    return rc;
+    set_may_fail(*before);
 }
 
-void __wrap_batch_begin(struct buf *b, uint64_t node, uint64_t start, uint64_t seq)
+/* Until the end of the block. */
+#define MAY_FAIL(now) __attribute__((cleanup(restore_may_fail), unused)) const bool before = set_may_fail(now)
+
+#define BOUND(now, type, name, parameters, arguments)                                                                  \
+    WRAPPED(name);                                                                                                     \
+    type __wrap_##name parameters                                                                                      \
+    {                                                                                                                  \
+        MAY_FAIL(now);                                                                                                 \
+        return __real_##name arguments;                                                                                \
+    }
+
+/* Allocations fail inside these functions of the request path. */
+BOUND(true, int, conn_accept, (struct server * s, uv_stream_t *listener, bool tls_only), (s, listener, tls_only))
+BOUND(true, bool, conn_tick, (struct conn * c), (c))
+BOUND(true, void, conn_cron, (struct conn * c, uint64_t now_ms), (c, now_ms))
+BOUND(true, void, conn_answer, (struct conn * c, const uint8_t *outcome, size_t len), (c, outcome, len))
+BOUND(true, void, conn_fail, (struct conn * c, enum request_failure why), (c, why))
+BOUND(true, void, route_flush, (struct requests * q), (q))
+BOUND(true, void, listeners_end, (struct listeners * l, uint64_t own_seq), (l, own_seq))
+
+/* Raft and the store have their own sweeps, and a node may exit when they lack memory. */
+BOUND(false, void, proposer_flush, (struct requests * q), (q))
+BOUND(false, void, node_keep_alive, (struct node * n), (n))
+BOUND(false, int, store_read_within,
+      (struct store * s, const uint8_t *command, size_t len, uint64_t now_ms, uint64_t limit, struct outcome_buf *out,
+       struct store_read_result *ret),
+      (s, command, len, now_ms, limit, out, ret))
+
+/* The simulator itself. */
+BOUND(false, struct handle *, handle_new, (uv_loop_t * loop, void *uv, uv_handle_type type), (loop, uv, type))
+BOUND(false, int, uv_try_write, (uv_stream_t * s, const uv_buf_t *bufs, unsigned n), (s, bufs, n))
+BOUND(false, int, uv_write, (uv_write_t * w, uv_stream_t *s, const uv_buf_t *bufs, unsigned n, uv_write_cb done),
+      (w, s, bufs, n, done))
+BOUND(false, struct event *, world_in, (uint64_t us, int node, void (*run)(struct event *e)), (us, node, run))
+
+/* Allocations also fail in the callbacks for input. A single node reads only from clients, so there is one pair. */
+static uv_alloc_cb nodes_on_alloc;
+static uv_read_cb nodes_on_read;
+
+static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 {
-    failing_pause();
-    __real_batch_begin(b, node, start, seq);
-    failing_resume();
+    MAY_FAIL(true);
+    nodes_on_alloc(handle, suggested, buf);
 }
 
-int __wrap_store_apply(struct store *s, uint64_t index, uint64_t term, const uint8_t *batch, size_t len,
-                       struct outcome_buf *ret_outcomes, enum store_applied *ret)
+static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
-    failing_pause();
-    int rc = __real_store_apply(s, index, term, batch, len, ret_outcomes, ret);
-    failing_resume();
-    return rc;
+    MAY_FAIL(true);
+    nodes_on_read(stream, n, buf);
 }
 
-int __wrap_store_read(struct store *s, const uint8_t *command, size_t len, uint64_t now_ms, struct outcome_buf *ret,
-                      size_t *ret_used)
+WRAPPED(uv_read_start);
+int __wrap_uv_read_start(uv_stream_t *stream, uv_alloc_cb alloc, uv_read_cb read)
 {
-    failing_pause();
-    int rc = __real_store_read(s, command, len, now_ms, ret, ret_used);
-    failing_resume();
-    return rc;
+    nodes_on_alloc = alloc;
+    nodes_on_read = read;
+    return __real_uv_read_start(stream, on_alloc, on_read);
 }
 
 /* ---- Talking ---- */
 
 /* The length of the first whole reply; 0: the connection ended before. */
-static size_t reply_len(struct client *c)
+static size_t reply_len(struct wire *c)
 {
     struct resp_scan scan = {0};
     for (;;) {
-        enum resp_value_status status = resp_value_scan(&scan, c->in, c->in_len);
+        enum resp_value_status status = resp_value_scan(&scan, c->in.text, c->in.len);
         assert_int_not_equal(status, RESP_VALUE_BROKEN);
         if (status == RESP_VALUE_DONE)
             return scan.pos;
-        if (!client_more(c)) {
-            if (!c->eof)
+        if (!wire_need(c, c->in.len + 1)) {
+            if (!c->has_ended)
                 fail_msg("call %" PRIu64 " failed, and a request is neither answered nor cut off", sweep_plan.nth);
             return 0;
         }
     }
 }
 
-static bool is_no_memory(const struct client *c, size_t len)
+static bool is_no_memory(const struct wire *c, size_t len)
 {
     static const char word[] = "-OVERLOADED ";
-    return len > sizeof word && memcmp(c->in, word, sizeof word - 1) == 0;
+    return len > sizeof word && memcmp(c->in.text, word, sizeof word - 1) == 0;
 }
 
-static void assert_answer(const struct client *c, const struct request *r, size_t len)
+static void assert_answer(const struct wire *c, const struct request *r, size_t len)
 {
-    bool right = r->varies ? c->in[0] != '-' : len == r->want_len && memcmp(c->in, r->want, len) == 0;
+    bool right = r->varies ? c->in.text[0] != '-' : len == r->want_len && memcmp(c->in.text, r->want, len) == 0;
     if (!right)
         fail_msg("call %" PRIu64 " failed, and %.40s is answered by %.*s", sweep_plan.nth, r->bytes,
-                 (int)(len < 200 ? len : 200), c->in);
+                 (int)(len < 200 ? len : 200), c->in.text);
 }
 
 /* False: the connection ended. */
-static bool ask(struct client *c, const struct request *r)
+static bool ask(struct wire *c, const struct request *r)
 {
-    client_send_text(c, r->bytes);
+    wire_send_text(c, r->bytes);
     size_t len = reply_len(c);
     if (len == 0)
         return false;
     if (!is_no_memory(c, len)) {
         assert_answer(c, r, len);
-        client_consume(c, len);
+        wire_consume(c, len);
         return true;
     }
-    client_consume(c, len); /* Refused, so nothing was done: now it is done for the first time. */
+    wire_consume(c, len); /* Refused, so nothing was done: now it is done for the first time. */
     failing_pause();
-    client_send_text(c, r->bytes);
+    wire_send_text(c, r->bytes);
     len = reply_len(c);
     failing_resume();
     if (len == 0)
         return false;
     assert_answer(c, r, len);
-    client_consume(c, len);
+    wire_consume(c, len);
     return true;
 }
 
 static void learn(void)
 {
-    struct harness *h = harness_new();
-    harness_start(h);
-    struct client *c = client_new(h);
+    testbed_begin(&one_node);
+    struct wire *c = wire_open(0);
     for (size_t i = 0; i < SCRIPT_N; i++) {
-        client_send_text(c, script[i].bytes);
+        wire_send_text(c, script[i].bytes);
         script[i].want_len = reply_len(c);
         assert_true(script[i].want_len > 0);
         script[i].want = malloc(script[i].want_len);
         assert_non_null(script[i].want);
-        memcpy(script[i].want, c->in, script[i].want_len);
-        client_consume(c, script[i].want_len);
+        memcpy(script[i].want, c->in.text, script[i].want_len);
+        wire_consume(c, script[i].want_len);
     }
-    client_free(c);
-    harness_free(h);
+    wire_close(c);
+    testbed_end();
 }
 
-static void session(struct harness *h)
+static void session(void)
 {
-    struct client *c = client_new(h);
+    struct wire *c = wire_open(0);
     bool open = true;
     for (size_t i = 0; i < SCRIPT_N && open; i++)
         open = ask(c, &script[i]);
-    client_free(c);
-    harness_settle(h);
+    wire_close(c);
+    testbed_run_ms(WIRE_SETTLE_MS);
 }
 
 /* All at once: the answers that come are those wanted, or refusals, in order. */
-static void pipeline(struct harness *h)
+static void pipeline(void)
 {
-    struct client *c = client_new(h);
+    struct wire *c = wire_open(0);
     for (int i = 0; i < 200; i++)
-        client_send_text(c, "ECHO 12345678901234567890\r\n");
+        wire_send_text(c, "ECHO 12345678901234567890\r\n");
     for (int i = 0; i < 200; i++) {
         size_t len = reply_len(c);
         if (len == 0)
             break;
         if (!is_no_memory(c, len))
-            assert_memory_equal(c->in, "$20\r\n12345678901234567890\r\n", len);
-        client_consume(c, len);
+            assert_memory_equal(c->in.text, "$20\r\n12345678901234567890\r\n", len);
+        wire_consume(c, len);
     }
-    client_free(c);
-    harness_settle(h);
+    wire_close(c);
+    testbed_run_ms(WIRE_SETTLE_MS);
 }
 
 /* ---- Transactions ---- */
@@ -226,70 +252,69 @@ static const char *const transaction[] = {"WATCH seen\r\n",         "MULTI\r\n",
 static const char parts[] = "*6\r\n:1\r\n+OK\r\n$-1\r\n$-1\r\n:1\r\n-WRONGTYPE ";
 
 /* Done is all of it, and only when nothing of it was refused. False: the connection ended, or it was refused. */
-static bool exec(struct client *c)
+static bool exec(struct wire *c)
 {
     bool refused = false;
     for (size_t i = 0; i < TRANSACTION_N; i++) {
-        client_send_text(c, transaction[i]);
+        wire_send_text(c, transaction[i]);
         size_t len = reply_len(c);
         if (len == 0)
             return false;
-        refused = refused || c->in[0] == '-';
-        client_consume(c, len);
+        refused = refused || c->in.text[0] == '-';
+        wire_consume(c, len);
     }
-    client_send_text(c, "EXEC\r\n");
+    wire_send_text(c, "EXEC\r\n");
     size_t len = reply_len(c);
-    bool done = len > 0 && c->in[0] == '*';
+    bool done = len > 0 && c->in.text[0] == '*';
     if (len > 0 && (refused ? done : !done && !is_no_memory(c, len)))
-        fail_msg("call %" PRIu64 " failed, and EXEC is answered by %.*s", sweep_plan.nth, (int)len, c->in);
+        fail_msg("call %" PRIu64 " failed, and EXEC is answered by %.*s", sweep_plan.nth, (int)len, c->in.text);
     if (done)
-        assert_memory_equal(c->in, parts, sizeof parts - 1);
-    client_consume(c, len);
+        assert_memory_equal(c->in.text, parts, sizeof parts - 1);
+    wire_consume(c, len);
     return done;
 }
 
-static void transact(struct harness *h)
+static void transact(void)
 {
-    struct client *c = client_new(h);
-    bool done = exec(c), ended = c->eof;
-    client_free(c);
-    harness_settle(h);
+    struct wire *c = wire_open(0);
+    bool done = exec(c), ended = c->has_ended;
+    wire_close(c);
+    testbed_run_ms(WIRE_SETTLE_MS);
     failing_pause();
-    c = client_new(h);
-    client_send_text(c, "MGET one two\r\n");
-    if (done || (ended && client_need(c, 6) && c->in[4] == '$' && c->in[5] == '1'))
-        client_expect(c, "*2\r\n$1\r\n1\r\n$1\r\n1\r\n");
+    c = wire_open(0);
+    wire_send_text(c, "MGET one two\r\n");
+    if (done || (ended && wire_need(c, 6) && c->in.text[4] == '$' && c->in.text[5] == '1'))
+        wire_expect(c, "*2\r\n$1\r\n1\r\n$1\r\n1\r\n");
     else
-        client_expect(c, "*2\r\n$-1\r\n$-1\r\n");
-    client_free(c);
+        wire_expect(c, "*2\r\n$-1\r\n$-1\r\n");
+    wire_close(c);
     failing_resume();
 }
 
-static void assert_serves(struct harness *h)
+static void assert_serves(void)
 {
-    struct client *c = client_new(h);
-    client_send_text(c, "SET after 1\r\nGET after\r\n");
-    client_expect(c, "+OK\r\n$1\r\n1\r\n");
-    client_free(c);
+    struct wire *c = wire_open(0);
+    wire_send_text(c, "SET after 1\r\nGET after\r\n");
+    wire_expect(c, "+OK\r\n$1\r\n1\r\n");
+    wire_close(c);
 }
 
 static void scenario(void)
 {
-    struct harness *h = harness_new();
-    harness_start(h);
+    testbed_begin(&one_node);
     sweep_arm();
-    session(h);
-    transact(h);
-    pipeline(h);
+    session();
+    transact();
+    pipeline();
     sweep_disarm();
-    assert_serves(h);
-    harness_free(h);
+    assert_serves();
+    testbed_end();
 }
 
 static void memory(void **state)
 {
     (void)state;
-    sweep(FAILING_MEMORY, 1, scenario);
+    sweep(FAILING_MEMORY, 1, 20, scenario);
 }
 
 int main(void)
@@ -298,6 +323,8 @@ int main(void)
     strcpy(big_set, "*3\r\n$3\r\nSET\r\n$3\r\nbig\r\n$90000\r\n");
     memset(big_set + strlen(big_set), 'x', 90000);
     strcat(big_set, "\r\n");
+    disks_init();
+    failing_pause(); /* Until set_may_fail(). */
     learn();
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     for (size_t i = 0; i < SCRIPT_N; i++)

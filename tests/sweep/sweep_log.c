@@ -196,13 +196,13 @@ static void scenario_reopen(void)
 static void life_memory(void **state)
 {
     (void)state;
-    sweep(FAILING_MEMORY, 1, scenario_life);
+    sweep(FAILING_MEMORY, 1, 30, scenario_life);
 }
 
 static void reopen_memory(void **state)
 {
     (void)state;
-    sweep(FAILING_MEMORY, 1, scenario_reopen);
+    sweep(FAILING_MEMORY, 1, 30, scenario_reopen);
 }
 
 /* The disk has faults of its own: the call alone, or, when it is full, all after it until there is room. */

@@ -11,10 +11,10 @@ int luaopen_state_core(lua_State *L);
 
 static const char *address;
 
-static const char script[] = "local address = ...\n"
+static const char script[] = "local address, timeout_ms = ...\n"
                              "local core = require 'state.core'\n"
                              "local function good(ok, ...) if not ok then error((...)) end return ... end\n"
-                             "local c = core.open{nodes = address, timeout_ms = 3000}\n"
+                             "local c = core.open{nodes = address, timeout_ms = timeout_ms}\n"
                              "if not c then error('not enough memory') end\n"
                              "good(c:write('SET', 'k', 'v'))\n"
                              "assert(good(c:read('GET', 'k')) == 'v', 'wrong value')\n"
@@ -65,7 +65,8 @@ static int run(lua_State *L)
     if (luaL_loadstring(L, script) != LUA_OK)
         return lua_error(L);
     lua_pushstring(L, address);
-    lua_call(L, 1, 1);
+    lua_pushinteger(L, SERVED_TIMEOUT_MS);
+    lua_call(L, 2, 1);
     return 1;
 }
 
@@ -98,7 +99,7 @@ static void scenario(void)
 static void memory(void **state)
 {
     (void)state;
-    sweep(FAILING_MEMORY, 1, scenario);
+    sweep(FAILING_MEMORY, 1, 150, scenario);
 }
 
 int main(void)

@@ -210,6 +210,10 @@ static bool without_disk(const struct story *s, uint64_t id, enum fakedisk_fault
 static void sweep_disks(const struct story *s, enum fakedisk_fault fault, uint64_t step)
 {
     uint64_t first = sweep_first(&step), n = 0;
+    if (sweep_is_sample()) {
+        step *= 5;
+        first = step / 2;
+    }
     sweep_plan.on = false;
     for (uint64_t id = 1; id <= s->nodes; id++)
         for (sweep_plan.nth = first; without_disk(s, id, fault); sweep_plan.nth += step)
@@ -225,7 +229,7 @@ static void sweep_disks(const struct story *s, enum fakedisk_fault fault, uint64
     static void story##_memory(void **state)                                                                           \
     {                                                                                                                  \
         (void)state;                                                                                                   \
-        sweep(FAILING_MEMORY, memory_step, scenario_##story);                                                          \
+        sweep(FAILING_MEMORY, memory_step, 16, scenario_##story);                                                      \
     }                                                                                                                  \
     static void story##_disks(void **state)                                                                            \
     {                                                                                                                  \

@@ -248,26 +248,26 @@ static void scenario_install(void)
 #define THINNED 1
 #endif
 
-#define TEST(scenario, kind, step)                                                                                     \
+#define TEST(scenario, kind, step, n_sampled)                                                                          \
     static void scenario##_##kind(void **state)                                                                        \
     {                                                                                                                  \
         (void)state;                                                                                                   \
-        sweep(FAILING_##kind, THINNED *(step), scenario_##scenario);                                                   \
+        sweep(FAILING_##kind, THINNED *(step), n_sampled, scenario_##scenario);                                        \
     }
-TEST(life, MEMORY, 83)
-TEST(life, FILES, 1)
-TEST(life, FULL, 1)
-TEST(life, SHORT_READ, 1)
-TEST(reopen, MEMORY, 47)
-TEST(reopen, FILES, 1)
-TEST(reopen, SHORT_READ, 1)
-TEST(snapshot, MEMORY, 83)
-TEST(snapshot, FILES, 1)
-TEST(snapshot, FULL, 1)
-TEST(snapshot, SHORT_READ, 1)
-TEST(install, MEMORY, 47)
-TEST(install, FILES, 1)
-TEST(install, FULL, 1)
+TEST(life, MEMORY, 83, 8)
+TEST(life, FILES, 1, 6)
+TEST(life, FULL, 1, 3)
+TEST(life, SHORT_READ, 1, 2)
+TEST(reopen, MEMORY, 47, 8)
+TEST(reopen, FILES, 1, 6)
+TEST(reopen, SHORT_READ, 1, 2)
+TEST(snapshot, MEMORY, 83, 8)
+TEST(snapshot, FILES, 1, 6)
+TEST(snapshot, FULL, 1, 3)
+TEST(snapshot, SHORT_READ, 1, 2)
+TEST(install, MEMORY, 47, 8)
+TEST(install, FILES, 1, 6)
+TEST(install, FULL, 1, 3)
 
 int main(void)
 {

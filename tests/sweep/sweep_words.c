@@ -287,13 +287,13 @@ static void scenario(void)
 static void memory(void **state)
 {
     (void)state;
-    sweep(FAILING_MEMORY, 11, scenario);
+    sweep(FAILING_MEMORY, 11, 20, scenario);
 }
 
 static void files(void **state)
 {
     (void)state;
-    sweep(FAILING_FILES, 3, scenario);
+    sweep(FAILING_FILES, 3, 8, scenario);
 }
 
 int main(void)

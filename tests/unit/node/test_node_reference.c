@@ -1,10 +1,7 @@
 /* test_node_reference.c - what Redis 7.0.15 answered, command by command, is what we answer.
  * tests/compat/transcripts/NAME.7.0.15.txt are transcripts ("@connection command  =>  reply"); differences.txt lists every reply
  * that differs, with the reason. Anything else must agree byte for byte, and every difference listed must occur. */
-#include "tests/support/nodeharness.h"
-#include <stdarg.h>
-#include <setjmp.h>
-#include <cmocka.h>
+#include "tests/support/wire_expect.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +10,7 @@
 #define ARGS_MAX 64
 #define CONNECTIONS_MAX 32
 #define DIFFERENCES_MAX 256
+#define COMMAND_GAP_MS 2      /* Time passed between the recorded commands, too. */
 #define SHOWN_BULK_CHARS 200  /* The transcripts cut longer bulks ... */
 #define SHOWN_REPLY_CHARS 700 /* ... and longer replies. */
 
@@ -137,20 +135,20 @@ static void cut_reply(struct text *t)
     put_text(t, "\u2026");
 }
 
-static void read_reply(struct client *c, struct text *ret)
+static void read_reply(struct wire *c, struct text *ret)
 {
     for (;;) {
         ret->len = 0;
         ret->bytes[0] = '\0';
-        size_t used = c->in_len > 0 ? show_value(ret, c->in, c->in_len) : 0;
+        size_t used = c->in.len > 0 ? show_value(ret, c->in.text, c->in.len) : 0;
         if (used > 0) {
-            client_consume(c, used);
+            wire_consume(c, used);
             cut_reply(ret);
             return;
         }
-        if (!client_more(c)) {
+        if (!wire_need(c, c->in.len + 1)) {
             ret->len = 0;
-            put_text(ret, c->eof ? "(connection closed)" : "(TimeoutError)");
+            put_text(ret, c->has_ended ? "(connection closed)" : "(TimeoutError)");
             return;
         }
     }
@@ -184,7 +182,7 @@ static size_t unescape(char *text, size_t len)
 }
 
 /* Words as a POSIX shell splits them: quotes, and backslashes as the transcripts use them. */
-static size_t split(char *line, const char *args[ARGS_MAX], size_t lens[ARGS_MAX])
+static size_t split(char *line, struct bytes args[ARGS_MAX])
 {
     size_t n = 0;
     for (char *p = line; *p != '\0';) {
@@ -206,8 +204,7 @@ static size_t split(char *line, const char *args[ARGS_MAX], size_t lens[ARGS_MAX
         if (*p != '\0')
             p++;
         assert_true(n < ARGS_MAX);
-        args[n] = start;
-        lens[n++] = unescape(start, (size_t)(to - start));
+        args[n++] = bytes_at(start, unescape(start, (size_t)(to - start)));
     }
     return n;
 }
@@ -310,58 +307,50 @@ static size_t count_unused(const char *name)
 /* ---- Replaying ---- */
 
 struct replay {
-    struct harness *harness;
     const char *name;
     struct {
         char name[16];
-        struct client *client;
+        struct wire *wire;
     } connections[CONNECTIONS_MAX];
     size_t n_connections, n_wrong;
 };
 
 /* The connection of that name, opened when there is none (any more). */
-static struct client *connection(struct replay *r, const char *name)
+static struct wire *connection(struct replay *r, const char *name)
 {
     for (size_t i = 0; i < r->n_connections; i++) {
         if (strcmp(r->connections[i].name, name) != 0)
             continue;
-        if (r->connections[i].client->eof) {
-            client_free(r->connections[i].client);
-            r->connections[i].client = client_new(r->harness);
+        if (r->connections[i].wire->has_ended) {
+            wire_close(r->connections[i].wire);
+            r->connections[i].wire = wire_open(0);
         }
-        return r->connections[i].client;
+        return r->connections[i].wire;
     }
     assert_true(r->n_connections < CONNECTIONS_MAX);
     snprintf(r->connections[r->n_connections].name, sizeof r->connections[0].name, "%s", name);
-    return r->connections[r->n_connections++].client = client_new(r->harness);
+    return r->connections[r->n_connections++].wire = wire_open(0);
 }
 
-static void send_command(struct client *c, const char *command)
+static void send_command(struct wire *c, const char *command)
 {
     char line[LINE_MAX_BYTES];
-    const char *args[ARGS_MAX];
-    size_t lens[ARGS_MAX];
+    struct bytes args[ARGS_MAX];
     bool raw = strncmp(command, "RAW ", 4) == 0;
     snprintf(line, sizeof line, "%s", raw ? command + 4 : command);
     if (raw)
-        client_send(c, line, unescape(line, strlen(line)));
+        wire_send(c, bytes_at(line, unescape(line, strlen(line))));
     else
-        client_send_args(c, split(line, args, lens), args, lens);
+        wire_send_command(c, split(line, args), args);
 }
 
-/* "SLEEP seconds": what is past of the time is the state's time, which stands still otherwise. */
-static bool replay_sleep(struct replay *r, const char *line)
+/* "SLEEP seconds" */
+static bool replay_sleep(const char *line)
 {
     if (strncmp(line, "SLEEP ", 6) != 0)
         return false;
-    localnode_advance_ms(r->harness->node, (uint64_t)(strtod(line + 6, NULL) * 1000));
+    testbed_run_ms((uint64_t)(strtod(line + 6, NULL) * 1000));
     return true;
-}
-
-static void pass_time(struct replay *r, uint64_t ms)
-{
-    harness_settle(r->harness);
-    localnode_advance_ms(r->harness->node, ms);
 }
 
 /* "   @name (blocked) command": sent, and answered when "   @name <- reply" says so. */
@@ -374,10 +363,10 @@ static bool replay_blocked(struct replay *r, char *line)
     size_t len = strcspn(line + 4, " ");
     snprintf(name, sizeof name, "%.*s", (int)len, line + 4);
     char *rest = line + 4 + len;
-    struct client *c = connection(r, name);
+    struct wire *c = connection(r, name);
     if (strncmp(rest, " (blocked) ", 11) == 0) {
         send_command(c, rest + 11);
-        harness_settle(r->harness);
+        testbed_run_ms(WIRE_SETTLE_MS);
         return true;
     }
     assert_int_equal(strncmp(rest, " <- ", 4), 0);
@@ -402,10 +391,9 @@ static void replay_line(struct replay *r, char *line)
         snprintf(name, sizeof name, "%.*s", (int)len - 1, line + 1);
         command = line + len + 1;
     }
-    struct client *c = connection(r, name);
+    struct wire *c = connection(r, name);
+    testbed_run_ms(COMMAND_GAP_MS);
     send_command(c, command);
-    if (strncmp(command, "BL", 2) == 0 || strncmp(command, "BR", 2) == 0)
-        pass_time(r, 1000); /* Nobody else is going to end its wait. */
     read_reply(c, &reply);
     if (is_expected(r->name, line, reply.bytes, want))
         return;
@@ -416,21 +404,18 @@ static void replay_line(struct replay *r, char *line)
 static void replay(void **state)
 {
     char line[LINE_MAX_BYTES], file_name[64];
-    struct replay r = {.harness = harness_new(), .name = *state};
-    r.harness->config.slowlog_log_slower_than = -1; /* Redis was not slow either. */
-    r.harness->config.latency_monitor_threshold = 0;
-    harness_start(r.harness);
+    static const char *const flags[] = {"--slowlog-log-slower-than", "-1", "--latency-monitor-threshold", "0", NULL};
+    struct replay r = {.name = *state};
+    testbed_begin(&(struct testbed_options){.seed = 1, .n_nodes = 1, .flags = flags});
     snprintf(file_name, sizeof file_name, "%s.7.0.15.txt", r.name);
     FILE *file = open_reference(file_name);
     while (fgets(line, sizeof line, file) != NULL) {
         chomp(line);
-        if (line[0] != '#' && line[0] != '\0' && !replay_sleep(&r, line) && !replay_blocked(&r, line))
+        if (line[0] != '#' && line[0] != '\0' && !replay_sleep(line) && !replay_blocked(&r, line))
             replay_line(&r, line);
     }
     fclose(file);
-    for (size_t i = 0; i < r.n_connections; i++)
-        client_free(r.connections[i].client);
-    harness_free(r.harness);
+    testbed_end();
     assert_int_equal(r.n_wrong + count_unused(r.name), 0);
 }
 
@@ -446,6 +431,7 @@ int main(void)
         {"bits", replay, NULL, NULL, "bits"},       {"zset", replay, NULL, NULL, "zset"},
         {"stream", replay, NULL, NULL, "stream"},
     };
+    disks_init();
     load_differences();
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

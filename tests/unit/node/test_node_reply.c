@@ -1,6 +1,7 @@
 /* test_node_reply.c - outcomes as RESP2 and RESP3, malformed ones, and refusals. */
 #include "node/server/dispatch/table.h"
 #include "node/server/dispatch/reply.h"
+#include "node/server/requests/requests_internal.h"
 #include "store/codec/outcome.h"
 #include "store/coordination/lock.h"
 #include "store/coordination/session.h"
@@ -161,15 +162,39 @@ static void unknown_commands_are_told_in_redis_words(void **state)
     assert_int_equal(strlen(text), 39);
 }
 
+static void each_failure_has_its_code(void **state)
+{
+    static const char *const want[] = {
+        [REQUEST_NO_LEADER] = "-CLUSTERDOWN no leader",
+        [REQUEST_NO_QUORUM] = "-CLUSTERDOWN no quorum",
+        [REQUEST_NO_LINK] = "-TRYAGAIN ",
+        [REQUEST_UNKNOWN] = "-UNKNOWN ",
+        [REQUEST_NO_SPACE] = "-MISCONF no space",
+        [REQUEST_STOPPING] = "-CLUSTERDOWN ",
+        [REQUEST_UNBLOCKED] = "-UNBLOCKED ",
+        [REQUEST_UNBLOCKED_BY_CLIENT] = "-UNBLOCKED ",
+        [REQUEST_OVERLOADED] = "-OVERLOADED ",
+    };
+    static const struct requests without_quota;
+    (void)state;
+    for (size_t why = 0; why < sizeof want / sizeof *want; why++) {
+        struct buf b = {0};
+        reply_failure(&b, &without_quota, (enum request_failure)why);
+        assert_memory_equal(b.text, want[why], strlen(want[why]));
+        buf_release(&b);
+    }
+    struct buf b = {0};
+    reply_refused(&b, &without_quota, REQUESTS_ENOSPC);
+    assert_memory_equal(b.text, want[REQUEST_NO_SPACE], strlen(want[REQUEST_NO_SPACE]));
+    buf_release(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_tag_has_its_form),
-        cmocka_unit_test(each_refusal_has_words),
-        cmocka_unit_test(numbers_that_are_none_are_text),
-        cmocka_unit_test(malformed_outcomes_are_answered),
-
-        cmocka_unit_test(unknown_commands_are_told_in_redis_words),
+        cmocka_unit_test(every_tag_has_its_form),         cmocka_unit_test(each_refusal_has_words),
+        cmocka_unit_test(numbers_that_are_none_are_text), cmocka_unit_test(malformed_outcomes_are_answered),
+        cmocka_unit_test(each_failure_has_its_code),      cmocka_unit_test(unknown_commands_are_told_in_redis_words),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,9 +1,8 @@
-/* test_node_slow.c - what is kept of slow requests: their words, where the time went, spikes; and how SLOWLOG and
- * LATENCY tell it. */
+/* test_node_slow.c - what is kept of slow requests: their arguments, their phases, and spikes. SLOWLOG and LATENCY are
+ * tested in tests/transcripts/connections/slowlog.txt. */
 #include "tests/support/seed.h"
 #include "node/server/dispatch/table.h"
 #include "node/server/conn/slow.h"
-#include "tests/support/nodeharness.h"
 #include "node/server/commands/commands.h"
 #include <stdarg.h>
 #include <setjmp.h>
@@ -176,182 +175,12 @@ static void spikes_of_one_second_are_one(void **state)
     assert_false(latency_reset(&l, PHASE_SYNC));
 }
 
-/* ---- SLOWLOG and LATENCY ---- */
-
-static struct client *start_one(struct harness *h, int64_t slower_than_us)
-{
-    h->config.slowlog_log_slower_than = slower_than_us;
-    harness_start(h);
-    return client_new(h);
-}
-
-static void skip_to(struct client *c, const char *text)
-{
-    while (c->in_len < strlen(text) || memcmp(c->in, text, strlen(text)) != 0) {
-        assert_true(client_need(c, strlen(text)));
-        client_consume(c, 1);
-    }
-}
-
-static struct slow_entry entry(struct harness *h, size_t i)
-{
-    const struct slow_entry *e = slow_at(server_slow(h->server), i);
-    assert_non_null(e);
-    return *e;
-}
-
-static void get_tells_what_was_asked(void **state)
-{
-    struct harness *h = *state;
-    struct client *c = start_one(h, 0);
-    char want[256];
-    client_talk(c, "CLIENT SETNAME bob\r\nSET k v EX 100\r\nGET k\r\nPING\r\n", "+OK\r\n+OK\r\n$1\r\nv\r\n+PONG\r\n");
-    client_talk(c, "SLOWLOG LEN\r\n", ":2\r\n");
-    struct slow_entry get = entry(h, 0), set = entry(h, 1);
-    int len = snprintf(want, sizeof want,
-                       "*1\r\n*6\r\n:1\r\n:%lld\r\n:%llu\r\n*2\r\n$3\r\nGET\r\n$1\r\nk\r\n$%zu\r\n%s\r\n$3\r\nbob\r\n",
-                       (long long)get.wall_s, (unsigned long long)get.us, strlen(get.client), get.client);
-    assert_in_range(len, 1, sizeof want - 1);
-    client_talk(c, "SLOWLOG GET 1\r\n", want);
-    len = snprintf(want, sizeof want,
-                   "*6\r\n:0\r\n:%lld\r\n:%llu\r\n*5\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n$2\r\nEX\r\n$3\r\n100\r\n",
-                   (long long)set.wall_s, (unsigned long long)set.us);
-    assert_in_range(len, 1, sizeof want - 1);
-    client_send_text(c, "SLOWLOG GET -1\r\n");
-    client_expect(c, "*2\r\n");
-    skip_to(c, "*6\r\n:0");
-    client_expect(c, want);
-    client_free(c);
-}
-
-static void phases_name_what_took_long(void **state)
-{
-    struct harness *h = *state;
-    struct client *c = start_one(h, 0);
-    client_talk(c, "HELLO 3\r\n", "%");
-    harness_settle(h);
-    client_need(c, 1);
-    client_consume(c, c->in_len);
-    client_talk(c, "SET k v\r\n", "+OK\r\n");
-    client_talk(c, "GET k\r\n", "$1\r\nv\r\n");
-    struct slow_entry get = entry(h, 0), set = entry(h, 1);
-    assert_int_equal(phases_longest(&set.phases), PHASE_SYNC);
-    assert_int_equal(phases_longest(&get.phases), PHASE_ROUND);
-    char want[400];
-    snprintf(
-        want, sizeof want,
-        "*1\r\n%%15\r\n$2\r\nid\r\n:1\r\n$4\r\ntime\r\n:%lld\r\n$2\r\nus\r\n:%llu\r\n$5\r\nphase\r\n$5\r\nround\r\n"
-        "$5\r\nqueue\r\n:0\r\n$6\r\nleader\r\n:0\r\n$7\r\nforward\r\n:0\r\n$4\r\nsync\r\n:0\r\n$11\r\nreplication\r\n"
-        ":0\r\n$5\r\napply\r\n:0\r\n$5\r\nround\r\n:%llu\r\n$4\r\nread\r\n:0\r\n$7\r\ncommand\r\n*2\r\n$3\r\nGET\r\n",
-        (long long)get.wall_s, (unsigned long long)get.us, (unsigned long long)get.phases.us[PHASE_ROUND]);
-    client_talk(c, "SLOWLOG PHASES 1\r\n", want);
-    client_free(c);
-}
-
-static void only_what_is_slow_is_noted(void **state)
-{
-    struct harness *h = *state;
-    struct client *c = start_one(h, 3600000000);
-    client_talk(c, "SET k v\r\nSLOWLOG LEN\r\n", "+OK\r\n:0\r\n");
-    client_talk(c, "CONFIG SET slowlog-log-slower-than 0\r\n", "+OK\r\n");
-    client_talk(c, "SET k v\r\nSLOWLOG LEN\r\n", "+OK\r\n:1\r\n");
-    client_talk(c, "CONFIG SET slowlog-log-slower-than -1\r\n", "+OK\r\n");
-    client_talk(c, "SET k v\r\nSLOWLOG LEN\r\n", "+OK\r\n:1\r\n");
-    client_talk(c, "CONFIG GET slowlog-log-slower-than\r\n", "*2\r\n$23\r\nslowlog-log-slower-than\r\n$2\r\n-1\r\n");
-    client_talk(c, "CONFIG SET slowlog-max-len 0\r\nSLOWLOG LEN\r\n", "+OK\r\n:0\r\n");
-    client_talk(c, "CONFIG SET slowlog-log-slower-than 0 slowlog-max-len 2\r\n", "+OK\r\n");
-    client_talk(c, "SET k v\r\nSET k v\r\nSET k v\r\nSLOWLOG LEN\r\n", "+OK\r\n+OK\r\n+OK\r\n:2\r\n");
-    client_talk(c, "SLOWLOG RESET\r\nSLOWLOG LEN\r\nSLOWLOG GET\r\n", "+OK\r\n:0\r\n*0\r\n");
-    client_talk(c, "CONFIG SET slowlog-log-slower-than -2\r\n", "-ERR CONFIG SET failed");
-    client_free(c);
-}
-
-/* Pipelines, a refusal between them, commands that wait, transactions: each has its own words, and no other's. */
-static void each_has_its_own_words(void **state)
-{
-    struct harness *h = *state;
-    struct client *c = start_one(h, 0), *other = client_new(h);
-    localnode_knobs(h->node)->hold_writes = true;
-    client_send_text(c, "SET a 1\r\nSET b 2\r\nGET a\r\nSET c\r\nSET c 3\r\n");
-    harness_settle(h);
-    localnode_knobs(h->node)->hold_writes = false;
-    client_expect(c, "+OK\r\n+OK\r\n$1\r\n1\r\n-ERR wrong number of arguments for 'set' command\r\n+OK\r\n");
-    client_send_text(c, "BLPOP l 0\r\n");
-    harness_settle(h);
-    client_talk(other, "LPUSH l x\r\n", ":1\r\n");
-    client_expect(c, "*2\r\n$1\r\nl\r\n$1\r\nx\r\n");
-    client_talk(c, "WATCH a\r\nMULTI\r\nSET d 4\r\nEXEC\r\n", "+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
-    static const char *const want[] = {
-        "*1\r\n$4\r\nEXEC\r\n",
-        "*2\r\n$5\r\nWATCH\r\n$1\r\na\r\n",
-        "*3\r\n$5\r\nLPUSH\r\n$1\r\nl\r\n$1\r\nx\r\n",
-        "*3\r\n$3\r\nSET\r\n$1\r\nc\r\n$1\r\n3\r\n",
-        "*2\r\n$3\r\nGET\r\n$1\r\na\r\n",
-        "*3\r\n$3\r\nSET\r\n$1\r\nb\r\n$1\r\n2\r\n",
-        "*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n",
-    };
-    assert_int_equal(server_slow(h->server)->n, sizeof want / sizeof *want);
-    for (size_t i = 0; i < sizeof want / sizeof *want; i++)
-        expect_words(slow_entry_args(slow_at(server_slow(h->server), i)), want[i]);
-    client_free(other);
-    client_free(c);
-}
-
-static void spikes_are_told(void **state)
-{
-    struct harness *h = *state;
-    struct client *c = start_one(h, 10000);
-    struct slow *s = server_slow(h->server);
-    client_talk(c, "LATENCY LATEST\r\nLATENCY HISTORY sync\r\nLATENCY RESET\r\n", "*0\r\n*0\r\n:0\r\n");
-    note_some(s, 200000, "");
-    char want[128];
-    unsigned wall_s = latency_at(&s->latency.events[PHASE_SYNC], 0)->wall_s;
-    snprintf(want, sizeof want, "*2\r\n*4\r\n$4\r\nsync\r\n:%u\r\n:150\r\n:150\r\n*4\r\n$7\r\ncommand\r\n:", wall_s);
-    client_talk(c, "LATENCY LATEST\r\n", want);
-    client_need(c, 1);
-    client_consume(c, c->in_len);
-    snprintf(want, sizeof want, "*1\r\n*2\r\n:%u\r\n:150\r\n", wall_s);
-    client_talk(c, "LATENCY HISTORY sync\r\n", want);
-    client_send_text(c, "LATENCY DOCTOR\r\nPING\r\n");
-    skip_to(c, "sync: 1 spike (average 150 ms, worst 150 ms");
-    skip_to(c, "+PONG\r\n");
-    client_consume(c, 7);
-    client_talk(c, "LATENCY RESET sync nosuch\r\nLATENCY RESET\r\n", ":1\r\n:1\r\n");
-    client_free(c);
-}
-
-static void histograms_by_command_and_family(void **state)
-{
-    struct harness *h = *state;
-    struct client *c = start_one(h, 10000);
-    client_talk(c, "CONFIG RESETSTAT\r\nLATENCY HISTOGRAM\r\n", "+OK\r\n*0\r\n");
-    client_talk(c, "SET k v\r\nLPUSH l 1\r\n", "+OK\r\n:1\r\n");
-    struct histogram sum;
-    const struct bytes string = bytes_at("STRING", 6);
-    assert_string_equal(commands_family(&string, &sum), "string");
-    assert_int_equal(sum.n, 1);
-    client_talk(c, "LATENCY HISTOGRAM set nosuch @nosuch\r\n",
-                "*2\r\n$3\r\nset\r\n*4\r\n$5\r\ncalls\r\n:1\r\n$14\r\nhistogram_usec\r\n*2\r\n:");
-    client_need(c, 1);
-    client_consume(c, c->in_len);
-    client_talk(c, "LATENCY HISTOGRAM @LIST @list nothing @\r\n", "*2\r\n$5\r\n@list\r\n*4\r\n$5\r\ncalls\r\n:1\r\n");
-    client_free(c);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(words_come_back_in_order),
-        cmocka_unit_test(long_words_are_shortened),
-        cmocka_unit_test(words_are_never_another_requests),
-        cmocka_unit_test(the_newest_entries_are_kept),
+        cmocka_unit_test(words_come_back_in_order),         cmocka_unit_test(long_words_are_shortened),
+        cmocka_unit_test(words_are_never_another_requests), cmocka_unit_test(the_newest_entries_are_kept),
         cmocka_unit_test(spikes_of_one_second_are_one),
-        cmocka_unit_test_setup_teardown(get_tells_what_was_asked, harness_setup, harness_teardown),
-        cmocka_unit_test_setup_teardown(phases_name_what_took_long, harness_setup, harness_teardown),
-        cmocka_unit_test_setup_teardown(only_what_is_slow_is_noted, harness_setup, harness_teardown),
-        cmocka_unit_test_setup_teardown(each_has_its_own_words, harness_setup, harness_teardown),
-        cmocka_unit_test_setup_teardown(spikes_are_told, harness_setup, harness_teardown),
-        cmocka_unit_test_setup_teardown(histograms_by_command_and_family, harness_setup, harness_teardown),
     };
     commands_init();
     return cmocka_run_group_tests(tests, NULL, NULL);
