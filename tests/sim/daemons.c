@@ -21,6 +21,7 @@
 
 WRAPPED(cluster_open);
 WRAPPED(cluster_close);
+WRAPPED(levels_limit);
 WRAPPED(commands_counts);
 WRAPPED(commands_family);
 WRAPPED(exit_now);
@@ -83,8 +84,15 @@ int __wrap_cluster_open(struct cluster *c, const struct cluster_options *o, char
     if (process_current() == NULL)
         return __real_cluster_open(c, o, error);
     own_node()->cluster = c;
-    own_node()->level_max = o->level_max != 0 ? o->level_max : LEVEL_NEWEST;
     return __real_cluster_open(c, o, error);
+}
+
+/* At startup, and when feature_level_max changes. */
+void __wrap_levels_limit(struct levels *l, unsigned most)
+{
+    if (process_current() != NULL)
+        own_node()->level_max = most != 0 ? most : LEVEL_NEWEST;
+    __real_levels_limit(l, most);
 }
 
 static void forget_cluster(struct sim_node *n)
