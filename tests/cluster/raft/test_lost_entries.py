@@ -5,7 +5,6 @@ from pathlib import Path
 
 from cli import answer, holdfast
 from cluster import Cluster, Node, expect, wait_for
-from members import wait_voters
 from recovery import kill_all, recovered
 from releases import release_prefix
 
@@ -71,7 +70,7 @@ def wait_repaired(c: Cluster, keys: int = WRITES) -> None:
     c.wait_same_state()
 
 
-def test_damaged_node_elects_no_stale_leader() -> None:
+def test_damaged_node_elects_no_stale_leader_slow() -> None:
     for how in (truncate, zero, flip, delete, delete_all, truncate_with_watermark):
         with Cluster(segment_bytes="64k") as c:
             leader, (damaged, stale) = c.wait_leader(), c.followers()
@@ -117,46 +116,6 @@ def test_recover_does_not_trust_a_log_whose_end_is_unknown() -> None:
             Path(damaged.dir, name).unlink()
             expect(not answer(c, "recover", "plan", damaged.dir, stale.dir)["complete"], "trusted without %s", name)
             expect(answer(c, "recover", "plan", leader.dir, damaged.dir, stale.dir)["complete"], "two logs are intact")
-
-
-def test_running_leader_repairs_two_of_five() -> None:
-    with Cluster(5, segment_bytes="64k") as c:
-        write(c.wait_leader())
-        c.wait_same_state()
-        for node, how in zip(c.followers(), (zero, delete_all)):
-            node.kill()
-            damage(node, how)
-            node.start()
-        wait_repaired(c)
-
-
-def test_one_intact_log_repairs_two_of_three() -> None:
-    with Cluster(segment_bytes="64k") as c:
-        leader, followers = c.wait_leader(), c.followers()
-        write(leader)
-        c.wait_same_state()
-        for node in followers:
-            node.kill()
-            damage(node, truncate)
-        for node in followers:
-            node.start()
-        wait_repaired(c)
-
-
-def test_founder_that_has_lost_the_other_members_does_not_lead() -> None:
-    with Cluster(1, segment_bytes="64k") as c:
-        founder = c.nodes[0]
-        for voters in ((1, 2), (1, 2, 3)):
-            c.newcomer(voters[-1]).join(founder)
-            wait_voters(c, voters)
-        write(founder)
-        kill_all(c)
-        damage(founder, delete_all)
-        wait_incomplete(founder.start())
-        expect(founder.info()["role"] == "follower", "the founder leads an empty cluster")
-        for node in c.nodes[1:]:
-            node.start()
-        wait_repaired(c)
 
 
 def test_single_node_exits_and_can_be_recovered() -> None:

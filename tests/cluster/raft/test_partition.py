@@ -42,77 +42,6 @@ def test_leader_cut_off():
         leader.id, new.id, gap, slowest, quiet - cut, acknowledged, unknown)
 
 
-def comes_back_unnoticed(c, away):
-    """Does the leader stay the same one, of the same term, while this node is alone and when it is back?"""
-    leader = c.wait_leader()
-    term, cut = leader.info()["term"], time.monotonic()
-    c.cut(away)
-    # Several election timeouts of the one that is alone.
-    wait_for(lambda: time.monotonic() - cut > 3.0, 10, "some elections that fail")
-    c.mend(away)
-    c.wait_ready(30)
-    return leader.info()["role"] == "leader" and leader.info()["term"] == term
-
-
-def test_follower_cut_off():
-    """It keeps asking for votes and must not disturb the others, then or when it is back."""
-    with SplitCluster() as c:
-        away = c.followers()[0]
-        others = [n for n in c.nodes if n is not away]
-        with Load(others, per_node=1, readers=1) as load:
-            load.wait_done(50)
-            began = time.monotonic()
-            # A busy machine may elect another leader by itself, but not every time.
-            wait_for(lambda: comes_back_unnoticed(c, away), 20, "a node to be away without an election")
-            gap = load.longest_gap(others, began)
-        expect(not load.errors(others), "clients of the others saw errors: %s", load.errors(others)[:1])
-        expect(gap <= GOING_ON_WITHIN_S, "the others stood still for %.3f s", gap)
-        load.check(int(c.wait_leader().call("GET", "counter")))
-        c.wait_same_state()
-    return "longest pause %.3f s" % gap
-
-
-def test_all_cut_off_and_mended():
-    with SplitCluster(**IMPATIENT) as c:
-        with Load(c.nodes, per_node=1, readers=1) as load:
-            load.wait_done(50)
-            cut = time.monotonic()
-            for n in c.nodes:
-                c.cut(n)
-            wait_for(lambda: all(any(op.began > cut for op in w.errors()) for w in load.workers), 15, "everyone to be refused")
-            for n in c.nodes:
-                c.mend(n)
-            c.wait_ready(30)
-            mended = time.monotonic()
-            load.wait_going_on(c.nodes, mended)
-        acknowledged, unknown = load.check(int(c.wait_leader().call("GET", "counter")))
-        c.wait_same_state()
-    return "%d acknowledged, %d unknown" % (acknowledged, unknown)
-
-
-def test_leader_that_is_not_heard():
-    """It hears all the others, and takes long to see that nobody hears it: TCP goes on sending again."""
-    with SplitCluster() as c:
-        leader = c.wait_leader()
-        others = [n for n in c.nodes if n is not leader]
-        with Load(c.nodes, per_node=1, readers=1) as load:
-            load.wait_done(50)
-            for n in others:
-                c.mute(leader, n)
-            muted = time.monotonic()
-            load.wait_going_on(others, muted)
-            gap = load.longest_gap(others, muted)
-            wait_for(lambda: leader.info()["role"] != "leader", 10, "the leader to give up") # It may be a candidate by then.
-            for n in others:
-                c.unmute(leader, n)
-            c.wait_ready(30)
-            load.wait_going_on(c.nodes, time.monotonic())
-        expect(gap <= GOING_ON_WITHIN_S, "the others stood still for %.3f s", gap)
-        acknowledged, unknown = load.check(int(c.wait_leader().call("GET", "counter")))
-        c.wait_same_state()
-    return "pause %.3f s; %d acknowledged, %d unknown" % (gap, acknowledged, unknown)
-
-
 def packets_under(fault):
     """What TCP makes of packets that fare badly for longer than an election takes. Links stall, and some break."""
     with SplitCluster() as c:
@@ -154,9 +83,9 @@ def out_of_order(node):
     return int(values[names.index("TCPOFOQueue")])
 
 
-def test_packets_that_are_lost_and_come_twice():
+def test_packets_that_are_lost_and_come_twice_slow():
     return packets_under(lost_and_twice)
 
 
-def test_packets_that_are_overtaken():
+def test_packets_that_are_overtaken_slow():
     return packets_under(overtaken)

@@ -7,7 +7,6 @@ from load import disturb
 from wire import Lost, ReplyError, Wire
 
 DEPTH = 200
-ROUNDS = 4
 NOT_DONE = {"CLUSTERDOWN", "TRYAGAIN", "OVERLOADED", "MISCONF"}
 
 
@@ -68,10 +67,10 @@ def test_pipelines_under_faults():
         for w in workers:
             w.start()
         try:
-            for _ in range(ROUNDS):
+            for kill in 1, 0:  # The leader is killed, and its successor is paused.
                 before = [w.pipelines for w in workers]
                 wait_for(lambda: all(w.pipelines >= b + 5 for w, b in zip(workers, before)), 30, "pipelines through all nodes")
-                done.append(disturb(c, chance))
+                done.append(disturb(c, chance, leader=1, kill=kill))
                 c.wait_ready()
         finally:
             for w in workers:

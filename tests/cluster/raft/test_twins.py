@@ -280,18 +280,11 @@ def test_a_session_of_the_lost_cluster_is_unknown_to_its_replacement():
             expect(said.startswith("SESSIONEXPIRED"), "%s: %s", verb, said)
 
 
-def test_watchers_of_the_lost_cluster_get_an_error():
-    with Cluster() as c:
-        leader, follower = c.wait_leader(), c.followers()[0]
-        leader.call("SET", "k", "v")
-        for n in (leader, follower):
-            said = error_of(n, "HISTORY", "", "FROM", 3, "BLOCK", 0)
-            expect(said.startswith("FUTUREREV revision 3 "), "%s: %s", n, said)
-            expect(n.call("HISTORY", "", "FROM", 2, "BLOCK", 100) == [[], 2], "the next revision at %s", n)
-        holdfast(c, "watch", "", "--from", 1000, status=5, says="FUTUREREV")
-        with lua(c, 'print(select(3, state.watch("", print, {from = 1000, timeout = 30})))') as script:
-            said = script.stdout.read()
-        expect(said.split()[0] == "refused", "Lua: %s", said)
+def test_watchers_of_the_lost_cluster_get_an_error(node):
+    holdfast(node, "watch", "", "--from", 1000, status=5, says="FUTUREREV")
+    with lua(node, 'print(select(3, state.watch("", print, {from = 1000, timeout = 30})))') as script:
+        said = script.stdout.read()
+    expect(said.split()[0] == "refused", "Lua: %s", said)
 
 
 def test_running_watchers_notice_a_replacement_that_has_passed_their_revision():

@@ -173,10 +173,3 @@ class SplitCluster(Cluster):
         for node in self.nodes:
             copies = [("ip daddr %s" % other.peer_host, twice, other.peer_host, "p0") for other in self.nodes if other is not node]
             play_with_packets([('iifname "p0"', lost)] if lost else (), copies if twice else (), node.prefix)
-
-    def mute(self, node, other):
-        """No packet from this node reaches the other any more; the way back stays open."""
-        run(*node.prefix, "ip", "route", "add", "blackhole", other.peer_host + "/32")
-
-    def unmute(self, node, other):
-        run(*node.prefix, "ip", "route", "del", "blackhole", other.peer_host + "/32")
