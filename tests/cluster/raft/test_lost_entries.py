@@ -129,7 +129,7 @@ def test_single_node_exits_and_can_be_recovered() -> None:
         expect(not plan["complete"] and 0 < successor.call("DBSIZE") < WRITES, "%s", plan)
 
 
-def test_downgrade_is_no_loss_and_hides_none() -> None:
+def test_downgrade_is_no_loss_and_hides_none_slow() -> None:
     c = Cluster(segment_bytes="64k")
     for node in c.nodes[1:]:
         node.prefix = release_prefix("0.3")

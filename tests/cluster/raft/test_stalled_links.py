@@ -39,7 +39,7 @@ def test_a_voter_that_receives_only_small_packets_does_not_count():
         cli.holdfast(c, "status", "--wait", "60s")
 
 
-def test_an_idle_voter_that_sends_only_small_packets_does_not_count():
+def test_an_idle_voter_that_sends_only_small_packets_does_not_count_slow():
     with SplitCluster() as c:
         leader, (victim, other) = c.wait_leader(), c.followers()
         drop_large_packets(leader, "ip saddr " + victim.peer_host)

@@ -152,7 +152,7 @@ def test_new_clients_choose_the_latest_recovery() -> None:
                  says="%s supersedes that of %s" % (third.address(), old.address()))
 
 
-def test_clients_avoid_an_old_majority_of_version_0_3() -> None:
+def test_clients_avoid_an_old_majority_of_version_0_3_slow() -> None:
     c = Cluster()
     for n in c.nodes:
         n.prefix = release_prefix("0.3")

@@ -130,7 +130,7 @@ def test_twins_without_an_identity_do_not_evict_each_other():
         expect_both_clusters_intact(c)
 
 
-def test_nodes_that_0_2_turned_away_start_again():
+def test_nodes_that_0_2_turned_away_start_again_slow():
     c = Cluster()
     for n in c.nodes:
         n.prefix = release_prefix("0.2")
@@ -248,7 +248,7 @@ def test_a_replacement_keeps_the_lost_clusters_backups():
         expect(identity_of(c) != lost and node.call("GET", "precious") == b"v", "a recovered cluster is a new one")
 
 
-def test_a_replacement_keeps_backups_made_by_0_2():
+def test_a_replacement_keeps_backups_made_by_0_2_slow():
     c = Cluster(1)
     c.nodes[0].prefix = release_prefix("0.2")
     with c:
