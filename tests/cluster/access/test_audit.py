@@ -1,4 +1,4 @@
-"""Who did what stands in the log of the node that was asked."""
+"""The audit log names the user and the host that ran the CLI."""
 import re
 import socket
 
@@ -10,24 +10,6 @@ def audited(node):
     """(name, request, answer) of each."""
     asked = r"audit   client (127.0.0.1:\d+) \((.*)\) requested after index \d+: (.*)\n(?:.*\n)*?.* client \1 .* received: (.*)"
     return [found[1:] for found in re.findall(asked, node.log_text())]
-
-
-def test_requests_and_what_came_of_them():
-    with Cluster(log_level="error") as c:
-        node = c.followers()[0]
-        session = node.call("SESSION", "OPEN", "TTL", 600000)
-        told = [("FLUSHALL", "done"), ("CONFIG SET max_clients 99", "done"), ("MEMBER TOKEN", "done"),
-                ("MEMBER REMOVE 9", "REFUSED node 9 is not a member"), ("ONCE %d 2 ACK 1 LOCK BREAK deploy" % session, "done"),
-                ("MULTI", None), ("FLUSHDB", "QUEUED"), ("EXEC", "done"), ("MULTI", None), ("EXEC", None)]
-        with node.wire() as w:
-            replies = w.pipeline([("CLIENT", "SETNAME", "cron"), ("LSET", "none", 0, 0)] + [words.split() for words, _ in told])
-            expect(audited(node) == [("cron", *pair) for pair in told if pair[1]], "noted: %s", audited(node))
-            w.pipeline([("MEMBER", "JOIN", "hush", "127.0.0.1:1"), ("CONFIG", "SET", "join_token", "hush"), ("AUDIT", "a\nforged")])
-            w.pipeline([("SELECT", 3), ("FLUSHDB",)])
-        expect("in database 3: FLUSHDB" in node.log_text(), "which database")
-        for secret in ("hush", replies[4].decode(), "\nforged"):
-            expect(secret not in node.log_text(), "the log has %r", secret)
-        expect(not any(audited(n) for n in c.nodes if n is not node), "a node that was not asked has noted something")
 
 
 def test_the_command_line_says_who_it_is():

@@ -10,7 +10,7 @@ import tempfile
 import urllib.request
 
 from certs import WAIT_S, Authority, Ca, TlsCluster, run
-from cluster import HOLDFAST, Cluster, Unavailable, expect, free_ports
+from cluster import HOLDFAST, Unavailable, expect, free_ports
 
 SERVICE_USER, SERVICE_GROUP = 4321, 4322
 KEYS = {"ed25519": ("ed25519",), "ed448": ("ed448",), "rsa": ("rsa:2048",), "p384": ("ec", "-pkeyopt", "ec_paramgen_curve:P-384")}
@@ -103,18 +103,17 @@ def test_renewal_keeps_owner_mode_and_links():
         expect(pathlib.Path(stem + ".crt").read_text() == before, "a failed renewal replaced the certificate")
 
 
-def test_backups_and_exports_keep_owner_mode_and_links():
-    with Cluster(1) as c:
-        for command in ("backup", "export"):
-            path, link = "%s/%s" % (c.dir, command), "%s/%s.link" % (c.dir, command)
-            pathlib.Path(path).touch()
-            os.chmod(path, 0o604)
-            c.nodes[0].call("SET", command, 1)
-            run(HOLDFAST, command, path, HOLDFAST_NODES=c.addresses())
-            expect(access_of(path)[2] == 0o600, "a placeholder made the %s readable by all", command)
-            hand_to_service(path)
-            os.symlink(path, link)
-            inode = os.stat(path).st_ino
-            run(HOLDFAST, command, link, HOLDFAST_NODES=c.addresses())
-            expect(os.path.islink(link) and os.stat(path).st_ino != inode, "the %s did not replace the link's target", command)
-            expect(access_of(path) == (SERVICE_USER, SERVICE_GROUP, 0o640), "%s: %s", command, access_of(path))
+def test_backups_and_exports_keep_owner_mode_and_links(node):
+    for command in ("backup", "export"):
+        path, link = "%s/%s" % (node.dir, command), "%s/%s.link" % (node.dir, command)
+        pathlib.Path(path).touch()
+        os.chmod(path, 0o604)
+        node.call("SET", command, 1)
+        run(HOLDFAST, command, path, HOLDFAST_NODES=node.addresses())
+        expect(access_of(path)[2] == 0o600, "a placeholder made the %s readable by all", command)
+        hand_to_service(path)
+        os.symlink(path, link)
+        inode = os.stat(path).st_ino
+        run(HOLDFAST, command, link, HOLDFAST_NODES=node.addresses())
+        expect(os.path.islink(link) and os.stat(path).st_ino != inode, "the %s did not replace the link's target", command)
+        expect(access_of(path) == (SERVICE_USER, SERVICE_GROUP, 0o640), "%s: %s", command, access_of(path))

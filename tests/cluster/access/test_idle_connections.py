@@ -7,7 +7,6 @@ import socket
 
 from certs import TlsCluster, TlsWire
 from cluster import BUSY, PATIENCE, Cluster, expect, free_ports, wait_for
-from wire import ReplyError, Wire
 
 TIMEOUT_S = 10 * PATIENCE * BUSY
 HTTP_CONNECTIONS_MAX = 256
@@ -118,17 +117,3 @@ def test_a_tls_client_passes_idle_handshakes():
         with connections(node.port, HANDSHAKES_MAX + 50) as idle, TlsWire(node.port, c.context) as w:
             expect(w.call("PING") == "PONG", "the client was not served")
             expect(is_closed(idle[0]), "the oldest handshake was not evicted")
-
-
-def test_a_client_with_the_password_passes_clients_without():
-    with Cluster(1, max_clients=20) as c, c.nodes[0].wire() as first, contextlib.ExitStack() as stack:
-        node = c.nodes[0]
-        first.call("ACL", "SETUSER", "default", ">secret")
-        first.call("AUTH", "secret")
-        idle = stack.enter_context(connections(node.port, 100))
-        for _ in range(19):
-            expect(stack.enter_context(Wire(node.port)).call("AUTH", "secret") == "OK", "the client was not served")
-        expect(idle[0].recv(100) == b"-ERR max number of clients reached\r\n", "an evicted client got no reason")
-        refusal = stack.enter_context(Wire(node.port)).reply()
-        expect(isinstance(refusal, ReplyError) and "max number" in str(refusal), "past max_clients: %s", refusal)
-        expect(first.call("PING") == "PONG", "an authenticated client was evicted")

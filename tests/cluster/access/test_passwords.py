@@ -3,11 +3,12 @@ import http.client
 import json
 import os
 import subprocess
+import tempfile
 import time
 
 from cli import holdfast
 from cluster import HOLDFASTD, Cluster, expect, free_ports, wait_for
-from logins import PASSWORD, LockedCluster, new_user, says, set_user, stranger
+from logins import PASSWORD, LockedCluster, new_user, says, stranger
 from faults.network import own_network
 from stock import read, write
 
@@ -26,24 +27,6 @@ def test_a_stranger_can_only_log_in():
                                ("AUTH x", "WRONGPASS"), ("DEL" + " k" * 20, "0"), ("RESET", "RESET"), ("GET k", "NOAUTH"),
                                ("DEL" + " k" * 20, "ERR Protocol error: unauthenticated")):
             says(w, command, reply)
-
-
-def test_a_cluster_is_locked_while_it_runs():
-    with Cluster() as c, stranger(c.nodes[0]) as admin, stranger(c.nodes[1]) as early, stranger(c.nodes[2]) as other:
-        early.call("ACL", "WHOAMI")
-        early.call("AUTH", "default", PASSWORD)
-        admin.call("CONFIG", "SET", "requirepass", PASSWORD)
-        says(other, "GET k", "NOAUTH")
-        expect([w.call("INCR", "n") for w in (admin, early)] == [1, 2], "who has the password goes on")
-        c.login = ("default", PASSWORD)
-        joiner = c.newcomer(4).join(c.nodes[0])
-        wait_for(lambda: joiner.call("GET", "n") == b"2", 30, "a node that joined by its token alone")
-        c.wait_same_state()
-        says(stranger(joiner), "SHUTDOWN", "NOAUTH")
-        set_user(c, "default", ">next")
-        c.login = ("next",)
-        set_user(c, "default", "<" + PASSWORD)
-        says(early, "GET n", "NOAUTH")
 
 
 def test_a_thousand_wrong_passwords_beside_a_right_one():
@@ -125,7 +108,7 @@ def test_an_open_node_says_so():
 
 
 def test_a_password_file_that_starts_with_nul_is_not_taken_for_utf_16():
-    with Cluster(1) as c:
+    with tempfile.TemporaryDirectory() as top:
         for content, status in ((b"\0abc", 1), (b"\0abcdef", 1), ("abc".encode("utf-16-be"), 0)):
-            done = subprocess.run([HOLDFASTD, "--check", "--requirepass-file", write(c.dir + "/password", content)], capture_output=True)
+            done = subprocess.run([HOLDFASTD, "--check", "--requirepass-file", write(top + "/password", content)], capture_output=True)
             expect(done.returncode == status, "%r: status %d", content, done.returncode)

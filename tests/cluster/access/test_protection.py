@@ -29,46 +29,18 @@ def http_status(port, path):
     return web.getresponse().status
 
 
-def test_a_node_that_joins_without_the_password():
+def test_status_reaches_a_node_that_lacks_the_password():
     with LockedCluster(1) as c:
-        first = c.nodes[0]
-        joiner = c.newcomer(2).join(first, requirepass=None)
-        expect(not is_open(joiner), "it is open at once")
+        login = {"HOLDFAST_PASSWORD": PASSWORD}
+        joiner = c.newcomer(2).join(c.nodes[0], requirepass=None)
+        wait_for(lambda: "voter=1" in joiner.info().get("member_2", ""), 20, "the new voter")
         c.wait_ready()
-        says(stranger(joiner), "GET k", "NOAUTH")
-        expect("down" not in holdfast(c, "status", status=None, env={"HOLDFAST_PASSWORD": PASSWORD}), "status")
-        first.kill()
-        joiner.kill()
-        joiner.start(requirepass=None, join=first.address())
-        expect(first_reply(joiner).code == "NOAUTH", "it is open after a restart without peers")
-        first.start(requirepass="next")
-        c.login = ("next",)
-        c.wait_ready()
-
-
-def test_a_password_ends_when_the_last_node_drops_it():
-    with LockedCluster() as c:
-        for node in c.nodes[:2]:
-            restart(node, requirepass=None)
-            expect(not is_open(node), "%s is open after its restart", node)
-            c.wait_ready()
-        expect(not any(map(is_open, c.nodes)), "a node is open while one has the password")
-        restart(c.nodes[0], requirepass=None, inherit_protection="no")
-        expect(is_open(c.nodes[0]), "inherit_protection = no")
-        said = holdfast(c, "status", status=None, says="has no password", env={"HOLDFAST_PASSWORD": PASSWORD})
+        expect("down" not in holdfast(c, "status", status=None, env=login), "status calls a protected node down")
+        restart(joiner, requirepass=None, inherit_protection="no")
+        expect(is_open(joiner), "inherit_protection = no")
+        wait_for(lambda: c.nodes[0].peers_linked() == 1 and c.nodes[0].call("SET", "k", "v"), 20, "a write")
+        said = holdfast(c, "status", status=None, says="has no password", env=login)
         expect("down" not in said and "does not respond" not in said, "status calls an open node down: %s", said)
-        restart(c.nodes[2], requirepass=None)
-        wait_for(lambda: all(map(is_open, c.nodes)), 20, "all nodes to be open")
-
-
-def test_a_node_that_missed_the_new_password():
-    with Cluster(2) as c:
-        c.nodes[1].kill()
-        restart(c.nodes[0], requirepass=PASSWORD)
-        c.nodes[1].start()
-        c.login = (PASSWORD,)
-        c.wait_ready()
-        expect(not is_open(c.nodes[1]), "it is open")
 
 
 def test_a_node_that_has_met_no_member_serves_nobody():

@@ -90,7 +90,7 @@ def test_a_refusal_counts_only_from_the_node_that_was_dialled():
         expect(node.wait_exit() == 1, "its exit status")
 
 
-def test_from_plain_to_a_secret_to_certificates_under_load():
+def test_from_plain_to_a_secret_to_certificates_under_load_slow():
     with Cluster() as c:
         authority, secret = Authority(c.dir + "/certs"), pathlib.Path(c.dir, "secret")
         secret.write_text(OLD)

@@ -176,7 +176,7 @@ def test_no_bundle_replaces_another_login() -> None:
         m.on("w1", "test -e /etc/holdfast/ca.crt.old")
 
 
-def test_no_rotation_locks_out_silently() -> None:
+def test_no_rotation_locks_out_silently_slow() -> None:
     with Machines("n1", "w1") as m:
         start_cluster(m, "n1")
         m.on("w1", "cd /root; holdfast user list --timeout 0.1 || true", says="found neither a cluster's directory")
@@ -231,7 +231,7 @@ def test_a_rotation_does_not_await_a_connection_that_has_not_logged_in() -> None
         expect_login(m, "default", "old", "n1", False)
 
 
-def test_advice_without_the_user_default() -> None:
+def test_advice_without_the_user_default_slow() -> None:
     into, cli = "--into /root/node", "HOLDFAST_PROFILE=/root/node/client.conf holdfast"
     with Machines("n1", "n4") as m:
         m.run("holdfast setup create cluster n1")

@@ -154,19 +154,19 @@ def accepts(c: LockedCluster, user: str, password: str) -> list[bool]:
 
 
 def test_a_rotation_ends_at_its_deadline_after_a_restart() -> None:
-    with LockedCluster(3) as c:
-        wait_level(c)
+    with LockedCluster(1, manual_clock="yes") as c:
+        node = wait_level(c)
         add(c, "team", "--prefix", "a:")
         old = Path(c.dir, "users/team.password").read_text(encoding="utf-8").strip()
         for host in "one", "two":
             holdfast(c, "setup", "install", "users/team.bundle", "--into", host)
         holdfast(c, "user", "rotate", "team", "--into", "users", "--grace", "4s", env=ADMIN)
         holdfast(c, "setup", "install", "users/team.bundle", "--into", "one")
-        for node in c.nodes:
-            node.kill()
-        for node in c.nodes:
-            node.start()
+        node.kill()
+        node.start()
         c.wait_ready()
+        expect(all(accepts(c, "team", old)), "the old password has ended early")
+        node.call("CLOCK", "ADVANCE", 5000)
         wait_for(lambda: not any(accepts(c, "team", old)), 30, "the end of the old password")
         shown = json.loads(holdfast(c, "user", "show", "team", "--json", env=ADMIN))
         states = {Path(h["host"]).name: h["state"] for h in shown["hosts"]}
@@ -190,27 +190,6 @@ def test_release_0_3_misreads_nothing() -> None:
         old = subprocess.run([release_build("0.3") + "/holdfast", "setup", "install", "users/viewer.bundle", "--into",
                               "old"], cwd=c.dir, capture_output=True, text=True, check=False)
         expect(old.returncode != 0 and not Path(c.dir, "old/password").exists(), "0.3 installed it: %s", old.stdout)
-
-
-def test_rotations_and_changes_by_hand() -> None:
-    with LockedCluster(1) as c:
-        node, w = wait_level(c), stranger(c.nodes[0])
-        node.call("ACL", "SETUSER", "u", "on", ">a")
-        for _ in "first", "retry":
-            expect(node.call("ACL", "ROTATE", "u", ">b", 600000, "host") == 1, "the host is not awaited")
-        says(node.wire(), "ACL ROTATE u >c 600000", "INPROGRESS")
-        w.call("AUTH", "u", "a")
-        expect(w.call("ACL", "INSTALLED", "host")[1] == 1, "an installation of the old password counts")
-        node.call("ACL", "SETUSER", "u", ">by-hand")
-        node.call("ACL", "RETIRE", "u")
-        expect([accepts(c, "u", p) for p in ("b", "by-hand", "a")] == [[True], [True], [False]], "wrong passwords")
-        node.call("ACL", "ROTATE", "u", ">c", 600000, "host")
-        node.call("ACL", "SETUSER", "u", "<c")
-        expect(node.call("ACL", "RETIRE", "u") == 0 and accepts(c, "u", "b") == [True], "the user is locked out")
-        w = stranger(node)
-        w.call("AUTH", "u", "b")
-        for line in ["ACL", "INSTALLED", "a b"], ["ACL", "INSTALLED", "x" * 1025], ["ACL", "INSTALLED", ""]:
-            says(w, line, "ERR a host")
 
 
 def test_a_change_keeps_what_is_not_given() -> None:

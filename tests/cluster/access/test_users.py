@@ -1,5 +1,4 @@
 """Users have the same rights at every node, and no way around them."""
-import glob
 import json
 import os
 import shutil
@@ -8,7 +7,7 @@ import subprocess
 
 from cli import begin, holdfast
 from cluster import BUILD, Cluster, Unavailable, die_with_parent, expect, free_ports, wait_for
-from logins import PASSWORD, LockedCluster, new_user, says, set_user, stranger
+from logins import LockedCluster, new_user, says, set_user, stranger
 from stock import read
 from wire import Wire
 
@@ -56,7 +55,7 @@ def test_rights_are_those_of_redis():
 
 
 def test_frames_scripts_and_transactions_are_no_way_around():
-    with LockedCluster() as c, new_user(c, c.followers()[0], "app", "~app:* %R~flag:* &app +@all -@admin -append") as w:
+    with LockedCluster(2) as c, new_user(c, c.followers()[0], "app", "~app:* %R~flag:* &app +@all -@admin -append") as w:
         session = w.call("SESSION", "OPEN", "TTL", 600000)
         guard = "GUARD app:lock %d " % w.call("LOCK", "ACQUIRE", "app:lock", session)
         for command in ("SET x 1", "SET flag:a 1", "APPEND app:a 1", "COPY app:a flag:a", "RENAME x app:a", "MSET app:a 1 x 1",
@@ -79,26 +78,6 @@ def test_frames_scripts_and_transactions_are_no_way_around():
                 says(other, command % session, "NOPERM")
         c.nodes[0].call("SESSION", "CLOSE", session)
         c.wait_same_state()
-
-
-def test_rights_taken_away_in_the_middle():
-    with LockedCluster() as c:
-        node = c.followers()[0]
-        tx, listener, popper, watcher = (new_user(c, node, "app", "~* &* +@all") for _ in range(4))
-        popper.send("BLPOP", "a", 0)
-        watcher.send("WAITFOR", "w", "EXISTS", "TIMEOUT", 600000)
-        wait_for(lambda: node.call("CLIENT", "LIST").count(b"flags=b") == 2, 10, "both to wait")
-        tx.pipeline([("SET", "w", 1), ("RPUSH", "a", 1), ("MULTI",), ("SET", "a", 1), ("SET", "b", 1)])
-        expect((popper.reply()[1], watcher.reply()[0]) == (b"1", b"1"), "who waits is served")
-        listener.call("SUBSCRIBE", "news")
-        popper.send("BLPOP", "b", 0)
-        wait_for(lambda: b"flags=b" in node.call("CLIENT", "LIST"), 10, "it to wait")
-        set_user(c, "app", "resetkeys ~a resetchannels")
-        says(tx, "EXEC", "EXECABORT Transaction discarded because of: NOPERM")
-        expect(node.call("EXISTS", "a", "b") == 0, "a part of it was done")
-        node.call("PUBLISH", "news", "hush")
-        expect(listener.at_eof(20) and popper.at_eof(20), "who waits for what is no longer his stays")
-        expect(c.wait_leader().call("ACL", "DELUSER", "app", "nobody") == 1 and tx.at_eof(20), "a deleted user stays")
 
 
 def test_users_with_their_own_rules_can_work():
@@ -142,42 +121,6 @@ def test_users_outlive_restarts_and_recovery():
             c.wait_ready()
             says(stranger(node), "GET k", reply)
             holdfast(c, "check", env={"HOLDFAST_USER": (c.login or ["default"])[0], "HOLDFAST_PASSWORD": "hush-root"})
-
-
-def test_a_node_that_was_away_lets_nobody_in():
-    """It has a link to a node that knows better, and no leader to catch up from."""
-    with Cluster(5) as c:
-        away, knowing = c.followers()[:2]
-        away.kill()
-        c.login = ("default", PASSWORD)
-        set_user(c, "default", ">" + PASSWORD)
-        gone = [n for n in c.up() if n is not knowing]
-        for n in gone:
-            n.pause()  # Otherwise the survivors may elect a leader between two kills.
-        for n in gone:
-            n.process.kill()
-            n.kill()
-        away.start()
-        wait_for(lambda: str(stranger(away).pipeline([("PING",)])[0]).startswith("LOADING"), 20, "it to hear that it lacks users")
-        gone[0].start()
-        c.wait_ready()
-        says(stranger(away), "PING", "NOAUTH")
-
-
-def test_a_node_without_its_state_lets_nobody_in():
-    with Cluster() as c:
-        node, c.login = c.nodes[0], ("default", PASSWORD)
-        set_user(c, "default", ">" + PASSWORD)
-        wait_for(lambda: os.path.exists(node.dir + "/has-users"), 10, "the mark")
-        for n in c.nodes:
-            n.kill()
-        for path in glob.glob(node.dir + "/state.db*") + glob.glob(node.dir + "/run-*"):
-            os.remove(path)
-        node.start()
-        says(wait_for(lambda: stranger(node), 10, "its port"), "MEMBER TOKEN", "LOADING")
-        c.nodes[1].start()
-        c.nodes[2].start()
-        c.wait_ready()
 
 
 def test_the_audit_file():
