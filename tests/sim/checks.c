@@ -266,11 +266,13 @@ void __real_family_run(struct family *f, const struct command *c);
 void __wrap_family_run(struct family *f, const struct command *c);
 
 static uint64_t last_work; /* Of a batch, up to the end of the last command that ran. */
+static bool has_published; /* In that batch. Each whole node counts the subscribers that it knows of. */
 
 void __wrap_family_run(struct family *f, const struct command *c)
 {
     __real_family_run(f, c);
     last_work = f->work.done;
+    has_published |= profile.whole && (c->op == OP_PUBLISH || c->op == OP_SPUBLISH);
 }
 
 static int node_of(const struct store *s)
@@ -325,6 +327,7 @@ int __wrap_store_apply(struct store *s, uint64_t index, uint64_t term, const uin
     check_leases(index, term);
     uint64_t lookups = s->script_cache.lookups;
     last_work = 0;
+    has_published = false;
     int i = node_of(s), rc = __real_store_apply(s, index, term, batch, len, ret_outcomes, ret);
     const struct listeners *l = &nodes[i].cluster->listeners;
     if (rc != 0 || index >= CHECKS_INDEX_MAX || nodes[i].may_heal)
@@ -333,8 +336,9 @@ int __wrap_store_apply(struct store *s, uint64_t index, uint64_t term, const uin
         fail("n%d runs a script while it applies entry %llu", i + 1, (unsigned long long)index);
     if (store_script_mismatches(s) != 0)
         fail("n%d finds that the effects in entry %llu do not fit its state", i + 1, (unsigned long long)index);
-    compare(&all.answers[index], XXH3_64bits_withSeed(ret_outcomes->base, ret_outcomes->len, *ret) | 1, i, "answers",
-            index);
+    if (!has_published)
+        compare(&all.answers[index], XXH3_64bits_withSeed(ret_outcomes->base, ret_outcomes->len, *ret) | 1, i,
+                "answers", index);
     if (store_level(s) >= LEVEL_THIRD) /* Work decides where a batch is cut, so any difference may change a result. */
         compare(&all.work[index], last_work + 1, i, "counts the work of", index);
     if (history_on(&l->history))
