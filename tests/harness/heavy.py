@@ -3,7 +3,7 @@
 
 One client sends each command twice in a pipeline to the leader, while bystanders write and read at every node. The term
 must not change, and every bystander request must succeed within its deadline. With commands as arguments, only their
-cases run. The run takes a few minutes; test_heavy.py runs the same cases at a small size.
+cases run. The run takes a few minutes; test_heavy.py runs the same cases at small sizes.
 
 With --flood, two clients at every node do the same. Each node then needs a core of its own to meet the deadline. With
 fewer, HOLDFAST_PATIENCE stretches the deadline, but not the election timeout."""

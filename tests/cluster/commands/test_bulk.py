@@ -21,7 +21,7 @@ def load(node, n, command):
     return time.monotonic() - began
 
 
-def test_sets_past_the_cache():
+def test_sets_past_the_cache_slow():
     """Each looks for its key on the disk before it is applied. Through a follower: forwarded requests have the longer way."""
     with Cluster(cache_bytes="4m", request_timeout_ms=DEADLINE_MS) as c, busy(c.dir, LOOPS, SYNCERS):
         return "%.1f s" % load(c.followers()[0], SETS, lambda i: ("SET", "bulk:%d" % i, "x" * 128))

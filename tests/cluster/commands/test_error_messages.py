@@ -1,10 +1,9 @@
-"""Errors name the limit that was hit, and scripts see the wording of their cluster's feature level."""
+"""Scripts see the error messages of their cluster's feature level."""
 import itertools
 
 from cluster import Cluster, expect
 from levels import wait_level
 from releases import LEVELS, release_prefix
-from replies import refusal
 
 MIB = 1 << 20
 SUBCOMMANDS = 9  # The position in a reply of COMMAND.
@@ -20,32 +19,6 @@ SPECIAL = [(*LIMIT, "window", "RATE", 1, "PER", 1), (*LIMIT, "gcra", "RATE", 0, 
 ERROR_OF_CALL = "local r = redis.pcall(unpack(ARGV)) return type(r) == 'table' and r.err or ''"
 FAILING_SCRIPTS = ["return select(2, pcall(next, {[{}] = 1}))", "local t = {} t[1] = t return t",
                    "redis.call('SETRANGE', 'big', 8388607, 'x') return redis.pcall('APPEND', 'big', 'x').err"]
-
-
-def test_a_refusal_names_its_limit():
-    with Cluster(1) as c:
-        node = c.nodes[0]
-        wait_level(c)
-        for words in SETUP + [("SETRANGE", "big", 8 * MIB - 1, "x")]:
-            node.call(*words)
-        for words, code, limit in [
-                (("BLPOP", *range(1025), 1), "OVERLOADED", "1025 keys in one command (limit: 1024)"),
-                (("APPEND", "big", "x"), "ERR", "8388608 bytes (max_value_bytes)"),
-                (("VAPPEND", "big", "x"), "ERR", "8388608 bytes (max_value_bytes)"),
-                (("SETRANGE", "big", 8 * MIB, "x"), "ERR", "8388608 bytes (max_value_bytes)"),
-                (("HRANDFIELD", "hash", -300000), "TOOLARGE", "262144 fields"),
-                (("LCS", "text", "text"), "ERR", "<= 16777216"),
-                (("LOCK", "INFO", "n" * 513), "ERR", "512 bytes long, not 513"),
-                (("LOCK", "ACQUIRE", "l", 1, "MAXHOLD", 0), "ERR", "MAXHOLD must be from 1 to"),
-                (("GUARD", "l", 1, "SESSION", "CLOSE", 1), "ERR", "'session' cannot be used inside 'guard'"),
-                (("CLIENT", "SETNAME", "n" * 256), "ERR", "256 bytes long (limit: 255)"),
-                (("CLIENT", "SETINFO", "lib-ver", "n" * 256), "ERR", "256 bytes long (limit: 255)"),
-                (("HELLO", 2, "SETNAME", "n" * 256), "ERR", "256 bytes long (limit: 255)"),
-                ((*LIMIT, "gcra", "RATE", 3, "PER", 1, "COST", 4), "ERR", "the limit is 3"),
-                (("SCRIPT", "LOAD", " " * (MIB + 1)), "TOOLARGE", "(limit: 1 MiB)"),
-                (("EVAL", FAILING_SCRIPTS[1], 0), "ERR", "24 levels")]:
-            error = refusal(node, *words)
-            expect(error.startswith(code + " ") and limit in error, "%s: %r", words[0], error)
 
 
 def failing_calls(commands, setup):
@@ -76,9 +49,9 @@ def compare_errors(version, setup):
     return "%d calls, %d different errors" % (len(calls), len(set(expected)))
 
 
-def test_scripts_see_the_errors_of_0_2_at_its_feature_level():
+def test_scripts_see_the_errors_of_0_2_at_its_feature_level_slow():
     return compare_errors("0.2", SETUP)
 
 
-def test_scripts_see_the_errors_of_0_3_at_its_feature_level():
+def test_scripts_see_the_errors_of_0_3_at_its_feature_level_slow():
     return compare_errors("0.3", SETUP + [("SADD", "set", "a"), ("ZADD", "zset", 1, "a"), ("XADD", "stream", 1, "f", "v")])

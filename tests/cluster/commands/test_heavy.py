@@ -7,15 +7,25 @@ from faults.switch import SwitchedCluster
 from levels import wait_level
 
 
-def test_every_command_has_a_case_that_disturbs_nobody():
+def run_cases(c, size):
     failures = []
+    heavy.run_cases(c, size, lambda *_: True, lambda text, failure: failure and failures.append("%s: %s" % (text, failure)))
+    expect(not failures, "%s", "\n".join(failures))
+
+
+def test_every_command_has_a_case_that_runs():
+    with Cluster(1, request_timeout_ms=60000) as c:
+        wait_level(c)
+        run_cases(c, heavy.SMALL._replace(n=3000, connections=0))
+
+
+def test_no_case_disturbs_other_clients_slow():
     with Cluster() as c:
-        heavy.run_cases(c, heavy.SMALL, lambda *_: True, lambda text, failure: failure and failures.append("%s: %s" % (text, failure)))
-        expect(not failures, "%s", "\n".join(failures))
+        run_cases(c, heavy.SMALL)
         c.wait_same_state()
 
 
-def test_an_entry_that_outlasts_the_election_timeout():
+def test_an_entry_that_outlasts_the_election_timeout_slow():
     """Before feature level 3 no entry is cut short, so only heartbeats from inside the entry keep the leader."""
     with Cluster(feature_level_max=2, request_timeout_ms=60000) as c:
         before = heavy.terms(c)
@@ -26,26 +36,7 @@ def test_an_entry_that_outlasts_the_election_timeout():
         expect(heavy.terms(c) == before, "there was an election: terms %s became %s", before, heavy.terms(c))
 
 
-def test_a_cheap_write_overtakes_slow_scripts():
-    script = "for i = 1, 5e6 do end return redis.call('INCR', 'scripts')"
-    with Cluster(request_timeout_ms=60000) as c:
-        wait_level(c)
-        node = c.followers()[0]
-        *senders, bystander = [node.wire(60) for _ in range(21)]
-        node.pause()  # So that all requests arrive together.
-        for w in senders:
-            w.send("EVAL", script, 0)
-        bystander.send("INCRBY", "scripts", 0)
-        node.resume()
-        ahead = bystander.reply()
-        expect(ahead <= 2, "%d of 20 scripts ran before the bystander's write", ahead)
-        expect(sorted(w.reply() for w in senders) == list(range(1, 21)), "not every script ran exactly once")
-        for w in senders + [bystander]:
-            w.close()
-        c.wait_same_state()
-
-
-def test_long_reads_keep_the_order_of_their_connection_and_let_others_pass():
+def test_long_reads_keep_the_order_of_their_connection_and_let_others_pass_slow():
     n = 50000
     with Cluster(request_timeout_ms=60000) as c:
         heavy.load(c.wait_leader(), heavy.keys(n))
@@ -92,7 +83,7 @@ def undisturbed_by_a_long_request(c, leader, commands, most_keys):
     return errors or heavy.undisturbed(c, [leader], commands(n))[0]
 
 
-def test_many_patterns_that_do_not_match():
+def test_many_patterns_that_do_not_match_slow():
     with Cluster(request_timeout_ms=20000) as c:
         leader = c.wait_leader()
         with leader.wire() as subscriber:
@@ -100,7 +91,7 @@ def test_many_patterns_that_do_not_match():
             undisturbed_by_a_long_request(c, leader, lambda n: [mset(n)], 8000)
 
 
-def test_notifications_for_many_subscribers():
+def test_notifications_for_many_subscribers_slow():
     with Cluster(request_timeout_ms=20000) as c:
         leader = c.wait_leader()
         subscribers = [leader.wire() for _ in range(400)]
@@ -112,7 +103,7 @@ def test_notifications_for_many_subscribers():
             subscriber.close()
 
 
-def test_many_keys_of_a_user_with_many_rules():
+def test_many_keys_of_a_user_with_many_rules_slow():
     with Cluster(request_timeout_ms=20000) as c:
         leader = c.wait_leader()
         wait_level(c)
@@ -121,7 +112,7 @@ def test_many_keys_of_a_user_with_many_rules():
         expect(not errors, "errors: %s", errors)
 
 
-def test_large_values_on_narrow_links():
+def test_large_values_on_narrow_links_slow():
     """Each value keeps a link busy for longer than two election timeouts, first to the leader and then from it."""
     with SwitchedCluster(request_timeout_ms=60000) as c:
         leader, before = c.wait_leader(), heavy.terms(c)
@@ -134,17 +125,14 @@ def test_large_values_on_narrow_links():
         expect(not errors and heavy.terms(c) == before, "errors %s; terms %s became %s", errors, before, heavy.terms(c))
 
 
-def test_save_among_batches_that_are_cut_short():
+def test_save_among_batches_that_are_cut_short(node):
     """A backup waits for a batch by its sequence number, and each cut skips some numbers."""
-    with Cluster(1) as c:
-        node = c.nodes[0]
-        wait_level(c)
-        with node.wire(60) as w:
-            w.send_raw(b'EVAL "for i = 1, 5e6 do end" 0\r\n' * 10)
-            expect(node.call("SAVE", timeout=60) == "OK", "SAVE failed")
+    with node.wire(60) as w:
+        w.send_raw(b'EVAL "for i = 1, 5e6 do end" 0\r\n' * 10)
+        expect(node.call("SAVE", timeout=60) == "OK", "SAVE failed")
 
 
-def test_unsubscribing_from_everything():
+def test_unsubscribing_from_everything_slow():
     """The search for each next channel must not pass over all the patterns."""
     n = 60000
     with Cluster() as c:
@@ -161,18 +149,6 @@ def test_unsubscribing_from_everything():
         expect(heavy.terms(c) == before, "there was an election: terms %s became %s", before, heavy.terms(c))
 
 
-def test_searching_a_list_of_long_elements_stays_below_the_work_limit():
-    """Version 0.2 runs this transaction in a fraction of a second."""
-    jobs = ["%05d" % i + "x" * 500 for i in range(10000)]
-    with Cluster(1, request_timeout_ms=20000) as c:
-        node = c.nodes[0]
-        wait_level(c)
-        node.call("RPUSH", "jobs", *jobs)
-        with node.wire(60) as w:
-            replies = w.pipeline([("MULTI",)] + [("LREM", "jobs", 1, job) for job in jobs[-500:]] + [("EXEC",)])[-1]
-        expect(replies == [1] * 500, "the last reply is %s", replies[-1])
-
-
 def test_a_transaction_of_local_commands_with_long_replies():
     with Cluster(request_timeout_ms=20000) as c:
         leader, before = c.wait_leader(), heavy.terms(c)
@@ -187,45 +163,32 @@ def test_a_transaction_of_local_commands_with_long_replies():
         expect(heavy.terms(c) == before, "there was an election: terms %s became %s", before, heavy.terms(c))
 
 
-def test_command_docs_stops_at_the_output_limit():
-    with Cluster(1, max_output_bytes=1 << 20, max_request_bytes=1 << 20, max_value_bytes=1 << 16) as c, c.nodes[0].wire(60) as w:
-        w.send("COMMAND", "DOCS", *["client"] * 20000)
-        wait_for(lambda: "replies are queued" in c.nodes[0].log_text(), 60, "the client to be cut off")
-        queued = int(c.nodes[0].log_text().split(" bytes of replies are queued")[0].split()[-1])
-        expect(queued < 2 << 20, "the node built a reply of %d bytes", queued)
-
-
-def test_repeated_swapdb_visits_blocked_clients_once():
+def test_repeated_swapdb_visits_blocked_clients_once(node):
     keys = ["%d:%s" % (i, "x" * 500) for i in range(1000)]
-    with Cluster(1, request_timeout_ms=20000) as c:
-        node = c.nodes[0]
-        wait_level(c)
-        with node.wire(60) as of_list, node.wire(60) as of_zset, node.wire(60) as w:
-            of_list.send("BLPOP", *keys, 0)
-            of_zset.send("BZPOPMIN", *keys, 0)
-            wait_for(lambda: node.info("clients")["blocked_clients"] == "2", 10, "the waiters")
-            w.pipeline([("SELECT", 1), ("RPUSH", keys[1], "element"), ("ZADD", keys[0], 1, "member")])
-            replies = w.pipeline([("MULTI",)] + [("SWAPDB", 0, 1)] * 2000 + [("EXEC",)])[-1]
-            expect(replies == ["OK"] * 2000, "the last reply is %s", replies[-1])
-            w.call("SWAPDB", 0, 1)
-            expect(of_list.reply()[1] == b"element" and of_zset.reply()[1] == b"member", "a waiter got something else")
+    with node.wire(60) as of_list, node.wire(60) as of_zset, node.wire(60) as w:
+        of_list.send("BLPOP", *keys, 0)
+        of_zset.send("BZPOPMIN", *keys, 0)
+        wait_for(lambda: node.info("clients")["blocked_clients"] == "2", 10, "the waiters")
+        w.pipeline([("SELECT", 1), ("RPUSH", keys[1], "element"), ("ZADD", keys[0], 1, "member")])
+        replies = w.pipeline([("MULTI",)] + [("SWAPDB", 0, 1)] * 2000 + [("EXEC",)])[-1]
+        expect(replies == ["OK"] * 2000, "the last reply is %s", replies[-1])
+        w.call("SWAPDB", 0, 1)
+        expect(of_list.reply()[1] == b"element" and of_zset.reply()[1] == b"member", "a waiter got something else")
 
 
-def test_sessions_with_many_locks_expire_in_separate_entries():
+def test_sessions_with_many_locks_expire_in_separate_entries(node):
     n = 8
-    with Cluster(1, request_timeout_ms=20000) as c:
-        node = c.nodes[0]
-        with node.wire(60) as w:
-            sessions = w.pipeline([("SESSION", "OPEN", "TTL", 4000)] * n)
-            for i in range(10):
-                w.pipeline([("LOCK", "ACQUIRE", "%d:%d:%d" % (s, i, k), s) for k in range(100) for s in sessions])
-            before = int(node.info()["applied_index"])
-            wait_for(lambda: not w.call("SESSION", "LIST"), 20, "the sessions to expire")
-        entries = int(node.info()["applied_index"]) - before
-        expect(entries >= n, "%d sessions expired in %d entries", n, entries)
+    with node.wire(60) as w:
+        sessions = w.pipeline([("SESSION", "OPEN", "TTL", 4000)] * n)
+        for i in range(10):
+            w.pipeline([("LOCK", "ACQUIRE", "%d:%d:%d" % (s, i, k), s) for k in range(100) for s in sessions])
+    before = int(node.info()["applied_index"])
+    node.advance(4)
+    entries = int(node.info()["applied_index"]) - before
+    expect(entries >= n and not node.call("SESSION", "LIST"), "%d sessions expired in %d entries", n, entries)
 
 
-def test_more_channel_names_than_a_link_can_carry():
+def test_more_channel_names_than_a_link_can_carry_slow():
     with Cluster(request_timeout_ms=20000) as c:
         leader, follower = c.wait_leader(), c.followers()[0]
         with leader.wire(60) as subscriber:

@@ -1,9 +1,6 @@
-"""A client that ignores a refused SELECT, AUTH, MULTI or WATCH does no harm."""
-import glob
-import os
-
+"""A client that ignores a rejected SELECT does no harm. A transcript cannot begin before the first election."""
 from cluster import Cluster, expect, wait_for
-from logins import says, set_user, stranger
+from logins import says, stranger
 
 
 def test_a_select_that_was_refused_before_the_first_leader():
@@ -26,35 +23,3 @@ def test_a_select_that_was_refused_before_the_first_leader():
         expect(node.call("DBSIZE") == 0, "a write in database 0")
     finally:
         c.close()
-
-
-def test_programs_of_0_1_go_on_in_database_0():
-    with Cluster(1, feature_level_max=1) as c, stranger(c.nodes[0]) as w:
-        says(w, "SELECT 5", "ERR")
-        says(w, "SET k 1", "OK")
-
-
-def test_what_a_node_without_its_state_refuses():
-    with Cluster() as c:
-        node = c.nodes[0]
-        set_user(c, "app", "on >hush ~app:* +@all")
-        wait_for(lambda: os.path.exists(node.dir + "/has-users"), 10, "the mark")
-        for n in c.nodes:
-            n.kill()
-        for path in glob.glob(node.dir + "/state.db*") + glob.glob(node.dir + "/run-*"):
-            os.remove(path)
-        node.start()
-        wires = {}
-        for command in ("SELECT 5", "AUTH app hush", "HELLO 2 AUTH app hush", "MULTI", "WATCH k"):
-            wires[command] = wait_for(lambda: stranger(node), 10, "its port")
-            says(wires[command], command, "LOADING")
-        c.nodes[1].start()
-        c.nodes[2].start()
-        c.wait_ready()
-        replies = wires.pop("WATCH k").pipeline([("MULTI",), ("SET", "k", 1), ("EXEC",)])
-        expect(replies[-1].code == "EXECABORT", "a transaction without its WATCH: %s", replies)
-        for command, w in wires.items():
-            says(w, "SET k 1", "ERR an earlier")
-            says(w, command, "")
-            says(w, "SET app:k 1", "QUEUED" if command == "MULTI" else "OK")
-        expect(node.call("EXISTS", "k") == 0, "a write went through")

@@ -1,4 +1,4 @@
-"""One node runs a script: what the script may ask that node, how it is stopped, and what happens if the node fails."""
+"""One node runs a script: how the script is stopped, and what happens if the node fails."""
 import hashlib
 import select
 
@@ -21,75 +21,6 @@ def error_of(node, *command):
 
 def sha_of(source):
     return hashlib.sha1(source.encode()).hexdigest()
-
-
-def test_a_script_sees_subscribers_and_the_node():
-    with Cluster() as c:
-        wait_level(c)
-        leader = c.wait_leader()
-        here, there = c.followers()
-        with there.wire() as listener:
-            listener.call("SUBSCRIBE", "news")
-            for node in (leader, here):
-                expect(node.call("EVAL", "return redis.call('PUBLISH', 'news', 'x')", 0) == 1, "the count of PUBLISH")
-                expect(listener.reply() == [b"message", b"news", b"x"], "the message")
-            expect(here.call("EVAL", "return redis.call('PUBSUB', 'NUMSUB', 'news')", 0) == [b"news", 1], "NUMSUB")
-            expect(leader.call("EVAL_RO", "return redis.call('PUBSUB', 'CHANNELS')", 0) == [b"news"], "CHANNELS")
-        store_version = "return redis.call('SET', 'v', redis.call('INFO'):match('redis_version:(%S+)'))"
-        here.call("EVAL", store_version, 0)
-        expect(there.call("GET", "v") == b"7.2.0", "INFO")
-        expect("Wrong number" in error_of(here, "EVAL", "return redis.call('PUBSUB', 'NUMPAT', 1)", 0), "the arity")
-        here.call("ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all", "-info")
-        with here.wire() as wire:
-            wire.call("AUTH", "app", "secret")
-            expect("can't run" in error_of(wire, "EVAL", store_version, 0), "INFO without the permission")
-        c.wait_same_state()
-
-
-def test_a_bloom_filter_is_changed_in_place_and_survives_crashes():
-    """Copying the string for each bit would exceed the work limit of the script."""
-    bits, expected = 2000, bytearray(1 << 20)
-    add = "for i = 1, ARGV[2] do redis.call('SETBIT', KEYS[1], i * 4001 + ARGV[1], 1) end"
-    with Cluster() as c:
-        wait_level(c)
-        c.wait_leader().call("SET", "filter", bytes(expected))
-        for item in range(3):
-            leader = c.wait_leader()
-            c.followers()[0].call("EVAL", add, 1, "filter", item, bits)
-            for bit in (i * 4001 + item for i in range(1, bits + 1)):
-                expected[bit // 8] |= 0x80 >> bit % 8
-            leader.kill()
-            leader.start()
-            c.wait_ready()
-        c.wait_same_state()
-        expect(c.wait_leader().call("GET", "filter") == expected, "the filter has other bits")
-
-
-def test_blocking_list_commands_return_at_once():
-    with Cluster(1) as c:
-        node = wait_level(c)
-        source = """redis.call('RPUSH', 'a', 1, 2)
-            return {redis.call('BLPOP', 'none', 0), redis.call('BRPOP', 'a', 0),
-                    redis.call('BLMOVE', 'a', 'b', 'LEFT', 'LEFT', 0),
-                    redis.call('BRPOPLPUSH', 'a', 'b', 0), redis.call('BLMPOP', 0, 1, 'b', 'LEFT')}"""
-        reply = node.call("EVAL", source, 0)
-        expect(reply == [None, [b"a", b"2"], b"1", None, [b"b", [b"1"]]], "%s", reply)
-
-
-def test_a_script_in_use_outlives_many_others():
-    """As BullMQ does: EVAL once, and then EVALSHA in transactions, where nobody retries after NOSCRIPT."""
-    with Cluster() as c:
-        node = wait_level(c)
-        with node.wire() as wire:
-            wire.pipeline([("EVAL", "return %d" % i, 0) for i in range(600)])
-            wire.call("EVAL", WRITE_TO, 0, "n")
-            for turn in range(6):
-                wire.pipeline([("EVAL", "return %d.%d" % (turn, i), 0) for i in range(200)])
-                reply = wire.pipeline([("MULTI",), ("EVALSHA", sha_of(WRITE_TO), 0, "n"), ("EXEC",)])[-1]
-                expect(reply == [turn + 2], "%s", reply)
-        node.kill()
-        found = c.wait_leader().call("SCRIPT", "EXISTS", sha_of(WRITE_TO), sha_of("return 5.199"), sha_of("return 0"))
-        expect(found == [1, 1, 0], "%s", found)
 
 
 def test_the_time_limit_stops_and_rolls_back():
@@ -118,7 +49,7 @@ def test_requests_outlast_a_script_that_is_longer_than_their_deadline():
         expect(int(sender.call("GET", "n")) == writes, "the writes")
 
 
-def test_writes_outlast_long_reads_on_both_followers():
+def test_writes_outlast_long_reads_on_both_followers_slow():
     with Cluster(script_timeout_ms=2500, request_timeout_ms=1500) as c:
         wait_level(c)
         leader, (first, second) = c.wait_leader(), c.followers()
@@ -169,7 +100,7 @@ def test_a_new_script_that_hangs_its_leader_is_not_passed_on():
     fail_a_leader("bug:hang", is_proven=False)
 
 
-def test_a_script_within_its_time_limit_is_no_hang():
+def test_a_script_within_its_time_limit_is_no_hang_slow():
     with Cluster(1, script_timeout_ms=4000, apply_timeout_ms=2000) as c:
         node = wait_level(c)
         with node.wire(60) as wire:

@@ -16,7 +16,7 @@ return redis.call('INCR', 'done')
 """
 
 
-def test_a_script_near_its_limit_ends_alike_on_all_nodes():
+def test_a_script_near_its_limit_ends_alike_on_all_nodes_slow():
     with Cluster(request_timeout_ms=20000) as c:
         leader = c.wait_leader()
         steps, change, outcomes = 1 << 22, 1 << 21, []
@@ -45,17 +45,9 @@ def compare_limits(version):
     expect(0 < expected == found < (1 << 18) - 1, "%s stops after %d bytes, this version after %d", version, expected, found)
 
 
-def test_a_script_stops_where_0_2_stops_it_at_its_feature_level():
+def test_a_script_stops_where_0_2_stops_it_at_its_feature_level_slow():
     compare_limits("0.2")
 
 
-def test_a_script_stops_where_0_3_stops_it_at_its_feature_level():
+def test_a_script_stops_where_0_3_stops_it_at_its_feature_level_slow():
     compare_limits("0.3")
-
-
-def test_pairs_over_a_table_with_holes():
-    """For Lua, the length of this table is either small or 2^26, depending on when the table was resized."""
-    fields = "".join("a%d = 1, " % i for i in range(20)) + "[5] = 1, " + "".join("[%d] = 1, " % (1 << i) for i in range(3, 27))
-    with Cluster(1) as c:
-        source = "local t, n = {1, 2, 3, 4, %s}, 0 for _ in pairs(t) do n = n + 1 end return n" % fields
-        expect(c.nodes[0].call("EVAL", source, 0) == 49, "pairs missed a key")

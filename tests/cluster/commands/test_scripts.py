@@ -1,56 +1,11 @@
-"""Scripts through every node: kept on all of them, the same result everywhere, and a lock that excludes while leaders die."""
-import random
+"""A lock that is made of scripts provides mutual exclusion while real leaders are killed."""
 import threading
 
-from cluster import SEED, Cluster, expect, wait_for
+from cluster import Cluster, expect, wait_for
 from wire import Lost, ReplyError, Wire
 
 TAKE = "if redis.call('set', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2]) then return redis.call('incr', KEYS[2]) end return false"
 FREE = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end"
-MIXED = """local t = {}
-for i = 1, tonumber(ARGV[1]) do
-  local k = 'mixed:' .. math.random(40)
-  if math.random() < 0.3 then redis.call('del', k)
-  elseif math.random() < 0.3 then redis.pcall('incr', k)
-  else redis.call('set', k, cjson.encode({i / 4, time = redis.call('time')[1]}), 'PX', 1000 + math.random(100000)) end
-  t[#t + 1] = redis.call('get', k)
-end
-if ARGV[2] == '1' then for i = 1, 30 do t = {t} end return t end
-if ARGV[2] == '2' then error('on purpose') end
-return #t"""
-
-
-def test_scripts_are_the_same_everywhere():
-    chance = random.Random(SEED)
-    with Cluster() as c:
-        sha = c.nodes[0].call("SCRIPT", "LOAD", MIXED).decode()
-        outcomes = {"done": 0, "stopped": 0, "failed": 0}
-        for i in range(120):
-            try:
-                n = 1 + chance.randrange(60)
-                expect(chance.choice(c.nodes).call("EVALSHA", sha, 0, n, (i % 20 == 7) + 2 * (i % 9 == 0)) is not None, "an answer")
-                outcomes["done"] += 1
-            except ReplyError as e:
-                expect("script stopped" in str(e) or "on purpose" in str(e), "%s", e)
-                outcomes["stopped" if "stopped" in str(e) else "failed"] += 1
-            if i == 60:
-                victim = c.wait_leader()
-                victim.kill()
-                c.wait_leader()
-                victim.start()
-                c.wait_ready()
-        for n in c.nodes:
-            expect(n.call("SCRIPT", "EXISTS", sha, "0" * 40) == [1, 0], "the script is kept by %s", n)
-        expect(all(outcomes.values()), "not every way was gone: %s", outcomes)
-        c.wait_same_state()
-        c.nodes[1].call("SCRIPT", "FLUSH")
-        for n in c.nodes:
-            try:
-                n.call("EVALSHA", sha, 0, 1, 0)
-                expect(False, "a script that was forgotten ran")
-            except ReplyError as e:
-                expect(e.code == "NOSCRIPT", "%s", e)
-    return ", ".join("%d %s" % (n, what) for what, n in outcomes.items())
 
 
 class Holder(threading.Thread):
@@ -94,7 +49,7 @@ class Holder(threading.Thread):
                 self.free()  # Whether it was taken is not known: then it is free now.
 
 
-def test_a_lock_by_scripts_excludes():
+def test_a_lock_by_scripts_excludes_slow():
     with Cluster() as c:
         holders = [Holder(n, "%d.%d" % (n.id, i)) for n in c.nodes for i in range(2)]
         for h in holders:

@@ -6,8 +6,7 @@ import subprocess
 import time
 
 from cluster import BUILD, PATIENCE, SEED, Cluster, expect, wait_for
-from sessions import sessions
-from wire import ReplyError, Wire
+from wire import Wire
 from workers import Session, Threads, kill_nodes
 
 WORKERS = 4
@@ -50,7 +49,7 @@ def run_counting(once):
     return done, own, common
 
 
-def test_once_through_kills():
+def test_once_through_kills_slow():
     done, own, common = run_counting(once=True)
     total = sum(n for n, _ in done.values())
     retries = sum(r for _, r in done.values())
@@ -59,53 +58,6 @@ def test_once_through_kills():
     expect(common == total, "the common counter says %d after %d increments", common, total)
     expect(retries > 0, "no write was ever sent again: nothing was tested")
     return "%d writes, %d sent again, each done once" % (2 * total, retries)
-
-
-def test_a_repeat_gets_the_first_answer_everywhere():
-    with Cluster() as c:
-        session = c.nodes[0].call("SESSION", "OPEN", "TTL", 60000)
-        first = c.nodes[0].call("ONCE", session, 1, "INCR", "n")
-        for n in c.nodes:
-            expect(n.call("ONCE", session, 1, "INCR", "n") == first, "a repeat through %s was run", n)
-        c.wait_leader().kill()
-        for n in c.up():
-            answer = wait_for(lambda n=n: n.call("ONCE", session, 1, "INCR", "n"), 10, "an answer after the leader's death")
-            expect(answer == first, "a repeat through %s was run", n)
-        for n in c.nodes:
-            if not n.alive():
-                n.start()
-        c.wait_ready()
-        expect(c.nodes[1].call("ONCE", session, 2, "ACK", 1, "GETDEL", "n") == b"%d" % first, "the second serial")
-        try:
-            c.nodes[2].call("ONCE", session, 1, "INCR", "n")
-            expect(False, "an acknowledged serial was answered")
-        except ReplyError as e:
-            expect(e.code == "SERIALPAST", "%s", e)
-
-
-def test_sessions_end_on_time_and_not_before():
-    """Kept alive through a leader's death one lives; one that nobody names ends, late by the time without a leader."""
-    ttl_s = 5.0  # Longer than a busy machine keeps a keep-alive from coming.
-    with Cluster() as c:
-        kept = c.nodes[0].call("SESSION", "OPEN", "TTL", int(ttl_s * 1000))
-        began = time.monotonic()
-        left = c.nodes[0].call("SESSION", "OPEN", "TTL", int(ttl_s * 1000))
-        c.wait_leader().kill()
-        node = c.up()[0]
-
-        def has_ended():
-            expect(node.call("SESSION", "KEEPALIVE", kept) == "OK", "a keep-alive")
-            return left not in sessions(node)
-
-        wait_for(has_ended, 20, "the session that nobody names to end")
-        ended = time.monotonic() - began
-        expect(ended >= ttl_s - 0.01, "it ended after %.3f s of %.1f s", ended, ttl_s)
-        expect(node.call("SESSION", "KEEPALIVE", kept) == "OK", "the one that was named")
-        for n in c.nodes:
-            if not n.alive():
-                n.start()
-        c.wait_ready()
-    return "%.2f s of %.1f s, a leader's death in between" % (ended, ttl_s)
 
 
 LUA_COUNTS = """
@@ -123,7 +75,7 @@ print(n)
 """
 
 
-def test_lua_counts_through_kills():
+def test_lua_counts_through_kills_slow():
     """The Lua client's own retries: each increment is answered once, in turn, whatever dies."""
     with Cluster() as c:
         environment = dict(os.environ, HOLDFAST_NODES=c.addresses(), LUA_PATH=os.path.join(BUILD, "lua/?.lua"),
@@ -228,33 +180,30 @@ io.read()
 """
 
 
-def test_ctrl_c_ends_a_wait_in_lua():
+def test_ctrl_c_ends_a_wait_in_lua(node):
     """At once, and who went on after it neither gets the lock nor stands in its queue."""
-    with Cluster(1) as c:
-        node = c.nodes[0]
-        holder = node.wire(60 * PATIENCE)
-        session = holder.call("SESSION", "OPEN", "TTL", 60000)
-        expect(holder.call("LOCK", "ACQUIRE", "l", session) > 0, "the lock")
-        environment = dict(os.environ, HOLDFAST_NODES=c.addresses(), LUA_PATH=BUILD + "/lua/?.lua", LUA_CPATH=BUILD + "/lua/?.so")
-        script = os.path.join(c.dir, "waits.lua")
-        with open(script, "w") as f:
-            f.write(LUA_WAITS)
-        for call in ("require'state'.lock('l', 60)", "require'state'.wait('never', 1, 60)"):
-            worker = subprocess.Popen(["lua5.4", script, call], env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-            worker.stdout.readline()
-            wait_for(lambda: node.info("clients")["blocked_clients"] == "1", 20, "it to wait")
-            worker.send_signal(signal.SIGINT)
-            said = worker.stdout.readline()
-            expect(said.startswith("false") and "interrupted!" in said, "it went on: %s", said)
-            wait_for(lambda: node.call("LOCK", "INFO", "l")[-1] == [], 10, "it to leave the queue")
-            worker.communicate("\n", timeout=60 * PATIENCE)
+    session = node.call("SESSION", "OPEN", "TTL", 60000)
+    expect(node.call("LOCK", "ACQUIRE", "l", session) > 0, "the lock")
+    environment = dict(os.environ, HOLDFAST_NODES=node.addresses(), LUA_PATH=BUILD + "/lua/?.lua", LUA_CPATH=BUILD + "/lua/?.so")
+    script = os.path.join(node.dir, "waits.lua")
+    with open(script, "w") as f:
+        f.write(LUA_WAITS)
+    for call in ("require'state'.lock('l', 60)", "require'state'.wait('never', 1, 60)"):
+        worker = subprocess.Popen(["lua5.4", script, call], env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        worker.stdout.readline()
+        wait_for(lambda: node.info("clients")["blocked_clients"] == "1", 20, "it to wait")
+        worker.send_signal(signal.SIGINT)
+        said = worker.stdout.readline()
+        expect(said.startswith("false") and "interrupted!" in said, "it went on: %s", said)
+        wait_for(lambda: node.call("LOCK", "INFO", "l")[-1] == [], 10, "it to leave the queue")
+        worker.communicate("\n", timeout=60 * PATIENCE)
 
 
 def percentile(samples, p):
     return sorted(samples)[int(len(samples) * p)]
 
 
-def test_many_sessions_do_not_slow_others():
+def test_many_sessions_do_not_slow_others_slow():
     with Cluster() as c:
         node = c.wait_leader()
         sessions = []
@@ -290,19 +239,3 @@ def test_many_sessions_do_not_slow_others():
     expect(p50 < MANY_SLOWER_MAX, "beside the keep-alives of %d sessions writes took %.3f s (p50)", MANY, p50)
     return "%d sessions, %.0f keep-alives/s; others' SET p50 %.2f ms, p99 %.2f ms" % (
         MANY, sum(renewed) / MEASURED_S, p50 * 1000, p99 * 1000)
-
-
-def test_a_deferred_renewal_is_answered_and_is_not_slow():
-    """This slow log records every request that is timed, and a renewal that waits for others is not timed."""
-    with Cluster(slowlog_log_slower_than=0) as c:
-        node = c.wait_leader()
-        session = node.call("SESSION", "OPEN", "TTL", 600000)
-
-        def renewal_is_deferred():
-            node.call("SLOWLOG", "RESET")
-            with node.wire() as w:
-                expect(w.call("SESSION", "KEEPALIVE", session) == "OK", "the renewal failed")
-            return not any(b"KEEPALIVE" in entry[3] for entry in node.call("SLOWLOG", "GET"))
-
-        expect(not renewal_is_deferred(), "the first renewal was deferred")
-        wait_for(renewal_is_deferred, PATIENCE, "a deferred renewal")

@@ -90,7 +90,7 @@ def check(c, tellers):
     expect(total == ACCOUNTS * START, "%d in all accounts at the end", total)
 
 
-def test_transfers_under_faults():
+def test_transfers_under_faults_slow():
     chance = random.Random(SEED)
     happened = []
     with Cluster() as c:
