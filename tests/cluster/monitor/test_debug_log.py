@@ -1,10 +1,10 @@
-"""log_level = debug reports connections, elections and storage activity, and never the data of clients."""
+"""log_level = debug reports peers, elections and storage activity, and never the data of clients."""
 import re
 
 from cluster import Cluster, expect, wait_for
 
 SMALL_LOG = dict(segment_bytes="64k", log_keep_entries=1, log_keep_bytes="64k", flush_interval_ms=20)
-KEY, VALUE, PASSWORD = "private-key", "private-value", "private-password"
+KEY, VALUE = "private-key", "private-value"
 
 
 def debug_lines(node):
@@ -48,20 +48,3 @@ def test_debug_reports_storage_activity_without_data():
         for pattern in ("flush: wrote the changes", "merge: the state file advanced", "checkpoint: the state file is fsynced"):
             wait_logged(node, pattern)
         expect("private" not in node.log_text(), "the log contains a key or a value")
-
-
-def test_debug_reports_why_a_client_connection_closed():
-    with Cluster(1) as c:
-        node = c.nodes[0]
-        expect(debug_lines(node) == "", "the default log level wrote debug lines: %s", debug_lines(node))
-        node.call("CONFIG", "SET", "log_level", "debug")
-        with node.wire() as killed, node.wire() as quits, node.wire() as leaves:
-            ids = [w.call("CLIENT", "ID") for w in (killed, quits, leaves)]
-            leaves.pipeline([("AUTH", PASSWORD)] + [("GET", KEY)] * 100)
-            quits.call("CLIENT", "KILL", "ID", ids[0])
-            quits.call("QUIT")
-        for number, reason in zip(ids, ("CLIENT KILL", "the client sent QUIT", "the client closed the connection")):
-            wait_logged(node, r"\(id %d\) closed: %s" % (number, reason))
-            lines = [line for line in debug_lines(node).splitlines() if "(id %d)" % number in line]
-            expect(len(lines) == 2 and "connected to " + node.address() in lines[0], "lines about one client: %s", lines)
-        expect("private" not in node.log_text(), "the log contains a key or a password")

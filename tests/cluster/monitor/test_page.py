@@ -68,7 +68,7 @@ def test_others_need_neither_a_page_nor_their_client_port():
         expect(other.kill(signal.SIGTERM) == 0, "a node that is asked does not end in order")
 
 
-def test_beside_released_nodes():
+def test_beside_released_nodes_slow():
     prefix = release_prefix("0.1")
     c = Scraped(**NOTED)
     c.nodes[2].prefix = prefix

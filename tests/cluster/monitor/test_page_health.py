@@ -160,7 +160,7 @@ def test_a_node_that_resyncs_does_not_take_the_others_for_lost():
         expect("leader unknown" in report["summary"] and "lost" not in json.dumps(report), "%s", report)
 
 
-def test_a_member_of_version_0_2():
+def test_a_member_of_version_0_2_slow():
     c = Scraped()
     c.nodes[2].prefix = release_prefix("0.2")
     with c:

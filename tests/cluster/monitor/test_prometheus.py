@@ -68,7 +68,7 @@ def dashboard_queries():
     return [re.sub(r"\$__\w+", "5m", query).replace("$job", "holdfast") for query in queries]
 
 
-def test_dashboard_and_alerts_with_real_nodes():
+def test_dashboard_and_alerts_with_real_nodes_slow():
     with Scraped(expose_job_names="yes") as c, prometheus(c) as port:
         with c.nodes[0].wire(90) as w:
             w.pipeline([("SET", "k", "v"), ("GET", "k"), ("INCR", "k")])

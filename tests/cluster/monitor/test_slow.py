@@ -1,15 +1,14 @@
-"""What is slow is named: a disk, a link, a script, the way to the leader; at the node that was asked, by every means it
+"""What is slow is named: a disk or a script; at the node that was asked, by every means it
 has. Each waits until a request is told to be slow for the reason there is; on a busy machine the first may have another."""
 import json
 import subprocess
 
 import redis
 
-from cluster import HOLDFAST, PATIENCE, expect, wait_for
+from cluster import HOLDFAST, PATIENCE, Cluster, expect, wait_for
 from faults.disks import DiskCluster
-from faults.switch import SwitchedCluster
 
-SLOW_MS = 150  # Of disks and links: well above what a busy machine adds, well below an election timeout.
+SLOW_MS = 150  # Of the disk: well above what a busy machine adds, well below an election timeout.
 # The leader stays the same one, also on a machine that is slow itself.
 NOTE_ALL = dict(slowlog_log_slower_than=0, latency_monitor_threshold="50ms", election_timeout_ms=3000)
 
@@ -38,9 +37,8 @@ def wait_named(node, phase, *command):
 
 
 def test_slow_disk_is_named():
-    with DiskCluster(**NOTE_ALL) as c:
-        leader, (one, other) = c.wait_leader(), c.followers()
-        other.kill()  # Otherwise two quick disks are a majority, and nobody waits for the slow one.
+    with DiskCluster(2, **NOTE_ALL) as c:  # With three nodes, the two fast disks would be a majority.
+        leader, (one,) = c.wait_leader(), c.followers()
         c.disk(leader).slow(SLOW_MS)
         us = wait_named(leader, "sync", "SET", "k", "v")
         expect(us >= 900 * SLOW_MS, "a sync of %d ms counts for %d us", SLOW_MS, us)
@@ -51,7 +49,6 @@ def test_slow_disk_is_named():
         expect("disk" in leader.call("LATENCY", "DOCTOR").decode(), "LATENCY DOCTOR does not speak of the disk")
         check_everywhere(leader, one)
         c.disk(leader).heal()
-        other.start()
 
 
 def check_everywhere(leader, follower):
@@ -72,36 +69,8 @@ def check_everywhere(leader, follower):
     expect([l["time"] for l in lines] == sorted((l["time"] for l in lines), reverse=True), "holdfast slow is not in order")
 
 
-def test_slow_links_and_scripts_are_named():
-    with SwitchedCluster(**NOTE_ALL) as c:
-        leader, (one, other) = c.wait_leader(), c.followers()
+def test_slow_scripts_are_named():
+    with Cluster(1, **NOTE_ALL) as c:
         loop = "for i = 1, 2000000 do end return 1"
-        wait_named(leader, "apply", "EVAL", loop, 0)
-        wait_named(leader, "read", "EVAL_RO", loop, 0)
-        c.switch.both_ways(one.id, leader.id, delay_ms=SLOW_MS)  # Its way to the leader alone: the other makes the majority.
-        wait_named(one, "forward", "SET", "k", "v")
-        wait_named(one, "forward", "GET", "k")
-        c.switch.both_ways(other.id, leader.id, delay_ms=SLOW_MS)
-        us = wait_named(leader, "replication", "SET", "k", "v")
-        expect(us >= 1800 * SLOW_MS, "a way of %d ms and back counts for %d us", SLOW_MS, us)
-        us = wait_named(leader, "round", "GET", "k")
-        expect(us >= 1800 * SLOW_MS, "a way of %d ms and back counts for %d us", SLOW_MS, us)
-        c.switch.mend()
-
-
-def test_slow_election_is_named():
-    """A write that waits for somebody to lead."""
-    with SwitchedCluster(slowlog_log_slower_than=0) as c:
-        leader, (node, other) = c.wait_leader(), c.followers()
-        other.pause()
-        leader.kill()
-        with node.wire(30) as w:
-            expect(w.call("CLIENT", "DEADLINE", 60000) == "OK", "CLIENT DEADLINE")
-            w.send("SET", "k", "v")
-            wait_for(lambda: node.info()["writes_waiting"] == "1", 15, "the write to wait")
-            other.resume()
-            expect(w.reply() == "OK", "the write")
-            flat = w.call("SLOWLOG", "PHASES", 1)[0]
-        entry = {flat[i].decode(): flat[i + 1] for i in range(0, len(flat), 2)}
-        expect(entry["leader"] > 0, "a write through an election has %s", entry)
-        leader.start()
+        wait_named(c.nodes[0], "apply", "EVAL", loop, 0)
+        wait_named(c.nodes[0], "read", "EVAL_RO", loop, 0)

@@ -27,8 +27,8 @@ assert(state.work({ deploy, { installs, install } }))
 """
 
 
-def open_as(b, node, user, password, fragment="queues"):
-    b.open("http://127.0.0.1:%d/#%s" % (node.http, fragment))
+def open_as(b, node, user, password):
+    b.open("http://127.0.0.1:%d/#queues" % node.http)
     log_in(b, user, password)
 
 
@@ -173,10 +173,23 @@ def manage_a_schedule_and_a_lock(b, w, node):
         expect("it hangs" in node.log_text(), "the reason is not in the log")
 
 
+def confirm_right_after_declining(b, w):
+    kill_job(w, "mail", "disk full")
+    go(b, "queue", name="mail")
+    b.wait_text("browse-jobs", "1 job shown")
+    click(b, "Retry all")
+    # The browser reports the closing of the first question only after the second one has opened.
+    b.value("%s.click(), %s.click(), new Promise(r => document.getElementById('question').addEventListener("
+            "'close', () => r()))" % (find("#question button", "Back"), find("main button", "Retry all")))
+    confirm(b, "1 dead job", "Retry all")
+    b.wait_text("outcome", "Retried 1 job")
+
+
 def test_every_action():
     with Protected() as c, Browser() as b, c.nodes[0].wire() as w:
         open_as(b, c.nodes[0], "default", PASSWORD)
         b.wait_text("browse-page", "Nothing needs your attention")
+        confirm_right_after_declining(b, w)
         manage_a_queue(b, w)
         manage_runs(b, w)
         manage_a_schedule_and_a_lock(b, w, c.nodes[0])
@@ -192,18 +205,6 @@ def test_every_action():
             expect(buttons(b) == [], "a reader is offered %s", buttons(b))
         expect("web-ui) requested as reader" not in c.nodes[0].log_text(), "reads are audited")
         expect_no_harm(b)
-
-
-def test_a_question_can_follow_a_declined_one_at_once():
-    with Protected() as c, Browser() as b, c.nodes[0].wire() as w:
-        kill_job(w, "mail", "disk full")
-        open_as(b, c.nodes[0], "default", PASSWORD, "queue?name=mail")
-        click(b, "Retry all")
-        # The browser reports the closing of the first question only after the second one has opened.
-        b.value("%s.click(), %s.click(), new Promise(r => document.getElementById('question').addEventListener("
-                "'close', () => r()))" % (find("#question button", "Back"), find("main button", "Retry all")))
-        confirm(b, "1 dead job", "Retry all")
-        b.wait_text("outcome", "Retried 1 job")
 
 
 FAULTY = """
