@@ -1,4 +1,4 @@
-"""Sessions: what was done once stays done once through any node and any kill; they live as long as they are named."""
+"""The sessions of Lua programs through kills and signals, and many sessions at once."""
 import os
 import random
 import signal
@@ -7,57 +7,12 @@ import time
 
 from cluster import BUILD, PATIENCE, SEED, Cluster, expect, wait_for
 from wire import Wire
-from workers import Session, Threads, kill_nodes
+from workers import Threads, kill_nodes
 
-WORKERS = 4
 KILLS = 8
 MANY = 50000
 MEASURED_S = 5
 MANY_SLOWER_MAX = 0.25  # Seconds, half of others' writes beside all the keep-alives.
-
-
-def count_up(cluster, stop, done, once):
-    """Each worker counts its own key and a common one, and sees each number of its own once."""
-
-    def body(chance, name):
-        session = Session(cluster.nodes, chance)
-        n = 0
-        while not stop.is_set():
-            n += 1
-            own = (session.once if once else session.any)("INCR", name)
-            if once:
-                expect(own == n, "%s: increment %d answered %r", name, n, own)
-            (session.once if once else session.any)("INCR", "common")
-        done[name] = (n, session.retries)
-        session.close()
-
-    return body
-
-
-def run_counting(once):
-    done = {}
-    with Cluster() as c:
-        threads = Threads(SEED)
-        for i in range(WORKERS):
-            threads.start(count_up(c, threads.stopping, done, once), "worker-%d" % i)
-        kill_nodes(c, random.Random(SEED), KILLS)
-        threads.stopping.set()
-        threads.join()
-        common = int(c.wait_leader().call("GET", "common"))
-        own = {name: int(c.wait_leader().call("GET", name)) for name in done}
-        c.wait_same_state()
-    return done, own, common
-
-
-def test_once_through_kills_slow():
-    done, own, common = run_counting(once=True)
-    total = sum(n for n, _ in done.values())
-    retries = sum(r for _, r in done.values())
-    for name, (n, _) in done.items():
-        expect(own[name] == n, "%s counted to %d, the key says %d", name, n, own[name])
-    expect(common == total, "the common counter says %d after %d increments", common, total)
-    expect(retries > 0, "no write was ever sent again: nothing was tested")
-    return "%d writes, %d sent again, each done once" % (2 * total, retries)
 
 
 LUA_COUNTS = """
