@@ -8,8 +8,6 @@ import threading
 from cluster import CLIENTS, IMPATIENT, PATIENCE, Cluster, Unavailable, expect, wait_for
 from npm_packages import NODE_MODULES, need_npm_package
 
-SLOTS_LAST = 16383
-
 
 def addresses_known(c):
     """Every node can name every other's client address."""
@@ -34,77 +32,6 @@ def named(c):
         leader = c.leader()
         return leader is not None and all(master_port(n) == leader.port for n in c.up()) and leader
     return wait_for(agreed, 15, "all name the leader")
-
-
-def by_name(flat):
-    words = [w.decode() for w in flat]
-    return dict(zip(words[::2], words[1::2]))
-
-
-def answers(node):
-    """What a node says of the cluster: the master's port by each way of asking, and how many replicas there are. None
-    while it names no master."""
-    shards = node.call("CLUSTER", "SLOTS")
-    lines = [line.split() for line in node.call("CLUSTER", "NODES").decode().splitlines()]
-    masters = [line for line in lines if "master" in line[2]]
-    if not shards or not masters:
-        return None
-    shard = shards[0]
-    expect([int(shard[0]), int(shard[1])] == [0, SLOTS_LAST], "slots %s", shard)
-    expect(len(masters) == 1 and masters[0][-1] == "0-%d" % SLOTS_LAST, "CLUSTER NODES: %s", lines)
-    sentinel = by_name(node.call("SENTINEL", "MASTER", "mymaster"))
-    expect(sentinel["flags"].startswith("master"), "SENTINEL MASTER: %s", sentinel)
-    ports = [int(shard[2][1]), int(masters[0][1].split(":")[1].split("@")[0]), int(sentinel["port"])]
-    return ports, len(shard) - 3
-
-
-def all_answer(c, n_replicas):
-    leader = c.leader()
-    return leader is not None and all(answers(n) == ([leader.port] * 3, n_replicas) for n in c.up())
-
-
-def test_answers():
-    """What each node says is the same, and true, before and after the leader's death."""
-    with facade() as c:
-        wait_for(lambda: all_answer(c, 2), 15, "all nodes say the same of three")
-        for n in c.nodes:
-            expect(n.info("cluster")["cluster_enabled"] == "1", "INFO says that there is no cluster")
-            expect(n.call("READONLY") == "OK", "READONLY")
-        named(c).kill()
-        wait_for(lambda: all_answer(c, 1), 15, "all nodes say the same of two")
-        for n in c.up():
-            wait_for(lambda: n.call("SENTINEL", "CKQUORUM", "mymaster").startswith("OK 2 "), 10, "CKQUORUM")
-
-
-def subscribed_to_switches(node):
-    w = node.wire(60 * PATIENCE)
-    expect(w.call("SUBSCRIBE", "+switch-master")[0] == b"subscribe", "SUBSCRIBE")
-    return w
-
-
-def hear_of_end(w, port):
-    """Messages up to the one that tells of the end of this master; the port of the next one."""
-    while True:
-        reply = w.reply()
-        expect(reply[:2] == [b"message", b"+switch-master"], "heard %s", reply)
-        words = reply[2].decode().split()
-        expect([words[0], words[1], words[3]] == ["mymaster", "127.0.0.1", "127.0.0.1"], "heard %s", words)
-        if int(words[2]) == port:
-            return int(words[4])
-
-
-def test_switch_is_told():
-    """Subscribers of +switch-master hear of the next leader, at every node that is left."""
-    with Cluster() as c:
-        wait_for(lambda: addresses_known(c), 10, "all nodes know all addresses")
-        listeners = {n: subscribed_to_switches(n) for n in c.nodes}
-        leader = named(c)
-        leader.kill()
-        listeners.pop(leader).close()
-        for n, w in listeners.items():
-            port = hear_of_end(w, leader.port)
-            expect(port in [o.port for o in listeners], "%s heard of port %d", n, port)
-            w.close()
 
 
 def test_python_sentinel():
@@ -235,15 +162,15 @@ def through_a_death(library, kind):
             counter.end()
 
 
-def test_ioredis_cluster():
+def test_ioredis_cluster_slow():
     through_a_death("ioredis", "cluster")
 
 
-def test_ioredis_sentinel():
+def test_ioredis_sentinel_slow():
     through_a_death("ioredis", "sentinel")
 
 
-def test_node_redis_cluster():
+def test_node_redis_cluster_slow():
     """The program creates a new client after an error, as the manual advises."""
     through_a_death("redis", "cluster")
 

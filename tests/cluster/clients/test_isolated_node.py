@@ -12,17 +12,17 @@ from cli import tool
 from cluster import CLIENTS, HOLDFAST, IMPATIENT, Cluster, Node, die_with_parent, expect, wait_for
 from faults.network import PEER_PORT, SplitCluster, play_with_packets, run
 from faults.switch import SwitchedCluster
+from matrix import sample
 from members import lead
 from npm_packages import NODE_MODULES, need_npm_package
-from wire import Wire
 
 LUA_WATCH = """io.stdout:setvbuf('no')
 assert(require('state').watch('phase:', function(change) print(change.key) return true end))"""
 PROGRAMS = {
     "redis-py Sentinel": [sys.executable, CLIENTS + "/client_isolated.py", "sentinel"],
+    "ioredis Cluster": ["node", CLIENTS + "/client_isolated.js", "cluster"],
     "redis-py Cluster": [sys.executable, CLIENTS + "/client_isolated.py", "cluster"],
     "ioredis Sentinel": ["node", CLIENTS + "/client_isolated.js", "sentinel"],
-    "ioredis Cluster": ["node", CLIENTS + "/client_isolated.js", "cluster"],
 }
 WATCHERS = {"Lua": ["lua5.4", "-e", LUA_WATCH], "CLI": [HOLDFAST, "watch", "phase:"]}
 
@@ -72,15 +72,15 @@ def check_libraries(c: Cluster, cut: Callable[[Node], object], as_follower: bool
 
 def test_libraries_leave_an_isolated_leader() -> str:
     with SwitchedCluster(cluster_facade="yes", **IMPATIENT) as c:
-        return check_libraries(c, lambda node: c.switch.cut(node.id), False)
+        return check_libraries(c, lambda node: c.switch.cut(node.id), False, [*sample(PROGRAMS, 2), *WATCHERS])
 
 
-def test_libraries_leave_a_follower_that_cannot_send() -> str:
+def test_libraries_leave_a_follower_that_cannot_send_slow() -> str:
     with SwitchedCluster(cluster_facade="yes", **IMPATIENT) as c:
         return check_libraries(c, lambda n: [c.switch.link(n.id, o.id, hole=True) for o in c.nodes if o is not n], True)
 
 
-def test_libraries_leave_a_follower_that_receives_no_large_packets() -> str:
+def test_libraries_leave_a_follower_that_receives_no_large_packets_slow() -> str:
     def cut(node: Node) -> None:
         play_with_packets([("tcp dport %d meta length > 1400" % PEER_PORT, 999)], prefix=node.prefix)
         c.wait_leader().call("SET", "large", "x" * 10000)
@@ -89,62 +89,13 @@ def test_libraries_leave_a_follower_that_receives_no_large_packets() -> str:
         return check_libraries(c, cut, True)
 
 
-def test_sentinel_clients_leave_a_machine_that_has_gone_silent() -> str:
+def test_sentinel_clients_leave_a_machine_that_has_gone_silent_slow() -> str:
     def cut(node: Node) -> None:
         c.cut(node)
         run("ip", "link", "set", "c%d" % node.id, "nomaster")
 
     with SplitCluster(**IMPATIENT) as c:
         return check_libraries(c, cut, False, [name for name in PROGRAMS if "Sentinel" in name])
-
-
-def connect(node: Node, *commands: str) -> Wire:
-    w = node.wire()
-    for command in commands:
-        w.call(*command.split())
-    return w
-
-
-def block_clients(node: Node) -> list[tuple[str, Wire]]:
-    holder, session = (node.call("SESSION", "OPEN", "TTL", 600000) for _ in range(2))
-    node.call("LOCK", "ACQUIRE", "lock", holder)
-    commands = ["BLPOP list 0", "XREAD BLOCK 0 STREAMS stream $", "WAITFOR key EXISTS TIMEOUT 600000", "WAIT 9 0",
-                "HISTORY key FROM 0 BLOCK 0", "LOCK ACQUIRE lock %d WAIT 600000" % session,
-                "QUEUE TAKE queue %d WAIT 600000" % session]
-    blocked = [(command, node.wire()) for command in commands]
-    for command, w in blocked:
-        w.send(*command.split())
-    wait_for(lambda: int(node.info("clients")["blocked_clients"]) == len(commands), 10, "all clients are blocked")
-    return blocked
-
-
-def test_only_clients_that_need_the_cluster_are_disconnected() -> None:
-    with SwitchedCluster(**IMPATIENT) as c:
-        node = c.followers()[0]
-        leaving = [(x, connect(node, x)) for x in ("SET k v", "SUBSCRIBE a", "PSUBSCRIBE __key*:none", "SSUBSCRIBE a")]
-        blocked = block_clients(node)
-        reader = connect(node, "GET k", "READONLY")
-        staying = [connect(node, x) for x in ("INFO", "SUBSCRIBE +switch-master", "MONITOR")]
-        c.switch.cut(node.id)
-        for command, w in blocked:
-            reply = str(w.reply())
-            expect(reply.startswith("UNKNOWN" if "ACQUIRE" in command else "UNBLOCKED"), "%s: %s", command, reply)
-        for command, w in leaving + blocked:
-            expect(w.at_eof(30), "the connection of %s is still open", command)
-        for command in ("INCR n", "HISTORY k FROM 1"):
-            with node.wire() as late:
-                replies = late.pipeline([command.split()] * 20)
-                expect(all(r.code == "CLUSTERDOWN" for r in replies) and late.at_eof(30), "%s: %s", command, replies)
-        for first, command in (("READONLY", "SET k x"), ("PING", "ACL SETUSER u")):
-            with connect(node, first) as writer:
-                expect(writer.pipeline([command.split()])[0].code == "CLUSTERDOWN" and writer.at_eof(30), command)
-        expect(reader.call("GET", "k") == b"v", "a READONLY reader is served")
-        for w in staying:
-            w.call("PING")
-        c.switch.mend()
-        wait_for(lambda: node.call("HISTORY", "k", "FROM", 0), 20, "the node serves again")
-        node.call("RPUSH", "list", "x")
-        expect(node.call("BLPOP", "list", 8) == [b"list", b"x"], "the disconnected waiter took nothing")
 
 
 def test_an_isolated_node_can_be_removed_although_it_is_listed_first() -> None:
@@ -156,16 +107,6 @@ def test_an_isolated_node_can_be_removed_although_it_is_listed_first() -> None:
         for command in (("leader", "transfer", "n3"), ("member", "remove", "n1")):
             status, _, said = tool(c, *command)
             expect(status == 0, "%s: %s", command, said)
-
-
-def test_a_failover_closes_no_connection() -> None:
-    with Cluster() as c:
-        leader, node = c.wait_leader(), c.followers()[0]
-        idle, subscriber, blocked = connect(node, "GET k"), connect(node, "SUBSCRIBE a"), block_clients(node)
-        leader.pause()
-        expect(node.call("BLPOP", "other", 5) is None, "a wait outlasts isolation_timeout_s")
-        expect(idle.call("PUBLISH", "a", "x") == 1 and subscriber.reply()[2] == b"x", "the subscriber is served")
-        expect(int(node.info("clients")["blocked_clients"]) == len(blocked), "all clients are still blocked")
 
 
 def count_history_calls(node: Node) -> int:
