@@ -1,4 +1,4 @@
-"""The client libraries people use, unchanged, through every node. A library that is not installed is skipped aloud."""
+"""The client libraries people use, unchanged, through a follower, or every node. A library that is not installed is skipped aloud."""
 import os
 import shutil
 import subprocess
@@ -7,6 +7,7 @@ import threading
 import time
 
 from cluster import CLIENTS, PATIENCE, TOP, Cluster, Unavailable, expect
+from matrix import FULL, sample
 
 DEBIAN_NODE_MODULES = "/usr/share/nodejs"
 
@@ -17,6 +18,11 @@ def run(line, **options):
     text = done.stdout.decode("utf-8", "replace")
     expect(done.returncode == 0, "%s ended with %d: %s", os.path.basename(line[0]), done.returncode, text[-600:])
     return text
+
+
+def nodes_to_try(c):
+    leader = c.wait_leader()
+    return sample(sorted(c.nodes, key=lambda n: n is leader))
 
 
 def python_redis(port, **options):
@@ -98,7 +104,7 @@ def python_redis_variants():
 def test_python_redis():
     import redis
     with Cluster() as c:
-        for n in c.nodes:
+        for n in nodes_to_try(c):
             for variant in python_redis_variants():
                 python_redis(n.port, connection_pool=redis.ConnectionPool(port=n.port, socket_timeout=10, **variant))
     return "redis-py %s" % redis.__version__
@@ -134,7 +140,7 @@ def test_python_redis_pool_over_a_kill():
 
 def test_redis_cli():
     with Cluster() as c:
-        for n in c.nodes:
+        for n in nodes_to_try(c):
             cli = ["redis-cli", "-p", str(n.port)]
             expect(run(cli + ["SET", "cli", "hello"]).strip() == "OK", "SET")
             expect(run(cli + ["GET", "cli"]).strip() == "hello", "GET")
@@ -148,10 +154,11 @@ def test_redis_cli():
 
 
 def test_redis_benchmark():
+    benchmark = ["redis-benchmark", "-q", "-n", "3000" if FULL else "480"]
     with Cluster() as c:
-        for n in c.nodes:
-            text = run(["redis-benchmark", "-p", str(n.port), "-n", "3000", "-c", "20", "-q", "-t", "ping,set,get,incr,mset"])
-            text += run(["redis-benchmark", "-p", str(n.port), "-n", "3000", "-c", "10", "-P", "16", "-q", "-t", "set,get", "-r", "1000"])
+        for n in nodes_to_try(c):
+            text = run(benchmark + ["-p", str(n.port), "-c", "20", "-t", "ping,set,get,incr,mset"])
+            text += run(benchmark + ["-p", str(n.port), "-c", "10", "-P", "16", "-t", "set,get", "-r", "1000"])
             expect("rror" not in text, "redis-benchmark says: %s", text)
         c.wait_same_state()
 
@@ -162,7 +169,7 @@ def test_hiredis():
         program = os.path.join(scratch, "client_hiredis")
         run(["cc", "-std=c11", "-Wall", "-o", program, os.path.join(CLIENTS, "client_hiredis.c"), "-lhiredis"])
         with Cluster() as c:
-            for n in c.nodes:
+            for n in nodes_to_try(c):
                 run([program, str(n.port)])
     finally:
         shutil.rmtree(scratch)
@@ -172,7 +179,7 @@ def test_node_redis():
     if shutil.which("node") is None or not os.path.isdir(os.path.join(DEBIAN_NODE_MODULES, "redis")):
         raise Unavailable("Debian's node-redis is not installed")
     with Cluster() as c:
-        for n in c.nodes:
+        for n in nodes_to_try(c):
             run(["node", os.path.join(CLIENTS, "client_node.js"), str(n.port)], env=dict(os.environ, NODE_PATH=DEBIAN_NODE_MODULES))
 
 

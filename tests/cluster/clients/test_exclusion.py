@@ -21,11 +21,12 @@ import time
 
 import python_programs
 from cluster import CLIENTS, HOLDFAST, SEED, Cluster, Failed, die_with_parent, expect, wait_for
+from matrix import FULL
 
-RUN_S = float(os.environ.get("HOLDFAST_EXCLUSION_S", "10"))
+RUN_S = float(os.environ.get("HOLDFAST_EXCLUSION_S", 10 if FULL else 1))  # Rounds of faults begin for this long.
 WORKER = os.path.join(CLIENTS, "exclusion_worker.lua")
 PYTHON_WORKER = os.path.join(CLIENTS, "exclusion_worker.py")
-KINDS = ["lua"] * 8 + ["cli"] * 2 + ["python"] * 4
+KINDS = (["lua"] * 4 + ["cli"] + ["python"] * 2) * (2 if FULL else 1)
 SESSION_TTL_S, LEASE_S = 1.5, 1.0
 PROMISED_MS = 150  # The client promises 750 ms. The rest allows for a stall of the machine.
 STALL_MS = 100  # A paused worker may have got its lock this long before it recorded that.

@@ -54,7 +54,7 @@ def expect_held(locker: subprocess.Popen[str]) -> None:
 
 
 @with_name_server
-def test_a_dead_name_server_keeps_nobody_out(dns: NameServer) -> None:
+def test_a_dead_name_server_keeps_nobody_out_slow(dns: NameServer) -> None:
     dns.put_behind_dead_server(5)
     with NamedCluster(dns) as c:
         c.nodes[0].call("SET", "k", "v")

@@ -13,7 +13,7 @@ from cluster import HOLDFAST, Cluster, Unavailable, expect, wait_for
 from logins import PASSWORD, LockedCluster
 from lua_hosts import PATIENT, hold, holders, proceed, sessions, start, waiters
 from lua_runtimes import GOPHER, Runtime
-
+from matrix import FULL
 
 
 def start_program(c, program, *options, **how):
@@ -62,13 +62,12 @@ run_task(function() print((require("library").get("k"))) end)
 """
 
 
-def test_a_task_in_a_new_state_uses_the_cluster_with_the_workflows_options():
-    with Cluster(1) as c:
-        with open(c.dir + "/library.lua", "w", encoding="utf-8") as f:
-            f.write('return { get = require("state").get }')
-        output = lua.finish(start(c, "-e", RUNS_TASKS_IN_NEW_STATES % GOPHER.environment("")["LUA_PATH"].replace(";;", ";./?.lua"), LUA_PATH=""))
-        expect(output == "host\tflow:k\ntrue\ttrue\twrong_type\ntext\n", "%r", output)
-        expect(c.nodes[0].call("GET", "flow:k") == b"text", "the task did not write to the cluster")
+def test_a_task_in_a_new_state_uses_the_cluster_with_the_workflows_options(node):
+    with open(node.dir + "/library.lua", "w", encoding="utf-8") as f:
+        f.write('return { get = require("state").get }')
+    output = lua.finish(start(node, "-e", RUNS_TASKS_IN_NEW_STATES % GOPHER.environment("")["LUA_PATH"].replace(";;", ";./?.lua"), LUA_PATH=""))
+    expect(output == "host\tflow:k\ntrue\ttrue\twrong_type\ntext\n", "%r", output)
+    expect(node.call("GET", "flow:k") == b"text", "the task did not write to the cluster")
 
 
 # In gopher-lua, an error under pcall detaches closures from the local variables of all running functions.
@@ -81,10 +80,9 @@ print(calls, state.atomic_update("k", function() pcall(error, "caught") return 7
 """
 
 
-def test_caught_errors_do_not_change_results():
-    with Cluster(1) as c:
-        output = lua.finish(start(c, "-e", SHARES_LOCAL_VARIABLES))
-        expect(output == "1\t7\n", "%r", output)
+def test_caught_errors_do_not_change_results(node):
+    output = lua.finish(start(node, "-e", SHARES_LOCAL_VARIABLES))
+    expect(output == "1\t7\n", "%r", output)
 
 
 # ---- The host blocks, stops or dies ----
@@ -116,17 +114,16 @@ state.lock("taken", { wait = 600 })
 """ % os.getpid()
 
 
-def test_a_killed_host_frees_its_locks_at_once():
-    with Cluster(1) as c:
-        hold(c, "taken")
-        for runtime in (GOPHER, Runtime("lua5.4", "bridge")):
-            host = start_program(c, HOLDS_AND_WAITS, runtime=runtime, HOLDFAST_SESSION_TTL="600")
-            wait_for(lambda: waiters(c, "taken"), 10, "the host to wait")
-            os.kill(bridges(host)[0], signal.SIGTERM)  # As a service manager does. The bridge waits for the host.
-            host.kill()
-            wait_for(lambda: len(sessions(c)) == 1 and not bridges(host), 5, "the session and the bridge to end")
-            expect(not holders(c, "mine") and not waiters(c, "taken"), "the host's locks remain")
-            host.wait()
+def test_a_killed_host_frees_its_locks_at_once(node):
+    hold(node, "taken")
+    for runtime in (GOPHER, Runtime("lua5.4", "bridge")):
+        host = start_program(node, HOLDS_AND_WAITS, runtime=runtime, HOLDFAST_SESSION_TTL="600")
+        wait_for(lambda: waiters(node, "taken"), 10, "the host to wait")
+        os.kill(bridges(host)[0], signal.SIGTERM)  # As a service manager does. The bridge waits for the host.
+        host.kill()
+        wait_for(lambda: len(sessions(node)) == 1 and not bridges(host), 5, "the session and the bridge to end")
+        expect(not holders(node, "mine") and not waiters(node, "taken"), "the host's locks remain")
+        host.wait()
 
 
 def test_a_stopped_host_loses_its_lock():
@@ -149,7 +146,7 @@ print(state.get("k"))
 """
 
 
-def test_ctrl_c_ends_a_wait_and_leaves_the_queue():
+def test_ctrl_c_ends_a_wait_and_leaves_the_queue(node):
     """Lua 5.1 restarts an interrupted read, and Lua 5.4 does not. A coroutine gets no error from the interpreter."""
     waits = "function() state.lock('taken', { wait = 600 }) end"
     in_coroutine = "function() coroutine.resume(coroutine.create(%s)) end" % waits
@@ -158,18 +155,17 @@ def test_ctrl_c_ends_a_wait_and_leaves_the_queue():
       handle:on_interrupt("SET", "undone", "yes", "NX")
       handle:wait_read(600000, "LOCK", "ACQUIRE", "taken", "%d", "WAIT", "600000")
     end"""
-    with Cluster(1) as c:
-        hold(c, "taken")
-        undoes %= c.nodes[0].call("SESSION", "OPEN", "TTL", 600000)
-        for language, call in (("lua5.1", waits), ("lua5.4", in_coroutine), ("lua5.4", undoes)):
-            host = start_program(c, CATCHES_CTRL_C % call, runtime=Runtime(language, "bridge"))
-            wait_for(lambda: waiters(c, "taken"), 10, "the program to wait")
-            host.send_signal(signal.SIGINT)
-            lua.expect_line(host, "false")
-            wait_for(lambda: not waiters(c, "taken"), 5, "the program to leave the queue")
-            output = lua.finish(host)
-            expect(output == "v\n", "%s: %r", language, output)
-        wait_for(lambda: c.nodes[0].call("GET", "undone") == b"yes", 5, "the command of on_interrupt")
+    hold(node, "taken")
+    undoes %= node.call("SESSION", "OPEN", "TTL", 600000)
+    for language, call in (("lua5.1", waits), ("lua5.4", in_coroutine), ("lua5.4", undoes)):
+        host = start_program(node, CATCHES_CTRL_C % call, runtime=Runtime(language, "bridge"))
+        wait_for(lambda: waiters(node, "taken"), 10, "the program to wait")
+        host.send_signal(signal.SIGINT)
+        lua.expect_line(host, "false")
+        wait_for(lambda: not waiters(node, "taken"), 5, "the program to leave the queue")
+        output = lua.finish(host)
+        expect(output == "v\n", "%s: %r", language, output)
+    wait_for(lambda: node.call("GET", "undone") == b"yes", 5, "the command of on_interrupt")
 
 
 # The hook raises an error at each point of a call in turn. Values span lines and pipe buffers.
@@ -192,32 +188,30 @@ end
 """
 
 
-def test_an_error_during_a_call_leaves_later_replies_in_step():
-    with Cluster(1) as c:
-        for language in ("lua5.1", "lua5.4"):
-            output = run(c, ERRORS_ANYWHERE, runtime=Runtime(language, "bridge"))
-            expect(output == "true\n", "%s: %r", language, output)
+def test_an_error_during_a_call_leaves_later_replies_in_step(node):
+    for language in ("lua5.1", "lua5.4"):
+        output = run(node, ERRORS_ANYWHERE, runtime=Runtime(language, "bridge"))
+        expect(output == "true\n", "%s: %r", language, output)
 
 
 # ---- Many states ----
 
 # gopher-lua compiles slowly, so most states load only the transport.
 COUNTS = "handle = require('state.transport.bridge').open({ timeout_ms = 60000, session_ttl_ms = 600000 }) assert(handle:write('INCR', 'n'))"
-STATES = 100
+STATES = 100 if FULL else 8
 
 
-def test_many_states_share_one_bridge_and_leave_nothing():
-    with Cluster(1) as c:
-        hosts = [start(c, "-stay", "-states", str(STATES // 2), *how, "-e", COUNTS) for how in ([], ["-parallel"])]
-        for host in hosts:
-            lua.expect_line(host, "closed")
-            expect(len(bridges(host)) == 1 and not children(host), "bridges %s, children %s", bridges(host), children(host))
-        expect(c.nodes[0].call("GET", "n") == b"%d" % STATES, "not every state has counted")
-        wait_for(lambda: not sessions(c) and int(c.nodes[0].info("clients")["connected_clients"]) == 1, 10,
-                 "the closed states to give up their sessions and connections")
-        for host in hosts:
-            lua.finish(host)
-            wait_for(lambda: not bridges(host), 5, "the bridge to exit")
+def test_many_states_share_one_bridge_and_leave_nothing(node):
+    hosts = [start(node, "-stay", "-states", str(STATES // 2), *how, "-e", COUNTS) for how in ([], ["-parallel"])]
+    for host in hosts:
+        lua.expect_line(host, "closed")
+        expect(len(bridges(host)) == 1 and not children(host), "bridges %s, children %s", bridges(host), children(host))
+    expect(node.call("GET", "n") == b"%d" % STATES, "not every state has counted")
+    wait_for(lambda: not sessions(node) and int(node.info("clients")["connected_clients"]) == 1, 10,
+             "the closed states to give up their sessions and connections")
+    for host in hosts:
+        lua.finish(host)
+        wait_for(lambda: not bridges(host), 5, "the bridge to exit")
 
 
 IDLES = """
@@ -232,13 +226,12 @@ print(plain.increment("k"), (plain.lock("b")), lock.alive(), (present.get("worke
 """
 
 
-def test_an_idle_client_keeps_its_session_only_if_that_owns_something():
-    with Cluster(1) as c:
-        host = start_program(c, IDLES, HOLDFAST_SESSION_TTL="600")
-        lua.expect_line(host, "idle")
-        wait_for(lambda: sorted(s[b"name"] for s in sessions(c)) == [b"locking", b"present"], 10, "two sessions to remain")
-        output = lua.finish(host)
-        expect(output == "3\ttrue\ttrue\tup\n", "%r", output)
+def test_an_idle_client_keeps_its_session_only_if_that_owns_something(node):
+    host = start_program(node, IDLES, HOLDFAST_SESSION_TTL="600")
+    lua.expect_line(host, "idle")
+    wait_for(lambda: sorted(s[b"name"] for s in sessions(node)) == [b"locking", b"present"], 10, "two sessions to remain")
+    output = lua.finish(host)
+    expect(output == "3\ttrue\ttrue\tup\n", "%r", output)
 
 
 DROPS_CLIENTS = """
@@ -249,11 +242,10 @@ print((state.is_locked("dropped")), (state.is_locked("kept")))
 """
 
 
-def test_a_collected_client_is_closed():
-    with Cluster(1) as c:
-        for language in ("lua5.1", "lua5.4"):
-            output = run(c, DROPS_CLIENTS, runtime=Runtime(language, "bridge"), HOLDFAST_SESSION_TTL="600")
-            expect(output == "false\ttrue\n" and not sessions(c), "%s: %r, %s", language, output, sessions(c))
+def test_a_collected_client_is_closed(node):
+    for language in ("lua5.1", "lua5.4"):
+        output = run(node, DROPS_CLIENTS, runtime=Runtime(language, "bridge"), HOLDFAST_SESSION_TTL="600")
+        expect(output == "false\ttrue\n" and not sessions(node), "%s: %r, %s", language, output, sessions(node))
 
 
 # Without a temporary file, the bridge cannot see that a state is closed. Go's garbage collector then closes the pipes.
@@ -286,21 +278,20 @@ print((select(2, handle:read("GET", "k"))), handle:sessions_lost(), handle:failu
 """
 
 
-def test_a_killed_bridge_fails_one_call():
-    with Cluster(1) as c:
-        for runtime in (GOPHER, Runtime("lua5.4", "bridge")):
-            host = start_program(c, LOSES_ITS_BRIDGE, runtime=runtime)
-            lua.expect_line(host, "locked")
-            kill_bridge(host)
-            proceed(host)
-            lua.expect_line(host, "unknown\tfalse\ttrue")
-            wait_for(lambda: c.nodes[0].info("clients")["blocked_clients"] == "1", 10, "the host to wait")
-            [pid] = bridges(host)
-            os.kill(pid, signal.SIGKILL)
-            output = lua.finish(host)
-            expect(output == "unknown\t0\t1\t1\nv\t1\t1\n", "%s: %r", runtime.name, output)
-            for session in sessions(c):
-                c.nodes[0].call("SESSION", "CLOSE", session[b"id"])
+def test_a_killed_bridge_fails_one_call(node):
+    for runtime in (GOPHER, Runtime("lua5.4", "bridge")):
+        host = start_program(node, LOSES_ITS_BRIDGE, runtime=runtime)
+        lua.expect_line(host, "locked")
+        kill_bridge(host)
+        proceed(host)
+        lua.expect_line(host, "unknown\tfalse\ttrue")
+        wait_for(lambda: node.info("clients")["blocked_clients"] == "1", 10, "the host to wait")
+        [pid] = bridges(host)
+        os.kill(pid, signal.SIGKILL)
+        output = lua.finish(host)
+        expect(output == "unknown\t0\t1\t1\nv\t1\t1\n", "%s: %r", runtime.name, output)
+        for session in sessions(node):
+            node.call("SESSION", "CLOSE", session[b"id"])
 
 
 HAS_NO_PROGRAM = """
@@ -315,14 +306,13 @@ print(state.set("k", 1))
 """
 
 
-def test_a_missing_program_is_unavailable_until_it_appears():
-    with Cluster(1) as c:
-        path = c.dir + "/it's $here"
-        host = start_program(c, HAS_NO_PROGRAM, HOLDFAST_PROGRAM=path)
-        line = host.stdout.readline()
-        expect(re.match(r"cannot start '.*it's \$here bridge' .*not found.*HOLDFAST_PROGRAM\tunavailable", line), "%r", line)
-        os.symlink(os.path.abspath(HOLDFAST), path)
-        expect(lua.finish(host) == "true\n", "the program was not found later")
+def test_a_missing_program_is_unavailable_until_it_appears(node):
+    path = node.dir + "/it's $here"
+    host = start_program(node, HAS_NO_PROGRAM, HOLDFAST_PROGRAM=path)
+    line = host.stdout.readline()
+    expect(re.match(r"cannot start '.*it's \$here bridge' .*not found.*HOLDFAST_PROGRAM\tunavailable", line), "%r", line)
+    os.symlink(os.path.abspath(HOLDFAST), path)
+    expect(lua.finish(host) == "true\n", "the program was not found later")
 
 
 def test_another_protocol_is_refused():
@@ -330,23 +320,21 @@ def test_another_protocol_is_refused():
     expect(done.returncode == 2 and "speaks bridge protocol 1, not '2'" in done.stderr, "%s", done)
 
 
-def test_a_host_with_pid_1_needs_its_own_proc():
+def test_a_host_with_pid_1_needs_its_own_proc(node):
     unshare = ["unshare", "--map-root-user", "--pid", "--fork", "--kill-child"]
     if subprocess.run([*unshare, "--mount-proc", "true"], capture_output=True, check=False).returncode != 0:
         raise Unavailable("cannot create a PID namespace")
-    with Cluster(1) as c:
-        for options, expected in ((["--mount-proc"], "true\n"), ([], "belongs to another PID namespace")):
-            done = subprocess.run([*unshare, *options, GOPHER.interpreter(), "-e", "print(require('holdfast').set('k', 1))"],
-                                  env={**GOPHER.environment(c.addresses()), **PATIENT}, capture_output=True, text=True, check=False)
-            expect(expected in done.stdout, "%s", done)
+    for options, expected in ((["--mount-proc"], "true\n"), ([], "belongs to another PID namespace")):
+        done = subprocess.run([*unshare, *options, GOPHER.interpreter(), "-e", "print(require('holdfast').set('k', 1))"],
+                              env={**GOPHER.environment(node.addresses()), **PATIENT}, capture_output=True, text=True, check=False)
+        expect(expected in done.stdout, "%s", done)
 
 
-def test_require_starts_no_process():
-    with Cluster(1) as c:
-        host = start_program(c, "print(state._TRANSPORT) io.read()")
-        lua.expect_line(host, "bridge")
-        expect(not bridges(host) and not children(host), "a process is running")
-        lua.finish(host)
+def test_require_starts_no_process(node):
+    host = start_program(node, "print(state._TRANSPORT) io.read()")
+    lua.expect_line(host, "bridge")
+    expect(not bridges(host) and not children(host), "a process is running")
+    lua.finish(host)
 
 
 # ---- Settings and values ----
@@ -389,8 +377,7 @@ print(#items, items[6000], (select(3, state.set("k", ("x"):rep(9 * 2 ^ 20)))), t
 """
 
 
-def test_large_and_binary_values():
-    with Cluster(1) as c:
-        output = run(c, STORES_LARGE_VALUES)
-        expect(output == "6000\titem6000\ttoo_large\t9007199254740993\n", "%r", output)
-        expect(c.nodes[0].call("GET", "k") == bytes(range(256)) * 4000, "the cluster has other bytes")
+def test_large_and_binary_values(node):
+    output = run(node, STORES_LARGE_VALUES)
+    expect(output == "6000\titem6000\ttoo_large\t9007199254740993\n", "%r", output)
+    expect(node.call("GET", "k") == bytes(range(256)) * 4000, "the cluster has other bytes")

@@ -7,9 +7,11 @@ import lua_programs as lua
 from cluster import Cluster, expect, wait_for
 from lua_hosts import fields, hold, holders, proceed, start, waiters
 from lua_runtimes import Runtime
+from matrix import sample
+from shared_node import SharedNode
 
 # Debian 12 has no luaposix for Lua 5.4.
-RUNTIMES = [Runtime(language, "bridge") for language in ("lua5.3", "lua5.1", "luajit")]
+RUNTIMES = sample(Runtime(language, "bridge") for language in ("lua5.3", "lua5.1", "luajit"))
 PRELUDE = """
 io.stdout:setvbuf("no")
 state, unistd, signal = require "holdfast", require "posix.unistd", require "posix.signal"
@@ -27,11 +29,10 @@ def start_program(c: Cluster, runtime: Runtime, program: str) -> "subprocess.Pop
     return start(c, "-e", PRELUDE + program, runtime=runtime, HOLDFAST_SESSION_TTL="600")
 
 
-def expect_output(program: str, expected: str) -> None:
-    with Cluster(1) as c:
-        for runtime in RUNTIMES:
-            output = lua.finish(start_program(c, runtime, program))
-            expect(output == expected, "%s: %r", runtime.name, output)
+def expect_output(node: SharedNode, program: str, expected: str) -> None:
+    for runtime in RUNTIMES:
+        output = lua.finish(start_program(node, runtime, program))
+        expect(output == expected, "%s: %r", runtime.name, output)
 
 
 # Each child ends by closing its Lua state, which runs the finalizers of the parent's clients.
@@ -49,8 +50,8 @@ print(lock.alive(), other.is_locked("a") and lock.release())
 """
 
 
-def test_a_forked_child_has_its_own_replies_and_locks() -> None:
-    expect_output(FORKS, "true\t0\t0\t0\ntrue\ttrue\n")
+def test_a_forked_child_has_its_own_replies_and_locks(node: SharedNode) -> None:
+    expect_output(node, FORKS, "true\t0\t0\t0\ntrue\ttrue\n")
 
 
 DAEMONIZES = """
@@ -70,8 +71,8 @@ unistd.write(out, tostring(ok) .. " " .. tostring(why) .. "\\n")
 """
 
 
-def test_a_daemon_goes_on_working() -> None:
-    expect_output(DAEMONIZES, "true 2\n")
+def test_a_daemon_goes_on_working(node: SharedNode) -> None:
+    expect_output(node, DAEMONIZES, "true 2\n")
 
 
 # The files and the pipe get the numbers that the client had.
@@ -93,8 +94,8 @@ close_from(3)
 """
 
 
-def test_closed_descriptors_cost_no_lock_and_harm_no_file() -> None:
-    expect_output(CLOSES_DESCRIPTORS, "held\n")
+def test_closed_descriptors_cost_no_lock_and_harm_no_file(node: SharedNode) -> None:
+    expect_output(node, CLOSES_DESCRIPTORS, "held\n")
 
 
 # The large value needs many reads.

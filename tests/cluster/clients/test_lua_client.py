@@ -6,6 +6,7 @@ import lua_programs as lua
 from certs import TlsCluster
 from cluster import IMPATIENT, TOP, Cluster, expect, wait_for
 from logins import LockedCluster, set_user
+from matrix import sample
 from releases import LEVELS, release_build, release_prefix
 
 TAKES_A_TURN = """
@@ -21,9 +22,9 @@ end, { ttl = 2.5, wait = 60 }))
 
 def test_a_lease_that_was_waited_for_excludes():
     """Six workers wait for longer than their leases last, on today's server and on 0.2."""
-    for prefix in ([], release_prefix("0.2")):
+    for version in sample([None, "0.2"]):
         c = Cluster(1)
-        c.nodes[0].prefix = prefix
+        c.nodes[0].prefix = release_prefix(version) if version else []
         with c:
             node = c.nodes[0]
             session = node.call("SESSION", "OPEN", "TTL", 600000)
@@ -58,7 +59,7 @@ def test_a_different_number_of_permits_is_refused():
             set_user(c, "worker", "reset on >secret ~* " + rules)
             output = lua.run(c, CHANGES_THE_PERMITS, HOLDFAST_USER="worker", HOLDFAST_PASSWORD="secret")
             expect(output == wanted, "with %s: %r", rules, output)
-    for version in LEVELS:
+    for version in sample(LEVELS):
         c = Cluster(1)
         c.nodes[0].prefix = release_prefix(version)
         with c:
@@ -84,13 +85,12 @@ print(table.unpack(results))
 
 def test_a_step_that_ends_in_an_outage_is_recorded():
     """The outage outlasts the timeout of a request and the TTL of the session."""
-    with Cluster(**IMPATIENT) as c:
+    with Cluster(1, **IMPATIENT) as c:
         calls = {"client.once('o', step)": "built\ttrue\t2\n", "client.cached('c', 600, step)": "built\t2\n"}
         workers = [lua.start(c, ENDS_IN_AN_OUTAGE.replace("CALL", call)) for call in calls]
         for w in workers:
             lua.expect_line(w, "running")
-        for node in c.nodes:
-            node.kill()
+        c.nodes[0].kill()
         for w in workers:
             print(file=w.stdin, flush=True)
         for w in workers:
@@ -116,26 +116,26 @@ CALLS_WITH_CALLBACKS = [
 STEPS = ["while true do end", "state.wait('never', 1, 600)", "assert(pcall(function() while true do end end))"]
 
 
-def test_ctrl_c_releases_the_lock_and_is_raised_again():
-    with Cluster(1) as c:
-        for call in CALLS_WITH_CALLBACKS:
-            for step in STEPS:
-                worker = lua.start(c, "function step() print('running') %s end print(pcall(function() %s end)) io.read()" % (step, call))
-                lua.expect_line(worker, "running")
-                worker.send_signal(signal.SIGINT)
-                line = worker.stdout.readline()
-                expect(line.startswith("false") and line.endswith("interrupted!\n"), "%s with %s printed %r", call, step, line)
-                expect(c.nodes[0].call("LOCK", "LIST") == [], "%s kept its lock", call)
-                lua.finish(worker)
-        output = lua.run(c, "print(pcall(state.once, 'l', function() return os.execute('kill -INT $$') end))")
-        expect(output == "false\tinterrupted!\n", "a command that was interrupted: %s", output)
-        expect(c.nodes[0].call("EXISTS", "l") == 0, "an interrupted step was recorded")
-        output = lua.run(c, "print(state.with_lock('l', function() error('download interrupted!', 0) end))")
-        expect(output == "nil\tFunction execution failed: download interrupted!\n", "an ordinary error: %s", output)
+def test_ctrl_c_releases_the_lock_and_is_raised_again(node):
+    for i, call in enumerate(CALLS_WITH_CALLBACKS):
+        for step in sample(STEPS[i % 3:] + STEPS[:i % 3]):
+            worker = lua.start(node, "function step() print('running') %s end print(pcall(function() %s end)) io.read()" % (step, call))
+            lua.expect_line(worker, "running")
+            worker.send_signal(signal.SIGINT)
+            line = worker.stdout.readline()
+            expect(line.startswith("false") and line.endswith("interrupted!\n"), "%s with %s printed %r", call, step, line)
+            expect(node.call("LOCK", "LIST") == [], "%s kept its lock", call)
+            lua.finish(worker)
+    output = lua.run(node, "print(pcall(state.once, 'l', function() return os.execute('kill -INT $$') end))")
+    expect(output == "false\tinterrupted!\n", "a command that was interrupted: %s", output)
+    expect(node.call("EXISTS", "l") == 0, "an interrupted step was recorded")
+    output = lua.run(node, "print(state.with_lock('l', function() error('download interrupted!', 0) end))")
+    expect(output == "nil\tFunction execution failed: download interrupted!\n", "an ordinary error: %s", output)
 
 
 HOLDS_LOCKS = "local a, b = state.connect({ session_ttl = 600 }), state.connect({ session_ttl = 600 }) assert(a.lock('a')) "
 EXITS = {
+    "b.lock('b')": 0,  # Closing the state unloads the C module before the exit handlers run.
     "b.lock('b') os.exit(3)": 3,
     "b.lock('b') os.exit(3, true)": 3,
     "b.with_lock('b', function() os.exit(3) end)": 3,
@@ -143,15 +143,14 @@ EXITS = {
     "coroutine.wrap(function() b.lock('b') os.exit(3) end)()": 3,
     "b.close() b = nil collectgarbage() os.exit(3)": 3,
     "b.lock('b') error('failed')": 1,
-    "b.lock('b')": 0,  # Closing the state unloads the C module before the exit handlers run.
 }
 
 
 def test_exit_frees_locks_at_once():
     with Cluster(1) as plain, TlsCluster(1, tls_only="yes", tls_client_certs="yes") as tls:
-        for c, variables in ((plain, {}), (tls, tls.client_environment())):
-            for ending, status in EXITS.items():
-                lua.finish(lua.start(c, HOLDS_LOCKS + ending, **variables), status)
+        for c, variables, endings in ((plain, {}, EXITS), (tls, tls.client_environment(), sample(EXITS, 2))):
+            for ending in endings:
+                lua.finish(lua.start(c, HOLDS_LOCKS + ending, **variables), EXITS[ending])
                 wait_for(lambda: c.nodes[0].call("SESSION", "LIST") == [], 5, "the sessions to end after: " + ending)
 
 
@@ -169,11 +168,10 @@ end
 """
 
 
-def test_a_forked_child_that_exits_frees_only_its_own_locks():
-    with Cluster(1) as c:
-        subprocess.run(["cc", "-shared", "-fPIC", "-I/usr/include/lua5.4", "-o", c.dir + "/fork.so", TOP + "/tests/lua/fork.c"], check=True)
-        output = lua.run(c, FORKS)
-        expect(output == "0\ttrue\tfalse\tfalse\n" * 4, "exit status, parent's lock, child's locks:\n%s", output)
+def test_a_forked_child_that_exits_frees_only_its_own_locks(node):
+    subprocess.run(["cc", "-shared", "-fPIC", "-I/usr/include/lua5.4", "-o", node.dir + "/fork.so", TOP + "/tests/lua/fork.c"], check=True)
+    output = lua.run(node, FORKS)
+    expect(output == "0\ttrue\tfalse\tfalse\n" * 4, "exit status, parent's lock, child's locks:\n%s", output)
 
 
 def test_exit_frees_locks_after_the_connected_node_has_died():
@@ -187,16 +185,15 @@ def test_exit_frees_locks_after_the_connected_node_has_died():
         wait_for(lambda: c.wait_leader().call("LOCK", "LIST") == [], 10, "the lock to be free")
 
 
-def test_records_are_shared_with_released_clients():
-    with Cluster(1) as c:
-        lua.run(c, r"state.once('several', function() return 'a', 'b' end) state.once('binary', function() return { out = '\xe9' } end)")
-        for version in ("0.1", "0.2"):
-            old = release_build(version)
-            output = lua.run(c, "print(state.once('several', error)) local t, ran = state.once('binary', error) print(type(t), ran)", build=old)
-            expect(output == "a\tfalse\ntable\tfalse\n", "%s read new records as %r", version, output)
-            lua.run(c, "state.once('%s', function() return { n = 1 }, 2 end)" % version, build=old)
-            output = lua.run(c, "local t, ran, more = state.once('%s', error) print(t.n, ran, more)" % version)
-            expect(output == "1\tfalse\tnil\n", "a record of %s was read as %r", version, output)
+def test_records_are_shared_with_released_clients(node):
+    lua.run(node, r"state.once('several', function() return 'a', 'b' end) state.once('binary', function() return { out = '\xe9' } end)")
+    for version in ("0.1", "0.2"):
+        old = release_build(version)
+        output = lua.run(node, "print(state.once('several', error)) local t, ran = state.once('binary', error) print(type(t), ran)", build=old)
+        expect(output == "a\tfalse\ntable\tfalse\n", "%s read new records as %r", version, output)
+        lua.run(node, "state.once('%s', function() return { n = 1 }, 2 end)" % version, build=old)
+        output = lua.run(node, "local t, ran, more = state.once('%s', error) print(t.n, ran, more)" % version)
+        expect(output == "1\tfalse\tnil\n", "a record of %s was read as %r", version, output)
 
 
 def test_once_needs_no_new_permissions():

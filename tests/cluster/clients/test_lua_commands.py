@@ -47,11 +47,10 @@ print((select(3, state.command("CONFIG", "SET", "max_args", 5000))))
 """
 
 
-def test_a_lost_reply_never_runs_a_command_twice():
-    with Cluster(1) as c:
-        relay = ReplyDropper(c.nodes[0], [b"counter", b"scripted", b"STRLEN", b"STORE", b"max_args"])
-        output = lua.run(c, LOSES_REPLIES, HOLDFAST_NODES=relay.address)
-        expect(output == "1\n1\n1\n2\nunknown\n" and not relay.markers, "printed %r, without losing %s", output, relay.markers)
+def test_a_lost_reply_never_runs_a_command_twice(node):
+    relay = ReplyDropper(node, [b"counter", b"scripted", b"STRLEN", b"STORE", b"max_args"])
+    output = lua.run(node, LOSES_REPLIES, HOLDFAST_NODES=relay.address)
+    expect(output == "1\n1\n1\n2\nunknown\n" and not relay.markers, "printed %r, without losing %s", output, relay.markers)
 
 
 SCANS = """
@@ -114,15 +113,14 @@ PROBES = """
 state.configure({ timeout = 60 })
 assert(state.circuit("c", { failures = 1, cooldown = 0.001, window = 600 }).failure())
 local circuit = state.circuit("c", { cooldown = 600 })
-repeat until circuit.state() == "half-open"
+assert(state.command("CLOCK", "ADVANCE", 1))
 print((pcall(circuit.call, function() print("probing") while true do end end)), circuit.state())
 """
 
 
-def test_ctrl_c_ends_a_probe():
-    with Cluster(1) as c:
-        worker = lua.start(c, PROBES)
-        lua.expect_line(worker, "probing")
-        worker.send_signal(signal.SIGINT)
-        lua.expect_line(worker, "false\topen\tcooldown")
-        lua.finish(worker)
+def test_ctrl_c_ends_a_probe(node):
+    worker = lua.start(node, PROBES)
+    lua.expect_line(worker, "probing")
+    worker.send_signal(signal.SIGINT)
+    lua.expect_line(worker, "false\topen\tcooldown")
+    lua.finish(worker)

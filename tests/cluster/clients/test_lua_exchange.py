@@ -3,7 +3,8 @@ import os
 import subprocess
 
 import lua_runtimes
-from cluster import BUILD, PATIENCE, TOP, Cluster, expect
+from cluster import BUILD, PATIENCE, TOP, expect
+from matrix import sample
 from releases import release_build
 
 PROGRAM = os.path.join(TOP, "tests", "lua", "exchange.lua")
@@ -17,10 +18,10 @@ def run(c, runtime, name, *arguments):
     expect(done.returncode == 0 and done.stdout == "ok\n", "%s, %s: %s", name, arguments[0], done.stdout)
 
 
-def test_all_runtimes_read_each_other():
-    clients = {runtime.name: runtime for runtime in lua_runtimes.USUAL} | dict.fromkeys(RELEASED, lua_runtimes.REFERENCE)
-    with Cluster(1) as c:
-        for name, runtime in clients.items():
-            run(c, runtime, name, "write")
-        for name, runtime in clients.items():
-            run(c, runtime, name, "read", *clients)
+def test_all_runtimes_read_each_other(node):
+    clients = {runtime.name: runtime for runtime in sample(lua_runtimes.USUAL, 2)}
+    clients |= dict.fromkeys(sample(RELEASED), lua_runtimes.REFERENCE)
+    for name, runtime in clients.items():
+        run(node, runtime, name, "write")
+    for name, runtime in clients.items():
+        run(node, runtime, name, "read", *clients)

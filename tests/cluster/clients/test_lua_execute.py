@@ -8,9 +8,10 @@ import subprocess
 import lua_programs
 from cluster import BUILD, PATIENCE, Cluster, expect, wait_for
 from lua_runtimes import GOPHER, REFERENCE, Runtime
+from matrix import sample
 from process_tree import TREE, is_running, read_tree, wait_ended
 
-HOSTS = (REFERENCE, Runtime("luajit", "bridge"), GOPHER)
+HOSTS = sample([REFERENCE, GOPHER, Runtime("luajit", "bridge")], 2)
 UNDER_LOCK = """
 local state = require "holdfast"
 local _, _, code = state.with_lock("l", function(lock)
@@ -36,20 +37,19 @@ def rest_of_output(process):
     return process.communicate(timeout=60 * PATIENCE)[0]
 
 
-def test_a_killed_process_group_takes_its_command_along():
-    with Cluster(1) as c:
-        for runtime in HOSTS:
-            with host(c, runtime, "3600") as (process, pids):
-                os.killpg(process.pid, signal.SIGKILL)
-                wait_ended(pids)
-            c.nodes[0].call("LOCK", "BREAK", "l")
+def test_a_killed_process_group_takes_its_command_along(node):
+    for runtime in HOSTS:
+        with host(node, runtime, "3600") as (process, pids):
+            os.killpg(process.pid, signal.SIGKILL)
+            wait_ended(pids)
+        node.call("LOCK", "BREAK", "l")
 
 
 def test_the_command_of_a_paused_process_is_dead_before_the_next_grant():
     with Cluster(1) as c:
         node, results = c.nodes[0], []
         session = node.call("SESSION", "OPEN", "TTL", 600000)
-        for runtime in (REFERENCE, GOPHER):
+        for runtime in sample([REFERENCE, GOPHER]):
             while (runtime, True) not in results:  # A busy machine may delay any single kill.
                 expect(len(results) < 8, "the command was dead when the next session got the lock: %s", results)
                 with host(c, runtime, "1.5") as (process, pids):
@@ -69,16 +69,15 @@ def test_an_outage_ends_the_command():
         expect(rest_of_output(process) == "lost\n", "the loss was not reported")
 
 
-def test_ctrl_c_ends_the_command_before_the_lock_is_released():
-    with Cluster(1) as c, host(c, REFERENCE, "3600") as (process, pids):
-        session = c.nodes[0].call("SESSION", "OPEN", "TTL", 600000)
+def test_ctrl_c_ends_the_command_before_the_lock_is_released(node):
+    with host(node, REFERENCE, "3600") as (process, pids):
+        session = node.call("SESSION", "OPEN", "TTL", 600000)
         process.send_signal(signal.SIGINT)
-        expect(c.nodes[0].call("LOCK", "ACQUIRE", "l", session, "WAIT", 60000, timeout=60), "the lock was not released")
+        expect(node.call("LOCK", "ACQUIRE", "l", session, "WAIT", 60000, timeout=60), "the lock was not released")
         expect(not any(map(is_running, pids)), "the command outlived the lock")
         expect("interrupted!" in rest_of_output(process), "the interrupt was swallowed")
 
 
-def test_a_missing_program_is_reported():
-    with Cluster(1) as c:
-        said = lua_programs.run(c, "print(state.hold('l').execute('true'))", HOLDFAST_PROGRAM="/no/holdfast")
-        expect("HOLDFAST_PROGRAM\tfailed" in said, "%s", said)
+def test_a_missing_program_is_reported(node):
+    said = lua_programs.run(node, "print(state.hold('l').execute('true'))", HOLDFAST_PROGRAM="/no/holdfast")
+    expect("HOLDFAST_PROGRAM\tfailed" in said, "%s", said)

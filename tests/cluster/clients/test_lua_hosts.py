@@ -14,6 +14,7 @@ from pathlib import Path
 from certs import TlsCluster, run
 from cluster import BUILD, PATIENCE, Cluster, Unavailable, die_with_parent, expect, free_ports, wait_for
 from lua_runtimes import Runtime
+from shared_node import SharedNode
 from symbols import check_exports
 
 WAIT_S = 120 * PATIENCE
@@ -55,20 +56,19 @@ def test_the_module_exports_only_its_entry_point() -> None:
         check_exports(module)
 
 
-def test_no_function_of_the_host_replaces_one_of_the_module() -> str:
+def test_no_function_of_the_host_replaces_one_of_the_module(node: SharedNode) -> str:
     """A preloaded library comes before the module in the search order, as the host's program does."""
     symbols = [line.split() for line in run("nm", "--defined-only", BUILD + "/lua/state/core.so").splitlines()]
     names = {name for _, kind, name in symbols if kind in "Tt" and re.fullmatch(r"(?!_|luaopen_)\w+", name)}
     names -= {"atexit", "pthread_atfork"}  # Each program has its own copy of these parts of libc.
     expect({"channel_close", "thread_release"} <= names, "the module's functions are %s", names)
-    with Cluster(1) as c:
-        source = Path(c.dir, "host.c")
-        source.write_text("".join("void %s(void) { __builtin_trap(); }\n" % name for name in names))
-        run("cc", "-w", "-shared", "-fPIC", "-o", c.dir + "/host.so", source)
-        for language in ("lua5.1", "lua5.3", "lua5.4", "luajit"):
-            variables = Runtime(language, "native").environment(c.addresses())
-            run(language, "-e", COUNTER + "count()", **dict(variables, LD_PRELOAD=c.dir + "/host.so"))
-        expect(c.nodes[0].call("GET", "n") == b"4", "each interpreter has counted")
+    source = Path(node.dir, "host.c")
+    source.write_text("".join("void %s(void) { __builtin_trap(); }\n" % name for name in names))
+    run("cc", "-w", "-shared", "-fPIC", "-o", node.dir + "/host.so", source)
+    for language in ("lua5.1", "lua5.3", "lua5.4", "luajit"):
+        variables = Runtime(language, "native").environment(node.addresses())
+        run(language, "-e", COUNTER + "count()", **dict(variables, LD_PRELOAD=node.dir + "/host.so"))
+    expect(node.call("GET", "n") == b"4", "each interpreter has counted")
     return "%d names" % len(names)
 
 
@@ -93,17 +93,17 @@ def check_exit(process: subprocess.Popen[str], status: int, output: str) -> None
     expect(process.returncode == status and output in said, "the host exited with %d: %s", process.returncode, said)
 
 
-def test_neovim_releases_its_locks_when_it_quits() -> None:
+def test_neovim_releases_its_locks_when_it_quits(node: SharedNode) -> None:
     program = COUNTER + """
         held = assert(state.connect({ timeout = 60, session_ttl = 600 }).lock("editor"))
         io.write(count(), " ", count())
         vim.cmd("quit")"""
-    with Cluster(1) as c, neovim(c, program) as process:
+    with neovim(node, program) as process:
         check_exit(process, 0, "1 2")
-        expect(not is_locked(c, "editor"), "the lock has outlived Neovim")
+        expect(not is_locked(node, "editor"), "the lock has outlived Neovim")
 
 
-def test_neovim_runs_while_a_coroutine_waits() -> None:
+def test_neovim_runs_while_a_coroutine_waits(node: SharedNode) -> None:
     program = COUNTER + """
         state.configure({ event_loop = "luv" })
         coroutine.wrap(function()
@@ -111,11 +111,11 @@ def test_neovim_runs_while_a_coroutine_waits() -> None:
           vim.schedule(function() vim.cmd("quit") end)
         end)()
         vim.defer_fn(coroutine.wrap(function() assert(state.set("release", "v2")) end), 1)"""
-    with Cluster(1) as c, neovim(c, program) as process:
+    with neovim(node, program) as process:
         check_exit(process, 0, "got v2")
 
 
-def test_neovim_closes_the_lua_states_of_its_threads() -> None:
+def test_neovim_closes_the_lua_states_of_its_threads(node: SharedNode) -> None:
     """Only the threads load the module. It must stay loaded, because a name lookup can outlive their Lua states."""
     program = """
         for _ = 1, 5 do
@@ -127,9 +127,9 @@ def test_neovim_closes_the_lua_states_of_its_threads() -> None:
         end
         io.write(io.open("/proc/self/maps"):read("*a"):find("state/core.so") and "still loaded" or "unloaded")
         vim.cmd("quit")""" % COUNTER
-    with Cluster(1) as c, neovim(c, program, HOLDFAST_NODES="localhost:%d" % c.nodes[0].port) as process:
+    with neovim(node, program, HOLDFAST_NODES="localhost:%d" % node.port) as process:
         check_exit(process, 0, "still loaded")
-        expect(c.nodes[0].call("GET", "n") == b"20", "each thread has counted")
+        expect(node.call("GET", "n") == b"20", "each thread has counted")
 
 
 # ---- HAProxy ----
@@ -236,9 +236,8 @@ def check_haproxy(c: Cluster, directive: str, **variables: str) -> None:
         expect(not is_locked(c, "proxy"), "the lock has outlived HAProxy")
 
 
-def test_haproxy_with_one_lua_state() -> None:
-    with Cluster(1) as c:
-        check_haproxy(c, "lua-load")
+def test_haproxy_with_one_lua_state(node: SharedNode) -> None:
+    check_haproxy(node, "lua-load")
 
 
 def test_haproxy_with_a_lua_state_per_thread_and_tls() -> None:
@@ -247,8 +246,8 @@ def test_haproxy_with_a_lua_state_per_thread_and_tls() -> None:
         check_haproxy(c, "lua-load-per-thread", **c.client_environment())
 
 
-def test_haproxy_that_forbids_threads_gets_an_error() -> None:
-    with Cluster(1) as c, Haproxy(c, "lua-load") as proxy:
+def test_haproxy_that_forbids_threads_gets_an_error(node: SharedNode) -> None:
+    with Haproxy(node, "lua-load") as proxy:
         said = proxy.get("/set")
         expect("cannot start a thread" in said, "the reply is %r", said)
-        expect(c.nodes[0].call("GET", "n") is None, "the write was executed")
+        expect(node.call("GET", "n") is None, "the write was executed")

@@ -7,9 +7,10 @@ import lua_programs as lua
 from cluster import IMPATIENT, Cluster, expect, wait_for
 from levels import wait_level
 from logins import LockedCluster, set_user
+from matrix import FULL
 from releases import release_build, release_prefix
 
-WORKERS, ITEMS, ROUNDS = 16, 10000, 20
+WORKERS, ITEMS, ROUNDS = (16, 10000, 20) if FULL else (8, 1000, 20)
 
 PUSHES_AND_POPS = """
 local client = state.connect({ timeout = 60 })

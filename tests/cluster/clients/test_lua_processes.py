@@ -5,6 +5,7 @@ import subprocess
 
 import lua_programs as lua
 from cluster import BUILD, Cluster, expect, wait_for
+from matrix import FULL, sample
 
 # Debian builds luaposix for Lua 5.1 and 5.3 in all its releases.
 LANGUAGES = {"lua5.3": "5.3", "luajit": "5.1"}
@@ -62,7 +63,7 @@ end
 
 
 def test_the_client_leaves_reused_descriptors_alone():
-    for language in LANGUAGES:
+    for language in sample(LANGUAGES):
         with Cluster(1) as c:
             for how, is_alive in (("stay", "true"), ("fork", "false")):
                 output = lua.finish(start(c, language, "arg = { '%s' } %s" % (how, CLOSES_DESCRIPTORS)))
@@ -79,55 +80,54 @@ local function wait() print((select(3, state.with_lock("l", function() return 1,
 """
 
 
-def test_a_handled_signal_does_not_end_a_wait():
+def test_a_handled_signal_does_not_end_a_wait(node):
     """The handlers use the client too. The waiter keeps its place in the queue."""
-    for language in LANGUAGES:
+    for language in sample(LANGUAGES):
         for call in ("wait()", "coroutine.wrap(wait)()"):
-            with Cluster(1) as c:
-                node = c.nodes[0]
-                session = hold(node, "l")
-                program = start(c, language, HANDLES_SIGNALS + call)
-                await_waiters(node, "l", 1)
-                with node.wire() as later:
-                    later.send("LOCK", "ACQUIRE", "l", node.call("SESSION", "OPEN", "TTL", 600000), "WAIT", 600000)
-                    await_waiters(node, "l", 2)
-                    for n in (1, 2, 3):
-                        program.send_signal(signal.SIGUSR1)
-                        lua.expect_line(program, "handled\t%d" % n)
-                    node.call("SESSION", "CLOSE", session)
-                    output = lua.finish(program)
-                expect(output == "granted\n", "%s, %s: %r", language, call, output)
+            session = hold(node, "l")
+            program = start(node, language, HANDLES_SIGNALS + call)
+            await_waiters(node, "l", 1)
+            with node.wire() as later:
+                later.send("LOCK", "ACQUIRE", "l", node.call("SESSION", "OPEN", "TTL", 600000), "WAIT", 600000)
+                await_waiters(node, "l", 2)
+                for n in (1, 2, 3):
+                    program.send_signal(signal.SIGUSR1)
+                    lua.expect_line(program, "handled\t%d" % n)
+                node.call("SESSION", "CLOSE", session)
+                output = lua.finish(program)
+            expect(output == "granted\n", "%s, %s: %r", language, call, output)
+            node.clear()
 
 
-def test_a_signal_handler_can_close_the_client_or_exit():
-    for language in LANGUAGES:
-        with Cluster(1) as c:
-            node = c.nodes[0]
-            hold(node, "l")
-            for how, status, wanted in ((signal.SIGUSR2, 0, "closed\nunknown\n"), (signal.SIGTERM, 3, "true\n")):
-                program = start(c, language, HANDLES_SIGNALS + "wait()")
-                await_waiters(node, "l", 1)
-                program.send_signal(how)
-                output = lua.finish(program, status)
-                expect(output == wanted, "%s, %s: %r", language, how, output)
-                expect(len(node.call("SESSION", "LIST")) == 1, "the program's session is still open")
+def test_a_signal_handler_can_close_the_client_or_exit(node):
+    for language in sample(LANGUAGES):
+        hold(node, "l")
+        for how, status, wanted in ((signal.SIGUSR2, 0, "closed\nunknown\n"), (signal.SIGTERM, 3, "true\n")):
+            program = start(node, language, HANDLES_SIGNALS + "wait()")
+            await_waiters(node, "l", 1)
+            program.send_signal(how)
+            output = lua.finish(program, status)
+            expect(output == wanted, "%s, %s: %r", language, how, output)
+            expect(len(node.call("SESSION", "LIST")) == 1, "the program's session is still open")
+        node.clear()
 
 
+N_WAITERS = 1000 if FULL else 100
 CROWD = """
 local cqueues, uv = require "cqueues", require "luv"
-local name, queue, order = "%s", cqueues.new(), {}
+local n, name, queue, order = %d, "%s", cqueues.new(), {}
 local function custom(fd, seconds) cqueues.poll(fd and { pollfd = fd, events = "r" }, seconds) end
 state.configure({ event_loop = name == "custom" and custom or name })
 local function spawn(fn)
   if name == "luv" then coroutine.wrap(fn)() else queue:wrap(fn) end
 end
 local arrivals = 0
-for _ = 1, 1000 do
+for _ = 1, n do
   spawn(function()
     %s
     arrivals = arrivals + 1
     local place = arrivals
-    if place == 1000 then print("waiting") end
+    if place == n then print("waiting") end
     assert((function() %s end)())
   end)
 end
@@ -139,7 +139,7 @@ LOCKS = 'return state.with_lock("l", function() order[#order + 1] = place return
 
 
 def crowd_waits(c, loop, call, release, before=""):
-    program = start(c, "lua5.3", CROWD % (loop, before, call), limits="ulimit -n 1024")
+    program = start(c, "lua5.3", CROWD % (N_WAITERS, loop, before, call), limits="ulimit -n 1024")
     lua.expect_line(program, "waiting")
     wait_for(lambda: int(c.nodes[0].info("clients")["blocked_clients"]) > 0, 30, "a wait in the cluster")
     n_threads, n_descriptors = (len(os.listdir(f"/proc/{program.pid}/{kind}")) for kind in ("task", "fd"))
@@ -150,29 +150,26 @@ def crowd_waits(c, loop, call, release, before=""):
     return usage
 
 
-def test_a_thousand_waiters_for_a_lock_share_a_few_threads():
-    with Cluster(1) as c:
-        node, note = c.nodes[0], ""
-        for loop, before in (("cqueues", 'state.increment("burst")'), ("luv", 'state.get("k")'), ("custom", "")):
-            session = hold(node, "l")
-            note += crowd_waits(c, loop, LOCKS, lambda: node.call("SESSION", "CLOSE", session), before)
-        expect(node.call("GET", "n") == b"3000", "the count")
-        return note
+def test_many_waiters_for_a_lock_share_a_few_threads(node):
+    note = ""
+    for loop, before in (("cqueues", 'state.increment("burst")'), ("luv", 'state.get("k")'), ("custom", "")):
+        session = hold(node, "l")
+        note += crowd_waits(node, loop, LOCKS, lambda: node.call("SESSION", "CLOSE", session), before)
+    expect(node.call("GET", "n") == b"%d" % (3 * N_WAITERS), "the count")
+    return note
 
 
-def test_so_do_the_waiters_for_permits_keys_latches_workflows_and_jobs():
-    with Cluster(1) as c:
-        node = c.nodes[0]
-        session = node.call("SESSION", "OPEN", "TTL", 600000)
-        node.call("LOCK", "ACQUIRE", "s", session, "PERMITS", 5, "OF", 5)
-        for call, release in (
-            ('local s = state.semaphore("s", 5) return s.acquire(600) and s.release()',
-             lambda: node.call("SESSION", "CLOSE", session)),
-            ('return state.wait("k", "v", 600)', lambda: node.call("SET", "k", "v")),
-            ('return state.latch("latch", 1).await(600)', lambda: lua.run(c, 'state.latch("latch", 1).count_down()')),
-            ('return state.workflow("w", function() return (state.wait("go", 1, 600)) end)',
-             lambda: node.call("SET", "go", 1)),
-            ('return state.queue("q").take(600).complete()',
-             lambda: lua.run(c, 'for _ = 1, 1000 do state.queue("q").put(1) end')),
-        ):
-            crowd_waits(c, "cqueues", call, release)
+def test_so_do_the_waiters_for_permits_keys_latches_workflows_and_jobs(node):
+    session = node.call("SESSION", "OPEN", "TTL", 600000)
+    node.call("LOCK", "ACQUIRE", "s", session, "PERMITS", 5, "OF", 5)
+    for call, release in (
+        ('local s = state.semaphore("s", 5) return s.acquire(600) and s.release()',
+         lambda: node.call("SESSION", "CLOSE", session)),
+        ('return state.wait("k", "v", 600)', lambda: node.call("SET", "k", "v")),
+        ('return state.latch("latch", 1).await(600)', lambda: lua.run(node, 'state.latch("latch", 1).count_down()')),
+        ('return state.workflow("w", function() return (state.wait("go", 1, 600)) end)',
+         lambda: node.call("SET", "go", 1)),
+        ('return state.queue("q").take(600).complete()',
+         lambda: lua.run(node, 'for _ = 1, %d do state.queue("q").put(1) end' % N_WAITERS)),
+    ):
+        crowd_waits(node, "cqueues", call, release)

@@ -83,24 +83,22 @@ def test_a_worker_keeps_its_session_alive_and_replaces_a_lost_one():
         expect(int(node.call("GET", "n")) == 1, "the lost attempt has committed its effect")
 
 
-def test_ctrl_c_releases_the_job_and_ends_a_wait():
-    with Cluster(1) as c:
-        node = c.wait_leader()
-        node.call("QUEUE", "PUT", "q", "x")
-        for transport in ("native", "bridge"):
-            variables = {"HOLDFAST_TRANSPORT": transport, "HOLDFAST_PROGRAM": lua.BUILD + "/holdfast"}
-            worker = lua.start(c, "state.queue('q').work(function(job) print(job.attempt) while true do end end)", **variables)
-            lua.expect_line(worker, "1")
-            worker.send_signal(signal.SIGINT)
-            expect("interrupted!" in lua.finish(worker, 1), "the interrupt was not raised")
-            info = queue_info(node)
-            expect((info[b"waiting"], info[b"total-failed"]) == (1, 0), "with %s, the job was not released", transport)
-        worker = lua.start(c, "print((pcall(state.queue('empty').work, print))) io.read()")
-        wait_for(lambda: blocked_clients(c) == 1, 20, "the worker to block")
+def test_ctrl_c_releases_the_job_and_ends_a_wait(node):
+    node.call("QUEUE", "PUT", "q", "x")
+    for transport in ("native", "bridge"):
+        variables = {"HOLDFAST_TRANSPORT": transport, "HOLDFAST_PROGRAM": lua.BUILD + "/holdfast"}
+        worker = lua.start(node, "state.queue('q').work(function(job) print(job.attempt) while true do end end)", **variables)
+        lua.expect_line(worker, "1")
         worker.send_signal(signal.SIGINT)
-        lua.expect_line(worker, "false")
-        expect(not session_ids(node), "the interrupted wait can still take a job")
-        lua.finish(worker)
+        expect("interrupted!" in lua.finish(worker, 1), "the interrupt was not raised")
+        info = queue_info(node)
+        expect((info[b"waiting"], info[b"total-failed"]) == (1, 0), "with %s, the job was not released", transport)
+    worker = lua.start(node, "print((pcall(state.queue('empty').work, print))) io.read()")
+    wait_for(lambda: blocked_clients(node) == 1, 20, "the worker to block")
+    worker.send_signal(signal.SIGINT)
+    lua.expect_line(worker, "false")
+    expect(not session_ids(node), "the interrupted wait can still take a job")
+    lua.finish(worker)
 
 
 def test_a_reader_can_count_jobs_despite_the_options_of_its_queue():

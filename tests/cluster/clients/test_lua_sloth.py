@@ -13,6 +13,7 @@ from cli import answer, holdfast
 from cluster import TOP, Cluster, expect, wait_for
 from lua_hosts import hold, holders, proceed, sessions, start, waiters
 from lua_runtimes import GOPHER, REFERENCE
+from shared_node import SharedNode
 
 # all(n, fn) calls fn(1) to fn(n) in goroutines, and prints their results.
 PRELUDE = """
@@ -57,9 +58,8 @@ task(function() print(state.key("sum"), state.get("sum"), other.key("k")) end)
 """
 
 
-def test_goroutines_share_clients_and_exclude_each_other() -> None:
-    with Cluster(1) as c:
-        expect_output(c, SHARES_CLIENTS, *["use a dot"] * 4, "flow:sum\t100\tother:k")
+def test_goroutines_share_clients_and_exclude_each_other(node: SharedNode) -> None:
+    expect_output(node, SHARES_CLIENTS, *["use a dot"] * 4, "flow:sum\t100\tother:k")
 
 
 SHARES_OBJECTS = """
@@ -88,11 +88,10 @@ end)
 """
 
 
-def test_goroutines_share_queues_and_other_objects() -> None:
-    with Cluster(1) as c:
-        expect_output(c, SHARES_OBJECTS, *["called\tfunction\t0 0 * * *\tidle"] * 3, "0\t6\t4", "7\t0",
-                      "text\tjob.complete: this job belongs to another Lua state",
-                      "state.scan: this iterator belongs to another Lua state", "true")
+def test_goroutines_share_queues_and_other_objects(node: SharedNode) -> None:
+    expect_output(node, SHARES_OBJECTS, *["called\tfunction\t0 0 * * *\tidle"] * 3, "0\t6\t4", "7\t0",
+                  "text\tjob.complete: this job belongs to another Lua state",
+                  "state.scan: this iterator belongs to another Lua state", "true")
 
 
 SHARES_LOCKS = """
@@ -109,9 +108,8 @@ end)
 """
 
 
-def test_a_goroutine_uses_the_lock_of_its_task() -> None:
-    with Cluster(1) as c:
-        expect_output(c, SHARES_LOCKS, *["true\ttrue\ttrue\tfalse"] * 2, "true", "true\tfalse\tlost", "false\ttrue")
+def test_a_goroutine_uses_the_lock_of_its_task(node: SharedNode) -> None:
+    expect_output(node, SHARES_LOCKS, *["true\ttrue\ttrue\tfalse"] * 2, "true", "true\tfalse\tlost", "false\ttrue")
 
 
 # The function of a task sees the workflow's `os`, whichever state has loaded the module.
@@ -127,11 +125,10 @@ task(function() print(try(0)) all(2, try) end)
 """
 
 
-def test_once_sees_a_failed_command_in_every_state() -> None:
-    with Cluster(1) as c:
-        for first_line in ('require "holdfast"', ""):
-            c.nodes[0].call("FLUSHALL")
-            expect_output(c, RUNS_A_FAILING_STEP % first_line, *["false\ttrue"] * 3)
+def test_once_sees_a_failed_command_in_every_state(node: SharedNode) -> None:
+    for first_line in ('require "holdfast"', ""):
+        node.call("FLUSHALL")
+        expect_output(node, RUNS_A_FAILING_STEP % first_line, *["false\ttrue"] * 3)
 
 
 # ---- as_state ----
@@ -146,7 +143,7 @@ def outcomes(output: str) -> dict[str, str]:
     return dict(re.findall(r"^(\w+): ((?:true|false|raised), .*)", output, re.MULTILINE))
 
 
-def test_tasks_survive_a_killed_leader() -> None:
+def test_tasks_survive_a_killed_leader_slow() -> None:
     with Cluster(3) as c:
         leader = c.wait_leader()
         workers = [start(c, "-sloth", "-e", AWAITS_THE_TEST, TASKS, AGENT=str(i)) for i in range(WORKERS)]
@@ -187,13 +184,12 @@ task(function() print(code()) state.increment("text") end)
 """
 
 
-def test_as_state_raises_in_every_task_and_goroutine() -> None:
+def test_as_state_raises_in_every_task_and_goroutine(node: SharedNode) -> None:
     line = 'require("holdfast").as_state()'
-    with Cluster(1) as c:
-        for lines in ((line, ""), ("", line), ('local holdfast = require "holdfast"', "holdfast.as_state()")):
-            output = lua.finish(start_workflow(c, RAISES_EVERYWHERE % lines)).splitlines()
-            expect(output[:3] == ["wrong_type\twrong_type"] * 3 and output[3].endswith("a number (wrong_type)"),
-                   "%s", output)
+    for lines in ((line, ""), ("", line), ('local holdfast = require "holdfast"', "holdfast.as_state()")):
+        output = lua.finish(start_workflow(node, RAISES_EVERYWHERE % lines)).splitlines()
+        expect(output[:3] == ["wrong_type\twrong_type"] * 3 and output[3].endswith("a number (wrong_type)"),
+               "%s", output)
 
 
 # ---- adopt ----
@@ -218,30 +214,28 @@ end }
 """
 
 
-def test_adopt_takes_over_both_names_everywhere() -> None:
+def test_adopt_takes_over_both_names_everywhere(node: SharedNode) -> None:
     line = 'require("holdfast").adopt()'
-    with Cluster(1) as c:
-        with open(c.dir + "/library.lua", "w", encoding="utf-8") as f:
-            f.write(LIBRARY)
-        for lines in ((line, ""), ("", line), ('local holdfast = require "holdfast"', "holdfast.adopt()")):
-            c.nodes[0].call("FLUSHALL")
-            expect_output(c, ADOPTS % lines, *["true\ttrue"] * 3, "8\t8\tlocked", "10")
+    with open(node.dir + "/library.lua", "w", encoding="utf-8") as f:
+        f.write(LIBRARY)
+    for lines in ((line, ""), ("", line), ('local holdfast = require "holdfast"', "holdfast.adopt()")):
+        node.call("FLUSHALL")
+        expect_output(node, ADOPTS % lines, *["true\ttrue"] * 3, "8\t8\tlocked", "10")
 
 
 def without_reports(output: str) -> str:
     return re.sub(r"holdfast: .* failed: .*\n", "", output)
 
 
-def test_adopted_functions_return_text() -> None:
+def test_adopted_functions_return_text(node: SharedNode) -> None:
     with open(TOP + "/tests/lua/sloth/results.txt", encoding="utf-8") as f:
         expected = f.read()
     program = f'require("holdfast").adopt() io.write(dofile("{TOP}/tests/lua/sloth/results.lua")(state))'
-    with Cluster(1) as c:
-        for runtime, namespace in ((GOPHER, ""), (REFERENCE, "flow")):
-            output = lua.finish(start(c, "-e", program, runtime=runtime, HOLDFAST_NAMESPACE=namespace))
-            output = without_reports(output)
-            differences = set(output.splitlines()) ^ set(expected.splitlines())
-            expect(output == expected, "%s: %s", runtime.name, sorted(differences))
+    for runtime, namespace in ((GOPHER, ""), (REFERENCE, "flow")):
+        output = lua.finish(start(node, "-e", program, runtime=runtime, HOLDFAST_NAMESPACE=namespace))
+        output = without_reports(output)
+        differences = set(output.splitlines()) ^ set(expected.splitlines())
+        expect(output == expected, "%s: %s", runtime.name, sorted(differences))
 
 
 KEEPS_WHAT_SLOTH_LACKS = """
@@ -261,10 +255,9 @@ end)
 """
 
 
-def test_adopt_keeps_fences_and_the_plain_module() -> None:
-    with Cluster(1) as c:
-        output = without_reports(lua.finish(start_workflow(c, KEEPS_WHAT_SLOTH_LACKS))).splitlines()
-        expect(output == ["lost\tlost\tfalse", "true\ttrue\ttrue\tk", "true\tnil", "wrong_type"], "%s", output)
+def test_adopt_keeps_fences_and_the_plain_module(node: SharedNode) -> None:
+    output = without_reports(lua.finish(start_workflow(node, KEEPS_WHAT_SLOTH_LACKS))).splitlines()
+    expect(output == ["lost\tlost\tfalse", "true\ttrue\ttrue\tk", "true\tnil", "wrong_type"], "%s", output)
 
 
 COMPARES_TEXT = """
@@ -277,9 +270,8 @@ end)
 """
 
 
-def test_after_adopt_the_client_understands_sloth_runners_results() -> None:
-    with Cluster(1) as c:
-        expect_output(c, COMPARES_TEXT, "1\tfalse", "false\ttrue\t2")
+def test_after_adopt_the_client_understands_sloth_runners_results(node: SharedNode) -> None:
+    expect_output(node, COMPARES_TEXT, "1\tfalse", "false\ttrue\t2")
 
 
 # ---- Canceled tasks ----
@@ -296,21 +288,20 @@ task(function() print((state.lock("a", 10))) io.read() end)
 """
 
 
-def test_a_canceled_task_loses_its_locks() -> None:
-    with Cluster(1) as c:
-        hold(c, "taken")
-        host = start_workflow(c, IS_CANCELED, **NO_HELP)
-        for is_waiting in (False, False, True):
-            lua.expect_line(host, "running")
-            expect(holders(c, "a"), "the task has no lock")
-            if is_waiting:
-                wait_for(lambda: waiters(c, "taken"), 10, "the task to wait")
-            host.send_signal(signal.SIGUSR1)
-            line = host.stdout.readline() if host.stdout else ""
-            expect(line.startswith("task failed"), "%r", line)
-        lua.expect_line(host, "true")
-        expect(not waiters(c, "taken"), "the canceled task still waits")
-        lua.finish(host)
+def test_a_canceled_task_loses_its_locks(node: SharedNode) -> None:
+    hold(node, "taken")
+    host = start_workflow(node, IS_CANCELED, **NO_HELP)
+    for is_waiting in (False, False, True):
+        lua.expect_line(host, "running")
+        expect(holders(node, "a"), "the task has no lock")
+        if is_waiting:
+            wait_for(lambda: waiters(node, "taken"), 10, "the task to wait")
+        host.send_signal(signal.SIGUSR1)
+        line = host.stdout.readline() if host.stdout else ""
+        expect(line.startswith("task failed"), "%r", line)
+    lua.expect_line(host, "true")
+    expect(not waiters(node, "taken"), "the canceled task still waits")
+    lua.finish(host)
 
 
 EXECUTES = """
@@ -321,13 +312,12 @@ task(function() print(state.with_lock("a", function() return io.open("ended") ~=
 """
 
 
-def test_the_command_of_a_canceled_task_ends_before_its_lock() -> None:
-    with Cluster(1) as c:
-        host = start_workflow(c, EXECUTES, **NO_HELP)
-        lua.expect_line(host, "running")
-        host.send_signal(signal.SIGUSR1)
-        output = lua.finish(host)
-        expect(output.endswith("true\n"), "%r", output)
+def test_the_command_of_a_canceled_task_ends_before_its_lock(node: SharedNode) -> None:
+    host = start_workflow(node, EXECUTES, **NO_HELP)
+    lua.expect_line(host, "running")
+    host.send_signal(signal.SIGUSR1)
+    output = lua.finish(host)
+    expect(output.endswith("true\n"), "%r", output)
 
 
 OUTLIVES_ITS_CONTEXT = """
@@ -374,30 +364,29 @@ task(function() package = "nginx" print(type(state.queue("q").put), names():matc
 """
 
 
-def test_a_file_is_compiled_on_first_use_and_only_once() -> None:
-    with Cluster(1) as c:
-        expect_output(c, LOADS_ON_FIRST_USE, "nil", "nil", "0", "function\tjobs/queues")
+def test_a_file_is_compiled_on_first_use_and_only_once(node: SharedNode) -> None:
+    expect_output(node, LOADS_ON_FIRST_USE, "nil", "nil", "0", "function\tjobs/queues")
 
 
 # ---- Import ----
 
-def test_import_reads_the_sqlite_file() -> None:
+def test_import_reads_the_sqlite_file(node: SharedNode) -> None:
     rows = {"version": "v1.2.3", "done": "true", "n": "41", "big": "1e+06", "empty": "", "bytes": "a\0Ä\n"}
-    with Cluster(1) as c, contextlib.closing(sqlite3.connect(c.dir + "/sloth.db")) as db:
+    with contextlib.closing(sqlite3.connect(node.dir + "/sloth.db")) as db:
         db.execute("PRAGMA journal_mode = WAL")  # Sloth Runner never closes the file, so its rows are only in the WAL.
         db.execute("CREATE TABLE state (key TEXT PRIMARY KEY, value TEXT NOT NULL, created_at DATETIME)")
         db.executemany("INSERT INTO state (key, value) VALUES (?, ?)", rows.items())
         db.commit()
-        shutil.copy(c.dir + "/sloth.db", c.dir + "/copy.db")
-        holdfast(c, "import", "copy.db", status=8, says="together with state.db-wal")
-        holdfast(c, "import", "sloth.db", "--ttl", 5, status=2, says="--ttl applies only")
-        with open(c.dir + "/sloth.db", "rb") as f:
-            holdfast(c, "import", "-", stdin=f, status=8, says="cannot be read from standard input")
-        holdfast(c, "backup", "backup.db")
-        holdfast(c, "import", "backup.db", status=8, says="use 'holdfast restore'")
+        shutil.copy(node.dir + "/sloth.db", node.dir + "/copy.db")
+        holdfast(node, "import", "copy.db", status=8, says="together with state.db-wal")
+        holdfast(node, "import", "sloth.db", "--ttl", 5, status=2, says="--ttl applies only")
+        with open(node.dir + "/sloth.db", "rb") as f:
+            holdfast(node, "import", "-", stdin=f, status=8, says="cannot be read from standard input")
+        holdfast(node, "backup", "backup.db")
+        holdfast(node, "import", "backup.db", status=8, says="use 'holdfast restore'")
 
-        expect(answer(c, "import", "sloth.db", "--prefix", "ver")["written"] == 1, "--prefix was ignored")
-        expect(answer(c, "import", "sloth.db")["written"] == len(rows) - 1, "not every key was written")
-        expect(c.nodes[0].call("MGET", *rows) == [value.encode() for value in rows.values()], "the values differ")
+        expect(answer(node, "import", "sloth.db", "--prefix", "ver")["written"] == 1, "--prefix was ignored")
+        expect(answer(node, "import", "sloth.db")["written"] == len(rows) - 1, "not every key was written")
+        expect(node.call("MGET", *rows) == [value.encode() for value in rows.values()], "the values differ")
         reads = 'task(function() print(state.get("done") == "true", state.increment("n")) end)'
-        expect_output(c, 'require("holdfast").adopt() ' + reads, "true\t42")
+        expect_output(node, 'require("holdfast").adopt() ' + reads, "true\t42")

@@ -57,11 +57,10 @@ print(pcall(coroutine.wrap(state.once), "k", function() io.popen("kill -INT $PPI
 """
 
 
-def test_an_interrupted_command_is_never_recorded():
-    with Cluster(1) as c:
-        output = lua.finish(lua.start(c, INTERRUPTED_COMMANDS), 1)
-        expect(output.startswith("nil\texit\t130\n3\ttrue\ntrue\ttrue\n") and "interrupted!" in output, "the program printed %s", output)
-        expect(c.nodes[0].call("EXISTS", "k") == 0, "a step that was interrupted in a coroutine was recorded")
+def test_an_interrupted_command_is_never_recorded(node):
+    output = lua.finish(lua.start(node, INTERRUPTED_COMMANDS), 1)
+    expect(output.startswith("nil\texit\t130\n3\ttrue\ntrue\ttrue\n") and "interrupted!" in output, "the program printed %s", output)
+    expect(node.call("EXISTS", "k") == 0, "a step that was interrupted in a coroutine was recorded")
 
 
 def start_step(c, result):
@@ -84,19 +83,17 @@ end
 """
 
 
-def test_only_the_first_record_of_a_step_counts():
-    with Cluster(1) as c:
-        node = c.nodes[0]
-        first = start_step(c, "'first'")
-        lua.expect_line(first, "running")
-        node.call("SESSION", "CLOSE", holder_session(node, "k"))
-        second = start_step(c, "'second'")
-        lua.expect_line(second, "running")
-        outputs = [lua.finish(first), lua.finish(second)]
-        expect(outputs[0] == "first\ttrue\n" and outputs[1].endswith("\tlost\n"), "the workers printed %s", outputs)
-        expect(node.call("GET", "k") == b"first", "the record was replaced")
-        output = lua.run(c, LOSES_A_REPLY)
-        expect(output == "unknown\nlost\ntrue\n", "an equal record, another record, and an equal one under the lock: %s", output)
+def test_only_the_first_record_of_a_step_counts(node):
+    first = start_step(node, "'first'")
+    lua.expect_line(first, "running")
+    node.call("SESSION", "CLOSE", holder_session(node, "k"))
+    second = start_step(node, "'second'")
+    lua.expect_line(second, "running")
+    outputs = [lua.finish(first), lua.finish(second)]
+    expect(outputs[0] == "first\ttrue\n" and outputs[1].endswith("\tlost\n"), "the workers printed %s", outputs)
+    expect(node.call("GET", "k") == b"first", "the record was replaced")
+    output = lua.run(node, LOSES_A_REPLY)
+    expect(output == "unknown\nlost\ntrue\n", "an equal record, another record, and an equal one under the lock: %s", output)
 
 
 def test_a_waiter_that_saw_an_outage_waits_for_the_record():
@@ -124,61 +121,56 @@ WAITING_CALLS = [
 ]
 
 
-def test_a_waiter_whose_session_ends_queues_again():
-    with Cluster(1) as c:
-        node = c.nodes[0]
-        session = node.call("SESSION", "OPEN", "TTL", 600000)
-        node.call("LOCK", "ACQUIRE", "k", session)
-        node.call("LOCK", "ACQUIRE", "s", session, "PERMITS", 1, "OF", 1)
-        workers = [lua.start(c, "assert(%s)" % call) for call in WAITING_CALLS]
-        command = subprocess.Popen([BUILD + "/holdfast", "lock", "k", "--wait", "120s", "--", "true"], env=lua.environment(c))
+def test_a_waiter_whose_session_ends_queues_again(node):
+    session = node.call("SESSION", "OPEN", "TTL", 600000)
+    node.call("LOCK", "ACQUIRE", "k", session)
+    node.call("LOCK", "ACQUIRE", "s", session, "PERMITS", 1, "OF", 1)
+    workers = [lua.start(node, "assert(%s)" % call) for call in WAITING_CALLS]
+    command = subprocess.Popen([BUILD + "/holdfast", "lock", "k", "--wait", "120s", "--", "true"], env=lua.environment(node))
 
-        def queued():
-            return [field(w, b"session") for name in "ks" for w in waiters(node, name)]
+    def queued():
+        return [field(w, b"session") for name in "ks" for w in waiters(node, name)]
 
-        wait_for(lambda: len(queued()) == 5, 20, "five waiters")
-        node.kill()  # The waiters repeat their requests, so they cannot know the outcome once their sessions have ended.
-        c.start()
-        for waiter in queued():
-            node.call("SESSION", "CLOSE", waiter)
-        wait_for(lambda: len(queued()) == 5, 10, "five waiters with new sessions")
-        node.call("SESSION", "CLOSE", session)
-        for w in workers:
-            lua.finish(w)
-        expect(command.wait(60 * PATIENCE) == 0, "holdfast lock exited with %d", command.returncode)
+    wait_for(lambda: len(queued()) == 5, 20, "five waiters")
+    node.kill()  # The waiters repeat their requests, so they cannot know the outcome once their sessions have ended.
+    node.start()
+    for waiter in queued():
+        node.call("SESSION", "CLOSE", waiter)
+    wait_for(lambda: len(queued()) == 5, 10, "five waiters with new sessions")
+    node.call("SESSION", "CLOSE", session)
+    for w in workers:
+        lua.finish(w)
+    expect(command.wait(60 * PATIENCE) == 0, "holdfast lock exited with %d", command.returncode)
 
 
-def test_an_outage_does_not_delay_ctrl_c():
+def test_an_outage_does_not_delay_ctrl_c(node):
     """Each request would otherwise last for the client's timeout of ten minutes."""
     programs = ["client.once('a', step)", "local lock <close> = client.hold('b') step() client.get('b')"]
     prelude = "local client = state.connect({ timeout = 600 }) local function step() print('running') io.read() print('ending') end "
-    with Cluster(1) as c:
-        node = c.nodes[0]
-        workers = [lua.start(c, prelude + program) for program in programs]
-        for w in workers:
-            lua.expect_line(w, "running")
-        workers.append(lua.start(c, prelude + "client.lock('a', 600)"))
-        wait_for(lambda: waiters(node, "a"), 20, "a waiter")
-        node.pause()
-        for w in workers[:2]:
-            print(file=w.stdin, flush=True)
-            lua.expect_line(w, "ending")
-        for w in workers:
-            wait_for(lambda: open("/proc/%d/stat" % w.pid).read().split()[2] == "S", 20, "the worker to wait for a reply")
-            w.send_signal(signal.SIGINT)
-        wait_for(lambda: all(w.poll() is not None for w in workers), 15, "the workers to exit")
-        node.resume()
-        for w in workers:
-            expect("interrupted!" in lua.finish(w, 1), "a worker failed for another reason")
+    workers = [lua.start(node, prelude + program) for program in programs]
+    for w in workers:
+        lua.expect_line(w, "running")
+    workers.append(lua.start(node, prelude + "client.lock('a', 600)"))
+    wait_for(lambda: waiters(node, "a"), 20, "a waiter")
+    node.pause()
+    for w in workers[:2]:
+        print(file=w.stdin, flush=True)
+        lua.expect_line(w, "ending")
+    for w in workers:
+        wait_for(lambda: open("/proc/%d/stat" % w.pid).read().split()[2] == "S", 20, "the worker to wait for a reply")
+        w.send_signal(signal.SIGINT)
+    wait_for(lambda: all(w.poll() is not None for w in workers), 15, "the workers to exit")
+    node.resume()
+    for w in workers:
+        expect("interrupted!" in lua.finish(w, 1), "a worker failed for another reason")
 
 
-def test_sigint_ends_a_shell_loop_over_holdfast_lock():
-    with Cluster(1) as c:
-        loop = "for step in a b; do %s/holdfast lock $step -- sh -c \"echo $step; exec cat\"; done" % shlex.quote(BUILD)
-        shell = subprocess.Popen(["bash", "-c", loop], env=lua.environment(c), text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                 start_new_session=True, preexec_fn=lua.prepare_process)
-        lua.expect_line(shell, "a")
-        os.killpg(shell.pid, signal.SIGINT)
-        wait_for(lambda: shell.poll() is not None, 10, "the loop to end")
-        expect(lua.finish(shell, -signal.SIGINT) == "", "the loop went on")
-        expect(c.nodes[0].call("LOCK", "LIST") == [], "the lock was not released")
+def test_sigint_ends_a_shell_loop_over_holdfast_lock(node):
+    loop = "for step in a b; do %s/holdfast lock $step -- sh -c \"echo $step; exec cat\"; done" % shlex.quote(BUILD)
+    shell = subprocess.Popen(["bash", "-c", loop], env=lua.environment(node), text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                             start_new_session=True, preexec_fn=lua.prepare_process)
+    lua.expect_line(shell, "a")
+    os.killpg(shell.pid, signal.SIGINT)
+    wait_for(lambda: shell.poll() is not None, 10, "the loop to end")
+    expect(lua.finish(shell, -signal.SIGINT) == "", "the loop went on")
+    expect(node.call("LOCK", "LIST") == [], "the lock was not released")

@@ -1,4 +1,5 @@
 """Lua workers as processes: draining at SIGTERM, handlers that hang, and jobs that crash their process."""
+import itertools
 import signal
 import subprocess
 
@@ -6,8 +7,9 @@ import lua_programs as lua
 from cluster import PATIENCE, TOP, Cluster, expect, wait_for
 from levels import wait_level
 from lua_runtimes import GOPHER, USUAL
+from matrix import sample
 
-NATIVE = [runtime for runtime in USUAL if runtime.transport == "native"]
+NATIVE = sample(runtime for runtime in USUAL if runtime.transport == "native")
 PRELUDE = f"""
 io.stdout:setvbuf("no")
 package.path = package.path .. ";{TOP}/tests/lua/?.lua"
@@ -46,6 +48,13 @@ def expect_job(c, queue, job_id, state, attempt):
     expect(got == (state, attempt), "job %s of %s is %s, not %s", job_id, queue, got, (state, attempt))
 
 
+def await_return(node, queue, job_id):
+    """A worker that shares its process releases its job with a delay of one second."""
+    wait_for(lambda: job(node, queue, job_id)[0] != "active", 20, "the job to be released")
+    node.advance(1)
+    expect_job(node, queue, job_id, "waiting", 0)
+
+
 def await_idle(c, n_workers):
     wait_for(lambda: int(c.nodes[0].info("clients")["blocked_clients"]) == n_workers, 20, "the workers to block")
 
@@ -70,39 +79,36 @@ end } })))
 """
 
 
-def test_sigterm_lets_the_running_job_finish_and_takes_no_other():
-    with Cluster(1) as c:
-        for runtime in NATIVE:
-            put(c, runtime.language, "a", "b", attempts=1)
-            worker = start(c, FINISHES, runtime, Q=runtime.language)
-            lua.expect_line(worker, "running")
-            worker.terminate()
-            output = await_exit(worker, 0)
-            expect(output == "1\t0\ttrue\n", "%s: %r", runtime.language, output)
-            expect_job(c, runtime.language, "a", "done", 1)
-            expect_job(c, runtime.language, "b", "waiting", 0)
+def test_sigterm_lets_the_running_job_finish_and_takes_no_other(node):
+    for runtime in NATIVE:
+        put(node, runtime.language, "a", "b", attempts=1)
+        worker = start(node, FINISHES, runtime, Q=runtime.language)
+        lua.expect_line(worker, "running")
+        worker.terminate()
+        output = await_exit(worker, 0)
+        expect(output == "1\t0\ttrue\n", "%s: %r", runtime.language, output)
+        expect_job(node, runtime.language, "a", "done", 1)
+        expect_job(node, runtime.language, "b", "waiting", 0)
 
 
 IDLES = 'report(state.work({ { state.queue("a"), error }, { state.queue("b"), error } }, { drain = 3600 }))'
 
 
-def test_sigterm_ends_an_idle_worker_long_before_its_drain_time():
-    with Cluster(1) as c:
-        for runtime in NATIVE:
-            worker = start(c, IDLES, runtime)
-            await_idle(c, 1)
-            worker.terminate()
-            expect(await_exit(worker, 0) == "0\t0\ttrue\n", "%s has not drained", runtime.language)
-            expect(not c.nodes[0].call("SESSION", "LIST"), "%s has left a session", runtime.language)
-
-
-def test_an_outage_does_not_keep_an_idle_worker():
-    with Cluster(1) as c:
-        worker = start(c, 'report(state.queue("a").work(error, { drain = 3600 }))')
-        await_idle(c, 1)
-        c.nodes[0].kill()
+def test_sigterm_ends_an_idle_worker_long_before_its_drain_time(node):
+    for runtime in NATIVE:
+        worker = start(node, IDLES, runtime)
+        await_idle(node, 1)
         worker.terminate()
-        expect(await_exit(worker, 0) == "0\t0\ttrue\n", "the worker has not drained")
+        expect(await_exit(worker, 0) == "0\t0\ttrue\n", "%s has not drained", runtime.language)
+        expect(not node.call("SESSION", "LIST"), "%s has left a session", runtime.language)
+
+
+def test_an_outage_does_not_keep_an_idle_worker(node):
+    worker = start(node, 'report(state.queue("a").work(error, { drain = 3600 }))')
+    await_idle(node, 1)
+    node.kill()
+    worker.terminate()
+    expect(await_exit(worker, 0) == "0\t0\ttrue\n", "the worker has not drained")
 
 
 COROUTINES = """
@@ -118,20 +124,21 @@ print(n_done)
 """
 
 
-def test_all_coroutine_workers_drain():
-    with Cluster(1) as c:
-        cases = (("abc", "", "3600", 0, "3\n"), ("def", "e", "3", -signal.SIGTERM, ""))
-        for ids, hangs, drain, status, output in cases:
-            put(c, "q", *ids)
-            worker = start(c, COROUTINES, HANGS=hangs, DRAIN=drain)
-            for _ in ids:
-                lua.expect_line(worker, "running")
-            await_idle(c, 2)
-            worker.terminate()
-            expect(await_exit(worker, status) == output, "wrong output")
-            for job_id in ids:
-                want = ("waiting", 0) if job_id == hangs else ("done", 1)
-                wait_for(lambda i=job_id, want=want: job(c, "q", i) == want, 20, f"job {job_id} to be {want}")
+def test_all_coroutine_workers_drain(node):
+    cases = (("abc", "", "3600", 0, "3\n"), ("def", "e", "3", -signal.SIGTERM, ""))
+    for ids, hangs, drain, status, output in cases:
+        put(node, "q", *ids)
+        worker = start(node, COROUTINES, HANGS=hangs, DRAIN=drain)
+        for _ in ids:
+            lua.expect_line(worker, "running")
+        await_idle(node, 2)
+        worker.terminate()
+        expect(await_exit(worker, status) == output, "wrong output")
+        for job_id in ids:
+            if job_id == hangs:
+                await_return(node, "q", job_id)
+            else:
+                expect_job(node, "q", job_id, "done", 1)
 
 
 HANGS = """
@@ -144,17 +151,16 @@ end, { drain = %s })
 """
 
 
-def test_the_drain_time_ends_a_handler_that_hangs():
-    with Cluster(1) as c:
-        hangs = ("io.read()", 'state.wait("never", 1, 3600)', "io.read()", "while true do end")
-        for i, (runtime, hang) in enumerate(zip(NATIVE, hangs, strict=True)):
-            queue, attempts = f"q{i}", 1 if i == 2 else 3
-            put(c, queue, "a", attempts=attempts)
-            worker = start(c, HANGS % (hang, 0.2), runtime, Q=queue)
-            lua.expect_line(worker, "running")
-            worker.terminate()
-            await_exit(worker, -signal.SIGTERM)
-            expect_job(c, queue, "a", *(("dead", 1) if attempts == 1 else ("waiting", 0)))
+def test_the_drain_time_ends_a_handler_that_hangs(node):
+    hangs = ("io.read()", 'state.wait("never", 1, 3600)', "io.read()", "while true do end")
+    for i, (runtime, hang) in enumerate(zip(itertools.cycle(NATIVE), hangs)):
+        queue, attempts = f"q{i}", 1 if i == 2 else 3
+        put(node, queue, "a", attempts=attempts)
+        worker = start(node, HANGS % (hang, 0.2), runtime, Q=queue)
+        lua.expect_line(worker, "running")
+        worker.terminate()
+        await_exit(worker, -signal.SIGTERM)
+        expect_job(node, queue, "a", *(("dead", 1) if attempts == 1 else ("waiting", 0)))
 
 
 def test_a_second_sigterm_ends_the_drain():
@@ -171,17 +177,16 @@ def test_a_second_sigterm_ends_the_drain():
         expect_job(c, "q", "a", "waiting", 0)
 
 
-def test_a_job_is_delayed_while_its_command_may_still_run():
-    with Cluster(1) as c:
-        put(c, "q", "a")
-        worker = start(c, HANGS % ('job.execute("echo started; exec sleep 1000", { grace = 60 })', 3600), Q="q")
-        lua.expect_line(worker, "running")
-        worker.terminate()
-        lua.expect_line(worker, "stopping")
-        lua.expect_line(worker, "started")
-        worker.terminate()
-        await_exit(worker, -signal.SIGTERM)
-        expect_job(c, "q", "a", "delayed", 0)
+def test_a_job_is_delayed_while_its_command_may_still_run(node):
+    put(node, "q", "a")
+    worker = start(node, HANGS % ('job.execute("echo started; exec sleep 1000", { grace = 60 })', 3600), Q="q")
+    lua.expect_line(worker, "running")
+    worker.terminate()
+    lua.expect_line(worker, "stopping")
+    lua.expect_line(worker, "started")
+    worker.terminate()
+    await_exit(worker, -signal.SIGTERM)
+    expect_job(node, "q", "a", "delayed", 0)
 
 
 BLOCKS_THE_LOOP = """
@@ -196,30 +201,28 @@ end)
 """
 
 
-def test_jobs_that_idle_workers_take_while_the_event_loop_is_blocked_lose_no_attempt():
-    with Cluster(1) as c:
-        worker = start(c, BLOCKS_THE_LOOP)
-        await_idle(c, 4)
-        put(c, "q", "a")
-        lua.expect_line(worker, "running")
-        for queue, job_id in (("q", "b"), ("s", "c")):
-            put(c, queue, job_id, attempts=1)
-            wait_for(lambda q=queue, i=job_id: job(c, q, i)[0] == "active", 20, "an idle worker to take the job")
-        worker.terminate()
-        await_exit(worker, -signal.SIGTERM)
-        for queue, job_id in (("q", "a"), ("q", "b"), ("s", "c")):
-            wait_for(lambda q=queue, i=job_id: job(c, q, i) == ("waiting", 0), 20, "the job to return")
+def test_jobs_that_idle_workers_take_while_the_event_loop_is_blocked_lose_no_attempt(node):
+    worker = start(node, BLOCKS_THE_LOOP)
+    await_idle(node, 4)
+    put(node, "q", "a")
+    lua.expect_line(worker, "running")
+    for queue, job_id in (("q", "b"), ("s", "c")):
+        put(node, queue, job_id, attempts=1)
+        wait_for(lambda q=queue, i=job_id: job(node, q, i)[0] == "active", 20, "an idle worker to take the job")
+    worker.terminate()
+    await_exit(worker, -signal.SIGTERM)
+    for queue, job_id in (("q", "a"), ("q", "b"), ("s", "c")):
+        await_return(node, queue, job_id)
 
 
-def test_jobs_that_new_workers_take_while_the_event_loop_is_blocked_lose_no_attempt():
-    with Cluster(1) as c:
-        put(c, "q", *"abc")
-        worker = start(c, BLOCKS_THE_LOOP)
-        lua.expect_line(worker, "running")
-        worker.terminate()
-        await_exit(worker, -signal.SIGTERM)
-        for job_id in "abc":
-            wait_for(lambda i=job_id: job(c, "q", i) == ("waiting", 0), 20, "the job to return")
+def test_jobs_that_new_workers_take_while_the_event_loop_is_blocked_lose_no_attempt(node):
+    put(node, "q", *"abc")
+    worker = start(node, BLOCKS_THE_LOOP)
+    lua.expect_line(worker, "running")
+    worker.terminate()
+    await_exit(worker, -signal.SIGTERM)
+    for job_id in "abc":
+        await_return(node, "q", job_id)
 
 
 HANDLERS = """
@@ -234,16 +237,15 @@ pause()
 """
 
 
-def test_the_handler_is_installed_only_while_a_worker_needs_it():
-    with Cluster(1) as c:
-        put(c, "q", *"abcd")
-        worker = start(c, HANDLERS)
-        for i, catches in enumerate((False, False, True, False, False)):
-            lua.expect_line(worker, "paused")
-            expect(catches_sigterm(worker) == catches, "wrong action of SIGTERM at pause %d", i)
-            worker.stdin.write("\n")
-            worker.stdin.flush()
-        lua.finish(worker)
+def test_the_handler_is_installed_only_while_a_worker_needs_it(node):
+    put(node, "q", *"abcd")
+    worker = start(node, HANDLERS)
+    for i, catches in enumerate((False, False, True, False, False)):
+        lua.expect_line(worker, "paused")
+        expect(catches_sigterm(worker) == catches, "wrong action of SIGTERM at pause %d", i)
+        worker.stdin.write("\n")
+        worker.stdin.flush()
+    lua.finish(worker)
 
 
 HOST = """
@@ -259,23 +261,21 @@ uv.run()
 """
 
 
-def test_a_host_keeps_its_own_handler():
-    with Cluster(1) as c:
-        worker = start(c, HOST)
-        await_idle(c, 1)
-        worker.terminate()
-        output = await_exit(worker, 0)
-        expect(output == "the host's handler\t1\n0\t0\ttrue\n", "%r", output)
+def test_a_host_keeps_its_own_handler(node):
+    worker = start(node, HOST)
+    await_idle(node, 1)
+    worker.terminate()
+    output = await_exit(worker, 0)
+    expect(output == "the host's handler\t1\n0\t0\ttrue\n", "%r", output)
 
 
-def test_ctrl_c_does_not_run_a_job_with_one_attempt_twice():
-    with Cluster(1) as c:
-        put(c, "q", "a", attempts=1)
-        worker = start(c, 'state.queue("q").work(function() print("running") state.wait("never", 1, 3600) end)')
-        lua.expect_line(worker, "running")
-        worker.send_signal(signal.SIGINT)
-        await_exit(worker, 1)
-        expect_job(c, "q", "a", "dead", 1)
+def test_ctrl_c_does_not_run_a_job_with_one_attempt_twice(node):
+    put(node, "q", "a", attempts=1)
+    worker = start(node, 'state.queue("q").work(function() print("running") state.wait("never", 1, 3600) end)')
+    lua.expect_line(worker, "running")
+    worker.send_signal(signal.SIGINT)
+    await_exit(worker, 1)
+    expect_job(node, "q", "a", "dead", 1)
 
 
 # In the first process, the crash waits until all eight jobs run. Later, a job stays for a while if it has neighbors.
@@ -297,7 +297,7 @@ end)
 
 
 def test_a_job_that_crashes_its_process_spares_its_neighbors():
-    for level, poison in ((4, "a"), (4, "h"), (3, "d")):
+    for level, poison in sample([(4, "a"), (4, "h"), (3, "d")]):
         with Cluster(1, feature_level_max=level) as c:
             wait_level(c, level)
             put(c, "q", *"abcdefgh")
@@ -341,7 +341,7 @@ end, { limit = 1 }))
 
 
 def test_the_bridge_keeps_the_job_of_a_handler_that_sends_no_request():
-    for level in (3, 4):
+    for level in sample([4, 3]):
         with Cluster(1, feature_level_max=level) as c:
             wait_level(c, level)
             put(c, "q", "a")

@@ -56,14 +56,13 @@ def get(server, wanted, content="", **phases):
 
 
 @contextlib.contextmanager
-def site(n_nodes=1, allowed=()):
-    """Yields the cluster and nginx. Afterwards, nginx must have logged nothing but the `allowed` texts."""
-    with Cluster(n_nodes, **IMPATIENT) as c:
-        with nginx.running(c.dir, c.addresses(), SERVER, HTTP) as server:
-            yield c, server
-        lines = [line for line in server.log().splitlines() if " [" in line[:25]]
-        lines = [line for line in lines if not any(text in line for text in allowed)]
-        expect(not lines, "nginx has logged: %s", lines)
+def site(c, allowed=()):
+    """Yields nginx. Afterwards, it must have logged nothing but the `allowed` texts."""
+    with nginx.running(c.dir, c.addresses(), SERVER, HTTP) as server:
+        yield server
+    lines = [line for line in server.log().splitlines() if " [" in line[:25]]
+    lines = [line for line in lines if not any(text in line for text in allowed)]
+    expect(not lines, "nginx has logged: %s", lines)
 
 
 def lock_info(c, name):
@@ -78,8 +77,8 @@ def await_lock(c, name, n_holders, n_waiters=0):
     wait_for(matches, 20, "%d holders and %d waiters of %s" % (n_holders, n_waiters, name))
 
 
-def test_a_waiting_call_does_not_block_the_worker():
-    with site() as (c, server):
+def test_a_waiting_call_does_not_block_the_worker(node):
+    with site(node) as server:
         waiting = Request(server, 'shared.waits = true return state.wait("flag", "on", 60)')
         get(server, "200 true 1", 'while not shared.waits do state.sleep(0.01) end '
             'return tostring(state.set("flag", "on")), state.get("starts")')
@@ -91,8 +90,8 @@ def test_a_waiting_call_does_not_block_the_worker():
         get(server, "200 2", 'return (state.wait("n", 2, 60))')
 
 
-def test_a_lock_ends_with_its_request():
-    with site(allowed=["boom"]) as (c, server):
+def test_a_lock_ends_with_its_request(node):
+    with site(node, allowed=["boom"]) as server:
         for status, phases in (
             ("403", {"content": 'state.with_lock("l", function() ngx.exit(403) end)'}),
             ("302", {"access": 'state.once("l", function() ngx.redirect("/elsewhere") end)'}),
@@ -107,12 +106,12 @@ def test_a_lock_ends_with_its_request():
             get(server, "200 free", 'return assert(state.with_lock("l", function() return "free" end, { wait = 20 }))')
 
 
-def test_a_call_ends_at_once_when_nginx_abandons_its_coroutine():
+def test_a_call_ends_at_once_when_nginx_abandons_its_coroutine(node):
     """The request goes on, and needs the same lock. Its other locks stay."""
     again = 'return assert(state.with_lock("l", function() return tostring(state.is_locked("kept")) end, 20))'
     kept = 'assert(state.lock("kept")) '
     killed = 'local thread = ngx.thread.spawn(%s) state.sleep(0.05) assert(ngx.thread.kill(thread)) '
-    with site() as (c, server):
+    with site(node) as server:
         get(server, "200 true", kept + 'state.with_lock("l", function() ngx.exec("/next", ngx.var.args) end)',
             next=again)
         get(server, "200 true", again, access=kept + 'state.once("l", function() ngx.exit(ngx.OK) end)')
@@ -128,38 +127,39 @@ def test_a_call_ends_at_once_when_nginx_abandons_its_coroutine():
           end)""")
 
 
-def test_the_command_of_a_request_ends_before_its_lock():
-    with site() as (c, server):
-        script = "cd %s; trap 'sleep 0.3; echo >ended; exit' TERM; echo >running; while :; do sleep 0.02; done" % c.dir
+def test_the_command_of_a_request_ends_before_its_lock(node):
+    with site(node) as server:
+        script = "cd %s; trap 'sleep 0.3; echo >ended; exit' TERM; echo >running; while :; do sleep 0.02; done"
+        script %= node.dir
         request = Request(server, 'state.with_lock("l", function(lock) assert(lock.execute([[%s]])) end)' % script)
-        wait_for(lambda: os.path.exists(c.dir + "/running"), 20, "the command")
+        wait_for(lambda: os.path.exists(node.dir + "/running"), 20, "the command")
         request.socket.close()
-        await_lock(c, "l", 0)
-        expect(os.path.exists(c.dir + "/ended"), "the lock was free while the command ran")
+        await_lock(node, "l", 0)
+        expect(os.path.exists(node.dir + "/ended"), "the lock was free while the command ran")
 
 
-def test_a_lock_lasts_through_the_phases_of_its_request():
-    with site() as (c, server):
+def test_a_lock_lasts_through_the_phases_of_its_request(node):
+    with site(node) as server:
         get(server, "200 true true true", access='ngx.ctx.lock = assert(state.hold("l"))', content='''
             ngx.sleep(0.3)
             local is_reentered = state.with_lock("l", ngx.ctx.lock.alive, { reentrant = true, wait = 0 })
             return tostring(is_reentered), tostring(state.unlock("l")), tostring(not state.is_locked("l"))''')
 
 
-def test_a_client_that_leaves_frees_its_lock_and_its_place():
-    with site() as (c, server):
+def test_a_client_that_leaves_frees_its_lock_and_its_place(node):
+    with site(node) as server:
         worker, = server.workers()
         holder = Request(server, 'state.with_lock("l", function() ngx.sleep(600) end)')
-        await_lock(c, "l", 1)
+        await_lock(node, "l", 1)
         waiters = [Request(server, 'shared[#shared + 1] = 1 state.lock("l", 600)') for _ in range(20)]
         takers = [Request(server, 'shared[#shared + 1] = 1 state.queue("q").take(600)') for _ in range(5)]
         get(server, "200", "while #shared < 25 do ngx.sleep(0.01) end")
-        await_lock(c, "l", 1, 1)
+        await_lock(node, "l", 1, 1)
         for request in waiters + takers:
             request.socket.close()
-        await_lock(c, "l", 1, 0)
+        await_lock(node, "l", 1, 0)
         holder.socket.close()
-        await_lock(c, "l", 0)
+        await_lock(node, "l", 0)
         get(server, "200 job", 'collectgarbage() state.queue("q").put("job") return state.queue("q").take(20).payload')
         expect(server.workers() == [worker], "the worker has died")
 
@@ -179,8 +179,8 @@ return turn(), (select(2, ngx.thread.wait(thread)))
 """
 
 
-def test_requests_and_light_threads_exclude_each_other():
-    with site() as (c, server):
+def test_requests_and_light_threads_exclude_each_other(node):
+    with site(node) as server:
         for _ in range(2):  # The second round runs in reused coroutines.
             replies = {request.reply() for request in [Request(server, TAKES_A_TURN) for _ in range(30)]}
             expect(replies == {"200 1 1"}, "requests inside the lock: %s", replies)
@@ -188,7 +188,7 @@ def test_requests_and_light_threads_exclude_each_other():
 
 def test_writes_are_applied_once_while_leaders_are_killed():
     count = 'local n = 0 while not shared.stop do assert(state.increment("n")) n = n + 1 end return n'
-    with site(3) as (c, server):
+    with Cluster(**IMPATIENT) as c, site(c) as server:
         requests = [Request(server, count) for _ in range(50)]
         for _ in range(2):
             leader = c.wait_leader()
@@ -202,32 +202,32 @@ def test_writes_are_applied_once_while_leaders_are_killed():
         get(server, "200 %d" % total, 'return state.get("n")')
 
 
-def test_requests_with_different_locks_share_a_few_threads():
-    with site() as (c, server):
+def test_requests_with_different_locks_share_a_few_threads(node):
+    with site(node) as server:
         worker, = server.workers()
         hold = 'return state.with_lock("l%d", function() state.increment("n") return (state.wait("go", "done")) end)'
         requests = [Request(server, hold % i) for i in range(300)]
-        wait_for(lambda: c.nodes[0].call("GET", "n") == b"300", 30, "300 holders")
+        wait_for(lambda: node.call("GET", "n") == b"300", 30, "300 holders")
         n_threads, n_descriptors = (len(os.listdir(f"/proc/{worker}/{kind}")) for kind in ("task", "fd"))
         expect(n_threads < 10 and n_descriptors < 300 + 30, "%d threads, %d descriptors", n_threads, n_descriptors)
         get(server, "200", 'state.set("go", "done")')
         expect({request.reply() for request in requests} == {"200 done"}, "the replies")
 
 
-def test_a_reload_finishes_requests_and_closes_sessions():
-    with site() as (c, server):
+def test_a_reload_finishes_requests_and_closes_sessions(node):
+    with site(node) as server:
         old, = server.workers()
         request = Request(server, 'return state.with_lock("l", function() return (state.wait("go", "on", 60)) end)')
-        await_lock(c, "l", 1)
+        await_lock(node, "l", 1)
         server.process.send_signal(signal.SIGHUP)
-        wait_for(lambda: c.nodes[0].call("GET", "starts") == b"2" and len(server.workers()) == 2, 20, "the new worker")
-        c.nodes[0].call("SET", "go", "on")
+        wait_for(lambda: node.call("GET", "starts") == b"2" and len(server.workers()) == 2, 20, "the new worker")
+        node.call("SET", "go", "on")
         expect(request.reply() == "200 on", "the request")
         wait_for(lambda: old not in server.workers(), 20, "the exit of the old worker")
-        wait_for(lambda: len(c.nodes[0].call("SESSION", "LIST")) == 1, 20, "only the session of the master")
+        wait_for(lambda: len(node.call("SESSION", "LIST")) == 1, 20, "only the session of the master")
 
 
-def test_the_configuration_of_the_guide():
+def test_the_configuration_of_the_guide(node):
     def fetch(path):
         try:
             with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url + path, timeout=60) as reply:
@@ -235,14 +235,14 @@ def test_the_configuration_of_the_guide():
         except urllib.error.HTTPError as e:
             return e.code
 
-    with open(TOP + "/docs/guides/nginx.md") as page, Cluster(1) as c:
+    with open(TOP + "/docs/guides/nginx.md") as page:
         http, *locations = re.findall(r"```nginx\n(.*?)```", page.read(), re.DOTALL)
-        http = re.sub(r'"10\.0.*?", timeout = 1', '"%s", timeout = 60' % c.addresses(), http)
-        with nginx.running(c.dir, "", "".join(locations), http) as server:
+        http = re.sub(r'"10\.0.*?", timeout = 1', '"%s", timeout = 60' % node.addresses(), http)
+        with nginx.running(node.dir, "", "".join(locations), http) as server:
             url = "http://127.0.0.1:%d" % server.port
             expect([fetch("/api") for _ in range(101)] == ["ok\n"] * 100 + [429], "the rate limit")
             expect([fetch("/checkout?cart=7") for _ in range(2)] == ["order 1\n", "order 2\n"], "the orders")
             report = fetch("/report")
             expect(report.startswith("built at") and fetch("/report") == report, "the report: %s", report)
-            c.nodes[0].call("SET", "maintenance", "true")
+            node.call("SET", "maintenance", "true")
             expect(fetch("/report") == 503, "the flag")

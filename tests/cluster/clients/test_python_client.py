@@ -29,29 +29,29 @@ VALUES = [
 IN_LUA = "local values = { %s } " % ", ".join(text for _, text in VALUES)
 
 
-def test_python_and_lua_store_the_same_bytes():
+def test_python_and_lua_store_the_same_bytes(node):
     raw = ("12", "-0", "012", "1.5", "1.50", "1e+20", "9223372036854775808", "1_0", "inf", " 1")
-    with Cluster(1) as c, connect(c, namespace="app") as client:
-        lua.run(c, IN_LUA + "for i, v in ipairs(values) do assert(state.set('lua' .. i, v)) end",
+    with connect(node, namespace="app") as client:
+        lua.run(node, IN_LUA + "for i, v in ipairs(values) do assert(state.set('lua' .. i, v)) end",
                 HOLDFAST_NAMESPACE="app")
         for i, (value, _) in enumerate(VALUES, 1):
             client.set(f"python{i}", value)
-            same(c.nodes[0].call("VGET", f"app:python{i}")[:2], c.nodes[0].call("VGET", f"app:lua{i}")[:2])
+            same(node.call("VGET", f"app:python{i}")[:2], node.call("VGET", f"app:lua{i}")[:2])
             same(repr(client.get(f"lua{i}")), repr(value))
         for i, text in enumerate(raw, 1):
-            c.nodes[0].call("SET", f"app:raw{i}", text)
-        lua.run(c, "for i = 1, %d do assert(state.set('read' .. i, state.get('raw' .. i))) end" % len(raw),
+            node.call("SET", f"app:raw{i}", text)
+        lua.run(node, "for i = 1, %d do assert(state.set('read' .. i, state.get('raw' .. i))) end" % len(raw),
                 HOLDFAST_NAMESPACE="app")
         for i in range(1, len(raw) + 1):
             same(repr(client.get(f"raw{i}")), repr(client.get(f"read{i}")))
 
 
-def test_python_and_lua_exchange_payloads_and_results():
+def test_python_and_lua_exchange_payloads_and_results(node):
     wanted = [repr(value) for value, _ in VALUES]
-    with Cluster(1) as c, connect(c) as client:
+    with connect(node) as client:
         to_lua, to_python, seen = client.queue("to-lua"), client.queue("to-python"), []
         ids = [to_lua.put(value) for value, _ in VALUES]
-        program = lua.start(c, IN_LUA + """
+        program = lua.start(node, IN_LUA + """
             assert(state.queue("to-lua").work(function(job) return job.payload end, { until_empty = true }))
             local queue = state.queue("to-python")
             for i, id in ipairs(assert(queue.put_many(values))) do
@@ -64,10 +64,10 @@ def test_python_and_lua_exchange_payloads_and_results():
         same([repr(client.get(f"result{i + 1}")) for i in range(len(VALUES))], wanted)
 
 
-def test_invalid_arguments_send_nothing():
+def test_invalid_arguments_send_nothing(node):
     cycle = []
     cycle.append(cycle)
-    with Cluster(1) as c, connect(c) as client:
+    with connect(node) as client:
         for value, kind, text in ((None, TypeError, "None"), (2**63, ValueError, "limit: 64"),
                                   ([-2**63 - 1], ValueError, "limit: 64"), ([b"\xff"], ValueError, "UTF-8"),
                                   (["\ud800"], UnicodeEncodeError, ""), ([math.nan], ValueError, "nan"),
@@ -84,14 +84,14 @@ def test_invalid_arguments_send_nothing():
         with raises(ValueError, "if_absent and if_present"):
             client.set("k", 1, if_absent=True, if_present=True)
         with raises(TypeError, "nodes: expected strings"):
-            holdfast.Client([("127.0.0.1", c.nodes[0].port)])
+            holdfast.Client([("127.0.0.1", node.port)])
         for call in (client.queue("q").work, lambda function: client.define_workflow("w", function)):
             with raises(TypeError, "async"):
                 call(asyncio.sleep)
-        same(c.nodes[0].call("DBSIZE"), 0)
+        same(node.call("DBSIZE"), 0)
 
 
-def test_read_rejects_exactly_the_writes_that_write_can_send():
+def test_read_rejects_exactly_the_writes_that_write_can_send(node):
     def is_rejected(name):
         try:
             holdfast._commands.check_repeatable(name.split("|"))
@@ -99,7 +99,7 @@ def test_read_rejects_exactly_the_writes_that_write_can_send():
             return True
         return False
 
-    with Cluster(1) as c, connect(c) as client:
+    with connect(node) as client:
         commands = [each for command in client.read("COMMAND") for each in command[9] or [command]]
         writes = {name for name, _, flags, *_ in commands if "write" in flags and not re.match("once|session", name)}
         rejected = {name for name, *_ in commands if is_rejected(name)}
@@ -138,28 +138,27 @@ def test_errors_have_the_codes_of_the_lua_client():
         client.get("text")
 
 
-def test_a_write_whose_reply_is_lost_is_applied_once():
-    with Cluster(1) as c:
-        with losing_reply(c.nodes[0], b"VINCR") as relay, holdfast.Client(relay.nodes, profile="none") as client:
-            same([client.increment("n"), client.increment("n")], [1, 2])
-        with losing_reply(c.nodes[0], b"VINCR", hangs=True) as relay:
-            with holdfast.Client(relay.nodes, profile="none", timeout=2) as client:
-                with raises(holdfast.Unknown):
-                    client.increment("n")
-                same(client.increment("n"), 4)
-        with losing_reply(c.nodes[0], b"SETUSER", hangs=True) as relay:
-            with holdfast.Client(relay.nodes, profile="none", timeout=1) as client, raises(holdfast.Unknown):
-                client.read("ACL", "SETUSER", "app")
-        with holdfast.Client(c.addresses(), profile="none", timeout=0.3) as client:
-            c.nodes[0].kill()
-            with raises(holdfast.Unavailable, c.nodes[0].address()):
+def test_a_write_whose_reply_is_lost_is_applied_once(node):
+    with losing_reply(node, b"VINCR") as relay, holdfast.Client(relay.nodes, profile="none") as client:
+        same([client.increment("n"), client.increment("n")], [1, 2])
+    with losing_reply(node, b"VINCR", hangs=True) as relay:
+        with holdfast.Client(relay.nodes, profile="none", timeout=2) as client:
+            with raises(holdfast.Unknown):
                 client.increment("n")
+            same(client.increment("n"), 4)
+    with losing_reply(node, b"SETUSER", hangs=True) as relay:
+        with holdfast.Client(relay.nodes, profile="none", timeout=1) as client, raises(holdfast.Unknown):
+            client.read("ACL", "SETUSER", "app")
+    with holdfast.Client(node.addresses(), profile="none", timeout=0.3) as client:
+        node.kill()
+        with raises(holdfast.Unavailable, node.address()):
+            client.increment("n")
 
 
-def test_a_script_that_imitates_a_refusal_is_not_reported_as_unapplied():
+def test_a_script_that_imitates_a_refusal_is_not_reported_as_unapplied(node):
     script = "redis.call('INCR', 'n') return redis.error_reply(ARGV[1] .. ' later')"
     codes = ("TRYAGAIN", "MISCONF", "READONLY", "UNBLOCKED", "SESSIONEXPIRED")
-    with Cluster(1) as c, connect(c, timeout=10) as client, client.lock("l") as lock:
+    with connect(node, timeout=10) as client, client.lock("l") as lock:
         for code in codes:
             for fence in (None, lock):
                 with raises(holdfast.CommandError, code + " later"):
@@ -241,10 +240,9 @@ print(client.get("n"))
 """
 
 
-def test_a_forked_child_has_its_own_connections_and_sessions():
-    with Cluster(1) as c:
-        same(python.run(c, FORKS, PYTHONWARNINGS="ignore", HOLDFAST_TIMEOUT="60"), "False\n0\n400\n")
-        same(c.nodes[0].call("SESSION", "LIST"), [])
+def test_a_forked_child_has_its_own_connections_and_sessions(node):
+    same(python.run(node, FORKS, PYTHONWARNINGS="ignore", HOLDFAST_TIMEOUT="60"), "False\n0\n400\n")
+    same(node.call("SESSION", "LIST"), [])
 
 
 CHILDREN = """
@@ -264,9 +262,8 @@ for has_thread in (False, True):
 """
 
 
-def test_a_child_of_multiprocessing_closes_its_sessions_after_its_last_thread():
-    with Cluster(1) as c:
-        same(python.run(c, CHILDREN, HOLDFAST_SESSION_TTL="600", HOLDFAST_TIMEOUT="60"), "[]\nTrue 1\n[]\n")
+def test_a_child_of_multiprocessing_closes_its_sessions_after_its_last_thread(node):
+    same(python.run(node, CHILDREN, HOLDFAST_SESSION_TTL="600", HOLDFAST_TIMEOUT="60"), "[]\nTrue 1\n[]\n")
 
 
 def test_an_ephemeral_key_lives_as_long_as_its_process():
@@ -290,12 +287,12 @@ def save(path, text):
     return path
 
 
-WHO = """
-try:
-    print(holdfast.Client().read("ACL", "WHOAMI"))
-except holdfast.Error as error:
-    print(error.code)
-"""
+def user_of_new_client(variables):
+    try:
+        with mock.patch.dict(os.environ, variables), holdfast.Client() as client:
+            return client.read("ACL", "WHOAMI")
+    except holdfast.Error as error:
+        return error.code
 
 
 def test_python_and_lua_read_the_same_profile():
@@ -311,9 +308,9 @@ def test_python_and_lua_read_the_same_profile():
                 ("denied", {"HOLDFAST_NODES": alias}), ("app", {"HOLDFAST_NODES": alias, "HOLDFAST_PROFILE": profile}),
                 ("denied", {"HOLDFAST_USER": "default"}), ("denied", {"HOLDFAST_PASSWORD": "wrong"}),
                 ("default", {"HOLDFAST_USER": "default", "HOLDFAST_PASSWORD": PASSWORD})):
-            variables = {"XDG_CONFIG_HOME": c.dir, "HOLDFAST_PROFILE": ""} | variables
+            variables = {"XDG_CONFIG_HOME": c.dir, "HOLDFAST_PROFILE": "", "HOLDFAST_NODES": address} | variables
             in_lua = lua.run(c, "local who, _, code = state.command('ACL', 'WHOAMI') print(who or code)", **variables)
-            same((variables, python.run(c, WHO, **variables), in_lua), (variables, wanted + "\n", wanted + "\n"))
+            same((variables, user_of_new_client(variables), in_lua), (variables, wanted, wanted + "\n"))
         python.run(c, "client.set('k', 1)", HOLDFAST_PROFILE=profile, HOLDFAST_DATABASE="3", HOLDFAST_NAMESPACE="ns")
         same(c.nodes[0].wire().pipeline([("SELECT", 3), ("GET", "ns:k")])[1], b"1")
         for text, fault in (("user = app", "nodes: the list of nodes is empty"), ("nodes = a:b", "not host:port"),

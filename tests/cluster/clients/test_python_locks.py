@@ -26,19 +26,19 @@ def test_a_timeout_names_the_lock_and_its_holder():
         client.hold("l", wait=0).release()
 
 
-def test_threads_exclude_each_other():
+def test_threads_exclude_each_other(node):
     def add(_):
         with client.lock("l", wait=120) as lock:
             client.set("n", client.get("n", 0) + 1, lock=lock)
             return lock.token
 
-    with Cluster(1) as c, connect(c) as client, ThreadPoolExecutor(20) as pool:
+    with connect(node) as client, ThreadPoolExecutor(20) as pool:
         same(len(set(pool.map(add, range(100)))), 100)
         same(client.get("n"), 100)
 
 
-def test_a_thread_that_would_wait_for_itself_fails_at_once():
-    with Cluster(1) as c, connect(c) as client:
+def test_a_thread_that_would_wait_for_itself_fails_at_once(node):
+    with connect(node) as client:
         for outer, inner in (({}, {}), ({"shared": True}, {}), ({"permits": (2, 3)}, {"permits": (2, 3)})):
             with client.lock("l", **outer), raises(holdfast.Timeout, "deadlock"), client.lock("l", wait=5, **inner):
                 pass
@@ -50,8 +50,8 @@ def test_a_thread_that_would_wait_for_itself_fails_at_once():
             client.hold("l").release()
 
 
-def test_a_lock_can_decorate_a_function_but_is_entered_once():
-    with Cluster(1) as c, connect(c) as client:
+def test_a_lock_can_decorate_a_function_but_is_entered_once(node):
+    with connect(node) as client:
         block = client.lock("l")
         with block, raises(RuntimeError, "only once"), block:
             pass
@@ -61,8 +61,8 @@ def test_a_lock_can_decorate_a_function_but_is_entered_once():
             client.hold("l", shared=True, permits=(1, 2))
 
 
-def test_any_exception_releases_the_lock():
-    with Cluster(1) as c, connect(c) as client:
+def test_any_exception_releases_the_lock(node):
+    with connect(node) as client:
         for kind in (ValueError, KeyboardInterrupt, SystemExit):
             with raises(kind, "mine"), client.lock("l", wait=0):
                 raise kind("mine")
@@ -106,8 +106,8 @@ def test_a_grant_after_a_long_wait_has_its_whole_lease():
             expect(lock.alive(), "the lease was counted from the beginning of the wait")
 
 
-def test_a_grant_that_nobody_received_is_freed():
-    with Cluster(1) as c, losing_reply(c.nodes[0], b"ACQUIRE", hangs=True) as relay:
+def test_a_grant_that_nobody_received_is_freed(node):
+    with losing_reply(node, b"ACQUIRE", hangs=True) as relay:
         with holdfast.Client(relay.nodes, profile="none", timeout=2, session_ttl=600) as client:
             with raises(holdfast.Unavailable, "lock 'l'"):
                 client.hold("l", wait=0)
@@ -161,10 +161,9 @@ assert n > 100, n
 """
 
 
-def test_an_interrupt_at_any_point_frees_the_lock():
+def test_an_interrupt_at_any_point_frees_the_lock(node):
     """Python runs signal handlers when a function begins, and when a C function returns."""
-    with Cluster(1) as c:
-        python.run(c, INTERRUPTED, HOLDFAST_SESSION_TTL="600", HOLDFAST_TIMEOUT="60")
+    python.run(node, INTERRUPTED, HOLDFAST_SESSION_TTL="600", HOLDFAST_TIMEOUT="60")
 
 
 WAITS = """
@@ -180,12 +179,12 @@ except KeyboardInterrupt:
 """ % python.AWAIT_INTERRUPT
 
 
-def test_ctrl_c_leaves_the_queue_and_the_lock_but_a_handled_signal_does_not():
-    with Cluster(1) as c, connect(c) as client:
+def test_ctrl_c_leaves_the_queue_and_the_lock_but_a_handled_signal_does_not(node):
+    with connect(node) as client:
         with client.lock("l"):
-            first = python.start(c, WAITS, HOLDFAST_SESSION_TTL="600")
+            first = python.start(node, WAITS, HOLDFAST_SESSION_TTL="600")
             wait_for(lambda: waiters(client, "l") == 1, 20, "a waiter")
-            second = python.start(c, WAITS, HOLDFAST_SESSION_TTL="600")
+            second = python.start(node, WAITS, HOLDFAST_SESSION_TTL="600")
             wait_for(lambda: waiters(client, "l") == 2, 20, "two waiters")
             first.send_signal(signal.SIGINT)
             python.expect_line(first, "interrupted")
