@@ -2,7 +2,10 @@
 import contextlib
 import os
 import shutil
-from collections.abc import Callable
+import threading
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -10,6 +13,7 @@ from cluster import Cluster, expect
 from levels import NEWEST_LEVEL, wait_level
 from wire import Lost, ReplyError
 
+TICK_S, TICK_S_MAX = 0.02, 0.2
 RESETS = ("CLIENT UNPAUSE", "FLUSHALL", "SCRIPT FLUSH", "CLOCK ADVANCE 1000", "SLOWLOG RESET", "LATENCY RESET",
           "ACL LOG RESET", "CONFIG RESETSTAT")
 
@@ -32,6 +36,24 @@ class SharedNode(Cluster):
     def advance(self, seconds: float) -> None:
         """Moves the clock, and returns when everything that became due has taken effect."""
         self.call("CLOCK", "ADVANCE", round(seconds * 1000), timeout=120)
+
+    @contextlib.contextmanager
+    def ticking(self) -> Iterator[None]:
+        """Lets time pass during the block, for a client that waits for a short timer. A stall does not count."""
+        def tick() -> None:
+            last = time.monotonic()
+            while not has_ended.wait(TICK_S):
+                before, last = last, time.monotonic()
+                self.advance(min(last - before, TICK_S_MAX))
+
+        has_ended = threading.Event()
+        with ThreadPoolExecutor(1) as pool:
+            ticker = pool.submit(tick)
+            try:
+                yield
+            finally:
+                has_ended.set()
+            ticker.result()
 
     def fingerprint(self) -> tuple[object, ...]:
         """The hash covers all replicated data, including users and jobs."""
