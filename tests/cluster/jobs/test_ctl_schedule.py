@@ -1,85 +1,83 @@
 """`holdfast schedule`."""
-import time
-
-from cluster import expect, wait_for
-from job_shell import ESCAPED, HOSTILE, NO, REFUSED, UNAVAILABLE, USAGE, job_cluster, losing_reply, same
+from cluster import expect
+from job_shell import ESCAPED, HOSTILE, NO, REFUSED, UNAVAILABLE, USAGE, Shell, losing_reply, same
 from members import pairs
 
 CENTURY = "36500d"  # No test crosses the end of such a period.
 
 
-def test_set_stores_every_option() -> None:
-    with job_cluster() as (_, sh):
-        words = ("schedule", "set", "s", "30 2 1 1 *", "q", "[1]", "--json", "--missed", "all", "--no-overlap", "--delay",
-                 "1m", "--priority", 3, "--group", "g", "--batch", "b", "--attempts", 4, "--job-timeout", "1h")
-        same(sh.json(*words) + sh.json(*words), [{"changed": True}, {"changed": False}])
-        wanted = {"cron": "30 2 1 1 *", "queue": "q", "payload": "[1]", "type": "json", "missed": "all", "overlap": "no",
-                  "delay": "1m", "priority": "3", "group": "g", "batch": "b", "attempts": "4", "timeout": "1h"}
-        shown = sh.fields("schedule", "show", "s")
-        same({name: shown[name] for name in wanted}, wanted)
-        expect(shown["next-at"].endswith("-01-01 02:30:00 UTC") and shown["next-at"] in sh("schedule", "list"), "%s", shown)
+def test_set_stores_every_option(node) -> None:
+    sh = Shell(node.addresses())
+    words = ("schedule", "set", "s", "30 2 1 1 *", "q", "[1]", "--json", "--missed", "all", "--no-overlap", "--delay",
+             "1m", "--priority", 3, "--group", "g", "--batch", "b", "--attempts", 4, "--job-timeout", "1h")
+    same(sh.json(*words) + sh.json(*words), [{"changed": True}, {"changed": False}])
+    wanted = {"cron": "30 2 1 1 *", "queue": "q", "payload": "[1]", "type": "json", "missed": "all", "overlap": "no",
+              "delay": "1m", "priority": "3", "group": "g", "batch": "b", "attempts": "4", "timeout": "1h"}
+    shown = sh.fields("schedule", "show", "s")
+    same({name: shown[name] for name in wanted}, wanted)
+    expect(shown["next-at"].endswith("-01-01 02:30:00 UTC") and shown["next-at"] in sh("schedule", "list"), "%s", shown)
 
-        sh("schedule", "pause", "s")
-        expect(" paused " in sh("schedule", "list"), "the pause is not listed")
-        sh("schedule", "resume", "s")
-        same([(s["name"], s["paused"]) for s in sh.json("schedule", "list")], [("s", False)])
-        sh("schedule", "delete", "s")
-        for verb in ("show", "pause", "resume", "delete", "run"):
-            sh("schedule", verb, "s", status=NO, error="'s'")
-
-
-def test_bad_input_changes_nothing() -> None:
-    with job_cluster() as (_, sh):
-        sh("schedule", "set", "s", "30 24 * * *", "q", status=REFUSED, error="the hour must be from 0 to 23")
-        sh("schedule", "set", "s", "@daily", "q", "--zone", "Mars/Olympus", status=REFUSED, error="Mars/Olympus")
-        sh("schedule", "set", "s", "@daily", "q", "--missed", "some", status=REFUSED, error="'some'")
-        sh("schedule", "set", "s", *"30 2 * * *".split(), "q", status=USAGE, error="put CRON in quotes")
-        sh("schedule", "due", "s", "daily", status=USAGE, error="'daily'")
-        sh("schedule", "due", "s", "1m", "--early", "2m", status=REFUSED, error="EARLY")
-        same(sh("schedule", "list", error="no schedules"), "")
+    sh("schedule", "pause", "s")
+    expect(" paused " in sh("schedule", "list"), "the pause is not listed")
+    sh("schedule", "resume", "s")
+    same([(s["name"], s["paused"]) for s in sh.json("schedule", "list")], [("s", False)])
+    sh("schedule", "delete", "s")
+    for verb in ("show", "pause", "resume", "delete", "run"):
+        sh("schedule", verb, "s", status=NO, error="'s'")
 
 
-def test_a_schedule_puts_jobs() -> None:
-    with job_cluster() as (_, sh):
-        sh("schedule", "set", HOSTILE, "* * * * * *", "q", "-", stdin=HOSTILE)
-        wait_for(lambda: sh.json("queue", "list"), 20, "the first job")
-        same(sh("queue", "jobs", "q").splitlines()[1].count(ESCAPED), 2)
-        same(sh("schedule", "show", HOSTILE).count(ESCAPED), 3)
-        now_ms = sh.json("schedule", "now")[0]["now_ms"]
-        expect(abs(now_ms / 1000 - time.time()) < 600 and sh("schedule", "now").endswith(" UTC\n"), "%d", now_ms)
+def test_bad_input_changes_nothing(node) -> None:
+    sh = Shell(node.addresses())
+    sh("schedule", "set", "s", "30 24 * * *", "q", status=REFUSED, error="the hour must be from 0 to 23")
+    sh("schedule", "set", "s", "@daily", "q", "--zone", "Mars/Olympus", status=REFUSED, error="Mars/Olympus")
+    sh("schedule", "set", "s", "@daily", "q", "--missed", "some", status=REFUSED, error="'some'")
+    sh("schedule", "set", "s", *"30 2 * * *".split(), "q", status=USAGE, error="put CRON in quotes")
+    sh("schedule", "due", "s", "daily", status=USAGE, error="'daily'")
+    sh("schedule", "due", "s", "1m", "--early", "2m", status=REFUSED, error="EARLY")
+    same(sh("schedule", "list", error="no schedules"), "")
 
 
-def test_run_puts_one_job_whose_success_is_shown() -> None:
-    with job_cluster() as (c, sh):
-        sh("schedule", "set", "s", "0 0 29 2 ?", "q", "hello", "--no-overlap")
-        with losing_reply(c.nodes[0], b"RUN") as lossy:
-            job = lossy("schedule", "run", "s").strip()
-        sh("schedule", "run", "s", status=REFUSED, error=f"its job '{job}' is waiting")
-        sh("queue", "work", "q", "--until-empty", "--", "cat")
-        same(sh("queue", "wait", "q", job).strip(), "hello")
-        succeeded = sh.fields("schedule", "show", "s")["succeeded-at"]
-        expect(succeeded in sh("schedule", "list"), "the success is not listed")
-        expect(sh.json("schedule", "run", "s")[0]["id"].startswith("s@run2@"), "the second run")
+def test_a_schedule_puts_jobs(node) -> None:
+    sh = Shell(node.addresses())
+    sh("schedule", "set", HOSTILE, "* * * * * *", "q", "-", stdin=HOSTILE)
+    node.advance(1)
+    same(sh("queue", "jobs", "q").splitlines()[1].count(ESCAPED), 2)
+    same(sh("schedule", "show", HOSTILE).count(ESCAPED), 3)
+    same(sh.json("schedule", "now")[0]["now_ms"] // 1000, int(node.call("TIME")[0]))
+    expect(sh("schedule", "now").endswith(" UTC\n"), "the time has no zone")
 
 
-def test_retrying_the_dead_jobs_of_a_schedule_starts_one() -> None:
-    with job_cluster() as (c, sh):
-        sh("schedule", "set", "backup", "0 0 29 2 *", "q", "--no-overlap", "--attempts", 1)
-        for _ in range(3):
-            sh("schedule", "run", "backup")
-            sh.start("queue", "work", "q", "--until-empty", "--", "false").communicate()
-        sh.start("queue", "retry", "q", "--dead").communicate()
-        info = pairs(c.nodes[0].call("QUEUE", "INFO", "q"))
-        same((info["waiting"], info["dead"]), (1, 2))
+def test_run_puts_one_job_whose_success_is_shown(node) -> None:
+    sh = Shell(node.addresses())
+    sh("schedule", "set", "s", "0 0 29 2 ?", "q", "hello", "--no-overlap")
+    with losing_reply(node, b"RUN") as lossy:
+        job = lossy("schedule", "run", "s").strip()
+    sh("schedule", "run", "s", status=REFUSED, error=f"its job '{job}' is waiting")
+    sh("queue", "work", "q", "--until-empty", "--", "cat")
+    same(sh("queue", "wait", "q", job).strip(), "hello")
+    succeeded = sh.fields("schedule", "show", "s")["succeeded-at"]
+    expect(succeeded in sh("schedule", "list"), "the success is not listed")
+    expect(sh.json("schedule", "run", "s")[0]["id"].startswith("s@run2@"), "the second run")
 
 
-def test_due_succeeds_for_one_caller() -> None:
-    with job_cluster() as (c, sh):
-        callers = [sh.start("schedule", "due", "report", CENTURY) for _ in range(4)]
-        same([caller.communicate() for caller in callers], [(b"", b"")] * 4)
-        same(sorted(caller.returncode for caller in callers), [0, NO, NO, NO])
-        with losing_reply(c.nodes[0], b"DUE") as lossy:
-            same(lossy.json("schedule", "due", "backup", CENTURY), [{"due": True}])
-        same(sh.json("schedule", "due", "backup", CENTURY, status=NO), [{"due": False}])
-        c.nodes[0].kill()
-        sh("schedule", "due", "report", CENTURY, "--timeout", "50ms", status=UNAVAILABLE, error="not executed")
+def test_retrying_the_dead_jobs_of_a_schedule_starts_one(node) -> None:
+    sh = Shell(node.addresses())
+    sh("schedule", "set", "backup", "0 0 29 2 *", "q", "--no-overlap", "--attempts", 1)
+    for _ in range(3):
+        sh("schedule", "run", "backup")
+        sh.start("queue", "work", "q", "--until-empty", "--", "false").communicate()
+    sh.start("queue", "retry", "q", "--dead").communicate()
+    info = pairs(node.call("QUEUE", "INFO", "q"))
+    same((info["waiting"], info["dead"]), (1, 2))
+
+
+def test_due_succeeds_for_one_caller(node) -> None:
+    sh = Shell(node.addresses())
+    callers = [sh.start("schedule", "due", "report", CENTURY) for _ in range(4)]
+    same([caller.communicate() for caller in callers], [(b"", b"")] * 4)
+    same(sorted(caller.returncode for caller in callers), [0, NO, NO, NO])
+    with losing_reply(node, b"DUE") as lossy:
+        same(lossy.json("schedule", "due", "backup", CENTURY), [{"due": True}])
+    same(sh.json("schedule", "due", "backup", CENTURY, status=NO), [{"due": False}])
+    node.kill()
+    sh("schedule", "due", "report", CENTURY, "--timeout", "50ms", status=UNAVAILABLE, error="not executed")

@@ -4,7 +4,7 @@ import re
 import subprocess
 
 from cluster import HOLDFAST, Cluster, expect, wait_for
-from job_shell import ESCAPED, HOSTILE, NO, REFUSED, TIMED_OUT, USAGE, Shell, job_cluster, losing_reply, pairs, same
+from job_shell import ESCAPED, HOSTILE, NO, REFUSED, TIMED_OUT, USAGE, Shell, losing_reply, pairs, same
 
 
 class Worker:
@@ -40,9 +40,9 @@ class Resumer(Worker):
         return run
 
 
-def start(c, sh, workflow, run_id=1):
+def start(node, sh, workflow, run_id=1):
     sh("workflow", "start", workflow, run_id)
-    return Resumer(c.nodes[0], workflow)
+    return Resumer(node, workflow)
 
 
 def show(sh, name):
@@ -63,135 +63,136 @@ def follow_advice(sh, name, verb, command="workflow"):
                           capture_output=True, text=True).stdout
 
 
-def test_a_stopped_run_says_what_it_needs() -> None:
-    with job_cluster() as (c, sh):
-        w = Worker(c.nodes[0], "deploy")
-        w("STEP", 1, "build")
-        w("COMPLETE", 1, "RESULT", "image-7")
-        w("STEP", 2, "migrate", "IFINTERRUPTED", "STOP")
-        w("CHECKPOINT", 2, "row 500")
-        sh("workflow", "skip", "deploy", status=REFUSED)
+def test_a_stopped_run_says_what_it_needs(node) -> None:
+    sh = Shell(node.addresses())
+    w = Worker(node, "deploy")
+    w("STEP", 1, "build")
+    w("COMPLETE", 1, "RESULT", "image-7")
+    w("STEP", 2, "migrate", "IFINTERRUPTED", "STOP")
+    w("CHECKPOINT", 2, "row 500")
+    sh("workflow", "skip", "deploy", status=REFUSED)
+    with node.ticking():
         sh("workflow", "wait", "deploy", "--timeout", "20ms", status=TIMED_OUT)
-        w.die()
-        sh("workflow", "wait", "deploy", status=NO, error="stopped")
-        _, timeline, attempts, advice = sh("workflow", "show", "deploy").split("\n\n")
-        expect("step 2 (migrate)" in attempts and "worker-7" in attempts, attempts)
-        _, build, migrate = timeline.splitlines()
-        expect(build.split()[:5] == ["1", "build", "step", "done", "1"] and build.endswith("result: image-7"), build)
-        expect("interrupted" in migrate and migrate.endswith("checkpoint: row 500"), migrate)
-        expect("'migrate' was interrupted" in advice and "workflow cancel deploy" in advice, advice)
-        expect("migrate (interrupted)" in sh("workflow", "list", "--state", "stopped"), "the run is not listed")
-        same(sh.json("workflow", "list", "--state", "done"), [])
+    w.die()
+    sh("workflow", "wait", "deploy", status=NO, error="stopped")
+    _, timeline, attempts, advice = sh("workflow", "show", "deploy").split("\n\n")
+    expect("step 2 (migrate)" in attempts and "worker-7" in attempts, attempts)
+    _, build, migrate = timeline.splitlines()
+    expect(build.split()[:5] == ["1", "build", "step", "done", "1"] and build.endswith("result: image-7"), build)
+    expect("interrupted" in migrate and migrate.endswith("checkpoint: row 500"), migrate)
+    expect("'migrate' was interrupted" in advice and "workflow cancel deploy" in advice, advice)
+    expect("migrate (interrupted)" in sh("workflow", "list", "--state", "stopped"), "the run is not listed")
+    same(sh.json("workflow", "list", "--state", "done"), [])
 
-        follow_advice(sh, "deploy", "retry")
-        w = Worker(c.nodes[0], "deploy")
-        same(pairs(w("STEP", 2, "migrate", "IFINTERRUPTED", "STOP"))[b"attempt"], 2)
-        w.die()
-        sh("workflow", "skip", "deploy", "-", "--type", "int", stdin=b"42", error="when a program starts it again")
-        w = Worker(c.nodes[0], "deploy")
-        step = pairs(w("STEP", 2, "migrate"))
-        same((step[b"state"], step[b"result"], step[b"result-type"]), (b"skipped", b"42", b"int"))
-        w("FINISH", 2, "RESULT", "deployed")
-        same(sh("workflow", "wait", "deploy"), "deployed\n")
-        for verb in ("retry", "skip", "cancel"):
-            sh("workflow", verb, "deploy", status=NO, error="'deploy' has")
-
-
-def test_signals() -> None:
-    with job_cluster() as (c, sh):
-        with losing_reply(c.nodes[0], b"SIGNAL") as lossy:
-            same(lossy("workflow", "signal", "w", "sized", '{"n": 3}', "--json", error="has not started"), "stored\n")
-        same(sh.json("workflow", "show", "w")[0]["signals"], ["sized"])
-        expect("consumed: sized" in sh("workflow", "show", "w"), "the stored signal is not shown")
-        w = Worker(c.nodes[0], "w")
-        step = pairs(w("AWAIT", 1, "sized"))
-        same((step[b"result"], step[b"result-type"]), (b'{"n": 3}', b"json"))
-        same(w("AWAIT", 2, "go ahead", "TIMEOUT", 7200000), None)
-        expect("times out in " in sh("workflow", "show", "w"), "the deadline is not shown")
-        same(follow_advice(sh, "w", "signal"), "delivered\n")
-        sh("workflow", "signal", "w", "s", "--json", status=USAGE, error="need a PAYLOAD")
-        sh("workflow", "signal", "w", "s", "-", stdin=b"x" * 262145, status=REFUSED, error="limit: 262144")
-
-        sh("workflow", "delete", "w", status=REFUSED, error="--force")
-        sh("workflow", "cancel", "w")
-        sh("workflow", "signal", "w", "late", status=REFUSED)
-        sh("workflow", "delete", "w")
-        for verb in ("show", "wait", "retry", "skip", "cancel", "delete"):
-            sh("workflow", verb, "w", status=NO, error="'w'")
+    follow_advice(sh, "deploy", "retry")
+    w = Worker(node, "deploy")
+    same(pairs(w("STEP", 2, "migrate", "IFINTERRUPTED", "STOP"))[b"attempt"], 2)
+    w.die()
+    sh("workflow", "skip", "deploy", "-", "--type", "int", stdin=b"42", error="when a program starts it again")
+    w = Worker(node, "deploy")
+    step = pairs(w("STEP", 2, "migrate"))
+    same((step[b"state"], step[b"result"], step[b"result-type"]), (b"skipped", b"42", b"int"))
+    w("FINISH", 2, "RESULT", "deployed")
+    same(sh("workflow", "wait", "deploy"), "deployed\n")
+    for verb in ("retry", "skip", "cancel"):
+        sh("workflow", verb, "deploy", status=NO, error="'deploy' has")
 
 
-def test_a_long_timeline_is_complete() -> None:
-    with job_cluster() as (c, sh):
-        w = Worker(c.nodes[0], "long")
-        for position in range(1, 21):  # More than one reply can hold.
-            w("STEP", position, "s%d" % position)
-            w("COMPLETE", position, "RESULT", "x" * 262144)
-        same([step["position"] for step in sh.json("workflow", "show", "long")[0]["steps"]], list(range(1, 21)))
-        same(sh("workflow", "show", "long").count("result: x"), 20)
-        sh("workflow", "retry", "long", "--from-step", 3)
-        sh("workflow", "signal", "newer", "s")
-        same([(run["name"], run["step_count"]) for run in sh.json("workflow", "list", "--recent")],
-             [("newer", 0), ("long", 2)])
-        same(len(sh.json("workflow", "list", "lo")), 1)
+def test_signals(node) -> None:
+    sh = Shell(node.addresses())
+    with losing_reply(node, b"SIGNAL") as lossy:
+        same(lossy("workflow", "signal", "w", "sized", '{"n": 3}', "--json", error="has not started"), "stored\n")
+    same(sh.json("workflow", "show", "w")[0]["signals"], ["sized"])
+    expect("consumed: sized" in sh("workflow", "show", "w"), "the stored signal is not shown")
+    w = Worker(node, "w")
+    step = pairs(w("AWAIT", 1, "sized"))
+    same((step[b"result"], step[b"result-type"]), (b'{"n": 3}', b"json"))
+    same(w("AWAIT", 2, "go ahead", "TIMEOUT", 7200000), None)
+    expect("times out in " in sh("workflow", "show", "w"), "the deadline is not shown")
+    same(follow_advice(sh, "w", "signal"), "delivered\n")
+    sh("workflow", "signal", "w", "s", "--json", status=USAGE, error="need a PAYLOAD")
+    sh("workflow", "signal", "w", "s", "-", stdin=b"x" * 262145, status=REFUSED, error="limit: 262144")
+
+    sh("workflow", "delete", "w", status=REFUSED, error="--force")
+    sh("workflow", "cancel", "w")
+    sh("workflow", "signal", "w", "late", status=REFUSED)
+    sh("workflow", "delete", "w")
+    for verb in ("show", "wait", "retry", "skip", "cancel", "delete"):
+        sh("workflow", verb, "w", status=NO, error="'w'")
 
 
-def test_users_text_is_escaped_and_quoted() -> None:
-    with job_cluster() as (c, sh):
-        name = b"-it's \\ $(false) " + HOSTILE
-        w = Worker(c.nodes[0], name)
-        w("STEP", 1, HOSTILE)
-        w("ABORT", HOSTILE)
-        same(sh("workflow", "list").count(ESCAPED), 3)
-        same(sh("workflow", "show", "--", name).count(ESCAPED), 7)
-        follow_advice(sh, name, "retry")
-        same(sh.json("workflow", "list")[0]["state"], "idle")
+def test_a_long_timeline_is_complete(node) -> None:
+    sh = Shell(node.addresses())
+    w = Worker(node, "long")
+    for position in range(1, 21):  # More than one reply can hold.
+        w("STEP", position, "s%d" % position)
+        w("COMPLETE", position, "RESULT", "x" * 262144)
+    same([step["position"] for step in sh.json("workflow", "show", "long")[0]["steps"]], list(range(1, 21)))
+    same(sh("workflow", "show", "long").count("result: x"), 20)
+    sh("workflow", "retry", "long", "--from-step", 3)
+    sh("workflow", "signal", "newer", "s")
+    same([(run["name"], run["step_count"]) for run in sh.json("workflow", "list", "--recent")],
+         [("newer", 0), ("long", 2)])
+    same(len(sh.json("workflow", "list", "lo")), 1)
 
 
-def test_start_is_idempotent_and_can_wait() -> None:
-    with job_cluster() as (c, sh):
-        with losing_reply(c.nodes[0], b"CREATE") as lossy:
-            same(lossy.json("workflow", "start", "deploy", "v2", '{"n": 3}', "--json", "--priority", 5, "--group", "g",
-                            "--keep", "1h"), [{"name": "deploy:v2", "id": "v2", "created": True}])
-        same(sh("workflow", "start", "deploy", "v2", "other", error="already exists in state idle"), "deploy:v2\n")
-        run, job = show(sh, "deploy:v2"), sh.json("queue", "show", "deploy", "v2")[0]
-        same((run["input"], run["input_type"], run["keep"], run["defined"], job["priority"], job["group"]),
-             ('{"n": 3}', "json", 3600000, True, 5, "g"))
-        same(sh.fields("workflow", "show", "deploy:v2")["input"], '{"n": 3}')
+def test_users_text_is_escaped_and_quoted(node) -> None:
+    sh = Shell(node.addresses())
+    name = b"-it's \\ $(false) " + HOSTILE
+    w = Worker(node, name)
+    w("STEP", 1, HOSTILE)
+    w("ABORT", HOSTILE)
+    same(sh("workflow", "list").count(ESCAPED), 3)
+    same(sh("workflow", "show", "--", name).count(ESCAPED), 7)
+    follow_advice(sh, name, "retry")
+    same(sh.json("workflow", "list")[0]["state"], "idle")
+
+
+def test_start_is_idempotent_and_can_wait(node) -> None:
+    sh = Shell(node.addresses())
+    with losing_reply(node, b"CREATE") as lossy:
+        same(lossy.json("workflow", "start", "deploy", "v2", '{"n": 3}', "--json", "--priority", 5, "--group", "g",
+                        "--keep", "1h"), [{"name": "deploy:v2", "id": "v2", "created": True}])
+    same(sh("workflow", "start", "deploy", "v2", "other", error="already exists in state idle"), "deploy:v2\n")
+    run, job = show(sh, "deploy:v2"), sh.json("queue", "show", "deploy", "v2")[0]
+    same((run["input"], run["input_type"], run["keep"], run["defined"], job["priority"], job["group"]),
+         ('{"n": 3}', "json", 3600000, True, 5, "g"))
+    same(sh.fields("workflow", "show", "deploy:v2")["input"], '{"n": 3}')
+    with node.ticking():
         sh("workflow", "start", "deploy", "v2", "--wait", "20ms", status=TIMED_OUT, error="is not canceled")
-        waiter = sh.start("workflow", "start", "report", "r", "--wait", "10m")
-        Resumer(c.nodes[0], "report")("FINISH", 0, "RESULT", "42")
-        same(sh.finish(waiter), "42\n")
-        Resumer(c.nodes[0], "deploy")("ABORT", "no disk")
-        sh("workflow", "start", "deploy", "v2", "--wait", "10m", status=NO, error="no disk")
+    waiter = sh.start("workflow", "start", "report", "r", "--wait", "10m")
+    Resumer(node, "report")("FINISH", 0, "RESULT", "42")
+    same(sh.finish(waiter), "42\n")
+    Resumer(node, "deploy")("ABORT", "no disk")
+    sh("workflow", "start", "deploy", "v2", "--wait", "10m", status=NO, error="no disk")
 
-        name = sh("workflow", "start", "later", "", "-", "--delay", "1h", stdin=b"a\nb").strip()
-        same((name[:10], show(sh, name)["input"], show(sh, name)["job_state"]), ("later:run-", "a\nb", "delayed"))
-        sh("queue", "pause", "report")
-        sh("workflow", "start", "report", "s", error="is paused")
-        follow_advice(sh, "report:s", "resume", "queue")
-        same(Resumer(c.nodes[0], "report").name, b"report:s")
-        sh("workflow", "start", "bad", "id", "--json", status=USAGE, error="need an INPUT")
-        sh("workflow", "start", "bad", "id", "{", "--json", status=REFUSED)
-        same(sh.json("workflow", "list", "bad"), [])
-
-
-def test_a_signal_with_an_id_is_sent_once() -> None:
-    with job_cluster() as (c, sh):
-        w = start(c, sh, "deploy")
-        w("AWAIT", "*", "approved", "SUSPEND")
-        same(waits_for(sh, w.name), "signal approved")
-        same(sh("workflow", "signal", w.name, "approved", "--id", "a"), "delivered\n")
-        same(waits_for(sh, w.name), "a worker")
-        same(sh("workflow", "signal", w.name, "approved", "--id", "a", error="nothing was sent"), "repeated\n")
-        same(sh.json("workflow", "signal", w.name, "approved", "--id", "a"), [{"delivered": False, "repeated": True}])
-        same(show(sh, w.name)["signals"], [])
-        sh("workflow", "signal", w.name, "approved", "--id", "b")
-        sh("workflow", "retry", w.name, "--from-step", 1, error="stored signals dropped from workflow 'deploy:1': 1")
-        same(show(sh, w.name)["signals"], [])
+    name = sh("workflow", "start", "later", "", "-", "--delay", "1h", stdin=b"a\nb").strip()
+    same((name[:10], show(sh, name)["input"], show(sh, name)["job_state"]), ("later:run-", "a\nb", "delayed"))
+    sh("queue", "pause", "report")
+    sh("workflow", "start", "report", "s", error="is paused")
+    follow_advice(sh, "report:s", "resume", "queue")
+    same(Resumer(node, "report").name, b"report:s")
+    sh("workflow", "start", "bad", "id", "--json", status=USAGE, error="need an INPUT")
+    sh("workflow", "start", "bad", "id", "{", "--json", status=REFUSED)
+    same(sh.json("workflow", "list", "bad"), [])
 
 
-def check_a_run_without_its_job(c, sh):
-    node = c.nodes[0]
+def test_a_signal_with_an_id_is_sent_once(node) -> None:
+    sh = Shell(node.addresses())
+    w = start(node, sh, "deploy")
+    w("AWAIT", "*", "approved", "SUSPEND")
+    same(waits_for(sh, w.name), "signal approved")
+    same(sh("workflow", "signal", w.name, "approved", "--id", "a"), "delivered\n")
+    same(waits_for(sh, w.name), "a worker")
+    same(sh("workflow", "signal", w.name, "approved", "--id", "a", error="nothing was sent"), "repeated\n")
+    same(sh.json("workflow", "signal", w.name, "approved", "--id", "a"), [{"delivered": False, "repeated": True}])
+    same(show(sh, w.name)["signals"], [])
+    sh("workflow", "signal", w.name, "approved", "--id", "b")
+    sh("workflow", "retry", w.name, "--from-step", 1, error="stored signals dropped from workflow 'deploy:1': 1")
+    same(show(sh, w.name)["signals"], [])
+
+
+def check_a_run_without_its_job(node, sh):
     sh("queue", "put", "q", "x", "--id", "j")
     w = Worker(node, "w", queue="q")
     w("AWAIT", 1, "go")
@@ -210,16 +211,15 @@ def check_a_run_without_its_job(c, sh):
     Worker(node, "w", queue="q")("FINISH", 1)
 
 
-def test_a_run_without_its_job() -> None:
-    with job_cluster() as (c, sh):
-        check_a_run_without_its_job(c, sh)
+def test_a_run_without_its_job(node) -> None:
+    check_a_run_without_its_job(node, Shell(node.addresses()))
 
 
 def test_a_cluster_at_level_3() -> None:
     with Cluster(1, feature_level_max=3) as c:
         sh = Shell(c.addresses())
         wait_for(lambda: c.nodes[0].call("WORKFLOW", "COUNTS"), 30, "feature level 3")
-        check_a_run_without_its_job(c, sh)
+        check_a_run_without_its_job(c.nodes[0], sh)
         for words in (["start", "d"], ["signal", "x", "s", "--id", "a"], ["cancel", "w", "--force"]):
             sh("workflow", *words, status=REFUSED, error="feature level 4")
         Worker(c.nodes[0], "x")("SLEEP", 1, "nap", 7200000)
@@ -228,178 +228,179 @@ def test_a_cluster_at_level_3() -> None:
         same(show(sh, "x")["state"], "canceled")
 
 
-def test_a_defined_run_gets_a_new_job() -> None:
-    with job_cluster() as (c, sh):
-        w = start(c, sh, "deploy")
-        w("AWAIT", "*", "go", "SUSPEND")
-        sh("queue", "delete", "deploy", "--force")
-        same(waits_for(sh, w.name), "a new job")
-        sh("workflow", "signal", w.name, "go", error="its job is gone")
-        follow_advice(sh, w.name, "retry")
-        same(pairs(Resumer(c.nodes[0], "deploy")("AWAIT", "*", "go"))[b"state"], b"done")
+def test_a_defined_run_gets_a_new_job(node) -> None:
+    sh = Shell(node.addresses())
+    w = start(node, sh, "deploy")
+    w("AWAIT", "*", "go", "SUSPEND")
+    sh("queue", "delete", "deploy", "--force")
+    same(waits_for(sh, w.name), "a new job")
+    sh("workflow", "signal", w.name, "go", error="its job is gone")
+    follow_advice(sh, w.name, "retry")
+    same(pairs(Resumer(node, "deploy")("AWAIT", "*", "go"))[b"state"], b"done")
 
 
-def test_the_advice_repeats_a_failure_that_the_run_has_handled() -> None:
-    with job_cluster() as (c, sh):
-        def fail(w):
-            w("STEP", "*", "page")
-            w("ABORT", "gave up")
+def test_the_advice_repeats_a_failure_that_the_run_has_handled(node) -> None:
+    sh = Shell(node.addresses())
 
-        w = start(c, sh, "deploy")
-        w("STEP", "*", "install")
-        w("FAIL", 1, "disk full")
+    def fail(w):
         w("STEP", "*", "page")
-        w("COMPLETE", 2)
-        w("ONUNDO", "clean")
-        sh("workflow", "cancel", w.name, "--force")
-        sh("workflow", "retry", w.name, "--from-step", 3, error="discarded without running")
-        fail(Resumer(c.nodes[0], "deploy"))
-        sh("workflow", "retry", w.name, error="step 1 of workflow 'deploy:1' stays failed")
-        fail(Resumer(c.nodes[0], "deploy"))
-        follow_advice(sh, w.name, "retry")
-        same(pairs(Resumer(c.nodes[0], "deploy")("STEP", "*", "install"))[b"state"], b"running")
+        w("ABORT", "gave up")
+
+    w = start(node, sh, "deploy")
+    w("STEP", "*", "install")
+    w("FAIL", 1, "disk full")
+    w("STEP", "*", "page")
+    w("COMPLETE", 2)
+    w("ONUNDO", "clean")
+    sh("workflow", "cancel", w.name, "--force")
+    sh("workflow", "retry", w.name, "--from-step", 3, error="discarded without running")
+    fail(Resumer(node, "deploy"))
+    sh("workflow", "retry", w.name, error="step 1 of workflow 'deploy:1' stays failed")
+    fail(Resumer(node, "deploy"))
+    follow_advice(sh, w.name, "retry")
+    same(pairs(Resumer(node, "deploy")("STEP", "*", "install"))[b"state"], b"running")
 
 
-def test_the_advice_repeats_a_map_that_has_tolerated_failures() -> None:
-    with job_cluster() as (c, sh):
-        node, w = c.nodes[0], start(c, sh, "deploy")
-        words = "install", "installs", 1, "MAXFAILURES", 1, "SUSPEND", "ITEMS", "str", "", "web1"
-        w("MAP", *words)
-        node.call("QUEUE", "FAIL", "installs", w.take("installs"), w.job_token, "down", "DEAD")
-        Resumer(node, "deploy")("ABORT", "some hosts have failed")
-        follow_advice(sh, w.name, "retry")
-        same(Resumer(node, "deploy")("MAP", *words), "SUSPENDED")
+def test_the_advice_repeats_a_map_that_has_tolerated_failures(node) -> None:
+    sh = Shell(node.addresses())
+    w = start(node, sh, "deploy")
+    words = "install", "installs", 1, "MAXFAILURES", 1, "SUSPEND", "ITEMS", "str", "", "web1"
+    w("MAP", *words)
+    node.call("QUEUE", "FAIL", "installs", w.take("installs"), w.job_token, "down", "DEAD")
+    Resumer(node, "deploy")("ABORT", "some hosts have failed")
+    follow_advice(sh, w.name, "retry")
+    same(Resumer(node, "deploy")("MAP", *words), "SUSPENDED")
 
 
-def test_a_failing_map_names_the_child_that_holds_it_up() -> None:
-    with job_cluster() as (c, sh):
-        node, w = c.nodes[0], start(c, sh, "deploy")
-        w("MAP", "regions", "region", 2, "CHILDREN", "SUSPEND", "ITEMS", "str", "", "eu", "str", "", "us")
-        waiting, failed = Resumer(node, "region"), Resumer(node, "region")
-        waiting("AWAIT", "*", "go", "SUSPEND")
-        failed("ABORT", "no capacity")
-        sh("workflow", "retry", failed.name, status=REFUSED, error="waits for its other items")
-        expect("Failed items: 1" in sh("workflow", "show", w.name), "the failure is not mentioned")
-        expect("workflow signal %s go" % waiting.name.decode() in follow_advice(sh, w.name, "show"), "the child is not shown")
+def test_a_failing_map_names_the_child_that_holds_it_up(node) -> None:
+    sh = Shell(node.addresses())
+    w = start(node, sh, "deploy")
+    w("MAP", "regions", "region", 2, "CHILDREN", "SUSPEND", "ITEMS", "str", "", "eu", "str", "", "us")
+    waiting, failed = Resumer(node, "region"), Resumer(node, "region")
+    waiting("AWAIT", "*", "go", "SUSPEND")
+    failed("ABORT", "no capacity")
+    sh("workflow", "retry", failed.name, status=REFUSED, error="waits for its other items")
+    expect("Failed items: 1" in sh("workflow", "show", w.name), "the failure is not mentioned")
+    expect("workflow signal %s go" % waiting.name.decode() in follow_advice(sh, w.name, "show"), "the child is not shown")
 
 
-def test_a_mismatch_is_visible() -> None:
-    with job_cluster() as (c, sh):
-        w = start(c, sh, "deploy")
-        w.step("build")
-        w("RELEASE", "REASON", "STEPMISMATCH the code has changed")
-        c.nodes[0].call("QUEUE", "RELEASE", "deploy", "1", w.job_token, "DELAY", 3600000)
-        same(waits_for(sh, w.name), "matching code")
-        sh("workflow", "signal", w.name, "go", error="matching code")
-        follow_advice(sh, w.name, "retry")
-        Resumer(c.nodes[0], "deploy")("FINISH", 0)
+def test_a_mismatch_is_visible(node) -> None:
+    sh = Shell(node.addresses())
+    w = start(node, sh, "deploy")
+    w.step("build")
+    w("RELEASE", "REASON", "STEPMISMATCH the code has changed")
+    node.call("QUEUE", "RELEASE", "deploy", "1", w.job_token, "DELAY", 3600000)
+    same(waits_for(sh, w.name), "matching code")
+    sh("workflow", "signal", w.name, "go", error="matching code")
+    follow_advice(sh, w.name, "retry")
+    Resumer(node, "deploy")("FINISH", 0)
 
 
-def test_undo_steps_need_a_worker_or_a_decision() -> None:
-    with job_cluster() as (c, sh):
-        node, w = c.nodes[0], start(c, sh, "deploy")
-        for name in ("first", "second", "third"):
-            w("ONUNDO", name)
-        w("STEP", "*", "install", "KEY", "web1")
-        sh("workflow", "cancel", w.name, error="still executing step 'install'")
-        w("COMPLETE", 4)
-        sh("workflow", "cancel", w.name, status=NO, error="a worker must run its undo steps (3 left)")
-        sh("queue", "cancel", "deploy", "1", status=NO, error="already ending")
-        sh("workflow", "retry", w.name, "--from-step", 1, status=REFUSED, error="cancel --force")
-        expect("idle (ending)" in sh("workflow", "list") and "install[web1]" in sh("workflow", "list"), "the listing")
-        for position, name, verb in [(3, "third", "retry"), (3, "third", "skip"), (2, "second", "cancel")]:
-            w = Resumer(node, "deploy")
-            same(pairs(w("STEP", position, name))[b"state"], b"running")
-            w("FAIL", position, "no route", "TRACE", "main.lua:7\n\tin undo")
-            same(waits_for(sh, w.name), "a decision")
-            out = sh("workflow", "show", w.name)
-            expect("Undo step '%s' has failed" % name in out and "worker-7" in out and "\n    in undo\n" in out, out)
-            follow_advice(sh, w.name, verb)
-        run = show(sh, w.name)
-        same((run["state"], [step["state"] for step in run["steps"]]),
-             ("canceled", ["registered", "failed", "skipped", "done"]))
-        same([(a["attempt"], a["worker"]) for a in run["steps"][2]["history"]], [(1, "worker-7"), (2, "worker-7")])
-        sh("workflow", "retry", w.name, error="starts over")
-        same(show(sh, w.name)["steps"], [])
-
-
-def test_a_dead_job_stops_its_defined_run() -> None:
-    with job_cluster() as (c, sh):
-        w = start(c, sh, "deploy")
-        c.nodes[0].call("QUEUE", "FAIL", "deploy", "1", w.job_token, "out of memory", "DEAD")
-        same(sh("queue", "retry", "deploy", "--dead", error="retry that workflow"), "0\n")
-        follow_advice(sh, w.name, "retry")
-        w = Resumer(c.nodes[0], "deploy")
-        w("ABORT", "a bug", "TRACE", "main.lua:9")
-        expect("main.lua:9" in sh("workflow", "show", w.name), "the traceback is not shown")
-        same(sh("queue", "remove", "deploy", "--dead", error="holdfast workflow delete"), "0\n")
-        sh("workflow", "delete", w.name)
-        same(sh.json("queue", "jobs", "deploy"), [])
-
-
-def test_a_map_shows_its_failed_items() -> None:
-    with job_cluster() as (c, sh):
-        node, w = c.nodes[0], start(c, sh, "deploy")
-        w("PATCH", "waves")
-        items = [word for i in range(1, 1010) for word in ("str", "", "web%d" % i)]
-        w("MAP", "install", "installs", 1009, "ITEMS", *items[:3000])
-        w("MAP", "install", "installs", 1009, "MAXFAILURES", 6, "PARALLEL", 1, "SUSPEND", "INDEX", 1001, "ITEMS",
-          *items[3000:])
-        with node.wire() as wire:
-            for i in range(1, 1009):
-                job = pairs(wire.call("QUEUE", "TAKE", "installs", w.session, "WAIT", 60000))
-                ending = ["FAIL", HOSTILE, "DEAD"] if i == 2 or i > 1003 else ["COMPLETE"]
-                wire.call("QUEUE", ending[0], "installs", job[b"id"], job[b"token"], *ending[1:])
-        job = pairs(node.call("QUEUE", "TAKE", "installs", w.session, "WAIT", 60000))
-        same(waits_for(sh, w.name), "1 of 1009 items")
-        failed = show(sh, w.name)["steps"][1]["map"]["failed_items"]
-        same([item["index"] for item in failed], [2, 1004, 1005, 1006, 1007])
+def test_undo_steps_need_a_worker_or_a_decision(node) -> None:
+    sh = Shell(node.addresses())
+    w = start(node, sh, "deploy")
+    for name in ("first", "second", "third"):
+        w("ONUNDO", name)
+    w("STEP", "*", "install", "KEY", "web1")
+    sh("workflow", "cancel", w.name, error="still executing step 'install'")
+    w("COMPLETE", 4)
+    sh("workflow", "cancel", w.name, status=NO, error="a worker must run its undo steps (3 left)")
+    sh("queue", "cancel", "deploy", "1", status=NO, error="already ending")
+    sh("workflow", "retry", w.name, "--from-step", 1, status=REFUSED, error="cancel --force")
+    expect("idle (ending)" in sh("workflow", "list") and "install[web1]" in sh("workflow", "list"), "the listing")
+    for position, name, verb in [(3, "third", "retry"), (3, "third", "skip"), (2, "second", "cancel")]:
+        w = Resumer(node, "deploy")
+        same(pairs(w("STEP", position, name))[b"state"], b"running")
+        w("FAIL", position, "no route", "TRACE", "main.lua:7\n\tin undo")
+        same(waits_for(sh, w.name), "a decision")
         out = sh("workflow", "show", w.name)
-        expect("1002 of 1009 done, 1 open, 6 failed" in out and failed[4]["job"] in out and "not shown: 1" in out
-               and "patch" in out and "\x1b" not in out, out)
-        node.call("QUEUE", "FAIL", "installs", job[b"id"], job[b"token"], "refused", "DEAD")
-        Resumer(node, "deploy")("ABORT", "the map has failed")
-        same(sh("queue", "retry", "installs", "--dead", error="a retry of its parent"), "0\n")
-        follow_advice(sh, w.name, "retry")
-        same(pairs(node.call("QUEUE", "TAKE", "installs", w.session, "WAIT", 60000))[b"payload"], b"web2")
-        sh("queue", "delete", "installs", "--force")
-        follow_advice(sh, w.name, "retry")
-        same(show(sh, w.name)["steps"][1]["map"]["failed"], 1)
+        expect("Undo step '%s' has failed" % name in out and "worker-7" in out and "\n    in undo\n" in out, out)
+        follow_advice(sh, w.name, verb)
+    run = show(sh, w.name)
+    same((run["state"], [step["state"] for step in run["steps"]]),
+         ("canceled", ["registered", "failed", "skipped", "done"]))
+    same([(a["attempt"], a["worker"]) for a in run["steps"][2]["history"]], [(1, "worker-7"), (2, "worker-7")])
+    sh("workflow", "retry", w.name, error="starts over")
+    same(show(sh, w.name)["steps"], [])
 
 
-def test_child_runs() -> None:
-    with job_cluster() as (c, sh):
-        node, w = c.nodes[0], start(c, sh, "deploy")
-        w("MAP", "regions", "deploy", 1, "CHILDREN", "SUSPEND", "ITEMS", "str", "", "eu")
-        child = Resumer(node, "deploy")
-        same(sh.fields("workflow", "show", child.name)["parent"], "deploy:1")
-        child("ABORT", "no capacity")
-        Resumer(node, "deploy")("ABORT", "the map has failed")
-        expect("the map has failed" in follow_advice(sh, child.name, "show"), "the parent is not shown")
-        same(sh.json("workflow", "retry", "--state", "failed", child.name, status=NO, error="was not retried"),
-             [{"retried": 0, "refused": 1}])
-        same(sh("workflow", "retry", "--state", "failed"), "1\n")
-
-        child = Resumer(node, "deploy")
-        child("ONUNDO", "drain")
-        child("STEP", "*", "migrate", "IFINTERRUPTED", "STOP")
-        child.die()
-        expect("execute its undo steps" in follow_advice(sh, w.name, "show"), "the stopped child is not shown")
-        sh("workflow", "cancel", w.name, error="child runs in queue 'deploy' must end first (1 left)")
-        sh("workflow", "cancel", w.name, "--force")
-        sh("workflow", "wait", w.name, status=NO, error="canceled")
-        same(show(sh, child.name)["state"], "canceled")
+def test_a_dead_job_stops_its_defined_run(node) -> None:
+    sh = Shell(node.addresses())
+    w = start(node, sh, "deploy")
+    node.call("QUEUE", "FAIL", "deploy", "1", w.job_token, "out of memory", "DEAD")
+    same(sh("queue", "retry", "deploy", "--dead", error="retry that workflow"), "0\n")
+    follow_advice(sh, w.name, "retry")
+    w = Resumer(node, "deploy")
+    w("ABORT", "a bug", "TRACE", "main.lua:9")
+    expect("main.lua:9" in sh("workflow", "show", w.name), "the traceback is not shown")
+    same(sh("queue", "remove", "deploy", "--dead", error="holdfast workflow delete"), "0\n")
+    sh("workflow", "delete", w.name)
+    same(sh.json("queue", "jobs", "deploy"), [])
 
 
-def test_retry_in_bulk() -> None:
-    with job_cluster() as (c, sh):
-        for workflow, run_id in [("deploy", 1), ("deploy", 2), ("deploy", 3), ("other", 1)]:
-            start(c, sh, workflow, run_id)("ABORT", "broken")
-        same(sh("workflow", "retry", "--state", "failed", "deploy:", "--limit", 1), "1\n")
-        c.nodes[0].call("QUEUE", "CONFIG", "deploy", "MAXJOBS", 2)
-        same(sh("workflow", "retry", "--state", "failed", "deploy:", status=NO,
-                error="'deploy:3' was not retried: QUEUEFULL"), "1\n")
-        same([run["name"] for run in sh.json("workflow", "list", "--state", "failed")], ["deploy:3", "other:1"])
-        same(sh("workflow", "retry", "--state", "stopped"), "0\n")
-        for words in ([], ["--state", "idle"], ["other:1", "--limit", 1]):
-            sh("workflow", "retry", *words, status=USAGE)
+def test_a_map_shows_its_failed_items(node) -> None:
+    sh = Shell(node.addresses())
+    w = start(node, sh, "deploy")
+    w("PATCH", "waves")
+    items = [word for i in range(1, 1010) for word in ("str", "", "web%d" % i)]
+    w("MAP", "install", "installs", 1009, "ITEMS", *items[:3000])
+    w("MAP", "install", "installs", 1009, "MAXFAILURES", 6, "PARALLEL", 1, "SUSPEND", "INDEX", 1001, "ITEMS",
+      *items[3000:])
+    with node.wire() as wire:
+        for i in range(1, 1009):
+            job = pairs(wire.call("QUEUE", "TAKE", "installs", w.session, "WAIT", 60000))
+            ending = ["FAIL", HOSTILE, "DEAD"] if i == 2 or i > 1003 else ["COMPLETE"]
+            wire.call("QUEUE", ending[0], "installs", job[b"id"], job[b"token"], *ending[1:])
+    job = pairs(node.call("QUEUE", "TAKE", "installs", w.session, "WAIT", 60000))
+    same(waits_for(sh, w.name), "1 of 1009 items")
+    failed = show(sh, w.name)["steps"][1]["map"]["failed_items"]
+    same([item["index"] for item in failed], [2, 1004, 1005, 1006, 1007])
+    out = sh("workflow", "show", w.name)
+    expect("1002 of 1009 done, 1 open, 6 failed" in out and failed[4]["job"] in out and "not shown: 1" in out
+           and "patch" in out and "\x1b" not in out, out)
+    node.call("QUEUE", "FAIL", "installs", job[b"id"], job[b"token"], "refused", "DEAD")
+    Resumer(node, "deploy")("ABORT", "the map has failed")
+    same(sh("queue", "retry", "installs", "--dead", error="a retry of its parent"), "0\n")
+    follow_advice(sh, w.name, "retry")
+    same(pairs(node.call("QUEUE", "TAKE", "installs", w.session, "WAIT", 60000))[b"payload"], b"web2")
+    sh("queue", "delete", "installs", "--force")
+    follow_advice(sh, w.name, "retry")
+    same(show(sh, w.name)["steps"][1]["map"]["failed"], 1)
+
+
+def test_child_runs(node) -> None:
+    sh = Shell(node.addresses())
+    w = start(node, sh, "deploy")
+    w("MAP", "regions", "deploy", 1, "CHILDREN", "SUSPEND", "ITEMS", "str", "", "eu")
+    child = Resumer(node, "deploy")
+    same(sh.fields("workflow", "show", child.name)["parent"], "deploy:1")
+    child("ABORT", "no capacity")
+    Resumer(node, "deploy")("ABORT", "the map has failed")
+    expect("the map has failed" in follow_advice(sh, child.name, "show"), "the parent is not shown")
+    same(sh.json("workflow", "retry", "--state", "failed", child.name, status=NO, error="was not retried"),
+         [{"retried": 0, "refused": 1}])
+    same(sh("workflow", "retry", "--state", "failed"), "1\n")
+
+    child = Resumer(node, "deploy")
+    child("ONUNDO", "drain")
+    child("STEP", "*", "migrate", "IFINTERRUPTED", "STOP")
+    child.die()
+    expect("execute its undo steps" in follow_advice(sh, w.name, "show"), "the stopped child is not shown")
+    sh("workflow", "cancel", w.name, error="child runs in queue 'deploy' must end first (1 left)")
+    sh("workflow", "cancel", w.name, "--force")
+    sh("workflow", "wait", w.name, status=NO, error="canceled")
+    same(show(sh, child.name)["state"], "canceled")
+
+
+def test_retry_in_bulk(node) -> None:
+    sh = Shell(node.addresses())
+    for workflow, run_id in [("deploy", 1), ("deploy", 2), ("deploy", 3), ("other", 1)]:
+        start(node, sh, workflow, run_id)("ABORT", "broken")
+    same(sh("workflow", "retry", "--state", "failed", "deploy:", "--limit", 1), "1\n")
+    node.call("QUEUE", "CONFIG", "deploy", "MAXJOBS", 2)
+    same(sh("workflow", "retry", "--state", "failed", "deploy:", status=NO,
+            error="'deploy:3' was not retried: QUEUEFULL"), "1\n")
+    same([run["name"] for run in sh.json("workflow", "list", "--state", "failed")], ["deploy:3", "other:1"])
+    same(sh("workflow", "retry", "--state", "stopped"), "0\n")
+    for words in ([], ["--state", "idle"], ["other:1", "--limit", 1]):
+        sh("workflow", "retry", *words, status=USAGE)

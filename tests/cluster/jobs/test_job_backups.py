@@ -7,12 +7,13 @@ import subprocess
 import time
 
 from cli import answer, holdfast
-from cluster import Cluster, expect, wait_for
+from cluster import Cluster, Failed, expect, wait_for
 from job_stock import CENTURY, ORDER, job_holdings, stock_jobs
 from levels import wait_level
 from logins import says
 from members import pairs
 from recovery import kill_all, recovered
+from shared_node import SharedNode
 from short_log import SMALL, cut_log, write_keys
 from stock import BINARY, write
 
@@ -51,10 +52,10 @@ def lines_file(c, *lines):
     return write(os.path.join(c.dir, "lines"), "\n".join(map(json.dumps, lines)).encode())
 
 
-def test_export_and_import():
-    with Cluster(1) as source, Cluster(1) as target:
-        node, path = target.nodes[0], os.path.join(source.dir, "export")
-        token = stock_jobs(source.nodes[0])
+def test_export_and_import(node):
+    with Cluster(1) as source:
+        path = os.path.join(source.dir, "export")
+        token = stock_jobs(wait_level(source))
         source.nodes[0].call("SET", "mail", "a key")
         before = job_holdings(source.nodes[0])
         holdfast(source, "export", path, says="exported 1 key, %s to" % CONTENTS)
@@ -62,47 +63,46 @@ def test_export_and_import():
             lines = [json.loads(line) for line in holdfast(source, "export", *options, stderr=subprocess.DEVNULL).splitlines()]
             expect({line.get("record") for line in lines} == kinds and "bulk" not in str(lines), "export %s", options)
 
-        expect(answer(target, "import", path, "--dry-run")["jobs"] == dict(read=COUNT, written=0, kept=0), "a dry run")
+        expect(answer(node, "import", path, "--dry-run")["jobs"] == dict(read=COUNT, written=0, kept=0), "a dry run")
         expect(job_holdings(node) == {}, "the dry run has written")
         node.call("QUEUE", "PUT", "mail", "own", "ID", "own")
         session = node.call("SESSION", "OPEN", "TTL", 600000)
         node.call("QUEUE", "TAKE", "mail", session)
         own = job_holdings(node)
-        expect(answer(target, "import", path)["jobs"] == dict(read=COUNT, written=COUNT - 1, kept=1), "an import beside a queue")
+        expect(answer(node, "import", path)["jobs"] == dict(read=COUNT, written=COUNT - 1, kept=1), "an import beside a queue")
         expect_same(job_holdings(node), {**before, **own})
-        expect(answer(target, "import", path, "--replace")["jobs"] == dict(read=COUNT, written=COUNT, kept=0), "--replace")
+        expect(answer(node, "import", path, "--replace")["jobs"] == dict(read=COUNT, written=COUNT, kept=0), "--replace")
         node.call("SESSION", "CLOSE", session)
         check_copy(node, before, token)
 
 
-def test_timers_run_after_an_import():
-    with Cluster(1) as c:
-        node = c.nodes[0]
-        holdfast(c, "import", lines_file(c, dict(record="queue", name="q"),
-                                         dict(record="job", queue="q", id="auto-5", payload="x", state="delayed", due_in_ms=50)))
-        job = node.call("QUEUE", "TAKE", "q", node.call("SESSION", "OPEN", "TTL", 600000), "WAIT", 20000, timeout=30)
-        expect(job and int(node.call("QUEUE", "PUT", "q", "x")[0][5:]) > 5, "the delayed job, and the next generated ID")
-        holdfast(c, "import", lines_file(c, dict(record="workflow", name="w", state="idle"),
-                                         dict(record="step", workflow="w", name="nap", kind="sleep", state="sleeping", due_in_ms=50)))
-        wait_for(lambda: pairs(pairs(node.call("WORKFLOW", "GET", "w"))["step"])["state"] == b"done", 20, "the end of the sleep")
+def test_timers_run_after_an_import(node):
+    holdfast(node, "import", lines_file(node, dict(record="queue", name="q"),
+                                        dict(record="job", queue="q", id="auto-5", payload="x", state="delayed", due_in_ms=50)))
+    node.advance(0.05)
+    job = node.call("QUEUE", "TAKE", "q", node.call("SESSION", "OPEN", "TTL", 600000))
+    expect(job and int(node.call("QUEUE", "PUT", "q", "x")[0][5:]) > 5, "the delayed job, and the next generated ID")
+    holdfast(node, "import", lines_file(node, dict(record="workflow", name="w", state="idle"),
+                                        dict(record="step", workflow="w", name="nap", kind="sleep", state="sleeping", due_in_ms=50)))
+    node.advance(0.05)
+    expect(pairs(pairs(node.call("WORKFLOW", "GET", "w"))["step"])["state"] == b"done", "the sleep has not ended")
 
 
-def test_imported_schedules_follow_their_policy_for_missed_slots():
+def test_imported_schedules_follow_their_policy_for_missed_slots(node):
     """Their slots are at the start of each year, and the export is three slots old. One of those has run before."""
-    with Cluster(1) as c:
-        node = c.nodes[0]
-        year = time.gmtime().tm_year
-        slots = [calendar.timegm((y, 1, 1, 0, 0, 0)) for y in range(year - 3, year + 1)]
-        wanted = {"all": [slots[1], slots[3]], "last": slots[3:], "skip": []}
-        ran = "%d-%d,%d-%d" % (slots[0], slots[0], slots[2], slots[2])
-        holdfast(c, "import", lines_file(c, *(dict(record="schedule", name=policy, cron="@yearly", queue=policy, missed=policy, ran=ran,
-                                                   handled_at=1000 * slots[0]) for policy in wanted)))
-        for policy, put in wanted.items():
-            wait_for(lambda p=policy: pairs(node.call("SCHEDULE", "GET", p))["next-at"] > 1000 * slots[3], 20, "the missed slots")
-            ids = [pairs(job)["id"].decode() for job in node.call("QUEUE", "JOBS", policy, "STATE", "waiting")[1]]
-            expect(ids == ["%s@%d" % (policy, slot) for slot in put], "%s", ids)
-        line = json.loads(holdfast(c, "export", "--prefix", "skip"))
-        expect(line["ran"] == ran and line["handled_at"] > 1000 * slots[3] and line["total_missed"] == 2, "%s", line)
+    year = time.gmtime(int(node.call("TIME")[0])).tm_year
+    slots = [calendar.timegm((y, 1, 1, 0, 0, 0)) for y in range(year - 3, year + 1)]
+    wanted = {"all": [slots[1], slots[3]], "last": slots[3:], "skip": []}
+    ran = "%d-%d,%d-%d" % (slots[0], slots[0], slots[2], slots[2])
+    holdfast(node, "import", lines_file(node, *(dict(record="schedule", name=policy, cron="@yearly", queue=policy, missed=policy, ran=ran,
+                                                     handled_at=1000 * slots[0]) for policy in wanted)))
+    node.advance(1)
+    for policy, put in wanted.items():
+        expect(pairs(node.call("SCHEDULE", "GET", policy))["next-at"] > 1000 * slots[3], "the missed slots are pending")
+        ids = [pairs(job)["id"].decode() for job in node.call("QUEUE", "JOBS", policy, "STATE", "waiting")[1]]
+        expect(ids == ["%s@%d" % (policy, slot) for slot in put], "%s", ids)
+    line = json.loads(holdfast(node, "export", "--prefix", "skip"))
+    expect(line["ran"] == ran and line["handled_at"] > 1000 * slots[3] and line["total_missed"] == 2, "%s", line)
 
 
 def test_timers_run_after_a_recovery():
@@ -149,39 +149,22 @@ def test_a_bad_line_stops_the_import_before_any_write():
         expect(c.nodes[0].call("DBSIZE") == 0 and job_holdings(c.nodes[0]) == {}, "something was written")
 
 
-def test_staged_jobs_appear_all_or_not_at_all():
-    with Cluster(1) as c, c.nodes[0].wire() as w:
-        says(w, "IMPORTJOBS KEEP job 0 3 queue q id a payload x job 1 3 queue q id b payload x", "0")
-        expect(job_holdings(c.nodes[0]) == {}, "staged jobs are visible")
-        says(w, "IMPORTJOBS KEEP queue 3 1 name q", "REFUSED the queue record of 'q' expects 3 earlier parts, but 2 are staged")
-        says(w, "IMPORTJOBS KEEP queue 2 1 name q", "REFUSED")
-        says(w, "IMPORTJOBS KEEP job 0 3 queue q id a payload x job 1 3 queue q id a payload x", "ERR queue 'q' has two jobs")
-        says(w, "IMPORTJOBS KEEP step 0 3 workflow w name s state ready step 1 3 workflow w name s state done", "ERR workflow 'w': step 1")
-        says(w, "IMPORTJOBS KEEP job 0 3 queue q id a payload x workflow 1 2 name q state idle", "REFUSED")
-        says(w, "IMPORTJOBS KEEP job 0 3 queue other id a payload x", "0")  # As if two imports ran at once.
-        says(w, "IMPORTJOBS KEEP queue 1 1 name q", "REFUSED")
-        says(w, "IMPORTJOBS KEEP queue 0 1 name q queue 0 2 name r", "ERR syntax error")
-        says(w, "IMPORTJOBS KEEP job 0 3 queue q id left payload x", "0")
-        says(w, "IMPORTJOBS KEEP job 0 3 queue q id a payload x queue 1 1 name q", "1")
-        expect(list(job_holdings(c.nodes[0])["queue", b"q"][1]) == [b"a"], "the job of an interrupted import is there")
-
-
-def test_restore_and_recover():
-    with Cluster(1) as source, Cluster(1) as target:
-        node, path = target.nodes[0], os.path.join(source.dir, "backup.db")
-        token = stock_jobs(source.nodes[0])
+def test_restore_and_recover(node):
+    with Cluster(1) as source:
+        path = os.path.join(source.dir, "backup.db")
+        token = stock_jobs(wait_level(source))
         source.nodes[0].call("SET", "k", "v")
         before = job_holdings(source.nodes[0])
         holdfast(source, "backup", path, says="1 key, %s in" % CONTENTS)
 
         node.call("QUEUE", "PUT", "mail", "own")
-        holdfast(target, "restore", path, status=5, says="the cluster has a queue, but a full restore requires an empty cluster")
+        holdfast(node, "restore", path, status=5, says="the cluster has a queue, but a full restore requires an empty cluster")
         expect(node.call("DBSIZE") == 0, "a refused restore has written keys")
         node.call("QUEUE", "DELETE", "mail", "FORCE")
-        holdfast(target, "restore", path, says="jobs read: 410, written: 410")
+        holdfast(node, "restore", path, says="jobs read: 410, written: 410")
         check_copy(node, before, token)
         node.call("FLUSHALL")
-        holdfast(target, "restore", path, "--replace")
+        holdfast(node, "restore", path, "--replace")
         check_copy(node, before, token)
 
         kill_all(source)
@@ -196,9 +179,11 @@ class Worker:
         self.node, self.session = node, node.call("SESSION", "OPEN", "TTL", 600000)
 
     def take(self, queue):
-        job = self.node.call("QUEUE", "TAKE", queue, self.session, "WAIT", 20000, timeout=30)
-        expect(job, "queue %s has no job", queue)
-        return pairs(job)
+        for _ in range(20):
+            if job := self.node.call("QUEUE", "TAKE", queue, self.session):
+                return pairs(job)
+            self.node.call("CLOCK", "ADVANCE", 1000)
+        raise Failed("queue %s has no job" % queue)
 
     def resume(self, workflow):
         job = self.take(workflow)
@@ -256,7 +241,7 @@ def settled_runs(node):
 
 def check_defined_runs_continue(node, before):
     def outcome(name):
-        run = pairs(node.call("WORKFLOW", "WAIT", name + ":1", 20000, timeout=30))
+        run = pairs(node.call("WORKFLOW", "GET", name + ":1"))
         return run["state"], run["error"]
 
     def results(name, position):
@@ -298,69 +283,42 @@ def check_defined_runs_continue(node, before):
 
 
 def test_defined_runs_continue_in_a_copy():
-    with Cluster(1) as source:
+    with SharedNode() as source:
         export, backup = os.path.join(source.dir, "export"), os.path.join(source.dir, "backup.db")
-        stock_defined_runs(wait_level(source))
-        before = settled_runs(source.nodes[0])
+        stock_defined_runs(source)
+        before = settled_runs(source)
         holdfast(source, "export", export)
         holdfast(source, "backup", backup)
         for command in (("import", export), ("restore", backup)):
-            with Cluster(1) as target:
-                node = wait_level(target)
+            with SharedNode() as target:
                 holdfast(target, *command)
-                check_defined_runs_continue(node, before)
+                check_defined_runs_continue(target, before)
         kill_all(source)
         (new,), _ = recovered(source, backup)
         check_defined_runs_continue(new, before)
 
 
-def test_an_imported_map_waits_for_its_queue():
+def test_an_imported_map_waits_for_its_queue(node):
     run = dict(record="workflow", name="w", state="idle")
     step = dict(record="step", workflow="w", name="m", kind="map", state="mapping", queue="q", named=True)
-    with Cluster(1) as c:
-        node = wait_level(c)
-        holdfast(c, "import", lines_file(c, run, step, dict(record="map_item", workflow="w", payload="7")))
-        expect(node.call("QUEUE", "INFO", "q") is None and node.call("WORKFLOW", "RETRY", "w") == 1, "a retry ends the wait")
-        expect(Worker(node).complete("q") == 7, "the item")
+    holdfast(node, "import", lines_file(node, run, step, dict(record="map_item", workflow="w", payload="7")))
+    expect(node.call("QUEUE", "INFO", "q") is None and node.call("WORKFLOW", "RETRY", "w") == 1, "a retry ends the wait")
+    expect(Worker(node).complete("q") == 7, "the item")
 
 
-def test_a_run_that_is_woken_before_its_queue_is_imported_resumes():
-    with Cluster(1) as c:
-        node = wait_level(c)
-        for name in ("woken", "waiting"):
-            holdfast(c, "import", lines_file(c, dict(record="workflow", name="q:" + name, state="idle", defined=True, queue="q", job=name),
-                                             dict(record="step", workflow="q:" + name, name="go", kind="wait", state="waiting")))
-        node.call("WORKFLOW", "SIGNAL", "q:woken", "go")
-        job = dict(record="job", queue="q", payload="", state="delayed", due_in_ms=CENTURY // 2, defined=True)
-        holdfast(c, "import", lines_file(c, dict(record="queue", name="q"), dict(job, id="woken", workflow="q:woken"),
-                                         dict(job, id="waiting", workflow="q:waiting")))
-        due = {name: pairs(node.call("QUEUE", "GET", "q", name))["due-in"] for name in ("woken", "waiting")}
-        expect(due["woken"] <= 60000 < due["waiting"], "the jobs are due in %s ms", due)
+def test_a_run_that_is_woken_before_its_queue_is_imported_resumes(node):
+    for name in ("woken", "waiting"):
+        holdfast(node, "import", lines_file(node, dict(record="workflow", name="q:" + name, state="idle", defined=True, queue="q", job=name),
+                                            dict(record="step", workflow="q:" + name, name="go", kind="wait", state="waiting")))
+    node.call("WORKFLOW", "SIGNAL", "q:woken", "go")
+    job = dict(record="job", queue="q", payload="", state="delayed", due_in_ms=CENTURY // 2, defined=True)
+    holdfast(node, "import", lines_file(node, dict(record="queue", name="q"), dict(job, id="woken", workflow="q:woken"),
+                                        dict(job, id="waiting", workflow="q:waiting")))
+    due = {name: pairs(node.call("QUEUE", "GET", "q", name))["due-in"] for name in ("woken", "waiting")}
+    expect(due["woken"] <= 60000 < due["waiting"], "the jobs are due in %s ms", due)
 
 
-def test_contradictory_runs_are_not_imported():
-    def record(kind, n_earlier, fields):
-        return "%s %d %d %s " % (kind, n_earlier, len(fields.split()) // 2, fields)
-
-    mapping = record("step", 0, "workflow w name m kind map state mapping queue q named 1")
-    cases = [(mapping + record("workflow", 1, "name w state done"), "a run that is ending or has an unfinished map"),
-             (record("workflow", 0, "name w state failed ending failed"), "a run that is ending"),
-             (record("workflow", 0, "name w state idle defined 1"), "a defined run needs the fields queue and job"),
-             (mapping + record("step", 1, "workflow w name s state running named 1"), "two steps are running or blocked"),
-             (mapping + record("step", 1, "workflow w name m kind map state done queue q named 1"), "two named steps"),
-             (mapping + record("map_item", 1, "workflow w payload x state open"), "an open map_item needs a job"),
-             (record("map_item", 0, "workflow w payload x"), "a map_item record must follow a step")]
-    with Cluster(1) as c, wait_level(c).wire() as w:
-        for records, message in cases:
-            says(w, "IMPORTJOBS KEEP " + records.strip(), "ERR workflow 'w': " + message)
-        items = [record("map_item", i, "workflow w payload x state open job j%d" % i) for i in range(1, 2002)]
-        for records in ([mapping], items[:1000], items[1000:2000]):
-            says(w, "IMPORTJOBS KEEP " + "".join(records).strip(), "0")
-        says(w, "IMPORTJOBS KEEP " + items[2000].strip(), "ERR workflow 'w': a map has too many open items")
-        expect(job_holdings(c.nodes[0]) == {}, "something was written")
-
-
-def test_jobs_survive_flushall_a_snapshot_and_a_restart():
+def test_jobs_survive_flushall_a_snapshot_and_a_restart_slow():
     with Cluster(**dict(SMALL, snapshot_bytes_per_s="1g")) as c:
         away = c.followers()[0]
         away.kill()

@@ -89,11 +89,11 @@ class Run:
         self.client.nodes = self.c.nodes
 
 
-def test_ten_thousand_jobs_complete_exactly_once():
+def test_ten_thousand_jobs_complete_exactly_once_slow():
     return complete_under_faults(JOBS, lambda c: lua_programs.start(c, WORKER))
 
 
-def test_python_workers_complete_jobs_exactly_once():
+def test_python_workers_complete_jobs_exactly_once_slow():
     return complete_under_faults(JOBS // 250 * 100, lambda c: python_programs.start(c, PYTHON_WORKER))
 
 

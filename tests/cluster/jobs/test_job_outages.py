@@ -225,16 +225,15 @@ def test_a_lost_quorum_costs_no_attempt() -> None:
         python.finish(python_worker)
 
 
-def test_a_take_with_an_unknown_outcome_costs_no_attempt() -> None:
-    with Cluster(1) as c:
-        put(c, "q", "ATTEMPTS", 1)
-        lua.run(c, """
-            local owners = require "state.session.owners"
-            local send = owners.send
-            function owners.send(...)
-              owners.send = send
-              assert(send(...))
-              return false, "the reply was lost", "unknown"
-            end
-            assert(state.queue("q").work(function() end, { until_empty = true }))""")
-        expect_job(c, "q")
+def test_a_take_with_an_unknown_outcome_costs_no_attempt(node) -> None:
+    put(node, "q", "ATTEMPTS", 1)
+    lua.run(node, """
+        local owners = require "state.session.owners"
+        local send = owners.send
+        function owners.send(...)
+          owners.send = send
+          assert(send(...))
+          return false, "the reply was lost", "unknown"
+        end
+        assert(state.queue("q").work(function() end, { until_empty = true }))""")
+    expect_job(node, "q")

@@ -3,8 +3,7 @@ import os
 import re
 
 from cluster import TOP, expect
-from levels import wait_level
-from logins import LockedCluster, new_user, says, set_user
+from logins import new_user, says
 from members import pairs
 from sessions import wait_blocked
 from wire import ReplyError
@@ -13,32 +12,34 @@ CALL = "return redis.call(unpack(ARGV))"
 EVERYTHING = "+@all -@admin"
 
 
-def documented_user(c, node, name):
+def user(node, name, rules):
+    return new_user(node, node, name, rules)
+
+
+def documented_user(node, name):
     with open(os.path.join(TOP, "docs/operating/authentication.md")) as page:
-        return new_user(c, node, name, re.search(r"^ACL SETUSER %s on >PASSWORD (.*)$" % name, page.read(), re.M)[1])
+        return user(node, name, re.search(r"^ACL SETUSER %s on >PASSWORD (.*)$" % name, page.read(), re.M)[1])
 
 
-def test_the_producer_the_worker_and_the_observer():
-    with LockedCluster(1) as c:
-        node = wait_level(c)
-        producer, worker, observer = (documented_user(c, node, name) for name in ("producer", "consumer", "observer"))
-        own, session = (w.call("SESSION", "OPEN", "TTL", 600000) for w in (producer, worker))
-        says(producer, "ONCE %d 1 QUEUE PUT mail:out text ID a BATCH b" % own, "")
-        says(producer, "QUEUE PUT other text", "NOPERM")
-        for command in ("TAKE mail:out %d" % own, "GET mail:out a", "WAIT mail:out a 0", "CANCEL mail:out a", "DELETE mail:out FORCE"):
-            says(producer, "QUEUE " + command, "NOPERM")
-        expect(producer.call("QUEUE", "LIST") == [None, []], "the producer sees a queue")
+def test_the_producer_the_worker_and_the_observer(node):
+    producer, worker, observer = (documented_user(node, name) for name in ("producer", "consumer", "observer"))
+    own, session = (w.call("SESSION", "OPEN", "TTL", 600000) for w in (producer, worker))
+    says(producer, "ONCE %d 1 QUEUE PUT mail:out text ID a BATCH b" % own, "")
+    says(producer, "QUEUE PUT other text", "NOPERM")
+    for command in ("TAKE mail:out %d" % own, "GET mail:out a", "WAIT mail:out a 0", "CANCEL mail:out a", "DELETE mail:out FORCE"):
+        says(producer, "QUEUE " + command, "NOPERM")
+    expect(producer.call("QUEUE", "LIST") == [None, []], "the producer sees a queue")
 
-        for command in ("PUT mail:out text", "TAKE mail:out %d" % session, "CANCEL mail:out a", "PAUSE mail:out"):
-            says(observer, "QUEUE " + command, "NOPERM")
-        expect(observer.pipeline([("MULTI",), ("QUEUE", "WAITBATCH", "mail:out", "b", 0), ("EXEC",)])[2] == [None], "a wait in MULTI")
-        observer.send("QUEUE", "WAIT", "mail:out", "a", 600000)
-        wait_blocked(node, 1)
+    for command in ("PUT mail:out text", "TAKE mail:out %d" % session, "CANCEL mail:out a", "PAUSE mail:out"):
+        says(observer, "QUEUE " + command, "NOPERM")
+    expect(observer.pipeline([("MULTI",), ("QUEUE", "WAITBATCH", "mail:out", "b", 0), ("EXEC",)])[2] == [None], "a wait in MULTI")
+    observer.send("QUEUE", "WAIT", "mail:out", "a", 600000)
+    wait_blocked(node, 1)
 
-        token = pairs(worker.call("ONCE", session, 1, "QUEUE", "TAKE", "mail:out", session))["token"]
-        replies = worker.pipeline([("MULTI",), ("INCR", "mail:sent"), ("QUEUE", "COMPLETE", "mail:out", "a", token, "RESULT", "ok"), ("EXEC",)])
-        expect(replies[-1] == [1, "OK"], "%s", replies)
-        expect(pairs(observer.reply())["result"] == b"ok", "the observer's wait")
+    token = pairs(worker.call("ONCE", session, 1, "QUEUE", "TAKE", "mail:out", session))["token"]
+    replies = worker.pipeline([("MULTI",), ("INCR", "mail:sent"), ("QUEUE", "COMPLETE", "mail:out", "a", token, "RESULT", "ok"), ("EXEC",)])
+    expect(replies[-1] == [1, "OK"], "%s", replies)
+    expect(pairs(observer.reply())["result"] == b"ok", "the observer's wait")
 
 
 def denied_ways(w, session, guard, words):
@@ -51,7 +52,7 @@ def denied_ways(w, session, guard, words):
     return set(denied[:3] + [denied[4]] + in_script)
 
 
-def test_what_each_command_needs():
+def test_what_each_command_needs(node):
     """NAME is tried with a name that the user may read, write, both and neither."""
     needs = {
         "r": ["QUEUE GET NAME a", "QUEUE WAIT NAME a 0", "QUEUE BATCH NAME b", "QUEUE WAITBATCH NAME b 0", "QUEUE JOBS NAME STATE dead",
@@ -77,115 +78,51 @@ def test_what_each_command_needs():
     needs["w"] += ["WORKFLOW CREATE NAME", "WORKFLOW CREATE NAME INPUT id ID a", "WORKFLOW SIGNAL NAME go ID a"]
     needs["rw"] += ["WORKFLOW " + rest for rest in (
         "RESUME NAME a 1", "MAP NAME 1 m own 0", "MAP own 1 m NAME 0", "ONUNDO NAME 1 a", "PATCH NAME 1 a", "CANCEL NAME FORCE")]
-    with LockedCluster(1) as c:
-        node = wait_level(c)
-        w = new_user(c, node, "app", "~own ~rw %R~r %W~w ~rw:* %R~r:* %W~w:* " + EVERYTHING)
-        session = w.call("SESSION", "OPEN", "TTL", 600000)
-        guard = w.call("LOCK", "ACQUIRE", "own", session)
-        for letters, commands in needs.items():
-            for command in commands:
-                for name in ("r", "w", "rw", "no"):
-                    words = [{"NAME": name, "SESSION": session}.get(word, word) for word in command.split()]
-                    denied = denied_ways(w, session, guard, words)
-                    expect(denied == {letters not in name}, "%s: denied: %s", words, denied)
-        tried = {"|".join(command.lower().split()[:2]) for commands in needs.values() for command in commands}
-        untried = {name.decode() for name in node.call("ACL", "CAT", "jobs") if b"|" in name} - tried
-        expect({name.split("|")[1] for name in untried} <= {"help", "list", "counts", "now"}, "not tested: %s", untried)
+    w = user(node, "app", "~own ~rw %R~r %W~w ~rw:* %R~r:* %W~w:* " + EVERYTHING)
+    session = w.call("SESSION", "OPEN", "TTL", 600000)
+    guard = w.call("LOCK", "ACQUIRE", "own", session)
+    for letters, commands in needs.items():
+        for command in commands:
+            for name in ("r", "w", "rw", "no"):
+                words = [{"NAME": name, "SESSION": session}.get(word, word) for word in command.split()]
+                denied = denied_ways(w, session, guard, words)
+                expect(denied == {letters not in name}, "%s: denied: %s", words, denied)
+    tried = {"|".join(command.lower().split()[:2]) for commands in needs.values() for command in commands}
+    untried = {name.decode() for name in node.call("ACL", "CAT", "jobs") if b"|" in name} - tried
+    expect({name.split("|")[1] for name in untried} <= {"help", "list", "counts", "now"}, "not tested: %s", untried)
 
 
-def test_listings_hide_other_names():
-    with LockedCluster(1) as c:
-        node = wait_level(c)
-        w = new_user(c, node, "app", "%R~a* %R~z* %W~hush* " + EVERYTHING)
-        for name in ("a1", "hush1", "hush2", "z1", "~hush"):
-            node.call("QUEUE", "PUT", name, "x")
-            node.call("SCHEDULE", "SET", name, "@yearly", "q")
-            node.call("WORKFLOW", "SIGNAL", name, "go")
-        recent = [pairs(item)["name"] for item in w.call("WORKFLOW", "LIST", "RECENT")[1]]
-        expect(recent == [b"z1", b"a1"], "%s", recent)
-        for command in ("QUEUE", "WORKFLOW", "SCHEDULE"):
-            following, first = w.call(command, "LIST", "COUNT", 1)
-            end, second = w.call("EVAL", CALL, 0, command, "LIST", "COUNT", 1, "FROM", following)
-            names = [pairs(item)["name"] for item in first + second]
-            expect((names, following, end) == ([b"a1", b"z1"], b"z1", None), "%s: %s, %s, %s", command, names, following, end)
+def test_a_workflow_does_not_reveal_its_queue(node):
+    w, session = user(node, "app", "~own " + EVERYTHING), node.call("SESSION", "OPEN", "TTL", 600000)
+    node.call("QUEUE", "CONFIG", "hush", "MAXJOBS", 1)
+    node.call("QUEUE", "PUT", "hush", "x", "ID", "hush")
+    token = pairs(node.call("QUEUE", "TAKE", "hush", session))["token"]
+    node.call("WORKFLOW", "START", "own", session, "QUEUE", "hush", "ID", "hush", "TOKEN", token)
+    node.call("QUEUE", "CANCEL", "hush", "hush")
+    node.call("QUEUE", "PUT", "hush", "x")
+    shown = [says(w, "WORKFLOW RETRY own", "QUEUEFULL"), w.call("WORKFLOW", "GET", "own"), w.call("WORKFLOW", "LIST")]
+    expect("hush" not in str(shown) and "hush" in str(node.call("WORKFLOW", "GET", "own")), "%s", shown)
 
 
-def test_a_workflow_does_not_reveal_its_queue():
-    with LockedCluster(1) as c:
-        node = wait_level(c)
-        w, session = new_user(c, node, "app", "~own " + EVERYTHING), node.call("SESSION", "OPEN", "TTL", 600000)
-        node.call("QUEUE", "CONFIG", "hush", "MAXJOBS", 1)
-        node.call("QUEUE", "PUT", "hush", "x", "ID", "hush")
-        token = pairs(node.call("QUEUE", "TAKE", "hush", session))["token"]
-        node.call("WORKFLOW", "START", "own", session, "QUEUE", "hush", "ID", "hush", "TOKEN", token)
-        node.call("QUEUE", "CANCEL", "hush", "hush")
-        node.call("QUEUE", "PUT", "hush", "x")
-        shown = [says(w, "WORKFLOW RETRY own", "QUEUEFULL"), w.call("WORKFLOW", "GET", "own"), w.call("WORKFLOW", "LIST")]
-        expect("hush" not in str(shown) and "hush" in str(node.call("WORKFLOW", "GET", "own")), "%s", shown)
+def test_a_defined_run_needs_the_permission_for_its_own_name(node):
+    w = user(node, "app", "~d ~d:own " + EVERYTHING)
+    session = w.call("SESSION", "OPEN", "TTL", 600000)
+    says(w, "WORKFLOW CREATE d ID hush", "NOPERM")
+    w.call("WORKFLOW", "CREATE", "d", "ID", "own")
+    node.call("WORKFLOW", "CREATE", "d", "ID", "hush", "INPUT", "secret")
+    own, hush = (pairs(w.call("QUEUE", "TAKE", "d", session)) for _ in range(2))
+    expect("secret" not in str(hush), "the job reveals the input: %s", hush)
+    says(w, "WORKFLOW RESUME d hush %d" % hush["token"], "NOPERM")
+    expect(pairs(w.call("WORKFLOW", "RESUME", "d", "own", own["token"]))["state"] == b"running", "the user's own run")
 
 
-def test_a_defined_run_needs_the_permission_for_its_own_name():
-    with LockedCluster(1) as c:
-        node = wait_level(c)
-        w = new_user(c, node, "app", "~d ~d:own " + EVERYTHING)
-        session = w.call("SESSION", "OPEN", "TTL", 600000)
-        says(w, "WORKFLOW CREATE d ID hush", "NOPERM")
-        w.call("WORKFLOW", "CREATE", "d", "ID", "own")
-        node.call("WORKFLOW", "CREATE", "d", "ID", "hush", "INPUT", "secret")
-        own, hush = (pairs(w.call("QUEUE", "TAKE", "d", session)) for _ in range(2))
-        expect("secret" not in str(hush), "the job reveals the input: %s", hush)
-        says(w, "WORKFLOW RESUME d hush %d" % hush["token"], "NOPERM")
-        expect(pairs(w.call("WORKFLOW", "RESUME", "d", "own", own["token"]))["state"] == b"running", "the user's own run")
-
-
-def test_parents_and_children_do_not_reveal_each_other():
-    with LockedCluster(1) as c:
-        node = wait_level(c)
-        session = node.call("SESSION", "OPEN", "TTL", 600000)
-        token = pairs(node.call("WORKFLOW", "START", "upper", session))["token"]
-        node.call("WORKFLOW", "MAP", "upper", token, "m", "lower", 1, "CHILDREN", "ITEMS", "raw", "", "x")
-        item = pairs(node.call("WORKFLOW", "RESULTS", "upper", 1)[0])["job"].decode()
-        for own, other, commands in (("upper", "lower", ["WORKFLOW GET upper", "WORKFLOW RESULTS upper 1"]),
-                                     ("lower", "upper", ["WORKFLOW GET lower:" + item, "QUEUE GET lower " + item])):
-            w = new_user(c, node, own, "~%s* %s" % (own, EVERYTHING))
-            shown, everything = ([caller.call(*command.split()) for command in commands] for caller in (w, node))
-            expect(other not in str(shown) and other in str(everything), "%s sees %s", own, shown)
-
-
-def test_categories_of_other_types_grant_nothing():
-    with LockedCluster(1) as c:
-        node = wait_level(c)
-        says(new_user(c, node, "old", "~* +@keyspace +@list +@stream +@string"), "QUEUE PUT q x", "NOPERM")
-        says(new_user(c, node, "most", "~* +@all -@jobs"), "QUEUE INFO q", "NOPERM")
-        says(new_user(c, node, "admin", "~q +@all"), "IMPORTJOBS KEEP queue 0 1 name q", "NOPERM")
-        says(new_user(c, node, "jobs", "~* +@jobs"), "SET q x", "NOPERM")
-
-
-def test_a_revoked_waiter_gets_no_job():
-    """A node disconnects its blocked clients. The last waiter is one that only its session remembers."""
-    with LockedCluster(1) as c:
-        node = wait_level(c)
-        node.call("QUEUE", "PUT", "q", "hush", "ID", "a", "DELAY", 600000)
-        wires = [new_user(c, node, "app", "~* " + EVERYTHING) for _ in range(4)]
-        session = wires[0].call("SESSION", "OPEN", "TTL", 600000)
-        take = ("QUEUE", "TAKE", "q", session, "WAIT", 600000)
-        for i, command in enumerate([take, ("QUEUE", "WAIT", "q", "a", 600000)] + 2 * [("ONCE", session, 1) + take]):
-            wires[i].send(*command)
-            wait_blocked(node, i + 1)
-        set_user(c, "app", "resetkeys %W~*")
-        node.call("QUEUE", "RETRY", "q", "a")
-        expect([w.at_eof(20) for w in wires] == [True] * 4, "a waiter got a reply")
-        job = pairs(node.call("QUEUE", "TAKE", "q", node.call("SESSION", "OPEN"), "WAIT", 20000, timeout=30))
-        expect(job["attempt"] == 1, "a revoked waiter took the job: %s", job)
-
-
-def test_running_a_schedule_needs_the_permission_to_write_its_queue():
-    with LockedCluster(1) as c:
-        node = wait_level(c)
-        w = new_user(c, node, "app", "~s %R~r %W~w " + EVERYTHING)
-        for queue, denied in (("r", True), ("no", True), ("w", False)):
-            node.call("SCHEDULE", "SET", "s", "0 0 29 2 *", queue)
-            run = ["SCHEDULE", "RUN", "s"]
-            replies = w.pipeline([run, ["EVAL", CALL, 0] + run, ["MULTI"], run, ["EXEC"]])
-            expect(["NOPERM" in str(replies[i]) for i in (0, 1, 4)] == [denied] * 3, "queue %s: %s", queue, replies)
-            expect((node.call("QUEUE", "INFO", queue) is None) == denied, "queue %s has jobs, or none", queue)
+def test_parents_and_children_do_not_reveal_each_other(node):
+    session = node.call("SESSION", "OPEN", "TTL", 600000)
+    token = pairs(node.call("WORKFLOW", "START", "upper", session))["token"]
+    node.call("WORKFLOW", "MAP", "upper", token, "m", "lower", 1, "CHILDREN", "ITEMS", "raw", "", "x")
+    item = pairs(node.call("WORKFLOW", "RESULTS", "upper", 1)[0])["job"].decode()
+    for own, other, commands in (("upper", "lower", ["WORKFLOW GET upper", "WORKFLOW RESULTS upper 1"]),
+                                 ("lower", "upper", ["WORKFLOW GET lower:" + item, "QUEUE GET lower " + item])):
+        w = user(node, own, "~%s* %s" % (own, EVERYTHING))
+        shown, everything = ([caller.call(*command.split()) for command in commands] for caller in (w, node))
+        expect(other not in str(shown) and other in str(everything), "%s sees %s", own, shown)

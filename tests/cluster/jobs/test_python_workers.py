@@ -17,7 +17,7 @@ def states(queue, *ids):
     return [(job.state, job.attempt) for job in map(queue.get, ids)]
 
 
-def test_each_way_to_end_an_attempt():
+def test_each_way_to_end_an_attempt(node):
     def swallows(job):
         try:
             job.complete(1, lambda tx: (tx.set("partial", 1), tx.increment("text")))
@@ -40,7 +40,7 @@ def test_each_way_to_end_an_attempt():
         "swallows": swallows,
         "canceled": is_canceled,
     }
-    with Cluster(1) as c, connect(c, namespace="app") as client:
+    with connect(node, namespace="app") as client:
         queue, follow_ups = client.queue("q", attempts=2, backoff=0), client.queue("follow-ups")
         client.set("text", "a")
         for name in handlers:
@@ -59,11 +59,11 @@ def test_each_way_to_end_an_attempt():
         expect("test_python_workers.py" in holdfast.as_dict(history[0])["trace"], "no traceback in %s", history)
 
 
-def test_any_exception_costs_an_attempt_and_only_an_exit_of_the_main_thread_ends_the_worker():
+def test_any_exception_costs_an_attempt_and_only_an_exit_of_the_main_thread_ends_the_worker(node):
     def handle(job):
         raise {"SystemExit": SystemExit, "CancelledError": asyncio.CancelledError}[job.id]
 
-    with Cluster(1) as c, connect(c) as client, ThreadPoolExecutor(1) as pool:
+    with connect(node) as client, ThreadPoolExecutor(1) as pool:
         queue, names = client.queue("q", attempts=2, backoff=0), ("SystemExit", "CancelledError")
         for name in names:
             queue.put("", id=name)
@@ -71,7 +71,7 @@ def test_any_exception_costs_an_attempt_and_only_an_exit_of_the_main_thread_ends
         same(worker.exception(60) or worker.result(), holdfast.Counts(failed=4))
         queue.put("", id="main")
         for _ in range(2):
-            python.finish(python.start(c, "client.queue('q').work(lambda job: sys.exit(3))"), 3)
+            python.finish(python.start(node, "client.queue('q').work(lambda job: sys.exit(3))"), 3)
         same(states(queue, *names, "main"), [("dead", 2)] * 3)
         same(queue.get("main").error, "SystemExit: 3")
 
@@ -85,8 +85,8 @@ def test_a_worker_at_level_3_fails_jobs():
         expect("ZeroDivisionError" in queue.get("j").error, "the reason is missing")
 
 
-def test_queues_take_turns_and_threads_stop_by_an_event():
-    with Cluster(1) as c, connect(c) as client, ThreadPoolExecutor(3) as pool:
+def test_queues_take_turns_and_threads_stop_by_an_event(node):
+    with connect(node) as client, ThreadPoolExecutor(3) as pool:
         a, b, order, stop = client.queue("a"), client.queue("b"), [], threading.Event()
         for queue, payload in ((a, "a1"), (a, "a2"), (a, "a3"), (b, "b1")):
             queue.put(payload)
@@ -94,7 +94,7 @@ def test_queues_take_turns_and_threads_stop_by_an_event():
         client.work(*entries, until_empty=True)
         same(order, ["a1", "b1", "a2", "a3"])
         workers = [pool.submit(client.work, *entries, stop=stop) for _ in range(3)]
-        python.await_blocked(c, 3)
+        python.await_blocked(node, 3)
         stop.set()
         same([worker.result(20) for worker in workers], [holdfast.Counts(stopped=True)] * 3)
 
@@ -136,11 +136,11 @@ def test_a_lost_reply_costs_no_attempt_and_doubles_no_effect():
         same(client.get("n"), 4)
 
 
-def test_a_job_that_is_taken_while_the_worker_stops_is_released():
-    with Cluster(1) as c, connect(c) as client, losing_reply(c.nodes[0], b"TAKE", hangs=True) as relay:
+def test_a_job_that_is_taken_while_the_worker_stops_is_released(node):
+    with connect(node) as client, losing_reply(node, b"TAKE", hangs=True) as relay:
         queue = client.queue("q", attempts=1)
         queue.put("", id="j")
-        worker = python.start(c, "print(client.queue('q').work(print).stopped)", HOLDFAST_NODES=relay.nodes)
+        worker = python.start(node, "print(client.queue('q').work(print).stopped)", HOLDFAST_NODES=relay.nodes)
         wait_for(lambda: queue.get("j").state == "active", 20, "the job to be taken")
         worker.terminate()
         same(python.finish(worker), "True\n")
@@ -160,7 +160,7 @@ print(client.queue(os.environ["Q"]).work(handle, drain=%s))
 BLOCKS_IN_C = "m = ctypes.create_string_buffer(64); [ctypes.CDLL(None).pthread_mutex_lock(m) for _ in range(2)]"
 
 
-def test_sigterm_drains_a_worker():
+def test_sigterm_drains_a_worker(node):
     cases = [  # The rest of the job, the drain time, the signals, attempts, the exit status and the job afterward.
         ("pass", 600, [signal.SIGTERM], 3, 0, ("done", 1)),
         ("input()", 0.1, [signal.SIGTERM], 3, -signal.SIGTERM, ("waiting", 0)),
@@ -169,12 +169,12 @@ def test_sigterm_drains_a_worker():
         ("input()", 600, [signal.SIGTERM, signal.SIGTERM], 3, -signal.SIGTERM, ("waiting", 0)),
         (python.AWAIT_INTERRUPT, 600, [signal.SIGTERM, signal.SIGINT], 3, -signal.SIGINT, ("waiting", 0)),
     ]
-    with Cluster(1) as c, connect(c) as client:
+    with connect(node) as client:
         for i, (rest, drain, signals, attempts, status, wanted) in enumerate(cases):
             queue = client.queue(f"q{i}", attempts=attempts)
             queue.put("", id="a")
             queue.put("", id="b")
-            worker = python.start(c, DRAINS % (rest, drain), Q=queue.name, HOLDFAST_SESSION_TTL="600")
+            worker = python.start(node, DRAINS % (rest, drain), Q=queue.name, HOLDFAST_SESSION_TTL="600")
             for line, how in zip(("running", "stopping"), signals):
                 python.expect_line(worker, line)
                 worker.send_signal(how)
@@ -205,12 +205,12 @@ client.queue("q").work(handle, drain=0.1)
 """
 
 
-def test_sigterm_reaches_a_job_inside_a_c_function_and_the_program_keeps_its_wakeup_fd():
-    with Cluster(1) as c, connect(c) as client:
+def test_sigterm_reaches_a_job_inside_a_c_function_and_the_program_keeps_its_wakeup_fd(node):
+    with connect(node) as client:
         queue = client.queue("q")
         for name in ("signals", "resets", "hangs"):
             queue.put("", id=name)
-        worker = python.start(c, OWN_WAKEUP_FD, HOLDFAST_SESSION_TTL="600")
+        worker = python.start(node, OWN_WAKEUP_FD, HOLDFAST_SESSION_TTL="600")
         python.expect_line(worker, "True True")
         python.expect_line(worker, "running")
         worker.terminate()
@@ -219,17 +219,16 @@ def test_sigterm_reaches_a_job_inside_a_c_function_and_the_program_keeps_its_wak
         same(states(queue, "hangs"), [("waiting", 0)])
 
 
-def test_sigterm_ends_an_idle_worker_even_in_an_outage():
-    with Cluster(1) as c:
-        for has_outage in (False, True):
-            worker = python.start(c, "print(client.queue('q').work(print, drain=600).stopped)", HOLDFAST_TIMEOUT="10m")
-            python.await_blocked(c, 1)
-            if has_outage:
-                c.nodes[0].kill()
-            worker.terminate()
-            worker.wait(20 * PATIENCE)
-            same(python.finish(worker), "True\n")
-            expect(has_outage or not c.nodes[0].call("SESSION", "LIST"), "the worker has left a session")
+def test_sigterm_ends_an_idle_worker_even_in_an_outage(node):
+    for has_outage in (False, True):
+        worker = python.start(node, "print(client.queue('q').work(print, drain=600).stopped)", HOLDFAST_TIMEOUT="10m")
+        python.await_blocked(node, 1)
+        if has_outage:
+            node.kill()
+        worker.terminate()
+        worker.wait(20 * PATIENCE)
+        same(python.finish(worker), "True\n")
+        expect(has_outage or not node.call("SESSION", "LIST"), "the worker has left a session")
 
 
 FORKS = """
@@ -249,8 +248,8 @@ print(counts.done, counts.stopped, signal.getsignal(signal.SIGTERM) is signal.SI
 """
 
 
-def test_the_children_of_a_job_neither_end_it_nor_inherit_its_handling_of_sigterm():
-    with Cluster(1) as c, connect(c) as client:
+def test_the_children_of_a_job_neither_end_it_nor_inherit_its_handling_of_sigterm(node):
+    with connect(node) as client:
         job_id = client.queue("q").put("")
-        same(python.run(c, FORKS, PYTHONWARNINGS="ignore"), "1 False True\n")
+        same(python.run(node, FORKS, PYTHONWARNINGS="ignore"), "1 False True\n")
         same(client.queue("q").result(job_id), -signal.SIGTERM)

@@ -3,15 +3,16 @@ import asyncio
 import signal
 import sys
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 import lua_programs as lua
 import python_programs as python
-from cluster import Cluster, expect, wait_for
+from cluster import Cluster, expect
 from job_shell import same
 from python_programs import connect, holdfast, raises
 
 
-def test_steps_run_once_and_a_replay_sees_the_same_values():
+def test_steps_run_once_and_a_replay_sees_the_same_values(node):
     calls, seen = [], []
 
     def copy(step):
@@ -32,7 +33,7 @@ def test_steps_run_once_and_a_replay_sees_the_same_values():
             w.sleep("nap", 0.001)
         return [w.name, given, w.wait("approved")]
 
-    with Cluster(1) as c, connect(c, namespace="app") as client:
+    with connect(node, namespace="app") as client, node.ticking():
         defined = client.define_workflow("deploy", flow)
         run = defined.start("v1", 7)
         defined.start("v1", "ignored").signal("approved", "ada")
@@ -42,7 +43,7 @@ def test_steps_run_once_and_a_replay_sees_the_same_values():
         same(set(seen), {"{'a': 'text', 'z': [1, 2]}", "step 'optional' failed: no"})
 
 
-def test_a_mistake_fails_the_run_with_its_reason():
+def test_a_mistake_fails_the_run_with_its_reason(node):
     def swallows(step):
         try:
             step.complete(1, lambda tx: tx.increment("text"))
@@ -63,7 +64,7 @@ def test_a_mistake_fails_the_run_with_its_reason():
         "got set": lambda w: w.map("m", client.queue("q"), set()),
         "WrongType": lambda w: w.step("s", swallows),
     }
-    with Cluster(1) as c, connect(c) as client:
+    with connect(node) as client:
         client.set("text", "a")
         defined = client.define_workflow("flow", lambda w, text: cases[text](w))
         runs = {text: defined.start(None, text) for text in cases}
@@ -73,8 +74,8 @@ def test_a_mistake_fails_the_run_with_its_reason():
                 run.result()
 
 
-def test_an_exit_counts_as_a_crash_and_eventually_stops_the_run():
-    with Cluster(1) as c, connect(c) as client, ThreadPoolExecutor(1) as pool:
+def test_an_exit_counts_as_a_crash_and_eventually_stops_the_run(node):
+    with connect(node) as client, ThreadPoolExecutor(1) as pool:
         defined = client.define_workflow("flow", lambda w, in_step: w.step("s", sys.exit) if in_step else sys.exit(1))
         client.write("QUEUE", "CONFIG", "flow", "BACKOFF", 0)
         runs = [defined.start(None, in_step) for in_step in (False, True)]
@@ -85,26 +86,35 @@ def test_an_exit_counts_as_a_crash_and_eventually_stops_the_run():
                 run.result(wait=0)
 
 
-def test_maps_keep_their_order_and_report_failed_items():
+def test_maps_keep_their_order_and_report_failed_items(node):
+    with mock.patch("holdfast._replay._CHUNK_ITEMS_MAX", 10):
+        check_maps(node, 16)
+
+
+def test_a_map_that_fills_a_request_slow(node):
+    check_maps(node, 1024)
+
+
+def check_maps(node, n_items):
     def flow(w, n):
         children = w.map("children", child, range(3))
         numbers = w.map("numbers", inverses, [4, 0, 2, 4], max_failures=1, group=str, parallel=2)
         many = w.map("many", inverses, range(1, n + 1))
         return [children, [getattr(x, "code", x) for x in numbers], w.map("none", inverses, []), len(many), many[-1]]
 
-    with Cluster(1) as c, connect(c) as client:
+    with connect(node) as client:
         inverses = client.queue("inverses", attempts=1)
         child = client.define_workflow("child", lambda w, n: w.step("s", lambda step: n or None))
         parent = client.define_workflow("parent", flow)
         strict = client.define_workflow("strict", lambda w, _: w.map("m", inverses, [0]))
-        run, failing = parent.start("a", 1024), strict.start()
+        run, failing = parent.start("a", n_items), strict.start()
         client.work(parent, child, strict, (inverses, lambda job: 1 / job.payload), until_empty=True)
-        same(run.result(), [[None, 1, 2], [0.25, "failed", 0.5, 0.25], [], 1024, 1 / 1024])
+        same(run.result(), [[None, 1, 2], [0.25, "failed", 0.5, 0.25], [], n_items, 1 / n_items])
         with raises(holdfast.Failed, "map 'm' failed"):
             failing.result()
 
 
-def test_undo_steps_run_in_reverse_after_a_failure_or_a_cancellation():
+def test_undo_steps_run_in_reverse_after_a_failure_or_a_cancellation(node):
     undone, is_broken = [], [True]
 
     def flow(w, how):
@@ -119,7 +129,7 @@ def test_undo_steps_run_in_reverse_after_a_failure_or_a_cancellation():
             w.map("m", client.queue("unserved"), [1])
         w.step("check", lambda step: 1 / 0)
 
-    with Cluster(1) as c, connect(c) as client:
+    with connect(node) as client:
         defined = client.define_workflow("flow", flow)
         for how, kind in (("fails", holdfast.Failed), ("waits", holdfast.Canceled), ("maps", holdfast.Canceled),
                           ("stuck", holdfast.Failed)):
@@ -214,7 +224,7 @@ end)
 assert(state.work({ flow }, { limit = 1 }))"""
 
 
-def test_python_and_lua_take_turns_at_one_run():
+def test_python_and_lua_take_turns_at_one_run(node):
     def flow(w, given):
         w.on_undo("undo", lambda step: client.set("undone", "python"), key=1.5)
         first = w.step("first", lambda step: "python", key=7)
@@ -222,9 +232,9 @@ def test_python_and_lua_take_turns_at_one_run():
         assert w.patched("p") and w.wait("go") != "fail"
         return [first, echoed, w.step("last", lambda step: "python")]
 
-    with Cluster(1) as c, connect(c) as client:
+    with connect(node) as client:
         echoes, defined = client.queue("echoes"), client.define_workflow("flow", flow)
-        turn = {"lua": lambda: lua.run(c, IN_LUA), "python": lambda: client.work(defined, limit=1)}
+        turn = {"lua": lambda: lua.run(node, IN_LUA), "python": lambda: client.work(defined, limit=1)}
         for first, second in (("lua", "python"), ("python", "lua")):
             for payload in ("succeed", "fail"):
                 run = defined.start(None, 2**63 - 1)
@@ -247,30 +257,34 @@ client.work(client.define_workflow("flow", flow), until_empty=True)
 """
 
 
-def test_sigterm_suspends_a_run_and_a_crash_repeats_or_stops_its_step():
-    with Cluster(1) as c, connect(c) as client:
-        defined = client.define_workflow("flow")
-        for how, sent, rest in (("stop", signal.SIGTERM, "second\n"), ("retry", signal.SIGKILL, "first\nsecond\n"),
-                                ("stop", signal.SIGKILL, "")):
-            run = defined.start(None, how)
-            worker = python.start(c, INTERRUPTED, HOLDFAST_SESSION_TTL="1.5")
+def test_sigterm_suspends_a_run_and_a_crash_repeats_or_stops_its_step(node):
+    def flow(w, how):
+        w.step("first", lambda step: calls.append("first"), if_interrupted=how)
+        w.step("second", lambda step: calls.append("second"))
+
+    with connect(node, session_ttl=3600) as client:
+        defined = client.define_workflow("flow", flow)
+        for how, sent, rest in (("stop", signal.SIGTERM, ["second"]), ("retry", signal.SIGKILL, ["first", "second"]),
+                                ("stop", signal.SIGKILL, [])):
+            run, calls = defined.start(None, how), []
+            worker = python.start(node, INTERRUPTED, HOLDFAST_SESSION_TTL="60")
             python.expect_line(worker, "first")
             worker.send_signal(sent)
             same(python.finish(worker, 0 if sent == signal.SIGTERM else -sent), "")
-            same(python.run(c, INTERRUPTED), rest)
-            wait_for(lambda: run.get().state == ("done" if rest else "stopped"), 20, "the run to end")
+            node.advance(60)
+            client.work(defined, until_empty=True)
+            same((calls, run.get().state), (rest, "done" if rest else "stopped"))
 
 
-def test_a_session_runs_a_workflow_with_plain_commands():
-    with Cluster(1) as c, connect(c) as client:
-        with client.session() as session:
-            def block(*command):
-                return holdfast.as_dict(session.write("WORKFLOW", *command, "WAIT", 30000, wait=30))
+def test_a_session_runs_a_workflow_with_plain_commands(node):
+    with connect(node) as client, client.session() as session:
+        def block(*command):
+            return holdfast.as_dict(session.write("WORKFLOW", *command, "WAIT", 30000, wait=30))
 
-            held = ("deploy", block("START", "deploy", session.id)["token"])
-            same(block("STEP", *held, 1, "build")["state"], "running")
-            session.write("WORKFLOW", "COMPLETE", *held, 1, "RESULT", "app")
-            same(block("STEP", *held, 1, "build")["result"], "app")
-            session.write("WORKFLOW", "FINISH", *held, 1, "RESULT", "deployed")
-            run = block("START", "deploy", session.id)
-            same((run["state"], run["result"]), ("done", "deployed"))
+        held = ("deploy", block("START", "deploy", session.id)["token"])
+        same(block("STEP", *held, 1, "build")["state"], "running")
+        session.write("WORKFLOW", "COMPLETE", *held, 1, "RESULT", "app")
+        same(block("STEP", *held, 1, "build")["result"], "app")
+        session.write("WORKFLOW", "FINISH", *held, 1, "RESULT", "deployed")
+        run = block("START", "deploy", session.id)
+        same((run["state"], run["result"]), ("done", "deployed"))

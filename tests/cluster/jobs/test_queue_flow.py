@@ -4,9 +4,10 @@ import os
 import subprocess
 
 from cli import holdfast
-from cluster import BUILD, Cluster, expect, wait_for
-from job_shell import ESCAPED, HOSTILE, NO, REFUSED, USAGE, Shell, job_cluster, losing_reply, same
+from cluster import Cluster, expect
+from job_shell import ESCAPED, HOSTILE, NO, REFUSED, USAGE, Shell, losing_reply, same
 from levels import wait_level
+from lua_programs import run as lua
 from members import pairs
 from recovery import kill_all, recovered
 from replies import run_all
@@ -33,70 +34,65 @@ def kill_jobs(node, reasons, *options):
                         for job, reason in zip(jobs, chunk)])
 
 
-def lua(sh, program):
-    env = dict(sh.env, LUA_PATH=BUILD + "/lua/?.lua;;", LUA_CPATH=BUILD + "/lua/?.so;;")
-    return subprocess.check_output(["lua5.4", "-e", "local state = require 'state' " + program], env=env, text=True)
+def test_bad_options_are_named(node) -> None:
+    sh = Shell(node.addresses())
+    for words, error in [
+            (("put", "q", "x", "--replace"), "--replace needs --unique"),
+            (("put", "q", "x", "--unique", "k", "--id", "j"), "--unique cannot be used"),
+            (("put", "q", "--lines", "--unique", "k"), "--unique cannot be used"),
+            (("config", "q", "fair=maybe"), "expected yes or no"),
+            (("config", "q", "jitter=0.5"), "from 0 to 100"),
+            (("config", "q", "rate-period=1m"), "needs rate"),
+            (("errors", "q", "--state", "lost"), "'lost'"),
+            (("retry", "q", "j", "--limit", 1), "cannot be used with job IDs"),
+            (("retry", "q", "--error", "*"), "either"),
+            (("retry", "q", "--dead", "--limit", 0), "--limit")]:
+        sh("queue", *words, status=USAGE, error=error)
+    sh("queue", "errors", "q", status=NO, error="no such queue")
+    sh("queue", "retry", "q", "--dead", status=NO, error="no such queue")
 
 
-def test_bad_options_are_named() -> None:
-    with job_cluster() as (_, sh):
-        for words, error in [
-                (("put", "q", "x", "--replace"), "--replace needs --unique"),
-                (("put", "q", "x", "--unique", "k", "--id", "j"), "--unique cannot be used"),
-                (("put", "q", "--lines", "--unique", "k"), "--unique cannot be used"),
-                (("config", "q", "fair=maybe"), "expected yes or no"),
-                (("config", "q", "jitter=0.5"), "from 0 to 100"),
-                (("config", "q", "rate-period=1m"), "needs rate"),
-                (("errors", "q", "--state", "lost"), "'lost'"),
-                (("retry", "q", "j", "--limit", 1), "cannot be used with job IDs"),
-                (("retry", "q", "--error", "*"), "either"),
-                (("retry", "q", "--dead", "--limit", 0), "--limit")]:
-            sh("queue", *words, status=USAGE, error=error)
-        sh("queue", "errors", "q", status=NO, error="no such queue")
-        sh("queue", "retry", "q", "--dead", status=NO, error="no such queue")
+def test_put_debounces(node) -> None:
+    sh = Shell(node.addresses())
+    job = sh("queue", "put", "q", "v1", "--unique", "doc:7")
+    same(sh("queue", "put", "q", "v2", "--unique", "doc:7", error="nothing was added"), job)
+    same(sh.fields("queue", "show", "q", job.strip())["payload"], "v1")
+    same(sh("queue", "put", "q", "v3", "--unique", "doc:7", "--replace", "--delay", "1h", error="replaced"), job)
+    shown = sh.fields("queue", "show", "q", job.strip())
+    same([shown[name] for name in ("payload", "state", "unique", "group")], ["v3", "delayed", "doc:7", "doc:7"])
 
 
-def test_put_debounces() -> None:
-    with job_cluster() as (_, sh):
-        job = sh("queue", "put", "q", "v1", "--unique", "doc:7")
-        same(sh("queue", "put", "q", "v2", "--unique", "doc:7", error="nothing was added"), job)
-        same(sh.fields("queue", "show", "q", job.strip())["payload"], "v1")
-        same(sh("queue", "put", "q", "v3", "--unique", "doc:7", "--replace", "--delay", "1h", error="replaced"), job)
-        shown = sh.fields("queue", "show", "q", job.strip())
-        same([shown[name] for name in ("payload", "state", "unique", "group")], ["v3", "delayed", "doc:7", "doc:7"])
+def test_show_prints_the_history(node) -> None:
+    sh = Shell(node.addresses())
+    sh("queue", "put", "q", "x", "--id", "j")
+    same(sh.json("queue", "show", "q", "j")[0]["history"], [])
+    end_next(node, "q", "FAIL", "disk full", "DELAY", 0, "TRACE", b"stack:\n\tmain.lua:3\x1b[2J")
+    end_next(node, "q", "FAIL", HOSTILE, "DEAD")
+    _, table, trace = sh("queue", "show", "q", "j").split("\n\n")
+    rows = [line.split() for line in table.splitlines()[1:]]
+    same([row[:3] + row[-1:] for row in rows], [["1", "failed", "web1", "full"], ["2", "failed", "web1", ESCAPED]])
+    same(trace, "Traceback of attempt 1:\n  stack:\n    main.lua:3\\x1b[2J\n")
+    first, _ = sh.json("queue", "show", "q", "j")[0]["history"]
+    expect(first["error"] == "disk full" and 0 < first["started_at"] <= first["ended_at"], "%s", first)
 
 
-def test_show_prints_the_history() -> None:
-    with job_cluster() as (c, sh):
-        sh("queue", "put", "q", "x", "--id", "j")
-        same(sh.json("queue", "show", "q", "j")[0]["history"], [])
-        end_next(c.nodes[0], "q", "FAIL", "disk full", "DELAY", 0, "TRACE", b"stack:\n\tmain.lua:3\x1b[2J")
-        end_next(c.nodes[0], "q", "FAIL", HOSTILE, "DEAD")
-        _, table, trace = sh("queue", "show", "q", "j").split("\n\n")
-        rows = [line.split() for line in table.splitlines()[1:]]
-        same([row[:3] + row[-1:] for row in rows], [["1", "failed", "web1", "full"], ["2", "failed", "web1", ESCAPED]])
-        same(trace, "Traceback of attempt 1:\n  stack:\n    main.lua:3\\x1b[2J\n")
-        first, _ = sh.json("queue", "show", "q", "j")[0]["history"]
-        expect(first["error"] == "disk full" and 0 < first["started_at"] <= first["ended_at"], "%s", first)
-
-
-def test_every_printed_cause_selects_its_jobs() -> None:
+def test_every_printed_cause_selects_its_jobs(node) -> None:
     odd = [b"", b"-x \\ it's [a] * ? $HOME ", b"nul \0 and\ttab\r\nmore", b"\nlate",
            HOSTILE.replace(b"\n", b""), b"long " * 2000]
-    with job_cluster() as (c, sh):
-        kill_jobs(c.nodes[0], ["HTTP 503 from web%d" % i for i in range(1500)])
-        kill_jobs(c.nodes[0], ["no user 'ada'", "no user 'bob'"] + odd)
-        causes = sh.json("queue", "errors", "q")
-        same(causes[:2], [dict(cause="HTTP 503 from *", count=1500, id="auto-1500", error="HTTP 503 from web1499"),
-                          dict(cause="no user '*'", count=2, id="auto-1502", error="no user 'bob'")])
-        lines = sh("queue", "errors", "q").splitlines()[1:]
-        expect(len(lines) == 2 + len(odd) and all(line.isprintable() for line in lines), "%s", lines)
-        for count, _, word in (line.split(None, 2) for line in lines):
-            pattern = subprocess.check_output(["bash", "-c", "printf %s " + word])
-            same(len(sh.json("queue", "jobs", "q", "--dead", "--error", pattern)), int(count))
-            same(sh("queue", "retry", "q", "--dead", "--error", pattern), count + "\n")
-        same(sh("queue", "errors", "q", error="no errors"), "")
-        same(sh.json("queue", "errors", "q", "--state", "waiting")[0]["count"], 1500)
+    sh = Shell(node.addresses())
+    kill_jobs(node, ["HTTP 503 from web%d" % i for i in range(1500)])
+    kill_jobs(node, ["no user 'ada'", "no user 'bob'"] + odd)
+    causes = sh.json("queue", "errors", "q")
+    same(causes[:2], [dict(cause="HTTP 503 from *", count=1500, id="auto-1500", error="HTTP 503 from web1499"),
+                      dict(cause="no user '*'", count=2, id="auto-1502", error="no user 'bob'")])
+    lines = sh("queue", "errors", "q").splitlines()[1:]
+    expect(len(lines) == 2 + len(odd) and all(line.isprintable() for line in lines), "%s", lines)
+    for count, _, word in (line.split(None, 2) for line in lines):
+        pattern = subprocess.check_output(["bash", "-c", "printf %s " + word])
+        same(len(sh.json("queue", "jobs", "q", "--dead", "--error", pattern)), int(count))
+        same(sh("queue", "retry", "q", "--dead", "--error", pattern), count + "\n")
+    same(sh("queue", "errors", "q", error="no errors"), "")
+    same(sh.json("queue", "errors", "q", "--state", "waiting")[0]["count"], 1500)
 
 
 def check_filtered_retries(node, sh):
@@ -108,13 +104,13 @@ def check_filtered_retries(node, sh):
     same([job["error"] for job in sh.json("queue", "jobs", "q", "--dead")], ["HTTP 404"] * 1101)
 
 
-def test_retry_filters_and_limits() -> None:
-    with job_cluster() as (c, sh):
-        check_filtered_retries(c.nodes[0], sh)
-        with losing_reply(c.nodes[0], b"RETRYMANY") as lossy:
-            same(lossy("queue", "retry", "q", "--dead", "--limit", 7), "7\n")
-        sh("queue", "config", "q", "max-jobs=1120")
-        sh("queue", "retry", "q", "--dead", status=REFUSED, error="jobs retried before the error: 10")
+def test_retry_filters_and_limits(node) -> None:
+    sh = Shell(node.addresses())
+    check_filtered_retries(node, sh)
+    with losing_reply(node, b"RETRYMANY") as lossy:
+        same(lossy("queue", "retry", "q", "--dead", "--limit", 7), "7\n")
+    sh("queue", "config", "q", "max-jobs=1120")
+    sh("queue", "retry", "q", "--dead", status=REFUSED, error="jobs retried before the error: 10")
 
 
 def test_a_cluster_at_level_3_can_do_what_it_could() -> None:
@@ -123,47 +119,46 @@ def test_a_cluster_at_level_3_can_do_what_it_could() -> None:
         check_filtered_retries(node, sh)
         same(sh.fields("queue", "show", "q", "auto-2")["error"], "HTTP 404")
         expect("rate" not in sh.fields("queue", "config", "q", "attempts=2"), "a setting of level 4 is shown")
-        same(lua(sh, "local job = state.queue('q').get('auto-2') print(job.error, #job.history)"), "HTTP 404\t0\n")
+        same(lua(c, "local job = state.queue('q').get('auto-2') print(job.error, #job.history)"), "HTTP 404\t0\n")
         for words in (("errors", "q"), ("put", "q", "x", "--unique", "k"), ("config", "q", "fair=yes")):
             sh("queue", *words, status=REFUSED, error="needs feature level 4")
         for call in ("('q').errors()", "('q').retry_many()", "('q', { fair = true }).put(1)"):
-            expect("needs feature level 4" in lua(sh, "print(state.queue%s)" % call), "%s", call)
+            expect("needs feature level 4" in lua(c, "print(state.queue%s)" % call), "%s", call)
 
 
-def test_a_retry_does_not_overlap_the_job_of_a_schedule() -> None:
-    with job_cluster() as (c, sh):
-        node = c.nodes[0]
-        sh("schedule", "set", "backup", "@yearly", "q", "--no-overlap")
-        dead = []
-        for _ in range(3):
-            node.call("SCHEDULE", "RUN", "backup")
-            dead.append(end_next(node, "q", "FAIL", "disk full", "DEAD"))
-        same(sh("queue", "retry", "q", "--dead", error="jobs skipped: 2; last reason: its schedule forbids"), "1\n")
-        same(sh("queue", "retry", "q", dead[1], status=NO, error="its schedule forbids overlaps"), "0\n")
-        same(lua(sh, "local counts = state.queue('q').retry_many() print(counts.retried, counts.skipped)"), "0\t2\n")
-        same(end_next(node, "q", "COMPLETE"), dead[0])
-        same(sh("queue", "retry", "q", "--dead", error="jobs skipped: 1"), "1\n")
+def test_a_retry_does_not_overlap_the_job_of_a_schedule(node) -> None:
+    sh = Shell(node.addresses())
+    sh("schedule", "set", "backup", "@yearly", "q", "--no-overlap")
+    dead = []
+    for _ in range(3):
+        node.call("SCHEDULE", "RUN", "backup")
+        dead.append(end_next(node, "q", "FAIL", "disk full", "DEAD"))
+    same(sh("queue", "retry", "q", "--dead", error="jobs skipped: 2; last reason: its schedule forbids"), "1\n")
+    same(sh("queue", "retry", "q", dead[1], status=NO, error="its schedule forbids overlaps"), "0\n")
+    same(lua(node, "local counts = state.queue('q').retry_many() print(counts.retried, counts.skipped)"), "0\t2\n")
+    same(end_next(node, "q", "COMPLETE"), dead[0])
+    same(sh("queue", "retry", "q", "--dead", error="jobs skipped: 1"), "1\n")
 
 
-def test_retention_spares_a_pending_batch() -> None:
-    """The job without a batch finishes last, so its removal shows that retention has examined the others."""
+def test_retention_spares_a_pending_batch(node) -> None:
+    """The removal of the job without a batch shows that retention has examined the others."""
     outcome = "local o = assert(state.queue('q').batch('b').wait(0)) print(o.done, o.missing, o.results['auto-1'])"
-    with job_cluster() as (c, sh):
-        node = c.nodes[0]
-        sh("queue", "config", "q", "keep-count=0")
-        sh("queue", "put", "q", "--lines", "--batch", "b", stdin=b"1\n2\n3\n")
-        sh("queue", "put", "q", "x", "--id", "alone")
-        session = node.call("SESSION", "OPEN", "TTL", HOUR)
-        jobs = [pairs(node.call("QUEUE", "TAKE", "q", session)) for _ in range(4)]
-        for job in jobs[:2] + jobs[3:]:
-            node.call("QUEUE", "COMPLETE", "q", job["id"], job["token"], "RESULT", "fine")
-        wait_for(lambda: node.call("QUEUE", "GET", "q", "alone") is None, 30, "retention")
-        node.call("QUEUE", "COMPLETE", "q", "auto-3", jobs[2]["token"], "RESULT", "fine")
-        same([job["result"] for job in sh.json("queue", "wait", "q", "--batch", "b")], ["fine"] * 3)
-        same(lua(sh, outcome), "3\t0\tfine\n")
-        sh("queue", "remove", "q", "auto-1")
-        sh("queue", "wait", "q", "--batch", "b", error="lacks 1 of the 3 jobs")
-        same(lua(sh, outcome), "3\t1\tnil\n")
+    sh = Shell(node.addresses())
+    sh("queue", "config", "q", "keep-count=0")
+    sh("queue", "put", "q", "--lines", "--batch", "b", stdin=b"1\n2\n3\n")
+    sh("queue", "put", "q", "x", "--id", "alone")
+    session = node.call("SESSION", "OPEN", "TTL", HOUR)
+    jobs = [pairs(node.call("QUEUE", "TAKE", "q", session)) for _ in range(4)]
+    for job in jobs[:2] + jobs[3:]:
+        node.call("QUEUE", "COMPLETE", "q", job["id"], job["token"], "RESULT", "fine")
+    node.advance(10)
+    same(node.call("QUEUE", "GET", "q", "alone"), None)
+    node.call("QUEUE", "COMPLETE", "q", "auto-3", jobs[2]["token"], "RESULT", "fine")
+    same([job["result"] for job in sh.json("queue", "wait", "q", "--batch", "b")], ["fine"] * 3)
+    same(lua(node, outcome), "3\t0\tfine\n")
+    sh("queue", "remove", "q", "auto-1")
+    sh("queue", "wait", "q", "--batch", "b", error="lacks 1 of the 3 jobs")
+    same(lua(node, outcome), "3\t1\tnil\n")
 
 
 # ---- Copies ----
@@ -196,10 +191,10 @@ def check_copy(node, history):
         same([end_next(node, "q", "COMPLETE") for _ in range(2)], ["first", "second"])
 
 
-def test_export_restore_and_recover_keep_the_new_state() -> None:
-    with job_cluster() as (source, _), job_cluster() as (target, _):
+def test_export_restore_and_recover_keep_the_new_state(node) -> None:
+    with Cluster(1) as source:
         export, backup = (os.path.join(source.dir, name) for name in ("export", "backup.db"))
-        history = stock(source.nodes[0])
+        history = stock(wait_level(source))
         same(len(history), 2)
         holdfast(source, "export", export)
         holdfast(source, "backup", backup)
@@ -207,19 +202,20 @@ def test_export_restore_and_recover_keep_the_new_state() -> None:
             first = next(line for line in map(json.loads, lines) if line.get("id") == "first")
         expect(first["holds_group"] is True and first["retried_at"] > 0, "%s", first)
         for command in (("import", export), ("restore", backup, "--replace")):
-            holdfast(target, *command)
-            check_copy(target.nodes[0], history)
-        holdfast(target, "check")
+            holdfast(node, *command)
+            check_copy(node, history)
+        holdfast(node, "check")
         kill_all(source)
         (new,), _ = recovered(source, backup)
         check_copy(new, history)
 
 
-def test_an_import_into_level_3_names_the_missing_level() -> None:
-    with job_cluster() as (source, _), Cluster(1, feature_level_max=3) as target:
-        export, node = os.path.join(source.dir, "export"), wait_level(target, 3)
-        stock(source.nodes[0])
-        source.nodes[0].call("SET", "k", "v")
-        holdfast(source, "export", export)
+def test_an_import_into_level_3_names_the_missing_level(node) -> None:
+    export = os.path.join(node.dir, "export")
+    stock(node)
+    node.call("SET", "k", "v")
+    holdfast(node, "export", export)
+    with Cluster(1, feature_level_max=3) as target:
+        old = wait_level(target, 3)
         Shell(target.addresses())("import", export, status=REFUSED, error="of 'q' requires feature level 4")
-        same((node.call("QUEUE", "INFO", "q"), node.call("DBSIZE")), (None, 0))
+        same((old.call("QUEUE", "INFO", "q"), old.call("DBSIZE")), (None, 0))

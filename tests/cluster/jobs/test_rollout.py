@@ -177,6 +177,13 @@ def crash_once(c, crash_at, fails):
     return crashes[0]
 
 
+def test_a_deploy_and_a_rollback_survive_a_crash(node):
+    prepare(node)
+    with node.ticking():
+        for crash_at, fails in (25, False), (40, True):
+            expect(crash_once(node, crash_at, fails), "the worker made fewer than %d requests", crash_at // 2)
+
+
 def crash_everywhere(fails):
     with Cluster() as c, concurrent.futures.ThreadPoolExecutor(4) as pool:
         prepare(c)
@@ -187,11 +194,11 @@ def crash_everywhere(fails):
         return "more than %d crashes" % n
 
 
-def test_a_deploy_survives_a_crash_before_and_after_every_request():
+def test_a_deploy_survives_a_crash_before_and_after_every_request_slow():
     return crash_everywhere(fails=False)
 
 
-def test_a_rollback_survives_a_crash_before_and_after_every_request():
+def test_a_rollback_survives_a_crash_before_and_after_every_request_slow():
     return crash_everywhere(fails=True)
 
 
@@ -280,7 +287,7 @@ class Chaos(Deploy):
         return outcomes
 
 
-def test_deploys_stay_right_through_cancels_retries_new_code_retention_and_a_killed_leader():
+def test_deploys_stay_right_through_cancels_retries_new_code_retention_and_a_killed_leader_slow():
     with Cluster() as c, concurrent.futures.ThreadPoolExecutor(4) as pool:
         prepare(c)
         deploys = [Chaos(c, n) for n in range(12)]

@@ -141,7 +141,7 @@ def test_level_3_keeps_its_rules() -> None:
         wait_offset(node, 3)
 
 
-def test_version_0_3_computes_the_same_state_at_level_3() -> None:
+def test_version_0_3_computes_the_same_state_at_level_3_slow() -> None:
     """A script stores the replies, so the states differ if any reply does."""
     script = "redis.call('RPUSH', 'replies', cjson.encode(redis.pcall(unpack(ARGV))))"
     expressions = ("@every 1m", "@reboot", "0 0 L * *", "0 0 ? * 1", "0 0 * * 5#2", "TZ=UTC 0 0 * * *", "0 0 31 2 *",

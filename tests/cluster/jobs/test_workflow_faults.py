@@ -10,7 +10,6 @@ from levels import wait_level
 from members import pairs
 from workers import Session
 
-RUNS = 60
 STEPS = 5
 WORKERS = 4
 WORKER = """
@@ -57,20 +56,24 @@ client.work(client.define_workflow("runs", add), until_empty=True)""" % STEPS
 
 
 def test_each_step_commits_once_while_processes_are_killed():
-    return run_under_faults(lambda c: lua_programs.start(c, WORKER), is_defined=False)
+    return run_under_faults(lambda c: lua_programs.start(c, WORKER), n_runs=16, is_defined=False)
 
 
-def test_python_and_lua_workers_continue_each_others_runs():
+def test_each_step_of_many_runs_commits_once_slow():
+    return run_under_faults(lambda c: lua_programs.start(c, WORKER), n_runs=60, is_defined=False)
+
+
+def test_python_and_lua_workers_continue_each_others_runs_slow():
     kinds = itertools.cycle([(python_programs, DEFINED_IN_PYTHON), (lua_programs, DEFINED_IN_LUA)])
 
     def new_worker(c):
         programs, text = next(kinds)
         return programs.start(c, text)
 
-    return run_under_faults(new_worker, is_defined=True)
+    return run_under_faults(new_worker, n_runs=60, is_defined=True)
 
 
-def run_under_faults(new_worker, is_defined):
+def run_under_faults(new_worker, n_runs, is_defined):
     with Cluster() as c:
         wait_level(c)
         client = Session(c.nodes, random.Random(SEED), ttl_ms=3600000)
@@ -79,29 +82,29 @@ def run_under_faults(new_worker, is_defined):
             wait_for(lambda: pairs(client.any("WORKFLOW", "COUNTS"))[state] >= n, 60, "%d runs are %s" % (n, state))
 
         client.once("QUEUE", "CONFIG", "runs", "ATTEMPTS", 1000)
-        for n in range(RUNS):
+        for n in range(n_runs):
             client.once("QUEUE", "PUT", "runs", "", "ID", "run-%d" % n)
         workers = [new_worker(c) for _ in range(WORKERS)]
         if is_defined:
-            wait_count("idle", RUNS)
+            wait_count("idle", n_runs)
             wait_for(lambda: len(client.any("SESSION", "LIST")) > WORKERS, 60, "the workers to start")
         else:
             wait_count("running", WORKERS)
-        for n in range(RUNS):
+        for n in range(n_runs):
             client.once("WORKFLOW", "SIGNAL", ("runs:run-%d" if is_defined else "run-%d") % n, "go", "PAYLOAD", 100, "TYPE", "int")
-            if n % 15 == 0:
+            if n % (n_runs // 4) == 0:
                 workers[0].kill()
                 workers.pop(0).communicate()
                 workers.append(new_worker(c))
-            if n == RUNS // 2:
-                wait_count("done", RUNS // 4)
+            if n == n_runs // 2:
+                wait_count("done", n_runs // 4)
                 leader = c.wait_leader()
                 leader.kill()
-        wait_count("done", RUNS)
+        wait_count("done", n_runs)
         for worker in workers:
             lua_programs.finish(worker)
         counters = [int(n) for n in client.any("MGET", "steps", "sum")]
-        expect(counters == [RUNS * STEPS, RUNS * (100 + sum(range(STEPS + 1)))], "the counters are %s", counters)
+        expect(counters == [n_runs * STEPS, n_runs * (100 + sum(range(STEPS + 1)))], "the counters are %s", counters)
         expect(not is_defined or all(client.any("MGET", "by-lua", "by-python")), "one language has run all steps")
         resumed = sum(pairs(run)["starts"] > 1 for run in client.any("WORKFLOW", "LIST")[1])
         expect(resumed > 0, "no fault hit a worker that held a run")

@@ -2,20 +2,18 @@
 import signal
 
 import lua_programs
-from cluster import Cluster, expect, wait_for
-from levels import wait_level
+from cluster import expect, wait_for
 from members import pairs
 
 
-def output_of(program):
-    with Cluster(1) as c:
-        wait_level(c)
-        return lua_programs.run(c, program).split()
+def output_of(node, program):
+    with node.ticking():
+        return lua_programs.run(node, program).split()
 
 
-def test_a_loop_over_the_result_of_a_step_keeps_its_order_after_a_crash():
+def test_a_loop_over_the_result_of_a_step_keeps_its_order_after_a_crash(node):
     program = """
-    assert(state.connect { session_ttl = 0.3 }.workflow("deploy", function(w)
+    assert(state.connect { session_ttl = 60 }.workflow("deploy", function(w)
       local n = 0
       for host in pairs(w.step("list", function()
         local hosts = {}
@@ -27,15 +25,14 @@ def test_a_loop_over_the_result_of_a_step_keeps_its_order_after_a_crash():
         w.step("install", function() print(host) end)
       end
     end))"""
-    with Cluster(1) as c:
-        wait_level(c)
-        first = lua_programs.finish(lua_programs.start(c, program, CRASH="1"), -signal.SIGKILL)
-        hosts = (first + lua_programs.run(c, program)).split()
-        expect(sorted(hosts) == sorted("web%d" % i for i in range(1, 21)), "installed on %s", hosts)
+    first = lua_programs.finish(lua_programs.start(node, program, CRASH="1"), -signal.SIGKILL)
+    node.advance(60)
+    hosts = (first + lua_programs.run(node, program)).split()
+    expect(sorted(hosts) == sorted("web%d" % i for i in range(1, 21)), "installed on %s", hosts)
 
 
-def test_a_worker_with_other_code_costs_a_job_no_attempt():
-    words = output_of("""
+def test_a_worker_with_other_code_costs_a_job_no_attempt(node):
+    words = output_of(node, """
     local jobs = state.queue("jobs", { attempts = 2, backoff = 0 })
     local function handler(first)
       return function()
@@ -54,8 +51,8 @@ def test_a_worker_with_other_code_costs_a_job_no_attempt():
     expect(words == ["3", "STEPMISMATCH", "done"], "%s", words)
 
 
-def test_a_job_for_other_code_does_not_keep_a_worker_from_returning():
-    words = output_of("""
+def test_a_job_for_other_code_does_not_keep_a_worker_from_returning(node):
+    words = output_of(node, """
     local jobs = state.queue("jobs")
     local function handler(first)
       return function(job)
@@ -74,8 +71,8 @@ def test_a_job_for_other_code_does_not_keep_a_worker_from_returning():
     expect(words == ["1", "jobs", "job", "STEPMISMATCH", "nil", "done"], "%s", words)
 
 
-def test_a_step_decides_what_the_failure_of_a_workflow_inside_it_means():
-    words = output_of("""
+def test_a_step_decides_what_the_failure_of_a_workflow_inside_it_means(node):
+    words = output_of(node, """
     local jobs = state.queue("jobs")
     jobs.put("", { id = "job" })
     jobs.work(function()
@@ -87,8 +84,8 @@ def test_a_step_decides_what_the_failure_of_a_workflow_inside_it_means():
     expect(words == ["done", "fallback"], "%s", words)
 
 
-def test_the_suspensions_of_a_workflow_inside_a_step_do_not_stop_its_parent():
-    words = output_of("""
+def test_the_suspensions_of_a_workflow_inside_a_step_do_not_stop_its_parent(node):
+    words = output_of(node, """
     local jobs = state.queue("jobs")
     for _, policy in ipairs({ "retry", "stop" }) do
       jobs.put("", { id = policy })
@@ -107,8 +104,8 @@ def test_the_suspensions_of_a_workflow_inside_a_step_do_not_stop_its_parent():
     expect(words == ["polled", "polled"], "%s", words)
 
 
-def test_retrying_a_dead_job_retries_its_failed_workflows():
-    words = output_of("""
+def test_retrying_a_dead_job_retries_its_failed_workflows(node):
+    words = output_of(node, """
     local jobs, is_broken = state.queue("jobs"), true
     local function work()
       jobs.work(function()
@@ -128,52 +125,49 @@ def test_retrying_a_dead_job_retries_its_failed_workflows():
     expect(words == ["dead", "done", "40"], "%s", words)
 
 
-def test_resuming_sends_nothing_for_finished_steps():
-    with Cluster(1) as c:
-        wait_level(c)
-        lua_programs.run(c, """
-        state.queue("jobs").put("")
-        assert(state.queue("jobs").work(function()
-          return state.workflow("poller", function(w)
-            for _ = 1, 30 do w.step("poll", function() end) w.sleep("nap", 0.005) end
-          end, { suspend = true })
-        end, { until_empty = true }).done == 1)""")
-        n_writes = int(c.wait_leader().info("commandstats")["cmdstat_once"].split(",")[0].split("=")[1])
-        expect(n_writes <= 6 * 30, "30 polls took %d writes", n_writes)
+def test_resuming_sends_nothing_for_finished_steps(node):
+    output_of(node, """
+    state.queue("jobs").put("")
+    assert(state.queue("jobs").work(function()
+      return state.workflow("poller", function(w)
+        for _ = 1, 30 do w.step("poll", function() end) w.sleep("nap", 0.005) end
+      end, { suspend = true })
+    end, { until_empty = true }).done == 1)""")
+    n_writes = int(node.info("commandstats")["cmdstat_once"].split(",")[0].split("=")[1])
+    expect(n_writes <= 6 * 30, "30 polls took %d writes", n_writes)
 
 
 WAITER = """
-local client = state.connect { session_ttl = 0.3 }
+local client = state.connect { session_ttl = 60 }
 client.queue("jobs").work(function()
   return client.workflow("run", function(w) return w.wait("approved") end)
 end, { until_empty = true, drain = tonumber(os.getenv("DRAIN")) })"""
 
 
-def restart_during_an_approval(drain, status):
-    with Cluster(1) as c:
-        wait_level(c)
-        call = c.wait_leader().call
-        call("QUEUE", "PUT", "jobs", "", "ID", "job")
-        for starts in range(1, 5):
-            worker = lua_programs.start(c, WAITER, DRAIN=drain)
+def restart_during_an_approval(node, drain, status):
+    def is_waiting():
+        run = pairs(node.call("WORKFLOW", "GET", "run") or [])
+        return run.get("starts", 0) >= starts and run["state"] == b"running" and run["step-count"] == 1
 
-            def is_waiting():
-                run = pairs(call("WORKFLOW", "GET", "run") or [])
-                return run.get("starts", 0) >= starts and run["state"] == b"running" and run["step-count"] == 1
-            wait_for(is_waiting, 30, "start %d waits for the approval" % starts)
-            worker.terminate()
-            lua_programs.finish(worker, status)
-            if drain:
-                call("QUEUE", "RETRY", "jobs", "job")  # Ends the suspension, so that the next worker waits too.
-        call("WORKFLOW", "SIGNAL", "run", "approved", "PAYLOAD", "alice")
-        lua_programs.run(c, WAITER, DRAIN=drain)
-        job = pairs(call("QUEUE", "GET", "jobs", "job"))
-        expect((job["state"], job["result"]) == (b"done", b"alice"), "the job is %s", job)
-
-
-def test_killing_the_workers_of_a_run_that_waits_costs_its_job_no_attempt():
-    restart_during_an_approval("", -signal.SIGTERM)
+    node.call("QUEUE", "PUT", "jobs", "", "ID", "job")
+    for starts in range(1, 5):
+        worker = lua_programs.start(node, WAITER, DRAIN=drain)
+        wait_for(is_waiting, 30, "start %d waits for the approval" % starts)
+        worker.terminate()
+        lua_programs.finish(worker, status)
+        if drain:
+            node.call("QUEUE", "RETRY", "jobs", "job")  # Ends the suspension, so that the next worker waits too.
+        else:
+            node.advance(60)
+    node.call("WORKFLOW", "SIGNAL", "run", "approved", "PAYLOAD", "alice")
+    lua_programs.run(node, WAITER, DRAIN=drain)
+    job = pairs(node.call("QUEUE", "GET", "jobs", "job"))
+    expect((job["state"], job["result"]) == (b"done", b"alice"), "the job is %s", job)
 
 
-def test_a_draining_worker_suspends_a_run_that_waits():
-    restart_during_an_approval("60", 0)
+def test_killing_the_workers_of_a_run_that_waits_costs_its_job_no_attempt(node):
+    restart_during_an_approval(node, "", -signal.SIGTERM)
+
+
+def test_a_draining_worker_suspends_a_run_that_waits(node):
+    restart_during_an_approval(node, "60", 0)
