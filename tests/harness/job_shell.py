@@ -8,8 +8,7 @@ import socketserver
 import subprocess
 import threading
 
-from cluster import HOLDFAST, PATIENCE, Cluster, expect
-from levels import wait_level
+from cluster import HOLDFAST, PATIENCE, expect
 
 NO, USAGE, UNAVAILABLE, REFUSED, PROTOCOL, INPUT, TIMED_OUT = 1, 2, 3, 5, 6, 8, 9
 # An escape sequence, a line break, a C1 control character and a byte that is not UTF-8, and how they are shown.
@@ -43,14 +42,6 @@ class Shell:
     def fields(self, *words):
         """Returns the lines "NAME  VALUE" before the first empty line."""
         return dict(line.split(None, 1) for line in self(*words).split("\n\n")[0].splitlines())
-
-
-@contextlib.contextmanager
-def job_cluster(n=1):
-    """Yields a cluster that accepts job commands, and a shell for it."""
-    with Cluster(n) as c:
-        wait_level(c)
-        yield c, Shell(c.addresses())
 
 
 def pairs(reply):

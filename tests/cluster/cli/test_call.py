@@ -19,55 +19,51 @@ def call(nodes, *words, status=0, says=b"", stdin=b""):
     return done.stdout
 
 
-def test_arguments_and_output():
-    with Cluster(1) as c:
-        nodes = c.addresses()
-        same(call(nodes, "RPUSH", "l", "--help", "--", "-", "a\nb"), b"4\n")
-        same(call(nodes, "LRANGE", "l", 0, -1), b"--help\n--\n-\na\\x0ab\n")
-        same(call(nodes, "--stdin", "SET", "k", stdin=b"\0\xff\n"), b"OK\n")
-        same(call(nodes, "--raw", "GET", "k"), b"\0\xff\n")
-        same(call(nodes, "-d", 3, "--stdin=@", "SET", "k", "@", "EX", 600, stdin=b"three"), b"OK\n")
-        same(call(nodes, "-d", 3, "MGET", "missing", "k"), b"\nthree\n")
-        same(call(nodes, "-o", "json", "EVAL", "return {1, {'a', false}, {}}", 0), b'[1,["a",null],[]]\n')
-        same(call(nodes, "SET", "k", "v", "NX", status=NIL), b"")
-        same(call(nodes, "INCR", "l", status=REFUSED, says=b"WRONGTYPE"), b"")
-        call(nodes, "NOSUCH", status=REFUSED, says=b"unknown command")
-        call(nodes, "--stdin=@", "SET", "k", "v", status=USAGE, says=b"'@'")
-        cli.holdfast(c, "call", "GET", "k", env=dict(HOLDFAST_NAMESPACE="app"), says="HOLDFAST_NAMESPACE")
-        same(cli.holdfast(c, "call", "INCR", "app:n", env=dict(HOLDFAST_NAMESPACE="app")), "1\n")
-        call(nodes, "ECHO", "--fenced", says=b"'--fenced' comes after COMMAND")
-        same(cli.holdfast(c, "call", "--", "ECHO", "--fenced"), "--fenced\n")
-        cli.holdfast(c, "call", "--namespace", "app", "GET", "k", status=USAGE)
+def test_arguments_and_output(node):
+    nodes = node.addresses()
+    same(call(nodes, "RPUSH", "l", "--help", "--", "-", "a\nb"), b"4\n")
+    same(call(nodes, "LRANGE", "l", 0, -1), b"--help\n--\n-\na\\x0ab\n")
+    same(call(nodes, "--stdin", "SET", "k", stdin=b"\0\xff\n"), b"OK\n")
+    same(call(nodes, "--raw", "GET", "k"), b"\0\xff\n")
+    same(call(nodes, "-d", 3, "--stdin=@", "SET", "k", "@", "EX", 600, stdin=b"three"), b"OK\n")
+    same(call(nodes, "-d", 3, "MGET", "missing", "k"), b"\nthree\n")
+    same(call(nodes, "-o", "json", "EVAL", "return {1, {'a', false}, {}}", 0), b'[1,["a",null],[]]\n')
+    same(call(nodes, "SET", "k", "v", "NX", status=NIL), b"")
+    same(call(nodes, "INCR", "l", status=REFUSED, says=b"WRONGTYPE"), b"")
+    call(nodes, "NOSUCH", status=REFUSED, says=b"unknown command")
+    call(nodes, "--stdin=@", "SET", "k", "v", status=USAGE, says=b"'@'")
+    cli.holdfast(node, "call", "GET", "k", env=dict(HOLDFAST_NAMESPACE="app"), says="HOLDFAST_NAMESPACE")
+    same(cli.holdfast(node, "call", "INCR", "app:n", env=dict(HOLDFAST_NAMESPACE="app")), "1\n")
+    call(nodes, "ECHO", "--fenced", says=b"'--fenced' comes after COMMAND")
+    same(cli.holdfast(node, "call", "--", "ECHO", "--fenced"), "--fenced\n")
+    cli.holdfast(node, "call", "--namespace", "app", "GET", "k", status=USAGE)
 
 
-def test_commands_that_once_rejects_work_and_those_that_need_a_connection_do_not():
-    with Cluster(1) as c:
-        nodes = c.addresses()
-        session = int(call(nodes, "SESSION", "OPEN", "TTL", 600000))
-        token = int(call(nodes, "LOCK", "ACQUIRE", "a", session))
-        for command in (f"ONCE {session} 1 SET k 1", f"GUARD a {token} GET k", "getex k", "SORT l BY store",
-                        "SORT l STORE m", "BITFIELD k GET u8 0", "CONFIG SET slowlog_max_len 5",
-                        "ACL SETUSER someone", "PUBLISH c m", "QUEUE LIST"):
-            call(nodes, *command.split())
-        rejected = {"MULTI": b"EVAL", "subscribe c": b"holdfast watch", "SELECT 1": b"--database",
-                    "CLIENT REPLY OFF": b"Redis client", "LOCK ACQUIRE b -": b"holdfast lock",
-                    f"GUARD a {token} VSET k v SESSION -": b"SESSION OPEN"}
-        for command, advice in rejected.items():
-            call(nodes, *command.split(), status=USAGE, says=advice)
-        same(len(c.nodes[0].call("SESSION", "LIST")), 1)
+def test_commands_that_once_rejects_work_and_those_that_need_a_connection_do_not(node):
+    nodes = node.addresses()
+    session = int(call(nodes, "SESSION", "OPEN", "TTL", 600000))
+    token = int(call(nodes, "LOCK", "ACQUIRE", "a", session))
+    for command in (f"ONCE {session} 1 SET k 1", f"GUARD a {token} GET k", "getex k", "SORT l BY store",
+                    "SORT l STORE m", "BITFIELD k GET u8 0", "CONFIG SET slowlog_max_len 5",
+                    "ACL SETUSER someone", "PUBLISH c m", "QUEUE LIST"):
+        call(nodes, *command.split())
+    rejected = {"MULTI": b"EVAL", "subscribe c": b"holdfast watch", "SELECT 1": b"--database",
+                "CLIENT REPLY OFF": b"Redis client", "LOCK ACQUIRE b -": b"holdfast lock",
+                f"GUARD a {token} VSET k v SESSION -": b"SESSION OPEN"}
+    for command, advice in rejected.items():
+        call(nodes, *command.split(), status=USAGE, says=advice)
+    same(len(node.call("SESSION", "LIST")), 1)
 
 
-def test_a_write_whose_reply_is_lost_is_applied_once():
-    with Cluster(1) as c:
-        node = c.nodes[0]
-        for marker, command, output in ((b"a", ["INCR", "a"], b"1\n"),
-                                        (b"b", ["EVAL", "return redis.call('INCR', KEYS[1])", 1, "b"], b"1\n"),
-                                        (b"c", ["RPUSH", "c", "x"], b"1\n"),
-                                        (b"c", ["BLPOP", "c", 1], b"c\nx\n")):
-            with losing_reply(node, marker) as relay:
-                same(call(relay.nodes, *command), output)
-        with losing_reply(node, b"slowlog_max_len") as relay:
-            call(relay.nodes, "CONFIG", "SET", "slowlog_max_len", 5, status=UNKNOWN)
+def test_a_write_whose_reply_is_lost_is_applied_once(node):
+    for marker, command, output in ((b"a", ["INCR", "a"], b"1\n"),
+                                    (b"b", ["EVAL", "return redis.call('INCR', KEYS[1])", 1, "b"], b"1\n"),
+                                    (b"c", ["RPUSH", "c", "x"], b"1\n"),
+                                    (b"c", ["BLPOP", "c", 1], b"c\nx\n")):
+        with losing_reply(node, marker) as relay:
+            same(call(relay.nodes, *command), output)
+    with losing_reply(node, b"slowlog_max_len") as relay:
+        call(relay.nodes, "CONFIG", "SET", "slowlog_max_len", 5, status=UNKNOWN)
 
 
 def test_a_blocking_command_outlasts_the_timeout_and_a_failover():

@@ -2,16 +2,16 @@
 import json
 import os
 import pty
-import random
 import signal
 import subprocess
 import sys
 import tempfile
 import threading
 
-from cli import command_line, tool
+from cli import begin, command_line, tool
 from cluster import HOLDFAST, PATIENCE, Cluster, expect, wait_for
 from fakes import Fake, fakes
+from process_tree import read_tree, wait_ended
 
 NO, USAGE, UNAVAILABLE, REFUSED, PROTOCOL = 1, 2, 3, 5, 6
 TAKEN, LOST, FAILED = 121, 122, 123
@@ -60,24 +60,24 @@ class Held:
             return self.process.returncode
 
 
-def test_bad_arguments_are_usage():
-    with Cluster(1) as c:
-        for args in (["nonsense"], ["get"], ["get", "a", "b"], ["get", "--ttl", "5", "a"], ["set", "k", "v", "--ttl", "x"],
-                     ["set", "k", "v", "--nx", "--xx"], ["-o", "xml", "status"], ["lock", "name"], ["lock"], ["lock", "n", "--"],
-                     ["lock", "--", "true"], ["lock", "a", "b", "--", "true"], ["lock", "a", "--ttl", "1ms", "--", "true"],
-                     ["lock", "a", "--permits", "3/2", "--", "true"], ["lock", "a", "--shared", "--permits", "1/2", "--", "true"],
-                     ["lock", "a", "--reason", "x", "--", "true"], ["lock", "info"], ["session", "info"], ["session", "x"],
-                     ["completion", "fish"], ["wait", "k"], ["watch"], ["watch", "k", "--from", "x"], ["watch", "k", "--from", "0"], ["wait", "k", "v", "--timeout", "0"], ["member", "x"], ["help", "nonsense"],
-                     ["lock", "list", "--ttl", "5s"], ["lock", "info", "a", "--shared"], ["member", "token", "--dry-run"], ["member", "list", "--force"]):
-            gives(c, USAGE, *args)
-        expect("lock NAME [OPTION...] -- COMMAND" in tool(c, "lock", "n", "true")[2], "a forgotten -- is not named")
-        for arg, words in (("--password=secret", "option --password;"), ("-asecret", "option -a;"), ("--t=secret", "ambiguous option --t;"),
-                           ("--nx=secret", "--nx takes no value"), ("--ttl", "--ttl needs a value"), ("-d", "--database needs a value")):
-            code, _, said = tool(c, "set", "k", "v", arg)
-            expect(code == USAGE and words in said and "secret" not in said, "%s: %s", arg, said)
+def test_bad_arguments_are_usage(node):
+    for args in (["nonsense"], ["get"], ["get", "a", "b"], ["get", "--ttl", "5", "a"], ["set", "k", "v", "--ttl", "x"],
+                 ["set", "k", "v", "--nx", "--xx"], ["-o", "xml", "status"], ["lock", "name"], ["lock"], ["lock", "n", "--"],
+                 ["lock", "--", "true"], ["lock", "a", "b", "--", "true"], ["lock", "a", "--ttl", "1ms", "--", "true"],
+                 ["lock", "a", "--permits", "3/2", "--", "true"], ["lock", "a", "--shared", "--permits", "1/2", "--", "true"],
+                 ["lock", "a", "--reason", "x", "--", "true"], ["lock", "info"], ["session", "info"], ["session", "x"],
+                 ["completion", "fish"], ["wait", "k"], ["watch"], ["watch", "k", "--from", "x"], ["watch", "k", "--from", "0"], ["wait", "k", "v", "--timeout", "0"], ["member", "x"], ["help", "nonsense"],
+                 ["lock", "list", "--ttl", "5s"], ["lock", "info", "a", "--shared"], ["member", "token", "--dry-run"], ["member", "list", "--force"]):
+        gives(node, USAGE, *args)
+    expect("lock NAME [OPTION...] -- COMMAND" in tool(node, "lock", "n", "true")[2], "a forgotten -- is not named")
+    for arg, words in (("--password=secret", "option --password;"), ("-asecret", "option -a;"), ("--t=secret", "ambiguous option --t;"),
+                       ("--nx=secret", "--nx takes no value"), ("--ttl", "--ttl needs a value"), ("-d", "--database needs a value")):
+        code, _, said = tool(node, "set", "k", "v", arg)
+        expect(code == USAGE and words in said and "secret" not in said, "%s: %s", arg, said)
 
 
-def test_abbreviations_of_released_options_keep_their_meaning():
+def released_abbreviations():
+    """Maps each abbreviation to its option."""
     of_0_1 = ("nodes timeout user output ttl nx xx raw dry-run force wait shared permits reason rate per from watch quick "
               "help version").split()
     of_0_2 = of_0_1 + "database type json prefix match yes into members until keep replace forget-users skip backup days".split()
@@ -87,11 +87,24 @@ def test_abbreviations_of_released_options_keep_their_meaning():
             for prefix in (name[:n] for n in range(1, len(name) + 1)):
                 if prefix == name or sum(other.startswith(prefix) for other in names) == 1:
                     meanings[prefix] = name
+    return meanings
+
+
+def check_abbreviations(meanings):
     flags = "nx xx raw dry-run force shared quick help version json yes replace forget-users skip no-overlap initial".split()
     for prefix, name in meanings.items():  # A missing or surplus value ends the program before it connects.
         arg = "--" + prefix + ("=x" if name in flags else "")
         said = subprocess.run([HOLDFAST, arg], capture_output=True, text=True, check=False).stderr
         expect(said.startswith("holdfast: --%s " % name), "%s: %s", arg, said)
+
+
+def test_the_shortest_abbreviations_of_released_options_keep_their_meaning():
+    meanings = released_abbreviations()
+    check_abbreviations({prefix: name for prefix, name in meanings.items() if meanings.get(prefix[:-1]) != name})
+
+
+def test_all_abbreviations_of_released_options_keep_their_meaning_slow():
+    check_abbreviations(released_abbreviations())
 
 
 def test_tables_align_by_characters_and_escape_controls():
@@ -116,32 +129,31 @@ def test_what_is_no_node_is_said_so():
             expect(done.returncode == PROTOCOL, "holdfast %s: status %d: %s", args, done.returncode, done.stderr)
 
 
-def test_every_command_has_help_and_completion():
-    with Cluster(1) as c:
-        ask = 'source <("$0" completion bash); COMP_WORDS=(holdfast "$1"); COMP_CWORD=1; _holdfast; echo ${COMPREPLY[@]}'
-        words = subprocess.run(["bash", "-c", ask, HOLDFAST, ""], capture_output=True, text=True, check=True).stdout.split()
-        expect({"status", "get", "lock", "session", "member", "help"} <= set(words), "completion offers %s", words)
+def test_every_command_has_help_and_completion(node):
+    ask = 'source <("$0" completion bash); COMP_WORDS=(holdfast "$1"); COMP_CWORD=1; _holdfast; echo ${COMPREPLY[@]}'
+    words = subprocess.run(["bash", "-c", ask, HOLDFAST, ""], capture_output=True, text=True, check=True).stdout.split()
+    expect({"status", "get", "lock", "session", "member", "help"} <= set(words), "completion offers %s", words)
+    for word in words:
+        expect("Usage: holdfast" in gives(node, 0, "help", word), "help %s", word)
+    ask = ask.replace("COMP_CWORD=1", 'COMP_WORDS+=("--w"); COMP_CWORD=2')
+    words = subprocess.run(["bash", "-c", ask, HOLDFAST, "lock"], capture_output=True, text=True, check=True).stdout
+    expect(words.split() == ["--wait"], "after 'lock --w' completion offers %s", words)
+    ask_line = 'source <("$0" completion bash); COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _holdfast; echo ${COMPREPLY[@]}'
+    for line, want in ((["--nodes", "a", ":", "1", "mem"], "member"), (["-t", "5", "member", "rep"], "replace"), (["--no"], "--nodes"),
+                       (["status", "-o", ""], "table json"), (["help", "stat"], "status"),
+                       (["queue", "jobs", "q", "--state", "de"], "delayed dead"), (["workflow", "list", "--state", "s"], "stopped")):
+        got = subprocess.run(["bash", "-c", ask_line, HOLDFAST, "holdfast"] + line, capture_output=True, text=True, check=True).stdout
+        expect(got.strip() == want, "after %s completion offers %s", line, got)
+    verbs = {}
+    for command in ("member", "leader", "lock", "session", "completion"):
+        words = subprocess.run(["bash", "-c", ask.replace('"--w"', '""'), HOLDFAST, command], capture_output=True, text=True, check=True).stdout
+        verbs[command] = [word for word in words.split() if not word.startswith("-")]
+        expect(verbs[command], "nothing is offered behind %s", command)
+    for command, words in verbs.items():
         for word in words:
-            expect("Usage: holdfast" in gives(c, 0, "help", word), "help %s", word)
-        ask = ask.replace("COMP_CWORD=1", 'COMP_WORDS+=("--w"); COMP_CWORD=2')
-        words = subprocess.run(["bash", "-c", ask, HOLDFAST, "lock"], capture_output=True, text=True, check=True).stdout
-        expect(words.split() == ["--wait"], "after 'lock --w' completion offers %s", words)
-        ask_line = 'source <("$0" completion bash); COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _holdfast; echo ${COMPREPLY[@]}'
-        for line, want in ((["--nodes", "a", ":", "1", "mem"], "member"), (["-t", "5", "member", "rep"], "replace"), (["--no"], "--nodes"),
-                           (["status", "-o", ""], "table json"), (["help", "stat"], "status"),
-                           (["queue", "jobs", "q", "--state", "de"], "delayed dead"), (["workflow", "list", "--state", "s"], "stopped")):
-            got = subprocess.run(["bash", "-c", ask_line, HOLDFAST, "holdfast"] + line, capture_output=True, text=True, check=True).stdout
-            expect(got.strip() == want, "after %s completion offers %s", line, got)
-        verbs = {}
-        for command in ("member", "leader", "lock", "session", "completion"):
-            words = subprocess.run(["bash", "-c", ask.replace('"--w"', '""'), HOLDFAST, command], capture_output=True, text=True, check=True).stdout
-            verbs[command] = [word for word in words.split() if not word.startswith("-")]
-            expect(verbs[command], "nothing is offered behind %s", command)
-        for command, words in verbs.items():
-            for word in words:
-                expect("unknown subcommand" not in tool(c, command, word, "--timeout", "20s")[2], "'%s %s' is offered", command, word)
-                expect(word in gives(c, 0, "help", command), "help %s does not name %s", command, word)
-        expect("bashcompinit" in gives(c, 0, "completion", "zsh"), "no zsh completion")
+            expect("unknown subcommand" not in tool(node, command, word, "--timeout", "20s")[2], "'%s %s' is offered", command, word)
+            expect(word in gives(node, 0, "help", command), "help %s does not name %s", command, word)
+    expect("bashcompinit" in gives(node, 0, "completion", "zsh"), "no zsh completion")
 
 
 def test_values_and_statuses():
@@ -179,18 +191,17 @@ def test_values_and_statuses():
         gives(c, FAILED, "lock", "x", "--timeout", "300ms", "--", "true")
 
 
-def test_limit():
-    with Cluster(1) as c:
-        for args in (["limit", "k"], ["limit", "k", "--rate", "0"], ["limit", "k", "--rate", "2", "--per", "soon"]):
-            gives(c, USAGE, *args)
-        call = ("limit", "k", "--rate", "2", "--per", "1h")
-        expect(gives(c, 0, *call) == "allowed, 1 left\n", "the first of two")
-        expect(read_json(c, *call)["left"] == 0, "the second of two")
-        refused = json.loads(gives(c, NO, "-o", "json", *call))
-        expect(refused["allowed"] is False and refused["retry_ms"] > 0, "the third of two: %s", refused)
-        codes = [tool(c, "limit", "ten", "--rate", 10, "--per", "1h")[0] for _ in range(12)]
-        expect(codes == [0] * 10 + [NO] * 2, "ten an hour: %s", codes)
-        expect(c.nodes[0].call("LIMIT", "ten", "ALGO", "window", "RATE", 10, "PER", 3600000)[0] == 0, "as Lua asks for it")
+def test_limit(node):
+    for args in (["limit", "k"], ["limit", "k", "--rate", "0"], ["limit", "k", "--rate", "2", "--per", "soon"]):
+        gives(node, USAGE, *args)
+    call = ("limit", "k", "--rate", "2", "--per", "1h")
+    expect(gives(node, 0, *call) == "allowed, 1 left\n", "the first of two")
+    expect(read_json(node, *call)["left"] == 0, "the second of two")
+    refused = json.loads(gives(node, NO, "-o", "json", *call))
+    expect(refused["allowed"] is False and refused["retry_ms"] > 0, "the third of two: %s", refused)
+    codes = [tool(node, "limit", "ten", "--rate", 10, "--per", "1h")[0] for _ in range(12)]
+    expect(codes == [0] * 10 + [NO] * 2, "ten an hour: %s", codes)
+    expect(node.call("LIMIT", "ten", "ALGO", "window", "RATE", 10, "PER", 3600000)[0] == 0, "as Lua asks for it")
 
 
 class Slow(Fake):
@@ -255,94 +266,79 @@ def test_changes_are_watched():
         expect(b"cmdstat_history:calls=1," in alone.call("INFO", "commandstats"), "it waited before it looked whether anybody hears")
 
 
-def test_locks_and_sessions_are_shown():
-    with Cluster() as c:
-        expect(read_json(c, "lock", "list") == [], "locks before any")
-        gives(c, NO, "lock", "info", "job")
-        held = Held(c, "job")
-        locks = read_json(c, "lock", "list")
-        expect([(l["name"], l["token"]) for l in locks] == [("job", held.token)], "lock list: %s", locks)
-        expect(read_json(c, "lock", "list", "x*") == [], "lock list of a pattern")
-        expect("job" in gives(c, 0, "lock", "list"), "lock list as a table")
-        holder = read_json(c, "lock", "info", "job")["holders"][0]
-        expect("token=%d" % held.token in gives(c, 0, "lock", "info", "job"), "lock info for people")
-        sessions = read_json(c, "session", "list")
-        expect(holder["session"] in [s["id"] for s in sessions], "session list: %s", sessions)
-        expect(read_json(c, "session", "info", holder["session"])["id"] == holder["session"], "session info")
-        expect(read_json(c, "session", "close", holder["session"]) == {"closed": True}, "session close as json")
-        expect(held.end() == LOST, "its session was closed, but the command was not ended")
-        gives(c, REFUSED, "session", "info", holder["session"])
+def test_locks_and_sessions_are_shown(node):
+    expect(read_json(node, "lock", "list") == [], "locks before any")
+    gives(node, NO, "lock", "info", "job")
+    held = Held(node, "job")
+    locks = read_json(node, "lock", "list")
+    expect([(l["name"], l["token"]) for l in locks] == [("job", held.token)], "lock list: %s", locks)
+    expect(read_json(node, "lock", "list", "x*") == [], "lock list of a pattern")
+    expect("job" in gives(node, 0, "lock", "list"), "lock list as a table")
+    holder = read_json(node, "lock", "info", "job")["holders"][0]
+    expect("token=%d" % held.token in gives(node, 0, "lock", "info", "job"), "lock info for people")
+    sessions = read_json(node, "session", "list")
+    expect(holder["session"] in [s["id"] for s in sessions], "session list: %s", sessions)
+    expect(read_json(node, "session", "info", holder["session"])["id"] == holder["session"], "session info")
+    expect(read_json(node, "session", "close", holder["session"]) == {"closed": True}, "session close as json")
+    expect(held.end() == LOST, "its session was closed, but the command was not ended")
+    gives(node, REFUSED, "session", "info", holder["session"])
 
 
-def test_a_lock_ends_as_its_command_does():
-    with Cluster() as c:
-        for command, status in ((["true"], 0), (["sh", "-c", "exit 42"], 42), (["/nowhere/command"], 127), (["/"], 126),
-                                (["sh", "-c", "kill -9 $$"], 128 + 9)):
-            gives(c, status, "lock", "n", "--", *command)
-        expect(gives(c, 0, "lock", "n", "--", "sh", "-c", 'echo "$@"', "-", "--help", "-x") == "--help -x\n", "the command's own options")
-        gives(c, USAGE, "lock", "n", "cat", "--version")
-        gives(c, NO, "lock", "info", "--", "/bin/true")
-        first = Held(c, "n")
-        gives(c, TAKEN, "lock", "n", "--wait", "0", "--", "true")
-        gives(c, TAKEN, "lock", "n", "--wait", "50ms", "--shared", "--", "true")
-        expect(first.signal(signal.SIGTERM).end() == 7, "TERM was not passed on")
-        expect(Held(c, "n").signal(signal.SIGUSR1).end() == 7, "USR1 was not passed on")
-        sharers = [Held(c, "n", "--shared", "--wait", "0") for _ in range(2)]
-        gives(c, TAKEN, "lock", "n", "--wait", "0", "--", "true")
-        permits = [Held(c, "pool", "--permits", "1/2", "--wait", "0") for _ in range(2)]
-        gives(c, TAKEN, "lock", "pool", "--permits", "1/2", "--wait", "0", "--", "true")
-        for held in sharers + permits:
-            expect(held.signal(signal.SIGTERM).end() == 7, "a sharer")
-        expect(read_json(c, "lock", "list") == [], "locks are left behind")
+def test_a_lock_ends_as_its_command_does(node):
+    for command, status in ((["true"], 0), (["sh", "-c", "exit 42"], 42), (["/nowhere/command"], 127), (["/"], 126),
+                            (["sh", "-c", "kill -9 $$"], 128 + 9)):
+        gives(node, status, "lock", "n", "--", *command)
+    expect(gives(node, 0, "lock", "n", "--", "sh", "-c", 'echo "$@"', "-", "--help", "-x") == "--help -x\n", "the command's own options")
+    gives(node, USAGE, "lock", "n", "cat", "--version")
+    gives(node, NO, "lock", "info", "--", "/bin/true")
+    first = Held(node, "n")
+    gives(node, TAKEN, "lock", "n", "--wait", "0", "--", "true")
+    with node.ticking():
+        gives(node, TAKEN, "lock", "n", "--wait", "50ms", "--shared", "--", "true")
+    expect(first.signal(signal.SIGTERM).end() == 7, "TERM was not passed on")
+    expect(Held(node, "n").signal(signal.SIGUSR1).end() == 7, "USR1 was not passed on")
+    sharers = [Held(node, "n", "--shared", "--wait", "0") for _ in range(2)]
+    gives(node, TAKEN, "lock", "n", "--wait", "0", "--", "true")
+    permits = [Held(node, "pool", "--permits", "1/2", "--wait", "0") for _ in range(2)]
+    gives(node, TAKEN, "lock", "pool", "--permits", "1/2", "--wait", "0", "--", "true")
+    for held in sharers + permits:
+        expect(held.signal(signal.SIGTERM).end() == 7, "a sharer")
+    expect(read_json(node, "lock", "list") == [], "locks are left behind")
 
 
-def test_a_broken_lock_ends_its_command():
-    with Cluster() as c:
-        gives(c, NO, "lock", "break", "job")
-        held = [Held(c, "job", "--ttl", "2s", "--shared"), Held(c, "job", "--ttl", "2s", "--shared", deaf=True)]
-        expect(gives(c, 0, "lock", "break", "job", "--reason", "by hand") == "2\n", "lock break")
-        expect([h.end() for h in held] == [LOST, LOST], "the lock was broken, but the command was not ended")
+def test_a_broken_lock_ends_its_command(node):
+    gives(node, NO, "lock", "break", "job")
+    held = [Held(node, "job", "--ttl", "2s", "--shared"), Held(node, "job", "--ttl", "2s", "--shared", deaf=True)]
+    expect(gives(node, 0, "lock", "break", "job", "--reason", "by hand") == "2\n", "lock break")
+    expect([h.end() for h in held] == [LOST, LOST], "the lock was broken, but the command was not ended")
 
 
-def sleepers(tag):
-    """Processes of ours that sleep for so long."""
-    return subprocess.run(["pgrep", "-x", "-f", "sleep %s" % tag], capture_output=True, text=True, check=False).stdout.split()
-
-
-def test_nothing_outlives_its_lock():
-    """What left the command's process group ends with it, whoever is killed."""
-    def kill_inside(c, held):
+def test_nothing_outlives_its_lock(node):
+    """Processes that have left the command's process group end too, whichever process of holdfast is killed."""
+    def kill_inside(held):
         inside = subprocess.run(["pgrep", "-P", str(held.pid)], capture_output=True, text=True, check=True).stdout
         os.kill(int(inside.split()[0]), signal.SIGKILL)
 
-    ways = {
-        "told to end": lambda c, held: held.terminate(),
-        "killed": lambda c, held: held.kill(),
-        "killed inside": kill_inside,
-        "broken": lambda c, held: gives(c, 0, "lock", "break", "broken"),
-    }
-    with Cluster() as c:
-        for name, end in ways.items():
-            tag = "9%d" % random.SystemRandom().randrange(10**8)
-            for command in (["sh", "-c", "setsid sleep %s & setsid sleep %s & wait" % (tag, tag)], ["timeout", "99999", "sleep", tag]):
-                held = subprocess.Popen([HOLDFAST, "--nodes", c.addresses(), "lock", name, "--ttl", "2s", "--", *command],
-                                        stderr=subprocess.DEVNULL)
-                wait_for(lambda t=tag: sleepers(t), 10, "the command to run")
-                end(c, held)
-                held.wait(20)
-                wait_for(lambda t=tag: not sleepers(t), 1, "what it had started to end when it was %s" % name)
+    scripts = ("setsid sh -c 'setsid sleep 600 & echo $$ $!; exec sleep 600' & wait", "exec timeout 99999 sh -c 'echo $$; exec sleep 600'")
+    for end in (subprocess.Popen.terminate, subprocess.Popen.kill, kill_inside, lambda held: gives(node, 0, "lock", "break", "l")):
+        for script in scripts:
+            with begin(node, "lock", "l", "--ttl", "1h", "--", "sh", "-c", script) as held:
+                pids = read_tree(held)
+                end(held)
+                held.wait(60 * PATIENCE)
+                wait_ended(pids)
+            node.advance(3600)
 
 
-def test_who_is_told_to_end_leaves_the_queue():
-    with Cluster() as c:
-        first = Held(c, "n")
-        waits = subprocess.Popen([HOLDFAST, "--nodes", c.addresses(), "lock", "n", "--ttl", "60s", "--", "echo", "never"], stdout=subprocess.PIPE)
-        wait_for(lambda: read_json(c, "lock", "list")[0]["waiters"] == 1, 10, "another one in the queue")
-        waits.terminate()
-        expect(waits.communicate(timeout=10)[0] == b"" and waits.returncode == -signal.SIGTERM, "it ended with %s", waits.returncode)
-        wait_for(lambda: read_json(c, "lock", "list")[0]["waiters"] == 0, 10, "an empty queue")
-        first.signal(signal.SIGTERM).end()
-        gives(c, 0, "lock", "n", "--wait", "0", "--", "true")
+def test_who_is_told_to_end_leaves_the_queue(node):
+    first = Held(node, "n")
+    waits = subprocess.Popen([HOLDFAST, "--nodes", node.addresses(), "lock", "n", "--ttl", "60s", "--", "echo", "never"], stdout=subprocess.PIPE)
+    wait_for(lambda: read_json(node, "lock", "list")[0]["waiters"] == 1, 10, "another one in the queue")
+    waits.terminate()
+    expect(waits.communicate(timeout=10)[0] == b"" and waits.returncode == -signal.SIGTERM, "it ended with %s", waits.returncode)
+    wait_for(lambda: read_json(node, "lock", "list")[0]["waiters"] == 0, 10, "an empty queue")
+    first.signal(signal.SIGTERM).end()
+    gives(node, 0, "lock", "n", "--wait", "0", "--", "true")
 
 
 def lose_all(c, stop, undo):
@@ -358,16 +354,20 @@ def lose_all(c, stop, undo):
 
 
 def test_lost_while_the_nodes_are_paused():
-    with Cluster() as c:
+    with Cluster(1) as c:
         lose_all(c, lambda n: n.pause(), lambda n: n.resume())
 
 
 def test_lost_when_the_nodes_are_killed():
-    with Cluster() as c:
+    with Cluster(1) as c:
         lose_all(c, lambda n: n.kill(), lambda n: n.start())
 
 
-def test_two_exclude_each_other_through_kills():
+def test_two_exclude_each_other_through_kills_slow():
+    return test_two_exclude_each_other_through_a_kill(n_kills=3)
+
+
+def test_two_exclude_each_other_through_a_kill(n_kills=1):
     """flock(1) on a file tells at once when both are inside."""
     with Cluster() as c, tempfile.TemporaryDirectory() as d:
         tokens, codes, done = os.path.join(d, "tokens"), [], threading.Event()
@@ -381,7 +381,7 @@ def test_two_exclude_each_other_through_kills():
         for thread in threads:
             thread.start()
         try:
-            for _ in range(3):
+            for _ in range(n_kills):
                 seen = codes.count(0)
                 leader = c.wait_leader()
                 leader.kill()

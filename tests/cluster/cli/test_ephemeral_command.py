@@ -31,9 +31,8 @@ def test_the_key_disappears_with_the_command(node):
 
 def test_an_existing_key_is_waited_for_or_replaced(node):
     node.call("SET", "k", "permanent")
-    late = cli.begin(node, "--timeout", 30, "ephemeral", "k", "1", "--wait", "100ms", "--", "true")
-    wait_for(lambda: node.advance(0.1) or late.poll() is not None, 20, "the wait to time out")
-    expect(late.returncode == TAKEN and "--replace" in late.communicate()[0], "status %d", late.returncode)
+    with node.ticking():
+        cli.holdfast(node, "ephemeral", "k", "1", "--wait", "100ms", "--", "true", status=TAKEN, says="--replace")
     same(node.call("GET", "k"), b"permanent")
     first = cli.begin(node, "--timeout", 30, "ephemeral", "k", "first", "--ttl", "1d", "--wait", "1h",
                       "--", "sh", "-c", "echo; exec sleep 3600", stderr=subprocess.PIPE)

@@ -70,18 +70,17 @@ def test_the_login_stays_with_its_cluster_and_user():
                HOLDFAST_CA=c.authority.ca, HOLDFAST_CERT=c.user + ".crt", HOLDFAST_KEY=c.user + ".key")
 
 
-def test_mistakes_are_named():
-    with Cluster(1) as c:
-        nodes, path = "nodes = %s\n" % c.addresses(), c.dir + "/profile"
-        client(c.dir, HOLDFAST, "ping", status=2, says="cannot read the client profile " + path, HOLDFAST_PROFILE=path)
-        for text, error in ((nodes + "password = hunter2", "line 2: unknown name 'password'"),
-                            (nodes + "hunter2", "line 2: expected 'name = value'"),
-                            (nodes + "ca =", "line 2: ca has no value"),
-                            (nodes + nodes, "line 2: nodes is set twice"),
-                            ("user = app", "nodes: the list is missing"),
-                            ("nodes = a:b:c:", "nodes: "),
-                            (nodes + "ca = lost.crt", "cannot read '%s/lost.crt'" % c.dir),
-                            (nodes + "password_file = lost", "the client profile %s needs this password file" % path)):
-            write(path, text.encode())
-            said = client(c.dir, HOLDFAST, "ping", status=2, says=error, HOLDFAST_PROFILE=path)
-            expect("hunter2" not in said, "a password is repeated: %s", said)
+def test_mistakes_are_named(node):
+    nodes, path = "nodes = %s\n" % node.addresses(), node.dir + "/profile"
+    client(node.dir, HOLDFAST, "ping", status=2, says="cannot read the client profile " + path, HOLDFAST_PROFILE=path)
+    for text, error in ((nodes + "password = hunter2", "line 2: unknown name 'password'"),
+                        (nodes + "hunter2", "line 2: expected 'name = value'"),
+                        (nodes + "ca =", "line 2: ca has no value"),
+                        (nodes + nodes, "line 2: nodes is set twice"),
+                        ("user = app", "nodes: the list is missing"),
+                        ("nodes = a:b:c:", "nodes: "),
+                        (nodes + "ca = lost.crt", "cannot read '%s/lost.crt'" % node.dir),
+                        (nodes + "password_file = lost", "the client profile %s needs this password file" % path)):
+        write(path, text.encode())
+        said = client(node.dir, HOLDFAST, "ping", status=2, says=error, HOLDFAST_PROFILE=path)
+        expect("hunter2" not in said, "a password is repeated: %s", said)

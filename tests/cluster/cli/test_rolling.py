@@ -62,18 +62,17 @@ def test_rolling_restart_under_load():
     return "%s; %d increments, %d of unknown outcome" % (done.stdout.strip().splitlines()[-1], acknowledged, unknown)
 
 
-def test_no_node_is_drained_without_a_command_that_can_start_it():
-    with Cluster(1) as c:
-        installed = shutil.copy(ROLLING_RESTART, c.dir)  # As in the package, which has no deploy/run to fall back on.
-        for arguments, status, output in (([], 2, "Usage:"), (["--help"], 0, "Usage:"), (["no-such-command"], 2, "not found")):
-            done = subprocess.run([installed, *arguments], capture_output=True, text=True, check=False, timeout=120 * PATIENCE,
-                                  env=dict(os.environ, HOLDFAST=HOLDFAST, HOLDFAST_NODES=c.addresses()))
-            expect(done.returncode == status and output in done.stdout + done.stderr, "%s: %s", arguments, done)
-        expect(c.nodes[0].call("SET", "k", "v") == "OK", "the node was drained")
-        run(ROLLING_RESTART, status=2, says="Usage:", HOLDFAST=HOLDFAST, HOLDFAST_NODES=c.addresses())
-        for arguments, status in (([], 2), (["--help"], 0), (["--bogus", "--", "true"], 2), (["true"], 2), (["--", "--help"], 2)):
-            run(HOLDFAST, "rolling-restart", *arguments, status=status, HOLDFAST_NODES=c.addresses())
-        expect(c.nodes[0].call("SET", "k", "v") == "OK", "the node was drained")
+def test_no_node_is_drained_without_a_command_that_can_start_it(node):
+    installed = shutil.copy(ROLLING_RESTART, node.dir)  # As in the package, which has no deploy/run to fall back on.
+    for arguments, status, output in (([], 2, "Usage:"), (["--help"], 0, "Usage:"), (["no-such-command"], 2, "not found")):
+        done = subprocess.run([installed, *arguments], capture_output=True, text=True, check=False, timeout=120 * PATIENCE,
+                              env=dict(os.environ, HOLDFAST=HOLDFAST, HOLDFAST_NODES=node.addresses()))
+        expect(done.returncode == status and output in done.stdout + done.stderr, "%s: %s", arguments, done)
+    expect(node.call("SET", "k", "v") == "OK", "the node was drained")
+    run(ROLLING_RESTART, status=2, says="Usage:", HOLDFAST=HOLDFAST, HOLDFAST_NODES=node.addresses())
+    for arguments, status in (([], 2), (["--help"], 0), (["--bogus", "--", "true"], 2), (["true"], 2), (["--", "--help"], 2)):
+        run(HOLDFAST, "rolling-restart", *arguments, status=status, HOLDFAST_NODES=node.addresses())
+    expect(node.call("SET", "k", "v") == "OK", "the node was drained")
 
 
 class Machines:
@@ -112,8 +111,16 @@ def restart(node):
     node.start()
 
 
-def test_a_secured_cluster_is_checked_and_restarted():
-    with contextlib.closing(TlsCluster(3, peer_tls="require", tls_only="yes", requirepass="secret")) as c:
+def test_a_cluster_with_a_password_is_checked_and_restarted():
+    check_and_restart(Cluster(requirepass="secret"))
+
+
+def test_a_cluster_with_tls_is_checked_and_restarted_slow():
+    check_and_restart(TlsCluster(3, peer_tls="require", tls_only="yes", requirepass="secret"))
+
+
+def check_and_restart(c):
+    with contextlib.closing(c):
         c.login = ("secret",)
         c.start()
         c.wait_leader().call("ACL", "SETUSER", "junior", "on", ">pw", "~*", "+@all", "-shutdown")

@@ -52,7 +52,7 @@ def test_from_all_is_well_to_nothing():
         says(c.addresses(), WELL, "3 of 3 nodes up", ": healthy")
         c.newcomer(4).join(c.nodes[0], learner="yes")
         says(c.nodes[0].address(), WELL, "4 of 4 nodes up", "learner")
-        expect([n["voter"] for n in report(c.addresses())["nodes"]] == [True, True, True, False], "who votes")
+        expect([n["voter"] for n in report(c.addresses(), "20s")["nodes"]] == [True, True, True, False], "who votes")
         one, two = [n for n in c.founders if n is not c.wait_leader()]
         one.pause()
         text = says(c.addresses(), WRONG, cli.name(one), "its last contact with")
@@ -215,31 +215,29 @@ def read_until(fd, word, got=b""):
     return got
 
 
-def test_watch_in_a_pipe():
-    with Cluster(1) as c:
-        line = [HOLDFAST, "--nodes", c.addresses(), "status", "--watch", "50ms"]
-        watch = subprocess.Popen(line, stdout=subprocess.PIPE, text=True)
-        seen = [l for l in iter(watch.stdout.readline, "") if "nodes up" in l and watch.send_signal(signal.SIGINT) is None]
-        expect(watch.wait(60 * PATIENCE) == WELL and seen and ": healthy" in seen[0], "it showed %s", seen)
-        watch = subprocess.Popen(line + ["-o", "json"], stdout=subprocess.PIPE, text=True)
-        lines = [json.loads(watch.stdout.readline())["well"] for _ in range(3)]
-        watch.send_signal(signal.SIGTERM)
-        watch.communicate(timeout=60 * PATIENCE)
-        expect(lines == [True] * 3 and watch.returncode == WELL, "as JSON, one a line: %s", lines)
+def test_watch_in_a_pipe(node):
+    line = [HOLDFAST, "--nodes", node.addresses(), "status", "--watch", "50ms"]
+    watch = subprocess.Popen(line, stdout=subprocess.PIPE, text=True)
+    seen = [l for l in iter(watch.stdout.readline, "") if "nodes up" in l and watch.send_signal(signal.SIGINT) is None]
+    expect(watch.wait(60 * PATIENCE) == WELL and seen and ": healthy" in seen[0], "it showed %s", seen)
+    watch = subprocess.Popen(line + ["-o", "json"], stdout=subprocess.PIPE, text=True)
+    lines = [json.loads(watch.stdout.readline())["well"] for _ in range(3)]
+    watch.send_signal(signal.SIGTERM)
+    watch.communicate(timeout=60 * PATIENCE)
+    expect(lines == [True] * 3 and watch.returncode == WELL, "as JSON, one a line: %s", lines)
 
 
-def test_watch_on_a_terminal():
-    with Cluster(1) as c:
-        ours, theirs = pty.openpty()
-        line = [HOLDFAST, "--nodes", c.addresses(), "status", "--watch=50ms"]
-        watch = subprocess.Popen(line, stdout=theirs, env=dict(os.environ, TERM="xterm"))
-        os.close(theirs)
-        got = read_until(ours, b"UPTIME", read_until(ours, b"nodes up"))
-        expect(got.startswith(b"\033[?1049h") and b"\033[32m" in got, "no screen of its own, or no colours: %r", got)
-        watch.send_signal(signal.SIGINT)
-        read_until(ours, b"\033[?1049l")
-        expect(watch.wait(60 * PATIENCE) == WELL, "its exit status")
-        os.close(ours)
+def test_watch_on_a_terminal(node):
+    ours, theirs = pty.openpty()
+    line = [HOLDFAST, "--nodes", node.addresses(), "status", "--watch=50ms"]
+    watch = subprocess.Popen(line, stdout=theirs, env=dict(os.environ, TERM="xterm"))
+    os.close(theirs)
+    got = read_until(ours, b"UPTIME", read_until(ours, b"nodes up"))
+    expect(got.startswith(b"\033[?1049h") and b"\033[32m" in got, "no screen of its own, or no colours: %r", got)
+    watch.send_signal(signal.SIGINT)
+    read_until(ours, b"\033[?1049l")
+    expect(watch.wait(60 * PATIENCE) == WELL, "its exit status")
+    os.close(ours)
 
 
 def test_a_terminal_shows_what_is_waited_for():

@@ -45,28 +45,25 @@ def test_a_rejected_change_names_the_host():
         cli.holdfast(c, "member", "promote", 2, status=5, says="node 2 is at 127.0.0.1:1")
 
 
-def test_each_user_gets_the_notes_for_its_own_jobs():
-    with Cluster(1) as c:
-        node = c.wait_ready()
-        wait_for(lambda: node.info()["feature_level"] == node.info()["feature_level_known"], 20, "the feature level")
-        expect("job" not in notes(c), "an empty cluster has notes about jobs")
-        for queue in ("red:mail", "blue:\033[2J x"):
-            cli.holdfast(c, "queue", "put", queue, "x", "--attempts", 1)
-            cli.holdfast(c, "queue", "work", queue, "--until-empty", "--", "false", status=None)
-        cli.holdfast(c, "queue", "put", "red:sms", "x")
-        cli.holdfast(c, "queue", "pause", "red:sms")
-        for team in ("red", "blue", "green"):
-            node.call("ACL", "SETUSER", team, "on", ">secret", "%%R~%s:*" % team, "+@read", "+@connection", "+info")
-        red, blue, green = (notes(c, HOLDFAST_USER=team, HOLDFAST_PASSWORD="secret")
-                            for team in ("red", "blue", "green"))
-        expect("2 jobs are dead in 2 queues; run 'holdfast queue list'" in notes(c), "%s", notes(c))
-        expect("1 job is dead in the queue red:mail" in red and "blue" not in red, "%s", red)
-        expect("'holdfast queue resume red:sms' as a user that may change the queue" in red, "%s", red)
-        expect("1 job is dead in 1 queue" in blue and "red" not in blue and "\033" not in blue, "%s", blue)
-        expect("job" not in green, "%s", green)
-        for command in re.findall(r"'holdfast (queue [^']*)'", red):
-            cli.holdfast(c, *command.split())
-        expect("pause" not in notes(c), "%s", notes(c))
+def test_each_user_gets_the_notes_for_its_own_jobs(node):
+    expect("job" not in notes(node), "an empty cluster has notes about jobs")
+    for queue in ("red:mail", "blue:\033[2J x"):
+        cli.holdfast(node, "queue", "put", queue, "x", "--attempts", 1)
+        cli.holdfast(node, "queue", "work", queue, "--until-empty", "--", "false", status=None)
+    cli.holdfast(node, "queue", "put", "red:sms", "x")
+    cli.holdfast(node, "queue", "pause", "red:sms")
+    for team in ("red", "blue", "green"):
+        node.call("ACL", "SETUSER", team, "on", ">secret", "%%R~%s:*" % team, "+@read", "+@connection", "+info")
+    red, blue, green = (notes(node, HOLDFAST_USER=team, HOLDFAST_PASSWORD="secret")
+                        for team in ("red", "blue", "green"))
+    expect("2 jobs are dead in 2 queues; run 'holdfast queue list'" in notes(node), "%s", notes(node))
+    expect("1 job is dead in the queue red:mail" in red and "blue" not in red, "%s", red)
+    expect("'holdfast queue resume red:sms' as a user that may change the queue" in red, "%s", red)
+    expect("1 job is dead in 1 queue" in blue and "red" not in blue and "\033" not in blue, "%s", blue)
+    expect("job" not in green, "%s", green)
+    for command in re.findall(r"'holdfast (queue [^']*)'", red):
+        cli.holdfast(node, *command.split())
+    expect("pause" not in notes(node), "%s", notes(node))
 
 
 def test_runs_schedules_and_idle_queues():
@@ -109,12 +106,10 @@ def test_the_time_of_a_backup_reaches_a_node_that_was_down():
         expect(int(wait_for(absent.info, 20, "the restart")["last_backup_time"]) == made, "the time was not stored")
 
 
-def test_a_run_whose_job_has_died_needs_a_person():
-    with Cluster(1) as c:
-        node = c.wait_ready()
-        wait_for(lambda: node.info()["feature_level"] == node.info()["feature_level_known"], 20, "the feature level")
-        cli.holdfast(c, "queue", "config", "deploy", "backoff=1ms", "max-backoff=1ms")
-        cli.holdfast(c, "workflow", "start", "deploy", "v1")
-        cli.holdfast(c, "queue", "work", "deploy", "--until-empty", "--", "false", status=None)
-        expect("1 workflow run has stopped and needs a person; see 'holdfast workflow show deploy:v1'" in notes(c),
-               "%s", notes(c))
+def test_a_run_whose_job_has_died_needs_a_person(node):
+    cli.holdfast(node, "queue", "config", "deploy", "backoff=1ms", "max-backoff=1ms")
+    cli.holdfast(node, "workflow", "start", "deploy", "v1")
+    with node.ticking():
+        cli.holdfast(node, "queue", "work", "deploy", "--until-empty", "--", "false", status=None)
+    expect("1 workflow run has stopped and needs a person; see 'holdfast workflow show deploy:v1'" in notes(node),
+           "%s", notes(node))

@@ -60,14 +60,10 @@ class Shell:
 
 
 @contextlib.contextmanager
-def shell():
-    with Cluster(1) as c:
-        s = Shell(c)
+def shell(c):
+    with contextlib.closing(Shell(c)) as s:
         s.shows(r"\$ ")
-        try:
-            yield c, s
-        finally:
-            s.close()
+        yield s
 
 
 def is_free(c, name):
@@ -87,7 +83,7 @@ def held(c, name):
 
 def test_stopped_and_continued():
     """Ctrl-Z stops the pipeline and keeps the lock, for longer than its session lives; bg and fg go on."""
-    with shell() as (c, s):
+    with Cluster(1) as c, shell(c) as s:
         s.type("holdfast lock a --ttl 3s -- sh -c 'echo begun; read -r x; echo got $x' | cat\n")
         s.shows("\nbegun")
         s.type("\x1a")
@@ -111,47 +107,47 @@ def test_stopped_and_continued():
         s.says("echo $((40 + 3))", "\n43")
 
 
-def test_interrupted():
+def test_interrupted(node):
     """Ctrl-C ends the whole pipeline, and the shell's loop."""
-    with shell() as (c, s):
+    with shell(node) as s:
         s.type("for i in 1 2 3; do holdfast lock a -- sleep 600 | sleep 601; echo round $i; done\n")
-        held(c, "a")
+        held(node, "a")
         s.type("\x03")
         s.says("echo $((40 + 2))", "\n42")
-        wait_for(lambda: is_free(c, "a"), 10, "the lock free")
+        wait_for(lambda: is_free(node, "a"), 10, "the lock free")
         s.type("for i in 1 2 3; do holdfast lock b -- sleep 600; echo round $i; done; echo after\n")
-        held(c, "b")
+        held(node, "b")
         s.type("\x03")
         said = s.says("echo $? $((40 + 3))", r"\n(\d+) 43")
         expect(said.group(1) == "130" and "round 1\r" not in said.string, "after Ctrl-C: %s", said.string)
 
 
-def test_in_the_background():
+def test_in_the_background(node):
     """Who reads there is stopped until it is in the foreground, and ends with the terminal."""
-    with shell() as (c, s):
+    with shell(node) as s:
         s.type("holdfast lock a -- cat &\n")
-        held(c, "a")
+        held(node, "a")
         wait_for(lambda: s.says("jobs; echo $((40 + 2))", r"(?s)(Stopped|Running).*\n42").group(1) == "Stopped", 15, "it is stopped")
         s.type("fg\n")
         s.shows("lock a -- cat")
         s.type("typed\n")
         s.shows("typed\r\ntyped")
         s.type("\x04")
-        wait_for(lambda: is_free(c, "a"), 10, "the lock free")
+        wait_for(lambda: is_free(node, "a"), 10, "the lock free")
         s.type("holdfast lock b -- cat &\n")
-        held(c, "b")
+        held(node, "b")
         wait_for(lambda: s.says("jobs; echo $((40 + 2))", r"(?s)(Stopped|Running).*\n42").group(1) == "Stopped", 15, "it is stopped")
         s.type("kill %1\n")
-        wait_for(lambda: is_free(c, "b"), 10, "the lock free after kill")
+        wait_for(lambda: is_free(node, "b"), 10, "the lock free after kill")
         s.type("holdfast lock c -- cat &\n")
-        held(c, "c")
+        held(node, "c")
         s.hang_up()
-        wait_for(lambda: is_free(c, "c"), 10, "the lock free when the terminal is gone")
+        wait_for(lambda: is_free(node, "c"), 10, "the lock free when the terminal is gone")
 
 
-def test_a_queue_worker_is_suspended_and_interrupted():
-    with shell() as (c, s):
-        c.nodes[0].call("QUEUE", "PUT", "q", "", "ID", "j", "ATTEMPTS", 2)
+def test_a_queue_worker_is_suspended_and_interrupted(node):
+    with shell(node) as s:
+        node.call("QUEUE", "PUT", "q", "", "ID", "j", "ATTEMPTS", 2)
         s.says("holdfast queue work q --parallel 2 -- sh -c 'echo job=$HOLDFAST_JOB_ID; exec sleep 600'", "job=j")
         s.type("\x1a")
         s.shows("Stopped")
@@ -160,5 +156,5 @@ def test_a_queue_worker_is_suspended_and_interrupted():
         s.type("\x03")
         s.shows(r"(?s)releases the job.*\$ ")
         s.says("echo status=$?", "status=130")
-        job = c.nodes[0].call("QUEUE", "GET", "q", "j")
+        job = node.call("QUEUE", "GET", "q", "j")
         expect(job[job.index(b"state") + 1] == b"waiting", "the job was not released: %s", job)

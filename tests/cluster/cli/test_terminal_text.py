@@ -108,32 +108,30 @@ def test_jobs_are_escaped() -> None:
         everywhere(c, "import", "all.json", shows="")
 
 
-def test_a_pipe_gets_the_data_as_from_0_3() -> None:
+def test_a_pipe_gets_the_data_as_from_0_3(node) -> None:
     old = os.path.join(release_build("0.3"), "holdfast")
-    with Cluster(1) as c:
-        node = c.nodes[0]
-        for words in (("SET", NAME, TEXT), ("SET", TEXT, TEXT), ("HSET", "hash", NAME, NAME), ("RPUSH", "list", NAME)):
-            node.call(*map(raw, words))
-        piped(c, "queue", "put", NAME, "日" * 40, "--id", VALUE)
-        piped(c, "schedule", "set", NAME, "0 0 1 1 *", NAME, VALUE)
-        piped(c, "workflow", "start", "w", VALUE)
-        for words in (("keys",), ("keys", "-o", "json"), ("get", "hash"), ("get", "list"), ("get", TEXT, "-o", "json"),
-                      ("queue", "jobs", NAME)):
-            now, then = piped(c, *words), piped(c, *words, program=old)
-            expect(now == then, "%a: %a, but 0.3 printed %a", words, now, then)
-        for words in (("schedule", "list"), ("workflow", "list")):
-            now, then = piped(c, *words), piped(c, *words, program=old)
-            expect(all(new.startswith(row) for new, row in zip(now.splitlines(), then.splitlines(), strict=True)),
-                   "%a: %a, but 0.3 printed %a", words, now, then)
-        names = [piped(c, "lock", NAME, "--", program, "lock", "list").splitlines()[-1].split()[0]
-                 for program in (HOLDFAST, old)]
-        expect(names[0] == names[1], "lock list: %a", names)
-        with open(c.dir + "/client.conf", "w", encoding="ascii") as profile:
-            profile.write("nodes = " + c.addresses())
-        for words in (("status",), ("member", "list")):
-            table = piped(c, "HOLDFAST_PROFILE=client.conf", HOLDFAST, *words, program="env").decode()
-            expect(re.search(r"^ *NODE +ROLE.*\n *n1 ", table, re.M), "%s: %s", words, table)
-            expect(re.search(r"ID +ROLE.*\n *1 ", on_terminal(c, *words, shows="")), "%s on a terminal", words)
+    for words in (("SET", NAME, TEXT), ("SET", TEXT, TEXT), ("HSET", "hash", NAME, NAME), ("RPUSH", "list", NAME)):
+        node.call(*map(raw, words))
+    piped(node, "queue", "put", NAME, "日" * 40, "--id", VALUE)
+    piped(node, "schedule", "set", NAME, "0 0 1 1 *", NAME, VALUE)
+    piped(node, "workflow", "start", "w", VALUE)
+    for words in (("keys",), ("keys", "-o", "json"), ("get", "hash"), ("get", "list"), ("get", TEXT, "-o", "json"),
+                  ("queue", "jobs", NAME)):
+        now, then = piped(node, *words), piped(node, *words, program=old)
+        expect(now == then, "%a: %a, but 0.3 printed %a", words, now, then)
+    for words in (("schedule", "list"), ("workflow", "list")):
+        now, then = piped(node, *words), piped(node, *words, program=old)
+        expect(all(new.startswith(row) for new, row in zip(now.splitlines(), then.splitlines(), strict=True)),
+               "%a: %a, but 0.3 printed %a", words, now, then)
+    names = [piped(node, "lock", NAME, "--", program, "lock", "list").splitlines()[-1].split()[0]
+             for program in (HOLDFAST, old)]
+    expect(names[0] == names[1], "lock list: %a", names)
+    with open(node.dir + "/client.conf", "w", encoding="ascii") as profile:
+        profile.write("nodes = " + node.addresses())
+    for words in (("status",), ("member", "list")):
+        table = piped(node, "HOLDFAST_PROFILE=client.conf", HOLDFAST, *words, program="env").decode()
+        expect(re.search(r"^ *NODE +ROLE.*\n *n1 ", table, re.M), "%s: %s", words, table)
+        expect(re.search(r"ID +ROLE.*\n *1 ", on_terminal(node, *words, shows="")), "%s on a terminal", words)
 
 
 def test_the_logs_are_escaped() -> None:

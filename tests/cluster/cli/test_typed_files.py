@@ -23,33 +23,32 @@ def run(*words: str, stdin: bytes = b"", status: int = 0, warns: str = "", **var
     return done.stdout
 
 
-def test_lines_are_text_and_payloads_are_bytes() -> None:
-    with Cluster(1) as c:
-        cli = (HOLDFAST, "--nodes", c.addresses())
+def test_lines_are_text_and_payloads_are_bytes(node) -> None:
+    cli = (HOLDFAST, "--nodes", node.addresses())
 
-        def put(data: bytes, status: int = 0, warns: str = "") -> list[bytes]:
-            ids = run(*cli, "queue", "put", "q", "--lines", stdin=data, status=status, warns=warns).split()
-            jobs = [c.nodes[0].call("QUEUE", "GET", "q", job) for job in ids]
-            return [job[job.index(b"payload") + 1] for job in jobs]
+    def put(data: bytes, status: int = 0, warns: str = "") -> list[bytes]:
+        ids = run(*cli, "queue", "put", "q", "--lines", stdin=data, status=status, warns=warns).split()
+        jobs = [node.call("QUEUE", "GET", "q", job) for job in ids]
+        return [job[job.index(b"payload") + 1] for job in jobs]
 
-        for encoding, end in ENCODINGS:
-            payloads = put(f"één{end}{end}日本 😀".encode(encoding))
-            expect(payloads == ["één".encode(), "日本 😀".encode()], "%s: %s", encoding, payloads)
-        expect(put(b"a\ncaf\xe9\n", warns="line 2 is not UTF-8") == [b"a", b"caf\xe9"], "Latin-1 must be kept")
-        expect(put(b"\xef\xbb\xbf\r\n", warns="no job was put") == [], "jobs were put")
-        for data in (b"a\0b\nc\n", b"a\0b\0c\0", b"one\r\ntwo\0three\0"):
-            expect(put(data, warns="contains NUL bytes") == data.splitlines(), "the bytes of %r must be kept", data)
-        for encoding in ("utf-16", "utf-16-be"):
-            expect(put("one\ntwo\n".encode(encoding) + b"three\n", 8, "end with UTF-8") == [], "jobs were put")
-        expect(put("a\nb\n".encode("utf-16")[:-1], 8, "line 2 is not valid UTF-16") == [], "jobs were put")
+    for encoding, end in ENCODINGS:
+        payloads = put(f"één{end}{end}日本 😀".encode(encoding))
+        expect(payloads == ["één".encode(), "日本 😀".encode()], "%s: %s", encoding, payloads)
+    expect(put(b"a\ncaf\xe9\n", warns="line 2 is not UTF-8") == [b"a", b"caf\xe9"], "Latin-1 must be kept")
+    expect(put(b"\xef\xbb\xbf\r\n", warns="no job was put") == [], "jobs were put")
+    for data in (b"a\0b\nc\n", b"a\0b\0c\0", b"one\r\ntwo\0three\0"):
+        expect(put(data, warns="contains NUL bytes") == data.splitlines(), "the bytes of %r must be kept", data)
+    for encoding in ("utf-16", "utf-16-be"):
+        expect(put("one\ntwo\n".encode(encoding) + b"three\n", 8, "end with UTF-8") == [], "jobs were put")
+    expect(put("a\nb\n".encode("utf-16")[:-1], 8, "line 2 is not valid UTF-16") == [], "jobs were put")
 
-        wide = "[1]\r\n".encode("utf-16")
-        for options, data, stored, warning in (((), wide, wide, "byte order mark"), ((), b"\0\r\n", b"\0\r\n", ""),
-                                               (("--json",), wide, b"[1]\n", ""),
-                                               (("--json",), b"[1]\r\n", b"[1]\r\n", ""),
-                                               (("--type", "int"), b"\xef\xbb\xbf5\r\n", b"5", "")):
-            run(*cli, "set", "k", "-", *options, stdin=data, warns=warning)
-            expect(c.nodes[0].call("GET", "k") == stored, "%s %r: %r", options, data, c.nodes[0].call("GET", "k"))
+    wide = "[1]\r\n".encode("utf-16")
+    for options, data, stored, warning in (((), wide, wide, "byte order mark"), ((), b"\0\r\n", b"\0\r\n", ""),
+                                           (("--json",), wide, b"[1]\n", ""),
+                                           (("--json",), b"[1]\r\n", b"[1]\r\n", ""),
+                                           (("--type", "int"), b"\xef\xbb\xbf5\r\n", b"5", "")):
+        run(*cli, "set", "k", "-", *options, stdin=data, warns=warning)
+        expect(node.call("GET", "k") == stored, "%s %r: %r", options, data, node.call("GET", "k"))
 
 
 def test_profiles_passwords_and_certificates_in_every_encoding() -> None:
@@ -144,7 +143,7 @@ def test_secrets_with_stray_characters_survive_an_upgrade_from_0_3() -> None:
         wait_for(lambda: c.nodes[0].call("GET", "k") == b"v", 30, "a link between nodes with differently saved secrets")
 
 
-def test_peer_secrets_that_are_not_plain_text_survive_an_upgrade_from_0_3() -> None:
+def test_peer_secrets_that_are_not_plain_text_survive_an_upgrade_from_0_3_slow() -> None:
     old = release_prefix("0.3")
     for secret in ("\xff\xfe" + "binary" * 5, "binary" * 3 + "\rx", "\xef\xbb\xbf# the peer secret\n" + "text" * 8):
         c = Cluster(3)

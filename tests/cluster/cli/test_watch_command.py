@@ -38,28 +38,26 @@ def test_no_change_is_lost_while_the_command_runs_or_in_a_failover():
                  ["listed \n", "set w:$(false); 'a'\n", "set unset\n", "del w:old\n"])
 
 
-def test_a_failed_command_ends_the_watch_and_can_be_retried():
-    with Cluster(1) as c:
-        first, second, _ = [c.nodes[0].call("VSET", "w:" + name, 1) for name in "abc"]
-        script = SHOW + '; [ "$HOLDFAST_WATCH_KEY" = w:a ]'
-        said = cli.holdfast(c, "watch", "w:", "--from", first, "--", "sh", "-c", script, status=1)
-        same((re.findall("^set .*", said, re.M), said.split()[-2:]), (["set w:a", "set w:b"], ["--from", str(second)]))
-        cli.holdfast(c, "watch", "w:", "--initial", "--", "sh", "-c", "exit 9", status=9, says="again with --initial")
-        cli.holdfast(c, "watch", "w:", "--", "/nowhere", status=127)
-        cli.holdfast(c, "watch", "w:", "echo", status=2)
+def test_a_failed_command_ends_the_watch_and_can_be_retried(node):
+    first, second, _ = [node.call("VSET", "w:" + name, 1) for name in "abc"]
+    script = SHOW + '; [ "$HOLDFAST_WATCH_KEY" = w:a ]'
+    said = cli.holdfast(node, "watch", "w:", "--from", first, "--", "sh", "-c", script, status=1)
+    same((re.findall("^set .*", said, re.M), said.split()[-2:]), (["set w:a", "set w:b"], ["--from", str(second)]))
+    cli.holdfast(node, "watch", "w:", "--initial", "--", "sh", "-c", "exit 9", status=9, says="again with --initial")
+    cli.holdfast(node, "watch", "w:", "--", "/nowhere", status=127)
+    cli.holdfast(node, "watch", "w:", "echo", status=2)
 
 
-def test_signals_end_the_command_and_the_watch():
-    with Cluster(1) as c:
-        with watching(c, "trap 'echo stopping; exit 0' TERM; echo; sleep 600 & wait") as watch:
-            watch.stdout.readline()
-            watch.terminate()
-            same((watch.stdout.read(), watch.wait(60 * PATIENCE)), ("stopping\n", -signal.SIGTERM))
-        with watching(c, TREE) as watch:
-            pids = read_tree(watch)
-            watch.kill()
-            wait_ended(pids)
-        with watching(c, "true") as watch:
-            wait_for(lambda: int(c.nodes[0].info("clients")["blocked_clients"]) > 0, 20, "the watch to wait")
-            watch.terminate()
-            same(watch.wait(60 * PATIENCE), -signal.SIGTERM)
+def test_signals_end_the_command_and_the_watch(node):
+    with watching(node, "trap 'echo stopping; exit 0' TERM; echo; sleep 600 & wait") as watch:
+        watch.stdout.readline()
+        watch.terminate()
+        same((watch.stdout.read(), watch.wait(60 * PATIENCE)), ("stopping\n", -signal.SIGTERM))
+    with watching(node, TREE) as watch:
+        pids = read_tree(watch)
+        watch.kill()
+        wait_ended(pids)
+    with watching(node, "true") as watch:
+        wait_for(lambda: int(node.info("clients")["blocked_clients"]) > 0, 20, "the watch to wait")
+        watch.terminate()
+        same(watch.wait(60 * PATIENCE), -signal.SIGTERM)
