@@ -1,5 +1,6 @@
 """One node with a manual clock, which the tests of a file share. runner.py passes it as the parameter `node`."""
 import contextlib
+import inspect
 import os
 import shutil
 import threading
@@ -10,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from cluster import Cluster, expect
+from job_shell import Shell
 from levels import NEWEST_LEVEL, wait_level
 from wire import Lost, ReplyError
 
@@ -87,7 +89,8 @@ class NodeKeeper:
             if self.node is None:
                 self.node = SharedNode(**self.settings)
                 self.when_new = self.node.start().fingerprint()
-            note = test(node=self.node)
+            offered = dict(node=self.node, sh=Shell(self.node.addresses()))
+            note = test(**{name: offered[name] for name in inspect.signature(test).parameters if name in offered})
             expect(self.node.process is None or self.node.alive(), "the node has exited")
         except BaseException as error:
             self.close(error)
