@@ -71,7 +71,6 @@ def test_a_blocking_command_outlasts_the_timeout_and_a_failover():
         return any(int(node.info("clients")["blocked_clients"]) > 0 for node in c.up())
 
     with Cluster() as c:
-        c.wait_ready()
         call(c.addresses(), "--timeout", "%ds" % (2 * PATIENCE), "WAITFOR", "k", "TIMEOUT", int(2500 * PATIENCE),
              status=NIL)
         pop = cli.begin(c, "--timeout", 30, "call", "BLPOP", "l", 0)

@@ -1,13 +1,12 @@
 """Compare-and-set and fenced writes from the shell."""
 import lua_programs
 from cluster import HOLDFAST
-from job_shell import NO, REFUSED, USAGE, Shell, losing_reply, same
+from job_shell import NO, REFUSED, USAGE, losing_reply, same
 
 CONFLICT, LOST = 10, 122
 
 
-def test_conditions(node):
-    sh = Shell(node.addresses())
+def test_conditions(node, sh):
     sh("set", "k", "a", "--if-present", status=CONFLICT)
     first = int(sh("set", "k", "a", "--if-absent", "--with-version", "--ttl", "1h"))
     same(sh("get", "k", "--with-version"), "%d\ta\n" % first)
@@ -34,13 +33,12 @@ def test_conditions(node):
         sh(*words.split(), status=USAGE)
 
 
-def test_typed_values_compare_as_in_lua(node):
+def test_typed_values_compare_as_in_lua(node, sh):
     """Each case has the stored value in Lua, and the expected value in Lua and in the shell."""
     cases = [("5", "5", "int", "5"), ("'5'", "5", "int", "5"), ("5", "'5'", "str", "5"), ("5", "6", "int", "6"),
              ("2.5", "2.50", "float", "2.50"), ("5", "5.0", "float", "5"), ("true", "true", "bool", "true"),
              ("'true'", "true", "bool", "true"), ("{a=1,b={2}}", "{b={2},a=1}", "json", '{"b": [2], "a": 1}'),
              ("{a=1}", "{a=2}", "json", '{"a":2}')]
-    sh = Shell(node.addresses())
     program = "".join("for _, k in ipairs{'lua', 'set%d', 'del%d', 'text%d'} do state.set(k, %s) end "
                       "print(state.compare_swap('lua', %s, 0)) " % (i, i, i, *case[:2])
                       for i, case in enumerate(cases))
@@ -55,8 +53,7 @@ def test_typed_values_compare_as_in_lua(node):
     same(lua_programs.run(node, "print(state.compare_swap('untyped', 7, 8))"), "true\n")
 
 
-def test_a_lost_reply_is_no_conflict(node):
-    sh = Shell(node.addresses())
+def test_a_lost_reply_is_no_conflict(node, sh):
     for command, words in ((b"VSET", "set k 1 --if-absent"), (b"VSET", "set k 2 --type int --if-value 1"),
                            (b"EVAL", "del k --if-value 2 --if-type int")):
         with losing_reply(node, command) as lossy:
@@ -65,10 +62,9 @@ def test_a_lost_reply_is_no_conflict(node):
         same(sh("lock", "l", "--", HOLDFAST, "--nodes", lossy.nodes, "incr", "k", "--fenced"), "1\n")
 
 
-def test_fenced_writes(node):
+def test_fenced_writes(node, sh):
     writes = ["set k 1", "incr k", "set k 3 --if-value 2", "set k 4 --if-value 3 --type int",
               "del k --if-value 4 --if-type int", "set k 5 --if-absent", "del k", "del --prefix p"]
-    sh = Shell(node.addresses())
 
     def fenced(words, **expected):
         return sh(*words.split(), "--fenced", "--database", 3, "--namespace", "app", **expected)

@@ -10,7 +10,7 @@ import threading
 
 from cli import begin, command_line, tool
 from cluster import HOLDFAST, PATIENCE, Cluster, expect, wait_for
-from fakes import Fake, fakes
+from fakes import fakes
 from process_tree import read_tree, wait_ended
 
 NO, USAGE, UNAVAILABLE, REFUSED, PROTOCOL = 1, 2, 3, 5, 6
@@ -204,25 +204,19 @@ def test_limit(node):
     expect(node.call("LIMIT", "ten", "ALGO", "window", "RATE", 10, "PER", 3600000)[0] == 0, "as Lua asks for it")
 
 
-class Slow(Fake):
-    """One that is too busy to say in time that a wait was in vain."""
-    over = threading.Event()
-
-    def answer(self, args):
+def test_a_busy_node_is_no_missing_one():
+    """The node is too busy to report in time that the wait has timed out."""
+    def answer(args):
         if args[0] == "WAITFOR" and args[-1] != "0":
-            self.over.wait()
+            has_ended.wait()
         return b"$-1\r\n"
 
-
-def test_a_busy_node_is_no_missing_one():
-    node = Slow([], 1)
-    try:
+    has_ended = threading.Event()
+    with fakes(None) as (node,):
+        node.answer = answer
         done = subprocess.run([HOLDFAST, "--nodes", node.address(), "wait", "k", "v", "--timeout", "200ms"], timeout=30, check=False)
-        expect(done.returncode == NO, "status %d", done.returncode)
-    finally:
-        node.over.set()
-        node.shutdown()
-        node.server_close()
+        has_ended.set()
+    expect(done.returncode == NO, "status %d", done.returncode)
 
 
 def test_wait():
@@ -245,7 +239,6 @@ def test_wait():
 
 def test_changes_are_watched():
     with Cluster() as c:
-        c.wait_ready()
         before = c.wait_leader().call("HISTORY", "", "FROM", 0)[1]
         gives(c, 0, "set", "w:1", "v")
         gives(c, 0, "incr", "other")
@@ -306,9 +299,9 @@ def test_a_lock_ends_as_its_command_does(node):
     expect(read_json(node, "lock", "list") == [], "locks are left behind")
 
 
-def test_a_broken_lock_ends_its_command(node):
+def test_a_broken_lock_ends_its_command_long_before_a_third_of_the_ttl(node):
     gives(node, NO, "lock", "break", "job")
-    held = [Held(node, "job", "--ttl", "2s", "--shared"), Held(node, "job", "--ttl", "2s", "--shared", deaf=True)]
+    held = [Held(node, "job", "--ttl", "1h", "--shared"), Held(node, "job", "--ttl", "1h", "--shared", deaf=True)]
     expect(gives(node, 0, "lock", "break", "job", "--reason", "by hand") == "2\n", "lock break")
     expect([h.end() for h in held] == [LOST, LOST], "the lock was broken, but the command was not ended")
 
@@ -341,26 +334,15 @@ def test_who_is_told_to_end_leaves_the_queue(node):
     gives(node, 0, "lock", "n", "--wait", "0", "--", "true")
 
 
-def lose_all(c, stop, undo):
-    """Nobody renews the session any more: the deaf command is dead before the nodes are back and give the lock away."""
-    held = Held(c, "job", "--ttl", "3s", deaf=True)
-    for node in c.nodes:
-        stop(node)
-    expect(held.end() == LOST, "no node answers, but the command was not ended as lost")
-    for node in c.nodes:
-        undo(node)
-    c.wait_ready()
-    wait_for(lambda: tool(c, "lock", "job", "--", "true")[0] == 0, 30, "the lock, for the next")
-
-
-def test_lost_while_the_nodes_are_paused():
-    with Cluster(1) as c:
-        lose_all(c, lambda n: n.pause(), lambda n: n.resume())
-
-
-def test_lost_when_the_nodes_are_killed():
-    with Cluster(1) as c:
-        lose_all(c, lambda n: n.kill(), lambda n: n.start())
+def test_a_lock_is_lost_while_the_node_is_paused_or_down(node):
+    """The command ignores SIGTERM, and is still dead before the node is back and grants the lock to another."""
+    for stop, undo in (node.pause, node.resume), (node.kill, node.start):
+        held = Held(node, "job", "--ttl", "3s", deaf=True)
+        stop()
+        expect(held.end() == LOST, "no node replies, but the command was not ended as lost")
+        undo()
+        with node.ticking():
+            gives(node, 0, "lock", "job", "--timeout", "1m", "--wait", "1m", "--", "true")
 
 
 def test_two_exclude_each_other_through_kills_slow():

@@ -1,9 +1,8 @@
 """`holdfast get --prefix` prints keys with their values."""
-from job_shell import USAGE, Shell, same
+from job_shell import USAGE, same
 
 
-def test_every_type_in_order(node):
-    sh = Shell(node.addresses())
+def test_every_type_in_order(node, sh):
     for words in (("SET", b"p*\xff", b"\x00\n\xff"), ("VSET", "p*b", 5, "TYPE", "int", "EX", 3600),
                   ("SET", "p*a", ""), ("SET", "px", "other"),
                   ("RPUSH", b"p*c\x00", "x", "y"), ("HSET", "p*d", "f", "v"), ("XADD", "p*e", "1-1", "f", "v"),
@@ -24,8 +23,7 @@ def test_every_type_in_order(node):
         sh(*words.split(), status=USAGE)
 
 
-def test_several_pages(node):
+def test_several_pages(node, sh):
     keys = ["k\0%04d" % i for i in range(2500)]
-    sh = Shell(node.addresses())
     node.call("MSET", *(word for key in keys for word in (key, "v")))
     same([row["key"] for row in sh.json("get", "--prefix", "")], keys)

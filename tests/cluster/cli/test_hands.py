@@ -4,6 +4,7 @@ import os
 import random
 import subprocess
 
+import cli
 from admin import ROLLING_RESTART, must, refused, tool
 from cluster import HOLDFAST, PATIENCE, SEED, Cluster, expect, free_ports, wait_for
 from load import Load
@@ -13,8 +14,7 @@ UNAVAILABLE, UNKNOWN, REFUSED = 3, 4, 5
 
 
 def begin(c, *args):
-    return subprocess.Popen([HOLDFAST, "--nodes", c.addresses()] + [str(a) for a in args], stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-                            text=True)
+    return cli.begin(c, *args, stderr=subprocess.PIPE)
 
 
 def end(process):
@@ -64,8 +64,7 @@ def test_add_whose_answer_is_lost():
         address = "127.0.0.1:%d" % free_ports(1)[0]
         silent = c.followers()[0]
         silent.pause()
-        code, _, err = end(subprocess.Popen([HOLDFAST, "--nodes", silent.address(), "--timeout", "1s", "member", "add", address],
-                                            stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True))
+        code, _, err = end(begin(c, "--nodes", silent.address(), "--timeout", "1s", "member", "add", address))
         expect(code in (UNAVAILABLE, UNKNOWN), "no answer is status %d: %s", code, err)
         with silent.wire() as w:
             w.send("MEMBER", "ADD", address)
@@ -103,8 +102,7 @@ def test_drain_with_another_node_down():
         leader.start()
         c.wait_ready()
         named = c.followers()[0]
-        code, out, err = end(subprocess.Popen([HOLDFAST, "--nodes", named.address(), "drain", named.address()], stdout=subprocess.PIPE,
-                                              stderr=subprocess.PIPE, text=True))
+        code, out, err = end(begin(c, "--nodes", named.address(), "drain", named.address()))
         expect(code == 0 and "is the leader" in out and err == "", "of the only node that was named it says %s %s", out, err)
         expect(named.wait_exit() == 0, "it was drained")
         named.start()
@@ -134,7 +132,6 @@ def test_the_only_voter_is_not_drained_by_mistake():
 def test_two_operators_drain_at_once():
     """Each sees that one may go. Only one goes, and the other operator hears of it."""
     with Cluster() as c:
-        c.wait_ready()
         for first, second in itertools.permutations(c.nodes, 2):
             ends = [end(tool) for tool in [begin(c, "drain", n.id) for n in (first, second)]]
             expect(sorted(code for code, _, _ in ends) == [0, REFUSED], "they were told %s", ends)

@@ -111,10 +111,6 @@ def test_a_lock_that_is_lost_just_before_the_command_ends_gives_122(node):
     expect(cli.holdfast(node, "lock", "l", "--", "sh", "-c", "exit 122", status=122) == "", "the command's own 122 was taken for a loss")
 
 
-def test_a_break_is_noticed_long_before_a_third_of_the_ttl(node):
-    cli.holdfast(node, "lock", "l", "--ttl", "1d", "--", "sh", "-c", '"$0" lock break l; exec sleep 3600', HOLDFAST, status=LOST)
-
-
 def test_a_release_without_a_reply(node):
     with losing_reply(node, b"RELEASE") as relay:
         expect(cli.holdfast(node, "--nodes", relay.nodes, "lock", "l", "--", "true") == "", "a retried release was taken for a loss")

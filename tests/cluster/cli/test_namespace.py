@@ -3,7 +3,7 @@ import shlex
 
 import lua_programs
 from cluster import expect
-from job_shell import NO, REFUSED, USAGE, Shell, same
+from job_shell import NO, REFUSED, USAGE, same
 
 NAME = "a[b]* c"  # As a pattern, it would match the namespace OTHER.
 OTHER = "ab c"
@@ -14,8 +14,7 @@ def lua(node, program):
     return lua_programs.run(node, program, HOLDFAST_NAMESPACE=NAME)
 
 
-def test_keys(node):
-    sh = Shell(node.addresses())
+def test_keys(node, sh):
     sh("set", "k", "other", "--namespace", OTHER)
     sh("set", "k", 1, *INSIDE)
     sh("incr", "k", *INSIDE)
@@ -30,9 +29,7 @@ def test_keys(node):
     same(sh("keys"), OTHER + ":k\n")
 
 
-def test_the_variable_is_ignored_with_a_warning(node):
-    sh = Shell(node.addresses())
-
+def test_the_variable_is_ignored_with_a_warning(node, sh):
     def warnings(*words):
         process = sh.start(*words)
         errors = process.communicate()[1]
@@ -49,8 +46,7 @@ def test_the_variable_is_ignored_with_a_warning(node):
     sh("get", "k", "--namespace", "n" * 32769, status=USAGE, error="at most 32768 bytes")
 
 
-def test_queues_and_schedules(node):
-    sh = Shell(node.addresses())
+def test_queues_and_schedules(node, sh):
     for name in (NAME, OTHER):
         for words in ("queue put a x", "queue put b x", "queue pause a", "queue pause b",
                       "schedule set s @yearly a"):
@@ -66,9 +62,8 @@ def test_queues_and_schedules(node):
     sh("queue", "put", "", "x", *INSIDE, status=REFUSED)
 
 
-def test_workflows(node):
+def test_workflows(node, sh):
     step = NAME + ":go"  # Only the names of runs and queues lose the namespace.
-    sh = Shell(node.addresses())
     for name in (NAME, OTHER):
         same(sh("workflow", "start", "w", "1", "--namespace", name), "w:1\n")
         sh("workflow", "cancel", "w:1", "--namespace", name)

@@ -111,7 +111,6 @@ def test_nonsense_is_refused():
 def test_nodes_are_named_by_their_addresses():
     """For clients or for peers; who serves no clients there is not said to have ended."""
     with Cluster() as c:
-        c.wait_ready()
         for name in (lambda n: n.address(), lambda n: n.peer_address()):
             target = c.followers()[0]
             must(c, "leader", "transfer", name(target))

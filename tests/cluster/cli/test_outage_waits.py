@@ -1,8 +1,8 @@
 """Commands and Lua calls that wait keep waiting while the cluster is down or has no leader."""
 import contextlib
-import os
 import subprocess
 
+import cli
 import lua_programs as lua
 from certs import WAIT_S, Authority, TlsCluster, run
 from cluster import HOLDFAST, Cluster, die_with_parent, expect, wait_for
@@ -22,8 +22,7 @@ CALLS = {
 
 
 def begin(c, *words):
-    return subprocess.Popen([HOLDFAST, *words], env=dict(os.environ, HOLDFAST_NODES=c.addresses()), text=True, stdin=subprocess.DEVNULL,
-                            stdout=subprocess.PIPE, stderr=subprocess.PIPE, preexec_fn=die_with_parent)
+    return cli.begin(c, *words, stderr=subprocess.PIPE, preexec_fn=die_with_parent)
 
 
 def test_waiting_outlasts_a_cluster_that_is_down_and_then_has_no_leader():

@@ -3,8 +3,9 @@ import json
 import re
 
 import cli
-from cluster import Cluster, expect, wait_for
+from cluster import Cluster, expect, free_ports, wait_for
 from fakes import fakes, flat_map
+from job_shell import UNAVAILABLE, Shell
 
 
 def notes(c, **environment) -> str:
@@ -14,12 +15,7 @@ def notes(c, **environment) -> str:
 
 
 def status_of(node) -> dict:
-    return json.loads(cli.tool(FakeCluster(node), "status", "-o", "json", "--timeout", "20s")[1])
-
-
-class FakeCluster:
-    def __init__(self, node):
-        self.addresses = node.address
+    return json.loads(Shell(node.address()).start("status", "-o", "json").communicate()[0])
 
 
 def test_a_node_that_was_never_reached_is_named_by_its_host():
@@ -35,7 +31,7 @@ def test_a_node_that_was_never_reached_is_named_by_its_host():
 
 
 def test_the_advice_holds_for_any_installation_if_no_node_responds():
-    said = cli.tool(FakeCluster(type("Down", (), {"address": lambda: "127.0.0.1:1"})), "status")[1]
+    said = Shell("127.0.0.1:%d" % free_ports(1)[0])("status", "--timeout", "1s", status=UNAVAILABLE)
     expect("'sudo holdfast setup start'; for a node that was installed with --into" in said, "%s", said)
 
 

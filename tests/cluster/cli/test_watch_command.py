@@ -25,7 +25,6 @@ def watching(c, script, *options):
 def test_no_change_is_lost_while_the_command_runs_or_in_a_failover():
     """Each run waits for a line on standard input."""
     with Cluster() as c:
-        c.wait_ready()
         cli.holdfast(c, "call", "MSET", "app:w:old", 1, "w:outside", 1)
         with watching(c, SHOW + "; read -r line", "--namespace", "app") as watch:
             same(watch.stdout.readline(), "existing w:old\n")

@@ -5,24 +5,21 @@ import pty
 import lua_programs
 from cluster import Cluster, expect, wait_for
 from fakes import fakes
-from job_shell import ESCAPED, HOSTILE, INPUT, NO, PROTOCOL, REFUSED, TIMED_OUT, USAGE, Shell, losing_reply, pairs, same
+from job_shell import ESCAPED, HOSTILE, INPUT, NO, PROTOCOL, REFUSED, TIMED_OUT, USAGE, Shell, losing_reply, same
+from job_states import end_job
 from levels import wait_level
 
 
-def finish_next(node, queue, how, *words):
-    """Takes a job, and sends QUEUE COMPLETE or QUEUE FAIL for it."""
-    session = node.call("SESSION", "OPEN")
-    job = pairs(node.call("QUEUE", "TAKE", queue, session))
-    node.call("QUEUE", how, queue, job[b"id"], job[b"token"], *words)
-    node.call("SESSION", "CLOSE", session)
+def finish_next(node, queue, *words):
+    with node.wire() as w:
+        end_job(w, queue, *words)
 
 
 def ids(jobs):
     return [job["id"] for job in jobs]
 
 
-def test_put_stores_every_option(node) -> None:
-    sh = Shell(node.addresses())
+def test_put_stores_every_option(node, sh) -> None:
     put = ("queue", "put", "q", '{"a": 1}', "--json", "--id", "j", "--delay", "2h", "--priority", -5, "--group", "g",
            "--batch", "b", "--attempts", 7, "--job-timeout", "90")
     same(sh(*put), "j\n")
@@ -42,16 +39,14 @@ def test_put_stores_every_option(node) -> None:
     same(node.call("SESSION", "LIST"), [])
 
 
-def test_a_lua_worker_receives_json_as_a_table(node) -> None:
-    sh = Shell(node.addresses())
+def test_a_lua_worker_receives_json_as_a_table(node, sh) -> None:
     job = sh("queue", "put", "q", '{"a": 1, "b": 2}', "--json").strip()
     lua_programs.run(node, """assert(state.queue("q").work(function(job) return { sum = job.payload.a + job.payload.b } end,
                                                            { limit = 1 }))""")
     same(sh("queue", "wait", "q", job), '{"sum":3}\n')
 
 
-def test_bad_input_changes_nothing(node) -> None:
-    sh = Shell(node.addresses())
+def test_bad_input_changes_nothing(node, sh) -> None:
     for words, status, error in [
             (("put", "q"), USAGE, "PAYLOAD is missing"),
             (("put", "q", "x", "--lines"), USAGE, "omit PAYLOAD"),
@@ -81,14 +76,12 @@ def test_bad_input_changes_nothing(node) -> None:
     same(sh("queue", "list", error="no queues"), "")
 
 
-def test_lines_may_end_with_crlf(node) -> None:
-    sh = Shell(node.addresses())
+def test_lines_may_end_with_crlf(node, sh) -> None:
     sh("queue", "put", "q", "--lines", stdin=b"a\r\n\r\nb\rc\nd")
     same([job["payload"] for job in sh.json("queue", "jobs", "q")], ["a", "b\rc", "d"])
 
 
-def test_long_input_and_listings_take_several_requests(node) -> None:
-    sh = Shell(node.addresses())
+def test_long_input_and_listings_take_several_requests(node, sh) -> None:
     sh("queue", "config", "q", "max-jobs=10001")
     lines = b"".join(b"%d\n" % i for i in range(10002))
     put = sh("queue", "put", "q", "--lines", stdin=lines, status=REFUSED, error="lines 1 to 10000 were put").split()
@@ -110,8 +103,7 @@ def test_long_input_and_listings_take_several_requests(node) -> None:
     same([queue["waiting"] for queue in sh.json("queue", "list", "r")], [10])
 
 
-def test_retry_cancel_and_remove(node) -> None:
-    sh = Shell(node.addresses())
+def test_retry_cancel_and_remove(node, sh) -> None:
     a, b, done = sh("queue", "put", "q", "--lines", "--batch", "one", stdin=b"a\nb\nc").split()
     other = sh("queue", "put", "q", "d").strip()
     for reason in ("disk full", "no route"):
@@ -136,8 +128,7 @@ def test_retry_cancel_and_remove(node) -> None:
     same(sh.json("queue", "list"), [])
 
 
-def test_settings_and_pause(node) -> None:
-    sh = Shell(node.addresses())
+def test_settings_and_pause(node, sh) -> None:
     settings = {"attempts": "5", "backoff": "250ms", "max-backoff": "1.5s", "timeout": "10m", "per-group": "2",
                 "concurrency": "3", "max-jobs": "4", "keep": "0", "keep-count": "6", "keep-dead": "7d",
                 "keep-dead-count": "8", "rate": "9", "rate-period": "1m", "fair": "yes", "ordered": "no", "jitter": "50"}
@@ -149,8 +140,7 @@ def test_settings_and_pause(node) -> None:
     expect(sh.json("queue", "show", "q")[0]["paused"] is False, "the queue is still paused")
 
 
-def test_wait_reports_the_outcome(node) -> None:
-    sh = Shell(node.addresses())
+def test_wait_reports_the_outcome(node, sh) -> None:
     good, bad = sh("queue", "put", "q", "--lines", "--batch", "b", stdin=b"x\ny\n").split()
     with node.ticking():
         sh("queue", "wait", "q", good, "--timeout", "20ms", status=TIMED_OUT, error="timed out")
@@ -167,8 +157,7 @@ def test_wait_reports_the_outcome(node) -> None:
     expect("disk full" not in sh("queue", "wait", "q", "--batch", "b"), "a job that is done shows an old error")
 
 
-def test_users_text_is_escaped(node) -> None:
-    sh = Shell(node.addresses())
+def test_users_text_is_escaped(node, sh) -> None:
     sh("queue", "put", HOSTILE, HOSTILE, "--id", HOSTILE)
     finish_next(node, HOSTILE, "FAIL", HOSTILE, "DEAD")
     for words, n in [(("list",), 1), (("jobs", HOSTILE), 3), (("show", HOSTILE, HOSTILE), 4)]:
@@ -190,8 +179,7 @@ def test_users_text_is_escaped(node) -> None:
     os.close(theirs)
 
 
-def test_a_lost_reply_does_not_repeat_a_write(node) -> None:
-    sh = Shell(node.addresses())
+def test_a_lost_reply_does_not_repeat_a_write(node, sh) -> None:
     with losing_reply(node, b"PUT") as lossy:
         same(lossy.json("queue", "put", "q", "a"), [{"id": "auto-1", "created": True}])
     with losing_reply(node, b"PUTMANY") as lossy:

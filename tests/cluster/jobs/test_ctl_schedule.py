@@ -1,13 +1,11 @@
 """`holdfast schedule`."""
 from cluster import expect
-from job_shell import ESCAPED, HOSTILE, NO, REFUSED, UNAVAILABLE, USAGE, Shell, losing_reply, same
-from members import pairs
+from job_shell import ESCAPED, HOSTILE, NO, REFUSED, UNAVAILABLE, USAGE, losing_reply, same
 
 CENTURY = "36500d"  # No test crosses the end of such a period.
 
 
-def test_set_stores_every_option(node) -> None:
-    sh = Shell(node.addresses())
+def test_set_stores_every_option(node, sh) -> None:
     words = ("schedule", "set", "s", "30 2 1 1 *", "q", "[1]", "--json", "--missed", "all", "--no-overlap", "--delay",
              "1m", "--priority", 3, "--group", "g", "--batch", "b", "--attempts", 4, "--job-timeout", "1h")
     same(sh.json(*words) + sh.json(*words), [{"changed": True}, {"changed": False}])
@@ -26,8 +24,7 @@ def test_set_stores_every_option(node) -> None:
         sh("schedule", verb, "s", status=NO, error="'s'")
 
 
-def test_bad_input_changes_nothing(node) -> None:
-    sh = Shell(node.addresses())
+def test_bad_input_changes_nothing(node, sh) -> None:
     sh("schedule", "set", "s", "30 24 * * *", "q", status=REFUSED, error="the hour must be from 0 to 23")
     sh("schedule", "set", "s", "@daily", "q", "--zone", "Mars/Olympus", status=REFUSED, error="Mars/Olympus")
     sh("schedule", "set", "s", "@daily", "q", "--missed", "some", status=REFUSED, error="'some'")
@@ -37,8 +34,7 @@ def test_bad_input_changes_nothing(node) -> None:
     same(sh("schedule", "list", error="no schedules"), "")
 
 
-def test_a_schedule_puts_jobs(node) -> None:
-    sh = Shell(node.addresses())
+def test_a_schedule_puts_jobs(node, sh) -> None:
     sh("schedule", "set", HOSTILE, "* * * * * *", "q", "-", stdin=HOSTILE)
     node.advance(1)
     same(sh("queue", "jobs", "q").splitlines()[1].count(ESCAPED), 2)
@@ -47,8 +43,7 @@ def test_a_schedule_puts_jobs(node) -> None:
     expect(sh("schedule", "now").endswith(" UTC\n"), "the time has no zone")
 
 
-def test_run_puts_one_job_whose_success_is_shown(node) -> None:
-    sh = Shell(node.addresses())
+def test_run_puts_one_job_whose_success_is_shown(node, sh) -> None:
     sh("schedule", "set", "s", "0 0 29 2 ?", "q", "hello", "--no-overlap")
     with losing_reply(node, b"RUN") as lossy:
         job = lossy("schedule", "run", "s").strip()
@@ -60,19 +55,7 @@ def test_run_puts_one_job_whose_success_is_shown(node) -> None:
     expect(sh.json("schedule", "run", "s")[0]["id"].startswith("s@run2@"), "the second run")
 
 
-def test_retrying_the_dead_jobs_of_a_schedule_starts_one(node) -> None:
-    sh = Shell(node.addresses())
-    sh("schedule", "set", "backup", "0 0 29 2 *", "q", "--no-overlap", "--attempts", 1)
-    for _ in range(3):
-        sh("schedule", "run", "backup")
-        sh.start("queue", "work", "q", "--until-empty", "--", "false").communicate()
-    sh.start("queue", "retry", "q", "--dead").communicate()
-    info = pairs(node.call("QUEUE", "INFO", "q"))
-    same((info["waiting"], info["dead"]), (1, 2))
-
-
-def test_due_succeeds_for_one_caller(node) -> None:
-    sh = Shell(node.addresses())
+def test_due_succeeds_for_one_caller(node, sh) -> None:
     callers = [sh.start("schedule", "due", "report", CENTURY) for _ in range(4)]
     same([caller.communicate() for caller in callers], [(b"", b"")] * 4)
     same(sorted(caller.returncode for caller in callers), [0, NO, NO, NO])

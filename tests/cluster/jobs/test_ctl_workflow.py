@@ -63,8 +63,7 @@ def follow_advice(sh, name, verb, command="workflow"):
                           capture_output=True, text=True).stdout
 
 
-def test_a_stopped_run_says_what_it_needs(node) -> None:
-    sh = Shell(node.addresses())
+def test_a_stopped_run_says_what_it_needs(node, sh) -> None:
     w = Worker(node, "deploy")
     w("STEP", 1, "build")
     w("COMPLETE", 1, "RESULT", "image-7")
@@ -98,8 +97,7 @@ def test_a_stopped_run_says_what_it_needs(node) -> None:
         sh("workflow", verb, "deploy", status=NO, error="'deploy' has")
 
 
-def test_signals(node) -> None:
-    sh = Shell(node.addresses())
+def test_signals(node, sh) -> None:
     with losing_reply(node, b"SIGNAL") as lossy:
         same(lossy("workflow", "signal", "w", "sized", '{"n": 3}', "--json", error="has not started"), "stored\n")
     same(sh.json("workflow", "show", "w")[0]["signals"], ["sized"])
@@ -121,8 +119,7 @@ def test_signals(node) -> None:
         sh("workflow", verb, "w", status=NO, error="'w'")
 
 
-def test_a_long_timeline_is_complete(node) -> None:
-    sh = Shell(node.addresses())
+def test_a_long_timeline_is_complete(node, sh) -> None:
     w = Worker(node, "long")
     for position in range(1, 21):  # More than one reply can hold.
         w("STEP", position, "s%d" % position)
@@ -136,8 +133,7 @@ def test_a_long_timeline_is_complete(node) -> None:
     same(len(sh.json("workflow", "list", "lo")), 1)
 
 
-def test_users_text_is_escaped_and_quoted(node) -> None:
-    sh = Shell(node.addresses())
+def test_users_text_is_escaped_and_quoted(node, sh) -> None:
     name = b"-it's \\ $(false) " + HOSTILE
     w = Worker(node, name)
     w("STEP", 1, HOSTILE)
@@ -148,8 +144,7 @@ def test_users_text_is_escaped_and_quoted(node) -> None:
     same(sh.json("workflow", "list")[0]["state"], "idle")
 
 
-def test_start_is_idempotent_and_can_wait(node) -> None:
-    sh = Shell(node.addresses())
+def test_start_is_idempotent_and_can_wait(node, sh) -> None:
     with losing_reply(node, b"CREATE") as lossy:
         same(lossy.json("workflow", "start", "deploy", "v2", '{"n": 3}', "--json", "--priority", 5, "--group", "g",
                         "--keep", "1h"), [{"name": "deploy:v2", "id": "v2", "created": True}])
@@ -177,8 +172,7 @@ def test_start_is_idempotent_and_can_wait(node) -> None:
     same(sh.json("workflow", "list", "bad"), [])
 
 
-def test_a_signal_with_an_id_is_sent_once(node) -> None:
-    sh = Shell(node.addresses())
+def test_a_signal_with_an_id_is_sent_once(node, sh) -> None:
     w = start(node, sh, "deploy")
     w("AWAIT", "*", "approved", "SUSPEND")
     same(waits_for(sh, w.name), "signal approved")
@@ -192,7 +186,7 @@ def test_a_signal_with_an_id_is_sent_once(node) -> None:
     same(show(sh, w.name)["signals"], [])
 
 
-def check_a_run_without_its_job(node, sh):
+def test_a_run_without_its_job(node, sh) -> None:
     sh("queue", "put", "q", "x", "--id", "j")
     w = Worker(node, "w", queue="q")
     w("AWAIT", 1, "go")
@@ -211,15 +205,11 @@ def check_a_run_without_its_job(node, sh):
     Worker(node, "w", queue="q")("FINISH", 1)
 
 
-def test_a_run_without_its_job(node) -> None:
-    check_a_run_without_its_job(node, Shell(node.addresses()))
-
-
 def test_a_cluster_at_level_3() -> None:
     with Cluster(1, feature_level_max=3) as c:
         sh = Shell(c.addresses())
         wait_for(lambda: c.nodes[0].call("WORKFLOW", "COUNTS"), 30, "feature level 3")
-        check_a_run_without_its_job(c.nodes[0], sh)
+        test_a_run_without_its_job(c.nodes[0], sh)
         for words in (["start", "d"], ["signal", "x", "s", "--id", "a"], ["cancel", "w", "--force"]):
             sh("workflow", *words, status=REFUSED, error="feature level 4")
         Worker(c.nodes[0], "x")("SLEEP", 1, "nap", 7200000)
@@ -228,8 +218,7 @@ def test_a_cluster_at_level_3() -> None:
         same(show(sh, "x")["state"], "canceled")
 
 
-def test_a_defined_run_gets_a_new_job(node) -> None:
-    sh = Shell(node.addresses())
+def test_a_defined_run_gets_a_new_job(node, sh) -> None:
     w = start(node, sh, "deploy")
     w("AWAIT", "*", "go", "SUSPEND")
     sh("queue", "delete", "deploy", "--force")
@@ -239,9 +228,7 @@ def test_a_defined_run_gets_a_new_job(node) -> None:
     same(pairs(Resumer(node, "deploy")("AWAIT", "*", "go"))[b"state"], b"done")
 
 
-def test_the_advice_repeats_a_failure_that_the_run_has_handled(node) -> None:
-    sh = Shell(node.addresses())
-
+def test_the_advice_repeats_a_failure_that_the_run_has_handled(node, sh) -> None:
     def fail(w):
         w("STEP", "*", "page")
         w("ABORT", "gave up")
@@ -261,8 +248,7 @@ def test_the_advice_repeats_a_failure_that_the_run_has_handled(node) -> None:
     same(pairs(Resumer(node, "deploy")("STEP", "*", "install"))[b"state"], b"running")
 
 
-def test_the_advice_repeats_a_map_that_has_tolerated_failures(node) -> None:
-    sh = Shell(node.addresses())
+def test_the_advice_repeats_a_map_that_has_tolerated_failures(node, sh) -> None:
     w = start(node, sh, "deploy")
     words = "install", "installs", 1, "MAXFAILURES", 1, "SUSPEND", "ITEMS", "str", "", "web1"
     w("MAP", *words)
@@ -272,8 +258,7 @@ def test_the_advice_repeats_a_map_that_has_tolerated_failures(node) -> None:
     same(Resumer(node, "deploy")("MAP", *words), "SUSPENDED")
 
 
-def test_a_failing_map_names_the_child_that_holds_it_up(node) -> None:
-    sh = Shell(node.addresses())
+def test_a_failing_map_names_the_child_that_holds_it_up(node, sh) -> None:
     w = start(node, sh, "deploy")
     w("MAP", "regions", "region", 2, "CHILDREN", "SUSPEND", "ITEMS", "str", "", "eu", "str", "", "us")
     waiting, failed = Resumer(node, "region"), Resumer(node, "region")
@@ -284,8 +269,7 @@ def test_a_failing_map_names_the_child_that_holds_it_up(node) -> None:
     expect("workflow signal %s go" % waiting.name.decode() in follow_advice(sh, w.name, "show"), "the child is not shown")
 
 
-def test_a_mismatch_is_visible(node) -> None:
-    sh = Shell(node.addresses())
+def test_a_mismatch_is_visible(node, sh) -> None:
     w = start(node, sh, "deploy")
     w.step("build")
     w("RELEASE", "REASON", "STEPMISMATCH the code has changed")
@@ -296,8 +280,7 @@ def test_a_mismatch_is_visible(node) -> None:
     Resumer(node, "deploy")("FINISH", 0)
 
 
-def test_undo_steps_need_a_worker_or_a_decision(node) -> None:
-    sh = Shell(node.addresses())
+def test_undo_steps_need_a_worker_or_a_decision(node, sh) -> None:
     w = start(node, sh, "deploy")
     for name in ("first", "second", "third"):
         w("ONUNDO", name)
@@ -324,8 +307,7 @@ def test_undo_steps_need_a_worker_or_a_decision(node) -> None:
     same(show(sh, w.name)["steps"], [])
 
 
-def test_a_dead_job_stops_its_defined_run(node) -> None:
-    sh = Shell(node.addresses())
+def test_a_dead_job_stops_its_defined_run(node, sh) -> None:
     w = start(node, sh, "deploy")
     node.call("QUEUE", "FAIL", "deploy", "1", w.job_token, "out of memory", "DEAD")
     same(sh("queue", "retry", "deploy", "--dead", error="retry that workflow"), "0\n")
@@ -338,8 +320,7 @@ def test_a_dead_job_stops_its_defined_run(node) -> None:
     same(sh.json("queue", "jobs", "deploy"), [])
 
 
-def test_a_map_shows_its_failed_items(node) -> None:
-    sh = Shell(node.addresses())
+def test_a_map_shows_its_failed_items(node, sh) -> None:
     w = start(node, sh, "deploy")
     w("PATCH", "waves")
     items = [word for i in range(1, 1010) for word in ("str", "", "web%d" % i)]
@@ -368,8 +349,7 @@ def test_a_map_shows_its_failed_items(node) -> None:
     same(show(sh, w.name)["steps"][1]["map"]["failed"], 1)
 
 
-def test_child_runs(node) -> None:
-    sh = Shell(node.addresses())
+def test_child_runs(node, sh) -> None:
     w = start(node, sh, "deploy")
     w("MAP", "regions", "deploy", 1, "CHILDREN", "SUSPEND", "ITEMS", "str", "", "eu")
     child = Resumer(node, "deploy")
@@ -392,8 +372,7 @@ def test_child_runs(node) -> None:
     same(show(sh, child.name)["state"], "canceled")
 
 
-def test_retry_in_bulk(node) -> None:
-    sh = Shell(node.addresses())
+def test_retry_in_bulk(node, sh) -> None:
     for workflow, run_id in [("deploy", 1), ("deploy", 2), ("deploy", 3), ("other", 1)]:
         start(node, sh, workflow, run_id)("ABORT", "broken")
     same(sh("workflow", "retry", "--state", "failed", "deploy:", "--limit", 1), "1\n")

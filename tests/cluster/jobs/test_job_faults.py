@@ -12,6 +12,7 @@ import lua_programs
 import python_programs
 from cluster import SEED, Cluster, expect, wait_for
 from levels import wait_level
+from replies import fields
 from workers import Session
 
 JOBS = int(os.environ.get("HOLDFAST_JOBS", "10000"))
@@ -30,10 +31,6 @@ PYTHON_WORKER = """
 def count(job):
     job.complete(job.payload, lambda tx: (tx.increment("completed"), tx.increment("sum", job.payload)))
 holdfast.Client(session_ttl=1.5).queue("jobs").work(count, until_empty=True)"""
-
-
-def fields(reply):
-    return dict(zip((name.decode() for name in reply[::2]), reply[1::2]))
 
 
 class Run:

@@ -34,8 +34,7 @@ def kill_jobs(node, reasons, *options):
                         for job, reason in zip(jobs, chunk)])
 
 
-def test_bad_options_are_named(node) -> None:
-    sh = Shell(node.addresses())
+def test_bad_options_are_named(node, sh) -> None:
     for words, error in [
             (("put", "q", "x", "--replace"), "--replace needs --unique"),
             (("put", "q", "x", "--unique", "k", "--id", "j"), "--unique cannot be used"),
@@ -52,8 +51,7 @@ def test_bad_options_are_named(node) -> None:
     sh("queue", "retry", "q", "--dead", status=NO, error="no such queue")
 
 
-def test_put_debounces(node) -> None:
-    sh = Shell(node.addresses())
+def test_put_debounces(node, sh) -> None:
     job = sh("queue", "put", "q", "v1", "--unique", "doc:7")
     same(sh("queue", "put", "q", "v2", "--unique", "doc:7", error="nothing was added"), job)
     same(sh.fields("queue", "show", "q", job.strip())["payload"], "v1")
@@ -62,8 +60,7 @@ def test_put_debounces(node) -> None:
     same([shown[name] for name in ("payload", "state", "unique", "group")], ["v3", "delayed", "doc:7", "doc:7"])
 
 
-def test_show_prints_the_history(node) -> None:
-    sh = Shell(node.addresses())
+def test_show_prints_the_history(node, sh) -> None:
     sh("queue", "put", "q", "x", "--id", "j")
     same(sh.json("queue", "show", "q", "j")[0]["history"], [])
     end_next(node, "q", "FAIL", "disk full", "DELAY", 0, "TRACE", b"stack:\n\tmain.lua:3\x1b[2J")
@@ -76,10 +73,9 @@ def test_show_prints_the_history(node) -> None:
     expect(first["error"] == "disk full" and 0 < first["started_at"] <= first["ended_at"], "%s", first)
 
 
-def test_every_printed_cause_selects_its_jobs(node) -> None:
+def test_every_printed_cause_selects_its_jobs(node, sh) -> None:
     odd = [b"", b"-x \\ it's [a] * ? $HOME ", b"nul \0 and\ttab\r\nmore", b"\nlate",
            HOSTILE.replace(b"\n", b""), b"long " * 2000]
-    sh = Shell(node.addresses())
     kill_jobs(node, ["HTTP 503 from web%d" % i for i in range(1500)])
     kill_jobs(node, ["no user 'ada'", "no user 'bob'"] + odd)
     causes = sh.json("queue", "errors", "q")
@@ -104,8 +100,7 @@ def check_filtered_retries(node, sh):
     same([job["error"] for job in sh.json("queue", "jobs", "q", "--dead")], ["HTTP 404"] * 1101)
 
 
-def test_retry_filters_and_limits(node) -> None:
-    sh = Shell(node.addresses())
+def test_retry_filters_and_limits(node, sh) -> None:
     check_filtered_retries(node, sh)
     with losing_reply(node, b"RETRYMANY") as lossy:
         same(lossy("queue", "retry", "q", "--dead", "--limit", 7), "7\n")
@@ -126,8 +121,7 @@ def test_a_cluster_at_level_3_can_do_what_it_could() -> None:
             expect("needs feature level 4" in lua(c, "print(state.queue%s)" % call), "%s", call)
 
 
-def test_a_retry_does_not_overlap_the_job_of_a_schedule(node) -> None:
-    sh = Shell(node.addresses())
+def test_a_retry_does_not_overlap_the_job_of_a_schedule(node, sh) -> None:
     sh("schedule", "set", "backup", "@yearly", "q", "--no-overlap")
     dead = []
     for _ in range(3):
@@ -140,10 +134,9 @@ def test_a_retry_does_not_overlap_the_job_of_a_schedule(node) -> None:
     same(sh("queue", "retry", "q", "--dead", error="jobs skipped: 1"), "1\n")
 
 
-def test_retention_spares_a_pending_batch(node) -> None:
+def test_retention_spares_a_pending_batch(node, sh) -> None:
     """The removal of the job without a batch shows that retention has examined the others."""
     outcome = "local o = assert(state.queue('q').batch('b').wait(0)) print(o.done, o.missing, o.results['auto-1'])"
-    sh = Shell(node.addresses())
     sh("queue", "config", "q", "keep-count=0")
     sh("queue", "put", "q", "--lines", "--batch", "b", stdin=b"1\n2\n3\n")
     sh("queue", "put", "q", "x", "--id", "alone")

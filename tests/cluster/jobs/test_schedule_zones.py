@@ -1,10 +1,12 @@
-"""Stored schedules follow the zone database. Each node has a database of its own, which zic compiles."""
+"""Stored schedules follow the zone database. Most nodes here have a database of their own, which zic compiles."""
 import calendar
+import datetime
 import json
 import shutil
 import subprocess
 import tempfile
 import time
+import zoneinfo
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +15,7 @@ from job_shell import Shell, same
 from levels import wait_level
 from members import pairs
 from releases import release_prefix
+from replies import refusal
 
 YEAR = time.gmtime().tm_year
 MONTH = (time.gmtime().tm_mon + 5) % 12 + 1  # Half a year ahead, so the slot stays the next one during a test.
@@ -161,3 +164,26 @@ def test_version_0_3_computes_the_same_state_at_level_3_slow() -> None:
         sh("schedule", "pause", "tick")
         c.wait_same_state()
         same(node.call("LLEN", "replies"), len(commands) + 2)
+
+
+def test_time_zones_agree_with_the_zone_database(node) -> None:
+    if not Path("/usr/share/zoneinfo/Europe/Berlin").exists():
+        raise Unavailable("tzdata is not here")
+    names = sorted(zoneinfo.available_timezones() - {"localtime"})
+    month = (datetime.date.today().month + 2) % 12 + 1
+    months = (month, (month + 5) % 12 + 1)
+    cases = [(name, month) for name in names for month in months]
+    with node.wire() as w:
+        replies = w.pipeline([words for name, month in cases for words in (
+            ("SCHEDULE", "SET", "s", "30 12 15 %d *" % month, "q", "ZONE", name), ("SCHEDULE", "GET", "s"))])
+    for (name, month), result, reply in zip(cases, replies[::2], replies[1::2]):
+        expect(result == 1, "%s: %s", name, result)
+        local = datetime.datetime.fromtimestamp(pairs(reply)["next-at"] / 1000, zoneinfo.ZoneInfo(name))
+        expect((local.month, local.day, local.hour, local.minute) == (month, 15, 12, 30), "%s: %s", name, local)
+
+    definition = ("SCHEDULE", "SET", "s", "@daily", "q", "ZONE")
+    for name in ("Mars/Olympus", "Europe", "Europe/../Europe/Berlin", "/usr/share/zoneinfo/UTC", "localtime",
+                 "Europe/Berlin\0"):
+        expect("unknown time zone" in refusal(node, *definition, name), "%r was accepted", name)
+    in_script = refusal(node, "EVAL", "return redis.call(unpack(ARGV))", 0, *definition, "Europe/Berlin")
+    expect("scripts cannot use the time zone" in in_script, "%s", in_script)
