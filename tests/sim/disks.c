@@ -140,20 +140,20 @@ void disks_close_all(const struct fakedisk *disk)
     vfs_forget(disk);
 }
 
-void disks_await_sync(void)
+void disks_await_sync(bool is_flush)
 {
     if (process_current() == NULL || process_is_main_thread())
         return;
     const struct sim_node *n = &nodes[process_current()->host];
     process_sleep_us(node_disk_us(n));
-    while (n->disk_hangs)
+    while (n->disk_hangs && (is_flush || !n->only_flushes_hang))
         process_wait(&n->disk_hangs, PROCESS_FOREVER);
 }
 
 /* A failed sync reports a full disk, the errno that most invites a retry. */
 static int sync_file(struct open_file *f)
 {
-    disks_await_sync();
+    disks_await_sync(f->is_new_run);
     if (f->is_new_run && f->disk == tears_run) {
         tears_run = NULL;
         fakedisk_power_off(f->disk);

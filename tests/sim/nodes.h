@@ -54,6 +54,7 @@ struct sim_node {
     bool stays_down;              /* It is not started again by itself. */
     bool killed_soon;             /* What looks like a power failure while it starts is the end of the process. */
     bool disk_hangs;              /* Background fsyncs of a whole node wait for process_wake(&disk_hangs). */
+    bool only_flushes_hang;       /* Limits that to the fsyncs of new runs. */
     bool full, failing;           /* Its disk is full; one of its next calls fails. */
     bool is_low_on_space;         /* Its disk has less free space than the reserve, but writes succeed. */
     bool may_heal;                /* Its state may have been damaged; */

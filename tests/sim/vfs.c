@@ -218,7 +218,7 @@ static int vfs_sync(sqlite3_file *base, int flags)
 {
     struct file *f = (struct file *)base;
     (void)flags;
-    disks_await_sync();
+    disks_await_sync(false);
     return f->file == NULL || ops_of(f)->sync(f->file) == 0 ? SQLITE_OK : SQLITE_FULL; /* As in disks.c. */
 }
 

@@ -211,9 +211,10 @@ static void run_heal(struct words args)
 static void run_disk(struct words args)
 {
     struct sim_node *n = node_argument(args, 0);
-    const char *how = argument(args, 1, "'hangs', 'full', 'fails' or 'works'");
-    if (strcmp(how, "hangs") == 0) {
+    const char *how = argument(args, 1, "'hangs', 'flush-hangs', 'full', 'fails' or 'works'");
+    if (strcmp(how, "hangs") == 0 || strcmp(how, "flush-hangs") == 0) {
         n->disk_hangs = true;
+        n->only_flushes_hang = strcmp(how, "hangs") != 0;
     } else if (strcmp(how, "full") == 0) {
         fakedisk_room(n->disk, fakedisk_used(n->disk));
     } else if (strcmp(how, "fails") == 0) {
@@ -224,7 +225,7 @@ static void run_disk(struct words args)
         process_wake(&n->disk_hangs);
         n->disk_hangs = false;
     } else {
-        step_fail("expected 'hangs', 'full', 'fails' or 'works', but found '%s'", how);
+        step_fail("expected 'hangs', 'flush-hangs', 'full', 'fails' or 'works', but found '%s'", how);
     }
     n->wounded = strcmp(how, "works") != 0;
 }
