@@ -41,13 +41,13 @@ def rows_with(node: Node, bytes_: bytes) -> Any:
     return n
 
 
-def damage_row(node: Node, which: int = 100) -> None:
+def damage_row(node: Node) -> None:
     """A byte of a value, in the file of a node that is down. Pages keep copies of rows that were there once: those are
     passed over."""
     with open(state_of(node), "r+b", buffering=0) as f:
         text = f.read()
         at = -1
-        for _ in range(which):
+        for _ in range(100):
             at = text.find(b"v" * 400, at + 500)
         while at > 0:
             f.seek(at + 100)

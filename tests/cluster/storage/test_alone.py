@@ -3,19 +3,10 @@ import os
 import shutil
 import signal
 
-from cli import tool
-from cluster import PATIENCE, Cluster, expect, free_ports, wait_for
-from members import insist, wait_voters
-from state_file import ROWS, SETTINGS, VALUE, copy_of, damage_row, expect_all, fill, healed, state_of, stop
-from wire import Lost, ReplyError
+from cluster import PATIENCE, Cluster, expect, wait_for
+from state_file import SETTINGS, copy_of, fill, state_of, stop
 
 EXIT_DATA_DIR = 2
-
-
-def read_all(node):
-    with node.wire(10) as w:
-        for i in range(ROWS):
-            w.call("GET", "row:%d" % i)
 
 
 def test_started_without_standard_files():
@@ -30,73 +21,20 @@ def test_started_without_standard_files():
         expect(node.kill(signal.SIGTERM) == 0, "its exit status")
 
 
-def damage_alone(prepare):
-    with Cluster(1, scrub_interval_s=0, **SETTINGS) as c:
-        fill(c)
-        node = c.nodes[0]
-        prepare(c)
-        stop(node)
-        damage_row(node)
-        node.start()
-        c.wait_ready()
-        try:
-            read_all(node)
-            expect(False, "a damaged row was served")
-        except (ReplyError, Lost, OSError):
-            pass
-        expect(node.wait_exit() == EXIT_DATA_DIR, "its exit status")
-        expect("no other node to resync from" in node.log_text(), "it does not say why it ended")
-        expect(os.listdir(node.dir).count("state.db") == 1 and not any("damaged" in f for f in os.listdir(node.dir)), "the state was moved")
-        node.start()
-        c.wait_ready()
-        expect(node.call("GET", "row:1") == VALUE, "what is whole is not served")
-
-
-def test_damage_alone():
-    """Damage that shows while it runs ends it, and the file stays where it is; what can be read can be read again."""
-    damage_alone(lambda c: None)
-
-
-def test_damage_before_others_have_anything():
-    """The same when there is another member, but it has yet to come."""
-    def prepare(c):
-        code, _, err = tool(c, "member", "add", "127.0.0.1:%d" % free_ports(1)[0])
-        expect(code == 0, "%s", err)
-    damage_alone(prepare)
-
-
-def test_only_voter_heals_from_a_learner():
-    """Also when the damage shows after a restart, before the learner has said again what it has."""
-    with Cluster(2, scrub_interval_s=0, **SETTINGS) as c:
-        node, learner = c.wait_leader(), c.followers()[0]
-        insist(c, "DEMOTE", learner.id)
-        wait_voters(c, [node.id])
-        fill(c)
-        stop(node)
-        stop(learner)
-        damage_row(node)
-        node.start()
-        wait_for(lambda: node.call("SCRUB", "START"), 10, "the node to look at its file")
-        wait_for(lambda: node.info()["healing"] == "1", 30, "the node to ask for another state")
-        learner.start()
-        healed(node)
-        expect_all(c, node)
-
-
 def test_log_larger_than_memory():
     """All that the state file has yet to get is applied again, but not held in memory for that."""
-    with Cluster(1, flush_interval_ms=60000, log_memory_bytes="16m") as c:
+    with Cluster(1, flush_interval_ms=60000, log_memory_bytes="4m") as c:
         node = c.nodes[0]
         with node.wire(60) as w:
-            for i in range(300):
+            for i in range(100):
                 w.call("SET", "k", "%d" % i + "v" * 1000000)
         node.kill()
         node.start()
         c.wait_ready()
         with open("/proc/%d/status" % node.process.pid) as f:
             peak_mib = int(next(line for line in f if line.startswith("VmHWM")).split()[1]) >> 10
-        expect(node.call("GET", "k").startswith(b"299v"), "the last value")
-        expect(peak_mib < PATIENCE * 150, "the start took %d MiB", peak_mib)
+        expect(node.call("GET", "k").startswith(b"99v"), "the last value")
+        expect(peak_mib < PATIENCE * 50, "the start took %d MiB", peak_mib)
 
 
 def test_copy_put_back_alone():

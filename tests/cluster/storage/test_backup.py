@@ -64,6 +64,7 @@ def test_not_from_a_node_that_is_cut_off():
         c.nodes[0].call("INCR", "counter")
         c.wait_same_state()
         c.kill_all_but(c.nodes[0])
+        c.nodes[0].call("CONFIG", "SET", "request_timeout_ms", 500)
         holdfast(c, "backup", "b.db", status=3, says="cannot confirm that this node has every committed write")
         expect(answer(c, "backup", "b.db", "--force")["keys"] == 1, "what it has")
         expect(c.nodes[0].info()["last_backup_time"] == "0", "that one silences no alert")
@@ -84,22 +85,21 @@ def test_only_earlier_backups_are_replaced_or_removed():
         holdfast(c, "export", path, status=7, says="--backup")
 
 
-def test_two_operators():
-    with Cluster(1) as c:
-        both = [begin(c, "backup", name) for name in ("a.db", "b.db")]
-        expect([p.wait() for p in both] == [0, 0], "each in its turn: %s", [p.stdout.read() for p in both])
-        with open(os.path.join(c.dir, "a.db.part"), "w") as held:
-            fcntl.flock(held, fcntl.LOCK_EX)
-            holdfast(c, "backup", "a.db", status=5, says="another process")
-        holdfast(c, "backup", "a.db")
+def test_two_operators(node):
+    both = [begin(node, "backup", name) for name in ("a.db", "b.db")]
+    expect([p.wait() for p in both] == [0, 0], "each in its turn: %s", [p.stdout.read() for p in both])
+    with open(os.path.join(node.dir, "a.db.part"), "w") as held:
+        fcntl.flock(held, fcntl.LOCK_EX)
+        holdfast(node, "backup", "a.db", status=5, says="another process")
+    holdfast(node, "backup", "a.db")
 
 
-def test_a_full_disk_keeps_the_backup_before():
-    with Cluster(1) as c, small_disk(os.path.join(c.dir, "small"), 400) as small:
-        holdfast(c, "backup", "small/b.db")
+def test_a_full_disk_keeps_the_backup_before(node):
+    with small_disk(os.path.join(node.dir, "small"), 400) as small:
+        holdfast(node, "backup", "small/b.db")
         before = read(small + "/b.db")
-        stocked(c)
-        holdfast(c, "backup", "small/b.db", status=7, says="No space left")
+        stocked(node)
+        holdfast(node, "backup", "small/b.db", status=7, says="No space left")
         expect(os.listdir(small) == ["b.db"] and read(small + "/b.db") == before, "it was harmed")
 
 
@@ -109,20 +109,19 @@ def changed(path, sql):
     return path
 
 
-def test_files_that_are_no_whole_backups():
-    with Cluster(1) as c:
-        path = stocked(c)
-        whole = read(path)
-        c.nodes[0].call("FLUSHALL")
-        bad = {write(path + ".cut", whole[:len(whole) // 2]): "truncated", write(path + ".byte", whole[:-1]): "corrupt",
-               write(path + ".empty", b""): "empty", write(path + ".text", b"some text\n" * 99): "not a Holdfast backup",
-               write(path + ".bit", whole.replace("caf\u00e9".encode(), "Caf\u00e9".encode())): "checksum",
-               changed(path + ".foreign", "CREATE TABLE t (a)"): "not a Holdfast state file", path + ".none": "No such file",
-               changed(write(path + ".newer", whole), "PRAGMA user_version = 99"): "format version 99"}
-        for name, says in bad.items():
-            for words in ("backup verify", "restore", "export --backup", "recover apply --into new --members 1=a:1"):
-                holdfast(c, *words.split(), name, status=8, says=says)
-        expect(holdings(c.nodes[0]) == {} and not os.path.exists(os.path.join(c.dir, "new")), "something was done")
+def test_files_that_are_no_whole_backups(node):
+    path = stocked(node)
+    whole = read(path)
+    node.call("FLUSHALL")
+    bad = {write(path + ".cut", whole[:len(whole) // 2]): "truncated", write(path + ".byte", whole[:-1]): "corrupt",
+           write(path + ".empty", b""): "empty", write(path + ".text", b"some text\n" * 99): "not a Holdfast backup",
+           write(path + ".bit", whole.replace("caf\u00e9".encode(), "Caf\u00e9".encode())): "checksum",
+           changed(path + ".foreign", "CREATE TABLE t (a)"): "not a Holdfast state file", path + ".none": "No such file",
+           changed(write(path + ".newer", whole), "PRAGMA user_version = 99"): "format version 99"}
+    for name, says in bad.items():
+        for words in ("backup verify", "restore", "export --backup", "recover apply --into new --members 1=a:1"):
+            holdfast(node, *words.split(), name, status=8, says=says)
+    expect(holdings(node) == {} and not os.path.exists(os.path.join(node.dir, "new")), "something was done")
 
 
 def token_of(node):

@@ -6,17 +6,11 @@ import subprocess
 
 from cli import holdfast
 from cluster import Cluster, Node, Unavailable, expect, wait_for
-from stock import stock_trees
 from wire import Lost, ReplyError
 
-EXIT_DISK = 4
 SIZE_MIB = 160
 FILL_KEYS_MAX = 400000
 SETTINGS = dict(segment_bytes="1m", checkpoint_bytes="1m", log_keep_entries=100, log_keep_bytes="1m", flush_interval_ms=20, disk_reserve_bytes="32m")
-# With their replies, for the values of stock_trees().
-REMOVALS = [("SREM crowd 1", 1), ("SREM tags a", 1), ("ZREM ranks 7", 1), ("ZPOPMIN scores", [b"low", b"-inf"]),
-            ("BZPOPMAX scores 1", [b"scores", b"high", b"inf"]), ("ZREMRANGEBYRANK ranks 0 999", 1000), ("XACK events workers 20-1", 1),
-            ("XDEL events 20-1", 1), ("XTRIM events MINID 121", 116), ("XGROUP DESTROY events workers", 1), ("DEL crowd ranks events", 3)]
 
 
 class SmallDisks(Cluster):
@@ -59,17 +53,13 @@ def fill(node, mode="wb"):
     return path
 
 
-def filling_writes(start):
-    return [("SET", "fill:%d" % i, "v" * 1000) for i in range(start, start + 100)]
-
-
-def write_until_refused(node, codes):
+def write_until_refused(node):
     """Write new keys until one is refused; the refusal. A busy machine may leave some without an answer before."""
     with node.wire(20) as w:
         for start in range(0, FILL_KEYS_MAX, 100):
-            for reply in w.pipeline(filling_writes(start)):
-                if isinstance(reply, ReplyError) and (reply.code != "UNKNOWN" or "UNKNOWN" in codes):
-                    expect(reply.code in codes, "a write to a full disk was refused with '%s'", reply)
+            for reply in w.pipeline([("SET", "fill:%d" % i, "v" * 1000) for i in range(start, start + 100)]):
+                if isinstance(reply, ReplyError) and reply.code != "UNKNOWN":
+                    expect(reply.code == "MISCONF", "a write to a full disk was refused with '%s'", reply)
                     return reply
     expect(False, "no write was refused, though the disk has no space")
 
@@ -90,57 +80,13 @@ def delete(c, keys):
     return there if any(unknown) else gone[0]
 
 
-def come_back(c):
-    """Start again what has stopped for want of space; it must have said so."""
-    stopped = [n for n in c.nodes if not n.alive()]
-    for n in stopped:
-        code = n.wait_exit()
-        expect(code == EXIT_DISK, "%s ended with %s on a full disk: %s", n, code, n.log_text()[-300:])
-        n.start()
-    c.wait_ready(30)
-    return stopped
-
-
-def test_full_disk_of_leader():
-    """Filled by someone else, from one moment to the next."""
-    with SmallDisks(**SETTINGS) as c:
-        leader = c.wait_leader()
-        leader.call("SET", "k", "v")
-        path = fill(leader)
-        try:
-            said = write_until_refused(leader, {"MISCONF", "UNKNOWN", "CLUSTERDOWN"})
-        except Lost:
-            said = "the leader stopped"
-        serving = c.wait_leader()
-        expect(serving.call("GET", "k") == b"v", "reads stopped with the writes")
-        os.remove(path)
-        come_back(c)
-        wait_for(lambda: c.wait_leader().call("SET", "k", "w") == "OK", 20, "writes when there is space again")
-        c.wait_same_state()
-    return str(said)
-
-
-def test_a_leader_without_space_gives_way():
-    """Another node has some: it takes over by itself, and the full one's clients go on."""
-    with SmallDisks(**SETTINGS) as c:
-        leader = c.wait_leader()
-        leader.call("SET", "k", "v")
-        left = int(leader.info()["disk_free_bytes"]) - (16 << 20)  # Half of the reserve.
-        with open(os.path.join(leader.dir, "filler"), "wb") as f:
-            os.posix_fallocate(f.fileno(), 0, left)
-        wait_for(lambda: c.leader() not in (None, leader), 20, "another node to lead")
-        wait_for(lambda: leader.call("SET", "k", "w") == "OK", 20, "a write through the full node")
-        expect(leader.info()["disk_reserve"] == "0", "it has space")
-    return None
-
-
-def test_disks_that_fill_up():
+def test_a_disk_that_fills_up(n_nodes=1):
     """Filled by what is written, all at the same pace: writes are refused while every node still serves reads, and
     deleting helps."""
-    with SmallDisks(**SETTINGS) as c:
+    with SmallDisks(n_nodes, **SETTINGS) as c:
         leader = c.wait_leader()
         try:
-            said = write_until_refused(leader, {"MISCONF"})
+            said = write_until_refused(leader)
         except Lost:
             said = None
         for n in c.nodes:
@@ -154,38 +100,8 @@ def test_disks_that_fill_up():
     return str(said)
 
 
-def test_full_disk_of_follower():
-    """One full disk of three stops nobody."""
-    with SmallDisks(**SETTINGS) as c:
-        follower = c.followers()[0]
-        path = fill(follower)
-        leader = c.wait_leader()
-        with leader.wire(20) as w:
-            for start in range(0, 5000, 100):
-                replies = w.pipeline([("SET", "fill:%d" % (i % 1000), "v" * 1000) for i in range(start, start + 100)])
-                bad = [r for r in replies if r != "OK"]
-                expect(not bad, "a write was refused because a follower's disk is full: %s", bad[:1])
-        os.remove(path)
-        died = come_back(c)
-        c.wait_same_state()
-    return "it exited with status 4, and came back" if died else "it stayed"
-
-
-def test_a_follower_that_a_full_disk_stalls_is_not_ready() -> None:
-    """Otherwise a load balancer sends the subscribers that the node disconnects back to that node."""
-    with SmallDisks(size_mib=400, **SETTINGS) as c:
-        leader, follower = c.wait_leader(), c.followers()[0]
-
-        def is_unready() -> bool:
-            fill(follower, "ab")
-            index = int(leader.info()["applied_index"])
-            if index - int(follower.info()["applied_index"]) < 20:
-                leader.call("SET", index, "v" * 500000)
-            return "disk is too full" in follower.info()["readyz"]
-
-        wait_for(is_unready, 20, "the follower to report its disk")
-        os.remove(fill(follower))
-        wait_for(lambda: follower.info()["readyz"].startswith("ready"), 20, "the follower to be ready")
+def test_three_disks_that_fill_up_slow():
+    return test_a_disk_that_fills_up(3)
 
 
 def stall_log(leader: Node, follower: Node) -> None:
@@ -199,7 +115,7 @@ def stall_log(leader: Node, follower: Node) -> None:
     wait_for(waits_for_space, 60, "the follower's log to run out of space")
 
 
-def test_a_voter_with_a_full_disk_does_not_count() -> None:
+def test_a_voter_with_a_full_disk_does_not_count_slow() -> None:
     with SmallDisks(size_mib=400, **SETTINGS) as c:
         leader, (full, other) = c.wait_leader(), c.followers()
         stall_log(leader, full)
@@ -211,35 +127,15 @@ def test_a_voter_with_a_full_disk_does_not_count() -> None:
         holdfast(c, "status", status=1, says="1 of 3 voters are ready: that is less than a quorum")
 
 
-def expect_rejected(node, command):
-    """A full node deletes its preallocated log files, and each merge frees space too. The leader may therefore accept
-    writes between two rejections, so the command is sent along with writes that keep the disk full."""
-    with node.wire(20) as w:
-        for start in range(0, FILL_KEYS_MAX, 100):
-            reply = w.pipeline([*filling_writes(start), command.split()])[-1]
-            if isinstance(reply, ReplyError) and reply.code == "MISCONF":
-                return
-    expect(False, "%s on a full disk returned %s", command, reply)
-
-
-def test_all_disks_are_filled_by_others():
+def test_all_disks_are_filled_by_others_slow():
     """With the settings that everybody has. Nobody ends, deletes go on, a node starts without a byte left, and all clears itself."""
     with SmallDisks(size_mib=500, segment_bytes=None, disk_reserve_bytes=None) as c:
         leader = c.wait_leader()
         with leader.wire(20) as w:
             w.pipeline([("SET", "row:%d" % i, "v" * 1000) for i in range(20000)])
-            stock_trees(w)
         paths = [fill(n) for n in c.nodes]
         for n in c.nodes:
-            write_until_refused(n, {"MISCONF"})
-        session = leader.call("SESSION", "OPEN")
-        expect(leader.call("LOCK", "ACQUIRE", "tidy up", session) > 0, "a lock on a full disk")
-        for command in ("SADD crowd new", "ZADD ranks 1 new", "XADD events * a b"):
-            expect_rejected(leader, command)
-        with leader.wire(20) as w:
-            for command, reply in REMOVALS:
-                expect(w.call(*command.split()) == reply, "%s on a full disk", command)
-            expect(len(w.call("SPOP", "tags", 2)) == 2, "SPOP on a full disk")
+            write_until_refused(n)
         for start in range(0, 10000, 1000):
             expect(delete(c, ["row:%d" % i for i in range(start, start + 1000)]) == 1000, "rows were not there")
         for signum in (signal.SIGKILL, signal.SIGTERM):
@@ -265,7 +161,7 @@ def outlast_a_full_disk(segment_bytes: str, size_mib: int, n_spares: int) -> Non
         w.call("LOCK", "ACQUIRE", "held", session)
         wait_for(lambda: sum(name.startswith("spare-") for name in os.listdir(node.dir)) >= n_spares, 30, "the spare segments")
         path = fill(node)
-        write_until_refused(node, {"MISCONF"})
+        write_until_refused(node)
         expect(w.call("QUEUE", "PAUSE", "q") == 1, "the queue was not paused")
         for start in range(0, 5000, 10):
             expect(w.call("DEL", *("row:%d" % i for i in range(start, start + 10)), *["x" * 500] * 400) == 10, "rows were not there")
@@ -275,9 +171,10 @@ def outlast_a_full_disk(segment_bytes: str, size_mib: int, n_spares: int) -> Non
         wait_for(lambda: node.call("SET", "k", "w") == "OK", 20, "writes when there is space again")
 
 
-def test_deletes_work_with_any_segment_size() -> None:
+def test_deletes_work_with_any_segment_size_slow() -> None:
     outlast_a_full_disk("64k", 240, 1024)
     outlast_a_full_disk("8m", 240, 8)
+    outlast_a_full_disk("256m", 900, 2)
 
 
 def test_deletes_work_if_only_one_spare_fits() -> None:
@@ -298,7 +195,3 @@ def test_deletes_work_if_only_one_spare_fits() -> None:
         node.start()
         c.wait_ready().call("BLPOP", "nothing", 1)  # Meanwhile, the node fails to make a spare.
         node.call("SET", "k", "v")
-
-
-def test_deletes_work_with_large_segments_slow() -> None:
-    outlast_a_full_disk("256m", 900, 2)

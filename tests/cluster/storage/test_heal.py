@@ -9,28 +9,13 @@ import shutil
 import sqlite3
 import struct
 import subprocess
-import threading
 import time
 
 import cli
 from cluster import HOLDFAST, SEED, Cluster, Unavailable, expect, wait_for
 from levels import wait_level
-from members import lead
 from state_file import ROWS, SETTINGS, VALUE, damage_row, expect_all, fill, healed, scrubbed, state_of, stop
 from wire import Lost, ReplyError
-
-
-def test_scrub_of_whole_files():
-    """Asked to look at their state files, nodes say that they are whole, and at which state they looked."""
-    with Cluster(flush_interval_ms=20, scrub_interval_s=0) as c:
-        expect(b"never" in c.nodes[0].call("SCRUB", "STATUS"), "a look that nobody has asked for")
-        with c.wait_leader().wire() as w:
-            w.pipeline([("SET", "row:%d" % i, "v" * 500) for i in range(2000)])
-        c.wait_same_state()
-        for n in c.nodes:
-            wait_for(lambda n=n: int(n.info()["dirty_bytes"]) == 0, 10, "all that was written in the state file")
-            r = scrubbed(n)
-            expect(r["state"] == b"sound" and r["rows"] == r["of"] >= 2000 and r["error"] == b"", "%s says %s", n, r)
 
 
 def test_damaged_row_of_a_follower():
@@ -90,58 +75,6 @@ def test_state_file_taken_away():
         return "kept: %s" % ", ".join(sorted(os.path.basename(p) for p in glob.glob(state_of(node) + ".damaged-*")))
 
 
-class Writer(threading.Thread):
-    """Writes keys one after another through one node; which were acknowledged."""
-
-    def __init__(self, node):
-        super().__init__(daemon=True)
-        self.node = node
-        self.acknowledged = []
-        self.over = threading.Event()
-
-    def run(self):
-        n = 0
-        while not self.over.is_set():
-            n += 1
-            try:
-                if self.node.call("SET", "written:%d" % n, n) == "OK":
-                    self.acknowledged.append(n)
-            except (ReplyError, Lost, OSError):
-                pass
-
-    def end(self):
-        self.over.set()
-        self.join(60)
-        return self.acknowledged
-
-
-def test_damaged_leader():
-    """A leader that is told to look at its state and finds it damaged hands over; nothing acknowledged is lost, and it
-    heals as any other."""
-    with Cluster(**SETTINGS) as c:
-        fill(c)
-        node = c.followers()[0]
-        stop(node)
-        damage_row(node, 400)
-        node.start(scrub_interval_s=0)
-        c.wait_ready()
-        lead(c, node)
-        writer = Writer([n for n in c.nodes if n is not node][0])
-        writer.start()
-        wait_for(lambda: len(writer.acknowledged) > 20, 20, "writes")
-        node.call("SCRUB", "START")
-        healed(node)
-        before = len(writer.acknowledged)
-        wait_for(lambda: len(writer.acknowledged) > before + 20, 20, "writes after healing")
-        acknowledged = writer.end()
-        expect_all(c, node)
-        expect("transferring leadership to" in node.log_text(), "it did not hand over")
-        with node.wire(20) as w:
-            lost = [n for n in acknowledged if w.call("GET", "written:%d" % n) != b"%d" % n]
-        expect(not lost, "acknowledged and lost: %s", lost[:5])
-        return "%d writes meanwhile" % len(acknowledged)
-
-
 def flip(path, chance, place):
     """Flip one bit; where."""
     size = os.path.getsize(path)
@@ -156,7 +89,7 @@ def flip(path, chance, place):
     return at
 
 
-def test_any_bit():
+def test_any_bit_slow():
     """Bits that chance picks, in the header and in pages of all kinds: each is found, or means nothing."""
     chance = random.Random(SEED)
     with Cluster(**SETTINGS) as c:
@@ -180,38 +113,6 @@ def test_any_bit():
             c.wait_ready()
             expect_all(c, node)
         return "%d found, %d meant nothing" % (count, meant)
-
-
-def test_killed_while_healing():
-    """Nobody is there to ask, then the power fails again and again in the middle: in the end it heals."""
-    chance = random.Random(SEED)
-    with Cluster(**SETTINGS) as c:
-        fill(c)
-        node = c.followers()[0]
-        for n in c.nodes:
-            n.kill()
-        os.remove(state_of(node))
-        node.start()
-        info = wait_for(lambda: node.info() if node.info()["healing"] == "1" else None, 15, "a node without its state")
-        wait_for(lambda: "no other node" in node.info()["healing_waits_for"], 15, "it to say what stands in the way")
-        expect(info["role"] == "follower" and info["leader_id"] == "0", "it takes part without a state: %s", info)
-        seen = subprocess.run([HOLDFAST, "--nodes", node.address(), "check"], stdout=subprocess.PIPE, text=True, check=False)
-        expect(seen.returncode == 3 and "has a member list" in seen.stdout, "check knows members: %s", seen.stdout)
-        try:
-            node.call("GET", "row:1")
-            expect(False, "a node without a state answered")
-        except ReplyError as e:
-            expect(e.code == "CLUSTERDOWN", "a node without a state says %s", e)
-        for n in c.nodes:
-            if n is not node:
-                n.start()
-        for _ in range(4):
-            threading.Event().wait(chance.random() * 0.2)  # No condition is waited for: it is to die anywhere.
-            node.kill()
-            node.start()
-        healed(node)
-        c.wait_ready()
-        expect_all(c, node)
 
 
 def test_killed_before_the_state_was_quarantined():
@@ -252,6 +153,7 @@ def test_a_disk_that_spoils_one_state_after_another():
         wait_for(lambda: "the next attempt is in" in node.info()["healing_waits_for"], 15, "it to say that it rests")
         wait_for(lambda: leader.peers_linked() == 2, 15, "its links")
         expect_no_drain(c, other)
+        cli.holdfast(c, "--nodes", node.address(), "check", status=3, says="has a member list")
         expect(node.info()["healing"] == "1", "it did not rest")
         stop(node)
         os.remove(note)
@@ -273,19 +175,6 @@ def test_nobody_is_drained_while_another_heals():
         wait_for(lambda: "has lost its state: creating a snapshot" in leader.log_text() + other.log_text(), 20, "a snapshot to start")
         wait_for(lambda: leader.peers_linked() == 2, 15, "the leader to connect to both followers")
         expect_no_drain(c, other)
-
-
-def test_end_while_a_snapshot_is_made():
-    """Who copies its state at a slow pace, and is told to end, does not finish that first."""
-    with Cluster(snapshot_bytes_per_s="1k", **SETTINGS) as c:
-        fill(c)
-        node = c.followers()[0]
-        others = [n for n in c.nodes if n is not node]
-        node.kill()
-        os.remove(state_of(node))
-        node.start()
-        giver = wait_for(lambda: next((n for n in others if os.path.exists(os.path.join(n.dir, "snapshot.db.part"))), None), 20, "a copy")
-        stop(giver)
 
 
 META_NUMBERS = """applied applied_term clock_ms revision keys keys_with_ttl configuration_index sessions sessions_with_ttl

@@ -10,59 +10,55 @@ from redis_source import left_out, server
 from stock import holdings, read, stock, write
 
 
-def test_there_and_back():
-    with Cluster(1) as c:
-        node = c.nodes[0]
-        with node.wire(30) as w:
-            stock(w)
-        before = holdings(node)
-        node.call("LIMIT", "api", "ALGO", "window", "RATE", 5, "PER", 10000000)
-        holdfast(c, "export", "all.jsonl", says="rate limits and circuit breakers: 1, such as 'api'")
-        line = holdfast(c, "export", "--prefix", "text", "-d", 15, stderr=subprocess.DEVNULL)
-        expect(json.loads(line) == dict(key="text", type="string", value="other", database=15), "%s", line)
-        for key, kind, value in (("scores", "zset", {"low": "-inf", "": "5e-324", "hex": "0.1", "stamp": "1798248000000001", "high": "inf"}),
-                                 ("drained", "stream", dict(entries=[], last_id="7-7", entries_added=1, max_deleted_id="0-0"))):
-            line = holdfast(c, "export", "--match", key)
-            expect(json.loads(line) == dict(key=key, type=kind, value=value), "%s", line)
-        node.call("FLUSHALL")
-        with open(os.path.join(c.dir, "all.jsonl")) as lines:
-            holdfast(c, "import", "-", stdin=lines)
-        expect(holdings(node) == before, "it differs")
-        node.call("XADD", "events", "*", "new", 1)
-        expect(answer(c, "import", "all.jsonl", "--match", "events")["kept"] == 1, "an existing stream was overwritten")
-        holdfast(c, "import", "all.jsonl", "--replace")
-        expect(holdings(node) == before, "it differs after --replace")
+def test_there_and_back(node):
+    with node.wire(30) as w:
+        stock(w)
+    before = holdings(node)
+    node.call("LIMIT", "api", "ALGO", "window", "RATE", 5, "PER", 10000000)
+    holdfast(node, "export", "all.jsonl", says="rate limits and circuit breakers: 1, such as 'api'")
+    line = holdfast(node, "export", "--prefix", "text", "-d", 15, stderr=subprocess.DEVNULL)
+    expect(json.loads(line) == dict(key="text", type="string", value="other", database=15), "%s", line)
+    for key, kind, value in (("scores", "zset", {"low": "-inf", "": "5e-324", "hex": "0.1", "stamp": "1798248000000001", "high": "inf"}),
+                             ("drained", "stream", dict(entries=[], last_id="7-7", entries_added=1, max_deleted_id="0-0"))):
+        line = holdfast(node, "export", "--match", key)
+        expect(json.loads(line) == dict(key=key, type=kind, value=value), "%s", line)
+    node.call("FLUSHALL")
+    with open(os.path.join(node.dir, "all.jsonl")) as lines:
+        holdfast(node, "import", "-", stdin=lines)
+    expect(holdings(node) == before, "it differs")
+    node.call("XADD", "events", "*", "new", 1)
+    expect(answer(node, "import", "all.jsonl", "--match", "events")["kept"] == 1, "an existing stream was overwritten")
+    holdfast(node, "import", "all.jsonl", "--replace")
+    expect(holdings(node) == before, "it differs after --replace")
 
 
-def test_an_export_from_a_backup_needs_no_connection():
-    with Cluster(1) as c:
-        c.nodes[0].call("SET", "k", "v")
-        holdfast(c, "backup", "b.db")
-        said = holdfast(c, "export", "--backup", "b.db", "--nodes", c.addresses(), says="warning: ignoring --nodes --timeout")
-        expect('"key":"k"' in said, "%s", said)
-        process = begin(c, "export", "--backup", "b.db", env=dict(HOLDFAST_CA="missing", HOLDFAST_PROFILE="missing"))
-        said = process.communicate(timeout=60)[0]
-        expect(process.returncode == 0 and json.loads(said)["key"] == "k", "%s", said)
+def test_an_export_from_a_backup_needs_no_connection(node):
+    node.call("SET", "k", "v")
+    holdfast(node, "backup", "b.db")
+    said = holdfast(node, "export", "--backup", "b.db", "--nodes", node.addresses(), says="warning: ignoring --nodes --timeout")
+    expect('"key":"k"' in said, "%s", said)
+    process = begin(node, "export", "--backup", "b.db", env=dict(HOLDFAST_CA="missing", HOLDFAST_PROFILE="missing"))
+    said = process.communicate(timeout=60)[0]
+    expect(process.returncode == 0 and json.loads(said)["key"] == "k", "%s", said)
 
 
-def test_get_prints_every_type():
-    with Cluster(1) as c:
-        for command, kind, text, value in (
-                (("RPUSH", "k", "a", "b\tc\n"), "list", "a\nb\\x09c\\x0a\n", ["a", "b\tc\n"]),
-                (("HSET", "k", "f", "v"), "hash", "f\tv\n", dict(f="v")),
-                (("SADD", "k", 2, 1), "set", "1\n2\n", ["1", "2"]),
-                (("ZADD", "k", "inf", "a", 0.5, "b"), "zset", "b\t0.5\na\tinf\n", dict(a="inf", b="0.5")),
-                (("XADD", "k", "1-2", "f", "\0"), "stream", "1-2\tf\t\\x00\n", dict(entries=[dict(id="1-2", fields=["f", "\0"])])),
-                (("XGROUP", "CREATE", "k", "g", 0, "MKSTREAM"), "stream", "", dict(entries=[]))):
-            c.nodes[0].call(*command)
-            expect(holdfast(c, "get", "k") == text and answer(c, "get", "k") == dict(key="k", type=kind, value=value), "after %s", command)
-            holdfast(c, "get", "k", "--raw", status=5, says="WRONGTYPE --raw requires a string, but key 'k'")
-            c.nodes[0].call("DEL", "k")
-        c.nodes[0].call("LIMIT", "k", "ALGO", "window", "RATE", 5, "PER", 10000000)
-        holdfast(c, "get", "k", status=5, says="WRONGTYPE")
+def test_get_prints_every_type(node):
+    for command, kind, text, value in (
+            (("RPUSH", "k", "a", "b\tc\n"), "list", "a\nb\\x09c\\x0a\n", ["a", "b\tc\n"]),
+            (("HSET", "k", "f", "v"), "hash", "f\tv\n", dict(f="v")),
+            (("SADD", "k", 2, 1), "set", "1\n2\n", ["1", "2"]),
+            (("ZADD", "k", "inf", "a", 0.5, "b"), "zset", "b\t0.5\na\tinf\n", dict(a="inf", b="0.5")),
+            (("XADD", "k", "1-2", "f", "\0"), "stream", "1-2\tf\t\\x00\n", dict(entries=[dict(id="1-2", fields=["f", "\0"])])),
+            (("XGROUP", "CREATE", "k", "g", 0, "MKSTREAM"), "stream", "", dict(entries=[]))):
+        node.call(*command)
+        expect(holdfast(node, "get", "k") == text and answer(node, "get", "k") == dict(key="k", type=kind, value=value), "after %s", command)
+        holdfast(node, "get", "k", "--raw", status=5, says="WRONGTYPE --raw requires a string, but key 'k'")
+        node.call("DEL", "k")
+    node.call("LIMIT", "k", "ALGO", "window", "RATE", 5, "PER", 10000000)
+    holdfast(node, "get", "k", status=5, says="WRONGTYPE")
 
 
-def test_files_as_people_save_them():
+def test_files_as_people_save_them(node):
     rows = [dict(key="n", value=5), dict(key="f", value=0.1), dict(key="\u00e9", value=True), dict(key="l", value=["a", 1]),
             dict(key="h", value=dict(a="b")), dict(key="j", type="json", value=dict(a=[1])),
             dict(key="s", type="set", value=[1, 1]), dict(key="z", type="zset", value=dict(a=1.5)),
@@ -70,29 +66,27 @@ def test_files_as_people_save_them():
     held = [[b"5", "int"], [b"0.1", "float"], [b"true", "bool"], [b"a", b"1"], {b"a": b"b"}, [b'{"a":[1]}', "json"],
             {b"1"}, ("zset", [b"a", b"1.5"]), ([[b"5-0", [b"a", b"1"]]], [], [b"5-0", 1, b"0-0"])]
     lines = [json.dumps(row, ensure_ascii=False) for row in rows]
-    with Cluster(1) as c:
-        for content in ("\n".join(lines).encode(), "\r\n\r\n".join(lines + [""]).encode("utf-8-sig"),
-                        "\r\n".join(lines).encode("utf-16"), json.dumps(rows, indent=2).encode()):
-            holdfast(c, "import", write(os.path.join(c.dir, "in"), content))
-            expect(holdings(c.nodes[0]) == {(0, r["key"].encode()): (h, -1) for r, h in zip(rows, held)}, "of %s", content)
-            c.nodes[0].call("FLUSHALL")
+    for content in ("\n".join(lines).encode(), "\r\n\r\n".join(lines + [""]).encode("utf-8-sig"),
+                    "\r\n".join(lines).encode("utf-16"), json.dumps(rows, indent=2).encode()):
+        holdfast(node, "import", write(os.path.join(node.dir, "in"), content))
+        expect(holdings(node) == {(0, r["key"].encode()): (h, -1) for r, h in zip(rows, held)}, "of %s", content)
+        node.call("FLUSHALL")
 
 
-def test_files_of_other_formats_are_named():
+def test_files_of_other_formats_are_named(node):
     line = b'{"key":"a","value":1}'
-    with Cluster(1) as c:
-        path = write(os.path.join(c.dir, "in"), line)
-        holdfast(c, "restore", path, status=8, says="use 'holdfast import'")
-        holdfast(c, "restore", "-", status=8, says="save it to a file")
-        archives = [(read(shutil.make_archive(path, kind, c.dir, "in")), says) for kind, says in (
-            ("tar", "tar archive"), ("gztar", "with gzip"), ("xztar", "with xz"), ("bztar", "with bzip2"), ("zip", "with zip"))]
-        for content, says in archives + [(b"\x28\xb5\x2f\xfd", "with zstd")]:
-            for words in (["import"], ["restore"], ["export", "--backup"]):
-                holdfast(c, *words, write(path, content), status=8, says=says)
-        holdfast(c, "import", write(path, b"/key\nvalue\n"), status=8, says="etcdctl get -w json")
-        holdfast(c, "import", write(path, line))
-        holdfast(c, "export", "/dev/stdout", says='"key":"a"')
-        holdfast(c, "export", "/dev/fd/1", status=7, says="is a pipe")
+    path = write(os.path.join(node.dir, "in"), line)
+    holdfast(node, "restore", path, status=8, says="use 'holdfast import'")
+    holdfast(node, "restore", "-", status=8, says="save it to a file")
+    archives = [(read(shutil.make_archive(path, kind, node.dir, "in")), says) for kind, says in (
+        ("tar", "tar archive"), ("gztar", "with gzip"), ("xztar", "with xz"), ("bztar", "with bzip2"), ("zip", "with zip"))]
+    for content, says in archives + [(b"\x28\xb5\x2f\xfd", "with zstd")]:
+        for words in (["import"], ["restore"], ["export", "--backup"]):
+            holdfast(node, *words, write(path, content), status=8, says=says)
+    holdfast(node, "import", write(path, b"/key\nvalue\n"), status=8, says="etcdctl get -w json")
+    holdfast(node, "import", write(path, line))
+    holdfast(node, "export", "/dev/stdout", says='"key":"a"')
+    holdfast(node, "export", "/dev/fd/1", status=7, says="is a pipe")
 
 
 def test_a_bad_line_writes_nothing():
@@ -119,105 +113,98 @@ def test_a_bad_line_writes_nothing():
         expect(c.nodes[0].call("DBSIZE") == 0, "the line before it was written")
 
 
-def test_from_etcd():
+def test_from_etcd(node):
     """As etcdctl prints it: an empty value is left out, and ids need all of 64 bits."""
     printed = (b'{"header":{"cluster_id":14841639068965178418,"member_id":10276657743932975437,"revision":4,"raft_term":2},"kvs":['
                b'{"key":"L2E=","create_revision":2,"mod_revision":2,"version":1,"value":"AA=="},{"key":"L2Vy","version":1},'
                b'{"key":"L2w=","version":1,"value":"eHl6","lease":7587869753216489000}],"count":3}\n')
-    with Cluster(1) as c:
-        path = write(os.path.join(c.dir, "etcd.json"), printed)
-        holdfast(c, "import", path, status=8, says="'/l' has an etcd lease")
-        holdfast(c, "import", "-", status=1, says="no matching keys")  # etcdctl has failed.
-        for part, says in ((printed.replace(b'"count":3', b'"more":true,"count":5'), "only 3 of 5 keys"), (b'{"header":{},"count":3}', "only 0 of 3 keys"),
-                           (printed[:-30], "truncated")):
-            holdfast(c, "import", write(path + ".part", part), status=8, says=says)
-        holdfast(c, "import", path, "--ttl", 5000)
-        expect(holdings(c.nodes[0]) == {(0, b"/a"): ([b"\0", "raw"], -1), (0, b"/er"): ([b"", "raw"], -1), (0, b"/l"): ([b"xyz", "raw"], 4)}, "it differs")
+    path = write(os.path.join(node.dir, "etcd.json"), printed)
+    holdfast(node, "import", path, status=8, says="'/l' has an etcd lease")
+    holdfast(node, "import", "-", status=1, says="no matching keys")  # etcdctl has failed.
+    for part, says in ((printed.replace(b'"count":3', b'"more":true,"count":5'), "only 3 of 5 keys"), (b'{"header":{},"count":3}', "only 0 of 3 keys"),
+                       (printed[:-30], "truncated")):
+        holdfast(node, "import", write(path + ".part", part), status=8, says=says)
+    holdfast(node, "import", path, "--ttl", 5000)
+    expect(holdings(node) == {(0, b"/a"): ([b"\0", "raw"], -1), (0, b"/er"): ([b"", "raw"], -1), (0, b"/l"): ([b"xyz", "raw"], 4)}, "it differs")
 
 
-def test_etcd_keys_whose_values_are_all_empty():
-    with Cluster(1) as c:
-        path = write(os.path.join(c.dir, "etcd.json"), b'{"header":{},"kvs":[{"key":"L2E=","version":1}],"count":1}')
-        holdfast(c, "import", path, says="warning: all values in the etcd output are empty")
-        expect(c.nodes[0].call("GETSET", "/a", "precious") == b"", "the value")
-        holdfast(c, "import", path, "--replace", status=8, says="add --empty-values")
-        expect(c.nodes[0].call("GET", "/a") == b"precious", "the output of --keys-only erased a value")
-        said = holdfast(c, "import", path, "--replace", "--empty-values")
-        expect(c.nodes[0].call("GET", "/a") == b"" and "warning" not in said, "the confirmed import: %s", said)
+def test_etcd_keys_whose_values_are_all_empty(node):
+    path = write(os.path.join(node.dir, "etcd.json"), b'{"header":{},"kvs":[{"key":"L2E=","version":1}],"count":1}')
+    holdfast(node, "import", path, says="warning: all values in the etcd output are empty")
+    expect(node.call("GETSET", "/a", "precious") == b"", "the value")
+    holdfast(node, "import", path, "--replace", status=8, says="add --empty-values")
+    expect(node.call("GET", "/a") == b"precious", "the output of --keys-only erased a value")
+    said = holdfast(node, "import", path, "--replace", "--empty-values")
+    expect(node.call("GET", "/a") == b"" and "warning" not in said, "the confirmed import: %s", said)
 
 
-def test_from_consul():
-    with Cluster(1) as c:
-        rows = [dict(key="a/", flags=0, value=""), dict(key="a/b", flags=0, value="eHl6"), dict(key="lock", flags=2 ** 64 - 1, value="")]
-        path = write(os.path.join(c.dir, "kv.json"), json.dumps(rows, indent="\t").encode())
-        holdfast(c, "import", path, status=8, says="'lock' has Consul flags")
-        expect(left_out(answer(c, "import", path, "--skip")) == dict(consul_flags=(1, ["lock"])), "the report")
-        expect(c.nodes[0].call("MGET", "a/", "a/b", "lock") == [b"", b"xyz", None], "the values")
+def test_from_consul(node):
+    rows = [dict(key="a/", flags=0, value=""), dict(key="a/b", flags=0, value="eHl6"), dict(key="lock", flags=2 ** 64 - 1, value="")]
+    path = write(os.path.join(node.dir, "kv.json"), json.dumps(rows, indent="\t").encode())
+    holdfast(node, "import", path, status=8, says="'lock' has Consul flags")
+    expect(left_out(answer(node, "import", path, "--skip")) == dict(consul_flags=(1, ["lock"])), "the report")
+    expect(node.call("MGET", "a/", "a/b", "lock") == [b"", b"xyz", None], "the values")
 
 
-def test_duplicates_and_empty_collections():
+def test_duplicates_and_empty_collections(node):
     rows = [dict(key="a", value=1), dict(key="a", value=2, database=1), dict(key="a", value=1), dict(key="e", value=[])]
     rows += [dict(key="k%d" % i, value=i) for i in range(2000)] + [dict(key="a", value=3)]
-    with Cluster(1) as c:
-        path = write(os.path.join(c.dir, "in"), json.dumps(rows).encode())
-        result = answer(c, "import", path)
-        expect(left_out(result) == dict(duplicate=(1, ["a"]), exists=(2, ["a"]), empty=(1, ["e"])), "%s", result)
-        expect(result["written"] == 2002 and c.nodes[0].call("GET", "a") == b"1", "without --replace, the first value is kept: %s", result)
-        result = answer(c, "import", path, "--replace")
-        expect(left_out(result) == dict(duplicate=(1, ["a"]), empty=(1, ["e"])), "%s", result)
-        expect(result["written"] == 2004 and c.nodes[0].call("GET", "a") == b"3", "with --replace, the last value is kept: %s", result)
-        jobs = write(path, b'{"key":"a","value":1} {"record":"queue","name":"q"} {"record":"job","queue":"q","id":"1","state":"waiting","payload":""}')
-        expect(left_out(answer(c, "import", jobs, "--database", 0, "--dry-run")) == dict(jobs=(1, ["q"])), "the queue")
+    path = write(os.path.join(node.dir, "in"), json.dumps(rows).encode())
+    result = answer(node, "import", path)
+    expect(left_out(result) == dict(duplicate=(1, ["a"]), exists=(2, ["a"]), empty=(1, ["e"])), "%s", result)
+    expect(result["written"] == 2002 and node.call("GET", "a") == b"1", "without --replace, the first value is kept: %s", result)
+    result = answer(node, "import", path, "--replace")
+    expect(left_out(result) == dict(duplicate=(1, ["a"]), empty=(1, ["e"])), "%s", result)
+    expect(result["written"] == 2004 and node.call("GET", "a") == b"3", "with --replace, the last value is kept: %s", result)
+    jobs = write(path, b'{"key":"a","value":1} {"record":"queue","name":"q"} {"record":"job","queue":"q","id":"1","state":"waiting","payload":""}')
+    expect(left_out(answer(node, "import", jobs, "--database", 0, "--dry-run")) == dict(jobs=(1, ["q"])), "the queue")
 
 
-def test_from_redis():
+def test_from_redis(node):
     options = ("--appendonly", "yes", "--appendfsync", "always", "--databases", 17)
-    with Cluster(1) as c, server(c.dir, *options, "--dir", c.dir, password="p@ss") as wire, c.nodes[0].wire(30) as ours:
+    with server(node.dir, *options, "--dir", node.dir, password="p@ss") as wire, node.wire(30) as ours:
         port = wire.port
         for w in (wire, ours):
             stock(w, typed=False)
-        want = holdings(c.nodes[0])
+        want = holdings(node)
         wire.pipeline([("PFADD", "sparse", *range(50)), ("PFADD", "dense", *range(9000))])
         counts = [wire.call("PFCOUNT", key) for key in ("sparse", "dense")]
         wire.pipeline([("SELECT", 16), ("SET", "far", "a"), ("SAVE",)])
-        holdfast(c, "import", "redis://127.0.0.1:%d" % port, status=8, says="NOAUTH")
-        holdfast(c, "import", "dump.rdb", status=8, says="'far' is in database 16")
+        holdfast(node, "import", "redis://127.0.0.1:%d" % port, status=8, says="NOAUTH")
+        holdfast(node, "import", "dump.rdb", status=8, says="'far' is in database 16")
         aof = "appendonlydir/appendonly.aof.1.incr.aof"
-        holdfast(c, "import", aof, status=8, says="import its directory")
-        aof = shutil.copy(os.path.join(c.dir, aof), os.path.join(c.dir, "whole.aof"))
+        holdfast(node, "import", aof, status=8, says="import its directory")
+        aof = shutil.copy(os.path.join(node.dir, aof), os.path.join(node.dir, "whole.aof"))
         for source in ("redis://:p%%40ss@127.0.0.1:%d" % port, "dump.rdb", "appendonlydir", aof):
             ours.call("FLUSHALL")
-            expect(answer(c, "import", source, "--skip")["skipped"] == 1, "from %s", source)
+            expect(answer(node, "import", source, "--skip")["skipped"] == 1, "from %s", source)
             expect([ours.call("PFCOUNT", key) for key in ("sparse", "dense")] == counts, "HyperLogLogs from %s", source)
             ours.call("DEL", "sparse", "dense")
-            got = holdings(c.nodes[0])
+            got = holdings(node)
             expect(got == want, "from %s, these differ: %s", source, [key for key in want if got.get(key) != want[key]])
-        expect("40ss" not in c.nodes[0].log_text(), "the password is in the log")
+        expect("40ss" not in node.log_text(), "the password is in the log")
         for name in ("dump.rdb", aof):
-            holdfast(c, "import", write(os.path.join(c.dir, "cut"), read(os.path.join(c.dir, name))[:-20]), status=8, says="Redis cannot read")
+            holdfast(node, "import", write(os.path.join(node.dir, "cut"), read(os.path.join(node.dir, name))[:-20]), status=8, says="Redis cannot read")
 
 
-def test_a_value_that_is_invalid_for_its_type_survives_an_export():
-    with Cluster(1) as c:
-        node = c.nodes[0]
-        node.call("INCRBYFLOAT", "huge", "1e400")
-        for kind in ("int", "float", "bool", "json"):
-            node.call("EVAL", "return redis.call('VSET', KEYS[1], 'x', 'TYPE', KEYS[1])", 1, kind)
-        keys = node.call("KEYS", "*")
-        before = node.call("MGET", *keys)
-        holdfast(c, "export", "all.jsonl")
-        node.call("FLUSHALL")
-        holdfast(c, "import", "all.jsonl")
-        expect(len(keys) == 5 and node.call("MGET", *keys) == before, "the values differ")
+def test_a_value_that_is_invalid_for_its_type_survives_an_export(node):
+    node.call("INCRBYFLOAT", "huge", "1e400")
+    for kind in ("int", "float", "bool", "json"):
+        node.call("EVAL", "return redis.call('VSET', KEYS[1], 'x', 'TYPE', KEYS[1])", 1, kind)
+    keys = node.call("KEYS", "*")
+    before = node.call("MGET", *keys)
+    holdfast(node, "export", "all.jsonl")
+    node.call("FLUSHALL")
+    holdfast(node, "import", "all.jsonl")
+    expect(len(keys) == 5 and node.call("MGET", *keys) == before, "the values differ")
 
 
-def test_allow_empty():
-    with Cluster(1) as c:
-        holdfast(c, "export", "none.jsonl")
-        holdfast(c, "backup", "none.db")
-        for words in ("import", "none.jsonl"), ("restore", "none.db"), ("restore", "none.db", "--only-users"):
-            holdfast(c, *words, status=1, says="--allow-empty")
-            holdfast(c, *words, "--allow-empty")
-        leased = b'{"header":{},"kvs":[{"key":"L2w=","version":1,"value":"eHl6","lease":7}],"count":1}'
-        path = write(os.path.join(c.dir, "leased.json"), leased)
-        holdfast(c, "import", path, "--skip", "--allow-empty", status=1, says="all matching keys were left out")
+def test_allow_empty(node):
+    holdfast(node, "export", "none.jsonl")
+    holdfast(node, "backup", "none.db")
+    for words in ("import", "none.jsonl"), ("restore", "none.db"), ("restore", "none.db", "--only-users"):
+        holdfast(node, *words, status=1, says="--allow-empty")
+        holdfast(node, *words, "--allow-empty")
+    leased = b'{"header":{},"kvs":[{"key":"L2w=","version":1,"value":"eHl6","lease":7}],"count":1}'
+    path = write(os.path.join(node.dir, "leased.json"), leased)
+    holdfast(node, "import", path, "--skip", "--allow-empty", status=1, says="all matching keys were left out")

@@ -102,36 +102,36 @@ def test_a_cluster_whose_certificate_has_only_a_host_name():
             holdfast(c, "import", "rediss://localhost:%d" % port, env=files, says="written: 1")
 
 
-def test_servers_without_all_the_data():
-    with Cluster(1) as c, server(c.dir) as r:
+def test_servers_without_all_the_data(node):
+    with server(node.dir) as r:
         r.call("SET", "k", "v")
         with proxy(r.port, lambda words: r.call("INFO").replace(b"\nloading:0", b"\nloading:1") if words[0] == b"INFO" else None) as port:
-            holdfast(c, "import", "redis://127.0.0.1:%d" % port, status=8, says="still loading")
+            holdfast(node, "import", "redis://127.0.0.1:%d" % port, status=8, says="still loading")
         with proxy(r.port, lambda words: [b"0", []] if words[0] == b"SCAN" else None) as port:
-            holdfast(c, "import", "redis://127.0.0.1:%d" % port, status=8, says="has at least 1 key, but lists only 0")
-        config = write(os.path.join(c.dir, "sentinel.conf"), b"sentinel monitor m 127.0.0.1 %d 1\n" % r.port)
-        with server(c.dir, config, "--sentinel") as sentinel:
-            holdfast(c, "import", sentinel.url, status=8, says="is a Sentinel, which has no keys: import from the master instead, such as 127.0.0.1:%d" % r.port)
+            holdfast(node, "import", "redis://127.0.0.1:%d" % port, status=8, says="has at least 1 key, but lists only 0")
+        config = write(os.path.join(node.dir, "sentinel.conf"), b"sentinel monitor m 127.0.0.1 %d 1\n" % r.port)
+        with server(node.dir, config, "--sentinel") as sentinel:
+            holdfast(node, "import", sentinel.url, status=8, says="is a Sentinel, which has no keys: import from the master instead, such as 127.0.0.1:%d" % r.port)
         with socket.create_server(("127.0.0.1", 0)) as silent:
             r.call("REPLICAOF", *silent.getsockname())
-            holdfast(c, "import", r.url, status=8, says="not in sync with its master")
-            holdfast(c, "import", "rediss://%s:%d" % silent.getsockname(), "--timeout", "1s", status=8, says="use redis://")
-        expect(keys_of(c) == [], "a failed import wrote keys")
+            holdfast(node, "import", r.url, status=8, says="not in sync with its master")
+            holdfast(node, "import", "rediss://%s:%d" % silent.getsockname(), "--timeout", "1s", status=8, says="use redis://")
+        expect(keys_of(node) == [], "a failed import wrote keys")
 
 
-def test_a_replica_that_lags():
-    with Cluster(1) as c, server(c.dir, "--repl-diskless-sync-delay", 0) as master, contextlib.ExitStack() as stack:
+def test_a_replica_that_lags(node):
+    with server(node.dir, "--repl-diskless-sync-delay", 0) as master, contextlib.ExitStack() as stack:
         chain = [master]
         for _ in range(2):
-            chain.append(stack.enter_context(server(c.dir, "--repl-diskless-sync", "no", "--replicaof", "127.0.0.1", chain[-1].port)))
+            chain.append(stack.enter_context(server(node.dir, "--repl-diskless-sync", "no", "--replicaof", "127.0.0.1", chain[-1].port)))
             wait_for(lambda: b"master_link_status:up" in chain[-1].call("INFO"), 30, "the replica")
         _, replica, last = chain
         replica.call("CLIENT", "PAUSE", 600000, "WRITE")  # This also holds back the commands of the master.
         master.call("SET", "k", "v")
         for source in (replica, last):
-            holdfast(c, "import", source.url, "--timeout", "0.3", "--dry-run", status=8, says="bytes behind its master")
+            holdfast(node, "import", source.url, "--timeout", "0.3", "--dry-run", status=8, says="bytes behind its master")
         replica.call("CLIENT", "UNPAUSE")
-        expect(answer(c, "import", last.url) == dict(read=1, written=1, kept=0, skipped=0), "a replica that catches up")
+        expect(answer(node, "import", last.url) == dict(read=1, written=1, kept=0, skipped=0), "a replica that catches up")
 
         def without_master(silence_s):
             return proxy(replica.port, lambda words: re.sub(rb"io_seconds_ago:\d+", b"io_seconds_ago:%d" % silence_s, replica.call("INFO"))
@@ -139,9 +139,9 @@ def test_a_replica_that_lags():
 
         master.call("CONFIG", "SET", "requirepass", "pw")
         with without_master(10) as port:
-            expect(answer(c, "import", "redis://127.0.0.1:%d" % port)["replica_unverified"], "no warning")
+            expect(answer(node, "import", "redis://127.0.0.1:%d" % port)["replica_unverified"], "no warning")
         with without_master(40) as port:
-            holdfast(c, "import", "redis://127.0.0.1:%d" % port, status=8, says="nothing from its master for 40 s")
+            holdfast(node, "import", "redis://127.0.0.1:%d" % port, status=8, says="nothing from its master for 40 s")
 
 
 def test_what_is_left_out_is_named():
@@ -167,15 +167,15 @@ def test_what_is_left_out_is_named():
             holdfast(c, "import", source, option, status=2, says=option.split("=")[0] + " applies only to")
 
 
-def test_warnings_about_sources_that_may_lack_data():
-    with Cluster(1) as c, server(c.dir, "--appendonly", "yes", "--appendfsync", "always") as r:
+def test_warnings_about_sources_that_may_lack_data(node):
+    with server(node.dir, "--appendonly", "yes", "--appendfsync", "always") as r:
         r.call("XADD", "k", "*", "a", 1)
         dump = dump_of(r)
-        expect("newer_aof" not in answer(c, "import", dump), "a warning about a current dump")
+        expect("newer_aof" not in answer(node, "import", dump), "a warning about a current dump")
         os.utime(dump, (1, 1))
-        expect(answer(c, "import", dump)["newer_aof"], "no warning about an old dump")
-        expect("newer_aof" not in answer(c, "import", os.path.join(r.dir, "appendonlydir")), "a warning about the AOF itself")
-        expect(answer(c, "import", "redis://" + c.addresses())["source_is_holdfast"], "no warning about a Holdfast node")
+        expect(answer(node, "import", dump)["newer_aof"], "no warning about an old dump")
+        expect("newer_aof" not in answer(node, "import", os.path.join(r.dir, "appendonlydir")), "a warning about the AOF itself")
+        expect(answer(node, "import", "redis://" + node.addresses())["source_is_holdfast"], "no warning about a Holdfast node")
 
         def save_and_write(words):
             if words[:2] == [b"XINFO", b"STREAM"]:
@@ -186,30 +186,29 @@ def test_warnings_about_sources_that_may_lack_data():
             return None
 
         with proxy(r.port, save_and_write) as port:
-            result = answer(c, "import", "redis://127.0.0.1:%d" % port, "--replace")
+            result = answer(node, "import", "redis://127.0.0.1:%d" % port, "--replace")
         expect(result["source_changed"] and left_out(result) == dict(producer_ids=(1, ["k"])), "%s", result)
 
 
-def test_a_user_with_only_the_commands_of_version_0_2():
-    with Cluster(1) as c, server(c.dir) as r:
+def test_a_user_with_only_the_commands_of_version_0_2(node):
+    with server(node.dir) as r:
         r.pipeline([("SET", "k", "v"), ("ACL", "SETUSER", "app", "on", ">pw", "~*", "+info", "+scan", "+type", "+pttl", "+get")])
-        holdfast(c, "import", r.url.replace("//", "//app:pw@"), says="written: 1")
+        holdfast(node, "import", r.url.replace("//", "//app:pw@"), says="written: 1")
 
 
-def test_a_misplaced_url_does_not_show_its_password():
-    with Cluster(1) as c:
-        for command, url in (("import", "redis:/:hunter2@old"), ("import", "app:hunter2@old"), ("restore", "redis://:hunter2@old")):
-            said = holdfast(c, command, url, status=8, says="URL")
-            expect("hunter2" not in said, "%s", said)
+def test_a_misplaced_url_does_not_show_its_password(node):
+    for command, url in (("import", "redis:/:hunter2@old"), ("import", "app:hunter2@old"), ("restore", "redis://:hunter2@old")):
+        said = holdfast(node, command, url, status=8, says="URL")
+        expect("hunter2" not in said, "%s", said)
 
 
-def test_a_page_of_more_than_64_mib():
-    with Cluster(1) as c, server(c.dir) as r:
+def test_a_page_of_more_than_64_mib(node):
+    with server(node.dir) as r:
         r.call("EVAL", "local v = ('x'):rep(400000) for i = 1, 170 do redis.call('XADD', 'stream', '*', 'f', v) end", 0)
-        holdfast(c, "import", r.url, "--dry-run", says="keys read: 1")
+        holdfast(node, "import", r.url, "--dry-run", says="keys read: 1")
 
 
-def test_features_of_newer_servers():
+def test_features_of_newer_servers(node):
     """The proxy replies as Redis 8 does."""
     def newer(words):
         if words[0] == b"HPTTL":
@@ -218,16 +217,16 @@ def test_features_of_newer_servers():
             return "vectorset" if words[0] == b"TYPE" else ReplyError("WRONGTYPE Operation against a key")
         return None
 
-    with Cluster(1) as c, server(c.dir) as r, proxy(r.port, newer) as port:
+    with server(node.dir) as r, proxy(r.port, newer) as port:
         r.pipeline([("HSET", "session", *range(2400), "token", 1), ("HSET", "plain", "a", 1), ("SET", "vectors", 1)])
         url = "redis://127.0.0.1:%d" % port
-        holdfast(c, "import", url, "--match", "session", status=8, says="'session' is a hash with TTLs on fields")
-        result = answer(c, "import", url, "--skip")
-        expect(left_out(result) == dict(field_ttl=(1, ["session"]), unsupported_type=(1, ["vectors"])) and keys_of(c) == [b"plain"], "%s", result)
+        holdfast(node, "import", url, "--match", "session", status=8, says="'session' is a hash with TTLs on fields")
+        result = answer(node, "import", url, "--skip")
+        expect(left_out(result) == dict(field_ttl=(1, ["session"]), unsupported_type=(1, ["vectors"])) and keys_of(node) == [b"plain"], "%s", result)
 
 
-def test_keys_that_change_during_the_scan():
-    with Cluster(1) as c, server(c.dir) as r:
+def test_keys_that_change_during_the_scan(node):
+    with server(node.dir) as r:
         r.pipeline([("MSET", "gone", 1, "becomes a set", 1), ("SADD", "becomes a string", 1), ("RPUSH", "queue", *range(100)), ("SET", "twice", 1),
                     ("XADD", "stream", "*", "a", 1), ("HSET", "emptied", "a", 1)])
         changes = {(b"GET", b"gone"): [("DEL", "gone")],
@@ -242,9 +241,9 @@ def test_keys_that_change_during_the_scan():
             return [b"0", r.call("KEYS", "*") + [b"twice"]] if words[0] == b"SCAN" else None
 
         with proxy(r.port, change) as port:
-            result = answer(c, "import", "redis://127.0.0.1:%d" % port)
+            result = answer(node, "import", "redis://127.0.0.1:%d" % port)
         expect(not changes and left_out(result) == dict(deleted=(3, ["emptied", "gone", "stream"])) and result["source_changed"], "%s", result)
-        with c.nodes[0].wire() as w:
+        with node.wire() as w:
             expect(w.call("LRANGE", "queue", 0, -1) == r.call("LRANGE", "queue", 0, -1), "the list has a value that it never had")
             expect(w.call("SMEMBERS", "becomes a set") == [b"m"] and w.call("TTL", "becomes a string") > 0, "a key that changed its type")
 

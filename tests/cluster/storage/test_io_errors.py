@@ -53,7 +53,7 @@ def lookups_of_a_startup(c, node):
             yield name, number, line
 
 
-def test_failed_lookup_at_startup():
+def test_failed_lookup_at_startup(step=8):
     with Cluster(1) as c:
         node, saved, wrong = c.nodes[0], os.path.join(c.dir, "saved"), []
         node.call("SET", "k", "v")
@@ -61,7 +61,7 @@ def test_failed_lookup_at_startup():
         shutil.copytree(node.dir, saved)
         lookups = distinct(lookups_of_a_startup(c, node))
         expect(len(lookups) > 20, "too few calls were traced: %s", lookups)
-        for name, number, line in lookups:
+        for name, number, line in lookups[::step]:
             shutil.rmtree(node.dir)
             shutil.copytree(saved, node.dir)
             os.remove(node.log)
@@ -71,7 +71,11 @@ def test_failed_lookup_at_startup():
             status = node.kill()
             if status != EXIT_DISK or "Input/output error" not in node.log_text():
                 wrong.append("%s  status %d: %s" % (line, status, node.log_text()[-150:]))
-        expect(not wrong, "%d of %d failed calls were mishandled:\n%s", len(wrong), len(lookups), "".join(wrong))
+        expect(not wrong, "these failed calls were mishandled:\n%s", "".join(wrong))
+
+
+def test_every_failed_lookup_at_startup_slow():
+    test_failed_lookup_at_startup(step=1)
 
 
 def test_failed_creation_of_the_state_file():

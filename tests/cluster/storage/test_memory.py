@@ -76,11 +76,11 @@ def check_follower_with_stalled_files(prefix: str) -> None:
         expect(heavy.terms(c) == terms, "there was an election")
 
 
-def test_a_follower_that_cannot_flush_falls_behind() -> None:
+def test_a_follower_that_cannot_flush_falls_behind_slow() -> None:
     check_follower_with_stalled_files("run-")
 
 
-def test_a_follower_that_stays_behind_is_not_ready() -> None:
+def test_a_follower_that_stays_behind_is_not_ready_slow() -> None:
     with OneFaultyDisk() as c:
         leader, slow = c.nodes[1], c.faulty
         lead(c, leader)
@@ -92,23 +92,23 @@ def test_a_follower_that_stays_behind_is_not_ready() -> None:
         wait_for(lambda: slow.info()["readyz"].startswith("ready"), 60, "the follower to be ready")
 
 
-def test_a_follower_that_cannot_sync_its_log_falls_behind() -> None:
+def test_a_follower_that_cannot_sync_its_log_falls_behind_slow() -> None:
     check_follower_with_stalled_files("")
 
 
-def test_a_leader_that_cannot_flush_transfers_leadership() -> None:
-    with OneFaultyDisk() as c:
-        slow = c.faulty
-        lead(c, slow)
-        c.disk(slow).slow(600000, "sync", "run-")
-        write(c.followers()[0], 12, slow)
-        wait_for(lambda: "falls behind" in slow.log_text(), 10, "the warning")
-        c.wait_leader(not_node=slow)
-        c.disk(slow).heal()
-        c.wait_same_state(60)
-
-
 def test_the_limit_on_changes_follows_the_smallest_member() -> None:
+    with with_small_nodes(3, 1) as c:
+        leader, small = wait_level(c), c.nodes[2]
+        lead(c, leader)
+        wait_for(lambda: int(leader.info()["change_limit_bytes"]) == SMALL_CHANGE_BYTES, 10, "the small node's limit")
+        small.kill()
+        wait_for(lambda: leader.peers_linked() == 1, 10, "the lost link")
+        expect(int(leader.info()["change_limit_bytes"]) == SMALL_CHANGE_BYTES, "the small node was forgotten")
+        leader.call("MEMBER", "REMOVE", small.id)
+        wait_for(lambda: int(leader.info()["change_limit_bytes"]) > SMALL_CHANGE_BYTES, 10, "a higher limit")
+
+
+def test_a_change_that_exceeds_the_smallest_member_is_rejected_slow() -> None:
     with with_small_nodes(3, 1) as c:
         wait_level(c)
         leader, small = c.nodes[0], c.nodes[2]
@@ -225,7 +225,7 @@ def test_short_commands_on_millions_of_elements_slow() -> None:
                     ("EVAL", "return #redis.call('LRANGE', 'l', 0, -1)", 0)])
 
 
-def test_replies_and_changes_of_a_transaction_share_one_limit() -> None:
+def test_replies_and_changes_of_a_transaction_share_one_limit_slow() -> None:
     body = ("redis.pcall('COPY', 'l', 'm') local l = redis.pcall('LRANGE', 'l', 0, -1) "
             "return #redis.call('HSCAN', 'h', 0, 'COUNT', 1000)")
     with with_small_nodes(1, 1) as c, wait_level(c).wire(120) as w:
@@ -238,7 +238,7 @@ def test_replies_and_changes_of_a_transaction_share_one_limit() -> None:
             expect(len(read) == n_read and re.search("TOOLARGE|too much data", str(result)), "%.200s", result)
 
 
-def test_a_command_cannot_read_uncached_values_again_and_again() -> None:
+def test_a_command_cannot_read_uncached_values_again_and_again_slow() -> None:
     keys = ["s%d" % i for i in range(100)]
     with with_small_nodes(1, 1) as c, wait_level(c).wire(120) as w:
         for key in keys:

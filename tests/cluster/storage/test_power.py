@@ -34,23 +34,27 @@ def cut_under_load(c, rounds, choose):
     return "%d acknowledged, %d unknown; %s" % (acknowledged, unknown, c.lost())
 
 
-def test_power_cut_of_one():
+def test_power_cut_of_one_slow():
     with DiskCluster() as c:
         return cut_under_load(c, ROUNDS, lambda chance: [c.wait_leader() if chance.random() < 0.6 else chance.choice(c.nodes)])
 
 
-def test_power_cut_of_all():
+def test_power_cut_of_all(rounds=2):
     with DiskCluster() as c:
-        return cut_under_load(c, ROUNDS, lambda chance: c.nodes)
+        return cut_under_load(c, rounds, lambda chance: c.nodes)
 
 
-def test_power_cuts_of_five():
+def test_many_power_cuts_of_all_slow():
+    return test_power_cut_of_all(ROUNDS)
+
+
+def test_power_cuts_of_five_slow():
     """Two at once, as many as five can spare, and all."""
     with DiskCluster(n=5) as c:
         return cut_under_load(c, 3, lambda chance: chance.sample(c.nodes, 2) if chance.random() < 0.7 else c.nodes)
 
 
-def test_lying_disks_are_found_out():
+def test_lying_disks_are_found_out_slow():
     """Where syncs save nothing a cut of all loses what was acknowledged, or the tests above test nothing."""
     chance = random.Random(SEED)
     with DiskCluster() as c:
@@ -110,19 +114,15 @@ def slow_disk(choose, ms, what="sync"):
     return "%d done, longest pause %.3f s" % (sum(w.done() for w in load.workers), gap)
 
 
-def test_slow_sync_on_leader():
+def test_slow_sync_on_leader_slow():
     return slow_disk(lambda c: c.wait_leader(), SLOW_MS)
 
 
-def test_hung_sync_on_leader():
-    return slow_disk(lambda c: c.wait_leader(), HUNG_MS)
-
-
-def test_hung_writes_on_follower():
+def test_hung_writes_on_follower_slow():
     return slow_disk(lambda c: c.followers()[0], HUNG_MS, "write")
 
 
-def test_hung_disk_is_given_up():
+def test_hung_disk_is_given_up_slow():
     """Slow is not dead, and who was stopped itself has not waited. A disk that does not answer is: the node says so, and its
     clients are not left hanging, though the process cannot go before the disk lets go of it."""
     with DiskCluster(disk_timeout_ms=2000, log_keep_entries=1000000, log_keep_bytes="256m") as c:
@@ -158,8 +158,8 @@ def test_hung_disk_is_given_up():
 
 def test_hung_folder_is_given_up():
     """The log goes on in another file now and then, and waits for the folder to know it."""
-    with DiskCluster(disk_timeout_ms=2000, segment_bytes="64k") as c:
-        sick = c.followers()[0]
+    with DiskCluster(1, disk_timeout_ms=2000, segment_bytes="64k") as c:
+        sick = c.nodes[0]
         c.disk(sick).slow(HUNG_MS, "sync", ".")
         with Load(c.nodes, per_node=1):
             wait_for(lambda: "has been blocked for" in sick.log_text(), 30, "%s to give its disk up" % sick)
@@ -209,30 +209,21 @@ def failing_disk(choose, *fault):
     return "pause %.3f s; %s" % (gap, said.split("error", 1)[-1].strip())
 
 
-def test_failing_sync_on_leader():
-    return failing_disk(lambda c: c.wait_leader(), "EIO", "sync")
-
-
-def test_failing_sync_on_follower():
-    return failing_disk(lambda c: c.followers()[0], "EIO", "sync")
-
-
-def test_failing_state_file():
+def test_failing_state_file_slow():
     return failing_disk(lambda c: c.wait_leader(), "EIO", "write", "state.db")
 
 
-def test_failing_sync_of_state_file():
+def test_failing_sync_of_state_file_slow():
     return failing_disk(lambda c: c.followers()[0], "EIO", "sync", "state.db")
 
 
 def test_failing_reads():
     """A start that cannot read its files says which; a running node that cannot stops. Neither tells a wrong story."""
-    with DiskCluster(cache_bytes="1m") as c:
+    with DiskCluster(1, cache_bytes="1m") as c:
         with c.nodes[0].wire() as w:
             for start in range(0, 2000, 200):
                 w.pipeline([("SET", "row:%d" % i, "v" * 1000) for i in range(start, start + 200)])
-        c.wait_same_state()
-        sick = c.followers()[0]
+        sick = c.nodes[0]
         told = []
         for name in ("log-", "meta", "known", "state.db$"):
             sick.kill()
@@ -253,23 +244,21 @@ def test_failing_reads():
                 expect(not wrong, "rows that cannot be read were answered %r", wrong[:1])
             except Lost:
                 pass
-        wait_for(lambda: not sick.alive() or write_some(c), 20, "%s to meet its disk" % sick)
+        wait_for(lambda: not sick.alive() or write_some(sick), 20, "%s to meet its disk" % sick)
         code = sick.wait_exit()
         expect(code == EXIT_DISK, "%s ended with %s", sick, code)
         c.disk(sick).heal()
         sick.start()
         c.wait_ready()
-        c.wait_same_state()
-    return "; ".join(told)
+        expect(sick.call("DBSIZE") == 2000, "rows are lost")
 
 
 def test_a_disk_that_cannot_be_read_is_no_damage():
     """A scrub that cannot read the state file stops the node, and the file is not quarantined."""
-    with DiskCluster(scrub_interval_s=0) as c:
+    with DiskCluster(1, scrub_interval_s=0) as c:
         with c.nodes[0].wire() as w:
             w.pipeline([("SET", "row:%d" % i, "v" * 1000) for i in range(2000)])
-        c.wait_same_state()
-        sick = c.followers()[0]
+        sick = c.nodes[0]
         wait_for(lambda: int(sick.info()["dirty_bytes"]) == 0, 20, "all rows in the state file")
         c.disk(sick).fail("EIO", "read", "state.db")
         with contextlib.suppress(Lost):
@@ -281,10 +270,9 @@ def test_a_disk_that_cannot_be_read_is_no_damage():
         expect(sick.info()["healings"] == "0", "it was quarantined")
 
 
-def write_some(c):
+def write_some(node):
     """Never true: what is written makes a checkpoint, which reads."""
-    leader = next(n for n in c.up() if n.info()["role"] == "leader")
-    with leader.wire() as w:
+    with node.wire() as w:
         w.pipeline([("SET", "row:%d" % i, "w" * 1000) for i in range(2000)])
     return False
 

@@ -24,11 +24,11 @@ def quarantined(node):
     return [p for p in glob.glob(state_of(node) + ".damaged-*") if not p.endswith(("-wal", "-shm"))]
 
 
-def test_cluster_that_0_2_quarantined_comes_back():
-    """Each node of 0.2 read a wrong byte once. No node has a state, and 0.2 waits forever."""
+def test_a_cluster_that_quarantined_every_state_comes_back(prefix=()):
+    """Each node read a wrong byte once, so no node has a state."""
     c = Cluster(**SETTINGS)
     for n in c.nodes:
-        n.prefix = release_prefix("0.2")
+        n.prefix = list(prefix)
     with c:
         fill(c)
         for n in c.nodes:
@@ -51,6 +51,10 @@ def test_cluster_that_0_2_quarantined_comes_back():
             expect(not quarantined(n), "%s left %s", n, quarantined(n))
         out = tool(c, "status")[1]
         expect(out.count("and is using it again") == len(c.nodes) and "resynced" not in out, "the reuse is not reported: %s", out)
+
+
+def test_a_cluster_that_0_2_quarantined_comes_back_slow():
+    test_a_cluster_that_quarantined_every_state_comes_back(release_prefix("0.2"))
 
 
 def test_diverged_file_of_0_2_is_not_used():

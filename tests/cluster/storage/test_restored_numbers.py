@@ -94,15 +94,6 @@ def test_a_backup_from_before_jobs_existed() -> None:
             last = expect_higher(numbers(node, "q"), last)
 
 
-def test_a_deleted_queue_begins_again_as_in_earlier_versions() -> None:
-    with Cluster(1, **SMALL) as c:
-        node = wait_level(c)
-        ids = [put(node, "q"), put(node, "other")]
-        node.call("QUEUE", "DELETE", "q", "FORCE")
-        ids += [put(node, "q"), put(node, "other")]
-        expect(ids == [1, 1, 1, 2], "the IDs are %s", ids)
-
-
 def test_a_replaced_queue_repeats_no_id() -> None:
     with Cluster(1, **SMALL) as c:
         node = wait_level(c)

@@ -118,14 +118,14 @@ def interrupt_0_2(slow_file, delay_ms, has_reached_stage):
         expect_rows(c, node, b"second")
 
 
-def test_uncommitted_merge_of_0_2():
+def test_uncommitted_merge_of_0_2_slow():
     interrupt_0_2("state.db-wal", 10, lambda node: size_of(node, "state.db-wal") > 200000)
 
 
-def test_committed_merge_of_0_2():
+def test_committed_merge_of_0_2_slow():
     interrupt_0_2("state.db$", 50, lambda node: size_of(node, "state.db-index") > 0)
 
 
-def test_unfinished_checkpoint_of_0_2():
+def test_unfinished_checkpoint_of_0_2_slow():
     """The WAL is committed, state.db-index exists, and some pages have been copied."""
     interrupt_0_2("state.db$", 10, lambda node: size_of(node, "state.db-index") > 0 and size_of(node, "state.db") > 200000)

@@ -6,107 +6,104 @@ import sqlite3
 import subprocess
 
 from cli import answer, begin, holdfast
-from cluster import Cluster, expect
+from cluster import expect
 from releases import release_build
 from stock import read, write
 
 
-def stocked_export(c):
+def stocked_export(node):
     """Its lines: 2 keys, a queue and 100 jobs. The cluster is empty afterward."""
-    node = c.nodes[0]
     node.call("MSET", "a", 1, "b", "caf\u00e9")
     node.call("QUEUE", "PUTMANY", "mail", "JOBS", *(word for i in range(100) for word in ("int", i)))
-    holdfast(c, "export", "all.jsonl", says="exported 2 keys, 1 queue and 100 jobs to all.jsonl")
+    holdfast(node, "export", "all.jsonl", says="exported 2 keys, 1 queue and 100 jobs to all.jsonl")
     node.call("FLUSHALL")
     node.call("QUEUE", "DELETE", "mail", "FORCE")
-    return read(os.path.join(c.dir, "all.jsonl")).splitlines(keepends=True)
+    return read(os.path.join(node.dir, "all.jsonl")).splitlines(keepends=True)
 
 
-def load(c, content, *options, **how):
-    with open(write(os.path.join(c.dir, "in"), content), "rb") as stdin:
-        return holdfast(c, "import", "-", *options, stdin=stdin, **how)
+def load(node, content, *options, **how):
+    with open(write(os.path.join(node.dir, "in"), content), "rb") as stdin:
+        return holdfast(node, "import", "-", *options, stdin=stdin, **how)
 
 
-def test_an_export_that_is_cut_anywhere_is_rejected():
-    with Cluster(1) as c:
-        lines = stocked_export(c)
-        whole = b"".join(lines)
-        for n in (1, 2, 3, 41, len(lines) - 1):
-            cut = b"".join(lines[:n])
-            for content in (cut, cut[:-1], cut.replace(b"\n", b"\r\n").decode().encode("utf-16"), cut + whole,
-                            whole + cut):
-                load(c, content, status=8, says="is truncated")
-        for end in [*range(len(lines[0]) - 8, len(lines[0]) + 2), *range(len(whole) - 14, len(whole) - 1)]:
-            load(c, whole[:end], status=8)
-        load(c, whole.decode().encode("utf-16")[:2001], status=8)
-        load(c, gzip.compress(whole)[:-30], status=8)
-        load(c, b"", status=1, says="either the export selected nothing")
-        expect(c.nodes[0].call("DBSIZE") == 0 and c.nodes[0].call("QUEUE", "INFO", "mail") is None,
-               "something was written")
-        load(c, b"".join(lines[:43]), "--partial", says="jobs read: 40, written: 40")
-        load(c, whole, says="jobs read: 100, written: 0")
+def test_an_export_that_is_cut_anywhere_is_rejected(node):
+    lines = stocked_export(node)
+    whole = b"".join(lines)
+    for n in (1, 2, 3, 41, len(lines) - 1):
+        cut = b"".join(lines[:n])
+        for content in (cut, cut[:-1], cut.replace(b"\n", b"\r\n").decode().encode("utf-16"), cut + whole,
+                        whole + cut):
+            load(node, content, status=8, says="is truncated")
+    for end in [*range(len(lines[0]) - 8, len(lines[0]) + 2), *range(len(whole) - 14, len(whole) - 1)]:
+        load(node, whole[:end], status=8)
+    load(node, whole.decode().encode("utf-16")[:2001], status=8)
+    load(node, gzip.compress(whole)[:-30], status=8)
+    load(node, b"", status=1, says="either the export selected nothing")
+    expect(node.call("DBSIZE") == 0 and node.call("QUEUE", "INFO", "mail") is None,
+           "something was written")
+    load(node, b"".join(lines[:43]), "--partial", says="jobs read: 40, written: 40")
+    load(node, whole, says="jobs read: 100, written: 0")
 
 
-def test_an_export_that_is_saved_again_or_filtered_is_imported():
-    with Cluster(1) as c:
-        lines = stocked_export(c)
-        whole = b"".join(lines)
-        rewritten = [json.dumps(json.loads(line)).encode() + b"\n" for line in lines]
-        for content in (whole[:-1], whole + b'\n{"key": "c", "value": 1}',
-                        whole.replace(b"\n", b"\r\n").decode().encode("utf-16"),
-                        whole.decode().encode("utf-16-le"), whole.decode().encode("utf-8-sig"), whole.expandtabs(),
-                        b"".join(rewritten)):
-            said = load(c, content, "--replace", says="jobs read: 100, written: 100")
-            expect("warning" not in said and c.nodes[0].call("GET", "b").decode() == "caf\u00e9", "%s", said)
-        for kept in (lines[1:], lines[:50] + lines[51:]):
-            said = load(c, b"".join(kept), says="warning: standard input has only 102 of the 103 lines")
-            expect("INCOMPLETE: the source lacks 1 line of" in said, "the result looks complete: %s", said)
-            expect("warning" not in load(c, b"".join(kept), "--partial"), "a warning despite --partial")
-        expect(answer(c, "import", write(os.path.join(c.dir, "in"), b"".join(lines[1:])))["lines_missing"],
-               "the JSON output")
-        c.nodes[0].call("ACL", "SETUSER", "reader", "on", ">secret", "%R~*", "+@all")
-        load(c, b"".join(lines[1:]), "--replace", env={"HOLDFAST_USER": "reader", "HOLDFAST_PASSWORD": "secret"},
-             status=5, says="has only 102")  # The warning precedes the first write.
+def test_an_export_that_is_saved_again_or_filtered_is_imported(node):
+    lines = stocked_export(node)
+    whole = b"".join(lines)
+    rewritten = [json.dumps(json.loads(line)).encode() + b"\n" for line in lines]
+    for content in (whole[:-1], whole + b'\n{"key": "c", "value": 1}',
+                    whole.replace(b"\n", b"\r\n").decode().encode("utf-16"),
+                    whole.decode().encode("utf-16-le"), whole.decode().encode("utf-8-sig"), whole.expandtabs(),
+                    b"".join(rewritten)):
+        said = load(node, content, "--replace", says="jobs read: 100, written: 100")
+        expect("warning" not in said and node.call("GET", "b").decode() == "caf\u00e9", "%s", said)
+    for kept in (lines[1:], lines[:50] + lines[51:]):
+        said = load(node, b"".join(kept), says="warning: standard input has only 102 of the 103 lines")
+        expect("INCOMPLETE: the source lacks 1 line of" in said, "the result looks complete: %s", said)
+        expect("warning" not in load(node, b"".join(kept), "--partial"), "a warning despite --partial")
+    expect(answer(node, "import", write(os.path.join(node.dir, "in"), b"".join(lines[1:])))["lines_missing"],
+           "the JSON output")
+    node.call("ACL", "SETUSER", "reader", "on", ">secret", "%R~*", "+@all")
+    load(node, b"".join(lines[1:]), "--replace", env={"HOLDFAST_USER": "reader", "HOLDFAST_PASSWORD": "secret"},
+         status=5, says="has only 102")  # The warning precedes the first write.
 
 
-def test_released_versions_read_todays_exports():
-    with Cluster(1) as c:
-        c.nodes[0].call("MSET", "a", 1, "b", 2, "c", 3)
-        holdfast(c, "export", "all.jsonl")
-        for version in ("0.2", "0.3", "0.4"):
-            c.nodes[0].call("FLUSHALL")
-            subprocess.run([os.path.join(release_build(version), "holdfast"), "--nodes", c.addresses(), "import",
-                            "all.jsonl"],
-                           cwd=c.dir, check=True, stdout=subprocess.DEVNULL)
-            expect(c.nodes[0].call("DBSIZE") == 3, "the import of %s", version)
+def test_the_last_release_reads_todays_exports(node, versions=("0.4",)):
+    node.call("MSET", "a", 1, "b", 2, "c", 3)
+    holdfast(node, "export", "all.jsonl")
+    for version in versions:
+        node.call("FLUSHALL")
+        subprocess.run([release_build(version) + "/holdfast", "--nodes", node.address(), "import", "all.jsonl"],
+                       cwd=node.dir, check=True, stdout=subprocess.DEVNULL)
+        expect(node.call("DBSIZE") == 3, "the import of %s", version)
 
 
-def test_other_sources_that_are_cut_are_rejected():
-    with Cluster(1) as c:
-        c.nodes[0].call("MSET", *(word for i in range(300) for word in (i, "x" * 100)))
-        holdfast(c, "backup", "b.db")
-        c.nodes[0].call("FLUSHALL")
-        sloth = sqlite3.connect(os.path.join(c.dir, "sloth.db"))
-        sloth.execute("CREATE TABLE state (key TEXT PRIMARY KEY, value TEXT)")
-        sloth.executemany("INSERT INTO state VALUES (?, ?)",
-                          [(str(i), "x" * 100) for i in range(300)] + [("large", "x" * 20000)])
-        sloth.commit()
-        sloth.close()
-        consul = json.dumps([dict(key=key, flags=0, value="eA==") for key in "abc"], indent="\t").encode()
-        for command, whole in (("restore", read(os.path.join(c.dir, "b.db"))),
-                               ("import", read(os.path.join(c.dir, "sloth.db"))), ("import", consul)):
-            for end in {10, 100, len(whole) // 2, len(whole) - 1, len(whole) - 100, max(len(whole) - 4096, 1)}:
-                holdfast(c, command, write(os.path.join(c.dir, "cut"), whole[:end]), status=8)
-        expect(c.nodes[0].call("DBSIZE") == 0, "something was written")
+def test_older_releases_read_todays_exports_slow(node):
+    test_the_last_release_reads_todays_exports(node, ("0.2", "0.3"))
 
 
-def test_an_export_whose_output_fails():
-    with Cluster(1) as c:
-        c.nodes[0].call("MSET", "a", 1, "b", 2)
-        reader, writer = os.pipe()
-        os.close(reader)
-        with open("/dev/full", "wb") as full, open(writer, "wb") as closed:
-            for output in (full, closed):
-                process = begin(c, "export", stdout=output, stderr=subprocess.PIPE)
-                said = process.communicate(timeout=60)[1]
-                expect(process.returncode != 0 and said, "exit status %d: %s", process.returncode, said)
+def test_other_sources_that_are_cut_are_rejected(node):
+    node.call("MSET", *(word for i in range(300) for word in (i, "x" * 100)))
+    holdfast(node, "backup", "b.db")
+    node.call("FLUSHALL")
+    sloth = sqlite3.connect(os.path.join(node.dir, "sloth.db"))
+    sloth.execute("CREATE TABLE state (key TEXT PRIMARY KEY, value TEXT)")
+    sloth.executemany("INSERT INTO state VALUES (?, ?)",
+                      [(str(i), "x" * 100) for i in range(300)] + [("large", "x" * 20000)])
+    sloth.commit()
+    sloth.close()
+    consul = json.dumps([dict(key=key, flags=0, value="eA==") for key in "abc"], indent="\t").encode()
+    for command, whole in (("restore", read(os.path.join(node.dir, "b.db"))),
+                           ("import", read(os.path.join(node.dir, "sloth.db"))), ("import", consul)):
+        for end in {10, 100, len(whole) // 2, len(whole) - 1, len(whole) - 100, max(len(whole) - 4096, 1)}:
+            holdfast(node, command, write(os.path.join(node.dir, "cut"), whole[:end]), status=8)
+    expect(node.call("DBSIZE") == 0, "something was written")
+
+
+def test_an_export_whose_output_fails(node):
+    node.call("MSET", "a", 1, "b", 2)
+    reader, writer = os.pipe()
+    os.close(reader)
+    with open("/dev/full", "wb") as full, open(writer, "wb") as closed:
+        for output in (full, closed):
+            process = begin(node, "export", stdout=output, stderr=subprocess.PIPE)
+            said = process.communicate(timeout=60)[1]
+            expect(process.returncode != 0 and said, "exit status %d: %s", process.returncode, said)
