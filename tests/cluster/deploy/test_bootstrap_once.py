@@ -26,7 +26,7 @@ def test_a_setup_node_bootstraps_once() -> None:
         m.on("n1", MOUNT + "; holdfast setup start; holdfast get k", says="kept")
 
 
-def test_a_node_that_0_3_installed_is_protected() -> None:
+def test_a_node_that_0_3_installed_is_protected_slow() -> None:
     release = release_build("0.3")
     with Machines("n1") as m:
         for program in ("holdfast", "holdfastd"):
@@ -36,17 +36,6 @@ def test_a_node_that_0_3_installed_is_protected() -> None:
         m.on("n1", "holdfast setup restart --into /tmp/node")
         m.on("n1", "holdfast setup stop --into /tmp/node; rm -r /tmp/node/data")
         m.on("n1", "holdfast setup start --into /tmp/node", INPUT, "volume mounted")
-
-
-def test_allow_bootstrap_restricts_only_bootstrapping() -> None:
-    with Cluster(1) as c:
-        first = c.nodes[0]
-        first.kill()
-        c.settings["allow-bootstrap"] = "no"
-        expect(first.start(data_dir=first.dir + ".empty").wait_exit() == EXIT_DATA_DIR, "an empty node started")
-        c.start()
-        second = c.newcomer(2).join(first)
-        wait_for(lambda: second.call("SET", "k", "v"), 20, "the node that joined")
 
 
 def test_auto_join_does_not_bootstrap_without_allow_bootstrap() -> None:

@@ -151,8 +151,8 @@ def tokens(docs):
             yield value.decode()
 
 
-def test_help_lists_exactly_the_subcommands_with_their_summaries_within_80_columns():
-    with Cluster(1) as c, c.nodes[0].wire() as w:
+def test_help_lists_exactly_the_subcommands_with_their_summaries_within_80_columns(node):
+    with node.wire() as w:
         for name, docs in fields(w.call("COMMAND", "DOCS")).items():
             if "subcommands" not in fields(docs):
                 continue
@@ -168,7 +168,7 @@ def test_help_lists_exactly_the_subcommands_with_their_summaries_within_80_colum
             expect(not missing, "%s HELP lacks the options %s", name, missing)
 
 
-def test_redis_cli_shows_help():
+def test_redis_cli_shows_help(node):
     """redis-cli builds its help from COMMAND DOCS, and aborts on a reply of the wrong type."""
     if shutil.which("redis-cli") is None:
         raise Unavailable("redis-cli is not installed")
@@ -178,10 +178,9 @@ def test_redis_cli_shows_help():
         "mset": r"MSET key value \[key value \.\.\.\]",
         "@session": r"GUARD name token command \[argument \[argument \.\.\.\]\]\s+summary: Run a command only if",
     }
-    with Cluster(1) as c:
-        for protocol in ("-2", "-3"):
-            for topic, pattern in wanted.items():
-                done = subprocess.run(["redis-cli", protocol, "-p", str(c.nodes[0].port), "help", *topic.split()],
-                                      stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=10 * PATIENCE * BUSY)
-                text = re.sub(r"\x1b\[[0-9;]*m", "", done.stdout)
-                expect(re.search(pattern, text), "redis-cli %s help %s printed %r", protocol, topic, text + done.stderr)
+    for protocol in ("-2", "-3"):
+        for topic, pattern in wanted.items():
+            done = subprocess.run(["redis-cli", protocol, "-p", str(node.port), "help", *topic.split()],
+                                  stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=10 * PATIENCE * BUSY)
+            text = re.sub(r"\x1b\[[0-9;]*m", "", done.stdout)
+            expect(re.search(pattern, text), "redis-cli %s help %s printed %r", protocol, topic, text + done.stderr)

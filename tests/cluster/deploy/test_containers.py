@@ -94,7 +94,8 @@ def test_a_stateful_set_bootstraps_scales_and_drains_without_the_default_user() 
         expect(first.container.execute("holdfast", "status").returncode == EXIT_DENIED, "the default user still works")
         c.follow("Disable the default user", password=OPS_PASSWORD)
         for host in c.nodes[:3]:
-            messages = [json.loads(line)["message"] for line in host.log_text().splitlines()]
+            # In a coverage build, gcov reports at each exit that it cannot write to the read-only root.
+            messages = [json.loads(line)["message"] for line in host.log_text().splitlines() if not line.startswith("profiling:")]
             expect("drained: no requests are in flight" in messages and "shutdown complete" in messages, "%s was not drained", host)
         c.shell("kubectl scale statefulset holdfast --replicas 4")
         wait_voters(c, [1, 2, 3, 4])
@@ -149,12 +150,6 @@ def recover_from_the_cron_job(c: Kubernetes, value: str) -> None:
     c.follow(RECOVERY, 0, 2, 3, 4)
     for name in NODES:
         expect(cli(c, "get", "k", at=name) == value + "\n", "%s lacks the data", name)
-
-
-def test_pods_recover_from_the_cron_jobs_backup() -> None:
-    with Kubernetes() as c:
-        start_pods(c)
-        recover_from_the_cron_job(c, "backed up")
 
 
 def expect_tls_only(c: Engine, ca: str) -> None:

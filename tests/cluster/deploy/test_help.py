@@ -6,7 +6,7 @@ import tempfile
 
 from cluster import HOLDFAST, PATIENCE, Cluster, expect
 from fakes import fakes
-from help_pages import command_pages, read_page
+from help_pages import Page, command_pages, read_page
 
 USAGE = 2
 # These examples need other nodes, or a particular session, lock or step. All others must succeed on a single node.
@@ -32,6 +32,7 @@ def run_example(line: str, nodes: str, directory: str) -> subprocess.CompletedPr
 
 def test_every_page_is_complete_and_fits() -> None:
     overview, pages = read_page(), command_pages()
+    check_completion(overview, pages)
     for page in [overview] + pages:
         wide = [line for line in page.text.splitlines() if len(line) > 80]
         expect(not wide, "help %s is wider than 80 columns: %s", page.words, wide)
@@ -43,8 +44,8 @@ def test_every_page_is_complete_and_fits() -> None:
     expect(tool("help", "member", "nonsense").returncode == USAGE, "help accepts an unknown subcommand")
 
 
-def test_everything_that_completion_offers_has_help() -> None:
-    overview, pages = read_page(), command_pages()
+def check_completion(overview: Page, pages: list[Page]) -> None:
+    """Everything that completion offers has help."""
     offers = re.findall(r"^    ([a-z][a-z-]*)\) words='([^']*)'", tool("completion", "bash").stdout, re.M)
     expect({name for name, _ in offers} == {page.words[0] for page in pages}, "the commands are %s", offers)
     for name, options in offers:
@@ -53,18 +54,12 @@ def test_everything_that_completion_offers_has_help() -> None:
         expect(not missing, "help %s does not describe %s", name, missing)
 
 
-def test_examples_are_valid_command_lines() -> None:
-    """The node rejects every request, so no example has an effect on anything but its own directory."""
-    with fakes(None) as (node,), tempfile.TemporaryDirectory() as directory:
-        node.answer = lambda args: b"-NOPERM this user may do nothing\r\n"
-        for line in examples():
-            done = run_example(line, node.address(), directory)
-            expect(done.returncode not in (USAGE, 127) and "Usage:" not in done.stderr, "%s: %s", line, done.stderr)
-
-
 def test_examples_run() -> None:
-    with Cluster(1) as c, tempfile.TemporaryDirectory() as directory:
+    """An example that needs more must be a valid command line. It runs against a node that rejects every request."""
+    with Cluster(1) as c, fakes(None) as (fake,), tempfile.TemporaryDirectory() as directory:
+        fake.answer = lambda args: b"-NOPERM this user may do nothing\r\n"
         for line in examples():
-            if not NEED_MORE.match(line):
-                done = run_example(line, c.addresses(), directory)
-                expect(done.returncode == 0, "%s: status %d: %s%s", line, done.returncode, done.stdout, done.stderr)
+            needs_more = NEED_MORE.match(line)
+            done = run_example(line, fake.address() if needs_more else c.addresses(), directory)
+            is_valid = done.returncode not in (USAGE, 127) and "Usage:" not in done.stderr
+            expect(is_valid and (needs_more or done.returncode == 0), "%s", done)

@@ -91,7 +91,7 @@ def copy_sources(c: Cluster) -> str:
     return source
 
 
-def test_luarocks() -> None:
+def test_luarocks_slow() -> None:
     with Cluster(1) as c:
         source = copy_sources(c)
         tag = "v" + run(c, HOLDFAST, "--version").split()[1]

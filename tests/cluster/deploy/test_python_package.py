@@ -19,7 +19,12 @@ print(importlib.metadata.version("holdfast"), holdfast.__version__, holdfast.Cli
 """
 
 
-def test_pip_installs_a_wheel_and_a_git_url():
+def test_the_version_is_that_of_the_lua_module(node):
+    same(python.run(node, "import holdfast; print(holdfast.__version__)"),
+         lua.run(node, "print((require 'state.version'))"))
+
+
+def test_pip_installs_a_wheel_and_a_git_url_slow():
     if not shutil.which("git") or not all(map(importlib.util.find_spec, ("pip", "setuptools"))):
         raise Unavailable("git, python3-pip or python3-setuptools is not installed")
     with Cluster(1) as c:

@@ -80,7 +80,7 @@ def test_the_log_replays():
             check_data(c.nodes[0], version)
 
 
-def test_the_data_opens_ten_years_later():
+def test_the_data_opens_ten_years_later_slow():
     """This also shows that the tests above do not depend on the date."""
     for version in WITH_JOBS:
         c = opened(version, "stopped")

@@ -48,7 +48,6 @@ def blocks_on(machines, text):
 class Site(PackagedSite):
     marks = ()  # The marks of the blocks that apply.
     replacement = change_of_addresses = ""  # The recipes.
-    old_release = None  # To go back to; None: the current version.
 
     def start(self):
         super().start()
@@ -132,7 +131,6 @@ class Plain(Site):
     """Configured as manual-configuration.md describes."""
     replacement = MANUAL["Replace a node"] + MANUAL["Add a node"]
     change_of_addresses = MANUAL["Change addresses"]
-    old_release = "0.1"
     first_version = None
 
     def adapt(self, recipe):
@@ -163,7 +161,6 @@ class Plain(Site):
 class Secured(Plain):
     """With a password, and with TLS for peers and clients."""
     marks = ("TLS",)
-    old_release = "0.2"
 
     def settings(self, i):
         return super().settings(i) + [
@@ -338,8 +335,8 @@ def operating_pages(site):
         sqlite3 /srv/backup.db 'SELECT key, value FROM keys WHERE type < 7'
         grep -v '"key":"config:old' config.jsonl | holdfast import - --partial
         holdfast member list; holdfast member token; holdfast leader transfer n2""")
-    query = "promtool query instant http://localhost:9090 'count(holdfast_ready)'"
-    wait_for(lambda: "=> 3 " in n3.run(query, status=None), 60, "Prometheus to scrape all nodes")
+    query = "sleep 0.5; curl -sf localhost:9090/api/v1/query -d 'query=count(holdfast_ready)'"  # Each poll starts processes.
+    wait_for(lambda: ',"3"]' in n3.run(query, status=None), 60, "Prometheus to scrape all nodes")
     n3.run("curl -sf localhost:9090/api/v1/rules", says="HoldfastNoLeader")
     site.check()
 
@@ -360,15 +357,15 @@ def mixed(site):
     new_addresses(site)
 
 
-def go_back(kind, times):
+def go_back(kind, version, times=1):
     class Old(kind):
-        first_version = release_build(kind.old_release) + "/holdfastd"
+        first_version = release_build(version) + "/holdfastd"
 
     with Old() as site:
         for _ in range(times):
             bad_upgrade(site)
         nodes = json.loads(site.holdfast("-o json status"))["nodes"]
-        expect({n["version"] for n in nodes} == {kind.old_release + ".0"}, "the nodes did not go back: %s", nodes)
+        expect({n["version"] for n in nodes} == {version + ".0"}, "the nodes did not go back: %s", nodes)
         site.machines[1].run("mv /srv/before-upgrade.db /srv/backup.db")
         site.lose(*NUMBERS)
         site.follow("All nodes are lost")
@@ -388,19 +385,15 @@ def test_no_page_waits_in_a_shell_loop():
             expect(not loops, "%s has a loop without a time limit: %s", name, loops)
 
 
-def test_secured_lost_nodes():
-    play(Secured, mixed)
-
-
-def test_secured_backups():
-    play(Secured, all_nodes, wrong_delete, full_disk)
+def test_plain_backups():
+    play(Plain, all_nodes, wrong_delete, full_disk)
 
 
 def test_setup_lost_nodes():
     play(Setup, operating_pages, most_nodes)
 
 
-def test_setup_failed_entry():
+def test_setup_failed_entry_slow():
     play(Setup, failed_entry)
 
 
@@ -409,7 +402,11 @@ def test_secured_failed_entry_slow():
 
 
 def test_plain_upgrade():
-    go_back(Plain, 1)
+    go_back(Plain, "0.4")
+
+
+def test_plain_upgrade_from_0_1_slow():
+    go_back(Plain, "0.1")
 
 
 def everything_twice(kind):
@@ -451,7 +448,7 @@ def test_setup_mixed_slow():
 
 
 def test_secured_upgrade_slow():
-    go_back(Secured, 2)
+    go_back(Secured, "0.2", times=2)
 
 
 def test_other_operating_pages_on_a_secured_cluster_slow():

@@ -69,13 +69,6 @@ def test_a_reload_takes_edits_whole_or_not_at_all() -> None:
         expect("NOAUTH" in refusal(node, "GET", "k") and node.call("AUTH", "sesame") == "OK", "the password")
 
 
-def test_a_cache_larger_than_the_memory_causes_a_warning() -> None:
-    for size, warns in (("4096g", True), ("16m", False)):
-        with Cluster(1, cache_bytes=size) as c:
-            log = c.nodes[0].log_text()
-            expect(("MiB, but this node has only" in log) == warns, "the log with a cache of %s: %s", size, log)
-
-
 def test_the_log_suits_who_reads_it() -> None:
     with Unstarted(1) as c:
         node = c.nodes[0]

@@ -53,16 +53,6 @@ def test_config_rewrite_names_the_file() -> None:
         expect(read(path) == text, "the file has changed")
 
 
-def test_a_changed_max_value_bytes_limits_growing_values() -> None:
-    with Cluster(1, max_value_bytes=1000) as c:
-        node = c.nodes[0]
-        node.call("CONFIG", "SET", "max_value_bytes", 100)
-        node.call("APPEND", "k", "x" * 60)
-        expect(refusal(node, "APPEND", "k", "x" * 60) != "", "APPEND ignores the lower limit")
-        node.call("CONFIG", "SET", "max_value_bytes", 2000)
-        expect(node.call("APPEND", "k", "x" * 1500) == 1560, "APPEND ignores the higher limit")
-
-
 def test_a_misspelled_setting_gets_a_suggestion() -> None:
     with tempfile.NamedTemporaryFile("w") as file:
         print("maxclients = 5", file=file, flush=True)

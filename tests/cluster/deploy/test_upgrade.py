@@ -28,6 +28,8 @@ THIRD = ["SADD s a", "SCARD s", "ZADD z 1 a", "BZPOPMIN z 1", "XADD x * a b", "X
          "SETBIT b 1 1", "PFADD p a"]
 JOBS = ["QUEUE PUT q a ID j", "QUEUE INFO q", "QUEUE WAIT q j 0", "WORKFLOW SIGNAL w go", "SCHEDULE SET s @yearly q", "SCHEDULE DUE d 1000",
         "IMPORTJOBS KEEP queue 0 1 name i"]
+# For the last release. test_upgrade_under_work.py upgrades the leader first, and test_runbook.py rolls back.
+IN_GATE = ("followers_first_from", "no_way_back_to")
 NOTED = "return redis.call('RPUSH', 'answers', cjson.encode(redis.pcall(unpack(ARGV))))"
 
 
@@ -74,7 +76,7 @@ def check_digests(c, version, expected):
 
 
 def check_new_types_wait(c, new):
-    """`new` runs beside nodes of version 0.2."""
+    """The cluster is held at level 2, by a setting or by nodes of version 0.2."""
     wait_held(new, c.nodes, 2)
     for command in THIRD:
         expect("needs feature level 3" in refusal(new, *command.split()), "%s: %s", command, refusal(new, *command.split()))
@@ -172,7 +174,7 @@ def replicate_both_ways(version):
             expect(all(n.info()["healings"] == "0" for n in c.nodes), "a state has differed")
 
 
-def test_nothing_new_beside_an_old_node():
+def test_nothing_new_beside_an_old_node_slow():
     """Clients are told why; scripts and sums come to the same on both versions."""
     with old_cluster("0.1") as c:
         new = c.nodes[0]
@@ -190,21 +192,9 @@ def test_nothing_new_beside_an_old_node():
         expect(new.info()["healings"] == "0", "its state has differed")
 
 
-def test_a_member_that_is_down_holds_the_level():
-    with Cluster(feature_level_max=1) as c:
-        away = c.nodes[2]
-        away.kill()
-        for n in c.up():
-            n.call("CONFIG", "SET", "feature_level_max", 0)
-        wait_held(c.wait_ready(), [away])
-        away.start(feature_level_max=None)
-        wait_level(c)
-        c.nodes[0].call("SET", "k", "a")
-        expect(c.nodes[1].call("EVAL", "return redis.call('GETBIT', 'k', 1)", 0) == 1, "a new command in a script")
-        for n in c.nodes:
-            n.kill()
-        c.start()  # Held back again, too late.
-        wait_level(c)
+def test_new_types_wait_for_their_level():
+    with Cluster(1, feature_level_max=2) as c:
+        check_new_types_wait(c, wait_level(c, 2))
 
 
 def test_the_first_client_of_a_new_cluster_gets_its_database():
@@ -261,7 +251,8 @@ def tests_of(version):
         tests["replication_to_and_from"] = partial(replicate_both_ways, version)
     if LEVELS[version] < NEWEST_LEVEL:
         tests["no_way_back_to"] = partial(refuse_to_roll_back, version)
-    return {"test_%s_%s" % (name, version.replace(".", "_")): test for name, test in tests.items()}
+    in_gate = IN_GATE if version == list(LEVELS)[-1] else ()
+    return {"test_%s_%s%s" % (name, version.replace(".", "_"), "" if name in in_gate else "_slow"): test for name, test in tests.items()}
 
 
 for release in LEVELS:

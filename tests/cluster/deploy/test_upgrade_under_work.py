@@ -149,6 +149,7 @@ def upgrade(version, leader_first, rolls_back_first=False):
         return "%d runs, %d scripts acknowledged, %d unknown" % (n_runs, *load.check(counter(c)))
 
 
-test_followers_first_from_0_3 = partial(upgrade, "0.3", leader_first=False)
-test_leader_first_from_0_3 = partial(upgrade, "0.3", leader_first=True)
-test_from_0_4_and_back_and_again = partial(upgrade, "0.4", leader_first=True, rolls_back_first=True)
+test_followers_first_from_0_3_slow = partial(upgrade, "0.3", leader_first=False)
+test_leader_first_from_0_3_slow = partial(upgrade, "0.3", leader_first=True)
+test_leader_first_from_0_4 = partial(upgrade, "0.4", leader_first=True)
+test_from_0_4_and_back_and_again_slow = partial(upgrade, "0.4", leader_first=True, rolls_back_first=True)
