@@ -70,6 +70,9 @@ def check_follower_with_stalled_files(prefix: str) -> None:
         terms = heavy.terms(c)
         c.disk(slow).slow(600000, "sync", prefix)
         write(leader, 100, slow)
+        if prefix:
+            wait_for(lambda: "stopped applying" in slow.info()["readyz"], 30, "the follower to report its stall")
+            holdfast(c, "status", status=1, says="(%s) is not ready" % slow.address())
         c.disk(slow).heal()
         c.wait_same_state(60)
         expect_peak_below(slow, 80, prefix)
@@ -78,18 +81,6 @@ def check_follower_with_stalled_files(prefix: str) -> None:
 
 def test_a_follower_that_cannot_flush_falls_behind_slow() -> None:
     check_follower_with_stalled_files("run-")
-
-
-def test_a_follower_that_stays_behind_is_not_ready_slow() -> None:
-    with OneFaultyDisk() as c:
-        leader, slow = c.nodes[1], c.faulty
-        lead(c, leader)
-        c.disk(slow).slow(600000, "sync", "run-")
-        write(leader, 20, slow)
-        wait_for(lambda: "stopped applying" in slow.info()["readyz"], 30, "the follower to report its stall")
-        holdfast(c, "status", status=1, says="(%s) is not ready" % slow.address())
-        c.disk(slow).heal()
-        wait_for(lambda: slow.info()["readyz"].startswith("ready"), 60, "the follower to be ready")
 
 
 def test_a_follower_that_cannot_sync_its_log_falls_behind_slow() -> None:
