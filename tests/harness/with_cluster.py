@@ -8,6 +8,7 @@ import subprocess
 import sys
 
 from cluster import HOLDFAST, IMPATIENT, Cluster, Failed
+from runner import SEGMENT_BYTES
 from shared_node import SharedNode
 
 
@@ -16,8 +17,9 @@ def main():
     command = sys.argv[1 + is_manual:]
     if not command:
         sys.exit(__doc__)
+    small = dict(segment_bytes=SEGMENT_BYTES, disk_reserve_bytes=SEGMENT_BYTES)
     try:
-        with SharedNode() if is_manual else Cluster(**IMPATIENT) as c:
+        with SharedNode(**small) if is_manual else Cluster(**small, **IMPATIENT) as c:
             variables = dict(os.environ, HOLDFAST_NODES=c.addresses(), HOLDFAST_PROGRAM=os.path.abspath(HOLDFAST))
             code = subprocess.call(command, env=variables)
     except Failed as e:

@@ -47,7 +47,7 @@ function context.connect_in(namespace)
   end
 end
 
--- Polls until the condition is true. Tests have no other way to let time pass.
+-- Polls until the condition is true.
 function context.until_true(condition, what)
   local stop = os.time() + 60
   while not condition() do
@@ -74,6 +74,11 @@ function context.call(...)
   local ok, reply = handle:write(...)
   handle:close()
   return assert(ok and reply, reply)
+end
+
+-- Moves the node's manual clock. The sessions of live clients expire too, if their TTL is shorter.
+function context.advance(seconds)
+  context.call("CLOCK", "ADVANCE", string.format("%.0f", seconds * 1000))
 end
 
 -- The session that holds a lock.

@@ -1,7 +1,9 @@
---- run.lua - runs the Lua client's tests in one runtime: lua5.4 tests/lua/run.lua [--build DIR] [test files]
+--- run.lua - runs the Lua client's tests in one runtime: lua5.4 tests/lua/run.lua [--build DIR] [--real-clock] [test files]
 -- --build DIR: the build directory, whose lua/ has the module (default: Lua's own path).
+-- --real-clock: runs only the tests that need "real_clock", which are otherwise left out.
 -- Without file names, every test_*.lua runs. The files named *_live.lua need a cluster in HOLDFAST_NODES, and are
--- skipped without one. HOLDFAST_TRANSPORT=bridge tests the bridge. The bridge and `execute` need HOLDFAST_PROGRAM=DIR/holdfast.
+-- skipped without one. It must have a manual clock, unless --real-clock is given.
+-- HOLDFAST_TRANSPORT=bridge tests the bridge. The bridge and `execute` need HOLDFAST_PROGRAM=DIR/holdfast.
 --
 -- A test file gets `context` as its argument, and returns a list of tests: { name, function, needs = "fork integers" }.
 -- A test is skipped unless the runtime has every feature in `needs`. runtime.lua lists the features.
@@ -15,6 +17,8 @@ do
   while arg[i] do
     if arg[i] == "--build" then
       build, i = arg[i + 1], i + 1
+    elseif arg[i] == "--real-clock" then
+      runtime.has.real_clock = true
     else
       files[#files + 1] = arg[i]
     end
@@ -55,7 +59,7 @@ local function with_traceback(err)
   return debug.traceback(tostring(err))
 end
 
-local count = { passed = 0, failed = 0, skipped = 0 }
+local count = { found = 0, passed = 0, failed = 0, skipped = 0 }
 
 local function report(name, ok, message)
   print((ok and "ok   " or "FAIL ") .. name)
@@ -73,6 +77,15 @@ local function skip(name, missing)
   count.skipped = count.skipped + 1
 end
 
+local function run_test(name, test)
+  local missing = missing_features(test)
+  if missing ~= "" then
+    skip(name, missing)
+  else
+    report(name, context.closing_clients(xpcall, test[2], with_traceback))
+  end
+end
+
 local function run_file(file, name)
   local is_loaded, tests = xpcall(function()
     return assert(loadfile(file))(context)
@@ -81,11 +94,9 @@ local function run_file(file, name)
     report(name, false, tests)
   end
   for _, test in ipairs(is_loaded and tests or {}) do
-    local missing = missing_features(test)
-    if missing ~= "" then
-      skip(name .. ": " .. test[1], missing)
-    else
-      report(name .. ": " .. test[1], context.closing_clients(xpcall, test[2], with_traceback))
+    count.found = count.found + 1
+    if ((test.needs or ""):find("real_clock") ~= nil) == runtime.has.real_clock then
+      run_test(name .. ": " .. test[1], test)
     end
   end
 end
@@ -99,4 +110,4 @@ for _, file in ipairs(files) do
   end
 end
 print(string.format("%d passed, %d failed, %d skipped", count.passed, count.failed, count.skipped))
-os.exit(count.failed == 0 and count.passed + count.skipped > 0 and 0 or 1, true)
+os.exit(count.failed == 0 and count.found + count.skipped > 0 and 0 or 1, true)

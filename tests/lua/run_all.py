@@ -1,19 +1,23 @@
 #!/usr/bin/python3
-"""run_all.py [--full] [--only TEXT] [FILE...] - run the Lua client's tests in every runtime, each on three nodes of its own.
+"""run_all.py [--full] [--only TEXT] [FILE...] - run the Lua client's tests in every runtime.
 
-By default, every language runs with one transport, Lua 5.4 runs with both, and the tests that need "slow" run only in
-Lua 5.4. --full runs every test in every language with every transport. --only selects the runtimes whose name, such as
-luajit/bridge, contains the text. HOLDFAST_BUILD is the build directory (default: build).
+Live tests use a single node with a manual clock. Those that need "real_clock" use three ordinary nodes.
+By default, Lua 5.4 runs every test that does not need "full". The other runtimes run the tests with the fake transport
+and a sample of the live tests, or the given files. --full runs every test in every language with every transport.
+--only selects the runtimes whose name, such as luajit/bridge, contains the text.
+HOLDFAST_BUILD is the build directory (default: build).
 If CI is set, a skip fails unless skips.py expects it, and so does a test that no runtime runs.
 The last line is the summary: N passed, N failed, N skipped."""
 import argparse
 import concurrent.futures
+import glob
 import os
 import re
 import subprocess
 import sys
 import threading
 import time
+from pathlib import Path
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "harness"))
@@ -21,7 +25,15 @@ import lua_runtimes  # noqa: E402
 import skips  # noqa: E402
 from cluster import BUILD, TOP  # noqa: E402
 
-JOBS = len(lua_runtimes.USUAL)  # A run waits for leases and sessions about half of the time.
+JOBS = 4  # The runs on the real clock wait most of the time.
+# The live files in which a runtime differs most from Lua 5.4 with the C module.
+LIVE_SAMPLES = {
+    "gopher-lua/bridge": "calls event_loops failures integers locks queues results transaction workflows",
+    "luajit/native": "event_loops failures globals integers requests transport",
+    "lua5.1/native": "failures integers limits transport",
+    "lua5.3/native": "integers transport",
+    "lua5.4/bridge": "integers sessions",
+}
 LOCALES = os.path.abspath(os.path.join(BUILD, "locales"))
 output_lock = threading.Lock()
 
@@ -38,14 +50,31 @@ def compile_locale() -> None:
         subprocess.run(["localedef", "-i", "de_DE", "-f", "ISO-8859-1", LOCALES + "/de_DE"], check=False)
 
 
-def run(runtime: lua_runtimes.Runtime, is_full: bool, files: list[str]) -> skips.Results:
+def is_live(file: str) -> bool:
+    return file.endswith("_live.lua")
+
+
+def plan(runtime: lua_runtimes.Runtime, is_full: bool, files: list[str]) -> list[tuple[bool, list[str]]]:
+    """Returns the runs of a runtime: whether each is on the real clock, and its files."""
+    every_file = sorted(glob.glob(HERE + "/test_*.lua"))
+    if not files and not is_full and runtime != lua_runtimes.REFERENCE:
+        live = [f"{HERE}/test_{name}_live.lua" for name in LIVE_SAMPLES[runtime.name].split()]
+        return [(False, [file for file in every_file if not is_live(file)] + live)]
+    files = files or every_file
+    timed = [file for file in files if "real_clock" in Path(file).read_text("utf-8", "replace")]
+    return [(False, files), (True, timed)] if timed else [(False, files)]
+
+
+def run(runtime: lua_runtimes.Runtime, is_full: bool, is_real_clock: bool, files: list[str]) -> skips.Results:
     """Prints each passed test at once. Other output is printed at the end, so that the runtimes' errors do not mix."""
     began = time.monotonic()
-    command = [sys.executable, TOP + "/tests/harness/with_cluster.py", runtime.interpreter(), HERE + "/run.lua",
-               "--build", BUILD, *files]
+    command = [runtime.interpreter(), HERE + "/run.lua", "--build", BUILD, *["--real-clock"] * is_real_clock, *files]
+    if any(map(is_live, files)):
+        command[:0] = [sys.executable, TOP + "/tests/harness/with_cluster.py", *["--manual-clock"] * (not is_real_clock)]
     variables = dict(runtime.environment(nodes=""), LOCPATH=LOCALES, LC_ALL="C")  # with_cluster.py names the nodes.
     variables.pop("HOLDFAST_QUICK", None)
-    if not is_full and runtime.language != lua_runtimes.REFERENCE.language:
+    variables["HOLDFAST_FULL"] = str(int(is_full))
+    if not is_full and runtime != lua_runtimes.REFERENCE:
         variables["HOLDFAST_QUICK"] = "1"
     results, text, has_finished = skips.Results(runtime.name), "", False
     with subprocess.Popen(command, env=variables, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
@@ -69,7 +98,8 @@ def run(runtime: lua_runtimes.Runtime, is_full: bool, files: list[str]) -> skips
     if results.skipped:
         text += skips.summary(results) + "\n"
     seconds = time.monotonic() - began
-    show(f"{text}{runtime.name}: {len(results.passed)} passed, {len(results.failed)} failed, {seconds:.0f} s")
+    title = runtime.name + " on the real clock" * is_real_clock
+    show(f"{text}{title}: {len(results.passed)} passed, {len(results.failed)} failed, {seconds:.0f} s")
     return results
 
 
@@ -84,7 +114,9 @@ def main() -> int:
         parser.error(f"no runtime has '{given.only}' in its name")
     compile_locale()
     with concurrent.futures.ThreadPoolExecutor(JOBS) as pool:
-        runs = list(pool.map(lambda runtime: run(runtime, given.full, given.files), runtimes))
+        started = [pool.submit(run, runtime, given.full, *each)
+                   for runtime in runtimes for each in plan(runtime, given.full, given.files)]
+    runs = [future.result() for future in started]
     hidden = skips.unexpected(runs) + ([] if given.only else skips.never_run(runs))
     is_ci = "CI" in os.environ
     for line in hidden:

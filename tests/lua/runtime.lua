@@ -28,6 +28,8 @@ runtime.has = {
   bridge = runtime.TRANSPORT == "bridge",
   fork = runtime.TRANSPORT == "native",
   slow = os.getenv("HOLDFAST_QUICK") == nil, -- run_all.py sets this variable for most runtimes.
+  full = os.getenv("HOLDFAST_FULL") == "1", -- Sizes that only take time. run_all.py --full sets this variable.
+  real_clock = false, -- run.lua sets this for --real-clock.
   reference = runtime.VERSION == "5.4", -- The manual's examples are written for Lua 5.4.
 }
 
@@ -95,10 +97,11 @@ end
 
 local compiled = {}
 
--- The same for a file. gopher-lua compiles slowly, so the compiled file is reused where the environment can change.
+-- The same for a file, which is compiled only once.
 function runtime.loadfile(path, globals)
   if not setfenv then
-    return assert(loadfile(path, "t", globals or _G))
+    compiled[path] = compiled[path] or string.dump(assert(loadfile(path)))
+    return assert(load(compiled[path], path, "b", globals or _G))
   end
   compiled[path] = compiled[path] or assert(loadfile(path))
   setfenv(compiled[path], globals or _G)

@@ -8,7 +8,9 @@ LACKING = {
     "integers": "5.1|luajit|gopher",
     "big_integers": "5.3|5.4",
     "gopher": "^lua",
-    **dict.fromkeys(("close", "reference", "slow"), "5.1|5.3|luajit|gopher"),
+    **dict.fromkeys(("close", "reference"), "5.1|5.3|luajit|gopher"),
+    "slow": "5.1|5.3|luajit|/bridge",
+    "full": "",
     **dict.fromkeys(("collector", "signals", "locale"), "gopher"),
     **dict.fromkeys(("native", "fork"), "/bridge"),
     "bridge": "/native",
@@ -38,5 +40,5 @@ def unexpected(runs: list[Results]) -> list[str]:
 
 def never_run(runs: list[Results]) -> list[str]:
     ran = {name for run in runs for name in run.passed + run.failed}
-    skipped = {name for run in runs for name, _ in run.skipped}
+    skipped = {name for run in runs for name, missing in run.skipped if "full" not in missing}
     return [f"{name}: no runtime ran this test" for name in sorted(skipped - ran)]

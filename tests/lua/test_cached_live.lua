@@ -68,7 +68,7 @@ add("a refresh that outlasts the stale period returns its failure", function(s)
     context.until_true(function() return not s.exists("k") end, "the key's expiry")
     return nil, "down"
   end, STALE))
-end)
+end, "real_clock")
 
 add("invalid options", function(s)
   check.raises("#4 to 'cached' (stale: 0 or more seconds expected, got -1)", s.cached, "k", 1, print, { stale = -1 })

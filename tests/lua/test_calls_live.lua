@@ -59,7 +59,8 @@ add("large values and keys of any bytes", function()
 end)
 
 add("a value past the limit is too large", function()
-  for _, mib in ipairs({ 9, 20, 20, 20, 20, 20, 20, 70 }) do -- Of most the node takes in a part, answers and hangs up.
+  -- From 20 MiB, the node reads a part, replies and closes the connection.
+  for _, mib in ipairs(runtime.has.full and { 9, 20, 20, 20, 20, 20, 20, 70 } or { 9, 20 }) do
     local ok, message, code = s.set("k", string.rep("x", mib * 1024 * 1024))
     check.equal({ ok, code }, { false, "too_large" }, tostring(message))
   end
@@ -109,8 +110,7 @@ add("time to live", function()
   s.set("k", 1)
   check.returns({ -1 }, s.ttl("k"))
   check.returns({ true }, s.set_ttl("k", 100.5))
-  local left = s.get_ttl("k")
-  check.truthy(left > 90 and left <= 100.5, "ttl " .. left)
+  check.returns({ 100.5 }, s.get_ttl("k"))
   check.returns({ true }, s.set_ttl("k", 0))
   check.returns({ -1 }, s.get_ttl("k"))
   check.returns({ true }, s.set_ttl("k", 0))
@@ -123,10 +123,11 @@ add("time to live", function()
 end)
 
 add("a key ends with its time to live, not before", function()
-  local before = core.now_ms()
   check.returns({ true }, s.set_with_ttl("k", "v", 0.3))
-  context.until_true(function() return s.get("k") == nil end, "the key to end")
-  check.truthy(core.now_ms() - before >= 299, "ended after " .. core.now_ms() - before .. " ms")
+  context.advance(0.299)
+  check.returns({ "v" }, s.get("k"))
+  context.advance(0.001)
+  check.equal(s.get("k"), nil)
 end)
 
 add("what changes a value keeps its time to live", function()
@@ -291,7 +292,7 @@ add("more bytes than one reply may have", function()
     check.truthy(map["k" .. i] == large)
   end
   check.equal(map.k11, "small")
-end, "slow")
+end, "full")
 
 add("values of plain clients read as numbers where they are ones", function()
   local namespace = run .. "-plain"

@@ -35,7 +35,7 @@ return {
       compare(cases.run(context.transport))
     end)
   end },
-  { "a table of more than 64 MiB is refused", needs = "reference native", function()
+  { "a table of more than 64 MiB is refused", needs = "reference native full", function()
     local large = { ("x"):rep(2 ^ 16) }
     for _ = 1, 10 do
       large = { large, large }

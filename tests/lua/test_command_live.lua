@@ -165,7 +165,7 @@ add("every blocking command of the server gets its wait", function(s)
   check.returns({ n = 1 }, s.command("WAITFOR", key, "TIMEOUT", 0))
   check.raises("#3 to 'command' (a timeout of more than 0 and at most 86400 seconds expected, got 0", s.command, "BLPOP", key, 0)
   check.raises("at most 86400 seconds expected, got 86401", s.command, "BLPOP", key, 86401)
-end)
+end, "real_clock")
 
 add("a blocking command does not delay other coroutines", function(_, namespace)
   local s, got = context.connect({ namespace = namespace, event_loop = round_robin.wait }), {}

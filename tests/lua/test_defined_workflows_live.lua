@@ -15,7 +15,9 @@ end
 
 -- Runs the attempts that are possible now.
 local function work_once(state, entries, n)
-  return assert(state.work(entries, { limit = n or 1, idle = 30 }))
+  local counts = assert(state.work(entries, { limit = n or 1, idle = 30 }))
+  context.advance(0.2) -- A run that the code does not match is delayed for this long.
+  return counts
 end
 
 -- Takes the run from its worker, as a crash does.
@@ -150,7 +152,7 @@ return {
     assert(run.retry())
     work(state, entries)
     check.equal({ run.get().result, seen.n }, { { 1005, true, false, "rejected" }, 1004 })
-  end, "slow" },
+  end, needs = "slow" },
 
   { "undo steps run in reverse order, and a retry then begins again", function()
     local state, log = connect(), {}

@@ -386,7 +386,7 @@ add_by_hand("coroutine.close takes a waiter out of the queue", "native close", f
   check.equal(other.lock_info("l").waiters, 0)
 end)
 
-add_by_hand("a closed coroutine gives up its place at a barrier", "native close", function(connect, other)
+add_by_hand("a closed coroutine gives up its place at a barrier", "native close real_clock", function(connect, other)
   local client = connect({ event_loop = yield_to_test })
   close(drive(coroutine.create(function()
     client.barrier("b", 2).await(600)
@@ -481,7 +481,7 @@ add_by_hand("a canceled release is repeated after the coroutine's next request",
   drive(thread)
 end)
 
-add_by_hand("a request of the coroutine notices that its lock is lost", "native", function(connect)
+add_by_hand("a request of the coroutine notices that its lock is lost", "native real_clock", function(connect)
   local client, lost = connect({ event_loop = yield_to_test }), {}
   drive(coroutine.create(function()
     local lock

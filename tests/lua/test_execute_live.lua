@@ -70,7 +70,7 @@ end, "slow")
 add("a command ends with the lease, but outlasts the TTL of a session that is renewed", function(client, namespace)
   expect_stopped("lost", "about to expire", assert(client.hold("l", { ttl = 1.5 })).execute(stubborn("true"), CAPTURED))
   assert(assert(context.connect({ namespace = namespace, session_ttl = 2 }).hold("m")).execute("sleep 2.1"))
-end, "slow")
+end, "slow real_clock")
 
 add("a job's command stops when the job is canceled or times out", function(client)
   local queue = client.queue("q")
@@ -81,7 +81,7 @@ add("a job's command stops when the job is canceled or times out", function(clie
   assert(queue.put("x", { timeout = 1.5 }))
   expect_stopped("timeout", "ran out of time", assert(queue.take()).execute(stubborn("true"), CAPTURED))
   assert(queue.delete({ force = true }))
-end, "slow")
+end, "slow real_clock")
 
 add("a step whose command is stopped counts as interrupted", function(client)
   local seen = {}
@@ -104,7 +104,7 @@ add("a step whose command is stopped counts as interrupted", function(client)
   says(late.error, "timeout")
   check.equal(seen.name, "s 1")
   check.equal(seen.went_on, nil)
-end, "slow")
+end, "slow real_clock")
 
 add("a command lets other coroutines run, and ends with its own", function(_, namespace)
   local client = context.connect({ namespace = namespace, event_loop = function()

@@ -104,7 +104,11 @@ return {
     end
     check.truthy(a.wait("holder", "first", 60))
     os.execute("kill -STOP " .. pid)
-    local lock = a.hold("deploy", 60) -- The paused one's session has to end first.
+    context.until_true(function() -- A last renewal may still be on its way.
+      context.advance(1)
+      return not a.is_locked("deploy")
+    end, "the session of the paused worker to expire")
+    local lock = a.hold("deploy")
     check.returns({ true }, a.set("holder", "second", { lock = lock }))
     os.execute("kill -CONT " .. pid)
     a.set("go", true)
@@ -123,5 +127,5 @@ return {
     check.returns({ false }, a.is_locked("block"))
     local lock, _, code = b.hold("block", { timeout = 0 })
     check.truthy(lock and not code)
-  end, needs = "close" },
+  end, needs = "close real_clock" },
 }

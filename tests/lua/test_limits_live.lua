@@ -11,8 +11,9 @@ end
 -- A half-open breaker, whose probes and whose next cooldown outlast the test.
 local function half_open(s, name)
   assert(s.circuit(name, { failures = 1, cooldown = 0.001, window = 600 }).failure())
+  context.advance(0.001)
   local circuit = s.circuit(name, { failures = 1, cooldown = 600 })
-  context.until_true(function() return circuit.state() == "half-open" end, "the cooldown's end")
+  check.equal(circuit.state(), "half-open")
   return circuit
 end
 
@@ -96,7 +97,7 @@ add("rate_limit waits until the call is allowed", function(s)
     check.returns({ true, 0, 0.0 }, s.rate_limit("k", 1, 0.05, { wait = 60 }))
   end
   check.truthy(context.transport.now_ms() - started_ms >= 140, "three windows have passed")
-end)
+end, "real_clock")
 
 add("a wait that cannot succeed fails at once", function(s, namespace)
   check.truthy(s.rate_limit("k", 1, 86400, { wait = 80000 }))

@@ -28,7 +28,7 @@ return {
     check.truthy(second.token > lock.token)
     check.returns({ true }, second.release())
     check.returns({ false, "lock not held by this session", "lost" }, second.release())
-  end },
+  end, needs = "real_clock" },
   { "with_lock returns what the function returns, and releases whatever happens", function()
     local a = connect()
     check.returns({ 1, nil, 3, n = 3 }, a.with_lock("with", function(lock)
@@ -60,7 +60,7 @@ return {
       return seen.has_run
     end, "a call of the function")
     check.equal(seen.results, { nil, "lock 'with' was lost before the function returned", "lost", n = 3 })
-  end },
+  end, needs = "real_clock" },
   { "the other dialect names a holder and bounds the hold", function()
     local a = connect()
     local b = connect()
@@ -86,7 +86,7 @@ return {
       return b.try_lock("dialect")
     end, "a lock whose lease has ended is free")
     check.returns({ false, "lock not held by this session", "lost" }, lock.release())
-  end },
+  end, needs = "real_clock" },
   { "reentrant only when asked; shared ones exclude exclusive ones", function()
     local a = connect()
     local b = connect()
@@ -105,8 +105,9 @@ return {
     local a = connect()
     local b = connect()
     check.truthy(a.lock("info", { ttl = 60 }))
+    context.advance(0.5)
     local info = b.lock_info("info")
-    check.truthy(info.ttl > 50 and info.ttl <= 60 and info.held_for >= 0 and info.waiters == 0)
+    check.equal({ info.ttl, info.held_for, info.waiters }, { 59.5, 0.5, 0 })
     check.truthy(a.lock("forever"))
     check.equal(b.lock_info("forever").ttl, -1)
     check.truthy(b.stats().active_locks >= 2)
@@ -138,7 +139,7 @@ return {
     check.truthy(b.try_lock("lost"))
     check.returns({ true }, a.set("still", "works"))
     check.returns({ false, "lock not held by this session" }, a.unlock("lost"))
-  end },
+  end, needs = "real_clock" },
   { "a semaphore has as many holders as permits", function()
     local a = connect()
     local b = connect()
@@ -155,7 +156,7 @@ return {
     check.returns({ false, "refused" }, ok, why)
     check.truthy(message:find("another number of permits"), message)
     check.raises("bad argument #2 to 'acquire' (permits: integer from 1 to 3 expected, got 4)", one.acquire, 1, 4)
-  end },
+  end, needs = "real_clock" },
   { "a semaphore's new number of permits waits until the old one is out of use", function()
     local a = connect()
     local b = connect({ session_ttl = 2 })

@@ -42,7 +42,7 @@ add("every call that waits accepts the option wait", function(s, namespace)
     return select(3, w.wait("signal", { wait = 0.01, on_failure = "return" }))
   end)))
   check.raises("bad argument #1 to 'take' (unknown option 'timeout'; valid options: wait)", queue.take, { timeout = 1 })
-end)
+end, "real_clock")
 
 add("every call with a TTL accepts the option ttl", function(s)
   local ttl = { ttl = 600 }

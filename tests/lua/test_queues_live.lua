@@ -49,7 +49,7 @@ return {
     check.timed_out(nil, q.take(0.01))
     check.truthy(q.get("later").due_in > 900)
     check.truthy(context.call("QUEUE", "INFO", run .. ":options"))
-  end },
+  end, needs = "real_clock" },
 
   { "the queue's options are sent once, before the first put or take", function()
     local state = connect()
@@ -129,7 +129,7 @@ return {
       return #seen == 4 or nil, #seen == 3 and "once more" or nil
     end, UNTIL_EMPTY), counts(1, 2, 1))
     check.equal({ seen, q.get(id).error }, { { 1, 1, 2, 3 }, "once more" })
-  end },
+  end, needs = "real_clock" },
 
   { "work stops after a number of jobs or an idle time, and holds nothing afterward", function()
     local q = connect().queue("stops")
@@ -138,7 +138,7 @@ return {
     check.equal({ q.counts().waiting, q.counts().active }, { 3, 0 })
     check.equal(q.work(function() end, { idle = 0.02 }), counts(3))
     check.equal(q.work(function() end, { idle = 0 }), counts(0))
-  end },
+  end, needs = "real_clock" },
 
   { "a lost job commits nothing, and the worker goes on", function()
     local state = connect()
@@ -176,7 +176,7 @@ return {
     check.equal(code_of(q.take(0)), "timeout")
     check.returns({ true }, q.resume())
     check.equal(q.take(0).id, second.id)
-  end },
+  end, needs = "real_clock" },
 
   { "an increment in job.complete does not conflict unless the key is read", function()
     local state, other = connect(), connect()
@@ -277,7 +277,7 @@ return {
     check.returns({ nil, n = 1 }, state.command("QUEUE", "WAIT", state.key("command"), id, 1))
     check.raises("at most 86400 seconds", state.command, "QUEUE", "WAITBATCH", state.key("command"), "b", 1e9)
     check.raises("use state.queue", state.command, "QUEUE", "TAKE", state.key("command"), "-")
-  end },
+  end, needs = "real_clock" },
 
   { "state.command starts no run for the client's session", function()
     local state = connect()

@@ -59,7 +59,7 @@ for line in pages:lines() do
     lines = {}
   elseif lines and line == "```" then
     local name, code, namespace = heading, table.concat(lines, "\n"), run .. "-" .. #tests
-    tests[#tests + 1] = { name, function() run_example(name, code, namespace) end, needs = "reference" }
+    tests[#tests + 1] = { name, function() run_example(name, code, namespace) end, needs = "reference real_clock" }
     lines = nil
   elseif lines then
     lines[#lines + 1] = line

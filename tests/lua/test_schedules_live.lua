@@ -23,10 +23,11 @@ return {
     local q = s.queue("ticks", { attempts = 7 })
     local before = assert(s.now())
     local tick = assert(s.schedule("tick", "* * * * * *", { queue = q, payload = { n = 1 }, group = "g", overlap = false }))
-    local job = assert(q.take(30))
+    context.advance(1)
+    local job = assert(q.take(0))
     assert(tick.pause())
     local slot, info = tonumber(job.id:match("@(%d+)$")), assert(s.schedule("tick").get())
-    check.truthy(slot >= before - 1 and slot <= s.now() + 1, "the slot is now")
+    check.truthy(slot == math.floor(before) + 1, "the slot is the next second")
     check.equal({ job.payload, job.group, job.attempts }, { { n = 1 }, "g", 7 })
     check.equal({ info.name, info.queue, info.overlap, info.paused, info.total_put, info.last_job, info.payload },
       { "tick", "ticks", false, true, 1, job.id, { n = 1 } })

@@ -3,12 +3,12 @@ local context = ...
 local check = context.check
 
 local tests = {}
-local function add(name, fn)
+local function add(name, fn, needs)
   local namespace = context.unique("sessions" .. #tests .. "-")
   tests[#tests + 1] = { name, function()
     local connect = context.connect_in(namespace)
     fn(connect(), connect, namespace .. ":")
-  end }
+  end, needs = needs }
 end
 
 local function would_deadlock(ok, message, code)
@@ -64,7 +64,7 @@ add("a wait that can succeed is not taken for a deadlock", function(client, _, p
   assert(client.lock("broken"))
   context.call("LOCK", "BREAK", prefix .. "broken")
   assert(client.lock("broken", 60))
-end)
+end, "real_clock")
 
 add("a reply about another session does not end the client's own", function(client)
   local lock = assert(client.hold("l"))

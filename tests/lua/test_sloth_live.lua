@@ -75,7 +75,7 @@ add("as_state keeps types, defaults and TTLs, and raises failures", function(cli
     print(code(state.with_lock, "free", error), code(state.queue("queue").take, 0))
   ]]), "true\ttrue\t1000001\t1e+06\ndefault\tnil\n1798596000\tfalse\ttrue\t7\nfalse\tfalse\ttrue\ttrue\n"
     .. "wrong_type\trefused\ttimeout\nfailed\ttimeout\n")
-end)
+end, "real_clock")
 
 add("adopt loses no data and no TTL", function(client, namespace)
   client.command("SET", client.key("old"), "1e+06")

@@ -125,7 +125,7 @@ local tests = {
     local three = b.election("boss")
     check.truthy(three.campaign(0))
     check.truthy(three.leader():find(":"), "a name without an id")
-  end },
+  end, needs = "real_clock" },
   { "on_lost is called in the first call after the loss", function()
     local a = connect({ session_ttl = 10 })
     local _, lock = a.lock("noticed")
@@ -152,7 +152,7 @@ local tests = {
     end, "the lease ends")
     local ok, again = a.lock("leased", 20)
     check.truthy(ok and again.alive())
-  end },
+  end, needs = "real_clock" },
   { "limits and circuits", function()
     local a = connect()
     local b = connect()
@@ -221,7 +221,7 @@ local tests = {
     check.equal(runs, 4)
     check.raises("bad argument #4 to 'cached'", a.cached, "k", 60, work, { timeout = "soon" })
     check.raises("bad argument #4 to 'once'", a.once, "k", work, 60, 5)
-  end },
+  end, needs = "real_clock" },
   { "flags and averages", function()
     local a = connect()
     check.returns({ true }, a.flag("new-ui", true))
@@ -268,11 +268,11 @@ local tests = {
     check.timed_out(false, barrier.await(0.05))
     check.raises("bad argument #2 to 'latch' (integer from 1 to 1000000 expected, got 0)", a.latch, "l", 0)
     check.raises("bad argument #2 to 'barrier' (integer from 1 to 1000 expected, got 1001)", a.barrier, "b", 1001)
-  end },
+  end, needs = "real_clock" },
 }
 
-local function add(name, fn)
-  tests[#tests + 1] = { name, fn }
+local function add(name, fn, needs)
+  tests[#tests + 1] = { name, fn, needs = needs }
 end
 
 add("workers move money, and none is lost or made", function()
@@ -319,7 +319,7 @@ add("the place of a worker that was killed is free when its session is over", fu
   programs.finish(worker, 128 + 9)
   check.truthy(a.lock("orphan", 30))
   check.timed_out(false, a.barrier("orphans", 2).await(0.05))
-end)
+end, "real_clock")
 
 add("one computes while the others wait for its value", function()
   local a = connect()

@@ -23,7 +23,7 @@ local tests = {
     local value, _, code = a.wait("list", 1, 60)
     check.equal(value, nil)
     check.equal(code, "wrong_type")
-  end },
+  end, needs = "real_clock" },
   { "what another program wrote is the value with the same characters", function()
     local a = connect()
     for text, others in pairs({ ["2.1"] = { 2.1, "2.1" }, ["58467965"] = { 58467965, "58467965" }, ["1.10"] = { "1.10" }, ["true"] = { true, "true" } }) do

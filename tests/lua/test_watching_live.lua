@@ -32,12 +32,12 @@ return {
       return false
     end, { from = last, timeout = 60 }) > last)
     check.equal(heard[#heard], "set k:4")
-  end },
+  end, needs = "real_clock" },
   { "the end of the time, and a past that nobody knows", function()
     local a = connect()
     local start = a.watch("", function() return true end, { timeout = 0 })
     check.truthy(a.watch("none", print, { from = start, timeout = 0.05 }) >= start)
     local version, _, code = a.watch("none", print, { from = 0, timeout = 0 })
     check.truthy(version or code == "refused", code) -- As long as the cluster is young it knows all.
-  end },
+  end, needs = "real_clock" },
 }

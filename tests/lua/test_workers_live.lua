@@ -87,7 +87,7 @@ return {
     assert(a.put_many({ 1, 2, 3 }))
     check.equal(state.work(entries, { limit = 2 }).done, 2)
     check.equal({ a.counts().waiting, a.counts().active }, { 1, 0 })
-  end },
+  end, needs = "real_clock" },
 
   { "a definition is served as its queue with its handler", function()
     local state = connect()
@@ -244,7 +244,7 @@ return {
     check.equal({ seen.wait, seen.release[1] }, { { true }, true })
   end },
 
-  { "a job that follows a loss runs alone, and is not held while it waits", needs = "native", function()
+  { "a job that follows a loss runs alone, and is not held while it waits", needs = "native real_clock", function()
     local state, seen = connect({ event_loop = round_robin.wait }), { n_running = 0 }
     local slow, suspects = state.queue("slow"), state.queue("suspects", { timeout = 30, attempts = 2 })
     local id = assert(suspects.put(1))
@@ -267,7 +267,7 @@ return {
     check.equal(seen.suspect, { 2, 0 })
   end },
 
-  { "a job that runs alone can wait for a job of the same process", needs = "native slow", function()
+  { "a job that runs alone can wait for a job of the same process", needs = "native slow real_clock", function()
     local state = connect({ event_loop = round_robin.wait })
     local q = state.queue("parents")
     local id = assert(q.put("parent"))

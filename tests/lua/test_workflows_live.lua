@@ -22,12 +22,6 @@ local function evict(name, step)
   context.call("WORKFLOW", "RELEASE", run .. ":" .. name, string.format("%.0f", step.token))
 end
 
-local function await_state(control, wanted)
-  context.until_true(function()
-    return control.get().state == wanted
-  end, "the run is " .. wanted)
-end
-
 return {
   { "results keep their types, and a finished step is not repeated", function()
     local state = connect()
@@ -69,7 +63,7 @@ return {
     check.equal(seen, { "a", "a", "a", returned = { nil, "step 'a' failed: no route", "failed" },
       large = "step 'b' failed: the result has 300000 bytes (limit: 262144)" })
     check.equal(state.workflow_control("failures").get().steps[2].attempt, 1)
-  end },
+  end, needs = "real_clock" },
 
   { "a worker that loses the run commits nothing, and resumes at its checkpoint", function()
     local state, seen = connect(), {}
@@ -101,7 +95,8 @@ return {
     local state = connect()
     local _, message = state.workflow("hung", function(w)
       w.step("a", function()
-        await_state(state.workflow_control("hung"), "idle")
+        context.advance(0.02)
+        check.equal(state.workflow_control("hung").get().state, "idle")
         return "late"
       end, { timeout = 0.02, attempts = 2, backoff = 0 })
     end)
@@ -141,7 +136,7 @@ return {
     end)
     contains(message, "timed out waiting for signal 'approved'")
     check.equal(seen, { payloads = { { by = "ada" }, true, false }, code = "timeout" })
-  end },
+  end, needs = "real_clock" },
 
   { "changed steps are reported, and the old code can still finish", function()
     local state = connect()
@@ -169,7 +164,7 @@ return {
     end))
     check.equal(seen.other, "timeout")
     contains(seen.nested, "workflow 'one' cannot start itself")
-  end },
+  end, needs = "real_clock" },
 
   { "an interrupt leaves the run to another worker", function()
     local state = connect()
