@@ -117,6 +117,9 @@ def main():
     given = parser.parse_args()
     cluster.Cluster.base_settings = dict(cluster.PATIENT, segment_bytes=SEGMENT_BYTES, disk_reserve_bytes=SEGMENT_BYTES)
     tests = collect(os.path.abspath(given.directory), given.names)
+    for part in given.names:
+        if "/" not in part and not any(part in name + "$" for name, _ in tests):
+            sys.exit("run.py: no test has '%s' in its name" % part)
     if given.list:
         print("\n".join(name for name, _ in tests))
         return 0
