@@ -24,6 +24,10 @@ support(test_raft_rejections ${CMAKE_CURRENT_SOURCE_DIR}/support/fakedisk.c ${CM
 support(test_node_reads ${CMAKE_CURRENT_SOURCE_DIR}/support/requests_fixture.c)
 support(test_node_requests ${CMAKE_CURRENT_SOURCE_DIR}/support/requests_fixture.c)
 
+if(HOLDFAST_COVERAGE)
+  target_sources(holdfastd PRIVATE support/coverage_dump.c)
+endif()
+
 # The programs with commands that crash or hang (support/buggy_ops.c).
 add_executable(buggy_holdfastd ../node/server/main.c support/buggy_ops.c)
 target_link_libraries(buggy_holdfastd hf_node_server -Wl,--wrap=family_run)

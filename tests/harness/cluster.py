@@ -3,6 +3,7 @@
 Nothing here sleeps for a fixed time to let something happen: wait_for() asks until it is so or a deadline has passed.
 Every process started here is ended by Cluster.close(), by its id."""
 import collections
+import contextlib
 import ctypes
 import os
 import random
@@ -157,8 +158,17 @@ class Node:
         """Send a signal that ends it, and wait until it has; its exit code."""
         if self.paused:
             self.resume()
+        if how == signal.SIGKILL:
+            self.save_coverage()
         self.process.send_signal(how)
         return self.wait_exit()
+
+    def save_coverage(self):
+        """See tests/support/coverage_dump.c."""
+        if "HOLDFAST_COVERAGE" in os.environ and not self.prefix and not self.paused:
+            self.process.send_signal(signal.SIGPWR)
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                self.process.wait(3)
 
     def wait_exit(self, deadline_s=10):
         try:
@@ -274,6 +284,7 @@ class Cluster:
             if not n.alive():
                 unexpected.append("%s had exited with %d" % (n, n.process.returncode))
             else:
+                n.save_coverage()
                 n.process.kill()
                 if n.paused:
                     n.resume()

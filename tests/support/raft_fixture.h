@@ -2,6 +2,7 @@
  * that also looks at what the fake cluster watches all the time, and tells the seed. */
 #pragma once
 #include "tests/support/fakecluster.h"
+#include "tests/support/size.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -34,14 +35,21 @@ static inline void check_at(const char *file, int line, bool ok, const char *wha
 #define check(x) check_at(__FILE__, __LINE__, x, #x)
 
 /* Run it for seeds 1 to n, or for HOLDFAST_SEED alone. */
-static inline void for_seeds(uint64_t n, void (*scenario)(uint64_t with_seed))
+static inline void for_all_seeds(uint64_t n, void (*scenario)(uint64_t with_seed))
 {
     const char *only = getenv("HOLDFAST_SEED");
-    uint64_t first = only != NULL ? strtoull(only, NULL, 10) : 1, last = only != NULL ? first : n;
+    uint64_t first = only != NULL ? strtoull(only, NULL, 10) : 1,
+             last = only != NULL ? first : n;
     for (uint64_t k = first; k <= last; k++) {
         scenario(k);
         clean(NULL);
     }
+}
+
+/* The same, but for fewer seeds unless the tests run at full size. */
+static inline void for_seeds(int n, void (*scenario)(uint64_t with_seed))
+{
+    for_all_seeds((uint64_t)test_rounds(n), scenario);
 }
 
 static inline struct replica_status status(uint64_t id)

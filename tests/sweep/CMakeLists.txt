@@ -10,6 +10,7 @@ function(sweep name) # The other arguments are libraries.
   add_executable(sweep_${name} sweep_${name}.c ../support/failing.c)
   target_link_libraries(sweep_${name} ${ARGN} lib_cmocka)
   target_link_options(sweep_${name} PRIVATE ${WRAP_MEMORY})
+  add_dependencies(ctest_programs sweep_${name})
   add_test(NAME sweep_${name} COMMAND sweep_${name})
   set_tests_properties(sweep_${name} PROPERTIES TIMEOUT 1800 COST 1000) # First, so that none is left to run alone.
 endfunction()

@@ -6,6 +6,7 @@
 #pragma once
 #include "store/codec/outcome.h"
 #include "tests/support/failing.h"
+#include "tests/support/size.h"
 #include <inttypes.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -55,8 +56,7 @@ static inline uint64_t sweep_first(uint64_t *step)
 
 static inline bool sweep_is_sample(void)
 {
-    const char *full = getenv("HOLDFAST_FULL");
-    return (full == NULL || strcmp(full, "1") != 0) && getenv("HOLDFAST_SWEEP") == NULL;
+    return !test_is_full() && getenv("HOLDFAST_SWEEP") == NULL;
 }
 
 static inline void sweep_run(uint64_t nth, bool on, void (*scenario)(void))

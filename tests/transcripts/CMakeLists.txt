@@ -2,6 +2,7 @@
 file(GLOB sources CONFIGURE_DEPENDS runner/*.c)
 add_executable(transcript ${sources})
 target_link_libraries(transcript simulator)
+add_dependencies(ctest_programs transcript)
 set_target_properties(transcript PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 add_test(NAME transcript_runner COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/runner/test_runner.sh $<TARGET_FILE:transcript>)
 

@@ -3,8 +3,9 @@
  * where a run shows that it needs one. Deleting everything leaves no row behind. */
 #include "store/dump/dump.h"
 #include "tests/support/workflow_words.h"
+#include "tests/support/size.h"
 
-#define ROUNDS 40
+#define ROUNDS test_rounds(40)
 #define COMMANDS 400
 #define HOLDS 3
 #define PLAIN_RUNS 3

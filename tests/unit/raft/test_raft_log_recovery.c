@@ -8,6 +8,7 @@
 #include <cmocka.h>
 #include "raft/log/segment.h"
 #include "tests/support/logmodel.h"
+#include "tests/support/size.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -239,6 +240,8 @@ static size_t records_end(struct logmodel *m, const char *name)
 
 static void every_byte_flipped(void **state)
 {
+    if (test_skips_large_cases())
+        skip();
     (void)state;
     struct logmodel *m = sound_log(seed | 1);
     struct names names = {.n = 0};

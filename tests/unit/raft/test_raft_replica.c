@@ -177,7 +177,7 @@ static int by_value(const void *a, const void *b)
 static void silent_leader_is_replaced_soon(void **state)
 {
     (void)state;
-    for_seeds(SILENT_SEEDS, leader_falls_silent);
+    for_all_seeds(SILENT_SEEDS, leader_falls_silent);
     if (getenv("HOLDFAST_SEED") != NULL)
         return;
     qsort(silent_permille, SILENT_SEEDS, sizeof silent_permille[0], by_value);
@@ -1442,7 +1442,7 @@ static void storms_break_no_promise(void **state)
 {
     (void)state;
     const char *n = getenv("HOLDFAST_STORMS"); /* For longer campaigns. */
-    for_seeds(n != NULL ? strtoull(n, NULL, 10) : 60, storm);
+    for_all_seeds(n != NULL ? strtoull(n, NULL, 10) : (uint64_t)test_rounds(60), storm);
 }
 
 #define REPLICA_TEST(f) cmocka_unit_test_teardown(f, clean)

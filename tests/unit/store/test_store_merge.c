@@ -2,6 +2,7 @@
  * hook for system calls, and we stand in front of sync_file_range(). */
 #include "tests/support/store_fixture.h"
 #include "store/files/trickle.h"
+#include "tests/support/size.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <sqlite3.h>
@@ -77,6 +78,8 @@ static struct store *open_with(const char *dir, uint64_t entries)
 /* Once into the journal, once into the file. */
 static void keys_that_expire_at_random_are_written_twice(void **state)
 {
+    if (test_skips_large_cases())
+        skip();
     (void)state;
     char dir[FIXTURE_PATH], path[FIXTURE_PATH];
     struct stat file;
@@ -106,6 +109,8 @@ static void little_waits_for_the_disk_at_a_time(void **state)
 /* The sync behind it would succeed, and the log be cut. */
 static void a_piece_that_fails_stops_the_store(void **state)
 {
+    if (test_skips_large_cases())
+        skip();
     (void)state;
     char dir[FIXTURE_PATH];
     unsigned n = 0;

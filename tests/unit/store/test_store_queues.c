@@ -3,6 +3,7 @@
 #include "tests/support/store_coord.h"
 #include "store/coordination/session.h"
 #include "store/coordination/wait.h"
+#include "tests/support/size.h"
 
 #define HOUR_MS 3600000
 #define WORK_PER_ROW 100 /* Touching a row counts as this many bytes, in addition to its value. */
@@ -181,6 +182,8 @@ static uint64_t work_of(const struct shape *s, enum ending how, int n)
 
 static void cost_is_linear(void **state)
 {
+    if (test_skips_large_cases())
+        skip();
     (void)state;
     for (const struct shape *s = shapes; s < shapes + sizeof shapes / sizeof *shapes; s++)
         for (enum ending how = 0; how < ENDINGS; how++) {
@@ -386,6 +389,8 @@ static void close_side(struct side *s)
 /* The level rises while long queues exist in the old form. */
 static void level_3_behaves_like_level_2(void **state)
 {
+    if (test_skips_large_cases())
+        skip();
     (void)state;
     static struct side old, new;
     uint64_t seed = fixture_seed();

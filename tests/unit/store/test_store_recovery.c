@@ -2,6 +2,7 @@
  * replays the rest. SQLite's writes are watched through its own hook for system calls, its syncs by standing in front
  * of fdatasync(). */
 #include "tests/support/store_fixture.h"
+#include "tests/support/size.h"
 #include <errno.h>
 #include <signal.h>
 #include <sqlite3.h>
@@ -9,9 +10,9 @@
 #include <sys/wait.h>
 
 #define ENTRIES 600
-#define KILLS 60
-#define POWER_LOSSES 30
-#define FAILURES 80
+#define KILLS test_rounds(60)
+#define POWER_LOSSES test_rounds(30)
+#define FAILURES test_rounds(80)
 #define BLOCK 512 /* What a disk writes whole. */
 
 static const char *const parts[] = {STORE_FILE, STORE_FILE "-wal"};

@@ -5,6 +5,7 @@
 #include "store/script/frozen/dialect.h"
 #include "store/script/script.h"
 #include "store/store_internal.h"
+#include "tests/support/size.h"
 #include <strings.h>
 
 /* ---- A host ---- */
@@ -372,6 +373,8 @@ static void fill(struct fixture *f)
 
 static void what_a_bound_stops_changes_nothing(void **state)
 {
+    if (test_skips_large_cases())
+        skip();
     struct fixture *f = *state;
     fill(f);
     for (size_t i = 0; i < sizeof stopped / sizeof *stopped; i++) {
@@ -412,6 +415,8 @@ static void garbage_does_not_count(void **state)
  * compare or copy a value. */
 static void commands_count_for_what_they_may_look_at(void **state)
 {
+    if (test_skips_large_cases())
+        skip();
     enum { LONG = 100000, SHORT = 10 };
     struct fixture *f = *state;
     struct bytes *args = calloc(LONG + 1, sizeof *args);
@@ -581,6 +586,8 @@ static uint64_t call_stored(struct fixture *f, const char *sha, int n)
 /* Each script reaches its limit at some n between `low` and `high`, and n moves it by at most one unit. */
 static void warm_and_cold_twins_stop_at_the_same_point(void **state)
 {
+    if (test_skips_large_cases())
+        skip();
     static const struct {
         const char *source, *stop;
         int low, high;

@@ -1,6 +1,7 @@
 /* test_store_session.c - sessions live as long as they are named, and what is done once stays done once. */
 #include "tests/support/store_coord.h"
 #include "store/coordination/session.h"
+#include "tests/support/size.h"
 #include <sqlite3.h>
 
 #define EXPIRED "!10" /* REFUSAL_SESSION_EXPIRED */
@@ -196,6 +197,8 @@ static void flushall_leaves_sessions(void **state)
 /* Far more than fit the cache, each renewed a few times: none ends early, and all end. */
 static void many_sessions(void **state)
 {
+    if (test_skips_large_cases())
+        skip();
     struct coord *f = *state;
     enum { N = 20000 };
     uint64_t first = coord_open(f, "worker", 60000), last = first;

@@ -6,6 +6,7 @@
 #include "store/key_scan.h"
 #include "store/script/script.h"
 #include "store/store_internal.h"
+#include "tests/support/size.h"
 
 #define BUDGET (1000 * BATCH_BUDGET_UNIT)
 #define BUSY "for i = 1, 1e6 do end" /* A few milliseconds, and several budgets. */
@@ -160,6 +161,8 @@ static void heavy_commands_pause_after_a_heavy_entry_even_across_a_restart(void 
 /* Lua seeds its hashes differently in each state, and allocates accordingly. */
 static void the_work_of_a_script_does_not_depend_on_the_layout_of_its_tables(void **state)
 {
+    if (test_skips_large_cases())
+        skip();
     struct fixture *f = *state;
     uint64_t first = 0;
     void *shifts[40];
@@ -183,6 +186,8 @@ static void the_work_of_a_script_does_not_depend_on_the_layout_of_its_tables(voi
 
 static void scripts_count_in_the_replay_estimate(void **state)
 {
+    if (test_skips_large_cases())
+        skip();
     struct fixture *f = *state;
     for (int i = 0; i < 400; i++)
         add(f, OP_SET, "a", "1");
@@ -213,6 +218,8 @@ static void large_values_count_in_the_replay_estimate(void **state)
 
 static void scripts_are_charged_for_long_strings(void **state)
 {
+    if (test_skips_large_cases())
+        skip();
     static const char *const steps[] = {"local x = a < b", "local x = a ~= b",   "local x = t[b]",
                                         "rawequal(a, b)",  "table.sort({a, b})", "math.abs(a)"};
     struct fixture *f = *state;
@@ -259,6 +266,8 @@ static void count_call(void *ctx)
 
 static void a_slow_pattern_is_stopped_from_level_3_on_and_reports_progress(void **state)
 {
+    if (test_skips_large_cases())
+        skip();
     struct fixture *f = *state;
     unsigned reports = 0;
     store_on_progress(f->store, count_call, &reports);
@@ -389,6 +398,8 @@ static void passing_many_values_is_charged(void **state)
 /* Without the resizing, each of these loops takes about an hour to reach the limit. */
 static void walks_through_an_emptied_table_reach_the_limit(void **state)
 {
+    if (test_skips_large_cases())
+        skip();
     static const char *const sources[] = {EMPTIED "while true do next(t) end",
                                           EMPTIED "while true do cjson.encode(t) end"};
     struct fixture *f = *state;
