@@ -104,6 +104,8 @@ static void check_log(int i)
     uint64_t last = log_last(log), last_term = log_term_at(log, last);
     if (last == each[i].last && last_term == each[i].last_term)
         return;
+    if (each[i].verified == NULL)
+        each[i].verified = must(calloc(CHECKS_INDEX_MAX, sizeof *each[i].verified));
     each[i].last = last;
     each[i].last_term = last_term;
     if (last >= CHECKS_INDEX_MAX)
@@ -229,7 +231,8 @@ static void check_state(int i)
 
 static void forget(int i)
 {
-    memset(each[i].verified, 0, (each[i].verified_to + 1) * sizeof *each[i].verified);
+    if (each[i].verified != NULL)
+        memset(each[i].verified, 0, (each[i].verified_to + 1) * sizeof *each[i].verified);
     each[i].life = nodes[i].life;
     each[i].commit = each[i].applied = each[i].last = each[i].last_term = each[i].led_term = each[i].verified_to = 0;
     each[i].led = false;
@@ -473,8 +476,6 @@ void checks_begin(void)
         all.changes = must(calloc(CHECKS_INDEX_MAX, sizeof *all.changes));
         all.work = must(calloc(CHECKS_INDEX_MAX, sizeof *all.work));
         all.leaders = must(calloc(CHECKS_TERMS_MAX, 1));
-        for (int i = 0; i < NODES_MAX; i++)
-            each[i].verified = must(calloc(CHECKS_INDEX_MAX, sizeof *each[i].verified));
         grow_entries();
     }
 }
