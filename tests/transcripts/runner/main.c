@@ -14,6 +14,8 @@
 
 #define CASE_MARK "=== "
 #define INDENT "  "
+#define SEPARATOR " ; "
+#define COLUMNS 100
 #define FILE_BYTES_MAX ((size_t)1 << 20)
 #define CASE_SECONDS_MAX 600
 
@@ -73,20 +75,48 @@ static size_t run_step(size_t at, size_t end)
     return at;
 }
 
-/* Writes the output, but keeps each expected line that matches. Returns whether all do. */
+/* Takes the next of the expected replies, which newlines or separators divide. NULL: there is none left. */
+static const char *next_expected(char **rest)
+{
+    char *reply = *rest, *end = reply + strcspn(reply, "\n"), *separator = strstr(reply, SEPARATOR);
+    if (*reply == '\0')
+        return NULL;
+    bool is_separated = separator != NULL && separator < end;
+    *rest = is_separated ? separator + strlen(SEPARATOR) : end + 1;
+    *(is_separated ? separator : end) = '\0';
+    return reply;
+}
+
+/* Writes the output, but keeps each expected reply that matches. Returns whether all do. The replies to a pipeline
+ * share a line, as far as they fit. */
 static bool compare_output(size_t first, size_t end, FILE *to)
 {
-    bool all_match = true;
-    size_t expected = first;
-    for (size_t at = 0, len; at < step.output.len; at += len + 1, expected++) {
+    struct buf all = {0};
+    for (size_t i = first; i < end; i++) {
+        buf_append(&all, lines[i] + strlen(INDENT), strlen(lines[i]) - strlen(INDENT));
+        buf_append(&all, "\n", 1);
+    }
+    buf_append(&all, "", 1);
+    char *rest = all.text;
+    bool all_match = true, is_pipeline = strstr(lines[step.line - 1], SEPARATOR) != NULL;
+    int column = 0;
+    for (size_t at = 0, len; at < step.output.len; at += len + 1) {
         char *actual = step.output.text + at;
         len = strcspn(actual, "\n");
         actual[len] = '\0';
-        bool matches = expected < end && line_matches(lines[expected] + strlen(INDENT), actual);
-        fprintf(to, INDENT "%s\n", matches ? lines[expected] + strlen(INDENT) : actual);
+        const char *expected = next_expected(&rest);
+        bool matches = expected != NULL && line_matches(expected, actual);
+        const char *reply = matches ? expected : actual;
+        if (is_pipeline && column > 0 && (size_t)column + strlen(SEPARATOR) + strlen(reply) <= COLUMNS)
+            column += fprintf(to, SEPARATOR "%s", reply);
+        else
+            column = fprintf(to, "%s" INDENT "%s", column > 0 ? "\n" : "", reply);
         all_match &= matches;
     }
-    return all_match && expected == end;
+    fputs(column > 0 ? "\n" : "", to);
+    all_match &= *rest == '\0';
+    buf_release(&all);
+    return all_match;
 }
 
 static void check_output(size_t first, size_t end, FILE *rewritten)

@@ -14,7 +14,7 @@ static void show_escaped(const char *text, size_t len, bool is_quoted)
         unsigned char c = (unsigned char)text[i];
         if (c == '\n' || c == '\r' || c == '\t')
             step_print("\\%c", c == '\n' ? 'n' : c == '\r' ? 'r' : 't');
-        else if (c < ' ' || c > '~')
+        else if (c < ' ' || c > '~' || (c == ';' && i > 0 && text[i - 1] == ' ')) /* That separates replies. */
             step_print("\\x%02x", c);
         else
             step_print("%s%c", is_quoted && (c == '"' || c == '\\') ? "\\" : "", c);

@@ -21,6 +21,7 @@ differs=':3: the output differs'
 rejects "$differs" 'a> INCR n' '  2'
 rejects "$differs" 'a> INCR n'
 rejects "$differs" 'a> INCR n' '  1' '  1'
+rejects "$differs" 'a> INCR n ; INCR n' '  1 ; 3'
 rejects "$differs" 'a> INCRBY n 10' '  {{1..9}}'
 rejects "$differs" 'a> INCR n ; INCR n' '  {{same}}' '  {{same}}'
 rejects "$differs" 'a> INCR n ; INCRBY n 0' '  {{first}}' '  {{second>first}}'
@@ -34,5 +35,5 @@ rejects 'this line is indented' 'a> DEL a' '  0' ' a> DEL a'
 
 write '# A comment.' 'a> SET k v PX 900 ; PTTL k' '  wrong' '  {{800..900}}' '' 'a> GET k' 'advance 1s' '  surplus'
 "$program" --rewrite "$file"
-printf '%s\n' '=== a case' 'cluster 1' '# A comment.' 'a> SET k v PX 900 ; PTTL k' '  OK' '  {{800..900}}' '' \
+printf '%s\n' '=== a case' 'cluster 1' '# A comment.' 'a> SET k v PX 900 ; PTTL k' '  OK ; {{800..900}}' '' \
     'a> GET k' '  "v"' 'advance 1s' | diff - "$file"
