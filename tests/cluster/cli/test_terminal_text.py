@@ -108,7 +108,7 @@ def test_jobs_are_escaped() -> None:
         everywhere(c, "import", "all.json", shows="")
 
 
-def test_a_pipe_gets_the_data_as_from_0_3(node) -> None:
+def test_a_pipe_gets_the_data_as_from_0_3_slow(node) -> None:
     old = os.path.join(release_build("0.3"), "holdfast")
     for words in (("SET", NAME, TEXT), ("SET", TEXT, TEXT), ("HSET", "hash", NAME, NAME), ("RPUSH", "list", NAME)):
         node.call(*map(raw, words))

@@ -123,7 +123,7 @@ def test_a_line_break_after_a_secret_does_not_count() -> None:
         wait_for(lambda: joiner.call("GET", "k") == b"v", 30, "a node that has the same secrets in files")
 
 
-def test_secrets_with_stray_characters_survive_an_upgrade_from_0_3() -> None:
+def test_secrets_with_stray_characters_survive_an_upgrade_from_0_3_slow() -> None:
     c = Cluster(2, environment={"HOLDFAST_REQUIREPASS": PASSWORD + "\n"})
     c.login = (PASSWORD + "\n",)
     secret = "a peer secret, long enough\n"

@@ -13,7 +13,6 @@ import lua_programs as lua
 from certs import Authority, TlsCluster
 from cluster import HOLDFAST, Cluster, Node, die_with_parent, expect, free_ports, wait_for
 from faults.network import SplitCluster
-from matrix import sample
 from members import insist, lead, wait_voters
 from releases import LEVELS, release_prefix
 
@@ -134,8 +133,8 @@ def test_polls_yield_to_clients_and_are_not_monitored() -> None:
             lua.finish(client.process)
 
 
-def test_clients_learn_from_released_nodes() -> None:
-    for version in sample(LEVELS, 2):
+def test_clients_learn_from_released_nodes_slow() -> None:
+    for version in LEVELS:
         c = Cluster()
         for node in c.nodes:
             node.prefix = release_prefix(version)

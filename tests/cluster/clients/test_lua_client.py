@@ -6,7 +6,7 @@ import lua_programs as lua
 from certs import TlsCluster
 from cluster import IMPATIENT, TOP, Cluster, expect, wait_for
 from logins import LockedCluster, set_user
-from matrix import sample
+from matrix import FULL, sample
 from releases import LEVELS, release_build, release_prefix
 
 TAKES_A_TURN = """
@@ -59,7 +59,7 @@ def test_a_different_number_of_permits_is_refused():
             set_user(c, "worker", "reset on >secret ~* " + rules)
             output = lua.run(c, CHANGES_THE_PERMITS, HOLDFAST_USER="worker", HOLDFAST_PASSWORD="secret")
             expect(output == wanted, "with %s: %r", rules, output)
-    for version in sample(LEVELS):
+    for version in LEVELS if FULL else ():
         c = Cluster(1)
         c.nodes[0].prefix = release_prefix(version)
         with c:
@@ -185,7 +185,7 @@ def test_exit_frees_locks_after_the_connected_node_has_died():
         wait_for(lambda: c.wait_leader().call("LOCK", "LIST") == [], 10, "the lock to be free")
 
 
-def test_records_are_shared_with_released_clients(node):
+def test_records_are_shared_with_released_clients_slow(node):
     lua.run(node, r"state.once('several', function() return 'a', 'b' end) state.once('binary', function() return { out = '\xe9' } end)")
     for version in ("0.1", "0.2"):
         old = release_build(version)

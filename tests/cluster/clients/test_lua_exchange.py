@@ -4,7 +4,7 @@ import subprocess
 
 import lua_runtimes
 from cluster import BUILD, PATIENCE, TOP, expect
-from matrix import sample
+from matrix import FULL, sample
 from releases import release_build
 
 PROGRAM = os.path.join(TOP, "tests", "lua", "exchange.lua")
@@ -20,7 +20,7 @@ def run(c, runtime, name, *arguments):
 
 def test_all_runtimes_read_each_other(node):
     clients = {runtime.name: runtime for runtime in sample(lua_runtimes.USUAL, 2)}
-    clients |= dict.fromkeys(sample(RELEASED), lua_runtimes.REFERENCE)
+    clients |= dict.fromkeys(RELEASED if FULL else (), lua_runtimes.REFERENCE)
     for name, runtime in clients.items():
         run(node, runtime, name, "write")
     for name, runtime in clients.items():

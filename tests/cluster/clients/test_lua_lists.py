@@ -51,7 +51,7 @@ def test_lists_fall_back_without_permission():
             expect(output == LIST_OUTPUT, "with %s: %r", rules, output)
 
 
-def test_a_running_client_follows_an_upgrade_from_0_2():
+def test_a_running_client_follows_an_upgrade_from_0_2_slow():
     c = Cluster(1)
     node = c.nodes[0]
     node.prefix = release_prefix("0.2")
