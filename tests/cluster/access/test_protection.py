@@ -54,7 +54,7 @@ def test_a_node_that_has_met_no_member_serves_nobody():
         expect(getattr(first_reply(joiner), "code", None) == "LOADING", "it is open")
 
 
-def test_joining_a_locked_cluster_of_0_2():
+def test_joining_a_locked_cluster_of_0_2_slow():
     c = LockedCluster(1)
     c.nodes[0].prefix = release_prefix("0.2")
     with c:
@@ -92,7 +92,7 @@ def test_a_node_that_joins_without_the_tls_requirements():
         wait_for(lambda: "did not authenticate" in joiner.log_text(), 10, "it to refuse a peer without a proof")
 
 
-def test_joining_a_tls_only_cluster_of_0_2():
+def test_joining_a_tls_only_cluster_of_0_2_slow():
     c = TlsCluster(1, tls_only="yes", requirepass=PASSWORD)
     c.login = (PASSWORD,)
     c.nodes[0].prefix = release_prefix("0.2")

@@ -177,7 +177,7 @@ def test_a_rotation_ends_at_its_deadline_after_a_restart() -> None:
         holdfast(c, "user", "list", env={"HOLDFAST_PASSWORD_FILE": c.dir + "/users/default.password"})
 
 
-def test_release_0_3_misreads_nothing() -> None:
+def test_release_0_3_misreads_nothing_slow() -> None:
     c = LockedCluster(1)
     c.nodes[0].prefix = release_prefix("0.3")
     with c:

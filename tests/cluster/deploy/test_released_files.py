@@ -30,6 +30,14 @@ def test_a_backup_and_an_export_of_0_4_load() -> None:
                 continue_workflows(w, w.call("SESSION", "OPEN", "TTL", 600000))
 
 
+def test_0_4_reads_todays_exports(node) -> None:
+    node.call("MSET", "a", 1, "b", 2, "c", 3)
+    holdfast(node, "export", "all.jsonl")
+    node.call("FLUSHALL")
+    old_holdfast(node, "import", "all.jsonl")
+    expect(node.call("DBSIZE") == 3, "keys are missing")
+
+
 def test_0_4_and_this_version_install_each_others_bundles() -> None:
     """Worker hosts are upgraded last, so their CLI must also work with a cluster at the newest level."""
     with LockedCluster(1) as c:

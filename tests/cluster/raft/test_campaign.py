@@ -23,7 +23,6 @@ def campaign(clusters, faults):
 
 
 def test_short_campaign_slow():
-    """CI runs this test with the sanitizers."""
     return campaign(CLUSTERS, [f for f in FAULTS if not f.name.startswith("member")])
 
 
