@@ -1,8 +1,8 @@
 """A RESP3 connection that shows the invalidations of CLIENT TRACKING, in their order with the replies."""
-from typing import Any, NamedTuple, Optional
+from typing import Any, NamedTuple
 
 from cluster import PATIENCE, expect
-from wire import Lost, ReplyError, Wire
+from wire import Lost, Wire
 
 FLUSH = "flush"
 
@@ -14,12 +14,11 @@ class Push(NamedTuple):
 class TrackingWire(Wire):
     """`call` collects the invalidated keys in `invalidated`, with FLUSH for a flush. Maps are flat lists."""
 
-    def __init__(self, port: int, options: Optional[str] = "", login: tuple[str, ...] = ()) -> None:
+    def __init__(self, port: int, options: str = "") -> None:
         super().__init__(port, 10 * PATIENCE)
         self.invalidated: list[str] = []
-        self.call("HELLO", 3, *(("AUTH", *login) if login else ()))
-        if options is not None:
-            self.call("CLIENT", "TRACKING", "ON", *options.split())
+        self.call("HELLO", 3)
+        self.call("CLIENT", "TRACKING", "ON", *options.split())
 
     def __enter__(self) -> "TrackingWire":
         return self
@@ -42,12 +41,8 @@ class TrackingWire(Wire):
         expect(isinstance(push, Push) and push.items[0] == b"invalidate", "expected an invalidation, not %r", push)
         self.invalidated += [FLUSH] if push.items[1] is None else [key.decode() for key in push.items[1]]
 
-    def next_message(self) -> Any:
-        """Returns the next reply or push."""
-        return super().reply()
-
     def reply(self) -> Any:
-        while isinstance(message := self.next_message(), Push):
+        while isinstance(message := super().reply(), Push):
             self.note(message)
         return message
 
@@ -55,19 +50,7 @@ class TrackingWire(Wire):
         taken, self.invalidated = self.invalidated, []
         return taken
 
-    def wait(self) -> list[str]:
-        """Waits for an invalidation without sending anything."""
-        if not self.invalidated:
-            self.note(self.next_message())
-        return self.take()
-
     def sync(self) -> list[str]:
         """Returns the invalidations for all writes that have been acknowledged."""
         self.call("PING")
         return self.take()
-
-    def run(self, text: str) -> Any:
-        """Sends the commands, which semicolons separate, as a pipeline. Returns the last reply."""
-        replies = self.pipeline([command.split() for command in text.split(";")])
-        expect(not any(isinstance(reply, ReplyError) for reply in replies), "%s: %s", text, replies)
-        return replies[-1]

@@ -1,4 +1,5 @@
 """certs.py - authorities made by `holdfast cert`, and clusters that have their certificates."""
+import contextlib
 import glob
 import os
 import ssl
@@ -65,6 +66,12 @@ class TlsWire(Wire):
         except OSError as e:
             raise Lost(str(e)) from e
         self.file = self.sock.makefile("rb")
+
+
+def is_served(port: int, context: ssl.SSLContext) -> bool:
+    with contextlib.suppress(Lost), TlsWire(port, context) as w:
+        return w.call("PING") == "PONG"
+    return False
 
 
 class TlsNode(Node):

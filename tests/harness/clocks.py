@@ -1,9 +1,8 @@
 """clocks.py - nodes whose wall clock the test sets, by libfaketime. What only counts on, monotonic time, stays as it is."""
 import glob
 import os
-import time
 
-from cluster import HOLDFASTD, Cluster, Unavailable, wait_for
+from cluster import HOLDFASTD, Unavailable
 
 LIBRARIES = "/usr/lib/*/faketime/libfaketime.so.1"
 
@@ -41,14 +40,3 @@ class Clock:
             f.write("%+d\n" % ahead_s)
         os.rename(self.path + ".new", self.path)
         self.ahead_s = ahead_s
-
-
-class ClockCluster(Cluster):
-    def start(self):
-        self.clocks = {n.id: Clock(n) for n in self.nodes}
-        return super().start()
-
-    def jump(self, node, ahead_s):
-        """Set its clock, and see that the node itself has it from there."""
-        self.clocks[node.id].set(ahead_s)
-        wait_for(lambda: abs(int(node.call("TIME")[0]) - time.time() - ahead_s) < 2, 10, "%s to be %d s ahead" % (node, ahead_s))

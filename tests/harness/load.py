@@ -144,20 +144,6 @@ def counter(c):
     return int(c.wait_leader().call("GET", "counter") or 0)
 
 
-def disturb(c, chance, leader=0.7, kill=0.6):
-    """Kill or stop one node until another leads; how likely it is the leader, and killed. Says what was done."""
-    victim = c.wait_leader() if chance.random() < leader else chance.choice(c.nodes)
-    if chance.random() < kill:
-        victim.kill()
-        c.wait_leader()
-        victim.start()
-        return "killed %d" % victim.id
-    victim.pause()
-    c.wait_leader(not_node=victim)
-    victim.resume()
-    return "stopped %d" % victim.id
-
-
 def check_linearizable(ops):
     """A counter's history, checked in one pass. Every value seen must be at least the highest that any operation had
     answered before this one began (no stale read), more than it for an increment (no number twice, none going back), and

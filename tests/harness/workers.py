@@ -1,5 +1,5 @@
 """workers.py - clients that never give up: threads with a session, whose writes carry serial numbers and are sent again,
-through any node, until there is an answer; and a thread that kills nodes under them."""
+through any node, until there is an answer."""
 import random
 import threading
 import time
@@ -88,13 +88,3 @@ class Threads:
             expect(not thread.is_alive() or self.errors, "a worker hangs")
         if self.errors:
             raise self.errors[0]
-
-
-def kill_nodes(cluster, chance, times):
-    """Kill -9 one node after another, leaders more often than not, and start each again."""
-    for _ in range(times):
-        victim = cluster.wait_leader() if chance.random() < 0.6 else chance.choice(cluster.nodes)
-        victim.kill()
-        time.sleep(0.3 * chance.random())
-        victim.start()
-        cluster.wait_ready()

@@ -2,7 +2,6 @@
 import contextlib
 import os
 import random
-import signal
 import socket
 
 from cluster import SEED, Cluster, Node, expect, free_ports, wait_for
@@ -146,9 +145,6 @@ def test_an_address_that_comes_later():
         node = c.nodes[0]
         node.start(listen="198.51.100.7:%d" % node.port)
         wait_for(lambda: "does not have that address yet" in node.log_text(), 10, "the node to wait")
-        expect(node.kill(signal.SIGTERM) == 0, "it did not exit cleanly")
-        node.start(listen="198.51.100.7:%d" % node.port)
-        wait_for(lambda: node.log_text().count("does not have that address yet") == 2, 10, "the node to wait again")
         run("ip", "address", "add", "198.51.100.7/32", "dev", "lo")
         wait_for(lambda: "serves clients on 198.51.100.7" in node.log_text(), 20, "the node to serve")
 

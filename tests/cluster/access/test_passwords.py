@@ -1,5 +1,4 @@
 """Nobody gets in without the password, and nobody gets to see it."""
-import http.client
 import json
 import os
 import subprocess
@@ -7,10 +6,11 @@ import tempfile
 import time
 
 from cli import holdfast
-from cluster import HOLDFASTD, Cluster, expect, free_ports, wait_for
+from cluster import HOLDFASTD, expect, wait_for
 from logins import PASSWORD, LockedCluster, new_user, says, stranger
 from faults.network import own_network
 from stock import read, write
+from web import Scraped, get
 
 DENIED = 5
 
@@ -89,13 +89,11 @@ def test_passwords_from_files():
 
 
 def test_an_open_node_says_so():
-    with own_network(), Cluster(1, metrics_listen="127.0.0.1:%d" % free_ports(1)[0]) as c:
+    with own_network(), Scraped(1) as c:
         node = c.nodes[0]
 
         def warnings():
-            web = http.client.HTTPConnection(c.settings["metrics-listen"])
-            web.request("GET", "/readyz")
-            ready = web.getresponse().read().decode()
+            ready = get(node.http, "/readyz")[1]
             status = holdfast(c, "status", env={"HOLDFAST_USER": "default", "HOLDFAST_PASSWORD": PASSWORD})
             return ["without a password" in text for text in (node.log_text(), ready, status)]
         expect(warnings() == [False] * 3, "on loopback")

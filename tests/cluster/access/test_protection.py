@@ -1,5 +1,4 @@
 """A node whose settings are weaker than those of its cluster inherits the missing requirements."""
-import http.client
 import signal
 
 from certs import TlsCluster, TlsJoiner, TlsWire
@@ -7,6 +6,7 @@ from cli import holdfast
 from cluster import Cluster, expect, free_ports, wait_for
 from logins import PASSWORD, LockedCluster, says, set_user, stranger
 from releases import release_prefix
+from web import get
 from wire import Lost, ReplyError, Wire
 
 
@@ -21,12 +21,6 @@ def is_open(node):
 def restart(node, **settings):
     node.kill(signal.SIGTERM)
     node.start(**settings)
-
-
-def http_status(port, path):
-    web = http.client.HTTPConnection("127.0.0.1", port, timeout=30)
-    web.request("GET", path)
-    return web.getresponse().status
 
 
 def test_status_reaches_a_node_that_lacks_the_password():
@@ -61,7 +55,7 @@ def test_joining_a_locked_cluster_of_0_2_slow():
         port = free_ports(1)[0]
         joiner = c.newcomer(2).join(c.nodes[0], requirepass=None, metrics_listen="127.0.0.1:%d" % port)
         wait_for(lambda: "voter=1" in c.nodes[0].info().get("member_2", ""), 20, "it to catch up")
-        expect(not is_open(joiner) and http_status(port, "/readyz") == 503, "it is open, or ready")
+        expect(not is_open(joiner) and get(port, "/readyz")[0] == 503, "it is open, or ready")
         says(stranger(joiner), "GET k", "LOADING this node lacks the cluster's password")
         holdfast(c, "status", status=None, says="set requirepass or requirepass_file on", env={"HOLDFAST_PASSWORD": PASSWORD})
         restart(joiner, join=c.nodes[0].address())
@@ -82,7 +76,7 @@ def test_a_node_that_joins_without_the_tls_requirements():
                 says(TlsWire(joiner.port, c.authority.context()), "GET k", "NOAUTH")
             except Lost:
                 pass
-            expect([http_status(port, path) for path in ("/metrics", "/livez")] == [403, 200], "the HTTP port")
+            expect([get(port, path)[0] for path in ("/metrics", "/livez")] == [403, 200], "the HTTP port")
 
         joiner.join(c.nodes[0], **weak)
         is_protected()

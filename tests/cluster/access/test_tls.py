@@ -11,18 +11,13 @@ import urllib.request
 
 import redis
 
-from certs import WAIT_S, Authority, TlsCluster, TlsWire, run
+from certs import WAIT_S, Authority, TlsCluster, TlsWire, is_served, run
 from cluster import BUILD, CLIENTS, HOLDFAST, TOP, Cluster, Unavailable, die_with_parent, expect, free_ports, wait_for
 from npm_packages import NODE_MODULES, need_npm_package
-from wire import Lost, Wire, encode
+from wire import Wire, encode
 
 LOCKED = dict(tls_only="yes", tls_client_certs="yes")
 HANDSHAKES_MAX = 1024
-
-
-def is_served(port, context):
-    with contextlib.suppress(Lost), TlsWire(port, context) as w:
-        return w.call("PING") == "PONG"
 
 
 @contextlib.contextmanager

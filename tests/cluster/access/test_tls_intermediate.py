@@ -1,14 +1,12 @@
 """An intermediate CA as the trust anchor: its certificates are accepted, and those of a sibling CA are rejected."""
-import contextlib
 import os
 import shutil
 import signal
 import subprocess
 import urllib.request
 
-from certs import Ca, TlsCluster, TlsNode, TlsWire, run
+from certs import Ca, TlsCluster, TlsNode, is_served, run
 from cluster import BUILD, TOP, expect, free_ports, wait_for
-from wire import Lost
 
 
 class IntermediateCluster(TlsCluster):
@@ -19,11 +17,6 @@ class IntermediateCluster(TlsCluster):
         self.user = self.authority.user("app")
         self.context = self.authority.context(self.user)
         return [TlsNode(self, i + 1) for i in range(n)]
-
-
-def is_served(node, context):
-    with contextlib.suppress(Lost), TlsWire(node.port, context) as w:
-        return w.call("PING") == "PONG"
 
 
 def lua_set(c, timeout_s, **environment):
@@ -37,8 +30,8 @@ def test_clients():
     port, unused_port = free_ports(2)
     with IntermediateCluster(1, tls_only="yes", tls_client_certs="yes", metrics_tls="yes", metrics_listen="127.0.0.1:%d" % port) as c:
         node, outsider = c.nodes[0], c.sibling.user("app")
-        expect(not is_served(node, c.root.context(outsider)), "a client of the sibling CA was served")
-        expect(is_served(node, c.root.context(c.user)), "a client that trusts only the root was not served")
+        expect(not is_served(node.port, c.root.context(outsider)), "a client of the sibling CA was served")
+        expect(is_served(node.port, c.root.context(c.user)), "a client that trusts only the root was not served")
         c.holdfast("set", "k", "v")
         c.holdfast("ping", status=3, says="unable to get local issuer", HOLDFAST_CA=c.sibling.ca)
         done = lua_set(c, 30)

@@ -5,18 +5,12 @@ import select
 from buggy import BuggyCluster
 from cluster import Cluster, expect, wait_for
 from levels import wait_level
+from replies import error_of
 from wire import Lost, ReplyError
 
 WRITE_TO = "return redis.call('INCR', ARGV[1])"
 # Few instructions, each of which takes long.
 SLOW = "local a = ('x'):rep(1e6) local b = a:sub(2) .. 'y' while a < b do end"
-
-
-def error_of(node, *command):
-    try:
-        return "no error: %r" % (node.call(*command),)
-    except ReplyError as e:
-        return str(e)
 
 
 def sha_of(source):
@@ -27,8 +21,8 @@ def test_the_time_limit_stops_and_rolls_back():
     with Cluster(script_timeout_ms=20) as c:
         wait_level(c)
         node = c.followers()[0]
-        expect("script_timeout_ms" in error_of(node, "EVAL", "redis.call('SET', 'a', 1) " + SLOW, 0), "EVAL")
-        expect("script_timeout_ms" in error_of(node, "EVAL_RO", SLOW, 0), "EVAL_RO")
+        expect("script_timeout_ms" in error_of(node.call, "EVAL", "redis.call('SET', 'a', 1) " + SLOW, 0), "EVAL")
+        expect("script_timeout_ms" in error_of(node.call, "EVAL_RO", SLOW, 0), "EVAL_RO")
         expect(node.call("EXISTS", "a") == 0, "the write was kept")
         c.wait_same_state()
 
@@ -71,15 +65,15 @@ def fail_a_leader(key, is_proven):
         if is_proven:
             first.call("EVALSHA", sha_of(WRITE_TO), 0, "harmless")
         for node in (first, second):
-            error = error_of(node, "EVALSHA", sha_of(WRITE_TO), 0, key)
+            error = error_of(node.call, "EVALSHA", sha_of(WRITE_TO), 0, key)
             expect(error.startswith("TRYAGAIN") and sha_of(WRITE_TO) in error, "%s", error)
         with first.wire() as wire:
             reply = wire.pipeline([("MULTI",), ("DECR", "debit"), ("EVAL", WRITE_TO, 0, "credit"), ("EXEC",)])[-1]
             expect("TRYAGAIN" in str(reply) and wire.call("EXISTS", "debit") == 0, "half a transaction: %s", reply)
             session = wire.call("SESSION", "OPEN")
-            expect("TRYAGAIN" in error_of(wire, "ONCE", session, 1, "EVAL", WRITE_TO, 0, "n"), "ONCE")
+            expect("TRYAGAIN" in error_of(wire.call, "ONCE", session, 1, "EVAL", WRITE_TO, 0, "n"), "ONCE")
             expect(wire.call("ONCE", session, 1, "INCR", "n") == 1, "ONCE has stored the error")
-            expect("TRYAGAIN" in error_of(wire, "EVAL_RO", WRITE_TO, 0, "n"), "EVAL_RO")
+            expect("TRYAGAIN" in error_of(wire.call, "EVAL_RO", WRITE_TO, 0, "n"), "EVAL_RO")
         expect(first.call("EVAL", "return redis.call('INCR', 'other')", 0) == 1, "another script")
         expect(first.alive() and second.alive() and first.call("EXISTS", key) == 0, "the script was passed on")
         if key == "bug:fault":
@@ -104,7 +98,7 @@ def test_a_script_within_its_time_limit_is_no_hang_slow():
     with Cluster(1, script_timeout_ms=4000, apply_timeout_ms=2000) as c:
         node = wait_level(c)
         with node.wire(60) as wire:
-            expect("script stopped" in error_of(wire, "EVAL", SLOW, 0), "the script was not stopped")
+            expect("script stopped" in error_of(wire.call, "EVAL", SLOW, 0), "the script was not stopped")
         expect("hung" not in node.log_text(), "the node has restarted")
 
 

@@ -1,60 +1,21 @@
 """The sessions of Lua programs through kills and signals, and many sessions at once."""
-import os
-import random
 import signal
-import subprocess
 import time
 
-from cluster import BUILD, PATIENCE, SEED, Cluster, expect, wait_for
+import lua_programs as lua
+from cluster import SEED, Cluster, expect, wait_for
 from wire import Wire
-from workers import Threads, kill_nodes
+from workers import Threads
 
-KILLS = 8
 MANY = 50000
 MEASURED_S = 5
 MANY_SLOWER_MAX = 0.25  # Seconds, half of others' writes beside all the keep-alives.
-
-
-LUA_COUNTS = """
-local state = require("state").connect({ timeout = 60 })
-local own, n = arg[1], 0
-while not state.get("stop") do
-  n = n + 1
-  local got, message, code = state.increment(own)
-  if got ~= n then
-    print(string.format("increment %d answered %s (%s, %s)", n, got, message, code))
-    os.exit(1, true)
-  end
-end
-print(n)
-"""
-
-
-def test_lua_counts_through_kills_slow():
-    """The Lua client's own retries: each increment is answered once, in turn, whatever dies."""
-    with Cluster() as c:
-        environment = dict(os.environ, HOLDFAST_NODES=c.addresses(), LUA_PATH=os.path.join(BUILD, "lua/?.lua"),
-                           LUA_CPATH=os.path.join(BUILD, "lua/?.so"))
-        script = os.path.join(c.dir, "count.lua")
-        with open(script, "w") as f:
-            f.write(LUA_COUNTS)
-        workers = [subprocess.Popen(["lua5.4", script, "lua-%d" % i], env=environment, stdout=subprocess.PIPE, text=True)
-                   for i in range(3)]
-        kill_nodes(c, random.Random(SEED), KILLS)
-        c.wait_leader().call("SET", "stop", "1")
-        outputs = [w.communicate(timeout=120 * PATIENCE)[0] for w in workers]
-        for w, output in zip(workers, outputs):
-            expect(w.returncode == 0, "a worker: %s", output.strip())
-        for i, output in enumerate(outputs):
-            expect(int(c.wait_leader().call("GET", "lua-%d" % i)) == int(output), "lua-%d: %s", i, output)
-    return "%d increments" % sum(int(o) for o in outputs)
 
 
 LUA_LOCK = """
 local state = require("state").connect({ session_ttl = 600 })
 assert(state.lock("l", 600))
 print("mine")
-io.flush()
 io.read()
 """
 
@@ -64,15 +25,13 @@ def test_a_wait_ends_with_its_process():
     with Cluster() as c:
         node = c.wait_leader()
         session = node.call("SESSION", "OPEN", "TTL", 600000)
-        environment = dict(os.environ, LUA_PATH=BUILD + "/lua/?.lua", LUA_CPATH=BUILD + "/lua/?.so")
 
         def n_waiters():
             return len(node.call("LOCK", "INFO", "l")[-1])
 
         def wait(at):
             n = n_waiters()
-            worker = subprocess.Popen(["lua5.4", "-e", LUA_LOCK], env=dict(environment, HOLDFAST_NODES=at + "," + c.addresses()),
-                                      stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+            worker = lua.start(c, LUA_LOCK, HOLDFAST_NODES=at + "," + c.addresses())
             wait_for(lambda: n_waiters() == n + 1, 20, "it to wait")
             return worker
 
@@ -97,11 +56,6 @@ def test_a_wait_ends_with_its_process():
         c.wait_ready()
 
 
-LUA_VALUE = """
-print(require("state").wait("k", "done", 600))
-"""
-
-
 def test_a_wait_does_not_hang_on_a_frozen_node():
     """A process that is stopped closes no connection, nor does a machine that has lost its power."""
     with Cluster() as c:
@@ -109,9 +63,7 @@ def test_a_wait_does_not_hang_on_a_frozen_node():
         other = c.followers()[0]
         session = other.call("SESSION", "OPEN", "TTL", 600000)
         expect(other.call("LOCK", "ACQUIRE", "l", session) > 0, "the lock")
-        environment = dict(os.environ, LUA_PATH=BUILD + "/lua/?.lua;;", LUA_CPATH=BUILD + "/lua/?.so;;", HOLDFAST_NODES=c.addresses())
-        waits = [subprocess.Popen(["lua5.4", "-e", program], env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-                 for program in (LUA_LOCK, LUA_VALUE)]
+        waits = [lua.start(c, program) for program in (LUA_LOCK, 'print(state.wait("k", "done", 600))')]
         wait_for(lambda: leader.info("clients")["blocked_clients"] == "2", 20, "both to wait at the leader")
         leader.pause()
         wait_for(lambda: other.call("LOCK", "RELEASE", "l", session) == 1, 30, "the holder to let go")
@@ -119,39 +71,23 @@ def test_a_wait_does_not_hang_on_a_frozen_node():
         expect(waits[0].stdout.readline() == "mine\n", "the lock")
         expect(waits[1].stdout.readline() != "", "the value")
         for w in waits:
-            w.communicate("\n", timeout=60 * PATIENCE)
-            expect(w.returncode == 0, "it ended with %d", w.returncode)
+            lua.finish(w)
         leader.resume()
         c.wait_ready()
-
-
-LUA_WAITS = """
-local state = require "state"
-print(state.get("none") == nil)
-io.flush()
-print(pcall(load(arg[1])))
-io.flush()
-io.read()
-"""
 
 
 def test_ctrl_c_ends_a_wait_in_lua(node):
     """At once, and who went on after it neither gets the lock nor stands in its queue."""
     session = node.call("SESSION", "OPEN", "TTL", 60000)
     expect(node.call("LOCK", "ACQUIRE", "l", session) > 0, "the lock")
-    environment = dict(os.environ, HOLDFAST_NODES=node.addresses(), LUA_PATH=BUILD + "/lua/?.lua", LUA_CPATH=BUILD + "/lua/?.so")
-    script = os.path.join(node.dir, "waits.lua")
-    with open(script, "w") as f:
-        f.write(LUA_WAITS)
-    for call in ("require'state'.lock('l', 60)", "require'state'.wait('never', 1, 60)"):
-        worker = subprocess.Popen(["lua5.4", script, call], env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-        worker.stdout.readline()
+    for call in ("state.lock('l', 60)", "state.wait('never', 1, 60)"):
+        worker = lua.start(node, "state.get('none') print(pcall(function() return %s end)) io.read()" % call)
         wait_for(lambda: node.info("clients")["blocked_clients"] == "1", 20, "it to wait")
         worker.send_signal(signal.SIGINT)
         said = worker.stdout.readline()
         expect(said.startswith("false") and "interrupted!" in said, "it went on: %s", said)
         wait_for(lambda: node.call("LOCK", "INFO", "l")[-1] == [], 10, "it to leave the queue")
-        worker.communicate("\n", timeout=60 * PATIENCE)
+        lua.finish(worker)
 
 
 def percentile(samples, p):

@@ -197,25 +197,14 @@ def test_new_types_wait_for_their_level():
         check_new_types_wait(c, wait_level(c, 2))
 
 
-def test_the_first_client_of_a_new_cluster_gets_its_database():
-    c = Cluster(request_timeout_ms=60000)
-    try:
-        with wait_for(lambda n=c.nodes[0].start(): n.wire(60), 10, "the first node") as wire:
-            wire.send("SELECT", 1)
-            c.nodes[1].start()  # The third never comes.
-            expect(wire.reply() == "OK" and wire.call("SET", "k", 1) == "OK", "it was refused")
-    finally:
-        c.close()
-
-
-def test_a_new_cluster_with_a_limit_serves_its_first_client():
-    """The level is about to rise to the limit, so no member holds it back from what the command needs."""
-    with closing(Cluster(request_timeout_ms=60000, feature_level_max=3)) as c:
-        first = c.nodes[0].start()
-        with wait_for(lambda: first.wire(60), 10, "the first node") as wire:
-            wire.send("SADD", "s", "a")
-            c.nodes[1].start()
-            expect(wire.reply() == 1, "the member was not added")
+def test_the_first_client_of_a_new_cluster_waits_for_the_level():
+    """The third node never starts. A limit that allows the command does not count as holding the level back."""
+    for limit, command, reply in (None, ("SELECT", 1), "OK"), (3, ("SADD", "s", "a"), 1):
+        with closing(Cluster(request_timeout_ms=60000, feature_level_max=limit)) as c:
+            with wait_for(partial(c.nodes[0].start().wire, 60), 10, "the first node") as wire:
+                wire.send(*command)
+                c.nodes[1].start()
+                expect(wire.reply() == reply and wire.call("SET", "k", 1) == "OK", "%s was rejected", command)
 
 
 def contents(node):

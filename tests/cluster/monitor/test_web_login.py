@@ -11,6 +11,7 @@ import sys
 
 from certs import Authority, TlsCluster
 from cluster import HARNESS, PATIENCE, Cluster, Unavailable, expect, free_ports, wait_for
+from job_shell import same
 from web import PASSWORD, Protected, Scraped, n_logins
 from wire import encode
 
@@ -48,7 +49,7 @@ class Tab:
         return None
 
     def login(self, *credentials):
-        expect_equal(self.try_login(*credentials), None)
+        same(self.try_login(*credentials), None)
         return self
 
     def read(self, *commands, db=0):
@@ -59,10 +60,6 @@ class Tab:
 
     def has_ended(self):
         return self.read(["DBSIZE"]).startswith(b"-NOAUTH") and self.response.status == 403
-
-
-def expect_equal(got, wanted):
-    expect(got == wanted, "got %r, expected %r", got, wanted)
 
 
 def expect_error(reply, code):
@@ -80,11 +77,11 @@ def test_a_login_reads_with_the_permissions_of_its_user():
                         ("LOCK", "ACQUIRE", "canary", session := w.call("SESSION", "OPEN", "TTL", 3600000, "NAME", "canary")),
                         ("SELECT", 3), ("SET", "app:1", "three")])
         expect(Tab(node.http).has_ended() and Tab(node.http, X_Holdfast_Token="0" * 64).has_ended(), "no login is needed")
-        expect_equal(Tab(node.http).try_login("app", "wrong"), "WRONGPASS")
+        same(Tab(node.http).try_login("app", "wrong"), "WRONGPASS")
         admin, app = Tab(node.http).login(), Tab(node.http).login("app", "pw")
-        expect_equal([admin.read(["GET", "app:1"], db=db) for db in (3, 0)], [b"$5\r\nthree\r\n", b"$3\r\none\r\n"])
+        same([admin.read(["GET", "app:1"], db=db) for db in (3, 0)], [b"$5\r\nthree\r\n", b"$3\r\none\r\n"])
         expect(admin.read(["HISTORY", "", "FROM", 0, "COUNT", 9], db=1).startswith(b"*2"), "a local command after SELECT has no reply")
-        expect_equal(admin.response.getheader("Cache-Control"), "no-store")
+        same(admin.response.getheader("Cache-Control"), "no-store")
         for command in (["SCAN", 0, "MATCH", "*", "COUNT", 100], ["LOCK", "LIST", "MATCH", "*"], ["SESSION", "LIST"],
                         ["SESSION", "INFO", session], ["VLIST", "", "FROM", "", "COUNT", 9, "KEYSONLY"], ["HISTORY", "", "FROM", 1, "COUNT", 9]):
             expect(b"canary" not in app.read(command), "%s shows a name to a user who may not read it", command)
@@ -105,14 +102,14 @@ def test_no_request_writes_or_exceeds_a_limit():
         for command in (["SET", "k", "v"], ["DEL", "large"], ["EVAL_RO", "return 1", 0], ["LOCK", "BREAK", "l"], ["CONFIG", "GET", "*"], ["READONLY"],
                         ["AUTH", PASSWORD], ["HISTORY", "", "FROM", 0, "BLOCK", 0], ["SCAN", 0, "MATCH", "*", "COUNT", 1001], ["GET"], []):
             expect_error(tab.read(["DBSIZE"], command), "ERR")
-            expect_equal(tab.response.status, 400)
+            same(tab.response.status, 400)
         for name, body in [("read/0", b"SET k v\r\n"), ("read/0", b"*2\r\n$3\r\nGET"), ("read/0", b""), ("read/16", b"DBSIZE\r\n"), ("read/", b""),
                            ("login", b""), ("login", b"*1\r\n$1\r\nx\r\n"), ("other", b"")]:
             expect_error(tab.post(name, body), "ERR")
         expect_error(tab.read(*[["DBSIZE"]] * 257), "TOOLARGE")
         for headers in (dict(Content_Length="16385"), dict(Content_Length="262145", X_Holdfast_Token=tab.headers["X-Holdfast-Token"])):
             expect_error(Tab(node.http, **headers).post("read/0"), "TOOLARGE")
-        expect_equal(tab.read(["TYPE", "k" * 65536], ["DBSIZE"]), b"+none\r\n:1\r\n")
+        same(tab.read(["TYPE", "k" * 65536], ["DBSIZE"]), b"+none\r\n:1\r\n")
         for _ in range(2):
             node.call("RPUSH", "large", "x" * 6000000)
         reply = tab.read(["LRANGE", "large", 0, 2], ["LLEN", "large"])
@@ -135,13 +132,13 @@ def test_an_action_needs_a_login_a_permission_and_the_own_site():
         for command in forbidden:
             expect_error(tab.act(command), "NOPERM")
         expect_error(tab.read(["WORKFLOW", "COUNTS", "PREFIX", "ap"]), "NOPERM")
-        expect_equal(tab.act(pause, *forbidden, ["NONSENSE"], name="may"), b"#t\r\n" + b"#f\r\n" * 3)
+        same(tab.act(pause, *forbidden, ["NONSENSE"], name="may"), b"#t\r\n" + b"#f\r\n" * 3)
         expect(tab.post("user").endswith(b"*2\r\n$5\r\napp:*\r\n$7\r\nshown:*\r\n"), "%r", tab.post("user"))
         node.call("CONFIG", "SET", "web_actions", "no")
         expect_error(tab.act(pause), "READONLY")
-        expect_equal(tab.act(pause, name="may"), b"#f\r\n")
+        same(tab.act(pause, name="may"), b"#f\r\n")
         node.call("CONFIG", "SET", "web_actions", "yes")
-        expect_equal(tab.act(pause), b":1\r\n")  # No earlier request has paused the queue.
+        same(tab.act(pause), b":1\r\n")  # No earlier request has paused the queue.
         wait_for(lambda: "(web-ui) requested as app" in node.log_text(), 20, "the action to be logged")
 
 
@@ -149,7 +146,7 @@ def test_failed_logins_are_throttled_across_connections():
     with Protected() as c:
         port = c.nodes[0].http
         wait_for(lambda: Tab(port).try_login("default", "wrong") == "THROTTLED", 15, "a login to be throttled")
-        expect_equal(Tab(port).try_login(), "THROTTLED")
+        same(Tab(port).try_login(), "THROTTLED")
         statuses = []
         for host in "127.0.0.2", "127.0.0.3":  # A host shares the count of 127.0.0.1 if their hashes collide.
             other = Tab(port).send("POST", "/page/api/login", encode(["default", PASSWORD]), host)
@@ -168,10 +165,10 @@ def test_a_login_ends():
             expect(not tab.has_ended(), "the login does not work")
             node.call(*change)
             expect(tab.read(["DBSIZE"]).startswith((b"-NOAUTH", b"-DISABLED")), "the login survives %s", change)
-        expect_equal(tab.try_login(), "DISABLED")
+        same(tab.try_login(), "DISABLED")
         node.call("CONFIG", "SET", "web_login", "yes")
         tabs = [Tab(node.http).login() for _ in range(17)]
-        expect_equal(sum(t.has_ended() for t in tabs), 1)
+        same(sum(t.has_ended() for t in tabs), 1)
         tabs[-1].post("logout")
         expect(tabs[-1].has_ended() and not tabs[-2].has_ended(), "a logout must end its own login, and no other")
         node.call("CONFIG", "SET", "web_login_idle_s", 1)
@@ -185,9 +182,9 @@ def test_the_number_of_logins_is_limited():
         node = c.nodes[0]
         w.pipeline([("ACL", "SETUSER", "u%d" % i, "on", ">pw") for i in range(8)])
         w.call("CONFIG", "SET", "max_clients", 1)
-        expect_equal(Tab(node.http).try_login(), "OVERLOADED")
+        same(Tab(node.http).try_login(), "OVERLOADED")
         w.call("CONFIG", "SET", "max_clients", 500)
-        expect_equal([Tab(node.http).try_login("u%d" % (i % 8), "pw") for i in range(129)], [None] * 128 + ["OVERLOADED"])
+        same([Tab(node.http).try_login("u%d" % (i % 8), "pw") for i in range(129)], [None] * 128 + ["OVERLOADED"])
 
 
 def test_unread_responses_are_limited():
@@ -197,9 +194,9 @@ def test_unread_responses_are_limited():
         with contextlib.ExitStack() as unread:
             for _ in range(4):
                 conn = unread.enter_context(contextlib.closing(tab.send("POST", "/page/api/read/0", b"".join(map(encode, large)))))
-                expect_equal(conn.getresponse().status, 200)
+                same(conn.getresponse().status, 200)
             expect_error(tab.read(*large), "OVERLOADED")
-            expect_equal(tab.read(["DBSIZE"]), b":1\r\n")
+            same(tab.read(["DBSIZE"]), b":1\r\n")
         wait_for(lambda: tab.read(*large).startswith(b"$"), 20, "the abandoned responses to be freed")
 
 
@@ -213,10 +210,10 @@ def test_password_checks_in_progress_are_limited():
             conns = [waiting.enter_context(contextlib.closing(
                 Tab(node.http).send("POST", "/page/api/login", login, "127.0.0.%d" % host))) for login in logins]
             answered = select.select([conn.sock for conn in conns], [], [], 60 * PATIENCE)[0]
-            expect_equal([conn.getresponse().status for conn in conns if conn.sock in answered], [429])
+            same([conn.getresponse().status for conn in conns if conn.sock in answered], [429])
         waiting.close()
-        expect_equal(Tab(node.http).request("GET", "/livez"), b"alive\n")
-        expect_equal(node.kill(signal.SIGTERM), 0)
+        same(Tab(node.http).request("GET", "/livez"), b"alive\n")
+        same(node.kill(signal.SIGTERM), 0)
 
 
 def test_requests_that_wait_block_neither_probes_nor_shutdown():
@@ -226,9 +223,9 @@ def test_requests_that_wait_block_neither_probes_nor_shutdown():
         node.call("CLIENT", "PAUSE", 600000)
         reads = [pool.submit(tab.read, ["DBSIZE"]) for tab in tabs]
         expect_error(next(concurrent.futures.as_completed(reads)).result(), "OVERLOADED")
-        expect_equal(Tab(node.http).request("GET", "/livez"), b"alive\n")
-        expect_equal(sum(r.done() for r in reads), 1)
-        expect_equal(node.kill(signal.SIGTERM), 0)
+        same(Tab(node.http).request("GET", "/livez"), b"alive\n")
+        same(sum(r.done() for r in reads), 1)
+        same(node.kill(signal.SIGTERM), 0)
 
 
 def test_other_sites_and_unencrypted_routes_are_refused():
@@ -240,7 +237,7 @@ def test_other_sites_and_unencrypted_routes_are_refused():
                               (proxied, "NEEDTLS"), (dict(Origin="http://127.0.0.1.test", Host="127.0.0.1.test"), "NEEDTLS"),
                               (dict(proxied, Origin="https://db.test"), None), (dict(proxied, Origin="http://[::1]:80"), None),
                               (dict(proxied, Origin="http://localhost:8080"), None)]:
-            expect_equal((headers, Tab(port, **headers).try_login()), (headers, code))
+            same((headers, Tab(port, **headers).try_login()), (headers, code))
         c.nodes[0].call("CONFIG", "SET", "web_login_without_tls", "yes")
         Tab(port, **proxied).login()
         tab = Tab(port)
@@ -264,7 +261,7 @@ def log_in_from_another_address():
     with Cluster(1, metrics_listen="0.0.0.0:%d" % port) as c:
         c.nodes[0].call("ACL", "SETUSER", "u", "on", ">pw")
         routes = [dict(), dict(Origin="https://db.test", Host="db.test"), dict(Origin="http://localhost", Host="localhost")]
-        expect_equal([Tab(port, host="192.0.2.1", **headers).try_login("u", "pw") for headers in routes], ["NEEDTLS"] * 3)
+        same([Tab(port, host="192.0.2.1", **headers).try_login("u", "pw") for headers in routes], ["NEEDTLS"] * 3)
         c.nodes[0].call("CONFIG", "SET", "web_login_without_tls", "yes")
         Tab(port, host="192.0.2.1").login("u", "pw")
 
@@ -282,11 +279,11 @@ def test_a_cluster_without_a_password_stays_closed():
     with Scraped(1) as c:
         node = c.nodes[0]
         node.call("ACL", "SETUSER", "open", "on", "nopass", "~*", "+@all")
-        expect_equal([Tab(node.http).try_login(user, "any") for user in ("default", "open")], ["NEEDPASSWORD"] * 2)
+        same([Tab(node.http).try_login(user, "any") for user in ("default", "open")], ["NEEDPASSWORD"] * 2)
         node.call("CONFIG", "SET", "web_login_without_password", "yes", "web_login_without_tls", "yes")
-        expect_equal(Tab(node.http, Origin="http://rebound.test", Host="rebound.test").try_login("default", ""), "NEEDADDRESS")
+        same(Tab(node.http, Origin="http://rebound.test", Host="rebound.test").try_login("default", ""), "NEEDADDRESS")
         tab = Tab(node.http).login("default", "")
-        expect_equal(tab.act(["QUEUE", "PAUSE", "q"]), b":1\r\n")
+        same(tab.act(["QUEUE", "PAUSE", "q"]), b":1\r\n")
         expect_error(Tab(node.http, Origin="http://192.0.2.1", Host="192.0.2.1").login("default", "").act(["QUEUE", "RESUME", "q"]), "READONLY")
         node.call("CONFIG", "SET", "web_login_without_password", "no")
         expect(tab.has_ended(), "the login survives the setting")
@@ -298,10 +295,10 @@ def test_https_is_no_way_around_client_certificates():
         c.nodes[0].call("ACL", "SETUSER", "u", "on", ">pw", "+@read")
         for stem in (None, Authority(c.dir + "/other").user("app"), c.authority.expired(c.user)):
             tab = Tab(port, c.authority.context(stem))
-            expect_equal(tab.try_login("u", "pw"), "NEEDCERT")
-            expect_equal(tab.request("GET", "/livez"), b"alive\n")
+            same(tab.try_login("u", "pw"), "NEEDCERT")
+            same(tab.request("GET", "/livez"), b"alive\n")
         tab = Tab(port, c.context).login("u", "pw")
-        expect_equal(tab.read(["DBSIZE"]), b":0\r\n")
+        same(tab.read(["DBSIZE"]), b":0\r\n")
         tab.context = c.authority.context()
         expect_error(tab.read(["DBSIZE"]), "NEEDCERT")
 

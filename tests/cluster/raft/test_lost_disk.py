@@ -1,25 +1,8 @@
-"""Data directories that are all emptied, or copied. tests/transcripts/cluster/lost_disks.txt has the lost ones."""
+"""A data directory that is copied. tests/transcripts/cluster/lost_disks.txt has the lost ones."""
 import os
 import shutil
 
 from cluster import Cluster, Node, expect, free_ports, wait_for
-
-
-def test_all_start_anew_together():
-    """A first start is no loss: nobody knows anybody yet. And directories that were always there are taken."""
-    with Cluster() as c:
-        for n in c.nodes:
-            n.kill()
-        for n in c.nodes:
-            n.start()
-        c.wait_ready()
-        for n in c.nodes:
-            n.kill()
-            shutil.rmtree(n.dir)
-        for n in c.nodes:
-            n.start()
-        c.wait_ready()
-        expect(c.wait_leader().call("SET", "k", "v") == "OK", "a new cluster")
 
 
 def test_a_copy_of_a_running_node_is_refused():

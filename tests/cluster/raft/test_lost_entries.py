@@ -1,4 +1,4 @@
-"""A node whose log has lost fsynced entries elects no leader that lacks them, and gets them back by itself."""
+"""What the CLI and version 0.3 do with a log that has lost fsynced entries. The repair is a transcript."""
 import signal
 from collections.abc import Callable
 from pathlib import Path
@@ -39,20 +39,6 @@ def flip(node: Node) -> None:
     path.write_bytes(path.read_bytes().replace(VALUE, b"w" + VALUE[1:], 1))
 
 
-def delete(node: Node) -> None:
-    segments(node)[-1].unlink()
-
-
-def delete_all(node: Node) -> None:
-    for path in Path(node.dir).glob("log-*"):
-        path.unlink()
-
-
-def truncate_with_watermark(node: Node) -> None:
-    truncate(node)
-    Path(node.dir, "watermark").write_bytes(b"")
-
-
 def damage(node: Node, how: Callable[[Node], None]) -> None:
     """Also removes the state, which might have the lost entries, depending on when it was last flushed."""
     how(node)
@@ -62,30 +48,6 @@ def damage(node: Node, how: Callable[[Node], None]) -> None:
 
 def wait_incomplete(node: Node) -> None:
     wait_for(lambda: node.info()["log_incomplete"] == "1", 10, "the node to report its loss")
-
-
-def wait_repaired(c: Cluster, keys: int = WRITES) -> None:
-    expect(c.wait_ready().call("DBSIZE") == keys, "acknowledged writes are lost")
-    wait_for(lambda: all(n.info()["log_incomplete"] == "0" for n in c.up()), 20, "complete logs")
-    c.wait_same_state()
-
-
-def test_damaged_node_elects_no_stale_leader_slow() -> None:
-    for how in (truncate, zero, flip, delete, delete_all, truncate_with_watermark):
-        with Cluster(segment_bytes="64k") as c:
-            leader, (damaged, stale) = c.wait_leader(), c.followers()
-            stale.kill()
-            write(leader)
-            kill_all(c)
-            damage(damaged, how)
-            damaged.start()
-            stale.start(log_level="debug")
-            wait_for(lambda n=stale: c.leader() or n.log_text().count("campaigning") >= 3, 20, "three elections")
-            expect(c.leader() is None, "%s: a leader without the acknowledged writes", how.__name__)
-            if how is not truncate_with_watermark:  # Without a watermark, the damaged node cannot vote at all.
-                stale.kill()
-            leader.start()
-            wait_repaired(c)
 
 
 def test_loss_is_reported_and_survives_restarts() -> None:

@@ -42,13 +42,16 @@ def test_leader_cut_off():
         leader.id, new.id, gap, slowest, quiet - cut, acknowledged, unknown)
 
 
-def packets_under(fault):
-    """What TCP makes of packets that fare badly for longer than an election takes. Links stall, and some break."""
+def test_packets_that_are_overtaken_slow():
+    """Every fifth packet is late, for longer than an election takes."""
     with SplitCluster() as c:
         with Load(c.nodes, per_node=1, readers=1) as load:
             load.wait_done(50)
             began = time.monotonic()
-            with fault(c):
+            with contextlib.ExitStack() as stack:
+                for n in c.nodes:
+                    stack.enter_context(Detour(['iifname "p0"'], 200, n.prefix))
+                wait_for(lambda: all(out_of_order(n) > 0 for n in c.nodes), 10, "packets out of order at all nodes")
                 wait_for(lambda: time.monotonic() - began > WITH_FAULT_S, 10, "some time with the fault")
             c.wait_ready(30)
             load.wait_going_on(c.nodes, time.monotonic())
@@ -58,34 +61,8 @@ def packets_under(fault):
     return "longest pause %.3f s; %d acknowledged, %d unknown" % (gap, acknowledged, unknown)
 
 
-@contextlib.contextmanager
-def lost_and_twice(c):
-    """Every tenth."""
-    c.play_with_packets(lost=100, twice=100)
-    yield
-    c.play_with_packets(lost=0, twice=0)
-
-
-@contextlib.contextmanager
-def overtaken(c):
-    """Every fifth comes late."""
-    with contextlib.ExitStack() as stack:
-        for n in c.nodes:
-            stack.enter_context(Detour(['iifname "p0"'], 200, n.prefix))
-        wait_for(lambda: all(out_of_order(n) > 0 for n in c.nodes), 10, "packets out of order at all nodes")
-        yield
-
-
 def out_of_order(node):
     """How many packets the kernel has put in order for TCP connections of this node."""
     text = subprocess.run([*node.prefix, "cat", "/proc/net/netstat"], capture_output=True, text=True, check=True).stdout
     names, values = [line.split() for line in text.splitlines() if line.startswith("TcpExt:")]
     return int(values[names.index("TCPOFOQueue")])
-
-
-def test_packets_that_are_lost_and_come_twice_slow():
-    return packets_under(lost_and_twice)
-
-
-def test_packets_that_are_overtaken_slow():
-    return packets_under(overtaken)

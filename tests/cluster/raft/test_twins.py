@@ -8,7 +8,7 @@ from cli import answer, begin, holdfast
 from cluster import BUILD, TOP, Cluster, Node, expect, free_ports, wait_for
 from levels import NEWEST_LEVEL
 from releases import release_prefix
-from wire import ReplyError
+from replies import error_of
 
 EXIT_DATA_DIR = 2
 CLI_NO = 1
@@ -71,13 +71,6 @@ def lua(c, code):
     env = dict(os.environ, HOLDFAST_NODES=c.addresses(), LUA_PATH=TOP + "/lua/?.lua", LUA_CPATH=BUILD + "/lua/?.so")
     return subprocess.Popen(["lua5.4", "-e", 'local state = require("state").connect{timeout = 3}; ' + code], env=env, text=True, stdin=subprocess.PIPE,
                             stdout=subprocess.PIPE)
-
-
-def error_of(node, *args):
-    try:
-        return "no error, but %r" % (node.call(*args),)
-    except ReplyError as e:
-        return str(e)
 
 
 def test_a_twin_at_a_members_address_harms_neither_cluster():
@@ -276,7 +269,7 @@ def test_a_session_of_the_lost_cluster_is_unknown_to_its_replacement():
         identity_of(c)
         node.call("SESSION", "OPEN", "TTL", 60000)
         for verb in ("KEEPALIVE", "CLOSE"):
-            said = error_of(node, "SESSION", verb, old)
+            said = error_of(node.call, "SESSION", verb, old)
             expect(said.startswith("SESSIONEXPIRED"), "%s: %s", verb, said)
 
 

@@ -37,17 +37,18 @@ class Writer:
         expect(min(rounds) >= self.acknowledged, "%s: round %d was acknowledged, but the keys have %s", after, self.acknowledged, set(rounds))
 
 
-def fail_syncs(*names):
+def fail_syncs(*names, fault=lambda disk, name: disk.fail_one_sync("ENOSPC", name), error="No space left"):
     chance = random.Random(SEED)
     with DiskCluster(1) as c:
         node = c.nodes[0]
         writer = Writer(node)
         for name in names:
             wait_for(writer.write, 10, "a write")
-            c.disk(node).fail_one_sync("ENOSPC", name)
+            fault(c.disk(node), name)
             wait_for(writer.write_until_exit, 10, "the node to exit after a failed sync of %s" % name)
             expect(node.wait_exit() == EXIT_DISK, "the exit status after a failed sync of %s", name)
-            expect("No space left" in node.log_text().splitlines()[-1], "the last log line does not give the error")
+            expect(error in node.log_text().splitlines()[-1], "the last log line does not give the error")
+            c.disk(node).heal()
             node.start()
             wait_for(writer.write, 10, "a write after the restart")
             c.power_cut([node], chance)
@@ -62,6 +63,10 @@ def test_of_the_state():
 
 def test_of_the_log():
     fail_syncs("spare-", ".")  # The test disk knows an open segment by the name that it had as a spare.
+
+
+def test_an_io_error_of_the_state_has_the_same_effect():
+    fail_syncs("write", "sync", fault=lambda disk, call: disk.fail("EIO", call, "state.db"), error="error")
 
 
 def test_at_startup():

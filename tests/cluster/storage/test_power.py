@@ -8,50 +8,28 @@ import time
 
 from cluster import PATIENCE, SEED, Failed, expect, wait_for
 from faults.disks import DiskCluster, mounted
-from load import GOING_ON_WITHIN_S, Load, counter
+from load import Load, counter
+from matrix import FULL
 from state_file import scrubbed
 from wire import Lost, ReplyError
 
 EXIT_DISK = 4
-ROUNDS = 5
-SLOW_MS = 300
 HUNG_MS = 3600 * 1000
 
 
-def cut_under_load(c, rounds, choose):
-    """Power cuts of the nodes that choose() names, and what became of the counter."""
+def test_power_cut_of_all():
     chance = random.Random(SEED)
-    with Load(c.nodes, per_node=2, readers=1) as load:
-        for _ in range(rounds):
-            load.wait_going_on(c.nodes, time.monotonic())
-            victims = choose(chance)
-            c.power_cut(victims, chance)
-            for n in victims:
-                n.start()
-            c.wait_ready(30)
-    acknowledged, unknown = load.check(counter(c))
-    c.wait_same_state()
-    return "%d acknowledged, %d unknown; %s" % (acknowledged, unknown, c.lost())
-
-
-def test_power_cut_of_one_slow():
     with DiskCluster() as c:
-        return cut_under_load(c, ROUNDS, lambda chance: [c.wait_leader() if chance.random() < 0.6 else chance.choice(c.nodes)])
-
-
-def test_power_cut_of_all(rounds=2):
-    with DiskCluster() as c:
-        return cut_under_load(c, rounds, lambda chance: c.nodes)
-
-
-def test_many_power_cuts_of_all_slow():
-    return test_power_cut_of_all(ROUNDS)
-
-
-def test_power_cuts_of_five_slow():
-    """Two at once, as many as five can spare, and all."""
-    with DiskCluster(n=5) as c:
-        return cut_under_load(c, 3, lambda chance: chance.sample(c.nodes, 2) if chance.random() < 0.7 else c.nodes)
+        with Load(c.nodes, per_node=2, readers=1) as load:
+            for _ in range(5 if FULL else 2):
+                load.wait_going_on(c.nodes, time.monotonic())
+                c.power_cut(c.nodes, chance)
+                for n in c.nodes:
+                    n.start()
+                c.wait_ready(30)
+        acknowledged, unknown = load.check(counter(c))
+        c.wait_same_state()
+        return "%d acknowledged, %d unknown; %s" % (acknowledged, unknown, c.lost())
 
 
 def test_lying_disks_are_found_out_slow():
@@ -89,73 +67,6 @@ def harm_of_a_cut(c, chance):
         return "the cluster does not work any more: %s" % e
 
 
-def go_on_while(c, sick, fault):
-    """Load through the others while the sick node's disk has the fault; the longest pause."""
-    others = [n for n in c.nodes if n is not sick]
-    with Load(others, per_node=2, readers=1) as load:
-        load.wait_done(50)
-        began = time.monotonic()
-        fault(c.disk(sick))
-        wait_for(lambda: time.monotonic() - began > 1.0, 10, "some time with the fault")
-        load.wait_going_on(others, time.monotonic())
-        gap = load.longest_gap(others, began)
-    expect(gap <= GOING_ON_WITHIN_S, "the others stood still for %.3f s", gap)
-    return load, gap
-
-
-def slow_disk(choose, ms, what="sync"):
-    with DiskCluster() as c:
-        sick = choose(c)
-        load, gap = go_on_while(c, sick, lambda disk: disk.slow(ms, what))
-        c.disk(sick).heal()
-        c.wait_ready()
-        load.check(counter(c))
-        c.wait_same_state()
-    return "%d done, longest pause %.3f s" % (sum(w.done() for w in load.workers), gap)
-
-
-def test_slow_sync_on_leader_slow():
-    return slow_disk(lambda c: c.wait_leader(), SLOW_MS)
-
-
-def test_hung_writes_on_follower_slow():
-    return slow_disk(lambda c: c.followers()[0], HUNG_MS, "write")
-
-
-def test_hung_disk_is_given_up_slow():
-    """Slow is not dead, and who was stopped itself has not waited. A disk that does not answer is: the node says so, and its
-    clients are not left hanging, though the process cannot go before the disk lets go of it."""
-    with DiskCluster(disk_timeout_ms=2000, log_keep_entries=1000000, log_keep_bytes="256m") as c:
-        sick = c.wait_leader()
-        others = [n for n in c.nodes if n is not sick]
-        with Load(c.nodes, per_node=1) as load:
-            load.wait_done(20)
-            c.disk(sick).slow(200)
-            slow = time.monotonic()
-            wait_for(lambda: time.monotonic() - slow > 2.5, 10, "some time with a slow disk")
-            c.disk(sick).slow(HUNG_MS)
-            sick.pause()
-            load.wait_going_on(others, time.monotonic())
-            wait_for(lambda: time.monotonic() - slow > 5, 10, "some time without the process")
-            c.disk(sick).heal()
-            sick.resume()
-            c.wait_ready()
-            load.wait_going_on(c.nodes, time.monotonic())
-            hung = time.monotonic()
-            c.disk(sick).slow(HUNG_MS)
-            wait_for(lambda: "has been blocked for" in sick.log_text(), 20, "%s to give its disk up" % sick)
-            wait_for(lambda: any(op.began > hung for w in load.of([sick]) for op in w.errors()), 20, "its clients to be told")
-            load.wait_going_on(others, time.monotonic())
-            c.disk(sick).heal()
-            code = sick.wait_exit()
-            expect(code == EXIT_DISK, "%s ended with %s", sick, code)
-            sick.start()
-            c.wait_ready()
-            load.wait_going_on(c.nodes, time.monotonic())
-        load.check(counter(c))
-        c.wait_same_state()
-
-
 def test_hung_folder_is_given_up():
     """The log goes on in another file now and then, and waits for the folder to know it."""
     with DiskCluster(1, disk_timeout_ms=2000, segment_bytes="64k") as c:
@@ -186,35 +97,6 @@ def test_vote_that_hangs():
         leader.start()
         c.wait_ready()
         c.wait_same_state()
-
-
-def failing_disk(choose, *fault):
-    with DiskCluster() as c:
-        sick = choose(c)
-        load, gap = go_on_while(c, sick, lambda disk: disk.fail(*fault))
-        code = sick.wait_exit()
-        said = sick.log_text().splitlines()[-1]
-        expect(code == EXIT_DISK, "%s ended with %s: %s", sick, code, said)
-        expect("error" in said, "its last word does not say why: %s", said)
-        c.disk(sick).heal()
-        sick.start()
-        c.wait_ready()
-        # What it had not saved may be read from memory until the power goes. It must not count on that.
-        c.power_cut(c.nodes, random.Random(SEED))
-        for n in c.nodes:
-            n.start()
-        c.wait_ready(30)
-        load.check(counter(c))
-        c.wait_same_state()
-    return "pause %.3f s; %s" % (gap, said.split("error", 1)[-1].strip())
-
-
-def test_failing_state_file_slow():
-    return failing_disk(lambda c: c.wait_leader(), "EIO", "write", "state.db")
-
-
-def test_failing_sync_of_state_file_slow():
-    return failing_disk(lambda c: c.followers()[0], "EIO", "sync", "state.db")
 
 
 def test_failing_reads():

@@ -167,9 +167,3 @@ class SplitCluster(Cluster):
 
     def mend(self, node):
         run("ip", "link", "set", "p%d" % node.id, "master", "peers")
-
-    def play_with_packets(self, lost, twice):
-        """Of the packets between all nodes, so many of a thousand."""
-        for node in self.nodes:
-            copies = [("ip daddr %s" % other.peer_host, twice, other.peer_host, "p0") for other in self.nodes if other is not node]
-            play_with_packets([('iifname "p0"', lost)] if lost else (), copies if twice else (), node.prefix)
