@@ -123,15 +123,17 @@ bool catch_up_finish(struct conn *c)
 {
     if (c->catch_up.has_failed && c->life == CONN_OPEN)
         conn_dismiss(c, "the subscriber may have missed messages");
-    if (!c->subscriptions.has_changed && (c->tracker == NULL || !c->tracker->has_written))
+    bool has_written = c->tracker != NULL && c->tracker->has_written;
+    if (!c->subscriptions.has_changed && !has_written)
         return false;
     c->subscriptions.has_changed = false;
     if (c->tracker != NULL)
         c->tracker->has_written = false;
-    if (c->life != CONN_OPEN || !barriers_ask_leader(node_barriers(c->node)))
+    struct barriers *barriers = node_barriers(c->node);
+    if (c->life != CONN_OPEN || (has_written ? barriers_on_leader(barriers) : !barriers_ask_leader(barriers)))
         return false;
     barrier_cancel(&c->catch_up.after);
-    barrier_begin(node_barriers(c->node), &c->catch_up.after, conn_now_ms(c) + CATCH_UP_BRIEF_MS, after_ended);
+    barrier_begin(barriers, &c->catch_up.after, conn_now_ms(c) + CATCH_UP_BRIEF_MS, after_ended);
     return true;
 }
 

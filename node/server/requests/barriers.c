@@ -90,6 +90,11 @@ static void expire(struct barriers *all, uint64_t now_ms)
 
 /* ---- The read index ---- */
 
+bool barriers_on_leader(const struct barriers *all)
+{
+    return all->requests->route == ROUTE_SELF;
+}
+
 bool barriers_ask_leader(const struct barriers *all)
 {
     return all->requests->route == ROUTE_PEER && store_level(all->requests->store) >= LEVEL_THIRD;

@@ -41,6 +41,8 @@ static inline bool barrier_is_waiting(const struct barrier *b)
     return b->queue != NULL;
 }
 
+/* Is this node the leader? It then applies each write before it replies. */
+bool barriers_on_leader(const struct barriers *all);
 /* Is this node a follower that can get a read index from its leader? */
 bool barriers_ask_leader(const struct barriers *all);
 /* Call it once in each loop iteration, after entries were applied. */
