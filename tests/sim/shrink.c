@@ -81,7 +81,10 @@ static void draw_up(uint64_t seed, const struct run_options *o)
     struct fault_options faults = {o->fault_ms * 1000, NULL};
     world_begin(seed);
     profile_begin(o->operators);
-    scenarios_draw(o->scenarios);
+    if (o->whole)
+        profile_make_whole();
+    else
+        scenarios_draw(o->scenarios);
     faults_begin(&faults);
     world_end();
 }
