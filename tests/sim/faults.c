@@ -70,6 +70,7 @@ enum fault_kind {
 /* These reach into a node's replica from outside of its process. */
 #define CORE_KINDS (CONTRIVED_KINDS | 1ull << FAULT_POWER_AT_VOTES)
 #define TRANSFERS_PERCENT 20 /* The share of the other runs that also have abandoned transfers. */
+#define LONG_CUTS_PERCENT 25 /* Of the runs with whole nodes. */
 #define STALLS_SHORTER 20    /* Than pauses: a turn of the loop that takes seconds is another fault. */
 
 struct fault {
@@ -622,6 +623,18 @@ static void draw_up_transfers(const struct fault_options *o)
     }
 }
 
+/* One at a time, and long enough for a node to disconnect its clients, and to need a snapshot. */
+static void draw_up_long_cuts(const struct fault_options *o)
+{
+    for (uint64_t at = 1000000; n_faults < FAULTS_MAX && at < o->until_us; n_faults++) {
+        schedule[n_faults] = (struct fault){.at_us = at, .kind = FAULT_ISOLATE};
+        schedule[n_faults].for_us = between(CHANCE_FAULTS, 1000000, 7000000);
+        schedule[n_faults].whom = chance(CHANCE_FAULTS) >> 16;
+        schedule[n_faults].what = chance(CHANCE_FAULTS) >> 16;
+        at += schedule[n_faults].for_us + between(CHANCE_FAULTS, 500000, 2000000);
+    }
+}
+
 void faults_begin(const struct fault_options *o)
 {
     uint64_t some = draw_kinds();
@@ -633,7 +646,9 @@ void faults_begin(const struct fault_options *o)
     n_faults = 0;
     if (profile.scenarios)
         return;
-    if (some != 0)
+    if (profile.whole && percent(CHANCE_FAULTS, LONG_CUTS_PERCENT))
+        draw_up_long_cuts(o);
+    else if (some != 0)
         draw_up(o, some);
     if (profile.operators)
         draw_up_operators(o);
