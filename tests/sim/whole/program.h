@@ -6,21 +6,27 @@
 
 #define PROGRAM_CLIENTS 4 /* Of each program in a run. */
 
+struct connection;
+
 struct program {
     const char *name;
     /* The life of client 0, 1 and so on. It returns soon after program_goes_on() has become false. */
     void (*run)(int client);
-    /* Runs in one more process, when all clients have returned and all nodes are up. May be NULL. */
-    void (*finish)(void);
+    /* Gets an open connection, when all clients have returned and all nodes are up. May be NULL. */
+    void (*finish)(struct connection *c);
+    bool needs_password; /* For the user `default`. */
 };
-extern const struct program program_sessions;
+extern const struct program program_sessions, program_pipelines, program_logins, program_transactions, program_blocking,
+    program_subscriptions, program_tracking;
 
 /* Pauses for a random time. False: the run is ending. */
 bool program_goes_on(void);
-/* The cluster has healed, and no more faults will come. */
+/* The cluster has healed, and no more faults will come. A minority of the nodes may be down. */
 bool program_is_calm(void);
 /* Call this for each operation that has succeeded. A program must make progress while the cluster is calm. */
 void program_progresses(const struct program *p);
 /* "HOST:PORT" of the node with this index, and the list of all nodes. */
 const char *program_node(int i);
 const char *program_nodes(void);
+/* That of the user `default`, or NULL. */
+const char *program_password(void);

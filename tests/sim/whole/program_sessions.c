@@ -1,27 +1,11 @@
 /* program_sessions.c - the C client's retries and failover. Each client increments a counter of its own through a
  * session, and reads it. A write that succeeds has been applied exactly once, however often the client has sent it; one
- * that fails as "unavailable" has not been applied; and no read is stale. */
+ * that fails as "unavailable" has not been applied; and no read is stale. In a calm cluster every call succeeds, even
+ * if a minority of the nodes is down. */
 #include "node/client/client.h"
-#include "tests/sim/whole/program.h"
-#include <inttypes.h>
+#include "tests/sim/whole/connection.h"
+#include "tests/sim/whole/counter.h"
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
-/* A write of unknown outcome may be applied at any later time, so it stays between the two bounds. */
-struct counter {
-    char key[32];
-    int64_t least, most;
-};
-
-static void expect_value(struct counter *c, int64_t value, const char *what)
-{
-    if (value < c->least || value > c->most)
-        fail("sessions: %s of %s finds %" PRId64 ", but the counter must be between %" PRId64 " and %" PRId64, what,
-             c->key, value, c->least, c->most);
-    c->least = value;
-    program_progresses(&program_sessions);
-}
 
 static void call(struct client *client, struct counter *c, bool is_write)
 {
@@ -32,12 +16,9 @@ static void call(struct client *client, struct counter *c, bool is_write)
     if (rc != 0 && (was_calm || (rc != CLIENT_EUNAVAILABLE && (rc != CLIENT_EUNKNOWN || !is_write))))
         fail("sessions: a call on %s fails with %d: %s", c->key, rc, client_message(client));
     c->most += rc == CLIENT_EUNKNOWN;
-    if (rc == 0 && reply->type == RESP_INT) {
-        expect_value(c, reply->n - 1, "an increment");
-        c->least++;
-        c->most++;
-    } else if (rc == 0 && reply->type != RESP_ERROR) {
-        expect_value(c, reply->type == RESP_NIL ? 0 : atoll(reply->bytes), "a read");
+    if (rc == 0 && reply->type != RESP_ERROR) {
+        counter_check(c, value_number(reply), is_write);
+        program_progresses(&program_sessions);
     } else if (rc == 0 && (was_calm || strncmp(reply->bytes, "MISCONF ", 8) != 0)) {
         fail("sessions: a call on %s returns the error %s", c->key, reply->bytes);
     }
@@ -49,6 +30,7 @@ static void run(int number)
     struct client *client;
     struct counter c = {0};
     const struct client_options options = {.nodes = program_nodes(),
+                                           .password = program_password(),
                                            .timeout_ms = (unsigned)between(CHANCE_CLIENTS, 2000, 5000),
                                            .session_ttl_ms = (unsigned)between(CHANCE_CLIENTS, 2000, 10000)};
     snprintf(c.key, sizeof c.key, "sessions:%d", number);
@@ -59,4 +41,4 @@ static void run(int number)
     client_close(client);
 }
 
-const struct program program_sessions = {"sessions", run, NULL};
+const struct program program_sessions = {.name = "sessions", .run = run};

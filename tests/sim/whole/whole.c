@@ -6,7 +6,8 @@
 #include "tests/sim/os/process.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/wall.h"
-#include "tests/sim/whole/program.h"
+#include "tests/sim/whole/connection.h"
+#include "tests/sim/words.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -19,9 +20,14 @@
 #define THINK_US_MIN 20000
 #define HEAL_THINK_US 400000
 #define PROGRAMS_A_RUN 2
+#define PASSWORD "password-of-default"
+#define PASSWORD_PERCENT 20
+#define NO_ISOLATION_PERCENT 50 /* The disconnection of clients hides what they would miss in a long partition. */
 #define RUN_SECONDS_MAX 600
 
-static const struct program *const programs[] = {&program_sessions};
+static const struct program *const programs[] = {&program_sessions,     &program_pipelines, &program_logins,
+                                                 &program_transactions, &program_blocking,  &program_subscriptions,
+                                                 &program_tracking};
 #define N_PROGRAMS (sizeof programs / sizeof programs[0])
 
 static struct client {
@@ -32,6 +38,7 @@ static struct client {
 
 static const struct program *chosen[PROGRAMS_A_RUN];
 static size_t n_chosen;
+static bool has_password;
 static unsigned n_running, calm_progress[PROGRAMS_A_RUN];
 static enum { PHASE_FAULTS, PHASE_HEALING, PHASE_CALM, PHASE_ENDING } phase;
 
@@ -71,6 +78,11 @@ const char *program_nodes(void)
     return list;
 }
 
+const char *program_password(void)
+{
+    return has_password ? PASSWORD : NULL;
+}
+
 /* ---- Clients ---- */
 
 static const struct program *program_named(const char *name)
@@ -98,6 +110,17 @@ static void choose_programs(const char *name)
     chosen[0] = name != NULL ? program_named(name) : programs[world.seed % N_PROGRAMS];
     chosen[1] = programs[below(CHANCE_WORKLOADS, N_PROGRAMS)];
     n_chosen = name != NULL || chosen[1] == chosen[0] ? 1 : 2;
+    has_password = percent(CHANCE_WORKLOADS, PASSWORD_PERCENT) || chosen[0]->needs_password ||
+                   chosen[n_chosen - 1]->needs_password;
+}
+
+static void finish(const struct program *p)
+{
+    struct connection c;
+    connection_init(&c, p, PROGRAM_CLIENTS);
+    connection_check(&c, connection_open(&c), "cannot connect");
+    p->finish(&c);
+    connection_close(&c);
 }
 
 static void *run_client(void *ctx)
@@ -106,7 +129,7 @@ static void *run_client(void *ctx)
     if (c->number < PROGRAM_CLIENTS)
         c->program->run(c->number);
     else if (c->program->finish != NULL)
-        c->program->finish();
+        finish(c->program);
     n_running--;
     return NULL;
 }
@@ -143,21 +166,28 @@ static void on_exit_of(struct sim_node *n, int status, const char *why)
         fail("n%d exits with status %d: %s", n->index + 1, status, why);
 }
 
+static const char *const *draw_flags(void)
+{
+    static char line[200];
+    static const char *flags[WORDS_MAX + 1];
+    snprintf(line, sizeof line, "--election-timeout-ms 300 --heartbeat-ms 30 --log-keep-entries %llu%s%s",
+             (unsigned long long)profile.keep_entries, has_password ? " --requirepass " PASSWORD : "",
+             percent(CHANCE_WORKLOADS, NO_ISOLATION_PERCENT) ? " --isolation-timeout-s 0" : "");
+    words_split(line, flags);
+    return flags;
+}
+
 static void begin(uint64_t seed, const struct run_options *o)
 {
-    static char keep_entries[24];
-    static const char *const flags[] = {
-        "--election-timeout-ms", "300", "--heartbeat-ms", "30", "--log-keep-entries", keep_entries, NULL};
     world_begin(seed);
     profile_begin(false);
     profile_make_whole();
-    snprintf(keep_entries, sizeof keep_entries, "%llu", (unsigned long long)profile.keep_entries);
     wall_begin(o->fault_ms);
     checks_begin();
     net_begin();
-    daemons_begin(&(struct daemons_options){flags, on_exit_of});
-    nodes_begin();
     choose_programs(o->program);
+    daemons_begin(&(struct daemons_options){draw_flags(), on_exit_of});
+    nodes_begin();
     start_clients(0, PROGRAM_CLIENTS - 1);
     faults_begin(&(struct fault_options){o->fault_ms * 1000, o->skip});
 }
@@ -172,7 +202,6 @@ static void run(uint64_t seed, const struct run_options *o)
     begin(seed, o);
     run_for(o->fault_ms);
     faults_cease();
-    faults_start_rest();
     phase = PHASE_HEALING;
     run_for(HEAL_MS);
     checks_remember_applied();
@@ -184,6 +213,10 @@ static void run(uint64_t seed, const struct run_options *o)
         say("%s: %u operations since the cluster has healed", chosen[i]->name, calm_progress[i]);
         if (calm_progress[i] == 0)
             fail("%s: no operation has succeeded since the cluster has healed", chosen[i]->name);
+    }
+    if (profile.minority_stays_down) {
+        faults_start_rest();
+        run_for(HEAL_MS);
     }
     checks_all_caught_up();
     start_clients(PROGRAM_CLIENTS, PROGRAM_CLIENTS);
