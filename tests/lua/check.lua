@@ -66,6 +66,18 @@ function check.raises(text, fn, ...)
   end
 end
 
+--- The value, as text, contains `part` (plain text, not a pattern).
+function check.contains(value, part)
+  if not tostring(value):find(part, 1, true) then
+    error(string.format("%q is not in:\n%s", part, tostring(value)), 2)
+  end
+end
+
+--- The error code among the results of a call.
+function check.code_of(_, _, code)
+  return code
+end
+
 function check.truthy(value, what)
   if not value then
     error((what or "value") .. " is " .. tostring(value), 2)

@@ -16,6 +16,14 @@ function context.unique(prefix)
   return prefix .. RUN
 end
 
+-- -> a list of tests, and add(name, fn, needs), which adds a test to it
+function context.tests()
+  local tests = {}
+  return tests, function(name, fn, needs)
+    tests[#tests + 1] = { name, fn, needs = needs }
+  end
+end
+
 -- A client whose calls outlast a stall of the machine. A client that a test opens is closed when the test ends.
 function context.connect(options)
   options = options or {}

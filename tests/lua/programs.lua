@@ -69,12 +69,6 @@ function programs.finish(pipe, status)
   return text
 end
 
-function programs.says(text, what)
-  if not text:find(what, 1, true) then
-    error(string.format("%q is not in:\n%s", what, text), 2)
-  end
-end
-
 -- -> a list of tests, and add(name, fn, needs), which adds a test that calls fn(client, namespace) in a new namespace
 function programs.tests(context, prefix)
   local tests, run = {}, context.unique(prefix)

@@ -115,8 +115,8 @@ add("without an event loop, a call that would wait for itself fails at once", fu
       return "first"
     end)
   end)
-  programs.says(first(), "would deadlock")
-  programs.says(select(2, s.cached("k", 600, boom, options)), "would deadlock")
+  check.contains(first(), "would deadlock")
+  check.contains(select(2, s.cached("k", 600, boom, options)), "would deadlock")
   check.returns({ "first" }, first())
 end)
 
@@ -210,7 +210,7 @@ add("coroutines behind a slow one time out, or get the stale value", function(_,
   store_stale(s, "stale", "old")
   local refreshing = stuck_in(s, "stale", STALE)
   local computing, nested = stuck_in(s, "k")
-  programs.says(nested, "would deadlock")
+  check.contains(nested, "would deadlock")
   round_robin.run(2, function()
     check.returns({ "old" }, s.cached("stale", 600, boom, STALE))
     check.returns({ "timeout" }, select(3, s.cached("k", 600, boom, { timeout = 0.02 })))

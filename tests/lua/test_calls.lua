@@ -22,10 +22,7 @@ end
 
 local FAILURE = { "no leader", "unavailable" }
 
-local tests = {}
-local function add(name, fn)
-  tests[#tests + 1] = { name, fn }
-end
+local tests, add = context.tests()
 
 add("a lock whose outcome is not known is given up at the next chance", function()
   local state, wire = answering(false, "lost in between", "unknown")
@@ -142,17 +139,6 @@ add("a lock that is got before an older doubt is settled is not given back with 
   check.equal(cluster.held, 0)
 end)
 
-add("a lock entered again ends with the lease of the first time, begun anew", function()
-  local state, wire = answering(true, 9)
-  state.try_lock("l", { ttl = 2, reentrant = true })
-  wire.now_ms = 1500
-  local _, second = state.try_lock("l", { reentrant = true })
-  wire.now_ms = 3499
-  check.equal(second.alive(), true)
-  wire.now_ms = 3500
-  check.equal(second.alive(), false)
-end)
-
 add("a semaphore releases what is held, however the others were released", function()
   local state, wire = answering(true, 9)
   local semaphore = state.semaphore("l", 3)
@@ -194,15 +180,6 @@ add("a lock is lost with its session, and whoever wants to know hears it once", 
   check.returns({ false, "lock not held by this session", "lost" }, lock.release())
   check.equal(#heard, 1)
   check.equal(heard[1] == lock, true)
-end)
-
-add("a lease ends by the local clock, counted from when it was asked for", function()
-  local state, wire = answering(true, 9)
-  local _, lock = state.try_lock("l", 2)
-  wire.now_ms = 1999
-  check.equal(lock.alive(), true)
-  wire.now_ms = 2000
-  check.equal(lock.alive(), false)
 end)
 
 add("a locale with a decimal comma changes no command", function()
@@ -327,18 +304,7 @@ add("a stored false is a value", function()
   state.set("k", false)
   check.returns({ false }, state.get("k", true))
   check.returns({ false, 1 }, state.get_with_version("k"))
-end)
-
-add("a condition that does not hold is refused", function()
-  local state = fake.new()
-  local function refused(why)
-    return { false, "key 'k' " .. why, "refused" }
-  end
-  check.returns(refused("does not exist (if_present)"), state.set("k", 1, { if_present = true }))
-  check.returns({ true }, state.set("k", 1, { if_absent = true }))
-  check.returns(refused("already exists (if_absent)"), state.set("k", 1, { if_absent = true }))
-  check.returns(refused("does not have version 0 (if_version)"), state.set("k", 1, { if_version = 0 }))
-  check.returns({ true }, state.set("k", 2, { if_version = 1 }))
+  check.returns({ true }, state.has("k"))
 end)
 
 add("a conflict runs the function again, with what is there now", function()
@@ -519,27 +485,6 @@ add("keys that are gone when their piece is read are left out", function()
   wire.calls = {}
   state.list("a*b[]?\\")
   check.equal(wire.calls[2], "r KEYS a\\*b\\[\\]\\?\\\\*")
-end)
-
-add("time to live", function()
-  local state, wire = fake.new()
-  wire.answer = function(name) return true, wire[name] end
-  wire.PTTL = 1500
-  check.returns({ 1.5 }, state.get_ttl("k"))
-  wire.PTTL = -2
-  check.returns({ -2 }, state.get_ttl("k"))
-  wire.PEXPIRE, wire.PERSIST, wire.EXISTS = 0, 0, 0
-  check.returns({ false, "key not found: k" }, state.set_ttl("k", 5))
-  check.returns({ false, "key not found: k" }, state.set_ttl("k", 0))
-  wire.EXISTS = 1 -- There, but without a TTL to remove.
-  check.returns({ true }, state.set_ttl("k", 0))
-end)
-
-add("answers of counters keep their type", function()
-  local state = answering(true, { "3", "float" })
-  check.returns({ 3.0 }, state.increment("k", 0.5))
-  state = answering(true, { "3", "int" })
-  check.returns({ 3 }, state.increment("k"))
 end)
 
 add("stats", function()

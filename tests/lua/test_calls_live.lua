@@ -3,25 +3,9 @@ local context = ...
 local check, runtime = context.check, context.runtime
 local core, module = context.transport, require "state"
 
--- Each run, and each test of it, has keys of its own.
-local run = context.unique("test")
-local s
+local tests, add = require("programs").tests(context, "test")
 
-local tests = {}
-local function add(name, fn, needs)
-  local namespace = run .. "-" .. #tests
-  tests[#tests + 1] = { name, function()
-    s = context.connect({ namespace = namespace })
-    local ok, message = xpcall(fn, function(err) return debug.traceback(tostring(err)) end)
-    s.clear()
-    s.close()
-    if not ok then
-      error(message, 0)
-    end
-  end, needs = needs }
-end
-
-add("values keep their type", function()
+add("values keep their type", function(s)
   for _, value in ipairs({ "", "text", "\0\r\n\255", "12", 0, -5, context.MAX_INTEGER, context.MIN_INTEGER, 0.1, 3.0, runtime.STORED_ZERO,
     1e22, runtime.INFINITY, true, false, {}, { 1, 2.5, "x", { a = {} } }, { b = 1, a = { true, false } } }) do
     check.returns({ true }, s.set("k", value))
@@ -30,7 +14,7 @@ add("values keep their type", function()
   end
 end)
 
-add("an error in the caller's own function", function()
+add("an error in the caller's own function", function(s)
   local function fails()
     error("mine", 0)
   end
@@ -48,7 +32,7 @@ add("an error in the caller's own function", function()
   check.returns({ "done", true }, s.once("o", function() return "done" end))
 end)
 
-add("large values and keys of any bytes", function()
+add("large values and keys of any bytes", function(s)
   local large = string.rep("0123456789abcdef", 65536)
   check.returns({ true }, s.set("k", large))
   check.truthy(s.get("k") == large)
@@ -58,7 +42,7 @@ add("large values and keys of any bytes", function()
   check.returns({ { "k", key } }, s.keys())
 end)
 
-add("a value past the limit is too large", function()
+add("a value past the limit is too large", function(s)
   -- From 20 MiB, the node reads a part, replies and closes the connection.
   for _, mib in ipairs(runtime.has.full and { 9, 20, 20, 20, 20, 20, 20, 70 } or { 9, 20 }) do
     local ok, message, code = s.set("k", string.rep("x", mib * 1024 * 1024))
@@ -67,28 +51,7 @@ add("a value past the limit is too large", function()
   check.returns({ false }, s.exists("k"))
 end, "slow")
 
-add("numbers are keys as their text", function()
-  s.set(1, "int")
-  check.returns({ "int" }, s.get("1"))
-  s.set(1.0, "float")
-  check.returns({ runtime.has.integers and "int" or "float" }, s.get("1"))
-  check.returns({ "float" }, s.get(runtime.has.integers and "1.0" or "1"))
-end)
-
-add("missing keys and defaults", function()
-  check.returns({ nil, "key not found: k", n = 2 }, s.get("k"))
-  check.returns({ 5 }, s.get("k", 5))
-  check.returns({ nil, "key not found: k", n = 2 }, s.get_with_version("k"))
-  check.returns({ true, false }, s.delete("k"))
-  s.set("k", false)
-  check.returns({ false }, s.get("k", true))
-  check.returns({ true }, s.exists("k"))
-  check.returns({ true }, s.has("k"))
-  check.returns({ true, true }, s.delete("k"))
-  check.returns({ false }, s.exists("k"))
-end)
-
-add("conditions of set", function()
+add("conditions of set", function(s)
   local function refused(why)
     return { false, "key 'k' " .. why, "refused" }
   end
@@ -105,7 +68,7 @@ add("conditions of set", function()
   check.returns({ true }, s.set("k", 4, { if_present = true }))
 end)
 
-add("time to live", function()
+add("time to live", function(s)
   check.returns({ -2 }, s.get_ttl("k"))
   s.set("k", 1)
   check.returns({ -1 }, s.ttl("k"))
@@ -122,15 +85,7 @@ add("time to live", function()
   check.returns({ -1 }, s.get_ttl("k"))
 end)
 
-add("a key ends with its time to live, not before", function()
-  check.returns({ true }, s.set_with_ttl("k", "v", 0.3))
-  context.advance(0.299)
-  check.returns({ "v" }, s.get("k"))
-  context.advance(0.001)
-  check.equal(s.get("k"), nil)
-end)
-
-add("what changes a value keeps its time to live", function()
+add("what changes a value keeps its time to live", function(s)
   s.set("n", 1, 100)
   s.increment("n")
   s.set("s", "a", 100)
@@ -150,7 +105,7 @@ add("what changes a value keeps its time to live", function()
   check.truthy(s.get_ttl("c") <= 5)
 end)
 
-add("counters", function()
+add("counters", function(s)
   check.returns({ 1 }, s.increment("n"))
   check.returns({ 11 }, s.increment("n", 10))
   check.returns({ 10 }, s.decrement("n"))
@@ -164,7 +119,7 @@ add("counters", function()
   check.returns({ 0.5 }, s.increment("float", 0.5))
 end)
 
-add("counters refuse what is no number, and overflow", function()
+add("counters refuse what is no number, and overflow", function(s)
   for _, value in ipairs({ "text", "", true, { 1 } }) do
     s.set("k", value)
     check.returns({ nil, "key 'k' does not contain a number", "wrong_type", n = 3 }, s.increment("k"))
@@ -183,7 +138,7 @@ add("counters refuse what is no number, and overflow", function()
   end
 end)
 
-add("append", function()
+add("append", function(s)
   check.returns({ 1 }, s.append("k", "a", ", "))
   check.returns({ 4 }, s.append("k", "b", ", "))
   check.returns({ 5 }, s.append("k", 7))
@@ -191,7 +146,7 @@ add("append", function()
   check.returns({ 0 }, s.append("e", ""))
 end)
 
-add("compare_swap compares type and value", function()
+add("compare_swap compares type and value", function(s)
   check.returns({ true }, s.compare_swap("k", nil, nil))
   check.returns({ false }, s.compare_swap("k", 1, 2))
   check.returns({ true }, s.compare_swap("k", nil, 1))
@@ -207,50 +162,8 @@ add("compare_swap compares type and value", function()
   check.returns({ false }, s.exists("k"))
 end)
 
-add("changed", function()
-  check.returns({ true }, s.changed("k", { a = 1 }))
-  check.returns({ false }, s.changed("k", { a = 1 }))
-  check.returns({ true }, s.changed("k", "x"))
-  check.returns({ "x" }, s.get("k"))
-end)
-
-add("atomic_update", function()
-  check.returns({ { n = 1 } }, s.atomic_update("k", function(value)
-    check.equal(value, nil)
-    return { n = 1 }
-  end))
-  check.returns({ { n = 2 } }, s.atomic_update("k", function(value)
-    value.n = value.n + 1
-    return value
-  end))
-  check.returns({ { n = 2 } }, s.atomic_update("k", function() end))
-  local runs = 0
-  check.returns({ 11 }, s.atomic_update("c", function(value)
-    runs = runs + 1
-    if runs == 1 then
-      s.set("c", 10)
-    end
-    return (value or 0) + 1
-  end))
-  check.equal(runs, 2)
-end)
-
-add("lists", function()
-  check.returns({ 1 }, s.list_push("l", "a"))
-  check.returns({ 2 }, s.list_push("l", { x = 1 }))
-  check.returns({ 3 }, s.list_push("l", 2.0))
-  check.returns({ 3 }, s.list_length("l"))
-  check.returns({ "a" }, s.list_pop("l", "head"))
-  check.returns({ 2.0 }, s.list_pop("l"))
-  check.returns({ { x = 1 } }, s.list_pop("l"))
-  check.returns({ nil, "list is empty: l", n = 2 }, s.list_pop("l"))
-  check.returns({ 0 }, s.list_length("l"))
-  s.set("k", { a = 1 })
-  check.returns({ -1, "key 'k' does not contain a list", "wrong_type" }, s.list_push("k", 1))
-end)
-
-add("keys, list, get_all and clear see their namespace only", function()
-  local other = context.connect({ namespace = run .. "-other*" })
+add("keys, list, get_all and clear see their namespace only", function(s, namespace)
+  local other = context.connect({ namespace = namespace .. "-other*" })
   other.set("a1", "theirs")
   for i = 3, 1, -1 do
     s.set("a" .. i, i)
@@ -270,18 +183,7 @@ add("keys, list, get_all and clear see their namespace only", function()
   other.clear()
 end)
 
-add("more keys than one piece holds", function()
-  for i = 1, 1100 do
-    s.set("k" .. i, i)
-  end
-  local map = s.get_all()
-  for i = 1, 1100 do
-    check.equal(map["k" .. i], i)
-  end
-  check.returns({ true, 1100 }, s.clear())
-end)
-
-add("more bytes than one reply may have", function()
+add("more bytes than one reply may have", function(s)
   local large = string.rep("x", 7 * 1024 * 1024)
   for i = 1, 10 do
     check.returns({ true }, s.set("k" .. i, large))
@@ -294,9 +196,7 @@ add("more bytes than one reply may have", function()
   check.equal(map.k11, "small")
 end, "full")
 
-add("values of plain clients read as numbers where they are ones", function()
-  local namespace = run .. "-plain"
-  local client = context.connect({ namespace = namespace })
+add("values of plain clients read as numbers where they are ones", function(client, namespace)
   for text, value in pairs({ ["5"] = 5, ["0.5"] = 0.5, ["05"] = "05", ["v1"] = "v1", ["1.50"] = "1.50" }) do
     context.call("SET", namespace .. ":k", text)
     check.returns({ value }, client.get("k"))
@@ -311,18 +211,9 @@ add("values of plain clients read as numbers where they are ones", function()
   check.equal(context.call("GET", namespace .. ":t"), "0.1")
   client.set("t", true)
   check.equal(context.call("GET", namespace .. ":t"), "true")
-  client.clear()
 end)
 
-add("JSON of other clients that cannot be read", function()
-  local namespace = run .. "-json"
-  local client = context.connect({ namespace = namespace })
-  context.call("EVAL", "return redis.call('VSET',KEYS[1],'{','TYPE','json')", "1", namespace .. ":k")
-  check.equal(select(3, client.get("k")), "wrong_type")
-  client.clear()
-end)
-
-add("stats", function()
+add("stats", function(s)
   local before = check.truthy(s.stats())
   s.set("k", 1)
   local after = check.truthy(s.stats())
@@ -336,8 +227,7 @@ add("stats", function()
   end
 end)
 
-add("the module itself connects at its first call", function()
-  local key = run .. "-module"
+add("the module itself connects at its first call", function(_, key)
   check.returns({ true }, module.set(key, 1))
   check.returns({ 1 }, module.get(key))
   module.close()

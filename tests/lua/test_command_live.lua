@@ -1,12 +1,9 @@
 --- test_command_live.lua - state.command and state.key; against a cluster.
 local context = ...
 local check, runtime = context.check, context.runtime
+local code_of = check.code_of
 local round_robin = require "round_robin"
 local tests, add = require("programs").tests(context, "command")
-
-local function code_of(_, _, code)
-  return code
-end
 
 add("reads, writes, scripts and commands of one node", function(s)
   local key, list = s.key("k"), s.key("list")
@@ -79,6 +76,7 @@ add("mistakes raise an error and name the alternative", function(s)
   check.raises("use the options user and password", s.command, "HELLO", 3)
   check.raises("CLIENT REPLY depends", s.command, "CLIENT", "REPLY", "OFF")
   check.raises("use state.lock", s.command, "LOCK", "ACQUIRE", s.key("l"), "-")
+  check.raises("use state.workflow", s.command, "WORKFLOW", "START", s.key("w"), "-")
   check.raises("the option ephemeral", s.command, "VSET", s.key("k"), "v", "SESSION", "-")
 end)
 

@@ -2,11 +2,9 @@
 local context = ...
 local check, runtime = context.check, context.runtime
 local fake = require "fake"
+local programs = require "programs"
 
-local tests = {}
-local function add(name, fn, needs)
-  tests[#tests + 1] = { name, fn, needs = needs }
-end
+local tests, add = context.tests()
 
 local function caught(fn, ...)
   local ok, err = runtime.pcall(fn, ...)
@@ -101,10 +99,7 @@ end)
 
 add("an uncaught error object is printed as text", function()
   local program = [[local s = require "state" s.configure({ raise = true }) s.transaction(function(tx) tx.abort("sold out") end)]]
-  local pipe = assert(io.popen(context.lua .. " -e '" .. program .. "' 2>&1; echo status $?"))
-  local output = pipe:read("*a")
-  pipe:close()
-  check.truthy(output:find("sold out (refused)", 1, true) and output:find("status 1"), output)
+  check.contains(programs.finish(programs.open(context.lua .. " -e '" .. program .. "'"), 1), "sold out (refused)")
 end)
 
 add("the environment sets defaults, and options override them", function()

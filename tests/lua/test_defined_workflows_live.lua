@@ -1,13 +1,10 @@
 --- test_defined_workflows_live.lua - state.define_workflow, maps, undo steps and patches; against a cluster.
 local context = ...
 local check = context.check
+local contains = check.contains
 
 local namespace = context.unique("defined")
 local connect = context.connect_in(namespace)
-
-local function contains(text, part)
-  check.truthy(tostring(text):find(part, 1, true), "'" .. part .. "' in '" .. tostring(text) .. "'")
-end
 
 local function work(state, entries)
   return assert(state.work(entries, { until_empty = true }))

@@ -1,6 +1,7 @@
 --- test_event_loops_live.lua - calls from the coroutines of cqueues and of luv; against a cluster.
 local context = ...
 local check, runtime = context.check, context.runtime
+local programs = require "programs"
 
 local tests = {}
 
@@ -163,15 +164,6 @@ add("commands run while other coroutines do, and a cancel stops one of them", fu
   check.equal(got, { code = "lost", output = "in" })
 end, "slow")
 
-add("each of many coroutines gets its own replies", function(client, loop)
-  loop.run(times(100, function(i)
-    assert(client.set("k" .. i, { i }))
-    assert(client.increment("n"))
-    check.equal(client.get("k" .. i), { i })
-  end))
-  check.equal(client.get("n"), 100)
-end)
-
 add("coroutines that change one key take turns", function(client, loop)
   local calls = { n = 0 }
   local function add_one(n)
@@ -189,7 +181,7 @@ add("coroutines that change one key take turns", function(client, loop)
   check.truthy(calls.n < 600, "fewer than three tries each")
 end)
 
-add("a burst of short calls keeps few descriptors", function(client, loop)
+add("in a burst of short calls, each coroutine gets its own replies, and few descriptors stay", function(client, loop)
   local function descriptors()
     local pipe = assert(io.popen("ls /proc/" .. runtime.pid() .. "/fd | wc -l"))
     local count = pipe:read("*n")
@@ -197,8 +189,10 @@ add("a burst of short calls keeps few descriptors", function(client, loop)
     return count
   end
   local before = descriptors()
-  loop.run(times(400, function()
+  loop.run(times(400, function(i)
     assert(client.increment("n"))
+    assert(client.set("k" .. i, { i }))
+    check.equal(client.get("k" .. i), { i })
   end))
   check.equal(client.get("n"), 400)
   check.truthy(descriptors() - before < 128, "fewer than 128 new descriptors")
@@ -217,18 +211,6 @@ add("a lock excludes the other coroutines of the client, even if it is reentrant
     end, { reentrant = true, wait = 60 }))
   end))
   check.equal(seen, { inside = 0, most = 1, turns = 20 })
-end)
-
-add("coroutines that miss one cached key compute it once", function(client, loop)
-  local runs = {}
-  loop.run(times(2, function()
-    check.returns({ "report" }, client.cached("k", 60, function()
-      runs[#runs + 1] = true
-      client.sleep(0.02)
-      return "report"
-    end))
-  end))
-  check.equal(#runs, 1)
 end)
 
 add("coroutines count separately at a barrier", function(client, loop)
@@ -422,14 +404,11 @@ add_by_hand("configure ignores the locks of a coroutine that has ended", "native
 end)
 
 add_by_hand("without an event loop, a function under a lock sees its own coroutine", "", function(connect)
-  local program = [[local s, seen = require("holdfast").connect({ namespace = "%s", timeout = 60 }), {}
-    local thread = coroutine.create(function() s.with_lock("l", function() seen[1] = coroutine.running() end) end)
+  local program = [[local seen = {}
+    local thread = coroutine.create(function() state.with_lock("l", function() seen[1] = coroutine.running() end) end)
     assert(coroutine.resume(thread))
     print(seen[1] == thread)]]
-  local pipe = assert(io.popen(context.lua .. " -e '" .. program:format(connect().key("own")) .. "' 2>&1"))
-  local output = pipe:read("*a")
-  pipe:close()
-  check.equal(output, "true\n")
+  check.equal(programs.finish((programs.spawn(context, connect().key("own"), program))), "true\n")
 end)
 
 add_by_hand("a collected coroutine loses its locks", "native collector", function(connect, other)

@@ -3,7 +3,7 @@ local context = ...
 local check = context.check
 local programs = require "programs"
 
-local WORKERS, finish, says = programs.WORKERS, programs.finish, programs.says
+local WORKERS, finish, says = programs.WORKERS, programs.finish, check.contains
 local start, parallel = programs.of(context, context.examples)
 local tests, add = programs.tests(context, "examples")
 

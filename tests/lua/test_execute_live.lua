@@ -3,7 +3,7 @@ local context = ...
 local check, runtime = context.check, context.runtime
 local programs = require "programs"
 
-local says = programs.says
+local says = check.contains
 local tests, add = programs.tests(context, "execute")
 
 local HOLDFAST = '"${HOLDFAST_PROGRAM:-holdfast}"'

@@ -5,57 +5,23 @@ local check, runtime = context.check, context.runtime
 local run = context.unique("fence")
 local connect = context.connect_in(run)
 
--- Every call that writes, with what comes last. -> its answers
+-- Every call that writes, with its arguments before the options.
 local WRITES = {
-  set = function(s, fence)
-    return s.set("k", 1, fence)
-  end,
-  set_with_ttl = function(s, fence)
-    return s.set_with_ttl("k", 1, 60, fence)
-  end,
-  delete = function(s, fence)
-    return s.delete("k", fence)
-  end,
-  increment = function(s, fence)
-    return s.increment("k", 1, fence)
-  end,
-  decrement = function(s, fence)
-    return s.decrement("there", 1, fence)
-  end,
-  append = function(s, fence)
-    return s.append("text", "x", ",", fence)
-  end,
-  average = function(s, fence)
-    return s.average("mean", 5, fence)
-  end,
-  compare_swap = function(s, fence)
-    return s.compare_swap("swapped", nil, 1, fence)
-  end,
-  changed = function(s, fence)
-    return s.changed("version", "v2", fence)
-  end,
-  atomic_update = function(s, fence)
-    return s.atomic_update("updated", function(n)
-      return (n or 0) + 1
-    end, fence)
-  end,
-  list_push = function(s, fence)
-    return s.list_push("list", "item", fence)
-  end,
-  list_pop = function(s, fence)
-    return s.list_pop("full", "head", fence)
-  end,
-  set_ttl = function(s, fence)
-    return s.set_ttl("there", 60, fence)
-  end,
-  clear = function(s, fence)
-    return s.clear("there*", fence)
-  end,
-  transaction = function(s, fence)
-    return s.transaction(function(tx)
-      tx.increment("moved", 1)
-    end, fence)
-  end,
+  set = { "k", 1 },
+  set_with_ttl = { "k", 1, 60 },
+  delete = { "k" },
+  increment = { "k", 1 },
+  decrement = { "there", 1 },
+  append = { "text", "x", "," },
+  average = { "mean", 5 },
+  compare_swap = { "swapped", nil, 1, n = 3 },
+  changed = { "version", "v2" },
+  atomic_update = { "updated", function(n) return (n or 0) + 1 end },
+  list_push = { "list", "item" },
+  list_pop = { "full", "head" },
+  set_ttl = { "there", 60 },
+  clear = { "there*" },
+  transaction = { function(tx) tx.increment("moved", 1) end },
 }
 
 -- What a write's first answer says of it.
@@ -67,7 +33,12 @@ return {
   { "every write can carry a lock", function()
     local a = connect()
     local b = connect()
-    for name, write in pairs(WRITES) do
+    for name, arguments in pairs(WRITES) do
+      local n = (arguments.n or #arguments) + 1
+      local function write(client, options)
+        arguments[n] = options
+        return client[name](runtime.unpack(arguments, 1, n))
+      end
       a.clear()
       a.set("there", 1)
       a.set("full", { 1, 2 })

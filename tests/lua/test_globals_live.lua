@@ -47,7 +47,7 @@ add("a program replaces the globals after it has loaded the client", function(_,
 end)
 
 add("a base function that is gone is named", function(_, namespace)
-  programs.says(run(namespace, 'next = "v2" print(pcall(require, "holdfast"))'), "Lua's function 'next'")
+  check.contains(run(namespace, 'next = "v2" print(pcall(require, "holdfast"))'), "Lua's function 'next'")
 end)
 
 return tests

@@ -3,10 +3,7 @@ local context = ...
 local check, runtime = context.check, context.runtime
 local fake = require "fake"
 
-local tests = {}
-local function add(name, fn)
-  tests[#tests + 1] = { name, fn }
-end
+local tests, add = context.tests()
 
 local function option(words, name)
   for i, word in ipairs(words) do
@@ -157,12 +154,14 @@ add("once does not start under a lock whose session has ended meanwhile", functi
   check.equal(seen, { true })
 end)
 
-add("re-entering a lock restarts the lease of the outer entry", function()
-  local state, wire, server = modelled()
-  local _, outer = state.lock("l", { ttl = 2 })
-  wire.now_ms = 1500
-  state.lock("l", { reentrant = true })
-  lasts(wire, server, outer, 2000)
+add("re-entering a lock restarts the lease of both entries", function()
+  for entry = 1, 2 do
+    local state, wire, server = modelled()
+    local _, outer = state.try_lock("l", { ttl = 2, reentrant = entry == 2 })
+    wire.now_ms = 1500
+    local _, inner = state.try_lock("l", { reentrant = true })
+    lasts(wire, server, entry == 1 and outer or inner, 2000)
+  end
 end)
 
 add("an extended lease is counted from the request, for every entry", function()
@@ -192,8 +191,7 @@ add("after overlapping extensions, a re-entry counts the shorter length", functi
   wire.now_ms = 9500
   state.lock("l", { reentrant = true })
   lasts(wire, server, lock, 1000)
-end)
-tests[#tests].needs = "native"
+end, "native")
 
 add("a lease keeps its old end if the extension fails", function()
   local state, wire, server = modelled()

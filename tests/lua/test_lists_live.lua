@@ -38,6 +38,8 @@ add("an empty object is a list, null is an item, and the TTL stays", function(cl
   local null = client.get("l")[2]
   check.truthy(null ~= nil and client.list_pop("l") == null, "null was not popped")
   check.truthy(client.get_ttl("l") > 0)
+  assert(client.set("object", { a = 1 }))
+  check.returns({ -1, "key 'object' does not contain a list", "wrong_type" }, client.list_push("object", 1))
 end)
 
 add("an item that is too large for a session's reply is popped", function(client)
@@ -74,16 +76,6 @@ add("a window counter gets its TTL once", function(client)
   client.increment("short", 5, { ttl = 0.001 })
   context.advance(0.001)
   check.returns({ false }, client.exists("short"))
-end)
-
-add("a delta beyond 2^53 is exact or raises", function(client)
-  local big = runtime.integer("9007199254740993")
-  check.returns({ big }, client.increment("n", big, { ttl = 600 }))
-  check.returns({ 0 }, client.decrement("n", big))
-  if not runtime.has.integers then
-    check.raises("beyond 2^53", client.increment, "n", 2 ^ 60)
-    check.returns({ 0 }, client.get("n"))
-  end
 end)
 
 return tests

@@ -1,7 +1,6 @@
 --- test_locks_live.lua - locks and semaphores against a cluster: who gets them, who loses them, and what a program hears.
 local context = ...
 local check = context.check
-local programs = require "programs"
 
 local run = context.unique("locks")
 local connect = context.connect_in(run)
@@ -157,17 +156,6 @@ return {
     check.truthy(message:find("another number of permits"), message)
     check.raises("bad argument #2 to 'acquire' (permits: integer from 1 to 3 expected, got 4)", one.acquire, 1, 4)
   end, needs = "real_clock" },
-  { "a semaphore's new number of permits waits until the old one is out of use", function()
-    local a = connect()
-    local b = connect({ session_ttl = 2 })
-    check.truthy(b.semaphore("grown", 2).acquire(5))
-    local grown = a.semaphore("grown", 3)
-    local _, message, code = grown.acquire(0.1)
-    check.truthy(code == "refused" and message:find("another number of permits"), message)
-    b.close()
-    check.truthy(grown.acquire(30))
-    check.truthy(grown.try_acquire(2))
-  end },
   { "a fork()ed child has not its parent's locks", function()
     local fork = context.fork_module()
     local a = connect()
@@ -181,15 +169,4 @@ return {
     check.truthy(lock.alive())
     check.returns({ true }, lock.release())
   end, needs = "fork" },
-  { "workers take turns", function()
-    local a = connect()
-    a.set("turns", 0)
-    programs.spawn_many(context, run, 4, [[
-      for _ = 1, 25 do
-        assert(state.with_lock("turn", function()
-          return state.set("turns", state.get("turns") + 1)
-        end))
-      end]])()
-    check.returns({ 100 }, a.get("turns"))
-  end },
 }

@@ -23,7 +23,7 @@ add("every call that waits accepts the option wait", function(s, namespace)
   }) do
     local _, message, code = call()
     check.equal(code, "timeout", name)
-    programs.says(message, "timeout waiting for lock '" .. (name == "s" and "s" or "l") .. "', which web1 has held for ")
+    check.contains(message, "timeout waiting for lock '" .. (name == "s" and "s" or "l") .. "', which web1 has held for ")
   end
   for name, call in pairs({
     wait = function() return s.wait("k", 1, brief) end,
@@ -38,7 +38,7 @@ add("every call that waits accepts the option wait", function(s, namespace)
   check.truthy(s.watch("k", nothing, brief))
   check.returns({ "timeout" }, (s.workflow("w", function(w)
     check.timed_out(nil, s.workflow_control("w").wait(brief))
-    programs.says(select(2, holder.workflow("w", error, brief)), "another worker is running workflow 'w': ")
+    check.contains(select(2, holder.workflow("w", error, brief)), "another worker is running workflow 'w': ")
     return select(3, w.wait("signal", { wait = 0.01, on_failure = "return" }))
   end)))
   check.raises("bad argument #1 to 'take' (unknown option 'timeout'; valid options: wait)", queue.take, { timeout = 1 })

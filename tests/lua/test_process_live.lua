@@ -85,7 +85,7 @@ return {
     collectgarbage("setpause", 200)
     collectgarbage("setstepmul", 100)
   end, needs = "collector slow" },
-  { "a fork()ed child opens its own connection", function()
+  { "a fork()ed child opens and closes its own connection", function()
     local fork = context.fork_module()
     local client = connect("fork")
     check.returns({ true, false }, client.delete("n"))
@@ -93,7 +93,9 @@ return {
     for i = 1, 3 do
       local pid = fork.fork()
       if pid == 0 then
-        fork.leave(increments(client, 50) and 0 or 1)
+        local is_right = i == 1 or increments(client, 75) -- The first child closes what it has inherited.
+        client.close()
+        fork.leave(is_right and 0 or 1)
       end
       children[i] = pid
     end
@@ -103,19 +105,6 @@ return {
     end
     check.truthy(ok, "the parent's answers")
     check.returns({ 200 }, client.get("n"))
-    client.clear()
-  end, needs = "fork" },
-  { "a child that closes the client leaves its parent's alone", function()
-    local fork = context.fork_module()
-    local client = connect("child")
-    client.set("k", 1)
-    local pid = fork.fork()
-    if pid == 0 then
-      client.close()
-      fork.leave(0)
-    end
-    check.equal(fork.wait(pid), 0)
-    check.returns({ 1 }, client.get("k"))
     client.clear()
   end, needs = "fork" },
 }

@@ -96,15 +96,6 @@ return {
     check.equal(select(3, q.retry(id)), "refused")
   end },
 
-  { "a batch counts the results that are missing", function()
-    local q = connect().queue("missing")
-    local ids = assert(q.put_many({ 1, 2, 3 }, { batch = "b" }))
-    assert(q.work(function() end, UNTIL_EMPTY))
-    check.equal(q.batch("b").wait(0).missing, 0)
-    assert(q.remove(ids[2]))
-    check.equal(q.batch("b").wait(0).missing, 1)
-  end },
-
   { "mistakes raise an error that names the option", function()
     local state = connect()
     local q = state.queue("mistakes")

@@ -1,22 +1,14 @@
 --- test_queues_live.lua - state.queue, its jobs and tx.put; against a cluster.
 local context = ...
 local check, runtime = context.check, context.runtime
+local code_of, contains = check.code_of, check.contains
 
 local run = context.unique("queues")
 local connect = context.connect_in(run)
 local UNTIL_EMPTY = { until_empty = true }
 
-local function code_of(...)
-  local code = select(3, ...)
-  return code
-end
-
 local function counts(done, failed, released, lost)
   return { done = done, failed = failed or 0, released = released or 0, lost = lost or 0 }
-end
-
-local function contains(text, part)
-  check.truthy(tostring(text):find(part, 1, true), "'" .. part .. "' in '" .. tostring(text) .. "'")
 end
 
 return {
@@ -266,9 +258,11 @@ return {
     local id = q.put("x")
     check.equal(q.work(function(job) job.complete(nil, abort) end, { limit = 1 }), counts(0, 1))
     contains(q.get(id).error, "COMPLETED orders")
-    check.equal(code_of(state.workflow("aborting", function(w)
+    local _, message, code = state.workflow("aborting", function(w)
       w.step("s", function(step) step.complete(nil, abort) end)
-    end)), "failed")
+    end)
+    check.equal(code, "failed")
+    contains(message, "step.complete failed: the transaction was aborted: COMPLETED orders")
   end },
 
   { "state.command waits for a job, but takes none for the client's session", function()
@@ -278,11 +272,6 @@ return {
     check.raises("at most 86400 seconds", state.command, "QUEUE", "WAITBATCH", state.key("command"), "b", 1e9)
     check.raises("use state.queue", state.command, "QUEUE", "TAKE", state.key("command"), "-")
   end, needs = "real_clock" },
-
-  { "state.command starts no run for the client's session", function()
-    local state = connect()
-    check.raises("use state.workflow", state.command, "WORKFLOW", "START", state.key("command"), "-")
-  end },
 
   { "with raise = true, failures are raised and work still goes on", function()
     local state = connect({ raise = true })

@@ -1,6 +1,7 @@
 --- test_requests_live.lua - the native transport's requests, which event loops wait for; against a cluster.
 local context = ...
 local check, core, runtime = context.check, context.transport, context.runtime
+local programs = require "programs"
 
 local FOREVER_MS = 3600 * 1000
 local run = context.unique("requests")
@@ -37,15 +38,13 @@ local function start_wait(handle, name)
   return request, lock, holder
 end
 
--- Runs a program in a new process. -> its output
+-- Runs a program in a new process, which must succeed. -> its output
 local function output_of(limits, source)
   local path = os.tmpname()
   local file = assert(io.open(path, "w"))
   file:write('local core = require "state.core"\n', source)
   file:close()
-  local pipe = assert(io.popen(string.format("%s %s %s 2>&1; echo status $?", limits, context.lua, path)))
-  local output = pipe:read("*a")
-  pipe:close()
+  local output = programs.finish(programs.open(string.format("%s %s %s", limits, context.lua, path)))
   os.remove(path)
   return output
 end
@@ -186,7 +185,7 @@ add("a process that ends during a wait frees its locks", function()
       assert(handle:write("LOCK", "ACQUIRE", %q, "-"))
       assert(handle:start(before, "wait", 600000, "LOCK", "ACQUIRE", %q, "-", "WAIT", 600000))
       assert(handle:start(after, "read", "PING"))
-      %s]], own, busy, ending)), "status 0\n")
+      %s]], own, busy, ending)), "")
     check.truthy(select(2, holder:write("LOCK", "ACQUIRE", own, "-")), "the lock of the process")
   end
   holder:close()
@@ -202,7 +201,7 @@ for _, call in ipairs({ "request.finish, request", "handle.read, handle, 'PING'"
         killer:write("\n")
         killer:flush()
         call(...)
-      end, %s)):match("interrupted!"))]], run .. "empty", call)), "interrupted!\nstatus 0\n")
+      end, %s)):match("interrupted!"))]], run .. "empty", call)), "interrupted!\n")
   end, "signals")
 end
 
@@ -218,7 +217,7 @@ add("a process without free descriptors gets 'unavailable', and recovers", funct
     collectgarbage()
     print(handle:start(requests[1], "read", "PING"), requests[1]:finish())]]),
     "false\tthe request was not executed: cannot open a file descriptor: Too many open files (see ulimit -n)\tunavailable\n"
-    .. "unavailable\ntrue\ttrue\tPONG\nstatus 0\n")
+    .. "unavailable\ntrue\ttrue\tPONG\n")
 end)
 
 -- A thread's stack has the size of the stack limit, and here that exceeds the limit of the address space.
@@ -231,7 +230,7 @@ add("a process that cannot start a thread gets 'unavailable'", function()
       print(results[2]:match("cannot start a thread"), results[3])
     end
     print(handle:read("PING"))]]),
-    ("cannot start a thread\tunavailable\n"):rep(2) .. "true\tPONG\nstatus 0\n")
+    ("cannot start a thread\tunavailable\n"):rep(2) .. "true\tPONG\n")
   for _, session in ipairs(context.call("SESSION", "LIST")) do
     check.truthy(session[4] ~= "threadless", "no session is left")
   end

@@ -6,11 +6,6 @@ local run = context.unique("schedules")
 local connect = context.connect_in(run)
 local CENTURY = 100 * 365 * 86400
 
-local function raises(part, ...)
-  local ok, message = pcall(...)
-  check.truthy(not ok and tostring(message):find(part, 1, true), "'" .. part .. "' in '" .. tostring(message) .. "'")
-end
-
 return {
   { "one caller is due, and namespaces are separate", function()
     check.returns({ true }, connect().due("report", CENTURY))
@@ -65,15 +60,15 @@ return {
 
   { "invalid arguments raise errors that name the cause", function()
     local s = connect()
-    raises("the hour must be from 0 to 23, not '24'", s.schedule, "bad", "0 24 * * *", { queue = "q" })
-    raises("unknown time zone 'Mars/Olympus'", s.schedule, "bad", "@daily", { queue = "q", zone = "Mars/Olympus" })
-    raises("the option queue is required", s.schedule, "bad", "@daily")
-    raises("cron expression (string) expected", s.schedule, "bad", nil, { queue = "q" })
-    raises("missed: ", s.schedule, "bad", "@daily", { queue = "q", missed = "some" })
-    raises("overlap: ", s.schedule, "bad", "@daily", { queue = "q", overlap = "no" })
-    raises("bad argument #1 to 'schedule'", s.schedule, ("x"):rep(201), "@daily", { queue = "q" })
-    raises("bad argument #2 to 'due'", s.due, "bad", 0)
-    raises("less than the period", s.due, "bad", 60, { early = 60 })
+    check.raises("the hour must be from 0 to 23, not '24'", s.schedule, "bad", "0 24 * * *", { queue = "q" })
+    check.raises("unknown time zone 'Mars/Olympus'", s.schedule, "bad", "@daily", { queue = "q", zone = "Mars/Olympus" })
+    check.raises("the option queue is required", s.schedule, "bad", "@daily")
+    check.raises("cron expression (string) expected", s.schedule, "bad", nil, { queue = "q" })
+    check.raises("missed: ", s.schedule, "bad", "@daily", { queue = "q", missed = "some" })
+    check.raises("overlap: ", s.schedule, "bad", "@daily", { queue = "q", overlap = "no" })
+    check.raises("bad argument #1 to 'schedule'", s.schedule, ("x"):rep(201), "@daily", { queue = "q" })
+    check.raises("bad argument #2 to 'due'", s.due, "bad", 0)
+    check.raises("less than the period", s.due, "bad", 60, { early = 60 })
     check.equal(select(3, s.schedule("bad", "@daily", { queue = "q", payload = ("x"):rep(512 * 1024 + 1) })), "too_large")
     check.equal(s.schedule("bad").get(), nil)
   end },

@@ -3,7 +3,7 @@ local context = ...
 local check, runtime = context.check, context.runtime
 local programs = require "programs"
 
-local WORKERS, finish, says = programs.WORKERS, programs.finish, programs.says
+local WORKERS, finish, says = programs.WORKERS, programs.finish, check.contains
 local start, parallel = programs.of(context, context.here .. "sloth/")
 local tests, add = programs.tests(context, "sloth")
 

@@ -3,10 +3,7 @@ local context = ...
 local check, runtime = context.check, context.runtime
 local fake = require "fake"
 
-local tests = {}
-local function add(name, fn)
-  tests[#tests + 1] = { name, fn }
-end
+local tests, add = context.tests()
 
 -- The first words of all commands so far: scripts are long.
 local function words(wire)

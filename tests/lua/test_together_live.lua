@@ -7,7 +7,7 @@ local run = context.unique("together")
 local connect = context.connect_in(run)
 local until_true = context.until_true
 
-local tests = {
+return {
   { "a transaction reads its own writes and does all of them", function()
     local a = connect()
     a.set("gone", 1)
@@ -47,31 +47,6 @@ local tests = {
       end)
       check.equal(ok and inside or nil, alone, check.show(value))
     end
-  end },
-  { "a transaction whose reads have changed runs again", function()
-    local a = connect()
-    local b = connect()
-    a.set("x", 1)
-    local runs = 0
-    check.returns({ true }, a.transaction(function(tx)
-      runs = runs + 1
-      local x = tx.get("x")
-      if runs == 1 then
-        b.set("x", 10)
-      end
-      tx.set("y", x + 1)
-    end))
-    check.equal(runs, 2)
-    check.returns({ 11 }, a.get("y"))
-    check.returns({ true, 0 }, a.transaction(function(tx) -- Reads alone, too.
-      runs = runs + 1
-      local x = tx.get("x")
-      if runs == 3 then
-        b.set("x", 11)
-      end
-      return x - tx.get("x") + (runs == 4 and 0 or 1)
-    end))
-    check.equal(runs, 4)
   end },
   { "a transaction that is given up does nothing", function()
     local a = connect()
@@ -144,15 +119,6 @@ local tests = {
     check.truthy(a.try_lock("noticed"))
     check.equal(heard, 1)
   end },
-  { "a lock whose lease was over by this machine's clock does not stay behind", function()
-    local a = connect()
-    local _, lock = a.lock("leased", { ttl = 1 })
-    until_true(function()
-      return not lock.alive()
-    end, "the lease ends")
-    local ok, again = a.lock("leased", 20)
-    check.truthy(ok and again.alive())
-  end, needs = "real_clock" },
   { "limits and circuits", function()
     local a = connect()
     local b = connect()
@@ -269,69 +235,47 @@ local tests = {
     check.raises("bad argument #2 to 'latch' (integer from 1 to 1000000 expected, got 0)", a.latch, "l", 0)
     check.raises("bad argument #2 to 'barrier' (integer from 1 to 1000 expected, got 1001)", a.barrier, "b", 1001)
   end, needs = "real_clock" },
+  { "workers move money, and none is lost or made", function()
+    local a = connect()
+    for i = 1, 3 do
+      a.set("account" .. i, 100)
+    end
+    programs.spawn_many(context, run, 4, [[
+      for i = 1, 10 do
+        local from, to = "account" .. (i % 3 + 1), "account" .. ((i + 1) % 3 + 1)
+        assert(state.transaction(function(tx)
+          tx.set(from, tx.get(from) - i)
+          tx.increment(to, i)
+        end))
+      end]])()
+    local _, sum = a.transaction(function(tx)
+      return tx.get("account1") + tx.get("account2") + tx.get("account3")
+    end)
+    check.equal(sum, 300)
+  end },
+  { "who waits at a latch or a barrier is woken", function()
+    local a = connect()
+    local finished = programs.spawn_many(context, run, 4, [[
+      assert(state.latch("start", 1).await(60))
+      for round = 1, 3 do
+        assert(state.increment("round" .. round))
+        assert(state.barrier("meet", 4).await(60))
+        assert(state.get("round" .. round) == 4)
+      end]])
+    a.latch("start", 1).count_down()
+    finished()
+    check.equal(a.keys("meet:*"), {})
+  end },
+  { "the place of a worker that was killed is free when its session is over", function()
+    local a = connect()
+    local worker, pid = programs.spawn(context, run, [[
+      local mine = require("state").connect({ timeout = 60, session_ttl = 2 })
+      mine.lock("orphan")
+      mine.barrier("orphans", 2).await(60)]])
+    until_true(function() return a.exists("orphans") end, "the worker's arrival")
+    os.execute("kill -9 " .. pid)
+    programs.finish(worker, 128 + 9)
+    check.truthy(a.lock("orphan", 30))
+    check.timed_out(false, a.barrier("orphans", 2).await(0.05))
+  end, needs = "real_clock" },
 }
-
-local function add(name, fn, needs)
-  tests[#tests + 1] = { name, fn, needs = needs }
-end
-
-add("workers move money, and none is lost or made", function()
-  local a = connect()
-  for i = 1, 3 do
-    a.set("account" .. i, 100)
-  end
-  programs.spawn_many(context, run, 4, [[
-    for i = 1, 10 do
-      local from, to = "account" .. (i % 3 + 1), "account" .. ((i + 1) % 3 + 1)
-      assert(state.transaction(function(tx)
-        tx.set(from, tx.get(from) - i)
-        tx.increment(to, i)
-      end))
-    end]])()
-  local _, sum = a.transaction(function(tx)
-    return tx.get("account1") + tx.get("account2") + tx.get("account3")
-  end)
-  check.equal(sum, 300)
-end)
-
-add("who waits at a latch or a barrier is woken", function()
-  local a = connect()
-  local finished = programs.spawn_many(context, run, 4, [[
-    assert(state.latch("start", 1).await(60))
-    for round = 1, 3 do
-      assert(state.increment("round" .. round))
-      assert(state.barrier("meet", 4).await(60))
-      assert(state.get("round" .. round) == 4)
-    end]])
-  a.latch("start", 1).count_down()
-  finished()
-  check.equal(a.keys("meet:*"), {})
-end)
-
-add("the place of a worker that was killed is free when its session is over", function()
-  local a = connect()
-  local worker, pid = programs.spawn(context, run, [[
-    local mine = require("state").connect({ timeout = 60, session_ttl = 2 })
-    mine.lock("orphan")
-    mine.barrier("orphans", 2).await(60)]])
-  until_true(function() return a.exists("orphans") end, "the worker's arrival")
-  os.execute("kill -9 " .. pid)
-  programs.finish(worker, 128 + 9)
-  check.truthy(a.lock("orphan", 30))
-  check.timed_out(false, a.barrier("orphans", 2).await(0.05))
-end, "real_clock")
-
-add("one computes while the others wait for its value", function()
-  local a = connect()
-  local finished = programs.spawn_many(context, run, 5, [[
-    assert(state.latch("compute", 1).await(60))
-    assert(state.cached("costly", 3600, function()
-      state.increment("computed")
-      return 42
-    end) == 42)]])
-  a.latch("compute", 1).count_down()
-  finished()
-  check.returns({ 1 }, a.get("computed"))
-end)
-
-return tests

@@ -3,10 +3,7 @@ local context = ...
 local check = context.check
 local fake = require "fake"
 
-local tests = {}
-local function add(name, fn)
-  tests[#tests + 1] = { name, fn }
-end
+local tests, add = context.tests()
 
 -- A client over the fake's table, where each WAITFOR takes the next of `steps`: a function that changes what there is
 -- and may answer in its place.

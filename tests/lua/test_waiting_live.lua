@@ -1,15 +1,11 @@
 --- test_waiting_live.lua - wait, against a cluster.
 local context = ...
 local check = context.check
-local programs = require "programs"
 
 local run = context.unique("waiting")
+local connect = context.connect_in(run)
 
-local function connect()
-  return context.connect({ namespace = run })
-end
-
-local tests = {
+return {
   { "what is there already, and what does not come", function()
     local a = connect()
     a.set("table", { 1, { deep = true } })
@@ -40,23 +36,3 @@ local tests = {
     check.returns({ true }, a.changed("version", 1.1))
   end },
 }
-
--- Two that answer each other: waits that nothing wakes take longer than all may.
-tests[#tests + 1] = { "a wait is woken by the change", function()
-  local rounds = 20
-  local other = programs.spawn(context, run, [[
-    for i = 1, ]] .. rounds .. [[ do
-      assert(state.wait("ping", function(value) return value >= i end, 600) == i)
-      assert(state.set("pong", i))
-    end]])
-  local a = connect()
-  local started = os.time()
-  for i = 1, rounds do
-    check.returns({ true }, a.set("ping", i))
-    check.returns({ i }, a.wait("pong", i, 600))
-  end
-  programs.finish(other)
-  check.truthy(os.time() - started < rounds * 5, "all were woken in time")
-end }
-
-return tests

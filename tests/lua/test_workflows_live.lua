@@ -1,17 +1,10 @@
 --- test_workflows_live.lua - state.workflow, its steps and its controls; against a cluster.
 local context = ...
 local check, runtime = context.check, context.runtime
+local code_of, contains = check.code_of, check.contains
 
 local run = context.unique("workflows")
 local connect = context.connect_in(run)
-
-local function code_of(_, _, code)
-  return code
-end
-
-local function contains(text, part)
-  check.truthy(tostring(text):find(part, 1, true), "'" .. part .. "' in '" .. tostring(text) .. "'")
-end
 
 local function never()
   error("this function must not run", 0)
@@ -80,15 +73,6 @@ return {
     end))
     check.equal(seen, { false, { at = 1 }, { at = 2 } })
     check.equal(state.list("lost:"), { ["lost:pages"] = 3, ["lost:done"] = 1 })
-  end },
-
-  { "a step does not complete without its effects", function()
-    local _, message = connect().workflow("effects", function(w)
-      w.step("a", function(step)
-        step.complete(1, function(tx) tx.abort("sold out") end)
-      end)
-    end)
-    contains(message, "step.complete failed: sold out")
   end },
 
   { "the cluster ends an attempt at its timeout", function()
