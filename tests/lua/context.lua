@@ -55,6 +55,15 @@ function context.connect_in(namespace)
   end
 end
 
+-- Passes each of the tests two new clients from connect(). -> the tests
+function context.with_clients(connect, tests)
+  for _, test in ipairs(tests) do
+    local fn = test[2]
+    test[2] = function() fn(connect(), connect()) end
+  end
+  return tests
+end
+
 -- Polls until the condition is true.
 function context.until_true(condition, what)
   local stop = os.time() + 60

@@ -30,9 +30,8 @@ local function recorder(log)
   end
 end
 
-return {
-  { "a start stores the input, is idempotent by ID, and can be part of a transaction", function()
-    local state = connect()
+return context.with_clients(connect, {
+  { "a start stores the input, is idempotent by ID, and can be part of a transaction", function(state)
     local echo = state.define_workflow("echo", function(_, input) return input end)
     local run, is_new = echo.start("a", { n = 1 })
     check.equal({ run.name, is_new, run.get().state, run.get().input }, { "echo:a", true, "idle", { n = 1 } })
@@ -51,8 +50,7 @@ return {
     check.equal(select(2, echo.start("a")), false)
   end },
 
-  { "a schedule starts runs", function()
-    local state = connect()
+  { "a schedule starts runs", function(state)
     local nightly = state.define_workflow("nightly", function(_, input) return "report of " .. input end)
     local schedule = assert(state.schedule("reports", "@yearly", { queue = nightly, payload = "sales" }))
     local id = assert(schedule.run())
@@ -61,8 +59,7 @@ return {
     assert(schedule.delete())
   end },
 
-  { "each keyed step runs once, although every start visits the keys in another order", function()
-    local state = connect()
+  { "each keyed step runs once, although every start visits the keys in another order", function(state)
     local seen = { starts = 0, installs = {} }
     local function flow(w)
       seen.starts = seen.starts + 1
@@ -86,8 +83,7 @@ return {
     check.equal(seen.installs, { 1, 1, 1, 1, 1, 1, 1 })
   end },
 
-  { "a repeated name without a key fails the run, and says what to do", function()
-    local state = connect()
+  { "a repeated name without a key fails the run, and says what to do", function(state)
     local twice = state.define_workflow("twice", function(w)
       for _ = 1, 2 do
         w.step("install", function() end)
@@ -98,8 +94,7 @@ return {
     contains(run.get().error, "two steps 'install'; give each a key")
   end },
 
-  { "a map returns its results in the order of its list, also if a later start has another order", function()
-    local state = connect()
+  { "a map returns its results in the order of its list, also if a later start has another order", function(state)
     local tens, seen = state.queue("tens"), { starts = 0, jobs = 0 }
     local flow = state.define_workflow("ordered", function(w)
       seen.starts = seen.starts + 1
@@ -114,8 +109,7 @@ return {
     check.equal({ run.get().result, seen.jobs }, { { 30, 20, 10, 20 }, 4 })
   end },
 
-  { "a list that has changed does not get the results of the old one", function()
-    local state = connect()
+  { "a list that has changed does not get the results of the old one", function(state)
     local jobs, seen = state.queue("changed-jobs"), { list = { "a" } }
     local flow = state.define_workflow("changed", function(w) return w.map("each", jobs, seen.list) end)
     local entries, run = { flow, { jobs, function(job) return job.payload end } }, assert(flow.start("x"))
@@ -128,8 +122,7 @@ return {
     check.equal(run.get().result, { "b" })
   end },
 
-  { "a map of several chunks tolerates max_failures, and a retry repeats only what is not done", function()
-    local state = connect()
+  { "a map of several chunks tolerates max_failures, and a retry repeats only what is not done", function(state)
     local jobs, seen, list = state.queue("picky", { attempts = 1 }), { n = 0, bad = { [2] = true, [1003] = true } }, {}
     for i = 1, 1005 do
       list[i] = i
@@ -151,8 +144,8 @@ return {
     check.equal({ run.get().result, seen.n }, { { 1005, true, false, "rejected" }, 1004 })
   end, needs = "slow" },
 
-  { "undo steps run in reverse order, and a retry then begins again", function()
-    local state, log = connect(), {}
+  { "undo steps run in reverse order, and a retry then begins again", function(state)
+    local log = {}
     local note, seen = recorder(log), { is_broken = true }
     local flow = state.define_workflow("saga", function(w)
       for i = 1, 2 do
@@ -174,8 +167,8 @@ return {
     check.equal({ run.get().state, log[5], log[6], #log }, { "done", "reserve 1", "reserve 2", 6 })
   end },
 
-  { "no retry of a run that was undone repeats the writes of an earlier step by itself", function()
-    local state, seen = connect(), { is_broken = true }
+  { "no retry of a run that was undone repeats the writes of an earlier step by itself", function(state)
+    local seen = { is_broken = true }
     local paid = state.define_workflow("paid", function(w)
       w.step("charge", function(step) step.complete(nil, function(tx) tx.increment("charged", 40) end) end)
       w.on_undo("recall", function() end)
@@ -195,8 +188,8 @@ return {
     check.equal({ run.get().state, outer.get().state, state.get("charged") }, { "done", "done", 80 })
   end },
 
-  { "the next run of an ordered group waits for a run that has stopped, and for the step of one that is canceled", function()
-    local state, log = connect(), {}
+  { "the next run of an ordered group waits for a run that has stopped, and for the step of one that is canceled", function(state)
+    local log = {}
     local note, seen = recorder(log), { is_broken = true }
     local flow
     flow = state.define_workflow("serial", function(w, version)
@@ -223,8 +216,8 @@ return {
     check.equal({ log, flow.run(2).get().state }, { { "rollback", "install 2", "install 3" }, "canceled" })
   end },
 
-  { "an ending run finds all its undo steps, whatever the order of its loop", function()
-    local state, log = connect(), {}
+  { "an ending run finds all its undo steps, whatever the order of its loop", function(state)
+    local log = {}
     local note, seen = recorder(log), { starts = 0 }
     local _, _, code = state.workflow("unordered-undo", function(w)
       seen.starts = seen.starts + 1
@@ -236,8 +229,8 @@ return {
     check.equal({ code, log }, { "failed", { "install a", "remove b", "remove a" } })
   end },
 
-  { "a cancel stops a fan-out, undoes the children, and then the parent", function()
-    local state, log = connect(), {}
+  { "a cancel stops a fan-out, undoes the children, and then the parent", function(state)
+    local log = {}
     local note = recorder(log)
     local child = state.define_workflow("child", function(w, host)
       w.on_undo("remove", note("remove " .. host))
@@ -257,8 +250,8 @@ return {
     check.equal({ run.get().state, log }, { "canceled", { "install a", "install b", "remove a", "remove b", "unlock" } })
   end },
 
-  { "a failed undo step stops the run, with its traceback", function()
-    local state, seen = connect(), { is_broken = true }
+  { "a failed undo step stops the run, with its traceback", function(state)
+    local seen = { is_broken = true }
     local flow = state.define_workflow("stuck", function(w)
       w.on_undo("clean", function()
         if seen.is_broken then
@@ -277,8 +270,8 @@ return {
     check.equal({ run.get().state, run.get().error }, { "failed", "no luck" })
   end },
 
-  { "a patch applies only to runs that had not passed it, and old code leaves those alone", function()
-    local state, log = connect(), {}
+  { "a patch applies only to runs that had not passed it, and old code leaves those alone", function(state)
+    local log = {}
     local note = recorder(log)
     local function version(has_patch)
       return state.define_workflow("patchy", function(w, name)
@@ -303,8 +296,7 @@ return {
     check.equal(log, { "ship first", "ship second", "smoke second" })
   end },
 
-  { "old code records nothing in a run that has taken a patch, however early that run was left", function()
-    local state = connect()
+  { "old code records nothing in a run that has taken a patch, however early that run was left", function(state)
     for n_done = 0, 1 do
       local log, name = {}, "branches" .. n_done
       local note = recorder(log)
@@ -333,8 +325,8 @@ return {
     end
   end },
 
-  { "old code does not undo a run that has taken a patch", function()
-    local state, log = connect(), {}
+  { "old code does not undo a run that has taken a patch", function(state)
+    local log = {}
     local function version(has_patch)
       return state.define_workflow("patched-undo", function(w)
         w.on_undo("undo", recorder(log)(has_patch and w.patched("helm") and "helm" or "rsync"))
@@ -349,8 +341,8 @@ return {
     check.equal({ run.get().state, log }, { "canceled", { "helm" } })
   end },
 
-  { "an optional patch can be removed while its runs are under way", function()
-    local state, log = connect(), {}
+  { "an optional patch can be removed while its runs are under way", function(state)
+    local log = {}
     local function version(options)
       return state.define_workflow("retiring", function(w, name)
         if not options or w.patched("smoke", options) then
@@ -378,8 +370,7 @@ return {
     check.equal({ advance(late, "second", removed).result, log }, { true, { "smoke early", "smoke late" } })
   end },
 
-  { "a run shows why the cluster has rejected its request", function()
-    local state = connect()
+  { "a run shows why the cluster has rejected its request", function(state)
     local flow
     flow = state.define_workflow("behind-itself", function(w)
       w.map("again", flow, { 1 }, { group = "g" })
@@ -389,8 +380,7 @@ return {
     contains(run.get().error, "would wait forever behind its own run")
   end },
 
-  { "a signal with an ID counts once, and a rewind discards the approvals of the old result", function()
-    local state = connect()
+  { "a signal with an ID counts once, and a rewind discards the approvals of the old result", function(state)
     local flow = state.define_workflow("approvals", function(w)
       w.step("build", function() end)
       w.wait("approved")
@@ -410,8 +400,7 @@ return {
     assert(run.cancel())
   end },
 
-  { "bad arguments name the call", function()
-    local state = connect()
+  { "bad arguments name the call", function(state)
     local function error_of(fn)
       assert(state.workflow_control("bad").delete())
       return select(2, state.workflow("bad", fn))
@@ -432,4 +421,4 @@ return {
     check.raises("has no function", function() state.work({ state.define_workflow("startable") }) end)
     check.raises("attempts", function() state.define_workflow("d", nil, { attempts = 3 }) end)
   end },
-}
+})

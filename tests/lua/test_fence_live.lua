@@ -29,10 +29,8 @@ local function done(answer)
   return answer ~= nil and answer ~= false and answer ~= -1
 end
 
-return {
-  { "every write can carry a lock", function()
-    local a = connect()
-    local b = connect()
+return context.with_clients(connect, {
+  { "every write can carry a lock", function(a, b)
     for name, arguments in pairs(WRITES) do
       local n = (arguments.n or #arguments) + 1
       local function write(client, options)
@@ -86,9 +84,7 @@ return {
     check.equal(fork.wait(pid), 0)
     check.returns({ "second" }, a.get("holder"))
   end, needs = "fork" },
-  { "a lock that is held for a block ends with it", function()
-    local a = connect()
-    local b = connect()
+  { "a lock that is held for a block ends with it", function(a, b)
     check.raises("no luck", runtime.load([[
       local check, a, b = ...
       local lock <close> = a.hold("block")
@@ -99,4 +95,4 @@ return {
     local lock, _, code = b.hold("block", { timeout = 0 })
     check.truthy(lock and not code)
   end, needs = "close real_clock" },
-}
+})

@@ -6,10 +6,8 @@ local run = context.unique("locks")
 local connect = context.connect_in(run)
 local until_true = context.until_true
 
-return {
-  { "one holds a lock, and tokens grow", function()
-    local a = connect()
-    local b = connect()
+return context.with_clients(connect, {
+  { "one holds a lock, and tokens grow", function(a, b)
     local ok, lock = a.try_lock("one")
     check.truthy(ok and lock.alive())
     local refused, message, code = b.try_lock("one")
@@ -28,8 +26,7 @@ return {
     check.returns({ true }, second.release())
     check.returns({ false, "lock not held by this session", "lost" }, second.release())
   end, needs = "real_clock" },
-  { "with_lock returns what the function returns, and releases whatever happens", function()
-    local a = connect()
+  { "with_lock returns what the function returns, and releases whatever happens", function(a)
     check.returns({ 1, nil, 3, n = 3 }, a.with_lock("with", function(lock)
       check.truthy(lock.alive())
       check.equal(lock.name, "with")
@@ -60,9 +57,7 @@ return {
     end, "a call of the function")
     check.equal(seen.results, { nil, "lock 'with' was lost before the function returned", "lost", n = 3 })
   end, needs = "real_clock" },
-  { "the other dialect names a holder and bounds the hold", function()
-    local a = connect()
-    local b = connect()
+  { "the other dialect names a holder and bounds the hold", function(a, b)
     local _, mine = a.lock("dialect", "me", 60)
     check.returns({ true, "me", mine.token }, b.is_locked("dialect"))
     check.equal(b.lock_info("dialect").holder, "me")
@@ -86,9 +81,7 @@ return {
     end, "a lock whose lease has ended is free")
     check.returns({ false, "lock not held by this session", "lost" }, lock.release())
   end, needs = "real_clock" },
-  { "reentrant only when asked; shared ones exclude exclusive ones", function()
-    local a = connect()
-    local b = connect()
+  { "reentrant only when asked; shared ones exclude exclusive ones", function(a, b)
     local _, first = a.try_lock("again", { reentrant = true })
     check.equal(a.try_lock("again"), false)
     local _, second = a.try_lock("again", { reentrant = true })
@@ -100,9 +93,7 @@ return {
     check.truthy(b.try_lock("again", { shared = true }))
     check.equal(b.try_lock("again"), false)
   end },
-  { "lock_info tells, and a closed client's locks are free", function()
-    local a = connect()
-    local b = connect()
+  { "lock_info tells, and a closed client's locks are free", function(a, b)
     check.truthy(a.lock("info", { ttl = 60 }))
     context.advance(0.5)
     local info = b.lock_info("info")
@@ -139,9 +130,7 @@ return {
     check.returns({ true }, a.set("still", "works"))
     check.returns({ false, "lock not held by this session" }, a.unlock("lost"))
   end, needs = "real_clock" },
-  { "a semaphore has as many holders as permits", function()
-    local a = connect()
-    local b = connect()
+  { "a semaphore has as many holders as permits", function(a, b)
     local one, two = a.semaphore("sem", 3), b.semaphore("sem", 3)
     check.truthy(one.acquire(5, 2))
     check.truthy(two.acquire())
@@ -169,4 +158,4 @@ return {
     check.truthy(lock.alive())
     check.returns({ true }, lock.release())
   end, needs = "fork" },
-}
+})

@@ -17,9 +17,8 @@ local function fail_with_payload(job)
   return nil, job.payload
 end
 
-return {
-  { "the options of flow control reach the queue, and can be turned off", function()
-    local state = connect()
+return context.with_clients(connect, {
+  { "the options of flow control reach the queue, and can be turned off", function(state)
     local q = state.queue("options", { rate = { 2, 3600 }, fair = true, ordered = true, jitter = 0.29 })
     assert(q.put_many({ "a1", "a2" }, { group = "a" }))
     assert(q.put("b1", { group = "b" }))
@@ -32,8 +31,7 @@ return {
     check.equal(settings_of(state, "options"), { 0, 0, 0, 0, 0 })
   end },
 
-  { "a unique job is replaced while it waits, also by a transaction", function()
-    local state = connect()
+  { "a unique job is replaced while it waits, also by a transaction", function(state)
     local q = state.queue("unique")
     local id = assert(q.put({ v = 1 }, { unique = 7 }))
     check.returns({ id, false }, q.put("ignored", { unique = 7, replace = false }))
@@ -49,8 +47,8 @@ return {
     check.equal(q.take(0).payload, 3)
   end },
 
-  { "get returns the failed attempts", function()
-    local q = connect().queue("history", { attempts = 2, backoff = 0 })
+  { "get returns the failed attempts", function(state)
+    local q = state.queue("history", { attempts = 2, backoff = 0 })
     local id = assert(q.put("x"))
     check.equal(q.get(id).history, {})
     assert(q.work(function(job)
@@ -85,8 +83,7 @@ return {
     check.equal(q.retry_many().retried, 7)
   end },
 
-  { "a bulk retry reports the jobs that it skips", function()
-    local state = connect()
+  { "a bulk retry reports the jobs that it skips", function(state)
     local q = state.queue("skipped")
     local id = assert(q.put("x"))
     assert(state.workflow_control("halted").signal("never") and state.workflow_control("halted").cancel())
@@ -96,8 +93,7 @@ return {
     check.equal(select(3, q.retry(id)), "refused")
   end },
 
-  { "mistakes raise an error that names the option", function()
-    local state = connect()
+  { "mistakes raise an error that names the option", function(state)
     local q = state.queue("mistakes")
     for part, options in pairs({
       ["rate: { count, seconds }"] = { rate = 100 },
@@ -115,4 +111,4 @@ return {
     check.raises("error: pattern", q.retry_many, { error = true })
     check.raises("waiting, delayed", q.errors, "lost")
   end },
-}
+})

@@ -11,9 +11,9 @@ local function counts(done, failed, released, lost)
   return { done = done, failed = failed or 0, released = released or 0, lost = lost or 0 }
 end
 
-return {
-  { "payloads and results keep their types", function()
-    local q = connect().queue("types")
+return context.with_clients(connect, {
+  { "payloads and results keep their types", function(state)
+    local q = state.queue("types")
     local values = { "text", "12", "", "\0\255", 12, 1.5, true, false, { a = { 1, 2 } }, context.MAX_INTEGER }
     local ids, seen = assert(q.put_many(values, { batch = "b" })), {}
     check.equal(q.work(function(job)
@@ -27,8 +27,8 @@ return {
     end
   end },
 
-  { "put sends its options, and the namespace applies", function()
-    local q = connect().queue("options")
+  { "put sends its options, and the namespace applies", function(state)
+    local q = state.queue("options")
     check.returns({ "7", true }, q.put("low", { id = 7, group = "g", batch = "b", attempts = 9, timeout = 100 }))
     check.returns({ "7", false }, q.put("again", { id = 7 }))
     q.put("high", { priority = 1 })
@@ -43,8 +43,7 @@ return {
     check.truthy(context.call("QUEUE", "INFO", run .. ":options"))
   end, needs = "real_clock" },
 
-  { "the queue's options are sent once, before the first put or take", function()
-    local state = connect()
+  { "the queue's options are sent once, before the first put or take", function(state)
     local q = state.queue("settings", { attempts = 7, backoff = { 2, 8 }, max_jobs = 2 })
     check.equal(q.counts().total_put, 0)
     check.equal(state.command("QUEUE", "INFO", state.key("settings")), nil)
@@ -56,8 +55,8 @@ return {
     check.equal(q.get((q.put(1))).attempts, 7)
   end },
 
-  { "put_many takes empty and long lists, and reports what it has put", function()
-    local q = connect().queue("many", { max_jobs = 1500 })
+  { "put_many takes empty and long lists, and reports what it has put", function(state)
+    local q = state.queue("many", { max_jobs = 1500 })
     check.returns({ {} }, q.put_many({}, { batch = "none" }))
     check.equal(q.batch("none").wait().results, {})
     check.equal(code_of(q.batch("typo").wait()), "not_found")
@@ -78,8 +77,7 @@ return {
     check.truthy(q.delete({ force = true }))
   end, needs = "slow" },
 
-  { "every kind of failure ends the attempt with its reason", function()
-    local state = connect()
+  { "every kind of failure ends the attempt with its reason", function(state)
     local q = state.queue("failures", { attempts = 1 })
     state.set("text", "x")
     local cases = {
@@ -108,8 +106,8 @@ return {
     check.equal(state.exists("never"), false)
   end },
 
-  { "a failed job runs again, and a released one keeps its attempt", function()
-    local q = connect().queue("again", { backoff = 0.01 })
+  { "a failed job runs again, and a released one keeps its attempt", function(state)
+    local q = state.queue("again", { backoff = 0.01 })
     local id, seen = q.put("x"), {}
     check.equal(q.work(function(job)
       seen[#seen + 1] = job.attempt
@@ -123,8 +121,8 @@ return {
     check.equal({ seen, q.get(id).error }, { { 1, 1, 2, 3 }, "once more" })
   end, needs = "real_clock" },
 
-  { "work stops after a number of jobs or an idle time, and holds nothing afterward", function()
-    local q = connect().queue("stops")
+  { "work stops after a number of jobs or an idle time, and holds nothing afterward", function(state)
+    local q = state.queue("stops")
     q.put_many({ 1, 2, 3, 4, 5 })
     check.equal(q.work(function() end, { limit = 2 }), counts(2))
     check.equal({ q.counts().waiting, q.counts().active }, { 3, 0 })
@@ -132,8 +130,7 @@ return {
     check.equal(q.work(function() end, { idle = 0 }), counts(0))
   end, needs = "real_clock" },
 
-  { "a lost job commits nothing, and the worker goes on", function()
-    local state = connect()
+  { "a lost job commits nothing, and the worker goes on", function(state)
     local q, seen = state.queue("lost"), {}
     q.put_many({ "canceled", "retried", "kept" })
     check.equal(q.work(function(job)
@@ -146,8 +143,8 @@ return {
     check.equal(state.list("lost:"), { ["lost:retried"] = 1, ["lost:kept"] = 1 })
   end },
 
-  { "a job that is taken by hand ends once", function()
-    local q = connect().queue("hand")
+  { "a job that is taken by hand ends once", function(state)
+    local q = state.queue("hand")
     q.put_many({ 1, 2 })
     local first, second = q.take(), q.take()
     check.returns({ true }, first.progress("half"))
@@ -170,8 +167,7 @@ return {
     check.equal(q.take(0).id, second.id)
   end, needs = "real_clock" },
 
-  { "an increment in job.complete does not conflict unless the key is read", function()
-    local state, other = connect(), connect()
+  { "an increment in job.complete does not conflict unless the key is read", function(state, other)
     local q, seen = state.queue("counter"), { runs = 0 }
     q.put_many({ 1, 2, 3 })
     state.set("n", 10, 1000)
@@ -200,8 +196,7 @@ return {
     check.equal({ state.get("n"), state.get("half") }, { 5, 0.5 })
   end },
 
-  { "tx.put commits with the other writes, or nothing does", function()
-    local state = connect()
+  { "tx.put commits with the other writes, or nothing does", function(state)
     local q, source = state.queue("outbox", { max_jobs = 2 }), state.queue("source")
     check.equal(code_of(state.transaction(function(tx) tx.put(q, 0) tx.abort() end)), "refused")
     check.returns({ true, 1 }, state.transaction(function(tx)
@@ -221,8 +216,7 @@ return {
     check.raises("a queue object of this client", connect().transaction, function(tx) tx.put(q, 1) end)
   end },
 
-  { "a put can be fenced by a lock", function()
-    local state = connect()
+  { "a put can be fenced by a lock", function(state)
     local q, lock = state.queue("fenced"), state.hold("fence")
     check.truthy(q.put(1, { lock = lock }))
     lock.release()
@@ -230,8 +224,7 @@ return {
     check.equal(q.counts().waiting, 1)
   end },
 
-  { "an interrupt releases the job, and closing the client ends the worker", function()
-    local state = connect()
+  { "an interrupt releases the job, and closing the client ends the worker", function(state)
     local q, observer = state.queue("interrupt"), connect().queue("interrupt")
     local id = q.put("x")
     check.raises("interrupted!", q.work, function() error("interrupted!") end)
@@ -240,8 +233,8 @@ return {
     check.equal(observer.take().attempt, 2)
   end },
 
-  { "closing a worker's coroutine releases its job", function()
-    local q = connect().queue("coroutine")
+  { "closing a worker's coroutine releases its job", function(state)
+    local q = state.queue("coroutine")
     local id, thread = q.put("x"), coroutine.create(q.work)
     local _, job = assert(coroutine.resume(thread, coroutine.yield))
     check.equal(q.get(job.id).state, "active")
@@ -249,8 +242,7 @@ return {
     check.equal({ q.get(id).state, q.get(id).attempt }, { "waiting", 0 })
   end, needs = "close" },
 
-  { "the message of tx.abort is not taken for the server's reply", function()
-    local state = connect()
+  { "the message of tx.abort is not taken for the server's reply", function(state)
     local q = state.queue("aborting", { attempts = 1 })
     local function abort(tx)
       tx.abort("COMPLETED orders cannot be changed")
@@ -282,8 +274,7 @@ return {
     check.equal(select(2, runtime.pcall(q.retry, "missing")).code, "not_found")
   end },
 
-  { "invalid arguments raise an error that names them", function()
-    local state = connect()
+  { "invalid arguments raise an error that names them", function(state)
     local q = state.queue("invalid")
     check.raises("name of 1 to", state.queue, "")
     check.raises("unknown option 'retries'", state.queue, "q", { retries = 1 })
@@ -299,4 +290,4 @@ return {
     check.raises("got 'failed'", q.jobs, "failed")
     check.raises("use a dot", q.put, q, 1)
   end },
-}
+})

@@ -51,10 +51,8 @@ local RESULTS = {
   pack({ "\255" }, { "\254" }),
 }
 
-return {
-  { "once and cached return the same results to every caller", function()
-    local a = connect()
-    local b = connect()
+return context.with_clients(connect, {
+  { "once and cached return the same results to every caller", function(a, b)
     for i, results in ipairs(RESULTS) do
       local fn = returning(unpack(results, 1, results.n))
       check.returns(pack(results[1], true, unpack(results, 2, results.n)), a.once("once" .. i, fn))
@@ -64,16 +62,14 @@ return {
     end
     check.truthy(a.list(), "every key is readable")
   end },
-  { "cycles and shared tables are recorded", function()
-    local a = connect()
+  { "cycles and shared tables are recorded", function(a)
     local node = { name = "n" }
     node.self, node.list = node, { node, node }
     a.once("cycle", returning(node))
     local got = a.once("cycle", error)
     check.truthy(got.name == "n" and got.self == got and got.list[2] == got, "the same shape")
   end },
-  { "a step whose result cannot be stored still runs only once", function()
-    local a = connect()
+  { "a step whose result cannot be stored still runs only once", function(a)
     local large = ("x"):rep(9 * 1024 * 1024)
     local cases = { -- What the step returns, and what later callers get.
       { pack(print), pack(true, false) },
@@ -93,8 +89,7 @@ return {
       a.cached("no-cache", 60, returning({ print })))
     check.equal(a.exists("no-cache"), false)
   end },
-  { "the key holds the first result, and further results never outlive it", function()
-    local a = connect()
+  { "the key holds the first result, and further results never outlive it", function(a)
     a.once("k", returning("first", "second"), 600)
     check.returns({ "first" }, a.get("k"))
     check.truthy(a.get_ttl("k") > 0 and a.get_ttl("k:holdfast.results") > 0, "both TTLs")
@@ -105,8 +100,7 @@ return {
     check.returns({ "first", false }, a.once("k", error))
     check.equal(a.keys("k*"), { "k" })
   end },
-  { "malformed records are plain values, and a list is not overwritten", function()
-    local a = connect()
+  { "malformed records are plain values, and a list is not overwritten", function(a)
     for _, text in ipairs({ "", "{", "s9;x", "s-3;", "r1;", "i99999999999999999999;", "?", ("{"):rep(5000) }) do
       a.set("odd", { ["holdfast.result"] = text })
       a.set("odd:holdfast.results", text)
@@ -115,9 +109,7 @@ return {
     context.call("RPUSH", run .. ":list", "x")
     check.equal(select(3, a.once("list", error)), "wrong_type")
   end },
-  { "a step that lost its lock is recorded, unless another worker's is", function()
-    local a = connect()
-    local b = connect()
+  { "a step that lost its lock is recorded, unless another worker's is", function(a, b)
     for i, results in ipairs({ pack("mine"), pack("mine", 2) }) do
       local function losing(key, meanwhile)
         return function()
@@ -134,9 +126,7 @@ return {
       check.equal(a.exists("stale" .. i), false)
     end
   end },
-  { "only a write to its own key lets a step replace a record", function()
-    local a = connect()
-    local b = connect()
+  { "only a write to its own key lets a step replace a record", function(a, b)
     local mentions = {
       function(key) a.set("current", run .. ":" .. key) end,
       function(key) a.with_lock(key, type, { reentrant = true }) end,
@@ -163,4 +153,4 @@ return {
       end))
     end
   end },
-}
+})

@@ -6,15 +6,14 @@ local run = context.unique("schedules")
 local connect = context.connect_in(run)
 local CENTURY = 100 * 365 * 86400
 
-return {
+return context.with_clients(connect, {
   { "one caller is due, and namespaces are separate", function()
     check.returns({ true }, connect().due("report", CENTURY))
     check.returns({ false }, connect().due("report", CENTURY, { early = 0 }))
     check.returns({ true }, context.connect_in(run .. "-other")().due("report", CENTURY))
   end },
 
-  { "a schedule puts a job that names its slot", function()
-    local s = connect()
+  { "a schedule puts a job that names its slot", function(s)
     local q = s.queue("ticks", { attempts = 7 })
     local before = assert(s.now())
     local tick = assert(s.schedule("tick", "* * * * * *", { queue = q, payload = { n = 1 }, group = "g", overlap = false }))
@@ -33,8 +32,7 @@ return {
     check.equal(select(3, tick.resume()), "not_found")
   end },
 
-  { "a schedule can be run by hand, and reports its last success", function()
-    local s = connect()
+  { "a schedule can be run by hand, and reports its last success", function(s)
     local backup = assert(s.schedule("backup", "0 0 29 2 ?", { queue = "backups", payload = { n = 1 }, overlap = false }))
     local id = assert(backup.run())
     check.equal(select(3, backup.run()), "refused")
@@ -48,8 +46,7 @@ return {
     check.equal(select(3, backup.run()), "not_found")
   end },
 
-  { "the listing has every page", function()
-    local s = connect()
+  { "the listing has every page", function(s)
     for i = 100, 201 do
       assert(s.schedule("list:" .. i, "@yearly", { queue = "q", payload = false, missed = "skip", zone = "UTC" }))
     end
@@ -58,8 +55,7 @@ return {
     check.equal(s.schedule("list:100").get().payload, false)
   end },
 
-  { "invalid arguments raise errors that name the cause", function()
-    local s = connect()
+  { "invalid arguments raise errors that name the cause", function(s)
     check.raises("the hour must be from 0 to 23, not '24'", s.schedule, "bad", "0 24 * * *", { queue = "q" })
     check.raises("unknown time zone 'Mars/Olympus'", s.schedule, "bad", "@daily", { queue = "q", zone = "Mars/Olympus" })
     check.raises("the option queue is required", s.schedule, "bad", "@daily")
@@ -72,4 +68,4 @@ return {
     check.equal(select(3, s.schedule("bad", "@daily", { queue = "q", payload = ("x"):rep(512 * 1024 + 1) })), "too_large")
     check.equal(s.schedule("bad").get(), nil)
   end },
-}
+})

@@ -7,9 +7,8 @@ local run = context.unique("together")
 local connect = context.connect_in(run)
 local until_true = context.until_true
 
-return {
-  { "a transaction reads its own writes and does all of them", function()
-    local a = connect()
+return context.with_clients(connect, {
+  { "a transaction reads its own writes and does all of them", function(a)
     a.set("gone", 1)
     a.set("n", 5, 60)
     check.returns({ true, "done", nil, 3, n = 4 }, a.transaction(function(tx)
@@ -35,8 +34,7 @@ return {
       return tx.get("n")
     end))
   end },
-  { "a transaction increments what increment does, to the same number", function()
-    local a = connect()
+  { "a transaction increments what increment does, to the same number", function(a)
     for _, value in ipairs({ false, true, {}, "0x10", " 5", "007", "+5", "1e3", "5.0", "-0", "7", "inf", "", 1.5,
       "9223372036854775806", "9223372036854775807", "9223372036854775808", "-9223372036854775809" }) do
       a.set("by-itself", value)
@@ -48,8 +46,7 @@ return {
       check.equal(ok and inside or nil, alone, check.show(value))
     end
   end },
-  { "a transaction that is given up does nothing", function()
-    local a = connect()
+  { "a transaction that is given up does nothing", function(a)
     check.returns({ false, "no", "refused" }, a.transaction(function(tx)
       tx.set("given-up", 1)
       tx.abort("no")
@@ -80,8 +77,7 @@ return {
       tx.set("k", nil)
     end)
   end },
-  { "an election has one leader, and who follows has a higher epoch", function()
-    local a, b = connect(), connect()
+  { "an election has one leader, and who follows has a higher epoch", function(a, b)
     local one, two = a.election("boss", "one"), b.election("boss", "two")
     check.returns({ nil, "no leader: boss", n = 2 }, one.leader())
     check.returns({ false, "lock not held by this session" }, one.resign())
@@ -119,9 +115,7 @@ return {
     check.truthy(a.try_lock("noticed"))
     check.equal(heard, 1)
   end },
-  { "limits and circuits", function()
-    local a = connect()
-    local b = connect()
+  { "limits and circuits", function(a, b)
     check.returns({ true, 1, 0.0 }, a.rate_limit("api", 2, 3600))
     check.returns({ true, 0, 0.0 }, b.rate_limit("api", 2, 3600))
     local allowed, remaining, retry = a.rate_limit("api", 2, 3600)
@@ -146,9 +140,7 @@ return {
     check.equal(none, nil)
     check.truthy(message:find("WRONGTYPE") and code == "wrong_type")
   end },
-  { "once runs once, cached computes once, and failures are told", function()
-    local a = connect()
-    local b = connect()
+  { "once runs once, cached computes once, and failures are told", function(a, b)
     local runs = 0
     local function work()
       runs = runs + 1
@@ -188,8 +180,7 @@ return {
     check.raises("bad argument #4 to 'cached'", a.cached, "k", 60, work, { timeout = "soon" })
     check.raises("bad argument #4 to 'once'", a.once, "k", work, 60, 5)
   end, needs = "real_clock" },
-  { "flags and averages", function()
-    local a = connect()
+  { "flags and averages", function(a)
     check.returns({ true }, a.flag("new-ui", true))
     for text, on in pairs({ ["false"] = false, Off = false, ["0"] = false, [" no "] = false, yes = true, TRUE = true, ["1"] = true }) do
       a.set("switch", text)
@@ -213,8 +204,7 @@ return {
     check.equal(code, "unavailable")
     check.equal(nobody.transaction(function(tx) return tx.get("k") end), false)
   end },
-  { "a latch opens for all, a barrier for each round", function()
-    local a = connect()
+  { "a latch opens for all, a barrier for each round", function(a)
     local latch = a.latch("latch", 2)
     check.returns({ 2 }, latch.count())
     check.timed_out(false, latch.await(0.05))
@@ -235,8 +225,7 @@ return {
     check.raises("bad argument #2 to 'latch' (integer from 1 to 1000000 expected, got 0)", a.latch, "l", 0)
     check.raises("bad argument #2 to 'barrier' (integer from 1 to 1000 expected, got 1001)", a.barrier, "b", 1001)
   end, needs = "real_clock" },
-  { "workers move money, and none is lost or made", function()
-    local a = connect()
+  { "workers move money, and none is lost or made", function(a)
     for i = 1, 3 do
       a.set("account" .. i, 100)
     end
@@ -253,8 +242,7 @@ return {
     end)
     check.equal(sum, 300)
   end },
-  { "who waits at a latch or a barrier is woken", function()
-    local a = connect()
+  { "who waits at a latch or a barrier is woken", function(a)
     local finished = programs.spawn_many(context, run, 4, [[
       assert(state.latch("start", 1).await(60))
       for round = 1, 3 do
@@ -266,8 +254,7 @@ return {
     finished()
     check.equal(a.keys("meet:*"), {})
   end },
-  { "the place of a worker that was killed is free when its session is over", function()
-    local a = connect()
+  { "the place of a worker that was killed is free when its session is over", function(a)
     local worker, pid = programs.spawn(context, run, [[
       local mine = require("state").connect({ timeout = 60, session_ttl = 2 })
       mine.lock("orphan")
@@ -278,4 +265,4 @@ return {
     check.truthy(a.lock("orphan", 30))
     check.timed_out(false, a.barrier("orphans", 2).await(0.05))
   end, needs = "real_clock" },
-}
+})

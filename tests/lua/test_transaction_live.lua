@@ -24,10 +24,8 @@ local ENDS = {
   result = function() return "wrong sum" end,
 }
 
-return {
-  { "a transaction that ends on reads from two states runs again", function()
-    local a = connect()
-    local mover = connect()
+return context.with_clients(connect, {
+  { "a transaction that ends on reads from two states runs again", function(a, mover)
     a.set("text", "x")
     a.set("large", context.MAX_INTEGER)
     context.call("RPUSH", run .. ":list", "x")
@@ -54,8 +52,7 @@ return {
       end
     end
   end },
-  { "an abort or an error on valid reads is passed on at once, with nothing written", function()
-    local a = connect()
+  { "an abort or an error on valid reads is passed on at once, with nothing written", function(a)
     local runs = 0
     local function ending(finish)
       return function(tx)
@@ -68,8 +65,7 @@ return {
     check.raises("wrong sum", a.transaction, ending(ENDS.error))
     check.equal({ runs, a.exists("never") }, { 2, false })
   end },
-  { "a key that was read and has become a list makes the transaction run again", function()
-    local a = connect()
+  { "a key that was read and has become a list makes the transaction run again", function(a)
     local runs = 0
     check.returns({ true }, a.transaction(function(tx)
       runs = runs + 1
@@ -79,4 +75,4 @@ return {
     end))
     check.equal(runs, 2)
   end },
-}
+})

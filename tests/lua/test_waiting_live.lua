@@ -5,9 +5,8 @@ local check = context.check
 local run = context.unique("waiting")
 local connect = context.connect_in(run)
 
-return {
-  { "what is there already, and what does not come", function()
-    local a = connect()
+return context.with_clients(connect, {
+  { "what is there already, and what does not come", function(a)
     a.set("table", { 1, { deep = true } })
     check.returns({ { 1, { deep = true } } }, a.wait("table", { 1, { deep = true } }))
     a.set("no", false)
@@ -20,8 +19,7 @@ return {
     check.equal(value, nil)
     check.equal(code, "wrong_type")
   end, needs = "real_clock" },
-  { "what another program wrote is the value with the same characters", function()
-    local a = connect()
+  { "what another program wrote is the value with the same characters", function(a)
     for text, others in pairs({ ["2.1"] = { 2.1, "2.1" }, ["58467965"] = { 58467965, "58467965" }, ["1.10"] = { "1.10" }, ["true"] = { true, "true" } }) do
       for _, value in ipairs(others) do
         context.call("SET", run .. ":version", text)
@@ -35,4 +33,4 @@ return {
     context.call("SET", run .. ":version", "1.10")
     check.returns({ true }, a.changed("version", 1.1))
   end },
-}
+})

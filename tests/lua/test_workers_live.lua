@@ -44,9 +44,9 @@ local function lose_attempt(name)
   client.close()
 end
 
-return {
-  { "queues with jobs take turns, and each has its own handler", function()
-    local state, order = connect(), {}
+return context.with_clients(connect, {
+  { "queues with jobs take turns, and each has its own handler", function(state)
+    local order = {}
     local entries = {}
     for i, n_jobs in ipairs({ 6, 2, 0, 3 }) do
       local q = state.queue("turns" .. i)
@@ -59,8 +59,8 @@ return {
     check.equal(order, { 11, 22, 44, 11, 22, 44, 11, 44, 11, 11, 11 })
   end },
 
-  { "a backlog does not starve a queue that was empty", function()
-    local state, seen = connect(), { n = 0 }
+  { "a backlog does not starve a queue that was empty", function(state)
+    local seen = { n = 0 }
     local bulk, urgent, payloads = state.queue("bulk"), state.queue("urgent"), {}
     for i = 1, 100 do
       payloads[i] = i
@@ -76,8 +76,8 @@ return {
     check.truthy(seen.before_urgent <= 16, seen.before_urgent)
   end },
 
-  { "the options of queue.work and of each queue apply to several queues", function()
-    local state, errors = connect(), {}
+  { "the options of queue.work and of each queue apply to several queues", function(state)
+    local errors = {}
     local a, b = state.queue("options-a"), state.queue("options-b", { attempts = 2, backoff = 0.05 })
     local entries = { { a, nothing }, { b, function() return nil, "no" end } }
     assert(state.queue("options-b").put(1))
@@ -89,8 +89,7 @@ return {
     check.equal({ a.counts().waiting, a.counts().active }, { 1, 0 })
   end, needs = "real_clock" },
 
-  { "a definition is served as its queue with its handler", function()
-    local state = connect()
+  { "a definition is served as its queue with its handler", function(state)
     local q = state.queue("defined")
     local id = assert(q.put(20))
     local definition = setmetatable({}, { __name = "holdfast.Definition", queue = getmetatable(q).queue,
@@ -99,8 +98,7 @@ return {
     check.equal(q.get(id).result, 21)
   end },
 
-  { "invalid entries and options raise an error", function()
-    local state = connect()
+  { "invalid entries and options raise an error", function(state)
     local q, many = state.queue("q"), {}
     for i = 1, 65 do
       many[i] = { state.queue("q" .. i), nothing }
@@ -118,8 +116,8 @@ return {
     check.raises("release: boolean expected", state.stop_workers, { release = 1 })
   end },
 
-  { "a stopped worker finishes its job and takes no other", function()
-    local state, seen = connect(), {}
+  { "a stopped worker finishes its job and takes no other", function(state)
+    local seen = {}
     local q = state.queue("stop")
     local ids = assert(q.put_many({ 1, 2 }))
     check.equal(state.work({ { q, function(job)
@@ -133,8 +131,7 @@ return {
     check.equal(q.work(nothing, UNTIL_EMPTY), { done = 1, failed = 0, released = 0, lost = 0 })
   end },
 
-  { "a worker inside a handler is a part of that job, and is not stopped", function()
-    local state = connect()
+  { "a worker inside a handler is a part of that job, and is not stopped", function(state)
     local outer, inner = state.queue("outer"), state.queue("inner")
     local id = assert(outer.put(1))
     assert(inner.put_many({ 1, 2, 3 }))
@@ -144,8 +141,7 @@ return {
     check.equal(outer.get(id).result, 3)
   end },
 
-  { "stop_when ends the wait of an idle worker, which leaves no waiter behind", function()
-    local state = connect()
+  { "stop_when ends the wait of an idle worker, which leaves no waiter behind", function(state)
     local a, b = state.queue("idle-a"), state.queue("idle-b")
     check.equal(a.work(nothing, { stop_when = true_from(2) }), stopped(0))
     check.equal(state.work({ { a, nothing }, { b, nothing } }, { stop_when = true_from(2) }), stopped(0))
@@ -153,8 +149,8 @@ return {
     check.equal(a.take(0).attempt, 1)
   end },
 
-  { "a job that arrives just as an idle worker stops loses no attempt", function()
-    local state, calls = connect(), { n = 0 }
+  { "a job that arrives just as an idle worker stops loses no attempt", function(state)
+    local calls = { n = 0 }
     local a, b = state.queue("race-a"), state.queue("race-b", { attempts = 1 })
     local put = 'local q = state.queue("race-b") assert(q.put(1, { id = %d })) repeat until q.counts().active == 1'
     for id, entries in ipairs({ { { b, error } }, { { a, error }, { b, error } }, { { b, error }, { a, error } } }) do
@@ -171,8 +167,7 @@ return {
     end
   end },
 
-  { "after the drain time a job is returned, but never runs twice with attempts = 1", function()
-    local state = connect()
+  { "after the drain time a job is returned, but never runs twice with attempts = 1", function(state)
     for attempts, want in ipairs({ { "dead", 1 }, { "waiting", 0 } }) do
       local q = state.queue("overdue" .. attempts, { attempts = attempts })
       local id = assert(q.put(1))
@@ -184,8 +179,7 @@ return {
     end
   end },
 
-  { "the drain time stops a command, and costs no attempt", function()
-    local state = connect()
+  { "the drain time stops a command, and costs no attempt", function(state)
     local q = state.queue("command")
     local id = assert(q.put(1))
     assert(q.work(function(job)
@@ -195,8 +189,7 @@ return {
     check.equal({ q.get(id).state ~= "active", q.get(id).attempt }, { true, 0 })
   end },
 
-  { "the job of a handler that hangs is released at the drain time", needs = "native", function()
-    local state = connect()
+  { "the job of a handler that hangs is released at the drain time", needs = "native", function(state)
     local q = state.queue("hangs")
     local id = assert(q.put(1))
     assert(q.work(function()
@@ -226,8 +219,8 @@ return {
     check.equal({ seen[1].released + seen[2].released + seen[3].released, q.counts().done }, { 2, 0 })
   end },
 
-  { "a workflow's wait times out once when the worker drains, and keeps its session", function()
-    local state, seen = connect(), { n = 0 }
+  { "a workflow's wait times out once when the worker drains, and keeps its session", function(state)
+    local seen = { n = 0 }
     local attempts, owners = require "state.jobs.attempts", require "state.session.owners"
     local q = state.queue("approvals")
     assert(q.put(1))
@@ -280,8 +273,8 @@ return {
     check.equal({ q.get(id).result, q.get(id).attempt }, { 7, 2 })
   end },
 
-  { "the history has the traceback of an error, and the worker's host and process", function()
-    local q = connect().queue("traces", { attempts = 1 })
+  { "the history has the traceback of an error, and the worker's host and process", function(state)
+    local q = state.queue("traces", { attempts = 1 })
     local id, line = assert(q.put(1)), debug.getinfo(1, "l").currentline + 2
     assert(q.work(function()
       error("boom", 0)
@@ -292,8 +285,8 @@ return {
     check.truthy(failure.worker:find("^[^:]+:" .. context.runtime.pid() .. "$"), failure.worker)
   end },
 
-  { "a table is reported by its contents however the handler fails", function()
-    local q = connect().queue("tables", { attempts = 1 })
+  { "a table is reported by its contents however the handler fails", function(state)
+    local q = state.queue("tables", { attempts = 1 })
     local cycle, long = { name = "a\n" }, {}
     cycle.self = cycle
     for i = 1, 101 do
@@ -323,4 +316,4 @@ return {
     end
     check.equal(select(2, connect().with_lock("tables", function() error({ code = 1 }) end)), "Function execution failed: {code = 1}")
   end },
-}
+})

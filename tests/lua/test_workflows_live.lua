@@ -15,9 +15,8 @@ local function evict(name, step)
   context.call("WORKFLOW", "RELEASE", run .. ":" .. name, string.format("%.0f", step.token))
 end
 
-return {
-  { "results keep their types, and a finished step is not repeated", function()
-    local state = connect()
+return context.with_clients(connect, {
+  { "results keep their types, and a finished step is not repeated", function(state)
     local values = { "text", "12", "", "\0\255", 12, 1.5, true, false, { a = { 1, 2 } }, context.MAX_INTEGER }
     local seen = { calls = 0 }
     local function flow(w)
@@ -41,8 +40,8 @@ return {
     check.returns({ false }, state.workflow("false", function() return false end))
   end },
 
-  { "a failed step is retried, and then raised or returned", function()
-    local state, seen = connect(), {}
+  { "a failed step is retried, and then raised or returned", function(state)
+    local seen = {}
     local _, message, code = state.workflow("failures", function(w)
       seen.returned = { w.step("a", function(step)
         seen[step.attempt] = step.name
@@ -58,8 +57,8 @@ return {
     check.equal(state.workflow_control("failures").get().steps[2].attempt, 1)
   end, needs = "real_clock" },
 
-  { "a worker that loses the run commits nothing, and resumes at its checkpoint", function()
-    local state, seen = connect(), {}
+  { "a worker that loses the run commits nothing, and resumes at its checkpoint", function(state)
+    local seen = {}
     check.returns({ 3 }, state.workflow("lost", function(w)
       return w.step("count", function(step)
         seen[step.attempt] = step.checkpoint() or false
@@ -75,8 +74,7 @@ return {
     check.equal(state.list("lost:"), { ["lost:pages"] = 3, ["lost:done"] = 1 })
   end },
 
-  { "the cluster ends an attempt at its timeout", function()
-    local state = connect()
+  { "the cluster ends an attempt at its timeout", function(state)
     local _, message = state.workflow("hung", function(w)
       w.step("a", function()
         context.advance(0.02)
@@ -88,8 +86,7 @@ return {
     check.equal(state.workflow_control("hung").get().step.attempt, 2)
   end },
 
-  { "an interrupted step waits for a person", function()
-    local state = connect()
+  { "an interrupted step waits for a person", function(state)
     local control = state.workflow_control("stop")
     local function flow(w)
       return w.step("migrate", function(step) evict("stop", step) end, { if_interrupted = "stop" })
@@ -104,8 +101,8 @@ return {
     check.equal({ control.skip(), control.retry(), control.cancel(), code_of(control.signal("x")) }, { false, false, false, "refused" })
   end },
 
-  { "signals arrive early, and a missing one fails the workflow", function()
-    local state, seen = connect(), {}
+  { "signals arrive early, and a missing one fails the workflow", function(state)
+    local seen = {}
     local control = state.workflow_control("signals")
     assert(control.signal("go", { by = "ada" }))
     assert(control.signal("go"))
@@ -122,8 +119,7 @@ return {
     check.equal(seen, { payloads = { { by = "ada" }, true, false }, code = "timeout" })
   end, needs = "real_clock" },
 
-  { "changed steps are reported, and the old code can still finish", function()
-    local state = connect()
+  { "changed steps are reported, and the old code can still finish", function(state)
     local function flow(w)
       return w.step("old", function() return 1 end)
     end
@@ -138,8 +134,8 @@ return {
     check.returns({ 1 }, state.workflow("changed", flow))
   end },
 
-  { "one worker runs at a time, until the run is canceled", function()
-    local state, seen = connect(), {}
+  { "one worker runs at a time, until the run is canceled", function(state)
+    local seen = {}
     check.returns({ nil, "workflow 'one' was canceled", "canceled", n = 3 }, state.workflow("one", function(w)
       seen.other = code_of(connect().workflow("one", never, { wait = 0.01 }))
       seen.nested = select(2, runtime.pcall(state.workflow, "one", never))
@@ -150,8 +146,7 @@ return {
     contains(seen.nested, "workflow 'one' cannot start itself")
   end, needs = "real_clock" },
 
-  { "an interrupt leaves the run to another worker", function()
-    local state = connect()
+  { "an interrupt leaves the run to another worker", function(state)
     check.raises("interrupted!", state.workflow, "interrupt", function(w)
       w.step("a", function() error("interrupted!", 0) end)
     end)
@@ -160,8 +155,7 @@ return {
     end, { wait = 5 }))
   end },
 
-  { "a failed workflow makes its job dead, and a retry revives the job", function()
-    local state = connect()
+  { "a failed workflow makes its job dead, and a retry revives the job", function(state)
     local q, control = state.queue("dead", { attempts = 5 }), state.workflow_control("dead")
     local function handler()
       state.workflow("dead", function(w)
@@ -178,8 +172,7 @@ return {
     check.equal({ q.work(handler, { until_empty = true }).done, control.get().state }, { 1, "done" })
   end },
 
-  { "the run is lost with its job", function()
-    local state = connect()
+  { "the run is lost with its job", function(state)
     local q = state.queue("tied")
     q.put(1)
     local job = q.take()
@@ -189,8 +182,7 @@ return {
     check.equal(state.workflow_control("tied").get().step.state, "interrupted")
   end },
 
-  { "a suspended workflow frees its worker and keeps the job's attempts", function()
-    local state = connect()
+  { "a suspended workflow frees its worker and keeps the job's attempts", function(state)
     local q = state.queue("suspend", { attempts = 1 })
     local function handler()
       return state.workflow("suspend", function(w) return w.wait("go") end, { suspend = true })
@@ -216,4 +208,4 @@ return {
     check.equal(err.code, "failed")
     contains(err.message, "cannot call w.sleep while another step")
   end },
-}
+})
