@@ -3,7 +3,7 @@ import json
 import os
 import subprocess
 
-from cluster import HOLDFAST, PATIENCE, expect
+from cluster import HOLDFAST, PATIENCE, Failed, expect, wait_for
 
 WAIT_S = 180
 
@@ -25,6 +25,20 @@ def holdfast(c, *words, status=0, says="", **how):
 def answer(c, *words, status=0):
     """What it says to programs."""
     return json.loads(holdfast(c, "-o", "json", *words, status=status, stderr=subprocess.DEVNULL))
+
+
+def wait_says(run, status, *words):
+    """Repeats run(), which returns an exit status and a text, until it has this status and these words. Returns the text."""
+    def is_so():
+        seen[:] = run()
+        return seen[0] == status and all(word in seen[1] for word in words)
+
+    seen = []
+    try:
+        wait_for(is_so, 30, "status %d and %s" % (status, words))
+    except Failed as e:
+        raise Failed("%s\n%s" % (e, "\n".join(map(str, seen)))) from e
+    return seen[1]
 
 
 def name(node):

@@ -1,4 +1,5 @@
 """Brings jobs and workflow runs into the states that monitoring reports."""
+from cluster import Node
 from replies import fields, run_all
 from sessions import open_session
 from wire import Wire
@@ -6,10 +7,11 @@ from wire import Wire
 EXPOSED = dict(expose_job_names="yes", expose_job_errors="yes")
 
 
-def end_job(w: Wire, queue: str, verb: str, *options: object) -> None:
-    """Take the next job, and complete it or fail it."""
+def end_job(w: Node | Wire, queue: str, verb: str, *options: object) -> str:
+    """Take the next job, and complete it or fail it. Returns its ID."""
     job = fields(w.call("QUEUE", "TAKE", queue, open_session(w)))
     w.call("QUEUE", verb, queue, job["id"], job["token"], *options)
+    return str(job["id"].decode(errors="replace"))
 
 
 def kill_job(w: Wire, queue: str, reason: str, *options: object) -> None:

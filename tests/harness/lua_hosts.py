@@ -35,8 +35,11 @@ def holders(c: Cluster, name: str) -> Any:
 
 
 def waiters(c: Cluster, name: str) -> Any:
-    return c.nodes[0].call("LOCK", "INFO", name)[-1]
+    return fields(c.nodes[0].call("LOCK", "INFO", name) or []).get(b"waiters", [])
 
 
-def hold(c: Cluster, name: str) -> None:
-    c.nodes[0].call("LOCK", "ACQUIRE", name, c.nodes[0].call("SESSION", "OPEN", "TTL", 600000, "NAME", "test"))
+def hold(c: Cluster, name: str) -> Any:
+    """Returns the new session that holds the lock."""
+    session = c.nodes[0].call("SESSION", "OPEN", "TTL", 600000, "NAME", "test")
+    c.nodes[0].call("LOCK", "ACQUIRE", name, session)
+    return session

@@ -24,7 +24,7 @@ def contend(node: Node, lock: str, holder: str, other: str) -> Any:
     return waiter(node, other, "LOCK", "ACQUIRE", lock, session(node, other), "WAIT", HOUR_MS)
 
 
-def open_session(w: Wire, name: str = "worker") -> Any:
+def open_session(w: Node | Wire, name: str = "worker") -> Any:
     return w.call("SESSION", "OPEN", "TTL", HOUR_MS, "NAME", name)
 
 

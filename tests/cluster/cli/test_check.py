@@ -4,7 +4,7 @@ import os
 import signal
 import subprocess
 
-from cli import name, with_names
+from cli import name, wait_says, with_names
 from cluster import HOLDFAST, PATIENCE, Cluster, expect, wait_for
 from fakes import MIB, fakes
 from load import Load
@@ -21,16 +21,8 @@ def check(addresses, *args):
 
 
 def is_well(addresses, *words):
-    """Until it says so: a node may be slow, or have something to do yet."""
-    def so():
-        got, last[0] = check(addresses)
-        return got == WELL and all(w in last[0] for w in words)
-
-    last = [""]
-    try:
-        wait_for(so, 30, "a check that finds nothing wrong")
-    except AssertionError as e:
-        raise AssertionError("%s\n%s" % (e, last[0])) from e
+    """A node may be slow, or still have something to do."""
+    wait_says(lambda: check(addresses), WELL, *words)
 
 
 def flip_a_bit(node, needle):

@@ -69,6 +69,7 @@ def test_max_clients():
         wires[0].call("CONFIG", "SET", "maxclients", 1)
         for environment in (c.client_environment(), dict(HOLDFAST_NODES=c.addresses()), dict(HOLDFAST_NODES=c.addresses(), HOLDFAST_PASSWORD="x")):
             all_name(UNAVAILABLE, "has reached max_clients", "raise max_clients", **environment)
+        wait_for(lambda: "max number of clients" in c.holdfast("get", "k", "--timeout", "300ms", status=None), 10, "the reason")
 
 
 def test_a_client_with_a_password_tries_the_next_node_at_max_clients():

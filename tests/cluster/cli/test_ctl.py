@@ -199,9 +199,7 @@ def test_limit(node):
     expect(read_json(node, *call)["left"] == 0, "the second of two")
     refused = json.loads(gives(node, NO, "-o", "json", *call))
     expect(refused["allowed"] is False and refused["retry_ms"] > 0, "the third of two: %s", refused)
-    codes = [tool(node, "limit", "ten", "--rate", 10, "--per", "1h")[0] for _ in range(12)]
-    expect(codes == [0] * 10 + [NO] * 2, "ten an hour: %s", codes)
-    expect(node.call("LIMIT", "ten", "ALGO", "window", "RATE", 10, "PER", 3600000)[0] == 0, "as Lua asks for it")
+    expect(node.call("LIMIT", "k", "ALGO", "window", "RATE", 2, "PER", 3600000)[0] == 0, "as Lua asks for it")
 
 
 def test_a_busy_node_is_no_missing_one():

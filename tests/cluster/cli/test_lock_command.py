@@ -10,6 +10,7 @@ import cli
 from cluster import HOLDFAST, PATIENCE, Cluster, expect, wait_for
 from job_shell import losing_reply
 from logins import LockedCluster, set_user
+from lua_hosts import hold
 
 LOST = 122
 
@@ -22,8 +23,7 @@ def holders_and_waiters(node):
 @contextlib.contextmanager
 def granted_while_paused(node, ttl):
     """Yields a `holdfast lock` that was granted the lock while it was stopped, and resumes it afterwards."""
-    session = node.call("SESSION", "OPEN", "TTL", 600000)
-    node.call("LOCK", "ACQUIRE", "l", session)
+    session = hold(node, "l")
     waiter = cli.begin(node, "--timeout", 60, "lock", "l", "--ttl", ttl, "--wait", "120s", "--", "echo", "ran", start_new_session=True)
     wait_for(lambda: holders_and_waiters(node) == (1, 1), 20, "the command to wait")
     since = time.monotonic()

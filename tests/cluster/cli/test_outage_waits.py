@@ -5,8 +5,7 @@ import subprocess
 import cli
 import lua_programs as lua
 from certs import WAIT_S, Authority, TlsCluster, run
-from cluster import HOLDFAST, Cluster, die_with_parent, expect, wait_for
-from wire import Lost
+from cluster import HOLDFAST, Cluster, die_with_parent, expect
 
 NOTICE = "the cluster is unavailable"
 CALLS = {
@@ -71,14 +70,3 @@ def test_waiting_does_not_hide_a_wrong_password_or_ca():
             for call in (CALLS["lock"], CALLS["wait"]):
                 program = lua.start(c, "local s = state.connect { timeout = 1 } " + call, **dict(c.client_environment(), **wrong))
                 expect(says in lua.finish(program, status=1), "%s did not say %s", call, says)
-
-
-def test_a_tls_client_learns_that_the_node_is_full():
-    with TlsCluster(1, max_clients=2) as c, contextlib.ExitStack() as stack:
-        def fill():
-            with contextlib.suppress(Lost):
-                stack.enter_context(c.nodes[0].wire()).call("PING")
-            return "max number of clients" in c.holdfast("get", "k", "--timeout", "300ms", status=None)
-
-        wait_for(fill, 10, "the node to be full")
-        c.holdfast("status", status=3, says="raise max_clients")

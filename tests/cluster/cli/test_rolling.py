@@ -5,8 +5,6 @@ import shutil
 import signal
 import socket
 import subprocess
-import sys
-import threading
 import time
 
 from admin import ROLLING_RESTART
@@ -14,52 +12,6 @@ from certs import WAIT_S, TlsCluster, run
 from cli import name
 from cluster import HOLDFAST, PATIENCE, Cluster, expect, wait_for
 from load import Load
-
-
-class Starter(threading.Thread):
-    """Stands for a supervisor: starts again a node that ended, once the script's command has asked for it."""
-
-    def __init__(self, cluster):
-        super().__init__(daemon=True)
-        self.cluster = cluster
-        self.server = socket.create_server(("127.0.0.1", 0))
-        self.codes = []
-
-    def command(self):
-        connect = "import os,socket,sys; s=socket.create_connection(('127.0.0.1',%d)); " % self.server.getsockname()[1]
-        return [sys.executable, "-c", connect + "s.sendall(os.environ['HOLDFAST_NODE_ID'].encode()+b'\\n'); s.recv(1)"]
-
-    def run(self):
-        while True:
-            try:
-                peer, _ = self.server.accept()
-            except OSError:
-                return
-            node = self.cluster.nodes[int(peer.makefile().readline()) - 1]
-            self.codes.append(node.wait_exit())
-            node.start()
-            peer.sendall(b"x")
-            peer.close()
-
-
-def test_rolling_restart_under_load():
-    """Each client is with one node and goes on at it when it is back: no increment is lost or counted twice."""
-    with Cluster() as c:
-        starter = Starter(c)
-        starter.start()
-        with Load(c.nodes) as load:
-            load.wait_done(10)
-            done = subprocess.run([ROLLING_RESTART] + starter.command(), capture_output=True, text=True, check=False,
-                                  timeout=120 * PATIENCE, env=dict(os.environ, HOLDFAST=HOLDFAST, HOLDFAST_NODES=c.addresses()))
-            expect(done.returncode == 0, "the script: %s %s", done.stdout, done.stderr)
-            load.wait_going_on(c.nodes, time.monotonic())
-            load.stop()
-        starter.server.close()
-        expect(starter.codes == [0, 0, 0], "the nodes ended with %s", starter.codes)
-        c.wait_ready()
-        final = int(c.wait_leader().call("GET", "counter"))
-        acknowledged, unknown = load.check(final)
-    return "%s; %d increments, %d of unknown outcome" % (done.stdout.strip().splitlines()[-1], acknowledged, unknown)
 
 
 def test_no_node_is_drained_without_a_command_that_can_start_it(node):
@@ -78,13 +30,14 @@ def test_no_node_is_drained_without_a_command_that_can_start_it(node):
 class Machines:
     """Stands for ssh: the test receives each run of the command, and decides what it does and how it exits."""
 
-    def __init__(self, c, *options, **variables):
+    def __init__(self, c, *options, through_script=False, **variables):
         self.nodes = c.nodes
         self.server = socket.create_server(("127.0.0.1", 0))
         self.server.settimeout(WAIT_S)
         command = 'exec 3<>/dev/tcp/$HOLDFAST_NODE_HOST/%d; echo $HOLDFAST_NODE_ID >&3; read -r s <&3; echo "ssh says $s"; exit "$s"'
         variables = dict(c.client_environment() if isinstance(c, TlsCluster) else dict(HOLDFAST_NODES=c.addresses()), **variables)
-        self.process = subprocess.Popen([HOLDFAST, "rolling-restart", *options, "--", "bash", "-c", command % self.server.getsockname()[1]],
+        program = [ROLLING_RESTART] if through_script else [HOLDFAST, "rolling-restart", *options, "--"]
+        self.process = subprocess.Popen([*program, "bash", "-c", command % self.server.getsockname()[1]],
                                         env=dict(os.environ, **variables), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                                         stderr=subprocess.STDOUT, text=True, start_new_session=True,
                                         preexec_fn=lambda: [signal.signal(s, signal.SIG_DFL) for s in (signal.SIGINT, signal.SIGHUP)])
@@ -109,6 +62,23 @@ class Machines:
 def restart(node):
     node.kill(signal.SIGTERM)
     node.start()
+
+
+def test_rolling_restart_under_load():
+    """Each client stays with one node, and continues when that is back: no increment is lost or counted twice."""
+    with Cluster() as c:
+        with Load(c.nodes) as load:
+            load.wait_done(10)
+            machines = Machines(c, through_script=True, HOLDFAST=HOLDFAST)
+            for _ in c.nodes:
+                with machines.command() as node:
+                    expect(node.wait_exit() == 0, "%s did not shut down cleanly", node)
+                    node.start()
+            machines.finish(0)
+            load.wait_going_on(c.nodes, time.monotonic())
+            load.stop()
+        c.wait_ready()
+        return "%d increments, %d of unknown outcome" % load.check(int(c.wait_leader().call("GET", "counter")))
 
 
 def test_a_cluster_with_a_password_is_checked_and_restarted():

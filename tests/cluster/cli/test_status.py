@@ -28,17 +28,7 @@ def status(addresses, *args):
 
 def says(addresses, code, *words):
     """Until it has this exit status and these words: what a node notices takes a moment."""
-    def so():
-        got, text = status(addresses, "--timeout", "1s")
-        last[0] = "status %d: %s" % (got, text)
-        return got == code and all(w in text for w in words)
-
-    last = [""]
-    try:
-        wait_for(so, 20, "it says %s" % (words,))
-    except AssertionError as e:
-        raise AssertionError("%s\n%s" % (e, last[0])) from e
-    return last[0]
+    return cli.wait_says(lambda: status(addresses, "--timeout", "1s"), code, *words)
 
 
 def report(addresses, timeout="1s"):
@@ -49,7 +39,8 @@ def report(addresses, timeout="1s"):
 
 def test_from_all_is_well_to_nothing():
     with Cluster() as c:
-        says(c.addresses(), WELL, "3 of 3 nodes up", ": healthy")
+        for nodes in (c.addresses(), *(node.address() for node in c.nodes)):
+            expect("!" not in says(nodes, WELL, "3 of 3 nodes up, leader n", ": healthy"), "a problem through %s", nodes)
         c.newcomer(4).join(c.nodes[0], learner="yes")
         says(c.nodes[0].address(), WELL, "4 of 4 nodes up", "learner")
         expect([n["voter"] for n in report(c.addresses(), "20s")["nodes"]] == [True, True, True, False], "who votes")
@@ -195,7 +186,8 @@ def test_a_node_that_was_removed_and_has_not_ended():
 
 def test_nobody_answers():
     port = int(unused_address().split(":")[1])
-    says("127.0.0.1:%d" % port, STOPPED, "0 of 1 nodes up", "Connection refused")
+    says("127.0.0.1:%d" % port, STOPPED, "0 of 1 nodes up", "Connection refused",
+         "'sudo holdfast setup start'; for a node that was installed with --into")
     done = subprocess.run([HOLDFAST, "status"], capture_output=True, text=True, check=False, timeout=60 * PATIENCE,
                           env=dict(os.environ, HOLDFAST_NODES="127.0.0.1:%d" % port))
     expect(done.returncode == STOPPED and "127.0.0.1:%d" % port in done.stdout, "HOLDFAST_NODES is not heard: %s", done.stdout)

@@ -3,9 +3,9 @@ import json
 import re
 
 import cli
-from cluster import Cluster, expect, free_ports, wait_for
+from cluster import Cluster, expect, wait_for
 from fakes import fakes, flat_map
-from job_shell import UNAVAILABLE, Shell
+from job_shell import Shell
 
 
 def notes(c, **environment) -> str:
@@ -28,11 +28,6 @@ def test_a_node_that_was_never_reached_is_named_by_its_host():
             expect("node 5 (n3:7502) is unreachable" in report["problems"][0], "%s", report)
             expect("start node 5 on the host n3" in report["next"][0] and command in report["next"][0], "%s", report)
             expect(not re.search(r"\bn[1256]\b", json.dumps(report)), "an ID looks like a host: %s", report)
-
-
-def test_the_advice_holds_for_any_installation_if_no_node_responds():
-    said = Shell("127.0.0.1:%d" % free_ports(1)[0])("status", "--timeout", "1s", status=UNAVAILABLE)
-    expect("'sudo holdfast setup start'; for a node that was installed with --into" in said, "%s", said)
 
 
 def test_a_rejected_change_names_the_host():

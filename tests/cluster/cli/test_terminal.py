@@ -7,6 +7,7 @@ import re
 import signal
 
 from cluster import HOLDFAST, Cluster, expect, wait_for
+from lua_hosts import fields, holders
 
 
 class Shell:
@@ -70,13 +71,6 @@ def is_free(c, name):
     return c.nodes[0].call("LOCK", "INFO", name) is None
 
 
-def held_ms(c, name):
-    """For how long somebody has had it."""
-    info = c.nodes[0].call("LOCK", "INFO", name)
-    holder = info[info.index(b"holders") + 1][0]
-    return holder[holder.index(b"held") + 1]
-
-
 def held(c, name):
     wait_for(lambda: not is_free(c, name), 15, "the lock %s taken" % name)
 
@@ -88,7 +82,7 @@ def test_stopped_and_continued():
         s.shows("\nbegun")
         s.type("\x1a")
         s.shows("Stopped")
-        wait_for(lambda: is_free(c, "a") or held_ms(c, "a") > 6000, 15, "twice as long as a session lives unheard of")
+        wait_for(lambda: is_free(c, "a") or fields(holders(c, "a")[0])[b"held"] > 6000, 15, "twice as long as a session lives unheard of")
         expect(not is_free(c, "a"), "the lock of a stopped command is kept")
         s.type("fg\n")
         s.shows("\\| cat")

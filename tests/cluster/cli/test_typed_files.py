@@ -5,7 +5,7 @@ import subprocess
 from certs import TlsCluster
 from cluster import HOLDFAST, HOLDFASTD, Cluster, expect, wait_for
 from logins import PASSWORD, says, stranger
-from python_programs import holdfast
+from python_programs import holdfast, raises
 from releases import release_prefix
 
 ENCODINGS = (("utf-8", "\r"), ("utf-8-sig", "\r\n"), ("utf-16", "\r\n"), ("utf-16-be", "\n"), ("utf-32", "\r\n"))
@@ -87,12 +87,8 @@ def test_profiles_passwords_and_certificates_in_every_encoding() -> None:
         fault = "client.conf: line 2 contains a NUL byte"
         run(HOLDFAST, "get", "k", status=2, warns=fault, HOLDFAST_PROFILE=profile)
         run(HOLDFASTD, "--check", "--config", profile, status=1, warns=fault)
-        try:
+        with raises(ValueError, fault):
             holdfast.Client(profile=profile)
-        except ValueError as error:
-            expect(fault in str(error), "%s", error)
-        else:
-            expect(False, "Python accepted the profile")
 
 
 def test_a_line_break_after_a_secret_does_not_count() -> None:

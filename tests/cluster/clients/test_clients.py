@@ -2,12 +2,14 @@
 import os
 import shutil
 import subprocess
-import tempfile
 import threading
 import time
 
-from cluster import CLIENTS, PATIENCE, TOP, Cluster, Unavailable, expect
+import redis
+
+from cluster import CLIENTS, PATIENCE, Cluster, Unavailable, expect
 from matrix import FULL, sample
+from python_programs import raises
 
 DEBIAN_NODE_MODULES = "/usr/share/nodejs"
 
@@ -26,7 +28,6 @@ def nodes_to_try(c):
 
 
 def python_redis(port, **options):
-    import redis
     r = redis.Redis(port=port, socket_timeout=10, **options)
     r.delete("py:s", "py:n", "py:f", "py:ttl")
     expect(r.ping() is True, "ping")
@@ -40,20 +41,17 @@ def python_redis(port, **options):
     expect(sorted(r.scan_iter("py:*")) == [b"py:f", b"py:n", b"py:s", b"py:ttl"], "scan")
     expect(r.info("server")["redis_version"].startswith("7.2"), "info")
     expect(r.exists("py:s", "py:n", "py:none") == 2 and r.type("py:s") == b"string", "exists, type")
-    try:
+    with raises(redis.ResponseError, "not an integer"):
         r.incr("py:s")
-        expect(False, "incr of a text")
-    except redis.ResponseError as e:
-        expect("not an integer" in str(e), "incr of a text: %s", e)
     p = r.pipeline(transaction=False)
     for _ in range(500):
         p.incr("py:n")
     expect(p.execute() == list(range(6, 506)), "pipeline")
-    python_redis_transactions(redis, r)
+    python_redis_transactions(r)
     r.close()
 
 
-def python_redis_transactions(redis, r):
+def python_redis_transactions(r):
     """Its own ways with WATCH, and its lock, which is made of scripts."""
     r.delete("py:t", "py:lock")
 
@@ -70,20 +68,14 @@ def python_redis_transactions(redis, r):
         r.set("py:t", 9)
         p.multi()
         p.incr("py:t")
-        try:
+        with raises(redis.WatchError):
             p.execute()
-            expect(False, "a watched key had changed")
-        except redis.WatchError:
-            pass
     lock, other = r.lock("py:lock", timeout=20), r.lock("py:lock", timeout=20, blocking_timeout=0.01)
     expect(lock.acquire() and not other.acquire(), "lock")
     expect(lock.extend(10) and lock.reacquire() and lock.owned(), "lock is kept")
-    try:
-        other.local.token = b"not mine"
+    other.local.token = b"not mine"
+    with raises(redis.exceptions.LockNotOwnedError):
         other.release()
-        expect(False, "another's lock was released")
-    except redis.exceptions.LockNotOwnedError:
-        pass
     lock.release()
     expect(other.acquire(), "lock is free")
     other.release()
@@ -94,7 +86,6 @@ def python_redis_transactions(redis, r):
 
 def python_redis_variants():
     """Ways for redis-py to talk: its parsers in Python and in C while those could be chosen, RESP2 and RESP3 since then."""
-    import redis
     named = [getattr(redis.connection, name, None) for name in ("PythonParser", "HiredisParser")]
     if all(named):
         return [dict(parser_class=p) for p in named]
@@ -102,7 +93,6 @@ def python_redis_variants():
 
 
 def test_python_redis():
-    import redis
     with Cluster() as c:
         for n in nodes_to_try(c):
             for variant in python_redis_variants():
@@ -112,7 +102,6 @@ def test_python_redis():
 
 def test_python_redis_pool_over_a_kill():
     """A program with a connection pool on two nodes, whose leader dies: the surviving node's connections all go on."""
-    import redis
     with Cluster() as c:
         leader = c.wait_leader()
         others = [n for n in c.nodes if n is not leader]
@@ -164,15 +153,11 @@ def test_redis_benchmark():
 
 
 def test_hiredis():
-    scratch = tempfile.mkdtemp(prefix="holdfast-test-")
-    try:
-        program = os.path.join(scratch, "client_hiredis")
+    with Cluster() as c:
+        program = os.path.join(c.dir, "client_hiredis")
         run(["cc", "-std=c11", "-Wall", "-o", program, os.path.join(CLIENTS, "client_hiredis.c"), "-lhiredis"])
-        with Cluster() as c:
-            for n in nodes_to_try(c):
-                run([program, str(n.port)])
-    finally:
-        shutil.rmtree(scratch)
+        for n in nodes_to_try(c):
+            run([program, str(n.port)])
 
 
 def test_node_redis():
@@ -181,21 +166,3 @@ def test_node_redis():
     with Cluster() as c:
         for n in nodes_to_try(c):
             run(["node", os.path.join(CLIENTS, "client_node.js"), str(n.port)], env=dict(os.environ, NODE_PATH=DEBIAN_NODE_MODULES))
-
-
-def test_holdfast_cli():
-    """The command line's answers and exit codes, against a whole and a halved cluster."""
-    from cluster import HOLDFAST
-    if not os.access(HOLDFAST, os.X_OK):
-        expect(False, "%s is not there", os.path.relpath(HOLDFAST, TOP))
-    with Cluster() as c:
-        line = [HOLDFAST, "--nodes", c.addresses()]
-        text = run(line + ["status"])
-        expect("leader" in text, "status: %s", text)
-        for n in c.nodes:  # Whichever node is named, the whole cluster is shown.
-            text = run([HOLDFAST, "--nodes", "127.0.0.1:%d" % n.port, "status"])
-            expect("3 of 3 nodes up, leader n" in text and "!" not in text, "status through one node: %s", text)
-        for n in c.followers():
-            n.kill()
-        done = subprocess.run(line + ["status"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=60)
-        expect(done.returncode != 0, "status of a cluster without a majority exits with 0")

@@ -1,56 +1,23 @@
 """state.command, state.scan, state.cached and circuit.call with lost replies, failovers, Ctrl-C and restricted users."""
 import signal
-import socket
-import threading
 
 import lua_programs as lua
 from cluster import IMPATIENT, Cluster, expect
+from job_shell import losing_reply, same
 from logins import LockedCluster, set_user
 
 
-class ReplyDropper:
-    """Relays connections to a node. Closes a connection instead of relaying the first reply to each of `markers`."""
-
-    def __init__(self, node, markers):
-        self.node, self.markers = node, set(markers)
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.address = "127.0.0.1:%d" % self.listener.getsockname()[1]
-        threading.Thread(target=self.accept, daemon=True).start()
-
-    def accept(self):
-        while True:
-            client, _ = self.listener.accept()
-            server, doomed = socket.create_connection((self.node.host, self.node.port)), threading.Event()
-            threading.Thread(target=self.relay, args=(client, server, doomed, True), daemon=True).start()
-            threading.Thread(target=self.relay, args=(server, client, doomed, False), daemon=True).start()
-
-    def relay(self, source, target, doomed, is_request):
-        try:
-            while (data := source.recv(65536)) and (is_request or not doomed.is_set()):
-                if found := {marker for marker in self.markers if is_request and marker in data}:
-                    self.markers -= found
-                    doomed.set()
-                target.sendall(data)
-            target.shutdown(socket.SHUT_RDWR)
-        except OSError:
-            pass  # The other direction has closed the connection.
-
-
-LOSES_REPLIES = """
-state.configure({ timeout = 60 })
-print(state.command("INCR", "counter"))
-print(state.command("EVAL", "return redis.call('INCR', KEYS[1])", 1, "scripted"))
-print(state.command("STRLEN", "counter"))
-state.command("RPUSH", "numbers", 1, 2, 3)
-print(state.command("SORT", "numbers", "LIMIT", 1, 9, "STORE", "numbers"))
-print((select(3, state.command("CONFIG", "SET", "max_args", 5000))))
-"""
-
-
 def test_a_lost_reply_never_runs_a_command_twice(node):
-    relay = ReplyDropper(node, [b"counter", b"scripted", b"STRLEN", b"STORE", b"max_args"])
-    output = lua.run(node, LOSES_REPLIES, HOLDFAST_NODES=relay.address)
-    expect(output == "1\n1\n1\n2\nunknown\n" and not relay.markers, "printed %r, without losing %s", output, relay.markers)
+    node.call("RPUSH", "numbers", 1, 2, 3)
+    for marker, arguments, wanted in (
+            (b"counter", '"INCR", "counter"', "1"),
+            (b"scripted", '"EVAL", "return redis.call(\'INCR\', KEYS[1])", 1, "scripted"', "1"),
+            (b"counter", '"STRLEN", "counter"', "1"),
+            (b"STORE", '"SORT", "numbers", "LIMIT", 1, 9, "STORE", "numbers"', "2"),
+            (b"max_args", '"CONFIG", "SET", "max_args", 5000', "unknown")):
+        program = "local reply, _, code = state.command(%s) print(code or reply)" % arguments
+        with losing_reply(node, marker) as relay:
+            same(lua.run(node, program, HOLDFAST_NODES=relay.nodes, HOLDFAST_TIMEOUT="60"), wanted + "\n")
 
 
 SCANS = """

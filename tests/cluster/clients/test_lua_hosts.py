@@ -13,6 +13,7 @@ from pathlib import Path
 
 from certs import TlsCluster, run
 from cluster import BUILD, PATIENCE, Cluster, Unavailable, die_with_parent, expect, free_ports, wait_for
+from lua_hosts import holders
 from lua_runtimes import Runtime
 from shared_node import SharedNode
 from symbols import check_exports
@@ -40,11 +41,6 @@ def find_program(name: str) -> str:
     if program is None:
         raise Unavailable(name + " is not installed")
     return program
-
-
-def is_locked(c: Cluster, name: str) -> bool:
-    info = c.nodes[0].call("LOCK", "INFO", name)
-    return bool(info and info[info.index(b"holders") + 1])
 
 
 # ---- Symbols ----
@@ -100,7 +96,7 @@ def test_neovim_releases_its_locks_when_it_quits(node: SharedNode) -> None:
         vim.cmd("quit")"""
     with neovim(node, program) as process:
         check_exit(process, 0, "1 2")
-        expect(not is_locked(node, "editor"), "the lock has outlived Neovim")
+        expect(not holders(node, "editor"), "the lock has outlived Neovim")
 
 
 def test_neovim_runs_while_a_coroutine_waits(node: SharedNode) -> None:
@@ -230,10 +226,10 @@ def check_haproxy(c: Cluster, directive: str, **variables: str) -> None:
         n_threads = proxy.count_threads()
         expect(proxy.get("/close") == "closed", "clients can be closed")
         wait_for(lambda: proxy.count_threads() <= n_threads, 5, "the threads of the closed clients to end")
-        expect(proxy.get("/hold", 1) == "held" and is_locked(c, "proxy"), "HAProxy holds a lock")
+        expect(proxy.get("/hold", 1) == "held" and holders(c, "proxy"), "HAProxy holds a lock")
         proxy.process.send_signal(signal.SIGUSR1)
         expect(proxy.process.wait(WAIT_S) == 0, "a soft stop: %s", proxy.log.read_text())
-        expect(not is_locked(c, "proxy"), "the lock has outlived HAProxy")
+        expect(not holders(c, "proxy"), "the lock has outlived HAProxy")
 
 
 def test_haproxy_with_one_lua_state(node: SharedNode) -> None:

@@ -5,6 +5,7 @@ import subprocess
 
 import lua_programs as lua
 from cluster import BUILD, Cluster, expect, wait_for
+from lua_hosts import hold
 from matrix import FULL, sample
 
 # Debian builds luaposix for Lua 5.1 and 5.3 in all its releases.
@@ -17,12 +18,6 @@ def start(c, language, program, limits=":"):
     command = ["sh", "-c", limits + '; exec "$@"', "-", language, "-e", program]
     return subprocess.Popen(command, env=variables, cwd=c.dir, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                             stderr=subprocess.STDOUT, preexec_fn=lua.prepare_process)
-
-
-def hold(node, name):
-    session = node.call("SESSION", "OPEN", "TTL", 600000)
-    node.call("LOCK", "ACQUIRE", name, session)
-    return session
 
 
 def await_waiters(node, name, n):

@@ -3,7 +3,10 @@ import signal
 
 import lua_programs as lua
 from cluster import IMPATIENT, Cluster, expect, wait_for
+from job_shell import pairs
 from logins import LockedCluster, set_user
+from python_programs import await_blocked
+from sessions import sessions as session_ids
 
 WORKERS, JOBS = 8, 400
 
@@ -22,16 +25,7 @@ end, { until_empty = true }))
 
 
 def queue_info(node):
-    reply = node.call("QUEUE", "INFO", "q")
-    return dict(zip(reply[::2], reply[1::2]))
-
-
-def session_ids(node):
-    return [session[1] for session in node.call("SESSION", "LIST")]
-
-
-def blocked_clients(c):
-    return sum(int(node.info("clients")["blocked_clients"]) for node in c.up())
+    return pairs(node.call("QUEUE", "INFO", "q"))
 
 
 def test_each_job_counts_once_when_the_leader_is_killed():
@@ -40,7 +34,7 @@ def test_each_job_counts_once_when_the_leader_is_killed():
         lua.run(c, "local t = {} for i = 1, %d do t[i] = i end assert(state.queue('q').put_many(t, { batch = 'b' }))" % JOBS)
         coordinator = lua.start(c, "print(assert(state.queue('q').batch('b').wait(600)).done)")
         taker = lua.start(c, "local job = assert(state.queue('other').take(600)) print(job.payload, job.attempt)")
-        wait_for(lambda: blocked_clients(c) == 2, 20, "the coordinator and the taker to block")
+        await_blocked(c, 2)
         workers = [lua.start(c, COUNTS_JOBS)]
         lua.expect_line(workers[0], "halfway")
         workers += [lua.start(c, COUNTS_JOBS) for _ in range(WORKERS - 1)]
@@ -67,10 +61,10 @@ def test_a_worker_keeps_its_session_alive_and_replaces_a_lost_one():
               job.complete(nil, function(tx) tx.increment("n") end)
             end, { limit = 2 }))
             print(counts.done, counts.lost)""")
-        wait_for(lambda: blocked_clients(c) == 1, 20, "the worker to block")
+        await_blocked(c, 1)
         [first] = session_ids(node)
         node.call("SESSION", "CLOSE", first)
-        wait_for(lambda: session_ids(node) and blocked_clients(c) == 1, 20, "the worker to wait in a new session")
+        wait_for(lambda: session_ids(node) and node.info("clients")["blocked_clients"] == "1", 20, "the worker to wait in a new session")
         sessions = session_ids(node)
         node.call("QUEUE", "PUT", "q", "x", "ID", "j", "DELAY", 1200)
         lua.expect_line(worker, "1")
@@ -94,7 +88,7 @@ def test_ctrl_c_releases_the_job_and_ends_a_wait(node):
         info = queue_info(node)
         expect((info[b"waiting"], info[b"total-failed"]) == (1, 0), "with %s, the job was not released", transport)
     worker = lua.start(node, "print((pcall(state.queue('empty').work, print))) io.read()")
-    wait_for(lambda: blocked_clients(node) == 1, 20, "the worker to block")
+    await_blocked(node, 1)
     worker.send_signal(signal.SIGINT)
     lua.expect_line(worker, "false")
     expect(not session_ids(node), "the interrupted wait can still take a job")

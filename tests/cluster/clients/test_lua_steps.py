@@ -6,19 +6,11 @@ import subprocess
 
 import lua_programs as lua
 from cluster import BUILD, PATIENCE, Cluster, expect, wait_for
-
-
-def field(flat, name):
-    return flat[flat.index(name) + 1]
-
-
-def waiters(node, name):
-    return node.call("LOCK", "INFO", name)[-1]
+from lua_hosts import fields, hold, holders, waiters
 
 
 def holder_session(node, name):
-    info = node.call("LOCK", "INFO", name)
-    return info and field(field(info, b"holders")[0], b"session")
+    return fields(holders(node, name)[0])[b"session"]
 
 
 INTERRUPTED_COMMANDS = """
@@ -102,8 +94,8 @@ def test_a_waiter_that_saw_an_outage_waits_for_the_record():
         runner = start_step(c, "'first'")
         lua.expect_line(runner, "running")
         waiter = start_step(c, "'second'")
-        wait_for(lambda: any(field(w, b"waiting") > 1000 for w in waiters(node, "k")), 20, "a waiter that has waited for a second")
-        session = holder_session(node, "k")
+        wait_for(lambda: any(fields(w)[b"waiting"] > 1000 for w in waiters(c, "k")), 20, "a waiter that has waited for a second")
+        session = holder_session(c, "k")
         node.kill()
         c.start()
         node.call("SESSION", "CLOSE", session)
@@ -122,14 +114,13 @@ WAITING_CALLS = [
 
 
 def test_a_waiter_whose_session_ends_queues_again(node):
-    session = node.call("SESSION", "OPEN", "TTL", 600000)
-    node.call("LOCK", "ACQUIRE", "k", session)
+    session = hold(node, "k")
     node.call("LOCK", "ACQUIRE", "s", session, "PERMITS", 1, "OF", 1)
     workers = [lua.start(node, "assert(%s)" % call) for call in WAITING_CALLS]
     command = subprocess.Popen([BUILD + "/holdfast", "lock", "k", "--wait", "120s", "--", "true"], env=lua.environment(node))
 
     def queued():
-        return [field(w, b"session") for name in "ks" for w in waiters(node, name)]
+        return [fields(w)[b"session"] for name in "ks" for w in waiters(node, name)]
 
     wait_for(lambda: len(queued()) == 5, 20, "five waiters")
     node.kill()  # The waiters repeat their requests, so they cannot know the outcome once their sessions have ended.

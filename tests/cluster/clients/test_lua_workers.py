@@ -1,13 +1,15 @@
 """Lua workers as processes: draining at SIGTERM, handlers that hang, and jobs that crash their process."""
 import itertools
 import signal
-import subprocess
 
+import lua_hosts
 import lua_programs as lua
 from cluster import PATIENCE, TOP, Cluster, expect, wait_for
 from levels import wait_level
 from lua_runtimes import GOPHER, USUAL
 from matrix import sample
+from members import pairs
+from python_programs import await_blocked
 
 NATIVE = sample(runtime for runtime in USUAL if runtime.transport == "native")
 PRELUDE = f"""
@@ -23,14 +25,7 @@ end
 
 
 def start(c, program, runtime=NATIVE[0], **variables):
-    env = dict(runtime.environment(c.addresses()), HOLDFAST_TIMEOUT="60", HOLDFAST_SESSION_TTL="600") | variables
-    return subprocess.Popen([runtime.interpreter(), "-e", PRELUDE + program], env=env, cwd=c.dir, text=True,
-                            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                            preexec_fn=lua.prepare_process)
-
-
-def pairs(flat):
-    return {name.decode(): value for name, value in zip(flat[::2], flat[1::2], strict=True)}
+    return lua_hosts.start(c, "-e", PRELUDE + program, runtime=runtime, HOLDFAST_SESSION_TTL="600", **variables)
 
 
 def put(c, queue, *ids, attempts=3):
@@ -53,10 +48,6 @@ def await_return(node, queue, job_id):
     wait_for(lambda: job(node, queue, job_id)[0] != "active", 20, "the job to be released")
     node.advance(1)
     expect_job(node, queue, job_id, "waiting", 0)
-
-
-def await_idle(c, n_workers):
-    wait_for(lambda: int(c.nodes[0].info("clients")["blocked_clients"]) == n_workers, 20, "the workers to block")
 
 
 def catches_sigterm(process):
@@ -97,18 +88,15 @@ IDLES = 'report(state.work({ { state.queue("a"), error }, { state.queue("b"), er
 def test_sigterm_ends_an_idle_worker_long_before_its_drain_time(node):
     for runtime in NATIVE:
         worker = start(node, IDLES, runtime)
-        await_idle(node, 1)
+        await_blocked(node, 1)
         worker.terminate()
         expect(await_exit(worker, 0) == "0\t0\ttrue\n", "%s has not drained", runtime.language)
         expect(not node.call("SESSION", "LIST"), "%s has left a session", runtime.language)
-
-
-def test_an_outage_does_not_keep_an_idle_worker(node):
     worker = start(node, 'report(state.queue("a").work(error, { drain = 3600 }))')
-    await_idle(node, 1)
+    await_blocked(node, 1)
     node.kill()
     worker.terminate()
-    expect(await_exit(worker, 0) == "0\t0\ttrue\n", "the worker has not drained")
+    expect(await_exit(worker, 0) == "0\t0\ttrue\n", "an outage has kept the worker")
 
 
 COROUTINES = """
@@ -131,7 +119,7 @@ def test_all_coroutine_workers_drain(node):
         worker = start(node, COROUTINES, HANGS=hangs, DRAIN=drain)
         for _ in ids:
             lua.expect_line(worker, "running")
-        await_idle(node, 2)
+        await_blocked(node, 2)
         worker.terminate()
         expect(await_exit(worker, status) == output, "wrong output")
         for job_id in ids:
@@ -203,7 +191,7 @@ end)
 
 def test_jobs_that_idle_workers_take_while_the_event_loop_is_blocked_lose_no_attempt(node):
     worker = start(node, BLOCKS_THE_LOOP)
-    await_idle(node, 4)
+    await_blocked(node, 4)
     put(node, "q", "a")
     lua.expect_line(worker, "running")
     for queue, job_id in (("q", "b"), ("s", "c")):
@@ -243,8 +231,7 @@ def test_the_handler_is_installed_only_while_a_worker_needs_it(node):
     for i, catches in enumerate((False, False, True, False, False)):
         lua.expect_line(worker, "paused")
         expect(catches_sigterm(worker) == catches, "wrong action of SIGTERM at pause %d", i)
-        worker.stdin.write("\n")
-        worker.stdin.flush()
+        lua_hosts.proceed(worker)
     lua.finish(worker)
 
 
@@ -263,7 +250,7 @@ uv.run()
 
 def test_a_host_keeps_its_own_handler(node):
     worker = start(node, HOST)
-    await_idle(node, 1)
+    await_blocked(node, 1)
     worker.terminate()
     output = await_exit(worker, 0)
     expect(output == "the host's handler\t1\n0\t0\ttrue\n", "%r", output)
@@ -326,7 +313,7 @@ def test_a_worker_at_level_3_fails_jobs_and_drains():
         lua.expect_line(worker, "1\t{code = 1}")
         refusal = worker.stdout.readline()
         expect("needs feature level 4" in refusal, "%r", refusal)
-        await_idle(c, 1)
+        await_blocked(c, 1)
         worker.terminate()
         expect(await_exit(worker, 0) == "0\t0\ttrue\n", "the worker has not drained")
 

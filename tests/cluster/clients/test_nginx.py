@@ -10,6 +10,7 @@ import urllib.request
 
 import nginx
 from cluster import IMPATIENT, PATIENCE, TOP, Cluster, expect, wait_for
+from lua_hosts import holders, waiters
 
 # Each phase runs the Lua code in the query argument of its name. The master has already used the client.
 HTTP = """
@@ -65,16 +66,9 @@ def site(c, allowed=()):
     expect(not lines, "nginx has logged: %s", lines)
 
 
-def lock_info(c, name):
-    info = c.wait_leader().call("LOCK", "INFO", name)
-    return dict(zip(info[::2], info[1::2])) if info else {b"holders": [], b"waiters": []}
-
-
 def await_lock(c, name, n_holders, n_waiters=0):
-    def matches():
-        info = lock_info(c, name)
-        return (len(info[b"holders"]), len(info[b"waiters"])) == (n_holders, n_waiters)
-    wait_for(matches, 20, "%d holders and %d waiters of %s" % (n_holders, n_waiters, name))
+    wait_for(lambda: (len(holders(c, name)), len(waiters(c, name))) == (n_holders, n_waiters), 20,
+             "%d holders and %d waiters of %s" % (n_holders, n_waiters, name))
 
 
 def test_a_waiting_call_does_not_block_the_worker(node):
@@ -151,11 +145,11 @@ def test_a_client_that_leaves_frees_its_lock_and_its_place(node):
         worker, = server.workers()
         holder = Request(server, 'state.with_lock("l", function() ngx.sleep(600) end)')
         await_lock(node, "l", 1)
-        waiters = [Request(server, 'shared[#shared + 1] = 1 state.lock("l", 600)') for _ in range(20)]
+        lockers = [Request(server, 'shared[#shared + 1] = 1 state.lock("l", 600)') for _ in range(20)]
         takers = [Request(server, 'shared[#shared + 1] = 1 state.queue("q").take(600)') for _ in range(5)]
         get(server, "200", "while #shared < 25 do ngx.sleep(0.01) end")
         await_lock(node, "l", 1, 1)
-        for request in waiters + takers:
+        for request in lockers + takers:
             request.socket.close()
         await_lock(node, "l", 1, 0)
         holder.socket.close()

@@ -2,17 +2,11 @@
 import os
 import pty
 
-import lua_programs
 from cluster import Cluster, expect, wait_for
 from fakes import fakes
 from job_shell import ESCAPED, HOSTILE, INPUT, NO, PROTOCOL, REFUSED, TIMED_OUT, USAGE, Shell, losing_reply, same
 from job_states import end_job
 from levels import wait_level
-
-
-def finish_next(node, queue, *words):
-    with node.wire() as w:
-        end_job(w, queue, *words)
 
 
 def ids(jobs):
@@ -37,13 +31,6 @@ def test_put_stores_every_option(node, sh) -> None:
     sh("queue", "put", "q", "", "--id", "empty")
     same(sh.json("queue", "show", "q", "empty")[0]["payload"], "")
     same(node.call("SESSION", "LIST"), [])
-
-
-def test_a_lua_worker_receives_json_as_a_table(node, sh) -> None:
-    job = sh("queue", "put", "q", '{"a": 1, "b": 2}', "--json").strip()
-    lua_programs.run(node, """assert(state.queue("q").work(function(job) return { sum = job.payload.a + job.payload.b } end,
-                                                           { limit = 1 }))""")
-    same(sh("queue", "wait", "q", job), '{"sum":3}\n')
 
 
 def test_bad_input_changes_nothing(node, sh) -> None:
@@ -107,8 +94,8 @@ def test_retry_cancel_and_remove(node, sh) -> None:
     a, b, done = sh("queue", "put", "q", "--lines", "--batch", "one", stdin=b"a\nb\nc").split()
     other = sh("queue", "put", "q", "d").strip()
     for reason in ("disk full", "no route"):
-        finish_next(node, "q", "FAIL", reason, "DEAD")
-    finish_next(node, "q", "COMPLETE", "RESULT", "fine")
+        end_job(node, "q", "FAIL", reason, "DEAD")
+    end_job(node, "q", "COMPLETE", "RESULT", "fine")
     dead = sh("queue", "jobs", "q", "--dead").splitlines()
     expect(len(dead) == 3 and dead[1].endswith("disk full") and dead[2].endswith("no route"), "%s", dead)
     same(ids(sh.json("queue", "jobs", "q", "--batch", "one", "--state", "done")), [done])
@@ -144,22 +131,22 @@ def test_wait_reports_the_outcome(node, sh) -> None:
     good, bad = sh("queue", "put", "q", "--lines", "--batch", "b", stdin=b"x\ny\n").split()
     with node.ticking():
         sh("queue", "wait", "q", good, "--timeout", "20ms", status=TIMED_OUT, error="timed out")
-        finish_next(node, "q", "COMPLETE", "RESULT", "two\nlines")
+        end_job(node, "q", "COMPLETE", "RESULT", "two\nlines")
         sh("queue", "wait", "q", "--batch", "b", "--timeout", "20ms", status=TIMED_OUT)
-    finish_next(node, "q", "FAIL", "disk full", "DEAD")
+    end_job(node, "q", "FAIL", "disk full", "DEAD")
     same(sh("queue", "wait", "q", good), "two\nlines\n")
     same(sh("queue", "wait", "q", bad, status=NO, error="dead; last error: disk full"), "")
     jobs = sh.json("queue", "wait", "q", "--batch", "b", status=NO, error="1 done, 1 dead, 0 canceled")
     same([(job["result"], job["error"]) for job in jobs], [("two\nlines", None), (None, "disk full")])
 
     sh("queue", "retry", "q", bad)
-    finish_next(node, "q", "COMPLETE")
+    end_job(node, "q", "COMPLETE")
     expect("disk full" not in sh("queue", "wait", "q", "--batch", "b"), "a job that is done shows an old error")
 
 
 def test_users_text_is_escaped(node, sh) -> None:
     sh("queue", "put", HOSTILE, HOSTILE, "--id", HOSTILE)
-    finish_next(node, HOSTILE, "FAIL", HOSTILE, "DEAD")
+    end_job(node, HOSTILE, "FAIL", HOSTILE, "DEAD")
     for words, n in [(("list",), 1), (("jobs", HOSTILE), 3), (("show", HOSTILE, HOSTILE), 4)]:
         same(sh("queue", *words).count(ESCAPED), n)
     sh("queue", "wait", HOSTILE, HOSTILE, status=NO, error="last error: " + ESCAPED)
@@ -167,7 +154,7 @@ def test_users_text_is_escaped(node, sh) -> None:
 
     sh("queue", "put", "q", "é" * 100, "--id", "j")
     expect(" " + "é" * 27 + "... " in sh("queue", "jobs", "q"), "a long payload is not cut")
-    finish_next(node, "q", "COMPLETE", "RESULT", HOSTILE)
+    end_job(node, "q", "COMPLETE", "RESULT", HOSTILE)
     same(os.fsencode(sh("queue", "wait", "q", "j")), HOSTILE + b"\n")
     ours, theirs = pty.openpty()
     sh.finish(sh.start("queue", "wait", "q", "j", stdout=theirs))
@@ -198,7 +185,7 @@ def test_wait_continues_after_a_failover() -> None:
         waiter = sh.start("queue", "wait", "q", job)
         wait_for(lambda: int(old.info("clients")["blocked_clients"]) == 1, 20, "the command to block")
         old.kill()
-        finish_next(c.wait_leader(not_node=old), "q", "COMPLETE", "RESULT", "ready")
+        end_job(c.wait_leader(not_node=old), "q", "COMPLETE", "RESULT", "ready")
         same(sh.finish(waiter), "ready\n")
 
 

@@ -9,6 +9,8 @@ import cli
 import lua_programs as lua
 import python_programs as python
 from cluster import HOLDFAST, IMPATIENT, PATIENCE, Cluster, expect, wait_for
+from lua_hosts import proceed
+from members import pairs
 
 FULL = 1 << 50  # As disk_reserve_bytes.
 TTL_S = 2 * PATIENCE
@@ -66,8 +68,7 @@ run.result()
 
 
 def fields(c: Cluster, *command: Any) -> dict[str, Any]:
-    flat = wait_for(lambda: c.wait_leader().call(*command), 20, "a reply")
-    return {name.decode(): value for name, value in zip(flat[::2], flat[1::2])}
+    return pairs(wait_for(lambda: c.wait_leader().call(*command), 20, "a reply"))
 
 
 def expect_job(c: Cluster, queue: str, state: bytes = b"done") -> None:
@@ -79,11 +80,6 @@ def expect_job(c: Cluster, queue: str, state: bytes = b"done") -> None:
 
 def put(c: Cluster, queue: str, *options: Any) -> None:
     c.wait_leader().call("QUEUE", "PUT", queue, "x", "ID", "j", *options)
-
-
-def resume(program: subprocess.Popen) -> None:
-    program.stdin.write("\n")
-    program.stdin.flush()
 
 
 def let_time_pass(c: Cluster, seconds: float) -> None:
@@ -160,7 +156,7 @@ def test_steps_survive_the_quota() -> None:
             lua.expect_line(worker, "running")
         c.nodes[0].call("CONFIG", "SET", "data_quota_bytes", 1)
         for worker in workers:
-            resume(worker)
+            proceed(worker)
         let_time_pass(c, TTL_S + 0.5)
         c.nodes[0].call("CONFIG", "SET", "data_quota_bytes", 0)
         for worker in workers:
@@ -182,7 +178,7 @@ def test_defined_workflows_survive_the_quota() -> None:
         wait_for(lambda: node.info()["data_bytes"] != "0", 10, "the data to be measured")
         node.call("CONFIG", "SET", "data_quota_bytes", 1)
         for worker in workers:
-            resume(worker)
+            proceed(worker)
         let_time_pass(c, TTL_S)
         expect(node.call("GET", "runs") is None, "a step committed above the quota")
         node.call("CONFIG", "SET", "data_quota_bytes", 0)
@@ -215,8 +211,8 @@ def test_a_lost_quorum_costs_no_attempt() -> None:
             for node in followers:
                 node.resume()
             wait_for(lambda: c.wait_leader().call("SET", "k", 1), 20, "a commit")
-            resume(worker)
-            resume(python_worker)
+            proceed(worker)
+            proceed(python_worker)
             expect_job(c, "lua")
             expect_job(c, "python")
             expect_job(c, "shell")

@@ -6,6 +6,7 @@ import subprocess
 from cli import holdfast
 from cluster import Cluster, expect
 from job_shell import ESCAPED, HOSTILE, NO, REFUSED, USAGE, Shell, losing_reply, same
+from job_states import end_job
 from levels import wait_level
 from lua_programs import run as lua
 from members import pairs
@@ -13,14 +14,6 @@ from recovery import kill_all, recovered
 from replies import run_all
 
 HOUR = 3600000
-
-
-def end_next(node, queue, how, *words):
-    """Takes a job as the worker web1, and sends QUEUE COMPLETE or QUEUE FAIL for it. Returns the job's ID."""
-    session = node.call("SESSION", "OPEN", "TTL", HOUR, "NAME", "web1")
-    job = pairs(node.call("QUEUE", "TAKE", queue, session))
-    node.call("QUEUE", how, queue, job["id"], job["token"], *words)
-    return job["id"].decode()
 
 
 def kill_jobs(node, reasons, *options):
@@ -63,11 +56,11 @@ def test_put_debounces(node, sh) -> None:
 def test_show_prints_the_history(node, sh) -> None:
     sh("queue", "put", "q", "x", "--id", "j")
     same(sh.json("queue", "show", "q", "j")[0]["history"], [])
-    end_next(node, "q", "FAIL", "disk full", "DELAY", 0, "TRACE", b"stack:\n\tmain.lua:3\x1b[2J")
-    end_next(node, "q", "FAIL", HOSTILE, "DEAD")
+    end_job(node, "q", "FAIL", "disk full", "DELAY", 0, "TRACE", b"stack:\n\tmain.lua:3\x1b[2J")
+    end_job(node, "q", "FAIL", HOSTILE, "DEAD")
     _, table, trace = sh("queue", "show", "q", "j").split("\n\n")
     rows = [line.split() for line in table.splitlines()[1:]]
-    same([row[:3] + row[-1:] for row in rows], [["1", "failed", "web1", "full"], ["2", "failed", "web1", ESCAPED]])
+    same([row[:3] + row[-1:] for row in rows], [["1", "failed", "worker", "full"], ["2", "failed", "worker", ESCAPED]])
     same(trace, "Traceback of attempt 1:\n  stack:\n    main.lua:3\\x1b[2J\n")
     first, _ = sh.json("queue", "show", "q", "j")[0]["history"]
     expect(first["error"] == "disk full" and 0 < first["started_at"] <= first["ended_at"], "%s", first)
@@ -126,11 +119,11 @@ def test_a_retry_does_not_overlap_the_job_of_a_schedule(node, sh) -> None:
     dead = []
     for _ in range(3):
         node.call("SCHEDULE", "RUN", "backup")
-        dead.append(end_next(node, "q", "FAIL", "disk full", "DEAD"))
+        dead.append(end_job(node, "q", "FAIL", "disk full", "DEAD"))
     same(sh("queue", "retry", "q", "--dead", error="jobs skipped: 2; last reason: its schedule forbids"), "1\n")
     same(sh("queue", "retry", "q", dead[1], status=NO, error="its schedule forbids overlaps"), "0\n")
     same(lua(node, "local counts = state.queue('q').retry_many() print(counts.retried, counts.skipped)"), "0\t2\n")
-    same(end_next(node, "q", "COMPLETE"), dead[0])
+    same(end_job(node, "q", "COMPLETE"), dead[0])
     same(sh("queue", "retry", "q", "--dead", error="jobs skipped: 1"), "1\n")
 
 
@@ -160,9 +153,9 @@ def stock(node):
     """The group g waits for a retry, and the key k has an active job and a waiting one."""
     node.call("QUEUE", "CONFIG", "q", "RATE", 50, "PER", HOUR, "FAIR", 1, "ORDERED", 1, "JITTER", 25)
     node.call("QUEUE", "PUT", "q", "x", "ID", "first", "GROUP", "g")
-    end_next(node, "q", "FAIL", HOSTILE, "DEAD", "TRACE", b"\0" + HOSTILE)
+    end_job(node, "q", "FAIL", HOSTILE, "DEAD", "TRACE", b"\0" + HOSTILE)
     node.call("QUEUE", "RETRY", "q", "first")
-    end_next(node, "q", "FAIL", "", "DELAY", HOUR)
+    end_job(node, "q", "FAIL", "", "DELAY", HOUR)
     node.call("QUEUE", "PUT", "q", "x", "ID", "second", "GROUP", "g")
     node.call("QUEUE", "PUT", "q", "old", "UNIQUE", "k")
     node.call("QUEUE", "TAKE", "q", node.call("SESSION", "OPEN", "TTL", HOUR))
@@ -181,7 +174,7 @@ def check_copy(node, history):
         same(pairs(w.call("QUEUE", "TAKE", "q", session))["payload"], b"new")
         same(w.call("QUEUE", "TAKE", "q", session), None)
         w.call("QUEUE", "RETRY", "q", "first")
-        same([end_next(node, "q", "COMPLETE") for _ in range(2)], ["first", "second"])
+        same([end_job(node, "q", "COMPLETE") for _ in range(2)], ["first", "second"])
 
 
 def test_export_restore_and_recover_keep_the_new_state(node) -> None:
