@@ -43,7 +43,6 @@ extern char told[256];
 
 int setup(void **state);
 int teardown(void **state);
-#define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
 
 uint64_t get_now_us(void *ctx);
 void ask_read(struct conn *c);

@@ -4,13 +4,12 @@
 #include "node/client/fields.h"
 #include "node/resp/resp.h"
 #include "tests/support/scripted_node.h"
+#include "tests/support/unit.h"
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <pthread.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,7 +18,6 @@
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
-#include <cmocka.h>
 
 /* ---- The fixture: two nodes that answer, one port that refuses, a client ---- */
 
@@ -101,7 +99,7 @@ static int64_t now_ms(void)
 
 /* ---- Finding a node ---- */
 
-static void connection_is_kept(void **state)
+TEST(connection_is_kept)
 {
     struct fixture *f = *state;
     open_client(f, PATIENT_MS, f->a.name, NULL);
@@ -113,7 +111,7 @@ static void connection_is_kept(void **state)
     assert_int_equal(fake_count(&f->a, &f->a.n_accepted), 1);
 }
 
-static void leader_is_followed(void **state)
+TEST(leader_is_followed)
 {
     struct fixture *f = *state;
     fake_follows(&f->a, f->b.name);
@@ -124,7 +122,7 @@ static void leader_is_followed(void **state)
     assert_int_equal(fake_count(&f->a, &f->a.n_seen), 0);
 }
 
-static void unreachable_leader_is_no_matter(void **state)
+TEST(unreachable_leader_is_no_matter)
 {
     struct fixture *f = *state;
     fake_follows(&f->a, f->refuser);
@@ -133,7 +131,7 @@ static void unreachable_leader_is_no_matter(void **state)
     assert_string_equal(client_node(f->client), f->a.name);
 }
 
-static void leader_that_hangs_up_at_once_gets_no_write(void **state)
+TEST(leader_that_hangs_up_at_once_gets_no_write)
 {
     struct fixture *f = *state;
     fake_follows(&f->a, f->b.name);
@@ -151,7 +149,7 @@ static bool has_signal_come(void)
     return fake_count(awaited, &awaited->n_seen) > 0;
 }
 
-static void signal_that_interrupted_no_poll_ends_a_wait(void **state)
+TEST(signal_that_interrupted_no_poll_ends_a_wait)
 {
     struct fixture *f = *state;
     awaited = &f->a;
@@ -162,7 +160,7 @@ static void signal_that_interrupted_no_poll_ends_a_wait(void **state)
     channel_on_signal(NULL);
 }
 
-static void strange_leader_is_not_followed(void **state)
+TEST(strange_leader_is_not_followed)
 {
     struct fixture *f = *state;
     fake_follows(&f->a, f->b.name);
@@ -171,7 +169,7 @@ static void strange_leader_is_not_followed(void **state)
     assert_int_equal(fake_count(&f->b, &f->b.n_accepted), 0);
 }
 
-static void new_leader_is_followed_when_the_old_one_goes(void **state)
+TEST(new_leader_is_followed_when_the_old_one_goes)
 {
     struct fixture *f = *state;
     fake_leads(&f->a);
@@ -185,7 +183,7 @@ static void new_leader_is_followed_when_the_old_one_goes(void **state)
     assert_string_equal(client_node(f->client), f->b.name);
 }
 
-static void refusing_node_is_passed_over(void **state)
+TEST(refusing_node_is_passed_over)
 {
     struct fixture *f = *state;
     open_client(f, PATIENT_MS, f->refuser, f->a.name);
@@ -194,7 +192,7 @@ static void refusing_node_is_passed_over(void **state)
     assert_true(now_ms() - start < PATIENT_MS / 2);
 }
 
-static void node_that_hangs_up_is_passed_over(void **state)
+TEST(node_that_hangs_up_is_passed_over)
 {
     struct fixture *f = *state;
     strcpy(f->a.info, CUT);
@@ -203,7 +201,7 @@ static void node_that_hangs_up_is_passed_over(void **state)
     assert_string_equal(client_node(f->client), f->b.name);
 }
 
-static void who_is_of_another_cluster_is_not_asked(void **state)
+TEST(who_is_of_another_cluster_is_not_asked)
 {
     struct fixture *f = *state;
     fake_is_of(&f->a, "one");
@@ -216,7 +214,7 @@ static void who_is_of_another_cluster_is_not_asked(void **state)
     assert_int_equal(fake_count(&f->b, &f->b.n_seen), 0);
 }
 
-static void a_node_that_was_founded_anew_is_gone_on_with(void **state)
+TEST(a_node_that_was_founded_anew_is_gone_on_with)
 {
     struct fixture *f = *state;
     fake_is_of(&f->a, "one");
@@ -228,7 +226,7 @@ static void a_node_that_was_founded_anew_is_gone_on_with(void **state)
     expect_text(f, true, "OK");
 }
 
-static void a_cluster_that_was_founded_anew_is_gone_on_with(void **state)
+TEST(a_cluster_that_was_founded_anew_is_gone_on_with)
 {
     struct fixture *f = *state;
     fake_is_of(&f->a, "one");
@@ -242,7 +240,7 @@ static void a_cluster_that_was_founded_anew_is_gone_on_with(void **state)
 }
 
 /* A wrong port in the list, say that of a web server. */
-static void who_is_no_node_is_passed_over(void **state)
+TEST(who_is_no_node_is_passed_over)
 {
     struct fixture *f = *state;
     strcpy(f->a.info, GARBAGE);
@@ -252,7 +250,7 @@ static void who_is_no_node_is_passed_over(void **state)
     assert_int_equal(f->a.n_seen, 0);
 }
 
-static void nobody_is_a_node(void **state)
+TEST(nobody_is_a_node)
 {
     struct fixture *f = *state;
     strcpy(f->a.info, GARBAGE);
@@ -263,7 +261,7 @@ static void nobody_is_a_node(void **state)
     assert_true(now_ms() - start < PATIENT_MS / 2);
 }
 
-static void nobody_there(void **state)
+TEST(nobody_there)
 {
     struct fixture *f = *state;
     open_client(f, HASTY_MS, f->refuser, NULL);
@@ -274,7 +272,7 @@ static void nobody_there(void **state)
 
 /* ---- Not done: tried again ---- */
 
-static void not_now_goes_to_the_next_node(void **state)
+TEST(not_now_goes_to_the_next_node)
 {
     struct fixture *f = *state;
     fake_says(&f->a, "-CLUSTERDOWN no leader\r\n");
@@ -283,7 +281,7 @@ static void not_now_goes_to_the_next_node(void **state)
     assert_string_equal(client_node(f->client), f->b.name);
 }
 
-static void not_now_is_waited_out(void **state)
+TEST(not_now_is_waited_out)
 {
     struct fixture *f = *state;
     fake_says(&f->a, "-CLUSTERDOWN no leader\r\n");
@@ -295,7 +293,7 @@ static void not_now_is_waited_out(void **state)
     assert_int_equal(fake_count(&f->a, &f->a.n_seen), 5);
 }
 
-static void not_now_until_the_deadline(void **state)
+TEST(not_now_until_the_deadline)
 {
     struct fixture *f = *state;
     for (int i = 0; i < FAKE_SCRIPT_MAX; i++)
@@ -305,7 +303,7 @@ static void not_now_until_the_deadline(void **state)
 }
 
 /* With less time left than the last refusal took, another attempt could only end as unknown. */
-static void write_stops_while_known_not_done(void **state)
+TEST(write_stops_while_known_not_done)
 {
     struct fixture *f = *state;
     fake_says(&f->a, SLOW);
@@ -315,7 +313,7 @@ static void write_stops_while_known_not_done(void **state)
     assert_int_equal(fake_count(&f->a, &f->a.n_seen), 1);
 }
 
-static void idle_connection_cut_is_harmless(void **state)
+TEST(idle_connection_cut_is_harmless)
 {
     struct fixture *f = *state;
     f->a.close_idle = true;
@@ -328,7 +326,7 @@ static void idle_connection_cut_is_harmless(void **state)
 
 /* ---- Perhaps done ---- */
 
-static void cut_write_is_unknown(void **state)
+TEST(cut_write_is_unknown)
 {
     struct fixture *f = *state;
     fake_says(&f->a, CUT);
@@ -339,7 +337,7 @@ static void cut_write_is_unknown(void **state)
     expect_text(f, true, "OK");
 }
 
-static void cut_read_is_repeated(void **state)
+TEST(cut_read_is_repeated)
 {
     struct fixture *f = *state;
     fake_says(&f->a, CUT);
@@ -348,7 +346,7 @@ static void cut_read_is_repeated(void **state)
     assert_string_equal(client_node(f->client), f->b.name);
 }
 
-static void half_an_answer_is_none(void **state)
+TEST(half_an_answer_is_none)
 {
     struct fixture *f = *state;
     f->a.close_idle = true;
@@ -357,7 +355,7 @@ static void half_an_answer_is_none(void **state)
     expect_failure(f, true, CLIENT_EUNKNOWN, "closed the connection");
 }
 
-static void unknown_write_is_told(void **state)
+TEST(unknown_write_is_told)
 {
     struct fixture *f = *state;
     fake_says(&f->a, "-UNKNOWN outcome not known: leader lost\r\n");
@@ -366,7 +364,7 @@ static void unknown_write_is_told(void **state)
     assert_int_equal(fake_count(&f->b, &f->b.n_seen), 0);
 }
 
-static void unknown_read_is_repeated(void **state)
+TEST(unknown_read_is_repeated)
 {
     struct fixture *f = *state;
     fake_says(&f->a, "-UNKNOWN outcome not known: leader lost\r\n");
@@ -374,7 +372,7 @@ static void unknown_read_is_repeated(void **state)
     expect_text(f, false, "OK");
 }
 
-static void silent_node_keeps_the_deadline(void **state)
+TEST(silent_node_keeps_the_deadline)
 {
     struct fixture *f = *state;
     fake_says(&f->a, SILENT);
@@ -386,7 +384,7 @@ static void silent_node_keeps_the_deadline(void **state)
     assert_int_equal(fake_count(&f->a, &f->a.n_accepted), 2);
 }
 
-static void silent_node_leaves_time_for_another(void **state)
+TEST(silent_node_leaves_time_for_another)
 {
     struct fixture *f = *state;
     fake_says(&f->a, SILENT);
@@ -395,7 +393,7 @@ static void silent_node_leaves_time_for_another(void **state)
     assert_string_equal(client_node(f->client), f->b.name);
 }
 
-static void silence_to_reads_everywhere(void **state)
+TEST(silence_to_reads_everywhere)
 {
     struct fixture *f = *state;
     for (int i = 0; i < FAKE_SCRIPT_MAX; i++) {
@@ -410,7 +408,7 @@ static void silence_to_reads_everywhere(void **state)
 
 /* ---- The error that is reported when the time runs out ---- */
 
-static void timeout_does_not_hide_an_earlier_error(void **state)
+TEST(timeout_does_not_hide_an_earlier_error)
 {
     struct fixture *f = *state;
     fake_says(&f->a, CUT);
@@ -420,7 +418,7 @@ static void timeout_does_not_hide_an_earlier_error(void **state)
     expect_failure(f, false, CLIENT_EUNAVAILABLE, "closed the connection");
 }
 
-static void dead_node_does_not_hide_a_wrong_server(void **state)
+TEST(dead_node_does_not_hide_a_wrong_server)
 {
     struct fixture *f = *state;
     strcpy(f->a.info, GARBAGE);
@@ -428,7 +426,7 @@ static void dead_node_does_not_hide_a_wrong_server(void **state)
     expect_failure(f, false, CLIENT_EUNAVAILABLE, "not valid RESP");
 }
 
-static void dead_node_does_not_hide_a_loading_node(void **state)
+TEST(dead_node_does_not_hide_a_loading_node)
 {
     struct fixture *f = *state;
     char nodes[80];
@@ -441,7 +439,7 @@ static void dead_node_does_not_hide_a_loading_node(void **state)
 
 /* ---- Answers ---- */
 
-static void refusal_is_an_answer(void **state)
+TEST(refusal_is_an_answer)
 {
     struct fixture *f = *state;
     fake_says(&f->a, "-WRONGTYPE not that kind\r\n");
@@ -449,7 +447,7 @@ static void refusal_is_an_answer(void **state)
     expect_text(f, true, "WRONGTYPE not that kind");
 }
 
-static void garbage_is_told(void **state)
+TEST(garbage_is_told)
 {
     struct fixture *f = *state;
     fake_says(&f->a, GARBAGE);
@@ -458,7 +456,7 @@ static void garbage_is_told(void **state)
     expect_text(f, true, "OK");
 }
 
-static void denial_is_told(void **state)
+TEST(denial_is_told)
 {
     struct fixture *f = *state;
     fake_says(&f->a, "-NOPERM not you\r\n");
@@ -467,7 +465,7 @@ static void denial_is_told(void **state)
     assert_int_equal(fake_count(&f->b, &f->b.n_seen), 0);
 }
 
-static void credentials_are_sent(void **state)
+TEST(credentials_are_sent)
 {
     struct fixture *f = *state;
     struct client_options options = {.nodes = f->a.name, .user = "me", .password = "secret"};
@@ -476,7 +474,7 @@ static void credentials_are_sent(void **state)
     assert_string_equal(f->a.auth_seen, "me secret ");
 }
 
-static void wrong_password_is_told(void **state)
+TEST(wrong_password_is_told)
 {
     struct fixture *f = *state;
     f->a.auth = "-WRONGPASS no\r\n";
@@ -486,7 +484,7 @@ static void wrong_password_is_told(void **state)
     assert_int_equal(fake_count(&f->a, &f->a.n_seen), 0);
 }
 
-static void large_value_both_ways(void **state)
+TEST(large_value_both_ways)
 {
     struct fixture *f = *state;
     size_t len = 8 << 20;
@@ -516,7 +514,7 @@ static void fill_requests(struct client_request *requests, char texts[][16], con
     }
 }
 
-static void pipeline_keeps_its_order(void **state)
+TEST(pipeline_keeps_its_order)
 {
     struct fixture *f = *state;
     struct client_request *requests = calloc(N_PIPELINED, sizeof *requests);
@@ -537,7 +535,7 @@ static void pipeline_keeps_its_order(void **state)
     free(replies);
 }
 
-static void one_node_is_asked(void **state)
+TEST(one_node_is_asked)
 {
     struct fixture *f = *state;
     const char *const argv[] = {"ECHO", "hi"};
@@ -553,7 +551,7 @@ static void one_node_is_asked(void **state)
     assert_non_null(strstr(client_message(f->client), f->refuser));
 }
 
-static void added_node_is_asked(void **state)
+TEST(added_node_is_asked)
 {
     struct fixture *f = *state;
     const char *const argv[] = {"ECHO", "hi"};
@@ -573,7 +571,7 @@ static void added_node_is_asked(void **state)
 
 /* ---- Processes ---- */
 
-static void child_makes_its_own_connection(void **state)
+TEST(child_makes_its_own_connection)
 {
     struct fixture *f = *state;
     int status = 0;
@@ -592,7 +590,7 @@ static void child_makes_its_own_connection(void **state)
 }
 
 /* What is printed then fails, instead of being sent to a node. */
-static void who_has_no_standard_output_does_not_get_the_connection_for_it(void **state)
+TEST(who_has_no_standard_output_does_not_get_the_connection_for_it)
 {
     struct fixture *f = *state;
     int status = 0;
@@ -617,7 +615,7 @@ static void who_has_no_standard_output_does_not_get_the_connection_for_it(void *
 #define SHORT_TTL_MS 3000
 #define OPENED "SESSION OPEN TTL 600000 NAME me|"
 
-static void first_write_opens_the_session(void **state)
+TEST(first_write_opens_the_session)
 {
     struct fixture *f = *state;
     fake_says(&f->a, ":7\r\n");
@@ -636,7 +634,7 @@ static void first_write_opens_the_session(void **state)
     expect_seen(&f->a, OPENED "ONCE 7 1 ACK 0 SET x 1|SET x 1|ONCE 7 2 ACK 1 SET x 1|SESSION CLOSE 7|");
 }
 
-static void cut_once_goes_to_the_next_node(void **state)
+TEST(cut_once_goes_to_the_next_node)
 {
     struct fixture *f = *state;
     char nodes[80];
@@ -649,7 +647,7 @@ static void cut_once_goes_to_the_next_node(void **state)
     expect_seen(&f->b, "ONCE 7 1 ACK 0 SET x 1|");
 }
 
-static void unknown_once_is_asked_about(void **state)
+TEST(unknown_once_is_asked_about)
 {
     struct fixture *f = *state;
     fake_says(&f->a, ":7\r\n");
@@ -660,7 +658,7 @@ static void unknown_once_is_asked_about(void **state)
     expect_seen(&f->a, OPENED "ONCE 7 1 ACK 0 SET x 1|ONCE 7 1 ACK 0 SET x 1|");
 }
 
-static void silence_leaves_a_once_unknown(void **state)
+TEST(silence_leaves_a_once_unknown)
 {
     struct fixture *f = *state;
     fake_says(&f->a, ":7\r\n");
@@ -669,7 +667,7 @@ static void silence_leaves_a_once_unknown(void **state)
     expect_failure(f, true, CLIENT_EUNKNOWN, "no node confirmed it");
 }
 
-static void denied_retry_leaves_a_once_unknown(void **state)
+TEST(denied_retry_leaves_a_once_unknown)
 {
     struct fixture *f = *state;
     fake_says(&f->a, ":7\r\n");
@@ -679,7 +677,7 @@ static void denied_retry_leaves_a_once_unknown(void **state)
     expect_failure(f, true, CLIENT_EUNKNOWN, "NOPERM not you");
 }
 
-static void full_disk_on_retry_leaves_a_once_unknown(void **state)
+TEST(full_disk_on_retry_leaves_a_once_unknown)
 {
     struct fixture *f = *state;
     fake_says(&f->a, ":7\r\n");
@@ -690,7 +688,7 @@ static void full_disk_on_retry_leaves_a_once_unknown(void **state)
     expect_failure(f, true, CLIENT_EUNKNOWN, "MISCONF no space");
 }
 
-static void ended_session_is_replaced(void **state)
+TEST(ended_session_is_replaced)
 {
     struct fixture *f = *state;
     fake_says(&f->a, ":7\r\n");
@@ -704,7 +702,7 @@ static void ended_session_is_replaced(void **state)
     expect_seen(&f->a, OPENED "ONCE 7 1 ACK 0 SET x 1|SESSION KEEPALIVE 7|" OPENED "ONCE 8 1 ACK 0 SET x 1|");
 }
 
-static void session_that_ends_under_a_write_leaves_it_unknown(void **state)
+TEST(session_that_ends_under_a_write_leaves_it_unknown)
 {
     struct fixture *f = *state;
     fake_says(&f->a, ":7\r\n");
@@ -716,7 +714,7 @@ static void session_that_ends_under_a_write_leaves_it_unknown(void **state)
     assert_true(client_session(f->client) == 0);
 }
 
-static void sessions_that_end_at_once_end_the_call(void **state)
+TEST(sessions_that_end_at_once_end_the_call)
 {
     struct fixture *f = *state;
     for (int i = 0; i < FAKE_SCRIPT_MAX / 3; i++) {
@@ -728,7 +726,7 @@ static void sessions_that_end_at_once_end_the_call(void **state)
     expect_failure(f, true, CLIENT_EPROTOCOL, "cannot open a session"); /* The script has ended: OPEN is answered OK. */
 }
 
-static void session_is_kept_alive(void **state)
+TEST(session_is_kept_alive)
 {
     struct fixture *f = *state;
     fake_says(&f->a, ":7\r\n");
@@ -740,7 +738,7 @@ static void session_is_kept_alive(void **state)
     assert_true(client_session(f->client) == 7);
 }
 
-static void keepalive_hears_that_it_is_over(void **state)
+TEST(keepalive_hears_that_it_is_over)
 {
     struct fixture *f = *state;
     fake_says(&f->a, ":7\r\n");
@@ -754,7 +752,7 @@ static void keepalive_hears_that_it_is_over(void **state)
     assert_true(client_session(f->client) == 7); /* The next write finds out and opens another. */
 }
 
-static void child_opens_its_own_session(void **state)
+TEST(child_opens_its_own_session)
 {
     struct fixture *f = *state;
     int status = 0;
@@ -801,9 +799,8 @@ static bool guesses_nodes(const char *nodes)
     return guesses;
 }
 
-static void node_lists(void **state)
+TEST_WITH(node_lists, NULL, NULL)
 {
-    (void)state;
     unsetenv("HOLDFAST_NODES");
     expect_nodes(NULL, "127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403");
     expect_nodes("a:1, b:2 c", "a:1,b:2,c:7401");
@@ -826,9 +823,8 @@ static void node_lists(void **state)
     unsetenv("HOLDFAST_NODES");
 }
 
-static void info_fields(void **state)
+TEST_WITH(info_fields, NULL, NULL)
 {
-    (void)state;
     const char *text = "# Holdfast\r\nrole:leader\r\nterm:4\r\nroles:x\r\naddress:a:1\r\nlast:";
     char value[8];
     int64_t n = 0;
@@ -845,69 +841,9 @@ static void info_fields(void **state)
     assert_false(fields_number(text, "last", &n));
 }
 
-#define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
 int main(void)
 {
     unsetenv("HOLDFAST_USER");
     unsetenv("HOLDFAST_PASSWORD");
-    const struct CMUnitTest tests[] = {
-        T(connection_is_kept),
-        T(leader_is_followed),
-        T(unreachable_leader_is_no_matter),
-        T(leader_that_hangs_up_at_once_gets_no_write),
-        T(signal_that_interrupted_no_poll_ends_a_wait),
-        T(strange_leader_is_not_followed),
-        T(new_leader_is_followed_when_the_old_one_goes),
-        T(refusing_node_is_passed_over),
-        T(node_that_hangs_up_is_passed_over),
-        T(who_is_of_another_cluster_is_not_asked),
-        T(a_node_that_was_founded_anew_is_gone_on_with),
-        T(a_cluster_that_was_founded_anew_is_gone_on_with),
-        T(who_is_no_node_is_passed_over),
-        T(nobody_is_a_node),
-        T(nobody_there),
-        T(not_now_goes_to_the_next_node),
-        T(not_now_is_waited_out),
-        T(not_now_until_the_deadline),
-        T(write_stops_while_known_not_done),
-        T(idle_connection_cut_is_harmless),
-        T(cut_write_is_unknown),
-        T(cut_read_is_repeated),
-        T(half_an_answer_is_none),
-        T(unknown_write_is_told),
-        T(unknown_read_is_repeated),
-        T(silent_node_keeps_the_deadline),
-        T(silent_node_leaves_time_for_another),
-        T(silence_to_reads_everywhere),
-        T(timeout_does_not_hide_an_earlier_error),
-        T(dead_node_does_not_hide_a_wrong_server),
-        T(dead_node_does_not_hide_a_loading_node),
-        T(refusal_is_an_answer),
-        T(garbage_is_told),
-        T(denial_is_told),
-        T(credentials_are_sent),
-        T(wrong_password_is_told),
-        T(large_value_both_ways),
-        T(pipeline_keeps_its_order),
-        T(one_node_is_asked),
-        T(added_node_is_asked),
-        T(child_makes_its_own_connection),
-        T(who_has_no_standard_output_does_not_get_the_connection_for_it),
-        cmocka_unit_test_setup_teardown(first_write_opens_the_session, setup, teardown),
-        cmocka_unit_test_setup_teardown(cut_once_goes_to_the_next_node, setup, teardown),
-        cmocka_unit_test_setup_teardown(unknown_once_is_asked_about, setup, teardown),
-        cmocka_unit_test_setup_teardown(silence_leaves_a_once_unknown, setup, teardown),
-        cmocka_unit_test_setup_teardown(denied_retry_leaves_a_once_unknown, setup, teardown),
-        cmocka_unit_test_setup_teardown(full_disk_on_retry_leaves_a_once_unknown, setup, teardown),
-        cmocka_unit_test_setup_teardown(ended_session_is_replaced, setup, teardown),
-        cmocka_unit_test_setup_teardown(session_that_ends_under_a_write_leaves_it_unknown, setup, teardown),
-        cmocka_unit_test_setup_teardown(sessions_that_end_at_once_end_the_call, setup, teardown),
-        cmocka_unit_test_setup_teardown(session_is_kept_alive, setup, teardown),
-        cmocka_unit_test_setup_teardown(keepalive_hears_that_it_is_over, setup, teardown),
-        cmocka_unit_test_setup_teardown(child_opens_its_own_session, setup, teardown),
-        cmocka_unit_test(node_lists),
-        cmocka_unit_test(info_fields),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, teardown);
 }

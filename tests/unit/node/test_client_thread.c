@@ -4,12 +4,10 @@
 #include "node/client/client_queue.h"
 #include "node/client/keepalive.h"
 #include "tests/support/scripted_node.h"
+#include "tests/support/unit.h"
 #include <poll.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <string.h>
 #include <unistd.h>
-#include <cmocka.h>
 
 #define PATIENT_MS 600000 /* Never reached unless something is wrong. */
 #define N_TASKS 40
@@ -136,7 +134,7 @@ static void start_pipeline(struct fixture *f, const char *const *script)
 #define PIPELINE_SEEN                                                                                                  \
     "SESSION OPEN TTL 600000 NAME me|ONCE 7 1 ACK 0 ECHO a|ONCE 7 2 ACK 1 ECHO b|ONCE 7 3 ACK 1 ECHO c|"
 
-static void cut_pipeline_is_retried_with_the_same_serials(void **state)
+TEST(cut_pipeline_is_retried_with_the_same_serials)
 {
     struct fixture *f = *state;
     start_pipeline(f, (const char *const[]){"+b\r\n", CUT, "+c\r\n", "+d\r\n", NULL});
@@ -146,7 +144,7 @@ static void cut_pipeline_is_retried_with_the_same_serials(void **state)
     expect_seen(&f->node, PIPELINE_SEEN "ONCE 7 3 ACK 2 ECHO c|ONCE 7 4 ACK 3 ECHO d|");
 }
 
-static void error_in_a_pipeline_concerns_only_its_own_job(void **state)
+TEST(error_in_a_pipeline_concerns_only_its_own_job)
 {
     struct fixture *f = *state;
     start_pipeline(f, (const char *const[]){"-NOPERM no\r\n", "-WRONGTYPE c\r\n", "+d\r\n", "-NOPERM no\r\n", NULL});
@@ -156,7 +154,7 @@ static void error_in_a_pipeline_concerns_only_its_own_job(void **state)
     expect_seen(&f->node, PIPELINE_SEEN "ONCE 7 4 ACK 1 ECHO d|ONCE 7 2 ACK 1 ECHO b|");
 }
 
-static void write_that_was_sent_never_moves_to_another_session(void **state)
+TEST(write_that_was_sent_never_moves_to_another_session)
 {
     struct fixture *f = *state;
     const char *gone = "-SESSIONEXPIRED gone\r\n";
@@ -166,7 +164,7 @@ static void write_that_was_sent_never_moves_to_another_session(void **state)
     expect_seen(&f->node, PIPELINE_SEEN "ONCE 7 3 ACK 2 ECHO c|SESSION KEEPALIVE 7|");
 }
 
-static void rejected_write_moves_to_a_new_session(void **state)
+TEST(rejected_write_moves_to_a_new_session)
 {
     struct fixture *f = *state;
     const char *gone = "-SESSIONEXPIRED gone\r\n";
@@ -177,7 +175,7 @@ static void rejected_write_moves_to_a_new_session(void **state)
     assert_int_equal(client_sessions_lost(f->client), 1);
 }
 
-static void stuck_queue_does_not_hold_up_its_sibling(void **state)
+TEST(stuck_queue_does_not_hold_up_its_sibling)
 {
     struct fixture *f = *state;
     start_stuck(f);
@@ -186,7 +184,7 @@ static void stuck_queue_does_not_hold_up_its_sibling(void **state)
     assert_false(client_task_is_done(f->tasks[0]));
 }
 
-static void tasks_run_in_order_with_copied_arguments(void **state)
+TEST(tasks_run_in_order_with_copied_arguments)
 {
     struct fixture *f = *state;
     char text[] = "0";
@@ -200,7 +198,7 @@ static void tasks_run_in_order_with_copied_arguments(void **state)
     expect(f, 0, 0, "0");
 }
 
-static void cancel_frees_the_thread_and_skips_a_queued_task(void **state)
+TEST(cancel_frees_the_thread_and_skips_a_queued_task)
 {
     struct fixture *f = *state;
     start_stuck(f);
@@ -214,7 +212,7 @@ static void cancel_frees_the_thread_and_skips_a_queued_task(void **state)
     expect_seen(&f->node, "ECHO stuck|ECHO next|");
 }
 
-static void queued_task_times_out_behind_a_running_one(void **state)
+TEST(queued_task_times_out_behind_a_running_one)
 {
     struct fixture *f = *state;
     start_stuck(f);
@@ -225,7 +223,7 @@ static void queued_task_times_out_behind_a_running_one(void **state)
     expect_seen(&f->node, "ECHO stuck|");
 }
 
-static void queued_task_reports_why_the_running_one_is_late(void **state)
+TEST(queued_task_reports_why_the_running_one_is_late)
 {
     struct fixture *f = *state;
     open_client(f, 0);
@@ -237,7 +235,7 @@ static void queued_task_reports_why_the_running_one_is_late(void **state)
     expect(f, 1, CLIENT_EUNAVAILABLE, "CLUSTERDOWN no leader");
 }
 
-static void delay_counts_toward_the_timeout(void **state)
+TEST(delay_counts_toward_the_timeout)
 {
     struct fixture *f = *state;
     struct client_result result;
@@ -250,7 +248,7 @@ static void delay_counts_toward_the_timeout(void **state)
     assert_int_equal(result.rc, CLIENT_EUNAVAILABLE);
 }
 
-static void stop_ends_all_tasks_and_the_thread_can_start_again(void **state)
+TEST(stop_ends_all_tasks_and_the_thread_can_start_again)
 {
     struct fixture *f = *state;
     start_stuck(f);
@@ -263,7 +261,7 @@ static void stop_ends_all_tasks_and_the_thread_can_start_again(void **state)
     expect(f, 0, 0, "again");
 }
 
-static void cancel_races_with_completion(void **state)
+TEST(cancel_races_with_completion)
 {
     struct fixture *f = *state;
     open_client(f, 0);
@@ -279,7 +277,7 @@ static void cancel_races_with_completion(void **state)
     }
 }
 
-static void status_is_readable_while_the_thread_replaces_sessions(void **state)
+TEST(status_is_readable_while_the_thread_replaces_sessions)
 {
     struct fixture *f = *state;
     uint64_t failures = 0;
@@ -309,7 +307,7 @@ static bool refuse_three_times(void)
     return ++n_asked > 3;
 }
 
-static void renewals_are_skipped_while_the_condition_is_false(void **state)
+TEST(renewals_are_skipped_while_the_condition_is_false)
 {
     struct fixture *f = *state;
     keepalive_renew_only_if(refuse_three_times);
@@ -320,7 +318,7 @@ static void renewals_are_skipped_while_the_condition_is_false(void **state)
     assert_true(n_asked > 3);
 }
 
-static void disconnect_keeps_the_session(void **state)
+TEST(disconnect_keeps_the_session)
 {
     struct fixture *f = *state;
     fake_says(&f->node, ":7\r\n");
@@ -335,26 +333,7 @@ static void disconnect_keeps_the_session(void **state)
     expect_seen(&f->node, "SESSION OPEN TTL 600000 NAME me|ONCE 7 1 ACK 0 ECHO x|ONCE 7 2 ACK 1 ECHO x|");
 }
 
-#define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        T(cut_pipeline_is_retried_with_the_same_serials),
-        T(error_in_a_pipeline_concerns_only_its_own_job),
-        T(write_that_was_sent_never_moves_to_another_session),
-        T(rejected_write_moves_to_a_new_session),
-        T(stuck_queue_does_not_hold_up_its_sibling),
-        T(tasks_run_in_order_with_copied_arguments),
-        T(cancel_frees_the_thread_and_skips_a_queued_task),
-        T(queued_task_times_out_behind_a_running_one),
-        T(queued_task_reports_why_the_running_one_is_late),
-        T(delay_counts_toward_the_timeout),
-        T(stop_ends_all_tasks_and_the_thread_can_start_again),
-        T(cancel_races_with_completion),
-        T(status_is_readable_while_the_thread_replaces_sessions),
-        T(renewals_are_skipped_while_the_condition_is_false),
-        T(disconnect_keeps_the_session),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, teardown);
 }

@@ -1,11 +1,8 @@
 /* test_node_account.c - what a peer sends as its account, sound and not. */
 #include "node/server/web/account.h"
 #include "store/base/little.h"
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/support/unit.h"
 #include <stdlib.h>
-
-#include <cmocka.h>
 
 #define N_SLOW_AT 32
 
@@ -22,10 +19,9 @@ static size_t encode_with_texts_of(size_t len)
     return account_encode(&a, frame);
 }
 
-static void the_largest_arrives(void **state)
+TEST(the_largest_arrives)
 {
     struct account a;
-    (void)state;
     assert_true(account_decode(bytes_at(frame, encode_with_texts_of(900)), &a));
     assert_true(a.behind == 1 && a.disk_free_bytes == ACCOUNT_UNKNOWN && a.n_clients == 3 && a.n_blocked == 4);
     assert_true(a.version.base[0] == 'a' && a.readyz.base[0] == 'b');
@@ -35,10 +31,9 @@ static void the_largest_arrives(void **state)
     assert_int_equal(last->name.len, ACCOUNT_TEXT_MAX);
 }
 
-static void no_part_of_one_is_taken(void **state)
+TEST(no_part_of_one_is_taken)
 {
     struct account a;
-    (void)state;
     assert_false(account_decode(bytes_at(NULL, 0), &a));
     for (size_t len = encode_with_texts_of(3) - 1; len > 0; len--) {
         uint8_t *part = malloc(len); /* So that a sanitizer sees a read past its end. */
@@ -47,11 +42,10 @@ static void no_part_of_one_is_taken(void **state)
     }
 }
 
-static void limits_hold(void **state)
+TEST(limits_hold)
 {
     struct account a;
     struct bytes padded = bytes_at(frame, ACCOUNT_BYTES_MAX);
-    (void)state;
     encode_with_texts_of(3);
     assert_true(account_decode(padded, &a));
     assert_false(account_decode(bytes_at(frame, ACCOUNT_BYTES_MAX + 1), &a));
@@ -64,10 +58,5 @@ static void limits_hold(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_largest_arrives),
-        cmocka_unit_test(no_part_of_one_is_taken),
-        cmocka_unit_test(limits_hold),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

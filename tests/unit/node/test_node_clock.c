@@ -1,14 +1,11 @@
 /* test_node_clock.c - how a node counts the replicated clock: never past what has been, and little behind it. */
 #include "node/server/cluster/clock.h"
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/support/unit.h"
 #include <stddef.h>
 #include <stdint.h>
-#include <cmocka.h>
 
-static void it_counts_on_from_the_last_stamp(void **state)
+TEST(it_counts_on_from_the_last_stamp)
 {
-    (void)state;
     struct clock c = {0};
     clock_stamped(&c, 100000, 3, 50);
     assert_int_equal(clock_now(&c, 50), 100000);
@@ -18,9 +15,8 @@ static void it_counts_on_from_the_last_stamp(void **state)
 }
 
 /* A node that was just started has stamps of long ago only. */
-static void the_leaders_word_makes_up_for_a_start(void **state)
+TEST(the_leaders_word_makes_up_for_a_start)
 {
-    (void)state;
     struct clock c = {0};
     clock_stamped(&c, 100000, 3, 0);
     clock_told(&c, 109000, 3, 10);
@@ -30,9 +26,8 @@ static void the_leaders_word_makes_up_for_a_start(void **state)
 }
 
 /* By the time of a leader whose time is slow the stamp may just have been made. */
-static void a_later_stamp_outweighs_the_word(void **state)
+TEST(a_later_stamp_outweighs_the_word)
 {
-    (void)state;
     struct clock c = {0};
     clock_told(&c, 100000, 3, 1000);
     clock_stamped(&c, 100400, 3, 5000);
@@ -42,9 +37,8 @@ static void a_later_stamp_outweighs_the_word(void **state)
 }
 
 /* What was set under a leader that lagged is not to end early under one that does not. */
-static void a_later_leaders_stamp_outweighs_the_word_of_an_earlier_one(void **state)
+TEST(a_later_leaders_stamp_outweighs_the_word_of_an_earlier_one)
 {
-    (void)state;
     struct clock c = {0};
     clock_told(&c, 200000, 3, 0);
     clock_stamped(&c, 150000, 4, 100);
@@ -53,9 +47,8 @@ static void a_later_leaders_stamp_outweighs_the_word_of_an_earlier_one(void **st
     assert_int_equal(clock_now(&c, 1200), 151600);
 }
 
-static void a_leader_ignores_its_own_late_stamps(void **state)
+TEST(a_leader_ignores_its_own_late_stamps)
 {
-    (void)state;
     struct clock c = {0};
     clock_applied(&c, 100000, 3, 0);
     clock_lead(&c, 4, 0);
@@ -69,12 +62,5 @@ static void a_leader_ignores_its_own_late_stamps(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(it_counts_on_from_the_last_stamp),
-        cmocka_unit_test(the_leaders_word_makes_up_for_a_start),
-        cmocka_unit_test(a_later_stamp_outweighs_the_word),
-        cmocka_unit_test(a_later_leaders_stamp_outweighs_the_word_of_an_earlier_one),
-        cmocka_unit_test(a_leader_ignores_its_own_late_stamps),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -4,16 +4,13 @@
 #include "store/ops/op_table.h"
 #include "node/server/commands/commands.h"
 #include "tests/support/chance.h"
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/support/unit.h"
 #include <stddef.h>
 #include <string.h>
-#include <cmocka.h>
 
-static void the_table_is_consistent(void **state)
+TEST(the_table_is_consistent)
 {
     size_t n;
-    (void)state;
     commands_init();
     const struct command_row *rows = commands_table(&n);
     for (size_t i = 0; i < n; i++) {
@@ -40,7 +37,7 @@ static void the_table_is_consistent(void **state)
 }
 
 /* Whatever arguments a command is given, preparing it reads nothing outside them (the sanitizers watch). */
-static void any_arguments_are_prepared(void **state)
+TEST(any_arguments_are_prepared)
 {
     static const char *const words[] = {
         "",    "0",       "-1",    "1",       "9223372036854775807",  "ex",    "PXAT",  "nx",   "XX",
@@ -51,7 +48,6 @@ static void any_arguments_are_prepared(void **state)
     char error[CONFIG_ERROR_MAX];
     enum config_action action;
     size_t n_rows;
-    (void)state;
     assert_int_equal(config_load(0, NULL, NULL, &config, &action, error), 0);
     commands_init();
     const struct command_row *rows = commands_table(&n_rows);
@@ -105,12 +101,11 @@ static size_t make_request(const struct command_row *row, uint64_t *seed, struct
 }
 
 /* Else it would go through the log, be refused on a full disk and in EVAL_RO, and have no bound to its answer. */
-static void read_only_rows_encode_no_writes(void **state)
+TEST(read_only_rows_encode_no_writes)
 {
     static const struct config limits = {.max_key_bytes = 1000, .max_value_bytes = 1000};
     size_t n_rows;
     uint64_t seed = 1;
-    (void)state;
     commands_init();
     const struct command_row *rows = commands_table(&n_rows), *found;
     for (const struct command_row *row = rows; row < rows + n_rows; row++) {
@@ -138,10 +133,5 @@ static void read_only_rows_encode_no_writes(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_table_is_consistent),
-        cmocka_unit_test(any_arguments_are_prepared),
-        cmocka_unit_test(read_only_rows_encode_no_writes),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

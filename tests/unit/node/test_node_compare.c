@@ -2,11 +2,9 @@
  * what is lost or late does no harm. The replicas are these few lines: frames arrive when the test says so. */
 #include "node/server/cluster/compare.h"
 #include "node/server/requests/requests_internal.h"
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/support/unit.h"
 #include <stdio.h>
 #include <string.h>
-#include <cmocka.h>
 
 #define NODES 5
 #define FRAMES 256
@@ -148,9 +146,8 @@ static void expect_odd(unsigned one, unsigned two, unsigned three)
     assert_int_equal(world.odd[3], three);
 }
 
-static void those_who_agree_are_left_alone(void **state)
+TEST(those_who_agree_are_left_alone)
 {
-    (void)state;
     begin(3);
     for (uint64_t to = 10; to < 2000; to += 300) {
         for (uint64_t id = 1; id <= 3; id++)
@@ -162,9 +159,8 @@ static void those_who_agree_are_left_alone(void **state)
     assert_true(world.nodes[1].rounds >= 5);
 }
 
-static void the_odd_one_is_told(void **state)
+TEST(the_odd_one_is_told)
 {
-    (void)state;
     for (uint64_t odd = 1; odd <= 3; odd++) {
         begin(3);
         for (uint64_t id = 1; id <= 3; id++)
@@ -176,9 +172,8 @@ static void the_odd_one_is_told(void **state)
 }
 
 /* The question comes before or behind the entry, or too late for what is remembered. */
-static void it_does_not_matter_who_is_ahead(void **state)
+TEST(it_does_not_matter_who_is_ahead)
 {
-    (void)state;
     begin(3);
     apply(1, 100, 7);
     apply(2, 40, 7);
@@ -198,9 +193,8 @@ static void it_does_not_matter_who_is_ahead(void **state)
     expect_odd(0, 0, 0);
 }
 
-static void without_a_majority_nobody_is(void **state)
+TEST(without_a_majority_nobody_is)
 {
-    (void)state;
     begin(3);
     world.replicas[3].linked = false;
     apply(1, 100, 7);
@@ -217,9 +211,8 @@ static void without_a_majority_nobody_is(void **state)
     expect_odd(1, 0, 0);
 }
 
-static void only_a_majority_ends_a_split(void **state)
+TEST(only_a_majority_ends_a_split)
 {
-    (void)state;
     begin(3);
     world.replicas[3].linked = false;
     for (uint64_t id = 1; id <= 3; id++)
@@ -236,9 +229,8 @@ static void only_a_majority_ends_a_split(void **state)
     assert_true(compare_is_in_doubt(&world.nodes[2]));
 }
 
-static void a_follower_that_differs_waits_for_the_verdict_under_load(void **state)
+TEST(a_follower_that_differs_waits_for_the_verdict_under_load)
 {
-    (void)state;
     for (uint64_t odd = 1; odd <= 2; odd++) {
         begin(3);
         for (uint64_t id = 1; id <= 3; id++)
@@ -253,9 +245,8 @@ static void a_follower_that_differs_waits_for_the_verdict_under_load(void **stat
     }
 }
 
-static void a_learner_that_differs_does_not_stop_the_voters(void **state)
+TEST(a_learner_that_differs_does_not_stop_the_voters)
 {
-    (void)state;
     begin(4);
     world.replicas[4].learns = true;
     apply(1, 100, 7);
@@ -265,9 +256,8 @@ static void a_learner_that_differs_does_not_stop_the_voters(void **state)
     assert_true(compare_is_in_doubt(&world.nodes[4]));
 }
 
-static void two_pairs_of_five_are_no_majority(void **state)
+TEST(two_pairs_of_five_are_no_majority)
 {
-    (void)state;
     begin(5);
     world.replicas[5].linked = false;
     for (uint64_t id = 1; id <= 5; id++)
@@ -283,9 +273,8 @@ static void two_pairs_of_five_are_no_majority(void **state)
 }
 
 /* Two learners that were made from a wrong leader do not outvote those who are right. */
-static void learners_do_not_vote(void **state)
+TEST(learners_do_not_vote)
 {
-    (void)state;
     begin(5);
     world.replicas[4].learns = world.replicas[5].learns = true;
     for (uint64_t id = 1; id <= 5; id++)
@@ -296,9 +285,8 @@ static void learners_do_not_vote(void **state)
 }
 
 /* Not a learner, not who is full itself, nor who has another state. */
-static void who_could_lead_with_space_is_known(void **state)
+TEST(who_could_lead_with_space_is_known)
 {
-    (void)state;
     begin(5);
     world.replicas[5].learns = true;
     world.replicas[1].is_full = world.replicas[2].is_full = true;
@@ -312,9 +300,8 @@ static void who_could_lead_with_space_is_known(void **state)
 }
 
 /* Only who leads is believed, and nothing but whole frames. */
-static void what_strangers_say_counts_for_nothing(void **state)
+TEST(what_strangers_say_counts_for_nothing)
 {
-    (void)state;
     uint8_t verdict[24] = {100, 0, 0, 0, 0, 0, 0, 0, 1, 2, 3, 4, 5, 6, 7, 8, 1};
     begin(3);
     for (uint64_t id = 1; id <= 3; id++)
@@ -338,11 +325,10 @@ static uint64_t hash_at(const struct marks *m, uint64_t index)
     return 0;
 }
 
-static void marks_are_the_last_round_indexes(void **state)
+TEST(marks_are_the_last_round_indexes)
 {
     struct marks m = {0};
     const uint64_t last = (uint64_t)MARKS_EVERY * (MARKS_KEPT + 3) + 7;
-    (void)state;
     for (uint64_t index = 1; index <= last; index++)
         marks_note(&m, index, index + 1);
     for (uint64_t k = 4; k <= MARKS_KEPT + 3; k++)
@@ -354,19 +340,5 @@ static void marks_are_the_last_round_indexes(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(marks_are_the_last_round_indexes),
-        cmocka_unit_test(those_who_agree_are_left_alone),
-        cmocka_unit_test(the_odd_one_is_told),
-        cmocka_unit_test(it_does_not_matter_who_is_ahead),
-        cmocka_unit_test(without_a_majority_nobody_is),
-        cmocka_unit_test(only_a_majority_ends_a_split),
-        cmocka_unit_test(a_follower_that_differs_waits_for_the_verdict_under_load),
-        cmocka_unit_test(a_learner_that_differs_does_not_stop_the_voters),
-        cmocka_unit_test(two_pairs_of_five_are_no_majority),
-        cmocka_unit_test(learners_do_not_vote),
-        cmocka_unit_test(what_strangers_say_counts_for_nothing),
-        cmocka_unit_test(who_could_lead_with_space_is_known),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

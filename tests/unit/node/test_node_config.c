@@ -1,9 +1,7 @@
 /* test_node_config.c - where values come from, what is refused and with which words. */
 #include "node/settings/config.h"
 #include "node/settings/memory.h"
-#include <stdarg.h>
-#include <setjmp.h>
-#include <cmocka.h>
+#include "tests/support/unit.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -57,10 +55,9 @@ static void load(struct load *l, const char *file_text, char *const *environment
         __VA_ARGS__, NULL                                                                                              \
     }
 
-static void defaults_are_whole(void **state)
+TEST(defaults_are_whole)
 {
     struct load l;
-    (void)state;
     load(&l, NULL, NULL, NULL);
     assert_int_equal(l.rc, 0);
     assert_int_equal(l.action, CONFIG_RUN);
@@ -75,12 +72,11 @@ static void defaults_are_whole(void **state)
     assert_int_equal(l.config.log_keep_entries, 100000);
 }
 
-static void flag_beats_environment_beats_file(void **state)
+TEST(flag_beats_environment_beats_file)
 {
     struct load l;
     char *const environment[] = {"HOLDFAST_MAX_CLIENTS=20", "HOLDFAST_REQUEST_TIMEOUT_MS=2s", "HOLDFAST_NODES=x",
                                  "PATH=/", NULL};
-    (void)state;
     load(&l,
          "# a comment\nmax_clients = 10\nrequest-timeout-ms = 1s\nMax-Key-Bytes = 1k ; inline\n\ncluster_name = blue\n",
          environment, FLAGS("--max-clients=30"));
@@ -91,10 +87,9 @@ static void flag_beats_environment_beats_file(void **state)
     assert_string_equal(l.config.cluster_name, "blue");
 }
 
-static void members_come_from_several_lines(void **state)
+TEST(members_come_from_several_lines)
 {
     struct load l;
-    (void)state;
     load(&l, "node_id = 2\nmembers = 1=a:7501,\n          2=b:7501\nmembers = 3=[::1]:7501\n", NULL, NULL);
     assert_string_equal(l.error, "");
     assert_int_equal(l.config.n_members, 3);
@@ -107,10 +102,9 @@ static void members_come_from_several_lines(void **state)
     assert_string_equal(l.config.members[0].address, "x:1");
 }
 
-static void a_node_finds_itself_among_the_members(void **state)
+TEST(a_node_finds_itself_among_the_members)
 {
     struct load l;
-    (void)state;
     load(&l, "peer_listen = b:7501\nmembers = 1=a:7501,2=b:7501\n", NULL, NULL);
     assert_int_equal(l.config.node_id, 2);
     assert_false(l.config.node_id_is_guessed);
@@ -120,7 +114,7 @@ static void a_node_finds_itself_among_the_members(void **state)
     assert_true(l.config.node_id_is_guessed);
 }
 
-static void mistakes_are_told_with_their_place(void **state)
+TEST(mistakes_are_told_with_their_place)
 {
     static const struct {
         const char *text, *want;
@@ -154,7 +148,6 @@ static void mistakes_are_told_with_their_place(void **state)
          "max_request_bytes (16777216) must be at least max_value_bytes (16777216) plus max_key_bytes (65536)"},
     };
     struct load l;
-    (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         load(&l, rows[i].text, NULL, NULL);
         assert_int_equal(l.rc, -1);
@@ -163,7 +156,7 @@ static void mistakes_are_told_with_their_place(void **state)
 }
 
 /* By hand, by other systems and editors. What means the same is read so; what does not is told with its line. */
-static void files_are_read_as_people_write_them(void **state)
+TEST(files_are_read_as_people_write_them)
 {
     static const char *const same[] = {
         "data_dir = /var/lib/x\nmax_clients = 77\n",
@@ -184,7 +177,6 @@ static void files_are_read_as_people_write_them(void **state)
          "F:2: data_dir: cannot expand the ~ in '~somebody/x': use an absolute path"},
     };
     struct load l;
-    (void)state;
     for (size_t i = 0; i < sizeof same / sizeof *same; i++) {
         load(&l, same[i], NULL, NULL);
         assert_string_equal(l.error, "");
@@ -203,9 +195,8 @@ static void files_are_read_as_people_write_them(void **state)
     assert_string_equal(l.config.data_dir, "/home/me/x");
 }
 
-static void an_empty_secret_is_refused_from_every_source(void **state)
+TEST(an_empty_secret_is_refused_from_every_source)
 {
-    (void)state;
     static const char *const names[] = {"requirepass", "requirepass_file", "peer_secret_file"};
     static const char *const lines[] = {" =\n", " = \"\"\n", " = ' '\n", " = # later\n"};
     struct load l;
@@ -227,9 +218,8 @@ static void an_empty_secret_is_refused_from_every_source(void **state)
     }
 }
 
-static void an_empty_join_token_counts_as_not_set(void **state)
+TEST(an_empty_join_token_counts_as_not_set)
 {
-    (void)state;
     static const char *const files[] = {"join_token =\n", "join_token = ' '\n", "join_token_file = \"\"\n",
                                         "join_token = # later\n"};
     struct load l;
@@ -246,9 +236,8 @@ static void an_empty_join_token_counts_as_not_set(void **state)
     assert_string_equal(l.error, "");
 }
 
-static void a_secret_is_not_cut_at_a_comment_sign(void **state)
+TEST(a_secret_is_not_cut_at_a_comment_sign)
 {
-    (void)state;
     static const struct {
         const char *line, *password; /* NULL: refused. */
     } rows[] = {
@@ -269,9 +258,8 @@ static void a_secret_is_not_cut_at_a_comment_sign(void **state)
     }
 }
 
-static void a_credential_that_leads_nowhere_is_refused(void **state)
+TEST(a_credential_that_leads_nowhere_is_refused)
 {
-    (void)state;
     char dir[] = "/tmp/holdfast_credentials_XXXXXX", path[80], variable[80];
     struct load l;
     assert_non_null(mkdtemp(dir));
@@ -284,11 +272,10 @@ static void a_credential_that_leads_nowhere_is_refused(void **state)
     assert_non_null(strstr(l.error, "No such file"));
 }
 
-static void bad_flags_and_variables_are_told(void **state)
+TEST(bad_flags_and_variables_are_told)
 {
     struct load l;
     char *const environment[] = {"HOLDFAST_NODE_ID=x", NULL};
-    (void)state;
     load(&l, NULL, environment, NULL);
     assert_string_equal(l.error, "HOLDFAST_NODE_ID: node_id: invalid value 'x': expected a whole number");
     load(&l, NULL, NULL, FLAGS("--node-id=x"));
@@ -305,10 +292,9 @@ static void bad_flags_and_variables_are_told(void **state)
     assert_int_equal(l.rc, -1);
 }
 
-static void a_repeated_line_is_refused(void **state)
+TEST(a_repeated_line_is_refused)
 {
     struct load l;
-    (void)state;
     load(&l, "max_clients = 5\n\nmax_clients = 6\n", NULL, NULL);
     assert_int_equal(l.rc, -1);
     assert_string_equal(l.error, "F:3: max_clients is already set on line 1: remove one of the two lines");
@@ -317,7 +303,7 @@ static void a_repeated_line_is_refused(void **state)
     assert_int_equal(l.config.n_members, 2);
 }
 
-static void a_misspelt_variable_is_refused(void **state)
+TEST(a_misspelt_variable_is_refused)
 {
     static const struct {
         const char *entry, *error;
@@ -331,7 +317,6 @@ static void a_misspelt_variable_is_refused(void **state)
         {"HOLDFAST_=", ""},
         {"HOLDFAST_MAX_CLIENTS=7", ""},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct load l;
         char *const environment[] = {(char *)cases[i].entry, NULL};
@@ -341,10 +326,9 @@ static void a_misspelt_variable_is_refused(void **state)
     }
 }
 
-static void actions_are_seen(void **state)
+TEST(actions_are_seen)
 {
     struct load l;
-    (void)state;
     load(&l, NULL, NULL, FLAGS("--check"));
     assert_int_equal(l.action, CONFIG_CHECK);
     load(&l, NULL, NULL, FLAGS("--help"));
@@ -358,11 +342,10 @@ static void actions_are_seen(void **state)
 }
 
 /* What a setting shows is what it takes. */
-static void every_setting_reads_back(void **state)
+TEST(every_setting_reads_back)
 {
     struct load l;
     const struct config_setting *setting;
-    (void)state;
     load(&l, NULL, NULL, NULL);
     for (size_t i = 0; (setting = config_setting_at(i)) != NULL; i++) {
         char text[4096], again[4096], error[CONFIG_ERROR_MAX] = "";
@@ -378,39 +361,35 @@ static void every_setting_reads_back(void **state)
     }
 }
 
-static void the_shipped_file_is_good(void **state)
+TEST(the_shipped_file_is_good)
 {
     struct load l;
-    (void)state;
     load(&l, NULL, NULL, FLAGS("--config", CONFIG_FILE));
     assert_string_equal(l.error, "");
     assert_int_equal(l.rc, 0);
 }
 
-static void the_cache_is_sized_by_the_memory_unless_it_is_set(void **state)
+TEST(the_cache_is_sized_by_the_memory_unless_it_is_set)
 {
     struct load l;
-    (void)state;
     load(&l, NULL, NULL, NULL);
     assert_int_equal(l.config.cache_bytes >> 20, memory_available() / 4 >> 20);
     load(&l, NULL, NULL, FLAGS("--cache-bytes", "8m"));
     assert_int_equal(l.config.cache_bytes, 8 << 20);
 }
 
-static void the_log_is_kept_on_demand_unless_its_size_is_set(void **state)
+TEST(the_log_is_kept_on_demand_unless_its_size_is_set)
 {
     struct load l;
-    (void)state;
     load(&l, NULL, NULL, NULL);
     assert_true(l.config.log_keeps_on_demand && l.config.log_keep_bytes == 256 << 20);
     load(&l, NULL, NULL, FLAGS("--log-keep-bytes", "0"));
     assert_true(!l.config.log_keeps_on_demand && l.config.log_keep_bytes == 0);
 }
 
-static void addresses_are_split(void **state)
+TEST(addresses_are_split)
 {
     char host[32], port[16];
-    (void)state;
     assert_true(config_split_address("h:1", host, sizeof host, port, sizeof port));
     assert_string_equal(host, "h");
     assert_string_equal(port, "1");
@@ -432,26 +411,5 @@ static void addresses_are_split(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(defaults_are_whole),
-        cmocka_unit_test(the_cache_is_sized_by_the_memory_unless_it_is_set),
-        cmocka_unit_test(flag_beats_environment_beats_file),
-        cmocka_unit_test(files_are_read_as_people_write_them),
-        cmocka_unit_test(members_come_from_several_lines),
-        cmocka_unit_test(a_node_finds_itself_among_the_members),
-        cmocka_unit_test(mistakes_are_told_with_their_place),
-        cmocka_unit_test(an_empty_secret_is_refused_from_every_source),
-        cmocka_unit_test(an_empty_join_token_counts_as_not_set),
-        cmocka_unit_test(a_secret_is_not_cut_at_a_comment_sign),
-        cmocka_unit_test(a_credential_that_leads_nowhere_is_refused),
-        cmocka_unit_test(bad_flags_and_variables_are_told),
-        cmocka_unit_test(a_repeated_line_is_refused),
-        cmocka_unit_test(a_misspelt_variable_is_refused),
-        cmocka_unit_test(actions_are_seen),
-        cmocka_unit_test(every_setting_reads_back),
-        cmocka_unit_test(the_shipped_file_is_good),
-        cmocka_unit_test(the_log_is_kept_on_demand_unless_its_size_is_set),
-        cmocka_unit_test(addresses_are_split),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -7,6 +7,7 @@
 #include "tests/sim/os/wrap.h"
 #include "tests/support/seed.h"
 #include "tests/support/wire_expect.h"
+#include "tests/support/unit.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -58,12 +59,11 @@ static void add_request(struct buf *requests, struct buf *replies, unsigned *cou
 }
 
 /* The client is on a follower, whose link to the leader keeps changing its delay. */
-static void random_pipelines_are_answered_in_order(void **state)
+TEST(random_pipelines_are_answered_in_order)
 {
     struct buf requests = {0}, replies = {0};
     unsigned counter = 0;
     char limit[64];
-    (void)state;
     begin_random(2);
     struct wire *w = wire_open(1);
     snprintf(limit, sizeof limit, "CONFIG SET max_pipeline %u\r\n", (unsigned)between(CHANCE_CLIENTS, 1, 50));
@@ -83,9 +83,8 @@ static void random_pipelines_are_answered_in_order(void **state)
     buf_release(&replies);
 }
 
-static void garbage_ends_only_its_connection(void **state)
+TEST(garbage_ends_only_its_connection)
 {
-    (void)state;
     begin_random(1);
     struct wire *good = wire_open(0);
     for (int i = 0; i < 200; i++) {
@@ -106,12 +105,11 @@ static void garbage_ends_only_its_connection(void **state)
 
 /* ---- Exact bytes ---- */
 
-static void requests_may_be_split_anywhere(void **state)
+TEST(requests_may_be_split_anywhere)
 {
     static const char requests[] =
         "\r\nPING\r\n*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$4\r\na\r\nb\r\n*2\r\n$3\r\nget\r\n$1\r\nk\r\n"
         "set k \"x\\x41 y\"\r\n*2\r\n$6\r\nSTRLEN\r\n$1\r\nk\r\n*0\r\nECHO a\r\n*1\r\n$abc\r\nPING\r\n";
-    (void)state;
     BEGIN_NODE(NULL);
     for (size_t first = 0; first < sizeof requests - 1; first++) {
         struct wire *w = wire_open(0);
@@ -127,9 +125,8 @@ static void requests_may_be_split_anywhere(void **state)
 }
 
 /* A transcript shows all three kinds of nil alike. */
-static void nil_follows_the_protocol_even_inside_a_transaction(void **state)
+TEST(nil_follows_the_protocol_even_inside_a_transaction)
 {
-    (void)state;
     struct wire *w = BEGIN_NODE(NULL);
     wire_talk(w, "SENTINEL GET-MASTER-ADDR-BY-NAME other\r\n", "*-1\r\n");
     wire_talk(w, "WATCH k\r\nSET k 1\r\nMULTI\r\nEXEC\r\n", "+OK\r\n+OK\r\n+OK\r\n*-1\r\n");
@@ -165,19 +162,17 @@ static void expect_big(struct wire *w, size_t len, int times)
     wire_expect_silence(w);
 }
 
-static void a_large_value_arrives_intact(void **state)
+TEST(a_large_value_arrives_intact)
 {
-    (void)state;
     struct wire *w = BEGIN_NODE(NULL);
     set_big(w, sizeof big);
     wire_send_text(w, "GET big\r\n");
     expect_big(w, sizeof big, 1);
 }
 
-static void requests_wait_while_their_client_does_not_read(void **state)
+TEST(requests_wait_while_their_client_does_not_read)
 {
     enum { LEN = 100000, N = 100 };
-    (void)state;
     struct wire *w = BEGIN_NODE("--max-pipeline", "5", NULL);
     set_big(w, LEN);
     w->ignores_input = true;
@@ -195,11 +190,10 @@ static bool has_waiting_read(void *ctx)
     return nodes[1].cluster->requests.waiting_reads > 0;
 }
 
-static void large_values_are_read_in_portions(void **state)
+TEST(large_values_are_read_in_portions)
 {
     enum { LEN = 1 << 20, N = 40 };
     static const char *const flags[] = {"--max-output-bytes", "16m", NULL};
-    (void)state;
     testbed_begin(&(struct testbed_options){.seed = 1, .n_nodes = 2, .flags = flags});
     struct wire *w = wire_open(1);
     set_big(w, LEN);
@@ -245,11 +239,10 @@ void __wrap_pulse_observe(struct work_observer observer)
     __real_pulse_observe(observer);
 }
 
-static void heartbeats_continue_while_output_buffers_grow(void **state)
+TEST(heartbeats_continue_while_output_buffers_grow)
 {
     enum { SUBSCRIBERS = 40, KEYS = 2000 };
     char words[32];
-    (void)state;
     struct wire *writer = BEGIN_NODE(NULL);
     for (int i = 0; i < SUBSCRIBERS; i++)
         wire_talk(wire_open(0), "PSUBSCRIBE *\r\n", "*3\r\n$10\r\npsubscribe\r\n$1\r\n*\r\n:1\r\n");
@@ -268,16 +261,6 @@ static void heartbeats_continue_while_output_buffers_grow(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(random_pipelines_are_answered_in_order, end_testbed),
-        cmocka_unit_test_teardown(garbage_ends_only_its_connection, end_testbed),
-        cmocka_unit_test_teardown(requests_may_be_split_anywhere, end_testbed),
-        cmocka_unit_test_teardown(nil_follows_the_protocol_even_inside_a_transaction, end_testbed),
-        cmocka_unit_test_teardown(a_large_value_arrives_intact, end_testbed),
-        cmocka_unit_test_teardown(requests_wait_while_their_client_does_not_read, end_testbed),
-        cmocka_unit_test_teardown(large_values_are_read_in_portions, end_testbed),
-        cmocka_unit_test_teardown(heartbeats_continue_while_output_buffers_grow, end_testbed),
-    };
     disks_init();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, end_testbed);
 }

@@ -1,15 +1,12 @@
 /* test_node_damage.c - what is kept of a damage, and for how long a node whose disk spoils one state after another
  * rests. */
 #include "node/server/member/damage.h"
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/support/unit.h"
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #define MINUTE_MS 60000u
 #define DAY_MS (24u * 60 * MINUTE_MS)
@@ -20,11 +17,10 @@ static void heal(struct damage *d, uint64_t now_ms)
     d->healings++;
 }
 
-static void each_relapse_rests_longer(void **state)
+TEST(each_relapse_rests_longer)
 {
     struct damage d = {0};
     uint64_t now_ms = DAY_MS, rest_ms = 0;
-    (void)state;
     for (unsigned i = 0; i < 20; i++) {
         damage_found(&d, now_ms, "a bad disk", "");
         uint64_t next_ms = damage_rest_ms(&d, now_ms);
@@ -42,20 +38,18 @@ static void each_relapse_rests_longer(void **state)
 }
 
 /* What is found while the state is missing still is no relapse. */
-static void one_case_counts_once(void **state)
+TEST(one_case_counts_once)
 {
     struct damage d = {0};
-    (void)state;
     for (unsigned i = 0; i < 20; i++)
         damage_found(&d, DAY_MS + i, "killed while it healed", "");
     assert_int_equal(damage_rest_ms(&d, DAY_MS + 20), 0);
 }
 
-static void a_restart_does_not_forget_it(void **state)
+TEST(a_restart_does_not_forget_it)
 {
     struct damage d = {.found_ms = DAY_MS, .relapses = 4, .healings = 5, .why = "a bad disk", .kept = "x"}, back;
     char dir[] = "/tmp/test_damage.XXXXXX", path[64];
-    (void)state;
     assert_non_null(mkdtemp(dir));
     assert_true(damage_store(dir, &d));
     damage_load(dir, &back);
@@ -68,10 +62,5 @@ static void a_restart_does_not_forget_it(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_relapse_rests_longer),
-        cmocka_unit_test(one_case_counts_once),
-        cmocka_unit_test(a_restart_does_not_forget_it),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -2,6 +2,7 @@
  * model, through flushes and a store opened anew. HOLDFAST_SEED replays a run. */
 #include "tests/support/store_words.h"
 #include "store/store_internal.h"
+#include "tests/support/unit.h"
 #include <sqlite3.h>
 
 #define NAMES 6
@@ -39,7 +40,7 @@ static void check_apart(struct coord *f)
     ASSERT_SAYS(f, 15, "RANDOMKEY", "'k'");
 }
 
-static void each_has_its_own_keys(void **state)
+TEST(each_has_its_own_keys)
 {
     struct coord *f = *state;
     ASSERT_SAYS(f, 0, "SET k zero", "OK");
@@ -59,7 +60,7 @@ static void each_has_its_own_keys(void **state)
     ASSERT_SAYS(f, 15, "LLEN k", "0");
 }
 
-static void keys_go_from_one_to_another(void **state)
+TEST(keys_go_from_one_to_another)
 {
     struct coord *f = *state;
     ASSERT_SAYS(f, 0, "SET k v PX 5000", "OK");
@@ -83,7 +84,7 @@ static void keys_go_from_one_to_another(void **state)
     assert_int_equal(store_keys(f->store), 0); /* Removed, whatever became of their databases. */
 }
 
-static void a_script_is_in_one(void **state)
+TEST(a_script_is_in_one)
 {
     struct coord *f = *state;
     ASSERT_SAYS(f, 5, "EVAL return{redis.call('SET','k','v'),redis.call('MOVE','k',6)} 0", "[+OK 1]");
@@ -96,7 +97,7 @@ static void a_script_is_in_one(void **state)
     ASSERT_SAYS(f, 6, "GET k", "'v'"); /* with what was undone. */
 }
 
-static void who_waits_is_served_by_its_own(void **state)
+TEST(who_waits_is_served_by_its_own)
 {
     struct coord *f = *state;
     char later[32];
@@ -123,7 +124,7 @@ static uint64_t swap_work(struct coord *f)
     return family.work.done;
 }
 
-static void a_swap_does_not_visit_ephemeral_keys(void **state)
+TEST(a_swap_does_not_visit_ephemeral_keys)
 {
     struct coord *f = *state;
     coord_raise_level(f, LEVEL_THIRD);
@@ -160,10 +161,9 @@ static void swap_for_waiters(size_t cache_bytes, struct buf *ret)
     coord_teardown((void **)&f); /* Its invariants find a waiter that was not served. */
 }
 
-static void a_swap_serves_waiters_in_one_order_whatever_the_index(void **state)
+TEST_WITH(a_swap_serves_waiters_in_one_order_whatever_the_index, NULL, NULL)
 {
     struct buf ready = {0}, building = {0}, dropped = {0};
-    (void)state;
     swap_for_waiters(0, &ready);
     swap_for_waiters(1 << 20, &building);
     swap_for_waiters(1, &dropped);
@@ -247,7 +247,7 @@ static void check(struct coord *f, const struct model *m)
     assert_int_equal(store_keys(f->store), all);
 }
 
-static void a_model_agrees(void **state)
+TEST(a_model_agrees)
 {
     struct coord *f = *state;
     struct model m = {.chance = {fixture_seed()}};
@@ -265,14 +265,5 @@ static void a_model_agrees(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(each_has_its_own_keys, words_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(keys_go_from_one_to_another, words_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_script_is_in_one, words_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(who_waits_is_served_by_its_own, words_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_swap_does_not_visit_ephemeral_keys, words_setup, coord_teardown),
-        cmocka_unit_test(a_swap_serves_waiters_in_one_order_whatever_the_index),
-        cmocka_unit_test_setup_teardown(a_model_agrees, words_setup, coord_teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(words_setup, coord_teardown);
 }

@@ -1,5 +1,6 @@
 /* test_node_deadlines.c - a flood of one kind of deadline does not delay another kind. */
 #include "tests/support/job_words.h"
+#include "tests/support/unit.h"
 
 #define FLOOD 200
 #define NAMED_MAX 10
@@ -96,18 +97,16 @@ static void check_pair(const struct kind *flood, const struct kind *single, bool
     coord_teardown(&(void *){f});
 }
 
-static void one_entry_is_enough_after_any_flood(void **state)
+TEST(one_entry_is_enough_after_any_flood)
 {
-    (void)state;
     for (size_t flood = 0; flood < N_KINDS; flood++)
         for (size_t single = 0; single < N_KINDS; single++)
             if (flood != single)
                 check_pair(&kinds[flood], &kinds[single], (flood + single) % 2 == 0);
 }
 
-static void a_kind_waits_only_for_its_own_entry(void **state)
+TEST(a_kind_waits_only_for_its_own_entry)
 {
-    (void)state;
     struct coord *f = open_store();
     struct buf lost = {0};
     for (int i = 0; i < FLOOD; i++)
@@ -131,9 +130,5 @@ static void a_kind_waits_only_for_its_own_entry(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(one_entry_is_enough_after_any_flood),
-        cmocka_unit_test(a_kind_waits_only_for_its_own_entry),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -1,9 +1,7 @@
 /* test_node_diskwatch.c - only a disk that is waited for, and does nothing, is silent. */
 #include "node/server/member/diskwatch.h"
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/support/unit.h"
 #include <stddef.h>
-#include <cmocka.h>
 
 #define LOOK_MS 100
 #define LOOKS 50
@@ -17,9 +15,8 @@ static uint64_t looks(struct stall *s, uint64_t *now_ms, bool waiting, bool movi
     return ms;
 }
 
-static void silence_adds_up(void **state)
+TEST(silence_adds_up)
 {
-    (void)state;
     struct stall s = {0};
     uint64_t now_ms = 5000;
     assert_int_equal(looks(&s, &now_ms, false, false), 0);
@@ -27,9 +24,8 @@ static void silence_adds_up(void **state)
     assert_int_equal(looks(&s, &now_ms, true, false), 2 * LOOKS * LOOK_MS);
 }
 
-static void progress_ends_it(void **state)
+TEST(progress_ends_it)
 {
-    (void)state;
     struct stall s = {0};
     uint64_t now_ms = 5000;
     looks(&s, &now_ms, true, false);
@@ -37,9 +33,8 @@ static void progress_ends_it(void **state)
     assert_int_equal(looks(&s, &now_ms, true, true), 0);
 }
 
-static void nothing_asked_is_no_silence(void **state)
+TEST(nothing_asked_is_no_silence)
 {
-    (void)state;
     struct stall s = {0};
     uint64_t now_ms = 5000;
     looks(&s, &now_ms, true, false);
@@ -48,9 +43,8 @@ static void nothing_asked_is_no_silence(void **state)
 }
 
 /* Whoever was stopped for an hour has not waited for an hour. */
-static void own_sleep_does_not_count(void **state)
+TEST(own_sleep_does_not_count)
 {
-    (void)state;
     struct stall s = {0};
     uint64_t now_ms = 5000;
     stall_look(&s, now_ms, true, 7);
@@ -60,11 +54,5 @@ static void own_sleep_does_not_count(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(silence_adds_up),
-        cmocka_unit_test(progress_ends_it),
-        cmocka_unit_test(nothing_asked_is_no_silence),
-        cmocka_unit_test(own_sleep_does_not_count),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

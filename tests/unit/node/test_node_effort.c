@@ -1,10 +1,8 @@
 /* test_node_effort.c - what applying is reckoned to take, after batches that took this long. */
 #include "node/server/requests/effort.h"
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/support/unit.h"
 #include <stddef.h>
 #include <stdint.h>
-#include <cmocka.h>
 
 #define MEMORY_BATCHES 200 /* After so many, nothing is left of what was before. */
 
@@ -37,9 +35,8 @@ static void assert_about(enum effort_kind kind, double us)
     assert_true(told > 0.9 * us && told < 1.1 * us);
 }
 
-static void each_kind_is_learned(void **state)
+TEST(each_kind_is_learned)
 {
-    (void)state;
     apply(1000, 0, 20000);
     assert_about(EFFORT_COMMAND, 20);
     apply(0, 10, 9000);
@@ -48,9 +45,8 @@ static void each_kind_is_learned(void **state)
 }
 
 /* What the commands of a batch usually take is not put down to the scripts beside them. */
-static void kinds_are_told_apart(void **state)
+TEST(kinds_are_told_apart)
 {
-    (void)state;
     apply(1000, 0, 20000);
     apply(1000, 10, 20000 + 9000);
     assert_about(EFFORT_COMMAND, 20);
@@ -60,9 +56,8 @@ static void kinds_are_told_apart(void **state)
 }
 
 /* One that another process held up says little of the thousands that follow. */
-static void single_commands_weigh_little(void **state)
+TEST(single_commands_weigh_little)
 {
-    (void)state;
     apply(1, 0, 10000);
     for (unsigned i = 0; i < 3; i++)
         apply_once(5000, 0, 100000);
@@ -71,9 +66,8 @@ static void single_commands_weigh_little(void **state)
 
 /* The state has outgrown the memory: the next batches are small already. Faster ones are believed only after a
  * while. */
-static void slowness_is_learned_at_once(void **state)
+TEST(slowness_is_learned_at_once)
 {
-    (void)state;
     apply(1000, 0, 1000);
     assert_about(EFFORT_COMMAND, 10); /* No less is ever reckoned with. */
     apply_once(1000, 0, 200000);
@@ -85,18 +79,16 @@ static void slowness_is_learned_at_once(void **state)
 }
 
 /* Held up for seconds by other processes, they are still sent by the dozen. */
-static void batches_do_not_shrink_for_ever(void **state)
+TEST(batches_do_not_shrink_for_ever)
 {
-    (void)state;
     apply(10, 10, 5000000);
     apply(10, 0, 5000000);
     assert_about(EFFORT_COMMAND, 250);
     assert_about(EFFORT_PROGRAM, 10000);
 }
 
-static void what_was_not_begun_is_ignored(void **state)
+TEST(what_was_not_begun_is_ignored)
 {
-    (void)state;
     double before = effort_us(&effort, EFFORT_COMMAND);
     effort_end(&effort, 1u << 20, 1000000);
     assert_true(effort_us(&effort, EFFORT_COMMAND) == before);
@@ -104,13 +96,5 @@ static void what_was_not_begun_is_ignored(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(each_kind_is_learned, setup),
-        cmocka_unit_test_setup(kinds_are_told_apart, setup),
-        cmocka_unit_test_setup(single_commands_weigh_little, setup),
-        cmocka_unit_test_setup(slowness_is_learned_at_once, setup),
-        cmocka_unit_test_setup(batches_do_not_shrink_for_ever, setup),
-        cmocka_unit_test_setup(what_was_not_begun_is_ignored, setup),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, NULL);
 }

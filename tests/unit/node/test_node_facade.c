@@ -1,15 +1,12 @@
 /* test_node_facade.c - when the subscribers of Sentinel are notified of a new leader. The commands of the facade are
  * tested in tests/transcripts/connections/discovery.txt. */
 #include "node/server/member/facade.h"
-#include <stdarg.h>
-#include <setjmp.h>
-#include <cmocka.h>
+#include "tests/support/unit.h"
 
-static void only_another_leader_is_told_of(void **state)
+TEST(only_another_leader_is_told_of)
 {
     struct facade_watch w = {0};
     char said[FACADE_SWITCH_MAX] = "";
-    (void)state;
     assert_false(facade_follow(&w, 1, "10.0.0.1:7401", 10, "m", said)); /* The first that is seen. */
     assert_false(facade_follow(&w, 0, "", 20, "m", said));
     assert_int_equal(w.lost_ms, 20);
@@ -24,6 +21,5 @@ static void only_another_leader_is_told_of(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(only_another_leader_is_told_of)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* test_node_footprint.c - a command that would change too much data stops soon after the limit, and changes nothing. */
 #include "tests/support/job_words.h"
 #include "store/context/footprint.h"
+#include "tests/support/unit.h"
 
 #define ELEMENTS 6000
 #define STRIDE 20                   /* Between two elements that a command names. */
@@ -142,7 +143,7 @@ static void check_heavy(struct coord *f, const struct heavy *h)
     buf_release(&encoded);
 }
 
-static void a_command_can_be_stopped_at_any_point(void **state)
+TEST(a_command_can_be_stopped_at_any_point)
 {
     coord_raise_level(*state, LEVEL_FOURTH);
     for (size_t i = 0; i < sizeof heavies / sizeof *heavies; i++)
@@ -155,7 +156,7 @@ static void push_mebibytes(struct coord *f, int n)
         run(f, "EVAL redis.call('RPUSH','huge',('x'):rep(1024):rep(1024)) 0");
 }
 
-static void the_limit_begins_at_level_four(void **state)
+TEST(the_limit_begins_at_level_four)
 {
     struct coord *f = *state;
     push_mebibytes(f, 65);
@@ -165,7 +166,7 @@ static void the_limit_begins_at_level_four(void **state)
     run(f, "FLUSHALL");
 }
 
-static void waiters_beyond_the_limit_are_unblocked(void **state)
+TEST(waiters_beyond_the_limit_are_unblocked)
 {
     struct coord *f = *state;
     coord_raise_level(f, LEVEL_FOURTH);
@@ -177,7 +178,7 @@ static void waiters_beyond_the_limit_are_unblocked(void **state)
     assert_in_range(atoi(run(f, "LLEN awaited")), 6, 8);
 }
 
-static void large_rows_displace_small_ones_from_the_cache(void **state)
+TEST(large_rows_displace_small_ones_from_the_cache)
 {
     struct coord *f = *state;
     f->options.cache_bytes = 4 << 20;
@@ -195,7 +196,7 @@ static const char *cycle(struct coord *f, int n)
     return run(f, "EVAL for\ti=1,%d\tdo\tredis.call('STRLEN','s'..i%%%d)end\treturn(1) 0", 30 * n, n);
 }
 
-static void rereading_more_values_than_the_limit_costs_work(void **state)
+TEST(rereading_more_values_than_the_limit_costs_work)
 {
     struct coord *f = *state;
     f->options.cache_bytes = 128 << 20;
@@ -213,13 +214,5 @@ static void rereading_more_values_than_the_limit_costs_work(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_command_can_be_stopped_at_any_point, job_words_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(the_limit_begins_at_level_four, job_words_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(waiters_beyond_the_limit_are_unblocked, job_words_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(large_rows_displace_small_ones_from_the_cache, job_words_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(rereading_more_values_than_the_limit_costs_work, job_words_setup,
-                                        coord_teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(job_words_setup, coord_teardown);
 }

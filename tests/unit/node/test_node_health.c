@@ -1,11 +1,8 @@
 /* test_node_health.c - the judgment of INFO fields that this version never sends. */
 #include "node/health/health.h"
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/support/unit.h"
 #include <stdlib.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define SOUND_LEADER "role:leader\nnode_id:1\nready:1\ndisk_reserve:1\nmember_1:voter=1,linked=1,last_heard_ms=0\n"
 
@@ -23,24 +20,18 @@ static void expect_one_finding(const char *text, const char *finding, const char
     test_free(r);
 }
 
-static void an_unknown_resync_phase_is_a_finding(void **state)
+TEST(an_unknown_resync_phase_is_a_finding)
 {
-    (void)state;
     expect_one_finding(SOUND_LEADER "healing:3\n", "resync", "wait until node 1");
 }
 
-static void the_longest_time_does_not_overflow(void **state)
+TEST(the_longest_time_does_not_overflow)
 {
-    (void)state;
     expect_one_finding("role:follower\nnode_id:1\ndisk_reserve:1\nleaderless_ms:9223372036854775807\n",
                        "no leader for 2562047788015 h", "");
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_unknown_resync_phase_is_a_finding),
-        cmocka_unit_test(the_longest_time_does_not_overflow),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

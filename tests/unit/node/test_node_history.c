@@ -1,14 +1,11 @@
 /* test_node_history.c - what the history keeps, and how it is read piece by piece. */
 #include "node/server/events/history_file.h"
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/support/unit.h"
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #define BYTES_MAX (1u << 20)
 
@@ -54,11 +51,10 @@ static void reads(const struct history *h, const char *prefix, uint64_t from, si
     assert_int_equal(page.next, next);
 }
 
-static void changes_come_by_revision_and_prefix(void **state)
+TEST(changes_come_by_revision_and_prefix)
 {
     struct history h;
     struct history_page page;
-    (void)state;
     history_init(&h, BYTES_MAX, 10);
     reads(&h, "", 11, 5, "", 11);
     add(&h, 11, "set", "a:1");
@@ -76,11 +72,10 @@ static void changes_come_by_revision_and_prefix(void **state)
     history_release(&h);
 }
 
-static void a_cleared_state_belongs_to_every_prefix(void **state)
+TEST(a_cleared_state_belongs_to_every_prefix)
 {
     const struct feed_item cleared = {.kind = FEED_CLEARED, .revision = 2};
     struct history h;
-    (void)state;
     history_init(&h, BYTES_MAX, 0);
     add(&h, 1, "set", "a");
     history_add(&h, &cleared);
@@ -89,11 +84,10 @@ static void a_cleared_state_belongs_to_every_prefix(void **state)
     history_release(&h);
 }
 
-static void databases_have_their_own(void **state)
+TEST(databases_have_their_own)
 {
     struct history h;
     struct feed_item item = {.kind = FEED_CHANGE, .event = "set", .key = bytes_of_text("a")};
-    (void)state;
     history_init(&h, BYTES_MAX, 0);
     for (item.revision = 1; item.revision <= 3; item.revision++) {
         item.database = item.revision == 2 ? 7 : 0;
@@ -108,11 +102,10 @@ static void databases_have_their_own(void **state)
     history_release(&h);
 }
 
-static void large_revisions_and_long_keys_are_kept(void **state)
+TEST(large_revisions_and_long_keys_are_kept)
 {
     struct history h;
     char key[200] = "", want[512];
-    (void)state;
     memset(key, 'k', sizeof key - 1);
     history_init(&h, BYTES_MAX, 0);
     add(&h, 127, "set", "");
@@ -124,14 +117,13 @@ static void large_revisions_and_long_keys_are_kept(void **state)
 }
 
 /* However much was added, what is read from the floor on is whole, in order, and ends with the newest. */
-static void the_oldest_go_first(void **state)
+TEST(the_oldest_go_first)
 {
     struct history h;
     struct history_page page;
     struct feed_item item;
     char key[64];
     uint64_t revision = 0, want;
-    (void)state;
     history_init(&h, BYTES_MAX, 0);
     for (; revision < 100000; revision++) {
         snprintf(key, sizeof key, "key:%llu", (unsigned long long)revision + 1);
@@ -152,11 +144,10 @@ static void the_oldest_go_first(void **state)
     history_release(&h);
 }
 
-static void it_begins_anew_behind_a_jump(void **state)
+TEST(it_begins_anew_behind_a_jump)
 {
     struct history h;
     struct history_page page;
-    (void)state;
     history_init(&h, BYTES_MAX, 0);
     add(&h, 1, "set", "a");
     history_reset(&h, 50);
@@ -167,12 +158,11 @@ static void it_begins_anew_behind_a_jump(void **state)
 }
 
 /* Over a restart in order, into the same state: not after one that was not, nor when a byte of the file is another. */
-static void a_restart_in_order_keeps_it(void **state)
+TEST(a_restart_in_order_keeps_it)
 {
     static const char all[] = "12 set a;13 del ;13 flushall ;15 expire b;";
     char dir[] = "/tmp/holdfast-history-XXXXXX", path[64];
     struct history h, again;
-    (void)state;
     assert_non_null(mkdtemp(dir));
     snprintf(path, sizeof path, "%s/history", dir);
     history_init(&h, BYTES_MAX, 11);
@@ -204,14 +194,5 @@ static void a_restart_in_order_keeps_it(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(changes_come_by_revision_and_prefix),
-        cmocka_unit_test(a_cleared_state_belongs_to_every_prefix),
-        cmocka_unit_test(databases_have_their_own),
-        cmocka_unit_test(large_revisions_and_long_keys_are_kept),
-        cmocka_unit_test(the_oldest_go_first),
-        cmocka_unit_test(it_begins_anew_behind_a_jump),
-        cmocka_unit_test(a_restart_in_order_keeps_it),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -1,21 +1,17 @@
 /* test_node_hour.c - the rings of the page, for longer than real nodes are tested. */
 #include "node/server/member/leaders.h"
 #include "node/server/web/hour.h"
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/support/unit.h"
 #include <stddef.h>
-
-#include <cmocka.h>
 
 static json_int_t time_of_row(const json_t *hour, size_t row)
 {
     return json_integer_value(json_array_get(json_array_get(json_object_get(hour, "rows"), row), 0));
 }
 
-static void the_last_hour_is_kept_in_order(void **state)
+TEST(the_last_hour_is_kept_in_order)
 {
     static struct hour h;
-    (void)state;
     for (uint64_t i = 0; i < HOUR_SAMPLES + 100; i++)
         hour_add(&h, &(struct hour_totals){.at_ms = i});
     json_t *all = hour_json(&h, HOUR_SAMPLES);
@@ -26,11 +22,10 @@ static void the_last_hour_is_kept_in_order(void **state)
     json_decref(all);
 }
 
-static void a_sample_tells_of_its_own_time_only(void **state)
+TEST(a_sample_tells_of_its_own_time_only)
 {
     static struct hour h;
     struct hour_totals t = {.counts = {[HOUR_CHANGES] = 1000, [HOUR_WRITES] = 50}, .caught_up = true};
-    (void)state;
     histogram_record(&t.times[0], 1 << 20);
     hour_add(&h, &t);
     assert_true(h.ring[0].counts[HOUR_CHANGES] == -1); /* It was catching up. */
@@ -44,21 +39,19 @@ static void a_sample_tells_of_its_own_time_only(void **state)
     assert_true(h.ring[1].p99_us[1] == -1);
 }
 
-static void jobs_are_scaled_to_the_span_of_the_sample(void **state)
+TEST(jobs_are_scaled_to_the_span_of_the_sample)
 {
     static struct hour h;
-    (void)state;
     hour_add(&h, &(struct hour_totals){.at_ms = 5000, .jobs_at_ms = 2000, .counts[HOUR_JOBS_DONE] = 100});
     hour_add(&h, &(struct hour_totals){.at_ms = 10000, .jobs_at_ms = 10000, .counts[HOUR_JOBS_DONE] = 900});
     assert_true(h.ring[0].counts[HOUR_JOBS_DONE] == -1);
     assert_int_equal(h.ring[1].counts[HOUR_JOBS_DONE], 500);
 }
 
-static void only_another_leader_is_a_change(void **state)
+TEST(only_another_leader_is_a_change)
 {
     static const uint64_t seen[] = {1, 1, 0, 1, 0, 2};
     struct leaders l = {0};
-    (void)state;
     for (size_t i = 0; i < sizeof seen / sizeof *seen; i++)
         leaders_note(&l, seen[i], i, i);
     assert_int_equal(l.changes, 1);
@@ -71,11 +64,5 @@ static void only_another_leader_is_a_change(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_last_hour_is_kept_in_order),
-        cmocka_unit_test(a_sample_tells_of_its_own_time_only),
-        cmocka_unit_test(jobs_are_scaled_to_the_span_of_the_sample),
-        cmocka_unit_test(only_another_leader_is_a_change),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -3,6 +3,7 @@
 #include "node/server/conn/conn.h"
 #include "store/text/glob.h"
 #include "tests/support/wire_expect.h"
+#include "tests/support/unit.h"
 #include <stdio.h>
 
 #define WAITERS 200
@@ -59,10 +60,9 @@ static void expect_cheap(struct crowd *c, const char *command, const char *reply
     assert_in_range(checks, 0, COMMANDS * WAITERS / 20);
 }
 
-static void history_watchers(void **state)
+TEST(history_watchers)
 {
     struct crowd c;
-    (void)state;
     crowd_open(&c, "HISTORY app/", "/ FROM 0 BLOCK 0");
     expect_cheap(&c, "SET app/other 1\r\n", "+OK\r\n");
     wire_talk(c.writer, "SET app/1007/k 1\r\n", "+OK\r\n");
@@ -72,10 +72,9 @@ static void history_watchers(void **state)
     wire_expect(c.waiters[8], "*2\r\n*1\r\n*3\r\n:52\r\n$8\r\nflushall\r\n$0\r\n\r\n:53\r\n");
 }
 
-static void waiters_for_other_values_of_the_key(void **state)
+TEST(waiters_for_other_values_of_the_key)
 {
     struct crowd c;
-    (void)state;
     crowd_open(&c, "WAITFOR k EQ ", " TIMEOUT 600000");
     expect_cheap(&c, "SET k other\r\n", "+OK\r\n");
     wire_talk(c.writer, "SET k 1007\r\n", "+OK\r\n");
@@ -83,10 +82,9 @@ static void waiters_for_other_values_of_the_key(void **state)
     wire_expect_silence(c.waiters[8]);
 }
 
-static void waiters_for_later_versions_of_the_key(void **state)
+TEST(waiters_for_later_versions_of_the_key)
 {
     struct crowd c;
-    (void)state;
     crowd_open(&c, "WAITFOR k VERSION ", " TIMEOUT 600000");
     expect_cheap(&c, "SET k v\r\n", "+OK\r\n");
     for (int version = COMMANDS; version < 1002; version++)
@@ -96,10 +94,9 @@ static void waiters_for_later_versions_of_the_key(void **state)
     wire_expect_silence(c.waiters[2]);
 }
 
-static void pattern_subscribers(void **state)
+TEST(pattern_subscribers)
 {
     struct crowd c;
-    (void)state;
     crowd_open(&c, "PSUBSCRIBE __keyspace@*__:user:", ":*");
     expect_cheap(&c, "SET user:99:name 1\r\n", "+OK\r\n");
     expect_cheap(&c, "PUBLISH news 1\r\n", ":0\r\n");
@@ -107,10 +104,9 @@ static void pattern_subscribers(void **state)
 }
 
 /* After 100 ms a WAIT is checked at most every 12 ms, however many loop iterations there are. */
-static void waits_for_replicas_that_do_not_exist(void **state)
+TEST(waits_for_replicas_that_do_not_exist)
 {
     struct crowd c;
-    (void)state;
     crowd_open(&c, "WAIT ", " 0");
     testbed_run_ms(101);
     uint64_t began_us = world.now_us;
@@ -122,13 +118,6 @@ static void waits_for_replicas_that_do_not_exist(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(history_watchers, end_testbed),
-        cmocka_unit_test_teardown(waiters_for_other_values_of_the_key, end_testbed),
-        cmocka_unit_test_teardown(waiters_for_later_versions_of_the_key, end_testbed),
-        cmocka_unit_test_teardown(pattern_subscribers, end_testbed),
-        cmocka_unit_test_teardown(waits_for_replicas_that_do_not_exist, end_testbed),
-    };
     disks_init();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, end_testbed);
 }

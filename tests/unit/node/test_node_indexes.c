@@ -3,14 +3,14 @@
 #include "node/server/events/pattern_index.h"
 #include "store/text/glob.h"
 #include "tests/support/store_fixture.h"
+#include "tests/support/unit.h"
 
 #define ITEMS 300
 #define STEPS 20000
 #define TEXT_MAX 14
 
-static void the_heap_returns_the_smallest_key(void **state)
+TEST(the_heap_returns_the_smallest_key)
 {
-    (void)state;
     struct chance c = {fixture_seed()};
     struct min_heap heap = {0};
     struct min_heap_link links[ITEMS];
@@ -51,9 +51,8 @@ static void count_match(void *counts, const struct pattern_link *x)
     ((int *)counts)[(const struct item *)x - items]++;
 }
 
-static void the_index_reports_each_matching_pattern_once(void **state)
+TEST(the_index_reports_each_matching_pattern_once)
 {
-    (void)state;
     struct chance c = {fixture_seed()};
     struct pattern_index index = {0};
     for (int step = 0; step < STEPS / 4; step++) {
@@ -77,9 +76,5 @@ static void the_index_reports_each_matching_pattern_once(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_heap_returns_the_smallest_key),
-        cmocka_unit_test(the_index_reports_each_matching_pattern_once),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

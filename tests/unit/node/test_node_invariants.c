@@ -5,6 +5,7 @@
 #include "store/jobs/job_queue_keys.h"
 #include "store/jobs/workflow.h"
 #include "store/rows/rows_copy.h"
+#include "tests/support/unit.h"
 
 #define MANY 6 /* More than fit into the row of a lock, of a session or of a wait queue. */
 
@@ -92,7 +93,7 @@ static bool lose_row(void *ctx, const struct row *row)
     return put_back(f, row);
 }
 
-static void every_lost_row_is_found(void **state)
+TEST(every_lost_row_is_found)
 {
     struct rows *saved = save(*state);
     for (enum space space = SPACE_SESSIONS; space < SPACE_N; space++)
@@ -100,7 +101,7 @@ static void every_lost_row_is_found(void **state)
     rows_close(saved);
 }
 
-static void leaked_parts_and_lost_wakeups_are_found(void **state)
+TEST(leaked_parts_and_lost_wakeups_are_found)
 {
     static const char *const cases[][3] = {{"zset", "set", "every part has an owner"},
                                            {"list", "empty", "a list with elements has no waiters"},
@@ -123,7 +124,7 @@ static void corrupt(struct coord *f, const struct row *row, int at, int change)
     put_as(f, row, bytes_at(row->key, row->key_len), value);
 }
 
-static void wrong_bytes_are_found(void **state)
+TEST(wrong_bytes_are_found)
 {
     static const struct {
         enum space space;
@@ -153,7 +154,7 @@ static void wrong_bytes_are_found(void **state)
     }
 }
 
-static void a_wrong_link_in_a_tree_is_found(void **state)
+TEST(a_wrong_link_in_a_tree_is_found)
 {
     struct rows *saved = save(*state);
     const struct row *root = parts_get(&(struct family){.rows = saved}, parts_of(rows_get(saved, "set", 3)).id, 1);
@@ -163,7 +164,7 @@ static void a_wrong_link_in_a_tree_is_found(void **state)
 
 /* ---- Queues and workflows ---- */
 
-static void a_missing_index_entry_of_a_queue_is_found(void **state)
+TEST(a_missing_index_entry_of_a_queue_is_found)
 {
     static const struct {
         enum queue_tree tree;
@@ -223,7 +224,7 @@ static const char *corrupt_records(int which, struct job_queue *q, struct workfl
     }
 }
 
-static void wrong_records_are_found(void **state)
+TEST(wrong_records_are_found)
 {
     struct coord *f = *state;
     struct family family = store_family(f->store, &f->out, f->clock_ms);
@@ -244,7 +245,7 @@ static void wrong_records_are_found(void **state)
     }
 }
 
-static void a_check_does_not_fill_the_row_cache(void **state)
+TEST(a_check_does_not_fill_the_row_cache)
 {
     struct coord *f = *state;
     coord_reopen(f);
@@ -256,14 +257,5 @@ static void a_check_does_not_fill_the_row_cache(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(every_lost_row_is_found, setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(leaked_parts_and_lost_wakeups_are_found, setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(wrong_bytes_are_found, setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_wrong_link_in_a_tree_is_found, setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_missing_index_entry_of_a_queue_is_found, setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(wrong_records_are_found, setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_check_does_not_fill_the_row_cache, setup, coord_teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, coord_teardown);
 }

@@ -1,5 +1,6 @@
 /* test_node_job_search.c - finding jobs, runs and workers, and canceling jobs in bulk. */
 #include "tests/support/job_words.h"
+#include "tests/support/unit.h"
 
 static int setup(void **state)
 {
@@ -44,7 +45,7 @@ static void finish(struct coord *f, long long session, const char *id, const cha
     assert_int_not_equal(run(f, "QUEUE %s q %s %lld %s", verb, id, token, words)[0], '!');
 }
 
-static void reverse_pages_begin_with_the_newest_job(void **state)
+TEST(reverse_pages_begin_with_the_newest_job)
 {
     struct coord *f = *state;
     run(f, "QUEUE PUT q x ID later DELAY 100000");
@@ -58,7 +59,7 @@ static void reverse_pages_begin_with_the_newest_job(void **state)
     assert_begins(run(f, "QUEUE JOBS q BATCH b REVERSE"), "!");
 }
 
-static void jobs_that_a_batch_keeps_are_the_oldest(void **state)
+TEST(jobs_that_a_batch_keeps_are_the_oldest)
 {
     struct coord *f = *state;
     long long session = open_session(f);
@@ -75,7 +76,7 @@ static void jobs_that_a_batch_keeps_are_the_oldest(void **state)
     assert_string_equal(ids(f, "STATE done REVERSE COUNT 1"), "d c b a ");
 }
 
-static void a_search_examines_each_text_of_a_job(void **state)
+TEST(a_search_examines_each_text_of_a_job)
 {
     struct coord *f = *state;
     run(f, "QUEUE CONFIG q BACKOFF 0");
@@ -91,7 +92,7 @@ static void a_search_examines_each_text_of_a_job(void **state)
     assert_string_equal(ids(f, "STATE waiting SEARCH *"), "");
 }
 
-static void a_long_search_returns_a_cursor(void **state)
+TEST(a_long_search_returns_a_cursor)
 {
     struct coord *f = *state;
     int n_pages;
@@ -103,7 +104,7 @@ static void a_long_search_returns_a_cursor(void **state)
     assert_in_range(n_pages, 2, 100);
 }
 
-static void a_bulk_cancellation_spares_jobs_that_are_put_meanwhile(void **state)
+TEST(a_bulk_cancellation_spares_jobs_that_are_put_meanwhile)
 {
     struct coord *f = *state;
     char cursor[64];
@@ -119,7 +120,7 @@ static void a_bulk_cancellation_spares_jobs_that_are_put_meanwhile(void **state)
     assert_string_equal(run(f, "QUEUE INFO missing"), "nil");
 }
 
-static void a_bulk_cancellation_cancels_the_runs_of_its_jobs(void **state)
+TEST(a_bulk_cancellation_cancels_the_runs_of_its_jobs)
 {
     struct coord *f = *state;
     run(f, "QUEUE PUT q x ID before");
@@ -130,7 +131,7 @@ static void a_bulk_cancellation_cancels_the_runs_of_its_jobs(void **state)
     assert_string_equal(ids(f, "STATE canceled"), "before run after ");
 }
 
-static void workers_are_the_sessions_that_hold_or_await_a_job(void **state)
+TEST(workers_are_the_sessions_that_hold_or_await_a_job)
 {
     struct coord *f = *state;
     char expected[200];
@@ -159,7 +160,7 @@ static const char *run_names(struct coord *f, const char *options)
     return names;
 }
 
-static void recent_runs_are_paged_searched_and_counted(void **state)
+TEST(recent_runs_are_paged_searched_and_counted)
 {
     struct coord *f = *state;
     long long session = open_session(f);
@@ -176,7 +177,7 @@ static void recent_runs_are_paged_searched_and_counted(void **state)
     assert_begins(run(f, "WORKFLOW LIST SEARCH disk"), "!");
 }
 
-static void a_map_lists_its_failed_items(void **state)
+TEST(a_map_lists_its_failed_items)
 {
     struct coord *f = *state;
     long long session = open_session(f), token = number_after(run(f, "WORKFLOW START w %lld", session), "token: ");
@@ -189,7 +190,7 @@ static void a_map_lists_its_failed_items(void **state)
     assert_string_equal(run(f, "WORKFLOW RESULTS w 1 COUNT 1 FAILED"), "[]");
 }
 
-static void level_3_has_none_of_the_options(void **state)
+TEST_WITH(level_3_has_none_of_the_options, job_words_setup, coord_teardown)
 {
     struct coord *f = *state;
     const char *const commands[] = {"QUEUE JOBS q STATE dead REVERSE", "QUEUE JOBS q STATE dead SEARCH x",
@@ -200,18 +201,5 @@ static void level_3_has_none_of_the_options(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, coord_teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(reverse_pages_begin_with_the_newest_job),
-        TEST(jobs_that_a_batch_keeps_are_the_oldest),
-        TEST(a_search_examines_each_text_of_a_job),
-        TEST(a_long_search_returns_a_cursor),
-        TEST(a_bulk_cancellation_spares_jobs_that_are_put_meanwhile),
-        TEST(a_bulk_cancellation_cancels_the_runs_of_its_jobs),
-        TEST(workers_are_the_sessions_that_hold_or_await_a_job),
-        TEST(recent_runs_are_paged_searched_and_counted),
-        TEST(a_map_lists_its_failed_items),
-        cmocka_unit_test_setup_teardown(level_3_has_none_of_the_options, job_words_setup, coord_teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, coord_teardown);
 }

@@ -1,14 +1,12 @@
 /* test_node_join.c - the file "join" and the tokens: what comes back, and what makes no sense. */
 #include "node/server/member/join.h"
 #include "node/server/cluster/tokens.h"
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/support/unit.h"
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
-#include <cmocka.h>
 
 #define CLUSTER "00112233445566778899aabbccddeeff"
 
@@ -33,9 +31,8 @@ static void check_sample(const struct join *j)
     assert_string_equal(j->members[1].address, "[::1]:7504");
 }
 
-static void what_is_written_comes_back(void **state)
+TEST(what_is_written_comes_back)
 {
-    (void)state;
     struct join in = sample(), out;
     char text[JOIN_TEXT_MAX];
     size_t len = join_format(&in, text);
@@ -43,9 +40,8 @@ static void what_is_written_comes_back(void **state)
     check_sample(&out);
 }
 
-static void no_cut_of_it_is_taken_for_the_whole(void **state)
+TEST(no_cut_of_it_is_taken_for_the_whole)
 {
-    (void)state;
     struct join in = sample(), out;
     char text[JOIN_TEXT_MAX];
     size_t len = join_format(&in, text), lines = 0;
@@ -55,9 +51,8 @@ static void no_cut_of_it_is_taken_for_the_whole(void **state)
     assert_int_equal(lines, 1);
 }
 
-static void nonsense_is_no_join(void **state)
+TEST(nonsense_is_no_join)
 {
-    (void)state;
     static const char *const texts[] = {
         "",
         "cluster " CLUSTER "\nnode 4\n",
@@ -78,9 +73,8 @@ static void nonsense_is_no_join(void **state)
     assert_false(join_parse(many, strlen(many), &out));
 }
 
-static void the_file_is_there_or_not(void **state)
+TEST(the_file_is_there_or_not)
 {
-    (void)state;
     char dir[] = "/tmp/test_node_join.XXXXXX", path[64], error[256] = "";
     struct join in = sample(), out;
     assert_non_null(mkdtemp(dir));
@@ -99,9 +93,8 @@ static void the_file_is_there_or_not(void **state)
     assert_int_equal(rmdir(dir), 0);
 }
 
-static void a_token_is_good_for_its_time(void **state)
+TEST(a_token_is_good_for_its_time)
 {
-    (void)state;
     struct tokens t = {.next = 0};
     uint8_t chance[TOKEN_CHARS / 2] = {1, 2, 3};
     char token[TOKEN_CHARS + 1], other[TOKEN_CHARS + 1];
@@ -123,9 +116,8 @@ static void a_token_is_good_for_its_time(void **state)
 }
 
 /* Clocks of two members count from different beginnings. */
-static void a_token_is_known_to_all_who_heard_of_it(void **state)
+TEST(a_token_is_known_to_all_who_heard_of_it)
 {
-    (void)state;
     struct tokens a = {.next = 0}, b = {.next = 0};
     const uint8_t chance[TOKEN_CHARS / 2] = {7};
     uint8_t frame[TOKEN_FRAME_BYTES];
@@ -149,10 +141,5 @@ static void a_token_is_known_to_all_who_heard_of_it(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_is_written_comes_back),   cmocka_unit_test(no_cut_of_it_is_taken_for_the_whole),
-        cmocka_unit_test(nonsense_is_no_join),          cmocka_unit_test(the_file_is_there_or_not),
-        cmocka_unit_test(a_token_is_good_for_its_time), cmocka_unit_test(a_token_is_known_to_all_who_heard_of_it),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -2,11 +2,9 @@
 #include "node/server/cluster/levels.h"
 #include "store/base/little.h"
 #include "store/codec/level.h"
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/support/unit.h"
 #include <stddef.h>
 #include <stdint.h>
-#include <cmocka.h>
 
 #define SELF 1
 #define PEER 2
@@ -52,9 +50,8 @@ static void report(struct levels *l, unsigned level)
 
 /* ---- Tests ---- */
 
-static void a_member_that_has_just_connected_is_awaited_but_not_named(void **state)
+TEST(a_member_that_has_just_connected_is_awaited_but_not_named)
 {
-    (void)state;
     struct levels l = meet_peer(0);
     assert_int_equal(levels_holder(&l, LEVEL_FIRST, START_MS), 0);
     levels_tick(&l, START_MS);
@@ -65,9 +62,8 @@ static void a_member_that_has_just_connected_is_awaited_but_not_named(void **sta
     assert_int_equal(levels_agreed(&l, START_MS), LEVEL_NEWEST);
 }
 
-static void a_member_that_never_reports_is_named(void **state)
+TEST(a_member_that_never_reports_is_named)
 {
-    (void)state;
     struct levels l = meet_peer(0);
     for (uint64_t now_ms = START_MS; now_ms <= START_MS + SILENCE_MS; now_ms += 100)
         levels_tick(&l, now_ms);
@@ -75,9 +71,8 @@ static void a_member_that_never_reports_is_named(void **state)
     assert_int_equal(levels_holder(&l, LEVEL_NEWEST, START_MS + SILENCE_MS), 0);
 }
 
-static void a_member_whose_link_breaks_is_named_after_a_silence(void **state)
+TEST(a_member_whose_link_breaks_is_named_after_a_silence)
 {
-    (void)state;
     struct levels l = meet_peer(0);
     report(&l, LEVEL_NEWEST);
     levels_link(&l, PEER, false);
@@ -86,9 +81,8 @@ static void a_member_whose_link_breaks_is_named_after_a_silence(void **state)
     assert_int_equal(levels_holder(&l, LEVEL_FIRST, START_MS + SILENCE_MS), PEER);
 }
 
-static void an_older_member_is_named_once_its_level_is_reached(void **state)
+TEST(an_older_member_is_named_once_its_level_is_reached)
 {
-    (void)state;
     struct levels l = meet_peer(0);
     report(&l, LEVEL_THIRD);
     assert_int_equal(levels_holder(&l, LEVEL_FIRST, START_MS), 0);
@@ -97,9 +91,8 @@ static void an_older_member_is_named_once_its_level_is_reached(void **state)
     assert_int_equal(levels_holder(&l, LEVEL_THIRD, START_MS), PEER);
 }
 
-static void this_node_is_named_once_its_limit_is_reached(void **state)
+TEST(this_node_is_named_once_its_limit_is_reached)
 {
-    (void)state;
     struct levels l = meet_peer(LEVEL_THIRD);
     report(&l, LEVEL_NEWEST);
     assert_int_equal(levels_agreed(&l, START_MS), LEVEL_THIRD);
@@ -109,12 +102,5 @@ static void this_node_is_named_once_its_limit_is_reached(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_member_that_has_just_connected_is_awaited_but_not_named),
-        cmocka_unit_test(a_member_that_never_reports_is_named),
-        cmocka_unit_test(a_member_whose_link_breaks_is_named_after_a_silence),
-        cmocka_unit_test(an_older_member_is_named_once_its_level_is_reached),
-        cmocka_unit_test(this_node_is_named_once_its_limit_is_reached),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

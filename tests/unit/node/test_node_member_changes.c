@@ -1,14 +1,12 @@
 /* test_node_member_changes.c - requests for changes on their way to the leader and back, with a replica that does as
  * told. */
 #include "node/server/cluster/member_changes.h"
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/support/unit.h"
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <cmocka.h>
 
 #define SELF 1
 #define SENT_MAX 8
@@ -186,7 +184,7 @@ static const struct change_answer *settle(struct member_changes *x, uint64_t tic
     return member_changes_answer(x, ticket);
 }
 
-static void an_answer_waits_for_the_commit(void **state)
+TEST(an_answer_waits_for_the_commit)
 {
     struct member_changes *x = *state;
     uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_ADD, .address = "a:1"});
@@ -202,7 +200,7 @@ static void an_answer_waits_for_the_commit(void **state)
     assert_int_equal(x->n_asked + x->n_served, 0);
 }
 
-static void a_leader_that_falls_is_followed_by_the_next(void **state)
+TEST(a_leader_that_falls_is_followed_by_the_next)
 {
     struct member_changes *x = *state;
     uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_REMOVE, .id = 3});
@@ -220,7 +218,7 @@ static void a_leader_that_falls_is_followed_by_the_next(void **state)
     assert_int_equal(member_changes_answer(x, ticket)->code, ANSWER_UNKNOWN);
 }
 
-static void without_a_leader_nothing_was_done(void **state)
+TEST(without_a_leader_nothing_was_done)
 {
     struct member_changes *x = *state;
     it.leader = 0;
@@ -233,7 +231,7 @@ static void without_a_leader_nothing_was_done(void **state)
 }
 
 /* One node's frames, fed to another: done once however often it is sent, and the answer finds back. */
-static void a_request_travels(void **state)
+TEST(a_request_travels)
 {
     struct member_changes *x = *state, far = {.now_ms = now};
     member_changes_init(&far, NULL, 2, 1);
@@ -255,7 +253,7 @@ static void a_request_travels(void **state)
     assert_int_equal(member_changes_answer(x, ticket)->code, ANSWER_DONE);
 }
 
-static void frames_that_make_no_sense_are_dropped(void **state)
+TEST(frames_that_make_no_sense_are_dropped)
 {
     struct member_changes *x = *state;
     it.leader = 9;
@@ -282,7 +280,7 @@ static void frames_that_make_no_sense_are_dropped(void **state)
     assert_null(member_changes_answer(x, ticket));
 }
 
-static void a_refusal_has_its_reason(void **state)
+TEST(a_refusal_has_its_reason)
 {
     struct member_changes *x = *state;
     it.refuse_kind = CHANGE_REMOVE;
@@ -301,7 +299,7 @@ static void a_refusal_has_its_reason(void **state)
     assert_null(member_changes_answer(x, ticket)); /* The next leader will be asked. */
 }
 
-static void the_dead_go_first_and_the_living_last(void **state)
+TEST(the_dead_go_first_and_the_living_last)
 {
     struct member_changes *x = *state;
     struct change_request q = {.kind = REQUEST_REPLACE, .id = 4, .other = 3};
@@ -343,7 +341,7 @@ static void have_voters(size_t n)
 }
 
 /* Whichever node the operator asks: the voter itself, too. */
-static void a_voter_takes_nobodys_place(void **state)
+TEST(a_voter_takes_nobodys_place)
 {
     struct member_changes *x = *state;
     static const uint64_t voters[] = {4, SELF};
@@ -359,7 +357,7 @@ static void a_voter_takes_nobodys_place(void **state)
 }
 
 /* The node that was asked first died with the answer, so the operator asks again. */
-static void half_a_replacement_is_finished(void **state)
+TEST(half_a_replacement_is_finished)
 {
     struct member_changes *x = *state;
     have_voters(4);
@@ -371,7 +369,7 @@ static void half_a_replacement_is_finished(void **state)
     assert_int_equal(it.done[0], CHANGE_REMOVE);
 }
 
-static void who_got_its_vote_from_an_earlier_leader_takes_the_place(void **state)
+TEST(who_got_its_vote_from_an_earlier_leader_takes_the_place)
 {
     struct member_changes *x = *state;
     have_voters(3);
@@ -383,7 +381,7 @@ static void who_got_its_vote_from_an_earlier_leader_takes_the_place(void **state
     assert_int_equal(it.done[0], CHANGE_REMOVE);
 }
 
-static void who_never_was_there_is_not_replaced(void **state)
+TEST(who_never_was_there_is_not_replaced)
 {
     struct member_changes *x = *state;
     static const enum change_request_kind kinds[] = {REQUEST_REPLACE, REQUEST_JOIN};
@@ -396,7 +394,7 @@ static void who_never_was_there_is_not_replaced(void **state)
     assert_int_equal(it.n_done, 0);
 }
 
-static void what_was_so_before_is_said(void **state)
+TEST(what_was_so_before_is_said)
 {
     struct member_changes *x = *state;
     it.refuse_kind = CHANGE_PROMOTE;
@@ -407,7 +405,7 @@ static void what_was_so_before_is_said(void **state)
 }
 
 /* Whoever was cut off from the others, and does not know it yet, says nothing of its list. */
-static void who_may_not_lead_any_more_says_nothing(void **state)
+TEST(who_may_not_lead_any_more_says_nothing)
 {
     struct member_changes *x = *state;
     it.refuse_kind = CHANGE_PROMOTE;
@@ -426,7 +424,7 @@ static void who_may_not_lead_any_more_says_nothing(void **state)
     assert_int_equal(it.n_sent, 1); /* and asks that one. */
 }
 
-static void a_dry_handover_looks_for_who_could_lead(void **state)
+TEST(a_dry_handover_looks_for_who_could_lead)
 {
     struct member_changes *x = *state;
     it.n_members = 2;
@@ -439,7 +437,7 @@ static void a_dry_handover_looks_for_who_could_lead(void **state)
     assert_int_equal(it.n_transfers, 0);
 }
 
-static void who_joins_at_the_address_of_a_learner_takes_its_place(void **state)
+TEST(who_joins_at_the_address_of_a_learner_takes_its_place)
 {
     struct member_changes *x = *state;
     it.n_members = 2;
@@ -463,7 +461,7 @@ static void who_joins_at_the_address_of_a_learner_takes_its_place(void **state)
 }
 
 /* The answer of the first leader may come yet, and must have been true. */
-static void who_was_taken_in_stays_so_when_the_request_comes_again(void **state)
+TEST(who_was_taken_in_stays_so_when_the_request_comes_again)
 {
     struct member_changes *x = *state;
     it.n_members = 1;
@@ -479,7 +477,7 @@ static void who_was_taken_in_stays_so_when_the_request_comes_again(void **state)
     }
 }
 
-static void who_asks_for_an_id_gets_it_when_the_answer_was_lost(void **state)
+TEST(who_asks_for_an_id_gets_it_when_the_answer_was_lost)
 {
     struct member_changes *x = *state;
     it.n_members = 1;
@@ -498,7 +496,7 @@ static void who_asks_for_an_id_gets_it_when_the_answer_was_lost(void **state)
 }
 
 /* Whoever is to be replaced stays when nobody would come. */
-static void nobody_goes_for_himself(void **state)
+TEST(nobody_goes_for_himself)
 {
     struct member_changes *x = *state;
     it.n_members = 1;
@@ -512,7 +510,7 @@ static void nobody_goes_for_himself(void **state)
 }
 
 /* The only voter can be replaced, by one that gets its vote first. */
-static void a_dry_replacement_counts_on_the_new_voter(void **state)
+TEST(a_dry_replacement_counts_on_the_new_voter)
 {
     struct member_changes *x = *state;
     static const int refusals[] = {CHANGE_ELAST, CHANGE_EQUORUM, CHANGE_EINVAL};
@@ -526,7 +524,7 @@ static void a_dry_replacement_counts_on_the_new_voter(void **state)
 }
 
 /* The change that is under way may be the one the first leader began. */
-static void who_asks_again_is_not_told_that_nothing_was_done(void **state)
+TEST(who_asks_again_is_not_told_that_nothing_was_done)
 {
     struct member_changes *x = *state;
     it.refuse_kind = CHANGE_REMOVE;
@@ -538,7 +536,7 @@ static void who_asks_again_is_not_told_that_nothing_was_done(void **state)
 }
 
 /* The mock's message is "because", so only the code can make the request wait. */
-static void a_request_waits_briefly_for_the_previous_change_to_replicate(void **state)
+TEST(a_request_waits_briefly_for_the_previous_change_to_replicate)
 {
     struct member_changes *x = *state;
     const struct change_request remove = {.kind = REQUEST_REMOVE, .id = 3};
@@ -555,7 +553,7 @@ static void a_request_waits_briefly_for_the_previous_change_to_replicate(void **
 }
 
 /* Nobody can have removed who never was there, and a dry run has removed nobody. */
-static void who_asks_again_is_not_told_of_what_nobody_did(void **state)
+TEST(who_asks_again_is_not_told_of_what_nobody_did)
 {
     struct member_changes *x = *state;
     it.refuse_kind = CHANGE_REMOVE;
@@ -567,7 +565,7 @@ static void who_asks_again_is_not_told_of_what_nobody_did(void **state)
     assert_int_equal(settle(x, ticket)->code, ANSWER_REFUSED);
 }
 
-static void what_stops_half_way_says_what_was_done(void **state)
+TEST(what_stops_half_way_says_what_was_done)
 {
     struct member_changes *x = *state;
     uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_REPLACE, .id = 4, .other = 3});
@@ -587,7 +585,7 @@ static void what_stops_half_way_says_what_was_done(void **state)
                         "an earlier attempt may have applied part of the change, and the retry failed: because");
 }
 
-static void there_is_room_for_so_many(void **state)
+TEST(there_is_room_for_so_many)
 {
     struct member_changes *x = *state;
     struct change_request q = {.kind = REQUEST_REMOVE, .id = 3};
@@ -600,32 +598,5 @@ static void there_is_room_for_so_many(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(an_answer_waits_for_the_commit),
-        TEST(nobody_goes_for_himself),
-        TEST(a_dry_replacement_counts_on_the_new_voter),
-        TEST(a_leader_that_falls_is_followed_by_the_next),
-        TEST(without_a_leader_nothing_was_done),
-        TEST(a_request_travels),
-        TEST(frames_that_make_no_sense_are_dropped),
-        TEST(a_refusal_has_its_reason),
-        TEST(the_dead_go_first_and_the_living_last),
-        TEST(a_voter_takes_nobodys_place),
-        TEST(half_a_replacement_is_finished),
-        TEST(who_got_its_vote_from_an_earlier_leader_takes_the_place),
-        TEST(who_never_was_there_is_not_replaced),
-        TEST(what_was_so_before_is_said),
-        TEST(who_may_not_lead_any_more_says_nothing),
-        TEST(a_dry_handover_looks_for_who_could_lead),
-        TEST(who_joins_at_the_address_of_a_learner_takes_its_place),
-        TEST(who_was_taken_in_stays_so_when_the_request_comes_again),
-        TEST(who_asks_for_an_id_gets_it_when_the_answer_was_lost),
-        TEST(who_asks_again_is_not_told_that_nothing_was_done),
-        TEST(a_request_waits_briefly_for_the_previous_change_to_replicate),
-        TEST(who_asks_again_is_not_told_of_what_nobody_did),
-        TEST(what_stops_half_way_says_what_was_done),
-        TEST(there_is_room_for_so_many),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, teardown);
 }

@@ -1,9 +1,7 @@
 /* test_node_memory.c - the memory limits of cgroups, read from a directory that stands for /proc and /sys. */
 #include "node/settings/memory.h"
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/support/unit.h"
 #include <stddef.h>
-#include <cmocka.h>
 #include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,9 +24,8 @@ static void write_file(const char *name, const char *text)
     fclose(file);
 }
 
-static void without_a_limit_there_is_none(void **state)
+TEST(without_a_limit_there_is_none)
 {
-    (void)state;
     assert_true(memory_cgroup_limit(root) == UINT64_MAX);
     write_file("proc/self/cgroup", "nonsense\n1:\n0::/system.slice/holdfast.service\n");
     write_file("sys/fs/cgroup/system.slice/holdfast.service/memory.max", "max\n");
@@ -36,9 +33,8 @@ static void without_a_limit_there_is_none(void **state)
     assert_true(memory_cgroup_limit(root) == UINT64_MAX);
 }
 
-static void the_lowest_limit_of_all_ancestors_counts(void **state)
+TEST(the_lowest_limit_of_all_ancestors_counts)
 {
-    (void)state;
     write_file("proc/self/cgroup", "0::/a.slice/holdfast@1.service\n");
     write_file("sys/fs/cgroup/a.slice/holdfast@1.service/memory.max", "3000\n");
     write_file("sys/fs/cgroup/other.slice/memory.max", "1\n");
@@ -49,9 +45,8 @@ static void the_lowest_limit_of_all_ancestors_counts(void **state)
     assert_int_equal(memory_cgroup_limit(root), 1000);
 }
 
-static void a_container_has_its_limit_at_the_top(void **state)
+TEST(a_container_has_its_limit_at_the_top)
 {
-    (void)state;
     write_file("proc/self/cgroup", "0::/\n");
     write_file("sys/fs/cgroup/memory.max", "2000\n");
     assert_int_equal(memory_cgroup_limit(root), 2000);
@@ -83,10 +78,5 @@ static int tear_down(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(without_a_limit_there_is_none, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_lowest_limit_of_all_ancestors_counts, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_container_has_its_limit_at_the_top, set_up, tear_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(set_up, tear_down);
 }

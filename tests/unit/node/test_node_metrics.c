@@ -1,8 +1,6 @@
 /* test_node_metrics.c - the text that scrapers read, and the reasons for which a node is not ready. */
 #include "node/server/monitor/metrics.h"
-#include <setjmp.h>
-#include <stdarg.h>
-#include <cmocka.h>
+#include "tests/support/unit.h"
 #include <stdio.h>
 #include <string.h>
 
@@ -29,7 +27,7 @@ static bool holds(struct buf *text, const char *line)
     return at != NULL && (at == text->text || at[-1] == '\n');
 }
 
-static void histogram_counts_up_to_each_end(void **state)
+TEST(histogram_counts_up_to_each_end)
 {
     struct buf *text = *state;
     struct histogram h = {0};
@@ -46,7 +44,7 @@ static void histogram_counts_up_to_each_end(void **state)
     assert_true(holds(text, "x_seconds_count{family=\"string\"} 3\n"));
 }
 
-static void histogram_without_labels(void **state)
+TEST(histogram_without_labels)
 {
     struct buf *text = *state;
     const struct histogram none = {0};
@@ -64,10 +62,9 @@ static void expect_ready(const struct node_status *s, bool draining, bool ready,
         fail_msg("'%s' does not say '%s'", why, word);
 }
 
-static void ready_says_why(void **state)
+TEST_WITH(ready_says_why, NULL, NULL)
 {
     struct node_status s = {.id = 1, .leader = 2, .n_members = 2, .has_disk_reserve = true, .behind = 1000000};
-    (void)state;
     s.members[0] = (struct node_member){.id = 1, .voter = true, .linked = true};
     s.members[1] = (struct node_member){.id = 2, .voter = true, .linked = true};
     expect_ready(&s, false, false, "catching up after startup, 1000000 entries behind");
@@ -89,10 +86,5 @@ static void ready_says_why(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(histogram_counts_up_to_each_end, render, forget),
-        cmocka_unit_test_setup_teardown(histogram_without_labels, render, forget),
-        cmocka_unit_test(ready_says_why),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(render, forget);
 }

@@ -3,10 +3,8 @@
 #include "node/server/cluster/cluster.h"
 #include "node/server/member/node.h"
 #include "node/settings/config.h"
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/support/unit.h"
 #include <stddef.h>
-#include <cmocka.h>
 #include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -51,10 +49,9 @@ static void open_node(char *flag, char *value)
     assert_int_equal(rc, STOPPED);
 }
 
-static void an_explicit_default_cache_behaves_like_the_default(void **state)
+TEST(an_explicit_default_cache_behaves_like_the_default)
 {
     char bytes[24];
-    (void)state;
     open_node(NULL, NULL);
     const struct cluster_options automatic = options;
     assert_int_equal(options.store.backlog_bytes_max, options.store.cache_bytes);
@@ -64,9 +61,8 @@ static void an_explicit_default_cache_behaves_like_the_default(void **state)
     assert_int_equal(options.dirty_bytes_max, automatic.dirty_bytes_max);
 }
 
-static void unsaved_writes_may_take_four_times_a_small_cache(void **state)
+TEST(unsaved_writes_may_take_four_times_a_small_cache)
 {
-    (void)state;
     open_node("--cache-bytes", "8m");
     assert_int_equal(options.store.cache_bytes, 8 << 20);
     assert_int_equal(options.store.backlog_bytes_max, 32 << 20);
@@ -74,9 +70,5 @@ static void unsaved_writes_may_take_four_times_a_small_cache(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_explicit_default_cache_behaves_like_the_default),
-        cmocka_unit_test(unsaved_writes_may_take_four_times_a_small_cache),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -1,10 +1,7 @@
 /* test_node_public_info.c - which lines of INFO may reach the web UI. */
 #include "node/server/web/public_info.h"
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/support/unit.h"
 #include <stdlib.h>
-
-#include <cmocka.h>
 
 #define LAST_LINE "damage_why:see the node's log\n"
 
@@ -15,34 +12,26 @@ static void expect_filtered(struct bytes info, const char *expected)
     free(text);
 }
 
-static void numbers_and_listed_texts_pass(void **state)
+TEST(numbers_and_listed_texts_pass)
 {
-    (void)state;
     expect_filtered(bytes_of_text("# Holdfast\r\nterm:5\r\nrole:leader\r\nmember_1:address=a:1\r\nkeys:7"),
                     "term:5\nrole:leader\nmember_1:address=a:1\nkeys:7\n" LAST_LINE);
 }
 
-static void other_texts_do_not(void **state)
+TEST(other_texts_do_not)
 {
-    (void)state;
     expect_filtered(bytes_of_text("config_file:/etc/1\r\ndamage_why:row 5\r\nnew_name:user:5\r\nempty:\r\n12\r\n"),
                     LAST_LINE);
     expect_filtered(bytes_at(NULL, 0), LAST_LINE);
 }
 
-static void any_bytes_become_ascii(void **state)
+TEST(any_bytes_become_ascii)
 {
     static const char info[] = "unlinked_2:a\0b\xff\x1b";
-    (void)state;
     expect_filtered(bytes_at(info, sizeof info - 1), "unlinked_2:a?b??\n" LAST_LINE);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(numbers_and_listed_texts_pass),
-        cmocka_unit_test(other_texts_do_not),
-        cmocka_unit_test(any_bytes_become_ascii),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -3,6 +3,7 @@
 #include "tests/support/job_words.h"
 #include "store/jobs/job_holds.h"
 #include "store/jobs/job_queue.h"
+#include "tests/support/unit.h"
 
 #define MODEL_JOBS 700
 #define MODEL_GROUPS 6 /* Group 0 stands for none. */
@@ -202,7 +203,7 @@ static void model_check_listing(struct model *m, enum job_state state)
         assert_int_equal(seen[i], state == JOB_STATES || m->jobs[i].state == state);
 }
 
-static void a_queue_behaves_like_the_model(void **state)
+TEST(a_queue_behaves_like_the_model)
 {
     static void (*const steps[])(struct model *m) = {
         model_put,         model_put,         model_take,      model_take,       model_take,
@@ -224,7 +225,7 @@ static void a_queue_behaves_like_the_model(void **state)
     }
 }
 
-static void long_names_that_differ_only_at_their_end_are_distinct(void **state)
+TEST(long_names_that_differ_only_at_their_end_are_distinct)
 {
     struct coord *f = *state;
     long long session = open_session(f);
@@ -239,7 +240,7 @@ static void long_names_that_differ_only_at_their_end_are_distinct(void **state)
     assert_begins(run(f, "QUEUE JOBS q BATCH %0200d", 1), "['0' [{id: 'auto-4'");
 }
 
-static void a_completion_can_take_the_next_job(void **state)
+TEST(a_completion_can_take_the_next_job)
 {
     struct coord *f = *state;
     long long session = open_session(f);
@@ -252,7 +253,7 @@ static void a_completion_can_take_the_next_job(void **state)
 
 /* ---- Time ---- */
 
-static void the_backoff_doubles_up_to_its_limit(void **state)
+TEST(the_backoff_doubles_up_to_its_limit)
 {
     static const long long delays_ms[] = {100, 200, 400, 500, 500};
     struct coord *f = *state;
@@ -273,7 +274,7 @@ static void the_backoff_doubles_up_to_its_limit(void **state)
     assert_int_equal(number_after(run(f, "QUEUE GET q j"), "due-in: "), 900);
 }
 
-static void retention_bounds_finished_jobs_and_frees_their_rows(void **state)
+TEST(retention_bounds_finished_jobs_and_frees_their_rows)
 {
     struct coord *f = *state;
     long long session = open_session(f);
@@ -294,7 +295,7 @@ static void retention_bounds_finished_jobs_and_frees_their_rows(void **state)
     assert_int_equal(rows_total(f->store->rows, SPACE_JOBS).expiring, 0);
 }
 
-static void drained_queues_are_reclaimed_from_level_4_when_their_retention_ends(void **state)
+TEST(drained_queues_are_reclaimed_from_level_4_when_their_retention_ends)
 {
     struct coord *f = *state;
     for (int i = 0; i < QUEUES_MAX_AT_LEVEL_3; i++) {
@@ -317,7 +318,7 @@ static void drained_queues_are_reclaimed_from_level_4_when_their_retention_ends(
     assert_int_equal(rows_total(f->store->rows, SPACE_JOBS).expiring, 0);
 }
 
-static void deleting_a_queue_frees_its_rows_and_its_workers(void **state)
+TEST(deleting_a_queue_frees_its_rows_and_its_workers)
 {
     struct coord *f = *state;
     long long session = open_session(f), token = 0;
@@ -338,7 +339,7 @@ static void deleting_a_queue_frees_its_rows_and_its_workers(void **state)
     assert_string_equal(run(f, "QUEUE LIST"), "[nil []]");
 }
 
-static void a_queue_with_too_many_active_jobs_is_not_deleted_at_once(void **state)
+TEST(a_queue_with_too_many_active_jobs_is_not_deleted_at_once)
 {
     struct coord *f = *state;
     const long long sessions[] = {open_session(f), open_session(f)};
@@ -353,7 +354,7 @@ static void a_queue_with_too_many_active_jobs_is_not_deleted_at_once(void **stat
 
 /* ---- Waiting ---- */
 
-static void every_way_to_a_job_wakes_one_worker(void **state)
+TEST(every_way_to_a_job_wakes_one_worker)
 {
     struct coord *f = *state;
     long long session = open_session(f), other = open_session(f), waiters[5];
@@ -379,7 +380,7 @@ static void every_way_to_a_job_wakes_one_worker(void **state)
     assert_begins(wake(f, waiters[4]), "{id: 'd'");
 }
 
-static void waits_end_with_the_attempt_the_job_the_batch_and_the_queue(void **state)
+TEST(waits_end_with_the_attempt_the_job_the_batch_and_the_queue)
 {
     struct coord *f = *state;
     long long session = open_session(f);
@@ -431,7 +432,7 @@ static const char *transact(struct coord *f, const char *const *lines, uint32_t 
     return f->text;
 }
 
-static void effects_commit_only_with_the_completion(void **state)
+TEST(effects_commit_only_with_the_completion)
 {
     struct coord *f = *state;
     char complete[64];
@@ -449,7 +450,7 @@ static void effects_commit_only_with_the_completion(void **state)
     assert_string_equal(transact(f, (const char *[]){"INCR n", "INCR text"}, 2), "[2 !2]");
 }
 
-static void a_script_that_touched_a_queue_is_rolled_back_on_an_error(void **state)
+TEST(a_script_that_touched_a_queue_is_rolled_back_on_an_error)
 {
     struct coord *f = *state;
     assert_begins(run(f, "EVAL redis.call('INCR','n')redis.call('QUEUE','PUT','q','x')error('no') 0"), "!51");
@@ -459,7 +460,7 @@ static void a_script_that_touched_a_queue_is_rolled_back_on_an_error(void **stat
     assert_string_equal(run(f, "GET n"), "'1'");
 }
 
-static void a_script_is_rolled_back_if_its_completion_is_malformed(void **state)
+TEST(a_script_is_rolled_back_if_its_completion_is_malformed)
 {
     static const char *const tails[] = {"1,'RESULT','{','TYPE','json'", "nil", "0", "1,'RESULT',{}"};
     struct coord *f = *state;
@@ -475,7 +476,7 @@ static void a_script_is_rolled_back_if_its_completion_is_malformed(void **state)
 
 /* ---- Timers ---- */
 
-static void a_backlog_of_deadlines_does_not_starve_other_timers(void **state)
+TEST(a_backlog_of_deadlines_does_not_starve_other_timers)
 {
     struct coord *f = *state;
     for (int i = 0; i < 8 * 1100; i++)
@@ -494,7 +495,7 @@ static void a_backlog_of_deadlines_does_not_starve_other_timers(void **state)
 
 /* ---- Bad input ---- */
 
-static void bad_input_is_named_and_changes_nothing(void **state)
+TEST(bad_input_is_named_and_changes_nothing)
 {
     static const char *const cases[][2] = {
         {"PUT q x DELAY soon", "ERR the delay in ms must be an integer from 0 to 3153600000000, not 'soon'"},
@@ -529,23 +530,5 @@ static void bad_input_is_named_and_changes_nothing(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, job_words_setup, coord_teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(a_queue_behaves_like_the_model),
-        TEST(long_names_that_differ_only_at_their_end_are_distinct),
-        TEST(a_completion_can_take_the_next_job),
-        TEST(the_backoff_doubles_up_to_its_limit),
-        TEST(retention_bounds_finished_jobs_and_frees_their_rows),
-        TEST(drained_queues_are_reclaimed_from_level_4_when_their_retention_ends),
-        TEST(deleting_a_queue_frees_its_rows_and_its_workers),
-        TEST(a_queue_with_too_many_active_jobs_is_not_deleted_at_once),
-        TEST(every_way_to_a_job_wakes_one_worker),
-        TEST(waits_end_with_the_attempt_the_job_the_batch_and_the_queue),
-        TEST(effects_commit_only_with_the_completion),
-        TEST(a_script_that_touched_a_queue_is_rolled_back_on_an_error),
-        TEST(a_script_is_rolled_back_if_its_completion_is_malformed),
-        TEST(a_backlog_of_deadlines_does_not_starve_other_timers),
-        TEST(bad_input_is_named_and_changes_nothing),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(job_words_setup, coord_teardown);
 }

@@ -4,6 +4,7 @@
 #include "store/jobs/attempt_history.h"
 #include "store/jobs/error_cause.h"
 #include "store/text/glob.h"
+#include "tests/support/unit.h"
 
 #define CURSOR_BYTES 64
 
@@ -49,7 +50,7 @@ static void pass_seconds(struct coord *f, int n)
 
 /* ---- History ---- */
 
-static void the_history_has_every_kind_of_failure_but_no_release(void **state)
+TEST(the_history_has_every_kind_of_failure_but_no_release)
 {
     struct coord *f = *state;
     long long web1 = (long long)coord_open(f, "web1", HOUR_MS), web2 = (long long)coord_open(f, "web2", HOUR_MS);
@@ -76,7 +77,7 @@ static void the_history_has_every_kind_of_failure_but_no_release(void **state)
     assert_contains(run(f, "QUEUE GET q j HISTORY"), "history: []");
 }
 
-static void the_history_is_bounded_and_survives_a_retry(void **state)
+TEST(the_history_is_bounded_and_survives_a_retry)
 {
     static char reason[2 * JOBS_ERROR_BYTES_MAX], trace[sizeof reason];
     struct coord *f = *state;
@@ -102,7 +103,7 @@ static void the_history_is_bounded_and_survives_a_retry(void **state)
     assert_null(strstr(strstr(history, "attempt: 23"), "trace: nil"));
 }
 
-static void level_3_stores_no_history(void **state)
+TEST_WITH(level_3_stores_no_history, job_words_setup, coord_teardown)
 {
     struct coord *f = *state;
     run(f, "QUEUE PUT q x ID j");
@@ -113,7 +114,7 @@ static void level_3_stores_no_history(void **state)
 
 /* ---- Causes ---- */
 
-static void a_cause_drops_details_and_keeps_codes(void **state)
+TEST_WITH(a_cause_drops_details_and_keeps_codes, NULL, NULL)
 {
     static const char *const cases[][2] = {
         {"HTTP 503 from 10.0.0.7:8080 after 1200 ms.", "HTTP 503 from *:* after * ms."},
@@ -128,7 +129,6 @@ static void a_cause_drops_details_and_keeps_codes(void **state)
         {"", ""},
     };
     struct job_key cause;
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         error_cause(text(cases[i][0]), &cause);
         cause.base[cause.len] = '\0';
@@ -136,13 +136,12 @@ static void a_cause_drops_details_and_keeps_codes(void **state)
     }
 }
 
-static void every_cause_is_a_pattern_that_matches_its_error(void **state)
+TEST_WITH(every_cause_is_a_pattern_that_matches_its_error, NULL, NULL)
 {
     static const char alphabet[] = "ab45 '\"*?[]\\.@:^-\0\t\xc3\xff\n";
     struct chance chance = {fixture_seed()};
     struct job_key cause;
     uint8_t error[300];
-    (void)state;
     for (int i = 0; i < 50000; i++) {
         size_t len = chance_below(&chance, i % 10 == 0 ? sizeof error : 12);
         size_t first = chance_below(&chance, sizeof alphabet - 1);
@@ -174,7 +173,7 @@ static void read_cursor(const struct coord *f, char ret[CURSOR_BYTES])
     assert_int_equal(sscanf(f->text, "{cursor: '%63[^']", ret), 1);
 }
 
-static void errors_are_counted_page_by_page(void **state)
+TEST(errors_are_counted_page_by_page)
 {
     struct coord *f = *state;
     char cursor[CURSOR_BYTES];
@@ -193,7 +192,7 @@ static void errors_are_counted_page_by_page(void **state)
 
 /* ---- Retries in bulk ---- */
 
-static void a_bulk_retry_ends_although_its_jobs_die_again(void **state)
+TEST(a_bulk_retry_ends_although_its_jobs_die_again)
 {
     struct coord *f = *state;
     char cursor[CURSOR_BYTES] = "0";
@@ -214,7 +213,7 @@ static void a_bulk_retry_ends_although_its_jobs_die_again(void **state)
     assert_contains(run(f, "QUEUE ERRORS q"), "{cause: 'again:503', count: 40,");
 }
 
-static void a_bulk_retry_stops_at_a_full_queue(void **state)
+TEST(a_bulk_retry_stops_at_a_full_queue)
 {
     struct coord *f = *state;
     char cursor[CURSOR_BYTES];
@@ -229,7 +228,7 @@ static void a_bulk_retry_stops_at_a_full_queue(void **state)
     assert_begins(run(f, "QUEUE RETRYMANY q CURSOR %s", cursor), "{cursor: '0', retried: 2,");
 }
 
-static void a_bulk_retry_revives_only_the_newest_job_with_a_unique_key(void **state)
+TEST(a_bulk_retry_revives_only_the_newest_job_with_a_unique_key)
 {
     struct coord *f = *state;
     for (int i = 0; i < 2; i++) {
@@ -241,7 +240,7 @@ static void a_bulk_retry_revives_only_the_newest_job_with_a_unique_key(void **st
     assert_contains(run(f, "QUEUE GET q auto-2"), "state: 'waiting'");
 }
 
-static void the_empty_cause_selects_the_jobs_without_a_reason(void **state)
+TEST(the_empty_cause_selects_the_jobs_without_a_reason)
 {
     struct coord *f = *state;
     kill_jobs(f, 2);
@@ -269,7 +268,7 @@ static int stored_in_batch(struct coord *f)
     return occurrences(run(f, "QUEUE JOBS q BATCH b"), "{id: ");
 }
 
-static void a_pending_batch_keeps_its_results_past_keep(void **state)
+TEST(a_pending_batch_keeps_its_results_past_keep)
 {
     struct coord *f = *state;
     run(f, "QUEUE CONFIG q KEEP 10000 KEEPDEAD 10000");
@@ -286,7 +285,7 @@ static void a_pending_batch_keeps_its_results_past_keep(void **state)
     assert_begins(run(f, "QUEUE BATCH q b"), "!330 NOTFOUND");
 }
 
-static void a_pending_batch_keeps_its_results_past_keep_count(void **state)
+TEST(a_pending_batch_keeps_its_results_past_keep_count)
 {
     struct coord *f = *state;
     run(f, "QUEUE CONFIG q KEEPCOUNT 2 KEEPDEADCOUNT 0");
@@ -306,7 +305,7 @@ static void a_pending_batch_keeps_its_results_past_keep_count(void **state)
     assert_int_equal(count(f, " dead: "), 0);
 }
 
-static void a_batch_that_is_used_again_releases_its_earlier_jobs(void **state)
+TEST(a_batch_that_is_used_again_releases_its_earlier_jobs)
 {
     struct coord *f = *state;
     run(f, "QUEUE CONFIG q KEEP 100000 KEEPDEAD 100000");
@@ -320,7 +319,7 @@ static void a_batch_that_is_used_again_releases_its_earlier_jobs(void **state)
     assert_begins(run(f, "QUEUE BATCH q b"), "{total: 8, pending: 1, done: 5,");
 }
 
-static void a_batch_stays_open_while_its_producer_pauses(void **state)
+TEST(a_batch_stays_open_while_its_producer_pauses)
 {
     struct coord *f = *state;
     run(f, "QUEUE CONFIG q KEEPCOUNT 0");
@@ -332,7 +331,7 @@ static void a_batch_stays_open_while_its_producer_pauses(void **state)
     assert_int_equal(stored_in_batch(f), 4);
 }
 
-static void a_batch_that_never_finishes_keeps_a_bounded_number_of_jobs(void **state)
+TEST(a_batch_that_never_finishes_keeps_a_bounded_number_of_jobs)
 {
     struct coord *f = *state;
     long long session = open_session(f);
@@ -346,7 +345,7 @@ static void a_batch_that_never_finishes_keeps_a_bounded_number_of_jobs(void **st
     assert_in_range(count(f, " done: "), 5, 6);
 }
 
-static void level_3_removes_the_results_of_a_pending_batch(void **state)
+TEST_WITH(level_3_removes_the_results_of_a_pending_batch, job_words_setup, coord_teardown)
 {
     struct coord *f = *state;
     run(f, "QUEUE CONFIG q KEEP 0 KEEPDEAD 0");
@@ -357,25 +356,5 @@ static void level_3_removes_the_results_of_a_pending_batch(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, coord_teardown)
-#define TEST_AT_LEVEL_3(name) cmocka_unit_test_setup_teardown(name, job_words_setup, coord_teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(the_history_has_every_kind_of_failure_but_no_release),
-        TEST(the_history_is_bounded_and_survives_a_retry),
-        TEST_AT_LEVEL_3(level_3_stores_no_history),
-        cmocka_unit_test(a_cause_drops_details_and_keeps_codes),
-        cmocka_unit_test(every_cause_is_a_pattern_that_matches_its_error),
-        TEST(errors_are_counted_page_by_page),
-        TEST(a_bulk_retry_ends_although_its_jobs_die_again),
-        TEST(a_bulk_retry_stops_at_a_full_queue),
-        TEST(a_bulk_retry_revives_only_the_newest_job_with_a_unique_key),
-        TEST(the_empty_cause_selects_the_jobs_without_a_reason),
-        TEST(a_pending_batch_keeps_its_results_past_keep),
-        TEST(a_pending_batch_keeps_its_results_past_keep_count),
-        TEST(a_batch_that_is_used_again_releases_its_earlier_jobs),
-        TEST(a_batch_stays_open_while_its_producer_pauses),
-        TEST(a_batch_that_never_finishes_keeps_a_bounded_number_of_jobs),
-        TEST_AT_LEVEL_3(level_3_removes_the_results_of_a_pending_batch),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, coord_teardown);
 }

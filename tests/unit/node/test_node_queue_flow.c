@@ -2,6 +2,7 @@
  * in every combination. Also tests QUEUE TAKEANY. HOLDFAST_SEED replays a run. */
 #include "tests/support/job_words.h"
 #include "store/jobs/job_queue.h"
+#include "tests/support/unit.h"
 
 #define MODEL_JOBS 500
 #define MODEL_KEYS 3                  /* Unique keys, from 1. */
@@ -308,7 +309,7 @@ static void run_model(struct coord *f, unsigned features, uint64_t seed)
     assert_string_equal(run(f, "QUEUE DELETE q FORCE"), "1");
 }
 
-static void every_combination_behaves_like_the_model(void **state)
+TEST(every_combination_behaves_like_the_model)
 {
     uint64_t seed = fixture_seed();
     for (unsigned features = 0; features < FEATURE_SETS; features++)
@@ -317,7 +318,7 @@ static void every_combination_behaves_like_the_model(void **state)
 
 /* ---- Rates ---- */
 
-static void a_rate_holds_in_every_window_and_wakes_a_worker(void **state)
+TEST(a_rate_holds_in_every_window_and_wakes_a_worker)
 {
     struct coord *f = *state;
     long long session = open_session(f);
@@ -337,7 +338,7 @@ static void a_rate_holds_in_every_window_and_wakes_a_worker(void **state)
     assert_begins(wake(f, waiter), "{id: 'auto-4'");
 }
 
-static void a_lower_rate_counts_the_earlier_attempts_and_keeps_the_period(void **state)
+TEST(a_lower_rate_counts_the_earlier_attempts_and_keeps_the_period)
 {
     struct coord *f = *state;
     long long session = open_session(f);
@@ -354,7 +355,7 @@ static void a_lower_rate_counts_the_earlier_attempts_and_keeps_the_period(void *
     assert_begins(run(f, "QUEUE TAKE q %lld", session), "{id: 'auto-4'");
 }
 
-static void an_imported_rate_has_the_default_period(void **state)
+TEST(an_imported_rate_has_the_default_period)
 {
     struct coord *f = *state;
     assert_string_equal(run(f, "IMPORTJOBS KEEP queue 0 2 name q rate 5"), "1");
@@ -385,7 +386,7 @@ static void put_uneven_groups(struct coord *f)
     run(f, "QUEUE PUTMANY q GROUP u PRIORITY 1 JOBS raw u raw u");
 }
 
-static void a_fair_queue_rotates_within_a_priority(void **state)
+TEST(a_fair_queue_rotates_within_a_priority)
 {
     struct coord *f = *state;
     run(f, "QUEUE CONFIG q FAIR 1");
@@ -396,7 +397,7 @@ static void a_fair_queue_rotates_within_a_priority(void **state)
     assert_string_equal(drain(f), "uuaaaannbbb");
 }
 
-static void a_fair_queue_does_not_hand_out_a_canceled_job(void **state)
+TEST(a_fair_queue_does_not_hand_out_a_canceled_job)
 {
     struct coord *f = *state;
     run(f, "QUEUE CONFIG q FAIR 1");
@@ -406,7 +407,7 @@ static void a_fair_queue_does_not_hand_out_a_canceled_job(void **state)
     assert_string_equal(drain(f), "c");
 }
 
-static void an_ordered_group_waits_for_a_retry_but_not_for_a_dead_job(void **state)
+TEST(an_ordered_group_waits_for_a_retry_but_not_for_a_dead_job)
 {
     struct coord *f = *state;
     long long session = open_session(f);
@@ -423,7 +424,7 @@ static void an_ordered_group_waits_for_a_retry_but_not_for_a_dead_job(void **sta
 
 /* ---- Unique jobs and jitter ---- */
 
-static void one_job_is_debounced_behind_an_active_one(void **state)
+TEST(one_job_is_debounced_behind_an_active_one)
 {
     struct coord *f = *state;
     long long session = open_session(f);
@@ -440,7 +441,7 @@ static void one_job_is_debounced_behind_an_active_one(void **state)
     assert_string_equal(drain(f), "c");
 }
 
-static void jitter_spreads_the_backoff_but_not_an_explicit_delay(void **state)
+TEST(jitter_spreads_the_backoff_but_not_an_explicit_delay)
 {
     struct coord *f = *state;
     long long session = open_session(f);
@@ -462,7 +463,7 @@ static void jitter_spreads_the_backoff_but_not_an_explicit_delay(void **state)
 
 /* ---- Several queues ---- */
 
-static void takeany_prefers_the_first_queue_that_has_a_job(void **state)
+TEST(takeany_prefers_the_first_queue_that_has_a_job)
 {
     struct coord *f = *state;
     long long session = open_session(f);
@@ -480,7 +481,7 @@ static void takeany_prefers_the_first_queue_that_has_a_job(void **state)
     assert_events(f, "wait-over %lld;", waiter);
 }
 
-static void a_waiter_that_takes_from_another_queue_passes_its_wakeup_on(void **state)
+TEST(a_waiter_that_takes_from_another_queue_passes_its_wakeup_on)
 {
     struct coord *f = *state;
     long long session = open_session(f);
@@ -492,7 +493,7 @@ static void a_waiter_that_takes_from_another_queue_passes_its_wakeup_on(void **s
     assert_begins(wake(f, only_b), "{id: 'auto-1'");
 }
 
-static void takeany_reports_empty_only_when_all_queues_are(void **state)
+TEST(takeany_reports_empty_only_when_all_queues_are)
 {
     struct coord *f = *state;
     long long session = open_session(f);
@@ -519,7 +520,7 @@ static void expect_rejections(struct coord *f, const char *const (*cases)[2], si
     assert_true(rows_state_hash(f->store->rows) == before);
 }
 
-static void bad_input_is_named_and_changes_nothing(void **state)
+TEST(bad_input_is_named_and_changes_nothing)
 {
     static const char *const cases[][2] = {
         {"QUEUE PUT q x REPLACE", "REPLACE needs UNIQUE"},
@@ -541,7 +542,7 @@ static void bad_input_is_named_and_changes_nothing(void **state)
     expect_rejections(*state, cases, sizeof cases / sizeof *cases);
 }
 
-static void level_3_rejects_the_new_options(void **state)
+TEST_WITH(level_3_rejects_the_new_options, job_words_setup, coord_teardown)
 {
     static const char *const cases[][2] = {
         {"QUEUE PUT q x UNIQUE k", "unknown option 'UNIQUE'"},
@@ -562,22 +563,5 @@ static void level_3_rejects_the_new_options(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, coord_teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(every_combination_behaves_like_the_model),
-        TEST(a_rate_holds_in_every_window_and_wakes_a_worker),
-        TEST(a_lower_rate_counts_the_earlier_attempts_and_keeps_the_period),
-        TEST(an_imported_rate_has_the_default_period),
-        TEST(a_fair_queue_rotates_within_a_priority),
-        TEST(a_fair_queue_does_not_hand_out_a_canceled_job),
-        TEST(an_ordered_group_waits_for_a_retry_but_not_for_a_dead_job),
-        TEST(one_job_is_debounced_behind_an_active_one),
-        TEST(jitter_spreads_the_backoff_but_not_an_explicit_delay),
-        TEST(takeany_prefers_the_first_queue_that_has_a_job),
-        TEST(a_waiter_that_takes_from_another_queue_passes_its_wakeup_on),
-        TEST(takeany_reports_empty_only_when_all_queues_are),
-        TEST(bad_input_is_named_and_changes_nothing),
-        cmocka_unit_test_setup_teardown(level_3_rejects_the_new_options, job_words_setup, coord_teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, coord_teardown);
 }

@@ -1,10 +1,11 @@
 /* test_node_reads.c - how a leader and a follower run reads. */
 #include "tests/support/requests_fixture.h"
+#include "tests/support/unit.h"
 
 /* ---- A leader's reads ---- */
 
 /* However long they take, the loop is back soon; the answers come all the same, and in order. */
-static void many_reads_are_answered_in_turns(void **state)
+TEST(many_reads_are_answered_in_turns)
 {
     struct requests *q = *state;
     static struct conn a = {.name = 'a'};
@@ -24,7 +25,7 @@ static void many_reads_are_answered_in_turns(void **state)
 }
 
 /* When its time is used up, the leader returns the results so far, and the other node requests the rest. */
-static void foreign_reads_are_answered_in_part(void **state)
+TEST(foreign_reads_are_answered_in_part)
 {
     struct requests *q = *state;
     static const struct bytes key = {(const uint8_t *)"k", 1};
@@ -60,7 +61,7 @@ static void leave_read(struct requests *q, uint64_t index)
 }
 
 /* Neither silence nor a new leader makes this node forward it again. */
-static void a_long_read_runs_here_once_the_index_is_applied(void **state)
+TEST(a_long_read_runs_here_once_the_index_is_applied)
 {
     struct requests *q = *state;
     static struct conn a = {.name = 'a'};
@@ -79,7 +80,7 @@ static void a_long_read_runs_here_once_the_index_is_applied(void **state)
     assert_int_equal(replica.n_asked, 2); /* The later read. */
 }
 
-static void a_long_read_fails_in_time_on_a_node_that_lags(void **state)
+TEST(a_long_read_fails_in_time_on_a_node_that_lags)
 {
     struct requests *q = *state;
     static struct conn a = {.name = 'a'};
@@ -122,7 +123,7 @@ static void give_index(struct requests *q, uint64_t id, uint64_t index, uint64_t
     route_message(q, LEADER, PEER_INDEX, frame, sizeof frame);
 }
 
-static void a_follower_runs_a_read_once_it_has_an_index(void **state)
+TEST(a_follower_runs_a_read_once_it_has_an_index)
 {
     struct requests *q = *state;
     static struct conn a = {.name = 'a'};
@@ -138,7 +139,7 @@ static void a_follower_runs_a_read_once_it_has_an_index(void **state)
     assert_true(requests_idle(q));
 }
 
-static void more_indexes_are_requested_at_once_over_a_long_link(void **state)
+TEST(more_indexes_are_requested_at_once_over_a_long_link)
 {
     struct requests *q = *state;
     static struct conn a = {.name = 'a'};
@@ -157,7 +158,7 @@ static void more_indexes_are_requested_at_once_over_a_long_link(void **state)
     assert_int_equal(q->remote_reads.n, REQUESTS_READS_IN_FLIGHT - 1 + 10);
 }
 
-static void a_follower_measures_a_ttl_by_the_leaders_clock(void **state)
+TEST(a_follower_measures_a_ttl_by_the_leaders_clock)
 {
     struct requests *q = *state;
     static const struct bytes key = {(const uint8_t *)"k", 1};
@@ -174,7 +175,7 @@ static void a_follower_measures_a_ttl_by_the_leaders_clock(void **state)
     assert_string_equal(told, "a 700; a 1000; ");
 }
 
-static void a_follower_that_lags_forwards_its_reads_for_a_while(void **state)
+TEST(a_follower_that_lags_forwards_its_reads_for_a_while)
 {
     struct requests *q = *state;
     static struct conn a = {.name = 'a'};
@@ -197,7 +198,7 @@ static void a_follower_that_lags_forwards_its_reads_for_a_while(void **state)
 }
 
 /* Otherwise the leader could answer the later read of a pipeline first, and from an older state. */
-static void a_follower_forwards_nothing_while_it_runs_earlier_reads(void **state)
+TEST(a_follower_forwards_nothing_while_it_runs_earlier_reads)
 {
     struct requests *q = *state;
     static struct conn a = {.name = 'a'};
@@ -216,7 +217,7 @@ static void a_follower_forwards_nothing_while_it_runs_earlier_reads(void **state
     assert_int_equal(a.answers, n);
 }
 
-static void a_follower_with_a_corrupt_state_forwards_its_reads(void **state)
+TEST(a_follower_with_a_corrupt_state_forwards_its_reads)
 {
     struct requests *q = *state;
     static struct conn a = {.name = 'a'};
@@ -240,7 +241,7 @@ static void want_index(struct requests *q, uint64_t term)
     route_message(q, LEADER, PEER_INDEX_WANTED, frame, sizeof frame);
 }
 
-static void a_leader_gives_an_index_only_when_it_is_confirmed(void **state)
+TEST(a_leader_gives_an_index_only_when_it_is_confirmed)
 {
     struct requests *q = *state;
     want_index(q, 1);
@@ -259,18 +260,5 @@ static void a_leader_gives_an_index_only_when_it_is_confirmed(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(many_reads_are_answered_in_turns),
-        TEST(a_long_read_runs_here_once_the_index_is_applied),
-        TEST(a_long_read_fails_in_time_on_a_node_that_lags),
-        TEST(a_follower_runs_a_read_once_it_has_an_index),
-        TEST(more_indexes_are_requested_at_once_over_a_long_link),
-        TEST(a_follower_measures_a_ttl_by_the_leaders_clock),
-        TEST(a_follower_that_lags_forwards_its_reads_for_a_while),
-        TEST(a_follower_forwards_nothing_while_it_runs_earlier_reads),
-        TEST(a_follower_with_a_corrupt_state_forwards_its_reads),
-        TEST(a_leader_gives_an_index_only_when_it_is_confirmed),
-        TEST(foreign_reads_are_answered_in_part),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, teardown);
 }

@@ -1,8 +1,6 @@
 /* test_node_refused_peers.c - of the nodes that were turned away the last few are kept. */
 #include "node/server/member/refused_peers.h"
-#include <setjmp.h>
-#include <stdarg.h>
-#include <cmocka.h>
+#include "tests/support/unit.h"
 #include <string.h>
 
 static const struct refused_peer *refused_peer_of(const struct refused_peers *r, uint64_t id)
@@ -13,10 +11,9 @@ static const struct refused_peer *refused_peer_of(const struct refused_peers *r,
     return NULL;
 }
 
-static void refused_peers_are_the_last_ones(void **state)
+TEST(refused_peers_are_the_last_ones)
 {
     struct refused_peers r = {0};
-    (void)state;
     for (uint64_t id = 1; id <= REFUSED_PEERS_MAX + 2; id++)
         refused_peers_note(&r, id, "why", 1000 * id);
     assert_null(refused_peer_of(&r, 1));
@@ -33,8 +30,5 @@ static void refused_peers_are_the_last_ones(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(refused_peers_are_the_last_ones),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

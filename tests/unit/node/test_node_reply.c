@@ -6,9 +6,7 @@
 #include "store/coordination/lock.h"
 #include "store/coordination/session.h"
 #include "store/coordination/wait.h"
-#include <stdarg.h>
-#include <setjmp.h>
-#include <cmocka.h>
+#include "tests/support/unit.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -26,9 +24,8 @@ static void expect_reply(const struct outcome_buf *o, int proto, const char *wan
     buf_release(&b);
 }
 
-static void every_tag_has_its_form(void **state)
+TEST(every_tag_has_its_form)
 {
-    (void)state;
     struct outcome_buf o = {0};
     outcome_array(&o, 7);
     outcome_nil(&o);
@@ -57,7 +54,7 @@ static void every_tag_has_its_form(void **state)
     outcome_buf_release(&o);
 }
 
-static void each_refusal_has_words(void **state)
+TEST(each_refusal_has_words)
 {
     static const struct {
         enum refusal code;
@@ -82,7 +79,6 @@ static void each_refusal_has_words(void **state)
          "-TOOLARGE the transaction has reached the work limit of about half a second; this command was not run\r\n"},
         {(enum refusal)999, "-ERR refused (999): because\r\n"},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct outcome_buf o = {0};
         outcome_refusal(&o, rows[i].code, "because", 7);
@@ -92,7 +88,7 @@ static void each_refusal_has_words(void **state)
 }
 
 /* What a script calls a number is one for RESP3 only if clients can read it as one. */
-static void numbers_that_are_none_are_text(void **state)
+TEST(numbers_that_are_none_are_text)
 {
     static const struct {
         bool big;
@@ -110,7 +106,6 @@ static void numbers_that_are_none_are_text(void **state)
         {true, "-", "$1\r\n-\r\n"},
         {true, "1\r\n2", "$4\r\n1\r\n2\r\n"},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct outcome_buf o = {0};
         (rows[i].big ? outcome_big_number : outcome_double)(&o, rows[i].text, strlen(rows[i].text));
@@ -120,9 +115,8 @@ static void numbers_that_are_none_are_text(void **state)
 }
 
 /* Cut anywhere, or with any byte changed, an outcome gives one whole reply. */
-static void malformed_outcomes_are_answered(void **state)
+TEST(malformed_outcomes_are_answered)
 {
-    (void)state;
     struct outcome_buf o = {0};
     outcome_array(&o, 2);
     outcome_bulk(&o, "abc", 3);
@@ -148,10 +142,9 @@ static void malformed_outcomes_are_answered(void **state)
     outcome_buf_release(&o);
 }
 
-static void unknown_commands_are_told_in_redis_words(void **state)
+TEST(unknown_commands_are_told_in_redis_words)
 {
     char text[ENCODING_ERROR_MAX], many[400];
-    (void)state;
     memset(many, 'x', sizeof many);
     struct bytes args[] = {bytes_at(many, sizeof many), bytes_at("ab", 2), bytes_at(many, sizeof many),
                            bytes_at("c", 1)};
@@ -162,7 +155,7 @@ static void unknown_commands_are_told_in_redis_words(void **state)
     assert_int_equal(strlen(text), 39);
 }
 
-static void each_failure_has_its_code(void **state)
+TEST(each_failure_has_its_code)
 {
     static const char *const want[] = {
         [REQUEST_NO_LEADER] = "-CLUSTERDOWN no leader",
@@ -176,7 +169,6 @@ static void each_failure_has_its_code(void **state)
         [REQUEST_OVERLOADED] = "-OVERLOADED ",
     };
     static const struct requests without_quota;
-    (void)state;
     for (size_t why = 0; why < sizeof want / sizeof *want; why++) {
         struct buf b = {0};
         reply_failure(&b, &without_quota, (enum request_failure)why);
@@ -191,10 +183,5 @@ static void each_failure_has_its_code(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_tag_has_its_form),         cmocka_unit_test(each_refusal_has_words),
-        cmocka_unit_test(numbers_that_are_none_are_text), cmocka_unit_test(malformed_outcomes_are_answered),
-        cmocka_unit_test(each_failure_has_its_code),      cmocka_unit_test(unknown_commands_are_told_in_redis_words),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

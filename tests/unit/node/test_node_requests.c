@@ -1,5 +1,6 @@
 /* test_node_requests.c - how a node batches, forwards and retries requests, and what its leader replies. */
 #include "tests/support/requests_fixture.h"
+#include "tests/support/unit.h"
 
 static void ask(struct conn *c, enum command_op op)
 {
@@ -51,7 +52,7 @@ static enum command_op sent_op(unsigned nth)
 }
 
 /* Until the node has ended for want of another state. */
-static void a_damaged_state_is_no_lack_of_memory(void **state)
+TEST(a_damaged_state_is_no_lack_of_memory)
 {
     struct requests *q = *state;
     struct conn a = {.name = 'a'};
@@ -64,7 +65,7 @@ static void a_damaged_state_is_no_lack_of_memory(void **state)
 /* ---- A leader without space ---- */
 
 /* What frees space is done, though it was sent together with what needs some. */
-static void only_what_needs_space_is_refused(void **state)
+TEST(only_what_needs_space_is_refused)
 {
     struct requests *q = *state;
     struct conn a = {.name = 'a'}, b = {.name = 'b'};
@@ -82,7 +83,7 @@ static void only_what_needs_space_is_refused(void **state)
 }
 
 /* Workers that wait for elements take them from a list, and so make room, as those do who do not wait. */
-static void who_waits_for_elements_is_served(void **state)
+TEST(who_waits_for_elements_is_served)
 {
     struct requests *q = *state;
     struct conn a = {.name = 'a'};
@@ -96,7 +97,7 @@ static void who_waits_for_elements_is_served(void **state)
 }
 
 /* One connection's answers come in the order it asked: a refusal does not overtake an answer. */
-static void a_refusal_waits_for_its_turn(void **state)
+TEST(a_refusal_waits_for_its_turn)
 {
     struct requests *q = *state;
     struct conn a = {.name = 'a'};
@@ -125,7 +126,7 @@ static size_t trickle(struct requests *q, struct conn *c, unsigned ms)
     return q->flying_writes.n;
 }
 
-static void few_batches_are_sent_to_a_close_leader(void **state)
+TEST(few_batches_are_sent_to_a_close_leader)
 {
     struct conn a = {.name = 'a'};
     assert_int_equal(trickle(*state, &a, 10), REQUESTS_WRITES_IN_FLIGHT);
@@ -133,7 +134,7 @@ static void few_batches_are_sent_to_a_close_leader(void **state)
     requests_expire(*state, UINT64_MAX - 1);
 }
 
-static void batches_to_a_distant_leader_are_spread_over_the_round_trip(void **state)
+TEST(batches_to_a_distant_leader_are_spread_over_the_round_trip)
 {
     const unsigned gather_ms = 2, commit_ms = gather_ms * REQUESTS_BATCHES_PER_COMMIT;
     struct requests *q = *state;
@@ -150,7 +151,7 @@ static void batches_to_a_distant_leader_are_spread_over_the_round_trip(void **st
     requests_expire(q, UINT64_MAX - 1);
 }
 
-static void a_batch_is_due_if_its_time_ends_just_after_a_flush(void **state)
+TEST(a_batch_is_due_if_its_time_ends_just_after_a_flush)
 {
     struct requests *q = *state;
     struct conn a = {.name = 'a'};
@@ -168,7 +169,7 @@ static void a_batch_is_due_if_its_time_ends_just_after_a_flush(void **state)
 }
 
 /* An earlier leader may have what this one refuses. */
-static void what_was_sent_before_may_be_done(void **state)
+TEST(what_was_sent_before_may_be_done)
 {
     struct requests *q = *state;
     struct conn a = {.name = 'a'};
@@ -183,7 +184,7 @@ static void what_was_sent_before_may_be_done(void **state)
 }
 
 /* At its deadline it is told what is known, which is that it was refused. */
-static void who_was_refused_is_told_at_its_deadline(void **state)
+TEST(who_was_refused_is_told_at_its_deadline)
 {
     struct requests *q = *state;
     struct conn a = {.name = 'a'}, b = {.name = 'b'};
@@ -206,7 +207,7 @@ static void pass(struct requests *q, uint64_t ms)
 }
 
 /* Its refusal or its answer was lost on the way: nobody would ever ask again. */
-static void what_nothing_is_said_about_is_sent_again(void **state)
+TEST(what_nothing_is_said_about_is_sent_again)
 {
     struct requests *q = *state;
     static struct conn a = {.name = 'a'}, b = {.name = 'b'}; /* The teardown ends what they wait for. */
@@ -224,7 +225,7 @@ static void what_nothing_is_said_about_is_sent_again(void **state)
 }
 
 /* It may be slow, and more to do does not make it faster. */
-static void each_silence_is_borne_for_longer(void **state)
+TEST(each_silence_is_borne_for_longer)
 {
     struct requests *q = *state;
     static struct conn a = {.name = 'a'}, b = {.name = 'b'}; /* The teardown ends what they wait for. */
@@ -240,7 +241,7 @@ static void each_silence_is_borne_for_longer(void **state)
 }
 
 /* Who takes three seconds for one batch is given six for the next. */
-static void a_slow_leader_is_given_time(void **state)
+TEST(a_slow_leader_is_given_time)
 {
     struct requests *q = *state;
     static struct conn a = {.name = 'a'}, b = {.name = 'b'}; /* The teardown ends what they wait for. */
@@ -257,7 +258,7 @@ static void a_slow_leader_is_given_time(void **state)
 }
 
 /* A new leader that has much to apply first is not sent everything a hundred times a second. */
-static void who_is_refused_waits_longer_each_time(void **state)
+TEST(who_is_refused_waits_longer_each_time)
 {
     struct requests *q = *state;
     static struct conn a = {.name = 'a'}, b = {.name = 'b'}; /* The teardown ends what they wait for. */
@@ -305,7 +306,7 @@ static void be_slow(struct requests *q)
 }
 
 /* While an entry is applied, nobody is heard: what takes long is not put into one. */
-static void slow_commands_are_cut_into_more_batches(void **state)
+TEST(slow_commands_are_cut_into_more_batches)
 {
     struct requests *q = *state;
     static struct conn a = {.name = 'a'};
@@ -315,7 +316,7 @@ static void slow_commands_are_cut_into_more_batches(void **state)
 }
 
 /* They share a sync of the log, so more of them are under way; but not so many that who comes then waits long. */
-static void what_is_in_flight_is_bounded(void **state)
+TEST(what_is_in_flight_is_bounded)
 {
     struct requests *q = *state;
     static struct conn a = {.name = 'a'};
@@ -328,7 +329,7 @@ static void what_is_in_flight_is_bounded(void **state)
 /* ---- Requests behind others of their connection ---- */
 
 /* A pipeline goes on at the pace of the cluster; when that has stopped, it is told so in time. */
-static void who_is_answered_has_more_time(void **state)
+TEST(who_is_answered_has_more_time)
 {
     struct requests *q = *state;
     static struct conn a = {.name = 'a'}, b = {.name = 'b'};
@@ -348,7 +349,7 @@ static void who_is_answered_has_more_time(void **state)
 }
 
 /* Where much waits, nobody fills the queue alone; where nothing moves, all are let in to be told so. */
-static void a_connection_has_its_share(void **state)
+TEST(a_connection_has_its_share)
 {
     struct requests *q = *state;
     static struct conn a = {.name = 'a'};
@@ -367,7 +368,7 @@ static void a_connection_has_its_share(void **state)
 /* ---- More than can be done ---- */
 
 /* A newcomer is not sent behind everything that another connection has queued. */
-static void a_long_queue_is_served_round_robin(void **state)
+TEST(a_long_queue_is_served_round_robin)
 {
     struct requests *q = *state;
     static struct conn a = {.name = 'a'}, b = {.name = 'b'};
@@ -439,7 +440,7 @@ static uint64_t renew(struct requests *q, struct conn *c, int64_t session)
     return now_ms - start_ms;
 }
 
-static void frequent_renewals_of_idle_workers_wait(void **state)
+TEST(frequent_renewals_of_idle_workers_wait)
 {
     struct requests *q = *state;
     struct conn idle = {.name = 'a'}, busy = {.name = 'b'};
@@ -457,7 +458,7 @@ static void frequent_renewals_of_idle_workers_wait(void **state)
     assert_int_equal(renew(q, &idle, session), 0); /* Half of the TTL has passed. */
 }
 
-static void an_urgent_write_takes_deferred_ones_along(void **state)
+TEST(an_urgent_write_takes_deferred_ones_along)
 {
     struct requests *q = *state;
     struct conn a = {.name = 'a'}, b = {.name = 'b'};
@@ -475,7 +476,7 @@ static void an_urgent_write_takes_deferred_ones_along(void **state)
     assert_int_equal(deferral_left_ms(q), UINT64_MAX);
 }
 
-static void only_a_request_that_joins_a_long_queue_waits(void **state)
+TEST(only_a_request_that_joins_a_long_queue_waits)
 {
     struct requests *q = *state;
     static struct conn a = {.name = 'a'};
@@ -497,7 +498,7 @@ static void only_a_request_that_joins_a_long_queue_waits(void **state)
 
 /* ---- Changes that the state file has yet to take ---- */
 
-static void writes_are_rejected_above_the_limit_on_unsaved_changes(void **state)
+TEST(writes_are_rejected_above_the_limit_on_unsaved_changes)
 {
     static const struct bytes key = {(const uint8_t *)"k", 1};
     static struct conn a = {.name = 'a'};
@@ -533,7 +534,7 @@ static void answer_cut(struct requests *q, uint64_t seq, unsigned n)
     route_message(q, LEADER, PEER_ANSWER, frame, 16 + out.len);
 }
 
-static void after_a_cut_cheap_commands_go_first_and_the_culprit_last(void **state)
+TEST(after_a_cut_cheap_commands_go_first_and_the_culprit_last)
 {
     struct requests *q = *state;
     static struct conn a = {.name = 'a'}, b = {.name = 'b'}, c = {.name = 'c'};
@@ -555,7 +556,7 @@ static void after_a_cut_cheap_commands_go_first_and_the_culprit_last(void **stat
     assert_true(requests_idle(q));
 }
 
-static void a_value_that_looks_like_a_cut_is_none(void **state)
+TEST(a_value_that_looks_like_a_cut_is_none)
 {
     struct requests *q = *state;
     static struct conn a = {.name = 'a'};
@@ -571,7 +572,7 @@ static void a_value_that_looks_like_a_cut_is_none(void **state)
     outcome_buf_release(&out);
 }
 
-static void a_snapshot_may_contain_a_cut(void **state)
+TEST(a_snapshot_may_contain_a_cut)
 {
     struct requests *q = *state;
     static struct conn a = {.name = 'a'};
@@ -584,9 +585,8 @@ static void a_snapshot_may_contain_a_cut(void **state)
     assert_string_equal(told, "a unknown; a 66; ");
 }
 
-static void only_its_own_proposals_are_known(void **state)
+TEST_WITH(only_its_own_proposals_are_known, NULL, NULL)
 {
-    (void)state;
     static struct trace p;
     assert_null(trace_of(&p, 0));
     for (uint64_t i = 1; i <= TRACE_NOTES + 3; i++)
@@ -609,7 +609,7 @@ static void forward(struct requests *q, uint64_t seq, size_t value_len)
     buf_release(&buf);
 }
 
-static void batches_of_one_turn_are_proposed_together(void **state)
+TEST(batches_of_one_turn_are_proposed_together)
 {
     struct requests *q = *state;
     static struct conn a = {.name = 'a'};
@@ -623,7 +623,7 @@ static void batches_of_one_turn_are_proposed_together(void **state)
     assert_string_equal(told, "2.1 2.2 1.1; 2.3; ");
 }
 
-static void batches_are_collected_while_an_entry_awaits_its_commit(void **state)
+TEST(batches_are_collected_while_an_entry_awaits_its_commit)
 {
     struct requests *q = *state;
     static struct conn a = {.name = 'a'};
@@ -648,7 +648,7 @@ static void batches_are_collected_while_an_entry_awaits_its_commit(void **state)
 }
 
 /* The origin answers a request that begins to wait from its own state, so it must learn of the commit at once. */
-static void a_new_waiter_makes_the_leader_share_its_commit_index(void **state)
+TEST(a_new_waiter_makes_the_leader_share_its_commit_index)
 {
     const struct batch_header header = {.node = LEADER, .start = 1, .seq = 1};
     struct outcome_buf outcomes = {0};
@@ -662,7 +662,7 @@ static void a_new_waiter_makes_the_leader_share_its_commit_index(void **state)
     outcome_buf_release(&outcomes);
 }
 
-static void large_and_many_batches_do_not_wait_for_the_end_of_the_turn(void **state)
+TEST(large_and_many_batches_do_not_wait_for_the_end_of_the_turn)
 {
     struct requests *q = *state;
     replica.leads = true;
@@ -673,7 +673,7 @@ static void large_and_many_batches_do_not_wait_for_the_end_of_the_turn(void **st
     assert_string_equal(told, "2.1 2.2; 2.3 2.4 2.5 2.6 2.7 2.8 2.9 2.10; ");
 }
 
-static void who_loses_the_lead_within_a_turn_refuses_what_it_took(void **state)
+TEST(who_loses_the_lead_within_a_turn_refuses_what_it_took)
 {
     struct requests *q = *state;
     replica.leads = true;
@@ -698,9 +698,8 @@ void *__wrap_realloc(void *block, size_t bytes)
     return fails ? NULL : __real_realloc(block, bytes);
 }
 
-static void a_batch_without_memory_for_its_header_accepts_no_command(void **state)
+TEST(a_batch_without_memory_for_its_header_accepts_no_command)
 {
-    (void)state;
     next_realloc_fails = true;
     assert_int_equal(command_add(requests_write_buf(&requests), OP_TICK, 0, NULL, 0, NULL, 0), -1);
     assert_int_equal(command_add(requests_write_buf(&requests), OP_TICK, 0, NULL, 0, NULL, 0), BATCH_HEADER_BYTES);
@@ -708,39 +707,5 @@ static void a_batch_without_memory_for_its_header_accepts_no_command(void **stat
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(only_its_own_proposals_are_known),
-        TEST(a_damaged_state_is_no_lack_of_memory),
-        TEST(only_what_needs_space_is_refused),
-        TEST(who_waits_for_elements_is_served),
-        TEST(a_refusal_waits_for_its_turn),
-        TEST(few_batches_are_sent_to_a_close_leader),
-        TEST(a_batch_is_due_if_its_time_ends_just_after_a_flush),
-        TEST(batches_to_a_distant_leader_are_spread_over_the_round_trip),
-        TEST(what_was_sent_before_may_be_done),
-        TEST(who_was_refused_is_told_at_its_deadline),
-        TEST(what_nothing_is_said_about_is_sent_again),
-        TEST(each_silence_is_borne_for_longer),
-        TEST(a_slow_leader_is_given_time),
-        TEST(who_is_refused_waits_longer_each_time),
-        TEST(slow_commands_are_cut_into_more_batches),
-        TEST(what_is_in_flight_is_bounded),
-        TEST(who_is_answered_has_more_time),
-        TEST(a_connection_has_its_share),
-        TEST(a_long_queue_is_served_round_robin),
-        TEST(frequent_renewals_of_idle_workers_wait),
-        TEST(an_urgent_write_takes_deferred_ones_along),
-        TEST(only_a_request_that_joins_a_long_queue_waits),
-        TEST(writes_are_rejected_above_the_limit_on_unsaved_changes),
-        TEST(after_a_cut_cheap_commands_go_first_and_the_culprit_last),
-        TEST(a_value_that_looks_like_a_cut_is_none),
-        TEST(a_batch_without_memory_for_its_header_accepts_no_command),
-        TEST(a_snapshot_may_contain_a_cut),
-        TEST(batches_of_one_turn_are_proposed_together),
-        TEST(batches_are_collected_while_an_entry_awaits_its_commit),
-        TEST(large_and_many_batches_do_not_wait_for_the_end_of_the_turn),
-        TEST(a_new_waiter_makes_the_leader_share_its_commit_index),
-        TEST(who_loses_the_lead_within_a_turn_refuses_what_it_took),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, teardown);
 }

@@ -7,6 +7,7 @@
 #include "store/jobs/period_claims.h"
 #include "store/jobs/schedule_zone.h"
 #include "store/store_internal.h"
+#include "tests/support/unit.h"
 #include <time.h>
 
 #define MINUTE_S 60ll
@@ -61,7 +62,7 @@ static void assert_slot(unsigned level, const char *const given[4])
         fail_msg("at level %u, the slot of '%s' after %s is not %s", level, given[0], given[2], given[3]);
 }
 
-static void expressions_have_the_documented_slots(void **state)
+TEST_WITH(expressions_have_the_documented_slots, NULL, NULL)
 {
     static const char *const cases[][4] = {
         {"30 2 * * *", "UTC0", "2026-12-31 02:30:00", "2027-01-01 02:30:00"},
@@ -82,14 +83,13 @@ static void expressions_have_the_documented_slots(void **state)
         {"30 * * * *", BERLIN, "2027-10-31 00:30:00", "2027-10-31 01:30:00"},
         {"30 * * * sat", "<-04>4<-03>,M9.1.6/24,M4.1.6/24", "2027-04-04 02:30:00", "2027-04-04 03:30:00"},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
         for (unsigned level = LEVEL_THIRD; level <= LEVEL_FOURTH; level++)
             assert_slot(level, cases[i]);
     assert_true(slot_at_level(LEVEL_THIRD, "@yearly", "UTC0", CALENDAR_END_S - 100) == CRON_NEVER);
 }
 
-static void extended_expressions_have_the_documented_slots(void **state)
+TEST_WITH(extended_expressions_have_the_documented_slots, NULL, NULL)
 {
     static const char *const cases[][4] = {
         {"0 9 ? * mon", "UTC0", "2026-12-26 12:00:00", "2026-12-28 09:00:00"},
@@ -119,13 +119,12 @@ static void extended_expressions_have_the_documented_slots(void **state)
         {"0 12 * * *", "AAA0BBB,31,J300", "2027-01-31 12:00:00", "2027-02-01 11:00:00"},
         {"0 0 1 1 *", "EST5EDT,0/0,J365/25", "2026-12-26 12:00:00", "2027-01-01 04:00:00"},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
         assert_slot(LEVEL_FOURTH, cases[i]);
     assert_slot(LEVEL_THIRD, (const char *[]){"*/10 0-5 * * *", BERLIN, "2027-10-31 00:50:00", "2027-10-31 02:00:00"});
 }
 
-static void bad_extended_expressions_are_named(void **state)
+TEST_WITH(bad_extended_expressions_are_named, NULL, NULL)
 {
     static const char *const cases[][2] = {
         {"@every", "needs one duration"},
@@ -151,7 +150,6 @@ static void bad_extended_expressions_are_named(void **state)
     };
     struct cron cron;
     char error[CRON_ERROR_BYTES];
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         assert_false(cron_parse_extended(bytes_of_text(cases[i][0]), &cron, error));
         assert_has(error, cases[i][1]);
@@ -227,7 +225,7 @@ static int compare_with_model(const struct model *m, const char *rule, int64_t b
     return n;
 }
 
-static void slots_match_a_brute_force_model(void **state)
+TEST_WITH(slots_match_a_brute_force_model, NULL, NULL)
 {
     static const char *const rules[] = {BERLIN,
                                         "EST5EDT,M3.2.0,M11.1.0",
@@ -240,7 +238,6 @@ static void slots_match_a_brute_force_model(void **state)
     struct cron cron;
     char error[CRON_ERROR_BYTES];
     int n_slots = 0;
-    (void)state;
     for (int round = 0; round < MODEL_ROUNDS; round++) {
         const char *rule = rules[(size_t)round % (sizeof rules / sizeof *rules)];
         struct model m = {.level = round % 3 == 0 ? LEVEL_THIRD : LEVEL_FOURTH};
@@ -308,7 +305,7 @@ static long long waiting(struct coord *f, const char *queue)
     return number_after(run(f, "QUEUE INFO %s", queue), "waiting: ");
 }
 
-static void a_slot_gets_a_job_with_the_options_of_the_schedule(void **state)
+TEST(a_slot_gets_a_job_with_the_options_of_the_schedule)
 {
     struct coord *f = *state;
     const char *set = "SCHEDULE SET s " EVERY_MINUTE " q PAYLOAD 7 TYPE int PRIORITY -3 GROUP g BATCH b TIMEOUT 5";
@@ -338,7 +335,7 @@ static void a_slot_gets_a_job_with_the_options_of_the_schedule(void **state)
     assert_int_equal(waiting(f, "q"), 2);
 }
 
-static void missed_slots_follow_the_policy(void **state)
+TEST(missed_slots_follow_the_policy)
 {
     struct coord *f = *state;
     set_time(f, NOON_S);
@@ -361,7 +358,7 @@ static void missed_slots_follow_the_policy(void **state)
     assert_int_equal(waiting(f, "skip"), 2);
 }
 
-static void overlaps_and_a_full_queue_are_reported(void **state)
+TEST(overlaps_and_a_full_queue_are_reported)
 {
     struct coord *f = *state;
     set_time(f, NOON_S);
@@ -382,7 +379,7 @@ static void overlaps_and_a_full_queue_are_reported(void **state)
 }
 
 /* The queue is deleted each time, so that the IDs of its jobs cannot prevent a second job. */
-static void no_slot_runs_twice_when_the_time_steps(void **state)
+TEST(no_slot_runs_twice_when_the_time_steps)
 {
     enum { SLOTS = 400, STEPS = 600 };
     struct coord *f = *state;
@@ -406,7 +403,7 @@ static void no_slot_runs_twice_when_the_time_steps(void **state)
     assert_int_equal(field(f, "s", "total-put: "), n);
 }
 
-static void schedules_continue_after_a_wrong_year(void **state)
+TEST(schedules_continue_after_a_wrong_year)
 {
     struct coord *f = *state;
     set_time(f, NOON_S);
@@ -420,7 +417,7 @@ static void schedules_continue_after_a_wrong_year(void **state)
     assert_int_equal(waiting(f, "q"), before + 10);
 }
 
-static void a_correction_moves_the_timers_of_all_schedules(void **state)
+TEST(a_correction_moves_the_timers_of_all_schedules)
 {
     struct coord *f = *state;
     set_time(f, NOON_S);
@@ -431,7 +428,7 @@ static void a_correction_moves_the_timers_of_all_schedules(void **state)
     assert_int_equal(waiting(f, "q"), 450);
 }
 
-static void a_wrong_provisional_time_causes_no_job_and_no_second_claim(void **state)
+TEST(a_wrong_provisional_time_causes_no_job_and_no_second_claim)
 {
     struct coord *f = *state;
     run(f, "SCHEDULE SET s @hourly q MISSED all");
@@ -441,7 +438,7 @@ static void a_wrong_provisional_time_causes_no_job_and_no_second_claim(void **st
     assert_string_equal(run(f, "SCHEDULE DUE d 3600000"), "0");
 }
 
-static void no_slot_runs_before_the_leader_has_checked_the_time(void **state)
+TEST(no_slot_runs_before_the_leader_has_checked_the_time)
 {
     struct coord *f = *state;
     run(f, "SCHEDULE SET s " EVERY_SECOND " q");
@@ -451,7 +448,7 @@ static void no_slot_runs_before_the_leader_has_checked_the_time(void **state)
     assert_int_equal(waiting(f, "q"), 2);
 }
 
-static void an_outage_before_the_first_correction_is_caught_up(void **state)
+TEST(an_outage_before_the_first_correction_is_caught_up)
 {
     struct coord *f = *state;
     run(f, "SCHEDULE SET s @hourly q MISSED all");
@@ -461,7 +458,7 @@ static void an_outage_before_the_first_correction_is_caught_up(void **state)
     assert_string_equal(run(f, "SCHEDULE DUE d 3600000"), "1");
 }
 
-static void one_caller_claims_each_period_and_the_claim_expires(void **state)
+TEST(one_caller_claims_each_period_and_the_claim_expires)
 {
     struct coord *f = *state;
     struct chance chance = {fixture_seed()};
@@ -484,7 +481,7 @@ static void one_caller_claims_each_period_and_the_claim_expires(void **state)
     assert_string_equal(run(f, "SCHEDULE DUE exact 3600000 EARLY 0"), "1");
 }
 
-static void bad_input_is_named_and_changes_nothing(void **state)
+TEST(bad_input_is_named_and_changes_nothing)
 {
     static const char *const cases[][2] = {
         {"SET s 60\t*\t*\t*\t* q", "the minute must be from 0 to 59, not '60'"},
@@ -515,7 +512,7 @@ static void bad_input_is_named_and_changes_nothing(void **state)
     assert_false(store_has_jobs(f->store));
 }
 
-static void the_numbers_of_schedules_and_claims_are_limited(void **state)
+TEST(the_numbers_of_schedules_and_claims_are_limited)
 {
     struct coord *f = *state;
     struct outcome_buf out = {0};
@@ -558,7 +555,7 @@ static void end_job(struct coord *f, const char *queue, const char *subcommand, 
     assert_null(strstr(run(f, "QUEUE GET %s %s", queue, id), "'active'"));
 }
 
-static void a_run_puts_a_job_at_once_and_moves_no_slot(void **state)
+TEST(a_run_puts_a_job_at_once_and_moves_no_slot)
 {
     struct coord *f = *state;
     begin_level_4(f);
@@ -580,7 +577,7 @@ static void a_run_puts_a_job_at_once_and_moves_no_slot(void **state)
     assert_has(run(f, "SCHEDULE RUN s"), "QUEUEFULL");
 }
 
-static void retried_and_manual_jobs_do_not_overlap(void **state)
+TEST(retried_and_manual_jobs_do_not_overlap)
 {
     struct coord *f = *state;
     begin_level_4(f);
@@ -609,7 +606,7 @@ static void retried_and_manual_jobs_do_not_overlap(void **state)
     assert_int_equal(field(f, "s", "last-at: "), (NOON_S + 6 * HOUR_S) * 1000);
 }
 
-static void a_job_in_the_former_queue_prevents_an_overlap(void **state)
+TEST(a_job_in_the_former_queue_prevents_an_overlap)
 {
     struct coord *f = *state;
     begin_level_4(f);
@@ -626,7 +623,7 @@ static void a_job_in_the_former_queue_prevents_an_overlap(void **state)
 }
 
 /* December 26 is a Saturday, so the first slot is on Monday. */
-static void a_schedule_is_overdue_after_a_whole_period_without_a_success(void **state)
+TEST(a_schedule_is_overdue_after_a_whole_period_without_a_success)
 {
     struct coord *f = *state;
     const int64_t tuesday_s = NOON_S + 3 * DAY_S + SCHEDULE_LATE_S_MAX;
@@ -667,7 +664,7 @@ static const char *propose_zone(struct coord *f, const char *zone, int64_t relea
     return coord_text(f);
 }
 
-static void a_late_change_of_the_zone_neither_repeats_nor_loses_a_slot(void **state)
+TEST(a_late_change_of_the_zone_neither_repeats_nor_loses_a_slot)
 {
     struct coord *f = *state;
     begin_level_4(f);
@@ -699,7 +696,7 @@ static int find_in_file(struct coord *f, const uint8_t *bytes, size_t len, int64
 }
 
 /* The zone is at +2 from the time 256, and follows its rule of +1 from 65,536. */
-static void zone_files_are_checked(void **state)
+TEST(zone_files_are_checked)
 {
     enum { SECOND_HEADER = 44, DATA = 88, FOOTER = DATA + 2 * 9 + 2 * 6 };
     static const uint8_t data[] = {0, 0, 0, 0, 0, 0,    1,    0, 0, 0, 0, 0,    0,    1, 0,
@@ -726,7 +723,7 @@ static void zone_files_are_checked(void **state)
 
 /* ---- The voters' wall clocks ---- */
 
-static void the_time_moves_only_as_far_as_a_majority(void **state)
+TEST_WITH(the_time_moves_only_as_far_as_a_majority, NULL, NULL)
 {
     enum { SILENT = -1, NOW_MS = 5000, OFFSET_MS = 1000000 };
     static const uint64_t voters[] = {1, 2, 3};
@@ -738,7 +735,6 @@ static void the_time_moves_only_as_far_as_a_majority(void **state)
         {400000, 500000, 9000000, 0, 500000},         {999000, 999000, 999000, 1000, OFFSET_MS},
         {9000000, 9000000, 9000000, 4000, OFFSET_MS},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct wall_clocks clocks = {0};
         wall_clocks_note(&clocks, 4, 9000000, NOW_MS, NOW_MS); /* Not a voter. */
@@ -752,31 +748,5 @@ static void the_time_moves_only_as_far_as_a_majority(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, coord_teardown)
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(expressions_have_the_documented_slots),
-        cmocka_unit_test(extended_expressions_have_the_documented_slots),
-        cmocka_unit_test(bad_extended_expressions_are_named),
-        cmocka_unit_test(slots_match_a_brute_force_model),
-        cmocka_unit_test(the_time_moves_only_as_far_as_a_majority),
-        TEST(a_slot_gets_a_job_with_the_options_of_the_schedule),
-        TEST(missed_slots_follow_the_policy),
-        TEST(overlaps_and_a_full_queue_are_reported),
-        TEST(no_slot_runs_twice_when_the_time_steps),
-        TEST(schedules_continue_after_a_wrong_year),
-        TEST(a_correction_moves_the_timers_of_all_schedules),
-        TEST(a_wrong_provisional_time_causes_no_job_and_no_second_claim),
-        TEST(no_slot_runs_before_the_leader_has_checked_the_time),
-        TEST(an_outage_before_the_first_correction_is_caught_up),
-        TEST(one_caller_claims_each_period_and_the_claim_expires),
-        TEST(bad_input_is_named_and_changes_nothing),
-        TEST(the_numbers_of_schedules_and_claims_are_limited),
-        TEST(a_run_puts_a_job_at_once_and_moves_no_slot),
-        TEST(retried_and_manual_jobs_do_not_overlap),
-        TEST(a_job_in_the_former_queue_prevents_an_overlap),
-        TEST(a_schedule_is_overdue_after_a_whole_period_without_a_success),
-        TEST(a_late_change_of_the_zone_neither_repeats_nor_loses_a_slot),
-        TEST(zone_files_are_checked),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, coord_teardown);
 }

@@ -3,6 +3,7 @@
 #include "store/base/pulse.h"
 #include "store/codec/feed.h"
 #include "store/script/stored.h"
+#include "tests/support/unit.h"
 
 #define PENDING_MAX 4
 #define ENTRY_BYTES (1u << 20)
@@ -126,7 +127,7 @@ static struct buf some_batch(struct chance *chance, uint64_t seq)
 }
 
 /* One store applies each entry at once. The other runs ahead of its log, and has rows that are only on disk. */
-static void a_dry_run_over_pending_entries_equals_one_after_them(void **state)
+TEST(a_dry_run_over_pending_entries_equals_one_after_them)
 {
     struct coord *ahead = *state, *prompt;
     struct chance chance = {fixture_seed()};
@@ -160,7 +161,7 @@ static void a_dry_run_over_pending_entries_equals_one_after_them(void **state)
     coord_teardown((void **)&prompt);
 }
 
-static void the_log_has_neither_the_script_nor_its_reads(void **state)
+TEST(the_log_has_neither_the_script_nor_its_reads)
 {
     struct coord *f = *state;
     const char *line = "EVAL|redis.call('GET', 'secret') redis.call('DEL', 'absent') return redis.call('INCR', 'n')|0";
@@ -177,7 +178,7 @@ static void the_log_has_neither_the_script_nor_its_reads(void **state)
     }
 }
 
-static void a_write_that_only_sends_events_is_recorded(void **state)
+TEST(a_write_that_only_sends_events_is_recorded)
 {
     static const struct {
         const char *call, *events;
@@ -204,7 +205,7 @@ static void count_pulse(void *ctx)
     ++*(int *)ctx;
 }
 
-static void a_long_rollback_lets_the_node_send_heartbeats(void **state)
+TEST(a_long_rollback_lets_the_node_send_heartbeats)
 {
     struct coord *f = *state;
     struct buf b = batch_of(1, "EVAL|for i = 1, 2000 do redis.call('SET', i, i) end|0"), entry = {0};
@@ -219,7 +220,7 @@ static void a_long_rollback_lets_the_node_send_heartbeats(void **state)
     buf_release(&b);
 }
 
-static void a_script_without_a_dry_run_cuts_its_batch(void **state)
+TEST(a_script_without_a_dry_run_cuts_its_batch)
 {
     struct coord *f = *state;
     struct buf b = begin_batch(1, 1);
@@ -229,7 +230,7 @@ static void a_script_without_a_dry_run_cuts_its_batch(void **state)
     assert_int_equal(store_keys(f->store), 0);
 }
 
-static void effects_on_another_state_are_applied_and_reported(void **state)
+TEST(effects_on_another_state_are_applied_and_reported)
 {
     struct coord *f = *state;
     struct buf b = batch_of(1, "EVAL|return redis.call('SET', 'a', redis.call('GET', 'a') or 'stale')|0");
@@ -241,7 +242,7 @@ static void effects_on_another_state_are_applied_and_reported(void **state)
     assert_true(store_script_mismatches(f->store) > 0);
 }
 
-static void an_entry_stays_within_its_limit(void **state)
+TEST(an_entry_stays_within_its_limit)
 {
     struct coord *f = *state;
     const char *const large[] = {"EVAL|for i = 1, 300 do redis.call('SET', 'a', ('x'):rep(100)) end|0",
@@ -265,7 +266,7 @@ static void an_entry_stays_within_its_limit(void **state)
     assert_int_equal(store_keys(f->store), 1);
 }
 
-static void corrupt_records_are_rejected_or_applied_whole(void **state)
+TEST(corrupt_records_are_rejected_or_applied_whole)
 {
     struct coord *f = *state;
     run(f, "MSET a 0 b 0");
@@ -289,7 +290,7 @@ static void corrupt_records_are_rejected_or_applied_whole(void **state)
     assert_true(store_script_mismatches(f->store) > 0);
 }
 
-static void a_dry_run_does_not_hold_back_its_own_entry(void **state)
+TEST(a_dry_run_does_not_hold_back_its_own_entry)
 {
     struct coord *f = *state;
     f->options.backlog_bytes_max = 10000;
@@ -333,7 +334,7 @@ static void ignore(void *ctx)
     (void)ctx;
 }
 
-static void counted_work_earns_time(void **state)
+TEST(counted_work_earns_time)
 {
     struct coord *f = *state;
     const char *line = "EVAL redis.call('INCR','n')for\ti=1,3e7\tdo\tend\treturn(1) 0";
@@ -362,7 +363,7 @@ static const char *by_sha(struct coord *f, const char *source)
     return run(f, "%s", command);
 }
 
-static void eval_evicts_only_its_own_unused_scripts(void **state)
+TEST(eval_evicts_only_its_own_unused_scripts)
 {
     struct coord *f = *state;
     run(f, "SCRIPT LOAD return(-1)");
@@ -388,19 +389,5 @@ static void eval_evicts_only_its_own_unused_scripts(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, coord_teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(a_dry_run_over_pending_entries_equals_one_after_them),
-        TEST(the_log_has_neither_the_script_nor_its_reads),
-        TEST(a_write_that_only_sends_events_is_recorded),
-        TEST(a_long_rollback_lets_the_node_send_heartbeats),
-        TEST(a_script_without_a_dry_run_cuts_its_batch),
-        TEST(effects_on_another_state_are_applied_and_reported),
-        TEST(an_entry_stays_within_its_limit),
-        TEST(corrupt_records_are_rejected_or_applied_whole),
-        TEST(a_dry_run_does_not_hold_back_its_own_entry),
-        TEST(counted_work_earns_time),
-        TEST(eval_evicts_only_its_own_unused_scripts),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, coord_teardown);
 }

@@ -1,10 +1,8 @@
 /* test_node_scrubber.c - how a node paces its periodic scrubs. The linker's --wrap replaces the scrub itself with one
  * that never ends. */
 #include "node/server/member/scrubber.h"
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/support/unit.h"
 #include <stddef.h>
-#include <cmocka.h>
 
 struct scrub {
     bool is_gentle, is_busy;
@@ -35,10 +33,9 @@ void __wrap_scrub_report(struct scrub *s, struct scrub_report *ret)
     *ret = (struct scrub_report){.state = SCRUB_RUNNING};
 }
 
-static void the_pace_of_a_periodic_scrub_follows_the_load(void **state)
+TEST(the_pace_of_a_periodic_scrub_follows_the_load)
 {
     struct scrubber s;
-    (void)state;
     scrubber_init(&s, "unused", NULL, 3600, 0);
     uint64_t now_ms = s.at_ms;
     scrubber_tick(&s, now_ms, 0, false);
@@ -51,6 +48,5 @@ static void the_pace_of_a_periodic_scrub_follows_the_load(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(the_pace_of_a_periodic_scrub_follows_the_load)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

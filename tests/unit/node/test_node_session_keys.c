@@ -3,6 +3,7 @@
 #include "store/codec/feed.h"
 #include "store/context/session_keys.h"
 #include "tests/support/store_words.h"
+#include "tests/support/unit.h"
 #include <sqlite3.h>
 
 #define ID "%" PRIu64
@@ -53,7 +54,7 @@ static const char *all_keys(struct coord *f)
     return keys;
 }
 
-static void each_command_keeps_or_ends_ownership(void **state)
+TEST(each_command_keeps_or_ends_ownership)
 {
     static const struct {
         const char *commands[2]; /* After `VSET k 5 SESSION s`. */
@@ -111,7 +112,7 @@ static void each_command_keeps_or_ends_ownership(void **state)
     assert_int_equal(n_index_rows(f), 0);
 }
 
-static void a_detached_key_leaves_nothing_in_the_index(void **state)
+TEST(a_detached_key_leaves_nothing_in_the_index)
 {
     static const char *const commands[] = {"SET k 1", "DEL k", "RENAME plain k", "COPY plain k REPLACE", "PEXPIRE k 5"};
     struct coord *f = *state;
@@ -126,7 +127,7 @@ static void a_detached_key_leaves_nothing_in_the_index(void **state)
     }
 }
 
-static void another_session_takes_a_key_over(void **state)
+TEST(another_session_takes_a_key_over)
 {
     struct coord *f = *state;
     for (int flushes = 0; flushes < 2; flushes++) {
@@ -146,7 +147,7 @@ static void another_session_takes_a_key_over(void **state)
     }
 }
 
-static void the_option_combines_with_the_others(void **state)
+TEST(the_option_combines_with_the_others)
 {
     struct coord *f = *state;
     char want[64];
@@ -170,7 +171,7 @@ static void the_option_combines_with_the_others(void **state)
     assert_int_equal(store_keys(f->store), 0);
 }
 
-static void expiry_deletes_the_keys_and_reports_each(void **state)
+TEST(expiry_deletes_the_keys_and_reports_each)
 {
     struct coord *f = *state;
     struct feed feed = {0};
@@ -203,7 +204,7 @@ static void fill(struct coord *f, uint64_t session, int n)
         assert_int_not_equal(say(f, 0, "VSET " ID ".%d 1 SESSION " ID, session, i, session)[0], '!');
 }
 
-static void a_session_owns_a_limited_number_of_keys(void **state)
+TEST(a_session_owns_a_limited_number_of_keys)
 {
     struct coord *f = *state;
     uint64_t s = coord_open(f, "s", HOUR_MS);
@@ -233,7 +234,7 @@ static uint64_t expire_once(struct coord *f)
     return before - store_sessions(f->store);
 }
 
-static void sessions_with_many_or_large_keys_expire_in_separate_entries(void **state)
+TEST(sessions_with_many_or_large_keys_expire_in_separate_entries)
 {
     struct coord *f = *state;
     for (int i = 0; i < 4; i++)
@@ -253,7 +254,7 @@ static void sessions_with_many_or_large_keys_expire_in_separate_entries(void **s
     assert_int_equal(store_keys(f->store), 0);
 }
 
-static void below_level_3_nothing_has_changed(void **state)
+TEST_WITH(below_level_3_nothing_has_changed, words_setup, coord_teardown)
 {
     struct coord *f = *state;
     coord_raise_level(f, LEVEL_DATABASES);
@@ -268,16 +269,5 @@ static void below_level_3_nothing_has_changed(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(each_command_keeps_or_ends_ownership, setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_detached_key_leaves_nothing_in_the_index, setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(another_session_takes_a_key_over, setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(the_option_combines_with_the_others, setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(expiry_deletes_the_keys_and_reports_each, setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_session_owns_a_limited_number_of_keys, setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(sessions_with_many_or_large_keys_expire_in_separate_entries, setup,
-                                        coord_teardown),
-        cmocka_unit_test_setup_teardown(below_level_3_nothing_has_changed, words_setup, coord_teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, coord_teardown);
 }

@@ -3,6 +3,7 @@
 #include "tests/support/store_words.h"
 #include "store/types/draws.h"
 #include "store/types/hll.h"
+#include "tests/support/unit.h"
 
 #define SETS 3
 #define MEMBERS 1500
@@ -191,7 +192,7 @@ static void combine(struct coord *f, unsigned to, unsigned x, unsigned y)
     memcpy(model[to], want, sizeof want);
 }
 
-static void sets_match_their_model(void **state)
+TEST(sets_match_their_model)
 {
     struct coord *f = *state;
     for (unsigned step = 0; step < 400; step++) {
@@ -212,7 +213,7 @@ static void sets_match_their_model(void **state)
     }
 }
 
-static void a_scan_returns_each_lasting_member_once(void **state)
+TEST(a_scan_returns_each_lasting_member_once)
 {
     struct coord *f = *state;
     unsigned seen[MEMBERS] = {0}, pages = 0;
@@ -238,7 +239,7 @@ static void a_scan_returns_each_lasting_member_once(void **state)
 }
 
 /* Few of many, most of them, and with repetition: each takes another path. */
-static void every_member_is_drawn_equally_often(void **state)
+TEST(every_member_is_drawn_equally_often)
 {
     static const int counts[] = {5, 150, -100};
     struct coord *f = *state;
@@ -266,7 +267,7 @@ static void every_member_is_drawn_equally_often(void **state)
     assert_refused_without_change(f, REFUSAL_TOO_MANY_MEMBERS_DRAWN);
 }
 
-static void the_encoding_is_named_as_in_redis_7_2(void **state)
+TEST(the_encoding_is_named_as_in_redis_7_2)
 {
     struct coord *f = *state;
     for (unsigned i = 0; i <= 512; i++) {
@@ -283,7 +284,7 @@ static void the_encoding_is_named_as_in_redis_7_2(void **state)
 
 /* ---- Limits ---- */
 
-static void a_result_that_is_too_large_changes_nothing(void **state)
+TEST(a_result_that_is_too_large_changes_nothing)
 {
     struct coord *f = *state;
     uint8_t *large = calloc(1, 7 * MIB);
@@ -313,7 +314,7 @@ static void a_result_that_is_too_large_changes_nothing(void **state)
     say(f, 0, "DEL a");
 }
 
-static void the_reply_of_sort_is_bounded(void **state)
+TEST(the_reply_of_sort_is_bounded)
 {
     struct coord *f = *state;
     say(f, 0, "SETBIT v1 %zu 1", 8 * MIB);
@@ -323,7 +324,7 @@ static void the_reply_of_sort_is_bounded(void **state)
     assert_refused_without_change(f, REFUSAL_REPLY_TOO_LARGE);
 }
 
-static void too_much_work_changes_nothing(void **state)
+TEST(too_much_work_changes_nothing)
 {
     struct coord *f = *state;
     for (unsigned i = 0; i < 4000; i += 4)
@@ -350,10 +351,9 @@ static const char *error_at_level_2(enum command_op *ret_op)
     return e.error;
 }
 
-static void new_forms_of_old_commands_wait_for_level_3(void **state)
+TEST(new_forms_of_old_commands_wait_for_level_3)
 {
     enum command_op op;
-    (void)state;
     begin("SET k v IFNE w");
     assert_string_equal(error_at_level_2(&op), "ERR syntax error");
     begin("SORT k STORE d LIMIT x y");
@@ -365,7 +365,7 @@ static void new_forms_of_old_commands_wait_for_level_3(void **state)
 
 /* ---- SORT ---- */
 
-static void sort_orders_by_weight_and_keeps_ties_in_place(void **state)
+TEST(sort_orders_by_weight_and_keeps_ties_in_place)
 {
     struct coord *f = *state;
     unsigned weights[MEMBERS];
@@ -392,7 +392,7 @@ static void sort_orders_by_weight_and_keeps_ties_in_place(void **state)
                 assert_int_equal(next_member(f), i);
 }
 
-static void sort_store_serves_a_blocked_client(void **state)
+TEST(sort_store_serves_a_blocked_client)
 {
     struct coord *f = *state;
     say(f, 0, "SADD a 2 1");
@@ -403,7 +403,7 @@ static void sort_store_serves_a_blocked_client(void **state)
 
 /* ---- Strings ---- */
 
-static void set_ifne_writes_unless_the_value_is_equal(void **state)
+TEST(set_ifne_writes_unless_the_value_is_equal)
 {
     struct coord *f = *state;
     assert_string_equal(say(f, 0, "SET k 1 IFNE 1"), "OK");
@@ -417,7 +417,7 @@ static void set_ifne_writes_unless_the_value_is_equal(void **state)
     assert_string_equal(say(f, 0, "SET k 1 XX IFNE 1"), "ERR syntax error");
 }
 
-static void bit_ranges_match_their_model(void **state)
+TEST(bit_ranges_match_their_model)
 {
     enum { BITS = 1024 };
     struct coord *f = *state;
@@ -440,11 +440,10 @@ static void bit_ranges_match_their_model(void **state)
     }
 }
 
-static void a_sketch_survives_encoding_and_estimates_within_its_error(void **state)
+TEST_WITH(a_sketch_survives_encoding_and_estimates_within_its_error, NULL, NULL)
 {
     static struct hll h, decoded;
     uint8_t encoded[HLL_DENSE_BYTES];
-    (void)state;
     for (uint64_t n = 1, checked = 1; n <= 1000000; n++) {
         struct hll_update u = hll_update_of(bytes_at(&n, sizeof n));
         h.registers[u.index] = u.value > h.registers[u.index] ? u.value : h.registers[u.index];
@@ -462,37 +461,18 @@ static void a_sketch_survives_encoding_and_estimates_within_its_error(void **sta
     assert_int_equal(hll_estimate(&h), INT64_MAX);
 }
 
-static void a_sparse_sketch_of_any_other_length_is_corrupt(void **state)
+TEST_WITH(a_sparse_sketch_of_any_other_length_is_corrupt, NULL, NULL)
 {
     static struct hll h = {.registers = {[100] = 3, [HLL_REGISTERS - 1] = 32}}, decoded;
     uint8_t encoded[HLL_DENSE_BYTES] = {0};
     size_t whole = hll_encode(&h, encoded);
-    (void)state;
     for (size_t len = HLL_HEADER_BYTES; len < whole + 3; len++)
         assert_int_equal(hll_merge(&decoded, bytes_at(encoded, len)), len == whole);
     h.registers[0] = 33;
     assert_int_equal(hll_encode(&h, encoded), HLL_DENSE_BYTES);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, coord_teardown)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(sets_match_their_model),
-        TEST(a_scan_returns_each_lasting_member_once),
-        TEST(every_member_is_drawn_equally_often),
-        TEST(the_encoding_is_named_as_in_redis_7_2),
-        TEST(a_result_that_is_too_large_changes_nothing),
-        TEST(the_reply_of_sort_is_bounded),
-        TEST(too_much_work_changes_nothing),
-        TEST(new_forms_of_old_commands_wait_for_level_3),
-        TEST(sort_orders_by_weight_and_keeps_ties_in_place),
-        TEST(sort_store_serves_a_blocked_client),
-        TEST(set_ifne_writes_unless_the_value_is_equal),
-        TEST(bit_ranges_match_their_model),
-        cmocka_unit_test(a_sketch_survives_encoding_and_estimates_within_its_error),
-        cmocka_unit_test(a_sparse_sketch_of_any_other_length_is_corrupt),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, coord_teardown);
 }

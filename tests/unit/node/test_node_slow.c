@@ -4,9 +4,7 @@
 #include "node/server/dispatch/table.h"
 #include "node/server/conn/slow.h"
 #include "node/server/commands/commands.h"
-#include <stdarg.h>
-#include <setjmp.h>
-#include <cmocka.h>
+#include "tests/support/unit.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -29,9 +27,8 @@ static void expect_words(struct bytes note, const char *want)
     buf_release(&out);
 }
 
-static void words_come_back_in_order(void **state)
+TEST(words_come_back_in_order)
 {
-    (void)state;
     struct slow_args w = {0};
     push_text(&w, "a");
     push_text(&w, "");
@@ -47,9 +44,8 @@ static void words_come_back_in_order(void **state)
     assert_null(w.base);
 }
 
-static void long_words_are_shortened(void **state)
+TEST(long_words_are_shortened)
 {
-    (void)state;
     struct slow_args w = {0};
     char many[SLOW_ARG_BYTES_MAX + 10], want[512];
     struct bytes args[SLOW_ARGS_MAX + 5];
@@ -74,9 +70,8 @@ static void long_words_are_shortened(void **state)
 }
 
 /* Past the bound requests have none, and those behind them keep theirs apart: against a list of what was pushed. */
-static void words_are_never_another_requests(void **state)
+TEST(words_are_never_another_requests)
 {
-    (void)state;
     const char *given = getenv("HOLDFAST_SEED");
     unsigned seed = given != NULL ? (unsigned)strtoul(given, NULL, 10) : (unsigned)seed_unless_given();
     print_message("HOLDFAST_SEED=%u\n", seed);
@@ -125,9 +120,8 @@ static void expect_ids(const struct slow *s, size_t n, uint64_t newest)
     assert_null(slow_at(s, n));
 }
 
-static void the_newest_entries_are_kept(void **state)
+TEST(the_newest_entries_are_kept)
 {
-    (void)state;
     struct slow s = {0};
     slow_set(&s, 1000, 4, 0);
     note_some(&s, 999, "");
@@ -157,9 +151,8 @@ static void the_newest_entries_are_kept(void **state)
     slow_release(&s);
 }
 
-static void spikes_of_one_second_are_one(void **state)
+TEST(spikes_of_one_second_are_one)
 {
-    (void)state;
     struct latency l = {0};
     latency_note(&l, PHASE_SYNC, 100, 150999);
     latency_note(&l, PHASE_SYNC, 100, 120000);
@@ -177,11 +170,6 @@ static void spikes_of_one_second_are_one(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(words_come_back_in_order),         cmocka_unit_test(long_words_are_shortened),
-        cmocka_unit_test(words_are_never_another_requests), cmocka_unit_test(the_newest_entries_are_kept),
-        cmocka_unit_test(spikes_of_one_second_are_one),
-    };
     commands_init();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

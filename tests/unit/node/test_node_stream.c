@@ -4,6 +4,7 @@
 #include "store/ops/stream_ops.h"
 #include "store/coordination/wait.h"
 #include "store/store_internal.h"
+#include "tests/support/unit.h"
 
 #define IDS 2500 /* Entry i has the ID "i-0". */
 #define GROUPS 2
@@ -353,7 +354,7 @@ static void step(struct model *m)
     }
 }
 
-static void random_commands_agree_with_the_model(void **state)
+TEST(random_commands_agree_with_the_model)
 {
     struct model *m = calloc(1, sizeof *m);
     m->f = *state;
@@ -379,7 +380,7 @@ static void random_commands_agree_with_the_model(void **state)
 
 /* ---- Clocks ---- */
 
-static void generated_ids_increase_when_the_wall_clock_goes_back(void **state)
+TEST(generated_ids_increase_when_the_wall_clock_goes_back)
 {
     struct coord *f = *state;
     wall_ms = 5000;
@@ -392,7 +393,7 @@ static void generated_ids_increase_when_the_wall_clock_goes_back(void **state)
     assert_string_equal(run(f, "EVAL return(redis.call('XADD','s','*','f','v')) 0"), "'7000-0'");
 }
 
-static void idle_times_ignore_the_wall_clock(void **state)
+TEST(idle_times_ignore_the_wall_clock)
 {
     struct coord *f = *state;
     wall_ms = 5000000;
@@ -423,14 +424,14 @@ static void fill(struct coord *f, int n)
     assert_int_equal(apply_filled(f, "EVAL @ 0", text(script), 1).tag, OUTCOME_NIL);
 }
 
-static void field_names_are_stored_once(void **state)
+TEST(field_names_are_stored_once)
 {
     struct coord *f = *state;
     fill(f, 2000);
     assert_in_range(run_int(run(f, "MEMORY USAGE s")) / 2000, 10, 30); /* The names alone have 17. */
 }
 
-static void approximate_trimming_removes_whole_blocks(void **state)
+TEST(approximate_trimming_removes_whole_blocks)
 {
     struct coord *f = *state;
     fill(f, 1050);
@@ -443,7 +444,7 @@ static void approximate_trimming_removes_whole_blocks(void **state)
     assert_in_range(run_int(run(f, "XLEN s")), 2, 3);
 }
 
-static void deliveries_stop_at_the_limit_and_lose_nothing(void **state)
+TEST(deliveries_stop_at_the_limit_and_lose_nothing)
 {
     struct coord *f = *state;
     struct bytes value = bytes_at(calloc(9, MIB), 9 * MIB);
@@ -460,7 +461,7 @@ static void deliveries_stop_at_the_limit_and_lose_nothing(void **state)
     free((void *)value.base);
 }
 
-static void one_command_delivers_a_limited_number_of_entries(void **state)
+TEST(one_command_delivers_a_limited_number_of_entries)
 {
     struct coord *f = *state;
     for (int n = 0; n <= STREAM_BATCH_MAX; n += 5000)
@@ -476,7 +477,7 @@ static void one_command_delivers_a_limited_number_of_entries(void **state)
     assert_no_parts(f);
 }
 
-static void a_group_read_that_may_not_wait_creates_no_consumer(void **state)
+TEST(a_group_read_that_may_not_wait_creates_no_consumer)
 {
     struct coord *f = *state;
     run(f, "XGROUP CREATE s g 0 MKSTREAM");
@@ -490,7 +491,7 @@ static void a_group_read_that_may_not_wait_creates_no_consumer(void **state)
     assert_string_equal(run(f, "XREADGROUP GROUP g b BLOCK 0 STREAMS s >"), "[['s' [['1-0' ['f' 'v']]]]]");
 }
 
-static void requests_beyond_a_limit_change_nothing(void **state)
+TEST(requests_beyond_a_limit_change_nothing)
 {
     struct coord *f = *state;
     struct bytes zeros = bytes_at(calloc(10, MIB), 10 * MIB), name = bytes_at(zeros.base, STREAM_NAME_BYTES_MAX + 1);
@@ -518,20 +519,7 @@ static void requests_beyond_a_limit_change_nothing(void **state)
     free((void *)zeros.base);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, coord_teardown)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(random_commands_agree_with_the_model),
-        TEST(generated_ids_increase_when_the_wall_clock_goes_back),
-        TEST(idle_times_ignore_the_wall_clock),
-        TEST(field_names_are_stored_once),
-        TEST(approximate_trimming_removes_whole_blocks),
-        TEST(deliveries_stop_at_the_limit_and_lose_nothing),
-        TEST(one_command_delivers_a_limited_number_of_entries),
-        TEST(a_group_read_that_may_not_wait_creates_no_consumer),
-        TEST(requests_beyond_a_limit_change_nothing),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, coord_teardown);
 }

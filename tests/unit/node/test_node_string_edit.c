@@ -1,6 +1,7 @@
 /* test_node_string_edit.c - large strings are changed in place from feature level 4, with the same results. */
 #include "tests/support/job_words.h"
 #include "store/context/savepoint.h"
+#include "tests/support/unit.h"
 
 #define LARGE_BYTES (4 << 20)
 #define LINE_BYTES 400
@@ -79,7 +80,7 @@ static void assert_state_hash(struct coord *f)
 }
 
 /* The model is at level 3, where every change replaces the string. */
-static void patches_give_the_same_results_as_copies(void **state)
+TEST(patches_give_the_same_results_as_copies)
 {
     struct coord *f = *state, *model;
     struct chance chance = {fixture_seed()};
@@ -100,7 +101,7 @@ static void patches_give_the_same_results_as_copies(void **state)
     coord_teardown((void **)&model);
 }
 
-static void a_patch_leaves_the_row_of_a_flush_unchanged(void **state)
+TEST(a_patch_leaves_the_row_of_a_flush_unchanged)
 {
     struct coord *f = *state;
     struct rows *rows;
@@ -121,7 +122,7 @@ static void a_patch_leaves_the_row_of_a_flush_unchanged(void **state)
     rows_close(rows);
 }
 
-static void operators_find_a_patchable_string_by_its_type(void **state)
+TEST(operators_find_a_patchable_string_by_its_type)
 {
     struct coord *f = *state;
     int64_t type;
@@ -139,7 +140,7 @@ static void make_large(struct coord *f)
     run(f, "SETBIT s %d 1", 8 * (LARGE_BYTES - 1000));
 }
 
-static void a_script_can_patch_a_large_string_many_times(void **state)
+TEST(a_script_can_patch_a_large_string_many_times)
 {
     struct coord *f = *state;
     make_large(f);
@@ -149,7 +150,7 @@ static void a_script_can_patch_a_large_string_many_times(void **state)
                         "1");
 }
 
-static void the_undo_log_of_a_patch_is_small(void **state)
+TEST(the_undo_log_of_a_patch_is_small)
 {
     struct coord *f = *state;
     struct savepoint savepoint;
@@ -166,7 +167,7 @@ static void the_undo_log_of_a_patch_is_small(void **state)
 }
 
 /* The script's undo log would exceed its limit if it noted the string in each round. */
-static void a_string_that_is_replaced_and_patched_in_turn_is_noted_once(void **state)
+TEST(a_string_that_is_replaced_and_patched_in_turn_is_noted_once)
 {
     struct coord *f = *state;
     make_large(f);
@@ -196,7 +197,7 @@ static bool is_cut(struct coord *f, uint64_t seq, const char *keys)
 }
 
 /* A patched string stays in memory until it is merged. */
-static void an_entry_counts_each_patched_string_once(void **state)
+TEST(an_entry_counts_each_patched_string_once)
 {
     struct coord *f = *state;
     for (int key = 'a'; key <= 'f'; key++)
@@ -207,15 +208,5 @@ static void an_entry_counts_each_patched_string_once(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, coord_teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(patches_give_the_same_results_as_copies),
-        TEST(a_patch_leaves_the_row_of_a_flush_unchanged),
-        TEST(operators_find_a_patchable_string_by_its_type),
-        TEST(a_script_can_patch_a_large_string_many_times),
-        TEST(the_undo_log_of_a_patch_is_small),
-        TEST(a_string_that_is_replaced_and_patched_in_turn_is_noted_once),
-        TEST(an_entry_counts_each_patched_string_once),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, coord_teardown);
 }

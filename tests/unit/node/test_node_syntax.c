@@ -3,12 +3,10 @@
 #include "node/server/commands/syntax.h"
 #include "node/server/dispatch/table.h"
 #include "tests/support/chance.h"
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/support/unit.h"
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
-#include <cmocka.h>
 
 #define WORDS_MAX 64
 #define SAMPLES 300
@@ -38,7 +36,7 @@ static void describe(const struct syntax_arg *arg, char *text)
     }
 }
 
-static void notation_becomes_a_tree(void **state)
+TEST(notation_becomes_a_tree)
 {
     static const char *const cases[][2] = {
         {NULL, ""},
@@ -51,7 +49,6 @@ static void notation_becomes_a_tree(void **state)
         {"[ID id...] [GET p]...", "ID=id:string?+ GET=p:string?+!"},
         {"(RESET [n] | ADOPT)", "oneof(block(RESET=pure-token n:string?) ADOPT=pure-token)"},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct syntax syntax;
         char text[512] = "";
@@ -61,13 +58,12 @@ static void notation_becomes_a_tree(void **state)
     }
 }
 
-static void malformed_notation_is_rejected(void **state)
+TEST(malformed_notation_is_rejected)
 {
     static const char *const cases[] = {"",      "[a", "a]",     "(a]", "[]",     "a | b",
                                         "[a |]", "a:", "a:text", "...", "A (B c)"};
     struct syntax syntax;
     char too_many[2 * SYNTAX_ARGS_MAX + 3] = "";
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
         if (syntax_parse(cases[i], &syntax))
             fail_msg("'%s' was accepted", cases[i]);
@@ -168,11 +164,10 @@ static void check_request(const struct command_row *row, const struct request *r
         fail_msg("%s rejects a request that its syntax allows: %s", row->name, e.error);
 }
 
-static void each_syntax_agrees_with_its_row(void **state)
+TEST(each_syntax_agrees_with_its_row)
 {
     size_t n_rows;
     struct request r = {.seed = 1};
-    (void)state;
     commands_init();
     const struct command_row *rows = commands_table(&n_rows);
     for (const struct command_row *row = rows; row < rows + n_rows; row++) {
@@ -191,10 +186,9 @@ static void each_syntax_agrees_with_its_row(void **state)
 }
 
 /* The error for an unknown subcommand recommends HELP. */
-static void each_command_has_help(void **state)
+TEST(each_command_has_help)
 {
     size_t n_rows;
-    (void)state;
     commands_init();
     const struct command_row *rows = commands_table(&n_rows);
     for (const struct command_row *row = rows; row < rows + n_rows; row++) {
@@ -207,11 +201,5 @@ static void each_command_has_help(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(notation_becomes_a_tree),
-        cmocka_unit_test(malformed_notation_is_rejected),
-        cmocka_unit_test(each_syntax_agrees_with_its_row),
-        cmocka_unit_test(each_command_has_help),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

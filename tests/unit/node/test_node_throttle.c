@@ -1,10 +1,8 @@
 /* test_node_throttle.c - how many passwords can be guessed in the web UI. */
 #include "node/server/web/throttle.h"
+#include "tests/support/unit.h"
 #include <arpa/inet.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
-#include <cmocka.h>
 
 #define START_MS 1000
 
@@ -37,10 +35,9 @@ static bool try_login(const char *host, const char *user, bool is_right, uint64_
     return true;
 }
 
-static void a_user_gets_five_guesses_and_then_three_a_minute(void **state)
+TEST(a_user_gets_five_guesses_and_then_three_a_minute)
 {
     unsigned n = 0;
-    (void)state;
     for (uint64_t ms = START_MS; ms <= START_MS + 600000; ms += 100)
         n += try_login("192.0.2.1", "ops", false, ms);
     assert_int_equal(n, 5 + 30);
@@ -48,10 +45,9 @@ static void a_user_gets_five_guesses_and_then_three_a_minute(void **state)
     assert_true(try_login("192.0.2.1", "other", true, START_MS + 600000));
 }
 
-static void other_names_and_known_passwords_gain_nothing(void **state)
+TEST(other_names_and_known_passwords_gain_nothing)
 {
     unsigned n = 0;
-    (void)state;
     for (unsigned i = 0; i < 100; i++) {
         char name[16], host[32];
         snprintf(name, sizeof name, "user%u", i);
@@ -63,19 +59,13 @@ static void other_names_and_known_passwords_gain_nothing(void **state)
     assert_true(try_login("2001:db8:0:1::1", "known", true, START_MS));
 }
 
-static void right_passwords_are_never_throttled(void **state)
+TEST(right_passwords_are_never_throttled)
 {
-    (void)state;
     for (unsigned i = 0; i < 1000; i++)
         assert_true(try_login("::ffff:192.0.2.1", "ops", true, START_MS));
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(a_user_gets_five_guesses_and_then_three_a_minute, setup),
-        cmocka_unit_test_setup(other_names_and_known_passwords_gain_nothing, setup),
-        cmocka_unit_test_setup(right_passwords_are_never_throttled, setup),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, NULL);
 }

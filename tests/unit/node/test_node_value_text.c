@@ -1,20 +1,17 @@
 /* test_node_value_text.c - what may be stored under which type. */
 #include "node/values/value_text.h"
 #include "store/codec/command.h"
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/support/unit.h"
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 static bool fits(enum value_type type, const char *text)
 {
     return value_text_fits(type, (const struct bytes[]){bytes_of_text(text)});
 }
 
-static void texts_fit_their_types(void **state)
+TEST(texts_fit_their_types)
 {
     static const struct {
         enum value_type type;
@@ -27,7 +24,6 @@ static void texts_fit_their_types(void **state)
         {VALUE_STR, "|anything", NULL},
         {VALUE_RAW, "|anything", NULL},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
         for (int want = 0; want < 2; want++) {
             const char *all = want ? rows[i].fit : rows[i].misfit;
@@ -41,10 +37,9 @@ static void texts_fit_their_types(void **state)
         }
 }
 
-static void long_json_is_taken_as_it_is(void **state)
+TEST(long_json_is_taken_as_it_is)
 {
     char *text = malloc(VALUE_TEXT_JSON_MAX + 1);
-    (void)state;
     memset(text, '[', VALUE_TEXT_JSON_MAX + 1);
     assert_false(value_text_fits(VALUE_JSON, (const struct bytes[]){bytes_at(text, VALUE_TEXT_JSON_MAX)}));
     assert_true(value_text_fits(VALUE_JSON, (const struct bytes[]){bytes_at(text, VALUE_TEXT_JSON_MAX + 1)}));
@@ -53,9 +48,5 @@ static void long_json_is_taken_as_it_is(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(texts_fit_their_types),
-        cmocka_unit_test(long_json_is_taken_as_it_is),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -2,6 +2,7 @@
  * those that wait, follow their jobs, and leave no row behind. */
 #include "tests/support/job_words.h"
 #include "store/jobs/workflow.h"
+#include "tests/support/unit.h"
 
 static long long start(struct coord *f, long long session)
 {
@@ -22,7 +23,7 @@ static long long start_in_job(struct coord *f, long long session)
 
 /* ---- Steps ---- */
 
-static void a_second_worker_gets_the_recorded_results(void **state)
+TEST(a_second_worker_gets_the_recorded_results)
 {
     struct coord *f = *state;
     long long session = open_session(f), old = start(f, session);
@@ -55,7 +56,7 @@ static void a_second_worker_gets_the_recorded_results(void **state)
     assert_string_equal(run(f, "WORKFLOW RETRY w FROMSTEP 1"), "0");
 }
 
-static void a_stale_token_changes_nothing(void **state)
+TEST(a_stale_token_changes_nothing)
 {
     static const char *const commands[][2] = {{"STEP", " 1 a"}, {"CHECKPOINT", " 1 x"}, {"COMPLETE", " 1"},
                                               {"FAIL", " 1 x"}, {"SLEEP", " 2 s 1"},    {"AWAIT", " 2 go"},
@@ -72,7 +73,7 @@ static void a_stale_token_changes_nothing(void **state)
     assert_string_equal(run(f, "GET n"), "nil");
 }
 
-static void the_backoff_doubles_and_outlasts_the_worker(void **state)
+TEST(the_backoff_doubles_and_outlasts_the_worker)
 {
     static const uint64_t delays_ms[] = {100, 200, 250};
     static const char step[] = "1 a ATTEMPTS 4 BACKOFF 100 MAXBACKOFF 250";
@@ -96,7 +97,7 @@ static void the_backoff_doubles_and_outlasts_the_worker(void **state)
     assert_string_equal(run(f, "WORKFLOW FAIL w %lld 1 why FINAL", token), "+failed");
 }
 
-static void a_timeout_takes_the_run_and_its_job_from_a_live_worker(void **state)
+TEST(a_timeout_takes_the_run_and_its_job_from_a_live_worker)
 {
     struct coord *f = *state;
     long long session = open_session(f);
@@ -114,7 +115,7 @@ static void a_timeout_takes_the_run_and_its_job_from_a_live_worker(void **state)
     assert_contains(run(f, "WORKFLOW STEP w %lld 1 a", start_in_job(f, session)), "state: 'failed', attempt: 2");
 }
 
-static void an_interrupted_step_can_wait_for_a_person(void **state)
+TEST(an_interrupted_step_can_wait_for_a_person)
 {
     struct coord *f = *state;
     long long session = open_session(f), token = start(f, session);
@@ -139,7 +140,7 @@ static void an_interrupted_step_can_wait_for_a_person(void **state)
     assert_contains(f->text, "step 'b' was interrupted 10 times");
 }
 
-static void changed_steps_are_named_and_lose_nothing(void **state)
+TEST(changed_steps_are_named_and_lose_nothing)
 {
     struct coord *f = *state;
     long long session = open_session(f), token = start(f, session);
@@ -161,7 +162,7 @@ static void changed_steps_are_named_and_lose_nothing(void **state)
 
 /* ---- Sleeps and signals ---- */
 
-static void deadlines_pass_without_a_worker(void **state)
+TEST(deadlines_pass_without_a_worker)
 {
     struct coord *f = *state;
     long long session = open_session(f), token = start(f, session);
@@ -182,7 +183,7 @@ static void deadlines_pass_without_a_worker(void **state)
     assert_contains(run(f, "WORKFLOW AWAIT w %lld 2 go", start(f, session)), "result: 'late'");
 }
 
-static void each_wait_consumes_the_oldest_signal_of_its_name(void **state)
+TEST(each_wait_consumes_the_oldest_signal_of_its_name)
 {
     struct coord *f = *state;
     run(f, "WORKFLOW SIGNAL w go PAYLOAD 1 TYPE int KEEP 10");
@@ -208,7 +209,7 @@ static void each_wait_consumes_the_oldest_signal_of_its_name(void **state)
 
 /* ---- Waiting ---- */
 
-static void a_blocked_step_wakes_for_each_cause(void **state)
+TEST(a_blocked_step_wakes_for_each_cause)
 {
     static const char *const cases[][4] = {
         {"SLEEP", "s 100", NULL, "state: 'done'"},
@@ -242,7 +243,7 @@ static void a_blocked_step_wakes_for_each_cause(void **state)
     }
 }
 
-static void waiting_workers_take_over_one_at_a_time(void **state)
+TEST(waiting_workers_take_over_one_at_a_time)
 {
     struct coord *f = *state;
     long long session = open_session(f), token = start(f, session);
@@ -266,7 +267,7 @@ static void waiting_workers_take_over_one_at_a_time(void **state)
 
 /* ---- Jobs ---- */
 
-static void the_run_ends_its_hold_with_the_attempt_of_its_job(void **state)
+TEST(the_run_ends_its_hold_with_the_attempt_of_its_job)
 {
     struct coord *f = *state;
     long long session = open_session(f);
@@ -286,7 +287,7 @@ static void the_run_ends_its_hold_with_the_attempt_of_its_job(void **state)
     assert_contains(run(f, "WORKFLOW COUNTS"), "running: 0, idle: 16,");
 }
 
-static void deleting_a_run_does_not_let_its_job_start_over(void **state)
+TEST(deleting_a_run_does_not_let_its_job_start_over)
 {
     struct coord *f = *state;
     long long session = open_session(f);
@@ -303,7 +304,7 @@ static void deleting_a_run_does_not_let_its_job_start_over(void **state)
     }
 }
 
-static void the_job_returns_when_the_run_can_continue(void **state)
+TEST(the_job_returns_when_the_run_can_continue)
 {
     struct coord *f = *state;
     long long session = open_session(f);
@@ -330,7 +331,7 @@ static void the_job_returns_when_the_run_can_continue(void **state)
     assert_true(start_in_job(f, open_session(f)) > token);
 }
 
-static void a_suspended_job_returns_if_another_worker_takes_its_run(void **state)
+TEST(a_suspended_job_returns_if_another_worker_takes_its_run)
 {
     struct coord *f = *state;
     long long session = open_session(f);
@@ -359,7 +360,7 @@ static const char *names_in(const char *reply)
     return names;
 }
 
-static void listings_follow_states_and_changes(void **state)
+TEST(listings_follow_states_and_changes)
 {
     struct coord *f = *state;
     long long session = open_session(f), token = start(f, session);
@@ -378,7 +379,7 @@ static void listings_follow_states_and_changes(void **state)
                         "{pending: 1, running: 2, idle: 0, stopped: 0, done: 0, failed: 0, canceled: 1}");
 }
 
-static void retention_frees_every_row(void **state)
+TEST(retention_frees_every_row)
 {
     struct coord *f = *state;
     long long token = number_after(run(f, "WORKFLOW START w %lld KEEP 60000", open_session(f)), "token: ");
@@ -399,7 +400,7 @@ static void retention_frees_every_row(void **state)
     assert_true(job_rows(f) <= 7); /* The time, and three shared trees. */
 }
 
-static void bad_input_is_named_and_changes_nothing(void **state)
+TEST(bad_input_is_named_and_changes_nothing)
 {
     static const char *const cases[][3] = {
         {"STEP", " 3 c", "!330 REFUSED workflow 'w' has 1 steps, so step 2 is missing"},
@@ -428,25 +429,5 @@ static void bad_input_is_named_and_changes_nothing(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, job_words_setup, coord_teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(a_second_worker_gets_the_recorded_results),
-        TEST(a_stale_token_changes_nothing),
-        TEST(the_backoff_doubles_and_outlasts_the_worker),
-        TEST(a_timeout_takes_the_run_and_its_job_from_a_live_worker),
-        TEST(an_interrupted_step_can_wait_for_a_person),
-        TEST(changed_steps_are_named_and_lose_nothing),
-        TEST(deadlines_pass_without_a_worker),
-        TEST(each_wait_consumes_the_oldest_signal_of_its_name),
-        TEST(a_blocked_step_wakes_for_each_cause),
-        TEST(waiting_workers_take_over_one_at_a_time),
-        TEST(the_run_ends_its_hold_with_the_attempt_of_its_job),
-        TEST(deleting_a_run_does_not_let_its_job_start_over),
-        TEST(the_job_returns_when_the_run_can_continue),
-        TEST(a_suspended_job_returns_if_another_worker_takes_its_run),
-        TEST(listings_follow_states_and_changes),
-        TEST(retention_frees_every_row),
-        TEST(bad_input_is_named_and_changes_nothing),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(job_words_setup, coord_teardown);
 }

@@ -2,6 +2,7 @@
  * corrects where runs and jobs meet. */
 #include "store/jobs/workflow.h"
 #include "tests/support/workflow_words.h"
+#include "tests/support/unit.h"
 
 static long long session;
 
@@ -58,7 +59,7 @@ static void do_step(struct coord *f, struct held w, const char *step)
 
 /* ---- Defined runs ---- */
 
-static void a_run_is_created_once_and_its_job_follows_it(void **state)
+TEST(a_run_is_created_once_and_its_job_follows_it)
 {
     struct coord *f = *state;
     run(f, "WORKFLOW SIGNAL d:1 early");
@@ -79,7 +80,7 @@ static void a_run_is_created_once_and_its_job_follows_it(void **state)
     assert_contains(run(f, "QUEUE GET d 1"), "result: 'all'");
 }
 
-static void a_plain_job_becomes_a_run(void **state)
+TEST(a_plain_job_becomes_a_run)
 {
     struct coord *f = *state;
     char first[FIELD_BYTES];
@@ -95,7 +96,7 @@ static void a_plain_job_becomes_a_run(void **state)
     assert_contains(f->text, "input: 'new'");
 }
 
-static void a_run_knows_its_job_after_the_clock_was_set_back(void **state)
+TEST(a_run_knows_its_job_after_the_clock_was_set_back)
 {
     struct coord *f = *state;
     run(f, "QUEUE PUT d old");
@@ -108,7 +109,7 @@ static void a_run_knows_its_job_after_the_clock_was_set_back(void **state)
     assert_string_equal(with_run(f, w, "FINISH", " 0"), "OK");
 }
 
-static void a_suspended_run_does_not_hold_a_unique_key(void **state)
+TEST(a_suspended_run_does_not_hold_a_unique_key)
 {
     struct coord *f = *state;
     run(f, "QUEUE PUT d first UNIQUE k");
@@ -120,7 +121,7 @@ static void a_suspended_run_does_not_hold_a_unique_key(void **state)
     assert_string_equal(run(f, "QUEUE PUT d third UNIQUE k REPLACE"), "['auto-3' 1]");
 }
 
-static void a_retry_replaces_a_deleted_job(void **state)
+TEST(a_retry_replaces_a_deleted_job)
 {
     struct coord *f = *state;
     do_step(f, create(f), " * a");
@@ -132,7 +133,7 @@ static void a_retry_replaces_a_deleted_job(void **state)
     assert_contains(with_run(f, resume(f), "STEP", " * a"), "state: 'done'");
 }
 
-static void a_new_job_does_not_end_a_sleep(void **state)
+TEST(a_new_job_does_not_end_a_sleep)
 {
     struct coord *f = *state;
     with_run(f, create(f), "SLEEP", " * nap 1000 SUSPEND");
@@ -141,7 +142,7 @@ static void a_new_job_does_not_end_a_sleep(void **state)
     assert_string_equal(with_run(f, resume(f), "SLEEP", " * nap 1000 SUSPEND"), "+SUSPENDED");
 }
 
-static void the_job_dies_when_its_run_stops(void **state)
+TEST(the_job_dies_when_its_run_stops)
 {
     struct coord *f = *state;
     with_run(f, create(f), "STEP", " * migrate IFINTERRUPTED STOP");
@@ -149,7 +150,7 @@ static void the_job_dies_when_its_run_stops(void **state)
     assert_state(f, "d:1", "stopped", "dead");
 }
 
-static void a_run_without_progress_stops(void **state)
+TEST(a_run_without_progress_stops)
 {
     struct coord *f = *state;
     run(f, "WORKFLOW CREATE d ID 1");
@@ -171,7 +172,7 @@ static void a_run_without_progress_stops(void **state)
 
 /* ---- Named steps ---- */
 
-static void named_steps_are_found_in_any_order(void **state)
+TEST(named_steps_are_found_in_any_order)
 {
     struct coord *f = *state;
     struct held w = create(f);
@@ -189,7 +190,7 @@ static void named_steps_are_found_in_any_order(void **state)
     assert_string_equal(with_run(f, w, "FINISH", " 4"), "OK");
 }
 
-static void another_step_waits_for_the_one_that_blocks(void **state)
+TEST(another_step_waits_for_the_one_that_blocks)
 {
     struct coord *f = *state;
     with_run(f, create(f), "AWAIT", " * go SUSPEND");
@@ -199,7 +200,7 @@ static void another_step_waits_for_the_one_that_blocks(void **state)
     do_step(f, resume(f), " * other");
 }
 
-static void steps_by_position_stay_in_order(void **state)
+TEST(steps_by_position_stay_in_order)
 {
     struct coord *f = *state;
     with_run(f, create(f), "STEP", " * named");
@@ -222,7 +223,7 @@ static struct held register_two(struct coord *f, struct held w)
     return w;
 }
 
-static void undo_steps_run_in_reverse_order(void **state)
+TEST(undo_steps_run_in_reverse_order)
 {
     struct coord *f = *state;
     struct held w = register_two(f, create(f));
@@ -247,7 +248,7 @@ static void undo_steps_run_in_reverse_order(void **state)
     do_step(f, resume(f), " * work");
 }
 
-static void a_run_that_is_done_undoes_nothing(void **state)
+TEST(a_run_that_is_done_undoes_nothing)
 {
     struct coord *f = *state;
     assert_string_equal(with_run(f, register_two(f, create(f)), "FINISH", " 3"), "OK");
@@ -255,7 +256,7 @@ static void a_run_that_is_done_undoes_nothing(void **state)
     assert_state(f, "d:1", "done", "done");
 }
 
-static void a_cancellation_waits_for_the_running_step(void **state)
+TEST(a_cancellation_waits_for_the_running_step)
 {
     struct coord *f = *state;
     struct held w = register_two(f, create(f));
@@ -270,7 +271,7 @@ static void a_cancellation_waits_for_the_running_step(void **state)
     assert_state(f, "d:1", "canceled", "canceled");
 }
 
-static void a_failed_undo_step_waits_for_a_person(void **state)
+TEST(a_failed_undo_step_waits_for_a_person)
 {
     struct coord *f = *state;
     with_run(f, register_two(f, create(f)), "ABORT", " broken");
@@ -286,7 +287,7 @@ static void a_failed_undo_step_waits_for_a_person(void **state)
     assert_state(f, "d:1", "failed", "dead");
 }
 
-static void a_worker_that_gives_up_the_undo_steps_stops_the_run(void **state)
+TEST(a_worker_that_gives_up_the_undo_steps_stops_the_run)
 {
     struct coord *f = *state;
     with_run(f, register_two(f, create(f)), "ABORT", " broken");
@@ -299,7 +300,7 @@ static void a_worker_that_gives_up_the_undo_steps_stops_the_run(void **state)
     assert_state(f, "d:1", "stopped", "dead");
 }
 
-static void force_skips_the_undo_steps(void **state)
+TEST(force_skips_the_undo_steps)
 {
     struct coord *f = *state;
     struct held w = register_two(f, create(f));
@@ -310,7 +311,7 @@ static void force_skips_the_undo_steps(void **state)
     assert_contains(with_run(f, resume(f), "STEP", " * work"), "state: 'done'");
 }
 
-static void skipping_the_last_undo_step_does_not_retry_the_run(void **state)
+TEST(skipping_the_last_undo_step_does_not_retry_the_run)
 {
     struct coord *f = *state;
     run(f, "QUEUE PUT q x");
@@ -327,7 +328,7 @@ static void skipping_the_last_undo_step_does_not_retry_the_run(void **state)
 
 /* ---- Signals ---- */
 
-static void a_signal_with_an_id_counts_once(void **state)
+TEST(a_signal_with_an_id_counts_once)
 {
     struct coord *f = *state;
     with_run(f, create(f), "AWAIT", " * go SUSPEND");
@@ -342,7 +343,7 @@ static void a_signal_with_an_id_counts_once(void **state)
     assert_string_equal(run(f, "WORKFLOW SIGNAL d:1 go ID b"), "2");
 }
 
-static void a_second_approval_does_not_approve_the_next_build(void **state)
+TEST(a_second_approval_does_not_approve_the_next_build)
 {
     struct coord *f = *state;
     run(f, "QUEUE PUT q x");
@@ -370,7 +371,7 @@ static void fail_in_job(struct coord *f, const char *options)
     with_job(f, job, "FAIL", " broken DEAD");
 }
 
-static void a_run_is_kept_while_its_job_can_be_retried(void **state)
+TEST(a_run_is_kept_while_its_job_can_be_retried)
 {
     struct coord *f = *state;
     run(f, "QUEUE PUT q x ID j");
@@ -386,7 +387,7 @@ static void a_run_is_kept_while_its_job_can_be_retried(void **state)
     assert_string_equal(run(f, "WORKFLOW GET w"), "nil");
 }
 
-static void a_run_past_its_retention_is_new_for_another_job(void **state)
+TEST(a_run_past_its_retention_is_new_for_another_job)
 {
     struct coord *f = *state;
     run(f, "QUEUE PUT q x");
@@ -396,7 +397,7 @@ static void a_run_past_its_retention_is_new_for_another_job(void **state)
     do_step(f, start(f), " 1 charge");
 }
 
-static void a_run_leaves_a_newer_job_with_its_id_alone(void **state)
+TEST(a_run_leaves_a_newer_job_with_its_id_alone)
 {
     struct coord *f = *state;
     run(f, "QUEUE PUT q old");
@@ -409,7 +410,7 @@ static void a_run_leaves_a_newer_job_with_its_id_alone(void **state)
     assert_contains(run(f, "QUEUE GET q auto-1"), "state: 'delayed'");
 }
 
-static void a_lost_worker_costs_a_waiting_run_no_attempt(void **state)
+TEST(a_lost_worker_costs_a_waiting_run_no_attempt)
 {
     struct coord *f = *state;
     run(f, "QUEUE PUT q x ATTEMPTS 2");
@@ -426,7 +427,7 @@ static void a_lost_worker_costs_a_waiting_run_no_attempt(void **state)
     assert_state(f, "w", "idle", "dead");
 }
 
-static void a_nested_run_suspends_without_interrupting_its_parent(void **state)
+TEST(a_nested_run_suspends_without_interrupting_its_parent)
 {
     struct coord *f = *state;
     run(f, "QUEUE PUT q x ATTEMPTS 1");
@@ -450,7 +451,7 @@ static struct held nest(struct coord *f)
     return start_in(f, "inner", job, session);
 }
 
-static void an_ending_run_does_not_wait_for_a_nested_one(void **state)
+TEST(an_ending_run_does_not_wait_for_a_nested_one)
 {
     struct coord *f = *state;
     run(f, "WORKFLOW CREATE d ID 1");
@@ -460,7 +461,7 @@ static void an_ending_run_does_not_wait_for_a_nested_one(void **state)
     do_step(f, resume(f), " 1 undo");
 }
 
-static void deleting_a_nested_run_cancels_the_defined_one(void **state)
+TEST(deleting_a_nested_run_cancels_the_defined_one)
 {
     struct coord *f = *state;
     run(f, "WORKFLOW CREATE d ID 1");
@@ -470,7 +471,7 @@ static void deleting_a_nested_run_cancels_the_defined_one(void **state)
     assert_state(f, "d:1", "canceled", "canceled");
 }
 
-static void a_retry_reaches_a_nested_run(void **state)
+TEST(a_retry_reaches_a_nested_run)
 {
     struct coord *f = *state;
     run(f, "WORKFLOW CREATE d ID 1");
@@ -480,7 +481,7 @@ static void a_retry_reaches_a_nested_run(void **state)
     assert_true(nest(f).token != 0);
 }
 
-static void no_retry_or_undo_overlaps_the_job_of_a_schedule(void **state)
+TEST(no_retry_or_undo_overlaps_the_job_of_a_schedule)
 {
     struct coord *f = *state;
     run(f, "SCHEDULE SET s @yearly d NOOVERLAP");
@@ -498,7 +499,7 @@ static void no_retry_or_undo_overlaps_the_job_of_a_schedule(void **state)
     assert_begins(run(f, "SCHEDULE RUN s"), "!330 REFUSED");
 }
 
-static void a_stopped_run_holds_up_its_schedule(void **state)
+TEST(a_stopped_run_holds_up_its_schedule)
 {
     struct coord *f = *state;
     run(f, "SCHEDULE SET s @yearly d NOOVERLAP");
@@ -514,7 +515,7 @@ static void a_stopped_run_holds_up_its_schedule(void **state)
     assert_contains(run(f, "SCHEDULE RUN s"), "s@run2@");
 }
 
-static void a_run_can_be_canceled_before_its_plain_job_is_taken(void **state)
+TEST(a_run_can_be_canceled_before_its_plain_job_is_taken)
 {
     struct coord *f = *state;
     run(f, "QUEUE PUT d x ID 1");
@@ -537,39 +538,5 @@ static void a_run_can_be_canceled_before_its_plain_job_is_taken(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, coord_teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(a_run_is_created_once_and_its_job_follows_it),
-        TEST(a_plain_job_becomes_a_run),
-        TEST(a_run_knows_its_job_after_the_clock_was_set_back),
-        TEST(a_suspended_run_does_not_hold_a_unique_key),
-        TEST(a_retry_replaces_a_deleted_job),
-        TEST(a_new_job_does_not_end_a_sleep),
-        TEST(the_job_dies_when_its_run_stops),
-        TEST(a_run_without_progress_stops),
-        TEST(named_steps_are_found_in_any_order),
-        TEST(another_step_waits_for_the_one_that_blocks),
-        TEST(steps_by_position_stay_in_order),
-        TEST(undo_steps_run_in_reverse_order),
-        TEST(a_run_that_is_done_undoes_nothing),
-        TEST(a_cancellation_waits_for_the_running_step),
-        TEST(a_failed_undo_step_waits_for_a_person),
-        TEST(a_worker_that_gives_up_the_undo_steps_stops_the_run),
-        TEST(force_skips_the_undo_steps),
-        TEST(skipping_the_last_undo_step_does_not_retry_the_run),
-        TEST(a_signal_with_an_id_counts_once),
-        TEST(a_second_approval_does_not_approve_the_next_build),
-        TEST(a_run_is_kept_while_its_job_can_be_retried),
-        TEST(a_run_past_its_retention_is_new_for_another_job),
-        TEST(a_run_leaves_a_newer_job_with_its_id_alone),
-        TEST(a_lost_worker_costs_a_waiting_run_no_attempt),
-        TEST(a_nested_run_suspends_without_interrupting_its_parent),
-        TEST(an_ending_run_does_not_wait_for_a_nested_one),
-        TEST(deleting_a_nested_run_cancels_the_defined_one),
-        TEST(a_retry_reaches_a_nested_run),
-        TEST(no_retry_or_undo_overlaps_the_job_of_a_schedule),
-        TEST(a_stopped_run_holds_up_its_schedule),
-        TEST(a_run_can_be_canceled_before_its_plain_job_is_taken),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, coord_teardown);
 }

@@ -1,5 +1,6 @@
 /* test_node_workflow_map.c - a map runs each item once within its window, and owns its jobs and child runs. */
 #include "tests/support/workflow_words.h"
+#include "tests/support/unit.h"
 
 #define FOUR " ITEMS raw  a raw  b raw  c raw  d"
 #define TWO_CHILDREN "child 2 CHILDREN SUSPEND ITEMS int  1 int  2"
@@ -48,7 +49,7 @@ static void assert_no_job(struct coord *f, const char *queue)
     assert_int_equal(take(f, queue, session).token, 0);
 }
 
-static void results_are_in_the_order_of_the_list(void **state)
+TEST(results_are_in_the_order_of_the_list)
 {
     struct coord *f = *state;
     begin(f, false, "q 4 PARALLEL 2 SUSPEND" FOUR);
@@ -73,7 +74,7 @@ static void results_are_in_the_order_of_the_list(void **state)
     assert_string_equal(run(f, "WORKFLOW RESULTS d:1 1 INDEX 5"), "[]");
 }
 
-static void an_empty_map_is_done_at_once(void **state)
+TEST(an_empty_map_is_done_at_once)
 {
     struct coord *f = *state;
     struct held w = begin(f, false, "q 0 SUSPEND");
@@ -82,7 +83,7 @@ static void an_empty_map_is_done_at_once(void **state)
     assert_string_equal(run(f, "QUEUE INFO q"), "nil");
 }
 
-static void no_job_is_put_before_the_list_is_complete(void **state)
+TEST(no_job_is_put_before_the_list_is_complete)
 {
     struct coord *f = *state;
     struct held w = begin(f, false, "q 3 ITEMS raw  lost raw  lost");
@@ -100,7 +101,7 @@ static void no_job_is_put_before_the_list_is_complete(void **state)
     assert_no_job(f, "q");
 }
 
-static void a_failure_stops_the_map_and_a_retry_repeats_only_the_rest(void **state)
+TEST(a_failure_stops_the_map_and_a_retry_repeats_only_the_rest)
 {
     struct coord *f = *state;
     begin(f, false, "q 4 PARALLEL 3 SUSPEND" FOUR);
@@ -124,7 +125,7 @@ static void a_failure_stops_the_map_and_a_retry_repeats_only_the_rest(void **sta
     assert_contains(f->text, "error: nil, key: '', map: {queue: 'q', size: 4, pending: 0, open: 0, done: 4");
 }
 
-static void tolerated_failures_can_be_retried_while_the_map_runs(void **state)
+TEST(tolerated_failures_can_be_retried_while_the_map_runs)
 {
     struct coord *f = *state;
     with_run(f, begin(f, false, "q 4 PARALLEL 1 MAXFAILURES 3" FOUR), "RELEASE", " SUSPEND");
@@ -144,7 +145,7 @@ static void tolerated_failures_can_be_retried_while_the_map_runs(void **state)
     assert_contains(run(f, "WORKFLOW RESULTS d:1 1 INDEX 2 COUNT 1"), "error: 'the job was canceled'");
 }
 
-static void a_retried_item_retries_its_failed_workflow(void **state)
+TEST(a_retried_item_retries_its_failed_workflow)
 {
     struct coord *f = *state;
     begin(f, false, "q 2 MAXFAILURES 0 SUSPEND ITEMS raw  a raw  b");
@@ -159,7 +160,7 @@ static void a_retried_item_retries_its_failed_workflow(void **state)
     assert_true(resume_job(f, take_item(f, "b")).token != 0);
 }
 
-static void a_cancellation_ends_all_jobs(void **state)
+TEST(a_cancellation_ends_all_jobs)
 {
     struct coord *f = *state;
     begin(f, false, "q 4 PARALLEL 2 SUSPEND" FOUR);
@@ -174,7 +175,7 @@ static void a_cancellation_ends_all_jobs(void **state)
     take_item(f, "b");
 }
 
-static void an_undo_step_waits_for_the_active_jobs(void **state)
+TEST(an_undo_step_waits_for_the_active_jobs)
 {
     struct coord *f = *state;
     begin(f, true, "q 4 PARALLEL 3 SUSPEND" FOUR);
@@ -191,7 +192,7 @@ static void an_undo_step_waits_for_the_active_jobs(void **state)
     assert_begins(get(f), "{name: 'd:1', state: 'canceled'");
 }
 
-static void a_rewound_map_runs_every_item_again(void **state)
+TEST(a_rewound_map_runs_every_item_again)
 {
     struct coord *f = *state;
     begin(f, false, "q 2 SUSPEND ITEMS raw  v1 raw  v1");
@@ -208,7 +209,7 @@ static void a_rewound_map_runs_every_item_again(void **state)
     assert_contains(get(f), "open: 2, done: 0");
 }
 
-static void a_full_queue_delays_the_items(void **state)
+TEST(a_full_queue_delays_the_items)
 {
     struct coord *f = *state;
     run(f, "QUEUE CONFIG q MAXJOBS 1");
@@ -220,7 +221,7 @@ static void a_full_queue_delays_the_items(void **state)
     take_item(f, "a");
 }
 
-static void a_deleted_queue_fails_the_open_items(void **state)
+TEST(a_deleted_queue_fails_the_open_items)
 {
     struct coord *f = *state;
     begin(f, false, "q 2 PARALLEL 1 SUSPEND ITEMS raw  a raw  b");
@@ -232,7 +233,7 @@ static void a_deleted_queue_fails_the_open_items(void **state)
     take_item(f, "a");
 }
 
-static void deleting_a_run_cancels_its_jobs(void **state)
+TEST(deleting_a_run_cancels_its_jobs)
 {
     struct coord *f = *state;
     begin(f, true, "q 4 SUSPEND" FOUR);
@@ -245,7 +246,7 @@ static void deleting_a_run_cancels_its_jobs(void **state)
 
 /* ---- Child runs ---- */
 
-static void children_get_their_items_and_return_their_results(void **state)
+TEST(children_get_their_items_and_return_their_results)
 {
     struct coord *f = *state;
     begin(f, false, TWO_CHILDREN);
@@ -270,7 +271,7 @@ static void children_get_their_items_and_return_their_results(void **state)
     assert_contains(run(f, "WORKFLOW RESULTS d:1 1 COUNT 1"), "result: '7', result-type: 'int'");
 }
 
-static void an_undo_step_waits_for_the_work_of_all_descendants(void **state)
+TEST(an_undo_step_waits_for_the_work_of_all_descendants)
 {
     struct coord *f = *state;
     begin(f, true, TWO_CHILDREN);
@@ -287,7 +288,7 @@ static void an_undo_step_waits_for_the_work_of_all_descendants(void **state)
     assert_contains(with_run(f, resume(f, "d"), "STEP", " 1 undo"), "state: 'running'");
 }
 
-static void a_canceled_child_ends_when_it_loses_its_worker(void **state)
+TEST(a_canceled_child_ends_when_it_loses_its_worker)
 {
     struct coord *f = *state;
     begin(f, false, TWO_CHILDREN);
@@ -297,7 +298,7 @@ static void a_canceled_child_ends_when_it_loses_its_worker(void **state)
     assert_begins(get(f), "{name: 'd:1', state: 'canceled'");
 }
 
-static void children_are_undone_before_their_parent_unless_forced(void **state)
+TEST(children_are_undone_before_their_parent_unless_forced)
 {
     struct coord *f = *state;
     begin(f, true, TWO_CHILDREN);
@@ -317,7 +318,7 @@ static void children_are_undone_before_their_parent_unless_forced(void **state)
     assert_begins(get(f), "{name: 'd:1', state: 'canceled'");
 }
 
-static void a_stopped_child_waits_for_a_person(void **state)
+TEST(a_stopped_child_waits_for_a_person)
 {
     struct coord *f = *state;
     begin(f, false, "child 1 CHILDREN SUSPEND ITEMS raw  a");
@@ -331,7 +332,7 @@ static void a_stopped_child_waits_for_a_person(void **state)
     assert_contains(get(f), "done: 1");
 }
 
-static void a_child_without_a_job_is_still_undone(void **state)
+TEST(a_child_without_a_job_is_still_undone)
 {
     struct coord *f = *state;
     begin(f, false, "child 1 CHILDREN SUSPEND ITEMS raw  a");
@@ -345,7 +346,7 @@ static void a_child_without_a_job_is_still_undone(void **state)
     assert_begins(get(f), "{name: 'd:1', state: 'canceled'");
 }
 
-static void a_child_that_was_retried_by_hand_does_not_run_twice(void **state)
+TEST(a_child_that_was_retried_by_hand_does_not_run_twice)
 {
     struct coord *f = *state;
     begin(f, false, "child 1 CHILDREN SUSPEND ITEMS raw  a");
@@ -360,7 +361,7 @@ static void a_child_that_was_retried_by_hand_does_not_run_twice(void **state)
     assert_contains(get(f), "done: 1");
 }
 
-static void children_are_kept_as_long_as_their_parent(void **state)
+TEST(children_are_kept_as_long_as_their_parent)
 {
     struct coord *f = *state;
     session = open_session(f);
@@ -378,7 +379,7 @@ static void children_are_kept_as_long_as_their_parent(void **state)
     assert_string_equal(run(f, "QUEUE GET child %s", child.id), "nil");
 }
 
-static void an_item_cannot_wait_behind_its_own_run(void **state)
+TEST(an_item_cannot_wait_behind_its_own_run)
 {
     struct coord *f = *state;
     session = open_session(f);
@@ -392,29 +393,5 @@ static void an_item_cannot_wait_behind_its_own_run(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, workflow_words_setup, coord_teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(results_are_in_the_order_of_the_list),
-        TEST(an_empty_map_is_done_at_once),
-        TEST(no_job_is_put_before_the_list_is_complete),
-        TEST(a_failure_stops_the_map_and_a_retry_repeats_only_the_rest),
-        TEST(tolerated_failures_can_be_retried_while_the_map_runs),
-        TEST(a_retried_item_retries_its_failed_workflow),
-        TEST(a_cancellation_ends_all_jobs),
-        TEST(an_undo_step_waits_for_the_active_jobs),
-        TEST(a_rewound_map_runs_every_item_again),
-        TEST(a_full_queue_delays_the_items),
-        TEST(a_deleted_queue_fails_the_open_items),
-        TEST(deleting_a_run_cancels_its_jobs),
-        TEST(children_get_their_items_and_return_their_results),
-        TEST(an_undo_step_waits_for_the_work_of_all_descendants),
-        TEST(a_canceled_child_ends_when_it_loses_its_worker),
-        TEST(children_are_undone_before_their_parent_unless_forced),
-        TEST(a_stopped_child_waits_for_a_person),
-        TEST(a_child_without_a_job_is_still_undone),
-        TEST(a_child_that_was_retried_by_hand_does_not_run_twice),
-        TEST(children_are_kept_as_long_as_their_parent),
-        TEST(an_item_cannot_wait_behind_its_own_run),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(workflow_words_setup, coord_teardown);
 }

@@ -4,6 +4,7 @@
 #include "store/dump/dump.h"
 #include "tests/support/workflow_words.h"
 #include "tests/support/size.h"
+#include "tests/support/unit.h"
 
 #define ROUNDS test_rounds(40)
 #define COMMANDS 400
@@ -453,9 +454,8 @@ static void delete_everything(void)
     assert_in_range(job_rows(t.f), 0, SHARED_ROWS_MAX);
 }
 
-static void every_run_can_finish_after_any_commands(void **state)
+TEST(every_run_can_finish_after_any_commands)
 {
-    (void)state;
     t.chance.state = fixture_seed();
     for (int round = 0; round < ROUNDS; round++) {
         memset(t.runs, 0, sizeof t.runs);
@@ -476,6 +476,5 @@ static void every_run_can_finish_after_any_commands(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(every_run_can_finish_after_any_commands)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -5,6 +5,7 @@
 #include "store/text/score.h"
 #include "store/ops/zset_ops.h"
 #include "store/store_internal.h"
+#include "tests/support/unit.h"
 #include <math.h>
 
 #define MEMBERS 3000
@@ -67,7 +68,7 @@ static double score_in(struct outcome o)
 /* ---- Scores ---- */
 
 /* The texts are the replies of Valkey 8.0. */
-static void scores_are_written_as_in_valkey(void **state)
+TEST_WITH(scores_are_written_as_in_valkey, NULL, NULL)
 {
     static const char *const texts[] = {"0",
                                         "-0",
@@ -93,7 +94,6 @@ static void scores_are_written_as_in_valkey(void **state)
                                         "1.23456789012345e-4",
                                         "9.5367431640625e-7",
                                         "5e-324"};
-    (void)state;
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
         char out[SCORE_TEXT_BYTES_MAX];
         out[score_write(out, strtod(texts[i], NULL))] = '\0';
@@ -101,10 +101,9 @@ static void scores_are_written_as_in_valkey(void **state)
     }
 }
 
-static void every_score_reads_back_equal(void **state)
+TEST_WITH(every_score_reads_back_equal, NULL, NULL)
 {
     struct chance chance = {fixture_seed()};
-    (void)state;
     for (int i = 0; i < 30000; i++) {
         char out[SCORE_TEXT_BYTES_MAX];
         uint64_t bits = chance_next(&chance);
@@ -121,13 +120,12 @@ static void every_score_reads_back_equal(void **state)
     }
 }
 
-static void bounds_are_more_tolerant_than_scores(void **state)
+TEST_WITH(bounds_are_more_tolerant_than_scores, NULL, NULL)
 {
     static const char *const only_bounds[] = {"", "(", "(1", " 1", "1e400", "1e-400"};
     static const char *const neither[] = {"-", ".", "-.", "1.2.3", "1 ", "nan", "((1", "1x", "--1"};
     double score;
     bool is_exclusive;
-    (void)state;
     for (size_t i = 0; i < sizeof only_bounds / sizeof *only_bounds; i++) {
         assert_false(score_read(text(only_bounds[i]), &score));
         assert_true(score_read_bound(text(only_bounds[i]), &score, &is_exclusive));
@@ -359,17 +357,17 @@ static void run_model(struct coord *f, size_t shared_len, unsigned n_scores)
     free(m);
 }
 
-static void distinct_scores_match_the_model(void **state)
+TEST(distinct_scores_match_the_model)
 {
     run_model(*state, 0, 1000000);
 }
 
-static void few_scores_and_long_members_match_the_model(void **state)
+TEST(few_scores_and_long_members_match_the_model)
 {
     run_model(*state, 300, 5);
 }
 
-static void equal_scores_match_the_model(void **state)
+TEST(equal_scores_match_the_model)
 {
     run_model(*state, 100, 1);
 }
@@ -390,7 +388,7 @@ static void add_numbered(struct coord *f, const char *key, unsigned n)
 }
 
 /* Each changed row takes one revision. */
-static void a_large_sorted_set_changes_few_rows(void **state)
+TEST(a_large_sorted_set_changes_few_rows)
 {
     struct coord *f = *state;
     add_numbered(f, "z", 30000);
@@ -426,7 +424,7 @@ static bool add_row_bytes(void *ctx, const struct row *row)
     return true;
 }
 
-static void a_long_member_is_stored_once(void **state)
+TEST(a_long_member_is_stored_once)
 {
     size_t stored = 0;
     struct coord *f = *state;
@@ -438,7 +436,7 @@ static void a_long_member_is_stored_once(void **state)
     assert_string_equal(say(f, 0, "ZCOUNT z 2 2"), "20");
 }
 
-static void limits_are_met_before_anything_changes(void **state)
+TEST(limits_are_met_before_anything_changes)
 {
     struct coord *f = *state;
     const size_t len = 7 << 20;
@@ -454,7 +452,7 @@ static void limits_are_met_before_anything_changes(void **state)
     assert_string_equal(say(f, 0, "ZCARD z"), "4");
 }
 
-static void a_union_beyond_the_work_limit_changes_nothing(void **state)
+TEST(a_union_beyond_the_work_limit_changes_nothing)
 {
     struct coord *f = *state;
     static struct bytes words[3 + 6000];
@@ -468,17 +466,5 @@ static void a_union_beyond_the_work_limit_changes_nothing(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(scores_are_written_as_in_valkey),
-        cmocka_unit_test(every_score_reads_back_equal),
-        cmocka_unit_test(bounds_are_more_tolerant_than_scores),
-        cmocka_unit_test_setup_teardown(distinct_scores_match_the_model, setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(few_scores_and_long_members_match_the_model, setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(equal_scores_match_the_model, setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_large_sorted_set_changes_few_rows, setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_long_member_is_stored_once, setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(limits_are_met_before_anything_changes, setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_union_beyond_the_work_limit_changes_nothing, setup, coord_teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, coord_teardown);
 }

@@ -1,12 +1,10 @@
 /* test_resp_write.c - each reply call writes exactly these bytes, in both protocols. */
 #include "node/resp/resp.h"
+#include "tests/support/unit.h"
 #include <math.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
-#include <cmocka.h>
 
 static void expect(struct buf *b, const char *want)
 {
@@ -16,9 +14,8 @@ static void expect(struct buf *b, const char *want)
     buf_release(b);
 }
 
-static void lines(void **state)
+TEST(lines)
 {
-    (void)state;
     struct buf b = {0};
     resp_ok(&b);
     resp_simple(&b, "PONG");
@@ -28,9 +25,8 @@ static void lines(void **state)
     expect(&b, "+OK\r\n+PONG\r\n-ERR one  two three\r\n-ERR unknown command 'foo' 7\r\n-\r\n");
 }
 
-static void integers(void **state)
+TEST(integers)
 {
-    (void)state;
     struct buf b = {0};
     resp_int(&b, 0);
     resp_int(&b, -1);
@@ -39,9 +35,8 @@ static void integers(void **state)
     expect(&b, ":0\r\n:-1\r\n:9223372036854775807\r\n:-9223372036854775808\r\n");
 }
 
-static void bulks(void **state)
+TEST(bulks)
 {
-    (void)state;
     struct buf b = {0};
     resp_bulk(&b, NULL, 0);
     resp_bulk(&b, "a\r\nb", 4);
@@ -51,9 +46,8 @@ static void bulks(void **state)
     expect(&b, "$0\r\n\r\n$4\r\na\r\nb\r\n$4\r\ntext\r\n$2\r\nhi\r\n=6\r\ntxt:hi\r\n");
 }
 
-static void nils_and_booleans(void **state)
+TEST(nils_and_booleans)
 {
-    (void)state;
     struct buf b = {0};
     resp_nil(&b, 2);
     resp_nil(&b, 3);
@@ -66,9 +60,8 @@ static void nils_and_booleans(void **state)
     expect(&b, "$-1\r\n_\r\n*-1\r\n_\r\n:1\r\n:0\r\n#t\r\n#f\r\n");
 }
 
-static void aggregates(void **state)
+TEST(aggregates)
 {
-    (void)state;
     struct buf b = {0};
     resp_array(&b, 3);
     resp_map(&b, 2, 3);
@@ -80,9 +73,8 @@ static void aggregates(void **state)
     expect(&b, "*3\r\n*6\r\n%3\r\n*3\r\n~3\r\n*3\r\n>3\r\n");
 }
 
-static void doubles(void **state)
+TEST(doubles)
 {
-    (void)state;
     struct buf b = {0};
     resp_double(&b, 2, 0.1);
     resp_double(&b, 3, 0.1);
@@ -94,9 +86,8 @@ static void doubles(void **state)
     expect(&b, "$3\r\n0.1\r\n,0.1\r\n,0.3333333333333333\r\n,3\r\n,inf\r\n,-inf\r\n,nan\r\n");
 }
 
-static void growth_keeps_what_was_there(void **state)
+TEST(growth_keeps_what_was_there)
 {
-    (void)state;
     struct buf b = {0};
     for (int i = 0; i < 100000; i++)
         buf_append(&b, &(char){(char)i}, 1);
@@ -108,9 +99,8 @@ static void growth_keeps_what_was_there(void **state)
 }
 
 /* After one reply is lost no later one is written, and none is half written. */
-static void failure_sticks(void **state)
+TEST(failure_sticks)
 {
-    (void)state;
     struct buf b = {0};
     resp_ok(&b);
     assert_false(buf_reserve(&b, SIZE_MAX));
@@ -125,15 +115,5 @@ static void failure_sticks(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(lines),
-        cmocka_unit_test(integers),
-        cmocka_unit_test(bulks),
-        cmocka_unit_test(nils_and_booleans),
-        cmocka_unit_test(aggregates),
-        cmocka_unit_test(doubles),
-        cmocka_unit_test(growth_keeps_what_was_there),
-        cmocka_unit_test(failure_sticks),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -1,5 +1,6 @@
 /* test_raft_compact.c - a node keeps old log entries, on disk and in memory, only while a peer may need them. */
 #include "tests/support/raft_fixture.h"
+#include "tests/support/unit.h"
 
 #define WAIT_MS 10000
 #define KEEP_BYTES (1u << 20)
@@ -53,9 +54,8 @@ static bool withhold_entries(void *ctx, uint64_t from, uint64_t to, uint8_t kind
     return to != third || len < ENTRY_BYTES;
 }
 
-static void little_is_kept_while_all_keep_up(void **state)
+TEST(little_is_kept_while_all_keep_up)
 {
-    (void)state;
     begin(false);
     propose(ENTRIES);
     for (uint64_t id = 1; id <= 3; id++) {
@@ -64,17 +64,15 @@ static void little_is_kept_while_all_keep_up(void **state)
     }
 }
 
-static void a_configured_size_is_always_kept(void **state)
+TEST(a_configured_size_is_always_kept)
 {
-    (void)state;
     begin(true);
     propose(ENTRIES);
     assert_true(kept_after_checkpoint(leader) >= ENTRIES);
 }
 
-static void a_node_that_was_down_needs_no_snapshot_from_either_peer(void **state)
+TEST(a_node_that_was_down_needs_no_snapshot_from_either_peer)
 {
-    (void)state;
     begin(false);
     fakecluster_crash(c, third);
     propose(ENTRIES);
@@ -88,9 +86,8 @@ static void a_node_that_was_down_needs_no_snapshot_from_either_peer(void **state
     assert_true(kept_after_checkpoint(leader) <= ENTRIES / 3);
 }
 
-static void the_leader_keeps_what_a_slow_follower_lacks(void **state)
+TEST(the_leader_keeps_what_a_slow_follower_lacks)
 {
-    (void)state;
     begin(false);
     fakecluster_set_tap(c, withhold_entries, NULL);
     propose(ENTRIES);
@@ -98,9 +95,8 @@ static void the_leader_keeps_what_a_slow_follower_lacks(void **state)
     assert_true(kept_after_checkpoint(leader) >= ENTRIES);
 }
 
-static void an_absent_node_pins_no_more_than_the_limit(void **state)
+TEST(an_absent_node_pins_no_more_than_the_limit)
 {
-    (void)state;
     begin(false);
     fakecluster_crash(c, third);
     propose(3 * ENTRIES);
@@ -109,12 +105,5 @@ static void an_absent_node_pins_no_more_than_the_limit(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(little_is_kept_while_all_keep_up, clean),
-        cmocka_unit_test_teardown(a_configured_size_is_always_kept, clean),
-        cmocka_unit_test_teardown(a_node_that_was_down_needs_no_snapshot_from_either_peer, clean),
-        cmocka_unit_test_teardown(the_leader_keeps_what_a_slow_follower_lacks, clean),
-        cmocka_unit_test_teardown(an_absent_node_pins_no_more_than_the_limit, clean),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, clean);
 }

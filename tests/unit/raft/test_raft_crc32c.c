@@ -1,10 +1,8 @@
 /* test_raft_crc32c.c - known vectors, and the instruction against the table. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
-#include <cmocka.h>
 #include "raft/io/crc32c.h"
+#include "tests/support/unit.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,9 +14,8 @@ static void check(const void *bytes, size_t len, uint32_t want)
 }
 
 /* RFC 3720 appendix B.4, and the check value every catalogue gives. */
-static void known_vectors(void **state)
+TEST(known_vectors)
 {
-    (void)state;
     uint8_t bytes[32];
     memset(bytes, 0, sizeof bytes);
     check(bytes, sizeof bytes, 0x8a9136aa);
@@ -35,9 +32,8 @@ static void known_vectors(void **state)
 }
 
 /* Every length and alignment: the instruction and the table agree, whole or in two pieces. */
-static void ways_agree(void **state)
+TEST(ways_agree)
 {
-    (void)state;
     uint8_t bytes[3300]; /* Twice three lanes, and a rest. */
     for (size_t i = 0; i < sizeof bytes; i++)
         bytes[i] = (uint8_t)(i * 167 + (i >> 3) + (i >> 9));
@@ -53,6 +49,5 @@ static void ways_agree(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(known_vectors), cmocka_unit_test(ways_agree)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

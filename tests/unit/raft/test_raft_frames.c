@@ -5,13 +5,11 @@
 #include "raft/link/inbox.h"
 #include "raft/link/outbox.h"
 #include "tests/support/chance.h"
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/support/unit.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
-#include <cmocka.h>
 
 #define FLIPS 20000
 #define SAMPLE_BYTES_MAX (FRAME_HEAD_MAX + 8192)
@@ -226,9 +224,8 @@ static int decode(uint8_t kind, const uint8_t *bytes, size_t len)
 
 /* ---- Round trips ---- */
 
-static void append_comes_back(void **state)
+TEST(append_comes_back)
 {
-    (void)state;
     struct sample s;
     struct raft_append_entries m;
     uint64_t round;
@@ -247,9 +244,8 @@ static void append_comes_back(void **state)
     assert_int_equal(table[3].offset, s.len);
 }
 
-static void heartbeat_comes_back(void **state)
+TEST(heartbeat_comes_back)
 {
-    (void)state;
     uint8_t buf[FRAME_HEAD_MAX];
     struct raft_append_entries in = {.term = 1}, out;
     uint64_t round;
@@ -260,9 +256,8 @@ static void heartbeat_comes_back(void **state)
     assert_int_equal(out.prev_log_index, 0);
 }
 
-static void small_messages_come_back(void **state)
+TEST(small_messages_come_back)
 {
-    (void)state;
     struct sample s;
     struct raft_message m;
     uint64_t round;
@@ -287,9 +282,8 @@ static void small_messages_come_back(void **state)
     assert_int_equal(m.timeout_now.last_log_index, 99);
 }
 
-static void snapshot_frames_come_back(void **state)
+TEST(snapshot_frames_come_back)
 {
-    (void)state;
     struct sample s;
     struct frame_install install;
     struct frame_chunk chunk;
@@ -317,9 +311,8 @@ static void snapshot_frames_come_back(void **state)
 
 /* ---- What must not be believed ---- */
 
-static void every_cut_is_refused(void **state)
+TEST(every_cut_is_refused)
 {
-    (void)state;
     struct sample s;
     for (uint8_t kind = FRAME_APPEND; kind <= (uint8_t)FRAME_SNAPSHOT_ACK; kind++) {
         sample_of(kind, &s);
@@ -330,9 +323,8 @@ static void every_cut_is_refused(void **state)
     }
 }
 
-static void random_damage_does_no_harm(void **state)
+TEST(random_damage_does_no_harm)
 {
-    (void)state;
     struct sample s;
     for (unsigned i = 0; i < FLIPS; i++) {
         sample_of((uint8_t)(FRAME_APPEND + i % FRAME_SNAPSHOT_ACK), &s);
@@ -343,9 +335,8 @@ static void random_damage_does_no_harm(void **state)
 }
 
 /* One case of guard G6 a row: the sample's bytes at `at` set to `value`. */
-static void impossible_values_are_refused(void **state)
+TEST(impossible_values_are_refused)
 {
-    (void)state;
     static const struct {
         const char *what;
         uint8_t kind;
@@ -390,9 +381,8 @@ static void impossible_values_are_refused(void **state)
     }
 }
 
-static void too_many_entries_are_refused(void **state)
+TEST(too_many_entries_are_refused)
 {
-    (void)state;
     struct raft_append_entries m = append_head(FRAME_ENTRIES_MAX), out;
     size_t room = FRAME_HEAD_MAX + FRAME_APPEND_ENTRY_BYTES;
     uint8_t *buf = calloc(1, room);
@@ -409,9 +399,8 @@ static void too_many_entries_are_refused(void **state)
 
 /* ---- Configurations ---- */
 
-static void configurations_of_libraft_pass(void **state)
+TEST(configurations_of_libraft_pass)
 {
-    (void)state;
     struct raft_configuration c;
     struct raft_buffer buf;
     char address[FRAME_ADDRESS_MAX + 1];
@@ -432,9 +421,8 @@ static void configurations_of_libraft_pass(void **state)
 }
 
 /* Whatever passes can be given to libraft, whose decoder does not look where it reads. */
-static void damaged_configurations_are_harmless(void **state)
+TEST(damaged_configurations_are_harmless)
 {
-    (void)state;
     uint8_t whole[FRAME_CONF_BYTES_MAX];
     size_t whole_len = sample_conf(whole);
     for (size_t i = 0; i < FLIPS; i++) {
@@ -455,9 +443,8 @@ static void damaged_configurations_are_harmless(void **state)
     }
 }
 
-static void doubled_members_are_refused(void **state)
+TEST(doubled_members_are_refused)
 {
-    (void)state;
     uint8_t conf[FRAME_CONF_BYTES_MAX];
     size_t len = sample_conf(conf);
     const size_t second_id = 9 + 8 + 14 + 1, second_address = second_id + 8;
@@ -477,9 +464,8 @@ static void doubled_members_are_refused(void **state)
 
 /* ---- Header and greeting ---- */
 
-static void header_notices_any_flip(void **state)
+TEST(header_notices_any_flip)
 {
-    (void)state;
     uint8_t buf[FRAME_HEADER_BYTES];
     struct frame_header in = {.len = 1234567, .kind = FRAME_OWNER, .crc = 0x01020304}, out;
     frame_header_encode(&in, buf);
@@ -511,9 +497,8 @@ static struct frame_greeting greeting_sample(void)
     return g;
 }
 
-static void greeting_carries_the_identity_from_version_4_on(void **state)
+TEST(greeting_carries_the_identity_from_version_4_on)
 {
-    (void)state;
     struct frame_greeting in = greeting_sample(), out;
     uint8_t buf[FRAME_GREETING_BYTES_MAX];
     in.identity = 0x1122334455667788;
@@ -533,9 +518,8 @@ static void greeting_carries_the_identity_from_version_4_on(void **state)
     assert_int_equal(frame_greeting_decode(buf, len, &out), FRAME_EMALFORMED);
 }
 
-static void greeting_comes_back_at_every_cut(void **state)
+TEST(greeting_comes_back_at_every_cut)
 {
-    (void)state;
     struct frame_greeting in = greeting_sample(), out;
     uint8_t buf[FRAME_GREETING_BYTES_MAX];
     size_t len = frame_greeting_encode(&in, buf);
@@ -553,9 +537,8 @@ static void greeting_comes_back_at_every_cut(void **state)
     assert_memory_equal(out.cluster_id, in.cluster_id, sizeof in.cluster_id);
 }
 
-static void greeting_of_any_text_length(void **state)
+TEST(greeting_of_any_text_length)
 {
-    (void)state;
     uint8_t buf[FRAME_GREETING_BYTES_MAX];
     for (size_t n = 0; n <= FRAME_GREETING_TEXT_MAX; n++) {
         struct frame_greeting in = greeting_sample(), out;
@@ -568,9 +551,8 @@ static void greeting_of_any_text_length(void **state)
     }
 }
 
-static void greeting_text_is_made_printable(void **state)
+TEST(greeting_text_is_made_printable)
 {
-    (void)state;
     struct frame_greeting in = greeting_sample(), out;
     uint8_t buf[FRAME_GREETING_BYTES_MAX];
     strcpy(in.text, "a\n\033[31mb");
@@ -579,9 +561,8 @@ static void greeting_text_is_made_printable(void **state)
     assert_string_equal(out.text, "a??[31mb");
 }
 
-static void garbage_is_no_greeting(void **state)
+TEST(garbage_is_no_greeting)
 {
-    (void)state;
     struct frame_greeting in = greeting_sample(), out;
     uint8_t buf[FRAME_GREETING_BYTES_MAX];
     assert_int_equal(frame_greeting_decode((const uint8_t *)"GET", 3, &out), FRAME_EMALFORMED);
@@ -672,9 +653,8 @@ static void pipe_flush(struct pipe *p, const size_t *lens)
 
 #define PIPE_FRAMES 2000
 
-static void frames_pass_through_boxes(void **state)
+TEST(frames_pass_through_boxes)
 {
-    (void)state;
     struct pipe p = {0};
     size_t *lens = calloc(PIPE_FRAMES, sizeof *lens);
     for (unsigned i = 0; i < PIPE_FRAMES; i++) {
@@ -691,9 +671,8 @@ static void frames_pass_through_boxes(void **state)
     free(lens);
 }
 
-static void damage_on_the_way_is_noticed(void **state)
+TEST(damage_on_the_way_is_noticed)
 {
-    (void)state;
     struct frame_header h;
     const uint8_t *payload;
     for (unsigned i = 0; i < 2000; i++) {
@@ -714,9 +693,8 @@ static void damage_on_the_way_is_noticed(void **state)
 }
 
 /* A large frame's memory is not kept. */
-static void inbox_shrinks_again(void **state)
+TEST(inbox_shrinks_again)
 {
-    (void)state;
     size_t lens[2] = {32u << 20, 10};
     struct pipe p = {0};
     size_t room;
@@ -733,27 +711,5 @@ static void inbox_shrinks_again(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(append_comes_back),
-        cmocka_unit_test(heartbeat_comes_back),
-        cmocka_unit_test(small_messages_come_back),
-        cmocka_unit_test(snapshot_frames_come_back),
-        cmocka_unit_test(every_cut_is_refused),
-        cmocka_unit_test(random_damage_does_no_harm),
-        cmocka_unit_test(impossible_values_are_refused),
-        cmocka_unit_test(too_many_entries_are_refused),
-        cmocka_unit_test(configurations_of_libraft_pass),
-        cmocka_unit_test(damaged_configurations_are_harmless),
-        cmocka_unit_test(doubled_members_are_refused),
-        cmocka_unit_test(header_notices_any_flip),
-        cmocka_unit_test(greeting_comes_back_at_every_cut),
-        cmocka_unit_test(greeting_carries_the_identity_from_version_4_on),
-        cmocka_unit_test(greeting_of_any_text_length),
-        cmocka_unit_test(greeting_text_is_made_printable),
-        cmocka_unit_test(garbage_is_no_greeting),
-        cmocka_unit_test(frames_pass_through_boxes),
-        cmocka_unit_test(damage_on_the_way_is_noticed),
-        cmocka_unit_test(inbox_shrinks_again),
-    };
-    return cmocka_run_group_tests(tests, setup, NULL);
+    return setup(NULL) != 0 ? 1 : unit_run(NULL, NULL);
 }

@@ -4,14 +4,12 @@
  * The core is driven through its public header; disks and links are arrays. */
 #include "raft/guard.h"
 #include "raft/core_writes.h"
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/support/unit.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
-#include <cmocka.h>
 
 #define CORES 5
 #define LOG_MAX 64
@@ -287,7 +285,7 @@ static void core_wipe(raft_id id)
 
 static void members(struct raft_configuration *conf, const int *roles, size_t n)
 {
-    char address[8];
+    char address[24];
     raft_configuration_init(conf);
     for (size_t k = 0; k < n; k++) {
         snprintf(address, sizeof address, "n%zu", k + 1);
@@ -428,9 +426,8 @@ static int in_child(int (*run)(void))
 
 /* ---- The library ---- */
 
-static void library_is_the_one(void **state)
+TEST(library_is_the_one)
 {
-    (void)state;
     assert_int_equal(guard_library(), 0);
 }
 
@@ -489,9 +486,8 @@ static void starved_free(void *data, void *p)
     free(p);
 }
 
-static void library_check_fails_cleanly(void **state)
+TEST(library_check_fails_cleanly)
 {
-    (void)state;
     struct raft_heap heap = {
         .malloc = starved_malloc, .calloc = starved_calloc, .realloc = starved_realloc, .free = starved_free};
     raft_heap_set(&heap);
@@ -553,16 +549,14 @@ static int meet_snapshot(void)
     return meet_second_leader(RAFT_INSTALL_SNAPSHOT);
 }
 
-static void g1_without_the_leader_is_overwritten(void **state)
+TEST(g1_without_the_leader_is_overwritten)
 {
-    (void)state;
     assert_int_not_equal(in_child(meet_append), 0);
     assert_int_not_equal(in_child(meet_snapshot), 0);
 }
 
-static void g1_with_the_message_is_dropped(void **state)
+TEST(g1_with_the_message_is_dropped)
 {
-    (void)state;
     b.second_leader = true;
     assert_int_equal(meet_append(), 0);
     assert_int_equal(b.dropped, 1);
@@ -572,9 +566,8 @@ static void g1_with_the_message_is_dropped(void **state)
     assert_int_equal(b.dropped, 1);
 }
 
-static void g1_lets_the_rest_through(void **state)
+TEST(g1_lets_the_rest_through)
 {
-    (void)state;
     boot(three_voters, 3);
     elect(1);
     struct raft_message m = second_leader(RAFT_APPEND_ENTRIES);
@@ -607,9 +600,8 @@ static void change_in_the_middle(void)
     assert_int_equal(raft_last_index(&core(2)->raft), G2_CHANGE + 1);
 }
 
-static void g2_without_the_follower_notes_another_index(void **state)
+TEST(g2_without_the_follower_notes_another_index)
 {
-    (void)state;
     change_in_the_middle();
     assert_int_equal(core(1)->raft.configuration_committed_index, G2_CHANGE);
     assert_int_equal(core(1)->raft.configuration_uncommitted_index, 0);
@@ -623,9 +615,8 @@ static void g2_without_the_follower_notes_another_index(void **state)
     assert_int_equal(change(2, three_voters, 3), RAFT_CANTCHANGE);
 }
 
-static void g2_with_the_index_is_right(void **state)
+TEST(g2_with_the_index_is_right)
 {
-    (void)state;
     b.split = true;
     change_in_the_middle();
     assert_int_equal(core(2)->raft.configuration_committed_index, G2_CHANGE);
@@ -637,9 +628,8 @@ static void g2_with_the_index_is_right(void **state)
     assert_int_equal(change(2, three_voters, 3), 0);
 }
 
-static void g2_cuts_in_front_of_each_change(void **state)
+TEST(g2_cuts_in_front_of_each_change)
 {
-    (void)state;
     struct raft_entry e[6];
     memset(e, 0, sizeof e);
     for (int k = 0; k < 6; k++)
@@ -700,25 +690,22 @@ static bool somebody_is_elected(void)
     return false;
 }
 
-static void g3_without_two_of_three_never_elect(void **state)
+TEST(g3_without_two_of_three_never_elect)
 {
-    (void)state;
     longer_log_against_higher_term();
     assert_false(somebody_is_elected());
 }
 
-static void g3_with_they_do(void **state)
+TEST(g3_with_they_do)
 {
-    (void)state;
     b.prevote = true;
     longer_log_against_higher_term();
     assert_true(somebody_is_elected());
     assert_int_equal(raft_state(&core(1)->raft), RAFT_LEADER);
 }
 
-static void g3_touches_refused_pre_votes_only(void **state)
+TEST(g3_touches_refused_pre_votes_only)
 {
-    (void)state;
     boot(three_voters, 3);
     elect(1); /* Term 2. */
     struct raft_message m = from_node(2, RAFT_REQUEST_VOTE_RESULT);
@@ -773,18 +760,16 @@ static void g4_run(raft_term *ret2, raft_term *ret3)
     core(2)->raft.follower_state.current_leader.address = address;
 }
 
-static void g4_without_the_outcome_hangs_on_a_pointer(void **state)
+TEST(g4_without_the_outcome_hangs_on_a_pointer)
 {
-    (void)state;
     raft_term term2 = 0, term3 = 0;
     g4_run(&term2, &term3);
     assert_int_equal(term2, 2);
     assert_int_equal(term3, 9);
 }
 
-static void g4_with_nothing_happens(void **state)
+TEST(g4_with_nothing_happens)
 {
-    (void)state;
     raft_term term2 = 0, term3 = 0;
     b.stray = true;
     g4_run(&term2, &term3);
@@ -793,9 +778,8 @@ static void g4_with_nothing_happens(void **state)
     assert_int_equal(term3, 1);
 }
 
-static void g4_lets_a_candidate_count(void **state)
+TEST(g4_lets_a_candidate_count)
 {
-    (void)state;
     boot(three_voters, 3);
     time_out(1);
     struct raft_message m = from_node(2, RAFT_REQUEST_VOTE_RESULT);
@@ -821,9 +805,8 @@ static void lose_disk(void)
     heartbeats(1, 20);
 }
 
-static void g5_without_replication_ends_in_silence(void **state)
+TEST(g5_without_replication_ends_in_silence)
 {
-    (void)state;
     lose_disk();
     raft_index match = 0;
     assert_int_equal(raft_match_index(&core(1)->raft, 3, &match), 0);
@@ -832,17 +815,15 @@ static void g5_without_replication_ends_in_silence(void **state)
 }
 
 /* Nothing can mend it under the same id; what the guard adds is that somebody is told. */
-static void g5_with_it_is_noticed(void **state)
+TEST(g5_with_it_is_noticed)
 {
-    (void)state;
     b.lost = true;
     lose_disk();
     assert_true(b.dropped > 0);
 }
 
-static void g5_is_silent_about_a_follower_that_lags(void **state)
+TEST(g5_is_silent_about_a_follower_that_lags)
 {
-    (void)state;
     b.lost = true;
     boot(three_voters, 3);
     elect(1);
@@ -874,17 +855,15 @@ static void stranger_speaks(void)
     assert_int_equal(feed(core(1), &m), 0);
 }
 
-static void g7_without_a_stranger_is_followed(void **state)
+TEST(g7_without_a_stranger_is_followed)
 {
-    (void)state;
     stranger_speaks();
     assert_int_equal(raft_state(&core(1)->raft), RAFT_FOLLOWER);
     assert_int_equal(raft_current_term(&core(1)->raft), 50);
 }
 
-static void g7_with_it_is_not_heard(void **state)
+TEST(g7_with_it_is_not_heard)
 {
-    (void)state;
     b.stranger = true;
     stranger_speaks();
     assert_int_equal(raft_state(&core(1)->raft), RAFT_LEADER);
@@ -892,9 +871,8 @@ static void g7_with_it_is_not_heard(void **state)
     assert_int_equal(b.dropped, 1);
 }
 
-static void g7_one_that_joins_learns_who_leads(void **state)
+TEST(g7_one_that_joins_learns_who_leads)
 {
-    (void)state;
     static const int with_standby[] = {RAFT_VOTER, RAFT_VOTER, RAFT_VOTER, RAFT_STANDBY};
     b.stranger = true;
     boot(three_and_one, 4);
@@ -936,16 +914,14 @@ static void promotion_under_way(void)
     leader_goes_after_promotion();
 }
 
-static void g8_without_the_new_voter_refuses(void **state)
+TEST(g8_without_the_new_voter_refuses)
 {
-    (void)state;
     promotion_under_way();
     assert_int_not_equal(raft_state(&core(2)->raft), RAFT_LEADER);
 }
 
-static void g8_with_it_votes(void **state)
+TEST(g8_with_it_votes)
 {
-    (void)state;
     b.voter = true;
     promotion_under_way();
     assert_int_equal(raft_state(&core(2)->raft), RAFT_LEADER);
@@ -997,16 +973,14 @@ static void joined_lately(void)
     leader_goes_after_promotion();
 }
 
-static void g8_without_it_refuses_as_its_list_lacks_it(void **state)
+TEST(g8_without_it_refuses_as_its_list_lacks_it)
 {
-    (void)state;
     joined_lately();
     assert_int_not_equal(raft_state(&core(2)->raft), RAFT_LEADER);
 }
 
-static void g8_with_it_votes_though_its_list_lacks_it(void **state)
+TEST(g8_with_it_votes_though_its_list_lacks_it)
 {
-    (void)state;
     b.voter = true;
     joined_lately();
     assert_int_equal(raft_state(&core(2)->raft), RAFT_LEADER);
@@ -1014,16 +988,14 @@ static void g8_with_it_votes_though_its_list_lacks_it(void **state)
     assert_int_equal(raft_last_index(&core(3)->raft), core(2)->last);
 }
 
-static void g8_without_nobody_stands(void **state)
+TEST(g8_without_nobody_stands)
 {
-    (void)state;
     demotion_under_way();
     assert_int_equal(raft_state(&core(2)->raft), RAFT_FOLLOWER);
 }
 
-static void g8_with_the_newest_log_wins(void **state)
+TEST(g8_with_the_newest_log_wins)
 {
-    (void)state;
     b.voter = true;
     demotion_under_way();
     assert_int_equal(raft_state(&core(2)->raft), RAFT_LEADER);
@@ -1034,9 +1006,8 @@ static void g8_with_the_newest_log_wins(void **state)
 }
 
 /* Its own vote does not help it: of four voters three are needed, whether they are with it or not. */
-static void g8_needs_a_majority_of_the_others(void **state)
+TEST(g8_needs_a_majority_of_the_others)
 {
-    (void)state;
     static const int roles[] = {RAFT_VOTER, RAFT_VOTER, RAFT_VOTER, RAFT_VOTER, RAFT_STANDBY};
     b.voter = true;
     boot(roles, 5);
@@ -1048,9 +1019,8 @@ static void g8_needs_a_majority_of_the_others(void **state)
     assert_int_equal(raft_state(&core(5)->raft), RAFT_LEADER);
 }
 
-static void g8_puts_the_role_back(void **state)
+TEST(g8_puts_the_role_back)
 {
-    (void)state;
     static const int roles[] = {RAFT_VOTER, RAFT_VOTER, RAFT_SPARE};
     struct core_voter voter;
     boot(roles, 3);
@@ -1077,25 +1047,22 @@ static void leader_with_five(void)
     core(1)->asleep = true;
 }
 
-static void g9_without_stored_entries_become_unstored(void **state)
+TEST(g9_without_stored_entries_become_unstored)
 {
-    (void)state;
     leader_with_five();
     persist(core(1), 3);
     assert_int_equal(core(1)->raft.last_stored, 3);
 }
 
-static void g9_without_what_is_not_there_counts_as_stored(void **state)
+TEST(g9_without_what_is_not_there_counts_as_stored)
 {
-    (void)state;
     leader_with_five();
     persist(core(2), 40);
     assert_true(core(2)->raft.last_stored > raft_last_index(&core(2)->raft));
 }
 
-static void g9_with_they_are_told_apart(void **state)
+TEST(g9_with_they_are_told_apart)
 {
-    (void)state;
     leader_with_five();
     assert_true(guard_stale_persist(&core(1)->raft, 3));
     assert_true(guard_stale_persist(&core(1)->raft, 6));
@@ -1145,9 +1112,8 @@ static void install_while_writing(void)
 
 /* A write of the old log completes after the core has thrown that log away for a snapshot. No fault can be shown: this
  * core ignores such news, whatever its index. The guard keeps to the contract, which forbids the event. */
-static void g9_without_an_install_goes_on(void **state)
+TEST(g9_without_an_install_goes_on)
 {
-    (void)state;
     install_while_writing();
     raft_index before = core(3)->raft.last_stored;
     persist(core(3), G9_SNAPSHOT - 1);
@@ -1156,9 +1122,8 @@ static void g9_without_an_install_goes_on(void **state)
     install_ends(core(3));
 }
 
-static void g9_with_an_install_is_left_alone(void **state)
+TEST(g9_with_an_install_is_left_alone)
 {
-    (void)state;
     install_while_writing();
     for (raft_index index = 1; index <= G9_WRITTEN; index++)
         assert_true(guard_stale_persist(&core(3)->raft, index));
@@ -1184,9 +1149,8 @@ static void leader_with_a_spare(void)
     heartbeats(1, 3);
 }
 
-static void g10_without_the_timer_is_always_due(void **state)
+TEST(g10_without_the_timer_is_always_due)
 {
-    (void)state;
     leader_with_a_spare();
     for (int k = 0; k < 20; k++) {
         tick(1, HEARTBEAT_MS);
@@ -1195,9 +1159,8 @@ static void g10_without_the_timer_is_always_due(void **state)
     }
 }
 
-static void g10_with_it_is_not(void **state)
+TEST(g10_with_it_is_not)
 {
-    (void)state;
     leader_with_a_spare();
     for (int k = 0; k < 20; k++) {
         tick(1, HEARTBEAT_MS);
@@ -1258,16 +1221,14 @@ static void state_ahead_of_log(void)
     }
 }
 
-static void g11_without_replication_stalls(void **state)
+TEST(g11_without_replication_stalls)
 {
-    (void)state;
     state_ahead_of_log();
     assert_int_equal(raft_last_index(&core(3)->raft), G11_SNAPSHOT);
 }
 
-static void g11_with_it_goes_on(void **state)
+TEST(g11_with_it_goes_on)
 {
-    (void)state;
     b.behind = b.lost = true;
     state_ahead_of_log();
     raft_index match = 0;
@@ -1277,9 +1238,8 @@ static void g11_with_it_goes_on(void **state)
     assert_int_equal(b.dropped, 0);
 }
 
-static void g11_begins_at_the_snapshot(void **state)
+TEST(g11_begins_at_the_snapshot)
 {
-    (void)state;
     boot(three_voters, 3);
     elect(1);
     while (core(1)->last < G11_SNAPSHOT)
@@ -1321,26 +1281,23 @@ static struct raft_message late_message(void)
     return m;
 }
 
-static void g12_without_the_commit_index_goes_back(void **state)
+TEST(g12_without_the_commit_index_goes_back)
 {
-    (void)state;
     struct raft_message m = late_message();
     assert_int_equal(feed(core(2), &m), 0);
     assert_int_equal(raft_commit_index(&core(2)->raft), 3);
 }
 
-static void g12_with_it_stays(void **state)
+TEST(g12_with_it_stays)
 {
-    (void)state;
     struct raft_message m = late_message();
     guard_commit(&core(2)->raft, &m.append_entries);
     assert_int_equal(feed(core(2), &m), 0);
     assert_int_equal(raft_commit_index(&core(2)->raft), 6);
 }
 
-static void g12_lets_it_grow(void **state)
+TEST(g12_lets_it_grow)
 {
-    (void)state;
     struct raft_message m = late_message();
     m.append_entries.prev_log_index = 6;
     guard_commit(&core(2)->raft, &m.append_entries);
@@ -1350,9 +1307,8 @@ static void g12_lets_it_grow(void **state)
 /* ---- G13 ---- */
 
 /* What the bare core answers hangs on its stack: so only the guard is tried, on the worst. */
-static void g13_with_a_stale_leader_is_told_no_index(void **state)
+TEST(g13_with_a_stale_leader_is_told_no_index)
 {
-    (void)state;
     boot(three_voters, 3);
     elect(1);
     forget_messages();
@@ -1415,15 +1371,13 @@ static bool two_leaders_commit(bool own_term)
     return raft_commit_index(&core(1)->raft) >= at && core(1)->log[at].term != core(2)->log[at].term;
 }
 
-static void own_term_without_two_leaders_commit(void **state)
+TEST(own_term_without_two_leaders_commit)
 {
-    (void)state;
     assert_true(two_leaders_commit(false));
 }
 
-static void own_term_with_only_one_does(void **state)
+TEST(own_term_with_only_one_does)
 {
-    (void)state;
     assert_false(two_leaders_commit(true));
     assert_int_not_equal(raft_state(&core(1)->raft), RAFT_LEADER);
 }
@@ -1467,70 +1421,18 @@ static int start_without_log(void)
     return start_behind_snapshot(true);
 }
 
-static void short_log_without_the_core_forgets_what_is_committed(void **state)
+TEST(short_log_without_the_core_forgets_what_is_committed)
 {
-    (void)state;
     assert_int_not_equal(in_child(start_with_short_log), 0);
 }
 
-static void short_log_with_it_is_dropped(void **state)
+TEST(short_log_with_it_is_dropped)
 {
-    (void)state;
     assert_int_equal(start_without_log(), 0);
     assert_int_equal(raft_commit_index(&core(1)->raft), 10);
 }
 
-#define GUARD_TEST(f) cmocka_unit_test_setup_teardown(f, clean, clean)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        GUARD_TEST(library_is_the_one),
-        GUARD_TEST(library_check_fails_cleanly),
-        GUARD_TEST(g1_without_the_leader_is_overwritten),
-        GUARD_TEST(g1_with_the_message_is_dropped),
-        GUARD_TEST(g1_lets_the_rest_through),
-        GUARD_TEST(g2_without_the_follower_notes_another_index),
-        GUARD_TEST(g2_with_the_index_is_right),
-        GUARD_TEST(g2_cuts_in_front_of_each_change),
-        GUARD_TEST(g3_without_two_of_three_never_elect),
-        GUARD_TEST(g3_with_they_do),
-        GUARD_TEST(g3_touches_refused_pre_votes_only),
-        GUARD_TEST(g4_without_the_outcome_hangs_on_a_pointer),
-        GUARD_TEST(g4_with_nothing_happens),
-        GUARD_TEST(g4_lets_a_candidate_count),
-        GUARD_TEST(g5_without_replication_ends_in_silence),
-        GUARD_TEST(g5_with_it_is_noticed),
-        GUARD_TEST(g5_is_silent_about_a_follower_that_lags),
-        GUARD_TEST(g7_without_a_stranger_is_followed),
-        GUARD_TEST(g7_with_it_is_not_heard),
-        GUARD_TEST(g7_one_that_joins_learns_who_leads),
-        GUARD_TEST(g8_without_the_new_voter_refuses),
-        GUARD_TEST(g8_with_it_votes),
-        GUARD_TEST(g8_without_it_refuses_as_its_list_lacks_it),
-        GUARD_TEST(g8_with_it_votes_though_its_list_lacks_it),
-        GUARD_TEST(g8_without_nobody_stands),
-        GUARD_TEST(g8_with_the_newest_log_wins),
-        GUARD_TEST(g8_needs_a_majority_of_the_others),
-        GUARD_TEST(g8_puts_the_role_back),
-        GUARD_TEST(g9_without_stored_entries_become_unstored),
-        GUARD_TEST(g9_without_what_is_not_there_counts_as_stored),
-        GUARD_TEST(g9_with_they_are_told_apart),
-        GUARD_TEST(g9_without_an_install_goes_on),
-        GUARD_TEST(g9_with_an_install_is_left_alone),
-        GUARD_TEST(g10_without_the_timer_is_always_due),
-        GUARD_TEST(g10_with_it_is_not),
-        GUARD_TEST(g11_without_replication_stalls),
-        GUARD_TEST(g11_with_it_goes_on),
-        GUARD_TEST(g11_begins_at_the_snapshot),
-        GUARD_TEST(g12_without_the_commit_index_goes_back),
-        GUARD_TEST(g12_with_it_stays),
-        GUARD_TEST(g12_lets_it_grow),
-        GUARD_TEST(g13_with_a_stale_leader_is_told_no_index),
-        GUARD_TEST(own_term_without_two_leaders_commit),
-        GUARD_TEST(own_term_with_only_one_does),
-        GUARD_TEST(short_log_without_the_core_forgets_what_is_committed),
-        GUARD_TEST(short_log_with_it_is_dropped),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(clean, clean);
 }

@@ -1,9 +1,7 @@
 /* test_raft_histogram.c - every time lands in the bucket whose end it does not exceed. */
 #include "raft/io/histogram.h"
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/support/unit.h"
 #include <stddef.h>
-#include <cmocka.h>
 #include <stdlib.h>
 
 static struct histogram *fresh(void)
@@ -14,9 +12,8 @@ static struct histogram *fresh(void)
 }
 
 /* Around each power of two, counts are exact. */
-static void powers_of_two_are_ends(void **state)
+TEST(powers_of_two_are_ends)
 {
-    (void)state;
     for (unsigned power = 2; power < HISTOGRAM_DOUBLINGS; power++) {
         struct histogram *h = fresh();
         histogram_record(h, (1ull << power) - 1);
@@ -29,9 +26,8 @@ static void powers_of_two_are_ends(void **state)
 }
 
 /* One time alone is its own quantile; among others it is told a quarter too long at most, never too short. */
-static void quantiles_are_close(void **state)
+TEST(quantiles_are_close)
 {
-    (void)state;
     for (uint64_t us = 0; us < 100000; us += 1 + us / 7) {
         struct histogram *h = fresh();
         histogram_record(h, us);
@@ -43,9 +39,8 @@ static void quantiles_are_close(void **state)
     }
 }
 
-static void shares_are_counted(void **state)
+TEST(shares_are_counted)
 {
-    (void)state;
     struct histogram *h = fresh();
     for (uint64_t us = 1; us <= 1000; us++)
         histogram_record(h, us);
@@ -56,9 +51,8 @@ static void shares_are_counted(void **state)
     test_free(h);
 }
 
-static void none_and_longest(void **state)
+TEST(none_and_longest)
 {
-    (void)state;
     struct histogram *h = fresh();
     assert_int_equal(histogram_quantile_us(h, 0.99), 0);
     histogram_record(h, UINT64_MAX);
@@ -67,9 +61,8 @@ static void none_and_longest(void **state)
     test_free(h);
 }
 
-static void sums_of_two(void **state)
+TEST(sums_of_two)
 {
-    (void)state;
     struct histogram *a = fresh(), *b = fresh();
     histogram_record(a, 10);
     histogram_record(b, 1000);
@@ -85,12 +78,5 @@ static void sums_of_two(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(powers_of_two_are_ends),
-        cmocka_unit_test(quantiles_are_close),
-        cmocka_unit_test(shares_are_counted),
-        cmocka_unit_test(none_and_longest),
-        cmocka_unit_test(sums_of_two),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -1,11 +1,9 @@
 /* test_raft_io_uv.c - real files, real threads, and the log on top of them. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
-#include <cmocka.h>
 #include "raft/io_uv.h"
 #include "raft/log/log.h"
+#include "tests/support/unit.h"
 #include <dirent.h>
 #include <pthread.h>
 #include <signal.h>
@@ -67,7 +65,7 @@ static int teardown(void **state)
 
 /* ---- Files ---- */
 
-static void files(void **state)
+TEST(files)
 {
     struct fixture *f = *state;
     const struct io_ops *ops = f->io->ops;
@@ -102,7 +100,7 @@ static void files(void **state)
 }
 
 /* More pieces than one system call takes. */
-static void many_pieces(void **state)
+TEST(many_pieces)
 {
     struct fixture *f = *state;
     struct io_file *file;
@@ -121,7 +119,7 @@ static void many_pieces(void **state)
 }
 
 /* The kernel takes a part and then refuses: an error, whose beginning is written. */
-static void short_write(void **state)
+TEST(short_write)
 {
     struct fixture *f = *state;
     struct io_file *file;
@@ -148,7 +146,7 @@ static void names(void *ctx, const char *name)
     *seen |= strcmp(name, "one") == 0 ? 1 : strcmp(name, "two") == 0 ? 2 : 0;
 }
 
-static void listing(void **state)
+TEST(listing)
 {
     struct fixture *f = *state;
     struct io_file *file;
@@ -165,7 +163,7 @@ static void listing(void **state)
 
 /* ---- The directory belongs to one ---- */
 
-static void one_user(void **state)
+TEST(one_user)
 {
     struct fixture *f = *state;
     struct io *second = NULL;
@@ -177,7 +175,7 @@ static void one_user(void **state)
     assert_int_equal(open_io(f, &f->io, error), 0);
 }
 
-static void no_directory(void **state)
+TEST(no_directory)
 {
     struct fixture *f = *state;
     struct io_uv_options options = {.directory = "/dev/null/a/b", .loop = &f->loop, .on_timer = on_timer};
@@ -218,7 +216,7 @@ static void job_done(struct io_job *job)
     n_done++;
 }
 
-static void jobs_run_in_order(void **state)
+TEST(jobs_run_in_order)
 {
     struct fixture *f = *state;
     memset(jobs, 0, sizeof jobs);
@@ -240,7 +238,7 @@ static void jobs_run_in_order(void **state)
 }
 
 /* Closing runs and returns what is queued. */
-static void close_returns_jobs(void **state)
+TEST(close_returns_jobs)
 {
     struct fixture *f = *state;
     char error[256];
@@ -256,7 +254,7 @@ static void close_returns_jobs(void **state)
     assert_int_equal(open_io(f, &f->io, error), 0);
 }
 
-static void clock_and_timer(void **state)
+TEST(clock_and_timer)
 {
     struct fixture *f = *state;
     const struct io_ops *ops = f->io->ops;
@@ -332,7 +330,7 @@ static void check_log(struct log *l)
     }
 }
 
-static void log_lives(void **state)
+TEST(log_lives)
 {
     struct fixture *f = *state;
     char error[256];
@@ -373,7 +371,7 @@ static void log_lives(void **state)
 }
 
 /* Killed while writing: what was reported is there. */
-static void log_survives_kill(void **state)
+TEST(log_survives_kill)
 {
     struct fixture *f = *state;
     char error[256];
@@ -416,18 +414,5 @@ static void log_survives_kill(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(files, setup, teardown),
-        cmocka_unit_test_setup_teardown(many_pieces, setup, teardown),
-        cmocka_unit_test_setup_teardown(short_write, setup, teardown),
-        cmocka_unit_test_setup_teardown(listing, setup, teardown),
-        cmocka_unit_test_setup_teardown(one_user, setup, teardown),
-        cmocka_unit_test_setup_teardown(no_directory, setup, teardown),
-        cmocka_unit_test_setup_teardown(jobs_run_in_order, setup, teardown),
-        cmocka_unit_test_setup_teardown(close_returns_jobs, setup, teardown),
-        cmocka_unit_test_setup_teardown(clock_and_timer, setup, teardown),
-        cmocka_unit_test_setup_teardown(log_lives, setup, teardown),
-        cmocka_unit_test_setup_teardown(log_survives_kill, setup, teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, teardown);
 }

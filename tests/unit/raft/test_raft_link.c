@@ -3,21 +3,19 @@
 #include "raft/link/link.h"
 #include "raft/io/crc32c.h"
 #include "tests/support/chance.h"
+#include "tests/support/unit.h"
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <setjmp.h>
 #include <signal.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
-#include <cmocka.h>
 
 #define PATIENCE_MS 120000 /* A condition that is not met by then has failed. */
 #define NODES 4
@@ -396,9 +394,8 @@ static void peer_at_port(struct node *n, uint64_t id, int port)
 
 /* ---- Links that work ---- */
 
-static void two_nodes_link(void **state)
+TEST(two_nodes_link)
 {
-    (void)state;
     struct node *a = node_make(1), *b = node_make(2);
     a->options.client_address = "10.0.0.1:6379";
     node_open(a);
@@ -424,9 +421,8 @@ static void two_nodes_link(void **state)
     assert_int_equal(a->downs + b->downs + a->losts + b->losts, 0);
 }
 
-static void three_nodes_link(void **state)
+TEST(three_nodes_link)
 {
-    (void)state;
     for (uint64_t i = 1; i <= 3; i++)
         node_open(node_make(i));
     for (uint64_t i = 1; i <= 3; i++)
@@ -438,9 +434,8 @@ static void three_nodes_link(void **state)
     }
 }
 
-static void frames_of_all_sizes_arrive_in_order(void **state)
+TEST(frames_of_all_sizes_arrive_in_order)
 {
-    (void)state;
     struct node *a, *b;
     pair_open(&a, &b);
     b->next = 1;
@@ -454,9 +449,8 @@ static void frames_of_all_sizes_arrive_in_order(void **state)
     assert_int_equal(b->kind, FRAME_PROBE);
 }
 
-static void the_largest_frame_arrives(void **state)
+TEST(the_largest_frame_arrives)
 {
-    (void)state;
     struct node *a, *b;
     pair_open(&a, &b);
     node_send(a, 2, 1, FRAME_BYTES_MAX - 8);
@@ -472,9 +466,8 @@ static void the_largest_frame_arrives(void **state)
 }
 
 /* Far more than socket buffers hold, of frames that each fit in a packet. */
-static void a_flood_arrives_in_order(void **state)
+TEST(a_flood_arrives_in_order)
 {
-    (void)state;
     enum { FLOOD = 300000 };
     struct node *a, *b;
     pair_open(&a, &b);
@@ -488,9 +481,8 @@ static void a_flood_arrives_in_order(void **state)
 }
 
 /* More buffers than one system call takes. */
-static void frames_of_many_slices_arrive(void **state)
+TEST(frames_of_many_slices_arrive)
 {
-    (void)state;
     enum { SLICES = 1000, FRAMES = 5, LEN = 1000 };
     struct node *a, *b;
     pair_open(&a, &b);
@@ -507,9 +499,8 @@ static void frames_of_many_slices_arrive(void **state)
     assert_int_equal(b->bytes, FRAMES * (8 + SLICES * LEN - SLICES / 8 * 28));
 }
 
-static void unknown_kinds_are_skipped(void **state)
+TEST(unknown_kinds_are_skipped)
 {
-    (void)state;
     struct node *a, *b;
     pair_open(&a, &b);
     unsigned lines = b->lines;
@@ -521,9 +512,8 @@ static void unknown_kinds_are_skipped(void **state)
     assert_non_null(strstr(b->text, "kind 31 from node 1"));
 }
 
-static void names_are_looked_up(void **state)
+TEST(names_are_looked_up)
 {
-    (void)state;
     struct node *a = node_make(1), *b = node_make(2);
     char address[64];
     node_open(a);
@@ -533,9 +523,8 @@ static void names_are_looked_up(void **state)
     WAIT(a->ups == 1);
 }
 
-static void bad_addresses_are_told(void **state)
+TEST(bad_addresses_are_told)
 {
-    (void)state;
     static const char *const bad[] = {"",           "host",     "host:", ":7001", "host:port",
                                       "host:70000", "::1:7001", "[::1]", "h:0"};
     struct node *a = node_make(1);
@@ -550,9 +539,8 @@ static void bad_addresses_are_told(void **state)
 
 /* ---- Links that break ---- */
 
-static void a_peer_that_comes_back_is_linked_again(void **state)
+TEST(a_peer_that_comes_back_is_linked_again)
 {
-    (void)state;
     struct node *a, *b;
     pair_open(&a, &b);
     for (unsigned i = 1; i <= 5; i++) {
@@ -570,9 +558,8 @@ static void a_peer_that_comes_back_is_linked_again(void **state)
 }
 
 /* The wait of a minute is cut short by the peer's own dial. */
-static void signs_of_life_end_the_backoff(void **state)
+TEST(signs_of_life_end_the_backoff)
 {
-    (void)state;
     struct node *a = node_make(1), *b = node_make(2);
     a->options.backoff_min_ms = a->options.backoff_max_ms = 60000;
     node_open(a);
@@ -585,9 +572,8 @@ static void signs_of_life_end_the_backoff(void **state)
     WAIT(links_linked(a->links, 2) && links_linked(b->links, 1));
 }
 
-static void trouble_is_logged_once(void **state)
+TEST(trouble_is_logged_once)
 {
-    (void)state;
     struct node *a = node_make(1);
     int port, listener = raw_listen(&port);
     node_open(a);
@@ -606,9 +592,8 @@ static void trouble_is_logged_once(void **state)
     close(listener);
 }
 
-static void a_reset_means_lost_too(void **state)
+TEST(a_reset_means_lost_too)
 {
-    (void)state;
     struct node *a = node_make(1);
     node_open(a);
     int fd = raw_link(a, 2, 1);
@@ -618,9 +603,8 @@ static void a_reset_means_lost_too(void **state)
     WAIT(a->losts == 1);
 }
 
-static void a_newer_connection_replaces_the_older(void **state)
+TEST(a_newer_connection_replaces_the_older)
 {
-    (void)state;
     struct node *a = node_make(1);
     node_open(a);
     int first = raw_link(a, 2, 7);
@@ -661,9 +645,8 @@ static int raw_link_again(const struct node *n, uint64_t from, uint64_t start)
 }
 
 /* The machine lost its power: no EOF came, and the new process dials us. */
-static void a_reborn_peer_is_dialled_again(void **state)
+TEST(a_reborn_peer_is_dialled_again)
 {
-    (void)state;
     struct node *a = node_make(1);
     int port, listener = raw_listen(&port);
     a->options.lives_ms = 1; /* By then it has acknowledged nothing for long. */
@@ -687,9 +670,8 @@ static void a_reborn_peer_is_dialled_again(void **state)
 }
 
 /* The other way round: our dial reaches the new process before it dials us. */
-static void an_answer_of_a_reborn_peer_means_lost(void **state)
+TEST(an_answer_of_a_reborn_peer_means_lost)
 {
-    (void)state;
     struct node *a = node_make(1);
     int port, listener = raw_listen(&port);
     node_open(a);
@@ -709,9 +691,8 @@ static void an_answer_of_a_reborn_peer_means_lost(void **state)
     close(listener);
 }
 
-static void a_forgotten_peer_is_cut_off(void **state)
+TEST(a_forgotten_peer_is_cut_off)
 {
-    (void)state;
     struct node *a, *b;
     pair_open(&a, &b);
     a->refuse_all = true;
@@ -726,9 +707,8 @@ static void a_forgotten_peer_is_cut_off(void **state)
     WAIT(links_linked(a->links, 2) && links_linked(b->links, 1));
 }
 
-static void a_peer_can_move(void **state)
+TEST(a_peer_can_move)
 {
-    (void)state;
     struct node *a, *b;
     pair_open(&a, &b);
     struct node *c = node_make(3);
@@ -754,9 +734,8 @@ static unsigned node_judge(void *ctx, const struct frame_greeting *g, char why[F
     return 0;
 }
 
-static void an_answer_may_lead_elsewhere(void **state)
+TEST(an_answer_may_lead_elsewhere)
 {
-    (void)state;
     struct node *a = node_make(1), *b = node_make(2);
     a->options.judge = node_judge;
     node_open(a);
@@ -768,9 +747,8 @@ static void an_answer_may_lead_elsewhere(void **state)
     assert_int_equal(a->downs, 0);
 }
 
-static void a_silent_reader_overflows_its_queue(void **state)
+TEST(a_silent_reader_overflows_its_queue)
 {
-    (void)state;
     struct node *a = node_make(1);
     a->options.queue_bytes_max = 1u << 20;
     int port, listener = raw_listen(&port);
@@ -795,9 +773,8 @@ static void a_silent_reader_overflows_its_queue(void **state)
     close(listener);
 }
 
-static void a_damaged_frame_cuts_the_link_only(void **state)
+TEST(a_damaged_frame_cuts_the_link_only)
 {
-    (void)state;
     struct node *a = node_make(1);
     node_open(a);
     for (unsigned i = 0; i < 3; i++) {
@@ -821,9 +798,8 @@ static void a_damaged_frame_cuts_the_link_only(void **state)
 
 /* ---- Handshakes that fail ---- */
 
-static void another_cluster_is_refused(void **state)
+TEST(another_cluster_is_refused)
 {
-    (void)state;
     struct node *a = node_make(1), *b = node_make(2);
     memcpy(b->options.cluster_id, "another cluster!", FRAME_CLUSTER_ID_BYTES);
     node_open(a);
@@ -836,9 +812,8 @@ static void another_cluster_is_refused(void **state)
     assert_int_equal(a->ups + b->ups, 0);
 }
 
-static void another_node_is_refused(void **state)
+TEST(another_node_is_refused)
 {
-    (void)state;
     struct node *a = node_make(1), *b = node_make(2);
     node_open(a);
     node_open(b);
@@ -848,9 +823,8 @@ static void another_node_is_refused(void **state)
     assert_string_equal(a->why, "this address belongs to node 2, not to node 3; check the peer addresses");
 }
 
-static void a_twin_is_refused(void **state)
+TEST(a_twin_is_refused)
 {
-    (void)state;
     struct node *a = node_make(1);
     node_open(a);
     int fd = raw_connect(a);
@@ -863,9 +837,8 @@ static void a_twin_is_refused(void **state)
     close(fd);
 }
 
-static void a_newer_wire_is_refused_or_met(void **state)
+TEST(a_newer_wire_is_refused_or_met)
 {
-    (void)state;
     struct node *a = node_make(1);
     node_open(a);
     struct frame_greeting g = raw_hello(a, 2, 1), answer;
@@ -888,9 +861,8 @@ static void a_newer_wire_is_refused_or_met(void **state)
     close(fd);
 }
 
-static void garbage_is_cut_off(void **state)
+TEST(garbage_is_cut_off)
 {
-    (void)state;
     static const char garbage[] = "GET / HTTP/1.1\r\n\r\n";
     struct node *a = node_make(1);
     node_open(a);
@@ -915,9 +887,8 @@ static void garbage_is_cut_off(void **state)
     close(answer);
 }
 
-static void a_silent_stranger_is_cut_off(void **state)
+TEST(a_silent_stranger_is_cut_off)
 {
-    (void)state;
     struct node *a = node_make(1);
     a->options.handshake_timeout_ms = 50;
     node_open(a);
@@ -931,9 +902,8 @@ static void a_silent_stranger_is_cut_off(void **state)
 }
 
 /* A greeting that comes byte by byte is one all the same. */
-static void a_slow_greeting_is_understood(void **state)
+TEST(a_slow_greeting_is_understood)
 {
-    (void)state;
     struct node *a = node_make(1);
     node_open(a);
     struct frame_greeting g = raw_hello(a, 2, 1), answer;
@@ -950,9 +920,8 @@ static void a_slow_greeting_is_understood(void **state)
 }
 
 /* Whoever sends a large frame over a slow line is no silent peer. */
-static void a_part_of_a_frame_is_a_sign_of_life(void **state)
+TEST(a_part_of_a_frame_is_a_sign_of_life)
 {
-    (void)state;
     static const uint8_t payload[256];
     struct frame_header h = {.len = sizeof payload, .kind = FRAME_APPEND, .crc = crc32c(0, payload, sizeof payload)};
     struct node *a = node_make(1);
@@ -972,9 +941,8 @@ static void a_part_of_a_frame_is_a_sign_of_life(void **state)
     close(fd);
 }
 
-static void strangers_are_limited(void **state)
+TEST(strangers_are_limited)
 {
-    (void)state;
     struct node *a = node_make(1);
     int fds[LINKS_STRANGERS_MAX + 1];
     node_open(a);
@@ -991,9 +959,8 @@ static void strangers_are_limited(void **state)
         close(fds[i]);
 }
 
-static void bad_answers_end_the_dial(void **state)
+TEST(bad_answers_end_the_dial)
 {
-    (void)state;
     struct node *a = node_make(1);
     a->options.handshake_timeout_ms = 50;
     int port, listener = raw_listen(&port);
@@ -1024,9 +991,8 @@ static void bad_answers_end_the_dial(void **state)
 
 /* ---- Opening and closing ---- */
 
-static void an_address_in_use_is_told(void **state)
+TEST(an_address_in_use_is_told)
 {
-    (void)state;
     struct node *a = node_make(1), *b = node_make(2);
     char error[256];
     node_open(a);
@@ -1042,9 +1008,8 @@ static void an_address_in_use_is_told(void **state)
     assert_non_null(strstr(error, "nonsense"));
 }
 
-static void any_address_is_listened_on(void **state)
+TEST(any_address_is_listened_on)
 {
-    (void)state;
     struct node *a = node_make(1), *b = node_make(2);
     char error[256];
     node_open(a);
@@ -1058,9 +1023,8 @@ static void any_address_is_listened_on(void **state)
     WAIT(a->ups == 1);
 }
 
-static void callbacks_may_close(void **state)
+TEST(callbacks_may_close)
 {
-    (void)state;
     struct node *a, *b;
     pair_open(&a, &b);
     b->mood = CLOSE_ON_FRAME;
@@ -1093,9 +1057,8 @@ static void callbacks_may_close(void **state)
 }
 
 /* What was queued before closing gets its try. */
-static void the_last_words_are_sent(void **state)
+TEST(the_last_words_are_sent)
 {
-    (void)state;
     struct node *a, *b;
     pair_open(&a, &b);
     node_send(a, 2, 1, 100);
@@ -1142,9 +1105,8 @@ static void chaos_step(void)
         uv_run(loop, chance_draw(&chance) % 2 == 0 ? UV_RUN_NOWAIT : UV_RUN_ONCE);
 }
 
-static void chaos_ends_well(void **state)
+TEST(chaos_ends_well)
 {
-    (void)state;
     for (uint64_t i = 1; i <= 3; i++) {
         struct node *n = node_make(i);
         n->options.queue_bytes_max = 300000;
@@ -1170,51 +1132,11 @@ static void chaos_ends_well(void **state)
                   nodes[1].ups + nodes[2].ups + nodes[3].ups);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(two_nodes_link),
-        TEST(three_nodes_link),
-        TEST(frames_of_all_sizes_arrive_in_order),
-        TEST(the_largest_frame_arrives),
-        TEST(a_flood_arrives_in_order),
-        TEST(frames_of_many_slices_arrive),
-        TEST(unknown_kinds_are_skipped),
-        TEST(names_are_looked_up),
-        TEST(bad_addresses_are_told),
-        TEST(a_peer_that_comes_back_is_linked_again),
-        TEST(signs_of_life_end_the_backoff),
-        TEST(trouble_is_logged_once),
-        TEST(a_reset_means_lost_too),
-        TEST(a_newer_connection_replaces_the_older),
-        TEST(a_reborn_peer_is_dialled_again),
-        TEST(an_answer_of_a_reborn_peer_means_lost),
-        TEST(a_forgotten_peer_is_cut_off),
-        TEST(a_peer_can_move),
-        TEST(an_answer_may_lead_elsewhere),
-        TEST(a_silent_reader_overflows_its_queue),
-        TEST(a_damaged_frame_cuts_the_link_only),
-        TEST(another_cluster_is_refused),
-        TEST(another_node_is_refused),
-        TEST(a_twin_is_refused),
-        TEST(a_newer_wire_is_refused_or_met),
-        TEST(garbage_is_cut_off),
-        TEST(a_silent_stranger_is_cut_off),
-        TEST(a_slow_greeting_is_understood),
-        TEST(a_part_of_a_frame_is_a_sign_of_life),
-        TEST(strangers_are_limited),
-        TEST(bad_answers_end_the_dial),
-        TEST(an_address_in_use_is_told),
-        TEST(any_address_is_listened_on),
-        TEST(callbacks_may_close),
-        TEST(the_last_words_are_sent),
-        TEST(chaos_ends_well),
-    };
     const char *seed = getenv("HOLDFAST_SEED");
     chance = (seed != NULL ? strtoull(seed, NULL, 10) : seed_unless_given()) | 1;
     print_message("HOLDFAST_SEED=%llu\n", (unsigned long long)chance);
     signal(SIGPIPE, SIG_IGN);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, teardown);
 }

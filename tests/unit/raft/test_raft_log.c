@@ -1,11 +1,9 @@
 /* test_raft_log.c - the log against a model: append, replace, read, cut, reset, reopen; spares; failures. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
-#include <cmocka.h>
 #include "raft/log/log_internal.h"
 #include "tests/support/logmodel.h"
+#include "tests/support/unit.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -34,7 +32,7 @@ static size_t count_names(struct fakedisk *d, const char *prefix);
 
 /* ---- Plain behaviour ---- */
 
-static void new_directory(void **state)
+TEST(new_directory)
 {
     struct logmodel *m = *state;
     assert_int_equal(logmodel_open(m), 0);
@@ -55,7 +53,7 @@ static void new_directory(void **state)
 }
 
 /* However often it is tried, it stays the same start until others know of it. */
-static void a_start_that_met_nobody_is_begun_again(void **state)
+TEST(a_start_that_met_nobody_is_begun_again)
 {
     struct logmodel *m = *state;
     assert_int_equal(logmodel_open(m), 0);
@@ -83,7 +81,7 @@ static void a_start_that_met_nobody_is_begun_again(void **state)
 }
 
 /* What comes while a write is under way makes one group, with one sync and one report. */
-static void appends_share_a_sync(void **state)
+TEST(appends_share_a_sync)
 {
     struct logmodel *m = *state;
     assert_int_equal(logmodel_open(m), 0);
@@ -100,7 +98,7 @@ static void appends_share_a_sync(void **state)
 }
 
 /* A truncation while the write is under way: only what is still in the log is reported. */
-static void truncated_under_way(void **state)
+TEST(truncated_under_way)
 {
     struct logmodel *m = *state;
     assert_int_equal(logmodel_open(m), 0);
@@ -121,7 +119,7 @@ static void truncated_under_way(void **state)
     assert_int_equal(log_last(m->l), 6);
 }
 
-static void reset_while_writing(void **state)
+TEST(reset_while_writing)
 {
     struct logmodel *m = *state;
     assert_int_equal(logmodel_open(m), 0);
@@ -145,7 +143,7 @@ static void reset_while_writing(void **state)
 }
 
 /* A second reset before the first one is reported: only the second counts. */
-static void reset_twice(void **state)
+TEST(reset_twice)
 {
     struct logmodel *m = *state;
     assert_int_equal(logmodel_open(m), 0);
@@ -168,7 +166,7 @@ static void reset_twice(void **state)
 /* Only what is durable and applied leaves memory, and it can still be read. */
 /* The files are still those from before the reset, and say nothing of the log that it begins: here an empty one, for
  * which no spare was ready, is followed by another. */
-static void cut_while_resetting(void **state)
+TEST(cut_while_resetting)
 {
     struct logmodel *m = *state;
     assert_int_equal(logmodel_open(m), 0);
@@ -187,7 +185,7 @@ static void cut_while_resetting(void **state)
     logmodel_check(m);
 }
 
-static void memory_is_bounded(void **state)
+TEST(memory_is_bounded)
 {
     struct logmodel *m = *state;
     assert_int_equal(logmodel_open(m), 0);
@@ -226,7 +224,7 @@ static size_t count_names(struct fakedisk *d, const char *prefix)
 }
 
 /* In the long run files go round: no more of them than are needed. */
-static void files_are_recycled(void **state)
+TEST(files_are_recycled)
 {
     struct logmodel *m = *state;
     assert_int_equal(logmodel_open(m), 0);
@@ -290,7 +288,7 @@ static void poll_for(struct logmodel *m, uint64_t ms)
     }
 }
 
-static void recycled_files_are_deleted_when_the_log_does_not_need_them(void **state)
+TEST(recycled_files_are_deleted_when_the_log_does_not_need_them)
 {
     struct logmodel *m = *state;
     recycle_many(m);
@@ -302,7 +300,7 @@ static void recycled_files_are_deleted_when_the_log_does_not_need_them(void **st
     logmodel_check(m);
 }
 
-static void more_are_recycled_while_there_is_room(void **state)
+TEST(more_are_recycled_while_there_is_room)
 {
     struct logmodel *m = *state;
     recycle_many(m);
@@ -339,7 +337,7 @@ static void take_spares_away(struct fakedisk *d)
 }
 
 /* Spares that somebody has deleted are missed, not mourned. */
-static void spares_taken_away(void **state)
+TEST(spares_taken_away)
 {
     struct logmodel *m = *state;
     assert_int_equal(logmodel_open(m), 0);
@@ -367,7 +365,7 @@ static void poll_log(struct logmodel *m)
 }
 
 /* A full disk: said at once, lived with as long as it goes, and over when there is room again. */
-static void full_disk(void **state)
+TEST(full_disk)
 {
     struct logmodel *m = *state;
     assert_int_equal(logmodel_open(m), 0);
@@ -409,7 +407,7 @@ static void full_disk(void **state)
 }
 
 /* A spare goes for what others have to write, never the last, and comes back when there is room. */
-static void makes_room(void **state)
+TEST(makes_room)
 {
     struct logmodel *m = *state;
     assert_int_equal(logmodel_open(m), 0);
@@ -469,9 +467,8 @@ static void one_failing_call(uint64_t call, enum fakedisk_fault fault, bool *ret
     free(m);
 }
 
-static void failing_calls(void **state)
+TEST_WITH(failing_calls, NULL, NULL)
 {
-    (void)state;
     bool more = true;
     for (uint64_t call = 0; more; call++)
         one_failing_call(call, FAKEDISK_ERROR, &more);
@@ -480,7 +477,7 @@ static void failing_calls(void **state)
         one_failing_call(call, FAKEDISK_FULL, &more);
 }
 
-static void failing_vote(void **state)
+TEST(failing_vote)
 {
     struct logmodel *m = *state;
     assert_int_equal(logmodel_open(m), 0);
@@ -521,14 +518,13 @@ static void random_life(uint64_t s, unsigned spares, size_t memory_bytes)
     free(m);
 }
 
-static void random_lives(void **state)
+TEST_WITH(random_lives, NULL, NULL)
 {
-    (void)state;
     for (uint64_t i = 0; i < 20; i++)
         random_life(seed + i, (unsigned)(i % 3), i % 2 == 0 ? 0 : 8192);
 }
 
-static void the_checker_names_the_violated_invariant(void **state)
+TEST(the_checker_names_the_violated_invariant)
 {
     struct logmodel *m = *state;
     assert_int_equal(logmodel_open(m), 0);
@@ -566,25 +562,5 @@ static void the_checker_names_the_violated_invariant(void **state)
 int main(void)
 {
     seed = logmodel_seed();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(new_directory, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_start_that_met_nobody_is_begun_again, setup, teardown),
-        cmocka_unit_test_setup_teardown(appends_share_a_sync, setup, teardown),
-        cmocka_unit_test_setup_teardown(truncated_under_way, setup, teardown),
-        cmocka_unit_test_setup_teardown(reset_while_writing, setup, teardown),
-        cmocka_unit_test_setup_teardown(reset_twice, setup, teardown),
-        cmocka_unit_test_setup_teardown(cut_while_resetting, setup, teardown),
-        cmocka_unit_test_setup_teardown(memory_is_bounded, setup, teardown),
-        cmocka_unit_test_setup_teardown(files_are_recycled, setup, teardown),
-        cmocka_unit_test_setup_teardown(recycled_files_are_deleted_when_the_log_does_not_need_them, setup, teardown),
-        cmocka_unit_test_setup_teardown(more_are_recycled_while_there_is_room, setup, teardown),
-        cmocka_unit_test_setup_teardown(spares_taken_away, setup, teardown),
-        cmocka_unit_test_setup_teardown(full_disk, setup, teardown),
-        cmocka_unit_test_setup_teardown(makes_room, setup, teardown),
-        cmocka_unit_test(failing_calls),
-        cmocka_unit_test_setup_teardown(failing_vote, setup, teardown),
-        cmocka_unit_test_setup_teardown(the_checker_names_the_violated_invariant, setup, teardown),
-        cmocka_unit_test(random_lives),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, teardown);
 }

@@ -1,14 +1,12 @@
 /* test_raft_log_recovery.c - the log after power failures, killed processes and damage.
  * After a crash at any call everything reported durable is there, term and vote too; damage is refused with words or
  * does no harm, and is never taken for an entry. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
-#include <cmocka.h>
 #include "raft/log/segment.h"
 #include "tests/support/logmodel.h"
 #include "tests/support/size.h"
+#include "tests/support/unit.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -61,26 +59,23 @@ static bool life_with_crash(uint64_t s, uint64_t call, bool kill)
     return more;
 }
 
-static void power_lost_at_every_call(void **state)
+TEST(power_lost_at_every_call)
 {
-    (void)state;
     for (uint64_t s = seed; s < seed + 12; s++)
         for (uint64_t call = 0; life_with_crash(s, call, false); call++)
             continue;
 }
 
-static void killed_at_every_call(void **state)
+TEST(killed_at_every_call)
 {
-    (void)state;
     for (uint64_t s = seed; s < seed + 6; s++)
         for (uint64_t call = 0; life_with_crash(s, call, true); call++)
             continue;
 }
 
 /* A long life of crashes, some of them while recovering from the last one. */
-static void crash_after_crash(void **state)
+TEST(crash_after_crash)
 {
-    (void)state;
     struct logmodel *m = model(seed, 2);
     for (int life = 0; life < 400; life++) {
         if (logmodel_roll(m, 3) == 0)
@@ -105,9 +100,8 @@ static void crash_after_crash(void **state)
 /* A sync fails, and the process with it. The next one finds the records in the system's memory, from where no sync
  * brings them to the disk, since they count as written there. What it then promises must survive a power failure all
  * the same. */
-static void failed_sync_is_made_up_for(void **state)
+TEST(failed_sync_is_made_up_for)
 {
-    (void)state;
     for (uint64_t s = seed; s < seed + 50; s++) {
         struct logmodel *m = model(s, 0);
         m->options.segment_bytes = 32 << 10;
@@ -135,9 +129,8 @@ static void failed_sync_is_made_up_for(void **state)
 /* ---- Torn tails ---- */
 
 /* A group of which any sectors may be missing is cut where the first one is, and the log goes on. */
-static void torn_group(void **state)
+TEST(torn_group)
 {
-    (void)state;
     for (uint64_t s = seed; s < seed + 200; s++) {
         struct logmodel *m = model(s, 0);
         m->options.segment_bytes = 32 << 10;
@@ -238,11 +231,10 @@ static size_t records_end(struct logmodel *m, const char *name)
     return (len + 7) / 8 * 8;
 }
 
-static void every_byte_flipped(void **state)
+TEST(every_byte_flipped)
 {
     if (test_skips_large_cases())
         skip();
-    (void)state;
     struct logmodel *m = sound_log(seed | 1);
     struct names names = {.n = 0};
     fakedisk_names(m->d, note_name, &names);
@@ -273,9 +265,8 @@ static void every_byte_flipped(void **state)
 
 /* In a file that was not the last, and in the last before what later records vouch for, damage is named with its
  * place. */
-static void damage_is_named(void **state)
+TEST(damage_is_named)
 {
-    (void)state;
     struct logmodel *m = sound_log(seed | 1);
     char error[256];
     assert_int_equal(open_flipped(m, "log-0000000000000001", SEGMENT_HEADER_BYTES + 30, 1, error), LOG_ECORRUPT);
@@ -284,9 +275,8 @@ static void damage_is_named(void **state)
 }
 
 /* The last entries and the mark that vouches for them go together. */
-static void every_sector_lost(void **state)
+TEST(every_sector_lost)
 {
-    (void)state;
     struct logmodel *m = sound_log(seed | 1);
     struct names names = {.n = 0};
     fakedisk_names(m->d, note_name, &names);
@@ -308,9 +298,8 @@ static void every_sector_lost(void **state)
 }
 
 /* Without the closing mark, only the watermark distinguishes damage to the last group from a torn tail. */
-static void last_group_without_mark(void **state)
+TEST(last_group_without_mark)
 {
-    (void)state;
     struct logmodel *m = model(seed | 1, 0);
     m->options.segment_bytes = 64 << 10;
     assert_int_equal(logmodel_open(m), 0);
@@ -338,9 +327,8 @@ static void last_group_without_mark(void **state)
     model_free(m);
 }
 
-static void file_missing(void **state)
+TEST(file_missing)
 {
-    (void)state;
     struct logmodel *m = sound_log(seed | 1);
     struct names names = {.n = 0};
     char error[256];
@@ -362,9 +350,8 @@ static void file_missing(void **state)
     model_free(m);
 }
 
-static void meta_or_all_logs_missing(void **state)
+TEST(meta_or_all_logs_missing)
 {
-    (void)state;
     struct logmodel *m = sound_log(seed | 1);
     char error[256];
     struct fakedisk *copy = fakedisk_clone(m->d);
@@ -384,9 +371,8 @@ static void meta_or_all_logs_missing(void **state)
     model_free(m);
 }
 
-static void foreign_directory(void **state)
+TEST(foreign_directory)
 {
-    (void)state;
     struct logmodel *m = sound_log(seed | 1);
     struct log *l = NULL;
     char error[256];
@@ -402,9 +388,8 @@ static void foreign_directory(void **state)
 }
 
 /* Bytes that look like a record but are a client's: nobody outside knows the seed of the CRC. */
-static void payload_that_looks_like_a_record(void **state)
+TEST(payload_that_looks_like_a_record)
 {
-    (void)state;
     struct logmodel *m = model(seed | 1, 0);
     m->options.segment_bytes = 64 << 10;
     assert_int_equal(logmodel_open(m), 0);
@@ -435,20 +420,5 @@ static void payload_that_looks_like_a_record(void **state)
 int main(void)
 {
     seed = logmodel_seed();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(power_lost_at_every_call),
-        cmocka_unit_test(killed_at_every_call),
-        cmocka_unit_test(crash_after_crash),
-        cmocka_unit_test(failed_sync_is_made_up_for),
-        cmocka_unit_test(torn_group),
-        cmocka_unit_test(every_byte_flipped),
-        cmocka_unit_test(every_sector_lost),
-        cmocka_unit_test(damage_is_named),
-        cmocka_unit_test(last_group_without_mark),
-        cmocka_unit_test(file_missing),
-        cmocka_unit_test(meta_or_all_logs_missing),
-        cmocka_unit_test(foreign_directory),
-        cmocka_unit_test(payload_that_looks_like_a_record),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -1,12 +1,10 @@
 /* test_raft_log_repair.c - a log that loses fsynced entries keeps its intact part and remembers what it has lost. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
-#include <cmocka.h>
 #include "raft/io/le.h"
 #include "raft/log/log_internal.h"
 #include "tests/support/fakedisk.h"
+#include "tests/support/unit.h"
 #include <string.h>
 
 #define TERM 5
@@ -101,7 +99,7 @@ static int teardown(void **state)
     return 0;
 }
 
-static void loss_lasts_until_the_entries_are_back(void **state)
+TEST(loss_lasts_until_the_entries_are_back)
 {
     struct fixture *f = *state;
     fakedisk_remove(f->disk, NEWEST);
@@ -117,7 +115,7 @@ static void loss_lasts_until_the_entries_are_back(void **state)
     assert_int_equal(le32_get(bytes_of(f, META_NAME) + 4), META_VERSION);
 }
 
-static void later_term_supersedes_the_loss(void **state)
+TEST(later_term_supersedes_the_loss)
 {
     struct fixture *f = *state;
     fakedisk_remove(f->disk, MIDDLE);
@@ -128,7 +126,7 @@ static void later_term_supersedes_the_loss(void **state)
     expect_open(f, 5, 0);
 }
 
-static void copy_from_before_a_repair_is_a_loss(void **state)
+TEST(copy_from_before_a_repair_is_a_loss)
 {
     struct fixture *f = *state;
     uint8_t older[2 * SEGMENT_HEADER_BYTES];
@@ -142,7 +140,7 @@ static void copy_from_before_a_repair_is_a_loss(void **state)
     assert_int_equal(log_lost(f->log).term, TERM + 1);
 }
 
-static void truncation_is_no_loss(void **state)
+TEST(truncation_is_no_loss)
 {
     struct fixture *f = *state;
     expect_open(f, LAST, 0);
@@ -151,7 +149,7 @@ static void truncation_is_no_loss(void **state)
     expect_open(f, 1, 0);
 }
 
-static void damage_before_the_state_is_no_loss(void **state)
+TEST(damage_before_the_state_is_no_loss)
 {
     struct fixture *f = *state;
     f->options.has_peers = false;
@@ -162,7 +160,7 @@ static void damage_before_the_state_is_no_loss(void **state)
     assert_int_equal(log_vote(f->log), 2);
 }
 
-static void lost_first_segment_is_no_compaction(void **state)
+TEST(lost_first_segment_is_no_compaction)
 {
     struct fixture *f = *state;
     expect_open(f, LAST, 0);
@@ -175,7 +173,7 @@ static void lost_first_segment_is_no_compaction(void **state)
     expect_open(f, 0, LAST);
 }
 
-static void records_after_a_stale_watermark_count(void **state)
+TEST(records_after_a_stale_watermark_count)
 {
     struct fixture *f = *state;
     uint8_t stale[FAKEDISK_SECTOR];
@@ -188,7 +186,7 @@ static void records_after_a_stale_watermark_count(void **state)
     expect_open(f, 5, LAST + 6);
 }
 
-static void loss_without_a_watermark_covers_the_whole_term(void **state)
+TEST(loss_without_a_watermark_covers_the_whole_term)
 {
     struct fixture *f = *state;
     fakedisk_remove(f->disk, WATERMARK_NAME);
@@ -198,14 +196,14 @@ static void loss_without_a_watermark_covers_the_whole_term(void **state)
 }
 
 /* The end of the log may be gone with it, and nothing else would show that. */
-static void a_lost_watermark_counts_as_a_loss(void **state)
+TEST(a_lost_watermark_counts_as_a_loss)
 {
     struct fixture *f = *state;
     fakedisk_remove(f->disk, WATERMARK_NAME);
     expect_open(f, LAST, LOG_INDEX_UNKNOWN);
 }
 
-static void polling_makes_the_watermark_durable(void **state)
+TEST(polling_makes_the_watermark_durable)
 {
     struct fixture *f = *state;
     struct watermark_state found;
@@ -221,7 +219,7 @@ static void polling_makes_the_watermark_durable(void **state)
     }
 }
 
-static void repair_survives_a_power_failure_at_every_call(void **state)
+TEST(repair_survives_a_power_failure_at_every_call)
 {
     struct fixture *f = *state, copy = *f;
     flip_record(f, MIDDLE, 1);
@@ -236,7 +234,7 @@ static void repair_survives_a_power_failure_at_every_call(void **state)
     }
 }
 
-static void node_without_peers_changes_nothing(void **state)
+TEST(node_without_peers_changes_nothing)
 {
     struct fixture *f = *state;
     uint64_t calls = fakedisk_calls(f->disk);
@@ -246,7 +244,7 @@ static void node_without_peers_changes_nothing(void **state)
     assert_int_equal(fakedisk_calls(f->disk), calls);
 }
 
-static void older_meta_is_rejected(void **state)
+TEST(older_meta_is_rejected)
 {
     struct fixture *f = *state;
     uint8_t older[2 * META_SLOT_BYTES];
@@ -259,7 +257,7 @@ static void older_meta_is_rejected(void **state)
     assert_non_null(strstr(f->error, "older copy"));
 }
 
-static void decreasing_term_is_corruption(void **state)
+TEST(decreasing_term_is_corruption)
 {
     struct fixture *f = *state;
     expect_open(f, LAST, 0);
@@ -272,21 +270,5 @@ static void decreasing_term_is_corruption(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(loss_lasts_until_the_entries_are_back, setup, teardown),
-        cmocka_unit_test_setup_teardown(later_term_supersedes_the_loss, setup, teardown),
-        cmocka_unit_test_setup_teardown(copy_from_before_a_repair_is_a_loss, setup, teardown),
-        cmocka_unit_test_setup_teardown(truncation_is_no_loss, setup, teardown),
-        cmocka_unit_test_setup_teardown(damage_before_the_state_is_no_loss, setup, teardown),
-        cmocka_unit_test_setup_teardown(lost_first_segment_is_no_compaction, setup, teardown),
-        cmocka_unit_test_setup_teardown(records_after_a_stale_watermark_count, setup, teardown),
-        cmocka_unit_test_setup_teardown(loss_without_a_watermark_covers_the_whole_term, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_lost_watermark_counts_as_a_loss, setup, teardown),
-        cmocka_unit_test_setup_teardown(polling_makes_the_watermark_durable, setup, teardown),
-        cmocka_unit_test_setup_teardown(repair_survives_a_power_failure_at_every_call, setup, teardown),
-        cmocka_unit_test_setup_teardown(node_without_peers_changes_nothing, setup, teardown),
-        cmocka_unit_test_setup_teardown(older_meta_is_rejected, setup, teardown),
-        cmocka_unit_test_setup_teardown(decreasing_term_is_corruption, setup, teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, teardown);
 }

@@ -2,6 +2,7 @@
  * watched by the fake cluster all the time. HOLDFAST_SEED=n runs those that try many seeds with n alone;
  * HOLDFAST_VERBOSE=1 tells all. */
 #include "tests/support/raft_fixture.h"
+#include "tests/support/unit.h"
 
 #define WAIT_MS 20000
 #define INSTALLED_MS 60000
@@ -107,9 +108,8 @@ static void three_five_three(uint64_t with_seed)
     check(strstr(fakecluster_failed_why(c, 1), "removed") != NULL);
 }
 
-static void three_become_five_and_three_again(void **state)
+TEST(three_become_five_and_three_again)
 {
-    (void)state;
     for_seeds(10, three_five_three);
 }
 
@@ -119,9 +119,8 @@ static bool is_refused(enum change_kind kind, uint64_t id, int code)
     return change(kind, id) == code && why[0] != '\0';
 }
 
-static void what_makes_no_sense_is_refused_with_a_reason(void **state)
+TEST(what_makes_no_sense_is_refused_with_a_reason)
 {
-    (void)state;
     begin((struct fakecluster_options){.n = 5, .founders = 3, .seed = 3});
     uint64_t at = leader(), other = at % 3 + 1;
     check(is_refused(CHANGE_ADD, 2, CHANGE_EEXISTS));
@@ -138,9 +137,8 @@ static void what_makes_no_sense_is_refused_with_a_reason(void **state)
     check(change_at(at, dry) == 0 && changed_id == 4 && changed_index == 0 && status(at).n_members == 3);
 }
 
-static void one_change_at_a_time(void **state)
+TEST(one_change_at_a_time)
 {
-    (void)state;
     begin((struct fakecluster_options){.n = 5, .founders = 3, .seed = 3});
     check(change(CHANGE_ADD, 4) == 0);
     check(is_refused(CHANGE_ADD, 5, CHANGE_EBUSY));
@@ -149,9 +147,8 @@ static void one_change_at_a_time(void **state)
     check(status(leader()).n_members == 5);
 }
 
-static void a_learner_that_is_behind_is_not_promoted(void **state)
+TEST(a_learner_that_is_behind_is_not_promoted)
 {
-    (void)state;
     begin((struct fakecluster_options){.n = 4, .founders = 3, .seed = 5});
     do_change(CHANGE_ADD, 4);
     fakecluster_run(c, 1000);
@@ -162,9 +159,8 @@ static void a_learner_that_is_behind_is_not_promoted(void **state)
     check(voters() == 4);
 }
 
-static void ids_are_never_given_twice(void **state)
+TEST(ids_are_never_given_twice)
 {
-    (void)state;
     begin((struct fakecluster_options){.n = 5, .founders = 3, .seed = 5});
     do_change(CHANGE_ADD, 4);
     do_change(CHANGE_REMOVE, 4);
@@ -185,9 +181,8 @@ static bool leads(struct fakecluster *cluster, void *ctx)
 }
 
 /* Who was away while a node came and went never sees the entries that named it. */
-static void a_snapshot_tells_of_ids_that_are_gone(void **state)
+TEST(a_snapshot_tells_of_ids_that_are_gone)
 {
-    (void)state;
     begin((struct fakecluster_options){.n = 4,
                                        .founders = 3,
                                        .seed = 8,
@@ -210,9 +205,8 @@ static void a_snapshot_tells_of_ids_that_are_gone(void **state)
     assert_int_equal(changed_id, 5);
 }
 
-static void a_change_that_would_lose_the_quorum_is_refused(void **state)
+TEST(a_change_that_would_lose_the_quorum_is_refused)
 {
-    (void)state;
     begin((struct fakecluster_options){.n = 3, .founders = 3, .seed = 6});
     uint64_t at = leader(), down = at % 3 + 1, up = 6 - at - down;
     fakecluster_kill(c, down);
@@ -229,9 +223,8 @@ static void a_change_that_would_lose_the_quorum_is_refused(void **state)
 }
 
 /* A process that is stopped keeps its links, and acknowledges nothing. */
-static void a_silent_voter_does_not_count(void **state)
+TEST(a_silent_voter_does_not_count)
 {
-    (void)state;
     begin((struct fakecluster_options){.n = 3, .founders = 3, .seed = 17});
     uint64_t at = leader(), silent = 1 + at % 3, up = 1 + silent % 3;
     fakecluster_cut(c, silent, at, true);
@@ -242,9 +235,8 @@ static void a_silent_voter_does_not_count(void **state)
 }
 
 /* Nor is it waited for, by whatever replaces it. */
-static void a_silent_voter_holds_up_no_change(void **state)
+TEST(a_silent_voter_holds_up_no_change)
 {
-    (void)state;
     begin((struct fakecluster_options){.n = 5, .founders = 3, .seed = 18});
     uint64_t at = leader(), silent = 1 + at % 3;
     fakecluster_cut(c, silent, at, true);
@@ -256,9 +248,8 @@ static void a_silent_voter_holds_up_no_change(void **state)
 }
 
 /* Who takes in a large snapshot is waited for, but not to be removed. */
-static void a_voter_that_lags_can_be_removed(void **state)
+TEST(a_voter_that_lags_can_be_removed)
 {
-    (void)state;
     begin((struct fakecluster_options){.n = 5,
                                        .founders = 3,
                                        .seed = 19,
@@ -278,9 +269,8 @@ static void a_voter_that_lags_can_be_removed(void **state)
     check(change(CHANGE_REMOVE, lags) == 0);
 }
 
-static void the_last_voter_stays(void **state)
+TEST(the_last_voter_stays)
 {
-    (void)state;
     begin((struct fakecluster_options){.n = 2, .founders = 1, .seed = 6});
     check(is_refused(CHANGE_REMOVE, 1, CHANGE_ELAST));
     join(2);
@@ -311,9 +301,8 @@ static void rolled_back(uint64_t with_seed)
     check(fakecluster_until(c, fakecluster_members_agree, NULL, WAIT_MS));
 }
 
-static void an_uncommitted_change_is_undone(void **state)
+TEST(an_uncommitted_change_is_undone)
 {
-    (void)state;
     for_seeds(10, rolled_back);
 }
 
@@ -338,16 +327,14 @@ static void by_snapshot(uint64_t with_seed)
     check(voters() == 4);
 }
 
-static void a_node_joins_by_a_snapshot(void **state)
+TEST(a_node_joins_by_a_snapshot)
 {
-    (void)state;
     for_seeds(5, by_snapshot);
 }
 
 /* Its state was never written: the log is applied anew, and begins with lists that do not name it yet. */
-static void a_node_that_joined_starts_again_from_its_log(void **state)
+TEST(a_node_that_joined_starts_again_from_its_log)
 {
-    (void)state;
     begin((struct fakecluster_options){.n = 4, .founders = 3, .seed = 4});
     join(4);
     do_change(CHANGE_PROMOTE, 4);
@@ -391,9 +378,8 @@ static void behind_a_stranger(uint64_t with_seed)
     check(fakecluster_until(c, fakecluster_members_agree, NULL, INSTALLED_MS));
 }
 
-static void who_lags_follows_a_leader_it_never_heard_of(void **state)
+TEST(who_lags_follows_a_leader_it_never_heard_of)
 {
-    (void)state;
     for_seeds(6, behind_a_stranger);
 }
 
@@ -410,9 +396,8 @@ static void note_dial(struct io *io, uint64_t peer, const char *address)
 }
 
 /* A joining node was told where another is, which has moved since and says so: there is one place to dial it. */
-static void who_greets_knows_where_he_is(void **state)
+TEST(who_greets_knows_where_he_is)
 {
-    (void)state;
     begin((struct fakecluster_options){.n = 4, .founders = 3, .seed = 12});
     for (uint64_t id = 1; id <= 3; id++)
         fakecluster_cut(c, id, 4, true); /* No list reaches it. */
@@ -433,9 +418,8 @@ static void who_greets_knows_where_he_is(void **state)
     io->ops = before;
 }
 
-static void an_address_changes(void **state)
+TEST(an_address_changes)
 {
-    (void)state;
     begin((struct fakecluster_options){.n = 3, .founders = 3, .seed = 9});
     uint64_t at = leader();
     struct replica_change move = {.kind = CHANGE_ADDRESS, .id = at, .address = "elsewhere:1"};
@@ -449,9 +433,8 @@ static void an_address_changes(void **state)
 }
 
 /* The address may be wrong, and nobody could put it right again. */
-static void nobody_moves_whom_the_quorum_needs(void **state)
+TEST(nobody_moves_whom_the_quorum_needs)
 {
-    (void)state;
     begin((struct fakecluster_options){.n = 3, .founders = 3, .seed = 19});
     uint64_t at = leader(), down = at % 3 + 1, up = 6 - at - down;
     fakecluster_kill(c, down);
@@ -464,18 +447,16 @@ static void nobody_moves_whom_the_quorum_needs(void **state)
     check(change_at(at, move) == 0);
 }
 
-static void who_is_alone_may_move(void **state)
+TEST(who_is_alone_may_move)
 {
-    (void)state;
     begin((struct fakecluster_options){.n = 1, .founders = 1, .seed = 20});
     struct replica_change move = {.kind = CHANGE_ADDRESS, .id = 1, .address = "elsewhere:1"};
     check(change_at(leader(), move) == 0);
 }
 
 /* Nobody elsewhere would find it, so nobody elsewhere can join before it says where it is. */
-static void who_is_listed_at_any_address_gets_no_company(void **state)
+TEST(who_is_listed_at_any_address_gets_no_company)
 {
-    (void)state;
     begin((struct fakecluster_options){.n = 3, .founders = 1, .seed = 20});
     struct replica_change move = {.kind = CHANGE_ADDRESS, .id = 1, .address = "0.0.0.0:7000"};
     struct replica_change elsewhere = {.kind = CHANGE_ADD, .address = "elsewhere:1"}, here = elsewhere;
@@ -537,37 +518,12 @@ static void storm(uint64_t with_seed)
         check(!fakecluster_expelled(c, s.members[i].member.id));
 }
 
-static void storms_break_no_promise(void **state)
+TEST(storms_break_no_promise)
 {
-    (void)state;
     for_seeds(60, storm);
 }
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_teardown(name, clean)
-    const struct CMUnitTest tests[] = {
-        TEST(three_become_five_and_three_again),
-        TEST(what_makes_no_sense_is_refused_with_a_reason),
-        TEST(one_change_at_a_time),
-        TEST(a_learner_that_is_behind_is_not_promoted),
-        TEST(ids_are_never_given_twice),
-        TEST(a_snapshot_tells_of_ids_that_are_gone),
-        TEST(a_change_that_would_lose_the_quorum_is_refused),
-        TEST(a_silent_voter_does_not_count),
-        TEST(a_silent_voter_holds_up_no_change),
-        TEST(a_voter_that_lags_can_be_removed),
-        TEST(the_last_voter_stays),
-        TEST(an_uncommitted_change_is_undone),
-        TEST(a_node_joins_by_a_snapshot),
-        TEST(a_node_that_joined_starts_again_from_its_log),
-        TEST(who_lags_follows_a_leader_it_never_heard_of),
-        TEST(who_greets_knows_where_he_is),
-        TEST(an_address_changes),
-        TEST(nobody_moves_whom_the_quorum_needs),
-        TEST(who_is_alone_may_move),
-        TEST(who_is_listed_at_any_address_gets_no_company),
-        TEST(storms_break_no_promise),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, clean);
 }

@@ -1,13 +1,11 @@
 /* test_raft_meta.c - term, vote and identity in their two slots. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
-#include <cmocka.h>
 #include "raft/io/crc32c.h"
 #include "raft/io/le.h"
 #include "raft/log/meta.h"
 #include "tests/support/fakedisk.h"
+#include "tests/support/unit.h"
 #include <string.h>
 
 static const struct meta_state some = {
@@ -43,7 +41,7 @@ static void create(struct fakedisk *d)
     meta_close(&m);
 }
 
-static void stored_and_read(void **state)
+TEST(stored_and_read)
 {
     struct fakedisk *d = *state;
     struct meta m;
@@ -67,9 +65,8 @@ static void stored_and_read(void **state)
 }
 
 /* Power lost at any call of a store: the state before or after, and after it once the store returned. */
-static void store_is_atomic(void **state)
+TEST_WITH(store_is_atomic, NULL, NULL)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 50; seed++)
         for (uint64_t call = 0; call < 5; call++) {
             struct fakedisk *d = fakedisk_new(seed);
@@ -93,9 +90,8 @@ static void store_is_atomic(void **state)
         }
 }
 
-static void create_is_atomic(void **state)
+TEST_WITH(create_is_atomic, NULL, NULL)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 50; seed++)
         for (uint64_t call = 0; call < 8; call++) {
             struct fakedisk *d = fakedisk_new(seed);
@@ -118,7 +114,7 @@ static void create_is_atomic(void **state)
 }
 
 /* Any damage to one slot does no harm; to both, it is said. */
-static void damage(void **state)
+TEST(damage)
 {
     struct fakedisk *d = *state;
     struct meta m;
@@ -140,7 +136,7 @@ static void damage(void **state)
     assert_non_null(strstr(error, "both copies"));
 }
 
-static void unknown_version(void **state)
+TEST(unknown_version)
 {
     struct fakedisk *d = *state;
     struct meta m;
@@ -159,12 +155,5 @@ static void unknown_version(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(stored_and_read, setup, teardown),
-        cmocka_unit_test(store_is_atomic),
-        cmocka_unit_test(create_is_atomic),
-        cmocka_unit_test_setup_teardown(damage, setup, teardown),
-        cmocka_unit_test_setup_teardown(unknown_version, setup, teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, teardown);
 }

@@ -3,13 +3,10 @@
 #include "raft/peer_dirs.h"
 #include "raft/io/le.h"
 #include "tests/support/fakedisk.h"
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/support/unit.h"
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 struct fixture {
     struct fakedisk *disk;
@@ -48,7 +45,7 @@ static void reopen(struct fixture *f)
     assert_int_equal(peer_dirs_open(&f->known, fakedisk_io(f->disk), f->error), 0);
 }
 
-static void the_first_directory_met_is_the_one(void **state)
+TEST(the_first_directory_met_is_the_one)
 {
     struct fixture *f = *state;
     assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 1, 9, 0), 0);
@@ -58,7 +55,7 @@ static void the_first_directory_met_is_the_one(void **state)
     assert_int_equal(peer_dirs_highest(&f->known), 3);
 }
 
-static void it_is_remembered_through_a_loss_of_power(void **state)
+TEST(it_is_remembered_through_a_loss_of_power)
 {
     struct fixture *f = *state;
     assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 5, 9, 0), 0);
@@ -68,7 +65,7 @@ static void it_is_remembered_through_a_loss_of_power(void **state)
     assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 5, 9, 0), 0);
 }
 
-static void a_start_that_was_before_is_an_older_copy(void **state)
+TEST(a_start_that_was_before_is_an_older_copy)
 {
     struct fixture *f = *state;
     assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 5, 9, 0), 0);
@@ -79,7 +76,7 @@ static void a_start_that_was_before_is_an_older_copy(void **state)
 }
 
 /* The copy was made before start 7, and its next start is the seventh, too. */
-static void another_start_with_the_same_number_is_an_older_copy(void **state)
+TEST(another_start_with_the_same_number_is_an_older_copy)
 {
     struct fixture *f = *state;
     assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 6, 9, 0), 0);
@@ -95,7 +92,7 @@ static void another_start_with_the_same_number_is_an_older_copy(void **state)
     assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 8, 2, 0), PEER_DIRS_EOLDER);
 }
 
-static void what_was_held_is_stored_with_the_rest(void **state)
+TEST(what_was_held_is_stored_with_the_rest)
 {
     struct fixture *f = *state;
     assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 5, 9, 10), 0);
@@ -107,7 +104,7 @@ static void what_was_held_is_stored_with_the_rest(void **state)
 }
 
 /* One node: id 3, incarnation 77, start 5. */
-static void version_1_is_read(void **state)
+TEST(version_1_is_read)
 {
     static const uint8_t one[] = {0x00, 0x00, 0x00, 0x00, 1, 0, 0, 0, 'H', 'F', 'L', 'T', 'K', 'N', 'O', 'W',
                                   1,    0,    0,    0,    0, 0, 0, 0, 3,   0,   0,   0,   0,   0,   0,   0,
@@ -124,7 +121,7 @@ static void version_1_is_read(void **state)
     assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 5, 8, 0), PEER_DIRS_EOLDER);
 }
 
-static void a_log_that_lost_what_it_held_is_an_older_copy(void **state)
+TEST(a_log_that_lost_what_it_held_is_an_older_copy)
 {
     struct fixture *f = *state;
     assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 5, 9, 10), 0);
@@ -135,7 +132,7 @@ static void a_log_that_lost_what_it_held_is_an_older_copy(void **state)
 }
 
 /* 4 has gone, since a higher one is there; 9 may have yet to come. */
-static void who_has_gone_for_good_is_forgotten(void **state)
+TEST(who_has_gone_for_good_is_forgotten)
 {
     struct fixture *f = *state;
     for (uint64_t id = 3; id <= 9; id += id == 5 ? 4 : 1)
@@ -150,7 +147,7 @@ static void who_has_gone_for_good_is_forgotten(void **state)
 }
 
 /* In the life of a cluster whose machines come and go. */
-static void any_number_may_come_and_go(void **state)
+TEST(any_number_may_come_and_go)
 {
     struct fixture *f = *state;
     for (uint64_t id = 3; id < 3 + 2 * PEER_DIRS_NODES_MAX; id++) {
@@ -162,7 +159,7 @@ static void any_number_may_come_and_go(void **state)
     assert_true(f->known.n < 5);
 }
 
-static void a_directory_that_cannot_be_stored_is_not_met(void **state)
+TEST(a_directory_that_cannot_be_stored_is_not_met)
 {
     struct fixture *f = *state;
     for (int nth = 0; nth < 20; nth++) {
@@ -179,7 +176,7 @@ static void a_directory_that_cannot_be_stored_is_not_met(void **state)
 }
 
 /* The disk would not take it when it was new, and there may be no other news for long. */
-static void a_name_that_could_not_be_stored_is_stored_later(void **state)
+TEST(a_name_that_could_not_be_stored_is_stored_later)
 {
     struct fixture *f = *state;
     const uint64_t ids[] = {1, 2, 4};
@@ -193,7 +190,7 @@ static void a_name_that_could_not_be_stored_is_stored_later(void **state)
 }
 
 /* By itself a node that joined while another was away would take any directory for the one that had. */
-static void who_joins_is_told_whom_others_have_met(void **state)
+TEST(who_joins_is_told_whom_others_have_met)
 {
     struct fixture *f = *state;
     uint8_t told[4 * PEER_DIRS_NODE_BYTES];
@@ -221,7 +218,7 @@ static void who_joins_is_told_whom_others_have_met(void **state)
     assert_int_equal(peer_dirs_hear(&f->known, told, PEER_DIRS_NODE_BYTES - 1), PEER_DIRS_ECORRUPT);
 }
 
-static void damage_is_noticed(void **state)
+TEST(damage_is_noticed)
 {
     struct fixture *f = *state;
     assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 5, 9, 0), 0);
@@ -239,21 +236,5 @@ static void damage_is_noticed(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(the_first_directory_met_is_the_one),
-        TEST(it_is_remembered_through_a_loss_of_power),
-        TEST(a_start_that_was_before_is_an_older_copy),
-        TEST(another_start_with_the_same_number_is_an_older_copy),
-        TEST(what_was_held_is_stored_with_the_rest),
-        TEST(version_1_is_read),
-        TEST(a_log_that_lost_what_it_held_is_an_older_copy),
-        TEST(who_has_gone_for_good_is_forgotten),
-        TEST(any_number_may_come_and_go),
-        TEST(a_directory_that_cannot_be_stored_is_not_met),
-        TEST(a_name_that_could_not_be_stored_is_stored_later),
-        TEST(who_joins_is_told_whom_others_have_met),
-        TEST(damage_is_noticed),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, teardown);
 }

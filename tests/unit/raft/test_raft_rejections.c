@@ -1,6 +1,7 @@
 /* test_raft_rejections.c - what a node does when peers reject it: see raft/rejections.h. */
 #include "tests/support/raft_fixture.h"
 #include "raft/rejections.h"
+#include "tests/support/unit.h"
 
 #define WAIT_MS 20000
 #define IDENTITY 0x1234
@@ -58,9 +59,8 @@ static void dispute(void)
     check(replica_disputed_by(fakecluster_replica(c, accused)) == leader);
 }
 
-static void one_peer_does_not_stop_a_node_with_a_majority(void **state)
+TEST(one_peer_does_not_stop_a_node_with_a_majority)
 {
-    (void)state;
     static const enum frame_refusal codes[] = {FRAME_REFUSED_MEMBER, FRAME_REFUSED_LOST, FRAME_REFUSED_DIRECTORY};
     begin();
     for (size_t i = 0; i < sizeof codes / sizeof *codes; i++) {
@@ -72,9 +72,8 @@ static void one_peer_does_not_stop_a_node_with_a_majority(void **state)
     check(fakecluster_until(c, fakecluster_has_leader, NULL, WAIT_MS));
 }
 
-static void a_twin_does_not_stop_an_isolated_node(void **state)
+TEST(a_twin_does_not_stop_an_isolated_node)
 {
-    (void)state;
     begin();
     struct frame_greeting twin = rejection_by(leader, FRAME_REFUSED_LOST), other_directory = twin;
     twin.identity = TWIN_IDENTITY;
@@ -87,9 +86,8 @@ static void a_twin_does_not_stop_an_isolated_node(void **state)
     check(replica_disputed_by(fakecluster_replica(c, accused)) == 0);
 }
 
-static void an_older_copy_without_a_majority_stops_for_good(void **state)
+TEST(an_older_copy_without_a_majority_stops_for_good)
 {
-    (void)state;
     char error[256] = "";
     begin();
     struct frame_greeting g = rejection_by(leader, FRAME_REFUSED_LOST);
@@ -102,9 +100,8 @@ static void an_older_copy_without_a_majority_stops_for_good(void **state)
     assert_non_null(strstr(error, "an older copy"));
 }
 
-static void a_disputed_node_elects_nobody_even_after_a_restart(void **state)
+TEST(a_disputed_node_elects_nobody_even_after_a_restart)
 {
-    (void)state;
     begin();
     dispute();
     fakecluster_kill(c, leader);
@@ -118,9 +115,8 @@ static void a_disputed_node_elects_nobody_even_after_a_restart(void **state)
     check(replica_disputed_by(fakecluster_replica(c, accused)) == leader);
 }
 
-static void a_disputed_node_acknowledges_nothing(void **state)
+TEST(a_disputed_node_acknowledges_nothing)
 {
-    (void)state;
     begin();
     dispute();
     assert_int_equal(replica_transfer(fakecluster_replica(c, leader), other), 0);
@@ -133,9 +129,8 @@ static void a_disputed_node_acknowledges_nothing(void **state)
     check(fakecluster_counts(c)->acked == 0 && fakecluster_counts(c)->reads_answered == 0);
 }
 
-static void a_dispute_ends_when_the_peer_accepts_the_node(void **state)
+TEST(a_dispute_ends_when_the_peer_accepts_the_node)
 {
-    (void)state;
     begin();
     dispute();
     fakecluster_heal(c);
@@ -148,13 +143,5 @@ static void a_dispute_ends_when_the_peer_accepts_the_node(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(one_peer_does_not_stop_a_node_with_a_majority, clean),
-        cmocka_unit_test_teardown(a_twin_does_not_stop_an_isolated_node, clean),
-        cmocka_unit_test_teardown(an_older_copy_without_a_majority_stops_for_good, clean),
-        cmocka_unit_test_teardown(a_disputed_node_elects_nobody_even_after_a_restart, clean),
-        cmocka_unit_test_teardown(a_disputed_node_acknowledges_nothing, clean),
-        cmocka_unit_test_teardown(a_dispute_ends_when_the_peer_accepts_the_node, clean),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, clean);
 }

@@ -3,6 +3,7 @@
  * HOLDFAST_SEED=n runs those that try many seeds with n alone; HOLDFAST_VERBOSE=1 tells all. */
 #include "tests/support/raft_fixture.h"
 #include "raft/pace.h"
+#include "tests/support/unit.h"
 
 #define ELECTED_MS 3000    /* The first leader is there. */
 #define KICKED_MS 200      /* The next one, when the last one's process died. */
@@ -55,9 +56,8 @@ static uint64_t other_than(uint64_t a, uint64_t b)
 
 /* ---- Leaders ---- */
 
-static void first_leader_commits(void **state)
+TEST(first_leader_commits)
 {
-    (void)state;
     uint64_t leader = begin_three(1);
     assert_int_equal(fakecluster_propose(c, leader, ENTRY_BYTES), 0);
     agree(AGREED_MS);
@@ -66,9 +66,8 @@ static void first_leader_commits(void **state)
     assert_true(status(leader).ready);
 }
 
-static void lone_node_commits(void **state)
+TEST(lone_node_commits)
 {
-    (void)state;
     begin((struct fakecluster_options){.n = 1, .seed = 1});
     check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
     propose(10, ENTRY_BYTES);
@@ -82,9 +81,8 @@ static void lone_node_commits(void **state)
 }
 
 /* What it sent before the crash may be with others, and never have reached its own disk. */
-static void lone_node_begins_a_new_term(void **state)
+TEST(lone_node_begins_a_new_term)
 {
-    (void)state;
     begin((struct fakecluster_options){.n = 1, .seed = 1});
     check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
     for (unsigned starts = 0; starts < 3; starts++) {
@@ -113,9 +111,8 @@ static void leader_dies(uint64_t with_seed)
     check(counts()->acked >= acked);
 }
 
-static void leader_crash_loses_nothing(void **state)
+TEST(leader_crash_loses_nothing)
 {
-    (void)state;
     for_seeds(20, leader_dies);
 }
 
@@ -128,9 +125,8 @@ static void leader_is_killed(uint64_t with_seed)
     check(fakecluster_until(c, fakecluster_has_leader, NULL, KICKED_MS));
 }
 
-static void killed_leader_is_replaced_at_once(void **state)
+TEST(killed_leader_is_replaced_at_once)
 {
-    (void)state;
     for_seeds(20, leader_is_killed);
 }
 
@@ -174,9 +170,8 @@ static int by_value(const void *a, const void *b)
     return *(const unsigned *)a < *(const unsigned *)b ? -1 : *(const unsigned *)a > *(const unsigned *)b;
 }
 
-static void silent_leader_is_replaced_soon(void **state)
+TEST(silent_leader_is_replaced_soon)
 {
-    (void)state;
     for_all_seeds(SILENT_SEEDS, leader_falls_silent);
     if (getenv("HOLDFAST_SEED") != NULL)
         return;
@@ -204,16 +199,14 @@ static void distant_leader_fails(uint64_t with_seed)
     check(status(fakecluster_leader(c)).term == term + 1);
 }
 
-static void distant_candidates_do_not_split_the_vote(void **state)
+TEST(distant_candidates_do_not_split_the_vote)
 {
-    (void)state;
     for_seeds(40, distant_leader_fails);
 }
 
 /* Who had no time to listen does not take that for the leader's silence; once it listens again it does. */
-static void busy_followers_keep_their_leader(void **state)
+TEST(busy_followers_keep_their_leader)
 {
-    (void)state;
     uint64_t leader = begin_three(1), timeout_ms = fakecluster_election_timeout_ms();
     fakecluster_isolate(c, leader, true);
     for (uint64_t ms = 0; ms < 3 * timeout_ms; ms += timeout_ms / 4) {
@@ -228,9 +221,8 @@ static void busy_followers_keep_their_leader(void **state)
 
 /* The leader, the one follower it has left, and no word between them: the leader steps down, but the follower had no
  * time to notice. As soon as it hears that its leader stands for election it has none, however busy it is. */
-static void candidate_is_no_leader(void **state)
+TEST(candidate_is_no_leader)
 {
-    (void)state;
     uint64_t leader = begin_three(1), step_ms = fakecluster_election_timeout_ms() / 4;
     uint64_t follower = other_than(leader, 0);
     fakecluster_crash(c, other_than(leader, follower));
@@ -247,9 +239,8 @@ static void candidate_is_no_leader(void **state)
 }
 
 /* A leader whose words have come with gaps lately is given twice the longest of them. */
-static void slow_leader_is_given_time(void **state)
+TEST(slow_leader_is_given_time)
 {
-    (void)state;
     uint64_t leader = begin_three(2), timeout_ms = fakecluster_election_timeout_ms(), gap_ms = timeout_ms * 8 / 10;
     fakecluster_run(c, 100);
     fakecluster_isolate(c, leader, true);
@@ -263,9 +254,8 @@ static void slow_leader_is_given_time(void **state)
     check(fakecluster_now_ms(c) >= since + timeout_ms * 15 / 10);
 }
 
-static void proposals_wait_for_the_own_term(void **state)
+TEST(proposals_wait_for_the_own_term)
 {
-    (void)state;
     uint64_t unready = 0, ticket = 77;
     begin((struct fakecluster_options){.n = 3, .seed = 4});
     fakecluster_weather(c)->disk_us = 20000;
@@ -306,9 +296,8 @@ static void leadership_is_handed_over(uint64_t with_seed)
 }
 
 /* The time in which a node led is no gap in the words of a leader. */
-static void former_leader_is_no_more_patient(void **state)
+TEST(former_leader_is_no_more_patient)
 {
-    (void)state;
     uint64_t first = begin_three(1), second = other_than(first, 0), timeout_ms = fakecluster_election_timeout_ms();
     propose(3, ENTRY_BYTES);
     check(replica_transfer(fakecluster_replica(c, first), second) == 0);
@@ -320,9 +309,8 @@ static void former_leader_is_no_more_patient(void **state)
     check(fakecluster_until(c, another_leads, &first, 2 * timeout_ms));
 }
 
-static void leadership_is_transferred(void **state)
+TEST(leadership_is_transferred)
 {
-    (void)state;
     for_seeds(10, leadership_is_handed_over);
 }
 
@@ -339,9 +327,8 @@ static void target_goes_away(uint64_t with_seed)
     agree(AGREED_MS);
 }
 
-static void transfer_ends_when_its_target_is_gone(void **state)
+TEST(transfer_ends_when_its_target_is_gone)
 {
-    (void)state;
     for_seeds(10, target_goes_away);
 }
 
@@ -372,15 +359,13 @@ static void target_is_deaf(uint64_t with_seed)
     agree(AGREED_MS);
 }
 
-static void transfer_asks_another_when_in_vain(void **state)
+TEST(transfer_asks_another_when_in_vain)
 {
-    (void)state;
     for_seeds(10, target_is_deaf);
 }
 
-static void transfer_needs_somebody(void **state)
+TEST(transfer_needs_somebody)
 {
-    (void)state;
     begin((struct fakecluster_options){.n = 1, .seed = 1});
     check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
     assert_int_equal(replica_transfer(fakecluster_replica(c, 1), 0), REPLICA_EINVAL);
@@ -417,9 +402,8 @@ static void longer_log_against_higher_term(uint64_t with_seed)
     agree(AGREED_MS);
 }
 
-static void two_of_three_always_elect(void **state)
+TEST(two_of_three_always_elect)
 {
-    (void)state;
     for_seeds(5, longer_log_against_higher_term);
 }
 
@@ -441,9 +425,8 @@ static void all_lose_power(uint64_t with_seed)
     }
 }
 
-static void power_loss_loses_nothing(void **state)
+TEST(power_loss_loses_nothing)
 {
-    (void)state;
     for_seeds(30, all_lose_power);
 }
 
@@ -469,9 +452,8 @@ static void state_is_ahead(uint64_t with_seed)
     agree(AGREED_MS);
 }
 
-static void state_may_be_ahead_of_the_log(void **state)
+TEST(state_may_be_ahead_of_the_log)
 {
-    (void)state;
     for_seeds(10, state_is_ahead);
 }
 
@@ -530,9 +512,8 @@ static uint32_t largest_chunk(unsigned delay_us, unsigned disk_us, uint64_t byte
     return largest;
 }
 
-static void snapshot_chunks_grow_only_on_long_links(void **state)
+TEST(snapshot_chunks_grow_only_on_long_links)
 {
-    (void)state;
     assert_int_equal(largest_chunk(10000, 1000, 0), 4 * CHUNK_BYTES);
     assert_int_equal(largest_chunk(100, 1000, 0), CHUNK_BYTES);
     assert_int_equal(largest_chunk(10000, 15000, 0), CHUNK_BYTES);
@@ -555,16 +536,14 @@ static void gets_a_snapshot(uint64_t with_seed)
     }
 }
 
-static void snapshot_brings_a_follower_up(void **state)
+TEST(snapshot_brings_a_follower_up)
 {
-    (void)state;
     for_seeds(5, gets_a_snapshot);
 }
 
 /* One that would let nothing go is not worth its syncs. */
-static void the_log_wants_a_checkpoint_when_it_is_long(void **state)
+TEST(the_log_wants_a_checkpoint_when_it_is_long)
 {
-    (void)state;
     begin((struct fakecluster_options){.n = 3, .seed = 3, .keep_entries = 100});
     propose(1000, ENTRY_BYTES); /* More than are kept, but small ones. */
     agree(AGREED_MS);
@@ -592,9 +571,8 @@ static bool larges_tap(void *ctx, uint64_t from, uint64_t to, uint8_t kind, cons
 }
 
 /* However long it takes: it would queue up behind itself. */
-static void a_large_entry_is_sent_once(void **state)
+TEST(a_large_entry_is_sent_once)
 {
-    (void)state;
     struct larges l = {.n = 0};
     begin_three(7);
     agree(AGREED_MS);
@@ -617,9 +595,8 @@ static void lose_large(uint64_t with_seed)
     agree(1000);
 }
 
-static void a_large_entry_that_was_lost_is_sent_again(void **state)
+TEST(a_large_entry_that_was_lost_is_sent_again)
 {
-    (void)state;
     for_seeds(10, lose_large);
 }
 
@@ -644,9 +621,8 @@ static void knows_its_lag(uint64_t with_seed)
 }
 
 /* More than a link queues, together: it is not cut for that, which the fake cluster sees to. */
-static void large_entries_bring_a_follower_up(void **state)
+TEST(large_entries_bring_a_follower_up)
 {
-    (void)state;
     begin((struct fakecluster_options){.n = 3, .seed = 9, .keep_entries = 1000, .keep_bytes = 1u << 30});
     check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
     uint64_t away = other_than(fakecluster_leader(c), 0);
@@ -659,9 +635,8 @@ static void large_entries_bring_a_follower_up(void **state)
     assert_int_equal(status(away).snapshots_installed, 0);
 }
 
-static void who_lacks_entries_knows_how_many(void **state)
+TEST(who_lacks_entries_knows_how_many)
 {
-    (void)state;
     for_seeds(5, knows_its_lag);
 }
 
@@ -690,9 +665,8 @@ static void hears_of_a_commit(uint64_t with_seed)
     check(appends > 0 && appends < 70); /* Heartbeats, to two. */
 }
 
-static void followers_hear_of_a_commit_at_once(void **state)
+TEST(followers_hear_of_a_commit_at_once)
 {
-    (void)state;
     for_seeds(5, hears_of_a_commit);
 }
 
@@ -764,15 +738,13 @@ static void link_breaks_both(uint64_t with_seed)
     with_mishap(with_seed, breaks_both, 2);
 }
 
-static void snapshot_survives_lost_chunks(void **state)
+TEST(snapshot_survives_lost_chunks)
 {
-    (void)state;
     for_seeds(4, chunk_is_lost);
 }
 
-static void snapshot_survives_broken_links(void **state)
+TEST(snapshot_survives_broken_links)
 {
-    (void)state;
     for_seeds(4, link_breaks_there);
     for_seeds(4, link_breaks_back);
     for_seeds(4, link_breaks_both);
@@ -792,15 +764,13 @@ static void leader_changes_meanwhile(uint64_t with_seed)
 }
 
 /* The one that sent the first half still lives, its links are up, but it leads no more. */
-static void snapshot_survives_a_change_of_leader(void **state)
+TEST(snapshot_survives_a_change_of_leader)
 {
-    (void)state;
     for_seeds(4, leader_changes_meanwhile);
 }
 
-static void damaged_snapshot_is_not_installed(void **state)
+TEST(damaged_snapshot_is_not_installed)
 {
-    (void)state;
     uint64_t away = left_behind(3);
     fakecluster_damage(c, away, 2);
     fakecluster_start_all(c);
@@ -823,9 +793,8 @@ static void crashes_while_installing(uint64_t with_seed)
     agree(INSTALLED_MS);
 }
 
-static void crash_between_install_and_new_log(void **state)
+TEST(crash_between_install_and_new_log)
 {
-    (void)state;
     for_seeds(10, crashes_while_installing);
 }
 
@@ -846,9 +815,8 @@ static void crashes_while_receiving(uint64_t with_seed)
     check(counts()->snapshots_installed == 1);
 }
 
-static void crash_in_the_middle_of_a_snapshot(void **state)
+TEST(crash_in_the_middle_of_a_snapshot)
 {
-    (void)state;
     for_seeds(6, crashes_while_receiving);
 }
 
@@ -865,9 +833,8 @@ static void leave_two_of_five_behind(void)
     fakecluster_start_all(c);
 }
 
-static void two_of_five_need_one(void **state)
+TEST(two_of_five_need_one)
 {
-    (void)state;
     leave_two_of_five_behind();
     agree(INSTALLED_MS);
     assert_int_equal(counts()->snapshots_installed, 2);
@@ -887,9 +854,8 @@ static bool take_offers(void *ctx, uint64_t from, uint64_t to, uint8_t kind, con
 }
 
 /* They refuse by turns, many times a second. Then the copy is of no use, and another is needed. */
-static void disks_that_were_full_for_a_moment_wait_for_a_moment(void **state)
+TEST(disks_that_were_full_for_a_moment_wait_for_a_moment)
 {
-    (void)state;
     struct offer offer = {0};
     uint8_t refusal[FRAME_CHUNK_ACK_BYTES];
     leave_two_of_five_behind();
@@ -925,9 +891,8 @@ static uint64_t keep_busy(uint64_t leader, int ms)
     return writes > reads ? writes : reads;
 }
 
-static void the_slower_follower_syncs_less_until_it_is_needed(void **state)
+TEST(the_slower_follower_syncs_less_until_it_is_needed)
 {
-    (void)state;
     uint64_t leader = begin_three(1), quick = other_than(leader, 0), slow = other_than(leader, quick);
     *fakecluster_weather(c) = (struct fakecluster_weather){.delay_us = 50, .disk_us = 100};
     fakecluster_slow(c, slow, 300);
@@ -940,9 +905,8 @@ static void the_slower_follower_syncs_less_until_it_is_needed(void **state)
         assert_in_range(keep_busy(leader, 1), 0, 1);
 }
 
-static void distant_followers_get_every_entry_at_once(void **state)
+TEST(distant_followers_get_every_entry_at_once)
 {
-    (void)state;
     uint64_t leader = begin_three(1), quick = other_than(leader, 0), slow = other_than(leader, quick);
     *fakecluster_weather(c) = (struct fakecluster_weather){.delay_us = 500, .disk_us = 100};
     fakecluster_slow(c, slow, 300);
@@ -955,9 +919,8 @@ static void distant_followers_get_every_entry_at_once(void **state)
 }
 
 /* The round trip is shorter than the heartbeat interval, and all entries are proposed within one round trip. */
-static void followers_get_512_entries_per_round_trip(void **state)
+TEST(followers_get_512_entries_per_round_trip)
 {
-    (void)state;
     const uint64_t one_way_ms = 2, window = 512;
     uint64_t leader = begin_three(1);
     const struct replica *follower = fakecluster_replica(c, other_than(leader, 0));
@@ -991,15 +954,13 @@ static void writes_after_pauses(uint64_t with_seed)
     }
 }
 
-static void a_dead_follower_delays_no_occasional_write(void **state)
+TEST(a_dead_follower_delays_no_occasional_write)
 {
-    (void)state;
     for_seeds(3, writes_after_pauses);
 }
 
-static void entries_proposed_together_share_a_sync(void **state)
+TEST(entries_proposed_together_share_a_sync)
 {
-    (void)state;
     uint64_t leader = begin_three(1), quick = other_than(leader, 0), slow = other_than(leader, quick);
     *fakecluster_weather(c) = (struct fakecluster_weather){.delay_us = 50, .disk_us = 100};
     fakecluster_slow(c, slow, 300);
@@ -1016,9 +977,8 @@ static void entries_proposed_together_share_a_sync(void **state)
     assert_in_range(status(slow).syncs - by_slow, 1, 50);
 }
 
-static void reads_share_rounds(void **state)
+TEST(reads_share_rounds)
 {
-    (void)state;
     uint64_t leader = begin_three(1);
     for (int k = 0; k < 20; k++) {
         fakecluster_propose(c, leader, ENTRY_BYTES);
@@ -1032,9 +992,8 @@ static void reads_share_rounds(void **state)
     assert_int_equal(fakecluster_read(c, other_than(leader, 0)), REPLICA_ENOTLEADER);
 }
 
-static void reads_over_a_long_link_take_one_round_trip(void **state)
+TEST(reads_over_a_long_link_take_one_round_trip)
 {
-    (void)state;
     const uint64_t round_trip_ms = 20, leader = begin_three(1);
     fakecluster_weather(c)->delay_us = 1000 * round_trip_ms / 2;
     fakecluster_weather(c)->delay_spread_us = 0;
@@ -1047,9 +1006,8 @@ static void reads_over_a_long_link_take_one_round_trip(void **state)
 }
 
 /* More reads arrive than rounds may overlap, and the answers to some rounds are lost. */
-static void overlapping_rounds_survive_losses(void **state)
+TEST(overlapping_rounds_survive_losses)
 {
-    (void)state;
     uint64_t leader = begin_three(1);
     fakecluster_weather(c)->delay_us = 25000;
     fakecluster_weather(c)->loss_ppm = 300000;
@@ -1077,15 +1035,13 @@ static void reads_among_writes(uint64_t with_seed)
     check(counts()->reads == 30 && counts()->reads_answered == 30);
 }
 
-static void reads_wait_for_no_other_event(void **state)
+TEST(reads_wait_for_no_other_event)
 {
-    (void)state;
     for_seeds(50, reads_among_writes);
 }
 
-static void reads_survive_lost_probes(void **state)
+TEST(reads_survive_lost_probes)
 {
-    (void)state;
     uint64_t leader = begin_three(2);
     fakecluster_weather(c)->loss_ppm = 300000;
     for (int k = 0; k < 10 && fakecluster_leader(c) == leader; k++) {
@@ -1113,9 +1069,8 @@ static void minority_reads(uint64_t with_seed)
     agree(AGREED_MS);
 }
 
-static void minority_confirms_no_read(void **state)
+TEST(minority_confirms_no_read)
 {
-    (void)state;
     for_seeds(10, minority_reads);
 }
 
@@ -1140,9 +1095,8 @@ static bool catch_tap(void *ctx, uint64_t from, uint64_t to, uint8_t kind, const
 }
 
 /* An answer to an earlier round reaches a leader that is cut off and has asked anew. */
-static void answers_to_earlier_rounds_do_not_count(void **state)
+TEST(answers_to_earlier_rounds_do_not_count)
 {
-    (void)state;
     uint64_t leader = begin_three(1);
     struct catch old = {.kind = FRAME_PROBE_ACK};
     fakecluster_set_tap(c, catch_tap, &old);
@@ -1188,9 +1142,8 @@ static unsigned answers_to_probe(uint64_t voter, uint64_t from, uint64_t term)
     return acks.n;
 }
 
-static void probes_of_another_term_are_not_answered(void **state)
+TEST(probes_of_another_term_are_not_answered)
 {
-    (void)state;
     uint64_t leader = begin_three(1), voter = other_than(leader, 0), term = status(leader).term;
     agree(AGREED_MS);
     assert_int_equal(answers_to_probe(voter, leader, term), 1);
@@ -1208,9 +1161,8 @@ static uint64_t rounds_after_probe(uint64_t voter, uint64_t from, uint64_t term,
     return replica_take_leader_rounds(fakecluster_replica(c, voter));
 }
 
-static void a_follower_counts_the_rounds_between_its_probes(void **state)
+TEST(a_follower_counts_the_rounds_between_its_probes)
 {
-    (void)state;
     uint64_t leader = begin_three(1), voter = other_than(leader, 0), term = status(leader).term;
     agree(AGREED_MS);
     rounds_after_probe(voter, leader, term, 1000);
@@ -1264,9 +1216,8 @@ static void feed_cuts(struct replica *r, uint64_t from, const struct sample *s)
     }
 }
 
-static void cut_frames_change_nothing(void **state)
+TEST(cut_frames_change_nothing)
 {
-    (void)state;
     struct samples samples = {.n = 0};
     uint64_t away = left_behind(1);
     fakecluster_set_tap(c, sample_tap, &samples);
@@ -1329,9 +1280,8 @@ static void bits_flip(uint64_t with_seed)
     }
 }
 
-static void flipped_bits_crash_nobody(void **state)
+TEST(flipped_bits_crash_nobody)
 {
-    (void)state;
     for_seeds(60, bits_flip);
 }
 
@@ -1438,73 +1388,16 @@ static void storm(uint64_t with_seed)
     check(counts()->acked > acked); /* It goes on. */
 }
 
-static void storms_break_no_promise(void **state)
+TEST(storms_break_no_promise)
 {
-    (void)state;
     const char *n = getenv("HOLDFAST_STORMS"); /* For longer campaigns. */
     for_all_seeds(n != NULL ? strtoull(n, NULL, 10) : (uint64_t)test_rounds(60), storm);
 }
-
-#define REPLICA_TEST(f) cmocka_unit_test_teardown(f, clean)
 
 /* Alone, when the first argument is a pattern of its name. */
 int main(int argc, char **argv)
 {
     if (argc > 1)
         cmocka_set_test_filter(argv[1]);
-    const struct CMUnitTest tests[] = {
-        REPLICA_TEST(first_leader_commits),
-        REPLICA_TEST(lone_node_commits),
-        REPLICA_TEST(lone_node_begins_a_new_term),
-        REPLICA_TEST(leader_crash_loses_nothing),
-        REPLICA_TEST(killed_leader_is_replaced_at_once),
-        REPLICA_TEST(silent_leader_is_replaced_soon),
-        REPLICA_TEST(distant_candidates_do_not_split_the_vote),
-        REPLICA_TEST(busy_followers_keep_their_leader),
-        REPLICA_TEST(former_leader_is_no_more_patient),
-        REPLICA_TEST(candidate_is_no_leader),
-        REPLICA_TEST(slow_leader_is_given_time),
-        REPLICA_TEST(proposals_wait_for_the_own_term),
-        REPLICA_TEST(two_of_three_always_elect),
-        REPLICA_TEST(leadership_is_transferred),
-        REPLICA_TEST(transfer_ends_when_its_target_is_gone),
-        REPLICA_TEST(transfer_asks_another_when_in_vain),
-        REPLICA_TEST(transfer_needs_somebody),
-        REPLICA_TEST(power_loss_loses_nothing),
-        REPLICA_TEST(state_may_be_ahead_of_the_log),
-        REPLICA_TEST(snapshot_brings_a_follower_up),
-        REPLICA_TEST(snapshot_chunks_grow_only_on_long_links),
-        REPLICA_TEST(large_entries_bring_a_follower_up),
-        REPLICA_TEST(the_log_wants_a_checkpoint_when_it_is_long),
-        REPLICA_TEST(a_large_entry_is_sent_once),
-        REPLICA_TEST(a_large_entry_that_was_lost_is_sent_again),
-        REPLICA_TEST(who_lacks_entries_knows_how_many),
-        REPLICA_TEST(followers_hear_of_a_commit_at_once),
-        REPLICA_TEST(snapshot_survives_lost_chunks),
-        REPLICA_TEST(snapshot_survives_broken_links),
-        REPLICA_TEST(snapshot_survives_a_change_of_leader),
-        REPLICA_TEST(damaged_snapshot_is_not_installed),
-        REPLICA_TEST(crash_between_install_and_new_log),
-        REPLICA_TEST(crash_in_the_middle_of_a_snapshot),
-        REPLICA_TEST(two_of_five_need_one),
-        REPLICA_TEST(disks_that_were_full_for_a_moment_wait_for_a_moment),
-        REPLICA_TEST(entries_proposed_together_share_a_sync),
-        REPLICA_TEST(reads_share_rounds),
-        REPLICA_TEST(reads_over_a_long_link_take_one_round_trip),
-        REPLICA_TEST(overlapping_rounds_survive_losses),
-        REPLICA_TEST(the_slower_follower_syncs_less_until_it_is_needed),
-        REPLICA_TEST(distant_followers_get_every_entry_at_once),
-        REPLICA_TEST(followers_get_512_entries_per_round_trip),
-        REPLICA_TEST(a_dead_follower_delays_no_occasional_write),
-        REPLICA_TEST(reads_wait_for_no_other_event),
-        REPLICA_TEST(reads_survive_lost_probes),
-        REPLICA_TEST(minority_confirms_no_read),
-        REPLICA_TEST(answers_to_earlier_rounds_do_not_count),
-        REPLICA_TEST(probes_of_another_term_are_not_answered),
-        REPLICA_TEST(a_follower_counts_the_rounds_between_its_probes),
-        REPLICA_TEST(cut_frames_change_nothing),
-        REPLICA_TEST(flipped_bits_crash_nobody),
-        REPLICA_TEST(storms_break_no_promise),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, clean);
 }

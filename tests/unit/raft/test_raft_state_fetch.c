@@ -2,6 +2,7 @@
  * until another one's state is here, and then as if nothing had been. The fake cluster watches what must never happen.
  * HOLDFAST_SEED=n runs n alone; HOLDFAST_VERBOSE=1 tells all. */
 #include "tests/support/raft_fixture.h"
+#include "tests/support/unit.h"
 
 #define ELECTED_MS 3000
 #define AGREED_MS 20000
@@ -342,9 +343,8 @@ static void a_distrusted_leader_only_hands_over(uint64_t with_seed)
 }
 
 #define SCENARIO(name)                                                                                                 \
-    static void test_##name(void **state)                                                                              \
+    TEST(test_##name)                                                                                                  \
     {                                                                                                                  \
-        (void)state;                                                                                                   \
         for_seeds(SEEDS, name);                                                                                        \
     }
 SCENARIO(a_lost_state_comes_back)
@@ -364,22 +364,5 @@ SCENARIO(a_distrusted_leader_only_hands_over)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_teardown(test_##name, clean)
-    const struct CMUnitTest tests[] = {
-        TEST(a_lost_state_comes_back),
-        TEST(who_distrusts_its_state_takes_no_other),
-        TEST(a_node_may_rest_first),
-        TEST(a_state_comes_at_the_pace_that_was_set),
-        TEST(who_has_no_state_does_not_count),
-        TEST(a_state_tells_of_ids_that_are_gone),
-        TEST(one_state_is_enough),
-        TEST(without_any_state_all_wait),
-        TEST(an_older_state_is_not_taken),
-        TEST(who_has_no_state_tells_what_is_committed),
-        TEST(power_fails_anywhere),
-        TEST(a_damaged_snapshot_is_not_taken),
-        TEST(links_fail_meanwhile),
-        TEST(a_distrusted_leader_only_hands_over),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, clean);
 }

@@ -5,15 +5,13 @@
 #include "store/base/file.h"
 #include "store/base/hex.h"
 #include "store/base/host_port.h"
+#include "tests/support/unit.h"
 #include <ctype.h>
 #include <limits.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
-#include <cmocka.h>
 
 static char directory[PATH_MAX];
 static char syncs[64]; /* For each fsync: what was synced, and the contents of the file "f" at that time. */
@@ -57,9 +55,8 @@ static int teardown(void **state)
     return unlink("f") || chdir("/") || rmdir(directory);
 }
 
-static void vector_keeps_its_items_when_it_grows_or_fails(void **state)
+TEST(vector_keeps_its_items_when_it_grows_or_fails)
 {
-    (void)state;
     struct {
         size_t n;
         char padding[300];
@@ -77,9 +74,8 @@ static void vector_keeps_its_items_when_it_grows_or_fails(void **state)
     free(list);
 }
 
-static void buffer_accepts_nothing_after_a_failure(void **state)
+TEST(buffer_accepts_nothing_after_a_failure)
 {
-    (void)state;
     struct buf b = {0};
     assert_true(buf_append(&b, NULL, 0));
     assert_true(buf_append(&b, "ab", 2));
@@ -94,9 +90,8 @@ static void buffer_accepts_nothing_after_a_failure(void **state)
     assert_false(b.failed);
 }
 
-static void file_is_synced_before_the_rename_and_its_directory_after(void **state)
+TEST_WITH(file_is_synced_before_the_rename_and_its_directory_after, setup, teardown)
 {
-    (void)state;
     struct stat st;
     assert_true(file_replace("f", bytes_of_text("new"), 0600));
     assert_string_equal(syncs, "file:old directory:new ");
@@ -104,9 +99,8 @@ static void file_is_synced_before_the_rename_and_its_directory_after(void **stat
     assert_int_equal(st.st_mode & 0777, 0600);
 }
 
-static void file_sync_failures_are_reported(void **state)
+TEST_WITH(file_sync_failures_are_reported, setup, teardown)
 {
-    (void)state;
     for (int i = 1; i <= 2; i++) {
         syncs_until_failure = i;
         assert_false(file_replace("f", bytes_of_text(i == 1 ? "longer" : "new"), 0600));
@@ -116,9 +110,8 @@ static void file_sync_failures_are_reported(void **state)
     assert_string_equal(syncs, "file:old file:old directory:new ");
 }
 
-static void file_reads_stop_at_the_capacity(void **state)
+TEST_WITH(file_reads_stop_at_the_capacity, setup, teardown)
 {
-    (void)state;
     char text[8];
     assert_int_equal(disk_read_file("f", text, sizeof text), 3);
     assert_int_equal(file_read_text("f", text, 3), 2);
@@ -133,9 +126,8 @@ static void file_reads_stop_at_the_capacity(void **state)
     assert_int_equal(n_reports, 1);
 }
 
-static void stream_may_be_as_long_as_the_limit(void **state)
+TEST(stream_may_be_as_long_as_the_limit)
 {
-    (void)state;
     static char text[3 * BUFSIZ];
     struct buf b = {0};
     FILE *stream = fmemopen(memset(text, 'x', sizeof text), sizeof text, "r");
@@ -149,9 +141,8 @@ static void stream_may_be_as_long_as_the_limit(void **state)
     fclose(stream);
 }
 
-static void clocks_agree_on_their_units(void **state)
+TEST(clocks_agree_on_their_units)
 {
-    (void)state;
     uint64_t ms = clock_monotonic_ms(), us = clock_monotonic_us();
     assert_in_range(us / 1000, ms, clock_monotonic_ms());
     assert_true(clock_boot_ns() / 1000 >= (int64_t)us);
@@ -163,9 +154,8 @@ static void clocks_agree_on_their_units(void **state)
     assert_in_range(timegm(&utc), before, clock_wall_us() / 1000000);
 }
 
-static void hex_agrees_with_the_c_library(void **state)
+TEST(hex_agrees_with_the_c_library)
 {
-    (void)state;
     for (int byte = 0; byte < 256; byte++) {
         char got[3], want[3];
         *hex_encode(&(uint8_t){(uint8_t)byte}, 1, got) = '\0';
@@ -178,9 +168,8 @@ static void hex_agrees_with_the_c_library(void **state)
     assert_int_equal(hex_number("a", 4), -1);
 }
 
-static void addresses_are_parsed_and_formatted(void **state)
+TEST(addresses_are_parsed_and_formatted)
 {
-    (void)state;
     static const char *const good[][3] = {
         {"h:1", "h", "1"},    {"h", "h", ""},       {":0", "", "0"}, {"", "", ""}, {"[::1]:65535", "::1", "65535"},
         {"[::1]", "::1", ""}, {"h:007", "h", "007"}};
@@ -206,16 +195,5 @@ static void addresses_are_parsed_and_formatted(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(vector_keeps_its_items_when_it_grows_or_fails),
-        cmocka_unit_test(buffer_accepts_nothing_after_a_failure),
-        cmocka_unit_test_setup_teardown(file_is_synced_before_the_rename_and_its_directory_after, setup, teardown),
-        cmocka_unit_test_setup_teardown(file_sync_failures_are_reported, setup, teardown),
-        cmocka_unit_test_setup_teardown(file_reads_stop_at_the_capacity, setup, teardown),
-        cmocka_unit_test(stream_may_be_as_long_as_the_limit),
-        cmocka_unit_test(clocks_agree_on_their_units),
-        cmocka_unit_test(hex_agrees_with_the_c_library),
-        cmocka_unit_test(addresses_are_parsed_and_formatted),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

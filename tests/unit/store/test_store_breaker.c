@@ -1,6 +1,7 @@
 /* test_store_breaker.c - a breaker opens, lets few try, and closes, for all who use it. */
 #include "tests/support/store_coord.h"
 #include "store/ops/breaker.h"
+#include "tests/support/unit.h"
 
 #define FAILURES 3
 #define WINDOW_MS 1000
@@ -36,7 +37,7 @@ static void half_open_it(struct coord *f)
     assert_string_equal(run(f, BREAKER_STATE), "['half-open' 'probe' 1 0]");
 }
 
-static void failures_within_the_window_open_it(void **state)
+TEST(failures_within_the_window_open_it)
 {
     struct coord *f = *state;
     assert_string_equal(run(f, BREAKER_ALLOW), "['closed' 'ok' 1 0]");
@@ -52,7 +53,7 @@ static void failures_within_the_window_open_it(void **state)
     assert_string_equal(run(f, BREAKER_SUCCESS), "['open' 'cooldown' 0 499]");
 }
 
-static void failures_leave_the_window_and_the_row_with_them(void **state)
+TEST(failures_leave_the_window_and_the_row_with_them)
 {
     struct coord *f = *state;
     run(f, BREAKER_FAILURE);
@@ -65,7 +66,7 @@ static void failures_leave_the_window_and_the_row_with_them(void **state)
     assert_false(exists(f));
 }
 
-static void few_try_when_it_is_half_open(void **state)
+TEST(few_try_when_it_is_half_open)
 {
     struct coord *f = *state;
     half_open_it(f);
@@ -80,7 +81,7 @@ static void few_try_when_it_is_half_open(void **state)
     assert_false(exists(f));
 }
 
-static void a_probe_that_fails_opens_it_again(void **state)
+TEST(a_probe_that_fails_opens_it_again)
 {
     struct coord *f = *state;
     half_open_it(f);
@@ -90,7 +91,7 @@ static void a_probe_that_fails_opens_it_again(void **state)
     assert_string_equal(run(f, BREAKER_ALLOW), "['half-open' 'probe' 1 0]");
 }
 
-static void a_probe_that_never_reports_is_given_back(void **state)
+TEST(a_probe_that_never_reports_is_given_back)
 {
     struct coord *f = *state;
     half_open_it(f);
@@ -104,7 +105,7 @@ static void a_probe_that_never_reports_is_given_back(void **state)
     assert_string_equal(run(f, BREAKER_ALLOW), "['half-open' 'probes out' 0 500]");
 }
 
-static void it_is_reset_and_forgotten(void **state)
+TEST(it_is_reset_and_forgotten)
 {
     struct coord *f = *state;
     open_it(f);
@@ -118,7 +119,7 @@ static void it_is_reset_and_forgotten(void **state)
     assert_false(exists(f));
 }
 
-static void what_no_encoder_writes_is_refused(void **state)
+TEST(what_no_encoder_writes_is_refused)
 {
     struct coord *f = *state;
     static const int64_t bad[][5] = {
@@ -135,7 +136,7 @@ static void what_no_encoder_writes_is_refused(void **state)
 }
 
 /* The most failures there may be, and settings that change under way. */
-static void many_failures_are_kept(void **state)
+TEST(many_failures_are_kept)
 {
     struct coord *f = *state;
     struct coord_command c = {.op = OP_BREAKER,
@@ -152,19 +153,7 @@ static void many_failures_are_kept(void **state)
     assert_string_equal(coord_run(f, &c), "['open' 'failures' 0 500]");
 }
 
-#define TEST(f) cmocka_unit_test_setup_teardown(f, coord_setup, coord_teardown)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(failures_within_the_window_open_it),
-        TEST(failures_leave_the_window_and_the_row_with_them),
-        TEST(few_try_when_it_is_half_open),
-        TEST(a_probe_that_fails_opens_it_again),
-        TEST(a_probe_that_never_reports_is_given_back),
-        TEST(it_is_reset_and_forgotten),
-        TEST(what_no_encoder_writes_is_refused),
-        TEST(many_failures_are_kept),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(coord_setup, coord_teardown);
 }

@@ -3,6 +3,7 @@
 #include "tests/support/store_coord.h"
 #include "store/types/tree_value.h"
 #include "store/store_internal.h"
+#include "tests/support/unit.h"
 
 #define KEYS 6000
 #define KEY_BYTES_MAX 700
@@ -165,7 +166,7 @@ static void delete_value(struct model *m, const char *key)
 }
 
 /* A long shared prefix makes separators long: first nearly as long as a cell can be, and then longer. */
-static void a_tree_is_a_sorted_array_and_frees_its_parts(void **state)
+TEST(a_tree_is_a_sorted_array_and_frees_its_parts)
 {
     static const size_t shared_lens[] = {0, 240, 300};
     const struct coord_command copy = {OP_COPY, .args = {text("a"), text("b")}, .n_args = 2};
@@ -197,7 +198,7 @@ static void put_short_keys(struct model *m, struct btree *t, unsigned n)
             put(m, t, i, 20);
 }
 
-static void rising_keys_fill_their_leaves_and_sparse_leaves_merge(void **state)
+TEST(rising_keys_fill_their_leaves_and_sparse_leaves_merge)
 {
     struct model *m = model_new(*state, 0);
     struct btree *t = open_tree(m, "a");
@@ -215,7 +216,7 @@ static void rising_keys_fill_their_leaves_and_sparse_leaves_merge(void **state)
     free(m);
 }
 
-static void a_small_value_has_no_parts(void **state)
+TEST(a_small_value_has_no_parts)
 {
     struct model *m = model_new(*state, 0);
     put_short_keys(m, open_tree(m, "a"), 50);
@@ -225,7 +226,7 @@ static void a_small_value_has_no_parts(void **state)
     free(m);
 }
 
-static void a_value_that_is_not_closed_leaves_no_parts(void **state)
+TEST(a_value_that_is_not_closed_leaves_no_parts)
 {
     for (int way = 0; way < 2; way++) {
         struct model *m = model_new(*state, 0);
@@ -239,12 +240,5 @@ static void a_value_that_is_not_closed_leaves_no_parts(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_tree_is_a_sorted_array_and_frees_its_parts, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(rising_keys_fill_their_leaves_and_sparse_leaves_merge, coord_setup,
-                                        coord_teardown),
-        cmocka_unit_test_setup_teardown(a_small_value_has_no_parts, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_value_that_is_not_closed_leaves_no_parts, coord_setup, coord_teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(coord_setup, coord_teardown);
 }

@@ -2,9 +2,7 @@
  * outside. */
 #include "store/codec/command.h"
 #include "store/ops/op_table.h"
-#include <setjmp.h>
-#include <stdarg.h>
-#include <cmocka.h>
+#include "tests/support/unit.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,9 +15,8 @@ static long add_sample(struct buf *b)
     return command_add(b, OP_VSET, CMD_EXPIRE | CMD_GET, nums, 4, args, 3);
 }
 
-static void commands_read_back(void **state)
+TEST(commands_read_back)
 {
-    (void)state;
     struct buf b = {0};
     assert_int_equal(command_add(&b, OP_TICK, 0, NULL, 0, NULL, 0), 0);
     long at = add_sample(&b);
@@ -45,9 +42,8 @@ static void commands_read_back(void **state)
     buf_release(&b);
 }
 
-static void cancelled_command_keeps_its_length(void **state)
+TEST(cancelled_command_keeps_its_length)
 {
-    (void)state;
     struct buf b = {0};
     add_sample(&b);
     size_t span = command_span(b.base, b.len);
@@ -62,9 +58,8 @@ static void cancelled_command_keeps_its_length(void **state)
     buf_release(&b);
 }
 
-static void batch_headers_read_back(void **state)
+TEST(batch_headers_read_back)
 {
-    (void)state;
     struct buf b = {0};
     batch_begin(&b, 3, 9, 1);
     batch_set_count(b.base, 70000);
@@ -101,9 +96,8 @@ static void decode_within(struct command *c, const uint8_t *bytes, size_t len)
 }
 
 /* A peer could otherwise have every node end of an entry that none can read. */
-static void arguments_fill_a_command(void **state)
+TEST(arguments_fill_a_command)
 {
-    (void)state;
     struct buf b = {0};
     struct bytes arg = {.base = (const uint8_t *)"key", .len = 3};
     command_add(&b, OP_DEL, 0, NULL, 0, &arg, 1);
@@ -116,9 +110,8 @@ static void arguments_fill_a_command(void **state)
     buf_release(&b);
 }
 
-static void every_cut_is_malformed(void **state)
+TEST(every_cut_is_malformed)
 {
-    (void)state;
     struct buf b = {0};
     struct command c = {0};
     size_t used;
@@ -134,9 +127,8 @@ static void every_cut_is_malformed(void **state)
     buf_release(&b);
 }
 
-static void every_byte_flipped_stays_within(void **state)
+TEST(every_byte_flipped_stays_within)
 {
-    (void)state;
     struct buf b = {0};
     struct command c = {0};
     add_sample(&b);
@@ -152,9 +144,8 @@ static void every_byte_flipped_stays_within(void **state)
     buf_release(&b);
 }
 
-static void args_fill_the_body_exactly(void **state)
+TEST(args_fill_the_body_exactly)
 {
-    (void)state;
     struct buf b = {0};
     struct command c = {0};
     size_t used;
@@ -166,9 +157,8 @@ static void args_fill_the_body_exactly(void **state)
     buf_release(&b);
 }
 
-static void the_first_argument_is_found_without_decoding(void **state)
+TEST(the_first_argument_is_found_without_decoding)
 {
-    (void)state;
     struct buf b = {0};
     const int64_t nums[2] = {1, 2};
     const struct bytes args[2] = {{(const uint8_t *)"first", 5}, {(const uint8_t *)"second", 6}};
@@ -189,9 +179,8 @@ static void the_first_argument_is_found_without_decoding(void **state)
     buf_release(&b);
 }
 
-static void commands_too_large_are_not_added(void **state)
+TEST(commands_too_large_are_not_added)
 {
-    (void)state;
     struct buf b = {0};
     add_sample(&b);
     size_t len = b.len;
@@ -203,9 +192,8 @@ static void commands_too_large_are_not_added(void **state)
     buf_release(&b);
 }
 
-static void failed_growth_changes_nothing(void **state)
+TEST(failed_growth_changes_nothing)
 {
-    (void)state;
     struct buf b = {.base = NULL, .len = SIZE_MAX / 2 + 1, .cap = SIZE_MAX / 2 + 1};
     batch_begin(&b, 1, 1, 1);
     assert_true(b.failed);
@@ -213,9 +201,8 @@ static void failed_growth_changes_nothing(void **state)
     assert_int_equal(b.len, SIZE_MAX / 2 + 1);
 }
 
-static void type_names_go_both_ways(void **state)
+TEST(type_names_go_both_ways)
 {
-    (void)state;
     for (int type = VALUE_RAW; type <= VALUE_NIL; type++)
         assert_int_equal(value_type_from_name(value_type_name(type), strlen(value_type_name(type))), type);
     assert_int_equal(value_type_from_name("JSON", 4), VALUE_JSON);
@@ -226,9 +213,8 @@ static void type_names_go_both_ways(void **state)
     assert_null(value_type_name(7));
 }
 
-static void reads_are_told_from_writes(void **state)
+TEST(reads_are_told_from_writes)
 {
-    (void)state;
     assert_true(op_is_write(OP_NOP));
     assert_true(op_is_write(OP_VAPPEND));
     assert_true(op_is_write(127)); /* Unknown: the careful answer. */
@@ -256,9 +242,8 @@ static struct command decoded(const struct buf *b)
     return c;
 }
 
-static void an_escaped_command_keeps_all_its_parts(void **state)
+TEST(an_escaped_command_keeps_all_its_parts)
 {
-    (void)state;
     const int64_t nums[COMMAND_NUMS_MAX] = {1, -2, 3, 4, 5, 6, 7, INT64_MIN};
     const struct bytes key = BYTES("key");
     for (uint8_t n = 0; n <= COMMAND_NUMS_MAX; n++) {
@@ -292,9 +277,8 @@ static void an_escaped_command_keeps_all_its_parts(void **state)
     }
 }
 
-static void an_op_of_a_later_version_has_no_row(void **state)
+TEST(an_op_of_a_later_version_has_no_row)
 {
-    (void)state;
     const uint8_t wanted[] = {255, 1, 1, 0, 0, 0, 0, 0, 8, 0, 0, 0, 0x01, 0x70, 0, 0, 0, 0x40, 0, 0};
     struct buf b = {0};
     assert_int_equal(command_add(&b, (enum command_op)0x7001, WIDE_FLAG | CMD_NX, NULL, 0, NULL, 0), 0);
@@ -309,21 +293,5 @@ static void an_op_of_a_later_version_has_no_row(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(commands_read_back),
-        cmocka_unit_test(cancelled_command_keeps_its_length),
-        cmocka_unit_test(batch_headers_read_back),
-        cmocka_unit_test(arguments_fill_a_command),
-        cmocka_unit_test(every_cut_is_malformed),
-        cmocka_unit_test(every_byte_flipped_stays_within),
-        cmocka_unit_test(args_fill_the_body_exactly),
-        cmocka_unit_test(the_first_argument_is_found_without_decoding),
-        cmocka_unit_test(commands_too_large_are_not_added),
-        cmocka_unit_test(failed_growth_changes_nothing),
-        cmocka_unit_test(type_names_go_both_ways),
-        cmocka_unit_test(reads_are_told_from_writes),
-        cmocka_unit_test(an_escaped_command_keeps_all_its_parts),
-        cmocka_unit_test(an_op_of_a_later_version_has_no_row),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -4,6 +4,7 @@
 #include "tests/support/store_fixture.h"
 #include "store/files/copy.h"
 #include "store/files/scrub.h"
+#include "tests/support/unit.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
@@ -188,7 +189,7 @@ static bool fail_nth_sync(const char *dir, long n)
     return failed;
 }
 
-static void any_failed_sync_stops_the_store_and_a_restart_writes_the_pages_again(void **state)
+TEST(any_failed_sync_stops_the_store_and_a_restart_writes_the_pages_again)
 {
     static const int errors[] = {ENOSPC, EIO};
     for (size_t i = 0; i < sizeof errors / sizeof *errors; i++) {
@@ -230,7 +231,7 @@ static void crash_with_a_run(const char *dir, uint64_t *ret_hash)
 }
 
 /* The daemon exits inside the failed sync, so the run stays, and looks intact. */
-static void a_restart_writes_the_last_run_again(void **state)
+TEST(a_restart_writes_the_last_run_again)
 {
     char path[FIXTURE_PATH], name[32];
     struct stat st;
@@ -312,7 +313,7 @@ static void sweep_reads(const char *original, uint64_t hash, int (*scenario)(con
     assert_true(n > 10);
 }
 
-static void any_failed_read_is_an_io_error_and_costs_no_file(void **state)
+TEST(any_failed_read_is_an_io_error_and_costs_no_file)
 {
     uint64_t hash;
     crash_with_a_run(*state, &hash);
@@ -338,15 +339,8 @@ static int tear_down(void **state)
     return 0;
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(any_failed_sync_stops_the_store_and_a_restart_writes_the_pages_again),
-        TEST(a_restart_writes_the_last_run_again),
-        TEST(any_failed_read_is_an_io_error_and_costs_no_file),
-    };
     disk_on_failure(on_failure, NULL);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(set_up, tear_down);
 }

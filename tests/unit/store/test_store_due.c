@@ -1,9 +1,7 @@
 /* test_store_due.c - the heap of due keys, by hand and against a plain list. */
 #include "tests/support/seed.h"
 #include "store/rows/due.h"
-#include <setjmp.h>
-#include <stdarg.h>
-#include <cmocka.h>
+#include "tests/support/unit.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -57,7 +55,7 @@ static void assert_takes_nothing(struct due *d, int64_t upto_ms)
     assert_int_equal(due_take(d, DUE_KEYS, upto_ms, &space, &key, &len, &ms), 0);
 }
 
-static void comes_out_by_time_then_key(void **state)
+TEST(comes_out_by_time_then_key)
 {
     struct due *d = *state;
     due_set_horizon(d, 1000);
@@ -77,7 +75,7 @@ static void comes_out_by_time_then_key(void **state)
     assert_int_equal(due_first_ms(d, DUE_KEYS), INT64_MAX);
 }
 
-static void only_up_to_the_horizon(void **state)
+TEST(only_up_to_the_horizon)
 {
     struct due *d = *state;
     note(d, "k", 1);
@@ -93,7 +91,7 @@ static void only_up_to_the_horizon(void **state)
     assert_int_equal(due_horizon_ms(d), 100);
 }
 
-static void one_entry_a_key_at_its_earliest(void **state)
+TEST(one_entry_a_key_at_its_earliest)
 {
     struct due *d = *state;
     due_set_horizon(d, INT64_MAX - 1);
@@ -104,7 +102,7 @@ static void one_entry_a_key_at_its_earliest(void **state)
     assert_takes_nothing(d, INT64_MAX);
 }
 
-static void forgotten_keys_do_not_come(void **state)
+TEST(forgotten_keys_do_not_come)
 {
     struct due *d = *state;
     due_forget(d, SPACE_KEYS, "none", 4);
@@ -163,7 +161,7 @@ static void step(struct due *d, int64_t *model)
     assert_int_equal(due_first_ms(d, DUE_KEYS), model[model_first(model)]);
 }
 
-static void agrees_with_a_list(void **state)
+TEST(agrees_with_a_list)
 {
     const char *given = getenv("HOLDFAST_SEED");
     unsigned seed = given != NULL ? (unsigned)strtoul(given, NULL, 0) : (unsigned)seed_unless_given();
@@ -179,7 +177,7 @@ static void agrees_with_a_list(void **state)
 }
 
 /* One name in two spaces is two entries, and forgetting all of a space leaves a heap of the others. */
-static void spaces_are_apart(void **state)
+TEST(spaces_are_apart)
 {
     struct due *d = *state;
     enum space space;
@@ -207,9 +205,8 @@ static void spaces_are_apart(void **state)
 }
 
 /* 10,000 keys, with 1, 100 or 10,000 different times, pass through two queues that have space for 1,000. */
-static void the_earliest_keys_stay_within_the_limit(void **state)
+TEST_WITH(the_earliest_keys_stay_within_the_limit, NULL, NULL)
 {
-    (void)state;
     for (int n_times = 1; n_times <= 10000; n_times *= 100) {
         struct due *d[2];
         char name[32];
@@ -240,14 +237,5 @@ static void the_earliest_keys_stay_within_the_limit(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(comes_out_by_time_then_key, open_due, close_due),
-        cmocka_unit_test_setup_teardown(only_up_to_the_horizon, open_due, close_due),
-        cmocka_unit_test_setup_teardown(one_entry_a_key_at_its_earliest, open_due, close_due),
-        cmocka_unit_test_setup_teardown(forgotten_keys_do_not_come, open_due, close_due),
-        cmocka_unit_test_setup_teardown(agrees_with_a_list, open_due, close_due),
-        cmocka_unit_test_setup_teardown(spaces_are_apart, open_due, close_due),
-        cmocka_unit_test(the_earliest_keys_stay_within_the_limit),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(open_due, close_due);
 }

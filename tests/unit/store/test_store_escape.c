@@ -1,13 +1,14 @@
 /* test_store_escape.c - the state machine runs escaped commands from feature level 4 on, and rejects them before. */
 #include "store/ops/op_table.h"
 #include "tests/support/store_coord.h"
+#include "tests/support/unit.h"
 
 #define WIDE_FLAG (1u << 30) /* It has no meaning, but a command with it is escaped. */
 #define KEY .args = {{(const uint8_t *)"k", 1}}, .n_args = 1
 
 static const struct coord_command increment = {OP_INCRBY, WIDE_FLAG, 1, {5}, KEY}, get = {OP_GET, WIDE_FLAG, KEY};
 
-static void an_escaped_command_needs_level_four(void **state)
+TEST(an_escaped_command_needs_level_four)
 {
     struct coord *f = *state;
     coord_raise_level(f, LEVEL_THIRD);
@@ -21,7 +22,7 @@ static void an_escaped_command_needs_level_four(void **state)
     assert_string_equal(coord_run(f, &(struct coord_command){OP_END, KEY}), "!9");
 }
 
-static void an_escaped_command_can_be_nested(void **state)
+TEST(an_escaped_command_can_be_nested)
 {
     struct coord *f = *state;
     struct buf inner = {0}, outer = {0};
@@ -42,9 +43,5 @@ static void an_escaped_command_can_be_nested(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(an_escaped_command_needs_level_four, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(an_escaped_command_can_be_nested, coord_setup, coord_teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(coord_setup, coord_teardown);
 }

@@ -2,6 +2,7 @@
  * and nothing at all of what is not well-formed. */
 #include "tests/support/store_fixture.h"
 #include "store/base/little.h"
+#include "tests/support/unit.h"
 
 struct fixture {
     char dir[FIXTURE_PATH];
@@ -147,7 +148,7 @@ static void expect_tags(struct fixture *f, const char *want)
 
 /* ---- Tests ---- */
 
-static void refusals_keep_their_place(void **state)
+TEST(refusals_keep_their_place)
 {
     struct fixture *f = *state;
     struct tx t = {0};
@@ -178,7 +179,7 @@ static void add_much_work(struct fixture *f, struct tx *t)
 }
 
 /* Nothing else is applied meanwhile, on any node, and again at each start. */
-static void work_together_is_bounded(void **state)
+TEST(work_together_is_bounded)
 {
     struct fixture *f = *state;
     struct tx t = {0};
@@ -190,7 +191,7 @@ static void work_together_is_bounded(void **state)
 }
 
 /* Values too long to be compared are not. */
-static void what_is_refused_is_no_work(void **state)
+TEST(what_is_refused_is_no_work)
 {
     struct fixture *f = *state;
     struct tx t = {0};
@@ -208,7 +209,7 @@ static void what_is_refused_is_no_work(void **state)
 }
 
 /* What other clients ask for at the same time comes in the same entry. */
-static void work_of_others_does_not_count(void **state)
+TEST(work_of_others_does_not_count)
 {
     struct fixture *f = *state;
     struct tx long_one = {0}, other = {0};
@@ -224,7 +225,7 @@ static void work_of_others_does_not_count(void **state)
 }
 
 /* Else a few hundred bytes could ask for any amount of memory, on every node and again at each start. */
-static void copies_together_are_bounded(void **state)
+TEST(copies_together_are_bounded)
 {
     struct fixture *f = *state;
     struct tx t = {0};
@@ -243,7 +244,7 @@ static void copies_together_are_bounded(void **state)
     assert_int_equal(store_keys(f->store), 4);
 }
 
-static void nothing_queued_is_an_empty_array(void **state)
+TEST(nothing_queued_is_an_empty_array)
 {
     struct fixture *f = *state;
     struct tx t = {0};
@@ -251,7 +252,7 @@ static void nothing_queued_is_an_empty_array(void **state)
     expect_tags(f, "a");
 }
 
-static void watches_hold_by_version(void **state)
+TEST(watches_hold_by_version)
 {
     struct fixture *f = *state;
     apply_one(f, OP_SET, "k", "1");
@@ -277,7 +278,7 @@ static void watches_hold_by_version(void **state)
     expect_tags(f, "z");
 }
 
-static void expiry_is_a_change(void **state)
+TEST(expiry_is_a_change)
 {
     struct fixture *f = *state;
     struct buf b = {0};
@@ -299,7 +300,7 @@ static void expiry_is_a_change(void **state)
     expect_tags(f, "a");
 }
 
-static void reads_need_no_entry(void **state)
+TEST(reads_need_no_entry)
 {
     struct fixture *f = *state;
     apply_one(f, OP_SET, "k", "v");
@@ -322,7 +323,7 @@ static void reads_need_no_entry(void **state)
     buf_release(&b);
 }
 
-static void transactions_do_not_nest(void **state)
+TEST(transactions_do_not_nest)
 {
     struct fixture *f = *state;
     struct tx inner = {0};
@@ -340,7 +341,7 @@ static void transactions_do_not_nest(void **state)
 }
 
 /* Counts that lie, parts that are cut: one refusal, and no change. */
-static void malformed_does_nothing(void **state)
+TEST(malformed_does_nothing)
 {
     struct fixture *f = *state;
     struct tx t = {0};
@@ -375,7 +376,7 @@ static void malformed_does_nothing(void **state)
 }
 
 /* What was cancelled before a re-send does nothing and still has one outcome. */
-static void cancelled_is_nothing(void **state)
+TEST(cancelled_is_nothing)
 {
     struct fixture *f = *state;
     struct tx t = {0};
@@ -389,7 +390,7 @@ static void cancelled_is_nothing(void **state)
     buf_release(&b);
 }
 
-static void answers_are_bounded(void **state)
+TEST(answers_are_bounded)
 {
     struct fixture *f = *state;
     size_t len = 8u << 20;
@@ -407,16 +408,7 @@ static void answers_are_bounded(void **state)
     assert_int_equal(store_keys(f->store), 2);
 }
 
-#define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(refusals_keep_their_place),     TEST(copies_together_are_bounded), TEST(work_together_is_bounded),
-        TEST(work_of_others_does_not_count), TEST(what_is_refused_is_no_work),  TEST(nothing_queued_is_an_empty_array),
-        TEST(watches_hold_by_version),       TEST(expiry_is_a_change),          TEST(reads_need_no_entry),
-        TEST(transactions_do_not_nest),      TEST(malformed_does_nothing),      TEST(cancelled_is_nothing),
-        TEST(answers_are_bounded),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, teardown);
 }

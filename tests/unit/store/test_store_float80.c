@@ -2,9 +2,7 @@
  * double. On every processor, the results of a test must have the digest that long double gives on x86. */
 #include "store/text/number.h"
 #include "tests/support/chance.h"
-#include <setjmp.h>
-#include <stdarg.h>
-#include <cmocka.h>
+#include "tests/support/unit.h"
 #include <errno.h>
 #include <float.h>
 #include <inttypes.h>
@@ -129,9 +127,8 @@ static void draw_decimal(char out[TEXT_BYTES], int exponent)
     snprintf(out + at, 16, "e%d", exponent);
 }
 
-static void decimal_sums(void **state)
+TEST(decimal_sums)
 {
-    (void)state;
     char a[TEXT_BYTES], b[TEXT_BYTES];
     for (int i = 0; i < 30000; i++) {
         int exponent = i % 50 == 0 ? between(-5000, 4950) : between(-40, 20);
@@ -146,9 +143,8 @@ static void decimal_sums(void **state)
 static const char *const tails[] = {"", "4", "c", "8", "8000000000000000000001", "7fffffffffffffffffffff"};
 #define N_TAILS ((int)(sizeof tails / sizeof *tails))
 
-static void hexadecimal_texts_near_a_tie(void **state)
+TEST(hexadecimal_texts_near_a_tie)
 {
-    (void)state;
     char a[TEXT_BYTES];
     for (int i = 0; i < 6000; i++) {
         draw_hexadecimal(a, between(-70, 130), tails[i % N_TAILS]);
@@ -166,9 +162,8 @@ static void decrement(char *text)
     (*at)--;
 }
 
-static void decimal_texts_near_a_tie(void **state)
+TEST(decimal_texts_near_a_tie)
 {
-    (void)state;
     char a[TEXT_BYTES];
     for (int i = 0; i < 3000; i++) {
         draw_hexadecimal(a, between(-60, 130), "8");
@@ -184,9 +179,8 @@ static void decimal_texts_near_a_tie(void **state)
 }
 
 /* If b is about half of a's last bit, its lowest bits decide, and they lie beyond 113 bits. */
-static void sums_near_a_tie(void **state)
+TEST(sums_near_a_tie)
 {
-    (void)state;
     static const char *const halves[] = {"8000000000000000", "8000000000000001", "ffffffffffffffff"};
     char a[TEXT_BYTES], b[TEXT_BYTES];
     for (int i = 0; i < 30000; i++) {
@@ -202,9 +196,8 @@ static void sums_near_a_tie(void **state)
 }
 
 /* Before version 2.41, glibc loses the 65th bit of a text that is subnormal. No tail here has only that bit. */
-static void the_ends_of_the_range(void **state)
+TEST(the_ends_of_the_range)
 {
-    (void)state;
     char a[TEXT_BYTES], b[TEXT_BYTES];
     for (int i = 0; i < 6000; i++) {
         bool is_large = i % 20 == 0;
@@ -217,9 +210,8 @@ static void the_ends_of_the_range(void **state)
     assert_int_equal(digest, 0xd95d4bcc388b82de);
 }
 
-static void every_pair_of_special_texts(void **state)
+TEST(every_pair_of_special_texts)
 {
-    (void)state;
     static const char *const texts[] = {
         "0", "-0", "0e99999", "1", "-1", "+.5", "5.", "0x", "0x.8", "1e", ".", "1 ", "1,5", "0b1", "1@2", "inf",
         "-INFINITY", "infinit", "nan", "nan(0x1ffffffffffff)", "1e-17", "5e-18", "0x1p-18", "0x3p-18",
@@ -239,13 +231,5 @@ static void every_pair_of_special_texts(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(decimal_sums, setup),
-        cmocka_unit_test_setup(hexadecimal_texts_near_a_tie, setup),
-        cmocka_unit_test_setup(decimal_texts_near_a_tie, setup),
-        cmocka_unit_test_setup(sums_near_a_tie, setup),
-        cmocka_unit_test_setup(the_ends_of_the_range, setup),
-        cmocka_unit_test_setup(every_pair_of_special_texts, setup),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, NULL);
 }

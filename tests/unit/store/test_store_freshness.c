@@ -1,6 +1,7 @@
 /* test_store_freshness.c - how old the state file gets under a steady load, on a simulated clock. */
 #include "tests/support/store_fixture.h"
 #include "store/store_internal.h"
+#include "tests/support/unit.h"
 #include <semaphore.h>
 
 #define STEP_MS 100
@@ -61,19 +62,19 @@ static uint64_t run(struct fixture *f, uint32_t keys, uint64_t ms)
     return age_ms;
 }
 
-static void light_load_keeps_the_file_fresh(void **state)
+TEST(light_load_keeps_the_file_fresh)
 {
     for (int i = 0; i < 100; i++)
         assert_true(step(*state, LIGHT) <= FRESH_MS);
 }
 
-static void heavy_load_is_merged_in_bulk_until_it_ends(void **state)
+TEST(heavy_load_is_merged_in_bulk_until_it_ends)
 {
     assert_int_equal(run(*state, HEAVY, 6000), 6000);
     assert_true(run(*state, LIGHT, FRESH_MS) <= FRESH_MS);
 }
 
-static void writes_and_reads_make_the_store_busy(void **state)
+TEST(writes_and_reads_make_the_store_busy)
 {
     struct fixture *f = *state;
     struct buf read = {0};
@@ -118,14 +119,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(light_load_keeps_the_file_fresh),
-        TEST(heavy_load_is_merged_in_bulk_until_it_ends),
-        TEST(writes_and_reads_make_the_store_busy),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(set_up, tear_down);
 }

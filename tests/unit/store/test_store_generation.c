@@ -1,9 +1,7 @@
 /* test_store_generation.c - which cluster supersedes which. */
 #include "store/base/generation.h"
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/support/unit.h"
 #include <stddef.h>
-#include <cmocka.h>
 
 #define ID "0123456789abcdef0123456789abcdef"
 #define NOW_MS INT64_C(1800000000000)
@@ -15,9 +13,8 @@ static struct generation recovered(struct generation source, int64_t wall_ms)
     return generation_of(id, 77);
 }
 
-static void a_recovery_supersedes_its_ancestors_with_any_clock(void **state)
+TEST(a_recovery_supersedes_its_ancestors_with_any_clock)
 {
-    (void)state;
     struct generation first = generation_from_hex(ID, "11"), second = recovered(first, NOW_MS);
     const struct generation line[] = {first, second, recovered(second, 0), recovered(first, NOW_MS + 1000)};
     for (size_t i = 0; i < 4; i++)
@@ -25,27 +22,20 @@ static void a_recovery_supersedes_its_ancestors_with_any_clock(void **state)
             assert_int_equal(generation_supersedes(line[i], line[k]), i > k);
 }
 
-static void other_clusters_are_not_superseded(void **state)
+TEST(other_clusters_are_not_superseded)
 {
-    (void)state;
     struct generation later = recovered(generation_from_hex(ID, "11"), NOW_MS);
     assert_false(generation_supersedes(later, generation_from_hex(ID, "13")));
     assert_false(generation_supersedes(later, generation_from_hex("f" ID, "11")));
     assert_false(generation_supersedes(later, generation_from_hex("0123456789", "11")));
 }
 
-static void a_backup_may_predate_the_identity(void **state)
+TEST(a_backup_may_predate_the_identity)
 {
-    (void)state;
     assert_true(generation_supersedes(recovered(generation_from_hex(ID, ""), NOW_MS), generation_from_hex(ID, "11")));
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_recovery_supersedes_its_ancestors_with_any_clock),
-        cmocka_unit_test(other_clusters_are_not_superseded),
-        cmocka_unit_test(a_backup_may_predate_the_identity),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

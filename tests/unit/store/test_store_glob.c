@@ -1,9 +1,7 @@
 /* test_store_glob.c - patterns, one by one and against a plain recursive matcher. */
 #include "tests/support/seed.h"
 #include "store/text/glob.h"
-#include <setjmp.h>
-#include <stdarg.h>
-#include <cmocka.h>
+#include "tests/support/unit.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -64,25 +62,22 @@ static bool match(const char *pattern, const char *text)
     return glob_match((const uint8_t *)pattern, strlen(pattern), (const uint8_t *)text, strlen(text));
 }
 
-static void patterns_one_by_one(void **state)
+TEST(patterns_one_by_one)
 {
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
         if (match(cases[i].pattern, cases[i].text) != cases[i].want)
             fail_msg("'%s' on '%s'", cases[i].pattern, cases[i].text);
 }
 
-static void zero_bytes_are_bytes(void **state)
+TEST(zero_bytes_are_bytes)
 {
-    (void)state;
     assert_true(glob_match((const uint8_t *)"a\0*", 3, (const uint8_t *)"a\0b\0", 4));
     assert_false(glob_match((const uint8_t *)"a\0b", 3, (const uint8_t *)"a\0c", 3));
 }
 
 /* Finishing at all is the test: a matcher that tries every split takes longer than the universe has. */
-static void many_stars_do_not_blow_up(void **state)
+TEST(many_stars_do_not_blow_up)
 {
-    (void)state;
     char pattern[202], text[5001];
     for (int i = 0; i < 100; i++)
         memcpy(pattern + 2 * i, "a*", 2);
@@ -116,9 +111,8 @@ static void fill_from(char *out, size_t max, const char *alphabet)
     out[len] = '\0';
 }
 
-static void agrees_with_the_obvious_matcher(void **state)
+TEST(agrees_with_the_obvious_matcher)
 {
-    (void)state;
     const char *given = getenv("HOLDFAST_SEED");
     unsigned seed = given != NULL ? (unsigned)strtoul(given, NULL, 0) : (unsigned)seed_unless_given();
     print_message("HOLDFAST_SEED=%u\n", seed);
@@ -132,9 +126,8 @@ static void agrees_with_the_obvious_matcher(void **state)
     }
 }
 
-static void any_bytes_are_a_pattern(void **state)
+TEST(any_bytes_are_a_pattern)
 {
-    (void)state;
     for (int i = 0; i < 100000; i++) {
         char pattern[9];
         fill_from(pattern, sizeof pattern, "a[]^-\\*?z");
@@ -148,10 +141,5 @@ static void any_bytes_are_a_pattern(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(patterns_one_by_one),       cmocka_unit_test(zero_bytes_are_bytes),
-        cmocka_unit_test(many_stars_do_not_blow_up), cmocka_unit_test(agrees_with_the_obvious_matcher),
-        cmocka_unit_test(any_bytes_are_a_pattern),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -3,6 +3,7 @@
  * HOLDFAST_SEED replays a run. */
 #include "tests/support/store_coord.h"
 #include "store/types/hash.h"
+#include "tests/support/unit.h"
 
 #define FIELDS 3000
 #define STEPS 12000
@@ -114,7 +115,7 @@ static struct model *model_new(void)
     return &m;
 }
 
-static void a_hash_is_a_map(void **state)
+TEST(a_hash_is_a_map)
 {
     struct coord *f = *state;
     struct model *m = model_new();
@@ -154,7 +155,7 @@ static int64_t scan_page(struct coord *f, int64_t cursor, int64_t count, bool se
 }
 
 /* Fields come and go, and parts are halved, while it walks. */
-static void a_scan_meets_what_was_there_throughout(void **state)
+TEST(a_scan_meets_what_was_there_throughout)
 {
     struct coord *f = *state;
     struct model *m = model_new();
@@ -197,7 +198,7 @@ static void count_fields(struct coord *f, int64_t count, uint64_t seed, unsigned
 }
 
 /* Some hundreds of fields in parts of uneven length, each drawn a hundred times on average. */
-static void every_field_has_its_chance(void **state)
+TEST(every_field_has_its_chance)
 {
     struct coord *f = *state;
     struct model *m = model_new();
@@ -236,7 +237,7 @@ static uint32_t many_args(struct bytes *args, char names[][16], int first, bool 
 }
 
 /* Of many fields one is left, in one of many slots of many parts. */
-static void the_last_of_many_is_found_by_chance(void **state)
+TEST(the_last_of_many_is_found_by_chance)
 {
     struct coord *f = *state;
     struct bytes args[2 * AT_ONCE + 1];
@@ -256,7 +257,7 @@ static void the_last_of_many_is_found_by_chance(void **state)
 }
 
 /* A scan that follows a write in a pipeline runs in the log, and the next call may be a plain read. */
-static void reads_and_log_entries_use_the_same_cursors(void **state)
+TEST(reads_and_log_entries_use_the_same_cursors)
 {
     struct coord *f = *state;
     struct coord_command scans[] = {{OP_SCAN, .n_nums = 3, .nums = {0, 10, -1}, .args = {text("")}, .n_args = 1},
@@ -279,12 +280,5 @@ static void reads_and_log_entries_use_the_same_cursors(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_hash_is_a_map, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_scan_meets_what_was_there_throughout, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(every_field_has_its_chance, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(the_last_of_many_is_found_by_chance, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(reads_and_log_entries_use_the_same_cursors, coord_setup, coord_teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(coord_setup, coord_teardown);
 }

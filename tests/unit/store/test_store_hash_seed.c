@@ -1,11 +1,9 @@
 /* test_store_hash_seed.c - the seed of Lua's string hashes can be set in the installed Lua. */
 #include "store/script/frozen/hash_seed.h"
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/support/unit.h"
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
-#include <cmocka.h>
 
 #define N_KEYS 100
 
@@ -49,9 +47,8 @@ static lua_State *walk_table(struct seeding *s, lua_Integer order[N_KEYS])
     return L;
 }
 
-static void the_seed_alone_decides_the_layout_of_a_table(void **state)
+TEST(the_seed_alone_decides_the_layout_of_a_table)
 {
-    (void)state;
     struct seeding seedings[] = {{.seed = 7}, {.seed = 7}, {.seed = 8}};
     lua_Integer orders[3][N_KEYS];
     lua_State *states[3];
@@ -63,9 +60,8 @@ static void the_seed_alone_decides_the_layout_of_a_table(void **state)
         lua_close(states[i]);
 }
 
-static void an_unknown_layout_is_left_alone(void **state)
+TEST(an_unknown_layout_is_left_alone)
 {
-    (void)state;
     struct block {
         lua_Alloc allocate;
         void *ctx;
@@ -77,7 +73,5 @@ static void an_unknown_layout_is_left_alone(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(the_seed_alone_decides_the_layout_of_a_table),
-                                       cmocka_unit_test(an_unknown_layout_is_left_alone)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -1,11 +1,8 @@
 /* test_store_json_text.c - the JSON scanner, with Jansson as the reference. */
 #include "store/text/json_text.h"
+#include "tests/support/unit.h"
 #include <jansson.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdlib.h>
-
-#include <cmocka.h>
 
 #define JANSSON_FLAGS (JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL)
 
@@ -35,11 +32,10 @@ static void assert_agrees_with_jansson(struct bytes text)
     json_decref(array);
 }
 
-static void every_damaged_array_is_judged_as_by_jansson(void **state)
+TEST(every_damaged_array_is_judged_as_by_jansson)
 {
     static const char sample[] = " [ -10.5e+1,\"a\\\"],\\u0041\\n\",{\"k\" :[true,{}],\"\":null},[],"
                                  "\"\xc3\xa9\xe0\xa0\x80\xed\x9f\xbf\xf0\x90\x80\x80\xf4\x8f\xbf\xbf\",0,false ]\n";
-    (void)state;
     for (size_t len = 1; len < sizeof sample; len++) {
         uint8_t *text = memcpy(malloc(len), sample, len); /* An exact size lets a sanitizer see an overrun. */
         assert_agrees_with_jansson(bytes_at(text, len));
@@ -53,10 +49,9 @@ static void every_damaged_array_is_judged_as_by_jansson(void **state)
     }
 }
 
-static void only_an_empty_object_counts_as_an_array(void **state)
+TEST(only_an_empty_object_counts_as_an_array)
 {
     struct json_text_array a;
-    (void)state;
     assert_true(json_text_scan_array(bytes_of_text(" { } "), &a));
     assert_int_equal(a.n, 0);
     assert_false(json_text_scan_array(bytes_of_text("{\"a\":1}"), &a));
@@ -64,11 +59,10 @@ static void only_an_empty_object_counts_as_an_array(void **state)
     assert_false(json_text_scan_array(bytes_at("[1]\0", 4), &a));
 }
 
-static void an_item_is_one_level_below_the_array(void **state)
+TEST(an_item_is_one_level_below_the_array)
 {
     char text[2 * (JSON_TEXT_DEPTH_MAX + 1)];
     struct json_text_array a;
-    (void)state;
     memset(text, '[', sizeof text / 2);
     memset(text + sizeof text / 2, ']', sizeof text / 2);
     assert_false(json_text_scan_array(bytes_at(text, sizeof text), &a));
@@ -77,11 +71,10 @@ static void an_item_is_one_level_below_the_array(void **state)
     assert_true(json_text_is_item(bytes_at(text + 2, sizeof text - 4)));
 }
 
-static void strings_are_escaped_as_by_jansson(void **state)
+TEST(strings_are_escaped_as_by_jansson)
 {
     char string[130];
     uint8_t quoted[6 * sizeof string];
-    (void)state;
     for (int i = 0; i < 128; i++)
         string[i] = (char)i;
     memcpy(string + 128, "\xc3\xa9", 2);
@@ -96,11 +89,5 @@ static void strings_are_escaped_as_by_jansson(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_damaged_array_is_judged_as_by_jansson),
-        cmocka_unit_test(only_an_empty_object_counts_as_an_array),
-        cmocka_unit_test(an_item_is_one_level_below_the_array),
-        cmocka_unit_test(strings_are_escaped_as_by_jansson),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -5,6 +5,7 @@
 #include "store/text/number.h"
 #include "store/rows/name_tree.h"
 #include "store/store_internal.h"
+#include "tests/support/unit.h"
 
 #define N_NAMES 6000
 #define N_KEYS 3000
@@ -90,9 +91,8 @@ static void model_set(struct model *m, size_t i, bool present)
         check_prefix(m, i, random_below(m->names[i].len + 1));
 }
 
-static void the_tree_agrees_with_a_sorted_array(void **state)
+TEST_WITH(the_tree_agrees_with_a_sorted_array, NULL, NULL)
 {
-    (void)state;
     static const size_t shared[] = {0, 5, 200, 3000};
     for (size_t round = 0; round < sizeof shared / sizeof *shared; round++) {
         struct model *m = calloc(1, sizeof *m);
@@ -115,9 +115,8 @@ static void the_tree_agrees_with_a_sorted_array(void **state)
     }
 }
 
-static void a_prefix_ends_at_the_first_wildcard(void **state)
+TEST_WITH(a_prefix_ends_at_the_first_wildcard, NULL, NULL)
 {
-    (void)state;
     static const char *const cases[][2] = {{"ab*c", "ab"}, {"a\\*b?", "a*b"}, {"a[b]", "a"}, {"a\\", "a\\"}, {"*", ""}};
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         char prefix[KEY_BYTES] = "";
@@ -279,7 +278,7 @@ static void build_index(struct fixture *f)
         change_some(f);
 }
 
-static void a_listing_costs_what_it_returns_except_in_the_log(void **state)
+TEST(a_listing_costs_what_it_returns_except_in_the_log)
 {
     struct fixture *f = *state;
     static const enum command_op ops[] = {OP_KEYS, OP_SCAN, OP_VLIST};
@@ -304,7 +303,7 @@ static void a_listing_costs_what_it_returns_except_in_the_log(void **state)
     }
 }
 
-static void the_index_is_built_while_keys_change(void **state)
+TEST(the_index_is_built_while_keys_change)
 {
     struct fixture *f = *state;
     reopen(f, 1 << 17);
@@ -319,7 +318,7 @@ static void the_index_is_built_while_keys_change(void **state)
     assert_int_equal(name_tree_count(rows_key_index(f->store->rows, SPACE_KEYS), text("")), 0);
 }
 
-static void an_index_that_is_too_large_is_dropped_until_keys_are_deleted(void **state)
+TEST(an_index_that_is_too_large_is_dropped_until_keys_are_deleted)
 {
     struct fixture *f = *state;
     reopen(f, 36000);
@@ -334,7 +333,7 @@ static void an_index_that_is_too_large_is_dropped_until_keys_are_deleted(void **
     assert_keys_of_k1(f);
 }
 
-static void a_scan_continues_with_and_without_the_index(void **state)
+TEST(a_scan_continues_with_and_without_the_index)
 {
     struct fixture *f = *state;
     int listed[N_KEYS] = {0}, calls = 0;
@@ -358,7 +357,7 @@ static void a_scan_continues_with_and_without_the_index(void **state)
     assert_in_range(calls, 10, 20);
 }
 
-static void keys_in_slices_of_the_index_shows_its_first_slice(void **state)
+TEST(keys_in_slices_of_the_index_shows_its_first_slice)
 {
     struct fixture *f = *state;
     int listed[N_KEYS] = {0};
@@ -389,7 +388,7 @@ static size_t check_page(struct fixture *f, size_t from)
     return to;
 }
 
-static void a_page_shows_its_last_slice(void **state)
+TEST(a_page_shows_its_last_slice)
 {
     struct fixture *f = *state;
     for (int has_index = 1; has_index >= 0; has_index--, reopen(f, 1 << 20)) {
@@ -410,7 +409,7 @@ static void swap_once(struct fixture *f)
     apply(f);
 }
 
-static void a_page_follows_a_swap_of_databases(void **state)
+TEST(a_page_follows_a_swap_of_databases)
 {
     struct fixture *f = *state;
     reopen(f, 1 << 20);
@@ -421,17 +420,5 @@ static void a_page_follows_a_swap_of_databases(void **state)
 
 int main(void)
 {
-#define STORE_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_tree_agrees_with_a_sorted_array),
-        cmocka_unit_test(a_prefix_ends_at_the_first_wildcard),
-        STORE_TEST(a_listing_costs_what_it_returns_except_in_the_log),
-        STORE_TEST(the_index_is_built_while_keys_change),
-        STORE_TEST(an_index_that_is_too_large_is_dropped_until_keys_are_deleted),
-        STORE_TEST(a_scan_continues_with_and_without_the_index),
-        STORE_TEST(keys_in_slices_of_the_index_shows_its_first_slice),
-        STORE_TEST(a_page_shows_its_last_slice),
-        STORE_TEST(a_page_follows_a_swap_of_databases),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, teardown);
 }

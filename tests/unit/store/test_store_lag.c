@@ -1,25 +1,21 @@
 /* test_store_lag.c - what makes the state file catch up with the log: what a start would take to replay. */
 #include "store/files/lag.h"
-#include <setjmp.h>
-#include <stdarg.h>
-#include <cmocka.h>
+#include "tests/support/unit.h"
 
-static void nothing_is_no_lag(void **state)
+TEST(nothing_is_no_lag)
 {
     struct lag lag = {0};
-    (void)state;
     assert_int_equal(lag_replay_us(&lag, 0), 0);
     assert_false(lag_is_long(&lag, 0));
 }
 
 /* Each in its own way makes a start long: many rows to be read, many commands on few rows, long values. */
-static void any_kind_of_work_makes_it_long(void **state)
+TEST(any_kind_of_work_makes_it_long)
 {
     static const struct {
         uint32_t commands;
         size_t bytes, rows_of_a_batch;
     } kinds[] = {{64, 64 * 150, 64}, {1000, 1000 * 30, 0}, {1, 8 << 20, 1}};
-    (void)state;
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
         struct lag lag = {0};
         size_t rows = 0;
@@ -35,7 +31,7 @@ static void any_kind_of_work_makes_it_long(void **state)
 }
 
 /* Whichever of the three there is much of. */
-static void a_backlog_grows_large(void **state)
+TEST(a_backlog_grows_large)
 {
     static const struct backlog
         none = {.cache_bytes = 1 << 30},
@@ -45,27 +41,19 @@ static void a_backlog_grows_large(void **state)
             {.runs = 1, .rows = 1000, .bytes = (uint64_t)4 << 30, .cache_bytes = 1 << 30},
             {.runs = 1, .rows = 1000, .bytes = 1 << 20, .held_bytes = 500 << 20, .cache_bytes = 1 << 30},
         };
-    (void)state;
     assert_false(backlog_is_large(&none));
     for (size_t i = 0; i < sizeof large / sizeof *large; i++)
         assert_true(backlog_is_large(&large[i]));
 }
 
 /* Else every row of a small cache would be written at once. */
-static void a_small_cache_holds_some(void **state)
+TEST(a_small_cache_holds_some)
 {
     const struct backlog b = {.runs = 1, .rows = 100, .bytes = 20000, .held_bytes = 40000, .cache_bytes = 1};
-    (void)state;
     assert_false(backlog_is_large(&b));
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(nothing_is_no_lag),
-        cmocka_unit_test(any_kind_of_work_makes_it_long),
-        cmocka_unit_test(a_backlog_grows_large),
-        cmocka_unit_test(a_small_cache_holds_some),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* test_store_limit.c - limits let as much through as they say, never more, and forget by themselves. */
 #include "tests/support/store_coord.h"
 #include "store/ops/limit.h"
+#include "tests/support/unit.h"
 
 struct take {
     const char *key;
@@ -30,7 +31,7 @@ static const char *ask_key(struct coord *f, enum command_op op, const char *key)
     return coord_read(f, &(const struct coord_command){op, .args = {text(key)}, .n_args = 1});
 }
 
-static void gcra_lets_a_burst_through_and_then_the_rate(void **state)
+TEST(gcra_lets_a_burst_through_and_then_the_rate)
 {
     struct coord *f = *state;
     assert_string_equal(TAKE(f, "l", LIMIT_GCRA, 10, 1000, 3, 1), "[1 2 0 100]");
@@ -46,7 +47,7 @@ static void gcra_lets_a_burst_through_and_then_the_rate(void **state)
     assert_string_equal(TAKE(f, "l", LIMIT_GCRA, 10, 1000, 3, 1), "[0 0 100 300]");
 }
 
-static void rates_that_do_not_divide_are_not_exceeded(void **state)
+TEST(rates_that_do_not_divide_are_not_exceeded)
 {
     struct coord *f = *state;
     int allowed = 0;
@@ -55,7 +56,7 @@ static void rates_that_do_not_divide_are_not_exceeded(void **state)
     assert_int_equal(allowed, 21);
 }
 
-static void a_window_counts_what_is_in_it(void **state)
+TEST(a_window_counts_what_is_in_it)
 {
     struct coord *f = *state;
     f->clock_ms = 1000000 / 32 * 32; /* Where a piece begins. */
@@ -72,7 +73,7 @@ static void a_window_counts_what_is_in_it(void **state)
 }
 
 /* Against a list of all calls: never more than the rate in any stretch, and no more than one piece too careful. */
-static void windows_are_never_exceeded(void **state)
+TEST(windows_are_never_exceeded)
 {
     struct coord *f = *state;
     struct chance chance = {fixture_seed()};
@@ -99,7 +100,7 @@ static void windows_are_never_exceeded(void **state)
     }
 }
 
-static void other_pieces_take_over_what_was_counted(void **state)
+TEST(other_pieces_take_over_what_was_counted)
 {
     struct coord *f = *state;
     assert_string_equal(TAKE(f, "w", LIMIT_WINDOW, 5, 10, 0, 4), "[1 1 0 10]");
@@ -111,7 +112,7 @@ static void other_pieces_take_over_what_was_counted(void **state)
     assert_int_equal(strncmp(TAKE(f, "w", LIMIT_WINDOW, 5, 1000000, 0, 1), "[0 0 ", 5), 0);
 }
 
-static void a_limit_is_a_key_that_ends_by_itself(void **state)
+TEST(a_limit_is_a_key_that_ends_by_itself)
 {
     struct coord *f = *state;
     TAKE(f, "g", LIMIT_GCRA, 10, 1000, 0, 2);
@@ -133,7 +134,7 @@ static void a_limit_is_a_key_that_ends_by_itself(void **state)
     assert_string_equal(TAKE(f, "d", LIMIT_GCRA, 1, 1000, 0, 1), "[1 0 0 1000]");
 }
 
-static void once_takes_once(void **state)
+TEST(once_takes_once)
 {
     struct coord *f = *state;
     uint64_t id = coord_open(f, "a", 60000);
@@ -143,7 +144,7 @@ static void once_takes_once(void **state)
     assert_string_equal(coord_once(f, id, 2, 0, &c), "[1 1 0 2000]");
 }
 
-static void what_no_encoder_writes_is_refused(void **state)
+TEST(what_no_encoder_writes_is_refused)
 {
     struct coord *f = *state;
     assert_string_equal(TAKE(f, "l", 2, 1, 1000, 0, 1), "!9");
@@ -157,19 +158,7 @@ static void what_no_encoder_writes_is_refused(void **state)
     assert_int_equal(strncmp(TAKE(f, "w", LIMIT_WINDOW, 1, LIMIT_PER_MS_MAX, 1, 1), "[1 0 0 ", 7), 0);
 }
 
-#define TEST(f) cmocka_unit_test_setup_teardown(f, coord_setup, coord_teardown)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(gcra_lets_a_burst_through_and_then_the_rate),
-        TEST(rates_that_do_not_divide_are_not_exceeded),
-        TEST(a_window_counts_what_is_in_it),
-        TEST(windows_are_never_exceeded),
-        TEST(other_pieces_take_over_what_was_counted),
-        TEST(a_limit_is_a_key_that_ends_by_itself),
-        TEST(once_takes_once),
-        TEST(what_no_encoder_writes_is_refused),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(coord_setup, coord_teardown);
 }

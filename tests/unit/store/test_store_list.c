@@ -2,6 +2,7 @@
  * in parts is gone when the key is; and deleting a long list takes turns. HOLDFAST_SEED replays a run. */
 #include "tests/support/store_coord.h"
 #include "store/types/list.h"
+#include "tests/support/unit.h"
 #include <sqlite3.h>
 
 #define MODEL_MAX 4000
@@ -181,7 +182,7 @@ static int64_t parts_left(struct coord *f)
     return n;
 }
 
-static void a_list_is_an_array(void **state)
+TEST(a_list_is_an_array)
 {
     static void (*const steps[])(struct coord *f, struct model *m) = {step_push,   step_push,   step_push, step_push,
                                                                       step_pop,    step_pop,    step_set,  step_set,
@@ -216,7 +217,7 @@ static void push_many(struct coord *f, const char *key, size_t n)
 }
 
 /* A rename moves no part, a copy has its own, and each way of losing a key loses its parts. */
-static void parts_go_with_their_key(void **state)
+TEST(parts_go_with_their_key)
 {
     struct coord *f = *state;
     push_many(f, "a", 100);
@@ -241,7 +242,7 @@ static void parts_go_with_their_key(void **state)
     assert_int_equal(parts_left(f), 0);
 }
 
-static void a_long_list_is_deleted_in_turns(void **state)
+TEST(a_long_list_is_deleted_in_turns)
 {
     struct coord *f = *state;
     push_many(f, "l", 4 * (PARTS_AT_ONCE + PARTS_A_TURN + 100));
@@ -258,10 +259,5 @@ static void a_long_list_is_deleted_in_turns(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_list_is_an_array, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(parts_go_with_their_key, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_long_list_is_deleted_in_turns, coord_setup, coord_teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(coord_setup, coord_teardown);
 }

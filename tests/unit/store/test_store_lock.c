@@ -2,6 +2,7 @@
 #include "tests/support/store_coord.h"
 #include "store/coordination/lock.h"
 #include "store/coordination/session.h"
+#include "tests/support/unit.h"
 #include <sqlite3.h>
 
 #define STALE "!14 "
@@ -72,7 +73,7 @@ static void assert_no_events(struct coord *f)
 #define GRANTED "granted %" PRIu64 ";"
 #define AGAIN "asked-again %" PRIu64 ";"
 
-static void one_holds_and_tokens_grow(void **state)
+TEST(one_holds_and_tokens_grow)
 {
     struct coord *f = *state;
     uint64_t a = coord_open(f, "a", 60000), b = coord_open(f, "b", 60000);
@@ -92,7 +93,7 @@ static void one_holds_and_tokens_grow(void **state)
     assert_no_events(f);
 }
 
-static void waiters_are_granted_in_order(void **state)
+TEST(waiters_are_granted_in_order)
 {
     struct coord *f = *state;
     uint64_t s[4], t[4];
@@ -116,7 +117,7 @@ static void waiters_are_granted_in_order(void **state)
     assert_int_equal(store_locks(f->store), 0);
 }
 
-static void a_wait_ends_at_its_deadline(void **state)
+TEST(a_wait_ends_at_its_deadline)
 {
     struct coord *f = *state;
     uint64_t a = coord_open(f, "a", 60000), b = coord_open(f, "b", 60000), c = coord_open(f, "c", 60000);
@@ -132,7 +133,7 @@ static void a_wait_ends_at_its_deadline(void **state)
     assert_string_equal(release(f, "l", c, tc), "1");
 }
 
-static void a_lease_ends_and_the_next_gets_it(void **state)
+TEST(a_lease_ends_and_the_next_gets_it)
 {
     struct coord *f = *state;
     uint64_t a = coord_open(f, "a", 60000), b = coord_open(f, "b", 60000);
@@ -150,7 +151,7 @@ static void a_lease_ends_and_the_next_gets_it(void **state)
     assert_int_equal(store_locks(f->store), 0);
 }
 
-static void a_hold_has_a_longest_time(void **state)
+TEST(a_hold_has_a_longest_time)
 {
     struct coord *f = *state;
     uint64_t a = coord_open(f, "a", 60000);
@@ -182,7 +183,7 @@ static void assert_hold_ends_in(struct coord *f, uint64_t token, uint64_t ms)
     assert_int_equal(strncmp(guard(f, "l", token, &incr), STALE, 4), 0);
 }
 
-static void only_the_holder_extends_its_lease(void **state)
+TEST(only_the_holder_extends_its_lease)
 {
     struct coord *f = *state;
     uint64_t a = coord_open(f, "a", 60000), b = coord_open(f, "b", 60000);
@@ -204,7 +205,7 @@ static void only_the_holder_extends_its_lease(void **state)
     assert_int_equal(store_locks(f->store), 0);
 }
 
-static void extending_never_shortens_and_keeps_the_longest_time(void **state)
+TEST(extending_never_shortens_and_keeps_the_longest_time)
 {
     struct coord *f = *state;
     coord_raise_level(f, LEVEL_THIRD);
@@ -231,7 +232,7 @@ static void extending_never_shortens_and_keeps_the_longest_time(void **state)
 }
 
 /* With more than four holders the lock is spread over several rows. */
-static void one_of_many_holders_extends_its_own_lease(void **state)
+TEST(one_of_many_holders_extends_its_own_lease)
 {
     struct coord *f = *state;
     const struct ask kinds[] = {{.flags = CMD_SHARED}, {.permits = 2, .of = 20}};
@@ -251,7 +252,7 @@ static void one_of_many_holders_extends_its_own_lease(void **state)
     }
 }
 
-static void reentering_counts(void **state)
+TEST(reentering_counts)
 {
     struct coord *f = *state;
     uint64_t a = coord_open(f, "a", 60000), b = coord_open(f, "b", 60000);
@@ -264,7 +265,7 @@ static void reentering_counts(void **state)
     assert_true(token_of(ACQUIRE(f, "l", b)) > t);
 }
 
-static void readers_share_and_do_not_starve_writers(void **state)
+TEST(readers_share_and_do_not_starve_writers)
 {
     struct coord *f = *state;
     uint64_t s = coord_open(f, "s", 60000), w = coord_open(f, "w", 60000);
@@ -282,7 +283,7 @@ static void readers_share_and_do_not_starve_writers(void **state)
     assert_events(f, GRANTED GRANTED, r3, r4); /* Both readers at once. */
 }
 
-static void permits_are_counted(void **state)
+TEST(permits_are_counted)
 {
     struct coord *f = *state;
     uint64_t s = coord_open(f, "s", 60000);
@@ -301,7 +302,7 @@ static void permits_are_counted(void **state)
 }
 
 /* Its end, in one entry: what it held goes to the next, its own requests leave, and nobody is left behind. */
-static void the_end_of_a_session_frees_its_locks(void **state)
+TEST(the_end_of_a_session_frees_its_locks)
 {
     struct coord *f = *state;
     char name[16];
@@ -327,7 +328,7 @@ static void the_end_of_a_session_frees_its_locks(void **state)
     assert_file_whole(f->dir);
 }
 
-static void guards_refuse_all_but_the_present_token(void **state)
+TEST(guards_refuse_all_but_the_present_token)
 {
     struct coord *f = *state;
     const struct coord_command incr = coord_incr("n", 1);
@@ -351,7 +352,7 @@ static void guards_refuse_all_but_the_present_token(void **state)
 }
 
 /* However deep somebody nests commands, nothing but the answer is the worse for it. */
-static void nesting_is_bounded(void **state)
+TEST(nesting_is_bounded)
 {
     struct coord *f = *state;
     uint64_t a = coord_open(f, "a", 60000), t = token_of(ACQUIRE(f, "l", a));
@@ -374,7 +375,7 @@ static void nesting_is_bounded(void **state)
 }
 
 /* A repeat gets the same token, or joins the same place in the queue. */
-static void asking_once(void **state)
+TEST(asking_once)
 {
     struct coord *f = *state;
     uint64_t a = coord_open(f, "a", 60000), b = coord_open(f, "b", 60000);
@@ -404,7 +405,7 @@ static void asking_once(void **state)
 }
 
 /* Releasing without a token also gives up waiting. */
-static void who_does_not_know_its_token_can_give_up(void **state)
+TEST(who_does_not_know_its_token_can_give_up)
 {
     struct coord *f = *state;
     uint64_t a = coord_open(f, "a", 60000), b = coord_open(f, "b", 60000);
@@ -432,7 +433,7 @@ static const char *leave_once(struct coord *f, const char *name, uint64_t sessio
 }
 
 /* Who hung up and has not come back leaves with what it was granted, and may ask anew; who has come back stays. */
-static void a_lost_client_leaves(void **state)
+TEST(a_lost_client_leaves)
 {
     struct coord *f = *state;
     uint64_t a = coord_open(f, "a", 60000), b = coord_open(f, "b", 60000), c = coord_open(f, "c", 60000);
@@ -457,7 +458,7 @@ static void a_lost_client_leaves(void **state)
     assert_string_equal(leave_once(f, "l", b, again, 0), "0");
 }
 
-static void bounds_are_kept(void **state)
+TEST(bounds_are_kept)
 {
     struct coord *f = *state;
     char name[LOCK_NAME_BYTES_MAX + 2];
@@ -477,7 +478,7 @@ static void bounds_are_kept(void **state)
     assert_int_equal(store_locks(f->store), 0);
 }
 
-static void info_and_list_tell(void **state)
+TEST(info_and_list_tell)
 {
     struct coord *f = *state;
     char want[512];
@@ -501,7 +502,7 @@ static void info_and_list_tell(void **state)
     assert_non_null(strstr(told, "locks: ['l' 'other']"));
 }
 
-static void the_view_shows_locks(void **state)
+TEST(the_view_shows_locks)
 {
     struct coord *f = *state;
     char path[FIXTURE_PATH], want[256];
@@ -630,7 +631,7 @@ static void expire_both(struct coord *leader, struct coord *follower)
 }
 
 /* Two stores, one of which is reopened and starved of cache, agree after each entry; and locks stay sound. */
-static void chance_finds_nothing(void **state)
+TEST(chance_finds_nothing)
 {
     static const char *const names[LOCKS] = {"x", "y", "z", "semaphore"};
     struct coord *f = *state, *other;
@@ -678,29 +679,5 @@ static void chance_finds_nothing(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(one_holds_and_tokens_grow, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(waiters_are_granted_in_order, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_wait_ends_at_its_deadline, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_lease_ends_and_the_next_gets_it, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_hold_has_a_longest_time, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(only_the_holder_extends_its_lease, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(extending_never_shortens_and_keeps_the_longest_time, coord_setup,
-                                        coord_teardown),
-        cmocka_unit_test_setup_teardown(one_of_many_holders_extends_its_own_lease, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(reentering_counts, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(readers_share_and_do_not_starve_writers, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(permits_are_counted, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(the_end_of_a_session_frees_its_locks, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(guards_refuse_all_but_the_present_token, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(nesting_is_bounded, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(asking_once, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(who_does_not_know_its_token_can_give_up, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_lost_client_leaves, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(bounds_are_kept, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(info_and_list_tell, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(the_view_shows_locks, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(chance_finds_nothing, coord_setup, coord_teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(coord_setup, coord_teardown);
 }

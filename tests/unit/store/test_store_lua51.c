@@ -3,6 +3,7 @@
 #include "tests/support/store_fixture.h"
 #include "store/base/work.h"
 #include "store/script/script.h"
+#include "tests/support/unit.h"
 
 #define STOPPED "!ERR script stopped"
 #define SMALL_LIMIT 1000000 /* Of work. */
@@ -110,7 +111,7 @@ static void expect_repeated(struct fixture *f, const char *head, const char *mid
 
 /* ---- Answers ---- */
 
-static void numbers_are_those_of_lua_5_1(void **state)
+TEST(numbers_are_those_of_lua_5_1)
 {
     struct fixture *f = *state;
     expect(f, "return math.min(ARGV[1], ARGV[2]) .. ' ' .. type(math.max(ARGV[1], ARGV[2]))", "3 number");
@@ -120,7 +121,7 @@ static void numbers_are_those_of_lua_5_1(void **state)
     expect(f, "return redis.sha1hex(5) == redis.sha1hex('5') and string.format('%q', 5)", "\"5\"");
 }
 
-static void vararg_functions_have_arg(void **state)
+TEST(vararg_functions_have_arg)
 {
     struct fixture *f = *state;
     expect(f, "return (function(a, ...) return arg.n .. arg[1] end)(1, 'x', nil)", "2x");
@@ -129,7 +130,7 @@ static void vararg_functions_have_arg(void **state)
     expect(f, "local arg = 1 return (function() return arg end)()", "1");
 }
 
-static void the_translation_keeps_the_meaning(void **state)
+TEST(the_translation_keeps_the_meaning)
 {
     struct fixture *f = *state;
     expect(f, "local t = {goto = 1} function t:goto(a) return a + 1 end return t:goto(1) + t['goto'](t, 2)", "5");
@@ -147,7 +148,7 @@ static void the_translation_keeps_the_meaning(void **state)
     expect_repeated(f, "", "local a = 1 ", 200, "return a .. ''", "1");
 }
 
-static void a_comparison_can_index_an_upvalue(void **state)
+TEST(a_comparison_can_index_an_upvalue)
 {
     struct fixture *f = *state;
     static const char *const keys[] = {"n > 10", "(n > 10)", "not (n <= 10)", "true and n > 10", "n ~= 0"};
@@ -158,7 +159,7 @@ static void a_comparison_can_index_an_upvalue(void **state)
     }
 }
 
-static void next_takes_linear_time(void **state)
+TEST(next_takes_linear_time)
 {
     struct fixture *f = *state;
     const char *fill = "local t, n = {}, 0 for i = 1, 30000 do t['k' .. i] = i end ";
@@ -169,7 +170,7 @@ static void next_takes_linear_time(void **state)
                     "30000");
 }
 
-static void next_sees_the_current_keys(void **state)
+TEST(next_sees_the_current_keys)
 {
     struct fixture *f = *state;
     expect(f,
@@ -186,7 +187,7 @@ static void next_sees_the_current_keys(void **state)
     expect(f, "local t = {a = 1, b = 2} return (pairs(t)(t, 'a'))", "b");
 }
 
-static void keys_of_other_types_come_last(void **state)
+TEST(keys_of_other_types_come_last)
 {
     expect(*state,
            "local t, s = {[{}] = 1, [true] = 1, x = 1, 1, [{}] = 1}, '' for k in pairs(t) do s = s .. type(k):sub(1, "
@@ -195,7 +196,7 @@ static void keys_of_other_types_come_last(void **state)
            "nsbttnsbtt");
 }
 
-static void metatables_follow_lua_5_1(void **state)
+TEST(metatables_follow_lua_5_1)
 {
     struct fixture *f = *state;
     expect(f, "local m = {} local t = setmetatable({}, m) m.__index = {x = 7} return getmetatable(t) == m and t.x",
@@ -218,7 +219,7 @@ static void metatables_follow_lua_5_1(void **state)
     expect(f, "return type(rawget(_G, 'redis')) .. type(rawget(_G, 'other'))", "tablenil");
 }
 
-static void the_library_is_complete(void **state)
+TEST(the_library_is_complete)
 {
     struct fixture *f = *state;
     expect(f, "local f = coroutine.wrap(function(a) return coroutine.yield(a + 1) * 2 end) return f(1) .. f(5)", "210");
@@ -233,7 +234,7 @@ static void the_library_is_complete(void **state)
 
 /* ---- Limits ---- */
 
-static void a_call_metamethod_must_be_a_function(void **state)
+TEST(a_call_metamethod_must_be_a_function)
 {
     struct fixture *f = *state;
     expect(f, "local t = {} t.__call = t setmetatable(t, t) t()", "!ERR user_script:1: attempt to call a table value");
@@ -242,7 +243,7 @@ static void a_call_metamethod_must_be_a_function(void **state)
     expect(f, "local t = {} t.__index = t return setmetatable(t, t).x", "!ERR user_script:1: loop in gettable");
 }
 
-static void nothing_runs_after_a_limit(void **state)
+TEST(nothing_runs_after_a_limit)
 {
     static const char *const sources[] = {
         "xpcall(spin, spin)",
@@ -265,7 +266,7 @@ static void nothing_runs_after_a_limit(void **state)
     }
 }
 
-static void long_chains_get_a_result_or_an_error(void **state)
+TEST(long_chains_get_a_result_or_an_error)
 {
     struct fixture *f = *state;
     const char *head = "local t = {} t.a = t t[t] = t return t", *too_deep = "!ERR Error compiling script";
@@ -282,7 +283,7 @@ static void long_chains_get_a_result_or_an_error(void **state)
 }
 
 /* The keys collide only once the table has 2^19 slots. That one rehash would take minutes. */
-static void the_watchdog_ends_a_rehash(void **state)
+TEST(the_watchdog_ends_a_rehash)
 {
     struct fixture *f = *state;
     expect(f, "local t = {} for i = 1, 3e5 do t[i * 524287] = 1 end", STOPPED);
@@ -291,7 +292,7 @@ static void the_watchdog_ends_a_rehash(void **state)
 }
 
 /* The loop has too few instructions for the count hook, and takes many ticks of the watchdog on any machine. */
-static void slow_instructions_report_progress(void **state)
+TEST(slow_instructions_report_progress)
 {
     struct fixture *f = *state;
     const char *strings = "local a, b = ('\\0'):rep(1e6), ('\\0'):rep(1e6) ";
@@ -301,7 +302,7 @@ static void slow_instructions_report_progress(void **state)
     assert_true(f->reports > without_loop + 2);
 }
 
-static void helpers_add_no_cost(void **state)
+TEST_WITH(helpers_add_no_cost, setup_third, teardown)
 {
     struct fixture *f = *state;
     const char *source = "local x, y = 0, 7 for i = 1, 4e5 do x = i % y end return x";
@@ -312,7 +313,7 @@ static void helpers_add_no_cost(void **state)
 
 /* ---- Old entries ---- */
 
-static void level_3_keeps_its_answers(void **state)
+TEST_WITH(level_3_keeps_its_answers, setup_third, teardown)
 {
     struct fixture *f = *state;
     expect(f, "return math.min(ARGV[1], ARGV[2])", "10");
@@ -322,27 +323,7 @@ static void level_3_keeps_its_answers(void **state)
     expect(f, "return type(bit.ror) .. type(cjson.new) .. tostring(getmetatable(''))", "nilnilfalse");
 }
 
-#define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(numbers_are_those_of_lua_5_1),
-        TEST(vararg_functions_have_arg),
-        TEST(the_translation_keeps_the_meaning),
-        TEST(a_comparison_can_index_an_upvalue),
-        TEST(next_takes_linear_time),
-        TEST(next_sees_the_current_keys),
-        TEST(keys_of_other_types_come_last),
-        TEST(metatables_follow_lua_5_1),
-        TEST(the_library_is_complete),
-        TEST(a_call_metamethod_must_be_a_function),
-        TEST(nothing_runs_after_a_limit),
-        TEST(long_chains_get_a_result_or_an_error),
-        TEST(the_watchdog_ends_a_rehash),
-        TEST(slow_instructions_report_progress),
-        cmocka_unit_test_setup_teardown(helpers_add_no_cost, setup_third, teardown),
-        cmocka_unit_test_setup_teardown(level_3_keeps_its_answers, setup_third, teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, teardown);
 }

@@ -3,6 +3,7 @@
 #include "tests/support/store_fixture.h"
 #include "store/files/trickle.h"
 #include "tests/support/size.h"
+#include "tests/support/unit.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <sqlite3.h>
@@ -76,11 +77,10 @@ static struct store *open_with(const char *dir, uint64_t entries)
 }
 
 /* Once into the journal, once into the file. */
-static void keys_that_expire_at_random_are_written_twice(void **state)
+TEST(keys_that_expire_at_random_are_written_twice)
 {
     if (test_skips_large_cases())
         skip();
-    (void)state;
     char dir[FIXTURE_PATH], path[FIXTURE_PATH];
     struct stat file;
     fixture_dir(dir);
@@ -93,9 +93,8 @@ static void keys_that_expire_at_random_are_written_twice(void **state)
     assert_in_range(written, file.st_size, 3 * file.st_size);
 }
 
-static void little_waits_for_the_disk_at_a_time(void **state)
+TEST(little_waits_for_the_disk_at_a_time)
 {
-    (void)state;
     char dir[FIXTURE_PATH];
     fixture_dir(dir);
     struct store *s = open_with(dir, FEW_ENTRIES);
@@ -107,11 +106,10 @@ static void little_waits_for_the_disk_at_a_time(void **state)
 }
 
 /* The sync behind it would succeed, and the log be cut. */
-static void a_piece_that_fails_stops_the_store(void **state)
+TEST(a_piece_that_fails_stops_the_store)
 {
     if (test_skips_large_cases())
         skip();
-    (void)state;
     char dir[FIXTURE_PATH];
     unsigned n = 0;
     for (bool failed = true; failed;) {
@@ -132,10 +130,5 @@ static void a_piece_that_fails_stops_the_store(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(keys_that_expire_at_random_are_written_twice),
-        cmocka_unit_test(little_waits_for_the_disk_at_a_time),
-        cmocka_unit_test(a_piece_that_fails_stops_the_store),
-    };
-    return cmocka_run_group_tests(tests, count_writes, NULL);
+    return count_writes(NULL) != 0 ? 1 : unit_run(NULL, NULL);
 }

@@ -1,9 +1,7 @@
 /* test_store_number.c - which texts are numbers, and how numbers are written. */
 #include "tests/support/seed.h"
 #include "store/text/number.h"
-#include <setjmp.h>
-#include <stdarg.h>
-#include <cmocka.h>
+#include "tests/support/unit.h"
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -35,9 +33,8 @@ static const char *const not_integers[] = {
     "100000000000000000000000",
 };
 
-static void integers_are_read_strictly_and_written_back(void **state)
+TEST(integers_are_read_strictly_and_written_back)
 {
-    (void)state;
     for (size_t i = 0; i < sizeof integers / sizeof *integers; i++) {
         int64_t n;
         char out[NUMBER_INT_BYTES_MAX];
@@ -75,9 +72,8 @@ static const struct {
     {"0", "-0.5", "-0.5"},
 };
 
-static void long_doubles_are_redis_s(void **state)
+TEST(long_doubles_are_redis_s)
 {
-    (void)state;
     for (size_t i = 0; i < sizeof sums / sizeof *sums; i++) {
         struct float80 a, b;
         char out[NUMBER_FLOAT80_BYTES_MAX];
@@ -88,9 +84,8 @@ static void long_doubles_are_redis_s(void **state)
     }
 }
 
-static void long_doubles_never_have_an_exponent(void **state)
+TEST(long_doubles_never_have_an_exponent)
 {
-    (void)state;
     char out[NUMBER_FLOAT80_BYTES_MAX];
     struct float80 n;
     assert_true(number_read_float80("1e400", 5, &n));
@@ -104,9 +99,8 @@ static void long_doubles_never_have_an_exponent(void **state)
 static const char *const not_floats[] = {"",     " 1",    "1 ", "\t1",    "abc",     "nan",
                                          "-nan", "1.2.3", "1e", "1e5000", "-1e5000", "1e-5000"};
 
-static void what_is_no_float(void **state)
+TEST(what_is_no_float)
 {
-    (void)state;
     struct float80 n = {42};
     double d = 42;
     for (size_t i = 0; i < sizeof not_floats / sizeof *not_floats; i++) {
@@ -140,9 +134,8 @@ static const struct {
     {9007199254740993.0, "9007199254740992"},
 };
 
-static void doubles_are_written_short(void **state)
+TEST(doubles_are_written_short)
 {
-    (void)state;
     for (size_t i = 0; i < sizeof doubles / sizeof *doubles; i++) {
         char out[NUMBER_DOUBLE_BYTES_MAX];
         out[number_write_double(out, doubles[i].d)] = '\0';
@@ -150,9 +143,8 @@ static void doubles_are_written_short(void **state)
     }
 }
 
-static void every_double_reads_back_equal(void **state)
+TEST(every_double_reads_back_equal)
 {
-    (void)state;
     const char *given = getenv("HOLDFAST_SEED");
     unsigned seed = given != NULL ? (unsigned)strtoul(given, NULL, 0) : (unsigned)seed_unless_given();
     print_message("HOLDFAST_SEED=%u\n", seed);
@@ -173,13 +165,5 @@ static void every_double_reads_back_equal(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(integers_are_read_strictly_and_written_back),
-        cmocka_unit_test(long_doubles_are_redis_s),
-        cmocka_unit_test(long_doubles_never_have_an_exponent),
-        cmocka_unit_test(what_is_no_float),
-        cmocka_unit_test(doubles_are_written_short),
-        cmocka_unit_test(every_double_reads_back_equal),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -5,9 +5,8 @@
 #include "store/base/work.h"
 #include "store/store.h"
 #include "store/ops/op_table.h"
-#include <setjmp.h>
+#include "tests/support/unit.h"
 #include <stdarg.h>
-#include <cmocka.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -221,7 +220,7 @@ static void check(struct fixture *f, int line, const char *want, enum command_op
 #define GET(key, want) CHECK(want, OP_GET, 0, N(), A(key))
 #define PTTL(key, want) CHECK(want, OP_TTL, 0, N(1), A(key))
 
-static void set_conditions(void **state)
+TEST(set_conditions)
 {
     struct fixture *f = *state;
     SET("k", "v");
@@ -245,7 +244,7 @@ static void set_conditions(void **state)
     GET("", "'empty key'");
 }
 
-static void set_expiry(void **state)
+TEST(set_expiry)
 {
     struct fixture *f = *state;
     SET_PX("k", "v", 100000);
@@ -262,7 +261,7 @@ static void set_expiry(void **state)
     assert_int_equal(store_keys(f->store), 0);
 }
 
-static void mset(void **state)
+TEST(mset)
 {
     struct fixture *f = *state;
     SET_PX("a", "0", 100);
@@ -276,7 +275,7 @@ static void mset(void **state)
     CHECK("!UNKNOWN", OP_MSET, 0, N(), A("a", "1", "b"));
 }
 
-static void getdel_getex_delif(void **state)
+TEST(getdel_getex_delif)
 {
     struct fixture *f = *state;
     SET("k", "v");
@@ -299,7 +298,7 @@ static void getdel_getex_delif(void **state)
     CHECK("1", OP_DELIF, CMD_IFEQ, N(), A("k", "v"));
 }
 
-static void append_and_ranges(void **state)
+TEST(append_and_ranges)
 {
     struct fixture *f = *state;
     CHECK("0", OP_APPEND, 0, N(), A("s", ""));
@@ -343,7 +342,7 @@ static void add_large(struct buf *b, enum command_op op, int flags, struct bytes
 }
 
 /* A request of a few bytes cannot ask for any amount of memory. */
-static void one_reply_has_a_limit(void **state)
+TEST(one_reply_has_a_limit)
 {
     struct fixture *f = *state;
     struct bytes value = {.base = calloc(1, LARGE), .len = LARGE}, keys[7];
@@ -373,7 +372,7 @@ static void one_reply_has_a_limit(void **state)
 
 /* What stands in the log is run by every node at every start: the answers of a batch have a limit, past which only
  * commands go on that answer little. */
-static void one_batch_has_a_limit(void **state)
+TEST(one_batch_has_a_limit)
 {
     struct fixture *f = *state;
     struct bytes value = {.base = calloc(1, LARGE), .len = LARGE}, key = {(const uint8_t *)"k", 1}, none = {0};
@@ -401,7 +400,7 @@ static void one_batch_has_a_limit(void **state)
     free((void *)value.base);
 }
 
-static void values_do_not_outgrow_the_limit(void **state)
+TEST(values_do_not_outgrow_the_limit)
 {
     struct fixture *f = *state;
     CHECK("1000", OP_SETRANGE, 0, N(999), A("s", "x"));
@@ -413,7 +412,7 @@ static void values_do_not_outgrow_the_limit(void **state)
     GET("f", "'1'");
 }
 
-static void lcs(void **state)
+TEST(lcs)
 {
     struct fixture *f = *state;
     CHECK("''", OP_LCS, 0, N(0), A("a", "b"));
@@ -428,7 +427,7 @@ static void lcs(void **state)
     CHECK("0", OP_LCS, 0, N(1), A("a", "missing"));
 }
 
-static void incrby(void **state)
+TEST(incrby)
 {
     struct fixture *f = *state;
     static const char *const no_integers[] = {" 11", "11 ", "+5", "007", "", "-0", "9223372036854775808", "1.5", "abc"};
@@ -451,7 +450,7 @@ static void incrby(void **state)
     CHECK("3001", OP_INCRBY, 0, N(1), A("f"));
 }
 
-static void incrbyfloat(void **state)
+TEST(incrbyfloat)
 {
     struct fixture *f = *state;
     SET("f", "10.50");
@@ -471,7 +470,7 @@ static void incrbyfloat(void **state)
     CHECK("'embstr'", OP_OBJECT, 0, N(0), A("g"));
 }
 
-static void vincr(void **state)
+TEST(vincr)
 {
     struct fixture *f = *state;
     CHECK("['1' +int]", OP_VINCR, 0, N(VALUE_INT), A("n", "1"));
@@ -508,7 +507,7 @@ static void vincr(void **state)
     CHECK("!NOT_FLOAT", OP_VINCR, 0, N(VALUE_INT), A("b", "1"));
 }
 
-static void vset_and_vget(void **state)
+TEST(vset_and_vget)
 {
     struct fixture *f = *state;
     CHECK("1", OP_VSET, 0, N(VALUE_JSON, 0, 0, 0), A("k", "{}"));
@@ -537,7 +536,7 @@ static void vset_and_vget(void **state)
 
 #define CAS(want, told, old, tnew, new) CHECK(want, OP_CAS, 0, N(told, tnew, 0, 0), A("k", old, new))
 
-static void cas(void **state)
+TEST(cas)
 {
     struct fixture *f = *state;
     CAS("0", VALUE_STR, "x", VALUE_STR, "y");
@@ -560,7 +559,7 @@ static void cas(void **state)
 }
 
 /* A plain SET's value is what Lua would read it as. */
-static void cas_on_raw(void **state)
+TEST(cas_on_raw)
 {
     struct fixture *f = *state;
     static const struct {
@@ -586,7 +585,7 @@ static void cas_on_raw(void **state)
     CAS("1", VALUE_RAW, "5", VALUE_STR, "x");
 }
 
-static void vappend(void **state)
+TEST(vappend)
 {
     struct fixture *f = *state;
     CHECK("1", OP_VAPPEND, 0, N(), A("k", "a", ", "));
@@ -597,7 +596,7 @@ static void vappend(void **state)
     CHECK("['xy' +str 4 300]", OP_VGET, 0, N(), A("k"));
 }
 
-static void expire(void **state)
+TEST(expire)
 {
     struct fixture *f = *state;
     SET("k", "v");
@@ -626,7 +625,7 @@ static void expire(void **state)
     CHECK("0", OP_EXISTS, 0, N(), A("k"));
 }
 
-static void ttl_is_rounded_and_wall_time_told_back(void **state)
+TEST(ttl_is_rounded_and_wall_time_told_back)
 {
     struct fixture *f = *state;
     CHECK("-2", OP_TTL, 0, N(0), A("k"));
@@ -650,7 +649,7 @@ static void ttl_is_rounded_and_wall_time_told_back(void **state)
 }
 
 /* A read's guess of the time shortens what is left, and never ends a key. */
-static void reads_see_a_key_until_the_log_says_otherwise(void **state)
+TEST(reads_see_a_key_until_the_log_says_otherwise)
 {
     struct fixture *f = *state;
     SET_PX("k", "v", 1000);
@@ -662,7 +661,7 @@ static void reads_see_a_key_until_the_log_says_otherwise(void **state)
     CHECK("['v' +raw 1 0]", OP_VGET, 0, N(), A("k"));
 }
 
-static void a_due_key_is_absent_and_removed_by_writes(void **state)
+TEST(a_due_key_is_absent_and_removed_by_writes)
 {
     struct fixture *f = *state;
     SET_PX("k", "7", 1000);
@@ -686,7 +685,7 @@ static void a_due_key_is_absent_and_removed_by_writes(void **state)
     assert_int_equal(store_expired_total(f->store), 2);
 }
 
-static void expired_removes_only_what_is_due(void **state)
+TEST(expired_removes_only_what_is_due)
 {
     struct fixture *f = *state;
     SET_PX("due", "v", 1000);
@@ -703,7 +702,7 @@ static void expired_removes_only_what_is_due(void **state)
     GET("never", "'v'");
 }
 
-static void the_clock_never_goes_back(void **state)
+TEST(the_clock_never_goes_back)
 {
     struct fixture *f = *state;
     SET_PX("k", "v", 1000);
@@ -713,7 +712,7 @@ static void the_clock_never_goes_back(void **state)
     PTTL("k", "1000");
 }
 
-static void rename_and_copy(void **state)
+TEST(rename_and_copy)
 {
     struct fixture *f = *state;
     SET_PX("a", "1", 100);
@@ -738,7 +737,7 @@ static void rename_and_copy(void **state)
     CHECK("0", OP_DBSIZE, 0, N(), A());
 }
 
-static void flushall_is_one_change(void **state)
+TEST(flushall_is_one_change)
 {
     struct fixture *f = *state;
     CHECK("OK", OP_FLUSHALL, 0, N(), A());
@@ -752,7 +751,7 @@ static void flushall_is_one_change(void **state)
     assert_true(store_next_due_ms(f->store) == UINT64_MAX);
 }
 
-static void what_is_due_is_known(void **state)
+TEST(what_is_due_is_known)
 {
     struct fixture *f = *state;
     CHECK("OK", OP_TICK, 0, N(), A());
@@ -774,7 +773,7 @@ static void what_is_due_is_known(void **state)
     assert_true(store_next_due_ms(f->store) == UINT64_MAX);
 }
 
-static void about_keys(void **state)
+TEST(about_keys)
 {
     struct fixture *f = *state;
     CHECK("[]", OP_KEYS, 0, N(), A("*"));
@@ -839,7 +838,7 @@ static int64_t scan_step(struct fixture *f, uint64_t *cursor, int64_t count, int
 }
 
 /* Half of the keys go, and others come, while the scan is under way: those that stay are met, each once. */
-static void scan_meets_what_stays(void **state)
+TEST(scan_meets_what_stays)
 {
     struct fixture *f = *state;
     char key[32];
@@ -865,7 +864,7 @@ static void scan_meets_what_stays(void **state)
 }
 
 /* Keys that are due cost a call something, but not everything. */
-static void scan_passes_due_keys_in_bounded_steps(void **state)
+TEST(scan_passes_due_keys_in_bounded_steps)
 {
     struct fixture *f = *state;
     char key[32];
@@ -884,7 +883,7 @@ static void scan_passes_due_keys_in_bounded_steps(void **state)
     assert_int_equal(calls, SCAN_KEYS / 100);
 }
 
-static void randomkey_walks_expired_keys_at_most_three_times(void **state)
+TEST(randomkey_walks_expired_keys_at_most_three_times)
 {
     struct fixture *f = *state;
     char key[16];
@@ -907,7 +906,7 @@ static void randomkey_walks_expired_keys_at_most_three_times(void **state)
     }
 }
 
-static void randomkey_reaches_all_of_few(void **state)
+TEST(randomkey_reaches_all_of_few)
 {
     struct fixture *f = *state;
     static const char *const keys[] = {"a", "b", "c", "d", "e"};
@@ -922,7 +921,7 @@ static void randomkey_reaches_all_of_few(void **state)
         assert_true(seen[i] > 40);
 }
 
-static void broken_commands_are_refused(void **state)
+TEST(broken_commands_are_refused)
 {
     struct fixture *f = *state;
     SET("k", "v");
@@ -944,7 +943,7 @@ static void broken_commands_are_refused(void **state)
 }
 
 /* Whatever a log entry holds, each command gives one outcome and the same state on two stores. */
-static void any_command_runs_alike_on_two_stores(void **state)
+TEST(any_command_runs_alike_on_two_stores)
 {
     struct fixture *f = *state;
     void *other_state;
@@ -976,43 +975,7 @@ static void any_command_runs_alike_on_two_stores(void **state)
     teardown(&other_state);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(set_conditions),
-        TEST(set_expiry),
-        TEST(mset),
-        TEST(getdel_getex_delif),
-        TEST(append_and_ranges),
-        TEST(values_do_not_outgrow_the_limit),
-        TEST(lcs),
-        TEST(incrby),
-        TEST(incrbyfloat),
-        TEST(vincr),
-        TEST(vset_and_vget),
-        TEST(cas),
-        TEST(cas_on_raw),
-        TEST(vappend),
-        TEST(expire),
-        TEST(ttl_is_rounded_and_wall_time_told_back),
-        TEST(reads_see_a_key_until_the_log_says_otherwise),
-        TEST(a_due_key_is_absent_and_removed_by_writes),
-        TEST(expired_removes_only_what_is_due),
-        TEST(the_clock_never_goes_back),
-        TEST(rename_and_copy),
-        TEST(flushall_is_one_change),
-        TEST(what_is_due_is_known),
-        TEST(about_keys),
-        TEST(scan_meets_what_stays),
-        TEST(scan_passes_due_keys_in_bounded_steps),
-        TEST(one_reply_has_a_limit),
-        TEST(one_batch_has_a_limit),
-        TEST(randomkey_reaches_all_of_few),
-        TEST(randomkey_walks_expired_keys_at_most_three_times),
-        TEST(broken_commands_are_refused),
-        TEST(any_command_runs_alike_on_two_stores),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, teardown);
 }

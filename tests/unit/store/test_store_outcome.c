@@ -1,8 +1,6 @@
 /* test_store_outcome.c - answers survive their encoding, and bytes that are none are told apart from them. */
 #include "store/codec/outcome.h"
-#include <setjmp.h>
-#include <stdarg.h>
-#include <cmocka.h>
+#include "tests/support/unit.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -30,9 +28,8 @@ static struct outcome next(const struct outcome_buf *b, size_t *at)
     return o;
 }
 
-static void reads_back_what_was_written(void **state)
+TEST(reads_back_what_was_written)
 {
-    (void)state;
     struct outcome_buf b = {0};
     fill(&b);
     assert_false(b.failed);
@@ -65,9 +62,8 @@ static void reads_back_what_was_written(void **state)
     outcome_buf_release(&b);
 }
 
-static void span_is_the_whole_value_or_nothing(void **state)
+TEST(span_is_the_whole_value_or_nothing)
 {
-    (void)state;
     struct outcome_buf b = {0};
     fill(&b);
     size_t whole = b.len;
@@ -83,9 +79,8 @@ static void span_is_the_whole_value_or_nothing(void **state)
     outcome_buf_release(&b);
 }
 
-static void flipped_bytes_are_read_within_bounds(void **state)
+TEST(flipped_bytes_are_read_within_bounds)
 {
-    (void)state;
     struct outcome_buf b = {0};
     fill(&b);
     uint8_t *copy = malloc(b.len);
@@ -110,16 +105,14 @@ static size_t span_of_nested(int depth)
     return span;
 }
 
-static void nesting_has_a_limit(void **state)
+TEST(nesting_has_a_limit)
 {
-    (void)state;
     assert_int_equal(span_of_nested(32), 32 * 5 + 1);
     assert_int_equal(span_of_nested(33), 0);
 }
 
-static void malformed_heads_are_refused_and_leave_ret_alone(void **state)
+TEST(malformed_heads_are_refused_and_leave_ret_alone)
 {
-    (void)state;
     struct outcome o = {.tag = OUTCOME_OK, .n = 42};
     assert_int_equal(outcome_next((const uint8_t *)"", 0, &o), 0);
     assert_int_equal(outcome_next((const uint8_t *)"x1234567", 8, &o), 0);
@@ -129,9 +122,8 @@ static void malformed_heads_are_refused_and_leave_ret_alone(void **state)
     assert_int_equal(o.n, 42);
 }
 
-static void an_array_is_counted_after_its_parts(void **state)
+TEST(an_array_is_counted_after_its_parts)
 {
-    (void)state;
     struct outcome_buf b = {0}, parts = {0};
     outcome_ok(&b);
     size_t at = b.len;
@@ -145,9 +137,8 @@ static void an_array_is_counted_after_its_parts(void **state)
     outcome_buf_release(&b);
 }
 
-static void a_later_answer_reads_back_at_every_cut(void **state)
+TEST(a_later_answer_reads_back_at_every_cut)
 {
-    (void)state;
     struct outcome_buf b = {0};
     struct outcome o;
     outcome_ok(&b);
@@ -168,9 +159,8 @@ static void a_later_answer_reads_back_at_every_cut(void **state)
 }
 
 /* A buffer as large as memory can never be grown: nothing is written to it, and that is remembered. */
-static void failed_growth_is_remembered(void **state)
+TEST(failed_growth_is_remembered)
 {
-    (void)state;
     struct outcome_buf b = {.base = NULL, .len = SIZE_MAX / 2 + 1, .cap = SIZE_MAX / 2 + 1};
     outcome_bulk(&b, "v", 1);
     assert_true(b.failed);
@@ -181,15 +171,5 @@ static void failed_growth_is_remembered(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(reads_back_what_was_written),
-        cmocka_unit_test(span_is_the_whole_value_or_nothing),
-        cmocka_unit_test(flipped_bytes_are_read_within_bounds),
-        cmocka_unit_test(nesting_has_a_limit),
-        cmocka_unit_test(malformed_heads_are_refused_and_leave_ret_alone),
-        cmocka_unit_test(an_array_is_counted_after_its_parts),
-        cmocka_unit_test(a_later_answer_reads_back_at_every_cut),
-        cmocka_unit_test(failed_growth_is_remembered),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

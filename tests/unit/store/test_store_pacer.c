@@ -1,9 +1,7 @@
 /* test_store_pacer.c - the share of time that a background job gets, on a simulated clock. */
 #include "store/files/pacer.h"
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/support/unit.h"
 #include <stddef.h>
-#include <cmocka.h>
 
 #define NO_DEADLINE_MS UINT32_MAX
 
@@ -23,39 +21,29 @@ static uint64_t run(uint64_t work_ms, bool is_busy, uint64_t deadline_ms)
     return now_ms;
 }
 
-static void a_job_yields_more_on_a_busy_node(void **state)
+TEST(a_job_yields_more_on_a_busy_node)
 {
-    (void)state;
     assert_in_range(run(10000, false, NO_DEADLINE_MS), 38000, 40000);
     assert_in_range(run(10000, true, NO_DEADLINE_MS), 195000, 200000);
 }
 
-static void a_short_job_does_not_rest_on_an_idle_node(void **state)
+TEST(a_short_job_does_not_rest_on_an_idle_node)
 {
-    (void)state;
     assert_int_equal(run(100, false, NO_DEADLINE_MS), 100);
 }
 
-static void a_job_keeps_close_to_its_deadline(void **state)
+TEST(a_job_keeps_close_to_its_deadline)
 {
-    (void)state;
     for (uint64_t deadline_ms = 10000; deadline_ms <= 160000; deadline_ms *= 2)
         assert_in_range(run(10000, true, deadline_ms), deadline_ms, deadline_ms * 5 / 4);
 }
 
-static void a_job_that_is_awaited_does_not_rest(void **state)
+TEST(a_job_that_is_awaited_does_not_rest)
 {
-    (void)state;
     assert_int_equal(run(10000, true, 0), 10000);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_job_yields_more_on_a_busy_node),
-        cmocka_unit_test(a_short_job_does_not_rest_on_an_idle_node),
-        cmocka_unit_test(a_job_keeps_close_to_its_deadline),
-        cmocka_unit_test(a_job_that_is_awaited_does_not_rest),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

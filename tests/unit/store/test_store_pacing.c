@@ -7,6 +7,7 @@
 #include "store/files/scrub.h"
 #include "store/store_internal.h"
 #include "store/base/thread.h"
+#include "tests/support/unit.h"
 
 #define MIB (1 << 20)
 #define CACHE_BYTES (16 * MIB) /* The backlog is full at a quarter of this. */
@@ -127,9 +128,8 @@ static void begin_merge(void (*ask)(struct store *s))
 /* ---- The pace that the store sets ---- */
 
 /* A merge should be complete when 80% of the time until the next one has passed. */
-static void more_of_a_merge_is_due_as_it_ages(void **state)
+TEST(more_of_a_merge_is_due_as_it_ages)
 {
-    (void)state;
     begin_merge(store_checkpoint_calmly);
     assert_int_equal(f.due, 0);
     assert_int_equal(poll_after(1000), PACER_WHOLE / 4);
@@ -139,9 +139,8 @@ static void more_of_a_merge_is_due_as_it_ages(void **state)
 }
 
 /* A merge should be complete when the next backlog is 80% full. Its own rows are not part of that backlog. */
-static void more_of_a_merge_is_due_as_the_backlog_grows(void **state)
+TEST(more_of_a_merge_is_due_as_the_backlog_grows)
 {
-    (void)state;
     write_keys(LARGE_PER_MIB, LARGE_BYTES);
     begin_merge(store_checkpoint_calmly);
     assert_int_equal(f.due, 0);
@@ -152,9 +151,8 @@ static void more_of_a_merge_is_due_as_the_backlog_grows(void **state)
     }
 }
 
-static void a_merge_for_an_awaited_checkpoint_hurries(void **state)
+TEST(a_merge_for_an_awaited_checkpoint_hurries)
 {
-    (void)state;
     begin_merge(store_checkpoint_soon);
     assert_int_equal(f.due, PACER_HURRY);
     assert_int_equal(poll_after(1), PACER_HURRY);
@@ -163,9 +161,8 @@ static void a_merge_for_an_awaited_checkpoint_hurries(void **state)
     assert_int_equal(f.due, 0);
 }
 
-static void a_merge_hurries_only_if_the_next_checkpoint_is_awaited(void **state)
+TEST(a_merge_hurries_only_if_the_next_checkpoint_is_awaited)
 {
-    (void)state;
     begin_merge(store_checkpoint_calmly);
     store_checkpoint_calmly(f.store);
     assert_int_equal(poll_after(0), 0);
@@ -173,9 +170,8 @@ static void a_merge_hurries_only_if_the_next_checkpoint_is_awaited(void **state)
     assert_int_equal(poll_after(0), PACER_HURRY);
 }
 
-static void the_pace_of_a_merge_follows_the_load(void **state)
+TEST(the_pace_of_a_merge_follows_the_load)
 {
-    (void)state;
     begin_merge(store_checkpoint_calmly);
     assert_false(f.is_busy);
     write_keys(MANY_KEYS, 1);
@@ -198,9 +194,8 @@ static unsigned rests_of_merge(uint32_t keys, size_t value_len, unsigned due)
 }
 
 /* The rows are too small for a rest in the checkpoint. */
-static void a_merge_rests_between_rows_unless_it_is_behind(void **state)
+TEST(a_merge_rests_between_rows_unless_it_is_behind)
 {
-    (void)state;
     unsigned all = rests_of_merge(MANY_KEYS, 1, 0);
     assert_true(all >= 4);
     assert_in_range(rests_of_merge(MANY_KEYS, 1, MERGE_ROWS_PART / 2 + PACER_CATCH_UP), all / 2, all / 2 + 1);
@@ -208,9 +203,8 @@ static void a_merge_rests_between_rows_unless_it_is_behind(void **state)
 }
 
 /* The rows are too few for a rest between them. */
-static void a_checkpoint_rests_between_pieces_unless_it_is_behind(void **state)
+TEST(a_checkpoint_rests_between_pieces_unless_it_is_behind)
 {
-    (void)state;
     const unsigned keys = 2 * LARGE_PER_MIB, pieces = 2 * MIB / TRICKLE_BYTES;
     const unsigned half_copied = (MERGE_ROWS_PART + PACER_WHOLE) / 2;
     assert_int_equal(rests_of_merge(keys, LARGE_BYTES, 0), pieces);
@@ -251,9 +245,8 @@ static void grow_file(const char *name, off_t bytes)
     assert_int_equal(truncate(path, bytes), 0);
 }
 
-static void a_short_scrub_rests_on_a_busy_node_until_the_wal_is_large(void **state)
+TEST(a_short_scrub_rests_on_a_busy_node_until_the_wal_is_large)
 {
-    (void)state;
     write_keys(MANY_KEYS, 1);
     assert_int_equal(store_flush_now(f.store), 0);
     assert_int_equal(rests_of_scrub(false), 0);
@@ -262,9 +255,8 @@ static void a_short_scrub_rests_on_a_busy_node_until_the_wal_is_large(void **sta
     assert_int_equal(rests_of_scrub(true), 0);
 }
 
-static void a_scrub_compares_the_wal_with_the_file_or_with_64_mib(void **state)
+TEST(a_scrub_compares_the_wal_with_the_file_or_with_64_mib)
 {
-    (void)state;
     struct scrub *s = start_scrub();
     grow_file(STORE_FILE "-wal", 32 * MIB);
     scrub_set_pace(s, true);
@@ -296,20 +288,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(more_of_a_merge_is_due_as_it_ages),
-        TEST(more_of_a_merge_is_due_as_the_backlog_grows),
-        TEST(a_merge_for_an_awaited_checkpoint_hurries),
-        TEST(a_merge_hurries_only_if_the_next_checkpoint_is_awaited),
-        TEST(the_pace_of_a_merge_follows_the_load),
-        TEST(a_merge_rests_between_rows_unless_it_is_behind),
-        TEST(a_checkpoint_rests_between_pieces_unless_it_is_behind),
-        TEST(a_short_scrub_rests_on_a_busy_node_until_the_wal_is_large),
-        TEST(a_scrub_compares_the_wal_with_the_file_or_with_64_mib),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(set_up, tear_down);
 }

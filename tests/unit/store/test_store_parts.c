@@ -3,6 +3,7 @@
  * not. HOLDFAST_SEED replays a run. */
 #include "tests/support/store_coord.h"
 #include "store/context/parts.h"
+#include "tests/support/unit.h"
 #include <sqlite3.h>
 
 #define STEPS 8000
@@ -133,7 +134,7 @@ static int64_t parts_in_file(const struct coord *f)
     return n;
 }
 
-static void two_stores_agree(void **state)
+TEST(two_stores_agree)
 {
     static struct pair p;
     void *other = NULL;
@@ -170,8 +171,5 @@ static void two_stores_agree(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(two_stores_agree, coord_setup, coord_teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(coord_setup, coord_teardown);
 }

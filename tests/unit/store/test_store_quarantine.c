@@ -1,5 +1,6 @@
 /* test_store_quarantine.c - which quarantined files are kept, found and used again. */
 #include "tests/support/store_fixture.h"
+#include "tests/support/unit.h"
 
 #define SEED 5
 
@@ -46,7 +47,7 @@ static void assert_comes_back(const char *dir, uint64_t entries)
     assert_int_equal(assert_file_whole(dir), entries);
 }
 
-static void the_furthest_intact_file_comes_back(void **state)
+TEST(the_furthest_intact_file_comes_back)
 {
     quarantine_state(*state, 10);
     quarantine_state(*state, 30);
@@ -56,7 +57,7 @@ static void the_furthest_intact_file_comes_back(void **state)
     assert_comes_back(*state, 30);
 }
 
-static void worse_files_never_push_out_the_best(void **state)
+TEST(worse_files_never_push_out_the_best)
 {
     char path[FIXTURE_PATH];
     for (int i = 0; i < 3; i++)
@@ -72,7 +73,7 @@ static void worse_files_never_push_out_the_best(void **state)
     assert_comes_back(*state, 30);
 }
 
-static void diverged_and_foreign_files_are_not_found(void **state)
+TEST(diverged_and_foreign_files_are_not_found)
 {
     static const uint8_t other[STORE_CLUSTER_ID_BYTES] = "another-cluster";
     make_state(*state, 20);
@@ -99,14 +100,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(the_furthest_intact_file_comes_back),
-        TEST(worse_files_never_push_out_the_best),
-        TEST(diverged_and_foreign_files_are_not_found),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(set_up, tear_down);
 }

@@ -4,6 +4,7 @@
 #include "store/coordination/session.h"
 #include "store/coordination/wait.h"
 #include "tests/support/size.h"
+#include "tests/support/unit.h"
 
 #define HOUR_MS 3600000
 #define WORK_PER_ROW 100 /* Touching a row counts as this many bytes, in addition to its value. */
@@ -180,11 +181,10 @@ static uint64_t work_of(const struct shape *s, enum ending how, int n)
     return total;
 }
 
-static void cost_is_linear(void **state)
+TEST(cost_is_linear)
 {
     if (test_skips_large_cases())
         skip();
-    (void)state;
     for (const struct shape *s = shapes; s < shapes + sizeof shapes / sizeof *shapes; s++)
         for (enum ending how = 0; how < ENDINGS; how++) {
             uint64_t few = work_of(s, how, FEW), many = work_of(s, how, MANY);
@@ -210,17 +210,15 @@ static uint64_t work_of_locks(int n)
     return total;
 }
 
-static void cost_of_one_session_with_many_locks_is_linear(void **state)
+TEST(cost_of_one_session_with_many_locks_is_linear)
 {
-    (void)state;
     assert_in_range(work_of_locks(MANY), 0, work_of_locks(FEW) * (MANY / FEW + 1));
 }
 
 /* ---- Behaviour ---- */
 
-static void a_session_keeps_many_locks_in_order_and_frees_them(void **state)
+TEST(a_session_keeps_many_locks_in_order_and_frees_them)
 {
-    (void)state;
     static const char *const names[] = {"a", "b", "c", "d", "e", "f", "b"};
     char name[16];
     struct coord *f = open_at(LEVEL_THIRD);
@@ -243,9 +241,8 @@ static void a_session_keeps_many_locks_in_order_and_frees_them(void **state)
 }
 
 /* The leader has not proposed any removal yet. */
-static void expired_records_of_a_spread_lock_do_not_count(void **state)
+TEST(expired_records_of_a_spread_lock_do_not_count)
 {
-    (void)state;
     struct coord *f = open_at(LEVEL_THIRD);
     const struct ask permit = {.permits = 1, .of = 6};
     uint64_t s = coord_open(f, "", HOUR_MS), lasting[4], leased[2];
@@ -266,9 +263,8 @@ static void expired_records_of_a_spread_lock_do_not_count(void **state)
     close_store(f);
 }
 
-static void full_queues_reject_waiters(void **state)
+TEST(full_queues_reject_waiters)
 {
-    (void)state;
     struct coord *f = open_at(LEVEL_THIRD);
     uint64_t last = 0;
     for (int i = 0; i < WAIT_QUEUE_MAX; i++)
@@ -387,11 +383,10 @@ static void close_side(struct side *s)
 }
 
 /* The level rises while long queues exist in the old form. */
-static void level_3_behaves_like_level_2(void **state)
+TEST(level_3_behaves_like_level_2)
 {
     if (test_skips_large_cases())
         skip();
-    (void)state;
     static struct side old, new;
     uint64_t seed = fixture_seed();
     open_side(&old, seed);
@@ -414,9 +409,8 @@ static void level_3_behaves_like_level_2(void **state)
 }
 
 /* The expected values are those that the lock and list code of version 0.2 computes. */
-static void level_2_replays_as_released(void **state)
+TEST(level_2_replays_as_released)
 {
-    (void)state;
     static struct side s;
     uint64_t hashes = 0;
     open_side(&s, 1);
@@ -430,14 +424,5 @@ static void level_2_replays_as_released(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(cost_is_linear),
-        cmocka_unit_test(cost_of_one_session_with_many_locks_is_linear),
-        cmocka_unit_test(a_session_keeps_many_locks_in_order_and_frees_them),
-        cmocka_unit_test(expired_records_of_a_spread_lock_do_not_count),
-        cmocka_unit_test(full_queues_reject_waiters),
-        cmocka_unit_test(level_3_behaves_like_level_2),
-        cmocka_unit_test(level_2_replays_as_released),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* test_store_recall.c - a store that is opened again and again, its rows in runs that the state file lacks, answers all
  * that one does which was never closed. HOLDFAST_SEED=n begins with that seed. */
 #include "tests/support/store_fixture.h"
+#include "tests/support/unit.h"
 
 #define SEEDS 8
 #define ENTRIES 400
@@ -131,9 +132,8 @@ static void live(uint64_t seed)
     outcome_buf_release(&p.other_out);
 }
 
-static void who_is_opened_again_answers_alike(void **state)
+TEST(who_is_opened_again_answers_alike)
 {
-    (void)state;
     uint64_t seed = fixture_seed();
     for (uint64_t i = 0; i < SEEDS; i++)
         live(seed + i);
@@ -141,6 +141,5 @@ static void who_is_opened_again_answers_alike(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(who_is_opened_again_answers_alike)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

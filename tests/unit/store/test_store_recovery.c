@@ -3,6 +3,7 @@
  * of fdatasync(). */
 #include "tests/support/store_fixture.h"
 #include "tests/support/size.h"
+#include "tests/support/unit.h"
 #include <errno.h>
 #include <signal.h>
 #include <sqlite3.h>
@@ -126,9 +127,8 @@ static bool live_once(const struct store_options *o, uint64_t seed, long writes)
     return !WIFSIGNALED(status);
 }
 
-static void a_killed_process_leaves_a_whole_state(void **state)
+TEST(a_killed_process_leaves_a_whole_state)
 {
-    (void)state;
     struct chance c = {fixture_seed()};
     uint64_t seed = chance_next(&c), furthest = 0;
     char dir[FIXTURE_PATH];
@@ -304,9 +304,8 @@ static void forget_disk(void)
     disk.gone = false;
 }
 
-static void a_power_loss_leaves_a_whole_state(void **state)
+TEST(a_power_loss_leaves_a_whole_state)
 {
-    (void)state;
     struct chance c = {fixture_seed()};
     uint64_t promised = 0;
     struct history h = history_make(chance_next(&c), ENTRIES);
@@ -328,9 +327,8 @@ static void a_power_loss_leaves_a_whole_state(void **state)
 }
 
 /* A WAL that was cut or damaged anywhere gives an earlier whole state. */
-static void any_part_of_the_wal_is_a_whole_state(void **state)
+TEST(any_part_of_the_wal_is_a_whole_state)
 {
-    (void)state;
     struct chance c = {fixture_seed()};
     struct history h = history_make(chance_next(&c), 200);
     char dir[FIXTURE_PATH], path[FIXTURE_PATH];
@@ -373,9 +371,8 @@ static void any_part_of_the_wal_is_a_whole_state(void **state)
 }
 
 /* A checkpoint that a reader keeps from finishing is durable all the same. */
-static void a_reader_does_not_keep_the_log_from_being_cut(void **state)
+TEST(a_reader_does_not_keep_the_log_from_being_cut)
 {
-    (void)state;
     struct chance c = {fixture_seed()};
     struct history h = history_make(chance_next(&c), 300);
     sqlite3 *reader;
@@ -429,9 +426,8 @@ static uint64_t run_until_failure(struct store *s, uint64_t seed)
 }
 
 /* Whichever write or sync is the first to fail, the store says so and stops, and the file keeps a whole state. */
-static void a_failing_disk_stops_the_store(void **state)
+TEST(a_failing_disk_stops_the_store)
 {
-    (void)state;
     struct chance c = {fixture_seed()};
     struct history h = history_make(chance_next(&c), ENTRIES);
     char dir[FIXTURE_PATH], error[256];
@@ -458,12 +454,5 @@ static void a_failing_disk_stops_the_store(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_killed_process_leaves_a_whole_state),
-        cmocka_unit_test(a_power_loss_leaves_a_whole_state),
-        cmocka_unit_test(any_part_of_the_wal_is_a_whole_state),
-        cmocka_unit_test(a_failing_disk_stops_the_store),
-        cmocka_unit_test(a_reader_does_not_keep_the_log_from_being_cut),
-    };
-    return cmocka_run_group_tests(tests, watch_writes, NULL);
+    return watch_writes(NULL) != 0 ? 1 : unit_run(NULL, NULL);
 }

@@ -5,6 +5,7 @@
 #include "store/rows/rows_internal.h"
 #include "store/rows/schema.h"
 #include "store/files/warmer.h"
+#include "tests/support/unit.h"
 
 #define MODEL_KEYS 2000
 #define MODEL_STEPS 60000
@@ -391,7 +392,7 @@ static void step(struct fixture *f)
 }
 
 /* However flushes, evictions and clearings fall, the cache answers as the array does, and so does SQLite in the end. */
-static void changes_match_the_model(void **state)
+TEST(changes_match_the_model)
 {
     struct fixture *f = *state;
     f->chance.state = fixture_seed();
@@ -413,7 +414,7 @@ static void changes_match_the_model(void **state)
 
 /* ---- one promise each ---- */
 
-static void values_may_come_from_borrowed_rows(void **state)
+TEST(values_may_come_from_borrowed_rows)
 {
     struct fixture *f = *state;
     char from[32], to[32];
@@ -435,7 +436,7 @@ static void values_may_come_from_borrowed_rows(void **state)
     assert_value(f, "to-1", "value that is to be copied from row to row");
 }
 
-static void what_was_evicted_is_read_again(void **state)
+TEST(what_was_evicted_is_read_again)
 {
     struct fixture *f = *state;
     put(f, "a", "1");
@@ -449,7 +450,7 @@ static void what_was_evicted_is_read_again(void **state)
     assert_int_equal(rows_count(f->rows), 4002);
 }
 
-static void tombstones_leave_a_cache_that_has_room(void **state)
+TEST(tombstones_leave_a_cache_that_has_room)
 {
     struct fixture *f = *state;
     const struct rows_total none[SPACE_N] = {0};
@@ -477,7 +478,7 @@ static void tombstones_leave_a_cache_that_has_room(void **state)
     assert_value(f, "live", "v");
 }
 
-static void rows_under_way_are_not_touched(void **state)
+TEST(rows_under_way_are_not_touched)
 {
     struct fixture *f = *state;
     struct generation g;
@@ -502,7 +503,7 @@ static void rows_under_way_are_not_touched(void **state)
     rows_thaw(f->rows);
 }
 
-static void a_new_expiry_copies_no_long_value(void **state)
+TEST(a_new_expiry_copies_no_long_value)
 {
     struct fixture *f = *state;
     struct generation g;
@@ -518,7 +519,7 @@ static void a_new_expiry_copies_no_long_value(void **state)
     rows_thaw(f->rows);
 }
 
-static void clearing_hides_the_file_at_once(void **state)
+TEST(clearing_hides_the_file_at_once)
 {
     struct fixture *f = *state;
     put(f, "old", "1");
@@ -543,7 +544,7 @@ static void clearing_hides_the_file_at_once(void **state)
     assert_value(f, "new", "3");
 }
 
-static void a_damaged_row_is_an_error(void **state)
+TEST(a_damaged_row_is_an_error)
 {
     struct fixture *f = *state;
     put(f, "k", "value");
@@ -556,7 +557,7 @@ static void a_damaged_row_is_an_error(void **state)
     assert_int_equal(rows_error(f->rows), 0);
 }
 
-static void growing_moves_every_row(void **state)
+TEST(growing_moves_every_row)
 {
     struct fixture *f = *state;
     char key[32];
@@ -604,7 +605,7 @@ static size_t walk_count(struct fixture *f, enum space space)
 }
 
 /* One name in all spaces: each has its own row, in memory and in the file, and clearing one leaves the others. */
-static void spaces_do_not_see_each_other(void **state)
+TEST(spaces_do_not_see_each_other)
 {
     struct fixture *f = *state;
     put_in(f, SPACE_KEYS, "name", "key", ROW_NO_EXPIRY);
@@ -641,7 +642,7 @@ static void spaces_do_not_see_each_other(void **state)
 }
 
 /* A name's hash depends on its space: else a row could be carried from one table to another unnoticed. */
-static void a_row_belongs_to_its_space(void **state)
+TEST(a_row_belongs_to_its_space)
 {
     struct fixture *f = *state;
     put_in(f, SPACE_SESSIONS, "k", "value", 5);
@@ -656,18 +657,5 @@ static void a_row_belongs_to_its_space(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(changes_match_the_model, setup, teardown),
-        cmocka_unit_test_setup_teardown(values_may_come_from_borrowed_rows, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_was_evicted_is_read_again, setup, teardown),
-        cmocka_unit_test_setup_teardown(tombstones_leave_a_cache_that_has_room, setup, teardown),
-        cmocka_unit_test_setup_teardown(rows_under_way_are_not_touched, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_new_expiry_copies_no_long_value, setup, teardown),
-        cmocka_unit_test_setup_teardown(clearing_hides_the_file_at_once, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_damaged_row_is_an_error, setup, teardown),
-        cmocka_unit_test_setup_teardown(growing_moves_every_row, setup, teardown),
-        cmocka_unit_test_setup_teardown(spaces_do_not_see_each_other, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_row_belongs_to_its_space, setup, teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, teardown);
 }

@@ -1,6 +1,7 @@
 /* test_store_run.c - runs bridge the way from the state file to the log, as far as they are whole. */
 #include "tests/support/store_fixture.h"
 #include "store/rows/run.h"
+#include "tests/support/unit.h"
 
 #define RUNS 12
 #define KEYS_A_RUN 10
@@ -90,13 +91,13 @@ static void assert_state_after(const struct fixture *f, size_t runs)
     free(left);
 }
 
-static void whole_runs_all_count(void **state)
+TEST(whole_runs_all_count)
 {
     const struct fixture *f = *state;
     assert_state_after(f, RUNS);
 }
 
-static void a_missing_run_ends_the_chain(void **state)
+TEST(a_missing_run_ends_the_chain)
 {
     const struct fixture *f = *state;
     char path[FIXTURE_PATH];
@@ -105,7 +106,7 @@ static void a_missing_run_ends_the_chain(void **state)
     assert_state_after(f, 7);
 }
 
-static void a_run_that_is_cut_short_ends_the_chain(void **state)
+TEST(a_run_that_is_cut_short_ends_the_chain)
 {
     const struct fixture *f = *state;
     char path[FIXTURE_PATH];
@@ -116,7 +117,7 @@ static void a_run_that_is_cut_short_ends_the_chain(void **state)
     assert_state_after(f, 4);
 }
 
-static void no_bit_of_a_run_may_be_wrong(void **state)
+TEST(no_bit_of_a_run_may_be_wrong)
 {
     const struct fixture *f = *state;
     char path[FIXTURE_PATH];
@@ -136,7 +137,7 @@ static void no_bit_of_a_run_may_be_wrong(void **state)
 }
 
 /* They go on from a file that is no longer there. */
-static void runs_go_with_a_damaged_state(void **state)
+TEST(runs_go_with_a_damaged_state)
 {
     const struct fixture *f = *state;
     char error[256], name[STORE_QUARANTINE_NAME_MAX];
@@ -148,13 +149,5 @@ static void runs_go_with_a_damaged_state(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(whole_runs_all_count),
-        TEST(a_missing_run_ends_the_chain),
-        TEST(a_run_that_is_cut_short_ends_the_chain),
-        TEST(no_bit_of_a_run_may_be_wrong),
-        TEST(runs_go_with_a_damaged_state),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, teardown);
 }

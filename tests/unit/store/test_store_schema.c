@@ -2,6 +2,7 @@
 #include "tests/support/store_fixture.h"
 #include "store/base/little.h"
 #include "store/rows/schema.h"
+#include "tests/support/unit.h"
 #include <xxhash.h>
 
 #define ENTRIES 300
@@ -83,7 +84,7 @@ static int teardown(void **state)
 }
 
 /* It opens as the same state, goes on as if nothing had been, and is of this version from then on. */
-static void a_file_of_version_1_is_upgraded(void **state)
+TEST(a_file_of_version_1_is_upgraded)
 {
     struct fixture *f = *state;
     struct store *s = fixture_open(&f->options);
@@ -106,7 +107,7 @@ static void a_file_of_version_1_is_upgraded(void **state)
 }
 
 /* A snapshot from a node that is not upgraded yet. */
-static void a_snapshot_of_version_1_is_installed(void **state)
+TEST(a_snapshot_of_version_1_is_installed)
 {
     struct fixture *f = *state;
     char dir[FIXTURE_PATH], incoming[FIXTURE_PATH], error[256] = "";
@@ -129,7 +130,7 @@ static void a_snapshot_of_version_1_is_installed(void **state)
     fixture_remove_dir(dir);
 }
 
-static void damage_to_an_earlier_file_is_found(void **state)
+TEST(damage_to_an_earlier_file_is_found)
 {
     struct fixture *f = *state;
     char error[256] = "";
@@ -160,13 +161,12 @@ static void assert_loaded(sqlite3 *db, const struct meta *m)
 }
 
 /* Numbers that did not change are not written again: but for those of a transaction that was taken back. */
-static void meta_is_whole_however_often_it_was_saved(void **state)
+TEST_WITH(meta_is_whole_however_often_it_was_saved, NULL, NULL)
 {
     char dir[FIXTURE_PATH], path[FIXTURE_PATH], error[SCHEMA_ERROR_BYTES];
     struct meta m = {.applied = 7, .applied_term = 2, .clock_ms = 12, .revision = 3};
     struct schema_saver saver;
     sqlite3 *db;
-    (void)state;
     fixture_dir(dir);
     fixture_path(path, dir, STORE_FILE);
     assert_int_equal(schema_open(path, SCHEMA_CREATE, fixture_cluster, error, &db), 0);
@@ -190,11 +190,5 @@ static void meta_is_whole_however_often_it_was_saved(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_file_of_version_1_is_upgraded, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_snapshot_of_version_1_is_installed, setup, teardown),
-        cmocka_unit_test(meta_is_whole_however_often_it_was_saved),
-        cmocka_unit_test_setup_teardown(damage_to_an_earlier_file_is_found, setup, teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, teardown);
 }

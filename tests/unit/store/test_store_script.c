@@ -6,6 +6,7 @@
 #include "store/script/script.h"
 #include "store/store_internal.h"
 #include "tests/support/size.h"
+#include "tests/support/unit.h"
 #include <strings.h>
 
 /* ---- A host ---- */
@@ -203,7 +204,7 @@ static const char *const busy_scripts[] = {
 };
 #define BUSY_N (sizeof busy_scripts / sizeof *busy_scripts)
 
-static void same_on_stores_of_different_pasts(void **state)
+TEST(same_on_stores_of_different_pasts)
 {
     struct fixture *a = *state, *b = fixture_new();
     struct chance chance = {fixture_seed()};
@@ -229,7 +230,7 @@ static void same_on_stores_of_different_pasts(void **state)
     fixture_free(b);
 }
 
-static void nothing_shows_addresses_or_order(void **state)
+TEST(nothing_shows_addresses_or_order)
 {
     struct fixture *f = *state;
     EXPECT("return {tostring({}), tostring(print_ or redis.call), tostring(redis)}",
@@ -259,7 +260,7 @@ static void nothing_shows_addresses_or_order(void **state)
 
 /* Tables with holes that have been through much: Lua itself says for some of these one thing today, another
  * tomorrow. */
-static void tables_end_where_their_elements_do(void **state)
+TEST(tables_end_where_their_elements_do)
 {
     struct fixture *f = *state;
     const char *script = "local ends = {} "
@@ -292,7 +293,7 @@ static void tables_end_where_their_elements_do(void **state)
 }
 
 /* When the collector comes by depends on how large tables have grown, which is no more the same than above. */
-static void nothing_is_weak(void **state)
+TEST(nothing_is_weak)
 {
     struct fixture *f = *state;
     EXPECT("local keep, weak, x = {}, setmetatable({}, {__mode = 'v'}), 1 "
@@ -315,7 +316,7 @@ static void nothing_is_weak(void **state)
 }
 
 /* With or without FMA, the C library's own are a digit off for some of these. */
-static void functions_round_correctly(void **state)
+TEST(functions_round_correctly)
 {
     struct fixture *f = *state;
     static const struct {
@@ -371,7 +372,7 @@ static void fill(struct fixture *f)
     eval(f, "redis.call('set', 'ttl', 'v') redis.call('soon', 'ttl')");
 }
 
-static void what_a_bound_stops_changes_nothing(void **state)
+TEST(what_a_bound_stops_changes_nothing)
 {
     if (test_skips_large_cases())
         skip();
@@ -395,7 +396,7 @@ static void what_a_bound_stops_changes_nothing(void **state)
 }
 
 /* Of what it has let go there may be as much as there is room; what it still has is what counts. */
-static void garbage_does_not_count(void **state)
+TEST(garbage_does_not_count)
 {
     struct fixture *f = *state;
     struct bytes sources[] = {bytes_of_text("local kept = {} for i = 1, 40 do kept[i] = ('x'):rep(2^20 - i) end "
@@ -413,7 +414,7 @@ static void garbage_does_not_count(void **state)
 
 /* A command that may walk a list counts for the list: the same script over a short one is not stopped. So do those that
  * compare or copy a value. */
-static void commands_count_for_what_they_may_look_at(void **state)
+TEST(commands_count_for_what_they_may_look_at)
 {
     if (test_skips_large_cases())
         skip();
@@ -446,7 +447,7 @@ static void commands_count_for_what_they_may_look_at(void **state)
 }
 
 /* What was put back is due again, and is in the file. */
-static void what_was_put_back_is_whole(void **state)
+TEST(what_was_put_back_is_whole)
 {
     struct fixture *f = *state;
     fill(f);
@@ -464,7 +465,7 @@ static void what_was_put_back_is_whole(void **state)
     buf_release(&due);
 }
 
-static void its_own_error_leaves_what_was_done(void **state)
+TEST(its_own_error_leaves_what_was_done)
 {
     struct fixture *f = *state;
     EXPECT("redis.call('set', 'a', 1) error('boom')", "!ERR user_script:1: boom script: ");
@@ -483,7 +484,7 @@ static void its_own_error_leaves_what_was_done(void **state)
 
 #define SHA_OF_42 "1fa00e76656cc152ad327c13fe365858fd7be306" /* return 42 */
 
-static void scripts_are_kept(void **state)
+TEST(scripts_are_kept)
 {
     struct fixture *f = *state;
     struct bytes source = bytes_of_text("return 42"), bad = bytes_of_text("bad bad"),
@@ -512,7 +513,7 @@ static void scripts_are_kept(void **state)
     assert_string_equal(apply(f, OP_SCRIPT_EXISTS, 0, asked, 2), "[1 0]");
 }
 
-static void eval_keeps_no_more_than_some(void **state)
+TEST(eval_keeps_no_more_than_some)
 {
     struct fixture *f = *state;
     char source[64];
@@ -527,7 +528,7 @@ static void eval_keeps_no_more_than_some(void **state)
     assert_true(apply(f, OP_SCRIPT_LOAD, 0, &more, 1)[0] == '\''); /* That one was asked for. */
 }
 
-static void reading_scripts_change_nothing(void **state)
+TEST(reading_scripts_change_nothing)
 {
     struct fixture *f = *state;
     struct bytes write[] = {bytes_of_text("return redis.call('set', 'k', 1)"), bytes_of_text("0")};
@@ -539,7 +540,7 @@ static void reading_scripts_change_nothing(void **state)
     assert_int_equal(store_revision(f->store), revision + 1); /* EVAL keeps it. */
 }
 
-static void malformed_is_refused(void **state)
+TEST(malformed_is_refused)
 {
     struct fixture *f = *state;
     static const char *const counts[] = {"-1", "3", "x", "", "99999999999999999999", "01"};
@@ -584,7 +585,7 @@ static uint64_t call_stored(struct fixture *f, const char *sha, int n)
 }
 
 /* Each script reaches its limit at some n between `low` and `high`, and n moves it by at most one unit. */
-static void warm_and_cold_twins_stop_at_the_same_point(void **state)
+TEST(warm_and_cold_twins_stop_at_the_same_point)
 {
     if (test_skips_large_cases())
         skip();
@@ -622,7 +623,7 @@ static void warm_and_cold_twins_stop_at_the_same_point(void **state)
     fixture_free(cold);
 }
 
-static void no_script_observes_an_earlier_one(void **state)
+TEST(no_script_observes_an_earlier_one)
 {
     static const char vandal[] =
         "local seen = {rawget(_G, 'x') or 0, string.x or 0, redis.x or 0, KEYS.x or 0, cjson.x or 0, ('a'):upper(), "
@@ -656,7 +657,7 @@ static char *padded_script(size_t len, int n)
     return source;
 }
 
-static void calls_are_charged_for_compiling_only_if_the_stored_scripts_may_not_fit(void **state)
+TEST(calls_are_charged_for_compiling_only_if_the_stored_scripts_may_not_fit)
 {
     struct fixture *f = *state;
     char sha[SCRIPT_SHA_LEN + 1];
@@ -677,7 +678,7 @@ static void calls_are_charged_for_compiling_only_if_the_stored_scripts_may_not_f
     assert_int_equal(call_stored(f, sha, 0), work);
 }
 
-static void a_read_does_not_compile_beyond_its_work_limit(void **state)
+TEST(a_read_does_not_compile_beyond_its_work_limit)
 {
     struct fixture *f = *state;
     struct buf b = {0};
@@ -697,7 +698,7 @@ static void a_read_does_not_compile_beyond_its_work_limit(void **state)
     free(source);
 }
 
-static void a_script_with_a_long_constant_is_compiled_once_for_each_translation(void **state)
+TEST(a_script_with_a_long_constant_is_compiled_once_for_each_translation)
 {
     struct fixture *f = *state;
     char sha[SCRIPT_SHA_LEN + 1], *source = padded_script(200000, 0);
@@ -713,9 +714,8 @@ static void a_script_with_a_long_constant_is_compiled_once_for_each_translation(
     assert_int_equal(f->store->script_cache.misses, 2);
 }
 
-static void the_cache_is_bounded_and_distinguishes_texts_with_one_sha(void **state)
+TEST(the_cache_is_bounded_and_distinguishes_texts_with_one_sha)
 {
-    (void)state;
     static struct script_cache cache;
     static uint8_t memory[1 << 20];
     struct script_image image = {.memory = bytes_at(memory, sizeof memory)};
@@ -736,7 +736,7 @@ static void the_cache_is_bounded_and_distinguishes_texts_with_one_sha(void **sta
 
 /* ---- The language ---- */
 
-static void it_is_lua_5_1(void **state)
+TEST(it_is_lua_5_1)
 {
     struct fixture *f = *state;
     EXPECT("return 10 / 2 .. '|' .. 1 .. '|' .. 2^53 .. '|' .. 0.1", "'5|1|9.007199254741e+15|0.1'");
@@ -805,7 +805,7 @@ static void it_is_lua_5_1(void **state)
     EXPECT("return {KEYS[1], ARGV[1], #KEYS, #ARGV}", "['key' 'arg' 1 1]");
 }
 
-static void patterns_match_as_luas(void **state)
+TEST(patterns_match_as_luas)
 {
     struct fixture *f = *state;
     EXPECT("return {string.find('hello world', 'o w')}", "[5 7]");
@@ -830,7 +830,7 @@ static void patterns_match_as_luas(void **state)
     EXPECT("return {string.find('abc', 'b', -1), string.find('', '')}", "[]");
 }
 
-static void json_goes_both_ways(void **state)
+TEST(json_goes_both_ways)
 {
     struct fixture *f = *state;
     EXPECT("return cjson.encode({a = 1, b = {1, 2, {}}, c = 'x\"y/\\n\\1', d = true, e = cjson.null})",
@@ -856,7 +856,7 @@ static void json_goes_both_ways(void **state)
 
 /* tests/compat/transcripts/pack.7.0.15.txt compares these libraries with Redis's. */
 /* The expected results below level 3 are those of version 0.2 on x86-64. */
-static void results_do_not_depend_on_the_processor(void **state)
+TEST(results_do_not_depend_on_the_processor)
 {
     struct fixture *f = *state;
     static const char signs[] = "return ('%q %q %q'):format(0 / 0, -(0 / 0), math.abs(0 / 0))";
@@ -871,7 +871,7 @@ static void results_do_not_depend_on_the_processor(void **state)
     EXPECT(seeds, "[789 789 789]");
 }
 
-static void the_newer_library_needs_level_3(void **state)
+TEST(the_newer_library_needs_level_3)
 {
     struct fixture *f = *state;
     EXPECT("return cmsgpack", "!ERR user_script:1: Script attempted to access nonexistent global");
@@ -892,7 +892,7 @@ static void the_newer_library_needs_level_3(void **state)
 }
 
 /* Any bytes make an answer, the same twice. */
-static void any_source_is_answered(void **state)
+TEST(any_source_is_answered)
 {
     struct fixture *f = *state, *g = fixture_new();
     static const char *const words[] = {"return ",
@@ -935,37 +935,7 @@ static void any_source_is_answered(void **state)
     fixture_free(g);
 }
 
-#define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(same_on_stores_of_different_pasts),
-        TEST(nothing_shows_addresses_or_order),
-        TEST(nothing_is_weak),
-        TEST(tables_end_where_their_elements_do),
-        TEST(functions_round_correctly),
-        TEST(what_a_bound_stops_changes_nothing),
-        TEST(garbage_does_not_count),
-        TEST(commands_count_for_what_they_may_look_at),
-        TEST(what_was_put_back_is_whole),
-        TEST(its_own_error_leaves_what_was_done),
-        TEST(scripts_are_kept),
-        TEST(eval_keeps_no_more_than_some),
-        TEST(reading_scripts_change_nothing),
-        TEST(malformed_is_refused),
-        TEST(warm_and_cold_twins_stop_at_the_same_point),
-        TEST(no_script_observes_an_earlier_one),
-        TEST(calls_are_charged_for_compiling_only_if_the_stored_scripts_may_not_fit),
-        TEST(a_read_does_not_compile_beyond_its_work_limit),
-        TEST(a_script_with_a_long_constant_is_compiled_once_for_each_translation),
-        TEST(the_cache_is_bounded_and_distinguishes_texts_with_one_sha),
-        TEST(it_is_lua_5_1),
-        TEST(patterns_match_as_luas),
-        TEST(json_goes_both_ways),
-        TEST(results_do_not_depend_on_the_processor),
-        TEST(the_newer_library_needs_level_3),
-        TEST(any_source_is_answered),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, teardown);
 }

@@ -2,6 +2,7 @@
  * is not is found wherever it is. */
 #include "store/files/scrub.h"
 #include "tests/support/store_history.h"
+#include "tests/support/unit.h"
 #include <pthread.h>
 #include <sched.h>
 #include <sqlite3.h>
@@ -27,7 +28,7 @@ static struct scrub_report scrub(struct fixture *f)
     return wait_for(start(f, false));
 }
 
-static void what_is_whole_is_sound(void **state)
+TEST(what_is_whole_is_sound)
 {
     struct fixture *f = *state;
     uint64_t rows = 0;
@@ -46,7 +47,7 @@ static void what_is_whole_is_sound(void **state)
 }
 
 /* Each flush in between is another state than the one looked at. */
-static void it_sees_one_state_while_others_follow(void **state)
+TEST(it_sees_one_state_while_others_follow)
 {
     struct fixture *f = *state;
     for (uint64_t to = 20; to <= ENTRIES; to += 20) {
@@ -82,7 +83,7 @@ static bool damage_is_found(struct fixture *f, const struct content *c, uint8_t 
 
 /* A damaged key looks missing to whoever asks for it, but not to one who looks at all rows. It stands in the table and
  * in the index; where rows have moved it may have left bytes that mean nothing. */
-static void a_damaged_key_is_found(void **state)
+TEST(a_damaged_key_is_found)
 {
     static const uint8_t key[] = "the-key-that-is-hit";
     struct fixture *f = *state;
@@ -107,7 +108,7 @@ static void a_damaged_key_is_found(void **state)
 }
 
 /* Whatever bit it is: either nothing of the state has changed, or it is found, if not by opening the file. */
-static void any_bit_is_found_or_means_nothing(void **state)
+TEST(any_bit_is_found_or_means_nothing)
 {
     struct fixture *f = *state;
     entries_apply(f->store, f->history.seed, 300);
@@ -135,7 +136,7 @@ static void any_bit_is_found_or_means_nothing(void **state)
     free(c.base);
 }
 
-static void one_that_is_stopped_says_nothing(void **state)
+TEST(one_that_is_stopped_says_nothing)
 {
     struct fixture *f = *state;
     entries_apply(f->store, f->history.seed, ENTRIES);
@@ -146,7 +147,7 @@ static void one_that_is_stopped_says_nothing(void **state)
     assert_int_equal(scrub(f).state, SCRUB_SOUND);
 }
 
-static void without_a_file_it_fails(void **state)
+TEST(without_a_file_it_fails)
 {
     struct fixture *f = *state;
     struct scrub *s;
@@ -159,11 +160,5 @@ static void without_a_file_it_fails(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(what_is_whole_is_sound),           TEST(it_sees_one_state_while_others_follow),
-        TEST(a_damaged_key_is_found),           TEST(any_bit_is_found_or_means_nothing),
-        TEST(one_that_is_stopped_says_nothing), TEST(without_a_file_it_fails),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, teardown);
 }

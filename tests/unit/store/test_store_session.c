@@ -2,11 +2,12 @@
 #include "tests/support/store_coord.h"
 #include "store/coordination/session.h"
 #include "tests/support/size.h"
+#include "tests/support/unit.h"
 #include <sqlite3.h>
 
 #define EXPIRED "!10" /* REFUSAL_SESSION_EXPIRED */
 
-static void ids_grow_and_names_are_told(void **state)
+TEST(ids_grow_and_names_are_told)
 {
     struct coord *f = *state;
     uint64_t a = coord_open(f, "first", 5000), b = coord_open(f, "", 5000);
@@ -22,7 +23,7 @@ static void ids_grow_and_names_are_told(void **state)
     assert_int_equal(store_keys(f->store), 0); /* They are no keys. */
 }
 
-static void a_session_ends_when_nothing_names_it(void **state)
+TEST(a_session_ends_when_nothing_names_it)
 {
     struct coord *f = *state;
     uint64_t a = coord_open(f, "a", 1000), b = coord_open(f, "b", 1000);
@@ -39,7 +40,7 @@ static void a_session_ends_when_nothing_names_it(void **state)
 }
 
 /* The leader has named it, and before that entry a renewal gets into the log. */
-static void a_renewal_that_is_in_the_log_first_wins(void **state)
+TEST(a_renewal_that_is_in_the_log_first_wins)
 {
     struct coord *f = *state;
     uint64_t a = coord_open(f, "a", 1000);
@@ -57,7 +58,7 @@ static void a_renewal_that_is_in_the_log_first_wins(void **state)
     assert_string_equal(coord_session(f, OP_SESSION_KEEPALIVE, a), EXPIRED);
 }
 
-static void a_naming_that_was_lost_is_repeated(void **state)
+TEST(a_naming_that_was_lost_is_repeated)
 {
     struct coord *f = *state;
     uint64_t a = coord_open(f, "a", 1000);
@@ -69,7 +70,7 @@ static void a_naming_that_was_lost_is_repeated(void **state)
     assert_string_equal(coord_session(f, OP_SESSION_INFO, a), EXPIRED);
 }
 
-static void once_is_once(void **state)
+TEST(once_is_once)
 {
     struct coord *f = *state;
     uint64_t a = coord_open(f, "a", 1000);
@@ -94,7 +95,7 @@ static void once_is_once(void **state)
     assert_string_equal(coord_once(f, a, 3, 2, &incr), "!11 3");
 }
 
-static void serials_may_come_out_of_order(void **state)
+TEST(serials_may_come_out_of_order)
 {
     struct coord *f = *state;
     uint64_t a = coord_open(f, "a", 1000);
@@ -107,7 +108,7 @@ static void serials_may_come_out_of_order(void **state)
     assert_string_equal(coord_once(f, a, 6, 0, &incr), "!11 6");
 }
 
-static void every_once_renews(void **state)
+TEST(every_once_renews)
 {
     struct coord *f = *state;
     uint64_t a = coord_open(f, "a", 1000);
@@ -125,7 +126,7 @@ static void every_once_renews(void **state)
 }
 
 /* However many answers there are, a bounded number is kept, and those let go are refused, never run again. */
-static void memory_is_bounded(void **state)
+TEST(memory_is_bounded)
 {
     struct coord *f = *state;
     static char big[SESSION_ANSWERS_BYTES_MAX / 4];
@@ -149,7 +150,7 @@ static void memory_is_bounded(void **state)
     assert_int_equal(f->out.base[0], OUTCOME_BULK);
 }
 
-static void an_answer_too_large_is_not_kept(void **state)
+TEST(an_answer_too_large_is_not_kept)
 {
     struct coord *f = *state;
     size_t len = SESSION_ANSWERS_BYTES_MAX;
@@ -166,7 +167,7 @@ static void an_answer_too_large_is_not_kept(void **state)
     free(huge);
 }
 
-static void what_may_not_be_nested_is_refused(void **state)
+TEST(what_may_not_be_nested_is_refused)
 {
     struct coord *f = *state;
     uint64_t a = coord_open(f, "a", 1000);
@@ -181,7 +182,7 @@ static void what_may_not_be_nested_is_refused(void **state)
     assert_string_equal(coord_once(f, a, 1, 0, &incr), "1"); /* The serial is still free. */
 }
 
-static void flushall_leaves_sessions(void **state)
+TEST(flushall_leaves_sessions)
 {
     struct coord *f = *state;
     uint64_t a = coord_open(f, "a", 1000);
@@ -195,7 +196,7 @@ static void flushall_leaves_sessions(void **state)
 }
 
 /* Far more than fit the cache, each renewed a few times: none ends early, and all end. */
-static void many_sessions(void **state)
+TEST(many_sessions)
 {
     if (test_skips_large_cases())
         skip();
@@ -229,7 +230,7 @@ static void many_sessions(void **state)
 }
 
 /* A shell's view of a copy. */
-static void the_view_shows_sessions(void **state)
+TEST(the_view_shows_sessions)
 {
     struct coord *f = *state;
     char path[FIXTURE_PATH], row[256] = "";
@@ -256,20 +257,5 @@ static void the_view_shows_sessions(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(ids_grow_and_names_are_told, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_session_ends_when_nothing_names_it, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_renewal_that_is_in_the_log_first_wins, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_naming_that_was_lost_is_repeated, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(once_is_once, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(serials_may_come_out_of_order, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(every_once_renews, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(memory_is_bounded, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(an_answer_too_large_is_not_kept, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(what_may_not_be_nested_is_refused, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(flushall_leaves_sessions, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(many_sessions, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(the_view_shows_sessions, coord_setup, coord_teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(coord_setup, coord_teardown);
 }

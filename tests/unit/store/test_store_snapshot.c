@@ -1,6 +1,7 @@
 /* test_store_snapshot.c - the whole state as one file: made while the store works, judged before it is believed, put in
  * its place whole. */
 #include "tests/support/store_history.h"
+#include "tests/support/unit.h"
 #include <pthread.h>
 #include <sqlite3.h>
 
@@ -38,7 +39,7 @@ static void assert_info(const struct fixture *f, const struct snapshot_info *inf
     assert_true(info->bytes >= 4096);
 }
 
-static void a_snapshot_is_the_state_of_the_last_flush(void **state)
+TEST(a_snapshot_is_the_state_of_the_last_flush)
 {
     struct fixture *f = *state;
     struct snapshot_info info = make(f);
@@ -76,7 +77,7 @@ static void *make_on(void *arg)
 }
 
 /* Snapshots made on another thread while entries are applied, flushed and checkpointed are each one whole state. */
-static void snapshots_are_whole_while_the_store_works(void **state)
+TEST(snapshots_are_whole_while_the_store_works)
 {
     struct fixture *f = *state;
     struct maker m = {.f = f};
@@ -100,7 +101,7 @@ static void snapshots_are_whole_while_the_store_works(void **state)
     pthread_join(m.thread, NULL);
 }
 
-static void what_is_no_snapshot_is_refused(void **state)
+TEST(what_is_no_snapshot_is_refused)
 {
     struct fixture *f = *state;
     static const uint8_t other[STORE_CLUSTER_ID_BYTES] = "another-cluster";
@@ -133,7 +134,7 @@ static void assert_same_or_refused(struct fixture *f, const struct snapshot_info
 }
 
 /* Wherever a bit flips or the file ends early, the snapshot is refused or means the same. */
-static void damage_is_found(void **state)
+TEST(damage_is_found)
 {
     struct fixture *f = *state;
     int found = 0;
@@ -194,7 +195,7 @@ static void assert_installed(struct fixture *f, uint64_t to)
     assert_int_equal(assert_file_whole(f->dir), to + 1);
 }
 
-static void installing_replaces_all(void **state)
+TEST(installing_replaces_all)
 {
     struct fixture *f = *state;
     store_close(f->store);
@@ -216,7 +217,7 @@ static void installing_replaces_all(void **state)
 }
 
 /* Also over a file that is beyond repair, which is what heals a node. */
-static void installing_heals_a_damaged_file(void **state)
+TEST(installing_heals_a_damaged_file)
 {
     struct fixture *f = *state;
     char path[FIXTURE_PATH];
@@ -237,7 +238,7 @@ static void installing_heals_a_damaged_file(void **state)
 
 /* A crash right after the snapshot was accepted: the old state and its WAL are still there, and opening finishes the
  * work. */
-static void an_accepted_snapshot_is_installed_on_opening(void **state)
+TEST(an_accepted_snapshot_is_installed_on_opening)
 {
     struct fixture *f = *state;
     char incoming[FIXTURE_PATH], accepted[FIXTURE_PATH];
@@ -256,7 +257,7 @@ static void an_accepted_snapshot_is_installed_on_opening(void **state)
     assert_installed(f, 100);
 }
 
-static void without_a_snapshot_there_is_nothing_to_install(void **state)
+TEST(without_a_snapshot_there_is_nothing_to_install)
 {
     struct fixture *f = *state;
     advance(f, 50);
@@ -267,16 +268,5 @@ static void without_a_snapshot_there_is_nothing_to_install(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(a_snapshot_is_the_state_of_the_last_flush),
-        TEST(snapshots_are_whole_while_the_store_works),
-        TEST(what_is_no_snapshot_is_refused),
-        TEST(damage_is_found),
-        TEST(installing_replaces_all),
-        TEST(installing_heals_a_damaged_file),
-        TEST(an_accepted_snapshot_is_installed_on_opening),
-        TEST(without_a_snapshot_there_is_nothing_to_install),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, teardown);
 }

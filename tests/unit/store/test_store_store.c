@@ -3,6 +3,7 @@
 #include "tests/support/store_fixture.h"
 #include "store/base/little.h"
 #include "store/rows/rows.h"
+#include "tests/support/unit.h"
 #include <sqlite3.h>
 
 struct fixture {
@@ -126,7 +127,7 @@ static void poll_until_idle(struct fixture *f)
 
 /* ---- what stays ---- */
 
-static void everything_is_there_after_reopening(void **state)
+TEST(everything_is_there_after_reopening)
 {
     struct fixture *f = *state;
     uint64_t start, seq, index;
@@ -159,7 +160,7 @@ static void everything_is_there_after_reopening(void **state)
 }
 
 /* A new configuration is saved by the next flush only, and an unchanged one is not lost by those after it. */
-static void a_configuration_outlives_later_flushes(void **state)
+TEST(a_configuration_outlives_later_flushes)
 {
     struct fixture *f = *state;
     size_t len;
@@ -175,7 +176,7 @@ static void a_configuration_outlives_later_flushes(void **state)
     assert_int_equal(index, 2);
 }
 
-static void a_flushall_stays_done(void **state)
+TEST(a_flushall_stays_done)
 {
     struct fixture *f = *state;
     set(f, "a", "1");
@@ -191,7 +192,7 @@ static void a_flushall_stays_done(void **state)
     assert_file_whole(f->dir);
 }
 
-static void data_may_exceed_the_cache(void **state)
+TEST(data_may_exceed_the_cache)
 {
     struct fixture *f = *state;
     char key[32], value[600];
@@ -224,7 +225,7 @@ static void data_may_exceed_the_cache(void **state)
 
 /* ---- exactly once ---- */
 
-static void batches_are_judged_by_origin(void **state)
+TEST(batches_are_judged_by_origin)
 {
     struct fixture *f = *state;
     static const struct {
@@ -254,7 +255,7 @@ static void batches_are_judged_by_origin(void **state)
     assert_int_equal(store_applied(f->store), sizeof cases / sizeof cases[0]);
 }
 
-static void the_clock_never_goes_back(void **state)
+TEST(the_clock_never_goes_back)
 {
     struct fixture *f = *state;
     f->clock_ms = 1000;
@@ -268,7 +269,7 @@ static void the_clock_never_goes_back(void **state)
 }
 
 /* However a batch is damaged, it is applied whole or not at all, and a refused one stops the store. */
-static void a_damaged_batch_changes_nothing(void **state)
+TEST(a_damaged_batch_changes_nothing)
 {
     struct fixture *f = *state;
     enum store_applied applied;
@@ -302,7 +303,7 @@ static void a_damaged_batch_changes_nothing(void **state)
     outcome_buf_release(&out);
 }
 
-static void reading_cannot_write(void **state)
+TEST(reading_cannot_write)
 {
     struct fixture *f = *state;
     struct outcome answer;
@@ -343,7 +344,7 @@ static void run_sql(const char *path, const char *sql)
     sqlite3_close(db);
 }
 
-static void other_files_are_refused(void **state)
+TEST(other_files_are_refused)
 {
     struct fixture *f = *state;
     static const uint8_t other[STORE_CLUSTER_ID_BYTES] = "another-cluster";
@@ -370,7 +371,7 @@ static void other_files_are_refused(void **state)
     f->store = fixture_open(&f->options);
 }
 
-static void a_missing_folder_is_an_error(void **state)
+TEST(a_missing_folder_is_an_error)
 {
     struct fixture *f = *state;
     struct store_options o = f->options;
@@ -383,7 +384,7 @@ static void a_missing_folder_is_an_error(void **state)
 
 /* ---- flushes ---- */
 
-static void a_failed_flush_stops_the_store(void **state)
+TEST(a_failed_flush_stops_the_store)
 {
     struct fixture *f = *state;
     enum store_applied applied;
@@ -406,7 +407,7 @@ static void notified(void *ctx)
 }
 
 /* Left to itself the store flushes, and in the end syncs, all that changed; and then it rests. */
-static void polling_makes_everything_durable(void **state)
+TEST(polling_makes_everything_durable)
 {
     struct fixture *f = *state;
     store_close(f->store);
@@ -458,7 +459,7 @@ static void poll_for(struct fixture *f, int ms)
 }
 
 /* A copy that is being made keeps the space of deleted keys taken. Nobody writes then, as there is no space. */
-static void space_goes_back_once_a_reader_has_gone(void **state)
+TEST(space_goes_back_once_a_reader_has_gone)
 {
     enum { KEYS = 3000, VALUE_BYTES = 4000 };
     struct fixture *f = *state;
@@ -503,7 +504,7 @@ static void open_for_long(struct fixture *f)
     poll_for(f, 100);
 }
 
-static void once_it_is_quiet_the_file_gets_everything(void **state)
+TEST(once_it_is_quiet_the_file_gets_everything)
 {
     struct fixture *f = *state;
     open_for_long(f);
@@ -513,7 +514,7 @@ static void once_it_is_quiet_the_file_gets_everything(void **state)
 }
 
 /* Nobody has to ask for a row first; more than the cache may hold is left in the file. */
-static void a_start_reads_ahead(void **state)
+TEST(a_start_reads_ahead)
 {
     enum { KEYS = 5000, ROW_BYTES = 100 };
     struct fixture *f = *state;
@@ -538,7 +539,7 @@ static void a_start_reads_ahead(void **state)
 }
 
 /* The state file has nothing yet, but runs do: a killed process goes on near to where it was, with the log or not. */
-static void a_start_has_little_to_replay(void **state)
+TEST(a_start_has_little_to_replay)
 {
     enum { ENTRIES = 200000, NEAR = 150000 };
     struct fixture *f = *state;
@@ -564,7 +565,7 @@ static void a_start_has_little_to_replay(void **state)
 }
 
 /* As an earlier version put them, or because two keys have one hash. */
-static void rows_out_of_place_are_found_and_changed(void **state)
+TEST(rows_out_of_place_are_found_and_changed)
 {
     struct fixture *f = *state;
     char sql[200];
@@ -598,7 +599,7 @@ static void rows_out_of_place_are_found_and_changed(void **state)
     }
 }
 
-static void told_to_checkpoint_it_does(void **state)
+TEST(told_to_checkpoint_it_does)
 {
     struct fixture *f = *state;
     set(f, "a", "1");
@@ -613,7 +614,7 @@ static void told_to_checkpoint_it_does(void **state)
     assert_true(store_file_bytes(f->store) > 0);
 }
 
-static void members_alone_are_unsaved_until_merged(void **state)
+TEST(members_alone_are_unsaved_until_merged)
 {
     struct fixture *f = *state;
     set(f, "a", "1");
@@ -647,7 +648,7 @@ static size_t propose(struct fixture *f, uint64_t clock_ms, size_t max, bool com
     return n;
 }
 
-static void due_keys_are_named_in_pieces(void **state)
+TEST(due_keys_are_named_in_pieces)
 {
     struct fixture *f = *state;
     char key[32];
@@ -668,7 +669,7 @@ static void due_keys_are_named_in_pieces(void **state)
     assert_true(store_next_due_ms(f->store) <= 5000 && store_next_due_ms(f->store) > 600);
 }
 
-static void a_lost_proposal_is_made_again(void **state)
+TEST(a_lost_proposal_is_made_again)
 {
     struct fixture *f = *state;
     set_for(f, "k", "v", 500);
@@ -685,7 +686,7 @@ static void a_lost_proposal_is_made_again(void **state)
 
 /* A leader without any traffic still finds keys that expire long after the horizon, also those that were only in the
  * file. */
-static void far_keys_are_found_without_traffic(void **state)
+TEST(far_keys_are_found_without_traffic)
 {
     struct fixture *f = *state;
     set_for(f, "soon", "v", 1000);
@@ -710,7 +711,7 @@ static void far_keys_are_found_without_traffic(void **state)
 }
 
 /* As above, with keys written and the clock moved by traffic, and flushes on their thread. */
-static void windows_miss_no_key(void **state)
+TEST(windows_miss_no_key)
 {
     struct fixture *f = *state;
     struct chance c = {fixture_seed()};
@@ -739,31 +740,5 @@ static void windows_miss_no_key(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(everything_is_there_after_reopening),
-        TEST(a_configuration_outlives_later_flushes),
-        TEST(a_flushall_stays_done),
-        TEST(data_may_exceed_the_cache),
-        TEST(batches_are_judged_by_origin),
-        TEST(the_clock_never_goes_back),
-        TEST(a_damaged_batch_changes_nothing),
-        TEST(reading_cannot_write),
-        TEST(other_files_are_refused),
-        TEST(a_missing_folder_is_an_error),
-        TEST(a_failed_flush_stops_the_store),
-        TEST(polling_makes_everything_durable),
-        TEST(space_goes_back_once_a_reader_has_gone),
-        TEST(a_start_reads_ahead),
-        TEST(told_to_checkpoint_it_does),
-        TEST(members_alone_are_unsaved_until_merged),
-        TEST(once_it_is_quiet_the_file_gets_everything),
-        TEST(a_start_has_little_to_replay),
-        TEST(rows_out_of_place_are_found_and_changed),
-        TEST(due_keys_are_named_in_pieces),
-        TEST(a_lost_proposal_is_made_again),
-        TEST(far_keys_are_found_without_traffic),
-        TEST(windows_miss_no_key),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, teardown);
 }

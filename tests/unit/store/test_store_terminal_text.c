@@ -1,9 +1,7 @@
 /* test_store_terminal_text.c - the escaper for terminals. */
 #include "store/base/escape.h"
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/support/unit.h"
 #include <stdlib.h>
-#include <cmocka.h>
 
 static void expect(const char *text, enum escape_style style, size_t cap, const char *want)
 {
@@ -13,9 +11,8 @@ static void expect(const char *text, enum escape_style style, size_t cap, const 
     assert_string_equal(got, want);
 }
 
-static void only_unsafe_characters_are_escaped(void **state)
+TEST(only_unsafe_characters_are_escaped)
 {
-    (void)state;
     const char *plain = "\u00e9 \u05d0 \u65e5 \U0001f469\u200d\U0001f4bb \\x1b";
     expect(plain, ESCAPE_LINE, 100, plain);
     expect("\033[2J\r\n\t\x7f", ESCAPE_LINE, 100, "\\x1b[2J\\x0d\\x0a\\x09\\x7f");
@@ -25,17 +22,15 @@ static void only_unsafe_characters_are_escaped(void **state)
     expect("\"\x7f\xc2\x9b\xe2\x80\x8f\xff\"\n", ESCAPE_JSON, 100, "\"\\u007F\\u009B\\u200F\\uFFFD\"\n");
 }
 
-static void a_cut_falls_between_characters(void **state)
+TEST(a_cut_falls_between_characters)
 {
-    (void)state;
     expect("x\u65e5", ESCAPE_LINE, 4, "x");
     expect("x\033", ESCAPE_LINE, 5, "x");
     expect("x\033", ESCAPE_LINE, 6, "x\\x1b");
 }
 
-static void shell_words_are_quoted_as_simply_as_possible(void **state)
+TEST(shell_words_are_quoted_as_simply_as_possible)
 {
-    (void)state;
     static const char *const words[][2] = {
         {"a/b.c", "a/b.c"},       {"", "''"},
         {"a $b\\", "'a $b\\'"},   {"it's", "\"it's\""},
@@ -54,10 +49,5 @@ static void shell_words_are_quoted_as_simply_as_possible(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(only_unsafe_characters_are_escaped),
-        cmocka_unit_test(a_cut_falls_between_characters),
-        cmocka_unit_test(shell_words_are_quoted_as_simply_as_possible),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -1,9 +1,7 @@
 /* test_store_text_file.c - the reader of typed files. */
 #include "store/base/text_file.h"
+#include "tests/support/unit.h"
 #include <errno.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <cmocka.h>
 
 #define RAW(literal) {(const uint8_t *)(literal), sizeof(literal) - 1}
 
@@ -12,9 +10,8 @@ struct example {
     const char *want;
 };
 
-static void every_encoding_gives_the_same_text(void **state)
+TEST(every_encoding_gives_the_same_text)
 {
-    (void)state;
     static const struct example examples[] = {
         {RAW(""), ""},
         {RAW("\xff\xfe"), ""},
@@ -42,9 +39,8 @@ static void every_encoding_gives_the_same_text(void **state)
     }
 }
 
-static void an_error_gives_the_line(void **state)
+TEST(an_error_gives_the_line)
 {
-    (void)state;
     static const struct example examples[] = {
         {RAW("one\0two\0"), "line 1 contains a NUL byte"},
         {RAW("x\0y\n"), "line 1 contains a NUL byte"},
@@ -66,9 +62,8 @@ static void an_error_gives_the_line(void **state)
     }
 }
 
-static void an_endless_file_stops_at_the_limit(void **state)
+TEST(an_endless_file_stops_at_the_limit)
 {
-    (void)state;
     struct buf text;
     char why[TEXT_FILE_WHY_MAX];
     assert_false(text_file_read("/dev/zero", 100, &text, why));
@@ -77,10 +72,5 @@ static void an_endless_file_stops_at_the_limit(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_encoding_gives_the_same_text),
-        cmocka_unit_test(an_error_gives_the_line),
-        cmocka_unit_test(an_endless_file_stops_at_the_limit),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -1,11 +1,9 @@
 /* test_store_thread.c - a thread ends when it is told to, and leaves signals to others. */
 #include "store/base/clock.h"
 #include "store/base/thread.h"
-#include <setjmp.h>
+#include "tests/support/unit.h"
 #include <signal.h>
-#include <stdarg.h>
 #include <stddef.h>
-#include <cmocka.h>
 
 #define LONG_MS 60000
 
@@ -39,30 +37,27 @@ static void start_and_stop(struct sleeper *s)
     thread_release(&s->thread);
 }
 
-static void stopping_ends_a_sleep(void **state)
+TEST(stopping_ends_a_sleep)
 {
     struct sleeper s = {.slept_through = true};
-    (void)state;
     start_and_stop(&s);
     assert_false(s.slept_through);
 }
 
-static void signals_stay_with_the_owner(void **state)
+TEST(signals_stay_with_the_owner)
 {
     struct sleeper s = {.began = false};
     sigset_t own;
-    (void)state;
     start_and_stop(&s);
     pthread_sigmask(SIG_SETMASK, NULL, &own);
     assert_true(sigismember(&s.blocked, SIGTERM));
     assert_false(sigismember(&own, SIGTERM));
 }
 
-static void a_wait_never_ends_early(void **state)
+TEST(a_wait_never_ends_early)
 {
     struct thread t;
     uint64_t began_ms = clock_monotonic_ms();
-    (void)state;
     thread_init(&t);
     assert_true(thread_sleep_ms(&t, 5));
     assert_true(clock_monotonic_ms() >= began_ms + 5);
@@ -71,10 +66,5 @@ static void a_wait_never_ends_early(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(stopping_ends_a_sleep),
-        cmocka_unit_test(signals_stay_with_the_owner),
-        cmocka_unit_test(a_wait_never_ends_early),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -1,13 +1,13 @@
 /* test_store_users.c - what rules make of a user, and which commands of a node that is behind still run. */
 #include "tests/support/store_fixture.h"
 #include "store/base/little.h"
+#include "tests/support/unit.h"
 
 #define A "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
 #define B "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"
 
-static void rules_change_a_user(void **state)
+TEST(rules_change_a_user)
 {
-    (void)state;
     static const struct {
         const char *before, *rules, *after; /* NULL: refused. */
         bool narrows;
@@ -38,9 +38,8 @@ static void rules_change_a_user(void **state)
     }
 }
 
-static void a_user_grows_to_its_limit(void **state)
+TEST(a_user_grows_to_its_limit)
 {
-    (void)state;
     struct user_draft d = {.text = USER_TEXT_NEW, .len = sizeof USER_TEXT_NEW - 1};
     char rule[128];
     const char *why = NULL;
@@ -95,9 +94,8 @@ static int verdict(struct store *s, uint64_t version, const char *who)
     return refusal;
 }
 
-static void a_stamp_holds_until_something_is_taken_away(void **state)
+TEST(a_stamp_holds_until_something_is_taken_away)
 {
-    (void)state;
     char dir[FIXTURE_PATH];
     fixture_dir(dir);
     const struct store_options o = fixture_options(dir);
@@ -148,9 +146,8 @@ static struct outcome on_list(struct store *s, uint64_t version, enum command_op
     return (struct outcome){.tag = o.tag, .n = o.n};
 }
 
-static void an_offer_goes_back_if_its_waiter_is_revoked_before_taking_it(void **state)
+TEST(an_offer_goes_back_if_its_waiter_is_revoked_before_taking_it)
 {
-    (void)state;
     char dir[FIXTURE_PATH];
     fixture_dir(dir);
     const struct store_options o = fixture_options(dir);
@@ -171,11 +168,5 @@ static void an_offer_goes_back_if_its_waiter_is_revoked_before_taking_it(void **
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(rules_change_a_user),
-        cmocka_unit_test(a_user_grows_to_its_limit),
-        cmocka_unit_test(a_stamp_holds_until_something_is_taken_away),
-        cmocka_unit_test(an_offer_goes_back_if_its_waiter_is_revoked_before_taking_it),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -1,12 +1,10 @@
 /* test_store_vfs.c - every write that lacks space is reported as SQLITE_FULL, so that the merger waits instead of exiting. */
 #include "store/rows/vfs.h"
+#include "tests/support/unit.h"
 #include <errno.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <unistd.h>
-#include <cmocka.h>
 
 static size_t failing_len;
 static int failing_errno;
@@ -45,23 +43,17 @@ static void commit_without_space(size_t len, int error)
     assert_int_equal(rc, SQLITE_FULL);
 }
 
-static void the_index_of_the_wal_cannot_grow(void **state)
+TEST(the_index_of_the_wal_cannot_grow)
 {
-    (void)state;
     commit_without_space(1, ENOSPC);
 }
 
-static void the_quota_of_the_file_system_is_reached(void **state)
+TEST(the_quota_of_the_file_system_is_reached)
 {
-    (void)state;
     commit_without_space(512, EDQUOT);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_index_of_the_wal_cannot_grow),
-        cmocka_unit_test(the_quota_of_the_file_system_is_reached),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -4,6 +4,7 @@
 #include "tests/support/store_coord.h"
 #include "store/coordination/wakeup.h"
 #include "store/ops/zset_ops.h"
+#include "tests/support/unit.h"
 
 #define NODE 7
 
@@ -83,7 +84,7 @@ static const char *range(struct coord *f, const char *key)
 #define OFFERED "offered %" PRIu64 ";"
 #define ENDED "wait-ended %" PRIu64 ";"
 
-static void offers_go_in_order_and_are_taken(void **state)
+TEST(offers_go_in_order_and_are_taken)
 {
     struct coord *f = *state;
     uint64_t a = bpop(f, "l", 0), b = bpop(f, "l", 0), c = bpop(f, "l", 0);
@@ -107,7 +108,7 @@ static void offers_go_in_order_and_are_taken(void **state)
 }
 
 /* One that has gone away gives back to whoever is next, or to the list, in the old order. */
-static void who_leaves_gives_back(void **state)
+TEST(who_leaves_gives_back)
 {
     struct coord *f = *state;
     uint64_t a = bpop(f, "l", 0), b = bpop(f, "l", 0);
@@ -122,7 +123,7 @@ static void who_leaves_gives_back(void **state)
     assert_string_equal(take(f, b), "!65");
 }
 
-static void a_wait_for_many_keys_ends_in_all(void **state)
+TEST(a_wait_for_many_keys_ends_in_all)
 {
     struct coord *f = *state;
     const struct coord_command both = bpop_command("x", "y", 0);
@@ -140,7 +141,7 @@ static void a_wait_for_many_keys_ends_in_all(void **state)
     assert_events(f, "%s", "");
 }
 
-static void a_wait_ends_in_time(void **state)
+TEST(a_wait_ends_in_time)
 {
     struct coord *f = *state;
     uint64_t a = bpop(f, "l", 500), b = bpop(f, "l", 0);
@@ -157,7 +158,7 @@ static void a_wait_ends_in_time(void **state)
 }
 
 /* A node that does not take what is offered counts as gone, with all who wait there. Another one's waiters stay. */
-static void a_silent_node_is_dropped(void **state)
+TEST(a_silent_node_is_dropped)
 {
     struct coord *f = *state;
     uint64_t a = bpop(f, "l", 0), b = bpop(f, "other", 0);
@@ -176,7 +177,7 @@ static void a_silent_node_is_dropped(void **state)
     assert_events(f, "%s", "");
 }
 
-static void a_node_that_starts_again_does_not_wait(void **state)
+TEST(a_node_that_starts_again_does_not_wait)
 {
     struct coord *f = *state;
     uint64_t a = bpop(f, "l", 0), b = bpop(f, "l", 0);
@@ -205,7 +206,7 @@ static const char *once(struct coord *f, uint64_t start, uint64_t session, int64
 }
 
 /* It belongs to the session: it outlives the node, the answer is remembered, and it ends with the session. */
-static void a_wait_with_once_is_the_sessions(void **state)
+TEST(a_wait_with_once_is_the_sessions)
 {
     struct coord *f = *state;
     uint64_t session = coord_open(f, "s", 600000);
@@ -227,7 +228,7 @@ static void a_wait_with_once_is_the_sessions(void **state)
 }
 
 /* Its client hung up and did not come back: the element goes to the next, and the wait may begin anew. */
-static void a_lost_clients_wait_ends(void **state)
+TEST(a_lost_clients_wait_ends)
 {
     struct coord *f = *state;
     uint64_t version, ttl_ms, session = coord_open(f, "s", 600000);
@@ -253,7 +254,7 @@ static enum store_standing standing(struct coord *f, uint64_t token, uint64_t se
 }
 
 /* Who asks again while it is taken on another connection is not told that it was in vain: the element would be lost. */
-static void what_was_taken_elsewhere_was_not_in_vain(void **state)
+TEST(what_was_taken_elsewhere_was_not_in_vain)
 {
     struct coord *f = *state;
     uint64_t session = coord_open(f, "s", 600000);
@@ -272,7 +273,7 @@ static void what_was_taken_elsewhere_was_not_in_vain(void **state)
 }
 
 /* Between the offer and the taking its list may have become something else, or moved. */
-static void what_is_offered_is_in_no_list(void **state)
+TEST(what_is_offered_is_in_no_list)
 {
     struct coord *f = *state;
     uint64_t a = bpop(f, "l", 0);
@@ -319,7 +320,7 @@ static void steal(struct coord *f)
     assert_string_equal(coord_run(f, &(struct coord_command){OP_DEL, .args = {text("z")}, .n_args = 1}), "1");
 }
 
-static void a_waiter_that_comes_too_late_keeps_its_place_and_deadline(void **state)
+TEST_WITH(a_waiter_that_comes_too_late_keeps_its_place_and_deadline, third_setup, coord_teardown)
 {
     struct coord *f = *state;
     uint64_t a = bzpop(f, 1000), b = bzpop(f, 0);
@@ -338,7 +339,7 @@ static void a_waiter_that_comes_too_late_keeps_its_place_and_deadline(void **sta
     assert_events(f, OFFERED, b);
 }
 
-static void a_long_queue_is_woken_in_portions(void **state)
+TEST_WITH(a_long_queue_is_woken_in_portions, third_setup, coord_teardown)
 {
     struct coord *f = *state;
     uint64_t tokens[WAKEUP_WOKEN_MAX + 2];
@@ -359,7 +360,7 @@ static void a_long_queue_is_woken_in_portions(void **state)
     assert_events(f, OFFERED, tokens[WAKEUP_WOKEN_MAX + 1]);
 }
 
-static void an_absent_session_loses_its_place_but_not_its_request(void **state)
+TEST_WITH(an_absent_session_loses_its_place_but_not_its_request, third_setup, coord_teardown)
 {
     struct coord *f = *state;
     struct buf nested = {0};
@@ -383,7 +384,7 @@ static void an_absent_session_loses_its_place_but_not_its_request(void **state)
     buf_release(&nested);
 }
 
-static void a_revoked_waiter_leaves_the_member_to_the_next(void **state)
+TEST_WITH(a_revoked_waiter_leaves_the_member_to_the_next, third_setup, coord_teardown)
 {
     struct coord *f = *state;
     const struct coord_command off = {OP_USER_SET, .args = {text("default"), text("off")}, .n_args = 2};
@@ -397,23 +398,5 @@ static void a_revoked_waiter_leaves_the_member_to_the_next(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(offers_go_in_order_and_are_taken, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(who_leaves_gives_back, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_wait_for_many_keys_ends_in_all, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_wait_ends_in_time, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_silent_node_is_dropped, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_node_that_starts_again_does_not_wait, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_wait_with_once_is_the_sessions, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_lost_clients_wait_ends, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(what_was_taken_elsewhere_was_not_in_vain, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(what_is_offered_is_in_no_list, coord_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_waiter_that_comes_too_late_keeps_its_place_and_deadline, third_setup,
-                                        coord_teardown),
-        cmocka_unit_test_setup_teardown(a_long_queue_is_woken_in_portions, third_setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(an_absent_session_loses_its_place_but_not_its_request, third_setup,
-                                        coord_teardown),
-        cmocka_unit_test_setup_teardown(a_revoked_waiter_leaves_the_member_to_the_next, third_setup, coord_teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(coord_setup, coord_teardown);
 }

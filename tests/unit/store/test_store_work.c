@@ -7,6 +7,7 @@
 #include "store/script/script.h"
 #include "store/store_internal.h"
 #include "tests/support/size.h"
+#include "tests/support/unit.h"
 
 #define BUDGET (1000 * BATCH_BUDGET_UNIT)
 #define BUSY "for i = 1, 1e6 do end" /* A few milliseconds, and several budgets. */
@@ -119,7 +120,7 @@ static void raise_level(struct fixture *f)
 
 /* ---- Entries ---- */
 
-static void a_batch_is_cut_after_the_command_that_exceeds_its_budget(void **state)
+TEST(a_batch_is_cut_after_the_command_that_exceeds_its_budget)
 {
     struct fixture *f = *state;
     raise_level(f);
@@ -134,7 +135,7 @@ static void a_batch_is_cut_after_the_command_that_exceeds_its_budget(void **stat
     assert_string_equal(apply(f, 1, 2 + BATCH_CUT_SKIP), "k ");
 }
 
-static void no_batch_is_cut_before_level_3(void **state)
+TEST(no_batch_is_cut_before_level_3)
 {
     struct fixture *f = *state;
     add(f, OP_EVAL, BUSY, "0");
@@ -142,7 +143,7 @@ static void no_batch_is_cut_before_level_3(void **state)
     assert_string_equal(apply(f, 1, 1), "n k ");
 }
 
-static void heavy_commands_pause_after_a_heavy_entry_even_across_a_restart(void **state)
+TEST(heavy_commands_pause_after_a_heavy_entry_even_across_a_restart)
 {
     struct fixture *f = *state;
     raise_level(f);
@@ -159,7 +160,7 @@ static void heavy_commands_pause_after_a_heavy_entry_even_across_a_restart(void 
 }
 
 /* Lua seeds its hashes differently in each state, and allocates accordingly. */
-static void the_work_of_a_script_does_not_depend_on_the_layout_of_its_tables(void **state)
+TEST(the_work_of_a_script_does_not_depend_on_the_layout_of_its_tables)
 {
     if (test_skips_large_cases())
         skip();
@@ -184,7 +185,7 @@ static void the_work_of_a_script_does_not_depend_on_the_layout_of_its_tables(voi
         free(shifts[i]);
 }
 
-static void scripts_count_in_the_replay_estimate(void **state)
+TEST(scripts_count_in_the_replay_estimate)
 {
     if (test_skips_large_cases())
         skip();
@@ -199,7 +200,7 @@ static void scripts_count_in_the_replay_estimate(void **state)
     assert_true(lag_is_long(&f->store->lag, 0));
 }
 
-static void large_values_count_in_the_replay_estimate(void **state)
+TEST(large_values_count_in_the_replay_estimate)
 {
     struct fixture *f = *state;
     const int64_t offset = 4 << 20;
@@ -216,7 +217,7 @@ static void large_values_count_in_the_replay_estimate(void **state)
 #define TWO_LONG_STRINGS "local a = string.rep('1', 4e6) local b = a:sub(2) .. '1' local t = {[a] = 1} "
 #define STOPPED "ERR script stopped: it exceeded the work limit "
 
-static void scripts_are_charged_for_long_strings(void **state)
+TEST(scripts_are_charged_for_long_strings)
 {
     if (test_skips_large_cases())
         skip();
@@ -233,7 +234,7 @@ static void scripts_are_charged_for_long_strings(void **state)
 }
 
 /* The first run has deleted the key by the time it meets the long strings. */
-static void a_script_that_is_run_again_takes_effect_once(void **state)
+TEST(a_script_that_is_run_again_takes_effect_once)
 {
     struct fixture *f = *state;
     raise_level(f);
@@ -264,7 +265,7 @@ static void count_call(void *ctx)
     ++*(unsigned *)ctx;
 }
 
-static void a_slow_pattern_is_stopped_from_level_3_on_and_reports_progress(void **state)
+TEST(a_slow_pattern_is_stopped_from_level_3_on_and_reports_progress)
 {
     if (test_skips_large_cases())
         skip();
@@ -281,7 +282,7 @@ static void a_slow_pattern_is_stopped_from_level_3_on_and_reports_progress(void 
 
 /* ---- The library of scripts ---- */
 
-static void one_long_match_reports_progress_at_every_level(void **state)
+TEST(one_long_match_reports_progress_at_every_level)
 {
     struct fixture *f = *state;
     unsigned reports = 0;
@@ -295,7 +296,7 @@ static void one_long_match_reports_progress_at_every_level(void **state)
     }
 }
 
-static void library_rates_do_not_stop_scripts_before_level_3(void **state)
+TEST(library_rates_do_not_stop_scripts_before_level_3)
 {
     static const char source[] = "local s = ('a'):rep(1e5) return s:find('[' .. s .. ']*')";
     struct fixture *f = *state;
@@ -327,7 +328,7 @@ static uint64_t work_of(struct fixture *f, const char *setup_source, const char 
 #define LONG_NAMES "local t, s = {}, ('a'):rep(1000) for i = 1, 100 do t[s .. i] = i end"
 
 /* The charge for each call is within a factor of two of its approximate time. */
-static void library_calls_are_charged_for_their_time(void **state)
+TEST(library_calls_are_charged_for_their_time)
 {
     static const struct {
         const char *setup, *body;
@@ -360,7 +361,7 @@ static void library_calls_are_charged_for_their_time(void **state)
     }
 }
 
-static void the_work_of_walking_long_keys_does_not_depend_on_their_order(void **state)
+TEST(the_work_of_walking_long_keys_does_not_depend_on_their_order)
 {
     static const char body[] = "pairs(t) next(t) t[t] = 1 pcall(next, t) pcall(pairs, t) t[t] = nil";
     struct fixture *f = *state;
@@ -375,7 +376,7 @@ static void the_work_of_walking_long_keys_does_not_depend_on_their_order(void **
         free(shifts[i]);
 }
 
-static void sorting_strings_of_a_kilobyte_is_cheap(void **state)
+TEST(sorting_strings_of_a_kilobyte_is_cheap)
 {
     struct fixture *f = *state;
     raise_level(f);
@@ -384,7 +385,7 @@ static void sorting_strings_of_a_kilobyte_is_cheap(void **state)
     assert_in_range(work, 0, WORK_COMMAND_MAX / 25);
 }
 
-static void passing_many_values_is_charged(void **state)
+TEST(passing_many_values_is_charged)
 {
     struct fixture *f = *state;
     raise_level(f);
@@ -396,7 +397,7 @@ static void passing_many_values_is_charged(void **state)
 #define EMPTIED "local t = {} for i = 1, 1e5 do t[-i] = 1 end for i = 1, 1e5 do t[-i] = nil end "
 
 /* Without the resizing, each of these loops takes about an hour to reach the limit. */
-static void walks_through_an_emptied_table_reach_the_limit(void **state)
+TEST(walks_through_an_emptied_table_reach_the_limit)
 {
     if (test_skips_large_cases())
         skip();
@@ -410,7 +411,7 @@ static void walks_through_an_emptied_table_reach_the_limit(void **state)
     }
 }
 
-static void resizing_keeps_the_contents_of_a_table(void **state)
+TEST(resizing_keeps_the_contents_of_a_table)
 {
     struct fixture *f = *state;
     raise_level(f);
@@ -479,7 +480,7 @@ static void churn(struct fixture *f, int i)
         assert_int_equal(store_flush_now(f->store), 0);
 }
 
-static void a_scan_lists_the_keys_of_its_first_slice(void **state)
+TEST(a_scan_lists_the_keys_of_its_first_slice)
 {
     assert_lists_each_key_once(*state, churn);
 }
@@ -490,7 +491,7 @@ static void delete_and_roll_back(struct fixture *f, int i)
         add(f, OP_EVAL, "for i = 0, 299 do redis.call('del', 'k' .. i) end local t = {} t[1] = t return t", "0");
 }
 
-static void a_scan_lists_a_key_once_that_a_stopped_script_has_put_back(void **state)
+TEST(a_scan_lists_a_key_once_that_a_stopped_script_has_put_back)
 {
     struct fixture *f = *state;
     assert_lists_each_key_once(f, delete_and_roll_back);
@@ -505,38 +506,14 @@ static void flush_and_set(struct fixture *f, int i)
     add(f, OP_SET, "k7", "1");
 }
 
-static void a_scan_starts_again_after_flushall(void **state)
+TEST(a_scan_starts_again_after_flushall)
 {
     int listed[N_KEYS] = {0};
     assert_int_equal(scan_while(*state, flush_and_set, listed), 1);
     assert_int_equal(listed[7], 1);
 }
 
-#define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(a_batch_is_cut_after_the_command_that_exceeds_its_budget),
-        TEST(no_batch_is_cut_before_level_3),
-        TEST(heavy_commands_pause_after_a_heavy_entry_even_across_a_restart),
-        TEST(the_work_of_a_script_does_not_depend_on_the_layout_of_its_tables),
-        TEST(scripts_count_in_the_replay_estimate),
-        TEST(large_values_count_in_the_replay_estimate),
-        TEST(scripts_are_charged_for_long_strings),
-        TEST(a_script_that_is_run_again_takes_effect_once),
-        TEST(a_slow_pattern_is_stopped_from_level_3_on_and_reports_progress),
-        TEST(one_long_match_reports_progress_at_every_level),
-        TEST(library_rates_do_not_stop_scripts_before_level_3),
-        TEST(library_calls_are_charged_for_their_time),
-        TEST(the_work_of_walking_long_keys_does_not_depend_on_their_order),
-        TEST(sorting_strings_of_a_kilobyte_is_cheap),
-        TEST(passing_many_values_is_charged),
-        TEST(walks_through_an_emptied_table_reach_the_limit),
-        TEST(resizing_keeps_the_contents_of_a_table),
-        TEST(a_scan_lists_the_keys_of_its_first_slice),
-        TEST(a_scan_lists_a_key_once_that_a_stopped_script_has_put_back),
-        TEST(a_scan_starts_again_after_flushall),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(setup, teardown);
 }
