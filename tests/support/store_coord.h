@@ -12,7 +12,7 @@ struct coord {
     char dir[FIXTURE_PATH];
     struct store_options options;
     struct store *store;
-    uint64_t clock_ms; /* Stamped on the next batch. */
+    uint64_t clock_ms, value_bytes_max; /* Stamped on the next batch. */
     struct outcome_buf out;
     char text[COORD_TEXT_MAX];
     char events[COORD_TEXT_MAX]; /* Since assert_events(), a semicolon after each. */
@@ -153,23 +153,28 @@ static inline void coord_apply(struct coord *f, const struct buf *commands, uint
     memcpy(batch.base + batch.len, commands->base, commands->len);
     batch.len += commands->len;
     batch_set_count(batch.base, n);
+    batch_set_value_max(batch.base, f->value_bytes_max);
     batch_stamp(batch.base, f->clock_ms);
     f->out.len = 0;
     assert_int_equal(leader_apply(f->store, store_applied(f->store) + 1, 1, batch.base, batch.len, &f->out, &applied),
                      0);
+    assert_int_equal(applied, STORE_APPLIED);
     buf_release(&batch);
 }
 
 static inline void coord_raise_level(struct coord *f, unsigned level)
 {
-    struct buf batch = {0};
-    enum store_applied applied;
-    batch_begin(&batch, 0, 0, 0);
-    batch_set_level(batch.base, level);
-    batch_stamp(batch.base, f->clock_ms);
-    assert_int_equal(store_apply(f->store, store_applied(f->store) + 1, 1, batch.base, batch.len, &f->out, &applied),
-                     0);
-    buf_release(&batch);
+    fixture_raise_level(f->store, level, f->clock_ms);
+}
+
+/* Applies one command, and leaves its outcome in f->out. */
+static inline void coord_apply_op(struct coord *f, enum command_op op, uint16_t flags, const int64_t *nums,
+                                  uint8_t n_nums, const struct bytes *args, uint32_t n_args)
+{
+    struct buf b = {0};
+    assert_true(command_add(&b, op, flags, nums, n_nums, args, n_args) >= 0);
+    coord_apply(f, &b, 1);
+    buf_release(&b);
 }
 
 /* An encoded command; args end with NULL. */

@@ -38,15 +38,6 @@ static inline uint64_t chance_below(struct chance *c, uint64_t n)
     return chance_next(c) % n;
 }
 
-/* The seed of this run, printed so that it can be given again. */
-static inline uint64_t fixture_seed(void)
-{
-    const char *given = getenv("HOLDFAST_SEED");
-    uint64_t seed = given != NULL ? strtoull(given, NULL, 10) : seed_unless_given();
-    print_message("HOLDFAST_SEED=%" PRIu64 "\n", seed);
-    return seed;
-}
-
 /* ---- folders ---- */
 
 static inline void fixture_dir(char path[FIXTURE_PATH])
@@ -149,6 +140,19 @@ static inline struct store *fixture_open(const struct store_options *o)
     if (rc != 0)
         fail_msg("store_open: %d: %s", rc, error);
     return s;
+}
+
+static inline void fixture_raise_level(struct store *s, unsigned level, uint64_t clock_ms)
+{
+    struct buf batch = {0};
+    struct outcome_buf out = {0};
+    enum store_applied applied;
+    batch_begin(&batch, 0, 0, 0);
+    batch_set_level(batch.base, level);
+    batch_stamp(batch.base, clock_ms);
+    assert_int_equal(store_apply(s, store_applied(s) + 1, 1, batch.base, batch.len, &out, &applied), 0);
+    buf_release(&batch);
+    outcome_buf_release(&out);
 }
 
 static inline struct bytes text(const char *t)

@@ -4,6 +4,7 @@
 #include "node/server/commands/scripts.h"
 #include "node/server/dispatch/table.h"
 #include "node/settings/config.h"
+#include "store/store_internal.h"
 #include "tests/support/store_coord.h"
 
 #define WORDS_MAX 24
@@ -19,6 +20,38 @@ static inline int words_setup(void **state)
     f->store = fixture_open(&f->options);
     coord_listen(f);
     return 0;
+}
+
+/* Appends the encoding of a request, which must be valid. */
+static inline void words_encode(struct buf *b, const struct bytes *words, size_t n, int64_t wall_ms, uint64_t seed)
+{
+    static const struct config limits = {.max_key_bytes = 1000, .max_value_bytes = 64 << 20};
+    struct encoding e = {.who = "test", .level = LEVEL_NEWEST};
+    const struct command_row *row;
+    assert_int_equal(commands_prepare_at(&limits, words, n, &e, &row, wall_ms, seed), PREPARED_DATA);
+    assert_true(encoding_add(&e, b) >= 0);
+}
+
+/* Leaves the outcome in f->out, and returns its head. */
+static inline struct outcome words_apply(struct coord *f, const struct bytes *words, size_t n, int64_t wall_ms,
+                                         uint64_t seed)
+{
+    struct buf b = {0};
+    struct outcome o;
+    words_encode(&b, words, n, wall_ms, seed);
+    coord_apply(f, &b, 1);
+    buf_release(&b);
+    assert_int_equal(outcome_span(f->out.base, f->out.len), f->out.len);
+    outcome_next(f->out.base, f->out.len, &o);
+    return o;
+}
+
+/* After the trash has been emptied, no part of a large value remains. */
+static inline void assert_no_parts(struct coord *f)
+{
+    for (int i = 0; i < 1000 && rows_total(f->store->rows, SPACE_TRASH).count > 0; i++)
+        coord_pass(f, 1);
+    assert_int_equal(rows_total(f->store->rows, SPACE_PARTS).count, 0);
 }
 
 /* Run a command, its words parted by blanks, as a client does that has chosen this database. */

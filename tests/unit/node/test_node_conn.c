@@ -26,9 +26,7 @@ int __wrap_server_open(uv_loop_t *loop, struct node *node, const struct config *
 
 static void begin_random(int n_nodes_wanted)
 {
-    const char *given = getenv("HOLDFAST_SEED");
-    uint64_t seed = given != NULL ? strtoull(given, NULL, 10) : seed_unless_given();
-    print_message("HOLDFAST_SEED=%llu\n", (unsigned long long)seed);
+    uint64_t seed = fixture_seed();
     testbed_begin(&(struct testbed_options){.seed = seed, .n_nodes = n_nodes_wanted});
 }
 

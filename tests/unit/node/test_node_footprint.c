@@ -68,19 +68,15 @@ static void fill(struct coord *f, const char *head)
 
 static struct buf encode(const struct heavy *h)
 {
-    static struct config limits = {.max_key_bytes = 1000, .max_value_bytes = 100000};
     static struct bytes words[LINE_BYTES / 2];
     char line[LINE_BYTES], *rest = line;
-    struct encoding e = {.who = "test", .level = LEVEL_NEWEST};
-    const struct command_row *row;
     struct buf b = {0};
     size_t len = (size_t)sprintf(line, "%s", h->head), n = 0;
     for (int i = 0; h->after != NULL && i < ELEMENTS; i += STRIDE)
         len += (size_t)snprintf(line + len, sizeof line - len, "%s%040d%s", h->before, i, h->after);
     for (char *word; (word = strsep(&rest, " ")) != NULL; n++)
         words[n] = bytes_of_text(word);
-    assert_int_equal(commands_prepare_at(&limits, words, n, &e, &row, WALL_MS, 1), PREPARED_DATA);
-    assert_true(encoding_add(&e, &b) >= 0);
+    words_encode(&b, words, n, WALL_MS, 1);
     return b;
 }
 

@@ -410,20 +410,16 @@ TEST(waits_end_with_the_attempt_the_job_the_batch_and_the_queue)
 /* Runs the lines as one transaction. */
 static const char *transact(struct coord *f, const char *const *lines, uint32_t n)
 {
-    static const struct config limits = {.max_key_bytes = 1000, .max_value_bytes = 1000};
     struct buf nested[4] = {0};
     struct coord_command exec = {OP_EXEC, .n_nums = 1, .nums = {n}, .n_args = n};
     for (uint32_t i = 0; i < n; i++) {
         struct bytes words[WORDS_MAX];
-        struct encoding e = {.who = "test", .level = LEVEL_NEWEST};
-        const struct command_row *row;
         size_t n_words = 0;
         for (const char *at = lines[i]; *at != '\0'; at += strspn(at, " ")) {
             words[n_words] = bytes_at(at, strcspn(at, " "));
             at += words[n_words++].len;
         }
-        assert_int_equal(commands_prepare_at(&limits, words, n_words, &e, &row, WALL_MS, 1), PREPARED_DATA);
-        assert_true(encoding_add(&e, &nested[i]) >= 0);
+        words_encode(&nested[i], words, n_words, WALL_MS, 1);
         exec.args[i] = bytes_at(nested[i].base, nested[i].len);
     }
     coord_run(f, &exec);

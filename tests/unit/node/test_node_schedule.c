@@ -1,6 +1,6 @@
 /* test_node_schedule.c - cron expressions match a brute-force model, a schedule puts one job per slot whatever the time
  * does, and SCHEDULE DUE elects one caller per period. HOLDFAST_SEED replays a run. */
-#include "tests/support/store_words.h"
+#include "tests/support/job_words.h"
 #include "node/server/cluster/wall_clocks.h"
 #include "node/server/member/zone_files.h"
 #include "store/text/calendar.h"
@@ -19,18 +19,9 @@
 #define MODEL_MINUTES (3 * 24 * 60)
 #define BERLIN "CET-1CEST,M3.5.0,M10.5.0/3"
 
-#define run(f, ...) say(f, 0, __VA_ARGS__)
-#define assert_has(text, part) assert_has_at(text, part, __LINE__)
-
 /* say() splits at blanks, so these have tabs. */
 #define EVERY_SECOND "*\t*\t*\t*\t*\t*"
 #define EVERY_MINUTE "*\t*\t*\t*\t*"
-
-static void assert_has_at(const char *text, const char *part, int line)
-{
-    if (strstr(text, part) == NULL)
-        fail_msg("line %d: \"%s\" lacks \"%s\"", line, text, part);
-}
 
 /* ---- Cron expressions ---- */
 
@@ -152,7 +143,7 @@ TEST_WITH(bad_extended_expressions_are_named, NULL, NULL)
     char error[CRON_ERROR_BYTES];
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         assert_false(cron_parse_extended(bytes_of_text(cases[i][0]), &cron, error));
-        assert_has(error, cases[i][1]);
+        assert_contains(error, cases[i][1]);
     }
 }
 
@@ -255,7 +246,7 @@ TEST_WITH(slots_match_a_brute_force_model, NULL, NULL)
         if (cron_parse(bytes_of_text(m.text), &cron, error))
             n_slots += compare_with_model(&m, rule, begin_s);
         else
-            assert_has(error, "never matches");
+            assert_contains(error, "never matches");
     }
     assert_true(n_slots > 1000);
 }
@@ -289,12 +280,6 @@ static void pass_s(struct coord *f, int seconds)
         coord_pass(f, 1000);
 }
 
-static long long number_after(const char *reply, const char *label)
-{
-    assert_has(reply, label);
-    return strtoll(strstr(reply, label) + strlen(label), NULL, 10);
-}
-
 static long long field(struct coord *f, const char *name, const char *label)
 {
     return number_after(run(f, "SCHEDULE GET %s", name), label);
@@ -318,8 +303,8 @@ TEST(a_slot_gets_a_job_with_the_options_of_the_schedule)
     coord_pass(f, 1);
     coord_reopen(f);
     const char *job = run(f, "QUEUE GET q s@%lld", NOON_S + 60);
-    assert_has(job, "timeout: 5, group: 'g', batch: 'b'");
-    assert_has(job, "payload: '7', type: 'int'");
+    assert_contains(job, "timeout: 5, group: 'g', batch: 'b'");
+    assert_contains(job, "payload: '7', type: 'int'");
     assert_int_equal(number_after(job, "priority: "), -3);
     assert_int_equal(number_after(job, "created-at: "), (NOON_S + 60) * 1000);
     assert_int_equal(field(f, "s", "next-at: "), (NOON_S + 120) * 1000);
@@ -329,7 +314,7 @@ TEST(a_slot_gets_a_job_with_the_options_of_the_schedule)
     set_time(f, NOON_S + HOUR_S + 59);
     assert_string_equal(run(f, "SCHEDULE RESUME s"), "1");
     pass_s(f, 1);
-    assert_has(run(f, "SCHEDULE GET s"), "total-put: 2, total-missed: 0");
+    assert_contains(run(f, "SCHEDULE GET s"), "total-put: 2, total-missed: 0");
     assert_string_equal(run(f, "SCHEDULE DELETE s"), "1");
     set_time(f, NOON_S + DAY_S);
     assert_int_equal(waiting(f, "q"), 2);
@@ -344,15 +329,15 @@ TEST(missed_slots_follow_the_policy)
     run(f, "SCHEDULE SET skip @hourly skip MISSED skip");
     set_time(f, NOON_S + HOUR_S + 60); /* Late, but not missed. */
     set_time(f, NOON_S + 4 * HOUR_S + 61);
-    assert_has(run(f, "SCHEDULE GET last"), "total-put: 2, total-missed: 2");
-    assert_has(run(f, "SCHEDULE GET all"), "total-put: 4, total-missed: 0");
-    assert_has(run(f, "SCHEDULE GET skip"), "total-put: 1, total-missed: 3");
+    assert_contains(run(f, "SCHEDULE GET last"), "total-put: 2, total-missed: 2");
+    assert_contains(run(f, "SCHEDULE GET all"), "total-put: 4, total-missed: 0");
+    assert_contains(run(f, "SCHEDULE GET skip"), "total-put: 1, total-missed: 3");
     assert_int_equal(field(f, "last", "last-at: "), (NOON_S + 4 * HOUR_S) * 1000);
     assert_int_equal(field(f, "last", "skipped-at: "), (NOON_S + 3 * HOUR_S) * 1000);
 
     set_time(f, NOON_S + YEAR_S); /* This slot is on time. */
     pass_s(f, 3);
-    assert_has(run(f, "SCHEDULE GET last"), "total-put: 3, total-missed: 1002");
+    assert_contains(run(f, "SCHEDULE GET last"), "total-put: 3, total-missed: 1002");
     assert_int_equal(waiting(f, "all"), 4 + SCHEDULE_CATCH_UP_MAX + 1);
     assert_int_equal(field(f, "all", "skipped-at: "), (NOON_S + YEAR_S - (SCHEDULE_CATCH_UP_MAX + 1) * HOUR_S) * 1000);
     assert_int_equal(waiting(f, "skip"), 2);
@@ -366,8 +351,8 @@ TEST(overlaps_and_a_full_queue_are_reported)
     run(f, "QUEUE CONFIG small MAXJOBS 1");
     run(f, "SCHEDULE SET full " EVERY_SECOND " small");
     pass_s(f, 4);
-    assert_has(run(f, "SCHEDULE GET one"), "total-put: 1, total-missed: 0, total-overlapped: 3");
-    assert_has(run(f, "SCHEDULE GET full"), "the queue is full");
+    assert_contains(run(f, "SCHEDULE GET one"), "total-put: 1, total-missed: 0, total-overlapped: 3");
+    assert_contains(run(f, "SCHEDULE GET full"), "the queue is full");
     run(f, "QUEUE CANCEL q one@%lld", NOON_S + 1);
     run(f, "QUEUE CONFIG small MAXJOBS 5");
     pass_s(f, 1);
@@ -375,7 +360,7 @@ TEST(overlaps_and_a_full_queue_are_reported)
     assert_int_equal(waiting(f, "small"), 5);
     assert_null(strstr(run(f, "SCHEDULE GET full"), "the queue is full"));
     pass_s(f, 64);
-    assert_has(run(f, "SCHEDULE GET full"), "total-put: 5, total-missed: 3");
+    assert_contains(run(f, "SCHEDULE GET full"), "total-put: 5, total-missed: 3");
 }
 
 /* The queue is deleted each time, so that the IDs of its jobs cannot prevent a second job. */
@@ -434,7 +419,7 @@ TEST(a_wrong_provisional_time_causes_no_job_and_no_second_claim)
     run(f, "SCHEDULE SET s @hourly q MISSED all");
     assert_string_equal(run(f, "SCHEDULE DUE d 3600000"), "1");
     set_time(f, NOON_S + 600);
-    assert_has(run(f, "SCHEDULE GET s"), "total-put: 0, total-missed: 0");
+    assert_contains(run(f, "SCHEDULE GET s"), "total-put: 0, total-missed: 0");
     assert_string_equal(run(f, "SCHEDULE DUE d 3600000"), "0");
 }
 
@@ -443,7 +428,7 @@ TEST(no_slot_runs_before_the_leader_has_checked_the_time)
     struct coord *f = *state;
     run(f, "SCHEDULE SET s " EVERY_SECOND " q");
     pass_s(f, 2);
-    assert_has(run(f, "SCHEDULE GET s"), "total-put: 0,");
+    assert_contains(run(f, "SCHEDULE GET s"), "total-put: 0,");
     set_time(f, NOON_S);
     assert_int_equal(waiting(f, "q"), 2);
 }
@@ -507,8 +492,8 @@ TEST(bad_input_is_named_and_changes_nothing)
     };
     struct coord *f = *state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
-        assert_has(run(f, "SCHEDULE %s", cases[i][0]), cases[i][1]);
-    assert_has(run(f, "SCHEDULE SET %0201d @daily q", 0), "TOOLARGE the name of the schedule has 201 bytes");
+        assert_contains(run(f, "SCHEDULE %s", cases[i][0]), cases[i][1]);
+    assert_contains(run(f, "SCHEDULE SET %0201d @daily q", 0), "TOOLARGE the name of the schedule has 201 bytes");
     assert_false(store_has_jobs(f->store));
 }
 
@@ -528,8 +513,8 @@ TEST(the_numbers_of_schedules_and_claims_are_limited)
         btree_put(&names.tree, bytes_of_text(name), bytes_of_text(""), NULL);
     }
     job_tree_close_shared(&names, "names");
-    assert_has(run(f, "SCHEDULE SET more @daily q"), "too many schedules (limit: 10000)");
-    assert_has(run(f, "SCHEDULE DUE more 1000"), "too many names in use (limit: 100000)");
+    assert_contains(run(f, "SCHEDULE SET more @daily q"), "too many schedules (limit: 10000)");
+    assert_contains(run(f, "SCHEDULE DUE more 1000"), "too many names in use (limit: 100000)");
     assert_string_equal(run(f, "SCHEDULE SET s @hourly q"), "1");
     pass_s(f, 1);
     assert_string_equal(run(f, "SCHEDULE DUE d 1000"), "1");
@@ -559,22 +544,22 @@ TEST(a_run_puts_a_job_at_once_and_moves_no_slot)
 {
     struct coord *f = *state;
     begin_level_4(f);
-    assert_has(run(f, "SCHEDULE RUN s"), "NOTFOUND");
+    assert_contains(run(f, "SCHEDULE RUN s"), "NOTFOUND");
     run(f, "SCHEDULE SET s @hourly q PAYLOAD 7 TYPE int GROUP g DELAY 5000");
-    assert_has(run(f, "SCHEDULE RUN s"), "s@run1@1798286400");
-    assert_has(run(f, "QUEUE GET q s@run1@%lld", NOON_S), "payload: '7', type: 'int'");
-    assert_has(run(f, "SCHEDULE RUN s"), "s@run2@1798286400");
+    assert_contains(run(f, "SCHEDULE RUN s"), "s@run1@1798286400");
+    assert_contains(run(f, "QUEUE GET q s@run1@%lld", NOON_S), "payload: '7', type: 'int'");
+    assert_contains(run(f, "SCHEDULE RUN s"), "s@run2@1798286400");
     assert_int_equal(waiting(f, "q"), 2);
     set_time(f, NOON_S + HOUR_S);
-    assert_has(run(f, "SCHEDULE GET s"), "total-put: 1, total-missed: 0");
+    assert_contains(run(f, "SCHEDULE GET s"), "total-put: 1, total-missed: 0");
 
     run(f, "SCHEDULE DELETE s");
     set_time(f, NOON_S);
     run(f, "SCHEDULE SET s @hourly q");
     run(f, "SCHEDULE PAUSE s");
-    assert_has(run(f, "SCHEDULE RUN s"), "s@run3@1798286400");
+    assert_contains(run(f, "SCHEDULE RUN s"), "s@run3@1798286400");
     run(f, "QUEUE CONFIG q MAXJOBS 4");
-    assert_has(run(f, "SCHEDULE RUN s"), "QUEUEFULL");
+    assert_contains(run(f, "SCHEDULE RUN s"), "QUEUEFULL");
 }
 
 TEST(retried_and_manual_jobs_do_not_overlap)
@@ -589,13 +574,13 @@ TEST(retried_and_manual_jobs_do_not_overlap)
     for (int hour = 1; hour <= 3; hour++)
         run(f, "QUEUE RETRY q s@%lld", NOON_S + hour * HOUR_S);
     assert_int_equal(waiting(f, "q"), 1);
-    assert_has(run(f, "SCHEDULE RUN s"), "its job 's@1798290000' is waiting");
+    assert_contains(run(f, "SCHEDULE RUN s"), "its job 's@1798290000' is waiting");
     coord_reopen(f);
     set_time(f, NOON_S + 4 * HOUR_S);
-    assert_has(run(f, "SCHEDULE GET s"), "total-put: 3, total-missed: 0, total-overlapped: 1");
+    assert_contains(run(f, "SCHEDULE GET s"), "total-put: 3, total-missed: 0, total-overlapped: 1");
 
     end_job(f, "q", "COMPLETE", "RESULT ok");
-    assert_has(run(f, "SCHEDULE RUN s"), "s@run1@");
+    assert_contains(run(f, "SCHEDULE RUN s"), "s@run1@");
     run(f, "QUEUE RETRY q s@%lld", NOON_S + 2 * HOUR_S);
     set_time(f, NOON_S + 5 * HOUR_S);
     assert_int_equal(waiting(f, "q"), 1);
@@ -614,7 +599,7 @@ TEST(a_job_in_the_former_queue_prevents_an_overlap)
     set_time(f, NOON_S + HOUR_S);
     run(f, "SCHEDULE SET s @hourly new NOOVERLAP");
     set_time(f, NOON_S + 2 * HOUR_S);
-    assert_has(run(f, "SCHEDULE GET s"), "total-put: 1, total-missed: 0, total-overlapped: 1");
+    assert_contains(run(f, "SCHEDULE GET s"), "total-put: 1, total-missed: 0, total-overlapped: 1");
     end_job(f, "old", "FAIL", "why DEAD");
     set_time(f, NOON_S + 3 * HOUR_S);
     run(f, "QUEUE RETRY old s@%lld", NOON_S + HOUR_S);

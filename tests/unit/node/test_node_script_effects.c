@@ -18,17 +18,13 @@ static int setup(void **state)
 /* The words of the line are separated by "|". */
 static void add_command(struct buf *b, const char *line)
 {
-    static struct config limits = {.max_key_bytes = 1000, .max_value_bytes = 100000};
     struct bytes words[WORDS_MAX];
-    struct encoding e = {.who = "test", .level = LEVEL_NEWEST};
-    const struct command_row *row;
     size_t n = 0;
     for (const char *at = line, *end = at; *end != '\0'; at = end + 1) {
         end = strchrnul(at, '|');
         words[n++] = bytes_at(at, (size_t)(end - at));
     }
-    assert_int_equal(commands_prepare_at(&limits, words, n, &e, &row, WALL_MS, 1), PREPARED_DATA);
-    assert_true(encoding_add(&e, b) >= 0);
+    words_encode(b, words, n, WALL_MS, 1);
 }
 
 static void add_transaction(struct buf *b, const char *first, const char *second)

@@ -67,16 +67,7 @@ static struct outcome next(struct coord *f)
 /* Returns the head of the reply; next() returns what follows it. */
 static struct outcome run(struct coord *f)
 {
-    static const struct config limits = {.max_key_bytes = 1000, .max_value_bytes = 8 * MIB};
-    struct encoding e = {.who = "test", .level = LEVEL_NEWEST};
-    const struct command_row *row;
-    struct buf b = {0};
-    uint64_t seed = chance_below(&chance, UINT32_MAX);
-    assert_int_equal(commands_prepare_at(&limits, request, n_request, &e, &row, WALL_MS, seed), PREPARED_DATA);
-    assert_true(encoding_add(&e, &b) >= 0);
-    coord_apply(f, &b, 1);
-    buf_release(&b);
-    assert_int_equal(outcome_span(f->out.base, f->out.len), f->out.len);
+    words_apply(f, request, n_request, WALL_MS, chance_below(&chance, UINT32_MAX));
     reply_at = 0;
     return next(f);
 }

@@ -72,9 +72,7 @@ TEST(long_words_are_shortened)
 /* Past the bound requests have none, and those behind them keep theirs apart: against a list of what was pushed. */
 TEST(words_are_never_another_requests)
 {
-    const char *given = getenv("HOLDFAST_SEED");
-    unsigned seed = given != NULL ? (unsigned)strtoul(given, NULL, 10) : (unsigned)seed_unless_given();
-    print_message("HOLDFAST_SEED=%u\n", seed);
+    unsigned seed = (unsigned)fixture_seed();
     struct slow_args w = {0};
     size_t pushed = 0, popped = 0, lost = 0, lost_late = 0;
     char text[120], want[160];

@@ -23,23 +23,6 @@ static int setup(void **state)
     return 0;
 }
 
-/* Leaves the outcome in f->out, and returns its head. */
-static struct outcome apply_words(struct coord *f, const struct bytes *words, size_t n)
-{
-    static const struct config limits = {.max_key_bytes = 1000, .max_value_bytes = 64 * MIB};
-    struct encoding e = {.who = "test", .level = LEVEL_NEWEST};
-    const struct command_row *row;
-    struct buf b = {0};
-    struct outcome o;
-    assert_int_equal(commands_prepare_at(&limits, words, n, &e, &row, wall_ms, 1), PREPARED_DATA);
-    assert_true(encoding_add(&e, &b) >= 0);
-    coord_apply(f, &b, 1);
-    buf_release(&b);
-    assert_int_equal(outcome_span(f->out.base, f->out.len), f->out.len);
-    outcome_next(f->out.base, f->out.len, &o);
-    return o;
-}
-
 /* The word "@" is replaced by `times` copies of `filler`. */
 static struct outcome apply_filled(struct coord *f, const char *line, struct bytes filler, size_t times)
 {
@@ -50,7 +33,7 @@ static struct outcome apply_filled(struct coord *f, const char *line, struct byt
         for (size_t i = 0; i < (*line == '@' ? times : 1); i++)
             words[n++] = *line == '@' ? filler : bytes_at(line, len);
     }
-    struct outcome o = apply_words(f, words, n);
+    struct outcome o = words_apply(f, words, n, wall_ms, 1);
     free(words);
     return o;
 }
@@ -78,13 +61,6 @@ static void assert_refused(struct outcome o, enum refusal code)
 {
     assert_int_equal(o.tag, OUTCOME_REFUSAL);
     assert_int_equal(o.n, code);
-}
-
-static void assert_no_parts(struct coord *f)
-{
-    for (int i = 0; i < 1000 && rows_total(f->store->rows, SPACE_TRASH).count > 0; i++)
-        coord_pass(f, 1);
-    assert_int_equal(rows_total(f->store->rows, SPACE_PARTS).count, 0);
 }
 
 /* ---- Random commands against a model ---- */

@@ -19,29 +19,10 @@ static int setup(void **state)
     return 0;
 }
 
-static uint64_t rows_in(const struct coord *f, enum space space)
-{
-    return rows_total(f->store->rows, space).count;
-}
-
-static void assert_no_parts(struct coord *f)
-{
-    for (int i = 0; i < 1000 && rows_in(f, SPACE_TRASH) > 0; i++)
-        coord_pass(f, 1);
-    assert_int_equal(rows_in(f, SPACE_PARTS), 0);
-}
-
 /* Leaves the outcome in f->out. */
 static void apply_words(struct coord *f, const struct bytes *words, size_t n)
 {
-    static const struct config limits = {.max_key_bytes = 1000, .max_value_bytes = 8 << 20};
-    struct encoding e = {.who = "test", .level = LEVEL_NEWEST};
-    const struct command_row *row;
-    struct buf b = {0};
-    assert_int_equal(commands_prepare_at(&limits, words, n, &e, &row, WALL_MS, f->clock_ms), PREPARED_DATA);
-    assert_true(encoding_add(&e, &b) >= 0);
-    coord_apply(f, &b, 1);
-    buf_release(&b);
+    words_apply(f, words, n, WALL_MS, f->clock_ms);
 }
 
 static struct outcome next_outcome(const struct coord *f, size_t *at)

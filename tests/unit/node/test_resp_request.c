@@ -259,9 +259,7 @@ static void large_value_in_pieces(void **state)
 
 static unsigned seed_from_environment(void)
 {
-    const char *text = getenv("HOLDFAST_SEED");
-    unsigned seed = text != NULL ? (unsigned)strtoul(text, NULL, 10) : (unsigned)seed_unless_given();
-    print_message("HOLDFAST_SEED=%u\n", seed);
+    unsigned seed = (unsigned)fixture_seed();
     return seed;
 }
 

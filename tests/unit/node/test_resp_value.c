@@ -275,9 +275,7 @@ static void noise_never_crashes(void **state)
 {
     (void)state;
     static const char likely[] = "+-:$*%~>_#,(=!\r\n\r\n\r\n\r\n01234tf";
-    const char *text = getenv("HOLDFAST_SEED");
-    unsigned seed = text != NULL ? (unsigned)strtoul(text, NULL, 10) : (unsigned)seed_unless_given();
-    print_message("HOLDFAST_SEED=%u\n", seed);
+    unsigned seed = (unsigned)fixture_seed();
     srandom(seed);
     for (int round = 0; round < NOISE_ROUNDS; round++) {
         char noise[NOISE_LEN];

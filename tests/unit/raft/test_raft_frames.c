@@ -16,16 +16,6 @@
 
 static uint64_t chance;
 
-static int setup(void **state)
-{
-    (void)state;
-    const char *seed = getenv("HOLDFAST_SEED");
-    chance = seed != NULL ? strtoull(seed, NULL, 10) : seed_unless_given();
-    chance |= 1;
-    print_message("HOLDFAST_SEED=%llu\n", (unsigned long long)chance);
-    return 0;
-}
-
 /* ---- Samples: one payload of each kind ---- */
 
 struct sample {
@@ -711,5 +701,6 @@ TEST(inbox_shrinks_again)
 
 int main(void)
 {
-    return setup(NULL) != 0 ? 1 : unit_run(NULL, NULL);
+    chance = fixture_seed() | 1;
+    return unit_run(NULL, NULL);
 }

@@ -1134,9 +1134,7 @@ TEST(chaos_ends_well)
 
 int main(void)
 {
-    const char *seed = getenv("HOLDFAST_SEED");
-    chance = (seed != NULL ? strtoull(seed, NULL, 10) : seed_unless_given()) | 1;
-    print_message("HOLDFAST_SEED=%llu\n", (unsigned long long)chance);
+    chance = fixture_seed() | 1;
     signal(SIGPIPE, SIG_IGN);
     return unit_run(setup, teardown);
 }

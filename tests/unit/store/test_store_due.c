@@ -163,9 +163,7 @@ static void step(struct due *d, int64_t *model)
 
 TEST(agrees_with_a_list)
 {
-    const char *given = getenv("HOLDFAST_SEED");
-    unsigned seed = given != NULL ? (unsigned)strtoul(given, NULL, 0) : (unsigned)seed_unless_given();
-    print_message("HOLDFAST_SEED=%u\n", seed);
+    unsigned seed = (unsigned)fixture_seed();
     srandom(seed);
     struct due *d = *state;
     int64_t model[MODEL_KEYS];

@@ -1,37 +1,8 @@
 /* test_store_exec.c - transactions inside the state: watches by version, refusals in their place, nothing in between,
  * and nothing at all of what is not well-formed. */
-#include "tests/support/store_fixture.h"
+#include "tests/support/store_coord.h"
 #include "store/base/little.h"
 #include "tests/support/unit.h"
-
-struct fixture {
-    char dir[FIXTURE_PATH];
-    struct store *store;
-    struct outcome_buf out;
-    uint64_t clock_ms, value_bytes_max;
-};
-
-static int setup(void **state)
-{
-    struct fixture *f = calloc(1, sizeof *f);
-    char error[256];
-    fixture_dir(f->dir);
-    struct store_options options = fixture_options(f->dir);
-    assert_int_equal(store_open(&options, error, &f->store), 0);
-    f->clock_ms = 1000;
-    *state = f;
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    struct fixture *f = *state;
-    store_abandon(f->store);
-    outcome_buf_release(&f->out);
-    fixture_remove_dir(f->dir);
-    free(f);
-    return 0;
-}
 
 /* ---- Making and running commands ---- */
 
@@ -74,29 +45,18 @@ static void encode(struct tx *t, enum command_op op, struct buf *ret)
 }
 
 /* n commands as one entry. */
-static void apply_batch(struct fixture *f, const uint8_t *commands, size_t len, uint32_t n)
+static void apply_batch(struct coord *f, const uint8_t *commands, size_t len, uint32_t n)
 {
-    struct buf b = {0};
-    enum store_applied what;
-    batch_begin(&b, 0, 0, 0);
-    b.base = realloc(b.base, b.len + len);
-    memcpy(b.base + b.len, commands, len);
-    batch_set_count(b.base, n);
-    batch_stamp(b.base, f->clock_ms);
-    batch_set_value_max(b.base, f->value_bytes_max);
-    f->out.len = 0;
-    assert_int_equal(store_apply(f->store, store_applied(f->store) + 1, 1, b.base, b.len + len, &f->out, &what), 0);
-    assert_int_equal(what, STORE_APPLIED);
-    buf_release(&b);
+    coord_apply(f, &(struct buf){.base = (uint8_t *)commands, .len = len}, n);
 }
 
-static void apply_encoded(struct fixture *f, const uint8_t *command, size_t len)
+static void apply_encoded(struct coord *f, const uint8_t *command, size_t len)
 {
     apply_batch(f, command, len, 1);
     assert_int_equal(outcome_span(f->out.base, f->out.len), f->out.len);
 }
 
-static void apply(struct fixture *f, struct tx *t)
+static void apply(struct coord *f, struct tx *t)
 {
     struct buf b = {0};
     encode(t, OP_EXEC, &b);
@@ -104,7 +64,7 @@ static void apply(struct fixture *f, struct tx *t)
     buf_release(&b);
 }
 
-static void read_encoded(struct fixture *f, const struct buf *b)
+static void read_encoded(struct coord *f, const struct buf *b)
 {
     size_t used;
     f->out.len = 0;
@@ -112,7 +72,7 @@ static void read_encoded(struct fixture *f, const struct buf *b)
     assert_int_equal(used, b->len);
 }
 
-static void apply_one(struct fixture *f, enum command_op op, const char *a, const char *b)
+static void apply_one(struct coord *f, enum command_op op, const char *a, const char *b)
 {
     struct tx t = {0};
     add(&t, op, a, b);
@@ -120,7 +80,7 @@ static void apply_one(struct fixture *f, enum command_op op, const char *a, cons
     buf_release(&t.commands[0]);
 }
 
-static uint64_t version_of(struct fixture *f, const char *key)
+static uint64_t version_of(struct coord *f, const char *key)
 {
     struct buf b = {0};
     struct bytes arg = bytes_of_text(key);
@@ -135,7 +95,7 @@ static uint64_t version_of(struct fixture *f, const char *key)
 }
 
 /* The outcomes as a string of their tags. */
-static void expect_tags(struct fixture *f, const char *want)
+static void expect_tags(struct coord *f, const char *want)
 {
     char tags[32] = "";
     struct outcome o;
@@ -150,7 +110,7 @@ static void expect_tags(struct fixture *f, const char *want)
 
 TEST(refusals_keep_their_place)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     struct tx t = {0};
     add(&t, OP_SET, "s", "abc");
     add(&t, OP_INCRBY, "s", NULL);
@@ -162,7 +122,7 @@ TEST(refusals_keep_their_place)
 }
 
 /* Two keys, and a transaction that looks at them for longer than any may. */
-static void add_much_work(struct fixture *f, struct tx *t)
+static void add_much_work(struct coord *f, struct tx *t)
 {
     char a[4001], b[4001];
     int64_t only_length = 1;
@@ -181,7 +141,7 @@ static void add_much_work(struct fixture *f, struct tx *t)
 /* Nothing else is applied meanwhile, on any node, and again at each start. */
 TEST(work_together_is_bounded)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     struct tx t = {0};
     add_much_work(f, &t);
     add(&t, OP_INCRBY, "n", NULL);
@@ -193,7 +153,7 @@ TEST(work_together_is_bounded)
 /* Values too long to be compared are not. */
 TEST(what_is_refused_is_no_work)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     struct tx t = {0};
     int64_t only_length = 1;
     char *value = calloc(1, 20001);
@@ -211,7 +171,7 @@ TEST(what_is_refused_is_no_work)
 /* What other clients ask for at the same time comes in the same entry. */
 TEST(work_of_others_does_not_count)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     struct tx long_one = {0}, other = {0};
     struct buf both = {0};
     add_much_work(f, &long_one);
@@ -227,7 +187,7 @@ TEST(work_of_others_does_not_count)
 /* Else a few hundred bytes could ask for any amount of memory, on every node and again at each start. */
 TEST(copies_together_are_bounded)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     struct tx t = {0};
     char value[401];
     memset(value, 'x', 400);
@@ -246,7 +206,7 @@ TEST(copies_together_are_bounded)
 
 TEST(nothing_queued_is_an_empty_array)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     struct tx t = {0};
     apply(f, &t);
     expect_tags(f, "a");
@@ -254,7 +214,7 @@ TEST(nothing_queued_is_an_empty_array)
 
 TEST(watches_hold_by_version)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     apply_one(f, OP_SET, "k", "1");
     uint64_t seen = version_of(f, "k");
     struct tx hold = {0}, fail = {0}, recreated = {0};
@@ -280,7 +240,7 @@ TEST(watches_hold_by_version)
 
 TEST(expiry_is_a_change)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     struct buf b = {0};
     struct bytes args[] = {bytes_of_text("k"), bytes_of_text("v")};
     int64_t left[] = {50, 1};
@@ -302,7 +262,7 @@ TEST(expiry_is_a_change)
 
 TEST(reads_need_no_entry)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     apply_one(f, OP_SET, "k", "v");
     struct tx t = {0}, writes = {0};
     struct buf b = {0};
@@ -325,7 +285,7 @@ TEST(reads_need_no_entry)
 
 TEST(transactions_do_not_nest)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     struct tx inner = {0};
     struct buf b = {0}, outer = {0};
     int64_t one = 1;
@@ -343,7 +303,7 @@ TEST(transactions_do_not_nest)
 /* Counts that lie, parts that are cut: one refusal, and no change. */
 TEST(malformed_does_nothing)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     struct tx t = {0};
     add(&t, OP_SET, "k", "v");
     struct bytes command = {t.commands[0].base, t.commands[0].len};
@@ -378,7 +338,7 @@ TEST(malformed_does_nothing)
 /* What was cancelled before a re-send does nothing and still has one outcome. */
 TEST(cancelled_is_nothing)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     struct tx t = {0};
     struct buf b = {0};
     add(&t, OP_SET, "k", "v");
@@ -392,7 +352,7 @@ TEST(cancelled_is_nothing)
 
 TEST(answers_are_bounded)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     size_t len = 8u << 20;
     char *value = malloc(len + 1);
     memset(value, 'x', len);
@@ -410,5 +370,5 @@ TEST(answers_are_bounded)
 
 int main(void)
 {
-    return unit_run(setup, teardown);
+    return unit_run(coord_setup, coord_teardown);
 }

@@ -113,9 +113,7 @@ static void fill_from(char *out, size_t max, const char *alphabet)
 
 TEST(agrees_with_the_obvious_matcher)
 {
-    const char *given = getenv("HOLDFAST_SEED");
-    unsigned seed = given != NULL ? (unsigned)strtoul(given, NULL, 0) : (unsigned)seed_unless_given();
-    print_message("HOLDFAST_SEED=%u\n", seed);
+    unsigned seed = (unsigned)fixture_seed();
     srandom(seed);
     for (int i = 0; i < 200000; i++) {
         char pattern[9], text[11];

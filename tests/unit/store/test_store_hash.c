@@ -33,15 +33,6 @@ static struct bytes value_of(struct model *m, uint32_t v)
     return (struct bytes){.base = (uint8_t *)m->filler + v % 26, .len = v % 50 == 0 ? v % 4000 : v % 40};
 }
 
-static void apply(struct coord *f, enum command_op op, const int64_t *nums, uint8_t n_nums, const struct bytes *args,
-                  uint32_t n_args)
-{
-    struct buf b = {0};
-    assert_true(command_add(&b, op, 0, nums, n_nums, args, n_args) >= 0);
-    coord_apply(f, &b, 1);
-    buf_release(&b);
-}
-
 static int64_t number(struct coord *f)
 {
     struct outcome o;
@@ -54,7 +45,7 @@ static void step_set(struct coord *f, struct model *m, unsigned fields)
 {
     unsigned i = (unsigned)chance_below(&m->chance, fields);
     m->value[i] = (uint32_t)chance_below(&m->chance, 1000000);
-    apply(f, OP_HSET, NUMS(0), 1, ARGS(KEY, field_of(i), value_of(m, m->value[i])), 3);
+    coord_apply_op(f, OP_HSET, 0, NUMS(0), 1, ARGS(KEY, field_of(i), value_of(m, m->value[i])), 3);
     assert_int_equal(number(f), !m->has[i]);
     m->n += !m->has[i];
     m->has[i] = true;
@@ -63,7 +54,7 @@ static void step_set(struct coord *f, struct model *m, unsigned fields)
 static void step_delete(struct coord *f, struct model *m, unsigned fields)
 {
     unsigned i = (unsigned)chance_below(&m->chance, fields), k = (unsigned)chance_below(&m->chance, fields);
-    apply(f, OP_HDEL, NULL, 0, ARGS(KEY, field_of(i), field_of(k)), 3);
+    coord_apply_op(f, OP_HDEL, 0, NULL, 0, ARGS(KEY, field_of(i), field_of(k)), 3);
     assert_int_equal(number(f), m->has[i] + (m->has[k] && i != k));
     m->n -= m->has[i] + (m->has[k] && i != k);
     m->has[i] = m->has[k] = false;
@@ -86,7 +77,7 @@ static unsigned field_number(const struct outcome *o)
 static void assert_same(struct coord *f, struct model *m)
 {
     struct outcome o;
-    apply(f, OP_HGETALL, NUMS(0), 1, ARGS(KEY), 1);
+    coord_apply_op(f, OP_HGETALL, 0, NUMS(0), 1, ARGS(KEY), 1);
     size_t at = outcome_next(f->out.base, f->out.len, &o), seen = 0;
     assert_int_equal(o.n, m->n);
     for (; at < f->out.len; seen++) {
@@ -98,11 +89,11 @@ static void assert_same(struct coord *f, struct model *m)
     }
     assert_int_equal(seen, m->n);
     unsigned i = (unsigned)chance_below(&m->chance, FIELDS);
-    apply(f, OP_HGET, NULL, 0, ARGS(KEY, field_of(i)), 2);
+    coord_apply_op(f, OP_HGET, 0, NULL, 0, ARGS(KEY, field_of(i)), 2);
     assert_true(outcome_next(f->out.base, f->out.len, &o) > 0);
     assert_int_equal(o.tag, m->has[i] ? OUTCOME_BULK : OUTCOME_NIL);
     assert_true(!m->has[i] || same(&o, value_of(m, m->value[i])));
-    apply(f, OP_HLEN, NULL, 0, ARGS(KEY), 1);
+    coord_apply_op(f, OP_HLEN, 0, NULL, 0, ARGS(KEY), 1);
     assert_int_equal(number(f), m->n);
 }
 
@@ -133,7 +124,7 @@ TEST(a_hash_is_a_map)
     assert_true(m->n > 500);
     while (m->n > 0)
         step_delete(f, m, FIELDS);
-    apply(f, OP_EXISTS, NULL, 0, ARGS(KEY), 1);
+    coord_apply_op(f, OP_EXISTS, 0, NULL, 0, ARGS(KEY), 1);
     assert_int_equal(number(f), 0);
 }
 
@@ -141,7 +132,7 @@ TEST(a_hash_is_a_map)
 static int64_t scan_page(struct coord *f, int64_t cursor, int64_t count, bool seen[FIELDS])
 {
     struct outcome o;
-    apply(f, OP_HSCAN, NUMS(cursor, count), 2, ARGS(KEY, text("")), 2);
+    coord_apply_op(f, OP_HSCAN, 0, NUMS(cursor, count), 2, ARGS(KEY, text("")), 2);
     size_t at = outcome_next(f->out.base, f->out.len, &o);
     at += outcome_next(f->out.base + at, f->out.len - at, &o);
     int64_t next = strtoll(o.bytes, NULL, 10);
@@ -189,7 +180,7 @@ TEST(a_scan_meets_what_was_there_throughout)
 static void count_fields(struct coord *f, int64_t count, uint64_t seed, unsigned hits[FIELDS])
 {
     struct outcome o;
-    apply(f, OP_HRANDFIELD, NUMS(1, count, (int64_t)seed), 3, ARGS(KEY), 1);
+    coord_apply_op(f, OP_HRANDFIELD, 0, NUMS(1, count, (int64_t)seed), 3, ARGS(KEY), 1);
     size_t at = outcome_next(f->out.base, f->out.len, &o);
     while (at < f->out.len) {
         at += outcome_next(f->out.base + at, f->out.len - at, &o);
@@ -244,12 +235,12 @@ TEST(the_last_of_many_is_found_by_chance)
     char names[AT_ONCE][16];
     struct outcome o;
     for (int i = 0; i < MANY; i += AT_ONCE)
-        apply(f, OP_HSET, NUMS(0), 1, args, many_args(args, names, i, true));
+        coord_apply_op(f, OP_HSET, 0, NUMS(0), 1, args, many_args(args, names, i, true));
     for (int i = 0; i < MANY - AT_ONCE; i += AT_ONCE)
-        apply(f, OP_HDEL, NULL, 0, args, many_args(args, names, i, false));
-    apply(f, OP_HDEL, NULL, 0, args, many_args(args, names, MANY - AT_ONCE, false) - 1);
+        coord_apply_op(f, OP_HDEL, 0, NULL, 0, args, many_args(args, names, i, false));
+    coord_apply_op(f, OP_HDEL, 0, NULL, 0, args, many_args(args, names, MANY - AT_ONCE, false) - 1);
     for (int seed = 0; seed < 20; seed++) {
-        apply(f, OP_HRANDFIELD, NUMS(0, 1, seed), 3, ARGS(KEY), 1);
+        coord_apply_op(f, OP_HRANDFIELD, 0, NUMS(0, 1, seed), 3, ARGS(KEY), 1);
         assert_true(outcome_next(f->out.base, f->out.len, &o) > 0);
         assert_int_equal(o.len, strlen(names[AT_ONCE - 1]));
         assert_memory_equal(o.bytes, names[AT_ONCE - 1], o.len);
@@ -264,8 +255,8 @@ TEST(reads_and_log_entries_use_the_same_cursors)
                                     {OP_HSCAN, .n_nums = 2, .nums = {0, 10}, .args = {KEY, text("")}, .n_args = 2}};
     coord_raise_level(f, LEVEL_THIRD);
     for (unsigned i = 0; i < FIELDS; i++) {
-        apply(f, OP_HSET, NUMS(0), 1, ARGS(KEY, field_of(i), text("v")), 3);
-        apply(f, OP_SET, NULL, 0, ARGS(field_of(i % 100), text("v")), 2);
+        coord_apply_op(f, OP_HSET, 0, NUMS(0), 1, ARGS(KEY, field_of(i), text("v")), 3);
+        coord_apply_op(f, OP_SET, 0, NULL, 0, ARGS(field_of(i % 100), text("v")), 2);
     }
     for (size_t i = 0; i < sizeof scans / sizeof *scans; i++) {
         for (int page = 0; page < 3; page++) {

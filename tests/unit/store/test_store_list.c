@@ -30,10 +30,7 @@ static struct bytes some_element(struct model *m)
 static const char *run(struct coord *f, enum command_op op, uint16_t flags, const int64_t *nums, uint8_t n_nums,
                        const struct bytes *args, uint32_t n_args)
 {
-    struct buf b = {0};
-    assert_true(command_add(&b, op, flags, nums, n_nums, args, n_args) >= 0);
-    coord_apply(f, &b, 1);
-    buf_release(&b);
+    coord_apply_op(f, op, flags, nums, n_nums, args, n_args);
     return n_args > 0 && op == OP_LRANGE ? NULL : coord_text(f);
 }
 
@@ -156,10 +153,7 @@ static void assert_same(struct coord *f, struct model *m)
     if (m->n == 0)
         return;
     size_t i = below(m, m->n);
-    struct buf b = {0};
-    command_add(&b, OP_LINDEX, 0, NUMS((int64_t)i - (below(m, 2) != 0 ? (int64_t)m->n : 0)), 1, ARGS(KEY), 1);
-    coord_apply(f, &b, 1);
-    buf_release(&b);
+    coord_apply_op(f, OP_LINDEX, 0, NUMS((int64_t)i - (below(m, 2) != 0 ? (int64_t)m->n : 0)), 1, ARGS(KEY), 1);
     assert_true(outcome_next(f->out.base, f->out.len, &o) > 0);
     assert_true(bytes_equal(bytes_at(o.bytes, o.len), m->items[i]));
 }

@@ -24,16 +24,6 @@ static void count_report(void *ctx)
     ((struct fixture *)ctx)->reports++;
 }
 
-static void raise_level(struct fixture *f, unsigned level)
-{
-    struct buf b = {0};
-    enum store_applied what;
-    batch_begin(&b, 0, 0, 0);
-    batch_set_level(b.base, level);
-    assert_int_equal(store_apply(f->store, store_applied(f->store) + 1, 1, b.base, b.len, &f->out, &what), 0);
-    buf_release(&b);
-}
-
 static int setup_third(void **state)
 {
     char error[256];
@@ -43,14 +33,15 @@ static int setup_third(void **state)
     options.script_host = &host;
     assert_int_equal(store_open(&options, error, &f->store), 0);
     store_on_progress(f->store, count_report, f);
-    raise_level(f, LEVEL_THIRD);
+    fixture_raise_level(f->store, LEVEL_THIRD, 0);
     return 0;
 }
 
 static int setup(void **state)
 {
     setup_third(state);
-    raise_level(*state, LEVEL_FOURTH);
+    struct fixture *f = *state;
+    fixture_raise_level(f->store, LEVEL_FOURTH, 0);
     return 0;
 }
 
@@ -307,7 +298,7 @@ TEST_WITH(helpers_add_no_cost, setup_third, teardown)
     struct fixture *f = *state;
     const char *source = "local x, y = 0, 7 for i = 1, 4e5 do x = i % y end return x";
     expect_within(f, source, "6", SMALL_LIMIT);
-    raise_level(f, LEVEL_FOURTH);
+    fixture_raise_level(f->store, LEVEL_FOURTH, 0);
     expect_within(f, source, "6", SMALL_LIMIT);
 }
 

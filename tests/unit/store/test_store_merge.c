@@ -37,9 +37,8 @@ static ssize_t counting_pwrite(int fd, const void *base, size_t len, off_t at)
     return pwrite(fd, base, len, at);
 }
 
-static int count_writes(void **state)
+static int count_writes(void)
 {
-    (void)state;
     sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
     return vfs->xSetSystemCall(vfs, "pwrite64", (sqlite3_syscall_ptr)counting_pwrite);
 }
@@ -130,5 +129,5 @@ TEST(a_piece_that_fails_stops_the_store)
 
 int main(void)
 {
-    return count_writes(NULL) != 0 ? 1 : unit_run(NULL, NULL);
+    return count_writes() != 0 ? 1 : unit_run(NULL, NULL);
 }

@@ -145,9 +145,7 @@ TEST(doubles_are_written_short)
 
 TEST(every_double_reads_back_equal)
 {
-    const char *given = getenv("HOLDFAST_SEED");
-    unsigned seed = given != NULL ? (unsigned)strtoul(given, NULL, 0) : (unsigned)seed_unless_given();
-    print_message("HOLDFAST_SEED=%u\n", seed);
+    unsigned seed = (unsigned)fixture_seed();
     srandom(seed);
     for (int i = 0; i < 100000; i++) {
         uint64_t bits = (uint64_t)random() << 62 ^ (uint64_t)random() << 31 ^ (uint64_t)random();

@@ -1,61 +1,21 @@
 /* test_store_ops.c - what each command does to rows, through store_apply() and store_read().
  * Outcomes are compared as text: nil, OK, 5, 'bulk', +word, [parts], !WORD detail. Each read is also sent through the
  * log, where it must answer the same and change nothing; a refusal must change nothing either. */
-#include "tests/support/seed.h"
+#include "tests/support/store_coord.h"
 #include "store/base/work.h"
-#include "store/store.h"
 #include "store/ops/op_table.h"
 #include "tests/support/unit.h"
-#include <stdarg.h>
-#include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <time.h>
-#include <unistd.h>
 
 #define VALUE_BYTES_MAX 1000
-#define CLOCK_START_MS 1000000
-#define TEXT_MAX 8192
 
-struct fixture {
-    char dir[32];
-    struct store *store;
-    uint64_t clock_ms; /* Stamped on the next batch. */
-    uint64_t ahead_ms; /* How much later reads believe it is. */
-    struct outcome_buf out;
-    char text[TEXT_MAX];
-};
+static uint64_t ahead_ms; /* How much later than the log's clock reads run. */
 
 static int setup(void **state)
 {
-    struct fixture *f = calloc(1, sizeof *f);
-    f->clock_ms = CLOCK_START_MS;
-    strcpy(f->dir, "/tmp/holdfast-families-XXXXXX");
-    assert_non_null(mkdtemp(f->dir));
-    static const uint8_t cluster[STORE_CLUSTER_ID_BYTES] = {1};
-    const struct store_options options = {
-        .dir = f->dir, .cluster_id = cluster, .cache_bytes = 1 << 20, .checkpoint_bytes = 1 << 20};
-    char error[256] = "";
-    if (store_open(&options, error, &f->store) != 0)
-        fail_msg("%s", error);
-    *state = f;
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    struct fixture *f = *state;
-    store_close(f->store);
-    outcome_buf_release(&f->out);
-    static const char *const files[] = {STORE_FILE, STORE_FILE "-wal", STORE_FILE "-shm"};
-    for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
-        char path[64];
-        snprintf(path, sizeof path, "%s/%s", f->dir, files[i]);
-        unlink(path);
-    }
-    rmdir(f->dir);
-    free(f);
+    coord_setup(state);
+    struct coord *f = *state;
+    f->value_bytes_max = VALUE_BYTES_MAX;
+    ahead_ms = 0;
     return 0;
 }
 
@@ -71,78 +31,17 @@ static const char *const refusal_words[] = {
     "INVALID_CURSOR",
     "UNKNOWN",
     [REFUSAL_REPLY_TOO_LARGE] = "REPLY",
-    [REFUSAL_BATCH_TOO_LARGE] = "BATCH",
     [REFUSAL_NO_SORT] = "NO_SORT",
 };
 
-static void add(struct fixture *f, const char *format, ...) __attribute__((format(printf, 2, 3)));
-static void add(struct fixture *f, const char *format, ...)
-{
-    size_t len = strlen(f->text);
-    va_list args;
-    va_start(args, format);
-    vsnprintf(f->text + len, TEXT_MAX - len, format, args);
-    va_end(args);
-}
-
-/* Bytes that are no text show as \xNN. */
-static void add_bytes(struct fixture *f, const char *bytes, size_t len)
-{
-    for (size_t i = 0; i < len; i++) {
-        unsigned char c = (unsigned char)bytes[i];
-        if (c >= ' ' && c < 127)
-            add(f, "%c", c);
-        else
-            add(f, "\\x%02x", c);
-    }
-}
-
-static size_t add_outcome(struct fixture *f, size_t at)
+/* As coord_text(), but a refusal has a word in place of its code. */
+static const char *outcome_text(struct coord *f)
 {
     struct outcome o;
-    size_t used = outcome_next(f->out.base + at, f->out.len - at, &o);
-    assert_true(used > 0);
-    at += used;
-    switch (o.tag) {
-    case OUTCOME_NIL:
-        add(f, "nil");
-        break;
-    case OUTCOME_OK:
-        add(f, "OK");
-        break;
-    case OUTCOME_INT:
-        add(f, "%" PRId64, o.n);
-        break;
-    case OUTCOME_BULK:
-        add(f, "'");
-        add_bytes(f, o.bytes, o.len);
-        add(f, "'");
-        break;
-    case OUTCOME_SIMPLE:
-        add(f, "+");
-        add_bytes(f, o.bytes, o.len);
-        break;
-    case OUTCOME_REFUSAL:
-        add(f, "!%s%s%.*s", refusal_words[o.n], o.len > 0 ? " " : "", (int)o.len, o.bytes);
-        break;
-    default:
-        assert_int_equal(o.tag, OUTCOME_ARRAY);
-        add(f, "[");
-        for (int64_t i = 0; i < o.n; i++) {
-            add(f, "%s", i > 0 ? " " : "");
-            at = add_outcome(f, at);
-        }
-        add(f, "]");
-    }
-    return at;
-}
-
-/* The only outcome as text, which lives in the fixture until the next. */
-static const char *outcome_text(struct fixture *f)
-{
-    f->text[0] = '\0';
-    assert_false(f->out.failed);
-    assert_int_equal(add_outcome(f, 0), f->out.len); /* Exactly one. */
+    if (coord_text(f)[0] != '!')
+        return f->text;
+    outcome_next(f->out.base, f->out.len, &o);
+    snprintf(f->text, sizeof f->text, "!%s%s%.*s", refusal_words[o.n], o.len > 0 ? " " : "", (int)o.len, o.bytes);
     return f->text;
 }
 
@@ -165,36 +64,26 @@ static struct args args_from(size_t n, const char *const *texts)
 }
 #define A(...) args_from(sizeof((const char *[]){__VA_ARGS__}) / sizeof(char *), (const char *[]){__VA_ARGS__})
 
-static const char *applied(struct fixture *f, enum command_op op, int flags, struct nums nums, struct args args)
+static const char *applied(struct coord *f, enum command_op op, int flags, struct nums nums, struct args args)
 {
-    struct buf b = {0};
-    batch_begin(&b, 0, 0, 0);
-    batch_set_count(b.base, 1);
-    batch_set_value_max(b.base, VALUE_BYTES_MAX);
-    batch_stamp(b.base, f->clock_ms);
-    assert_true(command_add(&b, op, (uint16_t)flags, nums.at, (uint8_t)nums.n, args.at, (uint32_t)args.n) > 0);
-    enum store_applied what;
-    f->out.len = 0;
-    assert_int_equal(store_apply(f->store, store_applied(f->store) + 1, 1, b.base, b.len, &f->out, &what), 0);
-    assert_int_equal(what, STORE_APPLIED);
-    buf_release(&b);
+    coord_apply_op(f, op, (uint16_t)flags, nums.at, (uint8_t)nums.n, args.at, (uint32_t)args.n);
     return outcome_text(f);
 }
 
-static const char *answer(struct fixture *f, enum command_op op, struct nums nums, struct args args)
+static const char *answer(struct coord *f, enum command_op op, struct nums nums, struct args args)
 {
     struct buf b = {0};
     command_add(&b, op, 0, nums.at, (uint8_t)nums.n, args.at, (uint32_t)args.n);
     size_t used;
     f->out.len = 0;
-    uint64_t now_ms = f->clock_ms + f->ahead_ms;
+    uint64_t now_ms = f->clock_ms + ahead_ms;
     assert_int_equal(store_read(f->store, b.base, b.len, now_ms, &f->out, &used), 0);
     assert_int_equal(used, b.len);
     buf_release(&b);
     return outcome_text(f);
 }
 
-static void check(struct fixture *f, int line, const char *want, enum command_op op, int flags, struct nums nums,
+static void check(struct coord *f, int line, const char *want, enum command_op op, int flags, struct nums nums,
                   struct args args)
 {
     uint64_t revision = store_revision(f->store), hash = store_hash(f->store);
@@ -203,7 +92,7 @@ static void check(struct fixture *f, int line, const char *want, enum command_op
         if (strcmp(got, want) != 0)
             fail_msg("line %d, read: got %s, not %s", line, got, want);
     }
-    if (f->ahead_ms > 0)
+    if (ahead_ms > 0)
         return;
     const char *got = applied(f, op, flags, nums, args);
     if (strcmp(got, want) != 0)
@@ -222,7 +111,7 @@ static void check(struct fixture *f, int line, const char *want, enum command_op
 
 TEST(set_conditions)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     SET("k", "v");
     CHECK("nil", OP_SET, CMD_NX, N(), A("k", "x"));
     CHECK("OK", OP_SET, CMD_XX, N(), A("k", "v"));
@@ -246,7 +135,7 @@ TEST(set_conditions)
 
 TEST(set_expiry)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     SET_PX("k", "v", 100000);
     CHECK("OK", OP_SET, CMD_KEEPTTL, N(), A("k", "v2"));
     PTTL("k", "100000");
@@ -263,7 +152,7 @@ TEST(set_expiry)
 
 TEST(mset)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     SET_PX("a", "0", 100);
     CHECK("OK", OP_MSET, 0, N(), A("a", "1", "b", "2"));
     PTTL("a", "-1");
@@ -277,7 +166,7 @@ TEST(mset)
 
 TEST(getdel_getex_delif)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     SET("k", "v");
     CHECK("'v'", OP_GETDEL, 0, N(), A("k"));
     CHECK("nil", OP_GETDEL, 0, N(), A("k"));
@@ -300,7 +189,7 @@ TEST(getdel_getex_delif)
 
 TEST(append_and_ranges)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     CHECK("0", OP_APPEND, 0, N(), A("s", ""));
     CHECK("1", OP_EXISTS, 0, N(), A("s"));
     CHECK("3", OP_APPEND, 0, N(), A("s", "abc"));
@@ -310,7 +199,9 @@ TEST(append_and_ranges)
     CHECK("0", OP_SETRANGE, 0, N(0), A("none", ""));
     CHECK("0", OP_EXISTS, 0, N(), A("none"));
     CHECK("6", OP_SETRANGE, 0, N(5), A("none", "x"));
-    GET("none", "'\\x00\\x00\\x00\\x00\\x00x'");
+    CHECK("'x'", OP_GETRANGE, 0, N(5, 5), A("none"));
+    applied(f, OP_GET, 0, N(), A("none"));
+    assert_memory_equal(f->out.base + f->out.len - 6, "\0\0\0\0\0x", 6);
     CHECK("6", OP_SETRANGE, 0, N(536870912), A("s", ""));
     CHECK("!TOO_LONG 1000", OP_SETRANGE, 0, N(INT64_MAX), A("s", "x"));
     CHECK("!TOO_LONG 1000", OP_SETRANGE, 0, N(999), A("s", "xx"));
@@ -344,7 +235,7 @@ static void add_large(struct buf *b, enum command_op op, int flags, struct bytes
 /* A request of a few bytes cannot ask for any amount of memory. */
 TEST(one_reply_has_a_limit)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     struct bytes value = {.base = calloc(1, LARGE), .len = LARGE}, keys[7];
     struct buf b = {0};
     enum store_applied what;
@@ -355,7 +246,7 @@ TEST(one_reply_has_a_limit)
     batch_begin(&b, 0, 0, 0);
     batch_set_count(b.base, 1);
     add_large(&b, OP_SET, 0, keys[0], value, 1);
-    assert_int_equal(store_apply(f->store, 1, 1, b.base, b.len, &f->out, &what), 0);
+    assert_int_equal(store_apply(f->store, store_applied(f->store) + 1, 1, b.base, b.len, &f->out, &what), 0);
     for (uint32_t n = 5; n <= 7; n++) {
         b.len = f->out.len = 0;
         command_add(&b, OP_MGET, 0, NULL, 0, keys, n);
@@ -374,7 +265,7 @@ TEST(one_reply_has_a_limit)
  * commands go on that answer little. */
 TEST(one_batch_has_a_limit)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     struct bytes value = {.base = calloc(1, LARGE), .len = LARGE}, key = {(const uint8_t *)"k", 1}, none = {0};
     struct buf b = {0};
     enum store_applied what;
@@ -387,22 +278,21 @@ TEST(one_batch_has_a_limit)
     add_large(&b, OP_SET, CMD_GET, key, key, 1);
     add_large(&b, OP_STRLEN, 0, key, none, 1);
     add_large(&b, OP_DEL, 0, key, none, 2);
-    assert_int_equal(store_apply(f->store, 1, 1, b.base, b.len, &f->out, &what), 0);
+    f->out.len = 0;
+    assert_int_equal(store_apply(f->store, store_applied(f->store) + 1, 1, b.base, b.len, &f->out, &what), 0);
     size_t values = 8 * (5 + LARGE) + 1; /* OK, and as many as it took to pass the limit. */
-    assert_int_equal(f->out.base[values], OUTCOME_REFUSAL);
-    f->out.len -= values;
-    memmove(f->out.base, f->out.base + values, f->out.len);
+    for (int i = 0; i < 6; i++, values += outcome_span(f->out.base + values, f->out.len - values))
+        assert_true(outcome_is_refusal(f->out.base + values, f->out.len - values, REFUSAL_BATCH_TOO_LARGE));
     f->text[0] = '\0';
-    for (size_t at = 0; at < f->out.len;)
-        at = add_outcome(f, at);
-    assert_string_equal(f->text, "!BATCH!BATCH!BATCH!BATCH!BATCH!BATCH10");
+    assert_int_equal(coord_add_outcome(f, coord_add_outcome(f, values)), f->out.len);
+    assert_string_equal(f->text, "10"); /* The two DELs. */
     buf_release(&b);
     free((void *)value.base);
 }
 
 TEST(values_do_not_outgrow_the_limit)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     CHECK("1000", OP_SETRANGE, 0, N(999), A("s", "x"));
     CHECK("!TOO_LONG 1000", OP_APPEND, 0, N(), A("s", "y"));
     CHECK("1000", OP_APPEND, 0, N(), A("s", ""));
@@ -414,7 +304,7 @@ TEST(values_do_not_outgrow_the_limit)
 
 TEST(lcs)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     CHECK("''", OP_LCS, 0, N(0), A("a", "b"));
     SET("a", "ohmytext");
     SET("b", "mynewtext");
@@ -429,7 +319,7 @@ TEST(lcs)
 
 TEST(incrby)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     static const char *const no_integers[] = {" 11", "11 ", "+5", "007", "", "-0", "9223372036854775808", "1.5", "abc"};
     SET("n", "9223372036854775807");
     CHECK("!OVERFLOW", OP_INCRBY, 0, N(1), A("n"));
@@ -452,7 +342,7 @@ TEST(incrby)
 
 TEST(incrbyfloat)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     SET("f", "10.50");
     CHECK("'10.6'", OP_INCRBYFLOAT, 0, N(), A("f", "0.1"));
     CHECK("'5.6'", OP_INCRBYFLOAT, 0, N(), A("f", "-5"));
@@ -472,7 +362,7 @@ TEST(incrbyfloat)
 
 TEST(vincr)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     CHECK("['1' +int]", OP_VINCR, 0, N(VALUE_INT), A("n", "1"));
     CHECK("['3' +int]", OP_VINCR, 0, N(VALUE_INT), A("n", "2"));
     CHECK("['3.5' +float]", OP_VINCR, 0, N(VALUE_FLOAT), A("n", "0.5"));
@@ -509,7 +399,7 @@ TEST(vincr)
 
 TEST(vset_and_vget)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     CHECK("1", OP_VSET, 0, N(VALUE_JSON, 0, 0, 0), A("k", "{}"));
     CHECK("['{}' +json 1 -1]", OP_VGET, 0, N(), A("k"));
     CHECK("nil", OP_VSET, CMD_IFVER, N(VALUE_STR, 0, 0, 0), A("k", "x"));
@@ -538,7 +428,7 @@ TEST(vset_and_vget)
 
 TEST(cas)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     CAS("0", VALUE_STR, "x", VALUE_STR, "y");
     CAS("1", VALUE_NIL, "", VALUE_INT, "1");
     CAS("0", VALUE_NIL, "", VALUE_INT, "2");
@@ -561,7 +451,7 @@ TEST(cas)
 /* A plain SET's value is what Lua would read it as. */
 TEST(cas_on_raw)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     static const struct {
         const char *stored;
         int type;
@@ -587,7 +477,7 @@ TEST(cas_on_raw)
 
 TEST(vappend)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     CHECK("1", OP_VAPPEND, 0, N(), A("k", "a", ", "));
     CHECK("4", OP_VAPPEND, 0, N(), A("k", "b", ", "));
     CHECK("['a, b' +str 2 -1]", OP_VGET, 0, N(), A("k"));
@@ -598,7 +488,7 @@ TEST(vappend)
 
 TEST(expire)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     SET("k", "v");
     CHECK("1", OP_EXPIRE, 0, N(100, 1), A("k"));
     CHECK("0", OP_EXPIRE, CMD_NX, N(100, 1), A("k"));
@@ -627,7 +517,7 @@ TEST(expire)
 
 TEST(ttl_is_rounded_and_wall_time_told_back)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     CHECK("-2", OP_TTL, 0, N(0), A("k"));
     CHECK("-2", OP_TTL, 0, N(3), A("k"));
     SET("k", "v");
@@ -651,11 +541,11 @@ TEST(ttl_is_rounded_and_wall_time_told_back)
 /* A read's guess of the time shortens what is left, and never ends a key. */
 TEST(reads_see_a_key_until_the_log_says_otherwise)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     SET_PX("k", "v", 1000);
-    f->ahead_ms = 400;
+    ahead_ms = 400;
     PTTL("k", "600");
-    f->ahead_ms = 5000;
+    ahead_ms = 5000;
     PTTL("k", "0");
     GET("k", "'v'");
     CHECK("['v' +raw 1 0]", OP_VGET, 0, N(), A("k"));
@@ -663,7 +553,7 @@ TEST(reads_see_a_key_until_the_log_says_otherwise)
 
 TEST(a_due_key_is_absent_and_removed_by_writes)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     SET_PX("k", "7", 1000);
     SET_PX("from", "x", 1000);
     SET("stays", "y");
@@ -687,7 +577,7 @@ TEST(a_due_key_is_absent_and_removed_by_writes)
 
 TEST(expired_removes_only_what_is_due)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     SET_PX("due", "v", 1000);
     SET_PX("put off", "v", 1000);
     SET("never", "v");
@@ -704,7 +594,7 @@ TEST(expired_removes_only_what_is_due)
 
 TEST(the_clock_never_goes_back)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     SET_PX("k", "v", 1000);
     f->clock_ms -= 500;
     SET("other", "v");
@@ -714,7 +604,7 @@ TEST(the_clock_never_goes_back)
 
 TEST(rename_and_copy)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     SET_PX("a", "1", 100);
     CHECK("OK", OP_RENAME, 0, N(), A("a", "b"));
     CHECK("0", OP_EXISTS, 0, N(), A("a"));
@@ -739,7 +629,7 @@ TEST(rename_and_copy)
 
 TEST(flushall_is_one_change)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     CHECK("OK", OP_FLUSHALL, 0, N(), A());
     assert_int_equal(store_revision(f->store), 0);
     SET_PX("a", "1", 100);
@@ -753,29 +643,29 @@ TEST(flushall_is_one_change)
 
 TEST(what_is_due_is_known)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     CHECK("OK", OP_TICK, 0, N(), A());
     assert_int_equal(store_poll(f->store, 0), 0); /* Moves the horizon to this clock. */
     assert_true(store_next_due_ms(f->store) == UINT64_MAX);
     SET_PX("a", "1", 200);
     SET_PX("b", "1", 100);
-    assert_int_equal(store_next_due_ms(f->store), CLOCK_START_MS + 100);
+    assert_int_equal(store_next_due_ms(f->store), COORD_CLOCK_START_MS + 100);
     SET("b", "1");
-    assert_int_equal(store_next_due_ms(f->store), CLOCK_START_MS + 200);
+    assert_int_equal(store_next_due_ms(f->store), COORD_CLOCK_START_MS + 200);
     CHECK("1", OP_COPY, 0, N(), A("a", "c"));
     CHECK("1", OP_DEL, 0, N(), A("a"));
-    assert_int_equal(store_next_due_ms(f->store), CLOCK_START_MS + 200);
+    assert_int_equal(store_next_due_ms(f->store), COORD_CLOCK_START_MS + 200);
     CHECK("1", OP_COPY, CMD_XX, N(), A("b", "c"));
     assert_true(store_next_due_ms(f->store) == UINT64_MAX);
     CHECK("1", OP_EXPIRE, 0, N(50, 1), A("c"));
-    assert_int_equal(store_next_due_ms(f->store), CLOCK_START_MS + 50);
+    assert_int_equal(store_next_due_ms(f->store), COORD_CLOCK_START_MS + 50);
     CHECK("1", OP_PERSIST, 0, N(), A("c"));
     assert_true(store_next_due_ms(f->store) == UINT64_MAX);
 }
 
 TEST(about_keys)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     CHECK("[]", OP_KEYS, 0, N(), A("*"));
     CHECK("nil", OP_RANDOMKEY, 0, N(), A());
     CHECK("['0' []]", OP_SCAN, 0, N(0, 10, -1), A(""));
@@ -820,7 +710,7 @@ static uint64_t number_in(const struct outcome *o, size_t skip)
 }
 
 /* One SCAN from *cursor; marks the keys it answered, and returns how many. */
-static int64_t scan_step(struct fixture *f, uint64_t *cursor, int64_t count, int *seen)
+static int64_t scan_step(struct coord *f, uint64_t *cursor, int64_t count, int *seen)
 {
     answer(f, OP_SCAN, N((int64_t)*cursor, count, -1), A("key:*"));
     struct outcome o;
@@ -840,7 +730,7 @@ static int64_t scan_step(struct fixture *f, uint64_t *cursor, int64_t count, int
 /* Half of the keys go, and others come, while the scan is under way: those that stay are met, each once. */
 TEST(scan_meets_what_stays)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     char key[32];
     for (int i = 0; i < SCAN_KEYS; i++) {
         snprintf(key, sizeof key, "key:%d", i);
@@ -866,7 +756,7 @@ TEST(scan_meets_what_stays)
 /* Keys that are due cost a call something, but not everything. */
 TEST(scan_passes_due_keys_in_bounded_steps)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     char key[32];
     for (int i = 0; i < SCAN_KEYS; i++) {
         snprintf(key, sizeof key, "key:%d", i);
@@ -885,7 +775,7 @@ TEST(scan_passes_due_keys_in_bounded_steps)
 
 TEST(randomkey_walks_expired_keys_at_most_three_times)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     char key[16];
     for (int i = 0; i < 200; i++) {
         snprintf(key, sizeof key, "%d", i);
@@ -908,7 +798,7 @@ TEST(randomkey_walks_expired_keys_at_most_three_times)
 
 TEST(randomkey_reaches_all_of_few)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     static const char *const keys[] = {"a", "b", "c", "d", "e"};
     for (int i = 0; i < 5; i++)
         SET(keys[i], "v");
@@ -923,7 +813,7 @@ TEST(randomkey_reaches_all_of_few)
 
 TEST(broken_commands_are_refused)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     SET("k", "v");
     for (int op = 0; op < 256; op++) {
         if (op == OP_NOP || op == OP_EXPIRED || op == OP_TICK || op == OP_FLUSHALL || op == OP_RANDOMKEY ||
@@ -945,13 +835,11 @@ TEST(broken_commands_are_refused)
 /* Whatever a log entry holds, each command gives one outcome and the same state on two stores. */
 TEST(any_command_runs_alike_on_two_stores)
 {
-    struct fixture *f = *state;
+    struct coord *f = *state;
     void *other_state;
     setup(&other_state);
-    struct fixture *other = other_state;
-    const char *given = getenv("HOLDFAST_SEED");
-    unsigned seed = given != NULL ? (unsigned)strtoul(given, NULL, 0) : (unsigned)seed_unless_given();
-    print_message("HOLDFAST_SEED=%u\n", seed);
+    struct coord *other = other_state;
+    unsigned seed = (unsigned)fixture_seed();
     srandom(seed);
     static const char *const words[] = {"a", "b", "c", "1", "-7", "1.5", "1e300", "*", "", "long long long text"};
     static const int64_t numbers[] = {0, 1, -1, 2, 5, 100, 999, INT64_MAX, INT64_MIN, 1000001};
@@ -968,14 +856,15 @@ TEST(any_command_runs_alike_on_two_stores)
         int flags = random() % 3 == 0 ? (int)(random() & 0x7ff) : 0;
         applied(f, (enum command_op)op, flags, nums, args);
         assert_string_equal(applied(other, (enum command_op)op, flags, nums, args), f->text);
+        assert_true(bytes_equal(bytes_at(f->out.base, f->out.len), bytes_at(other->out.base, other->out.len)));
         assert_true(store_hash(f->store) == store_hash(other->store));
         f->clock_ms += (uint64_t)random() % 3;
         other->clock_ms = f->clock_ms;
     }
-    teardown(&other_state);
+    coord_teardown(&other_state);
 }
 
 int main(void)
 {
-    return unit_run(setup, teardown);
+    return unit_run(setup, coord_teardown);
 }

@@ -75,9 +75,8 @@ int fsync(int fd)
     return rc;
 }
 
-static int watch_writes(void **state)
+static int watch_writes(void)
 {
-    (void)state;
     sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
     const char *name = vfs->xGetSystemCall(vfs, "pwrite64") != NULL ? "pwrite64" : "pwrite";
     watch.write = (write_fn)vfs->xGetSystemCall(vfs, name);
@@ -454,5 +453,5 @@ TEST(a_failing_disk_stops_the_store)
 
 int main(void)
 {
-    return watch_writes(NULL) != 0 ? 1 : unit_run(NULL, NULL);
+    return watch_writes() != 0 ? 1 : unit_run(NULL, NULL);
 }

@@ -163,16 +163,6 @@ static const char *apply(struct fixture *f, enum command_op op, uint16_t flags, 
     return outcome_text(f);
 }
 
-static void raise_level(struct fixture *f)
-{
-    struct buf b = {0};
-    enum store_applied what;
-    batch_begin(&b, 0, 0, 0);
-    batch_set_level(b.base, LEVEL_THIRD);
-    assert_int_equal(leader_apply(f->store, store_applied(f->store) + 1, 1, b.base, b.len, &f->out, &what), 0);
-    buf_release(&b);
-}
-
 static const char *eval(struct fixture *f, const char *source)
 {
     struct bytes args[] = {bytes_of_text(source), bytes_of_text("1"), bytes_of_text("key"), bytes_of_text("arg")};
@@ -441,7 +431,7 @@ TEST(commands_count_for_what_they_may_look_at)
     EXPECT("for i = 1, 20000 do redis.call('set', i, i) end", "nil");
     EXPECT("for i = 1, 5000 do redis.call('first', '*') end return 1", "1");
     EXPECT("for i = 1, 5000 do redis.call('keys', 'none') end", "!ERR script stopped: ");
-    raise_level(f); /* From here on, commands are charged for what they touch. */
+    fixture_raise_level(f->store, LEVEL_THIRD, 0); /* From here on, commands are charged for what they touch. */
     EXPECT("local e for i = 1, 2000 do e = redis.call('tenth', 'long') end return e", "'element'");
     EXPECT("for i = 1, 150000 do redis.call('get', 'none') end", "nil");
 }
@@ -601,8 +591,8 @@ TEST(warm_and_cold_twins_stop_at_the_same_point)
     };
     struct fixture *warm = *state, *cold = fixture_new();
     char sha[SCRIPT_SHA_LEN + 1];
-    raise_level(warm);
-    raise_level(cold);
+    fixture_raise_level(warm->store, LEVEL_THIRD, 0);
+    fixture_raise_level(cold->store, LEVEL_THIRD, 0);
     for (size_t i = 0; i < sizeof limits / sizeof *limits; i++) {
         int passes = limits[i].low, fails = limits[i].high;
         load(warm, limits[i].source, sha);
@@ -636,7 +626,7 @@ TEST(no_script_observes_an_earlier_one)
         "return seen";
     struct fixture *f = *state;
     char sha[SCRIPT_SHA_LEN + 1];
-    raise_level(f);
+    fixture_raise_level(f->store, LEVEL_THIRD, 0);
     load(f, vandal, sha);
     uint64_t work = call_stored(f, sha, 0);
     for (int i = 0; i < 5; i++) {
@@ -661,7 +651,7 @@ TEST(calls_are_charged_for_compiling_only_if_the_stored_scripts_may_not_fit)
 {
     struct fixture *f = *state;
     char sha[SCRIPT_SHA_LEN + 1];
-    raise_level(f);
+    fixture_raise_level(f->store, LEVEL_THIRD, 0);
     for (size_t stored = SCRIPT_RESIDENT_SOURCE_BYTES_MAX; stored <= SCRIPT_RESIDENT_BYTES_MAX;
          stored += SCRIPT_RESIDENT_SOURCE_BYTES_MAX) {
         char *source = padded_script(SCRIPT_RESIDENT_SOURCE_BYTES_MAX, (int)stored);
@@ -684,7 +674,7 @@ TEST(a_read_does_not_compile_beyond_its_work_limit)
     struct buf b = {0};
     struct store_read_result cold, warm;
     char *source = padded_script(100000, 1);
-    raise_level(f);
+    fixture_raise_level(f->store, LEVEL_THIRD, 0);
     struct bytes args[] = {bytes_of_text(source), bytes_of_text("0")};
     command_add(&b, OP_EVAL_RO, CMD_NX, (int64_t[]){0, 7}, 2, args, 2);
     assert_int_equal(store_read_within(f->store, b.base, b.len, f->clock_ms, 100000, &f->out, &cold), 0);
@@ -704,7 +694,7 @@ TEST(a_script_with_a_long_constant_is_compiled_once_for_each_translation)
     char sha[SCRIPT_SHA_LEN + 1], *source = padded_script(200000, 0);
     memcpy(source, "return #'", 9);
     source[199999] = '\'';
-    raise_level(f);
+    fixture_raise_level(f->store, LEVEL_THIRD, 0);
     load(f, source, sha);
     free(source);
     for (int i = 0; i < 3; i++) {
@@ -866,7 +856,7 @@ TEST(results_do_not_depend_on_the_processor)
     EXPECT("return math.ldexp('a', 'b')", "!ERR user_script:1: bad argument #2");
     EXPECT(signs, "'\"-nan\" \"nan\" \"nan\"'");
     EXPECT(seeds, "[789 789 778]");
-    raise_level(f);
+    fixture_raise_level(f->store, LEVEL_THIRD, 0);
     EXPECT(signs, "'\"-nan\" \"-nan\" \"-nan\"'");
     EXPECT(seeds, "[789 789 789]");
 }
@@ -877,7 +867,7 @@ TEST(the_newer_library_needs_level_3)
     EXPECT("return cmsgpack", "!ERR user_script:1: Script attempted to access nonexistent global");
     EXPECT("return struct", "!ERR user_script:1: Script attempted to access nonexistent global");
     EXPECT("return tostring(tonumber('inf'))", "'nil'");
-    raise_level(f);
+    fixture_raise_level(f->store, LEVEL_THIRD, 0);
     EXPECT("return tostring(tonumber('inf'))", "'inf'");
     EXPECT("return cmsgpack.pack({c = 51, a = 49, b = 50})", "'\x83\xa1"
                                                              "a1\xa1"
