@@ -177,11 +177,17 @@ static void run_partition(struct words args)
             side++;
         else
             side_of[node_argument(args, i)->index] = side;
+    int n_cuts = 0;
     net_heal();
-    for (int i = 0; i < n_nodes; i++)
-        for (int k = 0; k < n_nodes; k++)
+    for (int i = 0; i < n_nodes; i++) {
+        for (int k = 0; k < n_nodes; k++) {
+            n_cuts += side_of[i] != side_of[k];
             if (side_of[i] != side_of[k])
                 net_cut(i, k);
+        }
+    }
+    if (n_cuts == 0)
+        step_fail("all nodes are on one side; separate the sides with |, as in 'partition 1 | 2 3'");
 }
 
 static void run_cut(struct words args)

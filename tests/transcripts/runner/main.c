@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <getopt.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -22,7 +23,7 @@
 static const char usage[] = "usage: transcript [options] FILE...\n"
                             "  --rewrite    replace the expected output that does not match\n"
                             "  --case TEXT  run only the cases whose title contains TEXT\n"
-                            "  --seeds N    run each case with the seeds 1 to N (default: 1)\n"
+                            "  --seeds N    run each case with the seeds 1 to N (default: 1); not with --rewrite\n"
                             "  -v           print the steps and the nodes' logs\n";
 
 static struct {
@@ -60,8 +61,6 @@ static size_t run_step(size_t at, size_t end)
     struct buf joined = {0};
     step.line = (unsigned)at + 1;
     step.output.len = 0;
-    if (lines[at][0] == ' ')
-        step_fail("this line is indented, but is not the output of a step, which follows it with two spaces");
     for (bool continues = true; continues && at < end; at++) {
         size_t len = strlen(lines[at]);
         continues = len > 0 && lines[at][len - 1] == '\\';
@@ -73,6 +72,20 @@ static size_t run_step(size_t at, size_t end)
     directives_run(joined.text);
     buf_release(&joined);
     return at;
+}
+
+/* An indented request would otherwise count as output, which --rewrite deletes. */
+static void check_indentation(size_t at)
+{
+    const char *line = lines[at], *prompt = line + strspn(line, " \t");
+    size_t len = strspn(prompt, "abcdefghijklmnopqrstuvwxyz0123456789_@");
+    bool is_request = len > 0 && (starts_with(prompt + len, "> ") || starts_with(prompt + len, ">> "));
+    bool is_output = starts_with(line, INDENT) && !is_request && !is_comment(lines[at - 1]) &&
+                     !starts_with(lines[at - 1], CASE_MARK);
+    bool continues_step = lines[at - 1][0] != '\0' && lines[at - 1][strlen(lines[at - 1]) - 1] == '\\';
+    step.line = (unsigned)at + 1;
+    if (prompt != line && !is_output && !continues_step)
+        step_fail("this line is indented, but only output is, by two spaces and directly below its step");
 }
 
 /* Takes the next of the expected replies, which newlines or separators divide. NULL: there is none left. */
@@ -132,6 +145,11 @@ static void check_output(size_t first, size_t end, FILE *rewritten)
         printf("actual:\n%s", actual);
         step_fail("the output differs");
     }
+    if (!matches && first < end) {
+        printf("%s:%u: replacing\n", step.file, step.line);
+        copy_lines(first, end, stdout);
+        printf("with\n%s", actual);
+    }
     fputs(actual, rewritten);
     free(actual);
 }
@@ -140,6 +158,8 @@ static void run_case(size_t at, size_t end, uint64_t seed, FILE *rewritten)
 {
     alarm(CASE_SECONDS_MAX);
     directives_begin(seed);
+    for (size_t i = at + 1; i < end; i++)
+        check_indentation(i);
     step.line = (unsigned)at + 1;
     copy_lines(at, at + 1, rewritten);
     for (size_t next = ++at; at < end; at = next) {
@@ -194,6 +214,10 @@ static void read_lines(const char *path)
         exit(2);
     }
     fclose(file);
+    if (strlen(text.text) != text.len) {
+        printf("FAIL %s contains a NUL byte; write it as \\x00 within double quotes\n", path);
+        exit(2);
+    }
     char *rest = text.text + (starts_with(text.text, "\xef\xbb\xbf") ? 3 : 0);
     while (rest != NULL && *rest != '\0') {
         must(vec_reserve(&lines, &lines_cap, n_lines + 1) ? &lines : NULL);
@@ -205,8 +229,10 @@ static void read_lines(const char *path)
 static void replace_file(const char *path, FILE *rewritten)
 {
     struct buf all = {0};
+    char target[PATH_MAX];
     rewind(rewritten);
-    if (!file_read_stream(rewritten, SIZE_MAX, &all) || !file_replace(path, buf_bytes(&all), 0644)) {
+    if (!file_read_stream(rewritten, SIZE_MAX, &all) || realpath(path, target) == NULL ||
+        !file_replace(target, buf_bytes(&all), 0644)) {
         printf("FAIL cannot rewrite %s: %s\n", path, strerror(errno));
         exit(2);
     }
@@ -241,6 +267,7 @@ static bool read_options(int argc, char **argv)
     static const struct option all[] = {{"rewrite", no_argument, NULL, 'r'},
                                         {"case", required_argument, NULL, 'c'},
                                         {"seeds", required_argument, NULL, 's'},
+                                        {"help", no_argument, NULL, '?'},
                                         {0}};
     for (int option; (option = getopt_long(argc, argv, "v", all, NULL)) != -1;) {
         options.rewrites |= option == 'r';
@@ -263,6 +290,8 @@ int main(int argc, char **argv)
     disks_init();
     for (int i = optind; i < argc; i++)
         run_file(argv[i]);
+    if (n_passed + n_failed == 0)
+        printf("FAIL no line begins with '" CASE_MARK "' and contains '%s'\n", options.title);
     printf("%u passed, %u failed\n", n_passed, n_failed);
     return n_passed > 0 && n_failed == 0 ? 0 : 1;
 }

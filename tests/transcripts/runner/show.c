@@ -132,7 +132,10 @@ void show_reply(const char *prefix, const struct resp_value *reply, struct words
 {
     bool is_string = reply->type == RESP_BULK || reply->type == RESP_VERBATIM;
     if (is_string && reply->len > 0 && strlen(reply->bytes) == reply->len && reply->bytes[reply->len - 1] == '\n') {
+        size_t len = step.output.len;
         show_text(prefix, reply->bytes, fields);
+        if (fields.n > 0 && step.output.len == len)
+            step_print("%s(no such field)\n", prefix);
         return;
     }
     step_print("%s", prefix);

@@ -32,6 +32,9 @@ rejects "unknown step 'advnace'" 'advnace 1s'
 rejects "but found '5'" 'advance 5'
 rejects '{{nothing}} has no value' 'a> GET {{nothing}}'
 rejects 'this line is indented' 'a> DEL a' '  0' ' a> DEL a'
+rejects ':5: this line is indented' 'a> DEL a' '  0' '  a> DEL a'
+rejects 'all nodes are on one side' 'partition 1'
+rejects "$differs" 'a> INFO holdfast | rolle'
 
 write '# A comment.' 'a> SET k v PX 900 ; PTTL k' '  wrong' '  {{800..900}}' '' 'a> GET k' 'advance 1s' '  surplus'
 "$program" --rewrite "$file"
