@@ -325,11 +325,23 @@ static uint64_t run_file(const char *path)
     return n;
 }
 
+static bool has_core_option(void)
+{
+    const struct run_options *o = &options;
+    return o->operators || o->lose_logs || o->lose_pages || o->strangers || o->anything || o->crowd || o->revoke ||
+           o->types || o->jobs || o->scenarios || o->workload != NULL;
+}
+
 int main(int argc, char **argv)
 {
     struct wishes w = {0};
     for (int opt; (opt = getopt_long(argc, argv, "hv", long_options, NULL)) != -1;)
         take_option(opt, &w);
+    if (options.whole && has_core_option()) {
+        fputs("sim: --whole and --program work only with the options for seeds and for the schedule of faults\n",
+              stderr);
+        return 2;
+    }
     setvbuf(stdout, NULL, _IOLBF, 0);
     signal(SIGABRT, crashed);
     signal(SIGSEGV, crashed);
