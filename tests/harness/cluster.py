@@ -19,7 +19,7 @@ from wire import Lost, ReplyError, Wire
 TOP = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
 HARNESS = os.path.join(TOP, "tests", "harness")
 CLIENTS = os.path.join(HARNESS, "clients")
-BUILD = os.environ.get("HOLDFAST_BUILD", os.path.join(TOP, "build"))
+BUILD = os.path.abspath(os.environ.get("HOLDFAST_BUILD", os.path.join(TOP, "build")))
 HOLDFASTD = os.path.join(BUILD, "holdfastd")
 HOLDFAST = os.path.join(BUILD, "holdfast")
 # Sanitizers and shared machines make everything slower: waits (never the promises under test) are stretched by this.
