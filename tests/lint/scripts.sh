@@ -2,7 +2,8 @@
 # scripts.sh - runs the linters for Python, shell and Lua.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
-tests/lint/python.sh
+tests/lint/python.sh &
+python=$!
 grep -rlZE '^#!.*(ba)?sh$' .ci deploy tests --exclude-dir=corpus --exclude='*.py' | xargs -0 shellcheck --external-sources --severity=warning
 luacheck=(luacheck --quiet --no-color --no-max-line-length)
 # The client and its tests may use only what all Lua versions have in common.
@@ -14,3 +15,4 @@ grep -rLxF 'local _ENV = require "state.runtime.standard"()' lua/holdfast.lua lu
 # These files are tasks as a workflow of Sloth Runner has them, with the globals of prelude.lua.
 "${luacheck[@]}" --std min tests/lua/sloth --allow-defined-top --read-globals state
 find .ci deploy tests -name corpus -prune -o -type f ! -perm -u+x -exec awk '/^#!/ { print FILENAME " is not executable"; bad = 1 } { nextfile } END { exit bad }' {} +
+wait $python
