@@ -38,8 +38,7 @@ static inline void check_at(const char *file, int line, bool ok, const char *wha
 static inline void for_all_seeds(uint64_t n, void (*scenario)(uint64_t with_seed))
 {
     const char *only = getenv("HOLDFAST_SEED");
-    uint64_t first = only != NULL ? strtoull(only, NULL, 10) : 1,
-             last = only != NULL ? first : n;
+    uint64_t first = only != NULL ? strtoull(only, NULL, 10) : 1, last = only != NULL ? first : n;
     for (uint64_t k = first; k <= last; k++) {
         scenario(k);
         clean(NULL);
