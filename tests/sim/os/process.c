@@ -5,7 +5,6 @@
 #include <assert.h>
 #include <errno.h>
 #include <link.h>
-#include <sanitizer/asan_interface.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -64,7 +63,10 @@ static int find_locals(struct dl_phdr_info *program, size_t size, void *ctx)
 
 /* ---- Switching ---- */
 
-#ifndef __SANITIZE_ADDRESS__
+#ifdef __SANITIZE_ADDRESS__
+#include <sanitizer/asan_interface.h>
+#else
+#define ASAN_UNPOISON_MEMORY_REGION(start, len)
 #define __sanitizer_start_switch_fiber(saved, stack, bytes) ((void)(saved), (void)(stack), (void)(bytes))
 #define __sanitizer_finish_switch_fiber(saved, ret_stack, ret_bytes) ((void)(saved))
 #endif
