@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#ifdef __SANITIZE_ADDRESS__
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 #define TEST_IS_SANITIZED true
 #else
 #define TEST_IS_SANITIZED false
@@ -16,14 +16,14 @@ static inline bool test_is_full(void)
     return full != NULL && strcmp(full, "1") == 0;
 }
 
-/* The number of seeds or rounds to run, of `full`: a quarter, or a twelfth under AddressSanitizer. Rounded up. */
+/* The number of seeds or rounds to run, of `full`: a quarter, or a twelfth under a sanitizer. Rounded up. */
 static inline int test_rounds(int full)
 {
     int parts = test_is_full() ? 1 : TEST_IS_SANITIZED ? 12 : 4;
     return (full + parts - 1) / parts;
 }
 
-/* For a case whose point is its size: under AddressSanitizer it runs only at full size. */
+/* For a case whose point is its size: under a sanitizer it runs only at full size. */
 static inline bool test_skips_large_cases(void)
 {
     return TEST_IS_SANITIZED && !test_is_full();
