@@ -1,6 +1,7 @@
 /* test_node_footprint.c - a command that would change too much data stops soon after the limit, and changes nothing. */
 #include "tests/support/job_words.h"
 #include "store/context/footprint.h"
+#include "tests/support/size.h"
 #include "tests/support/unit.h"
 
 #define ELEMENTS 6000
@@ -164,6 +165,8 @@ TEST(the_limit_begins_at_level_four)
 
 TEST(waiters_beyond_the_limit_are_unblocked)
 {
+    if (test_skips_large_cases())
+        skip();
     struct coord *f = *state;
     coord_raise_level(f, LEVEL_FOURTH);
     push_mebibytes(f, 70);
@@ -194,6 +197,8 @@ static const char *cycle(struct coord *f, int n)
 
 TEST(rereading_more_values_than_the_limit_costs_work)
 {
+    if (test_skips_large_cases())
+        skip();
     struct coord *f = *state;
     f->options.cache_bytes = 128 << 20;
     coord_reopen(f);

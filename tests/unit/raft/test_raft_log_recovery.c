@@ -61,14 +61,14 @@ static bool life_with_crash(uint64_t s, uint64_t call, bool kill)
 
 TEST(power_lost_at_every_call)
 {
-    for (uint64_t s = seed; s < seed + 12; s++)
+    for (uint64_t s = seed; s < seed + (uint64_t)test_rounds(12); s++)
         for (uint64_t call = 0; life_with_crash(s, call, false); call++)
             continue;
 }
 
 TEST(killed_at_every_call)
 {
-    for (uint64_t s = seed; s < seed + 6; s++)
+    for (uint64_t s = seed; s < seed + (uint64_t)test_rounds(12); s++)
         for (uint64_t call = 0; life_with_crash(s, call, true); call++)
             continue;
 }

@@ -3,6 +3,7 @@
 #include "tests/support/store_fixture.h"
 #include "store/base/little.h"
 #include "store/rows/rows.h"
+#include "tests/support/size.h"
 #include "tests/support/unit.h"
 #include <sqlite3.h>
 
@@ -542,6 +543,8 @@ TEST(a_start_reads_ahead)
 TEST(a_start_has_little_to_replay)
 {
     enum { ENTRIES = 200000, NEAR = 150000 };
+    if (test_skips_large_cases())
+        skip();
     struct fixture *f = *state;
     char key[32];
     open_for_long(f);
