@@ -140,7 +140,7 @@ return context.with_clients(connect, {
     check.equal(none, nil)
     check.truthy(message:find("WRONGTYPE") and code == "wrong_type")
   end },
-  { "once runs once, cached computes once, and failures are told", function(a, b)
+  { "once runs once, cached computes once, and both return failures", function(a, b)
     local runs = 0
     local function work()
       runs = runs + 1

@@ -10,7 +10,7 @@
 #define PAUSE_MS_MIN 500  /* Renewals get through between shorter pauses of the leader. */
 #define SAMPLE_MS_MAX 200
 
-/* Noting the same time twice has no effect. A manual clock stands still during an outage, so its gaps are none. */
+/* Noting the same time twice has no effect. A manual clock does not move during an outage, so nothing is noted. */
 static void note(const struct cluster *c, struct outage *o, uint64_t from_ms, uint64_t to_ms)
 {
     if (c->manual.is_on || to_ms <= o->end_ms || to_ms <= from_ms)
