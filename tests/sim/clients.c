@@ -50,7 +50,6 @@ static struct {
     unsigned life;
     uint64_t asked, done;
 } calm_writes[NODES_MAX];
-static struct outcome_buf state_out;
 
 const struct workload *const workloads[] = {
     &work_counter,   &work_register, &work_set,    &work_pair,   &work_ttl,    &work_pipeline,
@@ -124,7 +123,8 @@ static struct op *pop(struct client *c)
 
 static void end_op(struct op *op, enum op_end how)
 {
-    op->work->ended(op, how);
+    if (op->work->ended != NULL)
+        op->work->ended(op, how);
     free(op);
 }
 
@@ -134,8 +134,7 @@ static void hang_up(int k)
     struct client *c = &clients[k];
     while (c->first != NULL) {
         struct op *op = pop(c);
-        enum op_end how = op->held ? OP_REFUSED : OP_UNKNOWN;
-        end_op(op, how);
+        end_op(op, op->held ? OP_REFUSED : OP_UNKNOWN);
     }
     leave(k);
 }
@@ -316,24 +315,22 @@ static void answered(int k)
 
 static void sim_conn_answer(struct conn *conn, const uint8_t *outcome, size_t len)
 {
-    struct outcome o;
     struct client *c = client_of(conn);
     if (c == NULL)
         return;
     int k = conn->client;
-    if (outcome_next(outcome, len, &o) == 0)
-        fail("client %d got an outcome that cannot be read", k);
+    struct response r = response_of(outcome, len);
     answers++;
     c->unanswered--;
     struct op *op = pop(c);
-    trace((uint64_t)k << 32 ^ (uint64_t)o.n ^ (uint64_t)o.tag << 16 ^ op->ask_order);
+    trace((uint64_t)k << 32 ^ (uint64_t)r.head.n ^ (uint64_t)r.head.tag << 16 ^ op->ask_order);
     say("client %d, %s: n%d answers its request %llu (%d, key %llu): %c %lld", k, op->work->name, c->node + 1,
-        (unsigned long long)op->ask_order, op->kind, (unsigned long long)op->key, (int)o.tag, (long long)o.n);
-    if (o.tag == OUTCOME_REFUSAL && o.n == REFUSAL_SCRIPT_BLOCKED) {
+        (unsigned long long)op->ask_order, op->kind, (unsigned long long)op->key, (int)r.head.tag, (long long)r.head.n);
+    if (response_is_refusal(r, REFUSAL_SCRIPT_BLOCKED)) {
         end_op(op, OP_REFUSED); /* A crash or a cut link can come between the two announcements of a script. */
     } else {
         calm_writes[c->node].done += op->is_write && clients_are_calm(op->began_us);
-        op->work->answered(op, outcome, len);
+        op->work->answered(op, r);
         free(op);
     }
     answered(k);
@@ -552,9 +549,7 @@ bool clients_expect_prompt_nodes(uint64_t since_us)
 /* Some limits and breakers, and one counter, have a long TTL. */
 static uint64_t n_that_may_last(int node)
 {
-    return (uint64_t)state_words(
-               node, WORDS("EXISTS", "n-window", "n-gcra", "n-window-short", "n-gcra-short", "k0", "k1", "c1"))
-        .n;
+    return response_int(response_of_state(node, "EXISTS n-window n-gcra n-window-short n-gcra-short k0 k1 c1"));
 }
 
 /* What is due is really gone, not only hidden from those who ask. */
@@ -564,8 +559,17 @@ static void check_overdue(int node)
     if (n > 0 && n > n_that_may_last(node))
         fail("n%d still has %llu keys whose time was over long ago", node + 1,
              (unsigned long long)(n - n_that_may_last(node)));
-    if (state_words(node, WORDS("SESSION", "LIST")).n != 0)
+    if (response_of_state(node, "SESSION LIST").head.n != 0)
         fail("nobody has renewed a session for long, and n%d still has some", node + 1);
+}
+
+static void finish_workload(const struct workload *w)
+{
+    if (w->finish != NULL)
+        w->finish();
+    for (int i = 0; i < n_nodes && w->check_node != NULL; i++)
+        if (node_is_judged(i))
+            w->check_node(i);
 }
 
 void clients_finish(void)
@@ -578,7 +582,7 @@ void clients_finish(void)
             check_overdue(i);
     for (size_t i = 0; workloads[i] != NULL; i++)
         if (workload_runs(workloads[i]))
-            workloads[i]->finish();
+            finish_workload(workloads[i]);
 }
 
 void clients_end(void)
@@ -590,26 +594,6 @@ void clients_end(void)
 
 /* ---- For workloads ---- */
 
-struct bytes text_of(const char *text)
-{
-    return bytes_at(text, strlen(text));
-}
-
-uint64_t number_in(const struct op *op, const uint8_t *outcome, size_t len)
-{
-    struct outcome o;
-    char text[32];
-    outcome_next(outcome, len, &o);
-    if (o.tag == OUTCOME_NIL)
-        return 0;
-    if (o.tag != OUTCOME_BULK)
-        fail("%s: client %d got a '%c'", op->work->name, op->client, (int)o.tag);
-    size_t n = o.len < sizeof text - 1 ? o.len : sizeof text - 1;
-    memcpy(text, o.bytes, n);
-    text[n] = '\0';
-    return strtoull(text, NULL, 10);
-}
-
 struct bytes padded(uint64_t number)
 {
     static char text[4096];
@@ -617,40 +601,6 @@ struct bytes padded(uint64_t number)
     size_t more = below(CHANCE_CLIENTS, profile.value_bytes);
     memset(text + len, 'x', more);
     return bytes_at(text, len + more);
-}
-
-static struct outcome read_state(int node, struct buf *buf)
-{
-    struct outcome o;
-    size_t used;
-    state_out.len = 0;
-    if (store_read(nodes[node].cluster->store, buf->base, buf->len, 0, &state_out, &used) != 0 ||
-        outcome_next(state_out.base, state_out.len, &o) == 0)
-        fail("n%d cannot read its state", node + 1);
-    buf_release(buf);
-    return o;
-}
-
-struct outcome state_answer(int node, enum command_op op, const char *key)
-{
-    struct buf buf = {0};
-    struct bytes arg = text_of(key);
-    words_add(&buf, op, 0, NULL, 0, &arg, 1);
-    return read_state(node, &buf);
-}
-
-struct outcome state_words(int node, size_t n, const char *const *words)
-{
-    struct buf buf = {0};
-    words_encode(&buf, n, words);
-    return read_state(node, &buf);
-}
-
-const uint8_t *state_outcomes(int node, size_t n, const char *const *words, size_t *ret_len)
-{
-    state_words(node, n, words);
-    *ret_len = state_out.len;
-    return state_out.base;
 }
 
 const struct conn_calls clients_conns = {

@@ -3,7 +3,7 @@
  * behind reads waits. A workload says what to ask, and judges what is answered. */
 #pragma once
 #include "store/codec/command.h"
-#include "store/codec/outcome.h"
+#include "tests/sim/response.h"
 #include "tests/sim/world.h"
 
 #define CLIENTS 12
@@ -40,13 +40,14 @@ struct workload {
     void (*choose)(struct op *op);
     /* Put it into buf; what command_add() returns. */
     long (*encode)(const struct op *op, struct buf *buf);
-    /* It was answered with this outcome, which has a first value at least. */
-    void (*answered)(struct op *op, const uint8_t *outcome, size_t len);
-    void (*ended)(struct op *op, enum op_end how);
-    /* Faults have ceased, clients are silent, and all nodes are up: judge the whole. */
+    void (*answered)(struct op *op, struct response r);
+    /* The rest may be NULL. */
+    void (*ended)(struct op *op, enum op_end how); /* The request gets no reply. */
+    /* The final checks, when the clients are silent and all nodes are up: first once, and then for each member. */
     void (*finish)(void);
-    /* For the reader: one line about what happened. May be NULL. */
-    void (*describe)(char *text, size_t bytes);
+    void (*check_node)(int node);
+    const struct item_workload *items;     /* See workloads/items.h. */
+    const struct worker_workload *workers; /* See workloads/workers.h. */
 };
 extern const struct workload work_counter, work_register, work_set, work_pair, work_ttl, work_pipeline, work_once,
     work_lock, work_bank, work_list, work_limit, work_breaker, work_watch, work_await, work_move, work_any, work_revoke,
@@ -70,24 +71,15 @@ bool clients_are_calm(uint64_t since_us); /* And have been since then? */
 /* The same, but never under tight memory limits: a node may then fall behind, and remove expired keys late. */
 bool clients_expect_prompt_nodes(uint64_t since_us);
 void clients_check_nodes(void); /* Has every member that was up through the calm done writes? */
-void clients_finish(void);      /* Every workload's finish(); no request may be unanswered. */
+void clients_finish(void);      /* Runs the workloads' final checks; no request may be unanswered. */
 void clients_node_ended(int i);
 /* No request of this node is unanswered long after its deadline. */
 void clients_check_deadlines(int i);
 uint64_t clients_answers(void);
 uint64_t clients_order(void); /* The next number in the order of askings and answers. */
 
-/* For workloads: answers read, values made. */
-struct bytes text_of(const char *text);
-/* The number that a bulk begins with; nil: 0. Fails on anything else. */
-uint64_t number_in(const struct op *op, const uint8_t *outcome, size_t len);
 /* "NUMBER" or "NUMBER xxxxx", padded by chance as the profile has it. Lives until the next call. */
 struct bytes padded(uint64_t number);
-/* What a node has for one read command, asked of its state directly. */
-struct outcome state_answer(int node, enum command_op op, const char *key);
-struct outcome state_words(int node, size_t n, const char *const *words);
-/* All of the answer; lives until the next of these three. */
-const uint8_t *state_outcomes(int node, size_t n, const char *const *words, size_t *ret_len);
 
 /* How nodes answer these clients. */
 extern const struct conn_calls clients_conns;

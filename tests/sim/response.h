@@ -1,19 +1,27 @@
 /* response.h - reads nested replies by position and by field name. A reply of the wrong shape fails the run. */
 #pragma once
+#include "store/base/bytes.h"
 #include "store/codec/outcome.h"
 
 /* One value with its nested parts. It borrows the bytes of the reply. */
 struct response {
     struct outcome head;
-    const uint8_t *parts;
-    size_t len; /* From `parts` to the end of the reply. */
+    struct bytes encoded; /* From the head to the end of the reply. */
+    struct bytes parts;   /* The same without the head. */
 };
 
 struct response response_of(const uint8_t *outcome, size_t len);
 /* The reply of a node's state to a read, which is formatted as words. It lives until the next read of a state. */
 struct response response_of_state(int node, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* The same for words that may contain spaces. */
+struct response response_of_state_words(int node, size_t n, const char *const *words);
 
-/* Of an array. */
+/* These return r, which must have this tag, or be an array of n values. */
+struct response response_expect(struct response r, enum outcome_tag tag);
+struct response response_tuple(struct response r, size_t n);
+
+/* Of an array. response_take() returns the first value and removes it from r->parts, but does not change the count. */
+struct response response_take(struct response *r);
 struct response response_at(struct response r, size_t i);
 size_t response_count(struct response r);
 /* Of a map. */
@@ -22,6 +30,13 @@ bool response_has_field(struct response r, const char *name);
 /* An integer, or the first number in a text. Nil counts as 0. */
 uint64_t response_number(struct response r);
 uint64_t response_field_number(struct response r, const char *name);
+/* It must be an integer. */
+uint64_t response_int(struct response r);
+/* The integer that a string begins with, such as the reply to GET. Nil counts as 0. */
+uint64_t response_value(struct response r);
+struct bytes response_bytes(struct response r);
+/* Truncates the text to fit. */
+void response_copy_text(struct response r, char *ret, size_t cap);
 
 bool response_is_nil(struct response r);
 bool response_is_text(struct response r, const char *text);

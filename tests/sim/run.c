@@ -118,19 +118,13 @@ static void judge(void)
 
 static void tell(uint64_t seed)
 {
-    char text[200];
     if (!world.verbose)
         return;
     checks_describe();
     printf("seed %llu: %d nodes, %zu faults, %llu events, %llu answers, digest %016llx\n", (unsigned long long)seed,
            n_nodes, faults_n(), (unsigned long long)world.events, (unsigned long long)clients_answers(),
            (unsigned long long)world.digest);
-    for (size_t i = 0; workloads[i] != NULL; i++) {
-        if (!workload_runs(workloads[i]))
-            continue;
-        workloads[i]->describe(text, sizeof text);
-        printf("  %s: %s\n", workloads[i]->name, text);
-    }
+    tallies_print();
 }
 
 uint64_t run_seed(uint64_t seed, const struct run_options *o)

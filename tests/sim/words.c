@@ -5,9 +5,12 @@
 #include "tests/sim/wall.h"
 #include "tests/sim/world.h"
 #include "node/settings/config.h"
-#include <string.h>
+#include "store/base/little.h"
+#include "store/codec/user.h"
+#include <stdio.h>
 
 #define DIGITS_BYTES 24
+#define LINE_BYTES 4096
 
 int words_node;
 
@@ -73,6 +76,23 @@ long words_encode(struct buf *buf, size_t n, const char *const *words)
     return encoding_add(&e, buf);
 }
 
+long words_vformat(struct buf *buf, const char *format, va_list args)
+{
+    char line[LINE_BYTES];
+    const char *words[WORDS_MAX];
+    vsnprintf(line, sizeof line, format, args);
+    return words_encode(buf, words_split(line, words), words);
+}
+
+long words_format(struct buf *buf, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    long at = words_vformat(buf, format, args);
+    va_end(args);
+    return at;
+}
+
 long words_add(struct buf *buf, enum command_op op, uint32_t flags, const int64_t *nums, uint8_t n_nums,
                const struct bytes *args, uint32_t n_args)
 {
@@ -80,4 +100,24 @@ long words_add(struct buf *buf, enum command_op op, uint32_t flags, const int64_
     if (at >= 0)
         command_set_database(buf->base + at, profile.database);
     return at;
+}
+
+long words_add_transaction(struct buf *buf, enum command_op op, struct buf *commands, size_t n)
+{
+    struct bytes args[WORDS_MAX] = {0};
+    for (size_t i = 0; i < n; i++)
+        args[i] = buf_bytes(&commands[i]);
+    long at = words_add(buf, op, 0, &(int64_t){(int64_t)n}, 1, args, (uint32_t)n);
+    for (size_t i = 0; i < n; i++)
+        buf_release(&commands[i]);
+    return at;
+}
+
+long words_as_user(struct buf *buf, long at, const char *user, const char *proof)
+{
+    uint8_t stamp[LINE_BYTES];
+    little_put_u64(stamp, UINT64_MAX);
+    memcpy(stamp + sizeof(uint64_t), proof, USER_PROOF_CHARS);
+    size_t len = USER_STAMP_HEAD + (size_t)sprintf((char *)stamp + USER_STAMP_HEAD, "%s", user);
+    return at >= 0 && command_stamp(buf, (size_t)at, bytes_at(stamp, len)) ? at : -1;
 }

@@ -1,6 +1,7 @@
 /* words.h - requests as a user types them, encoded by the command table as a connection's are. */
 #pragma once
 #include "node/server/dispatch/table.h"
+#include <stdarg.h>
 
 #define DIGITS_N 8
 #define WORDS_MAX 40
@@ -13,9 +14,16 @@ void words_prepare(struct encoding *e, const struct command_row **ret_row, size_
 bool words_need_higher_level(unsigned level, size_t n, const char *const *words);
 /* What command_add() returns. */
 long words_encode(struct buf *buf, size_t n, const char *const *words);
-/* The same of a command of the log. Both are about the keys of this run's database. */
+/* The same for a formatted line, which words_split() splits. */
+long words_format(struct buf *buf, const char *format, ...) __attribute__((format(printf, 2, 3)));
+long words_vformat(struct buf *buf, const char *format, va_list args) __attribute__((format(printf, 2, 0)));
+/* The same of a command of the log. All are about the keys of this run's database. */
 long words_add(struct buf *buf, enum command_op op, uint32_t flags, const int64_t *nums, uint8_t n_nums,
                const struct bytes *args, uint32_t n_args);
+/* Adds an OP_EXEC or OP_EXEC_READ of n encoded commands, and releases them. */
+long words_add_transaction(struct buf *buf, enum command_op op, struct buf *commands, size_t n);
+/* Makes the command that was just added at `at` one of this user. `proof` has USER_PROOF_CHARS bytes. */
+long words_as_user(struct buf *buf, long at, const char *user, const char *proof);
 #define WORDS(...)                                                                                                     \
     sizeof((const char *[]){__VA_ARGS__}) / sizeof(char *), (const char *[])                                           \
     {                                                                                                                  \

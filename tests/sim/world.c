@@ -3,6 +3,7 @@
 #include "tests/sim/world.h"
 #include "tests/sim/nodes.h"
 #include "tests/support/chance.h"
+#include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,6 +11,7 @@
 
 #define WORLD_BEGINS_US 1000000
 #define INSTANT_EVENTS_MAX 100000 /* At one moment. */
+#define TALLIES_MAX 128
 
 struct world world;
 static uint64_t streams[CHANCE_STREAMS];
@@ -25,12 +27,26 @@ static uint64_t next_order;
 static struct event *spare; /* Events to be used again. */
 static const struct world_hooks *hooks_now;
 static uint64_t instant_us, same_instant; /* How many events there were at the last moment. */
+static struct tally {
+    const char *name;
+    uint64_t n;
+} tallies[TALLIES_MAX];
+static size_t n_tallies;
 
 void *must(void *p)
 {
     if (p == NULL)
         abort();
     return p;
+}
+
+void must_grow(void *list_address, size_t *cap, size_t n, size_t item_bytes)
+{
+    size_t old_cap = *cap;
+    if (n <= old_cap)
+        return;
+    must(vec_grow(list_address, cap, n, item_bytes) ? cap : NULL);
+    memset(*(char **)list_address + old_cap * item_bytes, 0, (*cap - old_cap) * item_bytes);
 }
 
 /* ---- Chance: splitmix64 ---- */
@@ -69,6 +85,27 @@ void say(const char *format, ...)
     va_end(args);
 }
 
+void tally(const char *name, uint64_t n)
+{
+    size_t i = 0;
+    if (!world.verbose)
+        return;
+    while (i < n_tallies && strcmp(tallies[i].name, name) < 0)
+        i++;
+    if (i == n_tallies || strcmp(tallies[i].name, name) != 0) {
+        assert(n_tallies < TALLIES_MAX);
+        memmove(&tallies[i + 1], &tallies[i], (n_tallies++ - i) * sizeof *tallies);
+        tallies[i] = (struct tally){name, 0};
+    }
+    tallies[i].n += n;
+}
+
+void tallies_print(void)
+{
+    for (size_t i = 0; i < n_tallies; i++)
+        printf("  %s: %llu\n", tallies[i].name, (unsigned long long)tallies[i].n);
+}
+
 void trace(uint64_t what)
 {
     world.digest = (world.digest ^ what) * 0x100000001b3u;
@@ -100,10 +137,7 @@ static bool before(const struct place *a, const struct place *b)
 
 static void push(struct event *e)
 {
-    if (heap_n == heap_cap) {
-        heap_cap = heap_cap > 0 ? heap_cap * 2 : 1024;
-        heap = must(realloc(heap, heap_cap * sizeof *heap));
-    }
+    must_reserve(&heap, &heap_cap, heap_n + 1);
     const struct place new = {e->at_us, e->order, e};
     size_t i = heap_n++;
     for (; i > 0 && before(&new, &heap[(i - 1) / 2]); i = (i - 1) / 2)
@@ -228,7 +262,7 @@ void world_begin(uint64_t seed)
     world = (struct world){.now_us = WORLD_BEGINS_US, .seed = seed, .verbose = verbose, .options = options};
     for (int s = 0; s < CHANCE_STREAMS; s++)
         streams[s] = seed * 0xd1342543de82ef95u + (uint64_t)s * 0x2545f4914f6cdd1du;
-    next_order = 0;
+    next_order = n_tallies = 0;
 }
 
 void world_end(void)

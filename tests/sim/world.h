@@ -1,9 +1,7 @@
 /* world.h - one run's time, chance and events: everything the simulator does happens in an event, at a moment of
  * virtual time, in an order that the seed decides. The same seed and options give the same run, event for event. */
 #pragma once
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "store/base/buf.h"
 
 /* Chance is drawn from a stream for each noun, so that leaving out a fault does not change what the clients do. */
 enum stream {
@@ -74,9 +72,15 @@ struct event *world_in(uint64_t in_us, int node, void (*run)(struct event *e));
 
 /* Tell the reader of -v. */
 void say(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* Adds n to the statistic with this name, a string literal. With -v, a run ends by printing its statistics. */
+void tally(const char *name, uint64_t n);
+void tallies_print(void);
 /* Add to the digest of the run. */
 void trace(uint64_t what);
 /* A promise was broken: say which and how to see it again, and end the process. */
 void fail(const char *format, ...) __attribute__((format(printf, 1, 2), noreturn));
 /* Allocation, for a program that has nothing better to do than stop. */
 void *must(void *p);
+/* Like vec_reserve(), but it zeroes the new items and cannot fail. */
+#define must_reserve(list, cap, n) must_grow(list, cap, n, sizeof **(list))
+void must_grow(void *list_address, size_t *cap, size_t n, size_t item_bytes);

@@ -40,13 +40,13 @@ static bool commit(size_t n, const char *const *words)
 }
 
 /* Reads from the leader's state. Returns the last number before `text` in the reply, or -1 if the text is missing. */
-static int64_t number_before(const char *text, size_t n, const char *const *words)
+static int64_t number_before(const char *text, const char *read)
 {
     struct outcome o;
-    size_t len, used;
     int64_t number = 0;
-    const uint8_t *at = state_outcomes(scene.leader, n, words, &len);
-    for (; len > 0 && (used = outcome_next(at, len, &o)) > 0; at += used, len -= used) {
+    struct bytes reply = response_of_state(scene.leader, "%s", read).encoded;
+    for (size_t at = 0, used; at < reply.len && (used = outcome_next(reply.base + at, reply.len - at, &o)) > 0;
+         at += used) {
         if (o.tag == OUTCOME_BULK && bytes_equal(bytes_at(o.bytes, o.len), bytes_of_text(text)))
             return number;
         number = o.tag == OUTCOME_INT ? o.n : number;
@@ -67,17 +67,17 @@ static bool follow_new_leader(void)
 
 static bool job_is(const char *state)
 {
-    return number_before(state, WORDS("QUEUE", "GET", NAME, NAME)) >= 0;
+    return number_before(state, "QUEUE GET " NAME " " NAME) >= 0;
 }
 
 static bool take_job(void)
 {
-    if (store_level(nodes[scene.leader].cluster->store) < LEVEL_FOURTH ||
-        number_before(NAME, WORDS("SESSION", "LIST")) >= 0 || !commit(WORDS("QUEUE", "DELETE", NAME, "FORCE")) ||
+    if (store_level(nodes[scene.leader].cluster->store) < LEVEL_FOURTH || number_before(NAME, "SESSION LIST") >= 0 ||
+        !commit(WORDS("QUEUE", "DELETE", NAME, "FORCE")) ||
         !commit(WORDS("QUEUE", "PUT", NAME, "x", "ID", NAME, "ATTEMPTS", "1", "TIMEOUT", LIMIT_MS)) ||
         !commit(WORDS("SESSION", "OPEN", "TTL", LIMIT_MS, "NAME", NAME)))
         return false;
-    int64_t session = number_before(NAME, WORDS("SESSION", "LIST"));
+    int64_t session = number_before(NAME, "SESSION LIST");
     return session > 0 && commit(WORDS("QUEUE", "TAKE", NAME, digits((uint64_t)session))) && job_is("active");
 }
 
@@ -120,12 +120,12 @@ uint64_t __wrap_job_names_count(struct family *f, enum job_kind kind)
 
 static bool has_queue(const char *name)
 {
-    return number_before(name, WORDS("QUEUE", "LIST")) >= 0;
+    return number_before(name, "QUEUE LIST") >= 0;
 }
 
 static bool has_first_id(void)
 {
-    return number_before("waiting", WORDS("QUEUE", "GET", "unused", "auto-1")) >= 0;
+    return number_before("waiting", "QUEUE GET unused auto-1") >= 0;
 }
 
 /* The job workloads check the totals of their queues, which a sweep may reset. */

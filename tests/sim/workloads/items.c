@@ -1,11 +1,5 @@
 /* items.c - a request without a reply never settles its claim, because its waiter may still be in the queue. */
 #include "tests/sim/workloads/items.h"
-#include "tests/sim/nodes.h"
-#include "tests/sim/profile.h"
-#include "tests/sim/words.h"
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #define GENERATION_US 2000000
 #define ITEMS_MAX 4000 /* Later requests add one item each, which keeps busy runs short. */
@@ -31,8 +25,7 @@ static struct asker {
     struct request request;
 } askers[CLIENTS];
 
-static const struct item_workload *workload;
-static uint64_t n_added, n_delivered, n_woken, n_empty, n_unanswered;
+static const struct workload *workload;
 
 void items_begin(void)
 {
@@ -40,7 +33,7 @@ void items_begin(void)
     memset(askers, 0, sizeof askers);
     for (int k = 0; k < CLIENTS; k++)
         askers[k].uses_once = k % 2 == 1;
-    n_items = n_added = n_delivered = n_woken = n_empty = n_unanswered = 0;
+    n_items = 0;
 }
 
 /* ---- Items and keys ---- */
@@ -86,7 +79,7 @@ struct item *item_in(const struct outcome *o)
         return NULL;
     for (size_t i = 1; i < o->len && o->bytes[i] != ' '; i++)
         number = number * 10 + (size_t)(o->bytes[i] - '0');
-    if (number >= n_items || !bytes_equal(bytes_at(o->bytes, o->len), text_of(item_text(number))))
+    if (number >= n_items || !bytes_equal(bytes_at(o->bytes, o->len), bytes_of_text(item_text(number))))
         fail("%s: nobody has added these %zu bytes: %.20s", workload->name, o->len, o->bytes);
     return &items[number];
 }
@@ -113,15 +106,12 @@ void items_add(struct request *r, size_t n)
 {
     r->first = n_items;
     r->n_added = n_items < ITEMS_MAX ? n : 1;
-    if (n_items + n > cap) {
-        cap = 2 * cap + ITEMS_MAX;
-        items = must(realloc(items, cap * sizeof *items));
-    }
+    must_reserve(&items, &cap, n_items + n);
     for (size_t i = 0; i < r->n_added; i++) {
         struct item *item = &items[n_items++];
-        *item = (struct item){.key = r->keys[0], .add_asked = r->asked, .added = ITEM_NEVER};
+        *item = (struct item){.key = r->keys[0], .add_asked = r->asked, .added = NEVER};
         for (int g = 0; g < ITEM_GROUPS; g++)
-            item->deliveries[g] = (struct delivery){.asked = ITEM_NEVER, .told = ITEM_NEVER};
+            item->deliveries[g] = (struct delivery){.asked = NEVER, .told = NEVER};
     }
 }
 
@@ -135,7 +125,7 @@ static void begin_request(struct asker *a, const struct op *op)
 {
     struct request *r = &a->request;
     *r = (struct request){.client = op->client, .asked = op->ask_order, .began_us = world.now_us, .n_keys = 1};
-    workload->plan(r);
+    workload->items->plan(r);
     a->is_busy = true;
     a->serial++;
     for (unsigned i = 0; i < r->n_keys; i++) {
@@ -149,10 +139,10 @@ static bool is_in_once(const struct asker *a)
     return a->uses_once && !a->request.is_read;
 }
 
-void items_choose(const struct item_workload *w, struct op *op)
+void items_choose(struct op *op)
 {
     struct asker *a = &askers[op->client];
-    workload = w;
+    workload = op->work;
     op->kind = store_level(nodes[op->node].cluster->store) < LEVEL_THIRD ? OP_IDLE
                : a->uses_once && a->session == 0                         ? OP_OPEN
                                                                          : OP_REQUEST;
@@ -183,14 +173,14 @@ long items_encode(const struct op *op, struct buf *buf)
     snprintf(serial, sizeof serial, "%s", digits(a->serial));
     const char *words[WORDS_ONCE + 20] = {"ONCE", session, serial};
     size_t before = is_in_once(a) ? WORDS_ONCE : 0;
-    return words_encode(buf, before + workload->words(&a->request, words + before), words);
+    return words_encode(buf, before + workload->items->words(&a->request, words + before), words);
 }
 
 /* ---- Replies ---- */
 
 static uint64_t earliest_timeout_us(const struct request *r)
 {
-    return r->began_us + r->wait_ms * 1000 * 1000 / profile.clock_fastest;
+    return r->began_us + shortest_us(r->wait_ms);
 }
 
 static void note_added(const struct request *added)
@@ -202,7 +192,7 @@ static void note_added(const struct request *added)
     }
     for (int g = 0; g < ITEM_GROUPS; g++)
         ledgers[added->keys[0]][g].added += added->n_added;
-    n_added += added->n_added;
+    tally("items: added", added->n_added);
 }
 
 static void update_waiters(void)
@@ -220,10 +210,10 @@ void items_deliver(struct request *r, struct item *item)
     unsigned i = r->n_keys == 2 && item->key == r->keys[1];
     if (item->key != r->keys[i] || ++askers[r->client].taken[i] > r->demand)
         fail("%s: client %d got item %zu, which it has not asked for", workload->name, r->client, item_number(item));
-    if (d->told != ITEM_NEVER)
+    if (d->told != NEVER)
         fail("%s: item %zu is delivered a second time, to client %d", workload->name, item_number(item), r->client);
     *d = (struct delivery){.asked = r->asked, .told = clients_order(), .kind = r->kind};
-    n_delivered++;
+    tally("items: delivered", 1);
 }
 
 void items_expect(const struct request *r, struct reply reply, int64_t expected)
@@ -237,7 +227,7 @@ void items_expect(const struct request *r, struct reply reply, int64_t expected)
 /* A request without rivals must get whatever is left. With rivals, it must be served if there is enough for all. */
 static void check_empty_reply(const struct request *r)
 {
-    n_empty++;
+    tally("items: empty replies", 1);
     if (world.now_us + CLOCK_SLACK_US < earliest_timeout_us(r))
         fail("%s: client %d has timed out after %llu us, not %llu ms", workload->name, r->client,
              (unsigned long long)(world.now_us - r->began_us), (unsigned long long)r->wait_ms);
@@ -256,12 +246,12 @@ static void judge(struct asker *a, struct reply reply)
     struct request *r = &a->request;
     a->is_busy = false;
     a->taken[0] = a->taken[1] = 0;
-    workload->judge(r, reply);
+    workload->items->judge(r, reply);
     if (r->n_added > 0)
         note_added(r);
     if (r->demand > 0 && a->taken[0] + a->taken[1] == 0)
         check_empty_reply(r);
-    n_woken += r->queued != 0 && a->taken[0] + a->taken[1] > 0;
+    tally("items: waiters served", r->queued != 0 && a->taken[0] + a->taken[1] > 0);
     for (unsigned i = 0; i < r->n_keys; i++) {
         ledgers[r->keys[i]][r->group].settled += r->demand;
         ledgers[r->keys[i]][r->group].taken += a->taken[i];
@@ -273,26 +263,24 @@ static void give_up(struct asker *a, bool may_have_taken)
 {
     const struct request *r = &a->request;
     a->is_busy = false;
-    n_unanswered++;
+    tally("items: requests without a reply", 1);
     for (unsigned i = 0; i < r->n_keys && may_have_taken; i++)
         ledgers[r->keys[i]][r->group].unknown += r->demand;
 }
 
-void items_answered(struct op *op, const uint8_t *outcome, size_t len)
+void items_answered(struct op *op, struct response r)
 {
     struct asker *a = &askers[op->client];
-    struct outcome o;
-    outcome_next(outcome, len, &o);
     if (op->kind == OP_OPEN)
-        a->session = o.tag == OUTCOME_INT ? (uint64_t)o.n : 0;
+        a->session = r.head.tag == OUTCOME_INT ? (uint64_t)r.head.n : 0;
     if (op->kind != OP_REQUEST)
         return;
     a->request.queued = op->queued_order;
-    if (o.tag == OUTCOME_REFUSAL && o.n == REFUSAL_SESSION_EXPIRED && is_in_once(a)) {
+    if (response_is_refusal(r, REFUSAL_SESSION_EXPIRED) && is_in_once(a)) {
         give_up(a, true);
         a->session = a->serial = 0;
-    } else if (o.tag != OUTCOME_REFUSAL || o.n != REFUSAL_UNBLOCKED) {
-        judge(a, (struct reply){outcome, len});
+    } else if (!response_is_refusal(r, REFUSAL_UNBLOCKED)) {
+        judge(a, (struct reply){r.encoded.base, r.encoded.len});
     } else if (!is_in_once(a)) {
         give_up(a, false);
     }
@@ -315,6 +303,7 @@ uint64_t items_unknown(unsigned key, unsigned group)
     return ledgers[key][group].unknown;
 }
 
+/* Ends the requests that still await a retry. */
 void items_finish(void)
 {
     for (int k = 0; k < CLIENTS; k++)
@@ -322,15 +311,14 @@ void items_finish(void)
             give_up(&askers[k], true);
     for (struct item *item = items; item < items + n_items; item++)
         for (int g = 0; g < ITEM_GROUPS; g++)
-            if (item->is_rejected && item->deliveries[g].told != ITEM_NEVER)
+            if (item->is_rejected && item->deliveries[g].told != NEVER)
                 fail("%s: item %zu was rejected, and delivered", workload->name, item_number(item));
 }
 
 struct reply items_read(int node, size_t n, const char *const *words)
 {
-    struct reply reply;
-    reply.at = state_outcomes(node, n, words, &reply.len);
-    return reply;
+    struct bytes reply = response_of_state_words(node, n, words).encoded;
+    return (struct reply){reply.base, reply.len};
 }
 
 void items_found(int node, unsigned key, struct item *item)
@@ -345,20 +333,12 @@ void items_check_found(int node, bool takes_remove)
 {
     uint64_t missing[ITEM_KEYS] = {0};
     for (struct item *item = items; item < items + n_items; item++) {
-        bool is_taken = takes_remove && item->deliveries[0].told != ITEM_NEVER;
+        bool is_taken = takes_remove && item->deliveries[0].told != NEVER;
         if (is_taken && item->is_found)
             fail("%s: n%d still has item %zu, which was taken", workload->name, node + 1, item_number(item));
-        if (item->added != ITEM_NEVER && !is_taken && !item->is_found &&
+        if (item->added != NEVER && !is_taken && !item->is_found &&
             ++missing[item->key] > (takes_remove ? items_unknown(item->key, 0) : 0))
             fail("%s: n%d has lost item %zu of key %u", workload->name, node + 1, item_number(item), item->key);
         item->is_found = false;
     }
-}
-
-void items_describe(char *text, size_t bytes)
-{
-    snprintf(text, bytes,
-             "%llu added (%llu to key 0), %llu delivered, %llu waiters served, %llu empty, %llu unanswered",
-             (unsigned long long)n_added, (unsigned long long)ledgers[0][0].added, (unsigned long long)n_delivered,
-             (unsigned long long)n_woken, (unsigned long long)n_empty, (unsigned long long)n_unanswered);
 }

@@ -10,13 +10,12 @@
  * results do not weaken the checks for the rest of the run. */
 #pragma once
 #include "store/text/stream_id.h"
-#include "tests/sim/clients.h"
+#include "tests/sim/workloads/workload.h"
 
 #define ITEMS_AT_ONCE 8
 #define ITEM_KEYS_AT_ONCE 5 /* Beside key 0. */
 #define ITEM_KEYS (1 + 32 * ITEM_KEYS_AT_ONCE)
 #define ITEM_GROUPS 2 /* Each group of a stream gets every item. The other types have only group 0. */
-#define ITEM_NEVER UINT64_MAX
 
 /* Moments are numbers of clients_order(). */
 struct item {
@@ -67,7 +66,6 @@ bool reply_next(struct reply *reply, struct outcome *ret);
 struct item *item_in(const struct outcome *o);
 
 struct item_workload {
-    const char *name;
     void (*plan)(struct request *r);
     /* Returns the number of words. There is space for 20. */
     size_t (*words)(const struct request *r, const char *words[]);
@@ -75,13 +73,14 @@ struct item_workload {
     void (*judge)(struct request *r, struct reply reply);
 };
 
-/* For struct workload. Call items_choose() with the same workload throughout a run. */
+/* For struct workload, whose field `items` must be set. */
+#define ITEM_CALLBACKS items_choose, items_encode, items_answered, items_ended, items_finish
 void items_begin(void);
-void items_choose(const struct item_workload *w, struct op *op);
+void items_choose(struct op *op);
 long items_encode(const struct op *op, struct buf *buf);
-void items_answered(struct op *op, const uint8_t *outcome, size_t len);
+void items_answered(struct op *op, struct response r);
 void items_ended(struct op *op, enum op_end how);
-void items_describe(char *text, size_t bytes);
+void items_finish(void);
 
 /* For plans. A key of the present two seconds, other than key 0; and the one that follows it among those. */
 unsigned items_some_key(void);
@@ -103,8 +102,7 @@ void items_expect(const struct request *r, struct reply reply, int64_t expected)
 /* How many items of the key and group may have been taken by requests with unknown results. */
 uint64_t items_unknown(unsigned key, unsigned group);
 
-/* For the end of a run. Ends the requests that still await a retry. */
-void items_finish(void);
+/* For the end of a run. */
 struct reply items_read(int node, size_t n, const char *const *words);
 /* The node has this item, of that key. */
 void items_found(int node, unsigned key, struct item *item);

@@ -1,10 +1,6 @@
 /* queue_model.c - see queue_model.h. Results and progress texts are the token of their attempt. A completion also
  * increments the key "done:QUEUE" and the job's field of the hash "effects:QUEUE". */
 #include "tests/sim/workloads/queue_model.h"
-#include "tests/sim/profile.h"
-#include <assert.h>
-#include <stdio.h>
-#include <string.h>
 
 #define PAYLOAD_BYTES_MAX 1300
 #define RECENT_ATTEMPTS 300 /* Older ones are hardly ever certain. */
@@ -255,7 +251,7 @@ uint64_t model_check_snapshot(unsigned queue, uint64_t asked, struct response sn
     count_listed(queue, asked, response_at(snapshot, 3), n_waiting, waiting);
     check_limits(queue, active);
     check_holders(queue);
-    q->backlog = n_active + n_waiting + response_field_number(info, "delayed");
+    q->backlog = queue_info_unfinished(info);
     q->is_paused = response_field_number(info, "paused") != 0;
     uint64_t available = waiting[0];
     for (unsigned g = 1; g < MODEL_GROUPS; g++)

@@ -2,7 +2,6 @@
  * release the schedule follows. */
 #include "tests/sim/workloads/schedule_probes.h"
 #include "store/text/calendar.h"
-#include "tests/sim/nodes.h"
 
 #define ZONE_NAME "Sim/Zone"
 #define RELEASE_EVERY_US 4000000
@@ -103,8 +102,7 @@ void schedule_probes_judge(const struct call *call, struct response r)
 {
     if (call->kind == CHANGE && response_is_error(r, "REFUSED"))
         return;
-    if (r.head.tag == OUTCOME_REFUSAL)
-        fail("schedule: '%.60s' has failed: %.*s", call->lines[0], (int)r.head.len, r.head.bytes);
+    call_expect_success(call, r);
     if (call->kind == GET)
         judge_get(call, r);
     probes.has_zoned |= call->kind == IMPORT;

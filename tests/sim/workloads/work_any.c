@@ -2,16 +2,8 @@
  * and from scripts, some of which are stopped and taken back. What the answers ought to be is not judged, but all nodes
  * must come to the same: checks.c compares what each entry was answered with, and at the end each node is asked for all
  * it has. */
-#include "tests/sim/checks.h"
 #include "store/ops/op_table.h"
-#include "tests/sim/clients.h"
-#include "tests/sim/nodes.h"
-#include "tests/sim/profile.h"
-#include "tests/sim/response.h"
-#include "tests/sim/words.h"
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
+#include "tests/sim/workloads/workload.h"
 #include <time.h>
 #include <xxhash.h>
 
@@ -270,7 +262,6 @@ static struct asker {
     const char *words[WORDS_MAX];
     size_t n;
 } askers[CLIENTS];
-static uint64_t asked, refused;
 static unsigned level; /* The highest feature level that a client has seen. */
 
 #define ONE_OF(list) list[below(CHANCE_CLIENTS, sizeof(list) / sizeof *(list))]
@@ -283,19 +274,10 @@ static void begin(void)
         askers[i].run = (struct hold){"w0", "", 1};
         strcpy(askers[i].chosen, "q0");
     }
-    asked = refused = 0;
     level = LEVEL_FIRST;
 }
 
 /* ---- Words ---- */
-
-static size_t put_value(char *at)
-{
-    struct bytes b = padded(below(CHANCE_CLIENTS, 100));
-    memcpy(at, b.base, b.len);
-    at[b.len] = '\0';
-    return b.len;
-}
 
 static size_t put_blank(struct asker *a, char *at, char what)
 {
@@ -303,8 +285,11 @@ static size_t put_blank(struct asker *a, char *at, char what)
     switch (what) {
     case 'k':
         return (size_t)sprintf(at, "%c%llu", kinds[below(CHANCE_CLIENTS, KINDS)], some);
-    case 'v':
-        return put_value(at);
+    case 'v': {
+        struct bytes value = padded(below(CHANCE_CLIENTS, 100));
+        memcpy(at, value.base, value.len);
+        return value.len;
+    }
     case 'b':
         some = between(CHANCE_CLIENTS, LONG_BYTES / 10, LONG_BYTES - 1);
         memset(at, 'b', some);
@@ -450,33 +435,26 @@ static long encode_script(struct asker *a, struct buf *buf, const char *script)
 /* As EXEC encodes what was queued. */
 static long encode_transaction(struct asker *a, struct buf *buf)
 {
-    struct buf inner = {0};
-    struct bytes args[QUEUED_MAX];
-    size_t ends[QUEUED_MAX + 1] = {0};
+    struct buf queued[QUEUED_MAX] = {0};
     const char *script = some_script(); /* The same for all calls, so that one may follow itself. */
     unsigned script_percent = percent(CHANCE_CLIENTS, 5) ? 60 : 2;
-    int64_t n = 0;
-    for (int64_t wanted = (int64_t)between(CHANCE_CLIENTS, 1, QUEUED_MAX); n < wanted; n++) {
+    size_t n = between(CHANCE_CLIENTS, 1, QUEUED_MAX);
+    for (size_t i = 0; i < n; i++) {
         a->len = a->n = 0;
         if (percent(CHANCE_CLIENTS, script_percent)) {
-            encode_script(a, &inner, script);
+            encode_script(a, &queued[i], script);
         } else {
             put_command(a, percent(CHANCE_CLIENTS, 60) ? some_write : some_read);
-            words_encode(&inner, a->n, a->words);
+            words_encode(&queued[i], a->n, a->words);
         }
-        ends[n + 1] = inner.len;
     }
-    for (int64_t i = 0; i < n; i++)
-        args[i] = (struct bytes){inner.base + ends[i], ends[i + 1] - ends[i]};
-    long at = words_add(buf, OP_EXEC, 0, &n, 1, args, (uint32_t)n);
-    buf_release(&inner);
-    return at;
+    return words_add_transaction(buf, OP_EXEC, queued, n);
 }
 
 static long encode(const struct op *op, struct buf *buf)
 {
     struct asker *a = &askers[op->client];
-    asked++;
+    tally("any: requests", 1);
     if (op->kind == SCRIPT)
         return encode_script(a, buf, some_script());
     if (op->kind == TRANSACTION)
@@ -488,12 +466,6 @@ static long encode(const struct op *op, struct buf *buf)
     return words_encode(buf, a->n, a->words);
 }
 
-static void copy_field(struct response r, const char *field, char ret[HOLD_NAME_BYTES])
-{
-    struct outcome o = response_field(r, field).head;
-    snprintf(ret, HOLD_NAME_BYTES, "%.*s", (int)o.len, o.bytes);
-}
-
 /* Remembers the token of a job or a workflow that the reply describes. */
 static void note_hold(struct asker *a, struct response r)
 {
@@ -503,70 +475,57 @@ static void note_hold(struct asker *a, struct response r)
     if (h == &a->job) {
         strcpy(h->name, a->chosen);
         if (response_has_field(r, "queue"))
-            copy_field(r, "queue", h->name);
-        copy_field(r, "id", h->id);
+            response_copy_text(response_field(r, "queue"), h->name, sizeof h->name);
+        response_copy_text(response_field(r, "id"), h->id, sizeof h->id);
     } else {
-        copy_field(r, "name", h->name);
+        response_copy_text(response_field(r, "name"), h->name, sizeof h->name);
     }
     h->token = response_field_number(r, "token");
 }
 
-static void answered(struct op *op, const uint8_t *outcome, size_t len)
+static void answered(struct op *op, struct response r)
 {
     struct asker *a = &askers[op->client];
-    struct outcome o;
-    outcome_next(outcome, len, &o);
-    if (memmem(outcome, len, LEAKED, strlen(LEAKED)) != NULL)
+    if (memmem(r.encoded.base, r.encoded.len, LEAKED, strlen(LEAKED)) != NULL)
         fail(LEAKED);
-    refused += o.tag == OUTCOME_REFUSAL;
-    if (op->kind == OPEN && o.tag == OUTCOME_INT) {
-        a->session = (uint64_t)o.n;
+    tally("any: errors", r.head.tag == OUTCOME_REFUSAL);
+    if (op->kind == OPEN && r.head.tag == OUTCOME_INT) {
+        a->session = (uint64_t)r.head.n;
         a->serial = 1;
-    } else if (o.tag == OUTCOME_REFUSAL && o.n == REFUSAL_SESSION_EXPIRED) {
+    } else if (response_is_refusal(r, REFUSAL_SESSION_EXPIRED)) {
         a->session = 0;
     } else if (op->kind == KEPT) {
         a->serial++;
     }
-    if (o.tag == OUTCOME_MAP && op->kind != SCRIPT)
-        note_hold(a, response_of(outcome, len));
-}
-
-static void ended(struct op *op, enum op_end how)
-{
-    (void)op, (void)how;
+    if (r.head.tag == OUTCOME_MAP && op->kind != SCRIPT)
+        note_hold(a, r);
 }
 
 /* ---- The end ---- */
 
-static uint64_t look(int node, uint64_t digest, size_t n, const char *const *words)
+static uint64_t hash_reply(uint64_t digest, struct response r)
 {
-    size_t len;
-    const uint8_t *bytes = state_outcomes(node, n, words, &len);
-    return XXH3_64bits_withSeed(bytes, len, digest);
+    return XXH3_64bits_withSeed(r.encoded.base, r.encoded.len, digest);
 }
 
 static uint64_t look_at_all(int node)
 {
-    uint64_t digest = look(node, 0, WORDS("KEYS", "*"));
-    digest = look(node, digest, WORDS("LOCK", "LIST"));
-    digest = look(node, digest, WORDS("WORKFLOW", "COUNTS"));
-    for (size_t i = 0; i < SOME; i++) {
-        char queue[8];
-        snprintf(queue, sizeof queue, "q%zu", i);
-        digest = look(node, digest, WORDS("QUEUE", "JOBS", queue, "STATE", "waiting"));
-        digest = look(node, digest, WORDS("QUEUE", "JOBS", queue, "STATE", "done"));
-        digest = look(node, digest, WORDS("QUEUE", "JOBS", queue, "STATE", "dead"));
-    }
-    for (size_t i = 0; i < KINDS * SOME; i++) {
-        char key[8];
-        snprintf(key, sizeof key, "%c%d", kinds[i % KINDS], (int)(i / KINDS));
-        digest = look(node, digest, WORDS("VGET", key));
-        digest = look(node, digest, WORDS("LRANGE", key, "0", "-1"));
-        digest = look(node, digest, WORDS("HGETALL", key));
-        digest = look(node, digest, WORDS("SMEMBERS", key));
-        digest = look(node, digest, WORDS("ZRANGE", key, "0", "-1", "WITHSCORES"));
-        digest = look(node, digest, WORDS("XINFO", "STREAM", key, "FULL", "COUNT", "0"));
-        digest = look(node, digest, WORDS("MEMORY", "USAGE", key));
+    uint64_t digest = hash_reply(0, response_of_state(node, "KEYS *"));
+    digest = hash_reply(digest, response_of_state(node, "LOCK LIST"));
+    digest = hash_reply(digest, response_of_state(node, "WORKFLOW COUNTS"));
+    for (int i = 0; i < SOME; i++) {
+        digest = hash_reply(digest, response_of_state(node, "QUEUE JOBS q%d STATE waiting", i));
+        digest = hash_reply(digest, response_of_state(node, "QUEUE JOBS q%d STATE done", i));
+        digest = hash_reply(digest, response_of_state(node, "QUEUE JOBS q%d STATE dead", i));
+        for (const char *k = kinds; *k != '\0'; k++) {
+            digest = hash_reply(digest, response_of_state(node, "VGET %c%d", *k, i));
+            digest = hash_reply(digest, response_of_state(node, "LRANGE %c%d 0 -1", *k, i));
+            digest = hash_reply(digest, response_of_state(node, "HGETALL %c%d", *k, i));
+            digest = hash_reply(digest, response_of_state(node, "SMEMBERS %c%d", *k, i));
+            digest = hash_reply(digest, response_of_state(node, "ZRANGE %c%d 0 -1 WITHSCORES", *k, i));
+            digest = hash_reply(digest, response_of_state(node, "XINFO STREAM %c%d FULL COUNT 0", *k, i));
+            digest = hash_reply(digest, response_of_state(node, "MEMORY USAGE %c%d", *k, i));
+        }
     }
     return digest;
 }
@@ -587,12 +546,7 @@ static void finish(void)
     }
 }
 
-static void describe(char *text, size_t bytes)
-{
-    snprintf(text, bytes, "%llu asked, %llu refused", (unsigned long long)asked, (unsigned long long)refused);
-}
-
-const struct workload work_any = {"any", 1, begin, choose, encode, answered, ended, finish, describe};
+const struct workload work_any = {"any", 1, begin, choose, encode, answered, .finish = finish};
 
 /* ---- What else could tell nodes or runs apart ---- */
 

@@ -5,21 +5,12 @@
  *   - nobody waits in vain for what was so before he asked, nor for what became so meanwhile in his node's own state,
  *     nor, in a calm cluster at a node that keeps up, for what became so anywhere;
  *   - nobody gives up before his time. */
-#include "tests/sim/checks.h"
-#include "tests/sim/clients.h"
-#include "tests/sim/members.h"
-#include "tests/sim/nodes.h"
-#include "tests/sim/profile.h"
-#include "tests/sim/words.h"
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
+#include "tests/sim/workloads/workload.h"
 
 #define KEYS 8
 #define WAIT_MS_MAX 1500
 #define MISSED_US 1000000 /* So long ago it was so, and who waits was not told. */
 #define WRITES_MAX 65536
-#define NEVER UINT64_MAX
 
 enum { PUT, NEWER, EQUAL, SET_SHORT, GONE };
 
@@ -38,7 +29,6 @@ static struct own {
     bool known;
     uint64_t asked_us, told_us, ms, generation;
 } own[CLIENTS];
-static uint64_t written, heard, in_vain, gone;
 
 static void begin(void)
 {
@@ -46,7 +36,6 @@ static void begin(void)
     memset(last, 0, sizeof last);
     memset(own, 0, sizeof own);
     n_writes = 1;
-    written = heard = in_vain = gone = 0;
 }
 
 /* ---- Asking ---- */
@@ -133,13 +122,11 @@ static void settle(uint64_t number, uint64_t key, uint64_t version)
         newest[key] = version;
 }
 
-static void take_put(const struct op *op, const struct outcome *o)
+static void take_put(const struct op *op, uint64_t version)
 {
-    if (o->tag != OUTCOME_INT)
-        fail("a VSET was answered with '%c' %lld", (int)o->tag, (long long)o->n);
-    written++;
+    tally("await: writes", 1);
     if (op->kind == PUT)
-        settle(op->value, op->key, (uint64_t)o->n);
+        settle(op->value, op->key, version);
     else
         own[op->client] = (struct own){true, op->began_us, world.now_us, op->value, own[op->client].generation};
 }
@@ -156,34 +143,28 @@ static void take_gone(const struct op *op, uint64_t version)
     if (version != 0)
         fail("client %d waited for its key to be gone, and is told of version %llu", op->client,
              (unsigned long long)version);
-    if (world.now_us + 2000 < mine->asked_us + mine->ms * 1000 * 1000 / profile.clock_fastest)
+    if (world.now_us + 2000 < mine->asked_us + shortest_us(mine->ms))
         fail("the key of client %d was to live for %llu ms from %.3f on, and is gone", op->client,
              (unsigned long long)mine->ms, (double)mine->asked_us / 1e3);
-    gone++;
+    tally("await: waits that saw a deletion", 1);
     next_own(op->client);
 }
 
-static void take_heard(const struct op *op, const uint8_t *outcome, size_t len)
+static void take_heard(const struct op *op, struct response r)
 {
-    struct outcome value, version;
-    size_t at = outcome_next(outcome, len, &value);
-    at += outcome_next(outcome + at, len - at, &value);
-    outcome_next(outcome + at, len - at, &version);
-    uint64_t number = 0;
-    for (size_t i = 0; value.tag == OUTCOME_BULK && i < value.len; i++)
-        number = number * 10 + (uint64_t)(value.bytes[i] - '0');
+    uint64_t number = response_value(response_at(r, 0)), version = response_number(response_at(r, 1));
     if (op->kind == GONE) {
-        take_gone(op, (uint64_t)version.n);
+        take_gone(op, version);
         return;
     }
-    if (op->kind == NEWER && (uint64_t)version.n <= op->value)
-        fail("client %d waited for z%llu to be newer than %llu, and is told of %lld", op->client,
-             (unsigned long long)op->key, (unsigned long long)op->value, (long long)version.n);
+    if (op->kind == NEWER && version <= op->value)
+        fail("client %d waited for z%llu to be newer than %llu, and is told of %llu", op->client,
+             (unsigned long long)op->key, (unsigned long long)op->value, (unsigned long long)version);
     if (op->kind == EQUAL && number != op->value)
         fail("client %d waited for z%llu to be %llu, and is told of %llu", op->client, (unsigned long long)op->key,
              (unsigned long long)op->value, (unsigned long long)number);
-    settle(number, op->key, (uint64_t)version.n);
-    heard++;
+    settle(number, op->key, version);
+    tally("await: waits that saw a value", 1);
 }
 
 /* A node that was removed, or has yet to get its first state, hears of nothing. */
@@ -213,9 +194,8 @@ static void check_unheard(const struct op *op)
 {
     if (nodes[op->node].cluster->damaged || nodes[op->node].may_heal)
         return; /* It is about to get another state, or will be once it reads what it has lost. */
-    struct outcome o =
-        state_words(op->node, WORDS("WAITFOR", key_of(op), "VERSION", digits(op->value), "TIMEOUT", "0"));
-    if (o.tag != OUTCOME_NIL)
+    if (!response_is_nil(response_of_state(op->node, "WAITFOR %s VERSION %llu TIMEOUT 0", key_of(op),
+                                           (unsigned long long)op->value)))
         fail("client %d waited in vain for z%llu to be newer than %llu, which it is at n%d", op->client,
              (unsigned long long)op->key, (unsigned long long)op->value, op->node + 1);
 }
@@ -223,8 +203,8 @@ static void check_unheard(const struct op *op)
 static void take_nothing(const struct op *op)
 {
     const struct own *mine = &own[op->client];
-    uint64_t gone_us = mine->told_us + mine->ms * 1000 * 1000 / profile.clock_slowest + MISSED_US;
-    if (world.now_us + 2000 < op->began_us + op->wait_ms * 1000 * 1000 / profile.clock_fastest)
+    uint64_t gone_us = mine->told_us + longest_us(mine->ms) + MISSED_US;
+    if (world.now_us + 2000 < op->began_us + shortest_us(op->wait_ms))
         fail("client %d was to wait %llu ms, and is told after %.3f ms that it was in vain", op->client,
              (unsigned long long)op->wait_ms, (double)(world.now_us - op->began_us) / 1e3);
     if (op->kind == NEWER && op->queued_order != 0)
@@ -234,21 +214,17 @@ static void take_nothing(const struct op *op)
     if (op->kind == GONE && clients_expect_prompt_nodes(mine->asked_us) && keeps_up(op->node) && gone_us < world.now_us)
         fail("client %d waited in vain for its key to be gone, whose time was over %.3f ms ago", op->client,
              (double)(world.now_us - gone_us) / 1e3);
-    in_vain++;
+    tally("await: timeouts", 1);
 }
 
-static void answered(struct op *op, const uint8_t *outcome, size_t len)
+static void answered(struct op *op, struct response r)
 {
-    struct outcome o;
-    outcome_next(outcome, len, &o);
     if (op->is_write)
-        take_put(op, &o);
-    else if (o.tag == OUTCOME_ARRAY && o.n == 2)
-        take_heard(op, outcome, len);
-    else if (o.tag == OUTCOME_NIL)
+        take_put(op, response_int(r));
+    else if (r.head.tag == OUTCOME_NIL)
         take_nothing(op);
     else
-        fail("a WAITFOR was answered with '%c' %lld", (int)o.tag, (long long)o.n);
+        take_heard(op, response_tuple(r, 2));
 }
 
 static void ended(struct op *op, enum op_end how)
@@ -257,14 +233,4 @@ static void ended(struct op *op, enum op_end how)
         next_own(op->client);
 }
 
-static void finish(void)
-{
-}
-
-static void describe(char *text, size_t bytes)
-{
-    snprintf(text, bytes, "%llu written, %llu heard, %llu heard to be gone, %llu in vain", (unsigned long long)written,
-             (unsigned long long)heard, (unsigned long long)gone, (unsigned long long)in_vain);
-}
-
-const struct workload work_await = {"await", 1, begin, choose, encode, answered, ended, finish, describe};
+const struct workload work_await = {"await", 1, begin, choose, encode, answered, ended};

@@ -1,14 +1,8 @@
 /* work_bank.c - accounts between which money is moved, by transactions under WATCH and by scripts. None is made and
  * none is lost: all balances together are 0 whenever they are read in one request, on any node, and at the end. */
-#include "tests/sim/clients.h"
-#include "tests/sim/nodes.h"
-#include "tests/sim/profile.h"
-#include "tests/sim/words.h"
+#include "tests/sim/workloads/workload.h"
 #include "node/server/conn/tx.h"
 #include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #define ACCOUNTS 4
 #define TX_BYTES_MAX (1u << 20)
@@ -22,7 +16,6 @@ static struct teller {
     int64_t balances[ACCOUNTS];
     unsigned from, to;
 } tellers[CLIENTS];
-static uint64_t transfers, conflicts, scripts, reads;
 
 static const char *const names[ACCOUNTS] = {"b0", "b1", "b2", "b3"};
 static const char move[] = "local d = tonumber(ARGV[1]);"
@@ -39,7 +32,6 @@ static void begin(void)
         tx_reset(&tellers[k].tx);
         tellers[k] = (struct teller){.step = WATCH};
     }
-    transfers = conflicts = scripts = reads = 0;
 }
 
 static void choose_accounts(struct teller *t)
@@ -141,72 +133,51 @@ static long encode(const struct op *op, struct buf *buf)
     }
 }
 
-static int64_t balance_in(const struct outcome *o)
-{
-    char text[24] = "";
-    if (o->tag == OUTCOME_BULK)
-        memcpy(text, o->bytes, o->len < sizeof text - 1 ? o->len : sizeof text - 1);
-    else if (o->tag != OUTCOME_NIL && o->tag != OUTCOME_BOOL)
-        fail("a balance is a '%c'", (int)o->tag);
-    return strtoll(text, NULL, 10);
-}
-
-static void take_balances(struct op *op, const uint8_t *outcome, size_t len)
+static void take_balances(struct op *op, struct response r)
 {
     struct teller *t = &tellers[op->client];
-    struct outcome o;
     int64_t sum = 0;
-    size_t at = outcome_next(outcome, len, &o);
-    if (o.tag != OUTCOME_ARRAY || o.n > ACCOUNTS || (o.n < ACCOUNTS && op->kind != READ_SCRIPT))
-        fail("the balances are a '%c' of %lld", (int)o.tag, (long long)o.n);
-    for (int64_t i = 0, n = o.n; i < n; i++) {
-        at += outcome_next(outcome + at, len - at, &o);
-        t->balances[i] = balance_in(&o);
+    if (response_count(r) > ACCOUNTS || (response_count(r) < ACCOUNTS && op->kind != READ_SCRIPT))
+        fail("there are %zu balances", response_count(r));
+    for (size_t i = 0; i < response_count(r); i++) {
+        struct response balance = response_at(r, i);
+        t->balances[i] = balance.head.tag == OUTCOME_BOOL ? 0 : (int64_t)response_value(balance);
         sum += t->balances[i];
     }
     if (sum != 0)
         fail("there is %" PRId64 " too much in the bank: %" PRId64 " %" PRId64 " %" PRId64 " %" PRId64, sum,
              t->balances[0], t->balances[1], t->balances[2], t->balances[3]);
-    reads++;
+    tally("bank: reads", 1);
 }
 
-static void take_transfer(const uint8_t *outcome, size_t len)
+static void take_transfer(struct response r)
 {
-    struct outcome o;
-    size_t at = outcome_next(outcome, len, &o);
-    conflicts += o.tag == OUTCOME_NIL_ARRAY;
-    transfers += o.tag == OUTCOME_ARRAY;
-    if (o.tag != OUTCOME_ARRAY && o.tag != OUTCOME_NIL_ARRAY)
-        fail("a transfer was answered with '%c'", (int)o.tag);
-    for (int64_t i = 0, n = o.tag == OUTCOME_ARRAY ? o.n : 0; i < n; i++) {
-        at += outcome_next(outcome + at, len - at, &o);
-        if (o.tag != OUTCOME_OK)
-            fail("half a transfer was answered with '%c'", (int)o.tag);
-    }
+    bool has_conflict = r.head.tag == OUTCOME_NIL_ARRAY;
+    tally(has_conflict ? "bank: conflicts" : "bank: transfers", 1);
+    for (size_t i = 0; !has_conflict && i < response_count(r); i++)
+        response_expect(response_at(r, i), OUTCOME_OK);
 }
 
-static void answered(struct op *op, const uint8_t *outcome, size_t len)
+static void answered(struct op *op, struct response r)
 {
     struct teller *t = &tellers[op->client];
-    struct outcome o;
-    outcome_next(outcome, len, &o);
     switch (op->kind) {
     case WATCH:
-        if (!tx_take_versions(&t->tx, outcome, len))
-            fail("versions were answered with '%c'", (int)o.tag);
+        if (!tx_take_versions(&t->tx, r.encoded.base, r.encoded.len))
+            fail("versions were answered with '%c'", (int)r.head.tag);
         t->step = BALANCES;
         break;
     case TRANSFER:
-        take_transfer(outcome, len);
+        take_transfer(r);
         t->step = WATCH;
         break;
     case SCRIPT:
-        if (o.tag != OUTCOME_INT || o.n != 1)
-            fail("a script was answered with '%c' %.*s", (int)o.tag, (int)o.len, o.bytes);
-        scripts++;
+        if (r.head.tag != OUTCOME_INT || r.head.n != 1)
+            fail("a script was answered with '%c' %.*s", (int)r.head.tag, (int)r.head.len, r.head.bytes);
+        tally("bank: scripts", 1);
         break;
     default:
-        take_balances(op, outcome, len);
+        take_balances(op, r);
         t->step = op->kind == BALANCES ? TRANSFER : t->step;
     }
 }
@@ -217,25 +188,13 @@ static void ended(struct op *op, enum op_end how)
     tellers[op->client].step = WATCH;
 }
 
-static void finish(void)
+static void check_node(int node)
 {
-    for (int i = 0; i < n_nodes; i++) {
-        if (!node_is_judged(i))
-            continue; /* No member any more. */
-        int64_t sum = 0;
-        for (int k = 0; k < ACCOUNTS; k++) {
-            struct outcome o = state_answer(i, OP_GET, names[k]);
-            sum += balance_in(&o);
-        }
-        if (sum != 0)
-            fail("at the end n%d has %" PRId64 " too much in its bank", i + 1, sum);
-    }
+    int64_t sum = 0;
+    for (int k = 0; k < ACCOUNTS; k++)
+        sum += (int64_t)response_value(response_of_state(node, "GET %s", names[k]));
+    if (sum != 0)
+        fail("at the end n%d has %" PRId64 " too much in its bank", node + 1, sum);
 }
 
-static void describe(char *text, size_t bytes)
-{
-    snprintf(text, bytes, "%llu transfers, %llu conflicts, %llu scripts, %llu reads", (unsigned long long)transfers,
-             (unsigned long long)conflicts, (unsigned long long)scripts, (unsigned long long)reads);
-}
-
-const struct workload work_bank = {"bank", 1, begin, choose, encode, answered, ended, finish, describe};
+const struct workload work_bank = {"bank", 1, begin, choose, encode, answered, ended, .check_node = check_node};

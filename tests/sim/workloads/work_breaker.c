@@ -6,12 +6,7 @@
  *   - half open, one probe is out at a time, unless somebody reports or the probe's time is over;
  *   - a probe that succeeds closes it: nobody is held back then before enough new failures;
  *   - in a calm cluster nobody is held back for long without reason. */
-#include "tests/sim/clients.h"
-#include "tests/sim/profile.h"
-#include "tests/sim/words.h"
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
+#include "tests/sim/workloads/workload.h"
 
 #define BREAKERS 2
 #define FAILURES 3
@@ -29,7 +24,6 @@ struct report {
     uint64_t over_us;     /* When its caller heard of it; 0: it has not. */
     bool failure;
 };
-#define NEVER UINT64_MAX
 
 struct opening {
     uint64_t asked, told;
@@ -53,18 +47,11 @@ static struct caller {
     int breaker;
     size_t report; /* Under way. */
 } callers[CLIENTS];
-static uint64_t allowed, held_back, openings, closings, probes;
 
 static void begin(void)
 {
-    for (int b = 0; b < BREAKERS; b++) {
-        seen[b].n = seen[b].n_openings = 0;
-        seen[b].opened_told = seen[b].opened_us = 0;
-        seen[b].probe_asked = seen[b].probe_told = seen[b].probe_us = 0;
-        seen[b].closed_asked = seen[b].closed_told = seen[b].tried_us = 0;
-    }
+    memset(seen, 0, sizeof seen);
     memset(callers, 0, sizeof callers);
-    allowed = held_back = openings = closings = probes = 0;
 }
 
 static bool goes_well(int breaker)
@@ -121,7 +108,7 @@ static bool heard_since_us(const struct breaker_seen *b, uint64_t us)
 /* By the fastest clock it is not over yet. */
 static bool cools_down(uint64_t since_us)
 {
-    return world.now_us + 2000 < since_us + COOLDOWN_MS * 1000ull * 1000 / profile.clock_fastest;
+    return world.now_us + 2000 < since_us + shortest_us(COOLDOWN_MS);
 }
 
 static void take_allowed(const struct op *op, struct breaker_seen *b, bool half_open)
@@ -130,7 +117,7 @@ static void take_allowed(const struct op *op, struct breaker_seen *b, bool half_
         fail("client %d may call, though the breaker %llu was told to be open %.3f ms ago at most", op->client,
              (unsigned long long)op->key, (double)(world.now_us - b->opened_us) / 1e3);
     callers[op->client].calls = true;
-    allowed++;
+    tally("breaker: calls allowed", 1);
     if (!half_open)
         return;
     if (b->probe_asked != 0 && op->ask_order > b->probe_told && cools_down(b->probe_us) &&
@@ -139,15 +126,15 @@ static void take_allowed(const struct op *op, struct breaker_seen *b, bool half_
              (unsigned long long)op->key);
     b->probe_asked = op->ask_order;
     b->probe_told = clients_order();
-    b->probe_us = b->tried_us = op->began_us;
+    b->probe_us = op->began_us;
     b->tried_us = world.now_us;
-    probes++;
+    tally("breaker: probes", 1);
 }
 
 static void take_held_back(const struct op *op, const struct breaker_seen *b, int64_t ms)
 {
-    uint64_t since_us = world.now_us - COOLDOWN_MS * 1000ull * 1000 / profile.clock_slowest - SLACK_US;
-    held_back++;
+    uint64_t since_us = world.now_us - longest_us(COOLDOWN_MS) - SLACK_US;
+    tally("breaker: calls rejected", 1);
     if (ms < 1 || ms > COOLDOWN_MS)
         fail("client %d is to ask the breaker %llu again in %lld ms", op->client, (unsigned long long)op->key,
              (long long)ms);
@@ -177,21 +164,21 @@ static void check_opening(const struct op *op, const struct breaker_seen *b)
         fail("the breaker %llu opens after %u failures", (unsigned long long)op->key, failures);
 }
 
-static void take_report(const struct op *op, struct breaker_seen *b, const char *reason)
+static void take_report(const struct op *op, struct breaker_seen *b, struct response reason)
 {
     uint64_t now = clients_order();
-    if (strcmp(reason, "failures") == 0)
+    if (response_is_text(reason, "failures"))
         check_opening(op, b);
-    if (strcmp(reason, "failures") == 0 || strcmp(reason, "probe failed") == 0) {
+    if (response_is_text(reason, "failures") || response_is_text(reason, "probe failed")) {
         if (b->n_openings < REPORTS_MAX)
             b->openings[b->n_openings++] = (struct opening){op->ask_order, now};
         b->opened_told = now;
         b->opened_us = op->began_us;
-        openings++;
-    } else if (strcmp(reason, "probe succeeded") == 0) {
+        tally("breaker: openings", 1);
+    } else if (response_is_text(reason, "probe succeeded")) {
         b->closed_asked = op->ask_order;
         b->closed_told = now;
-        closings++;
+        tally("breaker: closings", 1);
     }
 }
 
@@ -206,26 +193,18 @@ static void report_over(const struct op *op, uint64_t over)
     b->reports[c->report].over_us = world.now_us;
 }
 
-static void answered(struct op *op, const uint8_t *outcome, size_t len)
+static void answered(struct op *op, struct response r)
 {
+    enum { STATE, REASON, IS_ALLOWED, RETRY_MS, N_FIELDS };
     struct breaker_seen *b = &seen[op->key];
-    struct outcome state, reason, may, ms;
-    char why[32];
-    size_t at = outcome_next(outcome, len, &state);
-    if (state.tag != OUTCOME_ARRAY || state.n != 4)
-        fail("a breaker was answered with '%c' %lld", (int)state.tag, (long long)state.n);
-    at += outcome_next(outcome + at, len - at, &state);
-    at += outcome_next(outcome + at, len - at, &reason);
-    at += outcome_next(outcome + at, len - at, &may);
-    outcome_next(outcome + at, len - at, &ms);
-    snprintf(why, sizeof why, "%.*s", (int)reason.len, reason.bytes);
+    response_tuple(r, N_FIELDS);
     report_over(op, clients_order());
     if (op->kind != ALLOW)
-        take_report(op, b, why);
-    else if (may.n == 1)
-        take_allowed(op, b, state.len == 9); /* half-open */
+        take_report(op, b, response_at(r, REASON));
+    else if (response_at(r, IS_ALLOWED).head.n == 1)
+        take_allowed(op, b, response_is_text(response_at(r, STATE), "half-open"));
     else
-        take_held_back(op, b, ms.n);
+        take_held_back(op, b, response_at(r, RETRY_MS).head.n);
 }
 
 static void ended(struct op *op, enum op_end how)
@@ -235,15 +214,4 @@ static void ended(struct op *op, enum op_end how)
     report_over(op, how == OP_REFUSED ? 0 : NEVER);
 }
 
-static void finish(void)
-{
-}
-
-static void describe(char *text, size_t bytes)
-{
-    snprintf(text, bytes, "%llu calls allowed, %llu held back, %llu openings, %llu probes, %llu closings",
-             (unsigned long long)allowed, (unsigned long long)held_back, (unsigned long long)openings,
-             (unsigned long long)probes, (unsigned long long)closings);
-}
-
-const struct workload work_breaker = {"breaker", 1, begin, choose, encode, answered, ended, finish, describe};
+const struct workload work_breaker = {"breaker", 1, begin, choose, encode, answered, ended};

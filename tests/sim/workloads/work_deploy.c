@@ -6,11 +6,7 @@
  *   - nothing is installed after its rollback, or again after its completion was acknowledged;
  *   - no more hosts are being changed than the window allows, and the results are in the order of the list;
  *   - after the faults, the workers finish all runs. */
-#include "tests/sim/nodes.h"
 #include "tests/sim/workloads/workers.h"
-#include <assert.h>
-#include <stdio.h>
-#include <string.h>
 
 #define OPERATORS 2
 #define OPEN_RUNS_MAX 4
@@ -66,11 +62,9 @@ struct build {
 };
 
 static struct {
-    bool has_level;
     struct run runs[RUNS_MAX];
     struct build builds[BUILDS_MAX];
     size_t n_runs, n_builds;
-    uint64_t n_done, n_installs, n_rollbacks;
 } d;
 
 static struct client_state {
@@ -105,7 +99,7 @@ static void install(uint64_t item)
         fail("deploy: run %zu has installed on host %d after its rollback", b->run, (int)HOST_OF(item));
     if (b->installed[HOST_OF(item)] == 0)
         b->installed[HOST_OF(item)] = clients_order();
-    d.n_installs++;
+    tally("deploy: installations", 1);
 }
 
 static void undo(const struct client_state *s)
@@ -117,7 +111,7 @@ static void undo(const struct client_state *s)
     }
     d.builds[s->build].is_rolled_back = true;
     memset(d.builds[s->build].installed, 0, sizeof d.builds->installed);
-    d.n_rollbacks++;
+    tally("deploy: rollbacks", 1);
 }
 
 /* `asked` is when the worker asked for this work. */
@@ -224,23 +218,17 @@ static void plan_operator(struct worker *w, struct client_state *s)
     }
 }
 
-static void copy_field(struct response r, const char *field, char ret[NAME_BYTES])
-{
-    struct outcome o = response_field(r, field).head;
-    snprintf(ret, NAME_BYTES, "%.*s", (int)o.len, o.bytes);
-}
-
 static void judge_operator(const struct call *call, struct client_state *s, struct response r)
 {
     struct run *run = &d.runs[call->subject];
-    if (r.head.tag == OUTCOME_REFUSAL && call->kind != STEER)
-        fail("deploy: '%.80s' has failed: %.*s", call->lines[0], (int)r.head.len, r.head.bytes);
+    if (call->kind != STEER)
+        call_expect_success(call, r);
     if (call->kind == CREATE)
         run->exists = true;
     else if (call->kind == GET && check_run(call->subject, r, call->asked) && call->asked > run->steered)
         run->has_finished = true;
     else if (call->kind == FIND_STOPPED && response_count(response_at(r, 1)) > 0)
-        copy_field(response_at(response_at(r, 1), 0), "name", s->name);
+        response_copy_text(response_field(response_at(response_at(r, 1), 0), "name"), s->name, sizeof s->name);
 }
 
 /* ---- Workers ---- */
@@ -343,7 +331,7 @@ static void plan(struct worker *w)
     struct client_state *s = &states[w->client];
     if (s->lease != w->lease)
         *s = (struct client_state){.lease = w->lease};
-    if (!d.has_level || world.now_us < s->busy_until_us)
+    if (!workers_have_level_4() || world.now_us < s->busy_until_us)
         return;
     if (w->client < OPERATORS)
         plan_operator(w, s);
@@ -364,7 +352,7 @@ static void begin_work(struct client_state *s, enum kind end)
 
 static void judge_taken(const struct call *call, struct client_state *s, struct response r)
 {
-    copy_field(r, "id", s->id);
+    response_copy_text(response_field(r, "id"), s->id, sizeof s->id);
     s->job_token = response_field_number(r, "token");
     s->is_child = response_is_text(response_field(r, "queue"), "child");
     s->next = RESUME;
@@ -377,7 +365,7 @@ static void judge_taken(const struct call *call, struct client_state *s, struct 
 
 static void judge_resumed(struct client_state *s, struct response r)
 {
-    copy_field(r, "name", s->name);
+    response_copy_text(response_field(r, "name"), s->name, sizeof s->name);
     s->token = response_field_number(r, "token");
     s->input = response_field_number(r, "input");
     s->is_ending = !response_is_nil(response_field(r, "ending"));
@@ -425,7 +413,7 @@ static void judge_accepted(const struct call *call, struct client_state *s, stru
 {
     if ((s->next == END_ITEM || s->next == END_INSTALL) && !s->has_failed)
         BUILD_OF(s->input)->completed[HOST_OF(s->input)] = clients_order();
-    d.n_done += s->next == FINISH && !s->is_child;
+    tally("deploy: runs done", s->next == FINISH && !s->is_child);
     if (s->next == RESUME) {
         judge_resumed(s, r);
     } else if (s->next == END_BUILD) {
@@ -457,7 +445,7 @@ static void judge(struct worker *w, struct response r)
     else if (r.head.tag == OUTCOME_REFUSAL && s->next > RESUME)
         s->next = RELEASE;
     else if (r.head.tag == OUTCOME_REFUSAL)
-        fail("deploy: '%.80s' has failed: %.*s", w->call.lines[0], (int)r.head.len, r.head.bytes);
+        call_expect_success(&w->call, r);
     else if (w->call.kind != TAKE)
         judge_accepted(&w->call, s, r);
     else if (!response_is_nil(r))
@@ -482,26 +470,11 @@ static const char *unfinished(void)
     return text;
 }
 
-static void choose(struct op *op)
+static void check_node(int node)
 {
-    static const struct worker_workload workload = {"deploy", plan, judge, unanswered, unfinished};
-    d.has_level = d.has_level || store_level(nodes[op->node].cluster->store) >= LEVEL_FOURTH;
-    workers_choose(&workload, op);
+    for (size_t run = 0; run < d.n_runs; run++)
+        check_run(run, response_of_state(node, "WORKFLOW GET deploy:%zu COUNT 1", run), NEVER);
 }
 
-static void finish(void)
-{
-    for (int node = 0; node < n_nodes; node++)
-        for (size_t run = 0; node_is_judged(node) && run < d.n_runs; run++)
-            check_run(run, response_of_state(node, "WORKFLOW GET deploy:%zu COUNT 1", run), NEVER);
-}
-
-static void describe(char *text, size_t bytes)
-{
-    snprintf(text, bytes, "%zu runs, %llu done, %zu builds, %llu installs, %llu rollbacks", d.n_runs,
-             (unsigned long long)d.n_done, d.n_builds, (unsigned long long)d.n_installs,
-             (unsigned long long)d.n_rollbacks);
-}
-
-const struct workload work_deploy = {"deploy",      1,      begin,   choose, workers_encode, workers_answered,
-                                     workers_ended, finish, describe};
+static const struct worker_workload hooks = {plan, judge, unanswered, unfinished};
+const struct workload work_deploy = {"deploy", 1, begin, WORKER_CALLBACKS, check_node, .workers = &hooks};

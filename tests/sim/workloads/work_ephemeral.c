@@ -5,11 +5,7 @@
  *   - the end of a session never deletes a key that was overwritten or taken over since;
  *   - SESSION INFO counts exactly the session's keys.
  * After a write of a key with an unknown outcome, the client starts again with new keys and new sessions. */
-#include "tests/sim/clients.h"
-#include "tests/sim/nodes.h"
-#include "tests/sim/words.h"
-#include <stdio.h>
-#include <string.h>
+#include "tests/sim/workloads/workload.h"
 
 #define SESSIONS 2
 #define KEYS 4
@@ -32,12 +28,10 @@ static struct model {
     struct key keys[KEYS];
     int session, other_key; /* Of the request in flight, beside op->key. */
 } models[CLIENTS];
-static uint64_t attached, vanished, checks;
 
 static void begin(void)
 {
     memset(models, 0, sizeof models);
-    attached = vanished = checks = 0;
 }
 
 static const char *name_of(int client, uint64_t key)
@@ -73,22 +67,12 @@ static void choose(struct op *op)
 /* A read-only transaction: SESSION INFO of each session, then GET of each key. */
 static long encode_check(int client, struct buf *buf)
 {
-    struct buf inner = {0};
-    struct bytes args[SESSIONS + KEYS];
-    size_t ends[SESSIONS + KEYS + 1] = {0};
-    const int64_t n = SESSIONS + KEYS;
-    for (int i = 0; i < n; i++) {
-        if (i < SESSIONS)
-            words_encode(&inner, WORDS("SESSION", "INFO", digits(models[client].sessions[i].id)));
-        else
-            words_encode(&inner, WORDS("GET", name_of(client, (uint64_t)(i - SESSIONS))));
-        ends[i + 1] = inner.len;
-    }
-    for (int i = 0; i < n; i++)
-        args[i] = bytes_at(inner.base + ends[i], ends[i + 1] - ends[i]);
-    long at = words_add(buf, OP_EXEC_READ, 0, &n, 1, args, (uint32_t)n);
-    buf_release(&inner);
-    return at;
+    struct buf reads[SESSIONS + KEYS] = {0};
+    for (int i = 0; i < SESSIONS; i++)
+        words_encode(&reads[i], WORDS("SESSION", "INFO", digits(models[client].sessions[i].id)));
+    for (uint64_t key = 0; key < KEYS; key++)
+        words_encode(&reads[SESSIONS + key], WORDS("GET", name_of(client, key)));
+    return words_add_transaction(buf, OP_EXEC_READ, reads, SESSIONS + KEYS);
 }
 
 static long encode(const struct op *op, struct buf *buf)
@@ -128,7 +112,7 @@ static void end_session(struct model *m, int session)
     for (struct key *k = m->keys; k < m->keys + KEYS; k++) {
         if (k->value != 0 && k->owner == session) {
             k->value = 0;
-            vanished++;
+            tally("ephemeral: keys deleted with their sessions", 1);
         }
     }
 }
@@ -141,59 +125,37 @@ static uint64_t n_owned(const struct model *m, int session)
     return n;
 }
 
-/* The field `keys` of SESSION INFO; 0 below feature level 3, where the field is missing. */
-static uint64_t keys_field(const uint8_t *at, size_t len)
-{
-    struct outcome map, name, value;
-    size_t used = outcome_next(at, len, &map);
-    for (int64_t i = 0; i < map.n; i++) {
-        used += outcome_next(at + used, len - used, &name);
-        outcome_next(at + used, len - used, &value);
-        if (bytes_equal(bytes_at(name.bytes, name.len), text_of("keys")))
-            return (uint64_t)value.n;
-        used += outcome_span(at + used, len - used);
-    }
-    return 0;
-}
-
-static void check_session(int client, int session, const uint8_t *at, size_t len)
+static void check_session(int client, int session, struct response info)
 {
     struct model *m = &models[client];
     unsigned long long id = m->sessions[session].id;
-    if (at[0] == OUTCOME_REFUSAL) {
+    uint64_t n_keys = response_has_field(info, "keys") ? response_field_number(info, "keys") : 0; /* From level 3. */
+    if (info.head.tag == OUTCOME_REFUSAL) {
         end_session(m, session);
         m->sessions[session].id = 0;
     } else if (m->sessions[session].ended) {
         fail("session %llu of client %d was closed or has lost a key, and is still open", id, client);
-    } else if (keys_field(at, len) != n_owned(m, session)) {
+    } else if (n_keys != n_owned(m, session)) {
         fail("session %llu of client %d owns %llu keys, and SESSION INFO reports %llu", id, client,
-             (unsigned long long)n_owned(m, session), (unsigned long long)keys_field(at, len));
+             (unsigned long long)n_owned(m, session), (unsigned long long)n_keys);
     }
 }
 
-static void check_key(int client, uint64_t key, const struct outcome *o)
+static void check_key(int client, uint64_t key, struct response r)
 {
-    uint64_t value = 0, expected = models[client].keys[key].value;
-    for (size_t i = 0; o->tag == OUTCOME_BULK && i < o->len; i++)
-        value = value * 10 + (uint64_t)(o->bytes[i] - '0');
+    uint64_t value = response_value(r), expected = models[client].keys[key].value;
     if (value != expected)
         fail("the key %s holds %llu instead of %llu (0: it does not exist)", name_of(client, key),
              (unsigned long long)value, (unsigned long long)expected);
 }
 
-static void check_all(int client, const uint8_t *outcome, size_t len)
+static void check_all(int client, struct response r)
 {
-    struct outcome o;
-    size_t at = outcome_next(outcome, len, &o);
-    if (o.tag != OUTCOME_ARRAY || o.n != SESSIONS + KEYS)
-        fail("client %d, ephemeral: a transaction was answered with '%c' %lld", client, (int)o.tag, (long long)o.n);
-    for (int i = 0; i < SESSIONS; i++, at += outcome_span(outcome + at, len - at))
-        check_session(client, i, outcome + at, len - at);
-    for (uint64_t key = 0; key < KEYS; key++) {
-        at += outcome_next(outcome + at, len - at, &o);
-        check_key(client, key, &o);
-    }
-    checks++;
+    for (int i = 0; i < SESSIONS; i++)
+        check_session(client, i, response_take(&r));
+    for (uint64_t key = 0; key < KEYS; key++)
+        check_key(client, key, response_take(&r));
+    tally("ephemeral: checks", 1);
 }
 
 /* A write has shown whether the key existed. Only the end of its session explains a key that is missing. */
@@ -216,7 +178,7 @@ static void take_key_write(const struct op *op, const struct outcome *o)
     case ATTACH:
     case OVERWRITE:
         *k = (struct key){op->value, op->kind == ATTACH ? m->session : NO_OWNER};
-        attached += op->kind == ATTACH;
+        tally("ephemeral: keys attached", op->kind == ATTACH);
         break;
     case KEEP:
         note_existence(op, o->tag != OUTCOME_NIL);
@@ -239,25 +201,24 @@ static void take_key_write(const struct op *op, const struct outcome *o)
     }
 }
 
-static void answered(struct op *op, const uint8_t *outcome, size_t len)
+static void answered(struct op *op, struct response r)
 {
     struct model *m = &models[op->client];
-    struct outcome o;
-    outcome_next(outcome, len, &o);
-    int64_t refusal = o.tag == OUTCOME_REFUSAL ? o.n : 0;
+    int64_t refusal = r.head.tag == OUTCOME_REFUSAL ? r.head.n : 0;
     if (op->kind == CHECK) {
-        check_all(op->client, outcome, len);
+        check_all(op->client, response_tuple(r, SESSIONS + KEYS));
     } else if (refusal == REFUSAL_SESSION_EXPIRED || (op->kind == CLOSE && refusal == 0)) {
         end_session(m, m->session);
     } else if (op->kind == ATTACH && refusal == REFUSAL_UNKNOWN_COMMAND) {
         return; /* The cluster is below feature level 3. */
     } else if (refusal != 0 && (op->kind != RENAME || refusal != REFUSAL_NO_SUCH_KEY)) {
-        fail("client %d, ephemeral: a request of kind %d was refused with %lld", op->client, op->kind, (long long)o.n);
+        fail("client %d, ephemeral: a request of kind %d was refused with %lld", op->client, op->kind,
+             (long long)r.head.n);
     } else if (op->kind == OPEN) {
-        m->sessions[m->session].id = (uint64_t)o.n;
+        m->sessions[m->session].id = (uint64_t)r.head.n;
         m->sessions[m->session].ended = false;
     } else if (op->kind != KEEPALIVE) {
-        take_key_write(op, &o);
+        take_key_write(op, &r.head);
     }
 }
 
@@ -271,24 +232,15 @@ static void ended(struct op *op, enum op_end how)
 /* ---- The end ---- */
 
 /* All sessions have expired by now. */
-static void finish(void)
+static void check_node(int node)
 {
     for (int client = 0; client < CLIENTS; client++) {
         for (int session = 0; session < SESSIONS; session++)
             end_session(&models[client], session);
-        for (int node = 0; node < n_nodes; node++) {
-            for (uint64_t key = 0; key < KEYS && node_is_judged(node); key++) {
-                struct outcome o = state_answer(node, OP_GET, name_of(client, key));
-                check_key(client, key, &o);
-            }
-        }
+        for (uint64_t key = 0; key < KEYS; key++)
+            check_key(client, key, response_of_state(node, "GET %s", name_of(client, key)));
     }
 }
 
-static void describe(char *text, size_t bytes)
-{
-    snprintf(text, bytes, "%llu keys attached, %llu deleted with their sessions, %llu checks",
-             (unsigned long long)attached, (unsigned long long)vanished, (unsigned long long)checks);
-}
-
-const struct workload work_ephemeral = {"ephemeral", 1, begin, choose, encode, answered, ended, finish, describe};
+const struct workload work_ephemeral = {"ephemeral", 1,        begin, choose,
+                                        encode,      answered, ended, .check_node = check_node};

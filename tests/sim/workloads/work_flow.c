@@ -11,11 +11,7 @@
  *   - a pending batch has all its jobs, although the queue keeps no others;
  *   - after the faults, the workers finish all jobs. */
 #include "store/jobs/attempt_history.h"
-#include "tests/sim/nodes.h"
 #include "tests/sim/workloads/workers.h"
-#include <assert.h>
-#include <stdio.h>
-#include <string.h>
 
 #define PRODUCERS 5
 #define GROUPS 4 /* Group 0 stands for no group. */
@@ -79,10 +75,9 @@ static struct {
 } holds[CLIENTS];
 
 static struct {
-    bool has_level, is_drained;
+    bool is_drained;
     unsigned n_batches;
     uint64_t next_batch_us, n_puts;
-    uint64_t taken, replaced, failed, retried, batches_listed;
 } run;
 
 static void begin(void)
@@ -242,7 +237,7 @@ static void plan_take(struct worker *w)
 
 static void plan(struct worker *w)
 {
-    if (!run.has_level)
+    if (!workers_have_level_4())
         return;
     if (holds[w->client].all[0].lease != w->lease)
         holds[w->client].n = 0;
@@ -336,16 +331,14 @@ static void judge_unique(const struct call *call, struct response r)
         response_field_number(after, "payload") != payload)
         fail("flow: the unique put of payload %llu has left the wrong job in queue %zu",
              (unsigned long long)call->number, call->subject);
-    run.replaced += existed && replaces;
+    tally("flow: jobs replaced", existed && replaces);
 }
 
 static uint64_t count_transient(struct response jobs)
 {
     uint64_t n = 0;
-    for (size_t i = 0; i < response_count(jobs); i++) {
-        struct outcome error = response_field(response_at(jobs, i), "error").head;
-        n += bytes_begin(bytes_at(error.bytes, error.len), TRANSIENT);
-    }
+    for (size_t i = 0; i < response_count(jobs); i++)
+        n += bytes_begin(response_bytes(response_field(response_at(jobs, i), "error")), TRANSIENT);
     return n;
 }
 
@@ -364,7 +357,7 @@ static void judge_retry(const struct call *call, struct response r)
         count_transient(after) != response_field_number(page, "skipped"))
         fail("flow: a bulk retry in queue %zu reports %llu jobs, but has retried others", call->subject,
              (unsigned long long)n_retried);
-    run.retried += n_retried;
+    tally("flow: jobs retried", n_retried);
 }
 
 static uint64_t count_ids_that_begin_with(struct response jobs, uint64_t digits)
@@ -396,7 +389,7 @@ static void judge_batch(const struct call *call, struct response r)
         return;
     if (response_count(jobs_at(r, 1)) != response_field_number(counts, "total"))
         fail("flow: the pending batch %llu has lost a job", (unsigned long long)call->number);
-    run.batches_listed++;
+    tally("flow: pending batches listed", 1);
 }
 
 /* ---- Workers ---- */
@@ -420,7 +413,7 @@ static void note_taken(const struct worker *w, size_t queue, struct response job
         (struct hold){(unsigned)queue, response_field_number(job, "id"), response_field_number(job, "token"),
                       response_field_number(job, "attempt"), w->lease};
     check_rate(queue, w->call.began_us);
-    run.taken++;
+    tally("flow: attempts", 1);
 }
 
 /* The unique jobs of an ordered queue can hold their group without a sign in the listing. */
@@ -483,7 +476,7 @@ static void check_failure(const struct hold *h, struct response job)
         (backoff_ms > BACKOFF_MS || backoff_ms < BACKOFF_MS * (100 - JITTER_PERCENT) / 100))
         fail("flow: job %llu of queue %u has a backoff of %llu ms", (unsigned long long)h->id, h->queue,
              (unsigned long long)backoff_ms);
-    run.failed++;
+    tally("flow: failures", 1);
 }
 
 static void judge_end(const struct worker *w, struct response r)
@@ -505,8 +498,8 @@ static void judge(struct worker *w, struct response r)
     const struct call *call = &w->call;
     if (response_is_refusal(r, REFUSAL_SESSION_EXPIRED))
         return;
-    if (r.head.tag == OUTCOME_REFUSAL && !is_expected_error(call, r))
-        fail("flow: '%.60s' has failed: %lld %.*s", call->lines[0], (long long)r.head.n, (int)r.head.len, r.head.bytes);
+    if (!is_expected_error(call, r))
+        call_expect_success(call, r);
     if (call->kind == CONFIG)
         queues[call->subject].is_configured = true;
     else if (call->kind == LIST)
@@ -537,36 +530,15 @@ static void unanswered(struct worker *w)
 
 static const char *unfinished(void)
 {
-    return run.has_level && !run.is_drained ? "the queues still have unfinished jobs" : NULL;
+    return workers_have_level_4() && !run.is_drained ? "the queues still have unfinished jobs" : NULL;
 }
 
-static void choose(struct op *op)
+static void check_node(int node)
 {
-    static const struct worker_workload workload = {"flow", plan, judge, unanswered, unfinished};
-    run.has_level = run.has_level || store_level(nodes[op->node].cluster->store) >= LEVEL_FOURTH;
-    workers_choose(&workload, op);
+    for (unsigned queue = 0; queue < QUEUES; queue++)
+        if (queues[queue].is_configured && queue_info_unfinished(response_of_state(node, "QUEUE INFO q%u", queue)) > 0)
+            fail("flow: the queues were reported empty, but queue %u has jobs on n%d", queue, node + 1);
 }
 
-static void finish(void)
-{
-    for (int node = 0; node < n_nodes; node++) {
-        for (unsigned queue = 0; node_is_judged(node) && queue < QUEUES; queue++) {
-            struct response info = response_of_state(node, "QUEUE INFO q%u", queue);
-            if (queues[queue].is_configured && response_field_number(info, "waiting") +
-                                                       response_field_number(info, "delayed") +
-                                                       response_field_number(info, "active") >
-                                                   0)
-                fail("flow: the queues were reported empty, but queue %u has jobs on n%d", queue, node + 1);
-        }
-    }
-}
-
-static void describe(char *text, size_t bytes)
-{
-    snprintf(text, bytes, "%llu attempts, %llu failed, %llu replaced, %llu retried, %llu pending batches listed",
-             (unsigned long long)run.taken, (unsigned long long)run.failed, (unsigned long long)run.replaced,
-             (unsigned long long)run.retried, (unsigned long long)run.batches_listed);
-}
-
-const struct workload work_flow = {"flow",        1,      begin,   choose, workers_encode, workers_answered,
-                                   workers_ended, finish, describe};
+static const struct worker_workload hooks = {plan, judge, unanswered, unfinished};
+const struct workload work_flow = {"flow", 1, begin, WORKER_CALLBACKS, check_node, .workers = &hooks};

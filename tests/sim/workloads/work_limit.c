@@ -4,13 +4,7 @@
  *   - a call counts once: what is left is what is not taken by calls that were answered or could be done;
  *   - no more is let through in any stretch of time than the limit says: each call falls between its asking and answer;
  *   - in a calm cluster a call is not held back for calls that are long over. */
-#include "tests/sim/clients.h"
-#include "tests/sim/nodes.h"
-#include "tests/sim/profile.h"
-#include "tests/sim/words.h"
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
+#include "tests/sim/workloads/workload.h"
 
 #define LIMITS 4
 #define COST_MAX 3
@@ -37,12 +31,10 @@ static struct limit_seen {
     uint64_t begun, told;      /* Costs of calls that were not refused; of those let through. */
     uint64_t pending[CLIENTS]; /* Cost of the call under way. */
 } seen[LIMITS];
-static uint64_t allowed, held_back;
 
 static void begin(void)
 {
     memset(seen, 0, sizeof seen);
-    allowed = held_back = 0;
 }
 
 static void choose(struct op *op)
@@ -137,7 +129,7 @@ static uint64_t memory_us(int limit)
     uint64_t ms = strcmp(limits[limit].algo, "window") == 0
                       ? limits[limit].per_ms * 34 / 32
                       : limits[limit].per_ms * limits[limit].burst / limits[limit].rate;
-    return ms * 1000 * 1000 / profile.clock_slowest + SLACK_US;
+    return longest_us(ms) + SLACK_US;
 }
 
 static void check_held_back(const struct op *op)
@@ -150,30 +142,23 @@ static void check_held_back(const struct op *op)
              (unsigned long long)cost, (unsigned long long)perhaps_since(op->kind, since_us));
 }
 
-static void answered(struct op *op, const uint8_t *outcome, size_t len)
+static void answered(struct op *op, struct response r)
 {
+    enum { IS_ALLOWED, REMAINING, N_FIELDS = 4 };
     struct limit_seen *l = &seen[op->kind];
-    struct outcome o;
-    int64_t numbers[4];
-    size_t at = outcome_next(outcome, len, &o);
-    if (o.tag != OUTCOME_ARRAY || o.n != 4)
-        fail("a limit was answered with '%c' %lld", (int)o.tag, (long long)o.n);
-    for (int i = 0; i < 4; i++) {
-        at += outcome_next(outcome + at, len - at, &o);
-        numbers[i] = o.n;
-    }
+    response_tuple(r, N_FIELDS);
     l->pending[op->client] = 0;
-    if (numbers[0] == 0) {
+    if (response_at(r, IS_ALLOWED).head.n == 0) {
         check_held_back(op);
         l->begun -= op->value;
-        held_back++;
+        tally("limit: calls rejected", 1);
         return;
     }
     l->told += op->value;
     remember(op, true);
-    allowed++;
+    tally("limit: calls allowed", 1);
     if (limits[op->kind].counts)
-        check_count(op, (uint64_t)numbers[1]);
+        check_count(op, response_int(response_at(r, REMAINING)));
     else
         check_most(op->kind);
 }
@@ -188,15 +173,4 @@ static void ended(struct op *op, enum op_end how)
         remember(op, false);
 }
 
-static void finish(void)
-{
-    /* What is left has been checked with every call; that all nodes have the same, with every state hash. */
-}
-
-static void describe(char *text, size_t bytes)
-{
-    snprintf(text, bytes, "%llu calls let through, %llu held back", (unsigned long long)allowed,
-             (unsigned long long)held_back);
-}
-
-const struct workload work_limit = {"limit", 1, begin, choose, encode, answered, ended, finish, describe};
+const struct workload work_limit = {"limit", 1, begin, choose, encode, answered, ended};

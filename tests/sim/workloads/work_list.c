@@ -8,13 +8,7 @@
  *     so this is not judged;
  *   - nobody is told that a list is empty which surely is not, or waits in vain for what lies there;
  *   - nobody gives up waiting before his time. */
-#include "tests/sim/clients.h"
-#include "tests/sim/nodes.h"
-#include "tests/sim/profile.h"
-#include "tests/sim/words.h"
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
+#include "tests/sim/workloads/workload.h"
 
 #define LISTS 3 /* Nobody waits for the first. */
 #define GENERATION_US 2000000
@@ -27,7 +21,6 @@
 #define AWAY_MS (SESSION_TTL_MS / 5) /* For so long what waits is kept for a client that hung up. */
 #define CLOCK_IN_TIME 900            /* Of 1000: no slower clock may be there if seconds of it are to be over soon. */
 #define ELEMENT_PAD_MAX 300
-#define NEVER UINT64_MAX
 
 enum { OPEN, PUSH, POP, MOVE, WAIT_POP, WAIT_ANY, WAIT_MOVE, LENGTH };
 
@@ -69,7 +62,6 @@ static struct worker {
     int64_t sure[LISTS]; /* The least that was sure of its lists meanwhile. */
     int64_t went;        /* Told before it asked. */
 } workers[CLIENTS];
-static uint64_t pushes, pops, moves, vain, vanished, repeats;
 
 static void begin(void)
 {
@@ -81,7 +73,6 @@ static void begin(void)
         for (int l = 0; l < LISTS; l++)
             places[g][l] = (struct place){.vanished = NEVER};
     n_elements = 0;
-    pushes = pops = moves = vain = vanished = repeats = 0;
 }
 
 static bool waits(int kind)
@@ -130,10 +121,7 @@ static void add_elements(struct worker *w)
 {
     w->first = n_elements;
     w->n = percent(CHANCE_CLIENTS, 50) ? 1 : between(CHANCE_CLIENTS, 2, PUSH_MAX);
-    if (n_elements + PUSH_MAX > cap) {
-        cap = cap == 0 ? 4096 : cap * 2;
-        elements = must(realloc(elements, cap * sizeof *elements));
-    }
+    must_reserve(&elements, &cap, n_elements + w->n);
     for (size_t i = 0; i < w->n; i++) {
         struct element *e = &elements[n_elements++];
         *e = (struct element){.generation = w->generation, .list = w->list, .push = w->asked};
@@ -204,7 +192,7 @@ static void note_vanished(const struct worker *w)
 /* It asks again. In trouble nobody knows when that arrives. */
 static void come_back(struct worker *w)
 {
-    bool long_away = world.now_us - w->left_us >= AWAY_MS * 1000 * 1000 / profile.clock_fastest;
+    bool long_away = world.now_us - w->left_us >= shortest_us(AWAY_MS);
     if (w->left_us != 0 && (long_away || !clients_are_calm(w->left_us)))
         note_vanished(w);
     w->left_us = 0;
@@ -219,7 +207,7 @@ static void choose(struct op *op)
         op->kind = OPEN;
         return;
     }
-    repeats += w->busy;
+    tally("list: retries", w->busy);
     if (!w->busy)
         take_up(op, w);
     op->kind = w->kind;
@@ -239,56 +227,51 @@ static const char *key_of(unsigned generation, unsigned list)
     return keys[list];
 }
 
-/* A number, and in the first list often more, so that some lists are too long for one row. */
-static const char *element_text(size_t i, size_t element, unsigned list)
-{
-    static char texts[PUSH_MAX][ELEMENT_PAD_MAX + 32];
-    int pad = list == 0 ? (int)below(CHANCE_CLIENTS, ELEMENT_PAD_MAX) : 0;
-    snprintf(texts[i], sizeof texts[i], "%zu %*s", element, pad, "");
-    return texts[i];
-}
-
-static const char *seconds(uint64_t ms)
-{
-    static char text[32];
-    snprintf(text, sizeof text, "%llu.%03llu", (unsigned long long)ms / 1000, (unsigned long long)ms % 1000);
-    return text;
-}
-
 static bool uses_vpop(const struct worker *w)
 {
     return w->kind == POP && w->generation % 2 == 1;
 }
 
-static size_t put_words(const struct worker *w, const char *words[])
+/* An element is a number. Those of the first list are often padded, so that some lists are too long for one row. */
+static const char *pushed_elements(const struct worker *w)
 {
-    static const char *const names[] = {
-        [PUSH] = "LPUSH",     [POP] = "RPOP",         [MOVE] = "LMOVE", [WAIT_POP] = "BRPOP",
-        [WAIT_ANY] = "BRPOP", [WAIT_MOVE] = "BLMOVE", [LENGTH] = "LLEN"};
-    size_t n = 0;
-    words[n++] = uses_vpop(w) ? "VPOP" : names[w->kind];
-    words[n++] = key_of(w->generation, w->list);
-    for (size_t i = 0; w->kind == PUSH && i < w->n; i++)
-        words[n++] = element_text(i, w->first + i, w->list);
-    if (w->kind == WAIT_ANY || moves_on(w))
-        words[n++] = key_of(w->generation, w->list + 1);
-    if (moves_on(w)) {
-        words[n++] = "RIGHT";
-        words[n++] = "LEFT";
+    static char text[PUSH_MAX * (ELEMENT_PAD_MAX + 32)];
+    char *end = text;
+    for (size_t i = 0; i < w->n; i++) {
+        size_t pad = w->list == 0 ? below(CHANCE_CLIENTS, ELEMENT_PAD_MAX) : 0;
+        end += sprintf(end, " %zu", w->first + i);
+        end = (char *)memset(end, '\t', 1 + pad) + 1 + pad;
     }
-    if (waits(w->kind))
-        words[n++] = seconds(w->wait_ms);
-    return n;
+    *end = '\0';
+    return text;
 }
 
 static long encode(const struct op *op, struct buf *buf)
 {
     const struct worker *w = &workers[op->client];
-    const char *words[PUSH_MAX + 8] = {"ONCE", digits(w->session), digits(w->serial)};
-    if (op->kind == OPEN)
-        return words_encode(buf, WORDS("SESSION", "OPEN", "TTL", digits(SESSION_TTL_MS)));
-    size_t before = w->keeps && w->kind != LENGTH ? 3 : 0;
-    return words_encode(buf, before + put_words(w, words + before), words);
+    const char *key = key_of(w->generation, w->list), *next = key_of(w->generation, (w->list + 1) % LISTS);
+    double seconds = (double)w->wait_ms / 1000;
+    char once[64] = "";
+    if (w->keeps)
+        snprintf(once, sizeof once, "ONCE %s %s ", digits(w->session), digits(w->serial));
+    switch (op->kind) {
+    case OPEN:
+        return words_format(buf, "SESSION OPEN TTL %d", SESSION_TTL_MS);
+    case PUSH:
+        return words_format(buf, "%sLPUSH %s%s", once, key, pushed_elements(w));
+    case POP:
+        return words_format(buf, "%s%s %s", once, uses_vpop(w) ? "VPOP" : "RPOP", key);
+    case MOVE:
+        return words_format(buf, "%sLMOVE %s %s RIGHT LEFT", once, key, next);
+    case WAIT_POP:
+        return words_format(buf, "%sBRPOP %s %.3f", once, key, seconds);
+    case WAIT_ANY:
+        return words_format(buf, "%sBRPOP %s %s %.3f", once, key, next, seconds);
+    case WAIT_MOVE:
+        return words_format(buf, "%sBLMOVE %s %s RIGHT LEFT %.3f", once, key, next, seconds);
+    default:
+        return words_format(buf, "LLEN %s", key);
+    }
 }
 
 /* ---- What came of it ---- */
@@ -301,17 +284,14 @@ static void take_push(struct worker *w)
         elements[w->first + i].visits[w->list].came_told = now;
     p->sure += (int64_t)w->n;
     more_idle(p, (int64_t)w->n);
-    pushes += w->n;
+    tally("list: elements pushed", w->n);
 }
 
-static struct element *element_in(const struct outcome *o)
+static struct element *element_in(struct response r)
 {
-    uint64_t n = 0;
-    for (size_t i = 0; o->tag == OUTCOME_BULK && i < o->len && o->bytes[i] >= '0' && o->bytes[i] <= '9'; i++)
-        n = n * 10 + (uint64_t)(o->bytes[i] - '0');
-    if (o->tag != OUTCOME_BULK || o->len == 0 || n >= n_elements)
-        fail("a list has an element that was never pushed: '%c' %.*s", (int)o->tag, (int)o->len,
-             o->tag == OUTCOME_BULK ? (const char *)o->bytes : "");
+    uint64_t n = response_value(response_expect(r, OUTCOME_BULK));
+    if (r.head.len == 0 || n >= n_elements)
+        fail("a list has an element that was never pushed: %.*s", (int)r.head.len, r.head.bytes);
     return &elements[n];
 }
 
@@ -347,7 +327,7 @@ static void take_element(int client, struct worker *w, unsigned list, struct ele
         e->visits[list + 1].came_told = now;
         places[w->generation][list + 1].sure++;
         more_idle(&places[w->generation][list + 1], 1);
-        moves++;
+        tally("list: elements moved", 1);
         return;
     }
     if (e->popped)
@@ -355,7 +335,7 @@ static void take_element(int client, struct worker *w, unsigned list, struct ele
              list, e->popped_from);
     e->popped = true;
     e->popped_from = list;
-    pops++;
+    tally("list: elements popped", 1);
 }
 
 /* Who asks through ONCE may have been offered something while he is away. */
@@ -384,7 +364,7 @@ static void check_in_vain(int client, const struct worker *w, unsigned list)
 
 static void take_nothing(int client, struct worker *w)
 {
-    if (waits(w->kind) && world.now_us + 2000 < w->began_us + w->wait_ms * 1000 * 1000 / profile.clock_fastest)
+    if (waits(w->kind) && world.now_us + 2000 < w->began_us + shortest_us(w->wait_ms))
         fail("client %d was to wait %llu ms for list %u, and is told after %.3f ms that it was in vain", client,
              (unsigned long long)w->wait_ms, w->list, (double)(world.now_us - w->began_us) / 1e3);
     for (unsigned l = 0; l < LISTS; l++)
@@ -393,7 +373,7 @@ static void take_nothing(int client, struct worker *w)
     spare_others(w, LISTS);
     if (moves_on(w))
         places[w->generation][w->list + 1].came--;
-    vain++;
+    tally("list: empty replies", 1);
 }
 
 static void take_length(int client, const struct worker *w, int64_t n)
@@ -404,40 +384,30 @@ static void take_length(int client, const struct worker *w, int64_t n)
              (long long)w->sure[w->list], (long long)most);
 }
 
-static unsigned list_called(const struct worker *w, const struct outcome *o)
+static unsigned list_called(const struct worker *w, struct response key)
 {
-    for (unsigned l = 0; l < LISTS && o->tag == OUTCOME_BULK; l++) {
-        const char *key = key_of(w->generation, l);
-        if (o->len == strlen(key) && memcmp(o->bytes, key, o->len) == 0)
+    for (unsigned l = 0; l < LISTS; l++)
+        if (response_is_text(key, key_of(w->generation, l)))
             return l;
-    }
-    fail("an element is of list '%c' %.*s", (int)o->tag, (int)o->len,
-         o->tag == OUTCOME_BULK ? (const char *)o->bytes : "");
+    fail("an element is of the unknown list %.*s", (int)key.head.len, key.head.bytes);
 }
 
-static void take(int client, struct worker *w, const uint8_t *outcome, size_t len)
+static void take(int client, struct worker *w, struct response r)
 {
-    struct outcome o;
-    unsigned list = w->list;
-    size_t at = outcome_next(outcome, len, &o);
-    if (w->kind == PUSH && o.tag == OUTCOME_INT)
+    if (w->kind == PUSH && r.head.tag == OUTCOME_INT)
         take_push(w);
-    else if (w->kind == LENGTH && o.tag == OUTCOME_INT)
-        take_length(client, w, o.n);
-    else if (pops_or_moves(w->kind) && (o.tag == OUTCOME_NIL || o.tag == OUTCOME_NIL_ARRAY))
+    else if (w->kind == LENGTH && r.head.tag == OUTCOME_INT)
+        take_length(client, w, r.head.n);
+    else if (!pops_or_moves(w->kind))
+        fail("client %d, lists: a request of kind %d was answered with '%c'", client, w->kind, (int)r.head.tag);
+    else if (response_is_nil(r))
         take_nothing(client, w);
-    else if (pops_or_moves(w->kind) && (o.tag == OUTCOME_BULK || o.tag == OUTCOME_ARRAY)) {
-        if (o.tag == OUTCOME_ARRAY && uses_vpop(w)) {
-            outcome_next(outcome + at, len - at, &o);
-        } else if (o.tag == OUTCOME_ARRAY) {
-            at += outcome_next(outcome + at, len - at, &o);
-            list = list_called(w, &o);
-            outcome_next(outcome + at, len - at, &o);
-        }
-        take_element(client, w, list, element_in(&o));
-    } else
-        fail("client %d, lists: a request of kind %d was answered with '%c' %lld", client, w->kind, (int)o.tag,
-             (long long)o.n);
+    else if (r.head.tag != OUTCOME_ARRAY)
+        take_element(client, w, w->list, element_in(r));
+    else if (uses_vpop(w))
+        take_element(client, w, w->list, element_in(response_at(r, 0)));
+    else
+        take_element(client, w, list_called(w, response_at(r, 0)), element_in(response_at(r, 1)));
 }
 
 /* Nobody was told what came of it. gone: no element can have gone with it. */
@@ -449,7 +419,7 @@ static void give_up(struct worker *w, bool gone)
         if (asks_for(w, l))
             more_idle(&p[l], -1);
     note_vanished(w);
-    vanished += waits(w->kind);
+    tally("list: waiters that vanished", waits(w->kind));
     if (gone || !pops_or_moves(w->kind))
         return;
     if (w->kind == WAIT_MOVE && profile.clock_slowest < CLOCK_IN_TIME)
@@ -475,26 +445,21 @@ static void refused(struct worker *w)
         p[w->list + 1].came--;
 }
 
-static void answered(struct op *op, const uint8_t *outcome, size_t len)
+static void answered(struct op *op, struct response r)
 {
     struct worker *w = &workers[op->client];
-    struct outcome o;
-    outcome_next(outcome, len, &o);
     if (op->queued_order != 0 && op->queued_order < w->waits_since)
         w->waits_since = op->queued_order;
     if (op->kind == OPEN) {
-        w->session = o.tag == OUTCOME_INT ? (uint64_t)o.n : 0;
-        return;
-    }
-    bool is_refusal = o.tag == OUTCOME_REFUSAL;
-    if (is_refusal && o.n == REFUSAL_SESSION_EXPIRED && w->keeps) {
+        w->session = r.head.tag == OUTCOME_INT ? response_int(r) : 0;
+    } else if (response_is_refusal(r, REFUSAL_SESSION_EXPIRED) && w->keeps) {
         give_up(w, false);
         w->session = w->serial = 0;
-    } else if (is_refusal && o.n == REFUSAL_UNBLOCKED && waits(w->kind)) {
+    } else if (response_is_refusal(r, REFUSAL_UNBLOCKED) && waits(w->kind)) {
         if (!w->keeps)
             give_up(w, true);
     } else {
-        take(op->client, w, outcome, len);
+        take(op->client, w, r);
         w->busy = false;
     }
 }
@@ -543,15 +508,11 @@ static void look_at_element(int node, unsigned generation, unsigned list, struct
 /* The last of a list is the next that would be popped. */
 static void look_at_list(int node, unsigned generation, unsigned list)
 {
-    size_t len;
-    const uint8_t *all = state_outcomes(node, WORDS("LRANGE", key_of(generation, list), "0", "-1"), &len);
-    struct outcome o;
-    size_t at = outcome_next(all, len, &o);
-    for (int64_t n = o.n; n > 0; n--) {
-        at += outcome_next(all + at, len - at, &o);
-        struct element *e = element_in(&o);
+    struct response all = response_of_state(node, "LRANGE %s 0 -1", key_of(generation, list));
+    for (size_t n = response_count(all); n > 0; n--) {
+        struct element *e = element_in(response_take(&all));
         e->visits[list].went_asked = NEVER; /* As another node may have it. */
-        look_at_element(node, generation, list, e, (size_t)n);
+        look_at_element(node, generation, list, e, n);
     }
 }
 
@@ -618,11 +579,4 @@ static void finish(void)
     check_orders();
 }
 
-static void describe(char *text, size_t bytes)
-{
-    snprintf(text, bytes, "%llu pushed, %llu popped, %llu moved, %llu in vain, %llu waiters vanished, %llu repeats",
-             (unsigned long long)pushes, (unsigned long long)pops, (unsigned long long)moves, (unsigned long long)vain,
-             (unsigned long long)vanished, (unsigned long long)repeats);
-}
-
-const struct workload work_list = {"list", 1, begin, choose, encode, answered, ended, finish, describe};
+const struct workload work_list = {"list", 1, begin, choose, encode, answered, ended, finish};

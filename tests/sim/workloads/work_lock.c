@@ -9,12 +9,7 @@
  *   - when all sessions are over, no hold and no waiter is left on any node.
  * Clients hang up while they wait, and go on with their session; they close sessions, leave them to end by themselves,
  * and sleep through their time with a hold. */
-#include "tests/sim/clients.h"
-#include "tests/sim/nodes.h"
-#include "tests/sim/profile.h"
-#include "tests/sim/words.h"
-#include <stdio.h>
-#include <string.h>
+#include "tests/sim/workloads/workload.h"
 
 #define LOCKS 4
 #define PERMITS 3
@@ -52,13 +47,11 @@ static struct worker {
     uint64_t lease_until_us; /* The soonest that its lease can end. */
     uint64_t trusts_until_us;
 } workers[CLIENTS];
-static uint64_t grants, extensions, waits_over, sessions_over, stale_guards;
 
 static void begin(void)
 {
     memset(workers, 0, sizeof workers);
     memset(seen, 0, sizeof seen);
-    grants = extensions = waits_over = sessions_over = stale_guards = 0;
 }
 
 static uint64_t later(uint64_t a, uint64_t b)
@@ -66,16 +59,11 @@ static uint64_t later(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
-static uint64_t sooner(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* ---- What clients believe ---- */
 
 static uint64_t session_soonest_us(const struct worker *w)
 {
-    return w->renewed_us + w->ttl_ms * 1000 * 1000 / profile.clock_fastest - 2000;
+    return w->renewed_us + shortest_us(w->ttl_ms) - 2000;
 }
 
 static void renewed(struct worker *w, uint64_t asked_us)
@@ -84,13 +72,13 @@ static void renewed(struct worker *w, uint64_t asked_us)
     if (!w->held)
         return;
     w->trusts_until_us = session_soonest_us(w);
-    if (w->lease_ms > 0)
-        w->trusts_until_us = sooner(w->trusts_until_us, w->lease_until_us);
+    if (w->lease_ms > 0 && w->lease_until_us < w->trusts_until_us)
+        w->trusts_until_us = w->lease_until_us;
 }
 
 static uint64_t lease_soonest_us(uint64_t asked_us, uint64_t lease_ms)
 {
-    return asked_us + lease_ms * 1000 * 1000 / profile.clock_fastest - 2000;
+    return asked_us + shortest_us(lease_ms) - 2000;
 }
 
 static bool trusts(const struct worker *w)
@@ -135,10 +123,9 @@ static void write_outside(int k)
     l->outside = w->token;
 }
 
-/* Its session goes on without it, at the latest until its time is over by the slowest of clocks. */
-static void abandon(struct worker *w)
+/* The locks that the session may have are free by over_us. */
+static void forget_session(struct worker *w, uint64_t over_us)
 {
-    uint64_t over_us = world.now_us + w->ttl_ms * 1000 * 1000 / profile.clock_slowest + 1000000;
     for (unsigned i = 0; i < LOCKS; i++)
         if ((w->shunned >> i & 1) != 0 || ((w->held || w->pending) && w->lock == i))
             seen[i].unsure_us = later(seen[i].unsure_us, over_us);
@@ -151,11 +138,8 @@ static void session_ended(struct worker *w, bool closed)
     if (!closed && !w->closing && world.now_us < session_soonest_us(w))
         fail("session %llu was to live for %llu ms from %.3f on, and is gone", (unsigned long long)w->session,
              (unsigned long long)w->ttl_ms, (double)w->renewed_us / 1e3);
-    for (unsigned i = 0; i < LOCKS; i++)
-        if ((w->shunned >> i & 1) != 0 || ((w->held || w->pending) && w->lock == i))
-            seen[i].unsure_us = later(seen[i].unsure_us, world.now_us);
-    sessions_over += !closed;
-    *w = (struct worker){0};
+    tally("lock: sessions expired", !closed);
+    forget_session(w, world.now_us);
 }
 
 /* ---- Asking ---- */
@@ -243,42 +227,23 @@ static void choose(struct op *op)
     op->remembered = op->kind == ACQUIRE && w->pending;
 }
 
-static void put_acquire(const struct op *op, const struct worker *w, const char *words[], size_t *n)
-{
-    words[(*n)++] = "LOCK";
-    words[(*n)++] = "ACQUIRE";
-    words[(*n)++] = locks[w->lock].name;
-    words[(*n)++] = w->pending ? "-" : digits(w->session);
-    words[(*n)++] = "WAIT";
-    words[(*n)++] = digits(op->value);
-    if (w->lease_ms > 0) {
-        words[(*n)++] = "TTL";
-        words[(*n)++] = digits(w->lease_ms);
-    }
-    if (w->shared)
-        words[(*n)++] = "SHARED";
-    if (!locks[w->lock].permits)
-        return;
-    words[(*n)++] = "PERMITS";
-    words[(*n)++] = digits(w->permits);
-    words[(*n)++] = "OF";
-    words[(*n)++] = digits(PERMITS);
-}
-
 static long encode_acquire(const struct op *op, const struct worker *w, struct buf *buf)
 {
-    const char *words[20] = {"ONCE", digits(w->session), digits(w->serial)};
-    size_t n = w->pending ? 3 : 0;
-    put_acquire(op, w, words, &n);
-    return words_encode(buf, n, words);
+    const char *name = locks[w->lock].name, *session = digits(w->session);
+    char options[100], *end = options + sprintf(options, "WAIT %s%s", digits(op->value), w->shared ? " SHARED" : "");
+    if (w->lease_ms > 0)
+        end += sprintf(end, " TTL %s", digits(w->lease_ms));
+    if (locks[w->lock].permits)
+        sprintf(end, " PERMITS %s OF %d", digits(w->permits), PERMITS);
+    if (w->pending)
+        return words_format(buf, "ONCE %s %s LOCK ACQUIRE %s - %s", session, digits(w->serial), name, options);
+    return words_format(buf, "LOCK ACQUIRE %s %s %s", name, session, options);
 }
 
 static long encode(const struct op *op, struct buf *buf)
 {
     const struct worker *w = &workers[op->client];
     const char *session = digits(w->session), *name = locks[w->lock].name;
-    char key[32];
-    snprintf(key, sizeof key, "g.%s", name);
     switch (op->kind) {
     case OPEN:
         return words_encode(buf, WORDS("SESSION", "OPEN", "TTL", digits(op->value)));
@@ -291,13 +256,12 @@ static long encode(const struct op *op, struct buf *buf)
     case RELEASE:
         return words_encode(buf, WORDS("LOCK", "RELEASE", name, session, "TOKEN", digits(w->token)));
     case EXTEND:
-        return words_encode(
-            buf, WORDS("LOCK", "EXTEND", name, session, "TOKEN", digits(w->token), "TTL", digits(op->value)));
+        return words_format(buf, "LOCK EXTEND %s %s TOKEN %s TTL %s", name, session, digits(w->token),
+                            digits(op->value));
     case HOARD:
-        snprintf(key, sizeof key, "h%llu.%u", (unsigned long long)w->session, (unsigned)op->value);
-        return words_encode(buf, WORDS("LOCK", "ACQUIRE", key, session, "REENTRANT"));
+        return words_format(buf, "LOCK ACQUIRE h%s.%s %s REENTRANT", session, digits(op->value), session);
     case GUARD:
-        return words_encode(buf, WORDS("GUARD", name, digits(w->token), "INCRBY", key, "1"));
+        return words_format(buf, "GUARD %s %s INCRBY g.%s 1", name, digits(w->token), name);
     default:
         return words_encode(buf, WORDS("LOCK", "INFO", name));
     }
@@ -318,7 +282,7 @@ static void take_grant(const struct op *op, uint64_t token)
     w->lease_until_us = lease_soonest_us(w->asked_us, w->lease_ms);
     renewed(w, op->began_us);
     l->newest = later(l->newest, token);
-    grants++;
+    tally("lock: grants", 1);
     if (!trusts(w))
         return;
     check_alone(op->client);
@@ -339,8 +303,8 @@ static void take_nothing(const struct op *op)
     }
     w->pending = false;
     renewed(w, op->began_us);
-    waits_over++;
-    if (w->lease_ms == 0 && world.now_us + 2000 < w->asked_us + w->wait_ms * 1000 * 1000 / profile.clock_fastest)
+    tally("lock: timeouts", 1);
+    if (w->lease_ms == 0 && world.now_us + 2000 < w->asked_us + shortest_us(w->wait_ms))
         fail("client %d was to wait %llu ms for %s, and is told after %.3f ms that it was in vain", op->client,
              (unsigned long long)w->wait_ms, locks[w->lock].name, (double)(world.now_us - w->asked_us) / 1e3);
     if (unused)
@@ -379,7 +343,7 @@ static void take_guard(const struct op *op, const struct outcome *o)
     if (!refused && alone && op->floor > w->token)
         fail("the token %llu of client %d for %s passes, though %llu was told before", (unsigned long long)w->token,
              op->client, locks[w->lock].name, (unsigned long long)op->floor);
-    stale_guards += refused;
+    tally("lock: stale tokens rejected", refused);
     write_outside(op->client);
     if (refused)
         let_go(w);
@@ -399,15 +363,18 @@ static void take_extend(const struct op *op, bool extended)
     else
         let_go(w);
     renewed(w, op->began_us);
-    extensions += extended;
+    tally("lock: extensions", extended);
     if (trusts(w))
         check_alone(op->client);
 }
 
-static void take(const struct op *op, const struct outcome *o)
+static void answered(struct op *op, struct response r)
 {
     struct worker *w = &workers[op->client];
-    if (op->kind == OPEN && o->tag == OUTCOME_INT)
+    const struct outcome *o = &r.head;
+    if (response_is_refusal(r, REFUSAL_SESSION_EXPIRED) && op->kind != OPEN)
+        session_ended(w, false);
+    else if (op->kind == OPEN && o->tag == OUTCOME_INT)
         *w = (struct worker){.session = (uint64_t)o->n, .ttl_ms = op->value, .renewed_us = op->began_us};
     else if (op->kind == CLOSE && o->tag == OUTCOME_OK)
         session_ended(w, true);
@@ -430,16 +397,6 @@ static void take(const struct op *op, const struct outcome *o)
              (long long)o->n);
 }
 
-static void answered(struct op *op, const uint8_t *outcome, size_t len)
-{
-    struct outcome o;
-    outcome_next(outcome, len, &o);
-    if (o.tag == OUTCOME_REFUSAL && o.n == REFUSAL_SESSION_EXPIRED && op->kind != OPEN)
-        session_ended(&workers[op->client], false);
-    else
-        take(op, &o);
-}
-
 /* ---- No answer ---- */
 
 static void ended_acquire(struct op *op, struct worker *w, enum op_end how)
@@ -455,7 +412,7 @@ static void ended_acquire(struct op *op, struct worker *w, enum op_end how)
         w->pending = w->closing = true; /* Whether it has the lock is not known: its session is to end. */
     } else if (how == OP_UNKNOWN) {
         w->pending = true;
-        abandon(w);
+        forget_session(w, world.now_us + longest_us(w->ttl_ms) + 1000000); /* It is left to expire. */
     }
 }
 
@@ -472,32 +429,16 @@ static void ended(struct op *op, enum op_end how)
 
 /* ---- The end ---- */
 
-static void finish(void)
+static void check_node(int node)
 {
-    for (int i = 0; i < n_nodes; i++) {
-        if (!node_is_judged(i))
-            continue; /* No member any more. */
-        if (state_words(i, WORDS("LOCK", "LIST")).n != 0)
-            fail("all sessions are over, and n%d has locks that are held", i + 1);
-        for (int l = 0; l < LOCKS; l++) {
-            char key[32];
-            snprintf(key, sizeof key, "g.%s", locks[l].name);
-            struct outcome o = state_answer(i, OP_GET, key);
-            uint64_t n = 0;
-            for (size_t at = 0; o.tag == OUTCOME_BULK && at < o.len; at++)
-                n = n * 10 + (uint64_t)(o.bytes[at] - '0');
-            if (n < seen[l].least || n > seen[l].most)
-                fail("n%d has %llu writes under %s, which were %llu to %llu", i + 1, (unsigned long long)n,
-                     locks[l].name, (unsigned long long)seen[l].least, (unsigned long long)seen[l].most);
-        }
+    if (response_of_state(node, "LOCK LIST").head.n != 0)
+        fail("all sessions are over, and n%d has locks that are held", node + 1);
+    for (int l = 0; l < LOCKS; l++) {
+        uint64_t n = response_value(response_of_state(node, "GET g.%s", locks[l].name));
+        if (n < seen[l].least || n > seen[l].most)
+            fail("n%d has %llu writes under %s, which were %llu to %llu", node + 1, (unsigned long long)n,
+                 locks[l].name, (unsigned long long)seen[l].least, (unsigned long long)seen[l].most);
     }
 }
 
-static void describe(char *text, size_t bytes)
-{
-    snprintf(text, bytes, "%llu grants, %llu extended, %llu in vain, %llu sessions over, %llu stale tokens refused",
-             (unsigned long long)grants, (unsigned long long)extensions, (unsigned long long)waits_over,
-             (unsigned long long)sessions_over, (unsigned long long)stale_guards);
-}
-
-const struct workload work_lock = {"lock", 1, begin, choose, encode, answered, ended, finish, describe};
+const struct workload work_lock = {"lock", 1, begin, choose, encode, answered, ended, .check_node = check_node};

@@ -4,8 +4,6 @@
  *   - SISMEMBER is never stale;
  *   - an item that was moved is in exactly one of the two sets. */
 #include "tests/sim/workloads/items.h"
-#include "tests/sim/nodes.h"
-#include "tests/sim/words.h"
 
 #define MOVED_KEY "moved"
 
@@ -27,7 +25,7 @@ static void plan(struct request *r)
 {
     unsigned at = (unsigned)below(CHANCE_CLIENTS, 100);
     struct item *item = n_items == 0 ? NULL : &items[below(CHANCE_CLIENTS, n_items)];
-    if (at < 55 && item != NULL && item->key == 0 && item->added != ITEM_NEVER) {
+    if (at < 55 && item != NULL && item->key == 0 && item->added != NEVER) {
         plan_for_item(r, item);
     } else if (at < 75) {
         r->kind = POP;
@@ -79,18 +77,12 @@ static void judge(struct request *r, struct reply reply)
             items_deliver(r, item_in(&o));
 }
 
-static void choose(struct op *op)
-{
-    static const struct item_workload workload = {"members", plan, words_of, judge};
-    items_choose(&workload, op);
-}
-
 /* ---- The end ---- */
 
 static void find_items(int node, unsigned key, bool in_moved)
 {
     struct outcome o;
-    int64_t left = state_words(node, WORDS("SCARD", in_moved ? MOVED_KEY : item_key_name(key))).n;
+    int64_t left = response_of_state_words(node, WORDS("SCARD", in_moved ? MOVED_KEY : item_key_name(key))).head.n;
     struct reply reply = items_read(node, WORDS("SMEMBERS", in_moved ? MOVED_KEY : item_key_name(key)));
     while (reply_next(&reply, &o)) {
         struct item *item = item_in(&o);
@@ -105,21 +97,16 @@ static void find_items(int node, unsigned key, bool in_moved)
         fail("members: on n%d, SCARD of key %u is off by %lld", node + 1, key, (long long)left);
 }
 
-static void finish(void)
+static void check_node(int node)
 {
-    items_finish();
-    for (int node = 0; node < n_nodes; node++) {
-        if (!node_is_judged(node))
-            continue;
-        find_items(node, 0, true);
-        for (unsigned key = 0; key < ITEM_KEYS; key++)
-            find_items(node, key, false);
-        for (const struct item *item = items; item < items + n_items; item++)
-            if (item->key == 0 && item->added != ITEM_NEVER && item->states[0] != REMOVE_ASKED && !item->is_found)
-                fail("members: n%d has lost item %zu, which nobody has removed", node + 1, item_number(item));
-        items_check_found(node, true);
-    }
+    find_items(node, 0, true);
+    for (unsigned key = 0; key < ITEM_KEYS; key++)
+        find_items(node, key, false);
+    for (const struct item *item = items; item < items + n_items; item++)
+        if (item->key == 0 && item->added != NEVER && item->states[0] != REMOVE_ASKED && !item->is_found)
+            fail("members: n%d has lost item %zu, which nobody has removed", node + 1, item_number(item));
+    items_check_found(node, true);
 }
 
-const struct workload work_members = {"members",      1,           items_begin, choose,        items_encode,
-                                      items_answered, items_ended, finish,      items_describe};
+static const struct item_workload hooks = {plan, words_of, judge};
+const struct workload work_members = {"members", 1, items_begin, ITEM_CALLBACKS, check_node, .items = &hooks};

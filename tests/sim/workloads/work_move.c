@@ -6,11 +6,7 @@
  *
  * A page of VLIST must be in order, and contain every token between its start and the start of the next page. Its
  * revision must be exact: a token that it shows may move on only at a later revision, or a watch would miss that. */
-#include "tests/sim/clients.h"
-#include "tests/sim/words.h"
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
+#include "tests/sim/workloads/workload.h"
 
 #define TOKENS 12
 #define NAME_BYTES 32
@@ -18,19 +14,17 @@
 
 enum { CREATE, MOVE, LIST, PAGE, PEEK /* A cheap read, whose reply must not overtake that of a listing. */ };
 
-static struct token {
+static struct token_seen {
     uint64_t step;                       /* The highest that a reply has shown. */
     uint64_t since;                      /* When, in the order of requests and replies. */
     uint64_t paged_step, paged_revision; /* From the page with the highest revision that has shown it. */
 } tokens[TOKENS];
 static bool created;
-static uint64_t moves, listings, pages;
 
 static void begin(void)
 {
     memset(tokens, 0, sizeof tokens);
     created = false;
-    moves = listings = pages = 0;
 }
 
 static void choose(struct op *op)
@@ -45,46 +39,34 @@ static void choose(struct op *op)
     }
 }
 
-static struct bytes name_of(char name[NAME_BYTES], uint64_t token, uint64_t step)
-{
-    snprintf(name, NAME_BYTES, "mv%llu:%llu", (unsigned long long)token, (unsigned long long)step);
-    return text_of(name);
-}
-
 /* ':' gives the least name that the token can have, and ';' a name after all of them. */
 static struct bytes bound_of(char name[NAME_BYTES], uint64_t token, char end)
 {
     snprintf(name, NAME_BYTES, "mv%llu%c", (unsigned long long)token, end);
-    return text_of(name);
+    return bytes_of_text(name);
 }
 
 /* An MSETNX with one key that never moves, so that it takes effect only once. */
 static long encode_create(struct buf *buf)
 {
-    char names[TOKENS][NAME_BYTES];
-    struct bytes args[2 * TOKENS + 2] = {text_of("tokens exist"), text_of("1")};
-    for (size_t t = 0; t < TOKENS; t++) {
-        args[2 * t + 2] = name_of(names[t], t, 0);
-        args[2 * t + 3] = text_of("1");
-    }
-    return words_add(buf, OP_MSET, CMD_NX, NULL, 0, args, 2 * TOKENS + 2);
+    char pairs[TOKENS * NAME_BYTES], *end = pairs;
+    for (int t = 0; t < TOKENS; t++)
+        end += sprintf(end, " mv%d:0 1", t);
+    return words_format(buf, "MSETNX tokens\texist 1%s", pairs);
 }
 
 static long encode(const struct op *op, struct buf *buf)
 {
-    char from[NAME_BYTES], to[NAME_BYTES];
-    const struct bytes glob = text_of("mv*");
-    const struct bytes names[2] = {name_of(from, op->key, op->value), name_of(to, op->key, op->value + 1)};
+    unsigned long long token = op->key, value = op->value;
     if (op->kind == CREATE)
         return encode_create(buf);
     if (op->kind == LIST)
-        return words_add(buf, OP_KEYS, 0, NULL, 0, &glob, 1);
+        return words_format(buf, "KEYS mv*");
     if (op->kind == PAGE)
-        return words_add(buf, OP_VLIST, 0, (const int64_t[]){(int64_t)op->value, 0}, 2,
-                         (const struct bytes[]){text_of("mv"), bound_of(from, op->key, ':')}, 2);
+        return words_format(buf, "VLIST mv FROM mv%llu: COUNT %llu", token, value);
     if (op->kind == PEEK)
-        return words_add(buf, OP_EXISTS, 0, NULL, 0, names, 1);
-    return words_add(buf, OP_RENAME, 0, NULL, 0, names, 2);
+        return words_format(buf, "EXISTS mv%llu:%llu", token, value);
+    return words_format(buf, "RENAME mv%llu:%llu mv%llu:%llu", token, value, token, value + 1);
 }
 
 static void note_step(uint64_t token, uint64_t step)
@@ -96,10 +78,10 @@ static void note_step(uint64_t token, uint64_t step)
 }
 
 /* Returns the token of a listed key. */
-static uint64_t check_key(const struct op *op, const struct outcome *key, bool listed[TOKENS], uint64_t *ret_step)
+static uint64_t check_key(const struct op *op, struct response key, bool listed[TOKENS], uint64_t *ret_step)
 {
-    char name[NAME_BYTES] = "", *colon;
-    memcpy(name, key->bytes, key->len < NAME_BYTES ? key->len : NAME_BYTES - 1);
+    char name[NAME_BYTES], *colon;
+    response_copy_text(key, name, sizeof name);
     uint64_t token = strtoull(name + 2, &colon, 10), step = strtoull(colon + 1, NULL, 10);
     if (token >= TOKENS || listed[token])
         fail("a listing has %s, which is no token or is there twice", name);
@@ -111,22 +93,18 @@ static uint64_t check_key(const struct op *op, const struct outcome *key, bool l
     return token;
 }
 
-static void check_listing(const struct op *op, const uint8_t *outcome, size_t len)
+static void check_listing(const struct op *op, struct response keys)
 {
     bool listed[TOKENS] = {false};
-    struct outcome o;
-    size_t at = outcome_next(outcome, len, &o);
-    if (o.tag != OUTCOME_ARRAY || o.n != TOKENS)
-        fail("a listing of %d tokens is '%c' with %lld keys", TOKENS, (int)o.tag, (long long)o.n);
-    for (size_t i = 0; i < TOKENS; i++) {
-        uint64_t step;
-        at += outcome_next(outcome + at, len - at, &o);
-        check_key(op, &o, listed, &step);
-    }
-    listings++;
+    uint64_t step;
+    if (response_count(keys) != TOKENS)
+        fail("a listing of %d tokens has %zu keys", TOKENS, response_count(keys));
+    for (size_t i = 0; i < TOKENS; i++)
+        check_key(op, response_take(&keys), listed, &step);
+    tally("move: listings", 1);
 }
 
-static void check_revision(struct token *t, uint64_t step, uint64_t version, uint64_t revision)
+static void check_revision(struct token_seen *t, uint64_t step, uint64_t version, uint64_t revision)
 {
     if (version > revision)
         fail("a page of revision %llu has a key of version %llu", (unsigned long long)revision,
@@ -140,75 +118,49 @@ static void check_revision(struct token *t, uint64_t step, uint64_t version, uin
     }
 }
 
-static void check_complete(const struct op *op, const bool listed[TOKENS], const struct outcome *next)
+static void check_complete(const struct op *op, const bool listed[TOKENS], struct response next)
 {
     char from[NAME_BYTES], name[NAME_BYTES];
     for (uint64_t t = 0; t < TOKENS; t++) {
         bool is_before = bytes_compare(bound_of(name, t, ':'), bound_of(from, op->key, ':')) < 0;
         bool is_after =
-            next->tag == OUTCOME_BULK && bytes_compare(bound_of(name, t, ';'), bytes_at(next->bytes, next->len)) > 0;
+            next.head.tag == OUTCOME_BULK && bytes_compare(bound_of(name, t, ';'), response_bytes(next)) > 0;
         if (listed[t] ? is_before : !is_before && !is_after)
             fail("a page from %s %s token %llu", from, listed[t] ? "has" : "lacks", (unsigned long long)t);
     }
 }
 
-static void check_page(const struct op *op, const uint8_t *outcome, size_t len)
+static void check_page(const struct op *op, struct response r)
 {
-    enum { HEAD, KEY, VALUE, TYPE, VERSION, TTL, N_FIELDS };
+    enum { KEY, VALUE, TYPE, VERSION };
     bool listed[TOKENS] = {false};
-    struct outcome o, entries, next, revision, fields[N_FIELDS];
+    struct response entries = response_at(r, 0);
     struct bytes last = {0};
-    size_t at = outcome_next(outcome, len, &o);
-    if (o.tag == OUTCOME_REFUSAL && o.n == REFUSAL_UNKNOWN_COMMAND)
-        return; /* Below feature level 3. */
-    if (o.tag != OUTCOME_ARRAY)
-        fail("a VLIST was answered with '%c' %lld", (int)o.tag, (long long)o.n);
-    size_t end = at + outcome_span(outcome + at, len - at);
-    end += outcome_next(outcome + end, len - end, &next);
-    outcome_next(outcome + end, len - end, &revision);
-    at += outcome_next(outcome + at, len - at, &entries);
-    for (int64_t left = entries.n; left > 0; left--) {
-        uint64_t step;
-        for (size_t i = 0; i < N_FIELDS; i++)
-            at += outcome_next(outcome + at, len - at, &fields[i]);
-        if (bytes_compare(last, bytes_at(fields[KEY].bytes, fields[KEY].len)) >= 0)
+    for (size_t left = response_count(entries); left > 0; left--) {
+        struct response entry = response_take(&entries), key = response_at(entry, KEY);
+        if (bytes_compare(last, response_bytes(key)) >= 0)
             fail("a page is not in order");
-        last = bytes_at(fields[KEY].bytes, fields[KEY].len);
-        uint64_t token = check_key(op, &fields[KEY], listed, &step);
-        check_revision(&tokens[token], step, (uint64_t)fields[VERSION].n, (uint64_t)revision.n);
+        last = response_bytes(key);
+        uint64_t step, token = check_key(op, key, listed, &step);
+        check_revision(&tokens[token], step, response_int(response_at(entry, VERSION)),
+                       response_int(response_at(r, 2)));
     }
-    check_complete(op, listed, &next);
-    pages++;
+    check_complete(op, listed, response_at(r, 1));
+    tally("move: pages", 1);
 }
 
-static void answered(struct op *op, const uint8_t *outcome, size_t len)
+static void answered(struct op *op, struct response r)
 {
     if (op->kind == CREATE)
         created = true;
     if (op->kind == LIST)
-        check_listing(op, outcome, len);
-    if (op->kind == PAGE)
-        check_page(op, outcome, len);
-    if (op->kind != MOVE || outcome[0] != OUTCOME_OK)
+        check_listing(op, r);
+    if (op->kind == PAGE && !response_is_refusal(r, REFUSAL_UNKNOWN_COMMAND)) /* VLIST needs feature level 3. */
+        check_page(op, r);
+    if (op->kind != MOVE || r.head.tag != OUTCOME_OK)
         return; /* A move fails if the token has moved since it was last seen. */
     note_step(op->key, op->value + 1);
-    moves++;
+    tally("move: moves", 1);
 }
 
-static void ended(struct op *op, enum op_end how)
-{
-    (void)op, (void)how;
-}
-
-/* Every listing has been checked when it came. */
-static void finish(void)
-{
-}
-
-static void describe(char *text, size_t bytes)
-{
-    snprintf(text, bytes, "%llu moves, %llu listings, %llu pages", (unsigned long long)moves,
-             (unsigned long long)listings, (unsigned long long)pages);
-}
-
-const struct workload work_move = {"move", 3, begin, choose, encode, answered, ended, finish, describe};
+const struct workload work_move = {"move", 3, begin, choose, encode, answered};

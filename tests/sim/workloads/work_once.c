@@ -4,13 +4,7 @@
  *   - what has been acknowledged is refused;
  *   - a session does not end before its time to live is over;
  *   - at the end each key holds the steps that were told, and at most the one that was not, on every node. */
-#include "tests/sim/clients.h"
-#include "tests/sim/nodes.h"
-#include "tests/sim/profile.h"
-#include "tests/sim/words.h"
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
+#include "tests/sim/workloads/workload.h"
 
 #define REPEAT_MAX 50 /* Far fewer than a session remembers. */
 
@@ -31,22 +25,17 @@ static struct result {
     uint64_t session, least, most;
 } *results;
 static size_t n_results, cap;
-static uint64_t steps, repeats, ended_sessions;
 
 static void begin(void)
 {
     memset(counters, 0, sizeof counters);
     n_results = 0;
-    steps = repeats = ended_sessions = 0;
 }
 
 static void put_result(int client)
 {
     const struct counter *c = &counters[client];
-    if (n_results == cap) {
-        cap = cap == 0 ? 256 : cap * 2;
-        results = must(realloc(results, cap * sizeof *results));
-    }
+    must_reserve(&results, &cap, n_results + 1);
     results[n_results++] = (struct result){client, c->session, c->told, c->told + c->pending};
 }
 
@@ -79,25 +68,23 @@ static void choose(struct op *op)
 
 static long encode(const struct op *op, struct buf *buf)
 {
-    const struct counter *c = &counters[op->client];
-    char key[48];
-    snprintf(key, sizeof key, "o%d.%llu", op->client, (unsigned long long)c->session);
+    const char *session = digits(counters[op->client].session), *serial = digits(op->key);
     if (op->kind == OPEN)
-        return words_encode(buf, WORDS("SESSION", "OPEN", "TTL", digits(op->value)));
-    const char *session = digits(c->session), *serial = digits(op->key);
+        return words_format(buf, "SESSION OPEN TTL %s", digits(op->value));
     if (op->kind == REPEAT)
-        return words_encode(buf, WORDS("ONCE", session, serial, "INCRBY", key, "1"));
-    return words_encode(buf, WORDS("ONCE", session, serial, "ACK", digits(op->value), "INCRBY", key, "1"));
+        return words_format(buf, "ONCE %s %s INCRBY o%d.%s 1", session, serial, op->client, session);
+    return words_format(buf, "ONCE %s %s ACK %s INCRBY o%d.%s 1", session, serial, digits(op->value), op->client,
+                        session);
 }
 
 static void session_over(const struct op *op)
 {
     struct counter *c = &counters[op->client];
-    if (world.now_us < c->renewed_us + c->ttl_ms * 1000 * 1000 / profile.clock_fastest - 2000)
+    if (world.now_us < c->renewed_us + shortest_us(c->ttl_ms) - 2000)
         fail("session %llu was to live for %llu ms from %.3f on, and is gone", (unsigned long long)c->session,
              (unsigned long long)c->ttl_ms, (double)c->renewed_us / 1e3);
     put_result(op->client);
-    ended_sessions++;
+    tally("once: sessions expired", 1);
     *c = (struct counter){0};
 }
 
@@ -110,37 +97,29 @@ static void take_number(const struct op *op, struct counter *c, int64_t n)
         fail("serial %llu of session %llu was acknowledged, and is answered", (unsigned long long)op->key,
              (unsigned long long)c->session);
     c->renewed_us = op->began_us;
-    repeats += op->kind == REPEAT;
+    tally("once: retries", op->kind == REPEAT);
     if (op->kind == REPEAT)
         return;
-    steps++;
+    tally("once: steps", 1);
     c->told = op->key;
     c->acked_told = op->value;
     c->pending = false;
 }
 
-static void answered(struct op *op, const uint8_t *outcome, size_t len)
+static void answered(struct op *op, struct response r)
 {
     struct counter *c = &counters[op->client];
-    struct outcome o;
-    outcome_next(outcome, len, &o);
-    bool refused = o.tag == OUTCOME_REFUSAL;
-    if (op->kind == OPEN && o.tag == OUTCOME_INT)
-        *c = (struct counter){.session = (uint64_t)o.n, .ttl_ms = op->value, .renewed_us = op->began_us};
-    else if (refused && o.n == REFUSAL_SESSION_EXPIRED)
+    if (op->kind == OPEN && r.head.tag == OUTCOME_INT)
+        *c = (struct counter){.session = (uint64_t)r.head.n, .ttl_ms = op->value, .renewed_us = op->began_us};
+    else if (response_is_refusal(r, REFUSAL_SESSION_EXPIRED))
         session_over(op);
-    else if (op->kind == REPEAT && refused && o.n == REFUSAL_SERIAL_PAST && op->key <= c->acked)
+    else if (op->kind == REPEAT && response_is_refusal(r, REFUSAL_SERIAL_PAST) && op->key <= c->acked)
         c->renewed_us = op->began_us;
-    else if (op->kind != OPEN && o.tag == OUTCOME_INT)
-        take_number(op, c, o.n);
+    else if (op->kind != OPEN && r.head.tag == OUTCOME_INT)
+        take_number(op, c, r.head.n);
     else
         fail("serial %llu of session %llu was answered with '%c' %lld", (unsigned long long)op->key,
-             (unsigned long long)c->session, (int)o.tag, (long long)o.n);
-}
-
-static void ended(struct op *op, enum op_end how)
-{
-    (void)op, (void)how; /* It asks again. */
+             (unsigned long long)c->session, (int)r.head.tag, (long long)r.head.n);
 }
 
 static void finish(void)
@@ -148,27 +127,17 @@ static void finish(void)
     for (int k = 0; k < CLIENTS; k++)
         if (counters[k].session != 0)
             put_result(k);
-    for (size_t i = 0; i < n_results * (size_t)n_nodes; i++) {
-        const struct result *r = &results[i / (size_t)n_nodes];
-        int node = (int)(i % (size_t)n_nodes);
-        char key[48];
-        if (!node_is_judged(node))
-            continue; /* No member any more. */
-        snprintf(key, sizeof key, "o%d.%llu", r->client, (unsigned long long)r->session);
-        struct outcome o = state_answer(node, OP_GET, key);
-        uint64_t n = 0;
-        for (size_t at = 0; o.tag == OUTCOME_BULK && at < o.len; at++)
-            n = n * 10 + (uint64_t)(o.bytes[at] - '0');
+}
+
+static void check_node(int node)
+{
+    for (const struct result *r = results; r < results + n_results; r++) {
+        uint64_t n = response_value(response_of_state(node, "GET o%d.%s", r->client, digits(r->session)));
         if (n < r->least || n > r->most)
             fail("n%d has %llu steps of session %llu, which were %llu to %llu", node + 1, (unsigned long long)n,
                  (unsigned long long)r->session, (unsigned long long)r->least, (unsigned long long)r->most);
     }
 }
 
-static void describe(char *text, size_t bytes)
-{
-    snprintf(text, bytes, "%llu steps, %llu repeats, %llu sessions ended", (unsigned long long)steps,
-             (unsigned long long)repeats, (unsigned long long)ended_sessions);
-}
-
-const struct workload work_once = {"once", 1, begin, choose, encode, answered, ended, finish, describe};
+const struct workload work_once = {
+    "once", 1, begin, choose, encode, answered, .finish = finish, .check_node = check_node};

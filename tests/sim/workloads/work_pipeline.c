@@ -1,10 +1,6 @@
 /* work_pipeline.c - connections with many requests unanswered, on a key of their client alone: so every answer is known
  * beforehand, reads included, unless a request before it failed. */
-#include "tests/sim/clients.h"
-#include "tests/sim/profile.h"
-#include "tests/sim/words.h"
-#include <stdio.h>
-#include <string.h>
+#include "tests/sim/workloads/workload.h"
 
 enum { INCREMENT, READ, REPLACE };
 
@@ -13,12 +9,10 @@ static struct belief {
     unsigned generation;
     uint64_t number;
 } beliefs[CLIENTS];
-static uint64_t checked;
 
 static void begin(void)
 {
     memset(beliefs, 0, sizeof beliefs);
-    checked = 0;
 }
 
 static void choose(struct op *op)
@@ -37,38 +31,24 @@ static void choose(struct op *op)
 
 static long encode(const struct op *op, struct buf *buf)
 {
-    char name[32];
-    int64_t one = 1;
-    snprintf(name, sizeof name, "q%d.%llu", op->client, (unsigned long long)op->key);
-    struct bytes args[2] = {text_of(name), text_of(digits(op->value))};
-    switch (op->kind) {
-    case INCREMENT:
-        return words_add(buf, OP_INCRBY, 0, &one, 1, args, 1);
-    case REPLACE:
-        return words_add(buf, OP_SET, 0, NULL, 0, args, 2);
-    default:
-        return words_add(buf, OP_GET, 0, NULL, 0, args, 1);
-    }
+    if (op->kind == INCREMENT)
+        return words_format(buf, "INCRBY q%d.%s 1", op->client, digits(op->key));
+    if (op->kind == REPLACE)
+        return words_format(buf, "SET q%d.%s %s", op->client, digits(op->key), digits(op->value));
+    return words_format(buf, "GET q%d.%s", op->client, digits(op->key));
 }
 
-static void answered(struct op *op, const uint8_t *outcome, size_t len)
+static void answered(struct op *op, struct response r)
 {
-    struct belief *b = &beliefs[op->client];
-    struct outcome o;
-    outcome_next(outcome, len, &o);
-    if (op->key != b->generation)
+    if (op->key != beliefs[op->client].generation)
         return;
-    uint64_t v = op->value;
-    if (op->kind == INCREMENT)
-        v = o.tag == OUTCOME_INT ? (uint64_t)o.n : UINT64_MAX;
-    else if (op->kind == READ)
-        v = number_in(op, outcome, len);
-    else if (o.tag != OUTCOME_OK)
-        fail("a SET was answered with '%c'", (int)o.tag);
+    if (op->kind == REPLACE)
+        response_expect(r, OUTCOME_OK);
+    uint64_t v = op->kind == INCREMENT ? response_int(r) : op->kind == READ ? response_value(r) : op->value;
     if (v != op->value)
         fail("client %d, alone on its key, got %llu for %llu", op->client, (unsigned long long)v,
              (unsigned long long)op->value);
-    checked++;
+    tally("pipeline: replies checked", 1);
 }
 
 static void ended(struct op *op, enum op_end how)
@@ -80,13 +60,4 @@ static void ended(struct op *op, enum op_end how)
     b->number = 0;
 }
 
-static void finish(void)
-{
-}
-
-static void describe(char *text, size_t bytes)
-{
-    snprintf(text, bytes, "%llu pipelined answers as expected", (unsigned long long)checked);
-}
-
-const struct workload work_pipeline = {"pipeline", 8, begin, choose, encode, answered, ended, finish, describe};
+const struct workload work_pipeline = {"pipeline", 8, begin, choose, encode, answered, ended};

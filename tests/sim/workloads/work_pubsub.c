@@ -5,13 +5,6 @@
  *     reports a gap.
  *   - In a healthy cluster, no barrier times out. */
 #include "tests/sim/workloads/work_pubsub.h"
-#include "tests/sim/checks.h"
-#include "tests/sim/members.h"
-#include "tests/sim/nodes.h"
-#include "tests/sim/words.h"
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #define SUBSCRIBERS 8
 #define CHANNEL "news"
@@ -31,14 +24,12 @@ static struct subscriber {
     uint64_t subscribe_order, unsubscribe_order; /* When those commands began. */
     size_t first_message;                        /* The first that was sent after SUBSCRIBE ended. */
 } subscribers[SUBSCRIBERS];
-static uint64_t completed, received, gaps;
 
 /* ---- Publishers ---- */
 
 static void choose(struct op *op)
 {
-    if (!vec_reserve(&messages, &messages_cap, n_messages + 1))
-        fail("out of memory");
+    must_reserve(&messages, &messages_cap, n_messages + 1);
     op->is_write = true;
     op->key = n_messages++;
     messages[op->key] = (struct message){.acknowledged_order = UINT64_MAX};
@@ -51,15 +42,10 @@ static long encode(const struct op *op, struct buf *buf)
                         WORDS("EVAL", "return redis.call('PUBLISH', ARGV[1], ARGV[2])", "0", CHANNEL, digits(op->key)));
 }
 
-static void answered(struct op *op, const uint8_t *outcome, size_t len)
+static void answered(struct op *op, struct response r)
 {
-    if (len > 0 && outcome[0] == OUTCOME_INT)
+    if (r.head.tag == OUTCOME_INT)
         messages[op->key].acknowledged_order = clients_order();
-}
-
-static void ended(struct op *op, enum op_end how)
-{
-    (void)op, (void)how;
 }
 
 /* ---- Subscribers ---- */
@@ -79,13 +65,13 @@ void subscriber_message(struct conn *c, enum topic_kind kind, struct bytes topic
     if (m->is_received[s - subscribers])
         fail("n%d delivers message %s a second time", s->node + 1, text);
     m->is_received[s - subscribers] = true;
-    received++;
+    tally("pubsub: deliveries", 1);
 }
 
 void subscriber_missed_messages(struct conn *c)
 {
     ((struct subscriber *)c)->has_gap = true;
-    gaps++;
+    tally("pubsub: gaps", 1);
 }
 
 static void disconnect(struct subscriber *s)
@@ -107,7 +93,7 @@ static void check_complete(const struct subscriber *s)
     for (size_t i = s->first_message; i < n_messages; i++)
         if (messages[i].acknowledged_order < s->unsubscribe_order && !messages[i].is_received[s - subscribers])
             fail("n%d did not deliver message %zu, which was acknowledged before UNSUBSCRIBE", s->node + 1, i);
-    completed++;
+    tally("pubsub: complete subscriptions", 1);
 }
 
 static void barrier_ended(struct barrier *b)
@@ -118,7 +104,7 @@ static void barrier_ended(struct barrier *b)
     if (b->has_passed && !pubsub_is_subscribed(&s->subscriptions)) {
         s->first_message = n_messages;
         if (pubsub_subscribe(&nodes[s->node].cluster->listeners.pubsub, &s->subscriptions, (struct conn *)s,
-                             TOPIC_CHANNEL, text_of(CHANNEL)) == 0)
+                             TOPIC_CHANNEL, bytes_of_text(CHANNEL)) == 0)
             return;
     } else if (b->has_passed && !s->has_gap && node_counts(&nodes[s->node])) {
         check_complete(s);
@@ -144,7 +130,7 @@ static void step(struct event *e)
 
 static void begin(void)
 {
-    n_messages = completed = received = gaps = 0;
+    n_messages = 0;
     for (uint64_t i = 0; i < SUBSCRIBERS; i++) {
         subscribers[i] = (struct subscriber){.node = -1};
         if (workload_runs(&work_pubsub))
@@ -158,10 +144,4 @@ static void finish(void)
         subscribers_leave(i);
 }
 
-static void describe(char *text, size_t bytes)
-{
-    snprintf(text, bytes, "%zu messages, %llu deliveries, %llu complete subscriptions, %llu gaps", n_messages,
-             (unsigned long long)received, (unsigned long long)completed, (unsigned long long)gaps);
-}
-
-const struct workload work_pubsub = {"pubsub", 2, begin, choose, encode, answered, ended, finish, describe};
+const struct workload work_pubsub = {"pubsub", 2, begin, choose, encode, answered, .finish = finish};

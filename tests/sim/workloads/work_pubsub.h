@@ -1,7 +1,7 @@
 /* work_pubsub.h - the simulator's subscribers. */
 #pragma once
 #include "node/server/events/conn_calls.h"
-#include "tests/sim/clients.h"
+#include "tests/sim/workloads/workload.h"
 
 extern const struct workload work_pubsub;
 

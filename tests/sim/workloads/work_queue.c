@@ -7,9 +7,7 @@
  *   - after the faults, the workers finish all jobs.
  *
  * The queues are replaced every few seconds, so that calls without a reply do not weaken the checks for long. */
-#include "tests/sim/nodes.h"
 #include "tests/sim/workloads/queue_model.h"
-#include <stdio.h>
 
 #define COORDINATORS 4
 #define QUEUES_AT_ONCE 3
@@ -53,16 +51,11 @@ static struct client_state {
     uint64_t timeout_us;
 } states[CLIENTS];
 
-static struct {
-    uint64_t completed, stale, rolled_back, timeouts, unanswered;
-} seen;
-
 static void begin(void)
 {
     workers_begin();
     model_begin();
     memset(states, 0, sizeof states);
-    memset(&seen, 0, sizeof seen);
 }
 
 /* ---- Coordinators ---- */
@@ -400,7 +393,7 @@ static void judge_timeout(const struct worker *w)
     const struct client_state *s = &states[w->client];
     const struct model_queue *q = &model.queues[s->queue];
     size_t job = w->call.subject;
-    seen.timeouts++;
+    tally("queue: timeouts", 1);
     if (world.now_us < s->timeout_us)
         fail("queue: a wait of client %d has timed out %llu us early", w->client,
              (unsigned long long)(s->timeout_us - world.now_us));
@@ -439,12 +432,12 @@ static void judge_accepted(const struct call *call, struct model_attempt *a, str
     if (call->kind == COMPLETE_AND_FAIL) {
         if (r.head.tag != OUTCOME_REFUSAL)
             fail("queue: a transaction with a failed command has completed job %zu", a->job);
-        seen.rolled_back++;
+        tally("queue: rollbacks", 1);
     } else if (call->kind < COMPLETE_AND_FAIL) {
         if (response_number(response_at(r, 0)) != 1)
             fail("queue: the effect of job %zu has happened before its completion", a->job);
         model_completed(a->job, a->token);
-        seen.completed++;
+        tally("queue: completions", 1);
     } else if (r.head.tag == OUTCOME_REFUSAL) {
         fail("queue: a call for job %zu has failed: %.*s", a->job, (int)r.head.len, r.head.bytes);
     } else if (call->kind != PROGRESS && a->token > j->delay_token) {
@@ -465,7 +458,7 @@ static void judge_token(const struct worker *w, struct response r)
         model_check_lost(a, call->tries == 1 && ends_attempt(call));
     else
         judge_accepted(call, a, r);
-    seen.stale += is_stale;
+    tally("queue: stale tokens", is_stale);
     if (a->over == NEVER && (is_stale || ends_attempt(call)))
         a->over = clients_order();
     if (call->kind == COMPLETE_AND_TAKE && !is_stale && !response_is_nil(response_at(r, 2)))
@@ -481,8 +474,7 @@ static void judge_by_kind(struct worker *w, struct response r)
     else if (response_is_error(r, "NOTFOUND") && q->forgets)
         return;
     else if (r.head.tag == OUTCOME_REFUSAL)
-        fail("queue: '%.60s' has failed: %lld %.*s", call->lines[0], (long long)r.head.n, (int)r.head.len,
-             r.head.bytes);
+        call_expect_success(call, r);
     else if (response_is_nil(r))
         judge_timeout(w);
     else if (call->kind == CONFIG)
@@ -525,7 +517,7 @@ static void judge(struct worker *w, struct response r)
 static void unanswered(struct worker *w)
 {
     const struct call *call = &w->call;
-    seen.unanswered++;
+    tally("queue: calls without a reply", 1);
     if (call->tries == 0) {
         model.queues[states[w->client].queue].settled += states[w->client].claim;
         for (size_t i = 0; (call->kind == PUT || call->kind == PUT_MANY) && i < call->number; i++)
@@ -550,27 +542,5 @@ static const char *unfinished(void)
     return NULL;
 }
 
-static void choose(struct op *op)
-{
-    static const struct worker_workload workload = {"queue", plan, judge, unanswered, unfinished};
-    workers_choose(&workload, op);
-}
-
-static void finish(void)
-{
-    for (int node = 0; node < n_nodes; node++)
-        if (node_is_judged(node))
-            model_check_end(node);
-}
-
-static void describe(char *text, size_t bytes)
-{
-    snprintf(text, bytes,
-             "%zu jobs, %zu attempts, %llu completed, %llu stale, %llu rolled back, %llu timeouts, %llu unanswered",
-             model.n_jobs, model.n_attempts, (unsigned long long)seen.completed, (unsigned long long)seen.stale,
-             (unsigned long long)seen.rolled_back, (unsigned long long)seen.timeouts,
-             (unsigned long long)seen.unanswered);
-}
-
-const struct workload work_queue = {"queue",       1,      begin,   choose, workers_encode, workers_answered,
-                                    workers_ended, finish, describe};
+static const struct worker_workload hooks = {plan, judge, unanswered, unfinished};
+const struct workload work_queue = {"queue", 1, begin, WORKER_CALLBACKS, model_check_end, .workers = &hooks};

@@ -1,13 +1,8 @@
 /* work_register.c - registers that several clients read, write, swap by version or by value, and delete. Each
  * register's history is short, and judged by linear.c when it is complete. Values are numbers of operations, so an
  * answer tells whose write was seen. Besides, the versions told agree with one another. */
-#include "tests/sim/clients.h"
+#include "tests/sim/workloads/workload.h"
 #include "tests/sim/linear.h"
-#include "tests/sim/profile.h"
-#include "tests/sim/words.h"
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #define REGISTERS 2
 #define UNKNOWN_MAX 8 /* Operations without an answer multiply the orders to be searched. */
@@ -15,20 +10,19 @@
 enum { GET, VGET, SET, VSET, SWAP_VERSION, SWAP_VALUE, DELETE };
 
 /* One register, under a name of its own, from its first operation to its verdict. */
-struct history {
+struct register_history {
     char name[24];
     struct linear_op ops[LINEAR_OPS_MAX];
     size_t n, unanswered, unknown;
     uint64_t version[LINEAR_OPS_MAX + 1]; /* By number; 0: not told yet. */
     bool retired;
 };
-static struct history *registers[REGISTERS];
+static struct register_history *registers[REGISTERS];
 static unsigned generation;
-static uint64_t judged, too_hard;
 
-static struct history *begin_history(int i)
+static struct register_history *begin_history(int i)
 {
-    struct history *h = must(calloc(1, sizeof *h));
+    struct register_history *h = must(calloc(1, sizeof *h));
     snprintf(h->name, sizeof h->name, "r%d.%u", i, generation++);
     return h;
 }
@@ -36,14 +30,13 @@ static struct history *begin_history(int i)
 static void begin(void)
 {
     generation = 0;
-    judged = too_hard = 0;
     for (int i = 0; i < REGISTERS; i++) {
         free(registers[i]);
         registers[i] = begin_history(i);
     }
 }
 
-static void print_history(const struct history *h)
+static void print_history(const struct register_history *h)
 {
     static const char *const words[] = {"read", "write", "swap", "clear"};
     for (size_t i = 0; i < h->n; i++) {
@@ -59,11 +52,10 @@ static void print_history(const struct history *h)
     }
 }
 
-static void judge(struct history *h)
+static void judge(struct register_history *h)
 {
     enum linear verdict = linear_check(h->ops, h->n);
-    judged++;
-    too_hard += verdict == LINEAR_TOO_HARD;
+    tally(verdict == LINEAR_TOO_HARD ? "register: histories too hard to check" : "register: histories checked", 1);
     if (verdict != LINEAR_NO)
         return;
     print_history(h);
@@ -71,13 +63,13 @@ static void judge(struct history *h)
 }
 
 /* Take an operation out that certainly was not done: it explains nothing and needs no explanation. */
-static void withdraw(struct history *h, struct op *op)
+static void withdraw(struct register_history *h, struct op *op)
 {
     struct linear_op *o = &h->ops[op->value];
     *o = (struct linear_op){.kind = LINEAR_READ, .asked = o->asked, .answered = UINT64_MAX};
 }
 
-static void settle(struct history *h)
+static void settle(struct register_history *h)
 {
     h->unanswered--;
     if (!h->retired || h->unanswered > 0)
@@ -88,7 +80,7 @@ static void settle(struct history *h)
 
 static void retire(int i)
 {
-    struct history *h = registers[i];
+    struct register_history *h = registers[i];
     h->retired = true;
     registers[i] = begin_history(i);
     if (h->unanswered > 0)
@@ -98,7 +90,7 @@ static void retire(int i)
 }
 
 /* A number whose version is known, mostly the last one. */
-static uint32_t known_version(const struct history *h)
+static uint32_t known_version(const struct register_history *h)
 {
     for (size_t i = h->n; i > 0; i--)
         if (h->version[i] != 0 && percent(CHANCE_CLIENTS, 70))
@@ -127,7 +119,7 @@ static void choose(struct op *op)
     int i = (int)below(CHANCE_CLIENTS, REGISTERS);
     if (registers[i]->n == LINEAR_OPS_MAX || registers[i]->unknown >= UNKNOWN_MAX)
         retire(i);
-    struct history *h = registers[i];
+    struct register_history *h = registers[i];
     op->more = h;
     op->kind = choose_kind();
     op->is_write = op->kind >= SET;
@@ -141,40 +133,22 @@ static void choose(struct op *op)
     h->unanswered++;
 }
 
-static long encode_typed(const struct history *h, const struct linear_op *o, int kind, struct buf *buf)
-{
-    char old[16];
-    int64_t nums[4] = {VALUE_RAW, 0, 0, (int64_t)h->version[o->expected]};
-    snprintf(old, sizeof old, "%u", o->expected);
-    char text[16];
-    snprintf(text, sizeof text, "%u", o->number);
-    struct bytes args[3] = {text_of(h->name), text_of(text), text_of(old)};
-    uint16_t flags = kind == SWAP_VERSION ? CMD_IFVER : kind == SWAP_VALUE ? CMD_IFEQ : 0;
-    return words_add(buf, OP_VSET, flags, nums, 4, args, kind == SWAP_VALUE ? 3 : 2);
-}
-
 static long encode(const struct op *op, struct buf *buf)
 {
-    const struct history *h = op->more;
+    static const char *const commands[] = {
+        [GET] = "GET", [VGET] = "VGET", [SET] = "SET", [VSET] = "VSET", [DELETE] = "GETDEL"};
+    const struct register_history *h = op->more;
     const struct linear_op *o = &h->ops[op->value];
-    char text[16];
-    snprintf(text, sizeof text, "%u", o->number);
-    struct bytes args[2] = {text_of(h->name), text_of(text)};
-    switch (op->kind) {
-    case GET:
-        return words_add(buf, OP_GET, 0, NULL, 0, args, 1);
-    case VGET:
-        return words_add(buf, OP_VGET, 0, NULL, 0, args, 1);
-    case SET:
-        return words_add(buf, OP_SET, 0, NULL, 0, args, 2);
-    case DELETE:
-        return words_add(buf, OP_GETDEL, 0, NULL, 0, args, 1);
-    default:
-        return encode_typed(h, o, op->kind, buf);
-    }
+    if (op->kind == SWAP_VERSION)
+        return words_format(buf, "VSET %s %u IFVER %s", h->name, o->number, digits(h->version[o->expected]));
+    if (op->kind == SWAP_VALUE)
+        return words_format(buf, "VSET %s %u IFEQ %u", h->name, o->number, o->expected);
+    if (o->kind == LINEAR_WRITE)
+        return words_format(buf, "%s %s %u", commands[op->kind], h->name, o->number);
+    return words_format(buf, "%s %s", commands[op->kind], h->name);
 }
 
-static void told_version(struct history *h, uint64_t number, uint64_t version)
+static void told_version(struct register_history *h, uint64_t number, uint64_t version)
 {
     if (number > h->n || number == 0)
         fail("register %s holds %llu, which nobody wrote", h->name, (unsigned long long)number);
@@ -187,55 +161,29 @@ static void told_version(struct history *h, uint64_t number, uint64_t version)
     h->version[number] = version;
 }
 
-/* VGET's answer: value, type, version, time left. */
-static uint64_t take_vget(struct op *op, struct history *h, const uint8_t *outcome, size_t len)
+static void answered(struct op *op, struct response r)
 {
-    struct outcome o;
-    size_t at = outcome_next(outcome, len, &o);
-    if (o.tag == OUTCOME_NIL)
-        return 0;
-    if (o.tag != OUTCOME_ARRAY || o.n != 4)
-        fail("a VGET was answered with '%c'", (int)o.tag);
-    uint64_t number = number_in(op, outcome + at, len - at);
-    at += outcome_next(outcome + at, len - at, &o);
-    at += outcome_next(outcome + at, len - at, &o);
-    outcome_next(outcome + at, len - at, &o);
-    told_version(h, number, (uint64_t)o.n);
-    return number;
-}
-
-static void answered(struct op *op, const uint8_t *outcome, size_t len)
-{
-    struct history *h = op->more;
+    enum { VALUE, TYPE, VERSION, TTL, N_FIELDS }; /* Of VGET. */
+    struct register_history *h = op->more;
     struct linear_op *l = &h->ops[op->value];
-    struct outcome o;
-    outcome_next(outcome, len, &o);
     l->answered = clients_order();
-    switch (op->kind) {
-    case GET:
-    case DELETE:
-        l->got = (uint32_t)number_in(op, outcome, len);
-        break;
-    case VGET:
-        l->got = (uint32_t)take_vget(op, h, outcome, len);
-        break;
-    case SET:
-        if (o.tag != OUTCOME_OK)
-            fail("a SET was answered with '%c'", (int)o.tag);
-        break;
-    default:
-        l->done = o.tag == OUTCOME_INT;
-        if (!l->done && (o.tag != OUTCOME_NIL || op->kind == VSET))
-            fail("a VSET was answered with '%c'", (int)o.tag);
-        if (l->done)
-            told_version(h, l->number, (uint64_t)o.n);
+    if (op->kind == VGET && r.head.tag != OUTCOME_NIL) {
+        l->got = (uint32_t)response_value(response_at(response_tuple(r, N_FIELDS), VALUE));
+        told_version(h, l->got, response_int(response_at(r, VERSION)));
+    } else if (l->kind == LINEAR_READ || l->kind == LINEAR_CLEAR) {
+        l->got = (uint32_t)response_value(r);
+    } else if (op->kind == SET) {
+        response_expect(r, OUTCOME_OK);
+    } else if (op->kind == VSET || r.head.tag != OUTCOME_NIL) {
+        l->done = true;
+        told_version(h, l->number, response_int(r));
     }
     settle(h);
 }
 
 static void ended(struct op *op, enum op_end how)
 {
-    struct history *h = op->more;
+    struct register_history *h = op->more;
     if (how == OP_REFUSED || !op->is_write)
         withdraw(h, op);
     else
@@ -249,10 +197,4 @@ static void finish(void)
         judge(registers[i]);
 }
 
-static void describe(char *text, size_t bytes)
-{
-    snprintf(text, bytes, "%llu histories linearizable, %llu too hard to judge",
-             (unsigned long long)(judged - too_hard), (unsigned long long)too_hard);
-}
-
-const struct workload work_register = {"register", 1, begin, choose, encode, answered, ended, finish, describe};
+const struct workload work_register = {"register", 1, begin, choose, encode, answered, ended, finish};

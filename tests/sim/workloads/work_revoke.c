@@ -3,12 +3,7 @@
  * nodes do not disconnect such waiters, so the state alone has to refuse them.
  *
  * Each user has a new name and is revoked for good, so a request whose result is unknown cannot revive a user. */
-#include "store/base/little.h"
-#include "tests/sim/checks.h"
-#include "tests/sim/clients.h"
-#include "tests/sim/nodes.h"
-#include "tests/sim/words.h"
-#include <stdio.h>
+#include "tests/sim/workloads/workload.h"
 
 #define USERS_N 4096
 #define ELEMENTS_N (1u << 20)
@@ -20,13 +15,13 @@ static struct {
     uint64_t session;
 } users[USERS_N];
 static bool is_popped[ELEMENTS_N];
-static uint64_t n_users, user, next_element, pushed, popped, unanswered_pops, revocations;
+static uint64_t n_users, user, next_element, pushed, popped, unanswered_pops;
 
 static void begin(void)
 {
     memset(users, 0, sizeof users);
     memset(is_popped, 0, sizeof is_popped);
-    n_users = user = pushed = popped = unanswered_pops = revocations = 0;
+    n_users = user = pushed = popped = unanswered_pops = 0;
     next_element = 1;
 }
 
@@ -56,16 +51,12 @@ static void choose(struct op *op)
 
 static long encode_as_user(const struct op *op, struct buf *buf, const char *name)
 {
-    uint8_t stamp[USER_STAMP_HEAD + 32] = {0};
+    static const char no_proof[USER_PROOF_CHARS];
     long at = op->kind == POP    ? words_encode(buf, WORDS("BLPOP", "revoke", "0.5"))
               : op->kind == OPEN ? words_encode(buf, WORDS("SESSION", "OPEN", "TTL", "1000"))
                                  : words_encode(buf, WORDS("LOCK", "ACQUIRE", "revoke", digits(users[op->key].session),
                                                            "TTL", "50", "WAIT", "500"));
-    if (op->key == 0)
-        return at;
-    little_put_u64(stamp, UINT64_MAX);
-    size_t len = (size_t)sprintf((char *)stamp + USER_STAMP_HEAD, "%s", name);
-    return at >= 0 && command_stamp(buf, (size_t)at, bytes_at(stamp, USER_STAMP_HEAD + len)) ? at : -1;
+    return op->key == 0 ? at : words_as_user(buf, at, name, no_proof);
 }
 
 static long encode(const struct op *op, struct buf *buf)
@@ -83,11 +74,9 @@ static long encode(const struct op *op, struct buf *buf)
     return encode_as_user(op, buf, name);
 }
 
-static void check_popped(const struct op *op, const uint8_t *parts, size_t len)
+static void check_popped(const struct op *op, uint64_t element)
 {
-    struct outcome key;
-    size_t at = outcome_next(parts, len, &key);
-    uint64_t element = number_in(op, parts + at, len - at), revoked_before = users[op->key].revoked_before;
+    uint64_t revoked_before = users[op->key].revoked_before;
     if (revoked_before != 0 && element >= revoked_before)
         fail("user %llu got element %llu, which was pushed after its revocation", (unsigned long long)op->key,
              (unsigned long long)element);
@@ -95,28 +84,27 @@ static void check_popped(const struct op *op, const uint8_t *parts, size_t len)
         fail("element %llu was popped twice", (unsigned long long)element);
     is_popped[element] = true;
     popped++;
+    tally("revoke: elements popped", 1);
 }
 
-static void answered(struct op *op, const uint8_t *outcome, size_t len)
+static void answered(struct op *op, struct response r)
 {
-    struct outcome o;
-    size_t at = outcome_next(outcome, len, &o);
-    if (o.tag == OUTCOME_REFUSAL) {
-        if (o.n == REFUSAL_FOREIGN_SESSION)
+    if (r.head.tag == OUTCOME_REFUSAL) {
+        if (r.head.n == REFUSAL_FOREIGN_SESSION)
             fail("user %llu was refused its own session", (unsigned long long)op->key);
-        if (o.n == REFUSAL_SESSION_EXPIRED)
+        if (r.head.n == REFUSAL_SESSION_EXPIRED)
             users[op->key].session = 0;
     } else if (op->kind == CREATE) {
         user = op->key;
     } else if (op->kind == REVOKE && users[op->key].revoked_before == 0) {
         users[op->key].revoked_before = next_element;
-        revocations++;
+        tally("revoke: users revoked", 1);
     } else if (op->kind == OPEN) {
-        users[op->key].session = (uint64_t)o.n;
-    } else if (op->kind == POP && o.tag == OUTCOME_ARRAY) {
-        check_popped(op, outcome + at, len - at);
+        users[op->key].session = (uint64_t)r.head.n;
+    } else if (op->kind == POP && r.head.tag == OUTCOME_ARRAY) {
+        check_popped(op, response_value(response_at(r, 1)));
     }
-    pushed += op->kind == PUSH && o.tag == OUTCOME_INT;
+    pushed += op->kind == PUSH && r.head.tag == OUTCOME_INT;
 }
 
 static void ended(struct op *op, enum op_end how)
@@ -124,22 +112,12 @@ static void ended(struct op *op, enum op_end how)
     unanswered_pops += op->kind == POP && how == OP_UNKNOWN;
 }
 
-static void finish(void)
+static void check_node(int node)
 {
-    for (int i = 0; i < n_nodes; i++) {
-        if (!node_is_judged(i) || !checks_caught_up(i))
-            continue;
-        uint64_t left = (uint64_t)state_words(i, WORDS("LLEN", "revoke")).n;
-        if (popped + left + unanswered_pops < pushed)
-            fail("of %llu elements, %llu were popped and n%d has %llu", (unsigned long long)pushed,
-                 (unsigned long long)popped, i + 1, (unsigned long long)left);
-    }
+    uint64_t left = response_int(response_of_state(node, "LLEN revoke"));
+    if (checks_caught_up(node) && popped + left + unanswered_pops < pushed)
+        fail("of %llu elements, %llu were popped and n%d has %llu", (unsigned long long)pushed,
+             (unsigned long long)popped, node + 1, (unsigned long long)left);
 }
 
-static void describe(char *text, size_t bytes)
-{
-    snprintf(text, bytes, "%llu users revoked, %llu elements pushed, %llu popped", (unsigned long long)revocations,
-             (unsigned long long)pushed, (unsigned long long)popped);
-}
-
-const struct workload work_revoke = {"revoke", 1, begin, choose, encode, answered, ended, finish, describe};
+const struct workload work_revoke = {"revoke", 1, begin, choose, encode, answered, ended, .check_node = check_node};

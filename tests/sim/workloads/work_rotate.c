@@ -2,12 +2,7 @@
  * are stretched by that.
  *   - the old password works until both hosts have the new one, or until the grace period is over;
  *   - it is rejected after the second installation, and soon after the grace period once the cluster is calm. */
-#include "store/base/little.h"
-#include "tests/sim/clients.h"
-#include "tests/sim/nodes.h"
-#include "tests/sim/profile.h"
-#include "tests/sim/words.h"
-#include <stdio.h>
+#include "tests/sim/workloads/workload.h"
 
 #define LATE_US 2500000
 #define GENERATIONS_MAX 200
@@ -23,12 +18,10 @@ static struct rotator {
     int next;
     uint64_t asked_us, answered_us, grace_ms; /* Of the rotation. */
 } rotators[CLIENTS];
-static uint64_t n_completed, n_expired;
 
 static void begin(void)
 {
     memset(rotators, 0, sizeof rotators);
-    n_completed = n_expired = 0;
 }
 
 static void restart(struct rotator *r)
@@ -54,7 +47,6 @@ static void choose(struct op *op)
 static long encode(const struct op *op, struct buf *buf)
 {
     char name[32];
-    uint8_t stamp[USER_STAMP_HEAD + sizeof name];
     snprintf(name, sizeof name, "r%d.%llu", op->client, (unsigned long long)op->key);
     if (op->kind == CREATE)
         return words_encode(buf, WORDS("ACL", "SETUSER", name, "on", "#" TIMES_8(OLD_PROOF), "~*", "+@all"));
@@ -63,18 +55,14 @@ static long encode(const struct op *op, struct buf *buf)
     const char *host = op->kind == OLD_ON_ONE || op->kind == NEW_ON_ONE ? "one" : "two";
     long at = op->is_write ? words_encode(buf, WORDS("ACL", "INSTALLED", host, "address"))
                            : words_encode(buf, WORDS("GET", "rotate"));
-    if (op->kind == IDLE || at < 0)
-        return at;
-    little_put_u64(stamp, UINT64_MAX);
-    int len = sprintf((char *)stamp + 8, "%s%s",
-                      op->kind == NEW_ON_ONE || op->kind == NEW_ON_TWO ? NEW_PROOF : OLD_PROOF, name);
-    return command_stamp(buf, (size_t)at, bytes_at(stamp, 8 + (size_t)len)) ? at : -1;
+    const char *proof = op->kind == NEW_ON_ONE || op->kind == NEW_ON_TWO ? NEW_PROOF : OLD_PROOF;
+    return op->kind == IDLE ? at : words_as_user(buf, at, name, proof);
 }
 
 static void check_old_password(const struct op *op, struct rotator *r, bool is_accepted)
 {
-    uint64_t soonest_us = r->asked_us + r->grace_ms * 1000 * 1000 / profile.clock_fastest - 2000;
-    uint64_t latest_us = r->answered_us + r->grace_ms * 1000 * 1000 / profile.clock_slowest + LATE_US;
+    uint64_t soonest_us = r->asked_us + shortest_us(r->grace_ms) - 2000;
+    uint64_t latest_us = r->answered_us + longest_us(r->grace_ms) + LATE_US;
     if (is_accepted && r->next == DONE)
         fail("the old password of client %d works after the last installation", op->client);
     if (is_accepted && clients_expect_prompt_nodes(r->answered_us) && op->began_us > latest_us)
@@ -83,17 +71,15 @@ static void check_old_password(const struct op *op, struct rotator *r, bool is_a
         fail("the old password of client %d is rejected, although a host still needs it", op->client);
     if (is_accepted)
         return;
-    ++*(r->next == DONE ? &n_completed : &n_expired);
+    tally(r->next == DONE ? "rotate: rotations completed" : "rotate: grace periods expired", 1);
     restart(r);
 }
 
-static void answered(struct op *op, const uint8_t *outcome, size_t len)
+static void answered(struct op *op, struct response reply)
 {
     struct rotator *r = &rotators[op->client];
-    struct outcome o;
-    outcome_next(outcome, len, &o);
-    bool is_logged_out = o.tag == OUTCOME_REFUSAL && o.n == REFUSAL_LOGGED_OUT;
-    if (op->kind == IDLE || op->key != r->generation || (o.tag == OUTCOME_REFUSAL && !is_logged_out))
+    bool is_logged_out = response_is_refusal(reply, REFUSAL_LOGGED_OUT);
+    if (op->kind == IDLE || op->key != r->generation || (reply.head.tag == OUTCOME_REFUSAL && !is_logged_out))
         return;
     if (op->kind == TRY_OLD) {
         check_old_password(op, r, !is_logged_out);
@@ -112,14 +98,4 @@ static void ended(struct op *op, enum op_end how)
         restart(&rotators[op->client]);
 }
 
-static void finish(void)
-{
-}
-
-static void describe(char *text, size_t bytes)
-{
-    snprintf(text, bytes, "%llu rotations completed, %llu ended at their deadline", (unsigned long long)n_completed,
-             (unsigned long long)n_expired);
-}
-
-const struct workload work_rotate = {"rotate", 1, begin, choose, encode, answered, ended, finish, describe};
+const struct workload work_rotate = {"rotate", 1, begin, choose, encode, answered, ended};

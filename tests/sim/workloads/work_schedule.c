@@ -5,12 +5,8 @@
  *   - SCHEDULE DUE returns 1 exactly if no call has claimed this period or a later one.
  *   - The cluster's time follows the majority of the wall clocks.
  * schedule_probes.h adds the ops of feature level 4. */
-#include "tests/sim/nodes.h"
-#include "tests/sim/profile.h"
 #include "tests/sim/wall.h"
 #include "tests/sim/workloads/schedule_probes.h"
-#include <stdio.h>
-#include <string.h>
 
 #define COORDINATORS 4
 #define LATE_S_MAX 60
@@ -51,7 +47,7 @@ static struct state {
     } held[CLIENTS];
     bool is_drained[2];
     uint64_t calm_s; /* The wall clock when the cluster was calm. */
-    uint64_t completed, claims, declined;
+    uint64_t completed;
 } all;
 
 static void begin(void)
@@ -156,9 +152,7 @@ static void judge_get(const struct call *call, struct response r)
     struct progress *s = &all.schedules[call->subject];
     struct response info = response_at(r, 2);
     uint64_t now_ms = response_number(response_at(r, 0)), next_ms = response_field_number(response_at(r, 1), "next-at");
-    if (!response_is_nil(info) && response_field_number(info, "waiting") + response_field_number(info, "delayed") +
-                                          response_field_number(info, "active") >
-                                      1)
+    if (!response_is_nil(info) && queue_info_unfinished(info) > 1)
         fail("schedule: two jobs of the schedule with NOOVERLAP are unfinished");
     if (call->number != 0)
         check_time(call, now_ms);
@@ -178,8 +172,7 @@ static void judge_due(struct response r)
     if (is_due != (period > latest))
         fail("schedule: SCHEDULE DUE returns %d in period %llu, and the latest claim was in period %llu", is_due,
              (unsigned long long)period, (unsigned long long)latest);
-    all.claims += is_due;
-    all.declined += !is_due;
+    tally(is_due ? "schedule: periods claimed" : "schedule: calls not due", 1);
 }
 
 static bool were_all_paused(uint64_t moment)
@@ -199,8 +192,7 @@ static void judge_take(const struct worker *w, struct response r)
         all.is_drained[w->call.subject] = all.is_drained[w->call.subject] || were_all_paused(w->call.asked);
         return;
     }
-    struct outcome text = response_field(r, "id").head;
-    snprintf(id, sizeof id, "%.*s", (int)text.len, text.bytes);
+    response_copy_text(response_field(r, "id"), id, sizeof id);
     if (sscanf(id, "s%zu@%llu", &h->schedule, &slot_s) != 2 || h->schedule >= SCHEDULES ||
         slot_s % definitions[h->schedule].period_s != 0)
         fail("schedule: the job '%s' belongs to no slot", id);
@@ -216,6 +208,7 @@ static void judge_complete(struct slot_job *h, struct response r)
         fail("schedule: slot %llu of schedule %zu has fired twice", (unsigned long long)h->slot_s, h->schedule);
     if (response_field_number(response_at(r, 0), "created-at") < h->slot_s * 1000)
         fail("schedule: slot %llu of schedule %zu has fired early", (unsigned long long)h->slot_s, h->schedule);
+    tally("schedule: slots completed", 1);
     if (++all.completed == JOBS_TO_SETTLE)
         wall.holds_jump = false;
 }
@@ -231,7 +224,7 @@ static void judge(struct worker *w, struct response r)
     else if (call->kind == COMPLETE)
         judge_complete(&all.held[w->client], r);
     else if (r.head.tag == OUTCOME_REFUSAL)
-        fail("schedule: '%.60s' has failed: %.*s", call->lines[0], (int)r.head.len, r.head.bytes);
+        call_expect_success(call, r);
     else if (call->kind == SET)
         s->exists = true;
     else if (call->kind == GET)
@@ -297,11 +290,10 @@ static void check_schedule(int node, size_t i)
         check_slots(node, i, response_field_number(r, "total-missed") + response_field_number(r, "total-overlapped"));
 }
 
-static void finish(void)
+static void check_node(int node)
 {
-    for (int node = 0; node < n_nodes && workers_have_begun(); node++)
-        for (size_t i = 0; i < SCHEDULES && node_is_judged(node); i++)
-            check_schedule(node, i);
+    for (size_t i = 0; i < SCHEDULES && workers_have_begun(); i++)
+        check_schedule(node, i);
 }
 
 static const char *unfinished(void)
@@ -310,18 +302,5 @@ static const char *unfinished(void)
                                                   : "the jobs of the schedules have not finished";
 }
 
-static void choose(struct op *op)
-{
-    static const struct worker_workload workload = {"schedule", plan, judge, unanswered, unfinished};
-    workers_choose(&workload, op);
-}
-
-static void describe(char *text, size_t bytes)
-{
-    snprintf(text, bytes, "%llu slots completed, %llu periods claimed, %llu calls not due; wall clock fault %d%s",
-             (unsigned long long)all.completed, (unsigned long long)all.claims, (unsigned long long)all.declined,
-             (int)wall.fault, wall.jumped_from_ms != 0 ? ", with a jump" : "");
-}
-
-const struct workload work_schedule = {"schedule",    1,      begin,   choose, workers_encode, workers_answered,
-                                       workers_ended, finish, describe};
+static const struct worker_workload hooks = {plan, judge, unanswered, unfinished};
+const struct workload work_schedule = {"schedule", 1, begin, WORKER_CALLBACKS, check_node, .workers = &hooks};

@@ -3,14 +3,8 @@
  *     that was certainly refused, nothing that was never begun;
  *   - the same holds for a loop of SCAN, whose calls go to any nodes, except that it may repeat keys;
  *   - at the end every node has all that was acknowledged, and nothing that was refused or removed. */
-#include "tests/sim/clients.h"
+#include "tests/sim/workloads/workload.h"
 #include "store/text/number.h"
-#include "tests/sim/nodes.h"
-#include "tests/sim/profile.h"
-#include "tests/sim/words.h"
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #define LISTING_GAP_US 100000 /* A listing reads all there is: ten a second are enough. */
 #define SCAN_COUNT 20
@@ -20,10 +14,11 @@ enum fate { ASKED, ADDED, REFUSED, UNSURE, LEAVING, REMOVED, MAYBE_REMOVED };
 
 static struct member {
     enum fate fate;
-    uint64_t since; /* In the order of askings and answers. */
+    uint64_t since;        /* In the order of askings and answers. */
+    uint64_t listed_in[2]; /* The ask_order of the last KEYS, and of the last SCAN loop, that has returned it. */
 } *members;
 static size_t n_members, cap;
-static uint64_t listings, next_listing_us;
+static uint64_t next_listing_us;
 static uint64_t leaving; /* All before this one have been removed, or are left for good. */
 
 /* The one SCAN loop. */
@@ -31,17 +26,13 @@ static struct {
     bool is_waiting;
     int64_t cursor;
     uint64_t ask_order; /* Of the first call. */
-    struct outcome_buf keys;
-    uint32_t n_keys;
-    uint64_t loops;
 } scan;
 
 static void begin(void)
 {
-    outcome_buf_release(&scan.keys);
     memset(&scan, 0, sizeof scan);
     n_members = 0;
-    listings = leaving = next_listing_us = 0;
+    leaving = next_listing_us = 0;
 }
 
 static void become(uint64_t i, enum fate fate)
@@ -52,10 +43,8 @@ static void become(uint64_t i, enum fate fate)
 
 static uint64_t new_member(void)
 {
-    if (n_members == cap) {
-        cap = cap == 0 ? 1024 : cap * 2;
-        members = must(realloc(members, cap * sizeof *members));
-    }
+    must_reserve(&members, &cap, n_members + 1);
+    members[n_members] = (struct member){0};
     become(n_members, ASKED);
     return n_members++;
 }
@@ -100,7 +89,7 @@ static long encode(const struct op *op, struct buf *buf)
 {
     char name[24];
     snprintf(name, sizeof name, "s%llu", (unsigned long long)op->key);
-    struct bytes args[2] = {text_of(name), {0}}, glob = text_of("s*");
+    struct bytes args[2] = {bytes_of_text(name), {0}}, glob = bytes_of_text("s*");
     switch (op->kind) {
     case ADD:
         args[1] = padded(op->key);
@@ -124,72 +113,57 @@ static bool must_not_be_there(const struct member *m, uint64_t asked)
     return (m->fate == REFUSED || m->fate == REMOVED) && m->since < asked;
 }
 
-static void check_listing(uint64_t ask_order, bool may_repeat, const uint8_t *outcome, size_t len)
+static void note_listed(uint64_t ask_order, bool is_scan, struct response keys)
 {
-    uint8_t *listed = must(calloc(n_members + 1, 1));
-    struct outcome o;
-    size_t at = outcome_next(outcome, len, &o);
-    if (o.tag != OUTCOME_ARRAY)
-        fail("a KEYS was answered with '%c'", (int)o.tag);
-    for (int64_t left = o.n; left > 0; left--) {
-        char text[24] = "";
-        at += outcome_next(outcome + at, len - at, &o);
-        memcpy(text, o.bytes, o.len < sizeof text - 1 ? o.len : sizeof text - 1);
+    for (size_t left = response_count(keys); left > 0; left--) {
+        char text[24];
+        response_copy_text(response_take(&keys), text, sizeof text);
         uint64_t i = strtoull(text + 1, NULL, 10);
-        if (i >= n_members || (listed[i] && !may_repeat))
+        if (i >= n_members || (members[i].listed_in[is_scan] == ask_order && !is_scan))
             fail("a listing has %s, which is a stranger or there twice", text);
-        listed[i] = 1;
+        members[i].listed_in[is_scan] = ask_order;
     }
+}
+
+static void check_listing(uint64_t ask_order, bool is_scan)
+{
     for (size_t i = 0; i < n_members; i++) {
-        if (!listed[i] && must_be_there(&members[i], ask_order))
+        bool is_listed = members[i].listed_in[is_scan] == ask_order;
+        if (!is_listed && must_be_there(&members[i], ask_order))
             fail("member %zu was acknowledged before a listing was asked, which does not have it", i);
-        if (listed[i] && must_not_be_there(&members[i], ask_order))
+        if (is_listed && must_not_be_there(&members[i], ask_order))
             fail("member %zu was %s before a listing was asked, which has it", i,
                  members[i].fate == REFUSED ? "refused" : "removed");
     }
-    free(listed);
-    listings++;
+    tally(is_scan ? "set: listings by SCAN" : "set: listings by KEYS", 1);
 }
 
-static void take_scan_page(const struct op *op, const uint8_t *outcome, size_t len)
+static void take_scan_page(const struct op *op, struct response r)
 {
-    struct outcome page, cursor, keys;
-    size_t at = outcome_next(outcome, len, &page);
-    if (page.tag != OUTCOME_ARRAY)
-        fail("a SCAN was answered with '%c'", (int)page.tag);
-    if (scan.cursor == 0) {
+    struct bytes cursor = response_bytes(response_at(r, 0));
+    if (scan.cursor == 0)
         scan.ask_order = op->ask_order;
-        scan.keys.len = scan.n_keys = 0;
-        outcome_array(&scan.keys, 0);
-    }
-    at += outcome_next(outcome + at, len - at, &cursor);
-    at += outcome_next(outcome + at, len - at, &keys);
-    outcome_append(&scan.keys, outcome + at, outcome_span(outcome, len) - at);
-    scan.n_keys += (uint32_t)keys.n;
-    outcome_array_recount(&scan.keys, 0, scan.n_keys);
+    note_listed(scan.ask_order, true, response_at(r, 1));
     scan.is_waiting = false;
-    if (!number_read_int((const uint8_t *)cursor.bytes, cursor.len, &scan.cursor))
+    if (!number_read_int(cursor.base, cursor.len, &scan.cursor))
         fail("a SCAN returned an invalid cursor");
-    if (scan.cursor != 0)
-        return;
-    check_listing(scan.ask_order, true, scan.keys.base, scan.keys.len);
-    scan.loops++;
+    if (scan.cursor == 0)
+        check_listing(scan.ask_order, true);
 }
 
-static void answered(struct op *op, const uint8_t *outcome, size_t len)
+static void answered(struct op *op, struct response r)
 {
-    struct outcome o;
-    outcome_next(outcome, len, &o);
     if (op->kind == LIST) {
-        check_listing(op->ask_order, false, outcome, len);
+        note_listed(op->ask_order, false, r);
+        check_listing(op->ask_order, false);
     } else if (op->kind == SCAN) {
-        take_scan_page(op, outcome, len);
+        take_scan_page(op, r);
     } else if (op->kind == ADD) {
-        if (o.tag != OUTCOME_OK)
+        if (r.head.tag != OUTCOME_OK)
             fail("member %llu was added once, yet was there already", (unsigned long long)op->key);
         become(op->key, ADDED);
     } else {
-        if (o.tag != OUTCOME_INT || o.n != 1)
+        if (response_int(r) != 1)
             fail("member %llu was acknowledged, but was not there to be removed", (unsigned long long)op->key);
         become(op->key, REMOVED);
     }
@@ -205,27 +179,15 @@ static void ended(struct op *op, enum op_end how)
         become(op->key, how == OP_REFUSED ? ADDED : MAYBE_REMOVED);
 }
 
-static void finish(void)
+static void check_node(int node)
 {
-    char name[24];
     for (size_t k = 0; k < n_members; k++) {
-        snprintf(name, sizeof name, "s%zu", k);
-        for (int i = 0; i < n_nodes; i++) {
-            if (!node_is_judged(i))
-                continue; /* No member any more. */
-            bool there = state_answer(i, OP_EXISTS, name).n != 0;
-            if (!there && must_be_there(&members[k], UINT64_MAX))
-                fail("member %zu was acknowledged, and n%d does not have it", k, i + 1);
-            if (there && must_not_be_there(&members[k], UINT64_MAX))
-                fail("member %zu was %s, and n%d has it", k, members[k].fate == REFUSED ? "refused" : "removed", i + 1);
-        }
+        bool there = response_int(response_of_state(node, "EXISTS s%zu", k)) != 0;
+        if (!there && must_be_there(&members[k], UINT64_MAX))
+            fail("member %zu was acknowledged, and n%d does not have it", k, node + 1);
+        if (there && must_not_be_there(&members[k], UINT64_MAX))
+            fail("member %zu was %s, and n%d has it", k, members[k].fate == REFUSED ? "refused" : "removed", node + 1);
     }
 }
 
-static void describe(char *text, size_t bytes)
-{
-    snprintf(text, bytes, "%zu members, %llu listings, %llu of them by SCAN", n_members, (unsigned long long)listings,
-             (unsigned long long)scan.loops);
-}
-
-const struct workload work_set = {"set", 2, begin, choose, encode, answered, ended, finish, describe};
+const struct workload work_set = {"set", 2, begin, choose, encode, answered, ended, .check_node = check_node};

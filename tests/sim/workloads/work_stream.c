@@ -5,9 +5,6 @@
  *   - XREAD skips no item, and `$` returns no item that was acknowledged before the request;
  *   - XREAD does not time out on an item that was there before it, or has been there for long in a stable cluster. */
 #include "tests/sim/workloads/items.h"
-#include "tests/sim/nodes.h"
-#include "tests/sim/words.h"
-#include <string.h>
 
 #define LAG_US 700000 /* A node of a stable cluster applies an acknowledged entry within this time. */
 
@@ -48,7 +45,7 @@ static void plan(struct request *r)
         r->is_read = true;
         r->after = followed[r->keys[0]];
         r->wait_ms = items_some_wait_ms();
-    } else if (at < 80 && item != NULL && item->deliveries[r->group].told != ITEM_NEVER &&
+    } else if (at < 80 && item != NULL && item->deliveries[r->group].told != NEVER &&
                item->states[r->group] == UNACKNOWLEDGED) {
         r->kind = ACKNOWLEDGE;
         r->first = item_number(item);
@@ -158,7 +155,7 @@ static void judge_add(const struct request *r, struct reply reply)
 static void judge_timeout(const struct request *r)
 {
     for (const struct item *item = items; item < items + n_items; item++) {
-        if (item->key != r->keys[0] || item->added == ITEM_NEVER)
+        if (item->key != r->keys[0] || item->added == NEVER)
             continue;
         bool is_wanted = r->kind == FOLLOW ? stream_id_less(r->after, item->id) : item->add_asked > r->queued;
         bool is_overdue = clients_expect_prompt_nodes(r->began_us) && item->added_us + LAG_US < world.now_us;
@@ -206,12 +203,6 @@ static void judge(struct request *r, struct reply reply)
     }
 }
 
-static void choose(struct op *op)
-{
-    static const struct item_workload workload = {"stream", plan, words_of, judge};
-    items_choose(&workload, op);
-}
-
 /* ---- The end ---- */
 
 static void find_items(int node, unsigned key)
@@ -231,7 +222,8 @@ static void find_items(int node, unsigned key)
 static bool is_pending(int node, const struct item *item, unsigned group)
 {
     const char *id = id_text(item->id);
-    return state_words(node, WORDS("XPENDING", item_key_name(item->key), group_names[group], id, id, "1")).n == 1;
+    return response_of_state_words(node, WORDS("XPENDING", item_key_name(item->key), group_names[group], id, id, "1"))
+               .head.n == 1;
 }
 
 /* An item that precedes a delivered one was delivered too, perhaps in a reply that was lost. */
@@ -240,7 +232,7 @@ static void check_pending(int node, unsigned group)
     uint64_t unreported[ITEM_KEYS] = {0};
     struct stream_id newest[ITEM_KEYS] = {0};
     for (const struct item *item = items; item < items + n_items; item++)
-        if (item->deliveries[group].told != ITEM_NEVER && stream_id_less(newest[item->key], item->id))
+        if (item->deliveries[group].told != NEVER && stream_id_less(newest[item->key], item->id))
             newest[item->key] = item->id;
     for (const struct item *item = items; item < items + n_items; item++) {
         if (!item->is_found || !has_group[item->key][group] || item->states[group] == ACKNOWLEDGE_ASKED)
@@ -249,25 +241,20 @@ static void check_pending(int node, unsigned group)
         if (is_delivered && pending != (item->states[group] == UNACKNOWLEDGED))
             fail("stream: on n%d, item %zu is %s in group %u", node + 1, item_number(item),
                  pending ? "still pending" : "not pending", group);
-        if (pending && item->deliveries[group].told == ITEM_NEVER &&
+        if (pending && item->deliveries[group].told == NEVER &&
             ++unreported[item->key] > items_unknown(item->key, group))
             fail("stream: on n%d, item %zu is pending, but no client can have read it", node + 1, item_number(item));
     }
 }
 
-static void finish(void)
+static void check_node(int node)
 {
-    items_finish();
-    for (int node = 0; node < n_nodes; node++) {
-        if (!node_is_judged(node))
-            continue;
-        for (unsigned key = 0; key < ITEM_KEYS; key++)
-            find_items(node, key);
-        for (unsigned group = 0; group < ITEM_GROUPS; group++)
-            check_pending(node, group);
-        items_check_found(node, false);
-    }
+    for (unsigned key = 0; key < ITEM_KEYS; key++)
+        find_items(node, key);
+    for (unsigned group = 0; group < ITEM_GROUPS; group++)
+        check_pending(node, group);
+    items_check_found(node, false);
 }
 
-const struct workload work_stream = {"stream",       1,           begin,  choose,        items_encode,
-                                     items_answered, items_ended, finish, items_describe};
+static const struct item_workload hooks = {plan, words_of, judge};
+const struct workload work_stream = {"stream", 1, begin, ITEM_CALLBACKS, check_node, .items = &hooks};

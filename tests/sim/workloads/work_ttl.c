@@ -1,11 +1,7 @@
 /* work_ttl.c - keys with a time to live. Clocks run fast or slow, so times are stretched by that.
  *   - a key is there for as long as was promised, counted from when its last setting was asked;
  *   - once the cluster is calm, a key is gone soon after its time. */
-#include "tests/sim/clients.h"
-#include "tests/sim/profile.h"
-#include "tests/sim/words.h"
-#include <stdio.h>
-#include <string.h>
+#include "tests/sim/workloads/workload.h"
 
 #define LATE_US 1000000 /* Past its time, in a calm cluster. */
 
@@ -18,12 +14,10 @@ static struct lease {
     uint64_t asked_us, answered_us; /* Of the last change of its time. */
     uint64_t left_ms;
 } leases[CLIENTS];
-static uint64_t settings, expiries;
 
 static void begin(void)
 {
     memset(leases, 0, sizeof leases);
-    settings = expiries = 0;
 }
 
 static void choose(struct op *op)
@@ -40,8 +34,8 @@ static long encode(const struct op *op, struct buf *buf)
 {
     char name[32];
     int64_t left[2] = {(int64_t)op->value, 0};
-    snprintf(name, sizeof name, "t%d.%llu", op->client, (unsigned long long)op->key);
-    struct bytes args[2] = {text_of(name), text_of("1")};
+    snprintf(name, sizeof name, "t%d.%lu", op->client, op->key);
+    struct bytes args[2] = {bytes_of_text(name), bytes_of_text("1")};
     switch (op->kind) {
     case SET:
         return words_add(buf, OP_SET, CMD_EXPIRE, left, 2, args, 2);
@@ -57,12 +51,12 @@ static long encode(const struct op *op, struct buf *buf)
 /* The soonest and the latest that the key may go, as time since the change was asked or answered. */
 static uint64_t soonest_us(const struct lease *l)
 {
-    return l->asked_us + l->left_ms * 1000 * 1000 / profile.clock_fastest - 2000;
+    return l->asked_us + shortest_us(l->left_ms) - 2000;
 }
 
 static uint64_t latest_us(const struct lease *l)
 {
-    return l->answered_us + l->left_ms * 1000 * 1000 / profile.clock_slowest + LATE_US;
+    return l->answered_us + longest_us(l->left_ms) + LATE_US;
 }
 
 static void check_presence(struct op *op, bool there)
@@ -76,7 +70,7 @@ static void check_presence(struct op *op, bool there)
     if (there && !l->persists && clients_are_calm(l->answered_us) && op->began_us > latest_us(l))
         fail("the key of client %d was to live for %llu ms from %.3f on, and is still there", op->client,
              (unsigned long long)l->left_ms, (double)l->answered_us / 1e3);
-    expiries += !there;
+    tally("ttl: keys seen expired", !there);
     l->known = there;
 }
 
@@ -88,22 +82,16 @@ static void take_change(struct op *op)
     l->asked_us = op->began_us;
     l->answered_us = world.now_us;
     l->left_ms = op->value;
-    settings++;
+    tally("ttl: TTLs set", 1);
 }
 
-static void answered(struct op *op, const uint8_t *outcome, size_t len)
+static void answered(struct op *op, struct response r)
 {
-    struct outcome o;
-    outcome_next(outcome, len, &o);
     if (op->kind == GET)
-        check_presence(op, o.tag == OUTCOME_BULK);
-    else if (op->kind == SET)
+        check_presence(op, r.head.tag == OUTCOME_BULK);
+    else if (op->kind == SET || (r.head.tag == OUTCOME_INT && r.head.n == 1))
         take_change(op);
-    else if (o.tag == OUTCOME_INT && o.n == 1)
-        take_change(op);
-    else if (op->kind == EXTEND)
-        check_presence(op, false);
-    else if (!leases[op->client].persists)
+    else if (op->kind == EXTEND || !leases[op->client].persists)
         check_presence(op, false); /* PERSIST says 0 for what has no time, too. */
 }
 
@@ -116,14 +104,4 @@ static void ended(struct op *op, enum op_end how)
     l->known = l->persists = false;
 }
 
-static void finish(void)
-{
-}
-
-static void describe(char *text, size_t bytes)
-{
-    snprintf(text, bytes, "%llu times to live set, %llu keys seen gone", (unsigned long long)settings,
-             (unsigned long long)expiries);
-}
-
-const struct workload work_ttl = {"ttl", 1, begin, choose, encode, answered, ended, finish, describe};
+const struct workload work_ttl = {"ttl", 1, begin, choose, encode, answered, ended};

@@ -7,18 +7,12 @@
  *   - who is told that changes are not kept any more did ask for such;
  *   - nobody who waits is told of nothing before his time;
  *   - at the end every node knows all that came after where its history begins. */
-#include "tests/sim/clients.h"
+#include "tests/sim/workloads/workload.h"
 #include "node/server/commands/history.h"
 #include "node/server/conn/call.h"
-#include "tests/sim/nodes.h"
-#include "tests/sim/profile.h"
-#include "tests/sim/words.h"
 #include "node/server/conn/conn.h"
 #include "node/server/events/listeners.h"
 #include "node/server/member/node.h"
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <xxhash.h>
 
 #define READERS 4
@@ -44,7 +38,7 @@ static struct reader {
     struct history_query *query; /* NULL: it does not wait. */
     uint64_t until_us;
 } readers[READERS];
-static uint64_t highest, told, pages, found, moves, compacted, waits_over;
+static uint64_t highest;
 
 static const char *key_of(uint64_t i)
 {
@@ -66,14 +60,7 @@ static uint64_t digest_of(uint64_t before, const char *event, size_t event_len, 
 
 static struct change_seen *change_at(uint64_t revision)
 {
-    if (revision >= cap) {
-        size_t grown = cap == 0 ? 1 << 16 : cap;
-        while (grown <= revision)
-            grown *= 2;
-        changes = must(realloc(changes, grown * sizeof *changes));
-        memset(changes + cap, 0, (grown - cap) * sizeof *changes);
-        cap = grown;
-    }
+    must_reserve(&changes, &cap, revision + 1);
     return &changes[revision];
 }
 
@@ -127,27 +114,17 @@ static long encode(const struct op *op, struct buf *buf)
     }
 }
 
-static void answered(struct op *op, const uint8_t *outcome, size_t len)
+static void answered(struct op *op, struct response r)
 {
-    struct outcome o;
-    outcome_next(outcome, len, &o);
     if (op->kind != PUT && op->kind != PUT_SHORT)
         return;
-    if (o.tag != OUTCOME_INT)
-        fail("a VSET was answered with '%c' %lld", (int)o.tag, (long long)o.n);
     const char *key = key_of(op->key);
     uint64_t digest = digest_of(0, "set", 3, key, strlen(key));
     if (op->kind == PUT_SHORT)
         digest = digest_of(digest, "expire", 6, key, strlen(key));
-    settle((uint64_t)o.n, digest, "a write");
-    settle_value((uint64_t)o.n, op->value, "a write");
-    told++;
-}
-
-static void ended(struct op *op, enum op_end how)
-{
-    (void)op;
-    (void)how;
+    settle(response_int(r), digest, "a write");
+    settle_value(response_int(r), op->value, "a write");
+    tally("watch: writes", 1);
 }
 
 /* ---- An answer of HISTORY, as it goes over the wire ---- */
@@ -200,7 +177,7 @@ static uint64_t take_page(const char *at, uint64_t from, const char *who)
         for (; revision < of; revision++, digest = 0)
             settle(revision, digest, who);
         digest = digest_of(digest, event, event_len, key, key_len);
-        found++;
+        tally("watch: changes read", 1);
     }
     uint64_t next = (uint64_t)take_head(&at, ':');
     for (; revision < next; revision++, digest = 0)
@@ -214,7 +191,7 @@ static uint64_t take_page(const char *at, uint64_t from, const char *who)
 static uint64_t take_answer(const struct buf *out, uint64_t from, int node, const char *who)
 {
     const struct history *h = &nodes[node].cluster->listeners.history;
-    pages++;
+    tally("watch: pages", 1);
     if (out->text[0] == '*')
         return take_page(out->text, from, who);
     if (strncmp(out->text, "-COMPACTED ", 11) != 0)
@@ -223,7 +200,7 @@ static uint64_t take_answer(const struct buf *out, uint64_t from, int node, cons
     if (oldest <= from || oldest != h->floor + 1)
         fail("%s: HISTORY FROM %llu is compacted up to %llu", who, (unsigned long long)from,
              (unsigned long long)oldest);
-    compacted++;
+    tally("watch: COMPACTED errors", 1);
     return oldest;
 }
 
@@ -288,7 +265,7 @@ static void look_again(struct reader *r, const char *who)
     r->from = take_answer(&out, from, r->node, who);
     if (!now && r->from == from)
         fail("%s: HISTORY FROM %llu with BLOCK answers nothing too early", who, (unsigned long long)from);
-    waits_over++;
+    tally("watch: waits", 1);
     buf_release(&out);
     stop_waiting(r);
 }
@@ -296,16 +273,6 @@ static void look_again(struct reader *r, const char *who)
 static bool can_be_asked(int node)
 {
     return node_counts(&nodes[node]) && nodes[node].paused_until_us <= world.now_us;
-}
-
-/* Should something be wrong with what it is told. */
-static const char *name_of(uint64_t reader, int node)
-{
-    static char names[READERS][NODES_MAX][40];
-    char *name = names[reader][node];
-    if (name[0] == '\0')
-        snprintf(name, sizeof names[0][0], "reader %d at n%d", (int)reader, node + 1);
-    return name;
 }
 
 static void step(struct event *e)
@@ -316,23 +283,22 @@ static void step(struct event *e)
         stop_waiting(r); /* Its connection broke. */
     if (r->query == NULL && percent(CHANCE_WORKLOADS, 15)) {
         r->node = (int)below(CHANCE_WORKLOADS, (uint64_t)n_nodes);
-        moves++;
+        tally("watch: moves to another node", 1);
     }
     if (!can_be_asked(r->node)) {
         r->node = r->query != NULL ? r->node : (int)below(CHANCE_WORKLOADS, (uint64_t)n_nodes);
         return;
     }
-    if (r->query != NULL)
-        look_again(r, name_of(e->a, r->node));
-    else
-        ask(r, name_of(e->a, r->node));
+    char who[48];
+    snprintf(who, sizeof who, "reader %d at n%d", (int)e->a, r->node + 1);
+    (r->query != NULL ? look_again : ask)(r, who);
 }
 
 static void begin(void)
 {
     if (cap > 0)
         memset(changes, 0, cap * sizeof *changes);
-    highest = told = pages = found = moves = compacted = waits_over = 0;
+    highest = 0;
     for (uint64_t i = 0; i < READERS; i++) {
         stop_waiting(&readers[i]);
         readers[i] = (struct reader){.from = 1};
@@ -341,33 +307,21 @@ static void begin(void)
     }
 }
 
-static void finish(void)
+static void check_node(int node)
 {
-    for (int i = 0; i < n_nodes; i++) {
-        if (!node_is_judged(i))
-            continue;
-        uint64_t from = nodes[i].cluster->listeners.history.floor + 1, before = 0;
-        char who[48];
-        snprintf(who, sizeof who, "at the end n%d", i + 1);
-        while (from != before) {
-            struct buf out = {0};
-            run_words(NULL, i, WORDS("HISTORY", WATCH_PREFIX, "FROM", digits(from)), &out);
-            before = from;
-            from = take_answer(&out, from, i, who);
-            buf_release(&out);
-        }
-        if (from <= highest)
-            fail("%s tells of changes up to %llu, and %llu are known", who, (unsigned long long)from - 1,
-                 (unsigned long long)highest);
+    uint64_t from = history_at(node)->floor + 1, before = 0;
+    char who[48];
+    snprintf(who, sizeof who, "at the end n%d", node + 1);
+    while (from != before) {
+        struct buf out = {0};
+        run_words(NULL, node, WORDS("HISTORY", WATCH_PREFIX, "FROM", digits(from)), &out);
+        before = from;
+        from = take_answer(&out, from, node, who);
+        buf_release(&out);
     }
+    if (from <= highest)
+        fail("%s tells of changes up to %llu, and %llu are known", who, (unsigned long long)from - 1,
+             (unsigned long long)highest);
 }
 
-static void describe(char *text, size_t bytes)
-{
-    snprintf(text, bytes,
-             "%llu revisions told, %llu changes read in %llu answers, %llu after waiting; %llu moves, %llu compacted",
-             (unsigned long long)told, (unsigned long long)found, (unsigned long long)pages,
-             (unsigned long long)waits_over, (unsigned long long)moves, (unsigned long long)compacted);
-}
-
-const struct workload work_watch = {"watch", 1, begin, choose, encode, answered, ended, finish, describe};
+const struct workload work_watch = {"watch", 1, begin, choose, encode, answered, .check_node = check_node};

@@ -5,10 +5,7 @@
  *   - a step that has ended cannot be completed again;
  *   - no wait times out early, or although its step or run was ready. This holds under all faults;
  *   - after the faults, the workers finish all runs. An acknowledged signal is never sent again. */
-#include "tests/sim/nodes.h"
 #include "tests/sim/workloads/workflow_model.h"
-#include <stdio.h>
-#include <string.h>
 
 #define COORDINATORS 3
 #define OPEN_RUNS_MAX 10
@@ -47,16 +44,11 @@ static struct client_state {
     bool is_executing, is_blocked;
 } states[CLIENTS];
 
-static struct {
-    uint64_t completed, replayed, stale, suspended, timeouts, unanswered;
-} seen;
-
 static void begin(void)
 {
     workers_begin();
     flows.n_runs = flows.n_holds = 0;
     memset(states, 0, sizeof states);
-    memset(&seen, 0, sizeof seen);
 }
 
 /* Finds one of the runs that are not known to have finished, and returns how many there are. */
@@ -275,17 +267,11 @@ static void plan(struct worker *w)
 
 /* ---- Replies ---- */
 
-__attribute__((noreturn)) static void fail_refused(const struct call *call, struct response r)
-{
-    fail("workflow: '%.80s' has failed: %lld %.*s", call->lines[call->n_lines - 1], (long long)r.head.n,
-         (int)r.head.len, r.head.bytes);
-}
-
 /* ready_us: when a reply showed that the wait could end, or NEVER. */
 static void judge_timeout(const struct worker *w, uint64_t ready_us)
 {
     uint64_t timeout_us = workers_earliest_us(w->call.began_us, w->call.wait_ms);
-    seen.timeouts++;
+    tally("workflow: timeouts", 1);
     if (world.now_us < timeout_us)
         fail("workflow: '%.80s' has timed out early", w->call.lines[0]);
     if (ready_us < timeout_us)
@@ -299,7 +285,7 @@ static void judge_announced(const struct worker *w, struct client_state *s, stru
     if (s->is_blocked) {
         judge_timeout(w, run->steps[s->position].signaled_us);
     } else if (flow_check_step(s->hold->run, w->call.asked, r)) {
-        seen.replayed += run->steps[s->position].kind == FLOW_STEP;
+        tally("workflow: steps replayed", run->steps[s->position].kind == FLOW_STEP);
         s->position++;
     } else {
         s->is_executing = true;
@@ -320,12 +306,12 @@ static void judge_accepted(const struct worker *w, struct client_state *s, struc
             fail("workflow: the effect of step %u of run %zu has happened twice", s->position, h->run);
         flow_step_ended(h->run, s->position++, FLOW_DONE, h->token);
         h->deadline_us = NEVER;
-        seen.completed++;
+        tally("workflow: steps completed", 1);
     } else if (w->call.kind == FINISH || w->call.kind == ABORT) {
         flow_run_ended(h->run, w->call.kind == FINISH ? FLOW_DONE : FLOW_FAILED, w->call.kind == FINISH ? h->token : 0);
     } else if (w->call.kind == SUSPEND) {
         s->job_token = 0;
-        seen.suspended++;
+        tally("workflow: suspensions", 1);
     }
 }
 
@@ -339,7 +325,7 @@ static void judge_token(const struct worker *w, struct response r)
     h->has_lost_call = h->has_lost_call || call->tries > 1;
     if (!is_refused && flow_was_over(h, call->asked))
         fail("workflow: the stale token %llu was accepted for run %zu", (unsigned long long)h->token, h->run);
-    seen.stale += is_stale;
+    tally("workflow: stale tokens", is_stale);
     if (h != s->hold)
         return;
     s->is_executing = s->is_executing && call->kind == CHECKPOINT && !is_refused;
@@ -348,7 +334,7 @@ static void judge_token(const struct worker *w, struct response r)
     else if (!is_refused)
         judge_accepted(w, s, r);
     else if (!is_stale && !h->has_lost_call && !flows.runs[h->run].is_steered)
-        fail_refused(call, r);
+        call_expect_success(call, r);
     if (is_refused && !is_stale) {
         s->position = 1;
     } else if (is_stale || call->kind >= RELEASE) {
@@ -385,7 +371,7 @@ static void judge_refusal(const struct worker *w, struct response r)
     if ((w->call.kind == START || w->call.kind == END_JOB) && response_is_error(r, "STALETOKEN"))
         s->job_token = 0;
     else if (!is_late && !(w->call.kind == STEER && response_is_error(r, "REFUSED")))
-        fail_refused(&w->call, r);
+        call_expect_success(&w->call, r);
 }
 
 static void judge(struct worker *w, struct response r)
@@ -425,7 +411,7 @@ static void unanswered(struct worker *w)
 {
     const struct call *call = &w->call;
     struct client_state *s = &states[w->client];
-    seen.unanswered++;
+    tally("workflow: calls without a reply", 1);
     if (call->kind >= ANNOUNCE && call->kind < RELEASE) {
         flows.holds[call->subject].has_lost_call = true;
         s->is_executing = false;
@@ -446,28 +432,5 @@ static const char *unfinished(void)
     return text;
 }
 
-static void choose(struct op *op)
-{
-    static const struct worker_workload workload = {"workflow", plan, judge, unanswered, unfinished};
-    workers_choose(&workload, op);
-}
-
-static void finish(void)
-{
-    for (int node = 0; node < n_nodes && workers_have_begun(); node++)
-        if (node_is_judged(node))
-            flow_check_end(node);
-}
-
-static void describe(char *text, size_t bytes)
-{
-    snprintf(text, bytes,
-             "%zu runs, %zu holds, %llu steps completed, %llu replayed, %llu stale, %llu suspended, %llu timeouts, "
-             "%llu unanswered",
-             flows.n_runs, flows.n_holds, (unsigned long long)seen.completed, (unsigned long long)seen.replayed,
-             (unsigned long long)seen.stale, (unsigned long long)seen.suspended, (unsigned long long)seen.timeouts,
-             (unsigned long long)seen.unanswered);
-}
-
-const struct workload work_workflow = {"workflow",    1,      begin,   choose, workers_encode, workers_answered,
-                                       workers_ended, finish, describe};
+static const struct worker_workload hooks = {plan, judge, unanswered, unfinished};
+const struct workload work_workflow = {"workflow", 1, begin, WORKER_CALLBACKS, flow_check_end, .workers = &hooks};

@@ -3,9 +3,6 @@
  *   - every item keeps its score, and every node lists its keys in order;
  *   - a pop never skips an item that was certainly there. */
 #include "tests/sim/workloads/items.h"
-#include "tests/sim/nodes.h"
-#include "tests/sim/words.h"
-#include <stdio.h>
 
 #define NEIGHBORS 200 /* Each item is compared with so many later ones. */
 
@@ -78,7 +75,7 @@ static void expect_score(struct reply *reply, const struct item *item)
 {
     struct outcome o;
     if (!reply_next(reply, &o) || o.tag != OUTCOME_DOUBLE ||
-        !bytes_equal(bytes_at(o.bytes, o.len), text_of(digits(score_of(item_number(item))))))
+        !bytes_equal(bytes_at(o.bytes, o.len), bytes_of_text(digits(score_of(item_number(item))))))
         fail("zset: item %zu does not have its score", item_number(item));
 }
 
@@ -110,19 +107,13 @@ static void judge(struct request *r, struct reply reply)
     }
 }
 
-static void choose(struct op *op)
-{
-    static const struct item_workload workload = {"zset", plan, words_of, judge};
-    items_choose(&workload, op);
-}
-
 /* ---- The end ---- */
 
 static void find_items(int node, unsigned key)
 {
     struct outcome o;
     uint64_t least = 0;
-    int64_t left = state_words(node, WORDS("ZCARD", item_key_name(key))).n;
+    int64_t left = response_of_state_words(node, WORDS("ZCARD", item_key_name(key))).head.n;
     struct reply reply = items_read(node, WORDS("ZRANGE", item_key_name(key), "0", "-1", "WITHSCORES"));
     while (reply_next(&reply, &o)) {
         struct item *item = item_in(&o);
@@ -142,30 +133,25 @@ static void find_items(int node, unsigned key)
 static void check_not_skipped(const struct item *popped, const struct item *other)
 {
     const struct delivery *pop = &popped->deliveries[0], *later = &other->deliveries[0];
-    bool stayed = other->is_found || (later->asked != ITEM_NEVER && later->asked > pop->told);
-    if (pop->told == ITEM_NEVER || other->key != popped->key || other->added > pop->asked || !stayed)
+    bool stayed = other->is_found || (later->asked != NEVER && later->asked > pop->told);
+    if (pop->told == NEVER || other->key != popped->key || other->added > pop->asked || !stayed)
         return;
     uint64_t score = score_of(item_number(popped)), other_score = score_of(item_number(other));
     if (pop->kind == POP_MAX || pop->kind == WAIT_MAX ? other_score > score : other_score < score)
         fail("zset: item %zu was popped before item %zu", item_number(popped), item_number(other));
 }
 
-static void finish(void)
+static void check_node(int node)
 {
-    items_finish();
-    for (int node = 0; node < n_nodes; node++) {
-        if (!node_is_judged(node))
-            continue;
-        for (unsigned key = 0; key < ITEM_KEYS; key++)
-            find_items(node, key);
-        for (size_t i = 0; i < n_items; i++)
-            for (size_t k = i + 1; k < n_items && k <= i + NEIGHBORS; k++) {
-                check_not_skipped(&items[i], &items[k]);
-                check_not_skipped(&items[k], &items[i]);
-            }
-        items_check_found(node, true);
-    }
+    for (unsigned key = 0; key < ITEM_KEYS; key++)
+        find_items(node, key);
+    for (size_t i = 0; i < n_items; i++)
+        for (size_t k = i + 1; k < n_items && k <= i + NEIGHBORS; k++) {
+            check_not_skipped(&items[i], &items[k]);
+            check_not_skipped(&items[k], &items[i]);
+        }
+    items_check_found(node, true);
 }
 
-const struct workload work_zset = {"zset",         1,           items_begin, choose,        items_encode,
-                                   items_answered, items_ended, finish,      items_describe};
+static const struct item_workload hooks = {plan, words_of, judge};
+const struct workload work_zset = {"zset", 1, items_begin, ITEM_CALLBACKS, check_node, .items = &hooks};

@@ -1,12 +1,6 @@
 /* workers.c - see workers.h */
 #include "tests/sim/workloads/workers.h"
-#include "tests/sim/nodes.h"
-#include "tests/sim/profile.h"
-#include "tests/sim/words.h"
-#include <assert.h>
 #include <stdarg.h>
-#include <stdio.h>
-#include <string.h>
 
 #define LEASES_MAX 8192
 #define TTL_MS_MIN 400
@@ -18,11 +12,11 @@
 enum { STEP_IDLE, STEP_OPEN, STEP_RENEW, STEP_CLOSE, STEP_CALL }; /* The kinds of struct op. */
 
 static struct worker workers[CLIENTS];
-static const struct worker_workload *running;
+static const struct workload *running;
 static uint64_t leases[LEASES_MAX]; /* Until when each session certainly lasts. */
 static size_t n_leases;
 static uint64_t draining_us;
-static bool has_begun;
+static bool has_begun, has_level_4;
 
 void workers_begin(void)
 {
@@ -30,14 +24,14 @@ void workers_begin(void)
         workers[k] = (struct worker){.client = k, .uses_once = k % 2 == 1};
     n_leases = 0;
     draining_us = NEVER;
-    has_begun = false;
+    has_begun = has_level_4 = false;
 }
 
 /* ---- Time ---- */
 
 uint64_t workers_earliest_us(uint64_t began_us, uint64_t ms)
 {
-    return began_us + ms * 1000 * 1000 / profile.clock_fastest - CLOCK_SLACK_US;
+    return began_us + shortest_us(ms) - CLOCK_SLACK_US;
 }
 
 uint64_t workers_some_wait_ms(void)
@@ -55,11 +49,16 @@ bool workers_have_begun(void)
     return has_begun;
 }
 
+bool workers_have_level_4(void)
+{
+    return has_level_4;
+}
+
 const char *workers_drain(void)
 {
     if (draining_us == NEVER)
         draining_us = world.now_us;
-    return has_begun ? running->unfinished() : NULL;
+    return has_begun ? running->workers->unfinished() : NULL;
 }
 
 bool workers_were_draining(uint64_t at_us)
@@ -140,7 +139,7 @@ static bool is_in_once(const struct worker *w)
 static bool begin_call(struct worker *w, const struct op *op)
 {
     w->call = (struct call){.asked = op->ask_order, .began_us = world.now_us};
-    running->plan(w);
+    running->workers->plan(w);
     w->is_busy = w->call.n_lines > 0;
     w->serial += w->is_busy;
     return w->is_busy;
@@ -160,10 +159,11 @@ static int choose_step(struct worker *w, const struct op *op)
     return world.now_us >= w->idle_until_us && begin_call(w, op) ? STEP_CALL : STEP_IDLE;
 }
 
-void workers_choose(const struct worker_workload *workload, struct op *op)
+void workers_choose(struct op *op)
 {
     struct worker *w = &workers[op->client];
-    running = workload;
+    running = op->work;
+    has_level_4 |= store_level(nodes[op->node].cluster->store) >= LEVEL_FOURTH;
     op->kind = choose_step(w, op);
     op->is_write = op->kind == STEP_CALL ? !w->call.is_read : op->kind != STEP_IDLE;
     if (op->kind == STEP_OPEN)
@@ -182,31 +182,14 @@ void workers_choose(const struct worker_workload *workload, struct op *op)
         op->patience_us = 1000 + below(CHANCE_CLIENTS, 300000);
 }
 
-static long encode_line(const char *line, struct buf *buf)
-{
-    char copy[CALL_LINE_BYTES_MAX];
-    const char *words[WORDS_MAX];
-    memcpy(copy, line, strlen(line) + 1);
-    return words_encode(buf, words_split(copy, words), words);
-}
-
 static long encode_call(const struct call *call, struct buf *buf)
 {
-    struct buf inner = {0};
-    struct bytes args[CALL_COMMANDS_MAX];
-    size_t ends[CALL_COMMANDS_MAX + 1] = {0};
-    int64_t n = (int64_t)call->n_lines;
-    if (n == 1)
-        return encode_line(call->lines[0], buf);
-    for (int64_t i = 0; i < n; i++) {
-        encode_line(call->lines[i], &inner);
-        ends[i + 1] = inner.len;
-    }
-    for (int64_t i = 0; i < n; i++)
-        args[i] = bytes_at(inner.base + ends[i], ends[i + 1] - ends[i]);
-    long at = words_add(buf, call->is_read ? OP_EXEC_READ : OP_EXEC, 0, &n, 1, args, (uint32_t)n);
-    buf_release(&inner);
-    return at;
+    struct buf commands[CALL_COMMANDS_MAX] = {0};
+    if (call->n_lines == 1)
+        return words_format(buf, "%s", call->lines[0]);
+    for (size_t i = 0; i < call->n_lines; i++)
+        words_format(&commands[i], "%s", call->lines[i]);
+    return words_add_transaction(buf, call->is_read ? OP_EXEC_READ : OP_EXEC, commands, call->n_lines);
 }
 
 static long encode_once(const struct worker *w, struct buf *buf)
@@ -238,16 +221,25 @@ long workers_encode(const struct op *op, struct buf *buf)
 
 /* ---- Replies ---- */
 
-static void give_up(struct worker *w)
+void call_expect_success(const struct call *call, struct response r)
 {
-    w->is_busy = false;
-    running->unanswered(w);
+    if (r.head.tag == OUTCOME_REFUSAL)
+        fail("%s: '%.80s' has failed: %lld %.*s", running->name, call->lines[call->n_lines - 1], (long long)r.head.n,
+             (int)r.head.len, r.head.bytes);
+}
+
+uint64_t queue_info_unfinished(struct response info)
+{
+    return response_field_number(info, "waiting") + response_field_number(info, "delayed") +
+           response_field_number(info, "active");
 }
 
 static void call_failed(struct worker *w)
 {
-    if (!is_in_once(w) && !(w->call.is_repeatable && percent(CHANCE_CLIENTS, 80)))
-        give_up(w);
+    if (!is_in_once(w) && !(w->call.is_repeatable && percent(CHANCE_CLIENTS, 80))) {
+        w->is_busy = false;
+        running->workers->unanswered(w);
+    }
 }
 
 static void call_answered(struct worker *w, struct response r)
@@ -262,13 +254,12 @@ static void call_answered(struct worker *w, struct response r)
     else if (is_in_once(w))
         note_renewed(w, w->call.began_us);
     w->is_busy = false;
-    running->judge(w, r);
+    running->workers->judge(w, r);
 }
 
-void workers_answered(struct op *op, const uint8_t *outcome, size_t len)
+void workers_answered(struct op *op, struct response r)
 {
     struct worker *w = &workers[op->client];
-    struct response r = response_of(outcome, len);
     if (op->kind == STEP_CALL) {
         call_answered(w, r);
     } else if (op->kind == STEP_OPEN) {

@@ -4,12 +4,10 @@
  * until they have a reply or the session has expired. The others give a call up or, if it is repeatable, send it again
  * as it is. Until the cluster is calm, workers die and hang. */
 #pragma once
-#include "tests/sim/clients.h"
-#include "tests/sim/response.h"
+#include "tests/sim/workloads/workload.h"
 
 #define CALL_COMMANDS_MAX 6
 #define CALL_LINE_BYTES_MAX 1500
-#define NEVER UINT64_MAX
 
 struct call {
     uint64_t asked, began_us; /* Of the first try; `asked` is a number of clients_order(). */
@@ -36,7 +34,6 @@ struct worker {
 };
 
 struct worker_workload {
-    const char *name;
     /* Adds commands with worker_command(). Without any, the worker does nothing this time. */
     void (*plan)(struct worker *w);
     /* The session has ended already if the reply is SESSIONEXPIRED. */
@@ -47,15 +44,20 @@ struct worker_workload {
     const char *(*unfinished)(void);
 };
 
-/* For struct workload. Call workers_choose() with the same workload throughout a run. */
+/* For struct workload, whose field `workers` must be set. */
+#define WORKER_CALLBACKS workers_choose, workers_encode, workers_answered, workers_ended, NULL
 void workers_begin(void);
-void workers_choose(const struct worker_workload *workload, struct op *op);
+void workers_choose(struct op *op);
 long workers_encode(const struct op *op, struct buf *buf);
-void workers_answered(struct op *op, const uint8_t *outcome, size_t len);
+void workers_answered(struct op *op, struct response r);
 void workers_ended(struct op *op, enum op_end how);
 
 /* Adds a command, whose words are separated by spaces. Several commands form a transaction. */
 void worker_command(struct worker *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Fails the run if the reply to this call is an error. */
+void call_expect_success(const struct call *call, struct response r);
+/* The number of waiting, delayed and active jobs in a reply of QUEUE INFO. */
+uint64_t queue_info_unfinished(struct response info);
 /* Now and then, until the cluster is calm, the worker dies or hangs. Returns whether it does. */
 bool worker_has_accident(struct worker *w);
 /* The worker closes its session or lets it expire, and opens another. */
@@ -74,3 +76,5 @@ const char *workers_drain(void);
 bool workers_were_draining(uint64_t at_us);
 /* Has the cluster reached the feature level of these commands? */
 bool workers_have_begun(void);
+/* Has a worker seen a node at feature level 4? */
+bool workers_have_level_4(void);

@@ -1,7 +1,6 @@
 /* workflow_model.c - see workflow_model.h. Results and checkpoints are the token of their hold. The completion of a
  * step also increments the step's field of the hash "effects:RUN". */
 #include "tests/sim/workloads/workflow_model.h"
-#include <assert.h>
 
 #define RECENT_HOLDS 200 /* Older ones are hardly ever certain. */
 #define STEP_MS_MAX 500
@@ -211,6 +210,6 @@ void flow_check_end(int node)
 {
     for (size_t number = 0; number < flows.n_runs; number++)
         check_run_at_end(node, number);
-    if (response_field_number(response_of_state(node, "WORKFLOW COUNTS"), "running") != 0)
+    if (workers_have_begun() && response_field_number(response_of_state(node, "WORKFLOW COUNTS"), "running") != 0)
         fail("workflow: all runs have finished, but n%d counts some as running", node + 1);
 }
