@@ -22,36 +22,11 @@ enum plant planted = PLANT_NONE;
 #define SEED_SECONDS_MAX 600 /* A run that takes longer is taken to be stuck. */
 #define REPLAY_BYTES 2048
 
-static const char usage[] =
-    "usage: sim [options] [SEED [COUNT]]\n"
-    "  SEED          the first seed (1); \"fresh\": a new one, printed (a fixed one where CI is set)\n"
-    "  COUNT         how many seeds from there on (1)\n"
-    "  -v            tell everything that happens\n"
-    "  --seeds FILE  run the seeds of a file, one a line with its options, before\n"
-    "  --fault-ms N  faults begin in the first N ms only (15000)\n"
-    "  --skip LIST   leave faults out, by their numbers: 0,3,7\n"
-    "  --print       print the schedule of faults of SEED, and do not run it\n"
-    "  --twice       run every seed twice: both must go the same way\n"
-    "  --operators   in every run the members change, not only in some\n"
-    "  --lose-pages  pages of state files turn into zeros, and nodes heal\n"
-    "  --lose-logs   logs lose fsynced entries, and nodes repair them; overrides --lose-pages\n"
-    "  --revoke      in every run users are revoked while they wait\n"
-    "  --crowd       in every run all clients queue for one lock, or all use lists\n"
-    "  --types       in every run all clients use sets, sorted sets or streams\n"
-    "  --jobs        in every run all clients use queues, workflows or schedules\n"
-    "  --anything    in every run clients ask for all there is, not only in some\n"
-    "  --workload W  all clients run the workload W\n"
-    "  --strangers   machines that are no members speak to the nodes, and were let in\n"
-    "  --scenarios   every run has directed scenarios instead of random faults\n"
-    "  --whole       the nodes are all of holdfastd, and clients connect to them\n"
-    "  --program P   the same, and all clients run the program P\n"
-    "  --shrink      SEED fails: look for the fewest faults with which it still does\n"
-    "  --plant NAME  (sim_planted) with this bug of plants.txt\n";
-
 static struct run_options options = {.fault_ms = RUN_FAULT_MS};
 static bool skip[FAULTS_MAX];
 static char replay[REPLAY_BYTES];
-static bool twice;
+static bool twice, prints, shrinks;
+static const char *seeds_path;
 static volatile uint64_t running;
 
 /* A crash or a run without end is a failure with a seed, too. */
@@ -86,7 +61,8 @@ static void take_skip(const char *list)
         char *end;
         unsigned long i = strtoul(at, &end, 10);
         if (end == at || i >= FAULTS_MAX) {
-            fputs(usage, stderr);
+            fprintf(stderr, "sim: --skip expects fault numbers below %d, as in 0,3,7, but got '%s'\n", FAULTS_MAX,
+                    list);
             exit(2);
         }
         skip[i] = true;
@@ -114,183 +90,119 @@ static uint64_t fresh_seed(void)
     return seed;
 }
 
-/* What shapes a run is part of its replay. */
-static void remember(const char *option, const char *value)
+static void take_seeds(const char *path)
 {
-    size_t len = strlen(replay);
-    snprintf(replay + len, sizeof replay - len, " %s%s%s", option, value[0] != '\0' ? " " : "", value);
+    seeds_path = path;
 }
 
-/* Wake one of the planted bugs. False: there is none of that name here. */
-static bool wake(const char *name)
+static void take_fault_ms(const char *ms)
+{
+    options.fault_ms = strtoull(ms, NULL, 10);
+}
+
+static void take_program(const char *name)
+{
+    whole_check_program(name);
+    options.whole = true;
+    options.program = name;
+}
+
+static void take_plant(const char *name)
 {
 #ifdef HOLDFAST_PLANT
     static const char *const names[] = PLANT_NAMES;
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        if (strcmp(names[i], name) != 0)
-            continue;
-        planted = (enum plant)i;
-        return true;
+        if (strcmp(names[i], name) == 0) {
+            planted = (enum plant)i;
+            return;
+        }
     }
 #endif
     fprintf(stderr, "sim: no bug %s is planted in this program\n", name);
-    return false;
+    exit(2);
 }
 
-enum {
-    OPT_SEEDS = 1000,
-    OPT_FAULT_MS,
-    OPT_SKIP,
-    OPT_PRINT,
-    OPT_TWICE,
-    OPT_OPERATORS,
-    OPT_LOSE_PAGES,
-    OPT_LOSE_LOGS,
-    OPT_STRANGERS,
-    OPT_ANYTHING,
-    OPT_CROWD,
-    OPT_REVOKE,
-    OPT_TYPES,
-    OPT_JOBS,
-    OPT_SCENARIOS,
-    OPT_WORKLOAD,
-    OPT_WHOLE,
-    OPT_PROGRAM,
-    OPT_SHRINK,
-    OPT_PLANT
+static const struct choice {
+    const char *name, *help;
+    bool *flag;
+    const char *value; /* The placeholder in the help. An option with a value has take() instead of a flag. */
+    void (*take)(const char *value);
+    bool is_not_replayed;
+} choices[] = {
+    {"seeds", "first run the seeds in FILE, each with the options on its line", NULL, "FILE", take_seeds,
+     .is_not_replayed = true},
+    {"print", "print the faults of SEED instead of running it", &prints, .is_not_replayed = true},
+    {"shrink", "find the fewest faults with which SEED still fails", &shrinks, .is_not_replayed = true},
+    {"twice", "run each seed twice, and check that the runs are identical", &twice, .is_not_replayed = true},
+    {"fault-ms", "inject faults only in the first N ms (default: 15000)", NULL, "N", take_fault_ms},
+    {"skip", "omit the faults with these numbers, as in 0,3,7", NULL, "LIST", take_skip},
+    {"operators", "change the membership in every run", &options.operators},
+    {"scenarios", "use directed scenarios instead of random faults in every run", &options.scenarios},
+    {"lose-pages", "zero pages of state files", &options.lose_pages},
+    {"lose-logs", "corrupt fsynced log entries; overrides --lose-pages", &options.lose_logs},
+    {"strangers", "let non-members past the handshake, to test the guards", &options.strangers},
+    {"revoke", "revoke users while they are blocked, in every run", &options.revoke},
+    {"crowd", "make all clients wait for one lock, or all use lists", &options.crowd},
+    {"types", "make all clients use sets, sorted sets or streams", &options.types},
+    {"jobs", "make all clients use queues, workflows or schedules", &options.jobs},
+    {"anything", "make all clients send arbitrary commands", &options.anything},
+    {"workload", "give all clients this workload", NULL, "NAME", take_workload},
+    {"whole", "run all of holdfastd on each node, with connected clients", &options.whole},
+    {"program", "like --whole, and give all clients this program", NULL, "NAME", take_program},
+    {"plant", "enable this bug of plants.txt (only in sim_planted)", NULL, "NAME", take_plant},
 };
+#define N_CHOICES (sizeof choices / sizeof choices[0])
 
-static const struct option long_options[] = {{"seeds", required_argument, NULL, OPT_SEEDS},
-                                             {"fault-ms", required_argument, NULL, OPT_FAULT_MS},
-                                             {"skip", required_argument, NULL, OPT_SKIP},
-                                             {"print", no_argument, NULL, OPT_PRINT},
-                                             {"twice", no_argument, NULL, OPT_TWICE},
-                                             {"operators", no_argument, NULL, OPT_OPERATORS},
-                                             {"lose-pages", no_argument, NULL, OPT_LOSE_PAGES},
-                                             {"lose-logs", no_argument, NULL, OPT_LOSE_LOGS},
-                                             {"strangers", no_argument, NULL, OPT_STRANGERS},
-                                             {"anything", no_argument, NULL, OPT_ANYTHING},
-                                             {"shrink", no_argument, NULL, OPT_SHRINK},
-                                             {"plant", required_argument, NULL, OPT_PLANT},
-                                             {"crowd", no_argument, NULL, OPT_CROWD},
-                                             {"revoke", no_argument, NULL, OPT_REVOKE},
-                                             {"types", no_argument, NULL, OPT_TYPES},
-                                             {"jobs", no_argument, NULL, OPT_JOBS},
-                                             {"scenarios", no_argument, NULL, OPT_SCENARIOS},
-                                             {"workload", required_argument, NULL, OPT_WORKLOAD},
-                                             {"whole", no_argument, NULL, OPT_WHOLE},
-                                             {"program", required_argument, NULL, OPT_PROGRAM},
-                                             {"help", no_argument, NULL, 'h'},
-                                             {0}};
-
-struct wishes {
-    const char *seeds;
-    bool print, shrink;
-};
-
-static void take_option(int opt, struct wishes *w)
+static _Noreturn void exit_with_usage(FILE *to, int status)
 {
-    switch (opt) {
-    case 'h':
-        fputs(usage, stdout);
-        exit(0);
-    case 'v':
-        world.verbose = true;
-        break;
-    case OPT_SEEDS:
-        w->seeds = optarg;
-        break;
-    case OPT_FAULT_MS:
-        options.fault_ms = strtoull(optarg, NULL, 10);
-        remember("--fault-ms", optarg);
-        break;
-    case OPT_SKIP:
-        take_skip(optarg);
-        remember("--skip", optarg);
-        break;
-    case OPT_PRINT:
-        w->print = true;
-        break;
-    case OPT_TWICE:
-        twice = true;
-        break;
-    case OPT_OPERATORS:
-        options.operators = true;
-        remember("--operators", "");
-        break;
-    case OPT_LOSE_LOGS:
-        options.lose_logs = true;
-        remember("--lose-logs", "");
-        break;
-    case OPT_LOSE_PAGES:
-        options.lose_pages = true;
-        remember("--lose-pages", "");
-        break;
-    case OPT_STRANGERS:
-        options.strangers = true;
-        remember("--strangers", "");
-        break;
-    case OPT_ANYTHING:
-        options.anything = true;
-        remember("--anything", "");
-        break;
-    case OPT_REVOKE:
-        options.revoke = true;
-        remember("--revoke", "");
-        break;
-    case OPT_TYPES:
-        options.types = true;
-        remember("--types", "");
-        break;
-    case OPT_JOBS:
-        options.jobs = true;
-        remember("--jobs", "");
-        break;
-    case OPT_SCENARIOS:
-        options.scenarios = true;
-        remember("--scenarios", "");
-        break;
-    case OPT_WORKLOAD:
-        take_workload(optarg);
-        remember("--workload", optarg);
-        break;
-    case OPT_WHOLE:
-        options.whole = true;
-        remember("--whole", "");
-        break;
-    case OPT_PROGRAM:
-        whole_check_program(optarg);
-        options.whole = true;
-        options.program = optarg;
-        remember("--program", optarg);
-        break;
-    case OPT_CROWD:
-        options.crowd = true;
-        remember("--crowd", "");
-        break;
-    case OPT_SHRINK:
-        w->shrink = true;
-        break;
-    case OPT_PLANT:
-        if (!wake(optarg))
-            exit(2);
-        remember("--plant", optarg);
-        break;
-    default:
-        fputs(usage, stderr);
-        exit(2);
+    fputs("usage: sim [options] [SEED [COUNT]]\n"
+          "Simulates a cluster under faults with COUNT seeds (default: 1), starting at SEED\n"
+          "(default: 1). The SEED \"fresh\" is a random one, or a fixed one if CI is set.\n"
+          "  -v              print every event\n",
+          to);
+    for (const struct choice *c = choices; c < choices + N_CHOICES; c++)
+        fprintf(to, "  --%s %-*s%s\n", c->name, 13 - (int)strlen(c->name), c->value != NULL ? c->value : "", c->help);
+    exit(status);
+}
+
+static void take_choice(const struct choice *c, const char *value)
+{
+    size_t len = strlen(replay);
+    if (c->flag != NULL)
+        *c->flag = true;
+    else
+        c->take(value);
+    if (!c->is_not_replayed)
+        snprintf(replay + len, sizeof replay - len, " --%s%s%s", c->name, c->flag ? "" : " ", c->flag ? "" : value);
+}
+
+static void read_options(int argc, char **argv)
+{
+    struct option all[N_CHOICES + 2] = {[N_CHOICES] = {"help", no_argument, NULL, 'h'}};
+    for (size_t i = 0; i < N_CHOICES; i++)
+        all[i] =
+            (struct option){choices[i].name, choices[i].flag != NULL ? no_argument : required_argument, NULL, (int)i};
+    for (int opt; (opt = getopt_long(argc, argv, "hv", all, NULL)) != -1;) {
+        if (opt < (int)N_CHOICES)
+            take_choice(&choices[opt], optarg);
+        else if (opt == 'v')
+            world.verbose = true;
+        else
+            exit_with_usage(opt == 'h' ? stdout : stderr, opt == 'h' ? 0 : 2);
     }
 }
 
-/* An option without a value, by the word that a line of the file has for it. */
+/* A file of seeds may have the options without a value. */
 static void take_word(const char *word)
 {
-    const struct option *o = long_options;
-    while (o->name != NULL && (o->has_arg != no_argument || strcmp(o->name, word + 2) != 0))
-        o++;
-    if (o->name == NULL)
-        fprintf(stderr, "sim: %s is no option for a file of seeds\n", word);
-    take_option(o->val, &(struct wishes){0});
+    for (const struct choice *c = choices; c < choices + N_CHOICES; c++) {
+        if (c->flag != NULL && strcmp(c->name, word + 2) == 0) {
+            take_choice(c, NULL);
+            return;
+        }
+    }
+    fprintf(stderr, "sim: %s is no option for a file of seeds\n", word);
+    exit(2);
 }
 
 /* rest: the options that this seed alone runs with, then what it once showed. */
@@ -334,9 +246,7 @@ static bool has_core_option(void)
 
 int main(int argc, char **argv)
 {
-    struct wishes w = {0};
-    for (int opt; (opt = getopt_long(argc, argv, "hv", long_options, NULL)) != -1;)
-        take_option(opt, &w);
+    read_options(argc, argv);
     if (options.whole && has_core_option()) {
         fputs("sim: --whole and --program work only with the options for seeds and for the schedule of faults\n",
               stderr);
@@ -349,12 +259,12 @@ int main(int argc, char **argv)
     signal(SIGALRM, crashed);
     world.options = replay;
     disks_init();
-    const char *seed = optind < argc ? argv[optind] : w.seeds != NULL ? NULL : "1";
+    const char *seed = optind < argc ? argv[optind] : seeds_path != NULL ? NULL : "1";
     uint64_t first = seed == NULL ? 0 : strcmp(seed, "fresh") == 0 ? fresh_seed() : strtoull(seed, NULL, 10);
     uint64_t count = seed == NULL ? 0 : optind + 1 < argc ? strtoull(argv[optind + 1], NULL, 10) : 1;
-    if (w.print || w.shrink)
-        return w.print ? print_seed(first, &options) : shrink_seed(first, &options, replay);
-    uint64_t ran = w.seeds != NULL ? run_file(w.seeds) : 0;
+    if (prints || shrinks)
+        return prints ? print_seed(first, &options) : shrink_seed(first, &options, replay);
+    uint64_t ran = seeds_path != NULL ? run_file(seeds_path) : 0;
     for (uint64_t s = first; s < first + count; s++)
         run_one(s);
     printf("%" PRIu64 " passed, 0 failed\n", ran + count);
