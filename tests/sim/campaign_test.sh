@@ -40,5 +40,5 @@ chmod +x "$dir/asked.sh"
 "$here/campaign.py" --with='--operators --twice' --seeds 60 --start 2000 -j 1 "$dir/asked.sh" >"$dir/said"
 [ "$(cat asked)" = "--operators --twice 2000 50
 --operators --twice 2050 10" ]
-"$here/night.sh" "$dir/sim" 1 >"$dir/said"
+"$here/campaign.py" -j 1 --seconds 1 "$dir/sim" >"$dir/said"
 expect said '0 failed'

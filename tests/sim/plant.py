@@ -1,8 +1,7 @@
 #!/usr/bin/env python3
 """plant.py PLANTS TREE OUT - copies the sources that PLANTS names from TREE to OUT, with the bugs in them, and writes
 OUT/planted.h with their names. A text that does not stand in its file exactly once is an error: the list is out of date.
-plant.py --files PLANTS - the sources it names; plant.py --names PLANTS - the bugs, with what is wrong and with which
-options of sim they are looked for."""
+plant.py --names PLANTS - lists each bug with its description and the options of sim that find it."""
 import os
 import sys
 
@@ -63,9 +62,7 @@ def plant(path, tree, out):
           "extern enum plant planted;\n#define PLANTED(name) (planted == PLANT_##name)\n")
 
 
-if len(sys.argv) == 3 and sys.argv[1] == "--files":
-    print("\n".join(read(sys.argv[2])[1]))
-elif len(sys.argv) == 3 and sys.argv[1] == "--names":
+if len(sys.argv) == 3 and sys.argv[1] == "--names":
     print("\n".join("\t".join(plant) for plant in read(sys.argv[2])[0]))
 elif len(sys.argv) == 4:
     plant(*sys.argv[1:])
