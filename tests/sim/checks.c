@@ -17,6 +17,7 @@
 #include "tests/sim/profile.h"
 #include "tests/sim/read_checks.h"
 #include "tests/sim/structures.h"
+#include "tests/sim/os/wrap.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -29,17 +30,19 @@ struct point { /* What the state is after an index. */
     uint64_t hash, term, clock_ms, revision;
 };
 
+struct digests { /* Of applying an entry. 0: not seen yet. */
+    uint64_t answers, changes, work;
+};
+
 struct entry_seen {
     uint64_t index, term, digest; /* index 0: none. */
 };
 
 static struct {
-    struct point *points; /* CHECKS_INDEX_MAX */
-    uint64_t *answers;    /* CHECKS_INDEX_MAX: digests of what entries were answered with; 0: not seen */
-    uint64_t *changes;    /* The same of what those who listen are told. */
-    uint64_t *work;       /* The work of each entry, plus 1. */
-    uint64_t answered;    /* The last of them. */
-    uint8_t *leaders;     /* CHECKS_TERMS_MAX: node + 1 */
+    struct point *points;    /* CHECKS_INDEX_MAX */
+    struct digests *digests; /* CHECKS_INDEX_MAX */
+    uint64_t answered;       /* The last of them. */
+    uint8_t *leaders;        /* CHECKS_TERMS_MAX: node + 1 */
     struct entry_seen *entries;
     size_t n_entries, cap;
     uint64_t highest, touched;                    /* Index and term used, so that a run clears only those. */
@@ -260,13 +263,8 @@ void checks_node(int i)
 
 /* ---- Answers ---- */
 
-int __real_store_apply(struct store *s, uint64_t index, uint64_t term, const uint8_t *batch, size_t len,
-                       struct outcome_buf *ret_outcomes, enum store_applied *ret);
-int __wrap_store_apply(struct store *s, uint64_t index, uint64_t term, const uint8_t *batch, size_t len,
-                       struct outcome_buf *ret_outcomes, enum store_applied *ret);
-
-void __real_family_run(struct family *f, const struct command *c);
-void __wrap_family_run(struct family *f, const struct command *c);
+WRAPPED(store_apply);
+WRAPPED(family_run);
 
 static uint64_t last_work; /* Of a batch, up to the end of the last command that ran. */
 static bool has_published; /* In that batch. Each whole node counts the subscribers that it knows of. */
@@ -340,12 +338,12 @@ int __wrap_store_apply(struct store *s, uint64_t index, uint64_t term, const uin
     if (store_script_mismatches(s) != 0)
         fail("n%d finds that the effects in entry %llu do not fit its state", i + 1, (unsigned long long)index);
     if (!has_published)
-        compare(&all.answers[index], XXH3_64bits_withSeed(ret_outcomes->base, ret_outcomes->len, *ret) | 1, i,
+        compare(&all.digests[index].answers, XXH3_64bits_withSeed(ret_outcomes->base, ret_outcomes->len, *ret) | 1, i,
                 "answers", index);
     if (store_level(s) >= LEVEL_THIRD) /* Work decides where a batch is cut, so any difference may change a result. */
-        compare(&all.work[index], last_work + 1, i, "counts the work of", index);
+        compare(&all.digests[index].work, last_work + 1, i, "counts the work of", index);
     if (history_on(&l->history))
-        compare(&all.changes[index], digest_of(&l->feed), i, "tells of", index);
+        compare(&all.digests[index].changes, digest_of(&l->feed), i, "tells of", index);
     all.answered = index > all.answered ? index : all.answered;
     return rc;
 }
@@ -362,8 +360,7 @@ uint64_t checks_last_batch(void)
 
 static uint64_t stamped_us[CLOCK_MS_MAX]; /* When the replicated clock first was there. */
 
-void __real_batch_stamp(uint8_t *batch, uint64_t clock_ms);
-void __wrap_batch_stamp(uint8_t *batch, uint64_t clock_ms);
+WRAPPED(batch_stamp);
 
 static void check_step(int i, uint64_t before_ms, uint64_t clock_ms)
 {
@@ -472,9 +469,7 @@ void checks_begin(void)
     structures_begin();
     if (all.points == NULL) {
         all.points = must(calloc(CHECKS_INDEX_MAX, sizeof *all.points));
-        all.answers = must(calloc(CHECKS_INDEX_MAX, sizeof *all.answers));
-        all.changes = must(calloc(CHECKS_INDEX_MAX, sizeof *all.changes));
-        all.work = must(calloc(CHECKS_INDEX_MAX, sizeof *all.work));
+        all.digests = must(calloc(CHECKS_INDEX_MAX, sizeof *all.digests));
         all.leaders = must(calloc(CHECKS_TERMS_MAX, 1));
         grow_entries();
     }
@@ -483,9 +478,7 @@ void checks_begin(void)
 void checks_end(void)
 {
     memset(all.points, 0, (all.highest + 1) * sizeof *all.points);
-    memset(all.answers, 0, (all.answered + 1) * sizeof *all.answers);
-    memset(all.changes, 0, (all.answered + 1) * sizeof *all.changes);
-    memset(all.work, 0, (all.answered + 1) * sizeof *all.work);
+    memset(all.digests, 0, (all.answered + 1) * sizeof *all.digests);
     memset(stamped_us, 0, sizeof stamped_us);
     memset(all.leaders, 0, all.touched + 1);
     memset(all.entries, 0, all.cap * sizeof *all.entries);
@@ -501,9 +494,7 @@ void checks_end(void)
 void checks_release(void)
 {
     free(all.points);
-    free(all.answers);
-    free(all.changes);
-    free(all.work);
+    free(all.digests);
     free(all.leaders);
     free(all.entries);
     for (int i = 0; i < NODES_MAX; i++)

@@ -248,9 +248,7 @@ static void add_op(int k, uint64_t deadline_ms)
     c->last = &op->next;
     if (op->patience_us == 0)
         return;
-    struct event *e = world_in(op->patience_us, c->node, lose_patience);
-    e->a = (uint64_t)k;
-    e->b = op->ask_order;
+    world_in_with(op->patience_us, c->node, lose_patience, (uint64_t)k, op->ask_order);
 }
 
 /* What has been sent to a node arrives: at once, or when it wakes up from a pause. */

@@ -147,12 +147,13 @@ static void heal(struct event *e)
     net_heal();
 }
 
-static void split(const struct fault *f, bool one_way)
+/* The bits of `what` give each node its side. `bridge` stays connected to both; -1: no node does. */
+static void split(const struct fault *f, bool one_way, int bridge)
 {
     uint64_t side = f->what;
     for (int i = 0; i < n_nodes; i++)
         for (int k = 0; k < n_nodes; k++)
-            if ((side >> i & 1) != (side >> k & 1) && (!one_way || (side >> i & 1) != 0))
+            if (i != bridge && k != bridge && (side >> i & 1) != (side >> k & 1) && (!one_way || (side >> i & 1) != 0))
                 net_cut(i, k);
     world_in(f->for_us, -1, heal);
 }
@@ -226,9 +227,7 @@ static void begin_late_votes(struct event *e)
 static void hold_up_votes(const struct fault *f, int node)
 {
     clients_hold(LATE_VOTES_QUIET_US + LATE_VOTES_US);
-    struct event *e = world_in(LATE_VOTES_QUIET_US, -1, begin_late_votes);
-    e->a = (uint64_t)node;
-    e->b = f->what;
+    world_in_with(LATE_VOTES_QUIET_US, -1, begin_late_votes, (uint64_t)node, f->what);
 }
 
 static void kill_again(struct event *e)
@@ -242,11 +241,8 @@ static void be_reborn(const struct fault *f, int node)
 {
     int companion = companion_of(f, node);
     split_with_companion(f, node);
-    for (uint64_t k = 0; k < 2; k++) {
-        struct event *e = world_in(k * f->for_us / 2, -1, kill_again);
-        e->a = (uint64_t)companion;
-        e->b = 1000 + f->what / 8 % 5000;
-    }
+    for (uint64_t k = 0; k < 2; k++)
+        world_in_with(k * f->for_us / 2, -1, kill_again, (uint64_t)companion, 1000 + f->what / 8 % 5000);
 }
 
 static void watch_reign(struct event *e)
@@ -296,19 +292,10 @@ static void stop_waiting(struct event *e)
         faults_at_expiry(leader);
 }
 
-static void bridge(const struct fault *f, int node)
-{
-    for (int i = 0; i < n_nodes; i++)
-        for (int k = 0; k < n_nodes; k++)
-            if (i != node && k != node && i != k && (f->what >> i & 1) != (f->what >> k & 1))
-                net_cut(i, k);
-    world_in(f->for_us, -1, heal);
-}
-
 static void flap(const struct fault *f, int node)
 {
     for (uint64_t at = 0; at < f->for_us; at += 40000)
-        net_reset(node, (int)((uint64_t)node + 1 + f->what % (uint64_t)(n_nodes - 1)) % n_nodes, at);
+        net_reset(node, companion_of(f, node), at);
 }
 
 static void find_room(struct event *e)
@@ -422,7 +409,7 @@ static void happen_to(const struct fault *f, struct sim_node *n)
         world_in(DUE_WAIT_US, -1, stop_waiting)->a = (uint64_t)(f - schedule);
         break;
     case FAULT_BRIDGE:
-        bridge(f, n->index);
+        split(f, false, n->index);
         break;
     case FAULT_RESET:
         net_reset(n->index, (n->index + 1) % n_nodes, 0);
@@ -507,7 +494,7 @@ static void happen(struct event *e)
     if (f->kind == FAULT_SPLIT || f->kind == FAULT_SPLIT_ONE_WAY) {
         say("fault %llu: %s, side %llx", (unsigned long long)e->a, kinds[f->kind].words,
             (unsigned long long)f->what & ((1u << n_nodes) - 1));
-        split(f, f->kind == FAULT_SPLIT_ONE_WAY);
+        split(f, f->kind == FAULT_SPLIT_ONE_WAY, -1);
         return;
     }
     if (f->kind == FAULT_OPERATOR) {

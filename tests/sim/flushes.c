@@ -6,6 +6,7 @@
 #include "store/store.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/world.h"
+#include "tests/sim/os/wrap.h"
 
 #define FLUSHES_MAX 32 /* Of all nodes; more would take no time. */
 #define LONGEST_US 300000
@@ -19,19 +20,12 @@ static struct under_way {
 } flushes[FLUSHES_MAX];
 static bool polls; /* Whoever else asks for a flush waits for it. */
 
-int __real_store_poll(struct store *s, uint64_t now_ms);
-void __real_flusher_start(struct flusher *f, struct flush *flush);
-struct flush *__real_flusher_take(struct flusher *f, bool wait);
-void __real_flusher_discard(struct flusher *f, struct trash trash);
-void __real_flusher_close(struct flusher *f);
-int __wrap_store_poll(struct store *s, uint64_t now_ms);
-void __wrap_flusher_start(struct flusher *f, struct flush *flush);
-struct flush *__wrap_flusher_take(struct flusher *f, bool wait);
-void __wrap_flusher_discard(struct flusher *f, struct trash trash);
-void __wrap_flusher_close(struct flusher *f);
-
-bool __real_lag_is_long(const struct lag *l, size_t rows);
-bool __wrap_lag_is_long(const struct lag *l, size_t rows);
+WRAPPED(store_poll);
+WRAPPED(flusher_start);
+WRAPPED(flusher_take);
+WRAPPED(flusher_discard);
+WRAPPED(flusher_close);
+WRAPPED(lag_is_long);
 
 /* A run is written long before so much has come as a run needs time for: so there are many of them, one going on from
  * the other, when a node ends. */

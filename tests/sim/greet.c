@@ -206,7 +206,5 @@ void greet_hello(int i, int k)
     t->greeting = true;
     introduce(i, &hello.g);
     say_hello(net_travel_us(), at, hello_arrives, i, &hello);
-    struct event *e = world_in(GREET_TIMEOUT_US, i, time_out);
-    e->a = (uint64_t)k;
-    e->b = hello.attempt;
+    world_in_with(GREET_TIMEOUT_US, i, time_out, (uint64_t)k, hello.attempt);
 }

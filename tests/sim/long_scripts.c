@@ -1,9 +1,9 @@
 /* long_scripts.c - see long_scripts.h. */
 #include "tests/sim/long_scripts.h"
+#include "tests/sim/os/wrap.h"
 #include "store/base/little.h"
 
-void __real_script_guard_receive(struct cluster *c, uint64_t from, const uint8_t *payload, size_t len);
-void __wrap_script_guard_receive(struct cluster *c, uint64_t from, const uint8_t *payload, size_t len);
+WRAPPED(script_guard_receive);
 
 static void look_for_long_script(struct sim_node *n)
 {

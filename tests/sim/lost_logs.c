@@ -157,9 +157,7 @@ void lost_logs_damage(int node, uint64_t down_us)
         return;
     }
     uint64_t minority = cut_minority(leader, node);
-    struct event *e = world_in(LAG_US, -1, stop_majority);
-    e->a = (uint64_t)node;
-    e->b = minority;
+    world_in_with(LAG_US, -1, stop_majority, (uint64_t)node, minority);
 }
 
 /* ---- Checks ---- */

@@ -202,9 +202,7 @@ static void reset_sockets(struct event *e)
 void net_reset(int i, int k, uint64_t in_us)
 {
     if (profile.whole) {
-        struct event *e = world_in(in_us, -1, reset_sockets);
-        e->a = (uint64_t)i;
-        e->b = (uint64_t)k;
+        world_in_with(in_us, -1, reset_sockets, (uint64_t)i, (uint64_t)k);
         return;
     }
     if (nodes[i].up)
@@ -264,9 +262,7 @@ void net_cut(int i, int k)
     l->cut = true;
     if (!nodes[i].up)
         return;
-    struct event *e = world_in(1000000 + below(CHANCE_NET, 2000000), i, give_up);
-    e->a = (uint64_t)k;
-    e->b = l->number;
+    world_in_with(1000000 + below(CHANCE_NET, 2000000), i, give_up, (uint64_t)k, l->number);
 }
 
 void net_slow(int i, int k, uint64_t us)

@@ -340,9 +340,7 @@ static void lose_disk(struct event *e)
 
 static void try_to_lose(int i, uint64_t until_us)
 {
-    struct event *e = world_in(LOSE_AGAIN_US, -1, lose_disk);
-    e->a = (uint64_t)i;
-    e->b = until_us;
+    world_in_with(LOSE_AGAIN_US, -1, lose_disk, (uint64_t)i, until_us);
 }
 
 void operators_lose_disk(int i, uint64_t for_us)

@@ -5,6 +5,7 @@
 #include "tests/sim/nodes.h"
 #include "tests/sim/peek.h"
 #include "tests/sim/profile.h"
+#include "tests/sim/os/wrap.h"
 #include <string.h>
 
 #define REQUESTS_KEPT 64 /* For each node. Older requests go unchecked. */
@@ -16,14 +17,9 @@ struct request {
 
 static struct request rounds[NODES_MAX][REQUESTS_KEPT], indexes[NODES_MAX][REQUESTS_KEPT];
 
-int __real_replica_read(struct replica *r, uint64_t *ret_ticket);
-int __wrap_replica_read(struct replica *r, uint64_t *ret_ticket);
-void __real_route_read_ready(struct requests *q, uint64_t ticket, bool ok);
-void __wrap_route_read_ready(struct requests *q, uint64_t ticket, bool ok);
-void __real_replica_send(struct replica *r, uint64_t peer, uint8_t kind, const void *head, size_t head_len,
-                         const struct io_slice *slices, size_t n);
-void __wrap_replica_send(struct replica *r, uint64_t peer, uint8_t kind, const void *head, size_t head_len,
-                         const struct io_slice *slices, size_t n);
+WRAPPED(replica_read);
+WRAPPED(route_read_ready);
+WRAPPED(replica_send);
 
 void read_checks_begin(void)
 {

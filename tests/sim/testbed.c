@@ -55,17 +55,11 @@ void wire_send_command(struct wire *w, size_t n, const struct bytes *args)
         resp_bulk(&w->out, args[i].base, args[i].len);
 }
 
-static void drop_front(struct buf *b, size_t len)
-{
-    b->len -= len;
-    memmove(b->base, b->base + len, b->len);
-}
-
 static void wire_exchange(struct wire *w)
 {
     long n = w->out.len > 0 ? tcp_write(w->socket, buf_bytes(&w->out)) : 0;
     if (n > 0)
-        drop_front(&w->out, (size_t)n);
+        buf_drop_front(&w->out, (size_t)n);
     if (w->ends_output && w->out.len == 0)
         tcp_shut_down(w->socket);
     while (!w->has_ended && !w->ignores_input && tcp_is_readable(w->socket)) {
@@ -91,7 +85,7 @@ struct resp_value *wire_take(struct wire *w)
     if (!has_reply(w))
         return NULL;
     resp_value_build(&w->scan, w->in.text, &reply);
-    drop_front(&w->in, w->scan.pos);
+    buf_drop_front(&w->in, w->scan.pos);
     w->scan = (struct resp_scan){0};
     return must(reply);
 }

@@ -211,6 +211,14 @@ struct event *world_in(uint64_t in_us, int node, void (*run)(struct event *e))
     return e;
 }
 
+struct event *world_in_with(uint64_t in_us, int node, void (*run)(struct event *e), uint64_t a, uint64_t b)
+{
+    struct event *e = world_in(in_us, node, run);
+    e->a = a;
+    e->b = b;
+    return e;
+}
+
 static void meet(struct event *e, const struct world_hooks *hooks)
 {
     uint64_t until = 0;

@@ -69,6 +69,8 @@ void world_run(uint64_t end_us, const struct world_hooks *hooks);
 bool world_run_until(uint64_t end_us, const struct world_hooks *hooks, bool (*holds)(void));
 /* An event in_us from now, of the node's present life (node -1: of the world). */
 struct event *world_in(uint64_t in_us, int node, void (*run)(struct event *e));
+/* The same, with the event's numbers a and b. */
+struct event *world_in_with(uint64_t in_us, int node, void (*run)(struct event *e), uint64_t a, uint64_t b);
 
 /* Tell the reader of -v. */
 void say(const char *format, ...) __attribute__((format(printf, 1, 2)));

@@ -129,9 +129,7 @@ static void resume(struct event *e)
 
 static void resume_in(const struct thread *t, uint64_t us)
 {
-    struct event *e = world_in(us, t->process->host, resume);
-    e->a = t->id;
-    e->b = t->resumptions;
+    world_in_with(us, t->process->host, resume, t->id, t->resumptions);
 }
 
 static void thread_main(void)

@@ -22,9 +22,7 @@ static size_t n_sockets, sockets_cap;
 
 static void schedule(const struct tcp *s, uint64_t in_us, void (*run)(struct event *e), uint64_t number)
 {
-    struct event *e = world_in(in_us, -1, run);
-    e->a = (uint64_t)(s->fd - FIRST_FD);
-    e->b = number;
+    world_in_with(in_us, -1, run, (uint64_t)(s->fd - FIRST_FD), number);
 }
 
 static void wake(const struct tcp *s)
@@ -90,7 +88,7 @@ static void send_up_to(struct tcp *s, uint64_t position)
     schedule(s, s->arrives_us - world.now_us, deliver, position);
 }
 
-static void drop_front(struct buf *b, size_t len)
+void buf_drop_front(struct buf *b, size_t len)
 {
     b->len -= len;
     if (b->len > 0)
@@ -125,7 +123,7 @@ static void deliver(struct event *e)
     uint64_t n_delivered = s->n_written - s->out.len, end = e->b < s->n_written ? e->b : s->n_written;
     if (end > n_delivered) {
         receive(to, bytes_at(s->out.base, end - n_delivered));
-        drop_front(&s->out, end - n_delivered);
+        buf_drop_front(&s->out, end - n_delivered);
     }
     if (e->b > s->n_written && s->is_shut && s->resets)
         break_with(to, ECONNRESET);
@@ -160,7 +158,7 @@ void tcp_set_timeout(struct tcp *s, unsigned ms)
 struct tcp *tcp_open(struct process *owner)
 {
     struct tcp *s = must(calloc(1, sizeof *s));
-    must(vec_reserve(&sockets, &sockets_cap, n_sockets + 1) ? s : NULL);
+    must_reserve(&sockets, &sockets_cap, n_sockets + 1);
     s->fd = FIRST_FD + (int)n_sockets;
     s->owner = owner;
     s->host = owner != NULL ? owner->host : PROCESS_CLIENT_HOST;
@@ -303,7 +301,7 @@ long tcp_read(struct tcp *s, void *ret, size_t cap, bool only_peeks)
         return (long)len;
     if (free_window(s->peer) == 0)
         wake(s->peer);
-    drop_front(&s->in, len);
+    buf_drop_front(&s->in, len);
     return (long)len;
 }
 

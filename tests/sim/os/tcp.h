@@ -57,3 +57,5 @@ void tcp_close_all(const struct process *owner, bool lost_power);
 void tcp_reset_between(int host, int other);
 /* Frees all sockets at the end of a run. */
 void tcp_end(void);
+
+void buf_drop_front(struct buf *b, size_t len);

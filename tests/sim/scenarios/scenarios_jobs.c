@@ -6,6 +6,7 @@
 #include "tests/sim/net.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/words.h"
+#include "tests/sim/os/wrap.h"
 #include <string.h>
 
 #define NAME "outage"   /* Of the session, the queue and the job. */
@@ -107,8 +108,7 @@ void outage_during_attempt(void)
 
 /* ---- The leader fails while unused queues are reclaimed ---- */
 
-uint64_t __real_job_names_count(struct family *f, enum job_kind kind);
-uint64_t __wrap_job_names_count(struct family *f, enum job_kind kind);
+WRAPPED(job_names_count);
 
 /* The queue "crowd" stands for the 10,000 queues that start the sweep, which would take too long to simulate. */
 uint64_t __wrap_job_names_count(struct family *f, enum job_kind kind)

@@ -10,8 +10,8 @@ struct connection;
 
 struct program {
     const char *name;
-    /* The life of client 0, 1 and so on. It returns soon after program_goes_on() has become false. */
-    void (*run)(int client);
+    /* The life of c->client, which has not connected yet. It returns soon after program_goes_on() has become false. */
+    void (*run)(struct connection *c);
     /* Gets an open connection, when all clients have returned and all nodes are up. May be NULL. */
     void (*finish)(struct connection *c);
     bool needs_password; /* For the user `default`. */

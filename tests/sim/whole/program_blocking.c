@@ -122,20 +122,17 @@ static int newest_queue(void)
     return (int)(world.now_us / QUEUE_US) * 2 + 1;
 }
 
-static void run(int client)
+static void run(struct connection *c)
 {
-    struct connection c;
-    connection_init(&c, &program_blocking, client);
     while (program_goes_on()) {
         int queue = newest_queue() - percent(CHANCE_CLIENTS, 70);
-        if (!connection_open(&c))
+        if (!connection_open(c))
             continue;
-        if (client == 0 ? percent(CHANCE_CLIENTS, 70) : percent(CHANCE_CLIENTS, 15))
-            receive_push(&c, queue_push(&c, queue));
-        else if (client > 0)
-            pop(&c, queue);
+        if (c->client == 0 ? percent(CHANCE_CLIENTS, 70) : percent(CHANCE_CLIENTS, 15))
+            receive_push(c, queue_push(c, queue));
+        else if (c->client > 0)
+            pop(c, queue);
     }
-    connection_close(&c);
 }
 
 /* Returns how many items are missing without an excuse. */

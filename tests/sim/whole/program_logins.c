@@ -120,33 +120,30 @@ static void work(struct connection *c, struct login l, struct counter *counter)
     program_progresses(&program_logins);
 }
 
-static void run(int client)
+static void run(struct connection *c)
 {
-    struct connection c;
     struct login login = {0};
     struct counter counter = {0};
-    snprintf(counter.key, sizeof counter.key, "logins:%d", client);
-    connection_init(&c, &program_logins, client);
-    c.is_revocable = client > 0;
-    c.errors = client > 0 ? "NOAUTH NOPERM WRONGPASS EXECABORT" : "";
-    if (client == 0)
+    snprintf(counter.key, sizeof counter.key, "logins:%d", c->client);
+    c->is_revocable = c->client > 0;
+    c->errors = c->client > 0 ? "NOAUTH NOPERM WRONGPASS EXECABORT" : "";
+    if (c->client == 0)
         changes[n_changes++] = (struct change){1, 1, ACCESS_NONE, UINT64_MAX};
     while (program_goes_on()) {
-        if (percent(CHANCE_CLIENTS, client == 0 ? 30 : 3))
-            connection_close(&c);
-        login = connection_is_open(&c) ? login : (struct login){0};
-        if (!connection_open(&c))
+        if (percent(CHANCE_CLIENTS, c->client == 0 ? 30 : 3))
+            connection_close(c);
+        login = connection_is_open(c) ? login : (struct login){0};
+        if (!connection_open(c))
             continue;
-        if (client == 0)
-            change_user(&c);
+        if (c->client == 0)
+            change_user(c);
         else if (login.password == 0 && percent(CHANCE_CLIENTS, 20))
-            connection_check(&c, connection_call(&c, "INFO") != RESULT_DONE, "INFO is served before a login");
-        else if (percent(CHANCE_CLIENTS, login.password == 0 || value_is(c.reply, "NOAUTH") ? 70 : 5))
-            log_in(&c, &login);
+            connection_check(c, connection_call(c, "INFO") != RESULT_DONE, "INFO is served before a login");
+        else if (percent(CHANCE_CLIENTS, login.password == 0 || value_is(c->reply, "NOAUTH") ? 70 : 5))
+            log_in(c, &login);
         else
-            work(&c, login, &counter);
+            work(c, login, &counter);
     }
-    connection_close(&c);
 }
 
 const struct program program_logins = {.name = "logins", .run = run, .needs_password = true};

@@ -123,20 +123,17 @@ static void run_pipeline(struct connection *c, struct string *s, enum resp_type 
         connection_await_end(c);
 }
 
-static void run(int client)
+static void run(struct connection *c)
 {
-    struct connection c;
     struct string *s = new_string();
     enum resp_type map_type = RESP_ARRAY;
-    connection_init(&c, &program_pipelines, client);
-    c.errors = "ERR WRONGTYPE";
+    c->errors = "ERR WRONGTYPE";
     while (program_goes_on()) {
         s = s->n_sent + PIPELINE_MAX > LETTERS ? new_string() : s;
-        map_type = connection_is_open(&c) ? map_type : RESP_ARRAY;
-        if (connection_open(&c))
-            run_pipeline(&c, s, &map_type);
+        map_type = connection_is_open(c) ? map_type : RESP_ARRAY;
+        if (connection_open(c))
+            run_pipeline(c, s, &map_type);
     }
-    connection_close(&c);
 }
 
 /* A refused write must not appear later either. */

@@ -25,7 +25,7 @@ static void call(struct client *client, struct counter *c, bool is_write)
     resp_value_free(reply);
 }
 
-static void run(int number)
+static void run(struct connection *connection)
 {
     struct client *client;
     struct counter c = {0};
@@ -33,7 +33,7 @@ static void run(int number)
                                            .password = program_password(),
                                            .timeout_ms = (unsigned)between(CHANCE_CLIENTS, 2000, 5000),
                                            .session_ttl_ms = (unsigned)between(CHANCE_CLIENTS, 2000, 10000)};
-    snprintf(c.key, sizeof c.key, "sessions:%d", number);
+    snprintf(c.key, sizeof c.key, "sessions:%d", connection->client);
     if (client_open(&options, &client) != 0)
         fail("sessions: cannot open a client: %s", client_message(client));
     while (program_goes_on())

@@ -111,30 +111,27 @@ static void leave(struct connection *c, struct subscription *s)
         connection_close(c);
 }
 
-static void run(int client)
+static void run(struct connection *c)
 {
-    struct connection c;
-    struct subscription *s = &subscriptions[client];
-    connection_init(&c, &program_subscriptions, client);
-    c.on_push = on_message;
+    struct subscription *s = &subscriptions[c->client];
+    c->on_push = on_message;
     while (program_goes_on()) {
-        if (client < PUBLISHERS && percent(CHANCE_CLIENTS, 10))
-            connection_close(&c);
-        s->is_active &= connection_is_open(&c);
-        if (!connection_open(&c))
+        if (c->client < PUBLISHERS && percent(CHANCE_CLIENTS, 10))
+            connection_close(c);
+        s->is_active &= connection_is_open(c);
+        if (!connection_open(c))
             continue;
-        if (client < PUBLISHERS)
-            publish(&c);
+        if (c->client < PUBLISHERS)
+            publish(c);
         else if (!s->is_active)
-            subscribe(&c, s);
+            subscribe(c, s);
         else if (percent(CHANCE_CLIENTS, 60))
-            connection_listen(&c, (unsigned)below(CHANCE_CLIENTS, LISTEN_MS_MAX));
-        else if (client > PUBLISHERS || percent(CHANCE_CLIENTS, 60)) /* The last client outlasts partitions. */
-            ping(&c);
+            connection_listen(c, (unsigned)below(CHANCE_CLIENTS, LISTEN_MS_MAX));
+        else if (c->client > PUBLISHERS || percent(CHANCE_CLIENTS, 60)) /* The last client outlasts partitions. */
+            ping(c);
         else
-            leave(&c, s);
+            leave(c, s);
     }
-    connection_close(&c);
 }
 
 const struct program program_subscriptions = {.name = "subscriptions", .run = run};

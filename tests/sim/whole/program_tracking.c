@@ -101,33 +101,30 @@ static void check_age(const struct connection *c, int key)
     connection_check(c, node_now_us(n) < e->expires_us, "key %d is still cached 3 s after a write", key);
 }
 
-static void run(int client)
+static void run(struct connection *c)
 {
-    struct connection c;
-    struct cache *cache = &caches[client];
-    connection_init(&c, &program_tracking, client);
-    c.on_push = on_invalidation;
+    struct cache *cache = &caches[c->client];
+    c->on_push = on_invalidation;
     while (program_goes_on()) {
         int key = (int)below(CHANCE_CLIENTS, KEYS);
         uint64_t draw = below(CHANCE_CLIENTS, 100);
-        if (percent(CHANCE_CLIENTS, client == 0 ? 10 : 2))
-            connection_close(&c);
-        if (!connection_is_open(&c)) {
-            if (connection_open(&c) && client > 0)
-                start_tracking(&c, cache);
-        } else if (client == 0 || draw < 10) {
-            write_key(&c, cache, key);
+        if (percent(CHANCE_CLIENTS, c->client == 0 ? 10 : 2))
+            connection_close(c);
+        if (!connection_is_open(c)) {
+            if (connection_open(c) && c->client > 0)
+                start_tracking(c, cache);
+        } else if (c->client == 0 || draw < 10) {
+            write_key(c, cache, key);
         } else if (draw < 35) {
-            connection_listen(&c, (unsigned)between(CHANCE_CLIENTS, 1, percent(CHANCE_CLIENTS, 70) ? IDLE_MS_MAX : 1));
-            if (client > 1 && percent(CHANCE_CLIENTS, 60)) /* A PING would hide a late invalidation from client 1. */
-                ping(&c);
+            connection_listen(c, (unsigned)between(CHANCE_CLIENTS, 1, percent(CHANCE_CLIENTS, 70) ? IDLE_MS_MAX : 1));
+            if (c->client > 1 && percent(CHANCE_CLIENTS, 60)) /* A PING would hide a late invalidation from client 1. */
+                ping(c);
         } else {
-            read_key(&c, cache, key);
+            read_key(c, cache, key);
         }
         for (key = 0; key < KEYS; key++)
-            check_age(&c, key);
+            check_age(c, key);
     }
-    connection_close(&c);
 }
 
 const struct program program_tracking = {.name = "tracking", .run = run};

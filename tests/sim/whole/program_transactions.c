@@ -119,18 +119,15 @@ static void run_read_only(struct connection *c)
         check_counters(c, before);
 }
 
-static void run(int client)
+static void run(struct connection *c)
 {
-    struct connection c;
-    connection_init(&c, &program_transactions, client);
-    c.errors = "ERR EXECABORT";
+    c->errors = "ERR EXECABORT";
     while (program_goes_on()) {
         if (percent(CHANCE_CLIENTS, 3))
-            connection_close(&c);
-        if (connection_open(&c))
-            (percent(CHANCE_CLIENTS, 15) ? run_read_only : run_transaction)(&c);
+            connection_close(c);
+        if (connection_open(c))
+            (percent(CHANCE_CLIENTS, 15) ? run_read_only : run_transaction)(c);
     }
-    connection_close(&c);
 }
 
 static void finish(struct connection *c)

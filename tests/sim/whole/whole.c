@@ -114,22 +114,18 @@ static void choose_programs(const char *name)
                    chosen[n_chosen - 1]->needs_password;
 }
 
-static void finish(const struct program *p)
-{
-    struct connection c;
-    connection_init(&c, p, PROGRAM_CLIENTS);
-    connection_check(&c, connection_open(&c), "cannot connect");
-    p->finish(&c);
-    connection_close(&c);
-}
-
 static void *run_client(void *ctx)
 {
-    const struct client *c = ctx;
-    if (c->number < PROGRAM_CLIENTS)
-        c->program->run(c->number);
-    else if (c->program->finish != NULL)
-        finish(c->program);
+    const struct client *client = ctx;
+    struct connection c;
+    connection_init(&c, client->program, client->number);
+    if (c.client < PROGRAM_CLIENTS) {
+        c.program->run(&c);
+    } else if (c.program->finish != NULL) {
+        connection_check(&c, connection_open(&c), "cannot connect");
+        c.program->finish(&c);
+    }
+    connection_close(&c);
     n_running--;
     return NULL;
 }

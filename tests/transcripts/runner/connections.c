@@ -47,7 +47,7 @@ static struct connection *connect_as(const char *prompt)
     if (len == 0 || len >= NAME_BYTES)
         step_fail("the name of a connection must have 1 to %d characters", NAME_BYTES - 1);
     if (c == NULL) {
-        must(vec_reserve(&connections, &connections_cap, n_connections + 1) ? &connections : NULL);
+        must_reserve(&connections, &connections_cap, n_connections + 1);
         c = &connections[n_connections++];
         *c = (struct connection){0};
         memcpy(c->name, prompt, len);

@@ -220,7 +220,7 @@ static void read_lines(const char *path)
     }
     char *rest = text.text + (starts_with(text.text, "\xef\xbb\xbf") ? 3 : 0);
     while (rest != NULL && *rest != '\0') {
-        must(vec_reserve(&lines, &lines_cap, n_lines + 1) ? &lines : NULL);
+        must_reserve(&lines, &lines_cap, n_lines + 1);
         char *line = lines[n_lines++] = strsep(&rest, "\n");
         line[strcspn(line, "\r")] = '\0';
     }

@@ -95,7 +95,7 @@ struct words words_parse(const char *line)
 {
     struct words words = {0};
     for (size_t cap = 0; *(line += strspn(line, " \t\n")) != '\0'; words.n++) {
-        must(vec_reserve(&words.at, &cap, words.n + 1) ? &words : NULL);
+        must_reserve(&words.at, &cap, words.n + 1);
         line = parse_word(line, &words.at[words.n]);
     }
     return words;
