@@ -1,6 +1,6 @@
 /* vfs.c - SQLite's files on the fake disks. WAL mode's shared index is memory of the process, as in production, and
- * goes with the last connection. Locks are kept honestly, though one thread seldom contends with itself. Files without
- * a name (SQLite's scratch) are memory. */
+ * goes with the last connection. Locks are kept honestly, though one thread seldom contends with itself. There are no
+ * temporary files, because the store keeps those in memory. */
 #include "tests/sim/disks.h"
 #include "tests/sim/os/process.h"
 #include "tests/sim/world.h"
@@ -31,14 +31,12 @@ static struct shared *all_shared;
 struct file {
     sqlite3_file base;
     struct fakedisk *disk;
-    struct io_file *file; /* NULL: scratch. */
+    struct io_file *file;
     struct shared *shared;
     int lock;
     unsigned slots_shared; /* Bits. */
     bool delete_on_close;
     char name[64];
-    uint8_t *scratch;
-    size_t scratch_len;
 };
 
 static const struct io_ops *ops_of(const struct file *f)
@@ -156,29 +154,16 @@ static int vfs_close(sqlite3_file *base)
     vfs_unlock(base, SQLITE_LOCK_NONE);
     if (f->shared != NULL)
         unshare(f->shared);
-    if (f->file != NULL) {
-        ops_of(f)->close(f->file);
-        if (f->delete_on_close)
-            ops_of(f)->unlink(fakedisk_io(f->disk), f->name);
-    }
-    free(f->scratch);
+    ops_of(f)->close(f->file);
+    if (f->delete_on_close)
+        ops_of(f)->unlink(fakedisk_io(f->disk), f->name);
     return SQLITE_OK;
-}
-
-static long scratch_read(const struct file *f, void *buf, size_t len, size_t at)
-{
-    size_t there = at < f->scratch_len ? f->scratch_len - at : 0;
-    len = len < there ? len : there;
-    if (len > 0)
-        memcpy(buf, f->scratch + at, len);
-    return (long)len;
 }
 
 static int vfs_read(sqlite3_file *base, void *buf, int len, sqlite3_int64 at)
 {
     struct file *f = (struct file *)base;
-    long got = f->file != NULL ? ops_of(f)->pread(f->file, buf, (size_t)len, (uint64_t)at)
-                               : scratch_read(f, buf, (size_t)len, (size_t)at);
+    long got = ops_of(f)->pread(f->file, buf, (size_t)len, (uint64_t)at);
     if (got == len)
         return SQLITE_OK;
     if (got < 0)
@@ -190,28 +175,14 @@ static int vfs_read(sqlite3_file *base, void *buf, int len, sqlite3_int64 at)
 static int vfs_write(sqlite3_file *base, const void *buf, int len, sqlite3_int64 at)
 {
     struct file *f = (struct file *)base;
-    if (f->file != NULL) {
-        struct iovec iov = {(void *)buf, (size_t)len};
-        return from_io(ops_of(f)->pwritev(f->file, &iov, 1, (uint64_t)at), SQLITE_IOERR_WRITE);
-    }
-    size_t end = (size_t)at + (size_t)len;
-    if (end > f->scratch_len) {
-        f->scratch = must(realloc(f->scratch, end));
-        memset(f->scratch + f->scratch_len, 0, end - f->scratch_len);
-        f->scratch_len = end;
-    }
-    memcpy(f->scratch + at, buf, (size_t)len);
-    return SQLITE_OK;
+    struct iovec iov = {(void *)buf, (size_t)len};
+    return from_io(ops_of(f)->pwritev(f->file, &iov, 1, (uint64_t)at), SQLITE_IOERR_WRITE);
 }
 
 static int vfs_truncate(sqlite3_file *base, sqlite3_int64 len)
 {
     struct file *f = (struct file *)base;
-    if (f->file != NULL)
-        return from_io(fakedisk_truncate(f->disk, f->file, (uint64_t)len), SQLITE_IOERR_TRUNCATE);
-    if ((size_t)len < f->scratch_len)
-        f->scratch_len = (size_t)len;
-    return SQLITE_OK;
+    return from_io(fakedisk_truncate(f->disk, f->file, (uint64_t)len), SQLITE_IOERR_TRUNCATE);
 }
 
 static int vfs_sync(sqlite3_file *base, int flags)
@@ -219,14 +190,14 @@ static int vfs_sync(sqlite3_file *base, int flags)
     struct file *f = (struct file *)base;
     (void)flags;
     disks_await_sync(false);
-    return f->file == NULL || ops_of(f)->sync(f->file) == 0 ? SQLITE_OK : SQLITE_FULL; /* As in disks.c. */
+    return ops_of(f)->sync(f->file) == 0 ? SQLITE_OK : SQLITE_FULL; /* As in disks.c. */
 }
 
 static int vfs_size(sqlite3_file *base, sqlite3_int64 *ret)
 {
     struct file *f = (struct file *)base;
-    uint64_t len = f->scratch_len;
-    if (f->file != NULL && ops_of(f)->size(f->file, &len) != 0)
+    uint64_t len;
+    if (ops_of(f)->size(f->file, &len) != 0)
         return SQLITE_IOERR_FSTAT;
     *ret = (sqlite3_int64)len;
     return SQLITE_OK;
@@ -358,7 +329,7 @@ static int vfs_open(sqlite3_vfs *vfs, const char *path, sqlite3_file *base, int 
     struct file *f = (struct file *)base;
     (void)vfs;
     memset(f, 0, sizeof *f);
-    int rc = path != NULL ? open_named(f, path, flags) : SQLITE_OK;
+    int rc = open_named(f, path, flags);
     if (rc != SQLITE_OK)
         return rc;
     f->base.pMethods = &methods;
