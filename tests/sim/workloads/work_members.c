@@ -82,7 +82,7 @@ static void judge(struct request *r, struct reply reply)
 static void find_items(int node, unsigned key, bool in_moved)
 {
     struct outcome o;
-    int64_t left = response_of_state_words(node, WORDS("SCARD", in_moved ? MOVED_KEY : item_key_name(key))).head.n;
+    int64_t left = response_of_state(node, "SCARD %s", in_moved ? MOVED_KEY : item_key_name(key)).head.n;
     struct reply reply = items_read(node, WORDS("SMEMBERS", in_moved ? MOVED_KEY : item_key_name(key)));
     while (reply_next(&reply, &o)) {
         struct item *item = item_in(&o);

@@ -221,9 +221,8 @@ static void find_items(int node, unsigned key)
 
 static bool is_pending(int node, const struct item *item, unsigned group)
 {
-    const char *id = id_text(item->id);
-    return response_of_state_words(node, WORDS("XPENDING", item_key_name(item->key), group_names[group], id, id, "1"))
-               .head.n == 1;
+    const char *key = item_key_name(item->key), *id = id_text(item->id);
+    return response_of_state(node, "XPENDING %s %s %s %s 1", key, group_names[group], id, id).head.n == 1;
 }
 
 /* An item that precedes a delivered one was delivered too, perhaps in a reply that was lost. */

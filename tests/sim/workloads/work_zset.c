@@ -113,7 +113,7 @@ static void find_items(int node, unsigned key)
 {
     struct outcome o;
     uint64_t least = 0;
-    int64_t left = response_of_state_words(node, WORDS("ZCARD", item_key_name(key))).head.n;
+    int64_t left = response_of_state(node, "ZCARD %s", item_key_name(key)).head.n;
     struct reply reply = items_read(node, WORDS("ZRANGE", item_key_name(key), "0", "-1", "WITHSCORES"));
     while (reply_next(&reply, &o)) {
         struct item *item = item_in(&o);
