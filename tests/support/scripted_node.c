@@ -2,6 +2,7 @@
 #include "tests/support/scripted_node.h"
 #include "node/resp/resp.h"
 #include <arpa/inet.h>
+#include <errno.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <setjmp.h>
@@ -58,7 +59,8 @@ static const char *next_line(struct fake *f, const struct resp_parser *p, struct
     f->n_seen++;
     pthread_cond_broadcast(&f->changed);
     if (f->at_script < f->n_script) {
-        const char *line = f->script[f->at_script++];
+        const char *line =
+            strcmp(f->script[f->at_script], REPEAT) == 0 ? f->script[f->at_script - 1] : f->script[f->at_script++];
         if (strcmp(line, SLOW) == 0)
             poll(NULL, 0, SLOW_MS);
         return line;
@@ -92,9 +94,12 @@ static void send_all(int fd, const struct buf *out)
 {
     for (size_t sent = 0; sent < out->len;) {
         ssize_t n = send(fd, out->text + sent, out->len - sent, MSG_NOSIGNAL);
-        if (n <= 0)
+        if (n > 0)
+            sent += (size_t)n;
+        else if (errno == EAGAIN)
+            poll(&(struct pollfd){.fd = fd, .events = POLLOUT}, 1, -1);
+        else
             return;
-        sent += (size_t)n;
     }
 }
 
@@ -155,7 +160,7 @@ static void *fake_run(void *arg)
         for (int i = 0; i < FAKE_CONNS_MAX; i++)
             fds[i] = (struct pollfd){.fd = conns[i].fd, .events = POLLIN};
         fds[FAKE_CONNS_MAX] = (struct pollfd){.fd = f->listener, .events = POLLIN};
-        fds[FAKE_CONNS_MAX + 1] = (struct pollfd){.fd = f->stop[0], .events = POLLIN};
+        fds[FAKE_CONNS_MAX + 1] = (struct pollfd){.fd = f->stop.fd, .events = POLLIN};
         poll(fds, FAKE_CONNS_MAX + 2, -1);
         if (fds[FAKE_CONNS_MAX + 1].revents != 0)
             break;
@@ -188,52 +193,32 @@ int bind_port(char name[32])
 
 void fake_start(struct fake *f)
 {
-    *f = (struct fake){.auth = "+OK\r\n"};
+    *f = (struct fake){.auth = "+OK\r\n", .stop = WAKER_CLOSED};
     pthread_mutex_init(&f->mutex, NULL);
     pthread_cond_init(&f->changed, NULL);
     f->listener = bind_port(f->name);
     assert_int_equal(listen(f->listener, 16), 0);
-    assert_int_equal(pipe(f->stop), 0);
+    assert_int_equal(waker_open(&f->stop), 0);
     assert_int_equal(pthread_create(&f->thread, NULL, fake_run, f), 0);
 }
 
 void fake_stop(struct fake *f)
 {
-    assert_int_equal(write(f->stop[1], "x", 1), 1);
+    waker_wake(&f->stop);
     pthread_join(f->thread, NULL);
-    close(f->stop[0]);
-    close(f->stop[1]);
+    waker_close(&f->stop);
     close(f->listener);
     pthread_cond_destroy(&f->changed);
     pthread_mutex_destroy(&f->mutex);
 }
 
-void fake_says(struct fake *f, const char *line)
+void fake_add_lines(struct fake *f, const char *const *lines)
 {
     pthread_mutex_lock(&f->mutex);
-    assert_true(f->n_script < FAKE_SCRIPT_MAX);
-    f->script[f->n_script++] = line;
-    pthread_mutex_unlock(&f->mutex);
-}
-
-void fake_leads(struct fake *f)
-{
-    pthread_mutex_lock(&f->mutex);
-    snprintf(f->info, sizeof f->info, "# Holdfast\r\nrole:leader\r\nleader_client_address:%s\r\n", f->name);
-    pthread_mutex_unlock(&f->mutex);
-}
-
-void fake_follows(struct fake *f, const char *leader)
-{
-    pthread_mutex_lock(&f->mutex);
-    snprintf(f->info, sizeof f->info, "# Holdfast\r\nrole:follower\r\nleader_client_address:%s\r\n", leader);
-    pthread_mutex_unlock(&f->mutex);
-}
-
-void fake_is_of(struct fake *f, const char *cluster)
-{
-    pthread_mutex_lock(&f->mutex);
-    snprintf(f->info, sizeof f->info, "# Holdfast\r\nrole:leader\r\ncluster_id:%s\r\n", cluster);
+    for (; *lines != NULL; lines++) {
+        assert_true(f->n_script < FAKE_SCRIPT_MAX);
+        f->script[f->n_script++] = *lines;
+    }
     pthread_mutex_unlock(&f->mutex);
 }
 

@@ -1,5 +1,7 @@
-/* scripted_node.h - a node that replies as a test's script says, on a thread and a port of its own. */
+/* scripted_node.h - a node that replies as a test's script says, on a thread and a port of its own. It runs
+ * on the real machine, or inside a simulated process. */
 #pragma once
+#include "node/client/waker.h"
 #include <pthread.h>
 #include <stdbool.h>
 #include <stddef.h>
@@ -9,6 +11,7 @@
 /* What the script may say instead of a reply's bytes. */
 #define CUT "cut"       /* Close when the request has been read. */
 #define SILENT "silent" /* Read and say nothing. */
+#define REPEAT "repeat" /* The previous line, from now on. */
 #define GARBAGE "HTTP/1.1 400 Bad Request\r\n"
 /* Said after SLOW_MS, as a node does that waits for a leader. */
 #define SLOW "-CLUSTERDOWN no leader, after a while\r\n"
@@ -18,7 +21,8 @@ struct fake {
     pthread_t thread;
     pthread_mutex_t mutex;
     pthread_cond_t changed;
-    int listener, stop[2];
+    int listener;
+    struct waker stop;
     char name[32]; /* host:port */
     /* Under the mutex: */
     char info[256];                      /* INFO's answer; "" is an error, CUT closes, GARBAGE is said as it is. */
@@ -34,10 +38,9 @@ struct fake {
 int bind_port(char name[32]);
 void fake_start(struct fake *f);
 void fake_stop(struct fake *f);
-void fake_says(struct fake *f, const char *line);
-void fake_leads(struct fake *f);
-void fake_follows(struct fake *f, const char *leader);
-void fake_is_of(struct fake *f, const char *cluster);
+/* Adds lines to the script, up to a NULL. */
+void fake_add_lines(struct fake *f, const char *const *lines);
+#define fake_says(f, ...) fake_add_lines(f, (const char *const[]){__VA_ARGS__, NULL})
 int fake_count(struct fake *f, const int *which);
 void fake_await(struct fake *f, const int *which, int n);
 void expect_seen(struct fake *f, const char *want);

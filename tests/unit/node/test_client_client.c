@@ -1,785 +1,688 @@
-/* test_client_client.c - the client against nodes that do what a script says: a thread each, on ports of their own. */
+/* test_client_client.c - the client against scripted nodes. The tests run inside a simulated process, on virtual time.
+ * Those named real_* need fork() or the environment, so they run on the real machine, and never reach a deadline. */
 #include "node/client/client.h"
 #include "node/client/channel.h"
+#include "node/client/client_job.h"
 #include "node/client/fields.h"
-#include "node/resp/resp.h"
+#include "node/client/keepalive.h"
+#include "tests/sim/disks.h"
+#include "tests/sim/os/tcp.h"
+#include "tests/sim/os/wrap.h"
+#include "tests/sim/testbed.h"
 #include "tests/support/scripted_node.h"
 #include "tests/support/unit.h"
-#include <arpa/inet.h>
 #include <fcntl.h>
-#include <netinet/in.h>
 #include <poll.h>
-#include <pthread.h>
-#include <stdint.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
-/* ---- The fixture: two nodes that answer, one port that refuses, a client ---- */
+#define TIMEOUT_MS 1500
+#define REAL_TIMEOUT_MS 120000
+#define VIRTUAL_MS_MAX 120000 /* For all tests together. */
+#define LONG_TTL_MS 600000    /* So long that no renewal comes in between. */
+#define SHORT_TTL_MS 3000
 
-struct fixture {
-    struct fake a, b;
-    int refusing;
-    char refuser[32];
-    struct client *client;
-};
+#define NO_LEADER "-CLUSTERDOWN no leader\r\n"
+#define LOST "-UNKNOWN outcome not known: leader lost\r\n"
+#define DENIED "-NOPERM not you\r\n"
+#define EXPIRED "-SESSIONEXPIRED gone\r\n"
+#define SESSION_7 ":7\r\n"
+#define OPENED "SESSION OPEN TTL 600000 NAME me|"
+
+/* ---- The fixture: two nodes, a port that refuses connections, and a client ---- */
+
+static struct fake a, b;
+static char refuser[32];
+static int refuser_fd;
+static struct client *client;
+static int64_t took_ms; /* By the last call. */
 
 static int setup(void **state)
 {
-    struct fixture *f = test_calloc(1, sizeof *f);
-    fake_start(&f->a);
-    fake_start(&f->b);
-    f->refusing = bind_port(f->refuser);
-    *state = f;
+    (void)state;
+    fake_start(&a);
+    fake_start(&b);
+    refuser_fd = bind_port(refuser);
+    client = NULL;
     return 0;
 }
 
 static int teardown(void **state)
 {
-    struct fixture *f = *state;
-    client_close(f->client);
-    fake_stop(&f->a);
-    fake_stop(&f->b);
-    close(f->refusing);
-    test_free(f);
-    return 0;
+    (void)state;
+    client_close(client);
+    keepalive_renew_only_if(NULL);
+    fake_stop(&a);
+    fake_stop(&b);
+    return close(refuser_fd);
 }
 
-static void open_client(struct fixture *f, unsigned timeout_ms, const char *first, const char *second)
+/* `second` may be NULL. */
+static void open_with(struct client_options options, const char *first, const char *second)
 {
-    char nodes[80];
-    snprintf(nodes, sizeof nodes, "%s%s%s", first, second != NULL ? "," : "", second != NULL ? second : "");
-    struct client_options options = {.nodes = nodes, .timeout_ms = timeout_ms};
-    assert_int_equal(client_open(&options, &f->client), 0);
+    char names[80];
+    snprintf(names, sizeof names, "%s %s", first, second != NULL ? second : "");
+    options.nodes = names;
+    options.timeout_ms = process_current() != NULL ? TIMEOUT_MS : REAL_TIMEOUT_MS;
+    options.session_name = "me";
+    assert_int_equal(client_open(&options, &client), 0);
 }
 
-static void open_with_session(struct fixture *f, unsigned timeout_ms, unsigned ttl_ms, const char *nodes)
+static void open_client(const char *first, const char *second)
 {
-    struct client_options options = {
-        .nodes = nodes, .timeout_ms = timeout_ms, .session_ttl_ms = ttl_ms, .session_name = "me"};
-    assert_int_equal(client_open(&options, &f->client), 0);
+    open_with((struct client_options){0}, first, second);
 }
 
-#define PATIENT_MS 120000 /* Never reached unless something is wrong. */
-#define HASTY_MS 1500     /* Time for an answer on a busy machine, too. */
-
-static int call(struct fixture *f, bool is_write, struct resp_value **ret)
+static void open_with_session(unsigned ttl_ms)
 {
-    static const char *const argv[] = {"SET", "x", "1"};
-    return client_call(f->client, is_write, 3, argv, NULL, ret);
+    open_with((struct client_options){.session_ttl_ms = ttl_ms}, a.name, NULL);
 }
 
-static void expect_text(struct fixture *f, bool is_write, const char *want)
+enum kind { READ, WRITE, SESSION_WRITE };
+
+static int call(enum kind kind, struct resp_value **ret)
+{
+    int64_t start_ms = channel_now_ms();
+    int rc = client_call(client, kind != READ, 3, (const char *const[]){"SET", "x", "1"}, NULL, ret);
+    took_ms = channel_now_ms() - start_ms;
+    return rc;
+}
+
+/* Expects this reply if rc is 0, and otherwise this part of the message. */
+static void expect(enum kind kind, int rc, const char *text)
 {
     struct resp_value *v = NULL;
-    assert_int_equal(call(f, is_write, &v), 0);
-    assert_string_equal(v->bytes, want);
+    assert_int_equal(call(kind, &v), rc);
+    if (rc == 0)
+        assert_string_equal(v->bytes, text);
+    else if (v != NULL || strstr(client_message(client), text) == NULL)
+        fail_msg("expected no reply, and '%s' in '%s'", text, client_message(client));
     resp_value_free(v);
 }
 
-static void expect_failure(struct fixture *f, bool is_write, int rc, const char *part_of_message)
+static void expect_write_at(const struct fake *node)
 {
-    struct resp_value *v = NULL;
-    assert_int_equal(call(f, is_write, &v), rc);
-    assert_null(v);
-    if (strstr(client_message(f->client), part_of_message) == NULL)
-        fail_msg("'%s' is not in '%s'", part_of_message, client_message(f->client));
+    expect(WRITE, 0, "OK");
+    assert_string_equal(client_node(client), node->name);
 }
 
-static int64_t now_ms(void)
+static void reports(struct fake *node, const char *role, const char *field, const char *value)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    snprintf(node->info, sizeof node->info, "# Holdfast\r\nrole:%s\r\n%s:%s\r\n", role, field, value);
+}
+
+static void follows(struct fake *node, const char *leader)
+{
+    reports(node, leader == node->name ? "leader" : "follower", "leader_client_address", leader);
+}
+
+static void belongs_to(struct fake *node, const char *cluster)
+{
+    reports(node, "leader", "cluster_id", cluster);
+}
+
+/* ---- One call, and what node a replies to it ---- */
+
+#define ANY (-1)
+
+static const struct attempt {
+    const char *name;
+    enum kind kind;
+    const char *other; /* The second node of the list, or NULL. */
+    const char *replies[5];
+    int rc;
+    const char *text;
+    int n_at_a, n_at_b; /* The requests that each node receives. */
+} attempts[] = {
+    {"an error reply is a reply", WRITE, b.name, {"-WRONGTYPE no\r\n"}, 0, "WRONGTYPE no", 1, 0},
+    {"a denial is not retried", READ, b.name, {DENIED}, CLIENT_EDENIED, "NOPERM not you", 1, 0},
+
+    {"a rejected write goes to the next node", WRITE, b.name, {NO_LEADER}, 0, "OK", 1, 1},
+    {"each temporary error is retried",
+     WRITE,
+     NULL,
+     {NO_LEADER, "-TRYAGAIN link is down\r\n", "-OVERLOADED\r\n", "-LOADING the state\r\n"},
+     0,
+     "OK",
+     5,
+     0},
+    {"retries end at the deadline",
+     WRITE,
+     NULL,
+     {NO_LEADER, REPEAT},
+     CLIENT_EUNAVAILABLE,
+     "CLUSTERDOWN no leader",
+     ANY,
+     0},
+    /* With less time left than the last rejection took, another attempt could only end as unknown. */
+    {"a write stops while it is known not to be done",
+     WRITE,
+     refuser,
+     {SLOW, SILENT},
+     CLIENT_EUNAVAILABLE,
+     "CLUSTERDOWN no leader, after a while",
+     1,
+     0},
+
+    {"a cut read is retried", READ, b.name, {CUT}, 0, "OK", 1, 1},
+    {"an unknown write is reported",
+     WRITE,
+     b.name,
+     {LOST},
+     CLIENT_EUNKNOWN,
+     "UNKNOWN outcome not known: leader lost",
+     1,
+     0},
+    {"an unknown read is retried", READ, b.name, {LOST}, 0, "OK", 1, 1},
+    {"a silent node leaves time for another", READ, b.name, {SILENT}, 0, "OK", 1, 1},
+    {"a timeout hides no earlier error",
+     READ,
+     NULL,
+     {CUT, SILENT, REPEAT},
+     CLIENT_EUNAVAILABLE,
+     "closed the connection",
+     ANY,
+     0},
+
+    {"silence leaves a session's write unknown",
+     SESSION_WRITE,
+     NULL,
+     {SESSION_7, SILENT},
+     CLIENT_EUNKNOWN,
+     "no node confirmed it",
+     2,
+     0},
+    {"a denied retry leaves it unknown",
+     SESSION_WRITE,
+     NULL,
+     {SESSION_7, CUT, DENIED},
+     CLIENT_EUNKNOWN,
+     "NOPERM not you",
+     3,
+     0},
+    {"a full disk on a retry leaves it unknown",
+     SESSION_WRITE,
+     NULL,
+     {SESSION_7, CUT, "-MISCONF no space\r\n", SILENT},
+     CLIENT_EUNKNOWN,
+     "MISCONF no space",
+     ANY,
+     0},
+};
+
+static void check_attempt(void **state)
+{
+    const struct attempt *t = *state;
+    fake_add_lines(&a, t->replies);
+    open_with((struct client_options){.session_ttl_ms = t->kind == SESSION_WRITE ? LONG_TTL_MS : 0}, a.name, t->other);
+    expect(t->kind, t->rc, t->text);
+    if (t->n_at_a != ANY)
+        assert_int_equal(a.n_seen, t->n_at_a);
+    assert_int_equal(b.n_seen, t->n_at_b);
+    if (t->rc == 0)
+        assert_string_equal(client_node(client), t->n_at_b > 0 ? b.name : a.name);
 }
 
 /* ---- Finding a node ---- */
 
-TEST(connection_is_kept)
+TEST(the_connection_is_kept)
 {
-    struct fixture *f = *state;
-    open_client(f, PATIENT_MS, f->a.name, NULL);
-    assert_string_equal(client_node(f->client), "");
+    open_client(a.name, NULL);
+    assert_string_equal(client_node(client), "");
     for (int i = 0; i < 3; i++)
-        expect_text(f, true, "OK");
-    assert_string_equal(client_node(f->client), f->a.name);
-    assert_string_equal(client_message(f->client), "");
-    assert_int_equal(fake_count(&f->a, &f->a.n_accepted), 1);
+        expect_write_at(&a);
+    assert_string_equal(client_message(client), "");
+    assert_int_equal(a.n_accepted, 1);
 }
 
-TEST(leader_is_followed)
+TEST(the_leader_is_followed)
 {
-    struct fixture *f = *state;
-    fake_follows(&f->a, f->b.name);
-    fake_leads(&f->b);
-    open_client(f, PATIENT_MS, f->a.name, f->b.name);
-    expect_text(f, true, "OK");
-    assert_string_equal(client_node(f->client), f->b.name);
-    assert_int_equal(fake_count(&f->a, &f->a.n_seen), 0);
+    follows(&a, b.name);
+    follows(&b, b.name);
+    open_client(a.name, b.name);
+    expect_write_at(&b);
+    assert_int_equal(a.n_seen, 0);
 }
 
-TEST(unreachable_leader_is_no_matter)
+TEST(a_follower_serves_if_the_leader_is_unreachable)
 {
-    struct fixture *f = *state;
-    fake_follows(&f->a, f->refuser);
-    open_client(f, PATIENT_MS, f->a.name, f->refuser);
-    expect_text(f, true, "OK");
-    assert_string_equal(client_node(f->client), f->a.name);
+    follows(&a, refuser);
+    open_client(a.name, refuser);
+    expect_write_at(&a);
 }
 
-TEST(leader_that_hangs_up_at_once_gets_no_write)
+TEST(a_leader_that_hangs_up_at_once_gets_no_write)
 {
-    struct fixture *f = *state;
-    fake_follows(&f->a, f->b.name);
-    strcpy(f->b.info, CUT);
-    fake_says(&f->b, CUT);
-    open_client(f, PATIENT_MS, f->a.name, f->b.name);
-    expect_text(f, true, "OK");
-    assert_int_equal(fake_count(&f->b, &f->b.n_seen), 0);
+    follows(&a, b.name);
+    strcpy(b.info, CUT);
+    open_client(a.name, b.name);
+    expect_write_at(&a);
+    assert_int_equal(b.n_seen, 0);
 }
 
-static struct fake *awaited;
+TEST(an_unlisted_leader_is_not_followed)
+{
+    follows(&a, b.name);
+    open_client(a.name, NULL);
+    expect_write_at(&a);
+    assert_int_equal(b.n_accepted, 0);
+}
+
+/* Node a replies to a write, and then closes the connection. */
+static void write_and_lose_connection(const char *second)
+{
+    a.close_idle = true;
+    open_client(a.name, second);
+    expect_write_at(&a);
+    poll(NULL, 0, 1);
+    assert_int_equal(a.n_closed, 1);
+}
+
+TEST(the_loss_of_an_idle_connection_is_harmless)
+{
+    write_and_lose_connection(NULL);
+    expect_write_at(&a);
+    assert_int_equal(a.n_seen, 2);
+}
+
+TEST(the_new_leader_is_followed_when_the_old_one_hangs_up)
+{
+    follows(&a, a.name);
+    write_and_lose_connection(b.name);
+    follows(&a, b.name);
+    follows(&b, b.name);
+    expect_write_at(&b);
+}
+
+TEST(a_node_that_was_bootstrapped_again_is_used)
+{
+    belongs_to(&a, "one");
+    write_and_lose_connection(NULL);
+    belongs_to(&a, "two");
+    expect_write_at(&a);
+}
+
+TEST(a_cluster_that_was_bootstrapped_again_is_used)
+{
+    belongs_to(&a, "one");
+    open_client(a.name, b.name);
+    expect_write_at(&a);
+    belongs_to(&a, "two");
+    belongs_to(&b, "two");
+    fake_says(&a, NO_LEADER);
+    expect_write_at(&b);
+}
+
+TEST(a_node_of_another_cluster_gets_no_request)
+{
+    belongs_to(&a, "one");
+    belongs_to(&b, "two");
+    open_client(a.name, b.name);
+    expect_write_at(&a);
+    fake_says(&a, NO_LEADER, REPEAT);
+    expect(WRITE, CLIENT_EUNAVAILABLE, "no leader");
+    assert_int_equal(b.n_seen, 0);
+}
+
+/* The first address refuses, hangs up, or belongs to a web server. */
+TEST(an_address_without_a_node_is_skipped_at_once)
+{
+    static const char *const infos[] = {"", CUT, GARBAGE};
+    for (size_t i = 0; i < 3; i++) {
+        client_close(client);
+        strcpy(a.info, infos[i]);
+        open_client(i == 0 ? refuser : a.name, b.name);
+        expect_write_at(&b);
+        assert_true(took_ms < TIMEOUT_MS / 10 && a.n_seen == 0);
+    }
+}
+
+/* ---- Failures ---- */
+
+TEST(a_list_of_wrong_servers_fails_at_once)
+{
+    strcpy(a.info, GARBAGE);
+    strcpy(b.info, GARBAGE);
+    open_client(a.name, b.name);
+    expect(WRITE, CLIENT_EPROTOCOL, "not valid RESP");
+    assert_true(took_ms < TIMEOUT_MS / 10);
+}
+
+static void expect_at_deadline(enum kind kind, int rc, const char *text)
+{
+    expect(kind, rc, text);
+    assert_in_range(took_ms, TIMEOUT_MS, TIMEOUT_MS + 5);
+}
+
+TEST(a_dead_node_is_tried_until_the_deadline)
+{
+    open_client(refuser, NULL);
+    expect_at_deadline(WRITE, CLIENT_EUNAVAILABLE, refuser);
+}
+
+TEST(a_write_to_a_silent_node_ends_at_the_deadline)
+{
+    fake_says(&a, SILENT);
+    open_client(a.name, NULL);
+    expect_at_deadline(WRITE, CLIENT_EUNKNOWN, "timed out");
+    expect_write_at(&a); /* On a new connection: a late reply would be taken for this write's. */
+    assert_int_equal(a.n_accepted, 2);
+}
+
+TEST(a_read_from_silent_nodes_ends_at_the_deadline)
+{
+    fake_says(&a, SILENT, REPEAT);
+    fake_says(&b, SILENT, REPEAT);
+    open_client(a.name, b.name);
+    expect_at_deadline(READ, CLIENT_EUNAVAILABLE, "not executed within 1500 ms");
+}
+
+TEST(the_delay_of_a_job_counts_toward_its_timeout)
+{
+    struct client_result result;
+    struct client_job job = {.args = {1, (const char *[]){"PING"}, (size_t[]){4}}, .timeout_ms = 1000, .delay_ms = 980};
+    fake_says(&a, SILENT, REPEAT);
+    open_client(a.name, NULL);
+    int64_t start_ms = channel_now_ms();
+    client_job_run(&job, client, &result);
+    assert_int_equal(result.rc, CLIENT_EUNAVAILABLE);
+    assert_in_range(channel_now_ms() - start_ms, 20, 25);
+}
 
 static bool has_signal_come(void)
 {
-    return fake_count(awaited, &awaited->n_seen) > 0;
+    return a.n_seen > 0;
 }
 
-TEST(signal_that_interrupted_no_poll_ends_a_wait)
+TEST(a_signal_that_interrupted_no_poll_ends_a_wait)
 {
-    struct fixture *f = *state;
-    awaited = &f->a;
-    fake_says(&f->a, SILENT);
-    open_client(f, PATIENT_MS, f->a.name, f->b.name);
+    fake_says(&a, SILENT);
+    open_client(a.name, b.name);
     channel_on_signal(has_signal_come);
-    expect_failure(f, true, CLIENT_EUNKNOWN, "interrupted");
+    expect(WRITE, CLIENT_EUNKNOWN, "interrupted");
     channel_on_signal(NULL);
 }
 
-TEST(strange_leader_is_not_followed)
+TEST(a_cut_write_is_unknown)
 {
-    struct fixture *f = *state;
-    fake_follows(&f->a, f->b.name);
-    open_client(f, PATIENT_MS, f->a.name, NULL);
-    expect_text(f, true, "OK");
-    assert_int_equal(fake_count(&f->b, &f->b.n_accepted), 0);
+    fake_says(&a, CUT);
+    open_client(a.name, b.name);
+    expect(WRITE, CLIENT_EUNKNOWN, "no reply arrived");
+    assert_true(a.n_seen == 1 && b.n_seen == 0);
+    expect(WRITE, 0, "OK");
 }
 
-TEST(new_leader_is_followed_when_the_old_one_goes)
+TEST(half_a_reply_is_none)
 {
-    struct fixture *f = *state;
-    fake_leads(&f->a);
-    f->a.close_idle = true;
-    open_client(f, PATIENT_MS, f->a.name, f->b.name);
-    expect_text(f, true, "OK");
-    fake_await(&f->a, &f->a.n_closed, 1);
-    fake_follows(&f->a, f->b.name);
-    fake_leads(&f->b);
-    expect_text(f, true, "OK");
-    assert_string_equal(client_node(f->client), f->b.name);
+    a.close_idle = true;
+    fake_says(&a, "$5\r\nhal");
+    open_client(a.name, b.name);
+    expect(WRITE, CLIENT_EUNKNOWN, "closed the connection");
 }
 
-TEST(refusing_node_is_passed_over)
+TEST(garbage_fails_only_its_own_call)
 {
-    struct fixture *f = *state;
-    open_client(f, PATIENT_MS, f->refuser, f->a.name);
-    int64_t start = now_ms();
-    expect_text(f, true, "OK");
-    assert_true(now_ms() - start < PATIENT_MS / 2);
+    fake_says(&a, GARBAGE);
+    open_client(a.name, b.name);
+    expect(WRITE, CLIENT_EPROTOCOL, "not valid RESP");
+    expect(WRITE, 0, "OK");
 }
 
-TEST(node_that_hangs_up_is_passed_over)
+TEST(a_dead_node_does_not_hide_a_wrong_server)
 {
-    struct fixture *f = *state;
-    strcpy(f->a.info, CUT);
-    open_client(f, PATIENT_MS, f->a.name, f->b.name);
-    expect_text(f, true, "OK");
-    assert_string_equal(client_node(f->client), f->b.name);
+    strcpy(a.info, GARBAGE);
+    open_client(a.name, refuser);
+    expect(READ, CLIENT_EUNAVAILABLE, "not valid RESP");
 }
 
-TEST(who_is_of_another_cluster_is_not_asked)
+TEST(a_dead_node_does_not_hide_a_loading_node)
 {
-    struct fixture *f = *state;
-    fake_is_of(&f->a, "one");
-    fake_is_of(&f->b, "two");
-    open_client(f, SLOW_MS, f->a.name, f->b.name);
-    expect_text(f, true, "OK");
-    for (int i = 0; i < FAKE_SCRIPT_MAX; i++)
-        fake_says(&f->a, "-CLUSTERDOWN no leader\r\n");
-    expect_failure(f, true, CLIENT_EUNAVAILABLE, "no leader");
-    assert_int_equal(fake_count(&f->b, &f->b.n_seen), 0);
+    a.auth = "-LOADING the state\r\n";
+    open_with((struct client_options){.password = "secret"}, a.name, refuser);
+    expect(READ, CLIENT_EUNAVAILABLE, "LOADING the state");
 }
 
-TEST(a_node_that_was_founded_anew_is_gone_on_with)
-{
-    struct fixture *f = *state;
-    fake_is_of(&f->a, "one");
-    f->a.close_idle = true;
-    open_client(f, PATIENT_MS, f->a.name, NULL);
-    expect_text(f, true, "OK");
-    fake_await(&f->a, &f->a.n_closed, 1);
-    fake_is_of(&f->a, "two");
-    expect_text(f, true, "OK");
-}
-
-TEST(a_cluster_that_was_founded_anew_is_gone_on_with)
-{
-    struct fixture *f = *state;
-    fake_is_of(&f->a, "one");
-    open_client(f, PATIENT_MS, f->a.name, f->b.name);
-    expect_text(f, true, "OK");
-    fake_is_of(&f->a, "two");
-    fake_is_of(&f->b, "two");
-    fake_says(&f->a, "-CLUSTERDOWN no leader\r\n");
-    expect_text(f, true, "OK");
-    assert_string_equal(client_node(f->client), f->b.name);
-}
-
-/* A wrong port in the list, say that of a web server. */
-TEST(who_is_no_node_is_passed_over)
-{
-    struct fixture *f = *state;
-    strcpy(f->a.info, GARBAGE);
-    open_client(f, PATIENT_MS, f->a.name, f->b.name);
-    expect_text(f, true, "OK");
-    assert_string_equal(client_node(f->client), f->b.name);
-    assert_int_equal(f->a.n_seen, 0);
-}
-
-TEST(nobody_is_a_node)
-{
-    struct fixture *f = *state;
-    strcpy(f->a.info, GARBAGE);
-    strcpy(f->b.info, GARBAGE);
-    open_client(f, PATIENT_MS, f->a.name, f->b.name);
-    int64_t start = now_ms();
-    expect_failure(f, true, CLIENT_EPROTOCOL, "not valid RESP");
-    assert_true(now_ms() - start < PATIENT_MS / 2);
-}
-
-TEST(nobody_there)
-{
-    struct fixture *f = *state;
-    open_client(f, HASTY_MS, f->refuser, NULL);
-    int64_t start = now_ms();
-    expect_failure(f, true, CLIENT_EUNAVAILABLE, f->refuser);
-    assert_in_range(now_ms() - start, HASTY_MS, HASTY_MS + PATIENT_MS);
-}
-
-/* ---- Not done: tried again ---- */
-
-TEST(not_now_goes_to_the_next_node)
-{
-    struct fixture *f = *state;
-    fake_says(&f->a, "-CLUSTERDOWN no leader\r\n");
-    open_client(f, PATIENT_MS, f->a.name, f->b.name);
-    expect_text(f, true, "OK");
-    assert_string_equal(client_node(f->client), f->b.name);
-}
-
-TEST(not_now_is_waited_out)
-{
-    struct fixture *f = *state;
-    fake_says(&f->a, "-CLUSTERDOWN no leader\r\n");
-    fake_says(&f->a, "-TRYAGAIN link is down\r\n");
-    fake_says(&f->a, "-OVERLOADED\r\n");
-    fake_says(&f->a, "-LOADING the state\r\n");
-    open_client(f, PATIENT_MS, f->a.name, NULL);
-    expect_text(f, true, "OK");
-    assert_int_equal(fake_count(&f->a, &f->a.n_seen), 5);
-}
-
-TEST(not_now_until_the_deadline)
-{
-    struct fixture *f = *state;
-    for (int i = 0; i < FAKE_SCRIPT_MAX; i++)
-        fake_says(&f->a, "-CLUSTERDOWN no quorum\r\n");
-    open_client(f, HASTY_MS, f->a.name, NULL);
-    expect_failure(f, true, CLIENT_EUNAVAILABLE, "CLUSTERDOWN no quorum");
-}
-
-/* With less time left than the last refusal took, another attempt could only end as unknown. */
-TEST(write_stops_while_known_not_done)
-{
-    struct fixture *f = *state;
-    fake_says(&f->a, SLOW);
-    fake_says(&f->a, SILENT);
-    open_client(f, HASTY_MS, f->a.name, f->refuser);
-    expect_failure(f, true, CLIENT_EUNAVAILABLE, "CLUSTERDOWN no leader, after a while");
-    assert_int_equal(fake_count(&f->a, &f->a.n_seen), 1);
-}
-
-TEST(idle_connection_cut_is_harmless)
-{
-    struct fixture *f = *state;
-    f->a.close_idle = true;
-    open_client(f, PATIENT_MS, f->a.name, NULL);
-    expect_text(f, true, "OK");
-    fake_await(&f->a, &f->a.n_closed, 1);
-    expect_text(f, true, "OK");
-    assert_int_equal(fake_count(&f->a, &f->a.n_seen), 2);
-}
-
-/* ---- Perhaps done ---- */
-
-TEST(cut_write_is_unknown)
-{
-    struct fixture *f = *state;
-    fake_says(&f->a, CUT);
-    open_client(f, PATIENT_MS, f->a.name, f->b.name);
-    expect_failure(f, true, CLIENT_EUNKNOWN, "no reply arrived");
-    assert_int_equal(fake_count(&f->a, &f->a.n_seen), 1);
-    assert_int_equal(fake_count(&f->b, &f->b.n_seen), 0);
-    expect_text(f, true, "OK");
-}
-
-TEST(cut_read_is_repeated)
-{
-    struct fixture *f = *state;
-    fake_says(&f->a, CUT);
-    open_client(f, PATIENT_MS, f->a.name, f->b.name);
-    expect_text(f, false, "OK");
-    assert_string_equal(client_node(f->client), f->b.name);
-}
-
-TEST(half_an_answer_is_none)
-{
-    struct fixture *f = *state;
-    f->a.close_idle = true;
-    fake_says(&f->a, "$5\r\nhal");
-    open_client(f, PATIENT_MS, f->a.name, f->b.name);
-    expect_failure(f, true, CLIENT_EUNKNOWN, "closed the connection");
-}
-
-TEST(unknown_write_is_told)
-{
-    struct fixture *f = *state;
-    fake_says(&f->a, "-UNKNOWN outcome not known: leader lost\r\n");
-    open_client(f, PATIENT_MS, f->a.name, f->b.name);
-    expect_failure(f, true, CLIENT_EUNKNOWN, "UNKNOWN outcome not known: leader lost");
-    assert_int_equal(fake_count(&f->b, &f->b.n_seen), 0);
-}
-
-TEST(unknown_read_is_repeated)
-{
-    struct fixture *f = *state;
-    fake_says(&f->a, "-UNKNOWN outcome not known: leader lost\r\n");
-    open_client(f, PATIENT_MS, f->a.name, f->b.name);
-    expect_text(f, false, "OK");
-}
-
-TEST(silent_node_keeps_the_deadline)
-{
-    struct fixture *f = *state;
-    fake_says(&f->a, SILENT);
-    open_client(f, HASTY_MS, f->a.name, NULL);
-    int64_t start = now_ms();
-    expect_failure(f, true, CLIENT_EUNKNOWN, "timed out");
-    assert_in_range(now_ms() - start, HASTY_MS, HASTY_MS + PATIENT_MS);
-    expect_text(f, true, "OK"); /* On a new connection: a late answer would be taken for this one's. */
-    assert_int_equal(fake_count(&f->a, &f->a.n_accepted), 2);
-}
-
-TEST(silent_node_leaves_time_for_another)
-{
-    struct fixture *f = *state;
-    fake_says(&f->a, SILENT);
-    open_client(f, 2 * HASTY_MS, f->a.name, f->b.name);
-    expect_text(f, false, "OK");
-    assert_string_equal(client_node(f->client), f->b.name);
-}
-
-TEST(silence_to_reads_everywhere)
-{
-    struct fixture *f = *state;
-    for (int i = 0; i < FAKE_SCRIPT_MAX; i++) {
-        fake_says(&f->a, SILENT);
-        fake_says(&f->b, SILENT);
-    }
-    open_client(f, HASTY_MS, f->a.name, f->b.name);
-    int64_t start = now_ms();
-    expect_failure(f, false, CLIENT_EUNAVAILABLE, "not executed within 1500 ms");
-    assert_in_range(now_ms() - start, HASTY_MS, HASTY_MS + PATIENT_MS);
-}
-
-/* ---- The error that is reported when the time runs out ---- */
-
-TEST(timeout_does_not_hide_an_earlier_error)
-{
-    struct fixture *f = *state;
-    fake_says(&f->a, CUT);
-    for (int i = 1; i < FAKE_SCRIPT_MAX; i++)
-        fake_says(&f->a, SILENT);
-    open_client(f, HASTY_MS, f->a.name, NULL);
-    expect_failure(f, false, CLIENT_EUNAVAILABLE, "closed the connection");
-}
-
-TEST(dead_node_does_not_hide_a_wrong_server)
-{
-    struct fixture *f = *state;
-    strcpy(f->a.info, GARBAGE);
-    open_client(f, HASTY_MS, f->a.name, f->refuser);
-    expect_failure(f, false, CLIENT_EUNAVAILABLE, "not valid RESP");
-}
-
-TEST(dead_node_does_not_hide_a_loading_node)
-{
-    struct fixture *f = *state;
-    char nodes[80];
-    snprintf(nodes, sizeof nodes, "%s,%s", f->a.name, f->refuser);
-    struct client_options options = {.nodes = nodes, .timeout_ms = HASTY_MS, .password = "secret"};
-    f->a.auth = "-LOADING the state\r\n";
-    assert_int_equal(client_open(&options, &f->client), 0);
-    expect_failure(f, false, CLIENT_EUNAVAILABLE, "LOADING the state");
-}
-
-/* ---- Answers ---- */
-
-TEST(refusal_is_an_answer)
-{
-    struct fixture *f = *state;
-    fake_says(&f->a, "-WRONGTYPE not that kind\r\n");
-    open_client(f, PATIENT_MS, f->a.name, f->b.name);
-    expect_text(f, true, "WRONGTYPE not that kind");
-}
-
-TEST(garbage_is_told)
-{
-    struct fixture *f = *state;
-    fake_says(&f->a, GARBAGE);
-    open_client(f, PATIENT_MS, f->a.name, f->b.name);
-    expect_failure(f, true, CLIENT_EPROTOCOL, "not valid RESP");
-    expect_text(f, true, "OK");
-}
-
-TEST(denial_is_told)
-{
-    struct fixture *f = *state;
-    fake_says(&f->a, "-NOPERM not you\r\n");
-    open_client(f, PATIENT_MS, f->a.name, f->b.name);
-    expect_failure(f, false, CLIENT_EDENIED, "NOPERM not you");
-    assert_int_equal(fake_count(&f->b, &f->b.n_seen), 0);
-}
+/* ---- Credentials and other calls ---- */
 
 TEST(credentials_are_sent)
 {
-    struct fixture *f = *state;
-    struct client_options options = {.nodes = f->a.name, .user = "me", .password = "secret"};
-    assert_int_equal(client_open(&options, &f->client), 0);
-    expect_text(f, true, "OK");
-    assert_string_equal(f->a.auth_seen, "me secret ");
+    open_with((struct client_options){.user = "me", .password = "secret"}, a.name, NULL);
+    expect_write_at(&a);
+    assert_string_equal(a.auth_seen, "me secret ");
 }
 
-TEST(wrong_password_is_told)
+TEST(a_wrong_password_is_reported)
 {
-    struct fixture *f = *state;
-    f->a.auth = "-WRONGPASS no\r\n";
-    struct client_options options = {.nodes = f->a.name, .password = "secret"};
-    assert_int_equal(client_open(&options, &f->client), 0);
-    expect_failure(f, true, CLIENT_EDENIED, "WRONGPASS no");
-    assert_int_equal(fake_count(&f->a, &f->a.n_seen), 0);
+    a.auth = "-WRONGPASS no\r\n";
+    open_with((struct client_options){.password = "secret"}, a.name, NULL);
+    expect(WRITE, CLIENT_EDENIED, "WRONGPASS no");
+    assert_int_equal(a.n_seen, 0);
 }
 
-TEST(large_value_both_ways)
+TEST(a_large_value_travels_both_ways)
 {
-    struct fixture *f = *state;
-    size_t len = 8 << 20;
-    char *value = malloc(len);
-    for (size_t i = 0; i < len; i++)
-        value[i] = (char)(i * 7);
-    const char *argv[] = {"ECHO", value};
-    const size_t lens[] = {4, len};
+    static char value[8 << 20];
     struct resp_value *v = NULL;
-    open_client(f, PATIENT_MS, f->a.name, NULL);
-    assert_int_equal(client_call(f->client, false, 2, argv, lens, &v), 0);
-    assert_int_equal(v->len, len);
-    assert_memory_equal(v->bytes, value, len);
+    for (size_t i = 0; i < sizeof value; i++)
+        value[i] = (char)(i * 7);
+    open_client(a.name, NULL);
+    assert_int_equal(client_call(client, false, 2, (const char *[]){"ECHO", value}, (size_t[]){4, sizeof value}, &v),
+                     0);
+    assert_int_equal(v->len, sizeof value);
+    assert_memory_equal(v->bytes, value, sizeof value);
     resp_value_free(v);
-    free(value);
 }
 
-#define N_PIPELINED 20000
-
-static void fill_requests(struct client_request *requests, char texts[][16], const char *argvs[][2])
+TEST(a_pipeline_keeps_its_order)
 {
-    for (int i = 0; i < N_PIPELINED; i++) {
-        snprintf(texts[i], 16, "%d", i);
+    enum { N = 20000 };
+    static struct client_request requests[N];
+    static struct resp_value *replies[N];
+    static char texts[N][16];
+    static const char *argvs[N][2];
+    for (int i = 0; i < N; i++) {
+        snprintf(texts[i], sizeof texts[i], "%d", i);
         argvs[i][0] = "ECHO";
         argvs[i][1] = texts[i];
         requests[i] = (struct client_request){.argc = 2, .argv = argvs[i]};
     }
-}
-
-TEST(pipeline_keeps_its_order)
-{
-    struct fixture *f = *state;
-    struct client_request *requests = calloc(N_PIPELINED, sizeof *requests);
-    char(*texts)[16] = calloc(N_PIPELINED, sizeof *texts);
-    const char *(*argvs)[2] = calloc(N_PIPELINED, sizeof *argvs);
-    struct resp_value **replies = calloc(N_PIPELINED, sizeof *replies);
-    fill_requests(requests, texts, argvs);
-    fake_says(&f->a, "-CLUSTERDOWN no leader\r\n"); /* One of them is enough to ask for all of them again. */
-    open_client(f, PATIENT_MS, f->a.name, NULL);
-    assert_int_equal(client_read_many(f->client, N_PIPELINED, requests, replies), 0);
-    for (int i = 0; i < N_PIPELINED; i++) {
+    fake_says(&a, NO_LEADER); /* One rejection makes the client retry all of them. */
+    open_client(a.name, NULL);
+    assert_int_equal(client_read_many(client, N, requests, replies), 0);
+    for (int i = 0; i < N; i++) {
         assert_string_equal(replies[i]->bytes, texts[i]);
         resp_value_free(replies[i]);
     }
-    free(requests);
-    free(texts);
-    free(argvs);
-    free(replies);
 }
 
-TEST(one_node_is_asked)
+static int echo_at(int node)
 {
-    struct fixture *f = *state;
-    const char *const argv[] = {"ECHO", "hi"};
     struct resp_value *v = NULL;
-    fake_follows(&f->a, f->b.name);
-    open_client(f, PATIENT_MS, f->a.name, f->refuser);
-    assert_int_equal(client_node_count(f->client), 2);
-    assert_string_equal(client_node_name(f->client, 1), f->refuser);
-    assert_int_equal(client_call_node(f->client, 0, 2, argv, NULL, &v), 0);
-    assert_string_equal(v->bytes, "hi");
+    int rc = client_call_node(client, node, 2, (const char *const[]){"ECHO", "hi"}, NULL, &v);
+    if (rc == 0)
+        assert_string_equal(v->bytes, "hi");
     resp_value_free(v);
-    assert_int_equal(client_call_node(f->client, 1, 2, argv, NULL, &v), CLIENT_EUNAVAILABLE);
-    assert_non_null(strstr(client_message(f->client), f->refuser));
+    return rc;
 }
 
-TEST(added_node_is_asked)
+TEST(a_call_goes_to_a_listed_or_added_node)
 {
-    struct fixture *f = *state;
-    const char *const argv[] = {"ECHO", "hi"};
-    struct resp_value *v = NULL;
-    open_client(f, PATIENT_MS, f->refuser, NULL);
-    assert_int_equal(client_add_node(f->client, "a:"), CLIENT_EINVAL);
-    assert_string_equal(client_message(f->client), "'a:' is not host:port");
-    assert_int_equal(client_add_node(f->client, f->a.name), 0);
-    assert_int_equal(client_call_node(f->client, 1, 2, argv, NULL, &v), 0);
-    assert_string_equal(v->bytes, "hi");
-    resp_value_free(v);
-    for (int i = client_node_count(f->client); i < CLIENT_NODES_MAX; i++)
-        assert_int_equal(client_add_node(f->client, "a:1"), 0);
-    assert_int_equal(client_add_node(f->client, "a:1"), CLIENT_EINVAL);
-    assert_string_equal(client_message(f->client), "more than 16 nodes are listed");
-}
-
-/* ---- Processes ---- */
-
-TEST(child_makes_its_own_connection)
-{
-    struct fixture *f = *state;
-    int status = 0;
-    open_client(f, PATIENT_MS, f->a.name, NULL);
-    expect_text(f, true, "OK");
-    pid_t child = fork();
-    if (child == 0) {
-        struct resp_value *v = NULL;
-        _exit(call(f, true, &v) == 0 && strcmp(v->bytes, "OK") == 0 ? 0 : 1);
-    }
-    assert_int_equal(waitpid(child, &status, 0), child);
-    assert_int_equal(status, 0);
-    expect_text(f, true, "OK");
-    assert_int_equal(fake_count(&f->a, &f->a.n_accepted), 2);
-    assert_int_equal(fake_count(&f->a, &f->a.n_seen), 3);
-}
-
-/* What is printed then fails, instead of being sent to a node. */
-TEST(who_has_no_standard_output_does_not_get_the_connection_for_it)
-{
-    struct fixture *f = *state;
-    int status = 0;
-    open_client(f, PATIENT_MS, f->a.name, NULL);
-    pid_t child = fork();
-    if (child == 0) {
-        struct resp_value *v = NULL;
-        for (int fd = 0; fd <= STDERR_FILENO; fd++)
-            close(fd);
-        int rc = call(f, true, &v);
-        for (int fd = 0; fd <= STDERR_FILENO; fd++)
-            rc |= fcntl(fd, F_GETFD) >= 0;
-        _exit(rc == 0 ? 0 : 1);
-    }
-    assert_int_equal(waitpid(child, &status, 0), child);
-    assert_int_equal(status, 0);
+    follows(&a, b.name);
+    open_client(a.name, refuser);
+    assert_int_equal(client_node_count(client), 2);
+    assert_string_equal(client_node_name(client, 1), refuser);
+    assert_int_equal(echo_at(0), 0);
+    assert_int_equal(echo_at(1), CLIENT_EUNAVAILABLE);
+    assert_non_null(strstr(client_message(client), refuser));
+    assert_int_equal(client_add_node(client, "a:"), CLIENT_EINVAL);
+    assert_string_equal(client_message(client), "'a:' is not host:port");
+    assert_int_equal(client_add_node(client, b.name), 0);
+    assert_int_equal(echo_at(2), 0);
+    assert_true(a.n_seen == 1 && b.n_seen == 1);
+    for (int i = client_node_count(client); i < CLIENT_NODES_MAX; i++)
+        assert_int_equal(client_add_node(client, "a:1"), 0);
+    assert_int_equal(client_add_node(client, "a:1"), CLIENT_EINVAL);
+    assert_string_equal(client_message(client), "more than 16 nodes are listed");
 }
 
 /* ---- Sessions ---- */
 
-#define LONG_TTL_MS 600000 /* So long that no keep-alive comes in between. */
-#define SHORT_TTL_MS 3000
-#define OPENED "SESSION OPEN TTL 600000 NAME me|"
-
-TEST(first_write_opens_the_session)
+TEST(the_first_write_opens_the_session)
 {
-    struct fixture *f = *state;
-    fake_says(&f->a, ":7\r\n");
-    open_with_session(f, PATIENT_MS, LONG_TTL_MS, f->a.name);
-    assert_true(client_session(f->client) == 0);
-    assert_false(client_session_alive(f->client, 0));
-    expect_text(f, true, "OK");
-    expect_text(f, false, "OK");
-    expect_text(f, true, "OK");
-    expect_seen(&f->a, OPENED "ONCE 7 1 ACK 0 SET x 1|SET x 1|ONCE 7 2 ACK 1 SET x 1|");
-    assert_true(client_session(f->client) == 7);
-    assert_true(client_session_alive(f->client, 7));
-    assert_false(client_session_alive(f->client, 6));
-    client_close(f->client);
-    f->client = NULL;
-    expect_seen(&f->a, OPENED "ONCE 7 1 ACK 0 SET x 1|SET x 1|ONCE 7 2 ACK 1 SET x 1|SESSION CLOSE 7|");
+    fake_says(&a, SESSION_7);
+    open_with_session(LONG_TTL_MS);
+    assert_true(client_session(client) == 0 && !client_session_alive(client, 0));
+    expect(WRITE, 0, "OK");
+    expect(READ, 0, "OK");
+    expect(WRITE, 0, "OK");
+    expect_seen(&a, OPENED "ONCE 7 1 ACK 0 SET x 1|SET x 1|ONCE 7 2 ACK 1 SET x 1|");
+    assert_true(client_session(client) == 7 && client_session_alive(client, 7) && !client_session_alive(client, 6));
+    client_close(client);
+    client = NULL;
+    expect_seen(&a, OPENED "ONCE 7 1 ACK 0 SET x 1|SET x 1|ONCE 7 2 ACK 1 SET x 1|SESSION CLOSE 7|");
 }
 
-TEST(cut_once_goes_to_the_next_node)
+TEST(a_cut_write_of_a_session_goes_to_the_next_node)
 {
-    struct fixture *f = *state;
-    char nodes[80];
-    snprintf(nodes, sizeof nodes, "%s,%s", f->a.name, f->b.name);
-    fake_says(&f->a, ":7\r\n");
-    fake_says(&f->a, CUT);
-    fake_says(&f->b, "+first\r\n");
-    open_with_session(f, PATIENT_MS, LONG_TTL_MS, nodes);
-    expect_text(f, true, "first");
-    expect_seen(&f->b, "ONCE 7 1 ACK 0 SET x 1|");
+    fake_says(&a, SESSION_7, CUT);
+    fake_says(&b, "+first\r\n");
+    open_with((struct client_options){.session_ttl_ms = LONG_TTL_MS}, a.name, b.name);
+    expect(WRITE, 0, "first");
+    expect_seen(&b, "ONCE 7 1 ACK 0 SET x 1|");
 }
 
-TEST(unknown_once_is_asked_about)
+TEST(an_unknown_write_of_a_session_is_retried)
 {
-    struct fixture *f = *state;
-    fake_says(&f->a, ":7\r\n");
-    fake_says(&f->a, "-UNKNOWN outcome not known\r\n");
-    fake_says(&f->a, "+first\r\n");
-    open_with_session(f, PATIENT_MS, LONG_TTL_MS, f->a.name);
-    expect_text(f, true, "first");
-    expect_seen(&f->a, OPENED "ONCE 7 1 ACK 0 SET x 1|ONCE 7 1 ACK 0 SET x 1|");
+    fake_says(&a, SESSION_7, LOST, "+first\r\n");
+    open_with_session(LONG_TTL_MS);
+    expect(WRITE, 0, "first");
+    expect_seen(&a, OPENED "ONCE 7 1 ACK 0 SET x 1|ONCE 7 1 ACK 0 SET x 1|");
 }
 
-TEST(silence_leaves_a_once_unknown)
+TEST(an_expired_session_is_replaced)
 {
-    struct fixture *f = *state;
-    fake_says(&f->a, ":7\r\n");
-    fake_says(&f->a, SILENT);
-    open_with_session(f, HASTY_MS, LONG_TTL_MS, f->a.name);
-    expect_failure(f, true, CLIENT_EUNKNOWN, "no node confirmed it");
+    fake_says(&a, SESSION_7, EXPIRED, EXPIRED, ":8\r\n");
+    open_with_session(LONG_TTL_MS);
+    expect(WRITE, 0, "OK");
+    assert_true(client_session(client) == 8 && !client_session_alive(client, 7));
+    expect_seen(&a, OPENED "ONCE 7 1 ACK 0 SET x 1|SESSION KEEPALIVE 7|" OPENED "ONCE 8 1 ACK 0 SET x 1|");
 }
 
-TEST(denied_retry_leaves_a_once_unknown)
+TEST(a_session_that_expires_under_a_write_leaves_it_unknown)
 {
-    struct fixture *f = *state;
-    fake_says(&f->a, ":7\r\n");
-    fake_says(&f->a, CUT);
-    fake_says(&f->a, "-NOPERM not you\r\n");
-    open_with_session(f, PATIENT_MS, LONG_TTL_MS, f->a.name);
-    expect_failure(f, true, CLIENT_EUNKNOWN, "NOPERM not you");
+    fake_says(&a, SESSION_7, CUT, EXPIRED, EXPIRED);
+    open_with_session(LONG_TTL_MS);
+    expect(WRITE, CLIENT_EUNKNOWN, "session expired or was closed");
+    assert_true(client_session(client) == 0);
 }
 
-TEST(full_disk_on_retry_leaves_a_once_unknown)
+TEST(sessions_that_expire_at_once_end_the_call)
 {
-    struct fixture *f = *state;
-    fake_says(&f->a, ":7\r\n");
-    fake_says(&f->a, CUT);
-    fake_says(&f->a, "-MISCONF no space\r\n");
-    fake_says(&f->a, SILENT);
-    open_with_session(f, HASTY_MS, LONG_TTL_MS, f->a.name);
-    expect_failure(f, true, CLIENT_EUNKNOWN, "MISCONF no space");
+    for (int i = 0; i < FAKE_SCRIPT_MAX / 3; i++)
+        fake_says(&a, SESSION_7, EXPIRED, EXPIRED);
+    open_with_session(LONG_TTL_MS);
+    expect(WRITE, CLIENT_EPROTOCOL, "cannot open a session"); /* After the script, OPEN gets the reply OK. */
 }
 
-TEST(ended_session_is_replaced)
+TEST(a_session_is_renewed_until_the_node_reports_its_end)
 {
-    struct fixture *f = *state;
-    fake_says(&f->a, ":7\r\n");
-    fake_says(&f->a, "-SESSIONEXPIRED gone\r\n");
-    fake_says(&f->a, "-SESSIONEXPIRED gone\r\n");
-    fake_says(&f->a, ":8\r\n");
-    open_with_session(f, PATIENT_MS, LONG_TTL_MS, f->a.name);
-    expect_text(f, true, "OK");
-    assert_true(client_session(f->client) == 8);
-    assert_false(client_session_alive(f->client, 7));
-    expect_seen(&f->a, OPENED "ONCE 7 1 ACK 0 SET x 1|SESSION KEEPALIVE 7|" OPENED "ONCE 8 1 ACK 0 SET x 1|");
+    fake_says(&a, SESSION_7);
+    open_with_session(SHORT_TTL_MS);
+    expect(WRITE, 0, "OK");
+    poll(NULL, 0, 2 * SHORT_TTL_MS);
+    assert_true(client_session_alive(client, 7));
+    expect(WRITE, 0, "OK");
+    fake_says(&a, EXPIRED);
+    poll(NULL, 0, SHORT_TTL_MS / 2);
+    assert_false(client_session_alive(client, 7));
+    assert_true(client_session(client) == 7); /* The next write opens another. */
 }
 
-TEST(session_that_ends_under_a_write_leaves_it_unknown)
+static int n_asked;
+
+static bool refuse_three_times(void)
 {
-    struct fixture *f = *state;
-    fake_says(&f->a, ":7\r\n");
-    fake_says(&f->a, CUT);
-    fake_says(&f->a, "-SESSIONEXPIRED gone\r\n");
-    fake_says(&f->a, "-SESSIONEXPIRED gone\r\n");
-    open_with_session(f, PATIENT_MS, LONG_TTL_MS, f->a.name);
-    expect_failure(f, true, CLIENT_EUNKNOWN, "session expired or was closed");
-    assert_true(client_session(f->client) == 0);
+    return ++n_asked > 3;
 }
 
-TEST(sessions_that_end_at_once_end_the_call)
+TEST(renewals_are_skipped_while_the_condition_is_false)
 {
-    struct fixture *f = *state;
-    for (int i = 0; i < FAKE_SCRIPT_MAX / 3; i++) {
-        fake_says(&f->a, ":7\r\n");
-        fake_says(&f->a, "-SESSIONEXPIRED gone\r\n");
-        fake_says(&f->a, "-SESSIONEXPIRED gone\r\n");
-    }
-    open_with_session(f, PATIENT_MS, LONG_TTL_MS, f->a.name);
-    expect_failure(f, true, CLIENT_EPROTOCOL, "cannot open a session"); /* The script has ended: OPEN is answered OK. */
+    keepalive_renew_only_if(refuse_three_times);
+    fake_says(&a, SESSION_7);
+    open_with_session(SHORT_TTL_MS);
+    expect(WRITE, 0, "OK");
+    fake_await(&a, &a.n_seen, 3); /* The third request is a renewal. */
+    assert_int_equal(n_asked, 4);
 }
 
-TEST(session_is_kept_alive)
-{
-    struct fixture *f = *state;
-    fake_says(&f->a, ":7\r\n");
-    open_with_session(f, PATIENT_MS, SHORT_TTL_MS, f->a.name);
-    expect_text(f, true, "OK");
-    fake_await(&f->a, &f->a.n_seen, 2 + 4); /* Longer than it would live. */
-    assert_true(client_session_alive(f->client, 7));
-    expect_text(f, true, "OK");
-    assert_true(client_session(f->client) == 7);
-}
+/* ---- Child processes ---- */
 
-TEST(keepalive_hears_that_it_is_over)
+static void expect_in_child(bool (*holds)(void))
 {
-    struct fixture *f = *state;
-    fake_says(&f->a, ":7\r\n");
-    fake_says(&f->a, "+OK\r\n");
-    fake_says(&f->a, "-SESSIONEXPIRED gone\r\n");
-    open_with_session(f, PATIENT_MS, SHORT_TTL_MS, f->a.name);
-    expect_text(f, true, "OK");
-    fake_await(&f->a, &f->a.n_seen, 3);
-    while (client_session_alive(f->client, 7))
-        poll(NULL, 0, 1);
-    assert_true(client_session(f->client) == 7); /* The next write finds out and opens another. */
-}
-
-TEST(child_opens_its_own_session)
-{
-    struct fixture *f = *state;
     int status = 0;
-    fake_says(&f->a, ":7\r\n");
-    fake_says(&f->a, "+OK\r\n");
-    fake_says(&f->a, ":8\r\n");
-    open_with_session(f, PATIENT_MS, LONG_TTL_MS, f->a.name);
-    expect_text(f, true, "OK");
     pid_t child = fork();
-    if (child == 0) {
-        struct resp_value *v = NULL;
-        bool gone = !client_session_alive(f->client, 7);
-        bool ok = call(f, true, &v) == 0 && client_session_alive(f->client, 8);
-        _exit(gone && ok ? 0 : 1);
-    }
+    if (child == 0)
+        _exit(holds() ? 0 : 1);
     assert_int_equal(waitpid(child, &status, 0), child);
     assert_int_equal(status, 0);
-    assert_true(client_session_alive(f->client, 7));
-    expect_text(f, true, "OK");
-    expect_seen(&f->a, OPENED "ONCE 7 1 ACK 0 SET x 1|" OPENED "ONCE 8 1 ACK 0 SET x 1|ONCE 7 2 ACK 1 SET x 1|");
+}
+
+static bool writes(void)
+{
+    struct resp_value *v = NULL;
+    return call(WRITE, &v) == 0 && strcmp(v->bytes, "OK") == 0;
+}
+
+TEST(real_child_makes_its_own_connection)
+{
+    open_client(a.name, NULL);
+    expect_write_at(&a);
+    expect_in_child(writes);
+    expect_write_at(&a);
+    assert_int_equal(fake_count(&a, &a.n_accepted), 2);
+    assert_int_equal(fake_count(&a, &a.n_seen), 3);
+}
+
+static bool writes_without_standard_descriptors(void)
+{
+    for (int fd = 0; fd <= STDERR_FILENO; fd++)
+        close(fd);
+    bool holds = writes();
+    for (int fd = 0; fd <= STDERR_FILENO; fd++)
+        holds = holds && fcntl(fd, F_GETFD) < 0;
+    return holds;
+}
+
+/* Output to a closed standard descriptor must fail, instead of being sent to a node. */
+TEST(real_connection_gets_no_standard_descriptor)
+{
+    open_client(a.name, NULL);
+    expect_in_child(writes_without_standard_descriptors);
+}
+
+static bool writes_in_a_new_session(void)
+{
+    return !client_session_alive(client, 7) && writes() && client_session_alive(client, 8);
+}
+
+TEST(real_child_opens_its_own_session)
+{
+    fake_says(&a, SESSION_7, "+OK\r\n", ":8\r\n");
+    open_with_session(LONG_TTL_MS);
+    expect_write_at(&a);
+    expect_in_child(writes_in_a_new_session);
+    assert_true(client_session_alive(client, 7));
+    expect_write_at(&a);
+    expect_seen(&a, OPENED "ONCE 7 1 ACK 0 SET x 1|" OPENED "ONCE 8 1 ACK 0 SET x 1|ONCE 7 2 ACK 1 SET x 1|");
 }
 
 /* ---- Options and INFO's text ---- */
 
-static void expect_nodes(const char *nodes, const char *want)
+static void expect_nodes(const char *names, const char *want)
 {
-    struct client_options options = {.nodes = nodes};
+    struct client_options options = {.nodes = names};
     struct client *c = NULL;
     char got[256] = "";
     if (client_open(&options, &c) != 0)
@@ -790,16 +693,16 @@ static void expect_nodes(const char *nodes, const char *want)
     client_close(c);
 }
 
-static bool guesses_nodes(const char *nodes)
+static bool guesses_nodes(const char *names)
 {
     struct client *c = NULL;
-    assert_int_equal(client_open(&(struct client_options){.nodes = nodes}, &c), 0);
+    assert_int_equal(client_open(&(struct client_options){.nodes = names}, &c), 0);
     bool guesses = client_guesses_nodes(c);
     client_close(c);
     return guesses;
 }
 
-TEST_WITH(node_lists, NULL, NULL)
+TEST_WITH(real_node_lists, NULL, NULL)
 {
     unsetenv("HOLDFAST_NODES");
     expect_nodes(NULL, "127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403");
@@ -841,9 +744,47 @@ TEST_WITH(info_fields, NULL, NULL)
     assert_false(fields_number(text, "last", &n));
 }
 
+/* ---- The simulated process ---- */
+
+/* Whole nodes listen through libuv, so the simulator lacks these two calls. */
+WRAPPED(listen);
+int __wrap_listen(int fd, int backlog)
+{
+    if (tcp_of(fd) == NULL)
+        return __real_listen(fd, backlog);
+    tcp_listen(tcp_of(fd));
+    return 0;
+}
+
+WRAPPED(accept);
+int __wrap_accept(int fd, __SOCKADDR_ARG ret, socklen_t *len)
+{
+    return tcp_of(fd) == NULL ? __real_accept(fd, ret, len) : tcp_accept(tcp_of(fd))->fd;
+}
+
+static void *run_simulated_tests(void *ret_failures)
+{
+    cmocka_set_test_filter("*");
+    cmocka_set_skip_filter("real_*");
+    *(int *)ret_failures = unit_run(setup, teardown);
+    return NULL;
+}
+
 int main(void)
 {
+    static struct process process = {.host = PROCESS_CLIENT_HOST};
+    int simulated_failures = 1; /* Remains if the tests do not end in time. */
     unsetenv("HOLDFAST_USER");
     unsetenv("HOLDFAST_PASSWORD");
-    return unit_run(setup, teardown);
+    for (size_t i = 0; i < sizeof attempts / sizeof *attempts; i++)
+        unit_add((struct CMUnitTest){attempts[i].name, check_attempt, setup, teardown, (void *)&attempts[i]});
+    cmocka_set_test_filter("real_*");
+    int real_failures = unit_run(setup, teardown);
+
+    disks_init();
+    testbed_begin(&(struct testbed_options){.seed = 1, .n_nodes = 1}); /* For its clock and network. */
+    process_start(&process, run_simulated_tests, &simulated_failures);
+    testbed_run_ms(VIRTUAL_MS_MAX);
+    testbed_end();
+    return real_failures + simulated_failures;
 }
