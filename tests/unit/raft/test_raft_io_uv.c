@@ -259,7 +259,7 @@ TEST(clock_and_timer)
     struct fixture *f = *state;
     const struct io_ops *ops = f->io->ops;
     uint64_t start = ops->now_ms(f->io), us = ops->now_us(f->io);
-    assert_true(us / 1000 >= start && us / 1000 < start + 1000);
+    assert_true(us / 1000 >= start && us / 1000 <= ops->now_ms(f->io));
     assert_true(ops->random(f->io) != ops->random(f->io));
     uv_update_time(&f->loop);
     ops->timer(f->io, start + 100000);

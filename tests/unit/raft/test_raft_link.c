@@ -158,15 +158,16 @@ static int node_try(struct node *n, char error[256])
     return links_open(&n->options, error, &n->links);
 }
 
-static void node_open(struct node *n)
+static struct node *node_open(struct node *n)
 {
     char error[256] = "";
     if (node_try(n, error) != 0)
         fail_msg("%s", error);
     n->port = links_port(n->links);
+    return n;
 }
 
-/* A node with short waits; tests change n->options before node_open(). */
+/* A node with short backoffs, whose handshakes never time out; tests change n->options before node_open(). */
 static struct node *node_make(uint64_t id)
 {
     struct node *n = &nodes[id];
@@ -174,15 +175,21 @@ static struct node *node_make(uint64_t id)
     n->id = id;
     n->options.backoff_min_ms = 2;
     n->options.backoff_max_ms = 20;
+    n->options.handshake_timeout_ms = 2 * PATIENCE_MS;
     memcpy(n->options.cluster_id, "cluster-of-tests", FRAME_CLUSTER_ID_BYTES);
     return n;
 }
 
-static void node_peer(struct node *n, struct node *to)
+static void peer_at_port(struct node *n, uint64_t id, int port)
 {
     char address[32];
-    snprintf(address, sizeof address, "127.0.0.1:%d", to->port);
-    links_peer(n->links, to->id, address);
+    snprintf(address, sizeof address, "127.0.0.1:%d", port);
+    links_peer(n->links, id, address);
+}
+
+static void node_peer(struct node *n, struct node *to)
+{
+    peer_at_port(n, to->id, to->port);
 }
 
 static void node_send(struct node *n, uint64_t to, uint64_t number, size_t len)
@@ -195,51 +202,19 @@ static void node_send(struct node *n, uint64_t to, uint64_t number, size_t len)
     blob_unref(b);
 }
 
-static void patience_ended(uv_timer_t *timer)
+static void check_patience(uint64_t since_ms, int line, const char *condition)
 {
-    *(bool *)timer->data = true;
+    if (uv_now(loop) < since_ms + PATIENCE_MS)
+        return;
+    for (int i = 1; i <= NODES; i++)
+        print_error("node %d: %s", i, nodes[i].text);
+    fail_msg("line %d: not so after %d ms: %s", line, PATIENCE_MS, condition);
 }
 
 /* Run the loop until the condition holds. */
 #define WAIT(condition)                                                                                                \
-    for (struct wait w_ = wait_start(#condition, __LINE__); !wait_over(&w_, condition);)                               \
-        uv_run(loop, UV_RUN_ONCE);
-
-struct wait {
-    const char *what;
-    int line;
-    bool *ended;
-    uv_timer_t *timer;
-};
-
-static struct wait wait_start(const char *what, int line)
-{
-    struct wait w = {
-        .what = what, .line = line, .ended = calloc(1, sizeof(bool)), .timer = calloc(1, sizeof(uv_timer_t))};
-    uv_timer_init(loop, w.timer);
-    w.timer->data = w.ended;
-    uv_timer_start(w.timer, patience_ended, PATIENCE_MS, 0);
-    return w;
-}
-
-static void timer_free(uv_handle_t *handle)
-{
-    free(handle->data);
-    free(handle);
-}
-
-static bool wait_over(struct wait *w, bool met)
-{
-    if (!met && !*w->ended)
-        return false;
-    uv_close((uv_handle_t *)w->timer, timer_free);
-    if (!met) {
-        for (int i = 1; i <= NODES; i++)
-            print_error("node %d: %s", i, nodes[i].text);
-        fail_msg("line %d: not so after %d ms: %s", w->line, PATIENCE_MS, w->what);
-    }
-    return true;
-}
+    for (uint64_t since_ms = uv_now(loop); !(condition); uv_run(loop, UV_RUN_ONCE))                                    \
+    check_patience(since_ms, __LINE__, #condition)
 
 static void nothing(uv_timer_t *timer)
 {
@@ -280,14 +255,18 @@ static int teardown(void **state)
     return 0;
 }
 
-static void pair_open(struct node **ret_a, struct node **ret_b)
+static void link_both_ways(struct node *a, struct node *b)
 {
-    struct node *a = *ret_a = node_make(1), *b = *ret_b = node_make(2);
-    node_open(a);
-    node_open(b);
     node_peer(a, b);
     node_peer(b, a);
     WAIT(links_linked(a->links, 2) && links_linked(b->links, 1));
+}
+
+static void pair_open(struct node **ret_a, struct node **ret_b)
+{
+    *ret_a = node_open(node_make(1));
+    *ret_b = node_open(node_make(2));
+    link_both_ways(*ret_a, *ret_b);
 }
 
 /* ---- Sockets by hand ---- */
@@ -343,13 +322,20 @@ static bool raw_greeted(int fd, struct frame_greeting *ret)
     return used > 0 && recv(fd, buf, (size_t)used, 0) == used;
 }
 
+/* Connects, sends this handshake, and waits for the reply. */
+static int raw_handshake(const struct node *n, struct frame_greeting hello, struct frame_greeting *ret)
+{
+    int fd = raw_connect(n);
+    raw_greet(fd, &hello);
+    WAIT(raw_greeted(fd, ret));
+    return fd;
+}
+
 /* A connection that has passed the handshake as node `from`. */
 static int raw_link(const struct node *n, uint64_t from, uint64_t start)
 {
-    int fd = raw_connect(n);
-    struct frame_greeting g = raw_hello(n, from, start), answer;
-    raw_greet(fd, &g);
-    WAIT(raw_greeted(fd, &answer));
+    struct frame_greeting answer;
+    int fd = raw_handshake(n, raw_hello(n, from, start), &answer);
     assert_int_equal(answer.kind, FRAME_WELCOME);
     return fd;
 }
@@ -364,8 +350,8 @@ static void raw_frame(int fd, uint8_t kind, const char *payload)
     raw_send(fd, buf, FRAME_HEADER_BYTES + len + frame_pad(len));
 }
 
-/* A listener that stands in for a peer. */
-static int raw_listen(int *ret_port)
+/* A listener that stands in for node 2, and which n dials. */
+static int raw_listen(struct node *n)
 {
     struct sockaddr_in a = {.sin_family = AF_INET};
     socklen_t len = sizeof a;
@@ -374,7 +360,7 @@ static int raw_listen(int *ret_port)
     assert_int_equal(bind(fd, (struct sockaddr *)&a, sizeof a), 0);
     assert_int_equal(listen(fd, 8), 0);
     assert_int_equal(getsockname(fd, (struct sockaddr *)&a, &len), 0);
-    *ret_port = ntohs(a.sin_port);
+    peer_at_port(n, 2, ntohs(a.sin_port));
     return fd;
 }
 
@@ -385,11 +371,15 @@ static int raw_accept(int listener)
     return fd;
 }
 
-static void peer_at_port(struct node *n, uint64_t id, int port)
+/* Accepts a connection of n, and its handshake, as node `from`. */
+static int raw_welcome(int listener, const struct node *n, uint64_t from, uint64_t start)
 {
-    char address[32];
-    snprintf(address, sizeof address, "127.0.0.1:%d", port);
-    links_peer(n->links, id, address);
+    struct frame_greeting hello, welcome = raw_hello(n, from, start);
+    int fd = raw_accept(listener);
+    WAIT(raw_greeted(fd, &hello));
+    welcome.kind = FRAME_WELCOME;
+    raw_greet(fd, &welcome);
+    return fd;
 }
 
 /* ---- Links that work ---- */
@@ -421,17 +411,22 @@ TEST(two_nodes_link)
     assert_int_equal(a->downs + b->downs + a->losts + b->losts, 0);
 }
 
+/* Each node is also given its own address, which it ignores. */
+static void link_three(void)
+{
+    for (uint64_t i = 1; i <= 3; i++)
+        for (uint64_t j = 1; j <= 3; j++)
+            node_peer(&nodes[i], &nodes[j]);
+    for (uint64_t i = 1; i <= 3; i++)
+        WAIT(links_linked(nodes[i].links, i % 3 + 1) && links_linked(nodes[i].links, (i + 1) % 3 + 1));
+}
+
 TEST(three_nodes_link)
 {
     for (uint64_t i = 1; i <= 3; i++)
         node_open(node_make(i));
-    for (uint64_t i = 1; i <= 3; i++)
-        for (uint64_t j = 1; j <= 3; j++)
-            node_peer(&nodes[i], &nodes[j]); /* Itself too: ignored. */
-    for (uint64_t i = 1; i <= 3; i++) {
-        WAIT(nodes[i].ups == 2);
-        WAIT(links_linked(nodes[i].links, i % 3 + 1));
-    }
+    link_three();
+    WAIT(nodes[1].ups == 2 && nodes[2].ups == 2 && nodes[3].ups == 2);
 }
 
 TEST(frames_of_all_sizes_arrive_in_order)
@@ -472,11 +467,9 @@ TEST(a_flood_arrives_in_order)
     struct node *a, *b;
     pair_open(&a, &b);
     b->next = 1;
-    uint64_t started = uv_hrtime();
     for (uint64_t i = 1; i <= FLOOD; i++)
         node_send(a, 2, i, i % 64);
     WAIT(b->frames == FLOOD);
-    print_message("%d frames in %llu ms\n", FLOOD, (unsigned long long)((uv_hrtime() - started) / 1000000));
     assert_int_equal(links_backlog(a->links, 2), 0);
 }
 
@@ -527,8 +520,7 @@ TEST(bad_addresses_are_told)
 {
     static const char *const bad[] = {"",           "host",     "host:", ":7001", "host:port",
                                       "host:70000", "::1:7001", "[::1]", "h:0"};
-    struct node *a = node_make(1);
-    node_open(a);
+    struct node *a = node_open(node_make(1));
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         a->text[0] = '\0';
         links_peer(a->links, 2, bad[i]);
@@ -574,10 +566,8 @@ TEST(signs_of_life_end_the_backoff)
 
 TEST(trouble_is_logged_once)
 {
-    struct node *a = node_make(1);
-    int port, listener = raw_listen(&port);
-    node_open(a);
-    peer_at_port(a, 2, port);
+    struct node *a = node_open(node_make(1));
+    int listener = raw_listen(a);
     for (int i = 0; i < 10; i++) {
         struct frame_greeting g;
         int fd = raw_accept(listener);
@@ -594,8 +584,7 @@ TEST(trouble_is_logged_once)
 
 TEST(a_reset_means_lost_too)
 {
-    struct node *a = node_make(1);
-    node_open(a);
+    struct node *a = node_open(node_make(1));
     int fd = raw_link(a, 2, 1);
     struct linger hard = {.l_onoff = 1};
     setsockopt(fd, SOL_SOCKET, SO_LINGER, &hard, sizeof hard);
@@ -605,8 +594,7 @@ TEST(a_reset_means_lost_too)
 
 TEST(a_newer_connection_replaces_the_older)
 {
-    struct node *a = node_make(1);
-    node_open(a);
+    struct node *a = node_open(node_make(1));
     int first = raw_link(a, 2, 7);
     raw_frame(first, FRAME_OWNER, "1");
     WAIT(a->frames == 1);
@@ -615,10 +603,8 @@ TEST(a_newer_connection_replaces_the_older)
     assert_int_equal(a->losts, 0); /* The same process dialled twice. */
     raw_frame(second, FRAME_OWNER, "2");
     WAIT(a->frames == 2);
-    int third = raw_connect(a); /* Another process, of a copy of that one's directory. */
-    struct frame_greeting g = raw_hello(a, 2, 8), answer;
-    raw_greet(third, &g);
-    WAIT(raw_greeted(third, &answer));
+    struct frame_greeting answer;
+    int third = raw_handshake(a, raw_hello(a, 2, 8), &answer); /* Another process, on a copy of the directory. */
     assert_int_equal(answer.kind, FRAME_REFUSED);
     assert_non_null(strstr(answer.text, "is already connected from 127.0.0.1"));
     close(second);
@@ -633,11 +619,8 @@ TEST(a_newer_connection_replaces_the_older)
 /* Until the connection that there is counts as dead. */
 static int raw_link_again(const struct node *n, uint64_t from, uint64_t start)
 {
-    struct frame_greeting g = raw_hello(n, from, start), answer;
-    for (;;) {
-        int fd = raw_connect(n);
-        raw_greet(fd, &g);
-        WAIT(raw_greeted(fd, &answer));
+    for (struct frame_greeting answer;;) {
+        int fd = raw_handshake(n, raw_hello(n, from, start), &answer);
         if (answer.kind == FRAME_WELCOME)
             return fd;
         close(fd);
@@ -648,16 +631,10 @@ static int raw_link_again(const struct node *n, uint64_t from, uint64_t start)
 TEST(a_reborn_peer_is_dialled_again)
 {
     struct node *a = node_make(1);
-    int port, listener = raw_listen(&port);
     a->options.lives_ms = 1; /* By then it has acknowledged nothing for long. */
     node_open(a);
-    peer_at_port(a, 2, port);
-    int old = raw_accept(listener);
-    struct frame_greeting g;
-    WAIT(raw_greeted(old, &g));
-    struct frame_greeting welcome = raw_hello(a, 2, 7);
-    welcome.kind = FRAME_WELCOME;
-    raw_greet(old, &welcome);
+    int listener = raw_listen(a);
+    int old = raw_welcome(listener, a, 2, 7);
     WAIT(a->ups == 1);
     int reborn = raw_link_again(a, 2, 8);
     WAIT(a->downs == 1);
@@ -672,17 +649,10 @@ TEST(a_reborn_peer_is_dialled_again)
 /* The other way round: our dial reaches the new process before it dials us. */
 TEST(an_answer_of_a_reborn_peer_means_lost)
 {
-    struct node *a = node_make(1);
-    int port, listener = raw_listen(&port);
-    node_open(a);
+    struct node *a = node_open(node_make(1));
     int old = raw_link(a, 2, 7);
-    peer_at_port(a, 2, port);
-    int fd = raw_accept(listener);
-    struct frame_greeting g;
-    WAIT(raw_greeted(fd, &g));
-    struct frame_greeting welcome = raw_hello(a, 2, 8);
-    welcome.kind = FRAME_WELCOME;
-    raw_greet(fd, &welcome);
+    int listener = raw_listen(a);
+    int fd = raw_welcome(listener, a, 2, 8);
     WAIT(raw_ended(old));
     assert_int_equal(a->ups, 1);
     assert_int_equal(a->losts, 1);
@@ -751,15 +721,9 @@ TEST(a_silent_reader_overflows_its_queue)
 {
     struct node *a = node_make(1);
     a->options.queue_bytes_max = 1u << 20;
-    int port, listener = raw_listen(&port);
     node_open(a);
-    peer_at_port(a, 2, port);
-    int fd = raw_accept(listener);
-    struct frame_greeting g;
-    WAIT(raw_greeted(fd, &g));
-    struct frame_greeting welcome = raw_hello(a, 2, 7);
-    welcome.kind = FRAME_WELCOME;
-    raw_greet(fd, &welcome);
+    int listener = raw_listen(a);
+    int fd = raw_welcome(listener, a, 2, 7);
     WAIT(a->ups == 1);
     while (links_backlog(a->links, 2) != SIZE_MAX) { /* Socket buffers first, then the queue. */
         node_send(a, 2, 1, 50000);
@@ -775,8 +739,7 @@ TEST(a_silent_reader_overflows_its_queue)
 
 TEST(a_damaged_frame_cuts_the_link_only)
 {
-    struct node *a = node_make(1);
-    node_open(a);
+    struct node *a = node_open(node_make(1));
     for (unsigned i = 0; i < 3; i++) {
         int fd = raw_link(a, 2, 1);
         uint8_t buf[FRAME_HEADER_BYTES + 8] = {0};
@@ -814,9 +777,7 @@ TEST(another_cluster_is_refused)
 
 TEST(another_node_is_refused)
 {
-    struct node *a = node_make(1), *b = node_make(2);
-    node_open(a);
-    node_open(b);
+    struct node *a = node_open(node_make(1)), *b = node_open(node_make(2));
     peer_at_port(a, 3, b->port);
     WAIT(a->refusals == 1);
     assert_int_equal(a->code, FRAME_REFUSED_TO);
@@ -825,12 +786,9 @@ TEST(another_node_is_refused)
 
 TEST(a_twin_is_refused)
 {
-    struct node *a = node_make(1);
-    node_open(a);
-    int fd = raw_connect(a);
-    struct frame_greeting g = raw_hello(a, 1, 9), answer;
-    raw_greet(fd, &g);
-    WAIT(raw_greeted(fd, &answer));
+    struct node *a = node_open(node_make(1));
+    struct frame_greeting answer;
+    int fd = raw_handshake(a, raw_hello(a, 1, 9), &answer);
     assert_int_equal(answer.kind, FRAME_REFUSED);
     assert_int_equal(answer.code, FRAME_REFUSED_SELF);
     WAIT(raw_ended(fd));
@@ -839,23 +797,18 @@ TEST(a_twin_is_refused)
 
 TEST(a_newer_wire_is_refused_or_met)
 {
-    struct node *a = node_make(1);
-    node_open(a);
+    struct node *a = node_open(node_make(1));
     struct frame_greeting g = raw_hello(a, 2, 1), answer;
     g.version_min = FRAME_VERSION_MAX + 1;
     g.version_max = FRAME_VERSION_MAX + 2;
-    int fd = raw_connect(a);
-    raw_greet(fd, &g);
-    WAIT(raw_greeted(fd, &answer));
+    int fd = raw_handshake(a, g, &answer);
     assert_int_equal(answer.kind, FRAME_REFUSED);
     assert_int_equal(answer.code, FRAME_REFUSED_VERSION);
     assert_non_null(strstr(answer.text, "no common peer protocol version"));
     WAIT(raw_ended(fd));
     close(fd);
     g.version_min = FRAME_VERSION_MIN;
-    fd = raw_connect(a);
-    raw_greet(fd, &g);
-    WAIT(raw_greeted(fd, &answer));
+    fd = raw_handshake(a, g, &answer);
     assert_int_equal(answer.kind, FRAME_WELCOME);
     assert_int_equal(answer.version_max, FRAME_VERSION_MAX);
     close(fd);
@@ -864,8 +817,7 @@ TEST(a_newer_wire_is_refused_or_met)
 TEST(garbage_is_cut_off)
 {
     static const char garbage[] = "GET / HTTP/1.1\r\n\r\n";
-    struct node *a = node_make(1);
-    node_open(a);
+    struct node *a = node_open(node_make(1));
     int one_byte = raw_connect(a), line = raw_connect(a), damaged = raw_connect(a), answer = raw_connect(a);
     raw_send(one_byte, "G", 1);
     raw_send(line, garbage, sizeof garbage);
@@ -887,7 +839,7 @@ TEST(garbage_is_cut_off)
     close(answer);
 }
 
-TEST(a_silent_stranger_is_cut_off)
+TEST(silence_ends_a_handshake_in_either_direction)
 {
     struct node *a = node_make(1);
     a->options.handshake_timeout_ms = 50;
@@ -897,6 +849,11 @@ TEST(a_silent_stranger_is_cut_off)
     WAIT(raw_ended(silent));
     WAIT(raw_ended(half));
     assert_non_null(strstr(a->text, "timed out"));
+    int listener = raw_listen(a);
+    WAIT(strstr(a->text, "timed out waiting for the handshake reply") != NULL);
+    close(raw_accept(listener));
+    close(raw_accept(listener)); /* The node dials again. */
+    close(listener);
     close(silent);
     close(half);
 }
@@ -904,8 +861,7 @@ TEST(a_silent_stranger_is_cut_off)
 /* A greeting that comes byte by byte is one all the same. */
 TEST(a_slow_greeting_is_understood)
 {
-    struct node *a = node_make(1);
-    node_open(a);
+    struct node *a = node_open(node_make(1));
     struct frame_greeting g = raw_hello(a, 2, 1), answer;
     uint8_t buf[FRAME_GREETING_BYTES_MAX];
     size_t len = frame_greeting_encode(&g, buf);
@@ -961,27 +917,15 @@ TEST(strangers_are_limited)
 
 TEST(bad_answers_end_the_dial)
 {
-    struct node *a = node_make(1);
-    a->options.handshake_timeout_ms = 50;
-    int port, listener = raw_listen(&port);
-    node_open(a);
-    peer_at_port(a, 2, port);
-    int fd = raw_accept(listener);
-    WAIT(strstr(a->text, "timed out waiting for the handshake reply") != NULL);
-    close(fd);
-    fd = raw_accept(listener);
+    struct node *a = node_open(node_make(1));
+    int listener = raw_listen(a), fd = raw_accept(listener);
     raw_send(fd, "-ERR what?\r\n", 12);
     WAIT(strstr(a->text, "not from a Holdfast peer port") != NULL);
     close(fd);
-    fd = raw_accept(listener);
-    struct frame_greeting welcome = raw_hello(a, 3, 1); /* Who is that? */
-    welcome.kind = FRAME_WELCOME;
-    raw_greet(fd, &welcome);
+    fd = raw_welcome(listener, a, 3, 1); /* Who is that? */
     WAIT(strstr(a->text, "an invalid handshake reply") != NULL);
     close(fd);
-    fd = raw_accept(listener);
-    welcome.from = 2;
-    raw_greet(fd, &welcome);
+    fd = raw_welcome(listener, a, 2, 1);
     WAIT(a->ups == 1);
     raw_send(fd, "more", 4);
     WAIT(strstr(a->text, "unexpected data") != NULL);
@@ -1045,9 +989,7 @@ TEST(callbacks_may_close)
     WAIT(a->closed);
     node_open(a);
     node_open(b);
-    node_peer(a, b);
-    node_peer(b, a);
-    WAIT(links_linked(a->links, 2) && links_linked(b->links, 1));
+    link_both_ways(a, b);
     a->mood = STAY;
     b->mood = FORGET_ON_FRAME;
     uint64_t frames = b->frames;
@@ -1120,13 +1062,7 @@ TEST(chaos_ends_well)
         if (nodes[i].links == NULL)
             node_open(&nodes[i]);
     }
-    for (uint64_t i = 1; i <= 3; i++)
-        for (uint64_t j = 1; j <= 3; j++)
-            node_peer(&nodes[i], &nodes[j]);
-    for (uint64_t i = 1; i <= 3; i++) {
-        WAIT(links_linked(nodes[i].links, i % 3 + 1));
-        WAIT(links_linked(nodes[i].links, (i + 1) % 3 + 1));
-    }
+    link_three();
     print_message("%llu frames, %u links made\n",
                   (unsigned long long)nodes[1].frames + nodes[2].frames + nodes[3].frames,
                   nodes[1].ups + nodes[2].ups + nodes[3].ups);
