@@ -1,6 +1,7 @@
 /* fakecluster.c - one queue of events (frames, jobs of workers, news of links) and the replicas' timers, in order of
  * virtual time. */
 #include "tests/support/fakecluster.h"
+#include "raft/io/crc32c.h"
 #include "tests/support/chance.h"
 #include <assert.h>
 #include <stdarg.h>
@@ -12,7 +13,6 @@
 #define CONF_MAX FRAME_CONF_BYTES_MAX
 #define TERMS_MAX 65536
 #define PAYLOAD_MIN 16 /* Stamp and number. */
-#define ELECTION_MS 300
 #define HEARTBEAT_MS 30
 #define CONNECT_MS 20
 #define CUT_NOTICED_MS 800
@@ -33,7 +33,7 @@ enum event_kind {
 };
 
 struct event {
-    uint64_t at_us, order;
+    uint64_t at_us;
     enum event_kind kind;
     uint64_t node, peer; /* Whom it is for, and of whom it is. */
     uint64_t life;       /* Of the node: an event for a process that is gone is dropped. */
@@ -96,8 +96,8 @@ struct fakecluster {
     struct fakecluster_counts counts;
     struct node nodes[FAKECLUSTER_NODES_MAX + 1];
     struct link links[FAKECLUSTER_NODES_MAX + 1][FAKECLUSTER_NODES_MAX + 1]; /* from, to */
-    uint64_t now_us, order, random_state;
-    struct event *heap;
+    uint64_t now_us, random_state;
+    struct event *events; /* Sorted: the next one is the last. */
     size_t n_events, cap_events;
     struct entry *chronicle; /* What was applied at each index, by whoever came first. */
     size_t cap_chronicle;
@@ -156,79 +156,26 @@ static void __attribute__((format(printf, 2, 3))) tell(const struct fakecluster 
     va_end(args);
 }
 
-static uint64_t roll(struct fakecluster *c, uint64_t below)
+uint64_t fakecluster_random(struct fakecluster *c, uint64_t below)
 {
     uint64_t z = chance_mix(c->random_state += 0x9e3779b97f4a7c15u);
     return below > 0 ? z % below : 0;
 }
 
-static uint64_t hash_bytes(uint64_t h, const uint8_t *bytes, size_t len)
-{
-    while (len >= 8) {
-        uint64_t word;
-        memcpy(&word, bytes, 8);
-        h = (h ^ word) * 0x9e3779b97f4a7c15u;
-        h ^= h >> 29;
-        bytes += 8;
-        len -= 8;
-    }
-    for (; len > 0; len--)
-        h = (h ^ *bytes++) * 0x100000001b3u;
-    return chance_mix(h);
-}
-
 /* ---- The queue ---- */
-
-static bool earlier(const struct event *a, const struct event *b)
-{
-    return a->at_us != b->at_us ? a->at_us < b->at_us : a->order < b->order;
-}
-
-static void sift_up(struct event *heap, size_t at)
-{
-    while (at > 0 && earlier(&heap[at], &heap[(at - 1) / 2])) {
-        struct event e = heap[at];
-        heap[at] = heap[(at - 1) / 2];
-        heap[(at - 1) / 2] = e;
-        at = (at - 1) / 2;
-    }
-}
-
-static void sift_down(struct event *heap, size_t n)
-{
-    for (size_t at = 0;;) {
-        size_t least = at;
-        for (size_t child = 2 * at + 1; child <= 2 * at + 2 && child < n; child++)
-            if (earlier(&heap[child], &heap[least]))
-                least = child;
-        if (least == at)
-            return;
-        struct event e = heap[at];
-        heap[at] = heap[least];
-        heap[least] = e;
-        at = least;
-    }
-}
 
 static void push(struct fakecluster *c, struct event e, uint64_t after_us)
 {
     if (c->n_events == c->cap_events) {
         c->cap_events = c->cap_events == 0 ? 1024 : c->cap_events * 2;
-        c->heap = must(realloc(c->heap, c->cap_events * sizeof *c->heap));
+        c->events = must(realloc(c->events, c->cap_events * sizeof *c->events));
     }
     e.at_us = c->now_us + after_us;
-    e.order = c->order++;
     e.life = c->nodes[e.node].life;
-    c->heap[c->n_events++] = e;
-    sift_up(c->heap, c->n_events - 1);
-}
-
-static struct event pop(struct fakecluster *c)
-{
-    struct event e = c->heap[0];
-    c->heap[0] = c->heap[--c->n_events];
-    sift_down(c->heap, c->n_events);
-    return e;
+    size_t at = c->n_events++;
+    for (; at > 0 && c->events[at - 1].at_us <= e.at_us; at--)
+        c->events[at] = c->events[at - 1];
+    c->events[at] = e;
 }
 
 /* ---- Links ---- */
@@ -245,16 +192,16 @@ static void link_consider(struct fakecluster *c, uint64_t from, uint64_t to)
     if (l->up || l->connecting || !link_possible(c, from, to))
         return;
     l->connecting = true;
-    push(c, (struct event){.kind = EVENT_UP, .node = from, .peer = to}, roll(c, CONNECT_MS * 1000));
+    push(c, (struct event){.kind = EVENT_UP, .node = from, .peer = to}, fakecluster_random(c, CONNECT_MS * 1000));
 }
 
-static void link_break(struct fakecluster *c, uint64_t from, uint64_t to)
+void fakecluster_break(struct fakecluster *c, uint64_t from, uint64_t to)
 {
     struct link *l = &c->links[from][to];
     if (!l->up || l->broken)
         return;
     l->broken = true;
-    push(c, (struct event){.kind = EVENT_DOWN, .node = from, .peer = to}, roll(c, 2000));
+    push(c, (struct event){.kind = EVENT_DOWN, .node = from, .peer = to}, fakecluster_random(c, 2000));
 }
 
 /* As the greeting of a real link: who is turned away is told why, and tries again. */
@@ -271,7 +218,8 @@ static bool link_greets(struct fakecluster *c, uint64_t from, uint64_t to)
     replica_introduce(answerer, &refused);
     replica_refused(caller, to, &refused);
     c->links[from][to].connecting = true;
-    push(c, (struct event){.kind = EVENT_UP, .node = from, .peer = to}, CONNECT_MS * 1000 + roll(c, CONNECT_MS * 1000));
+    push(c, (struct event){.kind = EVENT_UP, .node = from, .peer = to},
+         CONNECT_MS * 1000 + fakecluster_random(c, CONNECT_MS * 1000));
     return false;
 }
 
@@ -322,7 +270,7 @@ static void io_submit(struct io *io, enum io_lane lane, struct io_job *job)
     struct node *n = node_of(io);
     n->disk_submit(io, lane, job);
     push(n->c, (struct event){.kind = EVENT_WORK, .node = n->id, .lane = lane},
-         n->slow_us + n->c->weather.disk_us + roll(n->c, n->c->weather.disk_spread_us));
+         n->slow_us + n->c->weather.disk_us + fakecluster_random(n->c, n->c->weather.disk_spread_us));
 }
 
 static uint8_t *gather(const void *head, size_t head_len, const struct io_slice *slices, size_t n, size_t *ret_len)
@@ -345,9 +293,9 @@ static void fly(struct fakecluster *c, uint64_t from, uint64_t to, uint8_t kind,
                 bool in_order)
 {
     struct link *l = &c->links[from][to];
-    uint64_t after = c->weather.delay_us + roll(c, c->weather.delay_spread_us);
+    uint64_t after = c->weather.delay_us + fakecluster_random(c, c->weather.delay_spread_us);
     if (!in_order)
-        after += roll(c, 20 * (uint64_t)(c->weather.delay_us + c->weather.delay_spread_us));
+        after += fakecluster_random(c, 20 * (uint64_t)(c->weather.delay_us + c->weather.delay_spread_us));
     else if (c->now_us + after <= l->last_at_us)
         after = l->last_at_us + 1 - c->now_us;
     if (in_order)
@@ -365,13 +313,13 @@ static void io_send(struct io *io, uint64_t peer, uint8_t kind, const void *head
     struct fakecluster *c = n->c;
     assert(peer >= 1 && peer <= c->options.n && peer != n->id);
     struct link *l = &c->links[n->id][peer];
-    if (!l->up || l->broken || l->cut || roll(c, 1000000) < c->weather.loss_ppm)
+    if (!l->up || l->broken || l->cut || fakecluster_random(c, 1000000) < c->weather.loss_ppm)
         return;
     if (l->flying > FRAME_BYTES_MAX)
         trouble(c, "%zu bytes wait for node %llu, for which a link is cut", l->flying, (unsigned long long)peer);
     size_t len = 0;
     uint8_t *bytes = gather(head, head_len, slices, n_slices, &len);
-    if (kind < FRAME_SNAPSHOT_CHUNK && kind != FRAME_INSTALL && roll(c, 1000000) < c->weather.twice_ppm) {
+    if (kind < FRAME_SNAPSHOT_CHUNK && kind != FRAME_INSTALL && fakecluster_random(c, 1000000) < c->weather.twice_ppm) {
         uint8_t *again = must(malloc(len + 1));
         memcpy(again, bytes, len);
         fly(c, n->id, peer, kind, again, len, false);
@@ -385,7 +333,7 @@ static void io_peer(struct io *io, uint64_t peer, const char *address)
     n->c->links[n->id][peer].wanted = address != NULL;
     if (address == NULL) {
         n->c->links[n->id][peer].up = false;
-        link_break(n->c, peer, n->id);
+        fakecluster_break(n->c, peer, n->id);
     }
     link_consider(n->c, n->id, peer);
 }
@@ -416,7 +364,7 @@ static uint8_t *state_encode(const struct fakecluster *c, const struct machine *
         uint64_t word = m->chain ^ (k >> 3 & 255) * 0x0101010101010101;
         memcpy(at + k, &word, filler - k < 8 ? filler - k : 8);
     }
-    uint64_t sum = hash_bytes(1, bytes, len - 8);
+    uint64_t sum = crc32c(1, bytes, len - 8);
     memcpy(bytes + len - 8, &sum, 8);
     *ret_len = len;
     return bytes;
@@ -430,7 +378,7 @@ static bool state_decode(const uint8_t *bytes, size_t len, struct machine *ret)
         return false;
     memcpy(&head, bytes, sizeof head);
     memcpy(&sum, bytes + len - 8, 8);
-    if (sum != hash_bytes(1, bytes, len - 8) || head.conf_len > CONF_MAX || sizeof head + head.conf_len + 8 > len)
+    if (sum != crc32c(1, bytes, len - 8) || head.conf_len > CONF_MAX || sizeof head + head.conf_len + 8 > len)
         return false;
     *ret = (struct machine){head.applied, head.term, head.chain, head.conf_index, (size_t)head.conf_len, {0}};
     memcpy(ret->conf, bytes + sizeof head, ret->conf_len);
@@ -540,7 +488,7 @@ static void owner_apply(void *ctx, uint64_t index, uint64_t term, enum log_type 
                 (unsigned long long)m->applied);
         return;
     }
-    record(n->c, n, index, term, hash_bytes((uint64_t)type, payload, len));
+    record(n->c, n, index, term, crc32c(type, payload, len));
     m->chain = n->c->chronicle[index].chain;
     m->applied = index;
     m->term = term;
@@ -606,13 +554,13 @@ static void owner_read_ready(void *ctx, uint64_t ticket, bool ok)
 static void owner_snapshot_make(void *ctx)
 {
     struct node *n = ctx;
-    push(n->c, (struct event){.kind = EVENT_MADE, .node = n->id}, roll(n->c, OWNER_MS * 1000));
+    push(n->c, (struct event){.kind = EVENT_MADE, .node = n->id}, fakecluster_random(n->c, OWNER_MS * 1000));
 }
 
 static void owner_snapshot_check(void *ctx)
 {
     struct node *n = ctx;
-    push(n->c, (struct event){.kind = EVENT_CHECK, .node = n->id}, roll(n->c, OWNER_MS * 1000));
+    push(n->c, (struct event){.kind = EVENT_CHECK, .node = n->id}, fakecluster_random(n->c, OWNER_MS * 1000));
 }
 
 static int owner_snapshot_install(void *ctx)
@@ -697,7 +645,7 @@ static void snapshot_check(struct node *n)
     if (bytes != NULL && n->damage > 0) {
         n->damage--;
         n->c->counts.damaged++;
-        bytes[roll(n->c, len)] ^= (uint8_t)(1u << roll(n->c, 8));
+        bytes[fakecluster_random(n->c, len)] ^= (uint8_t)(1u << fakecluster_random(n->c, 8));
     }
     struct machine m;
     replica_snapshot_checked(n->replica, bytes != NULL && state_decode(bytes, len, &m));
@@ -734,7 +682,7 @@ int fakecluster_start(struct fakecluster *c, uint64_t id, char *error)
                                 .members = members,
                                 .n_members = c->options.founders,
                                 .joins = id > c->options.founders,
-                                .election_timeout_ms = ELECTION_MS,
+                                .election_timeout_ms = FAKECLUSTER_ELECTION_MS,
                                 .heartbeat_ms = HEARTBEAT_MS,
                                 .apply_us = c->options.seed % 2 == 0 ? 0 : UINT_MAX, /* One a turn, or all at once. */
                                 .snapshot_bytes_per_s = c->options.snapshot_bytes_per_s,
@@ -764,7 +712,8 @@ int fakecluster_start(struct fakecluster *c, uint64_t id, char *error)
     for (uint64_t other = 1; other <= c->options.n; other++)
         link_consider(c, other, id);
     if (c->options.checkpoint_ms > 0)
-        push(c, (struct event){.kind = EVENT_CHECKPOINT, .node = id}, roll(c, c->options.checkpoint_ms * 1000));
+        push(c, (struct event){.kind = EVENT_CHECKPOINT, .node = id},
+             fakecluster_random(c, c->options.checkpoint_ms * 1000));
     return 0;
 }
 
@@ -777,9 +726,9 @@ static void end_links(struct fakecluster *c, uint64_t id, bool process)
         out->wanted = out->up = out->broken = out->connecting = false;
         if (other == id)
             continue;
-        link_break(c, other, id);
+        fakecluster_break(c, other, id);
         if (heard && c->nodes[other].replica != NULL)
-            push(c, (struct event){.kind = EVENT_LOST, .node = other, .peer = id}, roll(c, 1000));
+            push(c, (struct event){.kind = EVENT_LOST, .node = other, .peer = id}, fakecluster_random(c, 1000));
     }
 }
 
@@ -791,8 +740,8 @@ static void end(struct fakecluster *c, uint64_t id, bool process)
     tell(c, "%llu: %s at %llu", (unsigned long long)id, process ? "killed" : "crashes",
          (unsigned long long)n->machine.applied);
     replica_stop(n->replica);
-    if (roll(c, 2) == 0) /* Some of what is under way gets done, the last of it in part. */
-        fakedisk_fail_at(n->disk, fakedisk_calls(n->disk) + roll(c, 6), FAKEDISK_POWER);
+    if (fakecluster_random(c, 2) == 0) /* Some of what is under way gets done, the last of it in part. */
+        fakedisk_fail_at(n->disk, fakedisk_calls(n->disk) + fakecluster_random(c, 6), FAKEDISK_POWER);
     else
         fakedisk_power_off(n->disk);
     fakedisk_run_all(n->disk);
@@ -806,7 +755,6 @@ static void end(struct fakecluster *c, uint64_t id, bool process)
         fakedisk_kill(n->disk);
     else
         fakedisk_crash(n->disk);
-    c->counts.crashes++;
     end_links(c, id, process);
 }
 
@@ -857,9 +805,9 @@ static void frame_arrives(struct fakecluster *c, const struct event *e)
 {
     if (c->links[e->peer][e->node].cut)
         return;
-    if (c->tap != NULL && !c->tap(c->tap_ctx, e->peer, e->node, e->frame_kind, e->bytes, e->len))
+    struct fakecluster_frame frame = {e->peer, e->node, e->frame_kind, e->bytes, e->len};
+    if (c->tap != NULL && !c->tap(c->tap_ctx, &frame))
         return;
-    c->counts.frames++;
     struct node *n = &c->nodes[e->node];
     replica_receive(n->replica, e->peer, e->frame_kind, e->bytes, e->len);
     watch_commit(n);
@@ -868,14 +816,14 @@ static void frame_arrives(struct fakecluster *c, const struct event *e)
 static void work(struct fakecluster *c, const struct event *e)
 {
     if (fakedisk_work_one(c->nodes[e->node].disk, e->lane))
-        push(c, (struct event){.kind = EVENT_DONE, .node = e->node}, roll(c, 100));
+        push(c, (struct event){.kind = EVENT_DONE, .node = e->node}, fakecluster_random(c, 100));
 }
 
 static void checkpoint_again(struct fakecluster *c, uint64_t id)
 {
     checkpoint(node_at(c, id));
     push(c, (struct event){.kind = EVENT_CHECKPOINT, .node = id},
-         c->options.checkpoint_ms * 500 + roll(c, c->options.checkpoint_ms * 1000));
+         c->options.checkpoint_ms * 500 + fakecluster_random(c, c->options.checkpoint_ms * 1000));
 }
 
 static void handle(struct fakecluster *c, const struct event *e)
@@ -897,7 +845,7 @@ static void handle(struct fakecluster *c, const struct event *e)
         break;
     case EVENT_BREAK:
         if (c->links[e->node][e->peer].cut)
-            link_break(c, e->node, e->peer);
+            fakecluster_break(c, e->node, e->peer);
         break;
     case EVENT_LOST:
         replica_lost(n->replica, e->peer);
@@ -941,14 +889,14 @@ static struct node *next_timer(struct fakecluster *c, uint64_t *ret_at_us)
 /* The next thing that happens not after until_us. false: nothing does, and it is that time now. */
 static bool happen(struct fakecluster *c, uint64_t until_us)
 {
-    uint64_t timer_us, event_us = c->n_events > 0 ? c->heap[0].at_us : UINT64_MAX;
+    uint64_t timer_us, event_us = c->n_events > 0 ? c->events[c->n_events - 1].at_us : UINT64_MAX;
     struct node *n = next_timer(c, &timer_us);
     if (event_us > until_us && timer_us > until_us) {
         c->now_us = until_us;
         return false;
     }
     if (event_us <= timer_us) {
-        struct event e = pop(c);
+        struct event e = c->events[--c->n_events];
         c->now_us = e.at_us;
         handle(c, &e);
         free(e.bytes);
@@ -1141,7 +1089,8 @@ void fakecluster_cut(struct fakecluster *c, uint64_t from, uint64_t to, bool cut
         return;
     l->cut = cut;
     if (cut && c->nodes[from].replica != NULL)
-        push(c, (struct event){.kind = EVENT_BREAK, .node = from, .peer = to}, roll(c, CUT_NOTICED_MS * 1000));
+        push(c, (struct event){.kind = EVENT_BREAK, .node = from, .peer = to},
+             fakecluster_random(c, CUT_NOTICED_MS * 1000));
     link_consider(c, from, to);
 }
 
@@ -1176,11 +1125,6 @@ void fakecluster_calm(struct fakecluster *c)
         fakedisk_fail_at(n->disk, UINT64_MAX, FAKEDISK_POWER);
     }
     fakecluster_start_all(c);
-}
-
-void fakecluster_break(struct fakecluster *c, uint64_t from, uint64_t to)
-{
-    link_break(c, from, to);
 }
 
 void fakecluster_set_tap(struct fakecluster *c, fakecluster_tap tap, void *ctx)
@@ -1224,16 +1168,6 @@ const char *fakecluster_trouble(const struct fakecluster *c)
     return c->trouble[0] != '\0' ? c->trouble : NULL;
 }
 
-uint64_t fakecluster_random(struct fakecluster *c, uint64_t below)
-{
-    return roll(c, below);
-}
-
-unsigned fakecluster_election_timeout_ms(void)
-{
-    return ELECTION_MS;
-}
-
 uint64_t fakecluster_now_ms(const struct fakecluster *c)
 {
     return c->now_us / 1000;
@@ -1246,9 +1180,9 @@ static void node_init(struct fakecluster *c, uint64_t id)
     struct node *n = &c->nodes[id];
     n->c = c;
     n->id = id;
-    n->skew_ms = roll(c, 1000000);
+    n->skew_ms = fakecluster_random(c, 1000000);
     n->timer_ms = UINT64_MAX;
-    n->disk = fakedisk_new(roll(c, 0x7fffffff));
+    n->disk = fakedisk_new(fakecluster_random(c, 0x7fffffff));
     struct io *io = fakedisk_io(n->disk);
     n->disk_submit = io->ops->submit;
     n->ops = *io->ops;
@@ -1265,6 +1199,7 @@ static void node_init(struct fakecluster *c, uint64_t id)
 static void set_defaults(struct fakecluster *c)
 {
     struct fakecluster_options *o = &c->options;
+    o->founders = o->founders > 0 ? o->founders : o->n;
     o->keep_entries = o->keep_entries > 0 ? o->keep_entries : 1000;
     o->keep_bytes = o->keep_bytes > 0 ? o->keep_bytes : 1 << 20;
     o->log_memory_bytes = o->log_memory_bytes > 0 ? o->log_memory_bytes : 64 << 10;
@@ -1278,8 +1213,6 @@ struct fakecluster *fakecluster_new(const struct fakecluster_options *options)
     the_cluster = c;
     c->options = *options;
     set_defaults(c);
-    if (c->options.founders == 0)
-        c->options.founders = c->options.n;
     c->random_state = options->seed;
     c->now_us = 1000000;
     c->verbose = getenv("HOLDFAST_VERBOSE") != NULL;
@@ -1300,8 +1233,8 @@ void fakecluster_free(struct fakecluster *c)
     for (uint64_t id = 1; id <= c->options.n; id++)
         fakedisk_free(c->nodes[id].disk);
     for (size_t k = 0; k < c->n_events; k++)
-        free(c->heap[k].bytes);
-    free(c->heap);
+        free(c->events[k].bytes);
+    free(c->events);
     free(c->chronicle);
     free(c->proposals);
     free(c);

@@ -10,7 +10,8 @@
 #include "tests/support/fakedisk.h"
 
 #define FAKECLUSTER_NODES_MAX 7
-#define FAKECLUSTER_STATE "state" /* The machine's file. */
+#define FAKECLUSTER_ELECTION_MS UINT64_C(300) /* The election timeout of every replica. */
+#define FAKECLUSTER_STATE "state"             /* The machine's file. */
 
 struct fakecluster;
 
@@ -36,7 +37,7 @@ struct fakecluster_weather {
 struct fakecluster_counts {
     uint64_t proposed, acked;
     uint64_t reads, reads_answered, reads_refused;
-    uint64_t frames, crashes, snapshots_made, snapshots_installed, damaged;
+    uint64_t snapshots_made, snapshots_installed, damaged;
     uint64_t applied; /* Highest index applied anywhere. */
 };
 
@@ -48,7 +49,6 @@ const struct fakecluster_counts *fakecluster_counts(const struct fakecluster *c)
 const char *fakecluster_trouble(const struct fakecluster *c);
 uint64_t fakecluster_random(struct fakecluster *c, uint64_t below);
 uint64_t fakecluster_now_ms(const struct fakecluster *c);
-unsigned fakecluster_election_timeout_ms(void); /* Of every replica. */
 
 /* ---- Processes ---- */
 /* replica_open()'s code and words (error: 256 bytes, or NULL). */
@@ -77,8 +77,14 @@ void fakecluster_heal(struct fakecluster *c);
 void fakecluster_calm(struct fakecluster *c);
 /* The connection from one to the other breaks, and is made again. */
 void fakecluster_break(struct fakecluster *c, uint64_t from, uint64_t to);
+struct fakecluster_frame {
+    uint64_t from, to;
+    uint8_t kind;
+    uint8_t *bytes;
+    size_t len;
+};
 /* Sees each frame when it arrives; false: it gets lost. */
-typedef bool (*fakecluster_tap)(void *ctx, uint64_t from, uint64_t to, uint8_t kind, const uint8_t *bytes, size_t len);
+typedef bool (*fakecluster_tap)(void *ctx, const struct fakecluster_frame *f);
 void fakecluster_set_tap(struct fakecluster *c, fakecluster_tap tap, void *ctx);
 
 /* ---- What users do ---- */

@@ -47,7 +47,7 @@ struct queue {
 
 struct fakedisk {
     struct io io;
-    uint64_t random_state, now_us, timer_at;
+    uint64_t random_state, now_us;
     struct inode *inodes;
     struct directory now, kept;
     struct change changes[CHANGES_MAX];
@@ -538,9 +538,9 @@ static uint64_t disk_random(struct io *io)
     return roll(fakedisk_of(io));
 }
 
-static void disk_timer(struct io *io, uint64_t at_ms)
+static void no_timer(struct io *io, uint64_t at_ms)
 {
-    fakedisk_of(io)->timer_at = at_ms;
+    (void)io, (void)at_ms;
 }
 
 static void no_send(struct io *io, uint64_t peer, uint8_t kind, const void *head, size_t head_len,
@@ -576,7 +576,7 @@ static const struct io_ops fakedisk_ops = {
     .now_ms = disk_now_ms,
     .now_us = disk_now_us,
     .random = disk_random,
-    .timer = disk_timer,
+    .timer = no_timer,
     .send = no_send,
     .peer = no_peer,
     .backlog = no_backlog,
@@ -596,7 +596,7 @@ struct fakedisk *fakedisk_new(uint64_t seed)
     d->io.ops = &fakedisk_ops;
     d->random_state = seed;
     d->now_us = 1000000;
-    d->timer_at = d->fail_at = d->room = UINT64_MAX;
+    d->fail_at = d->room = UINT64_MAX;
     d->powered = true;
     for (int i = 0; i < IO_LANES; i++)
         queue_init(&d->lanes[i]);
@@ -671,16 +671,6 @@ void fakedisk_run_all(struct fakedisk *d)
         continue;
 }
 
-bool fakedisk_idle(const struct fakedisk *d, enum io_lane lane)
-{
-    return d->lanes[lane].head == NULL;
-}
-
-uint64_t fakedisk_timer_at(const struct fakedisk *d)
-{
-    return d->timer_at;
-}
-
 uint64_t fakedisk_calls(const struct fakedisk *d)
 {
     return d->calls;
@@ -730,32 +720,23 @@ static void drop_jobs(struct fakedisk *d)
     }
 }
 
-static void restart(struct fakedisk *d, enum settle how)
+void fakedisk_kill(struct fakedisk *d)
 {
     drop_jobs(d);
-    for (struct inode *i = d->inodes; i != NULL; i = i->next) {
-        inode_settle(d, i, how);
-        inode_restart(i);
-    }
-    directory_settle(d, how);
-    d->now = d->kept;
-    sweep(d);
     d->fail_at = UINT64_MAX;
-    d->timer_at = UINT64_MAX;
     d->powered = true;
 }
 
 void fakedisk_crash(struct fakedisk *d)
 {
-    restart(d, SETTLE_CHANCE);
-}
-
-void fakedisk_kill(struct fakedisk *d)
-{
-    drop_jobs(d);
-    d->fail_at = UINT64_MAX;
-    d->timer_at = UINT64_MAX;
-    d->powered = true;
+    fakedisk_kill(d);
+    for (struct inode *i = d->inodes; i != NULL; i = i->next) {
+        inode_settle(d, i, SETTLE_CHANCE);
+        inode_restart(i);
+    }
+    directory_settle(d, SETTLE_CHANCE);
+    d->now = d->kept;
+    sweep(d);
 }
 
 uint8_t *fakedisk_bytes(struct fakedisk *d, const char *name, size_t *ret_len)

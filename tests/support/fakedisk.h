@@ -31,8 +31,6 @@ bool fakedisk_work_one(struct fakedisk *d, enum io_lane lane);
 void fakedisk_deliver(struct fakedisk *d);
 /* Run jobs until none is left. */
 void fakedisk_run_all(struct fakedisk *d);
-bool fakedisk_idle(const struct fakedisk *d, enum io_lane lane);
-uint64_t fakedisk_timer_at(const struct fakedisk *d); /* UINT64_MAX: never set. */
 
 /* What struct io lacks and SQLite needs: cut a file off at len bytes (one that is shorter stays as it is). */
 int fakedisk_truncate(struct fakedisk *d, struct io_file *f, uint64_t len);

@@ -251,26 +251,30 @@ static void forget_messages(void)
 
 /* ---- What a test does ---- */
 
-static void core_start(raft_id id, raft_term term, raft_id vote)
+static int core_open(raft_id id, struct raft_event *start)
 {
     struct core *c = core(id);
-    struct raft_entry entries[LOG_MAX];
     snprintf(c->address, sizeof c->address, "n%u", (unsigned)id);
     assert_int_equal(raft_init(&c->raft, NULL, NULL, id, c->address), 0);
     c->raft.tracer = NULL;
     raft_seed(&c->raft, (unsigned)id * 7919);
     raft_set_election_timeout(&c->raft, ELECTION_MS);
     raft_set_heartbeat_timeout(&c->raft, HEARTBEAT_MS);
+    c->runs = true;
+    start->type = RAFT_START;
+    return core_step(c, start);
+}
+
+static void core_start(raft_id id, raft_term term, raft_id vote)
+{
+    struct core *c = core(id);
+    struct raft_entry entries[LOG_MAX];
     for (raft_index k = 1; k <= c->last; k++)
         entries[k - 1] = (struct raft_entry){c->log[k].term, c->log[k].type, {c->log[k].data, c->log[k].len}, NULL};
-    struct raft_event e = {.type = RAFT_START};
-    e.start.term = term;
-    e.start.voted_for = vote;
-    e.start.start_index = 1;
-    e.start.entries = entries;
-    e.start.n_entries = (unsigned)c->last;
-    c->runs = true;
-    assert_int_equal(core_step(c, &e), 0);
+    struct raft_event e = {
+        .start = {
+            .term = term, .voted_for = vote, .start_index = 1, .entries = entries, .n_entries = (unsigned)c->last}};
+    assert_int_equal(core_open(id, &e), 0);
 }
 
 static void core_wipe(raft_id id)
@@ -378,6 +382,19 @@ static int command(raft_id id)
     return submit(id, RAFT_COMMAND, payload, sizeof payload);
 }
 
+static void commands(raft_id id, int n)
+{
+    while (n-- > 0)
+        assert_int_equal(command(id), 0);
+}
+
+/* Three voters, led by node 1. */
+static void begin_three(void)
+{
+    boot(three_voters, 3);
+    elect(1);
+}
+
 static int change(raft_id id, const int *roles, size_t n)
 {
     struct raft_configuration conf;
@@ -410,14 +427,14 @@ static int clean(void **state)
 }
 
 /* Run in a child, since it may die of it. 0: all was well; anything else: the fault showed, or a signal. */
-static int in_child(int (*run)(void))
+static int in_child(int (*run)(int), int argument)
 {
     fflush(NULL);
     pid_t pid = fork();
     assert_true(pid >= 0);
     if (pid == 0) {
         fclose(stderr); /* A sanitizer's report of what is meant to happen helps nobody. */
-        _exit(run());
+        _exit(run(argument));
     }
     int status = 0;
     assert_int_equal(waitpid(pid, &status, 0), pid);
@@ -525,10 +542,9 @@ static struct raft_message second_leader(enum raft_message_type type)
 }
 
 /* 0: the leader's own bookkeeping is as before, and it goes on leading. */
-static int meet_second_leader(enum raft_message_type type)
+static int meet_second_leader(int type)
 {
-    boot(three_voters, 3);
-    elect(1);
+    begin_three();
     struct core *c = core(1);
     struct raft_message m = second_leader(type);
     unsigned char before[sizeof c->raft.leader_state];
@@ -539,37 +555,26 @@ static int meet_second_leader(enum raft_message_type type)
     return raft_state(&c->raft) == RAFT_LEADER && command(1) == 0 ? 0 : 2;
 }
 
-static int meet_append(void)
-{
-    return meet_second_leader(RAFT_APPEND_ENTRIES);
-}
-
-static int meet_snapshot(void)
-{
-    return meet_second_leader(RAFT_INSTALL_SNAPSHOT);
-}
-
 TEST(g1_without_the_leader_is_overwritten)
 {
-    assert_int_not_equal(in_child(meet_append), 0);
-    assert_int_not_equal(in_child(meet_snapshot), 0);
+    assert_int_not_equal(in_child(meet_second_leader, RAFT_APPEND_ENTRIES), 0);
+    assert_int_not_equal(in_child(meet_second_leader, RAFT_INSTALL_SNAPSHOT), 0);
 }
 
 TEST(g1_with_the_message_is_dropped)
 {
     b.second_leader = true;
-    assert_int_equal(meet_append(), 0);
+    assert_int_equal(meet_second_leader(RAFT_APPEND_ENTRIES), 0);
     assert_int_equal(b.dropped, 1);
     clean(NULL);
     b.second_leader = true;
-    assert_int_equal(meet_snapshot(), 0);
+    assert_int_equal(meet_second_leader(RAFT_INSTALL_SNAPSHOT), 0);
     assert_int_equal(b.dropped, 1);
 }
 
 TEST(g1_lets_the_rest_through)
 {
-    boot(three_voters, 3);
-    elect(1);
+    begin_three();
     struct raft_message m = second_leader(RAFT_APPEND_ENTRIES);
     assert_false(guard_second_leader(&core(3)->raft, &m)); /* A follower of that term. */
     m.append_entries.term++;                               /* A newer leader. */
@@ -589,8 +594,7 @@ static void change_in_the_middle(void)
     boot(three_and_one, 4);
     elect(1);
     core(2)->cut = core(3)->cut = true;
-    for (int k = 0; k < 5; k++)
-        assert_int_equal(command(1), 0);
+    commands(1, 5);
     assert_int_equal(change(1, with_spare, 4), 0);
     assert_int_equal(core(1)->last, G2_CHANGE);
     assert_int_equal(command(1), 0);
@@ -706,8 +710,7 @@ TEST(g3_with_they_do)
 
 TEST(g3_touches_refused_pre_votes_only)
 {
-    boot(three_voters, 3);
-    elect(1); /* Term 2. */
+    begin_three(); /* Term 2. */
     struct raft_message m = from_node(2, RAFT_REQUEST_VOTE_RESULT);
     m.request_vote_result.term = 1;
     m.request_vote_result.pre_vote = true;
@@ -791,16 +794,13 @@ TEST(g4_lets_a_candidate_count)
 
 static void lose_disk(void)
 {
-    boot(three_voters, 3);
-    elect(1);
-    for (int k = 0; k < 5; k++)
-        assert_int_equal(command(1), 0);
+    begin_three();
+    commands(1, 5);
     settle();
     core_wipe(3);
     core_start(3, 0, 0);
     heartbeats(1, 20);
-    for (int k = 0; k < 3; k++)
-        assert_int_equal(command(1), 0);
+    commands(1, 3);
     settle();
     heartbeats(1, 20);
 }
@@ -825,11 +825,9 @@ TEST(g5_with_it_is_noticed)
 TEST(g5_is_silent_about_a_follower_that_lags)
 {
     b.lost = true;
-    boot(three_voters, 3);
-    elect(1);
+    begin_three();
     core(3)->cut = true;
-    for (int k = 0; k < 5; k++)
-        assert_int_equal(command(1), 0);
+    commands(1, 5);
     settle();
     core(1)->cut = true;
     core(3)->cut = false;
@@ -846,8 +844,7 @@ TEST(g5_is_silent_about_a_follower_that_lags)
 
 static void stranger_speaks(void)
 {
-    boot(three_voters, 3);
-    elect(1);
+    begin_three();
     struct raft_message m = from_node(9, RAFT_APPEND_ENTRIES);
     m.append_entries.term = 50;
     m.append_entries.prev_log_index = 1;
@@ -1038,10 +1035,8 @@ TEST(g8_puts_the_role_back)
 
 static void leader_with_five(void)
 {
-    boot(three_voters, 3);
-    elect(1);
-    for (int k = 0; k < 5; k++)
-        assert_int_equal(command(1), 0);
+    begin_three();
+    commands(1, 5);
     settle();
     assert_int_equal(core(1)->raft.last_stored, 6);
     core(1)->asleep = true;
@@ -1099,8 +1094,7 @@ static void install_ends(struct core *c)
 
 static void install_while_writing(void)
 {
-    boot(three_voters, 3);
-    elect(1);
+    begin_three();
     core(3)->asleep = true;
     while (core(1)->last < G9_WRITTEN)
         assert_int_equal(command(1), 0);
@@ -1184,23 +1178,15 @@ static void restart_behind_state(raft_id id, raft_index index)
     struct core *c = core(id);
     core_wipe(id);
     members(&metadata.configuration, three_voters, 3);
-    snprintf(c->address, sizeof c->address, "n%u", (unsigned)id);
-    assert_int_equal(raft_init(&c->raft, NULL, NULL, id, c->address), 0);
-    c->raft.tracer = NULL;
-    struct raft_event e = {.type = RAFT_START};
-    e.start.term = term;
-    e.start.metadata = &metadata;
-    e.start.start_index = index + 1;
-    c->runs = true;
     c->last = c->applied = index;
-    assert_int_equal(core_step(c, &e), 0);
+    struct raft_event e = {.start = {.term = term, .metadata = &metadata, .start_index = index + 1}};
+    assert_int_equal(core_open(id, &e), 0);
 }
 
 /* Follower 3 applies what the others' disks have, while its own does not answer; so the leader counts it at 1. */
 static void state_ahead_of_log(void)
 {
-    boot(three_voters, 3);
-    elect(1);
+    begin_three();
     heartbeats(1, 2);
     core(3)->asleep = true;
     while (core(1)->last < G11_SNAPSHOT)
@@ -1240,8 +1226,7 @@ TEST(g11_with_it_goes_on)
 
 TEST(g11_begins_at_the_snapshot)
 {
-    boot(three_voters, 3);
-    elect(1);
+    begin_three();
     while (core(1)->last < G11_SNAPSHOT)
         assert_int_equal(command(1), 0);
     struct raft_append_entries a = {.prev_log_index = 3, .prev_log_term = 2, .n_entries = 7};
@@ -1266,10 +1251,8 @@ TEST(g11_begins_at_the_snapshot)
 /* Node 2 has all and knows that 6 are committed; then a message comes late that ends at 3. */
 static struct raft_message late_message(void)
 {
-    boot(three_voters, 3);
-    elect(1);
-    for (int k = 0; k < 5; k++)
-        assert_int_equal(command(1), 0);
+    begin_three();
+    commands(1, 5);
     settle();
     heartbeats(1, 2);
     assert_int_equal(raft_commit_index(&core(2)->raft), 6);
@@ -1309,8 +1292,7 @@ TEST(g12_lets_it_grow)
 /* What the bare core answers hangs on its stack: so only the guard is tried, on the worst. */
 TEST(g13_with_a_stale_leader_is_told_no_index)
 {
-    boot(three_voters, 3);
-    elect(1);
+    begin_three();
     forget_messages();
     struct raft_message m = from_node(3, RAFT_APPEND_ENTRIES), *answer = &core(2)->out[0];
     const struct raft_event event = {.type = RAFT_RECEIVE, .receive.message = &m};
@@ -1385,50 +1367,33 @@ TEST(own_term_with_only_one_does)
 /* ---- A log that ends before the snapshot (start.c) ---- */
 
 /* State at index 10, log of 1 to 5. Returns 0 when the core knows that its last index is 10. */
-static int start_behind_snapshot(bool drop_log)
+static int start_behind_snapshot(int drop_log)
 {
     struct core *c = core(1);
     struct raft_entry entries[5];
     struct raft_snapshot_metadata metadata = {.index = 10, .term = 3, .configuration_index = 1};
     b.now = 10000;
     members(&metadata.configuration, three_voters, 3);
-    memset(entries, 0, sizeof entries);
     for (int k = 0; k < 5; k++)
         entries[k] = (struct raft_entry){.term = 2, .type = RAFT_COMMAND};
-    snprintf(c->address, sizeof c->address, "n1");
-    assert_int_equal(raft_init(&c->raft, NULL, NULL, 1, c->address), 0);
-    c->raft.tracer = NULL;
-    struct raft_event e = {.type = RAFT_START};
-    e.start.term = 3;
-    e.start.metadata = &metadata;
+    struct raft_event e = {.start = {.term = 3, .metadata = &metadata}};
     e.start.start_index = drop_log ? 11 : 1;
     e.start.entries = drop_log ? NULL : entries;
     e.start.n_entries = drop_log ? 0 : 5;
-    c->runs = true;
     c->last = c->applied = 10;
-    if (core_step(c, &e) != 0)
+    if (core_open(1, &e) != 0)
         return 1;
     return raft_last_index(&c->raft) == 10 && c->raft.last_stored == 10 ? 0 : 2;
 }
 
-static int start_with_short_log(void)
-{
-    return start_behind_snapshot(false);
-}
-
-static int start_without_log(void)
-{
-    return start_behind_snapshot(true);
-}
-
 TEST(short_log_without_the_core_forgets_what_is_committed)
 {
-    assert_int_not_equal(in_child(start_with_short_log), 0);
+    assert_int_not_equal(in_child(start_behind_snapshot, false), 0);
 }
 
 TEST(short_log_with_it_is_dropped)
 {
-    assert_int_equal(start_without_log(), 0);
+    assert_int_equal(start_behind_snapshot(true), 0);
     assert_int_equal(raft_commit_index(&core(1)->raft), 10);
 }
 

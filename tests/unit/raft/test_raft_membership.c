@@ -1,32 +1,18 @@
 /* test_raft_membership.c - the members change while entries are written and nodes die. What must never happen is
- * watched by the fake cluster all the time. HOLDFAST_SEED=n runs those that try many seeds with n alone;
- * HOLDFAST_VERBOSE=1 tells all. */
+ * watched by the fake cluster all the time. */
 #include "tests/support/raft_fixture.h"
-#include "tests/support/unit.h"
 
 #define WAIT_MS 20000
 #define INSTALLED_MS 60000
-#define ENTRY_BYTES 200
 #define STORM_STEPS 60
+#define SHORT_LOGS .keep_entries = 20, .keep_bytes = 10000, .checkpoint_ms = 50
 
 static char why[CHANGE_WHY_MAX];
 static uint64_t changed_id, changed_index;
 
-static void begin(struct fakecluster_options o)
-{
-    char error[256];
-    seed = o.seed;
-    snprintf(why, sizeof why, "no change was refused");
-    failure_words = why;
-    c = fakecluster_new(&o);
-    for (uint64_t id = 1; id <= o.founders; id++)
-        assert_int_equal(fakecluster_start(c, id, error), 0);
-    check(fakecluster_until(c, fakecluster_has_leader, NULL, WAIT_MS));
-}
-
 static uint64_t leader(void)
 {
-    check(fakecluster_until(c, fakecluster_has_leader, NULL, WAIT_MS));
+    await(fakecluster_has_leader, NULL, WAIT_MS);
     return fakecluster_leader(c);
 }
 
@@ -58,15 +44,7 @@ static bool change_is_taken(struct fakecluster *cluster, void *ctx)
 static void do_change(enum change_kind kind, uint64_t id)
 {
     struct replica_change wanted = {.kind = kind, .id = id};
-    check(fakecluster_until(c, change_is_taken, &wanted, INSTALLED_MS));
-}
-
-static void propose(size_t n)
-{
-    for (size_t k = 0; k < n; k++) {
-        fakecluster_propose(c, leader(), ENTRY_BYTES);
-        fakecluster_run(c, 1);
-    }
+    await(change_is_taken, &wanted, INSTALLED_MS);
 }
 
 static size_t voters(void)
@@ -80,37 +58,31 @@ static size_t voters(void)
 
 static void join(uint64_t id)
 {
-    char error[256];
     do_change(CHANGE_ADD, id);
-    assert_int_equal(fakecluster_start(c, id, error), 0);
+    assert_int_equal(fakecluster_start(c, id, NULL), 0);
 }
 
-static void three_five_three(uint64_t with_seed)
+TEST_SEEDS(three_become_five_and_three_again, 10)
 {
-    begin((struct fakecluster_options){.n = 5, .founders = 3, .seed = with_seed, .state_bytes = 5000});
-    propose(20);
+    begin(.n = 5, .founders = 3, .seed = seed, .state_bytes = 5000);
+    propose(20, ENTRY_BYTES);
     for (uint64_t id = 4; id <= 5; id++) {
         join(id);
-        propose(20);
+        propose(20, ENTRY_BYTES);
         do_change(CHANGE_PROMOTE, id);
     }
-    check(fakecluster_until(c, fakecluster_members_agree, NULL, WAIT_MS));
+    await(fakecluster_members_agree, NULL, WAIT_MS);
     check(voters() == 5);
     for (uint64_t id = 1; id <= 2; id++) {
-        propose(20);
+        propose(20, ENTRY_BYTES);
         do_change(CHANGE_REMOVE, id); /* The leader, too: it hands over. */
     }
-    propose(20);
-    check(fakecluster_until(c, fakecluster_members_agree, NULL, WAIT_MS));
+    propose(20, ENTRY_BYTES);
+    await(fakecluster_members_agree, NULL, WAIT_MS);
     check(voters() == 3 && status(leader()).n_members == 3);
     fakecluster_run(c, 2000);
     check(fakecluster_expelled(c, 1) && fakecluster_expelled(c, 2));
     check(strstr(fakecluster_failed_why(c, 1), "removed") != NULL);
-}
-
-TEST(three_become_five_and_three_again)
-{
-    for_seeds(10, three_five_three);
 }
 
 static bool is_refused(enum change_kind kind, uint64_t id, int code)
@@ -121,8 +93,7 @@ static bool is_refused(enum change_kind kind, uint64_t id, int code)
 
 TEST(what_makes_no_sense_is_refused_with_a_reason)
 {
-    begin((struct fakecluster_options){.n = 5, .founders = 3, .seed = 3});
-    uint64_t at = leader(), other = at % 3 + 1;
+    uint64_t at = begin(.n = 5, .founders = 3, .seed = 3), other = at % 3 + 1;
     check(is_refused(CHANGE_ADD, 2, CHANGE_EEXISTS));
     check(is_refused(CHANGE_REMOVE, 4, CHANGE_ENOENT));
     check(is_refused(CHANGE_PROMOTE, other, CHANGE_EALREADY));
@@ -139,7 +110,7 @@ TEST(what_makes_no_sense_is_refused_with_a_reason)
 
 TEST(one_change_at_a_time)
 {
-    begin((struct fakecluster_options){.n = 5, .founders = 3, .seed = 3});
+    begin(.n = 5, .founders = 3, .seed = 3);
     check(change(CHANGE_ADD, 4) == 0);
     check(is_refused(CHANGE_ADD, 5, CHANGE_EBUSY));
     assert_non_null(strstr(why, "add node 4"));
@@ -149,19 +120,19 @@ TEST(one_change_at_a_time)
 
 TEST(a_learner_that_is_behind_is_not_promoted)
 {
-    begin((struct fakecluster_options){.n = 4, .founders = 3, .seed = 5});
+    begin(.n = 4, .founders = 3, .seed = 5);
     do_change(CHANGE_ADD, 4);
     fakecluster_run(c, 1000);
     check(is_refused(CHANGE_PROMOTE, 4, CHANGE_EBEHIND));
     check(fakecluster_start(c, 4, NULL) == 0);
     do_change(CHANGE_PROMOTE, 4);
-    check(fakecluster_until(c, fakecluster_members_agree, NULL, WAIT_MS));
+    await(fakecluster_members_agree, NULL, WAIT_MS);
     check(voters() == 4);
 }
 
 TEST(ids_are_never_given_twice)
 {
-    begin((struct fakecluster_options){.n = 5, .founders = 3, .seed = 5});
+    begin(.n = 5, .founders = 3, .seed = 5);
     do_change(CHANGE_ADD, 4);
     do_change(CHANGE_REMOVE, 4);
     fakecluster_run(c, 1000);
@@ -183,23 +154,16 @@ static bool leads(struct fakecluster *cluster, void *ctx)
 /* Who was away while a node came and went never sees the entries that named it. */
 TEST(a_snapshot_tells_of_ids_that_are_gone)
 {
-    begin((struct fakecluster_options){.n = 4,
-                                       .founders = 3,
-                                       .seed = 8,
-                                       .state_bytes = 5000,
-                                       .keep_entries = 20,
-                                       .keep_bytes = 10000,
-                                       .checkpoint_ms = 50});
-    uint64_t at = leader(), away = at % 3 + 1;
+    uint64_t at = begin(.n = 4, .founders = 3, .seed = 8, .state_bytes = 5000, SHORT_LOGS), away = at % 3 + 1;
     fakecluster_kill(c, away);
     do_change(CHANGE_ADD, 4);
     do_change(CHANGE_REMOVE, 4);
-    propose(500);
+    propose(500, ENTRY_BYTES);
     check(fakecluster_start(c, away, NULL) == 0);
-    check(fakecluster_until(c, fakecluster_members_agree, NULL, INSTALLED_MS));
+    await(fakecluster_members_agree, NULL, INSTALLED_MS);
     check(status(away).snapshots_installed > 0);
     check(replica_transfer(fakecluster_replica(c, leader()), away) == 0);
-    check(fakecluster_until(c, leads, &away, WAIT_MS));
+    await(leads, &away, WAIT_MS);
     struct replica_change any = {.kind = CHANGE_ADD, .address = "elsewhere:1"};
     check(change_at(away, any) == 0);
     assert_int_equal(changed_id, 5);
@@ -207,8 +171,7 @@ TEST(a_snapshot_tells_of_ids_that_are_gone)
 
 TEST(a_change_that_would_lose_the_quorum_is_refused)
 {
-    begin((struct fakecluster_options){.n = 3, .founders = 3, .seed = 6});
-    uint64_t at = leader(), down = at % 3 + 1, up = 6 - at - down;
+    uint64_t at = begin(.n = 3, .founders = 3, .seed = 6), down = at % 3 + 1, up = 6 - at - down;
     fakecluster_kill(c, down);
     fakecluster_run(c, 500);
     check(is_refused(CHANGE_REMOVE, up, CHANGE_EQUORUM));
@@ -225,8 +188,7 @@ TEST(a_change_that_would_lose_the_quorum_is_refused)
 /* A process that is stopped keeps its links, and acknowledges nothing. */
 TEST(a_silent_voter_does_not_count)
 {
-    begin((struct fakecluster_options){.n = 3, .founders = 3, .seed = 17});
-    uint64_t at = leader(), silent = 1 + at % 3, up = 1 + silent % 3;
+    uint64_t at = begin(.n = 3, .founders = 3, .seed = 17), silent = 1 + at % 3, up = 1 + silent % 3;
     fakecluster_cut(c, silent, at, true);
     fakecluster_run(c, 10000);
     check(leader() == at && replica_link_up(fakecluster_replica(c, at), silent));
@@ -237,8 +199,7 @@ TEST(a_silent_voter_does_not_count)
 /* Nor is it waited for, by whatever replaces it. */
 TEST(a_silent_voter_holds_up_no_change)
 {
-    begin((struct fakecluster_options){.n = 5, .founders = 3, .seed = 18});
-    uint64_t at = leader(), silent = 1 + at % 3;
+    uint64_t at = begin(.n = 5, .founders = 3, .seed = 18), silent = 1 + at % 3;
     fakecluster_cut(c, silent, at, true);
     join(4);
     fakecluster_run(c, 10000);
@@ -250,18 +211,13 @@ TEST(a_silent_voter_holds_up_no_change)
 /* Who takes in a large snapshot is waited for, but not to be removed. */
 TEST(a_voter_that_lags_can_be_removed)
 {
-    begin((struct fakecluster_options){.n = 5,
-                                       .founders = 3,
-                                       .seed = 19,
-                                       .state_bytes = 5000000,
-                                       .snapshot_bytes_per_s = 500000,
-                                       .keep_entries = 20,
-                                       .keep_bytes = 10000,
-                                       .checkpoint_ms = 50});
-    uint64_t lags = leader() % 3 + 1;
+    uint64_t lags =
+        begin(.n = 5, .founders = 3, .seed = 19, .state_bytes = 5000000, .snapshot_bytes_per_s = 500000, SHORT_LOGS) %
+            3 +
+        1;
     fakecluster_kill(c, lags);
     do_change(CHANGE_ADD, 4);
-    propose(500);
+    propose(500, ENTRY_BYTES);
     check(fakecluster_start(c, lags, NULL) == 0);
     fakecluster_run(c, 5000);
     check(status(lags).receiving.peer != 0);
@@ -271,78 +227,61 @@ TEST(a_voter_that_lags_can_be_removed)
 
 TEST(the_last_voter_stays)
 {
-    begin((struct fakecluster_options){.n = 2, .founders = 1, .seed = 6});
+    begin(.n = 2, .founders = 1, .seed = 6);
     check(is_refused(CHANGE_REMOVE, 1, CHANGE_ELAST));
     join(2);
-    check(fakecluster_until(c, fakecluster_members_agree, NULL, WAIT_MS));
+    await(fakecluster_members_agree, NULL, WAIT_MS);
     check(is_refused(CHANGE_REMOVE, 1, CHANGE_ELAST)); /* A learner is no voter. */
     do_change(CHANGE_PROMOTE, 2);
     do_change(CHANGE_REMOVE, 1);
     check(leader() == 2 && voters() == 1);
-    propose(5);
+    propose(5, ENTRY_BYTES);
 }
 
 /* A leader that is cut off changes the members for nobody. */
-static void rolled_back(uint64_t with_seed)
+TEST_SEEDS(an_uncommitted_change_is_undone, 10)
 {
-    begin((struct fakecluster_options){.n = 5, .founders = 3, .seed = with_seed});
-    uint64_t old = leader();
+    uint64_t old = begin(.n = 5, .founders = 3, .seed = seed);
     fakecluster_isolate(c, old, true);
     check(change_at(old, (struct replica_change){.kind = CHANGE_ADD, .id = 4}) == 0);
     check(status(old).n_members == 4);
     fakecluster_run(c, 5000);
     check(leader() != old);
-    propose(3);
+    propose(3, ENTRY_BYTES);
     fakecluster_heal(c);
-    check(fakecluster_until(c, fakecluster_members_agree, NULL, WAIT_MS));
+    await(fakecluster_members_agree, NULL, WAIT_MS);
     check(status(old).n_members == 3);
     join(5);
     do_change(CHANGE_PROMOTE, 5);
-    check(fakecluster_until(c, fakecluster_members_agree, NULL, WAIT_MS));
+    await(fakecluster_members_agree, NULL, WAIT_MS);
 }
 
-TEST(an_uncommitted_change_is_undone)
+TEST_SEEDS(a_node_joins_by_a_snapshot, 5)
 {
-    for_seeds(10, rolled_back);
-}
-
-static void by_snapshot(uint64_t with_seed)
-{
-    begin((struct fakecluster_options){.n = 4,
-                                       .founders = 3,
-                                       .seed = with_seed,
-                                       .state_bytes = 300000,
-                                       .keep_entries = 20,
-                                       .keep_bytes = 10000,
-                                       .checkpoint_ms = 50});
-    propose(500);
+    begin(.n = 4, .founders = 3, .seed = seed, .state_bytes = 300000, SHORT_LOGS);
+    propose(500, ENTRY_BYTES);
     join(4);
     fakecluster_run(c, fakecluster_random(c, 1000));
     fakecluster_crash(c, 4);
     check(fakecluster_start(c, 4, NULL) == 0);
-    propose(50);
+    propose(50, ENTRY_BYTES);
     do_change(CHANGE_PROMOTE, 4);
-    check(fakecluster_until(c, fakecluster_members_agree, NULL, INSTALLED_MS));
+    await(fakecluster_members_agree, NULL, INSTALLED_MS);
     check(status(4).snapshots_installed > 0 || status(4).first > 1);
     check(voters() == 4);
-}
-
-TEST(a_node_joins_by_a_snapshot)
-{
-    for_seeds(5, by_snapshot);
 }
 
 /* Its state was never written: the log is applied anew, and begins with lists that do not name it yet. */
 TEST(a_node_that_joined_starts_again_from_its_log)
 {
-    begin((struct fakecluster_options){.n = 4, .founders = 3, .seed = 4});
+    begin(.n = 4, .founders = 3, .seed = 4);
     join(4);
     do_change(CHANGE_PROMOTE, 4);
     do_change(CHANGE_DEMOTE, 4);
-    check(fakecluster_until(c, fakecluster_members_agree, NULL, WAIT_MS));
+    await(fakecluster_members_agree, NULL, WAIT_MS);
     fakecluster_kill(c, 4);
     check(fakecluster_start(c, 4, NULL) == 0);
-    check(fakecluster_until(c, fakecluster_members_agree, NULL, WAIT_MS));
+    await(fakecluster_members_agree, NULL, WAIT_MS);
     check(!fakecluster_expelled(c, 4));
 }
 
@@ -356,31 +295,24 @@ static bool four_leads(struct fakecluster *cluster, void *ctx)
 }
 
 /* A voter was away while another node joined, which leads now: its list does not name it, but it must follow. */
-static void behind_a_stranger(uint64_t with_seed)
+TEST_SEEDS(who_lags_follows_a_leader_it_never_heard_of, 6)
 {
-    begin((struct fakecluster_options){.n = 4,
-                                       .founders = 3,
-                                       .seed = with_seed,
-                                       .state_bytes = 5000,
-                                       .keep_entries = with_seed % 2 == 0 ? 5 : 0,
-                                       .checkpoint_ms = 50});
-    uint64_t away = leader() % 3 + 1, gone = away % 3 + 1;
+    uint64_t away = begin(.n = 4, .founders = 3, .seed = seed, .state_bytes = 5000,
+                          .keep_entries = seed % 2 == 0 ? 5 : 0, .checkpoint_ms = 50) %
+                        3 +
+                    1,
+             gone = away % 3 + 1;
     fakecluster_isolate(c, away, true);
     join(4);
     do_change(CHANGE_PROMOTE, 4);
-    propose(50);
-    check(fakecluster_until(c, four_leads, NULL, WAIT_MS));
+    propose(50, ENTRY_BYTES);
+    await(four_leads, NULL, WAIT_MS);
     fakecluster_crash(c, gone);
     fakecluster_heal(c);
-    check(fakecluster_until(c, fakecluster_has_leader, NULL, WAIT_MS));
-    propose(5); /* Three of four are needed: it must take them. */
+    await(fakecluster_has_leader, NULL, WAIT_MS);
+    propose(5, ENTRY_BYTES); /* Three of four are needed: it must take them. */
     check(fakecluster_start(c, gone, NULL) == 0);
-    check(fakecluster_until(c, fakecluster_members_agree, NULL, INSTALLED_MS));
-}
-
-TEST(who_lags_follows_a_leader_it_never_heard_of)
-{
-    for_seeds(6, behind_a_stranger);
+    await(fakecluster_members_agree, NULL, INSTALLED_MS);
 }
 
 static char dialled[REPLICA_ADDRESS_MAX]; /* Where node 3 was last. */
@@ -398,7 +330,7 @@ static void note_dial(struct io *io, uint64_t peer, const char *address)
 /* A joining node was told where another is, which has moved since and says so: there is one place to dial it. */
 TEST(who_greets_knows_where_he_is)
 {
-    begin((struct fakecluster_options){.n = 4, .founders = 3, .seed = 12});
+    begin(.n = 4, .founders = 3, .seed = 12);
     for (uint64_t id = 1; id <= 3; id++)
         fakecluster_cut(c, id, 4, true); /* No list reaches it. */
     check(fakecluster_start(c, 4, NULL) == 0);
@@ -420,11 +352,10 @@ TEST(who_greets_knows_where_he_is)
 
 TEST(an_address_changes)
 {
-    begin((struct fakecluster_options){.n = 3, .founders = 3, .seed = 9});
-    uint64_t at = leader();
+    uint64_t at = begin(.n = 3, .founders = 3, .seed = 9);
     struct replica_change move = {.kind = CHANGE_ADDRESS, .id = at, .address = "elsewhere:1"};
     check(change_at(at, move) == 0);
-    check(fakecluster_until(c, fakecluster_members_agree, NULL, WAIT_MS));
+    await(fakecluster_members_agree, NULL, WAIT_MS);
     struct replica_status s = status(at % 3 + 1);
     for (size_t i = 0; i < s.n_members; i++)
         if (s.members[i].member.id == at)
@@ -435,8 +366,7 @@ TEST(an_address_changes)
 /* The address may be wrong, and nobody could put it right again. */
 TEST(nobody_moves_whom_the_quorum_needs)
 {
-    begin((struct fakecluster_options){.n = 3, .founders = 3, .seed = 19});
-    uint64_t at = leader(), down = at % 3 + 1, up = 6 - at - down;
+    uint64_t at = begin(.n = 3, .founders = 3, .seed = 19), down = at % 3 + 1, up = 6 - at - down;
     fakecluster_kill(c, down);
     fakecluster_run(c, 500);
     struct replica_change move = {.kind = CHANGE_ADDRESS, .id = up, .address = "elsewhere:1"};
@@ -449,7 +379,7 @@ TEST(nobody_moves_whom_the_quorum_needs)
 
 TEST(who_is_alone_may_move)
 {
-    begin((struct fakecluster_options){.n = 1, .founders = 1, .seed = 20});
+    begin(.n = 1, .founders = 1, .seed = 20);
     struct replica_change move = {.kind = CHANGE_ADDRESS, .id = 1, .address = "elsewhere:1"};
     check(change_at(leader(), move) == 0);
 }
@@ -457,12 +387,12 @@ TEST(who_is_alone_may_move)
 /* Nobody elsewhere would find it, so nobody elsewhere can join before it says where it is. */
 TEST(who_is_listed_at_any_address_gets_no_company)
 {
-    begin((struct fakecluster_options){.n = 3, .founders = 1, .seed = 20});
+    begin(.n = 3, .founders = 1, .seed = 20);
     struct replica_change move = {.kind = CHANGE_ADDRESS, .id = 1, .address = "0.0.0.0:7000"};
     struct replica_change elsewhere = {.kind = CHANGE_ADD, .address = "elsewhere:1"}, here = elsewhere;
     strcpy(here.address, "127.0.0.1:7001");
     check(change_at(leader(), move) == 0);
-    check(fakecluster_until(c, fakecluster_members_agree, NULL, WAIT_MS));
+    await(fakecluster_members_agree, NULL, WAIT_MS);
     check(change_at(leader(), elsewhere) == CHANGE_EINVAL);
     check(change_at(leader(), here) == 0);
     fakecluster_run(c, 100); /* Nobody else is up. */
@@ -502,28 +432,24 @@ static void storm_step(void)
 }
 
 /* Whatever happens to members and nodes, nothing that was acknowledged is lost, and when it is quiet they go on. */
-static void storm(uint64_t with_seed)
+TEST_SEEDS(storms_break_no_promise, 60)
 {
-    begin((struct fakecluster_options){
-        .n = 7, .founders = 3, .seed = with_seed, .state_bytes = 20000, .keep_entries = 50, .checkpoint_ms = 100});
+    begin(.n = 7, .founders = 3, .seed = seed, .state_bytes = 20000, .keep_entries = 50, .checkpoint_ms = 100);
     for (int k = 0; k < STORM_STEPS; k++) {
         storm_step();
         check(true);
     }
     fakecluster_calm(c);
-    propose(5);
-    check(fakecluster_until(c, fakecluster_members_agree, NULL, INSTALLED_MS));
+    await(fakecluster_has_leader, NULL, WAIT_MS);
+    propose(5, ENTRY_BYTES);
+    await(fakecluster_members_agree, NULL, INSTALLED_MS);
     struct replica_status s = status(leader());
     for (size_t i = 0; i < s.n_members; i++)
         check(!fakecluster_expelled(c, s.members[i].member.id));
 }
 
-TEST(storms_break_no_promise)
-{
-    for_seeds(60, storm);
-}
-
 int main(void)
 {
+    failure_words = why;
     return unit_run(NULL, clean);
 }

@@ -1,7 +1,6 @@
 /* test_raft_rejections.c - what a node does when peers reject it: see raft/rejections.h. */
 #include "tests/support/raft_fixture.h"
 #include "raft/rejections.h"
-#include "tests/support/unit.h"
 
 #define WAIT_MS 20000
 #define IDENTITY 0x1234
@@ -9,14 +8,10 @@
 
 static uint64_t leader, accused, other;
 
-static void begin(void)
+static void begin_three(void)
 {
-    seed = 13;
-    c = fakecluster_new(&(struct fakecluster_options){.n = 3, .seed = seed});
-    fakecluster_start_all(c);
-    check(fakecluster_until(c, fakecluster_has_leader, NULL, WAIT_MS));
-    check(fakecluster_until(c, fakecluster_agrees, NULL, WAIT_MS));
-    leader = fakecluster_leader(c);
+    leader = begin(.n = 3, .seed = 13);
+    agree(WAIT_MS);
     accused = leader % 3 + 1;
     other = accused % 3 + 1;
     for (uint64_t id = 1; id <= 3; id++)
@@ -62,19 +57,19 @@ static void dispute(void)
 TEST(one_peer_does_not_stop_a_node_with_a_majority)
 {
     static const enum frame_refusal codes[] = {FRAME_REFUSED_MEMBER, FRAME_REFUSED_LOST, FRAME_REFUSED_DIRECTORY};
-    begin();
+    begin_three();
     for (size_t i = 0; i < sizeof codes / sizeof *codes; i++) {
         struct frame_greeting g = rejection_by(leader, codes[i]);
         keep_rejecting(&g);
         check(!fakecluster_expelled(c, accused));
     }
     fakecluster_kill(c, leader);
-    check(fakecluster_until(c, fakecluster_has_leader, NULL, WAIT_MS));
+    await(fakecluster_has_leader, NULL, WAIT_MS);
 }
 
 TEST(a_twin_does_not_stop_an_isolated_node)
 {
-    begin();
+    begin_three();
     struct frame_greeting twin = rejection_by(leader, FRAME_REFUSED_LOST), other_directory = twin;
     twin.identity = TWIN_IDENTITY;
     other_directory.incarnation += 2;
@@ -89,7 +84,7 @@ TEST(a_twin_does_not_stop_an_isolated_node)
 TEST(an_older_copy_without_a_majority_stops_for_good)
 {
     char error[256] = "";
-    begin();
+    begin_three();
     struct frame_greeting g = rejection_by(leader, FRAME_REFUSED_LOST);
     fakecluster_isolate(c, accused, true);
     restart_accused();
@@ -102,7 +97,7 @@ TEST(an_older_copy_without_a_majority_stops_for_good)
 
 TEST(a_disputed_node_elects_nobody_even_after_a_restart)
 {
-    begin();
+    begin_three();
     dispute();
     fakecluster_kill(c, leader);
     check(!fakecluster_until(c, fakecluster_has_leader, NULL, WAIT_MS));
@@ -110,14 +105,14 @@ TEST(a_disputed_node_elects_nobody_even_after_a_restart)
     check(!fakecluster_until(c, fakecluster_has_leader, NULL, WAIT_MS));
     fakecluster_heal(c);
     assert_int_equal(fakecluster_start(c, leader, NULL), 0);
-    check(fakecluster_until(c, fakecluster_has_leader, NULL, WAIT_MS));
+    await(fakecluster_has_leader, NULL, WAIT_MS);
     fakecluster_run(c, 2000);
     check(replica_disputed_by(fakecluster_replica(c, accused)) == leader);
 }
 
 TEST(a_disputed_node_acknowledges_nothing)
 {
-    begin();
+    begin_three();
     dispute();
     assert_int_equal(replica_transfer(fakecluster_replica(c, leader), other), 0);
     fakecluster_run(c, 2000);
@@ -131,14 +126,14 @@ TEST(a_disputed_node_acknowledges_nothing)
 
 TEST(a_dispute_ends_when_the_peer_accepts_the_node)
 {
-    begin();
+    begin_three();
     dispute();
     fakecluster_heal(c);
-    check(fakecluster_until(c, fakecluster_agrees, NULL, WAIT_MS));
+    agree(WAIT_MS);
     fakecluster_run(c, 2000);
     restart_accused();
     fakecluster_kill(c, fakecluster_leader(c) != accused ? fakecluster_leader(c) : other);
-    check(fakecluster_until(c, fakecluster_has_leader, NULL, WAIT_MS));
+    await(fakecluster_has_leader, NULL, WAIT_MS);
 }
 
 int main(void)

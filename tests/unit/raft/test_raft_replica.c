@@ -1,44 +1,15 @@
 /* test_raft_replica.c - replicas with their logs, on disks that lose what was not synced and links that lose frames.
- * What must never happen is watched by the fake cluster all the time; a test says what must happen, and by when.
- * HOLDFAST_SEED=n runs those that try many seeds with n alone; HOLDFAST_VERBOSE=1 tells all. */
+ * What must never happen is watched by the fake cluster all the time; a test says what must happen, and by when. */
 #include "tests/support/raft_fixture.h"
 #include "raft/pace.h"
-#include "tests/support/unit.h"
 
-#define ELECTED_MS 3000    /* The first leader is there. */
-#define KICKED_MS 200      /* The next one, when the last one's process died. */
+#define KICKED_MS 200      /* The next leader is there, when the last one's process died. */
 #define AGREED_MS 5000     /* All have applied all. */
 #define INSTALLED_MS 60000 /* The same when a snapshot must be made, and made again. */
-#define ENTRY_BYTES 200
-
-static void begin(struct fakecluster_options o)
-{
-    seed = o.seed;
-    c = fakecluster_new(&o);
-    fakecluster_start_all(c);
-    check(true);
-}
 
 static uint64_t begin_three(uint64_t with_seed)
 {
-    begin((struct fakecluster_options){.n = 3, .seed = with_seed, .state_bytes = 5000});
-    check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
-    return fakecluster_leader(c);
-}
-
-static void agree(uint64_t ms)
-{
-    check(fakecluster_until(c, fakecluster_agrees, NULL, ms));
-}
-
-/* n entries at whoever leads, one after another. */
-static void propose(size_t n, size_t len)
-{
-    for (size_t k = 0; k < n; k++) {
-        check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
-        fakecluster_propose(c, fakecluster_leader(c), len);
-        fakecluster_run(c, 1);
-    }
+    return begin(.n = 3, .seed = with_seed, .state_bytes = 5000);
 }
 
 static const struct fakecluster_counts *counts(void)
@@ -68,8 +39,7 @@ TEST(first_leader_commits)
 
 TEST(lone_node_commits)
 {
-    begin((struct fakecluster_options){.n = 1, .seed = 1});
-    check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
+    begin(.n = 1, .seed = 1);
     propose(10, ENTRY_BYTES);
     assert_int_equal(fakecluster_read(c, 1), 0);
     agree(AGREED_MS);
@@ -83,27 +53,26 @@ TEST(lone_node_commits)
 /* What it sent before the crash may be with others, and never have reached its own disk. */
 TEST(lone_node_begins_a_new_term)
 {
-    begin((struct fakecluster_options){.n = 1, .seed = 1});
-    check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
+    begin(.n = 1, .seed = 1);
     for (unsigned starts = 0; starts < 3; starts++) {
         uint64_t before = status(1).term;
         fakecluster_crash(c, 1);
         fakecluster_start_all(c);
-        check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
+        await_leader();
         assert_true(status(1).term > before);
     }
 }
 
-static void leader_dies(uint64_t with_seed)
+TEST_SEEDS(leader_crash_loses_nothing, 20)
 {
-    uint64_t leader = begin_three(with_seed);
+    uint64_t leader = begin_three(seed);
     propose(20, ENTRY_BYTES);
     for (int k = 0; k < 5; k++)
         fakecluster_propose(c, leader, ENTRY_BYTES); /* Under way. */
     fakecluster_run(c, fakecluster_random(c, 3));
     uint64_t acked = counts()->acked;
     fakecluster_crash(c, leader);
-    check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
+    await_leader();
     check(fakecluster_leader(c) != leader);
     propose(5, ENTRY_BYTES);
     fakecluster_start_all(c);
@@ -111,23 +80,13 @@ static void leader_dies(uint64_t with_seed)
     check(counts()->acked >= acked);
 }
 
-TEST(leader_crash_loses_nothing)
+TEST_SEEDS(killed_leader_is_replaced_at_once, 20)
 {
-    for_seeds(20, leader_dies);
-}
-
-static void leader_is_killed(uint64_t with_seed)
-{
-    uint64_t leader = begin_three(with_seed);
+    uint64_t leader = begin_three(seed);
     propose(3, ENTRY_BYTES);
     fakecluster_run(c, fakecluster_random(c, 100));
     fakecluster_kill(c, leader);
-    check(fakecluster_until(c, fakecluster_has_leader, NULL, KICKED_MS));
-}
-
-TEST(killed_leader_is_replaced_at_once)
-{
-    for_seeds(20, leader_is_killed);
+    await(fakecluster_has_leader, NULL, KICKED_MS);
 }
 
 static bool somebody_leads_unready(struct fakecluster *cluster, void *ctx)
@@ -139,7 +98,6 @@ static bool somebody_leads_unready(struct fakecluster *cluster, void *ctx)
     return *ret != 0;
 }
 
-/* With slow disks there is time between winning and committing an entry of one's own term. */
 #define SILENT_SEEDS 51
 
 static unsigned silent_permille[SILENT_SEEDS]; /* Of an election timeout until there was another leader. */
@@ -151,18 +109,17 @@ static bool another_leads(struct fakecluster *cluster, void *ctx)
 }
 
 /* Its process lives, but nothing comes from it any more; entries were on their way, and the others' logs differ. */
-static void leader_falls_silent(uint64_t with_seed)
+static void leader_falls_silent(void)
 {
-    uint64_t leader = begin_three(with_seed), n = 100 + fakecluster_random(c, 100);
+    uint64_t leader = begin_three(seed), n = 100 + fakecluster_random(c, 100);
     for (uint64_t k = 0; k < n; k++) {
         fakecluster_propose(c, leader, ENTRY_BYTES);
         fakecluster_run(c, 1);
     }
     uint64_t since = fakecluster_now_ms(c);
     fakecluster_isolate(c, leader, true);
-    check(fakecluster_until(c, another_leads, &leader, ELECTED_MS));
-    silent_permille[with_seed % SILENT_SEEDS] =
-        (unsigned)((fakecluster_now_ms(c) - since) * 1000 / fakecluster_election_timeout_ms());
+    await(another_leads, &leader, ELECTED_MS);
+    silent_permille[seed % SILENT_SEEDS] = (unsigned)((fakecluster_now_ms(c) - since) * 1000 / FAKECLUSTER_ELECTION_MS);
 }
 
 static int by_value(const void *a, const void *b)
@@ -172,7 +129,7 @@ static int by_value(const void *a, const void *b)
 
 TEST(silent_leader_is_replaced_soon)
 {
-    for_all_seeds(SILENT_SEEDS, leader_falls_silent);
+    for_seeds(SILENT_SEEDS, leader_falls_silent);
     if (getenv("HOLDFAST_SEED") != NULL)
         return;
     qsort(silent_permille, SILENT_SEEDS, sizeof silent_permille[0], by_value);
@@ -184,30 +141,25 @@ TEST(silent_leader_is_replaced_soon)
 }
 
 /* The round trip is a third of the election timeout, far more than the random delays of the candidates. */
-static void distant_leader_fails(uint64_t with_seed)
+TEST_SEEDS(distant_candidates_do_not_split_the_vote, 40)
 {
-    begin((struct fakecluster_options){.n = with_seed % 4 < 2 ? 3 : 5, .seed = with_seed});
+    begin(.n = seed % 4 < 2 ? 3 : 5, .seed = seed);
     agree(AGREED_MS);
     uint64_t leader = fakecluster_leader(c), term = status(leader).term;
-    fakecluster_weather(c)->delay_us = fakecluster_election_timeout_ms() * 1000 / 6;
+    fakecluster_weather(c)->delay_us = FAKECLUSTER_ELECTION_MS * 1000 / 6;
     fakecluster_run(c, 1000);
-    if (with_seed % 2 == 0)
+    if (seed % 2 == 0)
         fakecluster_kill(c, leader);
     else
         fakecluster_isolate(c, leader, true);
-    check(fakecluster_until(c, another_leads, &leader, 3 * (uint64_t)fakecluster_election_timeout_ms()));
+    await(another_leads, &leader, 3 * FAKECLUSTER_ELECTION_MS);
     check(status(fakecluster_leader(c)).term == term + 1);
-}
-
-TEST(distant_candidates_do_not_split_the_vote)
-{
-    for_seeds(40, distant_leader_fails);
 }
 
 /* Who had no time to listen does not take that for the leader's silence; once it listens again it does. */
 TEST(busy_followers_keep_their_leader)
 {
-    uint64_t leader = begin_three(1), timeout_ms = fakecluster_election_timeout_ms();
+    uint64_t leader = begin_three(1), timeout_ms = FAKECLUSTER_ELECTION_MS;
     fakecluster_isolate(c, leader, true);
     for (uint64_t ms = 0; ms < 3 * timeout_ms; ms += timeout_ms / 4) {
         fakecluster_run(c, timeout_ms / 4);
@@ -216,14 +168,14 @@ TEST(busy_followers_keep_their_leader)
                 replica_was_busy(fakecluster_replica(c, id), timeout_ms / 4);
         check(status(other_than(leader, 0)).leader == leader);
     }
-    check(fakecluster_until(c, another_leads, &leader, ELECTED_MS));
+    await(another_leads, &leader, ELECTED_MS);
 }
 
 /* The leader, the one follower it has left, and no word between them: the leader steps down, but the follower had no
  * time to notice. As soon as it hears that its leader stands for election it has none, however busy it is. */
 TEST(candidate_is_no_leader)
 {
-    uint64_t leader = begin_three(1), step_ms = fakecluster_election_timeout_ms() / 4;
+    uint64_t leader = begin_three(1), step_ms = FAKECLUSTER_ELECTION_MS / 4;
     uint64_t follower = other_than(leader, 0);
     fakecluster_crash(c, other_than(leader, follower));
     fakecluster_isolate(c, leader, true);
@@ -241,7 +193,7 @@ TEST(candidate_is_no_leader)
 /* A leader whose words have come with gaps lately is given twice the longest of them. */
 TEST(slow_leader_is_given_time)
 {
-    uint64_t leader = begin_three(2), timeout_ms = fakecluster_election_timeout_ms(), gap_ms = timeout_ms * 8 / 10;
+    uint64_t leader = begin_three(2), timeout_ms = FAKECLUSTER_ELECTION_MS, gap_ms = timeout_ms * 8 / 10;
     fakecluster_run(c, 100);
     fakecluster_isolate(c, leader, true);
     fakecluster_run(c, gap_ms);
@@ -250,16 +202,17 @@ TEST(slow_leader_is_given_time)
     check(fakecluster_leader(c) == leader);
     uint64_t since = fakecluster_now_ms(c);
     fakecluster_isolate(c, leader, true);
-    check(fakecluster_until(c, another_leads, &leader, ELECTED_MS));
+    await(another_leads, &leader, ELECTED_MS);
     check(fakecluster_now_ms(c) >= since + timeout_ms * 15 / 10);
 }
 
+/* With slow disks there is time between winning and committing an entry of one's own term. */
 TEST(proposals_wait_for_the_own_term)
 {
     uint64_t unready = 0, ticket = 77;
-    begin((struct fakecluster_options){.n = 3, .seed = 4});
+    start_cluster((struct fakecluster_options){.n = 3, .seed = 4});
     fakecluster_weather(c)->disk_us = 20000;
-    check(fakecluster_until(c, somebody_leads_unready, &unready, ELECTED_MS));
+    await(somebody_leads_unready, &unready, ELECTED_MS);
     assert_int_equal(status(unready).role, REPLICA_LEADER);
     assert_int_equal(fakecluster_propose(c, unready, ENTRY_BYTES), REPLICA_ENOTLEADER);
     struct blob *blob = blob_copy("0123456789abcdef", 16);
@@ -267,29 +220,22 @@ TEST(proposals_wait_for_the_own_term)
     blob_unref(blob);
     assert_int_equal(replica_read(fakecluster_replica(c, unready), &ticket), REPLICA_ENOTLEADER);
     assert_int_equal(ticket, 77);
-    check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
+    await_leader();
     assert_int_equal(fakecluster_propose(c, unready, ENTRY_BYTES), 0);
     agree(AGREED_MS);
     assert_int_equal(fakecluster_propose(c, other_than(unready, 0), ENTRY_BYTES), REPLICA_ENOTLEADER);
 }
 
-static bool somebody_else_leads(struct fakecluster *cluster, void *ctx)
+TEST_SEEDS(leadership_is_transferred, 10)
 {
-    const uint64_t *not_this = ctx;
-    uint64_t leader = fakecluster_leader(cluster);
-    return leader != 0 && leader != *not_this;
-}
-
-static void leadership_is_handed_over(uint64_t with_seed)
-{
-    uint64_t leader = begin_three(with_seed);
+    uint64_t leader = begin_three(seed);
     propose(10, ENTRY_BYTES);
     fakecluster_propose(c, leader, ENTRY_BYTES);
     check(replica_transfer(fakecluster_replica(c, leader), 0) == 0);
     check(replica_transfer(fakecluster_replica(c, leader), 0) == REPLICA_EBUSY);
     check(!replica_ready(fakecluster_replica(c, leader)));
     check(fakecluster_propose(c, leader, ENTRY_BYTES) == REPLICA_ENOTLEADER);
-    check(fakecluster_until(c, somebody_else_leads, &leader, 100));
+    await(another_leads, &leader, 100);
     propose(3, ENTRY_BYTES);
     agree(AGREED_MS);
     check(replica_transfer(fakecluster_replica(c, leader), 0) == REPLICA_ENOTLEADER);
@@ -298,7 +244,7 @@ static void leadership_is_handed_over(uint64_t with_seed)
 /* The time in which a node led is no gap in the words of a leader. */
 TEST(former_leader_is_no_more_patient)
 {
-    uint64_t first = begin_three(1), second = other_than(first, 0), timeout_ms = fakecluster_election_timeout_ms();
+    uint64_t first = begin_three(1), second = other_than(first, 0), timeout_ms = FAKECLUSTER_ELECTION_MS;
     propose(3, ENTRY_BYTES);
     check(replica_transfer(fakecluster_replica(c, first), second) == 0);
     fakecluster_run(c, 3 * timeout_ms);
@@ -306,85 +252,67 @@ TEST(former_leader_is_no_more_patient)
     fakecluster_run(c, timeout_ms);
     check(status(second).leader == first);
     fakecluster_isolate(c, first, true);
-    check(fakecluster_until(c, another_leads, &first, 2 * timeout_ms));
-}
-
-TEST(leadership_is_transferred)
-{
-    for_seeds(10, leadership_is_handed_over);
+    await(another_leads, &first, 2 * timeout_ms);
 }
 
 /* Whom it wants to hand over to goes away before it has caught up. */
-static void target_goes_away(uint64_t with_seed)
+TEST_SEEDS(transfer_ends_when_its_target_is_gone, 10)
 {
-    uint64_t leader = begin_three(with_seed);
+    uint64_t leader = begin_three(seed);
     fakecluster_propose(c, leader, ENTRY_BYTES);
     check(replica_transfer(fakecluster_replica(c, leader), 0) == 0);
     fakecluster_crash(c, other_than(leader, 0)); /* Both lag; it takes the first. */
-    check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
+    await_leader();
     propose(3, ENTRY_BYTES);
     fakecluster_start_all(c);
     agree(AGREED_MS);
 }
 
-TEST(transfer_ends_when_its_target_is_gone)
-{
-    for_seeds(10, target_goes_away);
-}
-
 /* As one that is up to date, and has lost its state since or found it damaged. */
-static bool first_is_deaf(void *ctx, uint64_t from, uint64_t to, uint8_t kind, const uint8_t *bytes, size_t len)
+static bool first_is_deaf(void *ctx, const struct fakecluster_frame *f)
 {
     const uint64_t *leader = ctx;
-    (void)from;
-    (void)bytes;
-    (void)len;
-    return kind != FRAME_TIMEOUT_NOW || to != other_than(*leader, 0);
+    return f->kind != FRAME_TIMEOUT_NOW || f->to != other_than(*leader, 0);
 }
 
 static bool another_leads_when_asked_again(struct fakecluster *cluster, void *ctx)
 {
     const uint64_t *leader = ctx;
     replica_transfer(fakecluster_replica(cluster, *leader), 0);
-    return somebody_else_leads(cluster, ctx);
+    return another_leads(cluster, ctx);
 }
 
-static void target_is_deaf(uint64_t with_seed)
+TEST_SEEDS(transfer_asks_another_when_in_vain, 10)
 {
-    uint64_t leader = begin_three(with_seed);
+    uint64_t leader = begin_three(seed);
     propose(10, ENTRY_BYTES);
     agree(AGREED_MS);
     fakecluster_set_tap(c, first_is_deaf, &leader);
-    check(fakecluster_until(c, another_leads_when_asked_again, &leader, ELECTED_MS));
+    await(another_leads_when_asked_again, &leader, ELECTED_MS);
     agree(AGREED_MS);
-}
-
-TEST(transfer_asks_another_when_in_vain)
-{
-    for_seeds(10, target_is_deaf);
 }
 
 TEST(transfer_needs_somebody)
 {
-    begin((struct fakecluster_options){.n = 1, .seed = 1});
-    check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
+    begin(.n = 1, .seed = 1);
     assert_int_equal(replica_transfer(fakecluster_replica(c, 1), 0), REPLICA_EINVAL);
     assert_true(replica_ready(fakecluster_replica(c, 1)));
 }
 
 /* Elections come to nothing, but each makes the term grow. */
-static bool no_votes_tap(void *ctx, uint64_t from, uint64_t to, uint8_t kind, const uint8_t *bytes, size_t len)
+static bool no_votes_tap(void *ctx, const struct fakecluster_frame *f)
 {
+    (void)ctx;
     struct raft_message m;
     uint64_t round;
-    (void)ctx, (void)from, (void)to;
-    return kind != FRAME_VOTE || frame_small_decode(kind, bytes, len, &m, &round) != 0 || m.request_vote.pre_vote;
+    return f->kind != FRAME_VOTE || frame_small_decode(f->kind, f->bytes, f->len, &m, &round) != 0 ||
+           m.request_vote.pre_vote;
 }
 
 /* One of the two has the longer log, the other the higher term: the one must learn the term from a refused pre-vote. */
-static void longer_log_against_higher_term(uint64_t with_seed)
+TEST_SEEDS(two_of_three_always_elect, 5)
 {
-    uint64_t longer = begin_three(with_seed), higher = other_than(longer, 0), gone = other_than(longer, higher);
+    uint64_t longer = begin_three(seed), higher = other_than(longer, 0), gone = other_than(longer, higher);
     agree(AGREED_MS);
     fakecluster_isolate(c, longer, true);
     check(fakecluster_propose(c, longer, ENTRY_BYTES) == 0);
@@ -396,25 +324,19 @@ static void longer_log_against_higher_term(uint64_t with_seed)
     fakecluster_kill(c, higher); /* A candidate goes on without asking first; one that has just started asks. */
     fakecluster_heal(c);
     check(fakecluster_start(c, higher, NULL) == 0);
-    check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
+    await_leader();
     check(fakecluster_leader(c) == longer);
     fakecluster_start_all(c);
     agree(AGREED_MS);
 }
 
-TEST(two_of_three_always_elect)
-{
-    for_seeds(5, longer_log_against_higher_term);
-}
-
 /* ---- Power loss ---- */
 
-static void all_lose_power(uint64_t with_seed)
+TEST_SEEDS(power_loss_loses_nothing, 30)
 {
-    begin((struct fakecluster_options){
-        .n = 3, .seed = with_seed, .state_bytes = 3000, .checkpoint_ms = 40, .keep_entries = 50});
+    begin(.n = 3, .seed = seed, .state_bytes = 3000, .checkpoint_ms = 40, .keep_entries = 50);
     for (int round = 0; round < 4; round++) {
-        check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
+        await_leader();
         propose(60, 16 + fakecluster_random(c, 2000));
         for (uint64_t id = 1; id <= 3; id++) {
             fakecluster_crash(c, id);
@@ -425,15 +347,10 @@ static void all_lose_power(uint64_t with_seed)
     }
 }
 
-TEST(power_loss_loses_nothing)
-{
-    for_seeds(30, all_lose_power);
-}
-
 /* A follower applies what committed on the others' disks, writes its state, and loses its log's tail. */
-static void state_is_ahead(uint64_t with_seed)
+TEST_SEEDS(state_may_be_ahead_of_the_log, 10)
 {
-    uint64_t leader = begin_three(with_seed), slow = other_than(leader, 0);
+    uint64_t leader = begin_three(seed), slow = other_than(leader, 0);
     propose(5, ENTRY_BYTES);
     fakecluster_slow(c, slow, 2000000);
     propose(20, ENTRY_BYTES);
@@ -452,28 +369,21 @@ static void state_is_ahead(uint64_t with_seed)
     agree(AGREED_MS);
 }
 
-TEST(state_may_be_ahead_of_the_log)
-{
-    for_seeds(10, state_is_ahead);
-}
-
-static void begin_with_short_logs(size_t state_bytes, uint64_t with_seed)
-{
-    begin((struct fakecluster_options){
-        .n = 3, .seed = with_seed, .state_bytes = state_bytes, .checkpoint_ms = 50, .keep_entries = 10});
-    check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
-}
-
 /* ---- Snapshots ---- */
 
 #define CHUNKS 4
 #define CHUNK_BYTES (256u << 10)
 
+static uint64_t begin_with_short_logs(size_t n, uint64_t with_seed)
+{
+    const size_t state_bytes = (CHUNKS - 1) * CHUNK_BYTES + 1000;
+    return begin(.n = n, .seed = with_seed, .state_bytes = state_bytes, .checkpoint_ms = 50, .keep_entries = 10);
+}
+
 /* A node that was away for longer than the others' logs reach back. Returns it. */
 static uint64_t left_behind(uint64_t with_seed)
 {
-    begin_with_short_logs((CHUNKS - 1) * CHUNK_BYTES + 1000, with_seed);
-    uint64_t away = other_than(fakecluster_leader(c), 0);
+    uint64_t away = other_than(begin_with_short_logs(3, with_seed), 0);
     propose(5, ENTRY_BYTES);
     fakecluster_crash(c, away);
     propose(300, 1000);
@@ -482,12 +392,11 @@ static uint64_t left_behind(uint64_t with_seed)
     return away;
 }
 
-static bool note_largest_chunk(void *ctx, uint64_t from, uint64_t to, uint8_t kind, const uint8_t *bytes, size_t len)
+static bool note_largest_chunk(void *ctx, const struct fakecluster_frame *f)
 {
     uint32_t *largest = ctx;
     struct frame_chunk chunk;
-    (void)from, (void)to;
-    if (kind == FRAME_SNAPSHOT_CHUNK && frame_chunk_decode(bytes, len, &chunk) == 0 && chunk.len > *largest)
+    if (f->kind == FRAME_SNAPSHOT_CHUNK && frame_chunk_decode(f->bytes, f->len, &chunk) == 0 && chunk.len > *largest)
         *largest = chunk.len;
     return true;
 }
@@ -496,9 +405,7 @@ static bool note_largest_chunk(void *ctx, uint64_t from, uint64_t to, uint8_t ki
 static uint32_t largest_chunk(unsigned delay_us, unsigned disk_us, uint64_t bytes_per_s)
 {
     uint32_t largest = 0;
-    begin((struct fakecluster_options){
-        .n = 3, .seed = 1, .state_bytes = 8 * CHUNK_BYTES, .keep_entries = 10, .snapshot_bytes_per_s = bytes_per_s});
-    check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
+    begin(.n = 3, .seed = 1, .state_bytes = 8 * CHUNK_BYTES, .keep_entries = 10, .snapshot_bytes_per_s = bytes_per_s);
     uint64_t leader = fakecluster_leader(c);
     fakecluster_crash(c, other_than(leader, 0));
     propose(300, 1000);
@@ -520,12 +427,22 @@ TEST(snapshot_chunks_grow_only_on_long_links)
     assert_int_equal(largest_chunk(10000, 1000, 1u << 20), CHUNK_BYTES);
 }
 
-static void gets_a_snapshot(uint64_t with_seed)
+static bool lag_tap(void *ctx, const struct fakecluster_frame *f)
 {
-    left_behind(with_seed);
+    uint64_t *lag = ctx;
+    if (f->kind == FRAME_SNAPSHOT_CHUNK)
+        *lag = status(f->to).behind;
+    return true;
+}
+
+TEST_SEEDS(snapshot_brings_a_follower_up, 5)
+{
+    uint64_t away = left_behind(seed), lag = 0;
+    fakecluster_set_tap(c, lag_tap, &lag);
     fakecluster_start_all(c);
     agree(AGREED_MS);
     check(counts()->snapshots_installed == 1);
+    check(lag >= 290 && status(away).behind == 0); /* Meanwhile it knew how many entries it lacked. */
     propose(10, ENTRY_BYTES);
     agree(AGREED_MS);
     fakecluster_run(c, 500);
@@ -536,15 +453,10 @@ static void gets_a_snapshot(uint64_t with_seed)
     }
 }
 
-TEST(snapshot_brings_a_follower_up)
-{
-    for_seeds(5, gets_a_snapshot);
-}
-
 /* One that would let nothing go is not worth its syncs. */
 TEST(the_log_wants_a_checkpoint_when_it_is_long)
 {
-    begin((struct fakecluster_options){.n = 3, .seed = 3, .keep_entries = 100});
+    begin(.n = 3, .seed = 3, .keep_entries = 100);
     propose(1000, ENTRY_BYTES); /* More than are kept, but small ones. */
     agree(AGREED_MS);
     check(!replica_wants_checkpoint(fakecluster_replica(c, 1)));
@@ -563,11 +475,10 @@ struct larges {
     unsigned n, lose; /* That came; the first so many get lost. */
 };
 
-static bool larges_tap(void *ctx, uint64_t from, uint64_t to, uint8_t kind, const uint8_t *bytes, size_t len)
+static bool larges_tap(void *ctx, const struct fakecluster_frame *f)
 {
     struct larges *l = ctx;
-    (void)from, (void)to, (void)bytes;
-    return kind != FRAME_APPEND || len < LARGE_BYTES || l->n++ >= l->lose;
+    return f->kind != FRAME_APPEND || f->len < LARGE_BYTES || l->n++ >= l->lose;
 }
 
 /* However long it takes: it would queue up behind itself. */
@@ -585,46 +496,20 @@ TEST(a_large_entry_is_sent_once)
     assert_int_equal(l.n, 3 * 2);
 }
 
-static void lose_large(uint64_t with_seed)
+TEST_SEEDS(a_large_entry_that_was_lost_is_sent_again, 10)
 {
-    struct larges l = {.lose = 1 + (unsigned)with_seed % 5};
-    begin_three(with_seed);
+    struct larges l = {.lose = 1 + (unsigned)seed % 5};
+    begin_three(seed);
     agree(AGREED_MS);
     fakecluster_set_tap(c, larges_tap, &l);
     propose(3, LARGE_BYTES);
     agree(1000);
 }
 
-TEST(a_large_entry_that_was_lost_is_sent_again)
-{
-    for_seeds(10, lose_large);
-}
-
-static bool lag_tap(void *ctx, uint64_t from, uint64_t to, uint8_t kind, const uint8_t *bytes, size_t len)
-{
-    uint64_t *lag = ctx;
-    (void)from, (void)bytes, (void)len;
-    if (kind == FRAME_SNAPSHOT_CHUNK)
-        *lag = status(to).behind;
-    return true;
-}
-
-/* What it lacks is not in its log: it has only heard of it. */
-static void knows_its_lag(uint64_t with_seed)
-{
-    uint64_t away = left_behind(with_seed), lag = 0;
-    fakecluster_set_tap(c, lag_tap, &lag);
-    fakecluster_start_all(c);
-    agree(AGREED_MS);
-    check(lag >= 290);
-    check(status(away).behind == 0);
-}
-
 /* More than a link queues, together: it is not cut for that, which the fake cluster sees to. */
 TEST(large_entries_bring_a_follower_up)
 {
-    begin((struct fakecluster_options){.n = 3, .seed = 9, .keep_entries = 1000, .keep_bytes = 1u << 30});
-    check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
+    begin(.n = 3, .seed = 9, .keep_entries = 1000, .keep_bytes = 1u << 30);
     uint64_t away = other_than(fakecluster_leader(c), 0);
     fakecluster_kill(c, away);
     fakecluster_run(c, 1000);
@@ -635,138 +520,89 @@ TEST(large_entries_bring_a_follower_up)
     assert_int_equal(status(away).snapshots_installed, 0);
 }
 
-TEST(who_lacks_entries_knows_how_many)
-{
-    for_seeds(5, knows_its_lag);
-}
+struct count {
+    uint8_t kind;
+    unsigned n;
+};
 
-static bool append_tap(void *ctx, uint64_t from, uint64_t to, uint8_t kind, const uint8_t *bytes, size_t len)
+static bool count_tap(void *ctx, const struct fakecluster_frame *f)
 {
-    (void)from, (void)to, (void)bytes, (void)len;
-    *(unsigned *)ctx += kind == FRAME_APPEND;
+    struct count *k = ctx;
+    k->n += f->kind == k->kind;
     return true;
 }
 
 /* Soon after one entry all have applied it, with no other and no heartbeat behind it; then nothing more is said. */
-static void hears_of_a_commit(uint64_t with_seed)
+TEST_SEEDS(followers_hear_of_a_commit_at_once, 5)
 {
-    uint64_t leader = begin_three(with_seed);
-    unsigned appends = 0, late = 0;
+    uint64_t leader = begin_three(seed);
+    struct count appends = {.kind = FRAME_APPEND};
     for (unsigned i = 0; i < 20; i++) {
         fakecluster_run(c, 97);
         fakecluster_propose(c, leader, ENTRY_BYTES);
-        late += !fakecluster_until(c, fakecluster_agrees, NULL, 10);
+        agree(10);
     }
-    check(late == 0);
     propose(1, ENTRY_BYTES);
     fakecluster_run(c, 10);
-    fakecluster_set_tap(c, append_tap, &appends);
+    fakecluster_set_tap(c, count_tap, &appends);
     fakecluster_run(c, 1000);
-    check(appends > 0 && appends < 70); /* Heartbeats, to two. */
+    check(appends.n > 0 && appends.n < 70); /* Heartbeats, to two. */
 }
 
-TEST(followers_hear_of_a_commit_at_once)
-{
-    for_seeds(5, hears_of_a_commit);
-}
-
-/* Something happens when chunk number `at` arrives, `times` times. */
+/* Chunk number `at` is lost, `times` times. The links to and from its receiver may break with it. */
 struct mishap {
     unsigned at, times, seen;
-    void (*happens)(uint64_t from, uint64_t to);
+    bool breaks_there, breaks_back;
 };
 
-static bool mishap_tap(void *ctx, uint64_t from, uint64_t to, uint8_t kind, const uint8_t *bytes, size_t len)
+static bool mishap_tap(void *ctx, const struct fakecluster_frame *f)
 {
     struct mishap *m = ctx;
-    (void)bytes, (void)len;
-    if (kind != FRAME_SNAPSHOT_CHUNK || m->times == 0 || ++m->seen % CHUNKS != m->at)
+    if (f->kind != FRAME_SNAPSHOT_CHUNK || m->times == 0 || ++m->seen % CHUNKS != m->at)
         return true;
     m->times--;
-    m->happens(from, to);
+    if (m->breaks_there)
+        fakecluster_break(c, f->from, f->to);
+    if (m->breaks_back)
+        fakecluster_break(c, f->to, f->from);
     return false;
 }
 
-static void nothing_but_loss(uint64_t from, uint64_t to)
+TEST_SEEDS(snapshot_survives_lost_chunks_and_broken_links, 4)
 {
-    (void)from, (void)to;
+    for (unsigned links = 0; links < 4; links++) {
+        const unsigned times = links == 0 ? 1 : 2;
+        struct mishap m = {1 + seed % (CHUNKS - 1), times, .breaks_there = links & 1, .breaks_back = links & 2};
+        left_behind(seed);
+        fakecluster_set_tap(c, mishap_tap, &m);
+        fakecluster_start_all(c);
+        agree(INSTALLED_MS);
+        check(counts()->snapshots_installed >= 1 && m.times < times);
+        clean(NULL);
+    }
 }
 
-static void breaks_there(uint64_t from, uint64_t to)
+/* Returns the node that has received the first chunk of a snapshot, and missed the second. */
+static uint64_t interrupt_a_snapshot(void)
 {
-    fakecluster_break(c, from, to);
-}
-
-static void breaks_back(uint64_t from, uint64_t to)
-{
-    fakecluster_break(c, to, from);
-}
-
-static void breaks_both(uint64_t from, uint64_t to)
-{
-    fakecluster_break(c, from, to);
-    fakecluster_break(c, to, from);
-}
-
-static void with_mishap(uint64_t with_seed, void (*happens)(uint64_t, uint64_t), unsigned times)
-{
-    left_behind(with_seed);
-    struct mishap m = {.at = 1 + (unsigned)(with_seed % (CHUNKS - 1)), .times = times, .happens = happens};
-    fakecluster_set_tap(c, mishap_tap, &m);
-    fakecluster_start_all(c);
-    agree(INSTALLED_MS);
-    check(counts()->snapshots_installed >= 1 && m.times < times);
-}
-
-static void chunk_is_lost(uint64_t with_seed)
-{
-    with_mishap(with_seed, nothing_but_loss, 1);
-}
-
-static void link_breaks_there(uint64_t with_seed)
-{
-    with_mishap(with_seed, breaks_there, 2);
-}
-
-static void link_breaks_back(uint64_t with_seed)
-{
-    with_mishap(with_seed, breaks_back, 2);
-}
-
-static void link_breaks_both(uint64_t with_seed)
-{
-    with_mishap(with_seed, breaks_both, 2);
-}
-
-TEST(snapshot_survives_lost_chunks)
-{
-    for_seeds(4, chunk_is_lost);
-}
-
-TEST(snapshot_survives_broken_links)
-{
-    for_seeds(4, link_breaks_there);
-    for_seeds(4, link_breaks_back);
-    for_seeds(4, link_breaks_both);
-}
-
-static void leader_changes_meanwhile(uint64_t with_seed)
-{
-    uint64_t away = left_behind(with_seed), leader = fakecluster_leader(c);
-    struct mishap m = {.at = 2, .times = 1, .happens = nothing_but_loss};
+    uint64_t away = left_behind(seed);
+    struct mishap m = {.at = 2, .times = 1};
     fakecluster_set_tap(c, mishap_tap, &m);
     check(fakecluster_start(c, away, NULL) == 0);
     while (m.times > 0 && fakecluster_trouble(c) == NULL)
         fakecluster_run(c, 1);
-    check(replica_transfer(fakecluster_replica(c, leader), 0) == 0);
-    check(fakecluster_until(c, somebody_else_leads, &leader, ELECTED_MS));
-    agree(INSTALLED_MS);
+    fakecluster_set_tap(c, NULL, NULL);
+    return away;
 }
 
 /* The one that sent the first half still lives, its links are up, but it leads no more. */
-TEST(snapshot_survives_a_change_of_leader)
+TEST_SEEDS(snapshot_survives_a_change_of_leader, 4)
 {
-    for_seeds(4, leader_changes_meanwhile);
+    interrupt_a_snapshot();
+    uint64_t leader = fakecluster_leader(c);
+    check(replica_transfer(fakecluster_replica(c, leader), 0) == 0);
+    await(another_leads, &leader, ELECTED_MS);
+    agree(INSTALLED_MS);
 }
 
 TEST(damaged_snapshot_is_not_installed)
@@ -779,9 +615,9 @@ TEST(damaged_snapshot_is_not_installed)
     assert_int_equal(counts()->snapshots_installed, 1);
 }
 
-static void crashes_while_installing(uint64_t with_seed)
+TEST_SEEDS(crash_between_install_and_new_log, 10)
 {
-    uint64_t away = left_behind(with_seed);
+    uint64_t away = left_behind(seed);
     fakecluster_crash_installing(c, away);
     check(fakecluster_start(c, away, NULL) == 0);
     for (int k = 0; k < 10000 && fakecluster_runs(c, away); k++)
@@ -793,20 +629,10 @@ static void crashes_while_installing(uint64_t with_seed)
     agree(INSTALLED_MS);
 }
 
-TEST(crash_between_install_and_new_log)
+TEST_SEEDS(crash_in_the_middle_of_a_snapshot, 6)
 {
-    for_seeds(10, crashes_while_installing);
-}
-
-static void crashes_while_receiving(uint64_t with_seed)
-{
-    uint64_t away = left_behind(with_seed);
-    struct mishap m = {.at = 2, .times = 1, .happens = nothing_but_loss};
-    fakecluster_set_tap(c, mishap_tap, &m);
-    check(fakecluster_start(c, away, NULL) == 0);
-    while (m.times > 0 && fakecluster_trouble(c) == NULL)
-        fakecluster_run(c, 1);
-    if (with_seed % 2 == 0)
+    uint64_t away = interrupt_a_snapshot();
+    if (seed % 2 == 0)
         fakecluster_kill(c, away); /* The half file is there. */
     else
         fakecluster_crash(c, away);
@@ -815,17 +641,9 @@ static void crashes_while_receiving(uint64_t with_seed)
     check(counts()->snapshots_installed == 1);
 }
 
-TEST(crash_in_the_middle_of_a_snapshot)
-{
-    for_seeds(6, crashes_while_receiving);
-}
-
 static void leave_two_of_five_behind(void)
 {
-    begin((struct fakecluster_options){
-        .n = 5, .seed = 1, .state_bytes = (CHUNKS - 1) * CHUNK_BYTES + 1000, .checkpoint_ms = 50, .keep_entries = 10});
-    check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
-    uint64_t a = other_than(fakecluster_leader(c), 0), b = other_than(fakecluster_leader(c), a);
+    uint64_t leader = begin_with_short_logs(5, 1), a = other_than(leader, 0), b = other_than(leader, a);
     fakecluster_crash(c, a);
     fakecluster_crash(c, b);
     propose(300, 1000);
@@ -844,13 +662,12 @@ struct offer {
     uint64_t to, index; /* to 0: none. */
 };
 
-static bool take_offers(void *ctx, uint64_t from, uint64_t to, uint8_t kind, const uint8_t *bytes, size_t len)
+static bool take_offers(void *ctx, const struct fakecluster_frame *f)
 {
     struct frame_install head;
-    (void)from;
-    if (kind == FRAME_INSTALL && frame_install_decode(bytes, len, &head) == 0)
-        *(struct offer *)ctx = (struct offer){to, head.last_index};
-    return kind != FRAME_INSTALL;
+    if (f->kind == FRAME_INSTALL && frame_install_decode(f->bytes, f->len, &head) == 0)
+        *(struct offer *)ctx = (struct offer){f->to, head.last_index};
+    return f->kind != FRAME_INSTALL;
 }
 
 /* They refuse by turns, many times a second. Then the copy is of no use, and another is needed. */
@@ -942,21 +759,16 @@ static bool all_are_acked(struct fakecluster *cluster, void *ctx)
     return fakecluster_counts(cluster)->acked == fakecluster_counts(cluster)->proposed;
 }
 
-static void writes_after_pauses(uint64_t with_seed)
+TEST_SEEDS(a_dead_follower_delays_no_occasional_write, 3)
 {
-    uint64_t leader = begin_three(with_seed);
+    uint64_t leader = begin_three(seed);
     agree(AGREED_MS);
     fakecluster_crash(c, other_than(leader, 0));
     for (int i = 0; i < 30; i++) {
         fakecluster_run(c, PACE_RACE_MS + fakecluster_random(c, 100));
         check(fakecluster_propose(c, leader, ENTRY_BYTES) == 0);
-        check(fakecluster_until(c, all_are_acked, NULL, 2));
+        await(all_are_acked, NULL, 2);
     }
-}
-
-TEST(a_dead_follower_delays_no_occasional_write)
-{
-    for_seeds(3, writes_after_pauses);
 }
 
 TEST(entries_proposed_together_share_a_sync)
@@ -1022,9 +834,9 @@ TEST(overlapping_rounds_survive_losses)
 
 /* The round may be confirmed before what was committed then is applied, one entry a turn: nothing else need happen for
  * them to be answered. */
-static void reads_among_writes(uint64_t with_seed)
+TEST_SEEDS(reads_wait_for_no_other_event, 50)
 {
-    uint64_t leader = begin_three(2 * with_seed);
+    uint64_t leader = begin_three(2 * seed);
     for (int k = 0; k < 30; k++) {
         for (uint64_t n = fakecluster_random(c, 4); n > 0; n--)
             fakecluster_propose(c, leader, ENTRY_BYTES);
@@ -1033,11 +845,6 @@ static void reads_among_writes(uint64_t with_seed)
     }
     fakecluster_run(c, 100);
     check(counts()->reads == 30 && counts()->reads_answered == 30);
-}
-
-TEST(reads_wait_for_no_other_event)
-{
-    for_seeds(50, reads_among_writes);
 }
 
 TEST(reads_survive_lost_probes)
@@ -1054,14 +861,14 @@ TEST(reads_survive_lost_probes)
     assert_int_equal(counts()->reads_answered + counts()->reads_refused, counts()->reads);
 }
 
-static void minority_reads(uint64_t with_seed)
+TEST_SEEDS(minority_confirms_no_read, 10)
 {
-    uint64_t leader = begin_three(with_seed);
+    uint64_t leader = begin_three(seed);
     propose(3, ENTRY_BYTES);
     fakecluster_isolate(c, leader, true);
     fakecluster_run(c, fakecluster_random(c, 100));
     check(fakecluster_read(c, leader) == 0);
-    check(fakecluster_until(c, somebody_else_leads, &leader, ELECTED_MS));
+    await(another_leads, &leader, ELECTED_MS);
     fakecluster_propose(c, fakecluster_leader(c), ENTRY_BYTES);
     fakecluster_run(c, 1000);
     check(counts()->reads_answered == 0 && counts()->reads_refused == 1);
@@ -1069,28 +876,12 @@ static void minority_reads(uint64_t with_seed)
     agree(AGREED_MS);
 }
 
-TEST(minority_confirms_no_read)
+static bool keep_probe_ack(void *ctx, const struct fakecluster_frame *f)
 {
-    for_seeds(10, minority_reads);
-}
-
-struct catch
-{
-    uint8_t kind;
-    uint64_t from;
-    size_t len;
-    uint8_t bytes[64];
-};
-
-static bool catch_tap(void *ctx, uint64_t from, uint64_t to, uint8_t kind, const uint8_t *bytes, size_t len)
-{
-    struct catch *k = ctx;
-    (void)to;
-    if (kind == k->kind && len <= sizeof k->bytes) {
-        k->from = from;
-        k->len = len;
-        memcpy(k->bytes, bytes, len);
-    }
+    static uint8_t bytes[FRAME_PROBE_BYTES];
+    if (f->kind == FRAME_PROBE_ACK && f->len <= sizeof bytes)
+        *(struct fakecluster_frame *)ctx =
+            (struct fakecluster_frame){f->from, f->to, f->kind, memcpy(bytes, f->bytes, f->len), f->len};
     return true;
 }
 
@@ -1098,8 +889,8 @@ static bool catch_tap(void *ctx, uint64_t from, uint64_t to, uint8_t kind, const
 TEST(answers_to_earlier_rounds_do_not_count)
 {
     uint64_t leader = begin_three(1);
-    struct catch old = {.kind = FRAME_PROBE_ACK};
-    fakecluster_set_tap(c, catch_tap, &old);
+    struct fakecluster_frame old = {0};
+    fakecluster_set_tap(c, keep_probe_ack, &old);
     assert_int_equal(fakecluster_read(c, leader), 0);
     fakecluster_run(c, 20);
     assert_int_equal(counts()->reads_answered, 1);
@@ -1112,20 +903,6 @@ TEST(answers_to_earlier_rounds_do_not_count)
     assert_int_equal(counts()->reads_answered, 1);
     fakecluster_heal(c);
     agree(AGREED_MS);
-    check(true);
-}
-
-struct count {
-    uint8_t kind;
-    unsigned n;
-};
-
-static bool count_tap(void *ctx, uint64_t from, uint64_t to, uint8_t kind, const uint8_t *bytes, size_t len)
-{
-    struct count *k = ctx;
-    (void)from, (void)to, (void)bytes, (void)len;
-    k->n += kind == k->kind;
-    return true;
 }
 
 /* Whoever asks: the answer would be a vote for a leader that may have been replaced. */
@@ -1178,34 +955,27 @@ TEST(a_follower_counts_the_rounds_between_its_probes)
 
 #define FRAMES_KEPT 40
 
-struct sample {
-    uint8_t kind;
-    uint8_t *bytes;
-    size_t len;
-};
-
 struct samples {
-    struct sample list[FRAMES_KEPT];
+    struct fakecluster_frame list[FRAMES_KEPT];
     size_t n;
     unsigned of_kind[FRAME_OWNER];
 };
 
-static bool sample_tap(void *ctx, uint64_t from, uint64_t to, uint8_t kind, const uint8_t *bytes, size_t len)
+static bool sample_tap(void *ctx, const struct fakecluster_frame *f)
 {
     struct samples *s = ctx;
-    (void)from, (void)to;
-    if (s->n == FRAMES_KEPT || s->of_kind[kind] == 4 || len > 4096)
+    if (s->n == FRAMES_KEPT || s->of_kind[f->kind] == 4 || f->len > 4096)
         return true;
-    s->of_kind[kind]++;
-    uint8_t *copy = malloc(len);
+    s->of_kind[f->kind]++;
+    uint8_t *copy = malloc(f->len);
     assert_non_null(copy);
-    memcpy(copy, bytes, len);
-    s->list[s->n++] = (struct sample){kind, copy, len};
+    memcpy(copy, f->bytes, f->len);
+    s->list[s->n++] = (struct fakecluster_frame){f->from, f->to, f->kind, copy, f->len};
     return true;
 }
 
 /* Feed every beginning of a frame, in memory that ends where it does. */
-static void feed_cuts(struct replica *r, uint64_t from, const struct sample *s)
+static void feed_cuts(struct replica *r, uint64_t from, const struct fakecluster_frame *s)
 {
     for (size_t len = 0; len < s->len; len++) {
         uint8_t *part = malloc(len > 0 ? len : 1);
@@ -1245,25 +1015,26 @@ TEST(cut_frames_change_nothing)
 
 /* Now and then a bit is wrong in a frame. The links' checksums are meant to see that: here the point is that nothing
  * worse comes of it than a replica that gives up, or entries that differ. */
-static bool flip_tap(void *ctx, uint64_t from, uint64_t to, uint8_t kind, const uint8_t *bytes, size_t len)
+static bool flip_tap(void *ctx, const struct fakecluster_frame *f)
 {
     (void)ctx;
-    if (len == 0 || fakecluster_random(c, 30) > 0)
+    if (f->len == 0 || fakecluster_random(c, 30) > 0)
         return true;
-    uint8_t *bent = malloc(len);
+    uint8_t *bent = malloc(f->len);
     assert_non_null(bent);
-    memcpy(bent, bytes, len);
-    size_t head = len < 80 ? len : 80; /* Where the numbers are. */
-    bent[fakecluster_random(c, fakecluster_random(c, 4) > 0 ? head : len)] ^= (uint8_t)(1u << fakecluster_random(c, 8));
-    replica_receive(fakecluster_replica(c, to), from, kind, bent, len);
+    memcpy(bent, f->bytes, f->len);
+    size_t head = f->len < 80 ? f->len : 80; /* Where the numbers are. */
+    bent[fakecluster_random(c, fakecluster_random(c, 4) > 0 ? head : f->len)] ^=
+        (uint8_t)(1u << fakecluster_random(c, 8));
+    replica_receive(fakecluster_replica(c, f->to), f->from, f->kind, bent, f->len);
     free(bent);
     return false;
 }
 
-static void bits_flip(uint64_t with_seed)
+TEST_SEEDS(flipped_bits_crash_nobody, 60)
 {
-    begin((struct fakecluster_options){
-        .n = 3, .seed = with_seed, .state_bytes = 3000, .checkpoint_ms = 30, .keep_entries = 10});
+    start_cluster((struct fakecluster_options){
+        .n = 3, .seed = seed, .state_bytes = 3000, .checkpoint_ms = 30, .keep_entries = 10});
     fakecluster_set_tap(c, flip_tap, NULL);
     for (uint64_t id = 1; id <= 3; id++)
         fakecluster_may_fail(c, id, true);
@@ -1278,11 +1049,6 @@ static void bits_flip(uint64_t with_seed)
         fakecluster_kill(c, id);
         fakecluster_start(c, id, NULL);
     }
-}
-
-TEST(flipped_bits_crash_nobody)
-{
-    for_seeds(60, bits_flip);
 }
 
 /* ---- Everything at once ---- */
@@ -1363,15 +1129,15 @@ static void storm_users(size_t n)
     }
 }
 
-static void storm(uint64_t with_seed)
+TEST_SEEDS(storms_break_no_promise, 60)
 {
-    size_t n = with_seed % 3 == 0 ? 5 : 3;
-    begin((struct fakecluster_options){.n = n,
-                                       .seed = with_seed,
-                                       .state_bytes = with_seed % 4 == 0 ? 600000 : 3000,
-                                       .checkpoint_ms = 100,
-                                       .keep_entries = 1 + with_seed % 40,
-                                       .log_memory_bytes = with_seed % 2 == 0 ? 2000 : 200000});
+    size_t n = seed % 3 == 0 ? 5 : 3;
+    start_cluster((struct fakecluster_options){.n = n,
+                                               .seed = seed,
+                                               .state_bytes = seed % 4 == 0 ? 600000 : 3000,
+                                               .checkpoint_ms = 100,
+                                               .keep_entries = 1 + seed % 40,
+                                               .log_memory_bytes = seed % 2 == 0 ? 2000 : 200000});
     for (int k = 0; k < STORM_ACTIONS; k++) {
         storm_trouble(n);
         storm_users(n);
@@ -1379,19 +1145,13 @@ static void storm(uint64_t with_seed)
     }
     fakecluster_calm(c);
     fakecluster_kill(c, 1 + fakecluster_random(c, n)); /* The others are enough. */
-    check(fakecluster_until(c, fakecluster_has_leader, NULL, STORM_ELECTED_MS));
+    await(fakecluster_has_leader, NULL, STORM_ELECTED_MS);
     fakecluster_start_all(c);
     agree(INSTALLED_MS);
     uint64_t acked = counts()->acked;
     propose(20, ENTRY_BYTES);
     agree(INSTALLED_MS);
     check(counts()->acked > acked); /* It goes on. */
-}
-
-TEST(storms_break_no_promise)
-{
-    const char *n = getenv("HOLDFAST_STORMS"); /* For longer campaigns. */
-    for_all_seeds(n != NULL ? strtoull(n, NULL, 10) : (uint64_t)test_rounds(60), storm);
 }
 
 /* Alone, when the first argument is a pattern of its name. */

@@ -1,53 +1,24 @@
 /* test_raft_state_fetch.c - replicas whose state is gone while their log, term and vote are not: they take no part
- * until another one's state is here, and then as if nothing had been. The fake cluster watches what must never happen.
- * HOLDFAST_SEED=n runs n alone; HOLDFAST_VERBOSE=1 tells all. */
+ * until another one's state is here, and then as if nothing had been. The fake cluster watches what must never happen. */
 #include "tests/support/raft_fixture.h"
-#include "tests/support/unit.h"
 
-#define ELECTED_MS 3000
 #define AGREED_MS 20000
-#define ENTRY_BYTES 200
 #define CHUNKS 4
 #define PACED_CHUNKS 20
 #define CHUNK_BYTES (256u << 10)
 #define SEEDS 12
 
-static void agree(void)
+/* Three that agree, and whose logs have lost their beginnings. Returns any of them, perhaps the leader. */
+static uint64_t begin_with(size_t chunks, uint64_t bytes_per_s)
 {
-    check(fakecluster_until(c, fakecluster_agrees, NULL, AGREED_MS));
-}
-
-static void propose(size_t n)
-{
-    for (size_t k = 0; k < n; k++) {
-        check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
-        fakecluster_propose(c, fakecluster_leader(c), ENTRY_BYTES);
-        fakecluster_run(c, 1);
-    }
-}
-
-/* Three that agree, and whose logs have lost their beginnings. */
-static void begin_with(uint64_t with_seed, size_t chunks, uint64_t bytes_per_s)
-{
-    seed = with_seed;
-    struct fakecluster_options o = {.n = 3,
-                                    .seed = seed,
-                                    .state_bytes = (chunks - 1) * CHUNK_BYTES + 1000,
-                                    .snapshot_bytes_per_s = bytes_per_s,
-                                    .checkpoint_ms = 150,
-                                    .keep_entries = 10};
-    c = fakecluster_new(&o);
-    fakecluster_start_all(c);
-    propose(300);
-    agree();
+    begin(.n = 3, .seed = seed, .state_bytes = (chunks - 1) * CHUNK_BYTES + 1000, .snapshot_bytes_per_s = bytes_per_s,
+          .checkpoint_ms = 150, .keep_entries = 10);
+    propose(300, ENTRY_BYTES);
+    agree(AGREED_MS);
     fakecluster_run(c, 300);
     for (uint64_t id = 1; id <= 3; id++)
         check(status(id).first > 10);
-}
-
-static void begin(uint64_t with_seed)
-{
-    begin_with(with_seed, CHUNKS, 0);
+    return 1 + seed % 3;
 }
 
 static void lose_state(uint64_t id)
@@ -65,29 +36,27 @@ static bool nobody_waits(struct fakecluster *of, void *ctx)
     return true;
 }
 
-static void a_lost_state_comes_back(uint64_t with_seed)
+TEST_SEEDS(a_lost_state_comes_back, SEEDS)
 {
-    begin(with_seed);
-    uint64_t hurt = 1 + seed % 3; /* The leader, too. */
+    uint64_t hurt = begin_with(CHUNKS, 0);
     uint64_t term = status(hurt).term, last = status(hurt).last;
     lose_state(hurt);
-    propose(seed % 2 == 0 ? 0 : 100);
+    propose(seed % 2 == 0 ? 0 : 100, ENTRY_BYTES);
     fakecluster_start_all(c);
     check(replica_awaits_state(fakecluster_replica(c, hurt)));
     check(status(hurt).role == REPLICA_FOLLOWER && status(hurt).leader == 0);
-    check(fakecluster_until(c, nobody_waits, NULL, AGREED_MS));
+    await(nobody_waits, NULL, AGREED_MS);
     check(status(hurt).states_fetched == 1 && status(hurt).term >= term && status(hurt).last >= last);
-    propose(20);
-    agree();
+    propose(20, ENTRY_BYTES);
+    agree(AGREED_MS);
 }
 
 /* It would be quarantined with the state whose place it took, and the log would not have what it stands for. */
-static void who_distrusts_its_state_takes_no_other(uint64_t with_seed)
+TEST_SEEDS(who_distrusts_its_state_takes_no_other, SEEDS)
 {
-    begin(with_seed);
-    uint64_t hurt = 1 + seed % 3;
+    uint64_t hurt = begin_with(CHUNKS, 0);
     fakecluster_crash(c, hurt);
-    propose(100); /* More than the others keep. */
+    propose(100, ENTRY_BYTES); /* More than the others keep. */
     fakecluster_start_all(c);
     replica_distrust(fakecluster_replica(c, hurt));
     uint64_t applied = status(hurt).applied;
@@ -95,25 +64,24 @@ static void who_distrusts_its_state_takes_no_other(uint64_t with_seed)
     check(status(hurt).receiving.peer == 0 && status(hurt).applied == applied);
     lose_state(hurt);
     fakecluster_start_all(c);
-    check(fakecluster_until(c, nobody_waits, NULL, AGREED_MS));
-    agree();
+    await(nobody_waits, NULL, AGREED_MS);
+    agree(AGREED_MS);
 }
 
 /* Neither asked for nor taken before its time; then it comes as ever. */
-static void a_node_may_rest_first(uint64_t with_seed)
+TEST_SEEDS(a_node_may_rest_first, SEEDS)
 {
-    begin(with_seed);
-    uint64_t hurt = 1 + seed % 3, made = fakecluster_counts(c)->snapshots_made;
+    uint64_t hurt = begin_with(CHUNKS, 0), made = fakecluster_counts(c)->snapshots_made;
     lose_state(hurt);
     fakecluster_start_all(c);
     replica_rest(fakecluster_replica(c, hurt), 5000);
-    propose(100);
+    propose(100, ENTRY_BYTES);
     fakecluster_run(c, 4000);
     check(replica_awaits_state(fakecluster_replica(c, hurt)) && status(hurt).receiving.peer == 0);
     check(strstr(status(hurt).awaits_words, "the next attempt is in") != NULL);
-    check(fakecluster_until(c, nobody_waits, NULL, AGREED_MS));
+    await(nobody_waits, NULL, AGREED_MS);
     check(fakecluster_counts(c)->snapshots_made > made);
-    agree();
+    agree(AGREED_MS);
 }
 
 static uint64_t changed_id;
@@ -129,7 +97,7 @@ static int change(uint64_t at, enum change_kind kind, uint64_t id, bool dry_run)
 
 static void lead(uint64_t id)
 {
-    check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
+    await_leader();
     if (fakecluster_leader(c) != id)
         check(replica_transfer(fakecluster_replica(c, fakecluster_leader(c)), id) == 0);
     fakecluster_run(c, ELECTED_MS);
@@ -137,13 +105,12 @@ static void lead(uint64_t id)
 }
 
 /* It is there and speaks, but has no vote to give: no change of members waits for it, and none counts on it. */
-static void who_has_no_state_does_not_count(uint64_t with_seed)
+TEST_SEEDS(who_has_no_state_does_not_count, SEEDS)
 {
-    begin_with(with_seed, PACED_CHUNKS, PACED_CHUNKS * CHUNK_BYTES / 20); /* All of it in 20 s. */
-    uint64_t hurt = 1 + seed % 3;
+    uint64_t hurt = begin_with(PACED_CHUNKS, PACED_CHUNKS * CHUNK_BYTES / 20); /* All of it in 20 s. */
     lose_state(hurt);
     fakecluster_start_all(c);
-    check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
+    await_leader();
     uint64_t before = fakecluster_leader(c), after = 6 - hurt - before;
     lead(after);
     check(status(hurt).receiving.peer != 0);
@@ -153,20 +120,19 @@ static void who_has_no_state_does_not_count(uint64_t with_seed)
 }
 
 /* The entries that named them never come here. */
-static void a_state_tells_of_ids_that_are_gone(uint64_t with_seed)
+TEST_SEEDS(a_state_tells_of_ids_that_are_gone, SEEDS)
 {
-    begin(with_seed);
-    uint64_t hurt = 1 + seed % 3;
+    uint64_t hurt = begin_with(CHUNKS, 0);
     lose_state(hurt);
-    check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
+    await_leader();
     check(change(fakecluster_leader(c), CHANGE_ADD, 4, false) == 0);
     fakecluster_run(c, 500);
     if (seed % 2 == 0)
         check(change(fakecluster_leader(c), CHANGE_REMOVE, 4, false) == 0);
-    propose(300);
+    propose(300, ENTRY_BYTES);
     fakecluster_run(c, 500);
     check(fakecluster_start(c, hurt, NULL) == 0);
-    check(fakecluster_until(c, nobody_waits, NULL, AGREED_MS));
+    await(nobody_waits, NULL, AGREED_MS);
     lead(hurt);
     if (seed % 2 != 0)
         check(change(hurt, CHANGE_REMOVE, 4, false) == 0);
@@ -176,38 +142,36 @@ static void a_state_tells_of_ids_that_are_gone(uint64_t with_seed)
 }
 
 /* In a cluster at rest, where between heartbeats nothing happens but the stream itself. */
-static void a_state_comes_at_the_pace_that_was_set(uint64_t with_seed)
+TEST_SEEDS(a_state_comes_at_the_pace_that_was_set, SEEDS)
 {
-    begin_with(with_seed, PACED_CHUNKS, 4 * PACED_CHUNKS * CHUNK_BYTES); /* All of it in 250 ms. */
-    uint64_t hurt = 1 + seed % 3;
+    uint64_t hurt = begin_with(PACED_CHUNKS, 4 * PACED_CHUNKS * CHUNK_BYTES); /* All of it in 250 ms. */
     lose_state(hurt);
-    check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
+    await_leader();
     fakecluster_run(c, 1000);
     uint64_t began_ms = fakecluster_now_ms(c);
     check(fakecluster_start(c, hurt, NULL) == 0);
-    check(fakecluster_until(c, nobody_waits, NULL, AGREED_MS));
+    await(nobody_waits, NULL, AGREED_MS);
     uint64_t took_ms = fakecluster_now_ms(c) - began_ms;
     check(took_ms > 240 && took_ms < 750);
 }
 
 /* Nobody leads, and the one state that is left makes a majority of logs again. */
-static void one_state_is_enough(uint64_t with_seed)
+TEST_SEEDS(one_state_is_enough, SEEDS)
 {
-    begin(with_seed);
-    uint64_t whole = 1 + seed % 3;
+    uint64_t whole = begin_with(CHUNKS, 0);
     for (uint64_t id = 1; id <= 3; id++)
         if (id != whole)
             lose_state(id);
     fakecluster_start_all(c);
-    check(fakecluster_until(c, nobody_waits, NULL, AGREED_MS));
-    propose(20);
-    agree();
+    await(nobody_waits, NULL, AGREED_MS);
+    propose(20, ENTRY_BYTES);
+    agree(AGREED_MS);
 }
 
 /* None is made up: they wait, and say for what, and every log stays as it is. */
-static void without_any_state_all_wait(uint64_t with_seed)
+TEST_SEEDS(without_any_state_all_wait, SEEDS)
 {
-    begin(with_seed);
+    begin_with(CHUNKS, 0);
     uint64_t last = status(1).last, first[4];
     for (uint64_t id = 1; id <= 3; id++) {
         first[id] = status(id).first;
@@ -223,12 +187,11 @@ static void without_any_state_all_wait(uint64_t with_seed)
 }
 
 /* A state that is older than the log's beginning is of no use. */
-static void an_older_state_is_not_taken(uint64_t with_seed)
+TEST_SEEDS(an_older_state_is_not_taken, SEEDS)
 {
-    begin(with_seed);
-    uint64_t behind = 1 + seed % 3, hurt = 1 + (seed + 1) % 3, away = 1 + (seed + 2) % 3;
+    uint64_t behind = begin_with(CHUNKS, 0), hurt = 1 + (seed + 1) % 3, away = 1 + (seed + 2) % 3;
     fakecluster_crash(c, behind);
-    propose(600);
+    propose(600, ENTRY_BYTES);
     fakecluster_run(c, 300);
     check(status(hurt).first > 310);
     fakecluster_crash(c, away);
@@ -239,23 +202,20 @@ static void an_older_state_is_not_taken(uint64_t with_seed)
     check(replica_awaits_state(fakecluster_replica(c, hurt)));
     check(strstr(status(hurt).awaits_words, "is at index") != NULL);
     fakecluster_start_all(c);
-    check(fakecluster_until(c, nobody_waits, NULL, AGREED_MS));
-    agree();
+    await(nobody_waits, NULL, AGREED_MS);
+    agree(AGREED_MS);
 }
 
 /* Nobody but who cut its log there knows any more that the entries before are committed; and it has no vote. */
-static void who_has_no_state_tells_what_is_committed(uint64_t with_seed)
+TEST_SEEDS(who_has_no_state_tells_what_is_committed, SEEDS)
 {
-    seed = with_seed;
-    struct fakecluster_options o = {.n = 3, .seed = seed, .state_bytes = CHUNK_BYTES, .keep_entries = 10};
     uint64_t behind = 1 + seed % 3, hurt = 1 + (seed + 1) % 3;
-    c = fakecluster_new(&o);
-    fakecluster_start_all(c);
-    propose(50);
-    agree();
+    begin(.n = 3, .seed = seed, .state_bytes = CHUNK_BYTES, .keep_entries = 10);
+    propose(50, ENTRY_BYTES);
+    agree(AGREED_MS);
     fakecluster_checkpoint(c, behind);
-    propose(600);
-    agree();
+    propose(600, ENTRY_BYTES);
+    agree(AGREED_MS);
     fakecluster_checkpoint(c, hurt);
     fakecluster_run(c, 300);
     check(status(hurt).first > 100);
@@ -264,17 +224,16 @@ static void who_has_no_state_tells_what_is_committed(uint64_t with_seed)
     fakedisk_remove(fakecluster_disk(c, hurt), FAKECLUSTER_STATE);
     check(fakecluster_start(c, behind, NULL) == 0 && status(behind).applied < 100);
     check(fakecluster_start(c, hurt, NULL) == 0);
-    check(fakecluster_until(c, fakecluster_has_leader, NULL, AGREED_MS));
-    propose(20);
+    await(fakecluster_has_leader, NULL, AGREED_MS);
+    propose(20, ENTRY_BYTES);
     fakecluster_start_all(c);
-    agree();
+    agree(AGREED_MS);
 }
 
 /* The power goes: at the one who gives, or the one who gets, before, amid and behind the transfer. */
-static void power_fails_anywhere(uint64_t with_seed)
+TEST_SEEDS(power_fails_anywhere, SEEDS)
 {
-    begin(with_seed);
-    uint64_t hurt = 1 + seed % 3;
+    uint64_t hurt = begin_with(CHUNKS, 0);
     lose_state(hurt);
     if (seed % 4 == 0)
         fakecluster_crash_installing(c, hurt);
@@ -288,27 +247,25 @@ static void power_fails_anywhere(uint64_t with_seed)
         fakecluster_start_all(c);
     }
     fakecluster_calm(c);
-    check(fakecluster_until(c, nobody_waits, NULL, AGREED_MS));
-    propose(20);
-    agree();
+    await(nobody_waits, NULL, AGREED_MS);
+    propose(20, ENTRY_BYTES);
+    agree(AGREED_MS);
 }
 
-static void a_damaged_snapshot_is_not_taken(uint64_t with_seed)
+TEST_SEEDS(a_damaged_snapshot_is_not_taken, SEEDS)
 {
-    begin(with_seed);
-    uint64_t hurt = 1 + seed % 3;
+    uint64_t hurt = begin_with(CHUNKS, 0);
     lose_state(hurt);
     fakecluster_damage(c, hurt, 2);
     fakecluster_start_all(c);
-    check(fakecluster_until(c, nobody_waits, NULL, AGREED_MS));
+    await(nobody_waits, NULL, AGREED_MS);
     check(fakecluster_counts(c)->damaged == 2);
-    agree();
+    agree(AGREED_MS);
 }
 
-static void links_fail_meanwhile(uint64_t with_seed)
+TEST_SEEDS(links_fail_meanwhile, SEEDS)
 {
-    begin(with_seed);
-    uint64_t hurt = 1 + seed % 3;
+    uint64_t hurt = begin_with(CHUNKS, 0);
     lose_state(hurt);
     fakecluster_weather(c)->loss_ppm = 100000;
     fakecluster_start_all(c);
@@ -318,14 +275,14 @@ static void links_fail_meanwhile(uint64_t with_seed)
         fakecluster_break(c, hurt, 1 + fakecluster_random(c, 3));
     }
     fakecluster_calm(c);
-    check(fakecluster_until(c, nobody_waits, NULL, AGREED_MS));
-    agree();
+    await(nobody_waits, NULL, AGREED_MS);
+    agree(AGREED_MS);
 }
 
 /* A leader whose state is not trusted serves and proposes nothing, hands over, and does not stand again. */
-static void a_distrusted_leader_only_hands_over(uint64_t with_seed)
+TEST_SEEDS(a_distrusted_leader_only_hands_over, SEEDS)
 {
-    begin(with_seed);
+    begin_with(CHUNKS, 0);
     uint64_t old = fakecluster_leader(c), ticket;
     struct replica *r = fakecluster_replica(c, old);
     uint64_t applied = status(old).applied;
@@ -333,34 +290,14 @@ static void a_distrusted_leader_only_hands_over(uint64_t with_seed)
     check(!replica_ready(r) && fakecluster_propose(c, old, ENTRY_BYTES) != 0);
     check(replica_read(r, &ticket) == REPLICA_ENOTLEADER);
     check(replica_transfer(r, 0) == 0);
-    check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
+    await_leader();
     check(fakecluster_leader(c) != old);
-    propose(50);
+    propose(50, ENTRY_BYTES);
     check(status(old).applied == applied);
     fakecluster_crash(c, fakecluster_leader(c));
     fakecluster_run(c, 5000);
     check(status(old).role == REPLICA_FOLLOWER);
 }
-
-#define SCENARIO(name)                                                                                                 \
-    TEST(test_##name)                                                                                                  \
-    {                                                                                                                  \
-        for_seeds(SEEDS, name);                                                                                        \
-    }
-SCENARIO(a_lost_state_comes_back)
-SCENARIO(who_distrusts_its_state_takes_no_other)
-SCENARIO(a_node_may_rest_first)
-SCENARIO(a_state_comes_at_the_pace_that_was_set)
-SCENARIO(who_has_no_state_does_not_count)
-SCENARIO(a_state_tells_of_ids_that_are_gone)
-SCENARIO(one_state_is_enough)
-SCENARIO(without_any_state_all_wait)
-SCENARIO(an_older_state_is_not_taken)
-SCENARIO(who_has_no_state_tells_what_is_committed)
-SCENARIO(power_fails_anywhere)
-SCENARIO(a_damaged_snapshot_is_not_taken)
-SCENARIO(links_fail_meanwhile)
-SCENARIO(a_distrusted_leader_only_hands_over)
 
 int main(void)
 {
