@@ -7,16 +7,11 @@
 #include "store/codec/outcome.h"
 #include "tests/support/failing.h"
 #include "tests/support/size.h"
+#include "tests/support/unit.h"
 #include <inttypes.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
-#include <cmocka.h>
 
 static struct {
     enum failing_kind kind;

@@ -78,18 +78,16 @@ static void scenario(void)
     client_close(c);
 }
 
-static void memory(void **state)
+TEST(memory)
 {
-    (void)state;
     sweep(FAILING_MEMORY, 1, 60, scenario);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(memory)};
     memset(big, 'b', sizeof big - 1);
     address = served_start();
-    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = unit_run(NULL, NULL);
     served_stop();
     return failed;
 }

@@ -311,22 +311,20 @@ static void scenario(void)
     testbed_end();
 }
 
-static void memory(void **state)
+TEST(memory)
 {
-    (void)state;
     sweep(FAILING_MEMORY, 1, 20, scenario);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(memory)};
     strcpy(big_set, "*3\r\n$3\r\nSET\r\n$3\r\nbig\r\n$90000\r\n");
     memset(big_set + strlen(big_set), 'x', 90000);
     strcat(big_set, "\r\n");
     disks_init();
     failing_pause(); /* Until set_may_fail(). */
     learn();
-    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = unit_run(NULL, NULL);
     for (size_t i = 0; i < SCRIPT_N; i++)
         free(script[i].want);
     return failed;

@@ -193,15 +193,13 @@ static void scenario_reopen(void)
     sweep_life(&l);
 }
 
-static void life_memory(void **state)
+TEST(life_memory)
 {
-    (void)state;
     sweep(FAILING_MEMORY, 1, 30, scenario_life);
 }
 
-static void reopen_memory(void **state)
+TEST(reopen_memory)
 {
-    (void)state;
     sweep(FAILING_MEMORY, 1, 30, scenario_reopen);
 }
 
@@ -233,33 +231,17 @@ static void sweep_disk(enum fakedisk_fault fault, bool reopened)
     print_message("%" PRIu64 " runs\n", n);
 }
 
-static void disk_fails(void **state)
+TEST(disk_faults)
 {
-    (void)state;
-    sweep_disk(FAKEDISK_ERROR, false);
-    sweep_disk(FAKEDISK_ERROR, true);
-}
-
-static void disk_is_full(void **state)
-{
-    (void)state;
-    sweep_disk(FAKEDISK_FULL, false);
-    sweep_disk(FAKEDISK_FULL, true);
-}
-
-static void power_goes(void **state)
-{
-    (void)state;
-    sweep_disk(FAKEDISK_POWER, false);
-    sweep_disk(FAKEDISK_POWER, true);
+    for (int reopened = 0; reopened <= 1; reopened++) {
+        sweep_disk(FAKEDISK_ERROR, reopened);
+        sweep_disk(FAKEDISK_FULL, reopened);
+        sweep_disk(FAKEDISK_POWER, reopened);
+    }
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(life_memory),  cmocka_unit_test(reopen_memory), cmocka_unit_test(disk_fails),
-        cmocka_unit_test(disk_is_full), cmocka_unit_test(power_goes),
-    };
     failing_init();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

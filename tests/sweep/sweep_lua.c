@@ -96,18 +96,16 @@ static void scenario(void)
     lua_close(L);
 }
 
-static void memory(void **state)
+TEST(memory)
 {
-    (void)state;
     sweep(FAILING_MEMORY, 1, 150, scenario);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(memory)};
     json_set_alloc_funcs(json_allocate, free);
     address = served_start();
-    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = unit_run(NULL, NULL);
     served_stop();
     return failed;
 }

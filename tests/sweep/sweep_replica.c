@@ -184,15 +184,6 @@ static void end(struct fakecluster *c, const struct story *s)
     fakecluster_free(c);
 }
 
-static void without_memory(const struct story *s)
-{
-    struct fakecluster *c = begin(s, STATE_SMALL);
-    sweep_arm();
-    s->live(c);
-    sweep_disarm();
-    end(c, s);
-}
-
 /* The nth call of one node's disk fails. False: there are not so many. */
 static bool without_disk(const struct story *s, uint64_t id, enum fakedisk_fault fault)
 {
@@ -221,31 +212,39 @@ static void sweep_disks(const struct story *s, enum fakedisk_fault fault, uint64
     print_message("%" PRIu64 " runs\n", n);
 }
 
-#define TEST(story, memory_step, disk_step)                                                                            \
-    static void scenario_##story(void)                                                                                 \
-    {                                                                                                                  \
-        without_memory(&story);                                                                                        \
-    }                                                                                                                  \
-    static void story##_memory(void **state)                                                                           \
-    {                                                                                                                  \
-        (void)state;                                                                                                   \
-        sweep(FAILING_MEMORY, memory_step, 16, scenario_##story);                                                      \
-    }                                                                                                                  \
-    static void story##_disks(void **state)                                                                            \
-    {                                                                                                                  \
-        (void)state;                                                                                                   \
-        sweep_disks(&story, FAKEDISK_POWER, disk_step);                                                                \
-        sweep_disks(&story, FAKEDISK_ERROR, disk_step);                                                                \
-        sweep_disks(&story, FAKEDISK_FULL, disk_step);                                                                 \
-        sweep_disks(&story, FAKEDISK_READ, 1);                                                                         \
-    }
-TEST(life, 3, 23)
-TEST(growth, 3, 23)
+static const struct story *story; /* Of the sweep in progress. */
+
+static void scenario(void)
+{
+    struct fakecluster *c = begin(story, STATE_SMALL);
+    sweep_arm();
+    story->live(c);
+    sweep_disarm();
+    end(c, story);
+}
+
+static void sweep_story(const struct story *s)
+{
+    story = s;
+    sweep(FAILING_MEMORY, 3, 16, scenario);
+    sweep_disks(s, FAKEDISK_POWER, 23);
+    sweep_disks(s, FAKEDISK_ERROR, 23);
+    sweep_disks(s, FAKEDISK_FULL, 23);
+    sweep_disks(s, FAKEDISK_READ, 1);
+}
+
+TEST(a_cluster_lives_on)
+{
+    sweep_story(&life);
+}
+
+TEST(members_change)
+{
+    sweep_story(&growth);
+}
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(life_memory), cmocka_unit_test(growth_memory),
-                                       cmocka_unit_test(life_disks), cmocka_unit_test(growth_disks)};
     failing_init();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return unit_run(NULL, NULL);
 }

@@ -248,43 +248,35 @@ static void scenario_install(void)
 #define THINNED 1
 #endif
 
-#define TEST(scenario, kind, step, n_sampled)                                                                          \
-    static void scenario##_##kind(void **state)                                                                        \
+#define SWEEP(scenario, kind, step, n_sampled)                                                                         \
+    TEST(scenario##_##kind)                                                                                            \
     {                                                                                                                  \
-        (void)state;                                                                                                   \
         sweep(FAILING_##kind, THINNED *(step), n_sampled, scenario_##scenario);                                        \
     }
-TEST(life, MEMORY, 83, 8)
-TEST(life, FILES, 1, 6)
-TEST(life, FULL, 1, 3)
-TEST(life, SHORT_READ, 1, 2)
-TEST(reopen, MEMORY, 47, 8)
-TEST(reopen, FILES, 1, 6)
-TEST(reopen, SHORT_READ, 1, 2)
-TEST(snapshot, MEMORY, 83, 8)
-TEST(snapshot, FILES, 1, 6)
-TEST(snapshot, FULL, 1, 3)
-TEST(snapshot, SHORT_READ, 1, 2)
-TEST(install, MEMORY, 47, 8)
-TEST(install, FILES, 1, 6)
-TEST(install, FULL, 1, 3)
+SWEEP(life, MEMORY, 83, 8)
+SWEEP(life, FILES, 1, 6)
+SWEEP(life, FULL, 1, 3)
+SWEEP(life, SHORT_READ, 1, 2)
+SWEEP(reopen, MEMORY, 47, 8)
+SWEEP(reopen, FILES, 1, 6)
+SWEEP(reopen, SHORT_READ, 1, 2)
+SWEEP(snapshot, MEMORY, 83, 8)
+SWEEP(snapshot, FILES, 1, 6)
+SWEEP(snapshot, FULL, 1, 3)
+SWEEP(snapshot, SHORT_READ, 1, 2)
+SWEEP(install, MEMORY, 47, 8)
+SWEEP(install, FILES, 1, 6)
+SWEEP(install, FULL, 1, 3)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(life_MEMORY),     cmocka_unit_test(life_FILES),        cmocka_unit_test(life_FULL),
-        cmocka_unit_test(life_SHORT_READ), cmocka_unit_test(reopen_SHORT_READ), cmocka_unit_test(snapshot_SHORT_READ),
-        cmocka_unit_test(reopen_MEMORY),   cmocka_unit_test(reopen_FILES),      cmocka_unit_test(snapshot_MEMORY),
-        cmocka_unit_test(snapshot_FILES),  cmocka_unit_test(snapshot_FULL),     cmocka_unit_test(install_MEMORY),
-        cmocka_unit_test(install_FILES),   cmocka_unit_test(install_FULL),
-    };
     failing_init();
     strcpy(dir, access("/dev/shm", W_OK) == 0 ? "/dev/shm/holdfast_sweep_XXXXXX" : "/tmp/holdfast_sweep_XXXXXX");
     if (mkdtemp(dir) == NULL)
         return 1;
     snprintf(incoming, sizeof incoming, "%.400s/" STORE_INCOMING, dir);
     learn();
-    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = unit_run(NULL, NULL);
     for (size_t i = 0; i <= ENTRIES; i++)
         outcome_buf_release(&want.entries[i]);
     outcome_buf_release(&want.read);

@@ -284,28 +284,25 @@ static void scenario(void)
     assert_recovers(durable);
 }
 
-static void memory(void **state)
+TEST(memory)
 {
-    (void)state;
     sweep(FAILING_MEMORY, 11, 20, scenario);
 }
 
-static void files(void **state)
+TEST(files)
 {
-    (void)state;
     sweep(FAILING_FILES, 3, 8, scenario);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(memory), cmocka_unit_test(files)};
     failing_init();
     commands_init();
     strcpy(dir, access("/dev/shm", W_OK) == 0 ? "/dev/shm/holdfast_sweep_XXXXXX" : "/tmp/holdfast_sweep_XXXXXX");
     if (mkdtemp(dir) == NULL)
         return 1;
     learn();
-    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = unit_run(NULL, NULL);
     for (size_t i = 0; i < WRITES_N; i++)
         outcome_buf_release(&want.writes[i]);
     for (size_t i = 0; i < READS_N; i++)

@@ -3,14 +3,9 @@
  * read past the end is seen by the sanitizer. */
 #include "tests/support/seed.h"
 #include "node/resp/resp.h"
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdint.h>
+#include "tests/support/unit.h"
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
-#include <time.h>
-#include <cmocka.h>
 
 static const struct resp_limits wide = {64 << 10, 65536, 8 << 20, 16 << 20, false};
 static const struct resp_limits narrow = {32, 4, 10, 20, false};
@@ -186,19 +181,14 @@ static void survives_every_cut(void **state)
             fixture_end(f);
         }
     }
-}
-
-static void survives_single_bytes(void **state)
-{
-    struct fixture *f = *state;
     fixture_begin(f);
-    for (size_t arrived = 0; arrived <= given_len(f->given); arrived++)
+    for (size_t arrived = 0; arrived <= len; arrived++)
         fixture_arrive(f, arrived);
     fixture_end(f);
 }
 
 /* Redis's limit counts the line without its LF. */
-static void inline_limit_is_exact(void **state)
+TEST(inline_limit_is_exact)
 {
     struct fixture *f = *state;
     size_t max = wide.inline_bytes_max, used = 0;
@@ -214,7 +204,7 @@ static void inline_limit_is_exact(void **state)
     free(line);
 }
 
-static void many_args_are_given_back(void **state)
+TEST(many_args_are_given_back)
 {
     struct fixture *f = *state;
     struct buf b = {0};
@@ -231,7 +221,7 @@ static void many_args_are_given_back(void **state)
 }
 
 /* An announced count or length reserves nothing. */
-static void promises_cost_nothing(void **state)
+TEST(promises_cost_nothing)
 {
     struct fixture *f = *state;
     size_t used = 0;
@@ -240,7 +230,7 @@ static void promises_cost_nothing(void **state)
 }
 
 /* A value of 8 MiB in pieces of 4 KiB: the body is never searched, so this ends in no time. */
-static void large_value_in_pieces(void **state)
+TEST(large_value_in_pieces)
 {
     struct fixture *f = *state;
     size_t body = 8 << 20, used = 0;
@@ -257,12 +247,6 @@ static void large_value_in_pieces(void **state)
     buf_release(&b);
 }
 
-static unsigned seed_from_environment(void)
-{
-    unsigned seed = (unsigned)fixture_seed();
-    return seed;
-}
-
 #define NOISE_LEN 96
 #define NOISE_ROUNDS 20000
 
@@ -276,11 +260,11 @@ static size_t noise_make(char *noise)
 }
 
 /* Noise whole and noise in random pieces give the same; neither crashes. */
-static void noise_is_cut_alike(void **state)
+TEST(noise_is_cut_alike)
 {
     struct fixture *f = *state;
     char noise[NOISE_LEN], whole[sizeof f->log];
-    srandom(seed_from_environment());
+    srandom((unsigned)fixture_seed());
     for (int round = 0; round < NOISE_ROUNDS; round++) {
         struct given given = {.limits = round % 2 ? &wide : &narrow, .in = noise, .len = noise_make(noise)};
         f->given = &given;
@@ -295,27 +279,9 @@ static void noise_is_cut_alike(void **state)
     }
 }
 
-#define N_CASES (sizeof cases / sizeof *cases)
-
-static void add_cases(struct CMUnitTest *tests, size_t *n, CMUnitTestFunction run)
-{
-    for (size_t i = 0; i < N_CASES; i++)
-        tests[(*n)++] = (struct CMUnitTest){cases[i].name, run, setup, teardown, (void *)&cases[i]};
-}
-
 int main(void)
 {
-    static const struct CMUnitTest others[] = {
-        cmocka_unit_test_setup_teardown(inline_limit_is_exact, setup, teardown),
-        cmocka_unit_test_setup_teardown(many_args_are_given_back, setup, teardown),
-        cmocka_unit_test_setup_teardown(promises_cost_nothing, setup, teardown),
-        cmocka_unit_test_setup_teardown(large_value_in_pieces, setup, teardown),
-        cmocka_unit_test_setup_teardown(noise_is_cut_alike, setup, teardown),
-    };
-    static struct CMUnitTest tests[2 * N_CASES + sizeof others / sizeof *others];
-    size_t n = 0;
-    add_cases(tests, &n, survives_every_cut);
-    add_cases(tests, &n, survives_single_bytes);
-    memcpy(tests + n, others, sizeof others);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        unit_add((struct CMUnitTest){cases[i].name, survives_every_cut, setup, teardown, (void *)&cases[i]});
+    return unit_run(setup, teardown);
 }

@@ -2,15 +2,10 @@
 #include "tests/support/seed.h"
 #include "node/resp/resp.h"
 #include "node/resp/value.h"
+#include "tests/support/unit.h"
 #include <inttypes.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdint.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
-#include <time.h>
-#include <cmocka.h>
 
 static const struct given {
     const char *in;
@@ -28,11 +23,11 @@ static const struct given {
     {"*-1\r\n", "_"},
     {"_\r\n", "_"},
     {"*0\r\n", "*()"},
-    {"*3\r\n:1\r\n$1\r\nx\r\n*2\r\n+a\r\n$-1\r\n", "*(:1 $x *(+a _ ) ) "},
-    {"*2\r\n*0\r\n*1\r\n*0\r\n", "*(*() *(*() ) ) "},
-    {"%2\r\n+a\r\n:1\r\n+b\r\n*1\r\n:2\r\n", "%(+a :1 +b *(:2 ) ) "},
-    {"~1\r\n#t\r\n", "~(#1 ) "},
-    {">1\r\n#f\r\n", ">(#0 ) "},
+    {"*3\r\n:1\r\n$1\r\nx\r\n*2\r\n+a\r\n$-1\r\n", "*(:1 $x *(+a _))"},
+    {"*2\r\n*0\r\n*1\r\n*0\r\n", "*(*() *(*()))"},
+    {"%2\r\n+a\r\n:1\r\n+b\r\n*1\r\n:2\r\n", "%(+a :1 +b *(:2))"},
+    {"~1\r\n#t\r\n", "~(#1)"},
+    {">1\r\n#f\r\n", ">(#0)"},
     {",1.5\r\n", ",1.5"},
     {",-inf\r\n", ",-inf"},
     {"(123456789012345678901234567890\r\n", "(123456789012345678901234567890"},
@@ -65,72 +60,28 @@ static const struct given {
     {"", ""},
 };
 
-static const char *open_sign(enum resp_type type)
-{
-    return type == RESP_ARRAY ? "*(" : type == RESP_MAP ? "%(" : type == RESP_SET ? "~(" : ">(";
-}
-
-static void show(const struct resp_value *v, struct buf *out);
-
-static void show_parts(const struct resp_value *v, struct buf *out)
-{
-    int64_t n = v->type == RESP_MAP ? v->n * 2 : v->n;
-    buf_append(out, open_sign(v->type), 2);
-    for (int64_t i = 0; i < n; i++) {
-        show(&v->parts[i], out);
-        if (out->text[out->len - 1] != ' ')
-            buf_append(out, " ", 1);
-    }
-    buf_append(out, n == 0 ? ")" : ") ", n == 0 ? 1 : 2);
-}
-
-static void show_text(const struct resp_value *v, char sign, struct buf *out)
-{
-    assert_int_equal(v->bytes[v->len], '\0');
-    buf_append(out, &sign, 1);
-    buf_append(out, v->bytes, v->len);
-}
-
-static void show_number(const char *format, struct buf *out, double d, int64_t n)
-{
-    char text[64];
-    int len =
-        format[0] == ',' ? snprintf(text, sizeof text, ",%g", d) : snprintf(text, sizeof text, "%s%" PRId64, format, n);
-    buf_append(out, text, (size_t)len);
-}
-
 static void show(const struct resp_value *v, struct buf *out)
 {
-    switch (v->type) {
-    case RESP_NIL:
-        buf_append(out, "_", 1);
-        break;
-    case RESP_SIMPLE:
-        show_text(v, '+', out);
-        break;
-    case RESP_ERROR:
-        show_text(v, '-', out);
-        break;
-    case RESP_BULK:
-        show_text(v, '$', out);
-        break;
-    case RESP_BIGNUM:
-        show_text(v, '(', out);
-        break;
-    case RESP_VERBATIM:
-        show_text(v, '=', out);
-        break;
-    case RESP_INT:
-        show_number(":", out, 0, v->n);
-        break;
-    case RESP_BOOL:
-        show_number("#", out, 0, v->n);
-        break;
-    case RESP_DOUBLE:
-        show_number(",", out, v->d, 0);
-        break;
-    default:
-        show_parts(v, out);
+    static const char signs[] = {
+        [RESP_NIL] = '_',      [RESP_SIMPLE] = '+', [RESP_ERROR] = '-', [RESP_BULK] = '$',   [RESP_BIGNUM] = '(',
+        [RESP_VERBATIM] = '=', [RESP_INT] = ':',    [RESP_BOOL] = '#',  [RESP_DOUBLE] = ',', [RESP_ARRAY] = '*',
+        [RESP_MAP] = '%',      [RESP_SET] = '~',    [RESP_PUSH] = '>'};
+    char sign = signs[v->type], number[64];
+    buf_append(out, &sign, 1);
+    if (strchr("+-$(=", sign) != NULL) {
+        assert_int_equal(v->bytes[v->len], '\0');
+        buf_append(out, v->bytes, v->len);
+    } else if (sign == ':' || sign == '#') {
+        buf_append(out, number, (size_t)sprintf(number, "%" PRId64, v->n));
+    } else if (sign == ',') {
+        buf_append(out, number, (size_t)sprintf(number, "%g", v->d));
+    } else if (sign != '_') {
+        buf_append(out, "(", 1);
+        for (int64_t i = 0; i < (sign == '%' ? 2 * v->n : v->n); i++) {
+            buf_append(out, " ", i > 0);
+            show(&v->parts[i], out);
+        }
+        buf_append(out, ")", 1);
     }
 }
 
@@ -189,21 +140,15 @@ static void survives_every_cut(void **state)
             status = scan_piece(&scan, given->in, len);
         check_status(given, status, &scan);
     }
-}
-
-static void survives_single_bytes(void **state)
-{
-    const struct given *given = *state;
-    struct resp_scan scan = {0};
+    struct resp_scan bytewise = {0};
     enum resp_value_status status = RESP_VALUE_MORE;
-    for (size_t len = 0; status == RESP_VALUE_MORE && len <= strlen(given->in); len++)
-        status = scan_piece(&scan, given->in, len);
-    check_status(given, status, &scan);
+    for (size_t arrived = 0; status == RESP_VALUE_MORE && arrived <= len; arrived++)
+        status = scan_piece(&bytewise, given->in, arrived);
+    check_status(given, status, &bytewise);
 }
 
-static void parse_takes_one_of_many(void **state)
+TEST(parse_takes_one_of_many)
 {
-    (void)state;
     const char *in = "+one\r\n:2\r\n";
     struct resp_value *v = NULL;
     size_t used = 0;
@@ -227,17 +172,15 @@ static enum resp_value_status parse_nested(int depth)
     return status;
 }
 
-static void depth_is_limited(void **state)
+TEST(depth_is_limited)
 {
-    (void)state;
     assert_int_equal(parse_nested(RESP_VALUE_DEPTH_MAX), RESP_VALUE_DONE);
     assert_int_equal(parse_nested(RESP_VALUE_DEPTH_MAX + 1), RESP_VALUE_BROKEN);
     assert_int_equal(parse_nested(100000), RESP_VALUE_BROKEN);
 }
 
-static void lines_are_limited(void **state)
+TEST(lines_are_limited)
 {
-    (void)state;
     size_t used, len = RESP_VALUE_LINE_MAX;
     struct resp_value *v;
     char *line = malloc(len);
@@ -248,9 +191,8 @@ static void lines_are_limited(void **state)
 }
 
 /* 100,000 parts arriving in pieces of 64 bytes are looked at once. */
-static void large_array_in_pieces(void **state)
+TEST(large_array_in_pieces)
 {
-    (void)state;
     const int n = 100000;
     struct buf b = {0};
     resp_array(&b, (size_t)n);
@@ -271,9 +213,8 @@ static void large_array_in_pieces(void **state)
 #define NOISE_LEN 64
 #define NOISE_ROUNDS 50000
 
-static void noise_never_crashes(void **state)
+TEST(noise_never_crashes)
 {
-    (void)state;
     static const char likely[] = "+-:$*%~>_#,(=!\r\n\r\n\r\n\r\n01234tf";
     unsigned seed = (unsigned)fixture_seed();
     srandom(seed);
@@ -291,20 +232,9 @@ static void noise_never_crashes(void **state)
     }
 }
 
-#define N_CASES (sizeof cases / sizeof *cases)
-
 int main(void)
 {
-    static const struct CMUnitTest others[] = {
-        cmocka_unit_test(parse_takes_one_of_many), cmocka_unit_test(depth_is_limited),
-        cmocka_unit_test(lines_are_limited),       cmocka_unit_test(large_array_in_pieces),
-        cmocka_unit_test(noise_never_crashes),
-    };
-    static struct CMUnitTest tests[2 * N_CASES + sizeof others / sizeof *others];
-    for (size_t i = 0; i < N_CASES; i++) {
-        tests[2 * i] = (struct CMUnitTest){cases[i].in, survives_every_cut, NULL, NULL, (void *)&cases[i]};
-        tests[2 * i + 1] = (struct CMUnitTest){cases[i].in, survives_single_bytes, NULL, NULL, (void *)&cases[i]};
-    }
-    memcpy(tests + 2 * N_CASES, others, sizeof others);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        unit_add((struct CMUnitTest){cases[i].in, survives_every_cut, NULL, NULL, (void *)&cases[i]});
+    return unit_run(NULL, NULL);
 }
