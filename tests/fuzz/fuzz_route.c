@@ -5,6 +5,7 @@
 #include "node/server/requests/requests_internal.h"
 #include "store/base/little.h"
 #include "tests/fuzz/fuzz_store.h"
+#include "tests/support/replica_stubs.h"
 
 #define STEPS_MAX 200
 
@@ -28,12 +29,6 @@ static uint64_t now_ms;
 uint64_t replica_leader(const struct replica *r)
 {
     return r->leader;
-}
-
-void replica_status(const struct replica *r, struct replica_status *ret)
-{
-    (void)r;
-    memset(ret, 0, sizeof *ret); /* Alone: there is nobody to tell of events. */
 }
 
 uint64_t replica_last(const struct replica *r)
@@ -61,17 +56,6 @@ bool replica_ready(const struct replica *r)
     return r->ready;
 }
 
-bool replica_awaits_state(const struct replica *r)
-{
-    (void)r;
-    return false;
-}
-
-uint64_t replica_free_bytes(const struct replica *r)
-{
-    return replica_has_reserve(r) ? UINT64_MAX : 0;
-}
-
 bool replica_has_reserve(const struct replica *r)
 {
     return r->reserve;
@@ -81,11 +65,6 @@ bool replica_link_up(const struct replica *r, uint64_t peer)
 {
     (void)peer;
     return r->link;
-}
-
-void replica_hurry(struct replica *r)
-{
-    (void)r;
 }
 
 static void check_proposed(const struct blob *batch)
@@ -108,37 +87,10 @@ int replica_propose(struct replica *r, struct blob *const *batches, size_t n)
     return r->ready ? 0 : REPLICA_ENOTLEADER;
 }
 
-bool replica_payload(const struct replica *r, uint64_t index, const uint8_t **ret, size_t *ret_len)
-{
-    (void)r;
-    (void)index;
-    *ret = NULL;
-    *ret_len = 0;
-    return true;
-}
-
-static void leave_unstamped(void *ctx, uint8_t *batch, size_t len)
-{
-    (void)ctx;
-    (void)batch;
-    (void)len;
-}
-
 int replica_read(struct replica *r, uint64_t *ret_ticket)
 {
     *ret_ticket = r->ticket;
     return r->ready ? 0 : REPLICA_ENOTLEADER;
-}
-
-uint64_t replica_read_term(const struct replica *r)
-{
-    return replica_term(r);
-}
-
-bool replica_read_confirmed_by(const struct replica *r, uint64_t peer, uint64_t term)
-{
-    (void)peer;
-    return replica_ready(r) && term == replica_term(r);
 }
 
 uint64_t replica_share_commit(struct replica *r, uint64_t peer)
@@ -235,11 +187,6 @@ static uint64_t get_now(void *ctx)
 {
     (void)ctx;
     return now_ms;
-}
-
-static void log_nothing(void *ctx, int level, const char *text)
-{
-    (void)ctx, (void)level, (void)text;
 }
 
 /* ---- Steps ---- */

@@ -1,10 +1,13 @@
 /* requests_fixture.c - see requests_fixture.h. */
 #include "tests/support/requests_fixture.h"
+#include "tests/support/replica_stubs.h"
 #include <unistd.h>
 
 struct replica replica;
-struct requests requests;
-struct listeners listeners;
+static struct requests requests;
+struct requests *const q = &requests;
+struct conn a, b, c;
+static struct listeners listeners;
 static char dir[32];
 uint64_t now_ms;
 uint64_t look_us;
@@ -15,12 +18,6 @@ char told[256];
 uint64_t replica_leader(const struct replica *r)
 {
     return r->leads ? SELF : LEADER;
-}
-
-void replica_status(const struct replica *r, struct replica_status *ret)
-{
-    (void)r;
-    memset(ret, 0, sizeof *ret);
 }
 
 uint64_t replica_last(const struct replica *r)
@@ -52,33 +49,16 @@ bool replica_ready(const struct replica *r)
     return r->leads;
 }
 
-bool replica_awaits_state(const struct replica *r)
-{
-    (void)r;
-    return false;
-}
-
 bool replica_has_reserve(const struct replica *r)
 {
     (void)r;
     return true;
 }
 
-uint64_t replica_free_bytes(const struct replica *r)
-{
-    (void)r;
-    return UINT64_MAX;
-}
-
 bool replica_link_up(const struct replica *r, uint64_t peer)
 {
     (void)r;
     return peer == LEADER;
-}
-
-void replica_hurry(struct replica *r)
-{
-    (void)r;
 }
 
 int replica_propose(struct replica *r, struct blob *const *batches, size_t n)
@@ -92,39 +72,12 @@ int replica_propose(struct replica *r, struct blob *const *batches, size_t n)
     return r->leads ? 0 : REPLICA_ENOTLEADER;
 }
 
-bool replica_payload(const struct replica *r, uint64_t index, const uint8_t **ret, size_t *ret_len)
-{
-    (void)r;
-    (void)index;
-    *ret = NULL;
-    *ret_len = 0;
-    return true;
-}
-
-static void leave_unstamped(void *ctx, uint8_t *batch, size_t len)
-{
-    (void)ctx;
-    (void)batch;
-    (void)len;
-}
-
 int replica_read(struct replica *r, uint64_t *ret_ticket)
 {
     if (!r->leads)
         return REPLICA_ENOTLEADER;
     *ret_ticket = ++r->ticket;
     return 0;
-}
-
-uint64_t replica_read_term(const struct replica *r)
-{
-    return replica_term(r);
-}
-
-bool replica_read_confirmed_by(const struct replica *r, uint64_t peer, uint64_t term)
-{
-    (void)peer;
-    return replica_ready(r) && term == replica_term(r);
 }
 
 uint64_t replica_share_commit(struct replica *r, uint64_t peer)
@@ -166,51 +119,51 @@ void replica_send(struct replica *r, uint64_t peer, uint8_t kind, const void *he
 
 /* ---- In place of conn.c and node.c ---- */
 
-static void write_down(const struct conn *c, const char *what)
+static void write_down(const struct conn *conn, const char *what)
 {
     size_t len = strlen(told);
-    snprintf(told + len, sizeof told - len, "%c %s; ", c->name, what);
+    snprintf(told + len, sizeof told - len, "%c %s; ", conn->name, what);
 }
 
-static void conn_answer(struct conn *c, const uint8_t *outcome, size_t len)
+static void conn_answer(struct conn *conn, const uint8_t *outcome, size_t len)
 {
     struct outcome o;
     char number[32];
     assert_true(outcome_next(outcome, len, &o) > 0);
     snprintf(number, sizeof number, "%lld", (long long)o.n);
-    c->answers++;
-    write_down(c, number);
+    conn->answers++;
+    write_down(conn, number);
 }
 
-static uint64_t conn_turn_ends_ms(const struct conn *c)
+static uint64_t conn_turn_ends_ms(const struct conn *conn)
 {
-    return c->turn_ends_ms;
+    return conn->turn_ends_ms;
 }
 
-static void conn_fail(struct conn *c, enum request_failure why)
+static void conn_fail(struct conn *conn, enum request_failure why)
 {
-    write_down(c, why == REQUEST_NO_SPACE     ? "no space"
-                  : why == REQUEST_OVERLOADED ? "overloaded"
-                  : why == REQUEST_UNKNOWN    ? "unknown"
-                                              : "failed");
+    write_down(conn, why == REQUEST_NO_SPACE     ? "no space"
+                     : why == REQUEST_OVERLOADED ? "overloaded"
+                     : why == REQUEST_UNKNOWN    ? "unknown"
+                                                 : "failed");
 }
 
-static struct conn *conn_ref(struct conn *c)
+static struct conn *conn_ref(struct conn *conn)
 {
-    c->refs++;
-    return c;
+    conn->refs++;
+    return conn;
 }
 
-static void conn_unref(struct conn *c)
+static void conn_unref(struct conn *conn)
 {
-    assert_true(c->refs > 0);
-    c->refs--;
+    assert_true(conn->refs > 0);
+    conn->refs--;
 }
 
-static void conn_message(struct conn *c, enum topic_kind kind, struct bytes topic, struct bytes channel,
+static void conn_message(struct conn *conn, enum topic_kind kind, struct bytes topic, struct bytes channel,
                          struct bytes message)
 {
-    (void)c;
+    (void)conn;
     (void)kind;
     (void)topic;
     (void)channel;
@@ -218,9 +171,9 @@ static void conn_message(struct conn *c, enum topic_kind kind, struct bytes topi
     fail_msg("nobody is subscribed");
 }
 
-static bool conn_waits(struct conn *c)
+static bool conn_waits(struct conn *conn)
 {
-    (void)c;
+    (void)conn;
     return true;
 }
 
@@ -254,13 +207,6 @@ static void fail_quietly(void *ctx, int rc)
     assert_int_equal(rc, STORE_ECORRUPT);
 }
 
-static void log_nothing(void *ctx, int level, const char *text)
-{
-    (void)ctx;
-    (void)level;
-    (void)text;
-}
-
 /* ---- Steps of a test ---- */
 
 static struct store *open_store(void)
@@ -289,8 +235,11 @@ static void remove_store(void)
 
 int setup(void **state)
 {
-    struct requests *q = &requests;
+    (void)state;
     struct store *store = open_store();
+    a = (struct conn){.name = 'a'};
+    b = (struct conn){.name = 'b'};
+    c = (struct conn){.name = 'c'};
     memset(&requests, 0, sizeof requests);
     memset(&listeners, 0, sizeof listeners);
     told[0] = '\0';
@@ -305,13 +254,12 @@ int setup(void **state)
     q->stamp = leave_unstamped;
     q->log = log_nothing;
     q->store_failed = fail_quietly;
-    *state = q;
     return 0;
 }
 
 int teardown(void **state)
 {
-    struct requests *q = *state;
+    (void)state;
     struct store *store = q->store;
     requests_release(q);
     store_abandon(store);
@@ -321,12 +269,23 @@ int teardown(void **state)
     return 0;
 }
 
-void ask_read(struct conn *c)
+void ask_read(struct conn *conn)
 {
     static const struct bytes key = {(const uint8_t *)"k", 1};
     long at = command_add(requests_read_buf(&requests), OP_GET, 0, NULL, 0, &key, 1);
     assert_true(at >= 0);
-    assert_int_equal(requests_read(&requests, c, at, now_ms + 100 * DEADLINE_MS), 0);
+    assert_int_equal(requests_read(&requests, conn, at, now_ms + 100 * DEADLINE_MS), 0);
+}
+
+void receive(uint8_t kind, const uint64_t *numbers, size_t n, struct bytes rest)
+{
+    uint8_t *frame = test_malloc(8 * n + rest.len);
+    for (size_t i = 0; i < n; i++)
+        little_put_u64(frame + 8 * i, numbers[i]);
+    if (rest.len > 0)
+        memcpy(frame + 8 * n, rest.base, rest.len);
+    route_message(q, LEADER, kind, frame, 8 * n + rest.len);
+    test_free(frame);
 }
 
 void add_notice(struct outcome_buf *out, enum refusal code, uint64_t detail)

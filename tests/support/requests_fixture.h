@@ -35,8 +35,8 @@ struct replica {
 };
 
 extern struct replica replica;
-extern struct requests requests;
-extern struct listeners listeners;
+extern struct requests *const q;
+extern struct conn a, b, c;
 extern uint64_t now_ms;
 extern uint64_t look_us; /* Passes with each reading of the finer clock. */
 extern char told[256];
@@ -45,5 +45,7 @@ int setup(void **state);
 int teardown(void **state);
 
 uint64_t get_now_us(void *ctx);
-void ask_read(struct conn *c);
+void ask_read(struct conn *conn);
+/* The node receives a frame of the other node: these numbers, and then the bytes. */
+void receive(uint8_t kind, const uint64_t *numbers, size_t n, struct bytes rest);
 void add_notice(struct outcome_buf *out, enum refusal code, uint64_t detail);

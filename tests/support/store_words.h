@@ -6,6 +6,7 @@
 #include "node/settings/config.h"
 #include "store/store_internal.h"
 #include "tests/support/store_coord.h"
+#include <sqlite3.h>
 
 #define WORDS_MAX 24
 #define WALL_MS 1700000000000
@@ -44,6 +45,20 @@ static inline struct outcome words_apply(struct coord *f, const struct bytes *wo
     assert_int_equal(outcome_span(f->out.base, f->out.len), f->out.len);
     outcome_next(f->out.base, f->out.len, &o);
     return o;
+}
+
+/* The result of this query on the state file, after a flush. */
+static inline int64_t number_in_file(struct coord *f, const char *query)
+{
+    char path[FIXTURE_PATH];
+    sqlite3 *db;
+    int64_t n;
+    fixture_path(path, f->dir, STORE_FILE);
+    assert_int_equal(store_flush_now(f->store), 0);
+    assert_int_equal(sqlite3_open_v2(path, &db, SQLITE_OPEN_READONLY, NULL), SQLITE_OK);
+    assert_int_equal(schema_number(db, query, &n), 0);
+    sqlite3_close(db);
+    return n;
 }
 
 /* After the trash has been emptied, no part of a large value remains. */

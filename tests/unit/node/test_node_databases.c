@@ -3,28 +3,11 @@
 #include "tests/support/store_words.h"
 #include "store/store_internal.h"
 #include "tests/support/unit.h"
-#include <sqlite3.h>
 
 #define NAMES 6
 #define STEPS 4000
 
 #define ASSERT_SAYS(f, database, command, answer) assert_string_equal(say(f, database, command), answer)
-
-static int64_t version_of_file(struct coord *f)
-{
-    char path[FIXTURE_PATH + 16];
-    sqlite3 *db;
-    sqlite3_stmt *stmt;
-    snprintf(path, sizeof path, "%s/" STORE_FILE, f->dir);
-    assert_int_equal(store_flush_now(f->store), 0);
-    assert_int_equal(sqlite3_open_v2(path, &db, SQLITE_OPEN_READONLY, NULL), SQLITE_OK);
-    assert_int_equal(sqlite3_prepare_v2(db, "PRAGMA user_version", -1, &stmt, NULL), SQLITE_OK);
-    assert_int_equal(sqlite3_step(stmt), SQLITE_ROW);
-    int64_t version = sqlite3_column_int64(stmt, 0);
-    sqlite3_finalize(stmt);
-    sqlite3_close(db);
-    return version;
-}
 
 static void check_apart(struct coord *f)
 {
@@ -44,13 +27,13 @@ TEST(each_has_its_own_keys)
 {
     struct coord *f = *state;
     ASSERT_SAYS(f, 0, "SET k zero", "OK");
-    assert_int_equal(version_of_file(f), 3); /* Earlier versions can still read it. */
+    assert_int_equal(number_in_file(f, "PRAGMA user_version"), 3); /* Earlier versions can still read it. */
     ASSERT_SAYS(f, 1, "MSET k one n 5", "OK");
     ASSERT_SAYS(f, 15, "RPUSH k a b", "2");
     check_apart(f);
     coord_reopen(f); /* From a run, */
     check_apart(f);
-    assert_int_equal(version_of_file(f), 4);
+    assert_int_equal(number_in_file(f, "PRAGMA user_version"), 4);
     coord_reopen(f); /* and from the file. */
     check_apart(f);
     ASSERT_SAYS(f, 1, "FLUSHDB", "OK");

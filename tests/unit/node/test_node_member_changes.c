@@ -10,6 +10,7 @@
 
 #define SELF 1
 #define SENT_MAX 8
+#define REQUEST(...) ((struct change_request){.kind = __VA_ARGS__})
 
 /* ---- The replica, as told ---- */
 
@@ -129,7 +130,9 @@ void replica_status(const struct replica *r, struct replica_status *ret)
     }
 }
 
-/* ---- */
+/* ---- The fixture ---- */
+
+static struct member_changes changes, *const x = &changes;
 
 static uint64_t now(void *ctx)
 {
@@ -139,7 +142,7 @@ static uint64_t now(void *ctx)
 
 static int setup(void **state)
 {
-    struct member_changes *x = test_calloc(1, sizeof *x);
+    (void)state;
     memset(&it, 0, sizeof it);
     it.leader = SELF;
     it.term = it.last = it.applied = 7;
@@ -147,35 +150,47 @@ static int setup(void **state)
     it.ready = it.link_up = true;
     it.refuse_kind = -1;
     it.why = "because";
-    x->now_ms = now;
+    changes = (struct member_changes){.now_ms = now};
     member_changes_init(x, NULL, SELF, 1);
-    *state = x;
     return 0;
 }
 
-static int teardown(void **state)
+static void set_leader(uint64_t id)
 {
-    test_free(*state);
-    return 0;
+    it.leader = id;
+    it.ready = id == SELF;
+}
+
+static void refuse(enum change_kind kind, int code)
+{
+    it.refuse_kind = (int)kind;
+    it.refusal = code;
+}
+
+static void add_member(struct replica_member member)
+{
+    it.members[it.n_members++] = member;
 }
 
 /* Rounds of reads end at once. */
-static void turn(struct member_changes *x)
+static void turn(struct member_changes *of)
 {
-    member_changes_read_ready(x, it.round, true);
-    member_changes_flush(x);
+    member_changes_read_ready(of, it.round, true);
+    member_changes_flush(of);
 }
 
-static uint64_t ask(struct member_changes *x, struct change_request q)
+/* Of the last request. */
+static uint64_t ticket;
+
+static void ask(struct change_request q)
 {
-    uint64_t ticket = member_changes_ask(x, &q, it.now_ms + 5000);
+    ticket = member_changes_ask(x, &q, it.now_ms + 5000);
     assert_true(ticket != 0);
     turn(x);
-    return ticket;
 }
 
 /* What was proposed is committed and applied, step by step. */
-static const struct change_answer *settle(struct member_changes *x, uint64_t ticket)
+static const struct change_answer *settle(void)
 {
     for (int i = 0; i < 10; i++) {
         it.applied = it.last;
@@ -186,11 +201,10 @@ static const struct change_answer *settle(struct member_changes *x, uint64_t tic
 
 TEST(an_answer_waits_for_the_commit)
 {
-    struct member_changes *x = *state;
-    uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_ADD, .address = "a:1"});
+    ask(REQUEST(REQUEST_ADD, .address = "a:1"));
     member_changes_flush(x);
     assert_null(member_changes_answer(x, ticket));
-    const struct change_answer *a = settle(x, ticket);
+    const struct change_answer *a = settle();
     assert_non_null(a);
     assert_int_equal(a->code, ANSWER_DONE);
     assert_int_equal(a->id, 4);
@@ -202,11 +216,9 @@ TEST(an_answer_waits_for_the_commit)
 
 TEST(a_leader_that_falls_is_followed_by_the_next)
 {
-    struct member_changes *x = *state;
-    uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_REMOVE, .id = 3});
-    it.leader = 2; /* Before it was committed. */
+    ask(REQUEST(REQUEST_REMOVE, .id = 3));
+    set_leader(2); /* Before it was committed. */
     it.term++;
-    it.ready = false;
     member_changes_flush(x);
     member_changes_flush(x);
     assert_int_equal(it.n_sent, 1);
@@ -220,10 +232,8 @@ TEST(a_leader_that_falls_is_followed_by_the_next)
 
 TEST(without_a_leader_nothing_was_done)
 {
-    struct member_changes *x = *state;
-    it.leader = 0;
-    it.ready = false;
-    uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_REMOVE, .id = 3});
+    set_leader(0);
+    ask(REQUEST(REQUEST_REMOVE, .id = 3));
     it.now_ms += 5000;
     member_changes_flush(x);
     assert_int_equal(member_changes_answer(x, ticket)->code, ANSWER_NO_LEADER);
@@ -233,14 +243,12 @@ TEST(without_a_leader_nothing_was_done)
 /* One node's frames, fed to another: done once however often it is sent, and the answer finds back. */
 TEST(a_request_travels)
 {
-    struct member_changes *x = *state, far = {.now_ms = now};
+    struct member_changes far = {.now_ms = now};
     member_changes_init(&far, NULL, 2, 1);
-    it.leader = 9;
-    it.ready = false;
-    uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_PROMOTE, .id = 3});
+    set_leader(9);
+    ask(REQUEST(REQUEST_PROMOTE, .id = 3));
     assert_int_equal(it.n_sent, 1);
-    it.leader = SELF;
-    it.ready = true;
+    set_leader(SELF);
     for (int k = 0; k < 2; k++)
         member_changes_message(&far, SELF, PEER_CHANGE, it.sent[0].bytes, it.sent[0].len);
     turn(&far);
@@ -255,12 +263,9 @@ TEST(a_request_travels)
 
 TEST(frames_that_make_no_sense_are_dropped)
 {
-    struct member_changes *x = *state;
-    it.leader = 9;
-    it.ready = false;
-    uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_ADD, .address = "host:7501"});
-    it.leader = SELF;
-    it.ready = true;
+    set_leader(9);
+    ask(REQUEST(REQUEST_ADD, .address = "host:7501"));
+    set_leader(SELF);
     uint8_t *bytes = it.sent[0].bytes;
     size_t len = it.sent[0].len;
     for (size_t cut = 0; cut < len; cut++) {
@@ -282,75 +287,66 @@ TEST(frames_that_make_no_sense_are_dropped)
 
 TEST(a_refusal_has_its_reason)
 {
-    struct member_changes *x = *state;
-    it.refuse_kind = CHANGE_REMOVE;
-    it.refusal = CHANGE_EQUORUM;
-    uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_REMOVE, .id = 3});
-    assert_null(settle(x, ticket)); /* The missing voter may reply in a moment. */
+    refuse(CHANGE_REMOVE, CHANGE_EQUORUM);
+    ask(REQUEST(REQUEST_REMOVE, .id = 3));
+    assert_null(settle()); /* The missing voter may reply in a moment. */
     it.now_ms += 1000;
-    assert_int_equal(settle(x, ticket)->code, ANSWER_REFUSED);
+    assert_int_equal(settle()->code, ANSWER_REFUSED);
     assert_string_equal(member_changes_answer(x, ticket)->text, "because");
     it.refusal = CHANGE_EBUSY;
-    ticket = ask(x, (struct change_request){.kind = REQUEST_REMOVE, .id = 3});
+    ask(REQUEST(REQUEST_REMOVE, .id = 3));
     assert_int_equal(member_changes_answer(x, ticket)->code, ANSWER_BUSY);
     it.refusal = CHANGE_EHANDOVER;
-    ticket = ask(x, (struct change_request){.kind = REQUEST_REMOVE, .id = SELF});
+    ask(REQUEST(REQUEST_REMOVE, .id = SELF));
     assert_int_equal(it.n_transfers, 1);
     assert_null(member_changes_answer(x, ticket)); /* The next leader will be asked. */
 }
 
 TEST(the_dead_go_first_and_the_living_last)
 {
-    struct member_changes *x = *state;
     struct change_request q = {.kind = REQUEST_REPLACE, .id = 4, .other = 3};
-    uint64_t ticket = ask(x, q);
-    assert_int_equal(settle(x, ticket)->code, ANSWER_DONE);
+    ask(q);
+    assert_int_equal(settle()->code, ANSWER_DONE);
     it.link_up = false;
-    ticket = ask(x, q);
-    assert_int_equal(settle(x, ticket)->code, ANSWER_DONE);
+    ask(q);
+    assert_int_equal(settle()->code, ANSWER_DONE);
     static const enum change_kind want[] = {CHANGE_PROMOTE, CHANGE_REMOVE, CHANGE_REMOVE, CHANGE_PROMOTE};
     assert_int_equal(it.n_done, 4);
     assert_memory_equal(it.done, want, sizeof want);
-    it.refuse_kind = CHANGE_PROMOTE;
-    it.refusal = CHANGE_EBEHIND;
-    ticket = ask(x, q);
-    assert_int_equal(settle(x, ticket)->code, ANSWER_REFUSED);
+    refuse(CHANGE_PROMOTE, CHANGE_EBEHIND);
+    ask(q);
+    assert_int_equal(settle()->code, ANSWER_REFUSED);
     assert_int_equal(it.n_done, 4); /* Nobody was removed for one that is not ready. */
 }
 
 /* The request goes to a leader that falls, and then here; `kind` is refused so by what the first has left behind. */
-static uint64_t ask_twice(struct member_changes *x, struct change_request q)
+static void ask_twice(struct change_request q)
 {
-    it.leader = 2;
-    it.ready = false;
-    uint64_t ticket = ask(x, q);
+    it.n_sent = 0;
+    set_leader(2);
+    ask(q);
     assert_int_equal(it.n_sent, 1);
-    it.leader = SELF;
+    set_leader(SELF);
     it.term++;
-    it.ready = true;
     member_changes_flush(x);
     turn(x);
-    return ticket;
 }
 
 static void have_voters(size_t n)
 {
-    it.n_members = n;
     for (size_t i = 0; i < n; i++)
-        it.members[i] = (struct replica_member){.id = i + 1, .address = "a:1", .voter = true};
+        add_member((struct replica_member){.id = i + 1, .address = "a:1", .voter = true});
 }
 
 /* Whichever node the operator asks: the voter itself, too. */
 TEST(a_voter_takes_nobodys_place)
 {
-    struct member_changes *x = *state;
     static const uint64_t voters[] = {4, SELF};
     have_voters(3);
-    it.refuse_kind = CHANGE_PROMOTE;
-    it.refusal = CHANGE_EALREADY;
+    refuse(CHANGE_PROMOTE, CHANGE_EALREADY);
     for (size_t i = 0; i < 2; i++) {
-        uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_REPLACE, .id = voters[i], .other = 3});
-        assert_int_equal(settle(x, ticket)->code, ANSWER_REFUSED);
+        ask(REQUEST(REQUEST_REPLACE, .id = voters[i], .other = 3));
+        assert_int_equal(settle()->code, ANSWER_REFUSED);
         assert_non_null(strstr(member_changes_answer(x, ticket)->text, "to remove node"));
     }
     assert_int_equal(it.n_done, 0);
@@ -359,35 +355,30 @@ TEST(a_voter_takes_nobodys_place)
 /* The node that was asked first died with the answer, so the operator asks again. */
 TEST(half_a_replacement_is_finished)
 {
-    struct member_changes *x = *state;
     have_voters(4);
-    it.refuse_kind = CHANGE_PROMOTE;
-    it.refusal = CHANGE_EALREADY;
-    uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_REPLACE, .id = 4, .other = 3});
-    assert_int_equal(settle(x, ticket)->code, ANSWER_DONE);
+    refuse(CHANGE_PROMOTE, CHANGE_EALREADY);
+    ask(REQUEST(REQUEST_REPLACE, .id = 4, .other = 3));
+    assert_int_equal(settle()->code, ANSWER_DONE);
     assert_int_equal(it.n_done, 1);
     assert_int_equal(it.done[0], CHANGE_REMOVE);
 }
 
 TEST(who_got_its_vote_from_an_earlier_leader_takes_the_place)
 {
-    struct member_changes *x = *state;
     have_voters(3);
-    it.refuse_kind = CHANGE_PROMOTE;
-    it.refusal = CHANGE_EALREADY;
-    uint64_t ticket = ask_twice(x, (struct change_request){.kind = REQUEST_REPLACE, .id = 4, .other = 3});
-    assert_int_equal(settle(x, ticket)->code, ANSWER_DONE);
+    refuse(CHANGE_PROMOTE, CHANGE_EALREADY);
+    ask_twice(REQUEST(REQUEST_REPLACE, .id = 4, .other = 3));
+    assert_int_equal(settle()->code, ANSWER_DONE);
     assert_int_equal(it.n_done, 1);
     assert_int_equal(it.done[0], CHANGE_REMOVE);
 }
 
 TEST(who_never_was_there_is_not_replaced)
 {
-    struct member_changes *x = *state;
     static const enum change_request_kind kinds[] = {REQUEST_REPLACE, REQUEST_JOIN};
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
-        uint64_t ticket = ask(x, (struct change_request){.kind = kinds[i], .id = 4, .other = 9, .address = "d:1"});
-        assert_int_equal(settle(x, ticket)->code, ANSWER_REFUSED);
+        ask(REQUEST(kinds[i], .id = 4, .other = 9, .address = "d:1"));
+        assert_int_equal(settle()->code, ANSWER_REFUSED);
         assert_string_equal(member_changes_answer(x, ticket)->text,
                             "cannot replace node 9: the cluster never had a node with that ID");
     }
@@ -396,26 +387,21 @@ TEST(who_never_was_there_is_not_replaced)
 
 TEST(what_was_so_before_is_said)
 {
-    struct member_changes *x = *state;
-    it.refuse_kind = CHANGE_PROMOTE;
-    it.refusal = CHANGE_EALREADY;
-    uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_PROMOTE, .id = 3});
-    assert_int_equal(settle(x, ticket)->code, ANSWER_DONE);
+    refuse(CHANGE_PROMOTE, CHANGE_EALREADY);
+    ask(REQUEST(REQUEST_PROMOTE, .id = 3));
+    assert_int_equal(settle()->code, ANSWER_DONE);
     assert_string_equal(member_changes_answer(x, ticket)->text, "because; nothing was changed");
 }
 
 /* Whoever was cut off from the others, and does not know it yet, says nothing of its list. */
 TEST(who_may_not_lead_any_more_says_nothing)
 {
-    struct member_changes *x = *state;
-    it.refuse_kind = CHANGE_PROMOTE;
-    it.refusal = CHANGE_EALREADY;
+    refuse(CHANGE_PROMOTE, CHANGE_EALREADY);
     struct change_request q = {.kind = REQUEST_PROMOTE, .id = 3};
-    uint64_t ticket = member_changes_ask(x, &q, it.now_ms + 5000);
+    ticket = member_changes_ask(x, &q, it.now_ms + 5000);
     member_changes_flush(x);
     assert_null(member_changes_answer(x, ticket));
-    it.leader = 2; /* As it learns now, */
-    it.ready = false;
+    set_leader(2); /* As it learns now, */
     member_changes_read_ready(x, it.round, false);
     assert_null(member_changes_answer(x, ticket));
     assert_int_equal(x->n_served, 0);
@@ -426,51 +412,41 @@ TEST(who_may_not_lead_any_more_says_nothing)
 
 TEST(a_dry_handover_looks_for_who_could_lead)
 {
-    struct member_changes *x = *state;
-    it.n_members = 2;
-    it.members[0] = (struct replica_member){.id = 2, .address = "b:1", .voter = true};
-    it.members[1] = (struct replica_member){.id = 3, .address = "c:1"};
+    add_member((struct replica_member){.id = 2, .address = "b:1", .voter = true});
+    add_member((struct replica_member){.id = 3, .address = "c:1"});
     for (uint64_t id = 0; id <= 3; id++) {
-        uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_TRANSFER, .id = id, .dry_run = true});
-        assert_int_equal(settle(x, ticket)->code, id <= 2 ? ANSWER_DONE : ANSWER_REFUSED);
+        ask(REQUEST(REQUEST_TRANSFER, .id = id, .dry_run = true));
+        assert_int_equal(settle()->code, id <= 2 ? ANSWER_DONE : ANSWER_REFUSED);
     }
     assert_int_equal(it.n_transfers, 0);
 }
 
 TEST(who_joins_at_the_address_of_a_learner_takes_its_place)
 {
-    struct member_changes *x = *state;
-    it.n_members = 2;
-    it.members[0] = (struct replica_member){.id = 2, .address = "b:1", .voter = true};
-    it.members[1] = (struct replica_member){.id = 3, .address = "c:1"};
-    uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_JOIN, .address = "c:1"});
-    assert_int_equal(settle(x, ticket)->code, ANSWER_REFUSED); /* It lives. */
+    add_member((struct replica_member){.id = 2, .address = "b:1", .voter = true});
+    add_member((struct replica_member){.id = 3, .address = "c:1"});
+    ask(REQUEST(REQUEST_JOIN, .address = "c:1"));
+    assert_int_equal(settle()->code, ANSWER_REFUSED); /* It lives. */
     it.link_up = false;
-    ticket = ask(x, (struct change_request){.kind = REQUEST_JOIN, .address = "c:1"});
-    assert_int_equal(settle(x, ticket)->code, ANSWER_DONE);
+    ask(REQUEST(REQUEST_JOIN, .address = "c:1"));
+    assert_int_equal(settle()->code, ANSWER_DONE);
     assert_int_equal(it.n_done, 2);
     assert_int_equal(it.done[0], CHANGE_REMOVE);
-    ticket =
-        ask(x, (struct change_request){.kind = REQUEST_JOIN, .address = "b:1"}); /* A voter's place is not taken, */
-    assert_int_equal(settle(x, ticket)->code, ANSWER_DONE);
+    ask(REQUEST(REQUEST_JOIN, .address = "b:1")); /* A voter's place is not taken, */
+    assert_int_equal(settle()->code, ANSWER_DONE);
     assert_int_equal(it.n_done, 3);
-    ticket =
-        ask(x, (struct change_request){.kind = REQUEST_JOIN, .address = "b:1", .other = 2}); /* unless it says so. */
-    assert_int_equal(settle(x, ticket)->code, ANSWER_DONE);
+    ask(REQUEST(REQUEST_JOIN, .address = "b:1", .other = 2)); /* unless it says so. */
+    assert_int_equal(settle()->code, ANSWER_DONE);
     assert_int_equal(it.n_done, 5);
 }
 
 /* The answer of the first leader may come yet, and must have been true. */
 TEST(who_was_taken_in_stays_so_when_the_request_comes_again)
 {
-    struct member_changes *x = *state;
-    it.n_members = 1;
-    it.members[0] = (struct replica_member){.id = 3, .address = "c:1"};
-    it.link_up = true;
+    add_member((struct replica_member){.id = 3, .address = "c:1"});
     for (int kind = REQUEST_ADD; kind != 0; kind = kind == REQUEST_ADD ? REQUEST_JOIN : 0) {
-        it.n_sent = 0;
-        uint64_t ticket = ask_twice(x, (struct change_request){.kind = kind, .address = "c:1"});
-        const struct change_answer *a = settle(x, ticket);
+        ask_twice(REQUEST(kind, .address = "c:1"));
+        const struct change_answer *a = settle();
         assert_int_equal(a->code, ANSWER_DONE);
         assert_int_equal(a->id, 3);
         assert_int_equal(it.n_done, 0);
@@ -479,32 +455,28 @@ TEST(who_was_taken_in_stays_so_when_the_request_comes_again)
 
 TEST(who_asks_for_an_id_gets_it_when_the_answer_was_lost)
 {
-    struct member_changes *x = *state;
-    it.n_members = 1;
-    it.members[0] = (struct replica_member){.id = 3, .address = "c:1"};
+    add_member((struct replica_member){.id = 3, .address = "c:1"});
     it.link_up = false;
-    uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_JOIN, .id = 3, .address = "c:1"});
-    const struct change_answer *a = settle(x, ticket);
+    ask(REQUEST(REQUEST_JOIN, .id = 3, .address = "c:1"));
+    const struct change_answer *a = settle();
     assert_int_equal(a->code, ANSWER_DONE);
     assert_int_equal(a->id, 3);
     assert_int_equal(a->index, 5); /* Of the list that has it. */
     assert_int_equal(it.n_done, 0);
     it.was_met = true; /* Somebody has come under it: another directory does not get it. */
-    ticket = ask(x, (struct change_request){.kind = REQUEST_JOIN, .id = 3, .address = "c:1"});
-    assert_int_equal(settle(x, ticket)->code, ANSWER_REFUSED);
+    ask(REQUEST(REQUEST_JOIN, .id = 3, .address = "c:1"));
+    assert_int_equal(settle()->code, ANSWER_REFUSED);
     assert_int_equal(it.n_done, 0); /* Nor is it removed for that. */
 }
 
 /* Whoever is to be replaced stays when nobody would come. */
 TEST(nobody_goes_for_himself)
 {
-    struct member_changes *x = *state;
-    it.n_members = 1;
-    it.members[0] = (struct replica_member){.id = 3, .address = "c:1", .voter = true};
+    add_member((struct replica_member){.id = 3, .address = "c:1", .voter = true});
     static const enum change_request_kind kinds[] = {REQUEST_REPLACE, REQUEST_JOIN};
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
-        uint64_t ticket = ask(x, (struct change_request){.kind = kinds[i], .id = 3, .other = 3, .address = "c:1"});
-        assert_int_equal(settle(x, ticket)->code, ANSWER_REFUSED);
+        ask(REQUEST(kinds[i], .id = 3, .other = 3, .address = "c:1"));
+        assert_int_equal(settle()->code, ANSWER_REFUSED);
     }
     assert_int_equal(it.n_done, 0);
 }
@@ -512,74 +484,62 @@ TEST(nobody_goes_for_himself)
 /* The only voter can be replaced, by one that gets its vote first. */
 TEST(a_dry_replacement_counts_on_the_new_voter)
 {
-    struct member_changes *x = *state;
     static const int refusals[] = {CHANGE_ELAST, CHANGE_EQUORUM, CHANGE_EINVAL};
     it.refuse_kind = CHANGE_REMOVE;
     for (size_t i = 0; i < sizeof refusals / sizeof *refusals; i++) {
         it.refusal = refusals[i];
-        uint64_t ticket =
-            ask(x, (struct change_request){.kind = REQUEST_REPLACE, .id = 4, .other = 3, .dry_run = true});
-        assert_int_equal(settle(x, ticket)->code, i < 2 ? ANSWER_DONE : ANSWER_REFUSED);
+        ask(REQUEST(REQUEST_REPLACE, .id = 4, .other = 3, .dry_run = true));
+        assert_int_equal(settle()->code, i < 2 ? ANSWER_DONE : ANSWER_REFUSED);
     }
 }
 
 /* The change that is under way may be the one the first leader began. */
 TEST(who_asks_again_is_not_told_that_nothing_was_done)
 {
-    struct member_changes *x = *state;
-    it.refuse_kind = CHANGE_REMOVE;
-    it.refusal = CHANGE_EBUSY;
-    uint64_t ticket = ask_twice(x, (struct change_request){.kind = REQUEST_REMOVE, .id = 3});
-    assert_null(settle(x, ticket));
+    refuse(CHANGE_REMOVE, CHANGE_EBUSY);
+    ask_twice(REQUEST(REQUEST_REMOVE, .id = 3));
+    assert_null(settle());
     it.refusal = CHANGE_ENOENT;
-    assert_int_equal(settle(x, ticket)->code, ANSWER_DONE);
+    assert_int_equal(settle()->code, ANSWER_DONE);
 }
 
 /* The mock's message is "because", so only the code can make the request wait. */
 TEST(a_request_waits_briefly_for_the_previous_change_to_replicate)
 {
-    struct member_changes *x = *state;
     const struct change_request remove = {.kind = REQUEST_REMOVE, .id = 3};
-    it.refuse_kind = CHANGE_REMOVE;
-    it.refusal = CHANGE_ESETTLING;
-    uint64_t ticket = ask(x, remove);
-    assert_null(settle(x, ticket));
+    refuse(CHANGE_REMOVE, CHANGE_ESETTLING);
+    ask(remove);
+    assert_null(settle());
     it.now_ms += 1000;
-    assert_int_equal(settle(x, ticket)->code, ANSWER_BUSY);
-    ticket = ask(x, remove);
-    assert_null(settle(x, ticket));
+    assert_int_equal(settle()->code, ANSWER_BUSY);
+    ask(remove);
+    assert_null(settle());
     it.refuse_kind = -1;
-    assert_int_equal(settle(x, ticket)->code, ANSWER_DONE);
+    assert_int_equal(settle()->code, ANSWER_DONE);
 }
 
 /* Nobody can have removed who never was there, and a dry run has removed nobody. */
 TEST(who_asks_again_is_not_told_of_what_nobody_did)
 {
-    struct member_changes *x = *state;
-    it.refuse_kind = CHANGE_REMOVE;
-    it.refusal = CHANGE_ENOENT;
-    uint64_t ticket = ask_twice(x, (struct change_request){.kind = REQUEST_REMOVE, .id = 9});
-    assert_int_equal(settle(x, ticket)->code, ANSWER_REFUSED);
-    it.n_sent = 0;
-    ticket = ask_twice(x, (struct change_request){.kind = REQUEST_REMOVE, .id = 3, .dry_run = true});
-    assert_int_equal(settle(x, ticket)->code, ANSWER_REFUSED);
+    refuse(CHANGE_REMOVE, CHANGE_ENOENT);
+    ask_twice(REQUEST(REQUEST_REMOVE, .id = 9));
+    assert_int_equal(settle()->code, ANSWER_REFUSED);
+    ask_twice(REQUEST(REQUEST_REMOVE, .id = 3, .dry_run = true));
+    assert_int_equal(settle()->code, ANSWER_REFUSED);
 }
 
 TEST(what_stops_half_way_says_what_was_done)
 {
-    struct member_changes *x = *state;
-    uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_REPLACE, .id = 4, .other = 3});
-    it.refuse_kind = CHANGE_REMOVE;
-    it.refusal = CHANGE_EBUSY; /* Another operator's change came in between. */
-    assert_null(settle(x, ticket));
+    ask(REQUEST(REQUEST_REPLACE, .id = 4, .other = 3));
+    refuse(CHANGE_REMOVE, CHANGE_EBUSY); /* Another operator's change came in between. */
+    assert_null(settle());
     it.refusal = CHANGE_ELAST;
-    const struct change_answer *a = settle(x, ticket);
+    const struct change_answer *a = settle();
     assert_int_equal(a->code, ANSWER_REFUSED);
     assert_string_equal(a->text, "node 4 was promoted, but the next step failed: because");
     it.refuse_kind = CHANGE_PROMOTE; /* An earlier leader may have removed the old one. */
-    it.n_sent = 0;
-    ticket = ask_twice(x, (struct change_request){.kind = REQUEST_REPLACE, .id = 4, .other = 3});
-    a = settle(x, ticket);
+    ask_twice(REQUEST(REQUEST_REPLACE, .id = 4, .other = 3));
+    a = settle();
     assert_int_equal(a->code, ANSWER_REFUSED);
     assert_string_equal(a->text,
                         "an earlier attempt may have applied part of the change, and the retry failed: because");
@@ -587,16 +547,14 @@ TEST(what_stops_half_way_says_what_was_done)
 
 TEST(there_is_room_for_so_many)
 {
-    struct member_changes *x = *state;
     struct change_request q = {.kind = REQUEST_REMOVE, .id = 3};
-    it.leader = 0;
-    it.ready = false;
+    set_leader(0);
     for (int i = 0; i < MEMBER_CHANGES_ASKED_MAX; i++)
-        ask(x, q);
+        ask(q);
     assert_int_equal(member_changes_ask(x, &q, it.now_ms + 100), 0);
 }
 
 int main(void)
 {
-    return unit_run(setup, teardown);
+    return unit_run(setup, NULL);
 }

@@ -7,8 +7,6 @@
 /* However long they take, the loop is back soon; the answers come all the same, and in order. */
 TEST(many_reads_are_answered_in_turns)
 {
-    struct requests *q = *state;
-    static struct conn a = {.name = 'a'};
     const unsigned n = 10 * REQUESTS_READ_LOOKS;
     replica.leads = true;
     for (unsigned i = 0; i < n; i++)
@@ -27,19 +25,13 @@ TEST(many_reads_are_answered_in_turns)
 /* When its time is used up, the leader returns the results so far, and the other node requests the rest. */
 TEST(foreign_reads_are_answered_in_part)
 {
-    struct requests *q = *state;
     static const struct bytes key = {(const uint8_t *)"k", 1};
     const unsigned n = 10 * REQUESTS_READ_LOOKS;
     struct buf frame = {0};
-    uint8_t bytes[16 + 10 * REQUESTS_READ_LOOKS * 32];
     replica.leads = true;
     for (unsigned i = 0; i < n; i++)
         command_add(&frame, OP_GET, 0, NULL, 0, &key, 1);
-    assert_true(!frame.failed && frame.len <= sizeof bytes - 16);
-    little_put_u64(bytes, 1);
-    little_put_u64(bytes + 8, n);
-    memcpy(bytes + 16, frame.base, frame.len);
-    route_message(q, LEADER, PEER_READS, bytes, 16 + frame.len);
+    receive(PEER_READS, (uint64_t[]){1, n}, 2, buf_bytes(&frame));
     buf_release(&frame);
     look_us = REQUESTS_READ_US;
     route_read_ready(q, replica.ticket, true);
@@ -50,24 +42,20 @@ TEST(foreign_reads_are_answered_in_part)
 /* ---- Long reads ---- */
 
 /* The leader leaves the first read of the oldest batch to this node. */
-static void leave_read(struct requests *q, uint64_t index)
+static void leave_read(uint64_t index)
 {
-    uint8_t frame[64];
-    struct outcome_buf out = {.base = frame + 16, .cap = sizeof frame - 16};
-    little_put_u64(frame, q->remote_reads.first->seq);
-    little_put_u64(frame + 8, 1);
+    struct outcome_buf out = {0};
     add_notice(&out, REFUSAL_LONG_READ, index);
-    route_message(q, LEADER, PEER_READ_ANSWERS, frame, 16 + out.len);
+    receive(PEER_READ_ANSWERS, (uint64_t[]){q->remote_reads.first->seq, 1}, 2, bytes_at(out.base, out.len));
+    outcome_buf_release(&out);
 }
 
 /* Neither silence nor a new leader makes this node forward it again. */
 TEST(a_long_read_runs_here_once_the_index_is_applied)
 {
-    struct requests *q = *state;
-    static struct conn a = {.name = 'a'};
     ask_read(&a);
     route_flush(q);
-    leave_read(q, 1);
+    leave_read(1);
     ask_read(&a);
     now_ms += 10 * DEADLINE_MS;
     route_flush(q);
@@ -82,11 +70,9 @@ TEST(a_long_read_runs_here_once_the_index_is_applied)
 
 TEST(a_long_read_fails_in_time_on_a_node_that_lags)
 {
-    struct requests *q = *state;
-    static struct conn a = {.name = 'a'};
     ask_read(&a);
     route_flush(q);
-    leave_read(q, 1);
+    leave_read(1);
     requests_expire(q, now_ms + 100 * DEADLINE_MS);
     assert_string_equal(told, "a failed; ");
     assert_int_equal(a.refs, 0);
@@ -96,7 +82,7 @@ TEST(a_long_read_fails_in_time_on_a_node_that_lags)
 /* ---- Reads on a follower ---- */
 
 /* Applies one more entry. It raises the feature level and sets the key with a TTL of 1 s, at the time 5 s. */
-static void apply_level_3(struct requests *q)
+static void apply_level_3(void)
 {
     static const struct bytes args[2] = {{(const uint8_t *)"k", 1}, {(const uint8_t *)"v", 1}};
     const int64_t nums[] = {1000, 1};
@@ -114,26 +100,20 @@ static void apply_level_3(struct requests *q)
     outcome_buf_release(&out);
 }
 
-static void give_index(struct requests *q, uint64_t id, uint64_t index, uint64_t clock_ms)
+static void give_index(uint64_t id, uint64_t index, uint64_t clock_ms)
 {
-    uint8_t frame[24];
-    little_put_u64(frame, id);
-    little_put_u64(frame + 8, index);
-    little_put_u64(frame + 16, clock_ms);
-    route_message(q, LEADER, PEER_INDEX, frame, sizeof frame);
+    receive(PEER_INDEX, (uint64_t[]){id, index, clock_ms}, 3, (struct bytes){0});
 }
 
 TEST(a_follower_runs_a_read_once_it_has_an_index)
 {
-    struct requests *q = *state;
-    static struct conn a = {.name = 'a'};
-    apply_level_3(q);
+    apply_level_3();
     ask_read(&a);
     route_flush(q);
     assert_int_equal(replica.n_index_requests, 1);
-    give_index(q, q->remote_reads.first->seq - 1, 1, 5000);
+    give_index(q->remote_reads.first->seq - 1, 1, 5000);
     assert_int_equal(a.answers, 0);
-    give_index(q, q->remote_reads.first->seq, 1, 5000);
+    give_index(q->remote_reads.first->seq, 1, 5000);
     assert_int_equal(a.answers, 1);
     assert_int_equal(replica.n_asked, 0);
     assert_true(requests_idle(q));
@@ -141,16 +121,14 @@ TEST(a_follower_runs_a_read_once_it_has_an_index)
 
 TEST(more_indexes_are_requested_at_once_over_a_long_link)
 {
-    struct requests *q = *state;
-    static struct conn a = {.name = 'a'};
-    apply_level_3(q);
+    apply_level_3();
     for (int i = 0; i < 10; i++) {
         ask_read(&a);
         route_flush(q);
     }
     assert_int_equal(q->remote_reads.n, REQUESTS_READS_IN_FLIGHT);
     now_ms += 10;
-    give_index(q, q->remote_reads.first->seq, 1, 5000);
+    give_index(q->remote_reads.first->seq, 1, 5000);
     for (int i = 0; i < 10; i++) {
         ask_read(&a);
         route_flush(q);
@@ -160,29 +138,25 @@ TEST(more_indexes_are_requested_at_once_over_a_long_link)
 
 TEST(a_follower_measures_a_ttl_by_the_leaders_clock)
 {
-    struct requests *q = *state;
     static const struct bytes key = {(const uint8_t *)"k", 1};
-    static struct conn a = {.name = 'a'};
     static const int64_t in_ms = 1;
     static const uint64_t clocks_ms[] = {5300, 4000}; /* The second is older than the entry that was applied. */
-    apply_level_3(q);
+    apply_level_3();
     for (size_t i = 0; i < 2; i++) {
         long at = command_add(requests_read_buf(q), OP_TTL, 0, &in_ms, 1, &key, 1);
         assert_int_equal(requests_read(q, &a, at, now_ms + DEADLINE_MS), 0);
         route_flush(q);
-        give_index(q, q->remote_reads.first->seq, 1, clocks_ms[i]);
+        give_index(q->remote_reads.first->seq, 1, clocks_ms[i]);
     }
     assert_string_equal(told, "a 700; a 1000; ");
 }
 
 TEST(a_follower_that_lags_forwards_its_reads_for_a_while)
 {
-    struct requests *q = *state;
-    static struct conn a = {.name = 'a'};
-    apply_level_3(q);
+    apply_level_3();
     ask_read(&a);
     route_flush(q);
-    give_index(q, q->remote_reads.first->seq, 2, 5000);
+    give_index(q->remote_reads.first->seq, 2, 5000);
     route_flush(q);
     assert_int_equal(a.answers, 0);
     assert_int_equal(replica.n_asked, 1);
@@ -191,7 +165,7 @@ TEST(a_follower_that_lags_forwards_its_reads_for_a_while)
     ask_read(&a);
     route_flush(q);
     assert_int_equal(replica.n_index_requests, 1); /* Not while the leader still has to run the first read. */
-    leave_read(q, 1);
+    leave_read(1);
     route_flush(q);
     assert_int_equal(a.answers, 1);
     assert_int_equal(replica.n_index_requests, 2);
@@ -200,18 +174,16 @@ TEST(a_follower_that_lags_forwards_its_reads_for_a_while)
 /* Otherwise the leader could answer the later read of a pipeline first, and from an older state. */
 TEST(a_follower_forwards_nothing_while_it_runs_earlier_reads)
 {
-    struct requests *q = *state;
-    static struct conn a = {.name = 'a'};
     const unsigned n = 3 * REQUESTS_READ_LOOKS;
-    apply_level_3(q);
+    apply_level_3();
     for (unsigned i = 0; i < n; i++)
         ask_read(&a);
     route_flush(q);
     ask_read(&a);
     route_flush(q);
     look_us = REQUESTS_READ_US; /* Each turn has time for only some of the reads. */
-    give_index(q, q->remote_reads.first->seq, 1, 5000);
-    give_index(q, q->remote_reads.first->seq, 2, 5000);
+    give_index(q->remote_reads.first->seq, 1, 5000);
+    give_index(q->remote_reads.first->seq, 2, 5000);
     while (replica.n_asked == 0)
         route_flush(q);
     assert_int_equal(a.answers, n);
@@ -219,42 +191,36 @@ TEST(a_follower_forwards_nothing_while_it_runs_earlier_reads)
 
 TEST(a_follower_with_a_corrupt_state_forwards_its_reads)
 {
-    struct requests *q = *state;
-    static struct conn a = {.name = 'a'};
-    apply_level_3(q);
+    apply_level_3();
     ask_read(&a);
     route_flush(q);
     store_condemn(q->store, "for the test");
-    give_index(q, q->remote_reads.first->seq, 1, 5000);
+    give_index(q->remote_reads.first->seq, 1, 5000);
     now_ms += REQUESTS_LAGGING_MS;
     route_flush(q);
     assert_string_equal(told, "");
     assert_int_equal(replica.n_asked, 1);
 }
 
-static void want_index(struct requests *q, uint64_t term)
+static void want_index(uint64_t term)
 {
-    uint8_t frame[16];
-    little_put_u64(frame, 1);
-    little_put_u64(frame + 8, term);
     replica.index = UINT64_MAX;
-    route_message(q, LEADER, PEER_INDEX_WANTED, frame, sizeof frame);
+    receive(PEER_INDEX_WANTED, (uint64_t[]){1, term}, 2, (struct bytes){0});
 }
 
 TEST(a_leader_gives_an_index_only_when_it_is_confirmed)
 {
-    struct requests *q = *state;
-    want_index(q, 1);
+    want_index(1);
     assert_int_equal(replica.index, 0);
     replica.leads = true;
-    want_index(q, 1);
+    want_index(1);
     assert_int_equal(replica.index, 1);
-    want_index(q, 0);
+    want_index(0);
     assert_int_equal(replica.index, UINT64_MAX);
     route_read_ready(q, replica.ticket, true);
     assert_int_equal(replica.index, 1);
     q->is_held = true;
-    want_index(q, 1);
+    want_index(1);
     assert_int_equal(replica.index, 0);
 }
 

@@ -253,13 +253,6 @@ TEST_WITH(slots_match_a_brute_force_model, NULL, NULL)
 
 /* ---- Schedules ---- */
 
-static int setup(void **state)
-{
-    words_setup(state);
-    coord_raise_level(*state, LEVEL_THIRD);
-    return 0;
-}
-
 static void step_time(struct coord *f, int64_t unix_s, bool is_inherited)
 {
     const struct coord_command c = {OP_JOBS_TIME, .n_nums = 2,
@@ -733,5 +726,5 @@ TEST_WITH(the_time_moves_only_as_far_as_a_majority, NULL, NULL)
 
 int main(void)
 {
-    return unit_run(setup, coord_teardown);
+    return unit_run(job_words_setup, coord_teardown);
 }

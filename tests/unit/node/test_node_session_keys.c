@@ -2,19 +2,10 @@
  * deletes and reports. */
 #include "store/codec/feed.h"
 #include "store/context/session_keys.h"
-#include "tests/support/store_words.h"
+#include "tests/support/job_words.h"
 #include "tests/support/unit.h"
-#include <sqlite3.h>
 
 #define ID "%" PRIu64
-#define HOUR_MS 3600000
-
-static int setup(void **state)
-{
-    words_setup(state);
-    coord_raise_level(*state, LEVEL_THIRD);
-    return 0;
-}
 
 /* The field `keys` of SESSION INFO, which is the last one. */
 static long n_keys(struct coord *f, uint64_t session)
@@ -27,22 +18,6 @@ static long n_keys(struct coord *f, uint64_t session)
 static void close_session(struct coord *f, uint64_t session)
 {
     assert_string_equal(coord_session(f, OP_SESSION_CLOSE, session), "OK");
-}
-
-static int64_t n_index_rows(struct coord *f)
-{
-    char path[FIXTURE_PATH];
-    sqlite3 *db;
-    sqlite3_stmt *stmt;
-    fixture_path(path, f->dir, STORE_FILE);
-    assert_int_equal(store_flush_now(f->store), 0);
-    assert_int_equal(sqlite3_open_v2(path, &db, SQLITE_OPEN_READONLY, NULL), SQLITE_OK);
-    assert_int_equal(sqlite3_prepare_v2(db, "SELECT count(*) FROM wait_rows", -1, &stmt, NULL), SQLITE_OK);
-    assert_int_equal(sqlite3_step(stmt), SQLITE_ROW);
-    int64_t n = sqlite3_column_int64(stmt, 0);
-    sqlite3_finalize(stmt);
-    sqlite3_close(db);
-    return n;
 }
 
 /* The keys of databases 0 and 1, such as "['k'] []". */
@@ -109,7 +84,7 @@ TEST(each_command_keeps_or_ends_ownership)
             fail_msg("after %s the session owned %ld keys, and left %s", cases[i].commands[0], owned, all_keys(f));
         say(f, 0, "FLUSHALL");
     }
-    assert_int_equal(n_index_rows(f), 0);
+    assert_int_equal(number_in_file(f, "SELECT count(*) FROM wait_rows"), 0);
 }
 
 TEST(a_detached_key_leaves_nothing_in_the_index)
@@ -120,10 +95,10 @@ TEST(a_detached_key_leaves_nothing_in_the_index)
     for (size_t i = 0; i < sizeof commands / sizeof *commands; i++) {
         say(f, 0, "SET plain 1");
         say(f, 0, "VSET k 5 SESSION " ID, s);
-        assert_true(n_index_rows(f) > 0);
+        assert_true(number_in_file(f, "SELECT count(*) FROM wait_rows") > 0);
         say(f, 0, "%s", commands[i]);
         coord_pass(f, 5);
-        assert_int_equal(n_index_rows(f), 0);
+        assert_int_equal(number_in_file(f, "SELECT count(*) FROM wait_rows"), 0);
     }
 }
 
@@ -269,5 +244,5 @@ TEST_WITH(below_level_3_nothing_has_changed, words_setup, coord_teardown)
 
 int main(void)
 {
-    return unit_run(setup, coord_teardown);
+    return unit_run(job_words_setup, coord_teardown);
 }
