@@ -28,6 +28,13 @@ static inline int job_words_setup(void **state)
     return 0;
 }
 
+static inline int job_words_setup_level_4(void **state)
+{
+    job_words_setup(state);
+    coord_raise_level(*state, LEVEL_FOURTH);
+    return 0;
+}
+
 /* The number after `label` in a reply. */
 static inline long long number_after(const char *reply, const char *label)
 {
@@ -42,6 +49,24 @@ static inline long long number_after(const char *reply, const char *label)
 static inline long long open_session(struct coord *f)
 {
     return (long long)coord_open(f, "worker", HOUR_MS);
+}
+
+/* Takes the next job of the queue q. */
+static inline long long take_token(struct coord *f, long long session)
+{
+    return number_after(run(f, "QUEUE TAKE q %lld", session), "token: ");
+}
+
+/* A number in the INFO of the queue q. */
+static inline long long queue_info(struct coord *f, const char *label)
+{
+    return number_after(run(f, "QUEUE INFO q"), label);
+}
+
+static inline void pass_seconds(struct coord *f, int n)
+{
+    while (n-- > 0)
+        coord_pass(f, 1000);
 }
 
 static inline uint64_t job_rows(struct coord *f)

@@ -9,12 +9,13 @@
 
 #define ARGS_MAX 16
 
-struct load {
+/* The result of the last load(). */
+static struct {
     struct config config;
     enum config_action action;
     char error[CONFIG_ERROR_MAX];
     int rc;
-};
+} l;
 
 static void write_file(char path[64], const char *text)
 {
@@ -26,11 +27,11 @@ static void write_file(char path[64], const char *text)
 }
 
 /* flags: NULL-terminated, without the program's name. */
-static void load(struct load *l, const char *file_text, char *const *environment, const char *const *flags)
+static void load(const char *file_text, char *const *environment, const char *const *flags)
 {
     char path[64], *argv[ARGS_MAX] = {"holdfastd"};
     int argc = 1;
-    memset(l, 0, sizeof *l);
+    memset(&l, 0, sizeof l);
     if (file_text != NULL) {
         write_file(path, file_text);
         argv[argc++] = "--config";
@@ -38,11 +39,11 @@ static void load(struct load *l, const char *file_text, char *const *environment
     }
     for (; flags != NULL && *flags != NULL; flags++)
         argv[argc++] = (char *)*flags;
-    l->rc = config_load(argc, argv, environment, &l->config, &l->action, l->error);
+    l.rc = config_load(argc, argv, environment, &l.config, &l.action, l.error);
     if (file_text == NULL)
         return;
     unlink(path);
-    char *at = strstr(l->error, path);
+    char *at = strstr(l.error, path);
     if (at != NULL) { /* So that the words can be compared. */
         memcpy(at, "F", 1);
         memmove(at + 1, at + strlen(path), strlen(at + strlen(path)) + 1);
@@ -57,8 +58,7 @@ static void load(struct load *l, const char *file_text, char *const *environment
 
 TEST(defaults_are_whole)
 {
-    struct load l;
-    load(&l, NULL, NULL, NULL);
+    load(NULL, NULL, NULL);
     assert_int_equal(l.rc, 0);
     assert_int_equal(l.action, CONFIG_RUN);
     assert_int_equal(l.config.node_id, 1);
@@ -74,11 +74,9 @@ TEST(defaults_are_whole)
 
 TEST(flag_beats_environment_beats_file)
 {
-    struct load l;
     char *const environment[] = {"HOLDFAST_MAX_CLIENTS=20", "HOLDFAST_REQUEST_TIMEOUT_MS=2s", "HOLDFAST_NODES=x",
                                  "PATH=/", NULL};
-    load(&l,
-         "# a comment\nmax_clients = 10\nrequest-timeout-ms = 1s\nMax-Key-Bytes = 1k ; inline\n\ncluster_name = blue\n",
+    load("# a comment\nmax_clients = 10\nrequest-timeout-ms = 1s\nMax-Key-Bytes = 1k ; inline\n\ncluster_name = blue\n",
          environment, FLAGS("--max-clients=30"));
     assert_int_equal(l.rc, 0);
     assert_int_equal(l.config.max_clients, 30);
@@ -89,28 +87,26 @@ TEST(flag_beats_environment_beats_file)
 
 TEST(members_come_from_several_lines)
 {
-    struct load l;
-    load(&l, "node_id = 2\nmembers = 1=a:7501,\n          2=b:7501\nmembers = 3=[::1]:7501\n", NULL, NULL);
+    load("node_id = 2\nmembers = 1=a:7501,\n          2=b:7501\nmembers = 3=[::1]:7501\n", NULL, NULL);
     assert_string_equal(l.error, "");
     assert_int_equal(l.config.n_members, 3);
     assert_int_equal(l.config.members[2].id, 3);
     assert_string_equal(l.config.members[2].address, "[::1]:7501");
     assert_int_equal(l.config.file[0], '/');
     assert_string_equal(l.config.peer_listen, "b:7501");
-    load(&l, "members = 1=a:1\n", NULL, FLAGS("--members", "1=x:1,2=y:2"));
+    load("members = 1=a:1\n", NULL, FLAGS("--members", "1=x:1,2=y:2"));
     assert_int_equal(l.config.n_members, 2);
     assert_string_equal(l.config.members[0].address, "x:1");
 }
 
 TEST(a_node_finds_itself_among_the_members)
 {
-    struct load l;
-    load(&l, "peer_listen = b:7501\nmembers = 1=a:7501,2=b:7501\n", NULL, NULL);
+    load("peer_listen = b:7501\nmembers = 1=a:7501,2=b:7501\n", NULL, NULL);
     assert_int_equal(l.config.node_id, 2);
     assert_false(l.config.node_id_is_guessed);
-    load(&l, "members = 5=a:7501\n", NULL, NULL);
+    load("members = 5=a:7501\n", NULL, NULL);
     assert_int_equal(l.config.node_id, 5);
-    load(&l, "members = 1=a:7501,2=b:7501\n", NULL, NULL);
+    load("members = 1=a:7501,2=b:7501\n", NULL, NULL);
     assert_true(l.config.node_id_is_guessed);
 }
 
@@ -147,9 +143,8 @@ TEST(mistakes_are_told_with_their_place)
         {"max_value_bytes = 16m\n",
          "max_request_bytes (16777216) must be at least max_value_bytes (16777216) plus max_key_bytes (65536)"},
     };
-    struct load l;
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        load(&l, rows[i].text, NULL, NULL);
+        load(rows[i].text, NULL, NULL);
         assert_int_equal(l.rc, -1);
         assert_string_equal(l.error, rows[i].want);
     }
@@ -176,22 +171,21 @@ TEST(files_are_read_as_people_write_them)
         {"node_id = 1\ndata_dir = ~somebody/x\n",
          "F:2: data_dir: cannot expand the ~ in '~somebody/x': use an absolute path"},
     };
-    struct load l;
     for (size_t i = 0; i < sizeof same / sizeof *same; i++) {
-        load(&l, same[i], NULL, NULL);
+        load(same[i], NULL, NULL);
         assert_string_equal(l.error, "");
         assert_string_equal(l.config.data_dir, "/var/lib/x");
         assert_int_equal(l.config.max_clients, 77);
     }
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
-        load(&l, wrong[i].text, NULL, NULL);
+        load(wrong[i].text, NULL, NULL);
         assert_string_equal(l.error, wrong[i].error);
     }
-    load(&l, "log_level = INFO\nlearner = Off\n", NULL, NULL);
+    load("log_level = INFO\nlearner = Off\n", NULL, NULL);
     assert_string_equal(l.error, "");
     assert_string_equal(l.config.log_level, "info");
     setenv("HOME", "/home/me", 1);
-    load(&l, "data_dir = ~/x\n", NULL, NULL);
+    load("data_dir = ~/x\n", NULL, NULL);
     assert_string_equal(l.config.data_dir, "/home/me/x");
 }
 
@@ -199,21 +193,20 @@ TEST(an_empty_secret_is_refused_from_every_source)
 {
     static const char *const names[] = {"requirepass", "requirepass_file", "peer_secret_file"};
     static const char *const lines[] = {" =\n", " = \"\"\n", " = ' '\n", " = # later\n"};
-    struct load l;
     char text[80];
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         for (size_t k = 0; k < sizeof lines / sizeof *lines; k++) {
             snprintf(text, sizeof text, "%s%s", names[i], lines[k]);
-            load(&l, text, NULL, NULL);
+            load(text, NULL, NULL);
             assert_non_null(strstr(l.error, "is empty"));
         }
         snprintf(text, sizeof text, "HOLDFAST_%s=", names[i]);
-        load(&l, NULL, (char *const[]){text, NULL}, FLAGS("--check"));
+        load(NULL, (char *const[]){text, NULL}, FLAGS("--check"));
         assert_non_null(strstr(l.error, "is empty"));
         snprintf(text, sizeof text, "--%s", names[i]);
-        load(&l, NULL, NULL, FLAGS(text, ""));
+        load(NULL, NULL, FLAGS(text, ""));
         assert_non_null(strstr(l.error, "is empty"));
-        load(&l, NULL, NULL, FLAGS(text, "--log-json"));
+        load(NULL, NULL, FLAGS(text, "--log-json"));
         assert_non_null(strstr(l.error, "needs a value"));
     }
 }
@@ -222,17 +215,16 @@ TEST(an_empty_join_token_counts_as_not_set)
 {
     static const char *const files[] = {"join_token =\n", "join_token = ' '\n", "join_token_file = \"\"\n",
                                         "join_token = # later\n"};
-    struct load l;
     for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
-        load(&l, files[i], NULL, NULL);
+        load(files[i], NULL, NULL);
         assert_string_equal(l.error, "");
         assert_string_equal(l.config.join_token, "");
     }
-    load(&l, NULL, (char *const[]){"HOLDFAST_JOIN_TOKEN=", NULL}, FLAGS("--join-token-file", ""));
+    load(NULL, (char *const[]){"HOLDFAST_JOIN_TOKEN=", NULL}, FLAGS("--join-token-file", ""));
     assert_string_equal(l.error, "");
-    load(&l, NULL, NULL, FLAGS("--join-token-file", "/dev/null/missing"));
+    load(NULL, NULL, FLAGS("--join-token-file", "/dev/null/missing"));
     assert_non_null(strstr(l.error, "cannot use"));
-    load(&l, NULL, NULL, FLAGS("--join-token-file", "/dev/null"));
+    load(NULL, NULL, FLAGS("--join-token-file", "/dev/null"));
     assert_string_equal(l.error, "");
 }
 
@@ -248,9 +240,8 @@ TEST(a_secret_is_not_cut_at_a_comment_sign)
         {"requirepass = \"#k3y9 ;x\" #comment\n", "#k3y9 ;x"},
         {"requirepass = k3y9 # a comment\n", "k3y9"},
     };
-    struct load l;
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        load(&l, rows[i].line, NULL, NULL);
+        load(rows[i].line, NULL, NULL);
         assert_int_equal(l.rc, rows[i].password != NULL ? 0 : -1);
         assert_null(strstr(l.error, "k3y9"));
         if (l.rc == 0)
@@ -261,12 +252,11 @@ TEST(a_secret_is_not_cut_at_a_comment_sign)
 TEST(a_credential_that_leads_nowhere_is_refused)
 {
     char dir[] = "/tmp/holdfast_credentials_XXXXXX", path[80], variable[80];
-    struct load l;
     assert_non_null(mkdtemp(dir));
     snprintf(path, sizeof path, "%s/requirepass", dir);
     snprintf(variable, sizeof variable, "CREDENTIALS_DIRECTORY=%s", dir);
     assert_int_equal(symlink("missing", path), 0);
-    load(&l, NULL, (char *const[]){variable, NULL}, NULL);
+    load(NULL, (char *const[]){variable, NULL}, NULL);
     unlink(path);
     rmdir(dir);
     assert_non_null(strstr(l.error, "No such file"));
@@ -274,31 +264,29 @@ TEST(a_credential_that_leads_nowhere_is_refused)
 
 TEST(bad_flags_and_variables_are_told)
 {
-    struct load l;
     char *const environment[] = {"HOLDFAST_NODE_ID=x", NULL};
-    load(&l, NULL, environment, NULL);
+    load(NULL, environment, NULL);
     assert_string_equal(l.error, "HOLDFAST_NODE_ID: node_id: invalid value 'x': expected a whole number");
-    load(&l, NULL, NULL, FLAGS("--node-id=x"));
+    load(NULL, NULL, FLAGS("--node-id=x"));
     assert_string_equal(l.error, "--node-id: node_id: invalid value 'x': expected a whole number");
-    load(&l, NULL, NULL, FLAGS("--node-id"));
+    load(NULL, NULL, FLAGS("--node-id"));
     assert_string_equal(l.error, "--node-id needs a value");
-    load(&l, NULL, NULL, FLAGS("--foo=1"));
+    load(NULL, NULL, FLAGS("--foo=1"));
     assert_string_equal(l.error, "unknown flag --foo: see holdfastd --help");
-    load(&l, NULL, NULL, FLAGS("foo"));
+    load(NULL, NULL, FLAGS("foo"));
     assert_string_equal(l.error, "unexpected argument 'foo': see holdfastd --help");
-    load(&l, NULL, NULL, FLAGS("--config", "/nonexistent"));
+    load(NULL, NULL, FLAGS("--config", "/nonexistent"));
     assert_string_equal(l.error, "cannot read config file /nonexistent: No such file or directory");
-    load(&l, NULL, NULL, FLAGS("--config", "/tmp"));
+    load(NULL, NULL, FLAGS("--config", "/tmp"));
     assert_int_equal(l.rc, -1);
 }
 
 TEST(a_repeated_line_is_refused)
 {
-    struct load l;
-    load(&l, "max_clients = 5\n\nmax_clients = 6\n", NULL, NULL);
+    load("max_clients = 5\n\nmax_clients = 6\n", NULL, NULL);
     assert_int_equal(l.rc, -1);
     assert_string_equal(l.error, "F:3: max_clients is already set on line 1: remove one of the two lines");
-    load(&l, "members = 1=127.0.0.1:7501\nmembers = 2=127.0.0.1:7502\n", NULL, NULL);
+    load("members = 1=127.0.0.1:7501\nmembers = 2=127.0.0.1:7502\n", NULL, NULL);
     assert_int_equal(l.rc, 0);
     assert_int_equal(l.config.n_members, 2);
 }
@@ -318,9 +306,8 @@ TEST(a_misspelt_variable_is_refused)
         {"HOLDFAST_MAX_CLIENTS=7", ""},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        struct load l;
         char *const environment[] = {(char *)cases[i].entry, NULL};
-        load(&l, NULL, environment, NULL);
+        load(NULL, environment, NULL);
         assert_string_equal(l.error, cases[i].error);
         assert_int_equal(l.rc, *cases[i].error != '\0' ? -1 : 0);
     }
@@ -328,25 +315,23 @@ TEST(a_misspelt_variable_is_refused)
 
 TEST(actions_are_seen)
 {
-    struct load l;
-    load(&l, NULL, NULL, FLAGS("--check"));
+    load(NULL, NULL, FLAGS("--check"));
     assert_int_equal(l.action, CONFIG_CHECK);
-    load(&l, NULL, NULL, FLAGS("--help"));
+    load(NULL, NULL, FLAGS("--help"));
     assert_int_equal(l.action, CONFIG_HELP);
-    load(&l, NULL, NULL, FLAGS("-h"));
+    load(NULL, NULL, FLAGS("-h"));
     assert_int_equal(l.action, CONFIG_HELP);
-    load(&l, NULL, NULL, FLAGS("--cluster-name", "-h"));
+    load(NULL, NULL, FLAGS("--cluster-name", "-h"));
     assert_string_equal(l.config.cluster_name, "-h");
-    load(&l, NULL, NULL, FLAGS("--version"));
+    load(NULL, NULL, FLAGS("--version"));
     assert_int_equal(l.action, CONFIG_VERSION);
 }
 
 /* What a setting shows is what it takes. */
 TEST(every_setting_reads_back)
 {
-    struct load l;
     const struct config_setting *setting;
-    load(&l, NULL, NULL, NULL);
+    load(NULL, NULL, NULL);
     for (size_t i = 0; (setting = config_setting_at(i)) != NULL; i++) {
         char text[4096], again[4096], error[CONFIG_ERROR_MAX] = "";
         struct config copy = l.config;
@@ -363,27 +348,24 @@ TEST(every_setting_reads_back)
 
 TEST(the_shipped_file_is_good)
 {
-    struct load l;
-    load(&l, NULL, NULL, FLAGS("--config", CONFIG_FILE));
+    load(NULL, NULL, FLAGS("--config", CONFIG_FILE));
     assert_string_equal(l.error, "");
     assert_int_equal(l.rc, 0);
 }
 
 TEST(the_cache_is_sized_by_the_memory_unless_it_is_set)
 {
-    struct load l;
-    load(&l, NULL, NULL, NULL);
+    load(NULL, NULL, NULL);
     assert_int_equal(l.config.cache_bytes >> 20, memory_available() / 4 >> 20);
-    load(&l, NULL, NULL, FLAGS("--cache-bytes", "8m"));
+    load(NULL, NULL, FLAGS("--cache-bytes", "8m"));
     assert_int_equal(l.config.cache_bytes, 8 << 20);
 }
 
 TEST(the_log_is_kept_on_demand_unless_its_size_is_set)
 {
-    struct load l;
-    load(&l, NULL, NULL, NULL);
+    load(NULL, NULL, NULL);
     assert_true(l.config.log_keeps_on_demand && l.config.log_keep_bytes == 256 << 20);
-    load(&l, NULL, NULL, FLAGS("--log-keep-bytes", "0"));
+    load(NULL, NULL, FLAGS("--log-keep-bytes", "0"));
     assert_true(!l.config.log_keeps_on_demand && l.config.log_keep_bytes == 0);
 }
 

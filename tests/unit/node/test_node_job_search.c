@@ -2,13 +2,6 @@
 #include "tests/support/job_words.h"
 #include "tests/support/unit.h"
 
-static int setup(void **state)
-{
-    job_words_setup(state);
-    coord_raise_level(*state, LEVEL_FOURTH);
-    return 0;
-}
-
 /* The values of all fields `label` in a reply, each followed by a blank. */
 static void append_values(char *to, size_t cap, const char *reply, const char *label)
 {
@@ -201,5 +194,5 @@ TEST_WITH(level_3_has_none_of_the_options, job_words_setup, coord_teardown)
 
 int main(void)
 {
-    return unit_run(setup, coord_teardown);
+    return unit_run(job_words_setup_level_4, coord_teardown);
 }

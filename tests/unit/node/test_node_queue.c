@@ -12,16 +12,6 @@
 #define MODEL_TIMEOUT_MS 400
 #define MODEL_BACKOFF_MS 30
 
-static long long take(struct coord *f, long long session)
-{
-    return number_after(run(f, "QUEUE TAKE q %lld", session), "token: ");
-}
-
-static long long count(struct coord *f, const char *label)
-{
-    return number_after(run(f, "QUEUE INFO q"), label);
-}
-
 /* ---- The model ---- */
 
 struct model_job {
@@ -245,10 +235,10 @@ TEST(a_completion_can_take_the_next_job)
     struct coord *f = *state;
     long long session = open_session(f);
     run(f, "QUEUE PUTMANY q GROUP g JOBS raw a raw b");
-    assert_begins(run(f, "QUEUE COMPLETE q auto-1 %lld NEXT", take(f, session)), "{id: 'auto-2'");
+    assert_begins(run(f, "QUEUE COMPLETE q auto-1 %lld NEXT", take_token(f, session)), "{id: 'auto-2'");
     run(f, "SESSION CLOSE %lld", session);
-    assert_string_equal(run(f, "QUEUE COMPLETE q auto-2 %lld NEXT", take(f, open_session(f))), "nil");
-    assert_int_equal(count(f, " done: "), 2);
+    assert_string_equal(run(f, "QUEUE COMPLETE q auto-2 %lld NEXT", take_token(f, open_session(f))), "nil");
+    assert_int_equal(queue_info(f, " done: "), 2);
 }
 
 /* ---- Time ---- */
@@ -261,16 +251,16 @@ TEST(the_backoff_doubles_up_to_its_limit)
     run(f, "QUEUE CONFIG q ATTEMPTS 6 BACKOFF 100 MAXBACKOFF 500");
     run(f, "QUEUE PUT q x ID j");
     for (size_t i = 0; i < sizeof delays_ms / sizeof *delays_ms; i++) {
-        assert_string_equal(run(f, "QUEUE FAIL q j %lld why", take(f, session)), "+delayed");
+        assert_string_equal(run(f, "QUEUE FAIL q j %lld why", take_token(f, session)), "+delayed");
         coord_pass(f, (uint64_t)delays_ms[i] - 1);
         assert_string_equal(run(f, "QUEUE TAKE q %lld", session), "nil");
         coord_pass(f, 1);
     }
-    assert_string_equal(run(f, "QUEUE FAIL q j %lld last", take(f, session)), "+dead");
+    assert_string_equal(run(f, "QUEUE FAIL q j %lld last", take_token(f, session)), "+dead");
     assert_non_null(strstr(run(f, "QUEUE JOBS q STATE dead"), "error: 'last'"));
     run(f, "QUEUE CONFIG q BACKOFF 900");
     run(f, "QUEUE RETRY q j");
-    run(f, "QUEUE FAIL q j %lld why", take(f, session));
+    run(f, "QUEUE FAIL q j %lld why", take_token(f, session));
     assert_int_equal(number_after(run(f, "QUEUE GET q j"), "due-in: "), 900);
 }
 
@@ -281,12 +271,12 @@ TEST(retention_bounds_finished_jobs_and_frees_their_rows)
     run(f, "QUEUE CONFIG q KEEP 60000 KEEPCOUNT 10");
     for (int i = 0; i < 1200; i++) {
         run(f, "QUEUE PUT q %0400d ID j%d BATCH b", i, i);
-        run(f, "QUEUE COMPLETE q j%d %lld RESULT r", i, take(f, session));
+        run(f, "QUEUE COMPLETE q j%d %lld RESULT r", i, take_token(f, session));
     }
     coord_pass(f, JOB_KEPT_MS_MIN - 1);
-    assert_int_equal(count(f, " done: "), 1200);
+    assert_int_equal(queue_info(f, " done: "), 1200);
     coord_pass(f, 1001);
-    assert_int_equal(count(f, " done: "), 10);
+    assert_int_equal(queue_info(f, " done: "), 10);
     assert_string_equal(run(f, "QUEUE GET q j1189"), "nil");
     assert_int_equal(number_after(run(f, "QUEUE BATCH q b"), "done: "), 1200);
     coord_pass(f, 60000);
@@ -313,7 +303,7 @@ TEST(drained_queues_are_reclaimed_from_level_4_when_their_retention_ends)
     coord_pass(f, 0);
     for (int i = 0; i < 200; i++)
         coord_pass(f, 1000);
-    assert_int_equal(count(f, "waiting: "), 1);
+    assert_int_equal(queue_info(f, "waiting: "), 1);
     assert_in_range(job_rows(f), 1, 250 * (1 + QUEUE_TREES)); /* The first step ran before the retention ended. */
     assert_int_equal(rows_total(f->store->rows, SPACE_JOBS).expiring, 0);
 }
@@ -325,7 +315,7 @@ TEST(deleting_a_queue_frees_its_rows_and_its_workers)
     for (int i = 0; i <= SESSION_JOBS_MAX; i++)
         run(f, "QUEUE PUT q %0400d", i);
     for (int i = 0; i < SESSION_JOBS_MAX; i++)
-        token = take(f, session);
+        token = take_token(f, session);
     assert_begins(run(f, "QUEUE TAKE q %lld", session), "!330 REFUSED the session holds too many jobs");
     assert_begins(run(f, "QUEUE DELETE q"), "!330 REFUSED queue 'q' has 1025 unfinished jobs");
     assert_string_equal(run(f, "QUEUE DELETE q FORCE"), "1");
@@ -345,7 +335,7 @@ TEST(a_queue_with_too_many_active_jobs_is_not_deleted_at_once)
     const long long sessions[] = {open_session(f), open_session(f)};
     for (int i = 0; i < 2001; i++) {
         run(f, "QUEUE PUT q x");
-        take(f, sessions[i % 2]);
+        take_token(f, sessions[i % 2]);
     }
     assert_begins(run(f, "QUEUE DELETE q FORCE"), "!330 REFUSED queue 'q' has too many active jobs");
     run(f, "QUEUE CANCEL q auto-1");
@@ -385,12 +375,12 @@ TEST(waits_end_with_the_attempt_the_job_the_batch_and_the_queue)
     struct coord *f = *state;
     long long session = open_session(f);
     run(f, "QUEUE PUTMANY q BATCH b JOBS raw x int 2");
-    long long first = take(f, session), second = take(f, session);
+    long long first = take_token(f, session), second = take_token(f, session);
     long long attempt = block(run(f, "QUEUE WAIT q auto-1 1000 TOKEN %lld", first));
     long long job = block(run(f, "QUEUE WAIT q auto-1 1000")), batch = block(run(f, "QUEUE WAITBATCH q b 1000"));
     run(f, "QUEUE RELEASE q auto-1 %lld", first);
     assert_non_null(strstr(wake(f, attempt), "state: 'waiting'"));
-    run(f, "QUEUE COMPLETE q auto-1 %lld RESULT 7 TYPE int", take(f, session));
+    run(f, "QUEUE COMPLETE q auto-1 %lld RESULT 7 TYPE int", take_token(f, session));
     assert_non_null(strstr(wake(f, job), "result: '7', result-type: 'int'"));
     run(f, "QUEUE FAIL q auto-2 %lld why DEAD", second);
     assert_string_equal(wake(f, batch), "{total: 2, pending: 0, done: 1, dead: 1, canceled: 0}");
@@ -434,7 +424,7 @@ TEST(effects_commit_only_with_the_completion)
     char complete[64];
     run(f, "SET text abc");
     run(f, "QUEUE PUT q x ID j");
-    snprintf(complete, sizeof complete, "QUEUE COMPLETE q j %lld", take(f, open_session(f)));
+    snprintf(complete, sizeof complete, "QUEUE COMPLETE q j %lld", take_token(f, open_session(f)));
     uint64_t before = rows_state_hash(f->store->rows);
     assert_begins(transact(f, (const char *[]){"INCR n", "QUEUE PUT next x", "QUEUE COMPLETE q j 1"}, 3),
                   "!330 STALETOKEN");

@@ -8,30 +8,13 @@
 
 #define CURSOR_BYTES 64
 
-static int setup(void **state)
-{
-    job_words_setup(state);
-    coord_raise_level(*state, LEVEL_FOURTH);
-    return 0;
-}
-
-static long long take(struct coord *f, long long session)
-{
-    return number_after(run(f, "QUEUE TAKE q %lld", session), "token: ");
-}
-
 /* Takes the next job, and sends `verb` for it with the other words. */
 static void end_next(struct coord *f, long long session, const char *verb, const char *words)
 {
     char id[32];
-    long long token = take(f, session);
+    long long token = take_token(f, session);
     assert_int_equal(sscanf(f->text, "{id: '%31[^']", id), 1);
     assert_int_not_equal(run(f, "QUEUE %s q %s %lld %s", verb, id, token, words)[0], '!');
-}
-
-static long long count(struct coord *f, const char *label)
-{
-    return number_after(run(f, "QUEUE INFO q"), label);
 }
 
 static int occurrences(const char *text, const char *part)
@@ -40,12 +23,6 @@ static int occurrences(const char *text, const char *part)
     for (; (text = strstr(text, part)) != NULL; text++)
         n++;
     return n;
-}
-
-static void pass_seconds(struct coord *f, int n)
-{
-    while (n-- > 0)
-        coord_pass(f, 1000);
 }
 
 /* ---- History ---- */
@@ -57,13 +34,13 @@ TEST(the_history_has_every_kind_of_failure_but_no_release)
     run(f, "QUEUE CONFIG q ATTEMPTS 9 BACKOFF 0 TIMEOUT 100");
     run(f, "QUEUE PUT q x ID j");
     assert_contains(run(f, "QUEUE GET q j HISTORY"), "history: []");
-    long long token = take(f, web1);
+    long long token = take_token(f, web1);
     coord_pass(f, 7);
     run(f, "QUEUE FAIL q j %lld broken TRACE main.lua:3", token);
     end_next(f, web1, "RELEASE", "DELAY 0");
-    take(f, web1);
+    take_token(f, web1);
     coord_pass(f, 100);
-    take(f, web2);
+    take_token(f, web2);
     run(f, "SESSION CLOSE %lld", web2);
     end_next(f, web1, "COMPLETE", "RESULT r");
     assert_contains(run(f, "QUEUE GET q j HISTORY"),
@@ -88,7 +65,7 @@ TEST(the_history_is_bounded_and_survives_a_retry)
     for (int i = 0; i < 25; i++) {
         char token[24];
         struct buf b = {0};
-        snprintf(token, sizeof token, "%lld", take(f, session));
+        snprintf(token, sizeof token, "%lld", take_token(f, session));
         const struct bytes args[] = {text("q"),     text("j"), text(token),   bytes_at(reason, sizeof reason),
                                      text("DELAY"), text("0"), text("TRACE"), bytes_at(trace, sizeof trace)};
         assert_true(command_add(&b, OP_QUEUE_FAIL, 0, (int64_t[]){WALL_MS, 0}, JOB_NUMS, args, 8) >= 0);
@@ -204,7 +181,7 @@ TEST(a_bulk_retry_ends_although_its_jobs_die_again)
         assert_in_range(n, 0, 7);
         n_retried += n;
         assert_in_range(n_retried, 0, 40);
-        assert_int_equal(count(f, "waiting: "), n);
+        assert_int_equal(queue_info(f, "waiting: "), n);
         coord_pass(f, 1);
         while (n-- > 0)
             end_next(f, session, "FAIL", "again:503 DEAD");
@@ -276,7 +253,7 @@ TEST(a_pending_batch_keeps_its_results_past_keep)
     run(f, "QUEUE PUT q x");
     end_next(f, open_session(f), "COMPLETE", "RESULT r");
     pass_seconds(f, 100);
-    assert_int_equal(count(f, " done: "), 4);
+    assert_int_equal(queue_info(f, " done: "), 4);
     assert_contains(run(f, "QUEUE ERRORS q"), "count: 1,");
     run(f, "QUEUE CANCEL q last");
     pass_seconds(f, 9);
@@ -294,15 +271,15 @@ TEST(a_pending_batch_keeps_its_results_past_keep_count)
     for (int i = 0; i < 3; i++)
         end_next(f, open_session(f), "COMPLETE", "RESULT r");
     pass_seconds(f, 100);
-    assert_int_equal(count(f, " done: "), 4 + 2); /* The kept jobs do not displace newer ones. */
+    assert_int_equal(queue_info(f, " done: "), 4 + 2); /* The kept jobs do not displace newer ones. */
     assert_contains(run(f, "QUEUE RETRYMANY q"), "retried: 1,");
     end_next(f, open_session(f), "FAIL", "why DEAD");
     run(f, "QUEUE CANCEL q last");
     pass_seconds(f, 59);
     assert_int_equal(stored_in_batch(f), 6);
     pass_seconds(f, 60);
-    assert_int_equal(count(f, " done: "), 2);
-    assert_int_equal(count(f, " dead: "), 0);
+    assert_int_equal(queue_info(f, " done: "), 2);
+    assert_int_equal(queue_info(f, " dead: "), 0);
 }
 
 TEST(a_batch_that_is_used_again_releases_its_earlier_jobs)
@@ -342,7 +319,7 @@ TEST(a_batch_that_never_finishes_keeps_a_bounded_number_of_jobs)
         end_next(f, session, "COMPLETE", "RESULT r");
     }
     pass_seconds(f, 20);
-    assert_in_range(count(f, " done: "), 5, 6);
+    assert_in_range(queue_info(f, " done: "), 5, 6);
 }
 
 TEST_WITH(level_3_removes_the_results_of_a_pending_batch, job_words_setup, coord_teardown)
@@ -356,5 +333,5 @@ TEST_WITH(level_3_removes_the_results_of_a_pending_batch, job_words_setup, coord
 
 int main(void)
 {
-    return unit_run(setup, coord_teardown);
+    return unit_run(job_words_setup_level_4, coord_teardown);
 }

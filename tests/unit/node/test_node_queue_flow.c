@@ -16,18 +16,6 @@
 
 enum feature { HAS_RATE = 1, IS_FAIR = 2, IS_ORDERED = 4, HAS_JITTER = 8, FEATURE_SETS = 16 };
 
-static int setup(void **state)
-{
-    job_words_setup(state);
-    coord_raise_level(*state, LEVEL_FOURTH);
-    return 0;
-}
-
-static long long take(struct coord *f, long long session)
-{
-    return number_after(run(f, "QUEUE TAKE q %lld", session), "token: ");
-}
-
 /* ---- The model ---- */
 
 struct model_job {
@@ -324,9 +312,9 @@ TEST(a_rate_holds_in_every_window_and_wakes_a_worker)
     long long session = open_session(f);
     run(f, "QUEUE CONFIG q RATE 2 PER 1000");
     run(f, "QUEUE PUTMANY q JOBS raw a raw b raw c raw d");
-    take(f, session);
+    take_token(f, session);
     coord_pass(f, 900);
-    take(f, session);
+    take_token(f, session);
     long long waiter = block(run(f, "QUEUE TAKE q %lld WAIT 5000", session));
     coord_pass(f, 99);
     assert_string_equal(f->events, "");
@@ -347,7 +335,7 @@ TEST(a_lower_rate_counts_the_earlier_attempts_and_keeps_the_period)
     run(f, "QUEUE CONFIG q RATE 3 PER 60000");
     run(f, "QUEUE PUTMANY q JOBS raw a raw b raw c raw d");
     for (int i = 0; i < 3; i++, coord_pass(f, 10))
-        take(f, session);
+        take_token(f, session);
     run(f, "QUEUE CONFIG q RATE 1");
     coord_pass(f, 60000 - 11);
     assert_string_equal(run(f, "QUEUE TAKE q %lld", session), "nil");
@@ -402,7 +390,7 @@ TEST(a_fair_queue_does_not_hand_out_a_canceled_job)
     struct coord *f = *state;
     run(f, "QUEUE CONFIG q FAIR 1");
     run(f, "QUEUE PUTMANY q JOBS raw a raw b raw c");
-    take(f, open_session(f));
+    take_token(f, open_session(f));
     run(f, "QUEUE CANCEL q auto-2");
     assert_string_equal(drain(f), "c");
 }
@@ -413,12 +401,12 @@ TEST(an_ordered_group_waits_for_a_retry_but_not_for_a_dead_job)
     long long session = open_session(f);
     run(f, "QUEUE CONFIG q ORDERED 1 ATTEMPTS 3 BACKOFF 100 MAXBACKOFF 100");
     run(f, "QUEUE PUTMANY q GROUP g JOBS raw a raw b");
-    assert_string_equal(run(f, "QUEUE FAIL q auto-1 %lld why", take(f, session)), "+delayed");
+    assert_string_equal(run(f, "QUEUE FAIL q auto-1 %lld why", take_token(f, session)), "+delayed");
     long long waiter = block(run(f, "QUEUE TAKE q %lld WAIT 5000", session));
     coord_pass(f, 100);
     assert_begins(wake(f, waiter), "{id: 'auto-1'");
     run(f, "SESSION CLOSE %lld", session);
-    assert_string_equal(run(f, "QUEUE FAIL q auto-1 %lld why", take(f, open_session(f))), "+dead");
+    assert_string_equal(run(f, "QUEUE FAIL q auto-1 %lld why", take_token(f, open_session(f))), "+dead");
     assert_string_equal(drain(f), "b");
 }
 
@@ -429,7 +417,7 @@ TEST(one_job_is_debounced_behind_an_active_one)
     struct coord *f = *state;
     long long session = open_session(f);
     assert_string_equal(run(f, "QUEUE PUT q a UNIQUE k"), "['auto-1' 1]");
-    long long token = take(f, session);
+    long long token = take_token(f, session);
     assert_string_equal(run(f, "QUEUE PUT q b UNIQUE k REPLACE DELAY 100"), "['auto-2' 1]");
     coord_pass(f, 99);
     assert_string_equal(run(f, "QUEUE PUT q c UNIQUE k REPLACE DELAY 100"), "['auto-2' 0]");
@@ -449,7 +437,7 @@ TEST(jitter_spreads_the_backoff_but_not_an_explicit_delay)
     run(f, "QUEUE CONFIG q BACKOFF 10000 JITTER 50");
     for (int i = 1; i <= 200; i++) {
         run(f, "QUEUE PUT q x");
-        run(f, "QUEUE FAIL q auto-%d %lld why", i, take(f, session));
+        run(f, "QUEUE FAIL q auto-%d %lld why", i, take_token(f, session));
         long long ms = number_after(run(f, "QUEUE GET q auto-%d", i), "due-in: ");
         assert_in_range(ms, 5000, 10000);
         tenths[(ms - 5000) * 10 / 5001]++;
@@ -457,7 +445,7 @@ TEST(jitter_spreads_the_backoff_but_not_an_explicit_delay)
     for (int i = 0; i < 10; i++)
         assert_in_range(tenths[i], 5, 40);
     run(f, "QUEUE PUT q x ID own");
-    run(f, "QUEUE FAIL q own %lld why DELAY 7000", take(f, session));
+    run(f, "QUEUE FAIL q own %lld why DELAY 7000", take_token(f, session));
     assert_contains(run(f, "QUEUE GET q own"), "due-in: 7000,");
 }
 
@@ -563,5 +551,5 @@ TEST_WITH(level_3_rejects_the_new_options, job_words_setup, coord_teardown)
 
 int main(void)
 {
-    return unit_run(setup, coord_teardown);
+    return unit_run(job_words_setup_level_4, coord_teardown);
 }

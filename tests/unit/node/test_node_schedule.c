@@ -267,12 +267,6 @@ static void set_time(struct coord *f, int64_t unix_s)
     step_time(f, unix_s, false);
 }
 
-static void pass_s(struct coord *f, int seconds)
-{
-    while (seconds-- > 0)
-        coord_pass(f, 1000);
-}
-
 static long long field(struct coord *f, const char *name, const char *label)
 {
     return number_after(run(f, "SCHEDULE GET %s", name), label);
@@ -306,7 +300,7 @@ TEST(a_slot_gets_a_job_with_the_options_of_the_schedule)
     assert_string_equal(run(f, "SCHEDULE SET s " EVERY_MINUTE " q MISSED all"), "1");
     set_time(f, NOON_S + HOUR_S + 59);
     assert_string_equal(run(f, "SCHEDULE RESUME s"), "1");
-    pass_s(f, 1);
+    pass_seconds(f, 1);
     assert_contains(run(f, "SCHEDULE GET s"), "total-put: 2, total-missed: 0");
     assert_string_equal(run(f, "SCHEDULE DELETE s"), "1");
     set_time(f, NOON_S + DAY_S);
@@ -329,7 +323,7 @@ TEST(missed_slots_follow_the_policy)
     assert_int_equal(field(f, "last", "skipped-at: "), (NOON_S + 3 * HOUR_S) * 1000);
 
     set_time(f, NOON_S + YEAR_S); /* This slot is on time. */
-    pass_s(f, 3);
+    pass_seconds(f, 3);
     assert_contains(run(f, "SCHEDULE GET last"), "total-put: 3, total-missed: 1002");
     assert_int_equal(waiting(f, "all"), 4 + SCHEDULE_CATCH_UP_MAX + 1);
     assert_int_equal(field(f, "all", "skipped-at: "), (NOON_S + YEAR_S - (SCHEDULE_CATCH_UP_MAX + 1) * HOUR_S) * 1000);
@@ -343,16 +337,16 @@ TEST(overlaps_and_a_full_queue_are_reported)
     run(f, "SCHEDULE SET one " EVERY_SECOND " q NOOVERLAP");
     run(f, "QUEUE CONFIG small MAXJOBS 1");
     run(f, "SCHEDULE SET full " EVERY_SECOND " small");
-    pass_s(f, 4);
+    pass_seconds(f, 4);
     assert_contains(run(f, "SCHEDULE GET one"), "total-put: 1, total-missed: 0, total-overlapped: 3");
     assert_contains(run(f, "SCHEDULE GET full"), "the queue is full");
     run(f, "QUEUE CANCEL q one@%lld", NOON_S + 1);
     run(f, "QUEUE CONFIG small MAXJOBS 5");
-    pass_s(f, 1);
+    pass_seconds(f, 1);
     assert_int_equal(field(f, "one", "last-at: "), (NOON_S + 5) * 1000);
     assert_int_equal(waiting(f, "small"), 5);
     assert_null(strstr(run(f, "SCHEDULE GET full"), "the queue is full"));
-    pass_s(f, 64);
+    pass_seconds(f, 64);
     assert_contains(run(f, "SCHEDULE GET full"), "total-put: 5, total-missed: 3");
 }
 
@@ -386,12 +380,12 @@ TEST(schedules_continue_after_a_wrong_year)
     struct coord *f = *state;
     set_time(f, NOON_S);
     run(f, "SCHEDULE SET s " EVERY_SECOND " q");
-    pass_s(f, 10);
+    pass_seconds(f, 10);
     set_time(f, NOON_S + YEAR_S);
-    pass_s(f, 10);
+    pass_seconds(f, 10);
     long long before = waiting(f, "q");
     set_time(f, NOON_S + 5);
-    pass_s(f, 15);
+    pass_seconds(f, 15);
     assert_int_equal(waiting(f, "q"), before + 10);
 }
 
@@ -402,7 +396,7 @@ TEST(a_correction_moves_the_timers_of_all_schedules)
     for (int i = 0; i < 450; i++)
         run(f, "SCHEDULE SET s%d @daily q", i);
     set_time(f, NOON_S + 12 * HOUR_S);
-    pass_s(f, 10);
+    pass_seconds(f, 10);
     assert_int_equal(waiting(f, "q"), 450);
 }
 
@@ -420,7 +414,7 @@ TEST(no_slot_runs_before_the_leader_has_checked_the_time)
 {
     struct coord *f = *state;
     run(f, "SCHEDULE SET s " EVERY_SECOND " q");
-    pass_s(f, 2);
+    pass_seconds(f, 2);
     assert_contains(run(f, "SCHEDULE GET s"), "total-put: 0,");
     set_time(f, NOON_S);
     assert_int_equal(waiting(f, "q"), 2);
@@ -449,13 +443,13 @@ TEST(one_caller_claims_each_period_and_the_claim_expires)
     set_time(f, NOON_S);
     assert_string_equal(run(f, "SCHEDULE DUE d 60000"), "0");
     uint64_t rows = rows_total(f->store->rows, SPACE_JOBS).count;
-    pass_s(f, 121);
+    pass_seconds(f, 121);
     assert_true(rows_total(f->store->rows, SPACE_JOBS).count < rows);
     assert_int_equal(rows_total(f->store->rows, SPACE_JOBS).expiring, 0);
 
     set_time(f, NOON_S + HOUR_S - 1);
     assert_string_equal(run(f, "SCHEDULE DUE exact 3600000 EARLY 0"), "1");
-    pass_s(f, 1);
+    pass_seconds(f, 1);
     assert_string_equal(run(f, "SCHEDULE DUE exact 3600000 EARLY 0"), "1");
 }
 
@@ -509,7 +503,7 @@ TEST(the_numbers_of_schedules_and_claims_are_limited)
     assert_contains(run(f, "SCHEDULE SET more @daily q"), "too many schedules (limit: 10000)");
     assert_contains(run(f, "SCHEDULE DUE more 1000"), "too many names in use (limit: 100000)");
     assert_string_equal(run(f, "SCHEDULE SET s @hourly q"), "1");
-    pass_s(f, 1);
+    pass_seconds(f, 1);
     assert_string_equal(run(f, "SCHEDULE DUE d 1000"), "1");
     rows_clear_in(f->store->rows, SPACE_JOBS); /* Names without records violate an invariant. */
 }
@@ -611,7 +605,7 @@ TEST(a_schedule_is_overdue_after_a_whole_period_without_a_success)
     begin_level_4(f);
     set_time(f, tuesday_s - 1);
     assert_int_equal(field(f, "s", "overdue-at: "), 0);
-    pass_s(f, 1);
+    pass_seconds(f, 1);
     end_job(f, "q", "FAIL", "why DEAD");
     run(f, "QUEUE PUT other x ID s@%lld", NOON_S);
     end_job(f, "other", "COMPLETE", "RESULT ok");
@@ -655,7 +649,7 @@ TEST(a_late_change_of_the_zone_neither_repeats_nor_loses_a_slot)
     set_time(f, NOON_S + DAY_S + HOUR_S);
     assert_int_equal(waiting(f, "q"), 1);
     assert_string_equal(propose_zone(f, "Z", 202603, 2 * HOUR_S), "1"); /* 14:00 was an hour ago. */
-    pass_s(f, 1);
+    pass_seconds(f, 1);
     assert_int_equal(waiting(f, "q"), 2);
     assert_int_equal(field(f, "s", "last-at: "), (NOON_S + DAY_S) * 1000);
 }

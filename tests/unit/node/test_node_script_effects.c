@@ -8,13 +8,6 @@
 #define PENDING_MAX 4
 #define ENTRY_BYTES (1u << 20)
 
-static int setup(void **state)
-{
-    words_setup(state);
-    coord_raise_level(*state, LEVEL_FOURTH);
-    return 0;
-}
-
 /* The words of the line are separated by "|". */
 static void add_command(struct buf *b, const char *line)
 {
@@ -128,7 +121,7 @@ TEST(a_dry_run_over_pending_entries_equals_one_after_them)
     struct coord *ahead = *state, *prompt;
     struct chance chance = {fixture_seed()};
     struct buf pending[PENDING_MAX], expected = {0}, found = {0};
-    setup((void **)&prompt);
+    job_words_setup_level_4((void **)&prompt);
     for (uint64_t seq = 1; seq < 400;) {
         size_t n = 1 + chance_below(&chance, PENDING_MAX);
         for (size_t i = 0; i < n; i++) {
@@ -385,5 +378,5 @@ TEST(eval_evicts_only_its_own_unused_scripts)
 
 int main(void)
 {
-    return unit_run(setup, coord_teardown);
+    return unit_run(job_words_setup_level_4, coord_teardown);
 }

@@ -6,13 +6,6 @@
 #define LARGE_BYTES (4 << 20)
 #define LINE_BYTES 400
 
-static int setup(void **state)
-{
-    words_setup(state);
-    coord_raise_level(*state, LEVEL_FOURTH);
-    return 0;
-}
-
 static const struct row *row_of(struct coord *f, const char *key)
 {
     return rows_get(f->store->rows, key, strlen(key));
@@ -208,5 +201,5 @@ TEST(an_entry_counts_each_patched_string_once)
 
 int main(void)
 {
-    return unit_run(setup, coord_teardown);
+    return unit_run(job_words_setup_level_4, coord_teardown);
 }
