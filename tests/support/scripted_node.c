@@ -106,19 +106,19 @@ static void send_all(int fd, const struct buf *out)
 /* All whole requests of the buffer, under the mutex. */
 static void conn_serve(struct fake *f, struct fake_conn *conn)
 {
-    size_t used = 0;
-    while (conn->fd >= 0 && resp_parse(&conn->parser, conn->in.text, conn->in.len, &used) == RESP_REQUEST) {
-        struct buf out = {0};
-        const char *line = answer(f, &conn->parser, &out);
-        bool seen = f->n_seen > 0;
-        memmove(conn->in.text, conn->in.text + used, conn->in.len - used);
-        conn->in.len -= used;
-        send_all(conn->fd, &out);
-        buf_release(&out);
-        if (strcmp(line, CUT) == 0 || (f->close_idle && seen)) {
-            f->close_idle = false;
-            conn_close(f, conn);
-        }
+    struct buf out = {0};
+    size_t at = 0, used = 0;
+    bool closes = false;
+    for (; !closes && resp_parse(&conn->parser, conn->in.text + at, conn->in.len - at, &used) == RESP_REQUEST;
+         at += used)
+        closes = strcmp(answer(f, &conn->parser, &out), CUT) == 0 || (f->close_idle && f->n_seen > 0);
+    conn->in.len -= at;
+    memmove(conn->in.text, conn->in.text + at, conn->in.len);
+    send_all(conn->fd, &out);
+    buf_release(&out);
+    if (closes) {
+        f->close_idle = false;
+        conn_close(f, conn);
     }
 }
 
