@@ -13,14 +13,14 @@ from job_stock import stock_jobs
 from levels import NEWEST_LEVEL, wait_level
 from lua_programs import environment
 from members import lead
-from releases import release_prefix
+from releases import program_prefix, release_prefix
 from script_budget import EXACT_COST, succeeds
 from short_log import SMALL, cut_log
 from stock import holdings, stock
 
 # The values of Node.prefix.
 X86: list[str] = []
-ARM = ["sh", "-c", 'shift; exec "$0" "$@"', os.path.join(EMULATED, "holdfastd")]
+ARM = program_prefix(os.path.join(EMULATED, "holdfastd"))
 WAIT_S = 120
 BATCH = 50
 ARGUMENT_BYTES_MAX = 1 << 19

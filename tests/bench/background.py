@@ -9,7 +9,6 @@ import statistics
 import sys
 
 import sides
-from cluster import wait_for
 
 CLIENTS = 64
 FEW_KEYS, MANY_KEYS = 100000, 1000000
@@ -18,12 +17,6 @@ SLICE_S = 5
 
 def rate(side: sides.Side, work: str, keys: int) -> float:
     return side.measure(side.load(work, CLIENTS, 1, keys, SLICE_S))["rate"]
-
-
-def wait_for_rest(side: sides.Side) -> None:
-    assert side.cluster is not None
-    nodes = side.cluster.nodes
-    wait_for(lambda: all(int(n.info()["dirty_bytes"]) == 0 for n in nodes), 600, "the merges to finish")
 
 
 def steady(keys: int, seconds: int) -> list[float]:
@@ -38,7 +31,7 @@ def after_bulk_load(work: str) -> tuple[float, float]:
     with sides.holdfast() as side:
         side.fill(MANY_KEYS)
         after = min(rate(side, work, MANY_KEYS) for _ in range(2))
-        wait_for_rest(side)
+        sides.wait_merged(side.cluster)
         return after, rate(side, work, MANY_KEYS)
 
 

@@ -7,138 +7,80 @@ and left behind until the log no longer reaches back, is started again; then a f
 latencies, the leader's memory, and what its files grew to. A benchmark: it asserts nothing about time. HOLDFAST_BUILD says
 which build. The disk needs about eight times the size; everything is taken away again."""
 import argparse
+import collections
+import multiprocessing
 import os
 import random
 import select
-import socket
-import subprocess
-import sys
 import threading
 import time
 
-import sides  # noqa: F401 (puts tests/harness on the path)
-from cluster import Cluster, Failed, wait_for
+import sides
+from cluster import Cluster, wait_for
 from members import members
-from wire import Lost, ReplyError, encode
+from state_file import size_of
+from wire import encode
 
 PIPELINE = 64
 SAMPLE_S = 0.1
 LONG_S = 3600
+MIB = 1 << 20
 
 
-class Writer(threading.Thread):
-    """A process of its own that writes at a steady rate and prints, for each answer, when it was due and how long it took."""
-
-    def __init__(self, node, rate, size):
-        super().__init__(daemon=True)
-        line = [sys.executable, os.path.abspath(__file__), "--writer", node.address(), "--rate", str(rate), "--value", str(size)]
-        self.process = subprocess.Popen(line, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-        self.samples = []  # (due, seconds) on the monotonic clock, which all processes share.
-        self.errors = []
-
-    def run(self):
-        for line in self.process.stdout:
-            due, took, error = line.decode().rstrip("\n").split(" ", 2)
-            self.samples.append((float(due), float(took)))
-            if error:
-                self.errors.append(error)
-
-    def stop(self):
-        self.process.stdin.close()
-        self.process.wait()
-        self.join()
-
-
-def write_steadily(address, rate, size):
-    """The writer's process, until its standard input ends. One thread: nothing but the node can hold up an answer."""
-    host, port = address.rsplit(":", 1)
-    sock = socket.create_connection((host, int(port)))
-    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    value = os.urandom(size)
-    chance = random.Random(1)
-    due, waiting, rest, first = time.monotonic(), [], b"", 0
-    while True:
-        while due <= time.monotonic():
-            sock.sendall(encode(("SET", "load:%d" % chance.randrange(20000), value)))
-            waiting.append(due)
-            due += 1 / rate
-        ready, _, _ = select.select([sock, sys.stdin], [], [], max(0, due - time.monotonic()))
-        if sys.stdin in ready:
-            return
-        if sock not in ready:
-            continue
-        received = sock.recv(1 << 16)
-        if not received:
-            return
-        now = time.monotonic()
-        lines = (rest + received).split(b"\r\n")
-        rest = lines.pop()
-        for line in lines:
-            error = "" if line == b"+OK" else line.decode("utf-8", "replace")
-            sys.stdout.write("%.6f %.6f %s\n" % (waiting[first], now - waiting[first], error))
-            first += 1
-        sys.stdout.flush()
-        if first > 10000:
-            del waiting[:first]
-            first = 0
-
-
-def memory_kib(pid):
-    with open("/proc/%d/status" % pid) as f:
-        fields = dict(line.split(":", 1) for line in f if ":" in line)
-    return int(fields["VmRSS"].split()[0]), int(fields["RssAnon"].split()[0])
-
-
-def size_of(node, name):
-    try:
-        return os.path.getsize(os.path.join(node.dir, name))
-    except OSError:
-        return 0
-
-
-class Sampler(threading.Thread):
-    """The leader's memory and files, now and then."""
-
-    def __init__(self, node):
-        super().__init__(daemon=True)
-        self.node = node
-        self.samples = []  # (moment, rss, anonymous, journal, copy), KiB and bytes
-        self.stopping = threading.Event()
-
-    def run(self):
-        while not self.stopping.wait(SAMPLE_S):
-            rss, anonymous = memory_kib(self.node.process.pid)
-            self.samples.append((time.monotonic(), rss, anonymous, size_of(self.node, "state.db-wal"),
-                                 size_of(self.node, "snapshot.db") + size_of(self.node, "snapshot.db.part")))
-
-    def most(self, began, ended, column):
-        return max((s[column] for s in self.samples if began <= s[0] <= ended), default=self.at(began, column))
-
-    def at(self, moment, column):
-        return next((s[column] for s in reversed(self.samples) if s[0] <= moment), self.samples[0][column])
-
-
-def percentile(values, part):
-    return values[min(len(values) - 1, int(part * len(values)))] if values else float("nan")
+def write_steadily(node, rate, size, path):
+    """Runs in a process with one thread, so that only the node can delay a reply. Appends a line for each reply: when the
+    write was due, how long it took, and the reply. All processes share the monotonic clock."""
+    sock, value, rng = node.wire().sock, os.urandom(size), random.Random(1)
+    due, waiting, rest = time.monotonic(), collections.deque(), b""
+    with open(path, "w") as replies:
+        while True:
+            while due <= time.monotonic():
+                sock.sendall(encode(("SET", "load:%d" % rng.randrange(20000), value)))
+                waiting.append(due)
+                due += 1 / rate
+            if select.select([sock], [], [], max(0, due - time.monotonic()))[0]:
+                received, now = sock.recv(1 << 16), time.monotonic()
+                if not received:
+                    return
+                *lines, rest = (rest + received).split(b"\r\n")
+                for line in lines:
+                    print(waiting[0], now - waiting.popleft(), line.decode(), file=replies)
+                replies.flush()
 
 
 class Report:
-    def __init__(self, writer, sampler):
-        self.writer, self.sampler = writer, sampler
-        self.base = None
+    """Starts the steady writes, and samples the leader's memory and files."""
+
+    def __init__(self, leader, given):
+        self.leader, self.path, self.base = leader, leader.cluster.dir + "/replies", None
+        self.samples = {}  # By their time: RSS, anonymous memory, the WAL and the snapshot, in MiB.
+        self.writer = multiprocessing.Process(target=write_steadily, args=(leader, given.rate, given.value, self.path), daemon=True)
+        self.writer.start()
+        self.sampler = threading.Thread(target=self.sample, daemon=True)
+        self.sampler.start()
         print("%-34s %6s %7s %8s %8s %8s %6s | %8s %8s %8s %8s" % (
             "phase", "s", "writes", "p50 ms", "p99 ms", "max ms", "p99 x", "RSS +MiB", "anon +", "WAL MiB", "copy MiB"), flush=True)
 
+    def sample(self):
+        while self.writer.is_alive():
+            words = sides.words_of("/proc/%d/status" % self.leader.process.pid)
+            wal, *snapshot = (size_of(self.leader, name) / MIB for name in ("state.db-wal", "snapshot.db", "snapshot.db.part"))
+            self.samples[time.monotonic()] = *(int(words[words.index(name) + 1]) / 1024 for name in ("VmRSS:", "RssAnon:")), wal, sum(snapshot)
+            time.sleep(SAMPLE_S)
+
+    def replies(self):
+        with open(self.path) as lines:
+            return [line.rstrip().split(" ", 2) for line in lines if line.endswith("\n")]
+
     def phase(self, name, began, ended):
-        took = sorted(took for due, took in list(self.writer.samples) if began <= due <= ended)
-        p99 = percentile(took, 0.99)
+        took = [1000 * float(seconds) for due, seconds, _ in self.replies() if began <= float(due) <= ended]
+        p50, p99, slowest = (sides.percentile(took, part) for part in (0.5, 0.99, 1))
         self.base = self.base or p99
-        s = self.sampler
+        samples = self.samples.copy()
+        first = samples[max((at for at in samples if at <= began), default=min(samples))]
+        rss, anonymous, wal, snapshot = map(max, zip(*[samples[at] for at in samples if began <= at <= ended] or [first]))
         print("%-34s %6.1f %7d %8.2f %8.2f %8.2f %6.2f | %8.1f %8.1f %8.1f %8.1f" % (
-            name, ended - began, len(took), percentile(took, 0.5) * 1e3, p99 * 1e3, (took or [0])[-1] * 1e3, p99 / self.base,
-            (s.most(began, ended, 1) - s.at(began, 1)) / 1024, (s.most(began, ended, 2) - s.at(began, 2)) / 1024,
-            s.most(began, ended, 3) / 2**20, s.most(began, ended, 4) / 2**20), flush=True)
-        return p99
+            name, ended - began, len(took), p50, p99, slowest, p99 / self.base, rss - first[0], anonymous - first[1], wal, snapshot), flush=True)
 
 
 def fill(node, mib, size):
@@ -156,54 +98,34 @@ def fill(node, mib, size):
     return n
 
 
-def said(node, words, after=0):
-    return words in node.log_text()[after:]
+def install(leader, node, start, report, name):
+    """Starts the node, and reports the phases until it is a voter that has caught up."""
+    marks = {n: len(n.log_text()) if os.path.exists(n.log) else 0 for n in (leader, node)}
 
+    def time_of(words):
+        return wait_for(lambda: words in node.log_text()[marks[node]:] and time.monotonic(), LONG_S, words)
 
-def settle(c):
-    """Until the state files have taken what the logs hold."""
-    def flushed():
-        return all(int(n.info()["dirty_bytes"]) < 1 << 20 for n in c.up())
-    wait_for(flushed, LONG_S, "the state files to take everything")
+    def has_caught_up():
+        applied = int(node.info()["applied_index"])
+        return int(leader.info()["applied_index"]) - applied < 1000 and members(leader)[node.id]["role"] == b"voter"
 
-
-def install(c, leader, node, report, name, voter):
-    """Wait for a node, just started, to be brought up to date; what it took."""
-    mark, before = len(leader.log_text()), time.monotonic()
-    marks = {}
-
-    def look():
-        log = node.log_text()
-        for key, words in (("receiving", "receiving a snapshot"), ("installed", "installed the snapshot")):
-            if key not in marks and words in log[node.mark:]:
-                marks[key] = time.monotonic()
-        if "installed" not in marks:
-            return False
-        info, there = node.info(), leader.info()
-        behind = int(there["applied_index"]) - int(info["applied_index"])
-        return behind < 1000 and (not voter or members(leader)[node.id]["role"] == b"voter")
-
-    wait_for(look, LONG_S, "the node to be made whole")
-    ended = time.monotonic()
-    report.phase("%s: all of it" % name, before, ended)
-    report.phase("  the copy is made", before, marks["receiving"])
-    report.phase("  sent, checked, put in place", marks["receiving"], marks["installed"])
-    report.phase("  caught up", marks["installed"], ended)
-    state = os.path.getsize(os.path.join(node.dir, "state.db"))
-    tries = leader.log_text()[mark:].count("creating a snapshot")
-    print("  %.0f MiB in %.1f s: %.1f MiB/s; snapshots begun: %d" % (
-        state / 2**20, ended - before, state / 2**20 / (ended - before), tries), flush=True)
-
-
-def start_marked(node, start):
-    node.mark = len(node.log_text()) if os.path.exists(node.log) else 0
     start()
+    began, receiving, installed = time.monotonic(), time_of("receiving a snapshot"), time_of("installed the snapshot")
+    wait_for(has_caught_up, LONG_S, "the node to catch up")
+    ended = time.monotonic()
+    report.phase("%s: all of it" % name, began, ended)
+    report.phase("  the copy is made", began, receiving)
+    report.phase("  sent, checked, put in place", receiving, installed)
+    report.phase("  caught up", installed, ended)
+    mib, tries = size_of(node, "state.db") / MIB, leader.log_text()[marks[leader]:].count("creating a snapshot")
+    print("  %.0f MiB in %.1f s: %.1f MiB/s; snapshots begun: %d" % (mib, ended - began, mib / (ended - began), tries), flush=True)
 
 
-def leave_behind(c, leader, node, given):
+def leave_behind(leader, node, given):
     """Until the log no longer reaches back to where the node stopped."""
     stopped = int(node.info()["applied_index"])
     node.kill()
+
     def cut():
         with leader.wire(60) as w:
             w.pipeline([("SET", "load:%d" % i, os.urandom(given.size)) for i in range(256)])
@@ -229,27 +151,22 @@ def run(given):
         began = time.monotonic()
         n = fill(leader, given.mib, given.size)
         print("filled: %d values of %d bytes in %.0f s; load average %s" % (n, given.size, time.monotonic() - began, os.getloadavg()), flush=True)
-        settle(c)
+        sides.wait_merged(c, MIB)
         leader = c.wait_leader()
-        writer, sampler = Writer(leader, given.rate, given.value), Sampler(leader)
-        writer.start()
-        sampler.start()
-        report = Report(writer, sampler)
+        report = Report(leader, given)
         away = c.followers()[0]
         for _ in range(given.repeat):
-            leave_behind(c, leader, away, given)
+            leave_behind(leader, away, given)
             rest(report, given)
-            start_marked(away, away.start)
-            install(c, leader, away, report, "a follower comes back", False)
+            install(leader, away, away.start, report, "a follower comes back")
         for i in range(given.join):
             rest(report, given)
             new = c.newcomer(4 + i)
-            start_marked(new, lambda new=new: new.join(leader))
-            install(c, leader, new, report, "a node joins", True)
-        writer.stop()
-        sampler.stopping.set()
+            install(leader, new, lambda: new.join(leader), report, "a node joins")
+        report.writer.terminate()
+        report.sampler.join()
         print("leader the same all the time: %s; load average %s; errors: %s" % (
-            c.wait_leader() is leader, os.getloadavg(), writer.errors[:3]))
+            c.wait_leader() is leader, os.getloadavg(), [reply for _, _, reply in report.replies() if reply != "+OK"][:3]))
 
 
 def main():
@@ -262,17 +179,8 @@ def main():
     parser.add_argument("--repeat", type=int, default=1, help="times that a follower is left behind")
     parser.add_argument("--join", type=int, default=1, help="nodes that join")
     parser.add_argument("--settings", help="of the nodes: name=value,...")
-    parser.add_argument("--writer", help=argparse.SUPPRESS)
-    given = parser.parse_args()
-    if given.writer:
-        write_steadily(given.writer, given.rate, given.value)
-        return 0
-    try:
-        run(given)
-    except (Failed, Lost, ReplyError) as e:
-        sys.exit("bench_install.py: %s" % e)
-    return 0
+    run(parser.parse_args())
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()

@@ -4,17 +4,13 @@ etcd nodes with default settings. Each measurement starts a new cluster, and onl
 Prints the medians of all rounds. HOLDFAST_BUILD selects another build, and TMPDIR the disk."""
 import argparse
 import collections
-import contextlib
-import dataclasses
 import glob
 import json
 import os
-import resource
 import statistics
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 import sides
@@ -22,8 +18,8 @@ from cluster import BUILD, TOP  # sides has put its directory on the path.
 
 WORKERS = os.path.join(BUILD, "bench_workers")
 OURS, ETCD = "Holdfast", "etcd"
+STARTS = {OURS: sides.holdfast, ETCD: sides.etcd}
 TARGET = 5
-MIB = 1 << 20
 
 
 class Work(NamedTuple):
@@ -54,31 +50,12 @@ class Usage(NamedTuple):
     """The counters of all nodes of a cluster."""
     time_s: float
     cpu_s: float
-    resident_bytes: int
+    resident_mib: float
     written_bytes: float  # By all processes, so that the file system's journal counts.
 
     @classmethod
     def of(cls, side: sides.Side) -> "Usage":
-        pages = sum(int(sides.words_of("/proc/%d/statm" % pid)[1]) for pid in side.pids())
-        return cls(time.monotonic(), side.cpu_us() / 1e6, pages * resource.getpagesize(), sides.disk_bytes())
-
-
-def etcd_client_port(pid: int) -> int:
-    with open("/proc/%d/cmdline" % pid) as f:
-        words = f.read().split("\0")
-    return int(words[words.index("--listen-client-urls") + 1].rpartition(":")[2])
-
-
-@contextlib.contextmanager
-def etcd() -> Iterator[sides.Side]:
-    """Three etcd nodes, with the ports of the followers after that of the leader."""
-    with sides.etcd() as side:
-        leader = side.ports()[0]
-        ports = sorted(map(etcd_client_port, side.pids()), key=lambda port: port != leader)
-        yield dataclasses.replace(side, ports=lambda: ports)
-
-
-STARTS: dict[str, Callable[[], contextlib.AbstractContextManager[sides.Side]]] = {OURS: sides.holdfast, ETCD: etcd}
+        return cls(time.monotonic(), side.cpu_us() / 1e6, sum(map(sides.resident_mib, side.pids())), sides.disk_bytes())
 
 
 def measure(side: sides.Side, work: Work) -> sides.Figures:
@@ -95,7 +72,7 @@ def measure(side: sides.Side, work: Work) -> sides.Figures:
         sys.exit("%s exited with status %d" % (" ".join(line), workers.returncode))
     found, seconds, cpu_s = json.loads(result), end.time_s - start.time_s, end.cpu_s - start.cpu_s
     return dict(found, cpu=100 * cpu_s / seconds, cpu_each=1000 * cpu_s / found["done"],
-                memory=(end.resident_bytes - empty.resident_bytes) / MIB,
+                memory=end.resident_mib - empty.resident_mib,
                 disk=(end.written_bytes - start.written_bytes) / 1024 / seconds)
 
 

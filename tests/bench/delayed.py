@@ -2,13 +2,13 @@
 import argparse
 import contextlib
 import dataclasses
-import glob
 import os
 import subprocess
 from collections.abc import Callable, Iterator
 
 import sides
-from cluster import BUILD, IMPATIENT, Cluster, Node, die_with_parent, free_ports, wait_for
+from cluster import BUILD, IMPATIENT, Cluster, die_with_parent, free_ports
+from releases import program_prefix
 
 RELAY = os.path.join(BUILD, "bench_relay")
 
@@ -84,51 +84,28 @@ class System:
                           lambda: [m.port for m in self.members()], self.cluster)
 
 
-class RelayedCluster(Cluster):
-    """The member list has the relay's ports. Each node listens for peers on a port behind the relay."""
-    program: str | None = None  # Replaces the holdfastd of HOLDFAST_BUILD.
-
-    def make_nodes(self, n: int) -> list[Node]:
-        ports = free_ports(3 * n)
-        nodes = [RelayedNode(self, i + 1, ports[i], ports[n + i]) for i in range(n)]
-        self.links = {node.peer_port: port for node, port in zip(nodes, ports[2 * n:])}
-        for node in nodes:
-            node.peer_listen = "127.0.0.1:%d" % self.links[node.peer_port]
-        return list(nodes)
-
-
-class RelayedNode(Node):
-    def arguments(self, **settings: object) -> list[str]:
-        program, *options = super().arguments(**settings)
-        return [self.cluster.program or program, *options]
-
-
 @contextlib.contextmanager
 def holdfast(n: int, settings: dict[str, str], program: str | None = None, round_trip_ms: float = 0) -> Iterator[System]:
-    cluster = RelayedCluster(n, **dict(IMPATIENT, tcp_backlog=2048, **settings))
-    cluster.program = program
-    probe_port, = free_ports(1)
+    """The member list has the relay's ports. `program` replaces the holdfastd of HOLDFAST_BUILD."""
+    cluster = Cluster(n, **dict(IMPATIENT, tcp_backlog=2048, **settings))
+    links, (probe_port,) = {node.peer_port: free_ports(1)[0] for node in cluster.nodes}, free_ports(1)
+    for node in cluster.nodes:
+        node.peer_listen = "127.0.0.1:%d" % links[node.peer_port]
+        node.prefix = program_prefix(program) if program else []
 
     def members() -> list[Member]:
         return [Member(node.process.pid, node.port, node.peer_port) for node in [cluster.wait_leader(), *cluster.followers()]]
 
-    with contextlib.closing(Relay({**cluster.links, probe_port: cluster.nodes[0].port})) as relay:
+    with contextlib.closing(Relay({**links, probe_port: cluster.nodes[0].port})) as relay:
         relay.set_round_trip(round_trip_ms)
         with cluster:
-            wait_for(lambda: len(glob.glob(cluster.dir + "/*/spare-0*")) >= 2 * n, 60, "the spare log segments")
+            sides.wait_for_spares(cluster)
             yield System(program or "Holdfast", "resp", relay, members, cluster, probe_port)
 
 
 @contextlib.contextmanager
 def etcd(n: int) -> Iterator[System]:
-    ports = free_ports(3 * n)
-    clients, links, peers = ports[:n], ports[n:2 * n], ports[2 * n:]
-    line = ("etcd --name n{0} --listen-client-urls {url}{1} --advertise-client-urls {url}{1} --listen-peer-urls {url}{3}"
-            " --initial-advertise-peer-urls {url}{2} --initial-cluster " + ",".join("n%d={url}%d" % link for link in enumerate(links)))
-    lines = [line.format(i, clients[i], links[i], peers[i], url="http://127.0.0.1:") for i in range(n)]
-    with contextlib.closing(Relay(dict(zip(links, peers)))) as relay, sides.running(lines) as pids:
-        def members() -> list[Member]:
-            leaders = wait_for(lambda: [port for port in clients if sides.etcd_leads(port)], 20, "etcd's leader")
-            return sorted(map(Member, pids(), clients, links), key=lambda m: m.port != leaders[0])
-
-        yield System("etcd", "etcd", relay, members)
+    links = dict(zip(free_ports(n), free_ports(n)))
+    with contextlib.closing(Relay(links)) as relay, sides.etcd(links) as side:
+        members = {m.port: m for m in map(Member, side.pids(), sorted(side.ports()), links)}
+        yield System("etcd", "etcd", relay, lambda: [members[port] for port in side.ports()])

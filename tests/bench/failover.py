@@ -4,22 +4,12 @@
 Three nodes on this machine; a client of each writes one key after another. The pause is the longest time in which the two
 others' clients had no answer. A benchmark: it reports, and asserts nothing about time. HOLDFAST_BUILD says which build."""
 import argparse
-import os
 import statistics
-import sys
 import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "harness"))
-from cluster import Cluster, Node  # noqa: E402
-from load import Load  # noqa: E402
-
-
-def go_on(cluster: Cluster, leader: Node, silent: bool) -> None:
-    if silent:
-        leader.resume()
-    else:
-        leader.start()
-    cluster.wait_ready()
+import sides
+from cluster import Cluster
+from load import Load
 
 
 def pauses(cluster: Cluster, load: Load, times: int, silent: bool) -> list[float]:
@@ -30,20 +20,18 @@ def pauses(cluster: Cluster, load: Load, times: int, silent: bool) -> list[float
         others = [n for n in cluster.nodes if n is not leader]
         load.wait_going_on(others, time.monotonic())
         began = time.monotonic()
-        if silent:
-            leader.pause()
-        else:
-            leader.kill()
+        (leader.pause if silent else leader.kill)()
         load.wait_going_on(others, began)
         cluster.wait_leader(not_node=leader)
         took.append(load.longest_gap(others, began))
-        go_on(cluster, leader, silent)
+        (leader.resume if silent else leader.start)()
+        cluster.wait_ready()
     return took
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description="How long writes pause without their leader.")
-    parser.add_argument("-n", type=int, default=20, metavar="TIMES", help="of each kind (20)")
+    parser.add_argument("-n", type=sides.count, default=20, metavar="TIMES", help="of each kind (20)")
     times = parser.parse_args().n
     with Cluster() as cluster, Load(cluster.nodes, per_node=1) as load:
         load.wait_done(20)

@@ -4,16 +4,11 @@
 HOLDFAST_BUILD names another build, TMPDIR the disk."""
 import argparse
 import os
-import resource
 import time
 
 import sides
 
 MIB = 1 << 20
-
-
-def memory_mib(pid: int) -> float:
-    return int(sides.words_of(f"/proc/{pid}/statm")[1]) * resource.getpagesize() / MIB
 
 
 def disk_mib(directory: str) -> float:
@@ -28,7 +23,7 @@ def measure(name: str, side: sides.Side, given: argparse.Namespace) -> None:
     ended = time.monotonic()
     for seconds in given.after:
         time.sleep(max(0, ended + seconds - time.monotonic()))
-        memory, disk = max(map(memory_mib, side.pids())), max(map(disk_mib, directories))
+        memory, disk = max(map(sides.resident_mib, side.pids())), max(map(disk_mib, directories))
         print(f"| {name} | {seconds} | {memory:.0f} | {disk:.0f} |", flush=True)
 
 

@@ -18,6 +18,7 @@ import sides
 import lua_programs
 from cluster import wait_for
 from levels import wait_level
+from replies import fields
 from wire import Wire
 
 WORKERS = 64
@@ -32,10 +33,6 @@ GROUPS = 1000
 DAY_MS = 86400000
 AT_RATE = "at its rate"  # Begins the names of the queues from which no job can be taken.
 LUA_WORKER = "state.queue('bench').work(function() end, {until_empty = true})"
-
-
-def fields(reply: list) -> dict:
-    return dict(zip((name.decode() for name in reply[::2]), reply[1::2]))
 
 
 def fill(wire: Wire, jobs: int, *options: object, queue: str = "bench") -> None:
@@ -109,10 +106,10 @@ def take_us(side: sides.Side, wire: Wire, session: int, depth: int, queue: str =
     """Only the takes are measured. New jobs then replace those that were taken, in the same groups."""
     pid, samples = side.cluster.wait_leader().process.pid, []
     for _ in range(takes // 16 if depth > 1 else takes // 4):
-        before = int(sides.words_of("/proc/%d/task/%d/schedstat" % (pid, pid))[0])
+        before = sides.scheduled_us(pid, pid)
         replies = wire.pipeline([("QUEUE", "TAKE", queue, session)] * depth)
         wire.call("PING")  # The kernel updates the counter when the thread sleeps.
-        samples.append((int(sides.words_of("/proc/%d/task/%d/schedstat" % (pid, pid))[0]) - before) / 1000 / depth)
+        samples.append((sides.scheduled_us(pid, pid) - before) / depth)
         assert all((reply is None) == queue.startswith(AT_RATE) for reply in replies), replies
         jobs = [fields(reply) for reply in replies if reply]
         wire.pipeline([("QUEUE", "COMPLETE", queue, job["id"], job["token"]) for job in jobs] +

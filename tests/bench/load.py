@@ -7,14 +7,13 @@ time. A benchmark: it reports, and asserts nothing about time. HOLDFAST_BUILD sa
 import argparse
 import collections
 import os
-import sys
 import threading
 import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "harness"))
-from bulk import Pipe, busy  # noqa: E402
-from cluster import Cluster, wait_for  # noqa: E402
-from wire import ReplyError, Wire  # noqa: E402
+import sides
+from bulk import Pipe, busy
+from cluster import Cluster, wait_for
+from wire import ReplyError, Wire
 
 PROBE_S = 0.02
 LONG_S = 3600
@@ -64,10 +63,6 @@ def terms(cluster):
     return wait_for(lambda: max(int(n.info()["term"]) for n in cluster.nodes), 60, "what all nodes say of themselves")
 
 
-def percentile(values, part):
-    return sorted(values)[int(part * (len(values) - 1))] if values else 0.0
-
-
 def words(errors):
     return ", ".join("%d %s" % (n, kind) for kind, n in errors.most_common()) or "none"
 
@@ -76,7 +71,7 @@ def report(name, pipe, probe, took_s, elections):
     print("%-8s %d of %d answered in %.1f s (%.0f a second); longest silence %.2f s; errors: %s" % (
         name, pipe.answered, pipe.n, took_s, pipe.answered / took_s, pipe.silence, words(pipe.errors)))
     print("%-8s elections: %d; another client: %d writes, p50 %.3f, p99 %.3f, slowest %.2f s; errors: %s" % (
-        "", elections, len(probe.took), percentile(probe.took, 0.5), percentile(probe.took, 0.99), max(probe.took, default=0),
+        "", elections, len(probe.took), sides.percentile(probe.took, 0.5), sides.percentile(probe.took, 0.99), max(probe.took, default=0),
         words(probe.errors)), flush=True)
 
 

@@ -4,14 +4,13 @@
 Each case fills a new cluster with pipelined SETs, lists five keys, and restarts a node to see how long its key index
 takes to build. HOLDFAST_BUILD names another build to compare with; it needs no key index."""
 import argparse
-import glob
 import hashlib
 import time
 from collections.abc import Callable
 
 import sides
 from cluster import Cluster, Node, wait_for
-from wire import Wire, encode
+from wire import Wire
 
 LONG_S = 3600
 PIPELINE = 1000
@@ -23,25 +22,20 @@ NAMES: dict[str, Callable[[int], str]] = {
 }
 
 
-def cpu_us(nodes: list[Node], threads: str = "*") -> float:
-    """Of all threads, or with "{pid}" of the event loops."""
-    paths = [path for n in nodes for path in glob.glob(("/proc/{pid}/task/%s/schedstat" % threads).format(pid=n.process.pid))]
-    return sum(int(sides.words_of(path)[0]) for path in paths) / 1000
+def cpu_us(nodes: list[Node], only_loops: bool = False) -> float:
+    return sum(sides.scheduled_us(n.process.pid, n.process.pid if only_loops else "*") for n in nodes)
 
 
 def create(c: Cluster, name: Callable[[int], str], keys: int) -> tuple[float, float]:
     """CPU time per key and node: of the event loop, and of all threads."""
-    before = cpu_us(c.up(), "{pid}"), cpu_us(c.up())
+    before = cpu_us(c.up(), only_loops=True), cpu_us(c.up())
     with c.wait_leader().wire(LONG_S) as w:
         for first in range(0, keys, PIPELINE):
-            batch = range(first, min(first + PIPELINE, keys))
-            w.send_raw(b"".join(encode(("SET", name(i), VALUE)) for i in batch))
-            for _ in batch:
-                w.reply()
+            w.pipeline([("SET", name(i), VALUE) for i in range(first, min(first + PIPELINE, keys))])
         w.call("MSET", *(word for i in range(5) for word in ("key:5:%d" % i, VALUE)))
-    wait_for(lambda: all(int(n.info()["dirty_bytes"]) == 0 for n in c.up()), LONG_S, "the state files to take everything")
+    sides.wait_merged(c)
     each = keys * len(c.up())
-    return (cpu_us(c.up(), "{pid}") - before[0]) / each, (cpu_us(c.up()) - before[1]) / each
+    return (cpu_us(c.up(), only_loops=True) - before[0]) / each, (cpu_us(c.up()) - before[1]) / each
 
 
 def scan(w: Wire) -> list[bytes]:
@@ -55,10 +49,10 @@ def scan(w: Wire) -> list[bytes]:
 def listing_ms(c: Cluster, listing: Callable[[Wire], list[bytes]]) -> float:
     """CPU time of all event loops."""
     with c.wait_leader().wire(LONG_S) as w:
-        before = cpu_us(c.up(), "{pid}")
+        before = cpu_us(c.up(), only_loops=True)
         for _ in range(REPEATS):
             assert len(listing(w)) == 5
-        return (cpu_us(c.up(), "{pid}") - before) / REPEATS / 1000
+        return (cpu_us(c.up(), only_loops=True) - before) / REPEATS / 1000
 
 
 def rebuild_s(node: Node) -> float:
@@ -67,7 +61,7 @@ def rebuild_s(node: Node) -> float:
     node.start()
     while wait_for(node.info, LONG_S, "the node to start")["key_index_state"] == "building":
         time.sleep(0.05)
-    return cpu_us([node], "{pid}") / 1e6
+    return cpu_us([node], only_loops=True) / 1e6
 
 
 def measure(case: str, given: argparse.Namespace) -> None:

@@ -7,14 +7,14 @@ bullmq  adding and processing a BullMQ job
 drain   BullMQ's drain() and obliterate() on 100,000 jobs
 
 The last two need Node.js, and install BullMQ from npm into the build directory."""
-import glob
 import os
 import subprocess
 import sys
 from collections.abc import Callable
 
 import sides
-from cluster import BUILD, wait_for
+from cluster import BUILD
+from levels import wait_level
 from wire import Wire
 
 BULLMQ = ["bullmq@6.9.0", "ioredis@5"]
@@ -24,19 +24,11 @@ ROUNDS = 3  # The best one counts.
 STATEMENT = "if redis.call('HGET', KEYS[1], 'field %d') == ARGV[1] then return ARGV[2] end\n"
 
 
-def process_cpu_us(pid: int) -> float:
-    """Of all threads."""
-    return sum(int(sides.words_of(path)[0]) for path in glob.glob("/proc/%d/task/*/schedstat" % pid)) / 1000
-
-
-def cpu_us(side: sides.Side) -> float:
-    return process_cpu_us(side.cluster.wait_leader().process.pid if side.cluster else side.pids()[0])
-
-
 def cpu_us_of(side: sides.Side, action: Callable[[], object]) -> float:
-    before = cpu_us(side)
+    pid = side.leader_pid()
+    before = sides.scheduled_us(pid)
     action()
-    return cpu_us(side) - before
+    return sides.scheduled_us(pid) - before
 
 
 def script_of(kib: int) -> str:
@@ -94,7 +86,7 @@ def main() -> None:
     sides.prepare()
     print("%-34s %12s %12s" % ("CPU time in us", "Holdfast", "Redis"))
     with sides.holdfast() as holdfast, sides.redis() as redis:
-        wait_for(lambda: int(holdfast.cluster.wait_leader().info()["feature_level"]) >= 3, 20, "feature level 3")
+        wait_level(holdfast.cluster)
         for name in sys.argv[1:] or known:
             ours, theirs = known[name](holdfast), known[name](redis)
             for row in ours:

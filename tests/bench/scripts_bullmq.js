@@ -1,7 +1,5 @@
 // The BullMQ side of scripts.py. Usage: node scripts_bullmq.js PORT process|fill|drain|obliterate JOBS
-// `process` prints how many seconds the jobs took.
 const assert = require('assert');
-const { performance } = require('perf_hooks');
 const { Queue, Worker } = require('bullmq');
 
 const PRODUCERS = 16;
@@ -26,9 +24,7 @@ const actions = {
       worker.on('completed', () => --left === 0 && resolve());
       worker.on('error', reject);
     });
-    const began = performance.now();
     await Promise.all([finished, ...Array.from({ length: PRODUCERS }, () => produce(jobs / PRODUCERS))]);
-    console.log((performance.now() - began) / 1000);
     await worker.close();
   },
   async fill() {

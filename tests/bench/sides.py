@@ -58,6 +58,27 @@ def cpu_us_of(pid: int) -> float:
     return sum(int(n) for n in words_of("/proc/%d/stat" % pid)[13:17]) * 1e6 / os.sysconf("SC_CLK_TCK")
 
 
+def scheduled_us(pid: int, thread: object = "*") -> float:
+    """The CPU time of the running threads, or of one. It is much more precise than that of cpu_us_of()."""
+    total = 0
+    for path in glob.glob("/proc/%d/task/%s/schedstat" % (pid, thread)):
+        with contextlib.suppress(OSError):
+            total += int(words_of(path)[0])
+    return total / 1000
+
+
+def resident_mib(pid: int) -> float:
+    return int(words_of("/proc/%d/statm" % pid)[1]) * resource.getpagesize() / (1 << 20)
+
+
+def percentile(values: list[float], part: float) -> float:
+    return sorted(values)[int(part * (len(values) - 1))] if values else float("nan")
+
+
+def wait_merged(c: Cluster, bytes_left: int = 0) -> None:
+    wait_for(lambda: all(int(n.info()["dirty_bytes"]) <= bytes_left for n in c.up()), 3600, "the merges to finish")
+
+
 @dataclasses.dataclass
 class Side:
     dialect: str
@@ -81,8 +102,8 @@ class Side:
     def measure(self, line: list[str]) -> Figures:
         cpu, disk = self.cpu_us(), disk_bytes()
         found = json.loads(subprocess.check_output(line))
-        done, pages = max(found["done"], 1), sum(int(words_of("/proc/%d/statm" % pid)[1]) for pid in self.pids())
-        return dict(found, cpu=(self.cpu_us() - cpu) / done, disk=(disk_bytes() - disk) / done, mib=pages * resource.getpagesize() / (1 << 20))
+        done = max(found["done"], 1)
+        return dict(found, cpu=(self.cpu_us() - cpu) / done, disk=(disk_bytes() - disk) / done, mib=sum(map(resident_mib, self.pids())))
 
     def fill(self, keys: int) -> Figures:
         return self.measure(self.load("fill", *((256, 1) if self.dialect == "etcd" else (8, 128)), keys, 86400))
@@ -102,7 +123,7 @@ def running(lines: list[str]) -> Iterator[Callable[[], list[int]]]:
 
 
 def wait_for_spares(c: Cluster) -> None:
-    wait_for(lambda: len(glob.glob(c.dir + "/*/spare-0*")) >= 6, 60, "the files that new nodes prepare for their logs")
+    wait_for(lambda: len(glob.glob(c.dir + "/*/spare-0*")) >= 2 * len(c.nodes), 60, "the files that new nodes prepare for their logs")
 
 
 def wear_in(side: Side, keys: int) -> None:
@@ -144,10 +165,16 @@ def etcd_leads(port: int) -> bool:
 
 
 @contextlib.contextmanager
-def etcd() -> Iterator[Side]:
-    ports = free_ports(6)
-    urls = ["http://127.0.0.1:%d" % port for port in ports]
-    line = ("etcd --name n{0} --listen-client-urls {1} --advertise-client-urls {1} --listen-peer-urls {2} --initial-advertise-peer-urls {2}"
-            " --initial-cluster n0=%s,n1=%s,n2=%s" % tuple(urls[3:]))
-    with running([line.format(i, urls[i], urls[3 + i]) for i in range(3)]) as pids:
-        yield Side("etcd", pids, lambda: wait_for(lambda: [p for p in ports[:3] if etcd_leads(p)], 20, "etcd's leader"))
+def etcd(links: dict[int, int] | None = None) -> Iterator[Side]:
+    """`links` maps the port that each member advertises to its peers to the port on which it listens."""
+    links = links or {port: port for port in free_ports(3)}
+    ports, url = free_ports(len(links)), "http://127.0.0.1:"
+    line = ("etcd --name n{0} --listen-client-urls {url}{1} --advertise-client-urls {url}{1} --listen-peer-urls {url}{2}"
+            " --initial-advertise-peer-urls {url}{0} --initial-cluster " + ",".join(f"n{link}={url}{link}" for link in links))
+
+    def leader_first() -> list[int]:
+        leader = wait_for(lambda: next(filter(etcd_leads, ports), None), 20, "etcd's leader")
+        return sorted(ports, key=lambda port: port != leader)
+
+    with running([line.format(link, port, links[link], url=url) for link, port in zip(links, ports)]) as pids:
+        yield Side("etcd", pids, leader_first)

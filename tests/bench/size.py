@@ -13,6 +13,7 @@ from collections.abc import Callable
 
 import sides
 from cluster import Cluster, Node, wait_for
+from state_file import size_of
 
 LONG_S = 3600
 SLICE_S = 2
@@ -26,10 +27,6 @@ def last_written(c: Cluster) -> int:
     return max(os.stat(path).st_mtime_ns for path in glob.glob(c.dir + "/*/state.db") + glob.glob(c.dir + "/*/state.db-wal"))
 
 
-def settle(c: Cluster) -> None:
-    wait_for(lambda: all(int(n.info()["dirty_bytes"]) < 1 << 20 for n in c.up()), LONG_S, "the state files to take everything")
-
-
 def writes(side: sides.Side, work: str, keys: int, seconds: int) -> list[sides.Figures]:
     slices = []
     for _ in range(max(1, seconds // SLICE_S)):
@@ -39,19 +36,12 @@ def writes(side: sides.Side, work: str, keys: int, seconds: int) -> list[sides.F
     return slices
 
 
-def bytes_of(node: Node, name: str) -> int:
-    try:
-        return os.path.getsize(os.path.join(node.dir, name))
-    except FileNotFoundError:
-        return 0
-
-
 def between_merges(node: Node) -> bool:
-    return bytes_of(node, "state.db-wal") < bytes_of(node, "state.db") / 8
+    return size_of(node, "state.db-wal") < size_of(node, "state.db") / 8
 
 
 def during_a_merge(node: Node) -> bool:
-    return bytes_of(node, "state.db-wal") > bytes_of(node, "state.db") / 2
+    return size_of(node, "state.db-wal") > size_of(node, "state.db") / 2
 
 
 def evict(node: Node) -> None:
@@ -86,7 +76,7 @@ def measure(name: str, given: argparse.Namespace) -> None:
     with sides.holdfast(**dict([("cache_bytes", cache)] + [s.split("=", 1) for s in given.settings.split(",") if s])) as side:
         while side.cluster.wait_leader().call("DBSIZE") < keys:
             side.fill(keys)
-            settle(side.cluster)
+            sides.wait_merged(side.cluster, 1 << 20)
         gets = side.measure(side.load("get", CLIENTS, 1, keys, SLICE_S))
         while work == "ttl" and side.cluster.wait_leader().call("DBSIZE") < 1.8 * keys:
             side.measure(side.load(work, 8, 128, keys, SLICE_S))

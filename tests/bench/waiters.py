@@ -5,12 +5,11 @@ The first table compares a SET with and without 5,000 idle clients. The second c
 the first request to the last reply; linear cost gives a ratio of 10. Each figure is the median of three runs.
 HOLDFAST_BUILD names another build."""
 import contextlib
-import glob
 import resource
 import statistics
 import sys
 
-import sides  # noqa: F401 (puts tests/harness on the path)
+import sides
 from cluster import Cluster, expect, wait_for
 from wire import ReplyError
 
@@ -33,12 +32,7 @@ LOCK_OPTIONS = {"lock": (), "shared": ("SHARED",), "semaphore": ("PERMITS", 1, "
 
 
 def cpu_s(node):
-    """Of all threads, from the scheduler's nanosecond counters."""
-    total = 0
-    for path in glob.glob("/proc/%d/task/*/schedstat" % node.process.pid):
-        with contextlib.suppress(OSError), open(path) as f:
-            total += int(f.read().split()[0])
-    return total / 1e9
+    return sides.scheduled_us(node.process.pid) / 1e6
 
 
 @contextlib.contextmanager

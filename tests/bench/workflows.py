@@ -23,8 +23,8 @@ from collections.abc import Callable, Iterator
 import sides
 import lua_programs
 from cluster import BUILD, Cluster, die_with_parent, expect, free_ports, wait_for
-from jobs import fields
 from levels import wait_level
+from replies import fields
 from wire import Wire
 
 ROUNDS = 3

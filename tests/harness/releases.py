@@ -15,6 +15,10 @@ def release_build(version: str) -> str:
     return build
 
 
+def program_prefix(holdfastd: str) -> list[str]:
+    """The value of Node.prefix that makes a node run another program."""
+    return ["sh", "-c", 'shift; exec "$0" "$@"', holdfastd]
+
+
 def release_prefix(version: str) -> list[str]:
-    """The value of Node.prefix that makes a node run this release."""
-    return ["sh", "-c", 'shift; exec "$0" "$@"', os.path.join(release_build(version), "holdfastd")]
+    return program_prefix(os.path.join(release_build(version), "holdfastd"))

@@ -17,6 +17,13 @@ def state_of(node: Node) -> str:
     return os.path.join(node.dir, "state.db")
 
 
+def size_of(node: Node, name: str) -> int:
+    try:
+        return os.path.getsize(os.path.join(node.dir, name))
+    except FileNotFoundError:
+        return 0
+
+
 def fill(c: Cluster) -> None:
     """Writes until the logs are compacted, so that no node can rebuild its state from its log."""
     before = max(int(n.info()["applied_index"]) for n in c.up())

@@ -5,7 +5,7 @@
  * The cost limit applies at every feature level, so a change of cost needs a level. The work meter limits writes only
  * from level 3 on, so these charges leave older log entries as they were.
  * The unit is about 5 ns (store/base/work.h).
- * tests/bench/script_loops.py measures the rates. A charge must never depend on the layout of a table. */
+ * A charge must never depend on the layout of a table. */
 #pragma once
 #include "store/script/limits.h"
 

@@ -9,7 +9,7 @@ from cli import tool
 from cluster import Cluster, expect, wait_for
 from faults.disks import DiskCluster
 from releases import release_prefix
-from state_file import scrubbed, state_of, stop
+from state_file import scrubbed, size_of, state_of, stop
 
 EXIT_INPUT = 8
 ROWS = 400
@@ -75,13 +75,6 @@ def test_copy_that_is_no_backup_gets_a_warning():
             for args in (("backup", "verify", path), ("restore", path)):
                 code, _, err = tool(c, *args)
                 expect(code == 0 and ("may lack recent writes" in err) == (path == copy), "%s: status %d: %s", args, code, err)
-
-
-def size_of(node, name):
-    try:
-        return os.path.getsize(os.path.join(node.dir, name))
-    except FileNotFoundError:
-        return 0
 
 
 def expect_rows(c, node, tag):
