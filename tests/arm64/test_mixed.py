@@ -14,7 +14,7 @@ from levels import NEWEST_LEVEL, wait_level
 from lua_programs import environment
 from members import lead
 from releases import program_prefix, release_prefix
-from script_budget import EXACT_COST, succeeds
+from script_budget import longest_argument
 from short_log import SMALL, cut_log
 from stock import holdings, stock
 
@@ -23,7 +23,6 @@ X86: list[str] = []
 ARM = program_prefix(os.path.join(EMULATED, "holdfastd"))
 WAIT_S = 120
 BATCH = 50
-ARGUMENT_BYTES_MAX = 1 << 19
 
 
 def cluster_of(*prefixes: list[str], **settings: object) -> Cluster:
@@ -83,14 +82,6 @@ def test_replies_at_level_2_are_those_of_version_0_2() -> None:
         expect_same(commands, released, found)
 
 
-def exact_cost(node: Node) -> int:
-    passes, fails = 0, ARGUMENT_BYTES_MAX
-    while fails - passes > 1:
-        middle = (passes + fails) // 2
-        passes, fails = (middle, fails) if succeeds(node, EXACT_COST, 0, "x" * middle) else (passes, middle)
-    return passes
-
-
 def test_a_script_stops_at_the_same_instruction() -> None:
     """The cost includes what Lua allocates. Both nodes are in one cluster, so they have the same hash seed.
 
@@ -101,8 +92,8 @@ def test_a_script_stops_at_the_same_instruction() -> None:
             limits = []
             for node in c.nodes:
                 lead(c, node)
-                limits.append(exact_cost(node))
-            expect(0 < limits[0] == limits[1] < ARGUMENT_BYTES_MAX - 1, "the longest arguments at level %d: %s", level, limits)
+                limits.append(longest_argument(node))
+            expect(limits[0] == limits[1], "the longest arguments at level %d: %s", level, limits)
             c.wait_same_state()
 
 

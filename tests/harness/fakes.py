@@ -4,6 +4,8 @@ import socketserver
 import threading
 import time
 
+from wire import encode_reply
+
 MIB = 1 << 20
 FIELDS = {"role": "follower", "node_id": 1, "cluster_id": "c" * 32, "holdfast_version": "1.0.0", "leader_id": 1, "ready": 0,
           "term": 5, "commit_index": 100, "applied_index": 100, "last_index": 100, "first_index": 1, "checkpoint_index": 50,
@@ -44,8 +46,7 @@ class Fake(socketserver.ThreadingTCPServer):
         time.sleep(self.silent_s)
         if args[0] == "SCRUB":
             return b"-ERR unknown command\r\n" if self.scrub is None else flat_map(self.scrub)
-        text = self.info().encode()
-        return b"$%d\r\n%s\r\n" % (len(text), text)
+        return encode_reply(self.info().encode())
 
     def info(self):
         lines = ["%s:%s" % (name, value() if callable(value) else value) for name, value in self.fields.items()] + ["members:%d" % len(self.others)]
@@ -57,11 +58,7 @@ class Fake(socketserver.ThreadingTCPServer):
 
 
 def flat_map(fields):
-    out = b"*%d\r\n" % (2 * len(fields))
-    for name, value in fields.items():
-        out += b"$%d\r\n%s\r\n" % (len(name), name.encode())
-        out += b":%d\r\n" % value if isinstance(value, int) else b"$%d\r\n%s\r\n" % (len(value), value.encode())
-    return out
+    return encode_reply([word.encode() if isinstance(word, str) else word for pair in fields.items() for word in pair])
 
 
 @contextlib.contextmanager

@@ -18,7 +18,7 @@ import threading
 import time
 
 from cluster import PATIENCE, Cluster, Failed, expect, wait_for
-from members import pairs as pairs_of
+from replies import fields as pairs_of
 from wire import Lost, ReplyError, encode
 
 # n: keys, and elements of the list and of the hash. value, key: bytes. args: of one command. loop: in scripts.

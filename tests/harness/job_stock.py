@@ -1,5 +1,5 @@
 """job_stock.py - queues, workflows and schedules in every state, and all that a node holds of them, for comparing."""
-from members import pairs
+from replies import fields
 from stock import BINARY
 
 HOUR = 3600000
@@ -14,7 +14,7 @@ def stock_queues(w, session):
         w.call("QUEUE", "PUT", "mail", payload, *options)
 
     def take():
-        return pairs(w.call("QUEUE", "TAKE", "mail", session))["token"]
+        return fields(w.call("QUEUE", "TAKE", "mail", session))["token"]
 
     w.call("QUEUE", "CONFIG", "mail", "ATTEMPTS", 4, "BACKOFF", 7, "MAXBACKOFF", 8, "TIMEOUT", 9 * HOUR, "PERGROUP", 2, "CONCURRENCY", 11,
            "MAXJOBS", 12000, "KEEP", 13 * HOUR, "KEEPCOUNT", 14, "KEEPDEAD", 15 * HOUR, "KEEPDEADCOUNT", 16)
@@ -45,7 +45,7 @@ def stock_queues(w, session):
 def stock_workflows(w, session, job_token):
     """The runs `held` and `careful` keep their worker."""
     def run(name, *commands, options=()):
-        token = pairs(w.call("WORKFLOW", "START", name, session, *options))["token"]
+        token = fields(w.call("WORKFLOW", "START", name, session, *options))["token"]
         for command in commands:
             w.call("WORKFLOW", command.split()[0], name, token, *command.split()[1:])
 
@@ -82,7 +82,7 @@ def stock_jobs(node):
 
 def without(flat, *names):
     """The time that is left is rounded down to hours."""
-    found = {name: value for name, value in pairs(flat).items() if name not in names}
+    found = {name: value for name, value in fields(flat).items() if name not in names}
     return dict(found, **{"due-in": found["due-in"] // HOUR}) if found.get("due-in") else found
 
 
@@ -112,9 +112,9 @@ def job_holdings(node):
     """By kind and name, from the node's own state."""
     with node.wire(30) as w:
         w.call("READONLY")
-        found = {("queue", pairs(info)["name"]): queue_of(w, info) for info in w.call("QUEUE", "LIST")[1]}
-        for name in (pairs(run)["name"] for run in w.call("WORKFLOW", "LIST")[1]):
+        found = {("queue", fields(info)["name"]): queue_of(w, info) for info in w.call("QUEUE", "LIST")[1]}
+        for name in (fields(run)["name"] for run in w.call("WORKFLOW", "LIST")[1]):
             found["workflow", name] = workflow_of(w, name)
-        for name in (pairs(schedule)["name"] for schedule in w.call("SCHEDULE", "LIST")[1]):
+        for name in (fields(schedule)["name"] for schedule in w.call("SCHEDULE", "LIST")[1]):
             found["schedule", name] = w.call("SCHEDULE", "GET", name)
         return found

@@ -4,6 +4,7 @@ from typing import Any
 
 import lua_programs as lua
 from cluster import Cluster
+from job_shell import pairs
 from lua_runtimes import GOPHER, Runtime
 
 PATIENT = dict(HOLDFAST_TIMEOUT="60")
@@ -22,20 +23,16 @@ def proceed(host: "subprocess.Popen[str]") -> None:
     host.stdin.flush()
 
 
-def fields(reply: list[Any]) -> dict[bytes, Any]:
-    return dict(zip(reply[::2], reply[1::2]))
-
-
 def sessions(c: Cluster) -> list[dict[bytes, Any]]:
-    return [fields(session) for session in c.nodes[0].call("SESSION", "LIST")]
+    return [pairs(session) for session in c.nodes[0].call("SESSION", "LIST")]
 
 
 def holders(c: Cluster, name: str) -> Any:
-    return fields(c.nodes[0].call("LOCK", "INFO", name) or []).get(b"holders", [])
+    return pairs(c.nodes[0].call("LOCK", "INFO", name) or []).get(b"holders", [])
 
 
 def waiters(c: Cluster, name: str) -> Any:
-    return fields(c.nodes[0].call("LOCK", "INFO", name) or []).get(b"waiters", [])
+    return pairs(c.nodes[0].call("LOCK", "INFO", name) or []).get(b"waiters", [])
 
 
 def hold(c: Cluster, name: str) -> Any:

@@ -1,33 +1,16 @@
 """members.py - asking a cluster about its members and changing them."""
 from cluster import wait_for
+from replies import fields
 from wire import Lost, ReplyError
-
-
-def pairs(flat):
-    return dict(zip([k.decode() for k in flat[::2]], flat[1::2]))
 
 
 def members(node):
     """By id: what MEMBER LIST says."""
-    return {m["id"]: m for m in (pairs(flat) for flat in node.call("MEMBER", "LIST"))}
+    return {m["id"]: m for m in (fields(flat) for flat in node.call("MEMBER", "LIST"))}
 
 
 def voters(node):
     return sorted(i for i, m in members(node).items() if m["role"] == b"voter")
-
-
-def change(node, *words):
-    """MEMBER words; what it answers, as a dict."""
-    return pairs(node.call("MEMBER", *words))
-
-
-def refusal(node, *words):
-    """The error that MEMBER words answers; None when it did not refuse."""
-    try:
-        node.call("MEMBER", *words)
-    except ReplyError as e:
-        return str(e)
-    return None
 
 
 def insist(cluster, *words, deadline_s=30):
@@ -36,7 +19,7 @@ def insist(cluster, *words, deadline_s=30):
     def done():
         for n in cluster.up():
             try:
-                return change(n, *words)
+                return fields(n.call("MEMBER", *words))
             except Lost:
                 continue
             except ReplyError as e:

@@ -4,7 +4,7 @@ Many commands are rejected, because they are chosen without regard for the state
 import random
 from typing import Any
 
-from members import pairs
+from replies import fields
 from wire import ReplyError, Wire
 
 CENTURY = 100 * 365 * 86400 * 1000
@@ -106,7 +106,7 @@ class RandomStock:
         queue = self.one(*self.queues)
         job = self.call("QUEUE", "TAKE", queue, self.session)
         if job:
-            self.jobs = self.jobs[-5:] + [(queue, pairs(job)["id"], pairs(job)["token"])]
+            self.jobs = self.jobs[-5:] + [(queue, fields(job)["id"], fields(job)["token"])]
             self.begin_run(self.call("WORKFLOW", "RESUME", *self.jobs[-1]))
         elif self.jobs:
             job = self.one(*self.jobs)
@@ -116,8 +116,8 @@ class RandomStock:
                 ("RELEASE", *job, "DELAY", self.ms())))
 
     def begin_run(self, reply: Any) -> None:
-        if reply and pairs(reply).get("token"):
-            self.runs = self.runs[-2:] + [(pairs(reply)["name"], pairs(reply)["token"])]
+        if reply and fields(reply).get("token"):
+            self.runs = self.runs[-2:] + [(fields(reply)["name"], fields(reply)["token"])]
 
     def change_run(self) -> Any:
         name = self.one(b"w", b"\0\xff", b"w" * 512, *(run[0] for run in self.runs))

@@ -1,8 +1,16 @@
-"""Kills a whole cluster, and recovers a new one from its files."""
+"""Restarts a node, kills a whole cluster, and recovers a new one from its files."""
+import signal
 from typing import Any
 
 from cli import answer
 from cluster import Cluster, Node, wait_for
+
+
+def restart(node: Node, how: int = signal.SIGKILL, **settings: object) -> None:
+    """Returns when all running nodes serve."""
+    node.kill(how)
+    node.start(**settings)
+    node.cluster.wait_ready()
 
 
 def kill_all(c: Cluster) -> None:

@@ -8,7 +8,7 @@ import tempfile
 import threading
 
 from cluster import Unavailable, die_with_parent, free_ports, wait_for
-from wire import Lost, ReplyError, Wire
+from wire import Lost, Wire, encode_reply
 
 
 @contextlib.contextmanager
@@ -35,16 +35,6 @@ def server(parent, *options, program="redis-server", password=None):
 def dump_of(wire):
     wire.call("SAVE")
     return os.path.join(wire.dir, "dump.rdb")
-
-
-def encode_reply(value):
-    if isinstance(value, list):
-        return b"*%d\r\n" % len(value) + b"".join(map(encode_reply, value))
-    if isinstance(value, bytes):
-        return b"$%d\r\n%s\r\n" % (len(value), value)
-    if value is None:
-        return b"$-1\r\n"
-    return ("%s%s\r\n" % ("-" if isinstance(value, ReplyError) else ":" if isinstance(value, int) else "+", value)).encode()
 
 
 @contextlib.contextmanager

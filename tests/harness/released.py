@@ -9,7 +9,6 @@ import os
 import re
 import shutil
 import signal
-import sqlite3
 import subprocess
 import sys
 import tarfile
@@ -23,6 +22,8 @@ from cluster import Cluster, Node, expect, free_ports, wait_for
 from job_stock import job_holdings, stock_jobs, without
 from level_4_stock import level_4_values, write_level_4
 from releases import LEVELS
+from replies import fields
+from state_file import copy_of
 from stock import stock_trees
 from wire import Lost, ReplyError
 
@@ -73,12 +74,8 @@ def write_rows(node: Node) -> None:
     node.call("HSET", "sessions", "holder", holder, "waiter", waiter, "token", token)
 
 
-def pairs(flat: list) -> dict:
-    return {name.decode(): value for name, value in zip(flat[::2], flat[1::2])}
-
-
 def lock_of(node: Node) -> dict:
-    return pairs(node.call("LOCK", "INFO", "deploy"))
+    return fields(node.call("LOCK", "INFO", "deploy"))
 
 
 def alike(answer: typing.Any, expected: typing.Any) -> bool:
@@ -95,12 +92,12 @@ def check_rows(node: Node) -> None:
         expect(alike(answer, expected), "%s answers %.200s", ask, answer)
     expect(YEAR_MS - DAY_MS < node.call("PTTL", "long") <= YEAR_MS, "a year's time to live: %d", node.call("PTTL", "long"))
     wait_for(lambda: node.call("EXISTS", "short") == 0, 10, "the end of a key that had five seconds")
-    known = {name: int(value) for name, value in pairs(node.call("HGETALL", "sessions")).items()}
+    known = {name: int(value) for name, value in fields(node.call("HGETALL", "sessions")).items()}
     expect(node.call("ONCE", known["holder"], 1, "INCR", "once") == 1, "a write that is repeated")
     expect(node.call("GET", "once") == b"1", "it was done once")
     expect(node.call("GUARD", "deploy", known["token"], "SET", "guarded", 1) == "OK", "the lock's token")
     expect(node.call("LOCK", "RELEASE", "deploy", known["holder"]) == 1, "the lock is released")
-    holder = pairs(lock_of(node)["holders"][0])
+    holder = fields(lock_of(node)["holders"][0])
     expect(holder["session"] == known["waiter"] and holder["token"] > known["token"], "who waited has it: %s", holder)
     expect(node.call("ONCE", known["waiter"], 1, "LOCK", "ACQUIRE", "deploy", "-") == holder["token"], "and is told so")
 
@@ -136,8 +133,8 @@ def level_3_digests(node: Node) -> dict[str, str]:
     """A digest of each thing that write_level_3() wrote, without the parts that depend on today's date."""
     found = {}
     for (kind, name), value in job_holdings(node).items():
-        fields = without(value, *SCHEDULE_PROGRESS) if kind == "schedule" else value
-        found["%s %r" % (kind, name)] = drop_fields(fields, FIELDS_OF_LEVEL_4[kind])
+        kept = without(value, *SCHEDULE_PROGRESS) if kind == "schedule" else value
+        found["%s %r" % (kind, name)] = drop_fields(kept, FIELDS_OF_LEVEL_4[kind])
     with node.wire(30) as w:
         for command in LEVEL_3_READS:
             found[command] = w.call(*command.split())
@@ -274,9 +271,7 @@ def make(version: str) -> None:
         pack(version, "stopped", node.dir)
         copy = os.path.join(c.dir, "copy")
         os.mkdir(copy)
-        db = sqlite3.connect(os.path.join(node.dir, "state.db"))
-        db.execute("VACUUM INTO ?", (os.path.join(copy, "state.db"),))
-        db.close()
+        copy_of(node, os.path.join(copy, "state.db"))
         shutil.copy(os.path.join(node.dir, DIGESTS), copy)
         pack(version, "copy", copy)
         shutil.rmtree(node.dir)

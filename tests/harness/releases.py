@@ -1,7 +1,7 @@
 """The programs of released versions, for tests that run them beside today's. build_releases.sh builds them."""
 import os
 
-from cluster import BUILD, Unavailable
+from cluster import BUILD, Cluster, Unavailable
 
 RELEASES = os.environ.get("HOLDFAST_RELEASED", os.path.join(BUILD, "released"))
 LEVELS = {"0.1": 1, "0.2": 2, "0.3": 3, "0.4": 4}  # The highest feature level of each release.
@@ -22,3 +22,14 @@ def program_prefix(holdfastd: str) -> list[str]:
 
 def release_prefix(version: str) -> list[str]:
     return program_prefix(os.path.join(release_build(version), "holdfastd"))
+
+
+def on_release(version: str, c: Cluster, n_current: int = 0) -> Cluster:
+    """Makes the nodes of a cluster that has not started run this release, except for the first n_current."""
+    try:
+        for node in c.nodes[n_current:]:
+            node.prefix = release_prefix(version)
+    except Unavailable as error:
+        c.close(error)
+        raise
+    return c

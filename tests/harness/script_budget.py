@@ -21,3 +21,13 @@ def succeeds(node: Node, *args: object) -> bool:
         expect("script stopped" in str(e), "%s", e)
         return False
     return True
+
+
+def longest_argument(node: Node) -> int:
+    """The longest argument with which EXACT_COST stays within the limit."""
+    passes, fails = 0, 1 << 19
+    while fails - passes > 1:
+        middle = (passes + fails) // 2
+        passes, fails = (middle, fails) if succeeds(node, EXACT_COST, 0, "x" * middle) else (passes, middle)
+    expect(0 < passes < (1 << 19) - 1, "the limit was not found")
+    return passes

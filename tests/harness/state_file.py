@@ -5,6 +5,7 @@ import sqlite3
 from typing import Any
 
 from cluster import Cluster, Node, expect, wait_for
+from replies import fields
 
 ROWS = 2000
 VALUE = b"v" * 500
@@ -89,8 +90,7 @@ def scrubbed(node: Node) -> Any:
     node.call("SCRUB", "START")
 
     def ended() -> Any:
-        flat = node.call("SCRUB", "STATUS")
-        report = dict(zip((k.decode() for k in flat[::2]), flat[1::2]))
+        report = fields(node.call("SCRUB", "STATUS"))
         return report if report["state"] != b"running" else None
     return wait_for(ended, 20, "a look at the state file to end")
 

@@ -4,6 +4,7 @@ import os
 import subprocess
 
 from cluster import Unavailable, expect
+from job_shell import pairs
 
 BINARY = b"\x00\xff\r\n"
 
@@ -55,16 +56,12 @@ def stock(wire, typed=True):
     wire.pipeline([("SELECT", 15), ("SET", "text", "other"), ("RPUSH", "long", *range(3000)), ("SELECT", 0)])
 
 
-def named(flat):
-    return dict(zip(flat[::2], flat[1::2]))
-
-
 def stream_of(wire, key):
     """Idle times are in thousands of seconds."""
-    info, groups = named(wire.call("XINFO", "STREAM", key)), wire.call("XINFO", "GROUPS", key)
+    info, groups = pairs(wire.call("XINFO", "STREAM", key)), wire.call("XINFO", "GROUPS", key)
     for group in groups:
-        name = named(group)[b"name"]
-        group.append([named(consumer)[b"name"] for consumer in wire.call("XINFO", "CONSUMERS", key, name)])
+        name = pairs(group)[b"name"]
+        group.append([pairs(consumer)[b"name"] for consumer in wire.call("XINFO", "CONSUMERS", key, name)])
         group.append([(i, owner, idle // 1000000, n) for i, owner, idle, n in wire.call("XPENDING", key, name, "-", "+", 9999)])
     return wire.call("XRANGE", key, "-", "+"), groups, [info[f] for f in (b"last-generated-id", b"entries-added", b"max-deleted-entry-id")]
 
@@ -76,7 +73,7 @@ def value_of(wire, key, kind):
         return set(wire.call("SMEMBERS", key))
     if kind == "zset":
         return kind, wire.call("ZRANGE", key, 0, -1, "WITHSCORES")
-    return stream_of(wire, key) if kind == "stream" else named(wire.call("HGETALL", key))
+    return stream_of(wire, key) if kind == "stream" else pairs(wire.call("HGETALL", key))
 
 
 def trees_of(node):

@@ -25,6 +25,16 @@ def encode(args):
     return b"".join(parts)
 
 
+def encode_reply(value):
+    if isinstance(value, list):
+        return b"*%d\r\n" % len(value) + b"".join(map(encode_reply, value))
+    if isinstance(value, bytes):
+        return b"$%d\r\n%s\r\n" % (len(value), value)
+    if value is None:
+        return b"$-1\r\n"
+    return ("%s%s\r\n" % ("-" if isinstance(value, ReplyError) else ":" if isinstance(value, int) else "+", value)).encode()
+
+
 class Wire:
     def __init__(self, port, timeout=10.0, host="127.0.0.1"):
         try:

@@ -9,6 +9,7 @@ from cli import holdfast
 from cluster import HOLDFASTD, expect, wait_for
 from logins import PASSWORD, LockedCluster, new_user, says, stranger
 from faults.network import own_network
+from recovery import restart
 from stock import read, write
 from web import Scraped, get
 
@@ -97,9 +98,7 @@ def test_an_open_node_says_so():
             status = holdfast(c, "status", env={"HOLDFAST_USER": "default", "HOLDFAST_PASSWORD": PASSWORD})
             return ["without a password" in text for text in (node.log_text(), ready, status)]
         expect(warnings() == [False] * 3, "on loopback")
-        node.kill()
-        node.start(listen="0.0.0.0:%d" % node.port, advertise=node.address())
-        c.wait_ready()
+        restart(node, listen="0.0.0.0:%d" % node.port, advertise=node.address())
         expect(warnings() == [True] * 3, "open: %s", warnings())
         node.call("CONFIG", "SET", "requirepass", PASSWORD)
         expect(warnings() == [True, False, False], "with a password")

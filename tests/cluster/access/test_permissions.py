@@ -5,7 +5,7 @@ import urllib.request
 from cluster import expect, free_ports, wait_for
 from levels import wait_level
 from logins import LockedCluster, new_user, says
-from members import pairs
+from replies import fields
 from stock import stock_trees, trees_of
 
 OWN = "~own:* &* +@all -@admin"
@@ -25,7 +25,7 @@ def test_what_a_user_may_not_read_is_shown_nowhere():
         says(w, "GUARD hush %d SET own:k 1" % tokens["hush"], "NOPERM")
         expect(str(says(w, "GUARD drop:l 1 SET own:k 1", "STALETOKEN")).endswith(" 0"), "the token of a write-only lock")
         says(w, "GUARD own:l 1 SET own:k 1", "STALETOKEN own:l %d" % tokens["own:l"])
-        expect([pairs(lock)["name"] for lock in w.call("LOCK", "LIST")] == [b"own:l"], "LOCK LIST")
+        expect([fields(lock)["name"] for lock in w.call("LOCK", "LIST")] == [b"own:l"], "LOCK LIST")
         shown = w.pipeline([("SLOWLOG", "GET", 128), ("SLOWLOG", "PHASES", 128), ("SESSION", "INFO", session), ("SESSION", "LIST"),
                             ("EVAL", "return redis.call('LOCK', 'LIST')", 0)]) + [listener.reply(), listener.reply()]
         expect("hush" not in str(shown) and "own:k" in str(shown[-1]), "%s", shown)

@@ -5,7 +5,7 @@ from certs import TlsCluster, TlsJoiner, TlsWire
 from cli import holdfast
 from cluster import Cluster, expect, free_ports, wait_for
 from logins import PASSWORD, LockedCluster, says, set_user, stranger
-from releases import release_prefix
+from releases import on_release, release_prefix
 from web import get
 from wire import Lost, ReplyError, Wire
 
@@ -49,9 +49,7 @@ def test_a_node_that_has_met_no_member_serves_nobody():
 
 
 def test_joining_a_locked_cluster_of_0_2_slow():
-    c = LockedCluster(1)
-    c.nodes[0].prefix = release_prefix("0.2")
-    with c:
+    with on_release("0.2", LockedCluster(1)) as c:
         port = free_ports(1)[0]
         joiner = c.newcomer(2).join(c.nodes[0], requirepass=None, metrics_listen="127.0.0.1:%d" % port)
         wait_for(lambda: "voter=1" in c.nodes[0].info().get("member_2", ""), 20, "it to catch up")

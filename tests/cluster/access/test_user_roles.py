@@ -10,7 +10,8 @@ from cli import holdfast
 from cluster import HOLDFAST, expect, wait_for
 from levels import wait_level
 from logins import PASSWORD, LockedCluster, says, stranger
-from releases import release_build, release_prefix
+from recovery import restart
+from releases import on_release, release_build
 from wire import ReplyError, Wire
 
 ADMIN = {"HOLDFAST_PASSWORD": PASSWORD}
@@ -162,9 +163,7 @@ def test_a_rotation_ends_at_its_deadline_after_a_restart() -> None:
             holdfast(c, "setup", "install", "users/team.bundle", "--into", host)
         holdfast(c, "user", "rotate", "team", "--into", "users", "--grace", "4s", env=ADMIN)
         holdfast(c, "setup", "install", "users/team.bundle", "--into", "one")
-        node.kill()
-        node.start()
-        c.wait_ready()
+        restart(node)
         expect(all(accepts(c, "team", old)), "the old password has ended early")
         node.call("CLOCK", "ADVANCE", 5000)
         wait_for(lambda: not any(accepts(c, "team", old)), 30, "the end of the old password")
@@ -178,9 +177,7 @@ def test_a_rotation_ends_at_its_deadline_after_a_restart() -> None:
 
 
 def test_release_0_3_misreads_nothing_slow() -> None:
-    c = LockedCluster(1)
-    c.nodes[0].prefix = release_prefix("0.3")
-    with c:
+    with on_release("0.3", LockedCluster(1)) as c:
         wait_level(c, 3)
         for words in "add team --prefix a: --into users", "rotate default --into users":
             holdfast(c, "user", *words.split(), env=ADMIN, status=REFUSED, says="needs feature level 4")

@@ -8,6 +8,7 @@ import subprocess
 from cli import begin, holdfast
 from cluster import BUILD, Cluster, Unavailable, die_with_parent, expect, free_ports, wait_for
 from logins import LockedCluster, new_user, says, set_user, stranger
+from recovery import restart
 from stock import read
 from wire import Wire
 
@@ -108,9 +109,7 @@ def test_users_outlive_restarts_and_recovery():
         for how in (signal.SIGKILL, signal.SIGTERM):
             node.call("FLUSHALL")
             node.call("SET", "k", "v")
-            node.kill(how)
-            node.start()
-            c.wait_ready()
+            restart(node, how)
             expect(node.call("ACL", "LIST") == users and node.call("DBSIZE") == 1, "users after %s", how)
         holdfast(c, "backup", "b.db", env={"HOLDFAST_USER": "root", "HOLDFAST_PASSWORD": "hush-root"})
         for more, c.login, reply in (([], c.login, "NOAUTH"), (["--forget-users"], (), "v")):
@@ -126,9 +125,7 @@ def test_users_outlive_restarts_and_recovery():
 def test_the_audit_file():
     with LockedCluster(1) as c:
         node, path = c.nodes[0], os.path.join(c.dir, "audit.jsonl")
-        node.kill()
-        node.start(audit_file=path)
-        c.wait_ready()
+        restart(node, audit_file=path)
         with new_user(c, node, "ops", "~* +flushall +acl") as w:
             os.rename(path, path + ".1")
             w.pipeline([("AUTH", b"\xff\n", "x"), ("AUTH", "ops", "hush-ops"), ("GET", "k"), ("FLUSHALL",), ("ACL", "SETUSER", "a", ">x")])

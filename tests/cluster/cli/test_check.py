@@ -8,6 +8,7 @@ from cli import name, wait_says, with_names
 from cluster import HOLDFAST, PATIENCE, Cluster, expect, wait_for
 from fakes import MIB, fakes
 from load import Load
+from recovery import restart
 from short_log import SMALL, cut_log
 
 WELL, WRONG, STOPPED = 0, 1, 3
@@ -62,9 +63,7 @@ def test_no_gap_in_the_log_of_a_node_that_was_killed():
     with Cluster(**SMALL) as c:
         node = c.followers()[0]
         wait_for(lambda: cut_log(c.wait_leader()) or int(node.info()["first_index"]) > 1, 20, "its log to be cut")
-        node.kill()
-        node.start(log_keep_entries=None, log_keep_bytes=None, checkpoint_bytes=None, flush_interval_ms=None)
-        c.wait_ready()
+        restart(node, log_keep_entries=None, log_keep_bytes=None, checkpoint_bytes=None, flush_interval_ms=None)
         text = check(c.addresses(), "--quick")[1]
         expect("ok    logs" in text, "%s", text)
 

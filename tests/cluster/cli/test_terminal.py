@@ -7,7 +7,8 @@ import re
 import signal
 
 from cluster import HOLDFAST, Cluster, expect, wait_for
-from lua_hosts import fields, holders
+from job_shell import pairs
+from lua_hosts import holders
 
 
 class Shell:
@@ -82,7 +83,7 @@ def test_stopped_and_continued():
         s.shows("\nbegun")
         s.type("\x1a")
         s.shows("Stopped")
-        wait_for(lambda: is_free(c, "a") or fields(holders(c, "a")[0])[b"held"] > 6000, 15, "twice as long as a session lives unheard of")
+        wait_for(lambda: is_free(c, "a") or pairs(holders(c, "a")[0])[b"held"] > 6000, 15, "twice as long as a session lives unheard of")
         expect(not is_free(c, "a"), "the lock of a stopped command is kept")
         s.type("fg\n")
         s.shows("\\| cat")

@@ -6,7 +6,7 @@ from certs import TlsCluster
 from cluster import HOLDFAST, HOLDFASTD, Cluster, expect, wait_for
 from logins import PASSWORD, says, stranger
 from python_programs import holdfast, raises
-from releases import release_prefix
+from releases import on_release, release_prefix
 
 ENCODINGS = (("utf-8", "\r"), ("utf-8-sig", "\r\n"), ("utf-16", "\r\n"), ("utf-16-be", "\n"), ("utf-32", "\r\n"))
 
@@ -124,19 +124,14 @@ def test_secrets_with_stray_characters_survive_an_upgrade_from_0_3_slow() -> Non
     c.login = (PASSWORD + "\n",)
     secret = "a peer secret, long enough\n"
     c.settings["peer-secret-file"] = save(c.dir + "/secret", secret, "utf-8-sig", "\r\n")
-    try:
-        c.nodes[0].prefix = release_prefix("0.3")
-    except BaseException:
-        c.close()
-        raise
-    with c:
-        with stranger(c.nodes[1]) as w:
+    with on_release("0.3", c, 1):
+        with stranger(c.nodes[0]) as w:
             says(w, ("AUTH", PASSWORD), "OK")
             says(w, "SET k v", "OK")
-        c.nodes[0].kill()
-        c.nodes[0].prefix = []
-        c.nodes[0].start(peer_secret_file=save(c.dir + "/wide", secret, "utf-16", "\r\n"))
-        wait_for(lambda: c.nodes[0].call("GET", "k") == b"v", 30, "a link between nodes with differently saved secrets")
+        c.nodes[1].kill()
+        c.nodes[1].prefix = []
+        c.nodes[1].start(peer_secret_file=save(c.dir + "/wide", secret, "utf-16", "\r\n"))
+        wait_for(lambda: c.nodes[1].call("GET", "k") == b"v", 30, "a link between nodes with differently saved secrets")
 
 
 def test_peer_secrets_that_are_not_plain_text_survive_an_upgrade_from_0_3_slow() -> None:

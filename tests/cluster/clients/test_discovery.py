@@ -14,7 +14,7 @@ from certs import Authority, TlsCluster
 from cluster import HOLDFAST, Cluster, Node, die_with_parent, expect, free_ports, wait_for
 from faults.network import SplitCluster
 from members import insist, lead, wait_voters
-from releases import LEVELS, release_prefix
+from releases import LEVELS, on_release
 
 BRIDGE = dict(HOLDFAST_TRANSPORT="bridge", HOLDFAST_PROGRAM=HOLDFAST)
 LIMITED = dict(HOLDFAST_USER="limited", HOLDFAST_PASSWORD="secret")
@@ -135,10 +135,7 @@ def test_polls_yield_to_clients_and_are_not_monitored() -> None:
 
 def test_clients_learn_from_released_nodes_slow() -> None:
     for version in LEVELS:
-        c = Cluster()
-        for node in c.nodes:
-            node.prefix = release_prefix(version)
-        with c:
+        with on_release(version, Cluster()) as c:
             first = c.followers()[0]
             clients = [Client(c, HOLDFAST_NODES=first.address())]
             if version != "0.1":

@@ -5,7 +5,8 @@ import threading
 
 import lua_programs as lua
 from cluster import Cluster, expect, wait_for
-from lua_hosts import fields, hold, holders, proceed, start, waiters
+from job_shell import pairs
+from lua_hosts import hold, holders, proceed, start, waiters
 from lua_runtimes import Runtime
 from matrix import sample
 from shared_node import SharedNode
@@ -124,7 +125,7 @@ signal.signal(signal.SIGUSR1, signal.SIG_IGN)
 
 def has_waited(c: Cluster, ms: int) -> bool:
     """Has a session that waits for the lock seen some heartbeats?"""
-    return any(fields(waiter)[b"waiting"] > ms for waiter in waiters(c, "taken"))
+    return any(pairs(waiter)[b"waiting"] > ms for waiter in waiters(c, "taken"))
 
 
 def test_signal_handlers_disturb_no_call() -> None:

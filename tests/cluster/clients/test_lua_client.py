@@ -7,7 +7,7 @@ from certs import TlsCluster
 from cluster import IMPATIENT, TOP, Cluster, expect, wait_for
 from logins import LockedCluster, set_user
 from matrix import FULL, sample
-from releases import LEVELS, release_build, release_prefix
+from releases import LEVELS, on_release, release_build, release_prefix
 
 TAKES_A_TURN = """
 print(state.with_lock("d", function(lock)
@@ -60,9 +60,7 @@ def test_a_different_number_of_permits_is_refused():
             output = lua.run(c, CHANGES_THE_PERMITS, HOLDFAST_USER="worker", HOLDFAST_PASSWORD="secret")
             expect(output == wanted, "with %s: %r", rules, output)
     for version in LEVELS if FULL else ():
-        c = Cluster(1)
-        c.nodes[0].prefix = release_prefix(version)
-        with c:
+        with on_release(version, Cluster(1)) as c:
             output = lua.run(c, CHANGES_THE_PERMITS)
             expect(output == wanted, "on %s: %r", version, output)
 

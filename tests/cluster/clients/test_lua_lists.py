@@ -8,7 +8,7 @@ from cluster import IMPATIENT, Cluster, expect, wait_for
 from levels import wait_level
 from logins import LockedCluster, set_user
 from matrix import FULL
-from releases import release_build, release_prefix
+from releases import on_release, release_build
 
 WORKERS, ITEMS, ROUNDS = (16, 10000, 20) if FULL else (8, 1000, 20)
 
@@ -52,10 +52,8 @@ def test_lists_fall_back_without_permission():
 
 
 def test_a_running_client_follows_an_upgrade_from_0_2_slow():
-    c = Cluster(1)
-    node = c.nodes[0]
-    node.prefix = release_prefix("0.2")
-    with c:
+    with on_release("0.2", Cluster(1)) as c:
+        node = c.nodes[0]
         client = lua.start(c, "state = state.connect({ timeout = 60 })" + USES_A_LIST + """
             print(select(2, state.increment("n", 1, { ttl = 60 })):match("feature level 3"), state.exists("n"))
             io.read()

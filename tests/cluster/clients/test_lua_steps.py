@@ -6,11 +6,12 @@ import subprocess
 
 import lua_programs as lua
 from cluster import BUILD, PATIENCE, Cluster, expect, wait_for
-from lua_hosts import fields, hold, holders, waiters
+from job_shell import pairs
+from lua_hosts import hold, holders, waiters
 
 
 def holder_session(node, name):
-    return fields(holders(node, name)[0])[b"session"]
+    return pairs(holders(node, name)[0])[b"session"]
 
 
 INTERRUPTED_COMMANDS = """
@@ -94,7 +95,7 @@ def test_a_waiter_that_saw_an_outage_waits_for_the_record():
         runner = start_step(c, "'first'")
         lua.expect_line(runner, "running")
         waiter = start_step(c, "'second'")
-        wait_for(lambda: any(fields(w)[b"waiting"] > 1000 for w in waiters(c, "k")), 20, "a waiter that has waited for a second")
+        wait_for(lambda: any(pairs(w)[b"waiting"] > 1000 for w in waiters(c, "k")), 20, "a waiter that has waited for a second")
         session = holder_session(c, "k")
         node.kill()
         c.start()
@@ -120,7 +121,7 @@ def test_a_waiter_whose_session_ends_queues_again(node):
     command = subprocess.Popen([BUILD + "/holdfast", "lock", "k", "--wait", "120s", "--", "true"], env=lua.environment(node))
 
     def queued():
-        return [fields(w)[b"session"] for name in "ks" for w in waiters(node, name)]
+        return [pairs(w)[b"session"] for name in "ks" for w in waiters(node, name)]
 
     wait_for(lambda: len(queued()) == 5, 20, "five waiters")
     node.kill()  # The waiters repeat their requests, so they cannot know the outcome once their sessions have ended.

@@ -8,8 +8,8 @@ from cluster import PATIENCE, TOP, Cluster, expect, wait_for
 from levels import wait_level
 from lua_runtimes import GOPHER, USUAL
 from matrix import sample
-from members import pairs
 from python_programs import await_blocked
+from replies import fields
 
 NATIVE = sample(runtime for runtime in USUAL if runtime.transport == "native")
 PRELUDE = f"""
@@ -34,8 +34,8 @@ def put(c, queue, *ids, attempts=3):
 
 
 def job(c, queue, job_id):
-    fields = pairs(c.nodes[0].call("QUEUE", "GET", queue, job_id, "BRIEF"))
-    return fields["state"].decode(), fields["attempt"]
+    found = fields(c.nodes[0].call("QUEUE", "GET", queue, job_id, "BRIEF"))
+    return found["state"].decode(), found["attempt"]
 
 
 def expect_job(c, queue, job_id, state, attempt):
@@ -291,7 +291,7 @@ def test_a_job_that_crashes_its_process_spares_its_neighbors():
             for _ in range(3):
                 await_exit(start(c, CRASHES, POISON=poison), -signal.SIGKILL)
                 for session in c.nodes[0].call("SESSION", "LIST"):  # A short TTL could expire while the process lives.
-                    c.nodes[0].call("SESSION", "CLOSE", pairs(session)["id"])
+                    c.nodes[0].call("SESSION", "CLOSE", fields(session)["id"])
             await_exit(start(c, CRASHES, POISON=poison), 0)
             for job_id in "abcdefgh":
                 expect_job(c, "q", job_id, *(("dead", 3) if job_id == poison else ("done", 2)))
@@ -334,7 +334,7 @@ def test_the_bridge_keeps_the_job_of_a_handler_that_sends_no_request():
             put(c, "q", "a")
             worker = start(c, BUSY, GOPHER)
             lua.expect_line(worker, "running")
-            wait_for(lambda c=c: all(pairs(s)["name"] != b"idle" for s in c.nodes[0].call("SESSION", "LIST")), 20,
+            wait_for(lambda c=c: all(fields(s)["name"] != b"idle" for s in c.nodes[0].call("SESSION", "LIST")), 20,
                      "the bridge to close the unused session")
             expect_job(c, "q", "a", "active", 1)
             lua.finish(worker)

@@ -2,7 +2,7 @@
 from contextlib import ExitStack
 
 from cluster import Cluster, expect, wait_for
-from releases import release_prefix
+from releases import on_release
 
 
 def parse(text):
@@ -34,9 +34,7 @@ def test_a_connection_id_fits_a_double_whatever_the_node_id():
 
 
 def test_a_node_of_an_older_version_is_not_waited_for_slow():
-    c = Cluster(3, request_timeout_ms=60000, feature_level_max=2)
-    c.nodes[2].prefix = release_prefix("0.2")
-    with c, ExitStack() as stack:
+    with on_release("0.2", Cluster(3, request_timeout_ms=60000, feature_level_max=2), 2) as c, ExitStack() as stack:
         first, _, old = connect_workers(c, stack)
         expect(names(first) == ["w1", "w2"] and names(old) == ["w3"], "each version lists what it can")
         expect(first.call("CLIENT", "KILL", "ID", old.call("CLIENT", "ID")) == 0, "an ID of the old node matched")

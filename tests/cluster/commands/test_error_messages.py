@@ -3,7 +3,7 @@ import itertools
 
 from cluster import Cluster, expect
 from levels import wait_level
-from releases import LEVELS, release_prefix
+from releases import LEVELS, on_release
 
 MIB = 1 << 20
 SUBCOMMANDS = 9  # The position in a reply of COMMAND.
@@ -37,9 +37,7 @@ def errors_seen_by_scripts(node, setup, calls):
 
 def compare_errors(version, setup):
     """A script can store an error's text, so nodes of two versions must agree on it byte for byte."""
-    old = Cluster(1)
-    old.nodes[0].prefix = release_prefix(version)
-    with old, Cluster(1, feature_level_max=LEVELS[version]) as new:
+    with on_release(version, Cluster(1)) as old, Cluster(1, feature_level_max=LEVELS[version]) as new:
         rows = [row for command in old.nodes[0].call("COMMAND") for row in (command, *command[SUBCOMMANDS])]
         calls = failing_calls(sorted(row[0] for row in rows if "noscript" not in str(row[2])), setup)
         expected, found = (errors_seen_by_scripts(wait_level(c, LEVELS[version]), setup, calls) for c in (old, new))

@@ -1,6 +1,6 @@
 """Subscriptions are ordered with acknowledged writes under a leader of an older release."""
 from cluster import Cluster, Node, expect
-from releases import release_prefix
+from releases import on_release
 from wire import ReplyError, Wire
 
 KINDS = [("SUBSCRIBE", "UNSUBSCRIBE", "news", ("PUBLISH", "news", "x")),
@@ -30,11 +30,7 @@ def check_rounds(subscriber_node: Node, publisher_node: Node) -> None:
 
 def test_order_holds_under_a_leader_of_an_older_release_slow() -> None:
     for version in ("0.2", "0.3", "0.4"):
-        prefix = release_prefix(version)
-        c = Cluster()
-        for node in c.nodes:
-            node.prefix = prefix
-        with c:
+        with on_release(version, Cluster()) as c:
             follower = c.followers()[0]
             follower.kill()
             follower.prefix = []

@@ -1,8 +1,8 @@
 """All nodes stop a script at the same point."""
 from cluster import Cluster, expect
 from levels import wait_level
-from releases import LEVELS, release_prefix
-from script_budget import EXACT_COST, succeeds
+from releases import LEVELS, on_release
+from script_budget import longest_argument, succeeds
 
 # How often Lua resizes the table depends on its hashes. tonumber then uses up most of the limit quickly.
 NEAR_THE_LIMIT = """
@@ -28,21 +28,10 @@ def test_a_script_near_its_limit_ends_alike_on_all_nodes_slow():
         c.wait_same_state()
 
 
-def longest_argument(cluster, level):
-    wait_level(cluster, level)
-    passes, fails = 0, 1 << 18
-    while fails - passes > 1:
-        middle = (passes + fails) // 2
-        passes, fails = (middle, fails) if succeeds(cluster.nodes[0], EXACT_COST, 0, "x" * middle) else (passes, middle)
-    return passes
-
-
 def compare_limits(version):
-    old = Cluster(1)
-    old.nodes[0].prefix = release_prefix(version)
-    with old, Cluster(1, feature_level_max=LEVELS[version]) as new:
-        expected, found = (longest_argument(c, LEVELS[version]) for c in (old, new))
-    expect(0 < expected == found < (1 << 18) - 1, "%s stops after %d bytes, this version after %d", version, expected, found)
+    with on_release(version, Cluster(1)) as old, Cluster(1, feature_level_max=LEVELS[version]) as new:
+        expected, found = (longest_argument(wait_level(c, LEVELS[version])) for c in (old, new))
+    expect(expected == found, "%s stops after %d bytes, this version after %d", version, expected, found)
 
 
 def test_a_script_stops_where_0_2_stops_it_at_its_feature_level_slow():

@@ -5,10 +5,10 @@ import os
 import re
 import socket
 import ssl
-import subprocess
 
 import yaml
 
+from certs import run
 from cluster import HOLDFASTD, TOP, expect, wait_for
 from hosts.container import MANIFESTS, UID, Container, Engine, Host, Mount
 from hosts.container_compose import Compose
@@ -350,5 +350,4 @@ def test_auto_join_names_what_it_lacks() -> None:
     three = [*joins, "--members=1=a:2,2=b:2,3=c:2"]
     for words, says in (([], "join and join_token"), (joins, "at least 3 nodes in members"), (three, "peer_listen"),
                         ([*three, "--peer-tls=require", "--tls-cert-file=c", "--tls-ca-file=c"], "cannot be used with peer_tls"), ([*three, "--replace=1"], "remove the setting replace")):
-        done = subprocess.run([HOLDFASTD, "--check", "--auto-join", *words], capture_output=True, text=True)
-        expect(done.returncode == 1 and says in done.stderr, "%s: %s", words, done.stderr)
+        run(HOLDFASTD, "--check", "--auto-join", *words, status=1, says=says)

@@ -7,20 +7,19 @@ from cluster import PATIENCE, Cluster, expect
 from level_4_stock import continue_workflows, write_level_4
 from levels import wait_level
 from logins import PASSWORD, LockedCluster
-from releases import release_build, release_prefix
+from matrix import sample
+from releases import on_release, release_build
 
 
-def old_holdfast(c: Cluster, *words: str, **variables: str) -> None:
-    done = subprocess.run([release_build("0.4") + "/holdfast", "--timeout", "30", *words], cwd=c.dir, check=False,
+def old_holdfast(c: Cluster, *words: str, version: str = "0.4", **variables: str) -> None:
+    done = subprocess.run([release_build(version) + "/holdfast", "--timeout", "30", *words], cwd=c.dir, check=False,
                           env=os.environ | {"HOLDFAST_NODES": c.addresses()} | variables, capture_output=True,
                           text=True, timeout=WAIT_S * PATIENCE)
-    expect(done.returncode == 0, "holdfast 0.4: %s", done)
+    expect(done.returncode == 0, "holdfast %s: %s", version, done)
 
 
 def test_a_backup_and_an_export_of_0_4_load() -> None:
-    old = Cluster(1)
-    old.nodes[0].prefix = release_prefix("0.4")
-    with old:
+    with on_release("0.4", Cluster(1)) as old:
         write_level_4(old.nodes[0])
         for save, load in (("backup", "restore"), ("export", "import")):
             old_holdfast(old, save, save)
@@ -30,12 +29,13 @@ def test_a_backup_and_an_export_of_0_4_load() -> None:
                 continue_workflows(w, w.call("SESSION", "OPEN", "TTL", 600000))
 
 
-def test_0_4_reads_todays_exports(node) -> None:
+def test_releases_read_todays_exports(node) -> None:
     node.call("MSET", "a", 1, "b", 2, "c", 3)
     holdfast(node, "export", "all.jsonl")
-    node.call("FLUSHALL")
-    old_holdfast(node, "import", "all.jsonl")
-    expect(node.call("DBSIZE") == 3, "keys are missing")
+    for version in sample(("0.4", "0.3", "0.2")):
+        node.call("FLUSHALL")
+        old_holdfast(node, "import", "all.jsonl", version=version)
+        expect(node.call("DBSIZE") == 3, "keys are missing after the import of %s", version)
 
 
 def test_0_4_and_this_version_install_each_others_bundles() -> None:

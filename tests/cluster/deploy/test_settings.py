@@ -4,6 +4,7 @@ import re
 import subprocess
 import tempfile
 
+from certs import run
 from cluster import HOLDFASTD, TOP, Cluster, expect
 from replies import refusal
 from stock import read, write
@@ -32,8 +33,8 @@ def test_data_dir_is_created_with_its_parents() -> None:
     with Cluster(1) as c:
         node, directory = c.nodes[0], c.dir + "/a b/c//data/"
         node.kill()
-        checked = subprocess.run(node.arguments(data_dir=directory) + ["--check"], capture_output=True, text=True)
-        expect(checked.returncode == 0 and not os.path.exists(c.dir + "/a b"), "--check: %s", checked.stderr)
+        run(*node.arguments(data_dir=directory), "--check")
+        expect(not os.path.exists(c.dir + "/a b"), "--check has created the directory")
         node.start(data_dir=directory)
         expect(c.wait_ready().call("SET", "k", 1) == "OK" and os.stat(directory).st_mode & 0o777 == 0o700, "the data directory")
 
@@ -59,5 +60,4 @@ def test_a_misspelled_setting_gets_a_suggestion() -> None:
         for arguments, says in [(["--max-client", "5"], "unknown flag --max-client: did you mean max_clients?"),
                                 (["--config", file.name], "unknown setting 'maxclients': did you mean max_clients?"),
                                 ([file.name], "put --config before a config file")]:
-            done = subprocess.run([HOLDFASTD, "--check", *arguments], capture_output=True, text=True)
-            expect(done.returncode == 1 and says in done.stderr, "%s: %s", arguments, done.stderr)
+            run(HOLDFASTD, "--check", *arguments, status=1, says=says)

@@ -2,7 +2,6 @@
 import json
 import os
 import re
-import subprocess
 import tempfile
 
 from certs import run
@@ -236,8 +235,7 @@ def test_directory() -> None:
         cluster = top + "/my cluster"
 
         def setup(verb: str, *words: str, status: int = 0, says: str = "") -> None:
-            done = subprocess.run([HOLDFAST, "setup", verb, cluster, *words], capture_output=True, text=True, check=False)
-            expect(done.returncode == status and says in done.stdout + done.stderr, "%s %s: %s", verb, words, done)
+            run(HOLDFAST, "setup", verb, cluster, *words, status=status, says=says)
 
         def files() -> dict[str, bytes]:
             return {name: read(cluster + "/" + name) for name in os.listdir(cluster)}

@@ -13,6 +13,7 @@ from clocks import LIBRARIES
 from cluster import HOLDFAST, TOP, expect
 from hosts.machines import Machines
 from hosts.packaged_site import PackagedSite
+from matrix import sample
 from releases import release_build
 
 USAGE, REFUSED, INPUT = 2, 5, 8
@@ -125,19 +126,16 @@ def test_edits_in_the_directory_are_kept_or_reported():
         d.setup("renew", status=INPUT, says="corrupt")
 
 
-def test_a_directory_of_the_last_release(version="0.4"):
-    with Directory() as d:
-        old = release_build(version) + "/holdfast"
-        run(old, "setup", "create", d.path, "n1", "10.0.0.2")
-        shutil.copy(d.path / "node-2.crt", d.name + "/installed.crt")
-        expect("warning" not in d.setup("renew"), "an unchanged directory got a warning")
-        run("openssl", "verify", "-CAfile", d.path / "browser.crt", d.name + "/installed.crt")
-        expect(d.targets() == ["n1:7601", "10.0.0.2:7601"], "the targets are %s", d.targets())
-        run(old, "setup", "add", d.path, "n3")
-
-
-def test_a_directory_of_version_0_3_slow():
-    test_a_directory_of_the_last_release("0.3")
+def test_a_directory_of_a_release():
+    for version in sample(("0.4", "0.3")):
+        with Directory() as d:
+            old = release_build(version) + "/holdfast"
+            run(old, "setup", "create", d.path, "n1", "10.0.0.2")
+            shutil.copy(d.path / "node-2.crt", d.name + "/installed.crt")
+            expect("warning" not in d.setup("renew"), "an unchanged directory got a warning")
+            run("openssl", "verify", "-CAfile", d.path / "browser.crt", d.name + "/installed.crt")
+            expect(d.targets() == ["n1:7601", "10.0.0.2:7601"], "the targets are %s", d.targets())
+            run(old, "setup", "add", d.path, "n3")
 
 
 # ---- A machine ----

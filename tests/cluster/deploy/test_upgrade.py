@@ -16,7 +16,7 @@ from load import Load, counter
 from members import lead
 from random_stock import RandomStock
 from released import check_rows, digests, expect_digests, write_levels, write_rows
-from releases import LEVELS, release_build, release_prefix
+from releases import LEVELS, on_release, release_build, release_prefix
 from replies import refusal
 from short_log import SMALL, cut_log
 from stock import stock_trees, trees_of, write
@@ -31,14 +31,6 @@ JOBS = ["QUEUE PUT q a ID j", "QUEUE INFO q", "QUEUE WAIT q j 0", "WORKFLOW SIGN
 # For the last release. test_upgrade_under_work.py upgrades the leader first, and test_runbook.py rolls back.
 IN_GATE = ("followers_first_from", "no_way_back_to")
 NOTED = "return redis.call('RPUSH', 'answers', cjson.encode(redis.pcall(unpack(ARGV))))"
-
-
-def old_cluster(version):
-    prefix = release_prefix(version)
-    c = Cluster()
-    for node in c.nodes:
-        node.prefix = prefix
-    return c
 
 
 def swap(c, load, node, prefix, how=signal.SIGTERM, **settings):
@@ -108,7 +100,7 @@ def check_jobs_wait(c, new):
 
 
 def upgrade(version, leader_first):
-    with old_cluster(version) as c:
+    with on_release(version, Cluster()) as c:
         expected = fill(c, version)
         with Load(c.nodes, readers=1) as load:
             for node in c.nodes:
@@ -136,7 +128,7 @@ def upgrade(version, leader_first):
 
 def upgrade_and_roll_back(version):
     """Any node can go back while the level is held."""
-    with old_cluster(version) as c:
+    with on_release(version, Cluster()) as c:
         expected = fill(c, version)
         with Load(c.nodes, readers=1) as load:
             for node in c.nodes:
@@ -176,7 +168,7 @@ def replicate_both_ways(version):
 
 def test_nothing_new_beside_an_old_node_slow():
     """Clients are told why; scripts and sums come to the same on both versions."""
-    with old_cluster("0.1") as c:
+    with on_release("0.1", Cluster()) as c:
         new = c.nodes[0]
         new.kill(signal.SIGTERM)
         new.prefix = []

@@ -11,7 +11,7 @@ from cluster import Cluster, expect, wait_for
 from levels import wait_level
 from load import Load, counter
 from members import lead
-from releases import LEVELS, release_build, release_prefix
+from releases import LEVELS, on_release, release_build, release_prefix
 
 N_HELD = 10  # Runs that are suspended from before the upgrade until after it.
 SCRIPT = "local n = redis.call('INCR', 'counter') redis.call('SETBIT', 'seen', 100000 + n, 1) return n"
@@ -115,11 +115,9 @@ def restart_all(c, load, prefix, leader_first, **settings):
 
 
 def upgrade(version, leader_first, rolls_back_first=False):
-    c, level = Cluster(), LEVELS[version]
+    level = LEVELS[version]
     defined = DEFINED if level >= 4 else ()
-    for node in c.nodes:
-        node.prefix = release_prefix(version)
-    with c, contextlib.ExitStack() as stack:
+    with on_release(version, Cluster()) as c, contextlib.ExitStack() as stack:
         first = wait_level(c, level)
         workers = start_workers(c, stack, version)
         held = start_held_runs(c, defined)

@@ -11,8 +11,8 @@ from cluster import Cluster, Failed, expect, wait_for
 from job_stock import CENTURY, ORDER, job_holdings, stock_jobs
 from levels import wait_level
 from logins import says
-from members import pairs
 from recovery import kill_all, recovered
+from replies import fields
 from shared_node import SharedNode
 from short_log import SMALL, cut_log, write_keys
 from stock import BINARY, write
@@ -36,15 +36,15 @@ def check_copy(node, before, old_token):
     with node.wire(30) as w:
         session = w.call("SESSION", "OPEN", "TTL", 600000)
         says(w, "QUEUE COMPLETE mail held %d" % old_token, "STALETOKEN")
-        taken = [pairs(w.call("QUEUE", "TAKE", "mail", session))["id"] for _ in ORDER]
+        taken = [fields(w.call("QUEUE", "TAKE", "mail", session))["id"] for _ in ORDER]
         expect(taken == ORDER and w.call("QUEUE", "TAKE", "mail", session) is None, "the order: %s", taken)
         expect(int(w.call("QUEUE", "PUT", "bulk", "x")[0][5:]) > 400, "the next generated ID")
         expect(w.call("SCHEDULE", "DUE", "report", CENTURY) == 0, "the period is claimed twice")
-        runs = {name: pairs(w.call("WORKFLOW", "START", name, session)) for name in ("held", "careful", BINARY)}
+        runs = {name: fields(w.call("WORKFLOW", "START", name, session)) for name in ("held", "careful", BINARY)}
         expect((runs["held"]["state"], runs["careful"]["state"]) == (b"running", b"stopped"), "%s", runs)
-        step = pairs(w.call("WORKFLOW", "STEP", "held", runs["held"]["token"], 2, "copy"))
+        step = fields(w.call("WORKFLOW", "STEP", "held", runs["held"]["token"], 2, "copy"))
         expect((step["attempt"], step["checkpoint"]) == (2, b"500"), "%s", step)
-        steps = [pairs(w.call("WORKFLOW", "AWAIT", BINARY, runs[BINARY]["token"], i + 1, name)) for i, name in enumerate(("go", "go", BINARY))]
+        steps = [fields(w.call("WORKFLOW", "AWAIT", BINARY, runs[BINARY]["token"], i + 1, name)) for i, name in enumerate(("go", "go", BINARY))]
         expect([(s["result"], s["result-type"]) for s in steps] == [(b"2", b"int"), (b"", b"raw"), (None, b"raw")], "the signals: %s", steps)
 
 
@@ -85,7 +85,7 @@ def test_timers_run_after_an_import(node):
     holdfast(node, "import", lines_file(node, dict(record="workflow", name="w", state="idle"),
                                         dict(record="step", workflow="w", name="nap", kind="sleep", state="sleeping", due_in_ms=50)))
     node.advance(0.05)
-    expect(pairs(pairs(node.call("WORKFLOW", "GET", "w"))["step"])["state"] == b"done", "the sleep has not ended")
+    expect(fields(fields(node.call("WORKFLOW", "GET", "w"))["step"])["state"] == b"done", "the sleep has not ended")
 
 
 def test_imported_schedules_follow_their_policy_for_missed_slots(node):
@@ -98,8 +98,8 @@ def test_imported_schedules_follow_their_policy_for_missed_slots(node):
                                                      handled_at=1000 * slots[0]) for policy in wanted)))
     node.advance(1)
     for policy, put in wanted.items():
-        expect(pairs(node.call("SCHEDULE", "GET", policy))["next-at"] > 1000 * slots[3], "the missed slots are pending")
-        ids = [pairs(job)["id"].decode() for job in node.call("QUEUE", "JOBS", policy, "STATE", "waiting")[1]]
+        expect(fields(node.call("SCHEDULE", "GET", policy))["next-at"] > 1000 * slots[3], "the missed slots are pending")
+        ids = [fields(job)["id"].decode() for job in node.call("QUEUE", "JOBS", policy, "STATE", "waiting")[1]]
         expect(ids == ["%s@%d" % (policy, slot) for slot in put], "%s", ids)
     line = json.loads(holdfast(node, "export", "--prefix", "skip"))
     expect(line["ran"] == ran and line["handled_at"] > 1000 * slots[3] and line["total_missed"] == 2, "%s", line)
@@ -115,8 +115,8 @@ def test_timers_run_after_a_recovery():
         kill_all(c)
         (new,), _ = recovered(c, path)
         expect(new.call("QUEUE", "TAKE", "q", new.call("SESSION", "OPEN", "TTL", 600000), "WAIT", 20000, timeout=30), "the delayed job")
-        wait_for(lambda: (pairs(new.call("SCHEDULE", "GET", "tick"))["last-at"] or 0) > 1000 * last_s, 20, "a later slot")
-        slots = [int(pairs(job)["id"].split(b"@")[1]) for job in new.call("QUEUE", "JOBS", "ticks", "STATE", "waiting")[1]]
+        wait_for(lambda: (fields(new.call("SCHEDULE", "GET", "tick"))["last-at"] or 0) > 1000 * last_s, 20, "a later slot")
+        slots = [int(fields(job)["id"].split(b"@")[1]) for job in new.call("QUEUE", "JOBS", "ticks", "STATE", "waiting")[1]]
         expect(slots == list(range(slots[0], slots[-1] + 1)), "each slot once: %s", slots)
 
 
@@ -181,13 +181,13 @@ class Worker:
     def take(self, queue):
         for _ in range(20):
             if job := self.node.call("QUEUE", "TAKE", queue, self.session):
-                return pairs(job)
+                return fields(job)
             self.node.call("CLOCK", "ADVANCE", 1000)
         raise Failed("queue %s has no job" % queue)
 
     def resume(self, workflow):
         job = self.take(workflow)
-        self.run = pairs(self.node.call("WORKFLOW", "RESUME", workflow, job["id"], job["token"]))
+        self.run = fields(self.node.call("WORKFLOW", "RESUME", workflow, job["id"], job["token"]))
         return self.run
 
     def begin(self, workflow, *commands):
@@ -235,17 +235,17 @@ def stock_defined_runs(node):
 def settled_runs(node):
     """A copy interrupts the run `undoing`, and takes the active job from `draining`."""
     names = ("mapping:1", "parent:1", "stopped:1", "loading:1", "unordered:1")
-    runs = {name: dict(pairs(node.call("WORKFLOW", "GET", name, "HISTORY")), **{"changed-at": None}) for name in names}
+    runs = {name: dict(fields(node.call("WORKFLOW", "GET", name, "HISTORY")), **{"changed-at": None}) for name in names}
     return dict(runs, items=node.call("WORKFLOW", "RESULTS", "mapping:1", 2))
 
 
 def check_defined_runs_continue(node, before):
     def outcome(name):
-        run = pairs(node.call("WORKFLOW", "GET", name + ":1"))
+        run = fields(node.call("WORKFLOW", "GET", name + ":1"))
         return run["state"], run["error"]
 
     def results(name, position):
-        return [pairs(item)["result"] for item in node.call("WORKFLOW", "RESULTS", name + ":1", position)]
+        return [fields(item)["result"] for item in node.call("WORKFLOW", "RESULTS", name + ":1", position)]
 
     expect_same(settled_runs(node), before)
     w = Worker(node)
@@ -253,7 +253,7 @@ def check_defined_runs_continue(node, before):
     expect(w.resume("mapping")["input"] == b"[1]" and results("mapping", 2) == [b"2", None, b"6", b"8"], "the map")
     w.send("FINISH 2")
 
-    child = pairs(node.call("WORKFLOW", "RESULTS", "parent:1", 1)[0])["job"]
+    child = fields(node.call("WORKFLOW", "RESULTS", "parent:1", 1)[0])["job"]
     node.call("WORKFLOW", "SIGNAL", b"child:" + child, "go")
     for steps in (1, 0):
         w.send("FINISH %d RESULT %s" % (steps, w.resume("child")["input"].decode()))
@@ -265,7 +265,7 @@ def check_defined_runs_continue(node, before):
     node.call("WORKFLOW", "RETRY", "stopped:1")
     for name, checkpoint in (("undoing", b"half"), ("stopped", None)):
         w.resume(name)
-        done, again = pairs(w.send("STEP 3 u")), pairs(w.send("STEP 2 u"))
+        done, again = fields(w.send("STEP 3 u")), fields(w.send("STEP 2 u"))
         expect((done["state"], again["attempt"], again["checkpoint"]) == (b"done", 2, checkpoint), "%s: %s, %s", name, done, again)
         w.send("COMPLETE 2", "STEP 1 u", "COMPLETE 1")
 
@@ -276,7 +276,7 @@ def check_defined_runs_continue(node, before):
 
     w.resume("unordered")
     expect(node.call("WORKFLOW", "SIGNAL", "unordered:1", "go", "ID", "once") == 2, "the ID of the signal")
-    expect(pairs(w.send("STEP * s KEY b"))["result"] == b"kept" and pairs(w.send("STEP * s KEY a"))["attempt"] == 2, "the named steps")
+    expect(fields(w.send("STEP * s KEY b"))["result"] == b"kept" and fields(w.send("STEP * s KEY a"))["attempt"] == 2, "the named steps")
     w.send("COMPLETE 1", "FINISH 2")
     wanted = dict(draining=(b"canceled", None), undoing=(b"failed", b"broken"), stopped=(b"failed", b"broken"))
     expect_same({name: outcome(name) for name in DEFINED_RUNS}, {name: wanted.get(name, (b"done", None)) for name in DEFINED_RUNS})
@@ -314,7 +314,7 @@ def test_a_run_that_is_woken_before_its_queue_is_imported_resumes(node):
     job = dict(record="job", queue="q", payload="", state="delayed", due_in_ms=CENTURY // 2, defined=True)
     holdfast(node, "import", lines_file(node, dict(record="queue", name="q"), dict(job, id="woken", workflow="q:woken"),
                                         dict(job, id="waiting", workflow="q:waiting")))
-    due = {name: pairs(node.call("QUEUE", "GET", "q", name))["due-in"] for name in ("woken", "waiting")}
+    due = {name: fields(node.call("QUEUE", "GET", "q", name))["due-in"] for name in ("woken", "waiting")}
     expect(due["woken"] <= 60000 < due["waiting"], "the jobs are due in %s ms", due)
 
 

@@ -6,6 +6,7 @@ from cluster import expect, wait_for
 from job_shell import Shell
 from job_states import EXPOSED, create_one_of_each, end_job, kill_job, stop_workflow
 from levels import wait_level
+from recovery import restart
 from replies import fields, run_all
 from sessions import HOUR_MS, open_session
 from web import Scraped, get, samples
@@ -86,9 +87,7 @@ def test_metrics_and_info_count_jobs_and_counters_never_fall():
 
         run_all(w, [("QUEUE", "DELETE", "long" * 40, "FORCE"), ("QUEUE", "PUT", "long" * 40, "x")])
         wait_metrics(node, {'holdfast_jobs_put_total{queue=""}': 2})
-        node.kill()
-        node.start()
-        c.wait_ready()
+        restart(node)
         wait_counting(node)
         node.call("QUEUE", "PUT", "mail", "x", timeout=90)
         wait_metrics(node, {'holdfast_jobs_put_total{queue="mail"}': 1, 'holdfast_jobs{queue="mail",state="waiting"}': 4})

@@ -10,7 +10,8 @@ import lua_programs as lua
 import python_programs as python
 from cluster import HOLDFAST, IMPATIENT, PATIENCE, Cluster, expect, wait_for
 from lua_hosts import proceed
-from members import pairs
+from recovery import restart
+from replies import fields
 
 FULL = 1 << 50  # As disk_reserve_bytes.
 TTL_S = 2 * PATIENCE
@@ -67,14 +68,14 @@ run.result()
 """
 
 
-def fields(c: Cluster, *command: Any) -> dict[str, Any]:
-    return pairs(wait_for(lambda: c.wait_leader().call(*command), 20, "a reply"))
+def fields_of(c: Cluster, *command: Any) -> dict[str, Any]:
+    return fields(wait_for(lambda: c.wait_leader().call(*command), 20, "a reply"))
 
 
 def expect_job(c: Cluster, queue: str, state: bytes = b"done") -> None:
     """The job ends in this state, after one attempt."""
-    wait_for(lambda: fields(c, "QUEUE", "GET", queue, "j")["finished-at"], 40, "the job of %s to finish" % queue)
-    job = fields(c, "QUEUE", "GET", queue, "j")
+    wait_for(lambda: fields_of(c, "QUEUE", "GET", queue, "j")["finished-at"], 40, "the job of %s to finish" % queue)
+    job = fields_of(c, "QUEUE", "GET", queue, "j")
     expect((job["state"], job["attempt"]) == (state, 1), "%s: %s", queue, job)
 
 
@@ -106,9 +107,7 @@ def test_a_full_disk_costs_no_attempt() -> None:
                 "TIMEOUT", 0 if queue == "shell" else 1000)
         for queue in ("once", "buggy", "crash", "python-once", "python-buggy"):
             put(c, queue, "ATTEMPTS", 1)
-        node.kill()
-        node.start(disk_reserve_bytes=FULL)
-        c.wait_ready()
+        restart(node, disk_reserve_bytes=FULL)
         workers = [lua.start(c, WORKER % (60, *each)) for each in HANDLERS.items()]
         workers += [python.start(c, PYTHON_WORKER % (60, *each)) for each in PYTHON_HANDLERS.items()]
         with shell_worker(c, "redis-cli -e -p %d SET k 1" % node.port):

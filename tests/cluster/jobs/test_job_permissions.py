@@ -4,7 +4,7 @@ import re
 
 from cluster import TOP, expect
 from logins import new_user, says
-from members import pairs
+from replies import fields
 from sessions import wait_blocked
 from wire import ReplyError
 
@@ -36,15 +36,15 @@ def test_the_producer_the_worker_and_the_observer(node):
     observer.send("QUEUE", "WAIT", "mail:out", "a", 600000)
     wait_blocked(node, 1)
 
-    token = pairs(worker.call("ONCE", session, 1, "QUEUE", "TAKE", "mail:out", session))["token"]
+    token = fields(worker.call("ONCE", session, 1, "QUEUE", "TAKE", "mail:out", session))["token"]
     replies = worker.pipeline([("MULTI",), ("INCR", "mail:sent"), ("QUEUE", "COMPLETE", "mail:out", "a", token, "RESULT", "ok"), ("EXEC",)])
     expect(replies[-1] == [1, "OK"], "%s", replies)
-    expect(pairs(observer.reply())["result"] == b"ok", "the observer's wait")
+    expect(fields(observer.reply())["result"] == b"ok", "the observer's wait")
 
 
 def denied_ways(w, session, guard, words):
     """Whether the command is denied alone, in ONCE, in GUARD, in MULTI and in a script."""
-    serial = pairs(w.call("SESSION", "INFO", session))["last-serial"] + 1
+    serial = fields(w.call("SESSION", "INFO", session))["last-serial"] + 1
     replies = w.pipeline([words, ["ONCE", session, serial] + words, ["GUARD", "own", guard] + words, ["MULTI"], words, ["DISCARD"],
                           ["EVAL", CALL, 0] + words])
     denied = [isinstance(r, ReplyError) and (str(r).startswith("NOPERM") or "can't access" in str(r)) for r in replies]
@@ -96,7 +96,7 @@ def test_a_workflow_does_not_reveal_its_queue(node):
     w, session = user(node, "app", "~own " + EVERYTHING), node.call("SESSION", "OPEN", "TTL", 600000)
     node.call("QUEUE", "CONFIG", "hush", "MAXJOBS", 1)
     node.call("QUEUE", "PUT", "hush", "x", "ID", "hush")
-    token = pairs(node.call("QUEUE", "TAKE", "hush", session))["token"]
+    token = fields(node.call("QUEUE", "TAKE", "hush", session))["token"]
     node.call("WORKFLOW", "START", "own", session, "QUEUE", "hush", "ID", "hush", "TOKEN", token)
     node.call("QUEUE", "CANCEL", "hush", "hush")
     node.call("QUEUE", "PUT", "hush", "x")
@@ -110,17 +110,17 @@ def test_a_defined_run_needs_the_permission_for_its_own_name(node):
     says(w, "WORKFLOW CREATE d ID hush", "NOPERM")
     w.call("WORKFLOW", "CREATE", "d", "ID", "own")
     node.call("WORKFLOW", "CREATE", "d", "ID", "hush", "INPUT", "secret")
-    own, hush = (pairs(w.call("QUEUE", "TAKE", "d", session)) for _ in range(2))
+    own, hush = (fields(w.call("QUEUE", "TAKE", "d", session)) for _ in range(2))
     expect("secret" not in str(hush), "the job reveals the input: %s", hush)
     says(w, "WORKFLOW RESUME d hush %d" % hush["token"], "NOPERM")
-    expect(pairs(w.call("WORKFLOW", "RESUME", "d", "own", own["token"]))["state"] == b"running", "the user's own run")
+    expect(fields(w.call("WORKFLOW", "RESUME", "d", "own", own["token"]))["state"] == b"running", "the user's own run")
 
 
 def test_parents_and_children_do_not_reveal_each_other(node):
     session = node.call("SESSION", "OPEN", "TTL", 600000)
-    token = pairs(node.call("WORKFLOW", "START", "upper", session))["token"]
+    token = fields(node.call("WORKFLOW", "START", "upper", session))["token"]
     node.call("WORKFLOW", "MAP", "upper", token, "m", "lower", 1, "CHILDREN", "ITEMS", "raw", "", "x")
-    item = pairs(node.call("WORKFLOW", "RESULTS", "upper", 1)[0])["job"].decode()
+    item = fields(node.call("WORKFLOW", "RESULTS", "upper", 1)[0])["job"].decode()
     for own, other, commands in (("upper", "lower", ["WORKFLOW GET upper", "WORKFLOW RESULTS upper 1"]),
                                  ("lower", "upper", ["WORKFLOW GET lower:" + item, "QUEUE GET lower " + item])):
         w = user(node, own, "~%s* %s" % (own, EVERYTHING))

@@ -9,9 +9,8 @@ from job_shell import ESCAPED, HOSTILE, NO, REFUSED, USAGE, Shell, losing_reply,
 from job_states import end_job
 from levels import wait_level
 from lua_programs import run as lua
-from members import pairs
 from recovery import kill_all, recovered
-from replies import run_all
+from replies import fields, run_all
 
 HOUR = 3600000
 
@@ -22,7 +21,7 @@ def kill_jobs(node, reasons, *options):
         for at in range(0, len(reasons), 500):
             chunk = reasons[at:at + 500]
             w.call("QUEUE", "PUTMANY", "q", "PRIORITY", 1, *options, "JOBS", *["raw", "x"] * len(chunk))
-            jobs = map(pairs, w.pipeline([("QUEUE", "TAKE", "q", session)] * len(chunk)))
+            jobs = map(fields, w.pipeline([("QUEUE", "TAKE", "q", session)] * len(chunk)))
             run_all(w, [("QUEUE", "FAIL", "q", job["id"], job["token"], reason, "DEAD")
                         for job, reason in zip(jobs, chunk)])
 
@@ -134,7 +133,7 @@ def test_retention_spares_a_pending_batch(node, sh) -> None:
     sh("queue", "put", "q", "--lines", "--batch", "b", stdin=b"1\n2\n3\n")
     sh("queue", "put", "q", "x", "--id", "alone")
     session = node.call("SESSION", "OPEN", "TTL", HOUR)
-    jobs = [pairs(node.call("QUEUE", "TAKE", "q", session)) for _ in range(4)]
+    jobs = [fields(node.call("QUEUE", "TAKE", "q", session)) for _ in range(4)]
     for job in jobs[:2] + jobs[3:]:
         node.call("QUEUE", "COMPLETE", "q", job["id"], job["token"], "RESULT", "fine")
     node.advance(10)
@@ -160,18 +159,18 @@ def stock(node):
     node.call("QUEUE", "PUT", "q", "old", "UNIQUE", "k")
     node.call("QUEUE", "TAKE", "q", node.call("SESSION", "OPEN", "TTL", HOUR))
     node.call("QUEUE", "PUT", "q", "new", "UNIQUE", "k")
-    return pairs(node.call("QUEUE", "GET", "q", "first", "HISTORY"))["history"]
+    return fields(node.call("QUEUE", "GET", "q", "first", "HISTORY"))["history"]
 
 
 def check_copy(node, history):
     with node.wire(30) as w:
-        info = pairs(w.call("QUEUE", "INFO", "q"))
+        info = fields(w.call("QUEUE", "INFO", "q"))
         same([info[name] for name in ("rate", "rate-period", "fair", "ordered", "jitter")], [50, HOUR, 1, 1, 25])
-        same(pairs(node.call("QUEUE", "GET", "q", "first", "HISTORY"))["history"], history)
-        same(pairs(w.call("QUEUE", "GET", "q", "auto-3"))["state"], b"canceled")
+        same(fields(node.call("QUEUE", "GET", "q", "first", "HISTORY"))["history"], history)
+        same(fields(w.call("QUEUE", "GET", "q", "auto-3"))["state"], b"canceled")
         same(w.call("QUEUE", "PUT", "q", "newer", "UNIQUE", "k"), [b"auto-4", 0])
         session = w.call("SESSION", "OPEN", "TTL", HOUR)
-        same(pairs(w.call("QUEUE", "TAKE", "q", session))["payload"], b"new")
+        same(fields(w.call("QUEUE", "TAKE", "q", session))["payload"], b"new")
         same(w.call("QUEUE", "TAKE", "q", session), None)
         w.call("QUEUE", "RETRY", "q", "first")
         same([end_job(node, "q", "COMPLETE") for _ in range(2)], ["first", "second"])

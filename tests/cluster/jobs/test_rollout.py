@@ -9,7 +9,7 @@ import threading
 import lua_programs
 from cluster import BUILD, PATIENCE, SEED, Cluster, expect, wait_for
 from levels import wait_level
-from members import pairs
+from replies import fields
 from wire import ReplyError
 from workers import Session
 
@@ -69,8 +69,8 @@ PATCH = """  if w.patched("smoke") then
   w.wait("approved\""""
 
 
-def fields(reply):
-    return {name: value.decode() if isinstance(value, bytes) else value for name, value in pairs(reply or []).items()}
+def text_fields(reply):
+    return {name: value.decode() if isinstance(value, bytes) else value for name, value in fields(reply or []).items()}
 
 
 class Deploy:
@@ -100,8 +100,8 @@ class Deploy:
             return self.client.any(*command)
 
     def info(self):
-        run = fields(self.read("WORKFLOW", "GET", self.run, "BRIEF", "COUNT", 1))
-        return dict(run, step=fields(run.get("step")))
+        run = text_fields(self.read("WORKFLOW", "GET", self.run, "BRIEF", "COUNT", 1))
+        return dict(run, step=text_fields(run.get("step")))
 
     def start_worker(self, worker, crash_at, code):
         env = dict(lua_programs.environment(self.c), HOLDFAST_NAMESPACE=self.name, HOSTS=self.hosts,
@@ -115,7 +115,7 @@ class Deploy:
         """Ends the sessions of a worker that has exited, as their TTL would. Returns whether it had crashed."""
         output = process.communicate(timeout=120 * PATIENCE)[0]
         expect(process.returncode in (0, CRASHED), "%s: exit status %d: %s", self.name, process.returncode, output)
-        for session in map(fields, self.read("SESSION", "LIST")):
+        for session in map(text_fields, self.read("SESSION", "LIST")):
             if session["name"] == self.name + "/" + worker:
                 self.read("SESSION", "CLOSE", session["id"])
         return process.returncode == CRASHED
@@ -227,7 +227,7 @@ class Chaos(Deploy):
         """Does at once what retention does after 5 s."""
         for state in "done", "dead", "canceled":
             for job in self.read("QUEUE", "JOBS", self.name + ":installs", "STATE", state, "BRIEF")[1]:
-                self.send("QUEUE", "REMOVE", self.name + ":installs", fields(job)["id"])
+                self.send("QUEUE", "REMOVE", self.name + ":installs", text_fields(job)["id"])
 
     def retry_from(self, step):
         """The cluster refuses if an earlier step has been undone, or if the run was canceled before this step."""

@@ -13,9 +13,8 @@ from typing import Any
 from cluster import IMPATIENT, Cluster, Unavailable, expect, wait_for
 from job_shell import Shell, same
 from levels import wait_level
-from members import pairs
-from releases import release_prefix
-from replies import refusal
+from releases import on_release
+from replies import fields, refusal
 
 YEAR = time.gmtime().tm_year
 MONTH = (time.gmtime().tm_mon + 5) % 12 + 1  # Half a year ahead, so the slot stays the next one during a test.
@@ -58,7 +57,7 @@ def define(node: Any, name: str = "s") -> Any:
 
 
 def offset_h(node: Any, name: str = "s") -> float:
-    return (calendar.timegm(SLOT) - int(pairs(node.call("SCHEDULE", "GET", name))["next-at"]) / 1000) / 3600
+    return (calendar.timegm(SLOT) - int(fields(node.call("SCHEDULE", "GET", name))["next-at"]) / 1000) / 3600
 
 
 def wait_offset(node: Any, hours: int, name: str = "s") -> None:
@@ -125,7 +124,7 @@ def test_an_export_carries_the_zone_and_the_jobs_of_a_schedule() -> None:
         exported = sh("export")
         target_sh("import", "-", stdin=exported.encode())
         same(copy.call("SCHEDULE", "GET", "s"), node.call("SCHEDULE", "GET", "s"))
-        expect(pairs(copy.call("SCHEDULE", "GET", "s"))["succeeded-at"], "the success is lost: %s", exported)
+        expect(fields(copy.call("SCHEDULE", "GET", "s"))["succeeded-at"], "the success is lost: %s", exported)
         expect('"zone_release":202603' in target_sh("export"), "the release is lost: %s", exported)
         target_sh("schedule", "run", "s", status=5, error="its job 's@run2@")
 
@@ -149,15 +148,13 @@ def test_version_0_3_computes_the_same_state_at_level_3_slow() -> None:
     script = "redis.call('RPUSH', 'replies', cjson.encode(redis.pcall(unpack(ARGV))))"
     expressions = ("@every 1m", "@reboot", "0 0 L * *", "0 0 ? * 1", "0 0 * * 5#2", "TZ=UTC 0 0 * * *", "0 0 31 2 *",
                    "0 0 29 2 */7", "* * * * * *")
-    c = ZonedCluster(**IMPATIENT)
-    c.nodes[2].prefix = release_prefix("0.3")
-    with c:
+    with on_release("0.3", ZonedCluster(**IMPATIENT), 2) as c:
         node = wait_level(c, 3)
         commands = [("SCHEDULE", "SET", "tick", cron, "q", "NOOVERLAP") for cron in expressions]
         for words in commands + [("SCHEDULE", "RUN", "tick"), ("SCHEDULE", "GET", "tick")]:
             node.wire().pipeline([("EVAL", script, 0, *words)])
         same(node.call("SCHEDULE", "SET", "s", CRON, "q", "ZONE", "Test/Land"), 1)
-        wait_for(lambda: pairs(node.call("SCHEDULE", "GET", "tick"))["total-overlapped"], 30, "an overlap")
+        wait_for(lambda: fields(node.call("SCHEDULE", "GET", "tick"))["total-overlapped"], 30, "an overlap")
         sh = Shell(node.address())
         sh("schedule", "set", "tick", "* * * * * *", "other", "--no-overlap")
         sh("queue", "work", "q", "--until-empty", "--", "true")
@@ -178,7 +175,7 @@ def test_time_zones_agree_with_the_zone_database(node) -> None:
             ("SCHEDULE", "SET", "s", "30 12 15 %d *" % month, "q", "ZONE", name), ("SCHEDULE", "GET", "s"))])
     for (name, month), result, reply in zip(cases, replies[::2], replies[1::2]):
         expect(result == 1, "%s: %s", name, result)
-        local = datetime.datetime.fromtimestamp(pairs(reply)["next-at"] / 1000, zoneinfo.ZoneInfo(name))
+        local = datetime.datetime.fromtimestamp(fields(reply)["next-at"] / 1000, zoneinfo.ZoneInfo(name))
         expect((local.month, local.day, local.hour, local.minute) == (month, 15, 12, 30), "%s: %s", name, local)
 
     definition = ("SCHEDULE", "SET", "s", "@daily", "q", "ZONE")

@@ -7,7 +7,7 @@ import lua_programs
 import python_programs
 from cluster import SEED, Cluster, expect, wait_for
 from levels import wait_level
-from members import pairs
+from replies import fields
 from workers import Session
 
 STEPS = 5
@@ -79,7 +79,7 @@ def run_under_faults(new_worker, n_runs, is_defined):
         client = Session(c.nodes, random.Random(SEED), ttl_ms=3600000)
 
         def wait_count(state, n):
-            wait_for(lambda: pairs(client.any("WORKFLOW", "COUNTS"))[state] >= n, 60, "%d runs are %s" % (n, state))
+            wait_for(lambda: fields(client.any("WORKFLOW", "COUNTS"))[state] >= n, 60, "%d runs are %s" % (n, state))
 
         client.once("QUEUE", "CONFIG", "runs", "ATTEMPTS", 1000)
         for n in range(n_runs):
@@ -106,7 +106,7 @@ def run_under_faults(new_worker, n_runs, is_defined):
         counters = [int(n) for n in client.any("MGET", "steps", "sum")]
         expect(counters == [n_runs * STEPS, n_runs * (100 + sum(range(STEPS + 1)))], "the counters are %s", counters)
         expect(not is_defined or all(client.any("MGET", "by-lua", "by-python")), "one language has run all steps")
-        resumed = sum(pairs(run)["starts"] > 1 for run in client.any("WORKFLOW", "LIST")[1])
+        resumed = sum(fields(run)["starts"] > 1 for run in client.any("WORKFLOW", "LIST")[1])
         expect(resumed > 0, "no fault hit a worker that held a run")
         leader.start()
         c.wait_same_state()

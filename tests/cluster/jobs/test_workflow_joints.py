@@ -3,7 +3,7 @@ import signal
 
 import lua_programs
 from cluster import expect, wait_for
-from members import pairs
+from replies import fields
 
 
 def output_of(node, program):
@@ -146,7 +146,7 @@ end, { until_empty = true, drain = tonumber(os.getenv("DRAIN")) })"""
 
 def restart_during_an_approval(node, drain, status):
     def is_waiting():
-        run = pairs(node.call("WORKFLOW", "GET", "run") or [])
+        run = fields(node.call("WORKFLOW", "GET", "run") or [])
         return run.get("starts", 0) >= starts and run["state"] == b"running" and run["step-count"] == 1
 
     node.call("QUEUE", "PUT", "jobs", "", "ID", "job")
@@ -161,7 +161,7 @@ def restart_during_an_approval(node, drain, status):
             node.advance(60)
     node.call("WORKFLOW", "SIGNAL", "run", "approved", "PAYLOAD", "alice")
     lua_programs.run(node, WAITER, DRAIN=drain)
-    job = pairs(node.call("QUEUE", "GET", "jobs", "job"))
+    job = fields(node.call("QUEUE", "GET", "jobs", "job"))
     expect((job["state"], job["result"]) == (b"done", b"alice"), "the job is %s", job)
 
 

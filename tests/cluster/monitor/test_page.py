@@ -6,7 +6,7 @@ from browser import Browser
 from cluster import expect, wait_for
 from job_shell import pairs
 from job_states import EXPOSED, create_one_of_each
-from releases import release_prefix
+from releases import on_release
 from sessions import HOUR_MS, contend, session, waiter
 from web import MARKUP, Scraped, get
 
@@ -69,10 +69,7 @@ def test_others_need_neither_a_page_nor_their_client_port():
 
 
 def test_beside_released_nodes_slow():
-    prefix = release_prefix("0.1")
-    c = Scraped(**NOTED)
-    c.nodes[2].prefix = prefix
-    with c:
+    with on_release("0.1", Scraped(**NOTED), 2) as c:
         for node in c.nodes[1:]:
             node.call("SET", "k", "v", timeout=90)
         seen = wait_now(c.nodes[0], lambda s: slow_at(s, "set") == {2} and s["members"][1]["round_trip_us"]

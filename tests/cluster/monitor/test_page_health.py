@@ -12,7 +12,7 @@ from cli import name
 from cluster import HOLDFAST, Failed, expect, free_ports, wait_for
 from faults.network import own_network
 from faults.switch import SwitchedCluster
-from releases import release_prefix
+from releases import on_release
 from state_file import SETTINGS as SHORT_LOG, fill
 from web import Scraped, get
 
@@ -161,9 +161,7 @@ def test_a_node_that_resyncs_does_not_take_the_others_for_lost():
 
 
 def test_a_member_of_version_0_2_slow():
-    c = Scraped()
-    c.nodes[2].prefix = release_prefix("0.2")
-    with c:
+    with on_release("0.2", Scraped(), 2) as c:
         report = wait_for(lambda: (seen := page(c.nodes[0]))["level"] == "warn" and "2 of 3 nodes up, 1 unknown" in seen["summary"] and seen,
                           30, "the old member")
         expect("older version" in report["problems"][0] and "finish the upgrade" in report["next"][0], "%s", report)

@@ -5,7 +5,7 @@ import lua_programs
 from browser import Browser
 from cluster import expect, wait_for
 from job_states import EXPOSED, create_one_of_each, end_job, kill_job, start_workflow
-from releases import release_prefix
+from releases import on_release
 from replies import fields, run_all
 from sessions import HOUR_MS, contend, open_session, waiter
 from web import MARKUP, PASSWORD, Protected
@@ -340,9 +340,7 @@ def test_a_hundred_thousand_jobs_slow():
 
 
 def test_during_an_upgrade_from_0_3_slow():
-    c = Protected(3)
-    c.nodes[2].prefix = release_prefix("0.3")
-    with c, Browser() as b, c.nodes[0].wire(60) as w:
+    with on_release("0.3", Protected(3), 2) as c, Browser() as b, c.nodes[0].wire(60) as w:
         create_one_of_each(w, "old", "broken")
         open_as(b, c.nodes[0], "default", PASSWORD)
         b.wait_text("browse-page", "needs a person", "1 dead job", "broken")

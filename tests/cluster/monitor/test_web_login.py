@@ -12,6 +12,7 @@ import sys
 from certs import Authority, TlsCluster
 from cluster import HARNESS, PATIENCE, Cluster, Unavailable, expect, free_ports, wait_for
 from job_shell import same
+from recovery import restart
 from web import PASSWORD, Protected, Scraped, n_logins
 from wire import encode
 
@@ -69,9 +70,7 @@ def expect_error(reply, code):
 def test_a_login_reads_with_the_permissions_of_its_user():
     with Protected() as c:
         node = c.nodes[0]
-        node.kill()
-        node.start(audit_file=c.dir + "/audit")
-        c.wait_ready()
+        restart(node, audit_file=c.dir + "/audit")
         with node.wire() as w:
             w.pipeline([("MSET", "app:1", "one", "canary", "canary"), ("ACL", "SETUSER", "app", "on", ">pw", "%R~app:*", "+@read"),
                         ("LOCK", "ACQUIRE", "canary", session := w.call("SESSION", "OPEN", "TTL", 3600000, "NAME", "canary")),

@@ -4,6 +4,7 @@ import time
 from cli import holdfast
 from cluster import Cluster, expect
 from load import GOING_ON_WITHIN_S, Load
+from recovery import restart
 from short_log import SMALL, cut_log, write_keys
 from stock import stock_trees, trees_of
 
@@ -31,9 +32,7 @@ def test_catches_up_by_snapshot():
         info = away.info()
         expect(int(info["snapshots_installed"]) >= 1, "the node came back without a snapshot, though the log no longer reached back")
         expect(gap <= GOING_ON_WITHIN_S, "the others stood still for %.3f s during the snapshot", gap)
-        away.kill()
-        away.start()
-        c.wait_ready()
+        restart(away)
         expect(c.wait_same_state() is not None, "state after another restart")
         expect(away.call("EXISTS", "key:5") == 0 and away.call("EXISTS", "key:2500") == 1, "keys after the snapshot")
         expect(trees_of(away) == trees_of(leader), "sets, sorted sets and streams after the snapshot")

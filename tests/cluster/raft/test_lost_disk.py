@@ -3,6 +3,7 @@ import os
 import shutil
 
 from cluster import Cluster, Node, expect, free_ports, wait_for
+from recovery import restart
 
 
 def test_a_copy_of_a_running_node_is_refused():
@@ -26,6 +27,4 @@ def test_a_copy_of_a_running_node_is_refused():
                 expect(n.alive() and n.call("GET", "k") == b"v", "%s has ended", n)
         copy.kill()
         c.nodes.remove(copy)
-        node.kill()
-        node.start()
-        c.wait_ready()
+        restart(node)

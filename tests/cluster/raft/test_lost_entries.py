@@ -6,7 +6,7 @@ from pathlib import Path
 from cli import answer, holdfast
 from cluster import Cluster, Node, expect, wait_for
 from recovery import kill_all, recovered
-from releases import release_prefix
+from releases import on_release, release_prefix
 
 EXIT_DATA_DIR = 2
 WRITES = 100
@@ -92,10 +92,7 @@ def test_single_node_exits_and_can_be_recovered() -> None:
 
 
 def test_downgrade_is_no_loss_and_hides_none_slow() -> None:
-    c = Cluster(segment_bytes="64k")
-    for node in c.nodes[1:]:
-        node.prefix = release_prefix("0.3")
-    with c:
+    with on_release("0.3", Cluster(segment_bytes="64k"), 1) as c:
         node = c.nodes[0]
         for name, prefix in (("old", release_prefix("0.3")), ("new", [])):
             node.kill()

@@ -3,13 +3,13 @@ import os
 import pathlib
 import signal
 import socket
-import subprocess
 
+import lua_programs
 from certs import TlsCluster
 from cli import answer, holdfast
-from cluster import BUILD, TOP, Cluster, Node, expect, wait_for
+from cluster import Cluster, Node, expect, wait_for
 from recovery import kill_all
-from releases import release_prefix
+from releases import on_release
 
 EXIT_EXPELLED = 6
 NO, USAGE = 1, 2
@@ -153,10 +153,7 @@ def test_new_clients_choose_the_latest_recovery() -> None:
 
 
 def test_clients_avoid_an_old_majority_of_version_0_3_slow() -> None:
-    c = Cluster()
-    for n in c.nodes:
-        n.prefix = release_prefix("0.3")
-    with c:
+    with on_release("0.3", Cluster()) as c:
         first, *old = c.founders
         first.kill()
         new = recover(c, first.dir, at=first)
@@ -164,17 +161,13 @@ def test_clients_avoid_an_old_majority_of_version_0_3_slow() -> None:
 
 
 def test_a_running_client_moves_on_and_never_goes_back() -> None:
-    program = """local s = require("state").connect{timeout = 2}
-        for _ in io.lines() do print((s.get("owner"))); io.flush() end"""
+    program = 'state.configure{timeout = 2} for _ in io.lines() do print((state.get("owner"))) end'
     with Cluster(1) as c:
         old = c.nodes[0]
         old.call("SET", "owner", "old")
         new = recover(c, backup(c, old))
         new.kill()
-        env = dict(os.environ, HOLDFAST_NODES=listing(old, new), LUA_PATH=TOP + "/lua/?.lua",
-                   LUA_CPATH=BUILD + "/lua/?.so")
-        with subprocess.Popen(["lua5.4", "-e", program], env=env, text=True,
-                              stdin=subprocess.PIPE, stdout=subprocess.PIPE) as client:
+        with lua_programs.start(c, program) as client:
             def read() -> str:
                 assert client.stdin and client.stdout
                 print(file=client.stdin, flush=True)

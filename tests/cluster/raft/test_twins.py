@@ -7,7 +7,7 @@ import subprocess
 from cli import answer, begin, holdfast
 from cluster import BUILD, TOP, Cluster, Node, expect, free_ports, wait_for
 from levels import NEWEST_LEVEL
-from releases import release_prefix
+from releases import on_release
 from replies import error_of
 
 EXIT_DATA_DIR = 2
@@ -124,10 +124,7 @@ def test_twins_without_an_identity_do_not_evict_each_other():
 
 
 def test_nodes_that_0_2_turned_away_start_again_slow():
-    c = Cluster()
-    for n in c.nodes:
-        n.prefix = release_prefix("0.2")
-    with c:
+    with on_release("0.2", Cluster()) as c:
         make_twins(c)
         twin = c.nodes[2]
         twin.kill()
@@ -242,9 +239,7 @@ def test_a_replacement_keeps_the_lost_clusters_backups():
 
 
 def test_a_replacement_keeps_backups_made_by_0_2_slow():
-    c = Cluster(1)
-    c.nodes[0].prefix = release_prefix("0.2")
-    with c:
+    with on_release("0.2", Cluster(1)) as c:
         node = c.nodes[0]
         check_backups_survive(c)
         expect_plan_refused(c, "only.db", node.dir)

@@ -4,6 +4,7 @@ import shutil
 import signal
 
 from cluster import PATIENCE, Cluster, expect, wait_for
+from recovery import restart
 from state_file import SETTINGS, copy_of, fill, state_of, stop
 
 EXIT_DATA_DIR = 2
@@ -28,9 +29,7 @@ def test_log_larger_than_memory():
         with node.wire(60) as w:
             for i in range(100):
                 w.call("SET", "k", "%d" % i + "v" * 1000000)
-        node.kill()
-        node.start()
-        c.wait_ready()
+        restart(node)
         with open("/proc/%d/status" % node.process.pid) as f:
             peak_mib = int(next(line for line in f if line.startswith("VmHWM")).split()[1]) >> 10
         expect(node.call("GET", "k").startswith(b"99v"), "the last value")
@@ -63,7 +62,5 @@ def test_copy_put_back_alone():
         node.start()
         c.wait_ready()
         expect(node.call("INCR", "count") == 4 and node.call("INCR", "count") == 5, "writes after the copy was put back")
-        node.kill()
-        node.start()
-        c.wait_ready()
+        restart(node)
         expect(node.call("INCR", "count") == 6, "a write after another start")

@@ -9,6 +9,7 @@ from contextlib import closing
 from cli import answer, begin, holdfast
 from cluster import Cluster, expect, wait_for
 from load import Load
+from recovery import restart
 from stock import holdings, read, small_disk, stock, write
 
 
@@ -50,9 +51,7 @@ def test_save_saves():
             said = w.pipeline([("INCR", "counter"), ("BGSAVE",), ("BGSAVE",)])
         expect("already in progress" in str(said[2]), "two at once: %s", said)
         wait_for(lambda: node.info("persistence")["rdb_bgsave_in_progress"] == "0", 20, "BGSAVE to end")
-        node.kill()
-        node.start(disk_reserve_bytes="1000000g")
-        c.wait_ready()
+        restart(node, disk_reserve_bytes="1000000g")
         with node.wire(60) as w:
             expect("disk_reserve_bytes" in str(w.pipeline([("SAVE",)])), "a save without room")
         expect(node.info("persistence")["rdb_last_bgsave_status"] == "err", "its status")

@@ -2,10 +2,10 @@
 import contextlib
 import os
 import signal
-import subprocess
 
 from cli import holdfast
-from cluster import Cluster, Node, Unavailable, expect, wait_for
+from cluster import Cluster, Node, expect, wait_for
+from stock import small_disk
 from wire import Lost, ReplyError
 
 SIZE_MIB = 160
@@ -17,27 +17,17 @@ class SmallDisks(Cluster):
     """Every data directory is a file system of size_mib."""
 
     def __init__(self, *args, size_mib=SIZE_MIB, **settings):
-        self.size_mib = size_mib
         super().__init__(*args, **settings)
+        self.size_mib, self.mounts = size_mib, contextlib.ExitStack()
 
     def start(self):
-        self.mounted = []
         for n in self.nodes:
-            os.makedirs(n.dir)
-            if subprocess.call(["mount", "-t", "tmpfs", "-o", "size=%dm" % self.size_mib, "holdfast-test", n.dir], stderr=subprocess.DEVNULL) != 0:
-                raise Unavailable("this user may not mount a small file system")
-            self.mounted.append(n.dir)
+            self.mounts.enter_context(small_disk(n.dir, self.size_mib << 10))
         return super().start()
 
-    def close(self, failed=None):
-        for n in self.nodes:
-            if n.alive():
-                n.process.kill()
-                n.process.wait()
-                n.process = None
-        for path in self.mounted:
-            subprocess.call(["umount", path])
-        super().close(failed)
+    def end_processes(self):
+        with self.mounts:
+            return super().end_processes()
 
 
 def fill(node, mode="wb"):
@@ -149,7 +139,6 @@ def test_all_disks_are_filled_by_others_slow():
             os.remove(path)
         wait_for(lambda: c.wait_leader().call("SET", "k", "w") == "OK", 20, "writes when there is space again")
         c.wait_same_state()
-    return None
 
 
 def outlast_a_full_disk(segment_bytes: str, size_mib: int, n_spares: int) -> None:

@@ -8,13 +8,13 @@ import random
 import shutil
 import sqlite3
 import struct
-import subprocess
 import time
 
 import cli
-from cluster import HOLDFAST, SEED, Cluster, Unavailable, expect, wait_for
+from cluster import SEED, Cluster, Unavailable, expect, wait_for
 from levels import wait_level
 from state_file import ROWS, SETTINGS, VALUE, damage_row, expect_all, fill, healed, scrubbed, state_of, stop
+from stock import read, write
 from wire import Lost, ReplyError
 
 
@@ -54,22 +54,18 @@ def test_state_file_taken_away():
             w.pipeline([("SET", "early:%d" % i, "1") for i in range(50)])
         c.wait_same_state()
         stop(node)
-        with open(state_of(node), "rb") as f:
-            older = f.read()
+        older = read(state_of(node))
         node.start()
         c.wait_ready()
         fill(c)
-        count = 0
-        for how in (b"", older, b"no database at all" * 400, None):
+        for count, how in enumerate((b"", older, b"no database at all" * 400, None)):
             stop(node)
             if how is None:
                 os.remove(state_of(node))
             else:
-                with open(state_of(node), "wb") as f:
-                    f.write(how)
+                write(state_of(node), how)
             node.start()
             healed(node, count)
-            count += 1
             c.wait_ready()
             expect_all(c, node)
         return "kept: %s" % ", ".join(sorted(os.path.basename(p) for p in glob.glob(state_of(node) + ".damaged-*")))
@@ -134,11 +130,6 @@ def test_killed_before_the_state_was_quarantined():
         expect(node.info()["healings"] == "1" and not os.path.exists(state_of(node) + ".damaged-7-2"), "quarantined twice")
 
 
-def expect_no_drain(c, node):
-    said = subprocess.run([HOLDFAST, "--nodes", c.addresses(), "drain", "n%d" % node.id], capture_output=True, text=True, timeout=60)
-    expect(said.returncode == 5 and "lose its quorum" in said.stderr, "drain ended with %d: %s", said.returncode, said.stderr)
-
-
 def test_a_disk_that_spoils_one_state_after_another():
     """After some healings in a row the others are left in peace for a while, unless an operator says otherwise."""
     with Cluster(**SETTINGS) as c:
@@ -152,7 +143,7 @@ def test_a_disk_that_spoils_one_state_after_another():
         node.start()
         wait_for(lambda: "the next attempt is in" in node.info()["healing_waits_for"], 15, "it to say that it rests")
         wait_for(lambda: leader.peers_linked() == 2, 15, "its links")
-        expect_no_drain(c, other)
+        cli.holdfast(c, "drain", "n%d" % other.id, status=5, says="lose its quorum")
         cli.holdfast(c, "--nodes", node.address(), "check", status=3, says="has a member list")
         expect(node.info()["healing"] == "1", "it did not rest")
         stop(node)
@@ -174,7 +165,7 @@ def test_nobody_is_drained_while_another_heals():
         # The node asks the first peer that it connects to, which need not be the leader.
         wait_for(lambda: "has lost its state: creating a snapshot" in leader.log_text() + other.log_text(), 20, "a snapshot to start")
         wait_for(lambda: leader.peers_linked() == 2, 15, "the leader to connect to both followers")
-        expect_no_drain(c, other)
+        cli.holdfast(c, "drain", "n%d" % other.id, status=5, says="lose its quorum")
 
 
 META_NUMBERS = """applied applied_term clock_ms revision keys keys_with_ttl configuration_index sessions sessions_with_ttl

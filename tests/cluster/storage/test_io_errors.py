@@ -3,9 +3,9 @@ import collections
 import os
 import re
 import shutil
-import subprocess
 
-from cluster import BUILD, Cluster, Unavailable, expect, wait_for
+from certs import run
+from cluster import HOLDFAST, Cluster, Unavailable, expect, wait_for
 from state_file import stop
 
 EXIT_DISK, EXIT_OUTPUT = 4, 7
@@ -94,24 +94,21 @@ def test_recover_names_the_error_of_a_failed_sync():
         node.call("SET", "k", "v")
         stop(node)
 
-        def recover(*trace):
+        def recover(*trace, **expected):
             shutil.rmtree(into, ignore_errors=True)
-            return subprocess.run(strace(c, *trace) + ["-f", os.path.join(BUILD, "holdfast"), "recover", "apply", node.dir, "--into", into],
-                                  capture_output=True, text=True, timeout=60, check=False)
+            run(*strace(c, *trace), "-f", HOLDFAST, "recover", "apply", node.dir, "--into", into, **expected)
 
-        expect(recover("fsync,fdatasync").returncode == 0, "recover fails on a healthy disk")
+        recover("fsync,fdatasync")
         syncs = distinct(call for call in traced_calls(c) if call[0].endswith("sync"))
         expect(len(syncs) > 5, "too few calls were traced: %s", syncs)
-        for name, number, line in syncs:
-            r = recover(name, "%s:error=ENOSPC:when=%d" % (name, number))
-            expect(r.returncode == EXIT_OUTPUT and "No space left on device" in r.stderr, "%s: status %d: %s", line, r.returncode, r.stderr)
+        for name, number, _ in syncs:
+            recover(name, "%s:error=ENOSPC:when=%d" % (name, number), status=EXIT_OUTPUT, says="No space left on device")
 
 
 def test_backup_does_not_take_an_unreadable_backup_for_a_foreign_file():
     with Cluster(1) as c:
         path = os.path.join(c.dir, "backup.db")
-        backup = [os.path.join(BUILD, "holdfast"), "--nodes", c.addresses(), "backup", path]
-        subprocess.run(backup, capture_output=True, timeout=60, check=True)
+        backup = [HOLDFAST, "--nodes", c.addresses(), "backup", path]
+        run(*backup)
         failing = strace(c, "pread64", "pread64:error=EIO:when=1") + ["-P", path]
-        r = subprocess.run(failing + backup, capture_output=True, text=True, timeout=60, check=False)
-        expect(r.returncode == EXIT_OUTPUT and "cannot be read" in r.stderr and "remove" not in r.stderr, "status %d: %s", r.returncode, r.stderr)
+        expect("remove" not in run(*failing, *backup, status=EXIT_OUTPUT, says="cannot be read"), "the advice is to remove the backup")

@@ -9,6 +9,7 @@ import cli
 import lua_programs as lua
 from cluster import TOP, Cluster, Node, expect, wait_for
 from levels import wait_level
+from recovery import restart
 from wire import ReplyError
 
 sys.path.append(os.path.join(TOP, "tests", "docs"))
@@ -110,9 +111,7 @@ def test_writes_resume_below_the_quota() -> None:
                "the last write returned %s", reply)
         cli.holdfast(c, "status", status=1, says="so writes are rejected")
         for signum in (9, 15):
-            other.kill(signum)
-            other.start()
-            c.wait_ready()
+            restart(other, signum)
             c.wait_same_state()
             expect({data_bytes(n) for n in c.nodes} == {sizes[0]}, "the size differs after a restart")
         node.call("DEL", 0, 1)

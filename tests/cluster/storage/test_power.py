@@ -6,7 +6,7 @@ import random
 import tempfile
 import time
 
-from cluster import PATIENCE, SEED, Failed, expect, wait_for
+from cluster import PATIENCE, SEED, expect, wait_for
 from faults.disks import DiskCluster, mounted
 from load import Load, counter
 from matrix import FULL
@@ -33,38 +33,21 @@ def test_power_cut_of_all():
 
 
 def test_lying_disks_are_found_out_slow():
-    """Where syncs save nothing a cut of all loses what was acknowledged, or the tests above test nothing."""
+    """If syncs save nothing, a power cut must lose acknowledged writes. Otherwise the test above tests nothing."""
     chance = random.Random(SEED)
-    with DiskCluster() as c:
-        for n in c.nodes:
-            c.disk(n).lie()
-        for _ in range(20):
-            harm = harm_of_a_cut(c, chance)
-            if harm:
-                end_all(c)
-                return harm
-    expect(False, "20 power cuts lost nothing, though nothing had been saved")
+    with DiskCluster(1) as c:
+        node = c.nodes[0]
 
+        def is_harmed_by_a_cut():
+            before = max(node.call("INCR", "counter") for _ in range(100))
+            c.power_cut(c.nodes, chance)
+            node.start()
+            wait_for(lambda: not node.alive() or c.leader(), 20, "the node to start or to exit")
+            return not node.alive() or counter(c) < before
 
-def end_all(c):
-    """On such disks nodes may end by themselves, now or in a moment."""
-    for n in c.nodes:
-        if n.process is not None:
-            n.kill()
-
-
-def harm_of_a_cut(c, chance):
-    """What a power cut of all has broken, in words; None when nothing."""
-    try:
-        before = max(c.wait_leader().call("INCR", "counter") for _ in range(100))
-        c.power_cut(c.nodes, chance)
-        for n in c.nodes:
-            n.start()
-        c.wait_ready(5)
-        after = counter(c)
-        return "%d acknowledged, %d left" % (before, after) if after < before else None
-    except (Failed, ReplyError, Lost) as e:
-        return "the cluster does not work any more: %s" % e
+        c.disk(node).lie()
+        expect(any(is_harmed_by_a_cut() for _ in range(20)), "20 power cuts lost nothing, though nothing had been saved")
+        node.kill()
 
 
 def test_hung_folder_is_given_up():
@@ -75,8 +58,7 @@ def test_hung_folder_is_given_up():
         with Load(c.nodes, per_node=1):
             wait_for(lambda: "has been blocked for" in sick.log_text(), 30, "%s to give its disk up" % sick)
             c.disk(sick).heal()
-            code = sick.wait_exit()
-            expect(code == EXIT_DISK, "%s ended with %s", sick, code)
+            expect(sick.wait_exit() == EXIT_DISK, "the exit status")
 
 
 def test_vote_that_hangs():
@@ -91,8 +73,7 @@ def test_vote_that_hangs():
             wait_for(lambda: "has been blocked for" in sick.log_text(), 20, "%s to give its disk up" % sick)
             expect(w.at_eof(20 * PATIENCE), "a client of the node that has ended is left hanging")
         c.disk(sick).heal()
-        code = sick.wait_exit()
-        expect(code == EXIT_DISK, "%s ended with %s", sick, code)
+        expect(sick.wait_exit() == EXIT_DISK, "the exit status")
         sick.start()
         leader.start()
         c.wait_ready()
@@ -127,8 +108,7 @@ def test_failing_reads():
             except Lost:
                 pass
         wait_for(lambda: not sick.alive() or write_some(sick), 20, "%s to meet its disk" % sick)
-        code = sick.wait_exit()
-        expect(code == EXIT_DISK, "%s ended with %s", sick, code)
+        expect(sick.wait_exit() == EXIT_DISK, "the exit status")
         c.disk(sick).heal()
         sick.start()
         c.wait_ready()

@@ -10,7 +10,7 @@ from cli import answer, holdfast
 from cluster import Cluster, expect, wait_for
 from load import Load
 from members import wait_voters
-from recovery import kill_all, recovered
+from recovery import kill_all, recovered, restart
 from released import HERE, ROWS, alike
 from stock import holdings, read, small_disk, stock, write
 
@@ -159,9 +159,7 @@ def test_until_reaches_its_index_or_fails():
         old = answer(c, "backup", "old.db")["index"]
         count(node, 100)
         wait_for(lambda: not any(os.path.exists(node.dir + "/log-%016x" % i) for i in (1, 2, 3)), 20, "the log to be compacted")
-        node.kill(signal.SIGTERM)
-        node.start(log_keep_entries=None)
-        c.wait_ready()
+        restart(node, signal.SIGTERM, log_keep_entries=None)
         recent = answer(c, "backup", "b.db")["index"]
         count(node, 5)
         wanted = last_index(node)

@@ -5,8 +5,8 @@ import sqlite3
 from cli import answer, holdfast
 from cluster import Cluster, expect
 from levels import wait_level
-from members import pairs
 from redis_source import left_out
+from replies import fields
 from wire import ReplyError
 
 USERS = {"ops": "on >old ~* &* +@all",
@@ -95,10 +95,10 @@ def test_a_password_rotation_keeps_its_deadline():
         node.call("ACL", "DELUSER", "app")
 
         expect(reasons(answer(c, "restore", "b.db", "--only-users")) == dict(user_hosts=1), "the report")
-        rotation = pairs(node.call("ACL", "HOSTS", "app"))
+        rotation = fields(node.call("ACL", "HOSTS", "app"))
         expect(node.call("ACL", "GETUSER", "app") == rules and 0 < rotation["rotation-left-ms"] < 3600000, "%s",
                rotation)
-        expect([pairs(host)["host"] for host in rotation["hosts"]] == [b"w1", b"w2"], "%s", rotation)
+        expect([fields(host)["host"] for host in rotation["hosts"]] == [b"w1", b"w2"], "%s", rotation)
         node.call("ACL", "RETIRE", "app")
         expect([logs_in(node, "app", p) for p in ("old", "new", "extra")] == [False, True, True], "after the rotation")
 

@@ -5,7 +5,7 @@ import os
 import shutil
 import sqlite3
 
-from cli import tool
+from cli import holdfast
 from cluster import Cluster, expect, wait_for
 from faults.disks import DiskCluster
 from releases import release_prefix
@@ -32,11 +32,10 @@ def test_is_no_backup_while_the_log_is_ahead():
         node, link = c.nodes[0], os.path.join(c.dir, "link.db")
         os.symlink(state_of(node), link)
 
-        def expect_refused(when):
+        def expect_refused():
             for args in (("backup", "verify", state_of(node)), ("backup", "verify", link), ("export", "--backup", state_of(node)),
                          ("recover", "plan", link)):
-                code, _, err = tool(c, *args)
-                expect(code == EXIT_INPUT and "later" in err, "%s %s: status %d: %s", args, when, code, err)
+                holdfast(c, *args, status=EXIT_INPUT, says="later")
 
         def killed_with_the_log_ahead():
             if node.process is None:
@@ -47,25 +46,23 @@ def test_is_no_backup_while_the_log_is_ahead():
             return keys_in_file(node) < keys
 
         numbers = itertools.count()
-        expect_refused("of a running node")
-        err = tool(c, "backup", "verify", link)[2]
-        expect("state file of a running node" in err, "the refusal is unclear: %s", err)
+        expect_refused()
+        holdfast(c, "backup", "verify", link, status=EXIT_INPUT, says="state file of a running node")
         wait_for(killed_with_the_log_ahead, 20, "a kill between two merges")
-        expect_refused("of a killed node")
+        expect_refused()
         with Cluster(1) as other:
-            code, _, err = tool(other, "restore", state_of(node))
-            expect(code == EXIT_INPUT and "later entries" in err, "restore: status %d: %s", code, err)
+            holdfast(other, "restore", state_of(node), status=EXIT_INPUT, says="later entries")
         node.start()
         c.wait_ready()
         stop(node)
-        expect(tool(c, "backup", "verify", state_of(node))[0] == 0, "the file of a node that shut down cleanly is refused")
+        holdfast(c, "backup", "verify", state_of(node))
 
 
 def test_copy_that_is_no_backup_gets_a_warning():
     with Cluster(1) as c:
         node, backup, copy = c.nodes[0], os.path.join(c.dir, "backup.db"), os.path.join(c.dir, "copy.db")
         node.call("SET", "k", "v")
-        expect(tool(c, "backup", backup)[0] == 0, "the backup failed")
+        holdfast(c, "backup", backup)
         stop(node)
         shutil.copy(state_of(node), copy)
         node.start()
@@ -73,8 +70,7 @@ def test_copy_that_is_no_backup_gets_a_warning():
         for path in (backup, copy):
             node.call("DEL", "k")
             for args in (("backup", "verify", path), ("restore", path)):
-                code, _, err = tool(c, *args)
-                expect(code == 0 and ("may lack recent writes" in err) == (path == copy), "%s: status %d: %s", args, code, err)
+                expect(("may lack recent writes" in holdfast(c, *args)) == (path == copy), "the warning of %s", args)
 
 
 def expect_rows(c, node, tag):

@@ -7,7 +7,6 @@ import subprocess
 
 from cli import answer, begin, holdfast
 from cluster import expect
-from releases import release_build
 from stock import read, write
 
 
@@ -64,16 +63,6 @@ def test_an_export_that_is_saved_again_or_filtered_is_imported(node):
     node.call("ACL", "SETUSER", "reader", "on", ">secret", "%R~*", "+@all")
     load(node, b"".join(lines[1:]), "--replace", env={"HOLDFAST_USER": "reader", "HOLDFAST_PASSWORD": "secret"},
          status=5, says="has only 102")  # The warning precedes the first write.
-
-
-def test_older_releases_read_todays_exports_slow(node):
-    node.call("MSET", "a", 1, "b", 2, "c", 3)
-    holdfast(node, "export", "all.jsonl")
-    for version in "0.2", "0.3":
-        node.call("FLUSHALL")
-        subprocess.run([release_build(version) + "/holdfast", "--nodes", node.address(), "import", "all.jsonl"],
-                       cwd=node.dir, check=True, stdout=subprocess.DEVNULL)
-        expect(node.call("DBSIZE") == 3, "the import of %s", version)
 
 
 def test_other_sources_that_are_cut_are_rejected(node):

@@ -14,7 +14,8 @@ from collections import Counter
 import cluster
 from cluster import PATIENCE, Joiner, expect, free_ports, wait_for
 from faults.disks import CONTROL
-from members import members, pairs
+from members import members
+from replies import fields
 
 EXIT_USAGE, EXIT_EXPELLED = 1, 6
 VOTERS = (3, 5)  # The fewest there are after a round, and the most.
@@ -132,7 +133,7 @@ class Operator:
             try:
                 with node.wire() as w:
                     began = time.monotonic()
-                    answer = pairs(w.call("MEMBER", *words))
+                    answer = fields(w.call("MEMBER", *words))
                     if answer["index"] != 0 and time.monotonic() - began < WAITED_S:
                         self.must_be_listed(w, node, about, roles)
                 break
@@ -163,7 +164,7 @@ class Operator:
     def must_be_listed(self, wire, node, about, roles):
         """The node that acknowledged a change has applied it; unless nothing had to be written, or it waited for as long as
         it may."""
-        listed = {m["id"]: m["role"].decode() for m in (pairs(flat) for flat in wire.call("MEMBER", "LIST"))}
+        listed = {m["id"]: m["role"].decode() for m in (fields(flat) for flat in wire.call("MEMBER", "LIST"))}
         if about not in self.roster.clouded:
             expect(listed.get(about) in roles, "%s acknowledged that node %d is %s, and lists it as %s", node, about, sorted(map(str, roles)),
                    listed.get(about))
