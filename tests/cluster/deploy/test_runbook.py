@@ -8,6 +8,7 @@ import json
 import os
 import re
 import shutil
+from functools import partial
 
 from cluster import BUILD, HOLDFASTD, TOP, expect, wait_for
 from hosts.machines import WORKSTATION
@@ -385,30 +386,6 @@ def test_no_page_waits_in_a_shell_loop():
             expect(not loops, "%s has a loop without a time limit: %s", name, loops)
 
 
-def test_plain_backups():
-    play(Plain, all_nodes, wrong_delete, full_disk)
-
-
-def test_setup_lost_nodes():
-    play(Setup, operating_pages, most_nodes)
-
-
-def test_setup_failed_entry_slow():
-    play(Setup, failed_entry)
-
-
-def test_secured_failed_entry_slow():
-    play(Secured, failed_entry)
-
-
-def test_plain_upgrade():
-    go_back(Plain, "0.4")
-
-
-def test_plain_upgrade_from_0_1_slow():
-    go_back(Plain, "0.1")
-
-
 def everything_twice(kind):
     play(kind, one_node, one_node, most_nodes, most_nodes, all_nodes, all_nodes, wrong_delete, wrong_delete, new_addresses,
          new_addresses, bad_upgrade, bad_upgrade, full_disk, full_disk)
@@ -419,36 +396,20 @@ def everything_mixed(kind):
          wrong_delete, mixed, Site.restart)
 
 
-def test_plain_twice_slow():
-    everything_twice(Plain)
-
-
-def test_secured_twice_slow():
-    everything_twice(Secured)
-
-
-def test_setup_twice_slow():
-    everything_twice(Setup)
-
-
-def test_plain_mixed_slow():
-    everything_mixed(Plain)
-
-
-def test_secured_mixed_slow():
-    everything_mixed(Secured)
-
-
-def test_wildcard_mixed_slow():
-    everything_mixed(Wildcard)
-
-
-def test_setup_mixed_slow():
-    everything_mixed(Setup)
-
-
-def test_secured_upgrade_slow():
-    go_back(Secured, "0.2", times=2)
+test_plain_backups = partial(play, Plain, all_nodes, wrong_delete, full_disk)
+test_setup_lost_nodes = partial(play, Setup, operating_pages, most_nodes)
+test_setup_failed_entry_slow = partial(play, Setup, failed_entry)
+test_secured_failed_entry_slow = partial(play, Secured, failed_entry)
+test_plain_upgrade = partial(go_back, Plain, "0.4")
+test_plain_upgrade_from_0_1_slow = partial(go_back, Plain, "0.1")
+test_plain_twice_slow = partial(everything_twice, Plain)
+test_secured_twice_slow = partial(everything_twice, Secured)
+test_setup_twice_slow = partial(everything_twice, Setup)
+test_plain_mixed_slow = partial(everything_mixed, Plain)
+test_secured_mixed_slow = partial(everything_mixed, Secured)
+test_wildcard_mixed_slow = partial(everything_mixed, Wildcard)
+test_setup_mixed_slow = partial(everything_mixed, Setup)
+test_secured_upgrade_slow = partial(go_back, Secured, "0.2", times=2)
 
 
 def test_other_operating_pages_on_a_secured_cluster_slow():

@@ -52,7 +52,7 @@ static struct disk {
     pthread_cond_t healed;
     struct unsynced *unsynced;
     struct fault faults[N_CALLS];
-    uint64_t n_calls[N_CALLS], n_failed, n_cuts;
+    uint64_t n_failed, n_cuts;
     struct unsynced_lost lost;
 } disk = {.lock = PTHREAD_MUTEX_INITIALIZER, .healed = PTHREAD_COND_INITIALIZER};
 
@@ -102,7 +102,6 @@ static int call_begin(enum call call, const char *name)
 {
     struct timespec end;
     pthread_mutex_lock(&disk.lock);
-    disk.n_calls[call]++;
     struct fault *f = &disk.faults[call];
     clock_gettime(CLOCK_REALTIME, &end);
     end.tv_sec += f->delay_ms / 1000;
@@ -205,11 +204,9 @@ static int control_read(char *buf, size_t size, off_t offset)
 {
     char text[CONTROL_BYTES];
     pthread_mutex_lock(&disk.lock);
-    int n =
-        snprintf(text, sizeof text, "syncs %ju writes %ju failed %ju cuts %ju pages %ju torn %ju sizes %ju names %ju\n",
-                 (uintmax_t)disk.n_calls[CALL_SYNC], (uintmax_t)disk.n_calls[CALL_WRITE], (uintmax_t)disk.n_failed,
-                 (uintmax_t)disk.n_cuts, (uintmax_t)disk.lost.pages, (uintmax_t)disk.lost.torn,
-                 (uintmax_t)disk.lost.sizes, (uintmax_t)disk.lost.names);
+    int n = snprintf(text, sizeof text, "failed %ju cuts %ju pages %ju torn %ju sizes %ju names %ju\n",
+                     (uintmax_t)disk.n_failed, (uintmax_t)disk.n_cuts, (uintmax_t)disk.lost.pages,
+                     (uintmax_t)disk.lost.torn, (uintmax_t)disk.lost.sizes, (uintmax_t)disk.lost.names);
     pthread_mutex_unlock(&disk.lock);
     if (offset >= n)
         return 0;
