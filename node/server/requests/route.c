@@ -125,7 +125,9 @@ static int refresh(const struct requests *q, struct batch *b)
     batch_set_seq(b->blob->bytes, b->seq);
     batch_set_count(b->blob->bytes, b->n);
     batch_set_value_max(b->blob->bytes, q->value_bytes_max);
-    batch_set_work_budget(b->blob->bytes, store_level(q->store) >= LEVEL_THIRD ? q->budgets.entry : 0);
+    /* An entry far over its budget starts a pause on the replicated clock, which a manual clock would never end. */
+    bool has_budget = store_level(q->store) >= LEVEL_THIRD && !q->has_manual_clock;
+    batch_set_work_budget(b->blob->bytes, has_budget ? q->budgets.entry : 0);
     return 0;
 }
 
