@@ -1,11 +1,15 @@
 """cli.py - the command line, as tests call it."""
 import json
 import os
+import re
 import subprocess
 
 from cluster import HOLDFAST, PATIENCE, Failed, expect, wait_for
 
 WAIT_S = 180
+# The CLI prints these lines to stderr if a command takes more than a second, which depends on the machine.
+PROGRESS = re.compile(r"^(\d+ .* (read|written)|.* is loading .*|.* is copying and verifying its state|from .* MiB"
+                      r"|(applying the log|comparing states|verifying the state files): .*)\n", re.MULTILINE)
 
 
 def begin(c, *words, env=None, **how):
@@ -15,16 +19,19 @@ def begin(c, *words, env=None, **how):
 
 
 def holdfast(c, *words, status=0, says="", **how):
-    """All that it said; it must end with that status (None: any), and say those words."""
+    """Its output, without the lines of progress. It must end with that status (None: any), and say those words."""
     process = begin(c, "--timeout", 30, *words, **how)
     said = process.communicate(timeout=WAIT_S * PATIENCE)[0]
     expect(status in (None, process.returncode) and says in said, "holdfast %s ended with %d: %s", words, process.returncode, said)
-    return said
+    return PROGRESS.sub("", said)
 
 
 def answer(c, *words, status=0):
     """What it says to programs."""
-    return json.loads(holdfast(c, "-o", "json", *words, status=status, stderr=subprocess.DEVNULL))
+    process = begin(c, "--timeout", 30, "-o", "json", *words, stderr=subprocess.PIPE)
+    output, errors = process.communicate(timeout=WAIT_S * PATIENCE)
+    expect(status in (None, process.returncode), "holdfast %s ended with %d: %s%s", words, process.returncode, output, errors)
+    return json.loads(output)
 
 
 def wait_says(run, status, *words):
