@@ -74,7 +74,7 @@ const char *program_nodes(void)
     static char list[NODES_MAX * 32];
     size_t len = 0;
     for (int i = 0; i < n_nodes; i++)
-        len += (size_t)sprintf(list + len, "%s%s", i > 0 ? "," : "", program_node(i));
+        len += (size_t)snprintf(list + len, sizeof list - len, "%s%s", i > 0 ? "," : "", program_node(i));
     return list;
 }
 
