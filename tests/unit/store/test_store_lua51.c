@@ -286,7 +286,7 @@ TEST(the_watchdog_ends_a_rehash)
 TEST(slow_instructions_report_progress)
 {
     struct fixture *f = *state;
-    const char *strings = "local a, b = ('\\0'):rep(1e6), ('\\0'):rep(1e6) ";
+    const char *strings = "local a, b = ('\\0'):rep(2e5), ('\\0'):rep(2e5) ";
     expect_repeated(f, strings, "", 0, "return 1", "1");
     uint64_t without_loop = f->reports;
     expect_repeated(f, strings, "", 0, "for i = 1, 100 do local less = a < b end return 1", "1");
