@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <pthread.h>
+#include <sys/resource.h>
 
 WRAPPED(pthread_create);
 WRAPPED(pthread_join);
@@ -16,6 +17,7 @@ WRAPPED(pthread_cond_signal);
 WRAPPED(pthread_cond_broadcast);
 WRAPPED(nanosleep);
 WRAPPED(clock_nanosleep);
+WRAPPED(setpriority);
 
 static uint64_t microseconds(const struct timespec *t)
 {
@@ -110,4 +112,10 @@ int __wrap_clock_nanosleep(clockid_t clock, int flags, const struct timespec *du
         return __real_clock_nanosleep(clock, flags, duration, ret_left);
     assert(flags == 0);
     return __wrap_nanosleep(duration, ret_left);
+}
+
+/* All simulated threads share one real thread, which must not get the low priority of a background job. */
+int __wrap_setpriority(__priority_which_t which, id_t who, int priority)
+{
+    return process_current() == NULL ? __real_setpriority(which, who, priority) : 0;
 }
