@@ -230,6 +230,16 @@ static struct family family_of_batch(struct store *s, const struct batch_header 
     return f;
 }
 
+static int fail_for_hash_seed(struct store *s)
+{
+    char what[SCHEMA_ERROR_BYTES];
+    snprintf(what, sizeof what,
+             "log entry %" PRIu64 " has a script of feature level %u, and this node cannot set the hash seed of its "
+             "Lua library; install the previous release of Lua 5.4 until the node has applied feature level 4",
+             s->applied + 1, store_level(s));
+    return fail_entry(s, STORE_EVERSION, what);
+}
+
 static int run_commands(struct store *s, struct batch_run *b, struct bytes batch)
 {
     const struct batch_header *h = b->header;
@@ -246,6 +256,8 @@ static int run_commands(struct store *s, struct batch_run *b, struct bytes batch
         if (!run_next(s, b, i + 1, bytes_at(batch.base + at, used)))
             break;
     }
+    if (f->lacks_hash_seed)
+        return fail_for_hash_seed(s);
     if (b->has_budget && begin_heavy_pause(s, f->work.done / h->work_budget) != 0)
         f->out->failed = true;
     if (s->dry_run == NULL)

@@ -3,7 +3,6 @@
 #include "store/base/disk.h"
 #include "store/store_internal.h"
 #include "store/rows/recall.h"
-#include "store/script/script.h"
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -313,12 +312,6 @@ static int take_options(struct store *s, const struct store_options *o)
 
 int store_open(const struct store_options *options, char error[256], struct store **ret)
 {
-    if (!script_can_seed_lua()) {
-        snprintf(error, 256,
-                 "cannot set the hash seed of the installed Lua library, which old scripts need; "
-                 "install a release of Lua 5.4 that this version supports");
-        return STORE_EVERSION;
-    }
     struct store *s = calloc(1, sizeof *s);
     if (s == NULL)
         return schema_explain(NULL, STORE_ENOMEM, "opening the state", error);

@@ -91,6 +91,7 @@ struct family {
     unsigned depth;                     /* How many commands this one is nested in. */
     size_t grown;                       /* Bytes that the commands of this one made of few: see family_may_grow(). */
     size_t footprint_max;               /* footprint.h; 0: no limit. */
+    bool lacks_hash_seed;               /* The cause of `out->failed`: see script_can_seed_lua(). */
     bool must_roll_back;                /* The limit was exceeded after the current savepoint. */
     uint64_t cost;                      /* What the commands and scripts of this one have taken so far: see cost.h. */
     struct work work;                   /* What the command has actually done so far. */

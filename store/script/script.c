@@ -436,6 +436,15 @@ static bool read_arguments(const struct command *c, struct state_request *ret)
     return true;
 }
 
+/* Other nodes run the script of a log entry, so this node must not continue without it. */
+static void refuse_without_seed(struct family *f)
+{
+    bool is_in_log = f->ready != NULL;
+    refuse(f, SCRIPT_ERROR_NO_SEED);
+    f->lacks_hash_seed = is_in_log;
+    f->out->failed |= is_in_log;
+}
+
 /* `change` gets the planned change of the stored scripts in a dry run. */
 static void run_script(struct family *f, const struct command *c, struct buf *change)
 {
@@ -447,7 +456,9 @@ static void run_script(struct family *f, const struct command *c, struct buf *ch
     }
     if (!find_source(f, c, &request))
         return;
-    if (f->level >= LEVEL_FOURTH && f->script_node != NULL)
+    if (f->level < LEVEL_FOURTH && !script_can_seed_lua())
+        refuse_without_seed(f);
+    else if (f->level >= LEVEL_FOURTH && f->script_node != NULL)
         run_timed(f, c, &request, change);
     else if (run_once(f, c, &request, watches_strings ? STRINGS_WATCHED : STRINGS_FREE, change) &&
              find_source(f, c, &request))

@@ -66,8 +66,12 @@ struct script_node {
     bool (*ask)(void *ctx, struct bytes rights, const struct bytes *args, size_t n, struct outcome_buf *out);
 };
 
-/* False: the hash seed of the installed Lua cannot be set, so scripts below feature level 4 might diverge here. */
+/* False: the hash seed of the installed Lua cannot be set. A script below feature level 4 might then diverge, so a
+ * read with such a script gets SCRIPT_ERROR_NO_SEED, and a log entry with one stops the store. */
 bool script_can_seed_lua(void);
+#define SCRIPT_ERROR_NO_SEED                                                                                           \
+    "LOADING this node runs scripts only from feature level 4, because it cannot set the hash seed of its Lua "        \
+    "library; nothing was done"
 
 /* After effects_begin_recording(): if one of the scripts is blocked, replaces the command *c by one that only replies
  * with an error. No part of a transaction runs then, and ONCE stores nothing. 0 or COMMAND_ENOMEM. */

@@ -539,6 +539,9 @@ static int open_cluster(struct node *n, const struct node_clients *clients, char
 {
     struct replica_member members[CONFIG_MEMBERS_MAX];
     warn_if_cache_exceeds_memory(&n->config);
+    if (!script_can_seed_lua())
+        log_warning("cannot set the hash seed of the installed Lua library: this node runs scripts from feature level "
+                    "4, but exits if it must apply a log entry with a script of levels 1 to 3");
     const struct memory_limits limits = memory_limits_of(&n->config, memory_available());
     struct cluster_options o = {
         .io = n->io,

@@ -132,7 +132,7 @@ void old_charge_image(struct script_run *run, const struct opening *o, const str
 }
 
 /* A state is made only to try the seed, so it lives in an arena on the stack. */
-bool script_can_seed_lua(void)
+static bool try_seed(void)
 {
     alignas(max_align_t) uint8_t arena[PROBE_ARENA_BYTES];
     struct family f = {0};
@@ -140,4 +140,12 @@ bool script_can_seed_lua(void)
     bool is_seeded = lua_newstate(old_allocate, &run) != NULL;
     heap_release(&run.heap);
     return is_seeded;
+}
+
+bool script_can_seed_lua(void)
+{
+    static _Atomic bool has_succeeded;
+    if (!has_succeeded)
+        has_succeeded = try_seed();
+    return has_succeeded;
 }
