@@ -78,6 +78,7 @@ int store_dry_run_record(struct store *s, struct bytes batch, size_t bytes_max, 
 {
     struct recording recording = {.entry = ret, .bytes_max = bytes_max};
     assert(ret->len == 0);
+    assert(store_dry_run_may_continue(s));
     buf_append(ret, batch.base, BATCH_HEADER_BYTES);
     int rc = run(s, batch, &recording);
     if (rc != 0)
@@ -90,11 +91,17 @@ int store_dry_run_record(struct store *s, struct bytes batch, size_t bytes_max, 
     return 0;
 }
 
+bool store_dry_run_may_continue(const struct store *s)
+{
+    return s->effects.rejection == NULL;
+}
+
 int store_dry_run_end(struct store *s)
 {
     struct dry_run *d = s->dry_run;
     if (d == NULL)
         return s->fatal;
+    s->effects.rejection = NULL;
     d->outcomes.failed = rows_end_dry_run(s->rows) != 0;
     int rc = store_check_run(s, &d->outcomes);
     s->revision = d->revision;

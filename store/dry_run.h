@@ -20,6 +20,8 @@ int store_dry_run_replay(struct store *s, struct bytes batch);
 /* Runs a batch that has its final header, and writes its log entry of at most bytes_max bytes into the empty buffer
  * *ret. The entry is valid only directly after those that came before it in this dry run. */
 int store_dry_run_record(struct store *s, struct bytes batch, size_t bytes_max, struct buf *ret);
+/* False after a script was rejected with a temporary error: no further batch may be recorded in this dry run. */
+bool store_dry_run_may_continue(const struct store *s);
 /* Call it after an error too. */
 int store_dry_run_end(struct store *s);
 

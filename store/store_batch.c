@@ -170,19 +170,19 @@ static int prepare_command(struct store *s, struct batch_run *b, struct bytes co
         return effects_begin_replay(f->effects, s->revision, &s->command);
     if (s->command.op == OP_EFFECTS)
         return COMMAND_EMALFORMED;
-    int rc = effects_begin_recording(f->effects, command, s->revision, room, &s->command);
+    int rc = effects_begin_recording(f, command, room, &s->command);
     return rc != 0 ? rc : script_reject_blocked(f, &s->command);
 }
 
 /* Returns the length of the command in the log. */
-static size_t record_command(struct batch_run *b, struct bytes command)
+static size_t record_command(struct store *s, struct batch_run *b, struct bytes command)
 {
     struct recording *r = b->recording;
     if (r == NULL)
         return command.len;
     size_t at = r->entry->len;
     if (b->family.effects != NULL)
-        effects_end_recording(b->family.effects, r->entry);
+        effects_end_recording(b->family.effects, &s->command, r->entry);
     else
         command_append(r->entry, command);
     r->is_complete = ++r->n == b->header->n;
@@ -203,7 +203,9 @@ static bool run_next(struct store *s, struct batch_run *b, uint32_t position, st
     uint64_t work = run_command(s, f, position, f->effects != NULL ? f->effects->command_len : command.len, &b->bytes);
     if (f->out->failed || rows_failed(s->rows))
         return false; /* The store stops, and the mark names this command. */
-    *(f->effects != NULL ? &b->bytes : &b->bytes_max) += record_command(b, command);
+    *(f->effects != NULL ? &b->bytes : &b->bytes_max) += record_command(s, b, command);
+    if (s->effects.rejection != NULL)
+        return false;
     bool is_too_large = f->level >= LEVEL_FOURTH && b->bytes > b->bytes_max;
     if (!b->has_budget || (f->work.done <= b->header->work_budget && !is_too_large))
         return true;

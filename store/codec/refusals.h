@@ -114,8 +114,8 @@ REFUSAL(STREAM_TOO_MANY_KEYS, 316, "TOOLARGE XREADGROUP has too many streams (li
 REFUSAL(
     STREAM_TOO_MANY_PENDING, 317,
     "TOOLARGE the consumer has too many pending entries to be deleted (limit: %.*s); acknowledge or claim some first")
-/* QUEUE, WORKFLOW and SCHEDULE. */
-REFUSAL(JOBS, 330, "%.*s")
+/* Any error of the server, from feature level 4. The detail is its text, so every version can reply with it. */
+REFUSAL(TEXT, 330, "%.*s")
 /* A script with CMD_NO_SPACE. Sessions do not store this reply, so the request can be retried. */
 REFUSAL(SCRIPT_NO_SPACE, 360, "MISCONF no space: the script would add data; nothing was done")
 REFUSAL(SCRIPT_MISMATCH, 361,

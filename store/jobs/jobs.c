@@ -180,7 +180,7 @@ void jobs_refuse(struct family *f, const char *format, ...)
     va_start(args, format);
     vsnprintf(text, sizeof text, format, args);
     va_end(args);
-    outcome_refusal(f->out, REFUSAL_JOBS, text, strlen(text));
+    outcome_refusal(f->out, REFUSAL_TEXT, text, strlen(text));
 }
 
 struct bytes jobs_truncate(struct bytes text, size_t len_max)

@@ -6,6 +6,7 @@
 #include "store/ops/op_table.h"
 #include "store/script/stored.h"
 #include <stdlib.h>
+#include <string.h>
 
 #define NESTING_MAX 8           /* Deeper than the state machine runs nested commands. */
 #define RECORD_HEAD_BYTES 36    /* With the length of the writes. */
@@ -145,11 +146,13 @@ static int decode_whole(struct bytes command, struct command *c)
     return rc == 0 && used != command.len ? COMMAND_EMALFORMED : rc;
 }
 
-int effects_begin_recording(struct effects *e, struct bytes command, uint64_t revision, size_t room, struct command *c)
+int effects_begin_recording(struct family *f, struct bytes command, size_t room, struct command *c)
 {
+    struct effects *e = f->effects;
     e->is_recording = true;
     e->blocked_sha[0] = '\0';
-    e->revision = revision;
+    e->revision = *f->revision;
+    e->state_hash = rows_state_hash(f->rows);
     e->command_len = command.len;
     e->command.len = e->recorded.len = e->n_scripts = 0;
     strip(e, command, 0, &e->command);
@@ -173,8 +176,42 @@ int effects_reduce_to_placeholder(struct effects *e, struct command *c)
     return placeholder.failed ? COMMAND_ENOMEM : decode_whole(buf_bytes(&e->command), c);
 }
 
-void effects_end_recording(struct effects *e, struct buf *batch)
+static void add_field(struct buf *b, struct bytes field)
 {
+    uint8_t len[4];
+    little_put_u32(len, (uint32_t)field.len);
+    buf_append(b, len, sizeof len);
+    buf_append(b, field.base, field.len);
+}
+
+void effects_reject(struct family *f, const char *error)
+{
+    outcome_refusal(f->out, REFUSAL_TEXT, error, strlen(error));
+    if (f->effects != NULL)
+        f->effects->rejection = error;
+}
+
+/* The record has the most work that a command can have, so that other clients get their turn after it. */
+static void record_rejection(struct effects *e, struct command *c)
+{
+    uint8_t head[RECORD_HEAD_BYTES] = {0};
+    struct outcome_buf reply = {0};
+    little_put_u64(head + AT_REVISION, e->revision);
+    little_put_u64(head + AT_HASH, e->state_hash);
+    little_put_u64(head + AT_WORK, WORK_COMMAND_MAX);
+    outcome_refusal(&reply, REFUSAL_TEXT, e->rejection, strlen(e->rejection));
+    e->recorded.len = 0;
+    buf_append(&e->recorded, head, sizeof head);
+    add_field(&e->recorded, bytes_of_text(""));
+    add_field(&e->recorded, bytes_at(reply.base, reply.len));
+    e->recorded.failed = e->recorded.failed || reply.failed || effects_reduce_to_placeholder(e, c) != 0;
+    outcome_buf_release(&reply);
+}
+
+void effects_end_recording(struct effects *e, struct command *c, struct buf *batch)
+{
+    if (e->rejection != NULL)
+        record_rejection(e, c);
     const int64_t nums[] = {(int64_t)e->revision, (int64_t)e->command_len};
     const struct bytes args[] = {buf_bytes(&e->command), buf_bytes(&e->recorded)};
     batch->failed = batch->failed || e->recorded.failed;
@@ -273,14 +310,6 @@ void effects_drop_writes(struct family *f)
     e->recorded.len = e->record_at + RECORD_HEAD_BYTES;
     f->ready->lists.len = e->ready_before.lists.len;
     f->ready->wakeups.len = e->ready_before.wakeups.len;
-}
-
-static void add_field(struct buf *b, struct bytes field)
-{
-    uint8_t len[4];
-    little_put_u32(len, (uint32_t)field.len);
-    buf_append(b, len, sizeof len);
-    buf_append(b, field.base, field.len);
 }
 
 void effects_close_record(struct family *f, struct bytes stored_change, size_t reply_at)

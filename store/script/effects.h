@@ -30,7 +30,8 @@ struct effects {
     struct bytes records; /* Replay: the records that are left. */
     bool is_recording;
     char blocked_sha[SCRIPT_SHA_LEN + 1]; /* Dry run: the script for which the command is rejected, or "". */
-    uint64_t revision;                    /* Before the command. */
+    const char *rejection;                /* Dry run: see effects_reject(). Otherwise NULL. */
+    uint64_t revision, state_hash;        /* Before the command. */
     size_t command_len;                   /* As the client sent it. */
     struct command decoded;               /* Dry run: the current script. Replay: the current write. */
     struct outcome_buf out;               /* Replay: the outcome of a write, which nobody reads. */
@@ -53,13 +54,18 @@ void effects_add_cut(struct buf *batch);
 /* Both prepare a command of the log, and decode its form with placeholders into *c. They return 0, COMMAND_ENOMEM, or
  * COMMAND_EMALFORMED if the batch must be cut before the command. */
 /* `room` is the limit on the length of the resulting OP_EFFECTS. */
-int effects_begin_recording(struct effects *e, struct bytes command, uint64_t revision, size_t room, struct command *c);
+int effects_begin_recording(struct family *f, struct bytes command, size_t room, struct command *c);
 /* *c is a command that is OP_EFFECTS or has a script. */
 int effects_begin_replay(struct effects *e, uint64_t revision, struct command *c);
 /* Replaces the command that is being recorded, *c, by one placeholder with the same user. */
 int effects_reduce_to_placeholder(struct effects *e, struct command *c);
-/* Appends the OP_EFFECTS of the command that was recorded. */
-void effects_end_recording(struct effects *e, struct buf *batch);
+/* Appends the OP_EFFECTS of the command that was recorded, *c. */
+void effects_end_recording(struct effects *e, struct command *c, struct buf *batch);
+
+/* Replies to a script with a temporary error, a string constant. In a dry run, the log then gets only that error instead
+ * of the whole command: no part of a transaction runs, and ONCE stores nothing. The state of the dry run no longer
+ * matches the log, so no further command may be recorded. */
+void effects_reject(struct family *f, const char *error);
 
 /* ---- One script. f->effects is not NULL. ---- */
 

@@ -20,6 +20,7 @@
 #include <string.h>
 
 #define NO_SPACE_RECORD_BYTES_MAX (1u << 20) /* What a script may add to the log of a full disk. */
+#define ERROR_STALLED "TRYAGAIN the script has waited too long for the CPU or the disk (limit: 10 s); nothing was done"
 
 /* ---- Bounds ---- */
 
@@ -87,12 +88,12 @@ static const char *stop_words(enum script_stop why, unsigned level)
     }
 }
 
-/* Feeds the time of a script into the work meter, which then enforces the time limit too. */
+/* Feeds the CPU time of a script into the work meter, which then enforces the time limit too. */
 struct timer {
     struct family *f;
     struct work_observer observer;
     uint64_t work_before;
-    bool has_expired;
+    bool has_expired, is_stalled;
 };
 
 /* Work that the meter has counted earns more time, because the work limit bounds it anyway. A script that ends within
@@ -100,9 +101,9 @@ struct timer {
 static uint64_t timer_work(const struct timer *t)
 {
     const struct script_node *node = t->f->script_node;
-    uint64_t counted = t->f->work.done - t->work_before, elapsed = node->elapsed_work(node->ctx);
+    uint64_t counted = t->f->work.done - t->work_before, cpu = node->cpu_work(node->ctx);
     uint64_t earned = (SCRIPT_TIME_FACTOR_MAX - 1) * (counted < WORK_COMMAND_MAX ? counted : WORK_COMMAND_MAX);
-    return t->work_before + (elapsed > earned + counted ? elapsed - earned : counted);
+    return t->work_before + (cpu > earned + counted ? cpu - earned : counted);
 }
 
 /* Below the limit the meter stays as it is, so that a write sees the same meter when it is replayed. */
@@ -113,15 +114,21 @@ static void on_progress(void *ctx)
     if (t->observer.progress != NULL)
         t->observer.progress(t->observer.ctx);
     uint64_t timed = timer_work(t);
+    if (timed <= work->limit && t->f->script_node->is_stalled(t->f->script_node->ctx)) {
+        t->is_stalled = true;
+        timed = work->limit + 1;
+    }
     if (timed <= work->limit || timed == work->done)
         return;
     work->reported = work->done = timed;
     t->has_expired = true;
 }
 
-static bool has_timed_out(const struct family *f)
+/* NULL unless the timer of the running script has stopped it. */
+static const struct timer *expired_timer(const struct family *f)
 {
-    return f->work.observer.progress == on_progress && ((const struct timer *)f->work.observer.ctx)->has_expired;
+    const struct timer *t = f->work.observer.progress == on_progress ? f->work.observer.ctx : NULL;
+    return t != NULL && t->has_expired ? t : NULL;
 }
 
 /* ---- One script ---- */
@@ -235,7 +242,12 @@ static void refuse_stopped(struct script_run *run)
         family_refuse(run->f, REFUSAL_SCRIPT_NO_SPACE);
         return;
     }
-    if (run->stop == SCRIPT_STOP_WORK && has_timed_out(run->f))
+    const struct timer *timer = run->stop == SCRIPT_STOP_WORK ? expired_timer(run->f) : NULL;
+    if (timer != NULL && timer->is_stalled) {
+        effects_reject(run->f, ERROR_STALLED);
+        return;
+    }
+    if (timer != NULL)
         run->stop = SCRIPT_STOP_TIME;
     snprintf(words, sizeof words, "ERR script stopped: %s; nothing was changed. script: %s, on " SOURCE_CHUNK_NAME ".",
              stop_words(run->stop, run->f->level), run->sha);

@@ -57,8 +57,10 @@ struct script_node {
     bool (*is_blocked)(void *ctx, const char *sha);
     /* A script is about to be compiled, and to be run if `runs`. */
     void (*begin)(void *ctx, const char *sha, bool runs);
-    /* The time since begin() in units of work, so that script_timeout_ms is WORK_COMMAND_MAX. It is called often. */
-    uint64_t (*elapsed_work)(void *ctx);
+    /* The CPU time since begin() in units of work: script_timeout_ms is WORK_COMMAND_MAX. It is called often. */
+    uint64_t (*cpu_work)(void *ctx);
+    /* Had the script waited too long for the CPU or the disk, at the last call of cpu_work()? */
+    bool (*is_stalled)(void *ctx);
     void (*end)(void *ctx);
     uint32_t (*count_subscribers)(void *ctx, struct bytes channel, bool is_shard);
     /* Appends the outcome of a command with SCRIPT_ASKS_NODE, for a caller with these rights (empty: all).

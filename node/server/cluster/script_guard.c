@@ -1,4 +1,5 @@
-/* script_guard.c - see script_guard.h. Most runs take microseconds, so they read no CPU clock and send no frame. */
+/* script_guard.c - see script_guard.h. Most runs take microseconds, so they send no frame. The CPU clock needs a
+ * system call, so it is read at most once in SAMPLE_US. */
 #include "node/server/cluster/cluster_internal.h"
 #include "store/base/little.h"
 #include "store/base/work.h"
@@ -7,7 +8,7 @@
 #define FRAME_BYTES (16 + SCRIPT_SHA_LEN)
 #define SAMPLE_US 2000
 #define SLOW_US 100000
-#define WALL_TIME_FACTOR 2 /* Elapsed time counts too, because a script may wait for the disk. */
+#define WAIT_US_MAX (REQUESTS_EXCUSE_MS_MAX * 1000ull) /* After that, the requests behind the script would fail. */
 
 /* ---- Announcements ---- */
 
@@ -92,6 +93,17 @@ static uint64_t sha_hash(const struct script_guard *g)
     return little_u64((const uint8_t *)g->running.sha) * 0x9e3779b97f4a7c15u >> 16;
 }
 
+/* Returns whether the last sample was too old. */
+static bool sample(struct cluster *c, uint64_t now_us)
+{
+    struct script_guard *g = &c->script_guard;
+    if (g->sampled_us != 0 && now_us < g->sampled_us + SAMPLE_US)
+        return false;
+    g->sampled_us = now_us;
+    g->sampled_cpu_us = c->owner.cpu_us(c->owner.ctx);
+    return true;
+}
+
 static void on_begin(void *ctx, const char *sha, bool runs)
 {
     struct cluster *c = ctx;
@@ -101,34 +113,34 @@ static void on_begin(void *ctx, const char *sha, bool runs)
     g->runs = runs;
     if (g->proven[sha_hash(g) % SCRIPT_GUARD_PROVEN] != sha_hash(g))
         script_guard_announce(c);
-    g->begun_us = g->sampled_us = cluster_now_us(c);
-    g->cpu_us = 0;
+    g->begun_us = cluster_now_us(c);
+    sample(c, g->begun_us);
+    g->cpu_begun_us = g->sampled_cpu_us + (g->begun_us - g->sampled_us);
 }
 
-/* The time until the first sample is taken for CPU time. */
-static void sample(struct cluster *c, uint64_t now_us)
+/* The script's CPU time at the last sample. It may lack up to SAMPLE_US, but never includes other work. */
+static uint64_t script_cpu_us(const struct script_guard *g)
 {
-    struct script_guard *g = &c->script_guard;
-    uint64_t cpu_us = c->owner.cpu_us(c->owner.ctx);
-    if (g->sampled_us == g->begun_us)
-        g->cpu_begun_us = cpu_us - (now_us - g->begun_us);
-    g->sampled_us = now_us;
-    g->cpu_us = cpu_us - g->cpu_begun_us;
-    if (g->cpu_us >= SLOW_US)
-        script_guard_announce(c);
+    return g->sampled_cpu_us > g->cpu_begun_us ? g->sampled_cpu_us - g->cpu_begun_us : 0;
 }
 
-static uint64_t on_elapsed_work(void *ctx)
+static bool on_is_stalled(void *ctx)
+{
+    const struct script_guard *g = &((struct cluster *)ctx)->script_guard;
+    return g->sampled_us > g->begun_us + script_cpu_us(g) + WAIT_US_MAX;
+}
+
+static uint64_t on_cpu_work(void *ctx)
 {
     struct cluster *c = ctx;
     struct script_guard *g = &c->script_guard;
-    uint64_t now_us = cluster_now_us(c), wall_us = (now_us - g->begun_us) / WALL_TIME_FACTOR;
-    if (now_us >= g->sampled_us + SAMPLE_US) {
-        sample(c, now_us);
-        if (wall_us / 1000 <= (uint64_t)g->timeout_ms * SCRIPT_TIME_FACTOR_MAX)
+    if (sample(c, cluster_now_us(c))) {
+        if (g->sampled_us >= g->begun_us + SLOW_US)
+            script_guard_announce(c);
+        if (script_cpu_us(g) / 1000 <= (uint64_t)g->timeout_ms * SCRIPT_TIME_FACTOR_MAX && !on_is_stalled(c))
             g->running.progress++;
     }
-    return (g->cpu_us > wall_us ? g->cpu_us : wall_us) * (WORK_COMMAND_MAX / 1000) / g->timeout_ms;
+    return script_cpu_us(g) * (WORK_COMMAND_MAX / 1000) / g->timeout_ms;
 }
 
 static void on_end(void *ctx)
@@ -162,6 +174,13 @@ void script_guard_open(struct cluster *c, unsigned timeout_ms)
 {
     struct script_guard *g = &c->script_guard;
     g->timeout_ms = timeout_ms;
-    g->node = (struct script_node){c, is_blocked, on_begin, on_elapsed_work, on_end, on_count_subscribers, on_ask};
+    g->node = (struct script_node){.ctx = c,
+                                   .is_blocked = is_blocked,
+                                   .begin = on_begin,
+                                   .cpu_work = on_cpu_work,
+                                   .is_stalled = on_is_stalled,
+                                   .end = on_end,
+                                   .count_subscribers = on_count_subscribers,
+                                   .ask = on_ask};
     store_use_script_node(c->store, &g->node);
 }

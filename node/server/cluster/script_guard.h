@@ -1,9 +1,9 @@
 /* script_guard.h - protects the cluster from the scripts that this node runs, from feature level 4. Loop thread.
  *
- * The guard measures a script's time for the time limit. It also keeps a script that has taken one node down, through a
- * bug in Lua for example, from taking down the next. A node announces a script to its peers before the first run, when a
- * run becomes slow, and from the handler of a fatal signal. It announces the end of such a run too. If the node is lost
- * in between, its peers reject the script for SCRIPT_GUARD_BLOCK_MS.
+ * The guard measures how long a script has used the CPU, and how long it has waited. It also keeps a script that has
+ * taken one node down, through a bug in Lua for example, from taking down the next. A node announces a script to its
+ * peers before the first run, when a run becomes slow, and from the handler of a fatal signal. It announces the end of
+ * such a run too. If the node is lost in between, its peers reject the script for SCRIPT_GUARD_BLOCK_MS.
  *
  * Requests wait while the leader, or a majority, runs scripts. If a run takes long, the guard extends the deadlines of requests. */
 #pragma once
@@ -32,8 +32,8 @@ struct script_guard {
 
     struct running_script running;
     bool runs, is_announced;
-    uint64_t begun_us, sampled_us;
-    uint64_t cpu_begun_us, cpu_us;
+    uint64_t begun_us, cpu_begun_us;      /* The monotonic clock and the thread's CPU clock, when the script began, */
+    uint64_t sampled_us, sampled_cpu_us;  /* and at the last sample. */
     uint64_t proven[SCRIPT_GUARD_PROVEN]; /* Hashes of scripts that have run to their end in this process. */
 
     /* Runs that peers have announced and not ended. */

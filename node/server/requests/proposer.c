@@ -155,7 +155,8 @@ static int dry_run(struct requests *q, size_t n, struct group *g)
     if (rc == 0)
         rc = replay_log(q);
     uint64_t replay_us = q->now_us(q->ctx) - begun_us;
-    for (size_t bytes = 0; rc == 0 && g->n < n && g->script_work < q->budgets.entry && bytes < REQUESTS_BATCH_BYTES;)
+    for (size_t bytes = 0; rc == 0 && g->n < n && g->script_work < q->budgets.entry && bytes < REQUESTS_BATCH_BYTES &&
+                           store_dry_run_may_continue(q->store);)
         if ((rc = record_next(q, g)) == 0)
             bytes += g->entries[g->n - 1]->len;
     int end_rc = store_dry_run_end(q->store);

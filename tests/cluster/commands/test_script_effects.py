@@ -17,6 +17,11 @@ def sha_of(source):
     return hashlib.sha1(source.encode()).hexdigest()
 
 
+def was_stopped(error):
+    """On a busy machine, a script may wait for 10 s before it has used its CPU time."""
+    return "script stopped" in str(error) or "waited too long" in str(error)
+
+
 def test_the_time_limit_stops_and_rolls_back():
     with Cluster(script_timeout_ms=20) as c:
         wait_level(c)
@@ -27,11 +32,26 @@ def test_the_time_limit_stops_and_rolls_back():
         c.wait_same_state()
 
 
+def test_the_time_limit_does_not_count_waiting():
+    """The node is paused for most of the time, as on a busy host."""
+    with Cluster(1, script_timeout_ms=200, request_timeout_ms=60000) as c:
+        node = wait_level(c)
+        with node.wire(60) as wire:
+            wire.send("EVAL", "for i = 1, 5e6 do end return redis.call('INCR', 'n')", 0)
+            for _ in range(3):
+                select.select([wire.sock], [], [], 0.005)
+                node.pause()
+                select.select([wire.sock], [], [], 0.6)
+                node.resume()
+            reply = wire.reply()
+        expect(reply == 1, "%s", reply)
+
+
 def test_requests_outlast_a_script_that_is_longer_than_their_deadline():
-    with Cluster(script_timeout_ms=2500, request_timeout_ms=1500) as c:
+    with Cluster(script_timeout_ms=1700, request_timeout_ms=1500) as c:
         wait_level(c)
         sender, other = c.followers()
-        with sender.wire() as wire, other.wire() as writer, other.wire() as reader:
+        with sender.wire(60) as wire, other.wire(60) as writer, other.wire(60) as reader:
             wire.send("EVAL", SLOW, 0)
             writes = 0
             while not select.select([wire.sock], [], [], 0)[0]:
@@ -39,21 +59,21 @@ def test_requests_outlast_a_script_that_is_longer_than_their_deadline():
                 writes = writer.call("INCR", "n")
                 expect(not isinstance(reader.reply(), ReplyError), "a read has failed")
             error = wire.reply()
-            expect("script stopped" in str(error), "%s", error)
+            expect(was_stopped(error), "%s", error)
         expect(int(sender.call("GET", "n")) == writes, "the writes")
 
 
 def test_writes_outlast_long_reads_on_both_followers_slow():
-    with Cluster(script_timeout_ms=2500, request_timeout_ms=1500) as c:
+    with Cluster(script_timeout_ms=1700, request_timeout_ms=1500) as c:
         wait_level(c)
         leader, (first, second) = c.wait_leader(), c.followers()
-        with first.wire() as one, second.wire() as two:
+        with first.wire(60) as one, second.wire(60) as two, leader.wire(60) as writer:
             for wire in (one, two):
                 wire.call("READONLY")
                 wire.send("EVAL_RO", SLOW, 0)
             while not select.select([one.sock, two.sock], [], [], 0)[0]:
-                leader.call("INCR", "n")
-            expect(all("script stopped" in str(wire.reply()) for wire in (one, two)), "the scripts")
+                writer.call("INCR", "n")
+            expect(all(was_stopped(wire.reply()) for wire in (one, two)), "the scripts")
 
 
 def fail_a_leader(key, is_proven):
@@ -98,7 +118,7 @@ def test_a_script_within_its_time_limit_is_no_hang_slow():
     with Cluster(1, script_timeout_ms=4000, apply_timeout_ms=2000) as c:
         node = wait_level(c)
         with node.wire(60) as wire:
-            expect("script stopped" in error_of(wire.call, "EVAL", SLOW, 0), "the script was not stopped")
+            expect(was_stopped(error_of(wire.call, "EVAL", SLOW, 0)), "the script was not stopped")
         expect("hung" not in node.log_text(), "the node has restarted")
 
 

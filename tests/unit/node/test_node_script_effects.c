@@ -311,11 +311,17 @@ static void reset_clock(void *ctx, const char *sha, bool runs)
     ((uint64_t *)ctx)[0] = 0;
 }
 
-/* ctx has the time and its step. The clock is read about once for each 1,000 instructions. */
+/* ctx has the time, its step, and the time at which the script stalls. The clock is read about once for each 1,000 instructions. */
 static uint64_t advance_clock(void *ctx)
 {
     uint64_t *clock = ctx;
     return clock[0] += clock[1];
+}
+
+static bool is_late(void *ctx)
+{
+    const uint64_t *clock = ctx;
+    return clock[0] > clock[2];
 }
 
 static void ignore(void *ctx)
@@ -323,16 +329,22 @@ static void ignore(void *ctx)
     (void)ctx;
 }
 
+static struct script_node node_with_clock(void *clock)
+{
+    return (struct script_node){.ctx = clock,
+                                .is_blocked = is_never_blocked,
+                                .begin = reset_clock,
+                                .cpu_work = advance_clock,
+                                .is_stalled = is_late,
+                                .end = ignore};
+}
+
 TEST(counted_work_earns_time)
 {
     struct coord *f = *state;
     const char *line = "EVAL redis.call('INCR','n')for\ti=1,3e7\tdo\tend\treturn(1) 0";
-    uint64_t clock[2] = {0, 4000};
-    const struct script_node node = {.ctx = clock,
-                                     .is_blocked = is_never_blocked,
-                                     .begin = reset_clock,
-                                     .elapsed_work = advance_clock,
-                                     .end = ignore};
+    uint64_t clock[3] = {0, 4000, UINT64_MAX};
+    const struct script_node node = node_with_clock(clock);
     store_use_script_node(f->store, &node);
     assert_string_equal(run(f, "%s", line), "1");
     assert_true(clock[0] > WORK_COMMAND_MAX);
@@ -340,6 +352,32 @@ TEST(counted_work_earns_time)
     assert_contains(run(f, "%s", line), "its time limit");
     assert_true(clock[0] < 2 * (uint64_t)WORK_COMMAND_MAX);
     assert_string_equal(run(f, "INCR n"), "2");
+}
+
+TEST(a_stalled_script_can_be_retried)
+{
+    struct coord *f = *state;
+    const char *script = "redis.call('INCR','n')for\ti=1,1e6\tdo\tend\treturn(7)";
+    uint64_t clock[3] = {0, 1, 100};
+    const struct script_node node = node_with_clock(clock);
+    long long session = open_session(f);
+    store_use_script_node(f->store, &node);
+    assert_contains(run(f, "EVAL_RO for\ti=1,1e6\tdo\tend 0"), "TRYAGAIN the script has waited");
+    assert_contains(run(f, "ONCE %lld 1 EVAL %s 0", session, script), "TRYAGAIN the script has waited");
+
+    struct buf b = {0};
+    batch_begin(&b, 9, 1, 1);
+    add_transaction(&b, "INCR|n", "EVAL|for i = 1, 1e6 do end|0");
+    add_command(&b, "INCR|n");
+    batch_set_count(b.base, 2);
+    record(f, NULL, 0, ENTRY_BYTES, &b);
+    apply(f, &b);
+    assert_true(outcome_is_refusal(f->out.base, f->out.len, REFUSAL_TEXT));
+
+    clock[2] = UINT64_MAX;
+    assert_string_equal(run(f, "ONCE %lld 1 EVAL %s 0", session, script), "7");
+    assert_string_equal(run(f, "INCR n"), "2");
+    assert_int_equal(store_script_mismatches(f->store), 0);
 }
 
 /* ---- Stored scripts ---- */
