@@ -412,7 +412,7 @@ int store_configure(struct store *s, uint64_t index, uint64_t term, const uint8_
 }
 
 /* A read changes nothing, so the node can go on if there was no memory for the reply that begins at `at`. */
-static void refuse_for_memory(struct outcome_buf *out, size_t at)
+static void refuse_for_memory(struct outcome_buf *out, size_t at, unsigned level)
 {
     static const char text[] =
         "OVERLOADED this node has no memory for the reply; read less at a time, or try again later";
@@ -420,7 +420,8 @@ static void refuse_for_memory(struct outcome_buf *out, size_t at)
     if (shrunk == NULL)
         return;
     *out = (struct outcome_buf){.base = shrunk, .len = at, .cap = at + 1};
-    outcome_refusal(out, REFUSAL_SCRIPT, text, sizeof text - 1); /* Every version replies with this text as it is. */
+    /* Every version replies with this text as it is. */
+    outcome_refusal(out, level >= LEVEL_FOURTH ? REFUSAL_TEXT : REFUSAL_SCRIPT, text, sizeof text - 1);
 }
 
 static int answer_read(struct store *s, const uint8_t *command, size_t len, uint64_t now_ms, bool is_admitted,
@@ -442,7 +443,7 @@ static int answer_read(struct store *s, const uint8_t *command, size_t len, uint
     else if (is_admitted || users_admit(&f, &s->command))
         family_run(&f, &s->command);
     if (was_intact && ret->failed)
-        refuse_for_memory(ret, at);
+        refuse_for_memory(ret, at, f.level);
     rc = store_check_run(s, ret);
     if (rc == 0)
         *ret_result = (struct store_read_result){.used = used, .work = f.work.done};

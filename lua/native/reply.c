@@ -74,7 +74,7 @@ static int push_protected(lua_State *L)
 {
     const struct resp_value *reply = lua_touserdata(L, 1);
     if (reply->type == RESP_ERROR)
-        return reply_push_failure(L, reply->bytes, code_from_error(reply->bytes));
+        return reply_push_failure(L, message_from_error(reply->bytes), code_from_error(reply->bytes));
     lua_pushboolean(L, true);
     push_reply(L, reply, false);
     return 2;

@@ -17,6 +17,7 @@
 #define PAUSE_MS_MIN 10
 #define PAUSE_MS_MAX 100
 #define OUT_BYTES_KEPT (256 << 10)
+#define COMMAND_NAME_AT_MAX 8 /* After ONCE and GUARD. */
 
 static int count_usable(const struct client *c)
 {
@@ -217,11 +218,25 @@ static bool may_have_history_elsewhere(const struct client *c, const struct call
            leader_conn_reply_is(call->replies[0], "COMPACTED");
 }
 
+/* A script can write and then return any error, such as TRYAGAIN. This asks the node to mark those errors, so that
+ * they are not taken for its own (codes.h). Versions up to 0.4 ignore or reject the request. */
+static int declare_capa(struct leader_conn *conn, int64_t deadline_ms)
+{
+    const char *const argv[] = {"CLIENT", "CAPA", "script-errors"};
+    struct resp_value *reply = NULL;
+    int rc = leader_conn_ask(conn, conn->at, &conn->channel, 3, argv, deadline_ms, &reply);
+    conn->channel.has_declared_capa = rc == 0;
+    resp_value_free(reply);
+    return rc;
+}
+
 enum attempt call_exchange(struct client *c, struct call *call)
 {
     struct channel *channel = &c->leader_conn.channel;
     c->leader_conn.nodes.allows_learned = may_use_learned(c, call);
     int rc = arrive(c, call);
+    if (rc == 0 && c->has_script && !channel->has_declared_capa)
+        rc = declare_capa(&c->leader_conn, answer_deadline(c, call));
     if (rc != 0)
         return leave(c, call, rc);
     int64_t deadline_ms = answer_deadline(c, call);
@@ -354,6 +369,14 @@ int call_run(struct client *c, struct call *call)
     return unavailable(c, call);
 }
 
+/* An argument that looks like the name of a script command only costs one round trip. */
+void call_note_request(struct client *c, const struct client_request *request)
+{
+    for (int i = 0; i < request->argc && i <= COMMAND_NAME_AT_MAX; i++)
+        c->has_script |=
+            (request->lens == NULL || request->lens[i] >= 4) && strncasecmp(request->argv[i], "EVAL", 4) == 0;
+}
+
 /* The start of every call. */
 int call_begin(struct client *c, size_t n, const struct client_request *requests)
 {
@@ -362,8 +385,10 @@ int call_begin(struct client *c, size_t n, const struct client_request *requests
     if (c->out.failed || c->out.cap > OUT_BYTES_KEPT)
         buf_release(&c->out);
     c->out.len = 0;
+    c->has_script = false;
     for (size_t i = 0; i < n; i++) {
         assert(requests[i].argc > 0);
+        call_note_request(c, &requests[i]);
         leader_conn_encode(&c->out, requests[i].argc, requests[i].argv, requests[i].lens);
     }
     return c->out.failed ? client_no_memory(c) : 0;

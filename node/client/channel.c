@@ -59,7 +59,7 @@ void channel_close(struct channel *ch)
     ch->inode = 0;
     cipher_close(ch->tls);
     ch->tls = NULL;
-    ch->has_ended = false;
+    ch->has_ended = ch->has_declared_capa = false;
     buf_release(&ch->in);
     ch->taken = 0;
     ch->scan = (struct resp_scan){0};

@@ -32,6 +32,7 @@ struct channel {
     struct tls_stream *tls;             /* NULL: plain. */
     struct tls_context **last_good_tls; /* Optional, for channel_secure(): see cipher_open(). */
     unsigned n_unsupported;             /* How many requests of discovery.c the node has rejected. */
+    bool has_declared_capa;             /* CLIENT CAPA script-errors was sent. */
     bool has_ended;                     /* By the word of TLS; the socket follows. */
     bool takes_any_size;                /* A reply may exceed RESP_VALUE_BYTES_MAX, if none of its strings does. */
     char why[200];                      /* The last failure, for people. */

@@ -25,6 +25,7 @@ struct client {
     pid_t pid;                /* The process that may use leader_conn. */
     bool is_exchanging;       /* The connection may owe a reply. */
     struct buf out;           /* The call under way as bytes. */
+    bool has_script;          /* `out` may have a request that runs a script. */
     const char *_Atomic node; /* Name of the last node that answered. */
     struct session own_session;
     struct session *session; /* That of the calls: see client_act_for(). */
@@ -75,6 +76,8 @@ struct call {
 int64_t client_discount_lookup(struct client *c, int64_t took_ms);
 /* Sets the message, and returns CLIENT_ENOMEM. */
 int client_no_memory(struct client *c);
+/* Call it for each of the caller's requests that is added to c->out. */
+void call_note_request(struct client *c, const struct client_request *request);
 /* Encodes the requests into c->out. */
 int call_begin(struct client *c, size_t n, const struct client_request *requests);
 /* Sends c->out to one node, and receives the replies. After a failure, the replies that have arrived remain. */

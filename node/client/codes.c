@@ -64,3 +64,9 @@ const char *code_from_error(const char *text)
             return error_codes[i].code;
     return "protocol";
 }
+
+const char *message_from_error(const char *text)
+{
+    static const char mark[] = "SCRIPTERROR ";
+    return strncmp(text, mark, strlen(mark)) == 0 ? text + strlen(mark) : text;
+}

@@ -6,3 +6,5 @@
 const char *code_from_client(int rc);
 /* text is an error reply of a node. An error that has no code of its own is "protocol". */
 const char *code_from_error(const char *text);
+/* The message for the caller. The code SCRIPTERROR only marks the rest of the text as the result of a script. */
+const char *message_from_error(const char *text);

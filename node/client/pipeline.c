@@ -68,6 +68,7 @@ static void encode(struct client *c, struct pipeline_entry *entries, size_t n, e
         entries[i].outcome = PIPELINE_AGAIN;
         sent[i] = SENT_NOTHING;
         if (job->kind == CLIENT_JOB_READ) {
+            call_note_request(c, &job->args);
             leader_conn_encode(&c->out, job->args.argc, job->args.argv, job->args.lens);
             sent[i] = SENT_READ;
         } else if (job->kind == CLIENT_JOB_WRITE && !is_cut[first]) {

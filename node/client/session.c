@@ -156,6 +156,7 @@ void client_repeat_write(struct client *c)
 void session_encode_write(struct client *c, uint64_t serial, uint64_t acknowledged,
                           const struct client_request *request)
 {
+    call_note_request(c, request);
     resp_array(&c->out, (size_t)request->argc + ONCE_ARGS);
     encode_word(&c->out, "ONCE");
     encode_number(&c->out, c->session->id);

@@ -38,6 +38,7 @@ REFUSAL(BATCH_TOO_LARGE, 19,
         "done, try again later")
 REFUSAL(ANSWER_TOO_LARGE, 50,
         "ERR the command was applied, but the transaction's replies are too large (limit: 32 MiB)")
+/* The result of a script. Clients do not retry it, so a temporary error of the server needs TEXT. */
 REFUSAL(SCRIPT, 51, "%.*s")
 REFUSAL(INDEX, 60, "ERR index out of range")
 REFUSAL(HASH_NOT_INTEGER, 61, "ERR hash value is not an integer")

@@ -93,6 +93,16 @@ add("error replies have codes", function(s, namespace)
   check.returns({ n = 1 }, raising.command("GET", s.key("missing")))
 end)
 
+add("the error of a script is its result", function(s)
+  local script = "redis.call('INCR', KEYS[1]) return { err = ARGV[1] }"
+  local errors = { "TRYAGAIN later", "OVERLOADED", "UNKNOWN x", "MISCONF x", "SESSIONEXPIRED x", "NOAUTH x", "SCRIPTERROR x" }
+  for _, text in ipairs(errors) do
+    check.returns({ nil, text, "command_error", n = 3 }, s.command("EVAL", script, 1, s.key("n"), text))
+  end
+  check.equal(s.get("n"), #errors)
+  check.returns({ nil, "LOADING x", "command_error", n = 3 }, s.command("EVAL_RO", "return { err = 'LOADING x' }", 0))
+end)
+
 add("a key outside the namespace raises an error", function(s, namespace)
   local inside = s.key("k")
   check.equal({ inside, s.key(""), s.key(7) }, { namespace .. ":k", namespace .. ":", namespace .. ":7" })

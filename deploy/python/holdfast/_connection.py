@@ -64,6 +64,7 @@ class Connection:
     def __init__(self, address: Address, access: Access, database: int, timeout: float) -> None:
         self.address = address
         self._oddity = password_oddity(access.password or "")
+        self.has_declared_capa = False
         self.check_at = 0.0  # When to ask this node for the leader again.
         options: dict[str, Any] = {"host": address.host, "port": address.port, "db": database, "parser_class": _Parser,
                                    "socket_timeout": timeout, "socket_connect_timeout": timeout,

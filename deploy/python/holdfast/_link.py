@@ -46,10 +46,20 @@ def unwrap(reply: Any) -> Any:
     return reply
 
 
+def _may_be_script(command: Command) -> bool:
+    """ONCE and GUARD may come before the command's name."""
+    return any(word[:4].upper() == b"EVAL" for word in command[:9])
+
+
 def _may_imitate_refusal(reply: Any) -> bool:
-    """A script can write, and then return any error code. Most real refusals say that nothing was done."""
+    """Versions up to 0.4 do not mark a script's errors. Most real refusals say that nothing was done."""
     is_refusal = isinstance(reply, Error) and (isinstance(reply, Unavailable) or reply.reply_code == "UNBLOCKED")
     return is_refusal and "; nothing was " not in str(reply)
+
+
+def _unmark(reply: Any) -> Any:
+    is_marked = isinstance(reply, Error) and reply.reply_code == "SCRIPTERROR"
+    return from_reply(str(reply).partition(" ")[2], CommandError) if is_marked else reply
 
 
 def _has_run(connection: Connection, session: int, sequence: int) -> bool:
@@ -124,6 +134,9 @@ class Link:
         connection = self.nodes.connect(address)
         was_in_doubt = request.in_doubt
         try:
+            if not connection.has_declared_capa and _may_be_script(request.commands[0]):
+                connection.call(b"CLIENT", b"CAPA", b"script-errors")  # A script can write and then return any error.
+                connection.has_declared_capa = True
             # If a pipelined MULTI failed, the commands after it would run on their own.
             replies = [connection.call(b"MULTI")] if request.is_transaction else []
             if replies in ([], ["OK"]):
@@ -154,7 +167,7 @@ class Link:
                 break  # The login has just succeeded, so this is the recorded outcome of a wait.
             if error.reply_code == "NOAUTH" or error.reply_code == "NOPERM" and hides_outcome:
                 raise error
-        return replies
+        return [_unmark(reply) for reply in replies] if errors else replies
 
     def _receive(self, request: Request, connection: Connection, deadline: float) -> list[Any]:
         """A silent node gets only half of the remaining time, and is probed meanwhile."""

@@ -143,7 +143,7 @@ local function run(conn, words)
   local ok, reply, why = send(conn, words, route, wait_ms)
   if ok then
     return reply
-  elseif why == "protocol" and find(reply, "^%u+ ") then -- An error reply starts with its code in capitals.
+  elseif why == "protocol" and find(reply .. " ", "^%u+ ") then -- An error reply starts with its code in capitals.
     return nil, route.is_guess and route.kind == "write" and reply .. GUESS_HINT or reply, "command_error"
   end
   return nil, reply, why

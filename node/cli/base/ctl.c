@@ -1,5 +1,6 @@
 /* ctl.c - what all commands share: opening a client, reporting errors and printing usage. */
 #include "node/cli/base/ctl.h"
+#include "node/client/codes.h"
 #include "node/client/leader_conn.h"
 #include "store/base/escape.h"
 #include <limits.h>
@@ -96,7 +97,7 @@ enum ctl_exit ctl_reply(struct resp_value **reply)
     if ((*reply)->type != RESP_ERROR)
         return CTL_OK;
     enum ctl_exit status = ctl_error_status(*reply);
-    ctl_say(status, "%s", (*reply)->bytes);
+    ctl_say(status, "%s", message_from_error((*reply)->bytes));
     resp_value_free(*reply);
     *reply = NULL;
     return status;

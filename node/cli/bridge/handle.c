@@ -231,7 +231,7 @@ void handle_call(struct handle *h, bool is_write, unsigned wait_ms, struct reque
     if (rc != 0)
         reply_client_failure(h, rc, is_write, body);
     else if (reply->type == RESP_ERROR)
-        body_failure(body, reply->bytes, code_from_error(reply->bytes));
+        body_failure(body, message_from_error(reply->bytes), code_from_error(reply->bytes));
     else
         body_value(body, reply);
     if (was_interrupted && h->undo.argc > 0)

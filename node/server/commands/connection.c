@@ -61,7 +61,7 @@ static void run_reset(struct call *call)
     facts->proto = 2;
     facts->readonly = false;
     facts->database = 0;
-    facts->no_evict = facts->no_touch = facts->capa_redirect = false;
+    facts->no_evict = facts->no_touch = facts->capa_redirect = facts->capa_script_errors = false;
     facts->reply_mode = CONN_REPLY_ON;
     facts->deadline_ms = 0;
     facts->name[0] = '\0';
@@ -326,8 +326,10 @@ static void run_client_no_touch(struct call *call)
 
 static void run_client_capa(struct call *call)
 {
-    for (size_t i = 2; i < call->n; i++) /* Unknown ones are ignored: they are about what the client can do. */
+    for (size_t i = 2; i < call->n; i++) { /* Unknown ones are ignored: they are about what the client can do. */
         call->facts->capa_redirect |= arg_is(&call->args[i], "redirect");
+        call->facts->capa_script_errors |= arg_is(&call->args[i], "script-errors");
+    }
     resp_ok(call->out);
 }
 

@@ -142,7 +142,7 @@ void conn_answer(struct conn *c, const uint8_t *outcome, size_t len)
         return;
     if (c->tx.step != TX_IDLE)
         tx_answered(&call, outcome, len);
-    else
+    else if (!c->facts.capa_script_errors || !reply_script_error(&c->out, outcome, len))
         reply_outcome(&c->out, c->facts.proto, outcome, len);
     if (c->life != CONN_CLOSED)
         conn_seal(c, mark);

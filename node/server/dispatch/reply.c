@@ -165,6 +165,23 @@ void reply_outcome(struct buf *b, int proto, const uint8_t *outcome, size_t len)
     }
 }
 
+bool reply_script_error(struct buf *b, const uint8_t *outcome, size_t len)
+{
+    static const char *const codes[] = {"CLUSTERDOWN",   "TRYAGAIN",  "LOADING", "UNBLOCKED",      "OVERLOADED",
+                                        "MISCONF",       "READONLY",  "UNKNOWN", "SESSIONEXPIRED", "SERIALPAST",
+                                        "ANSWERNOTKEPT", "COMPACTED", "NOAUTH",  "WRONGPASS",      "SCRIPTERROR"};
+    struct outcome o;
+    if (!outcome_is_refusal(outcome, len, REFUSAL_SCRIPT) || outcome_next(outcome, len, &o) == 0)
+        return false;
+    for (size_t i = 0; i < sizeof codes / sizeof *codes; i++) {
+        if (o.len >= strlen(codes[i]) && memcmp(o.bytes, codes[i], strlen(codes[i])) == 0) {
+            put_with_detail(b, "SCRIPTERROR %.*s", o.bytes, (int)(o.len < DETAIL_MAX ? o.len : DETAIL_MAX));
+            return true;
+        }
+    }
+    return false;
+}
+
 static const char *failure_words(enum request_failure why)
 {
     switch (why) {

@@ -236,6 +236,9 @@
 
 /* Append the RESP form of one outcome value. A malformed one answers REPLY_UNREADABLE_OUTCOME. */
 void reply_outcome(struct buf *b, int proto, const uint8_t *outcome, size_t len);
+/* For CLIENT CAPA script-errors. If the outcome is a script's own error, with a code by which clients decide whether a
+ * request has run, replies with SCRIPTERROR and that error, and returns true. */
+bool reply_script_error(struct buf *b, const uint8_t *outcome, size_t len);
 /* A refusal alone, in the wording of a feature level. Clients always get LEVEL_NEWEST. */
 struct outcome;
 void reply_refusal(struct buf *b, const struct outcome *o, unsigned level);

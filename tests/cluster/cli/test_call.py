@@ -39,6 +39,14 @@ def test_arguments_and_output(node):
     cli.holdfast(node, "call", "--namespace", "app", "GET", "k", status=USAGE)
 
 
+def test_the_error_of_a_script_is_its_result(node):
+    script = "redis.call('INCR', 'runs') return redis.error_reply(ARGV[1])"
+    errors = ("TRYAGAIN later", "UNKNOWN what", "CLUSTERDOWN no leader within the deadline; nothing was done")
+    for error in errors:
+        call(node.addresses(), "EVAL", script, 0, error, status=REFUSED, says=b"holdfast: " + error.encode())
+    same(call(node.addresses(), "GET", "runs"), b"3\n")
+
+
 def test_commands_that_once_rejects_work_and_those_that_need_a_connection_do_not(node):
     nodes = node.addresses()
     session = int(call(nodes, "SESSION", "OPEN", "TTL", 600000))

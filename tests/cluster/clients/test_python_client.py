@@ -157,13 +157,16 @@ def test_a_write_whose_reply_is_lost_is_applied_once(node):
 
 def test_a_script_that_imitates_a_refusal_is_not_reported_as_unapplied(node):
     script = "redis.call('INCR', 'n') return redis.error_reply(ARGV[1] .. ' later')"
-    codes = ("TRYAGAIN", "MISCONF", "READONLY", "UNBLOCKED", "SESSIONEXPIRED")
+    codes = ("TRYAGAIN", "MISCONF", "READONLY", "UNBLOCKED", "SESSIONEXPIRED", "UNKNOWN", "NOAUTH",
+             "OVERLOADED busy; nothing was done")
     with connect(node, timeout=10) as client, client.lock("l") as lock:
         for code in codes:
             for fence in (None, lock):
                 with raises(holdfast.CommandError, code + " later"):
                     client.write("EVAL", script, 0, code, lock=fence)
         same(client.get("n"), 2 * len(codes))
+        with raises(holdfast.CommandError, "TRYAGAIN"):
+            client.read("EVAL_RO", "return redis.error_reply('TRYAGAIN later')", 0)
 
 
 def test_threads_write_once_while_leaders_freeze_and_die():
