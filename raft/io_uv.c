@@ -420,12 +420,12 @@ static uint64_t clock_now_us(struct io *io)
     return uv_hrtime() / 1000;
 }
 
-static uint64_t clock_wall_ms(struct io *io)
+static uint64_t clock_wall_us(struct io *io)
 {
     struct timespec now;
     (void)io;
     clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
 }
 
 static uint64_t clock_now_ms(struct io *io)
@@ -494,7 +494,7 @@ static const struct io_ops io_uv_ops = {
     .submit = lane_submit,
     .now_ms = clock_now_ms,
     .now_us = clock_now_us,
-    .wall_ms = clock_wall_ms,
+    .wall_us = clock_wall_us,
     .random = chance,
     .timer = timer_set,
     .send = link_send,

@@ -241,7 +241,7 @@ uint64_t store_origin_highest(const struct store *s)
 {
     uint64_t highest = 0;
     for (size_t i = 0; i < s->n_origins; i++)
-        if (s->origins[i].node > highest)
+        if (s->origins[i].node > highest && s->origins[i].node != ORIGIN_SCRIPT_TIME)
             highest = s->origins[i].node;
     return highest;
 }
@@ -261,6 +261,14 @@ int store_set_origin(struct store *s, const struct origin *to)
         return STORE_ENOMEM;
     *o = *to;
     return 0;
+}
+
+struct script_time *store_follow_script_time(const struct store *s, struct script_time *t)
+{
+    const struct origin *o = store_find_origin(s, ORIGIN_SCRIPT_TIME);
+    if (o != NULL)
+        script_time_follow(t, &(struct script_time){.last_us = o->seq, .offset_us = (int64_t)o->start});
+    return t;
 }
 
 /* ---- entries ---- */
@@ -436,6 +444,7 @@ static int answer_read(struct store *s, const uint8_t *command, size_t len, uint
         return store_err_from_command(rc); /* One bad request, not a damaged store. */
     struct family f = store_family(s, ret, now_ms);
     f.work.limit = work_limit;
+    f.script_time = store_follow_script_time(s, &s->read_time);
     f.rereads = rereads_begin(&s->rereads, s->cache_bytes);
     s->commands++;
     if (op_is_write(s->command.op))

@@ -167,7 +167,7 @@ static int prepare_command(struct store *s, struct batch_run *b, struct bytes co
     if (!has_script)
         return 0;
     if (r == NULL)
-        return effects_begin_replay(f->effects, s->revision, &s->command);
+        return effects_begin_replay(f->effects, s->revision, f->level, &s->command);
     if (s->command.op == OP_EFFECTS)
         return COMMAND_EMALFORMED;
     int rc = effects_begin_recording(f, command, room, &s->command);
@@ -189,6 +189,13 @@ static size_t record_command(struct store *s, struct batch_run *b, struct bytes 
     return r->entry->len - at;
 }
 
+static int save_script_time(struct store *s, const struct script_time *t)
+{
+    const struct origin o = {
+        .node = ORIGIN_SCRIPT_TIME, .start = (uint64_t)t->offset_us, .seq = t->last_us, .changed = true};
+    return t->last_us == 0 ? 0 : store_set_origin(s, &o);
+}
+
 /* Runs s->command, which was decoded from `command`. False: the batch ends here. */
 static bool run_next(struct store *s, struct batch_run *b, uint32_t position, struct bytes command)
 {
@@ -201,6 +208,8 @@ static bool run_next(struct store *s, struct batch_run *b, uint32_t position, st
     }
     apply_mark_command(s->mark, position, b->header->node, &s->command);
     uint64_t work = run_command(s, f, position, f->effects != NULL ? f->effects->command_len : command.len, &b->bytes);
+    if (f->effects != NULL && save_script_time(s, &f->effects->time) != 0)
+        f->out->failed = true;
     if (f->out->failed || rows_failed(s->rows))
         return false; /* The store stops, and the mark names this command. */
     *(f->effects != NULL ? &b->bytes : &b->bytes_max) += record_command(s, b, command);
@@ -283,6 +292,11 @@ int store_run_batch(struct store *s, struct bytes batch, const struct batch_head
         return store_fail(s, STORE_ENOMEM, "out of memory while applying an entry");
     struct batch_run b = {
         .header = h, .family = family_of_batch(s, h, out), .recording = recording, .bytes_max = STORE_ENTRY_BYTES_MAX};
+    if (recording != NULL) {
+        const struct script_node *node = s->script_node;
+        b.family.script_time = store_follow_script_time(s, &s->dry_run_time);
+        b.family.wall_us = node != NULL && node->wall_us != NULL ? node->wall_us(node->ctx) : 0;
+    }
     if (start != 0 && h->start > start) { /* The first batch since its node has restarted. */
         wait_drop_node(&b.family, h->node, h->start);
         wait_serve(&b.family);

@@ -59,6 +59,8 @@ struct store {
     struct rereads rereads;
     struct script_cache script_cache;
     struct effects effects;
+    /* Of this node's dry runs, and of its reads. A follower's wall clock is unchecked, so reads must not move the first. */
+    struct script_time dry_run_time, read_time;
     struct dry_run *dry_run; /* NULL: none is running. */
     struct wait_ready ready; /* Empty between commands. */
 
@@ -150,6 +152,10 @@ int store_check_batch(struct store *s, uint64_t index, struct bytes batch, struc
 int store_run_batch(struct store *s, struct bytes batch, const struct batch_header *h, struct recording *recording,
                     struct outcome_buf *out, enum store_applied *ret);
 
+/* The record of this origin, which is no node, holds the replicated struct script_time. */
+#define ORIGIN_SCRIPT_TIME UINT64_MAX
+/* Makes t continue from the replicated time of scripts, and returns t. */
+struct script_time *store_follow_script_time(const struct store *s, struct script_time *t);
 /* NULL: the node has never written. */
 struct origin *store_find_origin(const struct store *s, uint64_t node);
 /* Note the last batch of an origin. Errors: STORE_ENOMEM. */

@@ -60,7 +60,7 @@ struct io_ops {
 
     uint64_t (*now_ms)(struct io *io);  /* monotonic */
     uint64_t (*now_us)(struct io *io);  /* the same clock, finer; also on a worker */
-    uint64_t (*wall_ms)(struct io *io); /* Unix time, which may jump; Raft itself never reads it */
+    uint64_t (*wall_us)(struct io *io); /* Unix time, which may jump; Raft itself never reads it */
     uint64_t (*random)(struct io *io);
     /* Call replica_timer() at or soon after at_ms; replaces the earlier request. */
     void (*timer)(struct io *io, uint64_t at_ms);

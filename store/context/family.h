@@ -17,6 +17,7 @@ struct rereads;
 struct script_cache;
 struct script_host;
 struct script_node;
+struct script_time;
 struct script_ops;
 struct wait_ready; /* wait.h: lists that have got elements */
 
@@ -111,6 +112,8 @@ struct family {
     struct script_cache *script_cache;
     const struct script_host *host;        /* What scripts need to be told; NULL: there are no scripts */
     const struct script_node *script_node; /* May be NULL. */
+    struct script_time *script_time;       /* For TIME in scripts, */
+    uint64_t wall_us;                      /* with the wall clock at now_ms. 0: unknown. */
     struct effects *effects; /* Of a command of the log that has scripts, from feature level 4. Otherwise NULL. */
     struct outcome_buf *out; /* `failed` after a command: memory ran out in it, the state may be half changed: stop */
 };

@@ -201,14 +201,35 @@ static bool is_word(struct bytes arg, const char *word)
     return arg.len == strlen(word) && strncasecmp((const char *)arg.base, word, arg.len) == 0;
 }
 
+/* A script may compute an expiry from TIME, so its absolute times then count from its first reading. */
+static uint64_t read_time(struct script_run *run)
+{
+    struct family *f = run->f;
+    const struct script_node *node = f->script_node;
+    if (f->effects == NULL && f->wall_us == 0 && node != NULL && node->wall_us != NULL)
+        f->wall_us = node->wall_us(node->ctx);
+    bool is_unknown = f->wall_us == 0 && f->script_time->last_us == 0;
+    uint64_t us = script_time_next(f->script_time, f->now_ms, is_unknown ? (uint64_t)run->wall_ms * 1000 : f->wall_us);
+    if (f->effects != NULL && f->level >= LEVEL_FIFTH)
+        f->effects->time = *f->script_time;
+    if (run->time_us == 0)
+        run->wall_ms = (int64_t)(us / 1000);
+    return run->time_us = us;
+}
+
 static void push_time(lua_State *L)
 {
     char text[NUMBER_INT_BYTES_MAX];
-    int64_t ms = script_of(L)->wall_ms;
+    int64_t seconds = script_of(L)->wall_ms / 1000, micros = script_of(L)->wall_ms % 1000 * 1000;
+    if (!script_is_frozen(L)) {
+        uint64_t us = read_time(script_of(L));
+        seconds = (int64_t)(us / 1000000);
+        micros = (int64_t)(us % 1000000);
+    }
     lua_createtable(L, 2, 0);
-    lua_pushlstring(L, text, number_write_int(text, ms / 1000));
+    lua_pushlstring(L, text, number_write_int(text, seconds));
     lua_rawseti(L, -2, 1);
-    lua_pushlstring(L, text, number_write_int(text, ms % 1000 * 1000));
+    lua_pushlstring(L, text, number_write_int(text, micros));
     lua_rawseti(L, -2, 2);
 }
 

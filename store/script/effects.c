@@ -154,6 +154,7 @@ int effects_begin_recording(struct family *f, struct bytes command, size_t room,
     e->revision = *f->revision;
     e->state_hash = rows_state_hash(f->rows);
     e->command_len = command.len;
+    e->time = (struct script_time){0};
     e->command.len = e->recorded.len = e->n_scripts = 0;
     strip(e, command, 0, &e->command);
     if (e->command.failed)
@@ -212,20 +213,22 @@ void effects_end_recording(struct effects *e, struct command *c, struct buf *bat
 {
     if (e->rejection != NULL)
         record_rejection(e, c);
-    const int64_t nums[] = {(int64_t)e->revision, (int64_t)e->command_len};
+    const int64_t nums[] = {(int64_t)e->revision, (int64_t)e->command_len, (int64_t)e->time.last_us, e->time.offset_us};
     const struct bytes args[] = {buf_bytes(&e->command), buf_bytes(&e->recorded)};
     batch->failed = batch->failed || e->recorded.failed;
-    command_add(batch, OP_EFFECTS, 0, nums, 2, args, 2);
+    command_add(batch, OP_EFFECTS, 0, nums, e->time.last_us != 0 ? 4 : 2, args, 2);
     if (e->command.cap + e->recorded.cap > BUFFER_KEPT_BYTES) {
         buf_release(&e->command);
         buf_release(&e->recorded);
     }
 }
 
-int effects_begin_replay(struct effects *e, uint64_t revision, struct command *c)
+int effects_begin_replay(struct effects *e, uint64_t revision, unsigned level, struct command *c)
 {
-    if (c->op != OP_EFFECTS || c->n_args != 2 || c->n_nums != 2)
+    bool has_time = level >= LEVEL_FIFTH && c->n_nums == 4;
+    if (c->op != OP_EFFECTS || c->n_args != 2 || (c->n_nums != 2 && !has_time))
         return COMMAND_EMALFORMED;
+    e->time = has_time ? (struct script_time){(uint64_t)c->nums[2], c->nums[3]} : (struct script_time){0};
     e->mismatches += (uint64_t)c->nums[0] != revision;
     e->is_recording = false;
     e->command_len = (uint32_t)c->nums[1];

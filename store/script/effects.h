@@ -2,7 +2,8 @@
  *
  * The leader runs a command that contains scripts in a dry run (store/dry_run.h), and logs OP_EFFECTS in its place:
  *
- *     nums    the revision before the command, and the length of the command that the client sent
+ *     nums    the revision before the command, and the length of the command that the client sent;
+ *             from level 5, if a script has called TIME: last_us and offset_us after the command (script_time.h)
  *     args    that command with a placeholder for each script; one record for each script that ran
  *
  * ONCE, GUARD and the other commands of a transaction stay as they are. The dry run and every node run the same command
@@ -19,6 +20,7 @@
 #include "store/context/family.h"
 #include "store/coordination/wait.h"
 #include "store/script/script.h"
+#include "store/script/script_time.h"
 
 /* The scripts of one command of the log. Zero-initialize. */
 struct effects {
@@ -33,6 +35,7 @@ struct effects {
     const char *rejection;                /* Dry run: see effects_reject(). Otherwise NULL. */
     uint64_t revision, state_hash;        /* Before the command. */
     size_t command_len;                   /* As the client sent it. */
+    struct script_time time;              /* What the log has for the command. last_us is 0 if it has none. */
     struct command decoded;               /* Dry run: the current script. Replay: the current write. */
     struct outcome_buf out;               /* Replay: the outcome of a write, which nobody reads. */
 
@@ -56,7 +59,7 @@ void effects_add_cut(struct buf *batch);
 /* `room` is the limit on the length of the resulting OP_EFFECTS. */
 int effects_begin_recording(struct family *f, struct bytes command, size_t room, struct command *c);
 /* *c is a command that is OP_EFFECTS or has a script. */
-int effects_begin_replay(struct effects *e, uint64_t revision, struct command *c);
+int effects_begin_replay(struct effects *e, uint64_t revision, unsigned level, struct command *c);
 /* Replaces the command that is being recorded, *c, by one placeholder with the same user. */
 int effects_reduce_to_placeholder(struct effects *e, struct command *c);
 /* Appends the OP_EFFECTS of the command that was recorded, *c. */

@@ -66,6 +66,8 @@ struct script_node {
     /* Appends the outcome of a command with SCRIPT_ASKS_NODE, for a caller with these rights (empty: all).
      * False: this node cannot run such commands. */
     bool (*ask)(void *ctx, struct bytes rights, const struct bytes *args, size_t n, struct outcome_buf *out);
+    /* The Unix time for TIME, or 0 if this node does not know it. May be NULL. */
+    uint64_t (*wall_us)(void *ctx);
 };
 
 /* False: the hash seed of the installed Lua cannot be set. A script below feature level 4 might then diverge, so a

@@ -38,8 +38,9 @@ struct script_run {
     struct heap heap;
     char sha[41];
     bool read_only;
-    int resp; /* redis.setresp() */
-    int64_t wall_ms;
+    int resp;         /* redis.setresp() */
+    int64_t wall_ms;  /* For absolute times in commands. */
+    uint64_t time_us; /* The latest reply to TIME, or 0. */
     uint64_t chance;
     struct watchdog watchdog;
     uint64_t refund, unreported; /* See limits.h. */

@@ -20,6 +20,7 @@
 #define WORKLOADS_FIRST 9 /* So many of them are drawn with everything else. */
 #define LATER_PERCENT 40
 #define PUBSUB_EVERY 11
+#define SCRIPT_EVERY 5
 #define MOVE_PERCENT 60
 #define EPHEMERAL_PERCENT 25
 #define ANY_PERCENT 4 /* They take three times as long as others. */
@@ -56,7 +57,7 @@ const struct workload *const workloads[] = {
     &work_once,      &work_lock,     &work_bank,   &work_list,   &work_limit,  &work_breaker,
     &work_watch,     &work_await,    &work_any,    &work_move,   &work_revoke, &work_rotate,
     &work_ephemeral, &work_members,  &work_zset,   &work_stream, &work_queue,  &work_flow,
-    &work_workflow,  &work_schedule, &work_pubsub, &work_deploy, NULL};
+    &work_workflow,  &work_schedule, &work_pubsub, &work_deploy, &work_script, NULL};
 
 static struct conn *sim_conn_ref(struct conn *c)
 {
@@ -411,6 +412,11 @@ static size_t draw_some(const struct workload **list, size_t n, size_t first, si
     return n;
 }
 
+bool workload_script_may_run(void)
+{
+    return profile.workload != NULL ? profile.workload == &work_script : world.seed % SCRIPT_EVERY == 3;
+}
+
 /* Which workloads a run has: some of them, so that those have more clients. Those that came later are drawn apart, so
  * that runs without them are what they were; every other run that has them has no others. */
 static void draw_workloads(void)
@@ -428,6 +434,8 @@ static void draw_workloads(void)
         list[n++] = &work_ephemeral;
     if (world.seed % PUBSUB_EVERY == 5)
         list[n++] = &work_pubsub;
+    if (workload_script_may_run())
+        list[n++] = &work_script;
     if (profile.crowd) { /* Only then do queues grow long enough to take more than one row. */
         list[0] = world.seed % 2 == 0 ? &work_lock : &work_list;
         n = 1;
@@ -462,6 +470,8 @@ const struct workload *workload_named(const char *name)
     for (size_t i = 0; workloads[i] != &work_any; i++)
         if (strcmp(workloads[i]->name, name) == 0)
             return workloads[i];
+    if (strcmp(work_script.name, name) == 0)
+        return &work_script;
     return strcmp(work_pubsub.name, name) == 0 ? &work_pubsub : NULL;
 }
 

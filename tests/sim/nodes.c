@@ -107,9 +107,9 @@ static uint64_t io_now_ms(struct io *io)
     return node_now_us(node_of_io(io)) / 1000;
 }
 
-static uint64_t io_wall_ms(struct io *io)
+static uint64_t io_wall_us(struct io *io)
 {
-    return wall_of_node_ms(node_of_io(io)->index);
+    return wall_of_node_ms(node_of_io(io)->index) * 1000 + world.now_us % 1000;
 }
 
 static uint64_t io_now_us(struct io *io)
@@ -225,7 +225,7 @@ static void take_disk(struct sim_node *n, struct fakedisk *disk)
     n->ops = *io->ops;
     n->ops.now_ms = io_now_ms;
     n->ops.now_us = io_now_us;
-    n->ops.wall_ms = io_wall_ms;
+    n->ops.wall_us = io_wall_us;
     n->ops.random = io_random;
     n->ops.timer = io_timer;
     n->ops.submit = io_submit;

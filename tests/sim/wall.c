@@ -1,5 +1,6 @@
 /* wall.c - see wall.h */
 #include "tests/sim/wall.h"
+#include "tests/sim/clients.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/world.h"
@@ -69,10 +70,11 @@ static void disturb(struct event *e)
 
 void wall_begin(uint64_t fault_ms)
 {
-    wall = (struct wall){.fault = profile.jobs ? (enum wall_fault)below(CHANCE_WALL, WALL_FAULTS) : WALL_RIGHT};
+    bool has_faults = profile.jobs || (!profile.whole && workload_script_may_run());
+    wall = (struct wall){.fault = has_faults ? (enum wall_fault)below(CHANCE_WALL, WALL_FAULTS) : WALL_RIGHT};
     if (wall.fault == WALL_ONE_WRONG && profile.operators) /* That node could become the only voter. */
         wall.fault = WALL_STEPS;
-    offset_ms = highest_offset_ms = profile.jobs || profile.whole ? EPOCH_MS : 0;
+    offset_ms = highest_offset_ms = has_faults || profile.whole ? EPOCH_MS : 0;
     memset(wrong_ms, 0, sizeof wrong_ms);
     wrong_node = (int)below(CHANCE_WALL, (uint64_t)profile.n_nodes);
     faults_end_us = world.now_us + fault_ms * 1000;

@@ -357,7 +357,7 @@ void cluster_flush(struct cluster *c)
 {
     replica_set_claim(c->replica, store_space_wanted(c->store));
     c->requests.is_diverged = compare_is_in_doubt(&c->compare);
-    if (c->requests.is_held)
+    if (c->requests.is_held || c->requests.proposer.awaits_clocks)
         unix_time_tick(c);
     proposals_raise_level(c);
     member_changes_flush(&c->member_changes);

@@ -63,6 +63,7 @@ struct cluster_options {
 struct unix_time {
     struct wall_clocks clocks;
     bool is_inherited;                 /* The state had job records when the term began. */
+    bool has_jobs;                     /* It had them at the latest tick. */
     uint64_t first_asked_ms, asked_ms; /* Monotonic times of the first and the latest request for the clocks. */
     uint64_t proposed_index;           /* Of the latest correction. */
 };

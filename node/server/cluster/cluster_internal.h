@@ -18,6 +18,8 @@ uint64_t timekeeping_now_ms(const struct cluster *c);
 /* unix_time.c */
 void unix_time_begin_term(struct cluster *c);
 void unix_time_tick(struct cluster *c);
+/* The wall clock for TIME in scripts. 0: this node leads, and has not read a majority of the clocks yet. */
+uint64_t unix_time_for_scripts_us(struct cluster *c);
 void unix_time_message(struct cluster *c, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len);
 
 /* apply.c */

@@ -170,6 +170,11 @@ static bool on_ask(void *ctx, struct bytes rights, const struct bytes *args, siz
     return g->ask != NULL;
 }
 
+static uint64_t on_wall_us(void *ctx)
+{
+    return unix_time_for_scripts_us(ctx);
+}
+
 void script_guard_open(struct cluster *c, unsigned timeout_ms)
 {
     struct script_guard *g = &c->script_guard;
@@ -181,6 +186,7 @@ void script_guard_open(struct cluster *c, unsigned timeout_ms)
                                    .is_stalled = on_is_stalled,
                                    .end = on_end,
                                    .count_subscribers = on_count_subscribers,
-                                   .ask = on_ask};
+                                   .ask = on_ask,
+                                   .wall_us = on_wall_us};
     store_use_script_node(c->store, &g->node);
 }

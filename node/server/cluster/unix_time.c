@@ -3,7 +3,10 @@
  * Once the state has job records, the leader reads the wall clocks every second, and proposes a new offset if
  * wall_clocks.h calls for one. The replicated clock stalls while all nodes are down, so the time may be far behind when
  * a term begins. A new leader therefore holds requests and timers back until the time is known to be right, or until
- * HOLD_MS have passed. */
+ * HOLD_MS have passed.
+ *
+ * From feature level 4, the leader reads the clocks without job records too. TIME in scripts can never go back, so one
+ * wrong clock must not move it ahead. A new leader holds only the scripts back, until a majority has replied. */
 #include "node/server/cluster/cluster_internal.h"
 #include "store/base/little.h"
 #include <inttypes.h>
@@ -17,7 +20,7 @@
 
 static uint64_t wall_ms(const struct cluster *c)
 {
-    return c->io->ops->wall_ms(c->io);
+    return c->io->ops->wall_us(c->io) / 1000;
 }
 
 /* ---- Reading the clocks ---- */
@@ -54,16 +57,21 @@ void unix_time_message(struct cluster *c, uint64_t from, uint8_t kind, const uin
 
 /* ---- Correcting the time ---- */
 
+static size_t list_voters(const struct replica_status *s, uint64_t ret[REPLICA_MEMBERS_MAX])
+{
+    size_t n = 0;
+    for (size_t i = 0; i < s->n_members; i++)
+        if (s->members[i].member.voter)
+            ret[n++] = s->members[i].member.id;
+    return n;
+}
+
 static struct wall_verdict judge(const struct cluster *c, const struct replica_status *s, int64_t offset_ms)
 {
     uint64_t voters[REPLICA_MEMBERS_MAX];
-    size_t n = 0;
     if (c->manual.is_on)
         return (struct wall_verdict){.has_majority = true, .is_agreed = true, .offset_ms = c->manual.offset_ms};
-    for (size_t i = 0; i < s->n_members; i++)
-        if (s->members[i].member.voter)
-            voters[n++] = s->members[i].member.id;
-    return wall_clocks_judge(&c->unix_time.clocks, voters, n, offset_ms, cluster_clock_ms(c));
+    return wall_clocks_judge(&c->unix_time.clocks, voters, list_voters(s, voters), offset_ms, cluster_clock_ms(c));
 }
 
 static void propose_offset(struct cluster *c, int64_t offset_ms, int64_t step_ms)
@@ -95,24 +103,43 @@ static bool correct(struct cluster *c, const struct replica_status *s)
     return false;
 }
 
+uint64_t unix_time_for_scripts_us(struct cluster *c)
+{
+    struct replica_status s;
+    uint64_t voters[REPLICA_MEMBERS_MAX], before_ms = cluster_clock_ms(c), own_us = c->io->ops->wall_us(c->io);
+    if (c->manual.is_on)
+        return (uint64_t)manual_clock_unix_ms(c) * 1000;
+    if (!replica_ready(c->replica))
+        return own_us;
+    replica_status(c->replica, &s);
+    uint64_t now_ms = cluster_clock_ms(c);
+    wall_clocks_note(&c->unix_time.clocks, c->id, own_us / 1000, before_ms, now_ms);
+    return wall_clocks_reached_us(&c->unix_time.clocks, voters, list_voters(&s, voters), own_us, now_ms);
+}
+
 void unix_time_begin_term(struct cluster *c)
 {
     c->unix_time = (struct unix_time){.is_inherited = store_has_jobs(c->store)};
     c->requests.is_held = c->unix_time.is_inherited;
+    c->requests.proposer.awaits_clocks = true;
 }
 
 void unix_time_tick(struct cluster *c)
 {
     struct replica_status s;
-    bool *is_held = &c->requests.is_held;
-    if (c->damaged || !replica_ready(c->replica) || !store_has_jobs(c->store)) {
-        *is_held = false;
+    struct unix_time *t = &c->unix_time;
+    bool *is_held = &c->requests.is_held, *awaits_clocks = &c->requests.proposer.awaits_clocks;
+    bool leads = !c->damaged && replica_ready(c->replica), has_jobs = leads && store_has_jobs(c->store);
+    *is_held = *is_held && has_jobs;
+    if (!leads || (!has_jobs && store_level(c->store) < LEVEL_FOURTH))
         return;
-    }
+    if (has_jobs != t->has_jobs) /* The first job records get fresh readings. */
+        *t = (struct unix_time){.is_inherited = t->is_inherited, .has_jobs = has_jobs};
     replica_status(c->replica, &s);
     uint64_t now_ms = timekeeping_now_ms(c);
-    if (c->unix_time.first_asked_ms == 0 || now_ms >= c->unix_time.asked_ms + (*is_held ? ASK_AGAIN_MS : ASK_EVERY_MS))
+    if (t->first_asked_ms == 0 || now_ms >= t->asked_ms + (*is_held || *awaits_clocks ? ASK_AGAIN_MS : ASK_EVERY_MS))
         ask_voters(c, &s);
-    if (correct(c, &s) || now_ms >= c->unix_time.first_asked_ms + HOLD_MS)
+    if (has_jobs && (correct(c, &s) || now_ms >= t->first_asked_ms + HOLD_MS))
         *is_held = false;
+    *awaits_clocks = unix_time_for_scripts_us(c) == 0;
 }

@@ -59,17 +59,35 @@ static bool majority_is_near(const struct ballot *b, int64_t offset_ms)
     return n >= b->majority;
 }
 
-struct wall_verdict wall_clocks_judge(const struct wall_clocks *w, const uint64_t *voters, size_t n_voters,
-                                      int64_t offset_ms, uint64_t now_ms)
+static struct ballot collect(const struct wall_clocks *w, const uint64_t *voters, size_t n_voters, uint64_t since_ms)
 {
     struct ballot b = {.majority = n_voters / 2 + 1};
-    int64_t least_ms, greatest_ms;
     assert(n_voters <= REPLICA_MEMBERS_MAX);
     for (size_t i = 0; i < n_voters; i++) {
         const struct wall_reading *r = &w->readings[place_of(w, voters[i])];
-        if (r->node == voters[i] && now_ms <= r->asked_ms + READING_AGE_MS_MAX)
+        if (r->node == voters[i] && r->asked_ms >= since_ms)
             b.readings[b.n++] = *r;
     }
+    return b;
+}
+
+uint64_t wall_clocks_reached_us(const struct wall_clocks *w, const uint64_t *voters, size_t n_voters, uint64_t own_us,
+                                uint64_t now_ms)
+{
+    const struct ballot b = collect(w, voters, n_voters, 0);
+    int64_t least_ms, greatest_ms, own_ms = (int64_t)(own_us / 1000) - (int64_t)now_ms;
+    if (b.n < b.majority)
+        return 0;
+    find_bounds(&b, &least_ms, &greatest_ms);
+    bool is_near = own_ms >= least_ms - AGREEMENT_MS && own_ms <= least_ms + AGREEMENT_MS;
+    return is_near ? own_us : (now_ms + (uint64_t)least_ms) * 1000;
+}
+
+struct wall_verdict wall_clocks_judge(const struct wall_clocks *w, const uint64_t *voters, size_t n_voters,
+                                      int64_t offset_ms, uint64_t now_ms)
+{
+    const struct ballot b = collect(w, voters, n_voters, now_ms > READING_AGE_MS_MAX ? now_ms - READING_AGE_MS_MAX : 0);
+    int64_t least_ms, greatest_ms;
     find_bounds(&b, &least_ms, &greatest_ms);
     if (least_ms > offset_ms + WALL_CLOCKS_DRIFT_MS)
         offset_ms = least_ms;

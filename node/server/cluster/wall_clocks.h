@@ -23,6 +23,11 @@ struct wall_clocks {
 /* The node read wall_ms between the replicated times asked_ms and now_ms. An impossible reading is ignored. */
 void wall_clocks_note(struct wall_clocks *w, uint64_t node, uint64_t wall_ms, uint64_t asked_ms, uint64_t now_ms);
 
+/* The Unix time that a majority of the voters has certainly reached, or own_us if that is within a second of it.
+ * Readings of any age count. 0: no majority has one. */
+uint64_t wall_clocks_reached_us(const struct wall_clocks *w, const uint64_t *voters, size_t n_voters, uint64_t own_us,
+                                uint64_t now_ms);
+
 struct wall_verdict {
     bool has_majority; /* A majority has recent readings. If not, the offset is unchanged. */
     bool is_agreed;    /* A majority of the clocks is within a second of the offset. */

@@ -106,6 +106,8 @@ static bool may_replay(const struct requests *q)
 
 static uint64_t dry_run_at_us(const struct requests *q)
 {
+    if (q->proposer.awaits_clocks)
+        return UINT64_MAX;
     if (store_applied(q->store) >= replica_last(q->replica))
         return 0;
     return may_replay(q) ? q->proposer.replay_at_us : UINT64_MAX;

@@ -19,6 +19,7 @@ struct proposer {
     uint64_t replay_at_us;   /* No dry run replays entries before this time. */
     uint64_t slow_index;     /* The latest entry whose scripts took long. */
     uint64_t proposed_us;    /* When this node last proposed batches. */
+    bool awaits_clocks;      /* A new leader runs no script until it has read the wall clocks (unix_time.c). */
     bool is_stamped;         /* The batches that are being proposed must keep their headers. */
 };
 
