@@ -34,6 +34,20 @@ void core_expire_election_timer(struct raft *r)
     r->candidate_state.disrupt_leader = false;
 }
 
+void core_resume_election(struct raft *r)
+{
+    assert(raft_state(r) == RAFT_CANDIDATE);
+    assert(r->voted_for == r->id);
+    r->candidate_state.in_pre_vote = false;
+    for (unsigned i = 0, place = 0; i < r->configuration.n; i++) {
+        const struct raft_server *s = &r->configuration.servers[i];
+        if (s->id == r->id)
+            place++;
+        else if (s->role == RAFT_VOTER)
+            r->candidate_state.votes[place++].grant = false;
+    }
+}
+
 void core_enter_next_term(struct raft *r)
 {
     assert(raft_state(r) == RAFT_FOLLOWER);

@@ -25,6 +25,11 @@ uint64_t core_forget_leader(struct raft *r);
  * the election starts, so the caller must step the core with RAFT_TIMEOUT before any other event. */
 void core_expire_election_timer(struct raft *r);
 
+/* Return a candidate from a later pre-vote to the election of its current term, with no votes but its own.
+ * Safety: a pre-vote changes neither the term nor the vote. The caller has checked that the node has been a candidate
+ * ever since it requested the votes of this term, so its log and configuration are the ones that were voted on. */
+void core_resume_election(struct raft *r);
+
 /* Move a follower that is the only voter to the next term, with its own vote. The core would make it leader in its
  * current term, in which nodes with an older configuration may have elected another leader.
  * Safety: this is the first step of every election (thesis 3.4): the term only grows, and no vote was cast in the new

@@ -79,12 +79,24 @@ static uint64_t due_ms(const struct replica *r)
     return r->raft.election_timer_start + (has_leader(r) ? least_ms(r) : patience_ms(r));
 }
 
+/* For its own entries to be on disk: soon, while the core would wait for another timeout. */
+static bool must_wait(const struct replica *r)
+{
+    return r->raft.last_stored < raft_last_index((struct raft *)&r->raft) && !r->raft.snapshot.installing;
+}
+
+static bool may_campaign(const struct replica *r)
+{
+    return raft_state((struct raft *)&r->raft) != RAFT_LEADER && !must_wait(r) && !votes_are_pending(r) &&
+           !r->distrusted && r->postponed == 0 && !replica_lacks_entries(r);
+}
+
 uint64_t election_timer(const struct replica *r)
 {
     uint64_t at = due_ms(r), now = replica_now(r);
     if (at > now)
         return at;
-    return r->listens ? now + ELECTION_LISTEN_MS : guard_timeout(&r->raft, now);
+    return r->listens || may_campaign(r) ? now + ELECTION_LISTEN_MS : guard_timeout(&r->raft, now);
 }
 
 /* Stand in so many ms from now at the latest, unless a leader is heard before. */
@@ -129,6 +141,13 @@ void replica_was_busy(struct replica *r, uint64_t ms)
         core_set_election_timer(&r->raft, since < now ? since : now);
 }
 
+/* A voter's timeout counts from the moment at which its vote leaves. */
+void election_vote_is_durable(struct replica *r)
+{
+    if (raft_state(&r->raft) == RAFT_FOLLOWER && !has_leader(r) && raft_voted_for(&r->raft) != 0)
+        core_set_election_timer(&r->raft, replica_now(r));
+}
+
 /* ---- The timer ---- */
 
 /* By the list in force. */
@@ -139,12 +158,6 @@ static bool is_only_voter(const struct replica *r)
         if (c->servers[i].role == RAFT_VOTER && c->servers[i].id != r->id)
             return false;
     return replica_is_voter(r, r->id);
-}
-
-/* For its own entries to be on disk: soon, while the core would wait for another timeout. */
-static bool must_wait(const struct replica *r)
-{
-    return r->raft.last_stored < raft_last_index((struct raft *)&r->raft) && !r->raft.snapshot.installing;
 }
 
 static void stand(struct replica *r)
@@ -158,7 +171,7 @@ static void stand(struct replica *r)
     core_expire_election_timer(&r->raft);
     if (raft_state(&r->raft) == RAFT_FOLLOWER && is_only_voter(r) && !r->raft.snapshot.installing) {
         core_enter_next_term(&r->raft);
-        replica_store_vote(r);
+        votes_store(r);
     }
     r->refusals = 0;
     r->yielded_before = r->yields && raft_state(&r->raft) == RAFT_CANDIDATE;
@@ -171,7 +184,7 @@ static void time_is_over(struct replica *r)
 {
     if (has_leader(r))
         forget_leader(r);
-    else if (!must_wait(r) && !r->distrusted && r->postponed == 0 && !replica_lacks_entries(r))
+    else if (may_campaign(r))
         stand(r);
 }
 

@@ -204,11 +204,22 @@ static void spread_news(struct replica *r)
             identity_tell(r, r->peers[k]);
 }
 
+static void store_peer_dirs(struct replica *r)
+{
+    struct background_file *file = &r->peer_dirs.file;
+    bool has_failed = file->error[0] != '\0';
+    if (has_failed && !r->has_reported_peer_dirs)
+        replica_say(r, 1, "cannot update the file " PEER_DIRS_NAME " (%s): new peers do not count until that succeeds",
+                    file->error);
+    r->has_reported_peer_dirs = has_failed;
+    background_file_poll(file);
+}
+
 void identity_note(struct replica *r)
 {
     const struct raft_configuration *c = &r->raft.configuration;
     uint64_t commit = raft_commit_index(&r->raft);
-    peer_dirs_save(&r->peer_dirs);
+    store_peer_dirs(r);
     spread_news(r);
     rejections_review(r);
     if (raft_state(&r->raft) != RAFT_LEADER)

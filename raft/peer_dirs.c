@@ -1,7 +1,5 @@
-/* peer_dirs.c - see peer_dirs.h. The file is small and is written whole, once for each directory met and each new start
- * of one:
- * a crash leaves the old file or the new one. A start number that cannot be stored is no reason to turn a peer away; a
- * directory that cannot be is, since after our next start another one could pass for it. */
+/* peer_dirs.c - see peer_dirs.h. The file is small. It is replaced for each new directory and each new start of one, so
+ * a crash leaves the old file or the new one. */
 #include "raft/peer_dirs.h"
 #include "raft/io/crc32c.h"
 #include "raft/io/le.h"
@@ -43,8 +41,9 @@ static struct peer_dir node_decode(const uint8_t *bytes, bool is_first_version)
     return node;
 }
 
-static size_t encode(const struct peer_dirs *k, uint8_t bytes[PEER_DIRS_FILE_BYTES])
+static size_t encode(const void *ctx, uint8_t *bytes)
 {
+    const struct peer_dirs *k = ctx;
     size_t len = PEER_DIRS_HEAD_BYTES;
     memset(bytes, 0, PEER_DIRS_HEAD_BYTES);
     le32_put(bytes + 4, PEER_DIRS_VERSION);
@@ -56,12 +55,10 @@ static size_t encode(const struct peer_dirs *k, uint8_t bytes[PEER_DIRS_FILE_BYT
     return len;
 }
 
-static int store(struct peer_dirs *k)
+/* The version of the file that the next change will have. */
+static uint64_t next_version(const struct peer_dirs *k)
 {
-    uint8_t bytes[PEER_DIRS_FILE_BYTES];
-    int rc = io_replace_file(k->io, PEER_DIRS_NAME, PEER_DIRS_NAME_NEW, bytes, encode(k, bytes));
-    k->unsaved = rc != 0;
-    return rc == 0 ? 0 : PEER_DIRS_EIO;
+    return k->file.version + 1;
 }
 
 static int decode(struct peer_dirs *k, const uint8_t *bytes, size_t len)
@@ -83,7 +80,13 @@ static int decode(struct peer_dirs *k, const uint8_t *bytes, size_t len)
 int peer_dirs_open(struct peer_dirs *k, struct io *io, char error[256])
 {
     uint8_t bytes[PEER_DIRS_FILE_BYTES + 1];
-    *k = (struct peer_dirs){.io = io};
+    *k = (struct peer_dirs){.file = {.io = io,
+                                     .lane = IO_LANE_LOG, /* The other lane may be busy for seconds. */
+                                     .name = PEER_DIRS_NAME,
+                                     .draft = PEER_DIRS_NAME_NEW,
+                                     .bytes_max = PEER_DIRS_FILE_BYTES,
+                                     .encode = encode,
+                                     .ctx = k}};
     long len = io_read_file(io, PEER_DIRS_NAME, bytes, sizeof bytes);
     if (len == IO_ENOENT)
         return 0;
@@ -100,40 +103,27 @@ int peer_dirs_open(struct peer_dirs *k, struct io *io, char error[256])
     return rc;
 }
 
+void peer_dirs_close(struct peer_dirs *k)
+{
+    background_file_release(&k->file);
+}
+
 /* ---- Meeting ---- */
-
-static int add(struct peer_dirs *k, struct peer_dir node)
-{
-    if (k->n == PEER_DIRS_NODES_MAX) {
-        snprintf(io_error(), IO_ERROR_MAX, "too many nodes are on record (limit: %d)", PEER_DIRS_NODES_MAX);
-        return PEER_DIRS_EIO;
-    }
-    k->nodes[k->n++] = node;
-    int rc = store(k);
-    k->n -= rc != 0;
-    k->has_news |= rc == 0;
-    return rc;
-}
-
-static int meet_named(struct peer_dirs *k, struct peer_dir *node, uint64_t incarnation, uint64_t start, uint64_t lot)
-{
-    node->incarnation = incarnation;
-    node->start = start;
-    node->lot = lot;
-    int rc = store(k);
-    if (rc != 0)
-        node->incarnation = 0;
-    k->has_news |= rc == 0;
-    return rc;
-}
 
 int peer_dirs_meet(struct peer_dirs *k, uint64_t id, uint64_t incarnation, uint64_t start, uint64_t lot, uint64_t last)
 {
     struct peer_dir *node = find(k, id);
-    if (node == NULL)
-        return add(k, (struct peer_dir){.id = id, .incarnation = incarnation, .start = start, .lot = lot});
-    if (node->incarnation == 0)
-        return meet_named(k, node, incarnation, start, lot);
+    if (node == NULL && k->n == PEER_DIRS_NODES_MAX) {
+        snprintf(io_error(), IO_ERROR_MAX, "too many nodes are on record (limit: %d)", PEER_DIRS_NODES_MAX);
+        return PEER_DIRS_EIO;
+    }
+    if (node == NULL || node->incarnation == 0) {
+        node = node != NULL ? node : &k->nodes[k->n++];
+        *node = (struct peer_dir){id, incarnation, start, 0, lot, next_version(k)};
+        k->has_news = true;
+        background_file_change(&k->file);
+        return 0;
+    }
     if (node->incarnation != incarnation)
         return PEER_DIRS_EOTHER;
     bool is_new = start > node->start || (start == node->start && node->lot == 0 && lot != 0);
@@ -143,7 +133,7 @@ int peer_dirs_meet(struct peer_dirs *k, uint64_t id, uint64_t incarnation, uint6
         node->start = start;
         node->lot = lot;
         k->has_news = true;
-        store(k);
+        background_file_change(&k->file);
     }
     return 0;
 }
@@ -171,12 +161,14 @@ static bool hear_of(struct peer_dirs *k, const struct peer_dir *told)
     struct peer_dir *node = find(k, told->id);
     if (told->id == 0 || told->incarnation == 0 || (node == NULL && k->n == PEER_DIRS_NODES_MAX))
         return false;
-    if (node == NULL)
-        k->nodes[k->n++] = *told;
-    else if (node->incarnation == 0 || (node->incarnation == told->incarnation && node->start < told->start))
-        *node = (struct peer_dir){told->id, told->incarnation, told->start, node->held, told->lot};
-    else
+    if (node == NULL) {
+        node = &k->nodes[k->n++];
+        *node = (struct peer_dir){.id = told->id};
+    }
+    if (node->incarnation != 0 && (node->incarnation != told->incarnation || node->start >= told->start))
         return false;
+    uint64_t version = node->incarnation == 0 ? next_version(k) : node->version;
+    *node = (struct peer_dir){told->id, told->incarnation, told->start, node->held, told->lot, version};
     return true;
 }
 
@@ -190,15 +182,15 @@ int peer_dirs_hear(struct peer_dirs *k, const uint8_t *bytes, size_t len)
         any |= hear_of(k, &told);
     }
     if (any)
-        store(k);
+        background_file_change(&k->file);
     k->has_news |= any;
     return 0;
 }
 
-void peer_dirs_save(struct peer_dirs *k)
+bool peer_dirs_is_durable(const struct peer_dirs *k, uint64_t id)
 {
-    if (k->unsaved)
-        store(k);
+    const struct peer_dir *node = find((struct peer_dirs *)k, id);
+    return node == NULL || node->version <= k->file.durable_version;
 }
 
 bool peer_dirs_has_met(const struct peer_dirs *k, uint64_t id)
@@ -225,14 +217,14 @@ static size_t name_all(struct peer_dirs *k, const uint64_t *ids, size_t n)
     size_t before = k->n;
     for (size_t i = 0; i < n && k->n < PEER_DIRS_NODES_MAX; i++)
         if (find(k, ids[i]) == NULL)
-            k->nodes[k->n++] = (struct peer_dir){.id = ids[i]};
+            k->nodes[k->n++] = (struct peer_dir){.id = ids[i], .version = next_version(k)};
     return k->n - before;
 }
 
 void peer_dirs_name(struct peer_dirs *k, const uint64_t *ids, size_t n)
 {
     if (name_all(k, ids, n) > 0)
-        store(k); /* A failure is made good by peer_dirs_save(). */
+        background_file_change(&k->file);
 }
 
 static bool has_gone(uint64_t id, const uint64_t *members, size_t n)
@@ -254,7 +246,7 @@ void peer_dirs_members(struct peer_dirs *k, const uint64_t *ids, size_t n)
             k->nodes[kept++] = k->nodes[i];
     k->n = kept;
     if (name_all(k, ids, n) > 0 || kept < before)
-        store(k);
+        background_file_change(&k->file);
 }
 
 uint64_t peer_dirs_highest(const struct peer_dirs *k)

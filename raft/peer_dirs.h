@@ -17,7 +17,7 @@
  * incarnation, start, held, lot u64. Written as "known.new" and renamed. Version 1, which is read, too, has no more of
  * a node than the first three. */
 #pragma once
-#include "raft/io/io.h"
+#include "raft/io/background_file.h"
 
 #define PEER_DIRS_NAME "known"
 #define PEER_DIRS_NAME_NEW "known.new"
@@ -34,31 +34,32 @@ enum peer_dirs_err {
 
 struct peer_dir {
     uint64_t id, incarnation, start; /* incarnation 0: named, not met */
-    uint64_t held; /* Committed entries up to here were acknowledged by it. Stored with the rest only. */
-    uint64_t lot;  /* Of its last start; 0: not known */
+    uint64_t held;    /* Committed entries up to here were acknowledged by it. Stored with the rest only. */
+    uint64_t lot;     /* Of its last start; 0: not known */
+    uint64_t version; /* Of the file, from which it has this id and incarnation. Not stored. */
 };
 
 struct peer_dirs {
-    struct io *io;
+    struct background_file file;
     struct peer_dir nodes[PEER_DIRS_NODES_MAX];
     size_t n;
-    bool unsaved;  /* Something could not be stored yet. */
     bool has_news; /* Somebody was met for the first time, or after another start, that others may not know of. */
 };
 
 /* Read the file; without one nobody is known. Blocking. PEER_DIRS_EIO, PEER_DIRS_ECORRUPT, with a sentence. */
 int peer_dirs_open(struct peer_dirs *k, struct io *io, char error[256]);
-/* Is this the directory of node `id`? One met for the first time is, and is remembered durably before this returns.
+void peer_dirs_close(struct peer_dirs *k);
+/* Is this the directory of node `id`? One met for the first time is, and is stored in the background.
  * lot: 0 when it drew none. last: index of the last entry in its log. PEER_DIRS_EOTHER, PEER_DIRS_EOLDER;
- * PEER_DIRS_EIO: it could not be remembered. */
+ * PEER_DIRS_EIO: too many nodes are on record. */
 int peer_dirs_meet(struct peer_dirs *k, uint64_t id, uint64_t incarnation, uint64_t start, uint64_t lot, uint64_t last);
 /* Nodes tell one another whom they have met of these members: who joined while a node was away would take any directory
  * for its own. bytes: PEER_DIRS_NODE_BYTES for each, as in the file, without `held`. Returns how many bytes there
  * are. */
 size_t peer_dirs_tell(const struct peer_dirs *k, const uint64_t *ids, size_t n, uint8_t *bytes);
 int peer_dirs_hear(struct peer_dirs *k, const uint8_t *bytes, size_t len); /* PEER_DIRS_ECORRUPT: no such bytes. */
-/* Store what could not be stored when it was new. Now and then. */
-void peer_dirs_save(struct peer_dirs *k);
+/* False while the record of node `id`, or the directory in it, is only in memory. */
+bool peer_dirs_is_durable(const struct peer_dirs *k, uint64_t id);
 /* Has a directory of node `id` been met? */
 bool peer_dirs_has_met(const struct peer_dirs *k, uint64_t id);
 /* Returns the incarnation of the directory that node `id` was met with; 0: none. */

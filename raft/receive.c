@@ -32,7 +32,7 @@ static void feed(struct replica *r, struct raft_message *m, struct batch *given)
     event.receive.message = m;
     if (m->type == RAFT_APPEND_ENTRIES)
         guard_commit(&r->raft, &m->append_entries);
-    if (lost_entries_forbid(r, m) || election_handed_over(r, m) || election_ignores(r, m))
+    if (lost_entries_forbid(r, m) || election_handed_over(r, m) || votes_take(r, m) || election_ignores(r, m))
         return;
     election_weigh(r, m);
     replica_step(r, &event, given);
@@ -172,6 +172,8 @@ void replica_receive(struct replica *r, uint64_t from, uint8_t kind, const uint8
     struct frame_wanted wanted;
     if (r->failed || !r->opened || (r->rejections.disputed_by != 0 && counts_us(kind)))
         return;
+    if (is_reply(kind) && !peer_dirs_is_durable(&r->peer_dirs, from))
+        return; /* After a crash, another directory could pass for the one that was counted. */
     if (is_reply(kind))
         replica_heard(r, from);
     if (r->fetch.awaiting) {

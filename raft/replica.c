@@ -1,11 +1,11 @@
 /* replica.c - the step loop: each event goes into the core, and what the core asks for is carried out in the order that
  * makes it safe:
  *
- *     term and vote durable -> entries into the log -> messages out -> apply what is committed -> timer
+ *     term and vote to the disk -> entries into the log -> messages out -> apply what is committed -> timer
  *
- * A vote leaves only after it is on disk; entries are written while their copies are already under way to followers,
- * and the core counts our own copy only when on_durable says so. Events that follow from an update (a committed
- * configuration, a new leader's barrier) are fed when the update has been used up, since the next raft_step()
+ * A vote leaves only after it is on disk (votes.h); entries are written while their copies are already under way to
+ * followers, and the core counts our own copy only when on_durable says so. Events that follow from an update (a
+ * committed configuration, a new leader's barrier) are fed when the update has been used up, since the next raft_step()
  * invalidates it.
  * Failure: a step that fails half-way leaves the core undefined, and a log that failed to write must not be written
  * again. Both end in replica_fail(): from then on nothing is stepped, sent or applied, and the owner exits. */
@@ -49,13 +49,6 @@ uint64_t replica_now(const struct replica *r)
 
 /* ---- Carrying out an update ---- */
 
-void replica_store_vote(struct replica *r)
-{
-    int rc = log_set_vote(r->log, raft_current_term(&r->raft), raft_voted_for(&r->raft));
-    if (rc != 0)
-        replica_fail(r, "cannot persist the term and vote: %s", io_error());
-}
-
 /* The core's own barrier of a new leader: eight bytes that are ours from now on. */
 static void append_barrier(struct replica *r, uint64_t index, const struct raft_entry *e)
 {
@@ -88,7 +81,7 @@ static void append_entries(struct replica *r, const struct raft_update *u, struc
 
 static void send_messages(struct replica *r, const struct raft_update *u)
 {
-    assert(log_term(r->log) == raft_current_term(&r->raft)); /* Term and vote are durable first (thesis 3.8). */
+    assert(log_term(r->log) == raft_current_term(&r->raft)); /* Or votes_hold() would let a promise pass. */
     assert(log_vote(r->log) == raft_voted_for(&r->raft));
     for (unsigned i = 0; i < u->messages.n && !r->failed; i++) {
         struct raft_message m = u->messages.batch[i];
@@ -135,10 +128,11 @@ static void apply_entry(struct replica *r, uint64_t index)
     blob_unref(e.blob);
 }
 
-/* While a snapshot is being installed the commit index may already name entries that are only in it. */
+/* While a snapshot is being installed the commit index may already name entries that are only in it. The state must not
+ * reach the disk before the term in which it was committed, or the node could later follow a leader that lacks it. */
 static bool has_to_apply(const struct replica *r)
 {
-    return !r->failed && r->opened && !r->distrusted && !r->raft.snapshot.installing &&
+    return !r->failed && r->opened && !r->distrusted && !r->raft.snapshot.installing && log_vote_is_durable(r->log) &&
            r->applied < raft_commit_index(&r->raft) && r->applied < log_last(r->log) &&
            r->applied + 1 != r->postponed && (r->owner.is_backlogged == NULL || !r->owner.is_backlogged(r->owner.ctx));
 }
@@ -282,7 +276,7 @@ static void carry_out(struct replica *r, const struct raft_update *u, struct bat
     if ((u->flags & (RAFT_UPDATE_ENTRIES)) && given != NULL && u->entries.batch != &r->raft.barrier)
         given->taken = true; /* Also when something below fails: the core frees only what it did not take. */
     if ((u->flags & (RAFT_UPDATE_CURRENT_TERM)) || (u->flags & (RAFT_UPDATE_VOTED_FOR)))
-        replica_store_vote(r);
+        votes_store(r);
     if (!r->failed && (u->flags & (RAFT_UPDATE_ENTRIES)))
         append_entries(r, u, given);
     if (!r->failed && (u->flags & (RAFT_UPDATE_MESSAGES)))
@@ -317,6 +311,7 @@ static int step(struct replica *r, struct raft_event *event, struct batch *given
     }
     for (unsigned i = 0; (u.flags & (RAFT_UPDATE_MESSAGES)) && i < u.messages.n; i++)
         guard_stale_answer(event, &u.messages.batch[i]);
+    votes_follow_core(r);
     carry_out(r, &u, given);
     bool leads = raft_state(&r->raft) == RAFT_LEADER, has_entries = (u.flags & (RAFT_UPDATE_ENTRIES)) != 0;
     bool snapshot = (u.flags & (RAFT_UPDATE_SNAPSHOT)) != 0;

@@ -10,6 +10,7 @@
 #include "raft/snapshot_receive.h"
 #include "raft/snapshot_send.h"
 #include "raft/state_fetch.h"
+#include "raft/votes.h"
 
 /* Entries of one submit or one received message, as the core and as the log see them, side by side. */
 struct batch {
@@ -82,6 +83,7 @@ struct replica {
     unsigned refusals;           /* Candidate: of this attempt. */
     bool yields, yielded_before; /* Candidate: leaves this attempt to a rival; did so in the previous attempt. */
     uint64_t may_stand_until_ms; /* Though we are no voter by our own list: ours is the newest log. */
+    struct votes votes;
 
     uint64_t applied;
     uint64_t kept_alive_ms;                        /* When replica_keep_alive() last sent something. */
@@ -117,6 +119,7 @@ struct replica {
     bool distrusted;    /* The owner's state is wrong: nothing is made of it any more. */
     bool has_reported_loss;
     struct peer_dirs peer_dirs;
+    bool has_reported_peer_dirs; /* That they cannot be stored. */
     struct rejections rejections;
     uint64_t identity; /* The cluster's. Until one is stored, it is that of a peer that accepted us. */
 
@@ -147,7 +150,6 @@ struct replica {
 int replica_step(struct replica *r, struct raft_event *event, struct batch *given);
 /* Sets the timer to what is due first. After a step and a timer that is done already. */
 void replica_arm(struct replica *r);
-void replica_store_vote(struct replica *r);
 /* Leadership, as far as it has changed. */
 void replica_tell_owner(struct replica *r);
 void replica_fail(struct replica *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -191,6 +193,7 @@ void election_asked(struct replica *r, const struct raft_request_vote *v);
 void election_refused(struct replica *r, const struct raft_request_vote_result *v);
 /* Was this the word that hands leadership to us, the only voter? The core would lead in its sender's term. */
 bool election_handed_over(struct replica *r, const struct raft_message *m);
+void election_vote_is_durable(struct replica *r);
 /* Who leads and is no voter hands over. */
 void election_give_way(struct replica *r);
 

@@ -75,6 +75,7 @@ static int open_log(struct replica *r, const struct replica_options *o, char err
                                   .reserve_bytes = o->reserve_bytes,
                                   .spares = REPLICA_SEGMENT_SPARES,
                                   .on_durable = replica_log_is_durable,
+                                  .on_vote_durable = votes_on_durable,
                                   .on_failed = log_has_failed,
                                   .ctx = r};
     memcpy(options.cluster_id, o->cluster_id, sizeof options.cluster_id);
@@ -222,6 +223,7 @@ void replica_close(struct replica *r)
     replica_stop(r);
     snapshot_receive_release(r);
     snapshot_send_release(r);
+    peer_dirs_close(&r->peer_dirs);
     log_close(r->log);
     if (r->raft.address != NULL && !r->core_broken)
         raft_close(&r->raft, NULL);

@@ -251,9 +251,12 @@ void send_commits(struct replica *r)
             send_empty(r, r->peers[k]);
 }
 
-void send_message(struct replica *r, const struct raft_message *m)
+void send_message(struct replica *r, const struct raft_message *message)
 {
     uint8_t kind, buf[FRAME_SMALL_BYTES_MAX];
+    struct raft_message copy = *message, *m = &copy;
+    if (votes_hold(r, m))
+        return;
     if (!replica_link_up(r, m->server_id) || r->rejections.disputed_by != 0)
         return; /* Lost, as on any network; the core sends again. */
     if (m->type == RAFT_APPEND_ENTRIES) {

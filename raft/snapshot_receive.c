@@ -142,6 +142,15 @@ static void have_it(struct replica *r, uint64_t from, const struct frame_install
     send_message(r, &result);
 }
 
+/* The term and the highest ID must reach the disk before the state does: the entries that named that ID never come
+ * here. The sender repeats its announcement. */
+static bool is_prepared_for(struct replica *r, const struct frame_install *m)
+{
+    if (m->highest_id != 0)
+        peer_dirs_name(&r->peer_dirs, &m->highest_id, 1);
+    return log_vote_is_durable(r->log) && peer_dirs_is_durable(&r->peer_dirs, m->highest_id);
+}
+
 /* A state that is not trusted is about to be quarantined: one that took its place now would go, too, with all that had
  * been acknowledged on the strength of it. */
 static void take_head(struct replica *r, uint64_t from, const struct frame_install *m)
@@ -163,7 +172,7 @@ static void take_head(struct replica *r, uint64_t from, const struct frame_insta
     /* It comes from the newest leader, who has begun anew. Even at the same index it may be another file. */
     if (filling)
         drop(r, "a new snapshot transfer has started");
-    if (in->state == RECEIVE_IDLE) /* Else still being written or checked; the leader will ask again. */
+    if (in->state == RECEIVE_IDLE && is_prepared_for(r, m)) /* Else the leader will ask again. */
         begin(r, from, m);
 }
 
@@ -389,8 +398,6 @@ void snapshot_receive_update(struct replica *r, const struct raft_snapshot_metad
 {
     struct snapshot_receive *in = &r->receiving;
     assert(in->state == RECEIVE_CHECKING && metadata->index == in->head.last_index);
-    if (in->head.highest_id != 0) /* The entries that named it never come here. */
-        peer_dirs_name(&r->peer_dirs, &in->head.highest_id, 1);
     if (put_in_place(r) != 0) {
         struct raft_configuration conf = metadata->configuration;
         raft_configuration_close(&conf);

@@ -56,7 +56,8 @@ void transfer_continue(struct replica *r)
         return;
     }
     if (replica_match(r, r->transfer_to) != raft_last_index(&r->raft)) {
-        if (replica_now(r) < r->transfer_began_ms + r->election_timeout_ms)
+        uint64_t fsyncs_ms = 2 * log_sync_us_median(r->log) / 1000; /* The target's running fsync, and its next. */
+        if (replica_now(r) < r->transfer_began_ms + r->election_timeout_ms + fsyncs_ms)
             return;
         replica_say(r, 1, "leadership transfer canceled: node %llu did not catch up in time",
                     (unsigned long long)r->transfer_to);

@@ -17,14 +17,10 @@
 #define ROOMY_BYTES (UINT64_C(8) << 30)
 #define CACHE_MARGIN_PART 64 /* Of memory_bytes: lets a new leader send the last entries without reading the disk. */
 #define WATERMARK_SYNC_MS 1000
-#define FULL_AGAIN_MS 100 /* Before what did not fit on the disk is written again. */
 
 #define log_of_group_job(j) ((struct log *)((char *)(j) - offsetof(struct log, group.job)))
 #define log_of_watermark_job(j) ((struct log *)((char *)(j) - offsetof(struct log, watermark_sync.job)))
 #define log_of_spares(s) ((struct log *)((char *)(s) - offsetof(struct log, spares)))
-
-static void pump(struct log *l);
-static int store_meta(struct log *l, struct meta_state *state);
 
 /* ---- Closing ---- */
 
@@ -56,19 +52,19 @@ static void mark_end(struct log *l)
 {
     if (l->failed)
         return;
-    struct meta_state state = l->meta.state;
+    struct meta_state state = meta_update_newest(l);
     state.segment = l->group.number;
     state.synced = entries_end(l, l->group.offset);
     if (!l->marked)
         group_commit_mark(&l->group, l->terms.last); /* Failing costs only the mark. */
-    if (state.synced != l->meta.state.synced || state.segment != l->meta.state.segment)
+    if (state.synced != l->meta.state.synced || state.segment != l->meta.state.segment || meta_update_is_pending(l))
         meta_store(&l->meta, &state);
     watermark_sync(&l->watermark);
 }
 
-static void close_when_idle(struct log *l)
+void log_close_when_idle(struct log *l)
 {
-    if (l->writing || l->watermark_sync.is_running || l->spares.state != SPARES_IDLE)
+    if (l->writing || l->meta_update.is_running || l->watermark_sync.is_running || l->spares.state != SPARES_IDLE)
         return;
     mark_end(l);
     log_destroy(l);
@@ -85,12 +81,12 @@ void log_close(struct log *l)
         l->writing = false;
         l->failed = true;
     }
-    close_when_idle(l);
+    log_close_when_idle(l);
 }
 
 /* ---- Failing ---- */
 
-static void fail(struct log *l, const char *why)
+void log_fail(struct log *l, const char *why)
 {
     if (l->failed)
         return;
@@ -176,10 +172,12 @@ static void submit_group(struct log *l)
 }
 
 /* Start the next group if there is something to write and none is under way. */
-static void pump(struct log *l)
+void log_pump(struct log *l)
 {
     struct group_commit *g = &l->group;
     if (l->writing || l->failed || l->closing || (!l->reset_pending && l->next_write > l->terms.last))
+        return;
+    if (meta_update_is_pending(l))
         return;
     g->turn = false;
     g->ran = false;
@@ -294,7 +292,7 @@ static void wrote_last(struct log *l)
 {
     l->failed |= !l->group.ran || l->group.rc != 0;
     l->marked = false;
-    close_when_idle(l);
+    log_close_when_idle(l);
 }
 
 static int take_result(struct log *l)
@@ -310,12 +308,12 @@ static int take_result(struct log *l)
 /* A later truncation may take the log below the lost entry again, which is then no loss. */
 static int forget_repaired_loss(struct log *l)
 {
-    struct log_id lost = l->meta.state.lost;
+    struct meta_state state = meta_update_newest(l);
+    struct log_id lost = state.lost;
     if (lost.term == 0 || log_id_before((struct log_id){terms_at(&l->terms, l->durable), l->durable}, lost))
         return 0;
-    struct meta_state state = l->meta.state;
     state.lost = (struct log_id){0};
-    return store_meta(l, &state);
+    return meta_update_begin(l, state);
 }
 
 static void wrote(struct io_job *job)
@@ -324,7 +322,7 @@ static void wrote(struct io_job *job)
     assert(l->writing);
     l->waits_for_space = l->group.ran && l->group.rc == LOG_ENOSPC && !l->closing;
     if (l->waits_for_space) { /* To those who wait it is a slow disk. */
-        l->again_ms = l->io->ops->now_ms(l->io) + FULL_AGAIN_MS;
+        l->again_ms = l->io->ops->now_ms(l->io) + LOG_FULL_AGAIN_MS;
         spares_give(&l->spares, 0); /* The group cannot move to a spare, but can use its space. */
         return;
     }
@@ -336,7 +334,7 @@ static void wrote(struct io_job *job)
     uint64_t durable = newly_durable(l);
     bool written = l->group.rc == 0;
     if (!written || take_result(l) != 0) {
-        fail(l, written ? "out of memory" : l->group.why);
+        log_fail(l, written ? "out of memory" : l->group.why);
         return;
     }
     if (durable > 0)
@@ -348,7 +346,7 @@ static void wrote(struct io_job *job)
     }
     evict(l);
     uint64_t term = terms_at(&l->terms, durable);
-    pump(l); /* First: the disk need not wait for what the owner does with the news. */
+    log_pump(l); /* First: the disk need not wait for what the owner does with the news. */
     spares_pump(&l->spares);
     if (durable > 0)
         l->options.on_durable(l->options.ctx, durable, term);
@@ -366,9 +364,9 @@ static void synced_watermark(struct io_job *job)
     struct log *l = log_of_watermark_job(job);
     l->watermark_sync.is_running = false;
     if (l->closing)
-        close_when_idle(l);
+        log_close_when_idle(l);
     else if (l->watermark_sync.error[0] != '\0')
-        fail(l, l->watermark_sync.error);
+        log_fail(l, l->watermark_sync.error);
 }
 
 static void poll_watermark(struct log *l)
@@ -386,6 +384,7 @@ static void poll_watermark(struct log *l)
 void log_poll(struct log *l)
 {
     poll_watermark(l);
+    meta_update_poll(l);
     if (!l->failed)
         spares_shed(&l->spares);
     if (l->again_ms == 0 || l->io->ops->now_ms(l->io) < l->again_ms)
@@ -398,57 +397,13 @@ void log_spares_changed(struct spares *s)
 {
     struct log *l = log_of_spares(s);
     if (l->closing)
-        close_when_idle(l);
+        log_close_when_idle(l);
 }
 
 void log_note_synced(struct log *l, struct meta_state *ret)
 {
     ret->segment = segments_last(&l->segments)->number;
     ret->synced = entries_end(l, segments_last(&l->segments)->end);
-}
-
-/* ---- Term and vote ---- */
-
-static int store_meta(struct log *l, struct meta_state *state)
-{
-    if (l->failed)
-        return LOG_EIO;
-    log_note_synced(l, state);
-    int rc = meta_store(&l->meta, state);
-    if (rc == 0)
-        rc = watermark_set_meta_sequence(&l->watermark, l->meta.sequence);
-    l->watermark_sync.is_needed = true;
-    l->failed |= rc != 0; /* The caller learns it from rc. */
-    return rc;
-}
-
-int log_set_vote(struct log *l, uint64_t term, uint64_t vote)
-{
-    struct meta_state state = l->meta.state;
-    state.term = term;
-    state.vote = vote;
-    return store_meta(l, &state);
-}
-
-int log_met(struct log *l)
-{
-    struct meta_state state = l->meta.state;
-    if (state.alone == 0)
-        return 0;
-    state.alone = 0;
-    return store_meta(l, &state);
-}
-
-uint64_t log_identity(const struct log *l)
-{
-    return l->meta.state.identity;
-}
-
-int log_set_identity(struct log *l, uint64_t identity)
-{
-    struct meta_state state = l->meta.state;
-    state.identity = identity;
-    return store_meta(l, &state);
 }
 
 /* ---- Changing ---- */
@@ -480,7 +435,7 @@ int log_append(struct log *l, uint64_t index, const struct log_entry *entries, s
         cache_push(&l->cache, &entries[i]);
         terms_push(&l->terms, entries[i].term);
     }
-    pump(l);
+    log_pump(l);
     return 0;
 }
 
@@ -529,7 +484,7 @@ int log_reset(struct log *l, uint64_t index, uint64_t term)
     l->still_valid = 0;
     l->stale_reset = true;
     l->reset_pending = true;
-    pump(l);
+    log_pump(l);
     return 0;
 }
 
@@ -564,16 +519,6 @@ uint16_t log_lot(const struct log *l)
 uint64_t log_incarnation(const struct log *l)
 {
     return l->meta.state.incarnation;
-}
-
-uint64_t log_term(const struct log *l)
-{
-    return l->meta.state.term;
-}
-
-uint64_t log_vote(const struct log *l)
-{
-    return l->meta.state.vote;
 }
 
 uint64_t log_first(const struct log *l)

@@ -63,6 +63,7 @@ struct log_options {
     unsigned spares;        /* prepared segments kept ready: the disk reserve (2) */
     /* Everything up to `index` is on disk and was written with `term`. Called once per group, on the loop thread. */
     void (*on_durable)(void *ctx, uint64_t index, uint64_t term);
+    void (*on_vote_durable)(void *ctx); /* log_vote_is_durable() has become true. May be NULL. */
     /* Nothing will be written any more: the node must stop. */
     void (*on_failed)(void *ctx, const char *why);
     void *ctx;
@@ -99,15 +100,15 @@ uint16_t log_lot(const struct log *l);
 int log_met(struct log *l);
 /* Which directory this is: drawn by chance when it was made, never 0. */
 uint64_t log_incarnation(const struct log *l);
-/* The cluster identity that this directory belongs to; 0: none is stored. Setting it is durable on return, and on error
- * the node must stop. */
+/* The cluster identity that this directory belongs to; 0: none is stored. It is stored like a vote. */
 uint64_t log_identity(const struct log *l);
 int log_set_identity(struct log *l, uint64_t identity);
 uint64_t log_term(const struct log *l);
 uint64_t log_vote(const struct log *l);
-/* Make term and vote durable before returning (two slots, CRC, fdatasync; blocking, loop thread). On error the node
- * must stop. */
+/* Before log_met(), the term and vote are durable on return. Afterward they are stored in the background, before any
+ * entry that is appended later, and on_vote_durable follows. On error the node must stop. */
 int log_set_vote(struct log *l, uint64_t term, uint64_t vote);
+bool log_vote_is_durable(const struct log *l);
 
 uint64_t log_first(const struct log *l);   /* First index held (memory or disk); last + 1 when empty. */
 uint64_t log_last(const struct log *l);    /* Last index appended, durable or not; first - 1 when empty. */

@@ -1,5 +1,6 @@
 /* log_internal.h - struct log as the parts of it see it: log.c writes and forgets, open.c finds what the last
- * process left, repair.c removes corruption from that, read.c reads entries back from the files. */
+ * process left, repair.c removes corruption from that, read.c reads entries back from the files, and meta_update.c
+ * stores the term and vote. */
 #pragma once
 #include "raft/log/cache.h"
 #include "raft/log/group_commit.h"
@@ -12,11 +13,25 @@
 #include "raft/log/terms.h"
 
 #define SYNC_TIMES 64
+#define LOG_FULL_AGAIN_MS 100 /* Before a write that did not fit on the disk is repeated. */
+
+struct meta_update {
+    struct meta_state wanted;
+    bool is_needed, is_running;
+    uint64_t again_ms;
+    /* The worker has these while the update runs. */
+    struct io_job job;
+    struct meta meta;
+    struct meta_state writing;
+    int rc;
+    char error[256];
+};
 
 struct log {
     struct io *io;
     struct log_options options;
-    struct meta meta;
+    struct meta meta; /* As it is on the disk. */
+    struct meta_update meta_update;
     struct segments segments;
     struct terms terms;
     struct cache cache;
@@ -84,3 +99,17 @@ int log_took_turn(struct log *l);
 /* For meta: how far the last file is synced. */
 void log_note_synced(struct log *l, struct meta_state *ret);
 void log_spares_changed(struct spares *s);
+/* Starts the next group, if there is something to write and nothing else has to be written first. */
+void log_pump(struct log *l);
+void log_fail(struct log *l, const char *why);
+/* Destroys a closing log, unless a job is still running. */
+void log_close_when_idle(struct log *l);
+
+/* meta_update.c */
+/* The contents of "meta", including the changes that are not durable yet. */
+struct meta_state meta_update_newest(const struct log *l);
+/* After an error, which io_error() describes, the node must stop. */
+int meta_update_begin(struct log *l, struct meta_state state);
+bool meta_update_is_pending(const struct log *l);
+/* Starts the next update, if one is needed. */
+void meta_update_poll(struct log *l);

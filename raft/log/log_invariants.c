@@ -51,7 +51,7 @@ static const char *check_writes(const struct log *l)
 {
     if (l->durable >= l->next_write || l->next_write > log_last(l) + 1)
         return "log: durable < next write <= last + 1";
-    if (!l->writing && (l->reset_pending || l->durable != log_last(l)))
+    if (!l->writing && !meta_update_is_pending(l) && (l->reset_pending || l->durable != log_last(l)))
         return "log: a write is in progress until all entries are durable";
     return NULL;
 }

@@ -7,6 +7,7 @@
  *   - between two stamps the replicated clock goes no further than time does;
  *   - a leader's clock never goes back within its term;
  *   - an entry is answered in the same way on every node, and again when a node starts from an older state. */
+#include "raft/link/frames.h"
 #include "store/dry_run.h"
 #include "store/store_internal.h"
 #include "tests/sim/checks.h"
@@ -131,7 +132,9 @@ static void check_leader(int i)
     struct replica *r = replica_at(i);
     const struct log *log = peek_log(r);
     uint64_t term = peek_term(r);
-    bool leads = peek_leads(r);
+    bool leads = peek_leads(r) && log_vote_is_durable(log); /* The only voter is silent until then. */
+    if (peek_leads(r) && !leads && peek_voters(r) > 1)
+        fail("n%d leads in term %llu before its own vote is durable", i + 1, (unsigned long long)term);
     if (leads == each[i].led && term == each[i].led_term)
         return;
     each[i].led = leads;
@@ -165,7 +168,7 @@ static void check_leader_clock(int i)
     each[i].clock_ms = clock_ms;
 }
 
-/* What it has been seen with, others may have been told: so it is on its disk. */
+/* `each` holds the last term and vote that the node considered durable, or has promised to a peer. */
 static void check_vote(int i)
 {
     uint64_t term = peek_term(replica_at(i)), vote = peek_vote(replica_at(i));
@@ -178,6 +181,26 @@ static void check_vote(int i)
              (unsigned long long)each[i].vote, (unsigned long long)term, (unsigned long long)vote);
     each[i].term = term;
     each[i].vote = vote;
+}
+
+static void check_durable_term(int i)
+{
+    const struct log *log = peek_log(replica_at(i));
+    if (log_vote_is_durable(log))
+        check_vote(i);
+    else if (log_term_at(log, log_durable(log)) > peek_durable_term(replica_at(i)) &&
+             log_durable(log) > store_applied(nodes[i].cluster->store))
+        fail("n%d has fsynced an entry before its term", i + 1);
+}
+
+void checks_frame(int i, uint8_t kind, const void *head, size_t len)
+{
+    struct raft_message m;
+    uint64_t round;
+    if (kind == FRAME_VOTE_RESULT && frame_small_decode(kind, head, len, &m, &round) == 0 &&
+        m.request_vote_result.vote_granted && !m.request_vote_result.pre_vote &&
+        m.request_vote_result.term == peek_term(replica_at(i)))
+        check_vote(i);
 }
 
 /* ---- Commit, applied, state ---- */
@@ -250,7 +273,7 @@ void checks_node(int i)
         forget(i);
     check_log(i);
     lost_logs_check(i);
-    check_vote(i);
+    check_durable_term(i);
     check_leader(i);
     check_leader_clock(i);
     check_commit(i);

@@ -1,11 +1,13 @@
 /* checks.h - what must hold between any two events, on any node. */
 #pragma once
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 void checks_begin(void);
 void checks_end(void);
 /* After an event of node i. */
+void checks_frame(int i, uint8_t kind, const void *head, size_t len); /* That the node sends. */
 void checks_node(int i);
 /* All nodes stand at one state, or no further behind it than what is on its way. */
 void checks_remember_applied(void);

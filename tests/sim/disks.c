@@ -142,9 +142,14 @@ void disks_close_all(const struct fakedisk *disk)
 
 void disks_await_sync(bool is_flush)
 {
-    if (process_current() == NULL || process_is_main_thread())
+    if (process_current() == NULL || process_current()->host == PROCESS_CLIENT_HOST)
         return;
     const struct sim_node *n = &nodes[process_current()->host];
+    if (process_is_main_thread()) {
+        if (n->sync_us != 0)
+            process_sleep_us(n->sync_us);
+        return;
+    }
     process_sleep_us(node_disk_us(n));
     while (n->disk_hangs && (is_flush || !n->only_flushes_hang))
         process_wait(&n->disk_hangs, PROCESS_FOREVER);

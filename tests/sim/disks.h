@@ -28,7 +28,8 @@ struct open_file {
 struct open_file *disks_file(int fd);
 /* Converts a result of struct io_ops to 0, or to -1 and errno. */
 int disks_result(int rc);
-/* Call this before an fsync. A background thread of a simulated process waits for as long as its disk takes. */
+/* Call this before an fsync. A background thread of a simulated process waits for as long as its disk takes, and the
+ * main thread for sim_node.sync_us. */
 void disks_await_sync(bool is_flush);
 /* A process has died: drops its descriptors, and SQLite's locks and shared memory. */
 void disks_close_all(const struct fakedisk *disk);

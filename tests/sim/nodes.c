@@ -1,5 +1,6 @@
 /* nodes.c - see nodes.h */
 #include "tests/sim/nodes.h"
+#include "tests/sim/checks.h"
 #include "tests/sim/clients.h"
 #include "tests/sim/daemons.h"
 #include "tests/sim/disks.h"
@@ -162,7 +163,7 @@ static void disk_works(struct event *e)
 
 uint64_t node_disk_us(const struct sim_node *n)
 {
-    uint64_t us = 50 + below(CHANCE_DISKS, profile.disk_us);
+    uint64_t us = 50 + n->sync_us + below(CHANCE_DISKS, profile.disk_us);
     if (percent(CHANCE_DISKS, profile.disk_slow_percent))
         us += below(CHANCE_DISKS, 60000);
     if (n->slow_until_us > world.now_us)
@@ -191,6 +192,7 @@ static void io_send(struct io *io, uint64_t peer, uint8_t kind, const void *head
     struct sim_node *from = node_of_io(io);
     if (!node_counts(from))
         return;
+    checks_frame(from->index, kind, head, head_len);
     net_send(from->index, peer, kind, head, head_len, slices, n);
     if (kind == FRAME_VOTE_RESULT && from->vote_kills_until_us > world.now_us &&
         peek_term(from->cluster->replica) > from->vote_kills_term && peek_vote(from->cluster->replica) != 0)

@@ -49,6 +49,7 @@ struct sim_node {
     } scripts; /* long_scripts.h */
 
     uint64_t slow_until_us;       /* Its disk. */
+    uint64_t sync_us;             /* Added to every fsync; in a node that is not whole, to every I/O job. */
     uint64_t vote_kills_until_us; /* Until then it loses power whenever it has voted in a later term than */
     uint64_t vote_kills_term;     /* that. */
     bool stays_down;              /* It is not started again by itself. */

@@ -1,5 +1,6 @@
 /* peek.c - see peek.h. On its own, as other rooms have a struct batch, too. */
 #include "tests/sim/peek.h"
+#include "raft/log/log_internal.h"
 #include "raft/replica_internal.h"
 #include <stdio.h>
 
@@ -21,6 +22,19 @@ uint64_t peek_term(const struct replica *r)
 uint64_t peek_vote(const struct replica *r)
 {
     return raft_voted_for((struct raft *)&r->raft);
+}
+
+uint64_t peek_durable_term(const struct replica *r)
+{
+    return r->log->meta.state.term;
+}
+
+unsigned peek_voters(const struct replica *r)
+{
+    unsigned n = 0;
+    for (unsigned i = 0; i < r->raft.configuration.n; i++)
+        n += r->raft.configuration.servers[i].role == RAFT_VOTER;
+    return n;
 }
 
 uint64_t peek_commit(const struct replica *r)
@@ -99,7 +113,7 @@ bool peek_met(const struct replica *r, uint64_t id, uint64_t *ret_start)
         const struct peer_dir *k = &r->peer_dirs.nodes[i];
         *ret_start = k->start;
         if (k->id == id)
-            return k->incarnation != 0;
+            return k->incarnation != 0 && r->peer_dirs.file.durable_version == r->peer_dirs.file.version;
     }
     return false;
 }

@@ -22,6 +22,8 @@ struct log *peek_log(const struct replica *r);
 bool peek_leads(const struct replica *r);
 uint64_t peek_term(const struct replica *r);
 uint64_t peek_vote(const struct replica *r); /* In that term; 0: none. */
+uint64_t peek_durable_term(const struct replica *r);
+unsigned peek_voters(const struct replica *r);
 uint64_t peek_commit(const struct replica *r);
 uint64_t peek_applied(const struct replica *r);
 uint64_t peek_read_confirmed(const struct replica *r); /* The highest ticket of replica_read() that has ended. */
@@ -33,7 +35,7 @@ uint64_t peek_list_uncommitted(const struct replica *r);
 void peek_lists(const struct replica *r, struct peek_list *ret_now, struct peek_list *ret_committed);
 /* As it stands in a log's entry. */
 void peek_decode(const struct log_entry *e, uint64_t index, struct peek_list *ret);
-/* The start of node `id` as this replica has met it last, and whether its directory has been met at all. */
+/* The start of node `id` as this replica has met it last. False: it has not been met, or that is not durable yet. */
 bool peek_met(const struct replica *r, uint64_t id, uint64_t *ret_start);
 /* Has a peer rejected this node, and is the grace period before its exit still running? */
 bool peek_is_in_grace_period(const struct replica *r);

@@ -300,6 +300,8 @@ int logmodel_vote(struct logmodel *m, uint64_t term, uint64_t vote)
     m->term_tried = term;
     m->vote_tried = vote;
     int rc = log_set_vote(m->l, term, vote);
+    while (rc == 0 && !log_vote_is_durable(m->l))
+        rc = fakedisk_run_one(m->d, IO_LANE_LOG) ? 0 : LOG_EIO;
     if (rc == 0) {
         m->term = term;
         m->vote = vote;

@@ -13,6 +13,7 @@ static const struct {
 } scenarios[] = {
     {"the newest log has the oldest term", newest_log_in_oldest_term},
     {"the newest log is a learner's", newest_log_on_learner},
+    {"the leader fails while the disks are slow", failover_on_slow_disks},
     {"a membership change is undone", undone_change},
     {"a deposed leader reaches a minority", read_in_minority},
     {"a deposed leader reaches its successor's followers", read_among_new_followers},

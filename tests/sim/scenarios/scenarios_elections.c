@@ -1,4 +1,4 @@
-/* scenarios_elections.c - scenarios in which only one node can win an election. */
+/* scenarios_elections.c - scenarios in which an election is hard to win. */
 #include "tests/sim/scenarios/scenarios_internal.h"
 #include "tests/sim/net.h"
 #include "tests/sim/peek.h"
@@ -63,4 +63,27 @@ void newest_log_on_learner(void)
     restart(scene.leader);
     net_heal();
     expect(has_new_leader, "a majority in which a learner has the newest log has no leader");
+}
+
+/* ---- Slow disks ---- */
+
+#define SLOW_SYNC_US_MIN 200000
+#define SLOW_SYNC_US_MAX 1500000 /* Five election timeouts. */
+#define SLOW_ELECTION_SYNCS 30   /* Allows for several split votes. */
+
+/* A fast candidate needs the votes of slow nodes, or the other way around, or all are slow. */
+void failover_on_slow_disks(void)
+{
+    uint64_t sync_us = between(CHANCE_SCENARIOS, SLOW_SYNC_US_MIN, SLOW_SYNC_US_MAX);
+    uint64_t limit_us = RECOVERY_US + SLOW_ELECTION_SYNCS * sync_us;
+    scene.follower = any_node_but(scene.leader);
+    for (int i = 0; i < n_nodes; i++)
+        nodes[i].sync_us = i != scene.follower || percent(CHANCE_SCENARIOS, 50) ? sync_us : 0;
+    nodes[scene.leader].stays_down = true;
+    node_stop(scene.leader, NODE_KILLED, 0);
+    if (!world_run_until(world.now_us + limit_us, hooks, has_new_leader))
+        fail("with fsyncs of %llu ms, there is no leader after %llu ms", (unsigned long long)sync_us / 1000,
+             (unsigned long long)limit_us / 1000);
+    for (int i = 0; i < n_nodes; i++)
+        nodes[i].sync_us = 0;
 }

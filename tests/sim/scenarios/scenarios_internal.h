@@ -58,6 +58,7 @@ void restore(void);
 /* scenarios_elections.c */
 void newest_log_in_oldest_term(void);
 void newest_log_on_learner(void);
+void failover_on_slow_disks(void);
 
 /* scenarios_members.c */
 void undone_change(void);

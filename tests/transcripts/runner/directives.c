@@ -217,10 +217,12 @@ static void run_heal(struct words args)
 static void run_disk(struct words args)
 {
     struct sim_node *n = node_argument(args, 0);
-    const char *how = argument(args, 1, "'hangs', 'flush-hangs', 'full', 'fails' or 'works'");
+    const char *how = argument(args, 1, "'hangs', 'flush-hangs', 'slow', 'full', 'fails' or 'works'");
     if (strcmp(how, "hangs") == 0 || strcmp(how, "flush-hangs") == 0) {
         n->disk_hangs = true;
         n->only_flushes_hang = strcmp(how, "hangs") != 0;
+    } else if (strcmp(how, "slow") == 0) {
+        n->sync_us = (uint64_t)llabs(duration_ms(argument(args, 2, "the duration of an fsync"))) * 1000;
     } else if (strcmp(how, "full") == 0) {
         fakedisk_room(n->disk, fakedisk_used(n->disk));
     } else if (strcmp(how, "fails") == 0) {
@@ -230,8 +232,9 @@ static void run_disk(struct words args)
         fakedisk_fail_at(n->disk, UINT64_MAX, FAKEDISK_ERROR);
         process_wake(&n->disk_hangs);
         n->disk_hangs = false;
+        n->sync_us = 0;
     } else {
-        step_fail("expected 'hangs', 'flush-hangs', 'full', 'fails' or 'works', but found '%s'", how);
+        step_fail("expected 'hangs', 'flush-hangs', 'slow', 'full', 'fails' or 'works', but found '%s'", how);
     }
     n->wounded = strcmp(how, "works") != 0;
 }
@@ -296,7 +299,7 @@ static const struct directive {
     {"reset", 2, run_reset},
     {"delay", 3, run_delay},
     {"heal", 0, run_heal},
-    {"disk", 2, run_disk},
+    {"disk", 3, run_disk},
     {"files", 2, files_list},
     {"remove", 2, files_remove},
     {"corrupt", 3, files_corrupt},

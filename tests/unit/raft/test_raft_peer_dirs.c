@@ -25,6 +25,7 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     struct fixture *f = *state;
+    fakedisk_run_all(f->disk);
     fakedisk_free(f->disk);
     test_free(f);
     return 0;
@@ -37,11 +38,15 @@ static void put_file(struct fixture *f, const uint8_t *bytes, size_t len)
     struct io_file *file;
     assert_int_equal(io->ops->open(io, PEER_DIRS_NAME, IO_READ | IO_WRITE | IO_CREATE, &file), 0);
     assert_int_equal(io->ops->pwritev(file, &iov, 1, 0), 0);
+    assert_int_equal(io->ops->sync(file) | io->ops->sync_dir(io), 0);
     io->ops->close(file);
 }
 
+/* The power fails after the running writes. */
 static void reopen(struct fixture *f)
 {
+    fakedisk_run_all(f->disk);
+    fakedisk_crash(f->disk);
     assert_int_equal(peer_dirs_open(&f->known, fakedisk_io(f->disk), f->error), 0);
 }
 
@@ -59,7 +64,6 @@ TEST(it_is_remembered_through_a_loss_of_power)
 {
     struct fixture *f = *state;
     assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 5, 9, 0), 0);
-    fakedisk_crash(f->disk);
     reopen(f);
     assert_int_equal(peer_dirs_meet(&f->known, 3, 78, 6, 9, 0), PEER_DIRS_EOTHER);
     assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 5, 9, 0), 0);
@@ -81,7 +85,6 @@ TEST(another_start_with_the_same_number_is_an_older_copy)
     struct fixture *f = *state;
     assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 6, 9, 0), 0);
     assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 7, 5, 0), 0);
-    fakedisk_crash(f->disk);
     reopen(f);
     assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 7, 4, 0), PEER_DIRS_EOLDER);
     assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 7, 5, 0), 0);
@@ -138,7 +141,6 @@ TEST(who_has_gone_for_good_is_forgotten)
     for (uint64_t id = 3; id <= 9; id += id == 5 ? 4 : 1)
         assert_int_equal(peer_dirs_meet(&f->known, id, 70 + id, 1, 9, 0), 0);
     peer_dirs_members(&f->known, (const uint64_t[]){3, 5}, 2);
-    fakedisk_crash(f->disk);
     reopen(f);
     assert_false(peer_dirs_has_met(&f->known, 4));
     assert_int_equal(peer_dirs_meet(&f->known, 3, 1, 2, 9, 0), PEER_DIRS_EOTHER);
@@ -159,32 +161,31 @@ TEST(any_number_may_come_and_go)
     assert_true(f->known.n < 5);
 }
 
-TEST(a_directory_that_cannot_be_stored_is_not_met)
+TEST(a_directory_is_durable_only_after_a_write_has_succeeded)
 {
     struct fixture *f = *state;
-    for (int nth = 0; nth < 20; nth++) {
-        fakedisk_fail_at(f->disk, fakedisk_calls(f->disk) + (uint64_t)nth, FAKEDISK_ERROR);
-        int rc = peer_dirs_meet(&f->known, 3, 77, 1, 9, 0);
-        if (rc == 0) {
-            assert_true(nth > 4); /* Unlink, open, write, sync, rename, sync of the directory. */
-            return;
-        }
-        assert_int_equal(rc, PEER_DIRS_EIO);
-        assert_int_equal(peer_dirs_highest(&f->known), 0);
+    for (uint64_t id = 1; id <= 5; id++) { /* Each call of the write fails once. */
+        fakedisk_fail_at(f->disk, fakedisk_calls(f->disk) + id - 1, FAKEDISK_ERROR);
+        assert_int_equal(peer_dirs_meet(&f->known, id, 77, 1, 9, 0), 0);
+        fakedisk_run_all(f->disk);
+        assert_false(peer_dirs_is_durable(&f->known, id));
+        fakedisk_advance(f->disk, 1000);
+        background_file_poll(&f->known.file);
+        fakedisk_run_all(f->disk);
+        assert_true(peer_dirs_is_durable(&f->known, id));
     }
-    fail_msg("it never became possible");
+    reopen(f);
+    assert_int_equal(peer_dirs_meet(&f->known, 5, 78, 1, 9, 0), PEER_DIRS_EOTHER);
 }
 
-/* The disk would not take it when it was new, and there may be no other news for long. */
-TEST(a_name_that_could_not_be_stored_is_stored_later)
+TEST(a_change_during_a_write_goes_into_the_next)
 {
     struct fixture *f = *state;
-    const uint64_t ids[] = {1, 2, 4};
-    fakedisk_fail_at(f->disk, fakedisk_calls(f->disk) + 1, FAKEDISK_ERROR);
-    peer_dirs_members(&f->known, ids, 3);
-    assert_int_equal(peer_dirs_highest(&f->known), 4);
-    peer_dirs_save(&f->known);
-    fakedisk_crash(f->disk);
+    peer_dirs_name(&f->known, (const uint64_t[]){3}, 1);
+    peer_dirs_name(&f->known, (const uint64_t[]){4}, 1);
+    fakedisk_run_one(f->disk, IO_LANE_LOG);
+    assert_true(peer_dirs_is_durable(&f->known, 3));
+    assert_false(peer_dirs_is_durable(&f->known, 4));
     reopen(f);
     assert_int_equal(peer_dirs_highest(&f->known), 4);
 }
@@ -195,7 +196,7 @@ TEST(who_joins_is_told_whom_others_have_met)
     struct fixture *f = *state;
     uint8_t told[4 * PEER_DIRS_NODE_BYTES];
     const uint64_t members[] = {2, 3, 4, 9};
-    struct peer_dirs other = {.io = f->known.io, .n = 3};
+    struct peer_dirs other = {.n = 3};
     other.nodes[0] = (struct peer_dir){.id = 2, .incarnation = 50, .start = 4, .held = 900, .lot = 6};
     other.nodes[1] = (struct peer_dir){.id = 3, .incarnation = 77, .start = 5, .lot = 9};
     other.nodes[2] = (struct peer_dir){.id = 4}; /* Named, not met. */
@@ -223,6 +224,7 @@ TEST(damage_is_noticed)
     struct fixture *f = *state;
     assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 5, 9, 0), 0);
     assert_int_equal(peer_dirs_meet(&f->known, 4, 79, 5, 9, 0), 0);
+    reopen(f);
     for (size_t at = 0; at < 24 + 2 * 40; at++) {
         size_t len;
         fakedisk_bytes(f->disk, PEER_DIRS_NAME, &len)[at] ^= 1;
