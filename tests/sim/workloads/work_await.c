@@ -158,10 +158,10 @@ static void take_heard(const struct op *op, struct response r)
         return;
     }
     if (op->kind == NEWER && version <= op->value)
-        fail("client %d waited for z%llu to be newer than %llu, and is told of %llu", op->client,
-             (unsigned long long)op->key, (unsigned long long)op->value, (unsigned long long)version);
+        fail("client %d waited for z%llu to be newer than %llu, but got %llu", op->client, (unsigned long long)op->key,
+             (unsigned long long)op->value, (unsigned long long)version);
     if (op->kind == EQUAL && number != op->value)
-        fail("client %d waited for z%llu to be %llu, and is told of %llu", op->client, (unsigned long long)op->key,
+        fail("client %d waited for z%llu to be %llu, but got %llu", op->client, (unsigned long long)op->key,
              (unsigned long long)op->value, (unsigned long long)number);
     settle(number, op->key, version);
     tally("await: waits that saw a value", 1);
