@@ -62,6 +62,7 @@ struct io_uv {
 };
 
 struct io_file {
+    bool allows_bad_sectors;
     struct io_uv *io;
     int fd;
     char name[64];
@@ -88,15 +89,21 @@ static int io_from_errno(int e)
     }
 }
 
+/* Puts the text of errno into io_error(). Returns IO_EIO. */
+static int explain(const char *what, const char *name)
+{
+    char words[80];
+    snprintf(io_error(), IO_ERROR_MAX, "cannot %s %.60s: %s", what, name, strerror_r(errno, words, sizeof words));
+    return IO_EIO;
+}
+
 /* For errors after which the disk cannot be trusted, whatever errno says. */
 static int disk_failed(struct io *io, const char *what, const char *name)
 {
     const struct io_uv *u = io_uv_of(io);
-    char words[80], why[IO_ERROR_MAX];
-    snprintf(why, sizeof why, "cannot %s %.60s: %s", what, name, strerror_r(errno, words, sizeof words));
+    explain(what, name);
     if (u->on_disk_failure != NULL)
-        u->on_disk_failure(u->ctx, why);
-    memcpy(io_error(), why, sizeof why);
+        u->on_disk_failure(u->ctx, io_error());
     return IO_EIO;
 }
 
@@ -104,10 +111,9 @@ static int disk_failed(struct io *io, const char *what, const char *name)
 static int failed(struct io *io, const char *what, const char *name)
 {
     int e = errno;
-    char words[80];
     if (e == EIO)
         return disk_failed(io, what, name);
-    snprintf(io_error(), IO_ERROR_MAX, "cannot %s %.60s: %s", what, name, strerror_r(e, words, sizeof words));
+    explain(what, name);
     return io_from_errno(e);
 }
 
@@ -125,6 +131,7 @@ static int file_open(struct io *io, const char *name, int flags, struct io_file 
         return failed(io, "open", name);
     }
     f->io = io_uv_of(io);
+    f->allows_bad_sectors = (flags & IO_BAD_SECTORS) != 0;
     snprintf(f->name, sizeof f->name, "%s", name);
     f->fd = openat(f->io->directory, name, how, 0600);
     if (f->fd < 0) {
@@ -148,6 +155,8 @@ static long file_pread(struct io_file *f, void *buf, size_t len, uint64_t offset
         ssize_t n = pread(f->fd, (char *)buf + done, len - done, (off_t)(offset + done));
         if (n < 0 && errno == EINTR)
             continue;
+        if (n < 0 && f->allows_bad_sectors)
+            return explain("read", f->name);
         if (n < 0)
             return disk_failed(&f->io->io, "read", f->name);
         if (n == 0)

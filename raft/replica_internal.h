@@ -62,6 +62,7 @@ struct sent {
     uint64_t acked_bytes;      /* At least so many of `bytes` have been acknowledged, */
     uint64_t mark, mark_bytes; /* and so many will be when the follower has this index. */
     bool is_cut;               /* The entries from `next` were held back, although the core counts them as sent. */
+    uint64_t damaged;          /* The follower needs this entry, which cannot be read from the log; 0: none. */
 };
 
 struct replica {

@@ -82,10 +82,10 @@ static int open_log(struct replica *r, const struct replica_options *o, char err
     memcpy(options.cluster_name, o->cluster_name, sizeof options.cluster_name);
     int rc = log_open(o->io, &options, error, &r->log);
     if (rc == 0 && log_damage(r->log)[0] != '\0')
-        replica_say(r, 0,
-                    "the Raft log is corrupt (%s): kept the intact entries; any files named damaged-log-* are only for "
-                    "diagnosis. Check the disk",
-                    log_damage(r->log));
+        replica_say(r, 0, "the Raft log is corrupt (%s): %s. Check the disk", log_damage(r->log),
+                    replica_lacks_entries(r) ? "kept the entries before the damage; keep the files damaged-log-* until "
+                                               "the log is complete again"
+                                             : "no entry that this node needs is lost");
     return rc == 0 ? 0 : replica_from_log(rc);
 }
 

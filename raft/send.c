@@ -10,6 +10,9 @@
  * leader little. Once a message has been cut short, this file continues from that point as acknowledgments arrive,
  * whatever range the core names. A rejection returns control to the core.
  *
+ * An entry that the disk has damaged cannot be sent. If the state has it, the follower gets a snapshot instead. The core
+ * knows nothing of this, and learns from the follower's reply that it has moved past the entry.
+ *
  * A follower hears of a commit with the next entries or the next heartbeat. When no entries follow, that is long for
  * who subscribes there or waits for a change: it is told alone. */
 #include "raft/replica_internal.h"
@@ -33,6 +36,7 @@ struct append {
     uint64_t to;
     uint64_t prev_index, prev_term; /* Of the piece being gathered. */
     size_t n, bytes;
+    uint64_t damaged; /* The entry that could not be read; 0: none. */
 };
 
 static uint64_t least(uint64_t a, uint64_t b)
@@ -71,7 +75,14 @@ static bool is_choked(const struct replica *r, const struct append *a, size_t mo
 static int append_add(struct replica *r, struct append *a, uint64_t index)
 {
     struct log_entry e;
-    if (log_read(r->log, index, &e) != 0) {
+    int rc = log_read(r->log, index, &e);
+    if ((rc == LOG_ECORRUPT || rc == LOG_EIO) && index <= r->applied) {
+        replica_say(r, 0, "cannot read log entry %llu (%s): node %llu gets a snapshot instead. Check the disk",
+                    (unsigned long long)index, io_error(), (unsigned long long)a->to);
+        a->damaged = index;
+        return 1;
+    }
+    if (rc != 0) {
         replica_fail(r, "cannot read entry %llu for a follower from the Raft log (which holds %llu to %llu): %s",
                      (unsigned long long)index, (unsigned long long)log_first(r->log),
                      (unsigned long long)log_last(r->log), io_error());
@@ -137,12 +148,34 @@ void send_again(struct replica *r, uint64_t peer)
         r->sent[k] = (struct sent){0};
 }
 
+static bool is_behind_damage(const struct replica *r, uint64_t to, const struct sent *s)
+{
+    return s->term == raft_current_term(&r->raft) && s->damaged >= log_first(r->log) &&
+           s->damaged > replica_match(r, to);
+}
+
+/* Only heartbeats go with the snapshot. The core responds to each reply with more entries, so they need a pace. */
+static void send_past_damage(struct replica *r, struct append *a, struct sent *s)
+{
+    if (replica_now(r) < s->ms + r->heartbeat_ms / 2)
+        return;
+    s->ms = replica_now(r);
+    a->prev_index = s->damaged - 1;
+    a->prev_term = log_term_at(r->log, a->prev_index);
+    append_flush(r, a);
+    snapshot_send_wanted(r, a->to);
+}
+
 void send_append(struct replica *r, uint64_t to, const struct raft_append_entries *m)
 {
     struct append a = {.m = m, .to = to, .prev_index = m->prev_log_index, .prev_term = m->prev_log_term};
     struct sent *s = &r->sent[replica_place(r, a.to)]; /* It is linked, hence there. */
     uint64_t first = a.prev_index + 1, end = first + m->n_entries, index, bytes = 0;
     int rc = 0;
+    if (is_behind_damage(r, to, s)) {
+        send_past_damage(r, &a, s);
+        return;
+    }
     bool resumes = is_cut(r, to, s);
     if (resumes)
         end = least(log_last(r->log) + 1, s->next + REPLICA_INFLIGHT_ENTRIES);
@@ -167,6 +200,8 @@ void send_append(struct replica *r, uint64_t to, const struct raft_append_entrie
     if (first < index)
         note_sent(r, a.to, s, first, index, bytes);
     s->is_cut = index == s->next && index < (resumes ? log_last(r->log) + 1 : end);
+    if (a.damaged != 0)
+        *s = (struct sent){.term = raft_current_term(&r->raft), .damaged = a.damaged};
 }
 
 void send_resume(struct replica *r, uint64_t peer)

@@ -371,7 +371,7 @@ static void judge_log(struct report *r, const struct report_node *node)
                       "docs/operating/runbook.md#the-log-is-corrupt",
                       node->name);
     } else if (damage[0] != '\0') {
-        report_find(r, FINDING_NOTE, "%s has repaired its log, so check its disk: %s", node->name, damage);
+        report_find(r, FINDING_NOTE, "%s has found damage in its log, so check its disk: %s", node->name, damage);
     }
 }
 

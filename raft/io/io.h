@@ -21,7 +21,13 @@ enum io_err {
     IO_EEXIST = -5,
 };
 
-enum io_open { IO_READ = 1, IO_WRITE = 2, IO_CREATE = 4 /* must not exist */, IO_TRUNCATE = 8 };
+enum io_open {
+    IO_READ = 1,
+    IO_WRITE = 2,
+    IO_CREATE = 4, /* The file must not exist. */
+    IO_TRUNCATE = 8,
+    IO_BAD_SECTORS = 16, /* The caller handles a failed read, which otherwise stops the node. */
+};
 
 /* A job for a worker thread: run() on the worker, then done() on the loop thread. Jobs of one lane run one
  * after another in the order given; lanes are independent. Embed it and use container_of. */

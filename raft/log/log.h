@@ -70,19 +70,19 @@ struct log_options {
 };
 
 /* Open or create the log in io's directory: read meta, scan the segments, cut a torn tail, bump the start number.
- * Corrupt or missing segments are repaired, which may lose entries: see log_lost().
+ * Damage to entries that the state has is skipped. Other damage is repaired, which may lose entries: see log_lost().
  * Errors come with a sentence in error. Blocking; before the loop runs. */
 int log_open(struct io *io, const struct log_options *options, char error[256], struct log **ret);
 /* Open it only to read, whoever's it is; nothing is written, by log_close() neither. One that is damaged is opened as far
- * as it is whole, and error says what ends it; else error is "". ret_whose: its cluster_id and node_id. Errors:
- * LOG_ENOENT (there is none); others with a sentence. */
+ * as it is whole, error says what ends it, and log_lost() how far it had reached; else error is "". ret_whose: its
+ * cluster_id and node_id. Errors: LOG_ENOENT (there is none); others with a sentence. */
 int log_look(struct io *io, char error[256], struct log_options *ret_whose, struct log **ret);
 /* Close. Does not write what is still queued. Memory is freed at once if nothing is under way, else when io calls
  * done() of the last job, which it may do without having called run(); no callback is made from now on. NULL is
  * fine. */
 void log_close(struct log *l);
 
-/* The corruption that log_open() repaired, or "". */
+/* The last corruption that log_open() or log_read() has met, or "". */
 const char *log_damage(const struct log *l);
 /* The last entry that was fsynced and then lost, until the log is at least as up to date again; otherwise zeros. The
  * index may be LOG_INDEX_UNKNOWN. The value survives restarts. */

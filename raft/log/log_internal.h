@@ -38,7 +38,7 @@ struct log {
     struct spares spares;
     bool is_new, failed, closing;
     uint16_t lot;
-    char damage[256]; /* What log_repair() was called for. */
+    char damage[256]; /* log_damage() */
 
     struct watermark watermark;
     struct watermark_state found; /* In that file at startup. */
@@ -77,6 +77,8 @@ struct log {
     uint64_t n_durable_at;
 };
 
+/* An empty log that never writes. NULL: out of memory. */
+struct log *log_new_read_only(struct io *io);
 /* Everything that it holds; nothing may be under way. */
 void log_destroy(struct log *l);
 /* Writes "what: cause" to error, and returns rc. */
@@ -93,6 +95,8 @@ struct log_position log_expected_end(const struct log *l);
 struct recovery log_begin_recovery(struct log *l, char error[256]);
 /* Called with the message of a recovery that returned LOG_ECORRUPT. After success, the files can be recovered. */
 int log_repair(struct log *l, const struct recovery_names *names, char error[256]);
+/* The last entry that the log had before it was damaged, or an upper bound. Errors: as reader_open(). */
+int log_find_last_entry(struct log *l, const struct recovery_names *names, char error[256], struct log_id *ret);
 /* Prepare the group to begin a new file, with room for `need` bytes; and take in that it has. */
 void log_plan_turn(struct log *l, uint64_t need);
 int log_took_turn(struct log *l);

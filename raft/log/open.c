@@ -176,6 +176,8 @@ static int recover(struct log *l, const struct recovery_names *names, char error
 {
     struct recovery v = log_begin_recovery(l, error);
     int rc = recovery_run(&v, names, log_expected_end(l));
+    if (rc == 0 && v.has_skipped)
+        snprintf(l->damage, sizeof l->damage, "%s", error);
     if (rc == 0 && !v.begins_anew)
         rc = check_first_segment(l, error);
     if (rc == 0)

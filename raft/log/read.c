@@ -29,31 +29,27 @@ static int read_from(struct log *l, const struct segments_point *p)
     return 0;
 }
 
-static int read_damaged(struct log *l)
+/* Reads up to the record of this entry, and skips damage to the records before it. */
+static int read_up_to(struct log *l, uint64_t index, struct record *ret, const uint8_t **ret_payload)
 {
     char name[SEGMENT_NAME_BYTES];
-    segment_name(name, l->reader.number);
-    snprintf(io_error(), IO_ERROR_MAX, "%s: corrupt at offset %" PRIu64 ": found %s", name, l->read_offset,
-             l->reader.why);
-    reader_close(&l->reader);
-    return LOG_ECORRUPT;
-}
-
-/* Read the record at read_offset and step behind it; a mark is stepped over. */
-static int read_step(struct log *l, struct record *ret, const uint8_t **ret_payload)
-{
+    uint64_t end;
+    int rc;
     do {
-        int rc = reader_record(&l->reader, l->read_offset, ret, ret_payload);
-        if (rc < 0)
-            return rc;
-        if (rc == 0)
-            return read_damaged(l);
-        l->read_offset += record_bytes(ret->len);
-    } while (ret->type == RECORD_MARK);
-    if (ret->index == l->read_index++ && ret->term == terms_at(&l->terms, ret->index))
+        end = l->read_offset;
+        rc = reader_next(&l->reader, &l->read_offset, ret, ret_payload);
+        if (rc == 1)
+            l->read_offset += record_bytes(ret->len);
+    } while (rc == 1 && (ret->type == RECORD_MARK || ret->index < index));
+    l->read_index = index + 1;
+    if (rc == 1 && ret->index == index && ret->term == terms_at(&l->terms, index))
         return 0;
-    snprintf(l->reader.why, sizeof l->reader.why, "index %" PRIu64 " of term %" PRIu64, ret->index, ret->term);
-    return read_damaged(l);
+    bool is_unreadable = l->reader.unreadable_to > end;
+    segment_name(name, l->reader.number);
+    snprintf(io_error(), IO_ERROR_MAX, "%s: %s at offset %" PRIu64, name, is_unreadable ? "unreadable" : "corrupt",
+             end);
+    reader_close(&l->reader);
+    return rc < 0 ? rc : is_unreadable ? LOG_EIO : LOG_ECORRUPT;
 }
 
 static int read_back(struct log *l, uint64_t index, struct log_entry *ret)
@@ -68,8 +64,8 @@ static int read_back(struct log *l, uint64_t index, struct log_entry *ret)
     }
     struct record r = {0};
     const uint8_t *payload = NULL;
-    while (rc == 0 && l->read_index <= index)
-        rc = read_step(l, &r, &payload);
+    if (rc == 0)
+        rc = read_up_to(l, index, &r, &payload);
     if (rc != 0)
         return rc;
     struct blob *blob = blob_copy(payload, r.len);
@@ -93,5 +89,7 @@ int log_read(struct log *l, uint64_t index, struct log_entry *ret)
     int rc = read_back(l, index, ret);
     if (rc == LOG_ENOMEM)
         snprintf(io_error(), IO_ERROR_MAX, "out of memory");
+    else if (rc == LOG_ECORRUPT || rc == LOG_EIO)
+        snprintf(l->damage, sizeof l->damage, "%s", io_error());
     return rc;
 }

@@ -1,5 +1,9 @@
 /* recovery.c - file after file, record after record; see segment.h for what is legal.
- * Obsolete files (before one that begins the log anew) are not even read: they were on their way out. */
+ * Obsolete files (before one that begins the log anew) are not even read: they were on their way out.
+ *
+ * Damage opens a gap, and reading resumes at the next intact record. The gap may hide anything, including truncations,
+ * so records are ignored until one of them provably follows an entry of the log or of the state. The damage then costs
+ * nothing, and stays in its file until compaction removes it. A gap that is still open at the end is LOG_ECORRUPT. */
 #include "raft/log/recovery.h"
 #include "raft/io/array.h"
 #include <assert.h>
@@ -92,7 +96,6 @@ static int refuse_io(struct recovery *v, int rc)
     return refuse(v, rc, rc == LOG_ENOMEM ? "out of memory" : io_error());
 }
 
-/* Something that is not the next record, where the next record must be. */
 static int refuse_damage(struct recovery *v, uint64_t must_reach)
 {
     char what[220];
@@ -136,15 +139,35 @@ static void begin_at(struct recovery *v, const struct segment_header *h)
     segments_truncate(v->segments, 0);
 }
 
+static void open_gap(struct recovery *v)
+{
+    v->has_skipped = true;
+    if (v->gap.is_open)
+        return;
+    v->gap.is_open = true;
+    v->gap.n_segments = v->segments->n;
+    v->gap.end = v->end;
+}
+
+/* Something that is not the next record, where the next record must be. */
+static void note_damage(struct recovery *v, uint64_t must_reach)
+{
+    if (!v->gap.is_open)
+        refuse_damage(v, must_reach);
+    open_gap(v);
+}
+
 /* Does this file go on where the one before ended? */
 static int check_seam(struct recovery *v)
 {
     const struct segment_header *h = &v->header;
     if (h->previous_end != v->end || h->previous_crc != v->chain) {
-        const struct segment *before = segments_last(v->segments);
-        v->reader.number = before->number; /* The words are about that file. */
-        return refuse_damage(v, h->previous_end);
+        v->reader.number = segments_last(v->segments)->number; /* The message is about that file. */
+        note_damage(v, h->previous_end);
+        v->reader.number = h->number;
     }
+    if (v->gap.is_open)
+        return 0;
     if (!log_has_entries(v)) {
         begin_at(v, h);
         return 0;
@@ -210,7 +233,7 @@ static int keep_in_memory(struct recovery *v, const struct record *r, const uint
     return 0;
 }
 
-static int take_record(struct recovery *v, const struct record *r, const uint8_t *payload)
+static int take_record(struct recovery *v, const struct record *r, const uint8_t *payload, bool follows_gap)
 {
     int rc = check_record(v, r);
     if (rc != 0)
@@ -225,14 +248,113 @@ static int take_record(struct recovery *v, const struct record *r, const uint8_t
         rc = keep_in_memory(v, r, payload);
     if (rc == 0) {
         terms_push(v->terms, r->term);
-        bool jump = v->last_index == 0 || r->index != v->last_index + 1;
+        bool jump = v->last_index == 0 || r->index != v->last_index + 1 || follows_gap;
         rc = segments_note(v->segments, r->index, v->header.number, v->end, jump);
     }
     v->last_index = r->index;
     return rc != 0 ? refuse_io(v, rc) : 0;
 }
 
-static int read_records(struct recovery *v)
+/* ---- Damage ---- */
+
+static void set_base(struct recovery *v, struct log_id base)
+{
+    struct segment *s = segments_last(v->segments);
+    s->base_index = v->header.base_index = base.index;
+    s->base_term = v->header.base_term = base.term;
+    v->last_index = 0;
+}
+
+/* Does this record follow an entry that was read before the gap? An index and a term identify an entry and all entries
+ * before it, and a leader's own entries follow each other (Log Matching). */
+static bool follows_log(const struct recovery *v, const struct record *r)
+{
+    if (r->type == RECORD_MARK || v->gap.n_segments == 0 || r->index <= v->terms->runs[0].first)
+        return false;
+    uint64_t term_before = terms_at(v->terms, r->index - 1);
+    if (v->end == SEGMENT_HEADER_BYTES && !v->header.is_corrupt)
+        return term_before == v->header.base_term;
+    bool hides_only_a_mark = v->gap.n_segments == v->segments->n && v->end == v->gap.end + record_bytes(0);
+    return term_before == r->term || (hides_only_a_mark && r->index == v->terms->last + 1);
+}
+
+/* Can the log begin at this record, because the state has all entries before it?
+ *
+ * If the record directly follows the state's index, the entry before it is taken to be the state's. Should that be
+ * wrong, the entries from here on contradict a committed entry. A majority then has a later term than all of them, so
+ * this log cannot win an election, and the next leader replaces them. */
+static bool follows_state(const struct recovery *v, const struct record *r, struct log_id *ret_base)
+{
+    struct log_id applied = v->options->applied;
+    if (r->type == RECORD_MARK) {
+        *ret_base = applied;
+        return r->index == applied.index;
+    }
+    *ret_base = r->index <= applied.index ? (struct log_id){r->term, r->index} : applied;
+    return r->index <= applied.index || (r->index == applied.index + 1 && r->term >= applied.term);
+}
+
+static int close_gap(struct recovery *v, const struct record *r)
+{
+    struct log_id base;
+    if (follows_log(v, r)) {
+        if (v->last_index == 0 || r->index <= v->header.base_index)
+            set_base(v, (struct log_id){terms_at(v->terms, r->index - 1), r->index - 1});
+        v->gap.is_open = false;
+    } else if (follows_state(v, r, &base)) {
+        if (v->segments->n > 1)
+            return LOG_ECORRUPT; /* The repair moves the earlier files aside. */
+        set_base(v, base);
+        begin_at(v, &v->header);
+        v->gap.is_open = false;
+    }
+    return 0;
+}
+
+/* Called where no record continues the chain. The file must have records up to `must_reach`. Returns 1 if reading
+ * resumes after damage, 0 at the end of the records, or an error. */
+static int resume(struct recovery *v, uint64_t must_reach)
+{
+    struct segment_reader *reader = &v->reader;
+    char why[sizeof reader->why];
+    bool is_unreadable = reader->is_unreadable;
+    struct segment_tail tail;
+    struct record r;
+    const uint8_t *payload;
+    memcpy(why, reader->why, sizeof why); /* The search overwrites it. */
+    int rc = reader_tail(reader, v->end, &tail);
+    if (rc != 0)
+        return refuse_io(v, rc);
+    memcpy(reader->why, why, sizeof why);
+    reader->is_unreadable = is_unreadable;
+    v->leftover_end = tail.leftover_end;
+    if (tail.damaged_until > must_reach)
+        must_reach = tail.damaged_until;
+    if (tail.leftover_end == 0 || must_reach <= v->end)
+        return 0;
+    note_damage(v, must_reach < UINT64_MAX ? must_reach : tail.leftover_end);
+    rc = reader_next(reader, &v->end, &r, &payload);
+    if (rc != 1)
+        return refuse(v, rc == 0 ? LOG_EIO : rc, "a record could not be read a second time");
+    v->chain = r.previous_crc;
+    v->resumed = v->end;
+    return 1;
+}
+
+/* ---- Records ---- */
+
+static int use_record(struct recovery *v, const struct record *r, const uint8_t *payload)
+{
+    v->marked = r->type == RECORD_MARK;
+    if (!v->marked && v->resumed != 0 && r->index <= v->header.base_index)
+        open_gap(v); /* It replaces the entry with which the file was resumed. */
+    bool follows_gap = v->gap.is_open;
+    int rc = follows_gap ? close_gap(v, r) : 0;
+    bool is_skipped = v->gap.is_open || (v->resumed != 0 && r->index == v->header.base_index);
+    return rc != 0 || v->marked || is_skipped ? rc : take_record(v, r, payload, follows_gap);
+}
+
+static int read_records(struct recovery *v, uint64_t must_reach)
 {
     for (;;) {
         struct record r;
@@ -240,27 +362,32 @@ static int read_records(struct recovery *v)
         int rc = reader_record(&v->reader, v->end, &r, &payload);
         if (rc < 0)
             return refuse_io(v, rc);
-        if (rc == 0)
-            return 0;
-        if (r.previous_crc != v->chain) {
+        if (rc == 1 && r.previous_crc != v->chain) {
             snprintf(v->reader.why, sizeof v->reader.why, "a record that does not chain to the previous record");
-            return 0;
+            rc = 0;
         }
-        v->marked = r.type == RECORD_MARK;
-        rc = v->marked ? 0 : take_record(v, &r, payload);
+        if (rc == 0) {
+            rc = resume(v, must_reach);
+            if (rc != 1)
+                return rc;
+            continue;
+        }
+        rc = use_record(v, &r, payload);
         if (rc != 0)
             return rc;
         v->end += record_bytes(r.len);
         v->chain = r.crc;
-        v->synced = r.synced;
+        v->synced = r.synced > v->resumed ? r.synced : v->resumed;
     }
 }
 
-static int read_file(struct recovery *v, uint64_t number)
+static int read_file(struct recovery *v, uint64_t number, uint64_t must_reach)
 {
     bool first = v->segments->n == 0;
     int rc = reader_open(&v->reader, v->io, number, &v->header, v->error);
-    if (rc == 0)
+    if (rc == 0 && v->header.is_corrupt)
+        open_gap(v);
+    else if (rc == 0)
         rc = check_identity(v);
     if (rc == 0 && first)
         begin_at(v, &v->header);
@@ -273,6 +400,7 @@ static int read_file(struct recovery *v, uint64_t number)
     v->file_bytes = v->reader.size;
     v->last_index = 0;
     v->marked = false;
+    v->resumed = v->gap.is_open ? SEGMENT_HEADER_BYTES : 0;
     struct segment s = {.number = number,
                         .base_index = v->header.base_index,
                         .base_term = v->header.base_term,
@@ -281,7 +409,7 @@ static int read_file(struct recovery *v, uint64_t number)
     rc = segments_add(v->segments, &s);
     if (rc != 0)
         return refuse_io(v, rc);
-    rc = read_records(v);
+    rc = read_records(v, must_reach);
     segments_last(v->segments)->end = v->end;
     return rc;
 }
@@ -310,17 +438,15 @@ static int refuse_missing(struct recovery *v, uint64_t number)
     return refuse(v, LOG_ECORRUPT, "this log file is missing");
 }
 
-static int check_tail(struct recovery *v)
+static int check_end(struct recovery *v, struct log_position synced)
 {
-    char why[sizeof v->reader.why];
-    memcpy(why, v->reader.why, sizeof why); /* The search overwrites it. */
-    struct segment_tail tail;
-    int rc = reader_tail(&v->reader, v->end, &tail);
-    if (rc != 0)
-        return refuse_io(v, rc);
-    memcpy(v->reader.why, why, sizeof why);
-    v->leftover_end = tail.leftover_end;
-    return tail.damaged_until > 0 ? refuse_damage(v, tail.damaged_until) : 0;
+    if (v->gap.is_open)
+        return LOG_ECORRUPT;
+    if (v->header.number < synced.segment)
+        return refuse_missing(v, v->header.number + 1);
+    if (v->header.number == synced.segment && v->end < synced.offset)
+        return refuse_damage(v, synced.offset);
+    return v->reader.is_unreadable ? refuse(v, LOG_EIO, v->reader.read_error) : 0; /* It may not be the end. */
 }
 
 /* Are so many files likely to? The last one may be empty. */
@@ -337,14 +463,16 @@ int recovery_run(struct recovery *v, const struct recovery_names *names, struct 
         reader_close(&v->reader);
         v->passing = fill_memory(v, names->n_logs - 1 - i);
         uint64_t number = names->logs[v->first] + (i - v->first);
-        rc = names->logs[i] == number ? read_file(v, number) : refuse_missing(v, number);
+        bool is_last = i + 1 == names->n_logs && number >= synced.segment;
+        uint64_t must_reach = !is_last ? UINT64_MAX : number == synced.segment ? synced.offset : 0;
+        rc = names->logs[i] == number ? read_file(v, number, must_reach) : refuse_missing(v, number);
     }
-    if (rc == 0 && v->header.number < synced.segment)
-        rc = refuse_missing(v, v->header.number + 1);
-    if (rc == 0 && v->header.number == synced.segment && v->end < synced.offset)
-        rc = refuse_damage(v, synced.offset);
     if (rc == 0)
-        rc = check_tail(v);
+        rc = check_end(v, synced);
+    if (v->gap.is_open) {
+        v->segments->n = v->gap.n_segments;
+        v->end = v->gap.end;
+    }
     reader_close(&v->reader);
     return rc;
 }

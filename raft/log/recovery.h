@@ -36,6 +36,13 @@ struct recovery {
     bool marked;                  /* Its last record is a mark. */
     uint64_t synced;              /* What of it is known to have been synced ends here. */
     uint64_t leftover_end;        /* Whole records behind a torn tail end here; 0: none. */
+    uint64_t resumed;             /* The offset in that file after its last damage; 0: it has none. */
+    bool has_skipped;             /* There is damage, which `error` describes even if the recovery succeeds. */
+    struct {
+        bool is_open; /* No record after the damage has been connected to the log or to the state yet. */
+        size_t n_segments;
+        uint64_t end; /* The log before the damage has so many files, and ends at this offset. */
+    } gap;
 };
 
 /* What is in the directory. 0, LOG_EIO, LOG_ENOMEM with a sentence. */
@@ -43,7 +50,8 @@ int recovery_list(struct io *io, struct recovery_names *ret, char error[256]);
 void recovery_names_release(struct recovery_names *n);
 
 /* Read names->logs, at least one, whose entries must reach the position `synced`.
- * Fills segments, terms and cache, which are empty, and the fields after `reader`.
+ * Fills segments, terms and cache, which are empty, and the fields after `reader`. After LOG_ECORRUPT, they describe the
+ * log up to the damage.
  * Errors, with a sentence: LOG_EIO, LOG_ENOMEM, LOG_ECORRUPT, LOG_EVERSION, LOG_EFOREIGN. */
 int recovery_run(struct recovery *v, const struct recovery_names *names, struct log_position synced);
 /* Before the last file is synced: wipe whole records left behind a torn tail, so that they never count, and write what

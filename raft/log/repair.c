@@ -3,15 +3,15 @@
  * The node needs the entries after its state. Repair keeps the longest intact part of the log that begins at or before
  * the state, and moves the other files aside. If that part lacks the end of the log, the last lost entry goes into
  * "meta" before any file changes. A crash at any later point therefore cannot hide the loss; the next startup repeats
- * what is left of the repair.
+ * what is left of the repair. Everything that leaves the log stays in a file "damaged-log-*", where join.c finds it.
  *
  * A loss also advances the term. The leader of the old term remembers what this node acknowledged, and would never send
  * those entries again. It steps down when it sees the new term, and every later leader probes the log afresh. */
 #include "raft/log/log_internal.h"
 #include <stdio.h>
+#include <string.h>
 
-#define DAMAGED_PREFIX "damaged-"
-#define DAMAGED_NAME_BYTES (sizeof DAMAGED_PREFIX + SEGMENT_NAME_BYTES)
+#define DAMAGED_NAME_BYTES 64
 #define CHUNK_BYTES (64u << 10)
 
 struct repair {
@@ -61,6 +61,8 @@ static int find_intact_part(struct repair *p)
     struct recovery_names chosen = {.logs = p->names->logs + p->from, .n_logs = p->to - p->from};
     struct recovery v = log_begin_recovery(l, p->error);
     int rc = recovery_run(&v, &chosen, log_expected_end(l));
+    if (v.reader.read_error[0] != '\0')
+        memcpy(l->reader.read_error, v.reader.read_error, sizeof l->reader.read_error);
     recovery_release(&v);
     if (rc != 0 && rc != LOG_ECORRUPT)
         return rc;
@@ -95,17 +97,18 @@ static int extend_by_file(struct repair *p, size_t i, struct watermark_state *kn
 }
 
 /* If the log went on beyond everything that can be read, it may have held any entry up to the current term. */
-static int find_last_entry(struct repair *p, struct log_id *ret)
+int log_find_last_entry(struct log *l, const struct recovery_names *names, char error[256], struct log_id *ret)
 {
-    const struct recovery_names *names = p->names;
-    struct watermark_state known = p->log->found;
+    struct repair p = {.log = l, .names = names, .error = error};
+    struct watermark_state known = l->found;
     int rc = 0;
     for (size_t i = 0; rc == 0 && known.end.segment != 0 && i < names->n_logs; i++)
         if (names->logs[i] >= known.end.segment)
-            rc = extend_by_file(p, i, &known);
-    bool went_on = log_position_before(known.end, log_expected_end(p->log)) ||
+            rc = extend_by_file(&p, i, &known);
+    reader_close(&l->reader);
+    bool went_on = log_position_before(known.end, log_expected_end(l)) ||
                    (names->n_logs > 0 && names->logs[names->n_logs - 1] > known.end.segment);
-    *ret = went_on ? (struct log_id){log_term(p->log), LOG_INDEX_UNKNOWN} : known.last;
+    *ret = went_on ? (struct log_id){log_term(l), LOG_INDEX_UNKNOWN} : known.last;
     return rc;
 }
 
@@ -114,9 +117,13 @@ static int record_loss(struct repair *p)
     struct log *l = p->log;
     struct meta_state state = l->meta.state;
     struct log_id last;
-    int rc = find_last_entry(p, &last);
+    int rc = log_find_last_entry(l, p->names, p->error, &last);
     if (rc != 0)
         return rc;
+    if (l->reader.read_error[0] != '\0' && log_id_before(l->options.applied, last)) {
+        snprintf(p->error, 256, "%s; see docs/operating/runbook.md#the-log-is-corrupt", l->reader.read_error);
+        return LOG_EIO;
+    }
     if (!l->options.has_peers && log_id_before(l->options.applied, last)) {
         snprintf(p->error, 256, "%.175s; no other node has a copy: see docs/operating/runbook.md#the-log-is-corrupt",
                  l->damage);
@@ -131,51 +138,72 @@ static int record_loss(struct repair *p)
 
 /* ---- Changing the files; these functions return an enum io_err ---- */
 
+/* An earlier repair may have left a file with this number, whose entries may still be needed. */
+static int choose_name(struct io *io, const char *name, char ret[DAMAGED_NAME_BYTES])
+{
+    struct io_file *file;
+    int rc;
+    snprintf(ret, DAMAGED_NAME_BYTES, SEGMENT_DAMAGED_PREFIX "%s", name);
+    for (unsigned n = 2; (rc = io->ops->open(io, ret, IO_READ, &file)) == 0; n++) {
+        io->ops->close(file);
+        snprintf(ret, DAMAGED_NAME_BYTES, SEGMENT_DAMAGED_PREFIX "%s-%u", name, n);
+    }
+    return rc == IO_ENOENT ? 0 : rc;
+}
+
 static int move_aside(struct io *io, uint64_t number)
 {
     char name[SEGMENT_NAME_BYTES], aside[DAMAGED_NAME_BYTES];
     segment_name(name, number);
-    snprintf(aside, sizeof aside, DAMAGED_PREFIX "%s", name);
-    int rc = io->ops->rename(io, name, aside);
+    int rc = choose_name(io, name, aside);
+    if (rc == 0)
+        rc = io->ops->rename(io, name, aside);
     return rc == 0 ? io->ops->sync_dir(io) : rc;
 }
 
-/* The copy serves only for diagnosis, so a full disk does not prevent the repair. An earlier copy is not replaced. */
-static void copy_aside(struct io *io, struct io_file *from, const char *name)
+/* Returns 1 if there is no copy, because the disk is full or the file has an unreadable sector. */
+static int copy_aside(struct io *io, struct io_file *from, const char *name)
 {
     static uint8_t bytes[CHUNK_BYTES];
     char aside[DAMAGED_NAME_BYTES];
     struct io_file *to;
     uint64_t at = 0;
     long len;
-    snprintf(aside, sizeof aside, DAMAGED_PREFIX "%s", name);
-    if (io->ops->open(io, aside, IO_READ | IO_WRITE | IO_CREATE, &to) != 0)
-        return;
+    int rc = choose_name(io, name, aside);
+    if (rc == 0)
+        rc = io->ops->open(io, aside, IO_READ | IO_WRITE | IO_CREATE, &to);
+    if (rc != 0)
+        return rc == IO_ENOSPC ? 1 : rc;
     while ((len = io->ops->pread(from, bytes, sizeof bytes, at)) > 0 &&
            io->ops->pwritev(to, &(struct iovec){bytes, (size_t)len}, 1, at) == 0)
         at += (uint64_t)len;
+    rc = len == 0 ? io->ops->sync(to) : 1;
     io->ops->close(to);
-    if (len != 0)
+    if (rc != 0)
         io->ops->unlink(io, aside);
+    return rc == 0 ? io->ops->sync_dir(io) : rc;
 }
 
+/* The records after `offset` may be the only intact copies of their entries. A file that cannot be copied therefore
+ * moves aside as a whole, which the recorded loss covers too. */
 static int wipe_from(struct io *io, uint64_t number, uint64_t offset)
 {
     char name[SEGMENT_NAME_BYTES];
     struct io_file *file;
     uint64_t size;
     segment_name(name, number);
-    int rc = io->ops->open(io, name, IO_READ | IO_WRITE, &file);
+    int rc = io->ops->open(io, name, IO_READ | IO_WRITE | IO_BAD_SECTORS, &file);
     if (rc != 0)
         return rc;
-    copy_aside(io, file, name);
-    rc = io->ops->size(file, &size);
+    rc = copy_aside(io, file, name);
+    if (rc == 0)
+        rc = io->ops->size(file, &size);
     if (rc == 0)
         rc = segment_wipe(io, file, offset, size);
     if (rc == 0)
         rc = io->ops->sync(file);
     io->ops->close(file);
-    return rc;
+    return rc == 1 ? move_aside(io, number) : rc;
 }
 
 /* Segment numbers will be used again, and a spare may hold old records with such a number. */
@@ -216,6 +244,8 @@ int log_repair(struct log *l, const struct recovery_names *names, char error[256
     reader_close(&l->reader);
     if (rc == 0 && change_files(&p) != 0)
         rc = log_explain(LOG_EIO, error, "cannot repair the Raft log");
-    l->found = (struct watermark_state){0};
+    l->found.first_segment = 0;
+    if (!p.has_end) /* Otherwise the end still distinguishes skipped damage from a torn tail. */
+        l->found = (struct watermark_state){0};
     return rc;
 }

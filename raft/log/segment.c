@@ -11,6 +11,7 @@
 #include <string.h>
 
 #define WINDOW_BYTES (1u << 20)
+#define PAGE_BYTES 4096
 #define FLAG_ANEW 1u
 #define FLAG_PREPARED 2u
 
@@ -50,6 +51,7 @@ static void header_decode(const uint8_t *bytes, struct segment_header *ret)
     ret->previous_crc = le32_get(bytes + 72);
     ret->anew = (le32_get(bytes + 76) & FLAG_ANEW) != 0;
     ret->prepared = (le32_get(bytes + 76) & FLAG_PREPARED) != 0;
+    ret->is_corrupt = false;
 }
 
 void record_encode(uint8_t head[RECORD_HEADER_BYTES], struct record *r, uint32_t seed, const uint8_t *payload)
@@ -99,6 +101,25 @@ static int window_grow(struct segment_reader *r, size_t len)
     return array_reserve(&r->window, &r->window_capacity, capacity) ? 0 : LOG_ENOMEM;
 }
 
+/* After a failed read: fills the window page by page. Returns the count. */
+static size_t window_read_pages(struct segment_reader *r, size_t want, uint64_t offset)
+{
+    for (size_t done = 0, len; done < want; done += len) {
+        uint64_t at = offset + done;
+        len = PAGE_BYTES - at % PAGE_BYTES < want - done ? PAGE_BYTES - at % PAGE_BYTES : want - done;
+        long got = r->io->ops->pread(r->file, r->window + done, len, at);
+        if (got >= 0 && (size_t)got < len)
+            return done + (size_t)got;
+        if (got >= 0)
+            continue;
+        memset(r->window + done, 0, len);
+        snprintf(r->read_error, sizeof r->read_error, "%s", io_error());
+        r->unreadable_from = at < r->unreadable_from ? at : r->unreadable_from;
+        r->unreadable_to = at + len > r->unreadable_to ? at + len : r->unreadable_to;
+    }
+    return want;
+}
+
 /* Have bytes from offset on in the window: at least len, or as many as there are before limit. */
 static int window_at(struct segment_reader *r, uint64_t offset, size_t len, const uint8_t **ret, size_t *ret_len)
 {
@@ -111,9 +132,7 @@ static int window_at(struct segment_reader *r, uint64_t offset, size_t len, cons
         size_t want = left < r->window_capacity ? (size_t)left : r->window_capacity;
         long got = want > 0 ? r->io->ops->pread(r->file, r->window, want, offset) : 0;
         r->window_offset = offset;
-        r->window_len = got > 0 ? (size_t)got : 0;
-        if (got < 0)
-            return LOG_EIO;
+        r->window_len = got >= 0 ? (size_t)got : window_read_pages(r, want, offset);
         end = offset + r->window_len;
     }
     *ret = r->window + (offset - r->window_offset);
@@ -149,28 +168,51 @@ static int header_check(struct segment_reader *r, const uint8_t *bytes, size_t l
     return 0;
 }
 
+/* The seed of the records is the CRC of the header, which the first record repeats. */
+static int header_infer(struct segment_reader *r, struct segment_header *ret)
+{
+    const uint8_t *bytes = NULL;
+    size_t len = 0;
+    struct record first;
+    int rc = window_at(r, SEGMENT_HEADER_BYTES, RECORD_HEADER_BYTES, &bytes, &len);
+    if (rc != 0 || len < RECORD_HEADER_BYTES)
+        return LOG_ECORRUPT;
+    r->seed = le32_get(bytes + 4);
+    rc = reader_record(r, SEGMENT_HEADER_BYTES, &first, &bytes);
+    r->window_len = 0;
+    if (rc != 1)
+        return rc == 0 ? LOG_ECORRUPT : rc;
+    *ret = (struct segment_header){
+        .number = r->number, .base_index = first.index - (first.type != RECORD_MARK), .is_corrupt = true};
+    return 0;
+}
+
 static int header_read(struct segment_reader *r, const char *name, struct segment_header *ret, char error[256])
 {
     const uint8_t *bytes = NULL;
     size_t len = 0;
+    r->limit = SEGMENT_HEADER_BYTES; /* The records may still be changing, so they must not get into the window yet. */
     int rc = window_at(r, 0, SEGMENT_HEADER_BYTES, &bytes, &len);
-    if (rc != 0) {
-        snprintf(error, 256, "%s cannot be read: %s", name, rc == LOG_ENOMEM ? "out of memory" : io_error());
-        return rc;
-    }
-    return header_check(r, bytes, len, name, ret, error);
+    r->limit = r->size;
+    if (rc == 0)
+        rc = header_check(r, bytes, len, name, ret, error);
+    if (rc == LOG_ECORRUPT)
+        rc = header_infer(r, ret);
+    if (rc == LOG_ENOMEM)
+        snprintf(error, 256, "%s cannot be read: out of memory", name);
+    return rc;
 }
 
-int reader_open(struct segment_reader *r, struct io *io, uint64_t number, struct segment_header *ret_header,
-                char error[256])
+int reader_open_name(struct segment_reader *r, struct io *io, const char *name, uint64_t number,
+                     struct segment_header *ret_header, char error[256])
 {
     assert(r->file == NULL);
-    char name[SEGMENT_NAME_BYTES];
-    segment_name(name, number);
     r->io = io;
     r->number = number;
     r->window_len = 0;
-    int rc = io->ops->open(io, name, IO_READ, &r->file);
+    r->unreadable_from = UINT64_MAX;
+    r->unreadable_to = 0;
+    int rc = io->ops->open(io, name, IO_READ | IO_BAD_SECTORS, &r->file);
     if (rc == 0)
         rc = io->ops->size(r->file, &r->size);
     if (rc != 0) {
@@ -178,13 +220,18 @@ int reader_open(struct segment_reader *r, struct io *io, uint64_t number, struct
         return LOG_EIO;
     }
     struct segment_header header;
-    r->limit =
-        SEGMENT_HEADER_BYTES; /* What is behind may still be changing: not into the window before it is asked for. */
     rc = header_read(r, name, &header, error);
-    r->limit = r->size;
     if (rc == 0 && ret_header != NULL)
         *ret_header = header;
     return rc;
+}
+
+int reader_open(struct segment_reader *r, struct io *io, uint64_t number, struct segment_header *ret_header,
+                char error[256])
+{
+    char name[SEGMENT_NAME_BYTES];
+    segment_name(name, number);
+    return reader_open_name(r, io, name, number, ret_header, error);
 }
 
 void reader_close(struct segment_reader *r)
@@ -217,6 +264,15 @@ static bool record_plausible(struct segment_reader *r, uint64_t offset, const st
     return true;
 }
 
+/* Call it when these bytes are not a record. Returns 0. */
+static int blame_unreadable(struct segment_reader *r, uint64_t offset, size_t len)
+{
+    r->is_unreadable = offset < r->unreadable_to && offset + len > r->unreadable_from;
+    if (r->is_unreadable)
+        snprintf(r->why, sizeof r->why, "an unreadable sector");
+    return 0;
+}
+
 int reader_record(struct segment_reader *r, uint64_t offset, struct record *ret, const uint8_t **ret_payload)
 {
     const uint8_t *bytes = NULL;
@@ -225,12 +281,13 @@ int reader_record(struct segment_reader *r, uint64_t offset, struct record *ret,
     if (rc != 0)
         return rc;
     snprintf(r->why, sizeof r->why, "the end of the file");
+    r->is_unreadable = false;
     if (len < RECORD_HEADER_BYTES)
         return 0;
     struct record record;
     record_decode(bytes, &record);
     if (!record_plausible(r, offset, &record))
-        return 0;
+        return blame_unreadable(r, offset, RECORD_HEADER_BYTES);
     size_t total = (size_t)record_bytes(record.len);
     rc = window_at(r, offset, total, &bytes, &len);
     if (rc != 0)
@@ -240,7 +297,7 @@ int reader_record(struct segment_reader *r, uint64_t offset, struct record *ret,
     uint32_t crc = crc32c(r->seed, bytes + 4, total - 4);
     if (crc != record.crc) {
         snprintf(r->why, sizeof r->why, "a record with CRC %08x, computed %08x", record.crc, crc);
-        return 0;
+        return blame_unreadable(r, offset, total);
     }
     *ret = record;
     *ret_payload = bytes + RECORD_HEADER_BYTES;
@@ -271,29 +328,31 @@ static int reader_seek(struct segment_reader *r, uint64_t from, uint64_t *ret)
     return 0;
 }
 
+int reader_next(struct segment_reader *r, uint64_t *offset, struct record *ret, const uint8_t **ret_payload)
+{
+    for (;; *offset += RECORD_ALIGN) {
+        int rc = reader_seek(r, *offset, offset);
+        if (rc == 0 && *offset < r->limit)
+            rc = reader_record(r, *offset, ret, ret_payload);
+        if (rc != 0 || *offset >= r->limit)
+            return rc;
+    }
+}
+
 int reader_tail(struct segment_reader *r, uint64_t from, struct segment_tail *ret)
 {
     struct segment_tail tail = {0};
-    uint64_t at = from; /* There may be a whole record here that continues another chain. */
-    for (;;) {
-        int rc = reader_seek(r, at, &at);
-        if (rc != 0)
-            return rc;
-        if (at >= r->limit)
-            break;
-        struct record record;
-        const uint8_t *payload;
-        rc = reader_record(r, at, &record, &payload);
-        if (rc < 0)
-            return rc;
-        if (rc == 1 && record.synced > from && record.synced > tail.damaged_until)
+    struct record record;
+    const uint8_t *payload;
+    int rc;
+    /* There may be a whole record at `from` that continues another chain. */
+    for (uint64_t at = from; (rc = reader_next(r, &at, &record, &payload)) == 1; at = tail.leftover_end) {
+        if (record.synced > from && record.synced > tail.damaged_until)
             tail.damaged_until = record.synced;
-        if (rc == 1 && record.type != RECORD_MARK)
+        if (record.type != RECORD_MARK)
             tail.highest = log_id_max(tail.highest, (struct log_id){record.term, record.index});
-        at += rc == 1 ? record_bytes(record.len) : RECORD_ALIGN;
-        if (rc == 1)
-            tail.leftover_end = at;
+        tail.leftover_end = at + record_bytes(record.len);
     }
     *ret = tail;
-    return 0;
+    return rc;
 }

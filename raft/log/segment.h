@@ -45,16 +45,17 @@
  * records is one write; after a power failure any of its sectors may be missing; none of it was acknowledged) or damage
  * to something that had been acknowledged. Every record of a group carries as `synced` the offset at which the
  * group starts. So if some whole record behind the broken one says that more than the broken one's offset was synced,
- * it is damage, which repair.c handles. Otherwise it is a torn tail: the log goes on from there, after whole
- * records left behind it were wiped. Only the watermark (watermark.h) distinguishes a loss of the last groups from a
- * torn tail. */
+ * it is damage, which recovery.c skips or repair.c removes. Otherwise it is a torn tail: the log goes on from there,
+ * after whole records left behind it were wiped. Only the watermark (watermark.h) distinguishes a loss of the last
+ * groups from a torn tail. */
 #pragma once
 #include "raft/log/log.h"
 
 #define SEGMENT_HEADER_BYTES 4096
 #define SEGMENT_VERSION 1
 #define SEGMENT_NAME_BYTES 32
-#define SEGMENT_NAME_NEW "log.new" /* A segment that has no header yet. */
+#define SEGMENT_NAME_NEW "log.new"        /* A segment that has no header yet. */
+#define SEGMENT_DAMAGED_PREFIX "damaged-" /* Before the name of a file that a repair has moved or copied aside. */
 #define RECORD_HEADER_BYTES 48
 #define RECORD_ALIGN 8
 #define RECORD_MARK 0
@@ -77,6 +78,7 @@ struct segment_header {
     uint64_t previous_end;
     uint32_t previous_crc;
     bool anew, prepared;
+    bool is_corrupt; /* Only number and base_index are known, from the first record. */
 };
 
 struct record {
@@ -100,7 +102,8 @@ static inline uint64_t record_bytes(size_t payload_len)
 /* Fill head from r (its crc is computed from seed and set). */
 void record_encode(uint8_t head[RECORD_HEADER_BYTES], struct record *r, uint32_t seed, const uint8_t *payload);
 
-/* Reads one segment file through a window of memory. Everything before `limit` may be read. */
+/* Reads one segment file through a window of memory. Everything before `limit` may be read. An unreadable page reads as
+ * zeros. The caller must check `read_error` before it gives up an entry, because a failed read is not corruption. */
 struct segment_reader {
     struct io *io;
     struct io_file *file; /* NULL when closed. */
@@ -110,18 +113,28 @@ struct segment_reader {
     uint8_t *window;
     size_t window_capacity, window_len;
     uint64_t window_offset;
-    char why[96]; /* What reader_record() found instead of a record. */
+    uint64_t unreadable_from, unreadable_to; /* Includes all unreadable pages that were met in this file. */
+    char read_error[IO_ERROR_MAX];           /* Of the last unreadable page in any file, or "". */
+    char why[96];                            /* What reader_record() found instead of a record, */
+    bool is_unreadable;                      /* and whether an unreadable page may be the cause. */
 };
 
 /* Open the file and check its header (ret_header may be NULL). limit: the file's size.
- * Errors, with a sentence: LOG_EIO, LOG_ENOMEM, LOG_ECORRUPT, LOG_EVERSION. Close it after an error too. */
+ * Errors, with a sentence: LOG_EIO, LOG_ENOMEM, LOG_ECORRUPT, LOG_EVERSION. Close it after an error too.
+ * A corrupt header is no error if the first record is intact. `error` then describes the corruption. */
 int reader_open(struct segment_reader *r, struct io *io, uint64_t number, struct segment_header *ret_header,
                 char error[256]);
+/* The same for a segment that has another name. */
+int reader_open_name(struct segment_reader *r, struct io *io, const char *name, uint64_t number,
+                     struct segment_header *ret_header, char error[256]);
 void reader_close(struct segment_reader *r); /* Keeps the window's memory for the next file. */
 void reader_release(struct segment_reader *r);
 /* The record at offset: 1 and its parts (payload borrowed until the next call); 0 if there is no whole record of
  * this file there (r->why says what is); or LOG_EIO, LOG_ENOMEM. */
 int reader_record(struct segment_reader *r, uint64_t offset, struct record *ret, const uint8_t **ret_payload);
+
+/* As reader_record(), for the first intact record at or after *offset. Sets *offset to its position. */
+int reader_next(struct segment_reader *r, uint64_t *offset, struct record *ret, const uint8_t **ret_payload);
 
 /* What is behind offset `from`, where no record was found. */
 struct segment_tail {

@@ -20,7 +20,8 @@ struct inode {
     uint8_t *dirty;      /* One byte for each sector; none is set outside dirty_from to dirty_to. */
     size_t dirty_from, dirty_to;
     size_t now_len, kept_len, capacity;
-    size_t cut_at; /* Cut off here since it was last synced, and perhaps written again; SIZE_MAX: was not. */
+    size_t bad_sector; /* Its number plus 1; 0: none. */
+    size_t cut_at;     /* Cut off here since it was last synced, and perhaps written again; SIZE_MAX: was not. */
 };
 
 struct entry {
@@ -357,6 +358,11 @@ static void disk_close(struct io_file *f)
     free(f);
 }
 
+static bool has_bad_sector(const struct inode *i, size_t from, size_t end)
+{
+    return i->bad_sector > from / FAKEDISK_SECTOR && (i->bad_sector - 1) * FAKEDISK_SECTOR < end;
+}
+
 static long disk_pread(struct io_file *f, void *buf, size_t len, uint64_t offset)
 {
     bool fails = f->d->reads++ == f->d->fail_at && f->d->fault == FAKEDISK_READ;
@@ -366,6 +372,8 @@ static long disk_pread(struct io_file *f, void *buf, size_t len, uint64_t offset
         return 0;
     if (len > f->inode->now_len - offset)
         len = (size_t)(f->inode->now_len - offset);
+    if (has_bad_sector(f->inode, (size_t)offset, (size_t)offset + len))
+        return failed(IO_EIO, "read");
     memcpy(buf, f->inode->now + offset, len);
     return (long)len;
 }
@@ -373,6 +381,8 @@ static long disk_pread(struct io_file *f, void *buf, size_t len, uint64_t offset
 static void mark_dirty(struct inode *i, size_t from, size_t end)
 {
     size_t first = from / FAKEDISK_SECTOR, behind = (end - 1) / FAKEDISK_SECTOR + 1;
+    if (from == 0 || has_bad_sector(i, from, end))
+        i->bad_sector = 0;
     memset(i->dirty + first, 1, behind - first);
     if (i->dirty_to == 0 || first < i->dirty_from)
         i->dirty_from = first;
@@ -746,6 +756,22 @@ uint8_t *fakedisk_bytes(struct fakedisk *d, const char *name, size_t *ret_len)
         return NULL;
     *ret_len = e->inode->now_len;
     return e->inode->now;
+}
+
+void fakedisk_tamper(struct fakedisk *d, const char *name, size_t offset, size_t len, uint8_t byte)
+{
+    const struct entry *e = find(&d->now, name);
+    if (e == NULL || offset + len > e->inode->now_len)
+        return;
+    memset(e->inode->now + offset, byte, len);
+    memset(e->inode->kept + offset, byte, len);
+}
+
+void fakedisk_bad_sector(struct fakedisk *d, const char *name, size_t offset)
+{
+    const struct entry *e = find(&d->now, name);
+    if (e != NULL)
+        e->inode->bad_sector = offset / FAKEDISK_SECTOR + 1;
 }
 
 bool fakedisk_exists(struct fakedisk *d, const char *name, size_t *ret_len)

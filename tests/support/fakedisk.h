@@ -57,6 +57,10 @@ void fakedisk_kill(struct fakedisk *d);
 /* ---- Looking and tampering ---- */
 /* Bytes of a file as written; NULL when there is none. Valid until the next change. */
 uint8_t *fakedisk_bytes(struct fakedisk *d, const char *name, size_t *ret_len);
+/* Sets these bytes of a file, if it has them, both as written and as synced. */
+void fakedisk_tamper(struct fakedisk *d, const char *name, size_t offset, size_t len, uint8_t byte);
+/* Reads of the sector at this offset fail until it or the start of the file is written. A file has at most one. */
+void fakedisk_bad_sector(struct fakedisk *d, const char *name, size_t offset);
 bool fakedisk_exists(struct fakedisk *d, const char *name, size_t *ret_len);
 /* A copy of the whole disk, as written and all of it synced. */
 struct fakedisk *fakedisk_clone(struct fakedisk *d);

@@ -166,7 +166,7 @@ static void put_data(struct buf *text, const struct node_status *s)
           s->split);
     gauge(text, "holdfast_log_incomplete",
           "1 while the Raft log lacks entries that this node had fsynced, otherwise 0.", s->log_incomplete);
-    gauge(text, "holdfast_log_damaged", "1 if this process found its Raft log corrupt at startup, otherwise 0.",
+    gauge(text, "holdfast_log_damaged", "1 if this process has found its Raft log corrupt, otherwise 0.",
           s->log_damage != NULL);
     gauge(text, "holdfast_healing", "1 while this node's state is corrupt or is being resynced, otherwise 0.",
           s->awaits_state || s->damaged);
