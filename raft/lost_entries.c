@@ -52,7 +52,8 @@ void lost_entries_report(struct replica *r)
     replica_say(
         r, 0,
         "the Raft log has lost fsynced entries: it ends at index %" PRIu64 ", but had reached %s in term %" PRIu64
-        ". Until a leader has sent them again, this node does not campaign or vote for a node that may lack them; see "
+        ". Until a leader has sent them again, this node does not campaign or vote for a node that may lack them. If "
+        "all nodes run but elect no leader, 'holdfast recover' can join their logs; see "
         "docs/operating/runbook.md#the-log-is-corrupt",
         log_last(r->log), end, lost.term);
 }

@@ -7,6 +7,7 @@
 #include "node/cli/cluster/report.h"
 #include "node/cli/setup/file.h"
 #include "node/cli/base/show.h"
+#include "node/cli/recover/joined.h"
 #include "node/cli/recover/rebuild.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -91,6 +92,9 @@ static void print_plan(const struct plan *p)
 {
     if (p->state != NULL && p->state == p->log)
         printf("Best: the state and the log of %s", p->state->path);
+    else if (p->log != NULL && p->log->is_joined)
+        printf("Best: %s%s with the intact entries of all logs", p->state != NULL ? "the state of " : "an empty state",
+               p->state != NULL ? p->state->path : "");
     else
         printf("Best: %s%s%s%s", p->state != NULL ? "the state of " : "an empty state",
                p->state != NULL ? p->state->path : "", p->log != NULL ? " with the log of " : "",
@@ -162,14 +166,15 @@ static enum ctl_exit print_json(const struct recovery *v)
     const struct plan *p = &v->plan;
     const struct rebuild *b = &v->rebuild;
     json_t *copies = json_array();
-    for (size_t i = 0; i < v->n; i++)
+    for (size_t i = 0; i < v->n && !v->all[i].is_joined; i++)
         json_array_append_new(copies, json_remains(&v->all[i]));
     json_t *made = b->into == NULL ? json_null()
                                    : json_pack("{s:s, s:I, s:I}", "cluster_id", b->join.cluster_id, "id",
                                                (json_int_t)b->join.node_id, "keys", (json_int_t)b->keys);
-    return ctl_print_json(json_pack("{s:o, s:o, s:o, s:I, s:I, s:b, s:o, s:o}", "copies", copies, "state_from",
-                                    json_path(p->state), "log_from", json_path(p->log), "index", (json_int_t)p->index,
-                                    "term", (json_int_t)p->term, "complete", p->is_complete, "missing",
+    return ctl_print_json(json_pack("{s:o, s:o, s:o, s:b, s:I, s:I, s:b, s:o, s:o}", "copies", copies, "state_from",
+                                    json_path(p->state), "log_from", json_path(p->log), "logs_joined",
+                                    p->log != NULL && p->log->is_joined, "index", (json_int_t)p->index, "term",
+                                    (json_int_t)p->term, "complete", p->is_complete, "missing",
                                     report_json_text(p->words), "made", made));
 }
 
@@ -185,6 +190,18 @@ static void warn_if_diverged(const struct remains *a, const struct remains *b)
                 a->path, b->path, a->copy.state.applied);
 }
 
+/* Combines the intact parts of the copies only if that can add something. */
+static enum ctl_exit choose_plan(struct recovery *v, uint64_t until)
+{
+    char error[256];
+    bool has_plan = plan_make(v->all, v->n, until, &v->plan);
+    if (v->plan.mixes_clusters || (has_plan && (v->plan.is_complete || until != UINT64_MAX)))
+        return has_plan ? CTL_OK : ctl_say(CTL_INPUT, "%s", v->plan.words);
+    if (!joined_add(v->all, &v->n, until, error))
+        return ctl_say(CTL_INPUT, "cannot join the logs: %s", error);
+    return plan_make(v->all, v->n, until, &v->plan) ? CTL_OK : ctl_say(CTL_INPUT, "%s", v->plan.words);
+}
+
 static enum ctl_exit make_plan(struct recovery *v, int n, char **paths)
 {
     char error[256];
@@ -198,8 +215,9 @@ static enum ctl_exit make_plan(struct recovery *v, int n, char **paths)
         if (!v->options->json)
             print_remains(&v->all[i]);
     }
-    if (!plan_make(v->all, v->n, until != 0 ? until : UINT64_MAX, &v->plan))
-        return ctl_say(CTL_INPUT, "%s", v->plan.words);
+    enum ctl_exit status = choose_plan(v, until != 0 ? until : UINT64_MAX);
+    if (status != CTL_OK)
+        return status;
     if (!v->options->json)
         print_plan(&v->plan);
     for (int i = 0; i < n; i++)
@@ -346,7 +364,7 @@ static enum ctl_exit recover(struct ctl *ctl, struct apply_mark *mark)
     v.rebuild.pauses = option_given(o, "paused");
     v.rebuild.was_paused = on_was_paused;
     v.rebuild.mark = mark;
-    v.all = calloc((size_t)ctl->argc, sizeof *v.all);
+    v.all = calloc((size_t)ctl->argc, sizeof *v.all); /* The copies, and the joined log. */
     progress_begin(&v.progress);
     enum ctl_exit status = v.all != NULL ? make_plan(&v, ctl->argc - 1, ctl->argv + 1) : ctl_failed(ctl, CLIENT_ENOMEM);
     if (status == CTL_OK && option_given(o, "into"))

@@ -189,7 +189,8 @@ static bool are_of_one_cluster(const struct remains *all, size_t n, char words[P
 {
     for (const struct remains *r = all; r < all + n; r++) {
         for (const struct remains *earlier = all; earlier < r; earlier++) {
-            if (!remains_hold_anything(earlier) || !remains_hold_anything(r) || lineage_is_shared(earlier, r))
+            if (!remains_hold_anything(earlier) || !remains_hold_anything(r) || r->is_joined ||
+                lineage_is_shared(earlier, r))
                 continue;
             snprintf(words, PLAN_WORDS_BYTES,
                      "%.250s and %.250s belong to different clusters: use copies of one cluster only", earlier->path,
@@ -209,12 +210,28 @@ static const struct remains *out_of_reach(const struct remains *all, size_t n, c
     return NULL;
 }
 
-static bool has_whole_log_of(const struct remains *all, size_t n, uint64_t id)
+/* A damaged log counts if the plan is as up to date as that log had been. */
+static bool has_whole_log_of(const struct remains *all, size_t n, uint64_t id, const struct plan *p)
 {
     for (const struct remains *r = all; r < all + n; r++)
-        if (r->node_id == id && r->log != NULL && r->log_trouble[0] == '\0' && !r->was_rejected)
+        if (r->node_id == id && r->log != NULL && !r->is_joined && !r->was_rejected &&
+            !is_past(remains_log_end(r).term, remains_log_end(r).index, p))
             return true;
     return false;
+}
+
+/* The damaged log that had reached furthest beyond the plan. A known end is preferred to an upper bound. */
+static const struct remains *cut_short(const struct remains *all, size_t n, const struct plan *p)
+{
+    const struct remains *best = NULL;
+    for (const struct remains *r = all; r < all + n; r++) {
+        if (r->log == NULL || !is_past(remains_log_end(r).term, remains_log_end(r).index, p))
+            continue;
+        if (best == NULL || remains_log_end(best).index == LOG_INDEX_UNKNOWN ||
+            (remains_log_end(r).index != LOG_INDEX_UNKNOWN && log_id_before(remains_log_end(best), remains_log_end(r))))
+            best = r;
+    }
+    return best;
 }
 
 static void count_voters(const struct remains *all, size_t n, struct plan *p)
@@ -223,7 +240,7 @@ static void count_voters(const struct remains *all, size_t n, struct plan *p)
     unsigned voters = 0, here = 0;
     for (size_t i = 0; i < source->n_members; i++) {
         voters += source->members[i].voter;
-        here += source->members[i].voter && has_whole_log_of(all, n, source->members[i].id);
+        here += source->members[i].voter && has_whole_log_of(all, n, source->members[i].id, p);
     }
     p->is_complete = voters > 0 && voters - here <= voters / 2;
     if (p->is_complete)
@@ -268,18 +285,27 @@ static void say_missing(const struct remains *all, size_t n, struct plan *p)
         return;
     }
     count_voters(all, n, p);
-    if (!p->is_complete && p->log != NULL && p->log->log_trouble[0] != '\0')
+    const struct remains *damaged = p->is_complete ? NULL : cut_short(all, n, p);
+    if (damaged == NULL)
+        return;
+    if (remains_log_end(damaged).index == LOG_INDEX_UNKNOWN)
         snprintf(p->words, sizeof p->words,
                  "all writes after index %" PRIu64
                  ": the log of %.250s is corrupt after that entry, or may have lost its end",
-                 p->index, p->log->path);
+                 p->index, damaged->path);
+    else
+        snprintf(p->words, sizeof p->words,
+                 "all writes after index %" PRIu64 ": the log of %.250s is corrupt after that entry. It had reached "
+                 "index %" PRIu64 ", but no copy has an intact entry that continues from index %" PRIu64,
+                 p->index, damaged->path, remains_log_end(damaged).index, p->index);
 }
 
 bool plan_make(const struct remains *all, size_t n, uint64_t until, struct plan *ret)
 {
     struct search s = {.all = all, .n = n, .target = until, .visit = keep_best};
     *ret = (struct plan){0};
-    if (!are_of_one_cluster(all, n, ret->words))
+    ret->mixes_clusters = !are_of_one_cluster(all, n, ret->words);
+    if (ret->mixes_clusters)
         return false;
     visit_routes(&s);
     *ret = s.best;

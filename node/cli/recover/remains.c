@@ -27,12 +27,11 @@ static bool look_at_state(struct remains *r, char error[256])
     return true;
 }
 
-static void find_members(struct remains *r)
+void remains_find_members(struct remains *r, uint64_t index)
 {
     struct log_entry e;
-    uint64_t index =
-        r->has_state && r->copy.state.applied >= log_first(r->log) ? r->copy.state.applied + 1 : log_first(r->log);
-    for (; log_read(r->log, index, &e) == 0; index++) {
+    for (index = index >= log_first(r->log) ? index + 1 : log_first(r->log); log_read(r->log, index, &e) == 0;
+         index++) {
         if (e.type == LOG_CHANGE)
             r->n_members = member_list_decode(e.blob->bytes + e.offset, e.len, r->members);
         blob_unref(e.blob);
@@ -86,7 +85,7 @@ static bool look_at_log(struct remains *r, char error[256])
     }
     memcpy(r->cluster_id, whose.cluster_id, sizeof r->cluster_id);
     r->node_id = whose.node_id;
-    find_members(r);
+    remains_find_members(r, r->has_state ? r->copy.state.applied : 0);
     find_identity(r);
     return true;
 }
@@ -182,9 +181,9 @@ bool remains_open(struct remains *r, const char *path, char error[256])
 
 void remains_close(struct remains *r)
 {
-    if (!r->is_directory)
-        return;
     log_close(r->log);
+    if (!r->is_directory || r->is_joined)
+        return;
     io_uv_close(r->io);
     uv_run(&r->loop, UV_RUN_DEFAULT);
     uv_loop_close(&r->loop);
@@ -193,4 +192,10 @@ void remains_close(struct remains *r)
 bool remains_hold_anything(const struct remains *r)
 {
     return r->has_state || r->log != NULL;
+}
+
+struct log_id remains_log_end(const struct remains *r)
+{
+    struct log_id last = {log_term_at(r->log, log_last(r->log)), log_last(r->log)};
+    return log_id_max(last, log_lost(r->log));
 }

@@ -10,6 +10,7 @@
 struct remains {
     const char *path; /* Borrowed. */
     bool is_directory;
+    bool is_joined;    /* Not a copy of its own: it has only the log that joined_add() has made. */
     bool is_in_use;    /* Another process has locked the directory. */
     bool was_rejected; /* Its peers found that it had lost entries, so its log is not that of its node. */
     uint8_t cluster_id[STORE_CLUSTER_ID_BYTES];
@@ -36,3 +37,7 @@ struct remains {
 bool remains_open(struct remains *r, const char *path, char error[256]);
 void remains_close(struct remains *r);
 bool remains_hold_anything(const struct remains *r);
+/* The last entry that its log had, or an upper bound if the log is damaged. It must have a log. */
+struct log_id remains_log_end(const struct remains *r);
+/* Reads the member list from the log's entries after this index, if they have one. */
+void remains_find_members(struct remains *r, uint64_t index);

@@ -257,6 +257,12 @@ def failed_entry(site):
     site.follow("A log entry cannot be applied", words={"4711:2": "%s:%s" % wait_for(reported, 30, "the status to name the entry").groups()})
 
 
+def corrupt_files(site):
+    site.holdfast("set last write")
+    site.follow("Every node has corrupt files")
+    expect(site.holdfast("get last").strip() == "write", "the last write is lost")
+
+
 def new_addresses(site):
     old, words = site.prefix, {}
     for i, node_id in site.ids().items():
@@ -400,6 +406,7 @@ test_plain_backups = partial(play, Plain, all_nodes, wrong_delete, full_disk)
 test_setup_lost_nodes = partial(play, Setup, operating_pages, most_nodes)
 test_setup_failed_entry_slow = partial(play, Setup, failed_entry)
 test_secured_failed_entry_slow = partial(play, Secured, failed_entry)
+test_setup_corrupt_files_slow = partial(play, Setup, corrupt_files)
 test_plain_upgrade = partial(go_back, Plain, "0.4")
 test_plain_upgrade_from_0_1_slow = partial(go_back, Plain, "0.1")
 test_plain_twice_slow = partial(everything_twice, Plain)

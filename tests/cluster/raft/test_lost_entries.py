@@ -39,6 +39,11 @@ def flip(node: Node) -> None:
     path.write_bytes(path.read_bytes().replace(VALUE, b"w" + VALUE[1:], 1))
 
 
+def flip_key(node: Node, key: bytes) -> None:
+    for path in segments(node):
+        path.write_bytes(path.read_bytes().replace(key + b"\xd0\x07", key + b"\xd1\x07"))  # The value's length.
+
+
 def damage(node: Node, how: Callable[[Node], None]) -> None:
     """Also removes the state, which might have the lost entries, depending on when it was last flushed."""
     how(node)
@@ -78,6 +83,25 @@ def test_recover_does_not_trust_a_log_whose_end_is_unknown() -> None:
             Path(damaged.dir, name).unlink()
             expect(not answer(c, "recover", "plan", damaged.dir, stale.dir)["complete"], "trusted without %s", name)
             expect(answer(c, "recover", "plan", leader.dir, damaged.dir, stale.dir)["complete"], "two logs are intact")
+
+
+def test_recover_joins_logs_that_are_each_corrupt() -> None:
+    with Cluster(segment_bytes="64k") as c:
+        write(c.wait_leader())
+        c.wait_same_state()
+        last = int(c.wait_leader().info()["last_index"])
+        wait_for(lambda: all(int(n.info()["durable_index"]) >= last for n in c.nodes), 10, "all logs to be fsynced")
+        kill_all(c)
+        for node, key in zip(c.nodes, (b"k10", b"k50", b"k90")):
+            damage(node, lambda n, key=key: flip_key(n, key))  # type: ignore[misc]
+        directories = [n.dir for n in c.nodes]
+        expect(answer(c, "recover", "plan", *directories)["complete"], "the logs were not joined")
+        holdfast(c, "recover", "plan", directories[0], says=f"It had reached index {last}, but no copy has an intact")
+        for node in c.nodes:
+            wait_incomplete(node.start())
+        kill_all(c)
+        (first,), plan = recovered(c, *directories)
+        expect(plan["complete"] and plan["logs_joined"] and first.call("DBSIZE") == WRITES, "%s", plan)
 
 
 def test_single_node_exits_and_can_be_recovered() -> None:

@@ -2,6 +2,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include "raft/io/le.h"
+#include "raft/log/join.h"
 #include "raft/log/log_internal.h"
 #include "tests/support/fakedisk.h"
 #include "tests/support/unit.h"
@@ -158,6 +159,132 @@ TEST(damage_before_the_state_is_no_loss)
     expect_open(f, LAST, 0);
     assert_int_equal(log_first(f->log), 5);
     assert_int_equal(log_vote(f->log), 2);
+}
+
+static void expect_readable(struct log *log, uint64_t first)
+{
+    for (uint64_t index = first; index <= log_last(log); index++) {
+        struct log_entry e;
+        assert_int_equal(log_read(log, index, &e), 0);
+        blob_unref(e.blob);
+    }
+}
+
+/* Entry 10 is the last that the state has, and the second in its file. */
+TEST(any_bit_before_the_state_costs_nothing)
+{
+    struct fixture *f = *state, copy = *f;
+    copy.options.has_peers = false;
+    copy.options.applied = (struct log_id){TERM, 10};
+    for (size_t at = 0; at < SEGMENT_HEADER_BYTES + 2 * record_bytes(PAYLOAD_BYTES); at += at % 4096 < 80 ? 1 : 13) {
+        copy.disk = fakedisk_clone(f->disk);
+        bytes_of(&copy, NEWEST)[at] ^= 4;
+        expect_open(&copy, LAST, 0);
+        assert_string_not_equal(log_damage(copy.log), "");
+        append(&copy, LAST + 1, LAST + 1, TERM);
+        stop(&copy, fakedisk_crash);
+        expect_open(&copy, LAST + 1, 0);
+        expect_readable(copy.log, 11);
+        assert_int_equal(log_term(copy.log), TERM);
+        stop(&copy, fakedisk_kill);
+        fakedisk_free(copy.disk);
+    }
+}
+
+/* No later record says that the group was fsynced. */
+TEST(damage_in_the_last_group_is_no_torn_tail)
+{
+    struct fixture *f = *state;
+    static const uint8_t payload[PAYLOAD_BYTES];
+    struct log_entry e = {TERM, LOG_COMMAND, blob_copy(payload, sizeof payload), 0, sizeof payload};
+    expect_open(f, LAST, 0);
+    assert_int_equal(log_append(f->log, LAST + 1, (struct log_entry[]){e, e, e}, 3), 0);
+    blob_unref(e.blob);
+    fakedisk_run_all(f->disk);
+    stop(f, fakedisk_kill);
+    flip_record(f, "log-0000000000000004", 0);
+    f->options.applied = (struct log_id){TERM, LAST + 1};
+    expect_open(f, LAST + 3, 0);
+}
+
+TEST(corrupt_header_or_mark_between_needed_entries_costs_nothing)
+{
+    struct fixture *f = *state;
+    f->options.segment_bytes = 1 << 16;
+    expect_open(f, LAST, 0); /* Writes a mark. */
+    append(f, LAST + 1, LAST + 1, TERM + 1);
+    stop(f, fakedisk_kill);
+    flip_record(f, NEWEST, 4);
+    memset(bytes_of(f, MIDDLE), 0, FAKEDISK_SECTOR);
+    expect_open(f, LAST + 1, 0);
+    expect_readable(f->log, 1);
+}
+
+TEST(truncation_after_damage_counts)
+{
+    struct fixture *f = *state;
+    f->options.segment_bytes = 1 << 16;
+    expect_open(f, LAST, 0);
+    append(f, 10, 12, TERM + 1);
+    stop(f, fakedisk_kill);
+    flip_record(f, NEWEST, 1);
+    f->options.applied = (struct log_id){TERM + 1, 11};
+    expect_open(f, LAST, 0);
+    assert_int_equal(log_term_at(f->log, 11), TERM + 1);
+}
+
+TEST(unreadable_sector_is_skipped_but_is_no_loss)
+{
+    struct fixture *f = *state;
+    fakedisk_bad_sector(f->disk, MIDDLE, SEGMENT_HEADER_BYTES);
+    f->options.applied = (struct log_id){TERM, 7};
+    assert_int_equal(try_open(f), LOG_EIO);
+    f->options.applied.index = 8;
+    expect_open(f, LAST, 0);
+}
+
+static struct log_id join(struct fixture *a, struct fixture *b)
+{
+    const struct log_id end = {TERM + 2, LOG_INDEX_UNKNOWN};
+    const struct log_join_source sources[] = {{fakedisk_io(a->disk), end}, {fakedisk_io(b->disk), end}};
+    struct log *log;
+    assert_int_equal(log_join(sources, 2, a->options.cluster_id, (struct log_id){0}, a->error, &log), 0);
+    struct log_id last = {log_term_at(log, log_last(log)), log_last(log)};
+    log_close(log);
+    return last;
+}
+
+TEST(join_finds_what_repairs_have_moved_aside)
+{
+    struct fixture *f = *state, other = *f;
+    other.disk = fakedisk_clone(f->disk);
+    flip_record(&other, MIDDLE, 3);
+    flip_record(f, MIDDLE, 2);
+    expect_open(f, 6, LAST);
+    stop(f, fakedisk_crash);
+    flip_record(f, OLDEST, 0); /* This repair must not replace the files of the first. */
+    expect_open(f, 0, LAST);
+    assert_int_equal(join(f, &other).index, LAST);
+    fakedisk_free(other.disk);
+}
+
+/* Both nodes have entries 10 to 12 of a later term, after the overwritten ones. */
+TEST(join_needs_proof_of_each_link)
+{
+    struct fixture *f = *state, other;
+    const size_t rewritten = SEGMENT_HEADER_BYTES + 4 * record_bytes(PAYLOAD_BYTES) + record_bytes(0);
+    f->options.segment_bytes = 1 << 16;
+    expect_open(f, LAST, 0);
+    append(f, 10, 10, TERM + 1);
+    append(f, 11, 12, TERM + 2);
+    stop(f, fakedisk_kill);
+    other = *f;
+    other.disk = fakedisk_clone(f->disk);
+    bytes_of(f, NEWEST)[rewritten] ^= 1;
+    assert_int_equal(join(f, f).term, TERM); /* Entry 11 must not follow the overwritten entry 10. */
+    bytes_of(&other, NEWEST)[rewritten + record_bytes(PAYLOAD_BYTES)] ^= 1;
+    assert_int_equal(join(f, &other).term, TERM + 2);
+    fakedisk_free(other.disk);
 }
 
 TEST(lost_first_segment_is_no_compaction)
