@@ -11,6 +11,7 @@
 #include "store/dry_run.h"
 #include "store/store_internal.h"
 #include "tests/sim/checks.h"
+#include "tests/sim/damaged_logs.h"
 #include "tests/sim/lost_logs.h"
 #include "tests/sim/members.h"
 #include "tests/sim/nodes.h"
@@ -273,6 +274,7 @@ void checks_node(int i)
         forget(i);
     check_log(i);
     lost_logs_check(i);
+    damaged_logs_check(i);
     check_durable_term(i);
     check_leader(i);
     check_leader_clock(i);

@@ -3,6 +3,7 @@
 #include "tests/sim/faults.h"
 #include "tests/sim/clients.h"
 #include "tests/sim/daemons.h"
+#include "tests/sim/damaged_logs.h"
 #include "tests/sim/lost_logs.h"
 #include "tests/sim/members.h"
 #include "tests/sim/net.h"
@@ -55,6 +56,7 @@ enum fault_kind {
     FAULT_OLD_DISK,
     FAULT_LOSE_PAGE,
     FAULT_LOSE_LOG,
+    FAULT_DAMAGE_LOGS,
     FAULT_AT_CHANGES, /* Who changes the members loses power, or is cut off, in the middle of it. */
     FAULT_ABANDONED_TRANSFERS,
     FAULT_KINDS
@@ -69,9 +71,10 @@ enum fault_kind {
 #define CONTRIVED_KINDS (1ull << FAULT_REBORN | 1ull << FAULT_LATE_VOTES | 1ull << FAULT_REGENT)
 /* These reach into a node's replica from outside of its process. */
 #define CORE_KINDS (CONTRIVED_KINDS | 1ull << FAULT_POWER_AT_VOTES)
-#define TRANSFERS_PERCENT 20 /* The share of the other runs that also have abandoned transfers. */
-#define LONG_CUTS_PERCENT 25 /* Of the runs with whole nodes. */
-#define STALLS_SHORTER 20    /* Than pauses: a turn of the loop that takes seconds is another fault. */
+#define TRANSFERS_PERCENT 20  /* The share of the other runs that also have abandoned transfers. */
+#define LOG_DAMAGE_PERCENT 30 /* Likewise with damage in all logs. */
+#define LONG_CUTS_PERCENT 25  /* Of the runs with whole nodes. */
+#define STALLS_SHORTER 20     /* Than pauses: a turn of the loop that takes seconds is another fault. */
 
 struct fault {
     uint64_t at_us, for_us;
@@ -124,6 +127,7 @@ static const struct {
     [FAULT_OLD_DISK] = {"disk as it was", 0, 2000},
     [FAULT_LOSE_PAGE] = {"lost page of the state", 0, 0},
     [FAULT_LOSE_LOG] = {"damaged log", 0, 500},
+    [FAULT_DAMAGE_LOGS] = {"damage in all logs", 0, 500},
     [FAULT_AT_CHANGES] = {"trouble at changes of members", 0, 3000},
     [FAULT_ABANDONED_TRANSFERS] = {"slow commits and abandoned transfers", 0, 3000},
 };
@@ -452,6 +456,9 @@ static void happen_to(const struct fault *f, struct sim_node *n)
     case FAULT_LOSE_LOG:
         lost_logs_damage(n->index, f->for_us);
         break;
+    case FAULT_DAMAGE_LOGS:
+        damaged_logs_damage(f->for_us);
+        break;
     case FAULT_AT_CHANGES:
         trouble_until_us = world.now_us + f->for_us;
         trouble = f;
@@ -592,11 +599,11 @@ static void draw_up_lost_pages(const struct fault_options *o)
     }
 }
 
-static void draw_up_lost_logs(const struct fault_options *o)
+static void draw_up_log_damage(const struct fault_options *o, enum fault_kind kind)
 {
     for (uint64_t at = 600000; n_faults < FAULTS_MAX && at < o->until_us; n_faults++) {
-        schedule[n_faults] = (struct fault){.at_us = at, .kind = FAULT_LOSE_LOG, .whom = chance(CHANCE_LOGS) >> 16};
-        schedule[n_faults].for_us = between(CHANCE_LOGS, 1000, kinds[FAULT_LOSE_LOG].for_ms * 1000);
+        schedule[n_faults] = (struct fault){.at_us = at, .kind = kind, .whom = chance(CHANCE_LOGS) >> 16};
+        schedule[n_faults].for_us = between(CHANCE_LOGS, 1000, kinds[kind].for_ms * 1000);
         at += between(CHANCE_LOGS, 200000, 2500000);
     }
 }
@@ -631,6 +638,7 @@ void faults_begin(const struct fault_options *o)
     regent.until_us = 0;
     regent.waits = NULL;
     n_faults = 0;
+    damaged_logs_begin();
     if (profile.scenarios)
         return;
     if (profile.whole && percent(CHANCE_FAULTS, LONG_CUTS_PERCENT))
@@ -642,7 +650,10 @@ void faults_begin(const struct fault_options *o)
     if (profile.pages_lost)
         draw_up_lost_pages(o);
     if (profile.logs_lost)
-        draw_up_lost_logs(o);
+        draw_up_log_damage(o, FAULT_LOSE_LOG);
+    else if (!profile.whole && !profile.pages_lost && some != OUSTED_KINDS && some != CONTRIVED_KINDS &&
+             percent(CHANCE_LOGS, LOG_DAMAGE_PERCENT))
+        draw_up_log_damage(o, FAULT_DAMAGE_LOGS);
     if (!profile.whole && some != OUSTED_KINDS && some != CONTRIVED_KINDS &&
         percent(CHANCE_TRANSFERS, TRANSFERS_PERCENT))
         draw_up_transfers(o);

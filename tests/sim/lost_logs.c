@@ -1,6 +1,7 @@
 /* lost_logs.c - see lost_logs.h */
 #include "tests/sim/lost_logs.h"
 #include "raft/log/log_internal.h"
+#include "tests/sim/damaged_logs.h"
 #include "tests/sim/net.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/peek.h"
@@ -16,6 +17,7 @@ static struct loss {
     int node;           /* The node that has not been repaired yet; -1: none. */
     struct log_id last; /* Its last durable entry before the damage. */
     unsigned checked_life[NODES_MAX];
+    bool was_damaged[NODES_MAX]; /* Damage that costs nothing stays in the log. */
     bool has_ceased;
 } loss;
 
@@ -95,6 +97,7 @@ static void stop_and_damage(struct sim_node *n, uint64_t down_us)
     enum damage how = (enum damage)below(CHANCE_LOGS, DAMAGES);
     char name[SEGMENT_NAME_BYTES];
     loss.node = n->index;
+    loss.was_damaged[n->index] = true;
     loss.last = id_at(log, log_durable(log));
     sync_watermark(n);
     node_stop(n->index, percent(CHANCE_LOGS, 50) ? NODE_KILLED : NODE_LOST_POWER, down_us);
@@ -177,7 +180,7 @@ void lost_logs_check(int node)
     const struct replica *r = nodes[node].cluster->replica;
     const struct log *log = peek_log(r);
     if (loss.checked_life[node] != nodes[node].life && node != loss.node && !nodes[node].is_tampered &&
-        log_damage(log)[0] != '\0')
+        !damaged_logs_has_damaged(node) && !loss.was_damaged[node] && log_damage(log)[0] != '\0')
         fail("n%d finds its log damaged: %s", node + 1, log_damage(log));
     loss.checked_life[node] = nodes[node].life;
     if (node != loss.node)
