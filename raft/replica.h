@@ -308,8 +308,9 @@ uint64_t replica_term(const struct replica *r);
 uint64_t replica_last(const struct replica *r);                       /* Last log index, durable or not. */
 uint64_t replica_durable_us(const struct replica *r, uint64_t index); /* log_durable_us() */
 void replica_set_claim(struct replica *r, uint64_t bytes);            /* log_set_claim() */
-bool replica_has_reserve(const struct replica *r);    /* False: the disk is nearly full, refuse what takes space. */
-void replica_poll_disk(struct replica *r);            /* Call it a few times a second. */
+bool replica_has_reserve(const struct replica *r); /* False: the disk is nearly full, refuse what takes space. */
+bool replica_has_room_for(const struct replica *r, uint64_t bytes); /* Besides the reserve, as last looked up. */
+void replica_poll_disk(struct replica *r);                          /* Call it a few times a second. */
 bool replica_make_room_to_start(struct io *io);       /* The same, before anything in the directory is opened. */
 bool replica_make_room(struct replica *r);            /* log_make_room() */
 uint64_t replica_free_bytes(const struct replica *r); /* Of the disk, as last looked up; UINT64_MAX: not known. */

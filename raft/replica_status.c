@@ -61,6 +61,11 @@ bool replica_has_reserve(const struct replica *r)
     return log_has_reserve(r->log);
 }
 
+bool replica_has_room_for(const struct replica *r, uint64_t bytes)
+{
+    return log_free_bytes(r->log) >= r->reserve_bytes + bytes;
+}
+
 uint64_t replica_free_bytes(const struct replica *r)
 {
     return log_free_bytes(r->log);

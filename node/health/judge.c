@@ -403,6 +403,24 @@ static void judge_addresses(struct report *r)
 
 /* ---- One node ---- */
 
+/* False: the node does not wait for a snapshot that another node has failed to create. */
+static bool judge_missing_snapshot(struct report *r, const struct report_node *node)
+{
+    char why[256];
+    for (const struct report_node *sender = r->nodes; sender < r->nodes + r->n_nodes; sender++) {
+        if (!sender->up || report_number(sender, "snapshot_failed_for") != node->id || node->installing ||
+            (node->healing == 0 && node->last_index + 1 >= report_number(sender, "first_index")))
+            continue;
+        fields_copy(sender->info->bytes, "snapshot_error", why, sizeof why);
+        report_find(r, FINDING_WRONG, "%s%s cannot create the snapshot that %s needs: %s", sender->name,
+                    title_of(r, sender), node->name, why);
+        report_advise(r, "make room for a copy of the state file on %s, or on another voter that is up to date",
+                      sender->name);
+        return true;
+    }
+    return false;
+}
+
 static void judge_lag(struct report *r, const struct report_node *node)
 {
     const char *how = node->installing ? " and is installing a snapshot" : "";
@@ -516,13 +534,16 @@ static void judge_node(struct report *r, const struct report_node *node)
                     node->name);
         return;
     }
-    readiness_judge(r, node);
+    bool lacks_snapshot = judge_missing_snapshot(r, node);
+    if (!lacks_snapshot)
+        readiness_judge(r, node);
     judge_dispute(r, node);
     judge_log(r, node);
     judge_healing(r, node);
     judge_healed(r, node);
     judge_lost_file(r, node);
-    judge_lag(r, node);
+    if (!lacks_snapshot)
+        judge_lag(r, node);
     judge_disk(r, node);
     judge_admission(r, node);
     if (node->draining)

@@ -362,13 +362,17 @@ static void snapshot_made(struct event *e)
     struct sim_node *n = &nodes[e->node];
     char path[64], error[256] = "";
     struct snapshot_info info;
+    if (n->lacks_snapshot_room) {
+        cluster_snapshot_made(n->cluster, "not enough disk space", NULL);
+        return;
+    }
     snprintf(path, sizeof path, "%s/%s", n->dir, REPLICA_SNAPSHOT_FILE);
     int rc = snapshot_make(n->dir, path, NULL, error, &info);
     if (rc == STORE_ECORRUPT && n->may_heal)
         cluster_condemn(n->cluster, error);
     else if (rc != 0 && !n->wounded && fakedisk_powered(n->disk))
         fail("n%d cannot make a snapshot: %s", n->index + 1, error);
-    cluster_snapshot_made(n->cluster, rc == 0, &info);
+    cluster_snapshot_made(n->cluster, rc == 0 ? NULL : error, &info);
     node_wants_turn(e->node);
 }
 

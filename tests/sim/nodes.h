@@ -48,7 +48,8 @@ struct sim_node {
         bool has_seen_long;
     } scripts; /* long_scripts.h */
 
-    uint64_t slow_until_us;       /* Its disk. */
+    uint64_t slow_until_us; /* Its disk. */
+    bool lacks_snapshot_room;
     uint64_t sync_us;             /* Added to every fsync; in a node that is not whole, to every I/O job. */
     uint64_t vote_kills_until_us; /* Until then it loses power whenever it has voted in a later term than */
     uint64_t vote_kills_term;     /* that. */

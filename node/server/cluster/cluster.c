@@ -286,9 +286,10 @@ static void on_snapshot_make(void *ctx)
 }
 
 /* With it goes the list of members that is in it, whatever has become of them since. */
-void cluster_snapshot_made(struct cluster *c, bool ok, const struct snapshot_info *made)
+void cluster_snapshot_made(struct cluster *c, const char *error, const struct snapshot_info *made)
 {
-    if (!ok) {
+    snapshot_room_note(c, error);
+    if (error != NULL) {
         replica_snapshot_made(c->replica, NULL);
         return;
     }
@@ -436,6 +437,7 @@ void cluster_housekeep(struct cluster *c)
     promotion_tick(&c->promotion, &c->member_changes);
     compare_tick(&c->compare);
     give_way(c);
+    snapshot_room_tick(c);
     slow_disk_tick(c);
     lock_waiters_expire(&c->requests.lock_waiters, cluster_now_ms(c));
 }

@@ -68,6 +68,13 @@ struct unix_time {
     uint64_t proposed_index;           /* Of the latest correction. */
 };
 
+/* The last attempt to create a snapshot, if it failed. */
+struct snapshot_failure {
+    uint64_t peer, ms; /* Who needed the snapshot (0: there is no failure), and when. */
+    char why[256];
+    bool has_guessed; /* Leadership was transferred because of it. */
+};
+
 struct cluster {
     struct cluster_owner owner;
     struct io *io;
@@ -108,6 +115,7 @@ struct cluster {
     uint64_t checkpointed;   /* Last durable index told to the replica. */
     uint64_t synced_before;  /* The state, by an earlier process: as far as it cut the log, at least. */
     uint64_t snapshot_least; /* One is made as soon as the state file has reached this index; 0: none is wanted. */
+    struct snapshot_failure snapshot_failure;
     struct outcome_buf outcomes;
     uint8_t *events; /* Of the entry being applied, as PEER_EVENTS has them. */
     size_t events_len, events_cap;
@@ -137,5 +145,8 @@ uint64_t cluster_clock_ms(const struct cluster *c);
 
 /* The state was found to be wrong, by whomever. Once. */
 void cluster_condemn(struct cluster *c, const char *why);
-void cluster_snapshot_made(struct cluster *c, bool ok, const struct snapshot_info *made);
+/* error is NULL after success. */
+void cluster_snapshot_made(struct cluster *c, const char *error, const struct snapshot_info *made);
+/* NULL unless the last attempt to create a snapshot was recent and has failed. */
+const struct snapshot_failure *cluster_snapshot_failure(const struct cluster *c);
 void cluster_snapshot_checked(struct cluster *c, bool ok);

@@ -40,6 +40,10 @@ bool proposals_add(struct cluster *c, struct buf *batch, uint32_t n);
 bool slow_disk_pauses_apply(void *ctx);
 void slow_disk_tick(struct cluster *c);
 
+/* snapshot_room.c */
+void snapshot_room_note(struct cluster *c, const char *error); /* Of an attempt to create a snapshot; NULL: none. */
+void snapshot_room_tick(struct cluster *c);
+
 /* outages.c. To be called before each batch is applied, and before the leader proposes expiries. */
 void outages_before_entry(struct cluster *c, uint64_t term, uint64_t stamp_ms);
 void outages_sample(struct cluster *c, uint64_t clock_ms);

@@ -14,7 +14,8 @@
 #define COMPARE_SAY_MS 60000
 
 enum verdict { VERDICT_MAJORITY = 1, VERDICT_SPLIT = 2 };
-#define ANSWER_HAS_SPACE 1 /* 0: it has none, or is of a version that does not say. */
+/* Old versions always report SPACE_NONE, and those below feature level 5 at most SPACE_FOR_WRITES. */
+enum disk_space { SPACE_NONE, SPACE_FOR_WRITES, SPACE_FOR_SNAPSHOT };
 
 void compare_init(struct compare *x)
 {
@@ -56,7 +57,8 @@ static void answer_if_applied(struct compare *x)
         return;
     x->replied = *p;
     x->differs = p->print != x->asked.print;
-    send(x, x->asked_by, PEER_COMPARED, p->index, p->print, replica_has_reserve(x->replica) ? ANSWER_HAS_SPACE : 0);
+    enum disk_space space = x->can_send_snapshot ? SPACE_FOR_SNAPSHOT : SPACE_FOR_WRITES;
+    send(x, x->asked_by, PEER_COMPARED, p->index, p->print, replica_has_reserve(x->replica) ? space : SPACE_NONE);
     x->asked_by = 0;
 }
 
@@ -100,7 +102,7 @@ static bool is_voter(const struct compare *x, uint64_t id)
     return false;
 }
 
-static void answered(struct compare *x, uint64_t from, uint64_t index, uint64_t print, bool has_space)
+static void answered(struct compare *x, uint64_t from, uint64_t index, uint64_t print, uint64_t space)
 {
     if (!x->running || index != x->of.index || x->n_answers == REPLICA_MEMBERS_MAX)
         return;
@@ -109,7 +111,7 @@ static void answered(struct compare *x, uint64_t from, uint64_t index, uint64_t 
             return;
     x->answers[x->n_answers].id = from;
     x->answers[x->n_answers].voter = is_voter(x, from);
-    x->answers[x->n_answers].has_space = has_space;
+    x->answers[x->n_answers].space = space;
     x->answers[x->n_answers++].print = print;
 }
 
@@ -127,7 +129,7 @@ static void begin(struct compare *x)
     x->running = true;
     x->of = *p;
     x->n_answers = 0;
-    answered(x, x->self, p->index, p->print, false);
+    answered(x, x->self, p->index, p->print, SPACE_NONE);
     send_all(x, PEER_COMPARE, p->index, p->print, 0);
 }
 
@@ -185,10 +187,14 @@ static void be_split(struct compare *x, uint64_t index)
 
 static void find_roomy(struct compare *x, uint64_t right)
 {
-    x->roomy = 0;
-    for (size_t i = 0; i < x->n_answers; i++)
-        if (x->answers[i].has_space && x->answers[i].voter && x->answers[i].print == right)
-            x->roomy = x->answers[i].id;
+    x->roomy = x->snapshot_sender = 0;
+    for (size_t i = 0; i < x->n_answers; i++) {
+        if (x->answers[i].space == SPACE_NONE || !x->answers[i].voter || x->answers[i].print != right)
+            continue;
+        x->roomy = x->answers[i].id;
+        if (x->answers[i].space == SPACE_FOR_SNAPSHOT)
+            x->snapshot_sender = x->answers[i].id;
+    }
 }
 
 static bool voters_differ(const struct compare *x, uint64_t print)
@@ -264,7 +270,7 @@ void compare_message(struct compare *x, uint64_t from, uint8_t kind, const uint8
         return;
     uint64_t index = little_u64(payload), print = little_u64(payload + 8), code = little_u64(payload + 16);
     if (kind == PEER_COMPARED)
-        answered(x, from, index, print, code == ANSWER_HAS_SPACE);
+        answered(x, from, index, print, code);
     else if (from != replica_leader(x->replica))
         return;
     else if (kind == PEER_COMPARE)

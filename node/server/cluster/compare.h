@@ -3,7 +3,8 @@
  * as correct; learners do not count, because they may have copied a wrong state. The leader notifies the nodes that
  * differ. If no majority agrees, nothing is repaired and no node serves data.
  *
- * Each reply also says whether the node has disk space, so that a full leader can choose a successor. Loop thread. */
+ * Each reply also says how much disk space the node has, so that a leader with too little can choose a successor.
+ * Loop thread. */
 #pragma once
 #include "raft/replica.h"
 
@@ -29,16 +30,18 @@ struct compare {
     uint64_t began_ms;
     bool is_due; /* Start the next round without a pause. */
     struct {
-        uint64_t id, print;
-        bool voter, has_space;
+        uint64_t id, print, space;
+        bool voter;
     } answers[REPLICA_MEMBERS_MAX];
     size_t n_answers;
 
-    uint64_t rounds;       /* Leader: ended with an answer of another node. */
-    uint64_t agreed_index; /* Leader: the last at which all who answered agreed, */
-    size_t agreed_nodes;   /* so many. */
-    uint64_t roomy;        /* Leader: a voter that had the right state and disk space in the last round; 0: none. */
-    unsigned split_rounds; /* Not 0: the voters differ, and no majority has agreed since. */
+    uint64_t rounds;          /* Leader: ended with an answer of another node. */
+    uint64_t agreed_index;    /* Leader: the last at which all who answered agreed, */
+    size_t agreed_nodes;      /* so many. */
+    uint64_t roomy;           /* Leader: a voter that had the right state and disk space in the last round; 0: none. */
+    uint64_t snapshot_sender; /* The same, with room for a snapshot. */
+    bool can_send_snapshot;   /* This node has that room, and the leader's version understands such a reply. */
+    unsigned split_rounds;    /* Not 0: the voters differ, and no majority has agreed since. */
     uint64_t said_ms;
 };
 

@@ -123,8 +123,10 @@ struct node_status {
     bool diverged; /* compare_is_in_doubt() */
     /* It has none, and gets one from another node: so far, and what stands in the way ("": nothing). */
     struct apply_failure apply_failure;
-    bool log_incomplete;    /* replica_lacks_entries() */
-    const char *log_damage; /* replica_log_damage() */
+    bool log_incomplete;          /* replica_lacks_entries() */
+    const char *log_damage;       /* replica_log_damage() */
+    uint64_t snapshot_failed_for; /* cluster_snapshot_failure() */
+    const char *snapshot_error;
     bool awaits_state;
     uint64_t awaits_from, awaits_bytes, awaits_of;
     char awaits_words[128];

@@ -2,6 +2,7 @@
  * And the moment at which a backup is copied. */
 #include "node/server/member/node_internal.h"
 #include "node/server/logging/log.h"
+#include <string.h>
 
 static void make_work(uv_work_t *work)
 {
@@ -59,9 +60,11 @@ static void work_done(uv_work_t *work, int status)
         ok = is_as_announced(n, &made);
     if (!ok)
         log_error("cannot %s snapshot: %s", was == WORK_MAKING ? "create a" : "accept the received", n->work_error);
+    char error[sizeof n->work_error]; /* The next work overwrites the original. */
+    memcpy(error, n->work_error, sizeof error);
     check_next(n);
     if (was == WORK_MAKING)
-        cluster_snapshot_made(&n->cluster, ok, &made);
+        cluster_snapshot_made(&n->cluster, ok ? NULL : error, &made);
     else
         cluster_snapshot_checked(&n->cluster, ok);
 }

@@ -729,6 +729,10 @@ static void put_activity(struct facts *f)
     put_stream(f, "snapshot_sending", &n->sending);
     /** During a transfer: the sending `node`, the `bytes` received, and the `total`. */
     put_stream(f, "snapshot_receiving", &n->receiving);
+    /** The node for which this node has failed to create a snapshot in the last 70 s, or 0. */
+    say(f, "snapshot_failed_for:%" PRIu64, n->snapshot_failed_for);
+    /** The reason for that failure, or empty. */
+    say(f, "snapshot_error:%s", n->snapshot_error != NULL ? n->snapshot_error : "");
     /** Elections that this node has won. */
     say(f, "elections:%" PRIu64, n->elections);
     /** Writes from this node's clients that are queued or in flight. */

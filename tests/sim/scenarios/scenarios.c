@@ -22,6 +22,7 @@ static const struct {
     {"the power fails after a failed fsync", power_loss_after_failed_sync},
     {"a follower restarts during its reads", restarts_during_reads},
     {"the members change while a snapshot is being created", changes_during_snapshot},
+    {"the leader has no room for a snapshot", snapshot_without_room},
     {"a committed batch is resent to a full disk", resend_to_full_disk},
     {"only the leader serves reads", steady_reads_on_leader},
     {"the quorum is lost during an attempt", outage_during_attempt},

@@ -63,6 +63,7 @@ void failover_on_slow_disks(void);
 /* scenarios_members.c */
 void undone_change(void);
 void changes_during_snapshot(void);
+void snapshot_without_room(void);
 
 /* scenarios_reads.c */
 void read_in_minority(void);

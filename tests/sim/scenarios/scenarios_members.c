@@ -84,3 +84,19 @@ void changes_during_snapshot(void)
         world_run(world.now_us + RETRY_US, hooks);
     }
 }
+
+/* The leader learns within two comparisons of the states which voter has room. */
+void snapshot_without_room(void)
+{
+    scene.follower = any_node_but(scene.leader);
+    scene.missing = replica_last(replica_at(scene.follower)) + 1;
+    nodes[scene.follower].stays_down = true;
+    node_stop(scene.follower, NODE_KILLED, 0);
+    if (!await(log_is_compacted))
+        return;
+    nodes[scene.leader].lacks_snapshot_room = true;
+    faults_start_rest();
+    if (!world_run_until(world.now_us + 3 * RECOVERY_US, hooks, follower_has_caught_up))
+        fail("n%d gets no snapshot, although only n%d lacks room for one", scene.follower + 1, scene.leader + 1);
+    nodes[scene.leader].lacks_snapshot_room = false;
+}
