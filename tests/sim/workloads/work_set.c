@@ -89,7 +89,7 @@ static long encode(const struct op *op, struct buf *buf)
 {
     char name[24];
     snprintf(name, sizeof name, "s%llu", (unsigned long long)op->key);
-    struct bytes args[2] = {bytes_of_text(name), {0}}, glob = bytes_of_text("s*");
+    struct bytes args[2] = {bytes_of_text(name), {0}}, glob = bytes_of_text("s[0-9]*");
     switch (op->kind) {
     case ADD:
         args[1] = padded(op->key);
