@@ -28,6 +28,7 @@ void replica_link(struct replica *r, uint64_t peer, bool up)
         snapshot_receive_peer_down(r, peer);
         snapshot_send_stop(r, peer);
     } else {
+        lineage_send(r, peer);
         snapshot_receive_peer_up(r, peer);
         rejections_accepted(r, peer);
         identity_tell(r, peer);

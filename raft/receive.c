@@ -32,7 +32,8 @@ static void feed(struct replica *r, struct raft_message *m, struct batch *given)
     event.receive.message = m;
     if (m->type == RAFT_APPEND_ENTRIES)
         guard_commit(&r->raft, &m->append_entries);
-    if (lost_entries_forbid(r, m) || election_handed_over(r, m) || votes_take(r, m) || election_ignores(r, m))
+    if (lost_entries_forbid(r, m) || lineage_rejects_candidate(r, m) || election_handed_over(r, m) ||
+        votes_take(r, m) || election_ignores(r, m))
         return;
     election_weigh(r, m);
     replica_step(r, &event, given);
@@ -120,7 +121,7 @@ static void receive_append(struct replica *r, uint64_t from, const uint8_t *payl
     m.server_id = from;
     m.server_address = address;
     replica_address_of(r, from, address);
-    if (guarded(r, &m))
+    if (lineage_rejects_entries(r, from, &m.append_entries, r->table) || guarded(r, &m))
         return;
     if (m.append_entries.leader_commit > r->heard_commit)
         r->heard_commit = m.append_entries.leader_commit;
@@ -171,6 +172,8 @@ void replica_receive(struct replica *r, uint64_t from, uint8_t kind, const uint8
     struct frame_chunk_ack ack;
     struct frame_wanted wanted;
     if (r->failed || !r->opened || (r->rejections.disputed_by != 0 && counts_us(kind)))
+        return;
+    if (lineage_takes_frame(r, from, kind, payload, len))
         return;
     if (is_reply(kind) && !peer_dirs_is_durable(&r->peer_dirs, from))
         return; /* After a crash, another directory could pass for the one that was counted. */

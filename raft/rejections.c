@@ -99,8 +99,7 @@ static bool is_connected_to(const struct replica *r, uint64_t id)
     return id == r->id || replica_link_up(r, id);
 }
 
-/* Does `holds` hold for a majority of the voters? Until there is a list of members, the contacts stand for them. */
-static bool for_majority(const struct replica *r, bool (*holds)(const struct replica *r, uint64_t id))
+bool rejections_is_majority(const struct replica *r, bool (*holds)(const struct replica *r, uint64_t id))
 {
     const struct raft_configuration *c = &r->raft.configuration;
     size_t voters = 0, n = 0;
@@ -172,9 +171,9 @@ static void review_grace_period(struct replica *r)
     struct rejections *j = &r->rejections;
     if (j->expel_ms == 0)
         return;
-    if (for_majority(r, is_connected_to) || !is_rejected_by(r, j->expel_by))
+    if (rejections_is_majority(r, is_connected_to) || !is_rejected_by(r, j->expel_by))
         j->expel_ms = 0;
-    else if (for_majority(r, is_rejected_by) || replica_now(r) >= j->expel_ms)
+    else if (rejections_is_majority(r, is_rejected_by) || replica_now(r) >= j->expel_ms)
         expel(r);
 }
 
@@ -216,7 +215,7 @@ void replica_refused(struct replica *r, uint64_t by, const struct frame_greeting
         return;
     record(r, a, &rejection);
     /* A rejection that cannot dispute the directory is probably wrong, so it counts only as part of a majority. */
-    bool is_lone_doubt = is_about_directory(g->code) && !a->disputes && !for_majority(r, is_rejected_by);
+    bool is_lone_doubt = is_about_directory(g->code) && !a->disputes && !rejections_is_majority(r, is_rejected_by);
     if (!is_lone_doubt && r->rejections.expel_ms == 0)
         start_grace_period(r, by, g);
     rejections_review(r);

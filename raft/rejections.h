@@ -51,3 +51,5 @@ int rejections_open(struct replica *r, char error[256]);
 void rejections_accepted(struct replica *r, uint64_t peer);
 /* Takes account of what was learned about the peers and links since. Call it periodically. */
 void rejections_review(struct replica *r);
+/* Does `holds` hold for a majority of the voters? Until there is a list of members, the contacts stand for them. */
+bool rejections_is_majority(const struct replica *r, bool (*holds)(const struct replica *r, uint64_t id));

@@ -49,16 +49,23 @@ uint64_t replica_now(const struct replica *r)
 
 /* ---- Carrying out an update ---- */
 
-/* The core's own barrier of a new leader: eight bytes that are ours from now on. */
+/* The payload of a term's first entry is a nonce, which tells two elections of the same term apart (lineage.h). */
+static struct blob *new_barrier(struct replica *r)
+{
+    uint64_t nonce = r->io->ops->random(r->io);
+    return blob_copy(&nonce, sizeof nonce);
+}
+
+/* The core's own barrier of a new leader: its memory is ours from now on. */
 static void append_barrier(struct replica *r, uint64_t index, const struct raft_entry *e)
 {
-    struct blob *blob = blob_copy(e->buf.base, e->buf.len);
+    struct blob *blob = new_barrier(r);
     raft_free(e->batch);
     if (blob == NULL) {
         replica_fail(r, "out of memory");
         return;
     }
-    struct log_entry entry = {.term = e->term, .type = LOG_BARRIER, .blob = blob, .offset = 0, .len = e->buf.len};
+    struct log_entry entry = {.term = e->term, .type = LOG_BARRIER, .blob = blob, .offset = 0, .len = blob->len};
     if (log_append(r->log, index, &entry, 1) != 0)
         replica_fail(r, "out of memory");
     blob_unref(blob);
@@ -121,6 +128,7 @@ static void apply_entry(struct replica *r, uint64_t index)
                      io_error());
         return;
     }
+    lineage_apply(r, index, &e);
     r->applied = index;
     r->owner.apply(r->owner.ctx, index, e.term, (enum log_type)e.type, e.blob->bytes + e.offset, e.len);
     if (e.type == LOG_CHANGE && !r->failed)
@@ -230,8 +238,7 @@ static void begin_to_lead(struct replica *r, bool has_barrier)
     r->own_index = raft_last_index(&r->raft);
     if (has_barrier)
         return;
-    static const uint8_t zeros[8];
-    struct blob *blob = blob_copy(zeros, sizeof zeros);
+    struct blob *blob = new_barrier(r);
     if (blob == NULL) {
         replica_fail(r, "out of memory");
         return;
@@ -328,6 +335,7 @@ static int step(struct replica *r, struct raft_event *event, struct batch *given
     if (snapshot)
         snapshot_receive_update(r, &metadata);
     pace_committed(r);
+    lineage_follow_core(r);
     if (commit)
         apply_committed(r);
     if (r->failed)
@@ -402,6 +410,7 @@ void replica_timer(struct replica *r)
     snapshot_send_check(r);
     snapshot_receive_tick(r);
     identity_note(r);
+    background_file_poll(&r->lineage.file);
     lost_entries_report(r);
     if (!r->failed)
         replica_arm(r);

@@ -2,6 +2,7 @@
  * step loop. Nobody else includes it. */
 #pragma once
 #include "raft/lease.h"
+#include "raft/lineage.h"
 #include "raft/link/frames.h"
 #include "raft/pace.h"
 #include "raft/peer_dirs.h"
@@ -122,6 +123,7 @@ struct replica {
     struct peer_dirs peer_dirs;
     bool has_reported_peer_dirs; /* That they cannot be stored. */
     struct rejections rejections;
+    struct lineage lineage;
     uint64_t identity; /* The cluster's. Until one is stored, it is that of a peer that accepted us. */
 
     bool up[REPLICA_PEERS_MAX]; /* By place in `peers`. */

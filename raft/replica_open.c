@@ -182,6 +182,7 @@ int replica_open(const struct replica_options *o, char error[256], struct replic
         rc = REPLICA_ENOMEM;
     if (rc != 0)
         goto fail;
+    lineage_open(r, (struct log_id){o->applied_term, o->applied});
     configure_core(r, o);
     o->io->replica = r;
     remove_leftovers(r);
@@ -223,6 +224,7 @@ void replica_close(struct replica *r)
     replica_stop(r);
     snapshot_receive_release(r);
     snapshot_send_release(r);
+    lineage_close(r);
     peer_dirs_close(&r->peer_dirs);
     log_close(r->log);
     if (r->raft.address != NULL && !r->core_broken)

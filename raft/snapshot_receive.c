@@ -160,6 +160,8 @@ static void take_head(struct replica *r, uint64_t from, const struct frame_insta
     if (!known || r->distrusted || m->term < raft_current_term(&r->raft) || m->conf_len > sizeof in->conf ||
         raft_state(&r->raft) == RAFT_LEADER || !state_fetch_takes(r, from, m))
         return;
+    if (lineage_rejects_snapshot(r, from, m))
+        return;
     if (m->last_index <= r->applied) {
         have_it(r, from, m);
         return;

@@ -214,6 +214,7 @@ static void begin(struct replica *r, uint64_t to)
     out->waiting = false;
     out->heard_ms = out->begun_ms = out->said_ms = replica_now(r);
     out->pace_us = r->io->ops->now_us(r->io);
+    lineage_send(r, to);
     send_head(r);
 }
 

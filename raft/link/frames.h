@@ -31,6 +31,7 @@ enum frame_kind {
     FRAME_STATE_WANTED = 11,
     FRAME_STATE_ANSWER = 12,
     FRAME_PEER_DIRS = 13, /* peer_dirs_tell() */
+    FRAME_LINEAGE = 14,   /* lineage_send() */
     FRAME_KINDS,          /* One more than the last of raft's. */
     FRAME_OWNER = 32,     /* From here to 255: the daemon's own, payload opaque. */
 };
@@ -68,6 +69,7 @@ bool frame_kind_known(uint8_t kind);
  * `identity` and `expected` follows it. An older peer rejects such a version before it reads further. */
 #define FRAME_VERSION_MIN 1
 #define FRAME_VERSION_MAX 6
+#define FRAME_VERSION_LINEAGE 6     /* From this version on a peer knows FRAME_LINEAGE. */
 #define FRAME_VERSION_LEVELS 3      /* From this one on a peer knows of feature levels. */
 #define FRAME_VERSION_LEVEL_THIRD 4 /* From this version on a peer knows feature level 3. */
 #define FRAME_GREETING_HEAD_BYTES 88

@@ -116,6 +116,8 @@ void links_send(struct links *l, uint64_t peer, uint8_t kind, const void *head, 
     struct link_conn *c = p != NULL ? p->dialled : NULL;
     if (c == NULL || c->state != LINK_UP || !frame_fits(c, kind, head_len, slices, n))
         return;
+    if (kind == FRAME_LINEAGE && c->version < FRAME_VERSION_LINEAGE)
+        return; /* The peer would only log a warning. */
     size_t waiting = link_conn_backlog(c);
     if (waiting > l->o.queue_bytes_max) {
         link_conn_close(c, "the send queue is full: %zu bytes are queued (limit: %zu)", waiting, l->o.queue_bytes_max);

@@ -64,7 +64,8 @@ static void mark_end(struct log *l)
 
 void log_close_when_idle(struct log *l)
 {
-    if (l->writing || l->meta_update.is_running || l->watermark_sync.is_running || l->spares.state != SPARES_IDLE)
+    if (l->writing || l->meta_update.is_running || l->commit_note.is_running || l->watermark_sync.is_running ||
+        l->spares.state != SPARES_IDLE)
         return;
     mark_end(l);
     log_destroy(l);
@@ -385,6 +386,7 @@ void log_poll(struct log *l)
 {
     poll_watermark(l);
     meta_update_poll(l);
+    commit_note_poll(l);
     if (!l->failed)
         spares_shed(&l->spares);
     if (l->again_ms == 0 || l->io->ops->now_ms(l->io) < l->again_ms)

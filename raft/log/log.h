@@ -109,6 +109,10 @@ uint64_t log_vote(const struct log *l);
  * entry that is appended later, and on_vote_durable follows. On error the node must stop. */
 int log_set_vote(struct log *l, uint64_t term, uint64_t vote);
 bool log_vote_is_durable(const struct log *l);
+/* Records soon, but not durably, that this entry is committed. */
+void log_note_commit(struct log *l, struct log_id commit);
+/* Such a note of an earlier process; zeros: there is none. */
+struct log_id log_noted_commit(const struct log *l);
 
 uint64_t log_first(const struct log *l);   /* First index held (memory or disk); last + 1 when empty. */
 uint64_t log_last(const struct log *l);    /* Last index appended, durable or not; first - 1 when empty. */

@@ -27,6 +27,13 @@ struct meta_update {
     char error[256];
 };
 
+struct commit_note {
+    struct log_id wanted, written; /* The worker reads `written` while it runs. */
+    bool is_running;
+    uint64_t next_ms;
+    struct io_job job;
+};
+
 struct log {
     struct io *io;
     struct log_options options;
@@ -41,6 +48,7 @@ struct log {
     char damage[256]; /* log_damage() */
 
     struct watermark watermark;
+    struct commit_note commit_note;
     struct watermark_state found; /* In that file at startup. */
     struct {
         struct io_job job;
@@ -117,3 +125,6 @@ int meta_update_begin(struct log *l, struct meta_state state);
 bool meta_update_is_pending(const struct log *l);
 /* Starts the next update, if one is needed. */
 void meta_update_poll(struct log *l);
+
+/* commit_note.c: writes a note that is overdue. */
+void commit_note_poll(struct log *l);

@@ -10,7 +10,7 @@
 #define SLOT_HEAD_BYTES 16
 #define SLOT_BYTES (SLOT_HEAD_BYTES + 8 * SLOT_VALUES)
 
-enum slot { SLOT_END, SLOT_FIRST_SEGMENT, SLOT_META_SEQUENCE, SLOTS };
+enum slot { SLOT_END, SLOT_FIRST_SEGMENT, SLOT_META_SEQUENCE, SLOT_COMMIT, SLOTS };
 
 static uint64_t slot_value(const uint8_t *slot, uint64_t incarnation, size_t i)
 {
@@ -32,6 +32,8 @@ int watermark_read(struct io *io, uint64_t incarnation, struct watermark_state *
     ret->last.index = slot_value(slots[SLOT_END], incarnation, 3);
     ret->first_segment = slot_value(slots[SLOT_FIRST_SEGMENT], incarnation, 0);
     ret->meta_sequence = slot_value(slots[SLOT_META_SEQUENCE], incarnation, 0);
+    ret->commit.term = slot_value(slots[SLOT_COMMIT], incarnation, 0);
+    ret->commit.index = slot_value(slots[SLOT_COMMIT], incarnation, 1);
     return 0;
 }
 
@@ -79,6 +81,11 @@ int watermark_set_first_segment(struct watermark *w, uint64_t number)
 int watermark_set_meta_sequence(struct watermark *w, uint64_t sequence)
 {
     return write_slot(w, SLOT_META_SEQUENCE, (uint64_t[SLOT_VALUES]){sequence});
+}
+
+int watermark_set_commit(struct watermark *w, struct log_id commit)
+{
+    return write_slot(w, SLOT_COMMIT, (uint64_t[SLOT_VALUES]){commit.term, commit.index});
 }
 
 int watermark_sync(struct watermark *w)

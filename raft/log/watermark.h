@@ -4,7 +4,7 @@
  * the acknowledgment, but is itself fsynced only in the background. It therefore never claims more than is durable. It
  * is exact after the death of the process, and may lag after a power failure.
  *
- * The file has three slots, each in a sector of its own and with one writing thread. docs/internals/disk-formats.md
+ * The file has four slots, each in a sector of its own and with one writing thread. docs/internals/disk-formats.md
  * has the layout. A slot that is invalid, or belongs to another incarnation of the directory, reads as zeros. */
 #pragma once
 #include "raft/log/segment.h"
@@ -16,6 +16,7 @@ struct watermark_state {
     struct log_id last;      /* The last entry of the log at that position. */
     uint64_t first_segment;  /* The log has removed no segment with this or a higher number. */
     uint64_t meta_sequence;  /* The file "meta" has at least this sequence number. */
+    struct log_id commit;    /* This entry was committed. */
 };
 
 struct watermark {
@@ -36,4 +37,5 @@ void watermark_close(struct watermark *w);
 int watermark_set_end(struct watermark *w, struct log_position end, struct log_id last);
 int watermark_set_first_segment(struct watermark *w, uint64_t number);
 int watermark_set_meta_sequence(struct watermark *w, uint64_t sequence);
+int watermark_set_commit(struct watermark *w, struct log_id commit);
 int watermark_sync(struct watermark *w);

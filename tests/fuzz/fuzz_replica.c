@@ -256,6 +256,8 @@ static size_t some_frame(struct fuzz_input *in, uint8_t kind, uint8_t *buf)
         return some_numbers(in, buf, 16);
     case FRAME_PEER_DIRS:
         return some_numbers(in, buf, fuzz_take(in, 1) % 4 * PEER_DIRS_NODE_BYTES);
+    case FRAME_LINEAGE:
+        return some_numbers(in, buf, fuzz_take(in, 1) % 4 * LINEAGE_LANDMARK_BYTES);
     default:
         return some_small(in, kind, buf);
     }

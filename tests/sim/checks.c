@@ -50,6 +50,7 @@ static struct {
     uint64_t highest, touched;                    /* Index and term used, so that a run clears only those. */
     uint64_t commit, commit_term, commit_seen_in; /* The highest known, its entry's term, and its reporter's. */
     uint64_t applied_before;
+    bool is_suspended;
 } all;
 
 static struct {
@@ -198,7 +199,7 @@ void checks_frame(int i, uint8_t kind, const void *head, size_t len)
 {
     struct raft_message m;
     uint64_t round;
-    if (kind == FRAME_VOTE_RESULT && frame_small_decode(kind, head, len, &m, &round) == 0 &&
+    if (!all.is_suspended && kind == FRAME_VOTE_RESULT && frame_small_decode(kind, head, len, &m, &round) == 0 &&
         m.request_vote_result.vote_granted && !m.request_vote_result.pre_vote &&
         m.request_vote_result.term == peek_term(replica_at(i)))
         check_vote(i);
@@ -268,7 +269,7 @@ static void forget(int i)
 
 void checks_node(int i)
 {
-    if (!node_counts(&nodes[i]) || replica_awaits_state(replica_at(i)))
+    if (all.is_suspended || !node_counts(&nodes[i]) || replica_awaits_state(replica_at(i)))
         return;
     if (each[i].life != nodes[i].life)
         forget(i);
@@ -349,6 +350,8 @@ static void check_backlog(const struct store *s)
 int __wrap_store_apply(struct store *s, uint64_t index, uint64_t term, const uint8_t *batch, size_t len,
                        struct outcome_buf *ret_outcomes, enum store_applied *ret)
 {
+    if (all.is_suspended)
+        return __real_store_apply(s, index, term, batch, len, ret_outcomes, ret);
     check_backlog(s);
     check_leases(index, term);
     uint64_t lookups = s->script_cache.lookups;
@@ -426,7 +429,8 @@ static void check_level(const uint8_t *batch)
 void __wrap_batch_stamp(uint8_t *batch, uint64_t clock_ms)
 {
     check_level(batch);
-    for (int i = 0; i < n_nodes && !profile.whole; i++) /* A process can read only its own clock. */
+    for (int i = 0; i < n_nodes && !profile.whole && !all.is_suspended;
+         i++) /* A process can read only its own clock. */
         if (node_counts(&nodes[i]) && peek_leads(replica_at(i)) && cluster_clock_ms(nodes[i].cluster) == clock_ms)
             check_step(i, store_clock_ms(nodes[i].cluster->store), clock_ms);
     if (clock_ms < CLOCK_MS_MAX && stamped_us[clock_ms] == 0)
@@ -488,8 +492,14 @@ void checks_describe(void)
 
 /* ---- A run ---- */
 
+void checks_suspend(void)
+{
+    all.is_suspended = true;
+}
+
 void checks_begin(void)
 {
+    all.is_suspended = false;
     read_checks_begin();
     structures_begin();
     if (all.points == NULL) {

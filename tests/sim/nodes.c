@@ -275,7 +275,8 @@ static void owner_die(void *ctx, enum node_exit status, const char *why)
     if (n->dying || n->stopping || !fakedisk_powered(n->disk))
         return;
     say("n%d stops with status %d: %s", n->index + 1, (int)status, why);
-    n->expelled = status == NODE_EXIT_EXPELLED && members_may_expel(n->index);
+    n->expelled = (status == NODE_EXIT_EXPELLED && members_may_expel(n->index)) ||
+                  (status == NODE_EXIT_DATA_DIR && n->may_find_conflict && strstr(why, "history conflict") != NULL);
     if (!n->expelled && (status != NODE_EXIT_DISK || !n->wounded))
         fail("n%d stops with status %d: %s", n->index + 1, (int)status, why);
     n->dying = true;

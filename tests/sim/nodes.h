@@ -49,6 +49,7 @@ struct sim_node {
     } scripts; /* long_scripts.h */
 
     uint64_t slow_until_us; /* Its disk. */
+    bool may_find_conflict; /* The other nodes have committed another history. */
     bool lacks_snapshot_room;
     uint64_t sync_us;             /* Added to every fsync; in a node that is not whole, to every I/O job. */
     uint64_t vote_kills_until_us; /* Until then it loses power whenever it has voted in a later term than */

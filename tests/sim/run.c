@@ -8,6 +8,7 @@
 #include "tests/sim/nodes.h"
 #include "tests/sim/operators.h"
 #include "tests/sim/profile.h"
+#include "tests/sim/rollbacks.h"
 #include "tests/sim/scenarios/scenarios.h"
 #include "tests/sim/strangers.h"
 #include "tests/sim/structures.h"
@@ -167,6 +168,7 @@ uint64_t run_seed(uint64_t seed, const struct run_options *o)
         run_for(o->fault_ms);
     faults_cease();
     judge();
+    rollbacks_run(&hooks);
     tell(seed);
     uint64_t digest = world.digest;
     clients_end();

@@ -30,6 +30,7 @@ enum stream {
     CHANCE_SCENARIOS,
     CHANCE_LOGS,
     CHANCE_MEMORY,
+    CHANCE_ROLLBACKS,
     CHANCE_STREAMS
 };
 uint64_t chance(enum stream s);

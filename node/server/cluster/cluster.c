@@ -252,7 +252,8 @@ static void on_failed(void *ctx, const char *why)
 static void on_expelled(void *ctx, const char *why)
 {
     struct cluster *c = ctx;
-    c->owner.die(c->owner.ctx, NODE_EXIT_EXPELLED, why);
+    /* Operators replace the data of a node that exits with NODE_EXIT_EXPELLED. */
+    c->owner.die(c->owner.ctx, replica_stopped_at_conflict(c->replica) ? NODE_EXIT_DATA_DIR : NODE_EXIT_EXPELLED, why);
 }
 
 static void on_log(void *ctx, int level, const char *text)

@@ -1,5 +1,6 @@
 /* files.c - see files.h. */
 #include "tests/transcripts/runner/files.h"
+#include "tests/sim/checks.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/world.h"
 #include "tests/transcripts/runner/directives.h"
@@ -101,6 +102,11 @@ void files_restore_disk(struct words args)
         step_fail("the disk of node %d has not been saved", i + 1);
     node_change_disk(i, saved[i], "gets an older disk");
     saved[i] = NULL;
+    int n_lost = 0;
+    for (int k = 0; k < n_nodes; k++)
+        n_lost += nodes[k].disk_lost;
+    if (n_lost > n_nodes / 2)
+        checks_suspend();
 }
 
 void files_end(void)
