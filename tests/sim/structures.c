@@ -41,7 +41,7 @@ static void check_store(int i)
 
 static bool has_intact_store(const struct sim_node *n)
 {
-    return !n->may_heal && n->cluster->store->fatal == 0;
+    return !n->may_heal && !n->is_tampered && n->cluster->store->fatal == 0;
 }
 
 /* Rows from runs would enter the row cache. Pages from the file would enter SQLite's cache, and hide their loss. */

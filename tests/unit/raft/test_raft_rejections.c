@@ -37,6 +37,7 @@ static void keep_rejecting(const struct frame_greeting *g)
 
 static void restart_accused(void)
 {
+    fakecluster_run(c, 1000); /* It stores what it knows of its peers in the background. */
     fakecluster_kill(c, accused);
     assert_int_equal(fakecluster_start(c, accused, NULL), 0);
     fakecluster_run(c, 1000);
