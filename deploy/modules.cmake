@@ -96,9 +96,9 @@ module(node/server/cluster store/text store/codec store/files store/jobs store/s
   node/server/logging node/server/events node/server/requests lib_ssl)
 
 # this node on libuv: identity, joining, status, disk watchdog, repair, backups
-module(node/server/member store/text store/codec store/rows store/files store/script store raft/io raft/net raft/link
-  raft node/resp node/settings node/client node/server/logging node/server/tls node/server/events node/server/requests
-  node/server/cluster lib_uv lib_ssl lib_sockets)
+module(node/server/member store/text store/codec store/rows store/files store/script store raft/io raft/log raft/net
+  raft/link raft node/resp node/settings node/client node/server/logging node/server/tls node/server/events
+  node/server/requests node/server/cluster lib_uv lib_ssl lib_sockets)
 
 # command lookup, permission checks, encoder helpers, reply texts
 module(node/server/dispatch store/text store/codec raft/io node/resp node/settings node/server/requests lib_ssl)

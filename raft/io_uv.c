@@ -24,7 +24,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#define LOCK_NAME "lock"
 #define PWRITEV_MAX 1024 /* IOV_MAX of Linux. */
 #define GIVE_BACK_BYTES ((off_t)16 << 20)
 
@@ -48,6 +47,7 @@ struct io_uv {
     void (*on_timer)(struct replica *replica);
     void (*on_disk_failure)(void *ctx, const char *why);
     void *ctx;
+    struct io_uv_watcher watcher;
     int directory, lock;                            /* File descriptors, or -1. */
     atomic_uint_least64_t calls_begun, calls_ended; /* Those that a disk may hang in. */
 
@@ -238,6 +238,8 @@ static int file_sync(struct io_file *f)
 {
     call_begins(f->io);
     int rc = fdatasync(f->fd);
+    if (rc == 0 && f->io->watcher.synced != NULL)
+        f->io->watcher.synced(f->io->watcher.ctx, f->fd);
     call_ends(f->io);
     return rc == 0 ? 0 : disk_failed(&f->io->io, "fsync", f->name);
 }
@@ -290,17 +292,37 @@ static int file_allocate(struct io_file *f, uint64_t len)
     return rc == 0 ? 0 : failed(&f->io->io, "reserve space for", f->name);
 }
 
+static bool is_watched(const struct io_uv *u, const char *name)
+{
+    return u->watcher.watches != NULL && u->watcher.watches(name);
+}
+
+static void announce_removal(const struct io_uv *u, const char *name)
+{
+    if (is_watched(u, name))
+        u->watcher.removing(u->watcher.ctx, name);
+}
+
+/* The watcher's descriptor is opened first, because another program may delete the new name at once. */
 static int dir_rename(struct io *io, const char *from, const char *to)
 {
     struct io_uv *u = io_uv_of(io);
     call_begins(u);
-    int rc = renameat(u->directory, from, u->directory, to);
+    announce_removal(u, from);
+    announce_removal(u, to);
+    int fd = is_watched(u, to) ? openat(u->directory, from, O_RDWR | O_CLOEXEC | O_NOFOLLOW) : -1;
+    int rc = renameat(u->directory, from, u->directory, to) == 0 ? 0 : failed(io, "rename", from);
+    if (fd >= 0 && rc == 0)
+        u->watcher.renamed(u->watcher.ctx, to, fd);
+    else if (fd >= 0)
+        close(fd);
     call_ends(u);
-    return rc == 0 ? 0 : failed(io, "rename", from);
+    return rc;
 }
 
 static int dir_unlink(struct io *io, const char *name)
 {
+    announce_removal(io_uv_of(io), name);
     return unlinkat(io_uv_of(io)->directory, name, 0) == 0 ? 0 : failed(io, "remove", name);
 }
 
@@ -539,9 +561,9 @@ static int look_at_directory(struct io_uv *u, const char *directory, char error[
     u->directory = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (u->directory < 0)
         return refuse(u, error, "cannot open the directory", directory);
-    u->lock = openat(u->directory, LOCK_NAME, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    u->lock = openat(u->directory, IO_UV_LOCK_NAME, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     if (u->lock < 0)
-        return errno == ENOENT ? 0 : refuse(u, error, "cannot open the file " LOCK_NAME " in", directory);
+        return errno == ENOENT ? 0 : refuse(u, error, "cannot open the file " IO_UV_LOCK_NAME " in", directory);
     return lock_directory(u, directory, error);
 }
 
@@ -560,9 +582,9 @@ static int open_directory(struct io_uv *u, const char *directory, char error[256
     if (faccessat(u->directory, ".", W_OK | X_OK, AT_EACCESS) !=
         0) /* Else found out by the next new file, days later. */
         return refuse(u, error, "no permission to write to the directory", directory);
-    u->lock = openat(u->directory, LOCK_NAME, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+    u->lock = openat(u->directory, IO_UV_LOCK_NAME, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (u->lock < 0)
-        return refuse(u, error, "cannot open the file " LOCK_NAME " in", directory);
+        return refuse(u, error, "cannot open the file " IO_UV_LOCK_NAME " in", directory);
     return lock_directory(u, directory, error);
 }
 
@@ -663,6 +685,11 @@ int io_uv_open(const struct io_uv_options *options, char error[256], struct io *
     }
     *ret = &u->io;
     return 0;
+}
+
+void io_uv_set_watcher(struct io *io, struct io_uv_watcher watcher)
+{
+    io_uv_of(io)->watcher = watcher;
 }
 
 void io_uv_set_links(struct io *io, struct links *links)

@@ -7,6 +7,17 @@
 #include "raft/link/link.h"
 #include <uv.h>
 
+#define IO_UV_LOCK_NAME "lock"
+
+/* Lets the owner distinguish the changes of names that come from this io. Called on the thread that makes the call. */
+struct io_uv_watcher {
+    void *ctx;
+    bool (*watches)(const char *name);
+    void (*removing)(void *ctx, const char *name);        /* A watched name is about to be removed or replaced. */
+    void (*renamed)(void *ctx, const char *name, int fd); /* A file has got a watched name. The watcher owns fd. */
+    void (*synced)(void *ctx, int fd);                    /* After the sync of any file, before that call returns. */
+};
+
 struct io_uv_options {
     const char *directory; /* Made (mode 0700) with its parents if it does not exist. */
     bool only_reads;       /* It is not made or changed, and others who only read may have it, too. */
@@ -23,6 +34,8 @@ enum io_uv_err { IO_UV_ENOMEM = -1, IO_UV_EBUSY = -2 /* another process has the 
 
 /* Errors come with a sentence in error. */
 int io_uv_open(const struct io_uv_options *options, char error[256], struct io **ret);
+/* Call it before any other use of io. The watcher must outlive io. */
+void io_uv_set_watcher(struct io *io, struct io_uv_watcher watcher);
 /* The links to use from now on; NULL: none. (They need the start number, which the log gives only once io is there.) */
 void io_uv_set_links(struct io *io, struct links *links);
 /* How many writes and syncs have begun, and how many of them have ended, so or so. Any thread. */

@@ -27,6 +27,9 @@ struct store_options {
     size_t checkpoint_bytes;    /* Checkpoint when SQLite's WAL has grown so far. */
     void (*notify)(void *ctx);  /* Called on the flusher thread when store_poll() has something to do. */
     void *notify_ctx;
+    /* Optional. Called after the state file and its WAL were opened, and before they are closed or replaced. */
+    void (*on_files)(void *ctx, bool are_open);
+    void *files_ctx;
     const struct script_host *script_host; /* Borrowed for good; NULL: EVAL is a command there is none of. */
 };
 

@@ -37,6 +37,8 @@ struct store {
     bool reads_ahead;
     void (*notify)(void *ctx);
     void *notify_ctx;
+    void (*on_files)(void *ctx, bool are_open);
+    void *files_ctx;
     void (*changed)(void *ctx, const struct store_event *event);
     void *changed_ctx;
     struct work_observer work_observer;

@@ -254,6 +254,8 @@ static int attach(struct store *s, char error[SCHEMA_ERROR_BYTES])
     bool threaded = s->flush_interval_ms > 0;
     if (rc == 0)
         rc = merger_open(s->dir, s->checkpoint_bytes, threaded, s->notify, s->notify_ctx, error, &s->merger);
+    if (rc == 0 && s->on_files != NULL)
+        s->on_files(s->files_ctx, true);
     if (rc == 0 && !threaded)
         rc = merger_settle(s->merger, error);
     if (rc == 0)
@@ -270,6 +272,8 @@ static void detach(struct store *s)
 {
     store_stop_reading_ahead(s);
     flusher_close(s->flusher); /* First: it may be reading frozen rows. */
+    if (s->on_files != NULL)
+        s->on_files(s->files_ctx, false);
     merger_close(s->merger);
     if (s->flushing)
         flush_release(&s->flush);
@@ -304,6 +308,8 @@ static int take_options(struct store *s, const struct store_options *o)
     s->checkpoint_bytes = o->checkpoint_bytes;
     s->notify = o->notify;
     s->notify_ctx = o->notify_ctx;
+    s->on_files = o->on_files;
+    s->files_ctx = o->files_ctx;
     s->script_host = o->script_host;
     s->named_end = &s->named;
     s->dir = strdup(o->dir);

@@ -456,8 +456,16 @@ static void judge_healing(struct report *r, const struct report_node *node)
         report_advise(r, "wait until %s has resynced (holdfast status --watch), then test its disk", node->name);
 }
 
+/* Versions up to 0.4 do not restore files, and keep running without their state file. */
 static void judge_lost_file(struct report *r, const struct report_node *node)
 {
+    char restored[80] = "";
+    fields_copy(node->info->bytes, "files_restored", restored, sizeof restored);
+    if (restored[0] != '\0') {
+        report_find(r, FINDING_NOTE, "%s has restored files that were deleted, renamed or replaced while it ran: %s",
+                    node->name, restored);
+        report_advise(r, "find the program that did it; see docs/operating/runbook.md#files-were-deleted-under-a-node");
+    }
     if (report_number(node, "state_file_lost") != 0) {
         report_find(r, FINDING_WRONG, "the state file of %s was deleted while the node was running: %s", node->name,
                     r->n_members > 1 ? "restart the node to resync it"

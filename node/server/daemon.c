@@ -15,6 +15,7 @@
 #include "node/server/logging/exit.h"
 #include "node/server/logging/log.h"
 #include "node/server/member/node.h"
+#include "node/server/member/restore_files.h"
 #include "node/server/monitor/http.h"
 #include "node/server/monitor/job_census.h"
 #include "node/server/monitor/metrics.h"
@@ -209,9 +210,9 @@ static int say_error(const struct config *config, int status, const char *error)
 static char **arguments;
 
 /* Executes the same program (whatever its file has become) with the same arguments. A supervisor sees one process. */
-static int start_again(void)
+static int start_again(char **environment)
 {
-    execv("/proc/self/exe", arguments);
+    execve("/proc/self/exe", arguments, environment);
     fprintf(stderr, "holdfastd: cannot restart: %s; start the node again\n", strerror(errno));
     return NODE_EXIT_DATA_DIR;
 }
@@ -222,8 +223,35 @@ static void restart_from_thread(void)
     sigset_t none;
     sigemptyset(&none);
     pthread_sigmask(SIG_SETMASK, &none, NULL);
-    start_again();
+    start_again(environ);
     _exit(NODE_EXIT_INTERNAL);
+}
+
+/* Signals stay blocked until daemon_restore_files() is done. setenv() would be unsafe while other threads run. */
+static void restart_with(char *variable)
+{
+    sigset_t all;
+    size_t n = 0;
+    while (environ[n] != NULL)
+        n++;
+    char **environment = calloc(n + 2, sizeof *environment);
+    if (environment == NULL)
+        return;
+    environment[0] = variable;
+    memcpy(environment + 1, environ, n * sizeof *environ);
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, NULL);
+    start_again(environment);
+    free(environment);
+}
+
+bool daemon_restore_files(int *ret_status)
+{
+    sigset_t none;
+    *ret_status = restore_files_inherited();
+    sigemptyset(&none);
+    pthread_sigmask(SIG_SETMASK, &none, NULL);
+    return *ret_status == RESTORE_FILES_CONTINUE;
 }
 
 static int serve(struct daemon *d)
@@ -234,7 +262,7 @@ static int serve(struct daemon *d)
     whereabouts_await(&d->config);
     commands_init();
     const struct node_clients clients = {
-        .conns = &conn_calls, .scripts = &scripts_host, .restart = restart_from_thread};
+        .conns = &conn_calls, .scripts = &scripts_host, .restart = restart_from_thread, .restart_with = restart_with};
     int status = node_open(&d->loop, &d->config, &clients, error, &d->node);
     if (status != 0) {
         http_close(d->http);
@@ -290,7 +318,7 @@ static int run(const struct config *config, char **argv)
     if (uv_loop_close(&d->loop) == 0)
         free(d); /* Else handles in it are still open, and the process ends anyway. */
     log_end();
-    return heals ? start_again() : status;
+    return heals ? start_again(environ) : status;
 }
 
 int daemon_run(const struct config *config, char **argv)

@@ -29,11 +29,14 @@ int main(int argc, char **argv)
     static struct config config;
     char error[CONFIG_ERROR_MAX];
     enum config_action action;
+    int status;
     secrets_hide(argc, argv);
     fill_standard_files();
     terminal_guard();
     memory_tune_allocator();
     daemon_take_early_signals();
+    if (!daemon_restore_files(&status))
+        return status;
     if (config_load(argc, argv, environ, &config, &action, error) != 0 ||
         (action == CONFIG_RUN && (secrets_within_reach(error) != 0 || trust_begin(&config, error) != 0))) {
         fprintf(stderr, "holdfastd: %s\n", error);

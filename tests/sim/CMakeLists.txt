@@ -13,9 +13,9 @@ set(wrapped
   replica_read route_read_ready replica_send # read_checks.c
   job_names_count # scenarios_jobs.c
   script_guard_receive # long_scripts.c
-  cluster_open cluster_close levels_limit commands_counts commands_family exit_now execv # daemons.c
+  cluster_open cluster_close levels_limit commands_counts commands_family exit_now execve # daemons.c
   openat renameat unlinkat faccessat fdopendir mkdir flock fstat statvfs fstatvfs ftruncate posix_fallocate pwritev write
-  fopen fdopen # os/files.c
+  fcntl fopen fdopen # os/files.c
   clock_gettime time getrandom getentropy RAND_bytes getpid gethostname getaddrinfo getenv getrlimit sysconf sigaction
   timer_create # os/machine.c
   socket bind connect getsockname getsockopt setsockopt send recv shutdown ioctl poll # os/sockets.c

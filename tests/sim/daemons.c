@@ -4,7 +4,9 @@
 #include "node/server/dispatch/table.h"
 #include "node/server/logging/log.h"
 #include "node/server/member/exit_now.h"
+#include "node/server/member/restore_files.h"
 #include "tests/sim/checks.h"
+#include "tests/sim/deleted_files.h"
 #include "tests/sim/disks.h"
 #include "tests/sim/os/loop.h"
 #include "tests/sim/os/tcp.h"
@@ -25,13 +27,15 @@ WRAPPED(levels_limit);
 WRAPPED(commands_counts);
 WRAPPED(commands_family);
 WRAPPED(exit_now);
-WRAPPED(execv);
+WRAPPED(execve);
 
 static struct daemon {
     struct process process;
     const char *const *flags;
     struct command_counts *counts; /* NULL until the first command. */
     struct buf log;
+    struct buf inherited; /* The value of RESTORE_FILES_VARIABLE, if it is set. */
+    bool is_executing;
     uint64_t transfers_to;
     bool has_returned; /* From daemon_run(), which has freed everything. */
 } daemons[NODES_MAX];
@@ -72,10 +76,16 @@ void __wrap_exit_now(enum node_exit status, const char *why)
     exit_with((int)status, why);
 }
 
-int __wrap_execv(const char *path, char *const *argv)
+/* The next process gets the variable that names the inherited descriptors. */
+int __wrap_execve(const char *path, char *const *argv, char *const *environment)
 {
+    static const char name[] = RESTORE_FILES_VARIABLE "=";
     if (process_current() == NULL)
-        return __real_execv(path, argv);
+        return __real_execve(path, argv, environment);
+    struct daemon *d = &daemons[own_node()->index];
+    d->is_executing = true;
+    if (environment[0] != NULL && strncmp(environment[0], name, strlen(name)) == 0)
+        buf_append(&d->inherited, environment[0] + strlen(name), strlen(environment[0] + strlen(name)) + 1);
     exit_with(DAEMON_RESTARTS, "it restarts");
 }
 
@@ -142,6 +152,7 @@ static void on_idle(struct process *p)
     if (node_is_open(n) && below(CHANCE_FLUSHES, FLUSH_ITERATIONS * 100) < profile.flush_percent)
         store_checkpoint_soon(n->cluster->store); /* No setting makes a node flush and compact so early. */
     checks_node(p->host);
+    deleted_files_check(n);
 }
 
 /* A line of the log begins with the time. */
@@ -203,8 +214,12 @@ static void *run_daemon(void *ctx)
     char *argv[DAEMON_FLAGS_MAX + 2] = {"holdfastd"}, error[CONFIG_ERROR_MAX];
     struct config config;
     enum config_action action;
-    int status = NODE_EXIT_USAGE, argc = add_flags(argv, add_flags(argv, 1, options.flags), d->flags);
+    int status, argc = add_flags(argv, add_flags(argv, 1, options.flags), d->flags);
     add_defaults(&environment, own_node());
+    if (!daemon_restore_files(&status))
+        exit_with(status, "it has restored files");
+    d->inherited.len = 0;
+    status = NODE_EXIT_USAGE;
     if (config_load(argc, argv, environment.variables, &config, &action, error) == 0)
         status = daemon_run(&config, argv);
     else
@@ -220,7 +235,7 @@ void daemon_start(struct sim_node *n)
     struct daemon *d = &daemons[n->index];
     say("n%d starts", n->index + 1);
     n->up = n->lacks_cluster = true;
-    d->has_returned = false;
+    d->has_returned = d->is_executing = false;
     d->transfers_to = 0;
     d->process = (struct process){.host = n->index, .on_idle = on_idle, .on_stderr = on_stderr};
     process_start(&d->process, run_daemon, d);
@@ -232,7 +247,9 @@ void daemon_end(struct sim_node *n, bool lost_power)
     has_leaked |= !d->has_returned;
     process_kill(&d->process);
     tcp_close_all(&d->process, lost_power);
-    disks_close_all(n->disk);
+    disks_close_all(n->disk, d->is_executing && !lost_power);
+    if (!d->is_executing || lost_power)
+        d->inherited.len = 0;
     forget_cluster(n);
     free(d->counts);
     d->counts = NULL;
@@ -258,6 +275,12 @@ void daemon_transfer(const struct sim_node *n, uint64_t to)
     daemons[n->index].transfers_to = to;
 }
 
+char *daemon_getenv(int host, const char *name)
+{
+    bool is_set = host != PROCESS_CLIENT_HOST && strcmp(name, RESTORE_FILES_VARIABLE) == 0;
+    return is_set && daemons[host].inherited.len > 0 ? daemons[host].inherited.text : NULL;
+}
+
 struct bytes daemon_log(const struct sim_node *n)
 {
     return buf_bytes(&daemons[n->index].log);
@@ -281,8 +304,10 @@ void daemons_begin(const struct daemons_options *o)
 
 void daemons_end(void)
 {
-    for (int i = 0; i < NODES_MAX; i++)
+    for (int i = 0; i < NODES_MAX; i++) {
         buf_release(&daemons[i].log);
+        buf_release(&daemons[i].inherited);
+    }
     memset(daemons, 0, sizeof daemons);
     tcp_end();
 }

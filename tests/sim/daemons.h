@@ -34,3 +34,5 @@ bool daemons_have_leaked(void);
 /* For nodes.c. */
 void daemon_start(struct sim_node *n);
 void daemon_end(struct sim_node *n, bool lost_power);
+/* A simulated process has no environment, except for what a node has passed on when it restarted itself. */
+char *daemon_getenv(int host, const char *name);

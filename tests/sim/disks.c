@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #define DISKS_MAX 32
-#define DISKS_FILES 1024
+#define DISKS_FILES 4096
 #define DISKS_NAMES 4096
 #define ZONES_DIRECTORY "/usr/share/zoneinfo/"
 #define DISKS_FD_FIRST (1 << 20) /* No real descriptor is as high. */
@@ -132,10 +132,10 @@ int __wrap_close(int fd)
     return 0;
 }
 
-void disks_close_all(const struct fakedisk *disk)
+void disks_close_all(const struct fakedisk *disk, bool is_exec)
 {
     for (int i = 0; i < DISKS_FILES; i++)
-        if (files[i].disk == disk)
+        if (files[i].disk == disk && !(is_exec && files[i].survives_exec))
             __wrap_close(DISKS_FD_FIRST + i);
     vfs_forget(disk);
 }
@@ -224,7 +224,7 @@ int __wrap_stat(const char *path, struct stat *st)
         return __real_stat(disks_outside(path), st);
     if (!fakedisk_exists(d, name, &len))
         return disks_result(IO_ENOENT);
-    *st = (struct stat){.st_mode = S_IFREG | 0600, .st_size = (off_t)len};
+    *st = (struct stat){.st_mode = S_IFREG | 0600, .st_ino = fakedisk_inode_at(d, name), .st_size = (off_t)len};
     return 0;
 }
 

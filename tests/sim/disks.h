@@ -21,7 +21,7 @@ const char *disks_outside(const char *path);
 struct open_file {
     struct fakedisk *disk;
     struct io_file *file; /* NULL: the directory. */
-    bool is_new_run;
+    bool is_new_run, survives_exec;
     off_t read_offset; /* Of a stream. */
 };
 /* NULL: the descriptor is not that of a simulated file. */
@@ -32,5 +32,5 @@ int disks_result(int rc);
  * main thread for sim_node.sync_us. */
 void disks_await_sync(bool is_flush);
 /* A process has died: drops its descriptors, and SQLite's locks and shared memory. */
-void disks_close_all(const struct fakedisk *disk);
+void disks_close_all(const struct fakedisk *disk, bool is_exec);
 void vfs_forget(const struct fakedisk *disk);

@@ -4,6 +4,7 @@
 #include "tests/sim/clients.h"
 #include "tests/sim/daemons.h"
 #include "tests/sim/damaged_logs.h"
+#include "tests/sim/deleted_files.h"
 #include "tests/sim/lost_logs.h"
 #include "tests/sim/members.h"
 #include "tests/sim/net.h"
@@ -57,6 +58,7 @@ enum fault_kind {
     FAULT_LOSE_PAGE,
     FAULT_LOSE_LOG,
     FAULT_DAMAGE_LOGS,
+    FAULT_DELETE_FILES,
     FAULT_AT_CHANGES, /* Who changes the members loses power, or is cut off, in the middle of it. */
     FAULT_ABANDONED_TRANSFERS,
     FAULT_KINDS
@@ -74,6 +76,7 @@ enum fault_kind {
 #define TRANSFERS_PERCENT 20  /* The share of the other runs that also have abandoned transfers. */
 #define LOG_DAMAGE_PERCENT 30 /* Likewise with damage in all logs. */
 #define LONG_CUTS_PERCENT 25  /* Of the runs with whole nodes. */
+#define DELETIONS_PERCENT 20  /* Likewise. */
 #define STALLS_SHORTER 20     /* Than pauses: a turn of the loop that takes seconds is another fault. */
 
 struct fault {
@@ -128,6 +131,7 @@ static const struct {
     [FAULT_LOSE_PAGE] = {"lost page of the state", 0, 0},
     [FAULT_LOSE_LOG] = {"damaged log", 0, 500},
     [FAULT_DAMAGE_LOGS] = {"damage in all logs", 0, 500},
+    [FAULT_DELETE_FILES] = {"files deleted under running nodes", 0, 0},
     [FAULT_AT_CHANGES] = {"trouble at changes of members", 0, 3000},
     [FAULT_ABANDONED_TRANSFERS] = {"slow commits and abandoned transfers", 0, 3000},
 };
@@ -459,6 +463,9 @@ static void happen_to(const struct fault *f, struct sim_node *n)
     case FAULT_DAMAGE_LOGS:
         damaged_logs_damage(f->for_us);
         break;
+    case FAULT_DELETE_FILES:
+        deleted_files_inject(n->index, f->what);
+        break;
     case FAULT_AT_CHANGES:
         trouble_until_us = world.now_us + f->for_us;
         trouble = f;
@@ -629,6 +636,20 @@ static void draw_up_long_cuts(const struct fault_options *o)
     }
 }
 
+/* A crash right after a deletion does lose data, so these runs have no other faults in between. */
+static void draw_up_deletions(const struct fault_options *o)
+{
+    for (uint64_t at = 1000000; n_faults + 2 <= FAULTS_MAX && at + DELETED_FILES_US < o->until_us;) {
+        schedule[n_faults] = (struct fault){.at_us = at, .kind = FAULT_DELETE_FILES};
+        schedule[n_faults].whom = chance(CHANCE_LOGS) >> 16;
+        schedule[n_faults++].what = chance(CHANCE_LOGS) >> 16;
+        at += DELETED_FILES_US;
+        if (percent(CHANCE_LOGS, 50))
+            schedule[n_faults++] = (struct fault){.at_us = at, .for_us = 20000, .kind = FAULT_POWER_ALL};
+        at += between(CHANCE_LOGS, 1000000, 2000000);
+    }
+}
+
 void faults_begin(const struct fault_options *o)
 {
     uint64_t some = draw_kinds();
@@ -641,7 +662,9 @@ void faults_begin(const struct fault_options *o)
     damaged_logs_begin();
     if (profile.scenarios)
         return;
-    if (profile.whole && percent(CHANCE_FAULTS, LONG_CUTS_PERCENT))
+    if (profile.whole && percent(CHANCE_LOGS, DELETIONS_PERCENT))
+        draw_up_deletions(o);
+    else if (profile.whole && percent(CHANCE_FAULTS, LONG_CUTS_PERCENT))
         draw_up_long_cuts(o);
     else if (some != 0)
         draw_up(o, some);

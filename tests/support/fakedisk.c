@@ -799,6 +799,17 @@ struct fakedisk *fakedisk_clone(struct fakedisk *d)
     return copy;
 }
 
+uint64_t fakedisk_inode_at(struct fakedisk *d, const char *name)
+{
+    const struct entry *e = find(&d->now, name);
+    return e != NULL ? (uintptr_t)e->inode : 0;
+}
+
+uint64_t fakedisk_inode_of(const struct io_file *f)
+{
+    return (uintptr_t)f->inode;
+}
+
 void fakedisk_remove(struct fakedisk *d, const char *name)
 {
     struct entry *e = find(&d->now, name);

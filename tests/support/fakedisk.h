@@ -62,6 +62,9 @@ void fakedisk_tamper(struct fakedisk *d, const char *name, size_t offset, size_t
 /* Reads of the sector at this offset fail until it or the start of the file is written. A file has at most one. */
 void fakedisk_bad_sector(struct fakedisk *d, const char *name, size_t offset);
 bool fakedisk_exists(struct fakedisk *d, const char *name, size_t *ret_len);
+/* Identifies a file, whatever its name. 0: there is no such file. */
+uint64_t fakedisk_inode_at(struct fakedisk *d, const char *name);
+uint64_t fakedisk_inode_of(const struct io_file *f);
 /* A copy of the whole disk, as written and all of it synced. */
 struct fakedisk *fakedisk_clone(struct fakedisk *d);
 void fakedisk_remove(struct fakedisk *d, const char *name);

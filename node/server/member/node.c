@@ -44,14 +44,16 @@ void node_path_in(const struct node *n, const char *name, char path[NODE_PATH_BY
 
 static void on_die(void *ctx, enum node_exit status, const char *why)
 {
-    (void)ctx;
+    struct node *n = ctx;
+    kept_files_check(n->kept_files);
     exit_now(status, why);
 }
 
 /* A sync or a read has failed, or the disk no longer responds. On any thread. */
 static void on_disk_failure(void *ctx, const char *why)
 {
-    on_die(ctx, NODE_EXIT_DISK, why);
+    (void)ctx;
+    exit_now(NODE_EXIT_DISK, why);
 }
 
 static void keep_note(struct node *n)
@@ -76,6 +78,7 @@ static bool on_find_zone(void *ctx, struct bytes name, int64_t from_s, struct zo
 static void on_damaged(void *ctx, const char *why)
 {
     struct node *n = ctx;
+    kept_files_check(n->kept_files);
     n->damage.condemned_at = store_applied(n->cluster.store);
     n->damage.diverged = n->cluster.diverged;
     note_damage(n, why, "");
@@ -469,7 +472,7 @@ static void on_link_log(void *ctx, enum link_level level, const char *text)
 
 /* ---- Opening ---- */
 
-static int open_io(struct node *n, char error[256])
+static int open_io(struct node *n, const struct node_clients *clients, char error[256])
 {
     struct io_uv_options o = {.directory = n->config.data_dir,
                               .loop = n->loop,
@@ -478,6 +481,13 @@ static int open_io(struct node *n, char error[256])
     disk_on_failure(on_disk_failure, NULL);
     if (io_uv_open(&o, error, &n->io) != 0)
         return NODE_EXIT_DATA_DIR;
+    if ((n->kept_files = kept_files_open(n->config.data_dir, clients->restart_with)) == NULL)
+        return NODE_EXIT_INTERNAL;
+    io_uv_set_watcher(n->io, kept_files_watcher(n->kept_files));
+    restored_files_load(n->config.data_dir, &n->restored);
+    if (restored_files_recent(&n->restored) != NULL)
+        log_warning("this node has restored files that were deleted, renamed or replaced while it ran: %s",
+                    n->restored.names);
     unsigned ms = n->config.disk_timeout_ms;
     if (ms != 0 && diskwatch_start(n->io, ms, on_disk_failure, n, &n->diskwatch) != 0)
         return NODE_EXIT_INTERNAL;
@@ -555,6 +565,8 @@ static int open_cluster(struct node *n, const struct node_clients *clients, char
                   .checkpoint_bytes = n->config.checkpoint_bytes,
                   .notify = store_notify,
                   .notify_ctx = n,
+                  .on_files = kept_files_on_state,
+                  .files_ctx = n->kept_files,
                   .script_host = clients->scripts},
         .replica = replica_options_of(n, &limits, members),
         .wants_vote = n->joined && n->join.wants_vote,
@@ -681,7 +693,7 @@ int node_open(uv_loop_t *loop, const struct config *config, const struct node_cl
     n->loop = loop;
     n->config = *config;
     init_handles(n);
-    int rc = open_io(n, error); /* First: no cluster takes in a node that has nowhere to be. */
+    int rc = open_io(n, clients, error); /* First: no cluster takes in a node that has nowhere to be. */
     if (rc == 0)
         rc = node_find_identity(n, error);
     if (rc == 0)
@@ -782,6 +794,7 @@ void node_close(struct node *n)
     apply_watch_close(n->apply_watch);
     diskwatch_stop(n->diskwatch);
     io_uv_close(n->io);
+    kept_files_close(n->kept_files);
     close_handles(n);
     free(n);
 }
@@ -810,6 +823,8 @@ void node_drain(struct node *n, void (*on_drained)(void *ctx), void *ctx)
     if (n->draining)
         return;
     n->draining = true;
+    if (!n->cluster.damaged)
+        kept_files_note_shutdown(n->kept_files);
     n->on_drained = on_drained;
     n->drain_ctx = ctx;
     n->drain_until_ms = uv_now(n->loop) + n->config.request_timeout_ms;

@@ -15,7 +15,8 @@ struct script_host;
 
 /* What the client side lends to the cluster side, for good. */
 struct node_clients {
-    void (*restart)(void); /* Executes the program again, on any thread, and does not return. */
+    void (*restart)(void);                /* Executes the program again, on any thread, and does not return. */
+    void (*restart_with)(char *variable); /* For kept_files_open(). */
     const struct conn_calls *conns;
     const struct script_host *scripts;
 };
@@ -127,6 +128,7 @@ struct node_status {
     const char *log_damage;       /* replica_log_damage() */
     uint64_t snapshot_failed_for; /* cluster_snapshot_failure() */
     const char *snapshot_error;
+    const char *files_restored; /* restored_files_recent() */
     bool awaits_state;
     uint64_t awaits_from, awaits_bytes, awaits_of;
     char awaits_words[128];

@@ -6,7 +6,9 @@
 #include "node/server/member/facade.h"
 #include "node/server/member/join.h"
 #include "node/server/member/leaders.h"
+#include "node/server/member/kept_files.h"
 #include "node/server/member/node.h"
+#include "node/server/member/restore_files.h"
 #include "node/server/member/client_frames.h"
 #include "node/server/member/onlooker.h"
 #include "node/server/member/predecessors.h"
@@ -74,6 +76,8 @@ struct node {
     struct node_client_frames client_frames;
     bool closing, links_closed;
 
+    struct kept_files *kept_files;
+    struct restored_files restored;
     struct apply_watch *apply_watch;
     struct diskwatch *diskwatch; /* NULL: none was asked for. */
     uv_work_t work;

@@ -50,5 +50,6 @@ void protection_relax(struct protection *p, const uint64_t *voters, size_t n);
 /* The file holds `required` and `hash`. Both functions return 0, or -1 with errno set. A missing file requires
  * nothing; a malformed one is EINVAL. A stored file is durable. */
 #define PROTECTION_FILE "protection"
+#define USERS_MARK_FILE "has-users" /* users_mark.c */
 int protection_load(const char *data_dir, struct protection_level *ret);
 int protection_store(const char *data_dir, const struct protection_level *level);

@@ -201,6 +201,7 @@ void node_status(const struct node *n, struct node_status *ret)
     store_cluster_hex(n->cluster_id, ret->cluster_id);
     store_identity_hex(replica_identity(n->cluster.replica), ret->cluster_identity);
     ret->log_incomplete = replica_lacks_entries(n->cluster.replica);
+    ret->files_restored = restored_files_recent(&n->restored);
     ret->log_damage = replica_log_damage(n->cluster.replica);
     const struct snapshot_failure *failure = cluster_snapshot_failure(&n->cluster);
     ret->snapshot_failed_for = failure != NULL ? failure->peer : 0;

@@ -4,12 +4,10 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#define USERS_MARK "has-users"
-
 void node_read_users_mark(struct node *n)
 {
     char path[NODE_PATH_BYTES];
-    node_path_in(n, USERS_MARK, path);
+    node_path_in(n, USERS_MARK_FILE, path);
     n->has_users_mark = n->awaits_users = disk_exists(path);
 }
 
@@ -20,7 +18,7 @@ void node_keep_users_mark(struct node *n)
     if ((n->has_users_mark && !n->awaits_users) || store_users_version(n->cluster.store) == 0)
         return;
     n->awaits_users = false;
-    node_path_in(n, USERS_MARK, path);
+    node_path_in(n, USERS_MARK_FILE, path);
     int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     n->has_users_mark = fd >= 0 && close(fd) == 0;
 }

@@ -527,6 +527,8 @@ static void put_identity(struct facts *f)
     say(f, "log_incomplete:%d", n->log_incomplete);
     /** The corruption of the Raft log that this process found at startup, or empty. */
     say(f, "log_damage:%s", n->log_damage != NULL ? n->log_damage : "");
+    /** For a day, the files that this node has restored after another program deleted, renamed or replaced them. */
+    say(f, "files_restored:%s", n->files_restored != NULL ? n->files_restored : "");
     /** A peer that reports this data directory as lost or rolled back, or 0. A disputed node does not vote. */
     say(f, "disputed_by:%" PRIu64, n->disputed_by);
     /** 1 if other machines can connect without a password. */

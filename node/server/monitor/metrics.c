@@ -168,6 +168,8 @@ static void put_data(struct buf *text, const struct node_status *s)
           "1 while the Raft log lacks entries that this node had fsynced, otherwise 0.", s->log_incomplete);
     gauge(text, "holdfast_log_damaged", "1 if this process has found its Raft log corrupt, otherwise 0.",
           s->log_damage != NULL);
+    gauge(text, "holdfast_files_restored", "1 for a day after this node has restored files that were deleted under it.",
+          s->files_restored != NULL);
     gauge(text, "holdfast_healing", "1 while this node's state is corrupt or is being resynced, otherwise 0.",
           s->awaits_state || s->damaged);
     counter(text, "holdfast_healings_total",
@@ -477,7 +479,8 @@ static void say_ready(const struct node_status *s, char why[METRICS_WHY_MAX])
     char lag[80] = "";
     if (s->behind > METRICS_LAG_MAX)
         snprintf(lag, sizeof lag, ", but %" PRIu64 " entries behind: READONLY reads are stale", s->behind);
-    snprintf(why, METRICS_WHY_MAX, "ready%s%s", lag,
+    snprintf(why, METRICS_WHY_MAX, "ready%s%s%s", lag,
+             s->files_restored != NULL ? ", but has restored files that were deleted under it" : "",
              s->has_disk_reserve ? "" : ", but low on disk space: writes may be rejected");
 }
 

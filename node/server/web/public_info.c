@@ -5,11 +5,12 @@
 
 /* The beginnings of lines. The web UI or /readyz already shows these kinds of text. */
 static const char *const public_texts[] = {
-    "role:",          "holdfast_version:",  "cluster_id:",  "cluster_identity:",
-    "state_hash:",    "peer_address:",      "peer_auth:",   "client_tls:",
-    "tls_expiring:",  "missing_setting:",   "damage_kept:", "log_damage:",
-    "damage_reused:", "healing_waits_for:", "member_",      "unlinked_",
-    "turned_away_",   "other_cluster_",     "readyz:",      "limit_",
+    "role:",           "holdfast_version:",  "cluster_id:",  "cluster_identity:",
+    "state_hash:",     "peer_address:",      "peer_auth:",   "client_tls:",
+    "tls_expiring:",   "missing_setting:",   "damage_kept:", "log_damage:",
+    "damage_reused:",  "healing_waits_for:", "member_",      "unlinked_",
+    "turned_away_",    "other_cluster_",     "readyz:",      "limit_",
+    "files_restored:",
 };
 /* The description of a corruption can contain a path, and stays in INFO long after the repair. */
 static const char last_line[] = "damage_why:see the node's log\n";

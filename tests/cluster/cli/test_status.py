@@ -107,6 +107,7 @@ def test_what_nodes_say_is_judged():
             ({"two": {"damage_healed_ms": int(time.time() * 1000) - 12000000, "damage_why": "row 5", "damage_kept": "state.db.damaged-7"}},
              WELL, ["- {2} resynced its state 3 h ago (row 5); the old state file is kept as state.db.damaged-7"]),
             ({"two": {"damage_healed_ms": 1}}, WELL, []),
+            ({"two": {"files_restored": "meta and 3 more"}}, WELL, ["- {2} has restored files", "meta and 3 more"]),
             ({"two": {"state_file_lost": 1}}, WRONG, ["state file of {2} was deleted while the node was running: restart the node"]),
             ({"two": {"states_split": 1}, "three": {"states_split": 1}}, WRONG, ["! the nodes have different states, and no majority"]),
             ({"one": {"last_backup_time": 0}}, WELL, ["- the cluster has never been backed up; ", "'holdfast backup FILE'"]),

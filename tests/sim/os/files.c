@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -29,6 +30,7 @@ WRAPPED(ftruncate);
 WRAPPED(posix_fallocate);
 WRAPPED(pwritev);
 WRAPPED(write);
+WRAPPED(fcntl);
 WRAPPED(fopen);
 WRAPPED(fdopen);
 
@@ -111,6 +113,18 @@ int __wrap_flock(int fd, int operation)
     return disks_file(fd) != NULL ? 0 : __real_flock(fd, operation);
 }
 
+int __wrap_fcntl(int fd, int command, ...)
+{
+    va_list args;
+    va_start(args, command);
+    long argument = va_arg(args, long);
+    va_end(args);
+    if (disks_file(fd) == NULL || command != F_SETFD)
+        return __real_fcntl(fd, command, argument);
+    disks_file(fd)->survives_exec = (argument & FD_CLOEXEC) == 0;
+    return 0;
+}
+
 int __wrap_fstat(int fd, struct stat *ret)
 {
     const struct open_file *f = disks_file(fd);
@@ -119,6 +133,8 @@ int __wrap_fstat(int fd, struct stat *ret)
         return __real_fstat(fd, ret);
     int rc = f != NULL && f->file != NULL ? fakedisk_io(f->disk)->ops->size(f->file, &len) : 0;
     *ret = (struct stat){.st_mode = f != NULL ? S_IFREG : S_IFSOCK, .st_ino = (ino_t)fd, .st_size = (off_t)len};
+    if (f != NULL && f->file != NULL)
+        ret->st_ino = fakedisk_inode_of(f->file);
     return disks_result(rc);
 }
 

@@ -1,6 +1,7 @@
 /* machine.c - what a simulated process learns about its machine: clocks, random numbers, names and limits. None of it
  * depends on the real machine. */
 #include "tests/sim/os/process.h"
+#include "tests/sim/daemons.h"
 #include "tests/sim/os/wrap.h"
 #include "tests/sim/wall.h"
 #include "tests/sim/world.h"
@@ -131,7 +132,7 @@ int __wrap_getaddrinfo(const char *host, const char *port, const struct addrinfo
 
 char *__wrap_getenv(const char *name)
 {
-    return process_current() == NULL ? __real_getenv(name) : NULL;
+    return process_current() == NULL ? __real_getenv(name) : daemon_getenv(process_current()->host, name);
 }
 
 /* ---- Limits ---- */

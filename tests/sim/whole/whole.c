@@ -2,6 +2,7 @@
 #include "tests/sim/whole/whole.h"
 #include "tests/sim/checks.h"
 #include "tests/sim/daemons.h"
+#include "tests/sim/deleted_files.h"
 #include "tests/sim/net.h"
 #include "tests/sim/os/process.h"
 #include "tests/sim/profile.h"
@@ -158,6 +159,8 @@ static void on_exit_of(struct sim_node *n, int status, const char *why)
 {
     bool blames_disk = status == NODE_EXIT_DISK || status == NODE_EXIT_DATA_DIR;
     say("n%d exits with status %d", n->index + 1, status);
+    if (status == DAEMON_RESTARTS && deleted_files_explain_restart(n))
+        return;
     if (status != NODE_EXIT_DRAINED && fakedisk_powered(n->disk) && !(blames_disk && n->wounded))
         fail("n%d exits with status %d: %s", n->index + 1, status, why);
 }
