@@ -25,14 +25,17 @@ void snapshot_room_note(struct cluster *c, const char *error)
     snprintf(f->why, sizeof f->why, "%s", error);
 }
 
+static bool needs_snapshot(const struct cluster *c, uint64_t peer)
+{
+    struct replica_status s;
+    replica_status(c->replica, &s);
+    return replica_match(c->replica, peer) + 1 < s.first;
+}
+
 static bool strands_follower(const struct cluster *c)
 {
     const struct snapshot_failure *f = cluster_snapshot_failure(c);
-    struct replica_status s;
-    if (f == NULL || !replica_ready(c->replica) || !replica_link_up(c->replica, f->peer))
-        return false;
-    replica_status(c->replica, &s);
-    return replica_match(c->replica, f->peer) + 1 < s.first;
+    return f != NULL && replica_ready(c->replica) && replica_link_up(c->replica, f->peer) && needs_snapshot(c, f->peer);
 }
 
 void snapshot_room_tick(struct cluster *c)
@@ -43,7 +46,7 @@ void snapshot_room_tick(struct cluster *c)
                            replica_has_room_for(c->replica, store_file_bytes(c->store));
     /* Without their reports, a node guesses only once, so that leadership does not keep moving. */
     uint64_t to = voters_report ? x->snapshot_sender : c->snapshot_failure.has_guessed ? 0 : x->roomy;
-    if (to == 0 || !strands_follower(c))
+    if (to == 0 || !strands_follower(c) || needs_snapshot(c, to)) /* Its report may be older than its absence. */
         return;
     c->snapshot_failure.has_guessed = true;
     x->snapshot_sender = 0; /* It must report again before it is asked again. */
