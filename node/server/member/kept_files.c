@@ -1,7 +1,8 @@
 /* kept_files.c - a file is lost if its path no longer leads to the inode of its descriptor. Before the node itself
  * removes or replaces a file, it releases that file.
  *
- * Runs and spare segments are not kept: the log has the changes of a run, and a spare has no data. */
+ * Runs and spare segments are not kept: the log has the changes of a run, and a spare has no data. Neither is the
+ * file "disputed", which an operator may delete before a restart. */
 #include "node/server/member/kept_files.h"
 #include "node/server/logging/log.h"
 #include "node/server/member/damage.h"
@@ -12,7 +13,6 @@
 #include "raft/log/meta.h"
 #include "raft/log/watermark.h"
 #include "raft/peer_dirs.h"
-#include "raft/rejections.h"
 #include "store/base/disk.h"
 #include "store/base/thread.h"
 #include "store/store.h"
@@ -27,7 +27,7 @@
 #define SEGMENT_PREFIX "log-"
 
 /* Besides the segments. */
-static const char *const raft_files[] = {META_NAME, PEER_DIRS_NAME, DISPUTED_FILE, IO_UV_LOCK_NAME, NULL};
+static const char *const raft_files[] = {META_NAME, PEER_DIRS_NAME, IO_UV_LOCK_NAME, NULL};
 /* Restored in this order, so that the state file never lacks its WAL. */
 static const char *const state_files[] = {STORE_FILE "-wal", STORE_FILE "-shm", STORE_FILE, NULL};
 /* The node creates and rewrites these without notice, but never deletes them. */
