@@ -118,6 +118,16 @@ int store_dry_run_end(struct store *s)
     return rc != 0 ? rc : s->fatal;
 }
 
+void store_use_original(struct store *s, struct bytes batch)
+{
+    s->original = batch;
+}
+
+bool store_has_omitted_replies(const struct store *s)
+{
+    return s->effects.has_omitted;
+}
+
 uint64_t store_script_work(const struct store *s)
 {
     return s->effects.script_work;

@@ -25,6 +25,12 @@ bool store_dry_run_may_continue(const struct store *s);
 /* Call it after an error too. */
 int store_dry_run_end(struct store *s);
 
+/* The log omits large replies of scripts. Before store_apply(), the origin names the batch from which the entry was made,
+ * so that the store can run these scripts again. The bytes are borrowed until the next call, which may pass none. */
+void store_use_original(struct store *s, struct bytes batch);
+/* Did the entry that was last applied omit a reply? Only its origin has the right outcomes then. */
+bool store_has_omitted_replies(const struct store *s);
+
 /* The work of the scripts in the batch that was last applied or recorded, on the node that ran them (store/base/work.h). */
 uint64_t store_script_work(const struct store *s);
 /* How often the effects of a script did not fit this state. That means a bug, or that two nodes have diverged. */

@@ -24,6 +24,7 @@
 #include "store/coordination/users.h"
 #include "store/coordination/wakeup.h"
 #include "store/script/script.h"
+#include "store/script/trial.h"
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -447,10 +448,16 @@ static int answer_read(struct store *s, const uint8_t *command, size_t len, uint
     f.script_time = store_follow_script_time(s, &s->read_time);
     f.rereads = rereads_begin(&s->rereads, s->cache_bytes);
     s->commands++;
-    if (op_is_write(s->command.op))
+    f.trial = (s->command.flags & CMD_TRIAL) != 0 && f.level >= LEVEL_FIFTH && trial_key(&s->command) != 0 ? TRIAL_RUNS
+                                                                                                           : TRIAL_NONE;
+    if (op_is_write(s->command.op) && f.trial == TRIAL_NONE)
         outcome_refusal(ret, REFUSAL_UNKNOWN_COMMAND, NULL, 0);
     else if (is_admitted || users_admit(&f, &s->command))
         family_run(&f, &s->command);
+    if (f.trial > TRIAL_RUNS) {
+        ret->len = at;
+        outcome_refusal(ret, REFUSAL_NEEDS_LOG, &(uint8_t){f.trial}, 1);
+    }
     if (was_intact && ret->failed)
         refuse_for_memory(ret, at, f.level);
     rc = store_check_run(s, ret);

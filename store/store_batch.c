@@ -251,14 +251,26 @@ static int fail_for_hash_seed(struct store *s)
     return fail_entry(s, STORE_EVERSION, what);
 }
 
+/* An entry has its commands at the positions that they had in the origin's batch. Empty: there is no such batch here. */
+static struct bytes next_original(const struct store *s, size_t *at)
+{
+    if (*at >= s->original.len)
+        return (struct bytes){0};
+    struct bytes command =
+        bytes_at(s->original.base + *at, command_span(s->original.base + *at, s->original.len - *at));
+    *at += command.len;
+    return command;
+}
+
 static int run_commands(struct store *s, struct batch_run *b, struct bytes batch)
 {
     const struct batch_header *h = b->header;
     struct family *f = &b->family;
     b->has_budget = h->work_budget != 0 && h->node != 0 && f->level >= LEVEL_THIRD;
     b->is_paused = b->has_budget && s->clock_ms < heavy_pause_end_ms(s);
-    size_t at = BATCH_HEADER_BYTES, used;
+    size_t at = BATCH_HEADER_BYTES, original_at = BATCH_HEADER_BYTES, used;
     for (uint32_t i = 0; i < h->n; i++, at += used) {
+        s->effects.original = next_original(s, &original_at);
         if (i % STORE_PREFETCH == 0)
             store_prefetch(s, batch.base + at, batch.len - at);
         int rc = command_decode(batch.base + at, batch.len - at, &s->command, &used);
@@ -284,6 +296,7 @@ int store_run_batch(struct store *s, struct bytes batch, const struct batch_head
     if (h->clock_ms > s->clock_ms)
         s->clock_ms = h->clock_ms;
     s->effects.script_work = 0;
+    s->effects.has_omitted = false;
     *ret = judge(s, h);
     if (*ret != STORE_APPLIED)
         return 0;

@@ -63,6 +63,7 @@ struct store {
     struct effects effects;
     /* Of this node's dry runs, and of its reads. A follower's wall clock is unchecked, so reads must not move the first. */
     struct script_time dry_run_time, read_time;
+    struct bytes original;   /* store_use_original() */
     struct dry_run *dry_run; /* NULL: none is running. */
     struct wait_ready ready; /* Empty between commands. */
 

@@ -149,16 +149,30 @@ void outcome_big_number(struct outcome_buf *b, const void *text, size_t len)
     outcome_put_bytes(b, OUTCOME_BIG_NUMBER, text, len);
 }
 
-void outcome_refusal(struct outcome_buf *b, enum refusal code, const void *detail, size_t len)
+/* Returns the place of the detail, or NULL. */
+static uint8_t *outcome_put_refusal(struct outcome_buf *b, enum refusal code, size_t len)
 {
     uint8_t *at = outcome_take(b, 7 + len);
     if (at == NULL)
-        return;
+        return NULL;
     at[0] = OUTCOME_REFUSAL;
     little_put_u16(at + 1, (uint16_t)code);
     little_put_u32(at + 3, (uint32_t)len);
-    if (len > 0)
-        memcpy(at + 7, detail, len);
+    return at + 7;
+}
+
+void outcome_refusal(struct outcome_buf *b, enum refusal code, const void *detail, size_t len)
+{
+    uint8_t *at = outcome_put_refusal(b, code, len);
+    if (at != NULL && len > 0)
+        memcpy(at, detail, len);
+}
+
+void outcome_padded_refusal(struct outcome_buf *b, enum refusal code, size_t total_len)
+{
+    uint8_t *at = outcome_put_refusal(b, code, total_len - 7);
+    if (at != NULL)
+        memset(at, 0, total_len - 7);
 }
 
 void outcome_later(struct outcome_buf *b, uint64_t token, uint64_t session, const void *name, size_t len)

@@ -74,6 +74,8 @@ void outcome_bool(struct outcome_buf *b, bool yes);
 void outcome_double(struct outcome_buf *b, const void *text, size_t len);
 void outcome_big_number(struct outcome_buf *b, const void *text, size_t len);
 void outcome_refusal(struct outcome_buf *b, enum refusal code, const void *detail, size_t len);
+/* A refusal of total_len bytes, at least 7, whose detail is zeros. */
+void outcome_padded_refusal(struct outcome_buf *b, enum refusal code, size_t total_len);
 void outcome_later(struct outcome_buf *b, uint64_t token, uint64_t session, const void *name, size_t len);
 /* Mark the LATER at `at`, if it is one, as remembered by its session. */
 void outcome_later_keep(struct outcome_buf *b, size_t at);

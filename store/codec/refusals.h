@@ -119,6 +119,10 @@ REFUSAL(
 REFUSAL(TEXT, 330, "%.*s")
 /* A script with CMD_NO_SPACE. Sessions do not store this reply, so the request can be retried. */
 REFUSAL(SCRIPT_NO_SPACE, 360, "MISCONF no space: the script would add data; nothing was done")
+/* For the origin, which must send this read to the log. Detail: u8, an enum trial. */
+REFUSAL(NEEDS_LOG, 363, "TRYAGAIN the script must run on the leader; nothing was done")
+/* In place of a reply that is not in the log. The detail pads it to the length of that reply. */
+REFUSAL(REPLY_OMITTED, 364, "ANSWERNOTKEPT the script was applied, but this node could not reproduce its large reply")
 REFUSAL(SCRIPT_MISMATCH, 361,
         "TRYAGAIN the script's writes did not fit the state, which is a fault of the cluster; nothing was changed")
 REFUSAL(

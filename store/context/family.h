@@ -16,6 +16,7 @@ struct invariants;
 struct rereads;
 struct script_cache;
 struct script_host;
+struct script_inputs;
 struct script_node;
 struct script_time;
 struct script_ops;
@@ -68,6 +69,14 @@ struct family_hooks {
     uint64_t (*blocking_group_supply)(struct family *f, struct bytes key, struct bytes group);
 };
 
+/* The state of a read whose scripts may turn out to need the log (store/script/trial.h). */
+enum trial {
+    TRIAL_NONE,
+    TRIAL_RUNS,
+    TRIAL_STORES, /* Ended: a script is not stored yet. Its next call may need no log. */
+    TRIAL_WRITES, /* Ended: a script was about to write, or to ask for the time or about the leader. */
+};
+
 /* What a command may see and use while it runs. */
 struct family {
     struct rows *rows;
@@ -114,6 +123,8 @@ struct family {
     const struct script_node *script_node; /* May be NULL. */
     struct script_time *script_time;       /* For TIME in scripts, */
     uint64_t wall_us;                      /* with the wall clock at now_ms. 0: unknown. */
+    struct script_inputs *script_inputs;   /* Of the running script. NULL: they are not noted. */
+    enum trial trial;
     struct effects *effects; /* Of a command of the log that has scripts, from feature level 4. Otherwise NULL. */
     struct outcome_buf *out; /* `failed` after a command: memory ran out in it, the state may be half changed: stop */
 };

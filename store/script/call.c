@@ -10,6 +10,7 @@
 #include "store/ops/op_table.h"
 #include "store/script/effects.h"
 #include "store/script/frozen/rates.h"
+#include "store/script/inputs.h"
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
@@ -201,8 +202,17 @@ static bool is_word(struct bytes arg, const char *word)
     return arg.len == strlen(word) && strncasecmp((const char *)arg.base, word, arg.len) == 0;
 }
 
-/* A script may compute an expiry from TIME, so its absolute times then count from its first reading. */
-static uint64_t read_time(struct script_run *run)
+/* The script needs the leader and the log for its next step. */
+static void end_trial(lua_State *L)
+{
+    struct script_run *run = script_of(L);
+    if (run->f->trial == TRIAL_NONE)
+        return;
+    run->f->trial = TRIAL_WRITES;
+    script_stop(L, SCRIPT_STOP_TRIAL);
+}
+
+static uint64_t next_time(const struct script_run *run)
 {
     struct family *f = run->f;
     const struct script_node *node = f->script_node;
@@ -212,8 +222,17 @@ static uint64_t read_time(struct script_run *run)
     uint64_t us = script_time_next(f->script_time, f->now_ms, is_unknown ? (uint64_t)run->wall_ms * 1000 : f->wall_us);
     if (f->effects != NULL && f->level >= LEVEL_FIFTH)
         f->effects->time = *f->script_time;
-    if (run->time_us == 0)
+    return us;
+}
+
+/* A script may compute an expiry from TIME, so its absolute times then count from its first reading. */
+static uint64_t read_time(struct script_run *run)
+{
+    uint64_t us = inputs_is_rerun(run->f) ? run->time_us + 1 : next_time(run);
+    if (run->time_us == 0) { /* Later readings follow it without gaps, so they are no inputs. */
+        us = (uint64_t)inputs_pass_number(run->f, (int64_t)us);
         run->wall_ms = (int64_t)(us / 1000);
+    }
     return run->time_us = us;
 }
 
@@ -222,6 +241,7 @@ static void push_time(lua_State *L)
     char text[NUMBER_INT_BYTES_MAX];
     int64_t seconds = script_of(L)->wall_ms / 1000, micros = script_of(L)->wall_ms % 1000 * 1000;
     if (!script_is_frozen(L)) {
+        end_trial(L);
         uint64_t us = read_time(script_of(L));
         seconds = (int64_t)(us / 1000000);
         micros = (int64_t)(us % 1000000);
@@ -289,13 +309,16 @@ static void count_subscribers(struct script_run *run)
         run->out.base[0] != OUTCOME_INT)
         return;
     run->out.len = 0;
-    outcome_int(&run->out, node->count_subscribers(node->ctx, c->args[0], c->op == OP_SPUBLISH));
+    outcome_int(&run->out,
+                inputs_pass_number(run->f, node->count_subscribers(node->ctx, c->args[0], c->op == OP_SPUBLISH)));
 }
 
 /* Run what is encoded; its outcome is in run->out. */
 static void run_encoded(lua_State *L, struct script_run *run)
 {
     struct outcome_buf *out = run->f->out;
+    if (op_is_write(run->command.op))
+        end_trial(L);
     if (run->lacks_space && op_adds_data(&run->command))
         script_stop(L, SCRIPT_STOP_SPACE);
     uint64_t cost = cost_of(run->f, &run->command), written = run->savepoint.undo.written;
@@ -303,7 +326,7 @@ static void run_encoded(lua_State *L, struct script_run *run)
     bool at_once = run->f->at_once;
     run->f->out = &run->out;
     run->f->at_once = true;
-    if (run->f->effects != NULL)
+    if (run->f->effects != NULL || inputs_is_rerun(run->f))
         effects_run(run->f, &run->command, buf_bytes(&run->encoded));
     else
         family_run(run->f, &run->command);
@@ -327,9 +350,11 @@ static void run_encoded(lua_State *L, struct script_run *run)
 static bool ask_node(lua_State *L, struct script_run *run, const struct bytes *args, size_t n)
 {
     const struct script_node *node = run->f->script_node;
+    end_trial(L);
     run->out.len = 0;
     if (node == NULL || !node->ask(node->ctx, run->f->caller.rights, args, n, &run->out))
         return false;
+    inputs_pass(run->f, &run->out);
     if (run->out.failed)
         script_stop(L, SCRIPT_STOP_SYSTEM);
     work_report(&run->f->work);

@@ -3,17 +3,22 @@
 #include "store/base/little.h"
 #include "store/context/rereads.h"
 #include "store/context/savepoint.h"
+#include "store/coordination/session.h"
 #include "store/ops/op_table.h"
+#include "store/script/inputs.h"
 #include "store/script/stored.h"
 #include <stdlib.h>
+#include <xxhash.h>
 #include <string.h>
 
 #define NESTING_MAX 8           /* Deeper than the state machine runs nested commands. */
 #define RECORD_HEAD_BYTES 36    /* With the length of the writes. */
 #define ERROR_RECORD_BYTES 1200 /* Enough for the record of a script that was stopped, and for OP_EFFECTS itself. */
 #define BUFFER_KEPT_BYTES (1u << 20)
+#define LOGGED_REPLY_BYTES_MAX (4u << 10) /* Logging so little is cheaper than running the script again. */
 
 enum { AT_REVISION = 0, AT_HASH = 8, AT_FOOTPRINT = 16, AT_WORK = 24, AT_WRITES_LEN = 32 };
+enum { OMITTED_AT_LEN = 1, OMITTED_AT_HASH = 5, OMITTED_AT_INPUTS = 13 };
 
 void effects_release(struct effects *e)
 {
@@ -231,6 +236,7 @@ int effects_begin_replay(struct effects *e, uint64_t revision, unsigned level, s
     e->time = has_time ? (struct script_time){(uint64_t)c->nums[2], c->nums[3]} : (struct script_time){0};
     e->mismatches += (uint64_t)c->nums[0] != revision;
     e->is_recording = false;
+    e->n_scripts = 0;
     e->command_len = (uint32_t)c->nums[1];
     e->records = c->args[1];
     return decode_whole(c->args[0], c);
@@ -251,18 +257,25 @@ static void run_command(struct family *f, const struct command *c)
     family_run(f, c);
 }
 
+/* Into e->decoded. */
+static int decode_script(struct effects *e, const struct command *placeholder)
+{
+    uint64_t i = placeholder->n_nums > 0 ? (uint64_t)placeholder->nums[0] : UINT64_MAX;
+    int rc = i < e->n_scripts ? decode_whole(e->scripts[i], &e->decoded) : COMMAND_EMALFORMED;
+    return rc == 0 && !op_row_accepts(&op_table[e->decoded.op], &e->decoded) ? COMMAND_EMALFORMED : rc;
+}
+
 /* ---- Recording ---- */
 
 const struct command *effects_open_record(struct family *f, const struct command *placeholder)
 {
     struct effects *e = f->effects;
-    uint64_t i = placeholder->n_nums > 0 ? (uint64_t)placeholder->nums[0] : UINT64_MAX;
-    int rc = i < e->n_scripts ? decode_whole(e->scripts[i], &e->decoded) : COMMAND_EMALFORMED;
+    int rc = decode_script(e, placeholder);
     e->record_at = e->recorded.len;
     e->work_before = f->work.done;
     e->ready_before = *f->ready;
     f->out->failed = f->out->failed || rc == COMMAND_ENOMEM || buf_extend(&e->recorded, RECORD_HEAD_BYTES) == NULL;
-    if (rc == 0 && !f->out->failed && op_row_accepts(&op_table[e->decoded.op], &e->decoded))
+    if (rc == 0 && !f->out->failed)
         return &e->decoded;
     family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
     return NULL;
@@ -281,6 +294,10 @@ void effects_run(struct family *f, const struct command *c, struct bytes encoded
     uint8_t work[4];
     if (!op_is_write(c->op)) {
         family_run(f, c);
+        return;
+    }
+    if (e == NULL) {
+        run_command(f, c);
         return;
     }
     uint64_t before = state_sum(f);
@@ -315,6 +332,31 @@ void effects_drop_writes(struct family *f)
     f->ready->wakeups.len = e->ready_before.wakeups.len;
 }
 
+static bool omits_reply(const struct family *f, size_t len)
+{
+    const struct script_inputs *inputs = f->script_inputs;
+    if (inputs == NULL || inputs->noted.full || inputs->noted.failed)
+        return false;
+    return len > inputs->noted.len + LOGGED_REPLY_BYTES_MAX &&
+           (f->once_session == 0 || len > SESSION_ANSWERS_BYTES_MAX);
+}
+
+static void add_reply(struct family *f, struct bytes reply)
+{
+    struct buf *b = &f->effects->recorded;
+    uint8_t head[4 + OMITTED_AT_INPUTS] = {0};
+    if (!omits_reply(f, reply.len)) {
+        add_field(b, reply);
+        return;
+    }
+    const struct outcome_buf *inputs = &f->script_inputs->noted;
+    little_put_u32(head, (uint32_t)(OMITTED_AT_INPUTS + inputs->len));
+    little_put_u32(head + 4 + OMITTED_AT_LEN, (uint32_t)reply.len);
+    little_put_u64(head + 4 + OMITTED_AT_HASH, XXH3_64bits(reply.base, reply.len));
+    buf_append(b, head, sizeof head);
+    buf_append(b, inputs->base, inputs->len);
+}
+
 void effects_close_record(struct family *f, struct bytes stored_change, size_t reply_at)
 {
     struct effects *e = f->effects;
@@ -331,7 +373,7 @@ void effects_close_record(struct family *f, struct bytes stored_change, size_t r
     little_put_u32(head + AT_WRITES_LEN, (uint32_t)(effects_record_bytes(e) - RECORD_HEAD_BYTES));
     e->recorded_max += stored_change.len; /* It was reserved. */
     add_field(&e->recorded, stored_change);
-    add_field(&e->recorded, bytes_at(f->out->base + reply_at, f->out->len - reply_at));
+    add_reply(f, bytes_at(f->out->base + reply_at, f->out->len - reply_at));
     forget_reads(f);
     stored_apply(f, stored_change);
 }
@@ -341,6 +383,7 @@ void effects_close_record(struct family *f, struct bytes stored_change, size_t r
 struct record {
     const uint8_t *head;
     struct bytes writes, stored_change, reply;
+    size_t omitted_len; /* 0: `reply` is the reply itself. */
 };
 
 static const uint8_t *take(struct bytes *from, size_t len)
@@ -360,12 +403,48 @@ static bool take_field(struct bytes *from, struct bytes *ret)
     return ret->base != NULL;
 }
 
-static bool take_record(struct bytes *from, struct record *ret)
+static bool take_record(struct bytes *from, unsigned level, struct record *ret)
 {
     ret->head = take(from, AT_WRITES_LEN);
-    return ret->head != NULL && take_field(from, &ret->writes) && take_field(from, &ret->stored_change) &&
-           take_field(from, &ret->reply) && ret->reply.len > 0 && ret->reply.base[0] != OUTCOME_LATER &&
-           outcome_span(ret->reply.base, ret->reply.len) == ret->reply.len;
+    if (ret->head == NULL || !take_field(from, &ret->writes) || !take_field(from, &ret->stored_change) ||
+        !take_field(from, &ret->reply) || ret->reply.len == 0)
+        return false;
+    bool is_omitted = level >= LEVEL_FIFTH && ret->reply.len >= OMITTED_AT_INPUTS && ret->reply.base[0] == 0;
+    ret->omitted_len = is_omitted ? little_u32(ret->reply.base + OMITTED_AT_LEN) : 0;
+    if (is_omitted)
+        return ret->omitted_len > LOGGED_REPLY_BYTES_MAX && ret->omitted_len <= FAMILY_BATCH_BYTES_MAX;
+    return ret->reply.base[0] != OUTCOME_LATER && outcome_span(ret->reply.base, ret->reply.len) == ret->reply.len;
+}
+
+const struct command *effects_find_rerun(struct family *f, const struct command *placeholder, struct bytes *ret_inputs)
+{
+    struct effects *e = f->effects;
+    struct bytes records = e->records;
+    struct record r;
+    if (e->original.len == 0 || !take_record(&records, f->level, &r) || r.omitted_len == 0)
+        return NULL;
+    if (e->n_scripts == 0) {
+        struct buf unused = {0};
+        strip(e, e->original, 0, &unused);
+        buf_release(&unused);
+    }
+    *ret_inputs = bytes_at(r.reply.base + OMITTED_AT_INPUTS, r.reply.len - OMITTED_AT_INPUTS);
+    return decode_script(e, placeholder) == 0 ? &e->decoded : NULL;
+}
+
+static void put_reply(struct family *f, const struct record *r, size_t at)
+{
+    struct outcome_buf *out = f->out;
+    if (r->omitted_len == 0) {
+        outcome_append(out, r->reply.base, r->reply.len);
+        return;
+    }
+    f->effects->has_omitted = true;
+    if (out->len - at == r->omitted_len &&
+        XXH3_64bits(out->base + at, r->omitted_len) == little_u64(r->reply.base + OMITTED_AT_HASH))
+        return;
+    out->len = at;
+    outcome_padded_refusal(out, REFUSAL_REPLY_OMITTED, r->omitted_len);
 }
 
 static bool replay_write(struct family *f, struct bytes *writes)
@@ -407,12 +486,13 @@ static bool replay_writes(struct family *f, const struct record *r)
     return ok;
 }
 
-void effects_replay(struct family *f)
+void effects_replay(struct family *f, size_t reply_at)
 {
     struct effects *e = f->effects;
     struct record r;
     e->work_before = f->work.done;
-    if (!take_record(&e->records, &r) || !replay_writes(f, &r)) {
+    if (!take_record(&e->records, f->level, &r) || !replay_writes(f, &r)) {
+        f->out->len = reply_at;
         e->mismatches++;
         family_refuse(f, REFUSAL_SCRIPT_MISMATCH);
         return;
@@ -423,7 +503,7 @@ void effects_replay(struct family *f)
     e->script_work += work;
     f->work.done = e->work_before + work;
     rows_footprint_set(f->rows, (size_t)little_u64(r.head + AT_FOOTPRINT));
-    outcome_append(f->out, r.reply.base, r.reply.len);
+    put_reply(f, &r, reply_at);
     forget_reads(f);
     stored_apply(f, r.stored_change);
 }

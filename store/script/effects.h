@@ -14,6 +14,11 @@
  *     u32 length, a change of the stored scripts (stored.h)
  *     u32 length, the reply
  *
+ * From level 5, a large reply is omitted unless a session keeps it. Its field then holds a zero byte, the reply's u32
+ * length and u64 hash, and the script's inputs (inputs.h). Before the origin replays such a record, it runs the script
+ * again and rolls it back, which gives it the reply. Other nodes put an error of the same length in its place, because
+ * the length of a reply counts against replicated limits.
+ *
  * A write can depend on the meters of work and footprint, so a replay sets them to what the dry run has seen.
  * The revisions and the hash only detect faults: a node whose state differs still applies the effects, as the others do. */
 #pragma once
@@ -27,9 +32,10 @@ struct effects {
     struct buf command;    /* Dry run: with placeholders. */
     struct bytes *scripts; /* Dry run: the encoded scripts, in the order of their placeholders. */
     size_t n_scripts, scripts_cap;
-    struct buf recorded;  /* Dry run: the records so far, */
-    size_t recorded_max;  /* and their limit. */
-    struct bytes records; /* Replay: the records that are left. */
+    struct buf recorded;   /* Dry run: the records so far, */
+    size_t recorded_max;   /* and their limit. */
+    struct bytes records;  /* Replay: the records that are left. */
+    struct bytes original; /* Replay on the origin: the command as its client sent it. Otherwise empty. */
     bool is_recording;
     char blocked_sha[SCRIPT_SHA_LEN + 1]; /* Dry run: the script for which the command is rejected, or "". */
     const char *rejection;                /* Dry run: see effects_reject(). Otherwise NULL. */
@@ -45,6 +51,7 @@ struct effects {
     struct wait_ready ready_before; /* Only its lengths are valid. */
 
     uint64_t script_work; /* Of all scripts since the owner last reset it. */
+    bool has_omitted;     /* A reply was omitted since then. */
     uint64_t mismatches;  /* Replays that did not reproduce their dry run: a bug, or diverged states. */
 };
 void effects_release(struct effects *e);
@@ -74,7 +81,8 @@ void effects_reject(struct family *f, const char *error);
 
 /* Starts a record, and returns the script that the placeholder stands for. NULL: an error has been replied. */
 const struct command *effects_open_record(struct family *f, const struct command *placeholder);
-/* Runs a command of the script, and records it if it has changed something or sent an event. */
+/* Runs a command of the script, and records it if it has changed something or sent an event. A rerun, for which
+ * f->effects is NULL, records nothing. */
 void effects_run(struct family *f, const struct command *c, struct bytes encoded);
 /* The size of the current record, and how many more bytes the log entry has room for. */
 size_t effects_record_bytes(const struct effects *e);
@@ -86,5 +94,7 @@ void effects_drop_writes(struct family *f);
 /* Applies the change of the stored scripts, and ends the record. The reply begins at offset reply_at of f->out. */
 void effects_close_record(struct family *f, struct bytes stored_change, size_t reply_at);
 
-/* Applies the next record, and appends its reply. */
-void effects_replay(struct family *f);
+/* On the origin: the script of the next record if its reply is omitted, and its inputs. Otherwise NULL. */
+const struct command *effects_find_rerun(struct family *f, const struct command *placeholder, struct bytes *ret_inputs);
+/* Applies the next record, and writes its reply at offset reply_at of f->out, where a rerun has left its own. */
+void effects_replay(struct family *f, size_t reply_at);

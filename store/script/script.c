@@ -1,7 +1,7 @@
 /* script.c - EVAL and SCRIPT. A script runs in a Lua state of its own (state.h), with an undo log that takes back what
  * it did if a limit stops it. An error of the script's own leaves what it did before, as in Redis.
  *
- *     a read                        runs on one node
+ *     a read, or a trial (trial.h)  runs on one node
  *     in the log, from level 4      runs in the leader's dry run; all nodes replay its effects (effects.h)
  *     in the log, below level 4     runs on every node, and must have the same result on each */
 #include "store/script/script.h"
@@ -11,6 +11,7 @@
 #include "store/ops/op_table.h"
 #include "store/script/effects.h"
 #include "store/script/frozen/nan.h"
+#include "store/script/inputs.h"
 #include "store/script/limits.h"
 #include "store/script/source.h"
 #include "store/script/state.h"
@@ -20,6 +21,7 @@
 #include <string.h>
 
 #define NO_SPACE_RECORD_BYTES_MAX (1u << 20) /* What a script may add to the log of a full disk. */
+#define RERUN_TIME_FACTOR 4 /* The origin may be slower than the leader that has finished the script. */
 #define ERROR_STALLED "TRYAGAIN the script has waited too long for the CPU or the disk (limit: 10 s); nothing was done"
 
 /* ---- Bounds ---- */
@@ -101,7 +103,8 @@ struct timer {
 static uint64_t timer_work(const struct timer *t)
 {
     const struct script_node *node = t->f->script_node;
-    uint64_t counted = t->f->work.done - t->work_before, cpu = node->cpu_work(node->ctx);
+    uint64_t counted = t->f->work.done - t->work_before,
+             cpu = node->cpu_work(node->ctx) / (inputs_is_rerun(t->f) ? RERUN_TIME_FACTOR : 1);
     uint64_t earned = (SCRIPT_TIME_FACTOR_MAX - 1) * (counted < WORK_COMMAND_MAX ? counted : WORK_COMMAND_MAX);
     return t->work_before + (cpu > earned + counted ? cpu - earned : counted);
 }
@@ -238,6 +241,10 @@ static void refuse_stopped(struct script_run *run)
     char words[SCRIPT_ERROR_MAX];
     if (run->stop == SCRIPT_STOP_RERUN)
         return; /* The second run replies. */
+    if (run->stop == SCRIPT_STOP_TRIAL) {
+        outcome_nil(run->f->out); /* The store replaces the reply of the whole command. */
+        return;
+    }
     if (run->stop == SCRIPT_STOP_SPACE) {
         family_refuse(run->f, REFUSAL_SCRIPT_NO_SPACE);
         return;
@@ -288,7 +295,7 @@ static void run_compiled(struct script_run *run)
         run->stop = SCRIPT_STOP_MEMORY;
     if (run->stop == SCRIPT_RUNS)
         run->stop = script_check_effects(run, rc == LUA_OK ? out->len - at : 0);
-    bool rolls_back = run->stop != SCRIPT_RUNS || (rc != LUA_OK && f->all_or_nothing);
+    bool rolls_back = run->stop != SCRIPT_RUNS || (rc != LUA_OK && f->all_or_nothing) || inputs_is_rerun(f);
     savepoint_end(&run->savepoint, f, rolls_back);
     if (rolls_back && f->effects != NULL)
         effects_drop_writes(f);
@@ -375,7 +382,8 @@ static bool run_once(struct family *f, const struct command *c, const struct sta
     run_init(&run, f, c, request->source.sha);
     run.strings = strings;
     if (run_open(&run, request)) {
-        bool is_stored = c->op != OP_EVAL_RO && store_source(&run, c, change);
+        bool may_store = c->op != OP_EVAL_RO && f->trial == TRIAL_NONE && !inputs_is_rerun(f);
+        bool is_stored = may_store && store_source(&run, c, change);
         if (run.stop != SCRIPT_RUNS)
             refuse_stopped(&run);
         else if (c->op != OP_SCRIPT_LOAD)
@@ -424,7 +432,7 @@ static void run_timed(struct family *f, const struct command *c, const struct st
 {
     const struct script_node *node = f->script_node;
     struct timer timer = {.f = f, .observer = f->work.observer, .work_before = f->work.done};
-    if (f->effects == NULL && node->is_blocked(node->ctx, request->source.sha)) {
+    if (f->effects == NULL && !inputs_is_rerun(f) && node->is_blocked(node->ctx, request->source.sha)) {
         refuse_blocked(f, request->source.sha);
         return;
     }
@@ -457,6 +465,18 @@ static void refuse_without_seed(struct family *f)
     f->out->failed |= is_in_log;
 }
 
+/* Ends a trial if the call changes the stored scripts. */
+static bool has_trial_ended(struct family *f, const struct command *c, const struct state_request *request)
+{
+    struct buf change = {0};
+    if (f->trial == TRIAL_RUNS && c->op == OP_EVAL)
+        stored_plan_eval(f, request->source.sha, c->args[0], &change);
+    if (change.len > 0)
+        f->trial = TRIAL_STORES;
+    buf_release(&change);
+    return f->trial > TRIAL_RUNS;
+}
+
 /* `change` gets the planned change of the stored scripts in a dry run. */
 static void run_script(struct family *f, const struct command *c, struct buf *change)
 {
@@ -470,6 +490,8 @@ static void run_script(struct family *f, const struct command *c, struct buf *ch
         return;
     if (f->level < LEVEL_FOURTH && !script_can_seed_lua())
         refuse_without_seed(f);
+    else if (has_trial_ended(f, c, &request))
+        outcome_nil(f->out);
     else if (f->level >= LEVEL_FOURTH && f->script_node != NULL)
         run_timed(f, c, &request, change);
     else if (run_once(f, c, &request, watches_strings ? STRINGS_WATCHED : STRINGS_FREE, change) &&
@@ -480,7 +502,9 @@ static void run_script(struct family *f, const struct command *c, struct buf *ch
 static void record_script(struct family *f, const struct command *placeholder)
 {
     struct buf change = {0};
+    struct script_inputs inputs = {.noted.bound = SCRIPT_INPUTS_BYTES_MAX};
     size_t at = f->out->len;
+    f->script_inputs = f->level >= LEVEL_FIFTH ? &inputs : NULL;
     const struct command *c = effects_open_record(f, placeholder);
     if (c != NULL && f->effects->blocked_sha[0] != '\0')
         refuse_blocked(f, f->effects->blocked_sha);
@@ -488,7 +512,37 @@ static void record_script(struct family *f, const struct command *placeholder)
         run_script(f, c, &change);
     f->out->failed = f->out->failed || change.failed;
     effects_close_record(f, buf_bytes(&change), at);
+    f->script_inputs = NULL;
+    outcome_buf_release(&inputs.noted);
     buf_release(&change);
+}
+
+/* Appends the script's reply, and leaves no other trace: like a dry run, it is hidden from listeners and waiters. */
+static void rerun_script(const struct family *f, const struct command *c, struct bytes noted)
+{
+    struct script_inputs inputs = {.is_rerun = true, .left = noted};
+    struct wait_ready ready = {0};
+    struct family rerun = *f;
+    size_t footprint = rows_footprint(f->rows);
+    rerun.effects = NULL;
+    rerun.due = NULL;
+    rerun.feed = NULL;
+    rerun.changed = NULL;
+    rerun.ready = &ready;
+    rerun.script_inputs = &inputs;
+    run_script(&rerun, c, NULL);
+    rows_footprint_set(f->rows, footprint);
+    wait_ready_release(&ready);
+}
+
+static void replay_script(struct family *f, const struct command *placeholder)
+{
+    struct bytes noted;
+    size_t at = f->out->len;
+    const struct command *c = effects_find_rerun(f, placeholder, &noted);
+    if (c != NULL)
+        rerun_script(f, c, noted);
+    effects_replay(f, at);
 }
 
 static void script_run(struct family *f, const struct command *c)
@@ -497,7 +551,7 @@ static void script_run(struct family *f, const struct command *c)
     if (f->effects != NULL && f->effects->is_recording)
         record_script(f, c);
     else if (f->effects != NULL)
-        effects_replay(f);
+        replay_script(f, c);
     else if (is_in_log && f->level >= LEVEL_FOURTH)
         family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
     else

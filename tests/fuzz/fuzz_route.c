@@ -173,12 +173,18 @@ static bool conn_waits(struct conn *c)
     return c->answered == 0;
 }
 
+static void conn_moved_to_writes(struct conn *c)
+{
+    (void)c;
+}
+
 static const struct conn_calls conns = {
     .answer = conn_answer,
     .fail = conn_fail,
     .turn_ends_ms = conn_turn_ends_ms,
     .message = conn_message,
     .waits = conn_waits,
+    .moved_to_writes = conn_moved_to_writes,
     .ref = conn_ref,
     .unref = conn_unref,
 };

@@ -20,6 +20,7 @@
 #include "tests/sim/read_checks.h"
 #include "tests/sim/structures.h"
 #include "tests/sim/os/wrap.h"
+#include "tests/sim/workloads/work_script.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -361,11 +362,14 @@ int __wrap_store_apply(struct store *s, uint64_t index, uint64_t term, const uin
     const struct listeners *l = &nodes[i].cluster->listeners;
     if (rc != 0 || index >= CHECKS_INDEX_MAX || nodes[i].may_heal)
         return rc;
-    if (store_level(s) >= LEVEL_FOURTH && s->script_cache.lookups != lookups)
+    if (store_level(s) >= LEVEL_FOURTH && s->script_cache.lookups != lookups &&
+        !(store_has_omitted_replies(s) && s->original.len > 0))
         fail("n%d runs a script while it applies entry %llu", i + 1, (unsigned long long)index);
+    if (store_level(s) >= LEVEL_FIFTH)
+        work_script_check_entry(index, bytes_at(batch, len));
     if (store_script_mismatches(s) != 0)
         fail("n%d finds that the effects in entry %llu do not fit its state", i + 1, (unsigned long long)index);
-    if (!has_published)
+    if (!has_published && !store_has_omitted_replies(s))
         compare(&all.digests[index].answers, XXH3_64bits_withSeed(ret_outcomes->base, ret_outcomes->len, *ret) | 1, i,
                 "answers", index);
     if (store_level(s) >= LEVEL_THIRD) /* Work decides where a batch is cut, so any difference may change a result. */

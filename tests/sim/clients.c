@@ -79,6 +79,12 @@ static bool sim_conn_waits(struct conn *c)
     return true;
 }
 
+static void sim_conn_moved_to_writes(struct conn *c)
+{
+    if (c->client >= 0)
+        clients[c->client].queue = QUEUE_WRITES;
+}
+
 static struct requests *requests_at(int i)
 {
     return &nodes[i].cluster->requests;
@@ -618,6 +624,7 @@ const struct conn_calls clients_conns = {
     .message = subscriber_message,
     .missed_messages = subscriber_missed_messages,
     .waits = sim_conn_waits,
+    .moved_to_writes = sim_conn_moved_to_writes,
     .ref = sim_conn_ref,
     .unref = sim_conn_unref,
 };

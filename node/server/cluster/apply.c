@@ -78,7 +78,11 @@ static void apply_batch(struct cluster *c, uint64_t index, uint64_t term, const 
     listeners_begin(&c->listeners);
     uint64_t begun_us = cluster_now_us(c), mismatches = store_script_mismatches(c->store);
     trace_committed(&c->requests, index, begun_us);
+    bool ours = h.node == c->id && h.start == c->start;
+    if (ours)
+        store_use_original(c->store, requests_flying_batch(&c->requests, h.seq));
     int rc = store_apply(c->store, index, term, payload, len, &c->outcomes, &became);
+    store_use_original(c->store, (struct bytes){0});
     uint64_t done_us = cluster_now_us(c);
     histogram_record(&c->requests.apply_times, done_us - begun_us);
     if (rc != 0 || c->outcomes.failed) {
@@ -94,7 +98,6 @@ static void apply_batch(struct cluster *c, uint64_t index, uint64_t term, const 
     /* The cost of an entry includes the time for which its scripts have kept the leader busy. */
     begun_us -= store_script_work(c->store) / WORK_A_US;
     backlog_entry_applied(&c->requests, h.node, begun_us, done_us);
-    bool ours = h.node == c->id && h.start == c->start;
     if (ours && became == STORE_APPLIED)
         requests_applied(&c->requests, h.seq, c->outcomes.base, c->outcomes.len, begun_us, done_us);
     else if (ours && became == STORE_OUT_OF_ORDER)

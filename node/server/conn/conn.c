@@ -526,6 +526,7 @@ const struct conn_calls conn_calls = {
     .message = conn_message,
     .missed_messages = catch_up_missed_messages,
     .waits = conn_waits,
+    .moved_to_writes = conn_moved_to_writes,
     .ref = conn_ref,
     .unref = conn_unref,
 };

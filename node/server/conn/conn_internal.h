@@ -59,6 +59,7 @@ struct conn {
     bool awaits_peers; /* is_waiting was set by conn_await_peers(). */
     enum conn_hold hold;
     enum conn_queue queue; /* Which one the unanswered requests are in. */
+    bool has_trial;        /* One of them may still move to the writes (node/server/requests/trials.h). */
     size_t unanswered;
     uint64_t answered_ms;      /* When the cluster last answered; 0: never. */
     uint64_t failed_ms;        /* When this node last could not serve one of its requests; 0: never. */
@@ -157,6 +158,7 @@ void conn_answer(struct conn *c, const uint8_t *outcome, size_t len);
 void conn_fail(struct conn *c, enum request_failure why);
 uint64_t conn_turn_ends_ms(const struct conn *c);
 bool conn_waits(struct conn *c);
+void conn_moved_to_writes(struct conn *c);
 
 /* output.c */
 /* The reply that began at mark is complete. */

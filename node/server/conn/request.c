@@ -11,6 +11,7 @@
 #include "store/codec/outcome.h"
 #include "store/base/pulse.h"
 #include "store/ops/op_table.h"
+#include "store/script/trial.h"
 #include <assert.h>
 #include <stdio.h>
 #include <string.h>
@@ -101,6 +102,11 @@ struct conn_pending conn_pending(const struct conn *c)
 bool conn_waits(struct conn *c)
 {
     return c->life == CONN_OPEN && !c->at_eof;
+}
+
+void conn_moved_to_writes(struct conn *c)
+{
+    c->queue = QUEUE_WRITES;
 }
 
 /* A read can be repeated, so it gets an error if there is no memory for its reply. A write has already taken effect. */
@@ -218,6 +224,7 @@ static int enqueue(struct conn *c, const struct encoding *e, const struct comman
         row = NULL; /* Its words are not for SLOWLOG. */
     }
     c->queue = queue;
+    c->has_trial = (c->has_trial && c->unanswered > 0) || trial_may_hold_script(e->op);
     c->catch_up.covered_bytes = 0;
     c->unanswered++; /* Before the call: a local read is answered inside it. */
     if (c->now_us == 0)
@@ -259,7 +266,7 @@ static bool must_wait(const struct conn *c, const struct encoding *e, bool is_wr
         return false;
     if (local || (is_write && c->queue == QUEUE_READS) || (e->blocks && !is_write))
         return true;
-    if (c->queue == QUEUE_WRITES && is_slow_in_log(e))
+    if ((c->queue == QUEUE_WRITES || c->has_trial) && is_slow_in_log(e))
         return true;
     return op_answers_values(e->op, e->flags) && c->unanswered >= CONN_REPLIES_MAX / (c->reply_guess + 1);
 }
@@ -277,12 +284,24 @@ static bool waits_for_room(struct conn *c, int err)
     return conn_now_ms(c) < c->flood_until_ms;
 }
 
+static enum conn_queue queue_for(const struct conn *c, const struct encoding *e, bool local)
+{
+    const struct command command = {.op = e->op,
+                                    .n_nums = e->n_nums,
+                                    .nums = {e->n_nums > 0 ? e->nums[0] : 0},
+                                    .args = (struct bytes *)e->args,
+                                    .n_args = e->n_args};
+    bool needs_log =
+        trial_may_hold_script(e->op) && !local ? requests_needs_log(c->requests, &command) : op_is_write(e->op);
+    return needs_log ? QUEUE_WRITES : QUEUE_READS;
+}
+
 /* False: the request is held back. */
 static bool submit(struct conn *c, const struct encoding *e)
 {
     bool is_write = op_is_write(e->op), local = !is_write && c->facts.readonly;
-    enum conn_queue queue = is_write ? QUEUE_WRITES : QUEUE_READS;
-    if (must_wait(c, e, is_write, local))
+    enum conn_queue queue = queue_for(c, e, local);
+    if (must_wait(c, e, queue == QUEUE_WRITES, local))
         return hold(c, HOLD_ANSWERS, is_write);
     if (c->unanswered > 0)
         queue = c->queue;                                             /* A read behind writes rides with them. */
@@ -305,9 +324,9 @@ static bool submit(struct conn *c, const struct encoding *e)
 
 int conn_ask(struct conn *c, const struct encoding *e, bool may_be_stale)
 {
-    bool is_write = op_is_write(e->op);
+    bool local = !op_is_write(e->op) && may_be_stale && c->facts.readonly;
     assert(c->unanswered == 0);
-    return enqueue(c, e, e->row, is_write ? QUEUE_WRITES : QUEUE_READS, !is_write && may_be_stale && c->facts.readonly);
+    return enqueue(c, e, e->row, queue_for(c, e, local), local);
 }
 
 /* ---- One request ---- */

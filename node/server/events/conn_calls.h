@@ -36,6 +36,8 @@ struct conn_calls {
     void (*missed_messages)(struct conn *c);
     /* The answer to its last request comes later. False: there is nobody any more who would read it. */
     bool (*waits)(struct conn *c);
+    /* Its unanswered reads now go through the log, so its next reads must follow them there. */
+    void (*moved_to_writes)(struct conn *c);
     struct conn *(*ref)(struct conn *c);
     void (*unref)(struct conn *c);
 };

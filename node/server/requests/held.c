@@ -45,6 +45,25 @@ struct held *held_take(struct requests *q, struct batch *b, uint32_t i, bool wri
     return h;
 }
 
+static void take_reads_from(struct requests *q, struct batch *b, const struct conn *conn, struct held_queue *to)
+{
+    for (; b != NULL; b = b->next) {
+        for (uint32_t i = b->n_answered; i < b->n; i++) {
+            struct held *h = b->waiters[i].conn == conn ? held_take(q, b, i, false) : NULL;
+            if (h != NULL)
+                STAILQ_INSERT_TAIL(to, h, link);
+        }
+    }
+}
+
+void held_take_reads(struct requests *q, const struct conn *conn, struct held_queue *to)
+{
+    take_reads_from(q, q->round_reads.first, conn, to);
+    take_reads_from(q, q->remote_reads.first, conn, to);
+    take_reads_from(q, q->unsent_reads.first, conn, to);
+    take_reads_from(q, q->gather_reads, conn, to);
+}
+
 void held_put_back(struct requests *q, struct held *h, struct batch *b, bool writes)
 {
     if (b != NULL && batch_append(q, b, writes, &h->waiter, bytes_at(h->command, h->len)) == 0) {
@@ -71,6 +90,10 @@ void held_fail(struct requests *q, struct held *h, bool writes, enum request_fai
 void held_answer(struct requests *q, struct held *h, const uint8_t *outcome, size_t len)
 {
     struct conn *conn = h->waiter.conn;
+    if (outcome_is_refusal(outcome, len, REFUSAL_NEEDS_LOG)) {
+        trials_move(q, h, bytes_at(outcome, len));
+        return;
+    }
     held_free(q, h);
     q->waiting_reads--;
     struct requests_answering others = q->answering;

@@ -29,6 +29,8 @@ STAILQ_HEAD(held_queue, held);
 struct held *held_new(struct requests *q, const struct waiter *w, struct bytes command);
 /* Takes request i out of a batch. NULL: nobody waits for it, or memory ran out (see held_no_memory()). */
 struct held *held_take(struct requests *q, struct batch *b, uint32_t i, bool writes);
+/* Takes all unanswered reads of the connection out of their batches, in their order. */
+void held_take_reads(struct requests *q, const struct conn *conn, struct held_queue *to);
 /* Appends the request to a batch, and frees h. */
 void held_put_back(struct requests *q, struct held *h, struct batch *b, bool writes);
 /* Replies with an error, and frees h. */

@@ -36,18 +36,6 @@ static bool runs_in_slices(const struct long_read *r)
 
 /* ---- Adding and removing ---- */
 
-/* The leader may have answered these already, but from an older state than the long read will see. */
-static void hold_later_reads(struct requests *q, struct long_read *r, struct batch *b)
-{
-    for (; b != NULL; b = b->next) {
-        for (uint32_t i = b->n_answered; i < b->n; i++) {
-            struct held *h = b->waiters[i].conn == r->request->waiter.conn ? held_take(q, b, i, false) : NULL;
-            if (h != NULL)
-                STAILQ_INSERT_TAIL(&r->later, h, link);
-        }
-    }
-}
-
 void long_reads_add(struct requests *q, struct held *h, uint64_t index)
 {
     struct long_reads *l = &q->long_reads;
@@ -61,10 +49,8 @@ void long_reads_add(struct requests *q, struct held *h, uint64_t index)
     STAILQ_INIT(&r->later);
     hashtable_add(&l->by_conn, &r->by_conn, hash_of_pointer(h->waiter.conn));
     TAILQ_INSERT_TAIL(&l->list, r, link);
-    hold_later_reads(q, r, q->round_reads.first);
-    hold_later_reads(q, r, q->remote_reads.first);
-    hold_later_reads(q, r, q->unsent_reads.first);
-    hold_later_reads(q, r, q->gather_reads);
+    /* The leader may have answered these already, but from an older state than the long read will see. */
+    held_take_reads(q, h->waiter.conn, &r->later);
 }
 
 struct held_queue *long_reads_queue_of(struct requests *q, const struct conn *conn)

@@ -18,7 +18,7 @@ static void leave_to_sender(struct requests *q, size_t at)
  * Returns how many; 0: they cannot be run. Reads that exceed what is left of the budget are left to their sender, if
  * the sender can run long reads. That moves all reads of a greedy connection behind those of the others. */
 static uint32_t run_reads(struct requests *q, const uint8_t *commands, size_t len, uint32_t n, bool may_leave,
-                          uint64_t clock_ms)
+                          size_t reply_max, uint64_t clock_ms)
 {
     uint32_t done = 0;
     uint64_t work = 0;
@@ -37,7 +37,7 @@ static uint32_t run_reads(struct requests *q, const uint8_t *commands, size_t le
             q->store_failed(q->ctx, rc);
             return 0;
         }
-        if (may_leave && result.work > limit)
+        if (may_leave && (result.work > limit || q->outcomes.len - at > reply_max))
             leave_to_sender(q, at);
         is_last = is_last || (!may_leave && result.work > q->budgets.reads);
         work += result.work;
@@ -70,7 +70,8 @@ static void send_results(struct requests *q, const struct foreign_reads *f, bool
 {
     uint8_t head[16];
     bool may_leave = store_level(q->store) >= LEVEL_THIRD;
-    uint32_t done = ok ? run_reads(q, f->commands, f->len, f->n, may_leave, q->clock_ms(q->ctx)) : 0;
+    uint32_t done =
+        ok ? run_reads(q, f->commands, f->len, f->n, may_leave, REQUESTS_SENT_READ_REPLY_MAX, q->clock_ms(q->ctx)) : 0;
     little_put_u64(head, f->id);
     little_put_u64(head + 8, done);
     if (done == 0) {
@@ -119,8 +120,8 @@ static void answer_own(struct requests *q)
 {
     struct batch *b = q->round_reads.first;
     size_t at = b->waiters[b->n_answered].at;
-    uint32_t done =
-        run_reads(q, b->commands.base + at, b->commands.len - at, b->n - b->n_answered, true, clock_for(q, b));
+    uint32_t done = run_reads(q, b->commands.base + at, b->commands.len - at, b->n - b->n_answered, true, SIZE_MAX,
+                              clock_for(q, b));
     if (done == 0 && b->by_index) {
         reads_fall_back(q);
         batch_list_prepend(&q->unsent_reads, &q->round_reads);
@@ -154,7 +155,7 @@ static bool has_confirmed(const struct requests *q)
 
 bool route_has_reads(const struct requests *q)
 {
-    return has_confirmed(q) || long_reads_are_ready(q);
+    return has_confirmed(q) || long_reads_are_ready(q) || q->trials.has_moved;
 }
 
 /* Nobody's reads wait for all of another's. */

@@ -208,6 +208,12 @@ static void waiter_answer(struct requests *q, struct batch *b, struct waiter *w,
             long_reads_add(q, h, index);
         return;
     }
+    if (!writes && outcome_is_refusal(outcome, len, REFUSAL_NEEDS_LOG)) {
+        struct held *h = held_take(q, b, (uint32_t)(w - b->waiters), false);
+        if (h != NULL)
+            trials_move(q, h, bytes_at(outcome, len));
+        return;
+    }
     if (w->refused) {
         batch_fail_one(q, b, w, writes, w->refusal);
         return;
@@ -451,6 +457,7 @@ static struct held *hold_read(struct requests *q, struct conn *c, long at, uint6
 
 int requests_read(struct requests *q, struct conn *c, long at, uint64_t deadline_ms)
 {
+    trials_mark(q, q->gather_reads->commands.base + at, q->gather_reads->commands.len - (size_t)at);
     struct held_queue *later = q->long_reads.by_conn.n > 0 ? long_reads_queue_of(q, c) : NULL;
     if (later == NULL)
         return take_in(q, &q->gather_reads, false, c, at, deadline_ms);
@@ -467,6 +474,23 @@ void requests_read_again(struct requests *q, struct held *h)
     held_put_back(q, h, q->gather_reads, false);
     if (q->gather_reads != NULL && batch_is_full(q->gather_reads))
         close_gather(q, &q->gather_reads, &q->unsent_reads);
+}
+
+void requests_write_instead(struct requests *q, struct held *h)
+{
+    q->waiting_reads--;
+    q->waiting_writes++;
+    gather_buf(q, &q->gather_writes, true);
+    held_put_back(q, h, q->gather_writes, true);
+    deferral_end(q);
+    if (q->gather_writes != NULL && batch_is_full(q->gather_writes))
+        close_gather(q, &q->gather_writes, &q->unsent_writes);
+}
+
+struct bytes requests_flying_batch(const struct requests *q, uint64_t seq)
+{
+    const struct batch *b = q->flying_writes.first;
+    return b != NULL && b->seq == seq && b->blob != NULL ? bytes_at(b->blob->bytes, b->blob->len) : (struct bytes){0};
 }
 
 uint64_t requests_read_limit(const struct requests *q, uint64_t work)

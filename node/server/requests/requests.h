@@ -33,6 +33,8 @@ enum requests_err {
  * Then requests_write/read takes it in; if it refuses, it takes the command out again. */
 struct buf *requests_write_buf(struct requests *q);
 struct buf *requests_read_buf(struct requests *q);
+/* Must the command go to requests_write()? Some scripts are tried as reads first, and some read-only ones are not. */
+bool requests_needs_log(const struct requests *q, const struct command *c);
 /* at: what command_add() returned. deadline_ms: on node_now_ms()'s clock. conn is kept referenced until answered. */
 int requests_write(struct requests *q, struct conn *c, long at, uint64_t deadline_ms);
 /* Does the write that was just taken in wait on purpose (deferral.h)? */

@@ -10,6 +10,7 @@
 #include "node/server/requests/proposer.h"
 #include "node/server/requests/requests.h"
 #include "node/server/requests/trace.h"
+#include "node/server/requests/trials.h"
 #include "node/server/events/listeners.h"
 #include "node/server/events/lock_waiters.h"
 #include "raft/io/histogram.h"
@@ -95,6 +96,9 @@ enum peer_refusal { PEER_NOT_LEADER = 1, PEER_NO_SPACE = 2 };
 #define REQUESTS_TELL_US 1000       /* What a leader did for others in less it does not account for. */
 /* Reads are answered in pieces of this size, and what the last of them adds. */
 #define REQUESTS_ANSWER_BYTES (4u << 20)
+/* Larger replies would hold up a link. The origin computes them itself, once it has applied the log so far. */
+#define REQUESTS_SENT_WRITE_REPLIES_MAX (1u << 20)
+#define REQUESTS_SENT_READ_REPLY_MAX (BATCH_VALUE_BYTES_MAX + (1u << 20))
 #define REQUESTS_READ_US 10000 /* So long a turn of the loop; the rest in the next. */
 #define REQUESTS_READ_LOOKS 16 /* The clock is looked at after so many. */
 
@@ -215,6 +219,7 @@ struct requests {
     uint64_t read_until_us;   /* Of this turn. */
     uint64_t local_read_work; /* Work done by READONLY reads since the last route_flush(). */
     struct long_reads long_reads;
+    struct trials trials;
 
     uint64_t epoch; /* Grows whenever what was sent may have been lost. */
     enum route route;
@@ -270,6 +275,10 @@ uint64_t requests_read_limit(const struct requests *q, uint64_t work);
 void requests_answer_read(struct requests *q, struct conn *conn, const uint8_t *outcome, size_t len);
 /* Puts a held read back into the gathering batch. */
 void requests_read_again(struct requests *q, struct held *h);
+/* Puts a held read into the gathering batch of writes. */
+void requests_write_instead(struct requests *q, struct held *h);
+/* Our batch `seq` as it was last sent. Empty: it is not in flight. */
+struct bytes requests_flying_batch(const struct requests *q, uint64_t seq);
 /* Has the deadline of a waiter with a connection passed? It is extended first if the connection has had a reply. */
 bool waiter_has_expired(struct requests *q, struct waiter *w, bool writes, uint64_t now_ms);
 /* An empty batch; NULL: out of memory. */

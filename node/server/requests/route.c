@@ -9,6 +9,7 @@
  * So what it says nothing about is sent again after a while. */
 #include "node/server/requests/requests_internal.h"
 #include "store/base/little.h"
+#include "store/dry_run.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -207,6 +208,7 @@ void route_flush(struct requests *q)
     long_reads_run(q);
     route_changed(q);
     break_silence(q);
+    q->trials.has_moved = false;
     flush_own(q);
     if (gathering_may_propose(q))
         proposer_flush(q);
@@ -371,14 +373,15 @@ void route_answer(struct requests *q, const struct batch_header *h, uint64_t ind
         return;
     little_put_u64(head, h->start);
     little_put_u64(head + 8, h->seq);
-    struct blob *blob = blob_copy(outcomes->base, outcomes->len);
-    if (blob == NULL)
-        return; /* The origin computes the same answers itself. */
-    if (any_waits(outcomes->base, outcomes->len)) {
+    bool is_sent = outcomes->len <= REQUESTS_SENT_WRITE_REPLIES_MAX && !store_has_omitted_replies(q->store);
+    if (!is_sent || any_waits(outcomes->base, outcomes->len)) {
         replica_hurry(q->replica);
         replica_share_commit(q->replica, h->node); /* The origin's next batch waits until it has applied this one. */
     }
     trace_tell_writes(q, h, index, now_us);
+    struct blob *blob = is_sent ? blob_copy(outcomes->base, outcomes->len) : NULL;
+    if (blob == NULL)
+        return; /* The origin computes the answers itself. */
     struct io_slice slice = {blob, 0, blob->len};
     replica_send(q->replica, h->node, PEER_ANSWER, head, sizeof head, &slice, 1);
     blob_unref(blob);

@@ -1,4 +1,5 @@
 /* base.c - the basic functions of Lua 5.1, and the list of a script's globals. */
+#include "store/script/inputs.h"
 #include "store/script/library/lib.h"
 #include "store/script/source.h"
 #include <time.h>
@@ -268,7 +269,7 @@ static int lib_collectgarbage(lua_State *L)
 static int lib_clock(lua_State *L)
 {
     limits_progress(L, 100);
-    lua_pushnumber(L, (double)clock() / CLOCKS_PER_SEC);
+    lua_pushnumber(L, (double)inputs_pass_number(script_of(L)->f, clock()) / CLOCKS_PER_SEC);
     return 1;
 }
 

@@ -3,6 +3,7 @@
 #include "store/script/frozen/frozen.h"
 #include "store/script/frozen/long_strings.h"
 #include "store/script/frozen/rates.h"
+#include "store/script/inputs.h"
 #include <string.h>
 
 #define SHORT_TABLE 8
@@ -54,8 +55,10 @@ bool lib_key_before(lua_State *L, int a, int b)
         return lua_compare(L, a, b, LUA_OPLT) != 0;
     if (ta == LUA_TBOOLEAN)
         return !lua_toboolean(L, a) && lua_toboolean(L, b);
-    if (ta != LUA_TSTRING)
+    if (ta != LUA_TSTRING) {
+        inputs_forbid_rerun(script_of(L)->f);
         return (uintptr_t)lua_topointer(L, a) < (uintptr_t)lua_topointer(L, b);
+    }
     size_t la, lb;
     const char *sa = lua_tolstring(L, a, &la), *sb = lua_tolstring(L, b, &lb);
     int order = memcmp(sa, sb, la < lb ? la : lb);

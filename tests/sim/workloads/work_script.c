@@ -1,7 +1,11 @@
 /* work_script.c - scripts that call TIME, alone and in transactions, while wall clocks are faulty. From feature level 5:
  *   - each reading is later than the one before it, and than all that were answered before its request began;
  *   - the time keeps pace with real time when wall clocks step back;
- *   - one wrong wall clock does not move the time ahead. */
+ *   - one wrong wall clock does not move the time ahead.
+ * Other scripts count and read the count, with large replies. From level 5, some are tried as reads:
+ *   - the count is linearizable, each script counts once, and its reply is intact, also after a failover;
+ *   - from level 5, the log holds none of these replies. */
+#include "tests/sim/workloads/work_script.h"
 #include "tests/sim/wall.h"
 #include "tests/sim/workloads/workload.h"
 
@@ -12,7 +16,18 @@
 static const char read_time[] = NOW "return {now(), now()}";
 static const char write_time[] = NOW "redis.call('SET', KEYS[1], now()) return {now(), now()}";
 
-enum { TIME_READ, TIME_READ_ONLY, TIME_WRITE, TIME_TRANSACTION, KINDS };
+#define FILLER "FILLER-"
+#define FILLERS 700
+/* Adds ARGV[1] to the count. A reply that depends on TIME shows whether a second run gets the same inputs. */
+static const char count[] =
+    NOW "local n = ARGV[1] == '1' and redis.call('INCR', KEYS[1]) or redis.call('GET', KEYS[1]) or 0 "
+        "return {tonumber(n), (string.upper('filler-') .. n):rep(ARGV[2]), ARGV[1] == '1' and now()}";
+
+enum { TIME_READ, TIME_READ_ONLY, TIME_WRITE, TIME_TRANSACTION, COUNT_READ, COUNT, COUNT_TRANSACTION, KINDS };
+
+static struct {
+    uint64_t begun, acked, highest;
+} counter;
 
 static struct reading {
     uint64_t time_us, answered_us;
@@ -21,23 +36,37 @@ static struct reading {
 static void begin(void)
 {
     latest = calm = (struct reading){0};
+    memset(&counter, 0, sizeof counter);
 }
 
 static void choose(struct op *op)
 {
     op->kind = (int)below(CHANCE_CLIENTS, KINDS);
-    op->is_write = op->kind != TIME_READ_ONLY;
-    op->floor = latest.time_us;
     op->value = store_level(nodes[op->node].cluster->store);
+    op->is_write = op->kind != TIME_READ_ONLY && (op->value < LEVEL_FIFTH || percent(CHANCE_CLIENTS, 40));
+    op->floor = op->kind < COUNT_READ ? latest.time_us : counter.highest;
+    counter.begun += op->kind >= COUNT;
+}
+
+static long encode_count(struct buf *buf, bool adds)
+{
+    return words_encode(buf, WORDS("EVAL", count, "1", "script:count", digits(adds), digits(FILLERS)));
 }
 
 static long encode(const struct op *op, struct buf *buf)
 {
     struct buf scripts[2] = {0};
+    if (op->kind == COUNT_TRANSACTION) {
+        encode_count(&scripts[0], false);
+        encode_count(&scripts[1], true);
+        return words_add_transaction(buf, OP_EXEC, scripts, 2);
+    }
+    if (op->kind >= COUNT_READ)
+        return encode_count(buf, op->kind == COUNT);
     if (op->kind == TIME_WRITE)
         return words_encode(buf, WORDS("EVAL", write_time, "1", "script:time"));
     if (op->kind != TIME_TRANSACTION)
-        return words_encode(buf, WORDS(op->is_write ? "EVAL" : "EVAL_RO", read_time, "0"));
+        return words_encode(buf, WORDS(op->kind == TIME_READ ? "EVAL" : "EVAL_RO", read_time, "0"));
     words_encode(&scripts[0], WORDS("EVAL", read_time, "0"));
     words_encode(&scripts[1], WORDS("EVAL_RO", read_time, "0"));
     return words_add_transaction(buf, OP_EXEC, scripts, 2);
@@ -64,10 +93,23 @@ static void check_pace(const struct op *op, uint64_t time_us)
         fail("TIME in scripts stalls at %llu", (unsigned long long)time_us);
 }
 
-static void answered(struct op *op, struct response r)
+/* Returns the count. */
+static uint64_t check_count(struct response r, uint64_t floor, bool adds)
 {
-    if (op->value < LEVEL_FIFTH || op->kind == TIME_READ_ONLY)
-        return;
+    uint64_t n = response_int(response_at(r, 0));
+    size_t len = response_bytes(response_at(r, 1)).len;
+    if (n < floor + adds || n > counter.begun || len != FILLERS * (strlen(FILLER) + strlen(digits(n))))
+        fail("a script replies with the count %llu and %zu bytes; the count was %llu before it began",
+             (unsigned long long)n, len, (unsigned long long)floor);
+    counter.acked += adds;
+    if (n > counter.highest)
+        counter.highest = n;
+    tally("script: large replies", 1);
+    return n;
+}
+
+static void time_answered(const struct op *op, struct response r)
+{
     uint64_t us = op->kind == TIME_TRANSACTION
                       ? check_order(response_at(r, 1), check_order(response_at(r, 0), op->floor))
                       : check_order(r, op->floor);
@@ -79,4 +121,33 @@ static void answered(struct op *op, struct response r)
     tally("script: readings of TIME", 1);
 }
 
-const struct workload work_script = {"script", 4, begin, choose, encode, answered, .ended = NULL};
+static void answered(struct op *op, struct response r)
+{
+    if (op->kind == COUNT_TRANSACTION)
+        check_count(response_at(r, 1), check_count(response_at(r, 0), op->floor, false), true);
+    else if (op->kind >= COUNT_READ)
+        check_count(r, op->floor, op->kind == COUNT);
+    else if (op->value >= LEVEL_FIFTH)
+        time_answered(op, r);
+}
+
+static void ended(struct op *op, enum op_end how)
+{
+    counter.begun -= op->kind >= COUNT && how == OP_REFUSED;
+}
+
+static void check_node(int node)
+{
+    uint64_t n = response_value(response_of_state(node, "GET script:count"));
+    if (n < counter.acked || n > counter.begun)
+        fail("the scripts have counted to %llu on n%d, but %llu were answered and %llu begun", (unsigned long long)n,
+             node + 1, (unsigned long long)counter.acked, (unsigned long long)counter.begun);
+}
+
+void work_script_check_entry(uint64_t index, struct bytes entry)
+{
+    if (counter.begun > 0 && memmem(entry.base, entry.len, FILLER, strlen(FILLER)) != NULL)
+        fail("entry %llu holds a large reply of a script", (unsigned long long)index);
+}
+
+const struct workload work_script = {"script", 4, begin, choose, encode, answered, ended, .check_node = check_node};

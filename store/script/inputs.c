@@ -1,0 +1,40 @@
+/* inputs.c - see inputs.h. A rerun that finds no fitting input keeps its own value, and its reply fails the check. */
+#include "store/script/inputs.h"
+
+static struct bytes take(struct script_inputs *inputs)
+{
+    struct bytes next = bytes_at(inputs->left.base, outcome_span(inputs->left.base, inputs->left.len));
+    inputs->left = bytes_at(next.base + next.len, inputs->left.len - next.len);
+    return next;
+}
+
+void inputs_pass(struct family *f, struct outcome_buf *value)
+{
+    if (inputs_is_rerun(f)) {
+        struct bytes noted = take(f->script_inputs);
+        if (noted.len == 0)
+            return;
+        value->len = 0;
+        outcome_append(value, noted.base, noted.len);
+    } else if (f->script_inputs != NULL) {
+        outcome_append(&f->script_inputs->noted, value->base, value->len);
+    }
+}
+
+int64_t inputs_pass_number(struct family *f, int64_t n)
+{
+    struct outcome o;
+    if (inputs_is_rerun(f)) {
+        struct bytes noted = take(f->script_inputs);
+        return outcome_next(noted.base, noted.len, &o) > 0 && o.tag == OUTCOME_INT ? o.n : n;
+    }
+    if (f->script_inputs != NULL)
+        outcome_int(&f->script_inputs->noted, n);
+    return n;
+}
+
+void inputs_forbid_rerun(struct family *f)
+{
+    if (f->script_inputs != NULL)
+        f->script_inputs->noted.full = true;
+}

@@ -1,0 +1,6 @@
+/* work_script.h - what the workload `script` checks in the log. */
+#pragma once
+#include "store/base/bytes.h"
+
+/* For each entry that is applied at feature level 5 or higher. */
+void work_script_check_entry(uint64_t index, struct bytes entry);
