@@ -445,6 +445,7 @@ static int answer_read(struct store *s, const uint8_t *command, size_t len, uint
         return store_err_from_command(rc); /* One bad request, not a damaged store. */
     struct family f = store_family(s, ret, now_ms);
     f.work.limit = work_limit;
+    f.change_bytes_max = s->change_bytes_max;
     f.script_time = store_follow_script_time(s, &s->read_time);
     f.rereads = rereads_begin(&s->rereads, s->cache_bytes);
     s->commands++;

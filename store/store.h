@@ -21,6 +21,7 @@ struct store_options {
     size_t cache_bytes;         /* Row cache bound; dirty rows may exceed it for a while. */
     size_t due_bytes_max;       /* For the names of keys that expire soon. 0: derived from cache_bytes. */
     size_t backlog_bytes_max;   /* See store_is_backlogged(). 0: no limit. */
+    size_t change_bytes_max;    /* This node's own, for the budget of its reads (budget.h). 0: the default. */
     unsigned flush_interval_ms; /* How long changes may stay out of SQLite at most: less when a start would take long to
                                    replay them, and under light load. 0: only when told, without a thread. */
     bool reads_ahead;           /* After a start, rows come into memory before anybody asks for them. */

@@ -16,6 +16,7 @@
 #define STORE_PAUSE_MS_MAX 500
 #define STORE_ENTRY_BYTES_MAX (16u << 20) /* A batch is cut when its footprints and replies exceed its size by this. */
 #define CUT_COMMAND_BYTES 20              /* effects_add_cut() */
+#define EFFECTS_HEAD_BYTES 128            /* More than OP_EFFECTS adds to its arguments. */
 
 static int fail_entry(struct store *s, int rc, const char *what)
 {
@@ -196,6 +197,20 @@ static int save_script_time(struct store *s, const struct script_time *t)
     return t->last_us == 0 ? 0 : store_set_origin(s, &o);
 }
 
+/* The undo log of a dry run takes back even a half-done command, so it is enough to reject the command. */
+static void reject_without_memory(struct store *s, struct batch_run *b)
+{
+    struct effects *e = &s->effects;
+    struct buf *entry = b->recording->entry;
+    bool has_failed = b->family.out->failed || e->recorded.failed;
+    if (entry->failed || (!has_failed && buf_reserve(entry, e->command.len + e->recorded.len + EFFECTS_HEAD_BYTES)))
+        return;
+    b->family.out->failed = entry->failed = false;
+    buf_release(&e->recorded);
+    s->ready.lists.len = s->ready.wakeups.len = 0;
+    e->rejection = SCRIPT_ERROR_NO_MEMORY;
+}
+
 /* Runs s->command, which was decoded from `command`. False: the batch ends here. */
 static bool run_next(struct store *s, struct batch_run *b, uint32_t position, struct bytes command)
 {
@@ -208,6 +223,8 @@ static bool run_next(struct store *s, struct batch_run *b, uint32_t position, st
     }
     apply_mark_command(s->mark, position, b->header->node, &s->command);
     uint64_t work = run_command(s, f, position, f->effects != NULL ? f->effects->command_len : command.len, &b->bytes);
+    if (f->effects != NULL && b->recording != NULL && f->effects->n_scripts > 0)
+        reject_without_memory(s, b);
     if (f->effects != NULL && save_script_time(s, &f->effects->time) != 0)
         f->out->failed = true;
     if (f->out->failed || rows_failed(s->rows))

@@ -32,7 +32,7 @@ struct named {
 struct store {
     char *dir, *path;
     uint8_t cluster_id[STORE_CLUSTER_ID_BYTES];
-    size_t cache_bytes, due_bytes_max, backlog_bytes_max, checkpoint_bytes;
+    size_t cache_bytes, due_bytes_max, backlog_bytes_max, checkpoint_bytes, change_bytes_max;
     unsigned flush_interval_ms;
     bool reads_ahead;
     void (*notify)(void *ctx);

@@ -301,6 +301,7 @@ static int take_options(struct store *s, const struct store_options *o)
 {
     memcpy(s->cluster_id, o->cluster_id, sizeof s->cluster_id);
     s->backlog_bytes_max = o->backlog_bytes_max;
+    s->change_bytes_max = o->change_bytes_max != 0 ? o->change_bytes_max : BATCH_CHANGE_BYTES_MAX;
     s->cache_bytes = o->cache_bytes;
     s->due_bytes_max = o->due_bytes_max != 0 ? o->due_bytes_max : store_due_bytes_for(o->cache_bytes);
     s->flush_interval_ms = o->flush_interval_ms;

@@ -16,6 +16,7 @@ struct invariants;
 struct rereads;
 struct script_cache;
 struct script_host;
+struct budget;
 struct script_inputs;
 struct script_node;
 struct script_time;
@@ -124,6 +125,7 @@ struct family {
     struct script_time *script_time;       /* For TIME in scripts, */
     uint64_t wall_us;                      /* with the wall clock at now_ms. 0: unknown. */
     struct script_inputs *script_inputs;   /* Of the running script. NULL: they are not noted. */
+    struct budget *budget;                 /* Of the running script, or NULL. */
     enum trial trial;
     struct effects *effects; /* Of a command of the log that has scripts, from feature level 4. Otherwise NULL. */
     struct outcome_buf *out; /* `failed` after a command: memory ran out in it, the state may be half changed: stop */

@@ -1,6 +1,7 @@
 /* footprint.c - how much a command changes is often known only afterwards. Such a command runs with an undo log, and is
  * rolled back when it exceeds the limit. Other commands change a few rows each, and are checked before they start. */
 #include "store/context/footprint.h"
+#include "store/context/budget.h"
 #include "store/context/savepoint.h"
 
 #define VALUES_MIN 2
@@ -8,7 +9,7 @@
 #define TIGHT_PART 4 /* Of the limit. */
 
 /* A value of the maximum size can always be changed. */
-static size_t limit_of(const struct family *f)
+size_t footprint_limit(const struct family *f)
 {
     size_t values = VALUES_MIN * f->value_bytes_max;
     return values > f->change_bytes_max ? values : f->change_bytes_max;
@@ -16,7 +17,7 @@ static size_t limit_of(const struct family *f)
 
 void footprint_begin(struct family *f, size_t command_len)
 {
-    f->footprint_max = f->level >= LEVEL_FOURTH ? limit_of(f) + command_len : 0;
+    f->footprint_max = f->level >= LEVEL_FOURTH ? footprint_limit(f) + command_len : 0;
     rows_footprint_begin(f->rows, *f->revision, f->entry_revision);
 }
 
@@ -36,7 +37,7 @@ bool footprint_admit(struct family *f, size_t bytes)
 {
     if (footprint_fits(f, bytes))
         return true;
-    family_refuse_past(f, REFUSAL_CHANGE_TOO_LARGE, limit_of(f));
+    family_refuse_past(f, REFUSAL_CHANGE_TOO_LARGE, footprint_limit(f));
     return false;
 }
 
@@ -49,6 +50,8 @@ size_t footprint_result_max(const struct family *f)
 size_t footprint_reply_max(const struct family *f)
 {
     size_t least = VALUES_MIN * f->value_bytes_max;
+    if (f->ready == NULL && budget_bytes(f) / 2 < FAMILY_REPLY_BYTES_MAX) /* A read outside the log. */
+        return budget_bytes(f) / 2;
     if (footprint_fits(f, FAMILY_REPLY_BYTES_MAX) || least >= FAMILY_REPLY_BYTES_MAX)
         return FAMILY_REPLY_BYTES_MAX;
     return footprint_fits(f, least) ? f->footprint_max - rows_footprint(f->rows) : least;
@@ -61,7 +64,8 @@ bool footprint_is_tight(const struct family *f)
 
 bool footprint_may_continue(struct family *f)
 {
-    if (f->footprint_max != 0 && rows_undo(f->rows) != NULL && used_bytes(f) > f->footprint_max)
+    if (f->footprint_max != 0 && rows_undo(f->rows) != NULL &&
+        (used_bytes(f) > f->footprint_max || !budget_allows(f, 0)))
         f->must_roll_back = true;
     return !f->must_roll_back;
 }
@@ -79,7 +83,7 @@ static void run_checked(struct family *f, const struct op_row *op, const struct 
     if (footprint_may_continue(f))
         return;
     f->out->len = at;
-    family_refuse_past(f, REFUSAL_CHANGE_TOO_LARGE, limit_of(f));
+    family_refuse_past(f, REFUSAL_CHANGE_TOO_LARGE, footprint_limit(f));
 }
 
 static void run_with_savepoint(struct family *f, const struct op_row *op, const struct command *c)

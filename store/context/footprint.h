@@ -12,6 +12,8 @@
 #pragma once
 #include "store/context/family.h"
 
+/* The limit, without the data in the command itself. */
+size_t footprint_limit(const struct family *f);
 /* Starts the count for a command of the log. The data in the command itself, command_len bytes, is free. */
 void footprint_begin(struct family *f, size_t command_len);
 /* Would so many more bytes stay within the limit? */

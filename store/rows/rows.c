@@ -434,6 +434,11 @@ const struct undo *rows_undo(const struct rows *r)
     return r->undo;
 }
 
+size_t rows_undo_bytes(const struct rows *r)
+{
+    return (r->undo != NULL ? r->undo->len : 0) + (r->dry_run.undo != NULL ? r->dry_run.undo->len : 0);
+}
+
 void rows_footprint_begin(struct rows *r, uint64_t revision, uint64_t entry_revision)
 {
     r->footprint_since = revision;

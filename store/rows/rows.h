@@ -140,6 +140,8 @@ void rows_clear_in(struct rows *r, enum space space);
 struct undo;
 void rows_set_undo(struct rows *r, struct undo *u);
 const struct undo *rows_undo(const struct rows *r);
+/* The length of that undo log, plus that of a dry run. */
+size_t rows_undo_bytes(const struct rows *r);
 /* All changes between these calls are taken back, even those of rows_clear_in(), and no observer sees them. The undo log
  * is independent of the one above. Errors: STORE_ENOMEM. */
 void rows_begin_dry_run(struct rows *r, struct undo *u);

@@ -147,6 +147,7 @@ static void answer(lua_State *L, struct outcome_buf *out, int depth)
     switch (lua_type(L, -1)) {
     case LUA_TSTRING:
         text = lua_tolstring(L, -1, &len);
+        script_require_budget(L, len);
         outcome_bulk(out, text, len);
         break;
     case LUA_TNUMBER:
@@ -171,4 +172,5 @@ static void answer(lua_State *L, struct outcome_buf *out, int depth)
 void script_answer(lua_State *L, struct outcome_buf *out)
 {
     answer(L, out, 0);
+    script_require_budget(L, 0);
 }

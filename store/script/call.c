@@ -321,6 +321,7 @@ static void run_encoded(lua_State *L, struct script_run *run)
         end_trial(L);
     if (run->lacks_space && op_adds_data(&run->command))
         script_stop(L, SCRIPT_STOP_SPACE);
+    script_require_budget(L, op_is_write(run->command.op) ? 2 * run->encoded.len : 0); /* A row and the record. */
     uint64_t cost = cost_of(run->f, &run->command), written = run->savepoint.undo.written;
     run->out.len = 0;
     bool at_once = run->f->at_once;
@@ -335,12 +336,13 @@ static void run_encoded(lua_State *L, struct script_run *run)
     if (run->out.failed || run->savepoint.undo.failed)
         script_stop(L, SCRIPT_STOP_SYSTEM);
     if (run->f->must_roll_back)
-        script_stop(L, SCRIPT_STOP_FOOTPRINT);
+        script_stop(L, script_budget_stop(run, SCRIPT_STOP_FOOTPRINT));
     if (run->savepoint.undo.len > SCRIPT_UNDO_BYTES_MAX)
         script_stop(L, SCRIPT_STOP_UNDO);
     enum script_stop stop = script_check_effects(run, 0);
     if (stop != SCRIPT_RUNS)
         script_stop(L, stop);
+    script_require_budget(L, 0);
     run->cost += cost; /* An estimate. The command has charged the work meter itself. */
     written = run->level >= LEVEL_THIRD ? 0 : run->savepoint.undo.written - written;
     script_charge(L, (run->out.len + written) / CALL_BYTES_A_STEP);

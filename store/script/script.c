@@ -57,6 +57,32 @@ enum script_stop script_check_effects(const struct script_run *run, size_t more_
     return more_bytes >= effects_room(e) ? SCRIPT_STOP_EFFECTS : SCRIPT_RUNS;
 }
 
+/* When the script has ended, Lua's memory is freed, and the record and the reply are each copied once. */
+bool script_has_budget(struct script_run *run, size_t more)
+{
+    const struct effects *e = run->f->effects;
+    size_t results = run->reply->len + (e != NULL ? e->recorded.len : 0);
+    size_t temporary = run->bytes + run->scratch.cap + run->encoded.cap + run->out.cap;
+    run->budget.script_bytes = results + (temporary > results ? temporary : results);
+    return budget_allows(run->f, more);
+}
+
+void script_require_budget(lua_State *L, size_t more)
+{
+    struct script_run *run = script_of(L);
+    if (script_has_budget(run, more))
+        return;
+    run->cost += run->bytes / SCRIPT_BYTES_AN_INSTRUCTION;
+    lua_gc(L, LUA_GCCOLLECT);
+    if (!script_has_budget(run, more))
+        script_stop(L, script_budget_stop(run, SCRIPT_STOP_BUDGET));
+}
+
+enum script_stop script_budget_stop(const struct script_run *run, enum script_stop other)
+{
+    return run->budget.lacks_memory ? SCRIPT_STOP_SYSTEM : run->budget.is_exceeded ? SCRIPT_STOP_BUDGET : other;
+}
+
 uint64_t script_chance(uint64_t *state)
 {
     uint64_t z = (*state += 0x9e3779b97f4a7c15u);
@@ -78,6 +104,9 @@ static const char *stop_words(enum script_stop why, unsigned level)
         return "its writes and its reply do not fit into one log entry (limit: 64 MiB)";
     case SCRIPT_STOP_MEMORY:
         return "it took more than 64 MiB of memory";
+    case SCRIPT_STOP_BUDGET:
+        return "its memory, writes and reply together exceed the memory budget (limit: half of the smallest node's "
+               "memory)";
     case SCRIPT_STOP_UNDO:
         return "it changed more than 128 MiB of values";
     case SCRIPT_STOP_FOOTPRINT:
@@ -183,6 +212,9 @@ static void run_init(struct script_run *run, struct family *f, const struct comm
     if (run->level >= LEVEL_THIRD) /* The seed is part of an image, which serves many entries. */
         run->hash_seed = (unsigned)script_chance(&identity);
     run->work_before = f->work.done;
+    run->reply = f->out;
+    run->budget.limit = inputs_is_rerun(f) ? SIZE_MAX : budget_bytes(f); /* The leader has checked it. */
+    f->budget = f->level >= LEVEL_FOURTH ? &run->budget : NULL;
     run->read_only = c->op == OP_EVAL_RO;
     run->lacks_space = f->level >= LEVEL_FOURTH && (c->flags & CMD_NO_SPACE) != 0;
     memcpy(run->sha, sha, sizeof run->sha);
@@ -197,6 +229,7 @@ static void run_release(struct script_run *run)
     if (run->level < LEVEL_FOURTH &&
         (run->stop == SCRIPT_STOP_COST || run->stop == SCRIPT_STOP_MEMORY || run->stop == SCRIPT_STOP_WORK))
         run->f->work.reported = run->f->work.done = run->work_before + COST_MAX;
+    run->f->budget = NULL;
     state_close(run);
     buf_release(&run->encoded);
     buf_release(&run->scratch);
@@ -229,6 +262,8 @@ static int execute(lua_State *L, struct outcome_buf *out)
     int rc = limits_pcall(L, 0, 1, 1);
     if (rc != LUA_OK || script_of(L)->stop != SCRIPT_RUNS)
         return rc;
+    if (!script_is_frozen(L)) /* The reply needs the memory. */
+        outcome_buf_release(&script_of(L)->out);
     lua_pushcfunction(L, do_answer);
     lua_insert(L, 2);
     lua_pushlightuserdata(L, out);
@@ -241,6 +276,12 @@ static void refuse_stopped(struct script_run *run)
     char words[SCRIPT_ERROR_MAX];
     if (run->stop == SCRIPT_STOP_RERUN)
         return; /* The second run replies. */
+    if (run->stop == SCRIPT_STOP_MEMORY)
+        run->stop = script_budget_stop(run, run->stop);
+    if (run->stop == SCRIPT_STOP_SYSTEM && run->f->level >= LEVEL_FOURTH) {
+        effects_reject(run->f, SCRIPT_ERROR_NO_MEMORY);
+        return;
+    }
     if (run->stop == SCRIPT_STOP_TRIAL) {
         outcome_nil(run->f->out); /* The store replaces the reply of the whole command. */
         return;
@@ -273,7 +314,7 @@ static bool run_open(struct script_run *run, const struct state_request *request
     else
         outcome_refusal(out, REFUSAL_SCRIPT, error.text.base,
                         error.text.len < SCRIPT_ERROR_MAX ? error.text.len : SCRIPT_ERROR_MAX);
-    out->failed |= run->stop == SCRIPT_STOP_SYSTEM;
+    out->failed |= run->stop == SCRIPT_STOP_SYSTEM && run->f->level < LEVEL_FOURTH;
     return false;
 }
 
@@ -306,7 +347,7 @@ static void run_compiled(struct script_run *run)
         refuse_stopped(run);
     else
         refuse_with_top(f, run->L);
-    out->failed |= run->stop == SCRIPT_STOP_SYSTEM;
+    out->failed |= run->stop == SCRIPT_STOP_SYSTEM && run->f->level < LEVEL_FOURTH;
 }
 
 /* ---- EVAL and SCRIPT LOAD ---- */

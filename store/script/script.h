@@ -14,6 +14,7 @@
 #define SCRIPT_KEPT_MAX 10000       /* Scripts that SCRIPT LOAD keeps ... */
 #define SCRIPT_KEPT_BY_EVAL_MAX 500 /* ... and those that EVAL keeps (stored.h). */
 #define SCRIPT_ERROR_MAX 1024
+#define SCRIPT_ERROR_NO_MEMORY "OVERLOADED the node has no memory for the script; nothing was done"
 
 enum script_verdict {
     SCRIPT_ENCODED,

@@ -2,7 +2,7 @@
  * call.c runs its commands. library/ has the functions of Lua 5.1 and of Redis's libraries. frozen/ has what only log
  * entries below feature level 4 need. */
 #pragma once
-#include "store/context/family.h"
+#include "store/context/budget.h"
 #include "store/context/savepoint.h"
 #include "store/script/heap.h"
 #include "store/script/script.h"
@@ -22,11 +22,13 @@ enum script_stop {
     SCRIPT_STOP_TIME,      /* SCRIPT_STOP_WORK, after time has raised the meter. */
     SCRIPT_STOP_EFFECTS,   /* effects_room() */
     SCRIPT_STOP_SPACE,     /* CMD_NO_SPACE */
+    SCRIPT_STOP_BUDGET,    /* budget.h */
     SCRIPT_STOP_TRIAL,     /* TRIAL_WRITES */
-    SCRIPT_STOP_SYSTEM,    /* This node has no memory: it must stop. */
+    SCRIPT_STOP_SYSTEM,    /* This node has no memory. */
 };
 
-#define SCRIPT_HOOK_INSTRUCTIONS 1000 /* Instructions are counted in steps of so many. */
+#define SCRIPT_BYTES_AN_INSTRUCTION 32 /* So much memory that is allocated or collected counts as one. */
+#define SCRIPT_HOOK_INSTRUCTIONS 1000  /* Instructions are counted in steps of so many. */
 /* The source of the Lua functions in library/metatables.c. An error is reported at the line of their caller. */
 #define SCRIPT_PROXY_CHUNK_NAME "=metamethod"
 
@@ -55,6 +57,8 @@ struct script_run {
     size_t short_of;  /* What was asked for last, when there was no room; Lua collects then, and asks again. */
     bool lacks_space; /* CMD_NO_SPACE */
     enum script_stop stop;
+    struct budget budget;
+    const struct outcome_buf *reply; /* The buffer that gets the script's reply. */
     struct savepoint savepoint;
     struct buf encoded;
     struct command command;
@@ -99,6 +103,13 @@ bool script_sha1(const void *bytes, size_t len, char hex[41]);
 
 /* In a dry run: why the script must stop if it logs so many more bytes, or SCRIPT_RUNS. */
 enum script_stop script_check_effects(const struct script_run *run, size_t more_bytes);
+
+/* Does the budget allow the script's copies to grow by so many bytes? */
+bool script_has_budget(struct script_run *run, size_t more);
+/* Stops the script unless it does, if need be after a collection of its garbage. */
+void script_require_budget(lua_State *L, size_t more);
+/* Why the budget has refused the last request, or else `other`. */
+enum script_stop script_budget_stop(const struct script_run *run, enum script_stop other);
 
 /* call.c: redis.call, redis.pcall and redis.acl_check_cmd. */
 int script_call(lua_State *L);

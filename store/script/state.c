@@ -12,7 +12,7 @@
 #include "store/script/state_steps.h"
 #include <string.h>
 
-#define BYTES_AN_INSTRUCTION 32 /* Memory asked for that counts as one. */
+#define BUDGET_STEP_BYTES (256u << 10) /* Lua's memory is checked against the budget at each multiple of this. */
 
 /* The space after the image that a running script uses before malloc(). AddressSanitizer checks only the latter. */
 #ifdef HOLDFAST_SANITIZE
@@ -28,12 +28,14 @@
 static bool may_grow(struct script_run *run, size_t size, size_t more)
 {
     bool fits = more <= SCRIPT_MEMORY_BYTES_MAX && run->bytes <= SCRIPT_MEMORY_BYTES_MAX - more;
+    if (fits && (run->bytes + more) / BUDGET_STEP_BYTES != run->bytes / BUDGET_STEP_BYTES)
+        fits = script_has_budget(run, more);
     bool again = run->short_of == size, first = run->short_of == 0;
-    run->cost += more / BYTES_AN_INSTRUCTION;
+    run->cost += more / SCRIPT_BYTES_AN_INSTRUCTION;
     run->short_of = 0;
     if (!fits && first && run->collects) {
         run->short_of = size;
-        run->cost += run->bytes / BYTES_AN_INSTRUCTION; /* The collection's. */
+        run->cost += run->bytes / SCRIPT_BYTES_AN_INSTRUCTION; /* The collection's. */
     } else if (run->stop == SCRIPT_RUNS && (!fits || !(first || again))) {
         run->stop = SCRIPT_STOP_MEMORY;
     }

@@ -13,6 +13,7 @@ set(wrapped
   replica_read route_read_ready replica_send # read_checks.c
   job_names_count # scenarios_jobs.c
   script_guard_receive # long_scripts.c
+  heap_resize # work_script.c
   cluster_open cluster_close levels_limit commands_counts commands_family exit_now execve # daemons.c
   openat renameat unlinkat faccessat fdopendir mkdir flock fstat statvfs fstatvfs ftruncate posix_fallocate pwritev write
   fcntl fopen fdopen # os/files.c

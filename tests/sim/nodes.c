@@ -539,7 +539,9 @@ static int open_cluster(struct sim_node *n, char error[256])
         .wants_vote = n->join != NULL && n->join->wants_vote,
         .replaces = n->join != NULL ? n->join->replaces : 0,
         .value_bytes_max = has_small_changes() ? 512 : 1 << 20,
-        .change_bytes_max = between(CHANCE_MEMORY, 1, 4) << (has_small_changes() ? 10 : 26),
+        .change_bytes_max = between(CHANCE_MEMORY, 1, 4) << (has_small_changes()         ? 10
+                                                             : workload_script_may_run() ? 19
+                                                                                         : 26),
         .queue_bytes_max = 1 << 20,
         .quota_bytes = profile.quota_bytes,
         .dirty_bytes_max = 1 << 24,

@@ -560,6 +560,7 @@ static int open_cluster(struct node *n, const struct node_clients *clients, char
                   .cluster_id = n->cluster_id,
                   .cache_bytes = n->config.cache_bytes,
                   .backlog_bytes_max = limits.unmerged_hard_bytes,
+                  .change_bytes_max = limits.change_bytes,
                   .flush_interval_ms = n->config.flush_interval_ms,
                   .reads_ahead = true,
                   .checkpoint_bytes = n->config.checkpoint_bytes,

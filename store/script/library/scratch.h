@@ -22,6 +22,8 @@ static inline void scratch_put(lua_State *L, const void *bytes, size_t len)
     struct buf *b = &script_of(L)->scratch;
     if (b->len + len > SCRIPT_MEMORY_BYTES_MAX)
         script_stop(L, SCRIPT_STOP_MEMORY);
+    if (len > b->cap - b->len && !script_has_budget(script_of(L), len + b->len / 8))
+        script_stop(L, SCRIPT_STOP_MEMORY);
     if (!buf_append(b, bytes, len))
         script_stop(L, SCRIPT_STOP_SYSTEM);
 }

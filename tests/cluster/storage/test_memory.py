@@ -251,6 +251,25 @@ def test_a_read_without_memory_fails_alone() -> None:
         expect(w.call("INCR", "n") == 1, "the node does not serve")
 
 
+WRITE_AND_RETURN = ("local v, t = ('x'):rep(1e6), {} for i = 1, ARGV[1] do redis.call('SET', i, v) end "
+                    "for i = 1, ARGV[2] do t[i] = v .. i end return t")
+
+
+def test_a_script_beyond_the_budget_or_without_memory_fails_alone() -> None:
+    with with_small_nodes(1, 1) as c, wait_level(c).wire(120) as w:
+        node = c.nodes[0]
+        reply = w.pipeline([("EVAL", WRITE_AND_RETURN, 0, 32, 28)])[0]
+        expect("memory budget" in str(reply), "%.200s", reply)
+        used = int(Path("/proc/%d/status" % node.process.pid).read_text().split("VmData:")[1].split()[0]) << 10
+        resource.prlimit(node.process.pid, resource.RLIMIT_DATA, (used + 35 * MIB, 320 * MIB))
+        reply = w.pipeline([("MULTI",), ("INCR", "n"), ("EVAL", WRITE_AND_RETURN, 0, 30, 0), ("EXEC",)])[-1]
+        expect(isinstance(reply, ReplyError) and reply.code == "OVERLOADED", "%.200s", reply)
+        expect(w.call("DBSIZE") == 0, "a rejected script has changed something")
+        resource.prlimit(node.process.pid, resource.RLIMIT_DATA, (320 * MIB, 320 * MIB))
+        expect(len(w.call("EVAL", WRITE_AND_RETURN, 0, 8, 8)) == 8, "a smaller script")
+        expect_peak_below(node, 200, "scripts")
+
+
 def test_more_keys_expire_together_than_fit_in_memory_slow() -> None:
     with with_small_nodes(1, 1) as c:
         node, at = wait_level(c), int(time.time()) + 50

@@ -4,8 +4,12 @@
  *   - one wrong wall clock does not move the time ahead.
  * Other scripts count and read the count, with large replies. From level 5, some are tried as reads:
  *   - the count is linearizable, each script counts once, and its reply is intact, also after a failover;
- *   - from level 5, the log holds none of these replies. */
+ *   - from level 5, the log holds none of these replies.
+ * From level 4, some scripts count and then exceed the memory budget, or meet a failed allocation. They are rejected,
+ * they do not count, and no node exits. */
 #include "tests/sim/workloads/work_script.h"
+#include "store/script/heap.h"
+#include "tests/sim/os/wrap.h"
 #include "tests/sim/wall.h"
 #include "tests/sim/workloads/workload.h"
 
@@ -22,8 +26,23 @@ static const char write_time[] = NOW "redis.call('SET', KEYS[1], now()) return {
 static const char count[] =
     NOW "local n = ARGV[1] == '1' and redis.call('INCR', KEYS[1]) or redis.call('GET', KEYS[1]) or 0 "
         "return {tonumber(n), (string.upper('filler-') .. n):rep(ARGV[2]), ARGV[1] == '1' and now()}";
+static const char allocate[] = "redis.call('INCR', KEYS[1]) return #('x'):rep(ARGV[1])";
 
-enum { TIME_READ, TIME_READ_ONLY, TIME_WRITE, TIME_TRANSACTION, COUNT_READ, COUNT, COUNT_TRANSACTION, KINDS };
+#define FAILING_BYTES 77000       /* No allocation of about this size succeeds. */
+#define EXCESSIVE_BYTES (6 << 20) /* See workload_script_may_run() in nodes.c. */
+
+enum {
+    NO_MEMORY,
+    OVER_BUDGET,
+    TIME_READ,
+    TIME_READ_ONLY,
+    TIME_WRITE,
+    TIME_TRANSACTION,
+    COUNT_READ,
+    COUNT,
+    COUNT_TRANSACTION,
+    KINDS
+};
 
 static struct {
     uint64_t begun, acked, highest;
@@ -41,8 +60,9 @@ static void begin(void)
 
 static void choose(struct op *op)
 {
-    op->kind = (int)below(CHANCE_CLIENTS, KINDS);
     op->value = store_level(nodes[op->node].cluster->store);
+    bool lacks_memory = op->value >= LEVEL_FOURTH && percent(CHANCE_CLIENTS, 3);
+    op->kind = (int)(lacks_memory ? below(CHANCE_CLIENTS, TIME_READ) : between(CHANCE_CLIENTS, TIME_READ, KINDS - 1));
     op->is_write = op->kind != TIME_READ_ONLY && (op->value < LEVEL_FIFTH || percent(CHANCE_CLIENTS, 40));
     op->floor = op->kind < COUNT_READ ? latest.time_us : counter.highest;
     counter.begun += op->kind >= COUNT;
@@ -56,6 +76,9 @@ static long encode_count(struct buf *buf, bool adds)
 static long encode(const struct op *op, struct buf *buf)
 {
     struct buf scripts[2] = {0};
+    if (op->kind < TIME_READ)
+        return words_encode(buf, WORDS("EVAL", allocate, "1", "script:count",
+                                       digits(op->kind == NO_MEMORY ? FAILING_BYTES : EXCESSIVE_BYTES)));
     if (op->kind == COUNT_TRANSACTION) {
         encode_count(&scripts[0], false);
         encode_count(&scripts[1], true);
@@ -121,9 +144,27 @@ static void time_answered(const struct op *op, struct response r)
     tally("script: readings of TIME", 1);
 }
 
+WRAPPED(heap_resize);
+
+void *__wrap_heap_resize(struct heap *h, void *block, size_t old_size, size_t size)
+{
+    bool fails = size >= FAILING_BYTES && size < FAILING_BYTES + 64 && workload_runs(&work_script);
+    return fails ? NULL : __real_heap_resize(h, block, old_size, size);
+}
+
+static void check_rejection(const struct op *op, struct response r)
+{
+    const char *words = op->kind == NO_MEMORY ? "OVERLOADED" : "memory budget";
+    if (r.head.tag != OUTCOME_REFUSAL || memmem(r.head.bytes, r.head.len, words, strlen(words)) == NULL)
+        fail("a script that lacks memory gets no error with '%s'", words);
+    tally("script: rejected for memory", 1);
+}
+
 static void answered(struct op *op, struct response r)
 {
-    if (op->kind == COUNT_TRANSACTION)
+    if (op->kind < TIME_READ)
+        check_rejection(op, r);
+    else if (op->kind == COUNT_TRANSACTION)
         check_count(response_at(r, 1), check_count(response_at(r, 0), op->floor, false), true);
     else if (op->kind >= COUNT_READ)
         check_count(r, op->floor, op->kind == COUNT);
