@@ -174,8 +174,8 @@ static const struct config_setting settings[] = {
      "the keys that were read least recently."},
     {"max_queue_bytes", GROUP_LIMITS, SETTING_BYTES, false, FIELD(max_queue_bytes), 1 * MIB, 64 * GIB, "256m",
      "The maximum total size of the commands that wait for the cluster on this node. Further commands fail with "
-     "OVERLOADED. It must be at least max_request_bytes. Beyond 64 MiB, the node uses at most an eighth of its "
-     "memory."},
+     "OVERLOADED. It must be at least max_request_bytes. The node uses at most an eighth of its "
+     "memory, or what one request needs."},
 
     {"cache_bytes", GROUP_STORAGE, SETTING_BYTES, false, FIELD(cache_bytes), 1 * MIB, 4096 * GIB, "",
      "The maximum memory for the cache of the state file. The data set can be larger than the cache. With many TTLs, "

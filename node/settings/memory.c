@@ -13,14 +13,12 @@
 #define SMALL_CACHE_TIMES 4           /* by up to this factor. */
 #define MAPPED_BYTES_MIN (4 << 20)
 #define HEAP_SLACK_BYTES (1 << 20)
-#define LOG_PART_OF_MEMORY 16
 #define LOG_PENDING_BYTES_MIN (16u << 20) /* More than three nodes have in flight. */
 #define RESERVED_BYTES (64u << 20) /* Thread stacks and the like: mostly unused, but resource limits count them. */
 #define CLIENT_BYTES_MIN (32u << 20)
 #define BASE_BYTES (256u << 20) /* Clients may use half of the memory beyond this. */
-#define CHANGE_PART_OF_MEMORY 5
-#define QUEUE_PART_OF_MEMORY 8
-#define QUEUE_BYTES_MIN (64u << 20) /* The largest command fits. */
+#define COMMAND_BYTES_MAX (64u << 20)
+#define BATCH_BYTES (1u << 20) /* Other commands that wait together with the largest one. */
 
 static uint64_t most(uint64_t a, uint64_t b)
 {
@@ -124,14 +122,16 @@ void memory_tune_allocator(void)
 struct memory_limits memory_limits_of(const struct config *config, uint64_t memory_bytes)
 {
     size_t unmerged = most(config->cache_bytes, least(SMALL_CACHE_TIMES * config->cache_bytes, SMALL_CACHE_BYTES));
-    size_t log = least(config->log_memory_bytes, memory_bytes / LOG_PART_OF_MEMORY);
+    uint64_t budget = memory_bytes / 2; /* For requests and their copies (store/context/budget.h). */
+    size_t log = least(config->log_memory_bytes, budget / 8);
+    size_t one_request = least(config->max_request_bytes + BATCH_BYTES, COMMAND_BYTES_MAX);
     return (struct memory_limits){
         .unmerged_hard_bytes = unmerged,
         .unmerged_soft_bytes = unmerged / 4 * 3,
         .log_cache_bytes = log,
         .log_pending_bytes = most(log, LOG_PENDING_BYTES_MIN),
-        .queue_bytes = least(config->max_queue_bytes, most(memory_bytes / QUEUE_PART_OF_MEMORY, QUEUE_BYTES_MIN)),
-        .client_bytes = most((memory_bytes - least(memory_bytes, BASE_BYTES)) / 2, CLIENT_BYTES_MIN),
-        .change_bytes = memory_bytes / CHANGE_PART_OF_MEMORY,
+        .queue_bytes = least(config->max_queue_bytes, most(budget / 4, one_request)),
+        .client_bytes = most(budget - least(budget, BASE_BYTES / 2), least(budget / 4, CLIENT_BYTES_MIN)),
+        .change_bytes = budget * 2 / 5,
     };
 }

@@ -5,6 +5,7 @@
  *
  * A transaction of reads only needs no log entry; one of local commands without watched keys needs no cluster. */
 #include "node/server/conn/tx_run.h"
+#include "node/server/conn/buffer_budget.h"
 #include "node/server/conn/login.h"
 #include "node/server/conn/monitors.h"
 #include "node/server/conn/refused_state.h"
@@ -36,6 +37,14 @@ void tx_run_queue(struct call *call)
     if ((call->row->flags & ROW_NO_MULTI) != 0) {
         t->spoiled = true;
         resp_error(call->out, REPLY_NOT_IN_MULTI);
+        return;
+    }
+    size_t bytes = 0;
+    for (size_t i = 0; i < call->n; i++)
+        bytes += call->args[i].len;
+    if (!buffer_budget_admit(call->conn, t->bytes, bytes)) {
+        t->spoiled = true;
+        resp_errorf(call->out, REPLY_BUFFERS_FULL, server_buffer_budget(call->server)->limit_bytes);
         return;
     }
     int err = tx_queue(t, call->row, call->args, call->n, server_config(call->server)->max_request_bytes);
@@ -240,6 +249,7 @@ static void ask_exec(struct call *call, bool writes)
     tracker_sending_transaction(call->conn);
     int err = args == NULL ? REQUESTS_ENOMEM : conn_ask(call->conn, &e, may_be_stale);
     free(args);
+    buf_release(&t->encoded); /* The batch has a copy. */
     if (err == 0)
         return; /* The transaction may be answered, and so empty, by now. */
     tracker_request_ended(call->conn);

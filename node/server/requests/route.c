@@ -96,7 +96,9 @@ static void break_silence(struct requests *q)
     const struct batch *b = q->flying_writes.first;
     if (q->route != ROUTE_PEER)
         return;
-    bool writes = is_overdue(q, b != NULL && b->epoch == q->epoch ? b : NULL, &q->write_patience_us);
+    /* While the link still refers to a batch, sending it again would only add a copy of it. */
+    bool has_left = b != NULL && b->epoch == q->epoch && b->blob->refs == 1;
+    bool writes = is_overdue(q, has_left ? b : NULL, &q->write_patience_us);
     bool reads = is_overdue(q, q->remote_reads.first, &q->read_patience_us);
     if (writes || reads)
         begin_epoch(q);
