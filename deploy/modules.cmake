@@ -40,11 +40,12 @@ module(store/dump store/text store/codec store/rows store/files store/context st
   store/jobs store/ops lib_sqlite)
 
 # Lua scripts inside the state machine
-module(store/script store/text store/codec store/rows store/context store/coordination store/ops lib_lua lib_ssl)
+module(store/script store/text store/codec store/rows store/context store/coordination store/ops lib_lua lib_ssl
+  lib_xxhash)
 
 # the public interface of the state machine: open, apply, read
 module(store store/text store/codec store/rows store/files store/context store/types store/coordination store/jobs
-  store/ops store/script)
+  store/ops store/script lib_xxhash)
 
 # the interface to disk, network, clock and randomness; checksums, histograms
 module(raft/io)
@@ -104,7 +105,7 @@ module(node/server/member store/text store/codec store/rows store/files store/sc
 module(node/server/dispatch store/text store/codec raft/io node/resp node/settings node/server/requests lib_ssl)
 
 # client connections: I/O, request order, transactions, slow log, logins, audit log
-module(node/server/conn store/text store/codec store/ops raft/io raft/net raft/tls node/resp node/settings
+module(node/server/conn store/text store/codec store/ops store raft/io raft/net raft/tls node/resp node/settings
   node/server/logging node/server/tls node/server/events node/server/requests node/server/cluster node/server/member
   node/server/dispatch lib_uv lib_ssl lib_jansson lib_sockets)
 

@@ -24,7 +24,7 @@
 #include "store/coordination/users.h"
 #include "store/coordination/wakeup.h"
 #include "store/script/script.h"
-#include "store/script/trial.h"
+#include "store/trial.h"
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -372,7 +372,7 @@ enum await_mode { AWAIT_VERSION, AWAIT_EQ, AWAIT_ABSENT, AWAIT_EXISTS };
 enum command_flag {
     CMD_NX = 1 << 0,
     CMD_XX = 1 << 1,
-    CMD_TRIAL = CMD_XX, /* For scripts and transactions (store/script/trial.h). Feature level 5. */
+    CMD_TRIAL = CMD_XX, /* For scripts and transactions (store/trial.h). Feature level 5. */
     CMD_GET = 1 << 2,
     CMD_KEEPTTL = 1 << 3,
     CMD_EXPIRE = 1 << 4, /* nums left and wall are given */

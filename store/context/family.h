@@ -70,7 +70,7 @@ struct family_hooks {
     uint64_t (*blocking_group_supply)(struct family *f, struct bytes key, struct bytes group);
 };
 
-/* The state of a read whose scripts may turn out to need the log (store/script/trial.h). */
+/* The state of a read whose scripts may turn out to need the log (store/trial.h). */
 enum trial {
     TRIAL_NONE,
     TRIAL_RUNS,

@@ -11,7 +11,7 @@
 #include "store/codec/outcome.h"
 #include "store/base/pulse.h"
 #include "store/ops/op_table.h"
-#include "store/script/trial.h"
+#include "store/trial.h"
 #include <assert.h>
 #include <stdio.h>
 #include <string.h>
@@ -114,10 +114,15 @@ static bool admit_reply(struct conn *c, size_t len)
 {
     if (c->queue == QUEUE_WRITES || c->tx.step != TX_IDLE)
         return buffer_budget_require(c, conn_output_bytes(c), len);
-    if (buffer_budget_admit(c, conn_output_bytes(c), len))
+    bool fits = buffer_budget_admit(c, conn_output_bytes(c), len);
+    if (c->out.failed || (fits && buf_reserve(&c->out, len)))
         return true;
     size_t mark = c->out.len;
-    resp_errorf(&c->out, REPLY_BUFFERS_FULL, server_buffer_budget(c->server)->limit_bytes);
+    c->out.failed = false;
+    if (fits)
+        resp_error(&c->out, REPLY_NO_MEMORY);
+    else
+        resp_errorf(&c->out, REPLY_BUFFERS_FULL, server_buffer_budget(c->server)->limit_bytes);
     conn_seal(c, mark);
     return false;
 }
@@ -287,6 +292,7 @@ static bool waits_for_room(struct conn *c, int err)
 static enum conn_queue queue_for(const struct conn *c, const struct encoding *e, bool local)
 {
     const struct command command = {.op = e->op,
+                                    .flags = e->flags,
                                     .n_nums = e->n_nums,
                                     .nums = {e->n_nums > 0 ? e->nums[0] : 0},
                                     .args = (struct bytes *)e->args,

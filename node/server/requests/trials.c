@@ -1,7 +1,7 @@
 /* trials.c - see trials.h. */
 #include "node/server/requests/requests_internal.h"
 #include "store/ops/op_table.h"
-#include "store/script/trial.h"
+#include "store/trial.h"
 
 #define WRITER_MS 60000 /* A script that writes is tried as a read so rarely. */
 
@@ -16,7 +16,7 @@ bool requests_needs_log(const struct requests *q, const struct command *c)
     if (key == 0)
         return op_is_write(c->op);
     const struct trial_writer *w = &q->trials.writers[place_of(key)];
-    return w->key == key && q->now_ms(q->ctx) < w->until_ms;
+    return (w->key == key && q->now_ms(q->ctx) < w->until_ms) || trial_must_store(q->store, c);
 }
 
 void trials_mark(const struct requests *q, uint8_t *command, size_t len)

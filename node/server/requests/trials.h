@@ -1,4 +1,4 @@
-/* trials.h - the origin's part in trying scripts as reads (store/script/trial.h). Loop thread.
+/* trials.h - the origin's part in trying scripts as reads (store/trial.h). Loop thread.
  *
  * If a trial ends because the script needs the log, the request moves to the queue of writes. The later reads of its
  * connection move with it, so they keep their order. The node then sends that script to the log at once for a while. */

@@ -1,6 +1,8 @@
 /* trial.c - see trial.h. */
-#include "store/script/trial.h"
+#include "store/trial.h"
 #include "store/ops/op_table.h"
+#include "store/script/script_internal.h"
+#include "store/store_internal.h"
 #include <xxhash.h>
 
 static bool runs_script(enum command_op op)
@@ -29,4 +31,13 @@ uint64_t trial_key(const struct command *c)
             return 0;
     }
     return key;
+}
+
+bool trial_must_store(struct store *s, const struct command *c)
+{
+    char sha[SCRIPT_SHA_LEN + 1];
+    if (s->fatal != 0 || c->op != OP_EVAL || (c->flags & CMD_BY_SHA) != 0 || c->args[0].len > SCRIPT_SOURCE_BYTES_MAX)
+        return false;
+    return script_sha1(c->args[0].base, c->args[0].len, sha) &&
+           rows_get_in(s->rows, SPACE_SCRIPTS, sha, SCRIPT_SHA_LEN) == NULL;
 }

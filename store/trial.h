@@ -5,6 +5,7 @@
  * command to the log instead (node/server/requests/trials.h). */
 #pragma once
 #include "store/context/family.h"
+#include "store/store.h"
 
 static inline bool trial_may_hold_script(enum command_op op)
 {
@@ -14,3 +15,5 @@ static inline bool trial_may_hold_script(enum command_op op)
 /* A hash of the scripts of a command that can be tried: a script, or a transaction of scripts and reads. Otherwise 0.
  * ONCE cannot be tried. An earlier attempt with the same serial may still be on its way, and could write later. */
 uint64_t trial_key(const struct command *c);
+/* Is the command an EVAL whose script this node has not stored? Storing the script needs the log. */
+bool trial_must_store(struct store *s, const struct command *c);
