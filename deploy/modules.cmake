@@ -81,7 +81,7 @@ module(node/client raft/net raft/tls node/resp node/settings lib_ssl lib_sockets
 module(node/health node/client)
 
 # log lines and exit statuses
-module(node/server/logging)
+module(node/server/logging lib_sockets)
 
 # the node's certificate, CAs and peer secret, reloaded when they change
 module(node/server/tls raft/tls node/settings node/server/logging)

@@ -212,6 +212,7 @@ static char **arguments;
 /* Executes the same program (whatever its file has become) with the same arguments. A supervisor sees one process. */
 static int start_again(char **environment)
 {
+    log_flush();
     execve("/proc/self/exe", arguments, environment);
     fprintf(stderr, "holdfastd: cannot restart: %s; start the node again\n", strerror(errno));
     return NODE_EXIT_DATA_DIR;
@@ -317,7 +318,7 @@ static int run(const struct config *config, char **argv)
     uv_run(&d->loop, UV_RUN_NOWAIT); /* Close callbacks that are still due. */
     if (uv_loop_close(&d->loop) == 0)
         free(d); /* Else handles in it are still open, and the process ends anyway. */
-    log_end();
+    log_flush();
     return heals ? start_again(environ) : status;
 }
 

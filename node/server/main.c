@@ -2,6 +2,7 @@
 #include "node/server/check.h"
 #include "node/server/daemon.h"
 #include "node/server/logging/exit.h"
+#include "node/server/logging/log.h"
 #include "node/server/tls/trust.h"
 #include "node/settings/memory.h"
 #include "node/settings/secrets.h"
@@ -39,6 +40,7 @@ int main(int argc, char **argv)
         return status;
     if (config_load(argc, argv, environ, &config, &action, error) != 0 ||
         (action == CONFIG_RUN && (secrets_within_reach(error) != 0 || trust_begin(&config, error) != 0))) {
+        log_take_stderr();
         fprintf(stderr, "holdfastd: %s\n", error);
         return NODE_EXIT_USAGE;
     }
@@ -56,5 +58,6 @@ int main(int argc, char **argv)
     case CONFIG_RUN:
         break;
     }
+    log_take_stderr();
     return daemon_run(&config, argv);
 }

@@ -17,9 +17,14 @@ struct guarded {
 
 static struct guarded output = {STDOUT_FILENO, ESCAPE_LINES}, errors = {STDERR_FILENO, ESCAPE_LINES};
 static char own_escape[sizeof "\033ffffffff"] = "\033";
+static void (*write_errors)(struct bytes text);
 
 static bool write_all(int fd, const char *bytes, size_t len)
 {
+    if (fd == STDERR_FILENO && write_errors != NULL) {
+        write_errors(bytes_at(bytes, len));
+        return true;
+    }
     for (size_t at = 0; at < len;) {
         ssize_t n = write(fd, bytes + at, len - at);
         if (n < 0 && errno != EINTR)
@@ -92,6 +97,11 @@ void terminal_guard(void)
         guard(&stdout, &output, _IOLBF);
         atexit(write_pending);
     }
+}
+
+void terminal_redirect_errors(void (*write)(struct bytes text))
+{
+    write_errors = write;
 }
 
 void terminal_expect_json(void)

@@ -6,6 +6,8 @@
 /* Replaces `stderr`, and `stdout` if it is a terminal, by streams that escape their text as ESCAPE_LINES. They have no
  * fileno(). Call it once, before the first output. Child processes are not affected. */
 void terminal_guard(void);
+/* Passes the escaped text of `stderr` to this function, instead of writing it. */
+void terminal_redirect_errors(void (*write)(struct bytes text));
 /* Declares that the rest of standard output is JSON, which must stay valid. */
 void terminal_expect_json(void);
 

@@ -14,7 +14,7 @@ set(wrapped
   job_names_count # scenarios_jobs.c
   script_guard_receive # long_scripts.c
   heap_resize # work_script.c
-  cluster_open cluster_close levels_limit commands_counts commands_family exit_now execve # daemons.c
+  cluster_open cluster_close levels_limit commands_counts commands_family exit_now execve spool_get # daemons.c
   openat renameat unlinkat faccessat fdopendir mkdir flock fstat statvfs fstatvfs ftruncate posix_fallocate pwritev write
   fcntl fopen fdopen # os/files.c
   clock_gettime time getrandom getentropy RAND_bytes getpid gethostname getaddrinfo getenv getrlimit sysconf sigaction

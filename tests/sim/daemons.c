@@ -3,6 +3,7 @@
 #include "node/server/daemon.h"
 #include "node/server/dispatch/table.h"
 #include "node/server/logging/log.h"
+#include "node/server/logging/spool.h"
 #include "node/server/member/exit_now.h"
 #include "node/server/member/restore_files.h"
 #include "tests/sim/checks.h"
@@ -28,11 +29,13 @@ WRAPPED(commands_counts);
 WRAPPED(commands_family);
 WRAPPED(exit_now);
 WRAPPED(execve);
+WRAPPED(spool_get);
 
 static struct daemon {
     struct process process;
     const char *const *flags;
     struct command_counts *counts; /* NULL until the first command. */
+    struct spool *spools[SPOOLS];  /* Likewise until the first use. */
     struct buf log;
     struct buf inherited; /* The value of RESTORE_FILES_VARIABLE, if it is set. */
     bool is_executing;
@@ -73,6 +76,7 @@ static _Noreturn void exit_with(int status, const char *why)
 void __wrap_exit_now(enum node_exit status, const char *why)
 {
     log_error("exiting immediately: %s", why);
+    log_flush();
     exit_with((int)status, why);
 }
 
@@ -118,6 +122,16 @@ void __wrap_cluster_close(struct cluster *c)
     __real_cluster_close(c);
 }
 
+struct spool *__wrap_spool_get(enum spool_id id)
+{
+    if (process_current() == NULL || process_current()->host == PROCESS_CLIENT_HOST)
+        return __real_spool_get(id);
+    struct spool **s = &daemons[own_node()->index].spools[id];
+    if (*s == NULL)
+        *s = must(calloc(1, sizeof **s));
+    return *s;
+}
+
 /* The program has one table of counters. */
 struct command_counts *__wrap_commands_counts(const struct command_row *row)
 {
@@ -155,9 +169,19 @@ static void on_idle(struct process *p)
     deleted_files_check(n);
 }
 
+static void await_reader(const struct sim_node *n)
+{
+    while (world.now_us < n->log_blocks_until_us) {
+        if (process_is_main_thread())
+            fail("the loop of n%d waits for its standard error", n->index + 1);
+        process_sleep_us(PAUSE_STEP_US);
+    }
+}
+
 /* A line of the log begins with the time. */
 static void on_stderr(struct process *p, struct bytes line)
 {
+    await_reader(&nodes[p->host]);
     const char *text = (const char *)line.base, *space = memchr(text, ' ', line.len);
     const char *rest = space != NULL && text[0] != '{' ? space + 1 : text;
     size_t len = line.len - (size_t)(rest - text);
@@ -253,6 +277,10 @@ void daemon_end(struct sim_node *n, bool lost_power)
     forget_cluster(n);
     free(d->counts);
     d->counts = NULL;
+    for (int i = 0; i < SPOOLS; i++) {
+        free(d->spools[i]);
+        d->spools[i] = NULL;
+    }
 }
 
 void daemon_set_flags(const struct sim_node *n, const char *const *flags)

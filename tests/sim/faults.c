@@ -26,6 +26,7 @@
 #define REIGN_LOOK_US 3000
 #define DUE_WAIT_US 1500000  /* For something to be due. */
 #define REBORN_GAP_US 800000 /* It takes no longer, and succeeds seldom. */
+#define BLOCKED_LOG_EVERY_FAULTS 4
 #define QUOTA_EVERY_SEEDS 5
 #define FULL_ROOM_BYTES 3000 /* What a full disk still has. */
 
@@ -494,11 +495,21 @@ void faults_at_change(int node)
         world_in(below(CHANCE_OPERATORS, 3000), node, trouble_comes)->a = trouble->what / 8 % 2;
 }
 
+/* Nodes log when something goes wrong, so this accompanies other faults. */
+static void block_logs(const struct fault *f)
+{
+    say("the standard error of all nodes blocks");
+    for (int i = 0; i < n_nodes; i++)
+        nodes[i].log_blocks_until_us = world.now_us + f->for_us;
+}
+
 static void happen(struct event *e)
 {
     const struct fault *f = &schedule[e->a];
     if (ceased)
         return;
+    if (profile.whole && f->for_us % BLOCKED_LOG_EVERY_FAULTS == 0)
+        block_logs(f);
     if (f->kind == FAULT_POWER_ALL) {
         say("fault %llu: %s", (unsigned long long)e->a, kinds[f->kind].words);
         for (int i = 0; i < n_nodes; i++)

@@ -52,6 +52,7 @@ struct sim_node {
     bool may_find_conflict; /* The other nodes have committed another history. */
     bool lacks_snapshot_room;
     uint64_t sync_us;             /* Added to every fsync; in a node that is not whole, to every I/O job. */
+    uint64_t log_blocks_until_us; /* Until then, writes to the standard error of a whole node block. */
     uint64_t vote_kills_until_us; /* Until then it loses power whenever it has voted in a later term than */
     uint64_t vote_kills_term;     /* that. */
     bool stays_down;              /* It is not started again by itself. */

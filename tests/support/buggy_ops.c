@@ -1,7 +1,7 @@
 /* buggy_ops.c - linked into the real programs, it makes a write to the key bug:KIND fail as a bug would. */
 #include "store/context/family.h"
+#include <assert.h>
 #include <signal.h>
-#include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <unistd.h>
@@ -23,7 +23,7 @@ void __wrap_family_run(struct family *f, const struct command *c)
 {
     __real_family_run(f, c);
     if (writes(f, c, "bug:abort"))
-        abort();
+        assert(!"a planted bug");
     if (writes(f, c, "bug:fault"))
         *(volatile char *)mmap(NULL, 1, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0) = 0;
     if (writes(f, c, "bug:kill"))

@@ -1,7 +1,9 @@
 /* audit_file.c - the file is opened for each line, so it may be moved away at any time. A line that it does not take
- * goes to the node's log. */
+ * goes to the node's log. A spool writes the lines, and holds each as the file's path, a NUL and the line. */
 #include "node/server/conn/audit_file.h"
 #include "node/server/logging/log.h"
+#include "node/server/logging/spool.h"
+#include "store/base/buf.h"
 #include "store/base/clock.h"
 #include "store/base/escape.h"
 #include <errno.h>
@@ -14,18 +16,47 @@
 
 static int append(const char *path, const char *line, size_t len)
 {
-    int fd = strcmp(path, "-") == 0 ? STDERR_FILENO
-                                    : open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NONBLOCK, 0600);
+    int fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NONBLOCK, 0600);
     ssize_t written = fd < 0 ? -1 : len > 0 ? write(fd, line, len) : 0;
     int err = written < 0 ? errno : (size_t)written < len ? ENOSPC : 0;
-    if (fd > STDERR_FILENO)
+    if (fd >= 0)
         close(fd);
     return err;
 }
 
 int audit_file_check(const struct config *config)
 {
-    return config->audit_file[0] == '\0' ? 0 : append(config->audit_file, "", 0);
+    const char *path = config->audit_file;
+    return path[0] == '\0' || strcmp(path, "-") == 0 ? 0 : append(path, "", 0);
+}
+
+static void log_instead(const char *path, const char *why, const char *line, size_t len)
+{
+    log_error("audit_file: cannot write to %s (%s): %.*s", path, why, (int)len - 1, line);
+}
+
+static bool write_record(struct bytes record)
+{
+    const char *path = (const char *)record.base, *line = path + strlen(path) + 1;
+    size_t len = record.len - (size_t)(line - path);
+    int err = append(path, line, len);
+    if (err != 0)
+        log_instead(path, strerror(err), line, len);
+    return err == 0;
+}
+
+static void queue_line(const char *path, const char *line, size_t len)
+{
+    struct spool *s = spool_get(SPOOL_AUDIT_FILE);
+    struct buf record = {0};
+    spool_start(s, (struct spool_output){.write = write_record});
+    if (!buf_append(&record, path, strlen(path) + 1) || !buf_append(&record, line, len))
+        log_instead(path, "out of memory", line, len);
+    else if (!spool_is_running(s))
+        write_record(buf_bytes(&record));
+    else if (!spool_add(s, buf_bytes(&record)))
+        log_instead(path, "the file is blocked", line, len);
+    buf_release(&record);
 }
 
 json_t *audit_file_text(struct bytes text)
@@ -67,8 +98,9 @@ void audit_file_write(const struct config *config, const char *event, json_t *fi
     }
     size_t len = strlen(line);
     line[len] = '\n';
-    int err = append(config->audit_file, line, len + 1);
-    if (err != 0)
-        log_error("audit_file: cannot write to %s (%s): %.*s", config->audit_file, strerror(err), (int)len, line);
+    if (strcmp(config->audit_file, "-") == 0)
+        log_to_stderr(bytes_at(line, len + 1));
+    else
+        queue_line(config->audit_file, line, len + 1);
     free(line);
 }

@@ -3,9 +3,10 @@
  *     2026-01-31T12:00:00.123Z info   listening for clients on 127.0.0.1:7401
  *
  * systemd's journal gets the priority in place of the time.
- * (raft/log/log.h, the replicated log, has log_open() and log_close(): hence begin and end here.)
+ * A stalled output blocks no caller: lines are then queued, and finally dropped (spool.h).
  * Process-wide, since there is one operator. Loop thread; log_write() may be called on any thread. */
 #pragma once
+#include "store/base/bytes.h"
 #include <stdbool.h>
 
 /* LOG_AUDIT is written whatever the level is set to. */
@@ -15,7 +16,10 @@ enum log_level { LOG_AUDIT = -1, LOG_ERROR, LOG_WARNING, LOG_INFO, LOG_DEBUG };
 int log_level_from_name(const char *name);
 const char *log_level_name(enum log_level level);
 
-/* path "" is standard error; a file is appended to. 0, or -errno (then the log stays where it was). */
+/* Sends the stream `stderr` through the log's queue, so that a fatal message or a failed assertion cannot block the
+ * exit. Each write to the stream includes log_flush(). Call it after terminal_guard(). */
+void log_take_stderr(void);
+/* Call it once. path "" is standard error; a file is appended to. 0, or -errno (then the log stays where it was). */
 int log_begin(const char *path, enum log_level level);
 /* Lines are objects of time, level and message. Before there are threads. */
 void log_set_json(bool is_json);
@@ -23,7 +27,11 @@ void log_set_level(enum log_level level);
 bool log_is_debug(void);
 /* Open the same path anew, for a log rotator that has moved the file (SIGHUP). */
 void log_reopen(void);
-void log_end(void);
+/* Waits until the queued lines are written, but not for a stalled output. Call it before the process ends. */
+void log_flush(void);
+uint64_t log_lines_dropped(void);
+/* Queues text for standard error, unchanged. */
+void log_to_stderr(struct bytes text);
 
 void log_write(enum log_level level, const char *format, ...) __attribute__((format(printf, 2, 3)));
 

@@ -136,6 +136,7 @@ static void on_fatal_signal(int signum, siginfo_t *info, void *context)
         report(w, APPLY_CRASHED);
         announce_script(w);
     }
+    log_flush();
     if (info->si_code <= 0 || signum == SIGTRAP)
         raise(signum);
 }

@@ -27,7 +27,7 @@ void exit_now(enum node_exit status, const char *why)
     log_set_level(LOG_ERROR); /* The loop thread may still run, and would log the lost connections after the cause. */
     apply_watch_exiting(status == NODE_EXIT_INTERNAL);
     log_error("exiting immediately: %s", why);
-    log_end();
+    log_flush();
     hang_up();
     _exit((int)status);
 }

@@ -11,6 +11,7 @@
 #include "node/server/conn/slow.h"
 #include "node/server/dispatch/table.h"
 #include "node/server/events/listeners.h"
+#include "node/server/logging/log.h"
 #include "node/server/member/node.h"
 #include "node/server/member/protection.h"
 #include "node/server/member/refused_peers.h"
@@ -741,6 +742,8 @@ static void put_activity(struct facts *f)
     say(f, "writes_waiting:%" PRIu64, n->writes_waiting);
     /** Reads from this node's clients that are queued or in flight. */
     say(f, "reads_waiting:%" PRIu64, n->reads_waiting);
+    /** Log lines that were [dropped](../operating/monitoring.md#the-log) because the output was blocked or failed. */
+    say(f, "log_lines_dropped:%" PRIu64, log_lines_dropped());
 }
 
 /** The state of this node and its view of the cluster. `holdfast` and the client libraries read this section. */

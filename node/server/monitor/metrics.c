@@ -5,6 +5,7 @@
  * HELP text. A comment that opens with two stars gives a heading if it precedes a function, and describes a label, as
  * "name: text", if it precedes the declaration of a metric. */
 #include "node/server/monitor/metrics.h"
+#include "node/server/logging/log.h"
 #include "node/server/conn/server.h"
 #include "node/server/conn/slow.h"
 #include "node/server/dispatch/table.h"
@@ -423,6 +424,8 @@ static void put_process(struct buf *text, const struct server *s)
         gauge(text, "process_open_fds", "Open file descriptors.", n_open);
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0)
         gauge(text, "process_max_fds", "The limit on open file descriptors.", limit.rlim_cur);
+    counter(text, "holdfast_log_lines_dropped_total",
+            "Log lines that were dropped because the output was blocked or failed.", log_lines_dropped());
 }
 
 /** Limits */

@@ -242,6 +242,15 @@ static void run_disk(struct words args)
     n->wounded = strcmp(how, "works") != 0;
 }
 
+static void run_stderr(struct words args)
+{
+    struct sim_node *n = node_argument(args, 0);
+    const char *how = argument(args, 1, "'blocks' or 'works'");
+    if (strcmp(how, "blocks") != 0 && strcmp(how, "works") != 0)
+        step_fail("expected 'blocks' or 'works', but found '%s'", how);
+    n->log_blocks_until_us = strcmp(how, "blocks") == 0 ? UINT64_MAX : 0;
+}
+
 static void run_advance(struct words args)
 {
     int64_t ms = duration_ms(argument(args, 0, "a duration"));
@@ -303,6 +312,7 @@ static const struct directive {
     {"delay", 3, run_delay},
     {"heal", 0, run_heal},
     {"disk", 3, run_disk},
+    {"stderr", 2, run_stderr},
     {"files", 2, files_list},
     {"remove", 2, files_remove},
     {"corrupt", 3, files_corrupt},
