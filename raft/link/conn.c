@@ -261,6 +261,8 @@ static void frames_step(struct link_conn *c)
     while (c->state == LINK_UP && (rc = inbox_next(&c->inbox, &h, &payload)) != 0) {
         if (rc < 0)
             link_conn_cut(c, inbox_trouble(rc));
+        else if (h.kind == FRAME_LISTENER)
+            link_origin_received(c, payload, h.len);
         else if (!frame_kind_known(h.kind))
             kind_unknown(c, h.kind);
         else

@@ -33,6 +33,7 @@ enum frame_kind {
     FRAME_PEER_DIRS = 13, /* peer_dirs_tell() */
     FRAME_LINEAGE = 14,   /* lineage_send() */
     FRAME_KINDS,          /* One more than the last of raft's. */
+    FRAME_LISTENER = 30,  /* For the link itself: the IP address and port of the sender's listener, as text. */
     FRAME_OWNER = 32,     /* From here to 255: the daemon's own, payload opaque. */
 };
 
@@ -72,6 +73,7 @@ bool frame_kind_known(uint8_t kind);
 #define FRAME_VERSION_LINEAGE 6     /* From this version on a peer knows FRAME_LINEAGE. */
 #define FRAME_VERSION_LEVELS 3      /* From this one on a peer knows of feature levels. */
 #define FRAME_VERSION_LEVEL_THIRD 4 /* From this version on a peer knows feature level 3. */
+#define FRAME_VERSION_LISTENER 6    /* From this version on a peer knows FRAME_LISTENER. */
 #define FRAME_GREETING_HEAD_BYTES 88
 #define FRAME_GREETING_TEXT_MAX 255
 #define FRAME_GREETING_TAIL_BYTES 24

@@ -281,6 +281,7 @@ static void answer_received(struct link_conn *c, const struct frame_greeting *g)
                   "update-address %llu %s'",
                   (unsigned long long)c->id, p->address, link_peer_place(p), (unsigned long long)c->id,
                   link_peer_place(p));
+    link_origin_on_up(c);
     l->o.on_up(l->o.ctx, c->id);
     if (lost && !l->closing)
         l->o.on_lost(l->o.ctx, c->id);

@@ -391,6 +391,12 @@ bool links_linked(const struct links *l, uint64_t peer)
     return p != NULL && p->accepted != NULL && p->dialled != NULL && p->dialled->state == LINK_UP;
 }
 
+bool links_half_linked(const struct links *l, uint64_t peer)
+{
+    const struct link_peer *p = link_peer_find(l, peer);
+    return p != NULL && (p->accepted != NULL) != (p->dialled != NULL && p->dialled->state == LINK_UP);
+}
+
 const char *links_trouble(const struct links *l, uint64_t peer)
 {
     const struct link_peer *p = link_peer_find(l, peer);

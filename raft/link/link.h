@@ -106,6 +106,8 @@ size_t links_backlog(const struct links *l, uint64_t peer);
 unsigned links_version(const struct links *l, uint64_t peer);
 /* Are both directions up? */
 bool links_linked(const struct links *l, uint64_t peer);
+/* Is exactly one direction up? The peer is then running, but cannot take part in a quorum with this node. */
+bool links_half_linked(const struct links *l, uint64_t peer);
 /* Why the link on which we send to the peer is down, as logged last; "" when it is up or was not tried yet. Borrowed
  * until the loop runs again. */
 const char *links_trouble(const struct links *l, uint64_t peer);

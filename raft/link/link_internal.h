@@ -17,6 +17,7 @@
 #include "raft/link/inbox.h"
 #include "raft/link/link.h"
 #include "raft/link/outbox.h"
+#include "raft/net/resolver.h"
 #include "raft/tls/stream.h"
 
 #define LINK_WHY_MAX (FRAME_GREETING_TEXT_MAX + 64) /* Holds a peer's reason for a rejection, with a prefix. */
@@ -47,9 +48,10 @@ struct link_conn {
     uv_write_t write;
     struct outbox outbox; /* Dialled. */
     struct inbox inbox;
-    struct tls_stream *tls; /* NULL: plain. */
-    bool is_unheard;        /* Accepted, and its first byte has yet to say which. */
-    uint8_t odd_kinds[32];  /* A bit for each unknown kind already spoken of. */
+    struct tls_stream *tls;  /* NULL: plain. */
+    bool is_unheard;         /* Accepted, and its first byte has yet to say which. */
+    uint8_t odd_kinds[32];   /* A bit for each unknown kind already spoken of. */
+    union endpoint listener; /* Accepted: from FRAME_LISTENER, or AF_UNSPEC. */
     char why[LINK_WHY_MAX];
 };
 
@@ -66,6 +68,7 @@ struct link_peer {
     uv_timer_t retry;        /* Starts the next dial, or polls the resolver for the current one. */
     unsigned backoff_ms;     /* Of the last failed dial; 0 after a success. */
     unsigned turn;           /* Which of the name's addresses is next. */
+    unsigned n_resolved;     /* How many of them the name server gave. The origin may follow them. */
     bool more_addresses;     /* The dial under way was not to the last of them. */
     char said[LINK_WHY_MAX]; /* The trouble last logged: the same is not logged again. */
     char client_address[FRAME_GREETING_TEXT_MAX + 1];
@@ -140,6 +143,12 @@ void link_secure_flush(struct link_conn *c);
 /* greet.c */
 void link_greet_hello(struct link_conn *c);    /* Dialled: say who we are. */
 void link_greet_received(struct link_conn *c); /* Bytes came in GREETING. */
+
+/* origin.c */
+/* Like resolver_find() without a wait, and adds the address from which the peer has connected. */
+int link_origin_resolve(struct link_peer *p, const char *host, const char *port, struct endpoints *ret);
+void link_origin_on_up(struct link_conn *c);                                        /* Dialed. */
+void link_origin_received(struct link_conn *c, const uint8_t *payload, size_t len); /* FRAME_LISTENER */
 
 /* peer.c */
 struct link_peer *link_peer_find(const struct links *l, uint64_t id);

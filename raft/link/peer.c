@@ -154,7 +154,7 @@ static void resolve_and_connect(uv_timer_t *timer)
         link_conn_close(c, "invalid address, expected HOST:PORT");
         return;
     }
-    int rc = resolver_find(host, port, 0, &found);
+    int rc = link_origin_resolve(p, host, port, &found);
     if (rc == RESOLVER_PENDING) {
         uv_timer_start(timer, resolve_and_connect, RESOLVER_POLL_MS, 0);
     } else if (rc != 0) {

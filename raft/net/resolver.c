@@ -4,6 +4,7 @@
  * Invariants: the table is accessed only under the mutex; a name has at most one lookup, and stays in the table until
  * that lookup ends. */
 #include "raft/net/resolver.h"
+#include <errno.h>
 #include <netdb.h>
 #include <pthread.h>
 #include <signal.h>
@@ -61,7 +62,7 @@ bool endpoints_overlap(const struct endpoints *a, const struct endpoints *b)
     return count_common(a, b) > 0;
 }
 
-static void set_port(union endpoint *e, const char *port)
+void endpoint_set_port(union endpoint *e, const char *port)
 {
     *(e->any.sa_family == AF_INET ? &e->v4.sin_port : &e->v6.sin6_port) = htons((uint16_t)atoi(port));
 }
@@ -82,6 +83,12 @@ static int ask_system(const char *host, int flags, struct endpoints *ret)
     }
     freeaddrinfo(list);
     return 0;
+}
+
+bool resolver_is_numeric(const char *host)
+{
+    struct endpoints unused;
+    return ask_system(host, AI_NUMERICHOST, &unused) == 0;
 }
 
 /* ---- Locking, fork() and exit() ---- */
@@ -236,7 +243,7 @@ static int resolve(const char *host, const char *port, struct query q, struct en
         unlock();
     }
     for (unsigned i = 0; rc == 0 && i < ret->n; i++)
-        set_port(&ret->all[i], port);
+        endpoint_set_port(&ret->all[i], port);
     return rc;
 }
 
@@ -261,17 +268,26 @@ static bool is_local(const union endpoint *e)
     return is_bound;
 }
 
+static bool lacks_ipv6(void)
+{
+    int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return errno == EAFNOSUPPORT;
+    close(fd);
+    return false;
+}
+
 int resolver_find_local(const char *host, const char *port, union endpoint *ret)
 {
     struct endpoints found;
-    int rc = resolver_find(host, "0", UINT32_MAX, &found);
+    int rc = resolver_find(strcmp(host, "::") == 0 && lacks_ipv6() ? "0.0.0.0" : host, "0", UINT32_MAX, &found);
     if (rc != 0)
         return rc;
     unsigned i = 0;
     while (found.n > 1 && i < found.n && !is_local(&found.all[i]))
         i++;
     *ret = found.all[i < found.n ? i : 0];
-    set_port(ret, port);
+    endpoint_set_port(ret, port);
     return 0;
 }
 

@@ -22,7 +22,9 @@ struct endpoints {
 };
 
 socklen_t endpoint_len(const union endpoint *e);
+void endpoint_set_port(union endpoint *e, const char *port);
 bool endpoints_overlap(const struct endpoints *a, const struct endpoints *b);
+bool resolver_is_numeric(const char *host);
 
 /* For a caller that is about to connect. Waits for at most wait_ms, and returns 0, RESOLVER_PENDING or an error.
  * `port` is a decimal number. */
@@ -31,6 +33,6 @@ int resolver_find(const char *host, const char *port, unsigned wait_ms, struct e
  * Returns RESOLVER_PENDING only during the first lookup of the name. `ret` may be NULL. */
 int resolver_peek(const char *host, const char *port, struct endpoints *ret);
 /* The address to listen on: the first one that this machine has, or else the first one. An empty host is the wildcard
- * address. Waits for the whole first lookup of the name. */
+ * address, and "::" becomes 0.0.0.0 if the kernel has no IPv6. Waits for the whole first lookup of the name. */
 int resolver_find_local(const char *host, const char *port, union endpoint *ret);
 const char *resolver_strerror(int rc);

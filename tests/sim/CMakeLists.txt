@@ -18,7 +18,7 @@ set(wrapped
   openat renameat unlinkat faccessat fdopendir mkdir flock fstat statvfs fstatvfs ftruncate posix_fallocate pwritev write
   fcntl fopen fdopen # os/files.c
   clock_gettime time getrandom getentropy RAND_bytes getpid gethostname getaddrinfo getenv getrlimit sysconf sigaction
-  timer_create # os/machine.c
+  timer_create resolver_is_numeric # os/machine.c
   socket bind connect getsockname getsockopt setsockopt send recv shutdown ioctl poll # os/sockets.c
   pthread_create pthread_join pthread_detach pthread_mutex_lock pthread_mutex_unlock pthread_cond_wait
   pthread_cond_clockwait pthread_cond_signal pthread_cond_broadcast nanosleep clock_nanosleep setpriority) # os/threads.c

@@ -208,9 +208,10 @@ static __attribute__((format(printf, 2, 3))) char *add_variable(struct environme
 static void add_defaults(struct environment *e, const struct sim_node *n)
 {
     int id = n->index + 1;
+    const char *prefix = options.uses_names ? "node" : "10.0.0.";
     add_variable(e, "HOLDFAST_DATA_DIR=%s", n->dir);
     add_variable(e, "HOLDFAST_LISTEN=10.0.0.%d:%d", id, DAEMON_CLIENT_PORT);
-    add_variable(e, "HOLDFAST_PEER_LISTEN=10.0.0.%d:%d", id, DAEMON_PEER_PORT);
+    add_variable(e, "HOLDFAST_PEER_LISTEN=%s%d:%d", prefix, id, DAEMON_PEER_PORT);
     add_variable(e, "HOLDFAST_SEGMENT_BYTES=64k");
     add_variable(e, "HOLDFAST_DISK_RESERVE_BYTES=64k");
     if (id > profile.n_nodes)
@@ -218,7 +219,7 @@ static void add_defaults(struct environment *e, const struct sim_node *n)
     add_variable(e, "HOLDFAST_NODE_ID=%d", id);
     char *members = add_variable(e, "HOLDFAST_MEMBERS=");
     for (int k = 1; k <= profile.n_nodes; k++)
-        sprintf(members + strlen(members), "%s%d=10.0.0.%d:%d", k > 1 ? "," : "", k, k, DAEMON_PEER_PORT);
+        sprintf(members + strlen(members), "%s%d=%s%d:%d", k > 1 ? "," : "", k, prefix, k, DAEMON_PEER_PORT);
 }
 
 static int add_flags(char **argv, int argc, const char *const *flags)

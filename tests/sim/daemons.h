@@ -13,6 +13,7 @@ struct daemons_options {
     const char *const *flags; /* For all nodes, up to a NULL. Borrowed. */
     /* A node has ended by itself. Called on one of its threads. */
     void (*on_exit)(struct sim_node *n, int status, const char *why);
+    bool uses_names; /* The peer address of node N is nodeN:7501. */
 };
 /* Call this before nodes_begin(). The first profile.n_nodes nodes bootstrap the cluster. */
 void daemons_begin(const struct daemons_options *options);

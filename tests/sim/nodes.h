@@ -55,6 +55,7 @@ struct sim_node {
     uint64_t log_blocks_until_us; /* Until then, writes to the standard error of a whole node block. */
     uint64_t vote_kills_until_us; /* Until then it loses power whenever it has voted in a later term than */
     uint64_t vote_kills_term;     /* that. */
+    bool has_stale_names;         /* Its name server returns the address of another node for each peer. */
     bool stays_down;              /* It is not started again by itself. */
     bool killed_soon;             /* What looks like a power failure while it starts is the end of the process. */
     bool disk_hangs;              /* Background fsyncs of a whole node wait for process_wake(&disk_hangs). */

@@ -1,5 +1,7 @@
 /* machine.c - what a simulated process learns about its machine: clocks, random numbers, names and limits. None of it
  * depends on the real machine. */
+#include "raft/net/resolver.h"
+#include "tests/sim/nodes.h"
 #include "tests/sim/os/process.h"
 #include "tests/sim/daemons.h"
 #include "tests/sim/os/wrap.h"
@@ -27,6 +29,7 @@ WRAPPED(RAND_bytes);
 WRAPPED(getpid);
 WRAPPED(gethostname);
 WRAPPED(getaddrinfo);
+WRAPPED(resolver_is_numeric);
 WRAPPED(getenv);
 WRAPPED(getrlimit);
 WRAPPED(sysconf);
@@ -122,10 +125,28 @@ int __wrap_gethostname(char *ret, size_t cap)
     return 0;
 }
 
-/* There is no name server. */
+/* Returns N for the name "nodeN", or else 0. */
+static int node_named(const char *host)
+{
+    return host != NULL && strncmp(host, "node", strlen("node")) == 0 ? atoi(host + strlen("node")) : 0;
+}
+
+bool __wrap_resolver_is_numeric(const char *host)
+{
+    return node_named(host) == 0 && __real_resolver_is_numeric(host);
+}
+
+/* Only the names of nodes resolve. They do so like numbers, because all nodes would share the resolver's table. */
 int __wrap_getaddrinfo(const char *host, const char *port, const struct addrinfo *hints, struct addrinfo **ret)
 {
     struct addrinfo numeric = hints != NULL ? *hints : (struct addrinfo){0};
+    char address[32];
+    if (process_current() != NULL && node_named(host) != 0) {
+        int own = process_current()->host, id = node_named(host);
+        bool is_stale = own != PROCESS_CLIENT_HOST && nodes[own].has_stale_names && id != own + 1;
+        snprintf(address, sizeof address, "10.0.0.%d", is_stale ? id % n_nodes + 1 : id);
+        host = address;
+    }
     numeric.ai_flags = (numeric.ai_flags | AI_NUMERICHOST) & ~AI_ADDRCONFIG;
     return __real_getaddrinfo(host, port, process_current() == NULL ? hints : &numeric, ret);
 }

@@ -24,6 +24,7 @@
 #define PASSWORD "password-of-default"
 #define PASSWORD_PERCENT 20
 #define NO_ISOLATION_PERCENT 50 /* The disconnection of clients hides what they would miss in a long partition. */
+#define STALE_NAMES_EVERY_SEEDS 4
 #define RUN_SECONDS_MAX 600
 
 static const struct program *const programs[] = {&program_sessions,     &program_pipelines, &program_logins,
@@ -185,8 +186,10 @@ static void begin(uint64_t seed, const struct run_options *o)
     checks_begin();
     net_begin();
     choose_programs(o->program);
-    daemons_begin(&(struct daemons_options){draw_flags(), on_exit_of});
+    daemons_begin(
+        &(struct daemons_options){draw_flags(), on_exit_of, .uses_names = seed % STALE_NAMES_EVERY_SEEDS == 0});
     nodes_begin();
+    nodes[seed / STALE_NAMES_EVERY_SEEDS % (uint64_t)n_nodes].has_stale_names = true;
     start_clients(0, PROGRAM_CLIENTS - 1);
     faults_begin(&(struct fault_options){o->fault_ms * 1000, o->skip});
 }
