@@ -121,7 +121,9 @@ spec:
             # Always the first three pods, regardless of the number of replicas.
             - --members=1=holdfast-0.holdfast-nodes:7501,2=holdfast-1.holdfast-nodes:7501,3=holdfast-2.holdfast-nodes:7501
             - --join=holdfast-nodes:7401,holdfast-0.holdfast-nodes:7401,holdfast-1.holdfast-nodes:7401,holdfast-2.holdfast-nodes:7401
-            - --metrics-listen=0.0.0.0:7601
+            # [::] accepts both IPv4 and IPv6.
+            - --listen=[::]:7401
+            - --metrics-listen=[::]:7601
             - --peer-secret-file=/run/holdfast/peer-secret
             - --log-json
           env:
@@ -143,7 +145,8 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /readyz, port: 7601}
+            # A rollout stops the next pod when this one is ready, so this one must count for the quorum.
+            httpGet: {path: "/readyz?rollout", port: 7601}
             periodSeconds: 2
           resources: # The cache grows with the data, up to a quarter of the memory limit or of the machine's memory.
             requests: {cpu: 500m, memory: 1Gi}

@@ -23,7 +23,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define NODE_TICK_MS 10 /* While requests wait: deadlines and retries. */
+#define SILENT_VOTER_WAIT_MS 60000 /* Twice the time for which name servers in Kubernetes cache an address. */
+#define NODE_TICK_MS 10            /* While requests wait: deadlines and retries. */
 #define NODE_LEASE_MS 5 /* Every change of leader takes twice as long more. Nodes of other versions rely on it. */
 #define NODE_HOUSEKEEPING_MS 100
 #define NODE_PULSE_MS_MAX 10000
@@ -154,6 +155,28 @@ static void note_catching_up(struct node *n)
     replica_status(n->cluster.replica, &s);
     n->caught_up = !s.awaits_state && s.leader != 0 && s.applied > 0 && s.behind <= REPLICA_CAUGHT_UP_ENTRIES;
     n->caught_up_index = s.applied + s.behind;
+    n->caught_up_ms = node_now_ms(n);
+}
+
+/* A voter without any connection is down, or both nodes have an old address of the other. Only a follower waits for
+ * such a voter, and not for long. Otherwise one lost machine could take all nodes out of a load balancer. */
+static void note_reached_voters(struct node *n)
+{
+    struct replica_status s;
+    if (!n->caught_up || n->has_reached_voters)
+        return;
+    replica_status(n->cluster.replica, &s);
+    bool awaits_silent = s.leader != s.id && node_now_ms(n) < n->caught_up_ms + SILENT_VOTER_WAIT_MS;
+    n->has_reached_voters = true;
+    n->awaited_voter = 0;
+    for (size_t i = 0; i < s.n_members; i++) {
+        uint64_t id = s.members[i].member.id;
+        if (id == s.id || !s.members[i].member.voter || links_linked(n->links, id))
+            continue;
+        n->has_reached_voters = false;
+        if (awaits_silent || links_half_linked(n->links, id))
+            n->awaited_voter = id;
+    }
 }
 
 static void on_log(void *ctx, int level, const char *text)
@@ -312,6 +335,7 @@ static void on_check(uv_check_t *h)
     n->woke_ms = uv_now(n->loop);
     cluster_apply(&n->cluster);
     note_catching_up(n);
+    note_reached_voters(n);
     flush(n);
 }
 

@@ -95,8 +95,9 @@ struct node_status {
     const char *role;                 /* "leader", "follower", "candidate" */
     bool ready;                       /* leader: has committed and applied an entry of its own term */
     uint64_t commit_index, applied_index, last_index, first_index, durable_index;
-    uint64_t behind; /* Committed entries not applied here, as far as this node has heard. */
-    bool caught_up;  /* It had them all, or nearly, at some time since its start. */
+    uint64_t behind;        /* Committed entries not applied here, as far as this node has heard. */
+    bool caught_up;         /* It had them all, or nearly, at some time since its start. */
+    uint64_t awaited_voter; /* A voter that may be running, but to which this node has yet to connect; or 0. */
     uint64_t revision, clock_ms, state_hash, keys, keys_with_ttl, expired_total, sessions, locks;
     struct {
         uint64_t keys, keys_with_ttl;

@@ -97,6 +97,9 @@ struct node {
     bool has_users_mark, awaits_users;
     bool caught_up;
     uint64_t caught_up_index; /* The cluster's commit index at that moment. */
+    uint64_t caught_up_ms;
+    bool has_reached_voters; /* Since then, it was once linked to all voters. */
+    uint64_t awaited_voter;
     void (*on_damaged)(void *ctx);
     void *damaged_ctx;
 

@@ -178,6 +178,7 @@ void node_status(const struct node *n, struct node_status *ret)
     fill_from_replica(&s, ret);
     snprintf(ret->peer_address, sizeof ret->peer_address, "%s", node_own_place(n));
     ret->caught_up = n->caught_up;
+    ret->awaited_voter = n->awaited_voter;
     ret->missing_setting = node_missing_setting(n);
     ret->isolated = n->is_isolated;
     ret->draining = n->draining;

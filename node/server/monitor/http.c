@@ -83,6 +83,9 @@ static enum MHD_Result answer_ready(struct http *h, struct MHD_Connection *c)
         return answer_line(c, MHD_HTTP_SERVICE_UNAVAILABLE, "not ready: starting");
     node_status(h->node, &status);
     bool ready = metrics_ready(&status, node_is_draining(h->node), why);
+    if (ready &&
+        MHD_lookup_connection_value_n(c, MHD_GET_ARGUMENT_KIND, "rollout", strlen("rollout"), NULL, NULL) == MHD_YES)
+        ready = metrics_ready_for_rollout(&status, why);
     char text[sizeof why + sizeof warning];
     int len = snprintf(text, sizeof text, "%s\n%s", why, server_is_unprotected(h->server) ? warning : "");
     return answer(c, ready ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE, "text/plain; charset=utf-8", text,
@@ -223,6 +226,8 @@ static int listen_at(const union endpoint *where)
     if (fd < 0)
         return -errno;
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
+    if (where->any.sa_family == AF_INET6) /* [::] accepts IPv4 too, as on the other ports. */
+        setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){0}, sizeof(int));
     if (bind(fd, &where->any, endpoint_len(where)) == 0 && listen(fd, HTTP_BACKLOG) == 0)
         return fd;
     int rc = -errno;

@@ -536,3 +536,21 @@ bool metrics_ready(const struct node_status *s, bool draining, char why[METRICS_
     }
     return ready;
 }
+
+static bool is_voter(const struct node_status *s)
+{
+    for (size_t i = 0; i < s->n_members; i++)
+        if (s->members[i].id == s->id)
+            return s->members[i].voter;
+    return false;
+}
+
+bool metrics_ready_for_rollout(const struct node_status *s, char why[METRICS_WHY_MAX])
+{
+    if (!is_voter(s))
+        snprintf(why, METRICS_WHY_MAX, "not ready: this node is a learner, and does not count for the quorum");
+    else if (s->awaited_voter != 0)
+        snprintf(why, METRICS_WHY_MAX, "not ready: not yet connected to node %" PRIu64 " in both directions",
+                 s->awaited_voter);
+    return is_voter(s) && s->awaited_voter == 0;
+}

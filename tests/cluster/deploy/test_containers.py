@@ -108,6 +108,28 @@ def start_pods(c: Kubernetes) -> None:
     wait_healthy(c)
 
 
+class KubernetesOnIpv6(Kubernetes):
+    client_net, peer_net, prefix_length = "fd77::%d", "fd78::%d", "/64"
+
+
+def test_a_rollout_on_ipv6_keeps_the_quorum_while_a_name_server_is_stale() -> None:
+    with KubernetesOnIpv6() as c:
+        start_pods(c)
+        stale = c.host(NODES[0])
+        c.freeze_names(stale)
+        c.delete_pod(NODES[2])
+        c.wait_ready(NODES)
+        c.delete_pod(NODES[1])  # It is not replaced until the next reconcile().
+        cli(c, "set", "k", "v")
+        expect("and not by its name holdfast-2.holdfast-nodes:7501" in stale.log_text(), "the name was not stale")
+        c.wait_ready(NODES)
+        c.follow("Back up the pods")
+
+        cli(c, "member", "demote", "3")
+        c.until(lambda: not c.pods[NODES[2]].is_ready(), "the learner not to be ready")
+        c.until(lambda: cli(c, "get", "k", at=NODES[2]) == "v\n", "the learner to serve")
+
+
 def replace_a_crashing_pod(c: Kubernetes, name: str) -> None:
     pod = c.pods[name]
     corrupt(pod.volumes["data"])
@@ -226,7 +248,7 @@ def test_only_the_nodes_are_selected_and_prometheus_and_backups_are_admitted() -
                      dict([scrape["kubernetes_sd_configs"][0]["selectors"][0]["label"].split("=")])):
         expect(selects(selector, node) and not any(selects(selector, other) for other in others), "the selector %s", selector)
     http_port = int(node["metadata"]["annotations"]["prometheus.io/port"])
-    expect("--metrics-listen=0.0.0.0:%d" % http_port in node["spec"]["containers"][0]["args"], "the annotated port")
+    expect("--metrics-listen=[::]:%d" % http_port in node["spec"]["containers"][0]["args"], "the annotated port")
     open_ports = {port["port"] for rule in policy["ingress"] if "from" not in rule for port in rule["ports"]}
     expect(open_ports == {7401, http_port}, "the ports that are open to all pods: %s", open_ports)
     job = next(rule["replacement"] for rule in scrape["relabel_configs"] if rule.get("target_label") == "job").replace("$1", NAMESPACE)

@@ -108,9 +108,9 @@ class Namespaces:
     def connect(self, bridge: str, link: str, device: str, address: str) -> None:
         """`link` is the name of the bridge's end, and `device` that of the end inside. The MAC address follows from the
         IP address, so that neighbors reach a replaced machine at once."""
-        mac = "02:00:" + ipaddress.ip_interface(address).packed.hex(":")
+        mac = "02:00:" + ipaddress.ip_interface(address).packed[-4:].hex(":")
         run("ip", "link", "add", link, "up", "master", bridge, "type", "veth", "peer", "name", device, "address", mac, "netns", str(self.pid))
-        self.ip("link set lo up", "link set %s up" % device, "address add %s dev %s" % (address, device))
+        self.ip("link set lo up", "link set %s up" % device, "address add %s dev %s%s" % (address, device, " nodad" * (":" in address)))
 
     def close(self) -> None:
         """With a PID namespace, this also kills all processes in it."""
@@ -124,6 +124,7 @@ def add_bridge(name: str) -> None:
 
 class SplitCluster(Cluster):
     """The calling thread, and what it starts, live in a fresh namespace between __enter__ and __exit__."""
+    client_net, peer_net, prefix_length = CLIENT_NET, PEER_NET, "/24"
 
     def __enter__(self):
         self.anchors = []
@@ -142,19 +143,19 @@ class SplitCluster(Cluster):
             self.leave()
 
     def make_nodes(self, n):
-        return [Node(self, i, PORT, PEER_PORT, CLIENT_NET % i, PEER_NET % i) for i in range(1, n + 1)]
+        return [Node(self, i, PORT, PEER_PORT, self.client_net % i, self.peer_net % i) for i in range(1, n + 1)]
 
     def build_network(self):
         run("ip", "link", "set", "lo", "up")
         add_bridge("clients")
         add_bridge("peers")
-        run("ip", "addr", "add", CLIENT_NET % 254 + "/24", "dev", "clients")
+        run("ip", "addr", "add", self.client_net % 254 + self.prefix_length, "dev", "clients", *["nodad"] * (":" in self.client_net))
         for node in self.nodes:
             anchor = Namespaces()
             self.anchors.append(anchor)
             node.prefix = list(anchor.prefix)
-            anchor.connect("clients", "c%d" % node.id, "c0", node.host + "/24")
-            anchor.connect("peers", "p%d" % node.id, "p0", node.peer_host + "/24")
+            anchor.connect("clients", "c%d" % node.id, "c0", node.host + self.prefix_length)
+            anchor.connect("peers", "p%d" % node.id, "p0", node.peer_host + self.prefix_length)
 
     def leave(self):
         for anchor in self.anchors:

@@ -18,7 +18,7 @@ from dataclasses import dataclass
 
 import manual_blocks
 from cluster import BUILD, TOP, Failed, Node, die_with_parent, expect, wait_for
-from faults.network import CLIENT_NET, CLONE_NEWNET, PEER_NET, PEER_PORT, PORT, SplitCluster, libc
+from faults.network import CLONE_NEWNET, PEER_PORT, PORT, SplitCluster, libc, run
 from stock import read, write
 
 MANIFESTS = os.path.join(TOP, "deploy", "containers")
@@ -179,7 +179,7 @@ class Engine(SplitCluster):
         self.shell_variables: dict[str, str] = {}
 
     def make_nodes(self, n: int) -> list[Host]:
-        return [Host(self, i, PORT, PEER_PORT, CLIENT_NET % i, PEER_NET % i, name=name) for i, name in enumerate(self.names, 1)]
+        return [Host(self, i, PORT, PEER_PORT, self.client_net % i, self.peer_net % i, name=name) for i, name in enumerate(self.names, 1)]
 
     def host(self, name: str) -> Host:
         return self.nodes[self.names.index(name)]
@@ -222,6 +222,11 @@ class Engine(SplitCluster):
         lines = ["127.0.0.1 localhost\n"] + ["%s %s\n" % (host.peer_host, text) for host, text in names.items()]
         os.chmod(write(self.root + "/etc/hosts.new", "".join(lines).encode()), 0o644)
         os.rename(self.root + "/etc/hosts.new", self.root + "/etc/hosts")
+
+    def freeze_names(self, host: Host) -> None:
+        """The running container keeps getting the present answers of the name service."""
+        frozen = shutil.copytree(self.root + "/etc", self.new_directory(0o755) + "/etc")
+        run("nsenter", "-t", str(host.process.pid), "--mount", "mount", "-n", "--bind", frozen, self.root + "/etc")
 
     def end_processes(self) -> list[str]:
         """Containers may have exited: that is part of a crash loop."""

@@ -13,7 +13,6 @@ import yaml
 
 from cluster import expect
 from hosts.container import ENTRYPOINT, Call, Container, Engine, Host, Mount
-from faults.network import PEER_NET
 from stock import read, write
 
 NAMESPACE = "shop"
@@ -123,7 +122,7 @@ class Kubernetes(Engine):
             volumes[claim["metadata"]["name"]] = self.claim("%s-%s" % (claim["metadata"]["name"], name), group)
         pod = self.pods[name] = Pod(self.host(name), owner["template"], volumes, spec.get("initContainers", []) + spec["containers"])
         # A new pod has another address.
-        pod.host.peer_host = PEER_NET % pod.host.id if pod.host.peer_host == pod.host.host else pod.host.host
+        pod.host.peer_host = self.peer_net % pod.host.id if pod.host.peer_host == pod.host.host else pod.host.host
         self.publish_pods()
         self.launch(pod)
         return pod
