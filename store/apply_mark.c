@@ -13,6 +13,18 @@ void store_use_mark(struct store *s, struct apply_mark *mark)
     s->mark = mark;
 }
 
+void store_on_mark(struct store *s, void (*changed)(void *ctx), void *ctx)
+{
+    s->on_mark = changed;
+    s->on_mark_ctx = ctx;
+}
+
+void store_report_mark(const struct store *s)
+{
+    if (s->on_mark != NULL)
+        s->on_mark(s->on_mark_ctx);
+}
+
 void apply_mark_entry(struct apply_mark *m, uint64_t index)
 {
     if (m == NULL)

@@ -1,6 +1,6 @@
 /* apply_mark.h - records which command the store is applying, so that a crash or a hang can be traced to it.
  *
- * A mark has no pointers, and may be in shared memory or in a mapped file. Other threads may read its atomic fields at
+ * A mark has no pointers, and may be in shared memory or in a file. Other threads may read its atomic fields at
  * any time, and the rest once those have stopped changing. */
 #pragma once
 #include "store/codec/command.h"
@@ -21,6 +21,10 @@ struct apply_mark {
 struct store;
 /* The store updates `mark` from now on. The mark stays set if an entry fails for lack of memory. */
 void store_use_mark(struct store *s, struct apply_mark *mark);
+/* Calls `changed` after each update of the mark. NULL ends that. */
+void store_on_mark(struct store *s, void (*changed)(void *ctx), void *ctx);
+/* For the store. */
+void store_report_mark(const struct store *s);
 
 /* Both accept a NULL mark. `origin` is the node of the batch. */
 void apply_mark_entry(struct apply_mark *m, uint64_t index);

@@ -390,9 +390,11 @@ int store_apply(struct store *s, uint64_t index, uint64_t term, const uint8_t *b
                 struct outcome_buf *ret_outcomes, enum store_applied *ret)
 {
     apply_mark_entry(s->mark, index);
+    store_report_mark(s);
     int rc = apply_batch(s, index, term, batch, len, ret_outcomes, ret);
     if (rc != STORE_ENOMEM)
         apply_mark_entry(s->mark, 0);
+    store_report_mark(s);
     return rc;
 }
 

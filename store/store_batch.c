@@ -222,6 +222,7 @@ static bool run_next(struct store *s, struct batch_run *b, uint32_t position, st
         return false;
     }
     apply_mark_command(s->mark, position, b->header->node, &s->command);
+    store_report_mark(s);
     uint64_t work = run_command(s, f, position, f->effects != NULL ? f->effects->command_len : command.len, &b->bytes);
     if (f->effects != NULL && b->recording != NULL && f->effects->n_scripts > 0)
         reject_without_memory(s, b);

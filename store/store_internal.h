@@ -72,7 +72,9 @@ struct store {
     uint64_t level;     /* As in struct meta. */
     struct cluster_identity identity;
     struct apply_mark *mark; /* NULL: none. */
-    bool is_recovering;      /* store_refound() is ending the sessions. */
+    void (*on_mark)(void *ctx);
+    void *on_mark_ctx;
+    bool is_recovering; /* store_refound() is ending the sessions. */
     uint64_t durable, durable_term;
     uint64_t expired_total;
     struct origin *origins;

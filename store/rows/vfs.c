@@ -2,9 +2,11 @@
  * connection lives in the object of the database. */
 #include "store/rows/vfs.h"
 #include "store/base/disk.h"
+#include "store/rows/wal_index.h"
 #include <assert.h>
 #include <fcntl.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stddef.h>
 
 #define VFS_NAME "holdfast"
@@ -14,9 +16,11 @@ struct file {
     sqlite3_file base;
     struct file *database; /* Itself, unless this file is a WAL or a journal. */
     const char *name;
-    bool is_wal;
-    bool failed; /* This field and the next are used in the database's object only. */
+    bool is_wal, is_writable;
+    bool failed; /* This field and the next three are used in the database's object only. */
     struct vfs_hooks hooks;
+    struct wal_index_user wal_index;
+    bool maps_shm_file;    /* It uses the default VFS's index instead. */
     sqlite3_int64 below[]; /* The file object of the default VFS. */
 };
 
@@ -110,13 +114,6 @@ static int file_control(sqlite3_file *file, int op, void *arg)
     return check_errno(file, "access", below(file)->pMethods->xFileControl(below(file), op, arg));
 }
 
-static int file_shm_map(sqlite3_file *file, int region, int bytes, int extend, void volatile **ret)
-{
-    errno = 0;
-    int rc = below(file)->pMethods->xShmMap(below(file), region, bytes, extend, ret);
-    return check_errno(file, "open the -shm file of", check_space(rc));
-}
-
 static int file_close(sqlite3_file *file)
 {
     errno = 0;
@@ -150,19 +147,45 @@ static int file_device_characteristics(sqlite3_file *file)
     return below(file)->pMethods->xDeviceCharacteristics(below(file));
 }
 
+/* ---- The WAL index ---- */
+
+/* A reader without a writer in this process uses the default VFS, because another process may be the writer. */
+static int file_shm_map(sqlite3_file *file, int region, int bytes, int extend, void volatile **ret)
+{
+    struct file *f = database_of(file);
+    int rc = SQLITE_OK;
+    errno = 0;
+    if (f->wal_index.index == NULL && !f->maps_shm_file) {
+        rc = wal_index_join(&f->wal_index, f->name, f->is_writable);
+        f->maps_shm_file = rc == SQLITE_NOTFOUND;
+    }
+    if (f->maps_shm_file)
+        rc = check_space(below(file)->pMethods->xShmMap(below(file), region, bytes, extend, ret));
+    else if (rc == SQLITE_OK)
+        rc = wal_index_map(&f->wal_index, region, bytes, extend != 0, ret);
+    return check_errno(file, "open the -shm file of", rc);
+}
+
 static int file_shm_lock(sqlite3_file *file, int first, int n, int flags)
 {
-    return below(file)->pMethods->xShmLock(below(file), first, n, flags);
+    struct file *f = database_of(file);
+    if (f->wal_index.index != NULL)
+        return wal_index_lock(&f->wal_index, first, n, flags);
+    return f->maps_shm_file ? below(file)->pMethods->xShmLock(below(file), first, n, flags) : SQLITE_IOERR_SHMLOCK;
 }
 
 static void file_shm_barrier(sqlite3_file *file)
 {
-    below(file)->pMethods->xShmBarrier(below(file));
+    (void)file;
+    atomic_thread_fence(memory_order_seq_cst);
 }
 
 static int file_shm_unmap(sqlite3_file *file, int deletes)
 {
-    return below(file)->pMethods->xShmUnmap(below(file), deletes);
+    struct file *f = database_of(file);
+    if (f->wal_index.index != NULL)
+        wal_index_leave(&f->wal_index, deletes != 0);
+    return f->maps_shm_file ? below(file)->pMethods->xShmUnmap(below(file), deletes) : SQLITE_OK;
 }
 
 static const sqlite3_io_methods file_methods = {
@@ -194,7 +217,8 @@ static int vfs_open(sqlite3_vfs *vfs, const char *path, sqlite3_file *file, int 
     (void)vfs;
     *f = (struct file){.database = is_journal ? (struct file *)sqlite3_database_file_object(path) : f,
                        .name = path != NULL ? path : "a temporary file of SQLite",
-                       .is_wal = (flags & SQLITE_OPEN_WAL) != 0};
+                       .is_wal = (flags & SQLITE_OPEN_WAL) != 0,
+                       .is_writable = (flags & SQLITE_OPEN_READWRITE) != 0};
     below(file)->pMethods = NULL;
     errno = 0;
     int rc = default_vfs->xOpen(default_vfs, path, below(file), flags, ret_flags);

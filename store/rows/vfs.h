@@ -2,7 +2,7 @@
  *
  * The shim passes each failed read or sync to disk_report_failure(), returns a plain I/O error to SQLite, and fails all
  * later I/O of that connection. SQLite would otherwise turn some read errors into SQLITE_CORRUPT. The shim does not
- * look at the bytes that SQLite reads and writes. */
+ * look at the bytes that SQLite reads and writes. It keeps the WAL index in private memory (wal_index.h). */
 #pragma once
 #include <sqlite3.h>
 #include <stdbool.h>

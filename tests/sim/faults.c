@@ -339,7 +339,9 @@ static void fill_disk(const struct fault *f, struct sim_node *n)
         return;
     }
     n->full = n->wounded = true;
-    fakedisk_room(n->disk, fakedisk_used(n->disk) + f->what % FULL_ROOM_BYTES);
+    bool copies_on_write = f->what / FULL_ROOM_BYTES % 2 == 0;
+    fakedisk_copy_on_write(n->disk, copies_on_write);
+    fakedisk_room(n->disk, fakedisk_used(n->disk) + f->what % FULL_ROOM_BYTES / (copies_on_write ? 4 : 1));
     world_in(f->for_us, -1, find_room)->a = (uint64_t)n->index;
 }
 

@@ -1,4 +1,4 @@
-/* vfs.c - SQLite's files on the fake disks. WAL mode's shared index is memory of the process, as in production, and
+/* vfs.c - SQLite's files on the fake disks. WAL mode's shared index stands for a mapped file, and
  * goes with the last connection. Locks are kept honestly, though one thread seldom contends with itself. There are no
  * temporary files, because the store keeps those in memory. */
 #include "tests/sim/disks.h"
@@ -10,6 +10,7 @@
 #include <string.h>
 
 #define VFS_REGIONS 64
+#define MAPPED_PAGE_BYTES 4096
 #define LOOKASIDE_BYTES 128
 #define LOOKASIDE_N 1000
 #define VFS_LOCK_SLOTS SQLITE_SHM_NLOCK
@@ -253,6 +254,8 @@ static int vfs_shm_lock(sqlite3_file *base, int from, int n, int flags)
     if ((flags & SQLITE_SHM_UNLOCK) != 0)
         return shm_unlock(f, from, n);
     bool exclusive = (flags & SQLITE_SHM_EXCLUSIVE) != 0;
+    if (exclusive && !fakedisk_can_overwrite(f->disk, MAPPED_PAGE_BYTES))
+        fail("SIGBUS: a store into the mapped file %s-shm on a full copy-on-write disk", f->name);
     for (int i = from; i < from + n; i++) {
         int others = s->slot_readers[i] - ((f->slots_shared & 1u << i) != 0);
         if ((s->slot_writer[i] != NULL && s->slot_writer[i] != f) || (exclusive && others > 0))

@@ -56,7 +56,7 @@ struct fakedisk {
     struct queue lanes[IO_LANES], finished;
     uint64_t calls, reads, fail_at, room;
     enum fakedisk_fault fault;
-    bool powered;
+    bool powered, copies_on_write;
 };
 
 struct io_file {
@@ -314,6 +314,11 @@ uint64_t fakedisk_used(const struct fakedisk *d)
     return bytes;
 }
 
+bool fakedisk_can_overwrite(const struct fakedisk *d, uint64_t bytes)
+{
+    return !d->copies_on_write || fakedisk_used(d) + bytes <= d->room;
+}
+
 static bool has_room(const struct fakedisk *d, const struct inode *i, uint64_t end)
 {
     return end <= i->now_len || fakedisk_used(d) + (end - i->now_len) <= d->room;
@@ -423,7 +428,7 @@ static int disk_pwritev(struct io_file *f, const struct iovec *iov, int n, uint6
             inode_write(f->inode, iov, n / 2, offset); /* Half done. */
         return rc;
     }
-    if (!has_room(f->d, f->inode, offset + total(iov, n)))
+    if (!has_room(f->d, f->inode, offset + total(iov, n)) || !fakedisk_can_overwrite(f->d, total(iov, n)))
         return failed(IO_ENOSPC, "write");
     inode_write(f->inode, iov, n, offset);
     return rc;
@@ -700,6 +705,11 @@ void fakedisk_fail_at(struct fakedisk *d, uint64_t call, enum fakedisk_fault fau
 void fakedisk_room(struct fakedisk *d, uint64_t bytes)
 {
     d->room = bytes;
+}
+
+void fakedisk_copy_on_write(struct fakedisk *d, bool copies)
+{
+    d->copies_on_write = copies;
 }
 
 uint64_t fakedisk_space(const struct fakedisk *d)

@@ -45,6 +45,9 @@ void fakedisk_fail_at(struct fakedisk *d, uint64_t call, enum fakedisk_fault fau
 uint64_t fakedisk_used(const struct fakedisk *d); /* Bytes of all files. */
 /* Bytes the disk can hold; more fails with IO_ENOSPC. */
 void fakedisk_room(struct fakedisk *d, uint64_t bytes);
+/* On a copy-on-write disk, an overwrite needs free space too, until the old sectors are freed. */
+void fakedisk_copy_on_write(struct fakedisk *d, bool copies);
+bool fakedisk_can_overwrite(const struct fakedisk *d, uint64_t bytes);
 uint64_t fakedisk_space(const struct fakedisk *d); /* What is left of that, but at most 1 TiB. */
 bool fakedisk_powered(const struct fakedisk *d);
 /* The power is gone: every call fails. Close the log now; then fakedisk_crash() or fakedisk_kill(). */

@@ -1,4 +1,8 @@
-/* apply_watch.c - three observers read the mark: a handler for fatal signals, a thread, and the next startup. */
+/* apply_watch.c - three observers read the mark: a handler for fatal signals, a thread, and the next startup.
+ *
+ * The mark is in memory, because a mapped file raises SIGBUS on a full copy-on-write file system, and a write for each
+ * command would be slow. It is saved when the process fails. SIGKILL leaves no time for that, so after any unclean exit
+ * the node saves the mark before each entry that it replays. An entry that gets it killed again is then on record. */
 #include "node/server/member/apply_watch.h"
 #include "node/server/cluster/script_guard.h"
 #include "node/server/logging/log.h"
@@ -14,10 +18,11 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
 #define RECORD_VERSION 1
+#define CLOSED_CLEANLY UINT32_MAX /* In place of a cause. */
+#define SUSPECTS_BEYOND_LOG 1000  /* A follower can apply entries before it has written them. */
 #define SLOW_MS 5000
 #define BACKOFF_MS 5000
 #define DOUBLINGS_MAX 6
@@ -35,8 +40,9 @@ struct record {
 };
 
 struct apply_watch {
-    struct record *record; /* The mapped file, or `unmapped`. */
-    struct record unmapped;
+    struct record record;
+    int fd;                /* -1: the file cannot be opened. */
+    uint64_t last_suspect; /* The mark is saved for the entries up to this index. */
     struct store *store;
     struct watched_scripts scripts;
     uint64_t timeout_ms, retry_at_ms;
@@ -68,25 +74,52 @@ bool apply_failure_blames_entry(const struct apply_failure *f)
     return f->n > (f->cause == APPLY_KILLED ? 1u : 0u);
 }
 
-/* Returns whether the last process added to the failure. */
-static bool load(const char *dir, struct apply_failure *ret)
+static const char *path_in(const char *dir, char ret[PATH_MAX])
+{
+    snprintf(ret, PATH_MAX, "%.4000s/" APPLY_WATCH_FILE, dir);
+    return ret;
+}
+
+static struct record load(const char *dir)
 {
     char path[PATH_MAX];
     struct record r = {0};
-    *ret = (struct apply_failure){0};
-    snprintf(path, sizeof path, "%.4000s/" APPLY_WATCH_FILE, dir);
-    if (disk_read_file(path, &r, sizeof r) != (long)sizeof r || r.version != RECORD_VERSION)
-        return false;
-    *ret = r.earlier;
-    if (r.current.index == 0)
-        return false;
-    *ret = (struct apply_failure){r.current, r.current.index == r.earlier.mark.index ? r.earlier.n + 1 : 1, r.cause};
-    return true;
+    if (disk_read_file(path_in(dir, path), &r, sizeof r) != (long)sizeof r || r.version != RECORD_VERSION)
+        return (struct record){.cause = CLOSED_CLEANLY};
+    return r;
+}
+
+static struct apply_failure failure_of(const struct record *r)
+{
+    uint32_t n = r->current.index == r->earlier.mark.index ? r->earlier.n + 1 : 1;
+    return r->current.index != 0 ? (struct apply_failure){r->current, n, r->cause} : r->earlier;
+}
+
+/* An outdated record could blame an entry that was applied, so a failed write empties the file. */
+static bool save(const struct apply_watch *w)
+{
+    if (w->fd < 0 || disk_write(w->fd, &w->record, sizeof w->record, 0))
+        return w->fd >= 0;
+    int error = errno;
+    errno = ftruncate(w->fd, 0) == 0 ? error : errno;
+    return false;
+}
+
+/* Each command is saved only in an entry that has failed before. */
+static void on_mark(void *ctx)
+{
+    struct apply_watch *w = ctx;
+    const struct apply_mark *mark = &w->record.current;
+    if (mark->index > w->last_suspect)
+        store_on_mark(w->store, NULL, NULL);
+    else if (mark->position == 0 || mark->index == w->record.earlier.mark.index)
+        save(w);
 }
 
 void apply_failure_load(const char *dir, struct apply_failure *ret)
 {
-    load(dir, ret);
+    struct record r = load(dir);
+    *ret = failure_of(&r);
 }
 
 static void report(struct apply_watch *w, enum apply_cause cause)
@@ -95,11 +128,12 @@ static void report(struct apply_watch *w, enum apply_cause cause)
     const struct running_script *script = w->scripts.running;
     if (script->serial % 2 == 1)
         log_error("this node %s while running the script %s", verbs[cause], script->sha);
-    if (w->record->current.index == 0)
+    if (w->record.current.index == 0)
         return;
-    w->record->cause = cause;
+    w->record.cause = cause;
+    save(w);
     log_error("this node %s; see " APPLY_MARK_RUNBOOK,
-              apply_failure_text(&(struct apply_failure){w->record->current, 1, cause}, text));
+              apply_failure_text(&(struct apply_failure){w->record.current, 1, cause}, text));
 }
 
 void apply_watch_exiting(bool is_out_of_memory)
@@ -158,7 +192,7 @@ static void catch_signals(struct apply_watch *w)
 static void *watch(void *ctx)
 {
     struct apply_watch *w = ctx;
-    const struct apply_mark *mark = &w->record->current;
+    const struct apply_mark *mark = &w->record.current;
     char text[APPLY_MARK_TEXT_BYTES];
     for (struct stall stall = {0}; thread_sleep_ms(&w->thread, STALL_LOOK_MS_MAX);) {
         uint64_t before_ms = stall.ms, index = mark->index;
@@ -179,21 +213,14 @@ static void *watch(void *ctx)
 
 /* ---- Startup ---- */
 
-/* Writing first allocates the block, so that a full disk fails here and not in a page fault. */
-static struct record *map_file(const char *dir, struct record *initial)
+static void open_file(struct apply_watch *w, const char *dir)
 {
     char path[PATH_MAX];
-    void *mapped = MAP_FAILED;
-    snprintf(path, sizeof path, "%.4000s/" APPLY_WATCH_FILE, dir);
-    int fd = disk_open(path, O_RDWR | O_CREAT, 0600);
-    if (fd >= 0 && disk_write(fd, initial, sizeof *initial, 0))
-        mapped = mmap(NULL, sizeof *initial, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-    if (mapped == MAP_FAILED)
-        log_info("cannot map the file " APPLY_WATCH_FILE
-                 " (%s): only the log will name an entry in which this node fails",
+    w->fd = disk_open(path_in(dir, path), O_RDWR | O_CREAT, 0600);
+    if (!save(w))
+        log_info("cannot write the file " APPLY_WATCH_FILE
+                 " (%s): only the log may name an entry in which this node fails",
                  strerror(errno));
-    disk_close(fd);
-    return mapped != MAP_FAILED ? mapped : initial;
 }
 
 static uint64_t doubled(uint64_t ms, uint32_t times)
@@ -216,13 +243,16 @@ static void plan_retry(struct apply_watch *w, const struct apply_failure *f)
 }
 
 struct apply_watch *apply_watch_open(const char *dir, struct store *store, struct watched_scripts scripts,
-                                     uint64_t timeout_ms, void (*restart)(void))
+                                     uint64_t last_index, uint64_t timeout_ms, void (*restart)(void))
 {
     struct apply_watch *w = calloc(1, sizeof *w);
     if (w == NULL)
         return NULL;
-    struct apply_failure *f = &w->unmapped.earlier;
-    bool has_just_failed = load(dir, f) && f->mark.index > store_applied(store);
+    struct record before = load(dir);
+    w->record = (struct record){.version = RECORD_VERSION, .earlier = failure_of(&before)};
+    const struct apply_failure *f = &w->record.earlier;
+    bool has_just_failed = before.current.index > store_applied(store);
+    w->last_suspect = before.cause != CLOSED_CLEANLY || f->n > 0 ? last_index + SUSPECTS_BEYOND_LOG : 0;
     w->store = store;
     w->scripts = scripts;
     w->restart = restart;
@@ -230,15 +260,15 @@ struct apply_watch *apply_watch_open(const char *dir, struct store *store, struc
     w->timeout_ms = doubled(timeout_ms, f->cause == APPLY_HUNG ? f->n : 0);
     if (has_just_failed)
         plan_retry(w, f);
-    w->unmapped.version = RECORD_VERSION;
-    w->record = map_file(dir, &w->unmapped);
+    open_file(w, dir);
     catch_signals(w);
     thread_init(&w->thread);
     if (!thread_start(&w->thread, watch, w)) {
         apply_watch_close(w);
         return NULL;
     }
-    store_use_mark(store, &w->record->current);
+    store_use_mark(store, &w->record.current);
+    store_on_mark(store, on_mark, w);
     return w;
 }
 
@@ -249,20 +279,24 @@ void apply_watch_close(struct apply_watch *w)
     thread_release(&w->thread);
     restore_signals(w);
     active = NULL;
-    if (w->record != &w->unmapped)
-        munmap(w->record, sizeof *w->record);
+    if (w->record.current.index == 0)
+        w->record.cause = CLOSED_CLEANLY;
+    save(w);
+    disk_close(w->fd);
     free(w);
 }
 
 uint64_t apply_watch_poll(struct apply_watch *w)
 {
-    struct apply_failure *f = &w->record->earlier;
-    if (f->n > 0 && store_applied(w->store) >= f->mark.index)
+    struct apply_failure *f = &w->record.earlier;
+    if (f->n > 0 && store_applied(w->store) >= f->mark.index) {
         *f = (struct apply_failure){0};
+        save(w);
+    }
     return f->n > 0 && clock_monotonic_ms() < w->retry_at_ms ? f->mark.index : 0;
 }
 
 const struct apply_failure *apply_watch_failure(const struct apply_watch *w)
 {
-    return &w->record->earlier;
+    return &w->record.earlier;
 }

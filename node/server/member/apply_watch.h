@@ -1,6 +1,6 @@
 /* apply_watch.h - reports a log entry or a script in which this node crashes or hangs.
  *
- * The store's mark (apply_mark.h) is in a mapped file, so the next startup finds it even after SIGKILL. The file is
+ * The store's mark (apply_mark.h) is saved in a file, so that the next startup finds it. The file is
  * never fsynced, and no result depends on it. A process has at most one watch. Loop thread, unless stated otherwise. */
 #pragma once
 #include "store/apply_mark.h"
@@ -33,9 +33,10 @@ struct watched_scripts {
     void *ctx;
 };
 /* If one command takes timeout_ms (0: no limit), `restart` is called on another thread, and must not return. The limit
- * doubles with each failure, so that a command that is only slow finishes. NULL: no memory or no thread. */
+ * doubles with each failure, so that a command that is only slow finishes. NULL: no memory or no thread.
+ * last_index is that of the log. */
 struct apply_watch *apply_watch_open(const char *dir, struct store *store, struct watched_scripts scripts,
-                                     uint64_t timeout_ms, void (*restart)(void));
+                                     uint64_t last_index, uint64_t timeout_ms, void (*restart)(void));
 /* Call it after the store was closed. */
 void apply_watch_close(struct apply_watch *w);
 /* Call it regularly. Returns the index of an entry that must not be applied yet, or 0. Without this backoff, a node in a

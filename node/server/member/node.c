@@ -23,6 +23,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define SPACE_REPORT_MS 2000       /* At least, between two lines about free space. */
 #define SILENT_VOTER_WAIT_MS 60000 /* Twice the time for which name servers in Kubernetes cache an address. */
 #define NODE_TICK_MS 10            /* While requests wait: deadlines and retries. */
 #define NODE_LEASE_MS 5 /* Every change of leader takes twice as long more. Nodes of other versions rely on it. */
@@ -177,6 +178,30 @@ static void note_reached_voters(struct node *n)
         if (awaits_silent || links_half_linked(n->links, id))
             n->awaited_voter = id;
     }
+}
+
+static void report_disk_space(struct node *n)
+{
+    struct replica_status s;
+    if (node_now_ms(n) < n->next_space_report_ms)
+        return;
+    replica_status(n->cluster.replica, &s);
+    enum disk_space space = s.waits_for_space ? DISK_FULL : s.has_reserve ? DISK_HAS_SPACE : DISK_LOW;
+    if (space == n->reported_space)
+        return;
+    if (space == DISK_FULL)
+        log_error(
+            "the disk of %s is full: the Raft log cannot be written, so this node stores no more writes, not even "
+            "deletes; free space or enlarge the disk",
+            n->config.data_dir);
+    else if (space == DISK_LOW)
+        log_warning(
+            "the disk of %s is nearly full (disk_reserve_bytes): as leader, this node rejects writes that add data",
+            n->config.data_dir);
+    else
+        log_info("the disk of %s has free space again", n->config.data_dir);
+    n->reported_space = space;
+    n->next_space_report_ms = node_now_ms(n) + SPACE_REPORT_MS;
 }
 
 static void on_log(void *ctx, int level, const char *text)
@@ -336,6 +361,7 @@ static void on_check(uv_check_t *h)
     cluster_apply(&n->cluster);
     note_catching_up(n);
     note_reached_voters(n);
+    report_disk_space(n);
     flush(n);
 }
 
@@ -639,8 +665,10 @@ static void announce_script(void *ctx)
 static int open_apply_watch(struct node *n, const struct node_clients *clients, char error[256])
 {
     const struct watched_scripts scripts = {&n->cluster.script_guard.running, announce_script, &n->cluster};
-    n->apply_watch =
-        apply_watch_open(n->config.data_dir, n->cluster.store, scripts, n->config.apply_timeout_ms, clients->restart);
+    struct replica_status s;
+    replica_status(n->cluster.replica, &s);
+    n->apply_watch = apply_watch_open(n->config.data_dir, n->cluster.store, scripts, s.last, n->config.apply_timeout_ms,
+                                      clients->restart);
     if (n->apply_watch == NULL) {
         snprintf(error, 256, "out of memory or threads");
         return NODE_EXIT_INTERNAL;

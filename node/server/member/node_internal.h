@@ -41,6 +41,8 @@ struct backup_time {
     uint64_t asked; /* A bit for each peer, by its ID modulo 64, that was asked since asked_ms and is still linked. */
 };
 
+enum disk_space { DISK_HAS_SPACE, DISK_LOW, DISK_FULL };
+
 struct node {
     uv_loop_t *loop;
     uint64_t woke_ms; /* When the loop last had something to read. */
@@ -100,6 +102,8 @@ struct node {
     uint64_t caught_up_ms;
     bool has_reached_voters; /* Since then, it was once linked to all voters. */
     uint64_t awaited_voter;
+    enum disk_space reported_space;
+    uint64_t next_space_report_ms;
     void (*on_damaged)(void *ctx);
     void *damaged_ctx;
 

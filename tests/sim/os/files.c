@@ -3,6 +3,7 @@
 #include "tests/sim/disks.h"
 #include "tests/sim/os/tcp.h"
 #include "tests/sim/os/wrap.h"
+#include "tests/sim/world.h"
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -10,6 +11,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <sys/file.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -23,6 +25,7 @@ WRAPPED(faccessat);
 WRAPPED(fdopendir);
 WRAPPED(mkdir);
 WRAPPED(flock);
+WRAPPED(mmap);
 WRAPPED(fstat);
 WRAPPED(statvfs);
 WRAPPED(fstatvfs);
@@ -119,10 +122,20 @@ int __wrap_fcntl(int fd, int command, ...)
     va_start(args, command);
     long argument = va_arg(args, long);
     va_end(args);
-    if (disks_file(fd) == NULL || command != F_SETFD)
+    if (disks_file(fd) == NULL)
         return __real_fcntl(fd, command, argument);
-    disks_file(fd)->survives_exec = (argument & FD_CLOEXEC) == 0;
+    if (command == F_SETFD)
+        disks_file(fd)->survives_exec = (argument & FD_CLOEXEC) == 0;
+    if (command == F_OFD_GETLK) /* No other process holds a lock. */
+        ((struct flock *)argument)->l_type = F_UNLCK;
     return 0;
+}
+
+void *__wrap_mmap(void *at, size_t len, int protection, int flags, int fd, off_t offset)
+{
+    if (disks_file(fd) != NULL)
+        fail("a file of the data directory is mapped: a full or failing disk would raise SIGBUS");
+    return __real_mmap(at, len, protection, flags, fd, offset);
 }
 
 int __wrap_fstat(int fd, struct stat *ret)

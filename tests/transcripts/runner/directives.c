@@ -217,7 +217,8 @@ static void run_heal(struct words args)
 static void run_disk(struct words args)
 {
     struct sim_node *n = node_argument(args, 0);
-    const char *how = argument(args, 1, "'hangs', 'flush-hangs', 'slow', 'free', 'full', 'fails' or 'works'");
+    const char *how =
+        argument(args, 1, "'hangs', 'flush-hangs', 'slow', 'free', 'full', 'cow-full', 'fails' or 'works'");
     if (strcmp(how, "hangs") == 0 || strcmp(how, "flush-hangs") == 0) {
         n->disk_hangs = true;
         n->only_flushes_hang = strcmp(how, "hangs") != 0;
@@ -226,7 +227,8 @@ static void run_disk(struct words args)
     } else if (strcmp(how, "free") == 0) {
         long bytes = number_in(argument(args, 2, "the free space"), INT32_MAX, "a number of bytes");
         fakedisk_room(n->disk, fakedisk_used(n->disk) + (uint64_t)bytes);
-    } else if (strcmp(how, "full") == 0) {
+    } else if (strcmp(how, "full") == 0 || strcmp(how, "cow-full") == 0) {
+        fakedisk_copy_on_write(n->disk, strcmp(how, "full") != 0);
         fakedisk_room(n->disk, fakedisk_used(n->disk));
     } else if (strcmp(how, "fails") == 0) {
         fakedisk_fail_at(n->disk, fakedisk_calls(n->disk), FAKEDISK_SYNC);
@@ -237,7 +239,9 @@ static void run_disk(struct words args)
         n->disk_hangs = false;
         n->sync_us = 0;
     } else {
-        step_fail("expected 'hangs', 'flush-hangs', 'slow', 'free', 'full', 'fails' or 'works', but found '%s'", how);
+        step_fail(
+            "expected 'hangs', 'flush-hangs', 'slow', 'free', 'full', 'cow-full', 'fails' or 'works', but found '%s'",
+            how);
     }
     n->wounded = strcmp(how, "works") != 0;
 }

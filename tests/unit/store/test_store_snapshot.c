@@ -1,6 +1,7 @@
 /* test_store_snapshot.c - the whole state as one file: made while the store works, judged before it is believed, put in
  * its place whole. */
 #include "tests/support/store_history.h"
+#include "store/rows/vfs.h"
 #include "tests/support/unit.h"
 #include <pthread.h>
 #include <sqlite3.h>
@@ -225,7 +226,7 @@ TEST(installing_heals_a_damaged_file)
     advance(f, 50);
     assert_int_equal(store_flush_now(f->store), 0);
     fixture_path(path, f->dir, STORE_FILE);
-    assert_int_equal(sqlite3_open(path, &db), SQLITE_OK);
+    assert_int_equal(sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, vfs_name()), SQLITE_OK);
     assert_int_equal(sqlite3_exec(db, "DROP TABLE keys", NULL, NULL, NULL), SQLITE_OK);
     sqlite3_close(db);
     advance(f, 60);

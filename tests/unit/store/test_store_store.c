@@ -3,6 +3,7 @@
 #include "tests/support/store_fixture.h"
 #include "store/base/little.h"
 #include "store/rows/rows.h"
+#include "store/rows/vfs.h"
 #include "tests/support/size.h"
 #include "tests/support/unit.h"
 #include <sqlite3.h>
@@ -340,7 +341,7 @@ static void assert_refused(struct fixture *f, const struct store_options *o, int
 static void run_sql(const char *path, const char *sql)
 {
     sqlite3 *db;
-    assert_int_equal(sqlite3_open(path, &db), SQLITE_OK);
+    assert_int_equal(sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, vfs_name()), SQLITE_OK);
     assert_int_equal(sqlite3_exec(db, sql, NULL, NULL, NULL), SQLITE_OK);
     sqlite3_close(db);
 }
