@@ -249,7 +249,10 @@ static void restart_with(char *variable)
 bool daemon_restore_files(int *ret_status)
 {
     sigset_t none;
+    if (getenv(RESTORE_FILES_VARIABLE) != NULL)
+        log_take_stderr();
     *ret_status = restore_files_inherited();
+    log_flush();
     sigemptyset(&none);
     pthread_sigmask(SIG_SETMASK, &none, NULL);
     return *ret_status == RESTORE_FILES_CONTINUE;
