@@ -1,6 +1,6 @@
 /* work_script.c - scripts that call TIME, alone and in transactions, while wall clocks are faulty. From feature level 5:
  *   - each reading is later than the one before it, and than all that were answered before its request began;
- *   - the time keeps pace with real time when wall clocks step back;
+ *   - the time keeps pace with the replicated clock when wall clocks step back;
  *   - one wrong wall clock does not move the time ahead.
  * Other scripts count and read the count, with large replies. From level 5, some are tried as reads:
  *   - the count is linearizable, each script counts once, and its reply is intact, also after a failover;
@@ -14,7 +14,7 @@
 #include "tests/sim/workloads/workload.h"
 
 #define AHEAD_MS_MAX 60000 /* Monotonic clocks may be fast, and the time keeps their pace. */
-#define PACE_US_MIN 1500000
+#define PACE_MS_MIN 500
 
 #define NOW "local function now() local t = redis.call('TIME') return t[1] * 1000000 + t[2] end "
 static const char read_time[] = NOW "return {now(), now()}";
@@ -49,12 +49,15 @@ static struct {
 } counter;
 
 static struct reading {
-    uint64_t time_us, answered_us;
-} latest, calm;
+    uint64_t time_us, stamped_ms;
+} paced;
+static uint64_t latest_us;
+static uint64_t stamped_ms; /* The replicated clock of the latest entry that was applied. */
 
 static void begin(void)
 {
-    latest = calm = (struct reading){0};
+    paced = (struct reading){0};
+    latest_us = stamped_ms = 0;
     memset(&counter, 0, sizeof counter);
 }
 
@@ -64,7 +67,8 @@ static void choose(struct op *op)
     bool lacks_memory = op->value >= LEVEL_FOURTH && percent(CHANCE_CLIENTS, 3);
     op->kind = (int)(lacks_memory ? below(CHANCE_CLIENTS, TIME_READ) : between(CHANCE_CLIENTS, TIME_READ, KINDS - 1));
     op->is_write = op->kind != TIME_READ_ONLY && (op->value < LEVEL_FIFTH || percent(CHANCE_CLIENTS, 40));
-    op->floor = op->kind < COUNT_READ ? latest.time_us : counter.highest;
+    op->floor = op->kind < COUNT_READ ? latest_us : counter.highest;
+    op->key = stamped_ms;
     counter.begun += op->kind >= COUNT;
 }
 
@@ -107,13 +111,14 @@ static uint64_t check_order(struct response r, uint64_t floor_us)
     return floor_us;
 }
 
-/* The replicated clock stalls without a leader, so the pace is known only in a calm cluster. */
+/* An operation's stamp is at least op->key, and at most stamped_ms when it is answered. */
 static void check_pace(const struct op *op, uint64_t time_us)
 {
-    if (calm.time_us == 0 && clients_are_calm(op->began_us))
-        calm = (struct reading){time_us, world.now_us};
-    if (calm.time_us != 0 && op->began_us > calm.answered_us + PACE_US_MIN && time_us < calm.time_us + PACE_US_MIN / 10)
+    if (op->key < paced.stamped_ms + PACE_MS_MIN)
+        return;
+    if (time_us < paced.time_us + (op->key - paced.stamped_ms) * 1000 / 2)
         fail("TIME in scripts stalls at %llu", (unsigned long long)time_us);
+    paced = (struct reading){time_us, stamped_ms};
 }
 
 /* Returns the count. */
@@ -139,8 +144,8 @@ static void time_answered(const struct op *op, struct response r)
     if (us / 1000 > wall_highest_ms() + AHEAD_MS_MAX)
         fail("TIME in a script is %llu ms ahead of the majority", (unsigned long long)(us / 1000 - wall_highest_ms()));
     check_pace(op, us);
-    if (us > latest.time_us)
-        latest = (struct reading){us, world.now_us};
+    if (us > latest_us)
+        latest_us = us;
     tally("script: readings of TIME", 1);
 }
 
@@ -187,6 +192,9 @@ static void check_node(int node)
 
 void work_script_check_entry(uint64_t index, struct bytes entry)
 {
+    struct batch_header h;
+    if (batch_header_decode(entry.base, entry.len, &h) == 0 && h.clock_ms > stamped_ms)
+        stamped_ms = h.clock_ms;
     if (counter.begun > 0 && memmem(entry.base, entry.len, FILLER, strlen(FILLER)) != NULL)
         fail("entry %llu holds a large reply of a script", (unsigned long long)index);
 }
