@@ -21,7 +21,8 @@ struct shared {
     struct fakedisk *disk;
     char name[64];
     unsigned refs;
-    int readers;                       /* Connections with a lock of SHARED or higher. */
+    bool had_space; /* When it was opened. Otherwise SQLite would have got an error, and not a signal. */
+    int readers;    /* Connections with a lock of SHARED or higher. */
     struct file *reserved, *exclusive; /* Who holds RESERVED; who PENDING or EXCLUSIVE. */
     void *regions[VFS_REGIONS];
     int slot_readers[VFS_LOCK_SLOTS];
@@ -64,6 +65,7 @@ static struct shared *share(struct fakedisk *disk, const char *name)
     s->disk = disk;
     snprintf(s->name, sizeof s->name, "%s", name);
     s->refs = 1;
+    s->had_space = fakedisk_can_overwrite(disk, MAPPED_PAGE_BYTES);
     s->next = all_shared;
     all_shared = s;
     return s;
@@ -254,7 +256,7 @@ static int vfs_shm_lock(sqlite3_file *base, int from, int n, int flags)
     if ((flags & SQLITE_SHM_UNLOCK) != 0)
         return shm_unlock(f, from, n);
     bool exclusive = (flags & SQLITE_SHM_EXCLUSIVE) != 0;
-    if (exclusive && !fakedisk_can_overwrite(f->disk, MAPPED_PAGE_BYTES))
+    if (s->had_space && !fakedisk_can_overwrite(f->disk, MAPPED_PAGE_BYTES)) /* Even a reader stores its read mark. */
         fail("SIGBUS: a store into the mapped file %s-shm on a full copy-on-write disk", f->name);
     for (int i = from; i < from + n; i++) {
         int others = s->slot_readers[i] - ((f->slots_shared & 1u << i) != 0);
