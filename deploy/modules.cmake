@@ -39,6 +39,9 @@ module(store/ops store/text store/codec store/rows store/context store/types sto
 module(store/dump store/text store/codec store/rows store/files store/context store/types store/coordination
   store/jobs store/ops lib_sqlite)
 
+# rebuilding a corrupt state file from the intact rows of several copies
+module(store/salvage store/codec store/rows store/files store/context store/coordination lib_sqlite)
+
 # Lua scripts inside the state machine
 module(store/script store/text store/codec store/rows store/context store/coordination store/ops lib_lua lib_ssl
   lib_xxhash)
@@ -139,8 +142,8 @@ module(node/cli/bridge node/resp node/client lib_sockets)
 module(node/cli/transfer store/files node/resp node/client lib_sockets)
 
 # offline recovery: choosing the best source, building a new data directory
-module(node/cli/recover store/text store/codec store/rows store/files store raft/io raft/log raft node/server/member
-  node/server/commands lib_uv)
+module(node/cli/recover store/text store/codec store/rows store/files store/salvage store raft/io raft/log raft
+  node/server/member node/server/commands node/cli/transfer lib_uv)
 
 # import and export of keys and jobs: backups, JSON, Redis, etcd, Consul and Sloth Runner
 module(node/cli/import store/text store/codec store/dump node/resp node/values node/settings node/client

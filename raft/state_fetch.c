@@ -92,7 +92,9 @@ static void say_again(struct replica *r)
     if (r->receiving.state != RECEIVE_IDLE || replica_now(r) < f->said_ms + FETCH_SAY_MS)
         return;
     if (f->said_ms != 0)
-        replica_say(r, 1, "still waiting for a snapshot: %s",
+        replica_say(r, 1,
+                    "still waiting for a snapshot: %s. If no node has a state, stop all nodes and use 'holdfast "
+                    "recover'; see docs/operating/runbook.md#every-node-has-corrupt-files",
                     f->words[0] != '\0' ? f->words : "no node has replied yet");
     f->said_ms = replica_now(r);
 }

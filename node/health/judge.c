@@ -435,6 +435,14 @@ static void judge_lag(struct report *r, const struct report_node *node)
     }
 }
 
+static bool has_node_with_state(const struct report *r)
+{
+    for (int i = 0; i < r->n_nodes; i++)
+        if (r->nodes[i].up && r->nodes[i].healing == 0)
+            return true;
+    return r->followed_id != 0;
+}
+
 /* A state that was damaged is replaced by the node itself: how far it is with that. */
 static void judge_healing(struct report *r, const struct report_node *node)
 {
@@ -452,7 +460,10 @@ static void judge_healing(struct report *r, const struct report_node *node)
     else if (node->healing != 0)
         report_find(r, FINDING_WRONG, "%s has no state and is waiting to resync from another node%s%s", node->name,
                     waits_for[0] != '\0' ? ": " : "", waits_for);
-    if (node->healing != 0)
+    if (node->healing != 0 && !has_node_with_state(r))
+        report_advise(r, "start any node that is down; if no node has a state, 'holdfast recover' combines their "
+                         "corrupt files: see " RUNBOOK_ALL_CORRUPT);
+    else if (node->healing != 0)
         report_advise(r, "wait until %s has resynced (holdfast status --watch), then test its disk", node->name);
 }
 

@@ -197,6 +197,22 @@ int store_quarantine_diverged(const char *dir, uint64_t index, char error[256],
 
 /* ---- Out of quarantine ---- */
 
+static bool has_diverged(const char *name, const char *excluded)
+{
+    return strstr(name, QUARANTINE_DIVERGED) != NULL || strcmp(name, excluded) == 0;
+}
+
+int store_each_quarantined(const char *dir, const char *excluded, void (*each)(void *ctx, const char *name), void *ctx,
+                           char error[256])
+{
+    struct listing kept;
+    int rc = list(dir, error, &kept);
+    for (size_t i = 0; rc == 0 && i < kept.n; i++)
+        if (!has_diverged(kept.names[i], excluded))
+            each(ctx, kept.names[i]);
+    return rc;
+}
+
 static bool is_wanted(const struct quarantine_search *search, const struct copy_info *info)
 {
     return info->state.applied >= search->min_applied &&
@@ -209,7 +225,7 @@ static int examine(const struct quarantine_search *search, const char *name, cha
 {
     char path[QUARANTINE_PATH_MAX];
     struct copy_info info;
-    if (strstr(name, QUARANTINE_DIVERGED) != NULL || strcmp(name, search->excluded) == 0)
+    if (has_diverged(name, search->excluded))
         return 0;
     int rc = copy_look(path_of(search->dir, name, "", path), false, error, &info);
     if (rc == 0 && is_wanted(search, &info)) {

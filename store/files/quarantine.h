@@ -25,5 +25,8 @@ struct quarantine_search {
  * STORE_EMISSING (there is none), STORE_EIO, STORE_ENOMEM. */
 int store_find_quarantined(const struct quarantine_search *search, char error[256],
                            char ret_name[STORE_QUARANTINE_NAME_MAX]);
-/* Makes that file the one with which the next store_open() replaces the state file. */
+/* Calls `each` with the name of every quarantined file that has not diverged. Errors: STORE_EIO. */
+int store_each_quarantined(const char *dir, const char *excluded, void (*each)(void *ctx, const char *name), void *ctx,
+                           char error[256]);
+/* Makes a quarantined file the one with which the next store_open() replaces the state file. */
 int store_unquarantine(const char *dir, const char *name, char error[256]);

@@ -567,6 +567,13 @@ int schema_prepare_filter(sqlite3 *db, enum space space, sqlite3_stmt **ret)
     return schema_prepare_in(db, "SELECT " SCHEMA_ROW " FROM", space, condition, ret);
 }
 
+int schema_prepare_from(sqlite3 *db, enum space space, sqlite3_stmt **ret)
+{
+    if (shares_table(space))
+        return schema_prepare_in(db, "SELECT " SCHEMA_ROW ", hash FROM", space, "hash >= ?1 ORDER BY hash", ret);
+    return schema_prepare_in(db, "SELECT " SCHEMA_ROW ", rowid FROM", space, "rowid >= ?1 ORDER BY rowid", ret);
+}
+
 const void *schema_column_bytes(sqlite3_stmt *stmt, int at, size_t *ret_len)
 {
     const void *bytes = sqlite3_column_blob(stmt, at);

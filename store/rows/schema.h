@@ -78,6 +78,8 @@ int schema_prepare_get(sqlite3 *db, enum space space, sqlite3_stmt **ret);
 /* Selects SCHEMA_ROW, in the order of (hash, key), of at least the rows whose type is in the bit mask ?1 or whose value
  * has ?2 bytes. */
 int schema_prepare_filter(sqlite3 *db, enum space space, sqlite3_stmt **ret);
+/* Selects SCHEMA_ROW and the row's position, in the order of the table, from position ?1 on. It uses no index. */
+int schema_prepare_from(sqlite3 *db, enum space space, sqlite3_stmt **ret);
 /* Run the second, bound. ret_elsewhere: nothing was done, as there is such a row, but not in its place. */
 int schema_run_insert(sqlite3_stmt *insert, bool *ret_elsewhere);
 /* Bind ?1 to ?8: SCHEMA_ROW. */

@@ -24,7 +24,7 @@ set(wrapped
   pthread_cond_clockwait pthread_cond_signal pthread_cond_broadcast nanosleep clock_nanosleep setpriority) # os/threads.c
 list(TRANSFORM wrapped PREPEND LINKER:--wrap=)
 add_library(simulator OBJECT ${sources} ../support/fakedisk.c)
-target_link_libraries(simulator PUBLIC hf_node_server)
+target_link_libraries(simulator PUBLIC hf_store_salvage hf_node_server)
 target_link_options(simulator PUBLIC ${wrapped})
 
 add_executable(sim main.c)

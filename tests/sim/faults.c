@@ -4,6 +4,7 @@
 #include "tests/sim/clients.h"
 #include "tests/sim/daemons.h"
 #include "tests/sim/damaged_logs.h"
+#include "tests/sim/damaged_states.h"
 #include "tests/sim/deleted_files.h"
 #include "tests/sim/lost_logs.h"
 #include "tests/sim/members.h"
@@ -58,7 +59,7 @@ enum fault_kind {
     FAULT_OLD_DISK,
     FAULT_LOSE_PAGE,
     FAULT_LOSE_LOG,
-    FAULT_DAMAGE_LOGS,
+    FAULT_DAMAGE_ALL,
     FAULT_DELETE_FILES,
     FAULT_AT_CHANGES, /* Who changes the members loses power, or is cut off, in the middle of it. */
     FAULT_ABANDONED_TRANSFERS,
@@ -75,7 +76,7 @@ enum fault_kind {
 /* These reach into a node's replica from outside of its process. */
 #define CORE_KINDS (CONTRIVED_KINDS | 1ull << FAULT_POWER_AT_VOTES)
 #define TRANSFERS_PERCENT 20  /* The share of the other runs that also have abandoned transfers. */
-#define LOG_DAMAGE_PERCENT 30 /* Likewise with damage in all logs. */
+#define LOG_DAMAGE_PERCENT 30 /* Likewise with damage on all disks. */
 #define LONG_CUTS_PERCENT 25  /* Of the runs with whole nodes. */
 #define DELETIONS_PERCENT 20  /* Likewise. */
 #define STALLS_SHORTER 20     /* Than pauses: a turn of the loop that takes seconds is another fault. */
@@ -131,7 +132,7 @@ static const struct {
     [FAULT_OLD_DISK] = {"disk as it was", 0, 2000},
     [FAULT_LOSE_PAGE] = {"lost page of the state", 0, 0},
     [FAULT_LOSE_LOG] = {"damaged log", 0, 500},
-    [FAULT_DAMAGE_LOGS] = {"damage in all logs", 0, 500},
+    [FAULT_DAMAGE_ALL] = {"damage on all disks", 0, 500},
     [FAULT_DELETE_FILES] = {"files deleted under running nodes", 0, 0},
     [FAULT_AT_CHANGES] = {"trouble at changes of members", 0, 3000},
     [FAULT_ABANDONED_TRANSFERS] = {"slow commits and abandoned transfers", 0, 3000},
@@ -463,7 +464,8 @@ static void happen_to(const struct fault *f, struct sim_node *n)
     case FAULT_LOSE_LOG:
         lost_logs_damage(n->index, f->for_us);
         break;
-    case FAULT_DAMAGE_LOGS:
+    case FAULT_DAMAGE_ALL:
+        damaged_states_check();
         damaged_logs_damage(f->for_us);
         break;
     case FAULT_DELETE_FILES:
@@ -689,7 +691,7 @@ void faults_begin(const struct fault_options *o)
         draw_up_log_damage(o, FAULT_LOSE_LOG);
     else if (!profile.whole && !profile.pages_lost && some != OUSTED_KINDS && some != CONTRIVED_KINDS &&
              percent(CHANCE_LOGS, LOG_DAMAGE_PERCENT))
-        draw_up_log_damage(o, FAULT_DAMAGE_LOGS);
+        draw_up_log_damage(o, FAULT_DAMAGE_ALL);
     if (!profile.whole && some != OUSTED_KINDS && some != CONTRIVED_KINDS &&
         percent(CHANCE_TRANSFERS, TRANSFERS_PERCENT))
         draw_up_transfers(o);

@@ -61,7 +61,9 @@ const struct ctl_command recover_command = {
         .summary = "Build a new cluster offline from data directories or backups",
         .details = "Use this command when a cluster has permanently lost its quorum. Each COPY is a backup or the "
                    "data directory of a stopped node, and its data is not modified. The state of one copy is "
-                   "combined with the log of another if that recovers more writes. Corrupt logs are joined.",
+                   "combined with the log of another if that recovers more writes. If every log or "
+                   "state file is corrupt, their intact parts are combined, and the rows that are intact nowhere are "
+                   "listed. That needs space for two state files in TMPDIR.",
         .is_offline = true,
         .exits = "0\tSuccess.\n"
                  "7\tThe new data directory could not be written.\n"

@@ -2,6 +2,7 @@
 #include "node/cli/full/recovery.h"
 #include "node/cli/backup/paused.h"
 #include "node/cli/full/replay_guard.h"
+#include "node/cli/full/salvage_report.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/progress.h"
 #include "node/cli/cluster/report.h"
@@ -19,6 +20,7 @@ struct recovery {
     struct remains *all;
     size_t n;
     struct plan plan;
+    struct salvaged salvaged;
     struct rebuild rebuild;
     struct progress progress;
     struct paused paused;
@@ -171,11 +173,11 @@ static enum ctl_exit print_json(const struct recovery *v)
     json_t *made = b->into == NULL ? json_null()
                                    : json_pack("{s:s, s:I, s:I}", "cluster_id", b->join.cluster_id, "id",
                                                (json_int_t)b->join.node_id, "keys", (json_int_t)b->keys);
-    return ctl_print_json(json_pack("{s:o, s:o, s:o, s:b, s:I, s:I, s:b, s:o, s:o}", "copies", copies, "state_from",
-                                    json_path(p->state), "log_from", json_path(p->log), "logs_joined",
-                                    p->log != NULL && p->log->is_joined, "index", (json_int_t)p->index, "term",
-                                    (json_int_t)p->term, "complete", p->is_complete, "missing",
-                                    report_json_text(p->words), "made", made));
+    return ctl_print_json(json_pack("{s:o, s:o, s:o, s:o, s:b, s:I, s:I, s:b, s:o, s:o}", "copies", copies, "salvaged",
+                                    salvage_report_json(&v->salvaged), "state_from", json_path(p->state), "log_from",
+                                    json_path(p->log), "logs_joined", p->log != NULL && p->log->is_joined, "index",
+                                    (json_int_t)p->index, "term", (json_int_t)p->term, "complete", p->is_complete,
+                                    "missing", report_json_text(p->words), "made", made));
 }
 
 /* ---- Doing it ---- */
@@ -190,16 +192,55 @@ static void warn_if_diverged(const struct remains *a, const struct remains *b)
                 a->path, b->path, a->copy.state.applied);
 }
 
-/* Combines the intact parts of the copies only if that can add something. */
+static bool suffices(const struct plan *p, uint64_t until)
+{
+    return p->mixes_clusters || p->is_complete || (p->index != 0 && until != UINT64_MAX);
+}
+
+static void note_lost_rows(struct plan *p, const struct losses *losses)
+{
+    char rest[PLAN_WORDS_BYTES] = "";
+    if (!p->is_complete)
+        snprintf(rest, sizeof rest, "; and %.400s", p->words);
+    p->is_complete = false;
+    snprintf(p->words, sizeof p->words,
+             "the rows that could not be salvaged, and the writes after index %" PRIu64 " that depend on them%.410s",
+             losses->index, rest);
+}
+
+/* Combines the intact parts of the copies only if that can add something. A state is salvaged only if no intact state
+ * and log lead to its index. */
 static enum ctl_exit choose_plan(struct recovery *v, uint64_t until)
 {
     char error[256];
-    bool has_plan = plan_make(v->all, v->n, until, &v->plan);
-    if (v->plan.mixes_clusters || (has_plan && (v->plan.is_complete || until != UINT64_MAX)))
-        return has_plan ? CTL_OK : ctl_say(CTL_INPUT, "%s", v->plan.words);
-    if (!joined_add(v->all, &v->n, until, error))
-        return ctl_say(CTL_INPUT, "cannot join the logs: %s", error);
-    return plan_make(v->all, v->n, until, &v->plan) ? CTL_OK : ctl_say(CTL_INPUT, "%s", v->plan.words);
+    size_t n_copies = v->n;
+    plan_make(v->all, v->n, until, &v->plan);
+    if (!suffices(&v->plan, until)) {
+        if (!joined_add(v->all, &v->n, until, error))
+            return ctl_say(CTL_INPUT, "cannot join the logs: %s", error);
+        plan_make(v->all, v->n, until, &v->plan);
+    }
+    if (!suffices(&v->plan, until)) {
+        progress_say(&v->progress, "salvaging corrupt state files");
+        bool ok = salvaged_make(&v->salvaged, v->all, n_copies, v->plan.index, until, error);
+        progress_end(&v->progress);
+        if (!ok)
+            return ctl_say(CTL_INPUT, "cannot salvage the state: %s. TMPDIR needs space for two state files", error);
+        if (v->salvaged.trouble[0] != '\0')
+            ctl_say(CTL_OK, "warning: cannot salvage %s", v->salvaged.trouble);
+    }
+    if (v->salvaged.owner != NULL) {
+        while (v->n > n_copies)
+            remains_close(&v->all[--v->n]);
+        if (!joined_add(v->all, &v->n, until, error))
+            return ctl_say(CTL_INPUT, "cannot join the logs: %s", error);
+    }
+    remains_share_members(v->all, v->n);
+    if (!plan_make(v->all, v->n, until, &v->plan))
+        return ctl_say(CTL_INPUT, "%s", v->plan.words);
+    if (v->salvaged.losses.n > 0)
+        note_lost_rows(&v->plan, &v->salvaged.losses);
+    return CTL_OK;
 }
 
 static enum ctl_exit make_plan(struct recovery *v, int n, char **paths)
@@ -218,8 +259,10 @@ static enum ctl_exit make_plan(struct recovery *v, int n, char **paths)
     enum ctl_exit status = choose_plan(v, until != 0 ? until : UINT64_MAX);
     if (status != CTL_OK)
         return status;
-    if (!v->options->json)
+    if (!v->options->json) {
+        salvage_report_print(&v->salvaged);
         print_plan(&v->plan);
+    }
     for (int i = 0; i < n; i++)
         for (int k = 0; k < i; k++)
             warn_if_diverged(&v->all[k], &v->all[i]);
@@ -338,6 +381,9 @@ static enum ctl_exit apply(struct recovery *v)
         return CTL_USAGE;
     if (read_skips(option_text(v->options, "omit-command"), &v->plan, &v->rebuild.skips) != CTL_OK)
         return CTL_USAGE;
+    if (losses_include_default_user(&v->salvaged.losses) && !v->rebuild.forgets_users)
+        return ctl_say(CTL_INPUT, "the user 'default' may be lost, which could leave the cluster without a password: "
+                                  "add a backup to the copies, or use --forget-users and create the users again");
     v->rebuild.successor = choose_successor(v);
     bool ok = rebuild_run(&v->rebuild);
     progress_end(&v->progress);
@@ -377,6 +423,7 @@ static enum ctl_exit recover(struct ctl *ctl, struct apply_mark *mark)
     while (v.n > 0)
         remains_close(&v.all[--v.n]);
     free(v.all);
+    salvaged_release(&v.salvaged);
     paused_release(&v.paused);
     return status;
 }

@@ -199,3 +199,29 @@ struct log_id remains_log_end(const struct remains *r)
     struct log_id last = {log_term_at(r->log, log_last(r->log)), log_last(r->log)};
     return log_id_max(last, log_lost(r->log));
 }
+
+bool remains_replace_state(struct remains *r, const char *path, char error[256])
+{
+    snprintf(r->state_path, sizeof r->state_path, "%.*s", PATH_MAX - 1, path);
+    char trouble[sizeof r->state_trouble];
+    memcpy(trouble, r->state_trouble, sizeof trouble);
+    r->has_state = false;
+    look_at_state(r, error);
+    memcpy(r->state_trouble, trouble, sizeof trouble);
+    if (r->has_state && r->log != NULL) {
+        remains_find_members(r, r->copy.state.applied);
+        find_identity(r);
+    }
+    return r->has_state;
+}
+
+void remains_share_members(struct remains *all, size_t n)
+{
+    const struct remains *latest = all;
+    for (const struct remains *r = all; r < all + n; r++)
+        if (r->has_state && (!latest->has_state || r->copy.state.applied > latest->copy.state.applied))
+            latest = r;
+    for (struct remains *r = all; r < all + n; r++)
+        if (r->n_members == 0 && r->log != NULL && latest->has_state)
+            r->n_members = member_list_decode(latest->copy.state.conf, latest->copy.state.conf_len, r->members);
+}

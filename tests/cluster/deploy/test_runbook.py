@@ -34,7 +34,9 @@ CONF, DATA = "/etc/holdfast/holdfast.conf", "/var/lib/holdfast"
 def steps_of(heading):
     """The text of a recipe, including the steps that it takes from another."""
     more = re.search(r"Continue with step (\d) of \[(.*?)\]", PAGE[heading])
-    return PAGE[heading] + (PAGE[more[2]].split("\n%s. " % more[1])[1] if more else "")
+    first = re.search(r"Begin with step 1 of \[(.*?)\]", PAGE[heading])
+    before = PAGE[first[1]].split("\n2. ")[0] + "\n" if first else ""
+    return before + PAGE[heading] + (PAGE[more[2]].split("\n%s. " % more[1])[1] if more else "")
 
 
 def block_on(machines, commands):

@@ -1,0 +1,37 @@
+/* losses.h - what a salvaged state lacks, in terms that an operator can act on. */
+#pragma once
+#include "store/rows/schema.h"
+
+enum loss_fate {
+    LOSS_LOST,       /* No copy has it intact. */
+    LOSS_DISCARDED,  /* It cannot exist without a lost row. */
+    LOSS_UNVERIFIED, /* It was restored from an earlier state, and may have changed since. */
+    LOSS_UNNAMED,    /* So many more rows are lost, and their names too. With a count of 0, some rows are stale. */
+};
+
+struct loss {
+    enum loss_fate fate;
+    enum space space;
+    const char *kind; /* Such as "key" or "session". */
+    int database;     /* Of a key; otherwise -1. */
+    uint8_t *name;    /* The row's key, or the name of a queue, workflow or schedule. */
+    size_t name_len;
+    uint64_t count;
+};
+
+/* Zero-initialize. */
+struct losses {
+    struct loss *all;
+    size_t n, cap;
+    uint64_t index, databases; /* As in the meta table of the salvaged state. */
+};
+
+/* Copies the name. Returns the new item, which is valid until the next call, or NULL without memory. */
+struct loss *losses_add(struct losses *l, enum loss_fate fate, enum space space, struct bytes name);
+/* Could the cluster be open to everyone, because the row of the user "default" is lost? */
+bool losses_include_default_user(const struct losses *l);
+void losses_release(struct losses *l);
+
+/* Removes the rows from `db` that would be inconsistent without the lost ones, and adds them to the losses. In a
+ * transaction of the caller. Errors: those of SQLite; STORE_ECORRUPT if the affected keys cannot be identified. */
+int losses_discard_dependents(struct losses *l, sqlite3 *db, const struct meta *m);

@@ -1,0 +1,128 @@
+"""holdfast recover, when the state file of every node is corrupt."""
+import shutil
+import sqlite3
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+from cli import answer, holdfast
+from cluster import Cluster, Node, expect, wait_for
+from recovery import kill_all, recovered
+from state_file import ROWS, SETTINGS, VALUE, fill, stop
+from stock import holdings, stock
+
+PAGE_BYTES = 4096
+EXIT_INPUT = 8
+
+
+def query(directory: str, sql: str, *args: object) -> list[Any]:
+    with closing(sqlite3.connect(f"{directory}/state.db")) as db, db:
+        return db.execute(sql, args).fetchall()
+
+
+def corrupt_row(directory: str, table: str, condition: str, *args: object) -> None:
+    rows = query(directory, f"SELECT hash, value FROM {table} WHERE {condition} LIMIT 1", *args)
+    value = bytes([rows[0][1][0] ^ 1]) + rows[0][1][1:]
+    query(directory, f"UPDATE {table} SET value = ? WHERE hash = ?", value, rows[0][0])
+
+
+def corrupt_key(directory: str, key: bytes) -> None:
+    corrupt_row(directory, "keys", "key = ?", key)
+
+
+def zero_page_of(directory: str, key: bytes) -> None:
+    """Zeroes the leaves of the table that have this string key."""
+    path = Path(directory, "state.db")
+    data = bytearray(path.read_bytes())
+    for at in range(PAGE_BYTES, len(data), PAGE_BYTES):
+        if data[at] == 13 and key in data[at:at + PAGE_BYTES]:
+            data[at:at + PAGE_BYTES] = bytes(PAGE_BYTES)
+    path.write_bytes(data)
+
+
+def losses_of(plan: Any) -> set[tuple[str, str, Any]]:
+    return {(loss["fate"], loss["kind"], str(loss["name"])) for loss in plan["salvaged"]["losses"]}
+
+
+def copies_of_three_times(c: Cluster) -> tuple[list[str], Any]:
+    """Three directories with the same log, which is compacted, and states at different indexes. Also the last data."""
+    node: Node = c.nodes[0]
+    with node.wire(30) as w:
+        stock(w)
+        w.pipeline([("SET", "deleted", 1), ("QUEUE", "PUT", "mail", "x"), ("ACL", "SETUSER", "app", "on", "nopass")])
+        session = w.call("SESSION", "OPEN", "TTL", 600000)
+        w.call("LOCK", "ACQUIRE", "deploy", session)
+    directories = [f"{c.dir}/copy{i}" for i in range(3)]
+    for i, directory in enumerate(directories):
+        stop(node)
+        Path(directory).mkdir()
+        query(node.dir, "PRAGMA wal_checkpoint(TRUNCATE)")  # A shutdown may leave a WAL.
+        shutil.copy(f"{node.dir}/state.db", directory)
+        node.start()
+        with c.wait_ready().wire() as w:
+            w.pipeline([("DEL", "deleted"), ("RPUSH", "long", i), *(("INCR", f"hot{k}") for k in range(3))])
+            w.call("ONCE", session, i + 1, "INCR", "in-session")
+    data = holdings(node)
+    stop(node)
+    for directory in directories:
+        shutil.copytree(node.dir, directory, dirs_exist_ok=True, ignore=shutil.ignore_patterns("state.db*", "log-*001"))
+    return directories, data
+
+
+def test_waiting_nodes_lead_to_a_recovery_of_every_row() -> None:
+    with Cluster(**SETTINGS) as c:
+        fill(c)
+        for node in c.nodes:
+            stop(node)
+        for node in c.nodes:
+            corrupt_key(node.dir, b"row:%d" % node.id)
+        for node in c.nodes:
+            node.start()
+        for node in c.nodes:
+            wait_for(lambda n=node: n.call("SCRUB", "START") and n.info()["healing"] == "1", 30, "a quarantine")
+        holdfast(c, "status", status=None, says="#every-node-has-corrupt-files")
+        kill_all(c)
+        (first,), plan = recovered(c, *(n.dir for n in c.nodes))
+        expect(plan["complete"] and not losses_of(plan), "%s", plan)
+        expect(first.call("MGET", "row:1", "row:2", "row:3") == [VALUE] * 3 and first.call("DBSIZE") == ROWS, "rows")
+
+
+def test_states_at_different_indexes() -> None:
+    with Cluster(1, segment_bytes="64k") as c:
+        copies, data = copies_of_three_times(c)
+        corrupt_key(copies[0], b"deleted")
+        corrupt_row(copies[0], "job_rows", "1")
+        corrupt_row(copies[0], "more_keys", "key = ?", b"app")
+        corrupt_key(copies[1], b"hot1")
+        corrupt_row(copies[1], "part_rows", "1")
+        corrupt_row(copies[1], "lock_rows", "1")
+        corrupt_key(copies[2], b"hot2")
+        corrupt_row(copies[2], "session_rows", "1")
+        zero_page_of(copies[2], b"job:500")
+        (first,), plan = recovered(c, *copies)
+        expect(plan["complete"] and not losses_of(plan) and holdings(first) == data, "%s", plan["salvaged"])
+
+
+def test_rows_that_are_intact_nowhere_are_named() -> None:
+    with Cluster(1, segment_bytes="64k") as c:
+        copies, data = copies_of_three_times(c)
+        head = query(copies[2], "SELECT substr(value, 1, 8) FROM keys WHERE key = ?", b"wide")[0][0]
+        corrupt_row(copies[2], "part_rows", "substr(key, 1, 8) = ?", head)
+        corrupt_key(copies[2], b"text")
+        corrupt_row(copies[2], "session_rows", "1")
+        corrupt_row(copies[2], "job_rows", "length(key) = 16")
+        (first,), plan = recovered(c, copies[2])
+        named = {("lost", "key", "text"), ("discarded", "key", "wide"), ("discarded", "queue", "mail")}
+        expect(not plan["complete"] and named < losses_of(plan), "%s", plan["salvaged"])
+        expect(holdings(first) == {k: v for k, v in data.items() if k not in ((0, b"text"), (0, b"wide"))}, "the rest")
+
+        # A backup has an earlier value of the key, and no log leads from there.
+        shutil.copy(f"{copies[1]}/state.db", f"{c.dir}/backup.db")
+        corrupt_key(copies[2], b"hot0")
+        corrupt_row(copies[2], "more_keys", "key = ?", b"default")
+        for path in Path(copies[2]).glob("log-*"):
+            path.unlink()
+        plan = answer(c, "recover", "plan", copies[2], "backup.db")
+        expect({name for _, kind, name in losses_of(plan) if kind == "key"} == {"hot0"}, "%s", plan["salvaged"])
+        holdfast(c, "recover", "apply", copies[2], "--into", "open", "--members", "1=127.0.0.1:1", status=EXIT_INPUT,
+                 says="--forget-users")
