@@ -16,7 +16,8 @@ enum replica_err {
     REPLICA_EFOREIGN = -7,
     REPLICA_ENOSPC = -8,
     REPLICA_EBUSY = -9,
-    REPLICA_EEXPELLED = -10, /* Others have turned this directory away before. */
+    REPLICA_EEXPELLED = -10,   /* Others have turned this directory away before. */
+    REPLICA_EUNREADABLE = -11, /* The log has a bad sector. */
 };
 
 enum replica_role { REPLICA_FOLLOWER, REPLICA_CANDIDATE, REPLICA_LEADER };

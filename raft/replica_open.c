@@ -40,6 +40,8 @@ int replica_from_log(int rc)
     case LOG_EVERSION:
     case LOG_EFOREIGN:
         return REPLICA_EFOREIGN;
+    case LOG_EUNREADABLE:
+        return REPLICA_EUNREADABLE;
     case LOG_ENOSPC:
         return REPLICA_ENOSPC;
     default:

@@ -497,6 +497,11 @@ const char *log_damage(const struct log *l)
     return l->damage;
 }
 
+const char *log_read_error(const struct log *l)
+{
+    return l->reader.read_error;
+}
+
 struct log_id log_lost(const struct log *l)
 {
     struct log_id last = {terms_at(&l->terms, l->terms.last), l->terms.last};

@@ -17,7 +17,8 @@ enum log_err {
     LOG_EVERSION = -4,
     LOG_EFOREIGN = -5, /* another cluster's or another node's directory */
     LOG_ENOSPC = -6,
-    LOG_ENOENT = -7, /* the entry is not (or no longer) in the log */
+    LOG_ENOENT = -7,      /* the entry is not (or no longer) in the log */
+    LOG_EUNREADABLE = -8, /* From log_open(): a sector that may hold a needed entry cannot be read. */
 };
 
 enum log_type { LOG_COMMAND = 1, LOG_BARRIER = 2, LOG_CHANGE = 3 }; /* as in libraft's raft_entry_type */
@@ -84,6 +85,8 @@ void log_close(struct log *l);
 
 /* The last corruption that log_open() or log_read() has met, or "". */
 const char *log_damage(const struct log *l);
+/* After log_look(): the error of a sector that could not be read, or "". */
+const char *log_read_error(const struct log *l);
 /* The last entry that was fsynced and then lost, until the log is at least as up to date again; otherwise zeros. The
  * index may be LOG_INDEX_UNKNOWN. The value survives restarts. */
 struct log_id log_lost(const struct log *l);

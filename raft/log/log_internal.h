@@ -101,6 +101,8 @@ int log_explain_unknown_end(const char *file, char error[256]);
 struct log_position log_expected_end(const struct log *l);
 /* Empties the log in memory, and returns a recovery that fills it. */
 struct recovery log_begin_recovery(struct log *l, char error[256]);
+/* Releases the recovery, and keeps its read error for log_read_error(). */
+void log_end_recovery(struct log *l, struct recovery *v);
 /* Called with the message of a recovery that returned LOG_ECORRUPT. After success, the files can be recovered. */
 int log_repair(struct log *l, const struct recovery_names *names, char error[256]);
 /* The last entry that the log had before it was damaged, or an upper bound. Errors: as reader_open(). */

@@ -26,7 +26,7 @@ static int read_files(struct log *l, const struct recovery_names *names, struct 
     char why[256];
     struct recovery v = log_begin_recovery(l, why);
     int rc = recovery_run(&v, names, end);
-    recovery_release(&v);
+    log_end_recovery(l, &v);
     if (rc != 0)
         memcpy(error, why, sizeof why);
     return rc;

@@ -93,6 +93,13 @@ struct recovery log_begin_recovery(struct log *l, char error[256])
                              .error = error};
 }
 
+void log_end_recovery(struct log *l, struct recovery *v)
+{
+    if (v->reader.read_error[0] != '\0')
+        memcpy(l->reader.read_error, v->reader.read_error, sizeof l->reader.read_error);
+    recovery_release(v);
+}
+
 /* The very first file. It is small; the log moves to a prepared one as soon as there is one. */
 static int create_first(struct log *l, char error[256])
 {
@@ -186,7 +193,7 @@ static int recover(struct log *l, const struct recovery_names *names, char error
         rc = mark_start(l, error);
     if (rc == 0 && remove_obsolete(l, names, v.first) != 0)
         rc = log_explain(LOG_ENOMEM, error, "cannot open the Raft log");
-    recovery_release(&v);
+    log_end_recovery(l, &v);
     l->next_write = l->terms.last + 1;
     l->durable = l->terms.last;
     return rc;
@@ -313,6 +320,8 @@ int log_open(struct io *io, const struct log_options *options, char error[256], 
     cache_init(&l->cache, 1);
     spares_init(&l->spares, io, l->options.segment_bytes, spares_wanted(&l->options), log_spares_changed);
     int rc = open_all(l, error);
+    if (rc == LOG_EIO && log_read_error(l)[0] != '\0')
+        rc = LOG_EUNREADABLE;
     if (rc != 0) {
         log_destroy(l);
         return rc;

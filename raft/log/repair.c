@@ -9,7 +9,6 @@
  * those entries again. It steps down when it sees the new term, and every later leader probes the log afresh. */
 #include "raft/log/log_internal.h"
 #include <stdio.h>
-#include <string.h>
 
 #define DAMAGED_NAME_BYTES 64
 #define CHUNK_BYTES (64u << 10)
@@ -61,9 +60,7 @@ static int find_intact_part(struct repair *p)
     struct recovery_names chosen = {.logs = p->names->logs + p->from, .n_logs = p->to - p->from};
     struct recovery v = log_begin_recovery(l, p->error);
     int rc = recovery_run(&v, &chosen, log_expected_end(l));
-    if (v.reader.read_error[0] != '\0')
-        memcpy(l->reader.read_error, v.reader.read_error, sizeof l->reader.read_error);
-    recovery_release(&v);
+    log_end_recovery(l, &v);
     if (rc != 0 && rc != LOG_ECORRUPT)
         return rc;
     bool continues_state = l->segments.n > 0 && log_first(l) <= l->options.applied.index + 1;
@@ -120,7 +117,7 @@ static int record_loss(struct repair *p)
     int rc = log_find_last_entry(l, p->names, p->error, &last);
     if (rc != 0)
         return rc;
-    if (l->reader.read_error[0] != '\0' && log_id_before(l->options.applied, last)) {
+    if (l->reader.read_error[0] != '\0') { /* The sector may hide entries after the watermark. */
         snprintf(p->error, 256, "%s; see docs/operating/runbook.md#the-log-is-corrupt", l->reader.read_error);
         return LOG_EIO;
     }

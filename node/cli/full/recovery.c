@@ -238,6 +238,10 @@ static enum ctl_exit choose_plan(struct recovery *v, uint64_t until)
     remains_share_members(v->all, v->n);
     if (!plan_make(v->all, v->n, until, &v->plan))
         return ctl_say(CTL_INPUT, "%s", v->plan.words);
+    for (const struct remains *r = v->all; !suffices(&v->plan, until) && r < v->all + n_copies; r++)
+        if (r->log != NULL && log_read_error(r->log)[0] != '\0') /* That sector may have the missing entries. */
+            return ctl_say(CTL_INPUT, "%s: %s. Retry, or copy the readable files to another disk and use the copy",
+                           r->path, log_read_error(r->log));
     if (v->salvaged.losses.n > 0)
         note_lost_rows(&v->plan, &v->salvaged.losses);
     return CTL_OK;

@@ -68,6 +68,14 @@ static bool state_matches_log(const struct remains *r, const struct log_options 
            (in_state == 0 || in_log == 0 || in_state == in_log);
 }
 
+static void on_read_failure(void *ctx, const char *why)
+{
+    struct remains *r = ctx;
+    size_t len = strlen(why), cut = len < sizeof r->read_failure ? 0 : len - sizeof r->read_failure + 1;
+    if (r->read_failure[0] == '\0')
+        snprintf(r->read_failure, sizeof r->read_failure, "%s", why + cut); /* The end has the file and the error. */
+}
+
 static bool look_at_log(struct remains *r, char error[256])
 {
     struct log_options whose;
@@ -77,6 +85,8 @@ static bool look_at_log(struct remains *r, char error[256])
     memcpy(error, r->log_trouble, 256);
     if (rc != 0)
         return rc != LOG_EVERSION && rc != LOG_ENOMEM;
+    if (log_last(r->log) == 0 && log_read_error(r->log)[0] != '\0')
+        on_read_failure(r, log_read_error(r->log)); /* More than a bad sector. */
     if (r->has_state && !state_matches_log(r, &whose)) {
         snprintf(error, 256,
                  "its state file and its log belong to different clusters: move the state file out of the directory, "
@@ -88,14 +98,6 @@ static bool look_at_log(struct remains *r, char error[256])
     remains_find_members(r, r->has_state ? r->copy.state.applied : 0);
     find_identity(r);
     return true;
-}
-
-static void on_read_failure(void *ctx, const char *why)
-{
-    struct remains *r = ctx;
-    size_t len = strlen(why), cut = len < sizeof r->read_failure ? 0 : len - sizeof r->read_failure + 1;
-    if (r->read_failure[0] == '\0')
-        snprintf(r->read_failure, sizeof r->read_failure, "%s", why + cut); /* The end has the file and the error. */
 }
 
 /* Switches to a quarantined state file that is intact and further than the one in use. */

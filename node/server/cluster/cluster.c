@@ -523,6 +523,8 @@ static int exit_from_replica(int rc)
         return NODE_EXIT_INTERNAL;
     if (rc == REPLICA_EEXPELLED)
         return NODE_EXIT_EXPELLED;
+    if (rc == REPLICA_EUNREADABLE)
+        return NODE_EXIT_DISK;
     return rc == REPLICA_EINVAL ? NODE_EXIT_USAGE : NODE_EXIT_DATA_DIR;
 }
 

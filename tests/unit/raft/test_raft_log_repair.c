@@ -238,7 +238,7 @@ TEST(unreadable_sector_is_skipped_but_is_no_loss)
     struct fixture *f = *state;
     fakedisk_bad_sector(f->disk, MIDDLE, SEGMENT_HEADER_BYTES);
     f->options.applied = (struct log_id){TERM, 7};
-    assert_int_equal(try_open(f), LOG_EIO);
+    assert_int_equal(try_open(f), LOG_EUNREADABLE);
     f->options.applied.index = 8;
     expect_open(f, LAST, 0);
 }
