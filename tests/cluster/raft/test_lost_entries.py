@@ -101,7 +101,8 @@ def test_recover_joins_logs_that_are_each_corrupt() -> None:
             wait_incomplete(node.start())
         kill_all(c)
         (first,), plan = recovered(c, *directories)
-        expect(plan["complete"] and plan["logs_joined"] and first.call("DBSIZE") == WRITES, "%s", plan)
+        expect(plan["complete"] and plan["logs_joined"], "%s: %s", plan["missing"], plan)
+        expect(first.call("DBSIZE") == WRITES, "writes are lost: %s", plan)
 
 
 def test_single_node_exits_and_can_be_recovered() -> None:
