@@ -1,6 +1,7 @@
 /* fuzz_replica.c - a whole replica among peers that say anything: frames of every kind, well-formed or not, timers and
  * links in any order. It may refuse, or fail and say so; it may not crash.
  * Input: steps; the first byte of each chooses what happens. */
+#include "raft/lineage.h"
 #include "raft/link/frames.h"
 #include "raft/io/le.h"
 #include "raft/peer_dirs.h"
