@@ -440,7 +440,7 @@ static bool has_node_with_state(const struct report *r)
     for (int i = 0; i < r->n_nodes; i++)
         if (r->nodes[i].up && r->nodes[i].healing == 0)
             return true;
-    return r->followed_id != 0;
+    return r->leader >= 0 || r->followed_id != 0;
 }
 
 /* A state that was damaged is replaced by the node itself: how far it is with that. */
