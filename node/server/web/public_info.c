@@ -12,8 +12,8 @@ static const char *const public_texts[] = {
     "turned_away_",    "other_cluster_",     "readyz:",      "limit_",
     "files_restored:",
 };
-/* The description of a corruption can contain a path, and stays in INFO long after the repair. */
-static const char last_line[] = "damage_why:see the node's log\n";
+/* The descriptions of a corruption and of a failed snapshot can contain a path. */
+static const char last_lines[] = "damage_why:see the node's log\nsnapshot_error:see the node's log\n";
 
 static bool has_number(struct bytes line)
 {
@@ -35,7 +35,7 @@ static bool is_public(struct bytes line)
 
 char *public_info(struct bytes info)
 {
-    char *text = malloc(info.len + 1 + sizeof last_line), *to = text;
+    char *text = malloc(info.len + 1 + sizeof last_lines), *to = text;
     if (text == NULL)
         return NULL;
     for (size_t from = 0, end = 0; from < info.len; from = ++end) {
@@ -47,6 +47,6 @@ char *public_info(struct bytes info)
             *to++ = (char)(info.base[i] >= ' ' && info.base[i] <= '~' ? info.base[i] : '?');
         *to++ = '\n';
     }
-    memcpy(to, last_line, sizeof last_line);
+    memcpy(to, last_lines, sizeof last_lines);
     return text;
 }

@@ -3,7 +3,7 @@
 #include "tests/support/unit.h"
 #include <stdlib.h>
 
-#define LAST_LINE "damage_why:see the node's log\n"
+#define LAST_LINE "damage_why:see the node's log\nsnapshot_error:see the node's log\n"
 
 static void expect_filtered(struct bytes info, const char *expected)
 {
