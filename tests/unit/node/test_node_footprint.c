@@ -128,7 +128,8 @@ static void check_heavy(struct coord *f, const struct heavy *h)
         run(f, "SCRIPT LOAD %.*s", (int)c.args[0].len, c.args[0].base);
     assert_int_equal(store_flush_now(f->store), 0);
     for (uint64_t before = store_fingerprint(f->store); !run_within(f, &c, limit); limit += limit / 2) {
-        if (!is_result_too_large(&f->out))
+        bool exceeds_budget = c.op == OP_EVAL && strstr(coord_text(f), "exceed the memory budget") != NULL;
+        if (!is_result_too_large(&f->out) && !exceeds_budget) /* The budget derives from the same limit. */
             assert_contains(coord_text(f), c.op == OP_EVAL ? "changed too much data" : "!129");
         if (store_fingerprint(f->store) != before || store_dirty_bytes(f->store) > 3 * limit / 2 + OVERSHOOT_BYTES)
             fail_msg("%s: %zu bytes are dirty at a limit of %zu", h->head, store_dirty_bytes(f->store), limit);
