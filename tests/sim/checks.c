@@ -360,13 +360,13 @@ int __wrap_store_apply(struct store *s, uint64_t index, uint64_t term, const uin
     has_published = false;
     int i = node_of(s), rc = __real_store_apply(s, index, term, batch, len, ret_outcomes, ret);
     const struct listeners *l = &nodes[i].cluster->listeners;
+    if (store_level(s) >= LEVEL_FIFTH)
+        work_script_check_entry(index, bytes_at(batch, len));
     if (rc != 0 || index >= CHECKS_INDEX_MAX || nodes[i].may_heal)
         return rc;
     if (store_level(s) >= LEVEL_FOURTH && s->script_cache.lookups != lookups &&
         !(store_has_omitted_replies(s) && s->original.len > 0))
         fail("n%d runs a script while it applies entry %llu", i + 1, (unsigned long long)index);
-    if (store_level(s) >= LEVEL_FIFTH)
-        work_script_check_entry(index, bytes_at(batch, len));
     if (store_script_mismatches(s) != 0)
         fail("n%d finds that the effects in entry %llu do not fit its state", i + 1, (unsigned long long)index);
     if (!has_published && !store_has_omitted_replies(s))

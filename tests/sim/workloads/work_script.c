@@ -117,7 +117,9 @@ static void check_pace(const struct op *op, uint64_t time_us)
     if (op->key < paced.stamped_ms + PACE_MS_MIN)
         return;
     if (time_us < paced.time_us + (op->key - paced.stamped_ms) * 1000 / 2)
-        fail("TIME in scripts stalls at %llu", (unsigned long long)time_us);
+        fail("TIME in scripts goes from %llu to only %llu, and the replicated clock from %llu to %llu",
+             (unsigned long long)paced.time_us, (unsigned long long)time_us, (unsigned long long)paced.stamped_ms,
+             (unsigned long long)op->key);
     paced = (struct reading){time_us, stamped_ms};
 }
 
