@@ -140,7 +140,7 @@ static void on_damaged(void *ctx)
 {
     struct daemon *d = ctx;
     d->heals = !d->draining;
-    drain(d, "the state is corrupt");
+    drain(d, "the state or the log is corrupt");
 }
 
 static void reread(struct daemon *d)
@@ -301,7 +301,7 @@ static int serve(struct daemon *d)
     uv_run(&d->loop, UV_RUN_DEFAULT);
     node_close(d->node);
     page_close(d->page);
-    log_info(d->heals ? "restarting to resync the state from another node" : "shutdown complete");
+    log_info(d->heals ? "restarting to resync the state or the log" : "shutdown complete");
     return NODE_EXIT_DRAINED;
 }
 

@@ -18,6 +18,7 @@
 #include "store/store.h"
 #include <dirent.h>
 #include <fcntl.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -37,6 +38,7 @@ struct kept_files {
     struct thread thread; /* Its lock guards `set`. */
     struct file_set set;
     void (*restart)(char *variable);
+    _Atomic bool has_truncated_log;
 };
 
 static bool is_one_of(const char *name, const char *const *names)
@@ -122,6 +124,19 @@ static void check(struct kept_files *k, const struct held_file *f)
         restart_for(k, f);
 }
 
+/* The node never shortens a segment. */
+static void check_size(struct kept_files *k, struct held_file *f)
+{
+    struct stat st;
+    if (!is_segment(f->name) || fstat(f->fd, &st) != 0)
+        return;
+    if (st.st_size < f->size && !atomic_exchange(&k->has_truncated_log, true))
+        log_error("the file %s in %s was truncated; restarting to save its entries in the state file; "
+                  "see " RESTORE_FILES_RUNBOOK,
+                  f->name, k->set.dir);
+    f->size = st.st_size > f->size ? st.st_size : f->size;
+}
+
 static void release(struct kept_files *k, const char *name)
 {
     struct held_file *f = find(k, name);
@@ -147,8 +162,10 @@ static void hold_new_files(struct kept_files *k)
 void kept_files_check(struct kept_files *k)
 {
     thread_lock(&k->thread);
-    for (size_t i = 0; i < k->set.n; i++)
+    for (size_t i = 0; i < k->set.n; i++) {
         check(k, &k->set.files[i]);
+        check_size(k, &k->set.files[i]);
+    }
     hold_new_files(k);
     thread_unlock(&k->thread);
 }
@@ -201,6 +218,11 @@ void kept_files_on_state(void *ctx, bool is_open)
             drop(k, find(k, *name));
     }
     thread_unlock(&k->thread);
+}
+
+bool kept_files_has_truncated_log(const struct kept_files *k)
+{
+    return k->has_truncated_log;
 }
 
 void kept_files_note_shutdown(struct kept_files *k)

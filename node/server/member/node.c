@@ -410,6 +410,8 @@ static void on_housekeeping(uv_timer_t *h)
         note_promotion(n);
     node_settle_place(n);
     predecessors_dial(n);
+    if (kept_files_has_truncated_log(n->kept_files) && !n->draining && n->on_damaged != NULL)
+        n->on_damaged(n->damaged_ctx);
     if (n->draining)
         drain_continue(n);
 }
@@ -876,7 +878,7 @@ void node_drain(struct node *n, void (*on_drained)(void *ctx), void *ctx)
     if (n->draining)
         return;
     n->draining = true;
-    if (!n->cluster.damaged)
+    if (!n->cluster.damaged && !kept_files_has_truncated_log(n->kept_files))
         kept_files_note_shutdown(n->kept_files);
     n->on_drained = on_drained;
     n->drain_ctx = ctx;

@@ -31,7 +31,7 @@ bool held_file_init(struct held_file *f, const char *name, int fd)
         disk_report_eio("look up", name);
         return false;
     }
-    *f = (struct held_file){.fd = fd, .device = st.st_dev, .inode = st.st_ino};
+    *f = (struct held_file){.fd = fd, .device = st.st_dev, .inode = st.st_ino, .size = st.st_size};
     snprintf(f->name, sizeof f->name, "%s", name);
     return true;
 }

@@ -20,6 +20,7 @@ struct held_file {
     int fd;
     dev_t device;
     ino_t inode;
+    off_t size; /* The largest that was seen. */
 };
 
 struct file_set {

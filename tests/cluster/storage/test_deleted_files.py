@@ -44,3 +44,20 @@ def test_all_nodes_restore_their_files():
             expect(c.wait_ready().call("GET", "n") == b"%d" % count, "%s has lost a write", tamper.__name__)
         for command in ("status", "check"):
             wait_for(lambda: "has restored files" in cli.holdfast(c, command), 30, "the note of " + command)
+
+
+def test_truncated_logs_lose_no_write():
+    with Cluster() as c:
+        leader = c.wait_ready()
+        for _ in range(20):
+            leader.call("INCR", "n")
+        for path in (path for node in c.nodes for path in glob.glob(node.dir + "/log-*")):
+            os.truncate(path, 0)
+        wait_for(lambda: all("the Raft log is corrupt" in node.log_text() for node in c.nodes), 60, "the restarts")
+        expect(c.wait_ready().call("INCR", "n") == 21, "a write is lost")
+        wait_for(lambda: "has found damage in its log" in cli.holdfast(c, "status"), 30, "the note of status")
+        for node in c.nodes:
+            node.kill()
+        for node in c.nodes:
+            node.start()
+        expect(c.wait_ready().call("GET", "n") == b"21", "a write is lost after a crash")
