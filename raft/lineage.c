@@ -1,91 +1,30 @@
-/* lineage.c - see lineage.h. The file and the frame hold the same list of landmarks. */
-#include "raft/io/crc32c.h"
+/* lineage.c - see lineage.h. */
 #include "raft/io/le.h"
 #include "raft/replica_internal.h"
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
-#define LINEAGE_NAME "lineage"
-#define LINEAGE_VERSION 1
-#define HEAD_BYTES 16
-#define LIST_BYTES_MAX (LINEAGE_LANDMARKS_MAX * LINEAGE_LANDMARK_BYTES)
+#define LIST_BYTES_MAX (LANDMARKS_MAX * LANDMARK_BYTES)
 #define RUNBOOK "docs/operating/runbook.md#disks-were-rolled-back"
 
-/* ---- The list ---- */
+/* ---- This node's landmarks ---- */
 
-static void landmark_encode(uint8_t *ret, struct landmark m)
-{
-    le64_put(ret, m.index);
-    le64_put(ret + 8, m.term);
-    le64_put(ret + 16, m.nonce);
-}
-
-static struct landmark landmark_decode(const uint8_t *bytes)
-{
-    return (struct landmark){le64_get(bytes), le64_get(bytes + 8), le64_get(bytes + 16)};
-}
-
-static size_t list_encode(const struct lineage *g, uint8_t *ret)
-{
-    for (size_t i = 0; i < g->n; i++)
-        landmark_encode(ret + i * LINEAGE_LANDMARK_BYTES, g->landmarks[i]);
-    return g->n * LINEAGE_LANDMARK_BYTES;
-}
-
-/* Returns whether the list has changed. */
-static bool add(struct lineage *g, struct landmark m)
-{
-    struct landmark *all = g->landmarks;
-    size_t at = g->n;
-    while (at > 0 && all[at - 1].index > m.index)
-        at--;
-    if (m.index == 0 || (at > 0 && all[at - 1].index == m.index) || (at == 0 && g->n == LINEAGE_LANDMARKS_MAX))
-        return false;
-    if (g->n == LINEAGE_LANDMARKS_MAX) {
-        memmove(all, all + 1, --g->n * sizeof *all);
-        at--;
-    }
-    memmove(all + at + 1, all + at, (g->n++ - at) * sizeof *all);
-    all[at] = m;
-    return true;
-}
-
-static bool add_all(struct lineage *g, const uint8_t *bytes, size_t len)
-{
-    bool has_changed = false;
-    for (size_t at = 0; at + LINEAGE_LANDMARK_BYTES <= len; at += LINEAGE_LANDMARK_BYTES)
-        has_changed |= add(g, landmark_decode(bytes + at));
-    return has_changed;
-}
-
-static size_t file_encode(const void *ctx, uint8_t *ret)
+static size_t encode_file(const void *ctx, uint8_t *ret)
 {
     const struct replica *r = ctx;
-    size_t len = HEAD_BYTES + list_encode(&r->lineage, ret + HEAD_BYTES);
-    le32_put(ret + 4, LINEAGE_VERSION);
-    le64_put(ret + 8, log_incarnation(r->log));
-    le32_put(ret, crc32c(0, ret + 4, len - 4));
-    return len;
+    return landmarks_encode_file(&r->lineage.ours, r->log, ret);
 }
 
 void lineage_open(struct replica *r, struct log_id applied)
 {
-    struct lineage *g = &r->lineage;
-    uint8_t bytes[HEAD_BYTES + LIST_BYTES_MAX];
-    struct log_id commit = log_noted_commit(r->log).index > applied.index ? log_noted_commit(r->log) : applied;
-    g->commit = (struct landmark){commit.index, commit.term};
-    g->file = (struct background_file){.io = r->io,
-                                       .lane = IO_LANE_SPARE,
-                                       .name = LINEAGE_NAME,
-                                       .draft = LINEAGE_NAME ".new",
-                                       .bytes_max = sizeof bytes,
-                                       .encode = file_encode,
-                                       .ctx = r};
-    long len = io_read_file(r->io, LINEAGE_NAME, bytes, sizeof bytes);
-    if (len >= HEAD_BYTES && le32_get(bytes) == crc32c(0, bytes + 4, (size_t)len - 4) &&
-        le32_get(bytes + 4) == LINEAGE_VERSION && le64_get(bytes + 8) == log_incarnation(r->log))
-        add_all(g, bytes + HEAD_BYTES, (size_t)len - HEAD_BYTES);
+    landmarks_load(&r->lineage.ours, r->io, r->log, applied);
+    r->lineage.file = (struct background_file){.io = r->io,
+                                               .lane = IO_LANE_SPARE,
+                                               .name = LANDMARKS_FILE,
+                                               .draft = LANDMARKS_FILE ".new",
+                                               .bytes_max = LANDMARKS_FILE_BYTES_MAX,
+                                               .encode = encode_file,
+                                               .ctx = r};
 }
 
 void lineage_close(struct replica *r)
@@ -95,19 +34,19 @@ void lineage_close(struct replica *r)
 
 void lineage_send(struct replica *r, uint64_t peer)
 {
-    uint8_t bytes[LINEAGE_LANDMARK_BYTES + LIST_BYTES_MAX];
-    landmark_encode(bytes, r->lineage.commit);
-    size_t len = LINEAGE_LANDMARK_BYTES + list_encode(&r->lineage, bytes + LINEAGE_LANDMARK_BYTES);
+    uint8_t bytes[LANDMARK_BYTES + LIST_BYTES_MAX];
+    landmark_encode(bytes, r->lineage.ours.commit);
+    size_t len = LANDMARK_BYTES + landmarks_encode(&r->lineage.ours, bytes + LANDMARK_BYTES);
     r->io->ops->send(r->io, peer, FRAME_LINEAGE, bytes, len, NULL, 0);
 }
 
 void lineage_follow_core(struct replica *r)
 {
     uint64_t index = raft_commit_index(&r->raft);
-    if (index <= r->lineage.commit.index || r->raft.snapshot.installing || log_term_at(r->log, index) == 0)
+    if (index <= r->lineage.ours.commit.index || r->raft.snapshot.installing || log_term_at(r->log, index) == 0)
         return;
-    r->lineage.commit = (struct landmark){index, log_term_at(r->log, index)};
-    log_note_commit(r->log, (struct log_id){r->lineage.commit.term, index});
+    r->lineage.ours.commit = (struct landmark){index, log_term_at(r->log, index)};
+    log_note_commit(r->log, (struct log_id){r->lineage.ours.commit.term, index});
 }
 
 /* A leader sends the landmarks of its term before any entry of a client, because nothing else reveals a conflict if two
@@ -119,8 +58,8 @@ void lineage_apply(struct replica *r, uint64_t index, const struct log_entry *e)
     if (e->term == term_before)
         return;
     uint64_t nonce = e->type == LOG_BARRIER && e->len >= 8 ? le64_get(e->blob->bytes + e->offset) : 0;
-    bool has_changed = add(g, (struct landmark){index, e->term, nonce});
-    if (add(g, (struct landmark){index - 1, term_before}) || has_changed)
+    bool has_changed = landmarks_add(&g->ours, (struct landmark){index, e->term, nonce});
+    if (landmarks_add(&g->ours, (struct landmark){index - 1, term_before}) || has_changed)
         background_file_change(&g->file);
     for (size_t k = 0; k < r->n_peers && raft_state(&r->raft) == RAFT_LEADER; k++)
         if (r->up[k])
@@ -128,15 +67,6 @@ void lineage_apply(struct replica *r, uint64_t index, const struct log_entry *e)
 }
 
 /* ---- Conflicts ---- */
-
-static bool contradict(struct landmark a, struct landmark b)
-{
-    if (a.index == 0 || b.index == 0)
-        return false;
-    if (a.index != b.index)
-        return a.index < b.index ? a.term > b.term : a.term < b.term;
-    return a.term != b.term || (a.nonce != 0 && b.nonce != 0 && a.nonce != b.nonce);
-}
 
 static const struct lineage_conflict *conflict_with(const struct replica *r, uint64_t peer)
 {
@@ -182,10 +112,18 @@ bool replica_stopped_at_conflict(const struct replica *r)
     return r->lineage.has_stopped;
 }
 
+uint64_t replica_conflicts_with(const struct replica *r)
+{
+    for (size_t k = 0; k < r->n_peers; k++)
+        if (has_conflict(r, r->peers[k]))
+            return r->peers[k];
+    return 0;
+}
+
 static void note_conflict(struct replica *r, struct lineage_conflict c)
 {
     char text[256];
-    if (has_conflict(r, c.peer))
+    if (has_conflict(r, c.peer) || !membership_knows(r, c.peer))
         return;
     replace_conflict(r, 0, c);
     r->lineage.heard = (struct log_id){0};
@@ -196,25 +134,16 @@ static void note_conflict(struct replica *r, struct lineage_conflict c)
                     describe(&c, text));
 }
 
-/* Returns a landmark of this node that contradicts `theirs`; its index is 0 if there is none. */
-static struct landmark find_contradiction(const struct lineage *g, struct landmark theirs)
-{
-    for (size_t i = 0; i < g->n; i++)
-        if (contradict(g->landmarks[i], theirs))
-            return g->landmarks[i];
-    return contradict(g->commit, theirs) ? g->commit : (struct landmark){0};
-}
-
 /* A snapshot skips entries, so a node adopts the landmarks of the nodes that may send it one. */
 static void receive_landmarks(struct replica *r, uint64_t from, const uint8_t *payload, size_t len)
 {
     struct lineage *g = &r->lineage;
-    if (len == 0 || len % LINEAGE_LANDMARK_BYTES != 0 || len > LINEAGE_LANDMARK_BYTES + LIST_BYTES_MAX) {
+    if (len == 0 || len % LANDMARK_BYTES != 0 || len > LANDMARK_BYTES + LIST_BYTES_MAX) {
         replica_say(r, 1, "dropped a malformed frame of kind %d from node %" PRIu64, FRAME_LINEAGE, from);
         return;
     }
-    for (size_t at = 0; at < len; at += LINEAGE_LANDMARK_BYTES) {
-        struct landmark theirs = landmark_decode(payload + at), ours = find_contradiction(g, theirs);
+    for (size_t at = 0; at < len; at += LANDMARK_BYTES) {
+        struct landmark theirs = landmark_decode(payload + at), ours = landmarks_find_contradiction(&g->ours, theirs);
         if (ours.index != 0) {
             note_conflict(r, (struct lineage_conflict){from, ours, theirs});
             return;
@@ -225,7 +154,7 @@ static void receive_landmarks(struct replica *r, uint64_t from, const uint8_t *p
     if (commit.index > g->heard.index)
         g->heard = (struct log_id){commit.term, commit.index};
     bool may_send_snapshot = from == (r->fetch.awaiting ? r->fetch.asked : r->leader);
-    if (may_send_snapshot && add_all(g, payload + LINEAGE_LANDMARK_BYTES, len - LINEAGE_LANDMARK_BYTES))
+    if (may_send_snapshot && landmarks_add_encoded(&g->ours, payload + LANDMARK_BYTES, len - LANDMARK_BYTES))
         background_file_change(&g->file);
 }
 
@@ -249,7 +178,7 @@ bool lineage_takes_frame(struct replica *r, uint64_t from, uint8_t kind, const u
 bool lineage_rejects_entries(struct replica *r, uint64_t from, const struct raft_append_entries *m,
                              const struct frame_entry *entries)
 {
-    struct landmark commit = r->lineage.commit;
+    struct landmark commit = r->lineage.ours.commit;
     if (m->term < log_term(r->log))
         return false; /* The core rejects it. */
     for (size_t i = 0; i <= m->n_entries; i++) {
@@ -257,7 +186,7 @@ bool lineage_rejects_entries(struct replica *r, uint64_t from, const struct raft
         struct landmark ours = commit;
         if (theirs.index <= raft_commit_index(&r->raft) && log_term_at(r->log, theirs.index) != 0)
             ours = (struct landmark){theirs.index, log_term_at(r->log, theirs.index)};
-        if (!contradict(ours, theirs))
+        if (!landmark_contradicts(ours, theirs))
             continue;
         if (theirs.index <= m->leader_commit) { /* Otherwise the sender may be a deposed leader. */
             note_conflict(r, (struct lineage_conflict){from, ours, theirs});
@@ -270,7 +199,8 @@ bool lineage_rejects_entries(struct replica *r, uint64_t from, const struct raft
 
 bool lineage_rejects_snapshot(struct replica *r, uint64_t from, const struct frame_install *m)
 {
-    struct landmark theirs = {m->last_index, m->last_term}, ours = find_contradiction(&r->lineage, theirs);
+    struct landmark theirs = {m->last_index, m->last_term},
+                    ours = landmarks_find_contradiction(&r->lineage.ours, theirs);
     if (ours.index != 0)
         note_conflict(r, (struct lineage_conflict){from, ours, theirs});
     return ours.index != 0;

@@ -3,32 +3,22 @@
  * Raft rules that out, unless a majority forgets what it has acknowledged, as when disks are reverted to snapshots. That
  * majority continues from the past, and would overwrite the only node that has the lost writes.
  *
- * Each node therefore remembers *landmarks*: its last committed entry, and the committed entries on both sides of each
- * change of term. They outlive the log, and nodes exchange them. Terms never decrease along one history, and the first
- * entry of a term has a random nonce. So two landmarks can prove a conflict, and a missing one never fakes it.
+ * Nodes therefore exchange their landmarks (landmarks.h).
  *
  * A node ignores a peer with which it has a conflict. It exits, with its files unchanged, if that peer is its leader or
- * if such peers are a majority. docs/internals/disk-formats.md has the layout of the file "lineage". */
+ * if such peers are a majority. */
 #pragma once
 #include "raft/io/background_file.h"
+#include "raft/landmarks.h"
 #include "raft/link/frames.h"
 #include "raft/replica.h"
 #include <raft.h>
 
-#define LINEAGE_LANDMARKS_MAX 512 /* Two for each election. The oldest are dropped. */
-#define LINEAGE_LANDMARK_BYTES 24
 #define LINEAGE_CONFLICTS_MAX (2 * REPLICA_MEMBERS_MAX)
 
-struct landmark {
-    uint64_t index, term;
-    uint64_t nonce; /* 0: unknown. */
-};
-
 struct lineage {
-    struct landmark landmarks[LINEAGE_LANDMARKS_MAX]; /* Sorted by index. */
-    size_t n;
-    struct landmark commit; /* The last committed entry that this directory is known to have held. */
-    struct log_id heard;    /* The last committed entry that a peer has reported. */
+    struct landmarks ours;
+    struct log_id heard; /* The last committed entry that a peer has reported. */
     struct lineage_conflict {
         uint64_t peer; /* 0: a free slot. */
         struct landmark ours, theirs;

@@ -252,6 +252,8 @@ bool replica_awaits_state(const struct replica *r);
 bool replica_lacks_entries(const struct replica *r);
 /* Was the node expelled because the others have committed another history? Its data may then be the right one. */
 bool replica_stopped_at_conflict(const struct replica *r);
+/* A member that has committed another history than this node, or 0. */
+uint64_t replica_conflicts_with(const struct replica *r);
 /* The corruption of the log that this process found at startup, or NULL. */
 const char *replica_log_damage(const struct replica *r);
 /* A state was installed, and the log on the disk does not begin behind it yet: whoever quarantines that state now has

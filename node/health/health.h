@@ -49,6 +49,7 @@ struct finding {
 #define RUNBOOK_ONE_LOST "docs/operating/runbook.md#one-node-is-lost"
 #define RUNBOOK_MOST_LOST "docs/operating/runbook.md#most-nodes-are-lost"
 #define RUNBOOK_ALL_CORRUPT "docs/operating/runbook.md#every-node-has-corrupt-files"
+#define RUNBOOK_ROLLED_BACK "docs/operating/runbook.md#disks-were-rolled-back"
 #define RUNBOOK_ALL_LOST "docs/operating/runbook.md#all-nodes-are-lost"
 
 #define REPORT_LAG_WORTH_TELLING 1000 /* Entries; less is the traffic of a moment. */

@@ -382,10 +382,29 @@ static void judge_dispute(struct report *r, const struct report_node *node)
         return;
     report_find(r, FINDING_WRONG, "%s does not vote: %s reports that its data directory was lost or rolled back",
                 node->name, report_name(r, by).text);
+    if (r->leader < 0 && r->followed_id == 0) {
+        report_advise(r, "keep the data of %s; if most disks were rolled back, see " RUNBOOK_ROLLED_BACK,
+                      report_name(r, by).text);
+        return;
+    }
     report_advise(r,
                   "stop %s and replace it: see " RUNBOOK_ONE_LOST "; if its data directory is intact, see "
                   "docs/operating/membership.md#disputed-nodes",
                   node->name);
+}
+
+/* The other node has usually exited, so one witness is enough. */
+static void judge_conflict(struct report *r)
+{
+    for (const struct report_node *node = r->nodes; node < r->nodes + r->n_nodes; node++) {
+        int64_t other = node->up ? report_number(node, "conflicts_with") : 0;
+        if (other == 0)
+            continue;
+        report_find(r, FINDING_WRONG, "%s and %s have committed different histories: some disks were rolled back",
+                    node->name, report_name(r, other).text);
+        report_advise(r, "keep all data directories, and choose one history: see " RUNBOOK_ROLLED_BACK);
+        return;
+    }
 }
 
 /* ---- Addresses ---- */
@@ -716,6 +735,7 @@ static void judge_nodes(struct report *r)
 void report_judge(struct report *r)
 {
     failed_entry_judge(r);
+    judge_conflict(r);
     for (int i = 0; i < r->n_nodes; i++)
         if (!r->nodes[i].up)
             judge_silent(r, &r->nodes[i]);

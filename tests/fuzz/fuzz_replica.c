@@ -1,7 +1,7 @@
 /* fuzz_replica.c - a whole replica among peers that say anything: frames of every kind, well-formed or not, timers and
  * links in any order. It may refuse, or fail and say so; it may not crash.
  * Input: steps; the first byte of each chooses what happens. */
-#include "raft/lineage.h"
+#include "raft/landmarks.h"
 #include "raft/link/frames.h"
 #include "raft/io/le.h"
 #include "raft/peer_dirs.h"
@@ -258,7 +258,7 @@ static size_t some_frame(struct fuzz_input *in, uint8_t kind, uint8_t *buf)
     case FRAME_PEER_DIRS:
         return some_numbers(in, buf, fuzz_take(in, 1) % 4 * PEER_DIRS_NODE_BYTES);
     case FRAME_LINEAGE:
-        return some_numbers(in, buf, fuzz_take(in, 1) % 4 * LINEAGE_LANDMARK_BYTES);
+        return some_numbers(in, buf, fuzz_take(in, 1) % 4 * LANDMARK_BYTES);
     default:
         return some_small(in, kind, buf);
     }

@@ -194,7 +194,7 @@ static void warn_if_diverged(const struct remains *a, const struct remains *b)
 
 static bool suffices(const struct plan *p, uint64_t until)
 {
-    return p->mixes_clusters || p->is_complete || (p->index != 0 && until != UINT64_MAX);
+    return p->mixes_clusters || p->has_fork || p->is_complete || (p->index != 0 && until != UINT64_MAX);
 }
 
 static void note_lost_rows(struct plan *p, const struct losses *losses)

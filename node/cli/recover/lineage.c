@@ -1,6 +1,7 @@
 /* lineage.c - a source without a cluster identity was written below feature level 3. It may be an earlier copy of a
  * cluster that has an identity today, so the missing identity alone proves nothing. */
 #include "node/cli/recover/lineage.h"
+#include "raft/landmarks.h"
 #include <string.h>
 
 #define ENTRIES_COMPARED_MAX 1000 /* Entries carry the leader's clock, so two clusters differ within the first few. */
@@ -43,4 +44,33 @@ bool lineage_is_shared(const struct remains *a, const struct remains *b)
     if (a->has_state && b->has_state && !copy_may_precede(&a->copy, &b->copy) && !copy_may_precede(&b->copy, &a->copy))
         return false;
     return a->log == NULL || b->log == NULL || !logs_conflict(a->log, b->log);
+}
+
+static void load_landmarks(const struct remains *r, struct landmarks *ret)
+{
+    struct log_id applied = {r->copy.state.applied_term, r->has_state ? r->copy.state.applied : 0};
+    if (r->log != NULL)
+        landmarks_load(ret, r->io, r->log, applied);
+    else
+        *ret = (struct landmarks){.commit = {applied.index, applied.term}};
+}
+
+/* Versions up to 0.4 store no landmarks, so this also looks into the log, if that leads to the committed entry. */
+static bool contradicts(const struct remains *r, const struct landmarks *own, struct landmark other)
+{
+    bool is_in_log = r->log != NULL && other.index <= own->commit.index && log_term_at(r->log, other.index) != 0 &&
+                     log_term_at(r->log, own->commit.index) == own->commit.term;
+    return landmarks_find_contradiction(own, other).index != 0 ||
+           (is_in_log && log_term_at(r->log, other.index) != other.term);
+}
+
+bool lineage_has_forked(const struct remains *a, const struct remains *b)
+{
+    struct landmarks of_a, of_b;
+    load_landmarks(a, &of_a);
+    load_landmarks(b, &of_b);
+    for (size_t i = 0; i < of_b.n; i++)
+        if (contradicts(a, &of_a, of_b.list[i]))
+            return true;
+    return contradicts(a, &of_a, of_b.commit) || contradicts(b, &of_b, of_a.commit);
 }

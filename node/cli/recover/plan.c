@@ -300,6 +300,21 @@ static void say_missing(const struct remains *all, size_t n, struct plan *p)
                  p->index, damaged->path, remains_log_end(damaged).index, p->index);
 }
 
+static void say_if_forked(const struct remains *all, size_t n, struct plan *p)
+{
+    const struct remains *chosen = plan_source(p);
+    for (const struct remains *r = all; r < all + n && !p->has_fork && !chosen->is_joined; r++) {
+        if (r == chosen || r->is_joined || !remains_hold_anything(r) || !lineage_has_forked(chosen, r))
+            continue;
+        p->has_fork = true;
+        p->is_complete = false;
+        snprintf(p->words, sizeof p->words,
+                 "the acknowledged writes that only %.250s has. Its history conflicts with this one, so use the "
+                 "copies of one history only; see docs/operating/runbook.md#disks-were-rolled-back",
+                 r->path);
+    }
+}
+
 bool plan_make(const struct remains *all, size_t n, uint64_t until, struct plan *ret)
 {
     struct search s = {.all = all, .n = n, .target = until, .visit = keep_best};
@@ -312,9 +327,10 @@ bool plan_make(const struct remains *all, size_t n, uint64_t until, struct plan 
     if (ret->index != 0 && until != UINT64_MAX) {
         ret->committed = known_committed(all, n, ret);
         snprintf(ret->words, sizeof ret->words, "all writes after index %" PRIu64 ", as requested with --until", until);
-    } else if (ret->index != 0)
+    } else if (ret->index != 0) {
         say_missing(all, n, ret);
-    else if (until != UINT64_MAX)
+        say_if_forked(all, n, ret);
+    } else if (until != UINT64_MAX)
         say_unreachable(all, n, until, ret->words);
     else
         snprintf(ret->words, sizeof ret->words,

@@ -13,6 +13,7 @@ struct plan {
     uint64_t committed;           /* With `until`: the entries up to this index are known to be committed. */
     bool is_complete;             /* Every write that was acknowledged is in it. */
     bool mixes_clusters;          /* There is no plan, because the copies belong to different clusters. */
+    bool has_fork;                /* Another copy has committed different entries. */
     char words[PLAN_WORDS_BYTES]; /* What might be missing; or why there is no plan. */
 };
 

@@ -111,6 +111,7 @@ struct node_status {
     uint64_t writes_waiting, reads_waiting; /* requests queued or in flight */
     char cluster_id[33];                    /* hex */
     char cluster_identity[17];              /* hex; "": none yet */
+    uint64_t conflicts_with;                /* replica_conflicts_with() */
     uint64_t disputed_by;                   /* replica_disputed_by() */
     char peer_address[256];                 /* Where it is by its settings. */
     uint64_t change_limit_bytes;            /* levels.h */

@@ -207,6 +207,7 @@ void node_status(const struct node *n, struct node_status *ret)
     const struct snapshot_failure *failure = cluster_snapshot_failure(&n->cluster);
     ret->snapshot_failed_for = failure != NULL ? failure->peer : 0;
     ret->snapshot_error = failure != NULL ? failure->why : NULL;
+    ret->conflicts_with = replica_conflicts_with(n->cluster.replica);
     ret->disputed_by = replica_disputed_by(n->cluster.replica);
     for (; ret->n_members < s.n_members && ret->n_members < NODE_MEMBERS_MAX; ret->n_members++)
         member_status(n, &s, ret->n_members, &ret->members[ret->n_members]);

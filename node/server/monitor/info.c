@@ -532,6 +532,8 @@ static void put_identity(struct facts *f)
     say(f, "files_restored:%s", n->files_restored != NULL ? n->files_restored : "");
     /** A peer that reports this data directory as lost or rolled back, or 0. A disputed node does not vote. */
     say(f, "disputed_by:%" PRIu64, n->disputed_by);
+    /** A member that has committed [another history](../operating/runbook.md#disks-were-rolled-back), or 0. */
+    say(f, "conflicts_with:%" PRIu64, n->conflicts_with);
     /** 1 if other machines can connect without a password. */
     say(f, "unprotected:%d", server_is_unprotected(f->server));
     /** 1 if clients must log in. */

@@ -90,6 +90,7 @@ def test_what_nodes_say_is_judged():
             ({"one": {"snapshot_failed_for": 3, "snapshot_error": "no space", "first_index": 50},
               "three": {"applied_index": 1, "last_index": 1}}, WRONG,
              ["{1}, the leader, cannot create the snapshot that {3} needs: no space"]),
+            ({"two": {"conflicts_with": 3}}, WRONG, ["{2} and {3} have committed different histories"]),
             ({"two": {"heard_ms": 12000}}, WRONG, ["{1}, the leader, has received nothing from {2} for 12 s", "one more failure"]),
             ({"two": {"cut": [3], "unlinked_3": "refused: no wire version in common: node 3 speaks 2 to 2"}}, WRONG,
              ["{2} and {3} cannot reach each other: refused: no wire version in common: node 3 speaks 2 to 2"]),
