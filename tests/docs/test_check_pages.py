@@ -55,7 +55,7 @@ class CheckPages(unittest.TestCase):
         self.assertIn("the page has 2500 words", faults("word\n" * 2500))
         self.assertNotIn("words", faults(GENERATED + "\nword" * 90000))
         self.assertNotIn("words", faults("", others={"docs/runbook.md": "word\n" * 4500}))
-        self.assertIn("pages have 86001 words", faults("", others={f"docs/{i}.md": "word\n" * 2000 for i in range(43)}))
+        self.assertIn("pages have 90001 words", faults("", others={f"docs/{i}.md": "word\n" * 2000 for i in range(45)}))
 
 
 class CheckSite(unittest.TestCase):
