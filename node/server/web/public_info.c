@@ -13,7 +13,8 @@ static const char *const public_texts[] = {
     "files_restored:",
 };
 /* The descriptions of a corruption and of a failed snapshot can contain a path. */
-static const char last_lines[] = "damage_why:see the node's log\nsnapshot_error:see the node's log\n";
+static const char last_lines[] = "damage_why:see the node's log\n"
+                                 "snapshot_error:see the node's log\n";
 
 static bool has_number(struct bytes line)
 {
