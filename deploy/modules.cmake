@@ -40,7 +40,7 @@ module(store/dump store/text store/codec store/rows store/files store/context st
   store/jobs store/ops lib_sqlite)
 
 # rebuilding a corrupt state file from the intact rows of several copies
-module(store/salvage store/codec store/rows store/files store/context store/coordination lib_sqlite)
+module(store/salvage store/codec store/rows store/files store/context store/coordination store/jobs lib_sqlite lib_xxhash)
 
 # Lua scripts inside the state machine
 module(store/script store/text store/codec store/rows store/context store/coordination store/ops lib_lua lib_ssl

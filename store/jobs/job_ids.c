@@ -4,7 +4,7 @@
 #include "store/codec/revision.h"
 #include "store/text/number.h"
 
-#define RECORD bytes_of_text("retired-ids")
+#define RECORD bytes_of_text(JOB_IDS_RECORD)
 #define AUTO_ID_MAX (1ll << 53) /* No queue counts that far by itself. */
 
 static bool uses_revision(struct family *f)

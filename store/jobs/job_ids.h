@@ -6,6 +6,8 @@
 #pragma once
 #include "store/jobs/job_queue.h"
 
+#define JOB_IDS_RECORD "retired-ids"
+
 /* Sets the ID of a job that has its sequence number. */
 void job_ids_generate(struct job_queue *q, struct job *job);
 /* Call before adding an imported job. The queue will not generate this ID. */

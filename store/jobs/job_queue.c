@@ -136,20 +136,12 @@ void job_queue_delete(struct job_queue *q)
 
 /* ---- Jobs and their texts ---- */
 
-static struct bytes text_key(struct bytes id, unsigned which, struct job_key *ret)
-{
-    ret->len = 0;
-    job_key_add_counted(ret, id);
-    job_key_add_number(ret, which, 1);
-    return job_key_bytes(ret);
-}
-
 bool job_queue_find(struct job_queue *q, struct bytes id, struct job *ret)
 {
     struct job_key key;
     struct btree_entry entry;
     job_name_set(&ret->id, id); /* First, because the ID may be borrowed. */
-    if (!btree_get(queue_tree(q, TREE_JOBS), text_key(job_name_bytes(&ret->id), 0, &key), &entry))
+    if (!btree_get(queue_tree(q, TREE_JOBS), job_text_key(job_name_bytes(&ret->id), 0, &key), &entry))
         return false;
     job_record_decode(entry.value, ret);
     return true;
@@ -173,14 +165,14 @@ static void put_entry(struct job_queue *q, struct bytes key, struct bytes value)
 void job_queue_store(struct job_queue *q, const struct job *job)
 {
     struct job_key key, value;
-    put_entry(q, text_key(job_name_bytes(&job->id), 0, &key), job_record_encode(job, &value));
+    put_entry(q, job_text_key(job_name_bytes(&job->id), 0, &key), job_record_encode(job, &value));
 }
 
 bool job_queue_text(struct job_queue *q, const struct job *job, enum job_text which, struct bytes *ret)
 {
     struct job_key key;
     struct btree_entry entry;
-    bool found = btree_get(queue_tree(q, TREE_JOBS), text_key(job_name_bytes(&job->id), which, &key), &entry);
+    bool found = btree_get(queue_tree(q, TREE_JOBS), job_text_key(job_name_bytes(&job->id), which, &key), &entry);
     *ret = found ? entry.value : bytes_of_text("");
     return found;
 }
@@ -188,13 +180,13 @@ bool job_queue_text(struct job_queue *q, const struct job *job, enum job_text wh
 void job_queue_set_text(struct job_queue *q, const struct job *job, enum job_text which, struct bytes text)
 {
     struct job_key key;
-    put_entry(q, text_key(job_name_bytes(&job->id), which, &key), text);
+    put_entry(q, job_text_key(job_name_bytes(&job->id), which, &key), text);
 }
 
 void job_queue_clear_text(struct job_queue *q, const struct job *job, enum job_text which)
 {
     struct job_key key;
-    btree_delete(queue_tree(q, TREE_JOBS), text_key(job_name_bytes(&job->id), which, &key));
+    btree_delete(queue_tree(q, TREE_JOBS), job_text_key(job_name_bytes(&job->id), which, &key));
 }
 
 /* ---- The index of each state ---- */
@@ -410,6 +402,13 @@ void job_queue_add(struct job_queue *q, struct job *job, struct bytes payload)
     job_queue_set_text(q, job, JOB_PAYLOAD, payload);
 }
 
+void job_queue_index(struct job_queue *q, struct job *job)
+{
+    if (q->fields[QUEUE_SEQUENCE] < (int64_t)job->sequence)
+        q->fields[QUEUE_SEQUENCE] = (int64_t)job->sequence;
+    change_state(q, job, JOB_STATES, job->state, job->at_ms);
+}
+
 void job_queue_move(struct job_queue *q, struct job *job, enum job_state state, int64_t at_ms)
 {
     enum job_state from = job->state;
@@ -468,5 +467,5 @@ void job_queue_remove(struct job_queue *q, const struct job *job)
         job_groups_update_ready(q, job_name_bytes(&job->group), &before);
     job_batches_update(q, job, job->state, JOB_STATES);
     for (unsigned which = 0; which < (job->flags != 0 ? JOB_TEXTS : JOB_HISTORY); which++)
-        btree_delete(queue_tree(q, TREE_JOBS), text_key(job_name_bytes(&job->id), which, &key));
+        btree_delete(queue_tree(q, TREE_JOBS), job_text_key(job_name_bytes(&job->id), which, &key));
 }

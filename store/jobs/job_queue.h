@@ -186,6 +186,8 @@ bool job_queue_seek_newest(struct job_queue *q, enum job_state state, uint64_t n
 /* Adds a job whose ID is new, in any state but ACTIVE. Sets its sequence number, and its ID if that is empty.
  * Cancels the job that holds its unique key. */
 void job_queue_add(struct job_queue *q, struct job *job, struct bytes payload);
+/* For a salvage: counts and indexes a job that is only in TREE_JOBS. */
+void job_queue_index(struct job_queue *q, struct job *job);
 /* Changes the state of a job as it was found, and stores it with its other fields. `session` and `token` must be new
  * for ACTIVE, and otherwise unchanged. */
 void job_queue_move(struct job_queue *q, struct job *job, enum job_state state, int64_t at_ms);

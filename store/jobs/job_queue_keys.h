@@ -22,6 +22,15 @@ static inline struct btree *queue_tree(struct job_queue *q, enum queue_tree whic
     return &q->trees[which].tree;
 }
 
+/* `which` is an enum job_text, or 0 for the job itself. */
+static inline struct bytes job_text_key(struct bytes id, unsigned which, struct job_key *ret)
+{
+    ret->len = 0;
+    job_key_add_counted(ret, id);
+    job_key_add_number(ret, which, 1);
+    return job_key_bytes(ret);
+}
+
 static inline struct bytes state_key(enum job_state state, struct job_cursor at, struct job_key *ret)
 {
     job_key_begin(ret, (uint8_t)state);

@@ -5,7 +5,6 @@
 #include "store/jobs/schedule.h"
 #include <assert.h>
 
-#define RECORD "time"
 #define HEAD_BYTES 17
 #define VISITS_A_TIMER 200
 
@@ -16,7 +15,7 @@ struct job_time {
 
 static const struct row *load(struct family *f, struct job_time *ret)
 {
-    const struct row *row = jobs_record(f, JOB_KIND_SHARED, bytes_of_text(RECORD));
+    const struct row *row = jobs_record(f, JOB_KIND_SHARED, bytes_of_text(JOB_TIME_RECORD));
     *ret = (struct job_time){0};
     if (row != NULL)
         *ret = (struct job_time){(int64_t)little_u64(row->value), (int64_t)little_u64(row->value + 8), row->value[16]};
@@ -31,7 +30,7 @@ static void store(struct family *f, const struct job_time *t, struct bytes next_
     little_put_u64(value + 8, (uint64_t)t->first_step_ms);
     value[16] = t->is_confirmed;
     memcpy(value + HEAD_BYTES, next_name.base, next_name.len);
-    jobs_put_record(f, JOB_KIND_SHARED, bytes_of_text(RECORD), bytes_at(value, HEAD_BYTES + next_name.len),
+    jobs_put_record(f, JOB_KIND_SHARED, bytes_of_text(JOB_TIME_RECORD), bytes_at(value, HEAD_BYTES + next_name.len),
                     next_name.len > 0 ? jobs_after_ms(f, 0) : ROW_NO_EXPIRY);
 }
 

@@ -7,6 +7,7 @@
 #include "store/text/calendar.h"
 #include "store/jobs/jobs.h"
 
+#define JOB_TIME_RECORD "time"
 #define JOB_TIME_MS_MAX (CALENDAR_END_S * 1000 - 1)
 
 /* Starts the time from the running command, unless it has been started. Invalidates borrowed rows. */

@@ -190,17 +190,22 @@ static int64_t timer_ms(struct workflow *w)
     return workflow_current_step(w, &step) ? step.due_ms : ROW_NO_EXPIRY;
 }
 
-void workflow_close(struct workflow *w)
+void workflow_store(struct workflow *w)
 {
     uint8_t record[WORKFLOW_RECORD_BYTES_MAX];
     assert(w->exists);
     assert((w->run.state == WORKFLOW_RUNNING) == (w->run.token != 0));
     int64_t due_ms = timer_ms(w);
-    w->run.revision = ++*w->f->revision;
     job_tree_close(&w->tree, record);
     jobs_put_record(w->f, JOB_KIND_WORKFLOW, w->name, workflow_record_encode(&w->run, w->f->level, record), due_ms);
     update_indexes(w);
     note_indexed(w);
+}
+
+void workflow_close(struct workflow *w)
+{
+    w->run.revision = ++*w->f->revision;
+    workflow_store(w);
     if (w->run.state == WORKFLOW_RUNNING)
         wake(w, TOPIC_WORKFLOW_STEP, w->run.token);
     else

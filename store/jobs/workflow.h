@@ -185,6 +185,8 @@ bool workflow_open(struct family *f, struct bytes name, struct workflow *ret);
 bool workflow_create(struct workflow *w);
 /* Writes the run, and wakes its waiters after the command. The caller sets changed_ms. */
 void workflow_close(struct workflow *w);
+/* For a salvage: only writes the run, with the revision that it has. */
+void workflow_store(struct workflow *w);
 /* Instead of closing: deletes the run. Its storage is freed incrementally. */
 void workflow_delete(struct workflow *w);
 

@@ -2,13 +2,15 @@
  *
  *   a part of a large value      its key and its other parts
  *   a session, lock or waiter    all locks, waiters and ephemeral keys, which a recovery would end anyway
- *   a row of the jobs            all queues, workflows and schedules, which refer to each other */
+ *
+ * lost_jobs.c handles the rows of queues, workflows and schedules. */
 #include "store/salvage/losses.h"
 #include "store/base/buf.h"
 #include "store/codec/user.h"
 #include "store/context/parts.h"
 #include "store/coordination/session.h"
 #include "store/coordination/session_row.h"
+#include "store/jobs/jobs.h"
 #include "store/rows/rows_internal.h"
 #include "store/salvage/scan.h"
 #include <stdlib.h>
@@ -19,9 +21,22 @@ static const char *const kinds[SPACE_N] = {
     [SPACE_SESSIONS] = "session", [SPACE_LOCKS] = "lock",   [SPACE_SCRIPTS] = "script", [SPACE_PARTS] = "part",
     [SPACE_TRASH] = "trash row",  [SPACE_WAITS] = "waiter", [SPACE_USERS] = "user",     [SPACE_JOBS] = "job row"};
 
+/* Returns NULL for any other row. */
+static const char *kind_of_job_record(struct bytes key)
+{
+    int kind = key.len > ID_BYTES && little_u64(key.base) == 0 ? key.base[ID_BYTES] : 0;
+    return kind == JOB_KIND_QUEUE      ? "queue"
+           : kind == JOB_KIND_WORKFLOW ? "workflow"
+           : kind == JOB_KIND_SCHEDULE ? "schedule"
+                                       : NULL;
+}
+
 struct loss *losses_add(struct losses *l, enum loss_fate fate, enum space space, struct bytes name)
 {
     bool is_key = space_has_keys(space);
+    const char *record = space == SPACE_JOBS ? kind_of_job_record(name) : NULL;
+    if (record != NULL)
+        name = bytes_at(name.base + ID_BYTES + 1, name.len - ID_BYTES - 1);
     uint8_t *copy = vec_reserve(&l->all, &l->cap, l->n + 1) ? malloc(name.len + 1) : NULL;
     if (copy == NULL)
         return NULL;
@@ -29,7 +44,9 @@ struct loss *losses_add(struct losses *l, enum loss_fate fate, enum space space,
         memcpy(copy, name.base, name.len);
     l->all[l->n] = (struct loss){.fate = fate,
                                  .space = space,
-                                 .kind = is_key ? "key" : kinds[space],
+                                 .kind = is_key           ? "key"
+                                         : record != NULL ? record
+                                                          : kinds[space],
                                  .database = is_key ? (int)database_of_space(l->databases, space) : -1,
                                  .name = copy,
                                  .name_len = name.len,
@@ -40,6 +57,14 @@ struct loss *losses_add(struct losses *l, enum loss_fate fate, enum space space,
 static struct bytes name_of(const struct loss *loss)
 {
     return bytes_at(loss->name, loss->name_len);
+}
+
+bool losses_include(const struct losses *l, enum space space, struct bytes prefix)
+{
+    for (const struct loss *loss = l->all; loss < l->all + l->n; loss++)
+        if (loss->space == space && bytes_have_prefix(name_of(loss), prefix))
+            return true;
+    return false;
 }
 
 bool losses_include_default_user(const struct losses *l)
@@ -63,10 +88,7 @@ void losses_release(struct losses *l)
 
 static bool has_loss_in(const struct losses *l, enum space space)
 {
-    for (size_t i = 0; i < l->n; i++)
-        if (l->all[i].space == space)
-            return true;
-    return false;
+    return losses_include(l, space, bytes_of_text(""));
 }
 
 /* The condition may use ?1 for these bytes. */
@@ -150,31 +172,10 @@ static int discard_locks_and_waiters(const struct losses *l, sqlite3 *db, const 
     return rc;
 }
 
-/* The key of a record is the id 0, the letter of its kind, and its name (store/jobs/jobs.c). */
-static int note_job_record(void *ctx, const struct scanned *s)
-{
-    const struct row *row = &s->row;
-    int letter = row->key_len > ID_BYTES && little_u64(row->key) == 0 ? row->key[ID_BYTES] : 0;
-    const char *kind = letter == 'q' ? "queue" : letter == 'w' ? "workflow" : letter == 's' ? "schedule" : NULL;
-    if (kind == NULL)
-        return 0;
-    struct loss *loss =
-        losses_add(ctx, LOSS_DISCARDED, SPACE_JOBS, bytes_at(row->key + ID_BYTES + 1, row->key_len - ID_BYTES - 1));
-    if (loss != NULL)
-        loss->kind = kind;
-    return loss != NULL ? 0 : STORE_ENOMEM;
-}
-
-static int discard_jobs(struct losses *l, sqlite3 *db)
-{
-    int rc = scan_rows(&(struct scan){.db = db, .space = SPACE_JOBS, .each = note_job_record, .ctx = l});
-    return rc == 0 ? delete_rows(db, SPACE_JOBS, NULL, (struct bytes){0}) : rc;
-}
-
 int losses_discard_dependents(struct losses *l, sqlite3 *db, const struct meta *m)
 {
     int rc = has_loss_in(l, SPACE_PARTS) ? discard_owners(l, db) : 0;
     if (rc == 0 && (has_loss_in(l, SPACE_SESSIONS) || has_loss_in(l, SPACE_LOCKS) || has_loss_in(l, SPACE_WAITS)))
         rc = discard_locks_and_waiters(l, db, m);
-    return rc == 0 && has_loss_in(l, SPACE_JOBS) ? discard_jobs(l, db) : rc;
+    return rc;
 }

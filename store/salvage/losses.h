@@ -14,7 +14,7 @@ struct loss {
     enum space space;
     const char *kind; /* Such as "key" or "session". */
     int database;     /* Of a key; otherwise -1. */
-    uint8_t *name;    /* The row's key, or the name of a queue, workflow or schedule. */
+    uint8_t *name;    /* The row's key, or the name of a queue, workflow or schedule, or QUEUE:ID of a job. */
     size_t name_len;
     uint64_t count;
 };
@@ -28,6 +28,8 @@ struct losses {
 
 /* Copies the name. Returns the new item, which is valid until the next call, or NULL without memory. */
 struct loss *losses_add(struct losses *l, enum loss_fate fate, enum space space, struct bytes name);
+/* Is there a loss in that space whose name begins with the prefix? */
+bool losses_include(const struct losses *l, enum space space, struct bytes prefix);
 /* Could the cluster be open to everyone, because the row of the user "default" is lost? */
 bool losses_include_default_user(const struct losses *l);
 void losses_release(struct losses *l);

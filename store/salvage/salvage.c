@@ -10,7 +10,9 @@
 #include "store/base/buf.h"
 #include "store/context/parts.h"
 #include "store/files/copy.h"
+#include "store/jobs/jobs.h"
 #include "store/rows/rows_internal.h"
+#include "store/salvage/lost_jobs.h"
 #include "store/salvage/scan.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -29,6 +31,7 @@ struct hint {
 struct salvage {
     sqlite3 *base, *target;
     struct meta meta; /* Of the base. */
+    int64_t made_ms;
     struct donor *donors;
     size_t n_donors;
     struct losses *losses;
@@ -192,6 +195,21 @@ static int take_unverified(void *ctx, const struct scanned *s)
     return put(f, row);
 }
 
+/* An earlier record of a queue still leads to its trees, from which lost_jobs.c derives the rest. A rebuilt donor has
+ * other trees. */
+static int take_earlier_queue(void *ctx, const struct scanned *s)
+{
+    static const uint8_t queue_prefix[] = {[8] = JOB_KIND_QUEUE};
+    struct filling *f = ctx;
+    struct bytes key = bytes_at(s->row.key, s->row.key_len);
+    bool is_wanted = s->is_intact && !f->donor->is_approximate &&
+                     bytes_have_prefix(key, bytes_at(queue_prefix, sizeof queue_prefix)) && is_named(f, &s->row);
+    int rc = is_wanted ? lacks(f, &s->row) : 0;
+    if (rc != 1)
+        return rc;
+    return losses_add(f->salvage->losses, LOSS_UNVERIFIED, f->space, key) != NULL ? put(f, &s->row) : STORE_ENOMEM;
+}
+
 static struct scan scan_of(struct filling *f, sqlite3 *db, int (*each)(void *ctx, const struct scanned *s))
 {
     return (struct scan){.db = db, .space = f->space, .n_expected = f->want.count, .each = each, .ctx = f};
@@ -252,8 +270,8 @@ static int fill(struct filling *f)
         rc = ask_donors(f, take_missing, true);
     if (rc != 0 || is_exact(f))
         return rc;
-    if (space_has_keys(f->space))
-        rc = ask_donors(f, take_unverified, false);
+    if (space_has_keys(f->space) || f->space == SPACE_JOBS)
+        rc = ask_donors(f, f->space == SPACE_JOBS ? take_earlier_queue : take_unverified, false);
     return rc == 0 ? note_losses(f, n_losses) : rc;
 }
 
@@ -324,6 +342,8 @@ static int write_target(struct salvage *v, const struct origin *origins, size_t 
             rc = salvage_space(v, space);
     if (rc == 0)
         rc = save_meta(v, origins, n_origins); /* It sets the file's version, by which its tables are known. */
+    if (rc == 0 && losses_include(v->losses, SPACE_JOBS, bytes_of_text("")))
+        rc = lost_jobs_rebuild(v->losses, v->target, &v->meta, v->made_ms);
     if (rc == 0 && v->losses->n > 0 && (rc = losses_discard_dependents(v->losses, v->target, &v->meta)) == 0 &&
         (rc = recount(v)) == 0)
         rc = save_meta(v, NULL, 0);
@@ -358,6 +378,7 @@ int salvage_state(const char *base, const struct salvage_donor *donors, size_t n
     if (rc == 0 && ((rc = schema_meta_load(v.base, &v.meta)) != 0 ||
                     (rc = schema_origins_load(v.base, &origins, &n_origins)) != 0))
         schema_explain(v.base, rc, "reading the metadata", error);
+    v.made_ms = rc == 0 ? copy_made_ms(base, &info) : 0;
     *ret = (struct losses){.index = v.meta.applied, .databases = v.meta.databases};
     for (; rc == 0 && v.n_donors < n_donors; v.n_donors++)
         rc = open_donor(&v, &donors[v.n_donors], error, &v.donors[v.n_donors]);

@@ -79,7 +79,7 @@ static inline const char *say(struct coord *f, unsigned database, const char *fo
     struct encoding e = {.who = "test", .level = LEVEL_NEWEST, .database = database};
     const struct command_row *row;
     struct buf b = {0};
-    char line[512], *rest = line;
+    char line[1024], *rest = line;
     size_t n = 0;
     va_list args;
     va_start(args, format);

@@ -50,6 +50,7 @@ def copies_of_three_times(c: Cluster) -> tuple[list[str], Any]:
     with node.wire(30) as w:
         stock(w)
         w.pipeline([("SET", "deleted", 1), ("QUEUE", "PUT", "mail", "x"), ("ACL", "SETUSER", "app", "on", "nopass")])
+        w.call("QUEUE", "PUT", "mail", "lost-payload" * 100, "ID", "large")
         session = w.call("SESSION", "OPEN", "TTL", 600000)
         w.call("LOCK", "ACQUIRE", "deploy", session)
     directories = [f"{c.dir}/copy{i}" for i in range(3)]
@@ -110,11 +111,12 @@ def test_rows_that_are_intact_nowhere_are_named() -> None:
         corrupt_row(copies[2], "part_rows", "substr(key, 1, 8) = ?", head)
         corrupt_key(copies[2], b"text")
         corrupt_row(copies[2], "session_rows", "1")
-        corrupt_row(copies[2], "job_rows", "length(key) = 16")
+        corrupt_row(copies[2], "job_rows", "instr(value, ?) > 0", b"lost-payload")
         (first,), plan = recovered(c, copies[2])
-        named = {("lost", "key", "text"), ("discarded", "key", "wide"), ("discarded", "queue", "mail")}
+        named = {("lost", "key", "text"), ("discarded", "key", "wide"), ("lost", "job", "mail:large")}
         expect(not plan["complete"] and named < losses_of(plan), "%s", plan["salvaged"])
         expect(holdings(first) == {k: v for k, v in data.items() if k not in ((0, b"text"), (0, b"wide"))}, "the rest")
+        expect(first.call("QUEUE", "GET", "mail", "auto-1") is not None, "the intact job")
 
         # A backup has an earlier value of the key, and no log leads from there.
         shutil.copy(f"{copies[1]}/state.db", f"{c.dir}/backup.db")
