@@ -20,6 +20,11 @@ const char *replica_log_damage(const struct replica *r)
     return log_damage(r->log)[0] != '\0' ? log_damage(r->log) : NULL;
 }
 
+void replica_note_truncated_log(struct replica *r)
+{
+    log_note_truncated_file(r->log);
+}
+
 bool lost_entries_forbid(const struct replica *r, const struct raft_message *m)
 {
     if (m->type == RAFT_TIMEOUT_NOW)

@@ -256,6 +256,8 @@ bool replica_stopped_at_conflict(const struct replica *r);
 uint64_t replica_conflicts_with(const struct replica *r);
 /* The corruption of the log that this process found at startup, or NULL. */
 const char *replica_log_damage(const struct replica *r);
+/* See log_note_truncated_file(). */
+void replica_note_truncated_log(struct replica *r);
 /* A state was installed, and the log on the disk does not begin behind it yet: whoever quarantines that state now has
  * lost what it acknowledged with it. */
 bool replica_begins_log(const struct replica *r);

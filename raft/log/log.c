@@ -62,11 +62,15 @@ static void mark_end(struct log *l)
     watermark_sync(&l->watermark);
 }
 
+static void rewrite_unapplied(struct log *l);
+
 void log_close_when_idle(struct log *l)
 {
     if (l->writing || l->meta_update.is_running || l->commit_note.is_running || l->watermark_sync.is_running ||
         l->spares.state != SPARES_IDLE)
         return;
+    if (l->has_truncated_file)
+        rewrite_unapplied(l);
     mark_end(l);
     log_destroy(l);
 }
@@ -304,6 +308,36 @@ static int take_result(struct log *l)
     count_sync(l);
     group_commit_clear(&l->group);
     return rc;
+}
+
+/* The next startup then finds an intact file that continues the state, and moves the earlier files aside. In case this
+ * does not finish, the loss is recorded first, as in repair.c. Blocking. */
+static void rewrite_unapplied(struct log *l)
+{
+    struct meta_state state = meta_update_newest(l);
+    uint64_t first = l->applied >= l->cache.first ? l->applied + 1 : l->cache.first;
+    if (l->failed || l->durable == 0 || first > l->terms.last)
+        return;
+    state.term++;
+    state.vote = 0;
+    state.lost = log_id_max(state.lost, (struct log_id){terms_at(&l->terms, l->terms.last), l->terms.last});
+    l->failed = meta_store(&l->meta, &state) != 0;
+    l->meta_update.is_needed = false;
+    group_commit_clear(&l->group);
+    for (l->next_write = first; !l->failed && l->next_write <= l->terms.last;) {
+        l->group.turn = false;
+        if (l->next_write == first || must_turn(l))
+            log_plan_turn(l, record_bytes(next_entry(l)->len));
+        segments_truncate(&l->segments, l->next_write);
+        plan_entries(l);
+        group_commit_run(&l->group);
+        l->failed = l->group.rc != 0 || take_result(l) != 0;
+    }
+}
+
+void log_note_truncated_file(struct log *l)
+{
+    l->has_truncated_file = true;
 }
 
 /* A later truncation may take the log below the lost entry again, which is then no loss. */

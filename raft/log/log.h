@@ -83,6 +83,9 @@ int log_look(struct io *io, char error[256], struct log_options *ret_whose, stru
  * fine. */
 void log_close(struct log *l);
 
+/* Another program has shortened a segment. log_close() will write the entries that are not applied into a new one. */
+void log_note_truncated_file(struct log *l);
+
 /* The last corruption that log_open() or log_read() has met, or "". */
 const char *log_damage(const struct log *l);
 /* After log_look(): the error of a sector that could not be read, or "". */

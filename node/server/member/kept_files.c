@@ -106,7 +106,7 @@ static void hold(struct kept_files *k, const char *name)
         add(k, name, fd);
 }
 
-/* The restart ends all threads at one instant, so the files are as after a crash, and need no further care. */
+/* The restart ends all threads at once. The files are then in the same state as after a crash. */
 static _Noreturn void restart_for(struct kept_files *k, const struct held_file *f)
 {
     log_error("the file %s in %s was deleted, renamed or replaced; restarting to restore it from its open descriptor; "

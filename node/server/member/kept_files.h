@@ -21,7 +21,8 @@ void kept_files_on_state(void *ctx, bool is_open);
 
 /* Call it before acting on an error that a lost file may have caused. */
 void kept_files_check(struct kept_files *k);
-/* No descriptor has the bytes of a truncated segment. The node must shut down cleanly, which saves its state. */
+/* No descriptor has the bytes of a truncated segment. The node must shut down cleanly, which saves its state and its
+ * remaining entries. */
 bool kept_files_has_truncated_log(const struct kept_files *k);
 /* The node is shutting down, so it is to exit after it has restored files. */
 void kept_files_note_shutdown(struct kept_files *k);

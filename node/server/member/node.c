@@ -843,6 +843,8 @@ void node_close(struct node *n)
     bool damaged = n->cluster.damaged;
     if (n->serves && !damaged && !replica_awaits_state(replica))
         history_save(&n->cluster.listeners.history, n->config.data_dir, store_hash(n->cluster.store));
+    if (replica != NULL && kept_files_has_truncated_log(n->kept_files))
+        replica_note_truncated_log(replica);
     cluster_close(&n->cluster); /* Joins the flusher, which may call store_notify() until then. */
     if (damaged)
         quarantine(n);

@@ -46,19 +46,18 @@ def test_all_nodes_restore_their_files():
             wait_for(lambda: "has restored files" in cli.holdfast(c, command), 30, "the note of " + command)
 
 
-def test_a_truncated_log_loses_no_write():
-    """One node has no other copy, so its own state must have the writes."""
-    with Cluster(1) as c:
-        node = c.wait_ready()
+def test_truncated_logs_lose_no_write():
+    with Cluster() as c:
+        leader = c.wait_ready()
         for _ in range(20):
-            node.call("INCR", "n")
-        node.pause()  # Otherwise it may notice the first file before the last is truncated.
-        for path in glob.glob(node.dir + "/log-*"):
+            leader.call("INCR", "n")
+        for path in (path for node in c.nodes for path in glob.glob(node.dir + "/log-*")):
             os.truncate(path, 0)
-        node.resume()
-        wait_for(lambda: "the Raft log is corrupt" in node.log_text(), 60, "the restart")
+        wait_for(lambda: all("the Raft log is corrupt" in node.log_text() for node in c.nodes), 60, "the restarts")
         expect(c.wait_ready().call("INCR", "n") == 21, "a write is lost")
         wait_for(lambda: "has found damage in its log" in cli.holdfast(c, "status"), 30, "the note of status")
-        node.kill()
-        node.start()
+        for node in c.nodes:
+            node.kill()
+        for node in c.nodes:
+            node.start()
         expect(c.wait_ready().call("GET", "n") == b"21", "a write is lost after a crash")

@@ -361,6 +361,45 @@ TEST(repair_survives_a_power_failure_at_every_call)
     }
 }
 
+/* Closes a log whose files are all empty. The power fails at that call. Returns whether it did. */
+static bool close_truncated(struct fixture *f, uint64_t call)
+{
+    static const char *const names[] = {OLDEST, MIDDLE, NEWEST};
+    size_t len;
+    expect_open(f, LAST, 0);
+    log_applied(f->log, f->options.applied.index);
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (fakedisk_bytes(f->disk, names[i], &len) != NULL)
+            fakedisk_tamper(f->disk, names[i], 0, len, 0);
+    log_note_truncated_file(f->log);
+    fakedisk_run_all(f->disk);
+    call += fakedisk_calls(f->disk);
+    fakedisk_fail_at(f->disk, call, FAKEDISK_POWER);
+    log_close(f->log);
+    f->log = NULL;
+    bool has_failed = fakedisk_calls(f->disk) > call;
+    fakedisk_fail_at(f->disk, UINT64_MAX, FAKEDISK_POWER);
+    stop(f, fakedisk_crash);
+    return has_failed;
+}
+
+TEST(truncated_files_lose_no_unapplied_entry)
+{
+    struct fixture *f = *state, copy = *f;
+    copy.options.applied = (struct log_id){TERM, 3};
+    copy.options.memory_bytes = 1 << 20;
+    for (uint64_t call = 0, has_failed = true; has_failed; call++) {
+        copy.disk = fakedisk_clone(f->disk);
+        has_failed = close_truncated(&copy, call);
+        assert_int_equal(try_open(&copy), 0);
+        assert_null(log_check_invariants(copy.log));
+        assert_true(log_last(copy.log) == LAST || (has_failed && log_lost(copy.log).index >= LAST));
+        assert_true(has_failed || log_lost(copy.log).term == 0);
+        stop(&copy, fakedisk_kill);
+        fakedisk_free(copy.disk);
+    }
+}
+
 TEST(node_without_peers_changes_nothing)
 {
     struct fixture *f = *state;
