@@ -280,11 +280,8 @@ void conn_finish(struct conn *c, const char *why)
 static void address_text(char *text, size_t cap, const struct sockaddr_storage *sa)
 {
     char host[INET6_ADDRSTRLEN] = "?";
-    const struct sockaddr_in6 *in6 = (const struct sockaddr_in6 *)sa;
-    if (sa->ss_family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(&in6->sin6_addr)) { /* An IPv4 client of [::]. */
-        inet_ntop(AF_INET, &in6->sin6_addr.s6_addr[12], host, sizeof host);
-        snprintf(text, cap, "%s:%u", host, ntohs(in6->sin6_port));
-    } else if (sa->ss_family == AF_INET6) {
+    if (sa->ss_family == AF_INET6) {
+        const struct sockaddr_in6 *in6 = (const struct sockaddr_in6 *)sa;
         uv_ip6_name(in6, host, sizeof host);
         snprintf(text, cap, "[%s]:%u", host, ntohs(in6->sin6_port));
     } else {
