@@ -36,6 +36,10 @@ static void print_state(const struct remains *r)
         printf("  state    unusable: %s\n", r->state_trouble);
         return;
     }
+    if (r->runs_index == 0 && c->state.applied == 0) {
+        puts("  state    empty");
+        return;
+    }
     printf(
         "  state    intact: index %" PRIu64 ", term %" PRIu64 ", %s, hash %016" PRIx64 ", feature level %" PRIu64 "\n",
         c->state.applied, c->state.applied_term, show_contents(c->keys, &c->jobs, contents), c->state.hash, c->level);
@@ -75,7 +79,10 @@ static void print_remains(const struct remains *r)
     if (remains_hold_anything(r))
         printf("  source   %s of cluster %s\n", who, show_cluster(r->cluster_id, r->identity.value, cluster));
     print_state(r);
-    if (r->log != NULL)
+    if (r->log != NULL && log_first(r->log) > log_last(r->log))
+        printf("  log      has no entries after index %" PRIu64 "%s%s\n", log_last(r->log),
+               r->log_trouble[0] != '\0' ? "; then " : "", r->log_trouble);
+    else if (r->log != NULL)
         printf("  log      index %" PRIu64 " to %" PRIu64 ", term %" PRIu64 "%s%s\n", log_first(r->log),
                log_last(r->log), log_term_at(r->log, log_last(r->log)), r->log_trouble[0] != '\0' ? "; then " : "",
                r->log_trouble);
