@@ -70,7 +70,7 @@ struct unix_time {
 
 /* The last attempt to create a snapshot, if it failed. */
 struct snapshot_failure {
-    uint64_t peer, ms; /* Who needed the snapshot (0: there is no failure), and when. */
+    uint64_t peer, ms; /* The peer that needed the snapshot (0: there is no failure), and the time. */
     char why[256];
     bool has_guessed; /* Leadership was transferred because of it. */
 };
