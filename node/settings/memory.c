@@ -114,8 +114,8 @@ void memory_tune_allocator(void)
 #ifdef __GLIBC__
     mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES_MIN);
     mallopt(M_TRIM_THRESHOLD, HEAP_SLACK_BYTES);
-    if (resource_limit(RLIMIT_AS) != UINT64_MAX)
-        mallopt(M_ARENA_MAX, 1); /* Each further heap reserves 64 MiB of address space. */
+    if (least(resource_limit(RLIMIT_AS), resource_limit(RLIMIT_DATA)) != UINT64_MAX)
+        mallopt(M_ARENA_MAX, 1); /* A further heap reserves 64 MiB, and counts against these limits even when free. */
 #endif
 }
 
