@@ -169,7 +169,7 @@ static bool shares_table(enum space space)
     return schema_spaces[space].table == NULL;
 }
 
-static const char *table_of(enum space space)
+const char *schema_table_of(enum space space)
 {
     return shares_table(space) ? SCHEMA_MORE_KEYS : schema_spaces[space].table;
 }
@@ -181,7 +181,7 @@ int schema_prepare_in(sqlite3 *db, const char *before, enum space space, const c
         snprintf(own, sizeof own, "space = %d", space);
     const char *where = *own != '\0' || condition != NULL ? " WHERE " : "";
     const char *and = *own != '\0' && condition != NULL ? " AND " : "";
-    int len = snprintf(sql, sizeof sql, "%s %s%s%s%s%s", before, table_of(space), where, own, and,
+    int len = snprintf(sql, sizeof sql, "%s %s%s%s%s%s", before, schema_table_of(space), where, own, and,
                        condition != NULL ? condition : "");
     assert(len > 0 && (size_t)len < sizeof sql);
     return schema_prepare(db, sql, ret);
@@ -507,7 +507,7 @@ int schema_add_databases(sqlite3 *db)
 int schema_add_jobs(sqlite3 *db)
 {
     char sql[SCHEMA_SQL_MAX];
-    const char *table = table_of(SPACE_JOBS);
+    const char *table = schema_table_of(SPACE_JOBS);
     snprintf(sql, sizeof sql, SCHEMA_ROW_TABLE, table, table, table);
     return schema_run(db, sql);
 }
@@ -522,7 +522,7 @@ int schema_prepare_change(sqlite3 *db, enum space space, sqlite3_stmt **ret)
     snprintf(sql, sizeof sql,
              "UPDATE %s SET type = ?3, value = ?4, version = ?5, expire_ms = ?6, wall_ms = ?7, digest = ?8"
              " WHERE %s AND key = ?2",
-             table_of(space), place);
+             schema_table_of(space), place);
     return schema_prepare(db, sql, ret);
 }
 
@@ -534,9 +534,10 @@ int schema_prepare_insert(sqlite3 *db, enum space space, sqlite3_stmt **ret)
     if (shares_table(space))
         snprintf(first, sizeof first, "%d", space);
     else
-        snprintf(first, sizeof first, "iif(EXISTS (SELECT 1 FROM %s WHERE rowid = ?1), NULL, ?1)", table_of(space));
+        snprintf(first, sizeof first, "iif(EXISTS (SELECT 1 FROM %s WHERE rowid = ?1), NULL, ?1)",
+                 schema_table_of(space));
     snprintf(sql, sizeof sql, "INSERT INTO %s (%s, " SCHEMA_ROW ") VALUES (%s, ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)",
-             table_of(space), shares_table(space) ? "space" : "rowid", first);
+             schema_table_of(space), shares_table(space) ? "space" : "rowid", first);
     return schema_prepare(db, sql, ret);
 }
 
@@ -549,7 +550,7 @@ int schema_prepare_get(sqlite3 *db, enum space space, sqlite3_stmt **ret)
     else
         snprintf(condition, sizeof condition,
                  "rowid = ?1 AND key = ?2 UNION ALL SELECT " SCHEMA_ROW " FROM %s WHERE hash = ?1 AND key = ?2",
-                 table_of(space));
+                 schema_table_of(space));
     return schema_prepare_in(db, "SELECT " SCHEMA_ROW " FROM", space, condition, ret);
 }
 
@@ -563,7 +564,7 @@ int schema_prepare_filter(sqlite3 *db, enum space space, sqlite3_stmt **ret)
         snprintf(condition, sizeof condition, "%s ORDER BY hash, key", filter);
     else
         snprintf(condition, sizeof condition, "hash IN (SELECT hash FROM %s WHERE %s) ORDER BY hash, key",
-                 table_of(space), filter);
+                 schema_table_of(space), filter);
     return schema_prepare_in(db, "SELECT " SCHEMA_ROW " FROM", space, condition, ret);
 }
 

@@ -50,6 +50,7 @@ enum schema_open {
 int schema_open(const char *path, enum schema_open how, const uint8_t *cluster_id, char error[SCHEMA_ERROR_BYTES],
                 sqlite3 **ret);
 
+const char *schema_table_of(enum space space);
 int schema_prepare(sqlite3 *db, const char *sql, sqlite3_stmt **ret);
 /* "BEFORE table-of-that-space WHERE condition"; NULL: all rows of the space. */
 int schema_prepare_in(sqlite3 *db, const char *before, enum space space, const char *condition, sqlite3_stmt **ret);

@@ -47,6 +47,8 @@ struct loss *losses_add(struct losses *l, enum loss_fate fate, enum space space,
                                  .kind = is_key           ? "key"
                                          : record != NULL ? record
                                                           : kinds[space],
+                                 .is_internal = space == SPACE_PARTS || space == SPACE_TRASH ||
+                                                (space == SPACE_JOBS && record == NULL),
                                  .database = is_key ? (int)database_of_space(l->databases, space) : -1,
                                  .name = copy,
                                  .name_len = name.len,

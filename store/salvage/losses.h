@@ -7,12 +7,14 @@ enum loss_fate {
     LOSS_DISCARDED,  /* It cannot exist without a lost row. */
     LOSS_UNVERIFIED, /* It was restored from an earlier state, and may have changed since. */
     LOSS_UNNAMED,    /* So many more rows are lost, and their names too. With a count of 0, some rows are stale. */
+    LOSS_CORRECTED,  /* No loss: it had one wrong bit, which its digest has revealed. */
 };
 
 struct loss {
     enum loss_fate fate;
     enum space space;
     const char *kind; /* Such as "key" or "session". */
+    bool is_internal; /* It is only a piece of a value, or of the trees of jobs. */
     int database;     /* Of a key; otherwise -1. */
     uint8_t *name;    /* The row's key, or the name of a queue, workflow or schedule, or QUEUE:ID of a job. */
     size_t name_len;

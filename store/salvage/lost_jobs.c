@@ -42,8 +42,10 @@ struct queue_copy {
 static struct loss *report(struct rebuild *r, enum loss_fate fate, const char *kind, struct bytes name)
 {
     struct loss *loss = losses_add(r->losses, fate, SPACE_JOBS, name);
-    if (loss != NULL)
+    if (loss != NULL) {
         loss->kind = kind;
+        loss->is_internal = false;
+    }
     r->to.out->failed |= loss == NULL;
     return loss;
 }

@@ -5,7 +5,8 @@
  *   - it makes the digests of the space add up to the total in the base's meta table, alone or with the donor's other
  *     rows that the base lacks.
  *
- * A key without proof is restored only if the base is known to have had it, and is reported. */
+ * The last donor is the base itself, with the pages that a corrupt page hides. A key without proof is restored only if
+ * the base is known to have had it, and is reported. */
 #include "store/salvage/salvage.h"
 #include "store/base/buf.h"
 #include "store/context/parts.h"
@@ -17,10 +18,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#define CORRECTED_BYTES_MAX 16384 /* The search for a wrong bit takes quadratic time. */
+
 struct donor {
     sqlite3 *db;   /* NULL: it cannot be opened. */
     bool is_later; /* Its rows are exact, and its index is not lower than the base's. */
     bool is_approximate;
+    bool is_loose; /* The base itself, read by scan_loose_pages(). */
 };
 
 /* What a corrupt row says of itself. Usually only one of its fields is wrong. */
@@ -34,7 +38,7 @@ struct salvage {
     int64_t made_ms;
     struct donor *donors;
     size_t n_donors;
-    struct losses *losses;
+    struct losses *losses, *corrected;
 };
 
 /* The work on one space. */
@@ -117,6 +121,40 @@ static int take_from_base(void *ctx, const struct scanned *s)
     return 0;
 }
 
+/* Returns true, with the bit flipped, if one wrong bit in these bytes explains the row's digest. */
+static bool correct_bit(struct scanned *s, void *bytes, size_t len)
+{
+    for (size_t bit = 0; bit < 8 * len; bit++) {
+        ((uint8_t *)bytes)[bit / 8] ^= (uint8_t)(1u << bit % 8);
+        if (row_digest(&s->row) == s->digest)
+            return true;
+        ((uint8_t *)bytes)[bit / 8] ^= (uint8_t)(1u << bit % 8);
+    }
+    return false;
+}
+
+static int take_corrected(void *ctx, const struct scanned *corrupt)
+{
+    struct filling *f = ctx;
+    struct scanned s = *corrupt;
+    struct row *row = &s.row;
+    uint8_t value[CORRECTED_BYTES_MAX];
+    bool may_help = !s.is_intact && row->value_len <= sizeof value &&
+                    row->key_hash == rows_hash_in(f->space, row->key, row->key_len);
+    int rc = may_help ? lacks(f, row) : 0;
+    if (rc != 1)
+        return rc;
+    row->value = memcpy(value, row->value, row->value_len);
+    row->patchable = false;
+    if (!correct_bit(&s, value, row->value_len) && !correct_bit(&s, &s.digest, sizeof s.digest) &&
+        !correct_bit(&s, &row->version, sizeof row->version) &&
+        !correct_bit(&s, &row->expire_ms, sizeof row->expire_ms))
+        return 0;
+    if (losses_add(f->salvage->corrected, LOSS_CORRECTED, f->space, bytes_at(row->key, row->key_len)) == NULL)
+        return STORE_ENOMEM;
+    return put(f, row);
+}
+
 /* The index may still lead to a row that the scan could not reach. */
 static int take_name(void *ctx, const struct scanned *s)
 {
@@ -173,7 +211,9 @@ static int take_proven(void *ctx, const struct scanned *s)
 static int take_missing(void *ctx, const struct scanned *s)
 {
     struct filling *f = ctx;
-    int rc = s->is_intact && (!f->knows_all_names || is_named(f, &s->row)) ? lacks(f, &s->row) : 0;
+    if (!s->is_intact || (f->knows_all_names && !is_named(f, &s->row)))
+        return 0;
+    int rc = f->donor->is_loose ? 1 : lacks(f, &s->row); /* Loose pages may have several versions. */
     return rc == 1 ? put(f, &s->row) : rc;
 }
 
@@ -186,7 +226,7 @@ static int take_unverified(void *ctx, const struct scanned *s)
     for (size_t i = 0; i < f->n_hints; i++)
         if (f->hints[i].key_hash == row->key_hash)
             return 0; /* The digests differ, so this version is stale. */
-    bool exists = is_named(f, row) || (f->donor->is_approximate && !f->knows_all_names);
+    bool exists = is_named(f, row) || ((f->donor->is_approximate || f->donor->is_loose) && !f->knows_all_names);
     int rc = exists ? lacks(f, row) : 0;
     if (rc != 1)
         return rc;
@@ -225,7 +265,7 @@ static int ask_donors(struct filling *f, int (*each)(void *ctx, const struct sca
         struct rows_total before = f->have;
         rc = schema_run(v->target, "SAVEPOINT donor");
         if (rc == 0 && scan.db != NULL)
-            rc = scan_rows(&scan);
+            rc = f->donor->is_loose ? scan_loose_pages(&scan) : scan_rows(&scan);
         bool is_kept = !needs_exact || is_exact(f);
         f->have = is_kept ? f->have : before;
         if (rc == 0)
@@ -259,6 +299,7 @@ static int note_losses(struct filling *f, size_t n_before)
 static int fill(struct filling *f)
 {
     struct scan rows = scan_of(f, f->salvage->base, take_from_base), names = scan_of(f, f->salvage->base, take_name);
+    struct scan corrupt = scan_of(f, f->salvage->base, take_corrected);
     size_t n_losses = f->salvage->losses->n;
     int rc = scan_rows(&rows);
     if (rc == 0 && !is_exact(f))
@@ -266,6 +307,8 @@ static int fill(struct filling *f)
     f->knows_all_names = f->have.count + f->n_names >= f->want.count;
     if (rc == 0)
         rc = ask_donors(f, take_proven, false);
+    if (rc == 0 && !is_exact(f) && f->n_hints > 0)
+        rc = scan_rows(&corrupt);
     if (rc == 0)
         rc = ask_donors(f, take_missing, true);
     if (rc != 0 || is_exact(f))
@@ -365,9 +408,9 @@ static int open_donor(const struct salvage *v, const struct salvage_donor *d, ch
 }
 
 int salvage_state(const char *base, const struct salvage_donor *donors, size_t n_donors, const char *target,
-                  char error[SCHEMA_ERROR_BYTES], struct losses *ret)
+                  char error[SCHEMA_ERROR_BYTES], struct losses *corrected, struct losses *ret)
 {
-    struct salvage v = {.donors = calloc(n_donors + 1, sizeof *v.donors), .losses = ret};
+    struct salvage v = {.donors = calloc(n_donors + 1, sizeof *v.donors), .losses = ret, .corrected = corrected};
     struct copy_info info;
     struct origin *origins = NULL;
     size_t n_origins = 0;
@@ -380,14 +423,17 @@ int salvage_state(const char *base, const struct salvage_donor *donors, size_t n
         schema_explain(v.base, rc, "reading the metadata", error);
     v.made_ms = rc == 0 ? copy_made_ms(base, &info) : 0;
     *ret = (struct losses){.index = v.meta.applied, .databases = v.meta.databases};
+    corrected->databases = v.meta.databases;
     for (; rc == 0 && v.n_donors < n_donors; v.n_donors++)
         rc = open_donor(&v, &donors[v.n_donors], error, &v.donors[v.n_donors]);
+    if (rc == 0)
+        v.donors[v.n_donors++] = (struct donor){v.base, .is_loose = true};
     if (rc == 0)
         rc = schema_open(target, SCHEMA_CREATE, info.cluster_id, error, &v.target);
     if (rc == 0 && (rc = write_target(&v, origins, n_origins)) != 0)
         schema_explain(v.target, rc, "writing the salvaged state", error);
-    while (v.n_donors > 0)
-        sqlite3_close(v.donors[--v.n_donors].db);
+    for (size_t i = 0; i < v.n_donors && !v.donors[i].is_loose; i++)
+        sqlite3_close(v.donors[i].db);
     sqlite3_close(v.target);
     sqlite3_close(v.base);
     free(v.donors);

@@ -4,6 +4,7 @@
 #include "store/salvage/scan.h"
 #include "store/rows/schema_internal.h"
 #include "store/rows/vfs.h"
+#include <stdio.h>
 
 #define POSITION_COLUMN 8
 #define POSITION_END ((uint64_t)INT64_MAX + 1)
@@ -57,7 +58,9 @@ static int read_from(struct cursor *c, uint64_t from, bool is_probe)
     sqlite3_reset(c->stmt);
     if (rc != 0 || step == SQLITE_ROW || step == SQLITE_DONE)
         return rc;
-    return vfs_has_failed(c->scan->db) ? STORE_EIO : step == SQLITE_NOMEM ? STORE_ENOMEM : STORE_ECORRUPT;
+    bool is_temporary = sqlite3_db_filename(c->scan->db, "main")[0] == '\0';
+    bool has_failed = is_temporary ? step == SQLITE_IOERR : vfs_has_failed(c->scan->db);
+    return has_failed ? STORE_EIO : step == SQLITE_NOMEM ? STORE_ENOMEM : STORE_ECORRUPT;
 }
 
 /* Moves c->next past the corrupt page. */
@@ -99,4 +102,53 @@ int scan_rows(const struct scan *s)
 int scan_names(const struct scan *s)
 {
     return run(s, true);
+}
+
+/* ---- Loose pages ---- */
+
+static int ignore_row(void *ctx, const struct scanned *s)
+{
+    (void)ctx, (void)s;
+    return 0;
+}
+
+static bool has_corrupt_page(const struct scan *s)
+{
+    struct cursor c = {.scan = &(struct scan){.db = s->db, .space = s->space, .each = ignore_row}};
+    bool is_corrupt = schema_prepare_from(s->db, s->space, &c.stmt) == 0 && read_from(&c, 0, false) == STORE_ECORRUPT;
+    sqlite3_finalize(c.stmt);
+    return is_corrupt;
+}
+
+/* The copy is a temporary file, which SQLite deletes when it is closed. */
+static int copy_pages(sqlite3 *from, sqlite3 **ret, int *ret_n_pages)
+{
+    int rc = schema_err(sqlite3_open("", ret));
+    if (rc == 0)
+        rc = schema_run(*ret, "PRAGMA journal_mode = OFF; PRAGMA cache_size = -65536");
+    sqlite3_backup *backup = rc == 0 ? sqlite3_backup_init(*ret, "main", from, "main") : NULL;
+    if (backup == NULL)
+        return rc != 0 ? rc : STORE_ENOMEM;
+    sqlite3_backup_step(backup, -1);
+    *ret_n_pages = sqlite3_backup_pagecount(backup);
+    return schema_err(sqlite3_backup_finish(backup));
+}
+
+/* Declares each page of a copy to be the table's root, one after the other, and lets SQLite read what is below it. */
+int scan_loose_pages(const struct scan *s)
+{
+    struct scan page = {.space = s->space, .each = s->each, .ctx = s->ctx};
+    char sql[256];
+    int n_pages = 0, rc = has_corrupt_page(s) ? copy_pages(s->db, &page.db, &n_pages) : 0;
+    for (int root = 2; rc == 0 && root <= n_pages; root++) {
+        snprintf(sql, sizeof sql,
+                 "PRAGMA writable_schema = ON; DELETE FROM sqlite_schema WHERE tbl_name != '%s';"
+                 "UPDATE sqlite_schema SET rootpage = %d WHERE type = 'table'; PRAGMA writable_schema = RESET",
+                 schema_table_of(s->space), root);
+        rc = schema_run(page.db, sql);
+        if (rc == 0)
+            rc = scan_rows(&page);
+    }
+    sqlite3_close(page.db);
+    return rc == STORE_ECORRUPT ? 0 : rc;
 }

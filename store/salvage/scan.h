@@ -21,3 +21,6 @@ struct scan {
 int scan_rows(const struct scan *s);
 /* Reads the index, which has the names of rows whose page is lost. Only the key and its hash are set. */
 int scan_names(const struct scan *s);
+/* If the table has a corrupt page, passes the rows of every page of the file, which includes the pages below the corrupt
+ * one. Free pages yield stale and deleted rows, and the rows of other tables appear as corrupt. */
+int scan_loose_pages(const struct scan *s);

@@ -20,7 +20,7 @@ struct copy {
 };
 
 static struct copy copies[DISKS];
-static struct losses losses;
+static struct losses losses, corrected;
 
 static void mount(int i, struct fakedisk *disk)
 {
@@ -125,8 +125,10 @@ void damaged_states_check(void)
     for (int i = 0; is_ready && i < COPIES; i++)
         damage(&copies[i]);
     const struct salvage_donor donors[COPIES - 1] = {{copies[1].path}, {copies[2].path}};
-    int rc = is_ready ? salvage_state(copies[0].path, donors, COPIES - 1, copies[RESULT].path, error, &losses)
-                      : STORE_ECORRUPT;
+    int rc = is_ready
+                 ? salvage_state(copies[0].path, donors, COPIES - 1, copies[RESULT].path, error, &corrected, &losses)
+                 : STORE_ECORRUPT;
+    losses_release(&corrected);
     if (rc == 0)
         compare();
     else if (rc != STORE_ECORRUPT) /* Without its meta table, a file can only be a donor. */

@@ -6,18 +6,24 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-static const char *const fates[] = {
-    [LOSS_LOST] = "lost", [LOSS_DISCARDED] = "discarded", [LOSS_UNVERIFIED] = "unverified", [LOSS_UNNAMED] = "unnamed"};
+static const char *const fates[] = {[LOSS_LOST] = "lost",
+                                    [LOSS_DISCARDED] = "discarded",
+                                    [LOSS_UNVERIFIED] = "unverified",
+                                    [LOSS_UNNAMED] = "unnamed",
+                                    [LOSS_CORRECTED] = "corrected"};
 
 static void print_loss(const struct loss *loss)
 {
     printf("  %-10s  ", fates[loss->fate]);
-    if (loss->fate == LOSS_UNNAMED && loss->count > 0) {
-        printf("%" PRIu64 " more lost rows of the kind '%s'", loss->count, loss->kind);
-    } else if (loss->fate == LOSS_UNNAMED) {
+    if (loss->fate == LOSS_UNNAMED && loss->count > 0)
+        printf("%" PRIu64 " more lost rows of the kind '%s'%s", loss->count, loss->kind,
+               loss->name_len > 0 ? " in queue" : "");
+    else if (loss->fate == LOSS_UNNAMED)
         printf("some rows of the kind '%s' are stale or were deleted", loss->kind);
-    } else {
-        printf("%s '", loss->kind);
+    else
+        fputs(loss->kind, stdout);
+    if (loss->fate != LOSS_UNNAMED || loss->name_len > 0) {
+        fputs(" '", stdout);
         escape_print(stdout, bytes_at(loss->name, loss->name_len), ESCAPE_LINE);
         putchar('\'');
     }
@@ -26,30 +32,51 @@ static void print_loss(const struct loss *loss)
     putchar('\n');
 }
 
+/* The names of internal rows mean nothing to an operator. */
+static void print_losses(const struct losses *l, enum loss_fate fate)
+{
+    size_t n_internal = 0;
+    for (const struct loss *loss = l->all; loss < l->all + l->n; loss++) {
+        if (loss->is_internal && loss->fate == fate)
+            n_internal++;
+        else
+            print_loss(loss);
+    }
+    if (n_internal > 0)
+        printf("  %-10s  %zu internal row%s\n", fates[fate], n_internal, n_internal == 1 ? "" : "s");
+}
+
 void salvage_report_print(const struct salvaged *s)
 {
     if (s->owner == NULL)
         return;
     printf("Salvaged the corrupt state %s, at index %" PRIu64 ", from the intact rows of all copies.\n", s->source,
            s->owner->copy.state.applied);
-    for (size_t i = 0; i < s->losses.n; i++)
-        print_loss(&s->losses.all[i]);
+    print_losses(&s->corrected, LOSS_CORRECTED);
+    print_losses(&s->losses, LOSS_LOST);
     puts(s->losses.n == 0 ? "Every row is restored, and the state hash matches.\n"
                           : "See docs/operating/runbook.md#every-node-has-corrupt-files for what these lines mean.\n");
+}
+
+static json_t *losses_json(const struct losses *l)
+{
+    json_t *list = json_array();
+    for (const struct loss *loss = l->all; loss < l->all + l->n; loss++)
+        json_array_append_new(list, json_pack("{s:s, s:s, s:o, s:o, s:I}", "fate", fates[loss->fate], "kind",
+                                              loss->kind, "database",
+                                              loss->database >= 0 ? json_integer(loss->database) : json_null(), "name",
+                                              loss->fate != LOSS_UNNAMED || loss->name_len > 0
+                                                  ? ctl_json_bytes((const char *)loss->name, loss->name_len)
+                                                  : json_null(),
+                                              "count", (json_int_t)loss->count));
+    return list;
 }
 
 json_t *salvage_report_json(const struct salvaged *s)
 {
     if (s->owner == NULL)
         return json_null();
-    json_t *losses = json_array();
-    for (const struct loss *loss = s->losses.all; loss < s->losses.all + s->losses.n; loss++)
-        json_array_append_new(
-            losses, json_pack("{s:s, s:s, s:o, s:o, s:I}", "fate", fates[loss->fate], "kind", loss->kind, "database",
-                              loss->database >= 0 ? json_integer(loss->database) : json_null(), "name",
-                              loss->fate != LOSS_UNNAMED ? ctl_json_bytes((const char *)loss->name, loss->name_len)
-                                                         : json_null(),
-                              "count", (json_int_t)loss->count));
-    return json_pack("{s:o, s:I, s:o}", "file", report_json_text(s->source), "index",
-                     (json_int_t)s->owner->copy.state.applied, "losses", losses);
+    return json_pack("{s:o, s:I, s:o, s:o}", "file", report_json_text(s->source), "index",
+                     (json_int_t)s->owner->copy.state.applied, "losses", losses_json(&s->losses), "corrected",
+                     losses_json(&s->corrected));
 }

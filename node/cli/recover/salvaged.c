@@ -189,7 +189,7 @@ static int salvage_into(struct work *w, const struct file *base, const char *tar
     for (const struct file *f = w->files; f < w->files + w->n_files; f++)
         if (f != base)
             donors[n++] = (struct salvage_donor){.path = f->path};
-    int rc = salvage_state(base->path, donors, n, target, w->error, ret);
+    int rc = salvage_state(base->path, donors, n, target, w->error, &w->result->corrected, ret);
     free(donors);
     return rc;
 }
@@ -256,6 +256,7 @@ bool salvaged_make(struct salvaged *s, struct remains *all, size_t n, uint64_t a
 void salvaged_release(struct salvaged *s)
 {
     losses_release(&s->losses);
+    losses_release(&s->corrected);
     if (s->dir[0] == '\0')
         return;
     cleanup_remove_tree(s->dir);

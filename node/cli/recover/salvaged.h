@@ -7,7 +7,7 @@
 struct salvaged {
     const struct remains *owner; /* Its state is now the salvaged one. NULL: nothing was salvaged. */
     char source[PATH_MAX];       /* The corrupt file whose index that state has. */
-    struct losses losses;
+    struct losses corrected, losses;
     char trouble[400];  /* The last file that was too corrupt to be salvaged, and why; or "". */
     char dir[PATH_MAX]; /* The temporary directory, or "". */
 };

@@ -20,9 +20,9 @@ def query(directory: str, sql: str, *args: object) -> list[Any]:
         return db.execute(sql, args).fetchall()
 
 
-def corrupt_row(directory: str, table: str, condition: str, *args: object) -> None:
+def corrupt_row(directory: str, table: str, condition: str, *args: object, bits: int = 3) -> None:
     rows = query(directory, f"SELECT hash, value FROM {table} WHERE {condition} LIMIT 1", *args)
-    value = bytes([rows[0][1][0] ^ 1]) + rows[0][1][1:]
+    value = bytes([rows[0][1][0] ^ bits]) + rows[0][1][1:]
     query(directory, f"UPDATE {table} SET value = ? WHERE hash = ?", value, rows[0][0])
 
 
@@ -128,3 +128,23 @@ def test_rows_that_are_intact_nowhere_are_named() -> None:
         expect({name for _, kind, name in losses_of(plan) if kind == "key"} == {"hot0"}, "%s", plan["salvaged"])
         holdfast(c, "recover", "apply", copies[2], "--into", "open", "--members", "1=127.0.0.1:1", status=EXIT_INPUT,
                  says="--forget-users")
+
+
+def test_a_single_copy_survives_wrong_bits_and_lost_roots() -> None:
+    with Cluster(1, segment_bytes="64k") as c:
+        copies, data = copies_of_three_times(c)
+        only = copies[2]
+        corrupt_row(only, "session_rows", "1", bits=1)
+        corrupt_row(only, "job_rows", "substr(key, 9) = ?", b"qmail", bits=16)
+        corrupt_row(only, "more_keys", "key = ?", b"app", bits=128)
+        roots = query(only, "SELECT rootpage FROM sqlite_schema WHERE name IN ('keys', 'part_rows')")
+        with Path(only, "state.db").open("r+b") as file:
+            for (root,) in roots:
+                file.seek((root - 1) * PAGE_BYTES)
+                expect(file.read(1) == b"\x05", "the root is not an inner page")
+                file.seek((root - 1) * PAGE_BYTES)
+                file.write(bytes(PAGE_BYTES))
+        holdfast(c, "recover", "plan", only, says="corrected   queue 'mail'")
+        (first,), plan = recovered(c, only)
+        expect(plan["complete"] and len(plan["salvaged"]["corrected"]) == 3, "%s", plan["salvaged"])
+        expect(holdings(first) == data, "the data")

@@ -124,7 +124,10 @@ static bool salvage_without(struct coord *f, const char *condition, int n, const
     store_close(f->store);
     assert_int_equal(copy_checkpoint(result, error), 0);
     unlink(result);
-    assert_int_equal(salvage_state(damaged, &(struct salvage_donor){donor}, donor != NULL, result, error, ret), 0);
+    struct losses corrected = {0};
+    const struct salvage_donor donors[] = {{donor}};
+    assert_int_equal(salvage_state(damaged, donors, donor != NULL, result, error, &corrected, ret), 0);
+    assert_int_equal(corrected.n, 0);
     f->store = fixture_open(&f->options);
     assert_invariants(f);
     return true;
