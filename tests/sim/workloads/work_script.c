@@ -167,8 +167,18 @@ static void check_rejection(const struct op *op, struct response r)
     tally("script: rejected for memory", 1);
 }
 
+/* A blocked script fails by itself, and the rest of its transaction runs. */
+static bool has_blocked_script(const struct op *op, struct response r)
+{
+    return (op->kind == COUNT_TRANSACTION || op->kind == TIME_TRANSACTION) &&
+           (response_is_refusal(response_at(r, 0), REFUSAL_SCRIPT_BLOCKED) ||
+            response_is_refusal(response_at(r, 1), REFUSAL_SCRIPT_BLOCKED));
+}
+
 static void answered(struct op *op, struct response r)
 {
+    if (has_blocked_script(op, r))
+        return;
     if (op->kind < TIME_READ)
         check_rejection(op, r);
     else if (op->kind == COUNT_TRANSACTION)
