@@ -172,8 +172,8 @@ def run_commands(node: Node, refused: list[tuple[Any, ...]], survived: list[tupl
                 w.call("SCRIPT", "LOAD", command[1])
             before = node.info()["revision"]
             reply = w.pipeline([command])[0]
-            expect(isinstance(reply, ReplyError) and re.search("TOOLARGE|too much data", str(reply)), "%s: %.200s",
-                   command[:3], reply)
+            expect(isinstance(reply, ReplyError) and re.search("TOOLARGE|too much data|memory budget", str(reply)),
+                   "%s: %.200s", command[:3], reply)
             expect(node.info()["revision"] == before, "%s changed something", command[:3])
             expect_peak_below(node, 320, command[:3])
         for command in survived:
