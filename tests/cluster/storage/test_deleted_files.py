@@ -42,6 +42,7 @@ def test_all_nodes_restore_their_files():
             for node in c.nodes:
                 node.start()
             expect(c.wait_ready().call("GET", "n") == b"%d" % count, "%s has lost a write", tamper.__name__)
+        c.wait_same_state()
         for command in ("status", "check"):
             wait_for(lambda: "has restored files" in cli.holdfast(c, command), 30, "the note of " + command)
 
@@ -51,11 +52,15 @@ def test_truncated_logs_lose_no_write():
         leader = c.wait_ready()
         for _ in range(20):
             leader.call("INCR", "n")
-        for path in (path for node in c.nodes for path in glob.glob(node.dir + "/log-*")):
-            os.truncate(path, 0)
+        for node in c.nodes:
+            node.pause()  # Otherwise it may restart before its last file is truncated.
+            for path in glob.glob(node.dir + "/log-*"):
+                os.truncate(path, 0)
+        for node in c.nodes:
+            node.resume()
         wait_for(lambda: all("the Raft log is corrupt" in node.log_text() for node in c.nodes), 60, "the restarts")
         expect(c.wait_ready().call("INCR", "n") == 21, "a write is lost")
-        wait_for(lambda: "has found damage in its log" in cli.holdfast(c, "status"), 30, "the note of status")
+        wait_for(lambda: "has found damage in its log" in cli.holdfast(c, "status", status=None), 30, "the note")
         for node in c.nodes:
             node.kill()
         for node in c.nodes:
