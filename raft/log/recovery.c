@@ -269,11 +269,12 @@ static void set_base(struct recovery *v, struct log_id base)
  * before it, and a leader's own entries follow each other (Log Matching). */
 static bool follows_log(const struct recovery *v, const struct record *r)
 {
-    if (r->type == RECORD_MARK || v->gap.n_segments == 0 || r->index <= v->terms->runs[0].first)
+    if (r->type == RECORD_MARK || v->gap.n_segments == 0 || r->index <= v->terms->runs[0].first ||
+        r->index - 1 > v->terms->last)
         return false;
     uint64_t term_before = terms_at(v->terms, r->index - 1);
     if (v->end == SEGMENT_HEADER_BYTES && !v->header.is_corrupt)
-        return term_before == v->header.base_term;
+        return r->index - 1 == v->header.base_index && term_before == v->header.base_term;
     bool hides_only_a_mark = v->gap.n_segments == v->segments->n && v->end == v->gap.end + record_bytes(0);
     return term_before == r->term || (hides_only_a_mark && r->index == v->terms->last + 1);
 }

@@ -233,6 +233,34 @@ TEST(truncation_after_damage_counts)
     assert_int_equal(log_term_at(f->log, 11), TERM + 1);
 }
 
+/* As if the disk had written a record to the wrong place. Its checksum is valid there too. */
+static void expect_misplaced_record(struct fixture *f, size_t file, size_t from, size_t to)
+{
+    const char *const names[] = {OLDEST, MIDDLE, NEWEST};
+    const size_t len = record_bytes(PAYLOAD_BYTES);
+    const uint64_t overwritten = 4 * file + to + 1;
+    struct fixture copy = *f;
+    for (uint64_t applied = 0; applied <= LAST; applied++) {
+        copy.disk = fakedisk_clone(f->disk);
+        copy.options.applied = (struct log_id){applied > 0 ? TERM : 0, applied};
+        uint8_t *records = bytes_of(&copy, names[file]) + SEGMENT_HEADER_BYTES;
+        memcpy(records + to * len, records + from * len, len);
+        bool is_loss = applied < overwritten || overwritten == LAST;
+        expect_open(&copy, is_loss ? overwritten - 1 : LAST, is_loss ? LAST : 0);
+        expect_readable(copy.log, applied + 1);
+        stop(&copy, fakedisk_kill);
+        fakedisk_free(copy.disk);
+    }
+}
+
+TEST(misplaced_record_costs_only_the_entry_it_overwrites)
+{
+    for (size_t file = 0; file < 3; file++)
+        for (size_t from = 0; from < 4; from++)
+            for (size_t step = 1; step < 4; step++)
+                expect_misplaced_record(*state, file, from, (from + step) % 4);
+}
+
 TEST(unreadable_sector_is_skipped_but_is_no_loss)
 {
     struct fixture *f = *state;
