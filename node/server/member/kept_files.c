@@ -127,14 +127,14 @@ static void check(struct kept_files *k, const struct held_file *f)
 /* The node never shortens a segment. */
 static void check_size(struct kept_files *k, struct held_file *f)
 {
-    struct stat st;
-    if (!is_segment(f->name) || fstat(f->fd, &st) != 0)
+    struct held_file now;
+    if (!is_segment(f->name) || !held_file_init(&now, f->name, f->fd))
         return;
-    if (st.st_size < f->size && !atomic_exchange(&k->has_truncated_log, true))
+    if (now.size < f->size && !atomic_exchange(&k->has_truncated_log, true))
         log_error("the file %s in %s was truncated; restarting to save its entries in the state file; "
                   "see " RESTORE_FILES_RUNBOOK,
                   f->name, k->set.dir);
-    f->size = st.st_size > f->size ? st.st_size : f->size;
+    f->size = now.size > f->size ? now.size : f->size;
 }
 
 static void release(struct kept_files *k, const char *name)

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/sysmacros.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -24,14 +25,26 @@
 
 /* ---- Held files ---- */
 
+/* Unlike stat(), this does not ask for the file's times. Once they have been read, Linux 6.13 and later update them with
+ * the very next write, which can add a disk write to each fsync of the log. */
+static bool look_up(int dir, const char *path, int flags, struct held_file *ret)
+{
+    struct statx st;
+    if (statx(dir, path, flags, STATX_INO | STATX_SIZE, &st) != 0)
+        return false;
+    ret->device = makedev(st.stx_dev_major, st.stx_dev_minor);
+    ret->inode = st.stx_ino;
+    ret->size = (off_t)st.stx_size;
+    return true;
+}
+
 bool held_file_init(struct held_file *f, const char *name, int fd)
 {
-    struct stat st;
-    if (fstat(fd, &st) != 0) {
+    if (!look_up(fd, "", AT_EMPTY_PATH, f)) {
         disk_report_eio("look up", name);
         return false;
     }
-    *f = (struct held_file){.fd = fd, .device = st.st_dev, .inode = st.st_ino, .size = st.st_size};
+    f->fd = fd;
     snprintf(f->name, sizeof f->name, "%s", name);
     return true;
 }
@@ -45,12 +58,12 @@ const char *file_set_path(const struct file_set *s, const char *prefix, const ch
 enum held_file_fate held_file_fate(const struct file_set *s, const struct held_file *f)
 {
     char path[FILE_SET_PATH_BYTES];
-    struct stat st;
-    if (stat(file_set_path(s, "", f->name, path), &st) != 0) {
+    struct held_file found;
+    if (!look_up(AT_FDCWD, file_set_path(s, "", f->name, path), 0, &found)) {
         disk_report_eio("look up", path);
         return errno == ENOENT || errno == ENOTDIR ? HELD_FILE_MISSING : HELD_FILE_IN_PLACE;
     }
-    return st.st_dev == f->device && st.st_ino == f->inode ? HELD_FILE_IN_PLACE : HELD_FILE_REPLACED;
+    return found.device == f->device && found.inode == f->inode ? HELD_FILE_IN_PLACE : HELD_FILE_REPLACED;
 }
 
 void file_set_close(struct file_set *s)
