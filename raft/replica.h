@@ -289,7 +289,7 @@ struct replica_status {
     uint64_t id, term, leader, start;
     uint64_t commit, applied, last, last_term, first, durable;
     uint64_t behind; /* Entries that are committed, as far as this node has heard, and not applied here. */
-    uint64_t log_bytes, syncs, sync_us_median;
+    uint64_t log_bytes, syncs;
     uint64_t read_rounds_saved; /* By the lease. */
     uint64_t elections, read_rounds, snapshots_sent, snapshots_installed, states_fetched,
         guarded; /* states_fetched: states that were missing and came; guarded: messages that guards dropped */
@@ -310,6 +310,7 @@ struct replica_status {
 void replica_status(const struct replica *r, struct replica_status *ret);
 uint64_t replica_start(const struct replica *r);                     /* This process's start number. */
 const struct histogram *replica_sync_times(const struct replica *r); /* Of the log, since the start. */
+uint64_t replica_sync_us_median(const struct replica *r);            /* Of its last 64 syncs. */
 uint64_t replica_leader(const struct replica *r);                    /* 0 when none is known. */
 uint64_t replica_term(const struct replica *r);
 uint64_t replica_last(const struct replica *r);                       /* Last log index, durable or not. */

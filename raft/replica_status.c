@@ -104,6 +104,11 @@ const struct histogram *replica_sync_times(const struct replica *r)
     return log_sync_times(r->log);
 }
 
+uint64_t replica_sync_us_median(const struct replica *r)
+{
+    return log_sync_us_median(r->log);
+}
+
 static uint64_t behind(const struct replica *r)
 {
     uint64_t commit = raft_commit_index(&r->raft);
@@ -130,7 +135,6 @@ void replica_status(const struct replica *r, struct replica_status *ret)
                                    .durable = log_durable(r->log),
                                    .log_bytes = log_disk_bytes(r->log),
                                    .syncs = log_sync_count(r->log),
-                                   .sync_us_median = log_sync_us_median(r->log),
                                    .elections = r->elections,
                                    .read_rounds = r->read_rounds,
                                    .read_rounds_saved = r->lease.rounds_saved,

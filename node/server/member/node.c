@@ -361,7 +361,6 @@ static void on_check(uv_check_t *h)
     cluster_apply(&n->cluster);
     note_catching_up(n);
     note_reached_voters(n);
-    report_disk_space(n);
     flush(n);
 }
 
@@ -402,6 +401,7 @@ static void on_housekeeping(uv_timer_t *h)
     scrub_when_due(n);
     heap_trim_tick(&n->heap_trim, store_is_busy(n->cluster.store));
     note_healing(n);
+    report_disk_space(n);
     node_keep_users_mark(n);
     node_keep_protection(n);
     round_trips_ask(n);

@@ -131,7 +131,6 @@ static void fill_from_replica(const struct replica_status *s, struct node_status
     ret->durable_index = s->durable;
     ret->log_bytes = s->log_bytes;
     ret->syncs = s->syncs;
-    ret->sync_us_median = s->sync_us_median;
     ret->reads_rounds = s->read_rounds;
     ret->read_rounds_saved = s->read_rounds_saved;
     ret->snapshots_sent = s->snapshots_sent;
@@ -177,6 +176,7 @@ void node_status(const struct node *n, struct node_status *ret)
     memset(ret, 0, sizeof *ret);
     fill_from_replica(&s, ret);
     snprintf(ret->peer_address, sizeof ret->peer_address, "%s", node_own_place(n));
+    ret->sync_us_median = replica_sync_us_median(n->cluster.replica);
     ret->caught_up = n->caught_up;
     ret->awaited_voter = n->awaited_voter;
     ret->missing_setting = node_missing_setting(n);
