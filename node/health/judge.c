@@ -225,7 +225,8 @@ static void judge_quorum(struct report *r)
                     "no quorum: only %d of %d voters are reachable, so reads and writes are unavailable",
                     r->n_reachable, r->n_voters);
         report_advise(
-            r, "restart the missing voters, which loses no data; if they are permanently lost, see " RUNBOOK_MOST_LOST);
+            r, "restart the missing voters, which loses no data; if they are permanently lost, see " RUNBOOK_MOST_LOST
+               "; if their disks were reverted to snapshots, see " RUNBOOK_ROLLED_BACK);
     } else if (r->leader < 0)
         judge_no_leader(r);
     else if (!ready)
@@ -371,7 +372,8 @@ static void judge_log(struct report *r, const struct report_node *node)
                       "docs/operating/runbook.md#the-log-is-corrupt",
                       node->name);
     } else if (damage[0] != '\0') {
-        report_find(r, FINDING_NOTE, "%s has found damage in its log, so check its disk: %s", node->name, damage);
+        report_find(r, FINDING_NOTE, "%s has found damage in its log, caused by its disk or by another program: %s",
+                    node->name, damage);
     }
 }
 
