@@ -45,11 +45,16 @@ void net_begin(void)
     greet_begin();
 }
 
-void net_end(void)
+void net_forget_frames(void)
 {
     for (int i = 0; i < NODES_MAX; i++)
         for (int k = 0; k < NODES_MAX; k++)
             forget_last(&links[i][k]);
+}
+
+void net_end(void)
+{
+    net_forget_frames();
 }
 
 /* ---- Frames ---- */

@@ -7,6 +7,8 @@
 
 void net_begin(void);
 void net_end(void);
+/* No frame that was sent so far is repeated on a later connection. */
+void net_forget_frames(void);
 /* struct io_ops.send of node `from`. */
 void net_send(int from, uint64_t peer, uint8_t kind, const void *head, size_t head_len, const struct io_slice *slices,
               size_t n);

@@ -1,6 +1,7 @@
 /* rollbacks.c - see rollbacks.h. The first nodes are reverted, and the last ones keep the true history. */
 #include "tests/sim/rollbacks.h"
 #include "tests/sim/checks.h"
+#include "tests/sim/net.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/peek.h"
 #include "tests/sim/profile.h"
@@ -117,6 +118,7 @@ void rollbacks_run(const struct world_hooks *world_hooks)
         nodes[i].stays_down = true;
         node_stop(i, NODE_KILLED, 0);
     }
+    net_forget_frames(); /* A repeated heartbeat of the true history would look like one of a reverted leader. */
     checks_suspend();
     for (int i = 0; i < n_reverted; i++)
         node_change_disk(i, copies[i], "is reverted to an earlier copy of its disk");
