@@ -501,6 +501,11 @@ void checks_suspend(void)
     all.is_suspended = true;
 }
 
+bool checks_are_suspended(void)
+{
+    return all.is_suspended;
+}
+
 void checks_begin(void)
 {
     all.is_suspended = false;

@@ -10,6 +10,7 @@ void checks_end(void);
 void checks_frame(int i, uint8_t kind, const void *head, size_t len); /* That the node sends. */
 /* For the rest of the run, because a majority has lost committed entries. */
 void checks_suspend(void);
+bool checks_are_suspended(void);
 void checks_node(int i);
 /* All nodes stand at one state, or no further behind it than what is on its way. */
 void checks_remember_applied(void);

@@ -1,6 +1,7 @@
 /* twins.c - see twins.h. A node that exits because of these handshakes fails the run in nodes.c, as it has neither been
  * removed nor lost its disk. */
 #include "tests/sim/twins.h"
+#include "tests/sim/checks.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/peek.h"
 #include "tests/sim/world.h"
@@ -101,6 +102,8 @@ static void meet_mistaken_member(int i, uint64_t member, const struct peek_list 
 static void meet(struct event *e)
 {
     struct peek_list now, before;
+    if (checks_are_suspended()) /* A majority that was rolled back to before the identity chooses a new one. */
+        return;
     check_identity(e->node);
     meet_recovered(e->node, e->b);
     peek_lists(nodes[e->node].cluster->replica, &now, &before);
