@@ -16,7 +16,7 @@ set(wrapped
   heap_resize # work_script.c
   cluster_open cluster_close levels_limit commands_counts commands_family exit_now execve spool_get # daemons.c
   openat renameat unlinkat faccessat fdopendir mkdir flock fstat statvfs fstatvfs ftruncate posix_fallocate pwritev write
-  fcntl mmap fopen fdopen # os/files.c
+  statx fcntl mmap fopen fdopen # os/files.c
   clock_gettime time getrandom getentropy RAND_bytes getpid gethostname getaddrinfo getenv getrlimit sysconf sigaction
   timer_create resolver_is_numeric # os/machine.c
   socket bind connect getsockname getsockopt setsockopt send recv shutdown ioctl poll # os/sockets.c

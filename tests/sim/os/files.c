@@ -27,6 +27,7 @@ WRAPPED(mkdir);
 WRAPPED(flock);
 WRAPPED(mmap);
 WRAPPED(fstat);
+WRAPPED(statx);
 WRAPPED(statvfs);
 WRAPPED(fstatvfs);
 WRAPPED(ftruncate);
@@ -149,6 +150,18 @@ int __wrap_fstat(int fd, struct stat *ret)
     if (f != NULL && f->file != NULL)
         ret->st_ino = fakedisk_inode_of(f->file);
     return disks_result(rc);
+}
+
+/* The node passes either a descriptor and no path, or a path of its own. */
+int __wrap_statx(int fd, const char *path, int flags, unsigned mask, struct statx *ret)
+{
+    struct stat st;
+    if (process_current() == NULL)
+        return __real_statx(fd, path, flags, mask, ret);
+    if ((path[0] == '\0' ? __wrap_fstat(fd, &st) : stat(path, &st)) != 0)
+        return -1;
+    *ret = (struct statx){.stx_mask = mask, .stx_ino = st.st_ino, .stx_size = (uint64_t)st.st_size};
+    return 0;
 }
 
 int __wrap_ftruncate(int fd, off_t len)
