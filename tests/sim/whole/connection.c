@@ -168,10 +168,10 @@ static enum result classify(const struct connection *c)
         return RESULT_DONE;
     if (value_is(c->reply, "UNKNOWN"))
         return RESULT_UNKNOWN;
-    if (has_code_of(c->reply, c->errors))
-        return RESULT_ERROR;
     if (strstr(c->reply->bytes, "needs feature level") != NULL) /* The faults began before all nodes had met. */
         return RESULT_REFUSED;
+    if (has_code_of(c->reply, c->errors))
+        return RESULT_ERROR;
     connection_check(c, has_code_of(c->reply, "CLUSTERDOWN TRYAGAIN LOADING UNBLOCKED OVERLOADED MISCONF"),
                      "the error is not expected");
     return RESULT_REFUSED;
