@@ -209,7 +209,9 @@ static void store_peer_dirs(struct replica *r)
     struct background_file *file = &r->peer_dirs.file;
     bool has_failed = file->error[0] != '\0';
     if (has_failed && !r->has_reported_peer_dirs)
-        replica_say(r, 1, "cannot update the file " PEER_DIRS_NAME " (%s): new peers do not count until that succeeds",
+        replica_say(r, 1,
+                    "cannot update the file " PEER_DIRS_NAME
+                    " (%s): new peers do not count, and their removal is not applied, until that succeeds",
                     file->error);
     r->has_reported_peer_dirs = has_failed;
     background_file_poll(file);

@@ -12,6 +12,7 @@
  * Who lags may not know who leads by now: whoever greets us with a newer list than ours is a guest, listened to and
  * answered as a member, until that list has come here and decides. */
 #include "raft/replica_internal.h"
+#include "raft/member_list.h"
 #include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -503,6 +504,18 @@ void replica_follow_members(struct replica *r)
 void membership_start(struct replica *r, const struct raft_configuration *applied)
 {
     r->is_member = applied != NULL && is_named(applied, r->id);
+}
+
+bool membership_must_wait(struct replica *r, const struct log_entry *e)
+{
+    struct replica_member members[REPLICA_MEMBERS_MAX];
+    size_t n = member_list_decode(e->blob->bytes + e->offset, e->len, members);
+    uint64_t highest = peer_dirs_highest(&r->peer_dirs);
+    bool is_safe = peer_dirs_is_durable(&r->peer_dirs, highest);
+    for (size_t i = 0; i < n; i++)
+        is_safe = is_safe || members[i].id >= highest;
+    r->unsaved_id = is_safe ? 0 : highest;
+    return !is_safe;
 }
 
 void membership_committed(struct replica *r, const struct raft_configuration *c)

@@ -128,6 +128,10 @@ static void apply_entry(struct replica *r, uint64_t index)
                      io_error());
         return;
     }
+    if (e.type == LOG_CHANGE && membership_must_wait(r, &e)) {
+        blob_unref(e.blob);
+        return;
+    }
     lineage_apply(r, index, &e);
     r->applied = index;
     r->owner.apply(r->owner.ctx, index, e.term, (enum log_type)e.type, e.blob->bytes + e.offset, e.len);
@@ -142,7 +146,8 @@ static bool has_to_apply(const struct replica *r)
 {
     return !r->failed && r->opened && !r->distrusted && !r->raft.snapshot.installing && log_vote_is_durable(r->log) &&
            r->applied < raft_commit_index(&r->raft) && r->applied < log_last(r->log) &&
-           r->applied + 1 != r->postponed && (r->owner.is_backlogged == NULL || !r->owner.is_backlogged(r->owner.ctx));
+           r->applied + 1 != r->postponed && peer_dirs_is_durable(&r->peer_dirs, r->unsaved_id) &&
+           (r->owner.is_backlogged == NULL || !r->owner.is_backlogged(r->owner.ctx));
 }
 
 static uint64_t now_us(const struct replica *r)

@@ -117,8 +117,9 @@ struct replica {
     struct snapshot_receive receiving;
     struct snapshot_send sending;
     struct state_fetch fetch;
-    uint64_t postponed; /* Of replica_postpone(). */
-    bool distrusted;    /* The owner's state is wrong: nothing is made of it any more. */
+    uint64_t postponed;  /* Of replica_postpone(). */
+    uint64_t unsaved_id; /* Of membership_must_wait(), or 0. */
+    bool distrusted;     /* The owner's state is wrong: nothing is made of it any more. */
     bool has_reported_loss;
     struct peer_dirs peer_dirs;
     bool has_reported_peer_dirs; /* That they cannot be stored. */
@@ -218,6 +219,9 @@ bool membership_admits(struct replica *r, const struct frame_greeting *g);
 bool membership_knows(const struct replica *r, uint64_t id);
 /* The list that stands in the owner's state (NULL: none). */
 void membership_start(struct replica *r, const struct raft_configuration *applied);
+/* Once the state has applied a list without the highest ID, only the file "known" prevents the reuse of that ID.
+ * Returns true if that file is not durable yet. The entry must then wait for the record of r->unsaved_id. */
+bool membership_must_wait(struct replica *r, const struct log_entry *e);
 /* A list of members is committed (or came with a snapshot); the core is told next. */
 void membership_committed(struct replica *r, const struct raft_configuration *c);
 int membership_copy(const struct raft_configuration *from, struct raft_configuration *ret); /* libraft's codes. */

@@ -169,6 +169,34 @@ TEST(a_snapshot_tells_of_ids_that_are_gone)
     assert_int_equal(changed_id, 5);
 }
 
+static bool knows_the_commit(struct fakecluster *cluster, void *ctx)
+{
+    (void)cluster;
+    return status(*(uint64_t *)ctx).commit >= changed_index;
+}
+
+/* The state reaches the disk before the log and the file "known" do. */
+TEST(a_power_cut_frees_no_id)
+{
+    uint64_t slow = begin(.n = 4, .founders = 3, .seed = 8) % 3 + 1;
+    await(fakecluster_members_agree, NULL, WAIT_MS);
+    fakecluster_isolate(c, slow, true);
+    do_change(CHANGE_ADD, 4);
+    do_change(CHANGE_REMOVE, 4);
+    fakecluster_slow(c, slow, 5000000);
+    fakecluster_heal(c);
+    await(knows_the_commit, &slow, WAIT_MS);
+    fakecluster_checkpoint(c, slow);
+    fakecluster_crash(c, slow);
+    fakecluster_slow(c, slow, 0);
+    check(fakecluster_start(c, slow, NULL) == 0);
+    await(fakecluster_members_agree, NULL, WAIT_MS);
+    check(replica_transfer(fakecluster_replica(c, leader()), slow) == 0);
+    await(leads, &slow, WAIT_MS);
+    check(change_at(slow, (struct replica_change){.kind = CHANGE_ADD, .address = "elsewhere:1"}) == 0);
+    assert_int_equal(changed_id, 5);
+}
+
 TEST(a_change_that_would_lose_the_quorum_is_refused)
 {
     uint64_t at = begin(.n = 3, .founders = 3, .seed = 6), down = at % 3 + 1, up = 6 - at - down;
