@@ -24,6 +24,7 @@ static struct change {
     uint64_t replaced_us; /* When the next change returned. */
 } changes[CHANGES_MAX];
 static int n_changes;
+static bool was_served_when_calm;
 
 /* A password of 0 stands for a connection that has not logged in. */
 struct login {
@@ -43,11 +44,16 @@ static bool was_possible(struct login l, enum access access, bool has, uint64_t 
 static void change_user(struct connection *c)
 {
     static const char *const rules[] = {"off", "on resetkeys %R~logins:* +@all", "on ~logins:* +@all"};
-    struct change *last = &changes[n_changes - 1], *x = &changes[n_changes++];
+    struct change *last = &changes[n_changes - 1];
+    if (program_is_calm() && !was_served_when_calm && last->access == ACCESS_WRITE)
+        return;
+    struct change *x = &changes[n_changes++];
     if (n_changes > CHANGES_MAX - 2)
         fail("logins: the run is too long");
     *x = (struct change){last->user, percent(CHANCE_CLIENTS, 30) ? n_changes : last->password,
                          percent(CHANCE_CLIENTS, 40) ? ACCESS_WRITE : below(CHANCE_CLIENTS, ACCESS_WRITE), UINT64_MAX};
+    if (program_is_calm() && !was_served_when_calm) /* Otherwise chance could deny all access until the end. */
+        x->access = ACCESS_WRITE;
     enum result r =
         x->access == ACCESS_NONE && percent(CHANCE_CLIENTS, 50)
             ? connection_call(c, "ACL DELUSER u%d", x->user)
@@ -117,6 +123,7 @@ static void work(struct connection *c, struct login l, struct counter *counter)
                      l.password);
     if (kind != BLOCK)
         counter_check(counter, value_number(kind == TRANSACTION ? c->reply->parts : c->reply), kind != READ);
+    was_served_when_calm = program_is_calm();
     program_progresses(&program_logins);
 }
 
