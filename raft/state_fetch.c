@@ -111,6 +111,7 @@ void state_fetch_timer(struct replica *r)
         snapshot_receive_peer_down(r, in->from);
     if (!replica_link_up(r, r->fetch.asked))
         r->fetch.patience_ms = now;
+    background_file_poll(&r->peer_dirs.file); /* A snapshot may wait for it. */
     snapshot_receive_tick(r);
     if ((in->state == RECEIVE_IDLE || in->state == RECEIVE_BROKEN) && now >= r->fetch.patience_ms && !rests(r))
         ask(r);

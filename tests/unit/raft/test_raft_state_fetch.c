@@ -141,6 +141,25 @@ TEST_SEEDS(a_state_tells_of_ids_that_are_gone, SEEDS)
     assert_int_equal(changed_id, 5);
 }
 
+/* The snapshot waits until the file "known" has the ID that is gone. */
+TEST_SEEDS(a_state_comes_once_the_disk_has_space_again, SEEDS)
+{
+    uint64_t hurt = begin_with(CHUNKS, 0);
+    struct fakedisk *disk = fakecluster_disk(c, hurt);
+    lose_state(hurt);
+    await_leader();
+    check(change(fakecluster_leader(c), CHANGE_ADD, 4, false) == 0);
+    fakecluster_run(c, 500);
+    check(change(fakecluster_leader(c), CHANGE_REMOVE, 4, false) == 0);
+    propose(300, ENTRY_BYTES);
+    check(fakecluster_start(c, hurt, NULL) == 0);
+    fakedisk_room(disk, fakedisk_used(disk));
+    fakecluster_run(c, 3000);
+    check(replica_awaits_state(fakecluster_replica(c, hurt)));
+    fakedisk_room(disk, UINT64_MAX);
+    await(nobody_waits, NULL, AGREED_MS);
+}
+
 /* In a cluster at rest, where between heartbeats nothing happens but the stream itself. */
 TEST_SEEDS(a_state_comes_at_the_pace_that_was_set, SEEDS)
 {
