@@ -264,12 +264,15 @@ struct batch *backlog_next_batch(struct requests *q)
 
 /* ---- Failing requests ---- */
 
-/* Fails the first requests of each flow while they are expired. now_ms UINT64_MAX: all requests of clients. */
+/* Fails the first requests of each flow while they are expired. now_ms UINT64_MAX: as in requests_stop(), or all
+ * requests with own_too. */
 static void expire(struct requests *q, uint64_t now_ms, enum request_failure why, bool own_too)
 {
     for (size_t i = 0; i < BACKLOG_CLASSES; i++) {
         for (struct flow *f = TAILQ_FIRST(&q->backlog.flows[i]), *next; f != NULL; f = next) {
             next = TAILQ_NEXT(f, link);
+            if (now_ms == UINT64_MAX && !own_too && requests_has_in_flight(q, f->conn))
+                continue;
             bool changed = f->slow_until_ms != 0 && f->slow_until_ms <= now_ms;
             if (changed)
                 f->slow_until_ms = 0;

@@ -43,6 +43,6 @@ bool backlog_update(struct requests *q);
 struct batch *backlog_next_batch(struct requests *q);
 /* Fails the requests whose deadlines have passed. */
 void backlog_expire(struct requests *q, uint64_t now_ms, enum request_failure why);
-/* Fails all requests of clients. The node's own commands stay. */
+/* Fails the requests of the clients that have none in flight. The node's own commands stay. */
 void backlog_stop(struct requests *q);
 void backlog_release(struct requests *q);

@@ -757,6 +757,34 @@ void requests_expire(struct requests *q, uint64_t now_ms)
     drop_dead(q, &q->unsent_reads);
 }
 
+bool requests_has_in_flight(const struct requests *q, const struct conn *conn)
+{
+    const struct batch_list *lists[] = {&q->flying_writes, &q->round_reads, &q->remote_reads};
+    for (size_t k = 0; k < sizeof lists / sizeof *lists; k++)
+        for (const struct batch *b = lists[k]->first; b != NULL; b = b->next)
+            for (uint32_t i = 0; i < b->n; i++)
+                if (b->waiters[i].conn == conn)
+                    return true;
+    return false;
+}
+
+static void stop_unsent(struct requests *q, struct batch_list *unsent, bool writes)
+{
+    const struct conn *last = NULL; /* Spares a search for each request of a pipeline. */
+    bool is_in_flight = false;
+    for (struct batch *b = unsent->first; b != NULL; b = b->next) {
+        for (struct waiter *w = b->waiters; w < b->waiters + b->n; w++) {
+            if (w->conn != NULL && w->conn != last) {
+                last = w->conn;
+                is_in_flight = requests_has_in_flight(q, last);
+            }
+            if (!is_in_flight)
+                batch_fail_one(q, b, w, writes, REQUEST_STOPPING);
+        }
+    }
+    drop_dead(q, unsent);
+}
+
 void requests_stop(struct requests *q)
 {
     q->stopping = true;
@@ -764,12 +792,8 @@ void requests_stop(struct requests *q)
     long_reads_stop(q);
     close_gather(q, &q->gather_writes, &q->unsent_writes);
     close_gather(q, &q->gather_reads, &q->unsent_reads);
-    for (struct batch *b = q->unsent_writes.first; b != NULL; b = b->next)
-        batch_fail(q, b, true, REQUEST_STOPPING);
-    for (struct batch *b = q->unsent_reads.first; b != NULL; b = b->next)
-        batch_fail(q, b, false, REQUEST_STOPPING);
-    drop_dead(q, &q->unsent_writes);
-    drop_dead(q, &q->unsent_reads);
+    stop_unsent(q, &q->unsent_writes, true);
+    stop_unsent(q, &q->unsent_reads, false);
     lock_waiters_end(&q->lock_waiters); /* What they leave behind is still sent. */
     key_waiters_end(&q->listeners->key_waiters);
 }

@@ -266,7 +266,10 @@ void requests_applied(struct requests *q, uint64_t seq, const uint8_t *outcomes,
                       uint64_t done_us);
 /* The state jumped ahead by a snapshot that contains our batches up to seq: their answers are lost. */
 void requests_skipped(struct requests *q, uint64_t seq);
-/* Everything that was not sent is failed, and nothing new will be. */
+/* Has a request of this connection been sent, and not been answered? */
+bool requests_has_in_flight(const struct requests *q, const struct conn *conn);
+/* Refuses new requests, and those that were not sent. Replies must stay in order, so a connection with a request in
+ * flight keeps its unsent ones. */
 void requests_stop(struct requests *q);
 bool requests_idle(const struct requests *q);
 /* The work limit for the next read, after reads that have done `work`. */

@@ -111,6 +111,46 @@ TEST(a_refusal_waits_for_its_turn)
     assert_string_equal(told, "a 1; a no space; ");
 }
 
+/* A client would take the refusal for the reply to its write in flight. */
+TEST(a_shutdown_refuses_no_write_ahead_of_its_turn)
+{
+    send_now(&a, OP_SET);
+    ask(&b, OP_SET);
+    ask(&a, OP_SET);
+    requests_stop(q);
+    assert_string_equal(told, "b failed; ");
+    answer(1, 1);
+    pass(REQUESTS_GATHER_US / 1000 + 1);
+    assert_int_equal(sent_op(0), OP_NOP);
+    answer(2, 2);
+    assert_string_equal(told, "b failed; a 1; a 2; ");
+    assert_true(requests_idle(q));
+}
+
+TEST(a_shutdown_refuses_no_read_ahead_of_its_turn)
+{
+    ask_read(&a);
+    route_flush(q);
+    ask_read(&a);
+    ask_read(&b);
+    requests_stop(q);
+    assert_string_equal(told, "b failed; ");
+}
+
+TEST(a_shutdown_refuses_nothing_in_the_backlog_ahead_of_its_turn)
+{
+    ask(&c, OP_EVAL);
+    ask(&a, OP_EVAL);
+    send_now(&c, OP_EVAL);
+    answer_part(1, 1, true);
+    route_flush(q); /* The other two scripts are in flight again. */
+    ask(&a, OP_EVAL);
+    send_now(&b, OP_EVAL);
+    assert_true(q->backlog.active && q->unsent_writes.n == 0);
+    requests_stop(q);
+    assert_string_equal(told, "c 1; b failed; ");
+}
+
 /* Sends a write every millisecond, and returns how many batches are in flight afterward. */
 static size_t trickle(struct conn *conn, unsigned ms)
 {
