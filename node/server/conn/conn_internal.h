@@ -61,6 +61,7 @@ struct conn {
     enum conn_queue queue; /* Which one the unanswered requests are in. */
     bool has_trial;        /* One of them may still move to the writes (node/server/requests/trials.h). */
     size_t unanswered;
+    uint64_t last_deadline_ms; /* Of its newest request. */
     uint64_t answered_ms;      /* When the cluster last answered; 0: never. */
     uint64_t failed_ms;        /* When this node last could not serve one of its requests; 0: never. */
     uint64_t flood_until_ms;   /* Then it is told so; 0: its last write was taken in. */

@@ -197,10 +197,15 @@ uint64_t conn_timeout_ms(const struct conn *c)
     return own != 0 ? own : server_config(c->server)->request_timeout_ms;
 }
 
-static uint64_t request_deadline_ms(const struct conn *c)
+/* For a request that already counts as unanswered. It must not expire before an earlier one, or its error would
+ * overtake that one's reply. */
+static uint64_t request_deadline_ms(struct conn *c)
 {
     uint64_t full = conn_timeout_ms(c);
-    return node_now_ms(c->node) + (c->was_held && requests_stuck(c->requests) ? full / CONN_HELD_PART : full);
+    uint64_t at_ms = node_now_ms(c->node) + (c->was_held && requests_stuck(c->requests) ? full / CONN_HELD_PART : full);
+    if (c->unanswered == 1 || at_ms > c->last_deadline_ms)
+        c->last_deadline_ms = at_ms;
+    return c->last_deadline_ms;
 }
 
 /* Of one that has closed nobody waits for the answers. */
