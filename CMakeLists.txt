@@ -70,7 +70,8 @@ function(module directory)
   list(TRANSFORM uses REPLACE / _)
   string(REPLACE / _ name hf_${directory})
   file(GLOB sources CONFIGURE_DEPENDS ${directory}/*.c)
-  if(directory STREQUAL store/script) # Its subdirectories call each other, so they are no modules of their own.
+  # The subdirectories of these modules call each other, so they are no modules of their own.
+  if(directory MATCHES "^(store/script|node/server/member)$")
     file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${directory}/*.c)
   endif()
   list(FILTER sources EXCLUDE REGEX "/main\\.c$")

@@ -3,7 +3,7 @@
 #
 # module(DIRECTORY USES...) names the earlier modules and the libraries whose headers and symbols the directory may use.
 # Every module outside raft/ may also use store/base. The comment above a module describes it in the manual.
-# The subdirectories of store/script are parts of that module.
+# The subdirectories of store/script and of node/server/member are parts of those modules.
 
 # the base library: bytes, buffers, files, clocks, threads, hash tables, heaps, the work meter
 module(store/base)
@@ -99,10 +99,18 @@ module(node/server/requests store/codec store/coordination store/ops store raft/
 module(node/server/cluster store/text store/codec store/files store/jobs store/script store raft/io raft/log raft
   node/server/logging node/server/events node/server/requests lib_ssl)
 
-# this node on libuv: identity, joining, status, disk watchdog, repair, backups
-module(node/server/member store/text store/codec store/rows store/files store/script store raft/io raft/log raft/net
-  raft/link raft node/resp node/settings node/client node/server/logging node/server/tls node/server/events
-  node/server/requests node/server/cluster lib_uv lib_ssl lib_sockets)
+# joining or bootstrapping a cluster, and the security settings that a node inherits
+module(node/server/joining store/codec store raft/io raft/net raft node/resp node/settings node/client
+  node/server/logging node/server/tls lib_ssl lib_sockets)
+
+# watchdogs for the disk and for stuck commands; deleted files, scrubbing, the record of corruption
+module(node/server/guards store/files store raft/io raft/log raft node/settings node/server/logging node/server/cluster
+  node/server/joining lib_sockets)
+
+# this node on libuv: startup, event loop and shutdown; `identity/`, `peers/`, `backup/`, `status/`
+module(node/server/member store/text store/codec store/rows store/files store/script store raft/io raft/log raft/link
+  raft node/settings node/client node/server/logging node/server/tls node/server/events node/server/requests
+  node/server/cluster node/server/joining node/server/guards lib_uv lib_ssl)
 
 # command lookup, permission checks, encoder helpers, reply texts
 module(node/server/dispatch store/text store/codec raft/io node/resp node/settings node/server/requests lib_ssl)
@@ -113,15 +121,15 @@ module(node/server/conn store/text store/codec store/ops store raft/io raft/net 
   node/server/dispatch lib_uv lib_ssl lib_jansson lib_sockets)
 
 # `INFO`, metrics, the census of queues and schedules, the HTTP server
-module(node/server/monitor store store/jobs
-  raft/io raft/net raft/tls node/resp node/settings node/server/logging
-  node/server/tls node/server/events node/server/requests node/server/cluster node/server/member node/server/dispatch
-  node/server/conn lib_uv lib_microhttpd lib_gnutls lib_sockets)
+module(node/server/monitor store store/jobs raft/io raft/net raft/tls node/resp node/settings node/server/logging
+  node/server/tls node/server/events node/server/requests node/server/cluster node/server/joining node/server/guards
+  node/server/member node/server/dispatch node/server/conn lib_uv lib_microhttpd lib_gnutls lib_sockets)
 
 # one file per command group: table rows, encoders, handlers, documentation
 module(node/server/commands store/text store/codec store/types store/coordination store/ops store/script raft/io
   node/resp node/values node/settings node/server/logging node/server/events node/server/requests node/server/cluster
-  node/server/member node/server/dispatch node/server/conn node/server/monitor lib_jansson)
+  node/server/joining node/server/guards node/server/member node/server/dispatch node/server/conn node/server/monitor
+  lib_jansson)
 
 # the web UI: JSON panels and logins; HTML and scripts in `site/`
 module(node/server/web store/codec store/jobs raft/io node/resp node/client node/health node/server/requests
@@ -129,8 +137,8 @@ module(node/server/web store/codec store/jobs raft/io node/resp node/client node
   lib_sockets)
 
 # `main()` of `holdfastd`, reloading settings, systemd notifications
-module(node/server raft/net node/settings node/server/logging node/server/tls node/server/member node/server/conn
-  node/server/monitor node/server/commands node/server/web lib_uv lib_sockets)
+module(node/server raft/net node/settings node/server/logging node/server/tls node/server/guards node/server/member
+  node/server/conn node/server/monitor node/server/commands node/server/web lib_uv lib_sockets)
 
 # starting another program: its environment, streams and exit status
 module(node/cli/spawn)
@@ -143,7 +151,7 @@ module(node/cli/transfer store/files node/resp node/client lib_sockets)
 
 # offline recovery: choosing the best source, building a new data directory
 module(node/cli/recover store/text store/codec store/rows store/files store/salvage store raft/io raft/log raft
-  node/server/member node/server/commands node/cli/transfer lib_uv)
+  node/server/joining node/server/guards node/server/member node/server/commands node/cli/transfer lib_uv)
 
 # import and export of keys and jobs: backups, JSON, Redis, etcd, Consul and Sloth Runner
 module(node/cli/import store/text store/codec store/dump node/resp node/values node/settings node/client
@@ -185,8 +193,8 @@ module(node/cli node/settings node/client node/cli/bridge node/cli/base node/cli
 
 # `main()` of the full `holdfast`; installing and starting this machine's node; `recover`
 module(node/cli/full store/rows store/files store/salvage store raft/io raft/log raft/net raft node/resp node/settings
-  node/client node/health node/server/member node/cli/spawn node/cli/recover node/cli/base node/cli/cluster
-  node/cli/setup node/cli/backup node/cli lib_uv lib_jansson lib_sockets)
+  node/client node/health node/server/joining node/server/guards node/cli/spawn node/cli/recover node/cli/base
+  node/cli/cluster node/cli/setup node/cli/backup node/cli lib_uv lib_jansson lib_sockets)
 
 # `state.core`, the C part of the Lua client
 module(lua/native node/resp node/client lib_lua lib_jansson lib_sockets)

@@ -15,7 +15,7 @@
 #include "node/server/logging/exit.h"
 #include "node/server/logging/log.h"
 #include "node/server/member/node.h"
-#include "node/server/member/restore_files.h"
+#include "node/server/guards/restore_files.h"
 #include "node/server/monitor/http.h"
 #include "node/server/monitor/job_census.h"
 #include "node/server/monitor/metrics.h"

@@ -95,7 +95,7 @@ struct config {
     unsigned latency_monitor_threshold; /* 100 ms; 0: none */
 
     char requirepass[1025], requirepass_file[4096], join_token_file[4096];
-    bool inherit_protection; /* node/server/member/protection.h; default: yes */
+    bool inherit_protection; /* node/server/joining/protection.h; default: yes */
     char audit_file[4096];   /* "-": standard error; default: none */
 
     bool cluster_facade;    /* CLUSTER as in Redis Cluster: the leader has all slots */

@@ -87,7 +87,7 @@ def render_parameters() -> tuple[str, str]:
     aliases, fixed = [], []
     for name, kind, value in re.findall(r'\{"([\w-]+)", (FROM_\w+),\s+(.+?)\},', source):
         if value == "SAVER_FILE":
-            header = (generate.TOP / "node" / "server" / "member" / "saver.h").read_text(encoding="utf-8")
+            header = (generate.TOP / "node" / "server" / "member" / "backup" / "saver.h").read_text(encoding="utf-8")
             value = re.findall(r'#define SAVER_FILE (".*")', header)[0]
         shown = f"`{value[1:-1]}`" if value != '""' else "empty"
         if kind == "FROM_SETTING" or kind in DERIVED:

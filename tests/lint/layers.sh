@@ -36,7 +36,10 @@ check_symbols() {
             for (r in rows)
                 for (i = split(rows[r], c, " "); i > 0; i--) may[c[1], c[i]] = 1
         }
-        function module_of(path) { sub(/\/[^\/]*$/, "", path); return path ~ /^store\/script\// ? "store/script" : path }
+        function module_of(path) {
+            sub(/\/[^\/]*$/, "", path)
+            return match(path, /^(store\/script|node\/server\/member)\//) ? substr(path, 1, RLENGTH - 1) : path
+        }
         $3 == "U" { used[$1 " " $2] = 1; next }
         { owners[$2] = owners[$2] " " module_of($1) }
         END {
@@ -72,7 +75,10 @@ check_includes() {
                 for (i in c) may[c[1], c[i]] = 1
             }
         }
-        function room_of(path) { sub(/\/[^\/]*$/, "", path); return path ~ /^store\/script\// ? "store/script" : path }
+        function room_of(path) {
+            sub(/\/[^\/]*$/, "", path)
+            return match(path, /^(store\/script|node\/server\/member)\//) ? substr(path, 1, RLENGTH - 1) : path
+        }
         function library_of(h) {
             if (h ~ /^sqlite3(ext)?\.h$/) return "lib_sqlite"
             if (h ~ /^xxh(ash|3)\.h$/) return "lib_xxhash"
@@ -199,6 +205,7 @@ breach|store/ops/a.c|uint64_t t = time(NULL);
 breach|raft/log/a.c|#include "raft/replica.h"
 breach|node/server/cluster/a.c|#include "node/server/conn/conn.h"
 breach|node/server/cluster/a.c|#include <uv.h>
+breach|node/server/guards/a.c|#include "node/server/member/status/facade.h"
 breach|node/server/conn/a.c|#include "node/server/commands/commands.h"
 breach|node/ui/a.c|int page;
 breach|store/ops/a.c|int64_t now = clock_wall_ms();
@@ -206,6 +213,7 @@ breach|store/base/a.c|int64_t now = clock_wall_us();
 fine|store/base/clock.c|clock_gettime(CLOCK_REALTIME, &now);
 fine|store/script/a.c|#include <lua.h>
 fine|store/script/frozen/a.c|#include "store/script/library/lib.h"
+fine|node/server/member/peers/a.c|#include "node/server/member/backup/saver.h"
 fine|store/rows/a.c|#include <sqlite3.h>
 fine|raft/tls/a.c|#include <openssl/ssl.h>
 fine|node/server/cluster/a.c|#include "store/codec/command.h"

@@ -2,7 +2,7 @@
  * installed client profile, and have reported a failure on standard error. */
 #pragma once
 #include "node/cli/setup/bundle.h"
-#include "node/server/member/join.h"
+#include "node/server/joining/join.h"
 
 /* For an initial member. Fails if another node reports that this ID has run before. Needs no running node. Sets
  * *ret_must_join if a recovered cluster has reserved the ID. */

@@ -1,7 +1,7 @@
 /* data_dir.c - the node's user controls the directory's contents, so root changes them only as that user. Otherwise, a
  * symbolic link there could make root overwrite any file. */
 #include "node/cli/full/data_dir.h"
-#include "node/server/member/bootstrap.h"
+#include "node/server/joining/bootstrap.h"
 #include "raft/io_uv.h"
 #include "raft/replica.h"
 #include "store/base/file.h"

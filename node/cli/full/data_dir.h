@@ -3,7 +3,7 @@
 #pragma once
 #include "node/cli/setup/bundle.h"
 #include "node/cli/setup/layout.h"
-#include "node/server/member/join.h"
+#include "node/server/joining/join.h"
 
 struct data_dir {
     bool has_data;

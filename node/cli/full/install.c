@@ -8,7 +8,7 @@
  * The cluster admits a new node before the old one is stopped, so its quorum checks protect a running cluster. The
  * receipt, a copy of the installed bundle, shows which node the machine has. It is written after the old data has been
  * moved and before any new data exists, so an interrupted installation can be repeated. A receipt with neither data nor
- * a bootstrap permit means that the data is lost or not mounted (node/server/member/bootstrap.h).
+ * a bootstrap permit means that the data is lost or not mounted (node/server/joining/bootstrap.h).
  *
  * Only the node can judge its settings and the password. If it rejects either, the previous files are restored.
  * They are also restored if the cluster does not admit the successor of the machine's node. */

@@ -3,7 +3,7 @@
  * last, and no node starts while it is there. */
 #include "node/cli/recover/rebuild.h"
 #include "node/server/commands/scripts.h"
-#include "node/server/member/predecessors.h"
+#include "node/server/member/identity/predecessors.h"
 #include "raft/io_uv.h"
 #include "raft/member_list.h"
 #include "store/base/clock.h"

@@ -1,6 +1,6 @@
 /* rebuild.h - carry out a plan: the data directory of the first node of a new cluster. */
 #pragma once
-#include "node/server/member/join.h"
+#include "node/server/joining/join.h"
 #include "node/cli/recover/plan.h"
 #include "node/cli/recover/skips.h"
 #include "node/cli/recover/successor.h"

@@ -1,6 +1,6 @@
 /* remains.c - state and log are judged apart: either may be of use without the other. */
 #include "node/cli/recover/remains.h"
-#include "node/server/member/damage.h"
+#include "node/server/guards/damage.h"
 #include "raft/io_uv.h"
 #include "raft/member_list.h"
 #include "raft/rejections.h"

@@ -1,7 +1,7 @@
 /* remains.h - what is left of one node: its data directory, or a backup. Only read, and held against a node's start
  * while it is open. */
 #pragma once
-#include "node/server/member/apply_watch.h"
+#include "node/server/guards/apply_watch.h"
 #include "raft/replica.h"
 #include "store/files/copy.h"
 #include <limits.h>

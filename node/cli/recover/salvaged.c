@@ -5,7 +5,7 @@
 #include "node/cli/recover/joined.h"
 #include "node/cli/transfer/cleanup.h"
 #include "node/server/commands/scripts.h"
-#include "node/server/member/damage.h"
+#include "node/server/guards/damage.h"
 #include "store/base/buf.h"
 #include "store/salvage/salvage.h"
 #include "store/store.h"

@@ -1,5 +1,5 @@
 #include "node/cli/recover/successor.h"
-#include "node/server/member/predecessors.h"
+#include "node/server/member/identity/predecessors.h"
 #include "store/base/clock.h"
 #include "store/base/entropy.h"
 #include "store/base/file.h"

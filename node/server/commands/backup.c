@@ -1,8 +1,8 @@
-/* backup.c - SAVE and its kin, and BACKUP, by which a client fetches a copy of the state. node/server/member/saver.h makes
- * both. STAGED is how a restore takes effect at one instant. */
+/* backup.c - SAVE and its kin, and BACKUP, by which a client fetches a copy of the state.
+ * node/server/member/backup/saver.h makes both. STAGED is how a restore takes effect at one instant. */
 #include "node/server/commands/commands_internal.h"
 #include "node/server/member/node.h"
-#include "node/server/member/saver.h"
+#include "node/server/member/backup/saver.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
  * which am I, which slot would that key have) is answered. */
 #include "node/server/commands/commands_internal.h"
 #include "node/values/key_slot.h"
-#include "node/server/member/facade.h"
+#include "node/server/member/status/facade.h"
 #include "node/server/member/node.h"
 #include <inttypes.h>
 #include <stdio.h>

@@ -5,7 +5,7 @@
 #include "node/server/dispatch/rules.h"
 #include "node/server/logging/log.h"
 #include "node/server/member/node.h"
-#include "node/server/member/saver.h"
+#include "node/server/member/backup/saver.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@
 #include "node/server/cluster/member_changes.h"
 #include "node/server/cluster/tokens.h"
 #include "node/server/conn/login.h"
-#include "node/server/member/join.h"
+#include "node/server/joining/join.h"
 #include "node/server/member/node.h"
 #include "node/settings/secret_text.h"
 #include <inttypes.h>

@@ -1,7 +1,7 @@
 /* scrub.c - SCRUB: have this node look at all of its state file now, and hear what it found. */
 #include "node/server/commands/commands_internal.h"
 #include "node/server/member/node.h"
-#include "node/server/member/scrubber.h"
+#include "node/server/guards/scrubber.h"
 #include <inttypes.h>
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 /* sentinel.c - SENTINEL, so that clients which ask one for the master are led to the leader. Every node is a
  * Sentinel that watches one master, by the name in the setting sentinel_name, and the others are its fellows. */
 #include "node/server/commands/commands_internal.h"
-#include "node/server/member/facade.h"
+#include "node/server/member/status/facade.h"
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>

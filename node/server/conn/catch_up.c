@@ -6,7 +6,7 @@
 #include "node/server/conn/conn_internal.h"
 #include "node/server/conn/tx_run.h"
 #include "node/server/dispatch/table.h"
-#include "node/server/member/facade.h"
+#include "node/server/member/status/facade.h"
 #include "store/base/pulse.h"
 #include <string.h>
 

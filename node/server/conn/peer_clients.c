@@ -4,7 +4,7 @@
  * a time, unfiltered, and the answer serves all commands whose tickets are not newer than the request's. A command that
  * arrived later causes the next request, so it never gets a listing that was made before it was sent. */
 #include "node/server/conn/peer_clients.h"
-#include "node/server/member/client_frames.h"
+#include "node/server/member/peers/client_frames.h"
 #include "store/base/little.h"
 #include <assert.h>
 #include <stdlib.h>

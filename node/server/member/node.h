@@ -1,10 +1,10 @@
 /* node.h - the daemon: where raft meets store, and what the rest of node/ may ask about both. Loop thread. */
 #pragma once
-#include "node/server/member/apply_watch.h"
+#include "node/server/guards/apply_watch.h"
 #include "store/codec/outcome.h"
-#include "node/server/member/protection.h"
+#include "node/server/joining/protection.h"
 #include "node/server/requests/requests.h"
-#include "node/server/member/damage.h"
+#include "node/server/guards/damage.h"
 #include "node/settings/config.h"
 #include "store/codec/key_index_status.h"
 #include "store/codec/user.h"

@@ -1,7 +1,7 @@
 /* cluster_limits.c - each count takes a few lookups, and none a walk. */
 #include "node/server/monitor/cluster_limits.h"
 #include "node/server/conn/server.h"
-#include "node/server/member/onlooker.h"
+#include "node/server/member/status/onlooker.h"
 #include <assert.h>
 
 static void add(void *ctx, const char *name, uint64_t used, uint64_t max)

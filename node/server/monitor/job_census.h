@@ -1,7 +1,7 @@
 /* job_census.h - a summary of all queues, workflows and schedules in this node's own state, for the metrics, INFO and
  * the web UI. Its size is fixed, and it needs no leader. Loop thread. */
 #pragma once
-#include "node/server/member/onlooker.h"
+#include "node/server/member/status/onlooker.h"
 
 #define CENSUS_LISTED_MAX 100            /* Queues that have series of their own, and as many schedules. */
 #define CENSUS_LISTED_NAME_BYTES_MAX 128 /* A longer name has none. */

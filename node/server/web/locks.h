@@ -1,6 +1,6 @@
 /* locks.h - the locks most worth a look: those with the longest queues, then those held for longest. Loop thread. */
 #pragma once
-#include "node/server/member/onlooker.h"
+#include "node/server/member/status/onlooker.h"
 #include "node/server/web/panels.h"
 
 #define LOCKS_SHOWN 20

@@ -2,7 +2,7 @@
  * waited for longest, and as many of the others that have asked most. */
 #include "node/server/conn/conn.h"
 #include "node/server/dispatch/table.h"
-#include "node/server/member/onlooker.h"
+#include "node/server/member/status/onlooker.h"
 #include "node/server/web/panels.h"
 
 #define CLIENTS_RANKED 10

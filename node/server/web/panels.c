@@ -2,8 +2,8 @@
  * that stands. */
 #include "node/server/web/panels.h"
 #include "node/server/conn/server.h"
-#include "node/server/member/onlooker.h"
-#include "node/server/member/round_trips.h"
+#include "node/server/member/status/onlooker.h"
+#include "node/server/member/peers/round_trips.h"
 #include <stdio.h>
 
 #define MEMBER_SILENCE_MS 3000

@@ -4,7 +4,7 @@
 #include "node/server/conn/server.h"
 #include "node/server/conn/slow.h"
 #include "node/server/dispatch/table.h"
-#include "node/server/member/onlooker.h"
+#include "node/server/member/status/onlooker.h"
 #include "node/server/monitor/metrics.h"
 #include <stdlib.h>
 

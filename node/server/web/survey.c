@@ -5,7 +5,7 @@
  * The frames are 58 and 59 in docs/internals/peer-protocol.md. */
 #include "node/server/web/survey.h"
 #include "node/server/conn/server.h"
-#include "node/server/member/onlooker.h"
+#include "node/server/member/status/onlooker.h"
 #include "node/server/monitor/info.h"
 #include "node/server/web/public_info.h"
 #include "store/base/clock.h"

@@ -1,6 +1,6 @@
 /* test_node_damage.c - what is kept of a damage, and for how long a node whose disk spoils one state after another
  * rests. */
-#include "node/server/member/damage.h"
+#include "node/server/guards/damage.h"
 #include "tests/support/unit.h"
 #include <stddef.h>
 #include <stdio.h>

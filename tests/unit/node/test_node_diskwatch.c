@@ -1,5 +1,5 @@
 /* test_node_diskwatch.c - only a disk that is waited for, and does nothing, is silent. */
-#include "node/server/member/diskwatch.h"
+#include "node/server/guards/diskwatch.h"
 #include "tests/support/unit.h"
 #include <stddef.h>
 

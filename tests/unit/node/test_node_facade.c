@@ -1,6 +1,6 @@
 /* test_node_facade.c - when the subscribers of Sentinel are notified of a new leader. The commands of the facade are
  * tested in tests/transcripts/connections/discovery.txt. */
-#include "node/server/member/facade.h"
+#include "node/server/member/status/facade.h"
 #include "tests/support/unit.h"
 
 TEST(only_another_leader_is_told_of)

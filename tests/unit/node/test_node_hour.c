@@ -1,5 +1,5 @@
 /* test_node_hour.c - the rings of the page, for longer than real nodes are tested. */
-#include "node/server/member/leaders.h"
+#include "node/server/member/status/leaders.h"
 #include "node/server/web/hour.h"
 #include "tests/support/unit.h"
 #include <stddef.h>

@@ -1,5 +1,5 @@
 /* test_node_join.c - the file "join" and the tokens: what comes back, and what makes no sense. */
-#include "node/server/member/join.h"
+#include "node/server/joining/join.h"
 #include "node/server/cluster/tokens.h"
 #include "tests/support/unit.h"
 #include <stddef.h>

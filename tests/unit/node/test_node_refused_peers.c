@@ -1,5 +1,5 @@
 /* test_node_refused_peers.c - of the nodes that were turned away the last few are kept. */
-#include "node/server/member/refused_peers.h"
+#include "node/server/member/peers/refused_peers.h"
 #include "tests/support/unit.h"
 #include <string.h>
 

@@ -1,6 +1,6 @@
 /* test_node_scrubber.c - how a node paces its periodic scrubs. The linker's --wrap replaces the scrub itself with one
  * that never ends. */
-#include "node/server/member/scrubber.h"
+#include "node/server/guards/scrubber.h"
 #include "tests/support/unit.h"
 #include <stddef.h>
 

@@ -1,6 +1,6 @@
 /* restore_files.c - files are restored one at a time. Closing a deleted file frees its space, so a full disk needs space
  * for only one copy. The variable's value is "EXITS DEVICE FD:NAME FD:NAME ... /DIRECTORY". */
-#include "node/server/member/restore_files.h"
+#include "node/server/guards/restore_files.h"
 #include "node/server/logging/exit.h"
 #include "node/server/logging/log.h"
 #include "raft/io/directory.h"

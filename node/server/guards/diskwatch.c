@@ -1,5 +1,5 @@
 /* diskwatch.c - looks at two counters a few times a second; stall_look() tells silence from its own sleep. */
-#include "node/server/member/diskwatch.h"
+#include "node/server/guards/diskwatch.h"
 #include "store/base/clock.h"
 #include "store/base/thread.h"
 #include <stdio.h>

@@ -3,10 +3,10 @@
  * The mark is in memory, because a mapped file raises SIGBUS on a full copy-on-write file system, and a write for each
  * command would be slow. It is saved when the process fails. SIGKILL leaves no time for that, so after any unclean exit
  * the node saves the mark before each entry that it replays. An entry that gets it killed again is then on record. */
-#include "node/server/member/apply_watch.h"
+#include "node/server/guards/apply_watch.h"
 #include "node/server/cluster/script_guard.h"
 #include "node/server/logging/log.h"
-#include "node/server/member/diskwatch.h"
+#include "node/server/guards/diskwatch.h"
 #include "store/base/clock.h"
 #include "store/base/disk.h"
 #include "store/base/thread.h"

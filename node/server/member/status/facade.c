@@ -5,7 +5,7 @@
  * names no master, so that clients of a minority look for nodes of the majority.
  * Addresses are those that nodes told this one when they linked up; who has not been heard since this node's start has
  * none and is left out. */
-#include "node/server/member/facade.h"
+#include "node/server/member/status/facade.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

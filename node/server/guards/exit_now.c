@@ -1,7 +1,7 @@
 /* exit_now.c - see exit_now.h. */
-#include "node/server/member/exit_now.h"
+#include "node/server/guards/exit_now.h"
 #include "node/server/logging/log.h"
-#include "node/server/member/apply_watch.h"
+#include "node/server/guards/apply_watch.h"
 #include <dirent.h>
 #include <stdatomic.h>
 #include <stdlib.h>

@@ -3,12 +3,12 @@
  *
  * Runs and spare segments are not kept: the log has the changes of a run, and a spare has no data. Neither is the
  * file "disputed", which an operator may delete before a restart. */
-#include "node/server/member/kept_files.h"
+#include "node/server/guards/kept_files.h"
 #include "node/server/logging/log.h"
-#include "node/server/member/damage.h"
-#include "node/server/member/exit_now.h"
-#include "node/server/member/protection.h"
-#include "node/server/member/restore_files.h"
+#include "node/server/guards/damage.h"
+#include "node/server/guards/exit_now.h"
+#include "node/server/joining/protection.h"
+#include "node/server/guards/restore_files.h"
 #include "node/settings/config.h"
 #include "raft/log/meta.h"
 #include "raft/log/watermark.h"

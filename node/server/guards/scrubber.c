@@ -1,5 +1,5 @@
 /* scrubber.c - see scrubber.h. */
-#include "node/server/member/scrubber.h"
+#include "node/server/guards/scrubber.h"
 #include "node/server/logging/log.h"
 #include <stddef.h>
 

@@ -1,5 +1,5 @@
 /* leaders.c - a ring. The first leader that a node learns of is no change: else each start would count as one. */
-#include "node/server/member/leaders.h"
+#include "node/server/member/status/leaders.h"
 
 void leaders_note(struct leaders *l, uint64_t leader, uint64_t term, uint64_t now_ms)
 {

@@ -1,6 +1,6 @@
 /* saver.c - a backup is a snapshot with its time in it. When the last ones were made outlives a restart as the times of
  * two files. */
-#include "node/server/member/saver.h"
+#include "node/server/member/backup/saver.h"
 #include "node/server/logging/log.h"
 #include "store/files/copy.h"
 #include "store/store.h"

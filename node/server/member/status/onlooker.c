@@ -1,5 +1,5 @@
 /* onlooker.c - damage that an onlooker comes upon is dealt with as if a client's read had. */
-#include "node/server/member/onlooker.h"
+#include "node/server/member/status/onlooker.h"
 #include "node/server/member/node_internal.h"
 
 #define WIRE_WITH_ACCOUNTS 3

@@ -2,7 +2,7 @@
  * the settings or, with join, from the cluster, and keeps it. */
 #include "node/server/member/node_internal.h"
 #include "node/server/logging/log.h"
-#include "node/server/member/bootstrap.h"
+#include "node/server/joining/bootstrap.h"
 #include "node/server/tls/trust.h"
 #include "store/base/file.h"
 #include "store/base/hex.h"

@@ -1,5 +1,5 @@
 /* refused_peers.c - one place for each node; when all are taken, the one turned away longest ago loses its. */
-#include "node/server/member/refused_peers.h"
+#include "node/server/member/peers/refused_peers.h"
 #include <stdio.h>
 
 static struct refused_peer *place_of(struct refused_peers *r, uint64_t id)

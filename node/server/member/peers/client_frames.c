@@ -1,6 +1,6 @@
 /* client_frames.c - these frames share the links with Raft, so they are dropped before they could fill a link's queue.
  * A node without a state sends none, because a peer that is heard from counts as healthy. */
-#include "node/server/member/client_frames.h"
+#include "node/server/member/peers/client_frames.h"
 #include "node/server/member/node_internal.h"
 
 #define BACKLOG_BYTES_MAX ((size_t)16 << 20)

@@ -1,6 +1,6 @@
 /* roll_call.c - a call is a UDP datagram between peer addresses, which nodes that run do not hear: the HMAC-SHA-256 of
  * the cluster's name and the caller's address under the join token. Lost ones are made up for by the next round. */
-#include "node/server/member/roll_call.h"
+#include "node/server/joining/roll_call.h"
 #include "node/settings/secret_text.h"
 #include "raft/net/resolver.h"
 #include <errno.h>

@@ -1,6 +1,6 @@
 /* onlooker.h - what may be seen of a node beyond its status, without a leader: perhaps stale. Loop thread. */
 #pragma once
-#include "node/server/member/leaders.h"
+#include "node/server/member/status/leaders.h"
 #include "node/server/member/node.h"
 #include "store/store_inspect.h"
 #include "store/store_locks.h"

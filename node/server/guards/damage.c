@@ -1,5 +1,5 @@
 /* damage.c - see damage.h. Written beside and renamed, so that it is never half a file. */
-#include "node/server/member/damage.h"
+#include "node/server/guards/damage.h"
 #include "store/base/file.h"
 #include "store/store.h"
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /* protection.c - see protection.h. The file is one line: the flags in decimal, then the hash if there is one. */
-#include "node/server/member/protection.h"
+#include "node/server/joining/protection.h"
 #include "store/base/file.h"
 #include "store/base/hex.h"
 #include "store/store.h"

@@ -3,9 +3,9 @@
  * all that answered have refused, it is. A signal ends the process meanwhile: there is nothing yet to be finished. */
 #include "node/client/channel.h"
 #include "node/server/logging/log.h"
-#include "node/server/member/join.h"
-#include "node/server/member/protection.h"
-#include "node/server/member/roll_call.h"
+#include "node/server/joining/join.h"
+#include "node/server/joining/protection.h"
+#include "node/server/joining/roll_call.h"
 #include "node/resp/resp.h"
 #include "node/resp/value.h"
 #include "node/server/tls/trust.h"

@@ -1,6 +1,6 @@
 /* join.c - the file is written anew and renamed: a crash leaves all of it or nothing, and then the cluster is asked
  * once more; it knows the address again, and gives the learner that never came another id. */
-#include "node/server/member/join.h"
+#include "node/server/joining/join.h"
 #include "raft/io/directory.h"
 #include "store/base/file.h"
 #include "store/store.h"
