@@ -62,6 +62,13 @@ bool endpoints_overlap(const struct endpoints *a, const struct endpoints *b)
     return count_common(a, b) > 0;
 }
 
+bool endpoint_is_loopback(const union endpoint *e)
+{
+    if (e->any.sa_family == AF_INET)
+        return ntohl(e->v4.sin_addr.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET;
+    return IN6_IS_ADDR_LOOPBACK(&e->v6.sin6_addr);
+}
+
 void endpoint_set_port(union endpoint *e, const char *port)
 {
     *(e->any.sa_family == AF_INET ? &e->v4.sin_port : &e->v6.sin6_port) = htons((uint16_t)atoi(port));

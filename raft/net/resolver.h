@@ -22,6 +22,7 @@ struct endpoints {
 };
 
 socklen_t endpoint_len(const union endpoint *e);
+bool endpoint_is_loopback(const union endpoint *e);
 void endpoint_set_port(union endpoint *e, const char *port);
 bool endpoints_overlap(const struct endpoints *a, const struct endpoints *b);
 bool resolver_is_numeric(const char *host);

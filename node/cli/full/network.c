@@ -25,13 +25,6 @@ static int try_bind(const union endpoint *a)
     return error;
 }
 
-static bool is_loopback(const union endpoint *a)
-{
-    if (a->any.sa_family == AF_INET)
-        return ntohl(a->v4.sin_addr.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET;
-    return IN6_IS_ADDR_LOOPBACK(&a->v6.sin6_addr);
-}
-
 static struct location locate(const char *host)
 {
     struct endpoints found;
@@ -39,7 +32,7 @@ static struct location locate(const char *host)
     if (at.lookup_error != 0)
         return at;
     at.is_first_local = try_bind(&found.all[0]) == 0;
-    at.is_first_loopback = is_loopback(&found.all[0]);
+    at.is_first_loopback = endpoint_is_loopback(&found.all[0]);
     for (unsigned i = 0; i < found.n; i++) {
         at.is_local |= try_bind(&found.all[i]) == 0;
         at.has_ipv6 |= found.all[i].any.sa_family == AF_INET6;

@@ -16,10 +16,17 @@ struct conn;
 struct job_census;
 struct node;
 
+/* Error replies by their first word, for INFO errorstats. */
+#define SERVER_ERROR_WORDS_MAX 32
+struct server_error_word {
+    char word[24];
+    uint64_t n;
+};
+
 /* Counted since the start or the last CONFIG RESETSTAT. */
 struct server_stats {
     uint64_t connections, rejected_connections;
-    uint64_t commands;
+    uint64_t commands, commands_before; /* Now, and at the start of this second. */
     uint64_t input_bytes, output_bytes;
     uint64_t errors;              /* Error replies of any kind. */
     uint64_t hits, misses;        /* Of keys that were looked for. */
@@ -30,13 +37,8 @@ struct server_stats {
     size_t max_input, max_output; /* Largest buffers of any connection yet. */
     uint64_t errors_by_code[ERROR_CODES_N];
     uint64_t denied[DENIED_N];
-};
-
-/* Error replies by their first word, for INFO errorstats. */
-#define SERVER_ERROR_WORDS_MAX 32
-struct server_error_word {
-    char word[24];
-    uint64_t n;
+    struct server_error_word words[SERVER_ERROR_WORDS_MAX];
+    size_t n_words;
 };
 
 /* Listen on config->listen (port 0: any) and serve. config is copied: CONFIG SET changes the copy.
@@ -53,7 +55,7 @@ void server_on_shutdown(struct server *s, void (*on_shutdown)(void *ctx), void *
 void server_stop_listening(struct server *s);
 /* Has somebody connected a moment ago? Its first request may be on its way still, behind a handshake and a login. */
 bool server_has_newcomer(const struct server *s);
-/* Give every connection what is still in its output buffer, close all, then call on_closed and free. */
+/* Give every connection what is still in its output buffer, close all, then call on_closed (may be NULL) and free. */
 void server_close(struct server *s, void (*on_closed)(void *ctx), void *ctx);
 
 struct node *server_node(const struct server *s);
@@ -61,7 +63,6 @@ uv_loop_t *server_loop(const struct server *s);
 /* The settings as CONFIG SET left them. */
 struct config *server_config(struct server *s);
 struct server_stats *server_stats(struct server *s);
-const struct server_error_word *server_error_words(const struct server *s, size_t *ret_n);
 /* The census that INFO and the metrics read (node/server/monitor/job_census.h); NULL: there is none. The caller owns it. */
 void server_set_census(struct server *s, struct job_census *census);
 struct job_census *server_census(const struct server *s);
@@ -98,12 +99,12 @@ void server_request_shutdown(struct server *s);
 
 /* The links by which the server holds a connection. */
 struct server_link {
-    struct conn *conn;        /* The owner of this link. */
-    struct conn *next, *prev; /* All connections. */
-    struct conn *dirty_next;  /* Those with output or held-back requests, until the end of this iteration. */
-    struct conn *blocked_next, *blocked_prev; /* Those in a WAIT. */
-    struct min_heap_link sleep;               /* Instead, while it sleeps. */
-    LIST_ENTRY(server_link) poll;             /* See server_keep_poll(). */
+    struct conn *conn; /* The owner of this link. */
+    TAILQ_ENTRY(server_link) all;
+    SLIST_ENTRY(server_link) dirty;  /* See server_mark_dirty(). */
+    LIST_ENTRY(server_link) blocked; /* See server_add_blocked(). */
+    struct min_heap_link sleep;      /* Replaces `blocked` while the connection sleeps. */
+    LIST_ENTRY(server_link) poll;    /* See server_keep_poll(). */
     bool is_dirty, is_blocked, is_asleep, is_poll;
 };
 

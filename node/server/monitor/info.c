@@ -361,12 +361,11 @@ static void put_latencystats(struct facts *f)
 /** Error replies by error code. */
 static void put_errorstats(struct facts *f)
 {
-    size_t n;
-    const struct server_error_word *words = server_error_words(f->server, &n);
+    const struct server_stats *stats = server_stats(f->server);
     say(f, "# Errorstats");
-    for (size_t i = 0; i < n; i++)
+    for (size_t i = 0; i < stats->n_words; i++)
         /** errorstat_<code>: The `count` of error replies with this code, for up to 32 codes. */
-        say(f, "errorstat_%s:count=%" PRIu64, words[i].word, words[i].n);
+        say(f, "errorstat_%s:count=%" PRIu64, stats->words[i].word, stats->words[i].n);
 }
 
 /** Redis Cluster mode. */
