@@ -105,7 +105,7 @@ static void close_behind_newcomers(uv_timer_t *timer)
 static bool is_ready(const struct node_status *status)
 {
     char why[METRICS_WHY_MAX];
-    return metrics_ready(status, status->draining, why);
+    return metrics_ready(status, why);
 }
 
 static void on_drained(void *ctx)
@@ -294,7 +294,7 @@ static int serve(struct daemon *d)
     node_on_script_query(d->node, scripts_ask_node, d->server);
     server_on_shutdown(d->server, on_shutdown, d);
     node_on_damaged(d->node, on_damaged, d);
-    supervisor_open(&d->supervisor, d->node);
+    supervisor_open(&d->supervisor, &d->loop, d->node);
     watch_signals(d);
     log_info("holdfastd " HOLDFAST_VERSION ", node %llu of cluster '%s', serves clients on %s",
              (unsigned long long)d->config.node_id, d->config.cluster_name, d->config.listen);

@@ -24,7 +24,7 @@ static void tell_status(struct supervisor *s)
     struct node_status status;
     char why[METRICS_WHY_MAX], message[METRICS_WHY_MAX + sizeof "STATUS="];
     node_status(s->node, &status);
-    bool ready = metrics_ready(&status, node_is_draining(s->node), why);
+    bool ready = metrics_ready(&status, why);
     why[strcspn(why, "\n")] = '\0'; /* A second line would be a message of its own. */
     snprintf(message, sizeof message, "STATUS=%s", why);
     if (strcmp(why, s->status) != 0 && tell(s, message))
@@ -79,13 +79,13 @@ static bool open_socket(struct supervisor *s, const char *name)
     return s->fd >= 0;
 }
 
-void supervisor_open(struct supervisor *s, struct node *node)
+void supervisor_open(struct supervisor *s, uv_loop_t *loop, struct node *node)
 {
     const char *name = getenv("NOTIFY_SOCKET");
     *s = (struct supervisor){.fd = -1, .address.sun_family = AF_UNIX, .node = node, .watchdog_us = watchdog_us()};
     if (name == NULL || !open_socket(s, name))
         return;
-    uv_timer_init(node_loop(node), &s->timer);
+    uv_timer_init(loop, &s->timer);
     s->timer.data = s;
     uv_timer_start(&s->timer, on_tick, 0, 0);
 }

@@ -16,7 +16,7 @@ struct supervisor {
     char status[METRICS_WHY_MAX]; /* As told last. */
 };
 
-void supervisor_open(struct supervisor *s, struct node *node);
+void supervisor_open(struct supervisor *s, uv_loop_t *loop, struct node *node);
 /* The process is about to end for good. */
 void supervisor_stopping(struct supervisor *s);
 /* The watchdog rests from here on: closing the state, and starting again to heal it, may take long.

@@ -408,7 +408,7 @@ static int owner_check(void *ctx)
     return 0;
 }
 
-/* ---- Housekeeping, as node.c's timers do ---- */
+/* ---- Housekeeping, as the timers of loop.c do ---- */
 
 static void note_expiry(int i)
 {

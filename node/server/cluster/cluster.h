@@ -16,7 +16,7 @@
 #include "node/server/cluster/zone_watch.h"
 #include "node/server/logging/exit.h"
 
-/* What the owner (node.c, or a simulator) provides. */
+/* What the owner (cluster_owner.c, or a simulator) provides. */
 struct cluster_owner {
     void *ctx;
     uint64_t (*now_ms)(void *ctx); /* monotonic */

@@ -34,14 +34,15 @@ static void run_cluster_info(struct call *call)
     unsigned voters = 0;
     for (size_t i = 0; i < s.n_members; i++)
         voters += s.members[i].voter;
-    int len = snprintf(text, sizeof text,
-                       "cluster_enabled:%d\r\ncluster_state:%s\r\ncluster_slots_assigned:%d\r\ncluster_slots_ok:%d\r\n"
-                       "cluster_slots_pfail:0\r\ncluster_slots_fail:%d\r\ncluster_known_nodes:%zu\r\ncluster_size:1\r\n"
-                       "cluster_current_epoch:%llu\r\ncluster_my_epoch:%llu\r\nholdfast_voters:%u\r\n"
-                       "holdfast_leader:%llu\r\n",
-                       node_config(call->node)->cluster_facade, s.leader != 0 ? "ok" : "fail", SLOTS,
-                       s.leader != 0 ? SLOTS : 0, s.leader != 0 ? 0 : SLOTS, s.n_members, (unsigned long long)s.term,
-                       (unsigned long long)s.term, voters, (unsigned long long)s.leader);
+    int len =
+        snprintf(text, sizeof text,
+                 "cluster_enabled:%d\r\ncluster_state:%s\r\ncluster_slots_assigned:%d\r\ncluster_slots_ok:%d\r\n"
+                 "cluster_slots_pfail:0\r\ncluster_slots_fail:%d\r\ncluster_known_nodes:%zu\r\ncluster_size:1\r\n"
+                 "cluster_current_epoch:%llu\r\ncluster_my_epoch:%llu\r\nholdfast_voters:%u\r\n"
+                 "holdfast_leader:%llu\r\n",
+                 node_config(call->node)->cluster_facade, s.leader != 0 ? "ok" : "fail", SLOTS,
+                 s.leader != 0 ? SLOTS : 0, s.leader != 0 ? 0 : SLOTS, s.n_members, (unsigned long long)s.raft.term,
+                 (unsigned long long)s.raft.term, voters, (unsigned long long)s.leader);
     resp_verbatim(call->out, call->proto, text, (size_t)len);
 }
 
@@ -143,7 +144,7 @@ static size_t format_node(const struct facade_view *v, const struct facade_place
         snprintf(slots, sizeof slots, " 0-%d", SLOTS - 1);
     int len = snprintf(text, cap, "%s %s:%u@%s %s%s%s %s 0 0 %" PRIu64 " %s%s", p->id, p->host, p->port, bus,
                        p->is_self ? "myself," : "", p->is_master ? "master" : "slave", is_up(p) ? "" : ",fail",
-                       p->is_master || !v->has_master ? "-" : v->places[0].id, v->status.term,
+                       p->is_master || !v->has_master ? "-" : v->places[0].id, v->status.raft.term,
                        is_up(p) ? "connected" : "disconnected", slots);
     return len < 0 ? 0 : (size_t)len < cap ? (size_t)len : cap - 1;
 }

@@ -277,9 +277,7 @@ bool commands_take_settings(struct server *s, struct config *changed, char why[C
         return false;
     *server_config(s) = *changed;
     server_apply_limits(s);
-    node_limit_level(server_node(s), changed->feature_level_max);
-    node_limit_values(server_node(s), changed->max_value_bytes);
-    node_limit_data(server_node(s), changed->data_quota_bytes);
+    node_take_settings(server_node(s), changed);
     log_set_level((enum log_level)log_level_from_name(changed->log_level));
     return true;
 }

@@ -1,8 +1,7 @@
 /* member.c - MEMBER: who the members are, and changing that. The changes go to whoever leads (member_changes.h); the
  * connection waits for the answer. */
 #include "node/server/commands/commands_internal.h"
-#include "node/server/cluster/member_changes.h"
-#include "node/server/cluster/tokens.h"
+#include "node/server/cluster/cluster.h"
 #include "node/server/conn/login.h"
 #include "node/server/joining/join.h"
 #include "node/server/member/node.h"
@@ -214,7 +213,7 @@ static bool token_is_good(const struct call *call, const struct bytes *token)
 {
     struct bytes standing = secret_trim(bytes_of_text(node_config(call->node)->join_token)), sent = secret_trim(*token);
     return tokens_same((const char *)standing.base, standing.len, (const char *)sent.base, sent.len) ||
-           tokens_accept(node_tokens(call->node), (const char *)sent.base, sent.len, node_now_ms(call->node));
+           tokens_accept(&node_cluster(call->node)->tokens, (const char *)sent.base, sent.len, node_now_ms(call->node));
 }
 
 static const struct node_member *member_at(const struct node_status *s, const char *address)
@@ -268,10 +267,11 @@ static void run_member_token(struct call *call)
         resp_errorf(call->out, REPLY_TOKEN_TTL, MEMBER_TOKEN_TTL_MAX_S);
     else if (uv_random(NULL, NULL, chance, sizeof chance, 0, NULL) != 0)
         resp_error(call->out, REPLY_NO_CHANCE);
-    else if (!tokens_make(node_tokens(call->node), chance, node_now_ms(call->node) + (uint64_t)ttl_s * 1000, token))
+    else if (!tokens_make(&node_cluster(call->node)->tokens, chance, node_now_ms(call->node) + (uint64_t)ttl_s * 1000,
+                          token))
         resp_error(call->out, REPLY_NO_MEMORY);
     else {
-        node_tell_tokens(call->node);
+        cluster_tell_tokens(node_cluster(call->node));
         resp_text(call->out, token);
     }
 }
@@ -294,7 +294,7 @@ static void put_text(struct call *call, const char *name, const char *text)
  * comes. */
 static int64_t snapshot_percent(const struct node_status *s, uint64_t id)
 {
-    const struct node_stream *stream = id == s->id ? &s->receiving : &s->sending;
+    const struct replica_stream *stream = id == s->id ? &s->raft.receiving : &s->raft.sending;
     if (stream->peer == 0 || (id != s->id && stream->peer != id))
         return -1;
     return stream->total == 0 ? 0 : (int64_t)((double)stream->bytes / (double)stream->total * 100);

@@ -76,7 +76,7 @@ static void put_master(struct call *call, const struct facade_view *v)
     put(call, "info-refresh", "%" PRIu64, heard_ms(p));
     put(call, "role-reported", "master");
     put(call, "role-reported-time", "0");
-    put(call, "config-epoch", "%" PRIu64, v->status.term);
+    put(call, "config-epoch", "%" PRIu64, v->status.raft.term);
     put(call, "num-slaves", "%zu", v->n - 1);
     put(call, "num-other-sentinels", "%zu", v->n - 1);
     put(call, "quorum", "%zu", voters / 2 + 1);
@@ -108,7 +108,7 @@ static void put_sentinel(struct call *call, const struct facade_view *v, const s
     put_place(call, p, p->id, "sentinel");
     put(call, "last-hello-message", "%" PRIu64, heard_ms(p));
     put(call, "voted-leader", "?");
-    put(call, "voted-leader-epoch", "%" PRIu64, v->status.term);
+    put(call, "voted-leader-epoch", "%" PRIu64, v->status.raft.term);
 }
 
 static void run_sentinel_get_master_addr(struct call *call)

@@ -6,6 +6,7 @@
 #include "node/server/requests/requests.h"
 #include "node/server/guards/damage.h"
 #include "node/settings/config.h"
+#include "raft/replica.h"
 #include "store/codec/key_index_status.h"
 #include "store/codec/user.h"
 #include <uv.h>
@@ -46,7 +47,10 @@ void node_on_script_query(struct node *n,
                           void *ctx);
 
 struct requests *node_requests(const struct node *n);
-uv_loop_t *node_loop(const struct node *n);
+struct cluster *node_cluster(struct node *n);
+struct barriers *node_barriers(struct node *n);
+struct listeners *node_listeners(struct node *n);
+struct member_changes *node_member_changes(const struct node *n);
 const struct config *node_config(const struct node *n);
 /* The loop's monotonic clock, as of this iteration. */
 uint64_t node_now_ms(const struct node *n);
@@ -78,36 +82,24 @@ struct node_times {
     const struct histogram *replication; /* entries proposed until a majority held them */
     const struct histogram *round;       /* batches of reads until leadership was confirmed */
 };
-void node_times(const struct node *n, struct node_times *ret);
-/* node_drain() was called. */
-bool node_is_draining(const struct node *n);
 
-/* A snapshot on its way to or from a peer. */
-struct node_stream {
-    uint64_t peer;         /* 0: none is. */
-    uint64_t bytes, total; /* total 0: it is being made. */
-};
-
+/* The pointers are valid until the event loop continues. */
 struct node_status {
-    uint64_t id, start, term, leader; /* leader 0: none known, */
-    uint64_t leaderless_ms;           /* for so long; else 0 */
-    uint64_t leader_changes;          /* seen since the start */
-    const char *role;                 /* "leader", "follower", "candidate" */
-    bool ready;                       /* leader: has committed and applied an entry of its own term */
-    uint64_t commit_index, applied_index, last_index, first_index, durable_index;
-    uint64_t behind;        /* Committed entries not applied here, as far as this node has heard. */
-    bool caught_up;         /* It had them all, or nearly, at some time since its start. */
+    struct replica_status raft;
+    uint64_t id, leader, applied_index, behind; /* The most used fields of `raft`. leader is 0 if none is known. */
+    uint64_t leaderless_ms;                     /* For how long no leader has been known. */
+    uint64_t leader_changes;                    /* Since startup. */
+    const char *role;                           /* "leader", "follower", "candidate" */
+    bool caught_up;         /* It had applied nearly all committed entries at some time since startup. */
     uint64_t awaited_voter; /* A voter that may be running, but to which this node has yet to connect; or 0. */
     uint64_t revision, clock_ms, state_hash, keys, keys_with_ttl, expired_total, sessions, locks;
     struct {
         uint64_t keys, keys_with_ttl;
     } databases[DATABASES];
-    uint64_t cache_bytes, cache_limit_bytes, dirty_bytes, file_bytes, log_bytes, checkpoint_index;
+    uint64_t cache_bytes, cache_limit_bytes, dirty_bytes, file_bytes, checkpoint_index;
     struct key_index_status key_index;
-    uint64_t syncs, sync_us_median;
-    uint64_t read_rounds_saved, follower_reads, forwarded_reads;
-    uint64_t batches_proposed, batches_forwarded, batches_resent, batches_duplicate, reads_rounds, snapshots_sent,
-        snapshots_installed, elections;
+    uint64_t sync_us_median, disk_reserve_bytes;
+    uint64_t batches_proposed, batches_forwarded, batches_resent, batches_duplicate, follower_reads, forwarded_reads;
     uint64_t writes_waiting, reads_waiting; /* requests queued or in flight */
     char cluster_id[33];                    /* hex */
     char cluster_identity[17];              /* hex; "": none yet */
@@ -116,31 +108,23 @@ struct node_status {
     char peer_address[256];                 /* Where it is by its settings. */
     uint64_t change_limit_bytes;            /* levels.h */
     uint64_t data_bytes, data_quota_bytes;  /* store_data_bytes(), and its limit or 0 */
-    bool has_disk_reserve, log_waits_for_space;
-    uint64_t disk_free_bytes, disk_reserve_bytes; /* free UINT64_MAX: not known */
-    uint64_t change_index;                        /* Of a change of members that is not committed yet; 0: none. */
-    bool installing;                              /* Taking in a snapshot. */
-    bool wants_vote;                              /* It joined, and asks for its vote once it has caught up. */
+    bool wants_vote;                        /* It joined, and asks for its vote once it has caught up. */
     bool draining;
     bool isolated; /* node_set_isolated() */
     bool diverged; /* compare_is_in_doubt() */
-    /* It has none, and gets one from another node: so far, and what stands in the way ("": nothing). */
     struct apply_failure apply_failure;
-    bool log_incomplete;          /* replica_lacks_entries() */
-    const char *log_damage;       /* replica_log_damage() */
-    uint64_t snapshot_failed_for; /* cluster_snapshot_failure() */
-    const char *snapshot_error;
-    const char *files_restored; /* restored_files_recent() */
-    bool awaits_state;
-    uint64_t awaits_from, awaits_bytes, awaits_of;
-    char awaits_words[128];
-    uint64_t compares, compared_index; /* Leader: how often states of nodes were compared, where all agreed last, */
-    size_t compared_nodes;             /* and how many. */
-    const char *missing_setting;       /* The node serves no client until it has this setting; or NULL. */
-    bool split;                        /* They differ, and no majority is right. */
-    bool damaged;                      /* Its state is not to be trusted: it is about to start again without. */
-    struct damage damage;              /* The last time. */
-    struct node_stream sending, receiving;
+    bool log_incomplete;                             /* replica_lacks_entries() */
+    const char *log_damage;                          /* replica_log_damage() */
+    const struct snapshot_failure *snapshot_failure; /* cluster_snapshot_failure() */
+    const char *files_restored;                      /* restored_files_recent() */
+    struct replica_stream resync;                    /* The snapshot that a node without a state is receiving. */
+    char awaits_words[128];                          /* Why it receives none, or "". */
+    const struct compare *compare;
+    const struct refused_peers *refused_peers;
+    const char *missing_setting; /* The node serves no client until it has this setting; or NULL. */
+    bool damaged;                /* Its state is not to be trusted: it is about to start again without. */
+    struct damage damage;        /* The last time. */
+    struct node_times times;
     size_t n_members;
     struct node_member members[NODE_MEMBERS_MAX];
 };
@@ -149,12 +133,8 @@ void node_status(const struct node *n, struct node_status *ret);
 unsigned node_level(const struct node *n);
 /* A member that keeps it from rising. 0: it is the newest, is about to rise, or this node cannot tell yet. */
 uint64_t node_level_holder(const struct node *n);
-/* The setting feature_level_max has changed. */
-void node_limit_level(struct node *n, unsigned most);
-/* The setting max_value_bytes has changed. Batches that are sent from now on carry the new limit. */
-void node_limit_values(struct node *n, size_t bytes);
-/* The setting data_quota_bytes has changed. */
-void node_limit_data(struct node *n, uint64_t quota_bytes);
+/* Applies feature_level_max, max_value_bytes and data_quota_bytes. */
+void node_take_settings(struct node *n, const struct config *changed);
 /* The users as far as this node has applied the log: store_user(), store_each_user(). */
 bool node_user(const struct node *n, struct bytes name, struct user *ret);
 void node_each_user(const struct node *n, void (*each)(void *ctx, struct bytes name, const struct user *u), void *ctx);
@@ -179,29 +159,11 @@ bool node_lost_state_file(const struct node *n);
 unsigned node_replicas_at(const struct node *n, uint64_t index);
 /* links_seek() */
 bool node_seek(struct node *n, uint64_t id, const char *address);
-/* Changes of membership asked for at this node; the join tokens it has made. */
-struct member_changes *node_member_changes(const struct node *n);
 /* isolation.h */
 void node_set_isolated(struct node *n, bool is_isolated);
 /* The highest ID of a peer that has been connected since startup. It grows when a node joins. */
 uint64_t node_newest_peer(const struct node *n);
-/* barriers.h */
-struct barriers;
-struct barriers *node_barriers(struct node *n);
-/* listeners.h */
-struct listeners;
-struct listeners *node_listeners(struct node *n);
-/* compare.h */
-struct marks;
-const struct marks *node_marks(const struct node *n);
-/* refused_peers.h */
-struct refused_peers;
-const struct refused_peers *node_refused_peers(const struct node *n);
-struct tokens *node_tokens(const struct node *n);
-/* Tell the other members of the tokens made here. */
-void node_tell_tokens(struct node *n);
 /* What the looks at the whole state file have found (scrubber.h); look now. False: no memory. */
-struct scrubber;
 const struct scrubber *node_scrubber(const struct node *n);
 bool node_scrub(struct node *n);
 /* saver.h */

@@ -1,5 +1,13 @@
-/* node_internal.h - struct node as the parts of it see it: node.c runs it, snapshot.c makes and judges snapshots,
- * status.c tells how it is, identity.c who it is. */
+/* node_internal.h - struct node, for the files of this module. Their jobs:
+ *
+ *     startup.c, cluster_owner.c   open the node
+ *     loop.c                       runs it in each iteration of the event loop
+ *     repair.c                     handles a corrupt state
+ *     shutdown.c                   drains and closes it
+ *     identity/                    which node of which cluster it is, and what it requires of clients
+ *     peers/                       the links to the other nodes, and the frames that are not Raft's
+ *     backup/                      snapshots and backups
+ *     status/                      what it reports about itself */
 #pragma once
 #include "node/server/cluster/cluster.h"
 #include "node/server/guards/diskwatch.h"
@@ -12,6 +20,7 @@
 #include "node/server/member/peers/client_frames.h"
 #include "node/server/member/status/onlooker.h"
 #include "node/server/member/identity/predecessors.h"
+#include "node/server/member/peers/queries.h"
 #include "node/server/member/peers/refused_peers.h"
 #include "node/server/member/backup/saver.h"
 #include "node/server/member/peers/round_trips.h"
@@ -65,7 +74,6 @@ struct node {
     uv_check_t check;
     uv_timer_t tick, housekeeping, due;
     uv_async_t store_ready;
-    unsigned open_handles; /* Of the six above. */
     bool is_isolated;
     uint64_t newest_peer;
     struct facade_watch watch;
@@ -73,10 +81,9 @@ struct node {
     uint64_t began_ms; /* then. */
     struct leaders leaders;
     struct round_trips round_trips;
-    struct node_accounts accounts;
-    struct node_info_listener info_listener;
+    struct node_query_listener query_listeners[NODE_QUERIES_N];
     struct node_client_frames client_frames;
-    bool closing, links_closed;
+    bool closing;
 
     struct kept_files *kept_files;
     struct restored_files restored;
@@ -113,6 +120,32 @@ struct node {
     void *drain_ctx;
 };
 
+/* cluster_owner.c, peer_events.c. Both return 0, or an exit status with a message. */
+int node_open_cluster(struct node *n, const struct node_clients *clients, char error[256]);
+int node_open_links(struct node *n, char error[256]);
+
+/* loop.c */
+void node_start_loop(struct node *n);
+void node_stop_loop(struct node *n);
+void node_observe_long_work(struct node *n); /* From now on, long work is interrupted to send heartbeats. */
+void node_hurry_housekeeping(struct node *n);
+
+/* shutdown.c */
+void node_continue_drain(struct node *n);
+
+/* repair.c. The first two functions are `die` and `damaged` of struct cluster_owner. */
+void node_die(void *ctx, enum node_exit status, const char *why);
+void node_condemn_state(void *ctx, const char *why);
+void node_load_damage(struct node *n, struct cluster_options *o); /* Before cluster_open(). */
+void node_record_startup_damage(struct node *n, bool is_open);    /* After it, even if it failed. */
+void node_check_state(struct node *n); /* Periodically: scrubs the state file, and records the end of a resync. */
+void node_quarantine(struct node *n);  /* The store must be closed. */
+
+/* progress.c */
+void node_watch_readiness(struct node *n);
+void node_watch_leader(struct node *n);
+void node_watch_disk_space(struct node *n);
+
 /* Whose directory is this, and of which cluster? Fills in the config's node_id. */
 int node_find_identity(struct node *n, char error[256]);
 /* Is it the node that its peers will take it for? */
@@ -136,10 +169,6 @@ bool node_is_at(void *ctx, uint64_t id, const char *address);
 const char *node_place_by_settings(void *ctx, uint64_t id);
 /* Once this node knows its cluster: do the others look for it where it is? Now and then. */
 void node_settle_place(struct node *n);
-/* A PEER_INFO_WANTED or PEER_INFO. */
-void node_receive_info(struct node *n, uint64_t peer, uint8_t kind, struct bytes payload);
-/* A PEER_ACCOUNT_WANTED or PEER_ACCOUNT. */
-void node_hear_account(struct node *n, uint64_t peer, uint8_t kind, struct bytes payload);
 /* A file of the data directory. */
 void node_path_in(const struct node *n, const char *name, char path[NODE_PATH_BYTES]);
 /* Begin it on a thread; the cluster is told how it ended. -1: one is under way, or no memory. ctx: the node. */
@@ -174,5 +203,6 @@ bool node_receive_backup_time(struct node *n, struct bytes payload);
 void node_read_users_mark(struct node *n);
 void node_keep_users_mark(struct node *n);
 
-/* client_frames.c: PEER_CLIENTS_QUERY or PEER_CLIENTS has arrived. */
+/* queries.c, client_frames.c: a frame of theirs has arrived. */
+void node_receive_query(struct node *n, uint64_t peer, uint8_t kind, struct bytes payload);
 void node_receive_client_frame(struct node *n, uint64_t peer, uint8_t kind, struct bytes frame);

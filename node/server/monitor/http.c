@@ -82,7 +82,7 @@ static enum MHD_Result answer_ready(struct http *h, struct MHD_Connection *c)
     if (h->server == NULL)
         return answer_line(c, MHD_HTTP_SERVICE_UNAVAILABLE, "not ready: starting");
     node_status(h->node, &status);
-    bool ready = metrics_ready(&status, node_is_draining(h->node), why);
+    bool ready = metrics_ready(&status, why);
     if (ready &&
         MHD_lookup_connection_value_n(c, MHD_GET_ARGUMENT_KIND, "rollout", strlen("rollout"), NULL, NULL) == MHD_YES)
         ready = metrics_ready_for_rollout(&status, why);

@@ -5,12 +5,11 @@
  * open with two stars. Such a comment describes the next field. It starts with "name: " if the name is computed. Before
  * a function, it describes a section or gives a subheading. A field without such a comment fails the generator. */
 #include "node/server/monitor/info.h"
-#include "node/server/cluster/compare.h"
+#include "node/server/cluster/cluster.h"
 #include "node/server/conn/login.h"
 #include "node/server/conn/server.h"
 #include "node/server/conn/slow.h"
 #include "node/server/dispatch/table.h"
-#include "node/server/events/listeners.h"
 #include "node/server/logging/log.h"
 #include "node/server/member/node.h"
 #include "node/server/joining/protection.h"
@@ -100,7 +99,7 @@ static void put_server(struct facts *f)
     say(f, "process_id:%ld", (long)getpid());
     constant(f, "process_supervised:no");
     /** An identifier that changes with each startup. */
-    say(f, "run_id:%.24s%08x%08x", f->node.cluster_id, (unsigned)f->node.id, (unsigned)f->node.start);
+    say(f, "run_id:%.24s%08x%08x", f->node.cluster_id, (unsigned)f->node.id, (unsigned)f->node.raft.start);
     /** The port of `listen`. */
     say(f, "tcp_port:%u", server_port(f->server));
     /** This node's wall clock, as Unix time in microseconds. */
@@ -209,7 +208,7 @@ static void put_persistence(struct facts *f)
     constant(f, "aof_last_bgrewrite_status:ok");
     constant(f, "aof_last_write_status:ok");
     /** Size of the Raft log entries on disk, in bytes. */
-    say(f, "aof_current_size:%" PRIu64, f->node.log_bytes);
+    say(f, "aof_current_size:%" PRIu64, f->node.raft.log_bytes);
 }
 
 /** Counters since startup or `CONFIG RESETSTAT`. */
@@ -232,7 +231,7 @@ static void put_stats(struct facts *f)
     /** Clients that exceeded `max_output_bytes`. */
     say(f, "client_output_buffer_limit_disconnections:%" PRIu64, s->output_cut_off);
     /** Snapshots that this node has sent. */
-    say(f, "sync_full:%" PRIu64, f->node.snapshots_sent);
+    say(f, "sync_full:%" PRIu64, f->node.raft.snapshots_sent);
     constant(f, "sync_partial_ok:0");
     constant(f, "sync_partial_err:0");
     /** Keys that were removed because their TTL expired or their session ended. */
@@ -302,11 +301,11 @@ static void put_replication(struct facts *f)
     constant(f, "second_repl_offset:-1");
     constant(f, "repl_backlog_active:1");
     /** Size of the Raft log entries on disk, in bytes. */
-    say(f, "repl_backlog_size:%" PRIu64, f->node.log_bytes);
+    say(f, "repl_backlog_size:%" PRIu64, f->node.raft.log_bytes);
     /** The index of the first entry in the Raft log. */
-    say(f, "repl_backlog_first_byte_offset:%" PRIu64, f->node.first_index);
+    say(f, "repl_backlog_first_byte_offset:%" PRIu64, f->node.raft.first);
     /** The number of entries in the Raft log. */
-    say(f, "repl_backlog_histlen:%" PRIu64, f->node.last_index + 1 - f->node.first_index);
+    say(f, "repl_backlog_histlen:%" PRIu64, f->node.raft.last + 1 - f->node.raft.first);
 }
 
 /** CPU use. */
@@ -387,7 +386,7 @@ static void put_keyspace(struct facts *f)
                 f->node.databases[i].keys_with_ttl);
 }
 
-static void put_stream(struct facts *f, const char *name, const struct node_stream *s)
+static void put_stream(struct facts *f, const char *name, const struct replica_stream *s)
 {
     if (s->peer != 0)
         say(f, "%s:node=%" PRIu64 ",bytes=%" PRIu64 ",total=%" PRIu64, name, s->peer, s->bytes, s->total);
@@ -418,7 +417,7 @@ static void put_members(struct facts *f)
 /* Lines of their own: a reason may hold any character but the line's end. */
 static void put_troubles(struct facts *f)
 {
-    const struct refused_peers *refused_peers = node_refused_peers(server_node(f->server));
+    const struct refused_peers *refused_peers = f->node.refused_peers;
     uint64_t now_ms = uv_now(server_loop(f->server));
     for (size_t i = 0; i < f->node.n_members; i++)
         /** unlinked_<id>: Why this node cannot send to the member. Absent if it can. */
@@ -453,8 +452,7 @@ static void put_time(struct facts *f, const char *name, const struct histogram *
 /** Latency */
 static void put_times(struct facts *f)
 {
-    struct node_times t;
-    node_times(server_node(f->server), &t);
+    const struct node_times t = f->node.times;
     /** sync_us_p50, sync_us_p99: Percentiles of `holdfast_sync_seconds`, in microseconds. */
     put_time(f, "sync", t.sync);
     /** commit_us_p50, commit_us_p99: Percentiles of `holdfast_commit_seconds`, in microseconds. */
@@ -474,23 +472,23 @@ static void put_healing(struct facts *f)
 {
     const struct node_status *n = &f->node;
     /** 0 normally; 1 while the node resyncs its state; 2 if the state is corrupt and the node is about to restart. */
-    say(f, "healing:%d", n->damaged ? 2 : n->awaits_state);
+    say(f, "healing:%d", n->damaged ? 2 : n->raft.awaits_state);
     /** The node that is sending the state, or 0. */
-    say(f, "healing_from:%" PRIu64, n->awaits_from);
+    say(f, "healing_from:%" PRIu64, n->resync.peer);
     /** Bytes of the state that have arrived. */
-    say(f, "healing_bytes:%" PRIu64, n->awaits_bytes);
+    say(f, "healing_bytes:%" PRIu64, n->resync.bytes);
     /** The total size of that state, in bytes. */
-    say(f, "healing_of_bytes:%" PRIu64, n->awaits_of);
+    say(f, "healing_of_bytes:%" PRIu64, n->resync.total);
     /** Why the resync cannot proceed; otherwise empty. */
     say(f, "healing_waits_for:%s", n->awaits_words);
     /** Comparisons of the nodes' states that this node completed as leader. */
-    say(f, "states_compared:%" PRIu64, n->compares);
+    say(f, "states_compared:%" PRIu64, n->compare->rounds);
     /** The last log index at which all compared nodes had the same state. */
-    say(f, "states_agreed_index:%" PRIu64, n->compared_index);
+    say(f, "states_agreed_index:%" PRIu64, n->compare->agreed_index);
     /** The number of nodes in that comparison. */
-    say(f, "states_agreed_nodes:%zu", n->compared_nodes);
+    say(f, "states_agreed_nodes:%zu", n->compare->agreed_nodes);
     /** 1 if the nodes' states differ and no majority agrees. */
-    say(f, "states_split:%d", n->split);
+    say(f, "states_split:%d", compare_is_split(n->compare));
     /** Repairs of a corrupt or missing state, over the life of the data directory. */
     say(f, "healings:%" PRIu64, n->damage.healings);
     /** Unix time in milliseconds at which corruption was last found, or 0. */
@@ -560,7 +558,7 @@ static void put_identity(struct facts *f)
     /** Clients that were disconnected because TLS failed or was not used. */
     say(f, "tls_failures:%" PRIu64, server_stats(f->server)->tls_failures);
     /** A number that grows with each startup of this node. */
-    say(f, "start:%" PRIu64, n->start);
+    say(f, "start:%" PRIu64, n->raft.start);
 }
 
 /** Leadership and readiness */
@@ -569,7 +567,7 @@ static void put_leadership(struct facts *f)
     const struct node_status *n = &f->node;
     const struct node_member *leader = leader_of(f);
     char readyz[METRICS_WHY_MAX];
-    metrics_ready(n, n->draining, readyz);
+    metrics_ready(n, readyz);
     /** `leader`, `follower` or `candidate`. */
     say(f, "node_role:%s", n->role);
     /** The same as `node_role`. Omitted if the reply includes the section `replication`. */
@@ -580,7 +578,7 @@ static void put_leadership(struct facts *f)
     /** The client address of the leader; empty if it is not known. */
     say(f, "leader_client_address:%s", leader != NULL ? leader->client_address : "");
     /** 1 on a leader that has applied an entry of its own term. Always 0 on a follower; see `readyz`. */
-    say(f, "ready:%d", n->ready);
+    say(f, "ready:%d", n->raft.ready);
     /** The first line of the reply of `/readyz`. Available without `metrics_listen`. */
     say(f, "readyz:%s", readyz);
     /** A security setting that the cluster requires and this node lacks, so that it rejects clients; or empty. */
@@ -590,13 +588,13 @@ static void put_leadership(struct facts *f)
     /** 1 while the node is shutting down. */
     say(f, "draining:%d", n->draining);
     /** 1 while the node is receiving or verifying a snapshot. */
-    say(f, "installing:%d", n->installing);
+    say(f, "installing:%d", n->raft.installing);
     /** 1 on a joining learner that will become a voter when it has caught up. */
     say(f, "wants_vote:%d", n->wants_vote);
     /** The log index of an uncommitted membership change, or 0. */
-    say(f, "change_index:%" PRIu64, n->change_index);
+    say(f, "change_index:%" PRIu64, n->raft.change_index);
     /** The current Raft term. */
-    say(f, "term:%" PRIu64, n->term);
+    say(f, "term:%" PRIu64, n->raft.term);
 }
 
 /** Raft log */
@@ -604,15 +602,15 @@ static void put_log(struct facts *f)
 {
     const struct node_status *n = &f->node;
     /** The last log index that this node knows to be committed. */
-    say(f, "commit_index:%" PRIu64, n->commit_index);
+    say(f, "commit_index:%" PRIu64, n->raft.commit);
     /** The last log index that this node has applied. */
     say(f, "applied_index:%" PRIu64, n->applied_index);
     /** The index of the last entry in this node's log. */
-    say(f, "last_index:%" PRIu64, n->last_index);
+    say(f, "last_index:%" PRIu64, n->raft.last);
     /** The index of the first entry that compaction has kept. */
-    say(f, "first_index:%" PRIu64, n->first_index);
+    say(f, "first_index:%" PRIu64, n->raft.first);
     /** The last log index that this node has fsynced. */
-    say(f, "durable_index:%" PRIu64, n->durable_index);
+    say(f, "durable_index:%" PRIu64, n->raft.durable);
     /** The last log index that is durable in the state file. */
     say(f, "checkpoint_index:%" PRIu64, n->checkpoint_index);
     /** Committed entries that are not applied here, including those not received yet. */
@@ -620,7 +618,7 @@ static void put_log(struct facts *f)
     /** 1 once the node has been within 64 entries of the cluster since startup. */
     say(f, "caught_up:%d", n->caught_up);
     /** Committed entries that this node has received but not applied. */
-    say(f, "apply_lag:%" PRIu64, n->commit_index > n->applied_index ? n->commit_index - n->applied_index : 0);
+    say(f, "apply_lag:%" PRIu64, n->raft.commit > n->applied_index ? n->raft.commit - n->applied_index : 0);
 }
 
 /** Data */
@@ -682,11 +680,11 @@ static void put_storage(struct facts *f)
     /** Unix time of the last backup that this node knows of, or 0. */
     say(f, "last_backup_time:%" PRId64, saver_last_s(node_saver(server_node(f->server))));
     /** Size of the Raft log entries on disk. */
-    say(f, "log_bytes:%" PRIu64, n->log_bytes);
+    say(f, "log_bytes:%" PRIu64, n->raft.log_bytes);
     /** 1 if the disk has enough free space for writes. */
-    say(f, "disk_reserve:%d", n->has_disk_reserve);
+    say(f, "disk_reserve:%d", n->raft.has_reserve);
     /** 1 while the disk is too full for the next write to the Raft log. The node then acknowledges no entries. */
-    say(f, "log_waits_for_space:%d", n->log_waits_for_space);
+    say(f, "log_waits_for_space:%d", n->raft.waits_for_space);
     /** The setting `disk_reserve_bytes`. */
     say(f, "disk_reserve_bytes:%" PRIu64, n->disk_reserve_bytes);
     /** The size of the data, as the quota counts it. 0 until a quota is set. */
@@ -696,10 +694,10 @@ static void put_storage(struct facts *f)
     /** A fifth of the smallest member's memory. The leader's value limits the data that one command may change. */
     say(f, "change_limit_bytes:%" PRIu64, n->change_limit_bytes);
     /** Free space on the disk, as of the last check. Absent if it is not known. */
-    if (n->disk_free_bytes != UINT64_MAX)
-        say(f, "disk_free_bytes:%" PRIu64, n->disk_free_bytes);
+    if (n->raft.free_bytes != UINT64_MAX)
+        say(f, "disk_free_bytes:%" PRIu64, n->raft.free_bytes);
     /** Fsyncs of the Raft log. */
-    say(f, "syncs:%" PRIu64, n->syncs);
+    say(f, "syncs:%" PRIu64, n->raft.syncs);
     /** The median time of the last 64 fsyncs, in microseconds. */
     say(f, "sync_us_median:%" PRIu64, n->sync_us_median);
 }
@@ -717,28 +715,28 @@ static void put_activity(struct facts *f)
     /** Batches in the log that were skipped because they had already been applied. */
     say(f, "batches_duplicate:%" PRIu64, n->batches_duplicate);
     /** Quorum round trips that this node started, as leader, to serve reads. */
-    say(f, "read_rounds:%" PRIu64, n->reads_rounds);
+    say(f, "read_rounds:%" PRIu64, n->raft.read_rounds);
     /** Quorum round trips that `read_lease` avoided. */
-    say(f, "read_rounds_saved:%" PRIu64, n->read_rounds_saved);
+    say(f, "read_rounds_saved:%" PRIu64, n->raft.read_rounds_saved);
     /** Linearizable reads that this node ran itself, as a follower. */
     say(f, "follower_reads:%" PRIu64, n->follower_reads);
     /** Reads that this node forwarded for the leader to run: it lagged, or the feature level was below 3. */
     say(f, "forwarded_reads:%" PRIu64, n->forwarded_reads);
     /** Snapshots that this node has sent. */
-    say(f, "snapshots_sent:%" PRIu64, n->snapshots_sent);
+    say(f, "snapshots_sent:%" PRIu64, n->raft.snapshots_sent);
     /** Snapshots that this node has installed. */
-    say(f, "snapshots_installed:%" PRIu64, n->snapshots_installed);
+    say(f, "snapshots_installed:%" PRIu64, n->raft.snapshots_installed);
     /** During a transfer: the receiving `node`, the `bytes` sent, and the `total` (0 while the snapshot is being
      * created). */
-    put_stream(f, "snapshot_sending", &n->sending);
+    put_stream(f, "snapshot_sending", &n->raft.sending);
     /** During a transfer: the sending `node`, the `bytes` received, and the `total`. */
-    put_stream(f, "snapshot_receiving", &n->receiving);
+    put_stream(f, "snapshot_receiving", &n->raft.receiving);
     /** The node for which this node has failed to create a snapshot in the last 70 s, or 0. */
-    say(f, "snapshot_failed_for:%" PRIu64, n->snapshot_failed_for);
+    say(f, "snapshot_failed_for:%" PRIu64, n->snapshot_failure != NULL ? n->snapshot_failure->peer : 0);
     /** The reason for that failure, or empty. */
-    say(f, "snapshot_error:%s", n->snapshot_error != NULL ? n->snapshot_error : "");
+    say(f, "snapshot_error:%s", n->snapshot_failure != NULL ? n->snapshot_failure->why : "");
     /** Elections that this node has won. */
-    say(f, "elections:%" PRIu64, n->elections);
+    say(f, "elections:%" PRIu64, n->raft.elections);
     /** Writes from this node's clients that are queued or in flight. */
     say(f, "writes_waiting:%" PRIu64, n->writes_waiting);
     /** Reads from this node's clients that are queued or in flight. */
@@ -816,7 +814,7 @@ static void put_jobs(struct facts *f)
 /** Recent state hashes, which `holdfast check` uses to compare nodes under load. */
 static void put_marks(struct facts *f)
 {
-    const struct marks *marks = node_marks(server_node(f->server));
+    const struct marks *marks = &node_cluster(server_node(f->server))->marks;
     say(f, "# Marks");
     for (size_t i = 0; i < MARKS_KEPT; i++)
         /** mark_<index>: The state hash at this log index, for the last 64 multiples of 512. */

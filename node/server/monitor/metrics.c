@@ -6,6 +6,7 @@
  * "name: text", if it precedes the declaration of a metric. */
 #include "node/server/monitor/metrics.h"
 #include "node/server/logging/log.h"
+#include "node/server/cluster/compare.h"
 #include "node/server/conn/server.h"
 #include "node/server/conn/slow.h"
 #include "node/server/dispatch/table.h"
@@ -88,16 +89,16 @@ static void put_node(struct buf *text, const struct node *n, const struct node_s
     head(text, "holdfast_info", "gauge", "Always 1. The labels identify this node.");
     say(text, "holdfast_info{version=\"" HOLDFAST_VERSION "\",node=\"%" PRIu64 "\",cluster=\"%s\"} 1\n", s->id,
         s->cluster_id);
-    gauge(text, "holdfast_ready", "1 if /readyz returns 200, otherwise 0.", metrics_ready(s, node_is_draining(n), why));
+    gauge(text, "holdfast_ready", "1 if /readyz returns 200, otherwise 0.", metrics_ready(s, why));
     gauge(text, "holdfast_feature_level", "The cluster's feature level, as applied on this node.", node_level(n));
     gauge(text, "holdfast_leads", "1 if this node is the leader, otherwise 0.", s->leader == s->id);
     gauge(text, "holdfast_leader_id", "The node ID of the leader, or 0 if no leader is known.", s->leader);
     gauge(text, "holdfast_leaderless_seconds", "Time since this node last knew a leader, or 0 if it knows one.",
           s->leaderless_ms / 1000);
-    gauge(text, "holdfast_term", "The current Raft term.", s->term);
+    gauge(text, "holdfast_term", "The current Raft term.", s->raft.term);
     counter(text, "holdfast_leader_changes_total", "Times that this node saw leadership move to a different node.",
             s->leader_changes);
-    counter(text, "holdfast_elections_total", "Elections that this node has won.", s->elections);
+    counter(text, "holdfast_elections_total", "Elections that this node has won.", s->raft.elections);
 }
 
 /** Members */
@@ -129,9 +130,9 @@ static void put_members(struct buf *text, const struct node_status *s)
 /** Replication */
 static void put_replication(struct buf *text, const struct node_status *s)
 {
-    gauge(text, "holdfast_commit_index", "The last log index that this node knows to be committed.", s->commit_index);
+    gauge(text, "holdfast_commit_index", "The last log index that this node knows to be committed.", s->raft.commit);
     gauge(text, "holdfast_applied_index", "The last log index that this node has applied.", s->applied_index);
-    gauge(text, "holdfast_durable_index", "The last log index that this node has fsynced.", s->durable_index);
+    gauge(text, "holdfast_durable_index", "The last log index that this node has fsynced.", s->raft.durable);
     gauge(text, "holdfast_checkpoint_index", "The last log index that is durable in the state file.",
           s->checkpoint_index);
     gauge(text, "holdfast_behind_entries", "Committed entries that this node has not applied yet.", s->behind);
@@ -142,16 +143,16 @@ static void put_replication(struct buf *text, const struct node_status *s)
     counter(text, "holdfast_batches_resent_total", "Write batches that this node sent again, such as after a failover.",
             s->batches_resent);
     counter(text, "holdfast_read_rounds_total", "Quorum round trips that this node started, as leader, to serve reads.",
-            s->reads_rounds);
+            s->raft.read_rounds);
     counter(text, "holdfast_read_rounds_saved_total", "Quorum round trips that read_lease avoided.",
-            s->read_rounds_saved);
+            s->raft.read_rounds_saved);
     counter(text, "holdfast_follower_reads_total", "Linearizable reads that this node ran itself, as a follower.",
             s->follower_reads);
     counter(text, "holdfast_forwarded_reads_total", "Reads that this node forwarded for the leader to run.",
             s->forwarded_reads);
-    counter(text, "holdfast_snapshots_sent_total", "Snapshots that this node has sent.", s->snapshots_sent);
+    counter(text, "holdfast_snapshots_sent_total", "Snapshots that this node has sent.", s->raft.snapshots_sent);
     counter(text, "holdfast_snapshots_installed_total", "Snapshots that this node has installed.",
-            s->snapshots_installed);
+            s->raft.snapshots_installed);
 }
 
 /** Data */
@@ -164,7 +165,7 @@ static void put_data(struct buf *text, const struct node_status *s)
     counter(text, "holdfast_expired_keys_total",
             "Keys that were removed because their TTL expired or their session ended.", s->expired_total);
     gauge(text, "holdfast_states_split", "1 if the nodes' states differ and no majority agrees, otherwise 0.",
-          s->split);
+          compare_is_split(s->compare));
     gauge(text, "holdfast_log_incomplete",
           "1 while the Raft log lacks entries that this node had fsynced, otherwise 0.", s->log_incomplete);
     gauge(text, "holdfast_log_damaged", "1 if this process has found its Raft log corrupt, otherwise 0.",
@@ -172,7 +173,7 @@ static void put_data(struct buf *text, const struct node_status *s)
     gauge(text, "holdfast_files_restored", "1 for a day after this node has restored files that were deleted under it.",
           s->files_restored != NULL);
     gauge(text, "holdfast_healing", "1 while this node's state is corrupt or is being resynced, otherwise 0.",
-          s->awaits_state || s->damaged);
+          s->raft.awaits_state || s->damaged);
     counter(text, "holdfast_healings_total",
             "Repairs of a corrupt or missing state, over the life of the data directory.", s->damage.healings);
 }
@@ -280,16 +281,16 @@ static void put_storage(struct buf *text, struct node *n, const struct node_stat
           s->dirty_bytes);
     gauge(text, "holdfast_state_file_bytes", "Size of the state file and its write-ahead log, as of the last flush.",
           s->file_bytes);
-    gauge(text, "holdfast_log_bytes", "Size of the Raft log entries on disk.", s->log_bytes);
-    counter(text, "holdfast_syncs_total", "Fsyncs of the Raft log.", s->syncs);
+    gauge(text, "holdfast_log_bytes", "Size of the Raft log entries on disk.", s->raft.log_bytes);
+    counter(text, "holdfast_syncs_total", "Fsyncs of the Raft log.", s->raft.syncs);
     gauge(text, "holdfast_disk_free_bytes", "Free space on the disk of the data directory, as of the last check.",
-          s->disk_free_bytes);
+          s->raft.free_bytes);
     gauge(text, "holdfast_data_bytes", "The size of the data, as the quota counts it. 0 until a quota is set.",
           s->data_bytes);
     gauge(text, "holdfast_data_quota_bytes", "The setting data_quota_bytes.", s->data_quota_bytes);
     gauge(text, "holdfast_disk_reserve_bytes", "The setting disk_reserve_bytes.", s->disk_reserve_bytes);
     gauge(text, "holdfast_disk_reserve", "1 if the disk has enough free space for writes, otherwise 0.",
-          s->has_disk_reserve);
+          s->raft.has_reserve);
     gauge(text, "holdfast_last_backup_timestamp_seconds", "Unix time of the last backup that this node knows of, or 0.",
           (uint64_t)saver_last_s(node_saver(n)));
 }
@@ -367,12 +368,10 @@ static void put_family(struct buf *text, const char *family)
 }
 
 /** Latency */
-static void put_latency(struct buf *text, const struct node *node)
+static void put_latency(struct buf *text, struct node_times t)
 {
     size_t n;
     const struct command_row *rows = commands_table(&n);
-    struct node_times t;
-    node_times(node, &t);
     /** family: The command group, as in `COMMAND DOCS`. */
     head(text, "holdfast_request_seconds", "histogram", "Time from reading a request until its reply is known.");
     for (size_t i = 0; i < n; i++)
@@ -460,7 +459,7 @@ void metrics_write(struct server *s, struct buf *text)
     put_storage(text, node, &status);
     put_connections(text, s);
     put_requests(text, s, &status);
-    put_latency(text, node);
+    put_latency(text, status.times);
     put_process(text, s);
     put_limits(text, s, &status);
 }
@@ -484,19 +483,19 @@ static void say_ready(const struct node_status *s, char why[METRICS_WHY_MAX])
         snprintf(lag, sizeof lag, ", but %" PRIu64 " entries behind: READONLY reads are stale", s->behind);
     snprintf(why, METRICS_WHY_MAX, "ready%s%s%s", lag,
              s->files_restored != NULL ? ", but has restored files that were deleted under it" : "",
-             s->has_disk_reserve ? "" : ", but low on disk space: writes may be rejected");
+             s->raft.has_reserve ? "" : ", but low on disk space: writes may be rejected");
 }
 
-bool metrics_ready(const struct node_status *s, bool draining, char why[METRICS_WHY_MAX])
+bool metrics_ready(const struct node_status *s, char why[METRICS_WHY_MAX])
 {
     bool ready = false;
     if (s->damaged)
         snprintf(why, METRICS_WHY_MAX, "not ready: the state is corrupt and will be replaced (%.140s)", s->damage.why);
-    else if (s->awaits_state && s->awaits_of != 0)
+    else if (s->raft.awaits_state && s->resync.total != 0)
         snprintf(why, METRICS_WHY_MAX,
                  "not ready: resyncing, received %" PRIu64 " of %" PRIu64 " bytes of a snapshot from node %" PRIu64,
-                 s->awaits_bytes, s->awaits_of, s->awaits_from);
-    else if (s->awaits_state)
+                 s->resync.bytes, s->resync.total, s->resync.peer);
+    else if (s->raft.awaits_state)
         snprintf(why, METRICS_WHY_MAX, "not ready: resyncing, waiting for a snapshot from another node: %s",
                  s->awaits_words[0] != '\0' ? s->awaits_words : "no node has replied yet");
     else if (s->diverged)
@@ -514,22 +513,22 @@ bool metrics_ready(const struct node_status *s, bool draining, char why[METRICS_
     else if (s->missing_setting != NULL)
         snprintf(why, METRICS_WHY_MAX, "not ready: the cluster requires %s, which is not set on this node",
                  s->missing_setting);
-    else if (draining)
+    else if (s->draining)
         snprintf(why, METRICS_WHY_MAX, "not ready: draining, the node is shutting down");
     else if (s->leader == 0)
         snprintf(why, METRICS_WHY_MAX,
                  "not ready: no leader is known (an election is in progress, or there is no quorum)");
-    else if (s->leader == s->id && !s->ready)
+    else if (s->leader == s->id && !s->raft.ready)
         snprintf(why, METRICS_WHY_MAX, "not ready: this node won the election but cannot serve as leader yet");
     else if (s->leader != s->id && !is_linked(s, s->leader))
         snprintf(why, METRICS_WHY_MAX, "not ready: no connection to the leader, node %" PRIu64, s->leader);
     else if (s->isolated && s->leader != s->id && s->behind > 0)
         snprintf(why, METRICS_WHY_MAX, "not ready: %s",
-                 s->has_disk_reserve ? "it has stopped applying log entries; check its disk and its network"
+                 s->raft.has_reserve ? "it has stopped applying log entries; check its disk and its network"
                                      : "its disk is too full to apply new log entries");
     else if (!s->caught_up)
         snprintf(why, METRICS_WHY_MAX, "not ready: catching up after startup, %" PRIu64 " entries behind%s", s->behind,
-                 s->installing ? ", installing a snapshot" : "");
+                 s->raft.installing ? ", installing a snapshot" : "");
     else {
         ready = true;
         say_ready(s, why);

@@ -15,6 +15,6 @@ void metrics_write(struct server *s, struct buf *text);
 /* The samples of one histogram in seconds. labels: none "", else name="value" with its quotes. */
 void metrics_histogram(struct buf *text, const char *name, const char *labels, const struct histogram *h);
 /* Can this node do what a client wants of it? why: a sentence either way. */
-bool metrics_ready(const struct node_status *status, bool draining, char why[METRICS_WHY_MAX]);
+bool metrics_ready(const struct node_status *status, char why[METRICS_WHY_MAX]);
 /* For a node that is ready: can it stand in for the next voter that a rollout stops? If not, `why` is replaced. */
 bool metrics_ready_for_rollout(const struct node_status *status, char why[METRICS_WHY_MAX]);

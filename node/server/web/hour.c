@@ -37,13 +37,12 @@ static void read_jobs(struct server *s, struct hour_totals *ret)
 static void read_totals(struct server *s, struct hour_totals *ret)
 {
     struct node_status status;
-    struct node_times t;
     node_status(server_node(s), &status);
-    node_times(server_node(s), &t);
+    const struct node_times t = status.times;
     *ret = (struct hour_totals){.at_ms = uv_now(server_loop(s)),
                                 .counts[HOUR_CHANGES] = status.revision,
-                                .snapshots = status.snapshots_installed,
-                                .sizes = {status.keys, status.file_bytes, status.dirty_bytes, status.log_bytes},
+                                .snapshots = status.raft.snapshots_installed,
+                                .sizes = {status.keys, status.file_bytes, status.dirty_bytes, status.raft.log_bytes},
                                 .caught_up = status.caught_up,
                                 .times = {*t.commit, *t.queue, *t.sync, *t.replication, *t.apply, *t.round}};
     read_requests(s, ret->counts);

@@ -2,6 +2,7 @@
  * that stands. */
 #include "node/server/web/panels.h"
 #include "node/server/conn/server.h"
+#include "node/server/member/peers/queries.h"
 #include "node/server/member/status/onlooker.h"
 #include "node/server/member/peers/round_trips.h"
 #include <stdio.h>
@@ -52,7 +53,7 @@ json_t *panel_node(struct server *s, const struct node_status *status)
     return json_pack("{sI so sI sI sI sI sI sI sI}", "id", (json_int_t)status->id, "cluster",
                      words(server_config(s)->cluster_name), "now_ms", (json_int_t)uv_now(server_loop(s)), "started_ms",
                      (json_int_t)server_started_ms(s), "leader", (json_int_t)status->leader, "term",
-                     (json_int_t)status->term, "keys", (json_int_t)status->keys, "sessions",
+                     (json_int_t)status->raft.term, "keys", (json_int_t)status->keys, "sessions",
                      (json_int_t)status->sessions, "slow_us", (json_int_t)server_config(s)->slowlog_log_slower_than);
 }
 

@@ -4,7 +4,7 @@
 #include "node/server/conn/server.h"
 #include "node/server/conn/slow.h"
 #include "node/server/dispatch/table.h"
-#include "node/server/member/status/onlooker.h"
+#include "node/server/member/peers/queries.h"
 #include "node/server/monitor/metrics.h"
 #include <stdlib.h>
 
@@ -62,9 +62,9 @@ static struct bytes own_account(struct peers *p, const struct node_status *statu
 {
     struct server *s = p->server;
     char why[METRICS_WHY_MAX];
-    metrics_ready(status, status->draining, why);
+    metrics_ready(status, why);
     struct account a = {.behind = status->behind,
-                        .disk_free_bytes = status->disk_free_bytes,
+                        .disk_free_bytes = status->raft.free_bytes,
                         .n_clients = server_n_clients(s),
                         .n_blocked = server_n_blocked(s) + requests_n_waiting(node_requests(server_node(s))),
                         .version = bytes_of_text(HOLDFAST_VERSION),
@@ -74,23 +74,21 @@ static struct bytes own_account(struct peers *p, const struct node_status *statu
     return bytes_at(p->own, account_encode(&a, p->own));
 }
 
-static void on_asked(void *ctx, uint64_t id)
+static void on_asked(struct peers *p, uint64_t id)
 {
-    struct peers *p = ctx;
     struct peer *peer = peer_of(p, id);
     struct node_status status;
     if (now_ms(p) < peer->next_answer_ms)
         return;
     peer->next_answer_ms = now_ms(p) + PEERS_ANSWER_REST_MS;
     node_status(server_node(p->server), &status);
-    node_give_account(server_node(p->server), id, own_account(p, &status));
+    node_send_query(server_node(p->server), NODE_QUERY_ACCOUNT, id, false, own_account(p, &status));
 }
 
 /* ---- Asking ---- */
 
-static void on_told(void *ctx, uint64_t id, struct bytes told)
+static void on_told(struct peers *p, uint64_t id, struct bytes told)
 {
-    struct peers *p = ctx;
     struct account sound;
     if (!account_decode(told, &sound))
         return;
@@ -116,7 +114,7 @@ static void ask_all(struct peers *p, const struct node_status *status)
     p->next_ask_ms = now_ms(p) + PEERS_ASK_REST_MS;
     for (size_t i = 0; i < status->n_members; i++)
         if (status->members[i].id != status->id)
-            node_ask_account(server_node(p->server), status->members[i].id);
+            node_send_query(server_node(p->server), NODE_QUERY_ACCOUNT, status->members[i].id, true, bytes_of_text(""));
 }
 
 void peers_look(struct peers *p, const struct node_status *status, struct peers_told *ret)
@@ -136,13 +134,21 @@ bool peers_have_news(const struct peers *p)
     return p->news;
 }
 
+static void on_frame(void *ctx, uint64_t id, bool is_request, struct bytes payload)
+{
+    if (is_request)
+        on_asked(ctx, id);
+    else
+        on_told(ctx, id, payload);
+}
+
 struct peers *peers_open(struct server *server)
 {
     struct peers *p = calloc(1, sizeof *p);
     if (p == NULL)
         return NULL;
     p->server = server;
-    node_on_accounts(server_node(server), (struct node_accounts){on_asked, on_told, p});
+    node_on_query(server_node(server), NODE_QUERY_ACCOUNT, (struct node_query_listener){on_frame, p});
     return p;
 }
 
@@ -150,6 +156,6 @@ void peers_close(struct peers *p)
 {
     if (p == NULL)
         return;
-    node_on_accounts(server_node(p->server), (struct node_accounts){0});
+    node_on_query(server_node(p->server), NODE_QUERY_ACCOUNT, (struct node_query_listener){0});
     free(p);
 }

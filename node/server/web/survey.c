@@ -5,7 +5,7 @@
  * The frames are 58 and 59 in docs/internals/peer-protocol.md. */
 #include "node/server/web/survey.h"
 #include "node/server/conn/server.h"
-#include "node/server/member/status/onlooker.h"
+#include "node/server/member/peers/queries.h"
 #include "node/server/monitor/info.h"
 #include "node/server/web/public_info.h"
 #include "store/base/clock.h"
@@ -173,7 +173,7 @@ static void add_peer(struct survey *s, const struct node_member *m, bool resyncs
         a->state = ANSWER_SELF_RESYNCS;
     else if (!m->linked)
         a->state = ANSWER_UNLINKED;
-    else if (node_send_info(server_node(s->server), m->id, true, bytes_at(ticket, sizeof ticket)))
+    else if (node_send_query(server_node(s->server), NODE_QUERY_INFO, m->id, true, bytes_at(ticket, sizeof ticket)))
         a->state = ANSWER_AWAITED;
     else
         a->state = ANSWER_TOO_OLD;
@@ -194,7 +194,7 @@ static void begin_round(struct survey *s)
         if (m->id == status.id)
             add_self(s, m->client_address);
         else
-            add_peer(s, m, status.awaits_state);
+            add_peer(s, m, status.raft.awaits_state);
     }
     if (!is_listed && s->running.n < NODE_MEMBERS_MAX)
         add_self(s, status.peer_address);
@@ -226,7 +226,7 @@ static void on_request(struct survey *s, uint64_t peer, struct bytes ticket)
     buf_append(&reply, ticket.base, ticket.len);
     buf_append(&reply, text.text, text.len);
     if (!text.failed && !reply.failed)
-        node_send_info(server_node(s->server), peer, false, bytes_at(reply.text, reply.len));
+        node_send_query(server_node(s->server), NODE_QUERY_INFO, peer, false, bytes_at(reply.text, reply.len));
     buf_release(&text);
     buf_release(&reply);
 }
@@ -257,7 +257,7 @@ struct survey *survey_open(struct server *server)
     if (s == NULL)
         return NULL;
     s->server = server;
-    node_on_info(server_node(server), (struct node_info_listener){on_frame, s});
+    node_on_query(server_node(server), NODE_QUERY_INFO, (struct node_query_listener){on_frame, s});
     return s;
 }
 
@@ -265,7 +265,7 @@ void survey_close(struct survey *s)
 {
     if (s == NULL)
         return;
-    node_on_info(server_node(s->server), (struct node_info_listener){0});
+    node_on_query(server_node(s->server), NODE_QUERY_INFO, (struct node_query_listener){0});
     round_release(&s->running);
     round_release(&s->judged);
     free(s);

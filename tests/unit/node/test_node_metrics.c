@@ -54,17 +54,18 @@ TEST(histogram_without_labels)
     assert_true(holds(text, "x_seconds_count 0\n"));
 }
 
-static void expect_ready(const struct node_status *s, bool draining, bool ready, const char *word)
+static void expect_ready(struct node_status *s, bool draining, bool ready, const char *word)
 {
     char why[METRICS_WHY_MAX];
-    assert_int_equal(metrics_ready(s, draining, why), ready);
+    s->draining = draining;
+    assert_int_equal(metrics_ready(s, why), ready);
     if (strstr(why, word) == NULL)
         fail_msg("'%s' does not say '%s'", why, word);
 }
 
 TEST_WITH(ready_says_why, NULL, NULL)
 {
-    struct node_status s = {.id = 1, .leader = 2, .n_members = 2, .has_disk_reserve = true, .behind = 1000000};
+    struct node_status s = {.id = 1, .leader = 2, .n_members = 2, .raft.has_reserve = true, .behind = 1000000};
     s.members[0] = (struct node_member){.id = 1, .voter = true, .linked = true};
     s.members[1] = (struct node_member){.id = 2, .voter = true, .linked = true};
     expect_ready(&s, false, false, "catching up after startup, 1000000 entries behind");
@@ -77,8 +78,8 @@ TEST_WITH(ready_says_why, NULL, NULL)
     expect_ready(&s, false, false, "no connection to the leader, node 2");
     s.leader = 1;
     expect_ready(&s, false, false, "won the election");
-    s.ready = true;
-    s.has_disk_reserve = false;
+    s.raft.ready = true;
+    s.raft.has_reserve = false;
     expect_ready(&s, false, true, "disk space");
     s.leader = 0;
     expect_ready(&s, false, false, "no leader");

@@ -30,7 +30,7 @@ void node_ask_backup_time(struct node *n)
     for (size_t i = 0; i < s.n_members; i++) {
         uint64_t id = s.members[i].member.id, bit = (uint64_t)1 << id % 64;
         if (id != s.id && links_linked(n->links, id) &&
-            ((b->asked & bit) != 0 || node_send_info(n, id, true, bytes_at(ticket, sizeof ticket))))
+            ((b->asked & bit) != 0 || node_send_query(n, NODE_QUERY_INFO, id, true, bytes_at(ticket, sizeof ticket))))
             linked |= bit;
     }
     b->asked = linked;

@@ -2,8 +2,6 @@
 #include "node/server/member/status/onlooker.h"
 #include "node/server/member/node_internal.h"
 
-#define WIRE_WITH_ACCOUNTS 3
-
 const struct leaders *node_leaders(const struct node *n)
 {
     return &n->leaders;
@@ -44,56 +42,4 @@ enum node_wait node_wait_of(const struct node *n, const struct conn *c)
     if (lock_waiters_has(&n->cluster.requests.lock_waiters, c, &for_list))
         return for_list ? NODE_WAIT_LIST : NODE_WAIT_LOCK;
     return key_waiters_has(&n->cluster.listeners.key_waiters, c) ? NODE_WAIT_KEY : NODE_WAIT_NONE;
-}
-
-void node_on_accounts(struct node *n, struct node_accounts listener)
-{
-    n->accounts = listener;
-}
-
-bool node_peer_is_untelling(const struct node *n, uint64_t peer)
-{
-    return links_linked(n->links, peer) && links_version(n->links, peer) < WIRE_WITH_ACCOUNTS;
-}
-
-void node_ask_account(struct node *n, uint64_t peer)
-{
-    if (links_version(n->links, peer) >= WIRE_WITH_ACCOUNTS && !replica_awaits_state(n->cluster.replica))
-        replica_send(n->cluster.replica, peer, PEER_ACCOUNT_WANTED, "", 0, NULL, 0);
-}
-
-void node_give_account(struct node *n, uint64_t peer, struct bytes account)
-{
-    if (!replica_awaits_state(n->cluster.replica))
-        replica_send(n->cluster.replica, peer, PEER_ACCOUNT, account.base, account.len, NULL, 0);
-}
-
-void node_hear_account(struct node *n, uint64_t peer, uint8_t kind, struct bytes payload)
-{
-    if (kind == PEER_ACCOUNT_WANTED && n->accounts.asked != NULL)
-        n->accounts.asked(n->accounts.ctx, peer);
-    else if (kind == PEER_ACCOUNT && n->accounts.told != NULL)
-        n->accounts.told(n->accounts.ctx, peer, payload);
-}
-
-void node_on_info(struct node *n, struct node_info_listener listener)
-{
-    n->info_listener = listener;
-}
-
-bool node_send_info(struct node *n, uint64_t peer, bool is_request, struct bytes payload)
-{
-    if (links_version(n->links, peer) < FRAME_VERSION_LEVEL_THIRD || replica_awaits_state(n->cluster.replica))
-        return false;
-    replica_send(n->cluster.replica, peer, is_request ? PEER_INFO_WANTED : PEER_INFO, payload.base, payload.len, NULL,
-                 0);
-    return true;
-}
-
-void node_receive_info(struct node *n, uint64_t peer, uint8_t kind, struct bytes payload)
-{
-    if (kind == PEER_INFO && node_receive_backup_time(n, payload))
-        return;
-    if (n->info_listener.received != NULL)
-        n->info_listener.received(n->info_listener.ctx, peer, kind == PEER_INFO_WANTED, payload);
 }

@@ -1,0 +1,179 @@
+/* loop.c - the node's work in each iteration of the event loop, and its timers.
+ *
+ * One iteration runs these steps:
+ *
+ *     timers    expire keys and requests; housekeeping
+ *     prepare   the server writes its replies, the node flushes, and the links send their frames
+ *     poll      requests, frames and completed disk writes arrive
+ *     check     the node applies committed entries and flushes, and the links send their frames
+ *
+ * To flush is to hand the requests that have arrived to Raft or to the leader. libuv runs the handles of one kind in
+ * the reverse order of their start, so the links must open before the node's handles start. */
+#include "node/server/member/node_internal.h"
+#include "node/server/logging/log.h"
+#include "store/base/pulse.h"
+
+#define TICK_MS 10 /* The interval for deadlines and retries while requests are pending. */
+#define HOUSEKEEPING_MS 100
+#define BUSY_MS 50 /* An iteration that takes longer may delay heartbeats. */
+#define PULSE_MS_MAX 10000
+
+/* ---- Long iterations ---- */
+
+static uint64_t real_now_ms(void)
+{
+    return uv_hrtime() / 1000000;
+}
+
+void node_keep_alive(struct node *n)
+{
+    bool is_busy = real_now_ms() >= uv_now(n->loop) + BUSY_MS;
+    if (is_busy && n->links != NULL && !n->closing && replica_keep_alive(n->cluster.replica))
+        links_flush(n->links);
+}
+
+static void on_progress(void *ctx)
+{
+    node_keep_alive(ctx);
+}
+
+/* Work for clients keeps only this node busy. If it does not end, the heartbeats stop so that another node can lead. */
+static void on_pulse(void *ctx)
+{
+    struct node *n = ctx;
+    if (real_now_ms() < uv_now(n->loop) + PULSE_MS_MAX)
+        node_keep_alive(n);
+}
+
+void node_observe_long_work(struct node *n)
+{
+    store_on_progress(n->cluster.store, on_progress, n);
+    pulse_observe((struct work_observer){on_pulse, n});
+}
+
+/* ---- Each iteration ---- */
+
+static void on_due(uv_timer_t *h)
+{
+    struct node *n = h->data;
+    cluster_expire(&n->cluster);
+}
+
+/* Wakes the loop for the next expiry or delayed batch. Housekeeping wakes it before any later one. */
+static void arm_due_timer(struct node *n)
+{
+    uint64_t wait = cluster_next_expiry_in_ms(&n->cluster), other = gathering_left_ms(&n->cluster.requests);
+    uint64_t deferred = deferral_left_ms(&n->cluster.requests);
+    wait = other < wait ? other : wait;
+    wait = deferred < wait ? deferred : wait;
+    wait = route_has_reads(&n->cluster.requests) ? 0 : wait; /* The remaining reads run in the next iteration. */
+    if (wait > HOUSEKEEPING_MS)
+        return;
+    if (!uv_is_active((uv_handle_t *)&n->due) || wait < uv_timer_get_due_in(&n->due))
+        uv_timer_start(&n->due, on_due, wait, 0);
+}
+
+static bool has_pending_requests(const struct node *n)
+{
+    const struct requests *q = &n->cluster.requests;
+    return !requests_idle(q) || q->flying_writes.n > 0;
+}
+
+static void flush(struct node *n)
+{
+    node_watch_leader(n);
+    cluster_flush(&n->cluster);
+    arm_due_timer(n);
+    if (has_pending_requests(n) && !uv_is_active((uv_handle_t *)&n->tick))
+        uv_timer_again(&n->tick);
+}
+
+static void on_prepare(uv_prepare_t *h)
+{
+    struct node *n = h->data;
+    flush(n);
+    uint64_t busy_ms = real_now_ms() - n->woke_ms; /* For so long, the node could not receive a frame. */
+    if (busy_ms >= BUSY_MS)
+        replica_was_busy(n->cluster.replica, busy_ms);
+}
+
+static void on_check(uv_check_t *h)
+{
+    struct node *n = h->data;
+    n->woke_ms = uv_now(n->loop);
+    cluster_apply(&n->cluster);
+    node_watch_readiness(n);
+    flush(n);
+}
+
+/* ---- Timers ---- */
+
+static void on_tick(uv_timer_t *h)
+{
+    struct node *n = h->data;
+    requests_expire(&n->cluster.requests, uv_now(n->loop));
+    if (!has_pending_requests(n))
+        uv_timer_stop(&n->tick);
+}
+
+/* The node has become a voter. It must not ask for its vote again, even if it is demoted later. */
+static void note_promotion(struct node *n)
+{
+    char error[256];
+    n->cluster.promotion.done = false;
+    n->join.wants_vote = false;
+    n->join.replaces = 0;
+    if (join_store(n->config.data_dir, &n->join, error) != 0)
+        log_warning("%s", error);
+}
+
+static void on_housekeeping(uv_timer_t *h)
+{
+    struct node *n = h->data;
+    replica_postpone(n->cluster.replica, apply_watch_poll(n->apply_watch));
+    node_tick_saver(n);
+    cluster_housekeep(&n->cluster);
+    node_check_state(n);
+    heap_trim_tick(&n->heap_trim, store_is_busy(n->cluster.store));
+    node_watch_disk_space(n);
+    node_keep_users_mark(n);
+    node_keep_protection(n);
+    round_trips_ask(n);
+    node_ask_backup_time(n);
+    if (n->cluster.promotion.done)
+        note_promotion(n);
+    node_settle_place(n);
+    predecessors_dial(n);
+    if (kept_files_has_truncated_log(n->kept_files) && !n->draining && n->on_damaged != NULL)
+        n->on_damaged(n->damaged_ctx);
+    if (n->draining && !n->drained)
+        node_continue_drain(n);
+}
+
+void node_hurry_housekeeping(struct node *n)
+{
+    uv_timer_start(&n->housekeeping, on_housekeeping, 0, TICK_MS);
+}
+
+void node_start_loop(struct node *n)
+{
+    uv_prepare_init(n->loop, &n->prepare);
+    uv_check_init(n->loop, &n->check);
+    uv_timer_init(n->loop, &n->tick);
+    uv_timer_init(n->loop, &n->housekeeping);
+    uv_timer_init(n->loop, &n->due);
+    n->prepare.data = n->check.data = n->tick.data = n->housekeeping.data = n->due.data = n;
+    uv_prepare_start(&n->prepare, on_prepare);
+    uv_check_start(&n->check, on_check);
+    uv_timer_start(&n->tick, on_tick, TICK_MS, TICK_MS);
+    uv_timer_start(&n->housekeeping, on_housekeeping, HOUSEKEEPING_MS, HOUSEKEEPING_MS);
+}
+
+void node_stop_loop(struct node *n)
+{
+    uv_close((uv_handle_t *)&n->prepare, NULL);
+    uv_close((uv_handle_t *)&n->check, NULL);
+    uv_close((uv_handle_t *)&n->tick, NULL);
+    uv_close((uv_handle_t *)&n->housekeeping, NULL);
+    uv_close((uv_handle_t *)&n->due, NULL);
+}

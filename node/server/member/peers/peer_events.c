@@ -1,0 +1,150 @@
+/* peer_events.c - opens the links to the other nodes and handles their events: handshakes, frames and lost
+ * connections. Frames go to the replica, except those of the side channels in this directory. */
+#include "node/server/member/node_internal.h"
+#include "node/server/logging/log.h"
+#include "node/server/tls/trust.h"
+#include <stdio.h>
+#include <string.h>
+
+static void on_frame(void *ctx, uint64_t peer, uint8_t kind, const uint8_t *payload, size_t len)
+{
+    struct node *n = ctx;
+    if (kind == PEER_ECHO || kind == PEER_ECHOED)
+        round_trips_hear(n, peer, kind, payload, len);
+    else if (kind == PEER_ACCOUNT_WANTED || kind == PEER_ACCOUNT || kind == PEER_INFO_WANTED || kind == PEER_INFO)
+        node_receive_query(n, peer, kind, bytes_at(payload, len));
+    else if (kind == PEER_CLIENTS_QUERY || kind == PEER_CLIENTS)
+        node_receive_client_frame(n, peer, kind, bytes_at(payload, len));
+    else if (kind == PEER_PROTECTION)
+        node_hear_protection(n, peer, bytes_at(payload, len));
+    else if (kind != FRAME_VOTE || !node_awaits_first_dials(n))
+        replica_receive(n->cluster.replica, peer, kind, payload, len);
+}
+
+static void on_bytes(void *ctx, uint64_t peer, uint8_t kind)
+{
+    struct node *n = ctx;
+    replica_hears_bytes(n->cluster.replica, peer, kind);
+    replica_large_frame_arrives(n->cluster.replica, peer, kind);
+}
+
+static void on_up(void *ctx, uint64_t peer)
+{
+    struct node *n = ctx;
+    round_trips_pad(n, peer);
+    if (peer > n->newest_peer)
+        n->newest_peer = peer;
+    node_report_protection(n, peer);
+    replica_link(n->cluster.replica, peer, true);
+}
+
+static void on_down(void *ctx, uint64_t peer, const char *why)
+{
+    struct node *n = ctx;
+    (void)why; /* The links have logged the reason with the peer's address. */
+    protection_forget(&n->access.protection, peer);
+    if (n->client_frames.down != NULL)
+        n->client_frames.down(n->client_frames.ctx, peer);
+    replica_link(n->cluster.replica, peer, false);
+}
+
+static void on_lost(void *ctx, uint64_t peer)
+{
+    struct node *n = ctx;
+    replica_lost(n->cluster.replica, peer);
+}
+
+static void on_log(void *ctx, enum link_level level, const char *text)
+{
+    (void)ctx;
+    log_write((enum log_level)level, "%s", text);
+}
+
+/* ---- Handshakes ---- */
+
+static void introduce(void *ctx, struct frame_greeting *g)
+{
+    struct node *n = ctx;
+    replica_introduce(n->cluster.replica, g);
+    node_introduce(n, g);
+}
+
+/* Such a peer would exit at the first entry that it cannot read. The rejection gives it and `holdfast status` the
+ * reason. */
+static bool is_too_old(const struct node *n, const struct frame_greeting *g, char why[FRAME_GREETING_TEXT_MAX])
+{
+    _Static_assert(FRAME_VERSION_MAX - FRAME_VERSION_LEVELS == LEVEL_NEWEST - LEVEL_DATABASES,
+                   "each level has a wire version of its own");
+    unsigned needed = FRAME_VERSION_LEVELS + node_level(n) - LEVEL_DATABASES;
+    if (node_level(n) == LEVEL_FIRST || g->version_max >= needed)
+        return false;
+    snprintf(why, FRAME_GREETING_TEXT_MAX,
+             "the cluster is at feature level %u, which the version on node %llu does not support; upgrade that node",
+             node_level(n), (unsigned long long)g->from);
+    return true;
+}
+
+static bool has_other_identity(const struct node *n, const struct frame_greeting *g)
+{
+    return frame_identities_differ(g->identity, replica_identity(n->cluster.replica));
+}
+
+/* Returns 0 to accept the peer, or the code of the rejection. */
+static unsigned judge(void *ctx, const struct frame_greeting *g, char why[FRAME_GREETING_TEXT_MAX])
+{
+    struct node *n = ctx;
+    unsigned code = is_too_old(n, g, why) ? FRAME_REFUSED_VERSION : replica_judge(n->cluster.replica, g, why);
+    if (has_other_identity(n, g))
+        refused_peers_note_foreign(&n->refused_peers, g->from, why, uv_now(n->loop));
+    else if (code != 0)
+        refused_peers_note(&n->refused_peers, g->from, why, uv_now(n->loop));
+    else
+        refused_peers_forget(&n->refused_peers, g->from);
+    return code;
+}
+
+static void on_refused(void *ctx, uint64_t peer, const struct frame_greeting *g)
+{
+    struct node *n = ctx;
+    if (g->code == FRAME_REFUSED_AWAITED)
+        node_exit_if_bootstrapping(n);
+    if (has_other_identity(n, g))
+        refused_peers_note_foreign(&n->refused_peers, peer, g->text, uv_now(n->loop));
+    replica_refused(n->cluster.replica, peer, g);
+}
+
+static void choose_proofs(struct links_options *o)
+{
+    enum config_step tls = trust_peer_tls(), secret = trust_peer_secret();
+    o->proofs = trust_for_peers() != NULL ? trust_for_peers : NULL;
+    o->dials_with = tls >= STEP_SEND      ? LINK_PROOF_CERTIFICATE
+                    : secret >= STEP_SEND ? LINK_PROOF_SECRET
+                                          : LINK_PROOF_NONE;
+    o->requires_proof = tls == STEP_REQUIRE || secret == STEP_REQUIRE;
+}
+
+int node_open_links(struct node *n, char error[256])
+{
+    struct links_options o = {.loop = n->loop,
+                              .listen = n->config.peer_listen,
+                              .node_id = n->config.node_id,
+                              .start = n->cluster.start,
+                              .client_address = n->config.advertise,
+                              .ctx = n,
+                              .introduce = introduce,
+                              .judge = judge,
+                              .awaits = node_awaits,
+                              .elsewhere = node_place_by_settings,
+                              .on_refused = on_refused,
+                              .on_other_cluster = node_meet_other_cluster,
+                              .on_frame = on_frame,
+                              .on_bytes = on_bytes,
+                              .on_up = on_up,
+                              .on_down = on_down,
+                              .on_lost = on_lost,
+                              .on_log = on_log,
+                              .logs_debug = log_is_debug};
+    choose_proofs(&o);
+    memcpy(o.cluster_id, n->cluster_id, sizeof o.cluster_id);
+    return links_open(&o, error, &n->links) == 0 ? predecessors_open(n, &o, error) : NODE_EXIT_LISTEN;
+}

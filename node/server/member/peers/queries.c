@@ -1,0 +1,39 @@
+/* queries.c - a node without a state sends nothing, because a peer that sends frames counts as healthy. */
+#include "node/server/member/node_internal.h"
+
+static const struct {
+    uint8_t request, reply;
+    unsigned wire_version; /* The first that has these frames. */
+} frames[] = {
+    [NODE_QUERY_ACCOUNT] = {PEER_ACCOUNT_WANTED, PEER_ACCOUNT, 3},
+    [NODE_QUERY_INFO] = {PEER_INFO_WANTED, PEER_INFO, FRAME_VERSION_LEVEL_THIRD},
+};
+
+void node_on_query(struct node *n, enum node_query query, struct node_query_listener listener)
+{
+    n->query_listeners[query] = listener;
+}
+
+bool node_peer_is_untelling(const struct node *n, uint64_t peer)
+{
+    return links_linked(n->links, peer) && links_version(n->links, peer) < frames[NODE_QUERY_ACCOUNT].wire_version;
+}
+
+bool node_send_query(struct node *n, enum node_query query, uint64_t peer, bool is_request, struct bytes payload)
+{
+    if (links_version(n->links, peer) < frames[query].wire_version || replica_awaits_state(n->cluster.replica))
+        return false;
+    uint8_t kind = is_request ? frames[query].request : frames[query].reply;
+    replica_send(n->cluster.replica, peer, kind, payload.base, payload.len, NULL, 0);
+    return true;
+}
+
+void node_receive_query(struct node *n, uint64_t peer, uint8_t kind, struct bytes payload)
+{
+    enum node_query query = kind == PEER_INFO_WANTED || kind == PEER_INFO ? NODE_QUERY_INFO : NODE_QUERY_ACCOUNT;
+    const struct node_query_listener *l = &n->query_listeners[query];
+    if (kind == PEER_INFO && node_receive_backup_time(n, payload))
+        return;
+    if (l->received != NULL)
+        l->received(l->ctx, peer, kind == frames[query].request, payload);
+}

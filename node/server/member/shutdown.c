@@ -1,0 +1,91 @@
+/* shutdown.c - a clean shutdown has two phases. The node drains: it transfers leadership and finishes the requests in
+ * flight, for at most request_timeout_ms. The daemon then closes the server, and finally the node. */
+#include "node/server/member/node_internal.h"
+#include "node/server/events/history_file.h"
+#include "node/server/logging/log.h"
+#include "store/base/clock.h"
+#include "store/base/pulse.h"
+#include <stdlib.h>
+
+void node_drain(struct node *n, void (*on_drained)(void *ctx), void *ctx)
+{
+    if (n->draining)
+        return;
+    n->draining = true;
+    if (!n->cluster.damaged && !kept_files_has_truncated_log(n->kept_files))
+        kept_files_note_shutdown(n->kept_files);
+    n->on_drained = on_drained;
+    n->drain_ctx = ctx;
+    n->drain_until_ms = uv_now(n->loop) + n->config.request_timeout_ms;
+    lock_waiters_end(&n->cluster.requests.lock_waiters); /* The node can still propose their removal. */
+    log_info("shutting down: transferring leadership if this node is the leader, and finishing requests in flight");
+    node_hurry_housekeeping(n);
+}
+
+void node_continue_drain(struct node *n)
+{
+    struct requests *q = &n->cluster.requests;
+    bool late = uv_now(n->loop) >= n->drain_until_ms;
+    struct replica_status s;
+    replica_status(n->cluster.replica, &s);
+    if (s.role == REPLICA_LEADER && !late && replica_transfer(n->cluster.replica, 0) != REPLICA_EINVAL)
+        return; /* The transfer is in progress. EINVAL means that no other voter can take over. */
+    if (!q->stopping)
+        requests_stop(q);
+    bool begins_log = n->cluster.damaged && replica_begins_log(n->cluster.replica);
+    if ((!requests_idle(q) || begins_log) && !late)
+        return;
+    n->drained = true;
+    n->on_drained(n->drain_ctx);
+}
+
+static void on_links_closed(void *ctx)
+{
+    struct node *n = ctx;
+    n->links = NULL;
+}
+
+static void on_last_handle_closed(uv_handle_t *h)
+{
+    h->data = NULL;
+}
+
+/* Runs the loop until the node's handles and its background work have ended. */
+void node_close(struct node *n)
+{
+    if (n == NULL)
+        return;
+    struct replica *replica = n->cluster.replica;
+    n->closing = true;
+    pulse_observe((struct work_observer){0});
+    clock_wall_override(NULL, NULL);
+    atomic_store(&n->stop_work, true);
+    saver_end(&n->saver, true);
+    scrubber_end(&n->scrubber);
+    if (n->io != NULL)
+        io_uv_set_links(n->io, NULL);
+    if (replica != NULL)
+        replica_stop(replica);
+    links_close(n->links, on_links_closed, n);
+    if (n->serves)
+        node_stop_loop(n);
+    predecessors_close(n);
+    while (n->links != NULL || n->working != WORK_NONE || (replica != NULL && replica_busy(replica)))
+        uv_run(n->loop, UV_RUN_ONCE);
+    bool damaged = n->cluster.damaged;
+    if (n->serves && !damaged && !replica_awaits_state(replica))
+        history_save(&n->cluster.listeners.history, n->config.data_dir, store_hash(n->cluster.store));
+    if (replica != NULL && kept_files_has_truncated_log(n->kept_files))
+        replica_note_truncated_log(replica);
+    cluster_close(&n->cluster); /* Joins the flusher, which may call store_notify() until then. */
+    if (damaged)
+        node_quarantine(n);
+    apply_watch_close(n->apply_watch);
+    diskwatch_stop(n->diskwatch);
+    io_uv_close(n->io);
+    kept_files_close(n->kept_files);
+    uv_close((uv_handle_t *)&n->store_ready, on_last_handle_closed);
+    while (n->store_ready.data != NULL)
+        uv_run(n->loop, UV_RUN_ONCE);
+    free(n);
+}
