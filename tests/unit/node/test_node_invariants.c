@@ -6,6 +6,7 @@
 #include "store/jobs/workflow.h"
 #include "store/rows/rows_copy.h"
 #include "tests/support/unit.h"
+#include "tests/support/user_rows.h"
 
 #define MANY 6 /* More than fit into the row of a lock, of a session or of a wait queue. */
 

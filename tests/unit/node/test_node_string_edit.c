@@ -2,6 +2,7 @@
 #include "tests/support/job_words.h"
 #include "store/context/savepoint.h"
 #include "tests/support/unit.h"
+#include "tests/support/user_rows.h"
 
 #define LARGE_BYTES (4 << 20)
 #define LINE_BYTES 400

@@ -6,6 +6,7 @@
 #include "store/rows/schema.h"
 #include "store/files/warmer.h"
 #include "tests/support/unit.h"
+#include "tests/support/user_rows.h"
 
 #define MODEL_KEYS 2000
 #define MODEL_STEPS 60000
