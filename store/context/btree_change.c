@@ -181,6 +181,10 @@ bool btree_put(struct btree *t, struct bytes key, struct bytes value, uint64_t *
     if (!btree_seek(t, key, &found) || !make_cell(t, key, value, &cell))
         return false;
     begin_change(t);
+    if (found && btree_node_overwrite(&leaf->node, leaf->at, value)) {
+        leaf->changed = true;
+        return false;
+    }
     if (found) {
         old_bytes = btree_node_total(&leaf->node, leaf->at, 1).bytes;
         free_overflow(t, &leaf->node, leaf->at);

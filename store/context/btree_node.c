@@ -100,7 +100,8 @@ unsigned btree_node_find_rank(const struct btree_node *node, uint64_t *rank)
     return at;
 }
 
-/* Keys often differ in their first 8 bytes: a hash or a score. */
+/* Keys often differ in their first 8 bytes: a hash or a score. The processor cannot predict which half a step takes, so
+ * a mask selects the half instead of a branch. */
 void btree_node_narrow(const struct btree_node *node, struct bytes key, unsigned *low, unsigned *high)
 {
     const uint8_t *entries = node->data + offset_of(node, 0) + (btree_node_height(node) > 0 ? LINK_BYTES : 0);
@@ -113,14 +114,14 @@ void btree_node_narrow(const struct btree_node *node, struct bytes key, unsigned
         const uint8_t *p = entries + start_of(node, middle);
         if (p[0] == 0 || p[0] == BTREE_OVERFLOW)
             break;
-        unsigned unused_bits = p[0] < 8 ? 64 - 8 * p[0] : 0; /* A separator may be shorter. */
-        uint64_t here = __builtin_bswap64(little_u64(p + 1)) >> unused_bits;
-        if (here == wanted >> unused_bits && p[0] >= 8)
+        uint64_t here = __builtin_bswap64(little_u64(p + 1));
+        if (p[0] < 8) /* A separator may be shorter. */
+            here &= ~(UINT64_MAX >> 8 * p[0]);
+        else if (here == wanted)
             break;
-        if (here <= wanted >> unused_bits)
-            from = middle + 1;
-        else
-            to = middle;
+        unsigned if_upper = 0u - (here <= wanted);
+        from += (middle + 1 - from) & if_upper;
+        to = middle + ((to - middle) & if_upper);
     }
     *low = from;
     *high = to;
@@ -188,6 +189,15 @@ void btree_node_insert(struct btree_node *node, unsigned at, const struct btree_
         little_put_u32(p + 13, (uint32_t)cell->value_len);
     }
     put_bytes(put_bytes(p + head_len, cell->key), cell->value);
+}
+
+bool btree_node_overwrite(struct btree_node *node, unsigned at, struct bytes value)
+{
+    struct btree_cell old = btree_node_cell(node, at);
+    if (old.overflow != 0 || old.value_len != value.len)
+        return false;
+    put_bytes(node->data + offset_of(node, at + 1) - value.len, value);
+    return true;
 }
 
 void btree_node_remove(struct btree_node *node, unsigned at, unsigned n)

@@ -78,6 +78,8 @@ unsigned btree_node_middle(const struct btree_node *node);
 /* link: NULL in a leaf. The cell's bytes must not lie in this node. */
 void btree_node_insert(struct btree_node *node, unsigned at, const struct btree_link *link,
                        const struct btree_cell *cell);
+/* Replaces the value of a leaf's cell. False: the entry is long, or the lengths differ, and nothing has changed. */
+bool btree_node_overwrite(struct btree_node *node, unsigned at, struct bytes value);
 void btree_node_remove(struct btree_node *node, unsigned at, unsigned n);
 /* Appends the cells of another node of the same height, from `at` to its end. */
 void btree_node_append(struct btree_node *node, const struct btree_node *from, unsigned at);
