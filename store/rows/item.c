@@ -171,19 +171,20 @@ static bool is_reusable(struct blob *b, size_t len)
     return b != NULL && b->cap >= len && b->cap / 2 <= len && atomic_load_explicit(&b->refs, memory_order_acquire) == 1;
 }
 
-bool item_has_space(const struct item *it, size_t len)
+bool item_overwrite(struct item *it, const void *value, size_t len)
 {
-    return len <= it->inline_cap || is_reusable(item_blob(it), len);
+    struct blob *b = item_blob(it);
+    if (len <= it->inline_cap ? b != NULL : !is_reusable(b, len))
+        return false;
+    memmove(b != NULL ? b->bytes : item_inline(it), value, len);
+    it->change.row.value_len = len;
+    return true;
 }
 
 /* A blob that replaces another has space to grow. */
 static bool assign_to_blob(struct item *it, const void *value, size_t len)
 {
     struct blob *old = item_blob(it);
-    if (is_reusable(old, len)) {
-        memmove(old->bytes, value, len);
-        return true;
-    }
     struct blob *b = blob_new(value, len, old == NULL ? len : len + len / 8);
     if (b == NULL)
         return false;

@@ -64,6 +64,9 @@ struct item *item_copy(const struct item *old);
 /* Replace the value of an item that nobody else reads. `value` may lie in the item's present value. False: no memory,
  * and the old value stays. Otherwise item_set_type() must follow. */
 bool item_assign(struct item *it, const void *value, size_t len);
+/* As item_assign(), but over the present value, so that item_bytes() stays the same. False: the new value needs another
+ * place, and the old value stays. */
+bool item_overwrite(struct item *it, const void *value, size_t len);
 /* Completes a new value, which is put at this version, and hashes it as its stored type demands. */
 void item_set_type(struct item *it, uint8_t stored_type, uint64_t version);
 /* Patches an item that nobody else reads, for this version. False: no memory, and the old value stays. */
@@ -71,8 +74,6 @@ bool item_patch(struct item *it, const struct row_patch *patch, uint64_t version
 /* The version of the row's last change, not counting patches and expiry changes of a patchable row. For a row that was
  * read from disk since, it is the version that the row had then. */
 uint64_t item_put_version(const struct item *it);
-/* Would item_assign() need no new memory? */
-bool item_has_space(const struct item *it, size_t len);
 /* Note the digest of the row as it is now. */
 void item_digest(struct item *it);
 void item_free(struct item *it);

@@ -324,8 +324,7 @@ static void evict_bucket(struct rows *r, struct area *a, const struct item *keep
 /* The hand goes round one area after the other, and rests while all that is there must stay. */
 static void evict(struct rows *r, const struct item *keep, int buckets)
 {
-    const size_t dirty = rows_dirty_bytes(r), least = dirty > r->bytes_max ? dirty : r->bytes_max;
-    while (r->bytes > least && buckets-- > 0) {
+    while (r->bytes > r->bytes_max && r->bytes > rows_dirty_bytes(r) && buckets-- > 0) {
         struct area *a = &r->areas[r->hand];
         if (a->items > 0)
             evict_bucket(r, a, keep);
@@ -397,7 +396,9 @@ static struct item *item_to_write(struct rows *r, struct item *old, const struct
                                   size_t value_len)
 {
     bool in_place = old != NULL && !item_frozen(r, old);
-    if (in_place && (old->generation == r->generation || item_has_space(old, value_len))) {
+    if (in_place && item_overwrite(old, value, value_len))
+        return old;
+    if (in_place && (old->generation == r->generation || value_len <= old->inline_cap)) {
         uncharge(r, old);
         bool done = item_assign(old, value, value_len);
         charge(r, old);
