@@ -140,9 +140,9 @@ static void mark_dirty(struct rows *r, struct item *it)
     uncharge(r, it);
     it->generation = r->generation;
     charge(r, it);
-    it->change.next = a->dirty.first;
-    a->dirty.first = &it->change;
-    a->dirty.n++;
+    struct change **list = &a->dirty.first[a->dirty.n++ % CHANGES_LISTS];
+    it->change.next = *list;
+    *list = &it->change;
 }
 
 /* Take a row out of the totals before a change, and back in after it. */

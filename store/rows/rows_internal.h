@@ -16,14 +16,16 @@ struct change {
 /* With what follows it in memory: its key, and its value if that is short. */
 static inline void change_prefetch(const struct change *c)
 {
-    enum { LINE_BYTES = 64, LINES = 4 };
+    enum { LINE_BYTES = 64, LINES = 5 };
     for (size_t i = 0; i < LINES; i++)
         __builtin_prefetch((const char *)c + i * LINE_BYTES);
 }
 
-/* What changed in one space between two freezes. */
+/* What changed in one space between two freezes. Change number i is on list i % CHANGES_LISTS. A reader that takes the
+ * lists in turn waits for several cache misses at once. */
+#define CHANGES_LISTS 8
 struct changes {
-    struct change *first; /* In no order. */
+    struct change *first[CHANGES_LISTS];
     size_t n;
     bool wipe; /* Every row of SQLite goes first (FLUSHALL); the changes come on top. */
 };

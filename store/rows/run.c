@@ -176,10 +176,16 @@ static struct place *in_order(const struct changes *rows)
     struct place *places = calloc(1, 2 * rows->n * sizeof *places + (rows->n + 2) * sizeof(size_t));
     if (places == NULL)
         return NULL;
-    size_t n = 0;
-    for (const struct change *c = rows->first; c != NULL; c = c->next)
-        places[rows->n + n++] = (struct place){.hash = c->row.key_hash, .change = c};
-    assert(n == rows->n);
+    struct changes rest = *rows;
+    size_t n = rows->n;
+    for (size_t i = 0; i < n; i++) {
+        const struct change *c = rest.first[i % CHANGES_LISTS];
+        assert(c != NULL);
+        places[n + i] = (struct place){.hash = c->row.key_hash, .change = c};
+        rest.first[i % CHANGES_LISTS] = c->next;
+    }
+    for (size_t i = 0; i < CHANGES_LISTS; i++)
+        assert(rest.first[i] == NULL);
     deal_out(places + n, n, places, (size_t *)(places + 2 * n), bits);
     return places;
 }

@@ -107,7 +107,7 @@ TEST(a_patch_leaves_the_row_of_a_flush_unchanged)
     rows_put(rows, "s", 1, ROW_PATCHABLE, zeros, sizeof zeros, 1, ROW_NO_EXPIRY, 0);
     rows_freeze(rows, &frozen);
     const struct row *row = rows_patch_in(rows, SPACE_KEYS, "s", 1, &patch, 2, ROW_NO_EXPIRY, 0);
-    const struct change *flushed = frozen.spaces[SPACE_KEYS].first;
+    const struct change *flushed = frozen.spaces[SPACE_KEYS].first[0];
     assert_int_equal(row->value[7], 'x');
     assert_int_equal(rows_state_hash(rows), row_digest(row));
     assert_memory_equal(flushed->row.value, zeros, sizeof zeros);

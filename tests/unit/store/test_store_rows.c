@@ -491,7 +491,8 @@ TEST(rows_under_way_are_not_touched)
     put(f, "changed", "after");
     rows_delete(f->rows, "deleted", 7);
     rows_set_expiry(f->rows, "kept", 4, ++f->version, 5, 6);
-    for (const struct change *c = g.spaces[SPACE_KEYS].first; c != NULL; c = c->next) {
+    for (size_t i = 0; i < g.spaces[SPACE_KEYS].n; i++) {
+        const struct change *c = g.spaces[SPACE_KEYS].first[i];
         assert_memory_equal(c->row.value, "before", 6);
         assert_false(c->row.deleted);
         assert_int_equal(c->row.expire_ms, ROW_NO_EXPIRY);
@@ -516,7 +517,8 @@ TEST(a_new_expiry_copies_no_long_value)
     rows_set_expiry(f->rows, "k", 1, 2, 5, 6);
     assert_ptr_equal(get(f, "k")->value, before);
     rows_put(f->rows, "k", 1, VALUE_RAW, "x", 1, 3, ROW_NO_EXPIRY, 0);
-    assert_memory_equal(g.spaces[SPACE_KEYS].first->row.value, value, sizeof value); /* Shared bytes are left alone. */
+    /* Shared bytes are left alone. */
+    assert_memory_equal(g.spaces[SPACE_KEYS].first[0]->row.value, value, sizeof value);
     rows_thaw(f->rows);
 }
 
