@@ -9,15 +9,6 @@
 
 /* ---- The text ---- */
 
-bool settings_open_stream(struct settings_file *f, FILE *file)
-{
-    struct buf text = {0};
-    *f = (struct settings_file){0};
-    bool ok = text_file_read_stream(file, TEXT_FILE_BYTES_MAX, &text, f->why);
-    f->text = f->next = text.text;
-    return ok;
-}
-
 bool settings_open(struct settings_file *f, const char *path)
 {
     struct buf text = {0};

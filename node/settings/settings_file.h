@@ -21,8 +21,6 @@ struct settings_line {
 
 /* Returns false, and sets errno and f->why, if the file cannot be read or is not text. */
 bool settings_open(struct settings_file *f, const char *path);
-/* The same for a stream, which is read to its end and stays open. */
-bool settings_open_stream(struct settings_file *f, FILE *file);
 /* False at the end, or at a line with something wrong in it. */
 bool settings_next(struct settings_file *f, struct settings_line *ret);
 /* Returns an addition for an error about this line if the line has a character that looks like ASCII, or else "". */
