@@ -92,7 +92,7 @@ module(node/server/tls raft/tls node/settings node/server/logging)
 # blocked clients, subscribers and the change history of this node
 module(node/server/events store/text store/codec store/rows store raft/io)
 
-# the path of reads and writes: batching, forwarding, fair queuing, tracing
+# the path of reads and writes: pipelines, scheduling, batches, forwarding, tracing
 module(node/server/requests store/codec store/coordination store/ops store raft/io raft node/server/events)
 
 # applying entries, the replicated clock, membership requests, feature levels

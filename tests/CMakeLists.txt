@@ -40,7 +40,6 @@ target_link_options(test_node_conn PRIVATE LINKER:--wrap=server_open,--wrap=puls
 target_link_options(test_node_idle_waiters PRIVATE LINKER:--wrap=conn_check_blocked,--wrap=glob_match,--wrap=store_read_again)
 target_link_options(test_node_no_hash_seed PRIVATE LINKER:--wrap=hash_seed_set)
 target_link_options(test_node_open PRIVATE LINKER:--wrap=cluster_open)
-target_link_options(test_node_requests PRIVATE LINKER:--wrap=realloc)
 target_link_options(test_node_scrubber PRIVATE LINKER:--wrap=scrub_start,--wrap=scrub_set_pace,--wrap=scrub_report)
 target_link_options(test_store_base PRIVATE LINKER:--wrap=fsync)
 target_link_options(test_store_queues PRIVATE LINKER:--wrap=rows_get_in,--wrap=rows_walk_in)

@@ -376,3 +376,9 @@ enum resp_parse resp_parse(struct resp_parser *p, const char *buf, size_t len, s
     assert(p->pos <= len);
     return buf[0] == '*' ? multi_parse(p, buf, len, ret_used) : inline_parse(p, buf, len, ret_used);
 }
+
+void resp_parser_move(struct resp_parser *p, const char *buf)
+{
+    if (buf[0] == '*')
+        args_point_into(p, buf);
+}

@@ -173,9 +173,9 @@ static const struct config_setting settings[] = {
      "The memory for the keys that this node's clients cache with CLIENT TRACKING. At the limit, the node invalidates "
      "the keys that were read least recently."},
     {"max_queue_bytes", GROUP_LIMITS, SETTING_BYTES, false, FIELD(max_queue_bytes), 1 * MIB, 64 * GIB, "256m",
-     "The maximum total size of the commands that wait for the cluster on this node. Further commands fail with "
-     "OVERLOADED. It must be at least max_request_bytes. The node uses at most an eighth of its "
-     "memory, or what one request needs."},
+     "The maximum memory for the commands that wait for the cluster on this node. Pipelines pause at half of it, and "
+     "further commands fail with OVERLOADED. It must be at least max_request_bytes. The node uses at most an eighth of "
+     "its memory, or what one request needs."},
 
     {"cache_bytes", GROUP_STORAGE, SETTING_BYTES, false, FIELD(cache_bytes), 1 * MIB, 4096 * GIB, "",
      "The maximum memory for the cache of the state file. The data set can be larger than the cache. With many TTLs, "

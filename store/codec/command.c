@@ -142,11 +142,6 @@ void batch_set_identity(uint8_t *batch, uint64_t identity)
     little_put_u64(batch + BATCH_AT_VALUE_MAX, identity);
 }
 
-void batch_set_seq(uint8_t *batch, uint64_t seq)
-{
-    little_put_u64(batch + BATCH_AT_SEQ, seq);
-}
-
 void batch_set_value_max(uint8_t *batch, uint64_t bytes)
 {
     assert(bytes <= UINT32_MAX);

@@ -482,7 +482,6 @@ void batch_set_count(uint8_t *batch, uint32_t n);
 void batch_set_level(uint8_t *batch, unsigned level);
 /* Only for a batch without commands that raises the level to LEVEL_THIRD or higher. */
 void batch_set_identity(uint8_t *batch, uint64_t identity);
-void batch_set_seq(uint8_t *batch, uint64_t seq);
 void batch_set_value_max(uint8_t *batch, uint64_t bytes);
 #define BATCH_VALUE_BYTES_MAX (8u << 20) /* The default. */
 #define BATCH_BUDGET_UNIT 128

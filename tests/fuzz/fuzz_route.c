@@ -9,20 +9,15 @@
 
 #define STEPS_MAX 200
 
-struct conn {
-    unsigned refs;
-    uint64_t asked, answered;
-};
-
 struct replica {
     bool ready, link, reserve;
     uint64_t leader, term, ticket, last;
 };
 
 static struct replica replica;
-static struct conn conn;
-static struct requests requests;
-static uint64_t now_ms;
+static struct pipeline pipeline;
+static struct requests *q;
+static uint64_t time_ms, n_replies, n_refs;
 
 /* ---- In place of replica.c ---- */
 
@@ -113,86 +108,42 @@ void replica_send(struct replica *r, uint64_t peer, uint8_t kind, const void *he
 
 /* ---- In place of conn.c and node.c ---- */
 
-/* A request that was read when the clock began: its phases have no holes and do not overlap. */
-static void check_phases(void)
+static void on_reply(struct pipeline *p, const struct request *r, const struct request_result *result)
 {
-    struct phases p;
+    struct phases phases = pipeline_phases(r, result);
     uint64_t sum = 0;
-    requests_phases(&requests, 0, &p);
+    (void)p;
     for (unsigned i = 0; i < PHASES_N; i++)
-        sum += p.us[i];
-    fuzz_must(sum == requests_now_us(&requests), "phases add up");
+        sum += phases.us[i];
+    fuzz_must(sum == result->now_us - r->begun_us, "phases add up");
+    fuzz_must(result->failure != REQUEST_OK ||
+                  outcome_span(result->outcome.base, result->outcome.len) == result->outcome.len,
+              "an answer is one whole outcome");
+    fuzz_must(r->serial == ++n_replies, "replies are in order");
 }
 
-static void conn_answer(struct conn *c, const uint8_t *outcome, size_t len)
+static bool has_client(struct pipeline *p)
 {
-    check_phases();
-    fuzz_must(outcome_span(outcome, len) == len, "an answer is one whole outcome");
-    c->answered++;
+    (void)p;
+    return n_replies == 0;
 }
 
-static uint64_t conn_turn_ends_ms(const struct conn *c)
+static void on_ref(struct pipeline *p)
 {
-    (void)c;
-    return 0;
+    (void)p;
+    fuzz_must(n_refs++ == 0, "a pipeline has one reference");
 }
 
-static void conn_fail(struct conn *c, enum request_failure why)
+static void on_unref(struct pipeline *p)
 {
-    check_phases();
-    fuzz_must(why <= REQUEST_STOPPING || why == REQUEST_OVERLOADED, "a failure has a reason");
-    c->answered++;
+    (void)p;
+    fuzz_must(n_refs-- == 1, "what is let go was held");
 }
-
-static struct conn *conn_ref(struct conn *c)
-{
-    c->refs++;
-    return c;
-}
-
-static void conn_unref(struct conn *c)
-{
-    fuzz_must(c->refs > 0, "what is let go was held");
-    c->refs--;
-}
-
-/* Nobody is subscribed. */
-static void conn_message(struct conn *c, enum topic_kind kind, struct bytes topic, struct bytes channel,
-                         struct bytes message)
-{
-    (void)c;
-    (void)kind;
-    (void)topic;
-    (void)channel;
-    (void)message;
-    fuzz_must(false, "messages are for subscribers");
-}
-
-static bool conn_waits(struct conn *c)
-{
-    return c->answered == 0;
-}
-
-static void conn_moved_to_writes(struct conn *c)
-{
-    (void)c;
-}
-
-static const struct conn_calls conns = {
-    .answer = conn_answer,
-    .fail = conn_fail,
-    .turn_ends_ms = conn_turn_ends_ms,
-    .message = conn_message,
-    .waits = conn_waits,
-    .moved_to_writes = conn_moved_to_writes,
-    .ref = conn_ref,
-    .unref = conn_unref,
-};
 
 static uint64_t get_now(void *ctx)
 {
     (void)ctx;
-    return now_ms;
+    return time_ms;
 }
 
 /* ---- Steps ---- */
@@ -200,12 +151,13 @@ static uint64_t get_now(void *ctx)
 static void ask(bool write, uint8_t op)
 {
     static const struct bytes args[2] = {{(const uint8_t *)"k", 1}, {(const uint8_t *)"v", 1}};
-    struct buf *b = write ? requests_write_buf(&requests) : requests_read_buf(&requests);
-    long at = command_add(b, write ? (op % 2 == 0 ? OP_SET : OP_DEL) : OP_GET, 0, NULL, 0, args, write ? 2 : 1);
-    fuzz_must(at >= 0, "memory suffices");
-    int rc =
-        write ? requests_write(&requests, &conn, at, now_ms + 100) : requests_read(&requests, &conn, at, now_ms + 100);
-    conn.asked += rc == 0;
+    struct request *r = request_new(q);
+    fuzz_must(r != NULL, "memory suffices");
+    command_add(&r->bytes, write ? (op % 2 == 0 ? OP_SET : OP_DEL) : OP_GET, 0, NULL, 0, args, write ? 2 : 1);
+    r->command_len = r->bytes.len;
+    r->path = write ? PATH_LOG : PATH_READ;
+    r->begun_us = time_ms;
+    pipeline_submit(&pipeline, r);
 }
 
 /* A head of u64s that may fit something under way. */
@@ -234,9 +186,7 @@ static void forward_some(struct fuzz_input *in)
     size_t n = some_commands(in, &b);
     batch_set_count(b.base, (uint32_t)(n + (fuzz_take(in, 1) == 255)));
     uint8_t *copy = fuzz_copy(b.base, b.len);
-    route_message(&requests, 2, PEER_FORWARD, copy, b.len);
-    free(copy);
-    buf_release(&b);
+    requests_receive(q, 2, PEER_FORWARD, bytes_at(copy, b.len); free(copy); buf_release(&b));
 }
 
 static void ask_reads(struct fuzz_input *in)
@@ -252,9 +202,7 @@ static void ask_reads(struct fuzz_input *in)
     memcpy(frame, head, 16);
     if (b.len > 0)
         memcpy(frame + 16, b.base, b.len);
-    route_message(&requests, 2, PEER_READS, frame, 16 + b.len);
-    free(frame);
-    buf_release(&b);
+    requests_receive(q, 2, PEER_READS, bytes_at(frame, 16 + b.len); free(frame); buf_release(&b));
 }
 
 static void answer_some(struct fuzz_input *in, uint8_t kind)
@@ -269,9 +217,8 @@ static void answer_some(struct fuzz_input *in, uint8_t kind)
     memcpy(frame, head, 16);
     if (out.len > 0)
         memcpy(frame + 16, out.base, out.len);
-    route_message(&requests, 2 + fuzz_take(in, 1) % 2, kind, frame, 16 + out.len);
-    free(frame);
-    outcome_buf_release(&out);
+    requests_receive(q, 2 + fuzz_take(in, 1) % 2, kind, bytes_at(frame, 16 + out.len); free(frame);
+                     outcome_buf_release(&out));
 }
 
 static void raw_frame(struct fuzz_input *in, uint8_t kind, size_t head_numbers)
@@ -282,8 +229,7 @@ static void raw_frame(struct fuzz_input *in, uint8_t kind, size_t head_numbers)
     memcpy(frame + at, bytes, len);
     free(bytes);
     uint8_t *copy = fuzz_copy(frame, at + len);
-    route_message(&requests, 2, kind, copy, at + len);
-    free(copy);
+    requests_receive(q, 2, kind, bytes_at(copy, at + len); free(copy));
 }
 
 static void change_route(struct fuzz_input *in)
@@ -296,7 +242,7 @@ static void change_route(struct fuzz_input *in)
                                .term = how / 32,
                                .ticket = replica.ticket + 1,
                                .last = replica.last};
-    route_changed(&requests);
+    requests_route_changed(q);
 }
 
 static void step(struct fuzz_input *in)
@@ -310,7 +256,7 @@ static void step(struct fuzz_input *in)
         ask(false, 0);
         break;
     case 2:
-        route_flush(&requests);
+        requests_flush(q);
         break;
     case 3:
         change_route(in);
@@ -334,17 +280,17 @@ static void step(struct fuzz_input *in)
         raw_frame(in, (const uint8_t[]){PEER_REFUSED, PEER_INDEX, PEER_INDEX_WANTED}[what / 14 % 3], 3);
         break;
     case 10:
-        route_read_ready(&requests, fuzz_take(in, 1), fuzz_take(in, 1) % 2 == 0);
+        requests_read_ready(q, fuzz_take(in, 1), fuzz_take(in, 1) % 2 == 0);
         break;
     case 11:
-        now_ms += fuzz_take(in, 1);
-        requests_expire(&requests, now_ms);
+        time_ms += fuzz_take(in, 1);
+        deadlines_expire(q);
         break;
     case 12:
-        requests_skipped(&requests, fuzz_take(in, 1) % 8);
+        writes_skip(q, fuzz_take(in, 1) % 8);
         break;
     default:
-        route_gap(&requests);
+        route_retry_later(q);
     }
 }
 
@@ -357,29 +303,38 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
         stores[level] = fuzz_store_open_twin(NULL);
         fuzz_store_raise(stores[level], level);
     }
-    struct store *store = stores[level];
-    replica = (struct replica){.leader = 2, .term = 1, .link = true, .reserve = true};
-    conn = (struct conn){0};
-    now_ms = 1000;
-    requests = (struct requests){.bytes_max = 1 << 20,
-                                 .dirty_bytes_max = 1 << 20,
-                                 .now_ms = get_now,
-                                 .now_us = get_now,
-                                 .stamp = leave_unstamped,
-                                 .clock_ms = get_now,
-                                 .log = log_nothing};
+    static const struct pipeline_calls calls = {on_reply, has_client, on_ref, on_unref};
     static struct listeners listeners;
-    listeners_init(&listeners, store, &conns);
-    requests.listeners = &listeners;
-    requests.conns = &conns;
-    requests_init(&requests, &replica, store, 1, 1);
-    for (int i = 0; i < STEPS_MAX && in.left > 0; i++)
+    struct requests_owner owner = {.replica = &replica,
+                                   .store = stores[level],
+                                   .listeners = &listeners,
+                                   .id = 1,
+                                   .start = 1,
+                                   .queue_bytes_max = 1 << 20,
+                                   .dirty_bytes_max = 1 << 20,
+                                   .budgets = REQUESTS_BUDGETS,
+                                   .now_ms = get_now,
+                                   .now_us = get_now,
+                                   .clock_ms = get_now,
+                                   .stamp = leave_unstamped,
+                                   .log = log_nothing};
+    replica = (struct replica){.leader = 2, .term = 1, .link = true, .reserve = true};
+    n_replies = 0;
+    time_ms = 1000;
+    listeners_init(&listeners, owner.store, NULL);
+    q = requests_open(&owner);
+    fuzz_must(q != NULL, "memory suffices");
+    pipeline = (struct pipeline){q, &calls, 100};
+    for (int i = 0; i < STEPS_MAX && in.left > 0; i++) {
         step(&in);
-    requests_stop(&requests);
-    requests_expire(&requests, now_ms + 1000);
-    fuzz_must(conn.answered == conn.asked, "every request is answered exactly once");
-    requests_release(&requests);
+        requests_check(q);
+    }
+    requests_stop(q);
+    time_ms += 1000;
+    deadlines_expire(q);
+    requests_flush(q);
+    fuzz_must(n_replies == pipeline.n_submitted && n_refs == 0, "every request is answered exactly once");
+    requests_close(q);
     listeners_release(&listeners);
-    fuzz_must(conn.refs == 0, "and its connection is let go");
     return 0;
 }

@@ -1,5 +1,7 @@
-/* clients.c - see clients.h. The functions that requests.c expects of conn.c are here. */
+/* clients.c - see clients.h. Each connection is a pipeline, as in node/server/conn/. */
 #include "tests/sim/clients.h"
+#include "node/server/dispatch/reply.h"
+#include "node/server/requests/pipeline.h"
 #include "tests/sim/checks.h"
 #include "tests/sim/long_scripts.h"
 #include "tests/sim/members.h"
@@ -25,9 +27,8 @@
 #define EPHEMERAL_PERCENT 25
 #define ANY_PERCENT 4 /* They take three times as long as others. */
 
-enum queue { QUEUE_WRITES, QUEUE_READS };
-
-struct conn { /* What requests.c sees. */
+struct conn {
+    struct pipeline pipeline;
     unsigned refs;
     int client; /* -1: the client has gone away. */
 };
@@ -38,8 +39,6 @@ struct client {
     bool calling;      /* under way to its node. */
     int node;
     struct op *first, **last;
-    unsigned unanswered; /* Of the ops, from the first on; those behind are held back. */
-    enum queue queue;    /* Which one they are in. */
 };
 static struct client clients[CLIENTS];
 static bool quiet;
@@ -59,35 +58,31 @@ const struct workload *const workloads[] = {
     &work_ephemeral, &work_members,  &work_zset,   &work_stream, &work_queue,  &work_flow,
     &work_workflow,  &work_schedule, &work_pubsub, &work_deploy, &work_script, NULL};
 
-static struct conn *sim_conn_ref(struct conn *c)
+static void conn_ref(struct pipeline *p)
 {
-    c->refs++;
-    return c;
+    ((struct conn *)p)->refs++;
 }
 
-static void sim_conn_unref(struct conn *c)
+static void conn_unref(struct pipeline *p)
 {
-    if (--c->refs == 0)
-        free(c);
+    if (--((struct conn *)p)->refs == 0)
+        free(p);
 }
 
-static bool sim_conn_waits(struct conn *c)
+static bool has_client(struct pipeline *p)
 {
-    if (c->client < 0)
-        return false;
-    clients[c->client].first->queued_order = clients_order();
-    return true;
-}
-
-static void sim_conn_moved_to_writes(struct conn *c)
-{
+    const struct conn *c = (struct conn *)p;
     if (c->client >= 0)
-        clients[c->client].queue = QUEUE_WRITES;
+        clients[c->client].first->queued_order = clients_order();
+    return c->client >= 0;
 }
+
+static void on_reply(struct pipeline *p, const struct request *r, const struct request_result *result);
+static const struct pipeline_calls calls = {on_reply, has_client, conn_ref, conn_unref};
 
 static struct requests *requests_at(int i)
 {
-    return &nodes[i].cluster->requests;
+    return nodes[i].cluster->requests;
 }
 
 uint64_t clients_answers(void)
@@ -113,9 +108,8 @@ static void leave(int k)
 {
     struct client *c = &clients[k];
     c->conn->client = -1;
-    sim_conn_unref(c->conn);
+    conn_unref(&c->conn->pipeline);
     c->conn = NULL;
-    c->unanswered = 0;
     think(k);
 }
 
@@ -139,10 +133,8 @@ static void end_op(struct op *op, enum op_end how)
 static void hang_up(int k)
 {
     struct client *c = &clients[k];
-    while (c->first != NULL) {
-        struct op *op = pop(c);
-        end_op(op, op->held ? OP_REFUSED : OP_UNKNOWN);
-    }
+    while (c->first != NULL)
+        end_op(pop(c), OP_UNKNOWN);
     leave(k);
 }
 
@@ -152,17 +144,18 @@ static void notice(struct event *e)
     int node = (int)e->a;
     memcpy(&conn, e->bytes, sizeof conn);
     if (node_counts(&nodes[node])) {
-        requests_gone(requests_at(node), conn);
+        pipeline_abandon(&conn->pipeline);
         node_wants_turn(node);
     }
-    sim_conn_unref(conn);
+    conn_unref(&conn->pipeline);
 }
 
 /* Its client may have asked elsewhere by then. */
 static void notice_late(const struct client *c)
 {
     struct event *e = world_in(below(CHANCE_HANGUPS, NOTICED_LATE_US), -1, notice);
-    struct conn *conn = sim_conn_ref(c->conn);
+    struct conn *conn = c->conn;
+    conn->refs++;
     e->a = (uint64_t)c->node;
     e->len = sizeof conn; /* Not a number of the event: those count in the digest. */
     e->bytes = must(malloc(e->len));
@@ -183,7 +176,7 @@ static void lose_patience(struct event *e)
         notice_late(c);
         c->first->left_queue = c->first->queued_order != 0;
     } else {
-        requests_gone(q, c->conn);
+        pipeline_abandon(&c->conn->pipeline);
         c->first->left_queue = requests_n_waiting(q) < waiting;
     }
     say("client %d, %s: hangs up%s", k, c->work->name, c->first->left_queue ? " while it waits" : "");
@@ -193,50 +186,16 @@ static void lose_patience(struct event *e)
 
 /* ---- Asking ---- */
 
-/* 0, or requests' refusal. */
-static int ask(struct client *c, struct op *op)
+static void ask(struct client *c, struct op *op)
 {
-    struct requests *q = requests_at(c->node);
-    enum queue queue = op->is_write ? QUEUE_WRITES : QUEUE_READS;
-    if (c->unanswered > 0)
-        queue = c->queue;
-    struct buf *buf = queue == QUEUE_WRITES ? requests_write_buf(q) : requests_read_buf(q);
+    struct request *r = must(request_new(requests_at(c->node)));
     words_node = c->node;
-    long at = op->work->encode(op, buf);
-    c->unanswered++;
+    op->work->encode(op, &r->bytes);
+    r->command_len = r->bytes.len;
+    r->path = op->is_write ? PATH_LOG : PATH_READ;
+    r->begun_us = requests_now_us(requests_at(c->node));
     calm_writes[c->node].asked += op->is_write;
-    c->queue = queue;
-    int rc = queue == QUEUE_WRITES ? requests_write(q, c->conn, at, op->deadline_ms)
-                                   : requests_read(q, c->conn, at, op->deadline_ms);
-    if (rc != 0)
-        c->unanswered--;
-    return rc;
-}
-
-static bool must_wait(const struct client *c, const struct op *op)
-{
-    return c->unanswered > 0 && op->is_write && c->queue == QUEUE_READS;
-}
-
-/* Ask what is held back, as far as the rules allow. */
-static void ask_held(int k)
-{
-    struct client *c = &clients[k];
-    struct op *op = c->first;
-    for (unsigned i = 0; i < c->unanswered; i++)
-        op = op->next;
-    while (op != NULL && !must_wait(c, op)) {
-        struct op *next = op->next;
-        op->held = false;
-        if (ask(c, op) != 0) {
-            op->held = true;
-            if (c->unanswered > 0)
-                return; /* A refusal must not overtake answers. */
-            end_op(pop(c), OP_REFUSED);
-        }
-        op = next;
-    }
-    node_wants_turn(c->node);
+    pipeline_submit(&c->conn->pipeline, r);
 }
 
 static void add_op(int k, uint64_t deadline_ms)
@@ -246,7 +205,6 @@ static void add_op(int k, uint64_t deadline_ms)
     op->work = c->work;
     op->client = k;
     op->node = c->node;
-    op->held = true;
     op->began_us = world.now_us;
     op->ask_order = clients_order();
     op->deadline_ms = deadline_ms;
@@ -267,14 +225,12 @@ static void burst_arrives(struct event *e)
     c->conn = must(calloc(1, sizeof *c->conn));
     c->conn->refs = 1;
     c->conn->client = k;
-    c->unanswered = 0;
-    /* One deadline for all: of a connection's requests, none may fail before an older one. */
-    uint64_t deadline_ms = node_now_us(&nodes[c->node]) / 1000 + between(CHANCE_CLIENTS, 300, 2000);
+    c->conn->pipeline = (struct pipeline){requests_at(c->node), &calls, between(CHANCE_CLIENTS, 300, 2000)};
     for (uint64_t n = between(CHANCE_CLIENTS, 1, c->work->burst_max); n > 0; n--)
-        add_op(k, deadline_ms);
-    ask_held(k);
-    if (c->first == NULL)
-        leave(k);
+        add_op(k, node_now_us(&nodes[c->node]) / 1000 + c->conn->pipeline.timeout_ms);
+    for (struct op *op = c->first; op != NULL; op = op->next)
+        ask(c, op);
+    node_wants_turn(c->node);
 }
 
 static void begin_burst(struct event *e)
@@ -298,38 +254,12 @@ static void begin_burst(struct event *e)
 
 /* ---- Answers ---- */
 
-/* The oldest unanswered operation of a connection; NULL when its client has gone or its node no longer counts. */
-static struct client *client_of(struct conn *conn)
+static void take_outcome(struct client *c, struct op *op, struct bytes outcome)
 {
-    if (conn->client < 0 || !node_counts(&nodes[clients[conn->client].node]))
-        return NULL;
-    struct client *c = &clients[conn->client];
-    if (c->unanswered == 0)
-        fail("client %d got an answer to nothing", conn->client);
-    return c;
-}
-
-static void answered(int k)
-{
-    struct client *c = &clients[k];
-    if (c->unanswered == 0)
-        ask_held(k);
-    if (c->first == NULL)
-        leave(k);
-}
-
-static void sim_conn_answer(struct conn *conn, const uint8_t *outcome, size_t len)
-{
-    struct client *c = client_of(conn);
-    if (c == NULL)
-        return;
-    int k = conn->client;
-    struct response r = response_of(outcome, len);
+    struct response r = response_of(outcome.base, outcome.len);
     answers++;
-    c->unanswered--;
-    struct op *op = pop(c);
-    trace((uint64_t)k << 32 ^ (uint64_t)r.head.n ^ (uint64_t)r.head.tag << 16 ^ op->ask_order);
-    say("client %d, %s: n%d answers its request %llu (%d, key %llu): %c %lld", k, op->work->name, c->node + 1,
+    trace((uint64_t)op->client << 32 ^ (uint64_t)r.head.n ^ (uint64_t)r.head.tag << 16 ^ op->ask_order);
+    say("client %d, %s: n%d answers its request %llu (%d, key %llu): %c %lld", op->client, op->work->name, c->node + 1,
         (unsigned long long)op->ask_order, op->kind, (unsigned long long)op->key, (int)r.head.tag, (long long)r.head.n);
     if (response_is_refusal(r, REFUSAL_SCRIPT_BLOCKED)) {
         end_op(op, OP_REFUSED); /* A crash or a cut link can come between the two announcements of a script. */
@@ -338,35 +268,38 @@ static void sim_conn_answer(struct conn *conn, const uint8_t *outcome, size_t le
         op->work->answered(op, r);
         free(op);
     }
-    answered(k);
 }
 
-/* No request has more time than its own. */
-static uint64_t sim_conn_turn_ends_ms(const struct conn *c)
+static void take_failure(struct client *c, struct op *op, enum request_failure why)
 {
-    (void)c;
-    return 0;
-}
-
-static void sim_conn_fail(struct conn *conn, enum request_failure why)
-{
-    static const char *const words[] = {"no leader", "no quorum", "no link",   "unknown",
-                                        "no space",  "stopping",  "unblocked", "unblocked by a client",
-                                        "overloaded"};
-    struct client *c = client_of(conn);
-    if (c == NULL)
-        return;
-    int k = conn->client;
-    c->unanswered--;
-    struct op *op = pop(c);
-    if (!op->is_write && why == REQUEST_UNKNOWN && c->queue == QUEUE_READS)
-        fail("client %d was told that the outcome of a read is unknown", k);
-    trace((uint64_t)k << 32 ^ (uint64_t)why);
-    say("client %d, %s: n%d fails its request %llu: %s", k, op->work->name, c->node + 1,
-        (unsigned long long)op->ask_order, words[why]);
+    struct buf text = {0};
+    if (why == REQUEST_UNKNOWN && !op->is_write && !c->conn->pipeline.sends_to_log)
+        fail("client %d was told that the outcome of a read is unknown", op->client);
+    trace((uint64_t)op->client << 32 ^ (uint64_t)why);
+    reply_failure(&text, requests_at(c->node), why);
+    say("client %d, %s: n%d fails its request %llu: %.*s", op->client, op->work->name, c->node + 1,
+        (unsigned long long)op->ask_order, (int)text.len - 3, text.text + 1);
+    buf_release(&text);
     op->unblocked = why == REQUEST_UNBLOCKED;
     end_op(op, why == REQUEST_UNKNOWN || why == REQUEST_UNBLOCKED ? OP_UNKNOWN : OP_REFUSED);
-    answered(k);
+}
+
+static void on_reply(struct pipeline *p, const struct request *r, const struct request_result *result)
+{
+    int k = ((struct conn *)p)->client;
+    (void)r;
+    if (k < 0 || !node_counts(&nodes[clients[k].node]))
+        return;
+    struct client *c = &clients[k];
+    if (c->first == NULL)
+        fail("client %d got an answer to nothing", k);
+    if (result->failure == REQUEST_OK)
+        take_outcome(c, pop(c), result->outcome);
+    else
+        take_failure(c, pop(c), result->failure);
+    if (c->first == NULL)
+        leave(k);
+    node_wants_turn(c->node);
 }
 
 void clients_node_ended(int i)
@@ -388,11 +321,14 @@ void clients_check_deadlines(int i)
     uint64_t now_ms = node_now_us(n) / 1000;
     for (int k = 0; k < CLIENTS; k++) {
         const struct client *c = &clients[k];
-        if (c->conn == NULL || c->node != i || c->first == NULL || c->first->held)
+        if (c->conn == NULL || c->node != i || c->first == NULL)
             continue;
+        const struct pipeline *p = &c->conn->pipeline;
         /* What it waits for it may have begun to wait for when it woke up. */
         uint64_t from_ms = c->first->deadline_ms > n->awake_ms ? c->first->deadline_ms : n->awake_ms;
-        bool reads_long = long_reads_queue_of(requests_at(i), c->conn) != NULL;
+        if (p->answered_ms != 0 && p->answered_ms + p->timeout_ms > from_ms)
+            from_ms = p->answered_ms + p->timeout_ms;
+        bool reads_long = p->long_read.request != NULL;
         for (struct op *later = c->first->next; reads_long && later != NULL; later = later->next)
             if (later->deadline_ms < now_ms) /* Replies keep their order. */
                 later->deadline_ms = now_ms;
@@ -617,14 +553,4 @@ struct bytes padded(uint64_t number)
     return bytes_at(text, len + more);
 }
 
-const struct conn_calls clients_conns = {
-    .answer = sim_conn_answer,
-    .fail = sim_conn_fail,
-    .turn_ends_ms = sim_conn_turn_ends_ms,
-    .message = subscriber_message,
-    .missed_messages = subscriber_missed_messages,
-    .waits = sim_conn_waits,
-    .moved_to_writes = sim_conn_moved_to_writes,
-    .ref = sim_conn_ref,
-    .unref = sim_conn_unref,
-};
+const struct conn_calls clients_conns = {.message = subscriber_message, .missed_messages = subscriber_missed_messages};

@@ -1,6 +1,5 @@
 /* clients.h - clients with connections to nodes, issuing the operations that workloads make. A connection may have
- * several requests unanswered, in the order rules of node/server/conn/conn.c: a read behind writes rides with them, a write
- * behind reads waits. A workload says what to ask, and judges what is answered. */
+ * several requests unanswered. A workload says what to ask, and judges what is answered. */
 #pragma once
 #include "store/codec/command.h"
 #include "tests/sim/response.h"
@@ -17,7 +16,7 @@ struct op {
     struct op *next;
     const struct workload *work;
     int client, node;
-    bool is_write, held;
+    bool is_write;
     bool remembered;                /* By a session: it may be asked again. */
     bool left_queue;                /* It waited for a lock or a list when its client hung up. */
     bool unblocked;                 /* It was told that it waits no more. */

@@ -322,7 +322,7 @@ static void set_quota(uint64_t bytes)
     say("the data quota is %llu bytes", (unsigned long long)bytes);
     for (int i = 0; i < n_nodes; i++)
         if (nodes[i].up)
-            admission_set_quota(&nodes[i].cluster->requests, bytes);
+            requests_set_quota(nodes[i].cluster->requests, bytes);
 }
 
 static void raise_quota(struct event *e)

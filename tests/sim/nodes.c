@@ -87,10 +87,14 @@ static void turn(struct event *e)
     n->turn_due = false;
     apply(n);
     cluster_flush(n->cluster);
-    if (route_has_reads(&n->cluster->requests)) /* Entries are applied between two slices of a long read. */
+    requests_check(n->cluster->requests);
+    uint64_t wait_ms = requests_wait_ms(n->cluster->requests), at_us = world.now_us + 1000 * wait_ms;
+    if (wait_ms == 0) { /* Entries are applied between two slices of a long read. */
         world_in(below(CHANCE_BUDGETS, SLICE_GAP_US), e->node, take_another_turn);
-    if (deferral_left_ms(&n->cluster->requests) != UINT64_MAX)
-        world_in(1000 * (deferral_left_ms(&n->cluster->requests) + 1), e->node, take_another_turn);
+    } else if (wait_ms < REQUESTS_TICK_MS && (n->timer_us <= world.now_us || at_us < n->timer_us)) {
+        n->timer_us = at_us;
+        world_in(1000 * wait_ms, e->node, take_another_turn);
+    }
 }
 
 void node_wants_turn(int i)
@@ -292,7 +296,7 @@ static void heal(struct event *e)
     char error[256], name[STORE_QUARANTINE_NAME_MAX];
     uint64_t index = store_applied(n->cluster->store);
     int rc = replica_transfer(n->cluster->replica, 0);
-    bool in_flight = rc == 0 || rc == REPLICA_EBUSY || !requests_idle(&n->cluster->requests);
+    bool in_flight = rc == 0 || rc == REPLICA_EBUSY || !requests_idle(n->cluster->requests);
     if ((e->a < DRAIN_TRIES && in_flight) || replica_begins_log(n->cluster->replica)) {
         world_in(20000, e->node, heal)->a = e->a + 1;
         return;
@@ -439,7 +443,6 @@ static void keep_house(struct event *e)
     if (n->paused_until_us + AWAKE_US >= world.now_us)
         n->awake_ms = node_now_us(n) / 1000;
     clients_check_deadlines(e->node);
-    requests_expire(&c->requests, node_now_us(n) / 1000);
     if (percent(CHANCE_DISKS, profile.flush_percent))
         store_checkpoint_soon(c->store);
     cluster_housekeep(c);
@@ -501,7 +504,8 @@ static struct requests_budgets draw_small_budgets(void)
 {
     return (struct requests_budgets){.entry = (uint32_t)between(CHANCE_BUDGETS, 2, 16) * BATCH_BUDGET_UNIT,
                                      .reads = (uint32_t)between(CHANCE_BUDGETS, 100, 800),
-                                     .free_read = (uint32_t)between(CHANCE_BUDGETS, 1, 90)};
+                                     .free_read = (uint32_t)between(CHANCE_BUDGETS, 1, 90),
+                                     .replay_bytes = REQUESTS_BUDGETS.replay_bytes};
 }
 
 static int open_cluster(struct sim_node *n, char error[256])
@@ -557,9 +561,9 @@ static int open_cluster(struct sim_node *n, char error[256])
     memcpy(o.replica.cluster_id, cluster_id, sizeof cluster_id);
     int rc = cluster_open(n->cluster, &o, error);
     if (rc == 0 && nodes_have_small_budgets())
-        n->cluster->requests.budgets = draw_small_budgets();
+        n->cluster->for_requests.budgets = draw_small_budgets();
     if (rc == 0 && world.seed % 7 < 2) /* Scripts then often wait for the entries before them. */
-        n->cluster->requests.proposer.replay_bytes_max = world.seed % 7 * 500;
+        n->cluster->for_requests.budgets.replay_bytes = world.seed % 7 * 500;
     return rc;
 }
 
@@ -673,7 +677,7 @@ static void tear_down(struct sim_node *n)
     while (replica_busy(n->cluster->replica)) /* One job's end may be the next one's beginning. */
         fakedisk_run_one(n->disk, IO_LANE_SPARE);
     barriers_release(&n->cluster->barriers);
-    requests_release(&n->cluster->requests);
+    requests_close(n->cluster->requests);
     listeners_release(&n->cluster->listeners);
     replica_close(n->cluster->replica);
     store_abandon(n->cluster->store);

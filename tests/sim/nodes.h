@@ -42,6 +42,7 @@ struct sim_node {
     uint64_t applies_us; /* Until then it has no time to apply entries. */
     uint64_t turn_us;    /* When the turn began in which it was stalled; 0: in none. */
     bool turn_due;
+    uint64_t timer_us; /* When a delayed batch next needs a turn. */
 
     struct {
         uint64_t long_at_ms[NODES_MAX]; /* When the script that a peer has announced becomes long; 0: none runs. */

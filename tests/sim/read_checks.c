@@ -1,6 +1,6 @@
 /* read_checks.c - see read_checks.h. The linker routes the daemon's calls through the wrappers here. */
 #include "tests/sim/read_checks.h"
-#include "store/base/little.h"
+#include "node/server/requests/requests_internal.h"
 #include "tests/sim/checks.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/peek.h"
@@ -11,14 +11,14 @@
 #define REQUESTS_KEPT 64 /* For each node. Older requests go unchecked. */
 
 /* A ticket for a round, or the id of a request for a read index, and what any node had applied when it was made. */
-struct request {
+struct read_request {
     uint64_t id, applied;
 };
 
-static struct request rounds[NODES_MAX][REQUESTS_KEPT], indexes[NODES_MAX][REQUESTS_KEPT];
+static struct read_request rounds[NODES_MAX][REQUESTS_KEPT], indexes[NODES_MAX][REQUESTS_KEPT];
 
 WRAPPED(replica_read);
-WRAPPED(route_read_ready);
+WRAPPED(requests_read_ready);
 WRAPPED(replica_send);
 
 void read_checks_begin(void)
@@ -36,7 +36,7 @@ static int node_of(const struct replica *r)
     return -1;
 }
 
-static void note(struct request kept[REQUESTS_KEPT], uint64_t id)
+static void note(struct read_request kept[REQUESTS_KEPT], uint64_t id)
 {
     uint64_t applied = 0;
     for (int i = 0; i < n_nodes; i++)
@@ -45,12 +45,12 @@ static void note(struct request kept[REQUESTS_KEPT], uint64_t id)
     /* A new leader commits its no-op while the old leader's lease may still hold. That entry changes no data. */
     if (profile.lease_ms > 0 && applied > checks_last_batch())
         applied = checks_last_batch();
-    kept[id % REQUESTS_KEPT] = (struct request){id, applied};
+    kept[id % REQUESTS_KEPT] = (struct read_request){id, applied};
 }
 
-static void check(const struct request kept[REQUESTS_KEPT], uint64_t id, int leader, uint64_t index)
+static void check(const struct read_request kept[REQUESTS_KEPT], uint64_t id, int leader, uint64_t index)
 {
-    const struct request *request = &kept[id % REQUESTS_KEPT];
+    const struct read_request *request = &kept[id % REQUESTS_KEPT];
     if (request->id == id && index < request->applied)
         fail("n%d confirms reads at index %llu, but entry %llu was applied before they began", leader + 1,
              (unsigned long long)index, (unsigned long long)request->applied);
@@ -64,12 +64,12 @@ int __wrap_replica_read(struct replica *r, uint64_t *ret_ticket)
     return rc;
 }
 
-void __wrap_route_read_ready(struct requests *q, uint64_t ticket, bool ok)
+void __wrap_requests_read_ready(struct requests *q, uint64_t ticket, bool ok)
 {
     int i = node_of(q->replica);
     if (ok && i >= 0)
         check(rounds[i], ticket, i, peek_applied(q->replica));
-    __real_route_read_ready(q, ticket, ok);
+    __real_requests_read_ready(q, ticket, ok);
 }
 
 void __wrap_replica_send(struct replica *r, uint64_t peer, uint8_t kind, const void *head, size_t head_len,

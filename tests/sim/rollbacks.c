@@ -36,7 +36,7 @@ static void write_entries(uint64_t n)
     for (; n > 0; n--) {
         expect(all_have_committed, "around a rollback, the running nodes do not commit");
         int leader = nodes_leader();
-        requests_post(&nodes[leader].cluster->requests, OP_DEL, NULL, 0, (struct bytes){padding, sizeof padding});
+        requests_post(nodes[leader].cluster->requests, OP_DEL, NULL, 0, (struct bytes){padding, sizeof padding});
         node_wants_turn(leader);
         world_run(world.now_us + 20000, hooks);
     }

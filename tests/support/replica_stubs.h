@@ -17,6 +17,12 @@ bool replica_awaits_state(const struct replica *r)
     return false;
 }
 
+bool replica_log_is_full(struct replica *r)
+{
+    (void)r;
+    return false;
+}
+
 uint64_t replica_free_bytes(const struct replica *r)
 {
     return replica_has_reserve(r) ? UINT64_MAX : 0;

@@ -4,12 +4,12 @@
 #include <unistd.h>
 
 struct replica replica;
-static struct requests requests;
-struct requests *const q = &requests;
+struct requests_owner owner;
+struct requests *q;
 struct conn a, b, c;
 static struct listeners listeners;
 static char dir[32];
-uint64_t now_ms;
+uint64_t time_ms;
 uint64_t look_us;
 char told[256];
 
@@ -125,72 +125,45 @@ static void write_down(const struct conn *conn, const char *what)
     snprintf(told + len, sizeof told - len, "%c %s; ", conn->name, what);
 }
 
-static void conn_answer(struct conn *conn, const uint8_t *outcome, size_t len)
+static void on_reply(struct pipeline *p, const struct request *r, const struct request_result *result)
 {
+    static const char *const words[REQUEST_DIVERGED + 1] = {
+        [REQUEST_NO_SPACE] = "no space", [REQUEST_OVERLOADED] = "overloaded", [REQUEST_UNKNOWN] = "unknown",
+        [REQUEST_FLOODED] = "flooded",   [REQUEST_QUEUE_FULL] = "full",       [REQUEST_HEALING] = "healing"};
+    struct conn *conn = (struct conn *)p;
     struct outcome o;
     char number[32];
-    assert_true(outcome_next(outcome, len, &o) > 0);
+    assert_int_equal(r->serial, p->n_submitted - p->n);
+    if (result->failure != REQUEST_OK) {
+        write_down(conn, words[result->failure] != NULL ? words[result->failure] : "failed");
+        return;
+    }
+    assert_true(outcome_next(result->outcome.base, result->outcome.len, &o) > 0);
     snprintf(number, sizeof number, "%lld", (long long)o.n);
     conn->answers++;
     write_down(conn, number);
 }
 
-static uint64_t conn_turn_ends_ms(const struct conn *conn)
+static bool has_client(struct pipeline *p)
 {
-    return conn->turn_ends_ms;
-}
-
-static void conn_fail(struct conn *conn, enum request_failure why)
-{
-    write_down(conn, why == REQUEST_NO_SPACE     ? "no space"
-                     : why == REQUEST_OVERLOADED ? "overloaded"
-                     : why == REQUEST_UNKNOWN    ? "unknown"
-                                                 : "failed");
-}
-
-static struct conn *conn_ref(struct conn *conn)
-{
-    conn->refs++;
-    return conn;
-}
-
-static void conn_unref(struct conn *conn)
-{
-    assert_true(conn->refs > 0);
-    conn->refs--;
-}
-
-static void conn_message(struct conn *conn, enum topic_kind kind, struct bytes topic, struct bytes channel,
-                         struct bytes message)
-{
-    (void)conn;
-    (void)kind;
-    (void)topic;
-    (void)channel;
-    (void)message;
-    fail_msg("nobody is subscribed");
-}
-
-static bool conn_waits(struct conn *conn)
-{
-    (void)conn;
+    (void)p;
     return true;
 }
 
-static const struct conn_calls conns = {
-    .answer = conn_answer,
-    .fail = conn_fail,
-    .turn_ends_ms = conn_turn_ends_ms,
-    .message = conn_message,
-    .waits = conn_waits,
-    .ref = conn_ref,
-    .unref = conn_unref,
-};
+static void on_ref(struct pipeline *p)
+{
+    assert_int_equal(((struct conn *)p)->refs++, 0);
+}
+
+static void on_unref(struct pipeline *p)
+{
+    assert_int_equal(((struct conn *)p)->refs--, 1);
+}
 
 static uint64_t get_now(void *ctx)
 {
     (void)ctx;
-    return now_ms;
+    return time_ms;
 }
 
 uint64_t get_now_us(void *ctx)
@@ -198,7 +171,7 @@ uint64_t get_now_us(void *ctx)
     static uint64_t passed_us;
     (void)ctx;
     passed_us = look_us == 0 ? 0 : passed_us + look_us;
-    return 1000 * now_ms + passed_us;
+    return 1000 * time_ms + passed_us;
 }
 
 static void fail_quietly(void *ctx, int rc)
@@ -236,45 +209,62 @@ static void remove_store(void)
 int setup(void **state)
 {
     (void)state;
-    struct store *store = open_store();
-    a = (struct conn){.name = 'a'};
-    b = (struct conn){.name = 'b'};
-    c = (struct conn){.name = 'c'};
-    memset(&requests, 0, sizeof requests);
-    memset(&listeners, 0, sizeof listeners);
+    static const struct pipeline_calls calls = {on_reply, has_client, on_ref, on_unref};
     told[0] = '\0';
-    now_ms = 1;
+    time_ms = 1;
     look_us = 0;
-    requests.conns = &conns;
-    requests_init(q, &replica, store, SELF, START);
-    q->bytes_max = q->dirty_bytes_max = 1 << 20;
-    q->listeners = &listeners;
-    q->now_ms = q->clock_ms = get_now;
-    q->now_us = get_now_us;
-    q->stamp = leave_unstamped;
-    q->log = log_nothing;
-    q->store_failed = fail_quietly;
+    owner = (struct requests_owner){.replica = &replica,
+                                    .store = open_store(),
+                                    .listeners = &listeners,
+                                    .id = SELF,
+                                    .start = START,
+                                    .queue_bytes_max = 64 << 20,
+                                    .dirty_bytes_max = 1 << 20,
+                                    .budgets = REQUESTS_BUDGETS,
+                                    .now_ms = get_now,
+                                    .now_us = get_now_us,
+                                    .clock_ms = get_now,
+                                    .stamp = leave_unstamped,
+                                    .log = log_nothing,
+                                    .store_failed = fail_quietly};
+    listeners_init(&listeners, owner.store, NULL);
+    q = requests_open(&owner);
+    a = (struct conn){{q, &calls}, 'a'};
+    b = (struct conn){{q, &calls}, 'b'};
+    c = (struct conn){{q, &calls}, 'c'};
     return 0;
 }
 
 int teardown(void **state)
 {
     (void)state;
-    struct store *store = q->store;
-    requests_release(q);
-    store_abandon(store);
+    requests_check(q);
+    requests_close(q);
+    assert_int_equal(a.refs + b.refs + c.refs, 0);
+    listeners_release(&listeners);
+    store_abandon(owner.store);
     remove_store();
     blob_unref(replica.sent);
     replica = (struct replica){.sent = NULL};
     return 0;
 }
 
+void submit(struct conn *conn, enum request_path path, struct buf *command, uint64_t timeout_ms)
+{
+    struct request *r = request_new(q);
+    assert_true(buf_append(&r->bytes, command->base, command->len));
+    buf_release(command);
+    r->command_len = r->bytes.len;
+    r->path = path;
+    conn->pipeline.timeout_ms = timeout_ms;
+    pipeline_submit(&conn->pipeline, r);
+}
+
 void ask_read(struct conn *conn)
 {
-    static const struct bytes key = {(const uint8_t *)"k", 1};
-    long at = command_add(requests_read_buf(&requests), OP_GET, 0, NULL, 0, &key, 1);
-    assert_true(at >= 0);
-    assert_int_equal(requests_read(&requests, conn, at, now_ms + 100 * DEADLINE_MS), 0);
+    struct buf command = {0};
+    command_add(&command, OP_GET, 0, NULL, 0, &(struct bytes){(const uint8_t *)"k", 1}, 1);
+    submit(conn, PATH_READ, &command, 100 * DEADLINE_MS);
 }
 
 void receive(uint8_t kind, const uint64_t *numbers, size_t n, struct bytes rest)
@@ -284,7 +274,8 @@ void receive(uint8_t kind, const uint64_t *numbers, size_t n, struct bytes rest)
         little_put_u64(frame + 8 * i, numbers[i]);
     if (rest.len > 0)
         memcpy(frame + 8 * n, rest.base, rest.len);
-    route_message(q, LEADER, kind, frame, 8 * n + rest.len);
+    requests_receive(q, LEADER, kind, bytes_at(frame, 8 * n + rest.len));
+    requests_check(q);
     test_free(frame);
 }
 

@@ -16,9 +16,9 @@
 #define DEADLINE_MS 1000
 
 struct conn {
+    struct pipeline pipeline;
     char name;
     unsigned refs;
-    uint64_t turn_ends_ms;
     unsigned answers;
 };
 
@@ -35,9 +35,10 @@ struct replica {
 };
 
 extern struct replica replica;
-extern struct requests *const q;
+extern struct requests_owner owner;
+extern struct requests *q;
 extern struct conn a, b, c;
-extern uint64_t now_ms;
+extern uint64_t time_ms;
 extern uint64_t look_us; /* Passes with each reading of the finer clock. */
 extern char told[256];
 
@@ -45,6 +46,8 @@ int setup(void **state);
 int teardown(void **state);
 
 uint64_t get_now_us(void *ctx);
+/* Submits the command, which the caller has encoded into the buffer. Empties the buffer. */
+void submit(struct conn *conn, enum request_path path, struct buf *command, uint64_t timeout_ms);
 void ask_read(struct conn *conn);
 /* The node receives a frame of the other node: these numbers, and then the bytes. */
 void receive(uint8_t kind, const uint64_t *numbers, size_t n, struct bytes rest);

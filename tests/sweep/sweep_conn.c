@@ -8,7 +8,7 @@
 #include "tests/support/wire_expect.h"
 #include "tests/sweep/sweep.h"
 
-struct request {
+struct exchange {
     const char *bytes;
     bool varies; /* The answer is not the same each time. */
     char *want;  /* Learned from a session in which nothing fails. */
@@ -17,7 +17,7 @@ struct request {
 
 static const struct testbed_options one_node = {.seed = 1, .n_nodes = 1};
 static char big_set[100000];
-static struct request script[] = {
+static struct exchange script[] = {
     {"SET a 1\r\n"},
     {"GET a\r\n"},
     {"*3\r\n$3\r\nSET\r\n$1\r\nb\r\n$5\r\nhello\r\n"},
@@ -97,9 +97,9 @@ static void restore_may_fail(const bool *before)
 BOUND(true, int, conn_accept, (struct server * s, uv_stream_t *listener, bool tls_only), (s, listener, tls_only))
 BOUND(true, bool, conn_tick, (struct conn * c), (c))
 BOUND(true, void, conn_cron, (struct conn * c, uint64_t now_ms), (c, now_ms))
-BOUND(true, void, conn_answer, (struct conn * c, const uint8_t *outcome, size_t len), (c, outcome, len))
-BOUND(true, void, conn_fail, (struct conn * c, enum request_failure why), (c, why))
-BOUND(true, void, route_flush, (struct requests * q), (q))
+BOUND(true, void, batch_answer, (struct requests * q, struct batch *b, struct bytes outcomes, uint64_t at_us),
+      (q, b, outcomes, at_us))
+BOUND(true, void, requests_flush, (struct requests * q), (q))
 BOUND(true, void, listeners_end, (struct listeners * l, uint64_t own_seq), (l, own_seq))
 
 /* Raft and the store have their own sweeps, and a node may exit when they lack memory. */
@@ -166,7 +166,7 @@ static bool is_no_memory(const struct wire *c, size_t len)
     return len > sizeof word && memcmp(c->in.text, word, sizeof word - 1) == 0;
 }
 
-static void assert_answer(const struct wire *c, const struct request *r, size_t len)
+static void assert_answer(const struct wire *c, const struct exchange *r, size_t len)
 {
     bool right = r->varies ? c->in.text[0] != '-' : len == r->want_len && memcmp(c->in.text, r->want, len) == 0;
     if (!right)
@@ -175,7 +175,7 @@ static void assert_answer(const struct wire *c, const struct request *r, size_t 
 }
 
 /* False: the connection ended. */
-static bool ask(struct wire *c, const struct request *r)
+static bool ask(struct wire *c, const struct exchange *r)
 {
     wire_send_text(c, r->bytes);
     size_t len = reply_len(c);

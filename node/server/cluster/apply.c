@@ -2,7 +2,6 @@
  * the node that sent the batch. */
 #include "node/server/cluster/cluster_internal.h"
 #include "store/base/buf.h"
-#include "store/base/work.h"
 #include "store/dry_run.h"
 #include <endian.h>
 #include <stdio.h>
@@ -31,7 +30,7 @@ void apply_event(void *ctx, const struct store_event *e)
     struct cluster *c = ctx;
     char text[640];
     if (e->kind != STORE_LOCK_BROKEN) {
-        lock_waiters_changed(&c->requests.lock_waiters, e);
+        lock_waiters_changed(&c->listeners.lock_waiters, e);
         if (e->kind != STORE_ASKED_AGAIN)
             note_event(c, e);
         return;
@@ -64,50 +63,38 @@ static void log_mismatch(struct cluster *c, uint64_t index)
 
 static void apply_batch(struct cluster *c, uint64_t index, uint64_t term, const uint8_t *payload, size_t len)
 {
-    struct batch_header h;
-    enum store_applied became = STORE_APPLIED;
+    struct applied_entry e = {.index = index, .result = STORE_APPLIED};
+    const struct batch_header *h = &e.header;
     c->outcomes.len = 0;
     c->outcomes.failed = false;
     c->events_len = 0;
-    if (batch_header_decode(payload, len, &h) != 0) {
+    if (batch_header_decode(payload, len, &e.header) != 0) {
         c->owner.die(c->owner.ctx, NODE_EXIT_DATA_DIR,
                      "cannot decode a committed log entry: the entry is corrupt, or a newer version wrote it");
         return;
     }
-    outages_before_entry(c, term, h.clock_ms);
+    outages_before_entry(c, term, h->clock_ms);
     listeners_begin(&c->listeners);
-    uint64_t begun_us = cluster_now_us(c), mismatches = store_script_mismatches(c->store);
-    trace_committed(&c->requests, index, begun_us);
-    bool ours = h.node == c->id && h.start == c->start;
-    if (ours)
-        store_use_original(c->store, requests_flying_batch(&c->requests, h.seq));
-    int rc = store_apply(c->store, index, term, payload, len, &c->outcomes, &became);
+    uint64_t mismatches = store_script_mismatches(c->store);
+    e.begun_us = cluster_now_us(c);
+    store_use_original(c->store, requests_before_apply(c->requests, &e));
+    int rc = store_apply(c->store, index, term, payload, len, &c->outcomes, &e.result);
     store_use_original(c->store, (struct bytes){0});
-    uint64_t done_us = cluster_now_us(c);
-    histogram_record(&c->requests.apply_times, done_us - begun_us);
+    e.done_us = cluster_now_us(c);
     if (rc != 0 || c->outcomes.failed) {
         cluster_store_failed(c, rc != 0 ? rc : STORE_ENOMEM);
         return;
     }
-    if (h.level != 0)
+    if (h->level != 0)
         log_level_risen(c);
-    if (h.identity != 0)
+    if (h->identity != 0)
         replica_set_identity(c->replica, store_identity(c->store));
     if (store_script_mismatches(c->store) != mismatches)
         log_mismatch(c, index);
-    /* The cost of an entry includes the time for which its scripts have kept the leader busy. */
-    begun_us -= store_script_work(c->store) / WORK_A_US;
-    backlog_entry_applied(&c->requests, h.node, begun_us, done_us);
-    if (ours && became == STORE_APPLIED)
-        requests_applied(&c->requests, h.seq, c->outcomes.base, c->outcomes.len, begun_us, done_us);
-    else if (ours && became == STORE_OUT_OF_ORDER)
-        route_gap(&c->requests);
-    else if (h.node != 0 && became == STORE_APPLIED && replica_leader(c->replica) == c->id)
-        route_answer(&c->requests, &h, index, done_us, &c->outcomes);
-    if (c->events_len > 0)
-        route_events(&c->requests, c->events, c->events_len);
-    listeners_end(&c->listeners, ours && became == STORE_APPLIED ? h.seq : 0);
-    c->requests.duplicates += became == STORE_DUPLICATE;
+    e.outcomes = bytes_at(c->outcomes.base, c->outcomes.len);
+    e.events = bytes_at(c->events, c->events_len);
+    requests_after_apply(c->requests, &e);
+    listeners_end(&c->listeners, h->node == c->id && h->start == c->start && e.result == STORE_APPLIED ? h->seq : 0);
     if (c->outcomes.cap > BUFFER_KEPT_BYTES)
         outcome_buf_release(&c->outcomes);
     if (c->listeners.feed.cap > BUFFER_KEPT_BYTES)

@@ -46,7 +46,6 @@ void cluster_condemn(struct cluster *c, const char *why)
     c->owner.damaged(c->owner.ctx, why);
 }
 
-/* A state that is damaged is replaced; of anything else the node dies. */
 void cluster_store_failed(struct cluster *c, int rc)
 {
     const char *words = store_error(c->store);
@@ -105,14 +104,20 @@ static void log_role(struct cluster *c, const struct replica_status *s)
     c->owner.log(c->owner.ctx, 2, text);
 }
 
-static void on_stamp(void *ctx, uint8_t *payload, size_t len)
+static void stamp(void *ctx, uint8_t *payload, size_t len)
 {
     struct cluster *c = ctx;
-    if (c->requests.proposer.is_stamped)
-        return;
     timekeeping_stamp(c, payload, len);
     if (store_level(c->store) >= LEVEL_FOURTH)
         batch_set_change_max(payload, c->levels.change_bytes);
+}
+
+/* A batch of requests already has its stamp, which the dry run of its scripts has seen. */
+static void on_stamp(void *ctx, uint8_t *payload, size_t len)
+{
+    struct batch_header h;
+    if (batch_header_decode(payload, len, &h) != 0 || h.node == 0)
+        stamp(ctx, payload, len);
 }
 
 static void on_changed(void *ctx)
@@ -130,7 +135,7 @@ static void on_changed(void *ctx)
     c->was_ready = ready;
     replica_status(c->replica, &s);
     log_role(c, &s);
-    route_changed(&c->requests);
+    requests_route_changed(c->requests);
 }
 
 /* ---- Join tokens: every member is to know them, so that a new node may ask any ---- */
@@ -212,7 +217,7 @@ static void on_message(void *ctx, uint64_t from, uint8_t kind, const uint8_t *pa
     else if (kind == PEER_TOKEN)
         tokens_hear(&c->tokens, payload, len, cluster_now_ms(c));
     else
-        route_message(&c->requests, from, kind, payload, len);
+        requests_receive(c->requests, from, kind, bytes_at(payload, len));
 }
 
 static void on_link(void *ctx, uint64_t peer, bool up)
@@ -232,7 +237,7 @@ static void on_link(void *ctx, uint64_t peer, bool up)
         audience_forget(&c->listeners.audience, peer);
         script_guard_link_down(c, peer);
     }
-    route_changed(&c->requests);
+    requests_route_changed(c->requests);
 }
 
 static void on_read_ready(void *ctx, uint64_t ticket, bool ok)
@@ -240,7 +245,7 @@ static void on_read_ready(void *ctx, uint64_t ticket, bool ok)
     struct cluster *c = ctx;
     member_changes_read_ready(&c->member_changes, ticket, ok);
     barriers_read_ready(&c->barriers, ticket, ok);
-    route_read_ready(&c->requests, ticket, ok);
+    requests_read_ready(c->requests, ticket, ok);
 }
 
 static void on_failed(void *ctx, const char *why)
@@ -319,11 +324,7 @@ static int on_snapshot_install(void *ctx)
         on_log(c, 0, store_error(c->store));
         return rc;
     }
-    uint64_t start = 0, seq = 0;
-    store_origin(c->store, c->id, &start, &seq);
-    if (start == c->start)
-        requests_skipped(&c->requests, seq);
-    lock_waiters_recheck(&c->requests.lock_waiters);
+    requests_after_install(c->requests);
     listeners_recheck(&c->listeners);
     replica_set_identity(c->replica, store_identity(c->store));
     c->checkpointed = c->synced_before = 0;
@@ -358,16 +359,15 @@ void cluster_apply(struct cluster *c)
 void cluster_flush(struct cluster *c)
 {
     replica_set_claim(c->replica, store_space_wanted(c->store));
-    c->requests.is_diverged = compare_is_in_doubt(&c->compare);
-    if (c->requests.is_held || c->requests.proposer.awaits_clocks)
+    c->for_requests.is_diverged = compare_is_in_doubt(&c->compare);
+    if (c->for_requests.is_held || c->for_requests.awaits_clocks)
         unix_time_tick(c);
     proposals_raise_level(c);
     member_changes_flush(&c->member_changes);
     audience_tell(&c->listeners.audience, &c->listeners.pubsub, send_listens_to_all, c);
     replica_use_lease(c->replica, c->reads_by_lease && store_level(c->store) >= LEVEL_DATABASES);
     barriers_poll(&c->barriers); /* After audience_tell(): a barrier also confirms that the leader has the counts. */
-    c->requests.is_log_full = replica_log_is_full(c->replica);
-    route_flush(&c->requests);
+    requests_flush(c->requests);
     replica_reads_flush(c->replica);
 }
 
@@ -425,7 +425,7 @@ void cluster_housekeep(struct cluster *c)
     cluster_poll_store(c);
     replica_poll_disk(c->replica);
     make_room(c);
-    admission_tick(&c->requests);
+    requests_housekeep(c->requests);
     if (space_runs_short(c))
         store_checkpoint_soon(c->store);
     else if (replica_wants_checkpoint(c->replica))
@@ -440,7 +440,7 @@ void cluster_housekeep(struct cluster *c)
     give_way(c);
     snapshot_room_tick(c);
     slow_disk_tick(c);
-    lock_waiters_expire(&c->requests.lock_waiters, cluster_now_ms(c));
+    lock_waiters_expire(&c->listeners.lock_waiters, cluster_now_ms(c));
 }
 
 /* ---- Life ---- */
@@ -460,25 +460,30 @@ static void on_store_failed(void *ctx, int rc)
     cluster_store_failed(ctx, rc);
 }
 
-static void open_requests(struct cluster *c, const struct cluster_options *o)
+static bool open_requests(struct cluster *c, const struct cluster_options *o)
 {
-    struct requests *q = &c->requests;
-    q->value_bytes_max = o->value_bytes_max;
-    q->bytes_max = o->queue_bytes_max;
-    q->dirty_bytes_max = o->dirty_bytes_max;
-    q->now_ms = requests_now;
-    q->now_us = cluster_now_us;
-    q->clock_ms = requests_clock;
-    q->stamp = on_stamp;
-    q->log = on_log;
-    q->store_failed = on_store_failed;
-    q->ctx = c;
-    q->conns = o->conns;
     listeners_init(&c->listeners, c->store, o->conns);
     listeners_keep(&c->listeners, o->history_bytes, o->history_value_bytes);
-    q->listeners = &c->listeners;
-    requests_init(q, c->replica, c->store, c->id, c->start);
-    admission_set_quota(q, o->quota_bytes);
+    c->for_requests = (struct requests_owner){.replica = c->replica,
+                                              .store = c->store,
+                                              .listeners = &c->listeners,
+                                              .id = c->id,
+                                              .start = c->start,
+                                              .queue_bytes_max = o->queue_bytes_max,
+                                              .dirty_bytes_max = o->dirty_bytes_max,
+                                              .value_bytes_max = o->value_bytes_max,
+                                              .budgets = REQUESTS_BUDGETS,
+                                              .ctx = c,
+                                              .now_ms = requests_now,
+                                              .now_us = cluster_now_us,
+                                              .clock_ms = requests_clock,
+                                              .stamp = stamp,
+                                              .log = on_log,
+                                              .store_failed = on_store_failed};
+    c->requests = requests_open(&c->for_requests);
+    if (c->requests != NULL)
+        requests_set_quota(c->requests, o->quota_bytes);
+    return c->requests != NULL;
 }
 
 static void open_member_changes(struct cluster *c, const struct cluster_options *o)
@@ -634,8 +639,11 @@ int cluster_open(struct cluster *c, const struct cluster_options *o, char error[
         return exit_from_store(rc);
     c->synced_before = synced_before(c);
     c->start = replica_start(c->replica);
-    open_requests(c, o);
-    c->barriers.requests = &c->requests;
+    if (!open_requests(c, o)) {
+        snprintf(error, 256, "out of memory");
+        return NODE_EXIT_INTERNAL;
+    }
+    c->barriers.requests = c->requests;
     open_member_changes(c, o);
     open_compare(c);
     c->levels.replica = c->replica;
@@ -652,7 +660,7 @@ void cluster_close(struct cluster *c)
 {
     zone_watch_reset(&c->zone_watch);
     barriers_release(&c->barriers);
-    requests_release(&c->requests);
+    requests_close(c->requests);
     listeners_release(&c->listeners);
     replica_close(c->replica);
     store_close(c->store);

@@ -9,7 +9,9 @@
 #include "node/server/cluster/manual_clock.h"
 #include "node/server/cluster/member_changes.h"
 #include "node/server/cluster/promotion.h"
-#include "node/server/requests/requests_internal.h"
+#include "node/server/events/listeners.h"
+#include "node/server/requests/frames.h"
+#include "node/server/requests/requests.h"
 #include "node/server/cluster/script_guard.h"
 #include "node/server/cluster/tokens.h"
 #include "node/server/cluster/wall_clocks.h"
@@ -80,7 +82,8 @@ struct cluster {
     struct io *io;
     struct store *store;
     struct replica *replica;
-    struct requests requests;
+    struct requests *requests;
+    struct requests_owner for_requests;
     struct listeners listeners;
     struct member_changes member_changes;
     struct barriers barriers;
@@ -145,6 +148,8 @@ uint64_t cluster_clock_ms(const struct cluster *c);
 
 /* The state was found to be wrong, by whomever. Once. */
 void cluster_condemn(struct cluster *c, const char *why);
+/* The store has returned this error. A corrupt state is replaced, and any other error ends the node. */
+void cluster_store_failed(struct cluster *c, int rc);
 /* error is NULL after success. */
 void cluster_snapshot_made(struct cluster *c, const char *error, const struct snapshot_info *made);
 /* NULL unless the last attempt to create a snapshot was recent and has failed. */

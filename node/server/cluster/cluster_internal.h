@@ -3,7 +3,6 @@
 #include "node/server/cluster/cluster.h"
 
 /* cluster.c */
-void cluster_store_failed(struct cluster *c, int rc);
 uint64_t cluster_now_ms(const struct cluster *c);
 uint64_t cluster_now_us(void *ctx);
 

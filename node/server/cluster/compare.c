@@ -1,7 +1,7 @@
 /* compare.c - see compare.h. Indexes are compared for equality only, and each node keeps what it was at the last ones
  * it passed, so it does not matter who is ahead when the question comes. A frame that is lost costs one round. */
 #include "node/server/cluster/compare.h"
-#include "node/server/requests/requests_internal.h"
+#include "node/server/requests/frames.h"
 #include "store/base/little.h"
 #include <inttypes.h>
 #include <stdio.h>

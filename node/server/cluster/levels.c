@@ -1,7 +1,8 @@
 /* levels.c - what was heard may be old by the time the entry is committed. That costs no safety: an older program
  * cannot read that entry, and ends there. */
 #include "node/server/cluster/levels.h"
-#include "node/server/requests/requests_internal.h"
+#include "node/server/requests/frames.h"
+#include "store/codec/level.h"
 #include "store/base/little.h"
 
 #define LEVELS_TELL_MS 1000

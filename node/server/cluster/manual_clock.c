@@ -17,7 +17,7 @@ static uint64_t least(uint64_t a, uint64_t b)
 void manual_clock_start(struct cluster *c)
 {
     c->manual = (struct manual_clock){.is_on = true, .now_ms = START_MS, .stop_ms = UINT64_MAX};
-    c->requests.has_manual_clock = true;
+    c->for_requests.has_manual_clock = true;
 }
 
 uint64_t manual_clock_now_ms(const struct cluster *c)
@@ -55,7 +55,7 @@ bool manual_clock_has_reached(struct cluster *c, uint64_t deadline_ms)
 static bool is_ready(struct cluster *c)
 {
     int64_t offset_ms;
-    if (c->damaged || c->requests.stopping || c->requests.waiting_own > 0 || !proposals_may_add(c))
+    if (c->damaged || requests_has_own_work(c->requests) || !proposals_may_add(c))
         return false;
     if (store_has_jobs(c->store) && !store_time_offset(c->store, &offset_ms)) {
         unix_time_tick(c); /* Schedules have no timers until the Unix time is confirmed. */
@@ -89,9 +89,9 @@ void manual_clock_run(struct cluster *c)
     if (store_next_due_ms(c->store) <= now_ms) {
         cluster_expire(c);
         m->has_changes = m->wants_turn = true;
-    } else if ((m->has_changes && !requests_idle(&c->requests)) ||
+    } else if ((m->has_changes && !requests_idle(c->requests)) ||
                (m->left_ms == 0 && store_clock_ms(c->store) < now_ms)) {
-        requests_post(&c->requests, OP_NOP, NULL, 0, bytes_of_text(""));
+        requests_post(c->requests, OP_NOP, NULL, 0, bytes_of_text(""));
         m->has_changes = false;
     } else if (m->left_ms > 0) {
         move_to_next_deadline(c, now_ms);

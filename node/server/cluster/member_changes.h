@@ -31,7 +31,8 @@
  *                 a transfer: a node that was wanted leads    DONE
  *                 a transfer: another one, or this one still  REFUSED */
 #pragma once
-#include "node/server/requests/requests_internal.h"
+#include "node/server/requests/frames.h"
+#include "raft/replica.h"
 
 #define MEMBER_CHANGES_ASKED_MAX 16  /* Requests of this node's clients under way. */
 #define MEMBER_CHANGES_SERVED_MAX 32 /* Requests under way at a leader. */

@@ -46,15 +46,14 @@ void outages_before_entry(struct cluster *c, uint64_t term, uint64_t stamp_ms)
 
 void outages_sample(struct cluster *c, uint64_t clock_ms)
 {
-    struct shortage shortage;
     uint64_t from_ms = clock_ms > c->sampled_ms + SAMPLE_MS_MAX ? clock_ms - SAMPLE_MS_MAX : c->sampled_ms;
     if (!replica_ready(c->replica))
         return;
     c->sampled_ms = clock_ms;
     note_gap(c, replica_term(c->replica), clock_ms);
-    c->paused_ms = admission_must_pause(&c->requests) && clock_ms >= from_ms ? c->paused_ms + clock_ms - from_ms : 0;
+    c->paused_ms = requests_are_paused(c->requests) && clock_ms >= from_ms ? c->paused_ms + clock_ms - from_ms : 0;
     if (c->paused_ms >= PAUSE_MS_MIN)
         note_stall(c, clock_ms - c->paused_ms, clock_ms);
-    else if (admission_is_short(&c->requests, &shortage) || !requests_have_room(&c->requests))
+    else if (requests_are_restricted(c->requests))
         note(c, &store_outages(c->store)->writes, from_ms, clock_ms);
 }

@@ -26,7 +26,7 @@ static void propose_own(struct cluster *c, struct buf *buf, uint32_t n)
 
 static bool is_serving(const struct cluster *c)
 {
-    return replica_ready(c->replica) && requests_may_serve(&c->requests);
+    return replica_ready(c->replica) && requests_may_serve(c->requests);
 }
 
 bool proposals_may_add(const struct cluster *c)
@@ -61,7 +61,7 @@ static void propose_tick(struct cluster *c)
 void cluster_expire(struct cluster *c)
 {
     uint64_t clock = cluster_clock_ms(c);
-    key_waiters_expire(&c->listeners.key_waiters, requests_wait_clock_ms(&c->requests));
+    key_waiters_expire(&c->listeners.key_waiters, requests_wait_clock_ms(c->requests));
     outages_sample(c, clock);
     if (is_serving(c) && store_next_due_ms(c->store) <= clock)
         propose_due(c, clock);
@@ -80,7 +80,7 @@ uint64_t cluster_next_expiry_in_ms(const struct cluster *c)
 {
     uint64_t due_ms = is_serving(c) ? real_ms_until(c, store_next_due_ms(c->store), cluster_clock_ms(c)) : UINT64_MAX;
     uint64_t wait_ms =
-        real_ms_until(c, key_waiters_next_ms(&c->listeners.key_waiters), requests_wait_clock_ms(&c->requests));
+        real_ms_until(c, key_waiters_next_ms(&c->listeners.key_waiters), requests_wait_clock_ms(c->requests));
     return c->manual.wants_turn ? 0 : due_ms < wait_ms ? due_ms : wait_ms;
 }
 

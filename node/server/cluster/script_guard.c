@@ -36,7 +36,7 @@ void script_guard_announce(struct cluster *c)
 static void update_earliest_run(struct cluster *c)
 {
     const struct announced_run *runs = c->script_guard.announced;
-    uint64_t *earliest_ms = &c->requests.script_begun_ms;
+    uint64_t *earliest_ms = &c->for_requests.script_begun_ms;
     *earliest_ms = 0;
     for (const struct announced_run *r = runs; r < runs + SCRIPT_GUARD_RUNS; r++)
         if (r->peer != 0 && !r->is_lost && (*earliest_ms == 0 || r->heard_ms < *earliest_ms))
@@ -50,7 +50,7 @@ void script_guard_receive(struct cluster *c, uint64_t from, const uint8_t *paylo
         return;
     for (struct announced_run *r = runs; r < runs + SCRIPT_GUARD_RUNS; r++) {
         if (r->peer == from && !r->is_lost)
-            requests_excuse(&c->requests, r->heard_ms, cluster_now_ms(c));
+            requests_excuse(c->requests, r->heard_ms, cluster_now_ms(c));
         if (r->peer == from && (!r->is_lost || memcmp(r->sha, payload + 16, SCRIPT_SHA_LEN) == 0))
             *r = (struct announced_run){0};
         if (r->heard_ms < oldest->heard_ms)
@@ -153,7 +153,7 @@ static void on_end(void *ctx)
     if (!g->is_announced)
         return;
     send_to_peers(c, false);
-    requests_excuse(&c->requests, g->begun_us / 1000, cluster_now_us(c) / 1000);
+    requests_excuse(c->requests, g->begun_us / 1000, cluster_now_us(c) / 1000);
 }
 
 static uint32_t on_count_subscribers(void *ctx, struct bytes channel, bool is_shard)

@@ -120,15 +120,15 @@ uint64_t unix_time_for_scripts_us(struct cluster *c)
 void unix_time_begin_term(struct cluster *c)
 {
     c->unix_time = (struct unix_time){.is_inherited = store_has_jobs(c->store)};
-    c->requests.is_held = c->unix_time.is_inherited;
-    c->requests.proposer.awaits_clocks = true;
+    c->for_requests.is_held = c->unix_time.is_inherited;
+    c->for_requests.awaits_clocks = true;
 }
 
 void unix_time_tick(struct cluster *c)
 {
     struct replica_status s;
     struct unix_time *t = &c->unix_time;
-    bool *is_held = &c->requests.is_held, *awaits_clocks = &c->requests.proposer.awaits_clocks;
+    bool *is_held = &c->for_requests.is_held, *awaits_clocks = &c->for_requests.awaits_clocks;
     bool leads = !c->damaged && replica_ready(c->replica), has_jobs = leads && store_has_jobs(c->store);
     *is_held = *is_held && has_jobs;
     if (!leads || (!has_jobs && store_level(c->store) < LEVEL_FOURTH))

@@ -60,7 +60,7 @@ static void run_save(struct call *call)
         return;
     }
     *saves = node_saver(call->node)->saves;
-    conn_wait_for(call->conn, 0, answer_save, saves);
+    conn_wait(call->conn, (struct conn_wait){WAIT_POLLED, answer_save, free, saves}, 0);
 }
 
 /* ---- BACKUP ---- */

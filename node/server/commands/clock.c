@@ -29,7 +29,7 @@ static void run_clock_advance(struct call *call)
         resp_error(call->out, REPLY_NO_MEMORY);
     } else {
         *ticket = manual_clock_advance(c, (uint64_t)ms);
-        conn_wait_for(call->conn, 0, answer_advance, ticket);
+        conn_wait(call->conn, (struct conn_wait){WAIT_POLLED, answer_advance, free, ticket}, 0);
     }
 }
 

@@ -263,11 +263,10 @@ static void set_password(struct call *call, struct bytes password)
     } else {
         bool is_hashed = password_hash(password, rule + 1);
         const struct bytes rules[] = {bytes_of_text("resetpass"), bytes_of_text(password.len > 0 ? rule : "nopass")};
-        int err = is_hashed && encode_user(&e, bytes_of_text(USER_DEFAULT), rules, 2) == 0
-                      ? conn_ask(call->conn, &e, false)
-                      : REQUESTS_ENOMEM;
-        if (err != 0)
-            reply_refused(call->out, node_requests(call->node), err);
+        if (is_hashed && encode_user(&e, bytes_of_text(USER_DEFAULT), rules, 2) == 0)
+            conn_submit(call->conn, &e, false);
+        else
+            resp_error(call->out, REPLY_NO_MEMORY);
     }
 }
 

@@ -239,7 +239,7 @@ static void run_history(struct call *call)
         return;
     w->watcher.wake = wake;
     w->watcher.ctx = call->conn;
-    conn_block_for(call->conn, block_ms, answer, release, w);
+    conn_wait(call->conn, (struct conn_wait){WAIT_WOKEN, answer, release, w}, block_ms);
 }
 
 const struct command_row history_commands[] = {

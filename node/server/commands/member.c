@@ -8,6 +8,7 @@
 #include "node/settings/secret_text.h"
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define MEMBER_DEADLINE_MS 4000            /* Longer than an election, shorter than the command line waits. */
@@ -126,19 +127,50 @@ static bool read_options(struct call *call, size_t at, struct change_request *q)
     return true;
 }
 
-static void ask(struct call *call, const struct change_request *q, conn_change_reply reply)
+typedef void (*change_reply)(struct buf *out, int proto, struct node *node, const struct change_answer *a);
+
+struct change_wait {
+    struct member_changes *changes;
+    change_reply reply;
+    uint64_t ticket;
+};
+
+static bool answer_change(void *ctx, struct buf *out, int proto, struct node *node, bool has_timed_out)
+{
+    const struct change_wait *w = ctx;
+    const struct change_answer *a = member_changes_answer(w->changes, w->ticket);
+    (void)has_timed_out; /* The change has a deadline of its own. */
+    if (a != NULL)
+        w->reply(out, proto, node, a);
+    return a != NULL;
+}
+
+static void release_change(void *ctx)
+{
+    struct change_wait *w = ctx;
+    member_changes_forget(w->changes, w->ticket);
+    free(w);
+}
+
+static void ask(struct call *call, const struct change_request *q, change_reply reply)
 {
     if (node_config(call->node)->manual_clock && (q->kind == REQUEST_ADD || q->kind == REQUEST_JOIN)) {
         resp_error(call->out, REPLY_CLOCK_ALONE);
         return;
     }
-    struct member_changes *changes = node_member_changes(call->node);
-    uint64_t deadline_ms = node_now_ms(call->node) + MEMBER_DEADLINE_MS;
-    uint64_t ticket = member_changes_ask(changes, q, deadline_ms);
-    if (ticket == 0)
-        resp_errorf(call->out, REPLY_TOO_MANY_CHANGES, MEMBER_CHANGES_ASKED_MAX);
-    else
-        conn_wait_change(call->conn, ticket, deadline_ms, reply);
+    struct change_wait *w = malloc(sizeof *w);
+    if (w == NULL) {
+        resp_error(call->out, REPLY_NO_MEMORY);
+        return;
+    }
+    *w = (struct change_wait){node_member_changes(call->node), reply};
+    w->ticket = member_changes_ask(w->changes, q, node_now_ms(call->node) + MEMBER_DEADLINE_MS);
+    if (w->ticket != 0) {
+        conn_wait(call->conn, (struct conn_wait){WAIT_FOR_MEMBERS, answer_change, release_change, w}, 0);
+        return;
+    }
+    free(w);
+    resp_errorf(call->out, REPLY_TOO_MANY_CHANGES, MEMBER_CHANGES_ASKED_MAX);
 }
 
 static void ask_about_id(struct call *call, enum change_request_kind kind)

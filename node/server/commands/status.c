@@ -78,6 +78,28 @@ static void run_role(struct call *call)
         put_slave_role(call, &s);
 }
 
+struct replicas_wait {
+    uint64_t index;
+    unsigned wanted;
+    bool is_aof;
+};
+
+/* WAITAOF first reports whether the writes are on the master's disk. Acknowledged writes are on a quorum's disks. */
+static bool answer_wait(void *ctx, struct buf *out, int proto, struct node *node, bool has_timed_out)
+{
+    const struct replicas_wait *w = ctx;
+    unsigned n = node_replicas_at(node, w->index);
+    (void)proto;
+    if (n < w->wanted && !has_timed_out)
+        return false;
+    if (w->is_aof) {
+        resp_array(out, 2);
+        resp_int(out, 1);
+    }
+    resp_int(out, n);
+    return true;
+}
+
 /* The timeout is the last argument. */
 static void wait_for_replicas(struct call *call, int64_t n, bool is_aof)
 {
@@ -91,7 +113,17 @@ static void wait_for_replicas(struct call *call, int64_t n, bool is_aof)
         return;
     }
     unsigned wanted = n <= 0 || call->in_exec ? 0 : n > UINT16_MAX ? UINT16_MAX : (unsigned)n;
-    conn_wait_replicas(call->conn, wanted, (uint64_t)timeout_ms, is_aof);
+    struct node_status status;
+    node_status(call->node, &status);
+    struct replicas_wait now = {status.applied_index, wanted, is_aof}, *later;
+    if (answer_wait(&now, call->out, call->proto, call->node, false))
+        return;
+    if ((later = malloc(sizeof *later)) == NULL) {
+        resp_error(call->out, REPLY_NO_MEMORY);
+        return;
+    }
+    *later = now;
+    conn_wait(call->conn, (struct conn_wait){WAIT_BACKING_OFF, answer_wait, free, later}, (uint64_t)timeout_ms);
 }
 
 static void run_wait(struct call *call)

@@ -86,8 +86,6 @@ void audit_request(struct conn *c, const struct command_row *row, bool is_doubtf
 {
     char words[AUDIT_WORDS_BYTES] = "", database[32] = "";
     struct node_status status;
-    if (c->audit.awaits_answer)
-        return; /* It was held back, and comes again. */
     row = command_row_innermost(row, c->parser.args, c->parser.n_args, &(size_t){0});
     c->audit = (struct audit){.awaits_answer = strcmp(row->name, "audit") != 0,
                               .is_secret = (row->flags & ROW_SECRET) != 0,

@@ -13,7 +13,7 @@ static size_t whole_steps(size_t bytes)
 
 static size_t used_by(const struct conn *c)
 {
-    return whole_steps(conn_input_cap(c)) + whole_steps(conn_output_bytes(c)) + whole_steps(c->tx.bytes);
+    return whole_steps(c->input.cap) + whole_steps(conn_output_bytes(c)) + whole_steps(c->tx.bytes);
 }
 
 static size_t used_by_all(const struct server *s)
@@ -29,7 +29,7 @@ bool buffer_budget_admit(struct conn *c, size_t len, size_t more)
     size_t growth = whole_steps(len + more) - whole_steps(len);
     if (growth == 0)
         return true;
-    struct buffer_budget *b = server_buffer_budget(c->server);
+    struct buffer_budget *b = &c->server->buffer_budget;
     if (b->used_bytes + growth > b->limit_bytes)
         b->used_bytes = used_by_all(c->server);
     if (b->used_bytes + growth > b->limit_bytes && b->used_bytes > used_by(c))
@@ -44,7 +44,7 @@ bool buffer_budget_require(struct conn *c, size_t len, size_t more)
     if (buffer_budget_admit(c, len, more))
         return true;
     snprintf(why, sizeof why, "the buffers of all clients are full (limit: %zu bytes); give this node more memory",
-             server_buffer_budget(c->server)->limit_bytes);
+             c->server->buffer_budget.limit_bytes);
     conn_cut_off(c, why);
     return false;
 }

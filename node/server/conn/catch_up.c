@@ -81,7 +81,7 @@ static void before_ended(struct barrier *b)
 static void begin_before(struct conn *c, enum need need)
 {
     uint64_t timeout_ms = need == NEED_BRIEF ? CATCH_UP_BRIEF_MS : conn_timeout_ms(c);
-    c->catch_up.covered_bytes = c->unrun_bytes;
+    c->catch_up.covered_bytes = c->input.unrun_bytes;
     barrier_begin(node_barriers(c->node), &c->catch_up.before, conn_now_ms(c) + timeout_ms, before_ended);
 }
 

@@ -1,26 +1,7 @@
-/* conn.c - how one connection's requests stay in order while the cluster answers them out of line; and its life.
+/* conn.c - the life of a connection, as conn.h describes it, and its step at the end of a loop iteration.
  *
- *     on_read --> run_requests --> run_request --+--> local command: replies at once, when nothing is unanswered
- *                     ^                          `--> submit --> requests.c ... conn_answer / conn_fail
- *                     |                                                            |
- *                 conn_tick (end of the loop iteration) <---- server_mark_dirty ---'
- *                     `--> write_out
- *
- * Bytes are read into a buffer that all connections share and parsed there; only an unfinished or held-back request is
- * copied into the connection's own buffer. So an idle connection costs no buffer and a busy one no copy.
- *
- * Order. All unanswered requests of a connection are in one of the two queues of requests.h. What cannot join that
- * queue (a local command, a write behind reads, a refusal) is held back at the start of `in` and parsed again when
- * nothing is unanswered. MULTI is a local command, so inside it nothing is unanswered and QUEUED overtakes nothing;
- * what WATCH and EXEC ask of the cluster is the only unanswered request while it is.
- *
- * Invariants: unanswered counts the calls of conn_answer() and conn_fail() still to come; while the last of them may
- * wait for a lock, no request behind it is run; stalled means that `in` may hold a whole request that nobody has run;
- * output is written only by conn_tick(), once an iteration.
- *
- * Failure: a connection that breaks is closed and its answers are dropped as they come. One that ends (EOF, QUIT, a
- * protocol error) is closed only when everything it asked for has been answered: a client that sees a closed
- * connection may send its commands again elsewhere. */
+ * A connection that breaks is closed, and the results of its requests are dropped. One that ends (EOF, QUIT, a protocol
+ * error) is closed only after all its replies, because a client that sees a closed connection may retry elsewhere. */
 #include "node/server/conn/conn_internal.h"
 #include "node/server/conn/monitors.h"
 #include "node/server/dispatch/reply.h"
@@ -49,14 +30,14 @@ struct conn_facts *conn_facts(struct conn *c)
     return &c->facts;
 }
 
-struct server_link *conn_link(struct conn *c)
-{
-    return &c->link;
-}
-
 struct server *conn_server(const struct conn *c)
 {
     return c->server;
+}
+
+const struct pipeline *conn_pipeline(const struct conn *c)
+{
+    return &c->pipeline;
 }
 
 struct subscriptions *conn_subscriptions(struct conn *c)
@@ -75,16 +56,6 @@ int conn_fd(const struct conn *c)
     return uv_fileno((const uv_handle_t *)&c->tcp, &fd) == 0 ? fd : -1;
 }
 
-size_t conn_input_bytes(const struct conn *c)
-{
-    return c->in_len;
-}
-
-size_t conn_input_cap(const struct conn *c)
-{
-    return c->in_cap;
-}
-
 size_t conn_output_bytes(const struct conn *c)
 {
     return c->out.len + c->sending.len + (c->tls != NULL ? tls_stream_backlog(c->tls) : 0);
@@ -95,11 +66,6 @@ size_t conn_output_cap(const struct conn *c)
     return c->out.cap + c->sending.cap;
 }
 
-bool conn_is_closing(const struct conn *c)
-{
-    return c->life != CONN_OPEN;
-}
-
 bool conn_is_authenticated(struct conn *c)
 {
     return c->wire != WIRE_HANDSHAKE && login_holds(c);
@@ -108,17 +74,7 @@ bool conn_is_authenticated(struct conn *c)
 bool conn_has_unread_input(const struct conn *c)
 {
     int n = 0;
-    return c->is_reading && ioctl(conn_fd(c), FIONREAD, &n) == 0 && n > 0;
-}
-
-long conn_multi_commands(const struct conn *c)
-{
-    return c->tx.queueing ? (long)c->tx.n_commands : -1;
-}
-
-size_t conn_multi_bytes(const struct conn *c)
-{
-    return c->tx.bytes;
+    return c->input.is_reading && ioctl(conn_fd(c), FIONREAD, &n) == 0 && n > 0;
 }
 
 /* In Redis's fields; those of things there are none of are zero. `node` stays last, as programs may expect. */
@@ -132,11 +88,9 @@ static int describe(struct conn *c, const char *more_fields, char *line, size_t 
     const struct subscriptions *subs = conn_subscriptions(c);
     const struct tracker *t = c->tracker;
     snprintf(flags, sizeof flags, "%s%s%s%s%s%s%s%s", f->is_monitor ? "O" : "", pubsub_is_subscribed(subs) ? "P" : "",
-             conn_is_waiting(c) ? "b" : "", f->readonly ? "r" : "", conn_multi_commands(c) >= 0 ? "x" : "",
-             t != NULL ? "t" : "", t != NULL && t->is_redirect_broken ? "R" : "",
-             t != NULL && t->mode == TRACKER_BCAST ? "B" : "");
-    size_t out = conn_output_bytes(c), out_cap = conn_output_cap(c), in = conn_input_bytes(c),
-           in_cap = conn_input_cap(c);
+             conn_is_waiting(c) ? "b" : "", f->readonly ? "r" : "", c->tx.queueing ? "x" : "", t != NULL ? "t" : "",
+             t != NULL && t->is_redirect_broken ? "R" : "", t != NULL && t->mode == TRACKER_BCAST ? "B" : "");
+    size_t out = conn_output_bytes(c), out_cap = conn_output_cap(c), in = c->input.len, in_cap = c->input.cap;
     return snprintf(
         line, cap,
         "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=%s db=%u sub=%zu psub=%zu ssub=%zu multi=%ld "
@@ -145,10 +99,10 @@ static int describe(struct conn *c, const char *more_fields, char *line, size_t 
         (unsigned long long)f->id, f->address, f->local_address, conn_fd(c), f->name,
         (unsigned long long)(now - f->created_ms) / 1000, (unsigned long long)(now - f->last_ms) / 1000,
         *flags != '\0' ? flags : "N", f->database, subs->n[TOPIC_CHANNEL], subs->n[TOPIC_PATTERN], subs->n[TOPIC_SHARD],
-        conn_multi_commands(c), in, in_cap - in, conn_multi_bytes(c), out_cap, out_cap, out, in_cap + out_cap,
-        f->last_row != NULL ? f->last_row->name : "NULL", login_user(c), (long long)tracker_redirect_id(c), f->proto,
-        f->lib_name, f->lib_version, (unsigned long long)f->commands, more_fields,
-        (unsigned long long)server_node_id(s));
+        c->tx.queueing ? (long)c->tx.n_commands : -1, in, in_cap - in, c->tx.bytes, out_cap, out_cap, out,
+        in_cap + out_cap, f->last_row != NULL ? f->last_row->name : "NULL", login_user(c),
+        (long long)tracker_redirect_id(c), f->proto, f->lib_name, f->lib_version, (unsigned long long)f->commands,
+        more_fields, (unsigned long long)server_node_id(s));
 }
 
 int conn_describe(struct conn *c, char *line, size_t cap)
@@ -190,11 +144,10 @@ static void on_closed(uv_handle_t *handle)
     buf_release(&c->out);
     buf_release(&c->sending);
     tx_reset(&c->tx);
-    slow_args_release(&c->slow_args);
     tls_stream_close(c->tls);
     c->tls = NULL;
-    free(c->in);
-    c->in = NULL;
+    free(c->input.base);
+    c->input.base = NULL;
     server_conn_gone(c->server);
     c->server = NULL;
     conn_unref(c);
@@ -211,8 +164,8 @@ void conn_close_because(struct conn *c, const char *why)
     conn_secure_end(c);
     conn_forget_wait(c);
     catch_up_cancel(c);
-    if (c->is_blocked)
-        requests_gone(c->requests, c);
+    c->pipeline.timeout_ms = 0; /* Its requests get no more time than they have. */
+    pipeline_abandon(&c->pipeline);
     pubsub_drop(&node_listeners(c->node)->pubsub, &c->subscriptions);
     monitors_remove(c);
     server_remove_conn(c->server, c);
@@ -248,10 +201,8 @@ void conn_dismiss(struct conn *c, const char *why)
 {
     c->lingers = true;
     conn_end_because(c, why);
-    if (c->is_blocked)
-        requests_gone(c->requests, c);
-    else if (conn_is_waiting(c) && c->change == 0)
-        conn_fail_wait(c, REQUEST_UNBLOCKED);
+    pipeline_abandon(&c->pipeline);
+    conn_fail_wait(c, REQUEST_UNBLOCKED);
 }
 
 void conn_close_after_output(struct conn *c)
@@ -313,13 +264,13 @@ static struct conn *conn_make(struct server *s)
     }
     c->server = s;
     c->node = server_node(s);
-    c->requests = node_requests(c->node);
+    c->pipeline = (struct pipeline){.requests = node_requests(c->node), .calls = &conn_pipeline_calls};
     c->refs = 1;
-    c->broken = RESP_REQUEST;
+    c->input.broken = RESP_REQUEST;
     c->reply_guess = CONN_REPLY_GUESS;
     c->facts.proto = 2;
     c->facts.created_ms = c->facts.last_ms = conn_now_ms(c);
-    resp_parser_init(&c->parser, server_resp_limits(s));
+    resp_parser_init(&c->parser, &s->limits);
     c->facts.id = server_add_conn(s, c);
     login_reset(c);
     return c;
@@ -330,7 +281,7 @@ static struct conn *conn_make(struct server *s)
 static bool make_place_for(struct conn *c)
 {
     struct conn *oldest = server_oldest_unauthenticated(c->server);
-    if (oldest == NULL || oldest == c || conn_has_unread_input(oldest) || oldest->hold == HOLD_BARRIER)
+    if (oldest == NULL || oldest == c || conn_has_unread_input(oldest) || oldest->input.hold == HOLD_BARRIER)
         return false;
     if (oldest->wire != WIRE_HANDSHAKE)
         resp_error(&oldest->out, REPLY_MAXCLIENTS);
@@ -419,7 +370,7 @@ void conn_close_owned(struct conn *c)
 static void end_broken(struct conn *c)
 {
     size_t mark = c->out.len;
-    enum resp_parse why = c->broken;
+    enum resp_parse why = c->input.broken;
     log_info("client %s disconnected: %s", c->facts.address,
              why == RESP_HANGUP  ? "the client sent an HTTP request to the Redis protocol port"
              : why == RESP_NOMEM ? "out of memory for the request"
@@ -443,13 +394,13 @@ static void end_broken(struct conn *c)
 /* Everything is answered and sent: the connection may end. */
 static void end_quietly(struct conn *c)
 {
-    if (!c->lingers || c->at_eof) {
+    if (!c->lingers || c->input.at_eof) {
         conn_close_because(c, c->end_reason);
         return;
     }
     c->life = CONN_LINGERING;
     c->closing_since_ms = conn_now_ms(c);
-    c->in_len = 0;
+    c->input.len = 0;
     conn_secure_end(c);
     int fd = conn_fd(c);
     if (fd >= 0)
@@ -458,18 +409,18 @@ static void end_quietly(struct conn *c)
 
 static void advance_end(struct conn *c)
 {
-    if (c->unanswered > 0 || c->awaits_peers)
+    if (c->pipeline.n > 0 || (c->wait.answer != NULL && c->wait.kind == WAIT_FOR_PEERS))
         return;
-    if (c->life == CONN_OPEN && c->broken != RESP_REQUEST)
+    if (c->life == CONN_OPEN && c->input.broken != RESP_REQUEST)
         end_broken(c);
-    if (c->life == CONN_OPEN && c->at_eof && !c->stalled)
+    if (c->life == CONN_OPEN && c->input.at_eof && !c->input.is_stalled)
         conn_begin_ending(c, "the client closed the connection");
 }
 
 bool conn_tick(struct conn *c)
 {
     bool ran = false;
-    if (c->life == CONN_OPEN && c->stalled && conn_may_run(c)) {
+    if (c->life == CONN_OPEN && c->input.is_stalled && conn_may_run(c)) {
         conn_run_own_input(c);
         ran = true;
     }
@@ -479,11 +430,11 @@ bool conn_tick(struct conn *c)
     tracker_send(c);
     if (c->life != CONN_CLOSED && !conn_is_delayed(c) && !barrier_is_waiting(&c->catch_up.after))
         conn_write_out(c);
-    if (c->life == CONN_ENDING && c->unanswered == 0 && c->out.len == 0 && !c->is_writing)
+    if (c->life == CONN_ENDING && c->pipeline.n == 0 && c->out.len == 0 && !c->is_writing)
         end_quietly(c);
     if (c->life == CONN_CLOSED)
         return ran;
-    if (c->stalled && conn_may_run(c)) /* Output has made room. */
+    if (c->input.is_stalled && conn_may_run(c)) /* Output has made room. */
         server_mark_dirty(c->server, c);
     conn_update_reading(c);
     return ran;
@@ -501,8 +452,8 @@ void conn_cron(struct conn *c, uint64_t now_ms)
     login_enforce(c); /* login_watch() skips a connection that is delayed. */
     if (c->life == CONN_CLOSED)
         return;
-    if (limit_s > 0 && idle_ms > 1000ull * limit_s && c->unanswered == 0 && !c->is_waiting && !c->facts.is_monitor &&
-        !pubsub_is_subscribed(&c->subscriptions)) {
+    if (limit_s > 0 && idle_ms > 1000ull * limit_s && c->pipeline.n == 0 && c->wait.answer == NULL &&
+        !c->facts.is_monitor && !pubsub_is_subscribed(&c->subscriptions)) {
         log_info("client %s disconnected: idle for more than %u s (client_idle_s)", c->facts.address, limit_s);
         conn_close_because(c, "idle timeout");
         return;
@@ -510,23 +461,12 @@ void conn_cron(struct conn *c, uint64_t now_ms)
     conn_secure_cron(c, now_ms);
     if (idle_ms < CONN_IDLE_SHRINK_MS)
         return;
-    if (c->in_len == 0)
+    if (c->input.len == 0)
         conn_release_input(c);
-    slow_args_shrink(&c->slow_args);
     if (c->out.len == 0)
         buf_release(&c->out);
     if (!c->is_writing)
         buf_release(&c->sending);
 }
 
-const struct conn_calls conn_calls = {
-    .answer = conn_answer,
-    .fail = conn_fail,
-    .turn_ends_ms = conn_turn_ends_ms,
-    .message = conn_message,
-    .missed_messages = catch_up_missed_messages,
-    .waits = conn_waits,
-    .moved_to_writes = conn_moved_to_writes,
-    .ref = conn_ref,
-    .unref = conn_unref,
-};
+const struct conn_calls conn_calls = {.message = conn_message, .missed_messages = catch_up_missed_messages};

@@ -15,22 +15,9 @@
  *     any        a read or write fails; max_output_bytes; no memory                CLOSED
  *                client_idle_s; CLIENT KILL; the node stops                        CLOSED
  *                it has not authenticated, and a new client needs its place        CLOSED
- *     CLOSED     the handle is closed and the last answer dropped                  freed
- *
- * While OPEN its next request may be held back (enum conn_hold), and is parsed again afterwards:
- *
- *     state    event                                              then
- *     NONE     it may not join the requests that are unanswered   ANSWERS
- *              CLIENT PAUSE covers it                             PAUSE
- *              a write, and the state file has too much to take   FLOOD
- *              it needs a feature level that is about to come     LEVEL
- *              this node must catch up first (catch_up.h)         BARRIER
- *     BARRIER  the node has caught up; or its deadline            NONE
- *     LEVEL    it has come, or is held back; or its deadline      NONE
- *     ANSWERS  the last answer                                    NONE
- *     PAUSE    the pause ends                                     NONE
- *     FLOOD    there is room; or its deadline, and it is refused  NONE */
+ *     CLOSED     the handle is closed and the last answer dropped                  freed */
 #pragma once
+#include "node/server/requests/pipeline.h"
 #include "node/server/requests/requests.h"
 #include "node/server/conn/sentinel_mode.h"
 #include "node/server/conn/server.h"
@@ -63,43 +50,28 @@ struct conn_facts {
     const struct command_row *last_inner_row; /* The same, but the command inside ONCE or GUARD. */
 };
 
-/* How the cluster side answers connections. */
+/* How messages reach subscribers. */
 extern const struct conn_calls conn_calls;
 
 /* Take the next connection off the listener. UV_ENOMEM: it is still there. */
 int conn_accept(struct server *s, uv_stream_t *listener, bool tls_only);
 struct conn_facts *conn_facts(struct conn *c);
-struct server_link *conn_link(struct conn *c);
 struct server *conn_server(const struct conn *c);
 /* Its line of CLIENT LIST, as snprintf() writes. */
 int conn_describe(struct conn *c, char *line, size_t cap);
 /* The same, appended with its newline. */
 void conn_put_description(struct conn *c, struct buf *out);
 int conn_fd(const struct conn *c);
-size_t conn_input_bytes(const struct conn *c);
-size_t conn_input_cap(const struct conn *c);
 size_t conn_output_bytes(const struct conn *c);
 size_t conn_output_cap(const struct conn *c);
-bool conn_is_closing(const struct conn *c);
-/* Commands queued since MULTI and the bytes they take; -1 outside of MULTI. */
-long conn_multi_commands(const struct conn *c);
-size_t conn_multi_bytes(const struct conn *c);
-/* For local commands: ask the cluster something, whose answer is the reply or goes to tx_answered(),
- * perhaps before this returns. Nothing may be unanswered. may_be_stale: READONLY may answer it from this node's own
- * state. Errors: enum requests_err. */
-int conn_ask(struct conn *c, const struct encoding *e, bool may_be_stale);
+/* Sends a command to the cluster. Its result later becomes the reply, or goes to the transaction. may_be_stale: after
+ * READONLY, a read may use this node's own state. It closes the connection if memory runs out. */
+void conn_submit(struct conn *c, const struct encoding *e, bool may_be_stale);
 
 /* This node could not serve its request, and another node might (isolation.h). */
 void conn_note_failure(struct conn *c);
 
-/* Its requests that the cluster has yet to answer. */
-struct conn_pending {
-    size_t n;
-    bool writes;       /* In that queue; else in that of reads. */
-    uint64_t since_us; /* When the oldest was read, by requests_now_us(). */
-};
-struct conn_pending conn_pending(const struct conn *c);
-
+const struct pipeline *conn_pipeline(const struct conn *c);
 struct subscriptions *conn_subscriptions(struct conn *c);
 /* Is it a RESP2 connection with a subscription, which may do little else? */
 bool conn_only_listens(const struct conn *c);
@@ -110,33 +82,28 @@ void conn_close(struct conn *c);
 /* Take no further requests; close when what is in the output buffer has been sent. */
 void conn_close_after_output(struct conn *c);
 
-/* WAIT: the connection takes no requests until at least n replicas hold what is applied now, or timeout_ms have passed
- * (0: never), and then answers how many do. is_aof: in the form of WAITAOF. */
-void conn_wait_replicas(struct conn *c, unsigned n, uint64_t timeout_ms, bool is_aof);
-/* A change of membership (member_changes.h): the connection takes no requests until its answer is there, which reply()
- * puts into words. */
-struct change_answer;
-typedef void (*conn_change_reply)(struct buf *out, int proto, struct node *node, const struct change_answer *a);
-void conn_wait_change(struct conn *c, uint64_t ticket, uint64_t deadline_ms, conn_change_reply reply);
-/* Anything else: the connection takes no requests until answer() has put its answer into words and said so; it is asked
- * each turn of the loop, with now set when timeout_ms have passed (0: never). ctx comes from malloc() and becomes the
- * connection's. */
-typedef bool (*conn_wait_answer)(void *ctx, struct buf *out, int proto, struct node *node, bool now);
-void conn_wait_for(struct conn *c, uint64_t timeout_ms, conn_wait_answer answer, void *ctx);
-/* Like conn_wait_for(), but answer() is called only after conn_wake() and at the timeout, so waiting costs no CPU.
- * release() frees ctx. */
-void conn_sleep_for(struct conn *c, uint64_t timeout_ms, conn_wait_answer answer, void (*release)(void *ctx),
-                    void *ctx);
-/* Like conn_sleep_for(), for a timeout that the client has chosen, which follows a manual clock. */
-void conn_block_for(struct conn *c, uint64_t timeout_ms, conn_wait_answer answer, void (*release)(void *ctx),
-                    void *ctx);
-/* Like conn_sleep_for(), until the request timeout, for a command that does not block in Redis. The connection is not
- * reported as blocked, cannot be unblocked, and gets its reply even if the client has finished sending. */
-void conn_await_peers(struct conn *c, conn_wait_answer answer, void (*release)(void *ctx), void *ctx);
+enum conn_wait_kind {
+    WAIT_POLLED,      /* answer() is called in each loop iteration. */
+    WAIT_BACKING_OFF, /* The same at first, and then less and less often. */
+    WAIT_FOR_MEMBERS, /* As WAIT_POLLED, but it cannot be unblocked, because the change of membership goes on. */
+    WAIT_WOKEN,       /* answer() is called only after conn_wake() and at the timeout, which follows a manual clock. */
+    /* As WAIT_WOKEN, with the request timeout, for a command that does not block in Redis. The connection is not
+     * reported as blocked, cannot be unblocked, and gets its reply even if the client has finished sending. */
+    WAIT_FOR_PEERS,
+};
+
+/* A local command that replies later. The caller sets the first four fields. */
+struct conn_wait {
+    enum conn_wait_kind kind;
+    bool (*answer)(void *ctx, struct buf *out, int proto, struct node *node, bool has_timed_out); /* True: replied. */
+    void (*release)(void *ctx);
+    void *ctx;
+    uint64_t since_ms, until_ms, manual_until_ms;
+};
+/* The connection runs no request until answer() has replied. timeout_ms 0: none. */
+void conn_wait(struct conn *c, struct conn_wait w, uint64_t timeout_ms);
 void conn_wake(struct conn *c);
-bool conn_is_waiting(const struct conn *c);        /* Or for a lock. */
-bool conn_is_paused(const struct conn *c);         /* Its next request waits for the end of CLIENT PAUSE. */
-uint64_t conn_wait_until_ms(const struct conn *c); /* UINT64_MAX: for ever */
+bool conn_is_waiting(const struct conn *c); /* Or for a lock. */
 /* CLIENT UNBLOCK: answer a WAIT, or a wait for a lock, now, with an error or as if it timed out. False when it was not
  * waiting. */
 bool conn_unblock(struct conn *c, bool with_error);

@@ -1,14 +1,15 @@
-/* conn_internal.h - struct conn, for the files that together serve one: conn.c (its life), input.c (bytes in),
- * request.c (one request and its answer), output.c (bytes out), wait.c (answers that come later). Nobody
- * else includes it. */
+/* conn_internal.h - struct conn, for the files of this directory. A request passes through them in this order:
+ *
+ *     input.c --> request.c --+--> a local command replies at once ---------------------+--> output.c
+ *                             `--> submit.c --> node/server/requests/ --> answer.c -----'
+ */
 #pragma once
 #include "node/server/conn/audit.h"
+#include "node/server/conn/call.h"
 #include "node/server/conn/catch_up.h"
-#include "node/server/conn/conn.h"
 #include "node/server/conn/login.h"
 #include "node/server/conn/refused_state.h"
-#include "node/server/conn/slow_args.h"
-#include "node/server/conn/timing.h"
+#include "node/server/conn/server_internal.h"
 #include "node/server/conn/tracker.h"
 #include "node/server/conn/tx.h"
 #include "node/server/events/pubsub.h"
@@ -25,78 +26,71 @@ enum conn_life {
     CONN_CLOSED,
 };
 
+/* What the connection's next request waits for. */
 enum conn_hold {
     HOLD_NONE,
-    HOLD_ANSWERS, /* Until nothing is unanswered. */
-    HOLD_PAUSE,   /* Until CLIENT PAUSE ends. */
-    HOLD_FLOOD,   /* Until the state file has taken enough of what was written before, or flood_until_ms. */
-    HOLD_BARRIER, /* Until catch_up.before has ended. */
-    HOLD_LEVEL,   /* Until the feature level has risen or is known to stay, or level_until_ms. */
+    HOLD_REPLIES,     /* The replies to all earlier requests. */
+    HOLD_PAUSE,       /* The end of CLIENT PAUSE ALL. */
+    HOLD_WRITE_PAUSE, /* The end of any CLIENT PAUSE. */
+    HOLD_BARRIER,     /* The end of catch_up.before. */
+    HOLD_RETRY,       /* input.retry_ms, because this node has yet to learn the users or the feature level. */
 };
 
 enum conn_wire { WIRE_PLAIN, WIRE_EITHER, WIRE_HANDSHAKE, WIRE_TLS }; /* secure.c has the table. */
 
-enum conn_queue { QUEUE_READS, QUEUE_WRITES };
+struct conn_input {
+    char *base; /* The bytes that have arrived and were not run. */
+    size_t len, cap;
+    bool is_reading, at_eof;
+    bool is_stalled;        /* The bytes may hold a complete request. */
+    enum resp_parse broken; /* The error to report after all replies, or RESP_REQUEST. */
+    size_t unrun_bytes;     /* While a request is run: the input from its start on. */
+    uint64_t now_us;        /* While requests are run; 0: the clock is to be read. */
+    enum conn_hold hold;
+    size_t held_len; /* The parser still has the first request, which has this length; or 0. */
+    uint64_t retry_ms;
+    uint64_t level_until_ms; /* No request waits for a feature level beyond this time; 0: none has waited. */
+};
 
 struct conn {
     uv_tcp_t tcp;
-    uv_write_t write;
     struct server *server; /* Not to be touched once CLOSED. */
     struct node *node;
-    struct requests *requests; /* The node's. */
-    struct conn_owner *owner;  /* Of an open in-process connection; otherwise NULL. */
+    struct conn_owner *owner; /* Of an open in-process connection; otherwise NULL. */
     struct server_link link;
     struct conn_facts facts;
-    unsigned refs; /* One for the open handle, one for each request under way, one while dirty. */
+    unsigned refs; /* One each for the open handle, a pipeline that is not empty, and the dirty list. */
     enum conn_life life;
     const char *end_reason; /* Why it left CONN_OPEN, for the debug log. A string with static storage. */
+    uint64_t closing_since_ms;
+    bool lingers;
+
     enum conn_wire wire;
     struct tls_stream *tls; /* From the first byte of a handshake on. */
     uint64_t handshake_until_ms;
     struct conn *handshake_prev, *handshake_next; /* In struct server_handshakes. */
-    bool is_reading, is_writing, at_eof, is_waiting, stalled, held_is_write, lingers;
-    bool is_blocked;   /* The last of the unanswered requests may take its time; no other is run before its answer. */
-    bool awaits_peers; /* is_waiting was set by conn_await_peers(). */
-    enum conn_hold hold;
-    enum conn_queue queue; /* Which one the unanswered requests are in. */
-    bool has_trial;        /* One of them may still move to the writes (node/server/requests/trials.h). */
-    size_t unanswered;
-    uint64_t last_deadline_ms; /* Of its newest request. */
-    uint64_t answered_ms;      /* When the cluster last answered; 0: never. */
+
+    struct conn_input input;
+    struct resp_parser parser;
+    struct pipeline pipeline;
+    struct conn_wait wait;     /* Of a local command. `answer` is NULL unless one waits. */
+    size_t reply_guess;        /* The size of the largest recent reply. */
     uint64_t failed_ms;        /* When this node last could not serve one of its requests; 0: never. */
-    uint64_t flood_until_ms;   /* Then it is told so; 0: its last write was taken in. */
-    uint64_t level_until_ms;   /* 0: it has never waited for a feature level. */
-    unsigned held_at_level;    /* With HOLD_LEVEL: the level that was too low. */
-    bool was_held;             /* Its next request was held back for its share in the queue. */
     uint64_t delayed_until_ms; /* conn_delay() */
-    size_t unrun_bytes;        /* While a request is run: the input from its start on. */
+
+    struct buf out;          /* Replies since the last write. */
+    struct buf sending;      /* Being written by libuv. */
+    size_t out_cap_reported; /* The capacity of `out` when its growth was last reported to pulse_add(). */
+    uv_write_t write;
+    bool is_writing;
+
     struct catch_up catch_up;
     struct login login;
     struct refused_state refused;
     struct audit audit;
-    struct timing timing;       /* Of the unanswered, */
-    struct slow_args slow_args; /* and their arguments. */
-    uint64_t now_us;            /* While requests are run; 0: the clock is to be read. */
-    size_t reply_guess;         /* Bytes of a reply: the largest of late. */
-    enum resp_parse broken;     /* RESP_REQUEST: not broken. Otherwise what is to be said once all is answered. */
-    struct resp_parser parser;
-    char *in;
-    size_t in_len, in_cap;
-    struct buf out;          /* Replies since the last write. */
-    struct buf sending;      /* Being written by libuv. */
-    size_t out_cap_reported; /* The capacity of `out` when its growth was last reported to pulse_add(). */
     struct tx tx;
     struct subscriptions subscriptions;
     struct tracker *tracker; /* NULL unless CLIENT TRACKING is on. */
-    unsigned wait_replicas;
-    bool wait_is_aof;
-    uint64_t wait_index, wait_since_ms, wait_until_ms, closing_since_ms;
-    uint64_t change; /* Waited for rather than replicas: its ticket, or 0. */
-    conn_change_reply change_reply;
-    conn_wait_answer wait_answer; /* Or this; NULL: no. */
-    void *wait_ctx;
-    void (*wait_release)(void *ctx); /* Set by conn_sleep_for(); otherwise NULL. */
-    uint64_t manual_until_ms;        /* The deadline of conn_block_for() on a manual clock; otherwise 0. */
 };
 
 static inline uv_stream_t *conn_stream(struct conn *c)
@@ -150,16 +144,16 @@ bool conn_secure_may_read(struct conn *c);
 void conn_secure_end(struct conn *c);
 
 /* request.c */
-/* Run the request that the parser has found. False: it is held back and must be parsed again later. */
-bool conn_run_request(struct conn *c);
+/* Handles the parsed request, which has `len` bytes. Returns what it must wait for before it is passed in again. */
+enum conn_hold conn_run_request(struct conn *c, size_t len);
+struct call conn_call(struct conn *c, const struct command_row *row);
+
+/* submit.c */
 /* CLIENT DEADLINE, or else the setting. */
 uint64_t conn_timeout_ms(const struct conn *c);
-/* For conn_calls. */
-void conn_answer(struct conn *c, const uint8_t *outcome, size_t len);
-void conn_fail(struct conn *c, enum request_failure why);
-uint64_t conn_turn_ends_ms(const struct conn *c);
-bool conn_waits(struct conn *c);
-void conn_moved_to_writes(struct conn *c);
+
+/* answer.c */
+extern const struct pipeline_calls conn_pipeline_calls;
 
 /* output.c */
 /* The reply that began at mark is complete. */
@@ -177,7 +171,7 @@ void conn_message(struct conn *c, enum topic_kind kind, struct bytes topic, stru
 /* For so long it is neither sent anything nor are its requests run. */
 void conn_delay(struct conn *c, unsigned ms);
 bool conn_is_delayed(struct conn *c);
-/* Ends any wait but that for a change of membership with an error. */
+/* Ends the wait of a local command with an error, if that wait may end early. */
 void conn_fail_wait(struct conn *c, enum request_failure why);
 /* Whatever it waits for, nobody asks any more. */
 void conn_forget_wait(struct conn *c);

@@ -1,5 +1,7 @@
-/* input.c - bytes in: read into a buffer that all connections share and parsed there; what cannot be run yet moves
- * into the connection's own buffer, and reading pauses when that has grown. */
+/* input.c - reads a connection's bytes, parses them, and runs its requests for as long as nothing holds them.
+ *
+ * Bytes are read into a buffer that all connections share, and parsed there. Only an unfinished or held request is
+ * copied into the connection's own buffer, so an idle connection needs no buffer and a busy one no copy. */
 #include "node/server/conn/conn_internal.h"
 #include "node/server/conn/server.h"
 #include "node/server/member/node.h"
@@ -19,113 +21,124 @@ static void on_read(uv_stream_t *stream, ssize_t nread, const uv_buf_t *buf);
 
 /* ---- The stream of requests ---- */
 
-static bool waits_for_cluster(struct conn *c)
+static bool is_held(struct conn *c)
 {
-    if (c->hold == HOLD_LEVEL)
-        return conn_now_ms(c) < c->level_until_ms && node_level(c->node) == c->held_at_level &&
-               node_level_holder(c->node) == 0;
-    return c->hold == HOLD_FLOOD && conn_now_ms(c) < c->flood_until_ms && !requests_have_room(c->requests);
+    switch (c->input.hold) {
+    case HOLD_NONE:
+        return false;
+    case HOLD_REPLIES:
+        return c->pipeline.n > 0;
+    case HOLD_PAUSE:
+    case HOLD_WRITE_PAUSE:
+        return server_is_paused(c->server, c->input.hold == HOLD_WRITE_PAUSE);
+    case HOLD_BARRIER:
+        return barrier_is_waiting(&c->catch_up.before);
+    case HOLD_RETRY:
+        server_look_for_room(c->server);
+        return conn_now_ms(c) < c->input.retry_ms;
+    }
+    return false;
+}
+
+/* Does the meaning of the next request depend on the result of an earlier one? */
+static bool awaits_result(const struct conn *c)
+{
+    const struct pipeline *p = &c->pipeline;
+    return c->wait.answer != NULL || c->tx.step != TX_IDLE || c->login.changes != CHANGES_NOBODY ||
+           (p->n > 0 && (p->first->may_block || p->last->may_block));
 }
 
 bool conn_may_run(struct conn *c)
 {
-    if (c->life != CONN_OPEN || c->broken != RESP_REQUEST || c->is_waiting || c->is_blocked || c->tx.step != TX_IDLE)
-        return false;
-    if (c->login.changes != CHANGES_NOBODY || conn_is_delayed(c))
-        return false;
-    if (c->hold == HOLD_ANSWERS && c->unanswered > 0)
-        return false;
-    if (c->hold == HOLD_BARRIER && barrier_is_waiting(&c->catch_up.before))
+    if (c->life != CONN_OPEN || c->input.broken != RESP_REQUEST || awaits_result(c) || conn_is_delayed(c) || is_held(c))
         return false;
     if (c->tracker != NULL && barrier_is_waiting(&c->catch_up.after))
         return false; /* Each further write would extend the wait. */
-    if (c->hold == HOLD_PAUSE && server_is_paused(c->server, c->held_is_write))
-        return false;
-    if (waits_for_cluster(c)) {
-        server_look_for_room(c->server);
-        return false;
-    }
-    if (c->unanswered > 0 && c->unanswered >= requests_share(c->requests)) {
-        c->was_held = true; /* Its next answer looks again. */
-        return false;
-    }
-    return c->unanswered < server_config(c->server)->max_pipeline && conn_output_bytes(c) < CONN_OUTPUT_PAUSE;
+    return c->pipeline.n < c->server->config.max_pipeline && conn_output_bytes(c) < CONN_OUTPUT_PAUSE;
 }
 
 /* Reads the clock if the last request has not. *until_us is 0 at the start of a run. */
 static bool has_run_long(struct conn *c, uint64_t *until_us)
 {
-    if (c->now_us == 0)
-        c->now_us = requests_now_us(c->requests);
+    if (c->input.now_us == 0)
+        c->input.now_us = requests_now_us(c->pipeline.requests);
     if (*until_us == 0)
-        *until_us = c->now_us + CONN_RUN_US;
-    return c->now_us > *until_us;
+        *until_us = c->input.now_us + CONN_RUN_US;
+    return c->input.now_us > *until_us;
 }
 
-/* Run what stands in [base, base+len). Returns how much of it is done with. */
+/* Handles the first request. Returns the bytes that are done with: 0 if the request is incomplete or held. */
+static size_t run_first(struct conn *c, const char *base, size_t len)
+{
+    struct conn_input *in = &c->input;
+    size_t request_len = in->held_len;
+    if (request_len > 0) {
+        resp_parser_move(&c->parser, base);
+    } else {
+        enum resp_parse verdict = resp_parse(&c->parser, base, len, &request_len);
+        in->broken = verdict == RESP_MORE ? RESP_REQUEST : verdict;
+        if (verdict != RESP_REQUEST)
+            return verdict == RESP_MORE ? 0 : len;
+    }
+    in->hold = HOLD_NONE;
+    in->unrun_bytes = len;
+    enum conn_hold hold = c->parser.n_args > 0 ? conn_run_request(c, request_len) : HOLD_NONE;
+    in->held_len = hold != HOLD_NONE ? request_len : 0;
+    if (hold != HOLD_NONE) {
+        in->hold = hold;
+        in->retry_ms = conn_now_ms(c) + 1;
+        in->is_stalled = true;
+        return 0;
+    }
+    if (c->tracker != NULL && c->parser.n_args > 0)
+        tracker_request_parsed(c);
+    c->catch_up.covered_bytes -= request_len < c->catch_up.covered_bytes ? request_len : c->catch_up.covered_bytes;
+    return request_len;
+}
+
+/* Returns the bytes that are done with. */
 static size_t run_requests(struct conn *c, const char *base, size_t len)
 {
     size_t used = 0, clock_at = 0;
     uint64_t until_us = 0;
-    c->stalled = false;
-    while (used < len) {
+    c->input.is_stalled = false;
+    for (size_t step = 1; used < len && step > 0; used += step) {
         if (used >= clock_at) {
-            c->now_us = 0;
+            c->input.now_us = 0;
             clock_at = used + CONN_CLOCK_BYTES;
         }
-        if (!conn_may_run(c) || has_run_long(c, &until_us)) {
-            c->stalled = true;
-            break;
-        }
-        size_t took = 0;
-        enum resp_parse verdict = resp_parse(&c->parser, base + used, len - used, &took);
-        if (verdict == RESP_MORE)
-            break;
-        if (verdict != RESP_REQUEST) {
-            c->broken = verdict;
-            return len;
-        }
-        c->hold = HOLD_NONE;
-        c->unrun_bytes = len - used;
-        if (c->parser.n_args > 0 && !conn_run_request(c)) {
-            c->stalled = true;
-            break;
-        }
-        if (c->tracker != NULL && c->parser.n_args > 0)
-            tracker_request_parsed(c);
-        used += took;
-        c->catch_up.covered_bytes -= took < c->catch_up.covered_bytes ? took : c->catch_up.covered_bytes;
+        c->input.is_stalled = !conn_may_run(c) || has_run_long(c, &until_us);
+        step = c->input.is_stalled ? 0 : run_first(c, base + used, len - used);
     }
-    c->was_held &= c->stalled;
     node_keep_alive(c->node);
     return used;
 }
 
 void conn_release_input(struct conn *c)
 {
-    free(c->in);
-    c->in = NULL;
-    c->in_cap = 0;
+    free(c->input.base);
+    c->input.base = NULL;
+    c->input.cap = 0;
 }
 
 void conn_run_own_input(struct conn *c)
 {
-    size_t used = run_requests(c, c->in, c->in_len);
+    size_t used = run_requests(c, c->input.base, c->input.len);
     if (c->life == CONN_CLOSED)
         return;
-    c->in_len -= used;
-    if (used > 0 && c->in_len > 0)
-        memmove(c->in, c->in + used, c->in_len);
-    if (c->in_len == 0 && c->in_cap > CONN_INPUT_KEEP)
+    c->input.len -= used;
+    if (used > 0 && c->input.len > 0)
+        memmove(c->input.base, c->input.base + used, c->input.len);
+    if (c->input.len == 0 && c->input.cap > CONN_INPUT_KEEP)
         conn_release_input(c);
 }
 
 static bool reserve_input(struct conn *c, size_t more)
 {
-    size_t need = c->in_len + more;
-    if (!buffer_budget_admit(c, c->in_cap, vec_capacity_for(c->in_cap, need, 1) - c->in_cap))
+    size_t need = c->input.len + more;
+    if (!buffer_budget_admit(c, c->input.cap, vec_capacity_for(c->input.cap, need, 1) - c->input.cap))
         return false;
-    return vec_reserve(&c->in, &c->in_cap, need > CONN_INPUT_FIRST ? need : CONN_INPUT_FIRST);
+    return vec_reserve(&c->input.base, &c->input.cap, need > CONN_INPUT_FIRST ? need : CONN_INPUT_FIRST);
 }
 
 static void keep_input(struct conn *c, const char *rest, size_t len)
@@ -136,53 +149,52 @@ static void keep_input(struct conn *c, const char *rest, size_t len)
         conn_cut_off(c, "out of memory for the input buffer");
         return;
     }
-    memcpy(c->in + c->in_len, rest, len);
-    c->in_len += len;
+    memcpy(c->input.base + c->input.len, rest, len);
+    c->input.len += len;
 }
 
 /* ---- Reading ---- */
 
 static void note_input(struct conn *c, size_t len)
 {
-    struct server_stats *stats = server_stats(c->server);
+    struct server_stats *stats = &c->server->stats;
     c->facts.last_ms = conn_now_ms(c);
     stats->input_bytes += len;
-    if (c->in_len > stats->max_input)
-        stats->max_input = c->in_len;
+    if (c->input.len > stats->max_input)
+        stats->max_input = c->input.len;
 }
 
 static void set_reading(struct conn *c, bool want)
 {
-    if (want == c->is_reading)
+    if (want == c->input.is_reading)
         return;
     if (!want)
         uv_read_stop(conn_stream(c));
-    c->is_reading = want && uv_read_start(conn_stream(c), on_alloc, on_read) == 0;
+    c->input.is_reading = want && uv_read_start(conn_stream(c), on_alloc, on_read) == 0;
 }
 
 void conn_update_reading(struct conn *c)
 {
-    bool room = !c->stalled || c->in_len < CONN_INPUT_STALLED_MAX;
-    bool open = c->life == CONN_OPEN && c->broken == RESP_REQUEST && room;
-    set_reading(c, c->owner == NULL && !c->at_eof && (open || c->life == CONN_LINGERING));
+    bool room = !c->input.is_stalled || c->input.len < CONN_INPUT_STALLED_MAX;
+    bool open = c->life == CONN_OPEN && c->input.broken == RESP_REQUEST && room;
+    set_reading(c, c->owner == NULL && !c->input.at_eof && (open || c->life == CONN_LINGERING));
 }
 
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 {
     (void)suggested;
     struct conn *c = container_of(handle, struct conn, tcp);
-    size_t cap = 0;
     if (c->wire != WIRE_PLAIN && !conn_secure_may_read(c)) {
         *buf = uv_buf_init(NULL, 0);
         return;
     }
-    if (c->in_len == 0 || c->life == CONN_LINGERING || c->wire != WIRE_PLAIN) {
-        char *space = server_read_space(c->server, &cap);
-        *buf = uv_buf_init(space, (unsigned)cap);
+    if (c->input.len == 0 || c->life == CONN_LINGERING || c->wire != WIRE_PLAIN) {
+        *buf = uv_buf_init(c->server->read_space, sizeof c->server->read_space);
         return;
     }
     bool ok = reserve_input(c, CONN_INPUT_FIRST);
-    *buf = ok ? uv_buf_init(c->in + c->in_len, (unsigned)(c->in_cap - c->in_len)) : uv_buf_init(NULL, 0);
+    *buf =
+        ok ? uv_buf_init(c->input.base + c->input.len, (unsigned)(c->input.cap - c->input.len)) : uv_buf_init(NULL, 0);
 }
 
 void conn_input_ended(struct conn *c, ssize_t status)
@@ -198,14 +210,14 @@ void conn_input_ended(struct conn *c, ssize_t status)
         conn_close_because(c, status == UV_EOF ? "the client closed the connection" : uv_strerror((int)status));
         return;
     }
-    c->at_eof = true;
+    c->input.at_eof = true;
     set_reading(c, false);
     server_mark_dirty(c->server, c);
 }
 
 void conn_take_input(struct conn *c, const char *bytes, size_t len)
 {
-    bool is_behind = c->in_len > 0;
+    bool is_behind = c->input.len > 0;
     note_input(c, len);
     size_t used = is_behind ? 0 : run_requests(c, bytes, len);
     if (c->life != CONN_CLOSED)
@@ -223,8 +235,8 @@ static void on_read(uv_stream_t *stream, ssize_t nread, const uv_buf_t *buf)
         return;
     if (c->wire != WIRE_PLAIN) {
         conn_secure_received(c, buf->base, (size_t)nread);
-    } else if (c->in_len > 0) {
-        c->in_len += (size_t)nread;
+    } else if (c->input.len > 0) {
+        c->input.len += (size_t)nread;
         note_input(c, (size_t)nread);
         conn_run_own_input(c);
     } else {
@@ -232,7 +244,7 @@ static void on_read(uv_stream_t *stream, ssize_t nread, const uv_buf_t *buf)
     }
     if (c->life == CONN_CLOSED)
         return;
-    if (c->out.len > 0 || c->broken != RESP_REQUEST || c->stalled)
+    if (c->out.len > 0 || c->input.broken != RESP_REQUEST || c->input.is_stalled)
         server_mark_dirty(c->server, c);
     conn_update_reading(c);
 }

@@ -20,18 +20,18 @@ static bool last_command_has(const struct conn *c, uint64_t flag)
 /* A node that cannot apply the log may still serve plain requests through the leader. */
 static bool must_leave(const struct isolation *i, const struct conn *c, bool keeps_idle)
 {
-    bool has_failed = c->failed_ms > c->answered_ms;
+    bool has_failed = c->failed_ms > c->pipeline.answered_ms;
     if (conn_subscribes_to_log(c) || (has_failed && c->failed_ms >= i->suspect_since_ms && !conn_is_waiting(c)))
         return true;
     if (c->facts.readonly)
-        return c->is_blocked && c->queue == QUEUE_WRITES;
+        return pipeline_is_blocked(&c->pipeline) && c->pipeline.first->path == PATH_LOG;
     if (c->tracker != NULL)
         return true;
     if (c->facts.is_monitor || last_command_has(c, ROW_ADMIN))
         return false;
     if (conn_is_waiting(c))
-        return c->is_blocked || last_command_has(c, ROW_BLOCKING);
-    return has_failed || (!keeps_idle && c->answered_ms != 0 && c->answered_ms < i->suspect_since_ms);
+        return pipeline_is_blocked(&c->pipeline) || last_command_has(c, ROW_BLOCKING);
+    return has_failed || (!keeps_idle && c->pipeline.answered_ms != 0 && c->pipeline.answered_ms < i->suspect_since_ms);
 }
 
 static void disconnect_clients(struct server *s, bool keeps_idle)

@@ -74,7 +74,7 @@ static void limit_requests(struct conn *c, bool is_known)
                                                 .bulk_bytes_max = 16 << 10,
                                                 .request_bytes_max = SIZE_MAX,
                                                 .before_auth = true};
-    c->parser.limits = is_known ? server_resp_limits(c->server) : &stranger;
+    c->parser.limits = is_known ? &c->server->limits : &stranger;
 }
 
 void login_reset(struct conn *c)
@@ -129,7 +129,7 @@ static bool has_rights(struct conn *c, const struct user *u, const struct denial
     if (d->reason == DENIED_NOTHING)
         return true;
     denial_reply(d, c->login.user, u->rights, error);
-    if (c->unanswered == 0) /* Else it is held back, and comes again. */
+    if (c->pipeline.n == 0) /* Else it is held back, and comes again. */
         denials_note(c, bytes_of_text(c->login.user), d, c->tx.queueing ? "multi" : "toplevel");
     return false;
 }
@@ -175,7 +175,7 @@ bool login_admits(struct conn *c, const struct command_row *row, const struct by
         return true;
     if (!find(c, &u) || !opens(c->server, l, &u)) {
         snprintf(error, ENCODING_ERROR_MAX, REPLY_LOGGED_OUT);
-        if (c->unanswered == 0)
+        if (c->pipeline.n == 0)
             audit_denial(c, bytes_of_text(l->user), "noauth", bytes_of_text(row->name));
         return false;
     }
@@ -284,12 +284,12 @@ struct bytes login_rights(struct conn *c)
     return find(c, &u) ? u.rights : bytes_of_text("-@all " USER_HIDE_NAMES);
 }
 
-static bool has_lapsed(struct conn *c)
+static bool has_lapsed(struct conn *c, bool is_waiting)
 {
     struct user u;
     if (!find(c, &u))
         return true;
-    bool waits = conn_is_waiting(c) && (c->facts.last_row == NULL || (c->facts.last_row->flags & ROW_NO_AUTH) == 0);
+    bool waits = is_waiting && (c->facts.last_row == NULL || (c->facts.last_row->flags & ROW_NO_AUTH) == 0);
     if (!opens(c->server, &c->login, &u))
         return waits || pubsub_is_subscribed(&c->subscriptions) || c->tracker != NULL;
     return waits && c->login.version < u.narrowed;
@@ -298,23 +298,21 @@ static bool has_lapsed(struct conn *c)
 void login_enforce(struct conn *c)
 {
     tracker_review_login(c);
-    if (c->life != CONN_OPEN || conn_is_delayed(c) || !has_lapsed(c))
+    if (c->life != CONN_OPEN || conn_is_delayed(c) || !has_lapsed(c, conn_is_waiting(c)))
         return;
     log_warning(
         "client %s (id %llu) disconnected: its user was deleted, or lost permissions while the client was blocked",
         c->facts.address, (unsigned long long)c->facts.id);
     size_t mark = c->out.len;
-    if (c->is_blocked)
-        requests_gone(c->requests, c);
-    else
-        conn_unblock(c, true);
+    pipeline_abandon(&c->pipeline);
+    conn_fail_wait(c, REQUEST_UNBLOCKED);
     c->out.len = mark; /* The wait ends without a reply. */
     conn_end_because(c, "its user was deleted or lost permissions");
 }
 
-bool login_withholds_reply(struct conn *c)
+bool login_withholds_reply(struct conn *c, const struct request *r)
 {
-    return c->is_blocked && c->unanswered == 1 && c->queue == QUEUE_READS && c->life != CONN_CLOSED && has_lapsed(c);
+    return r->may_block && r->path != PATH_LOG && c->life != CONN_CLOSED && has_lapsed(c, true);
 }
 
 void login_watch(struct server *s, struct login_watch *w)

@@ -3,6 +3,7 @@
 #pragma once
 #include "node/server/conn/conn.h"
 #include "node/server/dispatch/rights.h"
+#include "node/server/events/conn_calls.h"
 
 struct login {
     char user[USER_NAME_BYTES_MAX + 1];
@@ -55,7 +56,7 @@ struct bytes login_rights(struct conn *c);
  * that are under way are still sent, so a popped list element is not lost. */
 void login_enforce(struct conn *c);
 /* Call before a reply is written. True: it ends a blocking read that the user may no longer make. */
-bool login_withholds_reply(struct conn *c);
+bool login_withholds_reply(struct conn *c, const struct request *r);
 
 /* Call in each loop iteration, before waiters are served: login_enforce() for all, if a user or password changed. */
 struct login_watch {

@@ -23,7 +23,7 @@ struct report {
 
 bool monitors_add(struct conn *c)
 {
-    struct monitors *m = server_monitors(c->server);
+    struct monitors *m = &c->server->monitors;
     if (!c->facts.is_monitor && m->n < MONITORS_MAX) {
         m->conns[m->n++] = c;
         c->facts.is_monitor = true;
@@ -35,7 +35,7 @@ void monitors_remove(struct conn *c)
 {
     if (!c->facts.is_monitor)
         return;
-    struct monitors *m = server_monitors(c->server);
+    struct monitors *m = &c->server->monitors;
     size_t i = 0;
     while (m->conns[i] != c)
         i++;
@@ -137,7 +137,7 @@ static void report_to(struct conn *c, const struct report *r)
 void monitors_report(struct conn *from, unsigned database, const struct command_row *row, const struct bytes *args,
                      size_t n)
 {
-    struct monitors *m = server_monitors(from->server);
+    struct monitors *m = &from->server->monitors;
     if (m->n == 0)
         return;
     struct report r = {

@@ -21,12 +21,12 @@ static void report_growth(struct conn *c)
 
 static void bound_output(struct conn *c)
 {
-    size_t limit = server_config(c->server)->max_output_bytes;
+    size_t limit = c->server->config.max_output_bytes;
     char why[160];
     report_growth(c);
     if (conn_output_bytes(c) <= limit)
         return;
-    server_stats(c->server)->output_cut_off++;
+    c->server->stats.output_cut_off++;
     snprintf(why, sizeof why, "the client reads too slowly: %zu bytes of replies are queued (max_output_bytes: %zu)",
              conn_output_bytes(c), limit);
     conn_cut_off(c, why);
@@ -129,7 +129,7 @@ static void pass_to_owner(struct conn *c)
 
 void conn_write_out(struct conn *c)
 {
-    struct server_stats *stats = server_stats(c->server);
+    struct server_stats *stats = &c->server->stats;
     if ((c->out.len == 0 && c->tls == NULL) || c->is_writing)
         return;
     pulse_add(PULSE_SYSTEM_CALL + c->out.len / WORK_BYTES_A_UNIT);

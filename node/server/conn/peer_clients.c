@@ -3,6 +3,7 @@
  * A listing can have megabytes, and a thousand workers may ask for it at once. So each peer is asked for one listing at
  * a time, unfiltered, and the answer serves all commands whose tickets are not newer than the request's. A command that
  * arrived later causes the next request, so it never gets a listing that was made before it was sent. */
+#include "node/server/conn/server_internal.h"
 #include "node/server/conn/peer_clients.h"
 #include "node/server/member/peers/client_frames.h"
 #include "store/base/little.h"
@@ -204,7 +205,7 @@ static void free_query(void *ctx)
 
 bool peer_clients_ask(const struct client_query *q, struct client_result *own, peer_clients_reply reply)
 {
-    struct peer_clients *p = server_peer_clients(conn_server(q->caller));
+    struct peer_clients *p = &conn_server(q->caller)->peer_clients;
     uint64_t peers[NODE_MEMBERS_MAX];
     size_t n_peers = node_client_peers(server_node(p->server), peers);
     struct peer_query *w = n_peers > 0 ? malloc(sizeof *w + q->n_ids * sizeof *q->ids) : NULL;
@@ -217,7 +218,7 @@ bool peer_clients_ask(const struct client_query *q, struct client_result *own, p
     memcpy(w->awaited, peers, n_peers * sizeof *peers);
     *own = (struct client_result){0};
     LIST_INSERT_HEAD(&p->queries, w, link);
-    conn_await_peers(q->caller, put_reply, free_query, w);
+    conn_wait(q->caller, (struct conn_wait){WAIT_FOR_PEERS, put_reply, free_query, w}, 0);
     for (size_t i = 0; i < n_peers; i++) {
         if (q->action == CLIENT_LIST)
             ask_for_listing(p, peers[i]);

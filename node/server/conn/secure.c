@@ -40,15 +40,15 @@ static void handshakes_append(struct server_handshakes *all, struct conn *c)
 static void set_wire(struct conn *c, enum conn_wire wire)
 {
     if (c->wire == WIRE_HANDSHAKE)
-        handshakes_remove(server_handshakes(c->server), c);
+        handshakes_remove(&c->server->handshakes, c);
     if (wire == WIRE_HANDSHAKE)
-        handshakes_append(server_handshakes(c->server), c);
+        handshakes_append(&c->server->handshakes, c);
     c->wire = wire;
 }
 
 static void note_failure(struct conn *c, const char *why)
 {
-    struct server_handshakes *all = server_handshakes(c->server);
+    struct server_handshakes *all = &c->server->handshakes;
     server_stats(c->server)->tls_failures++;
     if (conn_now_ms(c) - all->warned_ms < WARN_MS)
         return;
@@ -123,7 +123,7 @@ void conn_secure_end(struct conn *c)
  * handshakes that progress would let none finish. */
 static void await_handshake(struct conn *c)
 {
-    struct server_handshakes *all = server_handshakes(c->server);
+    struct server_handshakes *all = &c->server->handshakes;
     set_wire(c, WIRE_HANDSHAKE);
     c->handshake_until_ms = conn_now_ms(c) + HANDSHAKE_MS;
     if (all->n > HANDSHAKES_MAX)
@@ -147,7 +147,7 @@ void conn_secure_cron(struct conn *c, uint64_t now_ms)
 
 bool conn_secure_may_read(struct conn *c)
 {
-    return c->wire == WIRE_TLS || server_handshakes(c->server)->reads < HANDSHAKE_READS_MAX;
+    return c->wire == WIRE_TLS || c->server->handshakes.reads < HANDSHAKE_READS_MAX;
 }
 
 static void begin_plain(struct conn *c, const char *bytes, size_t len)
@@ -179,7 +179,7 @@ static void decipher(struct conn *c, const char *bytes, size_t len)
 {
     char record[TLS_RECORD_BYTES];
     long n = 0;
-    server_handshakes(c->server)->reads += c->wire == WIRE_HANDSHAKE;
+    c->server->handshakes.reads += c->wire == WIRE_HANDSHAKE;
     tls_stream_feed(c->tls, bytes, len);
     while (c->life != CONN_CLOSED && (n = tls_stream_read(c->tls, record, sizeof record)) > 0)
         conn_take_input(c, record, (size_t)n);

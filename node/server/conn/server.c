@@ -163,50 +163,14 @@ uint64_t server_node_id(const struct server *s)
     return s->node_id;
 }
 
-struct server_handshakes *server_handshakes(struct server *s)
-{
-    return &s->handshakes;
-}
-
-char *server_read_space(struct server *s, size_t *ret_cap)
-{
-    *ret_cap = sizeof s->read_space;
-    return s->read_space;
-}
-
-const struct resp_limits *server_resp_limits(const struct server *s)
-{
-    return &s->limits;
-}
-
 struct denials *server_denials(struct server *s)
 {
     return &s->denials;
 }
 
-struct monitors *server_monitors(struct server *s)
-{
-    return &s->monitors;
-}
-
-struct buffer_budget *server_buffer_budget(struct server *s)
-{
-    return &s->buffer_budget;
-}
-
 struct isolation *server_isolation(struct server *s)
 {
     return &s->isolation;
-}
-
-struct barrier *server_tracking_probe(struct server *s)
-{
-    return &s->tracking_probe;
-}
-
-struct peer_clients *server_peer_clients(struct server *s)
-{
-    return &s->peer_clients;
 }
 
 struct slow *server_slow(struct server *s)

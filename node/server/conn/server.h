@@ -114,7 +114,6 @@ struct server_handshakes {
     unsigned reads;            /* For them, in this turn of the loop. */
     uint64_t warned_ms;
 };
-struct server_handshakes *server_handshakes(struct server *s);
 
 /* Attach and detach; the id is fresh. After server_remove_conn() the connection's handle still has to close, and then
  * server_conn_gone() is the connection's last call of the server. */
@@ -135,19 +134,12 @@ void server_sleep_blocked(struct server *s, struct conn *c, uint64_t until_ms);
 void server_wake_blocked(struct server *s, struct conn *c);
 /* Is a command of this kind held back by CLIENT PAUSE? */
 bool server_is_paused(struct server *s, bool is_write);
-/* Space for one read, shared by all connections: it must be consumed before the read callback returns. */
-char *server_read_space(struct server *s, size_t *ret_cap);
-const struct resp_limits *server_resp_limits(const struct server *s);
 /* The resp_limits and the slow log follow from the settings: call after changing one. */
 void server_apply_limits(struct server *s);
 struct slow;
 struct slow *server_slow(struct server *s);
 struct denials *server_denials(struct server *s);
-struct monitors *server_monitors(struct server *s);
-struct buffer_budget *server_buffer_budget(struct server *s);
 struct isolation *server_isolation(struct server *s);
-struct barrier *server_tracking_probe(struct server *s);
-struct peer_clients *server_peer_clients(struct server *s);
 /* Of the setting requirepass; "": there is none. */
 const char *server_password_hash(const struct server *s);
 void server_count_error(struct server *s, const char *reply, size_t len);

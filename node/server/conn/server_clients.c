@@ -1,5 +1,5 @@
 /* server_clients.c - the list of all connections, in order of arrival, and their IDs. */
-#include "node/server/conn/server_internal.h"
+#include "node/server/conn/conn_internal.h"
 
 #define NEWCOMER_MS 250
 #define POLLS_UP_TO_PERCENT 80 /* Of max_clients. The alert about that limit fires at 90%. */
@@ -30,13 +30,13 @@ struct conn *server_first_conn(const struct server *s)
 
 struct conn *server_next_conn(const struct conn *c)
 {
-    const struct server_link *next = TAILQ_NEXT(conn_link((struct conn *)c), all);
+    const struct server_link *next = TAILQ_NEXT(&c->link, all);
     return next != NULL ? next->conn : NULL;
 }
 
 uint64_t server_add_conn(struct server *s, struct conn *c)
 {
-    struct server_link *link = conn_link(c);
+    struct server_link *link = &c->link;
     link->conn = c;
     TAILQ_INSERT_TAIL(&s->conns, link, all);
     if (s->unchecked == NULL)
@@ -48,7 +48,7 @@ uint64_t server_add_conn(struct server *s, struct conn *c)
 
 void server_remove_conn(struct server *s, struct conn *c)
 {
-    struct server_link *link = conn_link(c);
+    struct server_link *link = &c->link;
     server_remove_blocked(s, c);
     if (link->is_poll)
         LIST_REMOVE(link, poll);
@@ -60,7 +60,7 @@ void server_remove_conn(struct server *s, struct conn *c)
 
 struct conn *server_oldest_unauthenticated(struct server *s)
 {
-    while (s->unchecked != NULL && (conn_is_closing(s->unchecked) || conn_is_authenticated(s->unchecked)))
+    while (s->unchecked != NULL && (s->unchecked->life != CONN_OPEN || conn_is_authenticated(s->unchecked)))
         s->unchecked = server_next_conn(s->unchecked);
     return s->unchecked;
 }
@@ -80,8 +80,8 @@ static bool has_room_for_polls(const struct server *s)
 
 bool server_keep_poll(struct server *s, struct conn *c)
 {
-    struct server_link *link = conn_link(c);
-    if (!link->is_poll && !conn_is_closing(c)) {
+    struct server_link *link = &c->link;
+    if (!link->is_poll && c->life == CONN_OPEN) {
         link->is_poll = true;
         LIST_INSERT_HEAD(&s->polls, link, poll);
     }

@@ -1,4 +1,4 @@
-/* server_internal.h - struct server, and the functions that the files server*.c share. */
+/* server_internal.h - struct server, for the files of this directory. */
 #pragma once
 #include "node/server/conn/denials.h"
 #include "node/server/conn/login.h"
@@ -66,7 +66,7 @@ struct server {
     struct barrier tracking_probe; /* See trackers_tick(). */
     struct peer_clients peer_clients;
     struct login_watch logins;
-    char read_space[64 << 10];
+    char read_space[64 << 10]; /* Shared by all connections. Each must consume it before its read callback returns. */
 };
 
 /* The callback of uv_close() for the server's own handles. */

@@ -4,7 +4,7 @@
  * dirty connection, so all replies of one iteration leave with one system call per connection. The list holds a
  * reference, because a connection may close before its visit. While work remains, an idle handle keeps the poll from
  * blocking. */
-#include "node/server/conn/server_internal.h"
+#include "node/server/conn/conn_internal.h"
 #include "node/server/conn/audit.h"
 #include "node/server/conn/tracker.h"
 #include "node/server/tls/trust.h"
@@ -24,7 +24,7 @@ void server_keep_awake(struct server *s)
 
 void server_mark_dirty(struct server *s, struct conn *c)
 {
-    struct server_link *link = conn_link(c);
+    struct server_link *link = &c->link;
     if (link->is_dirty)
         return;
     link->is_dirty = true;

@@ -1,6 +1,6 @@
 /* server_waits.c - connections that wait: blocked commands, CLIENT PAUSE, and requests that are retried shortly.
  * Every iteration of the event loop checks them. One timer wakes the loop for the earliest deadline. */
-#include "node/server/conn/server_internal.h"
+#include "node/server/conn/conn_internal.h"
 #include <assert.h>
 
 #define RETRY_MS 20
@@ -33,7 +33,7 @@ static void unlink_blocked(struct server *s, struct server_link *link)
 
 void server_add_blocked(struct server *s, struct conn *c, uint64_t deadline_ms)
 {
-    struct server_link *link = conn_link(c);
+    struct server_link *link = &c->link;
     assert(!link->is_blocked);
     link->is_blocked = true;
     LIST_INSERT_HEAD(&s->blocked, link, blocked);
@@ -43,7 +43,7 @@ void server_add_blocked(struct server *s, struct conn *c, uint64_t deadline_ms)
 
 void server_remove_blocked(struct server *s, struct conn *c)
 {
-    struct server_link *link = conn_link(c);
+    struct server_link *link = &c->link;
     if (!link->is_blocked)
         return;
     link->is_blocked = false;
@@ -53,7 +53,7 @@ void server_remove_blocked(struct server *s, struct conn *c)
 
 void server_sleep_blocked(struct server *s, struct conn *c, uint64_t until_ms)
 {
-    struct server_link *link = conn_link(c);
+    struct server_link *link = &c->link;
     assert(link->is_blocked);
     unlink_blocked(s, link);
     link->is_asleep = true;
@@ -63,7 +63,7 @@ void server_sleep_blocked(struct server *s, struct conn *c, uint64_t until_ms)
 
 void server_wake_blocked(struct server *s, struct conn *c)
 {
-    struct server_link *link = conn_link(c);
+    struct server_link *link = &c->link;
     if (!link->is_asleep)
         return;
     unlink_blocked(s, link);
@@ -76,7 +76,7 @@ size_t server_n_blocked(const struct server *s)
     size_t n = s->n_blocked;
     if (s->pause_until_ms != 0)
         for (const struct conn *c = server_first_conn(s); c != NULL; c = server_next_conn(c))
-            n += conn_is_paused(c);
+            n += c->input.hold == HOLD_PAUSE || c->input.hold == HOLD_WRITE_PAUSE;
     return n;
 }
 
@@ -119,7 +119,7 @@ void server_look_for_room(struct server *s)
 static void renew_wakeup(struct server *s)
 {
     for (struct server_link *link = LIST_FIRST(&s->blocked); link != NULL; link = LIST_NEXT(link, blocked))
-        wake_loop_at(s, conn_wait_until_ms(link->conn));
+        wake_loop_at(s, link->conn->wait.until_ms);
     wake_loop_at(s, min_heap_key(&s->sleepers));
     if (s->pause_until_ms != 0)
         wake_loop_at(s, s->pause_until_ms);

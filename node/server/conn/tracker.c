@@ -40,13 +40,14 @@ static void wake(struct tracking_client *client)
 
 struct tracker *tracker_open(struct conn *c)
 {
-    assert(c->unanswered == 0);
+    assert(c->pipeline.n == 0);
     if (c->tracker != NULL)
         return c->tracker;
     struct tracker *t = malloc(sizeof *t);
     if (t == NULL)
         return NULL;
     *t = (struct tracker){.client = {.id = c->facts.id, .wake = wake}, .conn = c, .user_narrowed = login_narrowed(c)};
+    t->client.last_sent = t->client.last_answered = c->pipeline.n_submitted;
     tracking_add(tracking_of(c), &t->client);
     c->tracker = t;
     return t;
@@ -153,16 +154,16 @@ static bool tracks_next_read(const struct tracker *t)
 }
 
 /* No invalidation of a cached value may wait for a blocking request, so the keys of such a request are not watched. */
-void tracker_request_sent(struct conn *c, const struct command_row *row)
+void tracker_request_sent(struct conn *c, const struct command_row *row, bool may_block)
 {
     struct tracker *t = c->tracker;
     if (t == NULL)
         return;
-    uint64_t request = t->client.last_answered + c->unanswered;
-    if (!c->is_blocked)
+    uint64_t request = c->pipeline.n_submitted;
+    if (!may_block)
         t->client.last_sent = request;
     if (tracks_next_read(t))
-        track(c, row, c->parser.args, c->parser.n_args, request, !c->is_blocked);
+        track(c, row, c->parser.args, c->parser.n_args, request, !may_block);
 }
 
 /* CLIENT CACHING inside a transaction runs after the reads, so all reads of that transaction are tracked. */
@@ -171,7 +172,7 @@ void tracker_sending_transaction(struct conn *c)
     struct tracker *t = c->tracker;
     if (t == NULL)
         return;
-    assert(c->unanswered == 0);
+    assert(c->pipeline.n == 0);
     t->client.last_sent = t->client.last_answered + 1;
     bool tracks = tracks_next_read(t);
     for (const struct tx_command *x = c->tx.first; x != NULL && !tracks && t->mode != TRACKER_BCAST; x = x->next)
@@ -188,35 +189,28 @@ void tracker_invalidate_transaction(struct conn *c)
             track(c, x->row, x->args, x->n, 0, false);
 }
 
-/* A blocked write may be answered while the batch of another request is answered. */
-static void note_write(struct conn *c)
+static void note_outcome(struct conn *c, const struct request *r, const struct request_result *result)
 {
     struct tracker *t = c->tracker;
-    uint64_t seq;
-    uint32_t position;
+    if (t->client.has_urgent)
+        tracker_send(c);
+    if (!result->is_fresh)
+        t->client.last_outdated = r->serial;
+    if ((r->path != PATH_LOG && result->write_seq == 0) || !tracking_is_watching(&t->client))
+        return;
     if (!t->client.ignores_own_writes)
         t->has_written = true;
-    else if (!(c->is_blocked && c->unanswered == 1) && requests_answering_write(c->requests, &seq, &position))
-        tracking_note_write(tracking_of(c), &t->client, seq, position);
+    else if (!r->may_block && result->write_seq != 0)
+        tracking_note_write(tracking_of(c), &t->client, result->write_seq, result->position);
 }
 
-void tracker_request_answered(struct conn *c)
+void tracker_request_ended(struct conn *c, const struct request *r, const struct request_result *result)
 {
-    struct tracker *t = c->tracker;
-    if (t == NULL)
+    if (c->tracker == NULL)
         return;
-    if (t->client.has_urgent && !c->facts.readonly) /* A READONLY transaction is answered inside the reply to EXEC. */
-        tracker_send(c);
-    if (!requests_answering_fresh_read(c->requests))
-        t->client.last_outdated = t->client.last_answered + 1;
-    if (c->queue == QUEUE_WRITES && tracking_is_watching(&t->client))
-        note_write(c);
-}
-
-void tracker_request_ended(struct conn *c)
-{
-    if (c->tracker != NULL)
-        c->tracker->client.last_answered++;
+    if (result->failure == REQUEST_OK)
+        note_outcome(c, r, result);
+    c->tracker->client.last_answered = r->serial;
 }
 
 /* As in Redis, CLIENT CACHING lasts through other CLIENT commands and through a whole transaction. */
@@ -316,7 +310,7 @@ void tracker_send(struct conn *c)
     if (!is_broken && !receives_pushes(to))
         return;
     struct messages m = {.tracker = t, .proto = to->facts.proto};
-    tracking_take(tracking_of(c), &t->client, t->client.last_answered + c->unanswered, add_invalidation, &m);
+    tracking_take(tracking_of(c), &t->client, c->pipeline.n_submitted, add_invalidation, &m);
     end_message(&m);
     m.complete.failed |= m.keys.failed;
     if (m.complete.len > 0 && is_broken)
@@ -344,7 +338,7 @@ void tracker_connection_closed(struct conn *c)
 void trackers_tick(struct server *s)
 {
     struct tracking *tracking = &node_listeners(server_node(s))->tracking;
-    struct barrier *probe = server_tracking_probe(s);
+    struct barrier *probe = &s->tracking_probe;
     bool is_behind = barrier_is_waiting(probe);
     barrier_cancel(probe);
     for (struct tracking_client *c = LIST_FIRST(&tracking->clients); c != NULL; c = LIST_NEXT(c, link)) {

@@ -42,14 +42,12 @@ void tracker_invalidate_transaction(struct conn *c);
 
 /* ---- For the other files of this module ---- */
 
-/* The parsed request has been sent to the cluster, and may already be answered. */
-void tracker_request_sent(struct conn *c, const struct command_row *row);
-/* The transaction is about to be sent. If it is rejected instead, call tracker_request_ended(). */
+/* The parsed request has been submitted. */
+void tracker_request_sent(struct conn *c, const struct command_row *row, bool may_block);
+/* The transaction is about to be submitted. */
 void tracker_sending_transaction(struct conn *c);
-/* The cluster has answered the oldest request, which is still counted as unanswered. It may close the connection. */
-void tracker_request_answered(struct conn *c);
-/* The oldest request has been answered or has failed. */
-void tracker_request_ended(struct conn *c);
+/* Call it before the request's reply is written. It may close the connection. */
+void tracker_request_ended(struct conn *c, const struct request *r, const struct request_result *result);
 /* The parsed request has been run, sent, queued or rejected. */
 void tracker_request_parsed(struct conn *c);
 /* Adds the invalidations that are due to the output. Call it only between replies. It may close the connection. */

@@ -4,6 +4,7 @@
  * and what a local command of a transaction changes (the protocol, the name) holds for the request that follows it.
  *
  * A transaction of reads only needs no log entry; one of local commands without watched keys needs no cluster. */
+#include "node/server/conn/server_internal.h"
 #include "node/server/conn/tx_run.h"
 #include "node/server/conn/buffer_budget.h"
 #include "node/server/conn/login.h"
@@ -44,7 +45,7 @@ void tx_run_queue(struct call *call)
         bytes += call->args[i].len;
     if (!buffer_budget_admit(call->conn, t->bytes, bytes)) {
         t->spoiled = true;
-        resp_errorf(call->out, REPLY_BUFFERS_FULL, server_buffer_budget(call->server)->limit_bytes);
+        resp_errorf(call->out, REPLY_BUFFERS_FULL, call->server->buffer_budget.limit_bytes);
         return;
     }
     int err = tx_queue(t, call->row, call->args, call->n, server_config(call->server)->max_request_bytes);
@@ -54,6 +55,17 @@ void tx_run_queue(struct call *call)
         return;
     }
     resp_simple(call->out, "QUEUED");
+}
+
+/* e->args is NULL if memory has run out. */
+static void submit(struct call *call, const struct encoding *e, bool may_be_stale)
+{
+    if (e->args != NULL) {
+        conn_submit(call->conn, e, may_be_stale);
+        return;
+    }
+    tx_failed(call->conn, call->tx);
+    resp_error(call->out, REPLY_NO_MEMORY);
 }
 
 /* ---- WATCH ---- */
@@ -75,13 +87,8 @@ static void ask_versions(struct call *call)
                          .args = keys,
                          .n_args = (uint32_t)(t->n_watches - t->n_seen)};
     t->step = TX_WATCHING;
-    int err = keys == NULL ? REQUESTS_ENOMEM : conn_ask(call->conn, &e, false);
+    submit(call, &e, false);
     free(keys);
-    if (err == 0)
-        return;
-    t->step = TX_IDLE;
-    watch_failed(t);
-    reply_refused(call->out, node_requests(call->node), err);
 }
 
 void tx_run_watch(struct call *call)
@@ -247,15 +254,9 @@ static void ask_exec(struct call *call, bool writes)
     bool may_be_stale = t->n_watches == 0;
     t->step = TX_EXECUTING;
     tracker_sending_transaction(call->conn);
-    int err = args == NULL ? REQUESTS_ENOMEM : conn_ask(call->conn, &e, may_be_stale);
+    submit(call, &e, may_be_stale);
     free(args);
-    buf_release(&t->encoded); /* The batch has a copy. */
-    if (err == 0)
-        return; /* The transaction may be answered, and so empty, by now. */
-    tracker_request_ended(call->conn);
-    refused_state_note_transaction(call->conn);
-    reply_refused(call->out, node_requests(call->node), err);
-    tx_reset(t);
+    buf_release(&t->encoded); /* The request has a copy. */
 }
 
 /* Rights may have been taken away since its commands were queued. Half a transaction is of no use to anybody. */
@@ -362,13 +363,12 @@ void tx_answered(struct call *call, const uint8_t *outcome, size_t len)
     end_step(call->tx);
 }
 
-void tx_failed(struct call *call, enum request_failure why)
+void tx_failed(struct conn *c, struct tx *t)
 {
-    assert(call->tx->step != TX_IDLE);
-    if (call->tx->step == TX_WATCHING)
-        watch_failed(call->tx);
+    assert(t->step != TX_IDLE);
+    if (t->step == TX_WATCHING)
+        watch_failed(t);
     else
-        refused_state_note_transaction(call->conn);
-    reply_failure(call->out, node_requests(call->node), why);
-    end_step(call->tx);
+        refused_state_note_transaction(c);
+    end_step(t);
 }

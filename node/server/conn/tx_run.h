@@ -7,6 +7,7 @@ void tx_run_watch(struct call *call);
 void tx_run_exec(struct call *call);
 /* Inside MULTI: queue the request. */
 void tx_run_queue(struct call *call);
-/* The answer to what a transaction asked with conn_ask(), and why there is none. */
+/* The answer to what a transaction asked with conn_submit(). */
 void tx_answered(struct call *call, const uint8_t *outcome, size_t len);
-void tx_failed(struct call *call, enum request_failure why);
+/* That request has failed. The caller writes the error. */
+void tx_failed(struct conn *c, struct tx *t);

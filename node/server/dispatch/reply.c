@@ -182,65 +182,23 @@ bool reply_script_error(struct buf *b, const uint8_t *outcome, size_t len)
     return false;
 }
 
-static const char *failure_words(enum request_failure why)
-{
-    switch (why) {
-    case REQUEST_NO_LEADER:
-        return REPLY_NO_LEADER;
-    case REQUEST_NO_QUORUM:
-        return REPLY_NO_QUORUM;
-    case REQUEST_NO_LINK:
-        return REPLY_NO_LINK;
-    case REQUEST_UNKNOWN:
-        return REPLY_OUTCOME_UNKNOWN;
-    case REQUEST_NO_SPACE:
-        return REPLY_NO_SPACE;
-    case REQUEST_STOPPING:
-        return REPLY_STOPPING;
-    case REQUEST_UNBLOCKED:
-        return REPLY_UNBLOCKED;
-    case REQUEST_UNBLOCKED_BY_CLIENT:
-        return REPLY_UNBLOCKED_BY_CLIENT;
-    case REQUEST_OVERLOADED:
-        return REPLY_OVERLOADED;
-    }
-    return REPLY_OUTCOME_UNKNOWN; /* The safe side: nobody re-sends it. */
-}
-
-static void reply_no_space(struct buf *b, const struct requests *q)
-{
-    char text[sizeof REPLY_OVER_QUOTA + 40];
-    struct exceeded_quota e = requests_exceeded_quota(q);
-    snprintf(text, sizeof text, REPLY_OVER_QUOTA, (unsigned long long)e.data_bytes, (unsigned long long)e.quota_bytes);
-    resp_error(b, e.quota_bytes != 0 ? text : REPLY_NO_SPACE);
-}
-
 void reply_failure(struct buf *b, const struct requests *q, enum request_failure why)
 {
-    if (why == REQUEST_NO_SPACE)
-        reply_no_space(b, q);
+    static const char *const texts[] = {
+        [REQUEST_NO_LEADER] = REPLY_NO_LEADER,    [REQUEST_NO_QUORUM] = REPLY_NO_QUORUM,
+        [REQUEST_NO_LINK] = REPLY_NO_LINK,        [REQUEST_UNKNOWN] = REPLY_OUTCOME_UNKNOWN,
+        [REQUEST_NO_SPACE] = REPLY_NO_SPACE,      [REQUEST_STOPPING] = REPLY_STOPPING,
+        [REQUEST_UNBLOCKED] = REPLY_UNBLOCKED,    [REQUEST_UNBLOCKED_BY_CLIENT] = REPLY_UNBLOCKED_BY_CLIENT,
+        [REQUEST_OVERLOADED] = REPLY_OVERLOADED,  [REQUEST_FLOODED] = REPLY_FLOODED,
+        [REQUEST_QUEUE_FULL] = REPLY_QUEUE_BYTES, [REQUEST_TOO_LARGE] = REPLY_COMMAND_TOO_LARGE,
+        [REQUEST_NO_MEMORY] = REPLY_NO_MEMORY,    [REQUEST_HEALING] = REPLY_HEALING,
+        [REQUEST_DIVERGED] = REPLY_DIVERGED,
+    };
+    struct exceeded_quota e = requests_exceeded_quota(q);
+    if (why == REQUEST_NO_SPACE && e.quota_bytes != 0)
+        resp_errorf(b, REPLY_OVER_QUOTA, (unsigned long long)e.data_bytes, (unsigned long long)e.quota_bytes);
     else
-        resp_error(b, failure_words(why));
-}
-
-void reply_refused(struct buf *b, const struct requests *q, int err)
-{
-    if (err == REQUESTS_ENOSPC)
-        reply_no_space(b, q);
-    else if (err == REQUESTS_ENOMEM)
-        resp_error(b, REPLY_NO_MEMORY);
-    else if (err == REQUESTS_ESTOPPING)
-        resp_error(b, REPLY_STOPPING);
-    else if (err == REQUESTS_EDIVERGED)
-        resp_error(b, REPLY_DIVERGED);
-    else if (err == REQUESTS_EHEALING)
-        resp_error(b, REPLY_HEALING);
-    else if (err == REQUESTS_ETOOLARGE)
-        resp_error(b, REPLY_COMMAND_TOO_LARGE);
-    else if (err == REQUESTS_EFLOODED)
-        resp_error(b, REPLY_FLOODED);
-    else
-        resp_error(b, REPLY_QUEUE_BYTES);
+        resp_error(b, texts[why]);
 }
 
 void reply_unknown_command(char *text, size_t cap, const struct bytes *args, size_t n)

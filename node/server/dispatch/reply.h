@@ -4,6 +4,7 @@
  * TRYAGAIN, LOADING, READONLY or MASTERDOWN, so those are sent only when the command was certainly not executed; nobody
  * re-sends UNKNOWN. Redis's own sentences are Redis 7.0's bytes. Those with % are formats for resp_errorf(). */
 #pragma once
+#include "node/server/events/waiter_calls.h"
 #include "node/server/requests/requests.h"
 #include "node/resp/resp.h"
 
@@ -244,8 +245,6 @@ struct outcome;
 void reply_refusal(struct buf *b, const struct outcome *o, unsigned level);
 /* Why a request has no outcome. */
 void reply_failure(struct buf *b, const struct requests *q, enum request_failure why);
-/* Why a request was not taken: an enum requests_err. */
-void reply_refused(struct buf *b, const struct requests *q, int err);
 /* "unknown command 'NAME', with args beginning with: ...", as Redis words it, into text. */
 void reply_unknown_command(char *text, size_t cap, const struct bytes *args, size_t n);
 

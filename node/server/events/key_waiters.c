@@ -20,7 +20,7 @@ struct awaited_key {
 };
 
 struct key_waiter {
-    struct hashtable_link by_key, by_conn;
+    struct hashtable_link by_key, by_request;
     struct min_heap_link by_deadline, by_version;
     bool awaits_version;
     struct key_waiter *next_met; /* While a change is handled. */
@@ -28,7 +28,7 @@ struct key_waiter {
     struct awaited_key *key;     /* NULL for XREAD, which has watches. */
     struct stream_watch *watches;
     uint32_t n_watches;
-    struct conn *conn;
+    struct request *request;
     uint64_t since; /* The revision of the last look. */
     size_t len;
     uint8_t question[];
@@ -90,7 +90,7 @@ static void unwatch_streams(struct key_waiters *k, struct key_waiter *x)
 
 static void unlink_wait(struct key_waiters *k, struct key_waiter *x)
 {
-    hashtable_remove(&k->by_conn, &x->by_conn);
+    hashtable_remove(&k->by_request, &x->by_request);
     min_heap_remove(&k->by_deadline, &x->by_deadline);
     if (x->key == NULL) {
         unwatch_streams(k, x);
@@ -102,12 +102,12 @@ static void unlink_wait(struct key_waiters *k, struct key_waiter *x)
     unref_key(k, x->key);
 }
 
-static struct key_waiter *find_conn(const struct key_waiters *k, const struct conn *conn)
+static struct key_waiter *find_request(const struct key_waiters *k, const struct request *request)
 {
-    struct hashtable_link *x = hashtable_first(&k->by_conn, hash_of_pointer(conn));
-    while (x != NULL && hashtable_entry(x, struct key_waiter, by_conn)->conn != conn)
+    struct hashtable_link *x = hashtable_first(&k->by_request, hash_of_pointer(request));
+    while (x != NULL && hashtable_entry(x, struct key_waiter, by_request)->request != request)
         x = hashtable_next(x);
-    return hashtable_entry(x, struct key_waiter, by_conn);
+    return hashtable_entry(x, struct key_waiter, by_request);
 }
 
 /* ---- How a wait ends ---- */
@@ -115,16 +115,14 @@ static struct key_waiter *find_conn(const struct key_waiters *k, const struct co
 static void fail(struct key_waiters *k, struct key_waiter *x, enum request_failure why)
 {
     unlink_wait(k, x);
-    k->conns->fail(x->conn, why);
-    k->conns->unref(x->conn);
+    k->calls->fail(x->request, why);
     free(x);
 }
 
 static void answer(struct key_waiters *k, struct key_waiter *x)
 {
     unlink_wait(k, x);
-    k->conns->answer(x->conn, k->out.base, k->out.len);
-    k->conns->unref(x->conn);
+    k->calls->answer(x->request, k->out.base, k->out.len);
     free(x);
 }
 
@@ -282,7 +280,7 @@ static bool wake_for_stream(struct key_waiters *k, const struct feed_item *item)
 
 void key_waiters_changed(struct key_waiters *k, const struct feed_item *item)
 {
-    if (k->by_conn.n == 0)
+    if (k->by_request.n == 0)
         return;
     if (item->kind == FEED_CLEARED || !wake_for_key(k, item) || !wake_for_stream(k, item))
         key_waiters_recheck(k);
@@ -290,10 +288,10 @@ void key_waiters_changed(struct key_waiters *k, const struct feed_item *item)
 
 static void each(struct key_waiters *k, void (*visit)(struct key_waiters *k, struct key_waiter *x))
 {
-    for (size_t i = 0; i < k->by_conn.cap; i++)
-        for (struct hashtable_link *x = k->by_conn.list[i], *next; x != NULL; x = next) {
+    for (size_t i = 0; i < k->by_request.cap; i++)
+        for (struct hashtable_link *x = k->by_request.list[i], *next; x != NULL; x = next) {
             next = x->next;
-            visit(k, hashtable_entry(x, struct key_waiter, by_conn));
+            visit(k, hashtable_entry(x, struct key_waiter, by_request));
         }
 }
 
@@ -346,14 +344,14 @@ static bool file(struct key_waiters *k, struct key_waiter *x)
     return is_filed;
 }
 
-static struct key_waiter *wait_new(struct key_waiters *k, struct conn *conn, const struct outcome *later)
+static struct key_waiter *wait_new(struct key_waiters *k, struct request *request, const struct outcome *later)
 {
-    if (!hashtable_reserve(&k->by_key) || !hashtable_reserve(&k->by_conn))
+    if (!hashtable_reserve(&k->by_key) || !hashtable_reserve(&k->by_request))
         return NULL;
     struct key_waiter *x = malloc(sizeof *x + later->len);
     if (x == NULL)
         return NULL;
-    *x = (struct key_waiter){.conn = conn, .since = (uint64_t)later->n, .len = later->len};
+    *x = (struct key_waiter){.request = request, .since = (uint64_t)later->n, .len = later->len};
     memcpy(x->question, later->bytes, later->len);
     if (file(k, x))
         return x;
@@ -361,16 +359,15 @@ static struct key_waiter *wait_new(struct key_waiters *k, struct conn *conn, con
     return NULL;
 }
 
-void key_waiters_add(struct key_waiters *k, struct conn *conn, const struct outcome *later, uint64_t now_ms)
+void key_waiters_add(struct key_waiters *k, struct request *request, const struct outcome *later, uint64_t now_ms)
 {
     uint64_t left_ms = later->session;
-    struct key_waiter *x = k->ended || !k->conns->waits(conn) ? NULL : wait_new(k, conn, later);
+    struct key_waiter *x = k->ended || !k->calls->has_client(request) ? NULL : wait_new(k, request, later);
     if (x == NULL) {
-        k->conns->fail(conn, k->ended ? REQUEST_UNBLOCKED : REQUEST_UNKNOWN);
-        k->conns->unref(conn);
+        k->calls->fail(request, k->ended ? REQUEST_UNBLOCKED : REQUEST_UNKNOWN);
         return;
     }
-    hashtable_add(&k->by_conn, &x->by_conn, hash_of_pointer(conn));
+    hashtable_add(&k->by_request, &x->by_request, hash_of_pointer(request));
     min_heap_add(&k->by_deadline, &x->by_deadline, left_ms > UINT64_MAX - now_ms ? UINT64_MAX : now_ms + left_ms);
     look_if_newer(k, x); /* The key may have changed here between the leader's look and now. */
 }
@@ -388,21 +385,16 @@ void key_waiters_expire(struct key_waiters *k, uint64_t now_ms)
         answer_nil(k, min_heap_entry(link, struct key_waiter, by_deadline));
 }
 
-bool key_waiters_has(const struct key_waiters *k, const struct conn *conn)
+void key_waiters_gone(struct key_waiters *k, struct request *request)
 {
-    return find_conn(k, conn) != NULL;
-}
-
-void key_waiters_gone(struct key_waiters *k, struct conn *conn)
-{
-    struct key_waiter *x = find_conn(k, conn);
+    struct key_waiter *x = find_request(k, request);
     if (x != NULL)
         fail(k, x, REQUEST_UNBLOCKED);
 }
 
-bool key_waiters_unblock(struct key_waiters *k, struct conn *conn, bool with_error)
+bool key_waiters_unblock(struct key_waiters *k, struct request *request, bool with_error)
 {
-    struct key_waiter *x = find_conn(k, conn);
+    struct key_waiter *x = find_request(k, request);
     if (x != NULL && with_error)
         fail(k, x, REQUEST_UNBLOCKED_BY_CLIENT);
     else if (x != NULL)
@@ -421,16 +413,16 @@ void key_waiters_end(struct key_waiters *k)
     each(k, end);
 }
 
-void key_waiters_init(struct key_waiters *k, struct store *store, const struct conn_calls *conns)
+void key_waiters_init(struct key_waiters *k, struct store *store, const struct waiter_calls *calls)
 {
-    *k = (struct key_waiters){.store = store, .conns = conns};
+    *k = (struct key_waiters){.store = store, .calls = calls};
 }
 
 void key_waiters_release(struct key_waiters *k)
 {
     key_waiters_end(k);
     hashtable_release(&k->by_key);
-    hashtable_release(&k->by_conn);
+    hashtable_release(&k->by_request);
     hashtable_release(&k->keys);
     hashtable_release(&k->streams.streams);
     outcome_buf_release(&k->out);

@@ -21,7 +21,6 @@ void listeners_init(struct listeners *l, struct store *store, const struct conn_
         .store = store,
         .feed = {.receivers = receivers, .ctx = l},
         .pubsub = {.conns = conns, .changed = audience_changed, .ctx = l, .key_events = KEY_EVENTS_ALL}};
-    key_waiters_init(&l->key_waiters, store, conns);
     tracking_init(&l->tracking);
 }
 
@@ -36,6 +35,7 @@ void listeners_release(struct listeners *l)
 {
     history_release(&l->history);
     key_waiters_release(&l->key_waiters);
+    lock_waiters_release(&l->lock_waiters);
     pubsub_release(&l->pubsub);
     audience_release(&l->audience);
     tracking_release(&l->tracking);
@@ -44,7 +44,7 @@ void listeners_release(struct listeners *l)
 
 void listeners_begin(struct listeners *l)
 {
-    bool listens = pubsub_listens(&l->pubsub) || l->key_waiters.by_conn.n > 0 || history_on(&l->history) ||
+    bool listens = pubsub_listens(&l->pubsub) || l->key_waiters.by_request.n > 0 || history_on(&l->history) ||
                    audience_is_there(&l->audience) || l->tracking.n_clients > 0;
     feed_clear(&l->feed);
     store_feed(l->store, listens ? &l->feed : NULL);

@@ -5,6 +5,7 @@
 #include "node/server/events/audience.h"
 #include "node/server/events/history.h"
 #include "node/server/events/key_waiters.h"
+#include "node/server/events/lock_waiters.h"
 #include "node/server/events/pubsub.h"
 #include "node/server/events/tracking.h"
 
@@ -12,8 +13,9 @@ struct listeners {
     struct store *store;
     struct feed feed;
     struct pubsub pubsub;
-    struct audience audience; /* At the other nodes. */
-    struct key_waiters key_waiters;
+    struct audience audience;       /* At the other nodes. */
+    struct key_waiters key_waiters; /* requests_open() initializes these two. */
+    struct lock_waiters lock_waiters;
     struct history history;
     struct tracking tracking;
 };

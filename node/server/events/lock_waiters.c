@@ -1,9 +1,7 @@
-/* lock_waiters.c - a hash table by token, for events, with a second one by connection, for those that hang up.
- * Invariants: each waiting is in both tables and holds a reference to its connection; a connection waits
- * once at most. Whoever takes a waiting out answers or fails its connection, or knows that it is closed. A request that
- * a session remembers (ONCE) does not leave the queue as soon as its connection is lost: its client may ask again,
- * through another node; until then it is a stray. When it has asked more than once, nobody knows which of its
- * connections is the last, and the request waits until its session ends. */
+/* lock_waiters.c - a hash table by token, and a heap by deadline. Whoever takes a waiter out gives its request back.
+ * A request that a session remembers (ONCE) does not leave the queue as soon as its connection is lost: its client may
+ * ask again, through another node; until then it is a stray. When it has asked more than once, nobody knows which of
+ * its connections is the last, and the request waits until its session ends. */
 #include "node/server/events/lock_waiters.h"
 #include "store/base/hashtable.h"
 #include <assert.h>
@@ -11,9 +9,9 @@
 #include <string.h>
 
 struct waiting {
-    struct hashtable_link by_token, by_conn;
+    struct hashtable_link by_token;
     struct min_heap_link by_deadline;
-    struct conn *conn;
+    struct request *request;
     uint64_t token, session;
     bool kept;
     bool again; /* It has been asked for more than once. */
@@ -39,58 +37,41 @@ static struct waiting *of_token(struct hashtable_link *link)
     return hashtable_entry(link, struct waiting, by_token);
 }
 
-static struct waiting *find_token(const struct lock_waiters *w, uint64_t token)
+/* A NULL request matches any. */
+static struct waiting *find(const struct lock_waiters *w, uint64_t token, const struct request *request)
 {
     struct hashtable_link *x = hashtable_first(&w->by_token, hash_of_number(token));
-    while (x != NULL && of_token(x)->token != token)
+    while (x != NULL && (of_token(x)->token != token || (request != NULL && of_token(x)->request != request)))
         x = hashtable_next(x);
     return of_token(x);
-}
-
-static struct waiting *find_conn(const struct lock_waiters *w, const struct conn *conn)
-{
-    struct hashtable_link *x = hashtable_first(&w->by_conn, hash_of_pointer(conn));
-    while (x != NULL && hashtable_entry(x, struct waiting, by_conn)->conn != conn)
-        x = hashtable_next(x);
-    return hashtable_entry(x, struct waiting, by_conn);
-}
-
-bool lock_waiters_has(const struct lock_waiters *w, const struct conn *conn, bool *ret_for_list)
-{
-    const struct waiting *x = find_conn(w, conn);
-    if (x != NULL)
-        *ret_for_list = waits_for_list(x->name_len);
-    return x != NULL;
 }
 
 static void unlink_waiting(struct lock_waiters *w, struct waiting *x)
 {
     hashtable_remove(&w->by_token, &x->by_token);
-    hashtable_remove(&w->by_conn, &x->by_conn);
     min_heap_remove(&w->by_deadline, &x->by_deadline);
 }
 
 /* ---- How a wait ends ---- */
 
-static void answer(const struct lock_waiters *w, struct conn *conn, const struct outcome_buf *out)
+static void answer(const struct lock_waiters *w, struct request *request, const struct outcome_buf *out)
 {
     if (out->failed)
-        w->conns->fail(conn, REQUEST_UNKNOWN);
+        w->calls->fail(request, REQUEST_UNKNOWN);
     else
-        w->conns->answer(conn, out->base, out->len);
-    w->conns->unref(conn);
+        w->calls->answer(request, out->base, out->len);
 }
 
-static void answer_number(const struct lock_waiters *w, struct conn *conn, uint64_t token)
+static void answer_number(const struct lock_waiters *w, struct request *request, uint64_t token)
 {
     uint8_t bytes[16];
     struct outcome_buf out = {.base = bytes, .cap = sizeof bytes};
     outcome_int(&out, (int64_t)token);
-    answer(w, conn, &out);
+    answer(w, request, &out);
 }
 
 /* Redis tells those who waited for a list with a null array. */
-static void answer_nothing(const struct lock_waiters *w, struct conn *conn, size_t name_len)
+static void answer_nothing(const struct lock_waiters *w, struct request *request, size_t name_len)
 {
     uint8_t bytes[16];
     struct outcome_buf out = {.base = bytes, .cap = sizeof bytes};
@@ -98,27 +79,21 @@ static void answer_nothing(const struct lock_waiters *w, struct conn *conn, size
         outcome_nil_array(&out);
     else
         outcome_nil(&out);
-    answer(w, conn, &out);
+    answer(w, request, &out);
 }
 
-static void answer_refusal(const struct lock_waiters *w, struct conn *conn, enum refusal code)
+static void answer_refusal(const struct lock_waiters *w, struct request *request, enum refusal code)
 {
     uint8_t bytes[16];
     struct outcome_buf out = {.base = bytes, .cap = sizeof bytes};
     outcome_refusal(&out, code, NULL, 0);
-    answer(w, conn, &out);
-}
-
-static void fail(const struct lock_waiters *w, struct conn *conn, enum request_failure why)
-{
-    w->conns->fail(conn, why);
-    w->conns->unref(conn);
+    answer(w, request, &out);
 }
 
 static void leave(struct lock_waiters *w, const struct waiting *x)
 {
     if (!x->kept)
-        w->leave(w->ctx, name_of(x), x->session, x->token);
+        w->calls->leave(w->ctx, name_of(x), x->session, x->token);
 }
 
 static void stray(struct lock_waiters *w, const struct waiting *x)
@@ -131,22 +106,22 @@ static void end_wait(struct lock_waiters *w, const struct waiting *x, enum store
 {
     switch (why) {
     case STORE_LOCK_GRANTED:
-        answer_number(w, x->conn, x->token);
+        answer_number(w, x->request, x->token);
         return;
     case STORE_WAIT_OFFERED:
-        w->take(w->ctx, x->conn, x->token);
+        w->calls->take(w->ctx, x->request, x->token);
         return;
     case STORE_LOCK_ORPHANED:
-        answer_refusal(w, x->conn, REFUSAL_SESSION_EXPIRED);
+        answer_refusal(w, x->request, REFUSAL_SESSION_EXPIRED);
         return;
     case STORE_WAIT_ENDED:
-        fail(w, x->conn, REQUEST_UNBLOCKED);
+        w->calls->fail(x->request, REQUEST_UNBLOCKED);
         return;
     case STORE_LOCK_TIMED_OUT:
     case STORE_LOCK_WITHDRAWN:
     case STORE_LOCK_BROKEN:
     case STORE_WAIT_TIMED_OUT:
-        answer_nothing(w, x->conn, x->name_len);
+        answer_nothing(w, x->request, x->name_len);
         return;
     case STORE_ASKED_AGAIN:
         return;
@@ -168,51 +143,46 @@ void lock_waiters_changed(struct lock_waiters *w, const struct store_event *even
         note_again(w, event->token);
         return;
     }
-    while (event->kind != STORE_LOCK_BROKEN && (x = find_token(w, event->token)) != NULL) {
+    while (event->kind != STORE_LOCK_BROKEN && (x = find(w, event->token, NULL)) != NULL) {
         unlink_waiting(w, x);
         end_wait(w, x, event->kind);
         free(x);
     }
 }
 
-void lock_waiters_gone(struct lock_waiters *w, struct conn *conn)
+void lock_waiters_gone(struct lock_waiters *w, uint64_t token, struct request *request)
 {
-    struct waiting *x = find_conn(w, conn);
-    if (x == NULL)
-        return;
+    struct waiting *x = find(w, token, request);
     unlink_waiting(w, x);
     leave(w, x);
     stray(w, x);
     /* The cluster may have granted the lock in an entry that this node has not applied. */
-    fail(w, conn, x->name_len > 0 || x->kept ? REQUEST_UNKNOWN : REQUEST_UNBLOCKED);
+    w->calls->fail(request, x->name_len > 0 || x->kept ? REQUEST_UNKNOWN : REQUEST_UNBLOCKED);
     free(x);
 }
 
-bool lock_waiters_unblock(struct lock_waiters *w, struct conn *conn, bool with_error)
+void lock_waiters_unblock(struct lock_waiters *w, uint64_t token, struct request *request, bool with_error)
 {
-    struct waiting *x = find_conn(w, conn);
-    if (x == NULL)
-        return false;
+    struct waiting *x = find(w, token, request);
     unlink_waiting(w, x);
-    w->leave(w->ctx, name_of(x), x->session, x->token); /* For good: its client is told so. */
+    w->calls->leave(w->ctx, name_of(x), x->session, x->token); /* For good: its client is told so. */
     if (with_error)
-        fail(w, conn, REQUEST_UNBLOCKED_BY_CLIENT);
+        w->calls->fail(request, REQUEST_UNBLOCKED_BY_CLIENT);
     else
-        answer_nothing(w, conn, x->name_len);
+        answer_nothing(w, request, x->name_len);
     free(x);
-    return true;
 }
 
 /* ---- Beginning ---- */
 
-static bool wait_on(struct lock_waiters *w, struct conn *conn, const struct outcome *later, uint64_t deadline_ms)
+static bool wait_on(struct lock_waiters *w, struct request *request, const struct outcome *later, uint64_t deadline_ms)
 {
-    if (!hashtable_reserve(&w->by_token) || !hashtable_reserve(&w->by_conn))
+    if (!hashtable_reserve(&w->by_token))
         return false;
     struct waiting *x = malloc(sizeof *x + later->len);
     if (x == NULL)
         return false;
-    *x = (struct waiting){.conn = conn,
+    *x = (struct waiting){.request = request,
                           .token = (uint64_t)later->n,
                           .session = later->session,
                           .kept = later->kept,
@@ -221,7 +191,6 @@ static bool wait_on(struct lock_waiters *w, struct conn *conn, const struct outc
     if (later->len > 0)
         memcpy(x->name, later->bytes, later->len);
     hashtable_add(&w->by_token, &x->by_token, hash_of_number(x->token));
-    hashtable_add(&w->by_conn, &x->by_conn, hash_of_pointer(conn));
     min_heap_add(&w->by_deadline, &x->by_deadline, deadline_ms);
     return true;
 }
@@ -235,7 +204,7 @@ static void leave_later(struct lock_waiters *w, const struct outcome *later)
 {
     struct bytes name = {.base = (const uint8_t *)later->bytes, .len = later->len};
     if (!later->kept)
-        w->leave(w->ctx, name, later->session, (uint64_t)later->n);
+        w->calls->leave(w->ctx, name, later->session, (uint64_t)later->n);
 }
 
 /* session: 0 where no session remembers the request. */
@@ -256,26 +225,27 @@ static bool has_session_ended(const struct lock_waiters *w, uint64_t session)
 /* Replies to a request whose wait has ended without an event for it: in the entry that began the wait, or in entries
  * that a snapshot has replaced. If another connection has received the reply, only the session knows it, so the client
  * must repeat the request. */
-static void end_decided(struct lock_waiters *w, struct conn *conn, size_t name_len, uint64_t token, uint64_t session,
-                        enum store_standing standing)
+static void end_decided(struct lock_waiters *w, struct request *request, size_t name_len, uint64_t token,
+                        uint64_t session, enum store_standing standing)
 {
     if (standing == STORE_ANSWERED)
-        fail(w, conn, REQUEST_UNKNOWN);
+        w->calls->fail(request, REQUEST_UNKNOWN);
     else if (standing == STORE_GONE && has_session_ended(w, session))
-        answer_refusal(w, conn, REFUSAL_SESSION_EXPIRED);
+        answer_refusal(w, request, REFUSAL_SESSION_EXPIRED);
     else if (standing == STORE_GONE)
-        answer_nothing(w, conn, name_len);
+        answer_nothing(w, request, name_len);
     else if (waits_for_list(name_len))
-        w->take(w->ctx, conn, token);
+        w->calls->take(w->ctx, request, token);
     else
-        answer_number(w, conn, token);
+        answer_number(w, request, token);
 }
 
-void lock_waiters_add(struct lock_waiters *w, struct conn *conn, const struct outcome *later, uint64_t deadline_ms)
+void lock_waiters_add(struct lock_waiters *w, struct request *request, const struct outcome *later,
+                      uint64_t deadline_ms)
 {
     enum store_standing standing = STORE_GONE;
     uint64_t left_ms = 0;
-    if (conn == NULL) {
+    if (request == NULL) {
         leave_later(w, later);
         return;
     }
@@ -283,13 +253,13 @@ void lock_waiters_add(struct lock_waiters *w, struct conn *conn, const struct ou
     uint64_t token = (uint64_t)later->n;
     int rc = standing_now(w, name, token, later->kept ? later->session : 0, &standing, &left_ms);
     if (rc == 0 && standing != STORE_WAITING) {
-        end_decided(w, conn, later->len, token, later->session, standing);
+        end_decided(w, request, later->len, token, later->session, standing);
     } else if (w->ended) {
         leave_later(w, later);
-        fail(w, conn, REQUEST_UNBLOCKED);
-    } else if (rc != 0 || !w->conns->waits(conn) || !wait_on(w, conn, later, plus(deadline_ms, left_ms))) {
+        w->calls->fail(request, REQUEST_UNBLOCKED);
+    } else if (rc != 0 || !w->calls->has_client(request) || !wait_on(w, request, later, plus(deadline_ms, left_ms))) {
         leave_later(w, later);
-        fail(w, conn, REQUEST_UNKNOWN);
+        w->calls->fail(request, REQUEST_UNKNOWN);
     }
 }
 
@@ -330,7 +300,7 @@ void lock_waiters_recheck(struct lock_waiters *w)
 {
     size_t chain = 0;
     for (struct waiting *x; (x = take_decided(w, &chain)) != NULL; free(x))
-        end_decided(w, x->conn, x->name_len, x->token, x->session, standing_of(w, x));
+        end_decided(w, x->request, x->name_len, x->token, x->session, standing_of(w, x));
     for (size_t i = 0; i < w->by_token.cap; i++) /* Perhaps it has. */
         for (struct hashtable_link *x = w->by_token.list[i]; x != NULL; x = x->next)
             of_token(x)->again = true;
@@ -338,10 +308,10 @@ void lock_waiters_recheck(struct lock_waiters *w)
 
 void lock_waiters_expire(struct lock_waiters *w, uint64_t now_ms)
 {
-    strays_expire(&w->strays, now_ms, w->stray, w->ctx);
+    strays_expire(&w->strays, now_ms, w->calls->stray, w->ctx);
     for (struct waiting *x; (x = take_up_to(w, now_ms)) != NULL; free(x)) {
         leave(w, x);
-        fail(w, x->conn, REQUEST_UNKNOWN);
+        w->calls->fail(x->request, REQUEST_UNKNOWN);
     }
 }
 
@@ -350,19 +320,13 @@ void lock_waiters_end(struct lock_waiters *w)
     w->ended = true;
     for (struct waiting *x; (x = take_up_to(w, UINT64_MAX)) != NULL; free(x)) {
         leave(w, x);
-        fail(w, x->conn, REQUEST_UNBLOCKED);
+        w->calls->fail(x->request, REQUEST_UNBLOCKED);
     }
 }
 
-void lock_waiters_init(struct lock_waiters *w, struct store *store, const struct lock_waiters *with)
+void lock_waiters_init(struct lock_waiters *w, struct store *store, const struct waiter_calls *calls, void *ctx)
 {
-    *w = (struct lock_waiters){.store = store,
-                               .conns = with->conns,
-                               .leave = with->leave,
-                               .take = with->take,
-                               .stray = with->stray,
-                               .ctx = with->ctx,
-                               .strays = {.store = store}};
+    *w = (struct lock_waiters){.store = store, .calls = calls, .ctx = ctx, .strays = {.store = store}};
 }
 
 void lock_waiters_release(struct lock_waiters *w)
@@ -370,6 +334,5 @@ void lock_waiters_release(struct lock_waiters *w)
     lock_waiters_end(w);
     strays_release(&w->strays);
     hashtable_release(&w->by_token);
-    hashtable_release(&w->by_conn);
     *w = (struct lock_waiters){0};
 }

@@ -2,7 +2,7 @@
  *
  * One iteration runs these steps:
  *
- *     timers    expire keys and requests; housekeeping
+ *     timers    expire keys; housekeeping
  *     prepare   the server writes its replies, the node flushes, and the links send their frames
  *     poll      requests, frames and completed disk writes arrive
  *     check     the node applies committed entries and flushes, and the links send their frames
@@ -13,7 +13,6 @@
 #include "node/server/logging/log.h"
 #include "store/base/pulse.h"
 
-#define TICK_MS 10 /* The interval for deadlines and retries while requests are pending. */
 #define HOUSEKEEPING_MS 100
 #define BUSY_MS 50 /* An iteration that takes longer may delay heartbeats. */
 #define PULSE_MS_MAX 10000
@@ -62,21 +61,12 @@ static void on_due(uv_timer_t *h)
 /* Wakes the loop for the next expiry or delayed batch. Housekeeping wakes it before any later one. */
 static void arm_due_timer(struct node *n)
 {
-    uint64_t wait = cluster_next_expiry_in_ms(&n->cluster), other = gathering_left_ms(&n->cluster.requests);
-    uint64_t deferred = deferral_left_ms(&n->cluster.requests);
-    wait = other < wait ? other : wait;
-    wait = deferred < wait ? deferred : wait;
-    wait = route_has_reads(&n->cluster.requests) ? 0 : wait; /* The remaining reads run in the next iteration. */
+    uint64_t expiry = cluster_next_expiry_in_ms(&n->cluster), requests = requests_wait_ms(n->cluster.requests);
+    uint64_t wait = expiry < requests ? expiry : requests;
     if (wait > HOUSEKEEPING_MS)
         return;
     if (!uv_is_active((uv_handle_t *)&n->due) || wait < uv_timer_get_due_in(&n->due))
         uv_timer_start(&n->due, on_due, wait, 0);
-}
-
-static bool has_pending_requests(const struct node *n)
-{
-    const struct requests *q = &n->cluster.requests;
-    return !requests_idle(q) || q->flying_writes.n > 0;
 }
 
 static void flush(struct node *n)
@@ -84,8 +74,6 @@ static void flush(struct node *n)
     node_watch_leader(n);
     cluster_flush(&n->cluster);
     arm_due_timer(n);
-    if (has_pending_requests(n) && !uv_is_active((uv_handle_t *)&n->tick))
-        uv_timer_again(&n->tick);
 }
 
 static void on_prepare(uv_prepare_t *h)
@@ -107,14 +95,6 @@ static void on_check(uv_check_t *h)
 }
 
 /* ---- Timers ---- */
-
-static void on_tick(uv_timer_t *h)
-{
-    struct node *n = h->data;
-    requests_expire(&n->cluster.requests, uv_now(n->loop));
-    if (!has_pending_requests(n))
-        uv_timer_stop(&n->tick);
-}
 
 /* The node has become a voter. It must not ask for its vote again, even if it is demoted later. */
 static void note_promotion(struct node *n)
@@ -152,20 +132,18 @@ static void on_housekeeping(uv_timer_t *h)
 
 void node_hurry_housekeeping(struct node *n)
 {
-    uv_timer_start(&n->housekeeping, on_housekeeping, 0, TICK_MS);
+    uv_timer_start(&n->housekeeping, on_housekeeping, 0, REQUESTS_TICK_MS);
 }
 
 void node_start_loop(struct node *n)
 {
     uv_prepare_init(n->loop, &n->prepare);
     uv_check_init(n->loop, &n->check);
-    uv_timer_init(n->loop, &n->tick);
     uv_timer_init(n->loop, &n->housekeeping);
     uv_timer_init(n->loop, &n->due);
-    n->prepare.data = n->check.data = n->tick.data = n->housekeeping.data = n->due.data = n;
+    n->prepare.data = n->check.data = n->housekeeping.data = n->due.data = n;
     uv_prepare_start(&n->prepare, on_prepare);
     uv_check_start(&n->check, on_check);
-    uv_timer_start(&n->tick, on_tick, TICK_MS, TICK_MS);
     uv_timer_start(&n->housekeeping, on_housekeeping, HOUSEKEEPING_MS, HOUSEKEEPING_MS);
 }
 
@@ -173,7 +151,6 @@ void node_stop_loop(struct node *n)
 {
     uv_close((uv_handle_t *)&n->prepare, NULL);
     uv_close((uv_handle_t *)&n->check, NULL);
-    uv_close((uv_handle_t *)&n->tick, NULL);
     uv_close((uv_handle_t *)&n->housekeeping, NULL);
     uv_close((uv_handle_t *)&n->due, NULL);
 }

@@ -9,7 +9,7 @@ struct cluster *node_cluster(struct node *n)
 
 struct requests *node_requests(const struct node *n)
 {
-    return (struct requests *)&n->cluster.requests;
+    return n->cluster.requests;
 }
 
 struct barriers *node_barriers(struct node *n)
@@ -70,8 +70,8 @@ void node_set_isolated(struct node *n, bool is_isolated)
 void node_take_settings(struct node *n, const struct config *changed)
 {
     levels_limit(&n->cluster.levels, changed->feature_level_max);
-    n->cluster.requests.value_bytes_max = changed->max_value_bytes;
-    admission_set_quota(&n->cluster.requests, changed->data_quota_bytes);
+    n->cluster.for_requests.value_bytes_max = changed->max_value_bytes;
+    requests_set_quota(n->cluster.requests, changed->data_quota_bytes);
 }
 
 void node_on_script_query(struct node *n,

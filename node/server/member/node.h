@@ -72,17 +72,6 @@ struct node_member {
     char trouble[192];        /* Why we cannot send to it; "": we can, or have yet to try. */
 };
 
-/* How long things took since the start. */
-struct node_times {
-    const struct histogram *sync;   /* of the log to the disk */
-    const struct histogram *commit; /* batches of writes gathered here: sent until answered */
-    const struct histogram *queue;  /* batches gathered here: first command until sent */
-    const struct histogram *apply;  /* entries to the state */
-    /* While it led: */
-    const struct histogram *replication; /* entries proposed until a majority held them */
-    const struct histogram *round;       /* batches of reads until leadership was confirmed */
-};
-
 /* The pointers are valid until the event loop continues. */
 struct node_status {
     struct replica_status raft;
@@ -99,16 +88,14 @@ struct node_status {
     uint64_t cache_bytes, cache_limit_bytes, dirty_bytes, file_bytes, checkpoint_index;
     struct key_index_status key_index;
     uint64_t sync_us_median, disk_reserve_bytes;
-    uint64_t batches_proposed, batches_forwarded, batches_resent, batches_duplicate, follower_reads, forwarded_reads;
-    uint64_t writes_waiting, reads_waiting; /* requests queued or in flight */
-    char cluster_id[33];                    /* hex */
-    char cluster_identity[17];              /* hex; "": none yet */
-    uint64_t conflicts_with;                /* replica_conflicts_with() */
-    uint64_t disputed_by;                   /* replica_disputed_by() */
-    char peer_address[256];                 /* Where it is by its settings. */
-    uint64_t change_limit_bytes;            /* levels.h */
-    uint64_t data_bytes, data_quota_bytes;  /* store_data_bytes(), and its limit or 0 */
-    bool wants_vote;                        /* It joined, and asks for its vote once it has caught up. */
+    char cluster_id[33];                   /* hex */
+    char cluster_identity[17];             /* hex; "": none yet */
+    uint64_t conflicts_with;               /* replica_conflicts_with() */
+    uint64_t disputed_by;                  /* replica_disputed_by() */
+    char peer_address[256];                /* Where it is by its settings. */
+    uint64_t change_limit_bytes;           /* levels.h */
+    uint64_t data_bytes, data_quota_bytes; /* store_data_bytes(), and its limit or 0 */
+    bool wants_vote;                       /* It joined, and asks for its vote once it has caught up. */
     bool draining;
     bool isolated; /* node_set_isolated() */
     bool diverged; /* compare_is_in_doubt() */
@@ -124,7 +111,8 @@ struct node_status {
     const char *missing_setting; /* The node serves no client until it has this setting; or NULL. */
     bool damaged;                /* Its state is not to be trusted: it is about to start again without. */
     struct damage damage;        /* The last time. */
-    struct node_times times;
+    const struct requests_stats *requests;
+    const struct histogram *sync_times; /* Of the log. */
     size_t n_members;
     struct node_member members[NODE_MEMBERS_MAX];
 };

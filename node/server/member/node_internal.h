@@ -72,7 +72,7 @@ struct node {
 
     uv_prepare_t prepare;
     uv_check_t check;
-    uv_timer_t tick, housekeeping, due;
+    uv_timer_t housekeeping, due;
     uv_async_t store_ready;
     bool is_isolated;
     uint64_t newest_peer;
@@ -100,6 +100,7 @@ struct node {
     struct scrubber scrubber;
     struct heap_trim heap_trim;
     struct saver saver;
+    struct barrier saver_barrier;
     struct backup_time backup_time;
     struct damage damage;
     struct node_access access;

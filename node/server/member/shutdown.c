@@ -17,21 +17,20 @@ void node_drain(struct node *n, void (*on_drained)(void *ctx), void *ctx)
     n->on_drained = on_drained;
     n->drain_ctx = ctx;
     n->drain_until_ms = uv_now(n->loop) + n->config.request_timeout_ms;
-    lock_waiters_end(&n->cluster.requests.lock_waiters); /* The node can still propose their removal. */
+    lock_waiters_end(&n->cluster.listeners.lock_waiters); /* The node can still propose their removal. */
     log_info("shutting down: transferring leadership if this node is the leader, and finishing requests in flight");
     node_hurry_housekeeping(n);
 }
 
 void node_continue_drain(struct node *n)
 {
-    struct requests *q = &n->cluster.requests;
+    struct requests *q = n->cluster.requests;
     bool late = uv_now(n->loop) >= n->drain_until_ms;
     struct replica_status s;
     replica_status(n->cluster.replica, &s);
     if (s.role == REPLICA_LEADER && !late && replica_transfer(n->cluster.replica, 0) != REPLICA_EINVAL)
         return; /* The transfer is in progress. EINVAL means that no other voter can take over. */
-    if (!q->stopping)
-        requests_stop(q);
+    requests_stop(q);
     bool begins_log = n->cluster.damaged && replica_begins_log(n->cluster.replica);
     if ((!requests_idle(q) || begins_log) && !late)
         return;

@@ -452,19 +452,19 @@ static void put_time(struct facts *f, const char *name, const struct histogram *
 /** Latency */
 static void put_times(struct facts *f)
 {
-    const struct node_times t = f->node.times;
+    const struct requests_stats *t = f->node.requests;
     /** sync_us_p50, sync_us_p99: Percentiles of `holdfast_sync_seconds`, in microseconds. */
-    put_time(f, "sync", t.sync);
+    put_time(f, "sync", f->node.sync_times);
     /** commit_us_p50, commit_us_p99: Percentiles of `holdfast_commit_seconds`, in microseconds. */
-    put_time(f, "commit", t.commit);
+    put_time(f, "commit", &t->commit_times);
     /** apply_us_p50, apply_us_p99: Percentiles of `holdfast_apply_seconds`, in microseconds. */
-    put_time(f, "apply", t.apply);
+    put_time(f, "apply", &t->apply_times);
     /** queue_us_p50, queue_us_p99: Percentiles of `holdfast_queue_seconds`, in microseconds. */
-    put_time(f, "queue", t.queue);
+    put_time(f, "queue", &t->queue_times);
     /** replication_us_p50, replication_us_p99: Percentiles of `holdfast_replication_seconds`, in microseconds. */
-    put_time(f, "replication", t.replication);
+    put_time(f, "replication", &t->replication_times);
     /** round_us_p50, round_us_p99: Percentiles of `holdfast_round_seconds`, in microseconds. */
-    put_time(f, "round", t.round);
+    put_time(f, "round", &t->round_times);
 }
 
 /** Corruption and repair */
@@ -707,21 +707,21 @@ static void put_activity(struct facts *f)
 {
     const struct node_status *n = &f->node;
     /** Write batches from this node's clients that it proposed as leader. */
-    say(f, "batches_proposed:%" PRIu64, n->batches_proposed);
+    say(f, "batches_proposed:%" PRIu64, n->requests->proposed);
     /** Write batches that this node forwarded to the leader. */
-    say(f, "batches_forwarded:%" PRIu64, n->batches_forwarded);
+    say(f, "batches_forwarded:%" PRIu64, n->requests->forwarded);
     /** Write batches that this node sent again, such as after a failover. */
-    say(f, "batches_resent:%" PRIu64, n->batches_resent);
+    say(f, "batches_resent:%" PRIu64, n->requests->resent);
     /** Batches in the log that were skipped because they had already been applied. */
-    say(f, "batches_duplicate:%" PRIu64, n->batches_duplicate);
+    say(f, "batches_duplicate:%" PRIu64, n->requests->duplicates);
     /** Quorum round trips that this node started, as leader, to serve reads. */
     say(f, "read_rounds:%" PRIu64, n->raft.read_rounds);
     /** Quorum round trips that `read_lease` avoided. */
     say(f, "read_rounds_saved:%" PRIu64, n->raft.read_rounds_saved);
     /** Linearizable reads that this node ran itself, as a follower. */
-    say(f, "follower_reads:%" PRIu64, n->follower_reads);
+    say(f, "follower_reads:%" PRIu64, n->requests->reads_by_index);
     /** Reads that this node forwarded for the leader to run: it lagged, or the feature level was below 3. */
-    say(f, "forwarded_reads:%" PRIu64, n->forwarded_reads);
+    say(f, "forwarded_reads:%" PRIu64, n->requests->reads_forwarded);
     /** Snapshots that this node has sent. */
     say(f, "snapshots_sent:%" PRIu64, n->raft.snapshots_sent);
     /** Snapshots that this node has installed. */
@@ -738,9 +738,9 @@ static void put_activity(struct facts *f)
     /** Elections that this node has won. */
     say(f, "elections:%" PRIu64, n->raft.elections);
     /** Writes from this node's clients that are queued or in flight. */
-    say(f, "writes_waiting:%" PRIu64, n->writes_waiting);
+    say(f, "writes_waiting:%" PRIu64, n->requests->pending_writes);
     /** Reads from this node's clients that are queued or in flight. */
-    say(f, "reads_waiting:%" PRIu64, n->reads_waiting);
+    say(f, "reads_waiting:%" PRIu64, n->requests->pending_reads);
     /** Log lines that were [dropped](../operating/monitoring.md#the-log) because the output was blocked or failed. */
     say(f, "log_lines_dropped:%" PRIu64, log_lines_dropped());
 }

@@ -1,4 +1,4 @@
-/* metrics.c - the same facts as INFO's (node_status, server_stats, commands_counts, node_times), so that the two agree.
+/* metrics.c - the same facts as INFO's (node_status, server_stats, commands_counts), so that the two agree.
  * Source: Prometheus's exposition format 0.0.4 and its advice on names: base units, _total for what only grows.
  *
  * docs/reference/metrics.md is generated from this file by tests/docs/metrics_page.py. A metric is documented by its
@@ -137,19 +137,19 @@ static void put_replication(struct buf *text, const struct node_status *s)
           s->checkpoint_index);
     gauge(text, "holdfast_behind_entries", "Committed entries that this node has not applied yet.", s->behind);
     counter(text, "holdfast_batches_proposed_total",
-            "Write batches from this node's clients that it proposed as leader.", s->batches_proposed);
+            "Write batches from this node's clients that it proposed as leader.", s->requests->proposed);
     counter(text, "holdfast_batches_forwarded_total", "Write batches that this node forwarded to the leader.",
-            s->batches_forwarded);
+            s->requests->forwarded);
     counter(text, "holdfast_batches_resent_total", "Write batches that this node sent again, such as after a failover.",
-            s->batches_resent);
+            s->requests->resent);
     counter(text, "holdfast_read_rounds_total", "Quorum round trips that this node started, as leader, to serve reads.",
             s->raft.read_rounds);
     counter(text, "holdfast_read_rounds_saved_total", "Quorum round trips that read_lease avoided.",
             s->raft.read_rounds_saved);
     counter(text, "holdfast_follower_reads_total", "Linearizable reads that this node ran itself, as a follower.",
-            s->follower_reads);
+            s->requests->reads_by_index);
     counter(text, "holdfast_forwarded_reads_total", "Reads that this node forwarded for the leader to run.",
-            s->forwarded_reads);
+            s->requests->reads_forwarded);
     counter(text, "holdfast_snapshots_sent_total", "Snapshots that this node has sent.", s->raft.snapshots_sent);
     counter(text, "holdfast_snapshots_installed_total", "Snapshots that this node has installed.",
             s->raft.snapshots_installed);
@@ -331,9 +331,9 @@ static void put_requests(struct buf *text, struct server *server, const struct n
             say(text, "holdfast_commands_total{command=\"%s\"} %" PRIu64 "\n", rows[i].name,
                 commands_counts(&rows[i])->calls);
     gauge(text, "holdfast_writes_waiting", "Writes from this node's clients that are queued or in flight.",
-          s->writes_waiting);
+          s->requests->pending_writes);
     gauge(text, "holdfast_reads_waiting", "Reads from this node's clients that are queued or in flight.",
-          s->reads_waiting);
+          s->requests->pending_reads);
     counter(text, "holdfast_error_replies_total", "Error replies that this node has sent.", stats->errors);
     /* Zero counts are included. Otherwise a scraper would miss the error that starts a series. */
     /** code: The first word of the error reply. Codes that scripts invent count as `other`. */
@@ -368,7 +368,7 @@ static void put_family(struct buf *text, const char *family)
 }
 
 /** Latency */
-static void put_latency(struct buf *text, struct node_times t)
+static void put_latency(struct buf *text, const struct node_status *s)
 {
     size_t n;
     const struct command_row *rows = commands_table(&n);
@@ -378,15 +378,16 @@ static void put_latency(struct buf *text, struct node_times t)
         if (is_first_of_family(rows, i))
             put_family(text, rows[i].group);
     histogram(text, "holdfast_queue_seconds", "Time from a batch's first request until this node sends the batch.",
-              t.queue);
+              &s->requests->queue_times);
     histogram(text, "holdfast_commit_seconds", "Time from sending a write batch until this node knows its replies.",
-              t.commit);
-    histogram(text, "holdfast_sync_seconds", "Time to fsync the Raft log.", t.sync);
+              &s->requests->commit_times);
+    histogram(text, "holdfast_sync_seconds", "Time to fsync the Raft log.", s->sync_times);
     histogram(text, "holdfast_replication_seconds",
-              "On the leader, time from proposing an entry until a quorum has it.", t.replication);
-    histogram(text, "holdfast_apply_seconds", "Time to apply a log entry that contains commands.", t.apply);
+              "On the leader, time from proposing an entry until a quorum has it.", &s->requests->replication_times);
+    histogram(text, "holdfast_apply_seconds", "Time to apply a log entry that contains commands.",
+              &s->requests->apply_times);
     histogram(text, "holdfast_round_seconds",
-              "On the leader, time for a quorum to confirm leadership for a read batch.", t.round);
+              "On the leader, time for a quorum to confirm leadership for a read batch.", &s->requests->round_times);
 }
 
 /* Since Linux 6.2 the folder's size is their number, which spares listing one for each client. 0: not known. */
@@ -459,7 +460,7 @@ void metrics_write(struct server *s, struct buf *text)
     put_storage(text, node, &status);
     put_connections(text, s);
     put_requests(text, s, &status);
-    put_latency(text, status.times);
+    put_latency(text, &status);
     put_process(text, s);
     put_limits(text, s, &status);
 }

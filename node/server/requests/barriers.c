@@ -3,7 +3,6 @@
  * every write that was acknowledged by then. Followers below feature level 3 have only the second way. */
 #include "node/server/requests/barriers.h"
 #include "node/server/requests/requests_internal.h"
-#include "store/base/little.h"
 
 #define BARRIERS_SILENCE_MS 2000 /* An unanswered request for a read index is repeated after this time. */
 
@@ -11,7 +10,7 @@ void barrier_begin(struct barriers *all, struct barrier *b, uint64_t deadline_ms
 {
     *b = (struct barrier){.queue = all,
                           .prev = all->last,
-                          .seq = all->requests->next_seq,
+                          .seq = all->requests->writes.next_seq,
                           .index = UINT64_MAX,
                           .round = all->round + 1,
                           .deadline_ms = deadline_ms,
@@ -37,11 +36,11 @@ void barrier_cancel(struct barrier *b)
 static void move_past_cut(struct barriers *all)
 {
     struct requests *q = all->requests;
-    if (all->cut_seq == q->cut_seq)
+    if (all->cut_seq == q->writes.cut_seq)
         return;
-    all->cut_seq = q->cut_seq;
-    for (struct barrier *b = all->last; b != NULL && b->seq > q->cut_seq; b = b->prev)
-        b->seq = q->next_seq;
+    all->cut_seq = q->writes.cut_seq;
+    for (struct barrier *b = all->last; b != NULL && b->seq > q->writes.cut_seq; b = b->prev)
+        b->seq = q->writes.next_seq;
 }
 
 /* ---- Ending ---- */
@@ -57,8 +56,8 @@ static void end(struct barrier *b, bool has_passed)
 static bool is_reached(const struct requests *q, const struct barrier *b)
 {
     uint64_t start, seq;
-    store_origin(q->store, q->self, &start, &seq);
-    return b->index <= store_applied(q->store) || (start == q->start && b->seq <= seq);
+    store_origin(q->store, q->owner->id, &start, &seq);
+    return b->index <= store_applied(q->store) || (start == q->owner->start && b->seq <= seq);
 }
 
 static void pass_reached(struct barriers *all)
@@ -72,7 +71,7 @@ static void pass_reached(struct barriers *all)
 static void expire(struct barriers *all, uint64_t now_ms)
 {
     struct barriers expired = {.requests = all->requests};
-    if (now_ms < all->deadline_ms || requests_is_excused(all->requests, all->deadline_ms, now_ms))
+    if (now_ms < all->deadline_ms || deadlines_are_excused(all->requests, all->deadline_ms, now_ms))
         return;
     all->deadline_ms = UINT64_MAX;
     for (struct barrier *b = all->first, *next; b != NULL; b = next) {
@@ -92,30 +91,29 @@ static void expire(struct barriers *all, uint64_t now_ms)
 
 bool barriers_on_leader(const struct barriers *all)
 {
-    return all->requests->route == ROUTE_SELF;
+    return all->requests->route.kind == ROUTE_SELF;
 }
 
 bool barriers_ask_leader(const struct barriers *all)
 {
-    return all->requests->route == ROUTE_PEER && store_level(all->requests->store) >= LEVEL_THIRD;
+    return all->requests->route.kind == ROUTE_PEER && store_level(all->requests->store) >= LEVEL_THIRD;
 }
 
 static void request_index(struct barriers *all, uint64_t now_ms)
 {
     struct requests *q = all->requests;
-    if (all->last->index != UINT64_MAX || (all->epoch == q->epoch && now_ms < all->retry_ms))
+    if (all->last->index != UINT64_MAX || (all->epoch == q->route.epoch && now_ms < all->retry_ms))
         return;
     if (barriers_ask_leader(all)) {
         all->state = BARRIERS_ASKED_LEADER;
-        all->ticket = q->next_read_id++;
-        reads_ask_for_index(q, all->ticket);
-    } else if (q->route == ROUTE_SELF && replica_read(q->replica, &all->ticket) == 0) {
+        all->ticket = reads_ask_for_index(q);
+    } else if (q->route.kind == ROUTE_SELF && replica_read(q->replica, &all->ticket) == 0) {
         all->state = BARRIERS_ASKED_SELF;
     } else {
         return;
     }
     all->round++;
-    all->epoch = q->epoch;
+    all->epoch = q->route.epoch;
     all->retry_ms = now_ms + BARRIERS_SILENCE_MS;
 }
 
@@ -124,7 +122,7 @@ static void take_index(struct barriers *all, uint64_t index)
 {
     const struct requests *q = all->requests;
     all->state = BARRIERS_IDLE;
-    all->retry_ms = index != 0 ? 0 : q->now_ms(q->ctx) + REQUESTS_RETRY_MS;
+    all->retry_ms = index != 0 ? 0 : now_ms(q) + ROUTE_RETRY_MS;
     for (struct barrier *b = all->last; index != 0 && b != NULL && b->index == UINT64_MAX; b = b->prev)
         if (b->round <= all->round)
             b->index = index;
@@ -147,20 +145,19 @@ void barriers_receive_index(struct barriers *all, const uint8_t *payload, size_t
 static void post_no_op(struct barriers *all)
 {
     struct requests *q = all->requests;
-    bool is_needed = q->stuck || (q->route == ROUTE_PEER && !barriers_ask_leader(all));
-    if (is_needed && q->route != ROUTE_NONE && !q->stopping && q->waiting_own == 0 && all->last->seq >= q->next_seq)
+    bool is_needed = requests_stuck(q) || (q->route.kind == ROUTE_PEER && !barriers_ask_leader(all));
+    if (is_needed && q->route.kind != ROUTE_NONE && !requests_has_own_work(q) && all->last->seq >= q->writes.next_seq)
         requests_post(q, OP_NOP, NULL, 0, bytes_of_text(""));
 }
 
 void barriers_poll(struct barriers *all)
 {
-    uint64_t now_ms = all->requests->now_ms(all->requests->ctx);
     pass_reached(all);
-    expire(all, now_ms);
+    expire(all, now_ms(all->requests));
     if (all->first == NULL)
         return;
     post_no_op(all);
-    request_index(all, now_ms);
+    request_index(all, now_ms(all->requests));
 }
 
 void barriers_release(struct barriers *all)

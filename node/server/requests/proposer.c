@@ -2,12 +2,10 @@
  * Raft's log matching property, every log that has such an entry then also has the entries that its dry run has seen.
  * Batches are proposed in groups: one by one, the first would start an fsync, and the others wait for its end. */
 #include "node/server/requests/requests_internal.h"
-#include "store/base/little.h"
 #include "store/dry_run.h"
 #include <assert.h>
 #include <string.h>
 
-#define REPLAY_BYTES_MAX (256u << 10)
 #define REPLAY_PAUSES 3 /* A replay is followed by so many times its duration without one. */
 #define SLOW_US 100000  /* A dry run is slow if it takes this long, */
 #define SLOW_BUDGETS 2  /* or if its scripts take so many times the work budget of an entry. */
@@ -18,11 +16,6 @@ struct group {
     size_t n;
     uint64_t script_work;
 };
-
-void proposer_init(struct proposer *p)
-{
-    p->replay_bytes_max = REPLAY_BYTES_MAX;
-}
 
 static void dequeue(struct proposer *p, size_t n)
 {
@@ -42,11 +35,13 @@ static struct bytes bytes_of_blob(const struct blob *b)
     return bytes_at(b->bytes, b->len);
 }
 
-bool proposer_add(struct requests *q, struct blob *batch)
+bool proposer_add(struct requests *q, struct blob *batch, bool is_short)
 {
     struct proposer *p = &q->proposer;
     if (p->n == PROPOSER_BATCHES_MAX)
         return false;
+    if (is_short)
+        admission_restrict(batch->bytes, batch->len);
     p->queue[p->n++] = (struct proposal){blob_ref(batch), store_needs_dry_run(q->store, bytes_of_blob(batch))};
     return true;
 }
@@ -55,17 +50,14 @@ bool proposer_add(struct requests *q, struct blob *batch)
 
 void proposer_reject(struct requests *q, const struct batch_header *h, const struct shortage *shortage)
 {
-    uint8_t head[SHORTAGE_FRAME_BYTES];
-    bool explains = shortage != NULL && store_level(q->store) >= LEVEL_FOURTH;
-    little_put_u64(head, h->start);
-    little_put_u64(head + 8, h->seq);
-    little_put_u64(head + 16, shortage != NULL ? PEER_NO_SPACE : PEER_NOT_LEADER);
-    if (explains) {
-        little_put_u64(head + 24, shortage->admits_scripts);
-        little_put_u64(head + 32, shortage->quota.data_bytes);
-        little_put_u64(head + 40, shortage->quota.quota_bytes);
+    uint64_t numbers[6] = {h->start, h->seq, shortage != NULL ? PEER_NO_SPACE : PEER_NOT_LEADER};
+    if (shortage != NULL) {
+        numbers[3] = shortage->admits_scripts;
+        numbers[4] = shortage->quota.data_bytes;
+        numbers[5] = shortage->quota.quota_bytes;
     }
-    replica_send(q->replica, h->node, PEER_REFUSED, head, explains ? sizeof head : REFUSAL_FRAME_BYTES, NULL, 0);
+    route_send(q, h->node, PEER_REFUSED, numbers, shortage != NULL && store_level(q->store) >= LEVEL_FOURTH ? 6 : 3,
+               NULL);
 }
 
 void proposer_reject_all(struct requests *q)
@@ -75,7 +67,7 @@ void proposer_reject_all(struct requests *q)
     for (size_t i = 0; i < p->n; i++) {
         if (batch_header_decode(p->queue[i].batch->bytes, p->queue[i].batch->len, &h) != 0)
             continue;
-        if (h.node == q->self)
+        if (h.node == q->owner->id)
             route_retry_later(q);
         else
             proposer_reject(q, &h, NULL);
@@ -87,7 +79,7 @@ void proposer_reject_all(struct requests *q)
 /* ---- Dry runs ---- */
 
 /* The scripts that have queued up behind slow ones go into the log without a dry run, and their batches are cut short.
- * The origins then send cheap commands first, and take turns with the scripts (backlog.h). */
+ * The origins then send cheap commands first, and one batch of scripts at a time (policy.c). */
 static bool needs_dry_run(const struct requests *q, size_t i)
 {
     return q->proposer.queue[i].has_scripts && store_applied(q->store) >= q->proposer.slow_index;
@@ -98,7 +90,7 @@ static bool may_replay(const struct requests *q)
     size_t bytes = 0, len;
     const uint8_t *payload;
     for (uint64_t i = store_applied(q->store) + 1; i <= replica_last(q->replica); i++)
-        if (!replica_payload(q->replica, i, &payload, &len) || (bytes += len) > q->proposer.replay_bytes_max ||
+        if (!replica_payload(q->replica, i, &payload, &len) || (bytes += len) > q->owner->budgets.replay_bytes ||
             !store_may_replay(q->store, bytes_at(payload, len)))
             return false;
     return true;
@@ -106,16 +98,29 @@ static bool may_replay(const struct requests *q)
 
 static uint64_t dry_run_at_us(const struct requests *q)
 {
-    if (q->proposer.awaits_clocks)
+    if (q->owner->awaits_clocks)
         return UINT64_MAX;
     if (store_applied(q->store) >= replica_last(q->replica))
         return 0;
     return may_replay(q) ? q->proposer.replay_at_us : UINT64_MAX;
 }
 
-uint64_t proposer_ready_at_us(const struct requests *q)
+static uint64_t ready_at_us(const struct requests *q)
 {
     return q->proposer.n == 0 ? UINT64_MAX : needs_dry_run(q, 0) ? dry_run_at_us(q) : 0;
+}
+
+uint64_t proposer_collects_until_us(const struct requests *q)
+{
+    bool collects = q->route.kind == ROUTE_SELF && replica_uncommitted(q->replica) > 0;
+    return collects ? q->proposer.proposed_us + POLICY_GATHER_US : 0;
+}
+
+uint64_t proposer_due_at_us(const struct requests *q)
+{
+    uint64_t ready_us = ready_at_us(q);
+    return ready_us == UINT64_MAX || ready_us > proposer_collects_until_us(q) ? ready_us
+                                                                              : proposer_collects_until_us(q);
 }
 
 static int replay_log(struct requests *q)
@@ -136,7 +141,7 @@ static int record_next(struct requests *q, struct group *g)
 {
     const struct proposal *next = &q->proposer.queue[g->n];
     struct buf entry = {0};
-    q->stamp(q->ctx, next->batch->bytes, next->batch->len);
+    q->owner->stamp(q->owner->ctx, next->batch->bytes, next->batch->len);
     int rc = store_dry_run_record(q->store, bytes_of_blob(next->batch), LOG_ENTRY_BYTES_MAX, &entry);
     if (rc == 0 && (g->entries[g->n] = blob_own(entry.base, entry.len)) == NULL)
         rc = STORE_ENOMEM;
@@ -152,17 +157,17 @@ static int record_next(struct requests *q, struct group *g)
 /* Builds the entries for at least one and at most n batches. */
 static int dry_run(struct requests *q, size_t n, struct group *g)
 {
-    uint64_t begun_us = q->now_us(q->ctx);
+    uint64_t begun_us = now_us(q);
     int rc = store_dry_run_begin(q->store);
     if (rc == 0)
         rc = replay_log(q);
-    uint64_t replay_us = q->now_us(q->ctx) - begun_us;
-    for (size_t bytes = 0; rc == 0 && g->n < n && g->script_work < q->budgets.entry && bytes < REQUESTS_BATCH_BYTES &&
+    uint64_t replay_us = now_us(q) - begun_us;
+    for (size_t bytes = 0; rc == 0 && g->n < n && g->script_work < q->owner->budgets.entry && bytes < BATCH_BYTES_MAX &&
                            store_dry_run_may_continue(q->store);)
         if ((rc = record_next(q, g)) == 0)
             bytes += g->entries[g->n - 1]->len;
     int end_rc = store_dry_run_end(q->store);
-    q->proposer.replay_at_us = q->now_us(q->ctx) + REPLAY_PAUSES * replay_us;
+    q->proposer.replay_at_us = now_us(q) + REPLAY_PAUSES * replay_us;
     return rc != 0 ? rc : end_rc;
 }
 
@@ -181,18 +186,18 @@ static bool build_group(struct requests *q, struct group *g)
     size_t n = p->n < REPLICA_PROPOSALS_MAX ? p->n : REPLICA_PROPOSALS_MAX, n_plain = 0, n_dry = n;
     while (n_plain < n && !needs_dry_run(q, n_plain))
         n_plain++;
-    if (n_plain < n && q->now_us(q->ctx) >= dry_run_at_us(q)) {
+    if (n_plain < n && now_us(q) >= dry_run_at_us(q)) {
         while (!needs_dry_run(q, n_dry - 1))
             n_dry--;
         int rc = dry_run(q, n_dry, g);
         if (rc != 0) {
-            q->store_failed(q->ctx, rc);
+            q->owner->store_failed(q->owner->ctx, rc);
             return false;
         }
         n_plain = g->n == n_dry ? n : 0;
     }
     for (; g->n < n_plain; g->n++) {
-        q->stamp(q->ctx, p->queue[g->n].batch->bytes, p->queue[g->n].batch->len);
+        q->owner->stamp(q->owner->ctx, p->queue[g->n].batch->bytes, p->queue[g->n].batch->len);
         g->entries[g->n] = blob_ref(p->queue[g->n].batch);
     }
     return true;
@@ -203,27 +208,25 @@ static bool propose_group(struct requests *q)
 {
     struct proposer *p = &q->proposer;
     struct group g = {0};
-    uint64_t begun_us = q->now_us(q->ctx);
+    uint64_t begun_us = now_us(q);
     bool ok = replica_ready(q->replica) && requests_may_serve(q) && build_group(q, &g) && g.n > 0;
-    uint64_t built_us = q->now_us(q->ctx);
-    p->is_stamped = true;
+    uint64_t built_us = now_us(q);
     ok = ok && replica_propose(q->replica, g.entries, g.n) == 0;
-    p->is_stamped = false;
     if (ok) {
         trace_proposed(q, g.entries, g.n, built_us - begun_us);
         dequeue(p, g.n < p->n ? g.n : p->n);
-        p->proposed_us = q->now_us(q->ctx);
-        if (built_us - begun_us >= SLOW_US || g.script_work >= (uint64_t)SLOW_BUDGETS * q->budgets.entry)
+        p->proposed_us = now_us(q);
+        if (built_us - begun_us >= SLOW_US || g.script_work >= (uint64_t)SLOW_BUDGETS * q->owner->budgets.entry)
             p->slow_index = replica_last(q->replica);
     } else {
         proposer_reject_all(q);
     }
     release_group(&g);
-    return ok && g.script_work < q->budgets.entry;
+    return ok && g.script_work < q->owner->budgets.entry;
 }
 
 void proposer_flush(struct requests *q)
 {
-    while (proposer_ready_at_us(q) <= q->now_us(q->ctx) && propose_group(q))
+    while (ready_at_us(q) <= now_us(q) && propose_group(q))
         ;
 }

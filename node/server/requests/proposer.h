@@ -15,22 +15,21 @@ struct proposer {
         bool has_scripts;
     } queue[PROPOSER_BATCHES_MAX];
     size_t n;
-    size_t replay_bytes_max; /* Of the entries that one dry run replays. The simulator sets a smaller limit. */
-    uint64_t replay_at_us;   /* No dry run replays entries before this time. */
-    uint64_t slow_index;     /* The latest entry whose scripts took long. */
-    uint64_t proposed_us;    /* When this node last proposed batches. */
-    bool awaits_clocks;      /* A new leader runs no script until it has read the wall clocks (unix_time.c). */
-    bool is_stamped;         /* The batches that are being proposed must keep their headers. */
+    uint64_t replay_at_us; /* No dry run replays entries before this time. */
+    uint64_t slow_index;   /* The latest entry whose scripts took long. */
+    uint64_t proposed_us;  /* When this node last proposed batches. */
 };
 
-void proposer_init(struct proposer *p);
 void proposer_release(struct proposer *p);
-/* Takes a reference to the batch. False: the queue is full. */
-bool proposer_add(struct requests *q, struct blob *batch);
+/* Takes a reference to the batch. is_short: admission_is_short(). False: the queue is full. */
+bool proposer_add(struct requests *q, struct blob *batch, bool is_short);
 /* Proposes what is queued, up to a batch that must wait. Origins are told of batches that cannot be proposed. */
 void proposer_flush(struct requests *q);
-/* The earliest time at which proposer_flush() can do something. UINT64_MAX: only after another event. */
-uint64_t proposer_ready_at_us(const struct requests *q);
+/* While an entry awaits its commit, the leader collects the batches of all nodes until this time, so that they share a
+ * frame and an fsync. */
+uint64_t proposer_collects_until_us(const struct requests *q);
+/* When proposer_flush() is due. UINT64_MAX: only after another event. */
+uint64_t proposer_due_at_us(const struct requests *q);
 /* This node no longer leads: rejects all queued batches. */
 void proposer_reject_all(struct requests *q);
 /* Tells the origin that its batch was not appended. `shortage` is NULL if this node cannot propose now. */

@@ -1,256 +1,234 @@
 /* reads_run.c - runs confirmed reads on this node's state, for its own clients and, on the leader, for other nodes. */
 #include "node/server/requests/requests_internal.h"
-#include "store/base/little.h"
 #include "store/base/work.h"
 #include <stdlib.h>
-#include <string.h>
 
-/* Replaces the outcome at offset `at`: the sender is to run that read itself (long_reads.h). */
-static void leave_to_sender(struct requests *q, size_t at)
+#define PEER_REQUESTS_MAX 10000
+/* A larger outcome would hold up the link. The origin runs such a read itself. */
+#define SENT_OUTCOME_BYTES_MAX (BATCH_VALUE_BYTES_MAX + (1u << 20))
+
+/* Replaces the outcome at offset `at`: the origin is to run that read as a long read. */
+static void leave_to_origin(struct requests *q, size_t at)
 {
     uint8_t index[8];
     little_put_u64(index, store_applied(q->store));
-    q->outcomes.len = at;
-    outcome_refusal(&q->outcomes, REFUSAL_LONG_READ, index, sizeof index);
+    q->reads.outcomes.len = at;
+    outcome_refusal(&q->reads.outcomes, REFUSAL_LONG_READ, index, sizeof index);
 }
 
-/* Runs the first of n reads (n > 0), and more until the reply or the time of this turn reaches its limit.
- * Returns how many; 0: they cannot be run. Reads that exceed what is left of the budget are left to their sender, if
- * the sender can run long reads. That moves all reads of a greedy connection behind those of the others. */
-static uint32_t run_reads(struct requests *q, const uint8_t *commands, size_t len, uint32_t n, bool may_leave,
-                          size_t reply_max, uint64_t clock_ms)
+/* Runs the first read, and more until the outcomes or the time of this loop iteration reach their limit. Returns how
+ * many; 0: they cannot be run. If may_leave is true, a read that exceeds the rest of the budget is left to its origin.
+ * That moves all reads of a greedy connection behind those of the others. */
+static uint32_t run_piece(struct requests *q, struct bytes commands, bool may_leave, size_t outcome_max, uint64_t clock)
 {
-    uint32_t done = 0;
-    uint64_t work = 0;
+    const struct requests_budgets *budgets = &q->owner->budgets;
+    struct outcome_buf *out = &q->reads.outcomes;
     struct store_read_result result = {0};
-    q->outcomes.len = 0;
-    q->outcomes.failed = false;
-    for (bool is_last = false; !is_last && done < n && q->outcomes.len < REQUESTS_ANSWER_BYTES; done++) {
-        bool checks_time = (done + 1) % REQUESTS_READ_LOOKS == 0 || result.work > q->budgets.free_read;
-        is_last = checks_time && q->now_us(q->ctx) >= q->read_until_us;
-        uint64_t limit = !may_leave ? WORK_COMMAND_MAX : is_last ? q->budgets.free_read : requests_read_limit(q, work);
-        size_t at = q->outcomes.len;
-        if (done % STORE_PREFETCH == 0)
-            store_prefetch(q->store, commands, len);
-        int rc = store_read_within(q->store, commands, len, clock_ms, limit, &q->outcomes, &result);
+    uint64_t work = 0;
+    uint32_t n = 0;
+    out->len = 0;
+    out->failed = false;
+    for (bool is_last = false; !is_last && commands.len > 0 && out->len < READS_ANSWER_BYTES; n++) {
+        bool checks_time = (n + 1) % READS_PER_CLOCK_CHECK == 0 || result.work > budgets->free_read;
+        is_last = checks_time && now_us(q) >= q->reads.run_until_us;
+        bool has_budget = !is_last && work + budgets->free_read < budgets->reads;
+        uint64_t limit = !may_leave ? WORK_COMMAND_MAX : has_budget ? budgets->reads - work : budgets->free_read;
+        size_t at = out->len;
+        if (n % STORE_PREFETCH == 0)
+            store_prefetch(q->store, commands.base, commands.len);
+        int rc = store_read_within(q->store, commands.base, commands.len, clock, limit, out, &result);
         if (rc != 0) {
-            q->store_failed(q->ctx, rc);
+            q->owner->store_failed(q->owner->ctx, rc);
             return 0;
         }
-        if (may_leave && (result.work > limit || q->outcomes.len - at > reply_max))
-            leave_to_sender(q, at);
-        is_last = is_last || (!may_leave && result.work > q->budgets.reads);
+        if (may_leave && (result.work > limit || out->len - at > outcome_max))
+            leave_to_origin(q, at);
+        is_last = is_last || (!may_leave && result.work > budgets->reads);
         work += result.work;
-        commands += result.used;
-        len -= result.used;
+        commands = bytes_after(commands, result.used);
     }
-    return q->outcomes.failed ? 0 : done;
+    return out->failed ? 0 : n;
 }
 
-/* Memory for a large answer is not kept. */
-static void trim_outcomes(struct requests *q)
-{
-    if (q->outcomes.cap > 2 * REQUESTS_ANSWER_BYTES)
-        outcome_buf_release(&q->outcomes);
-}
-
-static void send_index(struct requests *q, const struct foreign_reads *f, bool ok)
-{
-    uint8_t head[24];
-    little_put_u64(head, f->id);
-    little_put_u64(head + 8, ok ? replica_share_commit(q->replica, f->from) : 0);
-    little_put_u64(head + 16, q->clock_ms(q->ctx));
-    if (ok)
-        trace_tell_reads(q, f);
-    replica_send(q->replica, f->from, PEER_INDEX, head, sizeof head, NULL, 0);
-}
-
-/* The origin asks again for what is left of it. */
-static void send_results(struct requests *q, const struct foreign_reads *f, bool ok)
-{
-    uint8_t head[16];
-    bool may_leave = store_level(q->store) >= LEVEL_THIRD;
-    uint32_t done =
-        ok ? run_reads(q, f->commands, f->len, f->n, may_leave, REQUESTS_SENT_READ_REPLY_MAX, q->clock_ms(q->ctx)) : 0;
-    little_put_u64(head, f->id);
-    little_put_u64(head + 8, done);
-    if (done == 0) {
-        replica_send(q->replica, f->from, PEER_READ_ANSWERS, head, sizeof head, NULL, 0);
-        return;
-    }
-    struct blob *blob = blob_copy(q->outcomes.base, q->outcomes.len);
-    trim_outcomes(q);
-    if (blob == NULL)
-        return; /* The origin asks again, or tells its clients. */
-    trace_tell_reads(q, f);
-    struct io_slice slice = {blob, 0, blob->len};
-    replica_send(q->replica, f->from, PEER_READ_ANSWERS, head, sizeof head, &slice, 1);
-    blob_unref(blob);
-}
-
-static void answer_foreign(struct requests *q, const struct foreign_reads *f, bool ok)
-{
-    if (f->n == 0)
-        send_index(q, f, ok);
-    else
-        send_results(q, f, ok);
-}
-
-static void end_foreign(struct requests *q, bool ok)
-{
-    struct foreign_reads *f = q->foreign;
-    q->foreign = f->next;
-    if (q->foreign == NULL)
-        q->foreign_last = &q->foreign;
-    q->n_foreign--;
-    answer_foreign(q, f, ok);
-    free(f);
-}
+/* ---- Reads of this node ---- */
 
 /* The time that reads measure a TTL against. A follower's own count lags, so it would report too much time left. */
 static uint64_t clock_for(const struct requests *q, const struct batch *b)
 {
-    if (!b->by_index)
-        return q->clock_ms(q->ctx);
+    if (b->state != BATCH_INDEXED)
+        return clock_ms(q);
     return b->clock_ms > store_clock_ms(q->store) ? b->clock_ms : store_clock_ms(q->store);
 }
 
-/* A piece of our own first batch. Pieces are read one after another: each is as fresh as the round promises. */
-static void answer_own(struct requests *q)
+/* Runs and answers the next piece of a batch. Each piece is at least as fresh as the confirmation requires. */
+static void run_own(struct requests *q, struct batch *b)
 {
-    struct batch *b = q->round_reads.first;
-    size_t at = b->waiters[b->n_answered].at;
-    uint32_t done = run_reads(q, b->commands.base + at, b->commands.len - at, b->n - b->n_answered, true, SIZE_MAX,
-                              clock_for(q, b));
-    if (done == 0 && b->by_index) {
+    struct reads *r = &q->reads;
+    r->commands.len = 0;
+    r->commands.failed = false;
+    batch_encode(b, &r->commands);
+    uint32_t n = r->commands.failed ? 0 : run_piece(q, buf_bytes(&r->commands), true, SIZE_MAX, clock_for(q, b));
+    if (n == 0 && b->state == BATCH_INDEXED) {
         reads_fall_back(q);
-        batch_list_prepend(&q->unsent_reads, &q->round_reads);
+        batch_close_all(&r->ready);
         return;
     }
-    q->reads_by_index += b->by_index ? done : 0;
-    bool ok = done > 0 && batch_answer(q, b, false, done, q->outcomes.base, q->outcomes.len, q->now_us(q->ctx));
-    trim_outcomes(q);
-    if (ok && b->n_answered < b->n)
+    q->stats.reads_by_index += b->state == BATCH_INDEXED ? n : 0;
+    if (n > 0)
+        batch_answer(q, b, bytes_at(r->outcomes.base, r->outcomes.len), now_us(q));
+    else if (!store_is_damaged(q->store))
+        batch_fail(b, REQUEST_NO_MEMORY);
+    else
+        batch_fail(b, b->state == BATCH_STALE ? REQUEST_HEALING : REQUEST_NO_QUORUM);
+    if (b->n_left == 0 || b->state == BATCH_STALE)
+        batch_close(b);
+}
+
+static void run_stale(struct requests *q)
+{
+    struct batch *b = scheduler_next_reads(q, READY_STALE_READS);
+    if (b == NULL)
         return;
-    batch_list_pop(&q->round_reads);
-    if (!ok)
-        batch_fail(q, b, false, REQUEST_NO_QUORUM);
-    batch_free(q, b);
+    trace_sent(q, b);
+    b->ready_us = b->sent_us;
+    batch_move(b, BATCH_STALE);
+    run_own(q, b);
 }
 
-static bool has_foreign(const struct requests *q)
+/* ---- Reads of other nodes ---- */
+
+/* The origin asks again for the reads that this piece leaves out, or after a timeout if memory runs out here. */
+static void send_outcomes(struct requests *q, const struct peer_reads *p, bool ok)
 {
-    return q->foreign != NULL && q->foreign->ready_us != 0;
+    bool may_leave = store_level(q->store) >= LEVEL_THIRD;
+    uint32_t n = ok ? run_piece(q, bytes_at(p->commands, p->len), may_leave, SENT_OUTCOME_BYTES_MAX, clock_ms(q)) : 0;
+    struct blob *payload = n > 0 ? blob_copy(q->reads.outcomes.base, q->reads.outcomes.len) : NULL;
+    if (payload != NULL)
+        trace_send_read_times(q, p);
+    if (payload != NULL || n == 0)
+        route_send(q, p->from, PEER_READ_ANSWERS, (uint64_t[]){p->id, n}, 2, payload);
+    blob_unref(payload);
 }
 
-static bool has_own(const struct requests *q)
+static void send_index(struct requests *q, const struct peer_reads *p, bool ok)
 {
-    return q->round_reads.first != NULL && q->round_reads.first->ready_us != 0;
+    uint64_t index = ok ? replica_share_commit(q->replica, p->from) : 0;
+    if (ok)
+        trace_send_read_times(q, p);
+    route_send(q, p->from, PEER_INDEX, (uint64_t[]){p->id, index, clock_ms(q)}, 3, NULL);
 }
 
-static bool has_confirmed(const struct requests *q)
+/* Frees p. ok: this node's leadership is confirmed. */
+static void answer_peer(struct requests *q, struct peer_reads *p, bool ok)
 {
-    return has_foreign(q) || has_own(q);
+    (p->n == 0 ? send_index : send_outcomes)(q, p, ok);
+    free(p);
 }
 
-bool route_has_reads(const struct requests *q)
+static struct peer_reads *take_first_of_peers(struct reads *r)
 {
-    return has_confirmed(q) || long_reads_are_ready(q) || q->trials.has_moved;
+    struct peer_reads *p = STAILQ_FIRST(&r->of_peers);
+    STAILQ_REMOVE_HEAD(&r->of_peers, link);
+    r->n_of_peers--;
+    return p;
 }
 
-/* Nobody's reads wait for all of another's. */
+void reads_receive_request(struct requests *q, uint64_t from, uint8_t kind, struct bytes frame)
+{
+    uint64_t n = kind == PEER_READS && frame.len >= 16 ? number_at(frame, 1) : 0;
+    if (frame.len < 16 ||
+        (kind == PEER_READS && (n == 0 || n > BATCH_COMMANDS_MAX || !holds_commands(bytes_after(frame, 16), n)))) {
+        log_line(q, 1, "dropped a malformed read request from a peer");
+        return;
+    }
+    size_t len = n > 0 ? frame.len - 16 : 0;
+    struct peer_reads *p = malloc(sizeof *p + len);
+    if (p == NULL)
+        return;
+    *p = (struct peer_reads){.from = from, .id = number_at(frame, 0), .n = n, .asked_us = now_us(q), .len = len};
+    memcpy(p->commands, frame.base + 16, len);
+    if (n == 0 && requests_may_serve(q) && replica_read_confirmed_by(q->replica, from, number_at(frame, 1))) {
+        p->ready_us = p->asked_us;
+        answer_peer(q, p, true);
+    } else if (!requests_may_serve(q) || q->reads.n_of_peers >= PEER_REQUESTS_MAX ||
+               replica_read(q->replica, &p->ticket) != 0) {
+        answer_peer(q, p, false);
+    } else {
+        STAILQ_INSERT_TAIL(&q->reads.of_peers, p, link);
+        q->reads.n_of_peers++;
+    }
+}
+
+/* ---- Taking turns ---- */
+
+static bool has_ready_peer(const struct reads *r)
+{
+    return r->n_of_peers > 0 && STAILQ_FIRST(&r->of_peers)->ready_us != 0;
+}
+
+bool reads_are_ready(const struct requests *q)
+{
+    return has_ready_peer(&q->reads) || q->reads.ready.n > 0 || scheduler_has(&q->scheduler, READY_STALE_READS);
+}
+
 void reads_run(struct requests *q)
 {
-    if (!has_confirmed(q))
+    struct reads *r = &q->reads;
+    if (!reads_are_ready(q))
         return;
-    q->read_until_us = q->now_us(q->ctx) + REQUESTS_READ_US;
+    r->run_until_us = now_us(q) + READS_RUN_US;
     do {
-        if (has_foreign(q))
-            end_foreign(q, true);
-        if (has_own(q))
-            answer_own(q);
-    } while (has_confirmed(q) && q->now_us(q->ctx) < q->read_until_us);
+        if (has_ready_peer(r))
+            answer_peer(q, take_first_of_peers(r), true);
+        if (r->ready.n > 0)
+            run_own(q, batch_first(&r->ready));
+        run_stale(q);
+    } while (reads_are_ready(q) && now_us(q) < r->run_until_us);
+    if (r->outcomes.cap > 2 * READS_ANSWER_BYTES)
+        outcome_buf_release(&r->outcomes);
+    if (r->commands.cap > 2 * BATCH_BYTES_MAX)
+        buf_release(&r->commands);
 }
 
-static void confirm(struct requests *q, uint64_t asked_us, uint64_t now_us, uint64_t *ready_us)
+static void confirm(struct requests *q, uint64_t ticket)
 {
-    if (*ready_us != 0)
-        return;
-    histogram_record(&q->round_times, now_us - asked_us);
-    *ready_us = now_us;
-}
-
-void route_read_ready(struct requests *q, uint64_t ticket, bool ok)
-{
-    uint64_t now_us = q->now_us(q->ctx);
-    if (!ok) {
-        while (q->foreign != NULL && q->foreign->ticket <= ticket)
-            end_foreign(q, false);
-        batch_list_prepend(&q->unsent_reads, &q->round_reads);
-        return;
-    }
-    for (struct foreign_reads *f = q->foreign; f != NULL && f->ticket <= ticket; f = f->next)
-        confirm(q, f->asked_us, now_us, &f->ready_us);
-    for (struct batch *b = q->round_reads.first; b != NULL && (b->by_index || b->seq <= ticket); b = b->next)
-        confirm(q, b->routed_us, now_us, &b->ready_us);
-    reads_run(q);
-}
-
-/* Takes over f. */
-static void await_round(struct requests *q, struct foreign_reads *f)
-{
-    if (!requests_may_serve(q) || q->n_foreign >= REQUESTS_FOREIGN_MAX || replica_read(q->replica, &f->ticket) != 0) {
-        answer_foreign(q, f, false);
-        free(f);
-        return;
-    }
-    *q->foreign_last = f;
-    q->foreign_last = &f->next;
-    q->n_foreign++;
-}
-
-void reads_receive_index_request(struct requests *q, uint64_t from, const uint8_t *payload, size_t len)
-{
-    if (len < 16) {
-        q->log(q->ctx, 1, "dropped a malformed read request from a peer");
-        return;
-    }
-    struct foreign_reads request = {.from = from, .id = little_u64(payload), .asked_us = q->now_us(q->ctx)};
-    if (requests_may_serve(q) && replica_read_confirmed_by(q->replica, from, little_u64(payload + 8))) {
-        request.ready_us = request.asked_us;
-        send_index(q, &request, true);
-        return;
-    }
-    struct foreign_reads *f = malloc(sizeof *f);
-    if (f == NULL)
-        return;
-    *f = request;
-    await_round(q, f);
-}
-
-void reads_receive_request(struct requests *q, uint64_t from, const uint8_t *payload, size_t len)
-{
-    if (len < 16)
-        return;
-    size_t bytes = len - 16, at = 0;
-    uint64_t n = little_u64(payload + 8);
-    if (n == 0 || n > REQUESTS_BATCH_COMMANDS) {
-        q->log(q->ctx, 1, "dropped a malformed read request from a peer");
-        return;
-    }
-    for (uint64_t i = 0; i < n; i++) {
-        size_t span = at < bytes ? command_span(payload + 16 + at, bytes - at) : 0;
-        if (span == 0) {
-            q->log(q->ctx, 1, "dropped a malformed read request from a peer");
-            return;
+    uint64_t at_us = now_us(q);
+    for (struct peer_reads *p = STAILQ_FIRST(&q->reads.of_peers); p != NULL && p->ticket <= ticket;
+         p = STAILQ_NEXT(p, link)) {
+        if (p->ready_us == 0) {
+            p->ready_us = at_us;
+            histogram_record(&q->stats.round_times, at_us - p->asked_us);
         }
-        at += span;
     }
-    struct foreign_reads *f = malloc(sizeof *f + bytes);
-    if (f == NULL)
+    for (struct batch *b;
+         (b = batch_first(&q->reads.in_flight)) != NULL && b->state == BATCH_CONFIRMING && b->id <= ticket;) {
+        b->ready_us = at_us;
+        histogram_record(&q->stats.round_times, at_us - b->sent_us);
+        batch_move(b, BATCH_CONFIRMED);
+        batch_enlist(b, &q->reads.ready);
+    }
+}
+
+void requests_read_ready(struct requests *q, uint64_t ticket, bool ok)
+{
+    struct reads *r = &q->reads;
+    if (ok) {
+        confirm(q, ticket);
+        reads_run(q);
         return;
-    *f = (struct foreign_reads){
-        .from = from, .id = little_u64(payload), .n = n, .asked_us = q->now_us(q->ctx), .len = bytes};
-    memcpy(f->commands, payload + 16, bytes);
-    await_round(q, f);
+    }
+    while (r->n_of_peers > 0 && STAILQ_FIRST(&r->of_peers)->ticket <= ticket)
+        answer_peer(q, take_first_of_peers(r), false);
+    if (r->in_flight.n > 0 && batch_first(&r->in_flight)->state == BATCH_CONFIRMING)
+        batch_close_all(&r->in_flight);
+}
+
+void reads_release(struct reads *r)
+{
+    batch_close_all(&r->in_flight);
+    batch_close_all(&r->ready);
+    while (r->n_of_peers > 0)
+        free(take_first_of_peers(r));
+    buf_release(&r->commands);
+    outcome_buf_release(&r->outcomes);
 }

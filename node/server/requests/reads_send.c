@@ -2,146 +2,139 @@
  *
  * A follower asks for a read index, and runs the reads itself. The leader sends the commit index and any missing
  * entries ahead of its reply, so a follower that keeps up has applied the read index when the reply arrives. A follower
- * that lags does not wait: it forwards its reads for the leader to run, as all followers do below feature level 3.
- *
- * The two ways are never in use at once. The reads of a pipeline would otherwise run on two states, and a later read
- * could see the older one. */
+ * that lags does not wait: it forwards its reads for the leader to run, as all followers do below feature level 3. */
 #include "node/server/requests/requests_internal.h"
-#include "store/base/little.h"
 
-static bool may_run_here(const struct requests *q)
+static enum batch_state way_of_reads(const struct requests *q)
 {
-    return store_level(q->store) >= LEVEL_THIRD && !store_is_damaged(q->store) &&
-           q->now_ms(q->ctx) >= q->lagging_until_ms;
+    if (q->route.kind == ROUTE_SELF)
+        return BATCH_CONFIRMING;
+    bool may_run_here =
+        store_level(q->store) >= LEVEL_THIRD && !store_is_damaged(q->store) && now_ms(q) >= q->reads.lagging_until_ms;
+    return may_run_here ? BATCH_AWAITS_INDEX : BATCH_FORWARDED;
 }
 
-static bool may_send(const struct requests *q, bool by_index)
+bool reads_may_leave(const struct requests *q)
 {
-    const struct batch *in_flight = q->remote_reads.first;
-    if (q->route == ROUTE_SELF)
-        return true;
-    if (in_flight != NULL ? in_flight->by_index != by_index : !by_index && q->round_reads.first != NULL)
+    const struct reads *r = &q->reads;
+    if (!scheduler_has(&q->scheduler, READY_READS) || !route_is_open(q))
         return false;
-    if (by_index && q->index_us >= REQUESTS_LONG_LINK_US)
-        return q->remote_reads.n < REQUESTS_INDEXES_IN_FLIGHT;
-    return q->remote_reads.n < (q->large_answers && !by_index ? 1 : REQUESTS_READS_IN_FLIGHT);
+    return policy_may_send_reads(
+        &(struct read_facts){.way = way_of_reads(q),
+                             .way_before = r->in_flight.n > 0 ? batch_first(&r->in_flight)->state : BATCH_NEW,
+                             .n_in_flight = r->in_flight.n,
+                             .has_reads_to_run = r->ready.n > 0,
+                             .has_large_answers = r->has_large_answers,
+                             .index_us = r->index_us});
 }
 
-void reads_ask_for_index(struct requests *q, uint64_t id)
+uint64_t reads_ask_for_index(struct requests *q)
 {
-    uint8_t head[16];
-    little_put_u64(head, id);
-    little_put_u64(head + 8, replica_read_term(q->replica));
-    replica_send(q->replica, q->leader, PEER_INDEX_WANTED, head, sizeof head, NULL, 0);
+    route_send(q, q->route.leader, PEER_INDEX_WANTED, (uint64_t[]){q->reads.next_id, replica_read_term(q->replica)}, 2,
+               NULL);
+    return q->reads.next_id++;
 }
 
-static bool forward(struct requests *q, const struct batch *b)
+static bool forward(struct requests *q, struct batch *b)
 {
-    size_t at = b->waiters[b->n_answered].at;
-    struct blob *blob = blob_copy(b->commands.base + at, b->commands.len - at);
-    if (blob == NULL)
+    struct buf commands = {0};
+    batch_encode(b, &commands);
+    struct blob *payload = commands.failed ? NULL : blob_own(commands.base, commands.len);
+    if (payload == NULL) {
+        buf_release(&commands);
         return false;
-    uint8_t head[16];
-    little_put_u64(head, b->seq);
-    little_put_u64(head + 8, b->n - b->n_answered);
-    struct io_slice slice = {blob, 0, blob->len};
-    replica_send(q->replica, q->leader, PEER_READS, head, sizeof head, &slice, 1);
-    blob_unref(blob);
+    }
+    b->id = q->reads.next_id++;
+    route_send(q, q->route.leader, PEER_READS, (uint64_t[]){b->id, b->n}, 2, payload);
+    blob_unref(payload);
     return true;
 }
 
-static bool send_read(struct requests *q, struct batch *b)
+static bool send_batch(struct requests *q, struct batch *b, enum batch_state way)
 {
-    if (q->route == ROUTE_SELF) {
-        if (replica_read(q->replica, &b->seq) != 0)
-            return false;
-        trace_sent(q, b);
-        batch_list_push(&q->round_reads, b);
-        return true;
-    }
-    b->seq = q->next_read_id++;
-    if (b->by_index)
-        reads_ask_for_index(q, b->seq);
-    else if (!forward(q, b))
+    if (way == BATCH_AWAITS_INDEX)
+        b->id = reads_ask_for_index(q);
+    else if (way == BATCH_FORWARDED ? !forward(q, b) : replica_read(q->replica, &b->id) != 0)
         return false;
     trace_sent(q, b);
-    batch_list_push(&q->remote_reads, b);
+    batch_move(b, way);
+    batch_enlist(b, &q->reads.in_flight);
     return true;
 }
 
 void reads_send(struct requests *q)
 {
-    bool by_index = q->route == ROUTE_PEER && may_run_here(q);
-    while (may_send(q, by_index)) {
-        struct batch *b = batch_list_pop(&q->unsent_reads);
-        if (b == NULL && q->gather_reads != NULL && q->gather_reads->n > 0) {
-            b = q->gather_reads;
-            q->gather_reads = NULL;
+    for (struct batch *b; reads_may_leave(q) && (b = scheduler_next_reads(q, READY_READS)) != NULL;) {
+        if (!send_batch(q, b, way_of_reads(q))) {
+            batch_close(b);
+            route_retry_later(q);
         }
-        if (b == NULL)
-            return;
-        b->by_index = by_index;
-        if (send_read(q, b))
-            continue;
-        struct batch_list one = {NULL, &one.first, 0};
-        batch_list_push(&one, b);
-        batch_list_prepend(&q->unsent_reads, &one);
-        route_retry_later(q);
-        return;
     }
+}
+
+void reads_recall(struct requests *q)
+{
+    const struct batch *b = batch_first(&q->reads.in_flight);
+    if (b != NULL && b->state == BATCH_CONFIRMING && q->route.kind == ROUTE_SELF)
+        return; /* They have not left this node. */
+    if (b != NULL)
+        trace_add_leaderless(q, b->sent_us);
+    batch_close_all(&q->reads.in_flight);
 }
 
 void reads_fall_back(struct requests *q)
 {
-    q->lagging_until_ms = q->now_ms(q->ctx) + REQUESTS_LAGGING_MS;
-    batch_list_prepend(&q->unsent_reads, &q->remote_reads);
+    q->reads.lagging_until_ms = now_ms(q) + READS_LAGGING_MS;
+    batch_close_all(&q->reads.in_flight);
 }
 
-void reads_receive_index(struct requests *q, uint64_t from, const uint8_t *payload, size_t len)
+/* The batch that the reply is for. NULL: its reads have returned to the queue since, or the leader has rejected them. */
+static struct batch *batch_of_reply(struct requests *q, uint64_t from, struct bytes frame, enum batch_state state)
 {
-    struct batch *b = q->remote_reads.first;
-    if (len < 24 || b == NULL || !b->by_index || b->seq != little_u64(payload) || from != q->leader)
-        return; /* The reply to a request that was sent again since. */
-    uint64_t index = little_u64(payload + 8);
-    if (index == 0) {
-        route_retry_later(q);
+    struct batch *b = batch_first(&q->reads.in_flight);
+    if (b == NULL || b->state != state || b->id != number_at(frame, 0) || from != q->route.leader)
+        return NULL;
+    if (number_at(frame, 1) != 0)
+        return b;
+    route_retry_later(q);
+    return NULL;
+}
+
+void reads_receive_index(struct requests *q, uint64_t from, struct bytes frame)
+{
+    struct batch *b = frame.len >= 24 ? batch_of_reply(q, from, frame, BATCH_AWAITS_INDEX) : NULL;
+    if (b == NULL)
         return;
-    }
-    if (store_applied(q->store) < index) {
+    if (store_applied(q->store) < number_at(frame, 1)) {
         reads_fall_back(q);
         return;
     }
-    b->clock_ms = little_u64(payload + 16);
-    b->ready_us = q->now_us(q->ctx);
-    q->index_us = b->ready_us - b->routed_us;
-    route_answered(q, b, false, b->ready_us);
-    batch_list_push(&q->round_reads, batch_list_pop(&q->remote_reads));
+    b->clock_ms = number_at(frame, 2);
+    b->ready_us = now_us(q);
+    q->reads.index_us = elapsed(b->sent_us, b->ready_us);
+    route_note_reply(q, b, b->ready_us);
+    batch_move(b, BATCH_INDEXED);
+    batch_enlist(b, &q->reads.ready);
     reads_run(q);
 }
 
-void reads_receive_answers(struct requests *q, uint64_t from, const uint8_t *payload, size_t len)
+void reads_receive_answers(struct requests *q, uint64_t from, struct bytes frame)
 {
-    struct batch *b = q->remote_reads.first;
-    if (len < 16 || b == NULL || b->seq != little_u64(payload) || from != q->leader)
-        return; /* Of an earlier asking. */
-    uint64_t n = little_u64(payload + 8);
-    if (n == 0) {
+    struct batch *b = frame.len >= 16 ? batch_of_reply(q, from, frame, BATCH_FORWARDED) : NULL;
+    if (b == NULL)
+        return;
+    uint64_t n = number_at(frame, 1), at_us = now_us(q);
+    if (!batch_expects(b, n, bytes_after(frame, 16))) {
+        log_line(q, 0, "the leader's replies do not match the forwarded reads");
         route_retry_later(q);
         return;
     }
-    if (n > b->n || !batch_answer(q, b, false, (uint32_t)n, payload + 16, len - 16, q->now_us(q->ctx))) {
-        q->log(q->ctx, 0, "the leader's replies do not match the forwarded reads");
-        route_retry_later(q);
-        return;
-    }
-    q->reads_forwarded += n;
-    /* After a partial answer the leader runs the other batches in flight in vain, so only one is sent at a time. */
-    q->large_answers = len >= REQUESTS_ANSWER_BYTES / REQUESTS_READS_IN_FLIGHT || b->n_answered < b->n;
-    if (b->n_answered < b->n) { /* The rest is asked next, before what was asked after it. */
-        batch_list_prepend(&q->unsent_reads, &q->remote_reads);
-        return;
-    }
-    route_answered(q, b, false, q->now_us(q->ctx));
-    batch_list_pop(&q->remote_reads);
-    batch_free(q, b);
+    q->stats.reads_forwarded += n;
+    q->reads.has_large_answers = frame.len >= READS_ANSWER_BYTES / POLICY_FEW_IN_FLIGHT || n < b->n;
+    route_note_reply(q, b, at_us);
+    batch_answer(q, b, bytes_after(frame, 16), at_us);
+    if (b->n_left > 0) /* The leader has run the later batches ahead of the rest of this one. */
+        batch_close_all(&q->reads.in_flight);
+    else
+        batch_close(b);
 }

@@ -38,13 +38,14 @@ static void read_totals(struct server *s, struct hour_totals *ret)
 {
     struct node_status status;
     node_status(server_node(s), &status);
-    const struct node_times t = status.times;
+    const struct requests_stats *t = status.requests;
     *ret = (struct hour_totals){.at_ms = uv_now(server_loop(s)),
                                 .counts[HOUR_CHANGES] = status.revision,
                                 .snapshots = status.raft.snapshots_installed,
                                 .sizes = {status.keys, status.file_bytes, status.dirty_bytes, status.raft.log_bytes},
                                 .caught_up = status.caught_up,
-                                .times = {*t.commit, *t.queue, *t.sync, *t.replication, *t.apply, *t.round}};
+                                .times = {t->commit_times, t->queue_times, *status.sync_times, t->replication_times,
+                                          t->apply_times, t->round_times}};
     read_requests(s, ret->counts);
     read_jobs(s, ret);
 }

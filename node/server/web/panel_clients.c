@@ -38,20 +38,21 @@ static void rank(struct ranking *r, struct ranked one)
     r->top[at] = one;
 }
 
-static enum line line_of(const struct node *node, const struct conn *c, bool writes)
+static enum line line_of(const struct request *oldest)
 {
     static const enum line lines[] = {
-        [NODE_WAIT_LOCK] = LINE_LOCK, [NODE_WAIT_LIST] = LINE_LIST, [NODE_WAIT_KEY] = LINE_KEY};
-    enum node_wait wait = conn_is_waiting(c) ? node_wait_of(node, c) : NODE_WAIT_NONE;
-    return wait != NODE_WAIT_NONE ? lines[wait] : writes ? LINE_WRITES : LINE_READS;
+        [WAITS_FOR_LOCK] = LINE_LOCK, [WAITS_FOR_ELEMENT] = LINE_LIST, [WAITS_FOR_KEY] = LINE_KEY};
+    if (oldest != NULL && oldest->state == REQUEST_BLOCKED)
+        return lines[oldest->wait];
+    return oldest != NULL && oldest->path == PATH_LOG ? LINE_WRITES : LINE_READS;
 }
 
 static void count(struct census *all, struct conn *c)
 {
-    struct conn_pending pending = conn_pending(c);
-    enum line line = line_of(all->node, c, pending.writes);
-    uint64_t us = pending.n > 0 ? (uint64_t)panel_age(pending.since_us, all->now_us) : 0;
-    all->n[line] += pending.n;
+    const struct pipeline *p = conn_pipeline(c);
+    enum line line = line_of(p->first);
+    uint64_t us = p->n > 0 ? (uint64_t)panel_age(p->first->begun_us, all->now_us) : 0;
+    all->n[line] += p->n;
     if (us > all->oldest_us[line])
         all->oldest_us[line] = us;
     if (line == LINE_WRITES || line == LINE_READS)

@@ -1,7 +1,7 @@
 /* test_node_compare.c - nodes compare their states: who differs from most is told, who differs from one is not, and
  * what is lost or late does no harm. The replicas are these few lines: frames arrive when the test says so. */
 #include "node/server/cluster/compare.h"
-#include "node/server/requests/requests_internal.h"
+#include "node/server/requests/frames.h"
 #include "tests/support/unit.h"
 #include <stdio.h>
 #include <string.h>

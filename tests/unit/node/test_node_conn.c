@@ -185,7 +185,7 @@ TEST(requests_wait_while_their_client_does_not_read)
 static bool has_waiting_read(void *ctx)
 {
     (void)ctx;
-    return nodes[1].cluster->requests.waiting_reads > 0;
+    return requests_stats(nodes[1].cluster->requests)->pending_reads > 0;
 }
 
 TEST(large_values_are_read_in_portions)
@@ -200,7 +200,8 @@ TEST(large_values_are_read_in_portions)
     expect_big(w, LEN, N);
     wire_send_text(w, "GET big\r\nGET big\r\nGET big\r\n");
     assert_true(testbed_run_until(has_waiting_read, NULL));
-    assert_int_equal(nodes[1].cluster->requests.waiting_reads, 1); /* The replies are known to be long by now. */
+    assert_int_equal(requests_stats(nodes[1].cluster->requests)->pending_reads,
+                     1); /* The replies are known to be long by now. */
 }
 
 /* ---- Heartbeats ---- */

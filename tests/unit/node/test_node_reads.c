@@ -7,17 +7,17 @@
 /* However long they take, the loop is back soon; the answers come all the same, and in order. */
 TEST(many_reads_are_answered_in_turns)
 {
-    const unsigned n = 10 * REQUESTS_READ_LOOKS;
+    const unsigned n = 10 * READS_PER_CLOCK_CHECK;
     replica.leads = true;
     for (unsigned i = 0; i < n; i++)
         ask_read(&a);
-    route_flush(q);
-    look_us = REQUESTS_READ_US;
-    route_read_ready(q, replica.ticket, true);
-    assert_int_equal(a.answers, REQUESTS_READ_LOOKS);
-    for (unsigned turn = 2; route_has_reads(q); turn++) {
-        route_flush(q);
-        assert_int_equal(a.answers, turn * REQUESTS_READ_LOOKS);
+    requests_flush(q);
+    look_us = READS_RUN_US;
+    requests_read_ready(q, replica.ticket, true);
+    assert_int_equal(a.answers, READS_PER_CLOCK_CHECK);
+    for (unsigned turn = 2; requests_wait_ms(q) == 0; turn++) {
+        requests_flush(q);
+        assert_int_equal(a.answers, turn * READS_PER_CLOCK_CHECK);
     }
     assert_int_equal(a.answers, n);
 }
@@ -26,17 +26,17 @@ TEST(many_reads_are_answered_in_turns)
 TEST(foreign_reads_are_answered_in_part)
 {
     static const struct bytes key = {(const uint8_t *)"k", 1};
-    const unsigned n = 10 * REQUESTS_READ_LOOKS;
+    const unsigned n = 10 * READS_PER_CLOCK_CHECK;
     struct buf frame = {0};
     replica.leads = true;
     for (unsigned i = 0; i < n; i++)
         command_add(&frame, OP_GET, 0, NULL, 0, &key, 1);
     receive(PEER_READS, (uint64_t[]){1, n}, 2, buf_bytes(&frame));
     buf_release(&frame);
-    look_us = REQUESTS_READ_US;
-    route_read_ready(q, replica.ticket, true);
-    assert_int_equal(replica.answered, REQUESTS_READ_LOOKS);
-    assert_false(route_has_reads(q));
+    look_us = READS_RUN_US;
+    requests_read_ready(q, replica.ticket, true);
+    assert_int_equal(replica.answered, READS_PER_CLOCK_CHECK);
+    assert_false(reads_are_ready(q));
 }
 
 /* ---- Long reads ---- */
@@ -46,7 +46,7 @@ static void leave_read(uint64_t index)
 {
     struct outcome_buf out = {0};
     add_notice(&out, REFUSAL_LONG_READ, index);
-    receive(PEER_READ_ANSWERS, (uint64_t[]){q->remote_reads.first->seq, 1}, 2, bytes_at(out.base, out.len));
+    receive(PEER_READ_ANSWERS, (uint64_t[]){batch_first(&q->reads.in_flight)->id, 1}, 2, bytes_at(out.base, out.len));
     outcome_buf_release(&out);
 }
 
@@ -54,16 +54,16 @@ static void leave_read(uint64_t index)
 TEST(a_long_read_runs_here_once_the_index_is_applied)
 {
     ask_read(&a);
-    route_flush(q);
+    requests_flush(q);
     leave_read(1);
     ask_read(&a);
-    now_ms += 10 * DEADLINE_MS;
-    route_flush(q);
+    time_ms += 10 * DEADLINE_MS;
+    requests_flush(q);
     assert_int_equal(replica.n_asked, 1);
     assert_int_equal(a.answers, 0);
     store_skip(q->store, 1, 1);
-    assert_true(route_has_reads(q));
-    route_flush(q);
+    assert_true(requests_wait_ms(q) == 0);
+    requests_flush(q);
     assert_int_equal(a.answers, 1);
     assert_int_equal(replica.n_asked, 2); /* The later read. */
 }
@@ -71,9 +71,10 @@ TEST(a_long_read_runs_here_once_the_index_is_applied)
 TEST(a_long_read_fails_in_time_on_a_node_that_lags)
 {
     ask_read(&a);
-    route_flush(q);
+    requests_flush(q);
     leave_read(1);
-    requests_expire(q, now_ms + 100 * DEADLINE_MS);
+    time_ms += 100 * DEADLINE_MS;
+    requests_flush(q);
     assert_string_equal(told, "a failed; ");
     assert_int_equal(a.refs, 0);
     assert_true(requests_idle(q));
@@ -109,11 +110,11 @@ TEST(a_follower_runs_a_read_once_it_has_an_index)
 {
     apply_level_3();
     ask_read(&a);
-    route_flush(q);
+    requests_flush(q);
     assert_int_equal(replica.n_index_requests, 1);
-    give_index(q->remote_reads.first->seq - 1, 1, 5000);
+    give_index(batch_first(&q->reads.in_flight)->id - 1, 1, 5000);
     assert_int_equal(a.answers, 0);
-    give_index(q->remote_reads.first->seq, 1, 5000);
+    give_index(batch_first(&q->reads.in_flight)->id, 1, 5000);
     assert_int_equal(a.answers, 1);
     assert_int_equal(replica.n_asked, 0);
     assert_true(requests_idle(q));
@@ -124,16 +125,16 @@ TEST(more_indexes_are_requested_at_once_over_a_long_link)
     apply_level_3();
     for (int i = 0; i < 10; i++) {
         ask_read(&a);
-        route_flush(q);
+        requests_flush(q);
     }
-    assert_int_equal(q->remote_reads.n, REQUESTS_READS_IN_FLIGHT);
-    now_ms += 10;
-    give_index(q->remote_reads.first->seq, 1, 5000);
+    assert_int_equal(q->reads.in_flight.n, POLICY_FEW_IN_FLIGHT);
+    time_ms += 10;
+    give_index(batch_first(&q->reads.in_flight)->id, 1, 5000);
     for (int i = 0; i < 10; i++) {
         ask_read(&a);
-        route_flush(q);
+        requests_flush(q);
     }
-    assert_int_equal(q->remote_reads.n, REQUESTS_READS_IN_FLIGHT - 1 + 10);
+    assert_int_equal(q->reads.in_flight.n, POLICY_FEW_IN_FLIGHT - 1 + 10);
 }
 
 TEST(a_follower_measures_a_ttl_by_the_leaders_clock)
@@ -143,10 +144,11 @@ TEST(a_follower_measures_a_ttl_by_the_leaders_clock)
     static const uint64_t clocks_ms[] = {5300, 4000}; /* The second is older than the entry that was applied. */
     apply_level_3();
     for (size_t i = 0; i < 2; i++) {
-        long at = command_add(requests_read_buf(q), OP_TTL, 0, &in_ms, 1, &key, 1);
-        assert_int_equal(requests_read(q, &a, at, now_ms + DEADLINE_MS), 0);
-        route_flush(q);
-        give_index(q->remote_reads.first->seq, 1, clocks_ms[i]);
+        struct buf command = {0};
+        command_add(&command, OP_TTL, 0, &in_ms, 1, &key, 1);
+        submit(&a, PATH_READ, &command, DEADLINE_MS);
+        requests_flush(q);
+        give_index(batch_first(&q->reads.in_flight)->id, 1, clocks_ms[i]);
     }
     assert_string_equal(told, "a 700; a 1000; ");
 }
@@ -155,18 +157,18 @@ TEST(a_follower_that_lags_forwards_its_reads_for_a_while)
 {
     apply_level_3();
     ask_read(&a);
-    route_flush(q);
-    give_index(q->remote_reads.first->seq, 2, 5000);
-    route_flush(q);
+    requests_flush(q);
+    give_index(batch_first(&q->reads.in_flight)->id, 2, 5000);
+    requests_flush(q);
     assert_int_equal(a.answers, 0);
     assert_int_equal(replica.n_asked, 1);
 
-    now_ms += REQUESTS_LAGGING_MS;
+    time_ms += READS_LAGGING_MS;
     ask_read(&a);
-    route_flush(q);
+    requests_flush(q);
     assert_int_equal(replica.n_index_requests, 1); /* Not while the leader still has to run the first read. */
     leave_read(1);
-    route_flush(q);
+    requests_flush(q);
     assert_int_equal(a.answers, 1);
     assert_int_equal(replica.n_index_requests, 2);
 }
@@ -174,18 +176,18 @@ TEST(a_follower_that_lags_forwards_its_reads_for_a_while)
 /* Otherwise the leader could answer the later read of a pipeline first, and from an older state. */
 TEST(a_follower_forwards_nothing_while_it_runs_earlier_reads)
 {
-    const unsigned n = 3 * REQUESTS_READ_LOOKS;
+    const unsigned n = 3 * READS_PER_CLOCK_CHECK;
     apply_level_3();
     for (unsigned i = 0; i < n; i++)
         ask_read(&a);
-    route_flush(q);
+    requests_flush(q);
     ask_read(&a);
-    route_flush(q);
-    look_us = REQUESTS_READ_US; /* Each turn has time for only some of the reads. */
-    give_index(q->remote_reads.first->seq, 1, 5000);
-    give_index(q->remote_reads.first->seq, 2, 5000);
+    requests_flush(q);
+    look_us = READS_RUN_US; /* Each turn has time for only some of the reads. */
+    give_index(batch_first(&q->reads.in_flight)->id, 1, 5000);
+    give_index(batch_first(&q->reads.in_flight)->id, 2, 5000);
     while (replica.n_asked == 0)
-        route_flush(q);
+        requests_flush(q);
     assert_int_equal(a.answers, n);
 }
 
@@ -193,11 +195,11 @@ TEST(a_follower_with_a_corrupt_state_forwards_its_reads)
 {
     apply_level_3();
     ask_read(&a);
-    route_flush(q);
+    requests_flush(q);
     store_condemn(q->store, "for the test");
-    give_index(q->remote_reads.first->seq, 1, 5000);
-    now_ms += REQUESTS_LAGGING_MS;
-    route_flush(q);
+    give_index(batch_first(&q->reads.in_flight)->id, 1, 5000);
+    time_ms += READS_LAGGING_MS;
+    requests_flush(q);
     assert_string_equal(told, "");
     assert_int_equal(replica.n_asked, 1);
 }
@@ -217,9 +219,9 @@ TEST(a_leader_gives_an_index_only_when_it_is_confirmed)
     assert_int_equal(replica.index, 1);
     want_index(0);
     assert_int_equal(replica.index, UINT64_MAX);
-    route_read_ready(q, replica.ticket, true);
+    requests_read_ready(q, replica.ticket, true);
     assert_int_equal(replica.index, 1);
-    q->is_held = true;
+    owner.is_held = true;
     want_index(1);
     assert_int_equal(replica.index, 0);
 }

@@ -167,18 +167,20 @@ TEST(each_failure_has_its_code)
         [REQUEST_UNBLOCKED] = "-UNBLOCKED ",
         [REQUEST_UNBLOCKED_BY_CLIENT] = "-UNBLOCKED ",
         [REQUEST_OVERLOADED] = "-OVERLOADED ",
+        [REQUEST_FLOODED] = "-OVERLOADED ",
+        [REQUEST_QUEUE_FULL] = "-OVERLOADED ",
+        [REQUEST_TOO_LARGE] = "-TOOLARGE ",
+        [REQUEST_NO_MEMORY] = "-OVERLOADED ",
+        [REQUEST_HEALING] = "-CLUSTERDOWN ",
+        [REQUEST_DIVERGED] = "-CLUSTERDOWN ",
     };
     static const struct requests without_quota;
-    for (size_t why = 0; why < sizeof want / sizeof *want; why++) {
+    for (size_t why = REQUEST_NO_LEADER; why < sizeof want / sizeof *want; why++) {
         struct buf b = {0};
         reply_failure(&b, &without_quota, (enum request_failure)why);
         assert_memory_equal(b.text, want[why], strlen(want[why]));
         buf_release(&b);
     }
-    struct buf b = {0};
-    reply_refused(&b, &without_quota, REQUESTS_ENOSPC);
-    assert_memory_equal(b.text, want[REQUEST_NO_SPACE], strlen(want[REQUEST_NO_SPACE]));
-    buf_release(&b);
 }
 
 int main(void)

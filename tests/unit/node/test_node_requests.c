@@ -5,15 +5,15 @@
 static void ask(struct conn *conn, enum command_op op)
 {
     static const struct bytes args[2] = {{(const uint8_t *)"k", 1}, {(const uint8_t *)"v", 1}};
-    long at = command_add(requests_write_buf(q), op, 0, NULL, 0, args, op == OP_SET ? 2 : 1);
-    assert_true(at >= 0);
-    assert_int_equal(requests_write(q, conn, at, now_ms + DEADLINE_MS), 0);
+    struct buf command = {0};
+    command_add(&command, op, 0, NULL, 0, args, op == OP_SET ? 2 : 1);
+    submit(conn, PATH_LOG, &command, DEADLINE_MS);
 }
 
 static void send_now(struct conn *conn, enum command_op op)
 {
     ask(conn, op);
-    route_flush(q);
+    requests_flush(q);
 }
 
 static void refuse_for(uint64_t seq, enum peer_refusal why)
@@ -28,8 +28,8 @@ static void refuse(uint64_t seq)
 
 static void pass(uint64_t ms)
 {
-    now_ms += ms;
-    route_flush(q);
+    time_ms += ms;
+    requests_flush(q);
 }
 
 /* The first n commands of batch seq were applied, and each returns the number of the batch. is_cut: the last of them
@@ -40,7 +40,7 @@ static void answer_part(uint64_t seq, unsigned n, bool is_cut)
     for (unsigned i = 0; i < n; i++)
         outcome_int(&out, (int64_t)seq);
     if (is_cut)
-        add_notice(&out, REFUSAL_BATCH_CUT, q->budgets.entry);
+        add_notice(&out, REFUSAL_BATCH_CUT, owner.budgets.entry);
     receive(PEER_ANSWER, (uint64_t[]){START, seq}, 2, bytes_at(out.base, out.len));
     outcome_buf_release(&out);
 }
@@ -64,8 +64,11 @@ TEST(a_damaged_state_is_no_lack_of_memory)
 {
     static const struct bytes key = {(const uint8_t *)"k", 1};
     store_condemn(q->store, "damaged");
-    long at = command_add(requests_read_buf(q), OP_GET, 0, NULL, 0, &key, 1);
-    assert_int_equal(requests_read_local(q, &a, at), REQUESTS_EHEALING);
+    struct buf command = {0};
+    command_add(&command, OP_GET, 0, NULL, 0, &key, 1);
+    submit(&a, PATH_STALE_READ, &command, DEADLINE_MS);
+    requests_flush(q);
+    assert_string_equal(told, "a healing; ");
 }
 
 /* ---- A leader without space ---- */
@@ -76,7 +79,7 @@ TEST(only_what_needs_space_is_refused)
     ask(&a, OP_SET);
     send_now(&b, OP_DEL);
     refuse(1);
-    pass(REQUESTS_RETRY_MS);
+    pass(ROUTE_RETRY_MS);
     assert_int_equal(sent_op(0), OP_NOP);
     assert_int_equal(sent_op(1), OP_DEL);
     answer(1, 2);
@@ -90,7 +93,7 @@ TEST(who_waits_for_elements_is_served)
 {
     send_now(&a, OP_BPOP);
     refuse(1);
-    pass(REQUESTS_RETRY_MS);
+    pass(ROUTE_RETRY_MS);
     assert_int_equal(sent_op(0), OP_BPOP);
     answer(1, 1);
     assert_string_equal(told, "a 1; ");
@@ -101,11 +104,11 @@ TEST(a_refusal_waits_for_its_turn)
 {
     send_now(&a, OP_DEL);
     send_now(&a, OP_SET);
-    assert_int_equal(q->flying_writes.n, 1); /* The second gathers for a while. */
-    pass(REQUESTS_GATHER_US / 1000 + 1);
+    assert_int_equal(q->writes.in_flight.n, 1); /* The second gathers for a while. */
+    pass(POLICY_GATHER_US / 1000 + 1);
     refuse(2);
     assert_string_equal(told, "");
-    pass(REQUESTS_RETRY_MS);
+    pass(ROUTE_RETRY_MS);
     answer(1, 1);
     answer(2, 1);
     assert_string_equal(told, "a 1; a no space; ");
@@ -120,91 +123,94 @@ TEST(a_shutdown_refuses_no_write_ahead_of_its_turn)
     requests_stop(q);
     assert_string_equal(told, "b failed; ");
     answer(1, 1);
-    pass(REQUESTS_GATHER_US / 1000 + 1);
-    assert_int_equal(sent_op(0), OP_NOP);
-    answer(2, 2);
-    assert_string_equal(told, "b failed; a 1; a 2; ");
+    assert_string_equal(told, "b failed; a 1; a failed; ");
     assert_true(requests_idle(q));
 }
 
 TEST(a_shutdown_refuses_no_read_ahead_of_its_turn)
 {
     ask_read(&a);
-    route_flush(q);
+    requests_flush(q);
     ask_read(&a);
     ask_read(&b);
     requests_stop(q);
     assert_string_equal(told, "b failed; ");
 }
 
-TEST(a_shutdown_refuses_nothing_in_the_backlog_ahead_of_its_turn)
+TEST(a_rejection_waits_for_its_turn)
 {
-    ask(&c, OP_EVAL);
-    ask(&a, OP_EVAL);
-    send_now(&c, OP_EVAL);
-    answer_part(1, 1, true);
-    route_flush(q); /* The other two scripts are in flight again. */
-    ask(&a, OP_EVAL);
-    send_now(&b, OP_EVAL);
-    assert_true(q->backlog.active && q->unsent_writes.n == 0);
-    requests_stop(q);
-    assert_string_equal(told, "c 1; b failed; ");
+    send_now(&a, OP_SET);
+    owner.queue_bytes_max = 1;
+    ask(&a, OP_SET);
+    ask(&b, OP_SET);
+    assert_string_equal(told, "");
+    assert_int_equal(requests_wait_ms(q), 0);
+    requests_flush(q);
+    answer(1, 1);
+    assert_string_equal(told, "b full; a 1; a full; ");
+}
+
+TEST(a_write_waits_for_the_reads_before_it)
+{
+    ask_read(&a);
+    send_now(&a, OP_SET);
+    assert_true(replica.n_asked == 1 && replica.n_sent == 0);
+    receive(PEER_READ_ANSWERS, (uint64_t[]){batch_first(&q->reads.in_flight)->id, 1}, 2, bytes_of_text("n"));
+    requests_flush(q);
+    assert_int_equal(replica.n_sent, 1);
 }
 
 /* Sends a write every millisecond, and returns how many batches are in flight afterward. */
 static size_t trickle(struct conn *conn, unsigned ms)
 {
-    for (unsigned i = 0; i < ms; i++, now_ms++) {
+    for (unsigned i = 0; i < ms; i++, time_ms++) {
         ask(conn, OP_SET);
-        route_flush(q);
+        requests_flush(q);
     }
-    return q->flying_writes.n;
+    return q->writes.in_flight.n;
 }
 
 TEST(few_batches_are_sent_to_a_close_leader)
 {
-    assert_int_equal(trickle(&a, 10), REQUESTS_WRITES_IN_FLIGHT);
-    assert_int_equal(gathering_left_ms(q), UINT64_MAX);
-    requests_expire(q, UINT64_MAX - 1);
+    assert_int_equal(trickle(&a, 10), POLICY_FEW_IN_FLIGHT);
+    assert_int_equal(requests_wait_ms(q), REQUESTS_TICK_MS);
 }
 
 TEST(batches_to_a_distant_leader_are_spread_over_the_round_trip)
 {
-    const unsigned gather_ms = 2, commit_ms = gather_ms * REQUESTS_BATCHES_PER_COMMIT;
+    const unsigned gather_ms = 2, commit_ms = gather_ms * POLICY_BATCHES_PER_COMMIT;
     send_now(&a, OP_SET);
-    now_ms += commit_ms;
+    time_ms += commit_ms;
     answer(1, 1);
     assert_int_equal(trickle(&a, 1), 1);
     ask(&a, OP_SET);
-    assert_int_equal(gathering_left_ms(q), gather_ms - 1);
-    assert_int_equal(trickle(&a, commit_ms - 1), REQUESTS_BATCHES_PER_COMMIT);
-    assert_int_equal(trickle(&a, 4 * gather_ms), REQUESTS_BATCHES_PER_COMMIT + 1);
-    requests_expire(q, UINT64_MAX - 1);
+    assert_int_equal(requests_wait_ms(q), gather_ms - 1);
+    assert_int_equal(trickle(&a, commit_ms - 1), POLICY_BATCHES_PER_COMMIT);
+    assert_int_equal(trickle(&a, 4 * gather_ms), POLICY_BATCHES_PER_COMMIT + 1);
 }
 
 TEST(a_batch_is_due_if_its_time_ends_just_after_a_flush)
 {
     for (int i = 0; i < 2; i++) {
         ask(&a, OP_SET);
-        route_flush(q);
+        requests_flush(q);
     }
-    assert_int_equal(q->flying_writes.n, 1);
-    now_ms++;
-    assert_int_equal(gathering_left_ms(q), 0);
-    route_flush(q);
-    assert_int_equal(q->flying_writes.n, 2);
-    assert_int_equal(gathering_left_ms(q), UINT64_MAX);
-    requests_expire(q, UINT64_MAX - 1);
+    assert_int_equal(q->writes.in_flight.n, 1);
+    time_ms++;
+    assert_int_equal(requests_wait_ms(q), 0);
+    requests_flush(q);
+    assert_int_equal(q->writes.in_flight.n, 2);
+    assert_int_equal(requests_wait_ms(q), REQUESTS_TICK_MS);
 }
 
 /* An earlier leader may have what this one refuses. */
 TEST(what_was_sent_before_may_be_done)
 {
     send_now(&a, OP_SET);
-    route_gap(q);
-    pass(REQUESTS_RETRY_MS);
+    route_retry_later(q);
+    pass(ROUTE_RETRY_MS);
     refuse(1);
-    pass(REQUESTS_RETRY_MS);
+    pass(ROUTE_RETRY_MS);
     answer(1, 1);
     assert_string_equal(told, "a unknown; ");
 }
@@ -215,9 +221,9 @@ TEST(who_was_refused_is_told_at_its_deadline)
     ask(&a, OP_SET);
     send_now(&b, OP_DEL);
     refuse(1);
-    pass(REQUESTS_RETRY_MS);
-    now_ms += DEADLINE_MS;
-    requests_expire(q, now_ms);
+    pass(ROUTE_RETRY_MS);
+    time_ms += DEADLINE_MS;
+    requests_flush(q);
     assert_string_equal(told, "a no space; b unknown; ");
 }
 
@@ -227,9 +233,10 @@ TEST(who_was_refused_is_told_at_its_deadline)
 TEST(what_nothing_is_said_about_is_sent_again)
 {
     ask(&a, OP_SET);
+    a.pipeline.first->deadline_ms = UINT64_MAX;
     ask_read(&b);
     pass(0);
-    pass(REQUESTS_SILENCE_US / 1000 - 1);
+    pass(ROUTE_SILENCE_US / 1000 - 1);
     assert_int_equal(replica.n_sent, 1);
     assert_int_equal(replica.n_asked, 1);
     pass(1);
@@ -255,7 +262,7 @@ TEST(each_silence_is_borne_for_longer)
 TEST(a_slow_leader_is_given_time)
 {
     send_now(&a, OP_SET);
-    now_ms += 3000;
+    time_ms += 3000;
     answer(1, 1);
     send_now(&b, OP_SET);
     pass(5999);
@@ -269,7 +276,7 @@ TEST(who_is_refused_waits_longer_each_time)
 {
     send_now(&a, OP_SET);
     send_now(&b, OP_SET);
-    for (unsigned wait_ms = REQUESTS_RETRY_MS; wait_ms < REQUESTS_RETRY_MAX_MS; wait_ms *= 2) {
+    for (unsigned wait_ms = ROUTE_RETRY_MS; wait_ms < ROUTE_RETRY_MS_MAX; wait_ms *= 2) {
         unsigned before = replica.n_sent;
         refuse_for(1, PEER_NOT_LEADER);
         refuse_for(2, PEER_NOT_LEADER); /* The same refusal, as it were. */
@@ -280,7 +287,7 @@ TEST(who_is_refused_waits_longer_each_time)
     }
     answer(1, 1);
     refuse_for(2, PEER_NOT_LEADER);
-    pass(REQUESTS_RETRY_MS);
+    pass(ROUTE_RETRY_MS);
     answer(2, 1);
     assert_string_equal(told, "a 1; b 2; ");
 }
@@ -293,19 +300,17 @@ static unsigned ask_many(struct conn *conn, unsigned n)
     unsigned before = replica.n_sent;
     while (n-- > 0)
         ask(conn, OP_SET);
-    route_flush(q);
+    requests_flush(q);
     return replica.n_sent - before;
 }
 
 #define SLOW_US 250
-#define SLOW_FULL (REQUESTS_BATCH_US / SLOW_US) /* So many of them fill a batch. */
+#define SLOW_FULL (BATCH_APPLY_US / SLOW_US) /* So many of them fill a batch. */
 
 /* Commands take so long from now on. */
 static void be_slow(void)
 {
-    static const uint32_t n[EFFORT_KINDS] = {SLOW_FULL, 0};
-    effort_begin(&q->effort, 1000, n);
-    effort_end(&q->effort, 1000, REQUESTS_BATCH_US);
+    scheduler_note_applied(&q->scheduler, SLOW_FULL, BATCH_APPLY_US);
 }
 
 /* While an entry is applied, nobody is heard: what takes long is not put into one. */
@@ -320,8 +325,7 @@ TEST(slow_commands_are_cut_into_more_batches)
 TEST(what_is_in_flight_is_bounded)
 {
     be_slow();
-    assert_int_equal(ask_many(&a, 2 * REQUESTS_WRITES_IN_FLIGHT_MAX * SLOW_FULL),
-                     REQUESTS_US_IN_FLIGHT / REQUESTS_BATCH_US);
+    assert_int_equal(ask_many(&a, 2 * POLICY_IN_FLIGHT_MAX * SLOW_FULL), POLICY_APPLY_US_IN_FLIGHT / BATCH_APPLY_US);
     assert_int_equal(ask_many(&a, 1), 0);
 }
 
@@ -330,33 +334,35 @@ TEST(what_is_in_flight_is_bounded)
 /* A pipeline goes on at the pace of the cluster; when that has stopped, it is told so in time. */
 TEST(who_is_answered_has_more_time)
 {
+    send_now(&a, OP_SET);
     ask(&a, OP_SET);
-    send_now(&b, OP_SET);
-    a.turn_ends_ms = now_ms + DEADLINE_MS + 500;
-    now_ms += DEADLINE_MS;
-    requests_expire(q, now_ms);
-    assert_string_equal(told, "b unknown; ");
-    now_ms += 499;
-    requests_expire(q, now_ms);
-    assert_string_equal(told, "b unknown; ");
-    now_ms += 1;
-    requests_expire(q, now_ms);
-    assert_string_equal(told, "b unknown; a unknown; ");
+    ask(&b, OP_SET);
+    pass(500);
+    answer(1, 1);
+    pass(DEADLINE_MS - 500);
+    assert_string_equal(told, "a 1; b unknown; ");
+    pass(500 - REQUESTS_TICK_MS);
+    assert_string_equal(told, "a 1; b unknown; ");
+    pass(REQUESTS_TICK_MS);
+    assert_string_equal(told, "a 1; b unknown; a unknown; ");
 }
 
-/* Where much waits, nobody fills the queue alone; where nothing moves, all are let in to be told so. */
-TEST(a_connection_has_its_share)
+TEST(writes_are_stuck_from_an_expiry_until_the_next_reply)
 {
-    assert_true(requests_share(q) == SIZE_MAX);
-    be_slow();
-    ask_many(&a, (REQUESTS_WRITES_IN_FLIGHT_MAX + REQUESTS_CROWDED) * SLOW_FULL);
-    assert_in_range(requests_share(q), REQUESTS_SHARE_US / SLOW_US - 1, REQUESTS_SHARE_US / SLOW_US);
-    now_ms += DEADLINE_MS;
-    requests_expire(q, now_ms);
+    send_now(&a, OP_SET);
+    pass(DEADLINE_MS);
     assert_true(requests_stuck(q));
-    assert_true(requests_share(q) == SIZE_MAX);
-    answer(1, SLOW_FULL);
+    answer(1, 1);
     assert_false(requests_stuck(q));
+}
+
+TEST(a_pipeline_leaves_half_of_the_queue_to_others)
+{
+    owner.queue_bytes_max = 100000;
+    while (pipeline_has_room(&a.pipeline, 30))
+        ask(&a, OP_SET);
+    assert_in_range(q->admission.pending_bytes, 49000, 51000);
+    assert_true(pipeline_has_room(&b.pipeline, 30));
 }
 
 /* ---- More than can be done ---- */
@@ -364,24 +370,15 @@ TEST(a_connection_has_its_share)
 /* A newcomer is not sent behind everything that another connection has queued. */
 TEST(a_long_queue_is_served_round_robin)
 {
-    const unsigned in_flight = REQUESTS_US_IN_FLIGHT / REQUESTS_BATCH_US;
+    const unsigned in_flight = POLICY_APPLY_US_IN_FLIGHT / BATCH_APPLY_US;
     be_slow();
     ask_many(&a, (in_flight + 100) * SLOW_FULL);
-    now_ms += DEADLINE_MS / 2;
     ask(&b, OP_SET);
-    for (uint64_t seq = 1; seq <= in_flight + 1; seq++) {
-        route_flush(q);
+    for (uint64_t seq = 1; seq <= in_flight + 2; seq++) {
+        requests_flush(q);
         answer(seq, SLOW_FULL);
     }
     assert_int_equal(b.answers, 1);
-    now_ms += DEADLINE_MS / 2;
-    while (q->flying_writes.n > 0)
-        answer(q->flying_writes.first->seq, SLOW_FULL);
-    told[0] = '\0';
-    requests_expire(q, now_ms);
-    assert_memory_equal(told, "a overloaded; ", 14);
-    assert_int_equal(a.refs, 0);
-    assert_true(requests_idle(q));
 }
 
 /* ---- Writes that are not urgent ---- */
@@ -405,7 +402,7 @@ static int64_t apply_foreign(enum command_op op, int64_t num)
     batch_begin(&buf, LEADER, START, index);
     assert_true(add_command(&buf, op, 0, num, 60000) >= 0);
     batch_set_count(buf.base, 1);
-    batch_stamp(buf.base, now_ms);
+    batch_stamp(buf.base, time_ms);
     assert_int_equal(store_apply(q->store, index, 1, buf.base, buf.len, &out, &became), 0);
     assert_true(outcome_next(out.base, out.len, &o) > 0);
     assert_int_not_equal(o.tag, OUTCOME_REFUSAL);
@@ -416,53 +413,58 @@ static int64_t apply_foreign(enum command_op op, int64_t num)
 
 static void ask_for_session(struct conn *conn, enum command_op op, uint16_t flags, int64_t session, int64_t wait_ms)
 {
-    long at = add_command(requests_write_buf(q), op, flags, session, wait_ms);
-    assert_int_equal(requests_write(q, conn, at, now_ms + DEADLINE_MS), 0);
-    route_flush(q);
+    struct buf command = {0};
+    add_command(&command, op, flags, session, wait_ms);
+    submit(conn, PATH_LOG, &command, DEADLINE_MS);
+    requests_flush(q);
 }
 
 /* Renews the session, and returns for how long the batch waited. */
 static uint64_t renew(struct conn *conn, int64_t session)
 {
-    uint64_t start_ms = now_ms;
+    uint64_t start_ms = time_ms;
     unsigned before = replica.n_sent;
-    for (ask_for_session(conn, OP_SESSION_KEEPALIVE, 0, session, 0); replica.n_sent == before; route_flush(q))
-        now_ms++;
+    for (ask_for_session(conn, OP_SESSION_KEEPALIVE, 0, session, 0); replica.n_sent == before; requests_flush(q))
+        time_ms++;
     answer(replica.n_sent, 1);
-    return now_ms - start_ms;
+    return time_ms - start_ms;
+}
+
+static uint64_t renew_when_idle(int64_t session)
+{
+    a.pipeline.answered_ms = 0;
+    return renew(&a, session);
 }
 
 TEST(frequent_renewals_of_idle_workers_wait)
 {
-    struct conn idle = {.name = 'a'}, busy = {.name = 'b'};
     int64_t session = apply_foreign(OP_SESSION_OPEN, 4000);
-    assert_int_equal(renew(&idle, session), 0);
-    assert_int_equal(renew(&idle, session), 40);
-    assert_int_equal(renew(&idle, session), 0); /* The previous one came 40 ms ago. */
-    busy.turn_ends_ms = now_ms + DEADLINE_MS - 5;
-    assert_int_equal(renew(&busy, session), 0);
-    assert_int_equal(renew(&idle, session + 1), 0);
-    now_ms = 1990;
-    assert_int_equal(renew(&idle, session), 0);
-    assert_int_equal(renew(&idle, session), 40);
-    assert_int_equal(renew(&idle, session), 0);
-    assert_int_equal(renew(&idle, session), 0); /* Half of the TTL has passed. */
+    assert_int_equal(renew_when_idle(session), 0);
+    assert_int_equal(renew_when_idle(session), 40);
+    assert_int_equal(renew_when_idle(session), 0); /* The previous one came 40 ms ago. */
+    assert_int_equal(renew(&a, session), 0);       /* The connection has just had a reply. */
+    assert_int_equal(renew_when_idle(session + 1), 0);
+    time_ms = 1990;
+    assert_int_equal(renew_when_idle(session), 0);
+    assert_int_equal(renew_when_idle(session), 40);
+    assert_int_equal(renew_when_idle(session), 0);
+    assert_int_equal(renew_when_idle(session), 0); /* Half of the TTL has passed. */
 }
 
 TEST(an_urgent_write_takes_deferred_ones_along)
 {
     int64_t session = apply_foreign(OP_SESSION_OPEN, 60000);
-    renew(&a, session);
+    renew(&c, session);
     ask_for_session(&a, OP_SESSION_KEEPALIVE, 0, session, 0);
-    now_ms += 30;
+    time_ms += 30;
     ask_for_session(&b, OP_SESSION_KEEPALIVE, 0, session, 0);
-    assert_int_equal(deferral_left_ms(q), 70);
+    assert_int_equal(q->deferral.until_us, 1000 * (time_ms + 70));
     assert_int_equal(replica.n_sent, 1);
     ask(&b, OP_SET);
     ask_for_session(&b, OP_SESSION_KEEPALIVE, 0, session, 0);
     answer(2, 4);
-    assert_string_equal(told, "a 1; a 2; b 2; b 2; b 2; ");
-    assert_int_equal(deferral_left_ms(q), UINT64_MAX);
+    assert_string_equal(told, "c 1; a 2; b 2; b 2; b 2; ");
+    assert_int_equal(requests_wait_ms(q), UINT64_MAX);
 }
 
 TEST(only_a_request_that_joins_a_long_queue_waits)
@@ -480,28 +482,27 @@ TEST(only_a_request_that_joins_a_long_queue_waits)
     assert_int_equal(a.answers, 3);
     ask_for_session(&a, OP_LOCK_ACQUIRE, 0, session, 1000);
     assert_int_equal(replica.n_sent, 3);
-    assert_int_equal(deferral_left_ms(q), 2);
+    assert_int_equal(requests_wait_ms(q), 2);
 }
 
 /* ---- Changes that the state file has yet to take ---- */
 
-TEST(writes_are_rejected_above_the_limit_on_unsaved_changes)
+TEST(writes_wait_above_the_limit_on_unsaved_changes)
 {
-    static const struct bytes key = {(const uint8_t *)"k", 1};
     apply_foreign(OP_SESSION_OPEN, 60000);
-    q->dirty_bytes_max = store_dirty_bytes(q->store);
-    assert_true(q->dirty_bytes_max > 0 && requests_have_room(q));
+    owner.dirty_bytes_max = store_dirty_bytes(q->store) - 1;
     ask(&a, OP_SET);
-
-    q->dirty_bytes_max--;
-    assert_false(requests_have_room(q));
-    long at = command_add(requests_write_buf(q), OP_DEL, 0, NULL, 0, &key, 1);
-    assert_int_equal(requests_write(q, &a, at, now_ms + DEADLINE_MS), REQUESTS_EFLOODED);
-    ask_read(&a);
+    ask_read(&b);
+    pass(DEADLINE_MS - REQUESTS_TICK_MS);
+    assert_true(replica.n_sent == 0 && replica.n_asked == 1);
+    ask(&c, OP_SET);
+    pass(REQUESTS_TICK_MS);
+    assert_string_equal(told, "a flooded; ");
+    assert_false(requests_stuck(q));
 
     assert_int_equal(store_flush_now(q->store), 0);
-    assert_true(requests_have_room(q));
-    ask(&a, OP_SET);
+    requests_flush(q);
+    assert_int_equal(replica.n_sent, 1);
 }
 
 /* ---- Batches that are cut short ---- */
@@ -510,13 +511,13 @@ TEST(after_a_cut_cheap_commands_go_first_and_the_culprit_last)
 {
     const uint64_t next = 1 + BATCH_CUT_SKIP + 1;
     ask(&a, OP_EVAL);
-    ask(&a, OP_SET);
+    ask(&a, OP_EVAL);
     send_now(&b, OP_EVAL);
-    now_ms += REQUESTS_GATHER_US / 1000 + 1;
+    time_ms += POLICY_GATHER_US / 1000 + 1;
     send_now(&c, OP_SET);
     assert_int_equal(replica.n_sent, 2);
     answer_part(1, 1, true);
-    route_flush(q);
+    requests_flush(q);
     assert_int_equal(replica.n_sent, 4);
     answer(next, 1);
     answer(next + 1, 2);
@@ -530,9 +531,9 @@ TEST(a_value_that_looks_like_a_cut_is_none)
     send_now(&a, OP_GETDEL);
     add_notice(&notice, REFUSAL_BATCH_CUT, 1);
     outcome_bulk(&out, notice.base, notice.len);
-    requests_answered(q, 1, out.base, out.len, get_now_us(NULL));
+    writes_answer(q, 1, bytes_at(out.base, out.len), get_now_us(NULL));
     assert_int_equal(a.answers, 1);
-    assert_int_equal(q->next_seq, 2);
+    assert_int_equal(q->writes.next_seq, 2);
     outcome_buf_release(&notice);
     outcome_buf_release(&out);
 }
@@ -540,33 +541,21 @@ TEST(a_value_that_looks_like_a_cut_is_none)
 TEST(a_snapshot_may_contain_a_cut)
 {
     send_now(&a, OP_EVAL);
-    requests_skipped(q, 1 + BATCH_CUT_SKIP);
+    writes_skip(q, 1 + BATCH_CUT_SKIP);
     send_now(&a, OP_SET);
     answer(2 + BATCH_CUT_SKIP, 1);
     assert_string_equal(told, "a unknown; a 66; ");
 }
 
-TEST_WITH(only_its_own_proposals_are_known, NULL, NULL)
-{
-    static struct trace p;
-    assert_null(trace_of(&p, 0));
-    for (uint64_t i = 1; i <= TRACE_NOTES + 3; i++)
-        trace_note(&p, i, 1000 + i, 0);
-    assert_null(trace_of(&p, 3));
-    assert_int_equal(trace_of(&p, 4)->proposed_us, 1004);
-    trace_forget(&p);
-    assert_null(trace_of(&p, 4));
-}
-
 static void forward(uint64_t seq, size_t value_len)
 {
-    static const uint8_t value[REQUESTS_GATHER_BYTES];
+    static const uint8_t value[BATCH_LARGE_BYTES];
     const struct bytes args[2] = {{(const uint8_t *)"k", 1}, {value, value_len}};
     struct buf buf = {0};
     batch_begin(&buf, LEADER, START, seq);
     assert_true(command_add(&buf, OP_SET, 0, NULL, 0, args, 2) >= 0);
     batch_set_count(buf.base, 1);
-    route_message(q, LEADER, PEER_FORWARD, buf.base, buf.len);
+    requests_receive(q, LEADER, PEER_FORWARD, buf_bytes(&buf));
     buf_release(&buf);
 }
 
@@ -577,7 +566,7 @@ TEST(batches_of_one_turn_are_proposed_together)
     forward(2, 1);
     send_now(&a, OP_SET);
     forward(3, 1);
-    route_flush(q);
+    requests_flush(q);
     assert_string_equal(told, "2.1 2.2 1.1; 2.3; ");
 }
 
@@ -585,35 +574,37 @@ TEST(batches_are_collected_while_an_entry_awaits_its_commit)
 {
     replica.leads = true;
     forward(1, 1);
-    route_flush(q);
+    requests_flush(q);
     replica.uncommitted = 1;
     forward(2, 1);
-    route_flush(q);
+    requests_flush(q);
     send_now(&a, OP_SET);
     assert_string_equal(told, "2.1; ");
-    assert_int_equal(gathering_left_ms(q), 1);
-    now_ms++;
-    route_flush(q);
+    assert_int_equal(requests_wait_ms(q), 1);
+    time_ms++;
+    requests_flush(q);
     forward(3, 1);
-    route_flush(q);
+    requests_flush(q);
     assert_string_equal(told, "2.1; 2.2 1.1; ");
     replica.uncommitted = 0;
-    route_flush(q);
+    requests_flush(q);
     assert_string_equal(told, "2.1; 2.2 1.1; 2.3; ");
 }
 
 /* The origin answers a request that begins to wait from its own state, so it must learn of the commit at once. */
 TEST(a_new_waiter_makes_the_leader_share_its_commit_index)
 {
-    const struct batch_header header = {.node = LEADER, .start = 1, .seq = 1};
+    struct applied_entry e = {.header = {.node = LEADER, .start = 1, .seq = 1}, .index = 1};
     struct outcome_buf outcomes = {0};
     replica.leads = true;
     outcome_int(&outcomes, 1);
-    route_answer(q, &header, 1, 0, &outcomes);
+    e.outcomes = bytes_at(outcomes.base, outcomes.len);
+    leader_send_outcomes(q, &e);
     assert_int_equal(replica.commit_shared_with, 0);
     outcome_later(&outcomes, 1, 1, "lock", 4);
-    route_answer(q, &header, 1, 0, &outcomes);
-    assert_int_equal(replica.commit_shared_with, header.node);
+    e.outcomes = bytes_at(outcomes.base, outcomes.len);
+    leader_send_outcomes(q, &e);
+    assert_int_equal(replica.commit_shared_with, LEADER);
     outcome_buf_release(&outcomes);
 }
 
@@ -621,7 +612,7 @@ TEST(large_and_many_batches_do_not_wait_for_the_end_of_the_turn)
 {
     replica.leads = true;
     forward(1, 1);
-    forward(2, REQUESTS_GATHER_BYTES);
+    forward(2, BATCH_LARGE_BYTES);
     for (uint64_t i = 0; i <= REPLICA_PROPOSALS_MAX; i++)
         forward(3 + i, 1);
     assert_string_equal(told, "2.1 2.2; 2.3 2.4 2.5 2.6 2.7 2.8 2.9 2.10; ");
@@ -633,29 +624,11 @@ TEST(who_loses_the_lead_within_a_turn_refuses_what_it_took)
     forward(1, 1);
     forward(2, 1);
     replica.leads = false;
-    route_flush(q);
+    requests_flush(q);
     assert_int_equal(replica.n_refused, 2);
     replica.leads = true;
-    route_flush(q);
+    requests_flush(q);
     assert_string_equal(told, "");
-}
-
-static bool next_realloc_fails;
-
-void *__real_realloc(void *block, size_t bytes);
-void *__wrap_realloc(void *block, size_t bytes);
-void *__wrap_realloc(void *block, size_t bytes)
-{
-    bool fails = next_realloc_fails;
-    next_realloc_fails = false;
-    return fails ? NULL : __real_realloc(block, bytes);
-}
-
-TEST(a_batch_without_memory_for_its_header_accepts_no_command)
-{
-    next_realloc_fails = true;
-    assert_int_equal(command_add(requests_write_buf(q), OP_TICK, 0, NULL, 0, NULL, 0), -1);
-    assert_int_equal(command_add(requests_write_buf(q), OP_TICK, 0, NULL, 0, NULL, 0), BATCH_HEADER_BYTES);
 }
 
 int main(void)

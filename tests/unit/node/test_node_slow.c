@@ -12,89 +12,40 @@
 
 /* ---- Words ---- */
 
-static void push_text(struct slow_args *w, const char *text)
+static void expect_words(const struct bytes *args, size_t n, const char *want)
 {
-    const struct bytes args[] = {bytes_at("get", 3), bytes_of_text(text)};
-    slow_args_push(w, args, 2, true);
-}
-
-static void expect_words(struct bytes note, const char *want)
-{
-    struct buf out = {0};
-    slow_args_write(&out, note);
+    struct buf note = {0}, out = {0};
+    slow_args_append(&note, args, n);
+    slow_args_write(&out, buf_bytes(&note));
     assert_int_equal(out.len, strlen(want));
     assert_memory_equal(out.text, want, out.len);
+    buf_release(&note);
     buf_release(&out);
 }
 
-TEST(words_come_back_in_order)
+TEST(short_words_are_kept)
 {
-    struct slow_args w = {0};
-    push_text(&w, "a");
-    push_text(&w, "");
-    push_text(&w, "undone");
-    slow_args_undo(&w);
-    slow_args_push(&w, NULL, 7, false);
-    expect_words(slow_args_pop(&w), "*2\r\n$3\r\nget\r\n$1\r\na\r\n");
-    push_text(&w, "c");
-    expect_words(slow_args_pop(&w), "*2\r\n$3\r\nget\r\n$0\r\n\r\n");
-    expect_words(slow_args_pop(&w), "*0\r\n");
-    expect_words(slow_args_pop(&w), "*2\r\n$3\r\nget\r\n$1\r\nc\r\n");
-    slow_args_shrink(&w);
-    assert_null(w.base);
+    expect_words((struct bytes[]){bytes_of_text("get"), bytes_of_text("")}, 2, "*2\r\n$3\r\nget\r\n$0\r\n\r\n");
 }
 
 TEST(long_words_are_shortened)
 {
-    struct slow_args w = {0};
     char many[SLOW_ARG_BYTES_MAX + 10], want[512];
     struct bytes args[SLOW_ARGS_MAX + 5];
     memset(many, 'x', sizeof many);
     const struct bytes longer[] = {bytes_at(many, SLOW_ARG_BYTES_MAX), bytes_at(many, sizeof many)};
-    slow_args_push(&w, longer, 2, true);
     snprintf(want, sizeof want, "*2\r\n$%d\r\n%.*s\r\n$%d\r\n%.*s... (10 more bytes)\r\n", SLOW_ARG_BYTES_MAX,
              SLOW_ARG_BYTES_MAX, many, SLOW_ARG_BYTES_MAX + 19, SLOW_ARG_BYTES_MAX, many);
-    expect_words(slow_args_pop(&w), want);
+    expect_words(longer, 2, want);
     for (size_t i = 0; i < SLOW_ARGS_MAX + 5; i++)
         args[i] = bytes_at("k", 1);
     size_t len = (size_t)snprintf(want, sizeof want, "*%d\r\n", SLOW_ARGS_MAX);
     for (size_t i = 0; i < SLOW_ARGS_MAX - 1; i++)
         len += (size_t)snprintf(want + len, sizeof want - len, "$1\r\nk\r\n");
-    slow_args_push(&w, args, SLOW_ARGS_MAX, true);
     snprintf(want + len, sizeof want - len, "$1\r\nk\r\n");
-    expect_words(slow_args_pop(&w), want);
-    slow_args_push(&w, args, SLOW_ARGS_MAX + 5, true);
+    expect_words(args, SLOW_ARGS_MAX, want);
     snprintf(want + len, sizeof want - len, "$22\r\n... (6 more arguments)\r\n");
-    expect_words(slow_args_pop(&w), want);
-    slow_args_release(&w);
-}
-
-/* Past the bound requests have none, and those behind them keep theirs apart: against a list of what was pushed. */
-TEST(words_are_never_another_requests)
-{
-    unsigned seed = (unsigned)fixture_seed();
-    struct slow_args w = {0};
-    size_t pushed = 0, popped = 0, lost = 0, lost_late = 0;
-    char text[120], want[160];
-    memset(text, 'v', sizeof text);
-    while (popped < 20000) {
-        bool crowded = popped % 4000 < 2000 && pushed - popped < 900;
-        if (pushed == popped || (unsigned)rand_r(&seed) % 5 < (crowded ? 3u : 1u)) {
-            snprintf(text, sizeof text, "%0100zu", pushed++);
-            push_text(&w, text);
-            continue;
-        }
-        struct bytes note = slow_args_pop(&w);
-        snprintf(want, sizeof want, "*2\r\n$3\r\nget\r\n$100\r\n%0100zu\r\n", popped++);
-        if (note.base != NULL)
-            expect_words(note, want);
-        lost += note.base == NULL;
-        lost_late += note.base == NULL && popped % 4000 > 3500;
-        assert_true(w.cap <= SLOW_ARGS_BYTES_MAX);
-    }
-    assert_true(lost > 0);
-    assert_int_equal(lost_late, 0); /* The crowd has gone by then. */
-    slow_args_release(&w);
+    expect_words(args, SLOW_ARGS_MAX + 5, want);
 }
 
 /* ---- The ring ---- */

@@ -61,9 +61,8 @@ TEST(cancelled_command_keeps_its_length)
 TEST(batch_headers_read_back)
 {
     struct buf b = {0};
-    batch_begin(&b, 3, 9, 1);
+    batch_begin(&b, 3, 9, UINT64_MAX);
     batch_set_count(b.base, 70000);
-    batch_set_seq(b.base, UINT64_MAX);
     batch_stamp(b.base, 123456789012345);
     batch_set_value_max(b.base, 77);
     struct batch_header h;

@@ -3,9 +3,9 @@
  *
  *     state       event                                                      then
  *     IDLE        saver_begin()                                              ASKED
- *     ASKED       a write of the node's own is sent after all earlier ones   CONFIRMING
+ *     ASKED       a barrier begins                                           CONFIRMING
  *                 it may be stale                                            FLUSHING
- *     CONFIRMING  that write has been applied here                           FLUSHING
+ *     CONFIRMING  the barrier has passed                                     FLUSHING
  *     both        SAVER_CONFIRM_MS pass                                      IDLE, failed
  *     FLUSHING    the state file has all that was applied then               COPYING
  *                 the disk is too full for that                              IDLE, failed
@@ -31,7 +31,7 @@ struct saver {
     enum saver_kind kind;
     uint64_t id;                 /* Of the one under way, or the last. */
     uint64_t began_ms, asked_ms; /* By the loop's clock; asked: its client last did. */
-    uint64_t awaited;            /* CONFIRMING: a batch's seq. FLUSHING: an index. */
+    uint64_t awaited;            /* FLUSHING: an index. */
     int64_t began_s;             /* Unix time, as all that ends in _s. */
     int fd;                      /* READY */
     uint64_t bytes;

@@ -100,25 +100,20 @@ struct saver *node_saver(struct node *n)
 }
 
 /* A backup from a node that is cut off would look like any other, for weeks. */
-static bool is_confirmed(struct cluster *c, struct saver *s)
+static bool is_confirmed(struct node *n, struct saver *s)
 {
-    uint64_t start, seq;
-    /* A cut skips sequence numbers, so the state may have reached `awaited` without such a batch. */
-    bool was_cut = c->requests.cut_seq != 0 && c->requests.cut_seq + BATCH_CUT_SKIP >= s->awaited;
-    if (was_cut && c->requests.next_seq <= s->awaited + BATCH_CUT_SKIP)
-        s->state = SAVER_ASKED;
-    if (s->state == SAVER_ASKED && replica_leader(c->replica) != 0) {
-        s->awaited = c->requests.next_seq; /* No batch of this number has left yet. */
-        requests_post(&c->requests, OP_NOP, NULL, 0, bytes_of_text(""));
+    if (s->state == SAVER_ASKED) {
+        barrier_cancel(&n->saver_barrier);
+        barrier_begin(&n->cluster.barriers, &n->saver_barrier, s->began_ms + SAVER_CONFIRM_MS, NULL);
         s->state = SAVER_CONFIRMING;
     }
-    store_origin(c->store, c->id, &start, &seq);
-    return s->state == SAVER_CONFIRMING && start == c->start && seq >= s->awaited + (was_cut ? BATCH_CUT_SKIP : 0);
+    return n->saver_barrier.has_passed && requests_may_serve(n->cluster.requests);
 }
 
-static void confirm(struct cluster *c, struct saver *s, uint64_t now_ms)
+static void confirm(struct node *n, struct saver *s, uint64_t now_ms)
 {
-    if (s->kind == SAVER_FETCHED_STALE ? store_applied(c->store) > 0 : is_confirmed(c, s)) {
+    const struct cluster *c = &n->cluster;
+    if (s->kind == SAVER_FETCHED_STALE ? store_applied(c->store) > 0 : is_confirmed(n, s)) {
         s->awaited = store_applied(c->store);
         s->state = SAVER_FLUSHING;
     } else if (now_ms >= s->began_ms + SAVER_CONFIRM_MS) {
@@ -147,7 +142,7 @@ void node_tick_saver(struct node *n)
         saver_fail(s, n->draining ? "this node is shutting down"
                                   : "this node is waiting for a snapshot from another node");
     else if (s->state != SAVER_FLUSHING)
-        confirm(&n->cluster, s, node_now_ms(n));
+        confirm(n, s, node_now_ms(n));
     if (s->state == SAVER_FLUSHING)
         flush_for_backup(n->cluster.store, s);
 }

@@ -15,7 +15,7 @@ static bool has_state(const struct node *n)
 static bool went_well(struct node *n, int rc)
 {
     if (rc != 0)
-        n->cluster.requests.store_failed(n->cluster.requests.ctx, rc);
+        cluster_store_failed(&n->cluster, rc);
     return rc == 0;
 }
 
@@ -34,12 +34,4 @@ struct bytes node_session_name(struct node *n, uint64_t session, char room[STORE
 bool node_inspect(struct node *n, void (*inspect)(struct family *f, void *ctx), void *ctx)
 {
     return has_state(n) && went_well(n, store_inspect(n->cluster.store, node_clock_ms(n), inspect, ctx));
-}
-
-enum node_wait node_wait_of(const struct node *n, const struct conn *c)
-{
-    bool for_list;
-    if (lock_waiters_has(&n->cluster.requests.lock_waiters, c, &for_list))
-        return for_list ? NODE_WAIT_LIST : NODE_WAIT_LOCK;
-    return key_waiters_has(&n->cluster.listeners.key_waiters, c) ? NODE_WAIT_KEY : NODE_WAIT_NONE;
 }

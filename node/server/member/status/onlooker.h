@@ -12,7 +12,3 @@ bool node_locks_step(struct node *n, struct store_locks_walk *walk, size_t n_loc
 struct bytes node_session_name(struct node *n, uint64_t session, char room[STORE_SESSION_NAME_MAX]);
 /* As store_inspect(). False: the node has no usable state. */
 bool node_inspect(struct node *n, void (*inspect)(struct family *f, void *ctx), void *ctx);
-
-enum node_wait { NODE_WAIT_NONE, NODE_WAIT_LOCK, NODE_WAIT_LIST, NODE_WAIT_KEY };
-/* What a connection waits for whose request is done but for its answer. */
-enum node_wait node_wait_of(const struct node *n, const struct conn *c);

@@ -48,23 +48,6 @@ static void fill_from_store(const struct node *n, struct node_status *ret)
     ret->checkpoint_index = durable > n->cluster.synced_before ? durable : n->cluster.synced_before;
 }
 
-static void fill_from_requests(const struct requests *q, struct node_status *ret)
-{
-    ret->batches_proposed = q->proposed;
-    ret->batches_forwarded = q->forwarded;
-    ret->follower_reads = q->reads_by_index;
-    ret->forwarded_reads = q->reads_forwarded;
-    ret->batches_resent = q->resent;
-    ret->batches_duplicate = q->duplicates;
-    ret->writes_waiting = q->waiting_writes;
-    ret->reads_waiting = q->waiting_reads;
-    ret->times = (struct node_times){.commit = &q->commit_times,
-                                     .queue = &q->queue_times,
-                                     .apply = &q->apply_times,
-                                     .replication = &q->replication_times,
-                                     .round = &q->round_times};
-}
-
 static void fill_from_replica(const struct replica *r, struct node_status *ret)
 {
     static const char *const roles[] = {"follower", "candidate", "leader"};
@@ -79,7 +62,7 @@ static void fill_from_replica(const struct replica *r, struct node_status *ret)
         ret->resync = s->receiving;
     else if (s->awaits_state)
         snprintf(ret->awaits_words, sizeof ret->awaits_words, "%s", s->awaits_words);
-    ret->times.sync = replica_sync_times(r);
+    ret->sync_times = replica_sync_times(r);
     ret->sync_us_median = replica_sync_us_median(r);
     ret->log_incomplete = replica_lacks_entries(r);
     ret->log_damage = replica_log_damage(r);
@@ -92,7 +75,7 @@ void node_status(const struct node *n, struct node_status *ret)
 {
     memset(ret, 0, sizeof *ret);
     fill_from_store(n, ret);
-    fill_from_requests(&n->cluster.requests, ret);
+    ret->requests = requests_stats(n->cluster.requests);
     fill_from_replica(n->cluster.replica, ret);
     store_cluster_hex(n->cluster_id, ret->cluster_id);
     snprintf(ret->peer_address, sizeof ret->peer_address, "%s", node_own_place(n));
@@ -104,7 +87,7 @@ void node_status(const struct node *n, struct node_status *ret)
     ret->wants_vote = n->cluster.promotion.wanted && n->cluster.promotion.votes;
     ret->data_bytes = store_data_bytes(n->cluster.store);
     ret->change_limit_bytes = n->cluster.levels.change_bytes;
-    ret->data_quota_bytes = n->cluster.requests.quota_bytes;
+    ret->data_quota_bytes = n->cluster.for_requests.quota_bytes;
     ret->disk_reserve_bytes = n->config.disk_reserve_bytes;
     ret->compare = &n->cluster.compare;
     ret->diverged = compare_is_in_doubt(&n->cluster.compare);

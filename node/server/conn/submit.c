@@ -1,0 +1,70 @@
+/* submit.c - turns an encoded command into a request of the connection's pipeline. */
+#include "node/server/conn/conn_internal.h"
+#include "node/server/conn/slow.h"
+#include "store/ops/op_table.h"
+#include "store/text/glob.h"
+#include "store/trial.h"
+
+#define REPLY_BYTES_MAX (1u << 20) /* A pipeline takes no further request while it expects replies of this size. */
+
+uint64_t conn_timeout_ms(const struct conn *c)
+{
+    unsigned own = c->facts.deadline_ms;
+    return own != 0 ? own : c->server->config.request_timeout_ms;
+}
+
+static bool needs_log(const struct conn *c, const struct encoding *e)
+{
+    if (!trial_may_hold_script(e->op))
+        return op_is_write(e->op);
+    const struct command command = {.op = e->op,
+                                    .flags = e->flags,
+                                    .n_nums = e->n_nums,
+                                    .nums = {e->n_nums > 0 ? e->nums[0] : 0},
+                                    .args = (struct bytes *)e->args,
+                                    .n_args = e->n_args};
+    return pipeline_needs_log(&c->pipeline, &command);
+}
+
+/* In the log, a read cannot block, and a listing can neither run in slices nor use the key index. */
+static enum request_path path_of(const struct conn *c, const struct encoding *e, bool may_be_stale)
+{
+    if (c->facts.readonly && may_be_stale && !op_is_write(e->op))
+        return PATH_STALE_READ;
+    if (needs_log(c, e))
+        return PATH_LOG;
+    bool lists = e->op == OP_KEYS || e->op == OP_VLIST || (e->op == OP_SCAN && glob_has_prefix(e->args[0]));
+    return e->blocks || lists ? PATH_UNLOGGED_READ : PATH_READ;
+}
+
+static void fill(struct conn *c, const struct encoding *e, struct request *r)
+{
+    bool changes_users = op_is(e->op, TRAIT_USERS);
+    if (encoding_add(e, &r->bytes) == 0)
+        login_stamp(c, &r->bytes, 0);
+    r->command_len = r->bytes.len;
+    r->row = e->row;
+    r->may_block = e->blocks;
+    r->is_timed = !e->blocks && !changes_users; /* The slow log must not show a password. */
+    r->begun_us = c->input.now_us != 0 ? c->input.now_us : requests_now_us(c->pipeline.requests);
+    if (r->is_timed && c->server->slow.slower_than_us >= 0)
+        slow_args_append(&r->bytes, c->parser.args, c->parser.n_args);
+    if (changes_users)
+        login_changes_users(c, e);
+}
+
+void conn_submit(struct conn *c, const struct encoding *e, bool may_be_stale)
+{
+    struct request *r = request_new(c->pipeline.requests);
+    if (r == NULL) {
+        conn_cut_off(c, "out of memory for the request");
+        return;
+    }
+    fill(c, e, r);
+    r->path = path_of(c, e, may_be_stale);
+    c->catch_up.covered_bytes = 0;
+    c->pipeline.timeout_ms = conn_timeout_ms(c);
+    pipeline_submit(&c->pipeline, r);
+    if (op_answers_values(e->op, e->flags) && c->pipeline.n * c->reply_guess >= REPLY_BYTES_MAX)
+        c->input.hold = HOLD_REPLIES;
+}
