@@ -1,6 +1,7 @@
 /* memory.c - see memory.h. */
 #include "node/settings/memory.h"
 #include "node/settings/config.h"
+#include "store/base/buf.h"
 #include "store/base/file.h"
 #include <limits.h>
 #include <malloc.h>
@@ -111,12 +112,19 @@ size_t memory_resident_bytes(void)
 /* By default, glibc comes to keep buffers of up to 32 MiB in the heap of each thread. */
 void memory_tune_allocator(void)
 {
+    buf_reset_spare();
 #ifdef __GLIBC__
     mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES_MIN);
     mallopt(M_TRIM_THRESHOLD, HEAP_SLACK_BYTES);
     if (least(resource_limit(RLIMIT_AS), resource_limit(RLIMIT_DATA)) != UINT64_MAX)
         mallopt(M_ARENA_MAX, 1); /* A further heap reserves 64 MiB, and counts against these limits even when free. */
 #endif
+}
+
+void memory_trim(void)
+{
+    buf_reset_spare();
+    malloc_trim(0);
 }
 
 struct memory_limits memory_limits_of(const struct config *config, uint64_t memory_bytes)

@@ -12,6 +12,8 @@ uint64_t memory_available(void);
 size_t memory_resident_bytes(void);
 /* Makes the allocator return large buffers to the system when they are freed. Call it once, at startup. */
 void memory_tune_allocator(void);
+/* Returns freed memory to the system. Loop thread. */
+void memory_trim(void);
 
 /* The limits that follow from the settings on a node with so much memory. */
 struct memory_limits {

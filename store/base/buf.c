@@ -7,6 +7,11 @@
 #define FIRST_BYTES 256
 #define DOUBLING_BYTES_MAX (8u << 20)
 #define LARGE_GROWTH_PART 8
+#define SPARE_BYTES_MIN (1u << 20)
+#define SPARE_BYTES_MAX (4u << 20)
+
+static _Thread_local bool keeps_spare;
+static _Thread_local struct buf spare;
 
 size_t vec_capacity_for(size_t cap, size_t n, size_t item_bytes)
 {
@@ -33,14 +38,41 @@ bool vec_grow(void *list_address, size_t *cap, size_t n, size_t item_bytes)
     return true;
 }
 
+void buf_reset_spare(void)
+{
+    free(spare.base);
+    spare = (struct buf){0};
+    keeps_spare = true;
+}
+
 void buf_release(struct buf *b)
 {
-    free(b->base);
+    if (b->cap >= SPARE_BYTES_MIN && b->cap <= SPARE_BYTES_MAX && keeps_spare) {
+        free(spare.base);
+        spare = *b;
+    } else {
+        free(b->base);
+    }
     *b = (struct buf){0};
+}
+
+/* The spare must have the capacity that the buffer would get anyway, because memory limits count capacities. */
+static bool take_spare(struct buf *b, size_t len)
+{
+    if (len > spare.cap || vec_capacity_for(b->cap, len, 1) != spare.cap)
+        return false;
+    if (b->cap > 0)
+        memcpy(spare.base, b->base, b->cap);
+    free(b->base);
+    b->base = spare.base;
+    b->cap = spare.cap;
+    spare = (struct buf){0};
+    return true;
 }
 
 bool buf_grow(struct buf *b, size_t more)
 {
-    b->failed = more > SIZE_MAX - b->len || !vec_grow(&b->base, &b->cap, b->len + more, 1);
+    size_t len = b->len + more;
+    b->failed = len < more || !(take_spare(b, len) || vec_grow(&b->base, &b->cap, len, 1));
     return !b->failed;
 }

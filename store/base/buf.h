@@ -23,6 +23,10 @@ struct buf {
 
 /* Frees the memory. The buffer can be used again. */
 void buf_release(struct buf *b);
+/* From the first call on, the calling thread keeps the last large buffer that it has released, and reuses it. Otherwise
+ * the allocator would return that memory to the system, and each large reply would fault it in again. Each call frees
+ * this spare buffer. */
+void buf_reset_spare(void);
 /* The slow path of buf_reserve(). */
 bool buf_grow(struct buf *b, size_t more);
 

@@ -20,7 +20,7 @@ static void run_memory_doctor(struct call *call)
 
 static void run_memory_purge(struct call *call)
 {
-    malloc_trim(0);
+    memory_trim();
     resp_ok(call->out);
 }
 

@@ -3,7 +3,6 @@
 #include "node/server/member/heap_trim.h"
 #include "node/settings/memory.h"
 #include "store/base/clock.h"
-#include <malloc.h>
 
 #define TRIM_INTERVAL_MS 10000
 #define TRIM_REST_TIMES 1000                        /* The next trim waits this many times as long as one took. */
@@ -15,6 +14,6 @@ void heap_trim_tick(struct heap_trim *t, bool is_busy)
     if (is_busy || began_ms < t->next_ms)
         return;
     if (memory_resident_bytes() <= TRIM_RESIDENT_BYTES_MAX)
-        malloc_trim(0);
+        memory_trim();
     t->next_ms = began_ms + TRIM_INTERVAL_MS + TRIM_REST_TIMES * (clock_monotonic_ms() - began_ms);
 }

@@ -296,3 +296,18 @@ def test_memory_and_disk_space_return_after_a_burst_slow() -> None:
                 w.call("MSET", *[word for i in range(first, first + 1000) for word in (i, b"v" * 1000)])
         w.call("FLUSHALL")
         wait_for(lambda: all(resident_mib(n) < 60 and disk_mib(n) < 250 for n in c.nodes), 120, "lean nodes")
+
+
+def test_large_replies_reuse_their_buffer() -> None:
+    def page_faults(pid: int) -> int:
+        return int(Path("/proc/%d/task/%d/stat" % (pid, pid)).read_text().split()[9])
+
+    value = b"v" * 3 * MIB
+    with Cluster(1) as c, c.wait_leader().wire() as w:
+        pid, faults = c.nodes[0].process.pid, []
+        w.call("SET", "k", value)
+        for _ in range(10):
+            before = page_faults(pid)
+            expect(w.call("GET", "k") == value, "GET returned another value")
+            faults.append(page_faults(pid) - before)
+        expect(min(faults) < 200, "each GET had to fault in its pages: %s", faults)
