@@ -12,6 +12,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <stdatomic.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -34,7 +35,7 @@ struct queue {
 struct lane {
     struct io_uv *io;
     struct queue queue;
-    pthread_cond_t wake;
+    sem_t wake; /* Posted for each job, and once to stop. A condition variable costs one more system call per job. */
     pthread_t thread;
     bool running;
 };
@@ -51,7 +52,7 @@ struct io_uv {
     int directory, lock;                            /* File descriptors, or -1. */
     atomic_uint_least64_t calls_begun, calls_ended; /* Those that a disk may hang in. */
 
-    pthread_mutex_t mutex; /* Guards the queues and stopping. */
+    pthread_mutex_t mutex; /* Guards the queues. */
     struct lane lanes[IO_LANES];
     struct queue finished;
     bool stopping;
@@ -65,6 +66,7 @@ struct io_file {
     bool allows_bad_sectors;
     struct io_uv *io;
     int fd;
+    uint64_t inode; /* For the watcher. */
     char name[64];
 };
 
@@ -130,8 +132,7 @@ static int file_open(struct io *io, const char *name, int flags, struct io_file 
         errno = ENOMEM;
         return failed(io, "open", name);
     }
-    f->io = io_uv_of(io);
-    f->allows_bad_sectors = (flags & IO_BAD_SECTORS) != 0;
+    *f = (struct io_file){.io = io_uv_of(io), .allows_bad_sectors = (flags & IO_BAD_SECTORS) != 0};
     snprintf(f->name, sizeof f->name, "%s", name);
     f->fd = openat(f->io->directory, name, how, 0600);
     if (f->fd < 0) {
@@ -239,7 +240,7 @@ static int file_sync(struct io_file *f)
     call_begins(f->io);
     int rc = fdatasync(f->fd);
     if (rc == 0 && f->io->watcher.synced != NULL)
-        f->io->watcher.synced(f->io->watcher.ctx, f->fd);
+        f->io->watcher.synced(f->io->watcher.ctx, f->fd, &f->inode);
     call_ends(f->io);
     return rc == 0 ? 0 : disk_failed(&f->io->io, "fsync", f->name);
 }
@@ -391,10 +392,10 @@ static struct io_job *queue_pop(struct queue *q)
 static struct io_job *lane_wait(struct lane *lane)
 {
     struct io_uv *io = lane->io;
+    while (sem_wait(&lane->wake) != 0) /* Fails only when interrupted. */
+        continue;
     pthread_mutex_lock(&io->mutex);
-    struct io_job *job;
-    while ((job = queue_pop(&lane->queue)) == NULL && !io->stopping)
-        pthread_cond_wait(&lane->wake, &io->mutex);
+    struct io_job *job = queue_pop(&lane->queue);
     pthread_mutex_unlock(&io->mutex);
     return job;
 }
@@ -421,7 +422,7 @@ static void lane_submit(struct io *io, enum io_lane which, struct io_job *job)
     assert(!u->stopping);
     queue_push(&lane->queue, job);
     pthread_mutex_unlock(&u->mutex);
-    pthread_cond_signal(&lane->wake); /* Not before: it would wake up only to wait for the mutex. */
+    sem_post(&lane->wake);
 }
 
 /* Call done() of what is finished now; what they submit comes another time. */
@@ -602,11 +603,9 @@ static int start_lanes(struct io_uv *u, char error[256])
 /* Let the lanes run what they have, and wait for them. */
 static void stop_lanes(struct io_uv *u)
 {
-    pthread_mutex_lock(&u->mutex);
     u->stopping = true;
     for (int i = 0; i < IO_LANES; i++)
-        pthread_cond_signal(&u->lanes[i].wake);
-    pthread_mutex_unlock(&u->mutex);
+        sem_post(&u->lanes[i].wake);
     for (int i = 0; i < IO_LANES; i++)
         if (u->lanes[i].running)
             pthread_join(u->lanes[i].thread, NULL);
@@ -615,7 +614,7 @@ static void stop_lanes(struct io_uv *u)
 static void destroy(struct io_uv *u)
 {
     for (int i = 0; i < IO_LANES; i++)
-        pthread_cond_destroy(&u->lanes[i].wake);
+        sem_destroy(&u->lanes[i].wake);
     pthread_mutex_destroy(&u->mutex);
     if (u->lock >= 0)
         close(u->lock);
@@ -655,7 +654,7 @@ static struct io_uv *new_io_uv(const struct io_uv_options *options)
     for (int i = 0; i < IO_LANES; i++) {
         u->lanes[i].io = u;
         queue_init(&u->lanes[i].queue);
-        pthread_cond_init(&u->lanes[i].wake, NULL);
+        sem_init(&u->lanes[i].wake, 0, 0);
     }
     return u;
 }

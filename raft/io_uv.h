@@ -15,7 +15,8 @@ struct io_uv_watcher {
     bool (*watches)(const char *name);
     void (*removing)(void *ctx, const char *name);        /* A watched name is about to be removed or replaced. */
     void (*renamed)(void *ctx, const char *name, int fd); /* A file has got a watched name. The watcher owns fd. */
-    void (*synced)(void *ctx, int fd);                    /* After the sync of any file, before that call returns. */
+    /* After the sync of any file, before that call returns. *inode is 0 until the watcher caches the file's there. */
+    void (*synced)(void *ctx, int fd, uint64_t *inode);
 };
 
 struct io_uv_options {

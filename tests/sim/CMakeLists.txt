@@ -21,7 +21,8 @@ set(wrapped
   timer_create resolver_is_numeric # os/machine.c
   socket bind connect getsockname getsockopt setsockopt send recv shutdown ioctl poll # os/sockets.c
   pthread_create pthread_join pthread_detach pthread_mutex_lock pthread_mutex_unlock pthread_cond_wait
-  pthread_cond_clockwait pthread_cond_signal pthread_cond_broadcast nanosleep clock_nanosleep setpriority) # os/threads.c
+  pthread_cond_clockwait pthread_cond_signal pthread_cond_broadcast sem_wait sem_post nanosleep clock_nanosleep
+  setpriority) # os/threads.c
 list(TRANSFORM wrapped PREPEND LINKER:--wrap=)
 add_library(simulator OBJECT ${sources} ../support/fakedisk.c)
 target_link_libraries(simulator PUBLIC hf_store_salvage hf_node_server)

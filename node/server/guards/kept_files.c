@@ -170,15 +170,15 @@ void kept_files_check(struct kept_files *k)
     thread_unlock(&k->thread);
 }
 
-static void on_synced(void *ctx, int fd)
+static void on_synced(void *ctx, int fd, uint64_t *inode)
 {
     struct kept_files *k = ctx;
     struct held_file synced;
-    if (!held_file_init(&synced, "a synced file", fd))
-        return;
+    if (*inode == 0 && held_file_init(&synced, "a synced file", fd))
+        *inode = synced.inode;
     thread_lock(&k->thread);
     for (size_t i = 0; i < k->set.n; i++)
-        if (k->set.files[i].inode == synced.inode)
+        if (k->set.files[i].inode == *inode)
             check(k, &k->set.files[i]);
     thread_unlock(&k->thread);
 }

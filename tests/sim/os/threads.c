@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <sys/resource.h>
 
 WRAPPED(pthread_create);
@@ -15,6 +16,8 @@ WRAPPED(pthread_cond_wait);
 WRAPPED(pthread_cond_clockwait);
 WRAPPED(pthread_cond_signal);
 WRAPPED(pthread_cond_broadcast);
+WRAPPED(sem_wait);
+WRAPPED(sem_post);
 WRAPPED(nanosleep);
 WRAPPED(clock_nanosleep);
 WRAPPED(setpriority);
@@ -96,6 +99,21 @@ int __wrap_pthread_cond_broadcast(pthread_cond_t *condition)
 {
     process_wake(condition);
     return __real_pthread_cond_broadcast(condition);
+}
+
+int __wrap_sem_wait(sem_t *semaphore)
+{
+    if (process_current() == NULL)
+        return __real_sem_wait(semaphore);
+    while (sem_trywait(semaphore) != 0)
+        process_wait(semaphore, PROCESS_FOREVER);
+    return 0;
+}
+
+int __wrap_sem_post(sem_t *semaphore)
+{
+    process_wake(semaphore);
+    return __real_sem_post(semaphore);
 }
 
 int __wrap_nanosleep(const struct timespec *duration, struct timespec *ret_left)
