@@ -52,12 +52,13 @@ struct io_uv {
     int directory, lock;                            /* File descriptors, or -1. */
     atomic_uint_least64_t calls_begun, calls_ended; /* Those that a disk may hang in. */
 
-    pthread_mutex_t mutex; /* Guards the queues. */
+    pthread_mutex_t mutex; /* Guards the queues and defers_wakeup. */
     struct lane lanes[IO_LANES];
     struct queue finished;
-    bool stopping;
+    bool defers_wakeup, stopping;
 
     uv_async_t async;
+    uv_check_t after_poll; /* Active while defers_wakeup is set. */
     uv_timer_t timer;
     int handles; /* Not yet closed. */
 };
@@ -408,8 +409,10 @@ static void *lane_work(void *arg)
         job->run(job);
         pthread_mutex_lock(&lane->io->mutex);
         queue_push(&lane->io->finished, job);
+        bool is_deferred = lane->io->defers_wakeup && lane == &lane->io->lanes[IO_LANE_LOG];
         pthread_mutex_unlock(&lane->io->mutex);
-        uv_async_send(&lane->io->async);
+        if (!is_deferred)
+            uv_async_send(&lane->io->async);
     }
     return NULL;
 }
@@ -431,6 +434,7 @@ static void deliver(struct io_uv *u)
     pthread_mutex_lock(&u->mutex);
     struct io_job *job = u->finished.head;
     queue_init(&u->finished);
+    u->defers_wakeup = false;
     pthread_mutex_unlock(&u->mutex);
     while (job != NULL) {
         struct io_job *next = job->next; /* done() may free it. */
@@ -442,6 +446,21 @@ static void deliver(struct io_uv *u)
 static void on_async(uv_async_t *async)
 {
     deliver(async->data);
+}
+
+static void after_poll(uv_check_t *check)
+{
+    uv_check_stop(check);
+    deliver(check->data);
+}
+
+void io_uv_defer_wakeup(struct io *io)
+{
+    struct io_uv *u = io_uv_of(io);
+    pthread_mutex_lock(&u->mutex);
+    u->defers_wakeup = true;
+    pthread_mutex_unlock(&u->mutex);
+    uv_check_start(&u->after_poll, after_poll);
 }
 
 /* ---- Clock, chance, timer ---- */
@@ -633,6 +652,7 @@ static void handle_closed(uv_handle_t *handle)
 static void close_handles(struct io_uv *u)
 {
     uv_close((uv_handle_t *)&u->async, handle_closed);
+    uv_close((uv_handle_t *)&u->after_poll, handle_closed);
     uv_close((uv_handle_t *)&u->timer, handle_closed);
 }
 
@@ -673,9 +693,10 @@ int io_uv_open(const struct io_uv_options *options, char error[256], struct io *
         destroy(u);
         return rc;
     }
-    uv_timer_init(u->loop, &u->timer); /* Never fails. */
-    u->async.data = u->timer.data = u;
-    u->handles = 2;
+    uv_timer_init(u->loop, &u->timer); /* These two never fail. */
+    uv_check_init(u->loop, &u->after_poll);
+    u->async.data = u->after_poll.data = u->timer.data = u;
+    u->handles = 3;
     rc = start_lanes(u, error);
     if (rc != 0) {
         stop_lanes(u);

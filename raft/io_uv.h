@@ -39,6 +39,9 @@ int io_uv_open(const struct io_uv_options *options, char error[256], struct io *
 void io_uv_set_watcher(struct io *io, struct io_uv_watcher watcher);
 /* The links to use from now on; NULL: none. (They need the start number, which the log gives only once io is there.) */
 void io_uv_set_links(struct io *io, struct links *links);
+/* Call it just before the loop waits. During that wait, a finished job of IO_LANE_LOG does not wake the loop. Its
+ * done() is called when the loop wakes for another reason. */
+void io_uv_defer_wakeup(struct io *io);
 /* How many writes and syncs have begun, and how many of them have ended, so or so. Any thread. */
 void io_uv_calls(const struct io *io, uint64_t *ret_begun, uint64_t *ret_ended);
 /* Run the jobs that are still queued, call their done(), then close the libuv handles; the memory is freed by

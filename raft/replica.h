@@ -176,6 +176,8 @@ uint64_t replica_share_commit(struct replica *r, uint64_t peer);
 void replica_use_lease(struct replica *r, bool use);
 /* Apply what is committed and had no time when it was. Once each turn of the loop, when what has come is read. */
 void replica_apply(struct replica *r);
+/* Is this a leader that can do nothing with the result of its current log write until a follower replies? */
+bool replica_awaits_followers(const struct replica *r);
 /* Is pending_bytes_max exceeded? A leader should then propose nothing for clients. */
 bool replica_log_is_full(struct replica *r);
 /* Call this often during long work on the loop thread, even from inside the owner's apply(). At most once per heartbeat

@@ -14,6 +14,21 @@ uint64_t replica_uncommitted(const struct replica *r)
     return raft_last_index((struct raft *)&r->raft) - raft_commit_index(&r->raft);
 }
 
+/* With more than one entry that is not durable, the next write may be waiting for the current one. */
+bool replica_awaits_followers(const struct replica *r)
+{
+    uint64_t last = log_last(r->log);
+    if (!replica_ready(r) || log_durable(r->log) + 1 != last)
+        return false;
+    bool needs_follower = false;
+    for (size_t k = 0; k < r->n_peers; k++) {
+        if (replica_match(r, r->peers[k]) == last)
+            return false;
+        needs_follower |= replica_is_voter(r, r->peers[k]);
+    }
+    return needs_follower;
+}
+
 bool replica_payload(const struct replica *r, uint64_t index, const uint8_t **ret, size_t *ret_len)
 {
     const struct log_entry *e = log_get(r->log, index);

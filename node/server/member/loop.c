@@ -83,6 +83,8 @@ static void on_prepare(uv_prepare_t *h)
     uint64_t busy_ms = real_now_ms() - n->woke_ms; /* For so long, the node could not receive a frame. */
     if (busy_ms >= BUSY_MS)
         replica_was_busy(n->cluster.replica, busy_ms);
+    if (replica_awaits_followers(n->cluster.replica))
+        io_uv_defer_wakeup(n->io);
 }
 
 static void on_check(uv_check_t *h)

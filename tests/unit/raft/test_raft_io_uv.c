@@ -5,7 +5,9 @@
 #include "raft/log/log.h"
 #include "tests/support/unit.h"
 #include <dirent.h>
+#include <poll.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -235,6 +237,45 @@ TEST(jobs_run_in_order)
             assert_true(pthread_equal(jobs[lane][i].thread, jobs[lane][0].thread));
             assert_false(pthread_equal(jobs[lane][i].thread, pthread_self()));
         }
+}
+
+static sem_t job_began;
+
+static void announce_job(struct io_job *job)
+{
+    (void)job;
+    sem_post(&job_began);
+}
+
+/* Returns when the lane has finished and reported the first of two jobs. */
+static void run_two_jobs(struct fixture *f, struct counted_job two[2])
+{
+    for (int i = 0; i < 2; i++) {
+        two[i].job = (struct io_job){.run = announce_job, .done = job_done};
+        f->io->ops->submit(f->io, IO_LANE_LOG, &two[i].job);
+        sem_wait(&job_began);
+    }
+}
+
+TEST(wakeup_is_deferred_for_one_wait)
+{
+    struct fixture *f = *state;
+    struct pollfd loop = {.fd = uv_backend_fd(&f->loop), .events = POLLIN};
+    n_done = 0;
+    sem_init(&job_began, 0, 0);
+    uv_run(&f->loop, UV_RUN_NOWAIT); /* The loop begins to watch its descriptors. */
+
+    io_uv_defer_wakeup(f->io);
+    run_two_jobs(f, &jobs[0][0]);
+    assert_int_equal(poll(&loop, 1, 0), 0);
+    uv_run(&f->loop, UV_RUN_NOWAIT);
+    assert_true(n_done >= 1);
+
+    run_two_jobs(f, &jobs[0][2]);
+    assert_int_equal(poll(&loop, 1, 0), 1);
+    while (n_done < 4)
+        uv_run(&f->loop, UV_RUN_ONCE);
+    sem_destroy(&job_began);
 }
 
 /* Closing runs and returns what is queued. */

@@ -50,6 +50,28 @@ TEST(lone_node_commits)
     agree(AGREED_MS);
 }
 
+TEST(leader_awaits_followers_only_while_its_disk_decides_nothing)
+{
+    uint64_t leader = begin_three(1);
+    const struct replica *r = fakecluster_replica(c, leader);
+    agree(AGREED_MS);
+    fakecluster_slow(c, leader, 100000);
+    assert_int_equal(fakecluster_propose(c, leader, ENTRY_BYTES), 0);
+    assert_true(replica_awaits_followers(r));
+    fakecluster_run(c, 50); /* The followers have the entry. */
+    assert_false(replica_awaits_followers(r));
+    assert_int_equal(fakecluster_propose(c, leader, ENTRY_BYTES), 0); /* It waits for the disk. */
+    assert_false(replica_awaits_followers(r));
+}
+
+TEST(lone_node_awaits_no_followers)
+{
+    begin(.n = 1, .seed = 1);
+    agree(AGREED_MS);
+    assert_int_equal(fakecluster_propose(c, 1, ENTRY_BYTES), 0);
+    assert_false(replica_awaits_followers(fakecluster_replica(c, 1)));
+}
+
 /* What it sent before the crash may be with others, and never have reached its own disk. */
 TEST(lone_node_begins_a_new_term)
 {
