@@ -21,6 +21,7 @@
 
 #define ARGS_CAP_KEPT 1024               /* More than this is given back before the next request. */
 #define BULK_BYTES_REDIS_MAX (512 << 20) /* Past Redis's own limit the length itself is invalid. */
+#define SHORT_DIGITS 9                   /* A header with so few digits is read without a search for its end. */
 
 void resp_parser_init(struct resp_parser *p, const struct resp_limits *limits)
 {
@@ -37,7 +38,7 @@ void resp_parser_release(struct resp_parser *p)
 
 /* ---- The arguments found so far ---- */
 
-static bool args_push(struct resp_parser *p, size_t offset, size_t len)
+static inline bool args_push(struct resp_parser *p, size_t offset, size_t len)
 {
     if (!vec_reserve(&p->args, &p->args_cap, p->n_args + 1) ||
         !vec_reserve(&p->offsets, &p->offsets_cap, p->n_args + 1))
@@ -133,17 +134,18 @@ static enum line line_find(struct resp_parser *p, const char *buf, size_t len, c
     return LINE_FOUND;
 }
 
-/* A header line ends with CR and one more byte. */
-static enum line header_find(struct resp_parser *p, const char *buf, size_t len, size_t *ret_end)
+/* Reads a line such as "$3", which ends with CR and one more byte. *ret_n is INT64_MAX if the line has no number. */
+static inline enum line header_read(struct resp_parser *p, const char *buf, size_t len, int64_t *ret_n, size_t *ret_end)
 {
-    size_t end = 0;
-    enum line line = line_find(p, buf, len, '\r', &end);
-    if (line != LINE_FOUND)
-        return line;
-    if (end + 1 >= len)
-        return LINE_MORE;
+    size_t first = p->pos + 1, end = first;
+    for (*ret_n = 0; end < len && end - first < SHORT_DIGITS && buf[end] >= '0' && buf[end] <= '9'; end++)
+        *ret_n = 10 * *ret_n + (buf[end] - '0');
+    bool is_usual = end > first && end < len && buf[end] == '\r' && buf[first] != '0' && buf[p->pos] != '\r';
+    enum line line = is_usual ? LINE_FOUND : line_find(p, buf, len, '\r', &end);
+    if (line == LINE_FOUND && !is_usual && (end < first || !digits_read(buf + first, end - first, ret_n)))
+        *ret_n = INT64_MAX;
     *ret_end = end;
-    return LINE_FOUND;
+    return line == LINE_FOUND && end + 1 >= len ? LINE_MORE : line;
 }
 
 static void line_consume(struct resp_parser *p, size_t next)
@@ -275,14 +277,14 @@ static enum resp_parse inline_parse(struct resp_parser *p, const char *buf, size
 static enum resp_parse multi_start(struct resp_parser *p, const char *buf, size_t len)
 {
     const struct resp_limits *limits = p->limits;
-    size_t end = 0;
-    enum line line = header_find(p, buf, len, &end);
+    size_t end;
+    int64_t n;
+    enum line line = header_read(p, buf, len, &n, &end);
     if (line == LINE_MORE)
         return RESP_MORE;
     if (line == LINE_LONG)
         return broken(p, "too big mbulk count string");
-    int64_t n;
-    if (!digits_read(buf + 1, end - 1, &n) || n > INT_MAX)
+    if (n > INT_MAX)
         return broken(p, "invalid multibulk length");
     if (n > 0 && (uint64_t)n > limits->args_max) {
         return limits->before_auth ? broken(p, "unauthenticated multibulk length")
@@ -297,8 +299,9 @@ static enum resp_parse multi_start(struct resp_parser *p, const char *buf, size_
 static enum resp_parse bulk_start(struct resp_parser *p, const char *buf, size_t len)
 {
     const struct resp_limits *limits = p->limits;
-    size_t end = 0;
-    enum line line = header_find(p, buf, len, &end);
+    size_t end;
+    int64_t n;
+    enum line line = header_read(p, buf, len, &n, &end);
     if (line == LINE_MORE)
         return RESP_MORE;
     if (line == LINE_LONG)
@@ -307,8 +310,7 @@ static enum resp_parse bulk_start(struct resp_parser *p, const char *buf, size_t
         snprintf(p->error, sizeof p->error, "Protocol error: expected '$', got '%c'", buf[p->pos]);
         return RESP_BROKEN;
     }
-    int64_t n;
-    if (!digits_read(buf + p->pos + 1, end - p->pos - 1, &n) || n < 0 || n > BULK_BYTES_REDIS_MAX)
+    if (n < 0 || n > BULK_BYTES_REDIS_MAX)
         return broken(p, "invalid bulk length");
     if ((uint64_t)n > limits->bulk_bytes_max) {
         return limits->before_auth
