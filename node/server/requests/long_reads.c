@@ -1,7 +1,4 @@
-/* long_reads.c - runs long reads round-robin, within a time limit for each iteration of the loop.
- *
- * A read may have ended up here only because the reads before it had used up the budget. So it is first tried with a
- * budget of its own, which spares it the wait behind reads that are really heavy. */
+/* long_reads.c - runs long reads round-robin, within a time limit for each iteration of the loop. */
 #include "node/server/requests/requests_internal.h"
 #include "store/base/work.h"
 #include "store/key_scan.h"
@@ -20,7 +17,6 @@ void long_reads_add(struct requests *q, struct request *r, uint64_t index)
     struct long_read *l = &r->pipeline->long_read;
     pipeline_requeue_after(r);
     *l = (struct long_read){.request = r, .index = index};
-    l->is_heavy = runs_in_slices(l);
     TAILQ_INSERT_TAIL(&q->long_reads.list, l, link);
     q->long_reads.n++;
     request_move(r, REQUEST_LONG_READ);
@@ -74,22 +70,16 @@ static void run_whole(struct requests *q, struct long_read *l)
     struct outcome_buf outcome = {0};
     struct store_read_result result;
     struct bytes command = request_command(l->request);
-    uint64_t limit = l->is_heavy ? WORK_COMMAND_MAX : q->owner->budgets.reads;
-    int rc = store_read_within(q->store, command.base, command.len, clock_ms(q), limit, &outcome, &result);
-    if (rc == 0 && !l->is_heavy && result.work > limit)
-        l->is_heavy = true;
-    else
-        finish(q, l->request, rc, &outcome);
+    int rc = store_read_within(q->store, command.base, command.len, clock_ms(q), WORK_COMMAND_MAX, &outcome, &result);
+    finish(q, l->request, rc, &outcome);
     outcome_buf_release(&outcome);
 }
 
 static bool is_ready(const struct requests *q, const struct long_read *l, uint64_t at_us)
 {
     const struct long_reads *all = &q->long_reads;
-    if (store_applied(q->store) < l->index)
-        return false;
-    return !l->is_heavy ||
-           (at_us >= all->pause_until_us && (l->scan != NULL || all->n_scans < SCANS_MAX || !runs_in_slices(l)));
+    return store_applied(q->store) >= l->index && at_us >= all->pause_until_us &&
+           (l->scan != NULL || all->n_scans < SCANS_MAX || !runs_in_slices(l));
 }
 
 bool long_reads_are_ready(const struct requests *q)

@@ -14,7 +14,6 @@ struct long_read {
     struct request *request; /* NULL: the pipeline has none. */
     TAILQ_ENTRY(long_read) link;
     uint64_t index;        /* To be applied before it runs. */
-    bool is_heavy;         /* It is known to exceed a whole budget of reads. */
     struct key_scan *scan; /* While it runs in slices. */
 };
 

@@ -6,9 +6,8 @@
 #include <assert.h>
 #include <string.h>
 
-#define REPLAY_PAUSES 3 /* A replay is followed by so many times its duration without one. */
-#define SLOW_US 100000  /* A dry run is slow if it takes this long, */
-#define SLOW_BUDGETS 2  /* or if its scripts take so many times the work budget of an entry. */
+#define SLOW_US 100000 /* A dry run is slow if it takes this long, */
+#define SLOW_BUDGETS 2 /* or if its scripts take so many times the work budget of an entry. */
 
 /* The entries for the first batches of the queue. Each has a reference. */
 struct group {
@@ -85,7 +84,8 @@ static bool needs_dry_run(const struct requests *q, size_t i)
     return q->proposer.queue[i].has_scripts && store_applied(q->store) >= q->proposer.slow_index;
 }
 
-static bool may_replay(const struct requests *q)
+/* A dry run first replays the entries that are in the log but not yet applied. */
+static bool may_dry_run(const struct requests *q)
 {
     size_t bytes = 0, len;
     const uint8_t *payload;
@@ -93,21 +93,12 @@ static bool may_replay(const struct requests *q)
         if (!replica_payload(q->replica, i, &payload, &len) || (bytes += len) > q->owner->budgets.replay_bytes ||
             !store_may_replay(q->store, bytes_at(payload, len)))
             return false;
-    return true;
+    return !q->owner->awaits_clocks;
 }
 
-static uint64_t dry_run_at_us(const struct requests *q)
+static bool is_ready(const struct requests *q)
 {
-    if (q->owner->awaits_clocks)
-        return UINT64_MAX;
-    if (store_applied(q->store) >= replica_last(q->replica))
-        return 0;
-    return may_replay(q) ? q->proposer.replay_at_us : UINT64_MAX;
-}
-
-static uint64_t ready_at_us(const struct requests *q)
-{
-    return q->proposer.n == 0 ? UINT64_MAX : needs_dry_run(q, 0) ? dry_run_at_us(q) : 0;
+    return q->proposer.n > 0 && (!needs_dry_run(q, 0) || may_dry_run(q));
 }
 
 uint64_t proposer_collects_until_us(const struct requests *q)
@@ -118,9 +109,7 @@ uint64_t proposer_collects_until_us(const struct requests *q)
 
 uint64_t proposer_due_at_us(const struct requests *q)
 {
-    uint64_t ready_us = ready_at_us(q);
-    return ready_us == UINT64_MAX || ready_us > proposer_collects_until_us(q) ? ready_us
-                                                                              : proposer_collects_until_us(q);
+    return is_ready(q) ? proposer_collects_until_us(q) : UINT64_MAX;
 }
 
 static int replay_log(struct requests *q)
@@ -157,17 +146,14 @@ static int record_next(struct requests *q, struct group *g)
 /* Builds the entries for at least one and at most n batches. */
 static int dry_run(struct requests *q, size_t n, struct group *g)
 {
-    uint64_t begun_us = now_us(q);
     int rc = store_dry_run_begin(q->store);
     if (rc == 0)
         rc = replay_log(q);
-    uint64_t replay_us = now_us(q) - begun_us;
     for (size_t bytes = 0; rc == 0 && g->n < n && g->script_work < q->owner->budgets.entry && bytes < BATCH_BYTES_MAX &&
                            store_dry_run_may_continue(q->store);)
         if ((rc = record_next(q, g)) == 0)
             bytes += g->entries[g->n - 1]->len;
     int end_rc = store_dry_run_end(q->store);
-    q->proposer.replay_at_us = now_us(q) + REPLAY_PAUSES * replay_us;
     return rc != 0 ? rc : end_rc;
 }
 
@@ -186,7 +172,7 @@ static bool build_group(struct requests *q, struct group *g)
     size_t n = p->n < REPLICA_PROPOSALS_MAX ? p->n : REPLICA_PROPOSALS_MAX, n_plain = 0, n_dry = n;
     while (n_plain < n && !needs_dry_run(q, n_plain))
         n_plain++;
-    if (n_plain < n && now_us(q) >= dry_run_at_us(q)) {
+    if (n_plain < n && may_dry_run(q)) {
         while (!needs_dry_run(q, n_dry - 1))
             n_dry--;
         int rc = dry_run(q, n_dry, g);
@@ -227,6 +213,6 @@ static bool propose_group(struct requests *q)
 
 void proposer_flush(struct requests *q)
 {
-    while (ready_at_us(q) <= now_us(q) && propose_group(q))
+    while (is_ready(q) && propose_group(q))
         ;
 }

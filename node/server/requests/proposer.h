@@ -15,9 +15,8 @@ struct proposer {
         bool has_scripts;
     } queue[PROPOSER_BATCHES_MAX];
     size_t n;
-    uint64_t replay_at_us; /* No dry run replays entries before this time. */
-    uint64_t slow_index;   /* The latest entry whose scripts took long. */
-    uint64_t proposed_us;  /* When this node last proposed batches. */
+    uint64_t slow_index;  /* The latest entry whose scripts took long. */
+    uint64_t proposed_us; /* When this node last proposed batches. */
 };
 
 void proposer_release(struct proposer *p);
