@@ -15,6 +15,6 @@ static inline bool key_scan_runs(enum command_op op)
 int key_scan_open(struct store *s, const uint8_t *command, size_t len, struct key_scan **ret);
 /* Does about `work` units (work.h). *ret is NULL while there is more to do. After the last slice it is the command's
  * outcome, valid until key_scan_close(); its `failed` means that memory ran out. now_ms and errors: as
- * store_read(). */
+ * store_read_within(). */
 int key_scan_step(struct key_scan *scan, uint64_t work, uint64_t now_ms, const struct outcome_buf **ret);
 void key_scan_close(struct key_scan *scan);

@@ -469,16 +469,6 @@ static int answer_read(struct store *s, const uint8_t *command, size_t len, uint
     return rc;
 }
 
-int store_read(struct store *s, const uint8_t *command, size_t len, uint64_t now_ms, struct outcome_buf *ret,
-               size_t *ret_used)
-{
-    struct store_read_result result;
-    int rc = store_read_within(s, command, len, now_ms, WORK_COMMAND_MAX, ret, &result);
-    if (rc == 0)
-        *ret_used = result.used;
-    return rc;
-}
-
 int store_read_within(struct store *s, const uint8_t *command, size_t len, uint64_t now_ms, uint64_t work_limit,
                       struct outcome_buf *ret, struct store_read_result *ret_result)
 {

@@ -134,24 +134,21 @@ int store_configure(struct store *s, uint64_t index, uint64_t term, const uint8_
 /* The last configuration applied; *ret_len 0 when none. Lives until the next store_configure(). */
 const uint8_t *store_configuration(const struct store *s, size_t *ret_len, uint64_t *ret_index);
 
-/* Answer one encoded read against the present state. Only opcodes for which op_is_write() is
- * false; anything else is REFUSAL_UNKNOWN_COMMAND. now_ms is the caller's best guess of the replicated
- * clock now (>= store_clock_ms), used only to say how much of a TTL is left.
- * Returns the bytes the command took in ret_used. Errors as store_apply(). */
-int store_read(struct store *s, const uint8_t *command, size_t len, uint64_t now_ms, struct outcome_buf *ret,
-               size_t *ret_used);
 struct store_read_result {
     size_t used;   /* Bytes of the encoded command. */
     uint64_t work; /* store/base/work.h */
 };
-/* As store_read(), with a lower work limit. If the result's work exceeds the limit, the read may have been stopped:
- * discard its outcome. */
+/* Answer one encoded read against the present state. Only opcodes for which op_is_write() is
+ * false; anything else is REFUSAL_UNKNOWN_COMMAND. now_ms is the caller's best guess of the replicated
+ * clock now (>= store_clock_ms), used only to say how much of a TTL is left.
+ * If the result's work exceeds the limit, the read may have been stopped: discard its outcome. Errors as
+ * store_apply(). */
 int store_read_within(struct store *s, const uint8_t *command, size_t len, uint64_t now_ms, uint64_t work_limit,
                       struct outcome_buf *ret, struct store_read_result *ret_result);
 /* Makes the next so many of these commands faster, and changes nothing. */
 #define STORE_PREFETCH 16
 void store_prefetch(struct store *s, const uint8_t *commands, size_t len);
-/* As store_read(), for a question that has waited, and was admitted when it came. */
+/* As store_read_within(), for a question that has waited, and was admitted when it came. */
 int store_read_again(struct store *s, const uint8_t *command, size_t len, struct outcome_buf *ret);
 
 /* Borrowed until the next call of the store. False: there is none of that name. */

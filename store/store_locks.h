@@ -1,5 +1,5 @@
 /* store_locks.h - the locks of this node's own state for onlookers, a few at a time. Changes nothing. Loop thread.
- * Errors: a store_err, as of store_read(). */
+ * Errors: a store_err, as of store_read_within(). */
 #pragma once
 #include "store/coordination/lock_view.h"
 

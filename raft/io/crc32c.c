@@ -4,12 +4,12 @@
 #include <string.h>
 #if defined(__x86_64__)
 #include <nmmintrin.h>
-#define CRC32C_NATIVE "sse4.2"
+#define CRC32C_NATIVE
 #define CRC32C_TARGET __attribute__((target("sse4.2")))
 #elif defined(__aarch64__) && (defined(__ARM_FEATURE_CRC32) || (defined(__GNUC__) && !defined(__clang__)))
 #include <arm_acle.h>
 #include <sys/auxv.h>
-#define CRC32C_NATIVE "arm"
+#define CRC32C_NATIVE
 #define CRC32C_TARGET __attribute__((target("+crc")))
 #endif
 
@@ -19,7 +19,6 @@
 typedef uint32_t crc32c_fn(uint32_t crc, const void *bytes, size_t len);
 static uint32_t tables[8][256]; /* tables[k][b]: byte b followed by k zero bytes. */
 static crc32c_fn *chosen;
-static const char *chosen_name;
 
 static void tables_fill(void)
 {
@@ -138,12 +137,10 @@ __attribute__((constructor)) static void choose(void)
 {
     tables_fill();
     chosen = crc32c_table;
-    chosen_name = "table";
 #ifdef CRC32C_NATIVE
     if (native_supported()) {
         lane_tables_fill();
         chosen = crc32c_native;
-        chosen_name = CRC32C_NATIVE;
     }
 #endif
 }
@@ -151,9 +148,4 @@ __attribute__((constructor)) static void choose(void)
 uint32_t crc32c(uint32_t crc, const void *bytes, size_t len)
 {
     return chosen(crc, bytes, len);
-}
-
-const char *crc32c_name(void)
-{
-    return chosen_name;
 }

@@ -9,5 +9,3 @@
 uint32_t crc32c(uint32_t crc, const void *bytes, size_t len);
 /* The same from a table, for any processor. */
 uint32_t crc32c_table(uint32_t crc, const void *bytes, size_t len);
-/* "sse4.2", "arm" or "table": what crc32c() uses here. */
-const char *crc32c_name(void);

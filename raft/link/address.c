@@ -37,7 +37,7 @@ int link_address_listen(const char *address, struct sockaddr_storage *ret)
     return 0;
 }
 
-int link_address_port(const struct sockaddr_storage *a)
+static int port_of(const struct sockaddr_storage *a)
 {
     return ntohs(a->ss_family == AF_INET6 ? ((const struct sockaddr_in6 *)a)->sin6_port
                                           : ((const struct sockaddr_in *)a)->sin_port);
@@ -50,5 +50,5 @@ void link_address_name(const struct sockaddr_storage *a, char name[LINK_NAME_MAX
         uv_ip6_name((const struct sockaddr_in6 *)a, ip, sizeof ip);
     else
         uv_ip4_name((const struct sockaddr_in *)a, ip, sizeof ip);
-    snprintf(name, LINK_NAME_MAX, strchr(ip, ':') != NULL ? "[%s]:%d" : "%s:%d", ip, link_address_port(a));
+    snprintf(name, LINK_NAME_MAX, strchr(ip, ':') != NULL ? "[%s]:%d" : "%s:%d", ip, port_of(a));
 }

@@ -278,15 +278,6 @@ static int listen_start(struct links *l)
     return rc != 0 ? rc : uv_listen((uv_stream_t *)&l->listener, LISTEN_BACKLOG, accept_one);
 }
 
-int links_port(const struct links *l)
-{
-    struct sockaddr_storage a;
-    int len = sizeof a;
-    if (uv_tcp_getsockname(&l->listener, (struct sockaddr *)&a, &len) != 0)
-        return 0;
-    return link_address_port(&a);
-}
-
 /* ---- Open and close ---- */
 
 static void or_default(unsigned *value, unsigned standard)

@@ -24,7 +24,7 @@ enum link_proof { LINK_PROOF_NONE, LINK_PROOF_SECRET, LINK_PROOF_CERTIFICATE };
 
 struct links_options {
     uv_loop_t *loop;
-    /* "host:port", "[v6]:port" or ":port" for all; port 0: any (links_port tells). NULL: only send handshakes, to the
+    /* "host:port", "[v6]:port" or ":port" for all; port 0: any. NULL: only send handshakes, to the
      * nodes of another cluster. No link comes up then, and only on_log is required. */
     const char *listen;
     uint8_t cluster_id[FRAME_CLUSTER_ID_BYTES];
@@ -83,8 +83,6 @@ int links_open(const struct links_options *options, char error[256], struct link
 /* Close everything. What is queued gets one last try. No callback of the options is made from now on; on_closed (or
  * NULL) is called from the loop once all is closed and freed. NULL is fine: on_closed is then not called. */
 void links_close(struct links *l, void (*on_closed)(void *ctx), void *ctx);
-/* The port listened on. */
-int links_port(const struct links *l);
 
 /* Keep a link to this peer, at this address from now on. NULL: cut both directions and do not dial any more; the peer
  * may come back only if admit() lets it. More than LINKS_PEERS_MAX: logged and ignored. */
@@ -118,3 +116,7 @@ uint64_t links_last_heard_ms(const struct links *l, uint64_t peer);
 
 /* Look for a peer there, too, instead of where the owner thinks. False: there is no such peer. */
 bool links_seek(struct links *l, uint64_t peer, const char *address);
+
+#define LINK_NAME_MAX 64
+/* Writes "host:port", or "[host]:port" for IPv6. */
+void link_address_name(const struct sockaddr_storage *a, char name[LINK_NAME_MAX]);

@@ -21,7 +21,6 @@
 #include "raft/tls/stream.h"
 
 #define LINK_WHY_MAX (FRAME_GREETING_TEXT_MAX + 64) /* Holds a peer's reason for a rejection, with a prefix. */
-#define LINK_NAME_MAX 64
 #define LINK_WIRE_BYTES (64u << 10)
 
 #define container_of(ptr, type, member) ((type *)((char *)(ptr) - offsetof(type, member)))
@@ -111,9 +110,6 @@ void links_drop(struct links *l); /* One of l->holds; the last frees l. */
 bool link_address_split(const char *address, char host[LINKS_ADDRESS_MAX], char port[8]);
 /* Where to listen, looked up now. Returns 0 or a libuv error. */
 int link_address_listen(const char *address, struct sockaddr_storage *ret);
-/* For people. */
-void link_address_name(const struct sockaddr_storage *a, char name[LINK_NAME_MAX]);
-int link_address_port(const struct sockaddr_storage *a);
 
 /* conn.c */
 struct link_conn *link_conn_new(struct links *l); /* NULL: out of memory. The caller sets the state. */

@@ -542,11 +542,6 @@ struct log_id log_lost(const struct log *l)
     return log_id_before(last, l->meta.state.lost) ? l->meta.state.lost : (struct log_id){0};
 }
 
-bool log_is_new(const struct log *l)
-{
-    return l->is_new;
-}
-
 uint64_t log_start(const struct log *l)
 {
     return l->meta.state.start;

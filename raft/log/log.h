@@ -94,8 +94,6 @@ const char *log_read_error(const struct log *l);
  * index may be LOG_INDEX_UNKNOWN. The value survives restarts. */
 struct log_id log_lost(const struct log *l);
 
-/* Had nothing been stored before log_open()? Then term, vote, first and last are 0, 0, 1, 0. */
-bool log_is_new(const struct log *l);
 /* Start number of this process: 1 for the first log_open() of a directory, one more for each, above past_start; durable
  * before open returns. A start that met nobody (log_met()) is begun again: the next one has its number, and its lot. So
  * an old copy of a directory cannot count past what others know of the directory it was. */

@@ -43,7 +43,7 @@ struct log {
     struct terms terms;
     struct cache cache;
     struct spares spares;
-    bool is_new, failed, closing, has_truncated_file;
+    bool failed, closing, has_truncated_file;
     uint16_t lot;
     char damage[256]; /* log_damage() */
 

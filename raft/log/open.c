@@ -244,7 +244,6 @@ static int start_watermark(struct log *l, const struct meta_state *state)
 static int count_start(struct log *l, char error[256])
 {
     struct meta_state state = l->meta.state;
-    l->is_new = state.term == 0 && state.vote == 0 && l->terms.last == 0;
     bool past = state.start < l->options.past_start;
     if (past)
         state.start = l->options.past_start;

@@ -8,6 +8,7 @@
 #include "store/text/number.h"
 #include "tests/fuzz/fuzz_reply.h"
 #include "tests/fuzz/fuzz_store.h"
+#include "tests/support/store_read.h"
 
 #define REQUESTS_MAX 128
 #define WALL_MS 1700000000000

@@ -6,6 +6,7 @@
 #include "tests/fuzz/driver.h"
 #include "tests/fuzz/examples.h"
 #include "tests/fuzz/fuzz_store.h"
+#include "tests/support/store_read.h"
 
 #define BATCHES_MAX 12
 #define COMMANDS_MAX 12

@@ -186,7 +186,9 @@ static void forward_some(struct fuzz_input *in)
     size_t n = some_commands(in, &b);
     batch_set_count(b.base, (uint32_t)(n + (fuzz_take(in, 1) == 255)));
     uint8_t *copy = fuzz_copy(b.base, b.len);
-    requests_receive(q, 2, PEER_FORWARD, bytes_at(copy, b.len); free(copy); buf_release(&b));
+    requests_receive(q, 2, PEER_FORWARD, bytes_at(copy, b.len));
+    free(copy);
+    buf_release(&b);
 }
 
 static void ask_reads(struct fuzz_input *in)
@@ -202,7 +204,9 @@ static void ask_reads(struct fuzz_input *in)
     memcpy(frame, head, 16);
     if (b.len > 0)
         memcpy(frame + 16, b.base, b.len);
-    requests_receive(q, 2, PEER_READS, bytes_at(frame, 16 + b.len); free(frame); buf_release(&b));
+    requests_receive(q, 2, PEER_READS, bytes_at(frame, 16 + b.len));
+    free(frame);
+    buf_release(&b);
 }
 
 static void answer_some(struct fuzz_input *in, uint8_t kind)
@@ -217,8 +221,9 @@ static void answer_some(struct fuzz_input *in, uint8_t kind)
     memcpy(frame, head, 16);
     if (out.len > 0)
         memcpy(frame + 16, out.base, out.len);
-    requests_receive(q, 2 + fuzz_take(in, 1) % 2, kind, bytes_at(frame, 16 + out.len); free(frame);
-                     outcome_buf_release(&out));
+    requests_receive(q, 2 + fuzz_take(in, 1) % 2, kind, bytes_at(frame, 16 + out.len));
+    free(frame);
+    outcome_buf_release(&out);
 }
 
 static void raw_frame(struct fuzz_input *in, uint8_t kind, size_t head_numbers)
@@ -229,7 +234,8 @@ static void raw_frame(struct fuzz_input *in, uint8_t kind, size_t head_numbers)
     memcpy(frame + at, bytes, len);
     free(bytes);
     uint8_t *copy = fuzz_copy(frame, at + len);
-    requests_receive(q, 2, kind, bytes_at(copy, at + len); free(copy));
+    requests_receive(q, 2, kind, bytes_at(copy, at + len));
+    free(copy);
 }
 
 static void change_route(struct fuzz_input *in)

@@ -676,7 +676,6 @@ static void tear_down(struct sim_node *n)
     replica_stop(n->cluster->replica);
     while (replica_busy(n->cluster->replica)) /* One job's end may be the next one's beginning. */
         fakedisk_run_one(n->disk, IO_LANE_SPARE);
-    barriers_release(&n->cluster->barriers);
     requests_close(n->cluster->requests);
     listeners_release(&n->cluster->listeners);
     replica_close(n->cluster->replica);

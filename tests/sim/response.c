@@ -2,6 +2,7 @@
 #include "tests/sim/response.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/words.h"
+#include "tests/support/store_read.h"
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -3,6 +3,7 @@
 #pragma once
 #include "tests/support/leader_apply.h"
 #include "tests/support/store_fixture.h"
+#include "tests/support/store_read.h"
 #include <stdarg.h>
 
 #define COORD_CLOCK_START_MS 1000000

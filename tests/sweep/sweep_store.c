@@ -2,6 +2,7 @@
  * durable is there afterwards; and the log brings the rest, to the same state. */
 #include "tests/sweep/sweep.h"
 #include "tests/support/store_fixture.h"
+#include "tests/support/store_read.h"
 
 #define ENTRIES 12
 #define FLUSH_EVERY 3

@@ -9,6 +9,7 @@
 #include "tests/support/store_fixture.h"
 #include "tests/sweep/sweep.h"
 #include "node/server/commands/commands.h"
+#include "tests/support/store_read.h"
 
 #define WORDS_MAX 300
 #define FLUSH_EVERY 5

@@ -196,8 +196,6 @@ static void send_listens_to_all(void *ctx, const uint8_t *frame, size_t len)
 static void on_message(void *ctx, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len)
 {
     struct cluster *c = ctx;
-    if (kind == PEER_INDEX)
-        barriers_receive_index(&c->barriers, payload, len);
     if (kind == PEER_CHANGE || kind == PEER_CHANGE_ANSWER)
         member_changes_message(&c->member_changes, from, kind, payload, len);
     else if (kind == PEER_COMPARE || kind == PEER_COMPARED || kind == PEER_VERDICT)
@@ -244,7 +242,6 @@ static void on_read_ready(void *ctx, uint64_t ticket, bool ok)
 {
     struct cluster *c = ctx;
     member_changes_read_ready(&c->member_changes, ticket, ok);
-    barriers_read_ready(&c->barriers, ticket, ok);
     requests_read_ready(c->requests, ticket, ok);
 }
 
@@ -366,8 +363,7 @@ void cluster_flush(struct cluster *c)
     member_changes_flush(&c->member_changes);
     audience_tell(&c->listeners.audience, &c->listeners.pubsub, send_listens_to_all, c);
     replica_use_lease(c->replica, c->reads_by_lease && store_level(c->store) >= LEVEL_DATABASES);
-    barriers_poll(&c->barriers); /* After audience_tell(): a barrier also confirms that the leader has the counts. */
-    requests_flush(c->requests);
+    requests_flush(c->requests); /* After audience_tell(): a barrier also confirms that the leader has the counts. */
     replica_reads_flush(c->replica);
 }
 
@@ -643,7 +639,6 @@ int cluster_open(struct cluster *c, const struct cluster_options *o, char error[
         snprintf(error, 256, "out of memory");
         return NODE_EXIT_INTERNAL;
     }
-    c->barriers.requests = c->requests;
     open_member_changes(c, o);
     open_compare(c);
     c->levels.replica = c->replica;
@@ -659,7 +654,6 @@ int cluster_open(struct cluster *c, const struct cluster_options *o, char error[
 void cluster_close(struct cluster *c)
 {
     zone_watch_reset(&c->zone_watch);
-    barriers_release(&c->barriers);
     requests_close(c->requests);
     listeners_release(&c->listeners);
     replica_close(c->replica);

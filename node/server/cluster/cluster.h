@@ -86,7 +86,6 @@ struct cluster {
     struct requests_owner for_requests;
     struct listeners listeners;
     struct member_changes member_changes;
-    struct barriers barriers;
     struct promotion promotion;
     struct levels levels;
     bool reads_by_lease;

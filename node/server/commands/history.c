@@ -167,7 +167,7 @@ static const char *take_question(const struct call *call, const struct history *
     return take_options(call, w);
 }
 
-struct history_query *history_query_begin(const struct call *call, struct history *h, struct barriers *barriers,
+struct history_query *history_query_begin(const struct call *call, struct history *h, struct requests *requests,
                                           uint64_t *ret_block_ms)
 {
     struct history_query *w = malloc(sizeof *w + call->args[1].len);
@@ -176,7 +176,7 @@ struct history_query *history_query_begin(const struct call *call, struct histor
         resp_error(call->out, wrong);
     else if (!history_query_answer(w, h, call->out, w->block_ms < 0 || call->in_exec)) {
         if (is_ahead(w, h))
-            barrier_begin(barriers, &w->barrier, UINT64_MAX, barrier_passed);
+            barrier_begin(requests, &w->barrier, UINT64_MAX, barrier_passed);
         *ret_block_ms = (uint64_t)w->block_ms;
         return w;
     }
@@ -234,7 +234,7 @@ static void run_history(struct call *call)
         run_isolated(call, h);
         return;
     }
-    struct history_query *w = history_query_begin(call, h, node_barriers(call->node), &block_ms);
+    struct history_query *w = history_query_begin(call, h, node_requests(call->node), &block_ms);
     if (w == NULL)
         return;
     w->watcher.wake = wake;

@@ -3,12 +3,12 @@
 #include "node/server/events/history.h"
 #include "node/resp/resp.h"
 
-struct barriers;
+struct requests;
 struct call;
 struct history_query;
 
 /* Replies and returns NULL, or returns a query that waits for *ret_block_ms (0: forever). */
-struct history_query *history_query_begin(const struct call *call, struct history *h, struct barriers *barriers,
+struct history_query *history_query_begin(const struct call *call, struct history *h, struct requests *requests,
                                           uint64_t *ret_block_ms);
 /* Answer if there is something to say, or it has to be said now. False: it goes on waiting. */
 bool history_query_answer(struct history_query *w, struct history *h, struct buf *out, bool now);

@@ -82,14 +82,14 @@ static void begin_before(struct conn *c, enum need need)
 {
     uint64_t timeout_ms = need == NEED_BRIEF ? CATCH_UP_BRIEF_MS : conn_timeout_ms(c);
     c->catch_up.covered_bytes = c->input.unrun_bytes;
-    barrier_begin(node_barriers(c->node), &c->catch_up.before, conn_now_ms(c) + timeout_ms, before_ended);
+    barrier_begin(c->pipeline.requests, &c->catch_up.before, conn_now_ms(c) + timeout_ms, before_ended);
 }
 
 enum catch_up_verdict catch_up_request(struct conn *c, const struct command_row *row)
 {
     struct catch_up *u = &c->catch_up;
     enum need need = need_of_request(c, row);
-    if (need == NEED_NOTHING || (need == NEED_BRIEF && !barriers_ask_leader(node_barriers(c->node))))
+    if (need == NEED_NOTHING || (need == NEED_BRIEF && !barriers_ask_leader(c->pipeline.requests)))
         return CATCH_UP_RUN;
     if (u->covered_bytes == 0 && !u->has_failed)
         begin_before(c, need);
@@ -129,11 +129,11 @@ bool catch_up_finish(struct conn *c)
     c->subscriptions.has_changed = false;
     if (c->tracker != NULL)
         c->tracker->has_written = false;
-    struct barriers *barriers = node_barriers(c->node);
-    if (c->life != CONN_OPEN || (has_written ? barriers_on_leader(barriers) : !barriers_ask_leader(barriers)))
+    struct requests *q = c->pipeline.requests;
+    if (c->life != CONN_OPEN || (has_written ? barriers_on_leader(q) : !barriers_ask_leader(q)))
         return false;
     barrier_cancel(&c->catch_up.after);
-    barrier_begin(barriers, &c->catch_up.after, conn_now_ms(c) + CATCH_UP_BRIEF_MS, after_ended);
+    barrier_begin(q, &c->catch_up.after, conn_now_ms(c) + CATCH_UP_BRIEF_MS, after_ended);
     return true;
 }
 

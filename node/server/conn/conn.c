@@ -8,9 +8,9 @@
 #include "node/server/events/listeners.h"
 #include "node/server/logging/log.h"
 #include "node/server/member/node.h"
+#include "raft/link/link.h"
 #include "store/base/pulse.h"
 #include <assert.h>
-#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
@@ -28,11 +28,6 @@
 struct conn_facts *conn_facts(struct conn *c)
 {
     return &c->facts;
-}
-
-struct server *conn_server(const struct conn *c)
-{
-    return c->server;
 }
 
 const struct pipeline *conn_pipeline(const struct conn *c)
@@ -80,7 +75,7 @@ bool conn_has_unread_input(const struct conn *c)
 /* In Redis's fields; those of things there are none of are zero. `node` stays last, as programs may expect. */
 static int describe(struct conn *c, const char *more_fields, char *line, size_t cap)
 {
-    struct server *s = conn_server(c);
+    struct server *s = c->server;
     const struct conn_facts *f = conn_facts(c);
     uint64_t now = uv_now(server_loop(s));
     char flags[16];
@@ -102,7 +97,7 @@ static int describe(struct conn *c, const char *more_fields, char *line, size_t 
         c->tx.queueing ? (long)c->tx.n_commands : -1, in, in_cap - in, c->tx.bytes, out_cap, out_cap, out,
         in_cap + out_cap, f->last_row != NULL ? f->last_row->name : "NULL", login_user(c),
         (long long)tracker_redirect_id(c), f->proto, f->lib_name, f->lib_version, (unsigned long long)f->commands,
-        more_fields, (unsigned long long)server_node_id(s));
+        more_fields, (unsigned long long)s->node_id);
 }
 
 int conn_describe(struct conn *c, char *line, size_t cap)
@@ -228,29 +223,15 @@ void conn_finish(struct conn *c, const char *why)
     conn_close_because(c, why);
 }
 
-static void address_text(char *text, size_t cap, const struct sockaddr_storage *sa)
-{
-    char host[INET6_ADDRSTRLEN] = "?";
-    if (sa->ss_family == AF_INET6) {
-        const struct sockaddr_in6 *in6 = (const struct sockaddr_in6 *)sa;
-        uv_ip6_name(in6, host, sizeof host);
-        snprintf(text, cap, "[%s]:%u", host, ntohs(in6->sin6_port));
-    } else {
-        const struct sockaddr_in *in4 = (const struct sockaddr_in *)sa;
-        uv_ip4_name(in4, host, sizeof host);
-        snprintf(text, cap, "%s:%u", host, ntohs(in4->sin_port));
-    }
-}
-
 static void note_addresses(struct conn *c)
 {
     struct sockaddr_storage sa = {.ss_family = AF_INET};
     int len = sizeof sa;
     uv_tcp_getpeername(&c->tcp, (struct sockaddr *)&sa, &len);
-    address_text(c->facts.address, sizeof c->facts.address, &sa);
+    link_address_name(&sa, c->facts.address);
     len = sizeof sa;
     uv_tcp_getsockname(&c->tcp, (struct sockaddr *)&sa, &len);
-    address_text(c->facts.local_address, sizeof c->facts.local_address, &sa);
+    link_address_name(&sa, c->facts.local_address);
 }
 
 static struct conn *conn_make(struct server *s)
@@ -340,8 +321,8 @@ struct conn *conn_open_owned(struct server *s, const struct sockaddr_storage *re
     if (c == NULL)
         return NULL;
     server_stats(s)->connections++;
-    address_text(c->facts.address, sizeof c->facts.address, remote);
-    address_text(c->facts.local_address, sizeof c->facts.local_address, local);
+    link_address_name(remote, c->facts.address);
+    link_address_name(local, c->facts.local_address);
     refuse_when_full(c);
     if (c->life != CONN_OPEN) {
         conn_close_because(c, "max_clients is reached");

@@ -56,7 +56,6 @@ extern const struct conn_calls conn_calls;
 /* Take the next connection off the listener. UV_ENOMEM: it is still there. */
 int conn_accept(struct server *s, uv_stream_t *listener, bool tls_only);
 struct conn_facts *conn_facts(struct conn *c);
-struct server *conn_server(const struct conn *c);
 /* Its line of CLIENT LIST, as snprintf() writes. */
 int conn_describe(struct conn *c, char *line, size_t cap);
 /* The same, appended with its newline. */

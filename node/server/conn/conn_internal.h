@@ -57,7 +57,7 @@ struct conn {
     struct server *server; /* Not to be touched once CLOSED. */
     struct node *node;
     struct conn_owner *owner; /* Of an open in-process connection; otherwise NULL. */
-    struct server_link link;
+    struct server_links links;
     struct conn_facts facts;
     unsigned refs; /* One each for the open handle, a pipeline that is not empty, and the dirty list. */
     enum conn_life life;
@@ -68,7 +68,6 @@ struct conn {
     enum conn_wire wire;
     struct tls_stream *tls; /* From the first byte of a handshake on. */
     uint64_t handshake_until_ms;
-    struct conn *handshake_prev, *handshake_next; /* In struct server_handshakes. */
 
     struct conn_input input;
     struct resp_parser parser;

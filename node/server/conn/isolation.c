@@ -92,7 +92,7 @@ static void suspect(struct server *s, const struct node_status *status, bool is_
     bool may_be_busy = is_ready || (is_connected && !i->has_applied && any_peer_replies(status));
     set_isolated(i, is_overdue(server_config(s), may_be_busy && !i->is_isolated ? i->counted_ms / 2 : i->counted_ms));
     if (!barrier_is_waiting(&i->probe))
-        barrier_begin(node_barriers(server_node(s)), &i->probe, UINT64_MAX, NULL);
+        barrier_begin(node_requests(server_node(s)), &i->probe, UINT64_MAX, NULL);
     if (i->is_isolated)
         disconnect_clients(s, may_be_busy);
 }

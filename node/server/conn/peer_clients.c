@@ -3,7 +3,7 @@
  * A listing can have megabytes, and a thousand workers may ask for it at once. So each peer is asked for one listing at
  * a time, unfiltered, and the answer serves all commands whose tickets are not newer than the request's. A command that
  * arrived later causes the next request, so it never gets a listing that was made before it was sent. */
-#include "node/server/conn/server_internal.h"
+#include "node/server/conn/conn_internal.h"
 #include "node/server/conn/peer_clients.h"
 #include "node/server/member/peers/client_frames.h"
 #include "store/base/little.h"
@@ -205,7 +205,7 @@ static void free_query(void *ctx)
 
 bool peer_clients_ask(const struct client_query *q, struct client_result *own, peer_clients_reply reply)
 {
-    struct peer_clients *p = &conn_server(q->caller)->peer_clients;
+    struct peer_clients *p = &q->caller->server->peer_clients;
     uint64_t peers[NODE_MEMBERS_MAX];
     size_t n_peers = node_client_peers(server_node(p->server), peers);
     struct peer_query *w = n_peers > 0 ? malloc(sizeof *w + q->n_ids * sizeof *q->ids) : NULL;

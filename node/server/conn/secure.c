@@ -20,39 +20,23 @@
 /* The 0.2 command line recognizes this error by the words "TLS only". */
 #define REPLY_TLS_ONLY "NOAUTH this port accepts TLS only"
 
-static void handshakes_remove(struct server_handshakes *all, struct conn *c)
-{
-    *(c->handshake_prev != NULL ? &c->handshake_prev->handshake_next : &all->first) = c->handshake_next;
-    *(c->handshake_next != NULL ? &c->handshake_next->handshake_prev : &all->last) = c->handshake_prev;
-    all->n--;
-}
-
-static void handshakes_append(struct server_handshakes *all, struct conn *c)
-{
-    c->handshake_prev = all->last;
-    c->handshake_next = NULL;
-    *(all->last != NULL ? &all->last->handshake_next : &all->first) = c;
-    all->last = c;
-    all->n++;
-}
-
 /* Setting WIRE_HANDSHAKE again moves the connection to the end of the list. */
 static void set_wire(struct conn *c, enum conn_wire wire)
 {
     if (c->wire == WIRE_HANDSHAKE)
-        handshakes_remove(&c->server->handshakes, c);
+        TAILQ_REMOVE(&c->server->handshakes, c, links.handshake);
     if (wire == WIRE_HANDSHAKE)
-        handshakes_append(&c->server->handshakes, c);
+        TAILQ_INSERT_TAIL(&c->server->handshakes, c, links.handshake);
+    c->server->n_handshakes += (wire == WIRE_HANDSHAKE) - (c->wire == WIRE_HANDSHAKE);
     c->wire = wire;
 }
 
 static void note_failure(struct conn *c, const char *why)
 {
-    struct server_handshakes *all = &c->server->handshakes;
     server_stats(c->server)->tls_failures++;
-    if (conn_now_ms(c) - all->warned_ms < WARN_MS)
+    if (conn_now_ms(c) - c->server->handshake_warned_ms < WARN_MS)
         return;
-    all->warned_ms = conn_now_ms(c);
+    c->server->handshake_warned_ms = conn_now_ms(c);
     log_warning("client %s disconnected: %s", c->facts.address, why);
 }
 
@@ -123,12 +107,11 @@ void conn_secure_end(struct conn *c)
  * handshakes that progress would let none finish. */
 static void await_handshake(struct conn *c)
 {
-    struct server_handshakes *all = &c->server->handshakes;
     set_wire(c, WIRE_HANDSHAKE);
     c->handshake_until_ms = conn_now_ms(c) + HANDSHAKE_MS;
-    if (all->n > HANDSHAKES_MAX)
-        give_up(conn_has_unread_input(all->first) ? c : all->first,
-                "too many TLS handshakes are in progress (limit: 1024)");
+    struct conn *oldest = TAILQ_FIRST(&c->server->handshakes);
+    if (c->server->n_handshakes > HANDSHAKES_MAX)
+        give_up(conn_has_unread_input(oldest) ? c : oldest, "too many TLS handshakes are in progress (limit: 1024)");
 }
 
 void conn_secure_begin(struct conn *c, bool tls_only)
@@ -147,7 +130,7 @@ void conn_secure_cron(struct conn *c, uint64_t now_ms)
 
 bool conn_secure_may_read(struct conn *c)
 {
-    return c->wire == WIRE_TLS || c->server->handshakes.reads < HANDSHAKE_READS_MAX;
+    return c->wire == WIRE_TLS || c->server->handshake_reads < HANDSHAKE_READS_MAX;
 }
 
 static void begin_plain(struct conn *c, const char *bytes, size_t len)
@@ -179,7 +162,7 @@ static void decipher(struct conn *c, const char *bytes, size_t len)
 {
     char record[TLS_RECORD_BYTES];
     long n = 0;
-    c->server->handshakes.reads += c->wire == WIRE_HANDSHAKE;
+    c->server->handshake_reads += c->wire == WIRE_HANDSHAKE;
     tls_stream_feed(c->tls, bytes, len);
     while (c->life != CONN_CLOSED && (n = tls_stream_read(c->tls, record, sizeof record)) > 0)
         conn_take_input(c, record, (size_t)n);

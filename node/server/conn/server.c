@@ -26,6 +26,7 @@ int server_open(uv_loop_t *loop, struct node *node, const struct config *config,
     s->node_id = node_config(node)->node_id;
     s->next_id = server_first_id(s->node_id);
     TAILQ_INIT(&s->conns);
+    TAILQ_INIT(&s->handshakes);
     s->wakeup_ms = UINT64_MAX;
     s->started_ms = uv_now(loop);
     s->started_wall_s = clock_wall_ms() / 1000;
@@ -156,11 +157,6 @@ uint64_t server_started_ms(const struct server *s)
 int64_t server_started_wall_s(const struct server *s)
 {
     return s->started_wall_s;
-}
-
-uint64_t server_node_id(const struct server *s)
-{
-    return s->node_id;
 }
 
 struct denials *server_denials(struct server *s)

@@ -5,10 +5,8 @@
 #include "node/server/conn/isolation.h"
 #include "node/server/dispatch/error_codes.h"
 #include "node/server/dispatch/rights.h"
-#include "store/base/min_heap.h"
 #include "node/resp/resp.h"
 #include "node/settings/config.h"
-#include <sys/queue.h>
 #include <uv.h>
 
 struct server;
@@ -73,7 +71,6 @@ bool server_is_unprotected(struct server *s);
 #define SERVER_UNPROTECTED "accepts connections from other machines without a password"
 uint64_t server_started_ms(const struct server *s); /* loop clock */
 int64_t server_started_wall_s(const struct server *s);
-uint64_t server_node_id(const struct server *s);
 /* Has this node given the id to a connection? No two nodes give out the same id. */
 bool server_gave_id(const struct server *s, uint64_t id);
 size_t server_n_clients(const struct server *s);
@@ -95,45 +92,6 @@ void server_look_for_room(struct server *s);
 /* SHUTDOWN. */
 void server_request_shutdown(struct server *s);
 
-/* ---- For conn.c ---- */
-
-/* The links by which the server holds a connection. */
-struct server_link {
-    struct conn *conn; /* The owner of this link. */
-    TAILQ_ENTRY(server_link) all;
-    SLIST_ENTRY(server_link) dirty;  /* See server_mark_dirty(). */
-    LIST_ENTRY(server_link) blocked; /* See server_add_blocked(). */
-    struct min_heap_link sleep;      /* Replaces `blocked` while the connection sleeps. */
-    LIST_ENTRY(server_link) poll;    /* See server_keep_poll(). */
-    bool is_dirty, is_blocked, is_asleep, is_poll;
-};
-
-struct server_handshakes {
-    struct conn *first, *last; /* Those under way, the one that has been silent for longest first. */
-    unsigned n;                /* Under way. */
-    unsigned reads;            /* For them, in this turn of the loop. */
-    uint64_t warned_ms;
-};
-
-/* Attach and detach; the id is fresh. After server_remove_conn() the connection's handle still has to close, and then
- * server_conn_gone() is the connection's last call of the server. */
-uint64_t server_add_conn(struct server *s, struct conn *c);
-void server_remove_conn(struct server *s, struct conn *c);
-void server_conn_gone(struct server *s);
-/* A poll connection that must be closed to make room; NULL when there is none. */
-struct conn *server_surplus_poll(const struct server *s);
-/* The oldest open connection that has yet to finish its TLS handshake or to log in; NULL when there is none. */
-struct conn *server_oldest_unauthenticated(struct server *s);
-/* Visit the connection by conn_tick() at the end of this loop iteration. */
-void server_mark_dirty(struct server *s, struct conn *c);
-/* Visit it in every iteration by conn_check_blocked(), and at the latest at deadline_ms (UINT64_MAX: no deadline). */
-void server_add_blocked(struct server *s, struct conn *c, uint64_t deadline_ms);
-void server_remove_blocked(struct server *s, struct conn *c);
-/* Do not visit this blocked connection until until_ms, or until server_wake_blocked(). */
-void server_sleep_blocked(struct server *s, struct conn *c, uint64_t until_ms);
-void server_wake_blocked(struct server *s, struct conn *c);
-/* Is a command of this kind held back by CLIENT PAUSE? */
-bool server_is_paused(struct server *s, bool is_write);
 /* The resp_limits and the slow log follow from the settings: call after changing one. */
 void server_apply_limits(struct server *s);
 struct slow;

@@ -25,20 +25,17 @@ size_t server_n_clients(const struct server *s)
 
 struct conn *server_first_conn(const struct server *s)
 {
-    return TAILQ_EMPTY(&s->conns) ? NULL : TAILQ_FIRST(&s->conns)->conn;
+    return TAILQ_FIRST(&s->conns);
 }
 
 struct conn *server_next_conn(const struct conn *c)
 {
-    const struct server_link *next = TAILQ_NEXT(&c->link, all);
-    return next != NULL ? next->conn : NULL;
+    return TAILQ_NEXT(c, links.all);
 }
 
 uint64_t server_add_conn(struct server *s, struct conn *c)
 {
-    struct server_link *link = &c->link;
-    link->conn = c;
-    TAILQ_INSERT_TAIL(&s->conns, link, all);
+    TAILQ_INSERT_TAIL(&s->conns, c, links.all);
     if (s->unchecked == NULL)
         s->unchecked = c;
     s->n_conns++;
@@ -48,13 +45,12 @@ uint64_t server_add_conn(struct server *s, struct conn *c)
 
 void server_remove_conn(struct server *s, struct conn *c)
 {
-    struct server_link *link = &c->link;
     server_remove_blocked(s, c);
-    if (link->is_poll)
-        LIST_REMOVE(link, poll);
+    if (c->links.is_poll)
+        LIST_REMOVE(c, links.poll);
     if (s->unchecked == c)
         s->unchecked = server_next_conn(c);
-    TAILQ_REMOVE(&s->conns, link, all); /* The link keeps its successor, so a walk of the list can continue. */
+    TAILQ_REMOVE(&s->conns, c, links.all); /* The link keeps its successor, so a walk of the list can continue. */
     s->n_conns--;
 }
 
@@ -67,8 +63,8 @@ struct conn *server_oldest_unauthenticated(struct server *s)
 
 bool server_has_newcomer(const struct server *s)
 {
-    const struct server_link *last = TAILQ_LAST(&s->conns, server_links);
-    return last != NULL && uv_now(s->loop) < conn_facts(last->conn)->created_ms + NEWCOMER_MS;
+    const struct conn *last = TAILQ_LAST(&s->conns, conn_list);
+    return last != NULL && uv_now(s->loop) < last->facts.created_ms + NEWCOMER_MS;
 }
 
 /* ---- Connections that only poll for the members ---- */
@@ -80,23 +76,22 @@ static bool has_room_for_polls(const struct server *s)
 
 bool server_keep_poll(struct server *s, struct conn *c)
 {
-    struct server_link *link = &c->link;
-    if (!link->is_poll && c->life == CONN_OPEN) {
-        link->is_poll = true;
-        LIST_INSERT_HEAD(&s->polls, link, poll);
+    if (!c->links.is_poll && c->life == CONN_OPEN) {
+        c->links.is_poll = true;
+        LIST_INSERT_HEAD(&s->polls, c, links.poll);
     }
     return has_room_for_polls(s);
 }
 
 struct conn *server_surplus_poll(const struct server *s)
 {
-    return has_room_for_polls(s) || LIST_EMPTY(&s->polls) ? NULL : LIST_FIRST(&s->polls)->conn;
+    return has_room_for_polls(s) ? NULL : LIST_FIRST(&s->polls);
 }
 
 /* A client polls again at once when its connection closes. The old nodes may be gone before its next regular poll. */
 void server_announce_new_member(struct server *s)
 {
     while (s->newest_peer != node_newest_peer(s->node) && !LIST_EMPTY(&s->polls))
-        conn_finish(LIST_FIRST(&s->polls)->conn, "the cluster has a new member");
+        conn_finish(LIST_FIRST(&s->polls), "the cluster has a new member");
     s->newest_peer = node_newest_peer(s->node);
 }

@@ -6,8 +6,19 @@
 #include "node/server/conn/peer_clients.h"
 #include "node/server/conn/server.h"
 #include "node/server/conn/slow.h"
+#include "store/base/min_heap.h"
+#include <sys/queue.h>
 
 enum { LISTENER_MAIN, LISTENER_TLS, LISTENERS_N };
+
+/* The links by which the server's lists hold a connection. */
+struct server_links {
+    TAILQ_ENTRY(conn) all, handshake;
+    SLIST_ENTRY(conn) dirty;
+    LIST_ENTRY(conn) blocked, poll;
+    struct min_heap_link sleep; /* Replaces `blocked` while the connection sleeps. */
+    bool is_dirty, is_blocked, is_asleep, is_poll;
+};
 
 struct server {
     /* server.c: opening, closing and the settings */
@@ -32,14 +43,14 @@ struct server {
     uint64_t accept_warned_ms;
 
     /* server_clients.c */
-    TAILQ_HEAD(server_links, server_link) conns;
-    LIST_HEAD(, server_link) polls;
+    TAILQ_HEAD(conn_list, conn) conns;
+    LIST_HEAD(, conn) polls;
     struct conn *unchecked; /* All connections before this one have authenticated or are closing. */
     size_t n_conns;
     uint64_t next_id, newest_peer;
 
     /* server_waits.c. A blocked connection is either in `blocked` or in `sleepers`. */
-    LIST_HEAD(, server_link) blocked;
+    LIST_HEAD(, conn) blocked;
     struct min_heap sleepers;
     size_t n_blocked;
     uint64_t pause_until_ms; /* 0: not paused. */
@@ -49,14 +60,18 @@ struct server {
     uv_timer_t wakeup;
 
     /* server_loop.c */
-    SLIST_HEAD(, server_link) dirty;
+    SLIST_HEAD(, conn) dirty;
     uv_prepare_t prepare;
     uv_idle_t idle;
     uv_timer_t cron;
 
+    /* secure.c */
+    struct conn_list handshakes;       /* The one that has been silent for longest is first. */
+    int n_handshakes, handshake_reads; /* The reads are those of this iteration. */
+    uint64_t handshake_warned_ms;
+
     /* The state of other files */
     struct server_stats stats;
-    struct server_handshakes handshakes;
     struct job_census *census;
     struct slow slow;
     struct denials denials;
@@ -81,3 +96,22 @@ void server_start_loop(struct server *s);
 void server_stop_loop(struct server *s);
 /* The next poll of the event loop returns immediately. */
 void server_keep_awake(struct server *s);
+/* Attach and detach; the id is fresh. After server_remove_conn() the connection's handle still has to close, and then
+ * server_conn_gone() is the connection's last call of the server. */
+uint64_t server_add_conn(struct server *s, struct conn *c);
+void server_remove_conn(struct server *s, struct conn *c);
+void server_conn_gone(struct server *s);
+/* A poll connection that must be closed to make room; NULL when there is none. */
+struct conn *server_surplus_poll(const struct server *s);
+/* The oldest open connection that has yet to finish its TLS handshake or to log in; NULL when there is none. */
+struct conn *server_oldest_unauthenticated(struct server *s);
+/* Visit the connection by conn_tick() at the end of this loop iteration. */
+void server_mark_dirty(struct server *s, struct conn *c);
+/* Visit it in every iteration by conn_check_blocked(), and at the latest at deadline_ms (UINT64_MAX: no deadline). */
+void server_add_blocked(struct server *s, struct conn *c, uint64_t deadline_ms);
+void server_remove_blocked(struct server *s, struct conn *c);
+/* Do not visit this blocked connection until until_ms, or until server_wake_blocked(). */
+void server_sleep_blocked(struct server *s, struct conn *c, uint64_t until_ms);
+void server_wake_blocked(struct server *s, struct conn *c);
+/* Is a command of this kind held back by CLIENT PAUSE? */
+bool server_is_paused(struct server *s, bool is_write);

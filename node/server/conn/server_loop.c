@@ -24,12 +24,11 @@ void server_keep_awake(struct server *s)
 
 void server_mark_dirty(struct server *s, struct conn *c)
 {
-    struct server_link *link = &c->link;
-    if (link->is_dirty)
+    if (c->links.is_dirty)
         return;
-    link->is_dirty = true;
-    link->conn = conn_ref(c);
-    SLIST_INSERT_HEAD(&s->dirty, link, dirty);
+    c->links.is_dirty = true;
+    conn_ref(c);
+    SLIST_INSERT_HEAD(&s->dirty, c, links.dirty);
     server_keep_awake(s);
 }
 
@@ -37,13 +36,13 @@ void server_mark_dirty(struct server *s, struct conn *c)
 static bool visit_dirty(struct server *s)
 {
     bool ran = false;
-    struct server_link *link = SLIST_FIRST(&s->dirty);
+    struct conn *c = SLIST_FIRST(&s->dirty);
     SLIST_INIT(&s->dirty);
-    for (struct server_link *next; link != NULL; link = next) {
-        next = SLIST_NEXT(link, dirty);
-        link->is_dirty = false;
-        ran |= !s->closing && conn_tick(link->conn);
-        conn_unref(link->conn);
+    for (struct conn *next; c != NULL; c = next) {
+        next = SLIST_NEXT(c, links.dirty);
+        c->links.is_dirty = false;
+        ran |= !s->closing && conn_tick(c);
+        conn_unref(c);
     }
     return ran;
 }
@@ -54,7 +53,7 @@ static void on_prepare(uv_prepare_t *handle)
     server_announce_new_member(s);
     login_watch(s, &s->logins);
     server_check_waits(s);
-    s->handshakes.reads = 0;
+    s->handshake_reads = 0;
     if (visit_dirty(s) || !SLIST_EMPTY(&s->dirty))
         server_keep_awake(s); /* Requests that ran just now may need another iteration to leave the node. */
     else

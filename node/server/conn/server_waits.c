@@ -22,52 +22,48 @@ static void wake_loop_at(struct server *s, uint64_t at_ms)
 
 /* ---- Blocked connections ---- */
 
-static void unlink_blocked(struct server *s, struct server_link *link)
+static void unlink_blocked(struct server *s, struct conn *c)
 {
-    if (link->is_asleep)
-        min_heap_remove(&s->sleepers, &link->sleep);
+    if (c->links.is_asleep)
+        min_heap_remove(&s->sleepers, &c->links.sleep);
     else
-        LIST_REMOVE(link, blocked);
-    link->is_asleep = false;
+        LIST_REMOVE(c, links.blocked);
+    c->links.is_asleep = false;
 }
 
 void server_add_blocked(struct server *s, struct conn *c, uint64_t deadline_ms)
 {
-    struct server_link *link = &c->link;
-    assert(!link->is_blocked);
-    link->is_blocked = true;
-    LIST_INSERT_HEAD(&s->blocked, link, blocked);
+    assert(!c->links.is_blocked);
+    c->links.is_blocked = true;
+    LIST_INSERT_HEAD(&s->blocked, c, links.blocked);
     s->n_blocked++;
     wake_loop_at(s, deadline_ms);
 }
 
 void server_remove_blocked(struct server *s, struct conn *c)
 {
-    struct server_link *link = &c->link;
-    if (!link->is_blocked)
+    if (!c->links.is_blocked)
         return;
-    link->is_blocked = false;
-    unlink_blocked(s, link);
+    c->links.is_blocked = false;
+    unlink_blocked(s, c);
     s->n_blocked--;
 }
 
 void server_sleep_blocked(struct server *s, struct conn *c, uint64_t until_ms)
 {
-    struct server_link *link = &c->link;
-    assert(link->is_blocked);
-    unlink_blocked(s, link);
-    link->is_asleep = true;
-    min_heap_add(&s->sleepers, &link->sleep, until_ms);
+    assert(c->links.is_blocked);
+    unlink_blocked(s, c);
+    c->links.is_asleep = true;
+    min_heap_add(&s->sleepers, &c->links.sleep, until_ms);
     wake_loop_at(s, until_ms);
 }
 
 void server_wake_blocked(struct server *s, struct conn *c)
 {
-    struct server_link *link = &c->link;
-    if (!link->is_asleep)
+    if (!c->links.is_asleep)
         return;
-    unlink_blocked(s, link);
-    LIST_INSERT_HEAD(&s->blocked, link, blocked);
+    unlink_blocked(s, c);
+    LIST_INSERT_HEAD(&s->blocked, c, links.blocked);
     server_keep_awake(s);
 }
 
@@ -118,8 +114,8 @@ void server_look_for_room(struct server *s)
 
 static void renew_wakeup(struct server *s)
 {
-    for (struct server_link *link = LIST_FIRST(&s->blocked); link != NULL; link = LIST_NEXT(link, blocked))
-        wake_loop_at(s, link->conn->wait.until_ms);
+    for (struct conn *c = LIST_FIRST(&s->blocked); c != NULL; c = LIST_NEXT(c, links.blocked))
+        wake_loop_at(s, c->wait.until_ms);
     wake_loop_at(s, min_heap_key(&s->sleepers));
     if (s->pause_until_ms != 0)
         wake_loop_at(s, s->pause_until_ms);
@@ -133,10 +129,10 @@ void server_check_waits(struct server *s)
         return;
     uint64_t now = uv_now(s->loop);
     for (struct min_heap_link *x; (x = min_heap_up_to(&s->sleepers, now)) != NULL;)
-        server_wake_blocked(s, min_heap_entry(x, struct server_link, sleep)->conn);
-    for (struct server_link *link = LIST_FIRST(&s->blocked), *next; link != NULL; link = next) {
-        next = LIST_NEXT(link, blocked);
-        conn_check_blocked(link->conn, now);
+        server_wake_blocked(s, min_heap_entry(x, struct conn, links.sleep));
+    for (struct conn *c = LIST_FIRST(&s->blocked), *next; c != NULL; c = next) {
+        next = LIST_NEXT(c, links.blocked);
+        conn_check_blocked(c, now);
     }
     if (s->pause_until_ms != 0 && now >= s->pause_until_ms)
         server_unpause(s);

@@ -348,5 +348,5 @@ void trackers_tick(struct server *s)
             wake(c);
     }
     if (tracking->n_clients > 0)
-        barrier_begin(node_barriers(server_node(s)), probe, UINT64_MAX, NULL);
+        barrier_begin(node_requests(server_node(s)), probe, UINT64_MAX, NULL);
 }

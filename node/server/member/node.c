@@ -12,11 +12,6 @@ struct requests *node_requests(const struct node *n)
     return n->cluster.requests;
 }
 
-struct barriers *node_barriers(struct node *n)
-{
-    return &n->cluster.barriers;
-}
-
 struct listeners *node_listeners(struct node *n)
 {
     return &n->cluster.listeners;

@@ -48,7 +48,6 @@ void node_on_script_query(struct node *n,
 
 struct requests *node_requests(const struct node *n);
 struct cluster *node_cluster(struct node *n);
-struct barriers *node_barriers(struct node *n);
 struct listeners *node_listeners(struct node *n);
 struct member_changes *node_member_changes(const struct node *n);
 const struct config *node_config(const struct node *n);

@@ -10,13 +10,6 @@ const char *phase_name(enum phase phase)
     return names[phase];
 }
 
-void phases_take(struct phases *p, enum phase phase, uint64_t us, uint64_t *left)
-{
-    uint64_t took = us < *left ? us : *left;
-    p->us[phase] += took;
-    *left -= took;
-}
-
 enum phase phases_longest(const struct phases *p)
 {
     unsigned longest = 0;

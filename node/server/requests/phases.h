@@ -19,7 +19,5 @@ struct phases {
 };
 
 const char *phase_name(enum phase phase);
-/* Take up to `us` out of *left for one of them. */
-void phases_take(struct phases *p, enum phase phase, uint64_t us, uint64_t *left);
 /* The one that took longest. */
 enum phase phases_longest(const struct phases *p);

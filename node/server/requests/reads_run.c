@@ -212,6 +212,7 @@ static void confirm(struct requests *q, uint64_t ticket)
 void requests_read_ready(struct requests *q, uint64_t ticket, bool ok)
 {
     struct reads *r = &q->reads;
+    barriers_read_ready(q, ticket, ok);
     if (ok) {
         confirm(q, ticket);
         reads_run(q);

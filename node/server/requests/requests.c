@@ -23,6 +23,7 @@ struct requests *requests_open(struct requests_owner *owner)
     TAILQ_INIT(&q->reads.ready.batches);
     STAILQ_INIT(&q->reads.of_peers);
     TAILQ_INIT(&q->long_reads.list);
+    TAILQ_INIT(&q->barriers.waiting);
     scheduler_init(&q->scheduler);
     blocked_init(q);
     return q;
@@ -48,6 +49,7 @@ void requests_close(struct requests *q)
 {
     if (q == NULL)
         return;
+    barriers_cancel_all(q);
     requests_stop(q);
     deadlines_fail_all(q);
     reply_to_rejected(q);
@@ -62,6 +64,7 @@ void requests_close(struct requests *q)
 
 void requests_flush(struct requests *q)
 {
+    barriers_poll(q);
     q->admission.is_log_full = replica_log_is_full(q->replica);
     reply_to_rejected(q);
     reads_run(q);
@@ -118,6 +121,7 @@ void requests_receive(struct requests *q, uint64_t from, uint8_t kind, struct by
         reads_receive_answers(q, from, frame);
         break;
     case PEER_INDEX:
+        barriers_receive_index(q, frame);
         reads_receive_index(q, from, frame);
         break;
     case PEER_EVENTS:

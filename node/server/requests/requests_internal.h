@@ -2,6 +2,7 @@
 #pragma once
 #include "node/server/events/listeners.h"
 #include "node/server/requests/admission.h"
+#include "node/server/requests/barriers.h"
 #include "node/server/requests/blocked.h"
 #include "node/server/requests/deadlines.h"
 #include "node/server/requests/deferral.h"
@@ -34,6 +35,7 @@ struct requests {
     struct proposer proposer;
     struct reads reads;
     struct long_reads long_reads;
+    struct barriers barriers;
     struct trace trace;
     struct requests_stats stats;
 };

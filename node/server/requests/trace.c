@@ -84,6 +84,14 @@ void trace_committed(struct requests *q, uint64_t index, uint64_t now_us)
 
 /* ---- The leader's part ---- */
 
+/* Moves up to `us` from *left to the phase. */
+static void phases_take(struct phases *p, enum phase phase, uint64_t us, uint64_t *left)
+{
+    uint64_t took = us < *left ? us : *left;
+    p->us[phase] += took;
+    *left -= took;
+}
+
 static void add_proposal(const struct requests *q, const struct traced_proposal *p, uint64_t now_us, bool has_failed,
                          struct phases *to)
 {

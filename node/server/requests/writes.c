@@ -178,8 +178,8 @@ static bool find_cut(struct bytes outcomes, struct cut *ret)
 static void requeue_after_cut(struct requests *q, struct batch *b, const struct cut *cut)
 {
     struct request *last = cut->n_run > 0 ? b->requests[cut->n_run - 1] : NULL;
-    q->writes.cut_seq = b->id;
     q->writes.next_seq = b->id + BATCH_CUT_SKIP + 1;
+    barriers_note_cut(q, b->id);
     scheduler_note_cut(q, cut->last_work == 0);
     batch_close_all(&q->writes.in_flight);
     batch_requeue(b, cut->n_run);
@@ -219,8 +219,8 @@ void writes_answer(struct requests *q, uint64_t seq, struct bytes outcomes, uint
 void writes_skip(struct requests *q, uint64_t seq)
 {
     if (q->writes.next_seq <= seq) { /* One of the batches was cut short. */
-        q->writes.cut_seq = seq - BATCH_CUT_SKIP;
         q->writes.next_seq = seq + 1;
+        barriers_note_cut(q, seq - BATCH_CUT_SKIP);
     }
     for (struct batch *b; (b = batch_first(&q->writes.in_flight)) != NULL && b->id <= seq; batch_close(b))
         batch_fail(b, REQUEST_UNKNOWN);

@@ -5,7 +5,6 @@
 struct writes {
     struct batch_list in_flight; /* Their sequence numbers are consecutive. */
     uint64_t next_seq;
-    uint64_t cut_seq;     /* The last batch that was cut short, or 0. The next BATCH_CUT_SKIP were never applied. */
     uint64_t commit_us;   /* How long the last batch took that was sent only once. */
     uint64_t answered_ms; /* When a batch last got its outcomes. */
 };

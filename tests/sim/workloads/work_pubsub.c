@@ -124,7 +124,7 @@ static void step(struct event *e)
     *(s->node < 0 ? &s->subscribe_order : &s->unsubscribe_order) = clients_order();
     s->node = node;
     s->is_calm = clients_are_calm(world.now_us) && members_count(node) && checks_caught_up(node);
-    barrier_begin(&n->cluster->barriers, &s->barrier, node_now_us(n) / 1000 + BARRIER_MS, barrier_ended);
+    barrier_begin(n->cluster->requests, &s->barrier, node_now_us(n) / 1000 + BARRIER_MS, barrier_ended);
     node_wants_turn(node);
 }
 

@@ -221,7 +221,7 @@ static void run_words(struct reader *r, int node, size_t n, const char *const *w
     struct call call = {.facts = &facts, .args = args, .n = n, .out = out, .proto = 2};
     uint64_t block_ms = 0;
     struct history_query *query =
-        history_query_begin(&call, history_at(node), &nodes[node].cluster->barriers, &block_ms);
+        history_query_begin(&call, history_at(node), nodes[node].cluster->requests, &block_ms);
     if (query != NULL) {
         r->query = query;
         r->until_us = world.now_us + block_ms * 1000;

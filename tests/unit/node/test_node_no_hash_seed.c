@@ -2,6 +2,7 @@
 #include "tests/support/job_words.h"
 #include "store/script/frozen/hash_seed.h"
 #include "tests/support/unit.h"
+#include "tests/support/store_read.h"
 
 __typeof__(hash_seed_set) __wrap_hash_seed_set;
 

@@ -44,7 +44,6 @@ TEST(ways_agree)
             size_t cut = len * 5 / 9;
             assert_int_equal(whole, crc32c(crc32c(7, bytes + from, cut), bytes + from + cut, len - cut));
         }
-    print_message("crc32c uses %s\n", crc32c_name());
 }
 
 int main(void)

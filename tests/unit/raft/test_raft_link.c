@@ -1,6 +1,6 @@
 /* test_raft_link.c - links between nodes of one loop on 127.0.0.1, and between a node and sockets that misbehave. */
 #include "tests/support/seed.h"
-#include "raft/link/link.h"
+#include "raft/link/link_internal.h"
 #include "raft/io/crc32c.h"
 #include "tests/support/chance.h"
 #include "tests/support/unit.h"
@@ -158,12 +158,19 @@ static int node_try(struct node *n, char error[256])
     return links_open(&n->options, error, &n->links);
 }
 
+static int port_of(const struct links *l)
+{
+    struct sockaddr_in6 address; /* The port has the same offset for IPv4. */
+    assert_int_equal(uv_tcp_getsockname(&l->listener, (struct sockaddr *)&address, &(int){sizeof address}), 0);
+    return ntohs(address.sin6_port);
+}
+
 static struct node *node_open(struct node *n)
 {
     char error[256] = "";
     if (node_try(n, error) != 0)
         fail_msg("%s", error);
-    n->port = links_port(n->links);
+    n->port = port_of(n->links);
     return n;
 }
 
@@ -962,7 +969,7 @@ TEST(any_address_is_listened_on)
     b->options.node_id = 2;
     b->options.listen = ":0";
     assert_int_equal(links_open(&b->options, error, &b->links), 0);
-    b->port = links_port(b->links);
+    b->port = port_of(b->links);
     node_peer(a, b);
     WAIT(a->ups == 1);
 }

@@ -36,7 +36,7 @@ TEST(new_directory)
 {
     struct logmodel *m = *state;
     assert_int_equal(logmodel_open(m), 0);
-    assert_true(log_is_new(m->l));
+    assert_int_equal(log_term(m->l), 0);
     assert_int_equal(log_start(m->l), 1);
     assert_int_equal(logmodel_meet(m), 0);
     assert_int_equal(log_first(m->l), 1);
@@ -44,12 +44,12 @@ TEST(new_directory)
     assert_int_equal(log_durable(m->l), 0);
     logmodel_close(m);
     assert_int_equal(logmodel_open(m), 0);
-    assert_true(log_is_new(m->l)); /* Nothing was stored but the start. */
+    assert_int_equal(log_term(m->l), 0); /* Nothing was stored but the start. */
     assert_int_equal(log_start(m->l), 2);
     assert_int_equal(logmodel_vote(m, 1, 3), 0);
     logmodel_close(m);
     assert_int_equal(logmodel_open(m), 0);
-    assert_false(log_is_new(m->l));
+    assert_int_equal(log_term(m->l), 1);
 }
 
 /* However often it is tried, it stays the same start until others know of it. */

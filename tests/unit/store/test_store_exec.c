@@ -3,6 +3,7 @@
 #include "tests/support/store_coord.h"
 #include "store/base/little.h"
 #include "tests/support/unit.h"
+#include "tests/support/store_read.h"
 
 /* ---- Making and running commands ---- */
 

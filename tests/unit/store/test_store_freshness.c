@@ -2,6 +2,7 @@
 #include "tests/support/store_fixture.h"
 #include "store/store_internal.h"
 #include "tests/support/unit.h"
+#include "tests/support/store_read.h"
 #include <semaphore.h>
 
 #define STEP_MS 100

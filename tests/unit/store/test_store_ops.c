@@ -5,6 +5,7 @@
 #include "store/base/work.h"
 #include "store/ops/op_table.h"
 #include "tests/support/unit.h"
+#include "tests/support/store_read.h"
 
 #define VALUE_BYTES_MAX 1000
 

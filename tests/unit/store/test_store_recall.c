@@ -2,6 +2,7 @@
  * that one does which was never closed. HOLDFAST_SEED=n begins with that seed. */
 #include "tests/support/store_fixture.h"
 #include "tests/support/unit.h"
+#include "tests/support/store_read.h"
 
 #define SEEDS 8
 #define ENTRIES 400

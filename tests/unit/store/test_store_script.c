@@ -7,6 +7,7 @@
 #include "store/store_internal.h"
 #include "tests/support/size.h"
 #include "tests/support/unit.h"
+#include "tests/support/store_read.h"
 #include <strings.h>
 
 /* ---- A host ---- */

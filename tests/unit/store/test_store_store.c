@@ -6,6 +6,7 @@
 #include "store/rows/vfs.h"
 #include "tests/support/size.h"
 #include "tests/support/unit.h"
+#include "tests/support/store_read.h"
 #include <sqlite3.h>
 
 struct fixture {

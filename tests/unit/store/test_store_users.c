@@ -2,6 +2,7 @@
 #include "tests/support/store_fixture.h"
 #include "store/base/little.h"
 #include "tests/support/unit.h"
+#include "tests/support/store_read.h"
 
 #define A "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
 #define B "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"

@@ -104,7 +104,7 @@ static bool is_confirmed(struct node *n, struct saver *s)
 {
     if (s->state == SAVER_ASKED) {
         barrier_cancel(&n->saver_barrier);
-        barrier_begin(&n->cluster.barriers, &n->saver_barrier, s->began_ms + SAVER_CONFIRM_MS, NULL);
+        barrier_begin(n->cluster.requests, &n->saver_barrier, s->began_ms + SAVER_CONFIRM_MS, NULL);
         s->state = SAVER_CONFIRMING;
     }
     return n->saver_barrier.has_passed && requests_may_serve(n->cluster.requests);
