@@ -116,9 +116,9 @@ module(node/server/member store/text store/codec store/rows store/files store/sc
 module(node/server/dispatch store/text store/codec raft/io node/resp node/settings node/server/requests lib_ssl)
 
 # client connections: I/O, request order, transactions, slow log, logins, audit log
-module(node/server/conn store/text store/codec store/ops store raft/io raft/net raft/tls node/resp node/settings
-  node/server/logging node/server/tls node/server/events node/server/requests node/server/cluster node/server/member
-  node/server/dispatch lib_uv lib_ssl lib_jansson lib_sockets)
+module(node/server/conn store/text store/codec store/ops store raft/io raft/net raft/tls raft/link node/resp
+  node/settings node/server/logging node/server/tls node/server/events node/server/requests node/server/cluster
+  node/server/member node/server/dispatch lib_uv lib_ssl lib_jansson lib_sockets)
 
 # `INFO`, metrics, the census of queues and schedules, the HTTP server
 module(node/server/monitor store store/jobs raft/io raft/net raft/tls node/resp node/settings node/server/logging

@@ -4,7 +4,7 @@
  * TRYAGAIN, LOADING, READONLY or MASTERDOWN, so those are sent only when the command was certainly not executed; nobody
  * re-sends UNKNOWN. Redis's own sentences are Redis 7.0's bytes. Those with % are formats for resp_errorf(). */
 #pragma once
-#include "node/server/events/waiter_calls.h"
+#include "node/server/requests/request.h"
 #include "node/server/requests/requests.h"
 #include "node/resp/resp.h"
 
