@@ -273,7 +273,7 @@ static void take_outcome(struct client *c, struct op *op, struct bytes outcome)
 static void take_failure(struct client *c, struct op *op, enum request_failure why)
 {
     struct buf text = {0};
-    if (why == REQUEST_UNKNOWN && !op->is_write && !c->conn->pipeline.sends_to_log)
+    if (why == REQUEST_UNKNOWN && !op->is_write && c->conn->pipeline.sent_path != PATH_LOG)
         fail("client %d was told that the outcome of a read is unknown", op->client);
     trace((uint64_t)op->client << 32 ^ (uint64_t)why);
     reply_failure(&text, requests_at(c->node), why);

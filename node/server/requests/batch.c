@@ -78,7 +78,7 @@ bool batch_add(struct batch *b, struct request *r)
         return false;
     r->batch = b;
     r->slot = b->n++;
-    r->pipeline->sends_to_log = b->is_write;
+    r->pipeline->sent_path = b->is_write ? PATH_LOG : r->path == PATH_STALE_READ ? PATH_STALE_READ : PATH_READ;
     b->requests[r->slot] = r;
     b->n_left++;
     b->bytes += r->command_len;

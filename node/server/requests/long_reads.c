@@ -2,6 +2,7 @@
 #include "node/server/requests/requests_internal.h"
 #include "store/base/work.h"
 #include "store/key_scan.h"
+#include <assert.h>
 
 #define RUN_US 5000
 #define SCANS_MAX 4        /* Reads in slices at once. Each may hold a reply of the maximum size. */
@@ -15,6 +16,7 @@ static bool runs_in_slices(const struct long_read *l)
 void long_reads_add(struct requests *q, struct request *r, uint64_t index)
 {
     struct long_read *l = &r->pipeline->long_read;
+    assert(l->request == NULL);
     pipeline_requeue_after(r);
     *l = (struct long_read){.request = r, .index = index};
     TAILQ_INSERT_TAIL(&q->long_reads.list, l, link);

@@ -30,10 +30,10 @@ struct pipeline {
     struct request *first, *last, *first_queued;
     size_t n, n_pending, n_sent;
     uint64_t n_submitted;
-    uint64_t answered_ms; /* When a request last got an outcome; 0: never. */
-    bool sends_to_log;    /* The SENT requests are in batches of writes, rather than of reads. */
-    bool is_deferred;     /* No QUEUED request is urgent (deferral.h). */
-    bool is_slow;         /* A command of this pipeline has recently used up the budget of a batch. */
+    uint64_t answered_ms;        /* When a request last got an outcome; 0: never. */
+    enum request_path sent_path; /* That of all SENT requests: PATH_LOG, PATH_READ or PATH_STALE_READ. */
+    bool is_deferred;            /* No QUEUED request is urgent (deferral.h). */
+    bool is_slow;                /* A command of this pipeline has recently used up the budget of a batch. */
     bool is_replying;
     struct long_read long_read;
 
@@ -57,6 +57,7 @@ bool pipeline_unblock(struct pipeline *p, bool with_error);
 /* Inside reply(): where the request's time went. */
 struct phases pipeline_phases(const struct request *r, const struct request_result *result);
 
+/* A blocking command counts from its arrival on, even before it is BLOCKED. */
 static inline bool pipeline_is_blocked(const struct pipeline *p)
 {
     return p->first != NULL && p->first->may_block;

@@ -26,21 +26,20 @@ static enum ready_queue write_queue(const struct pipeline *p, const struct reque
     return r->op == OP_SESSION_KEEPALIVE || p->calls == NULL ? READY_UPKEEP : READY_WRITES;
 }
 
-/* The log and the path of reads each keep their order, but a request on one could overtake a request on the other. */
+/* Each path keeps its order, but a request on one could overtake a request on another. */
 enum ready_queue policy_queue(const struct pipeline *p, bool is_careful)
 {
     const struct request *r = p->first_queued;
-    bool has_writes_in_flight = p->n_sent > 0 && p->sends_to_log,
-         has_reads_in_flight = p->n_sent > 0 && !p->sends_to_log;
     if (p->first != NULL && p->first->state == REQUEST_DONE)
         return READY_REPLIES;
     if (r == NULL || p->long_read.request != NULL)
         return READY_NONE;
-    if (r->path == PATH_LOG)
-        return has_reads_in_flight ? READY_NONE : write_queue(p, r, is_careful);
-    if (has_writes_in_flight)
-        return r->path == PATH_READ ? write_queue(p, r, is_careful) : READY_NONE;
-    return r->path == PATH_STALE_READ ? READY_STALE_READS : READY_READS;
+    enum request_path path = r->path == PATH_UNLOGGED_READ ? PATH_READ : r->path;
+    if (r->path == PATH_READ && p->n_sent > 0 && p->sent_path == PATH_LOG)
+        path = PATH_LOG;
+    if (p->n_sent > 0 && path != p->sent_path)
+        return READY_NONE;
+    return path == PATH_LOG ? write_queue(p, r, is_careful) : path == PATH_READ ? READY_READS : READY_STALE_READS;
 }
 
 bool policy_is_full(size_t n, size_t bytes, double command_us)

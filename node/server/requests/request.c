@@ -25,7 +25,8 @@ void request_check(const struct request *r)
     if (r->state != REQUEST_SENT)
         return;
     assert(r->batch->requests[r->slot] == r);
-    assert(r->batch->is_write == p->sends_to_log);
+    assert(r->batch->is_write == (p->sent_path == PATH_LOG));
+    assert((r->path == PATH_STALE_READ) == (p->sent_path == PATH_STALE_READ));
     assert(r->batch->is_write ? r->path == PATH_LOG || r->path == PATH_READ : r->path != PATH_LOG);
 }
 
@@ -38,7 +39,7 @@ static inline void count(const struct request *r, int64_t n)
     r->pipeline->n_pending += (size_t)n;
     r->pipeline->n_sent += r->state == REQUEST_SENT ? (size_t)n : 0;
     q->admission.pending_bytes += (size_t)n * (r->bytes.len + OVERHEAD_BYTES);
-    bool is_logged = r->state == REQUEST_SENT ? r->pipeline->sends_to_log : r->path == PATH_LOG;
+    bool is_logged = (r->state == REQUEST_SENT ? r->pipeline->sent_path : r->path) == PATH_LOG;
     if (r->pipeline != &q->own)
         *(is_logged ? &q->stats.pending_writes : &q->stats.pending_reads) += (uint64_t)n;
     if (r->state == REQUEST_QUEUED && r->path == PATH_LOG) {

@@ -7,7 +7,7 @@
 
 /* ---- Which requests ---- */
 
-enum in_flight { NOTHING, READS, LOGGED };
+enum in_flight { NOTHING, READS, STALE_READS, LOGGED };
 
 static enum ready_queue queue_of(enum request_path path, enum command_op op, enum in_flight before, bool is_careful)
 {
@@ -17,17 +17,19 @@ static enum ready_queue queue_of(enum request_path path, enum command_op op, enu
                                .first = &r,
                                .first_queued = &r,
                                .n_sent = before != NOTHING,
-                               .sends_to_log = before == LOGGED};
+                               .sent_path = before == LOGGED  ? PATH_LOG
+                                            : before == READS ? PATH_READ
+                                                              : PATH_STALE_READ};
     return policy_queue(&p, is_careful);
 }
 
 TEST(no_request_can_overtake_an_earlier_one)
 {
-    static const enum ready_queue want[][3] = {
-        [PATH_LOG] = {READY_WRITES, READY_NONE, READY_WRITES},
-        [PATH_READ] = {READY_READS, READY_READS, READY_WRITES},
-        [PATH_UNLOGGED_READ] = {READY_READS, READY_READS, READY_NONE},
-        [PATH_STALE_READ] = {READY_STALE_READS, READY_STALE_READS, READY_NONE},
+    static const enum ready_queue want[][4] = {
+        [PATH_LOG] = {READY_WRITES, READY_NONE, READY_NONE, READY_WRITES},
+        [PATH_READ] = {READY_READS, READY_READS, READY_NONE, READY_WRITES},
+        [PATH_UNLOGGED_READ] = {READY_READS, READY_READS, READY_NONE, READY_NONE},
+        [PATH_STALE_READ] = {READY_STALE_READS, READY_NONE, READY_STALE_READS, READY_NONE},
     };
     for (enum request_path path = PATH_LOG; path <= PATH_STALE_READ; path++)
         for (enum in_flight before = NOTHING; before <= LOGGED; before++)
