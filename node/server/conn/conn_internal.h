@@ -118,16 +118,16 @@ void conn_end_because(struct conn *c, const char *why);
 void conn_dismiss(struct conn *c, const char *why);
 
 /* input.c */
-/* Is there nothing that holds the next request back? */
+/* May the next request run now? */
 bool conn_may_run(struct conn *c);
-/* Run what its own buffer holds. */
+/* Runs the requests in the connection's own buffer. */
 void conn_run_own_input(struct conn *c);
 void conn_release_input(struct conn *c);
-/* Read on, or pause, as things stand now. */
+/* Starts or stops reading the socket, depending on whether there is room for more input. */
 void conn_update_reading(struct conn *c);
-/* Run or keep bytes that came. */
+/* Runs the requests in newly received bytes, and keeps the rest. */
 void conn_take_input(struct conn *c, const char *bytes, size_t len);
-/* No more will, for this reason of libuv's. */
+/* The input has ended. status is UV_EOF or another error of libuv. */
 void conn_input_ended(struct conn *c, ssize_t status);
 
 /* secure.c; all but the last two may close it. */
@@ -167,10 +167,10 @@ void conn_write_out(struct conn *c);
 void conn_message(struct conn *c, enum topic_kind kind, struct bytes topic, struct bytes channel, struct bytes message);
 
 /* wait.c */
-/* For so long it is neither sent anything nor are its requests run. */
+/* Pauses both its requests and its output. */
 void conn_delay(struct conn *c, unsigned ms);
 bool conn_is_delayed(struct conn *c);
 /* Ends the wait of a local command with an error, if that wait may end early. */
 void conn_fail_wait(struct conn *c, enum request_failure why);
-/* Whatever it waits for, nobody asks any more. */
+/* Drops the wait of a local command without a reply. */
 void conn_forget_wait(struct conn *c);

@@ -34,7 +34,7 @@ static bool is_held(struct conn *c)
     case HOLD_BARRIER:
         return barrier_is_waiting(&c->catch_up.before);
     case HOLD_RETRY:
-        server_look_for_room(c->server);
+        server_retry_held_soon(c->server);
         return conn_now_ms(c) < c->input.retry_ms;
     }
     return false;
@@ -205,7 +205,7 @@ void conn_input_ended(struct conn *c, ssize_t status)
         conn_cut_off(c, "out of memory for the input buffer");
         return;
     }
-    /* Nothing to be read any more; who waits is not there to be answered. */
+    /* A blocked client that stops sending counts as gone, so that it takes no lock or element. */
     if (status != UV_EOF || conn_is_waiting(c) || c->life == CONN_LINGERING) {
         conn_close_because(c, status == UV_EOF ? "the client closed the connection" : uv_strerror((int)status));
         return;

@@ -87,8 +87,6 @@ bool server_keep_poll(struct server *s, struct conn *c);
 /* CLIENT PAUSE: until the loop clock shows until_ms, connections hold back their writes, or all commands. */
 void server_pause(struct server *s, uint64_t until_ms, bool writes_only);
 void server_unpause(struct server *s);
-/* A connection is held back for a time, or until the state file has taken more: try it again soon. */
-void server_look_for_room(struct server *s);
 /* SHUTDOWN. */
 void server_request_shutdown(struct server *s);
 

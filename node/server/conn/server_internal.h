@@ -115,3 +115,5 @@ void server_sleep_blocked(struct server *s, struct conn *c, uint64_t until_ms);
 void server_wake_blocked(struct server *s, struct conn *c);
 /* Is a command of this kind held back by CLIENT PAUSE? */
 bool server_is_paused(struct server *s, bool is_write);
+/* Visits all connections again shortly, because one is waiting for a time to pass. */
+void server_retry_held_soon(struct server *s);

@@ -102,7 +102,7 @@ void server_unpause(struct server *s)
     mark_all_dirty(s);
 }
 
-void server_look_for_room(struct server *s)
+void server_retry_held_soon(struct server *s)
 {
     if (s->retry_ms != 0)
         return;

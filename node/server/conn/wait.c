@@ -21,7 +21,7 @@ bool conn_is_delayed(struct conn *c)
 {
     if (c->delayed_until_ms == 0 || conn_now_ms(c) >= c->delayed_until_ms)
         return false;
-    server_look_for_room(c->server);
+    server_retry_held_soon(c->server);
     return true;
 }
 

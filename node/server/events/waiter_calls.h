@@ -10,8 +10,8 @@ enum request_failure {
     REQUEST_NO_LEADER,
     REQUEST_NO_QUORUM, /* A leader is known, but has not confirmed or committed anything in time. */
     REQUEST_NO_LINK,   /* A leader is known, but there is no link to it. */
-    REQUEST_UNKNOWN,
-    REQUEST_NO_SPACE, /* The leader's disk is full, or the data exceeds the quota. */
+    REQUEST_UNKNOWN,   /* It was sent, and its outcome has not arrived. */
+    REQUEST_NO_SPACE,  /* The leader's disk is full, or the data exceeds the quota. */
     REQUEST_STOPPING,
     REQUEST_UNBLOCKED,           /* This node can no longer wait for it. */
     REQUEST_UNBLOCKED_BY_CLIENT, /* CLIENT UNBLOCK */

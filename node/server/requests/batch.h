@@ -6,7 +6,10 @@
  *     NEW           it is proposed, or forwarded to the leader                SENT
  *     SENT          the leader changes, rejects it, or stays silent           STRANDED
  *     STRANDED      it is sent again, with the same sequence number           SENT
- *     any           it is applied, or skipped because of a cut                DONE
+ *     any           it is applied, or skipped by a cut or by a snapshot       DONE
+ *
+ * The state machine *cuts* a batch short when its work budget is used up. The rest of that batch, and the later batches
+ * in flight, then have no effect.
  *
  * A batch of reads (reads_send.c and reads_run.c):
  *

@@ -6,7 +6,7 @@
  *     QUEUED     the scheduler puts it into a batch                                  SENT
  *                its deadline passes, or the node shuts down                         DONE
  *     SENT       its outcome arrives, or its deadline passes                         DONE
- *                its batch was cut short, or it is a read that must be sent again    QUEUED
+ *                a cut has skipped it (batch.h), or it is a read to be sent again    QUEUED
  *                it is a read that takes too long for a batch                        LONG_READ
  *                its outcome says that it must wait, for example for a lock          BLOCKED
  *     LONG_READ  it has run on this node, or it fails                                DONE
@@ -17,7 +17,7 @@
  *     DONE       all earlier requests of its connection have had their replies       (freed)
  *
  * A request is pending while it is QUEUED, SENT or a LONG_READ. Only then does it have a deadline, and count against
- * the limit of the queue. A write that may be in a log never returns to QUEUED, so it cannot be applied twice. */
+ * the limit of the queue. A write returns to QUEUED only if it cannot have had an effect, so none is applied twice. */
 #pragma once
 #include "node/server/events/waiter_calls.h"
 #include "store/codec/command.h"
@@ -45,7 +45,7 @@ enum request_wait { WAITS_FOR_NOTHING, WAITS_FOR_LOCK, WAITS_FOR_ELEMENT, WAITS_
 
 struct request {
     /* The connection sets these fields before it submits the request. */
-    struct buf bytes; /* The encoded command, followed by the note. */
+    struct buf bytes; /* The encoded command, followed by the note: the arguments for the slow log. */
     size_t command_len;
     enum request_path path;
     bool may_block;                /* It becomes true when the request blocks. */

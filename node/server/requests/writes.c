@@ -11,8 +11,10 @@
  * 3. writes_send() sends the stranded batches to the new leader in order, before any new batch.
  * 4. Whichever copy is applied first produces the outcomes, and writes_answer() passes them on. Clients see a pause.
  *
- * A request whose deadline passes meanwhile fails with REQUEST_UNKNOWN (deadlines.c). It leaves its batch, so later
- * copies have a no-op in its place, and the write is not sent again long after its client has given up. */
+ * If a request's deadline passes meanwhile (deadlines.c), one that was never sent fails for certain. One that was sent
+ * fails with REQUEST_UNKNOWN. It leaves its batch, so later copies have a no-op in its place, and the write is not sent
+ * again long after its client has given up. REQUEST_UNKNOWN is also the result if this node receives a snapshot that
+ * includes the batch, because a snapshot has no outcomes (writes_skip()). */
 #include "node/server/requests/requests_internal.h"
 
 #define CUT_BYTES 15      /* The size of an encoded REFUSAL_BATCH_CUT. */
@@ -156,7 +158,6 @@ void writes_receive_rejection(struct requests *q, uint64_t from, struct bytes fr
 
 /* ---- Outcomes ---- */
 
-/* The state machine stops a batch when its work budget is used up, and then skips all other batches in flight. */
 struct cut {
     uint32_t n_run;
     uint64_t last_work; /* Of the last command that ran. 0: the cut came before a possibly heavy command. */
