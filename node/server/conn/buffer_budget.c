@@ -13,7 +13,7 @@ static size_t whole_steps(size_t bytes)
 
 static size_t used_by(const struct conn *c)
 {
-    return whole_steps(c->input.cap) + whole_steps(conn_output_bytes(c)) + whole_steps(c->tx.bytes);
+    return whole_steps(c->input.bytes.cap) + whole_steps(conn_output_bytes(c)) + whole_steps(c->tx.bytes);
 }
 
 static size_t used_by_all(const struct server *s)

@@ -85,7 +85,8 @@ static int describe(struct conn *c, const char *more_fields, char *line, size_t 
     snprintf(flags, sizeof flags, "%s%s%s%s%s%s%s%s", f->is_monitor ? "O" : "", pubsub_is_subscribed(subs) ? "P" : "",
              conn_is_waiting(c) ? "b" : "", f->readonly ? "r" : "", c->tx.queueing ? "x" : "", t != NULL ? "t" : "",
              t != NULL && t->is_redirect_broken ? "R" : "", t != NULL && t->mode == TRACKER_BCAST ? "B" : "");
-    size_t out = conn_output_bytes(c), out_cap = conn_output_cap(c), in = c->input.len, in_cap = c->input.cap;
+    size_t out = conn_output_bytes(c), out_cap = conn_output_cap(c), in = c->input.bytes.len,
+           in_cap = c->input.bytes.cap;
     return snprintf(
         line, cap,
         "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=%s db=%u sub=%zu psub=%zu ssub=%zu multi=%ld "
@@ -141,8 +142,7 @@ static void on_closed(uv_handle_t *handle)
     tx_reset(&c->tx);
     tls_stream_close(c->tls);
     c->tls = NULL;
-    free(c->input.base);
-    c->input.base = NULL;
+    buf_release(&c->input.bytes);
     server_conn_gone(c->server);
     c->server = NULL;
     conn_unref(c);
@@ -381,7 +381,7 @@ static void end_quietly(struct conn *c)
     }
     c->life = CONN_LINGERING;
     c->closing_since_ms = conn_now_ms(c);
-    c->input.len = 0;
+    c->input.bytes.len = 0;
     conn_secure_end(c);
     int fd = conn_fd(c);
     if (fd >= 0)
@@ -442,8 +442,8 @@ void conn_cron(struct conn *c, uint64_t now_ms)
     conn_secure_cron(c, now_ms);
     if (idle_ms < CONN_IDLE_SHRINK_MS)
         return;
-    if (c->input.len == 0)
-        conn_release_input(c);
+    if (c->input.bytes.len == 0)
+        buf_release(&c->input.bytes);
     if (c->out.len == 0)
         buf_release(&c->out);
     if (!c->is_writing)

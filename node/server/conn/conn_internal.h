@@ -39,8 +39,7 @@ enum conn_hold {
 enum conn_wire { WIRE_PLAIN, WIRE_EITHER, WIRE_HANDSHAKE, WIRE_TLS }; /* secure.c has the table. */
 
 struct conn_input {
-    char *base; /* The bytes that have arrived and were not run. */
-    size_t len, cap;
+    struct buf bytes; /* Those that have arrived and were not run. */
     bool is_reading, at_eof;
     bool is_stalled;        /* The bytes may hold a complete request. */
     enum resp_parse broken; /* The error to report after all replies, or RESP_REQUEST. */
@@ -122,7 +121,6 @@ void conn_dismiss(struct conn *c, const char *why);
 bool conn_may_run(struct conn *c);
 /* Runs the requests in the connection's own buffer. */
 void conn_run_own_input(struct conn *c);
-void conn_release_input(struct conn *c);
 /* Starts or stops reading the socket, depending on whether there is room for more input. */
 void conn_update_reading(struct conn *c);
 /* Runs the requests in newly received bytes, and keeps the rest. */

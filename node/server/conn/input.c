@@ -6,7 +6,6 @@
 #include "node/server/conn/server.h"
 #include "node/server/member/node.h"
 #include "store/base/buf.h"
-#include <stdlib.h>
 #include <string.h>
 
 #define CONN_INPUT_FIRST (16u << 10)       /* The first own buffer. */
@@ -114,43 +113,30 @@ static size_t run_requests(struct conn *c, const char *base, size_t len)
     return used;
 }
 
-void conn_release_input(struct conn *c)
-{
-    free(c->input.base);
-    c->input.base = NULL;
-    c->input.cap = 0;
-}
-
 void conn_run_own_input(struct conn *c)
 {
-    size_t used = run_requests(c, c->input.base, c->input.len);
+    struct buf *b = &c->input.bytes;
+    size_t used = run_requests(c, b->text, b->len);
     if (c->life == CONN_CLOSED)
         return;
-    c->input.len -= used;
-    if (used > 0 && c->input.len > 0)
-        memmove(c->input.base, c->input.base + used, c->input.len);
-    if (c->input.len == 0 && c->input.cap > CONN_INPUT_KEEP)
-        conn_release_input(c);
+    b->len -= used;
+    if (used > 0 && b->len > 0)
+        memmove(b->text, b->text + used, b->len);
+    if (b->len == 0 && b->cap > CONN_INPUT_KEEP)
+        buf_release(b);
 }
 
 static bool reserve_input(struct conn *c, size_t more)
 {
-    size_t need = c->input.len + more;
-    if (!buffer_budget_admit(c, c->input.cap, vec_capacity_for(c->input.cap, need, 1) - c->input.cap))
-        return false;
-    return vec_reserve(&c->input.base, &c->input.cap, need > CONN_INPUT_FIRST ? need : CONN_INPUT_FIRST);
+    struct buf *b = &c->input.bytes;
+    return buffer_budget_admit(c, b->cap, vec_capacity_for(b->cap, b->len + more, 1) - b->cap) &&
+           buf_reserve(b, b->cap == 0 && more < CONN_INPUT_FIRST ? CONN_INPUT_FIRST : more);
 }
 
 static void keep_input(struct conn *c, const char *rest, size_t len)
 {
-    if (len == 0)
-        return;
-    if (!reserve_input(c, len)) {
+    if (len > 0 && !(reserve_input(c, len) && buf_append(&c->input.bytes, rest, len)))
         conn_cut_off(c, "out of memory for the input buffer");
-        return;
-    }
-    memcpy(c->input.base + c->input.len, rest, len);
-    c->input.len += len;
 }
 
 /* ---- Reading ---- */
@@ -160,8 +146,8 @@ static void note_input(struct conn *c, size_t len)
     struct server_stats *stats = &c->server->stats;
     c->facts.last_ms = conn_now_ms(c);
     stats->input_bytes += len;
-    if (c->input.len > stats->max_input)
-        stats->max_input = c->input.len;
+    if (c->input.bytes.len > stats->max_input)
+        stats->max_input = c->input.bytes.len;
 }
 
 static void set_reading(struct conn *c, bool want)
@@ -175,7 +161,7 @@ static void set_reading(struct conn *c, bool want)
 
 void conn_update_reading(struct conn *c)
 {
-    bool room = !c->input.is_stalled || c->input.len < CONN_INPUT_STALLED_MAX;
+    bool room = !c->input.is_stalled || c->input.bytes.len < CONN_INPUT_STALLED_MAX;
     bool open = c->life == CONN_OPEN && c->input.broken == RESP_REQUEST && room;
     set_reading(c, c->owner == NULL && !c->input.at_eof && (open || c->life == CONN_LINGERING));
 }
@@ -188,13 +174,13 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
         *buf = uv_buf_init(NULL, 0);
         return;
     }
-    if (c->input.len == 0 || c->life == CONN_LINGERING || c->wire != WIRE_PLAIN) {
+    if (c->input.bytes.len == 0 || c->life == CONN_LINGERING || c->wire != WIRE_PLAIN) {
         *buf = uv_buf_init(c->server->read_space, sizeof c->server->read_space);
         return;
     }
+    struct buf *b = &c->input.bytes;
     bool ok = reserve_input(c, CONN_INPUT_FIRST);
-    *buf =
-        ok ? uv_buf_init(c->input.base + c->input.len, (unsigned)(c->input.cap - c->input.len)) : uv_buf_init(NULL, 0);
+    *buf = uv_buf_init(b->text + b->len, ok ? (unsigned)(b->cap - b->len) : 0);
 }
 
 void conn_input_ended(struct conn *c, ssize_t status)
@@ -217,7 +203,7 @@ void conn_input_ended(struct conn *c, ssize_t status)
 
 void conn_take_input(struct conn *c, const char *bytes, size_t len)
 {
-    bool is_behind = c->input.len > 0;
+    bool is_behind = c->input.bytes.len > 0;
     note_input(c, len);
     size_t used = is_behind ? 0 : run_requests(c, bytes, len);
     if (c->life != CONN_CLOSED)
@@ -235,8 +221,8 @@ static void on_read(uv_stream_t *stream, ssize_t nread, const uv_buf_t *buf)
         return;
     if (c->wire != WIRE_PLAIN) {
         conn_secure_received(c, buf->base, (size_t)nread);
-    } else if (c->input.len > 0) {
-        c->input.len += (size_t)nread;
+    } else if (c->input.bytes.len > 0) {
+        c->input.bytes.len += (size_t)nread;
         note_input(c, (size_t)nread);
         conn_run_own_input(c);
     } else {
