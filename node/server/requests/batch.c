@@ -76,6 +76,7 @@ bool batch_add(struct batch *b, struct request *r)
     assert(b->state == BATCH_NEW);
     if (!vec_reserve(&b->requests, &b->cap, b->n + 1))
         return false;
+    request_prefetch(r->next, sizeof *r);
     r->batch = b;
     r->slot = b->n++;
     r->pipeline->sent_path = b->is_write ? PATH_LOG : r->path == PATH_STALE_READ ? PATH_STALE_READ : PATH_READ;
@@ -121,6 +122,7 @@ void batch_answer(struct requests *q, struct batch *b, struct bytes outcomes, ui
                                     .is_fresh = !b->is_write && b->state != BATCH_FORWARDED};
     for (size_t at = 0; at < outcomes.len; at += result.outcome.len) {
         struct request *r = b->requests[b->n_answered++];
+        request_prefetch(b->n_answered + 4 < b->n ? b->requests[b->n_answered + 4] : NULL, sizeof *r);
         result.outcome = bytes_at(outcomes.base + at, outcome_span(outcomes.base + at, outcomes.len - at));
         result.position = b->n_answered;
         if (r != NULL)

@@ -86,7 +86,10 @@ struct request *request_new(struct requests *q)
     struct request *r = q->spares;
     if (r == NULL)
         return calloc(1, sizeof *r);
-    q->spares = r->next;
+    if ((q->spares = r->next) != NULL) {
+        request_prefetch(q->spares->bytes.base, q->spares->bytes.len);
+        request_prefetch(q->spares->next, sizeof *r);
+    }
     *r = (struct request){.bytes = {.base = r->bytes.base, .cap = r->bytes.cap}};
     return r;
 }

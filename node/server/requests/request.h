@@ -104,6 +104,13 @@ void request_move(struct request *r, enum request_state to);
 void request_require_log(struct request *r);
 /* Asserts the request's invariants. */
 void request_check(const struct request *r);
+/* A thousand requests in flight do not stay in the CPU's cache. `memory` may be NULL. */
+static inline void request_prefetch(const void *memory, size_t len)
+{
+    for (size_t at = 0; memory != NULL && at < len + 64; at += 64)
+        __builtin_prefetch((const char *)memory + at, 1);
+}
+
 /* Keeps the memory for another request, until request_free_spares(). */
 void request_free(struct requests *q, struct request *r);
 void request_free_spares(struct requests *q);
