@@ -23,8 +23,8 @@ enum request_failure admission_judge(struct requests *q, const struct request *r
     enum request_failure of_node = admission_judge_node(q);
     if (r->path == PATH_STALE_READ)
         return of_node;
-    if (r->path == PATH_LOG && q->route.kind == ROUTE_SELF && admission_is_short(q, &shortage) &&
-        !admission_allows(&shortage, request_command(r))) {
+    if (r->path == PATH_LOG && q->admission.was_short && q->route.kind == ROUTE_SELF &&
+        admission_is_short(q, &shortage) && !admission_allows(&shortage, request_command(r))) {
         q->admission.shortage = shortage;
         return REQUEST_NO_SPACE;
     }
@@ -110,6 +110,7 @@ bool requests_are_restricted(const struct requests *q)
 
 void admission_tick(struct requests *q)
 {
+    q->admission.was_short = admission_is_short(q, &(struct shortage){0});
     if (!store_lacks_space(q->store))
         q->admission.lacks_space_since_ms = 0;
     else if (q->admission.lacks_space_since_ms == 0)

@@ -14,8 +14,9 @@ struct shortage {
 };
 
 struct admission {
-    size_t pending_bytes;          /* The memory of all pending requests. */
-    bool is_log_full;              /* As of this iteration of the loop. */
+    size_t pending_bytes; /* The memory of all pending requests. */
+    bool is_log_full;     /* As of this iteration of the loop. */
+    bool was_short;       /* At the last tick or batch. A batch is checked anyway, so a request rarely needs to be. */
     uint64_t lacks_space_since_ms; /* Since when the state file has been waiting for space; 0: it is not. */
     struct shortage shortage;      /* Why a write was last rejected for lack of space. */
 };

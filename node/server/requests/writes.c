@@ -77,6 +77,7 @@ static bool send_copy(struct requests *q, struct batch *b)
 {
     struct shortage shortage;
     bool leads = q->route.kind == ROUTE_SELF, is_short = leads && admission_is_short(q, &shortage);
+    q->admission.was_short = is_short;
     if (is_short && b->state == BATCH_NEW) {
         q->admission.shortage = shortage;
         fail_for_space(q, b, &shortage, REQUEST_NO_SPACE);
