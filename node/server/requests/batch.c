@@ -159,6 +159,8 @@ void batch_close(struct batch *b)
 
 void batch_close_all(struct batch_list *l)
 {
-    while (l->n > 0)
-        batch_close(TAILQ_LAST(&l->batches, batches));
+    for (struct batch *b = TAILQ_LAST(&l->batches, batches), *older; b != NULL; b = older) {
+        older = TAILQ_PREV(b, batches, link);
+        batch_close(b);
+    }
 }
