@@ -73,7 +73,7 @@ bool conn_has_unread_input(const struct conn *c)
 }
 
 /* In Redis's fields; those of things there are none of are zero. `node` stays last, as programs may expect. */
-static int describe(struct conn *c, const char *more_fields, char *line, size_t cap)
+int conn_describe(struct conn *c, const char *more_fields, char *line, size_t cap)
 {
     struct server *s = c->server;
     const struct conn_facts *f = conn_facts(c);
@@ -101,15 +101,10 @@ static int describe(struct conn *c, const char *more_fields, char *line, size_t 
         more_fields, (unsigned long long)s->node_id);
 }
 
-int conn_describe(struct conn *c, char *line, size_t cap)
-{
-    return describe(c, "", line, cap);
-}
-
 void conn_put_description(struct conn *c, struct buf *out)
 {
     char line[CONN_DESCRIPTION_MAX];
-    describe(c, conn_is_authenticated(c) ? " logged-in=1" : " logged-in=0", line, sizeof line);
+    conn_describe(c, conn_is_authenticated(c) ? " logged-in=1" : " logged-in=0", line, sizeof line);
     buf_append(out, line, strlen(line));
     buf_append(out, "\n", 1);
 }

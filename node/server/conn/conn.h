@@ -56,8 +56,8 @@ extern const struct conn_calls conn_calls;
 /* Take the next connection off the listener. UV_ENOMEM: it is still there. */
 int conn_accept(struct server *s, uv_stream_t *listener, bool tls_only);
 struct conn_facts *conn_facts(struct conn *c);
-/* Its line of CLIENT LIST, as snprintf() writes. */
-int conn_describe(struct conn *c, char *line, size_t cap);
+/* Its line of CLIENT LIST, as snprintf() writes. Each of more_fields begins with a space. */
+int conn_describe(struct conn *c, const char *more_fields, char *line, size_t cap);
 /* The same, appended with its newline. */
 void conn_put_description(struct conn *c, struct buf *out);
 int conn_fd(const struct conn *c);

@@ -63,7 +63,7 @@ void denials_note(struct conn *c, struct bytes user, const struct denial *d, con
     uint64_t count = ++server_stats(c->server)->denied[d->reason];
     copy_text(e.user, user);
     copy_text(e.object, d->object);
-    conn_describe(c, e.client, sizeof e.client);
+    conn_describe(c, "", e.client, sizeof e.client);
     keep(all, &e);
     audit_denial(c, user, denial_reason_name(d->reason), d->object);
     if (d->reason != DENIED_AUTH)
