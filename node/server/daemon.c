@@ -26,6 +26,7 @@
 #include "node/server/supervisor.h"
 #include "node/server/tls/trust.h"
 #include "node/server/whereabouts.h"
+#include "store/base/buf.h"
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
@@ -321,6 +322,7 @@ static int run(const struct config *config, char **argv)
     uv_run(&d->loop, UV_RUN_NOWAIT); /* Close callbacks that are still due. */
     if (uv_loop_close(&d->loop) == 0)
         free(d); /* Else handles in it are still open, and the process ends anyway. */
+    buf_reset_spare();
     log_flush();
     return heals ? start_again(environ) : status;
 }
