@@ -125,6 +125,7 @@ def test_polls_yield_to_clients_and_are_not_monitored() -> None:
         wires[1].call("ECHO", "next")
         expect("ECHO" in str(wires[0].reply()), "MONITOR reported a poll")
         stack.close()
+        wait_for(lambda: b"cmd=set" not in node.call("CLIENT", "LIST"), 15, "the node to notice the closed connections")
         for client in clients:
             client.process.send_signal(signal.SIGCONT)
         wait_for_polls(node, 2)
