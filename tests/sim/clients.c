@@ -143,7 +143,7 @@ static void notice(struct event *e)
     struct conn *conn;
     int node = (int)e->a;
     memcpy(&conn, e->bytes, sizeof conn);
-    if (node_counts(&nodes[node])) {
+    if (node_counts(&nodes[node]) && nodes[node].life == e->b) { /* A restart has freed the pipeline's node. */
         pipeline_abandon(&conn->pipeline);
         node_wants_turn(node);
     }
@@ -157,6 +157,7 @@ static void notice_late(const struct client *c)
     struct conn *conn = c->conn;
     conn->refs++;
     e->a = (uint64_t)c->node;
+    e->b = nodes[c->node].life;
     e->len = sizeof conn; /* Not a number of the event: those count in the digest. */
     e->bytes = must(malloc(e->len));
     memcpy(e->bytes, &conn, sizeof conn);
