@@ -1,5 +1,5 @@
 /* backup.c - SAVE and its kin, and BACKUP, by which a client fetches a copy of the state.
- * node/server/member/backup/saver.h makes both. STAGED is how a restore takes effect at one instant. */
+ * node/server/member/backup/saver.h makes both. STAGED makes a restore take effect atomically. */
 #include "node/server/commands/commands_internal.h"
 #include "node/server/member/node.h"
 #include "node/server/member/backup/saver.h"

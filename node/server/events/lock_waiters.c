@@ -165,7 +165,7 @@ void lock_waiters_unblock(struct lock_waiters *w, uint64_t token, struct request
 {
     struct waiting *x = find(w, token, request);
     unlink_waiting(w, x);
-    w->calls->leave(w->ctx, name_of(x), x->session, x->token); /* For good: its client is told so. */
+    w->calls->leave(w->ctx, name_of(x), x->session, x->token); /* It does not queue again. */
     if (with_error)
         w->calls->fail(request, REQUEST_UNBLOCKED_BY_CLIENT);
     else

@@ -117,7 +117,7 @@ bool requests_is_diverged(const struct requests *q);
 bool requests_has_own_work(const struct requests *q);
 /* Has a write expired after a second without a reply to any write? The next reply ends that. */
 bool requests_stuck(const struct requests *q);
-/* Does the leader append nothing for now? And does it reject or delay some writes? See admission.h. */
+/* Has the leader paused its appends? And does it reject or delay some writes? See admission.h. */
 bool requests_are_paused(const struct requests *q);
 bool requests_are_restricted(const struct requests *q);
 
