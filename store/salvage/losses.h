@@ -6,7 +6,7 @@ enum loss_fate {
     LOSS_LOST,       /* No copy has it intact. */
     LOSS_DISCARDED,  /* It cannot exist without a lost row. */
     LOSS_UNVERIFIED, /* It was restored from an earlier state, and may have changed since. */
-    LOSS_UNNAMED,    /* So many more rows are lost, and their names too. With a count of 0, some rows are stale. */
+    LOSS_UNNAMED,    /* So many more rows are lost, and their names too. With a count of 0, the number is unknown. */
     LOSS_CORRECTED,  /* No loss: it had one wrong bit, which its digest has revealed. */
 };
 

@@ -276,6 +276,7 @@ static int ask_donors(struct filling *f, int (*each)(void *ctx, const struct sca
 
 /* ---- One space ---- */
 
+/* Unless all names are known, the count proves nothing: a restored row may be a deleted one, in place of a lost one. */
 static int note_losses(struct filling *f, size_t n_before)
 {
     struct losses *losses = f->salvage->losses;
@@ -288,7 +289,7 @@ static int note_losses(struct filling *f, size_t n_before)
             return rc;
         known += (uint64_t)rc;
     }
-    if (known == f->want.count && losses->n > n_before)
+    if (f->knows_all_names && known == f->want.count && losses->n > n_before)
         return 0;
     struct loss *rest = losses_add(losses, LOSS_UNNAMED, f->space, (struct bytes){0});
     if (rest != NULL)

@@ -72,7 +72,7 @@ static int check_result_row(void *ctx, const struct scanned *s)
     (void)ctx;
     const struct loss *loss = report_of(&s->row);
     if (s->row.space == SPACE_JOBS && losses_include(&losses, SPACE_JOBS, bytes_of_text("")))
-        return 0; /* They were rebuilt, which test_node_lost_jobs.c checks. */
+        return 0; /* They were rebuilt, which test_node_salvage.c checks. */
     if (!has_row(&copies[ORIGINAL], &s->row) && (loss == NULL || loss->fate == LOSS_UNNAMED))
         fail("the salvaged state has a wrong row in space %d, and does not name it", s->row.space);
     return 0;

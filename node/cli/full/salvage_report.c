@@ -19,7 +19,7 @@ static void print_loss(const struct loss *loss)
         printf("%" PRIu64 " more lost rows of the kind '%s'%s", loss->count, loss->kind,
                loss->name_len > 0 ? " in queue" : "");
     else if (loss->fate == LOSS_UNNAMED)
-        printf("some rows of the kind '%s' are stale or were deleted", loss->kind);
+        printf("some rows of the kind '%s' may be missing, stale or deleted", loss->kind);
     else
         fputs(loss->kind, stdout);
     if (loss->fate != LOSS_UNNAMED || loss->name_len > 0) {

@@ -1,4 +1,5 @@
-/* test_node_lost_jobs.c - a salvage keeps every job, run and schedule that a lost row does not hold. */
+/* test_node_salvage.c - a salvage keeps every job, run and schedule that a lost row does not hold, and reports the
+ * rest. */
 #include "tests/support/job_words.h"
 #include "store/files/copy.h"
 #include "store/salvage/salvage.h"
@@ -106,15 +107,12 @@ static int teardown(void **state)
     return coord_teardown(state);
 }
 
-/* Corrupts the n-th row that meets the condition, and opens the salvaged state. False: there is no such row. */
-static bool salvage_without(struct coord *f, const char *condition, int n, const char *donor, struct losses *ret)
+/* Damages one row with this statement, and opens the salvaged state. False: there is no such row. */
+static bool salvage_after(struct coord *f, const char *sql, struct salvage_donor donor, struct losses *ret)
 {
-    char sql[256], error[SCHEMA_ERROR_BYTES];
+    char error[SCHEMA_ERROR_BYTES];
     sqlite3 *db;
     copy_file(original, damaged);
-    snprintf(sql, sizeof sql,
-             "UPDATE job_rows SET value = x'00' WHERE key = (SELECT key FROM job_rows WHERE %s LIMIT 1 OFFSET %d)",
-             condition, n);
     assert_int_equal(sqlite3_open(damaged, &db), SQLITE_OK);
     assert_int_equal(sqlite3_exec(db, sql, NULL, NULL, NULL), SQLITE_OK);
     bool exists = sqlite3_changes(db) == 1;
@@ -125,12 +123,21 @@ static bool salvage_without(struct coord *f, const char *condition, int n, const
     assert_int_equal(copy_checkpoint(result, error), 0);
     unlink(result);
     struct losses corrected = {0};
-    const struct salvage_donor donors[] = {{donor}};
-    assert_int_equal(salvage_state(damaged, donors, donor != NULL, result, error, &corrected, ret), 0);
+    assert_int_equal(salvage_state(damaged, &donor, donor.path != NULL, result, error, &corrected, ret), 0);
     assert_int_equal(corrected.n, 0);
     f->store = fixture_open(&f->options);
     assert_invariants(f);
     return true;
+}
+
+/* Corrupts the n-th row of jobs that meets the condition. */
+static bool salvage_without(struct coord *f, const char *condition, int n, const char *donor, struct losses *ret)
+{
+    char sql[256];
+    snprintf(sql, sizeof sql,
+             "UPDATE job_rows SET value = x'00' WHERE key = (SELECT key FROM job_rows WHERE %s LIMIT 1 OFFSET %d)",
+             condition, n);
+    return salvage_after(f, sql, (struct salvage_donor){donor}, ret);
 }
 
 static bool is_named(const struct losses *l, const char *name)
@@ -199,6 +206,22 @@ TEST(a_lost_time_is_taken_from_the_file)
     assert_int_equal(stat(damaged, &st), 0);
     run(f, "QUEUE PUT q x ID new");
     assert_int_equal(number_after(run(f, "QUEUE GET q new"), "created-at: ") / 1000, st.st_mtime);
+    losses_release(&l);
+}
+
+TEST(a_restored_deleted_key_does_not_hide_a_lost_one)
+{
+    struct coord *f = *state;
+    struct losses l;
+    run(f, "SET deleted 1");
+    save_state(f, earlier);
+    run(f, "DEL deleted");
+    run(f, "SET lost 1");
+    save_state(f, original);
+    assert_true(salvage_after(f, "DELETE FROM keys", (struct salvage_donor){earlier, .is_approximate = true}, &l));
+    assert_true(is_named(&l, "deleted"));
+    assert_int_equal(l.n, 2);
+    assert_int_equal(l.all[1].fate, LOSS_UNNAMED);
     losses_release(&l);
 }
 
