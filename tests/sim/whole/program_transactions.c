@@ -4,7 +4,8 @@
  *   - A transaction that is discarded, aborted or refused is never applied, and one that returns replies is applied.
  *   - No update is lost: after WATCH, EXEC succeeds only if the counters have not changed, and returns nil only if
  *     they have.
- *   - EXEC returns EXECABORT if, and only if, WATCH or the queuing of a command has failed.
+ *   - EXEC returns EXECABORT if, and only if, WATCH or the queuing of a command has failed, or the node has just
+ *     learned that it lacks a change of the users.
  *   - EXEC and DISCARD end the transaction and its watches, whatever they return. */
 #include "tests/sim/whole/connection.h"
 
@@ -51,8 +52,10 @@ static void queue(struct connection *c, const struct transaction *t, enum step s
 static void check_exec(struct connection *c, const struct transaction *t, enum result r)
 {
     bool is_nil = r == RESULT_DONE && c->reply->type == RESP_NIL;
-    results[t->id] = t->is_spoiled || is_nil || !result_may_be_applied(r) ? RESULT_REFUSED : r;
-    connection_check(c, r == RESULT_LOST || t->is_spoiled == value_is(c->reply, "EXECABORT"),
+    bool is_loading = r == RESULT_ERROR && strstr(c->reply->bytes, "because of: LOADING") != NULL;
+    bool aborts = t->is_spoiled || is_loading;
+    results[t->id] = aborts || is_nil || !result_may_be_applied(r) ? RESULT_REFUSED : r;
+    connection_check(c, r == RESULT_LOST || aborts == value_is(c->reply, "EXECABORT"),
                      t->is_spoiled ? "EXEC runs although a step before it has failed" : "EXEC aborts without a cause");
     connection_check(c, !is_nil || t->watches, "EXEC returns nil without a WATCH");
     if (is_nil && connection_call(c, "MGET tx:a tx:b") == RESULT_DONE)
