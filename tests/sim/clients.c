@@ -489,7 +489,7 @@ void clients_check_nodes(void)
 
 bool clients_are_calm(uint64_t since_us)
 {
-    return since_us >= calm_us;
+    return calm_us != UINT64_MAX && since_us >= calm_us; /* Early in a run, since_us may have wrapped around. */
 }
 
 bool clients_expect_prompt_nodes(uint64_t since_us)
