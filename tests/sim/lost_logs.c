@@ -2,6 +2,7 @@
 #include "tests/sim/lost_logs.h"
 #include "raft/log/log_internal.h"
 #include "tests/sim/damaged_logs.h"
+#include "tests/sim/members.h"
 #include "tests/sim/net.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/peek.h"
@@ -115,9 +116,11 @@ static void stop_and_damage(struct sim_node *n, uint64_t down_us)
         fakedisk_fail_at(n->disk, fakedisk_calls(n->disk) + below(CHANCE_LOGS, REPAIR_CALLS), FAKEDISK_POWER);
 }
 
+/* The others must be able to elect a leader without the node, which does not vote until it has its entries again. */
 static bool may_damage(int node)
 {
-    return !loss.has_ceased && loss.node < 0 && node_counts(&nodes[node]) && !nodes[node].wounded;
+    return !loss.has_ceased && loss.node < 0 && node_counts(&nodes[node]) && !nodes[node].wounded &&
+           members_can_spare(node);
 }
 
 /* ---- The deciding vote ---- */
