@@ -4,6 +4,7 @@
  *   - one wrong wall clock does not move the time ahead.
  * Other scripts count and read the count, with large replies. From level 5, some are tried as reads:
  *   - the count is linearizable, each script counts once, and its reply is intact, also after a failover;
+ *   - a script sees the count of each earlier script of its pipeline;
  *   - from level 5, the log holds none of these replies.
  * From level 4, some scripts count and then exceed the memory budget, or meet a failed allocation. They are rejected,
  * they do not count, and no node exits. */
@@ -46,6 +47,7 @@ enum {
 
 static struct {
     uint64_t begun, acked, highest;
+    uint64_t seen[CLIENTS]; /* In the client's last reply, which may belong to the same pipeline as its next. */
 } counter;
 
 static struct reading {
@@ -179,12 +181,13 @@ static void answered(struct op *op, struct response r)
 {
     if (has_blocked_script(op, r))
         return;
+    uint64_t *seen = &counter.seen[op->client], floor = op->floor > *seen ? op->floor : *seen;
     if (op->kind < TIME_READ)
         check_rejection(op, r);
     else if (op->kind == COUNT_TRANSACTION)
-        check_count(response_at(r, 1), check_count(response_at(r, 0), op->floor, false), true);
+        *seen = check_count(response_at(r, 1), check_count(response_at(r, 0), floor, false), true);
     else if (op->kind >= COUNT_READ)
-        check_count(r, op->floor, op->kind == COUNT);
+        *seen = check_count(r, floor, op->kind == COUNT);
     else if (op->value >= LEVEL_FIFTH)
         time_answered(op, r);
 }
