@@ -23,7 +23,7 @@
 #define HEAL_BUSY_MS 1000 /* The first of them with as many requests as before. */
 #define CALM_MS 5000
 #define DRAIN_MS_MAX 90000
-#define SLOW_DRAIN_MS_MAX 450000 /* With a few KiB of memory, a cluster may complete only two jobs per second. */
+#define SLOW_DRAIN_MS_MAX 450000
 #define DRAIN_THINK_US 40000
 #define DRAIN_STEP_MS 100
 #define QUIET_MS 6000
@@ -45,10 +45,17 @@ static void run_for(uint64_t ms)
     world_run(world.now_us + ms * 1000, &hooks);
 }
 
+/* A cluster may complete only two jobs per second if it has a few KiB of memory, or if its work budgets are so small
+ * that each ordinary command starts the pause that follows a heavy entry. */
+static bool is_slow(void)
+{
+    return profile.backlog_bytes != 0 || nodes_have_small_budgets();
+}
+
 static void drain_jobs(void)
 {
     const char *left;
-    unsigned limit_ms = profile.backlog_bytes != 0 ? SLOW_DRAIN_MS_MAX : DRAIN_MS_MAX;
+    unsigned limit_ms = is_slow() ? SLOW_DRAIN_MS_MAX : DRAIN_MS_MAX;
     profile.think_us = DRAIN_THINK_US;
     for (uint64_t ms = 0; (left = workers_drain()) != NULL; ms += DRAIN_STEP_MS) {
         if (ms >= limit_ms)
