@@ -1,5 +1,6 @@
 /* scheduler.c - see scheduler.h. */
 #include "node/server/requests/requests_internal.h"
+#include <math.h>
 
 #define SHARE_MAX 64         /* The requests that a pipeline may add to a batch before the next pipeline does. */
 #define CAREFUL_US 1000000   /* After a cut. */
@@ -167,11 +168,12 @@ void scheduler_note_cut(struct requests *q, bool is_too_early)
         scheduler_place(p);
 }
 
-/* The work meter cuts heavy batches short, but it cannot see a slow disk or a busy machine. */
+/* The work meter cuts heavy batches short, but it cannot see a slow disk or a busy machine. The estimate rises at once
+ * but falls slowly, or a few fast batches would let seconds of work into flight. */
 void scheduler_note_applied(struct scheduler *s, uint32_t n, uint64_t us)
 {
     s->applied_us = s->applied_us / 2 + (double)us;
     s->n_applied = s->n_applied / 2 + n;
-    double mean_us = s->applied_us / s->n_applied;
-    s->command_us = mean_us < COMMAND_US_MIN ? COMMAND_US_MIN : mean_us > COMMAND_US_MAX ? COMMAND_US_MAX : mean_us;
+    double estimate_us = fmax(s->applied_us / s->n_applied, s->command_us * 0.98);
+    s->command_us = fmin(fmax(estimate_us, COMMAND_US_MIN), COMMAND_US_MAX);
 }

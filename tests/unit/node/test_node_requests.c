@@ -329,6 +329,23 @@ TEST(what_is_in_flight_is_bounded)
     assert_int_equal(ask_many(&a, 1), 0);
 }
 
+/* On a busy machine, fast and slow batches alternate. */
+TEST(a_few_fast_batches_do_not_fill_the_flight_with_slow_commands)
+{
+    be_slow();
+    for (int i = 0; i < 4; i++)
+        scheduler_note_applied(&q->scheduler, SLOW_FULL, 1);
+    assert_in_range(ask_many(&a, 10 * SLOW_FULL), 9, 10);
+}
+
+TEST(batches_grow_again_after_many_fast_ones)
+{
+    be_slow();
+    for (int i = 0; i < 200; i++)
+        scheduler_note_applied(&q->scheduler, SLOW_FULL, 1);
+    assert_int_equal(ask_many(&a, 10 * SLOW_FULL), 1);
+}
+
 /* ---- Requests behind others of their connection ---- */
 
 /* A pipeline goes on at the pace of the cluster; when that has stopped, it is told so in time. */
