@@ -5,6 +5,7 @@
 #include "node/cli/bridge/bridge.h"
 #include "node/cli/bridge/worker.h"
 #include "node/client/keepalive.h"
+#include "store/base/entropy.h"
 #include <errno.h>
 #include <poll.h>
 #include <pthread.h>
@@ -13,7 +14,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
-#include <sys/random.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -96,8 +96,7 @@ static int greet(struct pipes *pipes, char line[BRIDGE_LINE_MAX])
 {
     unsigned long long nonce;
     long pid = getpid();
-    if (getrandom(&nonce, sizeof nonce, 0) != sizeof nonce)
-        return errno;
+    entropy_fill(&nonce, sizeof nonce);
     int len = snprintf(line, BRIDGE_LINE_MAX, SERVER_GREETING "%016llx %zu /proc/%ld/fd/%d /proc/%ld/fd/%d\n", nonce,
                        pipes_capacity(pipes), pid, pipes_request_fd(pipes), pid, pipes_reply_fd(pipes));
     bool sent = pipes_send(pipes, line, (size_t)len);

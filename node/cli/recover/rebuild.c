@@ -7,6 +7,7 @@
 #include "raft/io_uv.h"
 #include "raft/member_list.h"
 #include "store/base/clock.h"
+#include "store/base/entropy.h"
 #include "store/codec/revision.h"
 #include "store/store_refound.h"
 #include <dirent.h>
@@ -14,7 +15,6 @@
 #include <inttypes.h>
 #include <pwd.h>
 #include <stdio.h>
-#include <sys/random.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -192,8 +192,7 @@ static bool refound(struct rebuild *b, struct store *s)
     struct replica_member members[CONFIG_MEMBERS_MAX];
     struct blob *conf;
     uint64_t identity;
-    if (getrandom(&identity, sizeof identity, 0) != sizeof identity)
-        return failed(b, "cannot generate", "a random cluster identity");
+    entropy_fill(&identity, sizeof identity);
     for (size_t i = 0; i < b->join.n_members; i++) {
         members[i].id = b->join.members[i].id;
         members[i].voter = members[i].id == b->join.node_id;

@@ -4,6 +4,7 @@
 #include "node/server/dispatch/reply.h"
 #include "node/server/dispatch/table.h"
 #include "store/base/clock.h"
+#include "store/base/entropy.h"
 #include "store/text/number.h"
 #include "store/codec/level.h"
 #include <assert.h>
@@ -11,7 +12,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/random.h>
 
 #define CURSOR_DIGITS_MAX 40
 #define SCAN_COUNT_DEFAULT 10
@@ -23,12 +23,13 @@ int64_t encoding_wall_ms(const struct encoding *e)
 
 int64_t encoding_chance(const struct encoding *e)
 {
-    int64_t seed;
+    static int64_t seeds[32]; /* A system call for each would be a fifth of the cost of a short script. */
+    static size_t n_used;
     if (e->wall_ms != 0)
         return (int64_t)e->chance;
-    if (getrandom(&seed, sizeof seed, GRND_NONBLOCK) != (ssize_t)sizeof seed)
-        return clock_wall_ms(); /* Only evenness suffers. */
-    return seed;
+    if (n_used % (sizeof seeds / sizeof *seeds) == 0)
+        entropy_fill(seeds, sizeof seeds);
+    return seeds[n_used++ % (sizeof seeds / sizeof *seeds)];
 }
 
 long encoding_add(const struct encoding *e, struct buf *buf)
