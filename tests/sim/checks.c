@@ -51,6 +51,7 @@ static struct {
     uint64_t highest, touched;                    /* Index and term used, so that a run clears only those. */
     uint64_t commit, commit_term, commit_seen_in; /* The highest known, its entry's term, and its reporter's. */
     uint64_t applied_before;
+    bool has_newest_level;
     bool is_suspended;
 } all;
 
@@ -360,6 +361,7 @@ int __wrap_store_apply(struct store *s, uint64_t index, uint64_t term, const uin
     has_published = false;
     int i = node_of(s), rc = __real_store_apply(s, index, term, batch, len, ret_outcomes, ret);
     const struct listeners *l = &nodes[i].cluster->listeners;
+    all.has_newest_level |= store_level(s) == LEVEL_NEWEST;
     if (store_level(s) >= LEVEL_FIFTH)
         work_script_check_entry(index, bytes_at(batch, len));
     if (rc != 0 || index >= CHECKS_INDEX_MAX || nodes[i].may_heal)
@@ -506,9 +508,14 @@ bool checks_are_suspended(void)
     return all.is_suspended;
 }
 
+bool checks_saw_newest_level(void)
+{
+    return all.has_newest_level;
+}
+
 void checks_begin(void)
 {
-    all.is_suspended = false;
+    all.is_suspended = all.has_newest_level = false;
     read_checks_begin();
     structures_begin();
     if (all.points == NULL) {
