@@ -3,6 +3,7 @@ from ._client import Client
 from ._errors import (Canceled, CommandError, Denied, Error, Failed, Lost, NotFound, ProtocolError, QueueFull, Refused,
                       SessionExpired, StepsChanged, Stopped, Timeout, TooLarge, Unavailable, Unknown, WrongType)
 from ._jobs import Job, Transaction
+from ._limits import RateLimit
 from ._locks import Lock
 from ._mismatches import Mismatch
 from ._queues import JobInfo, Queue
@@ -16,9 +17,9 @@ __version__ = "0.5.0"  # Must equal lua/state/version.lua.
 
 __all__ = [
     "Canceled", "Client", "CommandError", "Counts", "Definition", "Denied", "Error", "Failed", "Job", "JobInfo", "Lock",
-    "Lost", "Mismatch", "NotFound", "ProtocolError", "Queue", "QueueFull", "Refused", "Run", "RunInfo", "Session",
-    "SessionExpired", "Step", "StepsChanged", "Stopped", "Timeout", "TooLarge", "Transaction", "Unavailable", "Unknown",
-    "Workflow", "WrongType", "as_bytes", "as_dict",
+    "Lost", "Mismatch", "NotFound", "ProtocolError", "Queue", "QueueFull", "RateLimit", "Refused", "Run", "RunInfo",
+    "Session", "SessionExpired", "Step", "StepsChanged", "Stopped", "Timeout", "TooLarge", "Transaction", "Unavailable",
+    "Unknown", "Workflow", "WrongType", "as_bytes", "as_dict",
 ]
 
 for _error in (Error, *Error.__subclasses__()):  # Tracebacks show the public names.

@@ -1,17 +1,19 @@
 """The client: keys, commands, and the entry points to locks, queues and workflows."""
 import contextlib
+import math
 import threading
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from typing import Any
 
-from . import _commands, _locks
+from . import _commands, _limits, _locks, _once
 from ._backend import Backend
 from ._errors import Lost, Refused, SessionExpired
 from ._locks import Lock
 from ._profile import Settings
 from ._queues import Handler, Queue
 from ._sessions import Session
-from ._values import Backoff, Key, Word, as_text, check_seconds, decode, duration, flags, options, retry_options
+from ._values import (Backoff, Key, Word, as_bytes, as_text, check_seconds, decode, duration, flags, milliseconds,
+                      options, retry_options)
 from ._workers import Counts, Worker
 from ._workflows import Definition, WorkflowFunction
 
@@ -90,6 +92,53 @@ class Client:
         """Add to a number, and return the sum. `ttl` applies only if the key has no TTL."""
         text, kind = _locks.write(self._backend, lock, _commands.increment(self._backend.name(key), by, ttl))
         return decode(text, kind)
+
+    def compare_swap(self, key: Key, old: object, new: object, *, ttl: float | None = None,
+                     lock: Lock | None = None) -> bool:
+        """Atomically replace the value `old` by `new`, and return whether the key had that value and its type.
+
+        None stands for a missing key. The key keeps its TTL unless you give a new one."""
+        name, expected = self._backend.name(key), _commands.encode_or_absent(old)
+        if old is None and new is None:
+            return not self.read("EXISTS", name)
+        if self.write(*_commands.compare_swap(name, expected, new, ttl), lock=lock):
+            return True
+        # The server gives a value without a type only one type, but its text matches a value of any type.
+        found = None if old is None else self.read("VGET", name)
+        if not found or (as_bytes(found[0]), found[1]) != (expected[0], "raw"):
+            return False
+        return bool(self.write(*_commands.compare_swap(name, (expected[0], "raw"), new, ttl), lock=lock))
+
+    def get_ttl(self, key: Key) -> float:
+        """Return the seconds until a key expires, -1 if it has no TTL, or -2 if it does not exist."""
+        left: int = self.read("PTTL", self._backend.name(key))
+        return left if left < 0 else left / 1000
+
+    def set_ttl(self, key: Key, ttl: float, *, lock: Lock | None = None) -> bool:
+        """Set the TTL of a key, or remove it if `ttl` is 0 or less. Return whether the key exists."""
+        name = self._backend.name(key)
+        if check_seconds("ttl", ttl, -math.inf) > 0:
+            return bool(self.write("PEXPIRE", name, milliseconds(ttl), lock=lock))
+        return bool(self.write("PERSIST", name, lock=lock) or self.read("EXISTS", name))
+
+    def rate_limit(self, key: Key, limit: int, window: float, *, cost: int = 1, algo: _limits.Algorithm = "window",
+                   burst: int | None = None, wait: float | None = None) -> _limits.RateLimit:
+        """Count a call against a limit of `limit` calls in `window` seconds. The result is true if it is allowed.
+
+        The call counts as `cost` calls. `algo="gcra"` spaces calls evenly, and allows `burst` calls at once. With
+        `wait`, retry until the call is allowed, and raise `Timeout` as soon as that cannot happen in time."""
+        words = _limits.arguments(limit, window, cost, algo, burst)
+        if wait is None:
+            return _limits.take(self._backend, key, words)
+        return _limits.take_within(self._backend, key, words, wait, window * cost / limit)
+
+    def once(self, key: Key, function: Callable[[Lock], object], *, ttl: float | None = None, wait: float = 30,
+             record_timeout: float = 300) -> tuple[Any, bool]:
+        """Run `function(lock)` unless `key` records its result. Return the result, and whether this call ran it.
+
+        Other callers wait up to `wait` seconds. An exception records nothing, and neither does the result False, which
+        raises `Refused`. None, and a result that cannot be stored, are recorded as True. The record lasts for `ttl`."""
+        return _once.run(self, key, function, ttl, wait, record_timeout)
 
     def key(self, name: Key) -> Key:
         """Add the namespace to a name, for `read` and `write`. All other methods add it themselves."""

@@ -70,6 +70,15 @@ def increment(key: bytes, by: float, ttl: float | None) -> list[Word]:
     return ["VINCR", key, text, "TYPE", kind, *options(TTLNX=duration("ttl", ttl, 0.001))]
 
 
+def compare_swap(key: bytes, old: tuple[bytes, str], new: object, ttl: float | None) -> list[Word]:
+    data, kind = encode_or_absent(new)
+    return ["CAS", key, old[0], data, "TYPES", old[1], kind, *options(PX=duration("ttl", ttl, 0.001))]
+
+
+def encode_or_absent(value: object) -> tuple[bytes, str]:
+    return (b"", "nil") if value is None else encode(value)
+
+
 def put(queue: bytes, payload: object, *, id: Word | None, delay: float | None, priority: int | None,
         group: Word | None, batch: Word | None = None, attempts: int | None = None, timeout: float | None = None,
         unique: Word | None = None, replace: bool = False) -> list[Word]:

@@ -94,6 +94,10 @@ class Nodes:
                 self.current = usable[(usable.index(address) + 1) % len(usable) if address in usable else 0]
         self.disconnect(address)
 
+    def has_failed_since(self, moment: float) -> bool:
+        with self._mutex:
+            return any(failed_at >= moment for failed_at in self._failed_at.values())
+
     def disconnect(self, address: Address | None = None) -> None:
         """Close the idle connections to one node, or to all."""
         for each in [address] if address else list(self._idle):

@@ -1,0 +1,79 @@
+"""Rate limits. The cluster counts the calls, so every client shares a limit."""
+import random
+import time
+from typing import Literal, NamedTuple
+
+from ._backend import Backend
+from ._errors import CommandError, Timeout, TooLarge, Unavailable, WrongType
+from ._nodes import now
+from ._values import Key, Word, check_seconds, milliseconds, options
+
+Algorithm = Literal["window", "gcra"]
+
+_RATE_MAX = 1_000_000
+_WINDOW_MAX_S = 366 * 86400
+_FIRST_SPREAD_MAX_S, _SPREAD_MAX_S = 0.1, 5  # Of the random delay that a waiter adds to `retry_after`.
+
+
+class RateLimit(NamedTuple):
+    """The result of `Client.rate_limit`. It is true only if the call is allowed."""
+
+    allowed: bool
+    remaining: int
+    retry_after: float
+
+    def __bool__(self) -> bool:
+        return self.allowed
+
+
+def _check_count(name: str, count: int, least: int) -> int:
+    if isinstance(count, bool) or not isinstance(count, int):
+        raise TypeError(f"{name}: expected an integer, got {type(count).__name__}")
+    if not least <= count <= _RATE_MAX:
+        raise ValueError(f"{name}: expected {least} to {_RATE_MAX}, got {count}")
+    return count
+
+
+def arguments(limit: int, window: float, cost: int, algo: Algorithm, burst: int | None) -> list[Word]:
+    """Check a limit, and return the words of LIMIT that follow the key."""
+    if algo not in ("window", "gcra"):
+        raise ValueError(f"algo: expected 'window' or 'gcra', got {algo!r:.40}")
+    if burst is not None and algo != "gcra":
+        raise ValueError("burst requires algo='gcra'")
+    _check_count("limit", limit, 1)
+    at_once = limit if burst is None else _check_count("burst", burst, 1)
+    if check_seconds("window", window, 0.001) > _WINDOW_MAX_S:
+        raise TooLarge(f"window: expected at most {_WINDOW_MAX_S} seconds (366 days), got {window}")
+    if _check_count("cost", cost, 0) > at_once:
+        raise TooLarge(f"cost: expected at most {at_once} (the {'burst' if burst else 'limit'}), got {cost}")
+    if at_once * window > 10 * _WINDOW_MAX_S * limit:
+        raise TooLarge(f"burst: {burst} calls would take more than 10 years to refill")
+    return options(ALGO=algo, RATE=limit, PER=milliseconds(window), BURST=burst, COST=cost)
+
+
+def take(backend: Backend, key: Key, words: list[Word]) -> RateLimit:
+    try:
+        allowed, remaining, retry_ms, _ = backend.write("LIMIT", backend.name(key), *words)
+    except CommandError as error:  # The arguments are valid, so the key has a limit with the other algorithm.
+        raise WrongType(f"rate limit {key!r}: {error}") from None
+    return RateLimit(allowed == 1, remaining, retry_ms / 1000)
+
+
+def take_within(backend: Backend, key: Key, words: list[Word], wait: float, interval: float) -> RateLimit:
+    """All waiters get the same `retry_after`, so each adds a random delay, which grows whenever another was faster."""
+    deadline, spread = now() + check_seconds("wait", wait), min(interval / 10, _FIRST_SPREAD_MAX_S)
+    while True:
+        try:
+            result = take(backend, key, words)
+        except Unavailable:
+            if now() >= deadline:
+                raise
+            backend.link.back_off(4)
+            continue
+        if result:
+            return result
+        slack = deadline - now() - result.retry_after
+        if slack < 0:
+            raise Timeout(f"rate limit {key!r} allows no call within {wait:g} s; retry in {result.retry_after:g} s")
+        time.sleep(result.retry_after + min(spread, slack) * random.random())
+        spread = min(spread * 2 + 0.001, _SPREAD_MAX_S)

@@ -1,0 +1,88 @@
+"""Runs a step once. As in Lua, the step runs under the lock with its key's name, and the key records its result."""
+import inspect
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+from ._errors import TEMPORARY, Lost, Refused, TooLarge, Unavailable, Unknown
+from ._locks import Lock
+from ._nodes import now
+from ._values import Key, check_function, check_seconds, duration, encode
+
+if TYPE_CHECKING:
+    from ._client import Client
+
+_OUTAGE_MIN_S = 1  # A call that got its lock sooner has met a dead node at most.
+_GRACE_S = 3  # After an outage, a former holder gets this long to record its step.
+_MISSING = object()
+
+
+def run(client: "Client", key: Key, function: Callable[[Lock], object], ttl: float | None, wait: float,
+        record_timeout: float) -> tuple[Any, bool]:
+    check_function("function", function)
+    duration("ttl", ttl, 0.001)
+    check_seconds("record_timeout", record_timeout)
+    started_at = now()
+    deadline = started_at + check_seconds("wait", wait)
+    value, ran = client.get(key, _MISSING), False
+    while value is _MISSING:
+        is_releasing = False
+        try:
+            with client.lock(key, wait=wait) as lock:
+                value = _load(client, key, started_at)
+                if value is _MISSING and lock.alive():
+                    value, ran = _result_of(key, function(lock)), True
+                    _record(client, key, value, ttl, lock, now() + record_timeout)
+                is_releasing = True
+        except Lost:  # A record counts even if its lock was lost.
+            if not is_releasing or value is _MISSING and now() >= deadline:
+                raise
+        wait = max(deadline - now(), 0)
+    return value, ran
+
+
+def _load(client: "Client", key: Key, started_at: float) -> Any:
+    """An outage may have cost the former holder its lock while its step went on."""
+    link = client._backend.link
+    saw_outage = now() - started_at >= _OUTAGE_MIN_S and link.nodes.has_failed_since(started_at)
+    deadline = now() + (_GRACE_S if saw_outage else 0)
+    while (value := client.get(key, _MISSING)) is _MISSING and now() < deadline:
+        link.back_off(4)
+    return value
+
+
+def _result_of(key: Key, returned: object) -> object:
+    if inspect.isawaitable(returned):
+        raise TypeError("function: it returned an awaitable, so nothing was recorded; use asyncio.run in the function")
+    if returned is False:
+        raise Refused(f"the function for key {key!r} returned False, so nothing was recorded")
+    return True if returned is None else returned
+
+
+def _record(client: "Client", key: Key, value: object, ttl: float | None, lock: Lock | None, deadline: float) -> None:
+    """The step has run, so it is recorded even without its lock or its result. The first record wins."""
+    may_be_written = False
+    while True:
+        try:
+            try:
+                client.set(key, value, ttl=ttl, if_absent=True, lock=lock)
+                return
+            except Refused:
+                is_equal = may_be_written and (found := client.get(key)) is not None and encode(found) == encode(value)
+                break
+        except Lost:
+            lock = None
+        except (TypeError, ValueError, TooLarge):
+            if value is True:
+                raise
+            value = True
+        except TEMPORARY as error:
+            may_be_written = may_be_written or isinstance(error, Unknown)
+            if now() >= deadline:
+                kind = Unknown if may_be_written else Unavailable
+                raise kind(f"the function ran, but key {key!r} was not written in record_timeout: {error}") from None
+            client._backend.link.back_off(4)
+    if not is_equal:
+        raise Lost(f"the function ran, but another worker recorded a result for key {key!r} first")
+    if lock is None:
+        raise Unknown(f"the function ran and key {key!r} contains an equal result, but the lock was lost, so another "
+                      "worker may also have run the function")
