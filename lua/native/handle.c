@@ -90,22 +90,36 @@ static int handle_close(lua_State *L)
 
 /* ---- Calls ---- */
 
-enum method { METHOD_READ, METHOD_WRITE, METHOD_WAIT, METHOD_WAIT_READ, METHOD_LENGTHS, METHOD_END_SESSION };
+enum method {
+    METHOD_READ,
+    METHOD_WRITE,
+    METHOD_WAIT,
+    METHOD_WAIT_READ,
+    METHOD_LENGTHS,
+    METHOD_END_SESSION,
+    METHOD_WATCH_LOCK,
+};
 
 /* Reads the arguments of a method, from index `first` on. */
 static struct client_job job_check(lua_State *L, enum method method, int first, struct arguments *storage)
 {
-    struct client_job job = {.kind = CLIENT_JOB_END_SESSION};
+    static const enum client_job_kind kinds[] = {
+        [METHOD_READ] = CLIENT_JOB_READ,
+        [METHOD_WRITE] = CLIENT_JOB_WRITE,
+        [METHOD_WAIT] = CLIENT_JOB_WRITE,
+        [METHOD_WAIT_READ] = CLIENT_JOB_READ,
+        [METHOD_LENGTHS] = CLIENT_JOB_LENGTHS,
+        [METHOD_END_SESSION] = CLIENT_JOB_END_SESSION,
+        [METHOD_WATCH_LOCK] = CLIENT_JOB_WATCH_LOCK,
+    };
+    struct client_job job = {.kind = kinds[method]};
     if (method == METHOD_END_SESSION)
         return job;
-    if (method == METHOD_WAIT || method == METHOD_WAIT_READ)
+    if (method == METHOD_WAIT || method == METHOD_WAIT_READ || method == METHOD_WATCH_LOCK)
         job.wait_ms = integer_check_ms(L, first++, WAIT_MS_MAX);
     job.args = arguments_check(L, first, storage);
+    luaL_argcheck(L, job.args.argc == 2 || method != METHOD_WATCH_LOCK, first, "a lock's name and a token expected");
     luaL_argcheck(L, job.args.argc > 0 || method == METHOD_LENGTHS, first, "a command expected");
-    if (method == METHOD_LENGTHS)
-        job.kind = CLIENT_JOB_LENGTHS;
-    else
-        job.kind = method == METHOD_WRITE || method == METHOD_WAIT ? CLIENT_JOB_WRITE : CLIENT_JOB_READ;
     return job;
 }
 
@@ -176,7 +190,9 @@ static int handle_end_session(lua_State *L)
 }
 
 /* handle:start(request, method, ...) -> true. Begins one of the calls above without blocking. The handle runs its
- * requests in order, and a blocking call runs after them. on_interrupt and set_cleanup apply only to blocking calls. */
+ * requests in order, and a blocking call runs after them. on_interrupt and set_cleanup apply only to blocking calls.
+ * The method "watch_lock" takes ms, name and token, and is outside that order. Its reply is the message of LOCK WATCH,
+ * or nil if none has arrived within ms and the timeout. */
 static int handle_start(lua_State *L)
 {
     static const char *const names[] = {
@@ -186,6 +202,7 @@ static int handle_start(lua_State *L)
         [METHOD_WAIT_READ] = "wait_read",
         [METHOD_LENGTHS] = "lengths",
         [METHOD_END_SESSION] = "end_session",
+        [METHOD_WATCH_LOCK] = "watch_lock",
         NULL,
     };
     struct arguments storage;

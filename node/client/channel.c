@@ -60,6 +60,7 @@ void channel_close(struct channel *ch)
     cipher_close(ch->tls);
     ch->tls = NULL;
     ch->has_ended = ch->has_declared_capa = false;
+    ch->take_message = NULL;
     buf_release(&ch->in);
     ch->taken = 0;
     ch->scan = (struct resp_scan){0};
@@ -319,6 +320,8 @@ static bool has_input(const struct channel *ch)
 bool channel_is_quiet(struct channel *ch)
 {
     char byte;
+    if (ch->take_message != NULL)
+        return true;
     if (has_input(ch) || !has_socket(ch))
         return false;
     if (ch->tls != NULL) /* Which may have things of its own to say. */
@@ -416,7 +419,7 @@ static enum resp_value_status scan_more(struct channel *ch)
     return len == 0 ? RESP_VALUE_MORE : resp_value_scan(&ch->scan, ch->in.text + ch->taken, len);
 }
 
-int channel_receive(struct channel *ch, int64_t deadline_ms, struct resp_value **ret)
+static int receive_value(struct channel *ch, int64_t deadline_ms, struct resp_value **ret)
 {
     enum resp_value_status status;
     while ((status = scan_more(ch)) == RESP_VALUE_MORE) {
@@ -430,4 +433,12 @@ int channel_receive(struct channel *ch, int64_t deadline_ms, struct resp_value *
     if (status == RESP_VALUE_DONE)
         return take_reply(ch, ret);
     return fail_because(ch, CHANNEL_EPROTOCOL, CAUSE_WRONG_SERVER, "the reply is not valid RESP");
+}
+
+int channel_receive(struct channel *ch, int64_t deadline_ms, struct resp_value **ret)
+{
+    int rc;
+    while ((rc = receive_value(ch, deadline_ms, ret)) == 0 && ch->take_message != NULL && ch->take_message(*ret))
+        *ret = NULL;
+    return rc;
 }

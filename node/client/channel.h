@@ -37,6 +37,9 @@ struct channel {
     bool takes_any_size;                /* A reply may exceed RESP_VALUE_BYTES_MAX, if none of its strings does. */
     char why[200];                      /* The last failure, for people. */
     enum cause cause;                   /* The same failure, for programs. */
+    /* Optional, for messages that arrive out of turn. Sees each value before channel_receive() returns it. If it returns
+     * true, it owns the value, and channel_receive() waits for the next. Closing the channel resets it to NULL. */
+    bool (*take_message)(struct resp_value *value);
 };
 
 /* Never set by anybody, and counts the time that a machine sleeps: leases go on meanwhile. */
@@ -57,7 +60,8 @@ bool channel_awaits_lookup(const struct address *to, int64_t deadline_ms);
 int channel_connect(struct channel *ch, const struct address *to, int64_t deadline_ms);
 /* Right after that: speak TLS, with one whose certificate is for host. On failure the channel is closed. */
 int channel_secure(struct channel *ch, const struct tls_files *files, const char *host, int64_t deadline_ms);
-/* False when the node hung up, or sent what nobody asked for, since the last reply: close it. */
+/* False when the node hung up, or sent what nobody asked for, since the last reply: close it. Always true with
+ * `take_message`. */
 bool channel_is_quiet(struct channel *ch);
 /* 0: all of it is in the kernel's hands. Else the node cannot have got all of it. Replies that arrive meanwhile are
  * kept, so that a long pipeline and its answers cannot wait for each other. */

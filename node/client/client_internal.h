@@ -1,4 +1,4 @@
-/* client_internal.h - what client.c, call.c, session.c and pipeline.c share. */
+/* client_internal.h - the parts of a client that only node/client/ uses. */
 #pragma once
 #include "node/client/client.h"
 #include "node/client/keepalive.h"

@@ -9,6 +9,9 @@ enum client_job_kind {
     CLIENT_JOB_WRITE,
     CLIENT_JOB_LENGTHS,     /* The arguments are keys. The reply is an array with the length of each value. */
     CLIENT_JOB_END_SESSION, /* No arguments, and no reply. */
+    /* Only for a client_queue. The arguments are those of LOCK WATCH. The reply is the node's message, or there is none
+     * if wait_ms and the timeout have passed. */
+    CLIENT_JOB_WATCH_LOCK,
 };
 
 struct client_job {

@@ -5,6 +5,7 @@
  * Invariants: the tasks of a queue run on one worker at a time, oldest first. A task that is not done belongs to a live
  * queue. Whenever a queued task can run, a worker of its kind is looking for tasks, or all that are allowed are busy. */
 #include "node/client/client_pool.h"
+#include "node/client/lock_watcher.h"
 #include "node/client/pipeline.h"
 #include "node/client/waker.h"
 #include "store/base/clock.h"
@@ -62,11 +63,10 @@ static void note_expiry(struct client_pool *p, const struct client_task *task)
         p->expiry_ms = expiry_ms(task);
 }
 
-static void complete(struct client_task *task)
+void client_task_complete(struct client_task *task)
 {
     struct bell *bell = task->bell;
     uint32_t id = task->id;
-    task->queue->n_tasks--;
     if (task->is_cancelled) {
         client_task_free(task);
         return;
@@ -76,6 +76,12 @@ static void complete(struct client_task *task)
     if (bell != NULL)
         bell_ring(bell, id);
     bell_close(bell);
+}
+
+static void complete(struct client_task *task)
+{
+    task->queue->n_tasks--;
+    client_task_complete(task);
 }
 
 static void fail_as_aborted(struct client_task *task, bool may_be_done)
@@ -330,7 +336,7 @@ static int start_worker(struct client_pool *p, const struct client_task *task)
     return error;
 }
 
-static void fail_without_worker(struct client_pool *p, struct client_task *task, int error)
+void client_task_fail_to_start(struct client_task *task, int error)
 {
     char message[CLIENT_JOB_MESSAGE_MAX];
     bool is_unknown = task->job.progress.may_be_done;
@@ -343,9 +349,6 @@ static void fail_without_worker(struct client_pool *p, struct client_task *task,
                        : is_unknown    ? CLIENT_EUNKNOWN
                                        : CLIENT_EUNAVAILABLE,
                        message);
-    TAILQ_REMOVE(&p->tasks, task, link);
-    complete(task);
-    pthread_cond_broadcast(&p->changed);
 }
 
 /* Reads leave a quarter of the workers to writes, because the holder of a job or a workflow needs those. */
@@ -380,7 +383,10 @@ static void dispatch(struct client_pool *p, bool for_waits)
         int error = for_waits && n_workers >= waiting_workers_max(task) ? EMFILE : start_worker(p, task);
         if (error == 0 || (!for_waits && n_workers > 0))
             return;
-        fail_without_worker(p, task, error);
+        client_task_fail_to_start(task, error);
+        TAILQ_REMOVE(&p->tasks, task, link);
+        complete(task);
+        pthread_cond_broadcast(&p->changed);
     }
 }
 
@@ -429,6 +435,8 @@ void client_pool_stop(struct client_pool *p)
             w->state = WORKER_LOOKING;
         thread_wake(&w->thread);
     }
+    lock_watcher_close(p->watcher);
+    p->watcher = NULL;
     while (!LIST_EMPTY(&p->workers))
         pthread_cond_wait(&p->changed, &p->mutex);
     worker_free(p->exited);

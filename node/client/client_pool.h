@@ -1,8 +1,9 @@
-/* client_pool.h - what client_queue.c and client_pool.c share. The pool's mutex protects all of it, and every function
- * here is called under that mutex. */
+/* client_pool.h - what client_queue.c, client_pool.c and lock_watcher.c share. The pool's mutex protects all of it, and
+ * every function here is called under that mutex. */
 #pragma once
 #include "node/client/client_queue.h"
 #include "node/client/leader_conn.h"
+#include "store/base/hashtable.h"
 #include <pthread.h>
 #include <sys/queue.h>
 
@@ -17,6 +18,11 @@ struct client_task {
     bool is_cancelled; /* While running: as is_aborted, and the worker frees the task. */
     struct bell *bell;
     uint32_t id;
+    struct {
+        struct hashtable_link in_index;
+        LIST_ENTRY(client_task) in_queue;
+        size_t slot; /* In the last round that has sent it. */
+    } watch;         /* For lock_watcher.c. */
     struct client_result result;
     _Atomic bool is_done; /* From then on the task belongs to its caller, and its queue may be gone. */
 };
@@ -31,6 +37,7 @@ struct client_queue {
     int64_t started_ms;    /* When that worker took them, on the clock of client_pool_now_ms(). */
     uint64_t skipped_scan; /* In this scan of the pool, a task of this queue was left out. */
     uint64_t n_replacements;
+    LIST_HEAD(, client_task) watches; /* Not counted in n_tasks. */
 };
 
 struct client_pool {
@@ -44,7 +51,8 @@ struct client_pool {
     uint64_t n_scans;
     char cluster[LEADER_CONN_CLUSTER_MAX]; /* The cluster of the latest result. */
     LIST_HEAD(, worker) workers;
-    struct worker *exited; /* The last worker to exit, which is not joined yet. */
+    struct worker *exited;        /* The last worker to exit, which is not joined yet. */
+    struct lock_watcher *watcher; /* NULL before the first watch. */
     bool is_stopping;
 };
 
@@ -59,4 +67,8 @@ void client_pool_abort(struct client_pool *p, struct client_queue *q);
 void client_pool_interrupt(struct worker *w, bool force);
 /* Aborts all tasks, and waits for all workers to exit. */
 void client_pool_stop(struct client_pool *p);
+/* Hands a task that has its result to its caller. */
+void client_task_complete(struct client_task *task);
+/* Sets the result for an errno value that explains a missing thread, descriptor or memory. */
+void client_task_fail_to_start(struct client_task *task, int error);
 void client_task_free(struct client_task *task);

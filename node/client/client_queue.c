@@ -1,5 +1,6 @@
 /* client_queue.c - the owner's side of a pool. client_pool.c has the workers. */
 #include "node/client/client_pool.h"
+#include "node/client/lock_watcher.h"
 #include "node/client/pipeline.h"
 #include "store/base/clock.h"
 #include <assert.h>
@@ -58,6 +59,7 @@ void client_queue_close(struct client_queue *q)
     if (q == NULL)
         return;
     struct client_pool *p = lock(q);
+    lock_watcher_abort(p->watcher, q);
     if (q->n_tasks > 0)
         client_pool_abort(p, q);
     if (q->worker != NULL)
@@ -86,7 +88,7 @@ void client_queue_stop_pool(struct client_queue *q)
 bool client_queue_has_threads(struct client_queue *q)
 {
     struct client_pool *p = lock(q);
-    bool has_threads = !LIST_EMPTY(&p->workers) || p->exited != NULL;
+    bool has_threads = !LIST_EMPTY(&p->workers) || p->exited != NULL || p->watcher != NULL;
     unlock(p);
     return has_threads;
 }
@@ -165,7 +167,10 @@ struct client_task *client_queue_submit(struct client_queue *q, const struct cli
     struct client_pool *p = lock(q);
     q->was_used = true;
     task->submitted_ms = client_pool_now_ms(p);
-    client_pool_add(p, task);
+    if (job->kind == CLIENT_JOB_WATCH_LOCK)
+        lock_watcher_add(p, task);
+    else
+        client_pool_add(p, task);
     unlock(p);
     return task;
 }
@@ -191,6 +196,8 @@ static bool withdraw(struct client_task *task)
     if (is_running) {
         task->is_cancelled = true;
         client_pool_interrupt(task->queue->worker, false);
+    } else if (!task->is_done && task->job.kind == CLIENT_JOB_WATCH_LOCK) {
+        lock_watcher_remove(p->watcher, task);
     } else if (!task->is_done) {
         TAILQ_REMOVE(&p->tasks, task, link);
         task->queue->n_tasks--;

@@ -1,6 +1,7 @@
 /* client_queue.h - runs the jobs of a client in order in the background, for callers that must not block.
  * Queues share a pool of threads, each with a connection. Up to three threads send the short jobs of all queues in
- * pipelines. A job that waits on purpose has a thread for as long as it waits. An idle queue costs only memory.
+ * pipelines. A job that waits on purpose has a thread for as long as it waits. One more thread serves all watches of
+ * locks, which are outside the order of their queue (lock_watcher.h). An idle queue costs only memory.
  * All functions are for the owner of the pool's clients, one thread at a time. While jobs are pending, the owner may call
  * only the functions that client_act_for() lists. A forked child inherits no job and no thread.
  *
