@@ -55,8 +55,10 @@ static void undo_free(struct undo *undo)
 /* The client for a call. A nested call needs another connection, and closes it afterwards. NULL: out of memory. */
 static struct client *client_for_call(struct handle *h)
 {
-    struct client *c = h->n_calls == 0 ? h->client : client_open_like(h->client);
-    if (c != NULL && c != h->client) {
+    if (h->n_calls == 0)
+        return client_prepare(h->client) ? h->client : NULL;
+    struct client *c = client_open_like(h->client);
+    if (c != NULL) {
         client_check_process(h->client);
         client_act_for(c, h->client);
     }
@@ -319,6 +321,8 @@ static int handle_alive(lua_State *L)
 static int handle_nodes(lua_State *L)
 {
     struct client *c = handle_check(L)->client;
+    if (!client_prepare(c))
+        return luaL_error(L, "not enough memory");
     int n = client_node_count(c);
     lua_createtable(L, n, 0);
     for (int i = 0; i < n; i++) {
@@ -363,8 +367,8 @@ struct client_options handle_check_options(lua_State *L)
  * workers, for example. */
 static int open_sibling(const struct handle *sibling, struct client **ret)
 {
-    *ret = client_open_like(sibling->client);
-    return *ret != NULL && client_copy_session_options(*ret, sibling->client) ? 0 : CLIENT_ENOMEM;
+    *ret = client_open_sibling(sibling->client);
+    return *ret != NULL ? 0 : CLIENT_ENOMEM;
 }
 
 int handle_open(lua_State *L)

@@ -10,6 +10,7 @@ struct at_exit {
     struct at_exit *next, **link; /* `link` is the pointer that points to this entry. */
     struct client *client;
     struct client_queue *queue;
+    struct client_task *closing;
     _Atomic pthread_t thread; /* The last thread that used the client. */
 };
 
@@ -42,10 +43,37 @@ static struct at_exit *next_entry(void)
     return entry;
 }
 
+static bool is_pooled(const struct at_exit *entry)
+{
+    return entry->queue != NULL && !client_is_prepared(entry->client) && needs_closing(entry);
+}
+
+/* Thousands of coroutines may have sessions. Their pool closes those in pipelines, once their requests have ended. */
+static void close_pooled_sessions(void)
+{
+    const struct client_job job = {.kind = CLIENT_JOB_END_SESSION};
+    lock();
+    for (struct at_exit *entry = entries; entry != NULL; entry = entry->next)
+        if (is_pooled(entry))
+            client_queue_stop_pool(entry->queue);
+    for (struct at_exit *entry = entries; entry != NULL; entry = entry->next)
+        if (is_pooled(entry))
+            entry->closing = client_queue_submit(entry->queue, &job, NULL, 0);
+    for (struct at_exit *entry = entries; entry != NULL; entry = entry->next)
+        if (entry->closing != NULL) {
+            client_queue_wait_idle(entry->queue, CLIENT_TIMEOUT_MS_DEFAULT);
+            client_task_cancel(entry->closing);
+        }
+    unlock();
+}
+
 static void close_sessions(void)
 {
+    if (next_entry() == NULL)
+        return;
+    fflush(NULL); /* exit() flushes only after this handler, and the next holder must see what was written. */
+    close_pooled_sessions();
     for (struct at_exit *entry = next_entry(); entry != NULL; entry = next_entry()) {
-        fflush(NULL); /* exit() flushes only after this handler, and the next holder must see what was written. */
         if (entry->queue != NULL)
             client_queue_stop_pool(entry->queue);
         client_abandon_call(entry->client); /* A signal handler may be exiting in the middle of one. */

@@ -21,7 +21,7 @@
 
 static int count_usable(const struct client *c)
 {
-    return node_list_count_usable(&c->leader_conn.nodes);
+    return node_list_count_usable(&c->leader_conn->nodes);
 }
 
 /* ---- One attempt ---- */
@@ -68,22 +68,22 @@ static enum attempt failed(struct call *call, int rc)
  * one. */
 static enum attempt leave(struct client *c, struct call *call, int rc)
 {
-    snprintf(c->message, sizeof c->message, "%s", c->leader_conn.message);
-    record_conn_error(call, &c->leader_conn);
-    leader_conn_move_on(&c->leader_conn, true);
+    snprintf(c->message, sizeof c->message, "%s", c->leader_conn->message);
+    record_conn_error(call, c->leader_conn);
+    leader_conn_move_on(c->leader_conn, true);
     return rc == CLIENT_EUNAVAILABLE ? ATTEMPT_NEXT : failed(call, rc);
 }
 
 /* The request was handed over, and no whole answer came. */
 static enum attempt lost(struct client *c, struct call *call, int rc)
 {
-    rc = leader_conn_from_channel(&c->leader_conn, c->leader_conn.at, &c->leader_conn.channel, rc);
+    rc = leader_conn_from_channel(c->leader_conn, c->leader_conn->at, &c->leader_conn->channel, rc);
     call->maybe = true;
     if (rc != CLIENT_EUNAVAILABLE || !call->is_write || call->is_once)
         return leave(c, call, rc);
     snprintf(c->message, sizeof c->message, "the outcome is unknown: the request was sent, but no reply arrived: %s",
-             c->leader_conn.message);
-    leader_conn_move_on(&c->leader_conn, true);
+             c->leader_conn->message);
+    leader_conn_move_on(c->leader_conn, true);
     return failed(call, CLIENT_EUNKNOWN);
 }
 
@@ -125,7 +125,7 @@ static enum attempt judge_all(struct client *c, struct call *call)
         snprintf(c->message, sizeof c->message, "%s: %s", c->node, call->replies[i]->bytes);
         record_error(call, RANK_REPLY, c->message);
         if (verdict == ATTEMPT_LATER && count_usable(c) > 1)
-            leader_conn_move_on(&c->leader_conn, false);
+            leader_conn_move_on(c->leader_conn, false);
         else if (verdict == ATTEMPT_LATER)
             client_group_reload(c->group);
         return verdict;
@@ -142,7 +142,7 @@ static bool has_other(const struct client *c, const struct call *call)
 static int64_t answer_deadline(const struct client *c, const struct call *call)
 {
     int64_t now = channel_now_ms(), left = call->deadline_ms - now;
-    if (!has_other(c, call) || node_list_count_configured(&c->leader_conn.nodes) == 1)
+    if (!has_other(c, call) || node_list_count_configured(&c->leader_conn->nodes) == 1)
         return call->deadline_ms;
     return left > call->wait_ms ? now + call->wait_ms + (left - call->wait_ms) / 2 : now + left / 2;
 }
@@ -150,9 +150,9 @@ static int64_t answer_deadline(const struct client *c, const struct call *call)
 /* What is in the list and no node gets no request, and is no reason not to ask the others. */
 static int arrive(struct client *c, struct call *call)
 {
-    int rc = leader_conn_open(&c->leader_conn, call->deadline_ms);
+    int rc = leader_conn_open(c->leader_conn, call->deadline_ms);
     call->n_strangers = rc == CLIENT_EPROTOCOL ? call->n_strangers + 1 : 0;
-    return rc == CLIENT_EPROTOCOL && call->n_strangers < node_list_count_configured(&c->leader_conn.nodes)
+    return rc == CLIENT_EPROTOCOL && call->n_strangers < node_list_count_configured(&c->leader_conn->nodes)
                ? CLIENT_EUNAVAILABLE
                : rc;
 }
@@ -168,8 +168,8 @@ static int receive_all(struct client *c, struct call *call, int64_t deadline_ms)
     int rc = 0;
     pulse_init(&pulse, is_interrupted, c);
     for (size_t i = 0; rc == 0 && i < call->n; i++)
-        rc = has_other(c, call) ? pulse_receive(&pulse, &c->leader_conn, deadline_ms, &call->replies[i])
-                                : channel_receive(&c->leader_conn.channel, deadline_ms, &call->replies[i]);
+        rc = has_other(c, call) ? pulse_receive(&pulse, c->leader_conn, deadline_ms, &call->replies[i])
+                                : channel_receive(&c->leader_conn->channel, deadline_ms, &call->replies[i]);
     pulse_release(&pulse);
     return rc;
 }
@@ -198,7 +198,7 @@ static bool may_use_learned(const struct client *c, const struct call *call)
     if (call->wait_ms > 0)
         return true;
     return client_group_was_served(c->group) &&
-           (node_list_count_configured(&c->leader_conn.nodes) > 1 || !is_command(c, call, about_node));
+           (node_list_count_configured(&c->leader_conn->nodes) > 1 || !is_command(c, call, about_node));
 }
 
 /* Did the reply need a quorum? A node rejects malformed requests, and answers these commands, by itself. */
@@ -214,7 +214,7 @@ static bool needed_quorum(const struct client *c, const struct call *call)
  * the attempts come back to a node that has already sent it. */
 static bool may_have_history_elsewhere(const struct client *c, const struct call *call)
 {
-    return call->n == 1 && !call->is_write && count_usable(c) > 1 && !call->was_compacted[c->leader_conn.at] &&
+    return call->n == 1 && !call->is_write && count_usable(c) > 1 && !call->was_compacted[c->leader_conn->at] &&
            leader_conn_reply_is(call->replies[0], "COMPACTED");
 }
 
@@ -232,11 +232,11 @@ static int declare_capa(struct leader_conn *conn, int64_t deadline_ms)
 
 enum attempt call_exchange(struct client *c, struct call *call)
 {
-    struct channel *channel = &c->leader_conn.channel;
-    c->leader_conn.nodes.allows_learned = may_use_learned(c, call);
+    struct channel *channel = &c->leader_conn->channel;
+    c->leader_conn->nodes.allows_learned = may_use_learned(c, call);
     int rc = arrive(c, call);
     if (rc == 0 && c->has_script && !channel->has_declared_capa)
-        rc = declare_capa(&c->leader_conn, answer_deadline(c, call));
+        rc = declare_capa(c->leader_conn, answer_deadline(c, call));
     if (rc != 0)
         return leave(c, call, rc);
     int64_t deadline_ms = answer_deadline(c, call);
@@ -244,17 +244,17 @@ enum attempt call_exchange(struct client *c, struct call *call)
         call->sent_ms = channel_now_ms();
     rc = channel_send(channel, c->out.text, c->out.len, deadline_ms);
     if (rc != 0)
-        return leave(c, call, leader_conn_from_channel(&c->leader_conn, c->leader_conn.at, channel, rc));
+        return leave(c, call, leader_conn_from_channel(c->leader_conn, c->leader_conn->at, channel, rc));
     rc = receive_all(c, call, deadline_ms);
     if (rc != 0)
         return lost(c, call, rc);
-    c->node = c->leader_conn.nodes.all[c->leader_conn.at].address.name;
+    c->node = c->leader_conn->nodes.all[c->leader_conn->at].address.name;
     return ATTEMPT_DONE;
 }
 
 void call_served(struct client *c)
 {
-    leader_conn_served(&c->leader_conn);
+    leader_conn_served(c->leader_conn);
     client_group_set_served(c->group);
 }
 
@@ -266,12 +266,12 @@ enum attempt call_attempt(struct client *c, struct call *call)
     if (outcome != ATTEMPT_DONE)
         return outcome;
     if (may_have_history_elsewhere(c, call)) {
-        call->was_compacted[c->leader_conn.at] = true;
+        call->was_compacted[c->leader_conn->at] = true;
         record_error(call, RANK_REPLY, call->replies[0]->bytes);
-        leader_conn_move_on(&c->leader_conn, true); /* Without `failed`, the next node would redirect to this one. */
+        leader_conn_move_on(c->leader_conn, true); /* Without `failed`, the next node would redirect to this one. */
         return ATTEMPT_NEXT;
     }
-    if (leader_conn_reply_is(call->replies[0], "NOAUTH") && leader_conn_renew_login(&c->leader_conn)) {
+    if (leader_conn_reply_is(call->replies[0], "NOAUTH") && leader_conn_renew_login(c->leader_conn)) {
         record_error(call, RANK_REPLY, call->replies[0]->bytes);
         return ATTEMPT_NEXT;
     }
@@ -297,8 +297,8 @@ static void pause_before_retry(unsigned n_pauses, int64_t deadline_ms)
 
 static bool tls_fails_everywhere(const struct client *c, const struct call *call)
 {
-    for (int i = 0; i < c->leader_conn.nodes.n; i++)
-        if (node_list_is_usable(&c->leader_conn.nodes, i) && !call->has_failed_tls[i])
+    for (int i = 0; i < c->leader_conn->nodes.n; i++)
+        if (node_list_is_usable(&c->leader_conn->nodes, i) && !call->has_failed_tls[i])
             return false;
     return true;
 }
@@ -349,7 +349,8 @@ int call_run(struct client *c, struct call *call)
     unsigned n_failed = 0, n_pauses = 0;
     do {
         int64_t start_ms = channel_now_ms();
-        bool is_resolving = !channel_is_open(&c->leader_conn.channel) && node_list_start_lookups(&c->leader_conn.nodes);
+        bool is_resolving =
+            !channel_is_open(&c->leader_conn->channel) && node_list_start_lookups(&c->leader_conn->nodes);
         enum attempt outcome = call_attempt(c, call);
         if (outcome == ATTEMPT_DONE)
             return 0;

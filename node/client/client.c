@@ -15,17 +15,17 @@ bool client_guesses_nodes(const struct client *c)
 
 bool client_has_password(const struct client *c)
 {
-    return leader_conn_password(&c->leader_conn) != NULL;
+    return leader_conn_password(c->leader_conn) != NULL;
 }
 
 const char *client_bundle_user(const struct client *c)
 {
-    return leader_conn_bundle_user(&c->leader_conn);
+    return leader_conn_bundle_user(c->leader_conn);
 }
 
 struct tls_files client_tls_files(const struct client *c)
 {
-    return certs_files(&c->leader_conn.certs);
+    return certs_files(&c->leader_conn->certs);
 }
 
 const char *client_profile(const struct client *c)
@@ -45,12 +45,23 @@ static struct client *client_new(void)
     struct client *c = calloc(1, sizeof *c);
     if (c == NULL)
         return NULL;
-    channel_init(&c->leader_conn.channel);
     pthread_mutex_init(&c->own_session.mutex, NULL);
     c->session = &c->own_session;
     c->pid = getpid();
     c->node = "";
     return c;
+}
+
+bool client_is_prepared(const struct client *c)
+{
+    return c->leader_conn != NULL;
+}
+
+bool client_prepare(struct client *c)
+{
+    if (c->leader_conn == NULL && (c->leader_conn = malloc(sizeof *c->leader_conn)) != NULL)
+        leader_conn_init(c->leader_conn, c->group);
+    return c->leader_conn != NULL;
 }
 
 int client_open(const struct client_options *options, struct client **ret)
@@ -62,8 +73,8 @@ int client_open(const struct client_options *options, struct client **ret)
     c->extended_timeout_ms = options->extended_timeout_ms;
     c->session->ttl_ms = options->session_ttl_ms;
     int rc = client_group_open(options, c->message, &c->group);
-    if (rc == 0)
-        leader_conn_init(&c->leader_conn, c->group);
+    if (rc == 0 && !client_prepare(c))
+        rc = CLIENT_ENOMEM;
     if (options->session_name != NULL && (c->session->name = strdup(options->session_name)) == NULL)
         rc = CLIENT_ENOMEM;
     if (rc == CLIENT_ENOMEM)
@@ -73,7 +84,7 @@ int client_open(const struct client_options *options, struct client **ret)
     return rc;
 }
 
-struct client *client_open_like(const struct client *like)
+static struct client *client_new_like(const struct client *like)
 {
     struct client *c = client_new();
     if (c == NULL)
@@ -81,15 +92,28 @@ struct client *client_open_like(const struct client *like)
     client_set_timeout(c, 0);
     c->extended_timeout_ms = like->extended_timeout_ms;
     c->group = client_group_share(like->group);
-    leader_conn_init(&c->leader_conn, c->group);
     return c;
 }
 
-bool client_copy_session_options(struct client *c, const struct client *like)
+struct client *client_open_like(const struct client *like)
+{
+    struct client *c = client_new_like(like);
+    if (c != NULL && client_prepare(c))
+        return c;
+    client_close(c);
+    return NULL;
+}
+
+struct client *client_open_sibling(const struct client *like)
 {
     const char *name = like->own_session.name;
-    c->own_session.ttl_ms = like->own_session.ttl_ms;
-    return name == NULL || (c->own_session.name = strdup(name)) != NULL;
+    struct client *c = client_new_like(like);
+    if (c != NULL && (name == NULL || (c->own_session.name = strdup(name)) != NULL)) {
+        c->own_session.ttl_ms = like->own_session.ttl_ms;
+        return c;
+    }
+    client_close(c);
+    return NULL;
 }
 
 void client_act_for(struct client *c, struct client *owner)
@@ -99,7 +123,7 @@ void client_act_for(struct client *c, struct client *owner)
 
 void client_set_name(struct client *c, const char *name)
 {
-    snprintf(c->leader_conn.name, sizeof c->leader_conn.name, "%s", name);
+    snprintf(c->leader_conn->name, sizeof c->leader_conn->name, "%s", name);
 }
 
 void client_set_timeout(struct client *c, unsigned timeout_ms)
@@ -153,19 +177,19 @@ const char *client_node(const struct client *c)
 
 int client_node_count(const struct client *c)
 {
-    return c->leader_conn.nodes.n_listed;
+    return c->leader_conn->nodes.n_listed;
 }
 
 /* Converts a place among the listed nodes to an index into all nodes. */
 static int listed_index(const struct client *c, int node)
 {
     assert(node >= 0 && node < client_node_count(c));
-    return c->leader_conn.nodes.listed[node];
+    return c->leader_conn->nodes.listed[node];
 }
 
 const char *client_node_name(const struct client *c, int node)
 {
-    return c->leader_conn.nodes.all[listed_index(c, node)].address.name;
+    return c->leader_conn->nodes.all[listed_index(c, node)].address.name;
 }
 
 int client_add_node(struct client *c, const char *address)
@@ -176,7 +200,7 @@ int client_add_node(struct client *c, const char *address)
     else if (!address_parse(address, strlen(address), &parsed))
         snprintf(c->message, sizeof c->message, "'%.80s' is not host:port", address);
     else {
-        node_list_add(&c->leader_conn.nodes, &parsed);
+        node_list_add(&c->leader_conn->nodes, &parsed);
         return 0;
     }
     return CLIENT_EINVAL;
@@ -186,7 +210,8 @@ void client_check_process(struct client *c)
 {
     if (c->pid == getpid())
         return;
-    channel_close(&c->leader_conn.channel);          /* Only our copy of it: the parent's goes on undisturbed. */
+    if (client_is_prepared(c))
+        channel_close(&c->leader_conn->channel);     /* Only our copy of it: the parent's goes on undisturbed. */
     pthread_mutex_init(&c->own_session.mutex, NULL); /* Another thread of the parent may have held it. */
     c->own_session.keepalive = NULL;
     c->own_session.id = 0;
@@ -196,18 +221,19 @@ void client_check_process(struct client *c)
 
 bool client_is_connected(const struct client *c)
 {
-    return channel_is_open(&c->leader_conn.channel);
+    return channel_is_open(&c->leader_conn->channel);
 }
 
 const char *client_cluster(const struct client *c)
 {
-    return c->leader_conn.cluster;
+    return c->leader_conn->cluster;
 }
 
 void client_disconnect(struct client *c)
 {
     client_check_process(c);
-    channel_close(&c->leader_conn.channel);
+    if (client_is_prepared(c))
+        channel_close(&c->leader_conn->channel);
 }
 
 int client_no_memory(struct client *c)
@@ -218,14 +244,14 @@ int client_no_memory(struct client *c)
 
 uint64_t client_replacements(const struct client *c)
 {
-    return c->leader_conn.n_replacements;
+    return client_is_prepared(c) ? c->leader_conn->n_replacements : 0;
 }
 
 /* Hanging up wakes whoever waits for an answer. */
 void client_interrupt(struct client *c)
 {
     c->is_interrupted = 1;
-    channel_shut_down(&c->leader_conn.channel);
+    channel_shut_down(&c->leader_conn->channel);
 }
 
 void client_abandon_call(struct client *c)
@@ -246,7 +272,9 @@ void client_close(struct client *c)
         return;
     client_act_for(c, c);
     client_end_session(c);
-    leader_conn_release(&c->leader_conn);
+    if (client_is_prepared(c))
+        leader_conn_release(c->leader_conn);
+    free(c->leader_conn);
     client_group_close(c->group);
     buf_release(&c->out);
     pthread_mutex_destroy(&c->own_session.mutex);
@@ -307,19 +335,19 @@ static int call_channel(struct client *c, int node, struct channel *ch, int64_t 
 {
     int rc = channel_send(ch, c->out.text, c->out.len, deadline_ms);
     if (rc != 0)
-        return leader_conn_from_channel(&c->leader_conn, node, ch, rc);
+        return leader_conn_from_channel(c->leader_conn, node, ch, rc);
     rc = channel_receive(ch, deadline_ms, ret);
     if (rc == 0) {
-        c->node = c->leader_conn.nodes.all[node].address.name;
+        c->node = c->leader_conn->nodes.all[node].address.name;
         return 0;
     }
-    rc = leader_conn_from_channel(&c->leader_conn, node, ch, rc);
+    rc = leader_conn_from_channel(c->leader_conn, node, ch, rc);
     return rc == CLIENT_EUNAVAILABLE ? CLIENT_EUNKNOWN : rc;
 }
 
 unsigned client_await_lookup(struct client *c, int node)
 {
-    const struct address *address = &c->leader_conn.nodes.all[listed_index(c, node)].address;
+    const struct address *address = &c->leader_conn->nodes.all[listed_index(c, node)].address;
     int64_t start_ms = channel_now_ms(), until_ms = deadline_from_now(c) + extension_left_ms(c);
     while (channel_awaits_lookup(address, until_ms) && !c->is_interrupted)
         ;
@@ -330,9 +358,9 @@ unsigned client_await_lookup(struct client *c, int node)
 int client_dial(struct client *c, int node, struct channel *ret)
 {
     unsigned spent_ms = client_await_lookup(c, node);
-    int rc = leader_conn_dial(&c->leader_conn, listed_index(c, node), deadline_from_now(c) - spent_ms, ret);
-    snprintf(c->message, sizeof c->message, "%s", rc != 0 ? c->leader_conn.message : "");
-    c->cause = rc != 0 ? c->leader_conn.cause : CAUSE_OTHER;
+    int rc = leader_conn_dial(c->leader_conn, listed_index(c, node), deadline_from_now(c) - spent_ms, ret);
+    snprintf(c->message, sizeof c->message, "%s", rc != 0 ? c->leader_conn->message : "");
+    c->cause = rc != 0 ? c->leader_conn->cause : CAUSE_OTHER;
     return rc;
 }
 
@@ -347,13 +375,13 @@ int client_call_node(struct client *c, int node, int argc, const char *const *ar
     int rc = call_begin(c, 1, &request);
     if (rc != 0)
         return rc;
-    rc = leader_conn_dial(&c->leader_conn, listed_index(c, node), deadline_ms, &channel);
+    rc = leader_conn_dial(c->leader_conn, listed_index(c, node), deadline_ms, &channel);
     if (rc == 0)
         rc = call_channel(c, listed_index(c, node), &channel, deadline_ms, ret);
     channel_close(&channel);
     if (rc != 0) {
-        snprintf(c->message, sizeof c->message, "%s", c->leader_conn.message);
-        c->cause = c->leader_conn.cause;
+        snprintf(c->message, sizeof c->message, "%s", c->leader_conn->message);
+        c->cause = c->leader_conn->cause;
     }
     return rc;
 }

@@ -85,8 +85,12 @@ void client_set_delay(struct client *c, unsigned delay_ms);
 int64_t client_lookup_ms(const struct client *c);
 /* Another connection to the same cluster, without a session of its own. NULL: out of memory. Thread-safe. */
 struct client *client_open_like(const struct client *like);
-/* Lets such a client open sessions as `like` does. False: out of memory. */
-bool client_copy_session_options(struct client *c, const struct client *like);
+/* A client that opens sessions as `like` does, and that others will usually act for. It lacks the 33 KB of a connection
+ * until client_prepare(), which must come before its own calls and before the functions about nodes. Both fail only if
+ * memory runs out. */
+struct client *client_open_sibling(const struct client *like);
+bool client_prepare(struct client *c);
+bool client_is_prepared(const struct client *c);
 /* The calls that follow use the session of `owner`, which may be `c` itself. One thread at a time may make calls with a
  * session. Meanwhile the owner's thread may fork(), and may use the owner's client_node_count(), client_node_name(),
  * client_session(), client_sessions_lost(), client_replacements(), client_failures(), client_session_alive() and

@@ -18,8 +18,8 @@ struct session {
 };
 
 struct client {
-    struct client_group *group; /* NULL if the options are invalid. */
-    struct leader_conn leader_conn;
+    struct client_group *group;      /* NULL if the options are invalid. */
+    struct leader_conn *leader_conn; /* NULL until client_prepare(). */
     unsigned timeout_ms, extended_timeout_ms, delay_ms;
     bool has_default_timeout;
     pid_t pid;                /* The process that may use leader_conn. */

@@ -200,8 +200,8 @@ static bool withdraw(struct client_task *task)
         lock_watcher_remove(p->watcher, task);
     } else if (!task->is_done) {
         TAILQ_REMOVE(&p->tasks, task, link);
-        task->queue->n_tasks--;
-        client_pool_dispatch(p);
+        if (--task->queue->n_tasks > 0) /* The task may have held up one of another kind. */
+            client_pool_dispatch(p);
     }
     unlock(p);
     return !is_running;

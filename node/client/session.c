@@ -43,7 +43,7 @@ int session_adopt(struct client *c, const struct resp_value *reply, int64_t sent
     }
     if (s->id != 0) /* A nested call has opened one meanwhile. */
         return 0;
-    int rc = keepalive_start(&c->leader_conn, (uint64_t)reply->n, s->ttl_ms, sent_ms, &keepalive);
+    int rc = keepalive_start(c->leader_conn, (uint64_t)reply->n, s->ttl_ms, sent_ms, &keepalive);
     if (rc == CLIENT_ENOMEM)
         return client_no_memory(c);
     if (rc != 0) {
@@ -227,9 +227,9 @@ static bool wait_was_revoked(struct client *c, const struct call *call)
     if (!call->is_logged_out || call->wait_ms == 0 || call->session != c->session->id)
         return false;
     char message[sizeof c->message];
-    struct client_login login = c->leader_conn.login;
+    struct client_login login = c->leader_conn->login;
     memcpy(message, c->message, sizeof message);
-    bool is_valid = own_session_lives(c, call->deadline_ms) && client_login_equal(&login, &c->leader_conn.login);
+    bool is_valid = own_session_lives(c, call->deadline_ms) && client_login_equal(&login, &c->leader_conn->login);
     memcpy(c->message, message, sizeof message);
     explicit_bzero(&login, sizeof login);
     return is_valid;
@@ -272,13 +272,13 @@ void session_close(struct client *c, uint64_t id)
 {
     struct resp_value *reply = NULL;
     struct call call = {.n = 1, .replies = &reply};
-    if (id == 0 || client_group_close_has_just_failed(c->group))
+    if (id == 0 || client_group_close_has_just_failed(c->group) || !client_prepare(c))
         return;
     call.deadline_ms = channel_now_ms() + (c->timeout_ms < CLOSE_MS_MAX ? c->timeout_ms : CLOSE_MS_MAX);
     call_begin(c, 0, NULL);
     session_encode_close(c, id);
     bool again = !c->out.failed;
-    for (int i = 0; again && i < node_list_count_usable(&c->leader_conn.nodes); i++) {
+    for (int i = 0; again && i < node_list_count_usable(&c->leader_conn->nodes); i++) {
         enum attempt outcome = call_attempt(c, &call);
         call_drop_replies(&call);
         again = outcome == ATTEMPT_NEXT || outcome == ATTEMPT_LATER;
