@@ -7,7 +7,9 @@ local errors = require "state.runtime.errors"
 local threads = require "state.runtime.threads"
 
 local WAKE_SECONDS = 0.25 -- A waiting call wakes this often to run `conn.on_wake`.
-local IS_LONG = { wait = true, wait_read = true }
+local WAKE_SECONDS_MAX = 2 -- Less than the time after which lines.lua gives up a place.
+local WAKES_PER_SECOND = 2000 -- Of all coroutines together. Beyond that, each wakes less often.
+local IS_LONG = { wait = true, wait_read = true, watch_lock = true }
 local NOBODY = {}
 
 local loop = {}
@@ -58,7 +60,8 @@ local function await(conn, event_loop, waiter, should_end)
     end
     conn.on_wake()
     if not request:is_done() then -- on_wake may have yielded.
-      event_loop.wait(waiter, WAKE_SECONDS)
+      local seconds = should_end and 0 or math.min(conn.n_active / WAKES_PER_SECOND, WAKE_SECONDS_MAX)
+      event_loop.wait(waiter, math.max(seconds, WAKE_SECONDS))
     end
   end
   return true
@@ -117,7 +120,7 @@ end
 ---@return holdfast.Code? code
 local function start_and_await(conn, event_loop, handle, should_end, method, ...)
   local is_long = IS_LONG[method] == true and (should_end ~= nil or (...) > 0)
-  local waiter, message, code = event_loop.take(is_long)
+  local waiter, message, code = event_loop.take(is_long and method ~= "watch_lock") -- A watch needs no descriptor.
   if not waiter then
     return false, message, code
   end

@@ -26,6 +26,8 @@ local remove = table.remove
 local SLOW_MS = 20
 local IDLE_MAX = 64 -- Handles that are kept for the next coroutine.
 local SWEEP_EVERY_MS = 100
+local SWEPT_PER_MS = 20 -- With thousands of owners, sweeps are rarer.
+local FEW_OWNERS = 256
 local CLOSED = "the client was closed, or the coroutine that owned the session has ended"
 local AWAIT_MS_MAX = 10000 -- Of one request, so that a node that has frozen is given up.
 local AWAIT_PAUSE_MS = 100 -- Upper bound of the random pause before that request.
@@ -63,7 +65,7 @@ function owners.init(conn)
   conn.shared, conn.idle, conn.active = {}, {}, {} -- `active` is the set of the coroutines' owners.
   conn.owner_of = setmetatable({}, WEAK_KEYS)
   conn.past = { failures = 0, replacements = 0 } -- The counters of closed handles.
-  conn.sweep_ms, conn.lines = 0, {}
+  conn.n_active, conn.sweep_ms, conn.lines = 0, 0, {}
   function conn.on_wake()
     lines.keep_place()
     owners.sweep_if_due(conn)
@@ -201,6 +203,7 @@ end
 ---@return table? handle
 local function detach(owner)
   local conn, handle, thread = owner.conn, owner.handle, owner.thread and owner.thread[1]
+  conn.n_active = conn.n_active - (conn.active[owner] and 1 or 0)
   owner.handle, conn.active[owner] = nil, nil
   if owner.cleanups then
     owner.cleanups[owner] = nil
@@ -254,7 +257,7 @@ end
 
 --- Retires the owners whose coroutine has ended or was collected.
 ---@param conn table
-function owners.sweep(conn)
+local function sweep(conn)
   local ended = {}
   for owner in next, conn.active, nil do
     if has_ended(owner) then
@@ -270,8 +273,18 @@ end
 function owners.sweep_if_due(conn)
   local now = core.recent_ms()
   if now >= conn.sweep_ms then
-    conn.sweep_ms = now + SWEEP_EVERY_MS
-    owners.sweep(conn)
+    conn.sweep_ms = now + math.max(SWEEP_EVERY_MS, conn.n_active / SWEPT_PER_MS)
+    sweep(conn)
+  end
+end
+
+--- Sweeps now, unless the owners are so many that each call would be slow.
+---@param conn table
+function owners.sweep(conn)
+  if conn.n_active <= FEW_OWNERS then
+    sweep(conn)
+  else
+    owners.sweep_if_due(conn)
   end
 end
 
@@ -320,7 +333,7 @@ local function attach(conn)
   end
   local owner, thread = owner_new(conn.main.conn, handle), assert(threads.task())
   owners.tie_to_task(owner, "task")
-  conn.active[owner], conn.owner_of[thread] = true, owner
+  conn.active[owner], conn.owner_of[thread], conn.n_active = true, owner, conn.n_active + 1
   return owner
 end
 
@@ -335,7 +348,7 @@ function owners.open_separate(conn)
     return nil, message, "unavailable"
   end
   local owner = owner_new(conn.main.conn, handle)
-  owner.n_users, conn.active[owner] = 1, true
+  owner.n_users, conn.active[owner], conn.n_active = 1, true, conn.n_active + 1
   return owner, nil, nil
 end
 
@@ -464,6 +477,21 @@ function owners.is_in_use(conn)
   return conn.has_session_keys == true
 end
 
+--- Closes the sessions of idle handles in pipelines. Otherwise each would need a connection and a commit of its own.
+---@param handles table[]
+local function end_sessions(handles)
+  local requests = {}
+  for _, handle in ipairs(handles) do
+    if handle.start and handle:pending() == 0 then
+      local request = core.request(false)
+      requests[#requests + 1] = handle:start(request, "end_session") and request or nil
+    end
+  end
+  for _, request in ipairs(requests) do
+    request:finish()
+  end
+end
+
 --- Closes all sessions and connections of the client.
 ---@param conn table
 function owners.close(conn)
@@ -472,6 +500,9 @@ function owners.close(conn)
     detach(owner)
   end
   conn.shared, conn.idle, conn.has_session_keys = {}, {}, false
+  if #handles > FEW_OWNERS then
+    end_sessions(handles)
+  end
   for _, handle in ipairs(handles) do
     close_handle(conn, handle)
   end
