@@ -54,13 +54,14 @@ static enum ctl_exit try_to_acquire(const struct ctl *ctl, const struct hold *h,
     return status;
 }
 
-static enum ctl_exit acquire(const struct ctl *ctl, const struct hold *h)
+static enum ctl_exit acquire(const struct ctl *ctl, struct hold *h)
 {
     struct outage outage = hold_outage(ctl, h);
     enum ctl_exit status;
     do
         status = try_to_acquire(ctl, h, &outage);
     while (status == CTL_NO && stop_request_signal() == 0);
+    h->session = client_session(h->client);
     return status;
 }
 

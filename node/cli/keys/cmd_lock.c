@@ -1,191 +1,70 @@
-/* cmd_lock.c - runs a command under a lock (see process/hold.h), and shows and breaks locks. */
-#include "node/client/channel.h"
-#include "node/cli/process/hold.h"
-#include "node/cli/process/stop_request.h"
+/* cmd_lock.c - the command line of `holdfast lock`. lock_hold.c acquires and holds the locks. */
+#include "node/cli/keys/lock_hold.h"
 #include "node/cli/base/namespace.h"
 #include "node/cli/base/operator.h"
-#include "node/cli/base/patience.h"
 #include "node/cli/base/show.h"
-#include "node/cli/base/view.h"
 #include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
-#define LATE_MS 50   /* A grant whose reply took longer is confirmed before the command starts. */
-#define ROUNDS_MAX 6 /* Requests for one lock. */
+#define OWNER_BYTES_MAX 255
+#define WRITE_SESSION_TTL_MS 60000
 
-struct grant {
-    int64_t token;
-    int depth; /* How often the hold was entered. */
-    char token_variable[48];
-};
+/* ---- Locks acquired, extended and released ---- */
 
-/* ---- Acquiring ---- */
-
-static bool read_permits(const char *text, unsigned *ret_n, unsigned *ret_of)
+static bool is_owner(const char *text)
 {
-    char end;
-    return strspn(text, "0123456789/") == strlen(text) && sscanf(text, "%9u/%9u%c", ret_n, ret_of, &end) == 2;
-}
-
-static bool are_permits(const char *text)
-{
-    unsigned n, of;
-    return read_permits(text, &n, &of) && n >= 1 && n <= of;
-}
-
-static int request_lock(const struct ctl *ctl, int64_t wait_ms, bool again, struct resp_value **ret)
-{
-    const struct command_line *o = ctl->options;
-    char wait[24], permits[16], of[16];
-    const char *argv[12] = {"LOCK", "ACQUIRE", ctl->argv[0], "-"};
-    int argc = 4;
-    unsigned n = 0, n_all = 0;
-    bool has_permits = option_given(o, "permits") && read_permits(option_text(o, "permits"), &n, &n_all);
-    snprintf(wait, sizeof wait, "%" PRId64, wait_ms);
-    snprintf(permits, sizeof permits, "%u", n);
-    snprintf(of, sizeof of, "%u", n_all);
-    const char *const words[] = {"WAIT", wait, "PERMITS", permits, "OF", of};
-    for (int i = 0; i < 6; i++)
-        if (i < 2 ? wait_ms > 0 : has_permits)
-            argv[argc++] = words[i];
-    if (option_given(o, "shared"))
-        argv[argc++] = "SHARED";
-    if (again)
-        argv[argc++] = "REENTRANT";
-    struct patience patience;
-    patience_begin(&patience, ctl, ctl->timeout_ms + (unsigned)wait_ms);
-    int rc = client_call_wait(ctl->client, true, (unsigned)wait_ms, argc, argv, NULL, ret);
-    patience_end(&patience);
-    return rc;
-}
-
-/* A session that has ended holds nothing and has left the queue, so the request is repeated with a new session. */
-static int ask_for_lock(const struct ctl *ctl, const struct hold *h, bool again, struct resp_value **ret)
-{
-    struct outage outage = hold_outage(ctl, h);
-    uint64_t sessions_lost = client_sessions_lost(ctl->client);
-    bool is_requeued;
-    int rc;
-    do {
-        int64_t left_ms = h->wait_until_ms - channel_now_ms();
-        rc = request_lock(ctl, left_ms > 0 ? left_ms : 0, again, ret);
-        is_requeued = (rc == CLIENT_EUNKNOWN || rc == CLIENT_EUNAVAILABLE) && left_ms > 0 &&
-                      client_session(ctl->client) == 0 && client_sessions_lost(ctl->client) > sessions_lost;
-    } while (stop_request_signal() == 0 && (outage_should_retry(&outage, ctl->client, rc) || is_requeued));
-    return rc;
-}
-
-static enum ctl_exit judge_answer(const struct ctl *ctl, const struct resp_value *reply, struct grant *g)
-{
-    if (reply->type == RESP_NIL)
-        return ctl_say(CTL_LOCK_TAKEN, "lock '%s' is held by another client and was not acquired in time (see --wait)",
-                       ctl->argv[0]);
-    if (reply->type == RESP_ERROR)
-        return ctl_say(CTL_LOCK_FAILED, "%s", reply->bytes);
-    if (reply->type != RESP_INT) {
-        ctl_surprised();
-        return CTL_LOCK_FAILED;
-    }
-    g->depth = reply->n == g->token ? g->depth + 1 : 1;
-    g->token = reply->n;
-    snprintf(g->token_variable, sizeof g->token_variable, "HOLDFAST_TOKEN=%" PRId64, g->token);
-    return CTL_OK;
-}
-
-/* After a wait, a failover or a pause, the grant may be gone or the session close to its deadline. Repeating the
- * request with REENTRANT confirms the grant and renews the session. If the grant is gone, that request joins the queue
- * again for the rest of the wait. */
-static enum ctl_exit acquire(const struct ctl *ctl, const struct hold *h)
-{
-    struct grant *g = h->ctx;
-    int64_t sent_ms = channel_now_ms();
-    for (int round = 0; round < ROUNDS_MAX && stop_request_signal() == 0; round++) {
-        struct resp_value *reply;
-        int rc = ask_for_lock(ctl, h, round > 0, &reply);
-        if (rc != 0)
-            return hold_failed(ctl, rc);
-        enum ctl_exit status = judge_answer(ctl, reply, g);
-        resp_value_free(reply);
-        if (status != CTL_OK)
-            return status;
-        bool is_fresh = g->depth > 1 || channel_now_ms() - sent_ms <= LATE_MS;
-        if (is_fresh && client_session_left_ms(h->client, client_session(h->client)) > h->ttl_ms / 2)
-            break;
-        sent_ms = channel_now_ms();
-    }
-    return CTL_OK;
-}
-
-/* ---- Holding and releasing ---- */
-
-static bool is_among(const struct resp_value *holders, int64_t token)
-{
-    for (int64_t i = 0; holders != NULL && holders->type == RESP_ARRAY && i < holders->n; i++)
-        if (view_int(&holders->parts[i], "token") == token)
-            return true;
-    return false;
-}
-
-static enum hold_state ask(struct client *client, const struct hold *h)
-{
-    const struct grant *g = h->ctx;
-    const char *const argv[] = {"LOCK", "INFO", h->name};
-    struct resp_value *reply;
-    if (client_call(client, false, 3, argv, NULL, &reply) != 0)
-        return HOLD_UNKNOWN;
-    enum hold_state state = reply->type == RESP_NIL ? HOLD_GONE : HOLD_UNKNOWN;
-    if (show_pairs(reply) > 0)
-        state = is_among(show_field(reply, "holders"), g->token) ? HOLD_HELD : HOLD_GONE;
-    resp_value_free(reply);
-    return state;
-}
-
-/* A token is never granted twice, so releasing it proves that the hold was not interrupted. */
-static enum hold_state release_once(const struct hold *h)
-{
-    const struct grant *g = h->ctx;
-    char token[24];
-    const char *const argv[] = {"LOCK", "RELEASE", h->name, "-", "TOKEN", token};
-    struct resp_value *reply = NULL;
-    snprintf(token, sizeof token, "%" PRId64, g->token);
-    enum hold_state state = HOLD_UNKNOWN;
-    if (client_call(h->client, true, 6, argv, NULL, &reply) == 0 && reply->type == RESP_INT)
-        state = reply->n > 0 ? HOLD_HELD : HOLD_GONE;
-    else if (client_session(h->client) != h->session) /* The cluster has replied that the session has ended. */
-        state = HOLD_GONE;
-    resp_value_free(reply);
-    return state;
-}
-
-/* If the cluster cannot be reached, the end of the session releases the lock. */
-static enum hold_state release(const struct hold *h)
-{
-    const struct grant *g = h->ctx;
-    enum hold_state first = release_once(h), last = first;
-    for (int i = 1; last == HOLD_HELD && i < g->depth; i++)
-        last = release_once(h);
-    return first;
+    return text[0] != '\0' && strlen(text) <= OWNER_BYTES_MAX;
 }
 
 /* argv has the name, and then the command. */
 static enum ctl_exit run_under_lock(struct ctl *ctl)
 {
-    static const struct hold_kind kind = {"lock", "it was broken, or its session has ended", acquire, ask, release};
-    struct grant g = {0};
-    char *name_variable;
-    if (option_given(ctl->options, "shared") && option_given(ctl->options, "permits"))
-        return ctl_say(CTL_USAGE, "--shared and --permits cannot be used together");
     if (option_given(ctl->options, "reason"))
         return ctl_say(CTL_USAGE, "--reason applies only to 'holdfast lock break'");
-    ctl->argv[0] = namespace_name(ctl->argv[0]);
-    if (asprintf(&name_variable, "HOLDFAST_LOCK=%s", ctl->argv[0]) < 0)
-        return ctl_say(CTL_LOCK_FAILED, "out of memory");
-    struct hold h = {&kind, ctl->argv[0], (char *[]){g.token_variable, name_variable, NULL}, &g};
-    enum ctl_exit status = hold_run(ctl, &h, ctl->argv + 1);
-    free(name_variable);
+    return lock_hold(ctl, namespace_name(ctl->argv[0]), ctl->argv + 1, &(int64_t){0});
+}
+
+static enum ctl_exit lock_acquire(struct ctl *ctl)
+{
+    int64_t token;
+    if (!option_given(ctl->options, "owner"))
+        return ctl_say(CTL_USAGE, "'lock acquire' needs --owner and --ttl, because the lock outlives this process");
+    enum ctl_exit status = lock_hold(ctl, namespace_name(ctl->argv[1]), NULL, &token);
+    return status == CTL_OK ? show_integer(ctl, "token", token) : status;
+}
+
+/* Sends LOCK `verb` for the owner's hold, with --ttl if that was given. `field` names the result in JSON. */
+static enum ctl_exit change_owned(const struct ctl *ctl, const char *verb, const char *field)
+{
+    char ttl[24];
+    const char *name = namespace_name(ctl->argv[1]), *owner = option_text(ctl->options, "owner");
+    const char *const argv[] = {"LOCK", verb, name, "OWNER", owner, "TTL", ttl};
+    struct resp_value *reply;
+    snprintf(ttl, sizeof ttl, "%" PRId64, option_number(ctl->options, "ttl", 0));
+    enum ctl_exit status = ctl_call(ctl, true, option_given(ctl->options, "ttl") ? 7 : 5, argv, NULL, &reply);
+    if (status != CTL_OK)
+        return status;
+    status = reply->type == RESP_INT ? show_integer(ctl, field, reply->n) : lock_report_reply(ctl, reply);
+    if (status == CTL_OK && reply->n == 0)
+        status = ctl_say(CTL_NO, "lock '%s' is not held by owner '%s'", name, owner);
+    resp_value_free(reply);
     return status;
+}
+
+static enum ctl_exit lock_extend(struct ctl *ctl)
+{
+    if (!option_given(ctl->options, "owner") || !option_given(ctl->options, "ttl"))
+        return ctl_say(CTL_USAGE, "'lock extend' needs --owner and --ttl");
+    return change_owned(ctl, "EXTEND", "extended");
+}
+
+static enum ctl_exit lock_release(struct ctl *ctl)
+{
+    if (!option_given(ctl->options, "owner"))
+        return ctl_say(
+            CTL_USAGE,
+            "'lock release' needs --owner\nDid you mean this?\n  holdfast lock break  Release a lock by force");
+    return change_owned(ctl, "RELEASE", "released");
 }
 
 /* ---- Locks shown and broken ---- */
@@ -238,20 +117,32 @@ static bool has_command_begun(int argc, char **argv)
     return argc == 3 && !is_verb(argv[1]);
 }
 
-static enum ctl_exit run_verb(struct ctl *ctl)
+/* A session makes the retry of an owner's write safe. */
+static enum ctl_exit run_verb(struct ctl *ctl, const struct ctl_verb *verb)
 {
+    if (verb->run == lock_acquire) /* It opens its own clients. */
+        return ctl_run_verb(ctl);
     enum ctl_exit status = CTL_OK;
-    ctl->client = ctl_open(ctl, 0, 0, &status);
+    ctl->client = ctl_open(ctl, option_given(ctl->options, "owner") ? WRITE_SESSION_TTL_MS : 0, 0, &status);
     if (ctl->client != NULL)
         status = ctl_run_verb(ctl);
     client_close(ctl->client);
     return status;
 }
 
+/* `lock info -- NAME` is a subcommand. `lock release -- COMMAND` is not, because the verbs that take --owner were
+ * ordinary names of locks up to release 0.4. */
+static bool is_subcommand(const struct ctl *ctl, const struct ctl_verb *verb)
+{
+    bool names_lock = ctl->options->n_before == 2 && options_find(verb->options, "owner") != NULL;
+    return ctl->options->n_before < 0 || (ctl->argc <= 2 && !names_lock);
+}
+
 static enum ctl_exit cmd_lock(struct ctl *ctl)
 {
-    if (is_verb(ctl->argv[0]) && (ctl->options->n_before < 0 || ctl->argc <= 2))
-        return run_verb(ctl);
+    const struct ctl_verb *verb = find_verb(&lock_command, ctl->argv[0]);
+    if (verb != NULL && is_subcommand(ctl, verb))
+        return run_verb(ctl, verb);
     if (ctl->options->n_before < 0 && ctl->argc <= 2)
         return ctl_say(CTL_USAGE,
                        "unknown subcommand 'lock %s'; to run a command under a lock, use 'holdfast lock NAME "
@@ -263,6 +154,53 @@ static enum ctl_exit cmd_lock(struct ctl *ctl)
 }
 
 // clang-format off
+#define OPTION_OWNER(text) {"owner", "OWNER", .is_valid = is_owner, .expected = "1 to 255 bytes", .help = (text)}
+#define OPTIONS_OF_REQUEST \
+    {"held", .help = "Only enter the lock, and fail unless OWNER already holds it."}, \
+    {"wait", "TIME", OPTION_DURATION_OR_ZERO, \
+     .help = "Wait at most TIME for the lock, even while the cluster is unavailable; 0 means do not wait " \
+             "(default: 30 s)."}, \
+    {"shared", .help = "Acquire the lock in shared mode (default: exclusive)."}, \
+    {"permits", "N/M", .is_valid = lock_are_permits, .expected = "N/M with N from 1 to M, such as 1/4", \
+     .help = "Use the lock as a semaphore, and acquire N of its M permits."}, \
+    OPTION_NAMESPACE
+
+static const struct ctl_verb acquire_verb = {
+    .name = "acquire", .usage = "NAME --owner OWNER --ttl TIME [OPTION...]", .args_min = 1, .args_max = 1,
+    .run = lock_acquire,
+    .options = OPTIONS(OPTION_OWNER("Give the lock to OWNER, such as the ID of a run (required)."),
+                       OPTION_TTL("Set the lease, at least 100ms (required)."), OPTIONS_OF_REQUEST),
+    .help = {
+        .summary = "Acquire a lock for an owner, and leave it held",
+        .details = "Prints the fencing token. The lock stays held until it is released or its lease expires. If OWNER "
+                   "already holds the lock, the command prints the same token and extends the lease.",
+        .examples = "holdfast lock acquire rollout --owner run-42 --ttl 10m",
+        .exits = "0\tOWNER holds the lock.\n"
+                 "121\tThe lock was not acquired within --wait.\n"
+                 "122\tWith --held, OWNER does not hold the lock."}};
+
+static const struct ctl_verb extend_verb = {
+    .name = "extend", .usage = "NAME --owner OWNER --ttl TIME", .args_min = 1, .args_max = 1, .run = lock_extend,
+    .options = OPTIONS(OPTION_OWNER("Extend the lease of OWNER (required)."),
+                       OPTION_TTL("Let the lease last at least TIME from now (required)."), OPTION_NAMESPACE),
+    .help = {
+        .summary = "Extend the lease of an owner's lock",
+        .details = "Prints 1 if OWNER holds the lock, and otherwise 0. A lease is never shortened.",
+        .examples = "holdfast lock extend rollout --owner run-42 --ttl 30m",
+        .exits = "0\tOWNER holds the lock.\n"
+                 "1\tOWNER does not hold the lock."}};
+
+static const struct ctl_verb release_verb = {
+    .name = "release", .usage = "NAME --owner OWNER", .args_min = 1, .args_max = 1, .run = lock_release,
+    .options = OPTIONS(OPTION_OWNER("Release the hold of OWNER (required)."), OPTION_NAMESPACE),
+    .help = {
+        .summary = "Release an owner's lock",
+        .details = "Releases the lock however often OWNER has entered it, which also stops the commands that run "
+                   "under it. Prints 1 if OWNER held the lock, and otherwise 0.",
+        .examples = "holdfast lock release rollout --owner run-42",
+        .exits = "0\tThe lock was released.\n"
+                 "1\tOWNER did not hold the lock."}};
+
 static const struct ctl_verb list_verb = {
     .name = "list", .usage = "[PATTERN]", .args_max = 1, .run = lock_list, .options = OPTIONS(OPTION_NAMESPACE),
     .help = {
@@ -276,7 +214,8 @@ static const struct ctl_verb info_verb = {
     .options = OPTIONS(OPTION_NAMESPACE),
     .help = {
         .summary = "Show the holders and waiters of a lock",
-        .details = "Times are in milliseconds. A 'left' of -1 means that the hold has no time limit.",
+        .details = "Times are in milliseconds. A 'left' of -1 means that the hold has no time limit. A hold "
+                   "that belongs to an owner has session 0.",
         .examples = "holdfast lock info deploy",
         .exits = "0\tThe lock is held.\n"
                  "1\tThe lock is free."}};
@@ -295,18 +234,13 @@ static const struct ctl_verb break_verb = {
 const struct ctl_command lock_command = {
     .name = "lock", .usage = "NAME [OPTION...] -- COMMAND [ARGUMENT...]", .group = GROUP_COORDINATION, .run = cmd_lock,
     .args_min = 1, .args_max = INT_MAX, .is_local = true, .has_json = true, .ends_options = has_command_begun,
-    .verbs = VERBS(&list_verb, &info_verb, &break_verb),
+    .verbs = VERBS(&acquire_verb, &extend_verb, &release_verb, &list_verb, &info_verb, &break_verb),
     .options = OPTIONS(
-        OPTION_HOLD_TTL,
-        {"wait", "TIME", OPTION_DURATION_OR_ZERO,
-         .help = "Wait at most TIME for the lock, even while the cluster is unavailable; 0 means do not wait "
-                 "(default: 30 s)."},
-        {"shared", .help = "Acquire the lock in shared mode (default: exclusive)."},
-        {"permits", "N/M", .is_valid = are_permits, .expected = "N/M with N from 1 to M, such as 1/4",
-         .help = "Use the lock as a semaphore, and acquire N of its M permits."},
-        OPTION_NAMESPACE),
+        OPTION_TTL("Set the session's TTL, from 100ms to 1d (default: 10 s). With --owner, set the lease (required)."),
+        OPTION_OWNER("Acquire the lock for OWNER, or enter it if OWNER holds it (default: for this process)."),
+        OPTIONS_OF_REQUEST),
     .help = {
-        .summary = "Run a command under a lock, or inspect and break locks",
+        .summary = "Run a command under a lock, or manage locks",
         .details = "Acquires the lock NAME, runs COMMAND, and releases the lock when COMMAND exits. COMMAND "
                    "receives the lock's full name, with any namespace, in HOLDFAST_LOCK and its fencing token in "
                    "HOLDFAST_TOKEN. Signals are forwarded to COMMAND. If holdfast is terminated while it waits for "
@@ -316,6 +250,10 @@ const struct ctl_command lock_command = {
                    "therefore stops before another client can acquire the lock. If the lock is broken or the session "
                    "is closed, COMMAND receives SIGTERM within about 1 s, and SIGKILL after a quarter of the TTL (at "
                    "most 2 s).\n"
+                   "With --owner, the lock belongs to OWNER instead, and holdfast extends its lease in the same way. "
+                   "If OWNER already holds the lock, COMMAND starts at once with the same token, and the lock stays "
+                   "held afterwards. Commands of one owner do not exclude each other, and a lock that they acquired "
+                   "is released when the last of them exits.\n"
                    "The release shows whether the lock was held until COMMAND ended. If the cluster does not reply to "
                    "the release, but the session cannot have expired, holdfast prints a warning and exits with the "
                    "status of COMMAND. A break since the last reply of the cluster then goes unnoticed.\n"
@@ -326,10 +264,12 @@ const struct ctl_command lock_command = {
                    "that is suspended with Ctrl-Z keeps the lock.",
         .omits_output = true,
         .examples = "holdfast lock deploy -- sh -c 'echo \"fencing token: $HOLDFAST_TOKEN\"'\n"
-                    "holdfast lock builders --permits 1/4 --wait 5m -- uname -n",
+                    "holdfast lock builders --permits 1/4 --wait 5m -- uname -n\n"
+                    "holdfast lock migrate --owner run-42 --ttl 1m -- holdfast set step 2 --fenced",
         .exits = "N\tCOMMAND exited with status N.\n"
                  "121\tThe lock was not acquired within --wait. COMMAND did not run.\n"
-                 "122\tThe lock was lost before its release. COMMAND was stopped, or its status is ignored.\n"
+                 "122\tThe lock was lost before its release. COMMAND was stopped, or its status is ignored. "
+                 "With --held, OWNER did not hold the lock, and COMMAND did not run.\n"
                  "123\tThe cluster is unavailable or rejected the request. COMMAND did not run.\n"
                  "126\tCOMMAND could not be executed.\n"
                  "127\tCOMMAND was not found.\n"

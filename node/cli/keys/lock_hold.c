@@ -1,0 +1,285 @@
+/* lock_hold.c - the two kinds of lock for process/hold.h. A request blocks until it is decided. An owner's lock is
+ * watched by extending its lease, and a session's lock by reading its holders. */
+#include "node/cli/keys/lock_hold.h"
+#include "node/client/channel.h"
+#include "node/client/leader_conn.h"
+#include "node/cli/base/patience.h"
+#include "node/cli/base/show.h"
+#include "node/cli/base/view.h"
+#include "node/cli/process/hold.h"
+#include "node/cli/process/stop_request.h"
+#include <inttypes.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define LATE_MS 50       /* A grant whose reply took longer is checked before the command starts. */
+#define LAST_TRIES_MAX 6 /* Requests after --wait has passed, if each grant ends before it can be used. */
+
+/* The reply to LOCK REQUEST. */
+enum { STATE, TOKEN, REQUESTED_MS, GRANTED_MS, N_FIELDS };
+
+struct grant {
+    const char *owner; /* NULL: the lock belongs to the session. */
+    bool uses_acquire; /* The cluster has rejected LOCK REQUEST. */
+    int64_t sent_ms;   /* Of the last request. */
+    int64_t token;
+    _Atomic int64_t lease_end_ms;
+    char token_variable[48];
+};
+
+/* ---- Holding and releasing ---- */
+
+static bool is_among(const struct resp_value *holders, int64_t token)
+{
+    for (int64_t i = 0; holders != NULL && holders->type == RESP_ARRAY && i < holders->n; i++)
+        if (view_int(&holders->parts[i], "token") == token)
+            return true;
+    return false;
+}
+
+static enum hold_state ask(struct client *client, const struct hold *h)
+{
+    const struct grant *g = h->ctx;
+    const char *const argv[] = {"LOCK", "INFO", h->name};
+    struct resp_value *reply;
+    if (client_call(client, false, 3, argv, NULL, &reply) != 0)
+        return HOLD_UNKNOWN;
+    enum hold_state state = reply->type == RESP_NIL ? HOLD_GONE : HOLD_UNKNOWN;
+    if (show_pairs(reply) > 0)
+        state = is_among(show_field(reply, "holders"), g->token) ? HOLD_HELD : HOLD_GONE;
+    resp_value_free(reply);
+    return state;
+}
+
+/* A token is never granted twice, so a command that finds it proves that the hold was not interrupted. An extension is
+ * idempotent, so an owner sends it like a read, without a session. */
+static enum hold_state extend_or_release(struct client *client, const struct hold *h, bool extends)
+{
+    const struct grant *g = h->ctx;
+    char token[24], ttl[24];
+    const char *argv[9] = {"LOCK", extends ? "EXTEND" : "RELEASE", h->name, g->owner != NULL ? "OWNER" : "-", g->owner};
+    int argc = g->owner != NULL ? 5 : 4;
+    snprintf(token, sizeof token, "%" PRId64, g->token);
+    snprintf(ttl, sizeof ttl, "%" PRId64, h->ttl_ms);
+    argv[argc++] = "TOKEN";
+    argv[argc++] = token;
+    if (extends) {
+        argv[argc++] = "TTL";
+        argv[argc++] = ttl;
+    } else if (g->owner != NULL) {
+        argv[argc++] = "ONE";
+    }
+    struct resp_value *reply = NULL;
+    enum hold_state state = HOLD_UNKNOWN;
+    if (client_call(client, !extends || g->owner == NULL, argc, argv, NULL, &reply) == 0 && reply->type == RESP_INT)
+        state = reply->n > 0 ? HOLD_HELD : HOLD_GONE;
+    else if (g->owner == NULL && client_session(client) != h->session) /* The cluster has ended the session. */
+        state = HOLD_GONE;
+    resp_value_free(reply);
+    return state;
+}
+
+static enum hold_state extend(struct client *client, const struct hold *h)
+{
+    struct grant *g = h->ctx;
+    int64_t sent_ms = channel_now_ms();
+    enum hold_state state = extend_or_release(client, h, true);
+    if (state == HOLD_HELD)
+        g->lease_end_ms = sent_ms + h->ttl_ms;
+    return state;
+}
+
+static enum hold_state release(const struct hold *h)
+{
+    return extend_or_release(h->client, h, false);
+}
+
+static int64_t lease_end_ms(const struct hold *h)
+{
+    const struct grant *g = h->ctx;
+    return g->lease_end_ms;
+}
+
+/* ---- Acquiring ---- */
+
+static bool read_permits(const char *text, unsigned *ret_n, unsigned *ret_of)
+{
+    char end;
+    return strspn(text, "0123456789/") == strlen(text) && sscanf(text, "%9u/%9u%c", ret_n, ret_of, &end) == 2;
+}
+
+bool lock_are_permits(const char *text)
+{
+    unsigned n, of;
+    return read_permits(text, &n, &of) && n >= 1 && n <= of;
+}
+
+static int request_lock(const struct ctl *ctl, const struct hold *h, int64_t wait_ms, struct resp_value **ret)
+{
+    const struct command_line *o = ctl->options;
+    const struct grant *g = h->ctx;
+    char wait[24], ttl[24], permits[16], of[16];
+    const char *argv[16] = {"LOCK", g->uses_acquire ? "ACQUIRE" : "REQUEST", h->name, "-"};
+    int argc = 4;
+    unsigned n = 0, n_all = 0;
+    bool has_permits = option_given(o, "permits") && read_permits(option_text(o, "permits"), &n, &n_all);
+    snprintf(wait, sizeof wait, "%" PRId64, wait_ms);
+    snprintf(ttl, sizeof ttl, "%" PRId64, h->ttl_ms);
+    snprintf(permits, sizeof permits, "%u", n);
+    snprintf(of, sizeof of, "%u", n_all);
+    const struct {
+        bool is_sent;
+        const char *words[5];
+    } clauses[] = {{wait_ms > 0, {"WAIT", wait}},           {has_permits, {"PERMITS", permits, "OF", of}},
+                   {option_given(o, "shared"), {"SHARED"}}, {g->owner != NULL, {"TTL", ttl, "OWNER", g->owner}},
+                   {option_given(o, "held"), {"HELD"}},     {!g->uses_acquire, {"BLOCK"}}};
+    for (size_t i = 0; i < sizeof clauses / sizeof *clauses; i++)
+        for (const char *const *word = clauses[i].words; clauses[i].is_sent && *word != NULL; word++)
+            argv[argc++] = *word;
+    struct patience patience;
+    patience_begin(&patience, ctl, ctl->timeout_ms + (unsigned)wait_ms);
+    int rc = client_call_wait(h->client, true, (unsigned)wait_ms, argc, argv, NULL, ret);
+    patience_end(&patience);
+    return rc;
+}
+
+/* A signal has interrupted an owner's request, whose grant would outlive the session. Takes the request out of the
+ * queue, and repeats it under the same sequence number to learn whether it was granted. */
+static int withdraw(const struct ctl *ctl, const struct hold *h, struct resp_value **ret)
+{
+    char session[24];
+    const char *const argv[] = {"LOCK", "RELEASE", h->name, session};
+    struct resp_value *reply;
+    snprintf(session, sizeof session, "%" PRIu64, client_session(h->client));
+    stop_request_interrupts(NULL);
+    client_resume(h->client);
+    client_set_timeout(h->client, HOLD_CLEANUP_MS);
+    int rc = client_call(h->client, false, 4, argv, NULL, &reply);
+    if (rc != 0)
+        return rc;
+    resp_value_free(reply);
+    client_repeat_write(h->client);
+    return request_lock(ctl, h, 0, ret);
+}
+
+/* A session that has ended has left the queue, so the request is repeated with a new session. */
+static int ask_for_lock(const struct ctl *ctl, const struct hold *h, struct resp_value **ret)
+{
+    struct grant *g = h->ctx;
+    struct outage outage = hold_outage(ctl, h);
+    uint64_t sessions_lost = client_sessions_lost(h->client);
+    bool is_requeued;
+    int rc;
+    do {
+        g->sent_ms = channel_now_ms();
+        int64_t left_ms = h->wait_until_ms - g->sent_ms;
+        rc = request_lock(ctl, h, left_ms > 0 ? left_ms : 0, ret);
+        is_requeued = (rc == CLIENT_EUNKNOWN || rc == CLIENT_EUNAVAILABLE) && left_ms > 0 &&
+                      client_session(h->client) == 0 && client_sessions_lost(h->client) > sessions_lost;
+    } while (stop_request_signal() == 0 && (outage_should_retry(&outage, h->client, rc) || is_requeued));
+    bool may_be_granted = rc == CLIENT_EUNKNOWN && g->owner != NULL && client_session(h->client) != 0;
+    return may_be_granted && stop_request_signal() != 0 ? withdraw(ctl, h, ret) : rc;
+}
+
+enum ctl_exit lock_report_reply(const struct ctl *ctl, const struct resp_value *reply)
+{
+    if (reply->type != RESP_ERROR)
+        return ctl_surprised();
+    if (leader_conn_reply_is(reply, "ERR") && option_given(ctl->options, "owner"))
+        return ctl_say(CTL_REFUSED, "%s (note that --owner needs feature level 5)", reply->bytes);
+    return ctl_say(ctl_error_status(reply), "%s", reply->bytes);
+}
+
+/* Returns CTL_NO if the request is to be repeated. */
+static enum ctl_exit read_grant(const struct ctl *ctl, struct hold *h, const struct resp_value *reply)
+{
+    struct grant *g = h->ctx;
+    if (leader_conn_reply_is(reply, "LOCKCANCELED"))
+        return CTL_NO;
+    if (reply->type == RESP_NIL || leader_conn_reply_is(reply, "LOCKBUSY") ||
+        leader_conn_reply_is(reply, "LOCKTIMEOUT"))
+        return ctl_say(CTL_LOCK_TAKEN, "lock '%s' is held by another client and was not acquired in time (see --wait)",
+                       h->name);
+    if (leader_conn_reply_is(reply, "NOTHELD"))
+        return ctl_say(CTL_LOCK_LOST, "lock '%s' is not held by owner '%s'", h->name, g->owner);
+    if (reply->type == RESP_ARRAY && reply->n == N_FIELDS && reply->parts[TOKEN].type == RESP_INT) {
+        int64_t waited_ms = reply->parts[GRANTED_MS].n - reply->parts[REQUESTED_MS].n;
+        g->token = reply->parts[TOKEN].n;
+        g->lease_end_ms = g->sent_ms + (waited_ms > 0 ? waited_ms : 0) + h->ttl_ms;
+    } else if (reply->type == RESP_INT && g->uses_acquire) {
+        g->token = reply->n;
+    } else {
+        return lock_report_reply(ctl, reply);
+    }
+    h->session = client_session(h->client);
+    snprintf(g->token_variable, sizeof g->token_variable, "HOLDFAST_TOKEN=%" PRId64, g->token);
+    return CTL_OK;
+}
+
+/* This process may have been paused since the grant, so the hold may be gone or close to its end. Only the latter needs
+ * a write. Returns CTL_NO if the hold is gone. */
+static enum ctl_exit confirm(const struct hold *h)
+{
+    const struct grant *g = h->ctx;
+    enum hold_state state = HOLD_HELD;
+    if (channel_now_ms() - g->sent_ms > LATE_MS && hold_left_ms(h) > h->ttl_ms / 2)
+        state = ask(h->client, h);
+    if (state != HOLD_GONE && hold_left_ms(h) <= h->ttl_ms / 2)
+        state = extend(h->client, h);
+    if (state == HOLD_UNKNOWN && hold_left_ms(h) == 0 && stop_request_signal() == 0)
+        return ctl_say(CTL_UNKNOWN, "lock '%s' was granted, but may have expired and could not be renewed", h->name);
+    return state == HOLD_GONE ? CTL_NO : CTL_OK;
+}
+
+/* A cluster below feature level 5 does not know LOCK REQUEST, and a user may be allowed only LOCK ACQUIRE. */
+static enum ctl_exit try_to_acquire(const struct ctl *ctl, struct hold *h)
+{
+    struct grant *g = h->ctx;
+    struct resp_value *reply = NULL;
+    int rc = ask_for_lock(ctl, h, &reply);
+    bool is_rejected =
+        rc == 0 ? leader_conn_reply_is(reply, "ERR") : rc == CLIENT_EDENIED && client_session(h->client) != 0;
+    enum ctl_exit status = CTL_NO;
+    if (is_rejected && g->owner == NULL && !g->uses_acquire)
+        g->uses_acquire = true;
+    else
+        status = rc == 0 ? read_grant(ctl, h, reply) : hold_failed(ctl, rc);
+    resp_value_free(reply);
+    return status == CTL_OK && stop_request_signal() == 0 ? confirm(h) : status;
+}
+
+static enum ctl_exit acquire(const struct ctl *ctl, struct hold *h)
+{
+    for (int n_last_tries = 0; n_last_tries < LAST_TRIES_MAX; n_last_tries += channel_now_ms() >= h->wait_until_ms) {
+        enum ctl_exit status = try_to_acquire(ctl, h);
+        if (status != CTL_NO || stop_request_signal() != 0)
+            return status;
+    }
+    return ctl_say(CTL_LOCK_TAKEN, "each grant of lock '%s' ended before it could be used (see --ttl)", h->name);
+}
+
+enum ctl_exit lock_hold(struct ctl *ctl, const char *name, char **command, int64_t *ret_token)
+{
+    static const struct hold_kind of_session = {"lock", "it was broken, or its session has ended", acquire, ask,
+                                                release};
+    static const struct hold_kind of_owner = {
+        "lock", "it was released or broken, or its lease has expired", acquire, extend, release, lease_end_ms};
+    const struct command_line *o = ctl->options;
+    struct grant g = {.owner = option_text(o, "owner")};
+    char *name_variable;
+    if (option_given(o, "shared") && option_given(o, "permits"))
+        return ctl_say(CTL_USAGE, "--shared and --permits cannot be used together");
+    if (g.owner != NULL && !option_given(o, "ttl"))
+        return ctl_say(CTL_USAGE, "--owner needs --ttl, because only its lease ends a lock that is never released");
+    if (g.owner == NULL && option_given(o, "held"))
+        return ctl_say(CTL_USAGE, "--held needs --owner");
+    if (asprintf(&name_variable, "HOLDFAST_LOCK=%s", name) < 0)
+        return ctl_say(CTL_LOCK_FAILED, "out of memory");
+    struct hold h = {g.owner != NULL ? &of_owner : &of_session, name, (char *[]){g.token_variable, name_variable, NULL},
+                     &g};
+    enum ctl_exit status = hold_run(ctl, &h, command);
+    free(name_variable);
+    *ret_token = g.token;
+    return status;
+}
