@@ -40,6 +40,9 @@ local function globals_in_use()
   return list
 end
 
+--- True if this instance's state runs the functions of another state, as a task or a goroutine does.
+task_states.IS_TASK = modules.running_state() ~= _G or #globals_in_use() > 1
+
 ---@param library any
 ---@param name string
 ---@param wrap fun(original: function): function

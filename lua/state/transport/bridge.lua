@@ -4,6 +4,7 @@ local _ENV = require "state.runtime.standard"()
 local clock = require "state.transport.clock"
 local codec = require "state.transport.codec"
 local handle = require "state.transport.handle"
+local modules = require "state.runtime.modules"
 
 local OPTIONS = { "nodes", "user", "password", "database", "ca", "cert", "key", "timeout_ms", "session_ttl_ms", "session_name" }
 
@@ -75,6 +76,9 @@ function core.open(options, is_extra)
   local settings = settings_from(options)
   if is_extra then
     settings.extra = "yes"
+  end
+  if modules.ARE_PER_STATE and require("state.runtime.task_states").IS_TASK then
+    settings.task = "yes"
   end
   return handle.open(settings)
 end

@@ -2,6 +2,7 @@
 #include "node/cli/bridge/handle.h"
 #include "node/cli/bridge/interrupt.h"
 #include "node/cli/bridge/body.h"
+#include "node/cli/bridge/unreleased.h"
 #include "node/client/codes.h"
 #include "node/client/leader_conn.h"
 #include <inttypes.h>
@@ -28,7 +29,8 @@ struct handle {
     struct buf undo_bytes;
     int64_t cleanup_until_ms;
     uint64_t n_lost_at_rest; /* Sessions that handle_rest() found expired. */
-    bool has_asked_for_jobs;
+    bool has_asked_for_jobs, is_task;
+    struct unreleased unreleased; /* Counts only in a task. */
 };
 
 uint64_t handle_number(struct bytes digits)
@@ -90,6 +92,7 @@ static int open_client(struct handle *h, struct request pairs)
     options.timeout_ms = number_setting(&s, "timeout_ms");
     options.session_ttl_ms = number_setting(&s, "session_ttl_ms");
     options.is_extra = setting(&s, "extra") != NULL;
+    h->is_task = setting(&s, "task") != NULL;
     options.session_name = setting(&s, "session_name");
     if (options.session_name == NULL) {
         gethostname(machine, sizeof machine - 1);
@@ -135,6 +138,7 @@ void handle_close(struct handle *h)
 {
     if (h == NULL)
         return;
+    unreleased_reset(&h->unreleased);
     client_close(h->client);
     command_release(&h->undo);
     buf_release(&h->undo_bytes);
@@ -234,6 +238,8 @@ void handle_call(struct handle *h, bool is_write, unsigned wait_ms, struct reque
         body_failure(body, message_from_error(reply->bytes), code_from_error(reply->bytes));
     else
         body_value(body, reply);
+    if (rc == 0 && h->is_task)
+        unreleased_count(&h->unreleased, h->host, command, reply);
     if (was_interrupted && h->undo.argc > 0)
         send_undo(h);
     command_release(&h->undo);
@@ -290,34 +296,41 @@ void handle_status(struct handle *h, char ret[HANDLE_STATUS_MAX])
              client_failures(c) + h->n_lost_at_rest, client_node(c));
 }
 
-/* ---- Idle clients ---- */
+/* ---- What a session owns ---- */
 
-/* Servers before 0.3 have no session keys, and no field "keys". The field "jobs" needs feature level 4. */
-static bool owns_nothing(const struct handle *h, const struct resp_value *info)
-{
-    if (info->type != RESP_MAP && info->type != RESP_ARRAY)
-        return false;
-    int64_t n_parts = info->type == RESP_MAP ? 2 * info->n : info->n;
-    bool has_no_locks = false, has_keys = false, may_have_jobs = h->has_asked_for_jobs;
-    for (int64_t i = 0; i + 1 < n_parts; i += 2) {
-        struct bytes name = bytes_at(info->parts[i].bytes, info->parts[i].len);
-        has_no_locks |= bytes_equal(name, bytes_of_text("locks")) && info->parts[i + 1].n == 0;
-        has_keys |= bytes_equal(name, bytes_of_text("keys")) && info->parts[i + 1].n != 0;
-        if (bytes_equal(name, bytes_of_text("jobs")))
-            may_have_jobs = info->parts[i + 1].n != 0;
-    }
-    return has_no_locks && !has_keys && !may_have_jobs;
-}
-
-static void end_unused_session(struct handle *h)
+/* Returns NULL if the cluster does not reply. */
+static struct resp_value *session_info(struct handle *h)
 {
     char session[24];
     const char *const argv[] = {"SESSION", "INFO", session};
     struct resp_value *info = NULL;
     snprintf(session, sizeof session, "%" PRIu64, client_session(h->client));
-    if (client_call(h->client, false, 3, argv, NULL, &info) != 0)
-        return;
-    bool has_expired = leader_conn_reply_is(info, "SESSIONEXPIRED");
+    return client_call(h->client, false, 3, argv, NULL, &info) == 0 ? info : NULL;
+}
+
+static const struct resp_value *field(const struct resp_value *info, const char *name)
+{
+    if (info == NULL || (info->type != RESP_MAP && info->type != RESP_ARRAY))
+        return NULL;
+    int64_t n_parts = info->type == RESP_MAP ? 2 * info->n : info->n;
+    for (int64_t i = 0; i + 1 < n_parts; i += 2)
+        if (bytes_equal(bytes_at(info->parts[i].bytes, info->parts[i].len), bytes_of_text(name)))
+            return &info->parts[i + 1];
+    return NULL;
+}
+
+/* Servers before 0.3 have no session keys, and no field "keys". The field "jobs" needs feature level 4. */
+static bool owns_nothing(const struct handle *h, const struct resp_value *info)
+{
+    const struct resp_value *locks = field(info, "locks"), *keys = field(info, "keys"), *jobs = field(info, "jobs");
+    bool may_have_jobs = jobs != NULL ? jobs->n != 0 : h->has_asked_for_jobs;
+    return locks != NULL && locks->n == 0 && (keys == NULL || keys->n == 0) && !may_have_jobs;
+}
+
+static void end_unused_session(struct handle *h)
+{
+    struct resp_value *info = session_info(h);
+    bool has_expired = info != NULL && leader_conn_reply_is(info, "SESSIONEXPIRED");
     h->n_lost_at_rest += has_expired;
     if (has_expired || owns_nothing(h, info))
         client_end_session(h->client);
@@ -333,4 +346,18 @@ bool handle_rest(struct handle *h)
     interrupt_end(&interrupt);
     client_disconnect(h->client);
     return client_session(h->client) == 0;
+}
+
+void handle_warn_of_locks(struct handle *h)
+{
+    if (h->unreleased.n_grants > 0 && client_session(h->client) != 0) {
+        struct interrupt interrupt = interrupt_of(h, channel_now_ms() + CLEANUP_MS);
+        interrupt_begin(&interrupt);
+        struct resp_value *info = session_info(h);
+        interrupt_end(&interrupt);
+        if (field(info, "locks") != NULL)
+            unreleased_warn(&h->unreleased, field(info, "locks"));
+        resp_value_free(info);
+    }
+    unreleased_reset(&h->unreleased);
 }

@@ -26,6 +26,8 @@ void handle_set_cleanup(struct handle *h, bool on);
 void handle_status(struct handle *h, char ret[HANDLE_STATUS_MAX]);
 /* Closes the connection, and the session if it owns nothing. Returns whether the handle now has no session. */
 bool handle_rest(struct handle *h);
+/* Call this function when the Lua state has gone. If that state was a task, warns of the locks that it has left. */
+void handle_warn_of_locks(struct handle *h);
 
 /* A decimal number in a request. Returns 0 for anything else. */
 uint64_t handle_number(struct bytes digits);

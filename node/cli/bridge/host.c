@@ -76,6 +76,15 @@ enum host_state host_state(const struct host *h)
     return fields.state == 'T' || fields.state == 't' ? HOST_STOPPED : HOST_RUNNING;
 }
 
+/* Only pidfd_getfd() reaches a socket and shares a file's offset, but it needs the permission to trace the host. */
+int host_open_stderr(const struct host *h)
+{
+    char path[32];
+    snprintf(path, sizeof path, "/proc/%ld/fd/%d", (long)h->pid, STDERR_FILENO);
+    int fd = (int)syscall(SYS_pidfd_getfd, h->pid_fd, STDERR_FILENO, 0);
+    return fd >= 0 ? fd : open(path, O_WRONLY | O_APPEND | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+}
+
 void host_follow_directory(const struct host *h)
 {
     char path[32];

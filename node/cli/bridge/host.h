@@ -17,5 +17,7 @@ enum host_state { HOST_RUNNING, HOST_STOPPED, HOST_EXITED };
 bool host_open(struct host *h, pid_t pid);
 void host_close(struct host *h);
 enum host_state host_state(const struct host *h);
+/* Returns a new descriptor for the host's standard error, or -1. */
+int host_open_stderr(const struct host *h);
 /* Changes to the host's working directory, if that is permitted, so that relative paths mean the same in both. */
 void host_follow_directory(const struct host *h);

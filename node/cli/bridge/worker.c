@@ -309,6 +309,9 @@ void worker_run(struct pipes *pipes, const struct host *host)
         timeout_ms = input == PIPES_QUIET ? rest_handles(&w) : IDLE_MS;
         is_open = input == PIPES_QUIET || (input == PIPES_INPUT && serve(&w, request));
     }
+    for (size_t i = 0; i < w.n_handles; i++)
+        if (w.handles[i] != NULL)
+            handle_warn_of_locks(w.handles[i]);
     if (w.command_directory[0] != '\0')
         orphan_stop(w.command_directory);
     for (size_t i = 0; i < w.n_handles; i++)

@@ -3,14 +3,16 @@ adopt(), canceled tasks, files that load on first use, and the import of Sloth R
 import contextlib
 import os
 import re
+import select
 import shutil
 import signal
+import socket
 import sqlite3
 import subprocess
 
 import lua_programs as lua
 from cli import answer, holdfast
-from cluster import TOP, Cluster, expect, wait_for
+from cluster import TOP, Cluster, Unavailable, expect, wait_for
 from lua_hosts import hold, holders, proceed, sessions, start, waiters
 from lua_runtimes import GOPHER, REFERENCE
 from shared_node import SharedNode
@@ -25,6 +27,7 @@ function all(n, fn)
   for i = 1, n do print(select(2, goroutine.await(handles[i]))) end
 end
 """
+WARNING = re.compile(r"holdfast: lock '(.*)' was released because the task .* owner .*\n")
 
 
 def start_workflow(c: Cluster, workflow: str, **variables: str) -> "subprocess.Popen[str]":
@@ -34,6 +37,20 @@ def start_workflow(c: Cluster, workflow: str, **variables: str) -> "subprocess.P
 def expect_output(c: Cluster, workflow: str, *lines: str) -> None:
     output = lua.finish(start_workflow(c, workflow))
     expect(output.splitlines() == list(lines), "%s", output)
+
+
+def warned_of(output: str) -> list[str]:
+    return sorted(WARNING.findall(output))
+
+
+def without_warnings(output: str) -> list[str]:
+    return WARNING.sub("", output).splitlines()
+
+
+def next_line(host: "subprocess.Popen[str]") -> str:
+    """Skips the warnings of the bridge, which arrive at no fixed place."""
+    assert host.stdout
+    return next((line for line in host.stdout if not WARNING.match(line)), "")
 
 
 # ---- Goroutines ----
@@ -103,7 +120,7 @@ task(function()
   end)
   print(state.lock_info("a").ttl > 600)
   all(1, function() return lock.release(), lock.alive(), (select(3, state.set("k", 3, { lock = lock }))) end)
-  print(lock.alive(), (state.try_lock("a")))
+  print(lock.alive(), state.try_lock("a") and state.unlock("a"))
 end)
 """
 
@@ -292,14 +309,14 @@ def test_a_canceled_task_loses_its_locks(node: SharedNode) -> None:
     hold(node, "taken")
     host = start_workflow(node, IS_CANCELED, **NO_HELP)
     for is_waiting in (False, False, True):
-        lua.expect_line(host, "running")
+        expect(next_line(host) == "running\n", "the task does not run")
         expect(holders(node, "a"), "the task has no lock")
         if is_waiting:
             wait_for(lambda: waiters(node, "taken"), 10, "the task to wait")
         host.send_signal(signal.SIGUSR1)
-        line = host.stdout.readline() if host.stdout else ""
+        line = next_line(host)
         expect(line.startswith("task failed"), "%r", line)
-    lua.expect_line(host, "true")
+    expect(next_line(host) == "true\n", "the last task did not get the lock")
     expect(not waiters(node, "taken"), "the canceled task still waits")
     lua.finish(host)
 
@@ -343,8 +360,78 @@ def test_a_lock_stays_while_its_code_can_run() -> None:
         open(c.dir + "/go", "w", encoding="utf-8").close()
         wait_for(lambda: not holders(c, "task"), 5, "the task's lock to be released")
         proceed(host)
-        output = lua.finish(host)
+        output = WARNING.sub("", lua.finish(host))
         expect(output.startswith("task failed") and output.endswith("\ntrue\ttrue\n"), "%r", output)
+
+
+# ---- Locks that a task leaves behind ----
+
+LEAVES_LOCKS = """
+%s
+local function lock(name) return require("holdfast").lock(name, { reentrant = true }) end
+task(function() assert(lock("first") and lock("first") and lock("released")) require("holdfast").unlock("released") end)
+task(function() all(1, function() return lock("goroutine") == true end) end)
+task(function()
+  local state = require "holdfast"
+  assert(state.semaphore("semaphore", 2).acquire() and state.election("election").campaign(1))
+  assert(state.connect({ namespace = "other" }).lock("lease", { ttl = 600 }))
+end)
+task(function() return lock("last") end)
+"""
+
+
+def test_a_lock_that_ends_with_its_task_is_reported(node: SharedNode) -> None:
+    for first_line in ('require("holdfast").as_state()', ""):
+        output = lua.finish(start_workflow(node, LEAVES_LOCKS % first_line))
+        names = ["election", "first", "goroutine", "last", "other:lease", "semaphore"]
+        expect(warned_of(output) == names and without_warnings(output) == ["true"], "%s", output)
+
+
+LEAVES_NOTHING = """
+require("holdfast").as_state()
+assert(state.lock("top level"))
+task(function() state.with_lock("released", function() end) assert(not state.try_lock("top level")) end)
+task(function() assert(state.lock("closed")) state.close() end)
+task(function() assert(state.lock("expired", { ttl = 0.05 })) repeat until not state.is_locked("expired") end)
+task(function() local lock = state.hold("elsewhere") all(1, function() return lock.release() end) end)
+"""
+
+
+def test_other_locks_are_not_reported(node: SharedNode) -> None:
+    expect_output(node, LEAVES_NOTHING, "true")
+
+
+def test_a_released_lock_costs_no_request_at_the_end_of_its_task() -> None:
+    with Cluster(1) as c:
+        expect_output(c, 'task(function() print(require("holdfast").with_lock("a", function() return 1 end)) end)', "1")
+        wait_for(lambda: not sessions(c), 10, "the session to end")
+        commands = c.nodes[0].info("commandstats")
+        expect("cmdstat_session|list" in commands and "cmdstat_session|info" not in commands, "%s", commands)
+
+
+def test_the_report_shares_a_file_or_a_socket_with_the_host(node: SharedNode) -> None:
+    if os.geteuid() != 0:
+        raise Unavailable("only root can be sure to have the permission to trace the host")
+    command = [GOPHER.interpreter(), "-sloth", "-e", 'task(function() require("holdfast").lock("a") end) '
+               'task(function() io.read() io.stderr:write("end") end)']
+    environment = GOPHER.environment(node.addresses())
+    reader, writer = socket.socketpair()
+    with reader, writer, open(node.dir + "/log", "w+b", buffering=0) as log:
+        for stderr in (log.fileno(), writer.fileno()):
+            host = subprocess.Popen(command, stdin=subprocess.PIPE, stderr=stderr, env=environment)
+            wait_for(lambda: os.fstat(stderr).st_size or select.select([reader], [], [], 0)[0], 20, "the warning")
+            host.communicate()
+        for output in (os.pread(log.fileno(), 1000, 0).decode(), reader.recv(1000).decode()):
+            expect(warned_of(output) == ["a"] and without_warnings(output) == ["end"], "%r", output)
+
+
+def test_an_outage_does_not_keep_the_output_of_the_host_open() -> None:
+    with Cluster(1) as c:
+        host = start_workflow(c, 'task(function() print((require("holdfast").lock("a"))) io.read() end)', **NO_HELP)
+        lua.expect_line(host, "true")
+        c.nodes[0].pause()
+        output, _ = host.communicate(timeout=30)  # The client's timeout is 60 s.
+        expect(output == "", "%r", output)
 
 
 # ---- Loading ----
