@@ -7,12 +7,14 @@ from typing import Any
 
 from . import _commands, _limits, _locks, _once
 from ._backend import Backend
-from ._errors import Lost, Refused, SessionExpired
+from ._blocks import Block
+from ._claims import Terms
+from ._errors import Refused, SessionExpired
 from ._locks import Lock
 from ._profile import Settings
 from ._queues import Handler, Queue
 from ._sessions import Session
-from ._values import (Backoff, Key, Word, as_bytes, as_text, check_seconds, decode, duration, flags, milliseconds,
+from ._values import (Backoff, Key, Word, as_text, check_seconds, decode, duration, flags, is_spelling_of, milliseconds,
                       options, retry_options)
 from ._workers import Counts, Worker
 from ._workflows import Definition, WorkflowFunction
@@ -40,6 +42,7 @@ class Client:
 
     def close(self) -> None:
         """Close all sessions, which frees their locks and ephemeral keys. Later calls raise `Unavailable`."""
+        self._backend.sessions.is_closed = True  # Otherwise a waiter would open another session.
         self._backend.sessions.close_all(spare_other_threads=False)
         self._backend.link.is_closed = True
         self._backend.link.nodes.disconnect()
@@ -103,11 +106,10 @@ class Client:
             return not self.read("EXISTS", name)
         if self.write(*_commands.compare_swap(name, expected, new, ttl), lock=lock):
             return True
-        # The server gives a value without a type only one type, but its text matches a value of any type.
         found = None if old is None else self.read("VGET", name)
-        if not found or (as_bytes(found[0]), found[1]) != (expected[0], "raw"):
+        if not found or not is_spelling_of(found[0], found[1], expected):
             return False
-        return bool(self.write(*_commands.compare_swap(name, (expected[0], "raw"), new, ttl), lock=lock))
+        return bool(self.write(*_commands.compare_swap(name, (found[0], found[1]), new, ttl), lock=lock))
 
     def get_ttl(self, key: Key) -> float:
         """Return the seconds until a key expires, -1 if it has no TTL, or -2 if it does not exist."""
@@ -163,40 +165,24 @@ class Client:
             lease.close()
 
     def hold(self, name: Key, *, wait: float = 30, ttl: float | None = None, shared: bool = False,
-             permits: tuple[int, int] | None = None) -> Lock:
+             permits: tuple[int, int] | None = None, owner: Key | None = None, held: bool = False) -> Lock:
         """Acquire a lock as `lock` does. The caller must call `release`."""
-        lock = Lock(self._backend, name)
-        try:
-            lock._acquire(wait, ttl, shared, permits)
-            return lock
-        except BaseException:
-            lock._abandon()
-            raise
+        return _locks.hold(self._backend, name, Terms(wait, ttl, shared, permits, owner, held))
 
     def lock(self, name: Key, *, wait: float = 30, ttl: float | None = None, shared: bool = False,
-             permits: tuple[int, int] | None = None) -> _locks.Block:
-        """Hold a lock during a `with` block. The end of the block raises `Lost` if the lock was lost.
+             permits: tuple[int, int] | None = None, owner: Key | None = None, held: bool = False) -> Block:
+        """Hold a lock during a `with` or `async with` block, whose end raises `Lost` if the lock was lost.
 
         Raises `Timeout` after `wait` seconds, or `Refused` if `wait` is 0. `ttl` is a lease, after which the lock is
-        lost unless it is extended. `permits=(count, total)` uses the lock as a semaphore."""
-        return _locks.Block(lambda: self._locked(name, wait, ttl, shared, permits))
+        lost unless it is extended. `permits=(count, total)` uses the lock as a semaphore.
 
-    @contextlib.contextmanager
-    def _locked(self, name: Key, wait: float, ttl: float | None, shared: bool,
-                permits: tuple[int, int] | None) -> Iterator[Lock]:
-        lock = Lock(self._backend, name)
-        try:
-            lock._acquire(wait, ttl, shared, permits)
-            lock._enter_block()
-            try:
-                yield lock
-            except Exception:
-                with contextlib.suppress(Lost):
-                    lock.release()
-                raise
-            lock.release()
-        finally:
-            lock._abandon()
+        With `owner` and `ttl`, the lock belongs to that name and outlives the process. If the owner already holds the
+        lock, the block enters it and does not free it. With `held`, the block only enters, or raises `Lost`."""
+        return Block(lambda: Lock(self._backend, name, Terms(wait, ttl, shared, permits, owner, held)))
+
+    def unlock(self, name: Key, *, owner: Key) -> bool:
+        """Free the lock of an owner, from any process. Return whether the owner held the lock."""
+        return _locks.unlock(self._backend, name, owner)
 
     def queue(self, name: Key, *, attempts: int | None = None, backoff: Backoff | None = None,
               timeout: float | None = None, per_group: int | None = None, concurrency: int | None = None,

@@ -130,6 +130,14 @@ def decode(text: Key | None, kind: str) -> Any:
         raise WrongType(f"the stored value {text!r:.40} is not a valid {kind}") from None
 
 
+def is_spelling_of(text: Key, kind: str, encoded: tuple[bytes, str]) -> bool:
+    """Another program may have stored a value without a type, or JSON with other spaces and another order."""
+    try:
+        return as_bytes(text) == encoded[0] if kind == "raw" else encode(decode(text, kind)) == encoded
+    except (WrongType, TypeError, ValueError):
+        return False
+
+
 def decode_field(fields: dict[str, Any], name: str) -> Any:
     return decode(fields.get(name), fields.get(name + "-type", ""))
 

@@ -48,14 +48,11 @@ end
 ---@param kind string
 ---@return boolean
 local function counts_as_equal(answer, bytes, kind)
-  if answer[2] == "raw" or integers.ARE_NATIVE then
-    return answer[2] == "raw" and answer[1] == bytes
-  end
-  local value = core.decode(answer[1], answer[2]) -- This Lua reads the float 5.0 as 5.
+  local value = core.decode(answer[1], answer[2])
   return value ~= nil and holds(value, answer, bytes, kind)
 end
 
--- CAS takes text that another program wrote for a number where it looks like one: "2.1" is not found then.
+-- CAS compares bytes and types, but another program may have written the value without a type or in another spelling.
 -- -> true, 1 or 0; or false, message, code
 local function swap_untyped(conn, full, old_bytes, old_kind, new_bytes, new_kind, words)
   local ok, answer, code = read(conn, "VGET", full)
