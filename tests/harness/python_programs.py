@@ -63,3 +63,7 @@ def raises(kind: type[BaseException], text: str = "") -> Iterator[None]:
 def await_blocked(c: Cluster, n: int) -> None:
     wait_for(lambda: sum(int(node.info("clients")["blocked_clients"]) for node in c.up()) == n, 20,
              "%d blocked clients" % n)
+
+
+def waiters(client: holdfast.Client, name: str) -> int:
+    return len(holdfast.as_dict(client.read("LOCK", "INFO", name)).get("waiters", []))

@@ -112,7 +112,8 @@ def _close_sessions_of_child() -> None:
 def _close_inherited_connections() -> None:
     """Later, the child may have reused the descriptors."""
     for sessions in list(_all_sessions):
-        sessions.link.nodes.disconnect()
+        sessions.link.is_closed = True
+        sessions.link.nodes.close_inherited()
 
 
 os.register_at_fork(after_in_child=_close_inherited_connections)

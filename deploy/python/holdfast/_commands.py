@@ -7,7 +7,7 @@ from ._values import Word, as_bytes, duration, encode, flags, options, typed
 # The client shares its connections among calls, and replaces them after a failure.
 _CHANGES_CONNECTION = re.compile(
     rb"(MULTI|EXEC|DISCARD|(UN)?WATCH|[PS]?(UN)?SUBSCRIBE|MONITOR|SELECT|AUTH|HELLO|QUIT|RESET|READONLY|READWRITE|"
-    rb"CLIENT (REPLY|TRACKING|CACHING|DEADLINE))(?= |$)")
+    rb"CLIENT (REPLY|TRACKING|CACHING|DEADLINE)|LOCK WATCH)(?= |$)")
 
 # The writes that ONCE can wrap. A test compares this list with the server's.
 _WRITES = re.compile(
@@ -17,8 +17,8 @@ _WRITES = re.compile(
     rb"[SZ](INTER|UNION|DIFF)STORE|Z(ADD|INCRBY|REM|RANGESTORE|REMRANGEBY\w+)|"
     rb"X(ADD|DEL|TRIM|SETID|READGROUP|ACK|(AUTO)?CLAIM)|XGROUP (?!HELP)\w+|RENAME(NX)?|COPY|MOVE|FLUSH(DB|ALL)|SWAPDB|"
     rb"SORT|P?EXPIRE(AT)?|PERSIST|EVAL(SHA)?|S?PUBLISH|GUARD|LIMIT|BREAKER|STAGED|IMPORTJOBS|"
-    rb"(LOCK|QUEUE|WORKFLOW|SCHEDULE) (?!GET|INFO|LIST|HELP|WAIT|BATCH|JOBS|ERRORS|WORKERS|RESULTS|COUNTS|NOW)\w+)"
-    rb"(?= |$)")
+    rb"(LOCK|QUEUE|WORKFLOW|SCHEDULE) (?!GET|INFO|LIST|HELP|WAIT|BATCH|JOBS|ERRORS|WORKERS|RESULTS|COUNTS|NOW|"
+    rb"WATCH)\w+)(?= |$)")
 
 # The writes that ONCE cannot wrap, so `read` sends them.
 _OTHER_WRITES = re.compile(rb"(ONCE|SESSION (OPEN|KEEPALIVE|CLOSE)|ACL (SET|DEL)USER|CONFIG SET|SCRIPT (LOAD|FLUSH)|"
@@ -38,7 +38,8 @@ def checked(command: Sequence[Word]) -> list[Word]:
     if match := _CHANGES_CONNECTION.match(_name(words)):
         raise ValueError(f"{match[1].decode()} changes the state of a connection, which the client manages; "
                          "use redis-py for it")
-    holder = {b"LOCK ACQUIRE": 3, b"QUEUE TAKE": 3, b"QUEUE TAKEANY": 2, b"WORKFLOW START": 3}.get(_name(words))
+    holder = {b"LOCK ACQUIRE": 3, b"LOCK REQUEST": 3, b"QUEUE TAKE": 3, b"QUEUE TAKEANY": 2,
+              b"WORKFLOW START": 3}.get(_name(words))
     is_ephemeral = head[0] == b"VSET" and (b"SESSION", b"-") in zip(head[3:], head[4:])
     if is_ephemeral or holder and head[holder:holder + 1] == [b"-"]:
         raise ValueError("the client does not renew the session of a single write; send this command through "

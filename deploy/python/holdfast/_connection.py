@@ -28,6 +28,11 @@ class NodeFailed(Exception):
     """The node cannot serve now. Another node may."""
 
 
+def has_green_sockets() -> bool:
+    """Has gevent or eventlet patched the module socket?"""
+    return socket.socket.__module__.startswith(("gevent", "eventlet"))
+
+
 def _keep_error_text(*arguments: Any) -> Any:
     """redis-py removes the codes that it knows from an error, and each version knows different ones."""
     return redis.ResponseError(arguments[-1])
@@ -100,6 +105,9 @@ class Connection:
         data = memoryview(b"".join(self._raw.pack_commands([tuple(command) for command in commands])))
         with self._closing_on_error():
             self._raw.send_packed_command([data[at:at + _CHUNK_BYTES] for at in range(0, len(data), _CHUNK_BYTES)])
+
+    def fileno(self) -> int:
+        return int(self._raw._sock.fileno())
 
     def can_read(self, seconds: float) -> bool:
         with self._closing_on_error():

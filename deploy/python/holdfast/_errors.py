@@ -106,6 +106,10 @@ class CommandError(Error):
     code = "command_error"
 
 
+class LockConflict(Refused, CommandError):
+    """The lock is in use in another mode, or the session has too many locks. Version 0.4 raised `CommandError`."""
+
+
 class ProtocolError(Error):
     """The server's reply is not valid RESP."""
 
@@ -127,6 +131,10 @@ _PREFIXES: dict[type[Error], tuple[str, ...]] = {
     SessionExpired: ("SESSIONEXPIRED",),
     Refused: ("REFUSED ", "COMPACTED ", "FUTUREREV ", "COMPLETED ", "ERR increment or decrement would overflow",
               "ERR increment would produce NaN or Infinity", "ERR invalid expire time"),
+    LockConflict: ("LOCKPERMITS ", "LOCKMODE ", "LOCKLIMIT ", "ERR the lock is in use with another number of permits",
+                   "ERR the session holds or waits for too many locks"),
+    Timeout: ("LOCKBUSY ", "LOCKTIMEOUT "),
+    Canceled: ("LOCKCANCELED ",),
     NotFound: ("NOTFOUND ",),
     QueueFull: ("QUEUEFULL ",),
     StepsChanged: ("STEPMISMATCH ",),

@@ -16,7 +16,7 @@ from ._values import Word, as_bytes, as_dict
 Stop = Callable[[], bool]
 
 _NOT_NOW = ("CLUSTERDOWN", "TRYAGAIN", "OVERLOADED", "LOADING", "UNBLOCKED", "UNKNOWN")
-_PROBE_EVERY_S, _PROBE_WAIT_S = 1.0, 1.5
+PROBE_EVERY_S, PROBE_WAIT_S = 1.0, 1.5
 _STOP_POLL_S = 0.2
 
 
@@ -31,6 +31,7 @@ class Request:
     wait: float = 0  # For how long the server may block, in addition to the timeout.
     is_write: bool = False
     is_transaction: bool = False
+    is_batch: bool = False  # The commands are unrelated, so one that is over a limit must not delay the others.
     stop: Stop | None = None
     in_doubt: bool = False  # An attempt without a definite reply may have been applied.
     script: tuple[int, int] | None = None  # The session and the sequence number, if the write is a script.
@@ -161,6 +162,8 @@ class Link:
         for error in errors:
             # A full disk and a denial reject a retry even if an earlier attempt was applied.
             hides_outcome = request.is_write and request.in_doubt
+            if error.reply_code == "OVERLOADED" and request.is_batch:
+                continue
             if error.reply_code in _NOT_NOW or error.reply_code == "MISCONF" and hides_outcome:
                 raise NodeFailed(str(error))
             if error.reply_code == "NOAUTH" and request.wait and not may_log_in_again:
@@ -175,10 +178,10 @@ class Link:
         if has_others:
             spare = deadline - now() - request.wait
             deadline -= max(min(spare / 2, spare - self.nodes.io_timeout), 0)
-        probe_at = now() + _PROBE_EVERY_S
+        probe_at = now() + PROBE_EVERY_S
         replies: list[Any] = []
         while len(replies) < len(request.commands):
-            pause = min(deadline - now(), _STOP_POLL_S if request.stop else _PROBE_EVERY_S)
+            pause = min(deadline - now(), _STOP_POLL_S if request.stop else PROBE_EVERY_S)
             if connection.can_read(max(pause, 0.001)):
                 replies.append(connection.receive())
             elif request.stop and request.stop():
@@ -187,16 +190,16 @@ class Link:
                 raise NodeFailed("no reply arrived in time")
             elif has_others and now() >= probe_at:
                 self._probe(connection.address)
-                probe_at = now() + _PROBE_EVERY_S
+                probe_at = now() + PROBE_EVERY_S
         return replies
 
     def _probe(self, address: Address) -> None:
         """DBSIZE needs a quorum, so it also detects a node that is cut off from the others."""
-        if now() - self._probed_at.get(address, -_PROBE_EVERY_S) < _PROBE_EVERY_S:
+        if now() - self._probed_at.get(address, -PROBE_EVERY_S) < PROBE_EVERY_S:
             return
         connection = self.nodes.connect(address)
         connection.send([[b"DBSIZE"]])
-        if not connection.can_read(_PROBE_WAIT_S) or getattr(connection.receive(), "reply_code", "") == "CLUSTERDOWN":
+        if not connection.can_read(PROBE_WAIT_S) or getattr(connection.receive(), "reply_code", "") == "CLUSTERDOWN":
             connection.close()
             raise NodeFailed("the node has stopped replying or has lost its quorum")
         self._probed_at[address] = now()

@@ -4,9 +4,10 @@ import contextlib
 import re
 import threading
 import time
+import weakref
 from collections import deque
 
-from ._connection import Connection, NodeFailed
+from ._connection import Connection, NodeFailed, has_green_sockets
 from ._errors import Denied, Error
 from ._profile import Address, Settings, parse_address
 
@@ -38,7 +39,9 @@ class Nodes:
         self.current = settings.access.nodes[0]
         self.io_timeout = max(min(1, settings.timeout / 2, settings.session_ttl / 3), 0.05)
         self._mutex = threading.RLock()
-        self._idle: dict[Address, deque[Connection]] = {}  # Needs no mutex, so a forked child can close them.
+        self._idle: dict[Address, deque[Connection]] = {}
+        self._open: set[weakref.ref[Connection]] = set()  # Needs no mutex, so a forked child can close them.
+        self._thread = threading.get_native_id()
         self._members: list[Address] = []
         self._failed_at: dict[Address, float] = {}
         self._cluster = ""  # Its ID, and then its identity if that is known.
@@ -49,10 +52,11 @@ class Nodes:
 
     def connect(self, address: Address) -> Connection:
         """Return a connection for one request. Pass it to `keep` after the reply, or close it."""
-        connection = self._take_idle(address)
+        connection = self._take_idle(address) if self._shares_connections() else None
         try:
             connection = connection or Connection(address, self.settings.access, self.settings.database,
                                                   self.io_timeout)
+            self._open.add(weakref.ref(connection, self._open.discard))
             if now() >= connection.check_at:
                 self._discover(connection)
             return connection
@@ -63,6 +67,10 @@ class Nodes:
             if isinstance(error, Error) and not is_fatal:
                 raise NodeFailed(str(error)) from None
             raise
+
+    def _shares_connections(self) -> bool:
+        """A green socket may be used, or even closed, only in the native thread that has created it."""
+        return not has_green_sockets() or threading.get_native_id() == self._thread
 
     def _take_idle(self, address: Address) -> Connection | None:
         while True:
@@ -79,7 +87,7 @@ class Nodes:
 
     def keep(self, connection: Connection) -> None:
         idle = self._idle.setdefault(connection.address, deque())
-        if len(idle) < _IDLE_MAX:
+        if len(idle) < _IDLE_MAX and self._shares_connections():
             idle.append(connection)
         else:
             connection.close()
@@ -102,8 +110,14 @@ class Nodes:
         """Close the idle connections to one node, or to all."""
         for each in [address] if address else list(self._idle):
             with contextlib.suppress(LookupError):
-                while True:
+                while self._shares_connections():
                     self._idle[each].pop().close()
+
+    def close_inherited(self) -> None:
+        """Close even the connections that are in use. Unlike threads, their greenlets go on in a forked child."""
+        for each in list(self._open):
+            if connection := each():
+                connection.close()
 
     def _discover(self, connection: Connection) -> None:
         reply = connection.call(b"MEMBER", b"DISCOVER")

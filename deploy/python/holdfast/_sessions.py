@@ -13,12 +13,14 @@ from collections.abc import Sequence
 from typing import Any
 
 from ._commands import is_script
+from ._dispatcher import Dispatcher
 from ._errors import CommandError, Denied, Error, SessionExpired, Unavailable, Unknown, from_reply
 from ._link import Link, Request, Stop, encode, unwrap
 from ._nodes import now
 from ._values import Word, check_seconds, milliseconds
 
 CLEANUP_S = 1.0  # For a request whose effect also follows from the session's expiry.
+_RENEWALS_MAX = 1000  # In one request.
 
 log = logging.getLogger("holdfast")
 
@@ -55,7 +57,7 @@ class Lease:
         self.sequence = 0
 
     def is_usable(self) -> bool:
-        return not self.has_ended and self.pool.pid == os.getpid()
+        return not self.has_ended and not self.pool.is_inherited()
 
     def left(self) -> float:
         return self.renewed_at + self.pool.ttl - now() if self.is_usable() else 0
@@ -73,28 +75,31 @@ class Lease:
 
     def write_or_repeat(self, words: Sequence[Word], wait: float = 0, stop: Stop | None = None) -> Any:
         """If the previous write is in doubt, `words` must be the same write. The server then applies it only once."""
-        if not self.is_usable():
-            raise SessionExpired(f"session {self.id} has ended, or belongs to the parent process")
         sent_at = now()
         request, reply = self._send(words, wait, stop)
         if isinstance(reply, Denied) and reply.reply_code == "NOAUTH" and not request.script:
             request, reply = self._send(words, wait, stop)  # The waiter's old password was removed.
         if isinstance(reply, SessionExpired) and not self._is_renewable():  # A command can name another session.
-            self.pool.forget(self)
-            if request.in_doubt:
-                raise Unknown("the session ended before the write's outcome was known")
+            self.pool.end(self, request)
         elif isinstance(reply, SessionExpired) and request.script:
             reply = from_reply(str(reply), CommandError)
         if not isinstance(reply, Error) and not request.in_doubt:
             self.renewed(sent_at)
         return unwrap(reply)
 
-    def _send(self, words: Sequence[Word], wait: float, stop: Stop | None) -> tuple[Request, Any]:
+    def begin_write(self, words: Sequence[Word], timeout: float, wait: float, stop: Stop | None = None) -> Request:
+        """The session is in doubt until the caller has the reply to the request."""
+        if not self.is_usable():
+            raise SessionExpired(f"session {self.id} has ended, or belongs to the parent process")
         sequence = self.sequence + (not self.in_doubt)
         request = Request([encode(("ONCE", self.id, sequence, "ACK", sequence - 1, *words))],
-                          self.link.settings.timeout, wait, is_write=True, stop=stop, in_doubt=self.in_doubt,
+                          timeout, wait, is_write=True, stop=stop, in_doubt=self.in_doubt,
                           script=(self.id, sequence) if is_script(words) else None)
         self.sequence, self.in_doubt = sequence, True
+        return request
+
+    def _send(self, words: Sequence[Word], wait: float, stop: Stop | None) -> tuple[Request, Any]:
+        request = self.begin_write(words, self.link.settings.timeout, wait, stop)
         try:
             [reply] = self.link.send(request)
         except Error:
@@ -118,6 +123,9 @@ class Sessions:
 
     def __init__(self, link: Link) -> None:
         self.link, self.ttl, self.pid = link, link.settings.session_ttl, os.getpid()
+        self.dispatcher = Dispatcher(link)
+        self.has_old_nodes_until = 0.0  # They do not know LOCK REQUEST.
+        self.is_closed = False
         self._mutex = threading.RLock()  # The garbage collector can end a `with client.lock` at any point.
         self._idle: list[Lease] = []
         self._in_use: set[Lease] = set()
@@ -125,17 +133,34 @@ class Sessions:
         self._for_keys: Lease | None = None
         self._for_keys_mutex = threading.Lock()
 
+    def is_inherited(self) -> bool:
+        return self.pid != os.getpid()
+
+    def check_open(self) -> None:
+        if self.is_closed or self.is_inherited():
+            raise Unavailable("the client is closed" if self.is_closed else "the call began in the parent process")
+
     def take(self, stop: Stop | None = None) -> Lease:
         """Return a session that holds nothing. Pass it to `put_back` when it holds nothing again, or close it."""
+        sent_at = now()
+        lease = self.take_idle() or Lease(self, self.link.call(*self.opening(), stop=stop), sent_at)
+        return self.use(lease, threading.current_thread())
+
+    def take_idle(self) -> Lease | None:
+        self.check_open()
         with self._mutex:
             lease = self._idle.pop() if self._idle else None
             if lease and lease.left() < self.ttl / 2:
                 lease, self._idle = None, []
-        if lease is None:
-            sent_at, name = now(), self.link.settings.name or f"{socket.gethostname()}:{self.pid}"
-            session_id = self.link.call("SESSION", "OPEN", "TTL", milliseconds(self.ttl), "NAME", name, stop=stop)
-            lease = Lease(self, session_id, sent_at)
-        lease.thread = threading.current_thread()
+        return lease
+
+    def opening(self) -> list[Word]:
+        name = self.link.settings.name or f"{socket.gethostname()}:{self.pid}"
+        return ["SESSION", "OPEN", "TTL", milliseconds(self.ttl), "NAME", name]
+
+    def use(self, lease: Lease, thread: threading.Thread) -> Lease:
+        self.check_open()
+        lease.thread = thread
         with self._mutex:
             self._in_use.add(lease)
             if not self._is_renewing:
@@ -154,6 +179,12 @@ class Sessions:
         with self._mutex:
             self._in_use.discard(lease)
         lease.has_ended = True
+
+    def end(self, lease: Lease, request: Request) -> None:
+        """The reply to the request has said that the session has ended."""
+        self.forget(lease)
+        if request.in_doubt:
+            raise Unknown("the session ended before the write's outcome was known")
 
     def write(self, words: Sequence[Word], wait: float = 0, stop: Stop | None = None) -> Any:
         """Apply a write once, in any session."""
@@ -210,11 +241,12 @@ class Sessions:
             time.sleep(pause)
             with self._mutex:
                 leases = list(self._in_use)
-                if not leases:
+                if not leases or self.is_inherited():  # A greenlet goes on in a forked child.
                     self._is_renewing = False
                     return
             due = [lease for lease in leases if now() - lease.renewed_at >= self.ttl / 4]
-            pause = self.ttl / 12 if not due or self._renew(due) else max(self.ttl / 50, 0.02)
+            parts = (due[at:at + _RENEWALS_MAX] for at in range(0, len(due), _RENEWALS_MAX))
+            pause = self.ttl / 12 if all(map(self._renew, parts)) else max(self.ttl / 50, 0.02)
 
     def _renew(self, leases: list[Lease]) -> bool:
         sent_at = now()

@@ -1,4 +1,5 @@
 """The locks of the Python client. test_exclusion.py checks them under faults."""
+import asyncio
 import signal
 from concurrent.futures import ThreadPoolExecutor
 
@@ -6,11 +7,8 @@ import lua_programs as lua
 import python_programs as python
 from cluster import IMPATIENT, Cluster, expect, wait_for
 from job_shell import losing_reply, same
-from python_programs import connect, holdfast, raises
-
-
-def waiters(client, name):
-    return len(holdfast.as_dict(client.read("LOCK", "INFO", name)).get("waiters", []))
+from python_programs import connect, holdfast, raises, waiters
+from releases import on_release
 
 
 def test_a_timeout_names_the_lock_and_its_holder():
@@ -99,15 +97,121 @@ def test_a_lock_outlives_the_ttl_of_its_session_and_an_extended_lease():
         expect(lock.alive(), "the lock is not alive")
 
 
-def test_a_grant_after_a_long_wait_has_its_whole_lease():
-    with Cluster(1) as c, connect(c) as client:
-        client.hold("l", ttl=2.5)
-        with client.lock("l", ttl=2) as lock:
-            expect(lock.alive(), "the lease was counted from the beginning of the wait")
+def count_extends(c):
+    stats = c.nodes[0].info("commandstats")
+    return sum(int(text.split(",")[0][6:]) for name, text in stats.items() if name.startswith("cmdstat_lock|extend"))
+
+
+def test_a_grant_after_a_long_wait_has_its_whole_lease_without_a_renewal():
+    def enter(name):
+        with client.lock(name, ttl=20) as lock:
+            return lock._claim.expires_at - holdfast._nodes.now()
+
+    with Cluster(1) as c, connect(c) as client, ThreadPoolExecutor(1) as pool:
+        client.hold("a", ttl=2.5), client.hold("b", ttl=2.5)
+        in_thread = pool.submit(enter, "a")
+        expect(min(enter("b"), in_thread.result()) > 18, "the lease was counted from the beginning of the wait")
+        same(count_extends(c), 0)
+
+
+def test_another_number_of_permits_is_refused(node):
+    with connect(node) as client, client.lock("l", permits=(1, 2)):
+        expect_conflict(lambda: client.hold("l", permits=(1, 3)))
+        with raises(holdfast.CommandError):
+            client.hold("other", permits=(3, 2))
+
+
+def expect_conflict(call):
+    try:
+        call()
+    except holdfast.CommandError as error:
+        same((isinstance(error, holdfast.Refused), error.code), (True, "refused"))
+    else:
+        expect(False, "the request was not refused")
+
+
+def test_nodes_of_0_4_serve_threads_and_tasks_but_no_owners():
+    async def enter(name):
+        async with client.lock(name, ttl=1) as lock:
+            return lock.alive()
+
+    async def main():
+        canceled = asyncio.create_task(enter("kept"))
+        await asyncio.to_thread(wait_for, lambda: waiters(client, "kept") == 1, 20, "a waiter")
+        canceled.cancel()
+        await asyncio.wait([canceled])
+        wait_for(lambda: waiters(client, "kept") == 0, 20, "the waiter to leave")
+        client.hold("l", ttl=1.2)
+        return await asyncio.gather(enter("l"), enter("l"))
+
+    with on_release("0.4", Cluster(1)) as c, connect(c) as client:
+        client.hold("kept")
+        same(asyncio.run(main()), [True, True])
+        with raises(holdfast.Refused, "not free"):
+            client.hold("kept", wait=0)
+        with raises(holdfast.Timeout, "timed out"):
+            client.hold("kept", wait=0.05)
+        expect_conflict(lambda: client.hold("kept", permits=(1, 3)))
+        for call in (lambda: client.hold("l", owner="o", ttl=5), lambda: client.unlock("l", owner="o")):
+            with raises(holdfast.Refused, "feature level 5"):
+                call()
+
+
+def test_a_lock_with_an_owner_outlives_its_process(node):
+    token = int(python.run(node, "print(client.hold('l', owner='run-1', ttl=60).token)"))
+    with connect(node) as client:
+        with raises(holdfast.Refused, "held by run-1"):
+            client.hold("l", owner="run-2", ttl=60, wait=0)
+        with client.lock("l", owner="run-1", ttl=60, held=True) as lock, client.lock("l", owner="run-1", ttl=60):
+            same(lock.token, token)
+            client.set("k", 1, lock=lock)
+            lock.extend(600)
+        with raises(KeyboardInterrupt), client.lock("l", owner="run-1", ttl=60):
+            raise KeyboardInterrupt
+        node.advance(120)
+        expect_conflict(lambda: client.hold("l", owner="run-1", ttl=60, shared=True))
+        same([client.unlock("l", owner=owner) for owner in ("run-2", "run-1", "run-1")], [False, True, False])
+        with raises(holdfast.Lost):
+            client.hold("l", owner="run-1", ttl=60, held=True)
+
+
+def test_a_block_frees_only_the_lock_that_it_has_acquired_but_release_frees_any(node):
+    with connect(node) as client:
+        with client.lock("l", owner="o", ttl=60):
+            pass
+        same(client.read("LOCK", "INFO", "l"), None)
+        first = client.hold("l", owner="o", ttl=60)
+        client.hold("l", owner="o", ttl=60).release()
+        with raises(holdfast.Lost):
+            first.check()
+        for options, kind, text in (({"owner": "o"}, ValueError, "needs a ttl"), ({"held": True}, ValueError, "owner"),
+                                    ({"owner": ""}, ValueError, "1 to 255"), ({"owner": 7}, TypeError, "int")):
+            with raises(kind, text):
+                client.hold("l", **options)
+
+
+def test_waiters_of_one_owner_enter_together(node):
+    with connect(node) as client, ThreadPoolExecutor(3) as pool:
+        with client.lock("l"):
+            locks = [pool.submit(client.hold, "l", owner="o", ttl=60) for _ in range(3)]
+            wait_for(lambda: waiters(client, "l") == 3, 20, "three waiters")
+        same(len({lock.result().token for lock in locks}), 1)
+
+
+def test_a_forked_child_does_not_leave_the_entry_of_its_parent(node):
+    python.run(node, """
+with client.lock("l", owner="o", ttl=60) as lock:
+    if os.fork() == 0:
+        assert not lock.alive()
+        client.hold("other", owner="o", ttl=60).release()
+        sys.exit(0)
+    assert os.wait()[1] == 0
+    lock.check()
+""", PYTHONWARNINGS="ignore")
 
 
 def test_a_grant_that_nobody_received_is_freed(node):
-    with losing_reply(node, b"ACQUIRE", hangs=True) as relay:
+    with losing_reply(node, b"REQUEST", hangs=True) as relay:
         with holdfast.Client(relay.nodes, profile="none", timeout=2, session_ttl=600) as client:
             with raises(holdfast.Unavailable, "lock 'l'"):
                 client.hold("l", wait=0)

@@ -1,0 +1,118 @@
+"""Holds a lock during a `with` block, an `async with` block or a call of a decorated function."""
+import asyncio
+import contextlib
+import functools
+import inspect
+import threading
+from collections.abc import Callable, Iterator
+from typing import Any, ParamSpec, TypeVar, cast
+
+from . import _deadlocks
+from ._errors import Error
+from ._locks import Lock, await_cleanup
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+
+class Block:
+    """The result of `Client.lock`: a context manager for one use, or a decorator."""
+
+    _lock: Lock
+
+    def __init__(self, create: Callable[[], Lock]) -> None:
+        self._create, self._manager = create, _locked(create)
+        self._entered = threading.Lock()
+
+    def __enter__(self) -> Lock:
+        self._enter_once()
+        return self._manager.__enter__()
+
+    def __exit__(self, *exception: Any) -> None:
+        self._manager.__exit__(*exception)
+
+    async def __aenter__(self) -> Lock:
+        if _deadlocks.current_task() is None:
+            raise RuntimeError("`async with client.lock()` needs asyncio; with trio or another event loop, use "
+                               "`with client.lock()` in a worker thread")
+        self._enter_once()
+        self._lock = self._create()
+        try:
+            _deadlocks.enter_block(self._lock._claim)
+            await self._lock._acquire_async()
+        except BaseException as error:
+            await self._abandon(type(error))
+            raise
+        return self._lock
+
+    async def __aexit__(self, kind: type[BaseException] | None, *exception: Any) -> None:
+        if kind and not issubclass(kind, Exception):
+            await self._abandon(kind)
+            return
+        try:
+            await self._lock._release_async()
+        except Error:
+            await self._abandon(Error)
+            if kind is None:
+                raise
+
+    def __call__(self, function: Callable[P, T]) -> Callable[P, T]:
+        if _is(inspect.isgeneratorfunction, function) or _is(inspect.isasyncgenfunction, function):
+            raise TypeError("client.lock() cannot decorate a generator, whose body runs after the call has returned; "
+                            "use `with` or `async with` inside it")
+
+        async def locked_async(*arguments: P.args, **keywords: P.kwargs) -> Any:
+            async with Block(self._create):
+                return await cast(Any, function(*arguments, **keywords))
+
+        def locked(*arguments: P.args, **keywords: P.kwargs) -> Any:
+            with _locked(self._create):
+                return _check_finished(function(*arguments, **keywords))
+
+        wrapper: Any = locked_async if _is(inspect.iscoroutinefunction, function) else locked
+        return cast(Callable[P, T], functools.wraps(function)(wrapper))
+
+    def _enter_once(self) -> None:
+        if not self._entered.acquire(blocking=False):
+            raise RuntimeError("the result of client.lock() can be entered only once; call client.lock() in each "
+                               "with statement")
+
+    async def _abandon(self, cause: type[BaseException]) -> None:
+        """A coroutine that is being closed must not await."""
+        loop = None if cause is GeneratorExit else asyncio.get_running_loop()
+        operation = self._lock._start_abandoning(loop)
+        if operation and loop:
+            await await_cleanup(operation)
+
+
+@contextlib.contextmanager
+def _locked(create: Callable[[], Lock]) -> Iterator[Lock]:
+    lock = create()
+    try:
+        _deadlocks.enter_block(lock._claim)
+        lock._acquire()
+        try:
+            yield lock
+        except Exception:
+            with contextlib.suppress(Error):
+                lock._release(only_entry=True)
+            raise
+        lock._release(only_entry=True)
+    finally:
+        lock._abandon()
+
+
+def _is(test: Callable[[Any], bool], function: Callable[..., Any]) -> bool:
+    return test(function) or test(type(function).__call__)
+
+
+def _check_finished(result: Any) -> Any:
+    """A generator expression usually reads a finished result, so it is allowed."""
+    body = getattr(result, "gen", None) if type(result).__module__ == "contextlib" else result
+    is_generator = inspect.isasyncgen(body) or inspect.isgenerator(body) and body.__name__ != "<genexpr>"
+    if is_generator or inspect.isawaitable(body):
+        if inspect.iscoroutine(body):
+            body.close()
+        raise TypeError(f"a function under client.lock() returned a {type(result).__name__}, which would run without "
+                        "the lock; decorate the `async def` itself, or use `with` or `async with` inside its body")
+    return result

@@ -1,0 +1,278 @@
+"""The protocol of one lock, from its request to its release, as operations for _dispatcher.py.
+
+Each claim has a session to itself, so closing that session always frees the lock and its place in the queue. A lock
+with an owner needs its session only while it waits. The client never counts a lease from later than the server does."""
+import contextlib
+import math
+import threading
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from ._backend import Backend
+from ._dispatcher import Pause, Steps
+from ._errors import TEMPORARY, Error, Lost, Refused, SessionExpired, Timeout, Unavailable
+from ._link import Request, encode, unwrap
+from ._nodes import now
+from ._sessions import CLEANUP_S, Lease
+from ._values import Key, Word, as_bytes, as_dict, check_seconds, duration, flags, milliseconds, options
+from ._watches import Watch
+
+_RENEWALS_MAX = 6  # Of a late grant. Only a lease that is shorter than a few commits needs them all.
+_OWNER_BYTES_MAX = 255
+_OLD_NODES_S = 10  # For how long the client does not try LOCK REQUEST again.
+_CROWD = 100  # LOCK INFO lists every waiter, so a crowd of waiters that time out must not send it.
+
+
+@dataclass(frozen=True)
+class Terms:
+    """The options of `Client.lock`."""
+
+    wait: float
+    ttl: float | None
+    shared: bool
+    permits: tuple[int, int] | None
+    owner: Key | None
+    held: bool
+
+    def words(self) -> list[Word]:
+        """Check the options, and return those that every request repeats."""
+        check_seconds("wait", self.wait)
+        words = options(TTL=duration("ttl", self.ttl, 0.001)) + flags(SHARED=self.shared)
+        if self.permits is not None:
+            if not isinstance(self.permits, tuple) or len(self.permits) != 2:
+                raise TypeError(f"permits: expected (count, total), such as (1, 3), got {self.permits!r:.40}")
+            if self.shared:
+                raise ValueError("shared and permits exclude each other: a lock is either shared or a semaphore")
+            words += options(PERMITS=self.permits[0], OF=self.permits[1])
+        if self.owner is not None:
+            words += ["OWNER", check_owner(self.owner), *flags(HELD=self.held)]
+            if self.ttl is None:
+                raise ValueError("owner needs a ttl, because the lock outlives this process")
+        elif self.held:
+            raise ValueError("held needs an owner")
+        return words
+
+
+def check_owner(owner: Key) -> bytes:
+    if not isinstance(owner, (str, bytes)):
+        raise TypeError(f"owner: expected str or bytes, got {type(owner).__name__}")
+    if not 1 <= len(data := as_bytes(owner)) <= _OWNER_BYTES_MAX:
+        raise ValueError(f"owner: expected 1 to {_OWNER_BYTES_MAX} bytes, got {len(data)}")
+    return data
+
+
+def is_unsupported(reply: Any) -> bool:
+    """Was this the reply of a cluster below feature level 5? It can also mean that an argument is invalid."""
+    return isinstance(reply, Error) and reply.reply_code == "ERR"
+
+
+def owners_unsupported(reply: Error) -> Refused:
+    return Refused(f"a lock with an owner needs feature level 5 and valid arguments; the node replied: {reply}")
+
+
+class Claim:
+    """It exists before its request, so that `abandon` can clean up after an interrupt at any point."""
+
+    def __init__(self, backend: Backend, name: Key, terms: Terms) -> None:
+        self.name, self.full_name, self.terms = name, backend.name(name), terms
+        self._words = terms.words()
+        self.pool = backend.sessions
+        self.dispatcher = self.pool.dispatcher
+        self.deadline = now() + terms.wait
+        self.token = 0
+        self.expires_at = math.inf
+        self.is_granted = self.is_lost = False
+        self.ended = threading.Lock()  # Only the first release acquires it.
+        self._thread = threading.current_thread()
+        self._timeout = backend.settings.timeout
+        self._lease: Lease | None = None
+        self._has_entry = False  # The owner has, or may get, an entry that this claim must leave.
+        self._n_expired = 0
+
+    def alive(self) -> bool:
+        if self.ended.locked() or not self.is_granted:
+            return False
+        self.is_lost = self.is_lost or self._session_left() <= 0 or now() >= self.expires_at
+        return not self.is_lost
+
+    def needs_cleanup(self) -> bool:
+        return not self.pool.is_inherited() and (self._lease is not None or self._has_entry)
+
+    def acquire(self, blocks: bool) -> Steps[None]:
+        """Neither an outage nor the end of a session ends the wait. After an exception, run `abandon`."""
+        while not self.alive():
+            try:
+                if self.is_granted:
+                    self._n_expired += 1
+                    if self._n_expired == _RENEWALS_MAX or now() >= self.deadline:
+                        raise Lost(f"the lease or the session of lock {self.name!r} expired before the lock could be "
+                                   "used")
+                    yield from self.abandon()
+                state = yield from self._request(blocks)
+                if state == "timeout":
+                    self._put_back()
+                    raise (yield from self._not_granted(None))
+                if state == "held":
+                    yield from self._refresh()
+            except TEMPORARY as error:
+                yield from self.abandon()
+                # The cluster may have closed an idle session, which must not fail even a request that does not wait.
+                if now() >= self.deadline + (self._timeout if isinstance(error, SessionExpired) else 0):
+                    raise (yield from self._not_granted(error)) from None
+                self.pool.check_open()
+                yield Pause()
+        if self.terms.owner:
+            self._put_back()
+
+    def renew(self, ttl: float) -> Steps[None]:
+        """Extend the lease and the session, or set `is_lost`."""
+        lease, sent_at = self._lease, now()
+        holder = ("OWNER", self.terms.owner) if self.terms.owner else (lease.id,) if lease else None
+        reply = holder and (yield from self._call("LOCK", "EXTEND", self.full_name, *holder, "TOKEN", self.token,
+                                                  "TTL", milliseconds(ttl)))
+        if isinstance(reply, SessionExpired) or not unwrap(reply):
+            self.is_lost = True
+            return
+        self.expires_at = max(self.expires_at, sent_at + ttl)
+        if lease and not self.terms.owner:
+            lease.renewed(sent_at)
+
+    def release(self, was_reported_lost: bool, was_alive: bool, only_entry: bool) -> Steps[None]:
+        """Raise `Lost` unless the lock was still held."""
+        if self.terms.owner:
+            was_held = yield from self._release_owner(only_entry)
+        else:
+            try:
+                words: list[Word] = ["LOCK", "RELEASE", self.full_name, "-", "TOKEN", self.token]
+                was_held = bool(self._lease and unwrap((yield from self._write(self._lease, words, self._timeout))))
+                self._put_back()
+            except Error as error:
+                was_held = was_alive and not isinstance(error, SessionExpired)
+                yield from self.abandon()
+        # After alive() has returned False, the caller may have stopped in the middle of its work.
+        if was_reported_lost or not was_held:
+            raise Lost(f"lock {self.name!r} was lost before it was released")
+
+    def abandon(self) -> Steps[None]:
+        """Free the lock or the place in its queue: now if possible, and otherwise by expiry."""
+        self.is_granted = False
+        lease = self._lease
+        with contextlib.suppress(Error):
+            if lease and lease.is_usable():
+                self.pool.forget(lease)
+                yield Request([encode(("SESSION", "CLOSE", lease.id))], min(CLEANUP_S, self._timeout))
+        self._lease = None
+        with contextlib.suppress(Error):
+            if self._has_entry:
+                yield from self._release_owner(only_entry=True)
+
+    def _request(self, blocks: bool) -> Steps[str]:
+        """Return "held", "timeout", or "canceled" if the request must be repeated."""
+        lease = self._lease = self._lease or (yield from self._take_session())
+        wait, sent_at = max(self.deadline - now(), 0), now()
+        words: list[Word] = [self.full_name, "-", *self._words, "WAIT", milliseconds(wait)]
+        if not self.terms.owner and now() < self.pool.has_old_nodes_until:
+            reply = yield from self._write(lease, ("LOCK", "ACQUIRE", *words), self._timeout, wait)
+            if is_unsupported(reply):  # The arguments were at fault, not the nodes.
+                self.pool.has_old_nodes_until = 0
+            reply = ["held", reply, 0, 0] if isinstance(reply, int) else reply or ["timeout", 0, 0, 0]
+        else:
+            blocked = wait if blocks else 0
+            reply = yield from self._write(lease, ("LOCK", "REQUEST", *words, *flags(BLOCK=blocked > 0)),
+                                           self._timeout + wait - blocked, blocked)
+            if is_unsupported(reply) and self.terms.owner:
+                raise owners_unsupported(reply)
+            if is_unsupported(reply):
+                self.pool.has_old_nodes_until = now() + _OLD_NODES_S
+                return "canceled"
+        if isinstance(reply, Timeout):
+            return "timeout"
+        if getattr(reply, "reply_code", "") in ("LOCKCANCELED", "NOAUTH"):  # The waiter's old password was removed.
+            return "canceled"
+        state: str
+        state, self.token, requested, granted = unwrap(reply)
+        self._has_entry = bool(self.terms.owner)
+        if state == "queued":
+            state, granted = yield Watch(self.full_name, self.token), self.deadline + self._timeout
+        self.expires_at = sent_at + max(granted - requested, 0) / 1000 + (self.terms.ttl or math.inf)
+        self._has_entry = self._has_entry and state == "held"
+        self.is_granted, self.is_lost = state == "held", False
+        return state
+
+    def _refresh(self) -> Steps[None]:
+        """After a failover, a pause, or a wait at a node of 0.4, the grant may be about to expire."""
+        ttl = self.terms.ttl or 0
+        allowed = min(ttl / 10, 1)
+        for _ in range(_RENEWALS_MAX):
+            if self.is_lost or self._session_left() > self.pool.ttl / 2 and self.expires_at - now() >= ttl - allowed:
+                break
+            yield from self.renew(ttl or 0.001)
+            allowed = ttl / 4
+
+    def _release_owner(self, only_entry: bool) -> Steps[bool]:
+        """Leaving an entry twice would end the hold of another process, so a failed attempt is the last one."""
+        self._has_entry = False
+        words: list[Word] = ["LOCK", "RELEASE", self.full_name, "OWNER", self.terms.owner or "", "TOKEN", self.token,
+                             *flags(ONE=only_entry)]
+        deadline = now() + self._timeout
+        while True:
+            lease = yield from self._take_session()
+            try:
+                return bool(unwrap((yield from self._write(lease, words, self._timeout))))
+            except SessionExpired:
+                if now() >= deadline:
+                    raise
+            finally:
+                if lease.in_doubt:
+                    self.pool.forget(lease)
+                else:
+                    self.pool.put_back(lease)
+
+    def _not_granted(self, failure: Error | None) -> Steps[Error]:
+        holders = None
+        with contextlib.suppress(Error):
+            if len(self.dispatcher.watching) < _CROWD:
+                [info] = yield Request([encode(("LOCK", "INFO", self.full_name))], CLEANUP_S)
+                holders = as_dict(unwrap(info)).get("holders")
+        if failure and not holders:
+            return Unavailable(f"cannot acquire lock {self.name!r}: {failure}")
+        holder = as_dict(holders[0]) if holders else None
+        held_by = f"; it is held by {holder['name'] or 'session %d' % holder['session']}" if holder else ""
+        if self.terms.wait:
+            return Timeout(f"timed out after {self.terms.wait:g} s waiting for lock {self.name!r}{held_by}")
+        return Refused(f"lock {self.name!r} is not free{held_by}")
+
+    def _session_left(self) -> float:
+        if self.terms.owner:
+            return 0 if self.pool.is_inherited() else math.inf
+        lease = self._lease
+        return lease.left() if lease else 0
+
+    def _take_session(self) -> Steps[Lease]:
+        """An idle session takes a turn as well, so that its claim does not overtake one that must open a session."""
+        lease, sent_at = self.pool.take_idle(), now()
+        if lease:
+            yield Request([], self._timeout)
+        else:
+            lease = Lease(self.pool, unwrap((yield from self._call(*self.pool.opening()))), sent_at)
+        return self.pool.use(lease, self._thread)
+
+    def _put_back(self) -> None:
+        lease, self._lease = self._lease, None
+        if lease:
+            self.pool.put_back(lease)
+
+    def _call(self, *words: Word) -> Steps[Any]:
+        [reply] = yield Request([encode(words)], self._timeout)
+        return reply
+
+    def _write(self, lease: Lease, words: Sequence[Word], timeout: float, wait: float = 0) -> Steps[Any]:
+        sent_at, request = now(), lease.begin_write(words, timeout, wait)
+        [reply] = yield request
+        lease.in_doubt = False
+        if isinstance(reply, SessionExpired):
+            self.pool.end(lease, request)
+        elif not isinstance(reply, Error):
+            lease.renewed(sent_at)
+        return reply
