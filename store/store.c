@@ -530,6 +530,11 @@ bool store_session_times(struct store *s, uint64_t id, uint64_t *ret_ttl_ms, uin
     return s->fatal == 0 && session_times(s->rows, id, ret_ttl_ms, ret_expire_ms);
 }
 
+uint64_t store_lock_granted_ms(struct store *s, struct bytes name, uint64_t token)
+{
+    return s->fatal == 0 ? lock_granted_ms(s->rows, name, token) : 0;
+}
+
 int store_lock_standing(struct store *s, const void *name, size_t len, uint64_t token, enum store_standing *ret,
                         uint64_t *ret_left_ms)
 {

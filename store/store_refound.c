@@ -1,5 +1,6 @@
 /* store_refound.c - a copy may lack the last entries, in which a lock went to somebody else. Were that one's session to
- * live on, it would be renewed, and its client would go on believing in its lock. So none does. */
+ * live on, it would be renewed, and its client would go on believing in its lock. So none does, and neither does the
+ * hold of an owner. */
 #include "store/store_refound.h"
 #include "store/store_internal.h"
 #include "store/base/little.h"
@@ -29,6 +30,14 @@ static bool end_session(void *ctx, const struct row *row)
     return !number_read_int(row->key, row->key_len, &id) || add(ctx, OP_SESSION_CLOSE, id);
 }
 
+static bool break_lock(void *ctx, const struct row *row)
+{
+    struct farewell *f = ctx;
+    const struct bytes args[] = {bytes_at(row->key, row->key_len), bytes_of_text(""), bytes_of_text("recover")};
+    f->n++;
+    return command_add(&f->batch, OP_LOCK_BREAK, 0, NULL, 0, args, 3) >= 0;
+}
+
 static int end_clients(struct store *s)
 {
     struct farewell f = {0};
@@ -37,6 +46,7 @@ static int end_clients(struct store *s)
     batch_begin(&f.batch, 0, 0, 0);
     rows_walk_in(s->rows, SPACE_WAITS, 0, end_wait, &f);
     rows_walk_in(s->rows, SPACE_SESSIONS, 0, end_session, &f);
+    rows_walk_in(s->rows, SPACE_LOCKS, 0, break_lock, &f);
     int rc = f.batch.failed ? store_fail(s, STORE_ENOMEM, "out of memory") : 0;
     if (rc == 0) {
         batch_set_count(f.batch.base, f.n);

@@ -36,6 +36,12 @@ static const struct error_code {
     {"TOOLARGE ", "too_large"},
     {"STALETOKEN ", "lost"},
     {"NOTHELD", "lost"},
+    {"LOCKBUSY ", "timeout"},
+    {"LOCKTIMEOUT ", "timeout"},
+    {"LOCKCANCELED ", "canceled"},
+    {"LOCKPERMITS ", "refused"},
+    {"LOCKMODE ", "refused"},
+    {"LOCKLIMIT ", "refused"},
     {"SESSIONEXPIRED", "session_expired"},
     {"SERIALPAST", "unknown"},
     {"ANSWERNOTKEPT", "too_large"},
@@ -45,6 +51,9 @@ static const struct error_code {
     {"NOTFOUND ", "not_found"},
     {"QUEUEFULL ", "queue_full"},
     {"STEPMISMATCH ", "steps_changed"},
+    /* LOCK ACQUIRE has no codes for these two. Their texts are frozen. */
+    {"ERR the lock is in use with another number of permits", "refused"},
+    {"ERR the session holds or waits for too many locks", "refused"},
     /* Redis gives these errors no code of their own. Their texts are fixed, because the server must send the same
      * texts as Redis. Match no other text, here or in Lua. */
     {"ERR value is not an integer", "wrong_type"},

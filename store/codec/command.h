@@ -359,6 +359,11 @@ enum command_op {
     OP_USER_HOSTS = 271,     /* args: name */
     OP_QUEUE_CANCELMANY = 272,
     OP_QUEUE_WORKERS = 273,
+    /* Feature level 5. */
+    OP_LOCK_REQUEST = 274,       /* As OP_LOCK_ACQUIRE. args: name [owner]; CMD_BLOCKS, CMD_ONLY_ENTERS */
+    OP_LOCK_CANCEL = 275,        /* args: name; nums: session token; returns 1/0 */
+    OP_LOCK_OWNER_RELEASE = 276, /* args: name owner; nums: token (0: any), 1 to leave only one entry; returns 1/0 */
+    OP_LOCK_OWNER_EXTEND = 277,  /* args: name owner; nums: token (0: any) lease (ms); returns 1/0 */
     OP_END,
 };
 
@@ -372,7 +377,9 @@ enum await_mode { AWAIT_VERSION, AWAIT_EQ, AWAIT_ABSENT, AWAIT_EXISTS };
 enum command_flag {
     CMD_NX = 1 << 0,
     CMD_XX = 1 << 1,
-    CMD_TRIAL = CMD_XX, /* For scripts and transactions (store/trial.h). Feature level 5. */
+    CMD_TRIAL = CMD_XX,  /* For scripts and transactions (store/trial.h). Feature level 5. */
+    CMD_BLOCKS = CMD_NX, /* These two are for OP_LOCK_REQUEST. */
+    CMD_ONLY_ENTERS = CMD_XX,
     CMD_GET = 1 << 2,
     CMD_KEEPTTL = 1 << 3,
     CMD_EXPIRE = 1 << 4, /* nums left and wall are given */

@@ -18,6 +18,7 @@ enum store_event_kind {
 struct store_event {
     enum store_event_kind kind;
     uint64_t token;
+    uint64_t clock_ms; /* Of a lock's event: the replicated clock, or 0 if an older node has reported it. */
     struct bytes name;
     struct bytes reason, who; /* Of a break. */
 };

@@ -128,3 +128,12 @@ REFUSAL(SCRIPT_MISMATCH, 361,
 REFUSAL(
     SCRIPT_BLOCKED, 362,
     "TRYAGAIN the script %.*s is blocked for 30 s, because a node failed while it ran this script; nothing was done")
+/* Of LOCK REQUEST. Feature level 5. */
+REFUSAL(LOCK_BUSY, 370, "LOCKBUSY the lock is not free, and the request does not wait")
+REFUSAL(LOCK_TIMEOUT, 371, "LOCKTIMEOUT the lock was not granted within WAIT")
+REFUSAL(LOCK_CANCELED, 372, "LOCKCANCELED the request has left the queue, or its grant has ended; send a new request")
+REFUSAL(LOCK_OTHER_PERMITS, 373,
+        "LOCKPERMITS the lock is in use with another number of permits: %.*s (a plain lock has 0)")
+REFUSAL(LOCK_OTHER_MODE, 374, "LOCKMODE the owner holds the lock with another SHARED or PERMITS option")
+REFUSAL(LOCK_LIMIT, 375, "LOCKLIMIT the session holds or waits for too many locks (limit: 1024)")
+REFUSAL(LOCK_NOT_HELD, 376, "NOTHELD the owner does not hold the lock")

@@ -7,7 +7,6 @@
 #include "store/coordination/lock.h"
 #include "store/text/number.h"
 #include "store/coordination/lock_rows.h"
-#include "store/coordination/lock_view.h"
 #include "store/coordination/session.h"
 #include "store/coordination/users.h"
 #include <string.h>
@@ -16,19 +15,24 @@
 
 static void tell(struct family *f, enum store_event_kind kind, const struct lock *l, uint64_t token)
 {
-    const struct store_event e = {.kind = kind, .token = token, .name = l->name};
+    const struct store_event e = {.kind = kind, .token = token, .clock_ms = f->clock_ms, .name = l->name};
     family_tell(f, &e);
+}
+
+static void disown_if_last(struct family *f, const struct lock *l, uint64_t session)
+{
+    struct lock_record other;
+    if (!lock_first_of_session(f, l, session, &other))
+        session_disown(f, session, l->name);
 }
 
 /* Removes a record. If it is a waiter, its client gets an event with the reason. */
 static void take_out(struct family *f, struct lock *l, const struct lock_record *r, enum store_event_kind why)
 {
-    struct lock_record other;
     lock_remove(f, l, r);
     if (!r->holds)
         tell(f, why, l, r->token);
-    if (!lock_first_of_session(f, l, r->session, &other))
-        session_disown(f, r->session, l->name);
+    disown_if_last(f, l, r->session);
 }
 
 static bool fits(struct family *f, const struct lock *l, const struct lock_record *r)
@@ -85,6 +89,14 @@ static bool expire(struct family *f, struct lock *l, const struct lock_record *r
     return true;
 }
 
+/* The owner's other waiters would wait for the owner itself. They leave the queue, and enter when they are repeated. */
+static void pass_to_owner(struct family *f, struct lock *l, const struct lock_record *hold)
+{
+    disown_if_last(f, l, hold->requester);
+    for (struct lock_record r; lock_last_of_owner(f, l, lock_record_owner(hold), &r) && !r.holds;)
+        take_out(f, l, &r, STORE_LOCK_WITHDRAWN);
+}
+
 static void grant(struct family *f, struct lock *l)
 {
     struct lock_record r;
@@ -100,6 +112,8 @@ static void grant(struct family *f, struct lock *l)
         begin_hold(f, &r);
         lock_promote(f, l, &r);
         tell(f, STORE_LOCK_GRANTED, l, r.token);
+        if (r.owner_len > 0)
+            pass_to_owner(f, l, &r);
     }
 }
 
@@ -125,7 +139,26 @@ static bool lock_open(struct family *f, struct bytes name, struct lock *l)
     return true;
 }
 
-/* ---- Acquiring ---- */
+/* The owner's hold, if it has this token or the token is 0. */
+static bool find_owned(struct family *f, struct lock *l, struct bytes owner, uint64_t token, struct lock_record *ret)
+{
+    if (!lock_first_of_owner(f, l, owner, ret) || !ret->holds)
+        return false;
+    if (!expire(f, l, ret))
+        return token == 0 || token == ret->token;
+    grant(f, l);
+    return false;
+}
+
+/* Refuses an op that the cluster's feature level lacks. */
+static bool has_fifth_level(struct family *f)
+{
+    if (f->level < LEVEL_FIFTH)
+        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+    return f->level >= LEVEL_FIFTH;
+}
+
+/* ---- Acquiring: LOCK ACQUIRE and LOCK REQUEST have the same rules, but different replies ---- */
 
 enum { NUM_SESSION, NUM_LEASE, NUM_WAIT, NUM_LONGEST, NUM_PERMITS, NUM_OF };
 
@@ -134,81 +167,131 @@ static int64_t clamp_ms(int64_t ms)
     return ms < 0 ? 0 : ms > LOCK_MS_MAX ? LOCK_MS_MAX : ms;
 }
 
+static bool has_owner(const struct command *c)
+{
+    return c->n_args > 1;
+}
+
 static struct lock_record record_new(struct family *f, const struct command *c)
 {
-    return (struct lock_record){.session = (uint64_t)c->nums[NUM_SESSION],
-                                .token = ++*f->revision,
-                                .since_ms = f->clock_ms,
-                                .lease_ms = clamp_ms(c->nums[NUM_LEASE]),
-                                .longest_ms = clamp_ms(c->nums[NUM_LONGEST]),
-                                .permits = (uint32_t)c->nums[NUM_PERMITS],
-                                .flags = (c->flags & CMD_SHARED) != 0 ? RECORD_SHARED : 0};
+    struct lock_record r = {.session = (uint64_t)c->nums[NUM_SESSION],
+                            .token = ++*f->revision,
+                            .since_ms = f->clock_ms,
+                            .lease_ms = clamp_ms(c->nums[NUM_LEASE]),
+                            .longest_ms = clamp_ms(c->nums[NUM_LONGEST]),
+                            .permits = (uint32_t)c->nums[NUM_PERMITS],
+                            .flags = (c->flags & CMD_SHARED) != 0 ? RECORD_SHARED : 0};
+    if (has_owner(c)) {
+        r.requester = r.session;
+        r.owner_len = (uint8_t)c->args[1].len;
+        memcpy(r.owner, c->args[1].base, r.owner_len);
+    }
+    return r;
+}
+
+static bool has_same_mode(const struct lock_record *r, const struct command *c)
+{
+    bool shared = (c->flags & CMD_SHARED) != 0;
+    return r->permits == (uint32_t)c->nums[NUM_PERMITS] && ((r->flags & RECORD_SHARED) != 0) == shared;
 }
 
 /* Finds the hold that a reentrant request enters once more. */
 static bool find_reentered(struct family *f, const struct lock *l, const struct command *c, struct lock_record *ret)
 {
-    bool shared = (c->flags & CMD_SHARED) != 0;
     bool more = (c->flags & CMD_REENTRANT) != 0 && lock_first_of_session(f, l, (uint64_t)c->nums[NUM_SESSION], ret);
-    for (; more && ret->holds; more = lock_next_of_session(f, l, ret)) {
-        bool same = ret->permits == (uint32_t)c->nums[NUM_PERMITS] && ((ret->flags & RECORD_SHARED) != 0) == shared;
-        if (same && ret->depth < UINT16_MAX && !lock_record_expired(f, ret))
+    for (; more && ret->holds; more = lock_next_of_session(f, l, ret))
+        if (has_same_mode(ret, c) && ret->depth < UINT16_MAX && !lock_record_expired(f, ret))
             return true;
-    }
     return false;
 }
 
-static void answer_later(struct family *f, const struct lock *l, const struct lock_record *r)
+void lock_put_reply(struct outcome_buf *out, bool holds, uint64_t token, uint64_t requested_ms, uint64_t granted_ms)
 {
-    outcome_later(f->out, r->token, r->session, l->name.base, l->name.len);
+    const char *state = holds ? "held" : "queued";
+    outcome_array(out, 4);
+    outcome_bulk(out, state, strlen(state));
+    outcome_int(out, (int64_t)token);
+    outcome_int(out, (int64_t)requested_ms);
+    outcome_int(out, (int64_t)granted_ms);
+}
+
+static bool may_block(const struct command *c)
+{
+    return c->op == OP_LOCK_ACQUIRE || (c->flags & CMD_BLOCKS) != 0;
+}
+
+static void reply(struct family *f, const struct lock *l, const struct command *c, const struct lock_record *r)
+{
+    if (!r->holds && may_block(c))
+        outcome_later(f->out, r->token, r->session, l->name.base, l->name.len);
+    else if (c->op == OP_LOCK_ACQUIRE)
+        outcome_int(f->out, (int64_t)r->token);
+    else
+        lock_put_reply(f->out, r->holds, r->token, f->clock_ms, r->holds ? f->clock_ms : 0);
 }
 
 /* Among the holders, or at the end of the queue. */
 static void acquire_new(struct family *f, struct lock *l, const struct command *c)
 {
-    int64_t wait_ms = f->at_once ? 0 : clamp_ms(c->nums[NUM_WAIT]);
+    int64_t wait_ms = f->at_once && may_block(c) ? 0 : clamp_ms(c->nums[NUM_WAIT]);
     if (lock_n_records(l) == 0)
         l->permits = (uint32_t)c->nums[NUM_OF];
     struct lock_record r = {.permits = (uint32_t)c->nums[NUM_PERMITS],
                             .flags = (c->flags & CMD_SHARED) != 0 ? RECORD_SHARED : 0};
     bool at_once = l->n_waiters == 0 && fits(f, l, &r);
+    uint64_t session = at_once && has_owner(c) ? 0 : (uint64_t)c->nums[NUM_SESSION];
     if (!at_once && wait_ms == 0) {
-        outcome_nil(f->out);
+        if (c->op == OP_LOCK_ACQUIRE)
+            outcome_nil(f->out);
+        else
+            family_refuse(f, REFUSAL_LOCK_BUSY);
         return;
     }
     if (!at_once && l->n_waiters >= LOCK_QUEUE_MAX) {
         family_refuse_queue_full(f, l->name);
         return;
     }
-    if (!session_own(f, (uint64_t)c->nums[NUM_SESSION], l->name)) {
-        family_refuse(f, REFUSAL_TOO_MANY_LOCKS);
+    if (session != 0 && !session_own(f, session, l->name)) {
+        family_refuse(f, c->op == OP_LOCK_ACQUIRE ? REFUSAL_TOO_MANY_LOCKS : REFUSAL_LOCK_LIMIT);
         return;
     }
     r = record_new(f, c);
+    r.session = session;
     r.until_ms = after(f->clock_ms, wait_ms);
     if (at_once)
         begin_hold(f, &r);
     r.holds = at_once;
     lock_add(f, l, &r);
-    if (at_once)
-        outcome_int(f->out, (int64_t)r.token);
-    else
-        answer_later(f, l, &r);
+    reply(f, l, c, &r);
+}
+
+/* Entries that nobody leaves are normal for an owner, so their count stops at its limit. */
+static void enter(struct family *f, struct lock *l, const struct command *c, struct lock_record *hold)
+{
+    hold->depth += hold->depth < UINT16_MAX;
+    if (has_owner(c))
+        hold->lease_ms = clamp_ms(c->nums[NUM_LEASE]);
+    restart_lease(f, hold);
+    lock_update(f, l, hold);
+    reply(f, l, c, hold);
 }
 
 static void acquire(struct family *f, struct lock *l, const struct command *c)
 {
-    struct lock_record again;
-    if (lock_n_records(l) > 0 && l->permits != (uint32_t)c->nums[NUM_OF]) {
+    struct lock_record hold;
+    bool is_owned = has_owner(c) && find_owned(f, l, c->args[1], 0, &hold);
+    if (!is_owned && has_owner(c) && (c->flags & CMD_ONLY_ENTERS) != 0) {
+        family_refuse(f, REFUSAL_LOCK_NOT_HELD);
+    } else if (lock_n_records(l) > 0 && l->permits != (uint32_t)c->nums[NUM_OF]) {
         char detail[NUMBER_INT_BYTES_MAX];
-        outcome_refusal(f->out, REFUSAL_LOCK_PERMITS, detail, number_write_int(detail, l->permits));
-    } else if (find_reentered(f, l, c, &again)) {
-        again.depth++;
-        restart_lease(f, &again);
-        lock_update(f, l, &again);
-        outcome_int(f->out, (int64_t)again.token);
-    } else {
+        outcome_refusal(f->out, c->op == OP_LOCK_ACQUIRE ? REFUSAL_LOCK_PERMITS : REFUSAL_LOCK_OTHER_PERMITS, detail,
+                        number_write_int(detail, l->permits));
+    } else if (has_owner(c) ? !is_owned : !find_reentered(f, l, c, &hold)) {
         acquire_new(f, l, c);
+    } else if (has_same_mode(&hold, c)) {
+        enter(f, l, c, &hold);
+    } else {
+        family_refuse(f, REFUSAL_LOCK_OTHER_MODE);
     }
 }
 
@@ -217,7 +300,8 @@ static bool is_sound(const struct command *c)
 {
     int64_t n = c->nums[NUM_PERMITS], of = c->nums[NUM_OF];
     bool permits = of == 0 ? n == 0 : of > 0 && of <= LOCK_PERMITS_MAX && n > 0 && n <= of;
-    return permits && c->args[0].len > 0 && c->args[0].len <= LOCK_NAME_BYTES_MAX;
+    bool owner = !has_owner(c) || (c->args[1].len > 0 && c->args[1].len <= LOCK_OWNER_BYTES_MAX);
+    return permits && owner && c->args[0].len > 0 && c->args[0].len <= LOCK_NAME_BYTES_MAX;
 }
 
 static void lock_acquire(struct family *f, const struct command *c)
@@ -231,6 +315,12 @@ static void lock_acquire(struct family *f, const struct command *c)
         return;
     acquire(f, &l, c);
     lock_save(f, &l);
+}
+
+static void lock_request(struct family *f, const struct command *c)
+{
+    if (has_fifth_level(f))
+        lock_acquire(f, c);
 }
 
 /* ---- Releasing and extending ---- */
@@ -253,6 +343,33 @@ static void withdraw(struct family *f, struct lock *l, uint64_t session)
         take_out(f, l, &r, STORE_LOCK_WITHDRAWN);
 }
 
+static void leave_one_entry(struct family *f, struct lock *l, struct lock_record *r)
+{
+    if (r->depth > 1) {
+        r->depth--;
+        lock_update(f, l, r);
+    } else {
+        take_out(f, l, r, STORE_LOCK_WITHDRAWN);
+    }
+}
+
+static void extend(struct family *f, struct lock *l, struct lock_record *hold, int64_t lease_ms)
+{
+    if (hold->lease_ms == 0)
+        return;
+    hold->lease_ms = clamp_ms(lease_ms);
+    restart_lease(f, hold);
+    lock_update(f, l, hold);
+}
+
+/* Ends an operation that may have made room, and whose reply is a number. */
+static void finish(struct family *f, struct lock *l, int64_t n)
+{
+    grant(f, l);
+    lock_save(f, l);
+    outcome_int(f->out, n);
+}
+
 static int64_t release(struct family *f, struct lock *l, uint64_t session, uint64_t token)
 {
     struct lock_record r;
@@ -261,12 +378,7 @@ static int64_t release(struct family *f, struct lock *l, uint64_t session, uint6
             withdraw(f, l, session); /* It gave up waiting, and does not know its token. */
         return 0;
     }
-    if (r.depth > 1) {
-        r.depth--;
-        lock_update(f, l, &r);
-    } else {
-        take_out(f, l, &r, STORE_LOCK_WITHDRAWN);
-    }
+    leave_one_entry(f, l, &r);
     return 1;
 }
 
@@ -276,10 +388,7 @@ static void lock_release(struct family *f, const struct command *c)
     uint64_t session = (uint64_t)c->nums[0];
     if (!session_touch(f, session) || !lock_open(f, c->args[0], &l))
         return;
-    int64_t n = release(f, &l, session, (uint64_t)c->nums[1]);
-    grant(f, &l);
-    lock_save(f, &l);
-    outcome_int(f->out, n);
+    finish(f, &l, release(f, &l, session, (uint64_t)c->nums[1]));
 }
 
 static void lock_extend(struct family *f, const struct command *c)
@@ -294,30 +403,60 @@ static void lock_extend(struct family *f, const struct command *c)
     if (!session_touch(f, session) || !lock_open(f, c->args[0], &l))
         return;
     bool holds = find_hold(f, &l, session, token, &r);
-    if (holds && r.lease_ms > 0) {
-        r.lease_ms = clamp_ms(c->nums[2]);
-        restart_lease(f, &r);
-        lock_update(f, &l, &r);
-    }
-    grant(f, &l);
-    lock_save(f, &l);
-    outcome_int(f->out, holds);
+    if (holds)
+        extend(f, &l, &r, c->nums[2]);
+    finish(f, &l, holds);
 }
 
-/* Nobody waits for this request's answer any more: whether it was granted meanwhile or not, it goes. */
+static void lock_owner_release(struct family *f, const struct command *c)
+{
+    struct lock l;
+    struct lock_record r;
+    if (!has_fifth_level(f) || !lock_open(f, c->args[0], &l))
+        return;
+    bool holds = find_owned(f, &l, c->args[1], (uint64_t)c->nums[0], &r);
+    if (holds && c->nums[1] != 0)
+        leave_one_entry(f, &l, &r);
+    else if (holds)
+        take_out(f, &l, &r, STORE_LOCK_WITHDRAWN);
+    finish(f, &l, holds);
+}
+
+static void lock_owner_extend(struct family *f, const struct command *c)
+{
+    struct lock l;
+    struct lock_record r;
+    if (!has_fifth_level(f) || !lock_open(f, c->args[0], &l))
+        return;
+    bool holds = find_owned(f, &l, c->args[1], (uint64_t)c->nums[0], &r);
+    if (holds && c->nums[1] > 0)
+        extend(f, &l, &r, c->nums[1]);
+    finish(f, &l, holds);
+}
+
+/* Takes back a request, whether it waits or has been granted. Others may have entered an owner's hold meanwhile, so
+ * that hold loses only the request's own entry. nums: session token */
 void lock_leave(struct family *f, const struct command *c)
 {
     struct lock l;
-    uint64_t session = (uint64_t)c->nums[0], token = (uint64_t)c->nums[1];
+    struct lock_record r;
+    uint64_t session = (uint64_t)c->nums[0];
     if (!lock_open(f, c->args[0], &l))
         return;
-    struct lock_record r;
-    bool found = find_live(f, &l, token, &r) && r.session == session;
-    if (found)
+    bool found = find_live(f, &l, (uint64_t)c->nums[1], &r) && session != 0 &&
+                 session == (r.owner_len > 0 ? r.requester : r.session);
+    r.requester = 0;
+    if (found && r.owner_len > 0)
+        leave_one_entry(f, &l, &r);
+    else if (found)
         take_out(f, &l, &r, STORE_LOCK_WITHDRAWN);
-    grant(f, &l);
-    lock_save(f, &l);
-    outcome_int(f->out, found);
+    finish(f, &l, found);
+}
+
+static void lock_cancel(struct family *f, const struct command *c)
+{
+    if (has_fifth_level(f) && session_touch(f, (uint64_t)c->nums[0]))
+        lock_leave(f, c);
 }
 
 static void lock_break(struct family *f, const struct command *c)
@@ -333,9 +472,7 @@ static void lock_break(struct family *f, const struct command *c)
             .kind = STORE_LOCK_BROKEN, .name = l.name, .reason = c->args[1], .who = c->args[2]};
         family_tell(f, &e);
     }
-    grant(f, &l);
-    lock_save(f, &l);
-    outcome_int(f->out, n);
+    finish(f, &l, n);
 }
 
 void lock_drop_session(struct family *f, struct bytes name, uint64_t session)
@@ -428,6 +565,12 @@ enum lock_standing lock_standing(struct rows *rows, struct bytes name, uint64_t 
     return r.holds ? LOCK_HELD : LOCK_WAITING;
 }
 
+uint64_t lock_granted_ms(struct rows *rows, struct bytes name, uint64_t token)
+{
+    struct lock_record r;
+    return lock_peek(rows, name, token, &r) && r.holds ? r.since_ms : 0;
+}
+
 uint32_t lock_n_waiters(struct rows *rows, struct bytes name)
 {
     struct lock l = {0};
@@ -440,124 +583,7 @@ uint32_t lock_n_waiters(struct rows *rows, struct bytes name)
 
 bool lock_request_queues(const struct command *c)
 {
-    return c->n_args > 0 && c->n_nums > NUM_WAIT && c->nums[NUM_WAIT] > 0 && (c->flags & CMD_REENTRANT) == 0;
-}
-
-static bool first_party(struct family *f, const struct lock *l, bool holders, struct lock_record *ret)
-{
-    return holders ? lock_first_holder(f, l, ret) : lock_first_waiter(f, l, ret);
-}
-
-static void view_parties(struct family *f, const struct lock *l, bool holders, struct lock_party *ret)
-{
-    struct lock_record r;
-    bool more = first_party(f, l, holders, &r);
-    for (size_t i = 0; more && i < LOCK_VIEW_PARTIES; i++, more = lock_next(f, l, &r))
-        ret[i] = (struct lock_party){r.session, r.token, r.since_ms, (r.flags & RECORD_SHARED) != 0};
-}
-
-bool lock_view(struct family *f, struct bytes name, struct lock_view *ret)
-{
-    struct lock l;
-    if (!lock_load(f, name, &l))
-        return false;
-    *ret = (struct lock_view){name, l.n_holders, l.n_waiters, l.permits};
-    view_parties(f, &l, true, ret->holders);
-    view_parties(f, &l, false, ret->waiters);
-    return true;
-}
-
-static void put_text(struct outcome_buf *out, const char *name, const char *value)
-{
-    outcome_bulk(out, name, strlen(name));
-    outcome_bulk(out, value, strlen(value));
-}
-
-static void put_number(struct outcome_buf *out, const char *name, int64_t n)
-{
-    outcome_bulk(out, name, strlen(name));
-    outcome_int(out, n);
-}
-
-static void put_record(struct family *f, const struct lock_record *r)
-{
-    int64_t left = r->until_ms == ROW_NO_EXPIRY ? -1 : r->until_ms - (int64_t)f->now_ms;
-    outcome_map(f->out, 8);
-    put_number(f->out, "session", (int64_t)r->session);
-    outcome_bulk(f->out, "name", 4);
-    session_put_name(f, r->session);
-    put_number(f->out, "token", (int64_t)r->token);
-    put_number(f->out, r->holds ? "held" : "waiting", f->now_ms > r->since_ms ? (int64_t)(f->now_ms - r->since_ms) : 0);
-    put_number(f->out, "left", r->until_ms != ROW_NO_EXPIRY && left < 0 ? 0 : left);
-    put_text(f->out, "mode", (r->flags & RECORD_SHARED) != 0 ? "shared" : "exclusive");
-    put_number(f->out, "permits", r->permits);
-    put_number(f->out, "depth", r->depth);
-}
-
-static void put_records(struct family *f, const struct lock *l, const char *name, bool holders)
-{
-    struct lock_record r;
-    outcome_bulk(f->out, name, strlen(name));
-    outcome_array(f->out, holders ? l->n_holders : l->n_waiters);
-    for (bool more = first_party(f, l, holders, &r); more; more = lock_next(f, l, &r))
-        put_record(f, &r);
-}
-
-static void lock_info(struct family *f, const struct command *c)
-{
-    struct lock l;
-    if (!lock_load(f, c->args[0], &l))
-        return;
-    if (lock_n_records(&l) == 0) {
-        outcome_nil(f->out);
-    } else {
-        outcome_map(f->out, 4);
-        outcome_bulk(f->out, "name", 4);
-        outcome_bulk(f->out, l.name.base, l.name.len);
-        put_number(f->out, "permits", l.permits);
-        put_records(f, &l, "holders", true);
-        put_records(f, &l, "waiters", false);
-    }
-}
-
-struct listing {
-    struct family *f;
-    struct bytes glob;
-    bool sees_all;
-    uint32_t n;
-};
-
-static bool list_one(void *ctx, const struct row *row)
-{
-    struct listing *list = ctx;
-    struct outcome_buf *out = list->f->out;
-    struct lock l = {0};
-    struct lock_record first = {0};
-    uint64_t rights_work = list->sees_all ? 0 : list->f->caller.rights.len;
-    if (!family_step(list->f, WORK_ROW_WALKED + rights_work))
-        return false;
-    if (!family_matches(list->f, list->glob, bytes_at(row->key, row->key_len)) ||
-        (!list->sees_all && !users_caller_sees(list->f, bytes_at(row->key, row->key_len))))
-        return true;
-    lock_summary(row, &l, &first);
-    outcome_map(out, 5);
-    outcome_bulk(out, "name", 4);
-    outcome_bulk(out, row->key, row->key_len);
-    put_number(out, "session", (int64_t)first.session);
-    put_number(out, "token", (int64_t)first.token);
-    put_number(out, "holders", l.n_holders);
-    put_number(out, "waiters", l.n_waiters);
-    list->n++;
-    return !out->failed;
-}
-
-static void lock_list(struct family *f, const struct command *c)
-{
-    struct listing list = {.f = f, .glob = c->args[0], .sees_all = users_caller_sees_all(f)};
-    size_t at = f->out->len;
-    outcome_array(f->out, 0);
-    rows_walk_in(f->rows, SPACE_LOCKS, 0, list_one, &list);
-    outcome_array_recount(f->out, at, list.n);
+    return c->n_args == 1 && c->n_nums > NUM_WAIT && c->nums[NUM_WAIT] > 0 && (c->flags & CMD_REENTRANT) == 0;
 }
 
 const struct op_row lock_ops[] = {
@@ -568,7 +594,9 @@ const struct op_row lock_ops[] = {
     {OP_LOCK_LEAVE, lock_leave, 1, 1, 2, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_NO_USER},
     {OP_GUARD, lock_guard, 2, 2, 1, ANY_KIND, TRAIT_FRAME},
     {OP_LOCK_DUE, lock_due, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_ALONE},
-    {OP_LOCK_INFO, lock_info, 1, 1, 0, ANY_KIND, TRAIT_READS},
-    {OP_LOCK_LIST, lock_list, 1, 1, 0, ANY_KIND, TRAIT_READS},
+    {OP_LOCK_REQUEST, lock_request, 1, 2, 6, ANY_KIND, TRAIT_FREES_SPACE},
+    {OP_LOCK_CANCEL, lock_cancel, 1, 1, 2, ANY_KIND, TRAIT_FREES_SPACE},
+    {OP_LOCK_OWNER_RELEASE, lock_owner_release, 2, 2, 2, ANY_KIND, TRAIT_FREES_SPACE},
+    {OP_LOCK_OWNER_EXTEND, lock_owner_extend, 2, 2, 2, ANY_KIND, TRAIT_FREES_SPACE},
     {0},
 };

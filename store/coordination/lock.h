@@ -3,12 +3,15 @@
  * A request gets its token, a revision, when it arrives; requests are granted in that order, so the tokens of one
  * lock's holders only grow, and a token belongs to one request for ever. Plain locks are held by one, or by any number
  * that ask for a shared hold; with permits a lock is a semaphore. Nobody overtakes: while there is a queue, a newcomer
- * joins it. A hold ends when it is released, when its lease or its longest time is over, or with its session. The calls
- * of the opcodes are in ops.h. */
+ * joins it. A hold ends when it is released, when its lease or its longest time is over, or with its session.
+ *
+ * From feature level 5, a request can name an owner. It waits in its session like any other request, but its hold
+ * belongs to the owner's name, and does not end with the session. Later requests of that owner enter the same hold. */
 #pragma once
 #include "store/context/family.h"
 
 #define LOCK_NAME_BYTES_MAX 512
+#define LOCK_OWNER_BYTES_MAX 255
 #define LOCK_QUEUE_MAX 20000 /* Waiters for one lock. */
 #define LOCK_PERMITS_MAX 1000000
 #define LOCK_REASON_BYTES_MAX 256
@@ -23,9 +26,15 @@ enum lock_standing {
  * untouched when it is gone. */
 enum lock_standing lock_standing(struct rows *rows, struct bytes name, uint64_t token, int64_t *ret_until_ms);
 
+/* When the request with this token was granted, on the replicated clock. 0: it does not hold the lock. */
+uint64_t lock_granted_ms(struct rows *rows, struct bytes name, uint64_t token);
+/* Appends the reply to LOCK REQUEST, of at most LOCK_REPLY_BYTES_MAX bytes. A queued request has a granted_ms of 0. */
+#define LOCK_REPLY_BYTES_MAX 48
+void lock_put_reply(struct outcome_buf *out, bool holds, uint64_t token, uint64_t requested_ms, uint64_t granted_ms);
+
 /* The length of the lock's queue. */
 uint32_t lock_n_waiters(struct rows *rows, struct bytes name);
-/* Would this OP_LOCK_ACQUIRE join a queue? False if it does not wait, or may be the holder's reentry. */
+/* Would this OP_LOCK_ACQUIRE or OP_LOCK_REQUEST join a queue? False if it does not wait, or may be the holder's reentry. */
 bool lock_request_queues(const struct command *c);
 
 /* A session has ended: free what it holds of this lock, and let its requests leave the queue. */

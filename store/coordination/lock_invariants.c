@@ -24,6 +24,17 @@ static void check_records_of_session(struct invariants *c, const struct lock *l,
     sum->n_by_session += n;
 }
 
+static void check_owner(struct invariants *c, const struct lock *l, const struct lock_record *r)
+{
+    struct lock_record first;
+    bool is_indexed = lock_first_of_owner(c->f, l, lock_record_owner(r), &first);
+    if (!invariant(c, is_indexed && first.token <= r->token, "lock: a record with an owner is in that owner's queue"))
+        return;
+    invariant(c, first.token == r->token || !first.holds, "lock: an owner that holds has no other record");
+    if (first.token == r->token)
+        row_queue_check_invariants(c, lock_queue_of_owner(l, lock_record_owner(r)));
+}
+
 /* Returns whether this record and all before it could hold the lock together. */
 static bool check_record(struct invariants *c, const struct lock *l, const struct lock_record *r, struct totals *sum)
 {
@@ -33,7 +44,12 @@ static bool check_record(struct invariants *c, const struct lock *l, const struc
               "lock: holders come before waiters");
     invariant(c, !r->holds || r->longest_ms == 0 || (uint64_t)r->until_ms - r->since_ms <= (uint64_t)r->longest_ms,
               "lock: a hold ends within its longest time");
-    if (lock_first_of_session(c->f, l, r->session, &first) && first.token == r->token)
+    invariant(c, (r->session == 0) == (r->owner_len > 0 && r->holds), "lock: only an owner's hold has no session");
+    if (r->owner_len > 0)
+        check_owner(c, l, r);
+    if (r->session == 0)
+        sum->n_by_session++;
+    else if (lock_first_of_session(c->f, l, r->session, &first) && first.token == r->token)
         check_records_of_session(c, l, first, sum);
     sum->last_token = r->token;
     sum->permits += r->permits;

@@ -11,18 +11,21 @@
  * and the name; its value is the record and a u8 that is 1 for a holder. The token is in the queue of the holders or of
  * the waiters, and in the queue of its session (row_queue.h).
  *
+ * From feature level 5, the value of a record with an owner goes on with the u64 requester and the owner's name. Its
+ * token is also in the queue of that owner. Once it holds the lock, its session is 0, and it is in no session's queue.
+ *
  * The view `locks` in schema.c reads the first 32 bytes, which are the same in both forms. */
 #include "store/coordination/lock_rows.h"
 #include "store/base/little.h"
-#include "store/coordination/lock.h"
-#include "store/context/row_queue.h"
 #include "store/codec/level.h"
 #include <assert.h>
 #include <string.h>
+#include <xxhash.h>
 
 #define HEAD_BYTES 16
 #define RECORD_BYTES 56
 #define SPREAD_BYTES (HEAD_BYTES + 24)
+#define OWNER_AT (RECORD_BYTES + 9)
 #define RECORD_KEY_MARK 'r'
 #define RECORD_KEY_HEAD_BYTES 9
 
@@ -124,9 +127,15 @@ static bool spread_read(struct rows *rows, struct bytes name, uint64_t token, st
     const struct row *row = token == 0 ? NULL : record_row(rows, name, token, &key);
     if (row == NULL)
         return false;
-    assert(row->value_len == RECORD_BYTES + 1);
+    bool has_owner = row->value_len > OWNER_AT;
+    assert(has_owner ? row->value_len <= OWNER_AT + LOCK_OWNER_BYTES_MAX : row->value_len == RECORD_BYTES + 1);
     record_read(row->value, ret);
     ret->holds = row->value[RECORD_BYTES] != 0;
+    if (has_owner) {
+        ret->requester = little_u64(row->value + RECORD_BYTES + 1);
+        ret->owner_len = (uint8_t)(row->value_len - OWNER_AT);
+        memcpy(ret->owner, row->value + OWNER_AT, ret->owner_len);
+    }
     return true;
 }
 
@@ -139,11 +148,14 @@ static bool spread_get(struct family *f, const struct lock *l, uint64_t token, s
 static void spread_put(struct family *f, const struct lock *l, const struct lock_record *r)
 {
     struct record_key key;
-    uint8_t value[RECORD_BYTES + 1];
+    uint8_t value[OWNER_AT + LOCK_OWNER_BYTES_MAX];
+    size_t len = r->owner_len > 0 ? OWNER_AT + (size_t)r->owner_len : RECORD_BYTES + 1;
     const struct row *old = record_row(f->rows, l->name, r->token, &key);
     record_write(value, r);
     value[RECORD_BYTES] = r->holds;
-    family_put_in(f, SPACE_WAITS, bytes_at(key.base, key.len), old, VALUE_RAW, bytes_at(value, sizeof value),
+    little_put_u64(value + RECORD_BYTES + 1, r->requester);
+    memcpy(value + OWNER_AT, r->owner, r->owner_len);
+    family_put_in(f, SPACE_WAITS, bytes_at(key.base, key.len), old, VALUE_RAW, bytes_at(value, len),
                   (struct expiry){.ms = r->until_ms});
 }
 
@@ -157,11 +169,19 @@ static struct row_queue queue_of_session(const struct lock *l, uint64_t session)
     return (struct row_queue){.kind = QUEUE_LOCK_SESSION, .owner = session, .name = l->name};
 }
 
+struct row_queue lock_queue_of_owner(const struct lock *l, struct bytes owner)
+{
+    return (struct row_queue){.kind = QUEUE_LOCK_OWNER, .owner = XXH3_64bits(owner.base, owner.len), .name = l->name};
+}
+
 static void spread_add(struct family *f, const struct lock *l, const struct lock_record *r)
 {
     spread_put(f, l, r);
     row_queue_push(f, queue_of(l, r->holds), r->token);
-    row_queue_push(f, queue_of_session(l, r->session), r->token);
+    if (r->session != 0)
+        row_queue_push(f, queue_of_session(l, r->session), r->token);
+    if (r->owner_len > 0)
+        row_queue_push(f, lock_queue_of_owner(l, lock_record_owner(r)), r->token);
 }
 
 static void spread_remove(struct family *f, const struct lock *l, const struct lock_record *r)
@@ -171,6 +191,8 @@ static void spread_remove(struct family *f, const struct lock *l, const struct l
     family_delete_in(f, SPACE_WAITS, bytes_at(key.base, key.len), old);
     row_queue_remove(f, queue_of(l, r->holds), r->token);
     row_queue_remove(f, queue_of_session(l, r->session), r->token);
+    if (r->owner_len > 0)
+        row_queue_remove(f, lock_queue_of_owner(l, lock_record_owner(r)), r->token);
 }
 
 /* ---- The lock's row ---- */
@@ -351,6 +373,16 @@ bool lock_next_of_session(struct family *f, const struct lock *l, struct lock_re
     return packed_of_session(l, r->at + 1, r->session, r);
 }
 
+bool lock_first_of_owner(struct family *f, const struct lock *l, struct bytes owner, struct lock_record *ret)
+{
+    return l->is_spread && spread_get(f, l, row_queue_first(f, lock_queue_of_owner(l, owner)), ret);
+}
+
+bool lock_last_of_owner(struct family *f, const struct lock *l, struct bytes owner, struct lock_record *ret)
+{
+    return l->is_spread && spread_get(f, l, row_queue_last(f, lock_queue_of_owner(l, owner)), ret);
+}
+
 bool lock_find_expired(struct family *f, const struct lock *l, struct lock_record *ret)
 {
     if (l->is_spread)
@@ -382,6 +414,8 @@ static void count_out(struct lock *l, const struct lock_record *r)
 void lock_add(struct family *f, struct lock *l, const struct lock_record *r)
 {
     assert(!r->holds || l->n_waiters == 0);
+    if (r->owner_len > 0 && !l->is_spread)
+        spread(f, l);
     if (l->is_spread)
         spread_add(f, l, r);
     else
@@ -403,6 +437,10 @@ void lock_promote(struct family *f, struct lock *l, struct lock_record *r)
     assert(!r->holds);
     count_out(l, r);
     r->holds = true;
+    if (r->owner_len > 0) {
+        row_queue_remove(f, queue_of_session(l, r->session), r->token);
+        r->session = 0;
+    }
     count_in(l, r);
     lock_update(f, l, r);
     if (!l->is_spread)

@@ -4,26 +4,38 @@
  * LOCK_PACKED_MAX records is spread, and stays so until it is free. An operation on a spread lock touches a fixed
  * number of rows. Every function here works on both forms.
  *
+ * A lock is also spread once it has a record with an owner (lock.h). Such a record belongs to its session only while it
+ * waits.
+ *
  * Records are in arrival order, and all holders come before all waiters. A struct lock_record is a copy. It can be
  * passed back until the lock gains or loses a record. Functions that return a record return false when there is none,
  * and after a failed read or allocation. */
 #pragma once
-#include "store/context/family.h"
+#include "store/context/row_queue.h"
+#include "store/coordination/lock.h"
 
 #define LOCK_PACKED_MAX 4
 
 enum lock_record_flag { RECORD_SHARED = 1 };
 
 struct lock_record {
-    uint64_t session, token;
-    int64_t until_ms; /* When a waiter times out, or a holder loses the lock. */
+    uint64_t session, token; /* The session is 0 for an owner's hold. */
+    int64_t until_ms;        /* When a waiter times out, or a holder loses the lock. */
     uint64_t since_ms;
     int64_t lease_ms, longest_ms; /* 0: none */
     uint32_t permits;
     uint16_t flags, depth;
-    bool holds;  /* Otherwise it waits. */
-    uint32_t at; /* Its index in a packed lock. */
+    bool holds;         /* Otherwise it waits. */
+    uint32_t at;        /* Its index in a packed lock. */
+    uint64_t requester; /* Of an owner's hold: the session that may still cancel its request, or 0. */
+    uint8_t owner_len;  /* 0: the record has no owner. */
+    uint8_t owner[LOCK_OWNER_BYTES_MAX];
 };
+
+static inline struct bytes lock_record_owner(const struct lock_record *r)
+{
+    return bytes_at(r->owner, r->owner_len);
+}
 
 struct lock {
     struct bytes name; /* Must not point into a row. */
@@ -63,6 +75,10 @@ bool lock_next(struct family *f, const struct lock *l, struct lock_record *r);
 bool lock_first_of_session(struct family *f, const struct lock *l, uint64_t session, struct lock_record *ret);
 bool lock_last_of_session(struct family *f, const struct lock *l, uint64_t session, struct lock_record *ret);
 bool lock_next_of_session(struct family *f, const struct lock *l, struct lock_record *r);
+/* An owner has either one hold, or waiters in their order. */
+bool lock_first_of_owner(struct family *f, const struct lock *l, struct bytes owner, struct lock_record *ret);
+bool lock_last_of_owner(struct family *f, const struct lock *l, struct bytes owner, struct lock_record *ret);
+struct row_queue lock_queue_of_owner(const struct lock *l, struct bytes owner);
 /* The last expired record of a packed lock. Of a spread lock only the first holder is checked: each of its records has
  * a row with its own expiry. */
 bool lock_find_expired(struct family *f, const struct lock *l, struct lock_record *ret);
@@ -70,7 +86,7 @@ bool lock_find_expired(struct family *f, const struct lock *l, struct lock_recor
 /* Appends a record, at most once per lock_load(). A holder can be added only while there are no waiters. */
 void lock_add(struct family *f, struct lock *l, const struct lock_record *r);
 void lock_update(struct family *f, struct lock *l, const struct lock_record *r);
-/* Updates the first waiter and makes it the last holder. */
+/* Updates the first waiter and makes it the last holder. A record with an owner leaves its session. */
 void lock_promote(struct family *f, struct lock *l, struct lock_record *r);
 void lock_remove(struct family *f, struct lock *l, const struct lock_record *r);
 

@@ -1,15 +1,15 @@
 /* lock_view.h - a lock as onlookers are shown it: of a fixed size, however many hold it or wait. */
 #pragma once
-#include "store/base/bytes.h"
+#include "store/coordination/lock.h"
 
 #define LOCK_VIEW_PARTIES 4
-
-struct family;
 
 struct lock_party {
     uint64_t session, token;
     uint64_t since_ms; /* Replicated clock. */
     bool shared;
+    uint8_t owner_len;
+    uint8_t owner[LOCK_OWNER_BYTES_MAX];
 };
 
 struct lock_view {

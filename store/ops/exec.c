@@ -118,7 +118,7 @@ static bool exec_is_all_or_nothing(const struct command *c, uint32_t n)
 static bool exec_can_undo(enum command_op op)
 {
     return !op_is(op, TRAIT_NO_SCRIPT) && op != OP_LOCK_ACQUIRE && op != OP_LOCK_RELEASE && op != OP_LOCK_EXTEND &&
-           op != OP_LOCK_BREAK;
+           op != OP_LOCK_BREAK && (op < OP_LOCK_REQUEST || op > OP_LOCK_OWNER_EXTEND);
 }
 
 /* Appends the outcome of the command. False: it is a refusal. */

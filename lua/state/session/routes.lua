@@ -20,6 +20,7 @@ local ALTERNATIVES = {
   ["use state.transaction, state.set_many or EVAL"] = set_of "multi exec discard watch unwatch",
   ["use state.watch, or a Redis client"] = set_of [[subscribe psubscribe unsubscribe punsubscribe monitor client|tracking
     client|caching ssubscribe sunsubscribe]],
+  ["use state.lock, or a Redis client"] = set_of "lock|watch",
   ["use the option database of state.connect"] = set_of "select",
   ["use the options user and password of state.connect"] = set_of "auth hello",
   ["use the option name of state.connect"] = set_of "client|setname",
@@ -61,6 +62,7 @@ local WAITS = {
   history = { after = "block", from = 3, unit_ms = 1 },
   waitfor = { after = "timeout", from = 3, unit_ms = 1, allows_zero = true },
   ["lock|acquire"] = { after = "wait", from = 5, unit_ms = 1, allows_zero = true },
+  ["lock|request"] = { after = "wait", from = 5, unit_ms = 1, allows_zero = true },
   ["queue|take"] = { after = "wait", from = 5, unit_ms = 1, allows_zero = true },
   ["queue|takeany"] = { after = "wait", from = 4, before = "queues", unit_ms = 1, allows_zero = true },
   ["queue|wait"] = { at = 5, unit_ms = 1, allows_zero = true },
@@ -79,7 +81,7 @@ local SORT_OPTION_WORDS = { by = 2, get = 2, limit = 3, store = 2 }
 
 -- Positions of lock names and key prefixes. The namespace applies to them as it does to keys.
 local NAMES_AT = { history = 2, ["lock|acquire"] = 3, ["lock|release"] = 3, ["lock|extend"] = 3, ["lock|break"] = 3,
-  ["lock|info"] = 3 }
+  ["lock|info"] = 3, ["lock|request"] = 3, ["lock|cancel"] = 3 }
 
 ---@class holdfast.Request
 ---@field words string[] all arguments, beginning with the command's name

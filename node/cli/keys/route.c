@@ -17,6 +17,7 @@ static const struct {
     {"multi exec discard watch unwatch", "send a script with EVAL"},
     {"subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe client|tracking client|caching",
      "use 'holdfast watch' or a Redis client"},
+    {"lock|watch", "use 'holdfast lock' or a Redis client"},
     {"select", "use --database"},
     {"auth hello", "use --user or the client profile"},
     {"client|deadline", "use --timeout"},
@@ -37,7 +38,8 @@ static const struct wait_rule {
     {"waitfor", "timeout", 0, 1, false},
     {"queue|wait queue|waitbatch", NULL, 4, 1, false},
     {"workflow|wait", NULL, 3, 1, false},
-    {"lock|acquire queue|take queue|takeany workflow|start workflow|step workflow|sleep workflow|await workflow|map",
+    {"lock|acquire lock|request queue|take queue|takeany workflow|start workflow|step workflow|sleep workflow|await "
+     "workflow|map",
      "wait", 0, 1, false},
 };
 // clang-format on
@@ -81,7 +83,10 @@ static struct client_request innermost(const struct client_request *r)
 
 static bool holds_for_own_session(const struct client_request *r)
 {
-    if (is_command(r, "lock|acquire queue|take workflow|start"))
+    for (int i = 4; is_command(r, "lock|request") && i < r->argc; i++)
+        if (has_word(r, i, "owner"))
+            return false;
+    if (is_command(r, "lock|acquire lock|request queue|take workflow|start"))
         return has_word(r, 3, "-");
     for (int i = 3; is_command(r, "vset") && i < r->argc; i++)
         if (has_word(r, i, "session") && has_word(r, i + 1, "-"))

@@ -14,13 +14,13 @@
 /* ---- Events: those who wait here are told at once, and those who wait elsewhere by a frame ---- */
 
 /* Without memory the others find out with their next entry. */
-static void note_event(struct cluster *c, const struct store_event *e)
+static void note_event(struct cluster *c, uint64_t kind, uint64_t number)
 {
     if (replica_leader(c->replica) != c->id)
         return;
     if (!vec_reserve(&c->events, &c->events_cap, c->events_len + EVENT_BYTES))
         return;
-    uint64_t event[2] = {htole64((uint64_t)e->kind), htole64(e->token)};
+    uint64_t event[2] = {htole64(kind), htole64(number)};
     memcpy(c->events + c->events_len, event, sizeof event);
     c->events_len += sizeof event;
 }
@@ -30,9 +30,11 @@ void apply_event(void *ctx, const struct store_event *e)
     struct cluster *c = ctx;
     char text[640];
     if (e->kind != STORE_LOCK_BROKEN) {
-        lock_waiters_changed(&c->listeners.lock_waiters, e);
+        listeners_event(&c->listeners, e);
+        if (e->kind == STORE_LOCK_GRANTED)
+            note_event(c, EVENTS_CLOCK, e->clock_ms);
         if (e->kind != STORE_ASKED_AGAIN)
-            note_event(c, e);
+            note_event(c, e->kind, e->token);
         return;
     }
     snprintf(text, sizeof text, "lock %.*s was force-released by %.*s%s%.*s",

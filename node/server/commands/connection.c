@@ -70,6 +70,7 @@ static void run_reset(struct call *call)
     tracker_close(call->conn);
     tx_reset(call->tx);
     pubsub_drop(&node_listeners(call->node)->pubsub, conn_subscriptions(call->conn));
+    lock_watches_drop(&node_listeners(call->node)->lock_watches, conn_lock_watcher(call->conn));
     resp_simple(call->out, "RESET");
 }
 

@@ -1,6 +1,8 @@
 /* locks.c - LOCK and GUARD: arguments in, the log's language out.
  * Inside ONCE a session may be written as "-": it is ONCE's own, which its client need not know. */
 #include "node/server/commands/commands_internal.h"
+#include "node/server/events/listeners.h"
+#include "node/server/member/node.h"
 #include "store/coordination/lock.h"
 #include "store/ops/op_table.h"
 #include <string.h>
@@ -15,6 +17,22 @@ static int put_name(struct encoding *e, size_t i)
     return 0;
 }
 
+static int put_owner(struct encoding *e, const struct bytes *owner)
+{
+    if (owner->len == 0 || owner->len > LOCK_OWNER_BYTES_MAX)
+        return encode_refuse(e, REPLY_LOCK_OWNER, LOCK_OWNER_BYTES_MAX, owner->len);
+    encode_arg(e, *owner);
+    return 0;
+}
+
+/* TOKEN token, at i. */
+static int read_token(struct encoding *e, size_t i, int64_t *ret)
+{
+    if (i + 1 >= e->argc || !arg_is(&e->argv[i], "token"))
+        return encode_refuse(e, REPLY_SYNTAX);
+    return arg_int(&e->argv[i + 1], ret) && *ret > 0 ? 0 : encode_refuse(e, REPLY_TOKEN);
+}
+
 /* A time: from `least` to the longest there is. */
 static int read_ms(struct encoding *e, size_t i, const char *option, int64_t least, int64_t *ret)
 {
@@ -27,10 +45,11 @@ static int read_ms(struct encoding *e, size_t i, const char *option, int64_t lea
     return 0;
 }
 
-/* ---- LOCK ACQUIRE name session [TTL ms] [WAIT ms] [MAXHOLD ms] [REENTRANT] [SHARED] [PERMITS n OF m] ---- */
+/* ---- LOCK ACQUIRE and LOCK REQUEST ---- */
 
 struct acquire {
     int64_t ttl_ms, wait_ms, longest_ms, permits, of;
+    const struct bytes *owner;
 };
 
 /* PERMITS n OF m, at i. */
@@ -57,7 +76,16 @@ static int acquire_option(struct encoding *e, size_t *i, struct acquire *a)
         *i += 3;
         return acquire_permits(e, *i - 3, a);
     }
+    bool is_request = e->row->op == OP_LOCK_REQUEST;
+    if (is_request && (arg_is(arg, "block") || arg_is(arg, "held"))) {
+        e->flags |= arg_is(arg, "block") ? CMD_BLOCKS : CMD_ONLY_ENTERS;
+        return 0;
+    }
     ++*i;
+    if (is_request && arg_is(arg, "owner") && *i < e->argc) {
+        a->owner = &e->argv[*i];
+        return 0;
+    }
     if (arg_is(arg, "ttl"))
         return read_ms(e, *i, "TTL", 1, &a->ttl_ms);
     if (arg_is(arg, "wait"))
@@ -77,28 +105,72 @@ static int encode_lock_acquire(struct encoding *e)
             return -1;
     if (a.of > 0 && (e->flags & CMD_SHARED) != 0)
         return encode_refuse(e, REPLY_SYNTAX);
+    bool suits_owner = a.ttl_ms > 0 && a.longest_ms == 0 && (e->flags & CMD_REENTRANT) == 0;
+    if (a.owner != NULL ? !suits_owner : (e->flags & CMD_ONLY_ENTERS) != 0)
+        return encode_refuse(e, REPLY_LOCK_OWNER_OPTIONS);
     const int64_t nums[] = {a.ttl_ms, a.wait_ms, a.longest_ms, a.permits, a.of};
     for (size_t i = 0; i < sizeof nums / sizeof *nums; i++)
         encode_num(e, nums[i]);
-    e->op = OP_LOCK_ACQUIRE;
-    e->blocks = a.wait_ms > 0;
-    return 0;
+    e->op = e->row->op;
+    e->blocks = a.wait_ms > 0 && (e->op == OP_LOCK_ACQUIRE || (e->flags & CMD_BLOCKS) != 0);
+    return a.owner != NULL ? put_owner(e, a.owner) : 0;
 }
 
 /* ---- The others ---- */
 
-/* LOCK RELEASE name session [TOKEN t] */
+static bool names_owner(struct encoding *e)
+{
+    return e->argc > 4 && arg_is(&e->argv[3], "owner") && encoding_has_level(e, LEVEL_FIFTH);
+}
+
+/* name OWNER owner [TOKEN t], which must end before argument `end`. */
+static int put_owned_hold(struct encoding *e, size_t end)
+{
+    int64_t token = 0;
+    if (end != 5 && end != 7)
+        return encode_refuse(e, REPLY_SYNTAX);
+    if ((end == 7 && read_token(e, 5, &token) != 0) || put_name(e, 2) != 0 || put_owner(e, &e->argv[4]) != 0)
+        return -1;
+    encode_num(e, token);
+    return 0;
+}
+
+/* LOCK RELEASE name OWNER owner [TOKEN t] [ONE] */
+static int encode_owner_release(struct encoding *e)
+{
+    bool is_one = e->argc > 5 && arg_is(&e->argv[e->argc - 1], "one");
+    if (put_owned_hold(e, e->argc - is_one) != 0)
+        return -1;
+    encode_num(e, is_one);
+    return encode_op(e, OP_LOCK_OWNER_RELEASE);
+}
+
+/* LOCK EXTEND name OWNER owner [TOKEN t] TTL ms */
+static int encode_owner_extend(struct encoding *e)
+{
+    int64_t ttl_ms;
+    if (!arg_is(&e->argv[e->argc - 2], "ttl"))
+        return encode_refuse(e, REPLY_SYNTAX);
+    if (put_owned_hold(e, e->argc - 2) != 0 || read_ms(e, e->argc - 1, "TTL", 1, &ttl_ms) != 0)
+        return -1;
+    encode_num(e, ttl_ms);
+    return encode_op(e, OP_LOCK_OWNER_EXTEND);
+}
+
+/* LOCK RELEASE name session [TOKEN t], and LOCK CANCEL name session TOKEN t */
 static int encode_lock_release(struct encoding *e)
 {
     int64_t token = 0;
-    if (e->argc != 4 && (e->argc != 6 || !arg_is(&e->argv[4], "token")))
+    if (e->row->op == OP_LOCK_RELEASE && names_owner(e))
+        return encode_owner_release(e);
+    if (e->argc != 4 && e->argc != 6)
         return encode_refuse(e, REPLY_SYNTAX);
-    if (e->argc == 6 && (!arg_int(&e->argv[5], &token) || token <= 0))
-        return encode_refuse(e, REPLY_TOKEN);
+    if (e->argc == 6 && read_token(e, 4, &token) != 0)
+        return -1;
     if (put_name(e, 2) != 0 || encode_session_id(e, &e->argv[3]) != 0)
         return -1;
     encode_num(e, token);
-    return encode_op(e, OP_LOCK_RELEASE);
+    return encode_op(e, e->row->op);
 }
 
 /* LOCK EXTEND name session TOKEN t TTL ms */
@@ -107,15 +179,36 @@ static int encode_lock_extend(struct encoding *e)
     int64_t token, ttl_ms;
     if (!encoding_has_level(e, LEVEL_THIRD))
         return encode_refuse(e, REPLY_UNKNOWN_SUBCOMMAND, "EXTEND", "LOCK");
-    if (!arg_is(&e->argv[4], "token") || !arg_is(&e->argv[6], "ttl"))
+    if (names_owner(e))
+        return encode_owner_extend(e);
+    if (e->argc != 8)
+        return encode_refuse(e, REPLY_ARITY, e->row->name);
+    if (!arg_is(&e->argv[6], "ttl"))
         return encode_refuse(e, REPLY_SYNTAX);
-    if (!arg_int(&e->argv[5], &token) || token <= 0)
-        return encode_refuse(e, REPLY_TOKEN);
-    if (read_ms(e, 7, "TTL", 1, &ttl_ms) != 0 || put_name(e, 2) != 0 || encode_session_id(e, &e->argv[3]) != 0)
+    if (read_token(e, 4, &token) != 0 || read_ms(e, 7, "TTL", 1, &ttl_ms) != 0 || put_name(e, 2) != 0 ||
+        encode_session_id(e, &e->argv[3]) != 0)
         return -1;
     encode_num(e, token);
     encode_num(e, ttl_ms);
     return encode_op(e, OP_LOCK_EXTEND);
+}
+
+/* LOCK WATCH name token */
+static void run_lock_watch(struct call *call)
+{
+    struct lock_watcher *watcher = conn_lock_watcher(call->conn);
+    struct bytes name = call->args[2];
+    int64_t token;
+    if (name.len == 0 || name.len > LOCK_NAME_BYTES_MAX)
+        resp_errorf(call->out, REPLY_LOCK_NAME, LOCK_NAME_BYTES_MAX, name.len);
+    else if (!arg_int(&call->args[3], &token) || token <= 0)
+        resp_error(call->out, REPLY_TOKEN);
+    else if (watcher->n >= LOCK_WATCHES_MAX)
+        resp_errorf(call->out, REPLY_LOCK_WATCHES, LOCK_WATCHES_MAX);
+    else if (!lock_watches_add(&node_listeners(call->node)->lock_watches, watcher, call->conn, name, (uint64_t)token))
+        resp_error(call->out, REPLY_NO_MEMORY);
+    else
+        resp_simple(call->out, "OK");
 }
 
 /* LOCK BREAK name [REASON text] */
@@ -175,13 +268,25 @@ const struct command_row locks_commands[] = {
      "7.2.0", "O(N) in the number of waiters", "Acquire a lock or semaphore permits and return a fencing token",
      "name session [TTL milliseconds:int] [WAIT milliseconds:int] [MAXHOLD milliseconds:int] [REENTRANT] [SHARED | "
      "PERMITS count:int OF total:int]",
-     .reach = REACH_LOCK},
+     .reach = REACH_LOCK, .op = OP_LOCK_ACQUIRE},
+    {"lock|request", -4, WRITE | OOM | ROW_NOSCRIPT | ROW_BLOCKING, NO_KEYS, DATA(encode_lock_acquire), "session",
+     "7.2.0", "O(1)", "Acquire a lock, or join its queue without blocking the connection",
+     "name session [TTL milliseconds:int] [WAIT milliseconds:int] [MAXHOLD milliseconds:int] [REENTRANT] [SHARED | "
+     "PERMITS count:int OF total:int] [OWNER owner [HELD]] [BLOCK]",
+     .level = LEVEL_FIFTH, .reach = REACH_LOCK, .op = OP_LOCK_REQUEST, .permitted_as = "lock|acquire"},
+    {"lock|watch", 4, FAST | ROW_NOSCRIPT | ROW_NO_MULTI, NO_KEYS, LOCAL(run_lock_watch), "session", "7.2.0", "O(1)",
+     "Receive a message when a queued request is decided", "name token:int", .level = LEVEL_FIFTH, .reach = REACH_LOCK,
+     .view = VIEW_LOCKS, .permitted_as = "lock|acquire"},
+    {"lock|cancel", 6, WRITE | FAST | ROW_NOSCRIPT, NO_KEYS, DATA(encode_lock_release), "session", "7.2.0", "O(1)",
+     "Take back a request, whether it is queued or has been granted", "name session TOKEN token:int",
+     .level = LEVEL_FIFTH, .reach = REACH_LOCK, .op = OP_LOCK_CANCEL, .permitted_as = "lock|release"},
     {"lock|release", -4, WRITE | FAST | ROW_NOSCRIPT, NO_KEYS, DATA(encode_lock_release), "session", "7.2.0",
-     "O(N) in the number of waiters", "Release a lock, or stop waiting for it", "name session [TOKEN token:int]",
-     .reach = REACH_LOCK},
-    {"lock|extend", 8, WRITE | FAST | ROW_NOSCRIPT, NO_KEYS, DATA(encode_lock_extend), "session", "7.2.0", "O(1)",
-     "Extend the lease of a lock that is held", "name session TOKEN token:int TTL milliseconds:int",
-     .reach = REACH_LOCK, .level = LEVEL_THIRD},
+     "O(N) in the number of waiters", "Release a lock, or stop waiting for it",
+     "name (session | OWNER owner) [TOKEN token:int] [ONE]", .reach = REACH_LOCK, .op = OP_LOCK_RELEASE},
+    {"lock|extend", -7, WRITE | FAST | ROW_NOSCRIPT, NO_KEYS, DATA(encode_lock_extend), "session", "7.2.0", "O(1)",
+     "Extend the lease of a lock that is held",
+     "name (session TOKEN token:int | OWNER owner [TOKEN token:int]) TTL milliseconds:int", .reach = REACH_LOCK,
+     .level = LEVEL_THIRD, .op = OP_LOCK_EXTEND},
     {"lock|break", -3, WRITE | ROW_NOSCRIPT | ROW_ADMIN | ROW_DANGEROUS | ROW_AUDITED, NO_KEYS, DATA(encode_lock_break),
      "session", "7.2.0", "O(N) in the number of waiters", "Remove all holders of a lock by force", "name [REASON text]",
      .reach = REACH_LOCK},

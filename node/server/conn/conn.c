@@ -35,6 +35,11 @@ const struct pipeline *conn_pipeline(const struct conn *c)
     return &c->pipeline;
 }
 
+struct lock_watcher *conn_lock_watcher(struct conn *c)
+{
+    return &c->lock_watcher;
+}
+
 struct subscriptions *conn_subscriptions(struct conn *c)
 {
     return &c->subscriptions;
@@ -157,6 +162,7 @@ void conn_close_because(struct conn *c, const char *why)
     c->pipeline.timeout_ms = 0; /* Its requests get no more time than they have. */
     pipeline_abandon(&c->pipeline);
     pubsub_drop(&node_listeners(c->node)->pubsub, &c->subscriptions);
+    lock_watches_drop(&node_listeners(c->node)->lock_watches, &c->lock_watcher);
     monitors_remove(c);
     server_remove_conn(c->server, c);
     uv_close((uv_handle_t *)&c->tcp, on_closed);
@@ -429,7 +435,7 @@ void conn_cron(struct conn *c, uint64_t now_ms)
     if (c->life == CONN_CLOSED)
         return;
     if (limit_s > 0 && idle_ms > 1000ull * limit_s && c->pipeline.n == 0 && c->wait.answer == NULL &&
-        !c->facts.is_monitor && !pubsub_is_subscribed(&c->subscriptions)) {
+        !c->facts.is_monitor && !pubsub_is_subscribed(&c->subscriptions) && c->lock_watcher.n == 0) {
         log_info("client %s disconnected: idle for more than %u s (client_idle_s)", c->facts.address, limit_s);
         conn_close_because(c, "idle timeout");
         return;
@@ -445,4 +451,5 @@ void conn_cron(struct conn *c, uint64_t now_ms)
         buf_release(&c->sending);
 }
 
-const struct conn_calls conn_calls = {.message = conn_message, .missed_messages = catch_up_missed_messages};
+const struct conn_calls conn_calls = {
+    .message = conn_message, .missed_messages = catch_up_missed_messages, .lock_decided = conn_lock_decided};

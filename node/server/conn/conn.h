@@ -72,6 +72,7 @@ void conn_note_failure(struct conn *c);
 
 const struct pipeline *conn_pipeline(const struct conn *c);
 struct subscriptions *conn_subscriptions(struct conn *c);
+struct lock_watcher *conn_lock_watcher(struct conn *c);
 /* Is it a RESP2 connection with a subscription, which may do little else? */
 bool conn_only_listens(const struct conn *c);
 

@@ -12,6 +12,7 @@
 #include "node/server/conn/server_internal.h"
 #include "node/server/conn/tracker.h"
 #include "node/server/conn/tx.h"
+#include "node/server/events/lock_watches.h"
 #include "node/server/events/pubsub.h"
 #include "raft/tls/stream.h"
 #include <stddef.h>
@@ -88,6 +89,7 @@ struct conn {
     struct audit audit;
     struct tx tx;
     struct subscriptions subscriptions;
+    struct lock_watcher lock_watcher;
     struct tracker *tracker; /* NULL unless CLIENT TRACKING is on. */
 };
 
@@ -163,6 +165,7 @@ void conn_pushed(struct conn *c);
 void conn_write_out(struct conn *c);
 /* For conn_calls. */
 void conn_message(struct conn *c, enum topic_kind kind, struct bytes topic, struct bytes channel, struct bytes message);
+void conn_lock_decided(struct conn *c, struct bytes name, uint64_t token, const char *state, uint64_t granted_ms);
 
 /* wait.c */
 /* Pauses both its requests and its output. */

@@ -290,6 +290,7 @@ static bool has_lapsed(struct conn *c, bool is_waiting)
     if (!find(c, &u))
         return true;
     bool waits = is_waiting && (c->facts.last_row == NULL || (c->facts.last_row->flags & ROW_NO_AUTH) == 0);
+    waits |= c->lock_watcher.n > 0;
     if (!opens(c->server, &c->login, &u))
         return waits || pubsub_is_subscribed(&c->subscriptions) || c->tracker != NULL;
     return waits && c->login.version < u.narrowed;

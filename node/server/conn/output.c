@@ -95,6 +95,19 @@ void conn_message(struct conn *c, enum topic_kind kind, struct bytes topic, stru
     conn_pushed(c);
 }
 
+void conn_lock_decided(struct conn *c, struct bytes name, uint64_t token, const char *state, uint64_t granted_ms)
+{
+    if (c->life != CONN_OPEN || !buffer_budget_require(c, conn_output_bytes(c), name.len))
+        return;
+    resp_push(&c->out, c->facts.proto, 5);
+    resp_text(&c->out, "lock");
+    resp_bulk(&c->out, name.base, name.len);
+    resp_int(&c->out, (int64_t)token);
+    resp_text(&c->out, state);
+    resp_int(&c->out, (int64_t)granted_ms);
+    conn_pushed(c);
+}
+
 /* ---- Writing ---- */
 
 static void trim_output(struct buf *b)

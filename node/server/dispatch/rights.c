@@ -141,11 +141,18 @@ static bool names_row(struct bytes word, const struct command_row *row)
     return word.base[0] == '-' || !exceeds_category(category, row);
 }
 
+static const struct command_row *permitted_as(const struct command_row *row)
+{
+    return row->permitted_as != NULL ? commands_find(row->permitted_as, strlen(row->permitted_as)) : row;
+}
+
 static bool allows_command(struct bytes rights, const struct command_row *row)
 {
+    const struct command_row *older = permitted_as(row);
     bool allowed = false;
     for (struct bytes word; user_next_word(&rights, &word);)
-        if (word.base[0] == (allowed ? '-' : '+') && names_row(word, row))
+        if (word.base[0] == (allowed ? '-' : '+') &&
+            (names_row(word, older) || (older != row && word.base[1] != '@' && names_row(word, row))))
             allowed = !allowed;
     return allowed || (row->flags & (ROW_NO_AUTH | ROW_ANY_USER)) != 0;
 }
@@ -336,7 +343,7 @@ static struct denial judge_channels(struct bytes rights, const struct bytes *cha
 
 static struct denial judge_reach(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n)
 {
-    unsigned needs = (row->flags & ROW_WRITE) != 0 ? MAY_WRITE : MAY_READ;
+    unsigned needs = (permitted_as(row)->flags & ROW_WRITE) != 0 ? MAY_WRITE : MAY_READ;
     if (row->op == OP_WORKFLOW_COUNTS && n > 3)
         return judge_key(rights, args[3], MAY_READ | OF_PREFIX);
     switch (row->reach) {

@@ -88,6 +88,7 @@ enum command_view {
     VIEW_HISTORY,
     VIEW_TRACKING, /* Writes that were acknowledged before it cause no invalidations. */
     VIEW_USERS,
+    VIEW_LOCKS,
     VIEW_HELLO, /* As VIEW_USERS, if it logs in. */
 };
 
@@ -110,6 +111,8 @@ struct command_row {
     enum command_reach reach;
     enum command_view view;
     enum command_op op; /* For an encoder that serves several rows. */
+    /* The older command whose permissions also decide on this one, so that existing users' rules keep their meaning. */
+    const char *permitted_as;
 };
 
 /* Per row, in the table's order. */

@@ -13,4 +13,6 @@ struct conn_calls {
                     struct bytes message);
     /* A subscriber may have missed messages. It must not change its subscriptions during this call. */
     void (*missed_messages)(struct conn *c);
+    /* Deliver the message of LOCK WATCH. */
+    void (*lock_decided)(struct conn *c, struct bytes name, uint64_t token, const char *state, uint64_t granted_ms);
 };

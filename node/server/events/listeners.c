@@ -20,6 +20,7 @@ void listeners_init(struct listeners *l, struct store *store, const struct conn_
     *l = (struct listeners){
         .store = store,
         .feed = {.receivers = receivers, .ctx = l},
+        .lock_watches = {.store = store, .conns = conns},
         .pubsub = {.conns = conns, .changed = audience_changed, .ctx = l, .key_events = KEY_EVENTS_ALL}};
     tracking_init(&l->tracking);
 }
@@ -36,6 +37,7 @@ void listeners_release(struct listeners *l)
     history_release(&l->history);
     key_waiters_release(&l->key_waiters);
     lock_waiters_release(&l->lock_waiters);
+    hashtable_release(&l->lock_watches.by_token);
     pubsub_release(&l->pubsub);
     audience_release(&l->audience);
     tracking_release(&l->tracking);
@@ -70,12 +72,19 @@ static void hand_out(struct listeners *l, const struct feed_item *item, uint64_t
         history_add(&l->history, item);
 }
 
+void listeners_event(struct listeners *l, const struct store_event *event)
+{
+    lock_waiters_changed(&l->lock_waiters, event);
+    lock_watches_changed(&l->lock_watches, event);
+}
+
 void listeners_recheck(struct listeners *l)
 {
     pubsub_report_gap(&l->pubsub);
     history_reset(&l->history, store_revision(l->store));
     key_waiters_recheck(&l->key_waiters);
     tracking_flush_all(&l->tracking);
+    lock_watches_recheck(&l->lock_watches);
 }
 
 void listeners_end(struct listeners *l, uint64_t own_seq)

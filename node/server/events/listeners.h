@@ -6,6 +6,7 @@
 #include "node/server/events/history.h"
 #include "node/server/events/key_waiters.h"
 #include "node/server/events/lock_waiters.h"
+#include "node/server/events/lock_watches.h"
 #include "node/server/events/pubsub.h"
 #include "node/server/events/tracking.h"
 
@@ -16,6 +17,7 @@ struct listeners {
     struct audience audience;       /* At the other nodes. */
     struct key_waiters key_waiters; /* requests_open() initializes these two. */
     struct lock_waiters lock_waiters;
+    struct lock_watches lock_watches;
     struct history history;
     struct tracking tracking;
 };
@@ -28,5 +30,7 @@ void listeners_release(struct listeners *l);
 void listeners_begin(struct listeners *l);
 /* own_seq: the sequence number of the entry's batch if this node has sent it, and otherwise 0. */
 void listeners_end(struct listeners *l, uint64_t own_seq);
+/* An event of an entry that this node is applying, or that the leader has applied. */
+void listeners_event(struct listeners *l, const struct store_event *event);
 /* The state has jumped ahead. */
 void listeners_recheck(struct listeners *l);

@@ -4,6 +4,7 @@
  * its connections is the last, and the request waits until its session ends. */
 #include "node/server/events/lock_waiters.h"
 #include "store/base/hashtable.h"
+#include "store/coordination/lock.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +14,8 @@ struct waiting {
     struct min_heap_link by_deadline;
     struct request *request;
     uint64_t token, session;
+    uint64_t requested_ms; /* On the replicated clock, no earlier than the request. */
+    bool is_lock_request;
     bool kept;
     bool again; /* It has been asked for more than once. */
     size_t name_len;
@@ -62,24 +65,15 @@ static void answer(const struct lock_waiters *w, struct request *request, const 
         w->calls->answer(request, out->base, out->len);
 }
 
-static void answer_number(const struct lock_waiters *w, struct request *request, uint64_t token)
+static void answer_grant(const struct lock_waiters *w, const struct waiting *x, uint64_t granted_ms)
 {
-    uint8_t bytes[16];
+    uint8_t bytes[LOCK_REPLY_BYTES_MAX];
     struct outcome_buf out = {.base = bytes, .cap = sizeof bytes};
-    outcome_int(&out, (int64_t)token);
-    answer(w, request, &out);
-}
-
-/* Redis tells those who waited for a list with a null array. */
-static void answer_nothing(const struct lock_waiters *w, struct request *request, size_t name_len)
-{
-    uint8_t bytes[16];
-    struct outcome_buf out = {.base = bytes, .cap = sizeof bytes};
-    if (waits_for_list(name_len))
-        outcome_nil_array(&out);
+    if (x->is_lock_request)
+        lock_put_reply(&out, true, x->token, x->requested_ms, granted_ms);
     else
-        outcome_nil(&out);
-    answer(w, request, &out);
+        outcome_int(&out, (int64_t)x->token);
+    answer(w, x->request, &out);
 }
 
 static void answer_refusal(const struct lock_waiters *w, struct request *request, enum refusal code)
@@ -88,6 +82,20 @@ static void answer_refusal(const struct lock_waiters *w, struct request *request
     struct outcome_buf out = {.base = bytes, .cap = sizeof bytes};
     outcome_refusal(&out, code, NULL, 0);
     answer(w, request, &out);
+}
+
+/* Only LOCK REQUEST gets the reason. Redis tells those who waited for a list with a null array. */
+static void answer_nothing(const struct lock_waiters *w, const struct waiting *x, enum refusal reason)
+{
+    uint8_t bytes[16];
+    struct outcome_buf out = {.base = bytes, .cap = sizeof bytes};
+    if (x->is_lock_request)
+        outcome_refusal(&out, reason, NULL, 0);
+    else if (waits_for_list(x->name_len))
+        outcome_nil_array(&out);
+    else
+        outcome_nil(&out);
+    answer(w, x->request, &out);
 }
 
 static void leave(struct lock_waiters *w, const struct waiting *x)
@@ -102,11 +110,11 @@ static void stray(struct lock_waiters *w, const struct waiting *x)
         strays_add(&w->strays, name_of(x), x->session, x->token);
 }
 
-static void end_wait(struct lock_waiters *w, const struct waiting *x, enum store_event_kind why)
+static void end_wait(struct lock_waiters *w, const struct waiting *x, const struct store_event *event)
 {
-    switch (why) {
+    switch (event->kind) {
     case STORE_LOCK_GRANTED:
-        answer_number(w, x->request, x->token);
+        answer_grant(w, x, event->clock_ms);
         return;
     case STORE_WAIT_OFFERED:
         w->calls->take(w->ctx, x->request, x->token);
@@ -117,11 +125,13 @@ static void end_wait(struct lock_waiters *w, const struct waiting *x, enum store
     case STORE_WAIT_ENDED:
         w->calls->fail(x->request, REQUEST_UNBLOCKED);
         return;
-    case STORE_LOCK_TIMED_OUT:
     case STORE_LOCK_WITHDRAWN:
     case STORE_LOCK_BROKEN:
+        answer_nothing(w, x, REFUSAL_LOCK_CANCELED);
+        return;
+    case STORE_LOCK_TIMED_OUT:
     case STORE_WAIT_TIMED_OUT:
-        answer_nothing(w, x->request, x->name_len);
+        answer_nothing(w, x, REFUSAL_LOCK_TIMEOUT);
         return;
     case STORE_ASKED_AGAIN:
         return;
@@ -145,7 +155,7 @@ void lock_waiters_changed(struct lock_waiters *w, const struct store_event *even
     }
     while (event->kind != STORE_LOCK_BROKEN && (x = find(w, event->token, NULL)) != NULL) {
         unlink_waiting(w, x);
-        end_wait(w, x, event->kind);
+        end_wait(w, x, event);
         free(x);
     }
 }
@@ -169,27 +179,20 @@ void lock_waiters_unblock(struct lock_waiters *w, uint64_t token, struct request
     if (with_error)
         w->calls->fail(request, REQUEST_UNBLOCKED_BY_CLIENT);
     else
-        answer_nothing(w, request, x->name_len);
+        answer_nothing(w, x, REFUSAL_LOCK_TIMEOUT);
     free(x);
 }
 
 /* ---- Beginning ---- */
 
-static bool wait_on(struct lock_waiters *w, struct request *request, const struct outcome *later, uint64_t deadline_ms)
+static bool wait_on(struct lock_waiters *w, const struct waiting *head, struct bytes name, uint64_t deadline_ms)
 {
-    if (!hashtable_reserve(&w->by_token))
-        return false;
-    struct waiting *x = malloc(sizeof *x + later->len);
+    struct waiting *x = hashtable_reserve(&w->by_token) ? malloc(sizeof *x + name.len) : NULL;
     if (x == NULL)
         return false;
-    *x = (struct waiting){.request = request,
-                          .token = (uint64_t)later->n,
-                          .session = later->session,
-                          .kept = later->kept,
-                          .again = later->again,
-                          .name_len = later->len};
-    if (later->len > 0)
-        memcpy(x->name, later->bytes, later->len);
+    *x = *head;
+    if (name.len > 0)
+        memcpy(x->name, name.base, name.len);
     hashtable_add(&w->by_token, &x->by_token, hash_of_number(x->token));
     min_heap_add(&w->by_deadline, &x->by_deadline, deadline_ms);
     return true;
@@ -225,23 +228,23 @@ static bool has_session_ended(const struct lock_waiters *w, uint64_t session)
 /* Replies to a request whose wait has ended without an event for it: in the entry that began the wait, or in entries
  * that a snapshot has replaced. If another connection has received the reply, only the session knows it, so the client
  * must repeat the request. */
-static void end_decided(struct lock_waiters *w, struct request *request, size_t name_len, uint64_t token,
-                        uint64_t session, enum store_standing standing)
+static void end_decided(struct lock_waiters *w, const struct waiting *x, struct bytes name,
+                        enum store_standing standing)
 {
     if (standing == STORE_ANSWERED)
-        w->calls->fail(request, REQUEST_UNKNOWN);
-    else if (standing == STORE_GONE && has_session_ended(w, session))
-        answer_refusal(w, request, REFUSAL_SESSION_EXPIRED);
+        w->calls->fail(x->request, REQUEST_UNKNOWN);
+    else if (standing == STORE_GONE && has_session_ended(w, x->session))
+        answer_refusal(w, x->request, REFUSAL_SESSION_EXPIRED);
     else if (standing == STORE_GONE)
-        answer_nothing(w, request, name_len);
-    else if (waits_for_list(name_len))
-        w->calls->take(w->ctx, request, token);
+        answer_nothing(w, x, REFUSAL_LOCK_CANCELED);
+    else if (waits_for_list(name.len))
+        w->calls->take(w->ctx, x->request, x->token);
     else
-        answer_number(w, request, token);
+        answer_grant(w, x, store_lock_granted_ms(w->store, name, x->token));
 }
 
-void lock_waiters_add(struct lock_waiters *w, struct request *request, const struct outcome *later,
-                      uint64_t deadline_ms)
+void lock_waiters_add(struct lock_waiters *w, struct request *request, bool is_lock_request,
+                      const struct outcome *later, uint64_t deadline_ms)
 {
     enum store_standing standing = STORE_GONE;
     uint64_t left_ms = 0;
@@ -250,14 +253,21 @@ void lock_waiters_add(struct lock_waiters *w, struct request *request, const str
         return;
     }
     const struct bytes name = {.base = (const uint8_t *)later->bytes, .len = later->len};
-    uint64_t token = (uint64_t)later->n;
-    int rc = standing_now(w, name, token, later->kept ? later->session : 0, &standing, &left_ms);
+    const struct waiting x = {.request = request,
+                              .token = (uint64_t)later->n,
+                              .session = later->session,
+                              .requested_ms = store_clock_ms(w->store),
+                              .is_lock_request = is_lock_request,
+                              .kept = later->kept,
+                              .again = later->again,
+                              .name_len = name.len};
+    int rc = standing_now(w, name, x.token, later->kept ? later->session : 0, &standing, &left_ms);
     if (rc == 0 && standing != STORE_WAITING) {
-        end_decided(w, request, later->len, token, later->session, standing);
+        end_decided(w, &x, name, standing);
     } else if (w->ended) {
         leave_later(w, later);
         w->calls->fail(request, REQUEST_UNBLOCKED);
-    } else if (rc != 0 || !w->calls->has_client(request) || !wait_on(w, request, later, plus(deadline_ms, left_ms))) {
+    } else if (rc != 0 || !w->calls->has_client(request) || !wait_on(w, &x, name, plus(deadline_ms, left_ms))) {
         leave_later(w, later);
         w->calls->fail(request, REQUEST_UNKNOWN);
     }
@@ -300,7 +310,7 @@ void lock_waiters_recheck(struct lock_waiters *w)
 {
     size_t chain = 0;
     for (struct waiting *x; (x = take_decided(w, &chain)) != NULL; free(x))
-        end_decided(w, x->request, x->name_len, x->token, x->session, standing_of(w, x));
+        end_decided(w, x, name_of(x), standing_of(w, x));
     for (size_t i = 0; i < w->by_token.cap; i++) /* Perhaps it has. */
         for (struct hashtable_link *x = w->by_token.list[i]; x != NULL; x = x->next)
             of_token(x)->again = true;

@@ -27,9 +27,10 @@ void lock_waiters_release(struct lock_waiters *w);
 
 /* The request was applied just now, and has this OUTCOME_LATER. It is answered at once if its wait has been decided
  * meanwhile. A NULL request has already failed, and only its waiter is removed.
+ * is_lock_request: it gets the replies of LOCK REQUEST, not those of LOCK ACQUIRE.
  * deadline_ms: when it fails if the cluster does not decide it in its own time, which is added. */
-void lock_waiters_add(struct lock_waiters *w, struct request *request, const struct outcome *later,
-                      uint64_t deadline_ms);
+void lock_waiters_add(struct lock_waiters *w, struct request *request, bool is_lock_request,
+                      const struct outcome *later, uint64_t deadline_ms);
 /* While an entry is applied. */
 void lock_waiters_changed(struct lock_waiters *w, const struct store_event *event);
 /* The state has jumped ahead, and events were missed. */

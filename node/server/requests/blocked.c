@@ -75,7 +75,8 @@ void blocked_add(struct requests *q, struct request *r, struct bytes outcome, bo
     buf_release(&r->bytes);
     r->command_len = 0;
     if (is_from_log)
-        lock_waiters_add(&l->lock_waiters, r, &later, q->owner->has_manual_clock ? UINT64_MAX : r->deadline_ms);
+        lock_waiters_add(&l->lock_waiters, r, r->op == OP_LOCK_REQUEST, &later,
+                         q->owner->has_manual_clock ? UINT64_MAX : r->deadline_ms);
     else
         key_waiters_add(&l->key_waiters, r, &later, requests_wait_clock_ms(q));
 }
@@ -84,19 +85,20 @@ void blocked_withdraw(struct requests *q, struct bytes outcome)
 {
     struct outcome later;
     outcome_next(outcome.base, outcome.len, &later);
-    lock_waiters_add(&q->owner->listeners->lock_waiters, NULL, &later, 0);
+    lock_waiters_add(&q->owner->listeners->lock_waiters, NULL, false, &later, 0);
 }
 
 /* ---- Ending a wait ---- */
 
 void blocked_receive_events(struct requests *q, struct bytes frame)
 {
+    uint64_t entry_ms = 0;
     for (size_t i = 0; i < frame.len / 16; i++) {
-        uint64_t kind = number_at(frame, 2 * i);
-        if (kind != STORE_LOCK_BROKEN && kind <= STORE_WAIT_ENDED)
-            lock_waiters_changed(
-                &q->owner->listeners->lock_waiters,
-                &(struct store_event){.kind = (enum store_event_kind)kind, .token = number_at(frame, 2 * i + 1)});
+        uint64_t kind = number_at(frame, 2 * i), number = number_at(frame, 2 * i + 1);
+        if (kind == EVENTS_CLOCK)
+            entry_ms = number;
+        else if (kind != STORE_LOCK_BROKEN && kind <= STORE_WAIT_ENDED)
+            listeners_event(q->owner->listeners, &(struct store_event){(enum store_event_kind)kind, number, entry_ms});
     }
 }
 

@@ -44,7 +44,7 @@ static uint64_t slack_ms(struct requests *q, const struct request *r)
     uint64_t ms = 0,
              idle_ms = r->pipeline->answered_ms == 0 ? UINT64_MAX : elapsed(r->pipeline->answered_ms, now_ms(q));
     if (command_decode(command.base, command.len, &c, &used) == 0 && c.n_nums > 0)
-        ms = r->op == OP_LOCK_ACQUIRE ? lock_slack_ms(q, &c) : renewal_slack_ms(q, (uint64_t)c.nums[0], idle_ms);
+        ms = r->op == OP_SESSION_KEEPALIVE ? renewal_slack_ms(q, (uint64_t)c.nums[0], idle_ms) : lock_slack_ms(q, &c);
     command_release(&c);
     return least(ms, r->pipeline->timeout_ms / DEADLINE_SHARE);
 }
@@ -52,8 +52,8 @@ static uint64_t slack_ms(struct requests *q, const struct request *r)
 bool deferral_add(struct requests *q, const struct request *r)
 {
     const struct scheduler *s = &q->scheduler;
-    if ((r->op != OP_SESSION_KEEPALIVE && r->op != OP_LOCK_ACQUIRE) || scheduler_has(s, READY_WRITES) ||
-        scheduler_has(s, READY_UPKEEP))
+    bool may_defer = r->op == OP_SESSION_KEEPALIVE || r->op == OP_LOCK_ACQUIRE || r->op == OP_LOCK_REQUEST;
+    if (!may_defer || scheduler_has(s, READY_WRITES) || scheduler_has(s, READY_UPKEEP))
         return false;
     uint64_t ms = slack_ms(q, r);
     if (ms > 0)

@@ -40,3 +40,6 @@ enum peer_kind {
 enum peer_refusal { PEER_NOT_LEADER = 1, PEER_NO_SPACE = 2 };
 #define REFUSAL_FRAME_BYTES 24
 #define SHORTAGE_FRAME_BYTES 48
+
+/* A kind in PEER_EVENTS that has the replicated clock of the later events in place of a token. 0.4 ignores it. */
+#define EVENTS_CLOCK 256

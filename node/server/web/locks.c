@@ -45,10 +45,12 @@ static json_t *parties_json(struct node *node, const struct lock_party *parties,
     json_t *list = json_array();
     for (size_t i = 0; i < n && i < LOCK_VIEW_PARTIES; i++) {
         const struct lock_party *p = &parties[i];
-        json_array_append_new(list, json_pack("{sI so so sI sb}", "session", (json_int_t)p->session, "name",
-                                              panel_text(node_session_name(node, p->session, room)), "token",
-                                              shows_tokens ? json_integer((json_int_t)p->token) : json_null(), "ms",
-                                              panel_age(p->since_ms, node_clock_ms(node)), "shared", p->shared));
+        struct bytes name =
+            p->session == 0 ? bytes_at(p->owner, p->owner_len) : node_session_name(node, p->session, room);
+        json_array_append_new(list,
+                              json_pack("{sI so so sI sb}", "session", (json_int_t)p->session, "name", panel_text(name),
+                                        "token", shows_tokens ? json_integer((json_int_t)p->token) : json_null(), "ms",
+                                        panel_age(p->since_ms, node_clock_ms(node)), "shared", p->shared));
     }
     return list;
 }

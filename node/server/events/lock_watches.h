@@ -1,0 +1,30 @@
+/* lock_watches.h - LOCK WATCH: the connections of this node that get a message when a queued request for a lock is
+ * decided. A watch has no effect on its request, so a client can watch again at any node. Loop thread. */
+#pragma once
+#include "node/server/events/conn_calls.h"
+#include "store/base/hashtable.h"
+#include "store/store.h"
+#include <sys/queue.h>
+
+#define LOCK_WATCHES_MAX 100000 /* Of one connection. */
+
+struct lock_watches {
+    struct store *store;
+    const struct conn_calls *conns;
+    struct hashtable by_token;
+};
+
+/* A connection's side. Zero-initialize it. */
+struct lock_watcher {
+    LIST_HEAD(, lock_watch) watches;
+    size_t n;
+};
+
+/* Sends the message at once if the request is decided. False: out of memory. */
+bool lock_watches_add(struct lock_watches *w, struct lock_watcher *of, struct conn *c, struct bytes name,
+                      uint64_t token);
+void lock_watches_drop(struct lock_watches *w, struct lock_watcher *of);
+/* May be called while an entry is applied. */
+void lock_watches_changed(struct lock_watches *w, const struct store_event *event);
+/* The state has jumped ahead, and events were missed. */
+void lock_watches_recheck(struct lock_watches *w);
