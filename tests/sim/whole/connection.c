@@ -182,7 +182,8 @@ static enum result classify(const struct connection *c)
 static bool is_push(const struct resp_value *v)
 {
     return is_list(v) && v->n > 0 &&
-           (value_is(v->parts, "message") || value_is(v->parts, "pmessage") || value_is(v->parts, "invalidate"));
+           (value_is(v->parts, "message") || value_is(v->parts, "pmessage") || value_is(v->parts, "invalidate") ||
+            value_is(v->parts, "lock"));
 }
 
 /* A machine without power closes nothing, so the client gives up on it. */

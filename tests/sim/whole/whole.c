@@ -29,7 +29,7 @@
 
 static const struct program *const programs[] = {&program_sessions,     &program_pipelines, &program_logins,
                                                  &program_transactions, &program_blocking,  &program_subscriptions,
-                                                 &program_tracking};
+                                                 &program_tracking,     &program_locks};
 #define N_PROGRAMS (sizeof programs / sizeof programs[0])
 
 static struct client {
