@@ -66,6 +66,14 @@ unsigned client_job_timeout_ms(const struct client_job *job)
     return job->timeout_ms != 0 ? job->timeout_ms : CLIENT_TIMEOUT_MS_DEFAULT;
 }
 
+bool client_job_requests_lock(const struct client_job *job)
+{
+    const struct client_request *args = &job->args;
+    return job->kind == CLIENT_JOB_WRITE && job->wait_ms == 0 && args->argc > 2 &&
+           bytes_is_word(bytes_at(args->argv[0], args->lens[0]), "LOCK") &&
+           bytes_is_word(bytes_at(args->argv[1], args->lens[1]), "REQUEST");
+}
+
 void client_job_run(const struct client_job *job, struct client *c, struct client_result *ret)
 {
     client_set_timeout(c, job->timeout_ms);

@@ -24,6 +24,8 @@ struct client_job {
 };
 
 unsigned client_job_timeout_ms(const struct client_job *job);
+/* Is this a LOCK REQUEST that does not block? Such jobs reach the cluster in their order, even from different queues. */
+bool client_job_requests_lock(const struct client_job *job);
 
 struct client_result {
     int rc;                               /* 0, or an enum client_err. */

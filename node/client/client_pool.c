@@ -2,8 +2,9 @@
  * A worker runs a round of tasks: one task with all its retries, or a pipeline. The channel calls should_end() at least
  * four times a second while it waits, and at once when the worker is woken. That function interrupts the round if
  * requested, and fails the queued tasks whose timeout has expired.
- * Invariants: the tasks of a queue run on one worker at a time, oldest first. A task that is not done belongs to a live
- * queue. Whenever a queued task can run, a worker of its kind is looking for tasks, or all that are allowed are busy. */
+ * Invariants: the tasks of a queue run on one worker at a time, oldest first. So do the lock requests of all queues. A
+ * task that is not done belongs to a live queue. Whenever a queued task can run, a worker of its kind is looking for
+ * tasks, or all that are allowed are busy. */
 #include "node/client/client_pool.h"
 #include "node/client/lock_watcher.h"
 #include "node/client/pipeline.h"
@@ -123,16 +124,25 @@ static bool can_follow(const struct client_task *task, const struct client_task 
     return task->may_pipeline && (task->job.kind == CLIENT_JOB_READ) == (first->job.kind == CLIENT_JOB_READ);
 }
 
+static bool would_overtake(const struct client_pool *p, const struct client_task *task, const struct worker *w)
+{
+    return task->requests_lock &&
+           (p->lock_skipped_scan == p->n_scans || (p->lock_worker != NULL && p->lock_worker != w));
+}
+
 /* The next task from `task` on that a worker of this kind could run. `w` is the worker if it already has a task.
  * Increment p->n_scans before the first call of a scan. */
 static struct client_task *scan(struct client_pool *p, struct client_task *task, bool for_waits, struct worker *w)
 {
     for (; task != NULL; task = TAILQ_NEXT(task, link)) {
         struct client_queue *q = task->queue;
-        if (q->skipped_scan != p->n_scans && (q->worker == NULL || q->worker == w) && is_wait(task) == for_waits &&
+        bool is_next = q->skipped_scan != p->n_scans && (q->worker == NULL || q->worker == w);
+        if (is_next && is_wait(task) == for_waits && !would_overtake(p, task, w) &&
             (w == NULL || can_follow(task, w->tasks[0])))
             return task;
         q->skipped_scan = p->n_scans;
+        if (is_next && task->requests_lock)
+            p->lock_skipped_scan = p->n_scans;
     }
     return NULL;
 }
@@ -154,6 +164,8 @@ static void take_tasks(struct worker *w)
         task->is_running = true;
         task->queue->worker = w;
         task->queue->started_ms = now_ms;
+        if (task->requests_lock)
+            p->lock_worker = w;
         task->job.delay_ms = now_ms > task->submitted_ms ? (unsigned)(now_ms - task->submitted_ms) : 0;
         w->entries[w->n_tasks] = (struct pipeline_entry){task->queue->client, &task->job, &task->result, PIPELINE_DONE};
         w->tasks[w->n_tasks++] = task;
@@ -240,6 +252,8 @@ static void end_round(struct worker *w)
         waker_reset(&w->waker);
         client_resume(w->client);
     }
+    if (w->pool->lock_worker == w)
+        w->pool->lock_worker = NULL;
     w->is_interrupted = false;
     w->n_tasks = 0;
     note_lookups(w);
@@ -403,7 +417,8 @@ void client_pool_add(struct client_pool *p, struct client_task *task)
     struct client_queue *q = task->queue;
     TAILQ_INSERT_TAIL(&p->tasks, task, link);
     note_expiry(p, task);
-    if (++q->n_tasks == 1) /* Otherwise the worker of the earlier task finds this one. */
+    bool must_follow = ++q->n_tasks > 1 || (task->requests_lock && p->lock_worker != NULL);
+    if (!must_follow) /* Otherwise the worker of the earlier task finds this one. */
         dispatch(p, is_wait(task));
 }
 

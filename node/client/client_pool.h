@@ -13,6 +13,7 @@ struct client_task {
     struct client_job job; /* Its arguments follow this struct, in the same allocation. */
     int64_t submitted_ms;  /* On the clock of client_pool_now_ms(). */
     bool may_pipeline;
+    bool requests_lock; /* See client_job_requests_lock(). */
     bool is_running;
     bool is_aborted;   /* While running: the task is not retried. */
     bool is_cancelled; /* While running: as is_aborted, and the worker frees the task. */
@@ -49,6 +50,8 @@ struct client_pool {
     int64_t expiry_ms;               /* No queued task times out before this. */
     int64_t lookup_ms;               /* The longest that a lookup has extended a worker's timeouts. */
     uint64_t n_scans;
+    struct worker *lock_worker;            /* The worker that runs requests for locks, if any. */
+    uint64_t lock_skipped_scan;            /* In this scan, such a request was left out although its queue was free. */
     char cluster[LEADER_CONN_CLUSTER_MAX]; /* The cluster of the latest result. */
     LIST_HEAD(, worker) workers;
     struct worker *exited;        /* The last worker to exit, which is not joined yet. */

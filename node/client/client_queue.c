@@ -162,6 +162,7 @@ struct client_task *client_queue_submit(struct client_queue *q, const struct cli
         return NULL;
     task->queue = q;
     task->may_pipeline = pipeline_accepts(job, q->client);
+    task->requests_lock = client_job_requests_lock(job);
     task->bell = bell_share(bell);
     task->id = id;
     struct client_pool *p = lock(q);

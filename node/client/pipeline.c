@@ -27,7 +27,9 @@ static size_t first_of_owner(const struct pipeline_entry *entries, size_t i)
     return first;
 }
 
-static enum sent encode_write(struct client *c, struct pipeline_entry *entry, const struct pipeline_entry *first)
+/* If the write must wait for another, only its session is opened. */
+static enum sent encode_write(struct client *c, struct pipeline_entry *entry, const struct pipeline_entry *first,
+                              bool must_wait)
 {
     struct client_progress *progress = &entry->job->progress;
     if (progress->serial != 0 && progress->session != c->session->id) {
@@ -38,6 +40,8 @@ static enum sent encode_write(struct client *c, struct pipeline_entry *entry, co
         session_encode_open(c);
         return SENT_OPEN;
     }
+    if (must_wait)
+        return SENT_NOTHING;
     if (progress->serial == 0)
         *progress = (struct client_progress){c->session->id, ++c->session->serial, channel_now_ms()};
     session_encode_write(c, progress->serial, first->job->progress.serial - 1, &entry->job->args);
@@ -61,6 +65,7 @@ static enum sent encode_close(struct client *c, struct pipeline_entry *entry)
 static void encode(struct client *c, struct pipeline_entry *entries, size_t n, enum sent *sent)
 {
     bool is_cut[PIPELINE_JOBS_MAX] = {false}; /* By the first entry of each owner. */
+    bool are_locks_cut = false;
     for (size_t i = 0; i < n; i++) {
         struct client_job *job = entries[i].job;
         size_t first = first_of_owner(entries, i);
@@ -72,11 +77,12 @@ static void encode(struct client *c, struct pipeline_entry *entries, size_t n, e
             leader_conn_encode(&c->out, job->args.argc, job->args.argv, job->args.lens);
             sent[i] = SENT_READ;
         } else if (job->kind == CLIENT_JOB_WRITE && !is_cut[first]) {
-            sent[i] = encode_write(c, &entries[i], &entries[first]);
+            sent[i] = encode_write(c, &entries[i], &entries[first], are_locks_cut && client_job_requests_lock(job));
         } else if (i == first) {
             sent[i] = encode_close(c, &entries[i]);
         }
         is_cut[first] |= sent[i] != SENT_WRITE;
+        are_locks_cut |= sent[i] != SENT_WRITE && client_job_requests_lock(job);
     }
 }
 
