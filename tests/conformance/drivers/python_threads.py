@@ -1,0 +1,80 @@
+"""The driver for Python with threads. The actors of a process share one client, and SIGINT cancels a wait."""
+from typing import Any
+
+import holdfast
+from drivers.protocol import Actor, Reply, results, send, serve_in_threads
+
+
+class PythonActor(Actor):
+    def __init__(self, name: str, client: holdfast.Client) -> None:
+        super().__init__(name)
+        self.client = client
+        self.locks: dict[str, holdfast.Lock] = {}
+
+    def convert(self, options: dict[str, Any]) -> dict[str, Any]:
+        return {name: self.locks[value] if name == "lock" else tuple(value) if name == "permits" else value
+                for name, value in options.items()}
+
+    def do_lock(self, name: str, **options: Any) -> Reply:
+        self.locks[name] = self.client.hold(name, **self.convert(options))
+        return results(self.locks[name].token)
+
+    def do_enter(self, name: str, **options: Any) -> Reply:
+        with self.client.lock(name, **self.convert(options)) as self.locks[name]:
+            send(self.name, results(self.locks[name].token))
+            self.serve()
+        return results()
+
+    def do_once(self, key: str, **options: Any) -> Reply:
+        def step(_: holdfast.Lock) -> object:
+            send(self.name, results("running"))
+            return self.serve()
+
+        return results(*self.client.once(key, step, **options))
+
+    def do_release(self, name: str) -> Reply:
+        self.locks[name].release()
+        return results()
+
+    def do_extend(self, name: str, ttl: float) -> Reply:
+        self.locks[name].extend(ttl)
+        return results()
+
+    def do_alive(self, name: str) -> Reply:
+        return results(self.locks[name].alive())
+
+    def do_unlock(self, name: str, owner: str) -> Reply:
+        return results(self.client.unlock(name, owner=owner))
+
+    def do_get(self, key: str) -> Reply:
+        return results(self.client.get(key))
+
+    def do_version(self, key: str) -> Reply:
+        return results(self.client.get_with_version(key)[1])
+
+    def do_set(self, key: str, value: object, **options: Any) -> Reply:
+        self.client.set(key, value, **self.convert(options))
+        return results()
+
+    def do_delete(self, key: str, **options: Any) -> Reply:
+        return results(self.client.delete(key, **self.convert(options)))
+
+    def do_increment(self, key: str, by: float, **options: Any) -> Reply:
+        return results(self.client.increment(key, by, **self.convert(options)))
+
+    def do_compare_swap(self, key: str, old: object, new: object, **options: Any) -> Reply:
+        return results(self.client.compare_swap(key, old, new, **self.convert(options)))
+
+    def do_get_ttl(self, key: str) -> Reply:
+        return results(self.client.get_ttl(key))
+
+    def do_set_ttl(self, key: str, ttl: float, **options: Any) -> Reply:
+        return results(self.client.set_ttl(key, ttl, **self.convert(options)))
+
+    def do_rate_limit(self, key: str, limit: int, window: float, **options: Any) -> Reply:
+        result = self.client.rate_limit(key, limit, window, **options)
+        return results(bool(result), result.remaining, result.retry_after)
+
+
+if __name__ == "__main__":
+    serve_in_threads(holdfast.Client, PythonActor)

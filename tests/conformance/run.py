@@ -1,0 +1,34 @@
+#!/usr/bin/python3
+"""Runs the cases of contract.txt against clients. README.md is the guide."""
+import argparse
+import sys
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
+import clients  # noqa: E402
+import suite  # noqa: E402
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("names", nargs="*", metavar="CLIENT",
+                        help=f"{', '.join(clients.BY_NAME)} or mixed (default: the first six and mixed)")
+    parser.add_argument("-k", dest="part", default="", metavar="TEXT", help="run only the cases whose name has TEXT")
+    parser.add_argument("--release", choices=["0.4"], help="use three nodes of this release, on the real clock")
+    given = parser.parse_args()
+    names = given.names or [*(client.name for client in clients.USUAL), "mixed"]
+    for name in set(names) - {*clients.BY_NAME, "mixed"}:
+        parser.error(f"unknown client {name!r}")
+    total = suite.Report()
+    for name in names:
+        report = suite.run(name, given.release, given.part)
+        print(f"{name}: {report}", flush=True)
+        total.n_passed += report.n_passed
+        total.failures += report.failures
+        total.skips += report.skips
+    print(total.summary())
+    return 0 if total.is_success() else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,87 @@
+"""Starts a cluster, plays the cases for one client or for mixed clients, and reports the results."""
+import collections
+import contextlib
+import socket
+import textwrap
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, field
+
+import contract
+import matrix
+from clients import BY_NAME, USUAL, Client, Drivers
+from cluster import Cluster, Failed
+from levels import NEWEST_LEVEL, wait_level
+from logins import set_user
+from play import Play, Skipped, Stage
+from releases import LEVELS, on_release
+
+VALUE_BYTES_MAX = 65536
+CASES_AT_ONCE = 6  # On the real clock, where cases mostly wait. A manual clock serves one case at a time.
+FAILURES_MAX = 5  # A failure can take a whole timeout, so a run stops early.
+
+Cast = dict[str, Client]
+
+
+@dataclass
+class Report:
+    n_passed: int = 0
+    failures: list[str] = field(default_factory=list)
+    skips: list[str] = field(default_factory=list)  # The reasons.
+
+    def is_success(self) -> bool:
+        return self.n_passed > 0 and not self.failures
+
+    def summary(self) -> str:
+        return f"{self.n_passed} passed, {len(self.failures)} failed, {len(self.skips)} skipped"
+
+    def __str__(self) -> str:
+        lines = [f"skip {n}: {reason}" for reason, n in collections.Counter(self.skips).items()] + self.failures
+        if len(self.failures) >= FAILURES_MAX:
+            lines.append("the remaining cases were not run")
+        return "\n".join([self.summary(), *(textwrap.indent(line, "    ") for line in lines)])
+
+
+@contextlib.contextmanager
+def open_stage(release: str | None) -> Iterator[Stage]:
+    settings = dict(max_value_bytes=VALUE_BYTES_MAX, segment_bytes="8m")
+    cluster = on_release(release, Cluster(3, **settings)) if release else Cluster(1, manual_clock="yes", **settings)
+    level = LEVELS[release] if release else NEWEST_LEVEL
+    with cluster, contextlib.closing(Drivers()) as drivers, socket.socket() as deaf:
+        wait_level(cluster, level)
+        set_user(cluster, "guest", "on >guest +@all ~*:public")
+        deaf.bind(("127.0.0.1", 0))
+        variables = {"$nowhere": "%s:%d" % deaf.getsockname(), "$too_long": "x" * (VALUE_BYTES_MAX + 1)}
+        yield Stage(cluster.wait_leader(), cluster.addresses(), level, not release, variables, drivers)
+
+
+def mixed_casts(case: contract.Case, position: int, level: int) -> list[Cast]:
+    """Neighbors in USUAL play the actors. The gate tries two of the rotations, and a full run tries all."""
+    actors, able = case.actors(), [client for client in USUAL if not case.why_skipped(client.name, level)]
+    shifts = matrix.sample(range(position, position + len(able)), 2) if len(actors) > 1 else []
+    return [{actor: able[(shift + i) % len(able)] for i, actor in enumerate(actors)} for shift in shifts]
+
+
+def run(name: str, release: str | None = None, part: str = "") -> Report:
+    """`name` is that of a client, or "mixed"."""
+    def play(case: contract.Case, cast: Cast) -> bool:
+        if len(report.failures) >= FAILURES_MAX:
+            return False
+        try:
+            Play(stage, case, cast).run()
+            return True
+        except Skipped as reason:
+            report.skips.append(str(reason))
+        except Failed as error:
+            roles = ", ".join(f"{actor}: {client.name}" for actor, client in cast.items())
+            report.failures.append(f"FAIL {case.name} ({roles})\n" + textwrap.indent(str(error), "    "))
+        return False
+
+    report = Report()
+    # A driver dies with the thread that started it, so the pool's threads must outlive the cases.
+    with ThreadPoolExecutor(CASES_AT_ONCE if release else 1) as pool, open_stage(release) as stage:
+        plays = [(case, cast) for position, case in enumerate(contract.load()) if part in case.name
+                 for cast in (mixed_casts(case, position, stage.level) if name == "mixed"
+                              else [dict.fromkeys(case.actors(), BY_NAME[name])])]
+        report.n_passed = sum(pool.map(lambda each: play(*each), plays))
+    return report
