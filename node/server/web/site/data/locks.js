@@ -46,7 +46,8 @@ export async function lockDetails(route) {
   if (route.lock === undefined) return [note("Select a lock to see its holders and waiters.")];
   const lock = await read(0, "LOCK", "INFO", route.lock), title = html("h3", {}, label(route.lock, 1024));
   if (!lock) return [title, note("This lock is free.")];
-  const party = (p) => [link({ tab: "sessions", id: p.session }, sessionName(p.session, p.name)),
+  const party = (p) => [Number(p.session) === 0 ? label(p.name) : link({ tab: "sessions", id: p.session }, sessionName(p.session, p.name)),
+    p.owner !== undefined && faint(Number(p.session) === 0 ? " (owner)" : ` for the owner ${p.owner}`),
     p.mode === "shared" && faint(" shared"), p.permits > 0 && faint(` permits: ${p.permits}`), p.depth > 1 && faint(` entered ${p.depth} times`)];
   return [html("div", { class: "head" }, title, await buttons([lock.holders.length > 0 && breaking(route.lock, lock)])),
     factList([["holders", count(lock.holders.length)], ["waiters", count(lock.waiters.length)], lock.permits > 0 && ["permits", count(lock.permits)]]),
