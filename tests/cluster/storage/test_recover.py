@@ -80,6 +80,7 @@ def test_a_rehearsal_beside_production():
         node = c.nodes[0]
         session = node.call("SESSION", "OPEN", "TTL", 600000)
         node.call("LOCK", "ACQUIRE", "deploy", session)
+        node.call("LOCK", "REQUEST", "rollout", session, "OWNER", "run-1", "TTL", 600000)
         with node.wire() as waiter:
             waiter.send("BLPOP", "jobs", 0)
             wait_for(lambda: node.info("clients")["blocked_clients"] == "1", 10, "a waiter")
@@ -88,6 +89,7 @@ def test_a_rehearsal_beside_production():
         token = node.call("LOCK", "ACQUIRE", "other", session)
         (first,), said = recovered(c, "b.db")
         expect("after this copy" in said["missing"] and first.call("SESSION", "LIST") == [], "sessions end")
+        expect(first.call("LOCK", "LIST") == [], "an owner's lock has come back")
         expect(first.call("LOCK", "ACQUIRE", "deploy", first.call("SESSION", "OPEN")) > token, "fencing tokens went back")
         first.call("RPUSH", "jobs", "a")
         expect(first.call("LPOP", "jobs") == b"a" and node.call("INCR", "later") == 501, "both go on")
