@@ -205,7 +205,8 @@ static const struct ctl_verb list_verb = {
     .name = "list", .usage = "[PATTERN]", .args_max = 1, .run = lock_list, .options = OPTIONS(OPTION_NAMESPACE),
     .help = {
         .summary = "List the locks that are held",
-        .details = "PATTERN is a glob pattern for the names (default: all locks).",
+        .details = "PATTERN is a glob pattern for the names (default: all locks). A lock that belongs to an "
+                   "owner has session 0, and 'holdfast lock info' shows its owner.",
         .examples = "holdfast lock list 'deploy*'",
         .exits = "0\tThe locks were listed, even if none is held."}};
 

@@ -232,16 +232,14 @@ static enum ctl_exit confirm(const struct hold *h)
     return state == HOLD_GONE ? CTL_NO : CTL_OK;
 }
 
-/* A cluster below feature level 5 does not know LOCK REQUEST, and a user may be allowed only LOCK ACQUIRE. */
+/* A cluster below feature level 5 does not know LOCK REQUEST. */
 static enum ctl_exit try_to_acquire(const struct ctl *ctl, struct hold *h)
 {
     struct grant *g = h->ctx;
     struct resp_value *reply = NULL;
     int rc = ask_for_lock(ctl, h, &reply);
-    bool is_rejected =
-        rc == 0 ? leader_conn_reply_is(reply, "ERR") : rc == CLIENT_EDENIED && client_session(h->client) != 0;
     enum ctl_exit status = CTL_NO;
-    if (is_rejected && g->owner == NULL && !g->uses_acquire)
+    if (rc == 0 && leader_conn_reply_is(reply, "ERR") && g->owner == NULL && !g->uses_acquire)
         g->uses_acquire = true;
     else
         status = rc == 0 ? read_grant(ctl, h, reply) : hold_failed(ctl, rc);

@@ -23,8 +23,8 @@ struct hold_kind {
     enum hold_state (*ask)(struct client *client, const struct hold *h);
     /* Gives up the hold, and returns its state just before that. */
     enum hold_state (*release)(const struct hold *h);
-    /* NULL: the hold ends with the session. Otherwise it outlives the session, --ttl is its lease, and ask() extends the
-     * lease. Returns the end of the lease as in channel_now_ms(), on any thread. */
+    /* NULL: the hold ends with the session. Otherwise it outlives the session, --ttl is its lease, and ask() extends
+     * the lease. Returns the end of the lease as in channel_now_ms(), on any thread. */
     int64_t (*lease_end_ms)(const struct hold *h);
 };
 
