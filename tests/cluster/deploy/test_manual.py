@@ -5,7 +5,7 @@ The ports 7401 to 7403 are replaced by those of the cluster. The directory has `
 deploy/run, and HOLDFAST_NODES and the search paths are set. A page may end a node with kill -9.
 
     lua, python   a complete program, which must exit with status 0
-    js, go        the same, but run by test_ioredis and test_go: these blocks must not depend on blocks in other languages
+    js            the same, but run by test_ioredis: these blocks must not depend on blocks in other languages
     sh            commands for the page's shell; none may fail
     console       a transcript. Each `$ ` command must print the lines below it, and must exit with status 0 unless the
                   next command is `echo $?`. A command continues after a trailing \\, | or &&, and through a here-document
@@ -28,12 +28,11 @@ import contextlib
 import glob
 import os
 import re
-import shutil
 import signal
 import sys
 from collections.abc import Callable, Iterator
 
-from cluster import BUILD, TOP, Cluster, Failed, Unavailable, expect
+from cluster import BUILD, TOP, Cluster, Failed, expect
 from manual_blocks import Block, matches, parse, transcript
 from manual_shell import Shell
 from npm_packages import NODE_MODULES, need_npm_package
@@ -42,19 +41,18 @@ from python_programs import PACKAGE
 PAGES = ("README.md", "docs/start.md", "docs/concepts/*.md", "docs/guides/*.md")
 NOT_RUN = (
     "docs/guides/migrating.md",  # Its examples need a Redis server and an etcd cluster.
+    "docs/guides/other-languages.md",  # test_other_languages.py runs its examples.
     "docs/guides/queue-libraries.md",  # tests/libraries/run.py runs its examples.
 )
 FIRST_PORT = 7401
 BUILD_DIR = os.path.abspath(BUILD)
 PYTHON = os.environ.get("HOLDFAST_MANUAL_PYTHON", sys.executable)
-GOPATH = "/usr/share/gocode"
 PROGRAMS = {
     "lua": ("example.lua", "lua5.4 example.lua"),
     "python": ("example.py", "python3 example.py"),
     "js": ("example.js", "node example.js"),
-    "go": ("example.go", "go run *.go"),
 }
-TESTED_APART = ("js", "go")
+TESTED_APART = ("js",)
 
 
 def read_pages() -> dict[str, str]:
@@ -90,8 +88,7 @@ class Reader:
         inherited = {name: value for name, value in os.environ.items() if not name.startswith(("HOLDFAST_", "REDISCLI_"))}
         return dict(inherited, PATH="%s/bin:%s:%s" % (self.dir, BUILD_DIR, os.environ["PATH"]), TERM="dumb", NO_COLOR="1",
                     HOLDFAST_NODES=self.cluster.addresses(), LUA_PATH=BUILD_DIR + "/lua/?.lua;;", LUA_CPATH=BUILD_DIR + "/lua/?.so;;",
-                    PYTHONPATH=PACKAGE, NODE_PATH=NODE_MODULES,
-                    GO111MODULE="off", GOPATH=GOPATH, GOFLAGS="", GOCACHE=BUILD_DIR + "/manual/go-cache")
+                    PYTHONPATH=PACKAGE, NODE_PATH=NODE_MODULES)
 
     def save(self, name: str, text: str) -> None:
         path = os.path.join(self.dir, name)
@@ -177,19 +174,13 @@ def test_ioredis() -> str:
     return follow([block for block in all_blocks() if block.is_run() and block.language == "js"])
 
 
-def test_go() -> str:
-    if shutil.which("go") is None or not os.path.isdir(GOPATH + "/src/github.com/gomodule/redigo"):
-        raise Unavailable("golang-go or golang-github-gomodule-redigo-dev is not installed")
-    return follow([block for block in all_blocks() if block.is_run() and block.language == "go"])
-
-
 def test_saved_files_are_used() -> None:
     blocks = all_blocks()
     names = [block.directives["save"] for block in blocks if "save" in block.directives]
     expect(len(names) == len(set(names)), "two blocks are saved under one name: %s", names)
     for name in names:
-        stem, extension = os.path.splitext(name)
-        is_used = any(block.is_run() and (stem in block.code or extension == ".go" and block.language == "go") for block in blocks)
+        stem = os.path.splitext(name)[0]
+        is_used = any(block.is_run() and stem in block.code for block in blocks)
         expect(is_used, "no example uses %s", name)
 
 
