@@ -177,7 +177,7 @@ const char *client_node(const struct client *c)
 
 int client_node_count(const struct client *c)
 {
-    return c->leader_conn->nodes.n_listed;
+    return client_is_prepared(c) ? c->leader_conn->nodes.n_listed : 0;
 }
 
 /* Converts a place among the listed nodes to an index into all nodes. */
