@@ -2,6 +2,7 @@
 adopt(), canceled tasks, files that load on first use, and the import of Sloth Runner's SQLite file."""
 import contextlib
 import os
+import pathlib
 import re
 import select
 import shutil
@@ -391,6 +392,7 @@ LEAVES_NOTHING = """
 require("holdfast").as_state()
 assert(state.lock("top level"))
 task(function() state.with_lock("released", function() end) assert(not state.try_lock("top level")) end)
+task(function() assert(state.lock("owned", { owner = "run", ttl = 600 })) end)
 task(function() assert(state.lock("closed")) state.close() end)
 task(function() assert(state.lock("expired", { ttl = 0.05 })) repeat until not state.is_locked("expired") end)
 task(function() local lock = state.hold("elsewhere") all(1, function() return lock.release() end) end)
@@ -432,6 +434,71 @@ def test_an_outage_does_not_keep_the_output_of_the_host_open() -> None:
         c.nodes[0].pause()
         output, _ = host.communicate(timeout=30)  # The client's timeout is 60 s.
         expect(output == "", "%r", output)
+
+
+# ---- One deploy across tasks and agents ----
+
+# Each step logs its token, and ends when the test creates a file.
+STEP = """#!/bin/sh
+echo "${0##*/} $HOLDFAST_TOKEN" >>steps
+until [ -e "${0##*/}.$HOLDFAST_TOKEN" ]; do sleep 0.02; done
+exit "$(cat "${0##*/}.$HOLDFAST_TOKEN")"
+"""
+
+
+class Deploys:
+    """Runs the workflow of the guide."""
+
+    def __init__(self, c: Cluster) -> None:
+        self.c, self.dir, self.steps = c, pathlib.Path(c.dir), []
+        guide = pathlib.Path(TOP, "docs/guides/embedded-lua.md").read_text(encoding="utf-8")
+        self.dir.joinpath("deploy.sloth").write_text(re.findall(r"```lua\n([^`]*delegate_to[^`]*)```", guide)[0])
+        self.dir.joinpath("steps").touch()
+        for name in ("migrate-database", "install-release"):
+            self.dir.joinpath(name).write_text(STEP)
+            self.dir.joinpath(name).chmod(0o755)
+
+    def start(self) -> "subprocess.Popen[str]":
+        return start(self.c, "-sloth", "-e", f'dofile "{TOP}/tests/lua/sloth/workflow.lua"', "deploy.sloth",
+                     PATH=f"{self.dir}:{os.environ['PATH']}", TMPDIR=str(self.dir), PWD=str(self.dir))
+
+    def await_step(self, name: str) -> int:
+        """Checks that only this step starts next, and returns its token."""
+        def started() -> list[str]:
+            return self.dir.joinpath("steps").read_text().splitlines()[len(self.steps):]
+        wait_for(started, 20, name)
+        expect(len(started()) == 1 and started()[0].startswith(name), "%s after %s", started(), self.steps)
+        self.steps.append(started()[0])
+        return int(self.steps[-1].split()[1])
+
+    def end_step(self, status: int) -> None:
+        self.dir.joinpath("status").write_text(str(status))
+        self.dir.joinpath("status").rename(self.dir / self.steps[-1].replace(" ", "."))
+
+
+def test_the_deploy_of_the_guide_excludes_another_run() -> None:
+    with Cluster(1) as c:
+        deploys = Deploys(c)
+        runs, tokens = [deploys.start(), deploys.start()], []
+        wait_for(lambda: waiters(c, "deploy"), 20, "the second run to wait")
+        for name, status in (("migrate", 0), ("install", 3), ("migrate", 0), ("install", 0)):
+            tokens.append(deploys.await_step(name))
+            deploys.end_step(status)
+        expect(tokens[0] == tokens[1] < tokens[2] == tokens[3], "%s", tokens)
+        outputs = sorted(lua.finish(run) for run in runs)
+        expect(outputs[0] == "" and re.fullmatch(r"task failed: .* status 3 \(failed\)\n", outputs[1]), "%s", outputs)
+        expect(not holders(c, "deploy"), "the lock is still held")
+
+
+def test_the_deploy_of_the_guide_stops_without_its_lock() -> None:
+    with Cluster(1) as c:
+        deploys = Deploys(c)
+        run = deploys.start()
+        deploys.await_step("migrate")
+        c.nodes[0].call("LOCK", "BREAK", "deploy")
+        output = lua.finish(run)
+        expect(output.count("task failed") == 3 and output.count("(lost)") == 2, "%s", output)
+        expect("install" not in deploys.dir.joinpath("steps").read_text(), "the agent has run its step")
 
 
 # ---- Loading ----
