@@ -3,7 +3,7 @@ import subprocess
 from typing import Any
 
 import lua_programs as lua
-from cluster import Cluster
+from cluster import Cluster, wait_for
 from job_shell import pairs
 from lua_runtimes import GOPHER, Runtime
 
@@ -33,6 +33,11 @@ def holders(c: Cluster, name: str) -> Any:
 
 def waiters(c: Cluster, name: str) -> Any:
     return pairs(c.nodes[0].call("LOCK", "INFO", name) or []).get(b"waiters", [])
+
+
+def await_lock(c: Cluster, name: str, n_holders: int, n_waiters: int = 0) -> None:
+    wait_for(lambda: (len(holders(c, name)), len(waiters(c, name))) == (n_holders, n_waiters), 20,
+             "%d holders and %d waiters of %s" % (n_holders, n_waiters, name))
 
 
 def hold(c: Cluster, name: str) -> Any:

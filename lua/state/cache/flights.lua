@@ -1,13 +1,15 @@
 --- state/cache/flights.lua - lets the coroutines of one client take turns with a key of `once` or `cached`.
 --
 -- Otherwise each coroutine would acquire and release the lock in turn, only to read the result. One coroutine at a time
--- therefore asks the cluster for the lock of a key. That attempt is a flight, and the other coroutines poll in memory
+-- therefore asks the cluster for the lock of a key. That attempt is a flight, and the other coroutines line up in memory
 -- for its end. The lock still provides the mutual exclusion, so ignoring a flight is always safe.
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local errors = require "state.runtime.errors"
+local lines = require "state.session.lines"
 local loop = require "state.session.loop"
 local owners = require "state.session.owners"
+local shutdown = require "state.loops.shutdown"
 local threads = require "state.runtime.threads"
 
 local max, min = math.max, math.min
@@ -44,21 +46,27 @@ function flights.ahead(conn, full)
   return not (owner and owner.held[full]) and flight or nil
 end
 
+--- The callers return in the order in which they came.
 ---@param conn table
 ---@param flight holdfast.Flight
 ---@param started_ms number when the caller began to wait
 ---@param deadline_ms number
----@return boolean has_ended false at the deadline
+---@return boolean has_ended false at the deadline, or on failure
+---@return string? message
+---@return holdfast.Code? code
 function flights.await(conn, flight, started_ms, deadline_ms)
-  while is_active(flight) do
-    local now = core.now_ms()
-    if now >= deadline_ms then
-      return false
+  return lines.wait(conn, "flight " .. flight.full, 1, deadline_ms, function()
+    while is_active(flight) and core.now_ms() < deadline_ms do
+      if shutdown.is_due() then
+        return false, shutdown.interrupt()
+      end
+      local now = core.now_ms()
+      local ms = min(max((now - started_ms) / 4, POLL_MS_MIN), POLL_MS_MAX)
+      loop.sleep(conn, min(ms * (1 + core.random()) / 2, deadline_ms - now))
+      lines.keep_place()
     end
-    local ms = min(max((now - started_ms) / 4, POLL_MS_MIN), POLL_MS_MAX)
-    loop.sleep(conn, min(ms * (1 + core.random()) / 2, deadline_ms - now))
-  end
-  return true
+    return not is_active(flight)
+  end)
 end
 
 ---@param flight holdfast.Flight

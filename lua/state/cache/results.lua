@@ -335,9 +335,12 @@ end
 local function follow(conn, job, flight, deadline)
   if job.wait_ms == 0 then
     return nil, format("lock '%s' is not free", job.full:sub(#conn.prefix + 1)), "refused"
-  elseif not flights.await(conn, flight, job.started_ms, deadline) then
-    return nil, acquisition.describe_timeout(conn, job.full), "timeout"
+  end
+  local has_ended, why, cause = flights.await(conn, flight, job.started_ms, deadline)
+  if not has_ended then
+    return nil, why or acquisition.describe_timeout(conn, job.full), cause or "timeout"
   elseif flight.function_failed and not job.failure_key then
+    job.needs_turn = true -- Each waiter may have to run the function now, so each takes its place in the lock's queue.
     return nil, nil
   end
   local entry, message, code = records.load(conn, job.full, job.failure_key)
@@ -356,7 +359,7 @@ end
 local function await_outcome(conn, job)
   local deadline, wait_ms = core.now_ms() + job.wait_ms, job.wait_ms
   while true do
-    local flight = flights.ahead(conn, job.full)
+    local flight = not job.needs_turn and flights.ahead(conn, job.full)
     local results, detail, code
     if flight then
       results, detail, code = follow(conn, job, flight, deadline)

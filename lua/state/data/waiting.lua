@@ -9,6 +9,7 @@ local integers = require "state.runtime.integers"
 local lines = require "state.session.lines"
 local link = require "state.session.link"
 local loop = require "state.session.loop"
+local shutdown = require "state.loops.shutdown"
 
 local type = type
 local format = string.format
@@ -107,18 +108,25 @@ local function bind_waiting(state, conn)
 
   --- Pauses the caller. With an event loop, other coroutines run meanwhile.
   ---
-  --- Returns nothing. The call sends no request.
+  --- Returns nothing, or `nil, message, "stopped"` in a [timer of an nginx worker that is exiting](../guides/nginx.md#reloads).
+  --- The call sends no request.
   ---
   --- ```lua
   --- state.sleep(0.01)
   --- ```
   ---@param seconds number from 0 to 86,400
+  ---@return nil
+  ---@return string? message
+  ---@return holdfast.Code? code
   function s.sleep(seconds)
     local ms, why = wait_milliseconds(seconds)
     if not ms then
       bad_argument(1, "sleep", why)
     end
-    loop.sleep(conn, ms)
+    loop.sleep(conn, ms, shutdown.is_due)
+    if shutdown.is_due() then
+      return nil, shutdown.interrupt()
+    end
   end
 end
 

@@ -1,17 +1,20 @@
 --- state/jobs/stopping.lua - decides when a worker drains, and when the time for its running job is over.
 --
--- A worker begins to drain at SIGTERM, at `state.stop_workers`, or when its `stop_when` function returns true. A handler may
--- hang, so the C module enforces the deadline from a thread of its own: see lua/native/drain.h. The bridge transport has no
--- such guard, so it receives no signals, and its deadline takes effect only when the handler calls this library.
+-- A worker begins to drain at SIGTERM, at `state.stop_workers`, when its `stop_when` function returns true, or when its
+-- host exits (shutdown.lua). A handler may hang, so the C module enforces the deadline from a thread of its own: see
+-- lua/native/drain.h. The bridge transport has no such guard, so it receives no signals, and its deadline takes effect
+-- only when the handler calls this library.
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local compat = require "state.runtime.compat"
+local shutdown = require "state.loops.shutdown"
 
 local INFINITY = compat.INFINITY
 
 ---@class holdfast.Stop
 ---@field drain_ms number how long a running job may continue
 ---@field when? fun(): any the option `stop_when`
+---@field is_exiting? fun(): boolean see `shutdown.signal`
 ---@field guard? table
 ---@field deadline_ms? number set once the worker drains
 
@@ -23,7 +26,7 @@ local stopping = {}
 ---@return holdfast.Stop? stop
 ---@return string? message
 function stopping.open(conn, drain_ms, options)
-  local stop = { drain_ms = drain_ms or INFINITY, when = options.stop_when }
+  local stop = { drain_ms = drain_ms or INFINITY, when = options.stop_when, is_exiting = shutdown.signal() }
   if drain_ms and core.drain_guard then
     local guard, message = core.drain_guard(conn.options, drain_ms, options.signals ~= false)
     if not guard then
@@ -56,7 +59,8 @@ end
 function stopping.has_begun(stop)
   if not stop then
     return false
-  elseif not stop.deadline_ms and (stop.guard and stop.guard:has_begun() or stop.when and stop.when()) then
+  elseif not stop.deadline_ms and (stop.guard and stop.guard:has_begun() or stop.when and stop.when()
+    or stop.is_exiting and stop.is_exiting()) then
     stopping.begin(stop)
   end
   return stop.deadline_ms ~= nil

@@ -16,6 +16,7 @@ local mismatches = require "state.jobs.mismatches"
 local outages = require "state.jobs.outages"
 local owners = require "state.session.owners"
 local reasons = require "state.runtime.reasons"
+local shutdown = require "state.loops.shutdown"
 local stopping = require "state.jobs.stopping"
 local threads = require "state.runtime.threads"
 
@@ -45,7 +46,7 @@ local CLOSED = "the client was closed"
 ---@field released integer jobs that your function released, or that returned because the cluster had failed
 ---@field lost integer attempts that were canceled, timed out or lost their session, or whose outcome is unknown
 ---@field mismatched? holdfast.Mismatch[] with `until_empty`: the `queue`, `id` and `message` of each job that was left to other code, if there is one
----@field stopped? boolean `true` if the worker has returned because of SIGTERM, `stop_when` or `state.stop_workers`
+---@field stopped? boolean `true` if the worker has returned because of SIGTERM, `stop_when`, `state.stop_workers` or a reload of nginx
 
 ---@class holdfast.Source
 ---@field queue holdfast.QueueState
@@ -462,7 +463,11 @@ end
 ---@return string? message
 ---@return holdfast.Code? code
 function workers.serve(sources, options, default_drain_ms)
-  local conn = sources[1].queue.conn
+  local conn, is_exiting = sources[1].queue.conn, shutdown.signal()
+  if is_exiting and is_exiting() then -- The worker returns at once, so a caller that starts it again would spin.
+    loop.sleep(conn, WAIT_MS_MAX, shutdown.is_due)
+    shutdown.interrupt()
+  end
   local drain_ms = options.drain and check.wait_milliseconds(options.drain) or not attempts.current(conn) and default_drain_ms
   local stop, why = stopping.open(conn, drain_ms or nil, options)
   if not stop then
@@ -470,7 +475,7 @@ function workers.serve(sources, options, default_drain_ms)
   end
   local worker = worker_new(sources, options, stop)
   local counts, message, code = errors.protect(function()
-    return run(worker)
+    return shutdown.finishing(run, worker)
   end, function()
     errors.finally(function()
       abandon(worker)

@@ -192,7 +192,7 @@ local function add_observing(object, conn, full)
     local reply, message, code = job_link.wait(conn, check.wait("wait", timeout, 1), { "WORKFLOW", "WAIT", full },
       "workflow '" .. full:sub(#conn.prefix + 1) .. "'")
     if not reply then
-      return nil, message, code
+      return nil, message, code == "stopped" and "unavailable" or code -- The run has not stopped.
     end
     return describe(conn, job_link.fields(reply))
   end

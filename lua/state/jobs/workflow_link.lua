@@ -167,8 +167,8 @@ function workflow_link.reach(hold, verb, words, last)
     local ok, reply, code = workflow_link.persist(hold, function()
       return job_link.translate(owners.send(hold.owner, "wait", wait_ms, all))
     end)
-    if not ok then
-      workflow_link.exit(hold, reply, code --[[@as holdfast.Code]])
+    if not ok then -- To the caller, `stopped` would mean that the run needs a person.
+      workflow_link.exit(hold, reply, code == "stopped" and "unavailable" or code --[[@as holdfast.Code]])
     elseif reply == "SUSPENDED" then
       leave_suspended(hold)
     elseif reply then

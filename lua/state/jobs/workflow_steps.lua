@@ -13,6 +13,7 @@ local job_options = require "state.session.job_options"
 local outages = require "state.jobs.outages"
 local raising = require "state.runtime.raising"
 local reasons = require "state.runtime.reasons"
+local shutdown = require "state.loops.shutdown"
 local transaction = require "state.data.transaction"
 local workflow_link = require "state.jobs.workflow_link"
 local workflow_options = require "state.jobs.workflow_options"
@@ -319,7 +320,9 @@ local function run_attempt(hold, fields, fn)
   ---@type holdfast.StepAttempt
   local attempt = { hold = hold, fields = fields, position = integers.text(fields.position),
     checkpoint = { fields.checkpoint, fields["checkpoint-type"] }, n_unserved = hold.conn.n_unserved }
-  local outcome = errors.try(fn, step_new(attempt))
+  local outcome = shutdown.finishing(function(step)
+    return errors.try(fn, step)
+  end, step_new(attempt))
   workflow_link.check_held(hold)
   local reason = reasons.of(outcome) or attempt.failure
   if not attempt.ended and reason then

@@ -7,6 +7,7 @@ local core = require "state.transport"
 local ngx = require "ngx"
 local requests = require "state.loops.nginx_requests"
 local semaphore = require "ngx.semaphore"
+local shutdown = require "state.loops.shutdown"
 local threads = require "state.runtime.threads"
 local waiters = require "state.loops.waiters"
 
@@ -15,6 +16,7 @@ local format, max, min = string.format, math.max, math.min
 local RESTART_MS = 1000 -- A timer that has not started the listener by then has been dropped, or has failed.
 local LISTEN_SECONDS_MIN = 0.25 -- Saves the calls of a quiet worker from starting a listener each.
 local POLL_SECONDS = 0.01
+local SLEEP_SECONDS_MAX = 0.25 -- nginx does not wake a sleeper when its worker begins to exit.
 local RECEIVE_MS = 2147483647 -- nginx logs each timeout as an error.
 
 local all = waiters.new()
@@ -80,7 +82,7 @@ local loop = { can_yield = requests.can_yield, recycle = waiters.recycle, never_
 
 ---@param seconds number
 function loop.sleep(seconds)
-  ngx.sleep(max(seconds, 0.001))
+  ngx.sleep(min(max(seconds, 0.001), SLEEP_SECONDS_MAX))
 end
 
 ---@return holdfast.Waiter|false waiter
@@ -102,5 +104,16 @@ function loop.wait(waiter, seconds)
 end
 
 threads.use_host(requests.host(all, expect), core.nginx_is_yieldable)
+
+shutdown.use_host({
+  is_exiting = ngx.worker.exiting,
+  is_background = function()
+    return requests.can_yield() and ngx.get_phase() == "timer" and threads.can_yield()
+  end,
+  end_task = function()
+    ngx.log(ngx.WARN, "holdfast: ending a timer that keeps waiting although its worker is exiting")
+    ngx.exit(ngx.ERROR)
+  end,
+})
 
 return loop

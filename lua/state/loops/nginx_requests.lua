@@ -8,6 +8,7 @@
 -- for long. Those functions are therefore wrapped, so that the calls in progress end at once.
 local _ENV = require "state.runtime.standard"()
 local cleanup = require "state.loops.nginx_cleanup"
+local cleanups = require "state.loops.cleanups"
 local core = require "state.transport"
 local get_request = require("resty.core.base").get_request
 local ffi = require "ffi"
@@ -51,7 +52,7 @@ end
 ---@param request holdfast.NginxRequest
 ---@param task holdfast.NginxTask?
 local function abandon_calls(request, task)
-  if not task or not cleanup.has_calls(task) then
+  if not task or not cleanups.has_calls(task) then
     return
   elseif task == request.tasks[1] then
     request.tasks[1] = add_task(request)

@@ -146,7 +146,7 @@ local function run(conn, words)
   elseif why == "protocol" and find(reply .. " ", "^%u+ ") then -- An error reply starts with its code in capitals.
     return nil, route.is_guess and route.kind == "write" and reply .. GUESS_HINT or reply, "command_error"
   end
-  return nil, reply, why
+  return nil, reply, why == "stopped" and route.kind == "write" and "unknown" or why
 end
 
 ---@param state table

@@ -7,6 +7,7 @@ local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local errors = require "state.runtime.errors"
 local loop = require "state.session.loop"
+local shutdown = require "state.loops.shutdown"
 local threads = require "state.runtime.threads"
 
 local min = math.min
@@ -86,7 +87,7 @@ end
 ---@param deadline number
 local function park(place, deadline)
   local event_loop = place.event_loop
-  while not place.is_admitted and core.now_ms() < deadline do
+  while not place.is_admitted and core.now_ms() < deadline and not shutdown.is_due() do
     local ms, distance = min(deadline - core.now_ms(), WAKE_MS), place.number - place.line.first
     if not place.waiter and (distance < NEAR_PLACES or not event_loop.has_descriptor_per_waiter) then
       place.waiter = event_loop.take(true) or nil

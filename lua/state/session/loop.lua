@@ -4,6 +4,7 @@ local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local custom = require "state.loops.custom"
 local errors = require "state.runtime.errors"
+local shutdown = require "state.loops.shutdown"
 local threads = require "state.runtime.threads"
 
 local WAKE_SECONDS = 0.25 -- A waiting call wakes this often to run `conn.on_wake`.
@@ -120,6 +121,10 @@ end
 ---@return holdfast.Code? code
 local function start_and_await(conn, event_loop, handle, should_end, method, ...)
   local is_long = IS_LONG[method] == true and (should_end ~= nil or (...) > 0)
+  if is_long and shutdown.is_due() then
+    return false, shutdown.interrupt()
+  end
+  should_end = should_end or is_long and shutdown.signal() and shutdown.is_due or nil
   local waiter, message, code = event_loop.take(is_long and method ~= "watch_lock") -- A watch needs no descriptor.
   if not waiter then
     return false, message, code
@@ -131,6 +136,9 @@ local function start_and_await(conn, event_loop, handle, should_end, method, ...
   elseif event_loop.never_raises and not is_long then
     await(conn, event_loop, waiter)
   elseif not await_or_abandon(conn, event_loop, waiter, is_long, should_end) then
+    if should_end == shutdown.is_due then
+      return false, shutdown.interrupt()
+    end
     return false, "the wait was abandoned", "stopped"
   end
   return recycle(event_loop, waiter, waiter.request:finish())
@@ -175,7 +183,8 @@ end
 
 ---@param conn table
 ---@param ms number
-function loop.sleep(conn, ms)
+---@param should_end? fun(): boolean ends the sleep early, but only in an event loop
+function loop.sleep(conn, ms, should_end)
   if not loop.yields(conn) then
     core.sleep(math.ceil(ms))
     errors.raise_pending_interrupt()
@@ -186,7 +195,7 @@ function loop.sleep(conn, ms)
   repeat
     sleep(left / 1000)
     left = deadline - core.now_ms()
-  until left <= 0
+  until left <= 0 or should_end and should_end()
 end
 
 --- Sleeps for a random part of `ms`, so that clients that failed together do not retry together.

@@ -22,7 +22,7 @@ local NAMESPACE_BYTES_MAX = floor(check.KEY_BYTES_MAX / 2)
 ---@field timeout? number seconds for one request, including retries but not a requested wait (default: `HOLDFAST_TIMEOUT`, or 5)
 ---@field session_ttl? number seconds without a renewal until the session expires, from 0.1 to 86,400 (default: `HOLDFAST_SESSION_TTL`, or 10)
 ---@field name? string the name that others see for a lock's holder, up to 255 bytes (default: `HOLDFAST_NAME`, or host name and process ID)
----@field event_loop? "cqueues"|"luv"|"nginx"|false|fun(fd: integer?, seconds: number) makes calls in coroutines yield; see [Event loops](../guides/event-loops.md) (default: `"nginx"` inside nginx, otherwise none)
+---@field event_loop? "cqueues"|"luv"|"nginx"|"haproxy"|false|fun(fd: integer?, seconds: number) makes calls in coroutines yield; see [Event loops](../guides/event-loops.md) (default: `"nginx"` inside nginx, otherwise none)
 ---@field database? integer the database, from 0 to 15 (default: `HOLDFAST_DATABASE`, or 0)
 ---@field user? string the user name (default: `HOLDFAST_USER`)
 ---@field password? string the password (default: `HOLDFAST_PASSWORD`, or the content of `HOLDFAST_PASSWORD_FILE`)
@@ -47,7 +47,7 @@ local TYPES = {
 }
 local SECONDS_MIN = { timeout = 0.001, session_ttl = 0.1 }
 local BYTES_MAX = { namespace = NAMESPACE_BYTES_MAX, name = NAME_BYTES_MAX }
-local EVENT_LOOPS = { cqueues = true, luv = true, nginx = true }
+local EVENT_LOOPS = { cqueues = true, luv = true, nginx = true, haproxy = true }
 local CHANGES_ANY_TIME = { raise = true, timeout = true }
 
 local SWITCHES = { ["true"] = true, yes = true, on = true, ["1"] = true, ["false"] = false, no = false, off = false, ["0"] = false }
@@ -59,6 +59,12 @@ local options = {}
 local function is_inside_nginx()
   local ngx = package and package.loaded.ngx
   return type(ngx) == "table" and type(ngx.config) == "table" and ngx.config.subsystem == "http"
+end
+
+---@return boolean
+local function is_inside_haproxy()
+  local haproxy = rawget(_G, "core")
+  return type(haproxy) == "table" and type(rawget(haproxy, "register_fetches")) == "function"
 end
 
 ---@param setting any the option event_loop
@@ -75,11 +81,13 @@ end
 ---@return string? fault
 local function event_loop_fault(value)
   if value ~= false and type(value) ~= "function" and not EVENT_LOOPS[value] then
-    return check.invalid("'cqueues', 'luv', 'nginx' or a function", value)
+    return check.invalid("'cqueues', 'luv', 'nginx', 'haproxy' or a function", value)
   elseif value and not core.request then
     return "an event loop needs the C module state.core, which this program has not loaded"
   elseif value == "nginx" and not is_inside_nginx() then
     return "this program is not the HTTP server of nginx"
+  elseif value == "haproxy" and not is_inside_haproxy() then
+    return "this program is not HAProxy"
   end
 end
 
@@ -187,6 +195,9 @@ local function apply(conn, settings)
   conn.raises, conn.event_loop = settings.raise, event_loop_of(settings.event_loop)
   if conn.event_loop then
     owners.follow_coroutines(conn)
+  end
+  if is_inside_haproxy() then
+    require("state.loops.haproxy_tasks").add_client(conn)
   end
 end
 

@@ -175,7 +175,9 @@ function owners.send(owner, method, ...)
   elseif not conn.event_loop then
     return owners.count_unserved(conn, handle[method](handle, ...))
   end
-  return owners.count_unserved(conn, loop.send(conn, handle, method, ...))
+  local ok, reply, code = owners.count_unserved(conn, loop.send(conn, handle, method, ...))
+  owner.was_aborted = owner.was_aborted or code == "stopped" -- As in `wait_unless`.
+  return ok, reply, code
 end
 
 --- For a call that waits, after a request has failed as `unavailable`: waits until a node replies to anything.
@@ -190,7 +192,7 @@ function owners.await_node(owner, deadline)
     local ms = math.min(math.max(deadline - began, 1), AWAIT_MS_MAX)
     local _, _, code = owners.send(owner, "wait_read", ms, "PING")
     if code ~= "unavailable" then
-      return true
+      return code ~= "stopped"
     elseif core.now_ms() - began < ms then
       return false
     end

@@ -8,6 +8,7 @@ local errors = require "state.runtime.errors"
 local integers = require "state.runtime.integers"
 local link = require "state.session.link"
 local loop = require "state.session.loop"
+local shutdown = require "state.loops.shutdown"
 local reasons = require "state.runtime.reasons"
 local threads = require "state.runtime.threads"
 
@@ -100,7 +101,10 @@ local function take_within(conn, words, wait_ms, interval_ms)
     if not slack_ms or slack_ms < 0 then
       return ok, reply, code
     end
-    loop.sleep(conn, reply[3] + min(spread_ms, slack_ms) * core.random())
+    loop.sleep(conn, reply[3] + min(spread_ms, slack_ms) * core.random(), shutdown.is_due)
+    if shutdown.is_due() then
+      return false, shutdown.interrupt()
+    end
     spread_ms = min(spread_ms * 2 + 1, SPREAD_MS_MAX)
   end
 end

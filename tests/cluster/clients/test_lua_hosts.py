@@ -5,7 +5,9 @@ import os
 import re
 import shutil
 import signal
+import socket
 import subprocess
+import urllib.parse
 import urllib.request
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -13,7 +15,7 @@ from pathlib import Path
 
 from certs import TlsCluster, run
 from cluster import BUILD, PATIENCE, Cluster, Unavailable, die_with_parent, expect, free_ports, wait_for
-from lua_hosts import holders
+from lua_hosts import await_lock, hold, holders
 from lua_runtimes import Runtime
 from shared_node import SharedNode
 from symbols import check_exports
@@ -111,6 +113,23 @@ def test_neovim_runs_while_a_coroutine_waits(node: SharedNode) -> None:
         check_exit(process, 0, "got v2")
 
 
+def test_neovim_quits_while_its_coroutines_wait(node: SharedNode) -> None:
+    program = COUNTER + """
+        state.configure({ event_loop = "luv", session_ttl = 600 })
+        coroutine.wrap(function() state.with_lock("l", function() state.watch("k", print) end) end)()
+        coroutine.wrap(function() state.lock("l", 600) end)()
+        coroutine.wrap(function() state.queue("q").work(print) end)()
+        coroutine.wrap(function()
+          assert(state.wait("quit", "now", 600))
+          vim.schedule(function() vim.cmd("quit") end)
+        end)()"""
+    with neovim(node, program) as process:
+        await_lock(node, "l", 1, 1)
+        node.call("SET", "quit", "now")
+        check_exit(process, 0, "")
+        await_lock(node, "l", 0)
+
+
 def test_neovim_closes_the_lua_states_of_its_threads(node: SharedNode) -> None:
     """Only the threads load the module. It must stay loaded, because a name lookup can outlive their Lua states."""
     program = """
@@ -143,7 +162,7 @@ defaults
 frontend web
     bind 127.0.0.1:{port} thread 1
     bind 127.0.0.1:{second_port} thread 2
-    http-request use-service lua.run
+    {rules}
 """
 
 HAPROXY_SERVICE = """
@@ -177,15 +196,16 @@ end)
 class Haproxy:
     """Each of its two threads has a port. It drops root, because its ban on new threads does not apply to root."""
 
-    def __init__(self, c: Cluster, directive: str, *settings: str, **variables: str) -> None:
+    def __init__(self, c: Cluster, directive: str, *settings: str, source: str = COUNTER + HAPROXY_SERVICE,
+                 rules: str = "http-request use-service lua.run", **variables: str) -> None:
         self.ports = free_ports(2)
         self.log = Path(c.dir, "haproxy.log")
         script, config = Path(c.dir, "script.lua"), Path(c.dir, "haproxy.cfg")
-        script.write_text(COUNTER + HAPROXY_SERVICE)
+        script.write_text(source)
         if os.geteuid() == 0:
             settings += ("uid %d" % NOBODY, "gid %d" % NOBODY)
         config.write_text(HAPROXY_CONFIG.format(settings="\n    ".join(settings), directive=directive, script=script,
-                                                port=self.ports[0], second_port=self.ports[1]))
+                                                rules=rules, port=self.ports[0], second_port=self.ports[1]))
         shutil.copytree(BUILD + "/lua", c.dir + "/lua")  # The build may be where only its owner can read it.
         run("chmod", "-R", "a+rX", c.dir)
         program = find_program("haproxy")
@@ -198,7 +218,9 @@ class Haproxy:
     def __enter__(self) -> "Haproxy":
         return self
 
-    def __exit__(self, *_: object) -> None:
+    def __exit__(self, failure: object, *_: object) -> None:
+        if failure:
+            print("    --- last lines of HAProxy\n" + self.log.read_text()[-2000:])
         self.process.kill()
         self.process.wait()
 
@@ -247,3 +269,144 @@ def test_haproxy_that_forbids_threads_gets_an_error(node: SharedNode) -> None:
         said = proxy.get("/set")
         expect("cannot start a thread" in said, "the reply is %r", said)
         expect(node.call("GET", "n") is None, "the write was executed")
+
+
+# Each kind of function runs the Lua code in the query argument of its name.
+HAPROXY_RUNNER = """
+state = require "holdfast"
+state.configure({ timeout = 60, session_ttl = 600, event_loop = %s })
+local function run(name, txn)
+  local code = (txn.qs or txn.sf:query()):match(name .. "=([^&]*)") or ""
+  return assert(load("local txn = ... " .. txn.sc:url_dec(code)))(txn)
+end
+core.register_action("first", { "http-req" }, function(txn) run("first", txn) end)
+core.register_action("second", { "http-req" }, function(txn) run("second", txn) end)
+core.register_fetches("fetch", function(txn) return tostring((select(2, pcall(run, "fetch", txn)))) end)
+core.register_service("run", "http", function(applet)
+  local body = tostring((select(2, pcall(run, "service", applet))))
+  applet:set_status(200)
+  applet:add_header("content-length", #body)
+  applet:start_response()
+  applet:send(body)
+end)
+"""
+HAPROXY_RULES = """http-request lua.first
+    http-request set-var(txn.fetched) lua.fetch
+    http-request lua.second
+    http-request use-service lua.run"""
+NAMED_LOOP, OWN_LOOP = '"haproxy"', "function() core.msleep(1) end"
+
+
+def start_runner(c: Cluster, directive: str, event_loop: str, *settings: str) -> Haproxy:
+    proxy = Haproxy(c, directive, "insecure-fork-wanted", *settings, source=HAPROXY_RUNNER % event_loop,
+                    rules=HAPROXY_RULES)
+    proxy.get(path_of(service="return 1"))
+    return proxy
+
+
+def path_of(**code: str) -> str:
+    return "/?" + urllib.parse.urlencode(code, quote_via=urllib.parse.quote)
+
+
+def send(proxy: Haproxy, **code: str) -> socket.socket:
+    """Starts an upload that never ends."""
+    client = socket.create_connection(("127.0.0.1", proxy.ports[0]), WAIT_S)
+    client.sendall(b"POST %s HTTP/1.1\r\nHost: test\r\nContent-Length: 9\r\n\r\n" % path_of(**code).encode())
+    return client
+
+
+def check_client_leaves(c: Cluster, proxy: Haproxy) -> None:
+    with send(proxy, service='state.with_lock("l", function() txn:receive() txn:send(("x"):rep(1e7)) end)'):
+        await_lock(c, "l", 1)
+    await_lock(c, "l", 0)
+
+
+def check_locks_end(c: Cluster, proxy: Haproxy) -> None:
+    """No later call of the client helps to release a lock."""
+    check_client_leaves(c, proxy)
+    spin = 'state.with_lock("l", function() state.increment("n") while true do end end)'
+    for n, code in enumerate((
+        {"service": spin},
+        {"first": spin},
+        {"service": "core.register_task(function() %s end)" % spin},
+        {"first": 'state.with_lock("l", function() state.increment("n") txn:done() end)'},
+    ), 1):
+        with send(proxy, **code):
+            wait_for(lambda: c.nodes[0].call("GET", "n") == b"%d" % n, 20, "the function of %s" % code)
+            await_lock(c, "l", 0)
+
+
+SHORT_TIMEOUTS = ["tune.lua.%s-timeout 300ms" % kind for kind in ("session", "service", "task")]
+
+
+def test_haproxy_ends_the_locks_of_abandoned_requests(node: SharedNode) -> None:
+    with start_runner(node, "lua-load", NAMED_LOOP, *SHORT_TIMEOUTS) as proxy:
+        check_locks_end(node, proxy)
+        for kind in ("first", "service"):
+            proxy.get(path_of(**{kind: 'assert(state.lock("l")) state.set("%s", 1)' % kind}))
+            expect(node.call("GET", kind), "the lock was not acquired")
+            await_lock(node, "l", 0)
+
+
+def test_haproxy_ends_locks_with_a_wait_function(node: SharedNode) -> None:
+    with start_runner(node, "lua-load-per-thread", OWN_LOOP, *SHORT_TIMEOUTS) as proxy:
+        check_locks_end(node, proxy)
+
+
+def test_haproxy_ends_locks_without_an_event_loop(node: SharedNode) -> None:
+    with start_runner(node, "lua-load-per-thread", "nil") as proxy:
+        check_client_leaves(node, proxy)
+
+
+def test_haproxy_warns_if_it_cannot_end_locks(node: SharedNode) -> None:
+    with start_runner(node, "lua-load", "nil") as proxy:
+        expect(proxy.get(path_of(service='return (state.with_lock("l", state.array))')), "the call")
+        expect(proxy.log.read_text().count("set the option event_loop") == 1, "the log: %s", proxy.log.read_text())
+
+
+def test_haproxy_takes_an_abandoned_request_out_of_the_queue(node: SharedNode) -> None:
+    hold(node, "l")
+    with start_runner(node, "lua-load", NAMED_LOOP) as proxy:
+        with send(proxy, first='state.lock("l", 600)'):
+            await_lock(node, "l", 1, 1)
+        await_lock(node, "l", 1, 0)
+
+
+def test_haproxy_keeps_a_lock_through_the_actions_of_its_request(node: SharedNode) -> None:
+    with start_runner(node, "lua-load", NAMED_LOOP) as proxy:
+        said = proxy.get(path_of(
+            first='assert(state.lock("l"))',
+            second='core.msleep(200) txn:set_var("txn.said", tostring(state.get("k") or state.unlock("l")))',
+            service='return txn:get_var("txn.said")'))
+        expect(said == "true", "the result of unlock is %s", said)
+
+
+def test_haproxy_rejects_a_call_in_a_fetch(node: SharedNode) -> None:
+    with start_runner(node, "lua-load", NAMED_LOOP) as proxy:
+        for call in ('state.set("k", 1)', 'state.lock("l")'):
+            said = proxy.get(path_of(fetch=call, second='assert(state.increment("n"))',
+                                     service='return txn:get_var("txn.fetched")'))
+            expect("make the call in an action" in said, "the fetch has returned %r", said)
+        expect(node.call("MGET", "k", "n") == [None, b"2"] and not holders(node, "l"), "only the actions have written")
+
+
+def test_haproxy_requests_exclude_each_other(node: SharedNode) -> None:
+    """HAProxy switches coroutines inside the client too."""
+    count = """return assert(state.with_lock("l", function()
+      local n = (state.get("n") or 0) + 1
+      return assert(state.set("n", n)) and n
+    end, { wait = 60, reentrant = true }))"""
+    with start_runner(node, "lua-load", NAMED_LOOP, "tune.lua.forced-yield 97") as proxy, ThreadPoolExecutor(8) as pool:
+        counts = list(pool.map(lambda i: proxy.get(path_of(service=count), i % 2), range(60)))
+        expect(set(counts) == {str(n + 1) for n in range(60)}, "the replies are %s", counts)
+
+
+def test_haproxy_stops_while_its_tasks_wait(node: SharedNode) -> None:
+    tasks = ('assert(state.lock("l")) state.watch("k", print)', 'state.lock("l", 600)', 'state.queue("q").work(print)')
+    with start_runner(node, "lua-load", NAMED_LOOP) as proxy:
+        for n, task in enumerate(tasks):
+            proxy.get(path_of(service="core.register_task(function() %s end)" % task))
+            await_lock(node, "l", 1, min(n, 1))
+        proxy.process.send_signal(signal.SIGUSR1)
+        expect(proxy.process.wait(WAIT_S) == 0, "a soft stop: %s", proxy.log.read_text())
+        await_lock(node, "l", 0)

@@ -10,7 +10,7 @@ import urllib.request
 
 import nginx
 from cluster import IMPATIENT, PATIENCE, TOP, Cluster, expect, wait_for
-from lua_hosts import holders, waiters
+from lua_hosts import await_lock, hold, holders
 
 # Each phase runs the Lua code in the query argument of its name. The master has already used the client.
 HTTP = """
@@ -64,11 +64,6 @@ def site(c, allowed=()):
     lines = [line for line in server.log().splitlines() if " [" in line[:25]]
     lines = [line for line in lines if not any(text in line for text in allowed)]
     expect(not lines, "nginx has logged: %s", lines)
-
-
-def await_lock(c, name, n_holders, n_waiters=0):
-    wait_for(lambda: (len(holders(c, name)), len(waiters(c, name))) == (n_holders, n_waiters), 20,
-             "%d holders and %d waiters of %s" % (n_holders, n_waiters, name))
 
 
 def test_a_waiting_call_does_not_block_the_worker(node):
@@ -148,7 +143,7 @@ def test_a_client_that_leaves_frees_its_lock_and_its_place(node):
         lockers = [Request(server, 'shared[#shared + 1] = 1 state.lock("l", 600)') for _ in range(20)]
         takers = [Request(server, 'shared[#shared + 1] = 1 state.queue("q").take(600)') for _ in range(5)]
         get(server, "200", "while #shared < 25 do ngx.sleep(0.01) end")
-        await_lock(node, "l", 1, 1)
+        await_lock(node, "l", 1, 20)
         for request in lockers + takers:
             request.socket.close()
         await_lock(node, "l", 1, 0)
@@ -221,6 +216,107 @@ def test_a_reload_finishes_requests_and_closes_sessions(node):
         wait_for(lambda: len(node.call("SESSION", "LIST")) == 1, 20, "only the session of the master")
 
 
+def start_timers(server, bodies):
+    """Runs each body in a timer, which stores the third result in the key "ended:NAME"."""
+    for name, body in bodies.items():
+        get(server, "200", """shared.timers = (shared.timers or 0) + 1
+            ngx.timer.at(0, function()
+              shared.timers = shared.timers - 1
+              state.set("ended:%s", tostring((select(3, (function() %s end)()))))
+            end)""" % (name, body))
+    get(server, "200", "while shared.timers > 0 do ngx.sleep(0.01) end")
+
+
+def reload(server):
+    """Returns a function that waits for the exit of the old worker."""
+    old, = server.workers()
+    server.process.send_signal(signal.SIGHUP)
+    return lambda: wait_for(lambda: old not in server.workers(), 20, "the exit of the old worker")
+
+
+def test_a_reload_ends_the_waits_of_timers(node):
+    stopped = {
+        "watch": 'return state.watch("k", print)',
+        "busy watch": 'state.set("busy", 0) return state.watch("busy", function() state.increment("busy") end, '
+                      '{ initial = true })',
+        "sleep": 'return state.sleep(600)',
+        "campaign": 'return state.election("taken").campaign(600)',
+        "permit": 'return state.semaphore("s", 1).acquire(600)',
+        "barrier": 'return state.barrier("b", 2).await(600)',
+        "rate": 'state.rate_limit("r", 1, 500) return state.rate_limit("r", 1, 500, { wait = 600 })',
+        "job": 'local q = state.queue("unserved") return q.wait(q.put(1), 600)',
+    }
+    for i in range(8):  # Most of these wait in memory, behind the first.
+        stopped["wait %d" % i] = 'return state.wait("k", 1, 600)'
+        stopped["lock %d" % i] = 'return state.with_lock("taken", print, 600)'
+        stopped["take %d" % i] = 'return state.queue("empty").take(600)'
+        stopped["latch %d" % i] = 'return state.latch("latch", 1).await(600)'
+        stopped["once %d" % i] = 'return state.once("taken", print, { wait = 600 })'
+    others = {
+        "pop": ('return state.command("BLPOP", "list", 600)', "unknown"),
+        "workflow": ('return state.workflow("w", function(w) w.sleep("nap", 600) end)', "unavailable"),
+        "worker": ('return nil, nil, state.queue("idle").work(print).stopped', "true"),
+    }
+    node.call("LOCK", "ACQUIRE", "s", hold(node, "taken"), "PERMITS", 1, "OF", 1)
+    with site(node) as server:
+        start_timers(server, dict(stopped, **{name: body for name, (body, _) in others.items()}))
+        reload(server)()
+        wanted = dict(dict.fromkeys(stopped, "stopped"), **{name: code for name, (_, code) in others.items()})
+        got = {name: (node.call("GET", "ended:" + name) or b"").decode() for name in wanted}
+        expect(got == wanted, "wrong codes: %s", {name: got[name] for name in got if got[name] != wanted[name]})
+        await_lock(node, "taken", 1, 0)
+
+
+def test_a_reload_ends_timers_that_retry_for_ever(node):
+    counted = 'state.increment("rounds") '
+    with site(node, allowed=["keeps waiting"]) as server:
+        start_timers(server, {
+            "watch": 'while true do %s pcall(state.watch, "k", print) end' % counted,
+            "worker": 'while true do %s state.queue("q").work(print) end' % counted,
+            "chain": 'local function run() %s state.watch("k", print) ngx.timer.at(0, run) end run()' % counted,
+            "leader": 'local lock = assert(state.hold("l")) while lock.alive() do state.sleep(0.01) end',
+        })
+        await_lock(node, "l", 1)
+        reload(server)()
+        expect(int(node.call("GET", "rounds")) <= 3 * 7, "the loops have spun")
+        expect(not holders(node, "l"), "the lock has outlived the worker")
+
+
+def test_a_reload_lets_requests_jobs_and_steps_finish(node):
+    """They still wait when the wait of a timer has ended twice."""
+    work = 'function() state.increment("running") return assert(state.wait("go", "on", 60)) end'
+    with site(node) as server:
+        request = Request(server, "return (%s)()" % work)
+        start_timers(server, {
+            "job": 'local q = state.queue("q") q.put(1) return nil, nil, q.work(%s).done' % work,
+            "step": 'return nil, nil, (state.workflow("w", function(w) return w.step("s", %s) end))' % work,
+            "sleep": 'state.sleep(600) return state.sleep(600)',
+        })
+        wait_for(lambda: node.call("GET", "running") == b"3", 20, "the request, the job and the step")
+        await_exit = reload(server)
+        wait_for(lambda: node.call("GET", "ended:sleep"), 20, "the end of the timer")
+        node.call("SET", "go", "on")
+        expect(request.reply() == "200 on", "the request")
+        await_exit()
+        expect(node.call("MGET", "ended:job", "ended:step") == [b"1", b"on"], "the job and the step")
+
+
+def test_a_worker_exits_during_an_outage():
+    with Cluster(1) as c, site(c) as server:
+        start_timers(server, {
+            "watch": 'state.configure({ timeout = 1 }) state.watch("k", function() state.set("seen", 1) end, '
+                     '{ initial = true })',
+            "wait": 'state.wait("k", 1, 600)',
+            "take": 'state.queue("q").take(600)',
+            "work": 'state.queue("q").work(print)',
+        })
+        wait_for(lambda: c.nodes[0].call("GET", "seen"), 20, "the watch")
+        old, = server.workers()
+        c.nodes[0].kill()
+        os.kill(old, signal.SIGQUIT)  # As at a reload, which would need the cluster here.
+        wait_for(lambda: old not in server.workers(), 30, "the exit of the worker")
+
+
 def test_the_configuration_of_the_guide(node):
     def fetch(path):
         try:
@@ -230,9 +326,9 @@ def test_the_configuration_of_the_guide(node):
             return e.code
 
     with open(TOP + "/docs/guides/nginx.md") as page:
-        http, *locations = re.findall(r"```nginx\n(.*?)```", page.read(), re.DOTALL)
+        http, *locations, timer = re.findall(r"```nginx\n(.*?)```", page.read(), re.DOTALL)
         http = re.sub(r'"10\.0.*?", timeout = 1', '"%s", timeout = 60' % node.addresses(), http)
-        with nginx.running(node.dir, "", "".join(locations), http) as server:
+        with nginx.running(node.dir, "", "".join(locations), http + timer) as server:
             url = "http://127.0.0.1:%d" % server.port
             expect([fetch("/api") for _ in range(101)] == ["ok\n"] * 100 + [429], "the rate limit")
             expect([fetch("/checkout?cart=7") for _ in range(2)] == ["order 1\n", "order 2\n"], "the orders")
@@ -240,3 +336,5 @@ def test_the_configuration_of_the_guide(node):
             expect(report.startswith("built at") and fetch("/report") == report, "the report: %s", report)
             node.call("SET", "maintenance", "true")
             expect(fetch("/report") == 503, "the flag")
+            reload(server)()
+            expect("[" not in server.log(), "nginx has logged: %s", server.log())

@@ -1,0 +1,22 @@
+--- state/loops/haproxy.lua - `event_loop = "haproxy"`. HAProxy can neither watch a descriptor for Lua nor wake a coroutine,
+--- so a call checks its request on a timer. haproxy_tasks.lua ends the locks of a request.
+local _ENV = require "state.runtime.standard"()
+local core = require "state.transport"
+local custom = require "state.loops.custom"
+
+local SLEEP_MS_MAX = 10
+
+local msleep = rawget(_G, "core").msleep
+
+local loop = custom.new(function(_, seconds)
+  msleep(math.min(math.ceil(seconds * 1000), SLEEP_MS_MAX))
+end)
+
+loop.has_descriptor_per_waiter, loop.never_raises = false, true
+
+---@return holdfast.Waiter
+function loop.take()
+  return { request = core.request(false), poll_seconds = 0.001 }
+end
+
+return loop
