@@ -73,6 +73,14 @@ local function arguments_of(...)
   return words
 end
 
+-- A test may answer LOCK REQUEST with just the token, or with nil for a lock that is not free.
+local function lock_reply(token)
+  if not token then
+    return false, "LOCKBUSY the lock is not free", "timeout"
+  end
+  return true, { "held", token, 0, 0 }
+end
+
 local function handle_new(wire)
   local data = { rows = {}, revision = 0 }
   local function call(is_write, _, ...)
@@ -80,7 +88,9 @@ local function handle_new(wire)
     wire.calls[#wire.calls + 1] = (is_write and "w " or "r ") .. runtime.concat(words, " ")
     if wire.answer then
       local ok, reply, code = wire.answer(runtime.unpack(words))
-      if ok ~= nil then
+      if ok and words[1] == "LOCK" and words[2] == "REQUEST" and type(reply) ~= "table" then
+        return lock_reply(reply)
+      elseif ok ~= nil then
         return ok, reply, code
       end
     end

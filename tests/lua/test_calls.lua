@@ -29,16 +29,16 @@ add("a lock whose outcome is not known is given up at the next chance", function
   check.returns({ false, "lost in between", "unknown" }, state.lock("l", 5))
   check.equal(wire.waited, 5000)
   wire.answer = function(_, what)
-    return true, what == "ACQUIRE" and 9 or 0
+    return true, what == "REQUEST" and 9 or 0
   end
   check.truthy(state.try_lock("other"))
-  check.equal(wire.calls, { "w LOCK ACQUIRE l - WAIT 5000", "w LOCK RELEASE l -", "w LOCK ACQUIRE other -" })
+  check.equal(wire.calls, { "w LOCK REQUEST l - WAIT 5000 BLOCK", "w LOCK RELEASE l -", "w LOCK REQUEST other -" })
 end)
 
 add("a lock that is granted while an interrupt ends the call is given back", function()
   local state, wire = fake.new()
   wire.answer = function(_, what)
-    if what == "ACQUIRE" then
+    if what == "REQUEST" then
       error("interrupted!")
     end
     return true, what == "RELEASE" and 1 or nil
@@ -60,7 +60,9 @@ local function counting(wire)
   wire.answer = function(_, what, name)
     if name ~= "l" then
       return true, 10
-    elseif what == "ACQUIRE" then
+    elseif what == "INFO" then
+      return true, { "name", "l", "permits", 0, "holders", { { "session", wire.session, "name", "", "token", 9 } }, "waiters", {} }
+    elseif what == "REQUEST" then
       cluster.held = cluster.held + 1
       return true, 9
     end
@@ -163,7 +165,7 @@ add("unlock releases the last lock taken, and asks nobody without one", function
   end
   check.returns({ true }, state.unlock("l"))
   check.returns({ false, "lock not held by this session" }, state.unlock("l"))
-  check.equal(wire.calls, { "w LOCK ACQUIRE l -", "w LOCK RELEASE l - TOKEN 9" })
+  check.equal(wire.calls, { "w LOCK REQUEST l -", "w LOCK RELEASE l - TOKEN 9" })
   check.equal(lock.alive(), false)
 end)
 
@@ -203,14 +205,14 @@ add("one call is one command", function()
   sends("w VSET k 1 TYPE int XX", 1, "set", "k", 1, { if_present = true })
   sends("w VSET k 1 TYPE int IFVER 7", 1, "set", "k", 1, { if_version = 7 })
   sends("w VSET k 1 TYPE int PX 86400000", 1, "set_with_ttl", "k", 1, 24 * 3600)
-  sends("w LOCK ACQUIRE l -", 5, "try_lock", "l")
-  sends("w LOCK ACQUIRE l - TTL 1500", 5, "try_lock", "l", 1.5)
-  sends("w LOCK ACQUIRE l - REENTRANT SHARED", 5, "try_lock", "l", { reentrant = true, shared = true })
-  sends("w LOCK ACQUIRE l - WAIT 30000", 5, "lock", "l")
-  sends("w LOCK ACQUIRE l - TTL 2000 WAIT 500", 5, "lock", "l", { timeout = 0.5, ttl = 2 })
-  sends("w LOCK ACQUIRE l -", nil, "lock", "l", 0)
-  sends("w LOCK ACQUIRE l - TTL 5000", nil, "lock", "l", "holder", 5)
-  sends("w LOCK ACQUIRE l - TTL 2000 WAIT 500", 5, "lock", "l", { wait = 0.5, ttl = 2 })
+  sends("w LOCK REQUEST l -", 5, "try_lock", "l")
+  sends("w LOCK REQUEST l - TTL 1500", 5, "try_lock", "l", 1.5)
+  sends("w LOCK REQUEST l - REENTRANT SHARED", 5, "try_lock", "l", { reentrant = true, shared = true })
+  sends("w LOCK REQUEST l - WAIT 30000 BLOCK", 5, "lock", "l")
+  sends("w LOCK REQUEST l - TTL 2000 WAIT 500 BLOCK", 5, "lock", "l", { timeout = 0.5, ttl = 2 })
+  sends("w LOCK REQUEST l -", nil, "lock", "l", 0)
+  sends("w LOCK REQUEST l - TTL 5000", nil, "lock", "l", "holder", 5)
+  sends("w LOCK REQUEST l - TTL 2000 WAIT 500 BLOCK", 5, "lock", "l", { wait = 0.5, ttl = 2 })
   sends("r LOCK INFO l", nil, "is_locked", "l")
   sends("r LOCK INFO l", nil, "lock_info", "l")
   sends("r VGET k", nil, "get", "k")

@@ -5,6 +5,8 @@ local fake = require "fake"
 
 local tests, add = context.tests()
 
+local CLUSTER_MS = 5000000 -- The cluster's clock is this far ahead of the client's.
+
 local function option(words, name)
   for i, word in ipairs(words) do
     if word == name then
@@ -13,11 +15,12 @@ local function option(words, name)
   end
 end
 
--- A client and the server's side of its session's holds. server.delays lists, for each ACQUIRE in turn,
+-- A client and the server's side of its session's holds. server.delays lists, for each grant in turn,
 -- { ms before the grant, ms between the grant and the reply }. While server.down is set, every request fails.
-local function modelled(delays)
+-- `level` is the cluster's feature level (default: 5).
+local function modelled(delays, level)
   local state, wire = fake.new()
-  local server = { holds = {}, delays = delays or {}, token = 0 }
+  local server = { holds = {}, delays = delays or {}, token = 0, extend_ms = 0 }
 
   function server.hold(token)
     for _, hold in ipairs(server.holds) do
@@ -29,6 +32,7 @@ local function modelled(delays)
 
   local function acquire(words)
     local delay = table.remove(server.delays, 1) or { 0, 0 }
+    local requested = wire.now_ms
     local hold = option(words, "REENTRANT") and server.hold()
     if not hold and server.taken then
       return nil
@@ -39,9 +43,10 @@ local function modelled(delays)
       table.insert(server.holds, hold)
     end
     hold.depth, hold.until_ms = hold.depth + 1, wire.now_ms + hold.lease_ms
+    local reply = { "held", hold.token, CLUSTER_MS + requested, CLUSTER_MS + wire.now_ms }
     wire.now_ms = wire.now_ms + delay[2]
     server.taken = delay.then_taken
-    return hold.token
+    return reply
   end
 
   wire.answer = function(name, verb, ...)
@@ -51,18 +56,21 @@ local function modelled(delays)
       return true, 1
     elseif name ~= "LOCK" then
       return nil
+    elseif (level or 5) < (({ REQUEST = 5, CANCEL = 5, EXTEND = 3 })[verb] or 1) then
+      return false, "ERR unknown subcommand '" .. verb .. "'", "protocol"
     end
     wire.session_until_ms = wire.session_until_ms and wire.now_ms + 10000
-    if verb == "ACQUIRE" then
-      return true, acquire({ ... })
+    if verb == "REQUEST" or verb == "ACQUIRE" then
+      local reply = acquire({ ... })
+      return true, verb == "ACQUIRE" and reply and reply[2] or reply
     elseif verb == "INFO" then
       return true, nil
     end
     local hold = server.hold(option({ ... }, "TOKEN"))
     if hold and verb == "EXTEND" then
-      hold.lease_ms = option({ ... }, "TTL")
+      hold.lease_ms = hold.lease_ms < math.huge and option({ ... }, "TTL") or math.huge
       hold.until_ms = math.max(hold.until_ms, wire.now_ms + hold.lease_ms)
-      wire.now_ms = wire.now_ms + 500 -- The reply is late.
+      wire.now_ms = wire.now_ms + server.extend_ms -- The reply is late.
     elseif hold then
       hold.depth = hold.depth - 1
     end
@@ -80,25 +88,112 @@ local function lasts(wire, server, lock, ms)
   check.equal(lock.alive(), false, "at the server's deadline")
 end
 
+-- The subcommands of LOCK that the client has sent.
+local function verbs(wire)
+  local list = {}
+  for _, call in ipairs(wire.calls) do
+    list[#list + 1] = call:match("^. LOCK (%u+)")
+  end
+  return table.concat(list, " ")
+end
+
 add("a lease that was waited for, or learned late, lasts its whole time", function()
-  for _, delay in ipairs({ { 200, 0 }, { 2400, 0 }, { 9000, 0 }, { 0, 2400 }, { 3000, 1000 } }) do
-    for _, options in ipairs({ {}, { shared = true }, { reentrant = true }, { wait = 0 } }) do
-      local state, wire, server = modelled({ delay })
-      options.ttl = 2.5
-      local _, lock = state.lock("l", options)
-      check.equal(lock.token, 1)
-      check.equal(server.hold().depth, 1)
-      lasts(wire, server, lock, 2500)
+  for level = 4, 5 do
+    for _, delay in ipairs({ { 300, 0 }, { 2400, 0 }, { 9000, 0 }, { 0, 2400 }, { 3000, 1000 } }) do
+      for _, options in ipairs({ {}, { shared = true }, { reentrant = true }, { wait = 0 } }) do
+        local state, wire, server = modelled({ delay }, level)
+        options.ttl = 2.5
+        local _, lock = state.lock("l", options)
+        check.equal(lock.token, 1)
+        check.equal(server.hold().depth, 1)
+        check.equal(verbs(wire), level == 4 and "REQUEST ACQUIRE EXTEND" or delay[2] > 0 and "REQUEST EXTEND" or "REQUEST")
+        lasts(wire, server, lock, 2500)
+      end
     end
   end
+end)
+
+add("a reply that is a little late shortens the lease, and costs no request", function()
+  local state, wire, server = modelled({ { 5000, 200 } })
+  local _, lock = state.lock("l", { ttl = 2.5 })
+  check.equal(verbs(wire), "REQUEST")
+  lasts(wire, server, lock, 2300)
+end)
+
+add("a lease never begins after its reply, even if the cluster's clock has jumped", function()
+  local state, wire = fake.new()
+  function wire.answer()
+    return true, { "held", 9, 1000, 61000 }
+  end
+  local _, lock = state.lock("l", { ttl = 2 })
+  wire.now_ms = 2000
+  check.equal(lock.alive(), false)
+end)
+
+add("a cluster without LOCK REQUEST is asked for it again after 10 s", function()
+  local state, wire = modelled({}, 4)
+  for _, now_ms in ipairs({ 0, 9999, 10000 }) do
+    wire.now_ms = now_ms
+    check.returns({ 1 }, state.with_lock("l", function() return 1 end))
+  end
+  check.equal(verbs(wire), "REQUEST ACQUIRE RELEASE ACQUIRE RELEASE REQUEST ACQUIRE RELEASE")
+end)
+
+add("a lock with an owner has no fallback", function()
+  local state, wire = fake.new()
+  function wire.answer()
+    return false, "ERR any text", "protocol"
+  end
+  local failure = { false, "a lock with an owner needs a cluster at feature level 5; upgrade all nodes", "refused" }
+  check.returns(failure, state.lock("l", { owner = "o", ttl = 5 }))
+  check.returns(failure, state.unlock("l", { owner = "o" }))
+  check.equal(verbs(wire), "REQUEST RELEASE")
+end)
+
+add("a lock with an owner follows its lease, and not the session", function()
+  local state, wire = fake.new()
+  local lost = {}
+  function wire.answer(name)
+    wire.now_ms = wire.now_ms + (#wire.calls == 1 and 1500 or 0)
+    return name == "LOCK" or nil, 1
+  end
+  local lock = state.hold("l", { owner = 42, ttl = 2, wait = 0 })
+  check.equal(wire.calls, { "w LOCK REQUEST l - OWNER 42 TTL 2000", "w LOCK EXTEND l OWNER 42 TOKEN 1 TTL 2000" })
+  lock.on_lost(function() lost[#lost + 1] = wire.now_ms end)
+  wire.session = 8
+  for _, now_ms in ipairs({ 3499, 3500, 3501 }) do
+    wire.now_ms = now_ms
+    state.get("k")
+  end
+  check.equal({ lost, lock.alive(), verbs(wire) }, { { 3500 }, false, "REQUEST EXTEND" })
+end)
+
+add("a cluster without LOCK EXTEND grants a lease again that may have expired", function()
+  local state, wire, server = modelled({ { 9000, 0 } }, 2)
+  local _, lock = state.lock("l", { ttl = 2.5 })
+  check.equal(server.hold(1), nil)
+  lasts(wire, server, lock, 2500)
 end)
 
 add("a grant that expired before its reply came is requested again", function()
   local state, wire, server = modelled({ { 1000, 3000 }, { 2000, 0 } })
   local _, lock = state.lock("l", { ttl = 2.5, wait = 30 })
   check.equal(lock.token, 2)
-  check.equal(wire.calls[2], "w LOCK ACQUIRE l - REENTRANT TTL 2500 WAIT 26000")
+  check.equal(wire.calls[#wire.calls], "w LOCK REQUEST l - TTL 2500 WAIT 26000 BLOCK")
   lasts(wire, server, lock, 2500)
+end)
+
+add("a request that the cluster has canceled is repeated with the rest of the wait, even if that is 0", function()
+  local state, wire = fake.new()
+  function wire.answer()
+    wire.now_ms = wire.now_ms + 3000
+    if #wire.calls < 3 then
+      return false, "LOCKCANCELED any text", "canceled"
+    end
+    return true, 9
+  end
+  check.truthy(state.lock("l", 5))
+  check.equal(wire.calls, { "w LOCK REQUEST l - WAIT 5000 BLOCK", "w LOCK REQUEST l - WAIT 2000 BLOCK", "w LOCK REQUEST l -" })
 end)
 
 add("a function does not start under a grant that has gone to another worker", function()
@@ -114,16 +209,17 @@ add("a lease shorter than a request is reported as lost", function()
   local state, wire = modelled(slow)
   check.returns({ nil, "the lease or the session expired before the lock could be used: l", "lost", n = 3 },
     state.with_lock("l", error, { ttl = 0.01 }))
-  check.truthy(#wire.calls < 10, "a bounded number of requests")
+  check.truthy(#wire.calls <= 12, "a bounded number of requests")
 end)
 
 add("a second shared lease that was waited for lasts its whole time", function()
-  local state, wire, server = modelled({ { 0, 0 }, { 2000, 0 } })
-  state.lock("l", { shared = true })
-  local _, second = state.lock("l", { shared = true, ttl = 2.5 })
-  check.equal(server.hold(1).depth, 1)
-  check.equal(server.hold(2), nil)
-  lasts(wire, server, second, 2500)
+  for level = 4, 5 do
+    local state, wire, server = modelled({ { 0, 0 }, { 2000, 0 } }, level)
+    state.lock("l", { shared = true })
+    local _, second = state.lock("l", { shared = true, ttl = 2.5 })
+    check.equal({ server.hold(1).depth, second.token, server.token }, { 1, 2, 2 })
+    lasts(wire, server, second, 2500)
+  end
 end)
 
 add("a grant that comes when the session is overdue is confirmed", function()
@@ -168,6 +264,7 @@ add("an extended lease is counted from the request, for every entry", function()
   local state, wire, server = modelled()
   local _, outer = state.lock("l", { ttl = 2 })
   local _, inner = state.lock("l", { reentrant = true })
+  server.extend_ms = 500
   check.returns({ true }, inner.extend(10))
   lasts(wire, server, outer, 9500)
 end)
@@ -177,6 +274,7 @@ add("after overlapping extensions, a re-entry counts the shorter length", functi
   state.configure({ event_loop = error })
   local _, lock = state.lock("l", { ttl = 2 })
   local answer = wire.answer
+  server.extend_ms = 500
   function wire.answer(...)
     local ok, reply = answer(...)
     wire.answer = answer
@@ -297,7 +395,7 @@ add("an interrupt during any request leaves no lock behind", function()
   }
   for i, way in ipairs(ways) do
     for nth = 1, 1000 do
-      local state, wire, server = modelled({ { 1000, 0 } })
+      local state, wire, server = modelled({ { 1000, 1000 } })
       local answer = wire.answer
       wire.answer = function(...)
         local ok, reply, code = answer(...)

@@ -128,7 +128,7 @@ add("a result that is not there is computed under a lock", function()
   end, 2))
   check.equal(wire.calls, {
     "r VMGET k k:holdfast.results",
-    "w LOCK ACQUIRE k - WAIT 30000",
+    "w LOCK REQUEST k - WAIT 30000 BLOCK",
     "r VMGET k k:holdfast.results",
     "r VGET k",
     "w GUARD k 9 VSET k [1] TYPE json PX 2000 NX",
@@ -143,7 +143,7 @@ add("who wins an election says its id under its token", function()
   check.equal(election.epoch(), 9)
   check.truthy(election.campaign(5)) -- It leads already.
   check.equal(wire.calls, {
-    "w LOCK ACQUIRE e - WAIT 5000",
+    "w LOCK REQUEST e - WAIT 5000 BLOCK",
     "w GUARD e 9 VSET e:leader {\"epoch\":9,\"id\":\"me\"} TYPE json",
   })
   wire.session = 8
@@ -177,10 +177,10 @@ add("a lease that ended by this clock is given back before the next lock", funct
   end
   state.try_lock("other")
   check.equal(wire.calls, {
-    "w LOCK ACQUIRE l - TTL 2000",
+    "w LOCK REQUEST l - TTL 2000",
     "w LOCK RELEASE l -",
     "w LOCK RELEASE l -",
-    "w LOCK ACQUIRE other -",
+    "w LOCK REQUEST other -",
   })
 end)
 

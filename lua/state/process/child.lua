@@ -27,7 +27,7 @@ local BISECTIONS = 5
 ---@class holdfast.Cover the hold that a command runs under
 ---@field label string such as "lock 'deploy'"
 ---@field owner holdfast.Owner
----@field session integer
+---@field session? integer nil if the hold does not end with a session
 ---@field variables table<string, string|false>
 ---@field is_over fun(): boolean has the client given up the hold? It must not send a request.
 ---@field limit fun(): number?, number?, string? the end and the length in ms of a "lease" or a "timeout", if there is one
@@ -72,7 +72,9 @@ end
 local function update_deadlines(run)
   local lines = ""
   for _, cover in ipairs(run.covers) do
-    lines = lines .. format("session %.0f %.0f\n", session_end_ms(cover, run.ttl_ms), run.ttl_ms)
+    if cover.session then
+      lines = lines .. format("session %.0f %.0f\n", session_end_ms(cover, run.ttl_ms), run.ttl_ms)
+    end
     local end_ms, span_ms, kind = cover.limit()
     if end_ms and span_ms then
       lines = lines .. format("%s %.0f %.0f\n", kind, end_ms, max(span_ms, 1))

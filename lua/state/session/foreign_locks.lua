@@ -1,6 +1,6 @@
 --- state/session/foreign_locks.lua - the functions of a lock object that another Lua state has acquired (sharing.lua).
 --
--- They name the lock by its session and token, and use the running state's client. The lock's home learns of a change
+-- They name the lock by its session or owner and its token, and use the running state's client. The lock's home learns of a change
 -- from a channel, which it reads at the start of its next call.
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
@@ -36,8 +36,9 @@ end
 ---@return holdfast.Code? code
 local function change(lock, verb, ...)
   local facts = lock._facts()
-  local ok, reply, code = link.write(conn_for(lock), "LOCK", verb, facts.full, integers.text(facts.session), "TOKEN",
-    integers.text(lock.token), ...)
+  local token = integers.text(lock.token)
+  local words = lock.owner and { "OWNER", lock.owner, "TOKEN", token, ... } or { integers.text(facts.session), "TOKEN", token, ... }
+  local ok, reply, code = link.write(conn_for(lock), "LOCK", verb, facts.full, words)
   if code == "session_expired" or ok and reply == 0 then
     return false, string.format("lock '%s' is no longer held", lock.name), "lost"
   elseif not ok then
@@ -90,12 +91,14 @@ end
 ---@param item { lock: holdfast.Lock, event: string, until_ms: number? }
 local function apply(item)
   local hold = getmetatable(item.lock).hold
+  local lease = hold.named or hold
   if item.event == "releasing" then
     holds.drop(hold)
+    lease.over = true
   elseif item.event == "release_failed" then
     holds.abandon(hold)
   elseif hold.until_ms then
-    hold.until_ms = math.max(hold.until_ms, item.until_ms)
+    lease.until_ms = math.max(hold.until_ms, item.until_ms)
   end
 end
 

@@ -2,13 +2,15 @@
 --
 -- `owner.doubts` lists the names under which the session may hold more than `owner.held` shows: a request has an unknown
 -- outcome, a release failed, or a lock expired by our clock first. The value is the shortest lease of those holds.
+-- A key can also be a table, which describes a request that nobody waits for any more: see `add_stray`.
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local compat = require "state.runtime.compat"
+local integers = require "state.runtime.integers"
 local owners = require "state.session.owners"
 
 local ipairs, next = ipairs, next
-local min, remove = math.min, table.remove
+local insert, min, remove = table.insert, math.min, table.remove
 local INFINITY = compat.INFINITY
 
 ---@class holdfast.Hold
@@ -16,7 +18,8 @@ local INFINITY = compat.INFINITY
 ---@field lock holdfast.Lock the object that the program has
 ---@field full string the name with the namespace
 ---@field token integer
----@field session integer
+---@field session? integer nil if the lock belongs to a name
+---@field named? holdfast.NamedLease of a lock that belongs to a name; `owner` is then the client's main one
 ---@field ask table the request
 ---@field lease_ms? number
 ---@field until_ms? number the end of the lease by our clock
@@ -28,11 +31,82 @@ local INFINITY = compat.INFINITY
 
 local holds = { NOT_HELD = "lock not held by this session" }
 
+local newest_named = setmetatable({}, { __mode = "k" }) -- By handle: see `note_named`.
+
 ---@param owner holdfast.Owner
 ---@param full string
 ---@param lease_ms? number
 function holds.add_doubt(owner, full, lease_ms)
   owner.doubts[full] = min(owner.doubts[full] or INFINITY, lease_ms or INFINITY)
+end
+
+--- Notes a request that the cluster may still have, queued or granted. Unlike a hold in doubt, it can be canceled while the
+--- session has other holds of the lock, or after it has become the hold of a name.
+---@param owner holdfast.Owner
+---@param full string
+---@param token? integer nil if no reply has arrived
+function holds.add_stray(owner, full, token)
+  owner.doubts[{ full = full, token = token }] = INFINITY
+end
+
+--- Notes that the program has got a lock that belongs to a name. LOCK CANCEL would take that back from the same session.
+---@param handle table
+---@param token integer
+function holds.note_named(handle, token)
+  if integers.less(newest_named[handle] or 0, token) then
+    newest_named[handle] = token
+  end
+end
+
+--- Asks the cluster for the requests and holds of a lock that may come from this session, unknown to the program. The hold
+--- of a name does not show its session, but LOCK CANCEL ignores those of other sessions.
+---@param owner holdfast.Owner
+---@param full string
+---@return boolean ok
+---@return any tokens or message
+---@return holdfast.Code? code
+local function find_strays(owner, full)
+  local ok, info, code = owners.send(owner, "read", "LOCK", "INFO", full)
+  if not ok then
+    return false, info, code
+  end
+  local is_known, tokens = {}, {}
+  for _, hold in ipairs(owner.held[full] or {}) do
+    is_known[integers.text(hold.token)] = true
+  end
+  local handle = owner.handle
+  for _, parties in ipairs(info and handle and { info[6], info[8] } or {}) do
+    for _, party in ipairs(parties) do
+      local session, token = party[2], party[6]
+      local is_stray = session == 0 and integers.less(newest_named[handle] or 0, token)
+        or session == assert(handle):session() and not is_known[integers.text(token)]
+      tokens[#tokens + 1] = is_stray and token or nil
+    end
+  end
+  return true, tokens
+end
+
+--- Only an outage keeps the doubt. A cluster below feature level 5 has no LOCK CANCEL, and a user may lack the permission.
+---@param owner holdfast.Owner
+---@param stray { full: string, token: integer? }
+---@return boolean ok
+---@return string? message
+---@return holdfast.Code? code
+local function cancel(owner, stray)
+  local ok, reply, code = true, { stray.token }, nil
+  if not stray.token then
+    ok, reply, code = find_strays(owner, stray.full)
+  end
+  for _, token in ipairs(ok and reply or {}) do
+    if ok then
+      ok, reply, code = owners.send(owner, "write", "LOCK", "CANCEL", stray.full, "-", "TOKEN", integers.text(token))
+    end
+  end
+  if code == "unavailable" or code == "unknown" then
+    return false, reply --[[@as string]], code
+  end
+  owner.doubts[stray] = nil
+  return true
 end
 
 --- Releases the holds in doubt, but only while `owner.held` has no lock of this name: the release names no token. For the
@@ -63,23 +137,31 @@ end
 
 --- Runs before each acquisition, and after each reply. Stops at the first failure, because the others would fail too.
 ---@param owner holdfast.Owner
+---@return boolean ok
+---@return string? message
+---@return holdfast.Code? code
 function holds.settle_doubts(owner)
-  local names = {}
-  for full in next, owner.doubts, nil do
-    names[#names + 1] = full
+  local doubts = {}
+  for doubt in next, owner.doubts, nil do
+    insert(doubts, type(doubt) == "table" and #doubts + 1 or 1, doubt) -- After a write, no older request can arrive.
   end
-  for _, full in ipairs(names) do
-    local _, _, code = holds.give_back(owner, full)
+  for _, doubt in ipairs(doubts) do
+    local _, message, code = (type(doubt) == "table" and cancel or holds.give_back)(owner, doubt)
     if code and code ~= "lost" then
-      return
+      return false, message, code
     end
   end
+  return true
 end
 
 --- `owner.watch` summarizes the holds, so that a request need not check each of them: their `session`, the earliest end
 --- of a lease (`until_ms`), and whether any has an on_lost callback. Call this function after a change to a hold.
 ---@param hold holdfast.Hold
 function holds.watch(hold)
+  if hold.named then
+    hold.owner.conn.named_watch[hold] = hold.on_lost[1] and true
+    return
+  end
   local watch = hold.owner.watch
   if watch.session == nil then
     watch.session = hold.session
@@ -167,7 +249,7 @@ end
 ---@return boolean
 function holds.is_alive(hold)
   local handle = hold.owner.handle
-  return not hold.over and handle ~= nil and handle:alive(hold.session) and not lease_has_expired(hold)
+  return not hold.over and (hold.named ~= nil or handle ~= nil and handle:alive(hold.session)) and not lease_has_expired(hold)
 end
 
 --- Could a hold have been lost? The cost does not depend on the number of holds.
@@ -212,6 +294,19 @@ function holds.notice_losses(owner)
     end
   end
   for _, hold in ipairs(lost) do
+    holds.lose(hold)
+  end
+end
+
+--- The same for `conn.named_watch`: the locks that belong to a name and have an on_lost callback.
+---@param conn table
+function holds.notice_named_losses(conn)
+  local ended = {}
+  for hold in next, conn.named_watch, nil do
+    ended[#ended + 1] = not holds.is_alive(hold) and hold or nil
+  end
+  for _, hold in ipairs(ended) do
+    conn.named_watch[hold] = nil
     holds.lose(hold)
   end
 end

@@ -42,6 +42,9 @@ local function ready(conn)
   if own and own.n_held > 0 then
     lock_holds.notice_losses(own)
   end
+  if next(conn.named_watch) then
+    lock_holds.notice_named_losses(conn)
+  end
   return true
 end
 

@@ -85,6 +85,7 @@ end
 ---@return table state
 function pages.bind(conn)
   conn.running = {} -- See link.lua.
+  conn.named_leases, conn.named_watch = setmetatable({}, { __mode = "v" }), {} -- See named_locks.lua and holds.lua.
   conn.functions = bind_all(conn, FUNCTIONS)
   return conn.functions
 end

@@ -1,186 +1,247 @@
---- state/sync/grants.lua - requests a lock, and renews a grant whose reply came late.
+--- state/sync/grants.lua - requests a lock from the cluster, and waits for the grant.
 --
--- The server counts a lease from the grant. The client only knows that the grant came after its request was sent, so it
--- counts from the request: its deadline is never later than the server's. After a wait, a failover or a pause, that
--- deadline may be far too early, or the grant may really have expired. The client then repeats the request with
--- REENTRANT, which restarts the lease and renews the session, and releases the extra entry. If the grant has expired,
--- the same request joins the queue again for the rest of the wait.
+-- A caller that blocks sends LOCK REQUEST with BLOCK. A coroutine that yields only queues its request, and then watches it,
+-- which needs no thread or connection of its own. Below feature level 5, both send LOCK ACQUIRE.
 --
 -- Requests go straight to the owner. Through link.lua they could run on_lost callbacks, or give back the very grant
--- that is being renewed, because it is not in owner.held yet.
+-- that is arriving, because it is not in owner.held yet.
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local compat = require "state.runtime.compat"
+local holds = require "state.session.holds"
 local integers = require "state.runtime.integers"
+local lines = require "state.session.lines"
+local link = require "state.session.link"
 local loop = require "state.session.loop"
 local owners = require "state.session.owners"
+local shutdown = require "state.loops.shutdown"
 
-local format, sub = string.format, string.sub
-local insert, unpack = table.insert, compat.unpack
-local floor, max, min = math.floor, math.max, math.min
+local insert = table.insert
+local max, min = math.max, math.min
 
-local ROUNDS_MAX = 6 -- Requests for one lock. Only a lease shorter than a few commits needs them all.
-local LATE_MS = 50 -- A grant is renewed when this much of its lease, or a tenth, may have passed.
 local REQUEUE_PAUSE_MS = 100 -- Upper bound of the random pause before a request with a new session.
-local REJECTIONS_MAX = 10 -- Requests that end in an unexplained ERR before that error is returned.
-local REJECTION_PAUSE_MS = 10 -- Upper bound of the random pause after such a request.
+local FALLBACK_MS = 10000 -- After a cluster has rejected LOCK REQUEST, the client does not try it for this long.
+local SHARED_WIDTH = 3 -- How many coroutines wait in LOCK ACQUIRE for the same shared lock or semaphore.
 
--- -> true, token or nil; or false, message, code
-local function request(owner, full, ask, wait_ms, is_renewal)
-  local words = { unpack(ask.words) }
-  if is_renewal and not ask.reentrant then
-    insert(words, "REENTRANT")
-  end
+---@class holdfast.LockAttempt
+---@field full string the name with the namespace
+---@field ask table the options
+---@field deadline integer the end of the wait, in the time of core.now_ms
+---@field owner? holdfast.Owner while a request is in progress
+---@field queued? integer the token of that request, while it is known to be queued
+---@field lock? holdfast.Lock
+
+---@class holdfast.Grant
+---@field token integer
+---@field session integer
+---@field began_ms number the hold and its lease began no earlier than this
+
+local grants = { NEEDS_LEVEL = "a lock with an owner needs a cluster at feature level 5; upgrade all nodes" }
+
+---@param attempt holdfast.LockAttempt
+---@return integer
+local function left_ms(attempt)
+  return max(attempt.deadline - core.now_ms(), 0)
+end
+
+---@param owner holdfast.Owner
+---@return integer
+local function session_of(owner)
+  return owner.handle and owner.handle:session() or 0
+end
+
+---@param attempt holdfast.LockAttempt
+---@param verb "REQUEST"|"ACQUIRE"
+---@param wait_ms integer
+---@return boolean ok
+---@return any reply or message
+---@return holdfast.Code? code
+local function send(attempt, verb, wait_ms)
+  local owner, full, ask = assert(attempt.owner), attempt.full, attempt.ask
+  local words, yields = { compat.unpack(ask.words) }, loop.yields(owner.conn)
   if ask.ttl_ms then
     insert(words, "TTL")
     insert(words, ask.ttl_ms)
   end
   if wait_ms > 0 then
     insert(words, "WAIT")
-    insert(words, format("%d", wait_ms))
-    if owner.handle and not owner.held[full] and not loop.yields(owner.conn) then
-      owner.handle:on_interrupt("LOCK", "RELEASE", full, "-")
-    end
+    insert(words, integers.text(wait_ms))
   end
-  return owners.send(owner, "wait", wait_ms, "LOCK", "ACQUIRE", full, "-", unpack(words))
+  if wait_ms == 0 or yields and verb == "REQUEST" then
+    return owners.send(owner, "write", "LOCK", verb, full, "-", words)
+  elseif verb == "REQUEST" then
+    insert(words, "BLOCK")
+  end
+  if owner.handle and not yields and not owner.held[full] then
+    owner.handle:on_interrupt("LOCK", "RELEASE", full, "-")
+  end
+  return owners.send(owner, "wait", wait_ms, "LOCK", verb, full, "-", words)
 end
 
--- As request, until `deadline`. A session that has ended holds nothing and has left the queue, so the request is
--- repeated with a new session. An outage does not end the wait. -> when the last request was sent, and its results
-local function request_until(owner, full, ask, deadline, is_renewal)
-  local sessions_lost = owner.handle and owner.handle:sessions_lost()
-  while true do
-    local sent_ms = core.now_ms()
-    local wait_ms = max(deadline - sent_ms, 0)
-    local ok, token, code = request(owner, full, ask, wait_ms, is_renewal)
-    local has_ended = owner.handle and owner.handle:session() == 0 and owner.handle:sessions_lost() > sessions_lost
-    if wait_ms > 0 and has_ended and (code == "unknown" or code == "unavailable") then
-      loop.pause(owner.conn, REQUEUE_PAUSE_MS)
-    elseif code ~= "unavailable" or not owners.await_node(owner, deadline) then
-      return sent_ms, ok, token, code
-    end
+--- Notes that the cluster may have the attempt's request, or a hold from it. `holds.settle_doubts` takes either back.
+---@param attempt holdfast.LockAttempt
+function grants.add_doubt(attempt)
+  local owner, full = assert(attempt.owner), attempt.full
+  if attempt.queued or owner.held[full] or attempt.ask.owner_name then
+    holds.add_stray(owner, full, attempt.queued)
   end
+  if not attempt.queued then
+    holds.add_doubt(owner, full, tonumber(attempt.ask.ttl_ms or ""))
+  end
+  attempt.queued = nil
 end
 
--- LOCK ACQUIRE reports a different number of permits with the generic code ERR. This function asks LOCK INFO whether
--- that was the cause of `reply`. A plain lock has 0 permits.
----@param owner holdfast.Owner
----@param full string
----@param ask table
----@param reply string
----@return string? message nil if the lock is now free or has the requested number of permits
+--- Waits until the cluster has decided a queued request.
+---@param attempt holdfast.LockAttempt
+---@param token integer
+---@return integer? granted the time of the grant on the cluster's clock
+---@return string? message
 ---@return holdfast.Code? code
-local function explain_rejection(owner, full, ask, reply)
-  local ok, info, code = owners.send(owner, "read", "LOCK", "INFO", full)
-  if code == "denied" then
-    return reply, "refused" -- This user cannot check, so assume the usual cause.
-  elseif not ok then
-    return code == "protocol" and reply or info, code
-  end
-  local wanted = ask.permits or 0
-  for i = 1, info and #info or 0, 2 do
-    if info[i] == "permits" and info[i + 1] ~= wanted then
-      return format("lock '%s' is in use with another number of permits: %d (requested: %d; a plain lock has 0)",
-        sub(full, #owner.conn.prefix + 1), info[i + 1], wanted), "refused"
+local function await_grant(attempt, token)
+  local owner = assert(attempt.owner)
+  attempt.queued = token
+  local ok, notice, code = owners.send(owner, "watch_lock", left_ms(attempt), attempt.full, integers.text(token))
+  if ok and notice then
+    attempt.queued = nil
+    if notice[4] == "held" then
+      return notice[5]
     end
+    return nil, "the lock was not granted", notice[4] -- "timeout" or "canceled"
   end
+  grants.add_doubt(attempt)
+  local is_settled, message, cause = holds.settle_doubts(owner)
+  if not ok then
+    return nil, notice, code
+  end
+  return nil, message, is_settled and "timeout" or cause
 end
 
--- As request_until, but a different number of permits is "refused". The lock may be freed between the ERR and LOCK
--- INFO, so an unexplained ERR is retried. The random pause keeps the retries out of step with the other holder.
----@param owner holdfast.Owner
----@param full string
----@param ask table
----@param deadline integer
----@param is_renewal boolean
----@return integer sent_ms
----@return boolean ok
----@return integer|string|nil token or message
+--- Sends LOCK REQUEST. This function and the next two return the code `timeout` for a lock that was not free in time.
+---@param attempt holdfast.LockAttempt
+---@return holdfast.Grant? grant
+---@return string? message
 ---@return holdfast.Code? code
-local function request_explained(owner, full, ask, deadline, is_renewal)
-  local rejections = 0
-  while true do
-    local sent_ms, ok, reply, code = request_until(owner, full, ask, deadline, is_renewal)
-    if code ~= "protocol" or sub(reply, 1, 4) ~= "ERR " then
-      return sent_ms, ok, reply, code
-    end
-    local message, cause = explain_rejection(owner, full, ask, reply)
-    rejections = rejections + 1
-    if message or rejections == REJECTIONS_MAX then
-      return sent_ms, false, message or reply, cause or code
-    end
-    loop.pause(owner.conn, REJECTION_PAUSE_MS)
+local function request(attempt)
+  local sent_ms = core.now_ms()
+  local ok, reply, code = send(attempt, "REQUEST", left_ms(attempt))
+  if not ok then
+    return nil, reply, code
   end
+  local session, granted, message = session_of(assert(attempt.owner)), reply[4], nil
+  if reply[1] == "queued" then
+    granted, message, code = await_grant(attempt, reply[2])
+  end
+  if not granted then
+    return nil, message, code
+  end
+  return { token = reply[2], session = session, began_ms = min(sent_ms + max(granted - reply[3], 0), core.now_ms()) }
 end
 
--- Releases one entry of a hold. -> false if the cluster reports that the hold is gone
-local function leave(owner, full, token, outcome)
-  local ok, released = owners.send(owner, "write", "LOCK", "RELEASE", full, "-", "TOKEN", integers.text(token))
-  outcome.in_doubt = outcome.in_doubt or not ok
-  return not ok or released > 0
+--- Sends LOCK ACQUIRE, whose reply does not say when the hold began.
+---@param attempt holdfast.LockAttempt
+---@param wait_ms integer
+---@return holdfast.Grant? grant
+---@return string? message
+---@return holdfast.Code? code
+local function acquire(attempt, wait_ms)
+  local sent_ms = core.now_ms()
+  local ok, token, code = send(attempt, "ACQUIRE", wait_ms)
+  if not ok then
+    return nil, token, code
+  elseif not token then
+    return nil, "the lock was not granted", "timeout"
+  end
+  return { token = token, session = session_of(assert(attempt.owner)), began_ms = sent_ms }
 end
 
--- A renewal takes two commits itself, so it may use more of the lease than a first grant.
-local function is_late(owner, grant)
-  if not owner.handle or not owner.handle:alive(grant.session, floor(owner.conn.options.session_ttl_ms / 2)) then
+--- A wait in LOCK ACQUIRE needs a thread and a connection. Coroutines therefore queue in memory, and the first one
+--- checks whether it must wait at all.
+---@param attempt holdfast.LockAttempt
+---@return holdfast.Grant? grant
+---@return string? message
+---@return holdfast.Code? code
+local function acquire_in_line(attempt)
+  local owner, ask = assert(attempt.owner), attempt.ask
+  if left_ms(attempt) == 0 or not loop.yields(owner.conn) or owner.held[attempt.full] then
+    return acquire(attempt, left_ms(attempt))
+  end
+  local width = (ask.shared or ask.permits) and SHARED_WIDTH or 1
+  return lines.wait(owner.conn, "lock " .. attempt.full, width, attempt.deadline, function(wait_ms, has_queued)
+    local grant, message, code = acquire(attempt, has_queued and wait_ms or 0)
+    if code == "timeout" and not has_queued then
+      return acquire(attempt, left_ms(attempt))
+    end
+    return grant, message, code
+  end)
+end
+
+---@param attempt holdfast.LockAttempt
+---@return holdfast.Grant? grant
+---@return string? message
+---@return holdfast.Code? code
+local function request_or_acquire(attempt)
+  local conn, has_owner = assert(attempt.owner).conn, attempt.ask.owner_name ~= nil
+  if has_owner or core.now_ms() >= (conn.lock_fallback_until_ms or 0) then
+    local grant, message, code = request(attempt)
+    if grant or not link.is_err_reply(message --[[@as string]], code) then
+      return grant, message, code
+    elseif has_owner then
+      return nil, grants.NEEDS_LEVEL, "refused"
+    end
+    conn.lock_fallback_until_ms = core.now_ms() + FALLBACK_MS
+  end
+  return acquire_in_line(attempt)
+end
+
+--- Waits for the end of an outage. That needs a thread, so one coroutine does it for all.
+---@param attempt holdfast.LockAttempt
+---@return boolean should_retry
+function grants.await_node(attempt)
+  local owner = assert(attempt.owner)
+  return lines.wait(owner.conn, "node", 1, attempt.deadline, function(wait_ms, has_queued)
+    local may_wait = wait_ms > 0 and owner.handle ~= nil and not shutdown.is_due()
+    return may_wait and (has_queued or owners.await_node(owner, attempt.deadline))
+  end)
+end
+
+--- An outage does not end a wait. The transport retries a request that blocks for the whole wait, but any other request
+--- only for the client's timeout. If the outcome of that one is unknown, it is taken back before it is repeated.
+---@param attempt holdfast.LockAttempt
+---@param code holdfast.Code
+---@param sessions_lost integer when the request was sent
+---@return boolean should_retry
+local function recover(attempt, code, sessions_lost)
+  local owner, full = assert(attempt.owner), attempt.full
+  if left_ms(attempt) > 0 and owner.handle and session_of(owner) == 0 and owner.handle:sessions_lost() > sessions_lost then
+    loop.pause(owner.conn, REQUEUE_PAUSE_MS) -- A session that has ended holds nothing, and has left the queue.
     return true
-  elseif not grant.lease_ms then
-    return false
+  elseif code == "unavailable" then
+    return grants.await_node(attempt)
   end
-  local allowed_ms = grant.is_renewed and floor(grant.lease_ms / 4) or min(floor(grant.lease_ms / 10), LATE_MS)
-  return core.now_ms() - grant.sent_ms > allowed_ms
-end
-
--- `new` is the reply to the renewal of `old`. -> the grant that the session now has, or nil
-local function after_renewal(owner, full, old, new, outcome)
-  if new.session ~= old.session or integers.less(old.token, new.token) then
-    return new -- The old grant had expired.
-  end
-  local is_held = leave(owner, full, new.token, outcome)
-  if new.token == old.token then
-    new.is_renewed = true
-    return is_held and new or nil
-  elseif not old.lease_ms then
-    return old -- The request entered an older shared hold or permit, but it renewed the session all the same.
-  end
-  leave(owner, full, old.token, outcome) -- REENTRANT cannot reach a second shared hold, so request a new one.
-  return nil
-end
-
----@class holdfast.Grant
----@field token integer
----@field session integer
----@field sent_ms integer the server's lease began no earlier than this
----@field lease_ms integer? nil: no lease
-
--- `lease_of(token)` returns the lease of a hold in milliseconds, or nil. The outcome has
---   grant          the holdfast.Grant; it may have expired already if the lease is very short
---   message, code  instead of a grant if a request failed; neither if the lock was not free in time
---   in_doubt       true if the session may have a hold or a place in the queue besides the grant
-local function obtain(owner, full, ask, wait_ms, lease_of)
-  local deadline = core.now_ms() + wait_ms
-  local outcome, grant = {}, nil
-  for _ = 1, ROUNDS_MAX do
-    local sent_ms, ok, token, code = request_explained(owner, full, ask, deadline, grant ~= nil)
-    if not ok then
-      outcome.message, outcome.code = token, code
-      outcome.in_doubt = outcome.in_doubt or grant ~= nil or code == "unknown"
-      return outcome
-    elseif not token then
-      return outcome
-    end
-    local session = owner.handle and owner.handle:session() or 0
-    local new = { token = token, session = session, sent_ms = sent_ms, lease_ms = lease_of(token) }
-    if grant then
-      new = after_renewal(owner, full, grant, new, outcome)
-    end
-    grant = new
-    if grant and not is_late(owner, grant) then
-      break
+  grants.add_doubt(attempt)
+  while loop.yields(owner.conn) and not owner.held[full] and grants.await_node(attempt) do
+    if holds.settle_doubts(owner) then
+      return true
     end
   end
-  outcome.grant = grant
-  return outcome
+  return false
 end
 
-return { obtain = obtain }
+--- Requests the lock until the attempt's deadline. The grant may have expired by the time it is returned.
+---@param attempt holdfast.LockAttempt
+---@return holdfast.Grant? grant
+---@return string? message
+---@return holdfast.Code? code `timeout` if the lock was not free in time
+function grants.obtain(attempt)
+  local owner = assert(attempt.owner)
+  while true do
+    local sessions_lost = owner.handle and owner.handle:sessions_lost() or 0
+    local grant, message, code = request_or_acquire(attempt)
+    local is_outage = code == "unavailable" or code == "unknown"
+    if code ~= "canceled" and not (is_outage and recover(attempt, code --[[@as holdfast.Code]], sessions_lost)) then
+      return grant, message, code
+    end
+  end
+end
+
+return grants

@@ -6,17 +6,21 @@ local core = require "state.transport"
 local api = require "state.session.api"
 local check = require "state.session.check"
 local child = require "state.process.child"
+local compat = require "state.runtime.compat"
 local errors = require "state.runtime.errors"
 local holds = require "state.session.holds"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
 local link = require "state.session.link"
+local named_locks = require "state.sync.named_locks"
 local owners = require "state.session.owners"
 
 local getmetatable, ipairs, setmetatable, tonumber, type = getmetatable, ipairs, setmetatable, tonumber, type
 local format, sub = string.format, string.sub
-local max = math.max
-local NOT_HELD = holds.NOT_HELD
+local floor, max, min = math.floor, math.max, math.min
+local INFINITY, NOT_HELD = compat.INFINITY, holds.NOT_HELD
+
+local LATE_MS = 1000 -- A new grant is renewed if this much of its lease, or a tenth, may have passed.
 
 local lock_objects = {}
 
@@ -34,7 +38,18 @@ local function is_foreign(hold)
   return hold.owner.thread ~= nil and hold.owner ~= owners.find(hold.owner.conn)
 end
 
---- Sends `LOCK verb name session TOKEN token ...`.
+--- The words of `LOCK verb ...` for this hold.
+---@param hold holdfast.Hold
+---@param ... string further words
+---@return string[]
+local function words_of(hold, ...)
+  local token = integers.text(hold.token)
+  if hold.named then
+    return { hold.full, "OWNER", hold.ask.owner_name, "TOKEN", token, ... }
+  end
+  return { hold.full, is_foreign(hold) and integers.text(hold.session) or "-", "TOKEN", token, ... }
+end
+
 ---@param hold holdfast.Hold
 ---@param verb string
 ---@param ... string
@@ -42,13 +57,9 @@ end
 ---@return any reply or message
 ---@return holdfast.Code? code
 local function send(hold, verb, ...)
-  local conn, session = hold.owner.conn, "-"
-  if is_foreign(hold) then
-    session = integers.text(hold.session)
-  else
-    conn = link.through(conn, hold.owner)
-  end
-  local ok, reply, code = link.write(conn, "LOCK", verb, hold.full, session, "TOKEN", integers.text(hold.token), ...)
+  local conn = hold.owner.conn
+  local through = (hold.named or is_foreign(hold)) and conn or link.through(conn, hold.owner)
+  local ok, reply, code = link.write(through, "LOCK", verb, words_of(hold, ...))
   if code == "session_expired" then
     return true, 0, nil -- The other coroutine's session has ended, and the lock with it.
   end
@@ -91,14 +102,42 @@ local function send_release(hold)
   return false, NOT_HELD, "lost"
 end
 
---- Releases a lock. Whatever the result, the lock is no longer alive.
+--- Releases a lock that belongs to a name. A request that fails is not repeated later, because the owner may have entered
+--- the lock again by then.
+---@param hold holdfast.Hold
+---@param ... string the word ONE to leave only this entry
+---@return boolean ok
+---@return string? message
+---@return holdfast.Code? code
+local function release_named(hold, ...)
+  local was_over = hold.over
+  hold.over, hold.releasing = true, true
+  if not ... then
+    named_locks.give_up(hold.named)
+  end
+  local ok, released, code = send(hold, "RELEASE", ...)
+  if not ok then
+    return false, released, code
+  elseif released > 0 then
+    return true
+  elseif not was_over then
+    holds.call_on_lost(hold)
+  end
+  return false, named_locks.NOT_HELD, "lost"
+end
+
+--- Releases a lock, or its entry if it belongs to a name. Whatever the result, the object is no longer alive.
 ---@param lock holdfast.Lock
 ---@return boolean ok
 ---@return string? message
 ---@return holdfast.Code? code
 function lock_objects.release(lock)
   local hold = getmetatable(lock).hold
-  if not hold.owner.handle then -- The session was closed.
+  if hold.named and hold.releasing then
+    return false, named_locks.NOT_HELD, "lost"
+  elseif hold.named then
+    return release_named(hold, "ONE")
+  elseif not hold.owner.handle then -- The session was closed.
     holds.lose(hold)
     holds.drop(hold)
   end
@@ -135,6 +174,10 @@ end
 ---@param hold holdfast.Hold
 ---@param update fun(entry: holdfast.Hold, lease_ms: number)
 local function update_leases(hold, update)
+  if hold.named then
+    update(hold.named --[[@as holdfast.Hold]], hold.lease_ms)
+    return
+  end
   for _, entry in ipairs(hold.owner.held[hold.full] or {}) do
     if entry.token == hold.token and entry.lease_ms then
       update(entry, entry.lease_ms)
@@ -145,15 +188,41 @@ end
 
 --- Re-entering a hold restarts its lease, but never shortens it.
 ---@param hold holdfast.Hold
----@param sent_ms integer
-local function restart_leases(hold, sent_ms)
+---@param began_ms number
+local function restart_leases(hold, began_ms)
   local latest = { until_ms = 0 }
   update_leases(hold, function(entry)
     latest.until_ms = max(latest.until_ms, entry.until_ms or 0)
   end)
   update_leases(hold, function(entry, lease_ms)
-    entry.until_ms = max(latest.until_ms, sent_ms + lease_ms)
+    entry.until_ms = max(latest.until_ms, began_ms + lease_ms)
   end)
+end
+
+---@param hold holdfast.Hold
+---@param lease_ms number
+---@param request fun(): boolean, any, holdfast.Code? sends LOCK EXTEND with that TTL
+---@return boolean ok
+---@return string? message
+---@return holdfast.Code? code
+local function extend_by(hold, lease_ms, request)
+  local sent_ms = core.now_ms()
+  update_leases(hold, function(entry, old_ms) -- If the outcome is unknown, a later reentry may get either length.
+    entry.lease_ms = min(old_ms, lease_ms)
+  end)
+  local ok, extended, code = request()
+  if not ok then
+    return false, extended, code
+  elseif extended == 0 then
+    holds.lose(hold)
+  end
+  update_leases(hold, function(entry)
+    entry.until_ms = extended == 0 and 0 or max(entry.until_ms, sent_ms + lease_ms)
+    if not hold.owner.is_extended_by_others then -- Otherwise the client cannot know which extension was applied last.
+      entry.lease_ms = lease_ms
+    end
+  end)
+  return true
 end
 
 ---@param hold holdfast.Hold
@@ -162,32 +231,42 @@ end
 ---@return string? message
 ---@return holdfast.Code? code
 local function extend(hold, ms)
-  local sent_ms, lease_ms = core.now_ms(), tonumber(ms)
   local owner = hold.owner
   if hold.lock.alive() then
-    if owner ~= owners.find(owner.conn) then
+    if not hold.named and owner ~= owners.find(owner.conn) then
       owner.is_extended_by_others = true
     end
-    update_leases(hold, function(entry, old_ms) -- If the outcome is unknown, a later reentry may get either length.
-      entry.lease_ms = math.min(old_ms, lease_ms --[[@as number]])
+    local ok, message, code = extend_by(hold, tonumber(ms) --[[@as number]], function()
+      return send(hold, "EXTEND", "TTL", ms)
     end)
-    local ok, extended, code = send(hold, "EXTEND", "TTL", ms)
     if not ok then
-      return false, extended, code
-    elseif extended == 0 then
-      holds.lose(hold)
+      return false, message, code
     end
-    update_leases(hold, function(entry)
-      entry.until_ms = extended == 0 and 0 or max(entry.until_ms, sent_ms + lease_ms)
-      if not owner.is_extended_by_others then -- Otherwise the client cannot know which extension was applied last.
-        entry.lease_ms = lease_ms
-      end
-    end)
   end
   if not hold.lock.alive() then
     return false, format("lock '%s' is no longer held, so it cannot be extended", hold.lock.name), "lost"
   end
   return true
+end
+
+--- A failover or a pause can delay the news of a grant until little is certain to be left of its lease or its session.
+--- One LOCK EXTEND then renews both. It bypasses link.lua, which would give up a hold that looks expired.
+---@param lock holdfast.Lock
+---@param owner holdfast.Owner whose session has requested the lock
+---@return boolean ok
+---@return string? message
+---@return holdfast.Code? code
+function lock_objects.renew_if_late(lock, owner)
+  local hold = getmetatable(lock).hold
+  local lease_ms, half_ttl_ms = hold.lease_ms, floor(owner.conn.options.session_ttl_ms / 2)
+  local has_session = hold.named or owner.handle and owner.handle:alive(hold.session, half_ttl_ms)
+  if has_session and (not lease_ms or hold.until_ms - core.now_ms() >= lease_ms - min(lease_ms / 10, LATE_MS)) then
+    return true
+  end
+  local ttl_ms = lease_ms or 1 -- A hold without a lease does not get one.
+  return extend_by(hold, ttl_ms, function()
+    return owners.send(owner, "write", "LOCK", "EXTEND", words_of(hold, "TTL", integers.text(ttl_ms)))
+  end)
 end
 
 ---@param info any[]? the reply to LOCK INFO, whose maps are arrays of names and values
@@ -236,11 +315,14 @@ local function functions_of(hold)
   ---@class holdfast.Lock
   ---@field name string the name of the lock, without the namespace
   ---@field token integer the fencing token, which is higher than that of every earlier grant of this lock
-  local lock = { name = sub(hold.full, #hold.owner.conn.prefix + 1), token = hold.token }
+  ---@field owner? string the option `owner`, if the lock belongs to a name
+  local lock = { name = sub(hold.full, #hold.owner.conn.prefix + 1), token = hold.token, owner = hold.ask.owner_name }
 
   --- Checks whether the lock is certainly still held. The call sends no request, and returns false no later than the
   --- server's deadline. It does not detect `LOCK BREAK`, and detects `SESSION CLOSE` only at the next renewal of the
   --- session. Your process can be paused just after the check, so protect writes with `{ lock = lock }` as well.
+  --- For a lock with an `owner`, the call follows only the lease that this client knows of. It does not detect a release
+  --- or an extension by another client.
   ---
   --- Returns `true` or `false`.
   ---
@@ -265,6 +347,9 @@ local function functions_of(hold)
   --- Releases the lock. Treat the lock as released even if the call fails: the client repeats the release after a later
   --- request, and the lock ends with the session at the latest.
   ---
+  --- A lock with an `owner` is freed no matter how often the owner has entered it. If that release fails, call the
+  --- function again, or the lock lasts until its lease expires.
+  ---
   --- Returns `true`. On failure, returns `false, message, code`. The code is `lost` if the lock was no longer held.
   ---
   --- ```lua
@@ -276,6 +361,9 @@ local function functions_of(hold)
   ---@return string? message
   ---@return holdfast.Code? code
   function lock.release()
+    if hold.named then
+      return release_named(hold)
+    end
     return lock_objects.release(hold.lock)
   end
 
@@ -349,6 +437,26 @@ local function functions_of(hold)
   return lock
 end
 
+--- The length of a new hold's lease. A reentrant hold keeps the lease of its first entry, and that entry may be in doubt.
+---@param owner holdfast.Owner
+---@param full string
+---@param token integer
+---@param ask table
+---@return number? ms nil without a lease
+local function lease_of(owner, full, token, ask)
+  local ms, is_known = tonumber(ask.ttl_ms or "") or INFINITY, false
+  for _, hold in ipairs(owner.held[full] or {}) do
+    if hold.token == token then
+      ms = min(ms, hold.lease_ms or INFINITY)
+      is_known = true
+    end
+  end
+  if ask.reentrant and not is_known then
+    ms = min(ms, owner.doubts[full] or INFINITY)
+  end
+  return ms ~= INFINITY and ms or nil
+end
+
 --- Records a grant, and returns its object.
 ---@param owner holdfast.Owner
 ---@param full string
@@ -358,18 +466,23 @@ end
 function lock_objects.new(owner, full, grant, ask)
   ---@type table
   local hold = {
-    owner = owner,
+    owner = ask.owner_name and owner.conn.main or owner,
     full = full,
     token = grant.token,
     session = grant.session,
-    lease_ms = grant.lease_ms,
+    lease_ms = lease_of(owner, full, grant.token, ask),
     ask = ask,
     on_lost = {},
   }
   local meta = { __name = "holdfast.Lock", __close = lock_objects.release_after_error, hold = hold }
   hold.lock = setmetatable(api.expose(owner.conn, "lock", functions_of(hold)), meta)
-  holds.add(hold)
-  restart_leases(hold, grant.sent_ms)
+  if ask.owner_name then
+    holds.note_named(owner.handle or owner, grant.token)
+    named_locks.add(hold)
+  else
+    holds.add(hold)
+  end
+  restart_leases(hold, grant.began_ms)
   return hold.lock
 end
 

@@ -5,7 +5,9 @@ local check = require "state.session.check"
 local compat = require "state.runtime.compat"
 local errors = require "state.runtime.errors"
 local holds = require "state.session.holds"
+local integers = require "state.runtime.integers"
 local lock_objects = require "state.sync.lock_objects"
+local named_locks = require "state.sync.named_locks"
 local owners = require "state.session.owners"
 
 local getmetatable, ipairs, type = getmetatable, ipairs, type
@@ -17,8 +19,38 @@ local check_lock_name, wait_milliseconds = check.lock_name, check.wait_milliseco
 local release = lock_objects.release
 local acquire, while_held, lock_state, told_name = acquisition.acquire, acquisition.while_held, acquisition.lock_state, acquisition.told_name
 
-local LOCK_OPTIONS = { ttl = true, timeout = true, wait = true, reentrant = true, shared = true }
+local LOCK_OPTIONS = { ttl = true, timeout = true, wait = true, reentrant = true, shared = true, owner = true, held = true }
+local UNLOCK_OPTIONS = { owner = true }
+local OWNER_BYTES_MAX = 255
 local NOT_HELD = holds.NOT_HELD
+
+---@param name string the function
+---@param owner any
+---@param n integer the position of the options
+---@return string
+local function check_owner(name, owner, n)
+  local integer = integers.is_big(owner) and owner or integers.whole(owner)
+  local text = integer and integers.text(integer) or owner
+  if type(text) ~= "string" or #text == 0 or #text > OWNER_BYTES_MAX then
+    bad_argument(n, name, check.invalid(format("owner: integer or string of 1 to %d bytes", OWNER_BYTES_MAX), owner))
+  end
+  return text
+end
+
+--- Adds the options `owner` and `held` to a request.
+---@param name string the function
+---@param options holdfast.LockOptions
+---@param n integer the position of the options
+---@param ask table
+local function add_owner(name, options, n, ask)
+  ask.owner_name, ask.held = check_owner(name, options.owner, n), options.held
+  if not ask.ttl_ms then
+    bad_argument(n, name, "a lock with an owner outlives its process, so it needs the option ttl")
+  elseif ask.reentrant then
+    bad_argument(n, name, "an owner always enters a lock that it holds; omit the option reentrant")
+  end
+  ask.words = { "OWNER", ask.owner_name, ask.held and "HELD" or nil }
+end
 
 -- The second argument of lock and try_lock -> what to ask for: { wait_ms =, ttl_ms =, words = }. A number alone means
 -- the field `alone`. `wait` and `timeout` are one.
@@ -40,6 +72,9 @@ local function check_lock_options(name, options, n, alone, wait_default)
   if why then
     bad_argument(n, name, why)
   end
+  if options.owner ~= nil or options.held then
+    add_owner(name, options, n, ask)
+  end
   for _, word in ipairs({ "reentrant", "shared" }) do
     if options[word] then
       ask.words[#ask.words + 1] = word:upper()
@@ -54,9 +89,12 @@ end
 ---@field ttl? number makes the lock a lease that expires this many seconds after the grant (default: no lease)
 ---@field shared? boolean acquire a shared (read) lock, which excludes only holders that are not shared
 ---@field reentrant? boolean succeed if this client already holds the lock, and restart its lease; release once per call
+---@field owner? string|integer the lock belongs to this name (up to 255 bytes) and outlives the process; needs `ttl`
+---@field held? boolean only enter a lock that `owner` holds already, and fail with `lost` otherwise
 
 ---@class holdfast.LockInfo
 ---@field holder string the holder's name, as in `state.is_locked`
+---@field owner? string the holder's `owner`, if the lock belongs to a name
 ---@field token integer the holder's fencing token
 ---@field held_for number seconds since the grant
 ---@field ttl number seconds until the lease expires, or -1 without a lease
@@ -120,8 +158,11 @@ local function bind_locks(state, conn)
     return acquire(conn, full, ask)
   end
 
-  --- Waits for a lock and acquires it. Waiters receive the lock in the order in which they requested it. The
-  --- coroutines of one client [queue among themselves](../guides/event-loops.md#many-coroutines) first.
+  --- Waits for a lock and acquires it. Waiters receive the lock in the order in which they requested it.
+  ---
+  --- With the option `owner`, the lock belongs to that name instead of a session. It lasts until it is released or its
+  --- lease expires, even if the process exits. Any client that gives the same owner enters the lock at once: it gets the
+  --- same token, and the lease restarts with its `ttl`, but never becomes shorter. The cluster must be at feature level 5.
   ---
   --- Returns `true` and a lock object. On failure, returns `false, message, code`. The code is `timeout` if the wait
   --- timed out, and `refused` if `wait` is 0 and the lock is not free. A wait for a lock that the caller itself holds
@@ -155,7 +196,8 @@ local function bind_locks(state, conn)
   end
 
   --- Acquires a lock like `state.lock`, but returns the lock object first. In Lua 5.4, assign the object to a `<close>`
-  --- variable to release the lock at the end of the block, even after an error.
+  --- variable to release the lock at the end of the block, even after an error. With the option `owner`, the end of
+  --- the block leaves only this entry, as in `state.with_lock`.
   ---
   --- Returns a lock object. On failure, returns `nil, message, code`.
   ---
@@ -182,28 +224,34 @@ local function bind_locks(state, conn)
   end
 
   --- Releases the lock that this client most recently acquired under a name. With an event loop, the call considers only
-  --- the locks of the calling coroutine.
+  --- the locks of the calling coroutine. A lock that has an owner is released only with the option `owner`. Any client
+  --- can do that, and the lock is freed no matter how often the owner has entered it.
   ---
-  --- Returns `true`. If the client holds no such lock, returns `false, "lock not held by this session"` without a
-  --- code. On failure, returns `false, message, code`, as `lock.release` does.
+  --- Returns `true`. If the client or the owner holds no such lock, returns `false` and a message without a code. On
+  --- failure, returns `false, message, code`, as `lock.release` does.
   ---
   --- ```text
-  --- state.unlock(name)
+  --- state.unlock(name [, options])
   --- ```
   ---
   --- ```lua
   --- assert(state.lock("deploy"))
   --- print(state.unlock("deploy")) --> true
+  --- assert(state.lock("deploy", { owner = "run-42", ttl = 600 }))
+  --- print(state.unlock("deploy", { owner = "run-42" })) --> true
   --- ```
   ---@param name holdfast.Key
-  ---@param holder? string only in the older form: the holder that was given to `lock`
+  ---@param options? { owner: string|integer }|string in the older form, the holder that was given to `lock`
   ---@return boolean ok
   ---@return string? message
   ---@return holdfast.Code? code
-  function s.unlock(name, holder)
+  function s.unlock(name, options)
     local full = check_lock_name(conn, "unlock", name)
-    if holder ~= nil and type(holder) ~= "string" then
-      bad_argument(2, "unlock", expected("holder (string)", holder))
+    if type(options) == "table" then
+      check_fields("unlock", options, 2, UNLOCK_OPTIONS)
+      return named_locks.unlock(conn, full, check_owner("unlock", options.owner, 2))
+    elseif options ~= nil and type(options) ~= "string" then
+      bad_argument(2, "unlock", expected("holder (string) or options (table)", options))
     end
     local owner = owners.find(conn)
     local held = owner and owner.held[full]
@@ -212,7 +260,7 @@ local function bind_locks(state, conn)
       return owners.using(owner, function()
         return holds.give_back(owner, full)
       end)
-    elseif not hold or holder and hold.ask.holder ~= holder then
+    elseif not hold or options and hold.ask.holder ~= options then
       return false, NOT_HELD
     end
     return release(hold.lock)
@@ -220,7 +268,8 @@ local function bind_locks(state, conn)
 
   --- Waits for a lock, calls a function, and releases the lock. The lock provides mutual exclusion among all clients
   --- of the cluster. Pass `{ lock = lock }` to the writes in `fn`, so that the cluster rejects them if the lock has
-  --- been lost.
+  --- been lost. With the option `owner`, the call leaves only its own entry: it frees a lock that it has acquired, and
+  --- keeps a lock that the owner held before.
   ---
   --- Returns the results of `fn`. On failure, returns `nil, message, code`. The code is `timeout` if the wait timed
   --- out, and `lost` if the lock was lost before `fn` returned. If `fn` raises an error, returns
@@ -303,6 +352,7 @@ local function bind_locks(state, conn)
     end
     return {
       holder = told_name(conn, full, holder),
+      owner = holder.session == 0 and holder.owner or nil,
       token = holder.token,
       held_for = holder.held / 1000,
       ttl = holder.left < 0 and holder.left or holder.left / 1000,

@@ -68,7 +68,7 @@ end
 ---@param ask table
 ---@return string? message nil if the wait can succeed
 local function explain(owner, full, ask)
-  local lasting = ask.wait_ms > 0 and lasting_holds(owner, full, ask) or {}
+  local lasting = ask.wait_ms > 0 and not ask.held and lasting_holds(owner, full, ask) or {}
   if not lasting[1] or not excludes(owner, lasting, ask) or not excludes(owner, confirmed(owner, full, lasting), ask) then
     return nil
   end

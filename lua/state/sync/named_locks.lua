@@ -1,0 +1,67 @@
+--- state/sync/named_locks.lua - what the client knows about locks that belong to a name, which the option `owner` gives.
+--
+-- Such a lock is in no session, so its holds are in no `owner.held`. All holds of a client with the same token inherit the
+-- fields of one lease. The client forgets the lease when the program has dropped those lock objects.
+local _ENV = require "state.runtime.standard"()
+local grants = require "state.sync.grants"
+local link = require "state.session.link"
+
+---@class holdfast.NamedLease
+---@field token integer
+---@field lease_ms number
+---@field until_ms number
+---@field over? boolean the client has begun to free the lock
+---@field releasing? boolean the same
+
+local named_locks = { NOT_HELD = "lock not held by this owner" }
+
+---@param full string
+---@param name string
+---@return string
+local function key_of(full, name)
+  return #full .. " " .. full .. name
+end
+
+--- Makes a new hold an entry of its owner's lease.
+---@param hold holdfast.Hold
+function named_locks.add(hold)
+  local leases, key = hold.owner.conn.named_leases, key_of(hold.full, hold.ask.owner_name)
+  local lease = leases[key]
+  if not lease or lease.token ~= hold.token or lease.over then
+    lease = { token = hold.token, until_ms = 0 }
+    leases[key] = lease
+  end
+  lease.lease_ms = hold.lease_ms
+  hold.named, hold.lease_ms, hold.session = lease, nil, nil
+  setmetatable(hold, { __index = lease })
+end
+
+--- Call this function before a request that frees the lock. Its objects are not alive from now on.
+---@param lease? holdfast.NamedLease
+function named_locks.give_up(lease)
+  if lease then
+    lease.over, lease.releasing = true, true
+  end
+end
+
+--- Frees the lock if this owner holds it, whoever has acquired it.
+---@param conn table
+---@param full string
+---@param name string
+---@return boolean ok
+---@return string? message
+---@return holdfast.Code? code
+function named_locks.unlock(conn, full, name)
+  named_locks.give_up(conn.named_leases[key_of(full, name)])
+  local ok, released, code = link.write(conn, "LOCK", "RELEASE", full, "OWNER", name)
+  if not ok and link.is_err_reply(released --[[@as string]], code) then
+    return false, grants.NEEDS_LEVEL, "refused"
+  elseif not ok then
+    return false, released, code
+  elseif released == 0 then
+    return false, named_locks.NOT_HELD
+  end
+  return true
+end
+
+return named_locks
