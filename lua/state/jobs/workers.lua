@@ -506,7 +506,7 @@ end
 ---@return integer n_workers
 function workers.stop(conn, releases)
   local stopped = {}
-  for worker in next, running, nil do
+  for _, worker in ipairs(threads.members(running)) do
     if worker.client.main == conn.main then
       stopped[#stopped + 1] = worker
       stopping.begin(worker.stop)

@@ -21,8 +21,9 @@ local custom = {}
 ---@return holdfast.Code? code
 local function take(is_long)
   local pool = is_long and long_waiters or short_waiters
-  if pool[1] then
-    return remove(pool)
+  local idle = pool[1] and remove(pool)
+  if idle then
+    return idle
   elseif pool.n_left == 0 then
     return { request = core.request(false), poll_seconds = POLL_FIRST_SECONDS }
   end
@@ -34,7 +35,7 @@ end
 ---@param waiter holdfast.Waiter
 local function recycle(waiter)
   if waiter.pool then
-    waiter.pool[#waiter.pool + 1] = waiter
+    table.insert(waiter.pool, waiter)
   end
 end
 

@@ -86,6 +86,26 @@ function threads.on_end(subject, cleanup, stage)
   return task.cleanups[stage]
 end
 
+--- The members of a set that coroutines share. HAProxy can switch coroutines between any two instructions, which would
+--- break a traversal, but it cannot switch inside a callback from C.
+---@generic T
+---@param set table<T, any>
+---@return T[]
+function threads.members(set)
+  local members = {}
+  local function collect()
+    for member in next, set, nil do
+      members[#members + 1] = member
+    end
+  end
+  if host then
+    string.gsub("x", "x", collect)
+  else
+    collect()
+  end
+  return members
+end
+
 --- Makes `coroutine.running` hide the nested coroutines too, because a scheduler resumes what that function returns.
 function threads.hide_nested()
   if not threads.PCALL_CAN_YIELD then

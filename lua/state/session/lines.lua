@@ -59,7 +59,7 @@ end
 
 ---@param line holdfast.Line
 local function admit(line)
-  for place in next, line.admitted, nil do
+  for _, place in ipairs(threads.members(line.admitted)) do
     if line.clock_ms - place.seen_ms > STALE_MS then
       remove(place)
     end

@@ -260,14 +260,10 @@ end
 --- Retires the owners whose coroutine has ended or was collected.
 ---@param conn table
 local function sweep(conn)
-  local ended = {}
-  for owner in next, conn.active, nil do
-    if has_ended(owner) then
-      ended[#ended + 1] = owner
+  for _, owner in ipairs(threads.members(conn.active)) do
+    if conn.active[owner] and has_ended(owner) then
+      retire(owner, true)
     end
-  end
-  for _, owner in ipairs(ended) do
-    retire(owner, true)
   end
 end
 
@@ -310,7 +306,7 @@ local function tidy(owner)
   elseif owner.was_aborted or next(owner.doubts) or #conn.idle >= IDLE_MAX then
     retire(owner, true)
   else
-    conn.idle[#conn.idle + 1] = detach(owner)
+    table.insert(conn.idle, (detach(owner)))
   end
 end
 
@@ -319,8 +315,9 @@ end
 ---@return table|false handle
 ---@return string? message
 local function reuse_or_open(conn)
-  if conn.idle[1] then
-    return remove(conn.idle), nil
+  local handle = conn.idle[1] and remove(conn.idle)
+  if handle then
+    return handle, nil
   end
   return open(conn)
 end
@@ -426,7 +423,7 @@ end
 ---@return holdfast.Owner[]
 function owners.all(conn)
   local all = compat.move(conn.shared, 1, #conn.shared, 2, { conn.main })
-  for owner in next, conn.active, nil do
+  for _, owner in ipairs(threads.members(conn.active)) do
     all[#all + 1] = owner
   end
   return all

@@ -396,7 +396,7 @@ def test_haproxy_requests_exclude_each_other(node: SharedNode) -> None:
       local n = (state.get("n") or 0) + 1
       return assert(state.set("n", n)) and n
     end, { wait = 60, reentrant = true }))"""
-    with start_runner(node, "lua-load", NAMED_LOOP, "tune.lua.forced-yield 97") as proxy, ThreadPoolExecutor(8) as pool:
+    with start_runner(node, "lua-load", NAMED_LOOP, "tune.lua.forced-yield 7") as proxy, ThreadPoolExecutor(8) as pool:
         counts = list(pool.map(lambda i: proxy.get(path_of(service=count), i % 2), range(60)))
         expect(set(counts) == {str(n + 1) for n in range(60)}, "the replies are %s", counts)
 
