@@ -25,7 +25,7 @@ local read, write, decode, not_found = link.read, link.write, link.decode, link.
 ---| "not_found" # There is no such job, batch, workflow or schedule.
 ---| "queue_full" # The queue has `max_jobs` unfinished jobs. Nothing was written.
 ---| "failed" # A workflow, a step or a command of `execute` has failed. With `raise = true`, also: your function raised an error.
----| "stopped" # A step of the workflow was interrupted, and a person must retry or skip it. From other calls: the nginx worker is exiting, so a timer's wait has ended.
+---| "stopped" # A step of the workflow was interrupted, and a person must retry or skip it. From a wait in a timer: the nginx worker is exiting.
 ---| "canceled" # The workflow was canceled.
 ---| "steps_changed" # The workflow's function does not match the recorded steps. Nothing was lost.
 ---| "suspended" # The workflow has released its job, and a later attempt of that job resumes it.
