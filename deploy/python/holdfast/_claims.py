@@ -87,13 +87,15 @@ class Claim:
         self._thread = threading.current_thread()
         self._timeout = backend.settings.timeout
         self._lease: Lease | None = None
+        self._closing: Lease | None = None  # An operation can be stopped before it has sent SESSION CLOSE.
         self._has_entry = False  # The owner has, or may get, an entry that this claim must leave.
         self._n_expired = 0
 
     def alive(self) -> bool:
         if self.ended.locked() or not self.is_granted:
             return False
-        self.is_lost = self.is_lost or self._session_left() <= 0 or now() >= self.expires_at
+        if self._session_left() <= 0 or now() >= self.expires_at:
+            self.is_lost = True
         return not self.is_lost
 
     def needs_cleanup(self) -> bool:
@@ -101,7 +103,7 @@ class Claim:
 
     def acquire(self, blocks: bool) -> Steps[None]:
         """Neither an outage nor the end of a session ends the wait. After an exception, run `abandon`."""
-        while not self.alive():
+        while not self.alive() and not self.ended.locked():
             try:
                 if self.is_granted:
                     self._n_expired += 1
@@ -159,7 +161,8 @@ class Claim:
         self.is_granted = False
         lease = self._lease
         with contextlib.suppress(Error):
-            if lease and lease.is_usable():
+            if lease and (lease.is_usable() or lease is self._closing):
+                self._closing = lease
                 self.pool.forget(lease)
                 yield Request([encode(("SESSION", "CLOSE", lease.id))], min(CLEANUP_S, self._timeout))
         self._lease = None

@@ -13,6 +13,7 @@ import contextlib
 import copy
 import selectors
 import socket
+import sys
 import threading
 import time
 from collections import defaultdict, deque
@@ -104,7 +105,7 @@ class Dispatcher:
             self._waker = None
             with contextlib.suppress(OSError):
                 waker.send(b"!")
-        if not self._running.locked():
+        if not self._running.locked() and not sys.is_finalizing():
             threading.Thread(target=self._serve, name="holdfast-locks", daemon=True).start()
 
     def _serve(self) -> None:

@@ -108,11 +108,10 @@ class Lock:
         """The main thread uses its own connection, so that a killed program leaves the queue at once.
 
         With an owner it does not, because the cleanup after an interrupt needs the reply to the request."""
-        main = threading.main_thread()
-        is_exiting = not main.is_alive()  # Some versions of Python then start no more threads.
+        is_exiting = not threading.main_thread().is_alive()  # Some versions of Python then start no more threads.
         would_block_greenlets = has_green_sockets() and type(threading.Lock()).__module__ == "_thread"
-        is_main = threading.get_ident() == main.ident
-        return is_exiting or would_block_greenlets or is_main and not self._claim.terms.owner
+        is_internal = threading.current_thread().name.startswith("holdfast-")  # A finalizer can run in any thread.
+        return is_exiting or would_block_greenlets or is_internal or _is_main() and not self._claim.terms.owner
 
     def _run(self, steps: Steps[None]) -> None:
         if self._runs_here():
@@ -122,7 +121,7 @@ class Lock:
 
     def _wait_for(self, operation: Operation) -> None:
         self._claim.dispatcher.start(operation)
-        while not operation.done.wait(1):  # Python can miss a signal that arrives just before a wait.
+        while not operation.done.wait(1 if _is_main() else None):  # It can miss a signal that comes just before a wait.
             pass
         operation.check()
 
@@ -130,6 +129,10 @@ class Lock:
         self._claim.dispatcher.start(operation)
         await operation.done.wait()
         operation.check()
+
+
+def _is_main() -> bool:
+    return threading.get_ident() == threading.main_thread().ident
 
 
 async def await_cleanup(operation: Operation) -> None:

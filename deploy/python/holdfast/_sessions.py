@@ -244,7 +244,8 @@ class Sessions:
                 if not leases or self.is_inherited():  # A greenlet goes on in a forked child.
                     self._is_renewing = False
                     return
-            due = [lease for lease in leases if now() - lease.renewed_at >= self.ttl / 4]
+            due_before = now() - self.ttl / 4
+            due = sorted((each for each in leases if each.renewed_at <= due_before), key=lambda each: each.renewed_at)
             parts = (due[at:at + _RENEWALS_MAX] for at in range(0, len(due), _RENEWALS_MAX))
             pause = self.ttl / 12 if all(map(self._renew, parts)) else max(self.ttl / 50, 0.02)
 
