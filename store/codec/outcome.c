@@ -175,6 +175,16 @@ void outcome_padded_refusal(struct outcome_buf *b, enum refusal code, size_t tot
         memset(at, 0, total_len - 7);
 }
 
+void outcome_lock_reply(struct outcome_buf *b, bool holds, uint64_t token, uint64_t requested_ms, uint64_t granted_ms)
+{
+    const char *state = holds ? "held" : "queued";
+    outcome_array(b, 4);
+    outcome_bulk(b, state, strlen(state));
+    outcome_int(b, (int64_t)token);
+    outcome_int(b, (int64_t)requested_ms);
+    outcome_int(b, (int64_t)granted_ms);
+}
+
 void outcome_later(struct outcome_buf *b, uint64_t token, uint64_t session, const void *name, size_t len)
 {
     uint8_t *at = outcome_take(b, OUTCOME_LATER_HEAD + len);

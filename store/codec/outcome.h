@@ -76,6 +76,9 @@ void outcome_big_number(struct outcome_buf *b, const void *text, size_t len);
 void outcome_refusal(struct outcome_buf *b, enum refusal code, const void *detail, size_t len);
 /* A refusal of total_len bytes, at least 7, whose detail is zeros. */
 void outcome_padded_refusal(struct outcome_buf *b, enum refusal code, size_t total_len);
+/* The reply to LOCK REQUEST. A queued request has a granted_ms of 0. */
+#define OUTCOME_LOCK_REPLY_BYTES_MAX 48
+void outcome_lock_reply(struct outcome_buf *b, bool holds, uint64_t token, uint64_t requested_ms, uint64_t granted_ms);
 void outcome_later(struct outcome_buf *b, uint64_t token, uint64_t session, const void *name, size_t len);
 /* Mark the LATER at `at`, if it is one, as remembered by its session. */
 void outcome_later_keep(struct outcome_buf *b, size_t at);

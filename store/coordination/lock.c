@@ -205,16 +205,6 @@ static bool find_reentered(struct family *f, const struct lock *l, const struct 
     return false;
 }
 
-void lock_put_reply(struct outcome_buf *out, bool holds, uint64_t token, uint64_t requested_ms, uint64_t granted_ms)
-{
-    const char *state = holds ? "held" : "queued";
-    outcome_array(out, 4);
-    outcome_bulk(out, state, strlen(state));
-    outcome_int(out, (int64_t)token);
-    outcome_int(out, (int64_t)requested_ms);
-    outcome_int(out, (int64_t)granted_ms);
-}
-
 static bool may_block(const struct command *c)
 {
     return c->op == OP_LOCK_ACQUIRE || (c->flags & CMD_BLOCKS) != 0;
@@ -227,7 +217,7 @@ static void reply(struct family *f, const struct lock *l, const struct command *
     else if (c->op == OP_LOCK_ACQUIRE)
         outcome_int(f->out, (int64_t)r->token);
     else
-        lock_put_reply(f->out, r->holds, r->token, f->clock_ms, r->holds ? f->clock_ms : 0);
+        outcome_lock_reply(f->out, r->holds, r->token, f->clock_ms, r->holds ? f->clock_ms : 0);
 }
 
 /* Among the holders, or at the end of the queue. */

@@ -28,9 +28,6 @@ enum lock_standing lock_standing(struct rows *rows, struct bytes name, uint64_t 
 
 /* When the request with this token was granted, on the replicated clock. 0: it does not hold the lock. */
 uint64_t lock_granted_ms(struct rows *rows, struct bytes name, uint64_t token);
-/* Appends the reply to LOCK REQUEST, of at most LOCK_REPLY_BYTES_MAX bytes. A queued request has a granted_ms of 0. */
-#define LOCK_REPLY_BYTES_MAX 48
-void lock_put_reply(struct outcome_buf *out, bool holds, uint64_t token, uint64_t requested_ms, uint64_t granted_ms);
 
 /* The length of the lock's queue. */
 uint32_t lock_n_waiters(struct rows *rows, struct bytes name);

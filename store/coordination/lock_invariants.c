@@ -69,7 +69,9 @@ void lock_check_invariants(struct invariants *c, const struct row *row)
         return;
     uint32_t queued = row_queue_check_invariants(c, (struct row_queue){QUEUE_LOCK_HOLDERS, 0, l.name}) +
                       row_queue_check_invariants(c, (struct row_queue){QUEUE_LOCK_WAITERS, 0, l.name});
-    bool more = invariant(c, lock_first_holder(c->f, &l, &r) && r.token == shown.token && r.session == shown.session,
+    bool more = invariant(c,
+                          lock_first_holder(c->f, &l, &r) && r.token == shown.token && r.session == shown.session &&
+                              bytes_equal(lock_record_owner(&r), lock_record_owner(&shown)),
                           "lock: the row names the first holder");
     while (more && invariant(c, check_record(c, &l, &r, &sum), "lock: holders do not exclude each other"))
         more = lock_next(c->f, &l, &r);

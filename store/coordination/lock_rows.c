@@ -13,6 +13,7 @@
  *
  * From feature level 5, the value of a record with an owner goes on with the u64 requester and the owner's name. Its
  * token is also in the queue of that owner. Once it holds the lock, its session is 0, and it is in no session's queue.
+ * The lock's row ends with the owner of the first holder.
  *
  * The view `locks` in schema.c reads the first 32 bytes, which are the same in both forms. */
 #include "store/coordination/lock_rows.h"
@@ -64,7 +65,8 @@ static void head_read(const struct row *row, struct lock *l)
     l->n_waiters = little_u32(row->value + 4);
     l->permits = little_u32(row->value + 8);
     l->is_spread = little_u32(row->value + 12) != 0;
-    assert(row->value_len == (l->is_spread ? SPREAD_BYTES : HEAD_BYTES + (size_t)lock_n_records(l) * RECORD_BYTES));
+    assert(l->is_spread ? row->value_len >= SPREAD_BYTES && row->value_len <= SPREAD_BYTES + LOCK_OWNER_BYTES_MAX
+                        : row->value_len == HEAD_BYTES + (size_t)lock_n_records(l) * RECORD_BYTES);
 }
 
 static void head_write(uint8_t *value, const struct lock *l)
@@ -211,6 +213,8 @@ void lock_summary(const struct row *row, struct lock *ret, struct lock_record *r
         return;
     ret_first->session = little_u64(row->value + HEAD_BYTES);
     ret_first->token = little_u64(row->value + HEAD_BYTES + 8);
+    ret_first->owner_len = ret->is_spread ? (uint8_t)(row->value_len - SPREAD_BYTES) : 0;
+    memcpy(ret_first->owner, row->value + SPREAD_BYTES, ret_first->owner_len);
 }
 
 bool lock_load(struct family *f, struct bytes name, struct lock *ret)
@@ -251,15 +255,16 @@ static void save_packed(struct family *f, const struct lock *l)
 
 static void save_spread(struct family *f, const struct lock *l)
 {
-    uint8_t value[SPREAD_BYTES];
+    uint8_t value[SPREAD_BYTES + LOCK_OWNER_BYTES_MAX];
     struct lock_record first = {0};
     lock_first_holder(f, l, &first);
     head_write(value, l);
     little_put_u64(value + HEAD_BYTES, first.session);
     little_put_u64(value + HEAD_BYTES + 8, first.token);
     little_put_u64(value + HEAD_BYTES + 16, l->taken);
-    family_put_in(f, SPACE_LOCKS, l->name, lock_row(f->rows, l->name), VALUE_RAW, bytes_at(value, sizeof value),
-                  EXPIRY_NEVER);
+    memcpy(value + SPREAD_BYTES, first.owner, first.owner_len);
+    family_put_in(f, SPACE_LOCKS, l->name, lock_row(f->rows, l->name), VALUE_RAW,
+                  bytes_at(value, SPREAD_BYTES + (size_t)first.owner_len), EXPIRY_NEVER);
 }
 
 static void spread(struct family *f, struct lock *l)

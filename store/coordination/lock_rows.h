@@ -57,7 +57,7 @@ static inline bool lock_record_expired(const struct family *f, const struct lock
 }
 
 const struct row *lock_row(struct rows *rows, struct bytes name);
-/* Reads the counts, and the session and token of the first holder, without looking up another row. */
+/* Reads the counts, and the session, token and owner of the first holder, without looking up another row. */
 void lock_summary(const struct row *row, struct lock *ret, struct lock_record *ret_first);
 /* A free lock has no records. False: out of memory. */
 bool lock_load(struct family *f, struct bytes name, struct lock *ret);

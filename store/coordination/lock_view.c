@@ -111,13 +111,18 @@ static bool list_one(void *ctx, const struct row *row)
         (!list->sees_all && !users_caller_sees(list->f, bytes_at(row->key, row->key_len))))
         return true;
     lock_summary(row, &l, &first);
-    outcome_map(out, 5);
+    bool shows_owner = list->f->level >= LEVEL_FIFTH;
+    outcome_map(out, shows_owner ? 6 : 5);
     outcome_bulk(out, "name", 4);
     outcome_bulk(out, row->key, row->key_len);
     put_number(out, "session", (int64_t)first.session);
     put_number(out, "token", (int64_t)first.token);
     put_number(out, "holders", l.n_holders);
     put_number(out, "waiters", l.n_waiters);
+    if (shows_owner) {
+        outcome_bulk(out, "owner", 5);
+        outcome_bulk(out, first.owner, first.owner_len);
+    }
     list->n++;
     return !out->failed;
 }

@@ -206,7 +206,7 @@ static const struct ctl_verb list_verb = {
     .help = {
         .summary = "List the locks that are held",
         .details = "PATTERN is a glob pattern for the names (default: all locks). A lock that belongs to an "
-                   "owner has session 0, and 'holdfast lock info' shows its owner.",
+                   "owner has session 0.",
         .examples = "holdfast lock list 'deploy*'",
         .exits = "0\tThe locks were listed, even if none is held."}};
 

@@ -4,7 +4,6 @@
  * its connections is the last, and the request waits until its session ends. */
 #include "node/server/events/lock_waiters.h"
 #include "store/base/hashtable.h"
-#include "store/coordination/lock.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -67,10 +66,10 @@ static void answer(const struct lock_waiters *w, struct request *request, const 
 
 static void answer_grant(const struct lock_waiters *w, const struct waiting *x, uint64_t granted_ms)
 {
-    uint8_t bytes[LOCK_REPLY_BYTES_MAX];
+    uint8_t bytes[OUTCOME_LOCK_REPLY_BYTES_MAX];
     struct outcome_buf out = {.base = bytes, .cap = sizeof bytes};
     if (x->is_lock_request)
-        lock_put_reply(&out, true, x->token, x->requested_ms, granted_ms);
+        outcome_lock_reply(&out, true, x->token, x->requested_ms, granted_ms);
     else
         outcome_int(&out, (int64_t)x->token);
     answer(w, x->request, &out);
