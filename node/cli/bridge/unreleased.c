@@ -1,10 +1,12 @@
 /* unreleased.c - recognizes the commands as the Lua client spells them: LOCK VERB name session OPTION... */
 #include "node/cli/bridge/unreleased.h"
+#include "store/base/escape.h"
 #include <poll.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #define FIRST_OPTION 4
+#define SHOWN_BYTES_MAX 1024 /* Of a lock's name. */
 
 static bool is_lock_command(struct request command, const char *verb)
 {
@@ -34,11 +36,12 @@ void unreleased_count(struct unreleased *u, const struct host *host, struct requ
 void unreleased_warn(const struct unreleased *u, const struct resp_value *names)
 {
     struct pollfd writable = {.fd = u->stderr_fd, .events = POLLOUT};
+    char name[SHOWN_BYTES_MAX];
     for (int64_t i = 0; i < names->n && poll(&writable, 1, 0) == 1; i++)
         dprintf(u->stderr_fd,
                 "holdfast: lock '%s' was released because the task or goroutine that held it ended; unlock it there, "
                 "or acquire it with an owner to keep it across tasks\n",
-                names->parts[i].bytes);
+                escape_line(bytes_at(names->parts[i].bytes, names->parts[i].len), name, sizeof name));
 }
 
 void unreleased_reset(struct unreleased *u)
