@@ -8,6 +8,7 @@ local core = require "state.transport"
 local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local owners = require "state.session.owners"
+local threads = require "state.runtime.threads"
 
 local ipairs, next = ipairs, next
 local insert, min, remove = table.insert, math.min, table.remove
@@ -142,7 +143,7 @@ end
 ---@return holdfast.Code? code
 function holds.settle_doubts(owner)
   local doubts = {}
-  for doubt in next, owner.doubts, nil do
+  for _, doubt in ipairs(threads.members(owner.doubts)) do
     insert(doubts, type(doubt) == "table" and #doubts + 1 or 1, doubt) -- After a write, no older request can arrive.
   end
   for _, doubt in ipairs(doubts) do
@@ -302,7 +303,7 @@ end
 ---@param conn table
 function holds.notice_named_losses(conn)
   local ended = {}
-  for hold in next, conn.named_watch, nil do
+  for _, hold in ipairs(threads.members(conn.named_watch)) do
     ended[#ended + 1] = not holds.is_alive(hold) and hold or nil
   end
   for _, hold in ipairs(ended) do
