@@ -150,6 +150,7 @@ add("every blocking command of the server gets its wait", function(s)
     xread = { "BLOCK", "1500", "COUNT", "9", "STREAMS", "block", "7" },
     xreadgroup = { "GROUP", "block", "7", "NOACK", "BLOCK", "1500", "STREAMS", key, ">" },
     ["lock|acquire"] = { "ACQUIRE", "wait", "7", "WAIT", "1500", "TTL", "9" },
+    ["lock|request"] = { "REQUEST", "wait", "7", "OWNER", "wait", "WAIT", "1500", "TTL", "9", "BLOCK" },
     ["queue|take"] = { "TAKE", "wait", "7", "WAIT", "1500", "UNTILEMPTY" },
     ["queue|wait"] = { "WAIT", key, "7", "1500", "TOKEN", "9" }, ["queue|waitbatch"] = { "WAITBATCH", key, "7", "1500" },
     ["workflow|start"] = { "START", "wait", "7", "WAIT", "1500", "KEEP", "9000" },
