@@ -5,7 +5,7 @@ import subprocess
 
 import lua_programs as lua
 from cluster import BUILD, Cluster, expect, wait_for
-from lua_hosts import hold
+from lua_hosts import hold, waiters
 from matrix import FULL, sample
 
 # Debian builds luaposix for Lua 5.1 and 5.3 in all its releases.
@@ -136,12 +136,14 @@ LOCKS = 'return state.with_lock("l", function() order[#order + 1] = place return
 def crowd_waits(c, loop, call, release, before=""):
     program = start(c, "lua5.3", CROWD % (N_WAITERS, loop, before, call), limits="ulimit -n 1024")
     lua.expect_line(program, "waiting")
-    wait_for(lambda: int(c.nodes[0].info("clients")["blocked_clients"]) > 0, 30, "a wait in the cluster")
+    wait_for(lambda: waiters(c, "l") or waiters(c, "s") or int(c.nodes[0].info("clients")["blocked_clients"]), 30,
+             "a wait in the cluster")
     n_threads, n_descriptors = (len(os.listdir(f"/proc/{program.pid}/{kind}")) for kind in ("task", "fd"))
     release()
     expect(lua.finish(program) == "done\n", "the program's output")
     usage = "%s: %d threads, %d descriptors; " % (loop, n_threads, n_descriptors)
-    expect(n_threads < 10 and n_descriptors < 30, usage + call)
+    n_of_calls = 64 if loop == "custom" else 0  # Such a loop needs a descriptor for each call, up to that number.
+    expect(n_threads < 10 and n_descriptors < 30 + n_of_calls, usage + call)
     return usage
 
 
