@@ -192,12 +192,12 @@ static void read_options(int argc, char **argv)
     }
 }
 
-/* A file of seeds may have the options without a value. */
-static void take_word(const char *word)
+/* A file of seeds may have --program, and the options without a value. */
+static void take_word(const char *word, char **rest)
 {
     for (const struct choice *c = choices; c < choices + N_CHOICES; c++) {
-        if (c->flag != NULL && strcmp(c->name, word + 2) == 0) {
-            take_choice(c, NULL);
+        if ((c->flag != NULL || strcmp(c->name, "program") == 0) && strcmp(c->name, word + 2) == 0) {
+            take_choice(c, c->flag != NULL ? NULL : strsep(rest, " \r\n"));
             return;
         }
     }
@@ -211,7 +211,7 @@ static void run_line(uint64_t seed, char *rest)
     const struct run_options before = options;
     size_t len = strlen(replay);
     for (char *word; (word = strsep(&rest, " \r\n")) != NULL && strncmp(word, "--", 2) == 0;)
-        take_word(word);
+        take_word(word, &rest);
     run_one(seed);
     options = before;
     replay[len] = '\0';
@@ -226,6 +226,7 @@ static uint64_t run_file(const char *path)
         perror(path);
         exit(2);
     }
+    setvbuf(f, NULL, _IONBF, 0); /* Otherwise the exit of a forked run moves the shared offset back. */
     for (uint64_t seed; fgets(line, sizeof line, f) != NULL;) {
         int used = 0;
         if (sscanf(line, "%" SCNu64 " %n", &seed, &used) < 1)
