@@ -99,7 +99,7 @@ end
 
 add("a lease that was waited for, or learned late, lasts its whole time", function()
   for level = 4, 5 do
-    for _, delay in ipairs({ { 300, 0 }, { 2400, 0 }, { 9000, 0 }, { 0, 2400 }, { 3000, 1000 } }) do
+    for _, delay in ipairs({ { 200, 0 }, { 2400, 0 }, { 9000, 0 }, { 0, 2400 }, { 3000, 1000 } }) do
       for _, options in ipairs({ {}, { shared = true }, { reentrant = true }, { wait = 0 } }) do
         local state, wire, server = modelled({ delay }, level)
         options.ttl = 2.5

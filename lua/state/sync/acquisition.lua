@@ -92,16 +92,17 @@ end
 
 --- Makes a new lock ready for use, unless it has expired.
 ---@param attempt holdfast.LockAttempt
+---@param grant holdfast.Grant
 ---@return string? message of an outage that has lasted until the deadline
 ---@return holdfast.Code? code
-local function prepare(attempt)
+local function prepare(attempt, grant)
   local owner, lock = assert(attempt.owner), assert(attempt.lock)
-  local _, message, code = lock_objects.renew_if_late(lock, owner)
+  local _, message, code = lock_objects.renew_if_late(lock, owner, grant.slack_ms)
   while code == "unavailable" or code == "unknown" do
     if not grants.await_node(attempt) then
       return message, code
     end
-    _, message, code = lock_objects.renew_if_late(lock, owner)
+    _, message, code = lock_objects.renew_if_late(lock, owner, grant.slack_ms)
   end
   if attempt.ask.holder then
     write_holder(owner.conn, attempt.full, lock, attempt.ask)
@@ -125,7 +126,7 @@ local function request_lock(attempt)
     end
     local lock = lock_objects.new(owner, attempt.full, grant, attempt.ask)
     attempt.lock = lock
-    message, code = prepare(attempt)
+    message, code = prepare(attempt, grant)
     if lock.alive() then
       return true, lock
     end

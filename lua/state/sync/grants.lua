@@ -21,6 +21,7 @@ local max, min = math.max, math.min
 
 local REQUEUE_PAUSE_MS = 100 -- Upper bound of the random pause before a request with a new session.
 local FALLBACK_MS = 10000 -- After a cluster has rejected LOCK REQUEST, the client does not try it for this long.
+local SLACK_MS, ACQUIRE_SLACK_MS = 1000, 50 -- See holdfast.Grant. With LOCK ACQUIRE, the wait itself uses up the slack.
 local SHARED_WIDTH = 3 -- How many coroutines wait in LOCK ACQUIRE for the same shared lock or semaphore.
 
 ---@class holdfast.LockAttempt
@@ -35,6 +36,7 @@ local SHARED_WIDTH = 3 -- How many coroutines wait in LOCK ACQUIRE for the same 
 ---@field token integer
 ---@field session integer
 ---@field began_ms number the hold and its lease began no earlier than this
+---@field slack_ms integer the lease is renewed if more than this, or a tenth of it, may have passed before its use
 
 local grants = { NEEDS_LEVEL = "a lock with an owner needs a cluster at feature level 5; upgrade all nodes" }
 
@@ -134,7 +136,8 @@ local function request(attempt)
   if not granted then
     return nil, message, code
   end
-  return { token = reply[2], session = session, began_ms = min(sent_ms + max(granted - reply[3], 0), core.now_ms()) }
+  local began_ms = min(sent_ms + max(granted - reply[3], 0), core.now_ms())
+  return { token = reply[2], session = session, began_ms = began_ms, slack_ms = SLACK_MS }
 end
 
 --- Sends LOCK ACQUIRE, whose reply does not say when the hold began.
@@ -151,7 +154,7 @@ local function acquire(attempt, wait_ms)
   elseif not token then
     return nil, "the lock was not granted", "timeout"
   end
-  return { token = token, session = session_of(assert(attempt.owner)), began_ms = sent_ms }
+  return { token = token, session = session_of(assert(attempt.owner)), began_ms = sent_ms, slack_ms = ACQUIRE_SLACK_MS }
 end
 
 --- A wait in LOCK ACQUIRE needs a thread and a connection. Coroutines therefore queue in memory, and the first one

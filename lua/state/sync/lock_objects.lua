@@ -20,8 +20,6 @@ local format, sub = string.format, string.sub
 local floor, max, min = math.floor, math.max, math.min
 local INFINITY, NOT_HELD = compat.INFINITY, holds.NOT_HELD
 
-local LATE_MS = 1000 -- A new grant is renewed if this much of its lease, or a tenth, may have passed.
-
 local lock_objects = {}
 
 --- The key that has the holder's name of the older form `lock(name, holder, secs)`.
@@ -253,14 +251,15 @@ end
 --- One LOCK EXTEND then renews both. It bypasses link.lua, which would give up a hold that looks expired.
 ---@param lock holdfast.Lock
 ---@param owner holdfast.Owner whose session has requested the lock
+---@param slack_ms integer of the grant
 ---@return boolean ok
 ---@return string? message
 ---@return holdfast.Code? code
-function lock_objects.renew_if_late(lock, owner)
+function lock_objects.renew_if_late(lock, owner, slack_ms)
   local hold = getmetatable(lock).hold
   local lease_ms, half_ttl_ms = hold.lease_ms, floor(owner.conn.options.session_ttl_ms / 2)
   local has_session = hold.named or owner.handle and owner.handle:alive(hold.session, half_ttl_ms)
-  if has_session and (not lease_ms or hold.until_ms - core.now_ms() >= lease_ms - min(lease_ms / 10, LATE_MS)) then
+  if has_session and (not lease_ms or hold.until_ms - core.now_ms() >= lease_ms - min(lease_ms / 10, slack_ms)) then
     return true
   end
   local ttl_ms = lease_ms or 1 -- A hold without a lease does not get one.
