@@ -16,7 +16,7 @@ loop.has_descriptor_per_waiter, loop.never_raises = false, true
 
 ---@return holdfast.Waiter
 function loop.take()
-  return { request = core.request(false), poll_seconds = 0.001 }
+  return { request = core.request(false) }
 end
 
 return loop

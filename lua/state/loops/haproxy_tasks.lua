@@ -8,6 +8,8 @@
 -- HAProxy can switch coroutines between any two instructions, but not inside a C function such as table.insert.
 local _ENV = require "state.runtime.standard"()
 local cleanups = require "state.loops.cleanups"
+local errors = require "state.runtime.errors"
+local exits = require "state.loops.haproxy_exits"
 local raising = require "state.runtime.raising"
 local threads = require "state.runtime.threads"
 
@@ -39,7 +41,8 @@ end
 ---@param thread thread the running coroutine
 ---@return holdfast.HaproxyTask
 local function task_new(thread)
-  local index, root = 0, nil
+  local index = 0
+  local root
   repeat
     index = index + 1
     root = registry[index]
@@ -49,7 +52,8 @@ local function task_new(thread)
 end
 
 local function clean_up_forever()
-  janitor, is_starting = task_new(coroutine.running()), false
+  janitor = task_new(coroutine.running())
+  is_starting = false
   while true do
     haproxy.msleep(CHECK_MS)
     local ended = {}
@@ -108,7 +112,8 @@ local function is_yieldable()
   if is_in_fetch[coroutine.running()] then
     raising.mistake(CANNOT_YIELD)
   end
-  return coroutine.isyieldable()
+  exits.pass_on(nil, true)
+  return rawget(coroutine, "isyieldable")()
 end
 
 --- The actions of the request run in the same coroutine. After an error, HAProxy replaces the coroutine.
@@ -130,6 +135,11 @@ for _, name in ipairs({ "register_fetches", "register_converters" }) do
 end
 
 threads.use_host(running_task, is_yieldable)
+
+-- With an event loop, cleanups would yield, so the janitor runs them. Without one, there may be no janitor.
+errors.use_host(function(err)
+  exits.pass_on(err, has_event_loop)
+end)
 
 ---@param conn table a client that is new, or has new options
 local function add_client(conn)

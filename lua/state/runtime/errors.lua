@@ -18,6 +18,14 @@ local main_thread = running and gethook and debug.getregistry and debug.getregis
 
 local FUNCTION_FAILED = "Function execution failed: "
 
+local pass_on_exit ---@type fun(err: any)?
+
+--- For a host that ends a coroutine by raising an error.
+---@param pass_on fun(err: any) runs after each function of the user, and raises the host's error again if there was one
+local function use_host(pass_on)
+  pass_on_exit = pass_on
+end
+
 -- The interpreter gives this error no code. It may have a position before it, or a traceback after it.
 local function is_interrupt(err)
   return type(err) == "string" and find(": " .. err .. "\n", ": interrupted!\n", 1, true) ~= nil
@@ -83,6 +91,9 @@ local function try(fn, ...)
     commands.unwatch(watch)
   end, ...)
   commands.unwatch(watch)
+  if pass_on_exit then
+    pass_on_exit(not outcome[1] and outcome[2])
+  end
   if not outcome[1] and is_interrupt(outcome[2]) then
     commands.mark_interrupted()
     error(outcome[2], 0)
@@ -142,6 +153,7 @@ local function failure(conn, outcome)
 end
 
 return {
+  use_host = use_host,
   is_interrupt = is_interrupt,
   protect = protect,
   finally = finally,

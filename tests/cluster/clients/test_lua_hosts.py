@@ -159,7 +159,7 @@ defaults
     timeout connect 5m
     timeout client 5m
     timeout server 5m
-frontend web
+listen web
     bind 127.0.0.1:{port} thread 1
     bind 127.0.0.1:{second_port} thread 2
     {rules}
@@ -297,9 +297,9 @@ HAPROXY_RULES = """http-request lua.first
 NAMED_LOOP, OWN_LOOP = '"haproxy"', "function() core.msleep(1) end"
 
 
-def start_runner(c: Cluster, directive: str, event_loop: str, *settings: str) -> Haproxy:
+def start_runner(c: Cluster, directive: str, event_loop: str, *settings: str, option: str = "") -> Haproxy:
     proxy = Haproxy(c, directive, "insecure-fork-wanted", *settings, source=HAPROXY_RUNNER % event_loop,
-                    rules=HAPROXY_RULES)
+                    rules=option + "\n" + HAPROXY_RULES)
     proxy.get(path_of(service="return 1"))
     return proxy
 
@@ -356,6 +356,53 @@ def test_haproxy_ends_locks_with_a_wait_function(node: SharedNode) -> None:
 def test_haproxy_ends_locks_without_an_event_loop(node: SharedNode) -> None:
     with start_runner(node, "lua-load-per-thread", "nil") as proxy:
         check_client_leaves(node, proxy)
+
+
+DENY = "txn:done({ status = 403 })"
+BLOCKS = ('state.with_lock("l", %s)', 'state.with_lock("l", %s, { owner = "o", ttl = 600 })', 'state.once("step", %s)',
+          'state.cached("report", 600, %s)', "state.transaction(%s)", 'state.circuit("c").call(%s)')
+
+
+def check_status(proxy: Haproxy, status: bytes, action: str) -> None:
+    with socket.create_connection(("127.0.0.1", proxy.ports[0]), WAIT_S) as client, client.makefile("rb") as reply:
+        client.sendall(b"GET %s HTTP/1.1\r\nHost: test\r\n\r\n" % path_of(first=action).encode())
+        line = reply.readline()
+    expect(line.split()[1:2] == [status], "the reply to %s is %r", action, line)
+
+
+def check_exits(c: Cluster, proxy: Haproxy) -> None:
+    """No call returns after an exit, so none of them may count."""
+    for block in BLOCKS:
+        for body, status in ((DENY, b"403"), ("core.done()", b"200"), ("while true do end", b"200")):
+            check_status(proxy, status, block % ("function() %s end" % body) + " n_returns = 1")
+            await_lock(c, "l", 0)
+    proxy.get(path_of(service="core.register_task(function() %s n_returns = 1 end)" % (BLOCKS[0] % "core.done")))
+    check_status(proxy, b"403", 'state.with_lock("l", function() pcall(function() %s end) end) n_returns = 1' % DENY)
+    said = proxy.get(path_of(service="""local function new() return "new" end
+        return tostring(n_returns) .. state.once("step", new) .. state.cached("report", 600, new)"""))
+    expect(said == "nilnewnew", "a call has returned, or has recorded a result: %s", said)
+    check_status(proxy, b"200", 'state.with_lock("l", txn.done) state.set("mistake", 1)')
+    expect(c.nodes[0].call("GET", "mistake"), "an invalid call of txn:done has ended the action")
+
+
+def test_haproxy_exits_pass_through_the_client(node: SharedNode) -> None:
+    with start_runner(node, "lua-load", NAMED_LOOP, SHORT_TIMEOUTS[0]) as proxy:
+        check_exits(node, proxy)
+
+
+def test_haproxy_exits_pass_through_a_client_that_blocks(node: SharedNode) -> None:
+    with start_runner(node, "lua-load", "nil", SHORT_TIMEOUTS[0]) as proxy:
+        check_exits(node, proxy)
+
+
+def test_haproxy_never_yields_after_an_exit(node: SharedNode) -> None:
+    with start_runner(node, "lua-load", NAMED_LOOP, "tune.lua.forced-yield 7", option="option abortonclose") as proxy:
+        for action in ('pcall(state.with_lock, "l", function() %s end)',
+                       'state.lock("l") pcall(function() %s end) state.unlock("l")'):
+            check_status(proxy, b"403", action % DENY + " n_returns = 1")
+            await_lock(node, "l", 0)
+            said = proxy.get(path_of(service="return n_returns"))
+            expect(said == "nil", "%s has continued: %s", action, said)
 
 
 def test_haproxy_warns_if_it_cannot_end_locks(node: SharedNode) -> None:
