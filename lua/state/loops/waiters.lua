@@ -14,7 +14,7 @@ local IDLE_MAX = 1024
 ---@class holdfast.Loop what the client needs from an event loop
 ---@field can_yield fun(): boolean can the running coroutine yield to the loop, provided that Lua lets it?
 ---@field sleep fun(seconds: number) may return early
----@field take fun(is_long: boolean): holdfast.Waiter|false, string?, holdfast.Code?
+---@field take fun(is_long: boolean, lock?: string, token?: number): holdfast.Waiter|false, string?, holdfast.Code?
 ---@field wait fun(waiter: holdfast.Waiter, seconds: number) until the request rings; may return early
 ---@field recycle fun(waiter: holdfast.Waiter) the request is idle again
 ---@field has_descriptor_per_waiter? boolean

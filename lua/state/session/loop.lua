@@ -110,6 +110,20 @@ local function recycle(event_loop, waiter, ...)
   return ...
 end
 
+--- The name of the lock that a call requests or awaits. Thousands of coroutines may make such calls at once.
+---@param method string
+---@param first any
+---@param second any
+---@param third any
+---@return string? name
+---@return number? token of the request that is awaited
+local function lock_of(method, first, second, third)
+  if method == "watch_lock" then
+    return second, tonumber(third)
+  end
+  return first == "LOCK" and second == "REQUEST" and third or nil, nil
+end
+
 ---@param conn table
 ---@param event_loop holdfast.Loop
 ---@param handle table
@@ -125,7 +139,7 @@ local function start_and_await(conn, event_loop, handle, should_end, method, ...
     return false, shutdown.interrupt()
   end
   should_end = should_end or is_long and shutdown.signal() and shutdown.is_due or nil
-  local waiter, message, code = event_loop.take(is_long and method ~= "watch_lock") -- A watch needs no descriptor.
+  local waiter, message, code = event_loop.take(is_long, lock_of(method, ...))
   if not waiter then
     return false, message, code
   end

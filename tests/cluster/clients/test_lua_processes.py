@@ -142,8 +142,7 @@ def crowd_waits(c, loop, call, release, before=""):
     release()
     expect(lua.finish(program) == "done\n", "the program's output")
     usage = "%s: %d threads, %d descriptors; " % (loop, n_threads, n_descriptors)
-    n_of_calls = 64 if loop == "custom" else 0  # Such a loop needs a descriptor for each call, up to that number.
-    expect(n_threads < 10 and n_descriptors < 30 + n_of_calls, usage + call)
+    expect(n_threads < 10 and n_descriptors < 30, usage + call)
     return usage
 
 
