@@ -12,7 +12,7 @@ from cluster import HOLDFAST, PATIENCE, Cluster, expect, wait_for
 from job_shell import losing_reply
 from logins import LockedCluster, set_user
 from lua_hosts import hold
-from releases import on_release
+from releases import node_of_level_4
 
 NO, USAGE, REFUSED, TAKEN, LOST, FAILED = 1, 2, 5, 121, 122, 123
 OWNER = "--owner", "run", "--ttl", "1h"
@@ -165,8 +165,8 @@ def test_command_lines(node: Cluster) -> None:
 
 
 def test_a_lock_that_had_to_wait_is_acquired_once() -> None:
-    for release in (None, "0.4"):
-        with on_release(release, Cluster(1)) if release else Cluster(1) as c:
+    for is_old in (False, True):
+        with node_of_level_4() if is_old else Cluster(1) as c:
             session = hold(c, "l")
             with running(c, "lock", "l", "--", "sh", "-c", "echo; exec cat") as waiter:
                 wait_for(lambda: any(w["waiting"] > 100 for w in lock_info(c)["waiters"]), 30, "a long wait")
@@ -177,7 +177,7 @@ def test_a_lock_that_had_to_wait_is_acquired_once() -> None:
 
 
 def test_owners_need_feature_level_5() -> None:
-    with on_release("0.4", Cluster(1)) as c:
+    with node_of_level_4() as c:
         for words in (("acquire", "l", *OWNER), ("extend", "l", *OWNER), ("release", "l", "--owner", "run")):
             cli.holdfast(c, "lock", *words, status=REFUSED, says="feature level 5")
         cli.holdfast(c, "lock", "l", *OWNER, "--", "true", status=FAILED, says="feature level 5")

@@ -10,7 +10,7 @@ from logins import LockedCluster, set_user
 from lua_hosts import hold, holders, proceed, start, waiters
 from lua_runtimes import GOPHER, REFERENCE, Runtime
 from matrix import FULL
-from releases import on_release
+from releases import node_of_level_4
 from shared_node import SharedNode
 
 # together(n, fn) runs fn(1) to fn(n) as coroutines of an event loop.
@@ -50,7 +50,7 @@ CALLERS = ((REFERENCE, "%s"), (REFERENCE, "together(1, function() %s end)"), (GO
 
 def test_a_lease_is_requested_and_released_once() -> None:
     """Whether it is free or has to be waited for. The wait is long enough that a node of 0.4 needs a renewal."""
-    with Cluster(1) as c, on_release("0.4", Cluster(1)) as old:
+    with Cluster(1) as c, node_of_level_4() as old:
         for runtime, caller in CALLERS:
             before = n_writes(c)
             expect(lua.finish(run(c, caller % TAKES_A_LEASE, runtime)) == "true\n", "the lease")
@@ -94,7 +94,7 @@ print(#order)
 
 def test_many_coroutines_share_a_few_threads_on_nodes_of_0_4() -> None:
     n = 1000 if FULL else 100
-    with on_release("0.4", Cluster(1)) as c:
+    with node_of_level_4() as c:
         session = hold(c, "l")
         program = run(c, TAKE_TURNS % n)
         await_waiters(c, "l", 1, 200)
