@@ -138,7 +138,7 @@ local function sent(wire, text)
 end
 
 add("a large fencing token reaches the cluster exactly", function()
-  local state, wire = answering({ LOCK = integer(ODD), GUARD = 1 })
+  local state, wire = answering({ LOCK = { "held", integer(ODD), 1, 1 }, GUARD = 1 })
   local lock = state.hold("l")
   check.equal("token " .. lock.token, "token " .. ODD)
   check.returns({ true }, state.set("k", 1, { lock = lock }))

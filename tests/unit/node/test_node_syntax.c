@@ -175,7 +175,7 @@ TEST(each_syntax_agrees_with_its_row)
         if ((row->flags & ROW_CONTAINER) != 0)
             continue;
         for (int i = 0; i < SAMPLES; i++) {
-            r.is_shortest = i == 0;
+            r.is_shortest = i % 4 == 0; /* Its alternatives are still chosen at random. */
             make_request(row, &r);
             check_request(row, &r);
             fewest = r.n < fewest ? r.n : fewest;
