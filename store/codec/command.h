@@ -360,9 +360,10 @@ enum command_op {
     OP_QUEUE_CANCELMANY = 272,
     OP_QUEUE_WORKERS = 273,
     /* Feature level 5. */
-    OP_LOCK_REQUEST = 274,       /* As OP_LOCK_ACQUIRE. args: name [owner]; CMD_BLOCKS, CMD_ONLY_ENTERS */
-    OP_LOCK_CANCEL = 275,        /* args: name; nums: session token; returns 1/0 */
-    OP_LOCK_OWNER_RELEASE = 276, /* args: name owner; nums: token (0: any), 1 to leave only one entry; returns 1/0 */
+    OP_LOCK_REQUEST =
+        274,              /* As OP_LOCK_ACQUIRE. args: name [owner]; one more num: entry; CMD_BLOCKS, CMD_ONLY_ENTERS */
+    OP_LOCK_CANCEL = 275, /* args: name; nums: session token; returns 1/0 */
+    OP_LOCK_OWNER_RELEASE = 276, /* args: name owner; nums: token (0: any), entry (0: all); returns 1/0 */
     OP_LOCK_OWNER_EXTEND = 277,  /* args: name owner; nums: token (0: any) lease (ms); returns 1/0 */
     OP_END,
 };

@@ -134,6 +134,6 @@ REFUSAL(LOCK_TIMEOUT, 371, "LOCKTIMEOUT the lock was not granted within WAIT")
 REFUSAL(LOCK_CANCELED, 372, "LOCKCANCELED the request has left the queue, or its grant has ended; send a new request")
 REFUSAL(LOCK_OTHER_PERMITS, 373,
         "LOCKPERMITS the lock is in use with another number of permits: %.*s (a plain lock has 0)")
-REFUSAL(LOCK_OTHER_MODE, 374, "LOCKMODE the owner holds the lock with another SHARED or PERMITS option")
+REFUSAL(LOCK_OTHER_MODE, 374, "LOCKMODE the owner holds the lock '%.*s' with another SHARED or PERMITS option")
 REFUSAL(LOCK_LIMIT, 375, "LOCKLIMIT the session holds or waits for too many locks (limit: 1024)")
-REFUSAL(LOCK_NOT_HELD, 376, "NOTHELD the owner does not hold the lock")
+REFUSAL(LOCK_NOT_HELD, 376, "NOTHELD the owner does not hold the lock '%.*s'")

@@ -13,6 +13,7 @@ enum row_queue_kind {
     QUEUE_LOCK_WAITERS = 'w',              /* name: the lock */
     QUEUE_LOCK_SESSION = 'o',              /* name: the lock; owner: a session. That session's holds and waits. */
     QUEUE_LOCK_OWNER = 'm',                /* name: the lock; owner: the hash of an owner's name. Its hold or waits. */
+    QUEUE_LOCK_ENTRIES = 'i',              /* name: the lock; owner: the token of an owner's hold. Its entries' IDs. */
     QUEUE_LIST_WAITERS = 'q',              /* name: the key; owner: its database */
     QUEUE_WAKEUP_WAITERS = 'p',            /* name: the key; owner: the queue's id (wakeup.c) */
     QUEUE_WAKEUP_IDS = WAITS_MARK_WAKEUPS, /* name: the key; owner: its database. The ids of the key's queues. */

@@ -160,7 +160,11 @@ static bool has_fifth_level(struct family *f)
 
 /* ---- Acquiring: LOCK ACQUIRE and LOCK REQUEST have the same rules, but different replies ---- */
 
-enum { NUM_SESSION, NUM_LEASE, NUM_WAIT, NUM_LONGEST, NUM_PERMITS, NUM_OF };
+enum { NUM_SESSION, NUM_LEASE, NUM_WAIT, NUM_LONGEST, NUM_PERMITS, NUM_OF, NUM_ENTRY };
+
+/* The entries of requests that give no ID. A client cannot name either. */
+#define ENTRY_OF_FIRST_REQUEST (UINT64_MAX - 1)
+#define ENTRY_OF_OTHERS UINT64_MAX
 
 static int64_t clamp_ms(int64_t ms)
 {
@@ -183,6 +187,7 @@ static struct lock_record record_new(struct family *f, const struct command *c)
                             .flags = (c->flags & CMD_SHARED) != 0 ? RECORD_SHARED : 0};
     if (has_owner(c)) {
         r.requester = r.session;
+        r.entry = c->nums[NUM_ENTRY] > 0 ? (uint64_t)c->nums[NUM_ENTRY] : ENTRY_OF_FIRST_REQUEST;
         r.owner_len = (uint8_t)c->args[1].len;
         memcpy(r.owner, c->args[1].base, r.owner_len);
     }
@@ -247,6 +252,8 @@ static void acquire_new(struct family *f, struct lock *l, const struct command *
     }
     r = record_new(f, c);
     r.session = session;
+    if (!at_once && has_owner(c) && !may_block(c))
+        r.lease_ms = earlier(r.lease_ms, LOCK_UNCLAIMED_MS);
     r.until_ms = after(f->clock_ms, wait_ms);
     if (at_once)
         begin_hold(f, &r);
@@ -255,12 +262,28 @@ static void acquire_new(struct family *f, struct lock *l, const struct command *
     reply(f, l, c, &r);
 }
 
-/* Entries that nobody leaves are normal for an owner, so their count stops at its limit. */
+static void add_entry(struct family *f, const struct lock *l, struct lock_record *hold, int64_t id)
+{
+    struct row_queue entries = lock_queue_of_entries(l, hold);
+    if (id > 0)
+        row_queue_remove(f, entries, (uint64_t)id);
+    if (id <= 0 || row_queue_length(f, entries) >= LOCK_ENTRIES_MAX) {
+        row_queue_remove(f, entries, ENTRY_OF_OTHERS);
+        row_queue_push(f, entries, ENTRY_OF_OTHERS);
+    } else {
+        row_queue_push(f, entries, (uint64_t)id);
+    }
+    hold->depth = (uint16_t)row_queue_length(f, entries);
+}
+
 static void enter(struct family *f, struct lock *l, const struct command *c, struct lock_record *hold)
 {
-    hold->depth += hold->depth < UINT16_MAX;
-    if (has_owner(c))
+    if (has_owner(c)) {
+        add_entry(f, l, hold, c->nums[NUM_ENTRY]);
         hold->lease_ms = clamp_ms(c->nums[NUM_LEASE]);
+    } else {
+        hold->depth++;
+    }
     restart_lease(f, hold);
     lock_update(f, l, hold);
     reply(f, l, c, hold);
@@ -271,7 +294,7 @@ static void acquire(struct family *f, struct lock *l, const struct command *c)
     struct lock_record hold;
     bool is_owned = has_owner(c) && find_owned(f, l, c->args[1], 0, &hold);
     if (!is_owned && has_owner(c) && (c->flags & CMD_ONLY_ENTERS) != 0) {
-        family_refuse(f, REFUSAL_LOCK_NOT_HELD);
+        outcome_refusal(f->out, REFUSAL_LOCK_NOT_HELD, l->name.base, l->name.len);
     } else if (lock_n_records(l) > 0 && l->permits != (uint32_t)c->nums[NUM_OF]) {
         char detail[NUMBER_INT_BYTES_MAX];
         outcome_refusal(f->out, c->op == OP_LOCK_ACQUIRE ? REFUSAL_LOCK_PERMITS : REFUSAL_LOCK_OTHER_PERMITS, detail,
@@ -281,7 +304,7 @@ static void acquire(struct family *f, struct lock *l, const struct command *c)
     } else if (has_same_mode(&hold, c)) {
         enter(f, l, c, &hold);
     } else {
-        family_refuse(f, REFUSAL_LOCK_OTHER_MODE);
+        outcome_refusal(f->out, REFUSAL_LOCK_OTHER_MODE, l->name.base, l->name.len);
     }
 }
 
@@ -333,14 +356,17 @@ static void withdraw(struct family *f, struct lock *l, uint64_t session)
         take_out(f, l, &r, STORE_LOCK_WITHDRAWN);
 }
 
-static void leave_one_entry(struct family *f, struct lock *l, struct lock_record *r)
+/* False: the owner's hold has no such entry. */
+static bool leave_entry(struct family *f, struct lock *l, struct lock_record *hold, uint64_t id)
 {
-    if (r->depth > 1) {
-        r->depth--;
-        lock_update(f, l, r);
-    } else {
-        take_out(f, l, r, STORE_LOCK_WITHDRAWN);
-    }
+    uint16_t before = hold->depth;
+    row_queue_remove(f, lock_queue_of_entries(l, hold), id);
+    hold->depth = (uint16_t)row_queue_length(f, lock_queue_of_entries(l, hold));
+    if (hold->depth > 0)
+        lock_update(f, l, hold);
+    else
+        take_out(f, l, hold, STORE_LOCK_WITHDRAWN);
+    return hold->depth < before;
 }
 
 static void extend(struct family *f, struct lock *l, struct lock_record *hold, int64_t lease_ms)
@@ -368,7 +394,12 @@ static int64_t release(struct family *f, struct lock *l, uint64_t session, uint6
             withdraw(f, l, session); /* It gave up waiting, and does not know its token. */
         return 0;
     }
-    leave_one_entry(f, l, &r);
+    if (r.depth > 1) {
+        r.depth--;
+        lock_update(f, l, &r);
+    } else {
+        take_out(f, l, &r, STORE_LOCK_WITHDRAWN);
+    }
     return 1;
 }
 
@@ -405,8 +436,8 @@ static void lock_owner_release(struct family *f, const struct command *c)
     if (!has_fifth_level(f) || !lock_open(f, c->args[0], &l))
         return;
     bool holds = find_owned(f, &l, c->args[1], (uint64_t)c->nums[0], &r);
-    if (holds && c->nums[1] != 0)
-        leave_one_entry(f, &l, &r);
+    if (holds && c->nums[1] > 0)
+        leave_entry(f, &l, &r, (uint64_t)c->nums[1]);
     else if (holds)
         take_out(f, &l, &r, STORE_LOCK_WITHDRAWN);
     finish(f, &l, holds);
@@ -435,9 +466,8 @@ void lock_leave(struct family *f, const struct command *c)
         return;
     bool found = find_live(f, &l, (uint64_t)c->nums[1], &r) && session != 0 &&
                  session == (r.owner_len > 0 ? r.requester : r.session);
-    r.requester = 0;
-    if (found && r.owner_len > 0)
-        leave_one_entry(f, &l, &r);
+    if (found && r.session == 0)
+        found = leave_entry(f, &l, &r, r.entry);
     else if (found)
         take_out(f, &l, &r, STORE_LOCK_WITHDRAWN);
     finish(f, &l, found);
@@ -584,7 +614,7 @@ const struct op_row lock_ops[] = {
     {OP_LOCK_LEAVE, lock_leave, 1, 1, 2, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_NO_USER},
     {OP_GUARD, lock_guard, 2, 2, 1, ANY_KIND, TRAIT_FRAME},
     {OP_LOCK_DUE, lock_due, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_ALONE},
-    {OP_LOCK_REQUEST, lock_request, 1, 2, 6, ANY_KIND, TRAIT_FREES_SPACE},
+    {OP_LOCK_REQUEST, lock_request, 1, 2, 7, ANY_KIND, TRAIT_FREES_SPACE},
     {OP_LOCK_CANCEL, lock_cancel, 1, 1, 2, ANY_KIND, TRAIT_FREES_SPACE},
     {OP_LOCK_OWNER_RELEASE, lock_owner_release, 2, 2, 2, ANY_KIND, TRAIT_FREES_SPACE},
     {OP_LOCK_OWNER_EXTEND, lock_owner_extend, 2, 2, 2, ANY_KIND, TRAIT_FREES_SPACE},

@@ -6,12 +6,16 @@
  * joins it. A hold ends when it is released, when its lease or its longest time is over, or with its session.
  *
  * From feature level 5, a request can name an owner. It waits in its session like any other request, but its hold
- * belongs to the owner's name, and does not end with the session. Later requests of that owner enter the same hold. */
+ * belongs to the owner's name, and does not end with the session. Later requests of that owner enter the same hold.
+ * Each entry has an ID, so entering and leaving are idempotent. The hold ends when its last entry is left. */
 #pragma once
 #include "store/context/family.h"
 
 #define LOCK_NAME_BYTES_MAX 512
 #define LOCK_OWNER_BYTES_MAX 255
+#define LOCK_ENTRIES_MAX 1024 /* Of an owner's hold. Further ones share an entry that cannot be left. */
+/* The first lease of an owner's request that has waited without a connection. Its client may have died meanwhile. */
+#define LOCK_UNCLAIMED_MS 10000
 #define LOCK_QUEUE_MAX 20000 /* Waiters for one lock. */
 #define LOCK_PERMITS_MAX 1000000
 #define LOCK_REASON_BYTES_MAX 256

@@ -31,6 +31,8 @@ static void check_owner(struct invariants *c, const struct lock *l, const struct
     if (!invariant(c, is_indexed && first.token <= r->token, "lock: a record with an owner is in that owner's queue"))
         return;
     invariant(c, first.token == r->token || !first.holds, "lock: an owner that holds has no other record");
+    invariant(c, row_queue_check_invariants(c, lock_queue_of_entries(l, r)) == r->depth,
+              "lock: a hold counts its entries");
     if (first.token == r->token)
         row_queue_check_invariants(c, lock_queue_of_owner(l, lock_record_owner(r)));
 }

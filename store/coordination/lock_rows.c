@@ -11,9 +11,9 @@
  * and the name; its value is the record and a u8 that is 1 for a holder. The token is in the queue of the holders or of
  * the waiters, and in the queue of its session (row_queue.h).
  *
- * From feature level 5, the value of a record with an owner goes on with the u64 requester and the owner's name. Its
- * token is also in the queue of that owner. Once it holds the lock, its session is 0, and it is in no session's queue.
- * The lock's row ends with the owner of the first holder.
+ * From feature level 5, the value of a record with an owner goes on with the u64 requester, the u64 entry and the
+ * owner's name. Its token is also in the queue of that owner. Once it holds the lock, its session is 0, it is in no
+ * session's queue, and it has a queue of entries. The lock's row ends with the owner of the first holder.
  *
  * The view `locks` in schema.c reads the first 32 bytes, which are the same in both forms. */
 #include "store/coordination/lock_rows.h"
@@ -26,7 +26,7 @@
 #define HEAD_BYTES 16
 #define RECORD_BYTES 56
 #define SPREAD_BYTES (HEAD_BYTES + 24)
-#define OWNER_AT (RECORD_BYTES + 9)
+#define OWNER_AT (RECORD_BYTES + 17)
 #define RECORD_KEY_MARK 'r'
 #define RECORD_KEY_HEAD_BYTES 9
 
@@ -135,6 +135,7 @@ static bool spread_read(struct rows *rows, struct bytes name, uint64_t token, st
     ret->holds = row->value[RECORD_BYTES] != 0;
     if (has_owner) {
         ret->requester = little_u64(row->value + RECORD_BYTES + 1);
+        ret->entry = little_u64(row->value + RECORD_BYTES + 9);
         ret->owner_len = (uint8_t)(row->value_len - OWNER_AT);
         memcpy(ret->owner, row->value + OWNER_AT, ret->owner_len);
     }
@@ -156,6 +157,7 @@ static void spread_put(struct family *f, const struct lock *l, const struct lock
     record_write(value, r);
     value[RECORD_BYTES] = r->holds;
     little_put_u64(value + RECORD_BYTES + 1, r->requester);
+    little_put_u64(value + RECORD_BYTES + 9, r->entry);
     memcpy(value + OWNER_AT, r->owner, r->owner_len);
     family_put_in(f, SPACE_WAITS, bytes_at(key.base, key.len), old, VALUE_RAW, bytes_at(value, len),
                   (struct expiry){.ms = r->until_ms});
@@ -176,12 +178,19 @@ struct row_queue lock_queue_of_owner(const struct lock *l, struct bytes owner)
     return (struct row_queue){.kind = QUEUE_LOCK_OWNER, .owner = XXH3_64bits(owner.base, owner.len), .name = l->name};
 }
 
+struct row_queue lock_queue_of_entries(const struct lock *l, const struct lock_record *hold)
+{
+    return (struct row_queue){.kind = QUEUE_LOCK_ENTRIES, .owner = hold->token, .name = l->name};
+}
+
 static void spread_add(struct family *f, const struct lock *l, const struct lock_record *r)
 {
     spread_put(f, l, r);
     row_queue_push(f, queue_of(l, r->holds), r->token);
     if (r->session != 0)
         row_queue_push(f, queue_of_session(l, r->session), r->token);
+    else
+        row_queue_push(f, lock_queue_of_entries(l, r), r->entry);
     if (r->owner_len > 0)
         row_queue_push(f, lock_queue_of_owner(l, lock_record_owner(r)), r->token);
 }
@@ -193,8 +202,11 @@ static void spread_remove(struct family *f, const struct lock *l, const struct l
     family_delete_in(f, SPACE_WAITS, bytes_at(key.base, key.len), old);
     row_queue_remove(f, queue_of(l, r->holds), r->token);
     row_queue_remove(f, queue_of_session(l, r->session), r->token);
-    if (r->owner_len > 0)
-        row_queue_remove(f, lock_queue_of_owner(l, lock_record_owner(r)), r->token);
+    if (r->owner_len == 0)
+        return;
+    row_queue_remove(f, lock_queue_of_owner(l, lock_record_owner(r)), r->token);
+    for (uint64_t entry; (entry = row_queue_first(f, lock_queue_of_entries(l, r))) != 0;)
+        row_queue_remove(f, lock_queue_of_entries(l, r), entry);
 }
 
 /* ---- The lock's row ---- */
@@ -444,6 +456,7 @@ void lock_promote(struct family *f, struct lock *l, struct lock_record *r)
     r->holds = true;
     if (r->owner_len > 0) {
         row_queue_remove(f, queue_of_session(l, r->session), r->token);
+        row_queue_push(f, lock_queue_of_entries(l, r), r->entry);
         r->session = 0;
     }
     count_in(l, r);

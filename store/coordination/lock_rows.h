@@ -25,10 +25,10 @@ struct lock_record {
     int64_t lease_ms, longest_ms; /* 0: none */
     uint32_t permits;
     uint16_t flags, depth;
-    bool holds;         /* Otherwise it waits. */
-    uint32_t at;        /* Its index in a packed lock. */
-    uint64_t requester; /* Of an owner's hold: the session that may still cancel its request, or 0. */
-    uint8_t owner_len;  /* 0: the record has no owner. */
+    bool holds;                /* Otherwise it waits. */
+    uint32_t at;               /* Its index in a packed lock. */
+    uint64_t requester, entry; /* With an owner: the session that has sent the request, and the ID of its entry. */
+    uint8_t owner_len;         /* 0: the record has no owner. */
     uint8_t owner[LOCK_OWNER_BYTES_MAX];
 };
 
@@ -79,6 +79,8 @@ bool lock_next_of_session(struct family *f, const struct lock *l, struct lock_re
 bool lock_first_of_owner(struct family *f, const struct lock *l, struct bytes owner, struct lock_record *ret);
 bool lock_last_of_owner(struct family *f, const struct lock *l, struct bytes owner, struct lock_record *ret);
 struct row_queue lock_queue_of_owner(const struct lock *l, struct bytes owner);
+/* The IDs of the entries of an owner's hold. Its `depth` is their number. */
+struct row_queue lock_queue_of_entries(const struct lock *l, const struct lock_record *hold);
 /* The last expired record of a packed lock. Of a spread lock only the first holder is checked: each of its records has
  * a row with its own expiry. */
 bool lock_find_expired(struct family *f, const struct lock *l, struct lock_record *ret);

@@ -177,7 +177,32 @@ for name, finish in pairs(ENDINGS) do
       context.until_true(function() return not other.is_locked("l") end, "the lock to be free after " .. n_resumes)
     end
   end, needs)
+
+  add(name .. " at any point of a block that enters an owner's lock leaves no entry", function(client, other)
+    local options = { owner = "o", ttl = 600 }
+    assert(other.with_lock("l", function()
+      for n_resumes = 1, 6 do
+        local thread = coroutine.create(function() client.with_lock("l", wait_or_cancel, options) end)
+        for _ = 1, n_resumes do
+          coroutine.resume(thread)
+          context.transport.sleep(5)
+        end
+        finish(thread)
+      end
+      return true
+    end, options))
+    context.until_true(function() return not other.is_locked("l") end, "the lock to be free")
+  end, needs)
 end
+
+add("a coroutine that has waited for an owner's lock gets the whole lease", function(client, other)
+  local first = other.hold("l")
+  local threads = coroutines(1, function() assert(client.lock("l", { owner = "o", ttl = 600, wait = 600 })) end)
+  await_request(threads[1], other, true)
+  assert(first.release())
+  round_robin.resume(threads)
+  check.truthy(other.lock_info("l").ttl > 500, "the lease")
+end)
 
 add("an entry that is canceled before it is sent takes nothing away from the owner", function(client, other)
   local step, options = {}, { owner = "o", ttl = 600 }

@@ -63,7 +63,7 @@ class Block:
 
         async def locked_async(*arguments: P.args, **keywords: P.kwargs) -> Any:
             async with Block(self._create):
-                return await cast(Any, function(*arguments, **keywords))
+                return _check_finished(await cast(Any, function(*arguments, **keywords)))
 
         def locked(*arguments: P.args, **keywords: P.kwargs) -> Any:
             with _locked(self._create):

@@ -4,6 +4,7 @@ Each claim has a session to itself, so closing that session always frees the loc
 with an owner needs its session only while it waits. The client never counts a lease from later than the server does."""
 import contextlib
 import math
+import secrets
 import threading
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -20,6 +21,7 @@ from ._watches import Watch
 
 _RENEWALS_MAX = 6  # Of a late grant. Only a lease that is shorter than a few commits needs them all.
 _OWNER_BYTES_MAX = 255
+_UNCLAIMED_S = 10  # The longest first lease of an owner's request that was queued.
 _OLD_NODES_S = 10  # For how long the client does not try LOCK REQUEST again.
 _CROWD = 100  # LOCK INFO lists every waiter, so a crowd of waiters that time out must not send it.
 
@@ -88,7 +90,7 @@ class Claim:
         self._timeout = backend.settings.timeout
         self._lease: Lease | None = None
         self._closing: Lease | None = None  # An operation can be stopped before it has sent SESSION CLOSE.
-        self._has_entry = False  # The owner has, or may get, an entry that this claim must leave.
+        self._entry = 0  # The ID of an entry that the owner has or may get, and that this claim must leave.
         self._n_expired = 0
 
     def alive(self) -> bool:
@@ -99,7 +101,7 @@ class Claim:
         return not self.is_lost
 
     def needs_cleanup(self) -> bool:
-        return not self.pool.is_inherited() and (self._lease is not None or self._has_entry)
+        return not self.pool.is_inherited() and (self._lease is not None or self._entry != 0)
 
     def acquire(self, blocks: bool) -> Steps[None]:
         """Neither an outage nor the end of a session ends the wait. After an exception, run `abandon`."""
@@ -137,7 +139,9 @@ class Claim:
             self.is_lost = True
             return
         self.expires_at = max(self.expires_at, sent_at + ttl)
-        if lease and not self.terms.owner:
+        if self.terms.owner:  # Another process may have kept the lease going.
+            self.is_lost = False
+        elif lease:
             lease.renewed(sent_at)
 
     def release(self, was_reported_lost: bool, was_alive: bool, only_entry: bool) -> Steps[None]:
@@ -167,14 +171,17 @@ class Claim:
                 yield Request([encode(("SESSION", "CLOSE", lease.id))], min(CLEANUP_S, self._timeout))
         self._lease = None
         with contextlib.suppress(Error):
-            if self._has_entry:
+            if self._entry:
                 yield from self._release_owner(only_entry=True)
 
     def _request(self, blocks: bool) -> Steps[str]:
         """Return "held", "timeout", or "canceled" if the request must be repeated."""
         lease = self._lease = self._lease or (yield from self._take_session())
-        wait, sent_at = max(self.deadline - now(), 0), now()
+        wait, sent_at, self.token = max(self.deadline - now(), 0), now(), 0
         words: list[Word] = [self.full_name, "-", *self._words, "WAIT", milliseconds(wait)]
+        if self.terms.owner:
+            self._entry = 1 + secrets.randbits(62)
+            words += ["ENTRY", self._entry]
         if not self.terms.owner and now() < self.pool.has_old_nodes_until:
             reply = yield from self._write(lease, ("LOCK", "ACQUIRE", *words), self._timeout, wait)
             if is_unsupported(reply):  # The arguments were at fault, not the nodes.
@@ -184,6 +191,8 @@ class Claim:
             blocked = wait if blocks else 0
             reply = yield from self._write(lease, ("LOCK", "REQUEST", *words, *flags(BLOCK=blocked > 0)),
                                            self._timeout + wait - blocked, blocked)
+            if isinstance(reply, Error) and not isinstance(reply, TEMPORARY):
+                self._entry = 0
             if is_unsupported(reply) and self.terms.owner:
                 raise owners_unsupported(reply)
             if is_unsupported(reply):
@@ -195,11 +204,12 @@ class Claim:
             return "canceled"
         state: str
         state, self.token, requested, granted = unwrap(reply)
-        self._has_entry = bool(self.terms.owner)
+        ttl = self.terms.ttl or math.inf
         if state == "queued":
+            ttl = min(ttl, _UNCLAIMED_S) if self.terms.owner else ttl
             state, granted = yield Watch(self.full_name, self.token), self.deadline + self._timeout
-        self.expires_at = sent_at + max(granted - requested, 0) / 1000 + (self.terms.ttl or math.inf)
-        self._has_entry = self._has_entry and state == "held"
+        self.expires_at = sent_at + max(granted - requested, 0) / 1000 + ttl
+        self._entry = self._entry if state == "held" else 0
         self.is_granted, self.is_lost = state == "held", False
         return state
 
@@ -214,15 +224,16 @@ class Claim:
             allowed = ttl / 4
 
     def _release_owner(self, only_entry: bool) -> Steps[bool]:
-        """Leaving an entry twice would end the hold of another process, so a failed attempt is the last one."""
-        self._has_entry = False
-        words: list[Word] = ["LOCK", "RELEASE", self.full_name, "OWNER", self.terms.owner or "", "TOKEN", self.token,
-                             *flags(ONE=only_entry)]
+        """Leaving an entry is idempotent, so `abandon` repeats it after a failure."""
+        words: list[Word] = ["LOCK", "RELEASE", self.full_name, "OWNER", self.terms.owner or "",
+                             *options(TOKEN=self.token or None, ENTRY=self._entry if only_entry else None)]
         deadline = now() + self._timeout
         while True:
             lease = yield from self._take_session()
             try:
-                return bool(unwrap((yield from self._write(lease, words, self._timeout))))
+                was_held = bool(unwrap((yield from self._write(lease, words, self._timeout))))
+                self._entry = 0
+                return was_held
             except SessionExpired:
                 if now() >= deadline:
                     raise

@@ -33,8 +33,9 @@ class Lock:
     def extend(self, ttl: float) -> None:
         """Make the lease last at least `ttl` more seconds, or raise `Lost`."""
         check_seconds("ttl", ttl, 0.001)
-        if self.alive():
-            self._run(self._claim.renew(ttl))
+        claim = self._claim
+        if self.alive() or claim.terms.owner and not claim.ended.locked():
+            self._run(claim.renew(ttl))
         if not self.alive():
             raise Lost(f"lock {self.name!r} is no longer held")
 
@@ -107,7 +108,7 @@ class Lock:
     def _runs_here(self) -> bool:
         """The main thread uses its own connection, so that a killed program leaves the queue at once.
 
-        With an owner it does not, because the cleanup after an interrupt needs the reply to the request."""
+        With an owner it does not, because the cleanup after an interrupt needs a write, which an outage would delay."""
         is_exiting = not threading.main_thread().is_alive()  # Some versions of Python then start no more threads.
         would_block_greenlets = has_green_sockets() and type(threading.Lock()).__module__ == "_thread"
         is_internal = threading.current_thread().name.startswith("holdfast-")  # A finalizer can run in any thread.

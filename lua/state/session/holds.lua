@@ -21,6 +21,7 @@ local INFINITY = compat.INFINITY
 ---@field token integer
 ---@field session? integer nil if the lock belongs to a name
 ---@field named? holdfast.NamedLease of a lock that belongs to a name; `owner` is then the client's main one
+---@field entry? string[] of a lock that belongs to a name, until the entry has been left: see `add_stray`
 ---@field ask table the request
 ---@field lease_ms? number
 ---@field until_ms? number the end of the lease by our clock
@@ -32,8 +33,6 @@ local INFINITY = compat.INFINITY
 
 local holds = { NOT_HELD = "lock not held by this session" }
 
-local newest_named = setmetatable({}, { __mode = "k" }) -- By handle: see `note_named`.
-
 ---@param owner holdfast.Owner
 ---@param full string
 ---@param lease_ms? number
@@ -42,25 +41,16 @@ function holds.add_doubt(owner, full, lease_ms)
 end
 
 --- Notes a request that the cluster may still have, queued or granted. Unlike a hold in doubt, it can be canceled while the
---- session has other holds of the lock, or after it has become the hold of a name.
+--- session has other holds of the lock.
 ---@param owner holdfast.Owner
 ---@param full string
----@param token? integer nil if no reply has arrived
-function holds.add_stray(owner, full, token)
-  owner.doubts[{ full = full, token = token }] = INFINITY
+---@param token? integer|false nil if no reply has arrived; false if only the entry remains
+---@param entry? string[] for a lock that belongs to a name: the arguments of LOCK RELEASE that leave the request's entry
+function holds.add_stray(owner, full, token, entry)
+  owner.doubts[{ full = full, token = token, entry = entry }] = INFINITY
 end
 
---- Notes that the program has got a lock that belongs to a name. LOCK CANCEL would take that back from the same session.
----@param handle table
----@param token integer
-function holds.note_named(handle, token)
-  if integers.less(newest_named[handle] or 0, token) then
-    newest_named[handle] = token
-  end
-end
-
---- Asks the cluster for the requests and holds of a lock that may come from this session, unknown to the program. The hold
---- of a name does not show its session, but LOCK CANCEL ignores those of other sessions.
+--- Asks the cluster for this session's requests and holds of a lock that are unknown to the program.
 ---@param owner holdfast.Owner
 ---@param full string
 ---@return boolean ok
@@ -79,8 +69,7 @@ local function find_strays(owner, full)
   for _, parties in ipairs(info and handle and { info[6], info[8] } or {}) do
     for _, party in ipairs(parties) do
       local session, token = party[2], party[6]
-      local is_stray = session == 0 and integers.less(newest_named[handle] or 0, token)
-        or session == assert(handle):session() and not is_known[integers.text(token)]
+      local is_stray = session ~= 0 and session == assert(handle):session() and not is_known[integers.text(token)]
       tokens[#tokens + 1] = is_stray and token or nil
     end
   end
@@ -89,19 +78,22 @@ end
 
 --- Only an outage keeps the doubt. A cluster below feature level 5 has no LOCK CANCEL, and a user may lack the permission.
 ---@param owner holdfast.Owner
----@param stray { full: string, token: integer? }
+---@param stray { full: string, token: integer|false|nil, entry: string[]? }
 ---@return boolean ok
 ---@return string? message
 ---@return holdfast.Code? code
 local function cancel(owner, stray)
-  local ok, reply, code = true, { stray.token }, nil
-  if not stray.token then
+  local ok, reply, code = true, { stray.token or nil }, nil
+  if stray.token == nil then
     ok, reply, code = find_strays(owner, stray.full)
   end
   for _, token in ipairs(ok and reply or {}) do
     if ok then
       ok, reply, code = owners.send(owner, "write", "LOCK", "CANCEL", stray.full, "-", "TOKEN", integers.text(token))
     end
+  end
+  if stray.entry and code ~= "unavailable" and code ~= "unknown" then
+    reply, code = select(2, owners.send(owner, "write", "LOCK", "RELEASE", stray.entry))
   end
   if code == "unavailable" or code == "unknown" then
     return false, reply --[[@as string]], code

@@ -127,7 +127,7 @@ local function request_lock(attempt)
     local lock = lock_objects.new(owner, attempt.full, grant, attempt.ask)
     attempt.lock = lock
     message, code = prepare(attempt, grant)
-    if lock.alive() then
+    if lock.alive() and not (code and lock.owner) then -- An owner relies on its whole lease.
       return true, lock
     end
     release(lock)

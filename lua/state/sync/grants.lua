@@ -22,6 +22,7 @@ local max, min = math.max, math.min
 local REQUEUE_PAUSE_MS = 100 -- Upper bound of the random pause before a request with a new session.
 local FALLBACK_MS = 10000 -- After a cluster has rejected LOCK REQUEST, the client does not try it for this long.
 local SLACK_MS, ACQUIRE_SLACK_MS = 1000, 50 -- See holdfast.Grant. With LOCK ACQUIRE, the wait itself uses up the slack.
+local UNCLAIMED_MS = 10000 -- The longest first lease of an owner's request that was queued.
 local SHARED_WIDTH = 3 -- How many coroutines wait in LOCK ACQUIRE for the same shared lock or semaphore.
 
 ---@class holdfast.LockAttempt
@@ -30,11 +31,13 @@ local SHARED_WIDTH = 3 -- How many coroutines wait in LOCK ACQUIRE for the same 
 ---@field deadline integer the end of the wait, in the time of core.now_ms
 ---@field owner? holdfast.Owner while a request is in progress
 ---@field queued? integer the token of that request, while it is known to be queued
+---@field entry? string[] the entry that the request makes for its owner: see `holds.add_stray`
 ---@field lock? holdfast.Lock
 
 ---@class holdfast.Grant
 ---@field token integer
 ---@field session integer
+---@field entry? string[]
 ---@field began_ms number the hold and its lease began no earlier than this
 ---@field slack_ms integer the lease is renewed if more than this, or a tenth of it, may have passed before its use
 
@@ -61,6 +64,12 @@ end
 local function send(attempt, verb, wait_ms)
   local owner, full, ask = assert(attempt.owner), attempt.full, attempt.ask
   local words, yields = { compat.unpack(ask.words) }, loop.yields(owner.conn)
+  if ask.owner_name then
+    local id = string.format("%.0f", 1 + math.floor(core.random() * 2 ^ 52))
+    attempt.entry = { full, "OWNER", ask.owner_name, "ENTRY", id }
+    insert(words, "ENTRY")
+    insert(words, id)
+  end
   if ask.ttl_ms then
     insert(words, "TTL")
     insert(words, ask.ttl_ms)
@@ -84,8 +93,8 @@ end
 ---@param attempt holdfast.LockAttempt
 function grants.add_doubt(attempt)
   local owner, full = assert(attempt.owner), attempt.full
-  if attempt.queued or owner.held[full] or attempt.ask.owner_name then
-    holds.add_stray(owner, full, attempt.queued)
+  if attempt.queued or owner.held[full] or attempt.entry then
+    holds.add_stray(owner, full, attempt.queued, attempt.entry)
   end
   if not attempt.queued then
     holds.add_doubt(owner, full, tonumber(attempt.ask.ttl_ms or ""))
@@ -137,7 +146,10 @@ local function request(attempt)
     return nil, message, code
   end
   local began_ms = min(sent_ms + max(granted - reply[3], 0), core.now_ms())
-  return { token = reply[2], session = session, began_ms = began_ms, slack_ms = SLACK_MS }
+  if reply[1] == "queued" and attempt.entry then -- The short first lease counts as a late grant, so it is renewed.
+    began_ms = began_ms - max(tonumber(attempt.ask.ttl_ms) - UNCLAIMED_MS, 0)
+  end
+  return { token = reply[2], session = session, entry = attempt.entry, began_ms = began_ms, slack_ms = SLACK_MS }
 end
 
 --- Sends LOCK ACQUIRE, whose reply does not say when the hold began.

@@ -100,20 +100,24 @@ local function send_release(hold)
   return false, NOT_HELD, "lost"
 end
 
---- Releases a lock that belongs to a name. A request that fails is not repeated later, because the owner may have entered
---- the lock again by then.
+--- Frees a lock that belongs to a name, or leaves one entry. Only the latter is repeated after a failure, because the owner
+--- may have entered the lock again by then.
 ---@param hold holdfast.Hold
----@param ... string the word ONE to leave only this entry
+---@param entry? string[]
 ---@return boolean ok
 ---@return string? message
 ---@return holdfast.Code? code
-local function release_named(hold, ...)
+local function release_named(hold, entry)
   local was_over = hold.over
   hold.over, hold.releasing = true, true
-  if not ... then
+  if not entry then
     named_locks.give_up(hold.named)
   end
-  local ok, released, code = send(hold, "RELEASE", ...)
+  local ok, released, code = send(hold, "RELEASE", compat.unpack(entry or {}, 4))
+  hold.entry = nil
+  if not ok and entry then
+    holds.add_stray(hold.owner, hold.full, false, entry)
+  end
   if not ok then
     return false, released, code
   elseif released > 0 then
@@ -131,10 +135,10 @@ end
 ---@return holdfast.Code? code
 function lock_objects.release(lock)
   local hold = getmetatable(lock).hold
-  if hold.named and hold.releasing then
+  if hold.named and (hold.named.releasing or not hold.entry) then
     return false, named_locks.NOT_HELD, "lost"
   elseif hold.named then
-    return release_named(hold, "ONE")
+    return release_named(hold, hold.entry)
   elseif not hold.owner.handle then -- The session was closed.
     holds.lose(hold)
     holds.drop(hold)
@@ -230,7 +234,7 @@ end
 ---@return holdfast.Code? code
 local function extend(hold, ms)
   local owner = hold.owner
-  if hold.lock.alive() then
+  if hold.named and not hold.releasing or hold.lock.alive() then -- Another process may have kept an owner's lease going.
     if not hold.named and owner ~= owners.find(owner.conn) then
       owner.is_extended_by_others = true
     end
@@ -239,6 +243,8 @@ local function extend(hold, ms)
     end)
     if not ok then
       return false, message, code
+    elseif hold.named and not hold.releasing and hold.until_ms > core.now_ms() then
+      hold.over, hold.dropped = nil, nil
     end
   end
   if not hold.lock.alive() then
@@ -321,7 +327,7 @@ local function functions_of(hold)
   --- server's deadline. It does not detect `LOCK BREAK`, and detects `SESSION CLOSE` only at the next renewal of the
   --- session. Your process can be paused just after the check, so protect writes with `{ lock = lock }` as well.
   --- For a lock with an `owner`, the call follows only the lease that this client knows of. It does not detect a release
-  --- or an extension by another client.
+  --- or an extension by another client, but `lock.extend` does.
   ---
   --- Returns `true` or `false`.
   ---
@@ -469,6 +475,7 @@ function lock_objects.new(owner, full, grant, ask)
     full = full,
     token = grant.token,
     session = grant.session,
+    entry = grant.entry,
     lease_ms = lease_of(owner, full, grant.token, ask),
     ask = ask,
     on_lost = {},
@@ -476,7 +483,6 @@ function lock_objects.new(owner, full, grant, ask)
   local meta = { __name = "holdfast.Lock", __close = lock_objects.release_after_error, hold = hold }
   hold.lock = setmetatable(api.expose(owner.conn, "lock", functions_of(hold)), meta)
   if ask.owner_name then
-    holds.note_named(owner.handle or owner, grant.token)
     named_locks.add(hold)
   else
     holds.add(hold)

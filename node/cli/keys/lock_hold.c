@@ -8,6 +8,7 @@
 #include "node/cli/base/view.h"
 #include "node/cli/process/hold.h"
 #include "node/cli/process/stop_request.h"
+#include "store/base/entropy.h"
 #include <inttypes.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -24,6 +25,7 @@ struct grant {
     bool uses_acquire; /* The cluster has rejected LOCK REQUEST. */
     int64_t sent_ms;   /* Of the last request. */
     int64_t token;
+    char entry[24]; /* The ID of this process in an owner's hold. */
     _Atomic int64_t lease_end_ms;
     char token_variable[48];
 };
@@ -58,7 +60,8 @@ static enum hold_state extend_or_release(struct client *client, const struct hol
 {
     const struct grant *g = h->ctx;
     char token[24], ttl[24];
-    const char *argv[9] = {"LOCK", extends ? "EXTEND" : "RELEASE", h->name, g->owner != NULL ? "OWNER" : "-", g->owner};
+    const char *argv[10] = {"LOCK", extends ? "EXTEND" : "RELEASE", h->name, g->owner != NULL ? "OWNER" : "-",
+                            g->owner};
     int argc = g->owner != NULL ? 5 : 4;
     snprintf(token, sizeof token, "%" PRId64, g->token);
     snprintf(ttl, sizeof ttl, "%" PRId64, h->ttl_ms);
@@ -68,7 +71,8 @@ static enum hold_state extend_or_release(struct client *client, const struct hol
         argv[argc++] = "TTL";
         argv[argc++] = ttl;
     } else if (g->owner != NULL) {
-        argv[argc++] = "ONE";
+        argv[argc++] = "ENTRY";
+        argv[argc++] = g->entry;
     }
     struct resp_value *reply = NULL;
     enum hold_state state = HOLD_UNKNOWN;
@@ -120,7 +124,7 @@ static int request_lock(const struct ctl *ctl, const struct hold *h, int64_t wai
     const struct command_line *o = ctl->options;
     const struct grant *g = h->ctx;
     char wait[24], ttl[24], permits[16], of[16];
-    const char *argv[16] = {"LOCK", g->uses_acquire ? "ACQUIRE" : "REQUEST", h->name, "-"};
+    const char *argv[18] = {"LOCK", g->uses_acquire ? "ACQUIRE" : "REQUEST", h->name, "-"};
     int argc = 4;
     unsigned n = 0, n_all = 0;
     bool has_permits = option_given(o, "permits") && read_permits(option_text(o, "permits"), &n, &n_all);
@@ -130,10 +134,11 @@ static int request_lock(const struct ctl *ctl, const struct hold *h, int64_t wai
     snprintf(of, sizeof of, "%u", n_all);
     const struct {
         bool is_sent;
-        const char *words[5];
-    } clauses[] = {{wait_ms > 0, {"WAIT", wait}},           {has_permits, {"PERMITS", permits, "OF", of}},
-                   {option_given(o, "shared"), {"SHARED"}}, {g->owner != NULL, {"TTL", ttl, "OWNER", g->owner}},
-                   {option_given(o, "held"), {"HELD"}},     {!g->uses_acquire, {"BLOCK"}}};
+        const char *words[7];
+    } clauses[] = {
+        {wait_ms > 0, {"WAIT", wait}},           {has_permits, {"PERMITS", permits, "OF", of}},
+        {option_given(o, "shared"), {"SHARED"}}, {g->owner != NULL, {"TTL", ttl, "OWNER", g->owner, "ENTRY", g->entry}},
+        {option_given(o, "held"), {"HELD"}},     {!g->uses_acquire, {"BLOCK"}}};
     for (size_t i = 0; i < sizeof clauses / sizeof *clauses; i++)
         for (const char *const *word = clauses[i].words; clauses[i].is_sent && *word != NULL; word++)
             argv[argc++] = *word;
@@ -144,23 +149,19 @@ static int request_lock(const struct ctl *ctl, const struct hold *h, int64_t wai
     return rc;
 }
 
-/* A signal has interrupted an owner's request, whose grant would outlive the session. Takes the request out of the
- * queue, and repeats it under the same sequence number to learn whether it was granted. */
-static int withdraw(const struct ctl *ctl, const struct hold *h, struct resp_value **ret)
+/* An owner's request has an unknown outcome, and its grant would outlive the session. Closing the session first takes
+ * the request out of the queue. Leaving an entry is idempotent, so it is sent like a read. */
+static void withdraw(const struct hold *h)
 {
-    char session[24];
-    const char *const argv[] = {"LOCK", "RELEASE", h->name, session};
-    struct resp_value *reply;
-    snprintf(session, sizeof session, "%" PRIu64, client_session(h->client));
+    const struct grant *g = h->ctx;
+    const char *const argv[] = {"LOCK", "RELEASE", h->name, "OWNER", g->owner, "ENTRY", g->entry};
+    struct resp_value *reply = NULL;
     stop_request_interrupts(NULL);
     client_resume(h->client);
     client_set_timeout(h->client, HOLD_CLEANUP_MS);
-    int rc = client_call(h->client, false, 4, argv, NULL, &reply);
-    if (rc != 0)
-        return rc;
+    client_end_session(h->client);
+    client_call(h->client, false, 7, argv, NULL, &reply);
     resp_value_free(reply);
-    client_repeat_write(h->client);
-    return request_lock(ctl, h, 0, ret);
 }
 
 /* A session that has ended has left the queue, so the request is repeated with a new session. */
@@ -178,8 +179,7 @@ static int ask_for_lock(const struct ctl *ctl, const struct hold *h, struct resp
         is_requeued = (rc == CLIENT_EUNKNOWN || rc == CLIENT_EUNAVAILABLE) && left_ms > 0 &&
                       client_session(h->client) == 0 && client_sessions_lost(h->client) > sessions_lost;
     } while (stop_request_signal() == 0 && (outage_should_retry(&outage, h->client, rc) || is_requeued));
-    bool may_be_granted = rc == CLIENT_EUNKNOWN && g->owner != NULL && client_session(h->client) != 0;
-    return may_be_granted && stop_request_signal() != 0 ? withdraw(ctl, h, ret) : rc;
+    return rc;
 }
 
 enum ctl_exit lock_report_reply(const struct ctl *ctl, const struct resp_value *reply)
@@ -243,6 +243,8 @@ static enum ctl_exit try_to_acquire(const struct ctl *ctl, struct hold *h)
         g->uses_acquire = true;
     else
         status = rc == 0 ? read_grant(ctl, h, reply) : hold_failed(ctl, rc);
+    if (rc == CLIENT_EUNKNOWN && g->owner != NULL)
+        withdraw(h);
     resp_value_free(reply);
     return status == CTL_OK && stop_request_signal() == 0 ? confirm(h) : status;
 }
@@ -266,6 +268,7 @@ enum ctl_exit lock_hold(struct ctl *ctl, const char *name, char **command, int64
     const struct command_line *o = ctl->options;
     struct grant g = {.owner = option_text(o, "owner")};
     char *name_variable;
+    snprintf(g.entry, sizeof g.entry, "%" PRIu64, ((uint64_t)entropy_u32() << 30 ^ entropy_u32()) + 1);
     if (option_given(o, "shared") && option_given(o, "permits"))
         return ctl_say(CTL_USAGE, "--shared and --permits cannot be used together");
     if (g.owner != NULL && !option_given(o, "ttl"))

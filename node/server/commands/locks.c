@@ -33,6 +33,11 @@ static int read_token(struct encoding *e, size_t i, int64_t *ret)
     return arg_int(&e->argv[i + 1], ret) && *ret > 0 ? 0 : encode_refuse(e, REPLY_TOKEN);
 }
 
+static int read_entry(struct encoding *e, size_t i, int64_t *ret)
+{
+    return i < e->argc && arg_int(&e->argv[i], ret) && *ret > 0 ? 0 : encode_refuse(e, REPLY_LOCK_ENTRY);
+}
+
 /* A time: from `least` to the longest there is. */
 static int read_ms(struct encoding *e, size_t i, const char *option, int64_t least, int64_t *ret)
 {
@@ -48,7 +53,7 @@ static int read_ms(struct encoding *e, size_t i, const char *option, int64_t lea
 /* ---- LOCK ACQUIRE and LOCK REQUEST ---- */
 
 struct acquire {
-    int64_t ttl_ms, wait_ms, longest_ms, permits, of;
+    int64_t ttl_ms, wait_ms, longest_ms, permits, of, entry;
     const struct bytes *owner;
 };
 
@@ -86,6 +91,8 @@ static int acquire_option(struct encoding *e, size_t *i, struct acquire *a)
         a->owner = &e->argv[*i];
         return 0;
     }
+    if (is_request && arg_is(arg, "entry"))
+        return read_entry(e, *i, &a->entry);
     if (arg_is(arg, "ttl"))
         return read_ms(e, *i, "TTL", 1, &a->ttl_ms);
     if (arg_is(arg, "wait"))
@@ -106,12 +113,14 @@ static int encode_lock_acquire(struct encoding *e)
     if (a.of > 0 && (e->flags & CMD_SHARED) != 0)
         return encode_refuse(e, REPLY_SYNTAX);
     bool suits_owner = a.ttl_ms > 0 && a.longest_ms == 0 && (e->flags & CMD_REENTRANT) == 0;
-    if (a.owner != NULL ? !suits_owner : (e->flags & CMD_ONLY_ENTERS) != 0)
+    if (a.owner != NULL ? !suits_owner : (e->flags & CMD_ONLY_ENTERS) != 0 || a.entry != 0)
         return encode_refuse(e, REPLY_LOCK_OWNER_OPTIONS);
     const int64_t nums[] = {a.ttl_ms, a.wait_ms, a.longest_ms, a.permits, a.of};
     for (size_t i = 0; i < sizeof nums / sizeof *nums; i++)
         encode_num(e, nums[i]);
     e->op = e->row->op;
+    if (e->op == OP_LOCK_REQUEST)
+        encode_num(e, a.entry);
     e->blocks = a.wait_ms > 0 && (e->op == OP_LOCK_ACQUIRE || (e->flags & CMD_BLOCKS) != 0);
     return a.owner != NULL ? put_owner(e, a.owner) : 0;
 }
@@ -135,13 +144,15 @@ static int put_owned_hold(struct encoding *e, size_t end)
     return 0;
 }
 
-/* LOCK RELEASE name OWNER owner [TOKEN t] [ONE] */
+/* LOCK RELEASE name OWNER owner [TOKEN t] [ENTRY id] */
 static int encode_owner_release(struct encoding *e)
 {
-    bool is_one = e->argc > 5 && arg_is(&e->argv[e->argc - 1], "one");
-    if (put_owned_hold(e, e->argc - is_one) != 0)
+    int64_t entry = 0;
+    bool has_entry = e->argc > 6 && arg_is(&e->argv[e->argc - 2], "entry");
+    if (put_owned_hold(e, has_entry ? e->argc - 2 : e->argc) != 0 ||
+        (has_entry && read_entry(e, e->argc - 1, &entry) != 0))
         return -1;
-    encode_num(e, is_one);
+    encode_num(e, entry);
     return encode_op(e, OP_LOCK_OWNER_RELEASE);
 }
 
@@ -272,7 +283,7 @@ const struct command_row locks_commands[] = {
     {"lock|request", -4, WRITE | OOM | ROW_NOSCRIPT | ROW_BLOCKING, NO_KEYS, DATA(encode_lock_acquire), "session",
      "7.2.0", "O(1)", "Acquire a lock, or join its queue without blocking the connection",
      "name session [TTL milliseconds:int] [WAIT milliseconds:int] [MAXHOLD milliseconds:int] [REENTRANT] [SHARED | "
-     "PERMITS count:int OF total:int] [OWNER owner [HELD]] [BLOCK]",
+     "PERMITS count:int OF total:int] [OWNER owner [HELD] [ENTRY id:int]] [BLOCK]",
      .level = LEVEL_FIFTH, .reach = REACH_LOCK, .op = OP_LOCK_REQUEST, .permitted_as = "lock|acquire"},
     {"lock|watch", 4, FAST | ROW_NOSCRIPT | ROW_NO_MULTI, NO_KEYS, LOCAL(run_lock_watch), "session", "7.2.0", "O(1)",
      "Receive a message when a queued request is decided", "name token:int", .level = LEVEL_FIFTH, .reach = REACH_LOCK,
@@ -282,7 +293,7 @@ const struct command_row locks_commands[] = {
      .level = LEVEL_FIFTH, .reach = REACH_LOCK, .op = OP_LOCK_CANCEL, .permitted_as = "lock|release"},
     {"lock|release", -4, WRITE | FAST | ROW_NOSCRIPT, NO_KEYS, DATA(encode_lock_release), "session", "7.2.0",
      "O(N) in the number of waiters", "Release a lock, or stop waiting for it",
-     "name (session [TOKEN token:int] | OWNER owner [TOKEN token:int] [ONE])", .reach = REACH_LOCK,
+     "name (session [TOKEN token:int] | OWNER owner [TOKEN token:int] [ENTRY id:int])", .reach = REACH_LOCK,
      .op = OP_LOCK_RELEASE},
     {"lock|extend", -7, WRITE | FAST | ROW_NOSCRIPT, NO_KEYS, DATA(encode_lock_extend), "session", "7.2.0", "O(1)",
      "Extend the lease of a lock that is held",

@@ -74,6 +74,13 @@ def test_a_decorator_rejects_work_that_would_run_without_the_lock(node):
                 client.lock("l")(function)()
         same(list(client.lock("l")(lambda: (n for n in [1]))()), [1])
 
+        @client.lock("l")
+        async def returns_a_coroutine():
+            return asyncio.sleep(0)
+
+        with raises(TypeError, "would run without the lock"):
+            asyncio.run(returns_a_coroutine())
+
 
 def test_an_async_block_reports_errors_as_a_plain_block_does(node):
     async def main():

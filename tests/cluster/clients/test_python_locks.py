@@ -8,7 +8,7 @@ import python_programs as python
 from cluster import IMPATIENT, Cluster, expect, wait_for
 from job_shell import losing_reply, same
 from python_programs import connect, holdfast, raises, waiters
-from releases import on_release
+from releases import node_of_level_4
 
 
 def test_a_timeout_names_the_lock_and_its_holder():
@@ -144,7 +144,7 @@ def test_nodes_of_0_4_serve_threads_and_tasks_but_no_owners():
         client.hold("l", ttl=1.2)
         return await asyncio.gather(enter("l"), enter("l"))
 
-    with on_release("0.4", Cluster(1)) as c, connect(c) as client:
+    with node_of_level_4() as c, connect(c) as client:
         client.hold("kept")
         same(asyncio.run(main()), [True, True])
         with raises(holdfast.Refused, "not free"):
@@ -196,6 +196,25 @@ def test_waiters_of_one_owner_enter_together(node):
             locks = [pool.submit(client.hold, "l", owner="o", ttl=60) for _ in range(3)]
             wait_for(lambda: waiters(client, "l") == 3, 20, "three waiters")
         same(len({lock.result().token for lock in locks}), 1)
+
+
+def test_an_owner_that_has_waited_gets_its_whole_lease(node):
+    with connect(node) as client, ThreadPoolExecutor(1) as pool:
+        with client.lock("l"):
+            waiter = pool.submit(client.hold, "l", owner="o", ttl=600)
+            wait_for(lambda: waiters(client, "l") == 1, 20, "a waiter")
+        lock = waiter.result()
+        node.advance(60)
+        lock.check()
+
+
+def test_extend_asks_the_cluster_about_the_lease_of_an_owner(node):
+    with connect(node) as client:
+        client.hold("l", owner="o", ttl=600)
+        with client.lock("l", owner="o", ttl=0.5) as lock:
+            wait_for(lambda: not lock.alive(), 20, "the short lease to pass")
+            lock.extend(60)
+            same(lock.alive(), True)
 
 
 def test_a_forked_child_does_not_leave_the_entry_of_its_parent(node):

@@ -8,6 +8,7 @@
 #include "tests/sim/os/process.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/whole/connection.h"
+#include <stdio.h>
 
 #define SESSION_MS 4000
 #define WAIT_MS_MAX 900
@@ -17,7 +18,7 @@
 #define WATCHES_MAX 6   /* For one request. */
 
 static struct request {
-    long long session, token, requested_ms, granted_ms;
+    long long session, entry, token, requested_ms, granted_ms;
     unsigned wait_ms, lease_ms;
     const char *owner; /* NULL: none. */
     enum { QUEUED, HELD, TIMED_OUT, GONE } state;
@@ -41,10 +42,12 @@ static void on_message(struct connection *c, const struct resp_value *v)
 
 static void send_request(struct connection *c, struct request *r)
 {
+    char owner[64] = "";
+    if (r->owner != NULL)
+        snprintf(owner, sizeof owner, " OWNER %s ENTRY %lld", r->owner, r->entry);
     r->sent_us = world.now_us;
-    enum result result = connection_call(c, "LOCK REQUEST locks:l %lld TTL %u WAIT %u%s%s%s", r->session, r->lease_ms,
-                                         r->wait_ms, r->owner != NULL ? " OWNER " : "",
-                                         r->owner != NULL ? r->owner : "", percent(CHANCE_CLIENTS, 35) ? " BLOCK" : "");
+    enum result result = connection_call(c, "LOCK REQUEST locks:l %lld TTL %u WAIT %u%s%s", r->session, r->lease_ms,
+                                         r->wait_ms, owner, percent(CHANCE_CLIENTS, 35) ? " BLOCK" : "");
     r->state = value_is(c->reply, "LOCKTIMEOUT") ? TIMED_OUT : GONE;
     if (result != RESULT_DONE)
         return;
@@ -104,7 +107,7 @@ static void use(struct connection *c, struct request *r)
         process_sleep_us(r->relies_until_us - world.now_us);
     r->relies_until_us = 0;
     if (result == RESULT_DONE && r->owner != NULL)
-        connection_call(c, "LOCK RELEASE locks:l OWNER %s TOKEN %lld ONE", r->owner, r->token);
+        connection_call(c, "LOCK RELEASE locks:l OWNER %s TOKEN %lld ENTRY %lld", r->owner, r->token, r->entry);
     else if (result == RESULT_DONE)
         connection_call(c, "SESSION CLOSE %lld", r->session);
 }
@@ -119,6 +122,7 @@ static void run(struct connection *c)
         if (!connection_open(c) || connection_call(c, "SESSION OPEN TTL %d", SESSION_MS) != RESULT_DONE)
             continue;
         *r = (struct request){.session = value_number(c->reply),
+                              .entry = value_number(c->reply),
                               .wait_ms = (unsigned)between(CHANCE_CLIENTS, 10, WAIT_MS_MAX),
                               .lease_ms = (unsigned)between(CHANCE_CLIENTS, 20, LEASE_MS_MAX),
                               .owner = owners[below(CHANCE_CLIENTS, sizeof owners / sizeof *owners)]};
