@@ -94,7 +94,7 @@ static void lock_info(struct family *f, const struct command *c)
 struct listing {
     struct family *f;
     struct bytes glob;
-    bool sees_all;
+    bool sees_all, shows_owners, has_owners;
     uint32_t n;
 };
 
@@ -111,15 +111,15 @@ static bool list_one(void *ctx, const struct row *row)
         (!list->sees_all && !users_caller_sees(list->f, bytes_at(row->key, row->key_len))))
         return true;
     lock_summary(row, &l, &first);
-    bool shows_owner = list->f->level >= LEVEL_FIFTH;
-    outcome_map(out, shows_owner ? 6 : 5);
+    list->has_owners |= first.owner_len > 0;
+    outcome_map(out, list->shows_owners ? 6 : 5);
     outcome_bulk(out, "name", 4);
     outcome_bulk(out, row->key, row->key_len);
     put_number(out, "session", (int64_t)first.session);
     put_number(out, "token", (int64_t)first.token);
     put_number(out, "holders", l.n_holders);
     put_number(out, "waiters", l.n_waiters);
-    if (shows_owner) {
+    if (list->shows_owners) {
         outcome_bulk(out, "owner", 5);
         outcome_bulk(out, first.owner, first.owner_len);
     }
@@ -127,12 +127,18 @@ static bool list_one(void *ctx, const struct row *row)
     return !out->failed;
 }
 
+/* A reply without owners is that of 0.4. Older clients need the same fields in all rows, so one owner adds it to all. */
 static void lock_list(struct family *f, const struct command *c)
 {
     struct listing list = {.f = f, .glob = c->args[0], .sees_all = users_caller_sees_all(f)};
     size_t at = f->out->len;
-    outcome_array(f->out, 0);
-    rows_walk_in(f->rows, SPACE_LOCKS, 0, list_one, &list);
+    do {
+        list.shows_owners = list.has_owners;
+        list.n = 0;
+        f->out->len = at;
+        outcome_array(f->out, 0);
+        rows_walk_in(f->rows, SPACE_LOCKS, 0, list_one, &list);
+    } while (list.has_owners && !list.shows_owners);
     outcome_array_recount(f->out, at, list.n);
 }
 
