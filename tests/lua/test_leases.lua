@@ -158,7 +158,8 @@ add("a lock with an owner follows its lease, and not the session", function()
     return name == "LOCK" or nil, 1
   end
   local lock = state.hold("l", { owner = 42, ttl = 2, wait = 0 })
-  check.equal(wire.calls, { "w LOCK REQUEST l - OWNER 42 TTL 2000", "w LOCK EXTEND l OWNER 42 TOKEN 1 TTL 2000" })
+  check.truthy(wire.calls[1]:find("^w LOCK REQUEST l %- OWNER 42 ENTRY %d+ TTL 2000$"), wire.calls[1])
+  check.equal(wire.calls[2], "w LOCK EXTEND l OWNER 42 TOKEN 1 TTL 2000")
   lock.on_lost(function() lost[#lost + 1] = wire.now_ms end)
   wire.session = 8
   for _, now_ms in ipairs({ 3499, 3500, 3501 }) do
