@@ -27,7 +27,33 @@ static void suggest(const struct ctl *ctl, const char *command, const char *name
     putchar('\n');
 }
 
+/* No record says which steps have reversed which others, so any position could lose work or repeat it. */
+static void suggest_rewind(const struct ctl *ctl, const char *name)
+{
+    puts("With --from-step N, the steps before N count as done, even if their work was\n"
+         "reversed later. Step N and all later steps are executed again, with their\n"
+         "writes and all items of their maps, even if they had succeeded.");
+    suggest(ctl, "workflow retry --from-step N", name, NULL,
+            "Choose the first step whose work is missing, and check that the later ones can be repeated");
+}
+
 /* ---- Runs that need a decision ---- */
+
+static void advise_on_undone(const struct ctl *ctl, const char *name, const struct workflow_survey *survey)
+{
+    if (survey->n_undo_left > 0)
+        printf("Undo steps that have not succeeded: %" PRId64 ". Do their work by hand before a retry.\n",
+               survey->n_undo_left);
+    if (!survey->has_early_work) {
+        suggest(ctl, "workflow retry", name, NULL,
+                "It has been undone. To execute all steps again, including any that no undo step reverses");
+        return;
+    }
+    printf("It has been undone, but perhaps not the steps before its first undo step.\n"
+           "It can be retried from step %" PRId64 " or an earlier step.\n",
+           survey->first_undo);
+    suggest_rewind(ctl, name);
+}
 
 static void ask_about_step(const char *noun, const struct resp_value *step)
 {
@@ -41,11 +67,16 @@ static void advise_on_stop(const struct ctl *ctl, const char *name, const struct
 {
     const struct resp_value *step = view_field(run, "step");
     bool is_ending = view_field(run, "ending") != NULL, is_interrupted = workflow_in_state(step, "interrupted");
-    bool is_undo = step != NULL && strcmp(view_text(step, "kind"), "undo") == 0;
-    if (is_undo ? is_interrupted || workflow_in_state(step, "failed") : is_interrupted && !is_ending) {
+    bool is_undo = workflow_is_kind(step, "undo");
+    struct workflow_survey survey = workflow_survey(ctl, run);
+    if (survey.is_undone) {
+        puts("\nThe run needs a decision.");
+        advise_on_undone(ctl, name, &survey);
+    } else if (is_undo ? is_interrupted || workflow_in_state(step, "failed") : is_interrupted && !is_ending) {
         ask_about_step(is_undo ? "Undo step" : "Step", step);
         suggest(ctl, "workflow retry", name, NULL, "To execute the step again");
-        suggest(ctl, "workflow skip", name, NULL, "To continue after the step, once its work is complete");
+        suggest(ctl, "workflow skip", name, NULL,
+                "To continue after the step, once its work is complete (add its RESULT if the code uses one)");
     } else {
         puts("\nThe run needs a decision. Check the cause that its error gives, and then choose:");
         suggest(ctl, "workflow retry", name, NULL, is_ending ? "To continue with its undo steps" : "To resume it");
@@ -54,25 +85,23 @@ static void advise_on_stop(const struct ctl *ctl, const char *name, const struct
         suggest(ctl, "workflow cancel --force", name, NULL, "To end the run without its remaining undo steps");
     else
         suggest(ctl, "workflow cancel", name, NULL,
-                workflow_survey(ctl, run).n_undo_left > 0 ? "To give up the run, and execute its undo steps"
-                                                          : "To give up the run");
+                survey.n_undo_left > 0 ? "To give up the run, and execute its undo steps" : "To give up the run");
 }
 
 static void advise_on_failure(const struct ctl *ctl, const char *name, const struct resp_value *run)
 {
-    char command[64];
     struct workflow_survey survey = workflow_survey(ctl, run);
     puts("\nThe run has failed, and does not continue by itself.");
     if (view_field(run, "parent") != NULL) {
         suggest(ctl, "workflow show", view_text(run, "parent"), NULL,
                 "Its parent decides whether it runs again. To see it");
     } else if (survey.is_undone) {
-        suggest(ctl, "workflow retry", name, NULL,
-                "It has been undone. To start it over from its first step after fixing the cause");
+        advise_on_undone(ctl, name, &survey);
     } else if (workflow_has_passed_failure(run, &survey)) {
-        snprintf(command, sizeof command, "workflow retry --from-step %" PRId64, survey.last_failed);
-        suggest(ctl, command, name, NULL,
-                "It continued after a step had failed. To repeat that step and all later ones");
+        printf("It continued after the failure of step %" PRId64 ", and may have reversed earlier steps.\n"
+               "A plain retry keeps that failure.\n",
+               survey.last_failed);
+        suggest_rewind(ctl, name);
     } else {
         suggest(ctl, "workflow retry", name, NULL, "To resume it after fixing the cause");
     }
@@ -118,11 +147,13 @@ static void advise_on_code(const struct ctl *ctl, const char *name, const struct
 {
     puts("\nThe code of the last worker does not match the recorded steps.\n"
          "The run continues when a worker with matching code receives it.");
-    if (view_field(run, "ending") != NULL)
-        suggest(ctl, "workflow cancel --force", name, NULL, "To end the run without its remaining undo steps");
-    else if (view_int(run, "step-count") > 0)
-        suggest(ctl, "workflow retry --from-step 1", name, NULL,
-                "If there will be none, to repeat all steps with their effects");
+    if (view_field(run, "ending") != NULL) {
+        suggest(ctl, "workflow cancel --force", name, NULL,
+                "If there will be none, to end the run without its remaining undo steps");
+    } else if (view_int(run, "step-count") > 0) {
+        puts("If there will be none, retry the run from a step. That discards later undo steps.");
+        suggest_rewind(ctl, name);
+    }
 }
 
 /* ---- Maps ---- */

@@ -11,18 +11,42 @@
 
 /* ---- One run ---- */
 
-static void note_discarded(const struct ctl *ctl, const struct resp_value *before, const struct workflow_survey *survey)
+/* What a retry is going to do. */
+struct plan {
+    struct workflow_survey survey;
+    int64_t from_step; /* 0: it deletes no step. */
+    char kept[STEPS_TEXT_BYTES], repeated[STEPS_TEXT_BYTES];
+};
+
+static void make_plan(const struct ctl *ctl, const struct resp_value *run, struct plan *ret)
 {
+    ret->survey = workflow_survey(ctl, run);
+    ret->from_step = option_number(ctl->options, "from-step", ret->survey.is_undone ? 1 : 0);
+    if (run == NULL || ret->from_step == 0)
+        return;
+    workflow_describe_steps(ctl, view_text(run, "name"), 1, ret->from_step - 1, ret->kept);
+    workflow_describe_steps(ctl, view_text(run, "name"), ret->from_step, view_int(run, "step-count"), ret->repeated);
+}
+
+static void note_plan(const struct ctl *ctl, const struct resp_value *before, const struct plan *plan)
+{
+    const struct workflow_survey *survey = &plan->survey;
     const char *name = view_text(before, "name");
-    int64_t from_step = option_number(ctl->options, "from-step", survey->is_undone ? 1 : 0);
-    int64_t n_signals = view_int(before, "signal-count");
+    int64_t from_step = plan->from_step, n_signals = view_int(before, "signal-count");
     if (survey->is_undone && !option_given(ctl->options, "from-step"))
         ctl_say(CTL_OK, "workflow '%s' had been undone, so it starts over from its first step", name);
+    if (from_step > 0)
+        ctl_say(CTL_OK, "workflow '%s' keeps %s, and repeats %s", name, plan->kept, plan->repeated);
+    if (from_step > 1 && survey->last_failed >= from_step && survey->last_succeeded > survey->last_failed)
+        ctl_say(CTL_OK,
+                "workflow '%s' had continued after the failure of step %" PRId64 "; the kept steps count as done even "
+                "if it then reversed their work",
+                name, survey->last_failed);
     if (from_step == 0 && workflow_has_passed_failure(before, survey))
         ctl_say(CTL_OK,
-                "step %" PRId64 " of workflow '%s' stays failed, because the run continued after it; to repeat it, add "
-                "--from-step %" PRId64,
-                survey->last_failed, name, survey->last_failed);
+                "step %" PRId64 " of workflow '%s' stays failed, because the run continued after it; 'holdfast "
+                "workflow show' explains how to repeat it",
+                survey->last_failed, name);
     if (from_step > 0 && survey->last_undo_left >= from_step)
         ctl_say(CTL_OK,
                 "undo steps of workflow '%s' were discarded without running; they apply again once the run has "
@@ -38,7 +62,8 @@ static enum ctl_exit retry(const struct ctl *ctl, struct bytes name, const struc
                            struct resp_value **ret)
 {
     struct job_call call;
-    struct workflow_survey survey = workflow_survey(ctl, before);
+    struct plan plan;
+    make_plan(ctl, before, &plan);
     job_call_init(&call, "WORKFLOW", "RETRY", NULL);
     job_call_bytes(&call, (const char *)name.base, name.len);
     job_call_int_option(&call, ctl->options, "from-step", "FROMSTEP");
@@ -49,7 +74,7 @@ static enum ctl_exit retry(const struct ctl *ctl, struct bytes name, const struc
         return ctl_surprised();
     if ((*ret)->n == 0 || before == NULL)
         return CTL_OK;
-    note_discarded(ctl, before, &survey);
+    note_plan(ctl, before, &plan);
     struct resp_value *after = workflow_peek(ctl, view_text(before, "name"));
     workflow_note_resumer(ctl, after);
     resp_value_free(after);
@@ -191,8 +216,9 @@ const struct ctl_verb workflow_retry_verb = {
     .run = workflow_retry,
     .options = OPTIONS(
         {"from-step", "N", OPTION_INTEGER, 1, INT64_MAX, .expected = "the position of a step, from 1",
-         .help = "Delete step N and all later steps, so that they are executed again. If one of them had succeeded, "
-                 "stored signals are dropped too."},
+         .help = "Delete step N and all later steps, so that they are executed again. The steps before N count as "
+                 "done, even if a later step has reversed their work. If a deleted step had succeeded, stored signals "
+                 "are dropped too."},
         {"state", "STATE", .only_one = "--state or --dead", .is_valid = can_be_retried,
          .expected = "failed, stopped or canceled", .help = "Select the runs that are failed, stopped or canceled."},
         {"limit", "N", OPTION_INTEGER, 1, QUEUE_JOBS_MAX, .help = "Retry at most N runs (default: all)."},
@@ -202,7 +228,8 @@ const struct ctl_verb workflow_retry_verb = {
         .details = "The current step is executed again, unless it is done or skipped. A map repeats only the items "
                    "that are not done. A run that has been undone starts over from its first step. For a run in a "
                    "backoff or a sleep, the rest of the delay is skipped, and a wait begins again. A run that is done "
-                   "never runs again.\n" HELP_RESUMING "\n"
+                   "never runs again. If steps are deleted, the command reports on standard error which it keeps and "
+                   "which it repeats.\n" HELP_RESUMING "\n"
                    "With --state, the command retries each run in that state whose name starts with PREFIX. It is not "
                    "atomic. It prints the number of runs that it retried, and reports each refusal on standard error.",
         .examples = "holdfast workflow retry deploy:v2\n"

@@ -1,7 +1,10 @@
 /* workflow_run.c - reads a run, its job and its steps. */
 #include "node/cli/jobs/workflow_run.h"
 #include "node/cli/base/show.h"
+#include <inttypes.h>
 #include <string.h>
+
+#define STEPS_NAMED_MAX 6
 
 struct resp_value *workflow_read(const struct ctl *ctl, const struct job_call *call)
 {
@@ -26,6 +29,11 @@ struct resp_value *workflow_peek(const struct ctl *ctl, const char *name)
 bool workflow_in_state(const struct resp_value *map, const char *state)
 {
     return map != NULL && strcmp(view_text(map, "state"), state) == 0;
+}
+
+bool workflow_is_kind(const struct resp_value *step, const char *kind)
+{
+    return step != NULL && strcmp(view_text(step, "kind"), kind) == 0;
 }
 
 bool workflow_has_finished(const struct resp_value *run)
@@ -137,6 +145,36 @@ void workflow_note_resumer(const struct ctl *ctl, const struct resp_value *run)
 
 /* ---- The steps ---- */
 
+/* Returns the reply of WORKFLOW GET, or NULL. */
+static struct resp_value *read_steps(const struct ctl *ctl, const char *name, int64_t from_step, int64_t count)
+{
+    struct job_call call;
+    job_call_init(&call, "WORKFLOW", "GET", name);
+    job_call_text(&call, "BRIEF");
+    job_call_text(&call, "FROMSTEP");
+    job_call_int(&call, from_step);
+    job_call_text(&call, "COUNT");
+    job_call_int(&call, count);
+    return workflow_read(ctl, &call);
+}
+
+void workflow_describe_steps(const struct ctl *ctl, const char *name, int64_t first, int64_t last,
+                             char ret[STEPS_TEXT_BYTES])
+{
+    int len = first > last    ? snprintf(ret, STEPS_TEXT_BYTES, "no step")
+              : first == last ? snprintf(ret, STEPS_TEXT_BYTES, "step %" PRId64, first)
+                              : snprintf(ret, STEPS_TEXT_BYTES, "steps %" PRId64 " to %" PRId64, first, last);
+    struct resp_value *page = first <= last ? read_steps(ctl, name, first, STEPS_NAMED_MAX) : NULL;
+    const struct resp_value *steps = page != NULL ? view_field(page, "steps") : NULL;
+    int64_t n = 0;
+    for (; steps != NULL && steps->type == RESP_ARRAY && n < steps->n && n < STEPS_NAMED_MAX && first + n <= last; n++)
+        len += snprintf(ret + len, STEPS_TEXT_BYTES - (size_t)len, "%s%.60s", n == 0 ? " (" : ", ",
+                        view_text(&steps->parts[n], "name"));
+    if (n > 0)
+        snprintf(ret + len, STEPS_TEXT_BYTES - (size_t)len, "%s)", first + n <= last ? ", ..." : "");
+    resp_value_free(page);
+}
+
 static void survey_step(const struct resp_value *step, struct workflow_survey *s)
 {
     bool has_succeeded = workflow_in_state(step, "done") || workflow_in_state(step, "skipped");
@@ -146,8 +184,11 @@ static void survey_step(const struct resp_value *step, struct workflow_survey *s
     if (workflow_in_state(step, "failed") || workflow_in_state(step, "expired") ||
         (workflow_in_state(step, "done") && map != NULL && view_int(map, "done") < view_int(map, "size")))
         s->last_failed = view_int(step, "position");
-    if (strcmp(view_text(step, "kind"), "undo") != 0)
+    s->has_early_work |= s->first_undo == 0 && (workflow_is_kind(step, "step") || workflow_is_kind(step, "map"));
+    if (!workflow_is_kind(step, "undo"))
         return;
+    if (s->first_undo == 0)
+        s->first_undo = view_int(step, "position");
     if (!has_succeeded)
         s->last_undo_left = view_int(step, "position");
     s->n_undo_left += !has_succeeded;
@@ -157,12 +198,7 @@ static void survey_step(const struct resp_value *step, struct workflow_survey *s
 /* Returns the number of steps that it has read. */
 static int64_t survey_page(const struct ctl *ctl, const char *name, int64_t from_step, struct workflow_survey *s)
 {
-    struct job_call call;
-    job_call_init(&call, "WORKFLOW", "GET", name);
-    job_call_text(&call, "BRIEF");
-    job_call_text(&call, "FROMSTEP");
-    job_call_int(&call, from_step);
-    struct resp_value *page = workflow_read(ctl, &call);
+    struct resp_value *page = read_steps(ctl, name, from_step, JOB_CALL_PAGE);
     const struct resp_value *steps = page != NULL ? view_field(page, "steps") : NULL;
     int64_t n = steps != NULL && steps->type == RESP_ARRAY ? steps->n : 0;
     for (int64_t i = 0; i < n; i++)
@@ -178,7 +214,7 @@ struct workflow_survey workflow_survey(const struct ctl *ctl, const struct resp_
         return s;
     for (int64_t n_seen = 0, n = 1; n > 0 && n_seen < view_int(run, "step-count"); n_seen += n)
         n = survey_page(ctl, view_text(run, "name"), n_seen + 1, &s);
-    s.is_undone = s.is_undone && workflow_has_finished(run);
+    s.is_undone = s.is_undone && view_field(run, "ending") == NULL;
     return s;
 }
 

@@ -12,12 +12,18 @@ struct resp_value *workflow_peek(const struct ctl *ctl, const char *name);
 
 /* `map` is a run, a step, an item or a job. It may be NULL. */
 bool workflow_in_state(const struct resp_value *map, const char *state);
+bool workflow_is_kind(const struct resp_value *step, const char *kind);
 bool workflow_has_finished(const struct resp_value *run);
 bool workflow_has_level_4(const struct resp_value *run);
 /* Has its last worker given up the run because the code does not match the recorded steps? */
 bool workflow_needs_code(const struct resp_value *run);
 /* The name of a step, and its key in brackets. */
 void workflow_print_step_name(FILE *to, const struct resp_value *step);
+
+#define STEPS_TEXT_BYTES 512
+/* Writes "no step", "step 2 (charge)" or "steps 1 to 9 (reserve, charge, ...)". The names are not escaped. */
+void workflow_describe_steps(const struct ctl *ctl, const char *name, int64_t first, int64_t last,
+                             char ret[STEPS_TEXT_BYTES]);
 
 /* What resumes an idle run. */
 enum workflow_resumer {
@@ -39,7 +45,9 @@ struct workflow_survey {
     int64_t last_succeeded; /* The position of the last step that is done or skipped. */
     int64_t last_undo_left; /* The position of the last one. */
     int64_t last_failed;    /* The position of the last step that has failed, wholly or in part. */
-    bool is_undone;         /* The run has finished after an undo step had begun, so a retry starts it over. */
+    int64_t first_undo;     /* The position of the first undo step. */
+    bool has_early_work;    /* A step or a map comes before that position, so perhaps no undo step reverses it. */
+    bool is_undone;         /* The run has ended after an undo step had begun, so a retry starts it over. */
 };
 struct workflow_survey workflow_survey(const struct ctl *ctl, const struct resp_value *run);
 /* Has a failed run continued after the failure of a step? A plain retry does not repeat that step. */

@@ -54,10 +54,15 @@ def waits_for(sh, name):
     return row[titles.index("WAITS FOR")]
 
 
-def follow_advice(sh, name, verb, command="workflow"):
-    """Pastes the command that `workflow show` suggests into bash. Returns its output."""
+def follow_advice(sh, name, verb, command="workflow", step=None):
+    """Pastes the command that `workflow show` suggests into bash. Returns its output.
+
+    `step` is the position that the advice must leave to the user.
+    """
     line, = [line for line in sh("workflow", "show", "--", name).splitlines()
              if line.startswith("    holdfast %s %s" % (command, verb))]
+    same("--from-step N " in line, step is not None)
+    line = line.replace("--from-step N", "--from-step %s" % step)
     env = dict(sh.env, PATH=os.path.dirname(os.path.abspath(HOLDFAST)))
     return subprocess.run(["/bin/bash", "-c", line.replace("holdfast", "holdfast -t 60", 1)], env=env, check=True,
                           capture_output=True, text=True).stdout
@@ -126,7 +131,7 @@ def test_a_long_timeline_is_complete(node, sh) -> None:
         w("COMPLETE", position, "RESULT", "x" * 262144)
     same([step["position"] for step in sh.json("workflow", "show", "long")[0]["steps"]], list(range(1, 21)))
     same(sh("workflow", "show", "long").count("result: x"), 20)
-    sh("workflow", "retry", "long", "--from-step", 3)
+    sh("workflow", "retry", "long", "--from-step", 3, error="repeats steps 3 to 20 (s3, s4, s5, s6, s7, s8, ...)")
     sh("workflow", "signal", "newer", "s")
     same([(run["name"], run["step_count"]) for run in sh.json("workflow", "list", "--recent")],
          [("newer", 0), ("long", 2)])
@@ -244,8 +249,45 @@ def test_the_advice_repeats_a_failure_that_the_run_has_handled(node, sh) -> None
     fail(Resumer(node, "deploy"))
     sh("workflow", "retry", w.name, error="step 1 of workflow 'deploy:1' stays failed")
     fail(Resumer(node, "deploy"))
-    follow_advice(sh, w.name, "retry")
+    follow_advice(sh, w.name, "retry", step=1)
     same(pairs(Resumer(node, "deploy")("STEP", "*", "install"))[b"state"], b"running")
+
+
+def test_the_advice_does_not_keep_a_step_that_may_have_been_reversed(node, sh) -> None:
+    def order(run_id):
+        w = start(node, sh, "order", run_id)
+        w.step("reserve")
+        w("STEP", "*", "charge")
+        w("FAIL", 2, "card declined")
+        w.step("unreserve")
+        w("ABORT", "not paid")
+        return w.name
+
+    name = order(1)
+    expect("--from-step 2" not in sh("workflow", "show", name), "the advice charges without a reservation")
+    sh("workflow", "retry", name, error="'holdfast workflow show' explains")
+    Resumer(node, "order")("ABORT", "not paid")
+    follow_advice(sh, name, "retry", step=1)
+    same(pairs(Resumer(node, "order")("STEP", "*", "reserve"))[b"state"], b"running")
+    sh("workflow", "retry", order(2), "--from-step", 2,
+       error="keeps step 1 (reserve), and repeats steps 2 to 3 (charge, unreserve)\n"
+             "holdfast: workflow 'order:2' had continued after the failure of step 2")
+
+
+def test_the_advice_does_not_repeat_a_step_that_may_not_have_been_undone(node, sh) -> None:
+    w = start(node, sh, "order")
+    w.step("pay")
+    w("ONUNDO", "unreserve")
+    w("ONUNDO", "recall")
+    w("ABORT", "out of stock")
+    w = Resumer(node, "order")
+    w("STEP", 3, "recall")
+    w("COMPLETE", 3)
+    sh("workflow", "cancel", w.name, "--force")
+    out = sh("workflow", "show", w.name)
+    expect("from step 2 or an earlier" in out and "have not succeeded: 1" in out, out)
+    follow_advice(sh, w.name, "retry", step=2)
+    same([step["name"] for step in show(sh, w.name)["steps"]], ["pay"])
 
 
 def test_the_advice_repeats_a_map_that_has_tolerated_failures(node, sh) -> None:
@@ -254,7 +296,7 @@ def test_the_advice_repeats_a_map_that_has_tolerated_failures(node, sh) -> None:
     w("MAP", *words)
     node.call("QUEUE", "FAIL", "installs", w.take("installs"), w.job_token, "down", "DEAD")
     Resumer(node, "deploy")("ABORT", "some hosts have failed")
-    follow_advice(sh, w.name, "retry")
+    follow_advice(sh, w.name, "retry", step=1)
     same(Resumer(node, "deploy")("MAP", *words), "SUSPENDED")
 
 
@@ -276,7 +318,7 @@ def test_a_mismatch_is_visible(node, sh) -> None:
     node.call("QUEUE", "RELEASE", "deploy", "1", w.job_token, "DELAY", 3600000)
     same(waits_for(sh, w.name), "matching code")
     sh("workflow", "signal", w.name, "go", error="matching code")
-    follow_advice(sh, w.name, "retry")
+    follow_advice(sh, w.name, "retry", step=1)
     Resumer(node, "deploy")("FINISH", 0)
 
 

@@ -20,7 +20,10 @@ function actions(queue, { id, state, token, workflow }) {
     },
   });
   return [
-    (state === "dead" || state === "canceled") && action("RETRY", "The job is waiting for a worker.", { label: "Retry", kind: "primary" }),
+    (state === "dead" || state === "canceled") && action("RETRY", "The job is waiting for a worker.", {
+      label: "Retry", kind: "primary",
+      ask: workflow && { title: ["Retry the job ", label(id), "?"], text: "If its run has failed, the run is retried too. A run that has been undone starts over, and executes all steps again." },
+    }),
     state === "delayed" && !workflow && action("RETRY", "The job is waiting for a worker.", { label: "Run now", kind: "primary" }),
     !isFinished && action("CANCEL", "The job was canceled.", {
       label: "Cancel the job", kind: "danger",

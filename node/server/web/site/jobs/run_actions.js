@@ -9,6 +9,7 @@ import { OPEN_STATES, RETRIED_STATES, isAwaiting, isCause, stepName } from "./ru
 const REPEATED = 2n;
 const valueFields = (what) => [{ name: "value", label: `${what} (optional)` }, { name: "type", label: "Its type", choices: { str: "text", json: "JSON" } }];
 const valueArguments = (word, { value, type }) => (value ? [word, utf8(value), "TYPE", type] : []);
+const stepRange = (first, last) => (first < last ? `steps ${first} to ${last}` : `step ${first}`);
 const positionOf = (run) => [run?.state === "running" ? "idle" : run?.state, run?.step?.position, run?.step?.state, run?.step?.["started-at"]].join();
 
 /** @param {Object<string, string>} answers @returns {?string} */
@@ -65,16 +66,20 @@ const otherSignal = (run) => ({
 /** @param {any} run @param {any} step @returns {Action} */
 export const retryFrom = (run, step) => onCurrentStep(run, {
   label: "Retry from here", kind: "danger", command: ["WORKFLOW", "RETRY", run.name, "FROMSTEP", step.position],
-  ask: { title: ["Retry ", label(run.name), " from ", stepName(step), "?"], text: "The results of this step and of all later steps are deleted, and those steps are executed again, with their writes and other effects." },
+  ask: { title: ["Retry ", label(run.name), " from ", stepName(step), "?"], text: [
+    step.position > 1 && `Kept: ${stepRange(1, Number(step.position) - 1)}. A kept step counts as done, even if its work was reversed later. `,
+    `Executed again: ${stepRange(step.position, run["step-count"])}, with all writes and other effects, even after a success. Undo steps among them are discarded without running.`] },
 }, "The run starts again from that step.");
 
 /** @param {any} run @returns {any} */
 function retryText(run) {
-  if (run.step?.kind === "undo" && run.state !== "stopped") return "The run has been undone, so it starts over from its first step.";
-  if (run.step?.kind === "map" && run.step.state !== "done") return ["The items of ", stepName(run.step), " that are not done get new jobs. Finished steps are not repeated."];
+  if (run.step?.kind === "undo" && run.step.state !== "registered" && !run.ending) {
+    return `The run has been undone, so it starts over. All steps are executed again, including any that no undo step has reversed. To keep the first steps, use "Retry from here".`;
+  }
+  if (run.step?.map && run.step.state !== "done") return ["The items of ", stepName(run.step), " that are not done get new jobs. Finished steps are not repeated."];
   const repeats = run.step && !["done", "skipped"].includes(run.step.state);
   return [repeats && ["The step ", stepName(run.step), " is executed again. "], run.step?.state === "interrupted" && "It was interrupted, so it may have done a part of its work. ",
-    "Finished steps are not repeated."];
+    "Finished steps are not repeated, and a failure that the code has handled stays."];
 }
 
 /** @param {any} run @returns {Action} */

@@ -58,7 +58,7 @@ export async function readRuns({ state, search, cursor }, wanted = PAGE_ITEMS, r
 // ---- Actions on many runs ----
 
 const VERBS = [
-  { word: "RETRY", verb: "Retry", past: "Retried", kind: "primary", states: RETRIED_STATES, text: "Each run repeats the step at which it ended. A run that has been undone starts over." },
+  { word: "RETRY", verb: "Retry", past: "Retried", kind: "primary", states: RETRIED_STATES, text: "Each run repeats the step at which it ended. A run that has been undone starts over, and also repeats the steps that no undo step has reversed." },
   { word: "CANCEL", verb: "Cancel", past: "Canceled", kind: "danger", states: OPEN_STATES, text: "Each run loses its worker, and its undo steps are executed." },
 ];
 
