@@ -18,6 +18,7 @@
 #include "store/jobs/job_holds.h"
 #include "store/jobs/job_time.h"
 #include "store/jobs/jobs.h"
+#include "store/jobs/workflow_locks.h"
 #include "store/coordination/lock.h"
 #include "store/ops/op_table.h"
 #include "store/coordination/session.h"
@@ -277,6 +278,7 @@ struct script_time *store_follow_script_time(const struct store *s, struct scrip
 static const struct family_hooks hooks = {.wakeup_note = wakeup_note,
                                           .job_holds_drop_session = job_holds_drop_session,
                                           .job_holds_count = job_holds_count,
+                                          .workflow_lock_changed = workflow_lock_changed,
                                           .jobs_supply = jobs_supply,
                                           .blocking_zset_supply = blocking_zset_supply,
                                           .blocking_group_supply = blocking_group_supply};

@@ -365,6 +365,8 @@ enum command_op {
     OP_LOCK_CANCEL = 275, /* args: name; nums: session token; returns 1/0 */
     OP_LOCK_OWNER_RELEASE = 276, /* args: name owner; nums: token (0: any), entry (0: all); returns 1/0 */
     OP_LOCK_OWNER_EXTEND = 277,  /* args: name owner; nums: token (0: any) lease (ms); returns 1/0 */
+    OP_WORKFLOW_LOCK = 278,
+    OP_WORKFLOW_UNLOCK = 279,
     OP_END,
 };
 

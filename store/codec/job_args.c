@@ -74,6 +74,8 @@ static const struct arg_row arg_rows[ARG_N] = {
     [ARG_SCAN_CURSOR] = {"CURSOR", "the cursor", TEXT, 1, 3 * NUMBER_INT_BYTES_MAX + 2},
     [ARG_REVERSE] = {"REVERSE", "REVERSE", FLAG},
     [ARG_OPEN_STATE] = {"STATE", "the state", CHOICE, .choices = "waiting, delayed, active"},
+    [ARG_STARTTIMEOUT] = {"STARTTIMEOUT", "the start timeout in ms", INTEGER, 0, JOB_MS_MAX},
+    [ARG_MAXDELAY] = {"MAXDELAY", "the longest delay in ms", INTEGER, 0, JOB_MS_MAX},
 
     /* WORKFLOW */
     [ARG_POSITION] = {"POSITION", "the position of the step", INTEGER, 1, WORKFLOW_STEPS_MAX},
@@ -105,6 +107,11 @@ static const struct arg_row arg_rows[ARG_N] = {
     [ARG_RUN_CURSOR] = {"CURSOR", "the cursor", INTEGER, 0, INT64_MAX},
     [ARG_AWAITING] = {"AWAITING", "AWAITING", FLAG},
     [ARG_FAILED] = {"FAILED", "FAILED", FLAG},
+    [ARG_LOCK] = {"LOCK", "the name of the lock", TEXT, 1, JOB_ID_BYTES_MAX},
+    [ARG_UNDO] = {"UNDO", "UNDO", FLAG},
+    [ARG_BUG] = {"BUG", "BUG", FLAG},
+    [ARG_IFBUG] = {"IFBUG", "IFBUG", FLAG},
+    [ARG_DEADLINE] = {"DEADLINE", "the deadline in ms", INTEGER, 1, JOB_MS_MAX},
 
     /* SCHEDULE */
     [ARG_CRON] = {"CRON", "the cron expression", TEXT, 1, CRON_BYTES_MAX},
@@ -121,6 +128,7 @@ struct syntax {
     uint8_t positions[POSITIONS_MAX + 1];
     uint8_t options[OPTIONS_MAX + 1];
     uint8_t options_from_level_4[OPTIONS_MAX + 1];
+    uint8_t options_from_level_5[OPTIONS_MAX + 1];
 };
 
 static const struct syntax syntaxes[OP_END] = {
@@ -161,9 +169,15 @@ static const struct syntax syntaxes[OP_END] = {
     [OP_QUEUE_LIST] = {{ARG_END}, {ARG_PREFIX, ARG_FROM, ARG_COUNT}},
 
     /* WORKFLOW */
-    [OP_WORKFLOW_START] = {{ARG_NAME, ARG_SESSION}, {ARG_WAIT, ARG_KEEP, ARG_QUEUE, ARG_ID, ARG_TOKEN}},
-    [OP_WORKFLOW_CREATE] = {{ARG_NAME}, {ARG_ID, ARG_INPUT, ARG_TYPE, ARG_KEEP, ARG_DELAY, ARG_PRIORITY, ARG_GROUP}},
-    [OP_WORKFLOW_RESUME] = {{ARG_NAME, ARG_ID, ARG_TOKEN}, {ARG_KEEP}},
+    [OP_WORKFLOW_START] = {{ARG_NAME, ARG_SESSION},
+                           {ARG_WAIT, ARG_KEEP, ARG_QUEUE, ARG_ID, ARG_TOKEN},
+                           {ARG_END},
+                           {ARG_DEADLINE}},
+    [OP_WORKFLOW_CREATE] = {{ARG_NAME},
+                            {ARG_ID, ARG_INPUT, ARG_TYPE, ARG_KEEP, ARG_DELAY, ARG_PRIORITY, ARG_GROUP},
+                            {ARG_END},
+                            {ARG_DEADLINE}},
+    [OP_WORKFLOW_RESUME] = {{ARG_NAME, ARG_ID, ARG_TOKEN}, {ARG_KEEP}, {ARG_END}, {ARG_DEADLINE}},
     [OP_WORKFLOW_STEP] = {{ARG_NAME, ARG_TOKEN, ARG_PLACE, ARG_STEP},
                           {ARG_ATTEMPTS, ARG_BACKOFF, ARG_MAXBACKOFF, ARG_TIMEOUT, ARG_IFINTERRUPTED, ARG_WAIT},
                           {ARG_KEY, ARG_SUSPEND}},
@@ -178,16 +192,20 @@ static const struct syntax syntaxes[OP_END] = {
                            {ARG_KEY, ARG_SUSPEND}},
     [OP_WORKFLOW_MAP] = {{ARG_NAME, ARG_TOKEN, ARG_STEP, ARG_QUEUE, ARG_SIZE},
                          {ARG_KEY, ARG_PARALLEL, ARG_MAXFAILURES, ARG_CHILDREN, ARG_PRIORITY, ARG_ATTEMPTS, ARG_TIMEOUT,
-                          ARG_WAIT, ARG_SUSPEND, ARG_INDEX, ARG_ITEMS}},
+                          ARG_WAIT, ARG_SUSPEND, ARG_INDEX, ARG_ITEMS},
+                         {ARG_END},
+                         {ARG_UNDO}},
     [OP_WORKFLOW_RESULTS] = {{ARG_NAME, ARG_POSITION}, {ARG_INDEX, ARG_COUNT, ARG_FAILED}},
     [OP_WORKFLOW_ONUNDO] = {{ARG_NAME, ARG_TOKEN, ARG_STEP}, {ARG_KEY}},
     [OP_WORKFLOW_PATCH] = {{ARG_NAME, ARG_TOKEN, ARG_STEP}, {ARG_KEY}},
+    [OP_WORKFLOW_LOCK] = {{ARG_NAME, ARG_TOKEN, ARG_LOCK}, {ARG_TIMEOUT, ARG_KEY, ARG_WAIT, ARG_SUSPEND}},
+    [OP_WORKFLOW_UNLOCK] = {{ARG_NAME, ARG_TOKEN, ARG_LOCK}, {ARG_KEY}},
     [OP_WORKFLOW_SIGNAL] = {{ARG_NAME, ARG_SIGNAL}, {ARG_SIGNAL_PAYLOAD, ARG_TYPE, ARG_KEEP}, {ARG_SIGNAL_ID}},
     [OP_WORKFLOW_FINISH] = {{ARG_NAME, ARG_TOKEN, ARG_STEPS}, {ARG_RESULT, ARG_TYPE}},
-    [OP_WORKFLOW_ABORT] = {{ARG_NAME, ARG_TOKEN, ARG_REASON}, {ARG_END}, {ARG_TRACE}},
+    [OP_WORKFLOW_ABORT] = {{ARG_NAME, ARG_TOKEN, ARG_REASON}, {ARG_END}, {ARG_TRACE}, {ARG_BUG}},
     [OP_WORKFLOW_RELEASE] = {{ARG_NAME, ARG_TOKEN}, {ARG_REASON, ARG_SUSPEND}},
     [OP_WORKFLOW_CANCEL] = {{ARG_NAME}, {ARG_END}, {ARG_FORCE}},
-    [OP_WORKFLOW_RETRY] = {{ARG_NAME}, {ARG_FROMSTEP}},
+    [OP_WORKFLOW_RETRY] = {{ARG_NAME}, {ARG_FROMSTEP}, {ARG_END}, {ARG_IFBUG}},
     [OP_WORKFLOW_SKIP] = {{ARG_NAME}, {ARG_RESULT, ARG_TYPE}},
     [OP_WORKFLOW_DELETE] = {{ARG_NAME}, {ARG_FORCE}},
     [OP_WORKFLOW_WAIT] = {{ARG_NAME, ARG_WAIT}, {ARG_TOKEN}},
@@ -322,8 +340,11 @@ static enum job_arg find_option(const struct syntax *syntax, unsigned level, str
     if (arg != ARG_END)
         return arg;
     arg = find_in(syntax->options_from_level_4, word);
-    ret->lacks_level = arg != ARG_END && level < LEVEL_FOURTH;
-    return ret->lacks_level ? ARG_END : arg;
+    unsigned needed = arg != ARG_END ? LEVEL_FOURTH : LEVEL_FIFTH;
+    if (arg == ARG_END)
+        arg = find_in(syntax->options_from_level_5, word);
+    ret->lacks_level = arg != ARG_END && level < needed ? needed : 0;
+    return ret->lacks_level != 0 ? ARG_END : arg;
 }
 
 bool job_args_read(enum command_op op, unsigned level, const struct bytes *args, uint32_t n, struct job_args *ret,
@@ -336,8 +357,8 @@ bool job_args_read(enum command_op op, unsigned level, const struct bytes *args,
         if (i == n)
             return reject(error, "ERR %s is missing", arg_rows[syntax->positions[i]].noun);
         bool is_by_name = syntax->positions[i] == ARG_PLACE && bytes_is_word(args[i], "*");
-        ret->lacks_level = is_by_name && level < LEVEL_FOURTH;
-        if ((!is_by_name || ret->lacks_level) &&
+        ret->lacks_level = is_by_name && level < LEVEL_FOURTH ? LEVEL_FOURTH : 0;
+        if ((!is_by_name || ret->lacks_level != 0) &&
             !job_args_read_one((enum job_arg)syntax->positions[i], args[i], ret, error))
             return false;
     }

@@ -88,6 +88,8 @@ enum job_arg {
     ARG_SCAN_CURSOR,
     ARG_REVERSE,
     ARG_OPEN_STATE,
+    ARG_STARTTIMEOUT,
+    ARG_MAXDELAY,
     /* WORKFLOW */
     ARG_POSITION,
     ARG_FROMSTEP,
@@ -116,6 +118,11 @@ enum job_arg {
     ARG_RUN_CURSOR,
     ARG_AWAITING,
     ARG_FAILED,
+    ARG_LOCK,
+    ARG_UNDO,
+    ARG_BUG,
+    ARG_IFBUG,
+    ARG_DEADLINE,
 
     /* SCHEDULE */
     ARG_CRON,
@@ -136,7 +143,7 @@ struct job_args {
     int64_t number[ARG_N];    /* An integer, an enum value_type, or the position of a word among its choices. */
     const struct bytes *rest; /* What follows JOBS, QUEUES or ITEMS. */
     uint32_t n_rest;
-    bool lacks_level; /* The arguments were rejected because one of them needs feature level 4. */
+    unsigned lacks_level; /* The arguments were rejected because one of them needs this feature level; else 0. */
 };
 
 /* args: those after the subcommand. False: `error` holds the reply, with its code. */

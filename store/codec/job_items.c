@@ -16,6 +16,7 @@
 #define CHOICE(words) FIELD_IS_CHOICE, .choices = (words)
 #define REQUIRED .is_required = true
 #define LEVEL_4 .level = LEVEL_FOURTH
+#define LEVEL_5 .level = LEVEL_FIFTH
 #define NAME(word) {word, FIELD_NAME, TEXT(1, JOB_NAME_BYTES_MAX), REQUIRED}
 #define ID TEXT(1, JOB_ID_BYTES_MAX)
 #define DURATION INTEGER(0, JOB_MS_MAX)
@@ -26,21 +27,24 @@
 static const char *const types[] = {"raw", "int", "float", "bool", "json", "str", NULL};
 static const char *const job_states[] = {"waiting", "delayed", "active", "done", "dead", "canceled", NULL};
 static const char *const run_states[] = {"pending", "running", "idle", "stopped", "done", "failed", "canceled", NULL};
-static const char *const step_kinds[] = {"step", "sleep", "wait", "map", "undo", "patch", NULL};
-static const char *const step_states[] = {"running",  "backoff",    "ready",   "interrupted", "sleeping",
-                                          "waiting",  "done",       "failed",  "skipped",     "expired",
-                                          "canceled", "registered", "loading", "mapping",     NULL};
+static const char *const step_kinds[] = {"step", "sleep", "wait", "map", "undo", "patch", "lock", "unlock", NULL};
+static const char *const step_states[] = {"running", "backoff", "ready",   "interrupted", "sleeping", "waiting",
+                                          "done",    "failed",  "skipped", "expired",     "canceled", "registered",
+                                          "loading", "mapping", "locking", NULL};
 static const char *const item_states[] = {"pending", "open", "done", "failed", "canceled", NULL};
 static const char *const endings[] = {"failed", "canceled", NULL};
 static const char *const outcomes[] = {"failed", "timeout", "lost", NULL};
 static const char *const missed_policies[] = {"last", "all", "skip", NULL};
 
 /* The states that each of step_kinds can have, apart from "canceled". No state's name is part of another's. */
+static const char map_states[] = "loading, mapping, done, failed, skipped";
 static const char *const states_of_kind[] = {"running, backoff, ready, interrupted, done, failed, skipped",
                                              "sleeping, done, skipped",
                                              "waiting, done, skipped, expired",
-                                             "loading, mapping, done, failed, skipped",
+                                             map_states,
                                              "registered, running, backoff, ready, interrupted, done, failed, skipped",
+                                             "done",
+                                             "locking, ready, done, expired",
                                              "done"};
 static const char finished_step_states[] = "done, failed, skipped, expired, canceled, registered";
 
@@ -151,6 +155,9 @@ static const struct field_row workflow_fields[] = {
     {"skips_undo", FIELD_SKIPS_UNDO, BOOLEAN, LEVEL_4},
     {"cause", FIELD_CAUSE, TEXT(0, JOBS_ERROR_BYTES_MAX), LEVEL_4},
     {"overdue", FIELD_OVERDUE, BOOLEAN, LEVEL_4},
+    {"bug", FIELD_BUG, BOOLEAN, LEVEL_5},
+    {"deadline_ms", FIELD_TIME_LIMIT, INTEGER(1, JOB_MS_MAX), LEVEL_5},
+    {"deadline_in_ms", FIELD_DEADLINE_IN, INTEGER(0, 2 * JOB_MS_MAX), LEVEL_5},
     PARENT_FIELDS,
     {NULL},
 };
@@ -158,8 +165,8 @@ static const struct field_row workflow_fields[] = {
 static const struct field_row step_fields[] = {
     NAME("workflow"),
     {"name", FIELD_ID, ID, REQUIRED},
-    {"kind", FIELD_KIND, CHOICE(step_kinds), .max = 3},
-    {"state", FIELD_STATE, CHOICE(step_states), REQUIRED, .max = 10},
+    {"kind", FIELD_KIND, CHOICE(step_kinds), .max = 3, .min = 6},
+    {"state", FIELD_STATE, CHOICE(step_states), REQUIRED, .max = 10, .min = 14},
     {"attempt", FIELD_ATTEMPT, INTEGER(0, INT32_MAX)},
     {"failures", FIELD_FAILURES, INTEGER(0, INT32_MAX)},
     {"interruptions", FIELD_INTERRUPTIONS, INTEGER(0, INT32_MAX)},
@@ -198,6 +205,7 @@ static const struct field_row map_item_fields[] = {
     {"result", FIELD_RESULT, TEXT(0, JOB_RESULT_BYTES_MAX)},
     {"result_type", FIELD_RESULT_TYPE, CHOICE(types)},
     {"error", FIELD_ERROR, TEXT(0, JOBS_ERROR_BYTES_MAX)},
+    {"began", FIELD_BEGAN, BOOLEAN, LEVEL_5},
     {NULL},
 };
 
@@ -324,7 +332,9 @@ bool job_item_begin(struct bytes kind, unsigned level, struct job_item *ret, cha
 static bool read_choice(const struct field_row *row, unsigned level, struct bytes text, int64_t *ret,
                         char error[JOB_ERROR_TEXT_BYTES])
 {
-    int64_t n = level < LEVEL_FOURTH && row->max > 0 ? row->max : INT64_MAX;
+    int64_t n = level < LEVEL_FOURTH && row->max > 0  ? row->max
+                : level < LEVEL_FIFTH && row->min > 0 ? row->min
+                                                      : INT64_MAX;
     for (*ret = 0; *ret < n && row->choices[*ret] != NULL; ++*ret)
         if (bytes_equal(text, bytes_of_text(row->choices[*ret])))
             return true;
@@ -362,6 +372,10 @@ static bool check_step(const struct job_item *step, char error[JOB_ERROR_TEXT_BY
     const char *kind = step_kinds[step->number[FIELD_KIND]];
     if (strcmp(kind, "map") == 0 && !step->has[FIELD_QUEUE])
         return reject(error, "a step of the kind 'map' must have the field queue");
+    if (step->level >= LEVEL_FIFTH && strcmp(kind, "undo") == 0 && step->has[FIELD_QUEUE])
+        allowed = map_states;
+    if (strstr(kind, "lock") != NULL && !step->number[FIELD_NAMED])
+        return reject(error, "a step of the kind '%s' must be named", kind);
     return strstr(allowed, state) != NULL || strcmp(state, "canceled") == 0 ||
            reject(error, "invalid state '%s' for the kind '%s': expected one of %s", state, kind, allowed);
 }

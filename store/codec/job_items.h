@@ -124,6 +124,11 @@ enum item_field {
     FIELD_EXTRA_RUN,
     FIELD_FORMER_QUEUE,
     FIELD_KEEPS_DELAY,
+    /* Feature level 5 */
+    FIELD_BUG,
+    FIELD_TIME_LIMIT,
+    FIELD_DEADLINE_IN,
+    FIELD_BEGAN,
     ITEM_FIELDS
 };
 
@@ -133,7 +138,7 @@ struct field_row {
     const char *name; /* NULL ends a list. */
     enum item_field field;
     enum field_type type;
-    int64_t min, max; /* Of an integer, or of the length of a text. Of a choice: the number at level 3, or 0. */
+    int64_t min, max; /* Of an integer, or of the length of a text. Of a choice: the numbers at levels 4 and 3, or 0. */
     const char *const *choices; /* Ends with NULL. */
     bool is_required;
     uint8_t level; /* The feature level that it needs, if that is above 3. */

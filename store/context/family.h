@@ -65,6 +65,7 @@ struct family_hooks {
     void (*wakeup_note)(struct family *f, struct bytes key);
     void (*job_holds_drop_session)(struct family *f, uint64_t session, struct bytes name);
     uint64_t (*job_holds_count)(struct family *f, uint64_t session);
+    void (*workflow_lock_changed)(struct family *f, struct bytes run);
     uint64_t (*jobs_supply)(struct family *f, struct bytes topic);
     uint64_t (*blocking_zset_supply)(struct family *f, struct bytes key);
     uint64_t (*blocking_group_supply)(struct family *f, struct bytes key, struct bytes group);

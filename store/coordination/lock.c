@@ -26,6 +26,13 @@ static void disown_if_last(struct family *f, const struct lock *l, uint64_t sess
         session_disown(f, session, l->name);
 }
 
+/* A record of a run expires only when that run has released it. */
+static void notify_run(struct family *f, const struct lock_record *r)
+{
+    if ((r->flags & RECORD_OF_RUN) != 0 && !lock_record_expired(f, r))
+        f->hooks->workflow_lock_changed(f, lock_record_owner(r));
+}
+
 /* Removes a record. If it is a waiter, its client gets an event with the reason. */
 static void take_out(struct family *f, struct lock *l, const struct lock_record *r, enum store_event_kind why)
 {
@@ -33,6 +40,7 @@ static void take_out(struct family *f, struct lock *l, const struct lock_record 
     if (!r->holds)
         tell(f, why, l, r->token);
     disown_if_last(f, l, r->session);
+    notify_run(f, r);
 }
 
 static bool fits(struct family *f, const struct lock *l, const struct lock_record *r)
@@ -112,7 +120,8 @@ static void grant(struct family *f, struct lock *l)
         begin_hold(f, &r);
         lock_promote(f, l, &r);
         tell(f, STORE_LOCK_GRANTED, l, r.token);
-        if (r.owner_len > 0)
+        notify_run(f, &r);
+        if (lock_record_has_entries(&r))
             pass_to_owner(f, l, &r);
     }
 }

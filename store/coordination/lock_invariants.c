@@ -46,8 +46,9 @@ static bool check_record(struct invariants *c, const struct lock *l, const struc
               "lock: holders come before waiters");
     invariant(c, !r->holds || r->longest_ms == 0 || (uint64_t)r->until_ms - r->since_ms <= (uint64_t)r->longest_ms,
               "lock: a hold ends within its longest time");
-    invariant(c, (r->session == 0) == (r->owner_len > 0 && r->holds), "lock: only an owner's hold has no session");
-    if (r->owner_len > 0)
+    invariant(c, (r->session == 0) == (lock_record_has_entries(r) ? r->holds : r->owner_len > 0),
+              "lock: only a run and an owner's hold have no session");
+    if (lock_record_has_entries(r))
         check_owner(c, l, r);
     if (r->session == 0)
         sum->n_by_session++;

@@ -13,7 +13,8 @@
  *
  * From feature level 5, the value of a record with an owner goes on with the u64 requester, the u64 entry and the
  * owner's name. Its token is also in the queue of that owner. Once it holds the lock, its session is 0, it is in no
- * session's queue, and it has a queue of entries. The lock's row ends with the owner of the first holder.
+ * session's queue, and it has a queue of entries. The lock's row ends with the owner of the first holder. The record of
+ * a run (lock_runs.h) has the same form, but is only in the queue of the holders or of the waiters.
  *
  * The view `locks` in schema.c reads the first 32 bytes, which are the same in both forms. */
 #include "store/coordination/lock_rows.h"
@@ -189,9 +190,9 @@ static void spread_add(struct family *f, const struct lock *l, const struct lock
     row_queue_push(f, queue_of(l, r->holds), r->token);
     if (r->session != 0)
         row_queue_push(f, queue_of_session(l, r->session), r->token);
-    else
+    else if (lock_record_has_entries(r))
         row_queue_push(f, lock_queue_of_entries(l, r), r->entry);
-    if (r->owner_len > 0)
+    if (lock_record_has_entries(r))
         row_queue_push(f, lock_queue_of_owner(l, lock_record_owner(r)), r->token);
 }
 
@@ -202,7 +203,7 @@ static void spread_remove(struct family *f, const struct lock *l, const struct l
     family_delete_in(f, SPACE_WAITS, bytes_at(key.base, key.len), old);
     row_queue_remove(f, queue_of(l, r->holds), r->token);
     row_queue_remove(f, queue_of_session(l, r->session), r->token);
-    if (r->owner_len == 0)
+    if (!lock_record_has_entries(r))
         return;
     row_queue_remove(f, lock_queue_of_owner(l, lock_record_owner(r)), r->token);
     for (uint64_t entry; (entry = row_queue_first(f, lock_queue_of_entries(l, r))) != 0;)
@@ -454,7 +455,7 @@ void lock_promote(struct family *f, struct lock *l, struct lock_record *r)
     assert(!r->holds);
     count_out(l, r);
     r->holds = true;
-    if (r->owner_len > 0) {
+    if (lock_record_has_entries(r)) {
         row_queue_remove(f, queue_of_session(l, r->session), r->token);
         row_queue_push(f, lock_queue_of_entries(l, r), r->entry);
         r->session = 0;

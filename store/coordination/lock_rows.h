@@ -16,10 +16,10 @@
 
 #define LOCK_PACKED_MAX 4
 
-enum lock_record_flag { RECORD_SHARED = 1 };
+enum lock_record_flag { RECORD_SHARED = 1, RECORD_OF_RUN = 2 /* lock_runs.h */ };
 
 struct lock_record {
-    uint64_t session, token; /* The session is 0 for an owner's hold. */
+    uint64_t session, token; /* The session is 0 for an owner's hold, and for a run. */
     int64_t until_ms;        /* When a waiter times out, or a holder loses the lock. */
     uint64_t since_ms;
     int64_t lease_ms, longest_ms; /* 0: none */
@@ -35,6 +35,12 @@ struct lock_record {
 static inline struct bytes lock_record_owner(const struct lock_record *r)
 {
     return bytes_at(r->owner, r->owner_len);
+}
+
+/* Can requests that name its owner enter it? */
+static inline bool lock_record_has_entries(const struct lock_record *r)
+{
+    return r->owner_len > 0 && (r->flags & RECORD_OF_RUN) == 0;
 }
 
 struct lock {

@@ -74,6 +74,15 @@ void jobs_delete_record(struct family *f, enum job_kind kind, struct bytes name)
 
 /* ---- Timers ---- */
 
+void jobs_expire_timer(struct family *f, enum job_kind kind, struct bytes name)
+{
+    uint8_t buffer[RECORD_KEY_BYTES_MAX];
+    struct bytes key = record_key(kind, name, buffer);
+    const struct row *row = row_of(f, key);
+    if (row != NULL && !family_row_due(f, row))
+        family_set_expiry_in(f, SPACE_JOBS, key, row, (struct expiry){.ms = jobs_after_ms(f, 0)});
+}
+
 int64_t jobs_backoff_ms(int64_t first_ms, int64_t max_ms, uint32_t n)
 {
     int64_t ms = first_ms;

@@ -34,6 +34,8 @@ const struct row *jobs_record(struct family *f, enum job_kind kind, struct bytes
 /* due_ms: when to call the module, on the replicated clock, or ROW_NO_EXPIRY. `name` must not point into a row. */
 void jobs_put_record(struct family *f, enum job_kind kind, struct bytes name, struct bytes value, int64_t due_ms);
 void jobs_delete_record(struct family *f, enum job_kind kind, struct bytes name);
+/* Lets the timer of a record expire now, if the record exists. */
+void jobs_expire_timer(struct family *f, enum job_kind kind, struct bytes name);
 /* The replicated clock after so many ms. */
 static inline int64_t jobs_after_ms(const struct family *f, int64_t ms)
 {

@@ -12,9 +12,10 @@
  *     CHANGES    state, revision                       name
  *     TIES       the job's token, the run's token      name
  *
- * The indexes, the session's hold and the timer all follow from the run, and only closing or deleting changes them. */
+ * The indexes, the session's hold, the locks and the timer all follow from the run, and only closing or deleting changes them. */
 #include "store/jobs/workflow.h"
 #include "store/jobs/job_holds.h"
+#include "store/jobs/workflow_locks.h"
 #include "store/jobs/workflow_record.h"
 #include <assert.h>
 #include <stdlib.h>
@@ -182,12 +183,15 @@ bool workflow_create(struct workflow *w)
     return true;
 }
 
-static int64_t timer_ms(struct workflow *w)
+int64_t workflow_timer_ms(struct workflow *w)
 {
     struct workflow_step step;
     if (w->run.state == WORKFLOW_PENDING || workflow_state_is_finished(w->run.state))
         return w->run.removal_ms;
-    return workflow_current_step(w, &step) ? step.due_ms : ROW_NO_EXPIRY;
+    if (workflow_locks_have_changed(w))
+        return jobs_after_ms(w->f, 0);
+    int64_t due_ms = workflow_current_step(w, &step) ? step.due_ms : ROW_NO_EXPIRY;
+    return workflow_has_deadline(w) && w->run.deadline_ms < due_ms ? w->run.deadline_ms : due_ms;
 }
 
 void workflow_store(struct workflow *w)
@@ -195,7 +199,7 @@ void workflow_store(struct workflow *w)
     uint8_t record[WORKFLOW_RECORD_BYTES_MAX];
     assert(w->exists);
     assert((w->run.state == WORKFLOW_RUNNING) == (w->run.token != 0));
-    int64_t due_ms = timer_ms(w);
+    int64_t due_ms = workflow_timer_ms(w);
     job_tree_close(&w->tree, record);
     jobs_put_record(w->f, JOB_KIND_WORKFLOW, w->name, workflow_record_encode(&w->run, w->f->level, record), due_ms);
     update_indexes(w);
@@ -204,6 +208,10 @@ void workflow_store(struct workflow *w)
 
 void workflow_close(struct workflow *w)
 {
+    if (workflow_state_is_finished(w->run.state))
+        workflow_locks_release(w);
+    else if (w->run.state != WORKFLOW_STOPPED)
+        workflow_locks_request(w);
     w->run.revision = ++*w->f->revision;
     workflow_store(w);
     if (w->run.state == WORKFLOW_RUNNING)
@@ -217,6 +225,7 @@ void workflow_close(struct workflow *w)
 void workflow_delete(struct workflow *w)
 {
     assert(w->indexed.exists);
+    workflow_locks_release(w);
     job_tree_discard(&w->tree);
     jobs_delete_record(w->f, JOB_KIND_WORKFLOW, w->name);
     job_names_remove(w->f, JOB_KIND_WORKFLOW, w->name);
@@ -298,7 +307,7 @@ static void append_step(struct workflow *w, const struct workflow_step *step)
     w->run.n_steps++;
     if (step->kind == STEP_KIND_UNDO)
         w->run.next_undo = step->position;
-    else if (step->kind != STEP_KIND_PATCH)
+    else if (step->kind != STEP_KIND_PATCH && step->kind != STEP_KIND_UNLOCK)
         w->run.current = step->position;
     job_key_add_number(&value, step->position, 4);
     if (step->is_named)
@@ -338,6 +347,8 @@ void workflow_delete_steps(struct workflow *w, uint32_t position)
     struct job_key key;
     struct workflow_step step;
     assert(position >= 1 && position <= w->run.n_steps);
+    if (w->f->level >= LEVEL_FIFTH)
+        workflow_locks_rebuild(w, position);
     if (w->f->level >= LEVEL_FOURTH) {
         for (uint32_t i = position; workflow_step(w, i, &step); i++)
             if (step.is_named)

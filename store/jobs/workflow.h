@@ -43,6 +43,8 @@ enum workflow_step_kind {
     STEP_KIND_MAP, /* This kind and the next two need feature level 4. */
     STEP_KIND_UNDO,
     STEP_KIND_PATCH,
+    STEP_KIND_LOCK, /* This kind and the next need feature level 5. */
+    STEP_KIND_UNLOCK,
     STEP_KINDS
 };
 enum workflow_step_state {
@@ -60,6 +62,7 @@ enum workflow_step_state {
     STEP_REGISTERED, /* An undo step that has not begun. */
     STEP_LOADING,    /* A map that lacks some of its items. */
     STEP_MAPPING,
+    STEP_LOCKING, /* workflow_locks.h. Any lock step can have this state, not only the current one. */
     STEP_STATES
 };
 enum workflow_text {
@@ -71,6 +74,7 @@ enum workflow_text {
     WORKFLOW_INPUT,
     WORKFLOW_CAUSE,  /* The error with which the run will fail once it has ended. */
     WORKFLOW_PARENT, /* struct map_link of a child run. */
+    WORKFLOW_LOCKS,  /* workflow_locks.c */
     WORKFLOW_TEXTS
 };
 
@@ -112,6 +116,11 @@ struct workflow_run {
     bool is_defined; /* workflow_job.h */
     bool skips_undo; /* It is ending by force. */
     bool is_overdue; /* It is past its retention, and is kept only for its job or its parent. */
+    /* Feature level 5. */
+    bool has_locks;        /* It needs some (workflow_locks.h). */
+    bool has_bug;          /* It has stopped at a bug in the worker's code, and any start may try again. */
+    int64_t time_limit_ms; /* 0: it has no deadline. */
+    int64_t deadline_ms;   /* On the replicated clock. */
 };
 
 struct workflow_step {
@@ -129,6 +138,7 @@ struct workflow_step {
     int64_t started_ms, finished_ms; /* Unix times; 0: not yet. */
     int64_t attempt_ms;              /* When the latest attempt began, unless that is the first. */
     bool has_writes;                 /* It was completed or saved inside a transaction or a script. Feature level 4. */
+    bool has_items;                  /* An undo step that is executed as a map. Feature level 5. */
     bool is_named;                   /* It is found by its name and key, and not by its position. */
     struct job_name name, key;
 };
@@ -144,7 +154,11 @@ static inline bool workflow_step_has_succeeded(const struct workflow_step *step)
 static inline bool workflow_step_blocks(const struct workflow_step *step)
 {
     return step->state == STEP_BACKOFF || step->state == STEP_SLEEPING || step->state == STEP_WAITING ||
-           step->state == STEP_MAPPING;
+           step->state == STEP_MAPPING || step->state == STEP_LOCKING;
+}
+static inline bool workflow_step_is_map(const struct workflow_step *step)
+{
+    return step->kind == STEP_KIND_MAP || step->has_items;
 }
 
 struct workflow_signal {
@@ -174,6 +188,11 @@ static inline bool workflow_is_ending(const struct workflow *w)
 {
     return w->run.ending != WORKFLOW_PENDING;
 }
+/* A deadline does not end a run that has stopped, or that is ending already. */
+static inline bool workflow_has_deadline(const struct workflow *w)
+{
+    return w->run.time_limit_ms != 0 && !workflow_state_is_outcome(w->run.state) && !workflow_is_ending(w);
+}
 static inline bool workflow_is_held(const struct workflow *w, uint64_t token)
 {
     return w->run.state == WORKFLOW_RUNNING && w->run.token == token;
@@ -185,6 +204,8 @@ bool workflow_open(struct family *f, struct bytes name, struct workflow *ret);
 bool workflow_create(struct workflow *w);
 /* Writes the run, and wakes its waiters after the command. The caller sets changed_ms. */
 void workflow_close(struct workflow *w);
+/* When the run must next be examined, on the replicated clock. */
+int64_t workflow_timer_ms(struct workflow *w);
 /* For a salvage: only writes the run, with the revision that it has. */
 void workflow_store(struct workflow *w);
 /* Instead of closing: deletes the run. Its storage is freed incrementally. */
@@ -204,7 +225,7 @@ bool workflow_unfinished_step(struct workflow *w, struct workflow_step *ret);
 /* Sets next_undo, from that position down. */
 void workflow_find_next_undo(struct workflow *w, uint32_t position);
 /* Replaces a step, or appends it if its position is n_steps + 1. A new step becomes the current one, unless it only
- * records an undo step or a patch. */
+ * records an undo step, a patch or an unlock. */
 void workflow_put_step(struct workflow *w, const struct workflow_step *step);
 /* Deletes the step at that position and all later ones, with their texts and items. */
 void workflow_delete_steps(struct workflow *w, uint32_t position);

@@ -3,6 +3,7 @@
 #include "store/jobs/workflow_copy.h"
 #include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_job.h"
+#include "store/jobs/workflow_locks.h"
 #include "store/jobs/workflow_map.h"
 #include "store/jobs/workflow_ops.h"
 #include "store/jobs/workflow_rules.h"
@@ -91,6 +92,10 @@ static bool export_run(struct job_export *e, struct workflow *w)
     job_export_nonempty(e, FIELD_ID, job_name_bytes(&run->job_id));
     export_texts(e, w, 0);
     export_level_4(e, w);
+    job_export_nonzero(e, FIELD_BUG, run->has_bug);
+    job_export_nonzero(e, FIELD_TIME_LIMIT, run->time_limit_ms);
+    if (workflow_has_deadline(w))
+        job_export_time_left(e, FIELD_DEADLINE_IN, run->deadline_ms);
     return job_export_end(e) && export_history(e, w, 0);
 }
 
@@ -116,6 +121,7 @@ static bool export_item(struct job_export *e, struct workflow *w, const struct w
     job_export_nonzero(e, FIELD_RESULT_TYPE, item->result_type);
     job_export_nonempty(e, FIELD_GROUP, job_name_bytes(&item->group));
     job_export_nonempty(e, FIELD_ID, job_name_bytes(&item->job_id));
+    job_export_nonzero(e, FIELD_BEGAN, item->has_begun);
     workflow_map_text(w, map, item->index, MAP_PAYLOAD, &text);
     job_export_text(e, FIELD_PAYLOAD, text);
     if (item->state >= MAP_ITEM_DONE && workflow_map_text(w, map, item->index, MAP_OUTCOME, &text))
@@ -127,7 +133,7 @@ static bool export_step(struct job_export *e, struct workflow *w, const struct w
 {
     struct workflow_map map;
     struct map_item item;
-    bool is_map = step->kind == STEP_KIND_MAP && workflow_map_load(w, step->position, &map);
+    bool is_map = workflow_step_is_map(step) && workflow_map_load(w, step->position, &map);
     job_export_begin(e, ITEM_STEP, w->name);
     job_export_text(e, FIELD_ID, job_name_bytes(&step->name));
     job_export_number(e, FIELD_KIND, step->kind);
@@ -247,21 +253,26 @@ static bool import_step(struct workflow *w, struct job_stage *stage, const struc
                                  .has_writes = n[FIELD_HAS_WRITES] != 0,
                                  .is_named = n[FIELD_NAMED] != 0};
     struct workflow_step other;
-    bool is_active = w->f->level >= LEVEL_FOURTH && (step.state == STEP_RUNNING || workflow_step_blocks(&step));
+    step.has_items = w->f->level >= LEVEL_FIFTH && step.kind == STEP_KIND_UNDO && item->has[FIELD_QUEUE];
+    /* The lock's holder may be imported later, so a waiter asks again only when a worker has resumed it. */
+    if (step.state == STEP_LOCKING && !workflow_step_regains_lock(&step))
+        step.state = STEP_READY;
+    bool blocks = workflow_step_blocks(&step) && step.state != STEP_LOCKING;
+    bool is_active = w->f->level >= LEVEL_FOURTH && (step.state == STEP_RUNNING || blocks);
     if (is_active && stage->numbers[STAGED_ACTIVE] != 0)
         return refuse_part(w, "two steps are running or blocked");
     if (step.is_named && workflow_find_step(w, step.kind, item->text[FIELD_ID], item->text[FIELD_KEY], &other))
         return refuse_part(w, "two named steps have the same kind, name and key");
-    if (step.kind == STEP_KIND_MAP &&
+    if (workflow_step_is_map(&step) &&
         item->text[FIELD_QUEUE].len + 1 + WORKFLOW_GENERATED_ID_BYTES_MAX > JOB_NAME_BYTES_MAX && n[FIELD_DEFINED])
         return refuse_part(w, "the name of a map's queue is too long for child runs");
     if (is_active)
         stage->numbers[STAGED_ACTIVE] = step.position;
-    if (workflow_step_blocks(&step) && (item->has[FIELD_DUE_IN] || step.state != STEP_WAITING))
+    if (blocks && (item->has[FIELD_DUE_IN] || step.state != STEP_WAITING))
         step.due_ms = jobs_after_ms(w->f, n[FIELD_DUE_IN]);
     job_name_set(&step.name, item->text[FIELD_ID]);
     job_name_set(&step.key, item->text[FIELD_KEY]);
-    if (step.kind == STEP_KIND_MAP)
+    if (workflow_step_is_map(&step))
         import_map(w, &step, item);
     workflow_put_step(w, &step);
     import_texts(w, step.position, item);
@@ -273,7 +284,8 @@ static bool import_map_item(struct workflow *w, const struct job_item *part)
     struct workflow_step step;
     struct workflow_map map;
     struct map_item item = {.payload_type = (enum value_type)part->number[FIELD_TYPE],
-                            .result_type = (enum value_type)part->number[FIELD_RESULT_TYPE]};
+                            .result_type = (enum value_type)part->number[FIELD_RESULT_TYPE],
+                            .has_begun = part->number[FIELD_BEGAN] != 0};
     enum map_item_state state = (enum map_item_state)part->number[FIELD_STATE];
     enum item_field outcome = state == MAP_ITEM_DONE ? FIELD_RESULT : FIELD_ERROR;
     if (!workflow_current_step(w, &step) || !workflow_map_load(w, step.position, &map))
@@ -354,6 +366,9 @@ static void describe_run(struct workflow *w, const struct job_item *head)
     run->created_ms = n[FIELD_CREATED_AT];
     run->changed_ms = n[FIELD_CHANGED_AT];
     run->finished_ms = n[FIELD_FINISHED_AT];
+    run->has_bug = n[FIELD_BUG] && run->state == WORKFLOW_STOPPED;
+    run->time_limit_ms = n[FIELD_TIME_LIMIT];
+    run->deadline_ms = jobs_after_ms(w->f, n[head->has[FIELD_DEADLINE_IN] ? FIELD_DEADLINE_IN : FIELD_TIME_LIMIT]);
     if (!head->has[FIELD_QUEUE] || !head->has[FIELD_ID])
         return;
     job_name_set(&run->job_id, head->text[FIELD_ID]);
@@ -407,6 +422,8 @@ static bool demand_consistent(struct family *f, const struct job_stage *stage, c
     if (head->number[FIELD_DEFINED] &&
         (!head->has[FIELD_QUEUE] || !head->has[FIELD_ID] || head->number[FIELD_STATE] == WORKFLOW_PENDING))
         return refuse_part(&w, "a defined run needs the fields queue and job, and cannot be pending");
+    if (f->level >= LEVEL_FIFTH && workflow_locks_count(&w) > WORKFLOW_LOCKS_MAX)
+        return refuse_part(&w, "the run holds too many locks");
     return true;
 }
 
@@ -431,6 +448,10 @@ bool workflow_import_commit(struct family *f, const struct job_stage *stage, con
     /* An edited file may have a running step in a run of another state. Only a worker can have such a step. */
     if (w.run.state == WORKFLOW_RUNNING || (workflow_current_step(&w, &last) && last.state == STEP_RUNNING))
         workflow_interrupt(&w, bytes_of_text("the workflow was restored from a copy"));
+    if (f->level >= LEVEL_FIFTH)
+        workflow_locks_rebuild(&w, w.run.n_steps + 1);
+    if (w.run.state == WORKFLOW_STOPPED && !(workflow_locks_awaited(&w, &last) && last.state == STEP_LOCKING))
+        workflow_locks_request(&w);
     workflow_settle(&w);
     workflow_close(&w);
     return true;

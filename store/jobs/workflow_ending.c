@@ -2,16 +2,18 @@
 #include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_fanout.h"
 #include "store/jobs/workflow_job.h"
+#include "store/jobs/workflow_locks.h"
 #include "store/jobs/workflow_rules.h"
 #include <stdio.h>
 
 #define CANCELED_REASON "the workflow was canceled"
+#define DEADLINE_REASON "the run exceeded its deadline"
 
 bool workflow_may_cut_short(struct workflow *w)
 {
-    return w->run.skips_undo ||
-           (w->run.next_undo == 0 && !(w->run.is_defined && workflow_text(w, 0, WORKFLOW_PARENT, &(struct bytes){0})) &&
-            !workflow_job_is_in_order(w));
+    return w->run.skips_undo || (w->run.next_undo == 0 && !w->run.has_locks &&
+                                 !(w->run.is_defined && workflow_text(w, 0, WORKFLOW_PARENT, &(struct bytes){0})) &&
+                                 !workflow_job_is_in_order(w));
 }
 
 static void finish(struct workflow *w)
@@ -52,7 +54,7 @@ void workflow_settle(struct workflow *w)
         if (step.state == STEP_FAILED)
             stop_at(w, &step);
     } else if (w->run.state != WORKFLOW_STOPPED) {
-        if (workflow_step_blocks(&step))
+        if (workflow_step_blocks(&step) && !workflow_step_regains_lock(&step))
             workflow_finish_step(w, &step, STEP_CANCELED);
         workflow_leave(w, WORKFLOW_IDLE);
     }
@@ -118,6 +120,21 @@ bool workflow_request_cancel(struct workflow *w, bool is_forced)
     workflow_save(w);
     workflow_job_wake(w, workflow_is_ending(w) && workflow_will_undo(w));
     return true;
+}
+
+void workflow_exceed_deadline(struct workflow *w)
+{
+    struct bytes reason = bytes_of_text(DEADLINE_REASON);
+    struct workflow_step step;
+    if (workflow_may_cut_short(w) && !is_mapping(w, &step)) {
+        workflow_interrupt(w, reason);
+        workflow_fail(w, reason);
+    } else {
+        workflow_set_text(w, 0, WORKFLOW_CAUSE, reason);
+        begin_ending(w, WORKFLOW_FAILED);
+    }
+    workflow_save(w);
+    workflow_job_wake(w, false);
 }
 
 bool workflow_cancel(struct workflow *w, bool is_forced)

@@ -15,7 +15,8 @@ static inline bool workflow_will_undo(const struct workflow *w)
 }
 
 /* May a cancellation take work from the workers that are doing it? Not if an undo step could overlap that work.
- * The undo step may be one of any ancestor. The next run of an ordered group must not overlap the work either. */
+ * The undo step may be one of any ancestor. The next run of an ordered group and the next holder of a lock must not
+ * overlap the work either. */
 bool workflow_may_cut_short(struct workflow *w);
 
 /* Lets an open run fail. None of its steps is running. */
@@ -27,3 +28,5 @@ void workflow_settle(struct workflow *w);
  * leaves the jobs of a map to the timer, so that the cancellation of nested runs does not recurse. */
 bool workflow_cancel(struct workflow *w, bool is_forced);
 bool workflow_request_cancel(struct workflow *w, bool is_forced);
+/* Fails a run that has reached its deadline, in the way of a cancellation, and closes it. */
+void workflow_exceed_deadline(struct workflow *w);

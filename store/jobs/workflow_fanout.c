@@ -1,10 +1,12 @@
 /* workflow_fanout.c - a map stops when more items have failed than it allows, or when its run is ending. It then puts no
  * more jobs, and cancels those that are not active. An active job is canceled only if the run is ending and no undo
- * step can follow, because an undo step must not overlap the work that it undoes. */
+ * step can follow, because an undo step must not overlap the work that it undoes. A map that is itself an undo step
+ * tries all its items, and stops only if the run is canceled by force. */
 #include "store/jobs/workflow_fanout.h"
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_job.h"
+#include "store/jobs/workflow_locks.h"
 #include "store/jobs/workflow_rules.h"
 #include <stdio.h>
 
@@ -38,6 +40,8 @@ static void fanout_close(struct fanout *m, int64_t due_ms)
 
 static bool is_stopping(const struct fanout *m)
 {
+    if (m->step.kind == STEP_KIND_UNDO)
+        return m->w.run.skips_undo;
     return workflow_is_ending(&m->w) || workflow_map_failures(&m->map) > m->map.max_failures;
 }
 
@@ -92,10 +96,38 @@ static bool has_stopped_child(struct job_queue *q, const struct job *job)
            child.run.state == WORKFLOW_STOPPED;
 }
 
+static bool has_step_with_writes(struct workflow *w)
+{
+    struct workflow_step step;
+    for (uint32_t position = 1; workflow_step(w, position, &step); position++)
+        if (step.has_writes)
+            return true;
+    return false;
+}
+
+/* Records what an undo step and a retry must know about a finished job. A job that is completed inside a transaction or
+ * a script has committed writes. */
+static void record_effects(struct fanout *m, struct map_item *item, struct job_queue *q, const struct job *job)
+{
+    struct job_key name;
+    struct workflow child;
+    bool has_child = (job->flags & JOB_IS_RUN) && workflow_job_open_run(q, job, &name, &child);
+    if (has_child)
+        item->has_begun = job->state == JOB_DONE || (child.run.n_steps > 0 && workflow_undone_from(&child) == 0);
+    else
+        item->has_begun = item->has_begun || job->started_ms != 0;
+    if (!m->step.has_writes && (has_child ? has_step_with_writes(&child) : job->state == JOB_DONE && q->f->at_once)) {
+        m->step.has_writes = true;
+        workflow_put_step(&m->w, &m->step);
+    }
+}
+
 /* The job has finished. A child run that has stopped leaves its item open, until a person has decided. */
 static void record_outcome(struct fanout *m, struct map_item *item, struct job_queue *q, const struct job *job)
 {
     struct bytes text;
+    if (q->f->level >= LEVEL_FIFTH)
+        record_effects(m, item, q, job);
     if (job->state == JOB_CANCELED) {
         fail_item(m, item, MAP_ITEM_CANCELED, bytes_of_text("the job was canceled"));
     } else if (job->state == JOB_DONE) {
@@ -215,10 +247,12 @@ static void check_open_items(struct fanout *m, struct job_queue *q)
     struct job job;
     struct map_item item = {0};
     while (workflow_map_next_open(&m->w, &m->map, item.index, &item)) {
-        if (!job_queue_find(q, job_name_bytes(&item.job_id), &job) || !(job.flags & JOB_IS_ITEM))
+        if (!job_queue_find(q, job_name_bytes(&item.job_id), &job) || !(job.flags & JOB_IS_ITEM)) {
+            item.has_begun = q->f->level >= LEVEL_FIFTH; /* It may have. */
             fail_item(m, &item, MAP_ITEM_FAILED, bytes_of_text("the job was deleted with its queue"));
-        else if (job_state_is_finished(job.state))
+        } else if (job_state_is_finished(job.state)) {
             record_outcome(m, &item, q, &job);
+        }
     }
 }
 
@@ -327,6 +361,8 @@ static void finish_map(struct fanout *m)
     enum workflow_step_state state = m->map.counts[MAP_ITEM_DONE] == m->map.size || !is_stopping(m) ? STEP_DONE
                                      : workflow_is_ending(&m->w)                                    ? STEP_CANCELED
                                                                                                     : STEP_FAILED;
+    if (m->step.kind == STEP_KIND_UNDO && state == STEP_DONE && workflow_map_failures(&m->map) > 0)
+        state = STEP_FAILED;
     if (workflow_map_failures(&m->map) > 0 && workflow_text(&m->w, m->step.position, WORKFLOW_ERROR, &first)) {
         snprintf(text, sizeof text, "%u of %u items are done; %.*s", m->map.counts[MAP_ITEM_DONE], m->map.size,
                  SHOW(first));
@@ -358,7 +394,8 @@ void workflow_fanout_advance(struct family *f, struct bytes name)
     if (is_check_due)
         m.map.check_ms = jobs_after_ms(f, CHECK_MS);
     int64_t due_ms = is_stopping(&m) && !was_stopping ? jobs_after_ms(f, 0) : m.map.check_ms;
-    if (!m.map.awaits_queue && !is_stopping(&m) && m.map.counts[MAP_ITEM_PENDING] > 0 && job_queue_create(&q)) {
+    if (!m.map.awaits_queue && !is_stopping(&m) && m.map.counts[MAP_ITEM_PENDING] > 0 &&
+        !workflow_locks_awaited(&m.w, &(struct workflow_step){0}) && job_queue_create(&q)) {
         due_ms = put_items(&m, &q);
         job_queue_close(&q);
     }

@@ -2,6 +2,7 @@
  * states of a run and of its last step, so few combinations are ruled out. */
 #include "store/context/invariants.h"
 #include "store/jobs/queue_ops.h"
+#include "store/jobs/workflow_locks.h"
 #include "store/jobs/workflow_map.h"
 
 /* Returns the number of entries that the items have. */
@@ -31,11 +32,13 @@ static uint64_t check_map(struct invariants *c, struct workflow *w, const struct
 static void check_step(struct invariants *c, struct workflow *w, const struct workflow_step *step)
 {
     struct workflow_step found;
-    invariant(c, step->position == w->run.current || (step->state != STEP_RUNNING && !workflow_step_blocks(step)),
+    invariant(c,
+              step->position == w->run.current || workflow_step_regains_lock(step) ||
+                  (step->state != STEP_RUNNING && !workflow_step_blocks(step)),
               "workflow: only the current step runs or blocks");
     if (step->state == STEP_RUNNING)
         invariant(c, w->run.state == WORKFLOW_RUNNING, "workflow: a running step has a worker");
-    else if (step->state != STEP_WAITING)
+    else if (step->state != STEP_WAITING && step->state != STEP_LOCKING)
         invariant(c, workflow_step_blocks(step) == (step->due_ms != ROW_NO_EXPIRY),
                   "workflow: a step has a deadline while it is delayed");
     if (step->state == STEP_MAPPING)
@@ -60,7 +63,7 @@ static int64_t check_steps(struct invariants *c, struct workflow *w)
         if (position == 0 || !invariant(c, workflow_step(w, position, &step), "workflow: no step is missing"))
             continue;
         check_step(c, w, &step);
-        n_entries += step.is_named + (step.kind == STEP_KIND_MAP ? check_map(c, w, &step) : 0);
+        n_entries += step.is_named + (workflow_step_is_map(&step) ? check_map(c, w, &step) : 0);
         next_undo = step.kind == STEP_KIND_UNDO && !workflow_step_has_succeeded(&step) ? position : next_undo;
     }
     invariant(c, n_entries == btree_count(&w->tree.tree), "workflow: the record counts the steps and signals");
@@ -93,8 +96,13 @@ void workflow_check_invariants(struct invariants *c, struct bytes name)
     int64_t due_ms = check_steps(c, &w);
     if (w.run.state == WORKFLOW_PENDING || workflow_state_is_finished(w.run.state))
         due_ms = w.run.removal_ms;
-    invariant(c, jobs_record(c->f, JOB_KIND_WORKFLOW, name)->expire_ms == due_ms,
+    else if (workflow_has_deadline(&w) && w.run.deadline_ms < due_ms)
+        due_ms = w.run.deadline_ms;
+    const struct row *record = jobs_record(c->f, JOB_KIND_WORKFLOW, name);
+    invariant(c, workflow_locks_have_changed(&w) ? family_row_due(c->f, record) : record->expire_ms == due_ms,
               "workflow: the timer is at the next deadline");
+    invariant(c, !workflow_state_is_finished(w.run.state) || !workflow_locks_held_at(&w, 0, &(struct workflow_step){0}),
+              "workflow: a finished run holds no lock");
     if (w.run.state == WORKFLOW_RUNNING)
         check_hold(c, &w);
     else

@@ -3,6 +3,7 @@
 #include "store/jobs/workflow_job.h"
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/workflow_ending.h"
+#include "store/jobs/workflow_locks.h"
 #include "store/jobs/workflow_rules.h"
 #include "store/text/number.h"
 
@@ -32,6 +33,8 @@ bool workflow_job_find(struct workflow *w, struct job_queue *ret_queue, struct j
 static int64_t blocked_for_ms(struct workflow *w)
 {
     struct workflow_step step;
+    if (workflow_locks_awaited(w, &step) && workflow_step_regains_lock(&step))
+        return JOB_MS_MAX;
     if (!workflow_current_step(w, &step) || !workflow_step_blocks(&step))
         return 0;
     int64_t left_ms = step.state == STEP_MAPPING ? JOB_MS_MAX : step.due_ms - jobs_after_ms(w->f, 0);
@@ -301,7 +304,7 @@ void workflow_job_changed(struct job_queue *q, const struct job *job, enum job_s
         workflow_set_text(&w, 0, WORKFLOW_ERROR, family_kept_copy(q->f, KEEP_JOB_TEXT, error));
         workflow_leave(&w, WORKFLOW_STOPPED);
         workflow_save(&w);
-    } else if (is_revived && w.run.state == WORKFLOW_FAILED) {
+    } else if (is_revived && (w.run.state == WORKFLOW_FAILED || w.run.has_bug)) {
         workflow_retry(&w);
         workflow_save(&w);
     }
@@ -349,7 +352,7 @@ bool workflow_job_is_halted(struct job_queue *q, const struct job *job)
     struct job_key name;
     struct workflow w;
     return workflow_job_open_run(q, job, &name, &w) &&
-           (w.run.state == WORKFLOW_STOPPED || w.run.state == WORKFLOW_CANCELED);
+           ((w.run.state == WORKFLOW_STOPPED && !w.run.has_bug) || w.run.state == WORKFLOW_CANCELED);
 }
 
 bool workflow_job_is_needed(struct job_queue *q, const struct job *job)

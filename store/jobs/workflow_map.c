@@ -10,6 +10,7 @@
 
 enum { TAG_OPEN, TAG_ITEM };
 #define TAG_PREFIX_BYTES 6
+#define HAS_BEGUN 0x80u /* In the byte of an item's state. */
 
 const char *map_item_state_name(enum map_item_state state)
 {
@@ -129,7 +130,8 @@ bool workflow_map_item(struct workflow *w, const struct workflow_map *map, uint3
         return false;
     const uint8_t *at = entry.value.base;
     ret->index = index;
-    ret->state = (enum map_item_state)job_key_take_number(&at, 1);
+    ret->has_begun = (at[0] & HAS_BEGUN) != 0;
+    ret->state = (enum map_item_state)(job_key_take_number(&at, 1) & ~HAS_BEGUN);
     ret->payload_type = (enum value_type)job_key_take_number(&at, 1);
     ret->result_type = (enum value_type)job_key_take_number(&at, 1);
     if (take_u32(&at) != map->round && ret->state >= MAP_ITEM_FAILED)
@@ -154,7 +156,7 @@ bool workflow_map_next_open(struct workflow *w, const struct workflow_map *map, 
 static void store_item(struct workflow *w, const struct workflow_map *map, const struct map_item *item)
 {
     struct job_key key, value;
-    job_key_begin(&value, (uint8_t)item->state);
+    job_key_begin(&value, (uint8_t)(item->state | (item->has_begun ? HAS_BEGUN : 0)));
     job_key_add_number(&value, item->payload_type, 1);
     job_key_add_number(&value, item->result_type, 1);
     job_key_add_number(&value, map->round, 4);

@@ -36,6 +36,8 @@ struct map_item {
     uint32_t index; /* From 1. */
     enum map_item_state state;
     enum value_type payload_type, result_type;
+    /* Feature level 5: its job may have had an effect, which no undo step of a child run has reversed. */
+    bool has_begun;
     struct job_name group, job_id; /* The ID is empty until the item has had a job. */
 };
 enum map_item_text { MAP_PAYLOAD = 2, MAP_OUTCOME /* The result or the error. */ };

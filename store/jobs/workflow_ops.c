@@ -235,7 +235,7 @@ static bool retry_current_step(struct workflow *w)
         workflow_start_over(w, &step);
     else if (step.state == STEP_WAITING)
         workflow_rewind(w, step.position);
-    else if (workflow_step_blocks(&step) && step.state != STEP_MAPPING)
+    else if (workflow_step_blocks(&step) && step.state != STEP_MAPPING && step.state != STEP_LOCKING)
         workflow_end_delay(w, &step);
     else
         return false;
@@ -310,7 +310,12 @@ static bool demand_rewind(struct workflow *w, uint32_t position)
 static bool demand_no_repeated_writes(struct workflow *w)
 {
     uint32_t position = workflow_retry_repeats_writes(w);
-    if (position != 0)
+    if (position != 0 && w->f->level >= LEVEL_FIFTH && position > workflow_undone_from(w))
+        jobs_refuse(w->f,
+                    "REFUSED workflow '%.*s' has been undone, and starting over would repeat the writes of step %u, "
+                    "which has no undo step; reverse them, and then retry the workflow from step 1",
+                    SHOW(w->name), position);
+    else if (position != 0)
         jobs_refuse(w->f,
                     "REFUSED workflow '%.*s' has been undone, and starting over would repeat the writes of step %u; "
                     "retry it from step %u to keep them, or from step 1",
@@ -333,7 +338,11 @@ static void workflow_op_retry(struct family *f, const struct command *c)
     if (!jobs_read_args(f, c, &a) || !workflow_demand(f, &a, &w))
         return;
     uint32_t position = (uint32_t)a.number[ARG_FROMSTEP];
-    if (w.run.state == WORKFLOW_DONE) {
+    if (a.has[ARG_IFBUG] && position > 0) {
+        jobs_refuse(f, "ERR syntax error: IFBUG cannot be combined with FROMSTEP");
+        return;
+    }
+    if (w.run.state == WORKFLOW_DONE || (a.has[ARG_IFBUG] && !w.run.has_bug)) {
         outcome_int(f->out, 0);
         return;
     }
@@ -385,6 +394,11 @@ static void workflow_op_skip(struct family *f, const struct command *c)
         jobs_refuse(f, "REFUSED %s step %u ('%.*s') of workflow '%.*s'; cancel the workflow%s first",
                     step.state == STEP_RUNNING ? "a worker is executing" : "the items are still running in",
                     step.position, SHOW(step.name), SHOW(w.name), w.run.next_undo != 0 ? " with FORCE" : "");
+    } else if (step.kind == STEP_KIND_LOCK) {
+        jobs_refuse(f,
+                    "REFUSED workflow '%.*s' cannot continue without lock '%.*s'; break that lock, or retry or cancel "
+                    "the workflow",
+                    SHOW(w.name), SHOW(step.name));
     } else if (demand_job(&w)) {
         step.result_type = workflow_set_result(&w, step.position, &a);
         workflow_finish_step(&w, &step, STEP_SKIPPED);

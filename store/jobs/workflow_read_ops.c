@@ -4,6 +4,7 @@
 #include "store/coordination/wakeup.h"
 #include "store/jobs/attempt_history.h"
 #include "store/jobs/workflow_job.h"
+#include "store/jobs/workflow_locks.h"
 #include "store/jobs/workflow_map.h"
 #include "store/jobs/workflow_ops.h"
 
@@ -50,7 +51,7 @@ static void reply_step(struct workflow *w, const struct workflow_step *step, boo
 {
     struct family *f = w->f;
     struct workflow_map map;
-    bool is_map = step->kind == STEP_KIND_MAP && workflow_map_load(w, step->position, &map);
+    bool is_map = workflow_step_is_map(step) && workflow_map_load(w, step->position, &map);
     outcome_map(f->out, (is_brief ? 11 : 15) + step->is_named + is_map + with_history);
     jobs_reply_int(f, "position", step->position);
     jobs_reply_text(f, "name", job_name_bytes(&step->name));
@@ -115,6 +116,27 @@ static void reply_level_4(struct workflow *w, bool sees_job)
     reply_parent(w);
 }
 
+#define LEVEL_5_PAIRS 4
+static void reply_level_5(struct workflow *w)
+{
+    struct family *f = w->f;
+    struct workflow_step step;
+    struct outcome_buf names = {0};
+    uint32_t n = 0;
+    jobs_reply_int(f, "bug", w->run.has_bug);
+    jobs_reply_name(f, "deadline-in");
+    if (workflow_has_deadline(w))
+        outcome_int(f->out, w->run.deadline_ms > (int64_t)f->now_ms ? w->run.deadline_ms - (int64_t)f->now_ms : 0);
+    else
+        outcome_nil(f->out);
+    for (; workflow_locks_held_at(w, n, &step); n++)
+        outcome_bulk(&names, step.name.base, step.name.len);
+    jobs_reply_name(f, "locks");
+    jobs_reply_items(f->out, &names, n);
+    bool awaits = !workflow_state_is_finished(w->run.state) && workflow_locks_awaited(w, &step);
+    jobs_reply_text_or_nil(f, "awaited-lock", awaits ? job_name_bytes(&step.name) : bytes_of_text(""));
+}
+
 /* The caller appends n_more pairs. */
 static void reply_run(struct workflow *w, bool is_brief, uint32_t n_more)
 {
@@ -122,6 +144,7 @@ static void reply_run(struct workflow *w, bool is_brief, uint32_t n_more)
     const struct workflow_run *run = &w->run;
     struct workflow_step last;
     bool is_level_4 = f->level >= LEVEL_FOURTH, has_input = run->is_defined && !is_brief;
+    n_more += f->level >= LEVEL_FIFTH ? LEVEL_5_PAIRS : 0;
     outcome_map(f->out, (is_brief ? 15 : 17) + (is_level_4 ? LEVEL_4_PAIRS : 0) + 2 * has_input + n_more);
     jobs_reply_text(f, "name", w->name);
     reply_word(f, "state", workflow_state_name(run->state));
@@ -150,6 +173,8 @@ static void reply_run(struct workflow *w, bool is_brief, uint32_t n_more)
         outcome_nil(f->out);
     if (is_level_4)
         reply_level_4(w, sees_job);
+    if (f->level >= LEVEL_FIFTH)
+        reply_level_5(w);
     if (has_input) {
         reply_stored(w, "input", 0, WORKFLOW_INPUT);
         reply_word(f, "input-type", value_type_name(run->input_type));
@@ -227,7 +252,7 @@ static void reply_item_text(struct workflow *w, const struct workflow_map *map, 
 static void reply_item(struct workflow *w, const struct workflow_map *map, const struct map_item *item)
 {
     struct family *f = w->f;
-    outcome_map(f->out, 8);
+    outcome_map(f->out, f->level >= LEVEL_FIFTH ? 9 : 8);
     jobs_reply_int(f, "index", item->index);
     reply_word(f, "state", map_item_state_name(item->state));
     jobs_reply_text_or_nil(f, "job", job_name_bytes(&item->job_id));
@@ -236,6 +261,8 @@ static void reply_item(struct workflow *w, const struct workflow_map *map, const
     reply_item_text(w, map, "result", item->state == MAP_ITEM_DONE ? item->index : 0, MAP_OUTCOME);
     reply_word(f, "result-type", value_type_name(item->result_type));
     reply_item_text(w, map, "error", item->state >= MAP_ITEM_FAILED ? item->index : 0, MAP_OUTCOME);
+    if (f->level >= LEVEL_FIFTH)
+        jobs_reply_int(f, "began", item->has_begun || item->state == MAP_ITEM_DONE);
 }
 
 static void workflow_op_results(struct family *f, const struct command *c)
@@ -380,7 +407,9 @@ uint64_t workflow_supply(struct family *f, struct job_topic topic)
         return WAKEUP_EVERYBODY;
     if (topic.kind == TOPIC_WORKFLOW_END)
         return 0;
-    return workflow_current_step(&w, &last) && workflow_step_blocks(&last) ? 0 : WAKEUP_EVERYBODY;
+    bool blocks =
+        (workflow_current_step(&w, &last) && workflow_step_blocks(&last)) || workflow_locks_awaited(&w, &last);
+    return blocks ? 0 : WAKEUP_EVERYBODY;
 }
 
 const struct op_row workflow_read_ops[] = {

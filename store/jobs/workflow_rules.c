@@ -1,10 +1,11 @@
-/* workflow_rules.c - a run's timer is the deadline of its current step, or its removal. Deadlines pass and signals arrive
- * whether or not a worker holds the run. */
+/* workflow_rules.c - a run's timer is its deadline, that of its current step, or its removal. Deadlines pass and signals
+ * arrive whether or not a worker holds the run. */
 #include "store/jobs/workflow_rules.h"
 #include "store/jobs/job_holds.h"
 #include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_fanout.h"
 #include "store/jobs/workflow_job.h"
+#include "store/jobs/workflow_locks.h"
 #include <assert.h>
 #include <stdio.h>
 
@@ -37,6 +38,8 @@ void workflow_finish_step(struct workflow *w, struct workflow_step *step, enum w
 {
     if (state == STEP_DONE || state == STEP_SKIPPED)
         workflow_clear_text(w, step->position, WORKFLOW_CHECKPOINT);
+    if (step->kind == STEP_KIND_LOCK && state != STEP_DONE)
+        workflow_locks_remove(w, step->position);
     step->finished_ms = jobs_time_ms(w->f);
     move_step(w, step, state, ROW_NO_EXPIRY);
 }
@@ -84,11 +87,21 @@ void workflow_leave(struct workflow *w, enum workflow_state state)
 {
     struct workflow_run *run = &w->run;
     assert(state != WORKFLOW_RUNNING);
+    if (run->time_limit_ms != 0 && workflow_state_is_outcome(run->state))
+        run->deadline_ms = jobs_after_ms(w->f, run->time_limit_ms);
     run->state = state;
-    run->is_overdue = false;
+    run->is_overdue = run->has_bug = false;
     run->token = run->session = run->job_token = 0;
     run->finished_ms = workflow_state_is_finished(state) ? jobs_time_ms(w->f) : 0;
     run->removal_ms = jobs_after_ms(w->f, run->keep_ms > JOB_KEPT_MS_MIN ? run->keep_ms : JOB_KEPT_MS_MIN);
+}
+
+void workflow_set_deadline(struct workflow *w, const struct job_args *a)
+{
+    if (!a->has[ARG_DEADLINE] || w->run.time_limit_ms != 0)
+        return;
+    w->run.time_limit_ms = a->number[ARG_DEADLINE];
+    w->run.deadline_ms = jobs_after_ms(w->f, a->number[ARG_DELAY] + w->run.time_limit_ms);
 }
 
 static void explain(struct workflow *w, const struct workflow_step *step, struct bytes reason)
@@ -153,12 +166,23 @@ uint32_t workflow_undone_from(struct workflow *w)
     return 0;
 }
 
+static bool has_undone_items(struct workflow *w, const struct workflow_step *step)
+{
+    struct workflow_step undo;
+    return step->kind == STEP_KIND_MAP &&
+           workflow_find_step(w, STEP_KIND_UNDO, job_name_bytes(&step->name), job_name_bytes(&step->key), &undo) &&
+           undo.has_items;
+}
+
 uint32_t workflow_retry_repeats_writes(struct workflow *w)
 {
     struct workflow_step step;
     uint32_t position = workflow_is_ending(w) ? 0 : workflow_undone_from(w);
+    while (w->f->level >= LEVEL_FIFTH && workflow_step(w, position, &step) &&
+           (step.kind != STEP_KIND_UNDO || step.has_items))
+        position++;
     while (position > 0 && workflow_step(w, --position, &step))
-        if (step.has_writes)
+        if (step.has_writes && step.kind != STEP_KIND_UNDO && !has_undone_items(w, &step))
             return position;
     return 0;
 }
@@ -181,18 +205,19 @@ void workflow_start_over(struct workflow *w, struct workflow_step *step)
     if (workflow_step_has_succeeded(step) || step->state == STEP_REGISTERED ||
         workflow_is_ending(w) != (step->kind == STEP_KIND_UNDO))
         return;
-    if (step->kind == STEP_KIND_STEP || step->kind == STEP_KIND_UNDO) {
+    if (step->kind == STEP_KIND_STEP || (step->kind == STEP_KIND_UNDO && !step->has_items)) {
         step->failures = step->interruptions = 0;
         step->finished_ms = 0;
         move_step(w, step, STEP_READY, ROW_NO_EXPIRY);
-    } else if (step->kind == STEP_KIND_MAP && has_failed) {
+    } else if (workflow_step_is_map(step) && has_failed) {
         restart_map(w, step);
     } else if (step->state == STEP_EXPIRED || step->state == STEP_CANCELED) {
         workflow_rewind(w, step->position);
     }
 }
 
-/* No record says which steps an undo step has reversed, so a run that has been undone begins again. */
+/* No record says which steps an undo step has reversed, so a run that has been undone begins again. A bug is no
+ * reason to repeat a step whose failure the code has handled. */
 void workflow_retry(struct workflow *w)
 {
     struct workflow_step step;
@@ -204,7 +229,7 @@ void workflow_retry(struct workflow *w)
     }
     if (!workflow_is_ending(w) && workflow_undone_from(w) != 0)
         workflow_rewind(w, 1);
-    else if (workflow_current_step(w, &step))
+    else if (!w->run.has_bug && workflow_current_step(w, &step))
         workflow_start_over(w, &step);
     workflow_clear_text(w, 0, WORKFLOW_ERROR);
     workflow_leave(w, WORKFLOW_IDLE);
@@ -249,14 +274,29 @@ static void retire(struct workflow *w)
     workflow_job_drop(w, false);
 }
 
+/* A run that gets its lock again may be in the middle of a map. */
+static void follow_locks(struct workflow *w)
+{
+    workflow_locks_update(w);
+    workflow_save(w);
+    workflow_job_wake(w, false);
+    workflow_fanout_advance(w->f, w->name);
+}
+
 void workflow_timer(struct family *f, struct bytes name)
 {
     struct workflow w;
     struct workflow_step step;
     if (!workflow_open(f, name, &w))
         return;
-    if (w.run.state == WORKFLOW_PENDING || workflow_state_is_finished(w.run.state)) {
+    if (f->level >= LEVEL_FIFTH && workflow_timer_ms(&w) > jobs_after_ms(f, 0)) {
+        workflow_store(&w); /* A salvage can leave the record of a lock that the run does not know. */
+    } else if (w.run.state == WORKFLOW_PENDING || workflow_state_is_finished(w.run.state)) {
         retire(&w);
+    } else if (workflow_locks_have_changed(&w)) {
+        follow_locks(&w);
+    } else if (workflow_has_deadline(&w) && w.run.deadline_ms <= jobs_after_ms(f, 0)) {
+        workflow_exceed_deadline(&w);
     } else if (!workflow_current_step(&w, &step)) {
         return; /* A read has failed, and the store stops. */
     } else if (step.state == STEP_RUNNING) {

@@ -16,19 +16,22 @@ void workflow_fail_attempt(struct workflow *w, struct workflow_step *step, struc
 /* Adds to the history of a step, or to that of the run if `step` is NULL. `attempt` has the outcome, the error and any
  * trace. Does not store the step. */
 void workflow_record_attempt(struct workflow *w, const struct workflow_step *step, struct past_attempt attempt);
-/* Ends the backoff, sleep or wait of a step, as its deadline does. */
+/* Ends the backoff, sleep or wait of a step, or its wait for a lock, as its deadline does. */
 void workflow_end_delay(struct workflow *w, struct workflow_step *step);
 
 /* Ends the hold, if there is one. `state` is not RUNNING. A finished state begins the run's retention. */
 void workflow_leave(struct workflow *w, enum workflow_state state);
+/* Gives the run a deadline, unless it has one or the command has no DEADLINE. The time begins after any DELAY. */
+void workflow_set_deadline(struct workflow *w, const struct job_args *a);
 /* Takes the run from its worker. The run becomes IDLE, or STOPPED if its step must not simply be repeated. */
 void workflow_interrupt(struct workflow *w, struct bytes reason);
 /* Deletes the step at that position and all later ones, none of which is a map with open items. The run becomes IDLE. */
 void workflow_rewind(struct workflow *w, uint32_t position);
 /* The position of the first undo step if any undo step has begun; otherwise 0. Reads every step. */
 uint32_t workflow_undone_from(struct workflow *w);
-/* For a run that has been undone: the last step before its first undo step that has committed writes; otherwise 0. No
- * record says whether those writes were reversed, so a person must choose where the run continues. */
+/* For a run that has been undone: the last step that has committed writes which no undo step can have reversed;
+ * otherwise 0. A person must then choose where the run continues. The undo step of a map reverses only that map. Any
+ * other undo step may have reversed all later steps. */
 uint32_t workflow_retry_repeats_writes(struct workflow *w);
 /* Lets the current step begin again, as WORKFLOW RETRY does for a run with an outcome. */
 void workflow_start_over(struct workflow *w, struct workflow_step *step);

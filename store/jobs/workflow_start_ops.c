@@ -46,6 +46,7 @@ static void begin_run(struct workflow *w, const struct job_args *a, uint64_t ses
     run->job_token = (uint64_t)a->number[ARG_TOKEN];
     if (a->has[ARG_KEEP])
         run->keep_ms = a->number[ARG_KEEP];
+    workflow_set_deadline(w, a);
     workflow_clear_text(w, 0, WORKFLOW_ERROR);
     workflow_save(w);
 }
@@ -83,6 +84,7 @@ static void start(struct workflow *w, const struct job_args *a, const struct job
     delete_if_overdue(w, a->text[ARG_QUEUE], job);
     bool is_retried = w->run.state == WORKFLOW_FAILED && job->retried_ms != 0 &&
                       job->retried_ms >= w->run.finished_ms && workflow_retry_repeats_writes(w) == 0;
+    is_retried = is_retried || w->run.has_bug;
     if (!workflow_state_is_outcome(w->run.state) || is_retried) {
         if (!demand_room_to_run(w, session))
             return;
@@ -189,6 +191,7 @@ static void workflow_op_create(struct family *f, const struct command *c)
         workflow_job_define(&w, &q, &job, a.has[ARG_INPUT] ? &a.text[ARG_INPUT] : NULL,
                             (enum value_type)a.number[ARG_TYPE]);
         w.run.keep_ms = a.has[ARG_KEEP] ? a.number[ARG_KEEP] : w.run.keep_ms;
+        workflow_set_deadline(&w, &a);
         workflow_job_put(&w, &q, &job);
         workflow_save(&w);
         job_queue_close(&q);

@@ -7,6 +7,7 @@
 #include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_fanout.h"
 #include "store/jobs/workflow_job.h"
+#include "store/jobs/workflow_locks.h"
 #include "store/jobs/workflow_ops.h"
 #include "store/jobs/workflow_rules.h"
 
@@ -101,8 +102,8 @@ static bool find_step(struct family *f, const struct command *c, enum workflow_s
     static const char *const verbs[STEP_KINDS] = {"runs step", "runs sleep", "waits for"};
     if (!workflow_demand_held(f, c, &r->a, &r->w) || (r->a.has[ARG_SUSPEND] && !workflow_demand_tie(&r->w)))
         return false;
-    r->kind = kind;
-    r->name = r->a.text[kind == STEP_KIND_WAIT ? ARG_SIGNAL : ARG_STEP];
+    r->kind = kind = r->a.has[ARG_UNDO] ? STEP_KIND_UNDO : kind;
+    r->name = r->a.text[kind == STEP_KIND_WAIT ? ARG_SIGNAL : kind >= STEP_KIND_LOCK ? ARG_LOCK : ARG_STEP];
     r->position = (uint32_t)r->a.number[ARG_PLACE];
     if (r->position == 0) {
         r->is_new = !workflow_find_step(&r->w, kind, r->name, r->a.text[ARG_KEY], &r->step);
@@ -113,14 +114,15 @@ static bool find_step(struct family *f, const struct command *c, enum workflow_s
         return false;
     }
     r->is_new = !workflow_step(&r->w, r->position, &r->step);
-    if (r->is_new || (bytes_equal(job_name_bytes(&r->step.name), r->name) &&
-                      (r->step.kind == kind || (r->step.kind == STEP_KIND_UNDO && kind == STEP_KIND_STEP))))
+    if (r->is_new ||
+        (bytes_equal(job_name_bytes(&r->step.name), r->name) &&
+         (r->step.kind == kind || (r->step.kind == STEP_KIND_UNDO && !r->step.has_items && kind == STEP_KIND_STEP))))
         return true;
     workflow_refuse_mismatch(&r->w, &r->step, verbs[kind], r->name);
     return false;
 }
 
-/* The current step blocks, and the run is closed. */
+/* The current step blocks or the run awaits a lock, and the run is closed. */
 static void wait_or_suspend(struct request *r)
 {
     struct workflow *w = &r->w;
@@ -150,6 +152,10 @@ static bool admit(struct request *r)
     }
     bool is_current = !r->is_new && r->step.position == w->run.current;
     bool is_under_way = is_current && (r->step.state == STEP_RUNNING || r->step.state == STEP_MAPPING);
+    if (!is_under_way && workflow_locks_awaited(w, &current)) {
+        wait_or_suspend(r);
+        return false;
+    }
     if (workflow_is_ending(w) && !(is_undo && r->step.position == w->run.next_undo) && !is_under_way) {
         workflow_refuse_ending(w);
         return false;
@@ -167,8 +173,8 @@ static bool admit(struct request *r)
 
 static void add_step(struct request *r)
 {
-    static const enum workflow_step_state first_states[STEP_KINDS] = {STEP_READY,   STEP_SLEEPING,   STEP_WAITING,
-                                                                      STEP_LOADING, STEP_REGISTERED, STEP_DONE};
+    static const enum workflow_step_state first_states[STEP_KINDS] = {
+        STEP_READY, STEP_SLEEPING, STEP_WAITING, STEP_LOADING, STEP_REGISTERED, STEP_DONE, STEP_READY, STEP_DONE};
     struct workflow *w = &r->w;
     enum job_arg duration = r->kind == STEP_KIND_SLEEP ? ARG_DURATION : ARG_TIMEOUT;
     bool has_deadline = r->kind != STEP_KIND_MAP && r->a.has[duration];
@@ -238,6 +244,53 @@ static void workflow_op_record(struct family *f, const struct command *c)
         workflow_save(&r.w);
     }
     workflow_reply_step(&r.w, &r.step);
+}
+
+/* ---- Locks ---- */
+
+/* The step of a run that was imported while it waited is READY. Closing the run requests the lock. */
+static void workflow_op_lock(struct family *f, const struct command *c)
+{
+    struct request r;
+    if (!find_step(f, c, STEP_KIND_LOCK, &r) || !admit(&r))
+        return;
+    if (r.is_new || r.step.state == STEP_READY) {
+        if (!workflow_locks_demand_new(&r.w, r.name))
+            return;
+        if (r.is_new)
+            add_step(&r);
+        r.w.run.current = r.step.position;
+        r.step.state = STEP_LOCKING;
+        r.step.due_ms = r.a.has[ARG_TIMEOUT] ? jobs_after_ms(f, r.a.number[ARG_TIMEOUT]) : ROW_NO_EXPIRY;
+        workflow_put_step(&r.w, &r.step);
+        workflow_locks_add(&r.w, &r.step);
+        workflow_locks_request(&r.w);
+        workflow_current_step(&r.w, &r.step);
+        advance(&r.w, &r.step, &r.a);
+        workflow_save(&r.w);
+    }
+    reply_step(&r);
+}
+
+static void workflow_op_unlock(struct family *f, const struct command *c)
+{
+    struct request r;
+    struct workflow_step lock;
+    if (!find_step(f, c, STEP_KIND_UNLOCK, &r))
+        return;
+    if (!r.is_new) {
+        workflow_reply_step(&r.w, &r.step);
+    } else if (workflow_is_ending(&r.w)) {
+        workflow_refuse_ending(&r.w);
+    } else if (!workflow_find_step(&r.w, STEP_KIND_LOCK, r.name, r.a.text[ARG_KEY], &lock) || lock.state != STEP_DONE) {
+        jobs_refuse(f, "REFUSED workflow '%.*s' does not hold lock '%.*s'%s", SHOW(r.w.name), SHOW(r.name),
+                    r.a.has[ARG_KEY] ? " under that key" : "");
+    } else if (demand_switch(&r.w, r.w.run.current, true)) {
+        add_step(&r);
+        workflow_locks_remove(&r.w, lock.position);
+        workflow_save(&r.w);
+        workflow_reply_step(&r.w, &r.step);
+    }
 }
 
 /* ---- Maps ---- */
@@ -329,13 +382,25 @@ static void load_items(struct request *r)
 static void workflow_op_map(struct family *f, const struct command *c)
 {
     struct request r;
-    if (!find_step(f, c, STEP_KIND_MAP, &r) || !admit(&r))
+    if (!find_step(f, c, STEP_KIND_MAP, &r))
         return;
-    if (r.is_new || r.step.state == STEP_LOADING) {
+    if (r.kind == STEP_KIND_UNDO && (r.is_new || (!r.step.has_items && r.step.state != STEP_REGISTERED))) {
+        jobs_refuse(f, "STEPMISMATCH workflow '%.*s' has no undo step '%.*s' that can be a map", SHOW(r.w.name),
+                    SHOW(r.name));
+        return;
+    }
+    if (!admit(&r))
+        return;
+    if (r.is_new || r.step.state == STEP_LOADING || r.step.state == STEP_REGISTERED) {
         if (!demand_other_group(&r) || !demand_items(&r))
             return;
-        if (r.is_new)
+        if (r.is_new) {
             add_step(&r);
+        } else if (r.step.state == STEP_REGISTERED) {
+            r.step.has_items = true;
+            r.step.state = STEP_LOADING;
+            workflow_put_step(&r.w, &r.step);
+        }
         load_items(&r);
         workflow_save(&r.w);
         workflow_fanout_advance(f, r.w.name);
@@ -352,5 +417,7 @@ const struct op_row workflow_step_ops[] = {
     {OP_WORKFLOW_MAP, workflow_op_map, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_ANSWERS_VALUES | TRAIT_HEAVY},
     {OP_WORKFLOW_ONUNDO, workflow_op_record, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_ANSWERS_VALUES},
     {OP_WORKFLOW_PATCH, workflow_op_record, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
+    {OP_WORKFLOW_LOCK, workflow_op_lock, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_ANSWERS_VALUES},
+    {OP_WORKFLOW_UNLOCK, workflow_op_unlock, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
     {0},
 };

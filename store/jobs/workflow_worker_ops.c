@@ -132,24 +132,51 @@ static void workflow_op_finish(struct family *f, const struct command *c)
     }
 }
 
+/* A step that must not simply be repeated leaves the decision to a person. A run that is ending has no use for the result
+ * of its last ordinary step. */
+static void stop_at_bug(struct workflow *w, const struct job_args *a)
+{
+    struct workflow_step step;
+    bool is_in_step = workflow_current_step(w, &step) && step.state == STEP_RUNNING;
+    if (!is_in_step)
+        workflow_record_attempt(w, NULL, failure_of(a));
+    workflow_interrupt(w, a->text[ARG_REASON]);
+    if (is_in_step && workflow_is_ending(w) && step.kind != STEP_KIND_UNDO) {
+        workflow_settle(w);
+        return;
+    }
+    bool may_try_again = w->run.state == WORKFLOW_IDLE;
+    workflow_set_text(w, 0, WORKFLOW_ERROR, jobs_truncate_reason(a->text[ARG_REASON]));
+    workflow_leave(w, WORKFLOW_STOPPED);
+    w->run.has_bug = may_try_again;
+}
+
+static void fail_run(struct workflow *w, const struct job_args *a)
+{
+    struct workflow_step step;
+    bool is_in_step = workflow_current_step(w, &step) && step.state == STEP_RUNNING;
+    if (is_in_step)
+        workflow_fail_attempt(w, &step, failure_of(a), -1);
+    else if (a->has[ARG_TRACE])
+        workflow_record_attempt(w, NULL, failure_of(a));
+    if (is_in_step || !workflow_is_ending(w)) {
+        workflow_fail(w, a->text[ARG_REASON]);
+    } else { /* The worker cannot reach the next undo step, and another start would fail in the same way. */
+        workflow_set_text(w, 0, WORKFLOW_ERROR, jobs_truncate_reason(a->text[ARG_REASON]));
+        workflow_leave(w, WORKFLOW_STOPPED);
+    }
+}
+
 static void workflow_op_abort(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct workflow w;
-    struct workflow_step step;
     if (!workflow_demand_held(f, c, &a, &w))
         return;
-    bool is_in_step = workflow_current_step(&w, &step) && step.state == STEP_RUNNING;
-    if (is_in_step)
-        workflow_fail_attempt(&w, &step, failure_of(&a), -1);
-    else if (a.has[ARG_TRACE])
-        workflow_record_attempt(&w, NULL, failure_of(&a));
-    if (is_in_step || !workflow_is_ending(&w)) {
-        workflow_fail(&w, a.text[ARG_REASON]);
-    } else { /* The worker cannot reach the next undo step, and another start would fail in the same way. */
-        workflow_set_text(&w, 0, WORKFLOW_ERROR, jobs_truncate_reason(a.text[ARG_REASON]));
-        workflow_leave(&w, WORKFLOW_STOPPED);
-    }
+    if (a.has[ARG_BUG])
+        stop_at_bug(&w, &a);
+    else
+        fail_run(&w, &a);
     workflow_save(&w);
     workflow_job_follow(&w);
     outcome_ok(f->out);

@@ -61,6 +61,7 @@ int encode_job_command(struct encoding *e);
 #define JOB_COMMAND NO_KEYS, DATA(encode_job_command), "jobs", "7.2.0"
 #define JOB_OP(name) .op = (name), .reach = REACH_JOB, .level = LEVEL_THIRD
 #define JOB_OP_4(name) .op = (name), .reach = REACH_JOB, .level = LEVEL_FOURTH
+#define JOB_OP_5(name) .op = (name), .reach = REACH_JOB, .level = LEVEL_FIFTH
 #define JOB_TYPES "(RAW | INT | FLOAT | BOOL | JSON | STR)"
 
 /* CLUSTER MYID, which is SENTINEL MYID, too. */

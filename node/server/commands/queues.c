@@ -27,8 +27,8 @@ int encode_job_command(struct encoding *e)
     struct job_args a;
     char error[JOB_ERROR_TEXT_BYTES];
     if (!job_args_read(e->row->op, e->level, e->argv + 2, (uint32_t)(e->argc - 2), &a, error)) {
-        if (a.lacks_level)
-            encoding_has_level(e, LEVEL_FOURTH); /* So that the error names the level. */
+        if (a.lacks_level != 0)
+            encoding_has_level(e, a.lacks_level); /* So that the error names the level. */
         return encode_refuse(e, "%s", error);
     }
     if (check_types(e, &a) != 0)

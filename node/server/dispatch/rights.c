@@ -297,6 +297,8 @@ static struct denial judge_job_command(struct bytes rights, const struct command
         return judge_key(rights, args[4], MAY_WRITE);
     if (row->op == OP_WORKFLOW_MAP && n > 5 && d.reason == DENIED_NOTHING)
         return judge_key(rights, args[5], MAY_READ | MAY_WRITE);
+    if (row->op == OP_WORKFLOW_LOCK && n > 4 && d.reason == DENIED_NOTHING)
+        return judge_key(rights, args[4], MAY_WRITE);
     if (row->op == OP_WORKFLOW_RESUME && n > 3 && d.reason == DENIED_NOTHING)
         return judge_defined_run(rights, args[2], args[3], MAY_READ | MAY_WRITE);
     for (size_t i = 3; row->op == OP_WORKFLOW_CREATE && i + 1 < n && d.reason == DENIED_NOTHING; i += 2)

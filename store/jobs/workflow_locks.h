@@ -1,0 +1,43 @@
+/* workflow_locks.h - the locks that a run needs. Feature level 5.
+ *
+ * A run needs a lock from its step of the kind LOCK until the step of the kind UNLOCK that has the same name and key.
+ * While it lacks one of these locks, no step and no item of a map begins.
+ *
+ * Closing a run requests the locks that it lacks, one after the other, or releases them all if the run has finished. So
+ * a run that is retried or imported gets its locks again, and no command can forget one. */
+#pragma once
+#include "store/jobs/workflow.h"
+
+#define WORKFLOW_LOCKS_MAX 100 /* That a run needs at a time. */
+
+/* The step of the first lock that the run needs and does not hold. False: it holds them all. */
+bool workflow_locks_awaited(struct workflow *w, struct workflow_step *ret);
+/* The steps of the locks that the run holds, from index 0. False: there are no more. */
+bool workflow_locks_held_at(struct workflow *w, uint32_t index, struct workflow_step *ret);
+/* A lock step counts its grants as attempts. */
+static inline bool workflow_step_regains_lock(const struct workflow_step *step)
+{
+    return step->state == STEP_LOCKING && step->attempt > 0;
+}
+
+/* May the run ask for this lock? False: the error has been replied. */
+bool workflow_locks_demand_new(struct workflow *w, struct bytes name);
+/* The run needs the lock of this step from now on. */
+void workflow_locks_add(struct workflow *w, const struct workflow_step *step);
+void workflow_locks_remove(struct workflow *w, uint32_t position);
+/* Derives the needed locks from the steps before that position, and releases the others. Reads those steps. */
+void workflow_locks_rebuild(struct workflow *w, uint32_t end);
+
+/* How many locks the run would need after a rebuild from all its steps. */
+uint32_t workflow_locks_count(struct workflow *w);
+
+/* For workflow.c, and for the import of a stopped run, which keeps its locks. */
+void workflow_locks_request(struct workflow *w);
+void workflow_locks_release(struct workflow *w);
+/* Has a lock been granted to the run or taken from it, or could it not be requested? */
+bool workflow_locks_have_changed(struct workflow *w);
+/* Records such changes. Stops the run if it has lost a lock. The caller saves the run. */
+void workflow_locks_update(struct workflow *w);
+
+/* The hook of lock_runs.h. It only lets the run's timer expire, because any run or queue may be open. */
+void workflow_lock_changed(struct family *f, struct bytes run);
