@@ -135,9 +135,12 @@ static const struct syntax syntaxes[OP_END] = {
     /* QUEUE */
     [OP_QUEUE_PUT] = {{ARG_NAME, ARG_PAYLOAD},
                       {ARG_TYPE, ARG_ID, ARG_DELAY, ARG_PRIORITY, ARG_GROUP, ARG_BATCH, ARG_ATTEMPTS, ARG_TIMEOUT},
-                      {ARG_UNIQUE, ARG_REPLACE}},
+                      {ARG_UNIQUE, ARG_REPLACE},
+                      {ARG_STARTTIMEOUT, ARG_MAXDELAY}},
     [OP_QUEUE_PUTMANY] = {{ARG_NAME},
-                          {ARG_DELAY, ARG_PRIORITY, ARG_GROUP, ARG_BATCH, ARG_ATTEMPTS, ARG_TIMEOUT, ARG_JOBS}},
+                          {ARG_DELAY, ARG_PRIORITY, ARG_GROUP, ARG_BATCH, ARG_ATTEMPTS, ARG_TIMEOUT, ARG_JOBS},
+                          {ARG_END},
+                          {ARG_STARTTIMEOUT}},
     [OP_QUEUE_TAKE] = {{ARG_NAME, ARG_SESSION}, {ARG_WAIT, ARG_UNTILEMPTY}},
     [OP_QUEUE_TAKEANY] = {{ARG_SESSION}, {ARG_WAIT, ARG_UNTILEMPTY, ARG_QUEUES}},
     [OP_QUEUE_COMPLETE] = {{ARG_NAME, ARG_ID, ARG_TOKEN}, {ARG_RESULT, ARG_TYPE, ARG_NEXT}},
@@ -156,7 +159,8 @@ static const struct syntax syntaxes[OP_END] = {
     [OP_QUEUE_CONFIG] = {{ARG_NAME},
                          {ARG_ATTEMPTS, ARG_BACKOFF, ARG_MAXBACKOFF, ARG_TIMEOUT, ARG_PERGROUP, ARG_CONCURRENCY,
                           ARG_MAXJOBS, ARG_KEEP, ARG_KEEPCOUNT, ARG_KEEPDEAD, ARG_KEEPDEADCOUNT},
-                         {ARG_RATE, ARG_PER, ARG_FAIR, ARG_ORDERED, ARG_JITTER}},
+                         {ARG_RATE, ARG_PER, ARG_FAIR, ARG_ORDERED, ARG_JITTER},
+                         {ARG_STARTTIMEOUT}},
     [OP_QUEUE_DELETE] = {{ARG_NAME}, {ARG_FORCE}},
     [OP_QUEUE_WAIT] = {{ARG_NAME, ARG_ID, ARG_WAIT}, {ARG_TOKEN}},
     [OP_QUEUE_WAITBATCH] = {{ARG_NAME, ARG_BATCH, ARG_WAIT}},
@@ -369,6 +373,8 @@ bool job_args_read(enum command_op op, unsigned level, const struct bytes *args,
             return reject(error, "ERR syntax error: unknown option '%.*s'", shown(args[i]), args[i].base);
         if (ret->has[arg])
             return reject(error, "ERR syntax error: %s is given twice", row->word);
+        if (arg == ARG_JOBS && i + 1 == n && ret->has[ARG_BATCH] && level >= LEVEL_FIFTH)
+            return ret->has[arg] = true; /* An empty batch. */
         if (row->kind == REST)
             return read_rest(arg, args + i + 1, n - i - 1, ret, error);
         ret->has[arg] = true;

@@ -71,6 +71,8 @@ static const struct field_row queue_fields[] = {
     {"fair", FIELD_FAIR, BOOLEAN, LEVEL_4},
     {"ordered", FIELD_ORDERED, BOOLEAN, LEVEL_4},
     {"jitter_percent", FIELD_JITTER, INTEGER(0, 100), LEVEL_4},
+    {"start_timeout_ms", FIELD_START_TIMEOUT, DURATION, LEVEL_5},
+    {"defined", FIELD_DEFINED, BOOLEAN, LEVEL_5},
     {NULL},
 };
 
@@ -108,6 +110,10 @@ static const struct field_row job_fields[] = {
     {"workflow", FIELD_RUN, TEXT(1, JOB_NAME_BYTES_MAX), LEVEL_4},
     {"defined", FIELD_DEFINED, BOOLEAN, LEVEL_4},
     {"keeps_delay", FIELD_KEEPS_DELAY, BOOLEAN, LEVEL_4},
+    {"start_timeout_ms", FIELD_START_TIMEOUT, DURATION, LEVEL_5},
+    {"start_limit_ms", FIELD_START_LIMIT, DURATION, LEVEL_5},
+    {"ordered", FIELD_ORDERED, BOOLEAN, LEVEL_5},
+    {"alone", FIELD_ALONE, BOOLEAN, LEVEL_5},
     PARENT_FIELDS,
     {NULL},
 };
@@ -129,6 +135,7 @@ static const struct field_row batch_fields[] = {
     {"removed_done", FIELD_TOTAL_DONE, TOTAL},
     {"removed_dead", FIELD_TOTAL_DEAD, TOTAL},
     {"removed_canceled", FIELD_TOTAL_CANCELED, TOTAL},
+    {"keep_ms", FIELD_KEEP, DURATION, LEVEL_5},
     {NULL},
 };
 

@@ -125,6 +125,10 @@ enum item_field {
     FIELD_FORMER_QUEUE,
     FIELD_KEEPS_DELAY,
     /* Feature level 5 */
+    FIELD_START_TIMEOUT,
+    FIELD_START_LIMIT,
+    FIELD_ALONE,
+    /* Feature level 5 */
     FIELD_BUG,
     FIELD_TIME_LIMIT,
     FIELD_DEADLINE_IN,

@@ -7,6 +7,24 @@
 #include "store/jobs/job_groups.h"
 #include "store/base/little.h"
 #include "store/jobs/job_queue_keys.h"
+#include "store/jobs/workflow_job.h"
+
+bool job_groups_is_ordered(const struct job_queue *q, const struct job *job)
+{
+    return job->group.len > 0 && (q->fields[QUEUE_ORDERED] || (job->flags & JOB_IS_ORDERED));
+}
+
+/* A run that has stopped holds its group too, because a person may let it continue. An imported job keeps its flag.
+ * Below feature level 5, a job loses its hold when it is waiting again, so another job can overtake it. */
+bool job_groups_will_hold(struct job_queue *q, const struct job *job, enum job_state from, enum job_state to)
+{
+    if (job->group.len == 0 ||
+        !((job->flags & JOB_HOLDS_GROUP) || (from == JOB_ACTIVE && job_groups_is_ordered(q, job))))
+        return false;
+    bool may_continue = (job->flags & JOB_IS_RUN) && job->start_limit_ms == 0; /* A start timeout fails the run. */
+    return to == JOB_DELAYED || (to == JOB_WAITING && q->f->level >= LEVEL_FIFTH) ||
+           (to == JOB_DEAD && may_continue && (from == JOB_STATES || workflow_job_is_unfinished(q, job)));
+}
 
 static int64_t count_active(struct job_queue *q, struct bytes group)
 {
@@ -72,7 +90,7 @@ void job_groups_find_ready(struct job_queue *q, struct bytes group, int64_t limi
     if (count_active(q, group) >= limit || !job_tree_seek(&q->trees[TREE_WAITING], prefix, prefix, &entry, NULL))
         return;
     job_name_set(&ret->id, entry.value);
-    job_groups_ready_key(q, group, entry.key.base + prefix.len, &ret->key);
+    job_groups_ready_key(q, group, entry.key.base + entry.key.len - ORDER_BYTES, &ret->key);
 }
 
 void job_groups_update_ready(struct job_queue *q, struct bytes group, const struct ready *before)

@@ -12,6 +12,10 @@ struct ready {
 void job_groups_find_ready(struct job_queue *q, struct bytes group, int64_t limit, struct ready *ret);
 void job_groups_update_ready(struct job_queue *q, struct bytes group, const struct ready *before);
 
+/* Must the later jobs of its group wait for this job once it has begun? */
+bool job_groups_is_ordered(const struct job_queue *q, const struct job *job);
+/* Has the job JOB_HOLDS_GROUP after that change of state? `from` is JOB_STATES for a new job. */
+bool job_groups_will_hold(struct job_queue *q, const struct job *job, enum job_state from, enum job_state to);
 void job_groups_add_active(struct job_queue *q, struct bytes group, int change);
 /* A job has left WAITING. In a fair queue, a group whose job was taken goes to the end of the rotation. */
 void job_groups_rotate(struct job_queue *q, const struct job *job);

@@ -5,6 +5,7 @@
  *               ID, enum job_text                    the text
  *     WAITING   JOB_WAITING, at_ms, sequence         ID
  *               'd', group, priority, sequence       ID: the order in which the jobs of a group are taken
+ *               's', deadline, sequence              ID: it becomes dead unless it is taken by then
  *     LIVE      JOB_ACTIVE, at_ms, sequence          ID
  *               'g', group                           the number of its active jobs, unless that is 0
  *               'f', group                           its turn in the rotation of a fair queue
@@ -12,6 +13,8 @@
  *     REST      another state, at_ms, sequence       ID
  *               'b', batch                           its counts
  *               'm', batch, sequence                 ID
+ *               'n', batch                           the time until which it exists even without a job
+ *               'e', that time, 'n', batch           the batch's name
  *               't', at_ms, token                    nothing: an attempt has begun that counts against the rate
  *               'u', unique key                      ID of the waiting, delayed or dead job
  *
@@ -27,6 +30,7 @@
 #include "store/jobs/queue_rate.h"
 #include "store/jobs/queue_sweep.h"
 #include "store/jobs/schedule_jobs.h"
+#include "store/jobs/start_timeouts.h"
 #include "store/jobs/workflow_fanout.h"
 #include "store/jobs/workflow_job.h"
 #include "store/jobs/workflow_rules.h"
@@ -36,6 +40,7 @@
 #define AT_TREES ((size_t)QUEUE_FIELDS_AT_LEVEL_3 * 8)
 #define REFS_BYTES ((size_t)QUEUE_TREES * JOB_TREE_REF_BYTES)
 #define RECORD_BYTES_MIN (AT_TREES + REFS_BYTES)
+#define RECORD_BYTES_AT_LEVEL_4 ((size_t)QUEUE_TURNS * 8 + REFS_BYTES)
 #define RECORD_BYTES_MAX ((size_t)QUEUE_FIELDS * 8 + REFS_BYTES)
 #define WORK_NEW_ROW (50 * WORK_A_US) /* A long entry gets a new row, which may first be looked up on disk. */
 #define REMOVAL_STEP_MS 1000          /* Removal times are rounded up to this, so that one entry removes many jobs. */
@@ -55,16 +60,20 @@ static const int64_t defaults[QUEUE_FIELDS] = {
 
 /* ---- The record ---- */
 
-/* The fields of feature level 4 follow the references. */
+/* The fields of feature level 4 follow the references, and those of level 5 come last. */
 static size_t offset_of_field(size_t field)
 {
-    return 8 * field + (field < QUEUE_FIELDS_AT_LEVEL_3 ? 0 : REFS_BYTES);
+    if (field == QUEUE_START_TIMEOUT_MS)
+        return RECORD_BYTES_AT_LEVEL_4;
+    size_t index = field == QUEUE_RECENT_STARTS || field == QUEUE_TURNS ? field - 1 : field;
+    return 8 * index + (field < QUEUE_FIELDS_AT_LEVEL_3 ? 0 : REFS_BYTES);
 }
 
 bool job_queue_open(struct family *f, struct bytes name, struct job_queue *ret)
 {
     const struct row *row = jobs_record(f, JOB_KIND_QUEUE, name);
-    assert(row == NULL || row->value_len == RECORD_BYTES_MIN || row->value_len == RECORD_BYTES_MAX);
+    assert(row == NULL || row->value_len == RECORD_BYTES_MIN || row->value_len == RECORD_BYTES_AT_LEVEL_4 ||
+           row->value_len == RECORD_BYTES_MAX);
     ret->f = f;
     ret->name = name;
     ret->exists = row != NULL;
@@ -98,7 +107,8 @@ void job_queue_close(struct job_queue *q)
     queue_rate_set_timer(q);
     for (size_t i = 0; i < QUEUE_FIELDS; i++) {
         little_put_u64(value + offset_of_field(i), (uint64_t)q->fields[i]);
-        len = i >= QUEUE_FIELDS_AT_LEVEL_3 && q->fields[i] != 0 ? RECORD_BYTES_MAX : len;
+        if (q->fields[i] != 0 && offset_of_field(i) >= len)
+            len = offset_of_field(i) < RECORD_BYTES_AT_LEVEL_4 ? RECORD_BYTES_AT_LEVEL_4 : RECORD_BYTES_MAX;
     }
     for (size_t i = 0; i < QUEUE_TREES; i++)
         job_tree_close(&q->trees[i], value + AT_TREES + i * JOB_TREE_REF_BYTES);
@@ -112,10 +122,16 @@ void job_queue_close(struct job_queue *q)
 
 bool job_queue_is_unused(const struct job_queue *q)
 {
-    for (size_t i = 0; i < QUEUE_FIELDS; i++)
+    for (size_t i = 0; i <= QUEUE_TURNS; i++)
         if ((i < JOB_STATES || i >= QUEUE_PAUSED) && q->fields[i] != defaults[i])
             return false;
     return true;
+}
+
+bool job_queue_has_settings(const struct job_queue *q)
+{
+    size_t len = (QUEUE_SETTINGS_END - QUEUE_ATTEMPTS) * sizeof *defaults;
+    return memcmp(q->fields + QUEUE_ATTEMPTS, defaults + QUEUE_ATTEMPTS, len) != 0;
 }
 
 void job_queue_delete(struct job_queue *q)
@@ -313,13 +329,13 @@ static void leave_state(struct job_queue *q, const struct job *job)
                  state_key(job->state, (struct job_cursor){job->at_ms, job->sequence}, &key));
     if (job_holds_unique_key(job))
         btree_delete(queue_tree(q, TREE_REST), named_key(KEY_UNIQUE, job_name_bytes(&job->unique), &key));
-    if (job->flags & JOB_HOLDS_GROUP)
+    if (job_counts_against_group(job))
         job_groups_add_active(q, job_name_bytes(&job->group), -job_weight(job));
     if (job->state == JOB_WAITING) {
         q->fields[QUEUE_UNGROUPED] -= job->group.len == 0;
         btree_delete(queue_tree(q, TREE_WAITING), order_key(job, &key));
+        start_timeouts_remove(q, job);
     } else if (job->state == JOB_ACTIVE) {
-        job_groups_add_active(q, job_name_bytes(&job->group), -job_weight(job));
         job_holds_remove(q->f, job->session, job->token);
         workflow_job_ended(q->f, job->token);
         wake_job(q, job, job->token);
@@ -335,21 +351,20 @@ static void enter_state(struct job_queue *q, const struct job *job)
               state_key(job->state, (struct job_cursor){job->at_ms, job->sequence}, &key), id, NULL);
     if (job_holds_unique_key(job))
         btree_put(queue_tree(q, TREE_REST), named_key(KEY_UNIQUE, job_name_bytes(&job->unique), &key), id, NULL);
-    if (job->flags & JOB_HOLDS_GROUP)
+    if (job_counts_against_group(job))
         job_groups_add_active(q, job_name_bytes(&job->group), job_weight(job));
     if (job->state == JOB_WAITING) {
         q->fields[QUEUE_UNGROUPED] += job->group.len == 0;
         btree_put(queue_tree(q, TREE_WAITING), order_key(job, &key), id, NULL);
+        start_timeouts_add(q, job);
     } else if (job_state_is_finished(job->state)) {
         q->due_ms = smaller(q->due_ms, job_queue_removal_ms(q, job->state, job->at_ms));
         wake_job(q, job, 0);
     } else {
         q->due_ms = smaller(q->due_ms, job->at_ms);
     }
-    if (job->state == JOB_ACTIVE) {
-        job_groups_add_active(q, job_name_bytes(&job->group), job_weight(job));
+    if (job->state == JOB_ACTIVE)
         job_holds_add(q->f, job->session, job->token, JOB_KIND_QUEUE, q->name, id);
-    }
 }
 
 static bool affects_ready(const struct job *job, enum job_state state)
@@ -357,21 +372,11 @@ static bool affects_ready(const struct job *job, enum job_state state)
     return state == JOB_WAITING || (state == JOB_ACTIVE && job->group.len > 0);
 }
 
-/* A job that has begun keeps the later jobs of its group waiting. So does a run that has stopped, because a person may
- * let it continue. An imported job keeps its flag. */
-static bool will_hold_group(struct job_queue *q, const struct job *job, enum job_state from, enum job_state to)
-{
-    if (job->group.len == 0 || !((job->flags & JOB_HOLDS_GROUP) || (from == JOB_ACTIVE && q->fields[QUEUE_ORDERED])))
-        return false;
-    return to == JOB_DELAYED ||
-           (to == JOB_DEAD && (job->flags & JOB_IS_RUN) && (from == JOB_STATES || workflow_job_is_unfinished(q, job)));
-}
-
 /* `from` is JOB_STATES for a new job. */
 static void change_state(struct job_queue *q, struct job *job, enum job_state from, enum job_state to, int64_t at_ms)
 {
     struct ready before;
-    bool holds_group = will_hold_group(q, job, from, to);
+    bool holds_group = job_groups_will_hold(q, job, from, to);
     bool changes_ready = affects_ready(job, from) || affects_ready(job, to) || (job->flags & JOB_HOLDS_GROUP) != 0;
     if (changes_ready)
         job_groups_find_ready(q, job_name_bytes(&job->group), q->fields[QUEUE_PER_GROUP], &before);
@@ -379,6 +384,8 @@ static void change_state(struct job_queue *q, struct job *job, enum job_state fr
         leave_state(q, job);
     job->state = to;
     job->at_ms = at_ms;
+    if (to != JOB_WAITING && to != JOB_DELAYED)
+        job->start_limit_ms = 0;
     job->flags = holds_group ? job->flags | JOB_HOLDS_GROUP : job->flags & ~(unsigned)JOB_HOLDS_GROUP;
     enter_state(q, job);
     if (from == JOB_WAITING)
@@ -390,6 +397,12 @@ static void change_state(struct job_queue *q, struct job *job, enum job_state fr
 }
 
 void job_queue_add(struct job_queue *q, struct job *job, struct bytes payload)
+{
+    start_timeouts_arm(q, job);
+    job_queue_insert(q, job, payload);
+}
+
+void job_queue_insert(struct job_queue *q, struct job *job, struct bytes payload)
 {
     struct job older;
     assert(q->exists && job->state != JOB_ACTIVE);
@@ -412,6 +425,8 @@ void job_queue_index(struct job_queue *q, struct job *job)
 void job_queue_move(struct job_queue *q, struct job *job, enum job_state state, int64_t at_ms)
 {
     enum job_state from = job->state;
+    if (job_state_is_finished(from))
+        start_timeouts_arm(q, job);
     change_state(q, job, from, state, at_ms);
     if (job->flags & JOB_IS_RUN)
         workflow_job_changed(q, job, from);
@@ -445,7 +460,9 @@ void job_queue_requeue(struct job_queue *q, struct job *job, int64_t delay_ms)
 void job_queue_finish(struct job_queue *q, struct job *job, enum job_state state)
 {
     struct job newer;
-    if (state == JOB_DEAD && job->unique.len > 0 && job_queue_find_unique(q, job_name_bytes(&job->unique), &newer))
+    bool has_key = q->f->level >= LEVEL_FIFTH && job_holds_unique_key(job);
+    if (state == JOB_DEAD && job->unique.len > 0 && !has_key &&
+        job_queue_find_unique(q, job_name_bytes(&job->unique), &newer))
         state = JOB_CANCELED;
     q->fields[QUEUE_TOTAL_DONE] += state == JOB_DONE;
     q->fields[QUEUE_TOTAL_DEAD] += state == JOB_DEAD;

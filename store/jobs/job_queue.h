@@ -16,7 +16,8 @@
 #define QUEUES_MAX_AT_LEVEL_3 10000
 #define QUEUES_MAX 100000 /* A drained queue still counts while it keeps finished jobs. */
 #define JOB_AUTO_ID_PREFIX "auto-"
-#define JOB_KEPT_MS_MIN 5000 /* A finished job stays at least so long, so that its waiters can fetch it. */
+#define JOB_KEPT_MS_MIN 5000     /* A finished job stays at least so long, so that its waiters can fetch it. */
+#define QUEUE_TIMER_JOBS_MAX 500 /* Of each state, for one expiry of the queue's timer. */
 #define JOB_KEPT_FOR_BATCH (1ll << 62)
 
 enum job_state { JOB_WAITING, JOB_DELAYED, JOB_ACTIVE, JOB_DONE, JOB_DEAD, JOB_CANCELED, JOB_STATES }; /* Stored. */
@@ -40,12 +41,13 @@ static inline struct bytes job_name_bytes(const struct job_name *name)
 /* Stored. A job has flags only from feature level 4. */
 enum job_flag {
     JOB_HAS_HISTORY = 1 << 0,
-    JOB_HOLDS_GROUP =
-        1 << 1,            /* It has begun in an ordered queue, and counts against its group while it is not active. */
-    JOB_HAS_RUN = 1 << 2,  /* It has started the run that JOB_RUN names. */
-    JOB_IS_RUN = 1 << 3,   /* That run is of a defined workflow, and decides the job's state (workflow_job.h). */
-    JOB_IS_ITEM = 1 << 4,  /* Of the map that JOB_PARENT refers to (workflow_fanout.h). */
-    JOB_IS_ALONE = 1 << 5, /* Its group is its unique key. It fills that group, whatever the limit is. */
+    /* It has begun, and keeps its place in its group while it is not active: see job_groups_will_hold(). */
+    JOB_HOLDS_GROUP = 1 << 1,
+    JOB_HAS_RUN = 1 << 2,    /* It has started the run that JOB_RUN names. */
+    JOB_IS_RUN = 1 << 3,     /* That run is of a defined workflow, and decides the job's state (workflow_job.h). */
+    JOB_IS_ITEM = 1 << 4,    /* Of the map that JOB_PARENT refers to (workflow_fanout.h). */
+    JOB_IS_ALONE = 1 << 5,   /* Its group is its unique key. It fills that group, whatever the limit is. */
+    JOB_IS_ORDERED = 1 << 6, /* Level 5. It is treated as in an ordered queue: see workflow_job_mark(). */
 };
 
 struct job {
@@ -62,7 +64,9 @@ struct job {
     uint64_t token, session;                     /* Of the latest attempt. */
     int64_t created_ms, started_ms, finished_ms; /* Unix times; 0: not yet. */
     unsigned flags;
-    int64_t retried_ms; /* The Unix time at which it was last revived at feature level 4; 0: never. */
+    int64_t retried_ms;       /* The Unix time at which it was last revived at feature level 4; 0: never. */
+    int64_t start_timeout_ms; /* 0: the queue's. -1: none. */
+    int64_t start_limit_ms;   /* How long it may be WAITING (start_timeouts.h). 0: no limit. */
     struct job_name id, group, batch;
     struct job_name unique; /* At most one job with this key is waiting, delayed or dead. */
 };
@@ -70,6 +74,11 @@ struct job {
 static inline bool job_holds_unique_key(const struct job *job)
 {
     return job->unique.len > 0 && (job->state == JOB_WAITING || job->state == JOB_DELAYED || job->state == JOB_DEAD);
+}
+/* A waiting job that holds its group is not counted. It is the first of its group instead. */
+static inline bool job_counts_against_group(const struct job *job)
+{
+    return job->state == JOB_ACTIVE || ((job->flags & JOB_HOLDS_GROUP) && job->state != JOB_WAITING);
 }
 /* How much it counts against the limit of its group. */
 static inline int job_weight(const struct job *job)
@@ -92,7 +101,7 @@ static inline uint64_t job_batch_pending(const struct job_batch *b)
     return b->total - b->done - b->dead - b->canceled;
 }
 
-/* The numbers in a queue's record, in their stored order. */
+/* The numbers in a queue's record, in their stored order, except that QUEUE_START_TIMEOUT_MS follows QUEUE_TURNS. */
 enum queue_field {
     /* JOB_STATES counts of jobs come first, each at its enum job_state. */
     QUEUE_UNGROUPED = JOB_STATES, /* Waiting jobs without a group. */
@@ -121,9 +130,12 @@ enum queue_field {
     QUEUE_FAIR,
     QUEUE_ORDERED,
     QUEUE_JITTER_PERCENT,
+    QUEUE_START_TIMEOUT_MS, /* This and the fields after QUEUE_TURNS need feature level 5. */
     QUEUE_SETTINGS_END,
     QUEUE_RECENT_STARTS = QUEUE_SETTINGS_END, /* The entries of queue_rate.c. */
     QUEUE_TURNS,                              /* The groups that have a place in the rotation. */
+    QUEUE_DEFINED,                            /* 1: it has had a run of a defined workflow. */
+    QUEUE_WORKER,                             /* A session that has asked for a job (queue_roster.h), or 0. */
     QUEUE_FIELDS
 };
 
@@ -152,8 +164,13 @@ void job_queue_close(struct job_queue *q);
 void job_queue_delete(struct job_queue *q);
 /* Apart from its totals, does it read like a queue that does not exist? */
 bool job_queue_is_unused(const struct job_queue *q);
+bool job_queue_has_settings(const struct job_queue *q);
 void job_queue_configure(struct job_queue *q, enum queue_field setting, int64_t value);
 
+static inline void job_queue_lower_timer(struct job_queue *q, int64_t due_ms)
+{
+    q->due_ms = due_ms < q->due_ms ? due_ms : q->due_ms;
+}
 static inline int64_t job_queue_unfinished(const struct job_queue *q)
 {
     return q->fields[JOB_WAITING] + q->fields[JOB_DELAYED] + q->fields[JOB_ACTIVE];
@@ -186,6 +203,8 @@ bool job_queue_seek_newest(struct job_queue *q, enum job_state state, uint64_t n
 /* Adds a job whose ID is new, in any state but ACTIVE. Sets its sequence number, and its ID if that is empty.
  * Cancels the job that holds its unique key. */
 void job_queue_add(struct job_queue *q, struct job *job, struct bytes payload);
+/* For an import: the same, but the job keeps its start_limit_ms. */
+void job_queue_insert(struct job_queue *q, struct job *job, struct bytes payload);
 /* For a salvage: counts and indexes a job that is only in TREE_JOBS. */
 void job_queue_index(struct job_queue *q, struct job *job);
 /* Changes the state of a job as it was found, and stores it with its other fields. `session` and `token` must be new

@@ -9,8 +9,8 @@
 struct derived {
     int64_t fields[QUEUE_SEQUENCE];
     int64_t n_starts, n_turns;
-    uint64_t states, order, groups, ready, batches, unique; /* Balances. */
-    struct job_key group;                                   /* The prefix of the last KEY_ORDER entry. */
+    uint64_t states, order, groups, ready, batches, unique, limits, empty; /* Balances. */
+    struct job_key group;                                                  /* The prefix of the last KEY_ORDER entry. */
 };
 
 static uint64_t batch_hash(struct bytes key, uint64_t kept, uint64_t pending)
@@ -34,12 +34,13 @@ static void add_job(struct invariants *c, struct job_queue *q, const struct job 
     if (job->state == JOB_WAITING) {
         d->fields[QUEUE_UNGROUPED] += job->group.len == 0;
         d->order += fact_hash_pair(order_key(job, &key), id);
+        d->limits += job->start_limit_ms != 0 ? fact_hash_pair(start_limit_key(job, &key), id) : 0;
     } else if (job->state == JOB_ACTIVE) {
         jobs_check_hold(c, job->session, job->token, JOB_KIND_QUEUE, q->name, id);
     }
-    invariant(c, !(job->flags & JOB_HOLDS_GROUP) || job->state == JOB_DELAYED || job->state == JOB_DEAD,
-              "queue: only a delayed or dead job holds its group");
-    if (job->group.len > 0 && (job->state == JOB_ACTIVE || (job->flags & JOB_HOLDS_GROUP)))
+    invariant(c, !(job->flags & JOB_HOLDS_GROUP) || job->state <= JOB_DELAYED || job->state == JOB_DEAD,
+              "queue: only a waiting, delayed or dead job holds its group");
+    if (job->group.len > 0 && job_counts_against_group(job))
         d->groups +=
             (uint64_t)job_weight(job) * fact_hash(0, 0, named_key(KEY_GROUP, job_name_bytes(&job->group), &key));
     if (job_holds_unique_key(job))
@@ -78,7 +79,7 @@ static void add_if_ready(struct job_queue *q, struct btree_entry entry, struct d
     if (btree_get(&q->trees[TREE_LIVE].tree, named_key(KEY_GROUP, group, &key), &active) &&
         little_u32(active.value.base) >= q->fields[QUEUE_PER_GROUP])
         return;
-    job_groups_ready_key(q, group, group.base + group.len, &key);
+    job_groups_ready_key(q, group, order.base + order.len - ORDER_BYTES, &key);
     d->ready += fact_hash_pair(job_key_bytes(&key), job_name_bytes(&id));
     d->fields[QUEUE_READY_GROUPS]++;
 }
@@ -110,6 +111,15 @@ static void subtract_entry(struct invariants *c, struct job_queue *q, struct btr
     case KEY_UNIQUE:
         d->unique -= hash;
         break;
+    case KEY_START_LIMIT:
+        d->limits -= hash;
+        break;
+    case KEY_EMPTY_BATCH:
+        d->empty += fact_hash_pair(entry.value, entry.key);
+        break;
+    case KEY_EMPTY_UNTIL:
+        d->empty -= fact_hash_pair(bytes_at(entry.key.base + 1, 8), bytes_at(entry.key.base + 9, entry.key.len - 9));
+        break;
     case KEY_START:
         d->n_starts++;
         break;
@@ -139,6 +149,8 @@ void job_queue_check_invariants(struct invariants *c, struct bytes name)
     invariant(c, d.ready == 0, "queue: exactly the first job of each group below its limit is ready");
     invariant(c, d.batches == 0, "queue: a batch lists and counts its jobs");
     invariant(c, d.unique == 0, "queue: one waiting, delayed or dead job has each unique key");
+    invariant(c, d.limits == 0, "queue: exactly the waiting jobs with a start timeout have a deadline");
+    invariant(c, d.empty == 0, "queue: every empty batch has a time of removal");
     invariant(c, d.n_starts == q.fields[QUEUE_RECENT_STARTS], "queue: the record counts the recent attempts");
     invariant(c, d.n_turns == q.fields[QUEUE_TURNS], "queue: the record counts the turns");
     invariant(c, memcmp(d.fields, q.fields, sizeof d.fields) == 0, "queue: the record counts the jobs");

@@ -14,7 +14,10 @@ enum {
     KEY_MEMBER = 'm',
     KEY_TURN = 'f',
     KEY_UNIQUE = 'u',
-    KEY_START = 't'
+    KEY_START = 't',
+    KEY_START_LIMIT = 's',
+    KEY_EMPTY_BATCH = 'n',
+    KEY_EMPTY_UNTIL = 'e'
 };
 
 static inline struct btree *queue_tree(struct job_queue *q, enum queue_tree which)
@@ -56,10 +59,22 @@ static inline struct bytes named_key(uint8_t first, struct bytes name, struct jo
     return job_key_bytes(ret);
 }
 
+/* A job that holds its group comes before the others, because no job has the sequence number 0. */
 static inline struct bytes order_key(const struct job *job, struct job_key *ret)
 {
+    static const uint8_t first[ORDER_BYTES];
     named_key(KEY_ORDER, job_name_bytes(&job->group), ret);
+    if (job->flags & JOB_HOLDS_GROUP)
+        job_key_add(ret, bytes_at(first, sizeof first));
     job_key_add_number(ret, (uint64_t)(JOB_PRIORITY_MAX - job->priority), 4);
+    job_key_add_number(ret, job->sequence, 8);
+    return job_key_bytes(ret);
+}
+
+static inline struct bytes start_limit_key(const struct job *job, struct job_key *ret)
+{
+    job_key_begin(ret, KEY_START_LIMIT);
+    job_key_add_number(ret, (uint64_t)(job->at_ms + job->start_limit_ms), 8);
     job_key_add_number(ret, job->sequence, 8);
     return job_key_bytes(ret);
 }

@@ -1,9 +1,10 @@
 /* job_record.c - numbers are big-endian. A job's record keeps its length, so that a change of state rewrites one leaf
- * of the tree and none of its parents. The fields of feature level 4 come last, and only if one of them is set. */
+ * of the tree and none of its parents. The fields of later feature levels are stored only if one of them is set. */
 #include "store/jobs/job_record.h"
 #include <assert.h>
 
-#define TIME_BYTES 6 /* Enough for a Unix time in ms, and for JOB_MS_MAX. */
+#define TIME_BYTES 6           /* Enough for a Unix time in ms, and for JOB_MS_MAX. */
+#define HAS_START_TIMEOUT 0x80 /* Stored with the flags. */
 
 const char *job_state_name(enum job_state state)
 {
@@ -37,9 +38,14 @@ struct bytes job_record_encode(const struct job *job, struct job_key *ret)
     job_key_add_number(ret, (uint64_t)job->finished_ms, TIME_BYTES);
     job_key_add_counted(ret, job_name_bytes(&job->group));
     job_key_add_counted(ret, job_name_bytes(&job->batch));
-    if (job->flags != 0 || job->retried_ms != 0 || job->unique.len > 0) {
-        job_key_add_number(ret, job->flags, 1);
+    unsigned flags = job->flags | (job->start_timeout_ms != 0 || job->start_limit_ms != 0 ? HAS_START_TIMEOUT : 0);
+    if (flags != 0 || job->retried_ms != 0 || job->unique.len > 0) {
+        job_key_add_number(ret, flags, 1);
         job_key_add_number(ret, (uint64_t)job->retried_ms, TIME_BYTES);
+        if (flags & HAS_START_TIMEOUT) {
+            job_key_add_number(ret, (uint64_t)(job->start_timeout_ms + 1), TIME_BYTES);
+            job_key_add_number(ret, (uint64_t)job->start_limit_ms, TIME_BYTES);
+        }
         job_key_add(ret, job_name_bytes(&job->unique));
     }
     return job_key_bytes(ret);
@@ -69,6 +75,10 @@ void job_record_decode(struct bytes value, struct job *ret)
     const uint8_t *end = value.base + value.len;
     ret->flags = at < end ? (unsigned)job_key_take_number(&at, 1) : 0;
     ret->retried_ms = at < end ? (int64_t)job_key_take_number(&at, TIME_BYTES) : 0;
+    bool has_timeout = (ret->flags & HAS_START_TIMEOUT) != 0;
+    ret->flags &= ~(unsigned)HAS_START_TIMEOUT;
+    ret->start_timeout_ms = has_timeout ? (int64_t)job_key_take_number(&at, TIME_BYTES) - 1 : 0;
+    ret->start_limit_ms = has_timeout ? (int64_t)job_key_take_number(&at, TIME_BYTES) : 0;
     assert(at <= end);
     job_name_set(&ret->unique, bytes_at(at, (size_t)(end - at)));
 }

@@ -1,6 +1,7 @@
 /* queue_copy.c - jobs are exported in their order of arrival, and get new sequence numbers when they are imported.
  * Sessions are not copied, so the attempt of an active job ends. The attempt counts, because it may have run. */
 #include "store/jobs/queue_copy.h"
+#include "store/jobs/empty_batches.h"
 #include "store/jobs/job_batches.h"
 #include "store/jobs/job_groups.h"
 #include "store/jobs/job_ids.h"
@@ -35,6 +36,7 @@ static const enum item_field head_fields[QUEUE_SETTINGS_END] = {
     [QUEUE_FAIR] = FIELD_FAIR,
     [QUEUE_ORDERED] = FIELD_ORDERED,
     [QUEUE_JITTER_PERCENT] = FIELD_JITTER,
+    [QUEUE_START_TIMEOUT_MS] = FIELD_START_TIMEOUT,
 };
 
 static const enum item_field text_fields[] = {[JOB_PAYLOAD] = FIELD_PAYLOAD,
@@ -54,6 +56,15 @@ static void export_run_of(struct job_export *e, struct job_queue *q, const struc
     job_export_text(e, FIELD_RUN, run);
     workflow_job_catch_up(q, &imported, job_key_bytes(&name));
     job_export_nonzero(e, FIELD_KEEPS_DELAY, imported.at_ms != job->at_ms);
+}
+
+static void export_level_5(struct job_export *e, const struct job *job)
+{
+    if (job->start_timeout_ms != 0)
+        job_export_number(e, FIELD_START_TIMEOUT, job->start_timeout_ms < 0 ? 0 : job->start_timeout_ms);
+    job_export_nonzero(e, FIELD_START_LIMIT, job->start_limit_ms);
+    job_export_nonzero(e, FIELD_ORDERED, (job->flags & JOB_IS_ORDERED) != 0);
+    job_export_nonzero(e, FIELD_ALONE, (job->flags & JOB_IS_ORDERED) && (job->flags & JOB_IS_ALONE));
 }
 
 static bool export_job(struct job_export *e, struct job_queue *q, const struct job *job)
@@ -82,7 +93,10 @@ static bool export_job(struct job_export *e, struct job_queue *q, const struct j
     job_export_nonzero(e, FIELD_STARTED_AT, job->started_ms);
     job_export_nonzero(e, FIELD_FINISHED_AT, is_lost ? jobs_time_ms(e->f) : job->finished_ms);
     job_export_nonempty(e, FIELD_UNIQUE, job_name_bytes(&job->unique));
-    job_export_nonzero(e, FIELD_HOLDS_GROUP, (job->flags & JOB_HOLDS_GROUP) != 0);
+    bool would_hold = is_active && e->f->level >= LEVEL_FIFTH &&
+                      job_groups_will_hold(q, job, JOB_ACTIVE, is_lost ? JOB_DEAD : JOB_WAITING);
+    job_export_nonzero(e, FIELD_HOLDS_GROUP, (job->flags & JOB_HOLDS_GROUP) || would_hold);
+    export_level_5(e, job);
     job_export_nonzero(e, FIELD_RETRIED_AT, job->retried_ms);
     job_export_nonzero(e, FIELD_DEFINED, (job->flags & JOB_IS_RUN) != 0);
     if ((job->flags & JOB_HAS_RUN) && job_queue_text(q, job, JOB_RUN, &text))
@@ -121,6 +135,20 @@ static bool export_batch_of(struct job_export *e, struct job_queue *q, const str
     job_export_number(e, FIELD_TOTAL_DEAD, (int64_t)b.dead);
     job_export_number(e, FIELD_TOTAL_CANCELED, (int64_t)b.canceled);
     return job_export_end(e);
+}
+
+static bool export_empty_batches(struct job_export *e, struct job_queue *q)
+{
+    struct job_name batch;
+    int64_t due_ms;
+    bool ok = true;
+    for (uint64_t i = 0; ok && empty_batches_at(q, i, &batch, &due_ms); i++) {
+        job_export_begin(e, ITEM_BATCH, q->name);
+        job_export_text(e, FIELD_BATCH, job_name_bytes(&batch));
+        job_export_time_left(e, FIELD_KEEP, due_ms);
+        ok = job_export_end(e);
+    }
+    return ok;
 }
 
 struct place {
@@ -171,6 +199,7 @@ bool queue_export(struct job_export *e, struct bytes name)
     for (enum queue_field i = QUEUE_SEQUENCE; i < QUEUE_SETTINGS_END; i++)
         if (i < QUEUE_FIELDS_AT_LEVEL_3 || q.fields[i] != 0)
             job_export_number(e, head_fields[i], q.fields[i]);
+    job_export_nonzero(e, FIELD_DEFINED, q.fields[QUEUE_DEFINED]);
     for (enum job_state state = JOB_WAITING; state < JOB_STATES; state++)
         n += (size_t)q.fields[state];
     struct place *places = family_scratch(e->f, (n + 1) * sizeof *places);
@@ -180,7 +209,7 @@ bool queue_export(struct job_export *e, struct bytes name)
         ok = job_queue_seek(&q, places[i].state, places[i].at, &job) && export_job(e, &q, &job) &&
              export_batch_of(e, &q, &job);
     free(places);
-    return ok;
+    return ok && export_empty_batches(e, &q);
 }
 
 /* ---- Import ---- */
@@ -211,7 +240,11 @@ static void describe_job(struct family *f, const struct job_item *item, struct j
                         .started_ms = n[FIELD_STARTED_AT],
                         .finished_ms = n[FIELD_FINISHED_AT],
                         .flags = n[FIELD_HOLDS_GROUP] ? JOB_HOLDS_GROUP : 0,
-                        .retried_ms = n[FIELD_RETRIED_AT]};
+                        .retried_ms = n[FIELD_RETRIED_AT],
+                        .start_limit_ms = n[FIELD_START_LIMIT]};
+    if (item->has[FIELD_START_TIMEOUT])
+        ret->start_timeout_ms = n[FIELD_START_TIMEOUT] == 0 ? -1 : n[FIELD_START_TIMEOUT];
+    ret->flags |= (n[FIELD_ORDERED] ? JOB_IS_ORDERED : 0) | (n[FIELD_ALONE] ? JOB_IS_ALONE : 0);
     if (item->has[FIELD_RUN])
         ret->flags |= JOB_HAS_RUN | (n[FIELD_DEFINED] ? JOB_IS_RUN : 0);
     if (item->has[FIELD_PARENT])
@@ -251,7 +284,7 @@ static bool import_job(struct job_queue *q, const struct job_item *item)
     if (item->has[FIELD_RUN] && !item->number[FIELD_KEEPS_DELAY])
         workflow_job_catch_up(q, &job, item->text[FIELD_RUN]);
     job_ids_reserve(q, item->text[FIELD_ID]);
-    job_queue_add(q, &job, item->text[FIELD_PAYLOAD]);
+    job_queue_insert(q, &job, item->text[FIELD_PAYLOAD]);
     for (enum job_text which = JOB_RESULT; which <= JOB_PROGRESS; which++)
         if (item->has[text_fields[which]])
             job_queue_set_text(q, &job, which, item->text[text_fields[which]]);
@@ -269,7 +302,9 @@ bool queue_import_part(struct family *f, struct job_stage *stage, const struct j
     q.exists = true;
     q.fields[QUEUE_PER_GROUP] = STAGED_PER_GROUP;
     take_stage(&q, stage);
-    if (part->kind == ITEM_BATCH)
+    if (part->kind == ITEM_BATCH && part->has[FIELD_KEEP])
+        empty_batches_put(&q, part->text[FIELD_BATCH], part->number[FIELD_KEEP]);
+    else if (part->kind == ITEM_BATCH)
         job_queue_count_removed(&q, part->text[FIELD_BATCH],
                                 (struct job_batch){.done = (uint64_t)part->number[FIELD_TOTAL_DONE],
                                                    .dead = (uint64_t)part->number[FIELD_TOTAL_DEAD],
@@ -298,6 +333,7 @@ bool queue_import_commit(struct family *f, const struct job_stage *stage, const 
     for (enum queue_field i = QUEUE_SEQUENCE; i < QUEUE_SETTINGS_END; i++)
         if (head->has[head_fields[i]])
             q.fields[i] = head->number[head_fields[i]];
+    q.fields[QUEUE_DEFINED] = head->number[FIELD_DEFINED];
     queue_rate_adjust_period(&q);
     if (f->level >= LEVEL_FOURTH && q.fields[QUEUE_PER_GROUP] != STAGED_PER_GROUP)
         job_groups_apply_limit(&q, STAGED_PER_GROUP);

@@ -1,7 +1,9 @@
 /* queue_ops.c - the commands that put jobs and manage a queue. Each checks everything before its first change. */
 #include "store/jobs/queue_ops.h"
+#include "store/jobs/empty_batches.h"
 #include "store/jobs/job_groups.h"
 #include "store/jobs/queue_rate.h"
+#include "store/jobs/queue_roster.h"
 #include "store/jobs/queue_scan.h"
 #include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_job.h"
@@ -50,6 +52,8 @@ void queue_describe_job(struct family *f, const struct job_args *a, struct job *
                         .timeout_ms = a->has[ARG_TIMEOUT] ? a->number[ARG_TIMEOUT] : -1,
                         .at_ms = jobs_after_ms(f, a->number[ARG_DELAY]),
                         .created_ms = jobs_time_ms(f)};
+    if (a->has[ARG_STARTTIMEOUT])
+        ret->start_timeout_ms = a->number[ARG_STARTTIMEOUT] == 0 ? -1 : a->number[ARG_STARTTIMEOUT];
     job_name_set(&ret->id, a->text[ARG_ID]);
     job_name_set(&ret->group, a->text[a->has[ARG_GROUP] ? ARG_GROUP : ARG_UNIQUE]);
     job_name_set(&ret->unique, a->text[ARG_UNIQUE]);
@@ -65,15 +69,26 @@ static void reply_put(struct family *f, const struct job *job, bool is_new)
     outcome_int(f->out, is_new);
 }
 
+/* MAXDELAY counts from the first put, or from the latest attempt of a job that has returned. */
+static int64_t replacement_delay_ms(struct family *f, const struct job *job, const struct job_args *a)
+{
+    if (!a->has[ARG_MAXDELAY])
+        return a->number[ARG_DELAY];
+    int64_t since_ms = job->started_ms > job->created_ms ? job->started_ms : job->created_ms;
+    int64_t left_ms = since_ms + a->number[ARG_MAXDELAY] - jobs_time_ms(f);
+    return left_ms < 0 ? 0 : left_ms < a->number[ARG_DELAY] ? left_ms : a->number[ARG_DELAY];
+}
+
 /* The job keeps its ID, its place and its options. Its delay and its attempts begin again. */
 static void replace_payload(struct job_queue *q, struct job *job, const struct job_args *a)
 {
     job->payload_type = (enum value_type)a->number[ARG_TYPE];
     job->attempt = 0;
-    if (job->state == JOB_WAITING && a->number[ARG_DELAY] == 0)
+    int64_t delay_ms = replacement_delay_ms(q->f, job, a);
+    if (job->state == JOB_WAITING && delay_ms == 0)
         job_queue_store(q, job);
     else
-        job_queue_requeue(q, job, a->number[ARG_DELAY]);
+        job_queue_requeue(q, job, delay_ms);
     job_queue_set_text(q, job, JOB_PAYLOAD, a->text[ARG_PAYLOAD]);
     job_queue_close(q);
 }
@@ -85,6 +100,8 @@ static void queue_op_put(struct family *f, const struct command *c)
     struct job job;
     if (!jobs_read_args(f, c, &a))
         return;
+    if (a.has[ARG_MAXDELAY] && a.number[ARG_DELAY] > a.number[ARG_MAXDELAY])
+        a.number[ARG_DELAY] = a.number[ARG_MAXDELAY];
     job_queue_open(f, a.text[ARG_NAME], &q);
     if (a.has[ARG_ID] && bytes_begin(a.text[ARG_ID], JOB_AUTO_ID_PREFIX)) {
         jobs_refuse(f,
@@ -93,6 +110,8 @@ static void queue_op_put(struct family *f, const struct command *c)
                     SHOW(a.text[ARG_ID]));
     } else if (a.has[ARG_REPLACE] && !a.has[ARG_UNIQUE]) {
         jobs_refuse(f, "ERR syntax error: REPLACE needs UNIQUE");
+    } else if (a.has[ARG_MAXDELAY] && !a.has[ARG_REPLACE]) {
+        jobs_refuse(f, "ERR syntax error: MAXDELAY needs UNIQUE and REPLACE");
     } else if (a.has[ARG_UNIQUE] && (a.has[ARG_ID] || a.has[ARG_BATCH])) {
         jobs_refuse(f, "ERR syntax error: UNIQUE cannot be combined with ID or BATCH");
     } else if (a.has[ARG_UNIQUE] && job_queue_find_unique(&q, a.text[ARG_UNIQUE], &job) && job.state != JOB_DEAD) {
@@ -109,6 +128,20 @@ static void queue_op_put(struct family *f, const struct command *c)
     }
 }
 
+/* A later wait finds the batch, as it would if the list had had jobs. */
+static void put_empty_batch(struct job_queue *q, struct bytes batch)
+{
+    if (empty_batches_count(q) >= (uint64_t)q->fields[QUEUE_MAX_JOBS] && !empty_batches_have(q, batch)) {
+        jobs_refuse(q->f,
+                    "QUEUEFULL queue '%.*s' has too many empty batches (limit: %lld); raise MAXJOBS or lower KEEP",
+                    SHOW(q->name), (long long)q->fields[QUEUE_MAX_JOBS]);
+    } else if (queue_demand(q)) {
+        empty_batches_put(q, batch, q->fields[QUEUE_KEEP_MS]);
+        job_queue_close(q);
+        outcome_array(q->f->out, 0);
+    }
+}
+
 static void queue_op_put_many(struct family *f, const struct command *c)
 {
     struct job_args a;
@@ -121,6 +154,10 @@ static void queue_op_put_many(struct family *f, const struct command *c)
         return;
     }
     job_queue_open(f, a.text[ARG_NAME], &q);
+    if (a.n_rest == 0) {
+        put_empty_batch(&q, a.text[ARG_BATCH]);
+        return;
+    }
     if (!queue_demand_room(&q, a.n_rest / 2))
         return;
     queue_describe_job(f, &a, &job);
@@ -270,6 +307,7 @@ static void queue_op_config(struct family *f, const struct command *c)
         [QUEUE_FAIR] = ARG_FAIR,
         [QUEUE_ORDERED] = ARG_ORDERED,
         [QUEUE_JITTER_PERCENT] = ARG_JITTER,
+        [QUEUE_START_TIMEOUT_MS] = ARG_STARTTIMEOUT,
     };
     struct job_args a;
     struct job_queue q;
@@ -299,6 +337,20 @@ static bool has_too_many_holds(struct job_queue *q)
     return n > DELETED_HOLDS_MAX;
 }
 
+/* Replaces the queue with an empty one that has the same settings. */
+static void delete_all_but_settings(struct job_queue *q)
+{
+    struct job_queue next;
+    job_queue_delete(q);
+    job_queue_open(q->f, q->name, &next);
+    if (!job_queue_create(&next))
+        return;
+    for (enum queue_field setting = QUEUE_ATTEMPTS; setting < QUEUE_SETTINGS_END; setting++)
+        next.fields[setting] = q->fields[setting];
+    next.fields[QUEUE_WORKER] = q->fields[QUEUE_WORKER];
+    job_queue_close(&next);
+}
+
 static void queue_op_delete(struct family *f, const struct command *c)
 {
     struct job_args a;
@@ -318,7 +370,9 @@ static void queue_op_delete(struct family *f, const struct command *c)
                     SHOW(q.name), DELETED_HOLDS_MAX);
         return;
     }
-    if (exists)
+    if (f->level >= LEVEL_FIFTH && job_queue_has_settings(&q) && queue_roster_has_workers(&q))
+        delete_all_but_settings(&q);
+    else if (exists)
         job_queue_delete(&q);
     outcome_int(f->out, exists);
 }

@@ -1,5 +1,6 @@
 /* queue_read_ops.c - the commands that describe queues, jobs and batches, or wait for them. */
 #include "store/text/number.h"
+#include "store/jobs/empty_batches.h"
 #include "store/jobs/job_batches.h"
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/queue_scan.h"
@@ -48,19 +49,23 @@ static void reply_attempt(struct job_queue *q, const struct job *job)
 
 void queue_reply_taken(struct job_queue *q, const struct job *job, bool names_queue)
 {
-    outcome_map(q->f->out, 9 + names_queue);
+    bool is_run = q->f->level >= LEVEL_FIFTH && (q->fields[QUEUE_DEFINED] || (job->flags & JOB_IS_RUN));
+    outcome_map(q->f->out, 9 + names_queue + is_run);
     reply_attempt(q, job);
     reply_payload(q, job);
     if (names_queue)
         jobs_reply_text(q->f, "queue", q->name);
+    if (is_run)
+        jobs_reply_int(q->f, "defined", 1);
 }
 
-/* The time until a delayed job can be taken, or until an active one times out. */
+/* The time until a delayed job can be taken, or until a waiting or active one times out. */
 static void reply_time_left(struct family *f, const struct job *job)
 {
-    int64_t left_ms = job->at_ms - (int64_t)f->now_ms;
+    int64_t limit_ms = job->state == JOB_WAITING ? job->start_limit_ms : 0;
+    int64_t left_ms = job->at_ms + limit_ms - (int64_t)f->now_ms;
     jobs_reply_name(f, "due-in");
-    if (job->state == JOB_DELAYED || (job->state == JOB_ACTIVE && job->at_ms != ROW_NO_EXPIRY))
+    if (job->state == JOB_DELAYED || limit_ms != 0 || (job->state == JOB_ACTIVE && job->at_ms != ROW_NO_EXPIRY))
         outcome_int(f->out, left_ms > 0 ? left_ms : 0);
     else
         outcome_nil(f->out);
@@ -226,7 +231,7 @@ static void queue_op_batch(struct family *f, const struct command *c)
     if (!jobs_read_args(f, c, &a))
         return;
     job_queue_open(f, a.text[ARG_NAME], &q);
-    if (!job_queue_batch(&q, a.text[ARG_BATCH], &b)) {
+    if (!job_queue_batch(&q, a.text[ARG_BATCH], &b) && !empty_batches_have(&q, a.text[ARG_BATCH])) {
         jobs_refuse(f, "NOTFOUND queue '%.*s' has no batch '%.*s'", SHOW(q.name), SHOW(a.text[ARG_BATCH]));
     } else if (a.has[ARG_WAIT] && job_batch_pending(&b) > 0) {
         jobs_wait(f, (struct job_topic){TOPIC_BATCH, q.name, a.text[ARG_BATCH], 0}, a.number[ARG_WAIT]);
@@ -274,12 +279,15 @@ static bool reply_queue(struct family *f, struct bytes name, const struct job_ar
         [QUEUE_FAIR] = "fair",
         [QUEUE_ORDERED] = "ordered",
         [QUEUE_JITTER_PERCENT] = "jitter",
+        [QUEUE_START_TIMEOUT_MS] = "start-timeout",
     };
     struct job_queue q;
     (void)unused;
     if (!job_queue_open(f, name, &q))
         return false;
-    enum queue_field end = f->level >= LEVEL_FOURTH ? QUEUE_SETTINGS_END : QUEUE_FIELDS_AT_LEVEL_3;
+    enum queue_field end = f->level >= LEVEL_FIFTH    ? QUEUE_SETTINGS_END
+                           : f->level >= LEVEL_FOURTH ? QUEUE_START_TIMEOUT_MS
+                                                      : QUEUE_FIELDS_AT_LEVEL_3;
     outcome_map(f->out, 2 + JOB_STATES + end - QUEUE_SEQUENCE);
     jobs_reply_text(f, "name", name);
     for (enum job_state state = JOB_WAITING; state < JOB_STATES; state++)

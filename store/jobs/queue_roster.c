@@ -1,8 +1,9 @@
 /* queue_roster.c - QUEUE WORKERS. Workers do not register, so the workers of a queue are the sessions that hold one of
- * its jobs or are blocked in taking one. */
+ * its jobs or are blocked in taking one. A worker may also be between two requests, or busy with another queue. So a
+ * queue with settings remembers one session that has asked it for a job. */
+#include "store/jobs/queue_roster.h"
 #include "store/base/buf.h"
 #include "store/coordination/session.h"
-#include "store/jobs/job_queue.h"
 #include <stdlib.h>
 
 struct roster {
@@ -38,6 +39,29 @@ static void collect(struct roster *r, struct job_queue *q)
     }
     jobs_each_waiter(r->f, (struct job_topic){.kind = TOPIC_TAKE, .name = q->name}, add_taker, r);
     jobs_each_waiter(r->f, (struct job_topic){.kind = TOPIC_TAKE_OR_EMPTY, .name = q->name}, add_taker, r);
+}
+
+static bool knows_worker(const struct job_queue *q)
+{
+    int64_t ttl_ms;
+    return q->fields[QUEUE_WORKER] != 0 && session_version(q->f->rows, (uint64_t)q->fields[QUEUE_WORKER], &ttl_ms) != 0;
+}
+
+bool queue_roster_note(struct job_queue *q, uint64_t session)
+{
+    if (q->f->level < LEVEL_FIFTH || q->fields[QUEUE_WORKER] == (int64_t)session || !job_queue_has_settings(q) ||
+        knows_worker(q))
+        return false;
+    q->fields[QUEUE_WORKER] = (int64_t)session;
+    return true;
+}
+
+bool queue_roster_has_workers(struct job_queue *q)
+{
+    struct roster r = {.f = q->f};
+    collect(&r, q);
+    free(r.duties);
+    return r.n > 0 || knows_worker(q);
 }
 
 static int by_session(const void *a, const void *b)

@@ -1,5 +1,6 @@
 /* queue_sweep.c - the record exists while the sweep runs. It holds the name at which the next step begins. */
 #include "store/jobs/queue_sweep.h"
+#include "store/jobs/empty_batches.h"
 #include "store/jobs/job_ids.h"
 #include <assert.h>
 
@@ -35,7 +36,8 @@ void queue_sweep_timer(struct family *f)
             continue_at(f, job_key_bytes(&name), STEP_PAUSE_MS);
             return;
         }
-        if (job_queue_open(f, job_key_bytes(&name), &q) && job_queue_is_unused(&q)) {
+        if (job_queue_open(f, job_key_bytes(&name), &q) && job_queue_is_unused(&q) &&
+            (f->level < LEVEL_FIFTH || empty_batches_count(&q) == 0)) {
             job_ids_retire(&q);
             job_queue_delete(&q);
         }

@@ -1,17 +1,19 @@
 /* queue_worker_ops.c - the attempts of a job: how one begins, and each way in which it ends. The token of an attempt is
  * a new revision, so tokens only grow, and a worker that has lost its job can no longer change it. */
 #include "store/base/little.h"
+#include "store/jobs/empty_batches.h"
 #include "store/jobs/job_batches.h"
 #include "store/jobs/job_holds.h"
 #include "store/jobs/queue_copy.h"
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/queue_rate.h"
+#include "store/jobs/queue_roster.h"
+#include "store/jobs/start_timeouts.h"
 #include "store/coordination/session.h"
 #include "store/jobs/workflow_job.h"
 #include <xxhash.h>
 
-#define TIMER_JOBS_MAX 500 /* Of each state, for one expiry of the queue's timer. */
-#define KEPT_STEP_MS 1000  /* So that one entry examines many jobs that are kept for their batch. */
+#define KEPT_STEP_MS 1000 /* So that one entry examines many jobs that are kept for their batch. */
 
 /* Replies with the job. */
 static void begin_attempt(struct job_queue *q, struct job *job, uint64_t session)
@@ -28,6 +30,14 @@ static void begin_attempt(struct job_queue *q, struct job *job, uint64_t session
     queue_reply_taken(q, job, f->command->op == OP_QUEUE_TAKEANY);
 }
 
+static void open_for_worker(struct family *f, struct bytes name, uint64_t session, struct job_queue *ret)
+{
+    if (job_queue_open(f, name, ret) && queue_roster_note(ret, session)) {
+        job_queue_close(ret);
+        job_queue_open(f, name, ret);
+    }
+}
+
 static void queue_op_take(struct family *f, const struct command *c)
 {
     struct job_args a;
@@ -36,7 +46,7 @@ static void queue_op_take(struct family *f, const struct command *c)
     uint64_t session = (uint64_t)c->nums[JOB_NUM_SESSION];
     if (!jobs_read_args(f, c, &a) || !session_touch(f, session) || !job_holds_have_room(f, session))
         return;
-    job_queue_open(f, a.text[ARG_NAME], &q);
+    open_for_worker(f, a.text[ARG_NAME], session, &q);
     if (a.has[ARG_UNTILEMPTY] && job_queue_unfinished(&q) == 0) {
         outcome_simple(f->out, "EMPTY");
         return;
@@ -68,7 +78,7 @@ static void queue_op_take_any(struct family *f, const struct command *c)
         return;
     bool ends = a.has[ARG_UNTILEMPTY];
     for (uint32_t i = 0; i < a.n_rest; i++) {
-        job_queue_open(f, a.rest[i], &q);
+        open_for_worker(f, a.rest[i], session, &q);
         if (job_queue_next(&q, &job)) {
             begin_attempt(&q, &job, session);
             job_queue_close(&q);
@@ -204,6 +214,8 @@ static void queue_op_release(struct family *f, const struct command *c)
     if (!demand_held(f, c, &a, &q, &job))
         return;
     job.attempt--;
+    if (q.fields[QUEUE_DEFINED]) /* The worker may have been unable to start the run. */
+        start_timeouts_arm(&q, &job);
     job_queue_requeue(&q, &job, a.number[ARG_DELAY]);
     job_queue_close(&q);
     outcome_ok(f->out);
@@ -281,8 +293,8 @@ static void expire_state(struct job_queue *q, enum job_state state, int64_t from
     struct job job;
     for (unsigned n = 0; job_queue_seek(q, state, (struct job_cursor){from_ms, 0}, &job); n++) {
         int64_t due_ms = due_ms_of(q, &job);
-        if (due_ms > jobs_after_ms(q->f, 0) || n == TIMER_JOBS_MAX) {
-            q->due_ms = due_ms < q->due_ms ? due_ms : q->due_ms;
+        if (due_ms > jobs_after_ms(q->f, 0) || n == QUEUE_TIMER_JOBS_MAX) {
+            job_queue_lower_timer(q, due_ms);
             return;
         }
         expire(q, &job);
@@ -299,6 +311,10 @@ void queue_timer(struct family *f, struct bytes name)
         expire_state(&q, state, 0);
         if (job_state_is_finished(state) && f->level >= LEVEL_FOURTH)
             expire_state(&q, state, JOB_KEPT_FOR_BATCH);
+    }
+    if (f->level >= LEVEL_FIFTH) {
+        start_timeouts_expire(&q);
+        empty_batches_expire(&q);
     }
     queue_rate_expire(&q);
     /* The earliest timers run first, so a backlog must continue behind those that have expired in the meantime. */

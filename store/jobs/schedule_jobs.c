@@ -52,6 +52,13 @@ static bool find_owner(struct job_queue *q, const struct job *job, struct schedu
     return load_if_owner(q, name, ret) || (cut_number(&name, RUN_MARK, &ret_which->run) && load_if_owner(q, name, ret));
 }
 
+bool schedule_has_put(struct job_queue *q, const struct job *job)
+{
+    struct schedule s;
+    struct schedule_job which;
+    return find_owner(q, job, &s, &which);
+}
+
 /* ---- Overlaps ---- */
 
 static bool is_unfinished(const struct schedule *s, struct job_queue *q, struct schedule_job which, struct job *job)
@@ -61,7 +68,8 @@ static bool is_unfinished(const struct schedule *s, struct job_queue *q, struct 
         return false;
     schedule_job_id(s, which, &id);
     return job_queue_find(q, job_name_bytes(&id), job) &&
-           (!job_state_is_finished(job->state) || ((job->flags & JOB_IS_RUN) && workflow_job_is_unfinished(q, job)));
+           (!job_state_is_finished(job->state) || ((job->flags & JOB_IS_RUN) && workflow_job_is_unfinished(q, job)) ||
+            (q->f->level >= LEVEL_FIFTH && job->state == JOB_DEAD && workflow_job_has_stopped(q, job)));
 }
 
 static bool find_unfinished(const struct schedule *s, struct job_queue *q, struct job *ret)

@@ -33,3 +33,5 @@ void schedule_keep_former_queue(struct family *f, const struct schedule *old, st
 bool schedule_admits_revival(struct job_queue *q, const struct job *job);
 /* Call it when a job becomes done. It reads no row unless the ID has one of the forms above. */
 void schedule_job_done(struct job_queue *q, const struct job *job);
+/* Has a schedule put this job? */
+bool schedule_has_put(struct job_queue *q, const struct job *job);

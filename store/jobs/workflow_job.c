@@ -1,7 +1,9 @@
 /* workflow_job.c - a run names its job by queue and ID, and from feature level 4 the job names its run. Either may have
  * been deleted or replaced, so each use of a reference checks it. */
 #include "store/jobs/workflow_job.h"
+#include "store/jobs/job_groups.h"
 #include "store/jobs/queue_ops.h"
+#include "store/jobs/schedule_jobs.h"
 #include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_locks.h"
 #include "store/jobs/workflow_rules.h"
@@ -203,7 +205,7 @@ bool workflow_job_is_in_order(struct workflow *w)
 {
     struct job_queue q;
     struct job job;
-    return w->run.is_defined && workflow_job_find(w, &q, &job) && q.fields[QUEUE_ORDERED] && job.group.len > 0;
+    return w->run.is_defined && workflow_job_find(w, &q, &job) && job_groups_is_ordered(&q, &job);
 }
 
 /* ---- Tying ---- */
@@ -250,13 +252,18 @@ void workflow_job_define(struct workflow *w, struct job_queue *q, const struct j
         workflow_set_text(w, 0, WORKFLOW_INPUT, *input);
 }
 
+/* A job with a unique key, or a schedule's job with a group, must end before the next one begins. That includes the time
+ * in which its run is suspended. */
 void workflow_job_mark(struct workflow *w, struct job_queue *q, struct job *job)
 {
+    if (q->f->level >= LEVEL_FIFTH && job->group.len > 0 && (job->unique.len > 0 || schedule_has_put(q, job)))
+        job->flags |= JOB_IS_ORDERED;
     job->flags |= JOB_HAS_RUN;
     job->unique.len = 0; /* A suspended run must not stand for a later job with its key, or be canceled for one. */
     if (w->run.is_defined) {
         job->flags |= JOB_IS_RUN;
         job->attempts = DEFINED_ATTEMPTS;
+        q->fields[QUEUE_DEFINED] = q->f->level >= LEVEL_FIFTH;
     }
     job_queue_set_text(q, job, JOB_RUN, w->name);
     job_queue_store(q, job);
@@ -265,6 +272,8 @@ void workflow_job_mark(struct workflow *w, struct job_queue *q, struct job *job)
 void workflow_job_put(struct workflow *w, struct job_queue *q, struct job *job)
 {
     job->payload_type = VALUE_RAW;
+    if (w->run.starts > 0 && q->f->level >= LEVEL_FIFTH)
+        job->start_timeout_ms = -1;
     job_queue_add(q, job, bytes_of_text(""));
     workflow_job_tie(w, q->name, job);
     workflow_job_mark(w, q, job);
@@ -302,7 +311,8 @@ void workflow_job_changed(struct job_queue *q, const struct job *job, enum job_s
     if (has_died && !workflow_state_is_outcome(w.run.state)) {
         job_queue_text(q, job, JOB_ERROR, &error);
         workflow_set_text(&w, 0, WORKFLOW_ERROR, family_kept_copy(q->f, KEEP_JOB_TEXT, error));
-        workflow_leave(&w, WORKFLOW_STOPPED);
+        bool was_never_taken = q->f->level >= LEVEL_FIFTH && from == JOB_WAITING && w.run.starts == 0;
+        workflow_leave(&w, was_never_taken ? WORKFLOW_FAILED : WORKFLOW_STOPPED);
         workflow_save(&w);
     } else if (is_revived && (w.run.state == WORKFLOW_FAILED || w.run.has_bug)) {
         workflow_retry(&w);
@@ -367,6 +377,20 @@ bool workflow_job_is_unfinished(struct job_queue *q, const struct job *job)
     struct job_key name;
     struct workflow w;
     return workflow_job_open_run(q, job, &name, &w) && !workflow_state_is_finished(w.run.state);
+}
+
+bool workflow_job_has_stopped(struct job_queue *q, const struct job *job)
+{
+    struct job_key name;
+    struct workflow w;
+    return workflow_job_open_run(q, job, &name, &w) && w.run.state == WORKFLOW_STOPPED;
+}
+
+bool workflow_job_has_begun(struct job_queue *q, const struct job *job)
+{
+    struct job_key name;
+    struct workflow w;
+    return workflow_job_open_run(q, job, &name, &w) && w.run.starts > 0;
 }
 
 bool workflow_job_needs_position(struct job_queue *q, const struct job *job)

@@ -67,5 +67,8 @@ bool workflow_job_is_halted(struct job_queue *q, const struct job *job);
 /* Is this finished job that of a defined run that can be retried? */
 bool workflow_job_is_needed(struct job_queue *q, const struct job *job);
 bool workflow_job_is_unfinished(struct job_queue *q, const struct job *job);
+bool workflow_job_has_stopped(struct job_queue *q, const struct job *job);
+/* Has the job a run that a worker has started? */
+bool workflow_job_has_begun(struct job_queue *q, const struct job *job);
 /* Has the job's run failed, and can only FROMSTEP retry it? */
 bool workflow_job_needs_position(struct job_queue *q, const struct job *job);

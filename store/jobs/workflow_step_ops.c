@@ -3,6 +3,7 @@
  *
  * A worker may reach named steps in another order than the worker before it, as in a loop over a hash table. The step
  * that was interrupted then stays unfinished while others run, until the worker reaches it. */
+#include "store/jobs/job_groups.h"
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_fanout.h"
@@ -307,7 +308,7 @@ static bool demand_other_group(struct request *r)
     struct job job;
     const struct job_args *a = &r->a;
     if (!bytes_equal(a->text[ARG_QUEUE], workflow_queue_name(&r->w.run)) || !workflow_job_find(&r->w, &q, &job) ||
-        !q.fields[QUEUE_ORDERED] || job.group.len == 0)
+        !job_groups_is_ordered(&q, &job))
         return true;
     for (uint32_t i = 0; i < a->n_rest / 3; i++) {
         if (bytes_equal(a->rest[3 * i + 1], job_name_bytes(&job.group))) {

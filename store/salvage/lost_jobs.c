@@ -185,6 +185,7 @@ static void copy_queue(struct rebuild *r, struct bytes name)
     job_queue_create(&c.new);
     for (enum queue_field i = QUEUE_SEQUENCE; i < QUEUE_SETTINGS_END; i++)
         c.new.fields[i] = c.old.fields[i];
+    c.new.fields[QUEUE_DEFINED] = c.old.fields[QUEUE_DEFINED];
     for (enum job_state state = 0; state < JOB_STATES; state++)
         c.n_missing += c.old.fields[state];
     each_entry(&c, TREE_JOBS, copy_entry);

@@ -50,9 +50,11 @@ const struct command_row queues_commands[] = {
     {"queue", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "jobs", "7.2.0", "depends on the subcommand", "Manage job queues",
      .level = LEVEL_THIRD},
     {"queue|put", -4, WRITE | OOM | FAST, JOB_COMMAND, "O(log N)", "Add a job to a queue",
-     "name payload [TYPE " JOB_TYPES "] [ID id] " PUT_OPTIONS " [UNIQUE unique-key [REPLACE]]", JOB_OP(OP_QUEUE_PUT)},
+     "name payload [TYPE " JOB_TYPES "] [ID id] " PUT_OPTIONS
+     " [STARTTIMEOUT milliseconds:int] [UNIQUE unique-key [REPLACE [MAXDELAY milliseconds:int]]]",
+     JOB_OP(OP_QUEUE_PUT)},
     {"queue|putmany", -6, WRITE | OOM, JOB_COMMAND, "O(log N) for each job", "Add several jobs atomically",
-     "name " PUT_OPTIONS " JOBS (" JOB_TYPES " payload)...", JOB_OP(OP_QUEUE_PUTMANY)},
+     "name " PUT_OPTIONS " [STARTTIMEOUT milliseconds:int] JOBS (" JOB_TYPES " payload)...", JOB_OP(OP_QUEUE_PUTMANY)},
     {"queue|take", -4, WRITE | BLOCK, JOB_COMMAND, "O(log N)", "Take the next job, or wait for one",
      "name session [WAIT milliseconds:int] [UNTILEMPTY]", JOB_OP(OP_QUEUE_TAKE)},
     {"queue|takeany", -5, WRITE | BLOCK, JOB_COMMAND, "O(log N) for each queue",
@@ -99,7 +101,7 @@ const struct command_row queues_commands[] = {
      "name [ATTEMPTS count:int] [BACKOFF milliseconds:int] [MAXBACKOFF milliseconds:int] [TIMEOUT milliseconds:int] "
      "[PERGROUP count:int] [CONCURRENCY count:int] [MAXJOBS count:int] [KEEP milliseconds:int] [KEEPCOUNT count:int] "
      "[KEEPDEAD milliseconds:int] [KEEPDEADCOUNT count:int] [RATE count:int [PER milliseconds:int]] [FAIR flag:int] "
-     "[ORDERED flag:int] [JITTER percent:int]",
+     "[ORDERED flag:int] [JITTER percent:int] [STARTTIMEOUT milliseconds:int]",
      JOB_OP(OP_QUEUE_CONFIG)},
     {"queue|info", 3, READ | FAST, JOB_COMMAND, "O(log N)", "Return the counts and settings of a queue", "name",
      JOB_OP(OP_QUEUE_INFO)},

@@ -2,7 +2,8 @@
  * and seven workers take them from several queues. Most calls are transactions that list the jobs and then change them,
  * so a reply can be checked without a model of the calls that got none:
  *   - a take returns the first waiting job of a group, and a fair queue serves no group twice while another waits;
- *   - in an ordered queue, a job that waits for its retry counts against the limit of its group;
+ *   - in an ordered queue, a job that waits for its retry counts against the limit of its group, and from level 5
+ *     it is the next of its group when it is waiting again;
  *   - no period has more attempts than the rate allows;
  *   - one job with each unique key is waiting or delayed, and REPLACE gives it the new payload;
  *   - a failure is the last entry of a bounded history, and its backoff is within the jitter;
@@ -75,7 +76,7 @@ static struct {
 } holds[CLIENTS];
 
 static struct {
-    bool is_drained;
+    bool is_drained, has_begun, began_at_level_5;
     unsigned n_batches;
     uint64_t next_batch_us, n_puts;
 } run;
@@ -239,6 +240,9 @@ static void plan(struct worker *w)
 {
     if (!workers_have_level_4())
         return;
+    if (!run.has_begun)
+        run.began_at_level_5 = workers_have_level_5();
+    run.has_begun = true;
     if (holds[w->client].all[0].lease != w->lease)
         holds[w->client].n = 0;
     if (w->client < PRODUCERS)
@@ -262,6 +266,8 @@ static struct response jobs_at(struct response replies, size_t i)
 struct groups {
     unsigned n_busy[GROUPS], n_waiting[GROUPS];
     uint64_t waiting[GROUPS][2]; /* The two lowest IDs. */
+    uint64_t begun[GROUPS];      /* In an ordered queue, the lowest ID of a waiting job that has had an attempt. */
+    uint64_t taken;
 };
 
 static void add_waiting(struct groups *g, size_t group, uint64_t id)
@@ -289,6 +295,9 @@ static struct groups check_groups(size_t queue, struct response replies)
             bool awaits_retry = state == 1 && response_field_number(job, "attempt") > 0;
             if (state == 0)
                 add_waiting(&g, group, response_field_number(job, "id"));
+            if (state == 0 && response_field_number(job, "attempt") > 0 && settings[queue].is_ordered && group != 0 &&
+                (g.begun[group] == 0 || response_field_number(job, "id") < g.begun[group]))
+                g.begun[group] = response_field_number(job, "id");
             g.n_busy[group] += state == 2 || (awaits_retry && settings[queue].is_ordered && group != UNIQUE_GROUP);
         }
     }
@@ -423,6 +432,16 @@ static bool is_surely_ready(size_t queue, const struct groups *g, size_t group)
            (group == 0 || g->n_busy[group] < (group == UNIQUE_GROUP ? 1 : settings[queue].per_group));
 }
 
+/* A job that became waiting again below level 5 has lost its place. */
+static bool is_next_of_group(const struct groups *g, size_t group, uint64_t id, uint64_t attempt)
+{
+    if (g->begun[group] == 0)
+        return id == g->waiting[group][0];
+    if (g->begun[group] == g->taken) /* By the first of two takes. */
+        return id == g->waiting[group][0] || attempt > 1;
+    return run.began_at_level_5 ? id == g->begun[group] : id == g->waiting[group][0] || attempt > 1;
+}
+
 static void check_choice(size_t queue, const struct groups *g, struct response job, size_t previous_group)
 {
     size_t group = response_is_nil(job) ? GROUPS : response_field_number(job, "group");
@@ -431,8 +450,10 @@ static void check_choice(size_t queue, const struct groups *g, struct response j
     for (size_t other = 0; other < GROUPS; other++)
         if ((is_repeated || is_withheld) && other != group && is_surely_ready(queue, g, other))
             fail("flow: a take from queue %zu has passed over group %zu", queue, other);
-    if (group < GROUPS && (g->n_waiting[group] == 0 || response_field_number(job, "id") != g->waiting[group][0] ||
-                           (group != 0 && g->n_busy[group] >= settings[queue].per_group)))
+    if (group < GROUPS &&
+        (g->n_waiting[group] == 0 ||
+         !is_next_of_group(g, group, response_field_number(job, "id"), response_field_number(job, "attempt")) ||
+         (group != 0 && g->n_busy[group] >= settings[queue].per_group)))
         fail("flow: job %llu of queue %zu was taken out of turn", (unsigned long long)response_field_number(job, "id"),
              queue);
 }
@@ -450,7 +471,9 @@ static void judge_two_takes(const struct worker *w, struct response r)
         group = response_field_number(job, "group");
         g.n_busy[group]++;
         g.n_waiting[group]--;
-        g.waiting[group][0] = g.waiting[group][1];
+        if (response_field_number(job, "id") == g.waiting[group][0])
+            g.waiting[group][0] = g.waiting[group][1];
+        g.taken = response_field_number(job, "id");
     }
 }
 

@@ -78,3 +78,4 @@ bool workers_were_draining(uint64_t at_us);
 bool workers_have_begun(void);
 /* Has a worker seen a node at feature level 4? */
 bool workers_have_level_4(void);
+bool workers_have_level_5(void);
