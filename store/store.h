@@ -193,6 +193,11 @@ struct store_outages {
     struct outage stall;      /* Nothing was committed. Sessions that hold jobs or workflows get that time back. */
     struct outage disk_stall; /* The same on a full disk. All sessions get that time back. */
     struct outage writes;     /* Nothing was committed, or writes were rejected. Attempts time out later. */
+    /* For a clock that can jump: how much longer a blocked request may wait, although its time until_ms has come. */
+    struct wait_extension {
+        uint64_t (*left_ms)(void *ctx, uint64_t token, uint64_t until_ms); /* May be NULL. */
+        void *ctx;
+    } waits;
 };
 struct store_outages *store_outages(struct store *s);
 

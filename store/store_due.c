@@ -7,6 +7,7 @@
 #include "store/jobs/job_holds.h"
 #include "store/jobs/jobs.h"
 #include "store/coordination/session.h"
+#include "store/coordination/waiter.h"
 #include "store/context/parts.h"
 #include "store/context/session_keys.h"
 #include <stdlib.h>
@@ -236,21 +237,34 @@ static uint64_t session_grace_ms(struct store *s, const struct due_row *due, uin
     return worker_ms > clock_ms && job_holds_count(&f, (uint64_t)id) > 0 ? worker_ms : any_ms;
 }
 
+/* For how long a row is not named, although it may be due. */
+static int64_t grace_ms(struct store *s, const struct due_row *due, uint64_t clock_ms)
+{
+    const struct wait_extension *e = &s->outages.waits;
+    const uint8_t *key = due->key;
+    if (due->space == SPACE_SESSIONS)
+        return session_grace_ms(s, due, clock_ms) > clock_ms ? GRACE_STEP_MS : 0;
+    if (e->left_ms == NULL || due->space != SPACE_WAITS || due->len != WAITER_KEY_BYTES || key[0] != 't')
+        return 0;
+    const struct row *row = rows_get_in(s->rows, SPACE_WAITS, key, due->len);
+    return row == NULL ? 0 : (int64_t)e->left_ms(e->ctx, little_u64(key + 1), (uint64_t)row->expire_ms);
+}
+
 /* Take one hint. If the row is due, it is now named and its weight is returned; its key is kept by the list of named
  * rows. Otherwise returns 0. */
 static size_t take_due(struct store *s, uint64_t clock_ms, size_t max, struct due_row *due, uint64_t *ret_version)
 {
     void *key = (void *)due->key;
-    bool has_grace = due->space == SPACE_SESSIONS && session_grace_ms(s, due, clock_ms) > clock_ms;
+    int64_t grace = grace_ms(s, due, clock_ms);
     const struct row *row = rows_get_in(s->rows, due->space, key, due->len);
     bool is_due = row != NULL && row_is_due(row, clock_ms);
-    if (is_due && !has_grace && named_push(s, due, store_plus_ms(clock_ms, STORE_DUE_RETRY_MS))) {
+    if (is_due && grace == 0 && named_push(s, due, store_plus_ms(clock_ms, STORE_DUE_RETRY_MS))) {
         *ret_version = row->version;
         return weight_of(s, row, max);
     }
     if (row != NULL && row->expire_ms != ROW_NO_EXPIRY &&
         due_note(s->due, due->space, key, due->len,
-                 is_due && has_grace ? store_plus_ms(clock_ms, GRACE_STEP_MS) : row->expire_ms) != 0)
+                 is_due && grace > 0 ? store_plus_ms(clock_ms, grace) : row->expire_ms) != 0)
         store_fail(s, STORE_ENOMEM, STORE_NO_MEMORY_FOR_DUE);
     free(key);
     return 0;

@@ -690,8 +690,7 @@ static void judge_clocks(struct report *r)
         int64_t apart_ms = (node->wall_us - middle_us) / 1000;
         char words[32];
         if (node->up && report_number(node, "manual_clock") == 1)
-            report_find(r, FINDING_NOTE, "%s has a manual clock for tests: nothing expires until CLOCK ADVANCE",
-                        node->name);
+            report_find(r, FINDING_NOTE, "%s has a manual clock for tests: CLOCK ADVANCE moves its time", node->name);
         if (!node->up || llabs(apart_ms) < REPORT_CLOCK_APART_MS + node->round_trip_us / 1000)
             continue;
         report_find(

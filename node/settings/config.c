@@ -148,6 +148,8 @@ static const struct config_setting settings[] = {
      "can stop when a virtual machine is suspended or migrated."},
     {"manual_clock", GROUP_TIMING, SETTING_SWITCH, false, FIELD(manual_clock), 0, 1, "no",
      "Stop the clock, so that time passes only with 'CLOCK ADVANCE'. This is for tests, and only for a single node."},
+    {"manual_clock_runs", GROUP_TIMING, SETTING_SWITCH, false, FIELD(manual_clock_runs), 0, 1, "no",
+     "Let the clock of 'manual_clock' also run at the real pace. 'CLOCK SKIP' and 'CLOCK ADVANCE LIVE' need this."},
 
     {"max_clients", GROUP_LIMITS, SETTING_COUNT, true, FIELD(max_clients), 1, 1000000, "10000",
      "The maximum number of client connections. At startup, the node lowers it if the process cannot get enough file "

@@ -47,6 +47,7 @@ struct config {
     uint64_t replace;           /* joining: the node whose place it takes; 0: nobody's */
     bool read_lease;            /* raft/lease.h; default: no */
     bool manual_clock;          /* Time moves only with CLOCK ADVANCE. */
+    bool manual_clock_runs;     /* And at the real pace. */
     unsigned feature_level_max; /* 0: none */
     unsigned election_timeout_ms, heartbeat_ms; /* 600, 60 */
     unsigned request_timeout_ms;                /* 1500: a request's deadline */

@@ -167,6 +167,8 @@ int config_cross_check(struct config *config, char error[CONFIG_ERROR_MAX])
         config->log_keep_bytes = LOG_KEEP_BYTES;
         config->log_keeps_on_demand = true;
     }
+    if (config->manual_clock_runs && !config->manual_clock)
+        return config_fail(error, "manual_clock_runs needs the setting manual_clock");
     if (config->manual_clock && (config->n_members > 1 || config->join[0] != '\0'))
         return config_fail(error, "manual_clock needs a single node: remove manual_clock, or the setting %s",
                            config->join[0] != '\0' ? "join" : "members");

@@ -277,7 +277,7 @@ static struct bytes topic_encode(struct job_topic topic, uint8_t to[TOPIC_BYTES_
     return bytes_at(to, TOPIC_HEAD_BYTES + topic.name.len + topic.detail.len);
 }
 
-static struct job_topic topic_decode(struct bytes encoded)
+struct job_topic jobs_topic_decode(struct bytes encoded)
 {
     struct bytes name = bytes_at(encoded.base + TOPIC_HEAD_BYTES, little_u16(encoded.base + 9));
     return (struct job_topic){.kind = (enum job_topic_kind)encoded.base[0],
@@ -336,7 +336,7 @@ void jobs_each_waiter(struct family *f, struct job_topic topic, void (*each)(voi
 
 uint64_t jobs_supply(struct family *f, struct bytes encoded)
 {
-    struct job_topic topic = topic_decode(encoded);
+    struct job_topic topic = jobs_topic_decode(encoded);
     switch (topic.kind) {
     case TOPIC_TAKE:
     case TOPIC_TAKE_OR_EMPTY:

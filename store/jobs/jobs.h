@@ -113,6 +113,8 @@ void jobs_wake_all(struct family *f);
 /* Calls `each` with the command of every waiter of the topic. */
 void jobs_each_waiter(struct family *f, struct job_topic topic, void (*each)(void *ctx, const struct command *c),
                       void *ctx);
+/* The topic in a key of a waiter. */
+struct job_topic jobs_topic_decode(struct bytes encoded);
 /* For wakeup.c: how many waiters of the encoded topic can continue; WAKEUP_EVERYBODY if all. */
 uint64_t jobs_supply(struct family *f, struct bytes topic);
 

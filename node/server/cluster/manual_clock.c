@@ -5,6 +5,7 @@
  * Writes that are pending after a step, such as those of a blocked client that the step has woken, must get the step's
  * time. The advance therefore queues a no-op behind them, and waits for it. A last no-op makes the new time durable. */
 #include "node/server/cluster/cluster_internal.h"
+#include "node/server/requests/request.h"
 #include "store/jobs/job_time.h"
 
 #define START_MS 1000 /* Some records use 0 to mean "never". */
@@ -14,16 +15,44 @@ static uint64_t least(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
-void manual_clock_start(struct cluster *c)
+static uint64_t real_wait_left_ms(void *ctx, uint64_t token, uint64_t until_ms)
 {
-    c->manual = (struct manual_clock){.is_on = true, .now_ms = START_MS, .stop_ms = UINT64_MAX};
+    struct cluster *c = ctx;
+    uint64_t since_ms, real_ms = cluster_now_us(c) / 1000;
+    const struct request *r = lock_waiters_find(&c->listeners.lock_waiters, token, &since_ms);
+    uint64_t end_ms = r == NULL || until_ms < since_ms ? 0 : r->begun_us / 1000 + (until_ms - since_ms);
+    return end_ms > real_ms ? end_ms - real_ms : 0;
+}
+
+void manual_clock_start(struct cluster *c, bool runs)
+{
+    c->manual = (struct manual_clock){
+        .is_on = true, .runs = runs, .now_ms = START_MS, .real_ms = timekeeping_now_ms(c), .stop_ms = UINT64_MAX};
     c->for_requests.has_manual_clock = true;
+    c->for_requests.waits_on_manual_clock = !runs;
+    if (runs)
+        store_outages(c->store)->waits = (struct wait_extension){real_wait_left_ms, c};
+}
+
+static uint64_t reading_at(const struct cluster *c, uint64_t real_ms)
+{
+    const struct manual_clock *m = &c->manual;
+    uint64_t stamp_ms = store_clock_ms(c->store);
+    uint64_t now_ms = m->now_ms + (m->runs && m->n_finished == m->n_requested ? real_ms - m->real_ms : 0);
+    return stamp_ms > now_ms ? stamp_ms : now_ms;
 }
 
 uint64_t manual_clock_now_ms(const struct cluster *c)
 {
-    uint64_t stamp_ms = store_clock_ms(c->store);
-    return stamp_ms > c->manual.now_ms ? stamp_ms : c->manual.now_ms;
+    return reading_at(c, timekeeping_now_ms(c));
+}
+
+/* A running clock stands still during an advance, so this must precede the start and the end of one. */
+static void catch_up(struct cluster *c)
+{
+    uint64_t real_ms = timekeeping_now_ms(c);
+    c->manual.now_ms = reading_at(c, real_ms);
+    c->manual.real_ms = real_ms;
 }
 
 int64_t manual_clock_unix_ms(const struct cluster *c)
@@ -38,9 +67,16 @@ int64_t manual_clock_advance_ms_max(const struct cluster *c)
 
 uint64_t manual_clock_advance(struct cluster *c, uint64_t ms)
 {
+    catch_up(c);
     c->manual.left_ms += ms;
     c->manual.has_changes = c->manual.wants_turn = true;
     return ++c->manual.n_requested;
+}
+
+void manual_clock_jump(struct cluster *c, uint64_t ms)
+{
+    manual_clock_advance(c, 0);
+    c->manual.now_ms += ms;
 }
 
 bool manual_clock_has_reached(struct cluster *c, uint64_t deadline_ms)
@@ -67,10 +103,17 @@ static bool is_ready(struct cluster *c)
     return false;
 }
 
+bool manual_clock_is_idle(struct cluster *c)
+{
+    return c->manual.n_finished == c->manual.n_requested && is_ready(c) && requests_idle(c->requests) &&
+           store_next_due_ms(c->store) > manual_clock_now_ms(c);
+}
+
 static void move_to_next_deadline(struct cluster *c, uint64_t now_ms)
 {
     struct manual_clock *m = &c->manual;
-    uint64_t next_ms = least(store_next_due_ms(c->store), key_waiters_next_ms(&c->listeners.key_waiters));
+    uint64_t next_ms =
+        least(store_next_due_ms(c->store), m->runs ? UINT64_MAX : key_waiters_next_ms(&c->listeners.key_waiters));
     m->now_ms = least(least(next_ms, m->stop_ms), now_ms + m->left_ms);
     m->left_ms -= m->now_ms - now_ms;
     if (m->stop_ms == m->now_ms)
@@ -82,10 +125,12 @@ void manual_clock_run(struct cluster *c)
 {
     struct manual_clock *m = &c->manual;
     m->wants_turn = false;
+    if (m->runs)
+        catch_up(c);
     if (m->n_finished == m->n_requested || !is_ready(c))
         return;
     uint64_t now_ms = manual_clock_now_ms(c);
-    key_waiters_expire(&c->listeners.key_waiters, now_ms);
+    key_waiters_expire(&c->listeners.key_waiters, requests_wait_clock_ms(c->requests));
     if (store_next_due_ms(c->store) <= now_ms) {
         cluster_expire(c);
         m->has_changes = m->wants_turn = true;

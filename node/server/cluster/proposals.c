@@ -70,10 +70,12 @@ void cluster_expire(struct cluster *c)
         propose_tick(c);
 }
 
-/* Waiting brings a manual clock no closer to a deadline. */
+/* Waiting brings a stopped clock no closer to a deadline. */
 static uint64_t real_ms_until(const struct cluster *c, uint64_t at_ms, uint64_t now_ms)
 {
-    return at_ms <= now_ms ? 0 : at_ms == UINT64_MAX || c->manual.is_on ? UINT64_MAX : at_ms - now_ms;
+    return at_ms <= now_ms                                               ? 0
+           : at_ms == UINT64_MAX || (c->manual.is_on && !c->manual.runs) ? UINT64_MAX
+                                                                         : at_ms - now_ms;
 }
 
 uint64_t cluster_next_expiry_in_ms(const struct cluster *c)

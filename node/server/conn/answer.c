@@ -74,6 +74,9 @@ static void put_outcome(struct conn *c, const struct request *r, struct bytes ou
     c->reply_guess = outcome.len > smaller_guess ? outcome.len : smaller_guess;
     pulse_add(PULSE_CONNECTION + outcome.len / WORK_BYTES_A_UNIT);
     count_outcome(c, r->row, outcome);
+    struct outcome id;
+    if (r->op == OP_SESSION_OPEN && outcome_next(outcome.base, outcome.len, &id) > 0 && id.tag == OUTCOME_INT)
+        conn_note_session(c, id.n);
     if (!reserve_reply(c, r, outcome.len))
         return;
     if (c->tx.step != TX_IDLE) {

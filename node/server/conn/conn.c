@@ -139,6 +139,7 @@ static void on_closed(uv_handle_t *handle)
     resp_parser_release(&c->parser);
     buf_release(&c->out);
     buf_release(&c->sending);
+    buf_release(&c->sessions);
     tx_reset(&c->tx);
     tls_stream_close(c->tls);
     c->tls = NULL;

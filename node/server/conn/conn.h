@@ -71,6 +71,8 @@ void conn_submit(struct conn *c, const struct encoding *e, bool may_be_stale);
 void conn_note_failure(struct conn *c);
 
 const struct pipeline *conn_pipeline(const struct conn *c);
+/* With manual_clock_runs: the u64 IDs of the sessions that the connection has opened, renewed or used with ONCE. */
+struct bytes conn_sessions(const struct conn *c);
 struct subscriptions *conn_subscriptions(struct conn *c);
 struct lock_watcher *conn_lock_watcher(struct conn *c);
 /* Is it a RESP2 connection with a subscription, which may do little else? */

@@ -83,6 +83,7 @@ struct conn {
     uv_write_t write;
     bool is_writing;
 
+    struct buf sessions; /* conn_sessions() */
     struct catch_up catch_up;
     struct login login;
     struct refused_state refused;
@@ -150,6 +151,7 @@ struct call conn_call(struct conn *c, const struct command_row *row);
 /* submit.c */
 /* CLIENT DEADLINE, or else the setting. */
 uint64_t conn_timeout_ms(const struct conn *c);
+void conn_note_session(struct conn *c, int64_t session);
 
 /* answer.c */
 extern const struct pipeline_calls conn_pipeline_calls;

@@ -1,6 +1,7 @@
 /* submit.c - turns an encoded command into a request of the connection's pipeline. */
 #include "node/server/conn/conn_internal.h"
 #include "node/server/conn/slow.h"
+#include "store/base/little.h"
 #include "store/ops/op_table.h"
 #include "store/text/glob.h"
 #include "store/trial.h"
@@ -53,6 +54,23 @@ static void fill(struct conn *c, const struct encoding *e, struct request *r)
         login_changes_users(c, e);
 }
 
+struct bytes conn_sessions(const struct conn *c)
+{
+    return buf_bytes(&c->sessions);
+}
+
+void conn_note_session(struct conn *c, int64_t session)
+{
+    uint8_t id[sizeof session];
+    if (!c->server->config.manual_clock_runs)
+        return;
+    little_put_u64(id, (uint64_t)session);
+    for (size_t at = 0; at < c->sessions.len; at += sizeof id)
+        if (memcmp(c->sessions.base + at, id, sizeof id) == 0)
+            return;
+    buf_append(&c->sessions, id, sizeof id);
+}
+
 void conn_submit(struct conn *c, const struct encoding *e, bool may_be_stale)
 {
     struct request *r = request_new(c->pipeline.requests);
@@ -61,6 +79,8 @@ void conn_submit(struct conn *c, const struct encoding *e, bool may_be_stale)
         return;
     }
     fill(c, e, r);
+    if (e->op == OP_ONCE || e->op == OP_SESSION_KEEPALIVE)
+        conn_note_session(c, e->nums[0]);
     r->path = path_of(c, e, may_be_stale);
     c->catch_up.covered_bytes = 0;
     c->pipeline.timeout_ms = conn_timeout_ms(c);

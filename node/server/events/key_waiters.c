@@ -110,6 +110,17 @@ static struct key_waiter *find_request(const struct key_waiters *k, const struct
     return hashtable_entry(x, struct key_waiter, by_request);
 }
 
+bool key_waiters_key_of(const struct key_waiters *k, const struct request *request, unsigned *ret_database,
+                        struct bytes *ret_key)
+{
+    const struct key_waiter *x = find_request(k, request);
+    if (x == NULL || x->key == NULL)
+        return false;
+    *ret_database = x->key->database;
+    *ret_key = bytes_at(x->key->name, x->key->len);
+    return true;
+}
+
 /* ---- How a wait ends ---- */
 
 static void fail(struct key_waiters *k, struct key_waiter *x, enum request_failure why)

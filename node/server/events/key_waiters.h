@@ -33,6 +33,9 @@ void key_waiters_recheck(struct key_waiters *k);
 void key_waiters_expire(struct key_waiters *k, uint64_t now_ms);
 /* When the next of them is over; UINT64_MAX: none is. */
 uint64_t key_waiters_next_ms(const struct key_waiters *k);
+/* The key for which this request of WAITFOR waits. False: it is no such request. */
+bool key_waiters_key_of(const struct key_waiters *k, const struct request *request, unsigned *ret_database,
+                        struct bytes *ret_key);
 void key_waiters_gone(struct key_waiters *k, struct request *request);
 /* As lock_waiters_unblock(). False: the request does not wait here. */
 bool key_waiters_unblock(struct key_waiters *k, struct request *request, bool with_error);

@@ -48,6 +48,13 @@ static struct waiting *find(const struct lock_waiters *w, uint64_t token, const 
     return of_token(x);
 }
 
+const struct request *lock_waiters_find(const struct lock_waiters *w, uint64_t token, uint64_t *ret_since_ms)
+{
+    const struct waiting *x = find(w, token, NULL);
+    *ret_since_ms = x == NULL ? 0 : x->requested_ms;
+    return x == NULL ? NULL : x->request;
+}
+
 static void unlink_waiting(struct lock_waiters *w, struct waiting *x)
 {
     hashtable_remove(&w->by_token, &x->by_token);

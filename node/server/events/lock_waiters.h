@@ -31,6 +31,8 @@ void lock_waiters_release(struct lock_waiters *w);
  * deadline_ms: when it fails if the cluster does not decide it in its own time, which is added. */
 void lock_waiters_add(struct lock_waiters *w, struct request *request, bool is_lock_request,
                       const struct outcome *later, uint64_t deadline_ms);
+/* The request that waits under this token, and since when on the replicated clock. NULL: there is none. */
+const struct request *lock_waiters_find(const struct lock_waiters *w, uint64_t token, uint64_t *ret_since_ms);
 /* While an entry is applied. */
 void lock_waiters_changed(struct lock_waiters *w, const struct store_event *event);
 /* The state has jumped ahead, and events were missed. */

@@ -53,13 +53,15 @@ int node_open_clock(struct node *n, char error[256])
                  "setting, or use an empty directory");
         return NODE_EXIT_USAGE;
     }
-    manual_clock_start(&n->cluster);
+    manual_clock_start(&n->cluster, n->config.manual_clock_runs);
     if (!(disk_exists(path) ? load_file : create_file)(&n->cluster, path)) {
         snprintf(error, 256, "cannot use the file " CLOCK_FILE " in the data directory: %s", strerror(errno));
         return NODE_EXIT_DATA_DIR;
     }
     clock_wall_override(read_unix_ms, &n->cluster);
-    log_warning("manual_clock is on: nothing expires until CLOCK ADVANCE moves the time; use it only for tests");
+    log_warning("manual_clock is on: %s; use it only for tests",
+                n->config.manual_clock_runs ? "the time can jump"
+                                            : "nothing expires until CLOCK ADVANCE moves the time");
     return 0;
 }
 

@@ -138,5 +138,5 @@ size_t requests_n_waiting(const struct requests *q)
 
 uint64_t requests_wait_clock_ms(const struct requests *q)
 {
-    return q->owner->has_manual_clock ? clock_ms(q) : now_ms(q);
+    return q->owner->waits_on_manual_clock ? clock_ms(q) : now_ms(q);
 }

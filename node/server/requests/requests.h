@@ -35,7 +35,7 @@ struct requests_owner {
     bool is_held;       /* This node leads, but must check the Unix time before it serves requests. */
     bool awaits_clocks; /* This node leads, but runs no script until it has read the voters' wall clocks. */
     bool is_diverged;   /* This node's state may be wrong, so the node serves no data. */
-    bool has_manual_clock;
+    bool has_manual_clock, waits_on_manual_clock;
     uint64_t script_begun_ms; /* Of the earliest script that a peer has announced and still runs; 0: none. */
 
     void *ctx;

@@ -108,6 +108,7 @@ def test_the_node_reports_the_clock_and_rejects_misuse(node):
     cli.holdfast(node, "status", says="has a manual clock")
     expect(node.info()["manual_clock"] == "1" and "manual_clock is on" in node.log_text(), "the clock is not reported")
     for command, error in (("CLOCK ADVANCE -1", "from 0 to"), ("CLOCK ADVANCE 1.5", "from 0 to"),
+                           ("CLOCK SKIP", "manual_clock_runs"), ("CLOCK ADVANCE 1 LIVE", "manual_clock_runs"),
                            ("CLOCK ADVANCE %d" % 2 ** 62, "from 0 to"), ("CONFIG SET manual_clock no", "manual_clock"),
                            ("MEMBER ADD " + node.peer_address(), "manual_clock"),
                            ("MEMBER JOIN %s %s" % (node.call("MEMBER", "TOKEN").decode(), node.peer_address()),

@@ -114,13 +114,18 @@ def run_examples(cluster, entries, variables=()):
 
 def test_data_and_node_commands():
     entries = [e for name, section in read_sections().items() if name not in ("members", "cluster") for e in section.entries]
-    entries = [entry for entry in entries if entry.name != "CLOCK ADVANCE"]
+    entries = [entry for entry in entries if entry.name not in ("CLOCK ADVANCE", "CLOCK SKIP")]
     with Cluster() as c:
         return run_examples(c, sorted(entries, key=lambda entry: entry.name == "SHUTDOWN"))
 
 
 def test_manual_clock(node):
     return run_examples(node, [e for e in read_sections()["maintenance"].entries if e.name == "CLOCK ADVANCE"])
+
+
+def test_running_manual_clock():
+    with Cluster(1, manual_clock="yes", manual_clock_runs="yes") as c:
+        return run_examples(c, [e for e in read_sections()["maintenance"].entries if e.name == "CLOCK SKIP"])
 
 
 def test_membership():
