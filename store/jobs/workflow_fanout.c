@@ -45,6 +45,11 @@ static bool is_stopping(const struct fanout *m)
     return workflow_is_ending(&m->w) || workflow_map_failures(&m->map) > m->map.max_failures;
 }
 
+static bool lacks_lock(struct fanout *m)
+{
+    return workflow_locks_awaited(&m->w, &(struct workflow_step){0});
+}
+
 static bool can_reopen_item(const struct workflow_map *map)
 {
     return map->counts[MAP_ITEM_OPEN] < MAP_OPEN_FACTOR * map->parallel;
@@ -110,13 +115,14 @@ static bool has_step_with_writes(struct workflow *w)
 static void record_effects(struct fanout *m, struct map_item *item, struct job_queue *q, const struct job *job)
 {
     struct job_key name;
-    struct workflow child;
-    bool has_child = (job->flags & JOB_IS_RUN) && workflow_job_open_run(q, job, &name, &child);
-    if (has_child)
-        item->has_begun = job->state == JOB_DONE || (child.run.n_steps > 0 && workflow_undone_from(&child) == 0);
+    struct workflow run;
+    bool has_run = workflow_job_open_run(q, job, &name, &run);
+    if (has_run && run.run.is_defined)
+        item->has_begun = job->state == JOB_DONE || (run.run.n_steps > 0 && workflow_undone_from(&run) == 0);
     else
         item->has_begun = item->has_begun || job->started_ms != 0;
-    if (!m->step.has_writes && (has_child ? has_step_with_writes(&child) : job->state == JOB_DONE && q->f->at_once)) {
+    if (!m->step.has_writes && ((has_run && has_step_with_writes(&run)) ||
+                                (!(job->flags & JOB_IS_RUN) && job->state == JOB_DONE && q->f->at_once))) {
         m->step.has_writes = true;
         workflow_put_step(&m->w, &m->step);
     }
@@ -155,10 +161,11 @@ void workflow_fanout_job_changed(struct job_queue *q, const struct job *job, enu
         record_outcome(&m, &item, q, job);
     else if (!has_finished && item.state >= MAP_ITEM_FAILED && can_reopen_item(&m.map))
         workflow_map_move(&m.w, &m.map, &item, MAP_ITEM_OPEN);
-    else if (!is_stopping(&m))
+    else if (!is_stopping(&m) && !lacks_lock(&m))
         return;
     int64_t now_ms = jobs_after_ms(q->f, 0);
-    bool is_idle = m.map.counts[MAP_ITEM_OPEN] > 0 && m.map.counts[MAP_ITEM_PENDING] == 0 && !is_stopping(&m);
+    bool is_idle =
+        m.map.counts[MAP_ITEM_OPEN] > 0 && m.map.counts[MAP_ITEM_PENDING] == 0 && !is_stopping(&m) && !lacks_lock(&m);
     fanout_close(&m, is_idle || m.step.due_ms < now_ms ? m.step.due_ms : now_ms);
 }
 
@@ -237,6 +244,29 @@ static void cancel_open_items(struct family *f, struct bytes name, bool is_aband
 void workflow_fanout_abandon(struct family *f, struct bytes name)
 {
     cancel_open_items(f, name, true);
+}
+
+/* No job may begin while the run lacks a lock. Its item is pending again, and later gets a job with the same ID. A child
+ * run that has begun continues, like an active job. */
+static void withdraw_waiting_items(struct family *f, struct bytes name)
+{
+    struct fanout m;
+    struct job_queue q;
+    struct job job;
+    struct map_item item = {0};
+    while (fanout_open(f, name, &m) && workflow_map_next_open(&m.w, &m.map, item.index, &item)) {
+        if (!job_queue_open(f, job_key_bytes(&m.map.queue), &q) ||
+            !job_queue_find(&q, job_name_bytes(&item.job_id), &job) || !(job.flags & JOB_IS_ITEM) ||
+            (job.state != JOB_WAITING && job.state != JOB_DELAYED) ||
+            ((job.flags & JOB_HAS_RUN) && job.started_ms != 0))
+            continue;
+        item.has_begun = item.has_begun || job.started_ms != 0;
+        workflow_map_move(&m.w, &m.map, &item, MAP_ITEM_PENDING);
+        m.map.next = item.index < m.map.next ? item.index : m.map.next;
+        fanout_close(&m, m.step.due_ms);
+        job_queue_finish(&q, &job, JOB_CANCELED);
+        job_queue_close(&q);
+    }
 }
 
 /* ---- Putting jobs ---- */
@@ -382,8 +412,11 @@ void workflow_fanout_advance(struct family *f, struct bytes name)
 {
     struct fanout m;
     struct job_queue q;
-    if (fanout_open(f, name, &m) && is_stopping(&m))
+    bool is_mapping = fanout_open(f, name, &m);
+    if (is_mapping && is_stopping(&m))
         cancel_open_items(f, name, false);
+    else if (is_mapping && lacks_lock(&m))
+        withdraw_waiting_items(f, name);
     if (!fanout_open(f, name, &m))
         return;
     bool was_stopping = is_stopping(&m), is_check_due = m.map.check_ms <= jobs_after_ms(f, 0);
@@ -394,8 +427,8 @@ void workflow_fanout_advance(struct family *f, struct bytes name)
     if (is_check_due)
         m.map.check_ms = jobs_after_ms(f, CHECK_MS);
     int64_t due_ms = is_stopping(&m) && !was_stopping ? jobs_after_ms(f, 0) : m.map.check_ms;
-    if (!m.map.awaits_queue && !is_stopping(&m) && m.map.counts[MAP_ITEM_PENDING] > 0 &&
-        !workflow_locks_awaited(&m.w, &(struct workflow_step){0}) && job_queue_create(&q)) {
+    if (!m.map.awaits_queue && !is_stopping(&m) && m.map.counts[MAP_ITEM_PENDING] > 0 && !lacks_lock(&m) &&
+        job_queue_create(&q)) {
         due_ms = put_items(&m, &q);
         job_queue_close(&q);
     }

@@ -317,7 +317,8 @@ void workflow_locks_update(struct workflow *w)
     else
         stop_without(w, lock, &step);
     store(w, &locks);
-    workflow_settle(w);
+    if (w->run.state == WORKFLOW_STOPPED)
+        workflow_settle(w);
 }
 
 void workflow_lock_changed(struct family *f, struct bytes run)

@@ -2,6 +2,7 @@
  * first change. */
 #include "store/jobs/workflow_ending.h"
 #include "store/jobs/workflow_job.h"
+#include "store/jobs/workflow_locks.h"
 #include "store/jobs/workflow_ops.h"
 #include "store/jobs/workflow_rules.h"
 
@@ -35,7 +36,9 @@ static bool demand_running(struct family *f, const struct command *c, struct job
     if (!workflow_demand_held(f, c, a, w))
         return false;
     uint32_t position = (uint32_t)a->number[ARG_POSITION];
-    if (!workflow_step(w, position, step))
+    if (workflow_locks_awaited(w, step) && step->state == STEP_DONE) /* The run's timer is about to stop it. */
+        jobs_refuse(f, "STALETOKEN workflow '%.*s' has lost lock '%.*s'", SHOW(w->name), SHOW(step->name));
+    else if (!workflow_step(w, position, step))
         jobs_refuse(f, "REFUSED step %u of workflow '%.*s' has not begun", position, SHOW(w->name));
     else if (step->state != STEP_RUNNING)
         jobs_refuse(f, "%s step %u ('%.*s') of workflow '%.*s' is not running: its state is %s",
