@@ -162,6 +162,7 @@ static const struct field_row workflow_fields[] = {
     {"skips_undo", FIELD_SKIPS_UNDO, BOOLEAN, LEVEL_4},
     {"cause", FIELD_CAUSE, TEXT(0, JOBS_ERROR_BYTES_MAX), LEVEL_4},
     {"overdue", FIELD_OVERDUE, BOOLEAN, LEVEL_4},
+    {"group", FIELD_GROUP, ID, LEVEL_5},
     {"bug", FIELD_BUG, BOOLEAN, LEVEL_5},
     {"deadline_ms", FIELD_TIME_LIMIT, INTEGER(1, JOB_MS_MAX), LEVEL_5},
     {"deadline_in_ms", FIELD_DEADLINE_IN, INTEGER(0, 2 * JOB_MS_MAX), LEVEL_5},

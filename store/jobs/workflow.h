@@ -75,6 +75,7 @@ enum workflow_text {
     WORKFLOW_CAUSE,  /* The error with which the run will fail once it has ended. */
     WORKFLOW_PARENT, /* struct map_link of a child run. */
     WORKFLOW_LOCKS,  /* workflow_locks.c */
+    WORKFLOW_GROUP,  /* Of a defined run's job, for the job that replaces a deleted one. Level 5. */
     WORKFLOW_TEXTS
 };
 

@@ -64,6 +64,7 @@ static void export_level_4(struct job_export *e, struct workflow *w)
         job_export_number(e, FIELD_ENDING, run->ending - WORKFLOW_FAILED);
     export_text(e, w, WORKFLOW_INPUT, FIELD_PAYLOAD);
     export_text(e, w, WORKFLOW_CAUSE, FIELD_CAUSE);
+    export_text(e, w, WORKFLOW_GROUP, FIELD_GROUP);
     if (workflow_text(w, 0, WORKFLOW_PARENT, &link))
         workflow_export_parent(e, link);
 }
@@ -403,6 +404,8 @@ static void import_level_4(struct workflow *w, const struct job_stage *stage, co
         workflow_set_text(w, 0, WORKFLOW_INPUT, head->text[FIELD_PAYLOAD]);
     if (head->has[FIELD_CAUSE])
         workflow_set_text(w, 0, WORKFLOW_CAUSE, head->text[FIELD_CAUSE]);
+    if (head->has[FIELD_GROUP])
+        workflow_set_text(w, 0, WORKFLOW_GROUP, head->text[FIELD_GROUP]);
     if (head->has[FIELD_PARENT])
         workflow_set_text(w, 0, WORKFLOW_PARENT, workflow_import_parent(head, &(struct job_key){0}));
 }

@@ -131,7 +131,9 @@ static bool replace_job(struct workflow *w)
         return false;
     if (job_queue_find(&q, job_name_bytes(&job.id), &other) || bytes_begin(job_name_bytes(&job.id), JOB_AUTO_ID_PREFIX))
         workflow_job_generate_id(&q, "run-", &job.id);
-    struct bytes parent;
+    struct bytes group, parent;
+    if (w->f->level >= LEVEL_FIFTH && workflow_text(w, 0, WORKFLOW_GROUP, &group))
+        job_name_set(&job.group, group);
     job.flags = workflow_text(w, 0, WORKFLOW_PARENT, &parent) ? JOB_IS_ITEM : 0;
     parent = family_kept_copy(w->f, KEEP_JOB_TEXT, parent);
     workflow_job_put(w, &q, &job);
@@ -248,6 +250,8 @@ void workflow_job_define(struct workflow *w, struct job_queue *q, const struct j
     w->run.input_type = type;
     workflow_job_tie(w, q->name, job);
     workflow_leave(w, WORKFLOW_IDLE);
+    if (w->f->level >= LEVEL_FIFTH && job->group.len > 0)
+        workflow_set_text(w, 0, WORKFLOW_GROUP, job_name_bytes(&job->group));
     if (input != NULL)
         workflow_set_text(w, 0, WORKFLOW_INPUT, *input);
 }
