@@ -35,8 +35,9 @@
 -- Any other number is an ordinary result, even a status that you have saved in a variable. For such a status, write
 -- `return status == 0, "the command failed"` in Lua 5.1, LuaJIT and gopher-lua.
 --
--- A `nil` or `false` without a message completes a job, a step or a workflow. `once`, `cached` and circuit breakers need
--- a true result, so always give a message when you mean a failure.
+-- A `nil` or `false` without a message completes a job, a step or a workflow. So does `return state.get(key)` for a missing
+-- key, and likewise any call that finds nothing and returns no code. `once`, `cached` and circuit breakers need a true result,
+-- so always give a message when you mean a failure.
 --
 -- ### Raising failures
 --

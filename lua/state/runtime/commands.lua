@@ -7,6 +7,7 @@
 -- number alone cannot show that a function has failed: in gopher-lua it is always 1, which is also an ordinary result.
 -- The wrapper therefore notes the caller too. `return os.execute(...)` is a tail call, which removes the function from
 -- the call stack, so the wrapper then finds the same caller as the library does after the function has returned.
+-- The same test distinguishes `return state.get(key)` of a missing key from a deliberate `return nil, message`.
 local _ENV = require "state.runtime.standard"()
 local modules = require "state.runtime.modules"
 local raising = require "state.runtime.raising"
@@ -40,7 +41,8 @@ end
 local function mark(field, value)
   local is_watched = false
   for watch in next, watches, nil do
-    local state = watch.thread and coroutine.status(watch.thread) or "running"
+    -- gopher-lua reports a coroutine as suspended while a protected call of threads.lua is nested deeply in it.
+    local state = watch.thread and watch.thread ~= coroutine.running() and coroutine.status(watch.thread) or "running"
     if state == "running" or state == "normal" then
       watch[field] = value
       is_watched = true
@@ -62,6 +64,28 @@ local function check_results(...)
   return ...
 end
 
+--- Notes that a function of the library has found nothing, and returns `nil, message`.
+---@param message any
+local function note_absence(message)
+  if next(watches) then
+    mark("absence", { message = message, caller = raising.caller() })
+  end
+end
+
+---@param call { caller: debuginfo? }
+---@return boolean
+local function was_tail_call(call)
+  return not call.caller or call.caller.func == (raising.caller() or {}).func
+end
+
+--- Has the watched function ended with such a call, as in `return state.get(key)`?
+---@param watch table
+---@param message any the function's second result
+---@return boolean
+local function has_returned_absence(watch, message)
+  return watch.absence ~= nil and watch.absence.message == message and was_tail_call(watch.absence)
+end
+
 --- Has the watched function ended with `return os.execute(...)` of a command that failed?
 ---@param watch table
 ---@param result any the function's first result
@@ -70,7 +94,7 @@ local function has_returned_failure(watch, result)
   local failure = watch.failure
   if not failure or result ~= failure.status then
     return false
-  elseif not failure.caller or failure.caller.func == (raising.caller() or {}).func then
+  elseif was_tail_call(failure) then
     return true
   elseif not has_warned then
     has_warned = true
@@ -122,4 +146,5 @@ local function watch_new()
 end
 
 return { watch = watch_new, unwatch = unwatch, was_interrupted = was_interrupted, mark_interrupted = mark_interrupted,
-  check_results = check_results, has_returned_failure = has_returned_failure }
+  check_results = check_results, has_returned_failure = has_returned_failure, note_absence = note_absence,
+  has_returned_absence = has_returned_absence }

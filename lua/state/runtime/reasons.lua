@@ -122,7 +122,7 @@ function reasons.of(outcome)
   local is_failure_value = not result or (result == -1 or result == 0) and raising.is_code(code) -- As from list_push.
   if not outcome[1] then
     return sub(reasons.of_error(result), 1, TEXT_BYTES_MAX)
-  elseif is_failure_value and message ~= nil then
+  elseif is_failure_value and message ~= nil and (code or not commands.has_returned_absence(outcome.watch, message)) then
     return sub(reasons.text(message) .. (code ~= nil and " (" .. reasons.text(code) .. ")" or ""), 1, TEXT_BYTES_MAX)
   elseif is_failed_run(result) then
     local how = result.exit_code and "exited with " .. reasons.text(result.exit_code) or "has failed"

@@ -2,6 +2,7 @@
 --- `raise = true` it raises a failure instead of returning it. After `adopt`, it reports a failure that it returns.
 --- The library itself calls the unwrapped functions.
 local _ENV = require "state.runtime.standard"()
+local commands = require "state.runtime.commands"
 local compat = require "state.runtime.compat"
 local errors = require "state.runtime.errors"
 local modules = require "state.runtime.modules"
@@ -17,6 +18,10 @@ local TRUE_ON_FAILURE = set_of "state.append state.list_push state.list_length s
 
 -- For these functions, `refused` answers the caller's question and is not a failure.
 local MAY_BE_REFUSED = set_of "state.set state.try_lock semaphore.try_acquire"
+
+-- These functions return `nil, message` without a code if there is nothing to return.
+local MAY_FIND_NOTHING = set_of [[state.get state.get_with_version state.list_pop state.average state.lock_info election.leader
+  queue.get schedule.get control.get]]
 
 -- These functions work with a colon, because they ignore their first argument or accept anything.
 local COLON_WORKS = set_of [[state.close state.stats state.get_all state.array lock.alive lock.release tx.abort
@@ -64,6 +69,16 @@ local function all(...)
   return ...
 end
 
+---@param ... any the results of a call
+---@return any ...
+local function note_absence(...)
+  local value, message, code = ...
+  if value == nil and message ~= nil and code == nil then
+    commands.note_absence(message)
+  end
+  return ...
+end
+
 ---@param conn table
 ---@param public table
 ---@param kind string
@@ -72,16 +87,16 @@ end
 ---@return function
 local function wrap(conn, public, kind, name, fn)
   local label = kind .. "." .. name
-  local needs_dot = not COLON_WORKS[label]
+  local needs_dot, pass = not COLON_WORKS[label], MAY_FIND_NOTHING[label] and note_absence or all
   return function(...)
     if needs_dot and rawequal((...), public) then
       raising.mistake(format("use a dot, not a colon: %s(...) instead of %s:%s(...)", label, kind, name))
     elseif conn.raises then
-      return raise_failure(label, fn(...))
+      return raise_failure(label, pass(fn(...)))
     elseif conn.reports then
-      return report_failure(label, fn(...))
+      return report_failure(label, pass(fn(...)))
     end
-    return all(fn(...))
+    return pass(fn(...))
   end
 end
 
