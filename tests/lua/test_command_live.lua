@@ -157,6 +157,7 @@ add("every blocking command of the server gets its wait", function(s)
     ["workflow|step"] = { "STEP", key, "7", "1", "wait", "WAIT", "1500", "TIMEOUT", "9" },
     ["workflow|sleep"] = { "SLEEP", key, "7", "1", "wait", "9", "WAIT", "1500" },
     ["workflow|await"] = { "AWAIT", key, "7", "1", "wait", "WAIT", "1500", "TIMEOUT", "9" },
+    ["workflow|lock"] = { "LOCK", key, "7", "wait", "WAIT", "1500", "TIMEOUT", "9" },
     ["queue|takeany"] = { "TAKEANY", "7", "WAIT", "1500", "QUEUES", "wait", "9" },
     ["workflow|map"] = { "MAP", key, "7", "wait", "wait", "1", "WAIT", "1500", "ITEMS", "raw", "wait", "9" },
     ["workflow|wait"] = { "WAIT", key, "1500", "TOKEN", "9" },

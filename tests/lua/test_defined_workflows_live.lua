@@ -83,7 +83,7 @@ return context.with_clients(connect, {
     check.equal(seen.installs, { 1, 1, 1, 1, 1, 1, 1 })
   end },
 
-  { "a repeated name without a key fails the run, and says what to do", function(state)
+  { "a repeated name without a key stops the run, and says what to do", function(state)
     local twice = state.define_workflow("twice", function(w)
       for _ = 1, 2 do
         w.step("install", function() end)
@@ -402,7 +402,7 @@ return context.with_clients(connect, {
 
   { "bad arguments name the call", function(state)
     local function error_of(fn)
-      assert(state.workflow_control("bad").delete())
+      assert(state.workflow_control("bad").delete({ force = true }))
       return select(2, state.workflow("bad", fn))
     end
     contains(error_of(function(w) w.map("m", "installs", {}) end), "a queue or a defined workflow")

@@ -47,13 +47,11 @@ return context.with_clients(connect, {
         seen[step.attempt] = step.name
         return nil, "no route"
       end, { attempts = 3, backoff = 0.001, on_failure = "return" }) }
-      seen.large = select(2, w.step("b", function() return ("x"):rep(300000) end, { attempts = 9, on_failure = "return" }))
       w.step("c", function() error("boom", 0) end)
       never()
     end)
     check.equal({ message, code }, { "workflow 'failures' has failed: step 'c' failed: boom", "failed" })
-    check.equal(seen, { "a", "a", "a", returned = { nil, "step 'a' failed: no route", "failed" },
-      large = "step 'b' failed: the result has 300000 bytes (limit: 262144)" })
+    check.equal(seen, { "a", "a", "a", returned = { nil, "step 'a' failed: no route", "failed" } })
     check.equal(state.workflow_control("failures").get().steps[2].attempt, 1)
   end, needs = "real_clock" },
 

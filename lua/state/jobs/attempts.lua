@@ -8,6 +8,7 @@ local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local compat = require "state.runtime.compat"
 local errors = require "state.runtime.errors"
+local holds = require "state.session.holds"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
 local job_options = require "state.session.job_options"
@@ -40,6 +41,7 @@ local NEXT = { "NEXT" }
 ---@field fields table the reply of QUEUE TAKE
 ---@field payload any
 ---@field taken_ms integer when that reply arrived
+---@field n_holds integer `holds.n_added` at that time
 ---@field is_worker boolean `queue.work` runs the attempt, so its last request waits for the end of an outage
 ---@field stop? holdfast.Stop that of the worker, once its handler has started
 ---@field ended? "done"|"failed"|"released"|"lost"|"unknown"
@@ -354,7 +356,7 @@ function attempts.new(queue, owner, reply)
   local fields = job_link.fields(reply, { id = nil, token = nil, attempt = nil, attempts = nil, payload = nil, type = nil })
   local payload, why = core.decode(fields.payload or "", fields.type)
   local attempt = { conn = queue.conn, owner = owner, queue = fields.queue or queue.full, id = fields.id, fields = fields,
-    payload = payload, token = integers.text(fields.token), taken_ms = core.recent_ms(), is_worker = false }
+    payload = payload, token = integers.text(fields.token), taken_ms = core.recent_ms(), n_holds = holds.n_added, is_worker = false }
   attempt.failure = payload == nil and "cannot decode the payload: it contains " .. why or nil
   owner.n_users = owner.n_users + 1
   return attempt

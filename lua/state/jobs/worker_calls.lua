@@ -27,7 +27,7 @@ local function source_of(entry)
   if definition and not definition.handler then
     return nil, "the workflow has no function; pass one to state.define_workflow"
   elseif definition then
-    return { queue = definition.queue, handler = definition.handler }, nil
+    return { queue = definition.queue, handler = definition.handler, is_workflow = true, on_start = definition.retry_bugs }, nil
   elseif meta_named(entry, "holdfast.Queue") then
     return nil, "a queue needs a function; pass { { queue, fn } }"
   elseif type(entry) ~= "table" then

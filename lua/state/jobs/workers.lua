@@ -51,6 +51,8 @@ local CLOSED = "the client was closed"
 ---@class holdfast.Source
 ---@field queue holdfast.QueueState
 ---@field handler fun(job: holdfast.Job): ...
+---@field is_workflow boolean?
+---@field on_start? fun(conn: table, queue: string): boolean, string?, holdfast.Code? is called until it has succeeded
 
 ---@class holdfast.Worker
 ---@field client table
@@ -175,6 +177,11 @@ local function take_once(worker, queues, wait_ms)
   for i = 1, #queues do
     if ok then
       ok, message, code = job_link.configure(queues[i])
+    end
+    local source = worker.sources[queues[i].full]
+    if ok and source.on_start then
+      ok, message, code = source.on_start(worker.conn, queues[i].full)
+      source.on_start = not ok and source.on_start or nil
     end
   end
   if not ok then
@@ -355,6 +362,25 @@ local function run_attempt(worker, attempt)
   end
 end
 
+---@param attempt holdfast.Attempt
+local function release(attempt)
+  attempts.release(attempt, {})
+  if not attempt.ended then
+    attempts.mark_ended(attempt, "unknown")
+  end
+end
+
+--- Returns a job that only the function of a defined workflow can execute.
+---@param attempt holdfast.Attempt
+---@return nil
+---@return string message
+---@return holdfast.Code code
+local function refuse_run(attempt)
+  release(attempt)
+  local name = attempt.queue:sub(#attempt.conn.prefix + 1)
+  return nil, string.format("queue '%s' belongs to a defined workflow; pass that workflow to state.work", name), "refused"
+end
+
 --- Runs the job that the worker has taken, or releases it if the worker must stop or wait.
 ---@param worker holdfast.Worker
 ---@param attempt holdfast.Attempt
@@ -368,10 +394,7 @@ local function run_or_release(worker, attempt)
     end
     return
   end
-  attempts.release(attempt, {})
-  if not attempt.ended then
-    attempts.mark_ended(attempt, "unknown")
-  end
+  release(attempt)
   worker.next = nil
 end
 
@@ -391,6 +414,10 @@ local function run(worker)
       worker.next = attempt
     end
     local attempt = worker.next --[[@as holdfast.Attempt]]
+    if attempt.fields.defined and not worker.sources[attempt.queue].is_workflow then
+      attempt.conn = worker.conn
+      return refuse_run(attempt)
+    end
     run_or_release(worker, attempt)
     worker.idle_end_ms = attempt.mismatch and worker.idle_end_ms
     if worker.options.until_empty then
@@ -601,7 +628,9 @@ function workers.take(queue, ms)
   ms = max(deadline - core.now_ms(), 0)
   while true do
     local attempt, message, code = take_in_line(queue, min(ms, WAIT_MS_MAX))
-    if attempt and not attempt.failure then
+    if attempt and attempt.fields.defined then
+      return refuse_run(attempt)
+    elseif attempt and not attempt.failure then
       return job_objects.new(attempt)
     elseif attempt then
       attempts.fail(attempt, attempt.failure, {})

@@ -19,7 +19,7 @@ local STATES = check.set_of "pending running idle stopped done failed canceled"
 ---@class holdfast.StepInfo
 ---@field position integer counted from 1
 ---@field name string the name of the step or signal
----@field kind string `"step"`, `"sleep"`, `"wait"`, `"map"`, `"undo"` or `"patch"`
+---@field kind string `"step"`, `"sleep"`, `"wait"`, `"map"`, `"lock"`, `"unlock"`, `"undo"` or `"patch"`
 ---@field key? string the option `key`
 ---@field state string one of the [states of a step](commands/workflows.md)
 ---@field attempt integer the number of attempts that have begun
@@ -29,7 +29,7 @@ local STATES = check.set_of "pending running idle stopped done failed canceled"
 ---@field due_in? number seconds until its timeout, or the end of its backoff, sleep or wait
 ---@field started_at number when the first attempt began, in seconds since the Unix epoch
 ---@field finished_at? number when the step finished
----@field items? table of a map: the counts `size`, `pending`, `open`, `done`, `failed` and `canceled`
+---@field items? table of a map and of its undo step: the counts `size`, `pending`, `open`, `done`, `failed` and `canceled`
 ---@field history? table[] from `control.get`: the latest failed attempts, as in [`queue.get`](#queueget)
 
 ---@param reply any[]
@@ -53,6 +53,10 @@ end
 ---@field input any the input of a defined workflow
 ---@field parent? string the run whose map has started this one
 ---@field ending? string `"failed"` or `"canceled"` while the run waits for its jobs or executes its undo steps
+---@field bug boolean whether a bug has stopped the run
+---@field deadline_in? number seconds until the run's deadline
+---@field locks string[] the locks that the run holds
+---@field awaited_lock? string the lock that the run waits for
 ---@field history? table[] from `control.get`: the errors that the function has raised outside its steps
 ---@field step? table the current step, without its result and checkpoint
 ---@field steps? table[] from `control.get`: all steps
@@ -65,10 +69,15 @@ end
 ---@param run table<string, any>
 ---@return holdfast.RunInfo
 local function describe(conn, run)
+  local locks, awaited = {}, run["awaited-lock"]
+  for i, name in ipairs(run.locks or {}) do
+    locks[i] = name:sub(#conn.prefix + 1)
+  end
   return { name = run.name:sub(#conn.prefix + 1), state = run.state, result = value(run.result, run["result-type"]),
     error = run.error, worker = run.worker, starts = run.starts, step = run.step and describe_step(run.step),
     signals = run.signals, created_at = seconds(run["created-at"]) or 0, changed_at = seconds(run["changed-at"]) or 0,
     finished_at = seconds(run["finished-at"]), input = value(run.input, run["input-type"]), ending = run.ending,
+    bug = run.bug == 1, deadline_in = seconds(run["deadline-in"]), locks = locks, awaited_lock = awaited and awaited:sub(#conn.prefix + 1),
     parent = run.parent and run.parent:sub(#conn.prefix + 1), history = run.history and job_listing.history(run.history) }
 end
 
@@ -298,10 +307,11 @@ end
 
 ---@param conn table
 ---@param filter string[]
----@return holdfast.RunInfo[]? runs
+---@param convert fun(reply: any[]): table
+---@return table[]? runs
 ---@return string? message
 ---@return holdfast.Code? code
-local function list(conn, filter)
+local function list(conn, filter, convert)
   local runs, from = {}, ""
   repeat
     local ok, page, code = job_link.read(conn, "WORKFLOW", "LIST", "FROM", from, "COUNT", integers.text(PAGE_MAX), filter)
@@ -309,7 +319,7 @@ local function list(conn, filter)
       return nil, page, code
     end
     for _, reply in ipairs(page[2]) do
-      runs[#runs + 1] = describe(conn, job_link.fields(reply))
+      runs[#runs + 1] = convert(reply)
     end
     from = page[1]
   until not from
@@ -357,8 +367,10 @@ local function bind_controls(state, conn)
       check.bad_argument(2, "workflows", check.invalid("pending, running, idle, stopped, done, failed or canceled", run_state))
     end
     local start = conn.prefix .. check.string("workflows", prefix or "", 1)
-    return list(conn, { "PREFIX", start, run_state and "STATE", run_state })
+    return list(conn, { "PREFIX", start, run_state and "STATE", run_state }, function(reply)
+      return describe(conn, job_link.fields(reply))
+    end)
   end
 end
 
-return { bind = bind_controls, new = control_new }
+return { bind = bind_controls, new = control_new, list = list }

@@ -8,11 +8,12 @@ local check = require "state.session.check"
 local job_link = require "state.session.job_link"
 local job_options = require "state.session.job_options"
 local mismatches = require "state.jobs.mismatches"
+local raising = require "state.runtime.raising"
+local workflow_checks = require "state.jobs.workflow_checks"
 local workflow_controls = require "state.jobs.workflow_controls"
 local workflow_link = require "state.jobs.workflow_link"
 local workflow_options = require "state.jobs.workflow_options"
 local workflow_starts = require "state.jobs.workflow_starts"
-local workflow_values = require "state.jobs.workflow_values"
 
 local getmetatable, next, type = getmetatable, next, type
 
@@ -51,14 +52,15 @@ end
 
 ---@param attempt holdfast.Attempt
 ---@param fn fun(w: holdfast.Workflow, input: any): ...
----@param keep string[] the option KEEP
-local function execute(attempt, fn, keep)
+---@param defaults { keep: number?, deadline: number? }
+local function execute(attempt, fn, defaults)
+  local words = job_options.add({}, workflow_options.RESUME, "define_workflow", defaults, 3)
   local hold = { conn = attempt.conn, owner = attempt.owner, job = attempt, suspends = true, may_drain = true }
   local ok, reply, code = workflow_link.persist(hold, function()
-    return job_link.write(attempt.conn, "WORKFLOW", "RESUME", attempt.queue, attempt.id, attempt.token, keep)
+    return job_link.write(attempt.conn, "WORKFLOW", "RESUME", attempt.queue, attempt.id, attempt.token, words)
   end)
   if not ok then
-    end_attempt(attempt, hold, { message = reply, code = code })
+    end_attempt(attempt, hold, { message = workflow_link.explain_deadline(defaults.deadline, reply, code), code = code })
     return
   end
   local run = job_link.fields(reply)
@@ -67,10 +69,24 @@ local function execute(attempt, fn, keep)
     end_attempt(attempt, hold, run.state == "done" and {} or workflow_starts.halted(hold.conn, run.name, run.state, run.error))
     return
   end
-  local ended = workflow_starts.execute(hold, run, function(w)
-    return fn(w, workflow_values.decode(run.input, run["input-type"]))
-  end)
+  local ended = workflow_starts.execute(hold, run, fn)
   end_attempt(attempt, hold, ended.code == "lost" and explain_loss(hold, ended) or ended)
+end
+
+--- Retries the runs that a bug has stopped, because this worker may have corrected code. Only an outage is a failure.
+---@param conn table
+---@param full string the workflow's name
+---@return boolean ok
+---@return string? message
+---@return holdfast.Code? code
+local function retry_bugs(conn, full)
+  local runs, message, code = workflow_controls.list(conn, { "PREFIX", full .. ":", "STATE", "stopped" }, job_link.fields)
+  for _, run in ipairs(runs or {}) do
+    if run.bug == 1 and run.defined == 1 and run.queue == full and not job_link.is_temporary(code) then
+      message, code = select(2, job_link.write(conn, "WORKFLOW", "RETRY", run.name, "IFBUG"))
+    end
+  end
+  return not job_link.is_temporary(code), message, code
 end
 
 --- Checks the arguments of a start, which begin at position `n` of the call.
@@ -82,7 +98,9 @@ end
 ---@return string[] words WORKFLOW CREATE
 ---@return string? fault why the input is too large
 local function create_command(definition, n, id, input, options)
-  local words, fault = { "WORKFLOW", "CREATE", definition.queue.full, definition.keep[1], definition.keep[2] }, nil
+  local words, fault = { "WORKFLOW", "CREATE", definition.queue.full }, nil
+  local defaults, has_deadline = definition.defaults, type(options) == "table" and options.deadline
+  job_options.add(words, workflow_options.RESUME, "start", has_deadline and { keep = defaults.keep } or defaults, n + 2)
   job_options.add(words, job_options.PUT, "start", { id = id }, n)
   if input ~= nil then
     local bytes, kind = check.value("start", input, n + 1)
@@ -127,7 +145,7 @@ local function definition_new(conn, meta, queue)
       ok, reply, code = job_link.write(conn, words)
     end
     if not ok then
-      return nil, reply --[[@as string]], code
+      return nil, workflow_link.explain_deadline(meta.defaults.deadline or options and options.deadline, reply, code), code
     end
     local created = job_link.fields(reply --[[@as table]])
     return workflow_controls.new(conn, created.name), created.new == 1
@@ -146,6 +164,29 @@ local function definition_new(conn, meta, queue)
     return workflow_controls.new(conn, meta.queue.full .. ":" .. job_options.id("run", id, "ID"))
   end
 
+  --- Replays the function against every unfinished run, and every failed run that was not undone. Call it before you deploy
+  --- new code. It executes no step and writes nothing: a write outside the steps fails with the code `refused`. The replay ends
+  --- at the first unfinished step, so later code is not checked.
+  ---
+  --- Returns an array of findings, which is empty if all is well. On failure, returns `nil, message, code`.
+  ---
+  --- ```lua
+  --- local invoice = state.define_workflow("invoice", function(_, order) return order.cutsomer.name end)
+  --- assert(invoice.start(7, { customer = { name = "Ada" } }))
+  --- for _, finding in ipairs(assert(invoice.check())) do
+  ---   print(finding.name, finding.problem) --> invoice:7 bug
+  --- end
+  --- ```
+  ---@return holdfast.Finding[]? findings
+  ---@return string? message
+  ---@return holdfast.Code? code
+  function workflow.check()
+    if not meta.fn then
+      raising.mistake("the workflow has no function to check; pass one to state.define_workflow")
+    end
+    return workflow_checks.run(meta.queue, meta.fn)
+  end
+
   return setmetatable(api.expose(conn, "workflow", workflow), meta)
 end
 
@@ -160,10 +201,14 @@ local function bind_definitions(state, conn)
   --- order. A sleep, a wait, a backoff or a map frees the worker. The run fails if `fn`
   --- [fails](#failures-of-your-functions). Defined workflows need feature level 4.
   ---
+  --- A *bug* stops the run and undoes nothing. A bug is an error of Lua itself or an invalid call of this module outside the steps,
+  --- or a result of a step or of `fn` that cannot be stored. Each worker retries such runs when it starts. Below feature level 5,
+  --- the run waits for other code instead.
+  ---
   --- Each run is a job of the queue `name`, which the field `queue` gives you. A job that `queue.put` or a schedule adds to
   --- that queue becomes a run too, with its payload as the input.
   ---
-  --- Returns a defined workflow, which has the functions `start` and `run`. The call sends no request.
+  --- Returns a defined workflow, which has the functions `start`, `run` and `check`. The call sends no request.
   ---
   --- ```lua
   --- local greet = state.define_workflow("greet", function(w, input)
@@ -187,13 +232,14 @@ local function bind_definitions(state, conn)
     for option, value in next, options or {}, nil do
       settings[option] = value
     end
-    local keep = job_options.add({}, workflow_options.KEEP, "define_workflow", { keep = settings.keep }, 3)
-    settings.keep = nil
+    local defaults = { keep = settings.keep, deadline = settings.deadline }
+    job_options.add({}, workflow_options.RESUME, "define_workflow", defaults, 3)
+    settings.keep, settings.deadline = nil, nil
     job_options.add({}, job_options.QUEUE, "define_workflow", settings, 3)
     local queue = s.queue(full:sub(#conn.prefix + 1), settings)
-    return definition_new(conn, { __name = "holdfast.Definition", queue = getmetatable(queue).queue, keep = keep,
-      create_command = create_command, handler = fn and function(job)
-        execute(getmetatable(job).attempt, fn, keep)
+    return definition_new(conn, { __name = "holdfast.Definition", queue = getmetatable(queue).queue, defaults = defaults, fn = fn,
+      create_command = create_command, retry_bugs = retry_bugs, handler = fn and function(job)
+        execute(getmetatable(job).attempt, fn, defaults)
       end }, queue)
   end
 end

@@ -6,12 +6,14 @@
 local _ENV = require "state.runtime.standard"()
 local attempts = require "state.jobs.attempts"
 local compat = require "state.runtime.compat"
+local holds = require "state.session.holds"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
+local link = require "state.session.link"
 local owners = require "state.session.owners"
 local raising = require "state.runtime.raising"
 
-local sub = string.sub
+local format, sub = string.format, string.sub
 local WAIT_MS_MAX = job_link.WAIT_MS_MAX
 
 ---@class holdfast.WorkflowHold: holdfast.Evidence one start of a run
@@ -23,24 +25,30 @@ local WAIT_MS_MAX = job_link.WAIT_MS_MAX
 ---@field suspends boolean release the job instead of blocking
 ---@field may_drain boolean release the job when its worker drains
 ---@field is_level_4 boolean
+---@field is_level_5 boolean
+---@field is_check boolean? `workflow.check` replays the run, and does not hold it
 ---@field is_defined boolean every step is named
 ---@field is_ending boolean the run has failed or was canceled, so the function is replayed only to find its undo steps
 ---@field replay holdfast.Replay
 ---@field undo table<integer, holdfast.UndoStep> by position
+---@field locks table<string, true> see workflow_locks.lua
+---@field sections table<string, holdfast.Section>
 ---@field patched table<string, boolean> the answers of `w.patched`
+---@field n_holds integer `holds.n_added` at the start
 ---@field n_skipped integer calls that an ending run has passed over
 ---@field outer? holdfast.WorkflowHold the run whose function has started this one
+---@field has_parent boolean
 ---@field has_failed_step boolean? its history has the traceback that matters
 ---@field is_in_step boolean?
 ---@field step_stops boolean? the running step must not be interrupted
----@field exit { message: string, code: holdfast.Code }? why the worker cannot continue
+---@field exit { message: string, code: string }? why the worker cannot continue
 
-local workflow_link = {}
+local workflow_link = { BUG = "bug" } -- The code of an exit that stops the run.
 
 --- Unwinds the user's function. The first reason remains.
 ---@param hold holdfast.WorkflowHold
 ---@param message string
----@param code holdfast.Code
+---@param code string
 function workflow_link.exit(hold, message, code)
   hold.exit = hold.exit or { message = message, code = code }
   raising.failure(hold.exit.code, hold.exit.message)
@@ -50,6 +58,51 @@ end
 function workflow_link.check_held(hold)
   if hold.exit then
     raising.failure(hold.exit.code, hold.exit.message)
+  end
+end
+
+--- Steps run one after another.
+---@param hold holdfast.WorkflowHold
+---@param call string
+function workflow_link.check_between_steps(hold, call)
+  workflow_link.check_held(hold)
+  if hold.is_in_step then
+    raising.mistake(format("cannot call w.%s while another step of the workflow is under way", call))
+  end
+end
+
+---@param hold holdfast.WorkflowHold
+---@param feature string
+function workflow_link.check_level_5(hold, feature)
+  if not hold.is_level_5 then
+    workflow_link.exit(hold, feature .. " needs a cluster at feature level 5", workflow_link.BUG)
+  end
+end
+
+--- Explains why an older node has rejected a command that has the option DEADLINE.
+---@param has_deadline any
+---@param message any
+---@param code holdfast.Code?
+---@return any message
+function workflow_link.explain_deadline(has_deadline, message, code)
+  return has_deadline and link.is_err_reply(message, code) and message .. " (the option deadline needs feature level 5)" or message
+end
+
+--- A suspension unwinds the job's function, which would end a session's lock that it has acquired.
+---@param hold holdfast.WorkflowHold
+---@return holdfast.Hold?
+local function find_session_lock(hold)
+  return holds.find_newer(hold.job and hold.job.n_holds or hold.n_holds)
+end
+
+--- Call it before a sleep, a wait, a map or a lock is sent.
+---@param hold holdfast.WorkflowHold
+---@param call string
+function workflow_link.check_suspension(hold, call)
+  local held = hold.suspends and find_session_lock(hold)
+  if held then
+    workflow_link.exit(hold, format("cannot call w.%s while holding the session's lock '%s', which would end when the run is "
+      .. "suspended; use w.lock instead", call, held.lock.name), workflow_link.BUG)
   end
 end
 
@@ -97,7 +150,7 @@ function workflow_link.read(hold, verb, words)
   return reply
 end
 
---- Sends WORKFLOW ONUNDO or PATCH, and unwinds if it fails.
+--- Sends WORKFLOW ONUNDO, PATCH or UNLOCK, and unwinds if it fails.
 ---@param hold holdfast.WorkflowHold
 ---@param verb string
 ---@param words string[] those after the token
@@ -149,25 +202,30 @@ local function suspend(hold)
 end
 
 --- Sends a command that begins a step, until the step no longer blocks. A worker that drains leaves the run to another.
+--- A worker that holds a session's lock blocks instead.
 ---@param hold holdfast.WorkflowHold
 ---@param verb string
 ---@param words string[] those after the token
 ---@param last? string[] those that must end the command
 ---@return table<string, any> step the fields of the reply
 function workflow_link.reach(hold, verb, words, last)
-  local wait_ms = hold.suspends and 0 or WAIT_MS_MAX
+  local may_leave = not find_session_lock(hold)
+  local suspends = hold.suspends and may_leave
+  local wait_ms = suspends and 0 or WAIT_MS_MAX
   local all = compat.move(words, 1, #words, 5, { "WORKFLOW", verb, hold.full, hold.token })
   compat.move({ "WAIT", integers.text(wait_ms) }, 1, 2, #all + 1, all)
-  all[#all + 1] = hold.suspends and hold.is_level_4 and "SUSPEND" or nil
+  all[#all + 1] = suspends and hold.is_level_4 and "SUSPEND" or nil
   compat.move(last or {}, 1, last and #last or 0, #all + 1, all)
   while true do
-    if hold.may_drain and attempts.is_stopping(hold.job) then
+    if may_leave and hold.may_drain and attempts.is_stopping(hold.job) then
       suspend(hold)
     end
     local ok, reply, code = workflow_link.persist(hold, function()
       return job_link.translate(owners.send(hold.owner, "wait", wait_ms, all))
     end)
-    if not ok then -- To the caller, `stopped` would mean that the run needs a person.
+    if code == "refused" and verb == "LOCK" then -- An ancestor holds the lock, or it is a semaphore.
+      workflow_link.exit(hold, reply, workflow_link.BUG)
+    elseif not ok then -- To the caller, `stopped` would mean that the run needs a person.
       workflow_link.exit(hold, reply, code == "stopped" and "unavailable" or code --[[@as holdfast.Code]])
     elseif reply == "SUSPENDED" then
       leave_suspended(hold)
@@ -175,7 +233,7 @@ function workflow_link.reach(hold, verb, words, last)
       local step = job_link.fields(reply)
       hold.replay.n_steps = math.max(hold.replay.n_steps, step.position)
       return step
-    elseif hold.suspends then
+    elseif suspends then
       suspend(hold)
     end
   end

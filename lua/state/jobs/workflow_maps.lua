@@ -6,8 +6,10 @@ local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
 local job_options = require "state.session.job_options"
+local raising = require "state.runtime.raising"
 local sharing = require "state.runtime.sharing"
 local workflow_link = require "state.jobs.workflow_link"
+local workflow_options = require "state.jobs.workflow_options"
 local workflow_replay = require "state.jobs.workflow_replay"
 local workflow_values = require "state.jobs.workflow_values"
 
@@ -24,6 +26,8 @@ local CHUNK_BYTES_MAX = 256 * 1024
 ---@field words string[] of WORKFLOW MAP, after the token
 ---@field items string[] the type, the group and the payload of each item
 ---@field size integer
+---@field options holdfast.MapOptions
+---@field undo_target? table the metatable of the queue or workflow that gets the undo jobs
 
 local workflow_maps = {}
 
@@ -37,20 +41,43 @@ local function group_of(group, item)
   return group == nil and "" or job_options.add({}, job_options.PUT, "map", { group = group }, 4)[2]
 end
 
----@param list any[]
----@param group any
----@return string[]
-local function encode(list, group)
-  local items = {}
-  for i = 1, #list do
-    local bytes, kind = core.encode(list[i])
-    local fault = bytes and job_options.size_fault("payload", bytes)
-    if not bytes or fault then
-      check.bad_argument(3, "map", format("item %d: %s", i, fault or kind))
-    end
-    items[3 * i - 2], items[3 * i - 1], items[3 * i] = kind, group_of(group, list[i]), bytes
+---@param map holdfast.Map
+---@param i integer
+---@param payload any
+---@param item any decides the group
+---@return string? fault
+local function add_item(map, i, payload, item)
+  local bytes, kind = core.encode(payload)
+  if not bytes then
+    return kind
   end
-  return items
+  map.items[3 * i - 2], map.items[3 * i - 1], map.items[3 * i] = kind, group_of(map.options.group, item), bytes
+  return job_options.size_fault("payload", bytes)
+end
+
+---@param conn table
+---@param target any
+---@param n integer the argument's position
+---@param what string begins the message
+---@return table meta
+local function check_target(conn, target, n, what)
+  local meta = getmetatable(sharing.own(target))
+  local kind = type(meta) == "table" and meta.__name
+  if kind ~= "holdfast.Queue" and kind ~= "holdfast.Definition" or meta.queue.conn.main ~= conn.main then
+    check.bad_argument(n, "map", what .. check.expected("a queue or a defined workflow of this client", target))
+  end
+  return meta
+end
+
+---@param name string
+---@param target table
+---@param size integer
+---@param options holdfast.MapOptions
+---@return holdfast.Map map without its items
+local function map_new(name, target, size, options)
+  local words = job_options.add({ name, target.queue.full, integers.text(size) }, workflow_options.MAP, "map", options, 4)
+  words[#words + 1] = target.__name == "holdfast.Definition" and "CHILDREN" or nil
+  return { name = name, queue = target.queue, words = words, items = {}, size = size, options = options }
 end
 
 --- Checks the arguments of `w.map`.
@@ -58,24 +85,29 @@ end
 ---@param name string
 ---@param target any
 ---@param list any
----@param option_words string[]
----@param options holdfast.MapOptions
+---@param options any
 ---@return holdfast.Map
-function workflow_maps.new(conn, name, target, list, option_words, options)
-  local meta = getmetatable(sharing.own(target))
-  local kind = type(meta) == "table" and meta.__name
-  if kind ~= "holdfast.Queue" and kind ~= "holdfast.Definition" or meta.queue.conn.main ~= conn.main then
-    check.bad_argument(2, "map", check.expected("a queue or a defined workflow of this client", target))
-  elseif kind == "holdfast.Definition" and (options.attempts or options.timeout) then
-    check.bad_argument(4, "map", "attempts and timeout do not apply to child runs; set them on the child's steps")
-  end
+function workflow_maps.new(conn, name, target, list, options)
+  local meta = check_target(conn, target, 2, "")
   check.array("map", list, 3, "items")
   if #list > ITEMS_MAX then
     check.bad_argument(3, "map", format("the list has %d items (limit: %d)", #list, ITEMS_MAX))
   end
-  local words = compat.move(option_words, 1, #option_words, 4, { name, meta.queue.full, integers.text(#list) })
-  words[#words + 1] = kind == "holdfast.Definition" and "CHILDREN" or nil
-  return { name = name, queue = meta.queue, words = words, items = encode(list, options.group), size = #list }
+  local map = map_new(name, meta, #list, options == nil and {} or options)
+  options = map.options
+  if meta.__name == "holdfast.Definition" and (options.attempts or options.timeout) then
+    check.bad_argument(4, "map", "attempts and timeout do not apply to child runs; set them on the child's steps")
+  elseif options.undo_queue ~= nil and not options.undo then
+    check.bad_argument(4, "map", "undo_queue needs the option undo")
+  end
+  map.undo_target = options.undo_queue ~= nil and check_target(conn, options.undo_queue, 4, "undo_queue: ") or meta
+  for i = 1, #list do
+    local fault = add_item(map, i, list[i], list[i])
+    if fault then
+      check.bad_argument(3, "map", format("item %d: %s", i, fault))
+    end
+  end
+  return map
 end
 
 --- Sends the list, unless an earlier start has, and waits until the map has finished.
@@ -122,17 +154,13 @@ local function placer(map)
   end
 end
 
+--- Reads the items of a recorded map.
 ---@param hold holdfast.WorkflowHold
----@param map holdfast.Map
----@param step table a finished step
----@return any[] results
----@return table<integer, string> errors
-function workflow_maps.results(hold, map, step)
-  local results, errors, place_of, n_read = {}, {}, placer(map), 0
-  local size = job_link.fields(step.map).size
-  for i = 1, map.size do
-    results[i] = false
-  end
+---@param step table
+---@param visit fun(item: table, result: any) the result is `false` unless the item is done
+---@return integer size
+local function read_items(hold, step, visit)
+  local size, n_read = job_link.fields(step.map).size, 0
   while n_read < size do
     local page = workflow_link.read(hold, "RESULTS", { integers.text(step.position), "INDEX", integers.text(n_read + 1) })
     if not page[1] then
@@ -140,18 +168,63 @@ function workflow_maps.results(hold, map, step)
     end
     for _, reply in ipairs(page) do
       local item = job_link.fields(reply)
-      local i = place_of(item)
-      if not i then
-        workflow_replay.mismatch(hold, format("has a map '%s' whose item %d is not in the worker's list; compute the list in a "
-          .. "step, or retry the workflow from step %d", map.name, item.index, step.position))
-      elseif item.state == "done" then
-        results[i] = not item.result or workflow_values.decode(item.result, item["result-type"])
-      else
-        errors[i] = item.error or "the item was not begun"
-      end
+      visit(item, item.state == "done" and (not item.result or workflow_values.decode(item.result, item["result-type"])))
     end
     n_read = n_read + #page
   end
+  return size
+end
+
+--- Creates the map that reverses the items that have begun.
+---@param hold holdfast.WorkflowHold
+---@param map holdfast.Map
+---@param step table? the record of `map`
+---@return holdfast.Map
+function workflow_maps.reverse(hold, map, step)
+  local given, target, payloads, items = map.options, map.undo_target --[[@as table]], {}, {}
+  if step and step.state ~= "loading" then
+    read_items(hold, step, function(recorded, result)
+      local payload = recorded.began == 1 and given.undo(workflow_values.decode(recorded.payload, recorded.type), result)
+      if payload == nil then
+        raising.mistake(format("the undo function of map '%s' returned nil; it must return the payload of the job that reverses "
+          .. "the item, or false", map.name))
+      elseif payload then
+        payloads[#payloads + 1], items[#items + 1] = payload, workflow_values.decode(recorded.payload, recorded.type)
+      end
+    end)
+  end
+  local has_jobs = target.__name == "holdfast.Queue"
+  local reverse = map_new(map.name, target, #payloads, { key = given.key, group = given.group, parallel = given.parallel,
+    priority = given.priority, attempts = has_jobs and given.attempts or nil, timeout = has_jobs and given.timeout or nil })
+  reverse.words[#reverse.words + 1] = "UNDO"
+  for i, payload in ipairs(payloads) do
+    local fault = add_item(reverse, i, payload, items[i])
+    if fault then
+      raising.mistake(format("the undo function of map '%s' returned an invalid payload: %s", map.name, fault))
+    end
+  end
+  return reverse
+end
+
+---@param hold holdfast.WorkflowHold
+---@param map holdfast.Map
+---@param step table a finished step
+---@return any[] results
+---@return table<integer, string> errors
+function workflow_maps.results(hold, map, step)
+  local results, errors, place_of = {}, {}, placer(map)
+  for i = 1, map.size do
+    results[i] = false
+  end
+  local size = read_items(hold, step, function(item, result)
+    local i = place_of(item)
+    if not i then
+      workflow_replay.mismatch(hold, format("has a map '%s' whose item %d is not in the worker's list; compute the list in a "
+        .. "step, or retry the workflow from step %d", map.name, item.index, step.position))
+    else
+      results[i], errors[i] = result, item.state ~= "done" and (item.error or "the item was not begun") or nil
+    end
+  end)
   if size ~= map.size and step.state ~= "skipped" then
     workflow_replay.mismatch(hold, format("has a map '%s' of %d items, but the worker's list has %d; compute the list in a step, "
       .. "or retry the workflow from step %d", map.name, size, map.size, step.position))

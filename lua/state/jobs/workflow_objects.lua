@@ -7,6 +7,7 @@ local integers = require "state.runtime.integers"
 local job_options = require "state.session.job_options"
 local raising = require "state.runtime.raising"
 local workflow_link = require "state.jobs.workflow_link"
+local workflow_locks = require "state.jobs.workflow_locks"
 local workflow_maps = require "state.jobs.workflow_maps"
 local workflow_options = require "state.jobs.workflow_options"
 local workflow_replay = require "state.jobs.workflow_replay"
@@ -17,16 +18,8 @@ local workflow_values = require "state.jobs.workflow_values"
 local type = type
 local format = string.format
 local OPTIONAL = workflow_replay.OPTIONAL
-
---- Steps run one after another.
----@param hold holdfast.WorkflowHold
----@param call string
-local function check_between_steps(hold, call)
-  workflow_link.check_held(hold)
-  if hold.is_in_step then
-    raising.mistake(format("cannot call w.%s while another step of the workflow is under way", call))
-  end
-end
+local LOCK_BYTES_MAX = 255
+local check_between_steps = workflow_link.check_between_steps
 
 ---@param options? table checked options
 ---@return string?
@@ -34,9 +27,27 @@ local function key_of(options)
   return options and options.key ~= nil and check.string("", options.key, 0) or nil
 end
 
+--- Unwinds the function unless the worker may send this step.
+---@param hold holdfast.WorkflowHold
+---@param kind string
+---@param name string
+---@param is_new any the step is named, and has no record
+local function check_execution(hold, kind, name, is_new)
+  if is_new then
+    workflow_replay.check_new_named(hold, name)
+  end
+  workflow_replay.check_patches(hold)
+  workflow_locks.check_sections(hold, name)
+  if is_new and hold.is_check then
+    workflow_replay.check_renamed(hold, name)
+  elseif kind ~= "step" then
+    workflow_link.check_suspension(hold, kind)
+  end
+end
+
 --- Finds the record of a step, and decides whether to execute it.
 ---@param hold holdfast.WorkflowHold
----@param kind "step"|"sleep"|"wait"|"map"
+---@param kind "step"|"sleep"|"wait"|"map"|"lock"
 ---@param name string
 ---@param options? table
 ---@return table? record
@@ -44,7 +55,7 @@ end
 local function locate(hold, kind, name, options)
   check_between_steps(hold, kind)
   local key = key_of(options)
-  local is_named = hold.is_defined or key or kind == "map"
+  local is_named = hold.is_defined or key or kind == "map" or kind == "lock"
   local record
   if is_named then
     record = workflow_replay.find_named(hold, kind, name, key)
@@ -52,14 +63,15 @@ local function locate(hold, kind, name, options)
     record = workflow_replay.find_next(hold)
   end
   local is_finished = record and workflow_replay.is_finished(record) and record.kind == kind and record.name == name
+  if not is_finished and not hold.is_ending then
+    check_execution(hold, kind, name, is_named and not record)
+    hold.is_ending = hold.is_check == true -- See workflow_checks.lua.
+  end
   if hold.is_ending then
     return workflow_undo.admit(hold, is_finished and record or nil, options) and record or nil, nil
   elseif is_finished then
     return record, nil
-  elseif is_named and not record then
-    workflow_replay.check_new_named(hold, name)
   end
-  workflow_replay.check_patches(hold)
   return record, is_named and "*" or integers.text(record and record.position or hold.replay.n_steps + 1)
 end
 
@@ -232,6 +244,10 @@ local function add_structure(hold, object)
   --- When more than `max_failures` items have failed, no further item begins, and the map fails as soon as the running ones
   --- have ended. A retry of the run repeats only the items that are not done. The function needs feature level 4.
   ---
+  --- With `undo`, a run that fails or is canceled reverses each item that has begun. `undo(item, result)` does no work itself: it
+  --- returns the payload of the job that reverses the item, or `false` for none. Those jobs get the item's group, and the map's
+  --- `parallel`, `priority`, `attempts` and `timeout`. If one fails, the run stops. The option needs feature level 5.
+  ---
   --- Returns an array of the results in the order of the list, and a table of errors by index. A result is `true` if the job
   --- has none, and `false` if the item has failed. A map that has failed is reported as by `w.step`.
   ---
@@ -254,8 +270,16 @@ local function add_structure(hold, object)
   ---@return table|string errors or message
   ---@return holdfast.Code? code
   function w.map(name, target, items, options)
-    local text, words = job_options.id("map", name, "step name"), job_options.add({}, workflow_options.MAP, "map", options, 4)
-    local map = workflow_maps.new(hold.conn, text, target, items, words, options or {})
+    local text = job_options.id("map", name, "step name")
+    local map = workflow_maps.new(hold.conn, text, target, items, options)
+    if map.options.undo then
+      check_between_steps(hold, "map")
+      workflow_link.check_level_5(hold, "the option undo of w.map")
+      if not hold.is_ending and not workflow_replay.peek(hold, "map", text, key_of(options)) then
+        check_execution(hold, "map", text, true)
+      end
+      workflow_undo.register(hold, { name = text, key = key_of(options), map = map })
+    end
     local step, position = locate(hold, "map", text, options)
     if position then
       hold.is_in_step = true
@@ -323,7 +347,7 @@ local function add_structure(hold, object)
       local is_recorded = (workflow_replay.find_named(hold, "patch", text)
         or workflow_replay.find_named(hold, "patch", text, OPTIONAL)) ~= nil
       local is_new = not is_recorded and not hold.is_ending and hold.replay.last_unreached == 0
-      if is_new then
+      if is_new and not hold.is_check then
         workflow_link.record(hold, "PATCH", options and options.optional and { text, "KEY", OPTIONAL } or { text })
       end
       hold.patched[text] = is_recorded or is_new
@@ -333,11 +357,73 @@ local function add_structure(hold, object)
 end
 
 ---@param hold holdfast.WorkflowHold
+---@param object table
+local function add_locks(hold, object)
+  ---@class holdfast.Workflow
+  local w = object
+
+  --- Acquires an exclusive lock for the run, which keeps it through sleeps, crashes, stops and undo steps, until it unlocks or
+  --- ends. The lock excludes other runs, `state.with_lock` and `holdfast lock`. Waiting for it frees the worker, as `w.wait`
+  --- does. The function needs feature level 5.
+  ---
+  --- Returns a table that fences a write, as the option `lock`. A timeout is reported as by `w.wait`.
+  ---
+  --- ```lua
+  --- assert(state.workflow("deploy:v6", function(w)
+  ---   local lock = w.lock("production")
+  ---   w.step("switch", function() return state.set("live", "v6", { lock = lock }) end)
+  --- end))
+  --- print(state.get("live"), (state.is_locked("production"))) --> v6 false
+  --- ```
+  ---@param name holdfast.Key up to 255 bytes with the namespace; locking a name for the second time needs the option `key`
+  ---@param options? holdfast.RunLockOptions
+  ---@return holdfast.RunLock? lock
+  ---@return string? message
+  ---@return holdfast.Code? code
+  function w.lock(name, options)
+    local full = job_options.name(hold.conn, "lock", name, 1, LOCK_BYTES_MAX)
+    local words = job_options.add({}, workflow_options.LOCK, "lock", options, 2)
+    workflow_link.check_level_5(hold, "w.lock")
+    if hold.sections[full] then
+      raising.mistake(format("the workflow already holds the lock '%s'", check.string("lock", name, 1)))
+    end
+    local step, position = locate(hold, "lock", full, options)
+    if position then
+      hold.is_in_step = true
+      step = workflow_locks.acquire(hold, full, words)
+      hold.is_in_step = false
+    end
+    if step and step.state == "expired" then
+      return report(hold, options, format("timed out waiting for lock '%s'", check.string("lock", name, 1)), "timeout")
+    end
+    return workflow_locks.enter(hold, full, key_of(options), step or {})
+  end
+
+  --- Releases a lock of `w.lock` before the run ends. Undo steps then run without that lock.
+  ---
+  --- Returns `true`. The call raises an error if the run does not hold the lock.
+  ---
+  --- ```lua
+  --- assert(state.workflow("deploy:v7", function(w)
+  ---   w.lock("staging")
+  ---   print(w.unlock("staging")) --> true
+  --- end))
+  --- ```
+  ---@param name holdfast.Key
+  ---@return boolean ok
+  function w.unlock(name)
+    local full = job_options.name(hold.conn, "unlock", name, 1, LOCK_BYTES_MAX)
+    return workflow_locks.release(hold, full, hold.sections[full])
+  end
+end
+
+---@param hold holdfast.WorkflowHold
 ---@return holdfast.Workflow
 local function workflow_new(hold)
   local w = { name = hold.full:sub(#hold.conn.prefix + 1) }
   add_steps(hold, w)
   add_structure(hold, w)
+  add_locks(hold, w)
   -- With `raise = true`, `on_failure = "return"` must still return.
   return api.expose({ raises = false }, "w", w)
 end

@@ -28,10 +28,13 @@ end
 ---@class holdfast.WorkflowOptions
 ---@field keep? number seconds to keep the run after it has finished (default: 30 days)
 ---@field wait? number seconds to wait while another worker runs the workflow, up to 86,400 (default: no limit)
+---@field deadline? number seconds from the run's creation, after which it fails and is undone; needs feature level 5 (default: none)
 ---@field suspend? boolean in a job: free the worker during sleeps, waits and backoffs, and resume in a later attempt
 ---@field job? table|false a job from `queue.take` to tie the run to, or `false` for none (default: the job of `queue.work`)
 
-workflow_options.WORKFLOW = { keep = duration("KEEP"), wait = no_words, job = no_words, suspend = flag(nil) }
+local deadline = duration("DEADLINE")
+
+workflow_options.WORKFLOW = { keep = duration("KEEP"), deadline = deadline, wait = no_words, job = no_words, suspend = flag(nil) }
 
 ---@class holdfast.StepOptions
 ---@field attempts? integer the step has failed after this many failures or timeouts (default: 1)
@@ -52,6 +55,13 @@ workflow_options.UNDO = { attempts = job_options.QUEUE.attempts, backoff = job_o
   timeout = job_options.QUEUE.timeout, if_interrupted = workflow_options.STEP.if_interrupted,
   key = function(_, value) return key({}, value) end }
 
+---@class holdfast.RunLockOptions
+---@field wait? number seconds to wait for the lock; 0 only tries (default: no limit)
+---@field on_failure? string as for `w.step`
+---@field key? holdfast.Key as for `w.step`
+
+workflow_options.LOCK = { wait = duration("TIMEOUT"), on_failure = workflow_options.AWAIT.on_failure, key = key }
+
 ---@class holdfast.MapOptions
 ---@field parallel? integer items whose jobs exist at a time, up to 1,000 (default: 1,000)
 ---@field max_failures? integer items that may fail before the map fails (default: 0)
@@ -59,31 +69,38 @@ workflow_options.UNDO = { attempts = job_options.QUEUE.attempts, backoff = job_o
 ---@field priority? integer as for `queue.put`
 ---@field attempts? integer as for `queue.put`; not for child runs
 ---@field timeout? number as for `queue.put`; not for child runs
+---@field undo? fun(item: any, result: any): any returns the payload of the job that reverses an item, or `false`
+---@field undo_queue? table the queue or defined workflow of those jobs (default: the map's own)
 ---@field on_failure? string as for `w.step`
 ---@field key? holdfast.Key as for `w.step`
 
 workflow_options.MAP = { parallel = integer("PARALLEL", 1, 1000), max_failures = integer("MAXFAILURES", 0, 1000000),
   group = no_words, priority = job_options.PUT.priority, attempts = job_options.PUT.attempts, timeout = job_options.PUT.timeout,
-  on_failure = workflow_options.AWAIT.on_failure, key = key }
+  on_failure = workflow_options.AWAIT.on_failure, key = key, undo_queue = no_words,
+  undo = function(_, value) return type(value) ~= "function" and check.expected("function", value) or nil end }
 
 ---@class holdfast.DefinitionOptions
 ---@field keep? number seconds to keep a run after it has finished (default: 30 days)
+---@field deadline? number as for `state.workflow`; a run's `delay` is added
 ---@field concurrency? integer as for `state.queue`; a run counts only while a worker executes it
 ---@field per_group? integer as for `state.queue`
 ---@field ordered? boolean a run keeps its place in its group while it sleeps or waits, so the runs of a group do not overlap
 ---@field fair? boolean as for `state.queue`
+---@field start_timeout? number seconds that a new run may wait for a worker before it fails (default: no limit)
 ---@field max_jobs? integer unfinished runs (default: 1,000,000)
 
-workflow_options.DEFINITION = { keep = no_words, concurrency = no_words, per_group = no_words, ordered = no_words,
-  fair = no_words, max_jobs = no_words }
+workflow_options.DEFINITION = { keep = no_words, deadline = no_words, concurrency = no_words, per_group = no_words, ordered = no_words,
+  fair = no_words, start_timeout = no_words, max_jobs = no_words }
 
 ---@class holdfast.StartOptions
 ---@field delay? number as for `queue.put`
 ---@field priority? integer as for `queue.put`
 ---@field group? holdfast.Key as for `queue.put`
+---@field deadline? number overrides that of the definition
 
-workflow_options.START = { delay = job_options.PUT.delay, priority = job_options.PUT.priority, group = job_options.PUT.group }
-workflow_options.KEEP = { keep = duration("KEEP") }
+workflow_options.START = { delay = job_options.PUT.delay, priority = job_options.PUT.priority, group = job_options.PUT.group,
+  deadline = deadline }
+workflow_options.RESUME = { keep = duration("KEEP"), deadline = deadline }
 
 ---@class holdfast.StepFailOptions
 ---@field delay? number seconds until the next attempt (default: the step's backoff)

@@ -16,7 +16,9 @@ local FINISHED = check.set_of "done failed skipped expired"
 
 ---@class holdfast.Replay
 ---@field n_steps integer the run's steps, with those of this start
----@field named table<string, table|true> the records that no call has reached, and `true` for those that one has
+---@field records table[] by position
+---@field named table<string, table> the records of named steps
+---@field is_used table<string, true> the named steps that the function has called
 ---@field positional table[] the other records, in order
 ---@field n_positional integer how many of those the function has reached
 ---@field unreached table<integer, table> by position
@@ -37,7 +39,7 @@ end
 ---@param replay holdfast.Replay
 ---@param record table
 local function add(replay, record)
-  replay.n_steps = record.position
+  replay.n_steps, replay.records[record.position] = record.position, record
   if record.key then
     replay.named[id_of(record.kind, record.name, record.key)] = record
   else
@@ -58,12 +60,12 @@ end
 ---@param hold holdfast.WorkflowHold
 ---@param n_steps integer
 function workflow_replay.load(hold, n_steps)
-  local replay = { n_steps = 0, named = {}, positional = {}, n_positional = 0, unreached = {}, last_unreached = 0, patches = {},
-    undos = {} }
+  local replay = { n_steps = 0, records = {}, named = {}, is_used = {}, positional = {}, n_positional = 0, unreached = {},
+    last_unreached = 0, patches = {}, undos = {} }
   hold.replay = replay
   while replay.n_steps < n_steps do
     local run = job_link.fields(workflow_link.read(hold, "GET", { "FROMSTEP", integers.text(replay.n_steps + 1) }) or {})
-    if not run.token or integers.text(run.token) ~= hold.token then
+    if not (run.steps and run.steps[1]) or not hold.is_check and integers.text(run.token or 0) ~= hold.token then
       workflow_link.exit(hold, "the worker no longer holds the run", "lost")
     end
     for _, reply in ipairs(run.steps) do
@@ -81,6 +83,16 @@ local function mark_reached(replay, record)
   end
 end
 
+--- Returns the record of a named step, without reaching it.
+---@param hold holdfast.WorkflowHold
+---@param kind string
+---@param name string
+---@param key? string
+---@return table? record
+function workflow_replay.peek(hold, kind, name, key)
+  return hold.replay.named[id_of(kind, name, key)]
+end
+
 --- Finds the record of a named step. Raises an error if the function has already used that name and key.
 ---@param hold holdfast.WorkflowHold
 ---@param kind string
@@ -90,15 +102,15 @@ end
 function workflow_replay.find_named(hold, kind, name, key)
   local replay, id = hold.replay, id_of(kind, name, key)
   local record = replay.named[id]
-  if record == true then
+  if replay.is_used[id] then
     raising.mistake(key and format("the workflow has two steps '%s' with the key '%s'; each needs a key of its own", name, key)
       or format("the workflow has two steps '%s'; give each a key of its own, as in { key = host }", name))
   end
-  replay.named[id] = true
+  replay.is_used[id] = true
   if record then
-    mark_reached(replay, record --[[@as table]])
+    mark_reached(replay, record)
   end
-  return record --[[@as table?]]
+  return record
 end
 
 --- Finds the record of a step that is matched by its position.
@@ -147,6 +159,18 @@ function workflow_replay.check_new_named(hold, name)
   if record then
     workflow_replay.mismatch(hold, format("has %s '%s' as step %d, but the worker now runs '%s' before it; run the earlier code, "
       .. "or retry the workflow from step %d", record.kind, record.name, record.position, name, record.position))
+  end
+end
+
+--- Call it where `workflow.check` reaches a step that is not recorded.
+---@param hold holdfast.WorkflowHold
+---@param name string
+function workflow_replay.check_renamed(hold, name)
+  for _, record in ipairs(hold.replay.records) do
+    if hold.replay.unreached[record.position] and record.kind ~= "undo" then
+      workflow_link.exit(hold, format("the code would execute the new step '%s' before the recorded %s '%s'; a renamed step would "
+        .. "run twice", name, record.kind, record.name), "new_step")
+    end
   end
 end
 

@@ -1,26 +1,30 @@
 --- state/jobs/workflow_starts.lua - one start of a run: calls the workflow's function under one token, and records its outcome.
 local _ENV = require "state.runtime.standard"()
+local bugs = require "state.runtime.bugs"
 local errors = require "state.runtime.errors"
+local holds = require "state.session.holds"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
 local outages = require "state.jobs.outages"
 local reasons = require "state.runtime.reasons"
 local threads = require "state.runtime.threads"
 local workflow_link = require "state.jobs.workflow_link"
+local workflow_locks = require "state.jobs.workflow_locks"
 local workflow_objects = require "state.jobs.workflow_objects"
 local workflow_replay = require "state.jobs.workflow_replay"
 local workflow_steps = require "state.jobs.workflow_steps"
 local workflow_undo = require "state.jobs.workflow_undo"
+local workflow_values = require "state.jobs.workflow_values"
 
 local format = string.format
 
 local MAIN_THREAD = {}
-local ENDS_HOLD = { failed = true, suspended = true, lost = true }
+local ENDS_HOLD = { failed = true, stopped = true, suspended = true, lost = true }
 
 ---@class holdfast.WorkflowEnd
 ---@field result any
 ---@field message? string
----@field code? holdfast.Code `lost` if the run may need another start
+---@field code? string `lost` if the run may need another start
 
 local workflow_starts = {}
 
@@ -49,18 +53,36 @@ function workflow_starts.current(conn)
   return conn.hold_of and conn.hold_of[threads.task(true) or MAIN_THREAD]
 end
 
+--- Stops the run without undoing it. A cluster below level 5 cannot do that, so the run waits for other code there.
+---@param hold holdfast.WorkflowHold
+---@param reason string
+---@param outcome holdfast.Outcome
+---@param is_bug boolean false for a deliberate error in an ending run
+---@return holdfast.WorkflowEnd
+local function stop(hold, reason, outcome, is_bug)
+  if not hold.is_level_5 then
+    return { message = format("STEPMISMATCH workflow '%s' waits for corrected code: %s", hold.full, reason), code = "steps_changed" }
+  end
+  local words = workflow_link.add_trace(hold, { reason, is_bug and "BUG" or nil }, reasons.traceback(outcome))
+  local ok, message, code = workflow_link.write(hold, "ABORT", words)
+  return ok and workflow_starts.halted(hold.conn, hold.full, "stopped", reason) or { message = message, code = code }
+end
+
 --- Records what the workflow's function has returned or raised.
 ---@param hold holdfast.WorkflowHold
 ---@param outcome holdfast.Outcome
 ---@return holdfast.WorkflowEnd
 local function finish(hold, outcome)
-  local words, reason, result = { integers.text(workflow_replay.count_reached(hold)) }, reasons.of(outcome), nil
+  local words, reason = { integers.text(workflow_replay.count_reached(hold)) }, reasons.of(outcome)
+  local fault, result
   if not reason then
-    reason, result = workflow_steps.add_result(words, outcome[2])
-  elseif outages.excuse(hold.conn, hold, "WORKFLOW", hold.full, "") then
-    return { message = reason, code = "lost" }
+    fault, result = workflow_steps.add_result(words, outcome[2])
   end
-  if reason then
+  if reason and outages.excuse(hold.conn, hold, "WORKFLOW", hold.full, "") then
+    return { message = reason, code = "lost" }
+  elseif fault or reason and bugs.explain(reason) then
+    return stop(hold, fault or reason --[[@as string]], outcome, true)
+  elseif reason then
     words = workflow_link.add_trace(hold, { reason }, not hold.has_failed_step and reasons.traceback(outcome) or nil)
   end
   local ok, message, code = workflow_link.write(hold, reason and "ABORT" or "FINISH", words)
@@ -72,44 +94,80 @@ local function finish(hold, outcome)
   return reason and workflow_starts.halted(hold.conn, hold.full, "failed", reason) or { result = result }
 end
 
+--- Calls the workflow's function, once the records are loaded.
+---@param hold holdfast.WorkflowHold
+---@param run table the fields of the run
+---@param fn fun(w: holdfast.Workflow, input: any): ...
+---@return holdfast.Outcome
+function workflow_starts.call(hold, run, fn)
+  if hold.is_defined then
+    return errors.try(fn, workflow_objects.new(hold), (workflow_values.decode(run.input, run["input-type"])))
+  end
+  return errors.try(fn, workflow_objects.new(hold))
+end
+
 ---@param hold holdfast.WorkflowHold
 ---@param run table the fields of the reply that has started the run
----@param fn fun(w: holdfast.Workflow): ...
+---@param fn fun(w: holdfast.Workflow, input: any): ...
 ---@return holdfast.WorkflowEnd
 local function execute(hold, run, fn)
   local outcome = errors.try(function()
     workflow_replay.load(hold, run["step-count"] or 0)
     if hold.is_ending then
+      workflow_locks.regain(hold)
       workflow_undo.await_map(hold, run.step)
     end
-    return fn(workflow_objects.new(hold))
   end)
+  outcome = outcome[1] and workflow_starts.call(hold, run, fn) or outcome
   if hold.is_ending and (not hold.exit or hold.exit.code == workflow_undo.REPLAYED) then
     hold.exit = nil
-    errors.try(workflow_undo.run, hold)
-    return hold.exit or { message = "the undo steps have finished", code = "lost" }
+    outcome = errors.try(workflow_undo.run, hold)
+    local reason = not hold.exit and reasons.of(outcome) -- Of a map's undo function.
+    if not hold.exit then
+      return reason and stop(hold, reason, outcome, bugs.explain(reason)) or { message = "the undo steps have finished", code = "lost" }
+    end
   elseif not hold.exit then
     errors.try(workflow_replay.check_patches, hold)
   end
+  if hold.exit and hold.exit.code == workflow_link.BUG then
+    return stop(hold, hold.exit.message, outcome, true)
+  end
   return hold.exit or finish(hold, outcome)
+end
+
+--- Adds the run's fields to `hold`, and makes it the current one while `body` runs.
+---@param hold table has the fields that describe the worker
+---@param run table the fields of the run
+---@param body fun(): holdfast.WorkflowEnd
+---@return holdfast.WorkflowEnd
+function workflow_starts.with_hold(hold, run, body)
+  local conn, thread, outer = hold.conn, threads.task() or MAIN_THREAD, workflow_starts.current(hold.conn)
+  hold.n_unserved, hold.n_holds, hold.outer, hold.has_parent = conn.n_unserved, holds.n_added, outer, run.parent ~= nil
+  hold.is_level_4, hold.is_level_5 = run.defined ~= nil, run.bug ~= nil
+  hold.is_defined, hold.is_ending = run.defined == 1, run.ending ~= nil
+  hold.undo, hold.patched, hold.n_skipped, hold.locks, hold.sections = {}, {}, 0, {}, {}
+  for _, name in ipairs(run.locks or {}) do
+    hold.locks[name] = true
+  end
+  conn.hold_of, conn.current_run = conn.hold_of or setmetatable({}, { __mode = "k" }), workflow_starts.current
+  conn.hold_of[thread] = hold
+  bugs.note(nil)
+  return errors.finally(body, function()
+    conn.hold_of[thread] = outer
+    bugs.note(nil)
+  end)
 end
 
 --- Executes a run that the worker has just received. `hold` has the fields that describe the worker.
 ---@param hold table
 ---@param run table the fields of the reply that has started the run
----@param fn fun(w: holdfast.Workflow): ...
+---@param fn fun(w: holdfast.Workflow, input: any): ...
 ---@return holdfast.WorkflowEnd
 function workflow_starts.execute(hold, run, fn)
-  local conn, thread, outer = hold.conn, threads.task() or MAIN_THREAD, workflow_starts.current(hold.conn)
-  hold.token, hold.n_unserved, hold.outer = integers.text(run.token), conn.n_unserved, outer
-  hold.is_level_4, hold.is_defined, hold.is_ending = run.defined ~= nil, run.defined == 1, run.ending ~= nil
-  hold.undo, hold.patched, hold.n_skipped = {}, {}, 0
-  conn.hold_of = conn.hold_of or setmetatable({}, { __mode = "k" })
-  conn.hold_of[thread] = hold
-  local ended = errors.finally(function()
+  local conn = hold.conn
+  hold.token = integers.text(run.token)
+  local ended = workflow_starts.with_hold(hold, run, function()
     return execute(hold, run, fn)
-  end, function()
-    conn.hold_of[thread] = outer
   end)
   hold.exit = hold.exit or { message = workflow_starts.label(conn, hold.full) .. " has ended", code = "lost" }
   local was_rejected = ended.code and not ENDS_HOLD[ended.code] and not job_link.is_temporary(ended.code)

@@ -2,6 +2,7 @@
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local api = require "state.session.api"
+local bugs = require "state.runtime.bugs"
 local check = require "state.session.check"
 local child = require "state.process.child"
 local child_covers = require "state.process.child_covers"
@@ -32,10 +33,12 @@ local REASON_BYTES_MAX = 4100 -- The server truncates to 4,096 bytes, between tw
 ---@field ended? "done"|"failed"
 ---@field result any as a later start will read it
 ---@field failure? string why `step.complete` has failed
+---@field fault? string why the latest result could not be stored
 ---@field is_in_doubt? boolean a completion with effects had an unknown outcome
 
 ---@class holdfast.Step
 ---@field name string the step's name
+---@field key? string the step's option `key`, as text
 ---@field attempt integer the number of this attempt, from 1; interrupted attempts count
 ---@field token integer the fencing token of this worker; later workers of the run have greater tokens
 
@@ -117,6 +120,7 @@ end
 local function complete(attempt, result, effects)
   local words = { attempt.position }
   local fault, stored = workflow_steps.add_result(words, result)
+  attempt.fault = fault
   if fault then
     return false, fault, "too_large"
   end
@@ -193,7 +197,8 @@ end
 local function step_new(attempt)
   local fields = attempt.fields
   ---@class holdfast.Step
-  local step = { name = fields.name, attempt = fields.attempt, token = integers.from_text(attempt.hold.token) --[[@as integer]] }
+  local step = { name = fields.name, key = fields.key ~= "" and fields.key or nil, attempt = fields.attempt,
+    token = integers.from_text(attempt.hold.token) --[[@as integer]] }
 
   --- Saves how far the step has come, so that a later attempt can continue there. Without arguments, the function only
   --- reads the checkpoint. `effects` is a transaction that commits together with the checkpoint, as in `step.complete`.
@@ -250,6 +255,7 @@ local function step_new(attempt)
   function step.complete(result, effects)
     attempt.failure = "step.complete raised an error" -- Remains if the caller catches that error.
     check_open(attempt, "complete", effects)
+    attempt.fault = workflow_steps.add_result({}, result)
     if result ~= nil then
       check.value("complete", result, 1)
     end
@@ -309,8 +315,17 @@ local function step_new(attempt)
   return api.expose(attempt.hold.conn, "step", step)
 end
 
---- Calls the step's function and records its outcome. A result that cannot be stored ends the step, because another
---- attempt would repeat the step's effects in vain.
+--- A result that cannot be stored is a bug. Below level 5, every worker would then repeat the step's effects, so the
+--- step fails instead if that undoes nothing.
+---@param attempt holdfast.StepAttempt
+local function check_stored(attempt)
+  local hold = attempt.hold
+  if attempt.fault and not attempt.ended and (hold.is_level_5 or next(hold.undo) or hold.has_parent) then
+    workflow_link.exit(hold, format("step '%s': %s", attempt.fields.name, attempt.fault), workflow_link.BUG)
+  end
+end
+
+--- Calls the step's function and records its outcome.
 ---@param hold holdfast.WorkflowHold
 ---@param fields table the reply of WORKFLOW STEP
 ---@param fn fun(step: holdfast.Step): ...
@@ -323,7 +338,9 @@ local function run_attempt(hold, fields, fn)
   local outcome = shutdown.finishing(function(step)
     return errors.try(fn, step)
   end, step_new(attempt))
+  bugs.note(nil) -- A bug inside a step is an ordinary failure.
   workflow_link.check_held(hold)
+  check_stored(attempt)
   local reason = reasons.of(outcome) or attempt.failure
   if not attempt.ended and reason then
     if outages.excuse(hold.conn, attempt, "WORKFLOW", hold.full, attempt.position) then
@@ -333,6 +350,7 @@ local function run_attempt(hold, fields, fn)
     fail(attempt, reason, workflow_link.add_trace(hold, {}, reasons.traceback(outcome)))
   elseif not attempt.ended then
     local ok, message = complete(attempt, outcome[2])
+    check_stored(attempt)
     if not ok then
       fail(attempt, message --[[@as string]], { "FINAL" })
     end

@@ -8,6 +8,7 @@ local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local job_link = require "state.session.job_link"
 local workflow_link = require "state.jobs.workflow_link"
+local workflow_maps = require "state.jobs.workflow_maps"
 local workflow_replay = require "state.jobs.workflow_replay"
 local workflow_steps = require "state.jobs.workflow_steps"
 
@@ -18,8 +19,9 @@ local SKIPPED_MAX = 10000 -- A loop may wait for a result that no skipped step r
 ---@class holdfast.UndoStep
 ---@field name string
 ---@field key? string
----@field words string[] its options
----@field fn fun(step: holdfast.Step): ...
+---@field words? string[] its options
+---@field fn? fun(step: holdfast.Step): ...
+---@field map? holdfast.Map instead of those two: the map whose items the step reverses
 
 local workflow_undo = { REPLAYED = "ending" }
 
@@ -29,7 +31,7 @@ function workflow_undo.register(hold, undo)
   local record = workflow_replay.find_named(hold, "undo", undo.name, undo.key)
   if record then
     hold.undo[record.position] = undo
-  elseif not hold.is_ending then
+  elseif not hold.is_ending and not hold.is_check then
     workflow_replay.check_patches(hold)
     hold.undo[workflow_link.record(hold, "ONUNDO", { undo.name, undo.key and "KEY", undo.key })] = undo
   end
@@ -37,7 +39,7 @@ end
 
 ---@param hold holdfast.WorkflowHold
 ---@return table? record of an undo step that the function has not registered
-local function find_missing(hold)
+function workflow_undo.find_missing(hold)
   local undos = hold.replay.undos
   for i = #undos, 1, -1 do
     if not hold.undo[undos[i].position] then
@@ -58,10 +60,17 @@ function workflow_undo.admit(hold, record, options)
     return true
   end
   hold.n_skipped = hold.n_skipped + 1
-  if hold.n_skipped > SKIPPED_MAX or not find_missing(hold) then
+  if hold.n_skipped > SKIPPED_MAX or not workflow_undo.find_missing(hold) then
     workflow_link.exit(hold, "the workflow is ending", workflow_undo.REPLAYED --[[@as holdfast.Code]])
   end
   return false
+end
+
+---@param hold holdfast.WorkflowHold
+---@param step table a map or an undo step that is `mapping`
+local function await_jobs(hold, step)
+  local words = { step.name, hold.full, "0", step.kind == "undo" and "UNDO" or nil }
+  workflow_link.reach(hold, "MAP", step.key ~= "" and compat.move({ "KEY", step.key }, 1, 2, #words + 1, words) or words)
 end
 
 --- The undo steps wait for the jobs of a map. The worker loses the run when those have ended.
@@ -69,15 +78,15 @@ end
 ---@param current any[]? the run's current step
 function workflow_undo.await_map(hold, current)
   local step = job_link.fields(current or {})
-  if step.state == "mapping" then
-    workflow_link.reach(hold, "MAP", { step.name, hold.full, "0", step.key ~= "" and "KEY" or nil, step.key ~= "" and step.key or nil })
+  if step.state == "mapping" and step.kind == "map" then
+    await_jobs(hold, step)
   end
 end
 
 --- Executes the undo steps. The server ends the run with the last one, or stops it if one fails.
 ---@param hold holdfast.WorkflowHold
 function workflow_undo.run(hold)
-  local missing, undos = find_missing(hold), hold.replay.undos
+  local missing, undos = workflow_undo.find_missing(hold), hold.replay.undos
   workflow_replay.check_patches(hold, undos[1] and undos[#undos].position or 0)
   if missing then
     workflow_replay.mismatch(hold, format("has an undo step '%s' that the worker's code does not register; run the earlier code, "
@@ -86,7 +95,13 @@ function workflow_undo.run(hold)
   hold.is_in_step = true
   for i = #undos, 1, -1 do
     local undo = hold.undo[undos[i].position]
-    workflow_steps.run(hold, compat.move(undo.words, 1, #undo.words, 3, { integers.text(undos[i].position), undo.name }), undo.fn)
+    if undos[i].state == "mapping" then
+      await_jobs(hold, undos[i])
+    elseif undo.map then
+      workflow_maps.run(hold, workflow_maps.reverse(hold, undo.map, workflow_replay.peek(hold, "map", undo.name, undo.key)))
+    else
+      workflow_steps.run(hold, compat.move(undo.words, 1, #undo.words, 3, { integers.text(undos[i].position), undo.name }), undo.fn)
+    end
   end
 end
 

@@ -15,6 +15,7 @@ local link = require "state.session.link"
 local mismatches = require "state.jobs.mismatches"
 local owners = require "state.session.owners"
 local raising = require "state.runtime.raising"
+local workflow_link = require "state.jobs.workflow_link"
 local workflow_starts = require "state.jobs.workflow_starts"
 local workflow_options = require "state.jobs.workflow_options"
 
@@ -34,6 +35,7 @@ local CONCERNS_OUTER_RUN = check.set_of "suspended steps_changed"
 ---@field job holdfast.Attempt?
 ---@field outer holdfast.WorkflowHold? the run whose function makes this call
 ---@field suspends boolean
+---@field has_deadline boolean
 ---@field may_drain boolean
 ---@field owner holdfast.Owner?
 ---@field has_started boolean? the cluster has replied, so outages no longer end the call
@@ -106,7 +108,7 @@ local function start(call)
       leave_owner(call, code == "unknown")
       local waits = call.has_started or call.job and call.job.is_worker
       if is_closed or not waits or left_ms == 0 or not job_link.is_temporary(code) then
-        return nil, reply, (code == "unknown" or code == "stopped") and "unavailable" or code
+        return nil, workflow_link.explain_deadline(call.has_deadline, reply, code), (code == "unknown" or code == "stopped") and "unavailable" or code
       end
       n_failures = n_failures + 1
       attempts.back_off(call.conn, n_failures)
@@ -220,7 +222,7 @@ local function call_new(conn, name, fn, options)
       .. "with w.map")
   end
   local may_suspend = job ~= nil and may_interrupt(outer)
-  return { conn = conn, full = full, fn = fn, words = words, job = job, outer = outer,
+  return { conn = conn, full = full, fn = fn, words = words, job = job, outer = outer, has_deadline = options.deadline ~= nil,
     suspends = may_suspend and options.suspend == true,
     may_drain = may_suspend and (options.suspend == true or job ~= nil and job.fields.attempts ~= 1),
     wait_ms = options.wait and check.wait("workflow", options.wait, 3) or compat.INFINITY }
@@ -258,7 +260,7 @@ local function bind_workflows(state, conn)
   --- `fn` runs from its beginning at each start, so it must call its steps without a `key` in the same order. Put everything
   --- that has an effect or may vary into a step. If the worker loses the run, as after a step's timeout, the call starts it again. Once
   --- the run has started, the call continues through outages. The workflow fails if `fn`
-  --- [fails](#failures-of-your-functions).
+  --- [fails](#failures-of-your-functions). A [bug](#statedefine_workflow) stops the run instead, and the next call continues it.
   ---
   --- Inside `queue.work`, the run is tied to the job. If the workflow does not succeed, the attempt fails even if the
   --- handler ignores the results. After `failed`, `stopped` and `canceled`, the job becomes dead until you retry the workflow.

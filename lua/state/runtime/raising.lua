@@ -1,5 +1,6 @@
 --- state/runtime/raising.lua - raises errors at the caller's line, and makes the error objects of `raise = true`.
 local _ENV = require "state.runtime.standard"()
+local bugs = require "state.runtime.bugs"
 local compat = require "state.runtime.compat"
 local threads = require "state.runtime.threads"
 
@@ -61,7 +62,9 @@ end
 --- Raises a message about a caller's mistake.
 ---@param message string
 function raising.mistake(message)
-  error(caller_position() .. message, 0)
+  local text = caller_position() .. message
+  bugs.note(text)
+  error(text, 0)
 end
 
 ---@class holdfast.Error

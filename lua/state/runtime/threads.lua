@@ -136,6 +136,7 @@ end
 ---@class holdfast.Outcome what pcall returns, packed
 ---@field n integer
 ---@field traceback? string the call stack at the error
+---@field origin? debuginfo the function that has raised the error
 ---@field watch? table what commands.lua has noted about the function's calls of os.execute
 ---@field [integer] any
 
@@ -152,7 +153,7 @@ local function call_nested(fn)
   end
   outer_of[nested] = nil
   if not outcome[1] and getinfo(1, "S").short_src then -- gopher-lua has no traceback of another coroutine.
-    outcome.traceback = traceback(nested)
+    outcome.traceback, outcome.origin = traceback(nested), getinfo(nested, 0, "Sfn")
   end
   return outcome
 end
@@ -163,10 +164,10 @@ end
 local function call_directly(fn, ...)
   local failure = {}
   local outcome = pack(xpcall(fn, function(err)
-    failure.traceback = traceback("", 2)
+    failure.traceback, failure.origin = traceback("", 2), getinfo(2, "Sfn")
     return err
   end, ...))
-  outcome.traceback = failure.traceback
+  outcome.traceback, outcome.origin = failure.traceback, failure.origin
   return outcome
 end
 

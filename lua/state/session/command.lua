@@ -3,6 +3,7 @@ local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local check = require "state.session.check"
 local compat = require "state.runtime.compat"
+local dry_runs = require "state.session.dry_runs"
 local errors = require "state.runtime.errors"
 local integers = require "state.runtime.integers"
 local link = require "state.session.link"
@@ -74,6 +75,8 @@ local function send_at_most_once(conn, words)
   local ok, message, code = link.ready(conn)
   if not ok then
     return false, message, code
+  elseif dry_runs.refuse("write") then
+    return false, dry_runs.REFUSAL, "refused"
   end
   local options = {}
   for name, value in pairs(conn.options) do

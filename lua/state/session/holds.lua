@@ -26,12 +26,16 @@ local INFINITY = compat.INFINITY
 ---@field lease_ms? number
 ---@field until_ms? number the end of the lease by our clock
 ---@field on_lost function[]
+---@field number? integer `holds.n_added` after this hold was added
 ---@field pinned? boolean a function is running under the lock
 ---@field releasing? boolean
 ---@field over? boolean the lock is no longer alive
 ---@field dropped? boolean the lock is no longer in `owner.held`
 
-local holds = { NOT_HELD = "lock not held by this session" }
+local holds = { NOT_HELD = "lock not held by this session", n_added = 0 }
+
+local MAIN_THREAD = {}
+local task_of = setmetatable({}, { __mode = "kv" }) -- The task that has acquired a hold, for all clients.
 
 ---@param owner holdfast.Owner
 ---@param full string
@@ -171,6 +175,8 @@ function holds.add(hold)
   local held = owner.held[hold.full] or {}
   held[#held + 1] = hold
   owner.held[hold.full], owner.n_held = held, owner.n_held + 1
+  holds.n_added = holds.n_added + 1
+  hold.number, task_of[hold] = holds.n_added, threads.task(true) or MAIN_THREAD
   holds.watch(hold)
 end
 
@@ -179,7 +185,7 @@ end
 function holds.drop(hold)
   local owner = hold.owner
   local held = owner.held[hold.full] or {}
-  hold.over, hold.dropped = true, true
+  hold.over, hold.dropped, task_of[hold] = true, true, nil
   for i = #held, 1, -1 do
     if held[i] == hold then
       remove(held, i)
@@ -243,6 +249,19 @@ end
 function holds.is_alive(hold)
   local handle = hold.owner.handle
   return not hold.over and (hold.named ~= nil or handle ~= nil and handle:alive(hold.session)) and not lease_has_expired(hold)
+end
+
+--- Finds a lock that the running task has acquired, and still relies on.
+---@param n_before integer ignore the holds that `holds.n_added` had counted at this value
+---@return holdfast.Hold?
+function holds.find_newer(n_before)
+  local task = threads.task(true) or MAIN_THREAD
+  for _, hold in ipairs(holds.n_added > n_before and threads.members(task_of) or {}) do
+    if task_of[hold] == task and hold.number > n_before and (hold.pinned or holds.is_alive(hold)) then
+      return hold
+    end
+  end
+  return nil
 end
 
 --- Could a hold have been lost? The cost does not depend on the number of holds.

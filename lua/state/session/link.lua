@@ -2,6 +2,7 @@
 local _ENV = require "state.runtime.standard"()
 local core = require "state.transport"
 local compat = require "state.runtime.compat"
+local dry_runs = require "state.session.dry_runs"
 local lock_holds = require "state.session.holds"
 local integers = require "state.runtime.integers"
 local lines = require "state.session.lines"
@@ -69,7 +70,7 @@ end
 ---@return holdfast.Code? code
 local function send(conn, method, ...)
   local handle = (conn.owner or conn.main).handle
-  if handle and not conn.event_loop then
+  if handle and not conn.event_loop and not dry_runs.refuse(method) then
     return owners.count_unserved(conn, handle[method](handle, ...))
   end
   if not conn.owner then

@@ -70,6 +70,7 @@ local WAITS = {
   ["workflow|start"] = { after = "wait", from = 5, unit_ms = 1, allows_zero = true },
   ["workflow|step"] = { after = "wait", from = 7, unit_ms = 1, allows_zero = true },
   ["workflow|sleep"] = { after = "wait", from = 8, unit_ms = 1, allows_zero = true },
+  ["workflow|lock"] = { after = "wait", from = 6, unit_ms = 1, allows_zero = true },
   ["workflow|await"] = { after = "wait", from = 7, unit_ms = 1, allows_zero = true },
   ["workflow|map"] = { after = "wait", from = 8, before = "items", unit_ms = 1, allows_zero = true },
   ["workflow|wait"] = { at = 4, unit_ms = 1, allows_zero = true },

@@ -161,6 +161,7 @@ end
 ---@return holdfast.Lock|string lock or message
 ---@return holdfast.Code? code
 local function run_attempt(conn, attempt)
+  self_wait.check_runs(conn, attempt.full)
   owners.sweep(conn)
   return link.with_own_session(conn, function(own)
     holds.settle_doubts(own.owner)

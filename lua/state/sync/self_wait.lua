@@ -4,6 +4,7 @@ local core = require "state.transport"
 local integers = require "state.runtime.integers"
 local loop = require "state.session.loop"
 local owners = require "state.session.owners"
+local raising = require "state.runtime.raising"
 
 local ipairs = ipairs
 
@@ -82,4 +83,18 @@ local function explain(owner, full, ask)
     full:sub(#owner.conn.prefix + 1), advice)
 end
 
-return { explain = explain }
+--- Raises an error if the calling code belongs to a workflow's run that holds the lock.
+---@param conn table
+---@param full string
+local function check_runs(conn, full)
+  local run = conn.current_run and conn.current_run(conn)
+  while run do
+    if run.locks[full] or run.sections[full] then
+      raising.mistake(string.format("this workflow holds the lock '%s' through w.lock, so acquiring it again would deadlock",
+        full:sub(#conn.prefix + 1)))
+    end
+    run = run.outer
+  end
+end
+
+return { explain = explain, check_runs = check_runs }

@@ -1,0 +1,136 @@
+--- state/jobs/workflow_checks.lua - `workflow.check`: replays a function against the recorded steps of runs that others hold.
+--
+-- At the first step that a worker would execute, the replay continues as that of an ending run. It thus executes nothing,
+-- and finds out whether a cancellation would find every undo step.
+local _ENV = require "state.runtime.standard"()
+local bugs = require "state.runtime.bugs"
+local dry_runs = require "state.session.dry_runs"
+local errors = require "state.runtime.errors"
+local job_link = require "state.session.job_link"
+local key_order = require "state.runtime.key_order"
+local raising = require "state.runtime.raising"
+local reasons = require "state.runtime.reasons"
+local workflow_controls = require "state.jobs.workflow_controls"
+local workflow_replay = require "state.jobs.workflow_replay"
+local workflow_starts = require "state.jobs.workflow_starts"
+local workflow_steps = require "state.jobs.workflow_steps"
+local workflow_undo = require "state.jobs.workflow_undo"
+
+local format = string.format
+
+local STATES = { "running", "idle", "running", "stopped", "failed" } -- Workers move runs between the first two meanwhile.
+local PROBLEMS = { steps_changed = "mismatch" }
+
+---@class holdfast.Finding
+---@field name string the run's name, without the namespace
+---@field problem string `"bug"`, `"mismatch"`, `"missing_undo"`, `"new_step"` (it would execute before a recorded step) or `"write"`
+---@field message string a description of the problem
+
+local workflow_checks = {}
+
+--- Judges a function that has ended without reaching an unfinished step.
+---@param hold holdfast.WorkflowHold
+---@param outcome holdfast.Outcome
+---@return string? problem
+---@return string? message
+local function judge_end(hold, outcome)
+  local reason = reasons.of(outcome)
+  local fault = not reason and workflow_steps.add_result({}, outcome[2])
+  if fault or reason and bugs.explain(reason) then
+    return "bug", fault or reason
+  end
+  for _, record in ipairs(hold.replay.records) do
+    local is_needed = reason or not record.key or record.kind == "patch" or not workflow_replay.is_finished(record)
+    if hold.replay.unreached[record.position] and record.kind ~= "undo" and is_needed then
+      return "mismatch", format("the code ends without reaching step %d, %s '%s'%s", record.position, record.kind, record.name,
+        reason and ": " .. reason or "")
+    end
+  end
+  return nil, nil
+end
+
+--- A failed run whose undo steps have run would begin again at its first step.
+---@param hold holdfast.WorkflowHold
+---@return boolean
+local function was_undone(hold)
+  for _, record in ipairs(hold.replay.records) do
+    if record.kind == "undo" and workflow_replay.is_finished(record) then
+      return not hold.is_ending
+    end
+  end
+  return false
+end
+
+---@param hold holdfast.WorkflowHold
+---@param run table
+---@param fn fun(w: holdfast.Workflow, input: any): ...
+---@return holdfast.WorkflowEnd ended its code is the problem, if there is one
+local function replay(hold, run, fn)
+  errors.try(workflow_replay.load, hold, run["step-count"])
+  if hold.exit or was_undone(hold) then
+    return hold.exit or {}
+  end
+  local outcome, problem, message = workflow_starts.call(hold, run, fn), nil, nil
+  if hold.exit and hold.exit.code ~= workflow_undo.REPLAYED then
+    return { code = PROBLEMS[hold.exit.code] or hold.exit.code, message = hold.exit.message }
+  elseif not hold.is_ending then
+    problem, message = judge_end(hold, outcome)
+  end
+  local missing = workflow_undo.find_missing(hold)
+  if missing and not problem then
+    problem, message = "missing_undo", format("the code does not register the undo step '%s'", missing.name)
+  end
+  return { code = problem, message = message }
+end
+
+---@param queue holdfast.QueueState
+---@param full string
+---@param fn fun(w: holdfast.Workflow, input: any): ...
+---@return holdfast.WorkflowEnd
+local function check_run(queue, full, fn)
+  local ok, reply, code = job_link.read(queue.conn, "WORKFLOW", "GET", full, "COUNT", "1")
+  local run = job_link.fields(ok and reply or {})
+  if run.defined ~= 1 or run.queue ~= queue.full then -- The name of another workflow may have the same prefix.
+    return { code = code, message = not ok and reply or nil }
+  end
+  local hold = { conn = queue.conn, owner = { conn = queue.conn }, full = full, is_check = true, suspends = true }
+  local ended, has_refused = dry_runs.call(function()
+    return workflow_starts.with_hold(hold, run, function()
+      return replay(hold, run, fn)
+    end)
+  end)
+  if has_refused and not raising.is_code(ended.code) then -- The refusal may have changed the path of the code.
+    return { code = "write", message = "the code writes or takes a session's lock outside its steps, so the check is incomplete"
+      .. (ended.message and ": " .. ended.message or "") }
+  end
+  return ended
+end
+
+---@param queue holdfast.QueueState
+---@param fn fun(w: holdfast.Workflow, input: any): ...
+---@return holdfast.Finding[]? findings
+---@return string? message
+---@return holdfast.Code? code
+function workflow_checks.run(queue, fn)
+  local names, findings = {}, {}
+  for _, state in ipairs(STATES) do
+    local runs, message, code = workflow_controls.list(queue.conn, { "PREFIX", queue.full .. ":", "STATE", state }, job_link.fields)
+    if not runs then
+      return nil, message, code
+    end
+    for _, run in ipairs(runs) do
+      names[run.name] = true
+    end
+  end
+  for _, full in ipairs(key_order.sorted(names)) do
+    local ended = check_run(queue, full, fn)
+    if raising.is_code(ended.code) and ended.code ~= "lost" then
+      return nil, ended.message, ended.code
+    elseif ended.code and ended.code ~= "lost" then -- A run that was deleted or rewound meanwhile is `lost`.
+      findings[#findings + 1] = { name = full:sub(#queue.conn.prefix + 1), problem = ended.code, message = ended.message }
+    end
+  end
+  return findings, nil, nil
+end
+
+return workflow_checks

@@ -1,0 +1,104 @@
+--- state/jobs/workflow_locks.lua - the locks that a run owns.
+--
+-- `hold.locks` has the locks that the run holds in the cluster now. `hold.sections` has those that the function has locked
+-- and not yet unlocked. The two differ during a replay.
+local _ENV = require "state.runtime.standard"()
+local compat = require "state.runtime.compat"
+local job_link = require "state.session.job_link"
+local raising = require "state.runtime.raising"
+local workflow_link = require "state.jobs.workflow_link"
+local workflow_replay = require "state.jobs.workflow_replay"
+
+local format = string.format
+
+---@class holdfast.RunLock
+---@field name string the lock's name, without the namespace
+---@field token integer the fencing token
+---@field release fun(): boolean the same as `w.unlock(name)`
+
+---@class holdfast.Section
+---@field key? string of the lock step, and of the unlock step
+---@field has_ended boolean the unlock step is recorded
+
+local workflow_locks = {}
+
+---@param hold holdfast.WorkflowHold
+---@param full string
+---@return string
+local function short(hold, full)
+  return full:sub(#hold.conn.prefix + 1)
+end
+
+--- Blocks or suspends until the lock step has finished.
+---@param hold holdfast.WorkflowHold
+---@param full string
+---@param words string[] the options
+---@return table step
+function workflow_locks.acquire(hold, full, words)
+  local step = workflow_link.reach(hold, "LOCK", compat.move(words, 1, #words, 2, { full }))
+  hold.locks[full] = step.state == "done" or nil
+  return step
+end
+
+--- A retried run that is ending gets its locks again before its undo steps, even if the replay does not reach them.
+---@param hold holdfast.WorkflowHold
+function workflow_locks.regain(hold)
+  for _, record in ipairs(hold.replay.records) do
+    if record.state == "locking" then
+      local step = workflow_locks.acquire(hold, record.name, record.key ~= "" and { "KEY", record.key } or {})
+      record.state, record.result, record["result-type"] = step.state, step.result, step["result-type"]
+    end
+  end
+end
+
+---@param hold holdfast.WorkflowHold
+---@param full string
+---@param section holdfast.Section?
+---@return boolean
+function workflow_locks.release(hold, full, section)
+  workflow_link.check_between_steps(hold, "unlock")
+  if not section or hold.sections[full] ~= section then
+    raising.mistake(format("cannot unlock '%s': the workflow does not hold that lock", short(hold, full)))
+  end
+  hold.sections[full] = nil
+  local key = section and section.key
+  if not workflow_replay.find_named(hold, "unlock", full, key) and not hold.is_ending then
+    workflow_replay.check_patches(hold)
+    hold.locks[full] = nil
+    if not hold.is_check then
+      workflow_link.record(hold, "UNLOCK", { full, key and "KEY", key })
+    end
+  end
+  return true
+end
+
+--- Begins a section, and creates the object that `check.fenced` accepts.
+---@param hold holdfast.WorkflowHold
+---@param full string
+---@param key? string
+---@param step table the lock step; empty if an ending run has passed over it
+---@return holdfast.RunLock
+function workflow_locks.enter(hold, full, key, step)
+  local section = { key = key, has_ended = workflow_replay.peek(hold, "unlock", full, key) ~= nil }
+  local token = job_link.value(step.result, step["result-type"]) or 0
+  hold.sections[full] = section
+  local lock = { name = short(hold, full), token = token, release = function()
+    return workflow_locks.release(hold, full, section)
+  end }
+  setmetatable(lock, { __name = "holdfast.Lock", hold = { owner = hold.owner, full = full, token = token } })
+  return lock
+end
+
+--- Call it before the worker executes a step. New code must not run in a section whose lock the run has given up.
+---@param hold holdfast.WorkflowHold
+---@param name string of the step
+function workflow_locks.check_sections(hold, name)
+  for full, section in pairs(hold.sections) do
+    if section.has_ended then
+      workflow_replay.mismatch(hold, format("has already unlocked '%s', so the step '%s' would run without that lock; put the "
+        .. "step under w.patched", short(hold, full), name))
+    end
+  end
+end
+
+return workflow_locks
