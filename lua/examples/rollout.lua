@@ -1,4 +1,4 @@
--- Deploys to 20 hosts: a canary, an approval, waves of five, and a rollback after a failure or `holdfast workflow cancel`.
+-- Deploys to 20 hosts under a lock: a canary, an approval, and five hosts at a time. A failure or a cancel rolls them back.
 -- Usage: lua rollout.lua [VERSION PREVIOUS]; without arguments, it is one more worker.
 -- Approve with: holdfast workflow signal deploy:VERSION approved
 local state = require("holdfast").connect({ timeout = 30, raise = true })
@@ -12,16 +12,15 @@ local function jobs(version, first, last)
 end
 
 local deploy = state.define_workflow("deploy", function(w, input)
-  w.on_undo("rollback", function(step)
-    for _, job in ipairs(jobs(input.previous, 1, 20)) do step.execute({ INSTALL, job.host, job.version }) end
-  end, { attempts = 5 })
-  w.map("canary", installs, jobs(input.version, 1, 1))
+  local function roll_back(job) return { host = job.host, version = input.previous } end
+  w.lock("production")
+  w.map("canary", installs, jobs(input.version, 1, 1), { undo = roll_back })
   w.wait("approved", 86400)
-  w.map("rollout", installs, jobs(input.version, 2, 20), { parallel = 5 })
+  w.map("rollout", installs, jobs(input.version, 2, 20), { parallel = 5, undo = roll_back })
   return "deployed " .. input.version
-end, { ordered = true })
+end)
 
-if arg[1] then deploy.start(arg[1], { version = arg[1], previous = arg[2] or "v1" }, { group = "web" }) end
+if arg[1] then deploy.start(arg[1], { version = arg[1], previous = arg[2] or "v1" }) end
 state.work({ deploy, { installs, function(job)
   return job.execute({ INSTALL, job.payload.host, job.payload.version })
 end } }, { until_empty = true })

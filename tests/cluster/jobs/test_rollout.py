@@ -99,15 +99,15 @@ class Deploy:
         with self.lock:
             return self.client.any(*command)
 
-    def info(self):
-        run = text_fields(self.read("WORKFLOW", "GET", self.run, "BRIEF", "COUNT", 1))
+    def info(self, run=None):
+        run = text_fields(self.read("WORKFLOW", "GET", run or self.run, "BRIEF", "COUNT", 1))
         return dict(run, step=text_fields(run.get("step")))
 
-    def start_worker(self, worker, crash_at, code):
+    def start_worker(self, worker, crash_at, code, version="v2"):
         env = dict(lua_programs.environment(self.c), HOLDFAST_NAMESPACE=self.name, HOSTS=self.hosts,
                    CRASH_AT=str(crash_at), HOLDFAST_PROGRAM=BUILD + "/holdfast", INSTALL=self.c.dir + "/install",
                    WORKER=self.name + "/" + worker)
-        return subprocess.Popen(["lua5.4", "-e", CRASH, "%s/%s.lua" % (self.c.dir, code), "v2", "v1"], env=env,
+        return subprocess.Popen(["lua5.4", "-e", CRASH, "%s/%s.lua" % (self.c.dir, code), version, "v1"], env=env,
                                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                                 preexec_fn=lua_programs.prepare_process)
 
@@ -152,7 +152,7 @@ def prepare(c):
     source = source.replace("attempts = 5, timeout", "attempts = 5, backoff = 0, keep = 0, keep_dead = 0, timeout")
     patched = source.replace('  w.wait("approved"', PATCH)
     expect(patched != source and "keep = 0" in source, "the example has changed")
-    quick = QUICK_INSTALL + source.replace("job.execute(", "install(").replace("step.execute(", "install(")
+    quick = QUICK_INSTALL + source.replace("job.execute(", "install(")
     for name, text in ("install", INSTALL), ("old.lua", source), ("new.lua", patched), ("quick.lua", quick):
         with open(os.path.join(c.dir, name), "w") as file:
             file.write(text)
@@ -182,6 +182,26 @@ def test_a_deploy_and_a_rollback_survive_a_crash(node):
     with node.ticking():
         for crash_at, fails in (25, False), (40, True):
             expect(crash_once(node, crash_at, fails), "the worker made fewer than %d requests", crash_at // 2)
+
+
+def test_a_retried_deploy_waits_for_a_newer_one_and_a_rollback_touches_only_its_own_hosts(node):
+    prepare(node)
+    deploy, newer = Deploy(node, "overlap"), "overlap:deploy:v3"
+    open(deploy.hosts + "/web1", "w").close()
+    with node.ticking():
+        deploy.reap(deploy.start_worker("first", 0, "quick"), "first")
+        expect(deploy.info()["state"] == "failed", "v2 is %s", deploy.info())
+        expect({line[1] for line in deploy.lines()[1:]} == {"web1"}, "other hosts were touched: %s", deploy.lines())
+        os.remove(deploy.hosts + "/web1")
+        worker = deploy.start_worker("second", 0, "quick", "v3")
+        wait_for(lambda: deploy.info(newer)["step"].get("state") == "waiting", 30, "v3 awaits its approval")
+        deploy.send("WORKFLOW", "RETRY", deploy.run)
+        wait_for(lambda: deploy.info()["awaited-lock"], 30, "v2 waits for the lock")
+        deploy.send("WORKFLOW", "SIGNAL", deploy.run, "approved")
+        deploy.send("WORKFLOW", "SIGNAL", newer, "approved")
+        deploy.reap(worker, "second")
+    installed = [line[2] for line in deploy.lines() if line[0] == "installed"]
+    expect(installed == ["v1"] + ["v3"] * 20 + ["v2"] * 20, "the deploys have overlapped: %s", deploy.lines())
 
 
 def crash_everywhere(fails):
@@ -244,7 +264,7 @@ class Chaos(Deploy):
         self.random.choice([
             lambda: self.send("WORKFLOW", "CANCEL", self.run),
             lambda: self.send("WORKFLOW", "RETRY", self.run),
-            lambda: self.retry_from(4) if has_ended else None,
+            lambda: self.retry_from(6) if has_ended else None,
             lambda: self.send("QUEUE", "RETRYMANY", self.name + ":installs"),
             lambda: self.send("QUEUE", "RETRYMANY", self.name + ":deploy"),
             lambda: open(broken, "w").close(),
