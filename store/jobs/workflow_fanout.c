@@ -264,8 +264,7 @@ static void withdraw_waiting_items(struct family *f, struct bytes name)
         workflow_map_move(&m.w, &m.map, &item, MAP_ITEM_PENDING);
         m.map.next = item.index < m.map.next ? item.index : m.map.next;
         fanout_close(&m, m.step.due_ms);
-        job_queue_finish(&q, &job, JOB_CANCELED);
-        job_queue_close(&q);
+        cancel_job(f, job_key_bytes(&m.map.queue), job_name_bytes(&item.job_id), false, false);
     }
 }
 

@@ -148,7 +148,7 @@ static bool admit(struct request *r)
     if (!r->is_new && workflow_step_is_finished(&r->step) && r->step.state != STEP_REGISTERED)
         return true;
     if (is_undo && !workflow_is_ending(w)) {
-        workflow_refuse_mismatch(w, &r->step, "runs step", r->name);
+        workflow_refuse_mismatch(w, &r->step, r->kind == STEP_KIND_UNDO ? "undoes" : "runs step", r->name);
         return false;
     }
     bool is_current = !r->is_new && r->step.position == w->run.current;
