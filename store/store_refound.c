@@ -5,6 +5,8 @@
 #include "store/store_internal.h"
 #include "store/base/little.h"
 #include "store/jobs/schedule.h"
+#include "store/jobs/workflow_job.h"
+#include "store/jobs/workflow_locks.h"
 #include "store/text/number.h"
 
 struct farewell {
@@ -92,12 +94,44 @@ static void each_name(struct family *f, enum job_kind kind, const struct refound
         visit(f, job_key_bytes(&name), r);
 }
 
+static void rejoin_queues(struct workflow *w)
+{
+    if (w->run.state == WORKFLOW_STOPPED)
+        return;
+    workflow_close(w);
+    workflow_job_wake(w, false);
+}
+
+/* No run has a worker any more. */
+static void each_run_with_locks(struct family *f, void (*change)(struct workflow *w))
+{
+    struct workflow w;
+    for (enum workflow_state state = WORKFLOW_IDLE; state <= WORKFLOW_STOPPED; state++) {
+        for (struct job_key name = {0}; job_names_seek(f, workflows_names_kind(state), job_key_bytes(&name), &name);
+             job_key_add_number(&name, 0, 1)) {
+            if (!workflow_open(f, job_key_bytes(&name), &w) || !w.run.has_locks)
+                continue;
+            change(&w);
+            workflow_store(&w);
+        }
+    }
+}
+
+/* A run gets its locks back under new tokens, before any waiting run can take them. */
+static void renew_locks_of_runs(struct family *f)
+{
+    each_run_with_locks(f, workflow_locks_release);
+    each_run_with_locks(f, workflow_locks_restore);
+    each_run_with_locks(f, rejoin_queues);
+}
+
 static int refound_jobs(struct store *s, const struct refound *r)
 {
     struct outcome_buf unused = {0};
     struct family f = store_family(s, &unused, s->clock_ms);
     f.ready = &s->ready;
     each_name(&f, JOB_KIND_QUEUE, r, refound_queue);
+    renew_locks_of_runs(&f);
     if (r->pauses)
         each_name(&f, JOB_KIND_SCHEDULE, r, pause_schedule);
     return store_check_run(s, &unused);

@@ -453,8 +453,8 @@ bool workflow_import_commit(struct family *f, const struct job_stage *stage, con
         workflow_interrupt(&w, bytes_of_text("the workflow was restored from a copy"));
     if (f->level >= LEVEL_FIFTH)
         workflow_locks_rebuild(&w, w.run.n_steps + 1);
-    if (w.run.state == WORKFLOW_STOPPED && !(workflow_locks_awaited(&w, &last) && last.state == STEP_LOCKING))
-        workflow_locks_request(&w);
+    if (w.run.state == WORKFLOW_STOPPED)
+        workflow_locks_restore(&w);
     workflow_settle(&w);
     workflow_close(&w);
     return true;

@@ -233,7 +233,7 @@ static void reopen_step(struct workflow *w, const struct needed_lock *lock)
     workflow_clear_text(w, step.position, WORKFLOW_RESULT);
 }
 
-void workflow_locks_request(struct workflow *w)
+static void request(struct workflow *w, bool only_restores)
 {
     struct needed_locks locks;
     struct workflow_step step;
@@ -245,7 +245,7 @@ void workflow_locks_request(struct workflow *w)
         return;
     for (; i < locks.n && workflow_step(w, locks.at[i].position, &step); i++) {
         struct needed_lock *lock = &locks.at[i];
-        if (lock->token == 0)
+        if (lock->token == 0 && (!only_restores || step.state == STEP_DONE))
             lock->token = lock_run_request(w->f, job_name_bytes(&step.name), w->name);
         if (standing_of(w, lock, &step) != LOCK_HELD)
             break;
@@ -255,6 +255,16 @@ void workflow_locks_request(struct workflow *w)
     for (; i < locks.n; i++)
         reopen_step(w, &locks.at[i]);
     store(w, &locks);
+}
+
+void workflow_locks_request(struct workflow *w)
+{
+    request(w, false);
+}
+
+void workflow_locks_restore(struct workflow *w)
+{
+    request(w, true);
 }
 
 void workflow_locks_release(struct workflow *w)

@@ -31,8 +31,9 @@ void workflow_locks_rebuild(struct workflow *w, uint32_t end);
 /* How many locks the run would need after a rebuild from all its steps. */
 uint32_t workflow_locks_count(struct workflow *w);
 
-/* For workflow.c, and for the import of a stopped run, which keeps its locks. */
 void workflow_locks_request(struct workflow *w);
+/* After an import or a recovery: requests only the locks that the run held, even if it has stopped. */
+void workflow_locks_restore(struct workflow *w);
 void workflow_locks_release(struct workflow *w);
 /* Has a lock been granted to the run or taken from it, or could it not be requested? */
 bool workflow_locks_have_changed(struct workflow *w);
