@@ -180,6 +180,13 @@ const char *option_text(const struct command_line *line, const char *name)
     return declared(line, name)->text;
 }
 
+const char *const *option_texts(const struct command_line *line, const char *name, size_t *ret_n)
+{
+    const struct option_slot *slot = declared(line, name);
+    *ret_n = slot->n_texts;
+    return slot->texts;
+}
+
 int64_t option_number(const struct command_line *line, const char *name, int64_t fallback)
 {
     const struct option_slot *slot = declared(line, name);
@@ -226,6 +233,8 @@ bool options_declare(struct command_line *line, const struct option_row *table)
 
 void options_release(struct command_line *line)
 {
+    for (size_t i = 0; i < line->n_slots; i++)
+        free(line->slots[i].texts);
     free(line->slots);
 }
 
@@ -262,6 +271,9 @@ static enum ctl_exit parse_value(struct parser *p, struct option_slot *slot, con
         return ctl_say(CTL_USAGE, "use only one %s", row->only_one);
     if (row->value_of != NULL)
         declared(p->line, row->value_of)->text = row->name;
+    if (!vec_reserve(&slot->texts, &slot->texts_cap, slot->n_texts + 1))
+        return ctl_say(CTL_USAGE, "out of memory");
+    slot->texts[slot->n_texts++] = text;
     slot->is_given = true;
     slot->text = text;
     return CTL_OK;

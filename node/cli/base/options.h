@@ -59,6 +59,8 @@ struct option_slot {
     bool is_given;
     const char *text;
     int64_t number;
+    const char **texts; /* Every value, if the option is repeated. */
+    size_t n_texts, texts_cap;
 };
 
 struct command_line {
@@ -82,6 +84,8 @@ struct command_line {
 bool option_given(const struct command_line *line, const char *name);
 /* Returns NULL if no value was given. */
 const char *option_text(const struct command_line *line, const char *name);
+/* Returns all values of an option that can be repeated. */
+const char *const *option_texts(const struct command_line *line, const char *name, size_t *ret_n);
 /* Returns an integer, a duration in milliseconds, or `fallback` if no value was given. */
 int64_t option_number(const struct command_line *line, const char *name, int64_t fallback);
 
