@@ -73,9 +73,8 @@ void cluster_expire(struct cluster *c)
 /* Waiting brings a stopped clock no closer to a deadline. */
 static uint64_t real_ms_until(const struct cluster *c, uint64_t at_ms, uint64_t now_ms)
 {
-    return at_ms <= now_ms                                               ? 0
-           : at_ms == UINT64_MAX || (c->manual.is_on && !c->manual.runs) ? UINT64_MAX
-                                                                         : at_ms - now_ms;
+    bool is_stopped = c->manual.is_on && !c->manual.runs;
+    return at_ms <= now_ms ? 0 : at_ms == UINT64_MAX || is_stopped ? UINT64_MAX : at_ms - now_ms;
 }
 
 uint64_t cluster_next_expiry_in_ms(const struct cluster *c)

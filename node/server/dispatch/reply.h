@@ -227,7 +227,8 @@
     "NOPERM the join token is unknown to this node or has expired; create one with 'holdfast member token'"
 #define REPLY_TOKEN_TTL "ERR the lifetime of a join token must be from 1 to %d seconds"
 #define REPLY_CLOCK_IS_REAL "ERR this node runs on the real clock; start a single node with the setting manual_clock"
-#define REPLY_CLOCK_IS_STOPPED "ERR SKIP and LIVE need a running clock; start the node with the setting manual_clock_runs"
+#define REPLY_CLOCK_IS_STOPPED                                                                                         \
+    "ERR SKIP and LIVE need a running clock; start the node with the setting manual_clock_runs"
 #define REPLY_CLOCK_OPTION "ERR MAX must be a whole number of milliseconds, and WORKERS a number from 0 to %d"
 #define REPLY_CLOCK_RANGE "ERR the clock can advance by a whole number of milliseconds from 0 to %lld"
 #define REPLY_CLOCK_UNBLOCKED "UNBLOCKED the clock is still advancing"

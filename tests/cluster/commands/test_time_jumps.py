@@ -148,7 +148,8 @@ def test_a_program_that_is_its_own_worker_skips_its_sleeps(node):
 
 def test_the_job_of_a_killed_worker_is_resumed(node, sh):
     sh("queue", "put", "q", "payload", "--id", "a")
-    with killed_afterward(lua_programs.start(node, "state.queue('q').work(function() print('busy') io.read() end)")) as first:
+    crashes = "state.connect({ session_ttl = 50 }).queue('q').work(function() print('busy') io.read() end)"
+    with killed_afterward(lua_programs.start(node, crashes)) as first:
         lua_programs.expect_line(first, "busy")
     with skipping(node, "WORKERS", 1) as jumps, killed_afterward(sh.start("queue", "work", "q", "--", "cat")):
         same(fields(node.call("QUEUE", "WAIT", "q", "a", 60000, timeout=90))["state"], b"done")
@@ -170,8 +171,9 @@ def test_an_advance_spares_attempts_sessions_and_leases(node, sh):
     sh("queue", "put", "q", "payload", "--id", "a", "--job-timeout", "10m", "--attempts", 1)
     wait = "until [ -e '%s/go' ]; do sleep 0.05; done" % node.dir
     clients = [sh.start(*words, "--", "sh", "-c", wait) for words in (
-        ("queue", "work", "q", "--until-empty"), ("lock", "a", "--ttl", "1m"), ("lock", "b", "--ttl", "1m", "--owner", "o"))]
-    clients.append(lua_programs.start(node, "local _, l = state.lock('c', { ttl = 60 }) io.read() assert(l.extend(60))"))
+        ("queue", "work", "q", "--until-empty"), ("lock", "a", "--ttl", "1m"),
+        ("lock", "b", "--ttl", "1m", "--owner", "o"))]
+    clients.append(lua_programs.start(node, "_, l = state.lock('c', { ttl = 60 }) io.read() assert(l.extend(60))"))
     clients.append(python_programs.start(node, "with client.lock('d', ttl=60) as l:\n sys.stdin.read()\n l.extend(60)"))
     with contextlib.ExitStack() as stack:
         for client in clients:
@@ -197,7 +199,8 @@ def test_schedules_deadlines_and_awaited_keys_are_timers(node, sh):
         expect(node.call("WAITFOR", "k", "ABSENT", "TIMEOUT", 60000, timeout=90) is not None, "the key has not expired")
         node.call("SCHEDULE", "SET", "hourly", "0 * * * *", "q")
         advance(node, DAY_MS)
-        same(fields(node.call("QUEUE", "INFO", "q"))["total-done"], 24)
+        n_done = fields(node.call("QUEUE", "INFO", "q"))["total-done"]
+        expect(n_done in (24, 25), "%d slots have run", n_done)  # Real time passes too.
         node.call("SCHEDULE", "DELETE", "hourly")
         with killed_afterward(lua_programs.start(node, """
                 state.work({ state.define_workflow("late", function(w) w.wait("never") end) })""")):
