@@ -1,14 +1,16 @@
 """The Python client of Holdfast. docs/guides/python.md is its guide."""
+from ._check import Finding
 from ._client import Client
 from ._errors import (Canceled, CommandError, Denied, Error, Failed, Lost, NotFound, ProtocolError, QueueFull, Refused,
                       SessionExpired, StepsChanged, Stopped, Timeout, TooLarge, Unavailable, Unknown, WrongType)
 from ._jobs import Job, Transaction
 from ._limits import RateLimit
-from ._locks import Lock
+from ._locks import Lock, RunLock
 from ._mismatches import Mismatch
 from ._queues import JobInfo, Queue
-from ._replay import Step, Workflow
+from ._replay import Workflow
 from ._sessions import Session
+from ._steps import Step
 from ._values import as_bytes, as_dict
 from ._workers import Counts
 from ._workflows import Definition, Run, RunInfo
@@ -16,10 +18,10 @@ from ._workflows import Definition, Run, RunInfo
 __version__ = "0.5.0"  # Must equal lua/state/version.lua.
 
 __all__ = [
-    "Canceled", "Client", "CommandError", "Counts", "Definition", "Denied", "Error", "Failed", "Job", "JobInfo", "Lock",
-    "Lost", "Mismatch", "NotFound", "ProtocolError", "Queue", "QueueFull", "RateLimit", "Refused", "Run", "RunInfo",
-    "Session", "SessionExpired", "Step", "StepsChanged", "Stopped", "Timeout", "TooLarge", "Transaction", "Unavailable",
-    "Unknown", "Workflow", "WrongType", "as_bytes", "as_dict",
+    "Canceled", "Client", "CommandError", "Counts", "Definition", "Denied", "Error", "Failed", "Finding", "Job",
+    "JobInfo", "Lock", "Lost", "Mismatch", "NotFound", "ProtocolError", "Queue", "QueueFull", "RateLimit", "Refused",
+    "Run", "RunInfo", "RunLock", "Session", "SessionExpired", "Step", "StepsChanged", "Stopped", "Timeout", "TooLarge",
+    "Transaction", "Unavailable", "Unknown", "Workflow", "WrongType", "as_bytes", "as_dict",
 ]
 
 for _error in (Error, *Error.__subclasses__()):  # Tracebacks show the public names.

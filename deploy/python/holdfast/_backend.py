@@ -49,8 +49,8 @@ class Backend:
             raise ValueError("the name is empty")
         return as_bytes(self.settings.prefix) + as_bytes(name)
 
-    def write(self, *words: Word) -> Any:
-        return self.sessions.write(words)
+    def write(self, *words: Word, wait: float = 0) -> Any:
+        return self.sessions.write(words, wait)
 
     def wait_for(self, what: str, seconds: float, *words: Word) -> Any:
         """Repeat a read whose last argument is the time to block, until it has a reply. Outages do not end the wait."""

@@ -79,7 +79,7 @@ class Claim:
     def __init__(self, backend: Backend, name: Key, terms: Terms) -> None:
         self.name, self.full_name, self.terms = name, backend.name(name), terms
         self._words = terms.words()
-        self.pool = backend.sessions
+        self.backend, self.pool = backend, backend.sessions
         self.dispatcher = self.pool.dispatcher
         self.deadline = now() + terms.wait
         self.token = 0

@@ -10,7 +10,7 @@ from ._backend import Backend
 from ._blocks import Block
 from ._claims import Terms
 from ._errors import Refused, SessionExpired
-from ._locks import Lock
+from ._locks import Fence, Lock
 from ._profile import Settings
 from ._queues import Handler, Queue
 from ._sessions import Session
@@ -65,7 +65,7 @@ class Client:
 
     def set(self, key: Key, value: object, *, ttl: float | None = None, if_absent: bool = False,
             if_present: bool = False, if_version: int | None = None, ephemeral: bool = False,
-            lock: Lock | None = None) -> int:
+            lock: Fence | None = None) -> int:
         """Store a value, and return the key's new version. Raises `Refused` if a condition is not met."""
         if if_absent and if_present:
             raise ValueError("if_absent and if_present exclude each other; pass at most one of them")
@@ -78,7 +78,7 @@ class Client:
                                              if if_present else f"does not have version {if_version}"))
         return version
 
-    def _set_ephemeral(self, words: list[Word], lock: Lock | None) -> Any:
+    def _set_ephemeral(self, words: list[Word], lock: Fence | None) -> Any:
         sessions = self._backend.sessions
         owner = sessions.for_keys()
         try:
@@ -87,17 +87,17 @@ class Client:
             sessions.forget(owner)
             return _locks.write(self._backend, lock, [*words, "SESSION", sessions.for_keys().id])
 
-    def delete(self, key: Key, *, lock: Lock | None = None) -> bool:
+    def delete(self, key: Key, *, lock: Fence | None = None) -> bool:
         """Delete a key, and return whether it existed."""
         return bool(_locks.write(self._backend, lock, ("DEL", self._backend.name(key))))
 
-    def increment(self, key: Key, by: float = 1, *, ttl: float | None = None, lock: Lock | None = None) -> Any:
+    def increment(self, key: Key, by: float = 1, *, ttl: float | None = None, lock: Fence | None = None) -> Any:
         """Add to a number, and return the sum. `ttl` applies only if the key has no TTL."""
         text, kind = _locks.write(self._backend, lock, _commands.increment(self._backend.name(key), by, ttl))
         return decode(text, kind)
 
     def compare_swap(self, key: Key, old: object, new: object, *, ttl: float | None = None,
-                     lock: Lock | None = None) -> bool:
+                     lock: Fence | None = None) -> bool:
         """Atomically replace the value `old` by `new`, and return whether the key had that value and its type.
 
         None stands for a missing key. The key keeps its TTL unless you give a new one."""
@@ -116,7 +116,7 @@ class Client:
         left: int = self.read("PTTL", self._backend.name(key))
         return left if left < 0 else left / 1000
 
-    def set_ttl(self, key: Key, ttl: float, *, lock: Lock | None = None) -> bool:
+    def set_ttl(self, key: Key, ttl: float, *, lock: Fence | None = None) -> bool:
         """Set the TTL of a key, or remove it if `ttl` is 0 or less. Return whether the key exists."""
         name = self._backend.name(key)
         if check_seconds("ttl", ttl, -math.inf) > 0:
@@ -151,7 +151,7 @@ class Client:
         return self._backend.link.call(*_commands.checked(command), wait=check_seconds("wait", wait),
                                        is_write=_commands.check_repeatable(command))
 
-    def write(self, *command: Word, wait: float = 0, lock: Lock | None = None) -> Any:
+    def write(self, *command: Word, wait: float = 0, lock: Fence | None = None) -> Any:
         """Apply a write or a script exactly once. `wait` is the time for which the command may block."""
         return _locks.write(self._backend, lock, _commands.checked(command), check_seconds("wait", wait))
 
@@ -189,7 +189,7 @@ class Client:
               max_jobs: int | None = None, keep: float | None = None, keep_count: int | None = None,
               keep_dead: float | None = None, keep_dead_count: int | None = None,
               rate: tuple[int, float] | None = None, fair: bool | None = None, ordered: bool | None = None,
-              jitter: float | None = None) -> Queue:
+              jitter: float | None = None, start_timeout: float | None = None) -> Queue:
         """Return a handle for a queue. The given settings are sent before the handle's first write."""
         if jitter is not None and not 0 <= jitter <= 1:
             raise ValueError(f"jitter: expected a number from 0 to 1, got {jitter}")
@@ -198,16 +198,18 @@ class Client:
             KEEPCOUNT=keep_count, KEEPDEAD=duration("keep_dead", keep_dead), KEEPDEADCOUNT=keep_dead_count,
             RATE=rate[0] if rate else None, PER=duration("rate", rate[1]) if rate else None,
             FAIR=None if fair is None else int(fair), ORDERED=None if ordered is None else int(ordered),
-            JITTER=None if jitter is None else round(jitter * 100)))
+            JITTER=None if jitter is None else round(jitter * 100),
+            STARTTIMEOUT=duration("start_timeout", start_timeout)))
 
     def define_workflow(self, name: Key, function: WorkflowFunction | None = None, *, keep: float | None = None,
                         concurrency: int | None = None, per_group: int | None = None, max_jobs: int | None = None,
-                        fair: bool | None = None, ordered: bool | None = None) -> Definition:
+                        fair: bool | None = None, ordered: bool | None = None,
+                        deadline: float | None = None, start_timeout: float | None = None) -> Definition:
         """Define a workflow. `function(w, input)` is called from its beginning at each start of a run.
 
-        A program that only starts runs needs no function."""
+        A program that only starts runs needs no function. A run fails `deadline` seconds after it was due to begin."""
         return Definition(self.queue(name, concurrency=concurrency, per_group=per_group, max_jobs=max_jobs, fair=fair,
-                                     ordered=ordered), function, keep)
+                                     ordered=ordered, start_timeout=start_timeout), function, keep, deadline)
 
     def work(self, *entries: Definition | tuple[Queue, Handler], until_empty: bool = False, limit: int | None = None,
              drain: float = 25, stop: threading.Event | None = None) -> Counts:

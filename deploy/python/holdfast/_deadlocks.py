@@ -9,6 +9,7 @@ import threading
 import weakref
 from typing import Any
 
+from . import _scope
 from ._claims import Claim, Terms
 from ._connection import has_green_sockets
 from ._dispatcher import Steps
@@ -27,6 +28,7 @@ def current_task() -> "asyncio.Task[Any] | None":
 
 
 def enter_block(claim: Claim) -> None:
+    _scope.note_claim(claim, outlasts_suspension=claim.terms.held)
     _in_context.set(tuple(map(weakref.ref, [*_of_context(), claim])))
     _of_thread()[claim] = id(current_task())
 

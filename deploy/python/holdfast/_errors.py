@@ -80,6 +80,13 @@ class Failed(Error):
     code = "failed"
 
 
+class FailedItem(Failed):
+    """The result of a map's item that has failed. It is false, as in Lua, so that `all(results)` notices it."""
+
+    def __bool__(self) -> bool:
+        return False
+
+
 class Stopped(Error):
     """The run has stopped, and a person must retry it."""
 

@@ -8,7 +8,8 @@ from functools import partial
 from typing import Any, NoReturn, TypeVar
 
 from ._errors import TEMPORARY, Error, Lost, NotFound, StepsChanged
-from ._jobs import Attempt, Effects
+from ._jobs import Attempt, Effects, describe
+from ._scope import Scope
 from ._values import Word, as_bytes, as_dict
 
 T = TypeVar("T")
@@ -16,6 +17,16 @@ Record = dict[str, Any]
 StepId = tuple[str, bytes, bytes]  # The kind, the name and the key.
 
 OPTIONAL = "optional"  # The key of a patch that the code may lack.
+_WAIT_S = 10  # Of one request for a step that blocks.
+
+
+class Bug(StepsChanged):
+    """The code is at fault, so the run must wait for corrected code instead of being undone."""
+
+    def __init__(self, cause: Exception, context: str = "") -> None:
+        reason, self.trace = describe(cause)
+        super().__init__(context + reason.decode())
+        self.__cause__ = cause
 
 
 class Exit(BaseException):
@@ -25,11 +36,17 @@ class Exit(BaseException):
         self.error = error
 
 
+def identify(kind: str, name: Word, key: Word | None) -> StepId:
+    return kind, as_bytes(name), b"" if key is None else as_bytes(key)
+
+
 class Execution:
     def __init__(self, attempt: Attempt, run: Record) -> None:
         self.attempt, self.run = attempt, run
         self.held: tuple[Word, Word] = (run["name"], run["token"])
         self.is_ending = run["ending"] is not None  # The function is replayed only to find its undo steps.
+        self.has_level_5 = "bug" in run
+        self.scope = Scope(attempt.backend, set(map(as_bytes, run.get("locks") or ())))
         self.exit: Exit | None = None
         self.records: list[Record] = []
         self.n_steps = 0  # With those of this start.
@@ -47,6 +64,10 @@ class Execution:
 
     def mismatch(self, text: str) -> NoReturn:
         self.leave(StepsChanged(f"STEPMISMATCH workflow '{self.run['name']}' {text}"))
+
+    def need_level_5(self, feature: str) -> None:
+        if not self.has_level_5:
+            raise RuntimeError(f"{feature} needs feature level 5; upgrade all nodes of the cluster")
 
     def or_leave(self, send: Callable[[], T]) -> T:
         self.check_held()
@@ -75,7 +96,9 @@ class Execution:
 
     def record(self, verb: str, *words: Word) -> Record:
         """Send a command that adds a step, or finds it."""
-        reply = self.write(verb, *words)
+        return self._note(self.write(verb, *words))
+
+    def _note(self, reply: Any) -> Record:
         if reply == "SUSPENDED":
             self.leave(None)
         step = as_dict(reply)
@@ -83,7 +106,15 @@ class Execution:
         return step
 
     def begin(self, verb: str, *words: Word, last: list[Word] | None = None) -> Record:
-        """Begin a step. If the step blocks, or the worker is draining, the run is left to a later start."""
+        """Begin a step. If the step blocks, or the worker is draining, the run is left to a later start.
+
+        Inside a session's lock, which would end with this start, the worker waits instead."""
+        if self.scope.held_claims():
+            command: list[Word] = ["WORKFLOW", verb, *self.held, *words, "WAIT", _WAIT_S * 1000, *(last or ())]
+            reply: Any = None
+            while reply is None:
+                reply = self.or_leave(partial(self.attempt.write, *command, wait=_WAIT_S))
+            return self._note(reply)
         if self.attempt.is_stopping():
             self.write("RELEASE", "SUSPEND")
             self.leave(None)
@@ -98,26 +129,30 @@ class Execution:
         """Read all records at once, so that a finished step costs no request."""
         while len(self.records) < self.run["step-count"]:
             run = as_dict(self.read("GET", "FROMSTEP", len(self.records) + 1))
-            if run.get("token") != self.run["token"]:
+            if run.get("token") != self.run["token"] or not run.get("steps"):
                 self.leave(Lost("the worker no longer holds the run"))
             self.records += map(as_dict, run["steps"])
         self.n_steps = len(self.records)
         for record in self.records:
-            step_id = (record["kind"], as_bytes(record["name"]), as_bytes(record["key"] or ""))
+            step_id = identify(record["kind"], record["name"], record["key"])
             self._unreached[step_id] = record
             if record["kind"] == "patch" and record["key"] != OPTIONAL:
                 self._patches.append(step_id)
 
-    def find(self, kind: str, name: str, key: Word | None) -> Record | None:
-        step_id = (kind, as_bytes(name), b"" if key is None else as_bytes(key))
+    def find(self, kind: str, name: Word, key: Word | None) -> Record | None:
+        step_id = identify(kind, name, key)
         if step_id in self._reached:
             raise ValueError(f"the workflow has two steps {name!r}" + ("" if key is None else f" with the key {key!r}")
                              + "; give each a key of its own, as in key=host")
         self._reached.add(step_id)
         return self._unreached.pop(step_id, None)
 
-    def has_reached_all(self) -> bool:
-        return all(kind == "patch" and key == OPTIONAL.encode() for kind, _, key in self._unreached)
+    def is_unreached(self, step_id: StepId) -> bool:
+        return step_id in self._unreached
+
+    def unreached(self) -> list[Record]:
+        """Return the recorded steps that the code has yet to reach."""
+        return [each for each in self._unreached.values() if (each["kind"], each["key"]) != ("patch", OPTIONAL)]
 
     def check_patches(self, before: int | None = None) -> None:
         """Older code must not continue a run that has taken a patch."""

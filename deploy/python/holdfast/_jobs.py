@@ -99,10 +99,10 @@ class Attempt:
     def read(self, *words: Word) -> Any:
         return self.persist(partial(self.backend.link.call, *words))
 
-    def write(self, *words: Word, effects: Effects | None = None) -> Any:
+    def write(self, *words: Word, effects: Effects | None = None, wait: float = 0) -> Any:
         """With `effects`, the command must be one that the server rejects when it is repeated."""
         if effects is None:
-            return self.persist(partial(self.backend.write, *words))
+            return self.persist(partial(self.backend.write, *words, wait=wait))
         transaction = Transaction(self.backend)
         check_function("effects", effects)
         returned = effects(transaction)

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from . import _scope
 from ._connection import Command, Connection, NodeFailed
 from ._errors import CommandError, Denied, Error, Unavailable, Unknown, from_reply
 from ._nodes import Nodes, now
@@ -96,6 +97,8 @@ class Link:
         failures: dict[Address, str] = {}
         n_failures, may_log_in_again = 0, True
         self.check_open()
+        if request.is_write:
+            _scope.check_writable()
         while True:
             address = self.nodes.current
             try:

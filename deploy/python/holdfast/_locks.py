@@ -1,10 +1,10 @@
 """A lock as its holder sees it, and the choice of the thread that runs the lock's operations."""
 import asyncio
 import threading
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
-from . import _abandoned, _deadlocks
+from . import _abandoned, _deadlocks, _scope
 from ._backend import Backend
 from ._claims import Claim, Terms, check_owner, is_unsupported, owners_unsupported
 from ._connection import has_green_sockets
@@ -132,6 +132,31 @@ class Lock:
         operation.check()
 
 
+class RunLock:
+    """A lock that a workflow's run owns. `token` is its fencing token. See `Workflow.lock`."""
+
+    def __init__(self, name: Key, full_name: bytes, token: int, unlock: Callable[[], None]) -> None:
+        self.name, self.token = name, token
+        self._full_name, self._unlock, self._is_released = full_name, unlock, False
+
+    def release(self) -> None:
+        """Record a step that releases the lock. A second call does nothing."""
+        if not self._is_released:
+            self._unlock()
+            self._is_released = True
+
+    def __enter__(self) -> "RunLock":
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, *exception: object) -> None:
+        """An exception may be a suspension, or a failure whose undo steps need the lock."""
+        if kind is None:
+            self.release()
+
+
+Fence = Lock | RunLock
+
+
 def _is_main() -> bool:
     return threading.get_ident() == threading.main_thread().ident
 
@@ -145,6 +170,7 @@ async def await_cleanup(operation: Operation) -> None:
 
 def hold(backend: Backend, name: Key, terms: Terms) -> Lock:
     lock = Lock(backend, name, terms)
+    _scope.note_claim(lock._claim, outlasts_suspension=terms.owner is not None)
     try:
         lock._acquire()
         _abandoned.free_if_canceled(lock, lock._claim)
@@ -161,18 +187,20 @@ def unlock(backend: Backend, name: Key, owner: Key) -> bool:
         raise owners_unsupported(error) if is_unsupported(error) else error from None
 
 
-def write(backend: Backend, lock: Lock | None, words: Sequence[Word], wait: float = 0) -> Any:
+def write(backend: Backend, lock: Fence | None, words: Sequence[Word], wait: float = 0) -> Any:
     """Apply a write once, and only while `lock` is held if there is one."""
     if lock is None:
         return backend.sessions.write(words, wait)
-    if not isinstance(lock, Lock):
+    if not isinstance(lock, (Lock, RunLock)):
         raise TypeError(f"lock: expected a holdfast.Lock, got {type(lock).__name__}")
     if wait:
         raise ValueError("a command that waits cannot be fenced, because the lock could be lost during the wait")
+    full_name = lock._claim.full_name if isinstance(lock, Lock) else lock._full_name
     try:
-        return backend.write("GUARD", lock._claim.full_name, lock.token, *words)
+        return backend.write("GUARD", full_name, lock.token, *words)
     except Lost as error:
-        if str(error).rpartition(" ")[0] == "STALETOKEN " + lock._claim.full_name.decode(errors="replace"):
-            lock._claim.is_lost = True
+        if str(error).rpartition(" ")[0] == "STALETOKEN " + full_name.decode(errors="replace"):
+            if isinstance(lock, Lock):
+                lock._claim.is_lost = True
             error.args = (f"lock {lock.name!r} is no longer held, so the write was rejected",)
         raise

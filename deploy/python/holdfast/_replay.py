@@ -1,23 +1,28 @@
-"""The objects that a workflow's function and its steps receive. A Lua worker can continue what they record."""
+"""The object that a workflow's function receives. A Lua worker can continue what it records."""
 import contextlib
+import sys
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator
+from functools import partial
 from typing import TYPE_CHECKING, Any, Literal
 
-from ._errors import Failed, Lost, Refused, Timeout
-from ._execution import OPTIONAL, Execution, Record
-from ._jobs import Effects, describe
+from ._errors import Failed, FailedItem, Lost, Timeout
+from ._execution import OPTIONAL, Bug, Execution, Record, StepId, identify
+from ._locks import RunLock
 from ._queues import Queue
-from ._values import (Backoff, Word, as_bytes, as_dict, as_text, check_function, decode, decode_field, duration, encode,
-                      flags, optional, options, retry_options, typed)
+from ._steps import Step, StepFunction, result_words
+from ._user_code import Closure, bind_loop_variables, is_bug, is_condition
+from ._values import (Backoff, Key, Word, as_bytes, as_dict, as_text, check_function, decode, decode_field, duration,
+                      encode, flags, options, retry_options)
 
 if TYPE_CHECKING:
     from ._workflows import Definition
 
-StepFunction = Callable[["Step"], object]
 IfInterrupted = Literal["retry", "stop"]
+Triple = tuple[str, bytes, bytes]  # The type, the group and the payload of an item.
+Group = Word | Callable[[Any], Word] | None
 
-_FINISHED = ("done", "failed", "skipped", "expired")
+FINISHED = ("done", "failed", "skipped", "expired")
 _PASSED_OVER_MAX = 10000  # A loop may wait for a result that no such step returns.
 _CHUNK_ITEMS_MAX, _CHUNK_BYTES_MAX = 1000, 256 * 1024
 
@@ -26,85 +31,15 @@ class Replayed(BaseException):
     """Ends the function of a run that is ending, once that function has registered all undo steps."""
 
 
-def _as_stored(value: object) -> Any:
-    """The first start must see the same value as a replay: a list for a tuple, and the keys of a dict in order."""
-    if value is None:
-        return None
-    data, kind = encode(value)
-    return decode(as_text(data), kind)
-
-
-class Step:
-    """The argument of a step's function."""
-
-    def __init__(self, execution: Execution, record: Record) -> None:
-        self.name: str = record["name"]
-        self.attempt: int = record["attempt"]
-        self.token: int = execution.run["token"]
-        self.checkpoint: Any = decode_field(record, "checkpoint")
-        self._execution, self._position = execution, record["position"]
-        self._ended: str | None = None
-        self._result: Any = None
-        self._failure: Exception | None = None
-
-    def save(self, checkpoint: object) -> None:
-        """Store how far the step has come. A later attempt finds the value in `checkpoint`."""
-        self._check_open()
-        self._execution.try_write("CHECKPOINT", self._position, *typed(checkpoint))
-        self.checkpoint = _as_stored(checkpoint)
-
-    def complete(self, result: object = None, effects: Effects | None = None) -> None:
-        """Record the result now. The writes that `effects(tx)` adds commit with the record, exactly once."""
-        self._check_open()
-        try:
-            self._execution.try_write("COMPLETE", self._position, *optional("RESULT", result), effects=effects)
-        except Exception as error:
-            self._failure = error  # The step must not complete without its effects.
-            raise
-        self._ended, self._result = "done", _as_stored(result)
-
-    def fail(self, reason: str, *, delay: float | None = None, final: bool = False) -> None:
-        """Fail this attempt. `delay` replaces the step's backoff, and `final` gives up the remaining attempts."""
-        self._check_open()
-        self._fail(str(reason)[:4096], *options(DELAY=duration("delay", delay)), *flags(FINAL=final))
-
-    def _check_open(self) -> None:
-        if self._ended:
-            raise Refused(f"the attempt at step {self.name!r} has already ended ({self._ended})")
-
-    def _fail(self, *words: Word) -> None:
-        with contextlib.suppress(Refused):  # The server refuses a repetition.
-            self._execution.try_write("FAIL", self._position, *words)
-        self._ended = "failed"
-
-    def _run(self, function: StepFunction) -> None:
-        try:
-            result = function(self)
-            if self._failure:
-                raise self._failure
-        except Exception as error:
-            self._execution.check_held()
-            if self._ended:
-                return
-            reason, trace = describe(error)
-            if self._execution.attempt.is_excused(error, self._position):
-                self._execution.give_up(reason)  # The step counts as interrupted, not as failed.
-                self._execution.leave(Lost(str(error)))
-            self._fail(reason, "TRACE", trace)
-        if not self._ended:
-            try:
-                self.complete(result)
-            except Exception as error:  # Another attempt would repeat the step's effects in vain.
-                self._fail(b"cannot store the result: " + describe(error)[0], "FINAL")
-
-
 class Workflow:
     """The first argument of a workflow's function. Steps are found by their name and `key`."""
 
     def __init__(self, execution: Execution, name: str) -> None:
         self.name = name
         self._execution = execution
-        self._undo: dict[int, tuple[list[Word], StepFunction]] = {}  # By position.
+        # By position: the user's function, and what executes the undo step with that function and the step's record.
+        self._undo: dict[int, tuple[Closure, Callable[[Any, Record], object]]] = {}
+        self._locks: dict[Key, tuple[RunLock, StepId]] = {}  # By full name, with the step that unlocks each.
         self._patched: dict[str, bool] = {}
         self._is_in_step = False
         self._n_passed_over = 0
@@ -114,7 +49,7 @@ class Workflow:
              if_interrupted: IfInterrupted = "retry") -> Any:
         """Return the recorded result, or call `function(step)` and record its result. Raises `Failed`."""
         words = ["*", name, *options(KEY=key), *_step_options(function, attempts, backoff, timeout, if_interrupted)]
-        step = self._reach("step", name, key, lambda _: self._run_step(words, function))
+        step = self._reach("step", name, key, lambda _: self._run_step(words, key, function))
         if step.get("state") == "failed":
             raise Failed(f"step {name!r} failed: {step['error']}")
         return step["value"] if "value" in step else decode_field(step, "result")
@@ -122,56 +57,102 @@ class Workflow:
     def sleep(self, name: str, seconds: float, *, key: Word | None = None) -> None:
         """Free the worker, and continue after this time on the cluster's clock."""
         words: list[Word] = ["*", name, duration("seconds", seconds) or 0, *options(KEY=key)]
-        self._reach("sleep", name, key, lambda _: self._execution.begin("SLEEP", *words))
+        self._reach("sleep", name, key, lambda _: self._execution.begin("SLEEP", *words), suspends=bool(seconds))
 
-    def wait(self, signal: str, wait: float | None = None, *, key: Word | None = None) -> Any:
-        """Free the worker until a signal arrives, and return its payload. Raises `Timeout` after `wait` seconds."""
+    def wait(self, signal: str, wait: float | None = None, *, key: Word | None = None, default: Any = None) -> Any:
+        """Free the worker until a signal arrives, and return its payload. Raises `Timeout` after `wait` seconds.
+
+        Returns `default` if the signal has no payload. Even then, `if w.wait(signal):` is true, as in Lua."""
         words = ["*", signal, *options(KEY=key, TIMEOUT=duration("wait", wait))]
-        step = self._reach("wait", signal, key, lambda _: self._execution.begin("AWAIT", *words))
+        step = self._reach("wait", signal, key, lambda _: self._execution.begin("AWAIT", *words), suspends=wait != 0)
         if step.get("state") == "expired":
             raise Timeout(f"timed out waiting for signal {signal!r}")
-        return decode_field(step, "result")
+        if step.get("result") is not None:
+            return decode_field(step, "result")
+        return True if step and default is None and is_condition(sys._getframe(1)) else default
+
+    def lock(self, name: Key, *, wait: float | None = None, key: Word | None = None) -> RunLock:
+        """Free the worker until the run owns the lock. Raises `Timeout` after `wait` seconds.
+
+        The run keeps the lock until it unlocks or ends. A `with` block unlocks only if it ends without an exception."""
+        execution = self._execution
+        execution.need_level_5("w.lock")
+        full_name = as_text(execution.attempt.backend.name(name))
+        if full_name in self._locks:
+            raise RuntimeError(f"the run already holds the lock {name!r}; call w.unlock first")
+        words = [full_name, *options(KEY=key, TIMEOUT=duration("wait", wait))]
+        step = self._reach("lock", full_name, key, lambda _: execution.begin("LOCK", *words), suspends=wait != 0)
+        if step.get("state") == "expired":
+            raise Timeout(f"timed out waiting for lock {name!r}")
+
+        def unlock() -> None:
+            self._reach("unlock", full_name, key, lambda _: execution.record("UNLOCK", full_name, *options(KEY=key)))
+            execution.scope.run_locks.discard(as_bytes(full_name))
+            del self._locks[full_name]
+
+        lock = RunLock(name, as_bytes(full_name), decode_field(step, "result") or 0, unlock)
+        execution.scope.run_locks.add(as_bytes(full_name))
+        self._locks[full_name] = lock, identify("unlock", full_name, key)
+        return lock
+
+    def unlock(self, name: Key) -> None:
+        """Release a lock of `w.lock` before the run ends."""
+        held = self._locks.get(as_text(self._execution.attempt.backend.name(name)))
+        if held is None:
+            raise RuntimeError(f"cannot unlock {name!r}: the run has not locked it with w.lock")
+        held[0].release()
 
     def map(self, name: str, target: "Queue | Definition", items: Iterable[Any], *, key: Word | None = None,
-            parallel: int | None = None, max_failures: int | None = None,
-            group: Word | Callable[[Any], Word] | None = None, priority: int | None = None,
-            attempts: int | None = None, timeout: float | None = None) -> list[Any]:
+            parallel: int | None = None, max_failures: int | None = None, group: Group = None,
+            priority: int | None = None, attempts: int | None = None, timeout: float | None = None,
+            default: Any = None, undo: Callable[[Any, Any], object] | None = None,
+            undo_queue: "Queue | Definition | None" = None) -> list[Any]:
         """Put one job, or start one child run, for each item. Return the results in the order of the items.
 
-        Raises `Failed` if more than `max_failures` items fail. The result of a failed item is a `Failed` object."""
-        queue: Any = getattr(target, "queue", target)
-        if not isinstance(queue, Queue):
-            raise TypeError(f"target: expected the result of client.queue or define_workflow, got {target!r:.40}")
+        Raises `Failed` if more than `max_failures` items fail. The result of a failed item is a `Failed` object, which
+        is false. An item that is done without a result has the result `default`.
+
+        If the run fails or is canceled, `undo(item, result)` is called for each item that began. It returns the payload
+        of a job that reverses the item, or False. Those jobs go to `undo_queue` (default: `target`)."""
+        queue = _queue_of("target", target)
         if isinstance(items, (str, bytes, bytearray, set, frozenset)):
             raise TypeError(f"items: expected a list, got {type(items).__name__}; pass [item] or sorted(items)")
-        triples = []
-        for item in items:
-            data, kind = encode(item)
-            item_group = group(item) if callable(group) else group
-            triples.append((kind, b"" if item_group is None else as_bytes(item_group), data))
-        words = [name, queue._full_name, len(triples), *flags(CHILDREN=queue is not target),
-                 *options(KEY=key, PARALLEL=parallel, MAXFAILURES=max_failures, PRIORITY=priority, ATTEMPTS=attempts,
-                          TIMEOUT=duration("timeout", timeout))]
-        step = self._reach("map", name, key, lambda record: self._run_map(queue, words, triples, record))
+        items = list(items)
+        triples = [_triple(item, group, item) for item in items]
+        shared = options(KEY=key, PARALLEL=parallel, PRIORITY=priority)
+        of_jobs = options(ATTEMPTS=attempts, TIMEOUT=duration("timeout", timeout))
+        if undo is not None:
+            self._execution.need_level_5("the option undo of w.map")
+            check_function("undo", undo)
+            undo_target = undo_queue or target
+            undo_to = _queue_of("undo_queue", undo_target)
+            originals = {(kind, data): item for (kind, _, data), item in zip(triples, items)}
+
+            def run_undo(function: Callable[[Any, Any], object], record: Record) -> None:
+                jobs = self._undo_jobs(identify("map", name, key), function, originals, group, default)
+                self._run_map(undo_to, [name, undo_to._full_name, len(jobs), *shared, "UNDO",
+                                        *(of_jobs if undo_to is undo_target else ["CHILDREN"])], jobs, record)
+
+            self._register(name, key, undo, run_undo)
+        elif undo_queue is not None:
+            raise ValueError("undo_queue needs the option undo")
+        words = [name, queue._full_name, len(triples), *shared, *of_jobs, *flags(CHILDREN=queue is not target),
+                 *options(MAXFAILURES=max_failures)]
+        step = self._reach("map", name, key, partial(self._run_map, queue, words, triples), suspends=True)
         if step.get("state") == "failed":
             raise Failed(f"map {name!r} failed: {step['error']}")
         if step.get("result") is not None:  # A person has skipped the map, and supplied its result.
             given: list[Any] = decode_field(step, "result")
             return given
-        return self._map_results(step, triples) if step else []
+        return self._map_results(step, triples, default) if step else []
 
     def on_undo(self, name: str, function: StepFunction, *, key: Word | None = None, attempts: int | None = None,
                 backoff: Backoff | None = None, timeout: float | None = None,
                 if_interrupted: IfInterrupted = "retry") -> None:
         """Register a step that runs if the run fails or is canceled. These steps run in reverse order."""
         words = [name, *_step_options(function, attempts, backoff, timeout, if_interrupted)]
-        with self._alone():
-            record = self._execution.find("undo", name, key)
-            if record is None and not self._execution.is_ending:
-                self._execution.check_patches()
-                record = self._execution.record("ONUNDO", name, *options(KEY=key))
-            if record:
-                self._undo[record["position"]] = words, function
+        self._register(name, key, function,
+                       lambda bound, record: self._run_step([record["position"], *words], key, bound))
 
     def patched(self, name: str, *, optional: bool = False) -> bool:
         """Return False if the run passed this point under code without this call, and otherwise True."""
@@ -179,7 +160,7 @@ class Workflow:
         with self._alone():
             if name not in self._patched:
                 is_recorded = bool(execution.find("patch", name, None) or execution.find("patch", name, OPTIONAL))
-                is_new = not is_recorded and not execution.is_ending and execution.has_reached_all()
+                is_new = not is_recorded and not execution.is_ending and not execution.unreached()
                 if is_new:
                     execution.record("PATCH", name, *options(KEY=OPTIONAL if optional else None))
                 self._patched[name] = is_recorded or is_new
@@ -196,35 +177,71 @@ class Workflow:
         finally:
             self._is_in_step = False
 
-    def _reach(self, kind: str, name: str, key: Word | None, run: Callable[[Record | None], Record]) -> Record:
-        """Return a finished step. A run that is ending executes nothing, and gets {} for an unfinished step."""
+    def _register(self, name: str, key: Word | None, function: Callable[..., object],
+                  run: Callable[[Any, Record], object]) -> None:
         with self._alone():
-            record = self._execution.find(kind, name, key)
-            if record and record["state"] in _FINISHED:
-                return record
-            if not self._execution.is_ending:
+            record = self._execution.find("undo", name, key)
+            if record is None and not self._execution.is_ending:
                 self._execution.check_patches()
-                return run(record)
+                record = self._execution.record("ONUNDO", name, *options(KEY=key))
+            if record:
+                self._undo[record["position"]] = Closure(function), run
+
+    def _reach(self, kind: str, name: Key, key: Word | None, run: Callable[[Record | None], Record],
+               suspends: bool = False) -> Record:
+        """Return a finished step. A run that is ending executes nothing, and gets {} for an unfinished step."""
+        execution = self._execution
+        with self._alone():
+            record = execution.find(kind, name, key)
+            if record and record["state"] in FINISHED:
+                return record
+            is_locking = record is not None and record["state"] == "locking"  # Undo steps need their locks too.
+            if is_locking or not execution.is_ending:
+                if not is_locking:  # A retried run gets its locks again in the middle of its replay.
+                    execution.check_patches()
+                    self._check_locked(kind, name)
+                if suspends and (claims := execution.scope.held_claims()):
+                    raise RuntimeError(f"w.{kind} {name!r} frees the worker, so the run cannot keep the session's lock "
+                                       f"{claims[0].name!r}; use w.lock, or release the lock first")
+                return self._execute(kind, name, record, run)
             self._n_passed_over += 1  # A loop over a set may register the remaining undo steps after this step.
-            if self._n_passed_over > _PASSED_OVER_MAX or all(u["position"] in self._undo for u in self._open_undos()):
+            if self._n_passed_over > _PASSED_OVER_MAX or not self._missing_undo():
                 raise Replayed
             return {}
 
-    def _run_step(self, words: list[Any], function: StepFunction) -> Record:
+    def _execute(self, kind: str, name: Word, record: Record | None, run: Callable[[Record | None], Record]) -> Record:
+        """`Definition.check` replaces this method."""
+        return run(record)
+
+    def _check_locked(self, kind: str, name: Key) -> None:
+        for lock, unlock in self._locks.values():
+            if kind != "unlock" and self._execution.is_unreached(unlock):
+                self._execution.mismatch(f"has already released the lock {lock.name!r}, so the {kind} {name!r} would "
+                                         "run without it; guard the change with w.patched")
+
+    def _result_words(self, result: object) -> list[Word]:
+        """The workflow's function has returned this result."""
+        self._execution.check_held()
+        self._execution.check_patches()
+        try:
+            return result_words(result)
+        except Exception as error:
+            self._execution.leave(Bug(error, "cannot store the result of the run: "))
+
+    def _run_step(self, words: list[Any], key: Word | None, function: StepFunction) -> Record:
         while True:
             record = self._execution.begin("STEP", *words)
             if record["state"] != "running":
                 return record
-            step = Step(self._execution, record)
+            step = Step(self._execution, record, key)
             step._run(function)
             if step._ended == "done":
                 return {"value": step._result}
 
-    def _run_map(self, queue: Queue, words: list[Any], triples: list[tuple[str, bytes, bytes]],
-                 record: Record | None) -> Record:
+    def _run_map(self, queue: Queue, words: list[Any], triples: list[Triple], record: Record | None) -> Record:
         execution = self._execution
         execution.or_leave(lambda: execution.attempt.persist(queue._configure))
-        if not triples or record and record["state"] != "loading":
+        if not triples or record and record["state"] == "mapping":
             return execution.begin("MAP", *words)
         index = 0
         while True:
@@ -239,47 +256,103 @@ class Workflow:
             if step["state"] != "loading":
                 return step
 
-    def _map_results(self, step: Record, triples: list[tuple[str, bytes, bytes]]) -> list[Any]:
+    def _recorded_items(self, step: Record) -> Iterator[Record]:
+        n_read = 0
+        while n_read < as_dict(step["map"])["size"]:
+            page = self._execution.read("RESULTS", step["position"], "INDEX", n_read + 1)
+            if not page:
+                self._execution.leave(Lost("the worker no longer holds the run"))
+            yield from map(as_dict, page)
+            n_read += len(page)
+
+    def _map_results(self, step: Record, triples: list[Triple], default: Any) -> list[Any]:
         """An earlier start may have had the same items in another order, so a result belongs to its payload."""
         places: defaultdict[tuple[str, bytes], deque[int]] = defaultdict(deque)
         for index, (kind, _, data) in enumerate(triples):
             places[kind, data].append(index)
-        results: list[Any] = [Failed("the item was not begun")] * len(triples)
-        size, n_read = as_dict(step["map"])["size"], 0
+        results: list[Any] = [FailedItem("the item was not begun")] * len(triples)
+        size = as_dict(step["map"])["size"]
         advice = f"compute the list in a step, or retry the workflow from step {step['position']}"
         if size != len(triples) and step["state"] != "skipped":
             self._execution.mismatch(f"has a map '{step['name']}' of {size} items, but the worker's list has "
                                      f"{len(triples)}; {advice}")
-        while n_read < size:
-            page = self._execution.read("RESULTS", step["position"], "INDEX", n_read + 1)
-            if not page:
-                self._execution.leave(Lost("the worker no longer holds the run"))
-            for item in map(as_dict, page):
-                free = places[item["type"], as_bytes(item["payload"])]
-                if not free:
-                    self._execution.mismatch(f"has a map '{step['name']}' whose item {item['index']} is not in the "
-                                             f"worker's list; {advice}")
-                results[free.popleft()] = decode_field(item, "result") if item["state"] == "done" \
-                    else Failed(item["error"] or "the item was not begun")
-            n_read += len(page)
+        for item in self._recorded_items(step):
+            free = places[item["type"], as_bytes(item["payload"])]
+            if not free:
+                self._execution.mismatch(f"has a map '{step['name']}' whose item {item['index']} is not in the "
+                                         f"worker's list; {advice}")
+            results[free.popleft()] = _item_result(item, default)
         return results
+
+    def _undo_jobs(self, map_id: StepId, function: Callable[[Any, Any], object],
+                   originals: dict[tuple[str, bytes], Any], group: Group, default: Any) -> list[Triple]:
+        step = next((each for each in self._execution.records
+                     if identify(each["kind"], each["name"], each["key"]) == map_id), None)
+        jobs = []
+        for recorded in self._recorded_items(step) if step and step["state"] != "loading" else ():
+            if recorded["began"]:
+                kind, data = recorded["type"], recorded["payload"]
+                item = originals.get((kind, as_bytes(data)), decode(data, kind))
+                try:
+                    payload = function(item, _item_result(recorded, default))
+                    if payload is None:
+                        raise TypeError("the function returned None; return the payload of the job that reverses the "
+                                        "item, or False if there is nothing to undo")
+                    if payload is not False:
+                        jobs.append(_triple(payload, group, item))
+                except Exception as error:
+                    self._execution.leave(Bug(error, f"cannot undo item {recorded['index']} of map "
+                                                     f"{as_text(map_id[1])!r}: "))
+        return jobs
 
     def _open_undos(self) -> list[Record]:
         return [record for record in self._execution.records
                 if record["kind"] == "undo" and record["state"] not in ("done", "skipped")]
 
+    def _missing_undo(self) -> Record | None:
+        return next((undo for undo in self._open_undos() if undo["position"] not in self._undo), None)
+
+    def _find_undos(self, function: "Callable[[Workflow, Any], object]") -> None:
+        """An undo step is a closure, so the function is replayed to find it."""
+        execution, undos = self._execution, self._open_undos()
+        try:
+            with contextlib.suppress(Replayed):
+                function(self, decode_field(execution.run, "input"))
+        except Exception as error:  # A step that was passed over has no result, which can break correct code.
+            if self._missing_undo() and not self._n_passed_over and is_bug(error):
+                execution.leave(Bug(error))
+        execution.check_held()
+        execution.check_patches(undos[-1]["position"] if undos else 0)
+        if undo := self._missing_undo():
+            execution.mismatch(f"has an undo step '{undo['name']}' that the worker's code does not register; "
+                               "run the earlier code, or cancel the workflow by force")
+
     def _run_undos(self) -> None:
         """The server ends the run with the last undo step, or stops the run if one fails."""
-        undos = self._open_undos()
-        self._execution.check_patches(undos[-1]["position"] if undos else 0)
-        for undo in undos:
-            if undo["position"] not in self._undo:
-                self._execution.mismatch(f"has an undo step '{undo['name']}' that the worker's code does not register; "
-                                         "run the earlier code, or cancel the workflow by force")
+        bind_loop_variables(closure for closure, _ in self._undo.values())
         with self._alone():
-            for undo in reversed(undos):
-                words, function = self._undo[undo["position"]]
-                self._run_step([undo["position"], *words], function)
+            for undo in reversed(self._open_undos()):
+                closure, run = self._undo[undo["position"]]
+                run(closure.function, undo)
+
+
+def _queue_of(name: str, target: object) -> Queue:
+    queue = getattr(target, "queue", target)
+    if not isinstance(queue, Queue):
+        raise TypeError(f"{name}: expected the result of client.queue or define_workflow, got {target!r:.40}")
+    return queue
+
+
+def _triple(payload: object, group: Group, item: object) -> Triple:
+    data, kind = encode(payload)
+    item_group = group(item) if callable(group) else group
+    return kind, b"" if item_group is None else as_bytes(item_group), data
+
+
+def _item_result(item: Record, default: Any) -> Any:
+    if item["state"] != "done":
+        return FailedItem(item["error"] or "the item was not begun")
+    return default if item["result"] is None else decode_field(item, "result")
 
 
 def _step_options(function: StepFunction, attempts: int | None, backoff: Backoff | None, timeout: float | None,

@@ -12,6 +12,7 @@ import time
 from collections.abc import Sequence
 from typing import Any
 
+from . import _scope
 from ._commands import is_script
 from ._dispatcher import Dispatcher
 from ._errors import CommandError, Denied, Error, SessionExpired, Unavailable, Unknown, from_reply
@@ -142,6 +143,7 @@ class Sessions:
 
     def take(self, stop: Stop | None = None) -> Lease:
         """Return a session that holds nothing. Pass it to `put_back` when it holds nothing again, or close it."""
+        _scope.check_writable()
         sent_at = now()
         lease = self.take_idle() or Lease(self, self.link.call(*self.opening(), stop=stop), sent_at)
         return self.use(lease, threading.current_thread())

@@ -2,36 +2,48 @@
 
 The server ends the job's attempt together with the worker's hold on the run."""
 import contextlib
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
+from . import _check, _scope
 from ._backend import Backend
-from ._errors import TEMPORARY, Canceled, Error, Failed, Lost, StepsChanged, Stopped
-from ._execution import Execution, Exit
+from ._errors import TEMPORARY, Canceled, Error, Failed, Lost, Refused, StepsChanged, Stopped
+from ._execution import Bug, Execution, Exit
 from ._jobs import Attempt, Ending, describe
+from ._link import Stop
 from ._queues import Queue
-from ._replay import Replayed, Workflow
+from ._replay import Workflow
 from ._sessions import log
-from ._values import Word, as_bytes, as_dict, check_function, decode_field, duration, flags, optional, options
+from ._steps import UnstoredStep
+from ._user_code import is_bug
+from ._values import (Key, Word, as_bytes, as_dict, as_text, check_function, decode_field, duration, flags, optional,
+                      options)
 from ._workers import Source
 
 WorkflowFunction = Callable[[Workflow, Any], object]
 
 _MISMATCH_FIRST_MS, _MISMATCH_PER_RUN_MS, _MISMATCH_MAX_MS = 200, 20, 30000
 _MISMATCHES_REMEMBERED_MAX = 10000
+_MISUSE = ("ERR", "TOOLARGE", "REFUSED", "LOCKPERMITS")  # The server rejects the arguments of a step.
 
 
 @dataclass(frozen=True)
 class RunInfo:
-    """A run as the cluster has recorded it. `step` is the name of its current step."""
+    """A run as the cluster has recorded it. `step` is the name of its current step.
+
+    `bug` is true if the run has stopped until its code is corrected. `deadline_in` is in seconds."""
 
     state: str
     input: Any
     result: Any
     error: str | None
     step: str | None
+    bug: bool = False
+    deadline_in: float | None = None
+    locks: tuple[Key, ...] = ()
+    awaited_lock: Key | None = None
 
 
 class Run:
@@ -50,8 +62,14 @@ class Run:
     def get(self) -> RunInfo | None:
         """Return the run, or None if there is no such run."""
         run = as_dict(self._backend.link.call("WORKFLOW", "GET", self._full_name, "COUNT", 1))
+        left, awaited = run.get("deadline-in"), run.get("awaited-lock")
         return RunInfo(run["state"], decode_field(run, "input"), decode_field(run, "result"), run["error"],
-                       as_dict(run["step"]).get("name")) if run else None
+                       as_dict(run["step"]).get("name"), bool(run.get("bug")), left and left / 1000,
+                       tuple(map(self._lock_name, run.get("locks") or ())),
+                       awaited and self._lock_name(awaited)) if run else None
+
+    def _lock_name(self, full_name: Key) -> Key:
+        return as_text(as_bytes(full_name).removeprefix(as_bytes(self._backend.settings.prefix)))
 
     def result(self, *, wait: float = 30) -> Any:
         """Wait until the run has finished, and return its result. Raises `Failed`, `Stopped`, `Canceled`, `Timeout`."""
@@ -75,40 +93,74 @@ class Run:
 class Definition:
     """A defined workflow. Each run is a job of `queue`. See `Client.define_workflow`."""
 
-    def __init__(self, queue: Queue, function: WorkflowFunction | None, keep: float | None) -> None:
+    def __init__(self, queue: Queue, function: WorkflowFunction | None, keep: float | None,
+                 deadline: float | None) -> None:
         if function is not None:
             check_function("workflow", function)
         self.queue = queue
         self._backend, self._function, self._keep = queue._backend, function, options(KEEP=duration("keep", keep))
+        self._deadline = duration("deadline", deadline, 0.001)
         self._mismatch_delays: dict[Word, int] = {}
+        self._bugs: dict[Word, Bug] = {}  # Below feature level 5, by the name of the run.
 
     def start(self, id: Word | None = None, input: object = None, *, delay: float | None = None,
-              priority: int | None = None, group: Word | None = None) -> Run:
+              priority: int | None = None, group: Word | None = None, deadline: float | None = None) -> Run:
         """Create a run, unless a run with this ID exists. Without an ID, the server generates one."""
         words = [*optional("INPUT", input), *self._keep,
                  *options(ID=id, DELAY=duration("delay", delay), PRIORITY=priority, GROUP=group)]
+        deadline_ms = duration("deadline", deadline, 0.001) or self._deadline
         self.queue._configure()
-        return self.run(as_dict(self._backend.write("WORKFLOW", "CREATE", self.queue._full_name, *words))["id"])
+        return self.run(_with_deadline(self._backend.write, deadline_ms, "CREATE", self.queue._full_name, *words)["id"])
 
     def run(self, id: Word) -> Run:
         """Return a handle for the run with this ID. Sends no request."""
         return Run(self._backend, self.queue._full_name, id)
 
-    def _source(self) -> Source:
+    def check(self) -> list[_check.Finding]:
+        """Replay the function for each run that it may have to continue, without executing a step or writing anything.
+
+        Return at most one finding for each run. Its `problem` is "bug", "mismatch", "missing_undo", "new_step", or
+        "write" if the replay had to end at a write outside the steps."""
+        return _check.check(self._backend, self.queue._full_name, self._needed_function())
+
+    def _needed_function(self) -> WorkflowFunction:
         if self._function is None:
             raise ValueError(f"workflow {self.queue.name!r} has no function; pass one to define_workflow")
-        return Source(self.queue._full_name, self.queue._configure, partial(self._resume, self._function))
+        return self._function
+
+    def _source(self) -> Source:
+        has_retried = False
+
+        def prepare(stop: Stop) -> None:
+            nonlocal has_retried
+            self.queue._configure(stop)
+            if not has_retried:
+                self._retry_bugs(stop)
+                has_retried = True
+
+        return Source(self.queue._full_name, prepare, partial(self._resume, self._needed_function()))
+
+    def _retry_bugs(self, stop: Stop) -> None:
+        """A worker that starts may have the corrected code. After an outage, the worker calls this method again."""
+        with _only_logged(f"cannot list the stopped runs of workflow {self.queue.name!r}"):
+            for run in _check.runs_of(self._backend, self.queue._full_name, "stopped", stop):
+                if run.get("bug"):
+                    with _only_logged(f"cannot retry workflow {run['name']!r}"):
+                        self._backend.sessions.write(("WORKFLOW", "RETRY", run["name"], "IFBUG"), stop=stop)
 
     def _resume(self, function: WorkflowFunction, attempt: Attempt) -> None:
-        run = as_dict(attempt.write("WORKFLOW", "RESUME", *attempt.held, *self._keep))
+        run = _with_deadline(attempt.write, self._deadline, "RESUME", *attempt.held, *self._keep)
         if run["state"] != "running":
             attempt.ended = "done" if run["state"] == "done" else "failed"
             return
         execution = Execution(attempt, run)
         workflow = Workflow(execution, self.run(attempt.fields["id"]).name)
         try:
+            if run["name"] in self._bugs and as_dict(run["step"]).get("state") == "interrupted":
+                execution.leave(self._bugs[run["name"]])  # This code would repeat the step's effects in vain.
             execution.load()
-            attempt.ended = (_undo if execution.is_ending else _execute)(execution, workflow, function)
+            with _scope.entered(execution.scope):
+                attempt.ended = (_undo if execution.is_ending else _execute)(execution, workflow, function)
         except Exit as exit:
             self._end_early(execution, exit.error)
         finally:
@@ -119,6 +171,17 @@ class Definition:
         if error is None:
             attempt.ended = "released"
             return
+        if error.reply_code in _MISUSE:
+            error = Bug(error)
+        if isinstance(error, Bug):
+            log.warning("workflow %r has a bug, and waits for corrected code", name, exc_info=error.__cause__)
+            if execution.has_level_5:
+                attempt.write("WORKFLOW", "ABORT", *execution.held, str(error), "TRACE", error.trace, "BUG")
+                attempt.ended = "failed"
+                return
+            if isinstance(error, UnstoredStep):
+                self._bugs[name] = error
+            error = StepsChanged(f"STEPMISMATCH workflow '{name}' has met a bug in the worker's code: {error}")
         delay = None
         if not isinstance(error, (Lost, *TEMPORARY)):
             execution.give_up(str(error))
@@ -128,6 +191,7 @@ class Definition:
             attempt.mismatch = str(error)
             if len(self._mismatch_delays) >= _MISMATCHES_REMEMBERED_MAX:
                 self._mismatch_delays.clear()
+                self._bugs.clear()
             # A job keeps its place in the queue, so many short delays would starve the later jobs.
             delay = max(self._mismatch_delays.get(name, _MISMATCH_FIRST_MS),
                         min(len(self._mismatch_delays) * _MISMATCH_PER_RUN_MS, _MISMATCH_MAX_MS))
@@ -136,10 +200,28 @@ class Definition:
             attempt.end("released", "RELEASE", *options(DELAY=delay))
 
 
+@contextlib.contextmanager
+def _only_logged(what: str) -> Iterator[None]:
+    try:
+        yield
+    except TEMPORARY:
+        raise
+    except Error as error:
+        log.warning("%s: %s", what, error)
+
+
+def _with_deadline(write: Callable[..., Any], deadline_ms: int | None, *words: Word) -> dict[str, Any]:
+    try:
+        return as_dict(write("WORKFLOW", *words, *options(DEADLINE=deadline_ms)))
+    except Error as error:
+        if deadline_ms and error.reply_code == "ERR":
+            raise Refused(f"deadline needs feature level 5 and valid arguments; the node replied: {error}") from None
+        raise
+
+
 def _execute(execution: Execution, workflow: Workflow, function: WorkflowFunction) -> Ending:
     try:
-        result = optional("RESULT", function(workflow, decode_field(execution.run, "input")))
-        execution.check_patches()
+        result = workflow._result_words(function(workflow, decode_field(execution.run, "input")))
         execution.try_write("FINISH", execution.n_steps, *result)
         return "done"
     except Exception as error:
@@ -147,6 +229,8 @@ def _execute(execution: Execution, workflow: Workflow, function: WorkflowFunctio
         execution.check_patches()
         if execution.attempt.is_excused(error):
             execution.leave(Lost(str(error)))
+        if is_bug(error):
+            execution.leave(Bug(error))
         log.warning("workflow %r has failed", workflow.name, exc_info=True)
         reason, trace = describe(error)
         execution.write("ABORT", reason, "TRACE", trace)
@@ -154,12 +238,11 @@ def _execute(execution: Execution, workflow: Workflow, function: WorkflowFunctio
 
 
 def _undo(execution: Execution, workflow: Workflow, function: WorkflowFunction) -> Ending:
-    """An undo step is a closure, so the function is replayed to find it."""
     current = as_dict(execution.run["step"])
     if current.get("state") == "mapping":  # The undo steps wait for the map's jobs.
-        execution.begin("MAP", current["name"], execution.run["name"], 0, *options(KEY=current["key"] or None))
-    with contextlib.suppress(Exception, Replayed):
-        function(workflow, decode_field(execution.run, "input"))
+        execution.begin("MAP", current["name"], execution.run["name"], 0, *options(KEY=current["key"] or None),
+                        *flags(UNDO=current["kind"] == "undo"))
+    workflow._find_undos(function)
     workflow._run_undos()
     with contextlib.suppress(Lost):  # Usually the last undo step has ended the attempt.
         execution.attempt.end("released", "RELEASE")

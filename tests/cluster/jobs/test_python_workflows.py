@@ -43,7 +43,7 @@ def test_steps_run_once_and_a_replay_sees_the_same_values(node):
         same(set(seen), {"{'a': 'text', 'z': [1, 2]}", "step 'optional' failed: no"})
 
 
-def test_a_mistake_fails_the_run_with_its_reason(node):
+def test_a_mistake_inside_a_step_fails_the_run_with_its_reason(node):
     def swallows(step):
         try:
             step.complete(1, lambda tx: tx.increment("text"))
@@ -51,17 +51,9 @@ def test_a_mistake_fails_the_run_with_its_reason(node):
             return "as if done"
 
     cases = {
-        "two steps 's'": lambda w: [w.step("s", lambda step: 1) for _ in range(2)],
         "another step": lambda w: w.step("outer", lambda step: w.sleep("inner", 1)),
-        "cannot store the result": lambda w: w.step("s", lambda step: object(), attempts=1000),
-        "type object": lambda w: object(),
-        "TOOLARGE": lambda w: "x" * 300000,
-        "step: expected a plain function": lambda w: w.step("s", asyncio.sleep),
         "effects: expected a plain function": lambda w: w.step("s", lambda step: step.complete(1, asyncio.sleep)),
         "would be lost": lambda w: w.step("s", lambda step: step.complete(1, lambda tx: (tx.delete(k) for k in "ab"))),
-        "target: expected": lambda w: w.map("m", "q", [1]),
-        "got str": lambda w: w.map("m", client.queue("q"), ""),
-        "got set": lambda w: w.map("m", client.queue("q"), set()),
         "WrongType": lambda w: w.step("s", swallows),
     }
     with connect(node) as client:
@@ -148,6 +140,40 @@ def test_undo_steps_run_in_reverse_after_a_failure_or_a_cancellation(node):
             with raises(kind):
                 run.result()
             same((how, undone), (how, ["b", "a"]))
+
+
+def test_an_undo_function_gets_its_key_and_its_own_loop_variables(node):
+    def flow(w, _):
+        for i, host in enumerate("abc"):
+            w.on_undo("remove", lambda step: undone.append((step.key, host, release)), key=i)
+            same(w.step("install", lambda step: step.key, key=host), host)
+        w.on_undo("delete", lambda step: undone.append((step.key, release)))
+        release = w.step("release", lambda step: "v2")
+        raise ValueError(release)
+
+    with connect(node) as client:
+        undone, defined = [], client.define_workflow("flow", flow)
+        defined.start()
+        client.work(defined, until_empty=True)
+        same(undone, [(None, "v2"), (2, "c", "v2"), (1, "b", "v2"), (0, "a", "v2")])
+
+
+def test_a_signal_is_true_as_a_condition_and_a_failed_item_is_false(node):
+    def flow(w, _):
+        branches = ["yes" if w.wait("s", key=1) else "no", not w.wait("s", key=2), not w.wait("declined")]
+        values = [w.wait("s", key=3), w.wait("s", key=4) is None, w.wait("s", key=5) or "nobody",
+                  w.wait("s", key=6, default=True)]
+        results = w.map("m", checks, ["ok", "bad"], max_failures=1, default=True)
+        return [branches, values, [bool(result) for result in results], isinstance(results[1], holdfast.Failed)]
+
+    with connect(node) as client:
+        checks, defined = client.queue("checks", attempts=1), client.define_workflow("flow", flow)
+        run = defined.start()
+        run.signal("declined", False)
+        for _ in range(6):
+            run.signal("s")
+        client.work(defined, (checks, lambda job: {"ok": None}[job.payload]), until_empty=True)
+        same(run.result(), [["yes", False, True], [None, True, "nobody", True], [True, False], True])
 
 
 def test_older_code_leaves_a_patched_run_to_newer_code():

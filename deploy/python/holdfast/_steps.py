@@ -1,0 +1,111 @@
+"""One attempt at a step of a workflow."""
+import contextlib
+from collections.abc import Callable
+from typing import Any
+
+from ._errors import Lost, Refused, from_reply
+from ._execution import Bug, Execution, Record
+from ._jobs import Effects, describe
+from ._values import Word, as_text, decode, decode_field, duration, encode, flags, options, typed
+
+StepFunction = Callable[["Step"], object]
+
+_RESULT_BYTES_MAX = 256 * 1024
+
+
+class UnstoredStep(Bug):
+    """A step has run, but its result cannot be stored."""
+
+
+def result_words(result: object) -> list[Word]:
+    """Return the arguments that store the result of a step or a run, or raise the reason why it cannot be stored."""
+    if result is None:
+        return []
+    data, kind = encode(result)
+    if len(data) > _RESULT_BYTES_MAX:
+        raise from_reply(f"TOOLARGE the result has {len(data)} bytes (limit: {_RESULT_BYTES_MAX})")
+    return ["RESULT", data, "TYPE", kind]
+
+
+def _as_stored(value: object) -> Any:
+    """The first start must see the same value as a replay: a list for a tuple, and the keys of a dict in order."""
+    if value is None:
+        return None
+    data, kind = encode(value)
+    return decode(as_text(data), kind)
+
+
+class Step:
+    """The argument of a step's function. `key` is the key that the step was given, or None."""
+
+    def __init__(self, execution: Execution, record: Record, key: Word | None) -> None:
+        self.name: str = record["name"]
+        self.key: Any = key
+        self.attempt: int = record["attempt"]
+        self.token: int = execution.run["token"]
+        self.checkpoint: Any = decode_field(record, "checkpoint")
+        self._execution, self._position = execution, record["position"]
+        self._ended: str | None = None
+        self._result: Any = None
+        self._failure: Exception | None = None
+        self._unstorable: Exception | None = None
+
+    def save(self, checkpoint: object) -> None:
+        """Store how far the step has come. A later attempt finds the value in `checkpoint`."""
+        self._check_open()
+        self._execution.try_write("CHECKPOINT", self._position, *typed(checkpoint))
+        self.checkpoint = _as_stored(checkpoint)
+
+    def complete(self, result: object = None, effects: Effects | None = None) -> None:
+        """Record the result now. The writes that `effects(tx)` adds commit with the record, exactly once."""
+        self._check_open()
+        try:
+            words = result_words(result)
+        except Exception as error:
+            self._failure = self._unstorable = error
+            raise
+        try:
+            self._execution.try_write("COMPLETE", self._position, *words, effects=effects)
+        except Exception as error:
+            self._failure = error  # The step must not complete without its effects.
+            raise
+        self._ended, self._result = "done", _as_stored(result)
+
+    def fail(self, reason: str, *, delay: float | None = None, final: bool = False) -> None:
+        """Fail this attempt. `delay` replaces the step's backoff, and `final` gives up the remaining attempts."""
+        self._check_open()
+        self._fail(str(reason)[:4096], *options(DELAY=duration("delay", delay)), *flags(FINAL=final))
+
+    def _check_open(self) -> None:
+        if self._ended:
+            raise Refused(f"the attempt at step {self.name!r} has already ended ({self._ended})")
+
+    def _fail(self, *words: Word) -> None:
+        with contextlib.suppress(Refused):  # The server refuses a repetition.
+            self._execution.try_write("FAIL", self._position, *words)
+        self._ended = "failed"
+
+    def _run(self, function: StepFunction) -> None:
+        try:
+            result = function(self)
+            if self._failure:
+                raise self._failure
+        except Exception as error:
+            self._execution.check_held()
+            if self._ended:
+                return
+            if error is self._unstorable:
+                self._stop(error)
+            reason, trace = describe(error)
+            if self._execution.attempt.is_excused(error, self._position):
+                self._execution.give_up(reason)  # The step counts as interrupted, not as failed.
+                self._execution.leave(Lost(str(error)))
+            self._fail(reason, "TRACE", trace)
+        if not self._ended:
+            try:
+                self.complete(result)
+            except Exception as error:  # Another attempt would repeat the step's effects in vain.
+                self._stop(error)
+
+    def _stop(self, error: Exception) -> None:
+        self._execution.leave(UnstoredStep(error, f"cannot store the result of step {self.name!r}: "))

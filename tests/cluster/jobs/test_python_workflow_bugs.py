@@ -1,0 +1,148 @@
+"""Python workflows whose code is wrong: a bug stops the run, and `check` finds it beforehand."""
+import asyncio
+import json
+import statistics
+
+from job_shell import same
+from python_programs import connect, holdfast, raises
+from releases import node_of_level_4
+
+
+def throw(error):
+    raise error
+
+
+def raises_again(w):
+    try:
+        {}["missing"]
+    except KeyError as error:
+        raise error
+
+
+def translates(w):
+    try:
+        {}["missing"]
+    except KeyError as error:
+        raise ValueError("no such region") from error
+
+
+def asserts(w):
+    assert w is None, "deliberate"
+
+
+def order(log, then):
+    def flow(w, how):
+        w.on_undo("refund", lambda step: log.append("refund"))
+        w.step("charge", lambda step: log.append("charge"))
+        return then(w, how)
+    return flow
+
+
+def test_a_bug_stops_the_run_until_a_worker_has_corrected_code(node):
+    bugs = {
+        "NameError": lambda w: eval("typo"),
+        "AttributeError": lambda w: w.stpe,
+        "KeyError": raises_again,
+        "invalid literal": lambda w: int("x"),
+        "JSONDecodeError": lambda w: json.loads("{"),
+        "StatisticsError": lambda w: statistics.mean([]),
+        "unexpected keyword": lambda w: w.sleep("s", 1, kye=1),
+        "two steps 'charge'": lambda w: w.step("charge", print),
+        "step: expected a plain function": lambda w: w.step("s", asyncio.sleep),
+        "target: expected": lambda w: w.map("m", "q", [1]),
+        "got str": lambda w: w.map("m", client.queue("q"), ""),
+        "got set": lambda w: w.map("m", client.queue("q"), set()),
+        "255": lambda w: w.step("s" * 256, print),
+        "has not locked": lambda w: w.unlock("l"),
+        "of the run: TypeError": lambda w: [holdfast.Failed("item")],
+        "of the run: holdfast.TooLarge": lambda w: "x" * 300000,
+        "of the run: UnicodeEncodeError": lambda w: "\ud800",
+        "not valid UTF-8": lambda w: {"output": "caf\udce9"},
+        "of step 's': TypeError": lambda w: w.step("s", lambda step: object(), attempts=1000),
+        "of step 's': holdfast.TooLarge": lambda w: w.step("s", lambda step: step.complete("x" * 300000)),
+    }
+    with connect(node, namespace="app") as client:
+        log = []
+        defined = client.define_workflow("order", order(log, lambda w, how: bugs[how](w)))
+        runs = {text: defined.start(None, text) for text in bugs}
+        same(client.work(defined, until_empty=True), holdfast.Counts(failed=len(bugs)))
+        for text, run in runs.items():
+            with raises(holdfast.Stopped, text):
+                run.result()
+            same((text, run.get().bug), (text, True))
+        corrected = order(log, lambda w, how: w.step("s", lambda step: "shipped"))
+        client.work(client.define_workflow("order", corrected), until_empty=True)
+        same(({run.result() for run in runs.values()}, log), ({"shipped"}, ["charge"] * len(bugs)))
+
+
+def test_a_deliberate_exception_fails_the_run_and_undoes_it(node):
+    failures = {
+        "KeyError: 'sold out'": lambda w: throw(KeyError("sold out")),
+        "deliberate": asserts,
+        "no such region": translates,
+        "step 's' failed: NameError": lambda w: w.step("s", lambda step: eval("typo")),
+        "timed out": lambda w: w.wait("never", 0),
+        "does not exist": lambda w: client.set("absent", 1, if_present=True),
+    }
+    with connect(node) as client:
+        log = []
+        defined = client.define_workflow("order", order(log, lambda w, how: failures[how](w)))
+        for text in failures:
+            log.clear()
+            run = defined.start(None, text)
+            client.work(defined, until_empty=True)
+            with raises(holdfast.Failed, text):
+                run.result()
+            same((text, log), (text, ["charge", "refund"]))
+
+
+def test_at_level_4_a_bug_or_a_new_feature_leaves_the_run_to_other_code():
+    cases = {
+        "NameError": lambda w: eval("typo"),
+        "cannot store": lambda w: w.step("s", lambda step: log.append("ship") or object()),
+        "w.lock needs feature level 5": lambda w: w.lock("l"),
+        "w.map needs feature level 5": lambda w: w.map("m", client.queue("q"), [1], undo=max),
+    }
+    with node_of_level_4() as c, connect(c) as client:
+        log = []
+        defined = client.define_workflow("order", order(log, lambda w, how: cases[how](w)))
+        for text in cases:
+            defined.start(text, text)
+        left = client.work(defined, until_empty=True).mismatched
+        same(sorted(job.id for job in left if job.id in job.message), sorted(cases))
+        client.work(defined, limit=2 * len(cases))
+        client.work(client.define_workflow("order", order(log, lambda w, _: w.step("s", id))), until_empty=True)
+        same((sorted(log), defined.run("NameError").get().bug), (["charge"] * len(cases) + ["ship"], False))
+        with raises(holdfast.Refused, "needs feature level 5"):
+            defined.start(deadline=1)
+
+
+def test_check_finds_what_new_code_would_break_and_writes_nothing(node):
+    def flow(w, _, undo="refund", charge="charge", hosts=("a", "b"), first=lambda w: None, maps=True):
+        first(w)
+        w.on_undo(undo, lambda step: log.append("refund"))
+        w.step(charge, lambda step: log.append("charge"))
+        if maps:
+            w.map("ship", client.queue("ships", attempts=2), hosts)
+
+    def locks(w):
+        with client.lock("l"):
+            pass
+
+    with connect(node, namespace="app") as client, connect(node, namespace="app") as checker:
+        log = []
+        defined = client.define_workflow("order", flow)
+        defined.start("7")
+        client.work(defined, limit=1)
+        client.define_workflow("order:other").start("8")
+        before = node.nodes[0].info("all")["commit_index"]
+        for change, problems in (
+                ({}, []), ({"hosts": ("b", "a")}, []), ({"first": lambda w: w.patched("p")}, []),
+                ({"first": lambda w: w.typo}, ["bug"]), ({"charge": "pay"}, ["new_step"]),
+                ({"undo": "repay"}, ["missing_undo"]), ({"hosts": ("a", "c")}, ["mismatch"]),
+                ({"maps": False}, ["mismatch"]), ({"first": asserts}, ["mismatch"]), ({"first": locks}, ["write"]),
+                ({"first": lambda w: checker.set("k", 1)}, ["write"])):
+            found = checker.define_workflow("order", lambda w, _: flow(w, _, **change), concurrency=1).check()
+            same((change, [(each.name, each.problem) for each in found]),
+                 (change, [("order:7", problem) for problem in problems]))
+        same((log, node.nodes[0].info("all")["commit_index"]), (["charge"], before))
