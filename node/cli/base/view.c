@@ -16,9 +16,11 @@
 
 /* ---- Fields ---- */
 
-static const char *const durations[] = {"backoff",     "delay",  "due-in",      "keep",    "keep-dead",
-                                        "max-backoff", "oldest", "rate-period", "timeout", NULL};
-static const char *const flags[] = {"defined", "fair", "ordered", "overlap", "paused", NULL};
+static const char *const durations[] = {"backoff",     "deadline-in",   "delay",       "due-in",
+                                        "keep",        "keep-dead",     "max-backoff", "oldest",
+                                        "rate-period", "start-timeout", "timeout",     NULL};
+static const char *const flags[] = {"bug", "defined", "fair", "ordered", "overlap", "paused", NULL};
+static const char *const lists[] = {"locks", "signals", NULL}; /* An even number of names looks like a map. */
 
 static bool is_one_of(const char *name, const char *const *names)
 {
@@ -63,11 +65,13 @@ static const char *format_number(const char *name, int64_t n, char buffer[NUMBER
     return buffer;
 }
 
-/* The name of a step, which has a position, is not in the namespace. */
+/* The name of a step, which has a position, is in the namespace only if it is that of a lock. */
 static struct resp_value without_namespace(const struct resp_value *map, const char *field, struct resp_value value)
 {
-    static const char *const names[] = {"name", "parent", "queue", NULL};
-    if (value.bytes != NULL && is_one_of(field, names) && show_field(map, "position") == NULL) {
+    static const char *const names[] = {"awaited-lock", "locks", "name", "parent", "queue", NULL};
+    static const char *const lock_kinds[] = {"lock", "unlock", NULL};
+    if (value.bytes != NULL && is_one_of(field, names) &&
+        (show_field(map, "position") == NULL || is_one_of(view_text(map, "kind"), lock_kinds))) {
         struct bytes name = namespace_strip(bytes_at(value.bytes, value.len));
         value.bytes = (const char *)name.base;
         value.len = name.len;
@@ -75,11 +79,16 @@ static struct resp_value without_namespace(const struct resp_value *map, const c
     return value;
 }
 
-void view_print(FILE *to, const struct resp_value *map, const char *field)
+static void print_value(FILE *to, const struct resp_value *map, const char *field, const struct resp_value *v)
 {
     char buffer[NUMBER_BYTES];
-    const struct resp_value *v = view_field(map, field);
-    if (v != NULL && v->bytes != NULL) {
+    if (v != NULL && v->type == RESP_ARRAY) {
+        fputs(v->n == 0 ? "-" : "", to);
+        for (int64_t i = 0; i < v->n; i++) {
+            fputs(i > 0 ? ", " : "", to);
+            print_value(to, map, field, &v->parts[i]);
+        }
+    } else if (v != NULL && v->bytes != NULL) {
         struct resp_value shown = without_namespace(map, field, *v);
         text_print(to, shown.bytes, shown.len, TEXT_UNLIMITED);
     } else {
@@ -87,7 +96,25 @@ void view_print(FILE *to, const struct resp_value *map, const char *field)
     }
 }
 
+void view_print(FILE *to, const struct resp_value *map, const char *field)
+{
+    print_value(to, map, field, view_field(map, field));
+}
+
 /* ---- JSON ---- */
+
+static json_t *json_from_array(const struct resp_value *map, const char *field, const struct resp_value *array)
+{
+    json_t *list = json_array();
+    for (int64_t i = 0; i < array->n; i++) {
+        struct resp_value value = without_namespace(map, field, array->parts[i]);
+        if (json_array_append_new(list, view_json(&value)) != 0) {
+            json_decref(list);
+            return NULL;
+        }
+    }
+    return list;
+}
 
 static json_t *json_from_map(const struct resp_value *map)
 {
@@ -97,9 +124,13 @@ static json_t *json_from_map(const struct resp_value *map)
         char name[FIELD_NAME_BYTES];
         snprintf(name, sizeof name, "%s", map->parts[2 * i].bytes);
         bool is_flag = value.type == RESP_INT && is_one_of(name, flags);
+        bool is_list = value.type == RESP_ARRAY && is_one_of(name, lists);
+        json_t *json = is_flag   ? json_boolean(value.n)
+                       : is_list ? json_from_array(map, name, &value)
+                                 : view_json(&value);
         for (char *hyphen = name; (hyphen = strchr(hyphen, '-')) != NULL;)
             *hyphen = '_';
-        if (json_object_set_new(object, name, is_flag ? json_boolean(value.n) : view_json(&value)) != 0) {
+        if (json_object_set_new(object, name, json) != 0) {
             json_decref(object);
             return NULL;
         }
@@ -107,24 +138,12 @@ static json_t *json_from_map(const struct resp_value *map)
     return object;
 }
 
-static json_t *json_from_array(const struct resp_value *array)
-{
-    json_t *list = json_array();
-    for (int64_t i = 0; i < array->n; i++) {
-        if (json_array_append_new(list, view_json(&array->parts[i])) != 0) {
-            json_decref(list);
-            return NULL;
-        }
-    }
-    return list;
-}
-
 json_t *view_json(const struct resp_value *value)
 {
     if (show_pairs(value) >= 0)
         return json_from_map(value);
     if (value->type == RESP_ARRAY)
-        return json_from_array(value);
+        return json_from_array(NULL, "", value);
     if (value->type == RESP_INT)
         return json_integer(value->n);
     return value->bytes != NULL ? ctl_json_bytes(value->bytes, value->len) : json_null();
@@ -140,7 +159,8 @@ enum ctl_exit view_map(const struct ctl *ctl, const struct resp_value *map, cons
     if (ctl->options->json)
         return ctl_print_json(view_json(map));
     for (const char *const *name = fields; *name != NULL; name++) {
-        if (view_field(map, *name) != NULL && table_row(&t, SCREEN_PLAIN)) {
+        const struct resp_value *v = view_field(map, *name);
+        if (v != NULL && (v->type != RESP_ARRAY || v->n > 0) && table_row(&t, SCREEN_PLAIN)) {
             fputs(*name, table_cell(&t));
             view_print(table_cell(&t), map, *name);
         }

@@ -2,7 +2,7 @@
  *
  * The name of a field selects its format for people: a time, a duration, or yes and no. All text is escaped. JSON has
  * every field, with underscores for the hyphens in its name. Both formats omit the namespace from the names of queues,
- * runs and schedules. */
+ * runs, schedules and locks. */
 #pragma once
 #include "node/cli/base/table.h"
 #include <jansson.h>
@@ -21,8 +21,8 @@ void view_print(FILE *to, const struct resp_value *map, const char *field);
 /* Returns NULL if memory runs out. */
 json_t *view_json(const struct resp_value *value);
 
-/* Prints a map with one field on each line, without those that are nil. `fields` is a list that ends with NULL, and
- * selects and orders the fields for people. */
+/* Prints a map with one field on each line, without those that are nil or empty lists. `fields` is a list that
+ * ends with NULL, and selects and orders the fields for people. */
 enum ctl_exit view_map(const struct ctl *ctl, const struct resp_value *map, const char *const *fields);
 
 /* Scripts count columns, so add a new one at the end. */

@@ -50,6 +50,16 @@ static int64_t each(const struct resp_value *run)
     return 1;
 }
 
+static int64_t has_bug(const struct resp_value *run)
+{
+    return view_int(run, "bug") != 0;
+}
+
+static int64_t needs_person(const struct resp_value *run)
+{
+    return !has_bug(run);
+}
+
 static int64_t is_blocked(const struct resp_value *schedule)
 {
     return view_field(schedule, "error") != NULL;
@@ -65,15 +75,17 @@ static const struct kind {
     int64_t (*count)(const struct resp_value *entry);
     const char *one, *many; /* These follow the count. */
     const char *advice, *cli, *cli_options;
-    const char *condition; /* For a command that not every reader of the note may run. */
+    const char *remark; /* It follows the command. */
 } kinds[] = {
     {QUEUES, dead_jobs, "job is dead", "jobs are dead", "see the errors with", "queue jobs", " --dead"},
     {QUEUES, untaken_jobs, "job is waiting, and no job is active,", "jobs are waiting, and no job is active,",
      "check that a worker runs, and see", "queue show", ""},
     {QUEUES, paused_jobs, "job is held by a pause", "jobs are held by a pause", "to continue, run", "queue resume", "",
      " as a user that may change the queue"},
-    {STOPPED_RUNS, each, "workflow run has stopped and needs a person", "workflow runs have stopped and need a person",
-     "see", "workflow show", ""},
+    {STOPPED_RUNS, has_bug, "workflow run has stopped because of a bug", "workflow runs have stopped because of a bug",
+     "see", "workflow show", "", ", and correct the code"},
+    {STOPPED_RUNS, needs_person, "workflow run has stopped and needs a person",
+     "workflow runs have stopped and need a person", "see", "workflow show", ""},
     {FAILED_RUNS, each, "workflow run has failed", "workflow runs have failed", "see", "workflow show", ""},
     {SCHEDULES, is_blocked, "schedule is blocked and cannot put its job",
      "schedules are blocked and cannot put their jobs", "see", "schedule show", ""},
@@ -153,12 +165,12 @@ static void add_note(struct report *r, const struct kind *kind, const struct tal
     else if (kind->listing == QUEUES)
         snprintf(where, sizeof where, " in %" PRId64 " queue%s", t->n_entries, t->n_entries == 1 ? "" : "s");
     report_find(r, FINDING_NOTE, "%" PRId64 " %s%s", t->n_things, t->n_things == 1 ? kind->one : kind->many, where);
-    const char *condition = kind->condition != NULL ? kind->condition : "";
+    const char *remark = kind->remark != NULL ? kind->remark : "";
     if (is_named)
-        report_advise(r, "%s 'holdfast %s %s%s'%s", kind->advice, kind->cli, t->name, kind->cli_options, condition);
+        report_advise(r, "%s 'holdfast %s %s%s'%s", kind->advice, kind->cli, t->name, kind->cli_options, remark);
     else
         report_advise(r, "run 'holdfast %s', then 'holdfast %s NAME%s'%s", listings[kind->listing].cli, kind->cli,
-                      kind->cli_options, condition);
+                      kind->cli_options, remark);
 }
 
 static int64_t number(const char *info, const char *field)

@@ -22,10 +22,14 @@ static void print_last_step(FILE *to, const struct resp_value *run)
     fputc(')', to);
 }
 
-/* Returns false if the step does not block its run. */
-static bool print_blocking_step(FILE *to, const struct resp_value *step)
+/* Returns false if no lock or step blocks the run. */
+static bool print_obstacle(FILE *to, const struct resp_value *run)
 {
-    if (workflow_in_state(step, "waiting")) {
+    const struct resp_value *step = view_field(run, "step");
+    if (view_field(run, "awaited-lock") != NULL) {
+        fputs("lock ", to);
+        view_print(to, run, "awaited-lock");
+    } else if (workflow_in_state(step, "waiting")) {
         fputs("signal ", to);
         view_print(to, step, "name");
     } else if (workflow_in_state(step, "sleeping") || workflow_in_state(step, "backoff")) {
@@ -50,14 +54,14 @@ static void print_waits_for(FILE *to, const struct resp_value *run)
     else if (workflow_in_state(run, "pending"))
         fputs("its start", to);
     else if (workflow_in_state(run, "stopped"))
-        fputs("a decision", to);
+        fputs(workflow_has_bug(run) ? "corrected code" : "a decision", to);
     else if (is_idle && resumer == RESUMER_DEAD_JOB)
         fputs("a retry of its job", to);
     else if (is_idle && resumer == RESUMER_LOST_JOB)
         fputs("a new job", to);
     else if (workflow_needs_code(run))
         fputs("matching code", to);
-    else if (!print_blocking_step(to, view_field(run, "step")))
+    else if (!print_obstacle(to, run))
         fputs(!is_idle ? "-" : resumer == RESUMER_PROGRAM ? "its program" : "a worker", to);
 }
 
@@ -106,6 +110,7 @@ static enum ctl_exit workflow_list(struct ctl *ctl)
         {"changed", "changed-at"},
         {"error", .width_max = 60, .is_whole_in_pipe = true},
         {"waits for", .print = print_waits_for},
+        {"locks"},
         {NULL},
     };
     bool is_recent = option_given(ctl->options, "recent");
@@ -130,7 +135,7 @@ static enum ctl_exit workflow_wait(struct ctl *ctl)
     enum ctl_exit status = job_call_wait(ctl, &call, "workflow", ctl->argv[1], &run);
     if (status != CTL_OK)
         return status;
-    status = job_print_outcome(ctl, run, "workflow", ctl->argv[1]);
+    status = workflow_print_outcome(ctl, run, ctl->argv[1]);
     resp_value_free(run);
     return status;
 }

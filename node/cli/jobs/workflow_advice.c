@@ -63,6 +63,22 @@ static void ask_about_step(const char *noun, const struct resp_value *step)
            workflow_in_state(step, "failed") ? "has failed" : "was interrupted");
 }
 
+static void advise_on_bug(const struct ctl *ctl, const char *name, const struct resp_value *run)
+{
+    const struct resp_value *step = view_field(run, "step");
+    printf("\nA bug in the code has stopped the run. It keeps its recorded steps and its locks.\n"
+           "Correct the code, and %s.\n",
+           view_int(run, "defined") != 0    ? "restart a worker. The run then continues by itself"
+           : view_field(run, "job") != NULL ? "restart the workers. Then retry the run"
+                                            : "start the program again");
+    if (workflow_in_state(step, "interrupted")) {
+        fputs("Step '", stdout);
+        workflow_print_step_name(stdout, step);
+        puts("' has no recorded result, so it is executed again.");
+    }
+    suggest(ctl, "workflow retry", name, NULL, "If the corrected code is running already");
+}
+
 static void advise_on_stop(const struct ctl *ctl, const char *name, const struct resp_value *run)
 {
     const struct resp_value *step = view_field(run, "step");
@@ -72,9 +88,12 @@ static void advise_on_stop(const struct ctl *ctl, const char *name, const struct
     if (survey.is_undone) {
         puts("\nThe run needs a decision.");
         advise_on_undone(ctl, name, &survey);
+    } else if (workflow_has_bug(run)) {
+        advise_on_bug(ctl, name, run);
     } else if (is_undo ? is_interrupted || workflow_in_state(step, "failed") : is_interrupted && !is_ending) {
         ask_about_step(is_undo ? "Undo step" : "Step", step);
-        suggest(ctl, "workflow retry", name, NULL, "To execute the step again");
+        suggest(ctl, "workflow retry", name, NULL,
+                view_field(step, "map") != NULL ? "To repeat the failed items" : "To execute the step again");
         suggest(ctl, "workflow skip", name, NULL,
                 "To continue after the step, once its work is complete (add its RESULT if the code uses one)");
     } else {
@@ -103,6 +122,9 @@ static void advise_on_failure(const struct ctl *ctl, const char *name, const str
                survey.last_failed);
         suggest_rewind(ctl, name);
     } else {
+        if (workflow_is_kind(view_field(run, "step"), "map"))
+            puts("A retry repeats the items that are not done. A child run that has been undone\n"
+                 "starts over, so check that its undo steps have reversed all its work.");
         suggest(ctl, "workflow retry", name, NULL, "To resume it after fixing the cause");
     }
 }
@@ -203,6 +225,38 @@ static void advise_on_map(const struct ctl *ctl, const char *name, const struct 
     advise_on_children(ctl, name, argv[2], false);
 }
 
+/* ---- Locks ---- */
+
+/* Only the hold of a run has neither a session nor a lease. */
+static void advise_on_awaited_lock(const struct ctl *ctl, const struct resp_value *run)
+{
+    struct resp_value *lock = workflow_read_awaited_lock(ctl, run);
+    const struct resp_value *holders = lock != NULL ? view_field(lock, "holders") : NULL;
+    const struct resp_value *holder =
+        holders != NULL && holders->type == RESP_ARRAY && holders->n > 0 ? holders->parts : NULL;
+    fputs("\nThe run is waiting for lock '", stdout);
+    view_print(stdout, run, "awaited-lock");
+    if (holder != NULL && view_text(holder, "name")[0] != '\0') {
+        fputs("', which is held by '", stdout);
+        view_print(stdout, holder, "name");
+    }
+    puts("'.");
+    if (holder != NULL && view_int(holder, "session") == 0 && view_int(holder, "left") < 0)
+        suggest(ctl, "workflow show", view_text(holder, "name"), NULL, "To see that run");
+    suggest(ctl, "lock info", view_text(run, "awaited-lock"), NULL, "To see all holders and waiters");
+    resp_value_free(lock);
+}
+
+static void warn_of_lost_locks(const struct ctl *ctl, const struct resp_value *run)
+{
+    const struct resp_value *locks = view_field(run, "locks");
+    struct workflow_survey survey = workflow_survey(ctl, run);
+    if (locks != NULL && survey.n_locks > locks->n && !survey.is_undone)
+        puts("\nThe run no longer holds a lock that it has acquired. A retry acquires it again,\n"
+             "but keeps the finished steps. If another holder has changed their work since,\n"
+             "retry with --from-step at the lock's step instead.");
+}
+
 /* ---- Any run ---- */
 
 void workflow_advise(const struct ctl *ctl, const struct resp_value *run)
@@ -223,6 +277,10 @@ void workflow_advise(const struct ctl *ctl, const struct resp_value *run)
         advise_on_failure(ctl, name, run);
     else if (workflow_in_state(run, "idle"))
         advise_on_idle(ctl, name, run);
+    if (workflow_in_state(run, "stopped") || workflow_in_state(run, "failed"))
+        warn_of_lost_locks(ctl, run);
+    if (is_live && view_field(run, "awaited-lock") != NULL)
+        advise_on_awaited_lock(ctl, run);
     if (workflow_needs_code(run))
         advise_on_code(ctl, name, run);
     if (is_live && workflow_in_state(step, "mapping") && view_field(step, "map") != NULL)

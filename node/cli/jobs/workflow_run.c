@@ -52,6 +52,27 @@ bool workflow_needs_code(const struct resp_value *run)
     return workflow_in_state(run, "idle") && strncmp(view_text(run, "error"), code, sizeof code - 1) == 0;
 }
 
+bool workflow_has_bug(const struct resp_value *run)
+{
+    return workflow_in_state(run, "stopped") && view_int(run, "bug") != 0;
+}
+
+struct resp_value *workflow_read_awaited_lock(const struct ctl *ctl, const struct resp_value *run)
+{
+    struct job_call call;
+    job_call_init(&call, "LOCK", "INFO", view_text(run, "awaited-lock"));
+    return view_field(run, "awaited-lock") != NULL ? workflow_read(ctl, &call) : NULL;
+}
+
+enum ctl_exit workflow_print_outcome(const struct ctl *ctl, const struct resp_value *run, const char *name)
+{
+    enum ctl_exit status = job_print_outcome(ctl, run, "workflow", name);
+    if (workflow_has_bug(run))
+        ctl_say(status,
+                "a bug has stopped the run, and it continues with corrected code; see 'holdfast workflow show'");
+    return status;
+}
+
 void workflow_print_step_name(FILE *to, const struct resp_value *step)
 {
     const struct resp_value *key = view_field(step, "key");
@@ -184,6 +205,7 @@ static void survey_step(const struct resp_value *step, struct workflow_survey *s
     if (workflow_in_state(step, "failed") || workflow_in_state(step, "expired") ||
         (workflow_in_state(step, "done") && map != NULL && view_int(map, "done") < view_int(map, "size")))
         s->last_failed = view_int(step, "position");
+    s->n_locks += (workflow_is_kind(step, "lock") && view_int(step, "attempt") > 0) - workflow_is_kind(step, "unlock");
     s->has_early_work |= s->first_undo == 0 && (workflow_is_kind(step, "step") || workflow_is_kind(step, "map"));
     if (!workflow_is_kind(step, "undo"))
         return;

@@ -17,6 +17,12 @@ bool workflow_has_finished(const struct resp_value *run);
 bool workflow_has_level_4(const struct resp_value *run);
 /* Has its last worker given up the run because the code does not match the recorded steps? */
 bool workflow_needs_code(const struct resp_value *run);
+/* Has a bug in its code stopped the run? */
+bool workflow_has_bug(const struct resp_value *run);
+/* LOCK INFO for the lock that the run waits for, or NULL. */
+struct resp_value *workflow_read_awaited_lock(const struct ctl *ctl, const struct resp_value *run);
+/* As job_print_outcome(), with a note if a bug has stopped the run. */
+enum ctl_exit workflow_print_outcome(const struct ctl *ctl, const struct resp_value *run, const char *name);
 /* The name of a step, and its key in brackets. */
 void workflow_print_step_name(FILE *to, const struct resp_value *step);
 
@@ -45,6 +51,7 @@ struct workflow_survey {
     int64_t last_succeeded; /* The position of the last step that is done or skipped. */
     int64_t last_undo_left; /* The position of the last one. */
     int64_t last_failed;    /* The position of the last step that has failed, wholly or in part. */
+    int64_t n_locks;        /* Locks that it has acquired, and not unlocked. */
     int64_t first_undo;     /* The position of the first undo step. */
     bool has_early_work;    /* A step or a map comes before that position, so perhaps no undo step reverses it. */
     bool is_undone;         /* The run has ended after an undo step had begun, so a retry starts it over. */

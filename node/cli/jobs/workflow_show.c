@@ -51,7 +51,7 @@ static void print_details(FILE *to, const struct resp_value *step)
         print_detail(to, map, "queue:", "queue", &separator);
     }
     print_detail(to, step, deadline, "due-in", &separator);
-    print_detail(to, step, "result:", "result", &separator);
+    print_detail(to, step, workflow_is_kind(step, "lock") ? "token:" : "result:", "result", &separator);
     if (map == NULL) /* The failed items of a map have their own table. */
         print_detail(to, step, workflow_in_state(step, "done") ? "earlier error:" : "error:", "error", &separator);
     print_detail(to, step, "checkpoint:", "checkpoint", &separator);
@@ -196,9 +196,10 @@ static enum ctl_exit print_failures(const struct ctl *ctl, struct resp_value *st
 
 static enum ctl_exit print_for_people(const struct ctl *ctl, const struct resp_value *run)
 {
-    static const char *const fields[] = {"name",       "state",      "ending",      "input", "result",    "error",
-                                         "parent",     "worker",     "queue",       "job",   "job-state", "starts",
-                                         "created-at", "changed-at", "finished-at", NULL};
+    static const char *const fields[] = {"name",       "state",      "ending",       "input",       "result",
+                                         "error",      "locks",      "awaited-lock", "deadline-in", "parent",
+                                         "worker",     "queue",      "job",          "job-state",   "starts",
+                                         "created-at", "changed-at", "finished-at",  NULL};
     enum ctl_exit status = view_map(ctl, run, fields);
     if (status == CTL_OK && view_int(run, "step-count") > 0)
         status = print_timeline(ctl, run);
@@ -240,6 +241,10 @@ static enum ctl_exit append_steps(const struct ctl *ctl, struct resp_value *step
 static enum ctl_exit print_json(const struct ctl *ctl, const struct resp_value *run)
 {
     json_t *json = view_json(run), *steps = json_object_get(json, "steps");
+    struct resp_value *lock = workflow_read_awaited_lock(ctl, run);
+    if (lock != NULL && view_field(lock, "holders") != NULL)
+        json_object_set_new(json, "awaited_lock_holders", view_json(view_field(lock, "holders")));
+    resp_value_free(lock);
     json_array_clear(steps);
     enum ctl_exit status = visit_steps(ctl, run, append_steps, steps);
     if (status == CTL_OK)

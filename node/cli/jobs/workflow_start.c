@@ -16,6 +16,7 @@ static enum ctl_exit create(const struct ctl *ctl, struct resp_value **ret)
     job_call_option(&call, "ID", ctl->argc > 2 && ctl->argv[2][0] != '\0' ? ctl->argv[2] : NULL);
     job_call_int_option(&call, o, "keep", "KEEP");
     job_call_int_option(&call, o, "delay", "DELAY");
+    job_call_int_option(&call, o, "deadline", "DEADLINE");
     job_call_int_option(&call, o, "priority", "PRIORITY");
     job_call_option(&call, "GROUP", option_text(o, "group"));
     if (ctl->argc > 3) {
@@ -61,7 +62,7 @@ static enum ctl_exit print_outcome(const struct ctl *ctl, const char *name)
         ctl_say(status, "workflow '%s' is not canceled; use 'holdfast workflow wait' to wait longer", name);
     if (status != CTL_OK)
         return status;
-    status = job_print_outcome(ctl, run, "workflow", name);
+    status = workflow_print_outcome(ctl, run, name);
     resp_value_free(run);
     return status;
 }
@@ -92,6 +93,9 @@ const struct ctl_verb workflow_start_verb = {
         OPTION_TYPE_AND_JSON("the input"),
         {"delay", "TIME", OPTION_DURATION_OR_ZERO, .expected = "0 or a duration such as 30 or 2h",
          .help = "Keep the run from workers for TIME (default: 0)."},
+        {"deadline", "TIME", OPTION_DURATION,
+         .help = "Fail and undo the run unless it has finished TIME after its delay (default: that of the workflow, "
+                 "if any). Needs feature level 5."},
         {"priority", "N", OPTION_INTEGER, -JOB_PRIORITY_MAX, JOB_PRIORITY_MAX,
          .help = "Set the priority, from -1000000 to 1000000. Higher goes first (default: 0)."},
         {"group", "GROUP", .help = "Put the run's job into a group of the queue WORKFLOW."},

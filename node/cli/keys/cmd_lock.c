@@ -196,7 +196,8 @@ static const struct ctl_verb release_verb = {
     .help = {
         .summary = "Release an owner's lock",
         .details = "Releases the lock however often OWNER has entered it, which also stops the commands that run "
-                   "under it. Prints 1 if OWNER held the lock, and otherwise 0.",
+                   "under it. Prints 1 if OWNER held the lock, and otherwise 0. The lock of a workflow's run "
+                   "cannot be released in this way; cancel the run, or break the lock.",
         .examples = "holdfast lock release rollout --owner run-42",
         .exits = "0\tThe lock was released.\n"
                  "1\tOWNER did not hold the lock."}};
@@ -216,7 +217,8 @@ static const struct ctl_verb info_verb = {
     .help = {
         .summary = "Show the holders and waiters of a lock",
         .details = "Times are in milliseconds. A 'left' of -1 means that the hold has no time limit. A hold "
-                   "that belongs to an owner has session 0.",
+                   "that belongs to an owner has session 0. If it has no time limit either, the owner is the run of a "
+                   "workflow.",
         .examples = "holdfast lock info deploy",
         .exits = "0\tThe lock is held.\n"
                  "1\tThe lock is free."}};
@@ -227,7 +229,9 @@ static const struct ctl_verb break_verb = {
     .help = {
         .summary = "Release a lock by force",
         .details = "Removes all holders of the lock, and prints how many there were. A holder may keep working "
-                   "until it notices the loss, so protect shared resources with the fencing token.",
+                   "until it notices the loss, so protect shared resources with the fencing token. The run of a "
+                   "workflow stops when its lock is broken; cancel the run instead to let it undo its work under the "
+                   "lock.",
         .examples = "holdfast lock break deploy --reason 'the build host is down'",
         .exits = "0\tAt least one holder was removed.\n"
                  "1\tThe lock was free."}};

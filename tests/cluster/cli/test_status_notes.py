@@ -6,6 +6,8 @@ import cli
 from cluster import Cluster, expect, wait_for
 from fakes import fakes, flat_map
 from job_shell import Shell
+from job_states import end_job, start_workflow
+from sessions import open_session
 
 
 def notes(c, **environment) -> str:
@@ -98,9 +100,15 @@ def test_the_time_of_a_backup_reaches_a_node_that_was_down():
 
 
 def test_a_run_whose_job_has_died_needs_a_person(node):
-    cli.holdfast(node, "queue", "config", "deploy", "backoff=1ms", "max-backoff=1ms")
     cli.holdfast(node, "workflow", "start", "deploy", "v1")
-    with node.ticking():
-        cli.holdfast(node, "queue", "work", "deploy", "--until-empty", "--", "false", status=None)
+    end_job(node, "deploy", "FAIL", "out of memory", "DEAD")
     expect("1 workflow run has stopped and needs a person; see 'holdfast workflow show deploy:v1'" in notes(node),
            "%s", notes(node))
+
+
+def test_a_run_with_a_bug_needs_corrected_code(node):
+    with node.wire() as w:
+        w.call("WORKFLOW", "ABORT", *start_workflow(w, "typo", open_session(w), []), "a nil index", "BUG")
+    text = notes(node)
+    expect("stopped because of a bug; see 'holdfast workflow show typo', and correct the code" in text, "%s", text)
+    expect("needs a person" not in text, "%s", text)

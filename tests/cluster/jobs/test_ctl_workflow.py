@@ -113,6 +113,9 @@ def test_signals(node, sh) -> None:
     same(w("AWAIT", 2, "go ahead", "TIMEOUT", 7200000), None)
     expect("times out in " in sh("workflow", "show", "w"), "the deadline is not shown")
     same(follow_advice(sh, "w", "signal"), "delivered\n")
+    for name in ("one", "two"):
+        sh("workflow", "signal", "w", name)
+    same(show(sh, "w")["signals"], ["one", "two"])
     sh("workflow", "signal", "w", "s", "--json", status=USAGE, error="need a PAYLOAD")
     sh("workflow", "signal", "w", "s", "-", stdin=b"x" * 262145, status=REFUSED, error="limit: 262144")
 
@@ -221,6 +224,12 @@ def test_a_cluster_at_level_3() -> None:
         expect(waits_for(sh, "x").endswith(" of sleep"), "the sleep is not listed")
         sh("workflow", "cancel", "x")
         same(show(sh, "x")["state"], "canceled")
+
+
+def test_a_deadline_needs_level_5() -> None:
+    with Cluster(1, feature_level_max=4) as c:
+        wait_for(lambda: c.nodes[0].call("WORKFLOW", "COUNTS", "PREFIX", "d"), 30, "feature level 4")
+        Shell(c.addresses())("workflow", "start", "d", "--deadline", "1h", status=REFUSED, error="feature level 5")
 
 
 def test_a_defined_run_gets_a_new_job(node, sh) -> None:
@@ -398,7 +407,8 @@ def test_child_runs(node, sh) -> None:
     same(sh.fields("workflow", "show", child.name)["parent"], "deploy:1")
     child("ABORT", "no capacity")
     Resumer(node, "deploy")("ABORT", "the map has failed")
-    expect("the map has failed" in follow_advice(sh, child.name, "show"), "the parent is not shown")
+    out = follow_advice(sh, child.name, "show")
+    expect("the map has failed" in out and "A child run that has been undone" in out, out)
     same(sh.json("workflow", "retry", "--state", "failed", child.name, status=NO, error="was not retried"),
          [{"retried": 0, "refused": 1}])
     same(sh("workflow", "retry", "--state", "failed"), "1\n")
@@ -425,3 +435,79 @@ def test_retry_in_bulk(node, sh) -> None:
     same(sh("workflow", "retry", "--state", "stopped"), "0\n")
     for words in ([], ["--state", "idle"], ["other:1", "--limit", 1]):
         sh("workflow", "retry", *words, status=USAGE)
+
+
+def test_a_bug_needs_corrected_code(node, sh) -> None:
+    w = start(node, sh, "deploy")
+    w("ONUNDO", "clean")
+    for retry in (lambda: follow_advice(sh, w.name, "retry"),
+                  lambda: same(sh("queue", "retry", "deploy", "--dead"), "1\n"),
+                  lambda: same(sh("queue", "retry", "deploy", "1"), "1\n")):
+        w("ABORT", "attempt to index a nil value", "TRACE", "main.lua:9", "BUG")
+        same(waits_for(sh, w.name), "corrected code")
+        expect(show(sh, w.name)["bug"] is True, "the JSON has no bug")
+        out = sh("workflow", "show", w.name)
+        expect("index a nil" in out and "main.lua:9" in out and "restart a worker" in out and "skip" not in out, out)
+        sh("workflow", "wait", w.name, status=NO, error="continues with corrected code")
+        retry()
+        same(waits_for(sh, w.name), "a worker")
+        w = Resumer(node, "deploy")
+    w("STEP", "*", "build")
+    w("ABORT", "the result is too large", "BUG")
+    expect("'build' has no recorded result" in sh("workflow", "show", w.name), "the step is not mentioned")
+
+
+def test_locks_and_their_holders(node, sh) -> None:
+    def in_shop(*words):
+        return ["workflow", *words, "--namespace", "shop"]
+
+    first, second = start(node, sh, "shop:deploy", 1), start(node, sh, "shop:deploy", 2)
+    for lock in ("shop:production", "shop:dns"):
+        first("LOCK", lock)
+    second("LOCK", "shop:production", "SUSPEND")
+    same(waits_for(sh, second.name), "lock shop:production")
+    held = sh.json(*in_shop("show", "deploy:1"))[0]
+    same((held["locks"], held["steps"][0]["name"]), (["production", "dns"], "production"))
+    same(sh.fields(*in_shop("show", "deploy:1"))["locks"], "production, dns")
+    expect("production, dns" in sh(*in_shop("list")), "the locks are not listed")
+    waiting = sh.json(*in_shop("show", "deploy:2"))[0]
+    same((waiting["awaited_lock"], waiting["awaited_lock_holders"][0]["name"]), ("production", "deploy:1"))
+    expect("token: " in follow_advice(sh, second.name, "show"), "the holder is not shown")
+    expect("shop:deploy:1" in follow_advice(sh, second.name, "info", "lock"), "the lock has no owner")
+    expect("shop:deploy:1" in sh("lock", "list"), "the owner is not listed")
+
+    first("UNLOCK", "shop:dns")
+    expect("no longer holds" not in sh("workflow", "show", first.name), "an unlock counts as a loss")
+    same(sh("lock", "break", "shop:production"), "1\n")
+    sh("workflow", "wait", first.name, status=NO, error="stopped")
+    expect("no longer holds a lock" in sh("workflow", "show", first.name), "the loss is not shown")
+    follow_advice(sh, first.name, "retry")
+    same(waits_for(sh, first.name), "lock shop:production")
+    Resumer(node, "shop:deploy")("ABORT", "broken")
+    expect("no longer holds a lock" in sh("workflow", "show", second.name), "a failed run seems to keep its lock")
+
+
+def test_an_undo_step_that_is_a_map(node, sh) -> None:
+    w = start(node, sh, "deploy")
+    w("ONUNDO", "install")
+    w("ABORT", "broken")
+    words = "install", "installs", 1, "UNDO", "SUSPEND"
+    Resumer(node, "deploy")("MAP", *words, "ITEMS", "str", "", "restore web1")
+    same(waits_for(sh, w.name), "1 of 1 items")
+    node.call("QUEUE", "FAIL", "installs", w.take("installs"), w.job_token, "no route", "DEAD")
+    out = sh("workflow", "show", w.name)
+    expect("restore web1" in out and "no route" in out and "To repeat the failed items" in out, out)
+    same(show(sh, w.name)["steps"][0]["map"]["failed_items"][0]["error"], "no route")
+    follow_advice(sh, w.name, "retry")
+    node.call("QUEUE", "COMPLETE", "installs", w.take("installs"), w.job_token)
+    sh("workflow", "wait", w.name, status=NO, error="failed; last error: broken")
+
+
+def test_a_deadline(node, sh) -> None:
+    sh("workflow", "start", "deploy", "slow", "--deadline", "2h")
+    expect(sh.fields("workflow", "show", "deploy:slow")["deadline-in"][:2] in ("2h", "1h"), "no deadline is shown")
+    with node.ticking():
+        sh("workflow", "start", "deploy", "late", "--deadline", "10ms", "--wait", "1m", status=NO,
+           error="exceeded its deadline")
+    follow_advice(sh, "deploy:late", "retry")
+    sh("workflow", "start", "deploy", "--deadline", "0", status=USAGE)
