@@ -134,15 +134,17 @@ static void read_dead(struct family *f, struct panel *p)
 
 static json_t *step_json(const struct panel *p, const struct workflow_step *s)
 {
-    bool has_deadline = s->due_ms != ROW_NO_EXPIRY && s->kind != STEP_KIND_MAP;
+    bool has_deadline = s->due_ms != ROW_NO_EXPIRY && !workflow_step_is_map(s);
     json_t *due_in = has_deadline ? json_integer(panel_age(p->clock_ms, (uint64_t)s->due_ms)) : json_null();
     /* An undo step is recorded long before it begins. */
     int64_t started_ms = s->kind == STEP_KIND_UNDO && s->attempt_ms != 0 ? s->attempt_ms : s->started_ms;
+    bool is_hidden = (s->kind == STEP_KIND_LOCK || s->kind == STEP_KIND_UNLOCK) && !p->config->page_lock_names;
     json_t *key = s->key.len > 0 ? name_json(p, job_name_bytes(&s->key)) : json_null();
     return json_pack("{sI so so ss ss sI sI so so}", "position", (json_int_t)s->position, "name",
-                     name_json(p, job_name_bytes(&s->name)), "key", key, "kind", workflow_step_kind_name(s->kind),
-                     "state", workflow_step_state_name(s->state), "attempt", (json_int_t)s->attempt, "started_ms",
-                     (json_int_t)started_ms, "finished_ms", time_json(s->finished_ms), "due_in_ms", due_in);
+                     is_hidden ? json_null() : name_json(p, job_name_bytes(&s->name)), "key", key, "kind",
+                     workflow_step_kind_name(s->kind), "state", workflow_step_state_name(s->state), "attempt",
+                     (json_int_t)s->attempt, "started_ms", (json_int_t)started_ms, "finished_ms",
+                     time_json(s->finished_ms), "due_in_ms", due_in);
 }
 
 static json_t *workflow_json(const struct panel *p, const struct workflow_view *w)
@@ -150,11 +152,11 @@ static json_t *workflow_json(const struct panel *p, const struct workflow_view *
     json_t *steps = json_array();
     for (size_t i = 0; i < w->n_steps; i++)
         json_array_append_new(steps, step_json(p, &w->steps[i]));
-    return json_pack("{so ss sb sI sI so so sI so}", "name", name_json(p, job_view_name_bytes(&w->name)), "state",
-                     workflow_state_name(w->run.state), "ending", w->run.ending != WORKFLOW_PENDING, "created_ms",
-                     (json_int_t)w->run.created_ms, "changed_ms", (json_int_t)w->run.changed_ms, "finished_ms",
-                     time_json(w->run.finished_ms), "error", error_json(p, &w->error), "n_steps",
-                     (json_int_t)w->run.n_steps, "steps", steps);
+    return json_pack("{so ss sb sb sI sI so so sI so}", "name", name_json(p, job_view_name_bytes(&w->name)), "state",
+                     workflow_state_name(w->run.state), "bug", w->run.has_bug, "ending",
+                     w->run.ending != WORKFLOW_PENDING, "created_ms", (json_int_t)w->run.created_ms, "changed_ms",
+                     (json_int_t)w->run.changed_ms, "finished_ms", time_json(w->run.finished_ms), "error",
+                     error_json(p, &w->error), "n_steps", (json_int_t)w->run.n_steps, "steps", steps);
 }
 
 /* Takes the most recently changed run of each state in turn, so that many runs in one state hide no other state.

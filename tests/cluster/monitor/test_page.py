@@ -5,7 +5,7 @@ import signal
 from browser import Browser
 from cluster import expect, wait_for
 from job_shell import pairs
-from job_states import EXPOSED, create_one_of_each
+from job_states import EXPOSED, create_one_of_each, start_workflow
 from releases import on_release
 from sessions import HOUR_MS, contend, session, waiter
 from web import MARKUP, Scraped, get
@@ -42,6 +42,17 @@ def test_no_key_or_value_is_told():
             node.call("CONFIG", "SET", "page_lock_names", "yes")
             wait_now(node, lambda s: s["locks"]["top"][0]["name"] == "canary", "the lock's name, now that it is wanted")
         expect(node.kill(signal.SIGTERM) == 0, "a node that is looked at does not end in order")
+
+
+def test_the_names_of_a_run_and_its_lock_need_their_settings():
+    for setting, shown, hidden in [("expose_job_names", "secret-run", "secret-lock"),
+                                   ("page_lock_names", "secret-lock", "secret-run")]:
+        with Scraped(1, **{setting: "yes"}) as c, c.nodes[0].wire() as w:
+            node = c.nodes[0]
+            w.call("WORKFLOW", "LOCK", *start_workflow(w, "secret-run", session(node, "worker"), []), "secret-lock")
+            seen = wait_now(node, lambda s: shown in json.dumps(s["locks"]), "the lock")
+            jobs = wait_for(lambda: '"kind":"lock"' in (text := get(node.http, "/page/jobs.json")[1]) and text, 30, "the run")
+            expect(hidden not in json.dumps(seen) + jobs, "it shows: %s %s", seen, jobs)
 
 
 def test_of_many_locks_and_clients_a_few_are_told():

@@ -207,6 +207,43 @@ def test_every_action():
         expect_no_harm(b)
 
 
+def test_bugs_locks_and_undone_items():
+    with Protected() as c, Browser() as b, c.nodes[0].wire() as w:
+        session = open_session(w)
+        typo = start_workflow(w, "typo", session, [])
+        w.call("WORKFLOW", "LOCK", *typo, MARKUP)
+        w.call("WORKFLOW", "STEP", *typo, "*", "charge")
+        w.call("WORKFLOW", "FAIL", *typo, 2, "handled")
+        w.call("WORKFLOW", "ABORT", *typo, "a nil index", "TRACE", "main.lua:9", "BUG")
+        token = fields(w.call("WORKFLOW", "START", "next", session, "DEADLINE", HOUR_MS))["token"]
+        w.call("WORKFLOW", "LOCK", "next", token, MARKUP)
+        run = start_workflow(w, "undoing", session, [])
+        w.call("WORKFLOW", "ONUNDO", *run, "install")
+        w.call("WORKFLOW", "ABORT", *run, "broken")
+        w.call("WORKFLOW", "MAP", *start_workflow(w, "undoing", session, []), "install", "installs", 1, "UNDO",
+               "ITEMS", "str", "", "restore web1")
+        end_job(w, "installs", "FAIL", "no route", "DEAD")
+        open_as(b, c.nodes[0], "default", PASSWORD)
+        b.wait_text("browse-page", "typo stopped by a bug")
+        go(b, "run", name="undoing")
+        b.wait_text("browse-page", "has stopped at install", "restore web1", "no route")
+        b.screenshot("undo-map")
+        go(b, "run", name="next")
+        b.wait_text("browse-page", "Waiting for the lock", "held by typo", "deadline in")
+        b.screenshot("lock-wait")
+        click(b, "typo")
+        b.wait_text("browse-page", "stopped by a bug", "main.lua:9", "Correct the code")
+        expect("Skip the step" not in buttons(b), "a failure that the code has handled can be skipped")
+        look_with_devices(b, "bug")
+        click(b, MARKUP, "main a")
+        b.wait_text("browse-details", "typo (run)", "no limit")
+        b.screenshot("run-lock")
+        click(b, "Break the lock")
+        confirm(b, "The run stops", "Break the lock")
+        b.wait_text("browse-details", "next (run)")
+        expect_no_harm(b)
+
+
 FAULTY = """
 local undone = state.define_workflow("undone", function(w)
   w.step("pay", function(step) step.complete(true, function(tx) tx.increment("payments") end) end)
@@ -242,6 +279,7 @@ def test_runs_that_need_more_than_a_retry_slow():
         expect(buttons(b).count("Retry from here") == 2, "the buttons are %s", buttons(b))
         w.call("SET", "repaired", "yes")
         click(b, "Retry from here", ".steps li:nth-child(2) button")
+        b.wait_text("question", "Kept: step 1.", "Executed again: steps 2 to 3")
         confirm(b, "unreserve", "Retry from here")
         wait_for(lambda: state_of(w, "WORKFLOW", "GET", "undone:1") == b"done", 30, "the run to finish")
         expect(w.call("GET", "payments") == b"1", "the payment was repeated")

@@ -16,7 +16,7 @@ function showQueues({ clients, locks }) {
 
 function parties(first, n) {
   const party = (p) => html("div", { title: `session ${p.session}${p.token === null ? "" : `, token ${p.token}`}` },
-    name(p.name || `session ${p.session}`), faint(` for ${millis(p.ms)}`, p.shared && ", shared"));
+    name(p.name || (p.session === 0 ? "(owner hidden)" : `session ${p.session}`)), faint(` for ${millis(p.ms)}`, p.shared && ", shared"));
   return [first.map(party), n > first.length && faint(`and ${count(n - first.length)} more`)];
 }
 

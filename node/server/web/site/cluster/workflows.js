@@ -18,6 +18,7 @@ function stepStatus(step, run, nowMs) {
     running: `running for ${took}`,
     backoff: `retries in ${left}`,
     mapping: `waits for its jobs, ${took} so far`,
+    locking: `waits for a lock${left ? `, ${left} left` : ""}`,
     sleeping: `sleeps for ${left} more`,
     waiting: `waits for a signal${left ? `, ${left} left` : ""}`,
   }[step.state] ?? step.state;
@@ -31,7 +32,7 @@ function timeline(run, nowMs) {
     const isCurrent = step.finished_ms === null && run.finished_ms === null && !isRecord(step);
     const li = html("li", { class: `${STEP_TONES[step.state]}${isCurrent ? " current" : ""}`, title: `started at ${when(step.started_ms)}` },
       html("div", {}, name(stepName(step))),
-      html("small", {}, step.kind === "undo" && "undo: ", stepStatus(step, run, nowMs), step.attempt > 1 && `, attempt\u00a0${step.attempt}`));
+      html("small", {}, ["undo", "lock", "unlock"].includes(step.kind) && `${step.kind}: `, stepStatus(step, run, nowMs), step.attempt > 1 && `, attempt\u00a0${step.attempt}`));
     li.style.flexGrow = Math.ceil(100 * duration(step) / longest);
     return li;
   };
@@ -44,7 +45,7 @@ function runItem(run, nowMs) {
   const age = millis(Math.max(0, (run.finished_ms ?? nowMs) - run.created_ms));
   return html("div", { class: `run ${RUN_TONES[run.state]}${isStopped ? " stopped" : ""}` },
     html("div", { class: "head" },
-      html("span", {}, run.name === null ? "(name hidden)" : code(run.name), " ", badge(RUN_TONES[run.state], isStopped ? "needs a person" : run.ending ? "ending" : run.state)),
+      html("span", {}, run.name === null ? "(name hidden)" : code(run.name), " ", badge(RUN_TONES[run.state], run.bug ? "stopped by a bug" : isStopped ? "needs a person" : run.ending ? "ending" : run.state)),
       faint(`started ${when(run.created_ms)}, `, run.finished_ms === null ? `${age} ago` : `took ${age}`, run.worker && [", on ", name(run.worker)])),
     run.steps.length > 0 && timeline(run, nowMs),
     run.error && html("p", { class: `trouble ${isStopped ? "warn" : "bad"}` }, reason(run.error)),

@@ -10,6 +10,14 @@ import { label, literalPattern, utf8 } from "../base/text.js";
 const duration = (ms) => (ms < 0 ? faint("no limit") : millis(Number(ms)));
 const byName = (a, b) => (a.name === b.name ? Number(a.id - b.id) : a.name < b.name ? -1 : 1);
 const sessionName = (id, name) => (name ? label(name) : `session ${id}`);
+/** Only the hold of a run has neither a session nor a lease. */
+const isRun = (party) => Number(party.session) === 0 && party.held !== undefined && party.left < 0;
+
+/** @param {string} name @returns {HTMLElement} */
+export const lockLink = (name) => link({ tab: "locks", lock: name }, label(name));
+/** @param {any} party A holder or a waiter. @returns {any} */
+export const holderLink = (party) => (isRun(party) ? link({ tab: "run", name: party.name }, label(party.name))
+  : Number(party.session) === 0 ? label(party.name) : link({ tab: "sessions", id: party.session }, sessionName(party.session, party.name)));
 
 /** @param {Route} route @returns {Promise<any[]>} */
 export async function lockList(route) {
@@ -31,7 +39,8 @@ function breaking(name, { holders }) {
     label: "Break the lock", kind: "danger", command,
     ask: {
       title: ["Break the lock ", label(name), "?"], fields: [{ name: "reason", label: "Reason, for the log (optional)" }],
-      text: ["This takes the lock from ", whose, ", and the next waiter gets it. A holder that is still working can overlap with the next one, unless its writes use the fencing token."],
+      text: ["This takes the lock from ", whose, ", and the next waiter gets it. A holder that is still working can overlap with the next one, unless its writes use the fencing token.",
+        isRun(holders[0]) && " The run stops. To let it undo its work under the lock, cancel the run instead."],
     },
     async run({ reason }) {
       await send(...command, ...(reason ? ["REASON", utf8(reason)] : []))
@@ -46,8 +55,8 @@ export async function lockDetails(route) {
   if (route.lock === undefined) return [note("Select a lock to see its holders and waiters.")];
   const lock = await read(0, "LOCK", "INFO", route.lock), title = html("h3", {}, label(route.lock, 1024));
   if (!lock) return [title, note("This lock is free.")];
-  const party = (p) => [Number(p.session) === 0 ? label(p.name) : link({ tab: "sessions", id: p.session }, sessionName(p.session, p.name)),
-    p.owner !== undefined && faint(Number(p.session) === 0 ? " (owner)" : ` for the owner ${p.owner}`),
+  const party = (p) => [holderLink(p),
+    p.owner !== undefined && faint(isRun(p) ? " (run)" : Number(p.session) === 0 ? " (owner)" : ` for the owner ${p.owner}`),
     p.mode === "shared" && faint(" shared"), p.permits > 0 && faint(` permits: ${p.permits}`), p.depth > 1 && faint(` entered ${p.depth} times`)];
   return [html("div", { class: "head" }, title, await buttons([lock.holders.length > 0 && breaking(route.lock, lock)])),
     factList([["holders", count(lock.holders.length)], ["waiters", count(lock.waiters.length)], lock.permits > 0 && ["permits", count(lock.permits)]]),
@@ -73,5 +82,5 @@ export async function sessionDetails(route) {
   return [html("h3", {}, sessionName(s.id, s.name)),
     factList([["ID", String(s.id)], ["TTL", duration(s.ttl)], ["expires in", duration(s.left)], ["open for", duration(s.age)],
       s.keys !== undefined && ["ephemeral keys", count(s.keys)]]),
-    table(["lock that it holds or waits for"], s.locks.map((name) => [link({ tab: "locks", lock: name }, label(name))])) || note("It holds no locks.")];
+    table(["lock that it holds or waits for"], s.locks.map((name) => [lockLink(name)])) || note("It holds no locks.")];
 }

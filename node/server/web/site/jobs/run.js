@@ -1,10 +1,11 @@
 // run.js - one run: what it needs from a person, its input, its result and its steps. In the route, `at` is the offset of
 // the page of steps.
 import { buttons } from "../base/actions.js";
-import { may, read } from "../base/api.js";
+import { may, nullIfDenied, read } from "../base/api.js";
 import { badge, bar, count, factList, faint, html, note, several } from "../base/draw.js";
 import { link, offsetPager, pager, position } from "../base/route.js";
 import { block, label } from "../base/text.js";
+import { holderLink, lockLink } from "../data/locks.js";
 import { itemTable, mapProgress, readFailedItems } from "./items.js";
 import { callout, duration, failedAttempts, hasLevel4, heading, jobLink, moment, nowMs, queueLink, readTimed, runLink, section, storedValue, took } from "./parts.js";
 import { answerWait, retryFrom, runActions } from "./run_actions.js";
@@ -31,11 +32,18 @@ async function findFailedStep(run) {
 
 /** @param {any} run @returns {Promise<HTMLElement>} */
 async function failure(run) {
-  const step = await findFailedStep(run), ending = run.state === "stopped" ? "has stopped" : run.state === "failed" ? "has failed" : "is ending after a failure";
+  const step = await findFailedStep(run), ending = run.bug ? "was stopped by a bug" : run.state === "stopped" ? "has stopped" : run.state === "failed" ? "has failed" : "is ending after a failure";
   const trace = (step ? step.history.at(-1) : run.history?.at(-1))?.trace;
   const items = step?.map ? await readFailedItems(run.name, step, 0, FAILED_ITEMS_SHOWN) : [];
   return callout(run.state === "stopped" ? "warn" : "bad", html("b", {}, `The run ${ending}`, step && [" at ", stepName(step)]), run.error && block(run.error),
-    step?.map && itemTable(step.map, items), trace && html("details", { open: "" }, html("summary", {}, "Traceback"), block(trace)));
+    step?.map && itemTable(step.map, items), trace && html("details", { open: "" }, html("summary", {}, "Traceback"), block(trace)),
+    Boolean(run.bug) && note("The run keeps its recorded steps and its locks. Correct the code, and then ", run.defined ? "restart a worker, or retry the run." : run.job ? "retry the run." : "start its program again."));
+}
+
+/** @param {string} name @returns {Promise<HTMLElement>} */
+async function lockWait(name) {
+  const holder = (await read(0, "LOCK", "INFO", name).catch(nullIfDenied))?.holders[0];
+  return callout("pink", html("b", {}, "Waiting for the lock ", lockLink(name)), holder && [", which is held by ", holderLink(holder)]);
 }
 
 /** @param {any} run @returns {Promise<any>} */
@@ -48,7 +56,7 @@ async function need(run) {
     const left = run.step["due-in"] !== null && faint(` ${duration(run.step["due-in"])} left`);
     return callout("pink", html("div", { class: "head" }, html("span", {}, html("b", {}, "Waiting for the signal ", label(run.step.name)), left), await buttons([answerWait(run)])));
   }
-  if (run.state !== "idle" || ["backoff", "sleeping", "mapping"].includes(run.step?.state)) return null;
+  if (run.state !== "idle" || run["awaited-lock"] || ["backoff", "sleeping", "mapping"].includes(run.step?.state)) return null;
   return callout("violet", run["job-state"] === "waiting" ? ["The run waits for a worker of the queue ", queueLink(run.queue, "waiting"), "."]
     : run["job-state"] === "delayed" ? "The run's job is delayed." : "The run has no worker. It continues when a program starts it again.", run.error && block(run.error));
 }
@@ -93,7 +101,7 @@ async function stepRow(run, step, canRetry) {
       span(run, step), faint(timing(run, step))),
     step.map && [mapProgress(step.map), pager("", { "Failed items": step.map.failed + step.map.canceled > 0 && items({ failed: 1 }), "All items": items() })],
     step.error && step.state !== "done" && html("div", { class: "trouble bad" }, block(step.error)),
-    stepValue("result", step.result), stepValue("checkpoint", step.checkpoint),
+    stepValue(step.kind === "lock" ? "token" : "result", step.result), stepValue("checkpoint", step.checkpoint),
     failures.length > 0 && html("details", {}, html("summary", {}, several(failures.length, "failed attempt")), failedAttempts(failures)),
     canRetry && await buttons([retryFrom(run, step)]));
 }
@@ -116,6 +124,7 @@ const facts = (run) => factList([
   run["created-at"] && ["created", moment(run["created-at"])], run["finished-at"] && ["finished", moment(run["finished-at"])],
   run["created-at"] && ["duration", took(run["created-at"], run["finished-at"])], run.worker && ["worker", label(run.worker)],
   run.job && ["job", [queueLink(run.queue), faint(" / "), jobLink(run.queue, run.job)]], run.parent && ["parent run", runLink(run.parent)],
+  run.locks?.length > 0 && ["locks", run.locks.map((name) => [lockLink(name), " "])], typeof run["deadline-in"] === "bigint" && ["deadline in", duration(run["deadline-in"])],
   run.signals.length > 0 && ["stored signals", [run.signals.slice(0, 10).map((signal) => [label(signal), " "]), run.signals.length > 10 && "…"]]]);
 
 /** @param {Route} route @returns {Promise<any>} */
@@ -124,7 +133,7 @@ export async function runPage(route) {
   const run = await readTimed("WORKFLOW", "GET", name, "FROMSTEP", position(route.at) + 1, "COUNT", PAGE_STEPS, ...(await hasLevel4() ? ["HISTORY"] : []));
   if (!run) return heading(path, label(name), null, note("This run does not exist. A finished run is removed after its retention."));
   return [
-    heading(path, [label(name, 512), " ", runBadge(run)], await buttons(runActions(run)), html("div", {}, await need(run)), facts(run)),
+    heading(path, [label(name, 512), " ", runBadge(run)], await buttons(runActions(run)), html("div", {}, await need(run), run.state !== "stopped" && run["awaited-lock"] && await lockWait(run["awaited-lock"])), facts(run)),
     typeof run.input === "string" && section("Input", run["input-type"], storedValue(run.input, "input")),
     await stepList(route, run),
     run.result !== null && section("Result", run["result-type"], storedValue(run.result, "result")),

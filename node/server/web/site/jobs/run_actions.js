@@ -76,10 +76,12 @@ function retryText(run) {
   if (run.step?.kind === "undo" && run.step.state !== "registered" && !run.ending) {
     return `The run has been undone, so it starts over. All steps are executed again, including any that no undo step has reversed. To keep the first steps, use "Retry from here".`;
   }
-  if (run.step?.map && run.step.state !== "done") return ["The items of ", stepName(run.step), " that are not done get new jobs. Finished steps are not repeated."];
+  if (run.bug && run.step?.state !== "interrupted") return "The run continues after its recorded steps. It stops again unless the workers have the corrected code.";
+  if (run.step?.map && run.step.state !== "done") return ["The items of ", stepName(run.step), " that are not done get new jobs. Finished steps are not repeated, but a child run that has been undone starts over."];
   const repeats = run.step && !["done", "skipped"].includes(run.step.state);
   return [repeats && ["The step ", stepName(run.step), " is executed again. "], run.step?.state === "interrupted" && "It was interrupted, so it may have done a part of its work. ",
-    "Finished steps are not repeated, and a failure that the code has handled stays."];
+    "Finished steps are not repeated, and a failure that the code has handled stays.",
+    run.steps.some((step) => step.kind === "lock") && run.locks.length === 0 && " Other holders of its locks may have changed the work of those steps meanwhile."];
 }
 
 /** @param {any} run @returns {Action} */
@@ -95,7 +97,7 @@ function cancel(run) {
 /** @param {any} run @returns {Array<Action | false>} */
 export function runActions(run) {
   const { name, state, step } = run, isDelayed = OPEN_STATES.includes(state) && ["backoff", "sleeping"].includes(step?.state);
-  const isStuck = ["stopped", "failed"].includes(state) && isCause(run, step);
+  const isStuck = ["stopped", "failed"].includes(state) && isCause(run, step) && step.kind !== "lock";
   return [
     RETRIED_STATES.includes(state) && onCurrentStep(run, {
       label: "Retry", kind: "primary", command: ["WORKFLOW", "RETRY", name], ask: { title: ["Retry ", label(name), "?"], text: retryText(run) },

@@ -21,12 +21,14 @@ export const MISMATCH = "STEPMISMATCH";
 export const isMismatched = (run) => run.state === "idle" && Boolean(run.error?.startsWith(MISMATCH));
 /** The code may have handled a step's failure, and failed later. A run that fails because of a step quotes that step's error. @param {any} run @param {any} step */
 export const isCause = (run, step) => ["failed", "interrupted", "expired"].includes(step?.state) &&
-  ((run.state === "stopped" && step.position === run.step.position) || Boolean(run.error?.includes(step.error?.slice(0, 200) ?? step.name)));
+  ((run.state === "stopped" && step.position === run.step.position && (step.state === "interrupted" || step.kind === "undo")) ||
+    !run.bug && Boolean(run.error?.includes(step.error?.slice(0, 200) ?? step.name)));
 /** @param {any} step @returns {any[]} */
 export const stepName = (step) => [label(step.name), step.key && [faint(" "), label(`[${step.key}]`)]];
 /** @param {any} run @returns {HTMLElement} */
-export const runBadge = (run) => (run.state === "stopped" ? badge("warn", "needs a person") : run.ending ? badge("orange", "ending")
-  : isMismatched(run) ? badge("warn", "does not fit the code") : isAwaiting(run) ? badge("pink", "waits for a signal") : badge(RUN_TONES[run.state], run.state));
+export const runBadge = (run) => (run.state === "stopped" ? badge("warn", run.bug ? "stopped by a bug" : "needs a person") : run.ending ? badge("orange", "ending")
+  : isMismatched(run) ? badge("warn", "does not fit the code") : run["awaited-lock"] ? badge("pink", "waits for a lock")
+  : isAwaiting(run) ? badge("pink", "waits for a signal") : badge(RUN_TONES[run.state], run.state));
 
 /** @returns {Promise<?Object<string, bigint>>} The user's runs by state. Null: the user's permissions are not plain prefixes. */
 export async function runCounts() {

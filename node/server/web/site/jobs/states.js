@@ -5,6 +5,6 @@ export const RUN_TONES = { stopped: "warn", running: "blue", idle: "violet", pen
 export const STEP_TONES = {
   running: "blue", backoff: "orange", ready: "grey", interrupted: "warn", sleeping: "violet", waiting: "pink",
   done: "good", failed: "bad", skipped: "grey", expired: "orange",
-  loading: "blue", mapping: "blue", registered: "grey", canceled: "grey",
+  locking: "pink", loading: "blue", mapping: "blue", registered: "grey", canceled: "grey",
 };
 export const ITEM_TONES = { done: "good", failed: "bad", canceled: "orange", open: "blue", pending: "grey" };
