@@ -93,6 +93,34 @@ return context.with_clients(connect, {
     check.equal(select(3, q.retry(id)), "refused")
   end },
 
+  { "a start timeout and a longest delay reach the queue", function(state)
+    local q = state.queue("deadlines", { start_timeout = 0.01 })
+    local spared = assert(q.put("x", { start_timeout = 0 }))
+    local debounced = assert(q.put("x", { unique = "k", replace = true, delay = 3600, max_delay = 0.01 }))
+    local run = assert(state.define_workflow("unserved", nil, { start_timeout = 0.01 }).start(1))
+    context.advance(1)
+    check.equal({ q.get(spared).state, q.get(debounced).state, run.get().state }, { "waiting", "dead", "failed" })
+  end },
+
+  { "another handle finds an empty batch", function(state)
+    check.equal(state.queue("nothing").put_many({}, { batch = "b" }), {})
+    check.equal(state.queue("nothing").batch("b").wait(0).total, 0)
+    check.equal(select(3, state.queue("nothing").batch("other").wait(0)), "not_found")
+  end },
+
+  { "a plain worker refuses the jobs of a defined workflow", function(state)
+    local flow = state.define_workflow("guarded", function(_, input) return input end)
+    local q, run = flow.queue, assert(flow.start(1, "in"))
+    check.equal(select(3, q.work(error, UNTIL_EMPTY)), "refused")
+    check.equal(select(3, state.work({ { q, error } }, UNTIL_EMPTY)), "refused")
+    check.equal(select(3, q.take(0)), "refused")
+    check.equal({ q.get(1).state, q.get(1).attempt, q.get(1).history }, { "waiting", 0, {} })
+    assert(state.work({ flow }, UNTIL_EMPTY))
+    check.equal(run.get().result, "in")
+    assert(q.put("not yet a run"))
+    check.equal(select(3, q.work(error, UNTIL_EMPTY)), "refused")
+  end },
+
   { "mistakes raise an error that names the option", function(state)
     local q = state.queue("mistakes")
     for part, options in pairs({
@@ -105,6 +133,7 @@ return context.with_clients(connect, {
       check.raises(part, state.queue, "mistakes", options)
     end
     check.raises("replace: needs the option unique", q.put, 1, { replace = true })
+    check.raises("max_delay: needs the options", q.put, 1, { unique = "k", max_delay = 1 })
     check.raises("unique: cannot be combined", q.put, 1, { unique = "k", batch = "b" })
     check.raises("unique", q.put_many, { 1 }, { unique = "k" })
     check.raises("limit: integer", q.retry_many, { limit = 0 })

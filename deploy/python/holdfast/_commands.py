@@ -82,7 +82,10 @@ def encode_or_absent(value: object) -> tuple[bytes, str]:
 
 def put(queue: bytes, payload: object, *, id: Word | None, delay: float | None, priority: int | None,
         group: Word | None, batch: Word | None = None, attempts: int | None = None, timeout: float | None = None,
-        unique: Word | None = None, replace: bool = False) -> list[Word]:
+        unique: Word | None = None, replace: bool = False, max_delay: float | None = None,
+        start_timeout: float | None = None) -> list[Word]:
     return ["QUEUE", "PUT", queue, *typed(payload),
             *options(ID=id, DELAY=duration("delay", delay), PRIORITY=priority, GROUP=group, BATCH=batch,
-                     ATTEMPTS=attempts, TIMEOUT=duration("timeout", timeout), UNIQUE=unique), *flags(REPLACE=replace)]
+                     ATTEMPTS=attempts, TIMEOUT=duration("timeout", timeout), UNIQUE=unique,
+                     MAXDELAY=duration("max_delay", max_delay), STARTTIMEOUT=duration("start_timeout", start_timeout)),
+            *flags(REPLACE=replace)]

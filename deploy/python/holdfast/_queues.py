@@ -38,10 +38,12 @@ class Queue:
     def put(self, payload: object, *, id: Word | None = None, delay: float | None = None, priority: int | None = None,
             group: Word | None = None, batch: Word | None = None, attempts: int | None = None,
             timeout: float | None = None, unique: Word | None = None, replace: bool = False,
-            lock: _locks.Lock | None = None) -> str:
+            max_delay: float | None = None, start_timeout: float | None = None,
+            lock: _locks.Fence | None = None) -> str:
         """Add a job exactly once, and return its ID. Nothing is added while the queue has a job with this `id`."""
         command = _commands.put(self._full_name, payload, id=id, delay=delay, priority=priority, group=group,
-                                batch=batch, attempts=attempts, timeout=timeout, unique=unique, replace=replace)
+                                batch=batch, attempts=attempts, timeout=timeout, unique=unique, replace=replace,
+                                max_delay=max_delay, start_timeout=start_timeout)
         self._configure()
         job_id: str = _locks.write(self._backend, lock, command)[0]
         return job_id
@@ -90,4 +92,4 @@ class Queue:
             if not attempt.ended:
                 job.complete(result)
 
-        return Source(self._full_name, self._configure, run)
+        return Source(self._full_name, self._configure, run, is_plain=True)

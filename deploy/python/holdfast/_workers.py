@@ -9,7 +9,7 @@ from typing import Any
 
 from ._backend import Backend
 from ._drain import Drain
-from ._errors import TEMPORARY, Error, Lost
+from ._errors import TEMPORARY, Error, Lost, Refused
 from ._jobs import NO_JOB, Attempt, describe
 from ._link import Interrupted, Stop
 from ._mismatches import CHECK_S, Mismatch, Mismatches
@@ -39,6 +39,7 @@ class Source:
     queue: bytes
     configure: Callable[[Stop], None]
     run: Callable[[Attempt], None]  # Ends the attempt, or raises the reason for its failure.
+    is_plain: bool = False  # It cannot execute the runs of a defined workflow.
 
 
 class Worker:
@@ -68,6 +69,9 @@ class Worker:
                     self._attempt = self._take()
                     if self._attempt is None:
                         break
+                    if self._sources[-1].is_plain and self._attempt.fields.get("defined"):
+                        self._attempt.end("released", "RELEASE")
+                        raise Refused(f"{self._attempt} belongs to a defined workflow; pass that workflow to work()")
                     self._drain.claim_wakeup_fd()
                     endings[self._run_attempt(self._attempt)] += 1
                     if self._until_empty:

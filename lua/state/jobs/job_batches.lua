@@ -17,7 +17,7 @@ local FINISHED = check.set_of "done dead canceled"
 ---@field errors? table<string, string> from `batch.wait`: the last errors of the dead jobs, by job ID
 ---@field missing? integer from `batch.wait`: finished jobs that had been removed, so that their results are unknown
 
---- The server knows only batches that have a job, so the queue object remembers those that got an empty list.
+--- Below feature level 5, the server knows only batches that have a job, so the queue object remembers the empty ones.
 ---@param queue holdfast.QueueState
 ---@param name string
 ---@param reply any[]? of QUEUE BATCH

@@ -5,6 +5,7 @@ local check = require "state.session.check"
 local compat = require "state.runtime.compat"
 local job_link = require "state.session.job_link"
 local job_options = require "state.session.job_options"
+local link = require "state.session.link"
 
 local format, move = string.format, compat.move
 
@@ -92,7 +93,11 @@ function producers.put_many(queue, payloads, options)
   if not chunks then
     return nil, fault, "too_large", {}
   elseif not chunks[1] and options and options.batch then
-    queue.empty_batches[job_options.id("put_many", options.batch, "batch")] = true
+    local ok, message, code = send(queue, conn, "PUTMANY", head)
+    if not ok and not link.is_err_reply(message, code) then
+      return nil, message, code, {}
+    end
+    queue.empty_batches[job_options.id("put_many", options.batch, "batch")] = not ok or nil
   end
   local ids = {}
   for _, chunk in ipairs(chunks) do

@@ -96,6 +96,7 @@ local function add_producing(object, q)
 
   --- Adds a job. With the option `id`, the call is idempotent until retention removes the finished job. The
   --- options `unique` and `replace` [debounce](../guides/job-flow-control.md#debounce) a job, and need feature level 4.
+  --- `start_timeout` and `max_delay` need level 5.
   ---
   --- Returns the job's ID, and whether the job is new. On failure, returns `nil, message, code`. The code is `queue_full`
   --- if the queue has `max_jobs` unfinished jobs.
@@ -126,7 +127,7 @@ local function add_producing(object, q)
   --- print(#ids) --> 2
   --- ```
   ---@param payloads holdfast.Value[] an array of any length
-  ---@param options? table the options of `queue.put` except `id`, `unique` and `replace`, for all jobs
+  ---@param options? table the options of `queue.put` except `id`, `unique`, `replace` and `max_delay`, for all jobs
   ---@return string[]? ids
   ---@return string? message
   ---@return holdfast.Code? code
@@ -190,7 +191,7 @@ local function add_working(object, q)
   --- `job.complete`, `job.fail` or `job.release`. Ctrl-C releases the job and raises the interrupt again.
   ---
   --- Returns a table of counts. On a permanent failure such as `denied`, or if `idle` ends during an outage, returns
-  --- `nil, message, code`.
+  --- `nil, message, code`. The code is `refused` at the first job of a defined workflow's queue, which needs `state.work`.
   ---
   --- ```lua
   --- local greetings = state.queue("greetings")
@@ -215,7 +216,8 @@ local function add_working(object, q)
   --- Waits for a job and takes it. You must end the attempt with `job.complete`, `job.fail` or `job.release`. Otherwise
   --- the client holds the job until it closes or the attempt times out. Any coroutine may end the attempt.
   ---
-  --- Returns a job object. On failure, returns `nil, message, code`. The code is `timeout` if there was no job in time.
+  --- Returns a job object. On failure, returns `nil, message, code`. The code is `timeout` if there was no job in time,
+  --- and `refused` if the job belongs to a defined workflow.
   ---
   --- ```lua
   --- local reports = state.queue("reports")
@@ -445,7 +447,8 @@ local function add_managing(object, q)
     return ensure(q, "RESUME", {})
   end
 
-  --- Deletes the queue with its jobs and settings. The next `put` creates the queue again.
+  --- Deletes the queue with its jobs and settings. The next `put` creates the queue again. From feature level 5, a queue
+  --- that has workers keeps its settings.
   ---
   --- Returns `true`, also if the queue did not exist. On failure, returns `false, message, code`. The code is `refused` if
   --- the queue has unfinished jobs and `force` is not set.
@@ -474,7 +477,7 @@ local function bind_queues(state, conn)
 
   --- Creates a handle for a job queue. The options are settings of the queue itself, which all clients share. The handle
   --- sends them once, before it first puts or takes a job. A setting that you omit keeps its value in the cluster.
-  --- `rate`, `fair`, `ordered` and `jitter` need feature level 4.
+  --- `rate`, `fair`, `ordered` and `jitter` need feature level 4, and `start_timeout` needs level 5.
   ---
   --- Returns a queue object. The call sends no request.
   ---

@@ -193,6 +193,16 @@ local function replace(words, value, options)
   return replace_flag(words, value) or value and options.unique == nil and "needs the option unique" or nil
 end
 
+local longest_delay = duration("MAXDELAY")
+
+---@param words string[]
+---@param value any
+---@param options table
+---@return string? why
+local function max_delay(words, value, options)
+  return longest_delay(words, value) or not options.replace and "needs the options unique and replace" or nil
+end
+
 local any_id = text("ID")
 
 ---@param words string[]
@@ -213,6 +223,7 @@ end
 ---@field attempts? integer attempts before a job is dead (default: 3)
 ---@field backoff? number|number[] seconds before a retry: fixed, or `{ first, longest }` to double (default: `{ 1, 300 }`)
 ---@field timeout? number seconds that each attempt may take; 0 is no limit (default: no limit)
+---@field start_timeout? number seconds that a new job may wait for a worker before it is dead; 0 is no limit (default: no limit)
 ---@field per_group? integer active jobs in each group (default: 1)
 ---@field concurrency? integer active jobs in the queue (default: 20,000)
 ---@field max_jobs? integer unfinished jobs in the queue (default: 1,000,000)
@@ -229,6 +240,7 @@ job_options.QUEUE = {
   attempts = integer("ATTEMPTS", 1, 1000000),
   backoff = backoff,
   timeout = duration("TIMEOUT"),
+  start_timeout = duration("STARTTIMEOUT"),
   per_group = integer("PERGROUP", 1, 20000),
   concurrency = integer("CONCURRENCY", 1, 20000),
   max_jobs = integer("MAXJOBS", 1, 100000000),
@@ -248,6 +260,7 @@ local function put_rules(more)
   more.delay, more.priority = duration("DELAY"), integer("PRIORITY", -1000000, 1000000)
   more.group, more.batch = text("GROUP"), text("BATCH")
   more.attempts, more.timeout = job_options.QUEUE.attempts, job_options.QUEUE.timeout
+  more.start_timeout = job_options.QUEUE.start_timeout
   return more
 end
 
@@ -259,13 +272,15 @@ end
 ---@field batch? holdfast.Key the name for `queue.batch`
 ---@field attempts? integer overrides the queue's option
 ---@field timeout? number overrides the queue's option
+---@field start_timeout? number overrides the queue's option
 ---@field unique? holdfast.Key add nothing while a job with this key is waiting or delayed; also the default of `group`
 ---@field replace? boolean with `unique`: give that job this payload and this delay
+---@field max_delay? number with `replace`: the delay ends at most so many seconds after the first put (default: no limit)
 ---@field lock? holdfast.Lock put only while this lock is held
 
-job_options.PUT = put_rules({ id = own_id, unique = unique, replace = replace, lock = no_words })
+job_options.PUT = put_rules({ id = own_id, unique = unique, replace = replace, max_delay = max_delay, lock = no_words })
 job_options.PUT_MANY = put_rules({ lock = no_words })
-job_options.PUT_IN_TRANSACTION = put_rules({ id = own_id, unique = unique, replace = replace })
+job_options.PUT_IN_TRANSACTION = put_rules({ id = own_id, unique = unique, replace = replace, max_delay = max_delay })
 
 ---@class holdfast.RetryManyOptions
 ---@field error? string retry only the jobs whose last error matches this glob pattern (default: all)

@@ -34,6 +34,8 @@ static const struct ctl_verb delete_verb = {
     .options = OPTIONS({"force", .help = "Delete the queue even if it has unfinished jobs."}, OPTION_NAMESPACE),
     .help = {
         .summary = "Delete a queue with its jobs and settings",
+        .details = "From feature level 5, a queue that has workers keeps its settings, so that their limits still "
+                   "apply. To delete the settings too, stop the workers first.",
         .examples = "holdfast queue delete mail --force"}};
 
 const struct ctl_command queue_command = {

@@ -69,6 +69,13 @@ static enum ctl_exit work_on(struct job_worker *w, const struct resp_value *repl
                             .grace_ms = w->grace_ms};
     if (!taken_job_read(&job, reply))
         return ctl_surprised();
+    if (job.is_run) {
+        attempt_release(w, &job);
+        return ctl_say(CTL_REFUSED,
+                       "queue '%s' belongs to a defined workflow, so no command was run; start the program that "
+                       "defines the workflow",
+                       job.queue);
+    }
     bool has_neighbors = option_number(w->ctl->options, "parallel", 1) > 1;
     if (!gate_admit(w->gate, has_neighbors && taken_job_ask_crashed(&job))) {
         w->first = index;
@@ -229,7 +236,7 @@ const struct ctl_verb queue_work_verb = {
                     "holdfast queue work words --until-empty -- tr a-z A-Z\n"
                     "holdfast queue work mail sms --drain 25s --until-empty -- cat",
         .exits = "0\tThe worker reached --until-empty or --stop-after. Jobs may have failed.\n"
-                 "5\tThe cluster rejected a request. The message gives the reason.\n"
+                 "5\tThe cluster rejected a request, or a job belongs to a defined workflow.\n"
                  "126\tCOMMAND could not be executed.\n"
                  "127\tCOMMAND was not found.\n"
                  "128+N\tThe worker shut down because of signal N."}};

@@ -49,6 +49,8 @@ static enum ctl_exit put_one(const struct ctl *ctl, const struct buf *payload)
     job_call_option(&call, "UNIQUE", option_text(ctl->options, "unique"));
     if (option_given(ctl->options, "replace"))
         job_call_text(&call, "REPLACE");
+    job_call_int_option(&call, ctl->options, "max-delay", "MAXDELAY");
+    job_call_int_option(&call, ctl->options, "start-timeout", "STARTTIMEOUT");
     queue_add_job_options(&call, ctl->options);
     enum ctl_exit status = job_call_send(ctl, true, &call, &reply);
     if (status != CTL_OK)
@@ -150,7 +152,13 @@ static enum ctl_exit put_lines(const struct ctl *ctl, const struct buf *input)
         return ctl_failed(ctl, CLIENT_ENOMEM);
     job_call_init(&head, "QUEUE", "PUTMANY", ctl->argv[1]);
     queue_add_job_options(&head, ctl->options);
+    job_call_int_option(&head, ctl->options, "start-timeout", "STARTTIMEOUT");
     job_call_text(&head, "JOBS");
+    if (option_given(ctl->options, "batch") && !next_line(&(struct text_lines){buf_bytes(input)}, &(struct bytes){0})) {
+        struct resp_value *none = NULL; /* From feature level 5, this creates an empty batch. */
+        status = job_call_try(ctl, true, &head, &none);
+        resp_value_free(none);
+    }
     for (size_t n_put = 0; status == CTL_OK && fill_chunk(chunk, &head, type, &lines) > 0; n_put = lines.number) {
         status = send_chunk(ctl, chunk);
         if (status != CTL_OK && n_put > 0)
@@ -176,6 +184,8 @@ static enum ctl_exit queue_put(struct ctl *ctl)
         return ctl_say(CTL_USAGE, "--unique cannot be used with --lines, --id or --batch");
     if (!is_unique && option_given(ctl->options, "replace"))
         return ctl_say(CTL_USAGE, "--replace needs --unique");
+    if (option_given(ctl->options, "max-delay") && !option_given(ctl->options, "replace"))
+        return ctl_say(CTL_USAGE, "--max-delay needs --unique and --replace");
     struct buf input = {0};
     enum ctl_exit status =
         by_lines ? payload_read_lines(&input) : payload_read_at_most(ctl, source, JOB_PAYLOAD_BYTES_MAX, &input);
@@ -198,6 +208,11 @@ const struct ctl_verb queue_put_verb = {
          .help = "Add nothing while a job with this key is waiting or delayed. KEY is also the default of --group. "
                  "Needs feature level 4."},
         {"replace", .help = "With --unique, give that job this payload and this delay."},
+        {"max-delay", "TIME", OPTION_DURATION_OR_ZERO,
+         .help = "With --replace, end the delay at most TIME after the first put. Needs feature level 5."},
+        {"start-timeout", "TIME", OPTION_DURATION_OR_ZERO,
+         .help = "Make the job dead if no worker takes it within TIME after its delay; 0 is no limit. Needs feature "
+                 "level 5 (default: the queue's setting)."},
         OPTIONS_OF_JOB("Add the job to a batch, for which 'holdfast queue wait' can wait."),
         OPTION_NAMESPACE),
     .help = {

@@ -27,6 +27,7 @@ static const struct setting {
     {"fair", "FAIR", .is_switch = true},
     {"ordered", "ORDERED", .is_switch = true},
     {"jitter", "JITTER", 0, 100},
+    {"start-timeout", "STARTTIMEOUT"},
 };
 #define N_SETTINGS (sizeof settings / sizeof *settings)
 
@@ -182,7 +183,7 @@ const struct ctl_verb queue_config_verb = {
                    "attempts=N\tAttempts before a job is dead (default: 3).\n"
                    "backoff=TIME\tDelay after the first failure, which doubles with each further one (default: 1 "
                    "s).\n"
-                   "max-backoff=TIME\tThe longest delay, even if backoff is longer (default: 5m).\n"
+                   "max-backoff=TIME\tThe longest delay, unless backoff is longer (default: 5m).\n"
                    "timeout=TIME\tTime limit of each attempt (default: 0, no limit).\n"
                    "per-group=N\tActive jobs in each group (default: 1).\n"
                    "concurrency=N\tActive jobs in the queue (default and limit: 20000).\n"
@@ -196,7 +197,9 @@ const struct ctl_verb queue_config_verb = {
                    "fair=yes|no\tServe the groups in rotation (default: no).\n"
                    "ordered=yes|no\tKeep the order of each group through retries (default: no).\n"
                    "jitter=PERCENT\tShorten each backoff by a random part up to PERCENT (default: 0).\n"
-                   "The last five settings need feature level 4.",
+                   "start-timeout=TIME\tTime that a job may wait for a worker before it is dead. It applies only to "
+                   "jobs that are put or retried later (default: 0, no limit).\n"
+                   "The settings from rate to jitter need feature level 4, and start-timeout needs level 5.",
         .examples = "holdfast queue config mail attempts=5 timeout=10m\n"
                     "holdfast queue config mail rate=100 rate-period=1m fair=yes jitter=50\n"
                     "holdfast queue config mail"}};

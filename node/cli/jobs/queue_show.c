@@ -57,7 +57,7 @@ const struct ctl_verb queue_show_verb = {
     .help = {
         .summary = "Show a queue, a job or a batch",
         .details = "For a job, 'attempt' counts the attempts that have begun, and 'error' is the reason of the "
-                   "latest failure. 'due-in' is the time until a delayed job can be taken or an active job times "
+                   "latest failure. 'due-in' is the time until a delayed job can be taken or another job times "
                    "out. The last ten failed attempts follow, with the tracebacks of the last three.",
         .examples = "holdfast queue show mail\n"
                     "holdfast queue show reminders r1\n"

@@ -35,6 +35,7 @@ bool taken_job_read(struct taken_job *job, const struct resp_value *reply)
     snprintf(job->token, sizeof job->token, "%" PRId64, token->n);
     job->attempt = attempt->n;
     job->may_repeat = attempts != NULL && attempts->n > 1;
+    job->is_run = field_of_type(reply, "defined", RESP_INT) != NULL;
     job->timeout_ms = timeout != NULL ? timeout->n : 0;
     job->timeout_at_ms = channel_now_ms() + job->timeout_ms;
     return true;

@@ -17,6 +17,7 @@ struct taken_job {
     char token[24];
     int64_t attempt, timeout_ms; /* A timeout of 0 is none. */
     bool may_repeat;             /* A job with a single attempt runs at most once. */
+    bool is_run;                 /* Of a defined workflow. */
 };
 
 /* False: this is not a reply of QUEUE TAKE. */

@@ -118,7 +118,8 @@ def test_retry_cancel_and_remove(node, sh) -> None:
 def test_settings_and_pause(node, sh) -> None:
     settings = {"attempts": "5", "backoff": "250ms", "max-backoff": "1.5s", "timeout": "10m", "per-group": "2",
                 "concurrency": "3", "max-jobs": "4", "keep": "0", "keep-count": "6", "keep-dead": "7d",
-                "keep-dead-count": "8", "rate": "9", "rate-period": "1m", "fair": "yes", "ordered": "no", "jitter": "50"}
+                "keep-dead-count": "8", "rate": "9", "rate-period": "1m", "fair": "yes", "ordered": "no", "jitter": "50",
+                "start-timeout": "1h"}
     same(sh.fields("queue", "config", "q", *map("=".join, settings.items())), settings)
     same(sh.json("queue", "config", "q")[0]["keep_dead"], 7 * 86400000)
     same(sh.json("queue", "pause", "q") + sh.json("queue", "pause", "q"), [{"changed": True}, {"changed": False}])

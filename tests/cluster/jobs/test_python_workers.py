@@ -76,6 +76,27 @@ def test_any_exception_costs_an_attempt_and_only_an_exit_of_the_main_thread_ends
         same(queue.get("main").error, "SystemExit: 3")
 
 
+def test_deadlines_reach_the_queue(node):
+    with connect(node) as client:
+        queue = client.queue("q", start_timeout=0.01)
+        spared = queue.put("x", start_timeout=0)
+        debounced = queue.put("x", unique="k", replace=True, delay=3600, max_delay=0.01)
+        node.advance(1)
+        with raises(holdfast.Failed, "start timeout"):
+            queue.result(debounced, wait=0)
+        same(states(queue, spared), [("waiting", 0)])
+
+
+def test_a_plain_worker_refuses_a_run(node):
+    with connect(node) as client:
+        flow = client.define_workflow("d", lambda w, given: given)
+        flow.start("r", 7)
+        with raises(holdfast.Refused, "defined workflow"):
+            flow.queue.work(lambda job: 1 / 0, until_empty=True)
+        same(states(flow.queue, "r"), [("waiting", 0)])
+        same(client.work(flow, until_empty=True).done, 1)
+
+
 def test_a_worker_at_level_3_fails_jobs():
     with Cluster(1, feature_level_max=3) as c, connect(c) as client:
         wait_level(c, 3)
