@@ -104,12 +104,12 @@ static bool skip_below_level(struct loader *l, const struct job_item *item)
 /* --skip does not apply, as for check_size(). l->level is 0 if the user may not read it. */
 static bool check_level(struct loader *l, const struct job_item *item)
 {
-    bool is_newer = item->kind >= ITEM_KINDS_AT_LEVEL_3;
+    unsigned needed = item->kind >= ITEM_KINDS_AT_LEVEL_3 ? LEVEL_FOURTH : LEVEL_THIRD;
     for (const struct field_row *row = job_item_fields(item->kind); row->name != NULL; row++)
-        is_newer = is_newer || (item->has[row->field] && row->level > LEVEL_THIRD);
-    return l->level != LEVEL_THIRD || !is_newer ||
-           job_fail(l->job, JOB_REFUSED, "a %s record of '%.*s' requires feature level %d: finish the upgrade",
-                    job_item_kind_name(item->kind), RECORD_SHOWN(item->text[FIELD_NAME]), LEVEL_FOURTH);
+        needed = item->has[row->field] && row->level > needed ? row->level : needed;
+    return l->level < LEVEL_THIRD || l->level >= needed ||
+           job_fail(l->job, JOB_REFUSED, "a %s record of '%.*s' requires feature level %u: finish the upgrade",
+                    job_item_kind_name(item->kind), RECORD_SHOWN(item->text[FIELD_NAME]), needed);
 }
 
 /* At feature level 3, job IDs come from the queue's count of jobs and not from the revision (job_ids.h). */

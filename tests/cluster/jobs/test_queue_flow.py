@@ -29,6 +29,7 @@ def kill_jobs(node, reasons, *options):
 def test_bad_options_are_named(node, sh) -> None:
     for words, error in [
             (("put", "q", "x", "--replace"), "--replace needs --unique"),
+            (("put", "q", "x", "--unique", "k", "--max-delay", 1), "--max-delay needs"),
             (("put", "q", "x", "--unique", "k", "--id", "j"), "--unique cannot be used"),
             (("put", "q", "--lines", "--unique", "k"), "--unique cannot be used"),
             (("config", "q", "fair=maybe"), "expected yes or no"),
@@ -193,6 +194,54 @@ def test_export_restore_and_recover_keep_the_new_state(node) -> None:
         kill_all(source)
         (new,), _ = recovered(source, backup)
         check_copy(new, history)
+
+
+def test_deadlines_and_empty_batches(node, sh) -> None:
+    job = sh("queue", "put", "q", "x", "--unique", "k", "--replace", "--delay", "1h", "--max-delay", "10ms",
+             "--start-timeout", "10ms").strip()
+    sh("queue", "put", "q", "--lines", "--batch", "lines", "--start-timeout", "10ms", stdin=b"x")
+    node.advance(1)
+    sh("queue", "wait", "q", job, status=NO, error="start timeout")
+    sh("queue", "wait", "q", "--batch", "lines", status=NO, error="1 dead")
+    sh("queue", "put", "q", "--lines", "--batch", "none", error="no job was put")
+    sh("queue", "wait", "q", "--batch", "none")
+
+
+def test_a_shell_worker_refuses_a_run(node, sh) -> None:
+    node.call("WORKFLOW", "CREATE", "d", "ID", "r")
+    for options in ((), ("--parallel", 3)):
+        same(sh("queue", "work", "d", *options, "--", "echo", "ran", status=REFUSED, error="defined workflow"), "")
+    job = fields(node.call("QUEUE", "GET", "d", "r", "HISTORY"))
+    same((job["state"], job["attempt"], job["history"]), (b"waiting", 0, []))
+
+
+def test_export_keeps_the_state_of_level_5(node) -> None:
+    def records(cluster):
+        path = os.path.join(cluster.dir, "level-5")
+        holdfast(cluster, "export", path)
+        with open(path) as lines:
+            return [{name: value for name, value in line.items() if name not in ("age_ms", "keep_ms")}
+                    for line in map(json.loads, lines)]
+
+    session = node.call("SESSION", "OPEN", "TTL", HOUR)
+    node.call("QUEUE", "CONFIG", "d", "STARTTIMEOUT", HOUR)
+    node.call("QUEUE", "PUT", "d", "x", "UNIQUE", "k", "STARTTIMEOUT", 0)
+    node.call("WORKFLOW", "RESUME", "d", "auto-1", fields(node.call("QUEUE", "TAKE", "d", session))["token"])
+    node.call("QUEUE", "PUT", "d", "x", "UNIQUE", "k", "PRIORITY", 1, "STARTTIMEOUT", 2 * HOUR)
+    node.call("QUEUE", "PUTMANY", "d", "BATCH", "none", "JOBS")
+    before, export = records(node), os.path.join(node.dir, "level-5")
+    with Cluster(1) as target:
+        new = wait_level(target)
+        holdfast(target, "import", export)
+        same([r for r in records(target) if r["record"] != "workflow"], [r for r in before if r["record"] != "workflow"])
+        same(fields(new.call("QUEUE", "BATCH", "d", "none"))["total"], 0)
+        expect(fields(new.call("QUEUE", "GET", "d", "auto-2"))["due-in"] > HOUR, "the start timeout was lost")
+        job = fields(new.call("QUEUE", "TAKE", "d", new.call("SESSION", "OPEN")))
+        same((job["id"], job["defined"]), (b"auto-1", 1))
+        holdfast(target, "check")
+    with Cluster(1, feature_level_max=4) as target:
+        wait_level(target, 4)
+        Shell(target.addresses())("import", export, status=REFUSED, error="requires feature level 5")
 
 
 def test_an_import_into_level_3_names_the_missing_level(node) -> None:
