@@ -101,6 +101,10 @@ static const char *const job_writes[] = {
     "WORKFLOW MAP $W $U $f $q 2 PARALLEL $n MAXFAILURES 1 WAIT $t ITEMS raw $g $v int $g $n",
     "WORKFLOW MAP $W $U $f $q $n CHILDREN SUSPEND INDEX $n ITEMS raw $g $v", "WORKFLOW ONUNDO $W $U f0",
     "WORKFLOW PATCH $W $U $f", "WORKFLOW SIGNAL $W $f ID $n", "WORKFLOW CANCEL $W", "WORKFLOW RETRY $W",
+    /* Their locks, bugs, undo maps and deadlines. */
+    "WORKFLOW LOCK $W $U $c WAIT $t", "WORKFLOW LOCK $W $U $c KEY $n TIMEOUT $t SUSPEND", "WORKFLOW UNLOCK $W $U $c",
+    "WORKFLOW ABORT $W $U $v BUG", "WORKFLOW RETRY $W IFBUG", "WORKFLOW MAP $W $U f0 $q 1 UNDO ITEMS raw $g $v",
+    "WORKFLOW CREATE $q DEADLINE $t",
     /* $r: a cron expression. */
     "SCHEDULE SET $c $r $q PAYLOAD $v", "SCHEDULE SET $c $r $q NOOVERLAP MISSED all GROUP $g BATCH $a",
     "SCHEDULE RUN $c", "SCHEDULE PAUSE $c", "SCHEDULE RESUME $c", "SCHEDULE DUE $c $n000"};
@@ -131,6 +135,9 @@ static const char *const job_seldom[] = {
     "IMPORTJOBS REPLACE job 0 3 queue $q id $j payload $v queue 1 2 name $q per_group $n",
     "QUEUE PAUSE $q",
     "QUEUE DELETE $q",
+    "QUEUE CONFIG $q STARTTIMEOUT $t",
+    "QUEUE PUT $q $v STARTTIMEOUT $t UNIQUE $g REPLACE DELAY $t MAXDELAY $t",
+    "QUEUE PUTMANY $q BATCH $g JOBS",
     "QUEUE DELETE $q FORCE",
     "QUEUE PUT $q $b",
     "WORKFLOW CANCEL $w",

@@ -14,7 +14,7 @@
 #define MODEL_RATE 4
 #define MODEL_PERIOD_MS 150
 
-enum feature { HAS_RATE = 1, IS_FAIR = 2, IS_ORDERED = 4, HAS_JITTER = 8, FEATURE_SETS = 16 };
+enum feature { HAS_RATE = 1, IS_FAIR = 2, IS_ORDERED = 4, HAS_JITTER = 8, FEATURE_SETS = 16, IS_LEVEL_5 = 16 };
 
 /* ---- The model ---- */
 
@@ -57,11 +57,17 @@ static struct model_job *holder_of_key(struct model *m, int key)
     return NULL;
 }
 
+/* A priority is 0 or 1. */
+static int rank_of(const struct model_job *job)
+{
+    return job->priority + 2 * job->holds_group;
+}
+
 static struct model_job *first_of_group(struct model *m, int group)
 {
     struct model_job *first = NULL;
     for (struct model_job *job = m->jobs; job < m->jobs + m->n; job++)
-        if (job->group == group && job->state == JOB_WAITING && (first == NULL || job->priority > first->priority))
+        if (job->group == group && job->state == JOB_WAITING && (first == NULL || rank_of(job) > rank_of(first)))
             first = job;
     return first;
 }
@@ -70,7 +76,8 @@ static struct model_job *first_of_group(struct model *m, int group)
 static void move(struct model *m, struct model_job *job, enum job_state state, uint64_t delay_ms)
 {
     bool has_begun = job->holds_group || job->state == JOB_ACTIVE;
-    job->holds_group = (m->features & IS_ORDERED) && state == JOB_DELAYED && has_begun;
+    bool may_hold = state == JOB_DELAYED || (state == JOB_WAITING && (m->features & IS_LEVEL_5));
+    job->holds_group = (m->features & IS_ORDERED) && job->group != 0 && may_hold && has_begun;
     job->state = state;
     job->at_ms = m->f->clock_ms + delay_ms;
     if (first_of_group(m, job->group) == NULL)
@@ -96,7 +103,8 @@ static struct model_job *model_next(struct model *m)
         m->f->clock_ms - m->starts_ms[m->n_starts - MODEL_RATE] < MODEL_PERIOD_MS)
         return NULL;
     for (const struct model_job *job = m->jobs; job < m->jobs + m->n; job++)
-        busy[job->group] += (job->state == JOB_ACTIVE || job->holds_group) * (job->key != 0 ? m->per_group : 1);
+        busy[job->group] += (job->state == JOB_ACTIVE || (job->holds_group && job->state == JOB_DELAYED)) *
+                            (job->key != 0 ? m->per_group : 1);
     for (int group = 0; group < MODEL_GROUPS; group++) {
         struct model_job *job = group == 0 || busy[group] < m->per_group ? first_of_group(m, group) : NULL;
         if (job != NULL && (best == NULL || job->priority > best->priority ||
@@ -294,6 +302,7 @@ static void run_model(struct coord *f, unsigned features, uint64_t seed)
             coord_reopen(f);
     }
     assert_true(m.n_starts > 50);
+    run(f, "SESSION CLOSE %lld", m.session);
     assert_string_equal(run(f, "QUEUE DELETE q FORCE"), "1");
 }
 
@@ -302,6 +311,10 @@ TEST(every_combination_behaves_like_the_model)
     uint64_t seed = fixture_seed();
     for (unsigned features = 0; features < FEATURE_SETS; features++)
         run_model(*state, features, seed + features);
+    coord_raise_level(*state, LEVEL_FIFTH);
+    for (unsigned features = 0; features < FEATURE_SETS; features++)
+        if (features & IS_ORDERED)
+            run_model(*state, features | IS_LEVEL_5, seed + features);
 }
 
 /* ---- Rates ---- */
