@@ -4,7 +4,8 @@
 #include "store/jobs/workflow_locks.h"
 #include "store/coordination/lock_runs.h"
 #include "store/jobs/workflow_ending.h"
-#include "store/jobs/workflow_map.h"
+#include "store/jobs/workflow_fanout.h"
+#include "store/jobs/workflow_job.h"
 #include "store/jobs/workflow_rules.h"
 #include "store/text/number.h"
 #include <stdio.h>
@@ -105,15 +106,30 @@ static bool needs(struct workflow *w, struct bytes name)
     return false;
 }
 
+/* The run that waits for this one: through a map, or because it shares the job and has started this run. */
+static bool find_waiting_run(struct workflow *w, struct map_link *ret)
+{
+    struct bytes text;
+    struct job_queue q;
+    struct job job;
+    if (workflow_text(w, 0, WORKFLOW_PARENT, &text)) {
+        map_link_decode(text, ret);
+        return true;
+    }
+    return workflow_job_find(w, &q, &job) &&
+           ((workflow_job_run_name(&q, &job, &ret->run) && !bytes_equal(job_key_bytes(&ret->run), w->name)) ||
+            workflow_fanout_link(&q, &job, ret));
+}
+
 static bool is_needed_by_ancestor(struct workflow *w, struct bytes name)
 {
     struct workflow ancestor;
     struct map_link link;
-    struct bytes text;
-    for (unsigned n = 0; n < ANCESTORS_MAX && workflow_text(w, 0, WORKFLOW_PARENT, &text); n++, w = &ancestor) {
-        map_link_decode(text, &link);
-        if (workflow_open(w->f, job_key_bytes(&link.run), &ancestor) && needs(&ancestor, name))
-            return true;
+    struct job_key ancestor_name;
+    for (unsigned n = 0; n < ANCESTORS_MAX && find_waiting_run(w, &link); n++, w = &ancestor) {
+        ancestor_name = link.run;
+        if (workflow_open(w->f, job_key_bytes(&ancestor_name), &ancestor) && needs(&ancestor, name))
+            return !workflow_state_is_finished(ancestor.run.state);
     }
     return false;
 }
