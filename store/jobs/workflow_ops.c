@@ -310,7 +310,8 @@ static bool demand_rewind(struct workflow *w, uint32_t position)
 static bool demand_no_repeated_writes(struct workflow *w)
 {
     uint32_t position = workflow_retry_repeats_writes(w);
-    if (position != 0 && w->f->level >= LEVEL_FIFTH && position > workflow_undone_from(w))
+    bool is_level_5 = w->f->level >= LEVEL_FIFTH;
+    if (position != 0 && is_level_5 && position > workflow_undone_from(w))
         jobs_refuse(w->f,
                     "REFUSED workflow '%.*s' has been undone, and starting over would repeat the writes of step %u, "
                     "which has no undo step; reverse them, and then retry the workflow from step 1",
@@ -318,8 +319,9 @@ static bool demand_no_repeated_writes(struct workflow *w)
     else if (position != 0)
         jobs_refuse(w->f,
                     "REFUSED workflow '%.*s' has been undone, and starting over would repeat the writes of step %u; "
-                    "retry it from step %u to keep them, or from step 1",
-                    SHOW(w->name), position, position + 1);
+                    "retry it from step %u to keep them, or from step 1%s",
+                    SHOW(w->name), position, position + 1,
+                    is_level_5 ? " if an undo step has reversed that step or an earlier one" : "");
     return position == 0;
 }
 
