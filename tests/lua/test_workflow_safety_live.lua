@@ -51,7 +51,7 @@ local BUGS = {
   function(w) return w.name + 1 end,
   function(w) for _ in ipairs(w.missing) do nothing() end end,
   function(w) return #w.missing end,
-  function(w) return (string.rep(w.missing, 2)) end,
+  function(w) return string.rep(w.missing, 2) end,
   function(w) w.step("charge") end,
   function(w) w.step("charge", nothing) w.step("charge", nothing) end,
   function(w) w.unlock("never locked") end,
@@ -279,7 +279,8 @@ return context.with_clients(connect, {
     assert(state.set("text", "abc"))
     assert(state.workflow("absent", function(w)
       local function code_of_step(fn)
-        return (check.code_of(w.step("step", fn, { on_failure = "return" })))
+        local _, _, code = w.step("step", fn, { on_failure = "return" })
+        return code
       end
       for i, find in ipairs(finders) do
         check.equal(code_of_step(function() return find(i <= 6 and "missing" or nil) end), nil, "finder " .. i)

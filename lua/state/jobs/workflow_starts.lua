@@ -118,7 +118,9 @@ local function execute(hold, run, fn)
       workflow_undo.await_map(hold, run.step)
     end
   end)
-  outcome = outcome[1] and workflow_starts.call(hold, run, fn) or outcome
+  if outcome[1] then
+    outcome = workflow_starts.call(hold, run, fn)
+  end
   if hold.is_ending and (not hold.exit or hold.exit.code == workflow_undo.REPLAYED) then
     hold.exit = nil
     outcome = errors.try(workflow_undo.run, hold)
