@@ -1,6 +1,7 @@
 /* test_node_workflow_random.c - random commands of workers and operators keep the invariants of runs, maps and jobs.
  * Whatever state they leave can be exported and imported. Correct workers then finish every run, with an operator only
- * where a run shows that it needs one. Deleting everything leaves no row behind. */
+ * where a run shows that it needs one, and no lock stays held. Deleting everything leaves no row behind. Some rounds
+ * begin at feature level 4. */
 #include "store/dump/dump.h"
 #include "tests/support/workflow_words.h"
 #include "tests/support/size.h"
@@ -12,6 +13,8 @@
 #define PLAIN_RUNS 3
 #define RUNS_MAX 512
 #define DRAIN_ROUNDS_MAX 200
+#define DEADLOCK_ROUNDS 20 /* After these, runs that wait for each other's locks are canceled. */
+#define LOCKS 3
 #define SHARED_ROWS_MAX 10 /* The time, the mark of retired IDs, and four empty trees. */
 #define COUNT(array) (sizeof(array) / sizeof *(array))
 
@@ -20,7 +23,7 @@ static const char *const queues[] = {"d0", "d1", "q0", "q1"};
 
 /* $W: a held run and its token; $J: a held job, with its queue and token; $p: the position of that run's current step;
  * $w: any run; $j: any job, with its queue; $d: a defined workflow; $q: another queue; $Q: either;
- * $n: 1 to 3; $t: ms. */
+ * $n: 1 to 3; $t: ms; $S: the session. */
 static const char *const worker_commands[] = {
     "WORKFLOW STEP $W * s$n ATTEMPTS $n BACKOFF $t SUSPEND",
     "WORKFLOW STEP $W * s$n KEY $n TIMEOUT $t",
@@ -42,6 +45,16 @@ static const char *const worker_commands[] = {
     "WORKFLOW MAP $W m$n $d 2 PARALLEL $n CHILDREN SUSPEND ITEMS raw  a raw  b",
     "WORKFLOW MAP $W m$n $d 2 MAXFAILURES 1 CHILDREN SUSPEND ITEMS raw  a raw  b",
     "WORKFLOW MAP $W m$n $q $n INDEX $n ITEMS raw  a",
+    "WORKFLOW ONUNDO $W m$n",
+    "WORKFLOW MAP $W u$n $Q 2 PARALLEL $n UNDO SUSPEND ITEMS raw g a raw  b",
+    "WORKFLOW MAP $W m$n $q $n INDEX $n UNDO ITEMS raw  a",
+    "WORKFLOW LOCK $W l$n",
+    "WORKFLOW LOCK $W l$n SUSPEND",
+    "WORKFLOW LOCK $W l1 KEY $n SUSPEND",
+    "WORKFLOW LOCK $W l$n KEY $n TIMEOUT $t",
+    "WORKFLOW UNLOCK $W l$n",
+    "WORKFLOW UNLOCK $W l1 KEY $n",
+    "WORKFLOW ABORT $W typo BUG",
     "WORKFLOW FINISH $W $n RESULT x",
     "WORKFLOW ABORT $W why",
     "WORKFLOW RELEASE $W",
@@ -53,6 +66,11 @@ static const char *const worker_commands[] = {
 static const char *const operator_commands[] = {"WORKFLOW CREATE $d ID $n INPUT x KEEP $t",
                                                 "WORKFLOW CREATE $d ID $n DELAY $t",
                                                 "WORKFLOW CREATE $d",
+                                                "WORKFLOW CREATE $d ID $n DELAY $t DEADLINE $t",
+                                                "WORKFLOW CREATE $d DEADLINE $t0",
+                                                "WORKFLOW RETRY $w IFBUG",
+                                                "LOCK ACQUIRE l$n $S TTL $t",
+                                                "LOCK BREAK l$n",
                                                 "WORKFLOW SIGNAL $w s$n",
                                                 "WORKFLOW SIGNAL $w s$n ID $n",
                                                 "WORKFLOW CANCEL $w",
@@ -84,6 +102,7 @@ static const char *const rare_commands[] = {"QUEUE CANCELMANY $Q waiting",
 static struct {
     struct coord *f;
     struct chance chance;
+    bool is_level_5;
     long long session;
     struct held jobs[HOLDS], runs[HOLDS];
     char names[RUNS_MAX][FIELD_BYTES];
@@ -118,7 +137,7 @@ static void name_plain_run(struct held job, size_t number, char ret[FIELD_BYTES]
 
 struct step {
     long long position;
-    char name[FIELD_BYTES], kind[FIELD_BYTES];
+    char name[FIELD_BYTES], kind[FIELD_BYTES], state[FIELD_BYTES], key[FIELD_BYTES];
 };
 
 static bool is_any_of(const char *reply, const char *field, const char *values)
@@ -133,7 +152,7 @@ static bool find_next_step(const char *reply, struct step *ret)
     bool is_ending = !field_is(reply, "ending", "");
     const char *found = NULL;
     for (const char *at = strstr(reply, "steps: ["); (at = strstr(at + 1, "{position: ")) != NULL;) {
-        if (is_any_of(at, "state", "running backoff sleeping waiting mapping")) {
+        if (is_any_of(at, "state", "running backoff sleeping waiting mapping locking")) {
             found = at;
             break;
         }
@@ -146,12 +165,24 @@ static bool find_next_step(const char *reply, struct step *ret)
     ret->position = number_after(found, "position: ");
     field_of(found, "name", ret->name);
     field_of(found, "kind", ret->kind);
+    field_of(found, "state", ret->state);
+    if (strcmp(ret->kind, "lock") == 0)
+        field_of(found, "key", ret->key);
+    if (strcmp(ret->kind, "undo") == 0 && strstr(found, "map: {") != NULL &&
+        strstr(found, "map: {") < strchr(found, '}'))
+        strcpy(ret->kind, "undo map");
     return true;
 }
 
 static void execute(struct held w, const struct step *step, const char *suspend)
 {
-    if (strcmp(step->kind, "map") == 0)
+    bool may_map = t.is_level_5 && strcmp(step->state, "registered") == 0 && below(2) == 0;
+    if (strcmp(step->kind, "undo map") == 0 || may_map)
+        run(t.f, "WORKFLOW MAP %s %lld %s q0 2 UNDO%s ITEMS raw  a raw  b", w.name, w.token, step->name, suspend);
+    else if (strcmp(step->kind, "lock") == 0)
+        run(t.f, "WORKFLOW LOCK %s %lld %s%s%s%s", w.name, w.token, step->name, step->key[0] != '\0' ? " KEY " : "",
+            step->key, suspend);
+    else if (strcmp(step->kind, "map") == 0)
         run(t.f, "WORKFLOW MAP %s %lld %s q0 0%s", w.name, w.token, step->name, suspend);
     else if (strcmp(step->kind, "sleep") == 0)
         run(t.f, "WORKFLOW SLEEP %s %lld %lld %s 0%s", w.name, w.token, step->position, step->name, suspend);
@@ -179,6 +210,8 @@ static void drive(struct held w)
             run(t.f, "WORKFLOW FINISH %s %lld %lld", w.name, w.token, number_after(t.f->text, "step-count: "));
         if (strcmp(t.f->text, "nil") == 0)
             with_run(t.f, w, "RELEASE", "");
+        if (t.f->text[0] == '!' && strstr(t.f->text, " lock '") != NULL) /* Random commands have taken it meanwhile. */
+            with_run(t.f, w, "ABORT", " why");
         if (t.f->text[0] == '!')
             fail_msg("a correct worker of %s was rejected: %s", w.name, t.f->text);
     }
@@ -210,6 +243,8 @@ static int put_blank(char *at, char what, size_t hold)
     case 'w':
         list_runs();
         return sprintf(at, "%s", t.n_names > 0 && below(20) > 0 ? t.names[below(t.n_names)] : "d0:1");
+    case 'S':
+        return sprintf(at, "%lld", t.session);
     case 'j':
         return put_some_job(at);
     case 'd':
@@ -222,9 +257,21 @@ static int put_blank(char *at, char what, size_t hold)
     }
 }
 
+/* A node would not propose these at feature level 4. */
+static bool needs_level_5(const char *command)
+{
+    static const char *const words[] = {"WORKFLOW LOCK", "UNLOCK", " UNDO", "BUG", "DEADLINE"};
+    for (size_t i = 0; i < COUNT(words); i++)
+        if (strstr(command, words[i]) != NULL)
+            return true;
+    return false;
+}
+
 static void send_template(const char *from, size_t hold)
 {
     char line[512], *to = line;
+    if (!t.is_level_5 && needs_level_5(from))
+        return;
     for (; *from != '\0'; from++)
         to += *from == '$' ? put_blank(to, *++from, hold) : sprintf(to, "%c", *from);
     run(t.f, "%s", line);
@@ -240,7 +287,8 @@ static void get_work(size_t hold)
     struct held job = below(5) == 0 ? t.jobs[below(HOLDS)] : take(t.f, queues[queue], t.session);
     name_plain_run(job, below(PLAIN_RUNS), name);
     if (job.token == 0 && below(10) == 0)
-        t.runs[hold] = held_run(run(t.f, "WORKFLOW START %s %lld KEEP 1", name, t.session));
+        t.runs[hold] = held_run(run(t.f, "WORKFLOW START %s %lld KEEP 1%s", name, t.session,
+                                    t.is_level_5 && below(4) == 0 ? " DEADLINE 2000" : ""));
     if (job.token == 0)
         return;
     t.jobs[hold] = job;
@@ -253,6 +301,12 @@ static void replace_session(void)
 {
     run(t.f, "SESSION CLOSE %lld", t.session);
     t.session = open_session(t.f);
+}
+
+static void raise_level(struct coord *f)
+{
+    coord_raise_level(f, LEVEL_FIFTH);
+    t.is_level_5 = true;
 }
 
 static void do_something(void)
@@ -284,6 +338,7 @@ struct copy {
     struct buf head; /* IMPORTJOBS wants it after its parts. */
     struct job_item head_item;
     int64_t n_parts;
+    bool wants_queues; /* As in `holdfast import`, they come after the runs. */
 };
 
 static void import_item(struct coord *to, const struct job_item *item, int64_t n_earlier)
@@ -328,6 +383,8 @@ static void import_head(struct copy *c)
 static bool copy_item(void *ctx, const struct job_item *item)
 {
     struct copy *c = ctx;
+    if (c->wants_queues != (job_item_head(item->kind) == ITEM_QUEUE))
+        return true;
     if (job_item_head(item->kind) != item->kind) {
         import_item(c->to, item, c->n_parts++);
         return true;
@@ -351,14 +408,19 @@ static void move_to_new_store(void)
     struct copy c = {0};
     char error[256], path[FIXTURE_PATH];
     workflow_words_setup((void **)&c.to);
+    if (t.is_level_5)
+        raise_level(c.to);
     c.to->clock_ms = t.f->clock_ms;
     snprintf(path, sizeof path, "%s", t.f->store->path);
     assert_int_equal(store_flush_now(t.f->store), 0);
     store_close(t.f->store);
     t.f->store = NULL;
-    if (dump_file(path, &(struct dump_calls){&c, .job_name = wants_all, .job_item = copy_item}, error) != 0)
-        fail_msg("%s", error);
-    import_head(&c);
+    for (int pass = 0; pass < 2; pass++) {
+        c.wants_queues = pass == 1;
+        if (dump_file(path, &(struct dump_calls){&c, .job_name = wants_all, .job_item = copy_item}, error) != 0)
+            fail_msg("%s", error);
+        import_head(&c);
+    }
     buf_release(&c.head);
     coord_teardown((void **)&t.f);
     t.f = c.to;
@@ -389,10 +451,24 @@ static void work_on(struct held job)
         with_job(t.f, job, "COMPLETE", "");
 }
 
+/* The drain has closed all sessions, so only another run can be in the way. */
+static void attend_waiter(const char *name, const char *lock, int round)
+{
+    char owner[FIELD_BYTES];
+    if (round < DEADLOCK_ROUNDS)
+        return;
+    field_of(run(t.f, "LOCK INFO %s", lock), "owner", owner);
+    if (strcmp(owner, name) == 0)
+        return;
+    assert_false(is_any_of(run(t.f, "WORKFLOW GET %s BRIEF", owner), "state", "done failed canceled"));
+    run(t.f, "WORKFLOW CANCEL %s FORCE", name);
+}
+
 /* Gives a run what it visibly lacks: a signal, a decision, or a job. Returns whether it has finished. */
-static bool attend(const char *name)
+static bool attend(const char *name, int round)
 {
     struct step step;
+    char lock[FIELD_BYTES];
     const char *reply = run(t.f, "WORKFLOW GET %s BRIEF", name);
     if (reply[0] != '{' || is_any_of(reply, "state", "pending done failed canceled"))
         return true;
@@ -401,6 +477,8 @@ static bool attend(const char *name)
     if (field_is(reply, "state", "stopped") || (is_defined && field_is(reply, "job-state", ""))) {
         if (run(t.f, "WORKFLOW RETRY %s", name)[0] == '!')
             run(t.f, "WORKFLOW CANCEL %s FORCE", name);
+    } else if (t.is_level_5 && field_of(reply, "awaited-lock", lock)[0] != '\0') {
+        attend_waiter(name, lock, round);
     } else if (find_next_step(reply, &step) && strcmp(step.kind, "wait") == 0) {
         run(t.f, "WORKFLOW SIGNAL %s %s", name, step.name);
     } else if (strstr(reply, "state: 'mapping'") != NULL) {
@@ -438,16 +516,19 @@ static void drain(void)
         list_runs();
         unfinished = NULL;
         for (size_t i = 0; i < t.n_names; i++)
-            unfinished = attend(t.names[i]) ? unfinished : t.names[i];
+            unfinished = attend(t.names[i], round) ? unfinished : t.names[i];
         assert_invariants(t.f);
     }
 }
 
 static void delete_everything(void)
 {
+    for (int i = 1; i <= LOCKS; i++)
+        assert_string_equal(run(t.f, "LOCK INFO l%d", i), "nil");
     list_runs();
     for (size_t i = 0; i < t.n_names; i++)
         assert_string_equal(run(t.f, "WORKFLOW DELETE %s", t.names[i]), "1");
+    run(t.f, "SESSION CLOSE %lld", t.session); /* A queue that has workers keeps its settings. */
     for (size_t i = 0; i < COUNT(queues); i++)
         run(t.f, "QUEUE DELETE %s FORCE", queues[i]);
     coord_pass(t.f, HOUR_MS);
@@ -461,8 +542,11 @@ TEST(every_run_can_finish_after_any_commands)
         memset(t.runs, 0, sizeof t.runs);
         memset(t.jobs, 0, sizeof t.jobs);
         workflow_words_setup((void **)&t.f);
+        t.is_level_5 = false;
         t.session = open_session(t.f);
         for (size_t i = 0, n = COMMANDS / 4 + below(COMMANDS); i < n; i++) {
+            if (!t.is_level_5 && (round % 4 > 0 || below(COMMANDS) == 0))
+                raise_level(t.f);
             do_something();
             if (below(COMMANDS) == 0)
                 move_to_new_store();
