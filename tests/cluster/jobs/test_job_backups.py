@@ -298,6 +298,86 @@ def test_defined_runs_continue_in_a_copy():
         check_defined_runs_continue(new, before)
 
 
+def stock_runs_with_locks(node):
+    """The waiters' names come before and after that of the holder, because an export lists runs by name."""
+    w = Worker(node)
+    w.begin("holder", "LOCK prod", "ONUNDO m", "MAP m hosts 3 PARALLEL 1 SUSPEND ITEMS int  1 int  2 int  3")
+    w.complete("hosts")
+    w.begin("later", "LOCK prod SUSPEND")
+    w.begin("earlier", "LOCK prod TIMEOUT 3600000 SUSPEND")
+    w.begin("typo", "LOCK other", "LOCK gone", "UNLOCK gone", "ONUNDO u", "ABORT typo BUG")
+    w.begin("undoing", "LOCK third", "ONUNDO m", "ABORT broken")
+    w.resume("undoing")
+    w.send("MAP m reverts 2 PARALLEL 1 UNDO SUSPEND ITEMS int  1 int  2")
+    w.complete("reverts")
+    w.begin("charged", "MAP m charges 1 SUSPEND ITEMS int  1")
+    job = w.take("charges")
+    node.call("EVAL", "return redis.call('QUEUE', 'COMPLETE', 'charges', ARGV[1], ARGV[2])", 0, job["id"], job["token"])
+    w.resume("charged")
+    w.send("ONUNDO u", "ABORT broken")
+    w.resume("charged")
+    w.send("STEP 2 u", "COMPLETE 2")
+    node.call("WORKFLOW", "CREATE", "late", "ID", 1, "DEADLINE", 500000)
+
+
+def check_runs_with_locks_continue(node):
+    def get(name, *names):
+        run = fields(node.call("WORKFLOW", "GET", name + ":1"))
+        return tuple(run[field] for field in names)
+
+    def owner(lock):
+        info = node.call("LOCK", "INFO", lock)
+        return info and fields(fields(info)["holders"][0])["owner"]
+
+    w = Worker(node)
+    node.call("CLOCK", "ADVANCE", 120000)
+    for waiter in ("earlier", "later"):
+        if get(waiter, "job-state") == (b"waiting",):  # An imported waiter asks again.
+            w.resume(waiter)
+            expect(w.send("LOCK prod SUSPEND") == "SUSPENDED", "%s has overtaken the holder: %s", waiter, owner("prod"))
+    expect(w.complete("hosts") == 2 and owner("prod") == b"holder:1", "the holder: %s", owner("prod"))
+    expect(get("later", "awaited-lock") == get("earlier", "awaited-lock") == (b"prod",), "the waiters are stuck")
+    node.call("WORKFLOW", "CANCEL", "holder:1")
+    w.resume("holder")
+    began = [fields(item)["began"] for item in node.call("WORKFLOW", "RESULTS", "holder:1", 3)]
+    expect(began == [1, 1, 0], "the items that began: %s", began)
+    w.send("MAP m hosts 0 UNDO")
+    for _ in range(2):
+        w.resume(owner("prod").decode().split(":")[0])
+        w.send("FINISH 1")
+
+    expect(get("typo", "state", "bug") == (b"stopped", 1) and node.call("WORKFLOW", "RETRY", "typo:1", "IFBUG") == 1, "the bug")
+    w.resume("typo")
+    expect((owner("other"), owner("gone")) == (b"typo:1", None), "the locks of the stopped run")
+    w.send("FINISH 4")
+
+    expect(owner("third") == b"undoing:1" and w.complete("reverts") == 2, "the undo map")
+    expect(get("undoing", "state", "error") == (b"failed", b"broken") and node.call("LOCK", "LIST") == [], "the end of the undo")
+    with node.wire(30) as wire:
+        says(wire, "WORKFLOW RETRY charged:1", "REFUSED")
+
+    expect(get("late", "state") == (b"idle",), "the deadline is early")
+    node.call("CLOCK", "ADVANCE", 500000)
+    expect(get("late", "state", "error") == (b"failed", b"the run exceeded its deadline"), "the deadline")
+
+
+def test_locks_undo_maps_bugs_and_deadlines_continue_in_a_copy():
+    with SharedNode() as source:
+        export, backup = os.path.join(source.dir, "export"), os.path.join(source.dir, "backup.db")
+        stock_runs_with_locks(source)
+        holdfast(source, "export", export)
+        holdfast(source, "backup", backup)
+        for command in (("import", export), ("restore", backup)):
+            with SharedNode() as target:
+                holdfast(target, *command)
+                check_runs_with_locks_continue(target)
+        holdfast(source, "import", export, "--replace")
+        check_runs_with_locks_continue(source)
+        kill_all(source)
+        (new,), _ = recovered(source, backup)
+        check_runs_with_locks_continue(new)
+
+
 def test_an_imported_map_waits_for_its_queue(node):
     run = dict(record="workflow", name="w", state="idle")
     step = dict(record="step", workflow="w", name="m", kind="map", state="mapping", queue="q", named=True)
