@@ -29,8 +29,9 @@
 
 static const struct program *const programs[] = {&program_sessions,     &program_pipelines, &program_logins,
                                                  &program_transactions, &program_blocking,  &program_subscriptions,
-                                                 &program_tracking,     &program_locks};
+                                                 &program_tracking,     &program_locks,     &program_workflows};
 #define N_PROGRAMS (sizeof programs / sizeof programs[0])
+#define N_MIXED_PROGRAMS 8 /* The others run only by name, so that the seeds of seeds.txt keep their runs. */
 
 static struct client {
     struct process process;
@@ -106,11 +107,11 @@ void whole_check_program(const char *name)
     exit(2);
 }
 
-/* Consecutive seeds go through all programs. */
+/* Consecutive seeds go through all mixed programs. */
 static void choose_programs(const char *name)
 {
-    chosen[0] = name != NULL ? program_named(name) : programs[world.seed % N_PROGRAMS];
-    chosen[1] = programs[below(CHANCE_WORKLOADS, N_PROGRAMS)];
+    chosen[0] = name != NULL ? program_named(name) : programs[world.seed % N_MIXED_PROGRAMS];
+    chosen[1] = programs[below(CHANCE_WORKLOADS, N_MIXED_PROGRAMS)];
     n_chosen = name != NULL || chosen[1] == chosen[0] ? 1 : 2;
     has_password = percent(CHANCE_WORKLOADS, PASSWORD_PERCENT) || chosen[0]->needs_password ||
                    chosen[n_chosen - 1]->needs_password;
