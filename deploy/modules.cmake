@@ -187,9 +187,12 @@ module(node/cli/jobs store/text store/codec node/resp node/values node/client no
 module(node/cli/keys store/codec node/resp node/values node/client node/cli/import node/cli/base node/cli/process
   node/cli/cluster)
 
+# `test`: a throwaway node, and crashes of workers
+module(node/cli/test node/resp node/client node/cli/spawn node/cli/transfer node/cli/base node/cli/process lib_sockets)
+
 # `main()` of the client-only `holdfast`; dispatch, help, completion
 module(node/cli node/settings node/client node/cli/bridge node/cli/base node/cli/process node/cli/cluster node/cli/setup
-  node/cli/users node/cli/backup node/cli/jobs node/cli/keys)
+  node/cli/users node/cli/backup node/cli/jobs node/cli/keys node/cli/test)
 
 # `main()` of the full `holdfast`; installing and starting this machine's node; `recover`
 module(node/cli/full store/rows store/files store/salvage store raft/io raft/log raft/net raft node/resp node/settings

@@ -13,7 +13,7 @@ local function count_in(texts, pattern)
 end
 
 add("every example succeeds without arguments, and fails when the cluster rejects it", function(_, namespace)
-  local listing = assert(io.popen("ls '" .. context.examples .. "'"))
+  local listing = assert(io.popen("ls '" .. context.examples .. "' | grep -v _test.lua")) -- Those need `holdfast test`.
   local count = 0
   for name in listing:read("*a"):gmatch("(%S+)%.lua") do
     finish(start(namespace, "", name))

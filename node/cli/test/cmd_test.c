@@ -1,0 +1,251 @@
+/* cmd_test.c - `holdfast test`. With --crash, a first round without a crash lists the points. */
+#include "node/cli/base/progress.h"
+#include "node/cli/process/guard.h"
+#include "node/cli/process/stop_request.h"
+#include "node/cli/test/local_node.h"
+#include "node/cli/test/round.h"
+#include "node/cli/transfer/cleanup.h"
+#include "store/base/escape.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#define CRASH_TIMEOUT_MS_DEFAULT 60000
+#define ADVANCE_WAIT_MS (3600 * 1000)
+
+/* ---- Crashes ---- */
+
+static void print_output(int fd)
+{
+    char bytes[BUFSIZ];
+    lseek(fd, 0, SEEK_SET);
+    for (ssize_t len; (len = read(fd, bytes, sizeof bytes)) > 0 && write(STDERR_FILENO, bytes, (size_t)len) == len;)
+        continue;
+}
+
+static void print_repetition(const struct round_options *o, const struct crash_point *point)
+{
+    char text[CRASH_POINT_TEXT_MAX];
+    fputs("holdfast: to repeat this round, run:\n  ", stderr);
+    escape_print_shell_word(stderr, program_invocation_name);
+    fprintf(stderr, " test --crash-at %s%s", crash_point_format(point, text), o->skips_time ? " --skip-time" : "");
+    if (o->timeout_ms != CRASH_TIMEOUT_MS_DEFAULT)
+        fprintf(stderr, " --timeout %" PRId64 "ms", o->timeout_ms);
+    for (size_t i = 0; i < o->n_workers; i++) {
+        fputs(" --worker ", stderr);
+        escape_print_shell_word(stderr, o->workers[i]);
+    }
+    fputs(" --", stderr);
+    for (char *const *word = o->command; *word != NULL; word++) {
+        fputc(' ', stderr);
+        escape_print_shell_word(stderr, *word);
+    }
+    fputc('\n', stderr);
+}
+
+static int crash_at_each(const struct round_options *o, const struct crash_point *points, size_t n)
+{
+    struct progress progress;
+    size_t n_reached = 0;
+    progress_begin(&progress);
+    for (size_t i = 0; i < n; i++) {
+        struct crashes crashes = {.target = points[i]};
+        progress_say(&progress, "crash point %zu of %zu", i + 1, n);
+        if (ftruncate(o->output_fd, 0) != 0)
+            return ctl_say(CTL_OUTPUT, "cannot reset the test's output: %s", strerror(errno));
+        int status = round_run(o, &crashes);
+        n_reached += crashes.what[0] != '\0';
+        if (status == CTL_OK && stop_request_signal() == 0)
+            continue;
+        progress_end(&progress);
+        print_output(o->output_fd);
+        if (stop_request_signal() != 0)
+            return status;
+        ctl_say(CTL_OK, "the test failed with status %d at crash point %zu of %zu", status, i + 1, n);
+        ctl_say(CTL_OK, "%s", crashes.what[0] != '\0' ? crashes.what : "the test failed before the crash");
+        print_repetition(o, &points[i]);
+        return status;
+    }
+    progress_end(&progress);
+    if (n_reached == 0)
+        return ctl_say(CTL_NO, "no crash was tested, because %s",
+                       n == 0 ? "no worker wrote anything; a worker must connect to HOLDFAST_NODES"
+                              : "the workers did not repeat the writes of the first round");
+    if (n_reached < n)
+        return ctl_say(CTL_OK, "the test passed at %zu of %zu crash points; the others did not occur again", n_reached,
+                       n);
+    return ctl_say(CTL_OK, "the test passed at all %zu crash points", n);
+}
+
+static int crash_everywhere(struct round_options *o)
+{
+    struct crashes first = {.lists_points = true};
+    o->output_fd = memfd_create("output", MFD_CLOEXEC);
+    if (o->output_fd < 0 || fcntl(o->output_fd, F_SETFL, O_APPEND) != 0)
+        return ctl_say(CTL_OUTPUT, "cannot create a file for the test's output: %s", strerror(errno));
+    int status = round_run(o, &first);
+    if (status != CTL_OK)
+        print_output(o->output_fd);
+    if (first.is_out_of_memory)
+        status = ctl_say(CTL_UNAVAILABLE, "out of memory");
+    else if (stop_request_signal() == 0)
+        status = status == CTL_OK ? crash_at_each(o, first.points, first.n_points)
+                                  : (int)ctl_say(status, "the test failed with status %d without any crash", status);
+    free(first.points);
+    close(o->output_fd);
+    return status;
+}
+
+/* `point` may be NULL. */
+static int run_once(const struct round_options *o, const char *point)
+{
+    struct crashes crashes = {0};
+    if (point != NULL)
+        crash_point_parse(point, &crashes.target);
+    int status = round_run(o, &crashes);
+    if (point != NULL && crashes.what[0] == '\0' && stop_request_signal() == 0)
+        return ctl_say(status != CTL_OK ? status : CTL_NO, "no crash was tested, because the point %s did not occur",
+                       point);
+    return status;
+}
+
+/* ---- The command ---- */
+
+/* Creates a directory that is removed even if this process is killed, and names an entry of it. */
+static bool make_directory(const char *fallback, char ret[PATH_MAX], char ret_entry[PATH_MAX])
+{
+    char parent[PATH_MAX];
+    const char *wanted = getenv("TMPDIR");
+    wanted = wanted != NULL && wanted[0] != '\0' ? wanted : access(fallback, W_OK) == 0 ? fallback : "/tmp";
+    if (realpath(wanted, parent) == NULL || snprintf(ret, PATH_MAX, "%.4000s/holdfast-throwaway-XXXXXX", parent) < 0 ||
+        mkdtemp(ret) == NULL) {
+        ret[0] = '\0';
+        ctl_say(CTL_OUTPUT, "cannot create a directory in %s: %s; set TMPDIR", wanted, strerror(errno));
+        return false;
+    }
+    cleanup_add_path(ret);
+    snprintf(ret_entry, PATH_MAX, "%.4050s/round", ret);
+    return true;
+}
+
+/* The node's files are in memory, where an fsync is free. A test may want to execute its scratch files, which /dev/shm
+ * often forbids. */
+static int run_in_directories(const struct command_line *line, struct round_options *o)
+{
+    char for_node[PATH_MAX] = "", for_scratch[PATH_MAX] = "";
+    struct job job = {0};
+    int status = CTL_OUTPUT;
+    if (!cleanup_start(&job))
+        return ctl_say(CTL_OUTPUT, "%s", job.why);
+    stop_request_watch();
+    guard_survive(SIGPIPE);
+    guard_survive(SIGXFSZ);
+    local_node_isolate_environment();
+    if (make_directory("/dev/shm", for_node, o->node_directory) &&
+        make_directory("/tmp", for_scratch, o->scratch_directory))
+        status = option_given(line, "crash") ? crash_everywhere(o) : run_once(o, option_text(line, "crash-at"));
+    cleanup_remove_tree(for_node);
+    cleanup_remove_tree(for_scratch);
+    cleanup_stop();
+    stop_request_obey();
+    return status;
+}
+
+static enum ctl_exit cmd_test(struct ctl *ctl)
+{
+    const struct command_line *line = ctl->options;
+    if (line->nodes != NULL || line->user != NULL)
+        return ctl_say(CTL_USAGE, "'test' does not accept --nodes or --user, because a test has a node of its own");
+    if (line->n_before != 1 && find_verb(ctl->command, ctl->argv[0]) != NULL)
+        return ctl_run_verb(ctl);
+    if (line->n_before != 1)
+        return ctl_say(CTL_USAGE, "expected '--' and then the test's command; see 'holdfast help test'");
+    bool crashes = option_given(line, "crash") || option_given(line, "crash-at");
+    struct round_options o = {.command = ctl->argv,
+                              .skips_time = option_given(line, "skip-time"),
+                              .timeout_ms = option_number(line, "timeout", crashes ? CRASH_TIMEOUT_MS_DEFAULT : 0),
+                              .output_fd = -1};
+    o.workers = option_texts(line, "worker", &o.n_workers);
+    if (crashes && o.n_workers == 0)
+        return ctl_say(CTL_USAGE, "--crash and --crash-at need a worker to kill; add --worker 'COMMAND'");
+    return run_in_directories(line, &o);
+}
+
+static enum ctl_exit test_advance(struct ctl *ctl)
+{
+    int64_t ms;
+    char text[24];
+    struct resp_value *reply = NULL;
+    enum ctl_exit status = CTL_OK;
+    if (!options_duration_or_zero(ctl->argv[1], &ms))
+        return ctl_say(CTL_USAGE, "invalid time '%s': expected a duration such as 30, 10m or 1d", ctl->argv[1]);
+    if (getenv(ROUND_SCRATCH_VARIABLE) == NULL)
+        return ctl_say(CTL_USAGE, "'test advance' works only in a command that 'holdfast test -- COMMAND' runs");
+    if ((ctl->client = ctl_open(ctl, 0, 0, &status)) == NULL)
+        return status;
+    snprintf(text, sizeof text, "%" PRId64, ms);
+    const char *const argv[] = {"CLOCK", "ADVANCE", text, "LIVE"};
+    int rc = client_call_wait(ctl->client, true, ADVANCE_WAIT_MS, 4, argv, NULL, &reply);
+    status = rc == 0 ? ctl_reply(&reply) : ctl_failed(ctl, rc);
+    resp_value_free(reply);
+    client_close(ctl->client);
+    return status;
+}
+
+static bool is_crash_point(const char *text)
+{
+    return crash_point_parse(text, &(struct crash_point){0});
+}
+
+// clang-format off
+static const struct ctl_verb advance_verb = {
+    .name = "advance", .usage = "TIME", .args_min = 1, .args_max = 1, .run = test_advance,
+    .help = {
+        .summary = "Move the clock of the test's node forward",
+        .details = "Works only inside 'holdfast test'. The clock moves from one timer to the next, and the workers "
+                   "finish their work after each. Connected clients keep their sessions and locks. With a TIME of 0, "
+                   "the command only waits for the workers.",
+        .examples = "holdfast test -- sh -c 'holdfast test advance 1d && holdfast call TIME'",
+        .exits = "0\tThe time has passed."}};
+
+const struct ctl_command test_command = {
+    .name = "test", .usage = "[OPTION...] -- COMMAND [ARGUMENT...]", .group = GROUP_JOBS, .run = cmd_test,
+    .args_min = 1, .args_max = INT_MAX, .is_local = true, .verbs = VERBS(&advance_verb),
+    .options = OPTIONS(
+        {"worker", "COMMAND",
+         .help = "Run this shell command alongside the test, and restart it whenever it exits with 0. Any other "
+                 "status fails the test. Repeat the option for several workers."},
+        {"skip-time",
+         .help = "While the test waits for a run, a job or a key, and the workers are idle, jump to the next timer."},
+        {"crash", .only_one = "--crash or --crash-at",
+         .help = "Repeat the test for each write of a worker, and kill the worker before or after that write."},
+        {"crash-at", "POINT", .is_valid = is_crash_point, .only_one = "--crash or --crash-at",
+         .expected = "a point that --crash has printed, such as 1:before:queue-complete:3",
+         .help = "Run the test once, and kill the worker at this point, which --crash has printed."}),
+    .help = {
+        .summary = "Run a test against a throwaway node",
+        .details = "Starts an empty node on free ports of 127.0.0.1, and runs COMMAND without a shell. Afterward it "
+                   "removes the node and kills all remaining processes. It needs 'holdfastd' alongside this program. "
+                   "The node's files are in TMPDIR (default: /dev/shm).\n"
+                   "COMMAND and the workers inherit no client profile, and no variable that selects a cluster, a "
+                   "login or a namespace. They receive these variables:\n"
+                   "HOLDFAST_NODES\tThe address to connect to.\n"
+                   "HOLDFAST_TEST_DIR\tAn empty directory, which the test and the workers share.\n"
+                   "COMMAND starts when all workers have asked for work, or after 2 s.\n"
+                   "With --crash, a first round lists the workers' writes. Each further round has a new node and a "
+                   "new directory, and one crash: the worker and its descendants get SIGKILL, its sessions end, and "
+                   "it restarts. A crash after a write comes before the reply. A transaction or a script is one "
+                   "write. Heartbeats, queue settings, rejected writes and empty polls do not count, and a worker "
+                   "that asks for a job is killed only when it has got one. Only the output of a failed round is "
+                   "printed.",
+        .timeout = "Fail a round that takes longer than TIME (default: 60 s with crashes, otherwise no limit).",
+        .examples = "holdfast test -- holdfast incr visits\n"
+                    "holdfast test --crash --worker 'holdfast set up yes' -- holdfast wait up yes",
+        .exits = "0\tThe test passed in every round.\n"
+                 "1\tA worker failed, or no crash could be tested.\n"
+                 "9\tA round timed out.\n"
+                 "N\tThe exit status of COMMAND in the round that failed."}};
+// clang-format on

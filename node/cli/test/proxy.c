@@ -1,0 +1,199 @@
+/* proxy.c - a connection has one request at the node at a time, so a crash can fall between two writes of a pipeline.
+ * The node advertises its own address. Holdfast's clients do not use that address, because they see that they have
+ * reached the node through another one. */
+#include "node/cli/test/proxy.h"
+#include <errno.h>
+#include <inttypes.h>
+#include <netinet/tcp.h>
+#include <stdlib.h>
+#include <sys/epoll.h>
+#include <unistd.h>
+
+#define READ_BYTES 65536
+#define SEND_TIMEOUT_MS 30000
+
+/* The node enforces its own limits. */
+static const struct resp_limits limits = {
+    .inline_bytes_max = INT_MAX, .args_max = INT_MAX, .bulk_bytes_max = INT_MAX, .request_bytes_max = INT_MAX};
+
+struct link {
+    struct link *next;
+    int fd;                      /* To the worker. */
+    struct channel node;         /* Its replies are read here, so that their bytes can be passed on. */
+    struct buf requests, output; /* From and to the worker. */
+    struct resp_parser parser;
+    struct resp_scan scan;
+    struct request_reader reader;
+    struct request request;
+    bool awaits_reply;
+    bool watches_locks;
+    bool is_opaque; /* After CLIENT REPLY, a request may have no reply. */
+};
+
+static bool watch(const struct proxy *p, int fd)
+{
+    return epoll_ctl(p->epoll_fd, EPOLL_CTL_ADD, fd, &(struct epoll_event){.events = EPOLLIN | EPOLLOUT | EPOLLET}) ==
+           0;
+}
+
+/* Forked processes have copies of the descriptors, so close() alone would not end the connections. */
+static void link_close(struct link *l)
+{
+    shutdown(l->fd, SHUT_RDWR);
+    close(l->fd);
+    channel_shut_down(&l->node);
+    channel_close(&l->node);
+    buf_release(&l->requests);
+    buf_release(&l->output);
+    resp_parser_release(&l->parser);
+    free(l);
+}
+
+static void accept_links(struct proxy *p)
+{
+    for (int fd; (fd = accept4(p->port.fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC)) >= 0;) {
+        struct link *l = malloc(sizeof *l);
+        if (l == NULL) {
+            close(fd);
+            continue;
+        }
+        *l = (struct link){p->links, fd, .reader = {p->commands, &p->last_step}};
+        resp_parser_init(&l->parser, &limits);
+        channel_init(&l->node);
+        setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+        if (local_node_connect(p->node, &l->node) && watch(p, fd) && watch(p, l->node.fd))
+            p->links = l;
+        else
+            link_close(l);
+    }
+}
+
+/* Returns false at the end of the connection. */
+static bool receive(int fd, struct buf *to)
+{
+    while (buf_reserve(to, READ_BYTES)) {
+        ssize_t len = recv(fd, to->base + to->len, READ_BYTES, MSG_DONTWAIT);
+        if (len <= 0)
+            return len < 0 && errno == EAGAIN;
+        to->len += (size_t)len;
+    }
+    return false;
+}
+
+static void consume(struct buf *b, size_t len)
+{
+    b->len -= len;
+    memmove(b->base, b->base + len, b->len);
+}
+
+/* Returns false if the link cannot go on. */
+static bool forward_requests(struct proxy *p, struct link *l)
+{
+    while (!l->awaits_reply && !p->wants_crash && l->requests.len > 0) {
+        size_t len;
+        enum resp_parse parsed = resp_parse(&l->parser, l->requests.text, l->requests.len, &len);
+        if (parsed != RESP_REQUEST)
+            return parsed == RESP_MORE;
+        if (l->parser.n_args > 0 && !l->is_opaque) {
+            struct request *q = &l->request;
+            request_read(&l->reader, l->parser.args, l->parser.n_args, q);
+            l->watches_locks |= request_is(q, "lock-watch");
+            l->is_opaque = request_is(q, "client-reply");
+            l->awaits_reply = !l->is_opaque && !request_is(q, "*subscribe");
+            p->has_asked_for_work |= q->is_take || q->may_block || request_is(q, "*subscribe");
+            p->wants_crash = crashes_on_request(p->crashes, p->worker, q);
+        }
+        if (!p->wants_crash && channel_send(&l->node, l->requests.base, len, channel_now_ms() + SEND_TIMEOUT_MS) != 0)
+            return false;
+        consume(&l->requests, len);
+    }
+    return true;
+}
+
+static bool is_message(const struct link *l, const struct resp_value *v)
+{
+    bool may_be_grant = l->watches_locks && v->type == RESP_ARRAY && v->n == 5 && v->parts[0].type == RESP_BULK;
+    return v->type == RESP_PUSH || (may_be_grant && strcmp(v->parts[0].bytes, "lock") == 0);
+}
+
+static void on_reply(struct proxy *p, struct link *l, const struct resp_value *reply)
+{
+    l->awaits_reply = false;
+    if (request_is(&l->request, "session-open") && reply->type == RESP_INT &&
+        vec_reserve(&p->sessions, &p->sessions_cap, p->n_sessions + 1))
+        p->sessions[p->n_sessions++] = reply->n;
+    p->wants_crash = crashes_on_reply(p->crashes, p->worker, &l->request, reply);
+}
+
+/* Returns false if the link cannot go on. */
+static bool forward_replies(struct proxy *p, struct link *l)
+{
+    struct buf *replies = &l->node.in;
+    while (!p->wants_crash && replies->len > 0) {
+        struct resp_value *value;
+        l->scan.has_no_total_limit = true;
+        enum resp_value_status status = resp_value_scan(&l->scan, replies->text, replies->len);
+        if (status != RESP_VALUE_DONE || resp_value_build(&l->scan, replies->text, &value) != RESP_VALUE_DONE)
+            return status == RESP_VALUE_MORE;
+        if (l->awaits_reply && !is_message(l, value))
+            on_reply(p, l, value);
+        resp_value_free(value);
+        if (!p->wants_crash && !buf_append(&l->output, replies->base, l->scan.pos))
+            return false;
+        consume(replies, l->scan.pos);
+        l->scan = (struct resp_scan){0};
+    }
+    return true;
+}
+
+/* Returns false when the link has ended. */
+static bool link_run(struct proxy *p, struct link *l)
+{
+    bool has_worker = receive(l->fd, &l->requests), has_node = receive(l->node.fd, &l->node.in);
+    bool is_intact = forward_replies(p, l) && forward_requests(p, l);
+    if (p->wants_crash)
+        return true;
+    for (ssize_t len; l->output.len > 0 && (len = send(l->fd, l->output.base, l->output.len, MSG_NOSIGNAL)) > 0;)
+        consume(&l->output, (size_t)len);
+    return is_intact && has_node && (has_worker || (l->awaits_reply && !l->request.may_block));
+}
+
+bool proxy_open(struct proxy *p)
+{
+    return local_port_open(&p->port) && listen(p->port.fd, SOMAXCONN) == 0 && watch(p, p->port.fd);
+}
+
+void proxy_run(struct proxy *p)
+{
+    accept_links(p);
+    for (struct link **at = &p->links, *l; !p->wants_crash && (l = *at) != NULL;) {
+        if (link_run(p, l)) {
+            at = &l->next;
+        } else {
+            *at = l->next;
+            link_close(l);
+        }
+    }
+}
+
+void proxy_reset(struct proxy *p)
+{
+    accept_links(p); /* Otherwise a request of the dead worker could still arrive. */
+    for (struct link *l; (l = p->links) != NULL; link_close(l))
+        p->links = l->next;
+    while (p->n_sessions > 0) {
+        char command[48];
+        snprintf(command, sizeof command, "SESSION CLOSE %" PRId64, p->sessions[--p->n_sessions]);
+        resp_value_free(local_node_ask(p->node, command));
+    }
+    p->wants_crash = false;
+}
+
+void proxy_close(struct proxy *p)
+{
+    p->n_sessions = 0;
+    proxy_reset(p);
+    free(p->sessions);
+    if (p->port.fd >= 0)
+        close(p->port.fd);
+}

@@ -1,0 +1,29 @@
+/* proxy.h - stands between one worker and the node, and stops at the write at which the worker is to be killed. */
+#pragma once
+#include "node/cli/test/crashes.h"
+#include "node/cli/test/local_node.h"
+
+struct proxy {
+    /* Set these fields, and zero the rest. */
+    int worker;
+    int epoll_fd; /* Becomes ready when proxy_run() has work. */
+    struct local_node *node;
+    const struct resp_value *commands; /* The node's reply to COMMAND. */
+    struct crashes *crashes;
+
+    struct local_port port; /* The worker's address for the cluster. */
+    bool has_asked_for_work;
+    bool wants_crash;
+    struct link *links;
+    struct last_step last_step;
+    int64_t *sessions;
+    size_t n_sessions, sessions_cap;
+};
+
+/* Returns false with errno. Call proxy_close() in either case. */
+bool proxy_open(struct proxy *p);
+/* Forwards what has arrived. Once it has set `wants_crash`, it forwards nothing until proxy_reset(). */
+void proxy_run(struct proxy *p);
+/* Call this when the worker is gone. Drops its connections, and closes its sessions. */
+void proxy_reset(struct proxy *p);
+void proxy_close(struct proxy *p);
