@@ -221,7 +221,7 @@ def test_export_keeps_the_state_of_level_5(node) -> None:
         holdfast(cluster, "export", path)
         with open(path) as lines:
             return [{name: value for name, value in line.items() if name not in ("age_ms", "keep_ms")}
-                    for line in map(json.loads, lines)]
+                    for line in map(json.loads, lines) if line["record"] != "workflow"]
 
     session = node.call("SESSION", "OPEN", "TTL", HOUR)
     node.call("QUEUE", "CONFIG", "d", "STARTTIMEOUT", HOUR)
@@ -233,7 +233,7 @@ def test_export_keeps_the_state_of_level_5(node) -> None:
     with Cluster(1) as target:
         new = wait_level(target)
         holdfast(target, "import", export)
-        same([r for r in records(target) if r["record"] != "workflow"], [r for r in before if r["record"] != "workflow"])
+        same(records(target), before)
         same(fields(new.call("QUEUE", "BATCH", "d", "none"))["total"], 0)
         expect(fields(new.call("QUEUE", "GET", "d", "auto-2"))["due-in"] > HOUR, "the start timeout was lost")
         job = fields(new.call("QUEUE", "TAKE", "d", new.call("SESSION", "OPEN")))

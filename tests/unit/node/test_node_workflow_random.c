@@ -96,6 +96,8 @@ static const char *const rare_commands[] = {"QUEUE CANCELMANY $Q waiting",
                                             "WORKFLOW DELETE $w FORCE",
                                             "QUEUE DELETE $Q FORCE",
                                             "QUEUE DELETE $Q",
+                                            "QUEUE CONFIG $Q STARTTIMEOUT $t",
+                                            "QUEUE PUTMANY $Q BATCH b JOBS",
                                             "QUEUE CONFIG $Q MAXJOBS $n KEEP 1 KEEPDEAD 1",
                                             "QUEUE CONFIG $Q MAXJOBS 100 FAIR 1 TIMEOUT $t"};
 
