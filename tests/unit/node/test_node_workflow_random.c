@@ -506,7 +506,7 @@ static void drain(void)
     const char *unfinished = "";
     for (size_t i = 0; i < COUNT(queues); i++)
         if (run(t.f, "QUEUE INFO %s", queues[i])[0] == '{')
-            run(t.f, "QUEUE CONFIG %s MAXJOBS 1000", queues[i]);
+            run(t.f, "QUEUE CONFIG %s MAXJOBS 1000%s", queues[i], t.is_level_5 ? " STARTTIMEOUT 0" : "");
     for (int round = 0; unfinished != NULL; round++) {
         if (round == DRAIN_ROUNDS_MAX)
             fail_as_stuck(unfinished);
