@@ -15,7 +15,7 @@ static const char *const patterns[] = {"log-*",    "log-*",        "*",    "*", 
 
 static struct deletion {
     bool has_happened;
-    bool has_log;           /* The segments were among the files. */
+    bool has_log;           /* The current segment was among the files. */
     unsigned life;          /* Of the process. */
     uint64_t last, segment; /* The end of its log at that time. */
 } deletions[NODES_MAX];
@@ -58,13 +58,17 @@ static void inject(struct sim_node *n, const char *pattern, enum fate fate)
     static const char *const words[] = {"deleted", "renamed", "replaced"};
     static struct matches m;
     const struct log *log = peek_log(n->cluster->replica);
-    bool has_log = fnmatch(pattern, "log-0", 0) == 0;
+    char segment[SEGMENT_NAME_BYTES];
+    bool has_log = false;
+    segment_name(segment, log->group.number); /* A segment that is being created does not have this name yet. */
     m.pattern = pattern;
     m.n = 0;
     fakedisk_names(n->disk, match, &m);
     say("n%d: %zu files %s are %s", n->index + 1, m.n, pattern, words[fate]);
-    for (size_t i = 0; i < m.n; i++)
+    for (size_t i = 0; i < m.n; i++) {
+        has_log = has_log || strcmp(m.names[i], segment) == 0;
         tamper(n->disk, m.names[i], fate);
+    }
     deletions[n->index] = (struct deletion){m.n > 0, has_log, n->life, log_last(log), log->group.number};
     if (m.n > 0)
         world_in_with(DELETED_FILES_US - 1, -1, expect_restart, (uint64_t)n->index, n->life);
