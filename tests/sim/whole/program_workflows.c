@@ -31,6 +31,7 @@ static struct run {
     bool has_undo, unlocks, is_finished;
     unsigned deadline_ms; /* 0: none. */
     uint64_t deadline_us; /* The deadline is not before this. */
+    uint64_t delay_us;    /* It is so much later, unless a retry has been sent. */
     bool may_have_aborted, may_have_unlocked;
     bool may_have_lost_take; /* An item may have begun without any worker knowing. */
 } runs[RUNS_MAX];
@@ -380,7 +381,7 @@ static void check_cause(const struct connection *c, const struct run *r, const s
     bool has_failed = has_state(run, "failed") || value_is(field(run, "ending"), "failed");
     bool is_late = value_is(field(run, "error"), "the run exceeded its deadline");
     if (is_late || (has_failed && !r->may_have_aborted))
-        connection_check(c, r->deadline_ms != 0 && world.now_us >= deadline_us,
+        connection_check(c, r->deadline_ms != 0 && world.now_us >= deadline_us + r->delay_us,
                          "%s fails without an abort, and before its deadline", r->name);
 }
 
@@ -434,7 +435,8 @@ static void create_run(struct connection *c)
     snprintf(r->name, sizeof r->name, "flow:%zu", id);
     if (happens(c, 40)) {
         r->deadline_ms = (unsigned)between(CHANCE_CLIENTS, 100, 3000);
-        r->deadline_us = soonest_us(world.now_us, delay_ms + r->deadline_ms);
+        r->deadline_us = soonest_us(world.now_us, r->deadline_ms);
+        r->delay_us = soonest_us(world.now_us, delay_ms + r->deadline_ms) - r->deadline_us;
         sprintf(deadline, " DEADLINE %u", r->deadline_ms);
     }
     transact(c,
@@ -445,6 +447,7 @@ static void create_run(struct connection *c)
 static void retry(struct connection *c, struct run *r, const char *options)
 {
     uint64_t sent_us = world.now_us;
+    r->delay_us = 0;
     const struct resp_value *run = transact(c, "WORKFLOW GET %s BRIEF;WORKFLOW RETRY %s%s", r->name, r->name, options);
     r->is_finished = false;
     if (run == NULL || value_number(run + 1) == 0 || field(run, "ending")->type != RESP_NIL)
@@ -479,6 +482,7 @@ static void inspect(struct connection *c, struct run *r)
 static void use_force(struct connection *c, struct run *r)
 {
     size_t at = below(CHANCE_CLIENTS, 5);
+    r->delay_us = 0;
     if (at == 0)
         connection_call(c, "WORKFLOW CANCEL %s FORCE", r->name);
     else if (at == 1)
