@@ -10,6 +10,7 @@
 
 #define MAP_PAUSE_MS 10000 /* An import writes the queues after the runs. */
 #define MAP_CHECK_MS 60000
+#define LOCK_PAUSE_MS 60000
 
 /* The numbers of the stage. STAGED_ACTIVE is the step that runs or blocks; it stays 0 below feature level 4. */
 enum { STAGED_STEPS, STAGED_SIGNALS, STAGED_ACTIVE };
@@ -255,9 +256,11 @@ static bool import_step(struct workflow *w, struct job_stage *stage, const struc
                                  .is_named = n[FIELD_NAMED] != 0};
     struct workflow_step other;
     step.has_items = w->f->level >= LEVEL_FIFTH && step.kind == STEP_KIND_UNDO && item->has[FIELD_QUEUE];
-    /* The lock's holder may be imported later, so a waiter asks again only when a worker has resumed it. */
-    if (step.state == STEP_LOCKING && !workflow_step_regains_lock(&step))
+    /* The lock's holder may be imported later, so a waiter asks again only when its timer has woken its job. */
+    if (step.kind == STEP_KIND_LOCK && !workflow_step_is_finished(&step) && !workflow_step_regains_lock(&step)) {
         step.state = STEP_READY;
+        step.due_ms = jobs_after_ms(w->f, LOCK_PAUSE_MS);
+    }
     bool blocks = workflow_step_blocks(&step) && step.state != STEP_LOCKING;
     bool is_active = w->f->level >= LEVEL_FOURTH && (step.state == STEP_RUNNING || blocks);
     if (is_active && stage->numbers[STAGED_ACTIVE] != 0)

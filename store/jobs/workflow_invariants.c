@@ -38,7 +38,7 @@ static void check_step(struct invariants *c, struct workflow *w, const struct wo
               "workflow: only the current step runs or blocks");
     if (step->state == STEP_RUNNING)
         invariant(c, w->run.state == WORKFLOW_RUNNING, "workflow: a running step has a worker");
-    else if (step->state != STEP_WAITING && step->state != STEP_LOCKING)
+    else if (step->state != STEP_WAITING && step->kind != STEP_KIND_LOCK)
         invariant(c, workflow_step_blocks(step) == (step->due_ms != ROW_NO_EXPIRY),
                   "workflow: a step has a deadline while it is delayed");
     if (step->state == STEP_MAPPING)

@@ -303,6 +303,10 @@ void workflow_timer(struct family *f, struct bytes name)
         time_out(&w, &step);
     } else if (step.state == STEP_MAPPING) {
         workflow_fanout_advance(f, name);
+    } else if (step.state == STEP_READY) { /* An imported wait for a lock. */
+        move_step(&w, &step, STEP_READY, ROW_NO_EXPIRY);
+        workflow_save(&w);
+        workflow_job_wake(&w, false);
     } else {
         workflow_end_delay(&w, &step);
         workflow_save(&w);
