@@ -78,6 +78,8 @@ def test_what_each_command_needs(node):
     needs["w"] += ["WORKFLOW CREATE NAME", "WORKFLOW CREATE NAME INPUT id ID a", "WORKFLOW SIGNAL NAME go ID a"]
     needs["rw"] += ["WORKFLOW " + rest for rest in (
         "RESUME NAME a 1", "MAP NAME 1 m own 0", "MAP own 1 m NAME 0", "ONUNDO NAME 1 a", "PATCH NAME 1 a", "CANCEL NAME FORCE")]
+    needs["w"] += ["WORKFLOW LOCK own 1 NAME"]
+    needs["rw"] += ["WORKFLOW LOCK NAME 1 own", "WORKFLOW UNLOCK NAME 1 own"]
     w = user(node, "app", "~own ~rw %R~r %W~w ~rw:* %R~r:* %W~w:* " + EVERYTHING)
     session = w.call("SESSION", "OPEN", "TTL", 600000)
     guard = w.call("LOCK", "ACQUIRE", "own", session)
