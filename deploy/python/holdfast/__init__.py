@@ -11,7 +11,7 @@ from ._queues import JobInfo, Queue
 from ._replay import Workflow
 from ._sessions import Session
 from ._steps import Step
-from ._values import as_bytes, as_dict
+from ._values import NO_VALUE, as_bytes, as_dict
 from ._workers import Counts
 from ._workflows import Definition, Run, RunInfo
 
@@ -19,9 +19,9 @@ __version__ = "0.5.0"  # Must equal lua/state/version.lua.
 
 __all__ = [
     "Canceled", "Client", "CommandError", "Counts", "Definition", "Denied", "Error", "Failed", "Finding", "Job",
-    "JobInfo", "Lock", "Lost", "Mismatch", "NotFound", "ProtocolError", "Queue", "QueueFull", "RateLimit", "Refused",
-    "Run", "RunInfo", "RunLock", "Session", "SessionExpired", "Step", "StepsChanged", "Stopped", "Timeout", "TooLarge",
-    "Transaction", "Unavailable", "Unknown", "Workflow", "WrongType", "as_bytes", "as_dict",
+    "JobInfo", "Lock", "Lost", "Mismatch", "NO_VALUE", "NotFound", "ProtocolError", "Queue", "QueueFull", "RateLimit",
+    "Refused", "Run", "RunInfo", "RunLock", "Session", "SessionExpired", "Step", "StepsChanged", "Stopped", "Timeout",
+    "TooLarge", "Transaction", "Unavailable", "Unknown", "Workflow", "WrongType", "as_bytes", "as_dict",
 ]
 
 for _error in (Error, *Error.__subclasses__()):  # Tracebacks show the public names.

@@ -59,7 +59,7 @@ class _DryWorkflow(Workflow):
         self._execution.leave(None)
 
     def _run_map(self, queue: object, words: list[Any], triples: list[Triple], record: Record | None) -> Record:
-        self._map_results(record or {}, triples, None)
+        self._map_results(record or {}, triples)
         self._execution.leave(None)
 
 

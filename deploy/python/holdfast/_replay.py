@@ -1,6 +1,5 @@
 """The object that a workflow's function receives. A Lua worker can continue what it records."""
 import contextlib
-import sys
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
@@ -11,9 +10,9 @@ from ._execution import OPTIONAL, Bug, Execution, Record, StepId, identify
 from ._locks import RunLock
 from ._queues import Queue
 from ._steps import Step, StepFunction, result_words
-from ._user_code import Closure, bind_loop_variables, is_bug, is_condition
-from ._values import (Backoff, Key, Word, as_bytes, as_dict, as_text, check_function, decode, decode_field, duration,
-                      encode, flags, options, retry_options)
+from ._user_code import Closure, bind_loop_variables, is_bug
+from ._values import (NO_VALUE, Backoff, Key, Word, as_bytes, as_dict, as_text, check_function, decode, decode_field,
+                      duration, encode, flags, options, retry_options)
 
 if TYPE_CHECKING:
     from ._workflows import Definition
@@ -59,17 +58,15 @@ class Workflow:
         words: list[Word] = ["*", name, duration("seconds", seconds) or 0, *options(KEY=key)]
         self._reach("sleep", name, key, lambda _: self._execution.begin("SLEEP", *words), suspends=bool(seconds))
 
-    def wait(self, signal: str, wait: float | None = None, *, key: Word | None = None, default: Any = None) -> Any:
+    def wait(self, signal: str, wait: float | None = None, *, key: Word | None = None) -> Any:
         """Free the worker until a signal arrives, and return its payload. Raises `Timeout` after `wait` seconds.
 
-        Returns `default` if the signal has no payload. Even then, `if w.wait(signal):` is true, as in Lua."""
+        Returns `NO_VALUE`, which is true, if the signal has no payload."""
         words = ["*", signal, *options(KEY=key, TIMEOUT=duration("wait", wait))]
         step = self._reach("wait", signal, key, lambda _: self._execution.begin("AWAIT", *words), suspends=wait != 0)
         if step.get("state") == "expired":
             raise Timeout(f"timed out waiting for signal {signal!r}")
-        if step.get("result") is not None:
-            return decode_field(step, "result")
-        return True if step and default is None and is_condition(sys._getframe(1)) else default
+        return NO_VALUE if step.get("result") is None else decode_field(step, "result")
 
     def lock(self, name: Key, *, wait: float | None = None, key: Word | None = None) -> RunLock:
         """Free the worker until the run owns the lock. Raises `Timeout` after `wait` seconds.
@@ -105,12 +102,12 @@ class Workflow:
     def map(self, name: str, target: "Queue | Definition", items: Iterable[Any], *, key: Word | None = None,
             parallel: int | None = None, max_failures: int | None = None, group: Group = None,
             priority: int | None = None, attempts: int | None = None, timeout: float | None = None,
-            default: Any = None, undo: Callable[[Any, Any], object] | None = None,
+            undo: Callable[[Any, Any], object] | None = None,
             undo_queue: "Queue | Definition | None" = None) -> list[Any]:
         """Put one job, or start one child run, for each item. Return the results in the order of the items.
 
         Raises `Failed` if more than `max_failures` items fail. The result of a failed item is a `Failed` object, which
-        is false. An item that is done without a result has the result `default`.
+        is false. An item that is done without a result has the result `NO_VALUE`, which is true.
 
         If the run fails or is canceled, `undo(item, result)` is called for each item that began. It returns the payload
         of a job that reverses the item, or False. Those jobs go to `undo_queue` (default: `target`)."""
@@ -129,7 +126,7 @@ class Workflow:
             originals = {(kind, data): item for (kind, _, data), item in zip(triples, items)}
 
             def run_undo(function: Callable[[Any, Any], object], record: Record) -> None:
-                jobs = self._undo_jobs(identify("map", name, key), function, originals, group, default)
+                jobs = self._undo_jobs(identify("map", name, key), function, originals, group)
                 self._run_map(undo_to, [name, undo_to._full_name, len(jobs), *shared, "UNDO",
                                         *(of_jobs if undo_to is undo_target else ["CHILDREN"])], jobs, record)
 
@@ -144,7 +141,7 @@ class Workflow:
         if step.get("result") is not None:  # A person has skipped the map, and supplied its result.
             given: list[Any] = decode_field(step, "result")
             return given
-        return self._map_results(step, triples, default) if step else []
+        return self._map_results(step, triples) if step else []
 
     def on_undo(self, name: str, function: StepFunction, *, key: Word | None = None, attempts: int | None = None,
                 backoff: Backoff | None = None, timeout: float | None = None,
@@ -265,7 +262,7 @@ class Workflow:
             yield from map(as_dict, page)
             n_read += len(page)
 
-    def _map_results(self, step: Record, triples: list[Triple], default: Any) -> list[Any]:
+    def _map_results(self, step: Record, triples: list[Triple]) -> list[Any]:
         """An earlier start may have had the same items in another order, so a result belongs to its payload."""
         places: defaultdict[tuple[str, bytes], deque[int]] = defaultdict(deque)
         for index, (kind, _, data) in enumerate(triples):
@@ -281,11 +278,11 @@ class Workflow:
             if not free:
                 self._execution.mismatch(f"has a map '{step['name']}' whose item {item['index']} is not in the "
                                          f"worker's list; {advice}")
-            results[free.popleft()] = _item_result(item, default)
+            results[free.popleft()] = _item_result(item)
         return results
 
     def _undo_jobs(self, map_id: StepId, function: Callable[[Any, Any], object],
-                   originals: dict[tuple[str, bytes], Any], group: Group, default: Any) -> list[Triple]:
+                   originals: dict[tuple[str, bytes], Any], group: Group) -> list[Triple]:
         step = next((each for each in self._execution.records
                      if identify(each["kind"], each["name"], each["key"]) == map_id), None)
         jobs = []
@@ -294,7 +291,7 @@ class Workflow:
                 kind, data = recorded["type"], recorded["payload"]
                 item = originals.get((kind, as_bytes(data)), decode(data, kind))
                 try:
-                    payload = function(item, _item_result(recorded, default))
+                    payload = function(item, _item_result(recorded))
                     if payload is None:
                         raise TypeError("the function returned None; return the payload of the job that reverses the "
                                         "item, or False if there is nothing to undo")
@@ -349,10 +346,10 @@ def _triple(payload: object, group: Group, item: object) -> Triple:
     return kind, b"" if item_group is None else as_bytes(item_group), data
 
 
-def _item_result(item: Record, default: Any) -> Any:
+def _item_result(item: Record) -> Any:
     if item["state"] != "done":
         return FailedItem(item["error"] or "the item was not begun")
-    return default if item["result"] is None else decode_field(item, "result")
+    return NO_VALUE if item["result"] is None else decode_field(item, "result")
 
 
 def _step_options(function: StepFunction, attempts: int | None, backoff: Backoff | None, timeout: float | None,

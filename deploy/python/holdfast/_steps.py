@@ -6,7 +6,7 @@ from typing import Any
 from ._errors import Lost, Refused, from_reply
 from ._execution import Bug, Execution, Record
 from ._jobs import Effects, describe
-from ._values import Word, as_text, decode, decode_field, duration, encode, flags, options, typed
+from ._values import Word, as_text, decode, decode_field, duration, encode, flags, is_none, options, typed
 
 StepFunction = Callable[["Step"], object]
 
@@ -19,7 +19,7 @@ class UnstoredStep(Bug):
 
 def result_words(result: object) -> list[Word]:
     """Return the arguments that store the result of a step or a run, or raise the reason why it cannot be stored."""
-    if result is None:
+    if is_none(result):
         return []
     data, kind = encode(result)
     if len(data) > _RESULT_BYTES_MAX:
@@ -29,7 +29,7 @@ def result_words(result: object) -> list[Word]:
 
 def _as_stored(value: object) -> Any:
     """The first start must see the same value as a replay: a list for a tuple, and the keys of a dict in order."""
-    if value is None:
+    if is_none(value):
         return None
     data, kind = encode(value)
     return decode(as_text(data), kind)

@@ -3,7 +3,7 @@ import dis
 import sys
 from collections import defaultdict
 from collections.abc import Callable, Iterable
-from types import CellType, FrameType, FunctionType
+from types import CellType, FunctionType
 from typing import Any
 
 from ._errors import Error
@@ -23,14 +23,6 @@ def is_bug(error: Exception) -> bool:
     package = str(origin.tb_frame.f_globals.get("__name__")).partition(".")[0]
     is_statement = origin.tb_frame.f_code.co_code[origin.tb_lasti] == dis.opmap["RAISE_VARARGS"]
     return not is_statement or package in sys.stdlib_module_names or package == __name__.partition(".")[0]
-
-
-def is_condition(caller: FrameType) -> bool:
-    """Is the frame's current call only tested for truth, as in `if call():`? The frame then never sees its result."""
-    following = (each.opname for each in dis.get_instructions(caller.f_code)
-                 if each.offset > caller.f_lasti and each.opname != "EXTENDED_ARG")
-    name = next(following, "")
-    return name in ("TO_BOOL", "UNARY_NOT") or name.startswith("POP_JUMP") and name.endswith(("_TRUE", "_FALSE"))
 
 
 class Closure:

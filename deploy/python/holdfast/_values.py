@@ -21,6 +21,28 @@ _ESCAPES = {code: f"\\u{code:04X}" for code in range(32)} | {
 _NUMBER = re.compile(r"-?[0-9][0-9.e+-]{0,30}")
 
 
+class _NoValue(int):
+    """A signal without a payload, or a map's item that is done without a result.
+
+    It is true, as in Lua. It equals None and is stored as None, which earlier versions returned. It is an int
+    only so that libraries such as json accept it."""
+
+    def __eq__(self, other: object) -> bool:
+        return other is None or isinstance(other, _NoValue)
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+    def __hash__(self) -> int:
+        return hash(None)
+
+    def __repr__(self) -> str:
+        return "holdfast.NO_VALUE"
+
+
+NO_VALUE = _NoValue(1)
+
+
 def as_bytes(word: Word) -> bytes:
     """Return the stored bytes of a string or a number."""
     if isinstance(word, str):
@@ -32,6 +54,10 @@ def as_bytes(word: Word) -> bytes:
     if isinstance(word, int) and not isinstance(word, bool):
         return b"%d" % word
     raise TypeError(f"expected str, bytes, int or float, got {type(word).__name__}")
+
+
+def is_none(value: object) -> bool:
+    return value is None or isinstance(value, _NoValue)
 
 
 def as_text(data: bytes) -> str | bytes:
@@ -57,7 +83,9 @@ def _int_text(n: int) -> str:
 
 
 def _json_text(value: object, depth: int) -> str:
-    if value is None or isinstance(value, bool):
+    if is_none(value):
+        return "null"
+    if isinstance(value, bool):
         return json.dumps(value)
     if isinstance(value, int):
         return _int_text(value)
@@ -85,7 +113,7 @@ def _json_text(value: object, depth: int) -> str:
 
 def encode(value: object) -> tuple[bytes, str]:
     """Return the bytes and the type of a value."""
-    if value is None:
+    if is_none(value):
         raise TypeError("cannot store None, except inside a list or dict")
     if isinstance(value, (str, bytes, bytearray, memoryview)):
         return as_bytes(value if isinstance(value, str) else bytes(value)), "str"
@@ -102,7 +130,7 @@ def typed(value: object) -> list[Word]:
 
 def optional(word: str, value: object) -> list[Word]:
     """Return the arguments for a result, an input or a payload that may be absent."""
-    return [] if value is None else [word, *typed(value)]
+    return [] if is_none(value) else [word, *typed(value)]
 
 
 def _decode_raw(text: Key) -> Any:

@@ -158,22 +158,20 @@ def test_an_undo_function_gets_its_key_and_its_own_loop_variables(node):
         same(undone, [(None, "v2"), (2, "c", "v2"), (1, "b", "v2"), (0, "a", "v2")])
 
 
-def test_a_signal_is_true_as_a_condition_and_a_failed_item_is_false(node):
+def test_a_signal_and_a_done_item_are_true_and_a_failed_item_is_false(node):
     def flow(w, _):
-        branches = ["yes" if w.wait("s", key=1) else "no", not w.wait("s", key=2), not w.wait("declined")]
-        values = [w.wait("s", key=3), w.wait("s", key=4) is None, w.wait("s", key=5) or "nobody",
-                  w.wait("s", key=6, default=True)]
-        results = w.map("m", checks, ["ok", "bad"], max_failures=1, default=True)
-        return [branches, values, [bool(result) for result in results], isinstance(results[1], holdfast.Failed)]
+        approval = w.wait("s")
+        values = [bool(approval), approval, approval in (None,), w.wait("declined")]
+        results = w.map("m", checks, ["ok", "bad"], max_failures=1)
+        return [values, [bool(result) for result in results], isinstance(results[1], holdfast.Failed)]
 
     with connect(node) as client:
         checks, defined = client.queue("checks", attempts=1), client.define_workflow("flow", flow)
         run = defined.start()
         run.signal("declined", False)
-        for _ in range(6):
-            run.signal("s")
+        run.signal("s")
         client.work(defined, (checks, lambda job: {"ok": None}[job.payload]), until_empty=True)
-        same(run.result(), [["yes", False, True], [None, True, "nobody", True], [True, False], True])
+        same(run.result(), [[True, None, True, False], [True, False], True])
 
 
 def test_older_code_leaves_a_patched_run_to_newer_code():
