@@ -3,6 +3,7 @@ import asyncio
 import json
 import statistics
 
+from cluster import wait_for
 from job_shell import same
 from python_programs import connect, holdfast, raises
 from releases import node_of_level_4
@@ -129,12 +130,15 @@ def test_check_finds_what_new_code_would_break_and_writes_nothing(node):
         with client.lock("l"):
             pass
 
-    with connect(node, namespace="app") as client, connect(node, namespace="app") as checker:
-        log = []
+    log = []
+    with connect(node, namespace="app") as client:
         defined = client.define_workflow("order", flow)
         defined.start("7")
         client.work(defined, limit=1)
         client.define_workflow("order:other").start("8")
+    wait_for(lambda: node.nodes[0].info("all")["sessions"] == "0", 10, "the end of the worker's sessions")
+    node.nodes[0].call("CLOCK", "ADVANCE", 0)  # No timer of the node adds an entry later.
+    with connect(node, namespace="app") as client, connect(node, namespace="app") as checker:
         before = node.nodes[0].info("all")["commit_index"]
         for change, problems in (
                 ({}, []), ({"hosts": ("b", "a")}, []), ({"first": lambda w: w.patched("p")}, []),
