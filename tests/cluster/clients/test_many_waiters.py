@@ -189,7 +189,7 @@ def test_nginx_requests_and_processes_are_served_in_arrival_order(node: Cluster)
                 turns.append(lambda connection=connection: body(connection))
             wait_for(lambda: len(waiters(node, "one")) == len(turns), 20, "the next waiter")
         node.nodes[0].call("SESSION", "CLOSE", holder)
-        got = [turn().strip() for turn in turns]
+        got = [read().strip() for read in turns]
         expect(got == [str(i + 1) for i in range(58)], "the turns: %s", got)
 
 
