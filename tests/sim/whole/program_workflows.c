@@ -121,6 +121,8 @@ static void note_holder(struct connection *c, int lock, const struct resp_value 
                      "%s and %s hold lock %d with one token", h->name, newest[lock].name, lock);
     if (h->token > newest[lock].token)
         newest[lock] = *h;
+    if (value_number(field(holders->parts, "left")) == 0) /* A transaction has released it, and left it to expire. */
+        h->name[0] = '\0';
 }
 
 /* Atomically reads the locks, and runs the commands, which ';' separates. Returns their replies, or NULL. */
