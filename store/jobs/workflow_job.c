@@ -165,12 +165,21 @@ bool workflow_job_wake(struct workflow *w, bool revives)
     return true;
 }
 
+/* Only an import leaves such a step. Its job is still delayed. */
+static bool must_request_lock(struct workflow *w)
+{
+    struct workflow_step step;
+    return w->f->level >= LEVEL_FIFTH && workflow_current_step(w, &step) && step.kind == STEP_KIND_LOCK &&
+           step.state == STEP_READY;
+}
+
 void workflow_job_untie(struct workflow *w)
 {
     struct job_queue q;
     struct job job;
     int64_t latest_ms = jobs_after_ms(w->f, UNTIED_DELAY_MS);
-    if (!workflow_job_find(w, &q, &job) || job.state != JOB_DELAYED || job.at_ms <= latest_ms || blocked_for_ms(w) == 0)
+    if (!workflow_job_find(w, &q, &job) || job.state != JOB_DELAYED || job.at_ms <= latest_ms ||
+        (blocked_for_ms(w) == 0 && !must_request_lock(w)))
         return;
     job_queue_move(&q, &job, JOB_DELAYED, latest_ms);
     job_queue_close(&q);

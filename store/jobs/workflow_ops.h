@@ -5,6 +5,8 @@
 /* workflow_worker_ops.c: for the worker that holds a run. */
 /* Reads the arguments, and opens the run that the token holds. False: the error has been replied. */
 bool workflow_demand_held(struct family *f, const struct command *c, struct job_args *a, struct workflow *w);
+/* For the moment between the break of a lock and the timer that stops its run. False: the error has been replied. */
+bool workflow_demand_no_lost_lock(struct workflow *w);
 /* May the worker suspend the run? False: the error has been replied. */
 bool workflow_demand_tie(struct workflow *w);
 

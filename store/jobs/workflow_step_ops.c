@@ -153,6 +153,8 @@ static bool admit(struct request *r)
     }
     bool is_current = !r->is_new && r->step.position == w->run.current;
     bool is_under_way = is_current && (r->step.state == STEP_RUNNING || r->step.state == STEP_MAPPING);
+    if (!workflow_demand_no_lost_lock(w))
+        return false;
     if (!is_under_way && workflow_locks_awaited(w, &current)) {
         wait_or_suspend(r);
         return false;

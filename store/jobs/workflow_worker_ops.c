@@ -20,6 +20,15 @@ bool workflow_demand_held(struct family *f, const struct command *c, struct job_
     return false;
 }
 
+bool workflow_demand_no_lost_lock(struct workflow *w)
+{
+    struct workflow_step step;
+    if (!workflow_locks_awaited(w, &step) || step.state != STEP_DONE)
+        return true;
+    jobs_refuse(w->f, "STALETOKEN workflow '%.*s' has lost lock '%.*s'", SHOW(w->name), SHOW(step.name));
+    return false;
+}
+
 bool workflow_demand_tie(struct workflow *w)
 {
     if (w->run.job_token == 0)
@@ -33,12 +42,10 @@ bool workflow_demand_tie(struct workflow *w)
 static bool demand_running(struct family *f, const struct command *c, struct job_args *a, struct workflow *w,
                            struct workflow_step *step)
 {
-    if (!workflow_demand_held(f, c, a, w))
+    if (!workflow_demand_held(f, c, a, w) || !workflow_demand_no_lost_lock(w))
         return false;
     uint32_t position = (uint32_t)a->number[ARG_POSITION];
-    if (workflow_locks_awaited(w, step) && step->state == STEP_DONE) /* The run's timer is about to stop it. */
-        jobs_refuse(f, "STALETOKEN workflow '%.*s' has lost lock '%.*s'", SHOW(w->name), SHOW(step->name));
-    else if (!workflow_step(w, position, step))
+    if (!workflow_step(w, position, step))
         jobs_refuse(f, "REFUSED step %u of workflow '%.*s' has not begun", position, SHOW(w->name));
     else if (step->state != STEP_RUNNING)
         jobs_refuse(f, "%s step %u ('%.*s') of workflow '%.*s' is not running: its state is %s",
