@@ -281,6 +281,7 @@ static bool has_active_item(struct workflow *w, const struct workflow_map *map)
 static bool demand_rewind(struct workflow *w, uint32_t position)
 {
     struct workflow_map map;
+    struct workflow_step step;
     uint32_t undone_from = workflow_undone_from(w);
     bool drops_map = load_open_map(w, &map) && map.position >= position;
     if (position > w->run.n_steps)
@@ -293,6 +294,10 @@ static bool demand_rewind(struct workflow *w, uint32_t position)
         jobs_refuse(w->f,
                     "REFUSED workflow '%.*s' has been undone; retry it from step %u or an earlier step, not from %u",
                     SHOW(w->name), undone_from, position);
+    else if (w->run.has_locks && workflow_current_step(w, &step) && step.state == STEP_RUNNING)
+        jobs_refuse(
+            w->f, "REFUSED a worker is executing step '%.*s' of workflow '%.*s' under a lock; wait until it has ended",
+            SHOW(step.name), SHOW(w->name));
     else if (drops_map && map.starts_runs)
         jobs_refuse(w->f, "REFUSED workflow '%.*s' has child runs that have not finished; cancel it first",
                     SHOW(w->name));
