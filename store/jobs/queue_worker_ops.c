@@ -10,6 +10,7 @@
 #include "store/jobs/queue_roster.h"
 #include "store/jobs/start_timeouts.h"
 #include "store/coordination/session.h"
+#include "store/jobs/workflow_fanout.h"
 #include "store/jobs/workflow_job.h"
 #include <xxhash.h>
 
@@ -201,7 +202,8 @@ static void queue_op_fail(struct family *f, const struct command *c)
         return;
     int64_t delay_ms = a.has[ARG_DELAY] ? a.number[ARG_DELAY] : backoff_ms(&q, &job);
     const struct past_attempt attempt = {ATTEMPT_FAILED, .error = a.text[ARG_REASON], .trace = a.text[ARG_TRACE]};
-    fail_attempt(&q, &job, attempt, a.has[ARG_DEAD] ? -1 : delay_ms);
+    bool is_final = a.has[ARG_DEAD] || workflow_fanout_is_bad_result(&q, &job, attempt.error);
+    fail_attempt(&q, &job, attempt, is_final ? -1 : delay_ms);
     job_queue_close(&q);
     outcome_simple(f->out, job_state_name(job.state));
 }

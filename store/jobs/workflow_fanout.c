@@ -45,9 +45,11 @@ static bool is_stopping(const struct fanout *m)
     return workflow_is_ending(&m->w) || workflow_map_failures(&m->map) > m->map.max_failures;
 }
 
-static bool lacks_lock(struct fanout *m)
+/* No job may begin while the run has stopped, or lacks a lock. */
+static bool is_paused(struct fanout *m)
 {
-    return workflow_locks_awaited(&m->w, &(struct workflow_step){0});
+    return m->w.f->level >= LEVEL_FIFTH &&
+           (m->w.run.state == WORKFLOW_STOPPED || workflow_locks_awaited(&m->w, &(struct workflow_step){0}));
 }
 
 static bool can_reopen_item(const struct workflow_map *map)
@@ -117,15 +119,29 @@ static void record_effects(struct fanout *m, struct map_item *item, struct job_q
     struct job_key name;
     struct workflow run;
     bool has_run = workflow_job_open_run(q, job, &name, &run);
-    if (has_run && run.run.is_defined)
-        item->has_begun = job->state == JOB_DONE || (run.run.n_steps > 0 && workflow_undone_from(&run) == 0);
-    else
-        item->has_begun = item->has_begun || job->started_ms != 0;
+    item->has_begun = item->has_begun || job->started_ms != 0;
     if (!m->step.has_writes && ((has_run && has_step_with_writes(&run)) ||
                                 (!(job->flags & JOB_IS_RUN) && job->state == JOB_DONE && q->f->at_once))) {
         m->step.has_writes = true;
         workflow_put_step(&m->w, &m->step);
     }
+}
+
+bool workflow_fanout_is_bad_result(const struct job_queue *q, const struct job *job, struct bytes reason)
+{
+    return q->f->level >= LEVEL_FIFTH && (job->flags & JOB_IS_ITEM) && bytes_begin(reason, "BADRESULT ");
+}
+
+/* The job's work has succeeded, so it must not be undone. A job with a single attempt is repeated only by a person. */
+static void stop_at_bad_result(struct fanout *m, struct map_item *item, struct bytes reason, bool may_repeat)
+{
+    char text[JOBS_ERROR_BYTES_MAX + JOB_ID_BYTES_MAX + 48];
+    snprintf(text, sizeof text, "item %u of map '%.*s': %.*s", item->index, SHOW(m->step.name), SHOW(reason));
+    may_repeat = may_repeat && (m->w.run.state != WORKFLOW_STOPPED || m->w.run.has_bug);
+    workflow_map_make_pending(&m->w, &m->map, item);
+    workflow_set_text(&m->w, 0, WORKFLOW_ERROR, jobs_truncate_reason(bytes_of_text(text)));
+    workflow_leave(&m->w, WORKFLOW_STOPPED);
+    m->w.run.has_bug = may_repeat;
 }
 
 /* The job has finished. A child run that has stopped leaves its item open, until a person has decided. */
@@ -144,7 +160,11 @@ static void record_outcome(struct fanout *m, struct map_item *item, struct job_q
         workflow_map_move(&m->w, &m->map, item, MAP_ITEM_DONE);
     } else if (!has_stopped_child(q, job)) {
         job_queue_text(q, job, JOB_ERROR, &text);
-        fail_item(m, item, MAP_ITEM_FAILED, family_kept_copy(q->f, KEEP_JOB_TEXT, text));
+        text = family_kept_copy(q->f, KEEP_JOB_TEXT, text);
+        if (workflow_fanout_is_bad_result(q, job, text) && !is_stopping(m))
+            stop_at_bad_result(m, item, text, queue_attempts_of(q, job) > 1);
+        else
+            fail_item(m, item, MAP_ITEM_FAILED, text);
     }
 }
 
@@ -161,11 +181,11 @@ void workflow_fanout_job_changed(struct job_queue *q, const struct job *job, enu
         record_outcome(&m, &item, q, job);
     else if (!has_finished && item.state >= MAP_ITEM_FAILED && can_reopen_item(&m.map))
         workflow_map_move(&m.w, &m.map, &item, MAP_ITEM_OPEN);
-    else if (!is_stopping(&m) && !lacks_lock(&m))
+    else if (!is_stopping(&m) && !is_paused(&m))
         return;
     int64_t now_ms = jobs_after_ms(q->f, 0);
     bool is_idle =
-        m.map.counts[MAP_ITEM_OPEN] > 0 && m.map.counts[MAP_ITEM_PENDING] == 0 && !is_stopping(&m) && !lacks_lock(&m);
+        m.map.counts[MAP_ITEM_OPEN] > 0 && m.map.counts[MAP_ITEM_PENDING] == 0 && !is_stopping(&m) && !is_paused(&m);
     fanout_close(&m, is_idle || m.step.due_ms < now_ms ? m.step.due_ms : now_ms);
 }
 
@@ -246,8 +266,8 @@ void workflow_fanout_abandon(struct family *f, struct bytes name)
     cancel_open_items(f, name, true);
 }
 
-/* No job may begin while the run lacks a lock. Its item is pending again, and later gets a job with the same ID. A child
- * run that has begun continues, like an active job. */
+/* For a map that is paused. An item is pending again, and later gets a job with the same ID. A child run that has begun
+ * continues, like an active job. */
 static void withdraw_waiting_items(struct family *f, struct bytes name)
 {
     struct fanout m;
@@ -261,8 +281,7 @@ static void withdraw_waiting_items(struct family *f, struct bytes name)
             ((job.flags & JOB_HAS_RUN) && job.started_ms != 0))
             continue;
         item.has_begun = item.has_begun || job.started_ms != 0;
-        workflow_map_move(&m.w, &m.map, &item, MAP_ITEM_PENDING);
-        m.map.next = item.index < m.map.next ? item.index : m.map.next;
+        workflow_map_make_pending(&m.w, &m.map, &item);
         fanout_close(&m, m.step.due_ms);
         cancel_job(f, job_key_bytes(&m.map.queue), job_name_bytes(&item.job_id), false, false);
     }
@@ -414,7 +433,7 @@ void workflow_fanout_advance(struct family *f, struct bytes name)
     bool is_mapping = fanout_open(f, name, &m);
     if (is_mapping && is_stopping(&m))
         cancel_open_items(f, name, false);
-    else if (is_mapping && lacks_lock(&m))
+    else if (is_mapping && is_paused(&m))
         withdraw_waiting_items(f, name);
     if (!fanout_open(f, name, &m))
         return;
@@ -426,7 +445,7 @@ void workflow_fanout_advance(struct family *f, struct bytes name)
     if (is_check_due)
         m.map.check_ms = jobs_after_ms(f, CHECK_MS);
     int64_t due_ms = is_stopping(&m) && !was_stopping ? jobs_after_ms(f, 0) : m.map.check_ms;
-    if (!m.map.awaits_queue && !is_stopping(&m) && m.map.counts[MAP_ITEM_PENDING] > 0 && !lacks_lock(&m) &&
+    if (!m.map.awaits_queue && !is_stopping(&m) && m.map.counts[MAP_ITEM_PENDING] > 0 && !is_paused(&m) &&
         job_queue_create(&q)) {
         due_ms = put_items(&m, &q);
         job_queue_close(&q);
@@ -435,4 +454,6 @@ void workflow_fanout_advance(struct family *f, struct bytes name)
         finish_map(&m);
     else
         fanout_close(&m, due_ms);
+    if (f->level >= LEVEL_FIFTH && m.w.run.state == WORKFLOW_STOPPED && m.step.state == STEP_MAPPING)
+        workflow_job_wake(&m.w, false); /* An item that stops the run cannot open the queue of the run's job. */
 }

@@ -20,5 +20,7 @@ bool workflow_fanout_needs_child(struct workflow *child);
 /* False: the job is not an item. */
 bool workflow_fanout_link(struct job_queue *q, const struct job *job, struct map_link *ret);
 void workflow_fanout_job_changed(struct job_queue *q, const struct job *job, enum job_state from);
+/* Has the job of an item failed only because its result cannot be stored? That stops the run, and is not retried. */
+bool workflow_fanout_is_bad_result(const struct job_queue *q, const struct job *job, struct bytes reason);
 /* NULL if the map can take this dead or canceled job back; otherwise the reason. */
 const char *workflow_fanout_admit_revival(struct job_queue *q, const struct job *job);

@@ -189,6 +189,12 @@ void workflow_map_move(struct workflow *w, struct workflow_map *map, struct map_
     store_item(w, map, item);
 }
 
+void workflow_map_make_pending(struct workflow *w, struct workflow_map *map, struct map_item *item)
+{
+    workflow_map_move(w, map, item, MAP_ITEM_PENDING);
+    map->next = item->index < map->next ? item->index : map->next;
+}
+
 bool workflow_map_text(struct workflow *w, const struct workflow_map *map, uint32_t index, enum map_item_text which,
                        struct bytes *ret)
 {

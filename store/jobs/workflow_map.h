@@ -36,8 +36,7 @@ struct map_item {
     uint32_t index; /* From 1. */
     enum map_item_state state;
     enum value_type payload_type, result_type;
-    /* Feature level 5: its job may have had an effect, which no undo step of a child run has reversed. */
-    bool has_begun;
+    bool has_begun;                /* A worker may have taken its job. Feature level 5. */
     struct job_name group, job_id; /* The ID is empty until the item has had a job. */
 };
 enum map_item_text { MAP_PAYLOAD = 2, MAP_OUTCOME /* The result or the error. */ };
@@ -69,6 +68,8 @@ bool workflow_map_next_open(struct workflow *w, const struct workflow_map *map, 
 void workflow_map_add(struct workflow *w, struct workflow_map *map, struct map_item *item, struct bytes payload);
 /* Changes the state of an item as it was found, and stores it with its other fields. */
 void workflow_map_move(struct workflow *w, struct workflow_map *map, struct map_item *item, enum map_item_state state);
+/* The item will get a job again. */
+void workflow_map_make_pending(struct workflow *w, struct workflow_map *map, struct map_item *item);
 
 bool workflow_map_text(struct workflow *w, const struct workflow_map *map, uint32_t index, enum map_item_text which,
                        struct bytes *ret);

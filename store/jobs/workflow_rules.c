@@ -231,6 +231,8 @@ void workflow_retry(struct workflow *w)
         workflow_rewind(w, 1);
     else if (!w->run.has_bug && workflow_current_step(w, &step))
         workflow_start_over(w, &step);
+    if (w->f->level >= LEVEL_FIFTH && workflow_current_step(w, &step) && step.state == STEP_MAPPING)
+        move_step(w, &step, STEP_MAPPING, jobs_after_ms(w->f, 0)); /* The map was paused. */
     workflow_clear_text(w, 0, WORKFLOW_ERROR);
     workflow_leave(w, WORKFLOW_IDLE);
     workflow_settle(w);

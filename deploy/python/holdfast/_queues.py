@@ -6,9 +6,11 @@ from typing import Any
 
 from . import _commands, _locks
 from ._backend import Backend
-from ._errors import Canceled, Failed, Unavailable, Unknown
-from ._jobs import Attempt, Job
+from ._errors import Canceled, Error, Failed, Unavailable, Unknown
+from ._jobs import Attempt, Job, describe
 from ._link import Stop
+from ._sessions import log
+from ._steps import result_words
 from ._values import Key, Word, as_dict, check_function, decode, decode_field
 from ._workers import Counts, Source, Worker
 
@@ -89,7 +91,14 @@ class Queue:
             result = handler(job)
             if attempt.failure and not attempt.ended:
                 raise attempt.failure
-            if not attempt.ended:
-                job.complete(result)
+            if attempt.ended:
+                return
+            try:
+                words = result_words(result)
+            except (Error, TypeError, ValueError) as error:  # For an item of a map, this code stops the run.
+                log.warning("%s: cannot store the result: %s", attempt, error)
+                job.fail("BADRESULT " + describe(error)[0].decode())
+            else:
+                attempt.end("done", "COMPLETE", *words)
 
         return Source(self._full_name, self._configure, run, is_plain=True)

@@ -9,6 +9,7 @@ local errors = require "state.runtime.errors"
 local isolation = require "state.jobs.isolation"
 local job_link = require "state.session.job_link"
 local job_objects = require "state.jobs.job_objects"
+local job_options = require "state.session.job_options"
 local lines = require "state.session.lines"
 local link = require "state.session.link"
 local loop = require "state.session.loop"
@@ -289,8 +290,9 @@ local function complete_with(worker, attempt, result)
   local bytes, kind
   if result ~= nil then
     bytes, kind = core.encode(result)
-    if not bytes then
-      return "cannot encode the result: " .. kind
+    local fault = bytes and job_options.size_fault("result", bytes) or not bytes and "cannot encode the result: " .. kind
+    if fault then
+      return "BADRESULT " .. fault -- For an item of a map, this code stops the run instead of undoing it.
     end
   end
   local complete = may_take_next(worker) and attempts.complete_and_take or attempts.complete
