@@ -150,6 +150,50 @@ return context.with_clients(connect, {
     end).state, "done")
   end },
 
+  { "a suspension inside a block with an owner stops the run, but one after the block does not", function(state)
+    local options = { owner = "me", ttl = 600 }
+    expect_bug(state, "owned", function(w)
+      state.with_lock("owned", function() w.sleep("soak", 0) end, options)
+    end, "w.lock")
+    check.equal(run_with_undo(state, "after_owned", function(w)
+      state.with_lock("owned", nothing, options)
+      w.sleep("soak", 0)
+    end).state, "done")
+  end },
+
+  { "an item whose result cannot be stored stops the run, and corrected code repeats only that item", function(state)
+    local installs, log = state.queue("bad_results", { attempts = 3 }), {}
+    local flow = state.define_workflow("bad_result", function(w)
+      w.map("install", installs, { "a", "b", "c" }, { parallel = 1, undo = function(host) return "undo " .. host end })
+    end)
+    local function install_with(result_of_b)
+      work(state, { flow, { installs, function(job)
+        log[#log + 1] = job.payload
+        return job.payload == "b" and result_of_b or "ok"
+      end } })
+    end
+    local run = assert(flow.start("x"))
+    install_with({ "caf\233" })
+    check.equal({ run.get().state, run.get().bug, log }, { "stopped", true, { "a", "b" } })
+    contains(run.get().error, "item 2 of map 'install'")
+    install_with("ok")
+    check.equal({ run.get().state, log }, { "done", { "a", "b", "b", "c" } })
+  end },
+
+  { "a map's undo function may return the same table each time", function(state)
+    local jobs, payload, log = state.queue("same_table"), {}, {}
+    local flow = state.define_workflow("same_tables", function(w)
+      w.map("install", jobs, { "a", "b" }, { undo = function(host)
+        payload.host = host
+        return payload
+      end })
+      error("rejected")
+    end)
+    assert(flow.start("x"))
+    work(state, { flow, { jobs, function(job) log[#log + 1] = job.payload.host end } })
+    check.equal(log, { "a", "b" })
+  end },
+
   { "a bug stops a run, and undoes nothing", function(state)
     for i, body in ipairs(BUGS) do
       expect_bug(state, "bug" .. i, body)
@@ -295,6 +339,15 @@ return context.with_clients(connect, {
     local lookups = state.queue("lookups", { attempts = 1 })
     assert(lookups.put("missing"))
     check.equal(lookups.work(function(job) return state.get(job.payload) end, { until_empty = true }).done, 1)
+  end },
+
+  { "check compares the items of a map that is under way", function(state)
+    local function define(items)
+      return state.define_workflow("mapping", function(w) w.map("install", state.queue("unserved"), items) end)
+    end
+    assert(define({ "a" }).start("x"))
+    work_once(state, { define({ "a" }) })
+    check.equal({ problems(define({ "a" })), problems(define({ "b" })) }, { {}, { "mapping:x mismatch" } })
   end },
 
   { "check finds what new code would break, and writes nothing", function(state)

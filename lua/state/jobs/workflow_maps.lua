@@ -181,28 +181,26 @@ end
 ---@param step table? the record of `map`
 ---@return holdfast.Map
 function workflow_maps.reverse(hold, map, step)
-  local given, target, payloads, items = map.options, map.undo_target --[[@as table]], {}, {}
+  local given, target, draft, size = map.options, map.undo_target --[[@as table]], { items = {}, options = map.options }, 0
   if step and step.state ~= "loading" then
     read_items(hold, step, function(recorded, result)
       local payload = recorded.began == 1 and given.undo(workflow_values.decode(recorded.payload, recorded.type), result)
       if payload == nil then
         raising.mistake(format("the undo function of map '%s' returned nil; it must return the payload of the job that reverses "
           .. "the item, or false", map.name))
-      elseif payload then
-        payloads[#payloads + 1], items[#items + 1] = payload, workflow_values.decode(recorded.payload, recorded.type)
+      elseif payload then -- The function may return the same table each time, so it is encoded at once.
+        size = size + 1
+        local fault = add_item(draft --[[@as holdfast.Map]], size, payload, workflow_values.decode(recorded.payload, recorded.type))
+        if fault then
+          raising.mistake(format("the undo function of map '%s' returned an invalid payload: %s", map.name, fault))
+        end
       end
     end)
   end
   local has_jobs = target.__name == "holdfast.Queue"
-  local reverse = map_new(map.name, target, #payloads, { key = given.key, group = given.group, parallel = given.parallel,
-    priority = given.priority, attempts = has_jobs and given.attempts or nil, timeout = has_jobs and given.timeout or nil })
-  reverse.words[#reverse.words + 1] = "UNDO"
-  for i, payload in ipairs(payloads) do
-    local fault = add_item(reverse, i, payload, items[i])
-    if fault then
-      raising.mistake(format("the undo function of map '%s' returned an invalid payload: %s", map.name, fault))
-    end
-  end
+  local reverse = map_new(map.name, target, size, { key = given.key, parallel = given.parallel, priority = given.priority,
+    attempts = has_jobs and given.attempts or nil, timeout = has_jobs and given.timeout or nil })
+  reverse.items, reverse.words[#reverse.words + 1] = draft.items, "UNDO"
   return reverse
 end
 

@@ -280,6 +280,10 @@ local function add_structure(hold, object)
       end
       workflow_undo.register(hold, { name = text, key = key_of(options), map = map })
     end
+    local recorded = hold.is_check and workflow_replay.peek(hold, "map", text, key_of(options))
+    if recorded and recorded.state == "mapping" then
+      workflow_maps.results(hold, map, recorded) -- Compares the items.
+    end
     local step, position = locate(hold, "map", text, options)
     if position then
       hold.is_in_step = true

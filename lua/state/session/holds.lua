@@ -169,14 +169,21 @@ function holds.watch(hold)
   watch.has_callbacks = watch.has_callbacks or hold.on_lost[1] ~= nil
 end
 
+--- Records whether the running task relies on the hold, for `holds.find_newer`.
+---@param hold holdfast.Hold
+---@param relies boolean
+function holds.note_task(hold, relies)
+  holds.n_added = holds.n_added + 1
+  hold.number, task_of[hold] = holds.n_added, relies and (threads.task(true) or MAIN_THREAD) or nil
+end
+
 ---@param hold holdfast.Hold
 function holds.add(hold)
   local owner = hold.owner
   local held = owner.held[hold.full] or {}
   held[#held + 1] = hold
   owner.held[hold.full], owner.n_held = held, owner.n_held + 1
-  holds.n_added = holds.n_added + 1
-  hold.number, task_of[hold] = holds.n_added, threads.task(true) or MAIN_THREAD
+  holds.note_task(hold, true)
   holds.watch(hold)
 end
 

@@ -199,7 +199,11 @@ local function while_held(conn, full, ask, body)
     if not ok then
       return nil, lock, code
     end
-    getmetatable(lock).hold.pinned = true
+    local hold = getmetatable(lock).hold
+    hold.pinned = true
+    if hold.named and not ask.held then -- The block releases an owner's lock too.
+      holds.note_task(hold, true)
+    end
     return body(lock)
   end, function(err)
     if attempt.lock then

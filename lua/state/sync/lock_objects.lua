@@ -108,6 +108,7 @@ end
 ---@return string? message
 ---@return holdfast.Code? code
 local function release_named(hold, entry)
+  holds.note_task(hold, false)
   local was_over = hold.over
   hold.over, hold.releasing = true, true
   if not entry then
