@@ -1,5 +1,6 @@
 """The object that a workflow's function receives. A Lua worker can continue what it records."""
 import contextlib
+import sys
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
@@ -10,7 +11,7 @@ from ._execution import OPTIONAL, Bug, Execution, Record, StepId, identify
 from ._locks import RunLock
 from ._queues import Queue
 from ._steps import Step, StepFunction, result_words
-from ._user_code import Closure, bind_loop_variables, is_bug
+from ._user_code import Closure, find_loop_variable, is_bug, takes_result
 from ._values import (NO_VALUE, Backoff, Key, Word, as_bytes, as_dict, as_text, check_function, decode, decode_field,
                       duration, encode, flags, options, retry_options)
 
@@ -39,6 +40,8 @@ class Workflow:
         # By position: the user's function, and what executes the undo step with that function and the step's record.
         self._undo: dict[int, tuple[Closure, Callable[[Any, Record], object]]] = {}
         self._locks: dict[Key, tuple[RunLock, StepId]] = {}  # By full name, with the step that unlocks each.
+        self._late_unlocks: list[Callable[[], None]] = []  # They take effect if the function continues.
+        self._outer_error = sys.exc_info()[1]
         self._patched: dict[str, bool] = {}
         self._is_in_step = False
         self._n_passed_over = 0
@@ -74,6 +77,7 @@ class Workflow:
         The run keeps the lock until it unlocks or ends. A `with` block unlocks only if it ends without an exception."""
         execution = self._execution
         execution.need_level_5("w.lock")
+        self._unlock_late()
         full_name = as_text(execution.attempt.backend.name(name))
         if full_name in self._locks:
             raise RuntimeError(f"the run already holds the lock {name!r}; call w.unlock first")
@@ -83,6 +87,12 @@ class Workflow:
             raise Timeout(f"timed out waiting for lock {name!r}")
 
         def unlock() -> None:
+            if sys.exc_info()[1] is not self._outer_error:  # As in `finally`. The exception may end the run.
+                self._late_unlocks.append(unlock_now)
+            else:
+                unlock_now()
+
+        def unlock_now() -> None:
             self._reach("unlock", full_name, key, lambda _: execution.record("UNLOCK", full_name, *options(KEY=key)))
             execution.scope.run_locks.discard(as_bytes(full_name))
             del self._locks[full_name]
@@ -102,31 +112,31 @@ class Workflow:
     def map(self, name: str, target: "Queue | Definition", items: Iterable[Any], *, key: Word | None = None,
             parallel: int | None = None, max_failures: int | None = None, group: Group = None,
             priority: int | None = None, attempts: int | None = None, timeout: float | None = None,
-            undo: Callable[[Any, Any], object] | None = None,
+            undo: Callable[..., object] | None = None,
             undo_queue: "Queue | Definition | None" = None) -> list[Any]:
         """Put one job, or start one child run, for each item. Return the results in the order of the items.
 
         Raises `Failed` if more than `max_failures` items fail. The result of a failed item is a `Failed` object, which
         is false. An item that is done without a result has the result `NO_VALUE`, which is true.
 
-        If the run fails or is canceled, `undo(item, result)` is called for each item that began. It returns the payload
-        of a job that reverses the item, or False. Those jobs go to `undo_queue` (default: `target`)."""
+        If the run fails or is canceled, `undo(item)` or `undo(item, result)` is called for each item that began. It
+        returns the payload of a job that reverses the item, or False. Those jobs go to `undo_queue` (default:
+        `target`)."""
         queue = _queue_of("target", target)
         if isinstance(items, (str, bytes, bytearray, set, frozenset)):
             raise TypeError(f"items: expected a list, got {type(items).__name__}; pass [item] or sorted(items)")
-        items = list(items)
         triples = [_triple(item, group, item) for item in items]
         shared = options(KEY=key, PARALLEL=parallel, PRIORITY=priority)
         of_jobs = options(ATTEMPTS=attempts, TIMEOUT=duration("timeout", timeout))
         if undo is not None:
             self._execution.need_level_5("the option undo of w.map")
             check_function("undo", undo)
+            n_arguments = 2 if takes_result(undo) else 1
             undo_target = undo_queue or target
             undo_to = _queue_of("undo_queue", undo_target)
-            originals = {(kind, data): item for (kind, _, data), item in zip(triples, items)}
 
-            def run_undo(function: Callable[[Any, Any], object], record: Record) -> None:
-                jobs = self._undo_jobs(identify("map", name, key), function, originals, group)
+            def run_undo(function: Callable[..., object], record: Record) -> None:
+                jobs = self._undo_jobs(identify("map", name, key), lambda *given: function(*given[:n_arguments]), group)
                 self._run_map(undo_to, [name, undo_to._full_name, len(jobs), *shared, "UNDO",
                                         *(of_jobs if undo_to is undo_target else ["CHILDREN"])], jobs, record)
 
@@ -163,11 +173,17 @@ class Workflow:
                 self._patched[name] = is_recorded or is_new
         return self._patched[name]
 
+    def _unlock_late(self) -> None:
+        unlocks, self._late_unlocks = self._late_unlocks, []
+        for unlock in unlocks:
+            unlock()
+
     @contextlib.contextmanager
     def _alone(self) -> Iterator[None]:
         self._execution.check_held()
         if self._is_in_step:
             raise RuntimeError("cannot begin a step while another step of the workflow is under way")
+        self._unlock_late()
         self._is_in_step = True
         try:
             yield
@@ -281,15 +297,13 @@ class Workflow:
             results[free.popleft()] = _item_result(item)
         return results
 
-    def _undo_jobs(self, map_id: StepId, function: Callable[[Any, Any], object],
-                   originals: dict[tuple[str, bytes], Any], group: Group) -> list[Triple]:
+    def _undo_jobs(self, map_id: StepId, function: Callable[[Any, Any], object], group: Group) -> list[Triple]:
         step = next((each for each in self._execution.records
                      if identify(each["kind"], each["name"], each["key"]) == map_id), None)
         jobs = []
         for recorded in self._recorded_items(step) if step and step["state"] != "loading" else ():
             if recorded["began"]:
-                kind, data = recorded["type"], recorded["payload"]
-                item = originals.get((kind, as_bytes(data)), decode(data, kind))
+                item = decode(recorded["payload"], recorded["type"])
                 try:
                     payload = function(item, _item_result(recorded))
                     if payload is None:
@@ -326,7 +340,11 @@ class Workflow:
 
     def _run_undos(self) -> None:
         """The server ends the run with the last undo step, or stops the run if one fails."""
-        bind_loop_variables(closure for closure, _ in self._undo.values())
+        self._late_unlocks.clear()
+        if shared := find_loop_variable(closure for closure, _ in self._undo.values()):
+            self._execution.leave(Bug(RuntimeError(
+                f"the undo functions of a loop share the variable {shared!r}, so all would see its last value; use "
+                "step.key, or a dict by key, or the option undo of w.map")))
         with self._alone():
             for undo in reversed(self._open_undos()):
                 closure, run = self._undo[undo["position"]]

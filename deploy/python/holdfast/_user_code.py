@@ -1,7 +1,8 @@
 """Inspects a workflow's code, for the facts that its values and exceptions do not show."""
+import contextlib
 import dis
+import inspect
 import sys
-from collections import defaultdict
 from collections.abc import Callable, Iterable
 from types import CellType, FunctionType
 from typing import Any
@@ -25,33 +26,43 @@ def is_bug(error: Exception) -> bool:
     return not is_statement or package in sys.stdlib_module_names or package == __name__.partition(".")[0]
 
 
+def takes_result(function: Callable[..., object]) -> bool:
+    """Does a map's undo function get the result too? Any other parameter with a default may bind a loop's variable."""
+    try:
+        signature = inspect.signature(function)
+    except ValueError:  # Some built-in functions have no signature.
+        return False
+    for arguments in (["item", "result"],) if "result" in signature.parameters else (["item"], ["item", "result"]):
+        with contextlib.suppress(TypeError):
+            return bool(signature.bind(*arguments)) and len(arguments) == 2
+    raise TypeError(f"undo: expected a function of (item) or (item, result), got one of {signature}")
+
+
 class Closure:
-    """A function, and the values that its enclosing variables have now."""
+    """A function, and the values that its enclosing variables have now. Those of its helper functions count too."""
 
     def __init__(self, function: Callable[..., Any]) -> None:
         self.function = function
-        cells = function.__closure__ if isinstance(function, FunctionType) else None
-        self.variables = [(cell, _content(cell)) for cell in cells or ()]
+        self.variables: dict[int, tuple[str, CellType, object]] = {}  # By the identity of the cell.
+        pending: list[object] = [function]
+        for each in pending:
+            if isinstance(each, FunctionType):
+                for name, cell in zip(each.__code__.co_freevars, each.__closure__ or ()):
+                    if id(cell) not in self.variables:
+                        self.variables[id(cell)] = name, cell, _content(cell)
+                        pending.append(_content(cell))
 
 
-def bind_loop_variables(closures: Iterable[Closure]) -> None:
-    """The functions that a loop creates share its variables, so all of them would see the last item. Give each
-    function its own copy of the variables that changed from one function to the next.
-
-    Any other variable stays shared, because a function may need a value that was assigned after its creation."""
-    by_code: defaultdict[object, list[Closure]] = defaultdict(list)
+def find_loop_variable(closures: Iterable[Closure]) -> str | None:
+    """The functions that a loop creates share its variables, so all of them would see the last item. Return the name of
+    a shared variable that has changed from one such function to the next."""
+    first_values: dict[tuple[object, int], object] = {}
     for closure in closures:
-        if closure.variables:
-            by_code[closure.function.__code__].append(closure)
-    for group in by_code.values():
-        varies = [all(value is not _MISSING for _, value in column) and len({id(value) for _, value in column}) > 1
-                  and len({id(cell) for cell, _ in column}) < len(column)
-                  for column in zip(*(closure.variables for closure in group))]
-        for closure in group if any(varies) else ():
-            old = closure.function
-            cells = tuple(CellType(value) if own else cell for own, (cell, value) in zip(varies, closure.variables))
-            closure.function = FunctionType(old.__code__, old.__globals__, old.__name__, old.__defaults__, cells)
-            closure.function.__kwdefaults__ = old.__kwdefaults__
+        for cell_id, (name, _, value) in closure.variables.items():
+            first = first_values.setdefault((closure.function.__code__, cell_id), value)
+            if first is not value and not isinstance(value, FunctionType):
+                return name
+    return None
 
 
 def _content(cell: CellType) -> object:

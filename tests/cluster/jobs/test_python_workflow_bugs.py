@@ -118,6 +118,59 @@ def test_at_level_4_a_bug_or_a_new_feature_leaves_the_run_to_other_code():
             defined.start(deadline=1)
 
 
+def test_undo_functions_that_share_a_loop_variable_stop_the_run(node):
+    def flow(w, how, is_fixed=False):
+        def remove():
+            removed.append(host)
+
+        for host in "abc":
+            undo = {"direct": lambda step: removed.append(host), "helper": lambda step: remove()}[how]
+            w.on_undo("remove", (lambda step: removed.append(step.key)) if is_fixed else undo, key=host)
+        raise ValueError("rejected")
+
+    with connect(node) as client:
+        removed, defined = [], client.define_workflow("flow", flow)
+        runs = [defined.start(how, how) for how in ("direct", "helper")]
+        client.work(defined, until_empty=True)
+        same(removed, [])
+        same([(run.get().bug, "variable 'host'" in run.get().error) for run in runs], [(True, True)] * 2)
+        client.work(client.define_workflow("flow", lambda w, how: flow(w, how, True)), until_empty=True)
+        same(sorted(removed), sorted("abcabc"))
+
+
+def test_an_unlock_during_an_exception_waits_until_the_function_continues(node):
+    def flow(w, is_handled):
+        w.lock(w.name)
+        try:
+            try:
+                w.typo()
+            finally:
+                w.unlock(w.name)
+        except AttributeError:
+            if not is_handled:
+                raise
+        w.sleep("long", 3600)
+
+    with connect(node) as client:
+        defined = client.define_workflow("flow", flow)
+        runs = [defined.start(input=is_handled) for is_handled in (False, True)]
+        client.work(defined, limit=2)
+        same([(run.get().state, run.get().locks) for run in runs], [("stopped", (runs[0].name,)), ("idle", ())])
+
+
+def test_an_item_whose_result_cannot_be_stored_stops_the_run_and_one_attempt_stays_one(node):
+    with connect(node) as client:
+        log, installs = [], client.queue("installs", attempts=1)
+        defined = client.define_workflow("flow", lambda w, _: w.map("m", installs, ["a"], undo=lambda item: "undo"))
+        run = defined.start()
+        for _ in range(2):
+            client.work(defined, (installs, lambda job: log.append(job.payload) or object()), until_empty=True)
+        same((run.get().state, run.get().bug, log), ("stopped", False, ["a"]))
+        run.retry()
+        client.work(defined, (installs, lambda job: "ok"), until_empty=True)
+        same(run.result(), ["ok"])
+
+
 def test_check_finds_what_new_code_would_break_and_writes_nothing(node):
     def flow(w, _, undo="refund", charge="charge", hosts=("a", "b"), first=lambda w: None, maps=True):
         first(w)
