@@ -249,9 +249,8 @@ static void advise_on_awaited_lock(const struct ctl *ctl, const struct resp_valu
 
 static void warn_of_lost_locks(const struct ctl *ctl, const struct resp_value *run)
 {
-    const struct resp_value *locks = view_field(run, "locks");
     struct workflow_survey survey = workflow_survey(ctl, run);
-    if (locks != NULL && survey.n_locks > locks->n && !survey.is_undone)
+    if (workflow_has_lost_locks(run, &survey))
         puts("\nThe run no longer holds a lock that it has acquired. A retry acquires it again,\n"
              "but keeps the finished steps. If another holder has changed their work since,\n"
              "retry with --from-step at the lock's step instead.");

@@ -47,6 +47,11 @@ static void note_plan(const struct ctl *ctl, const struct resp_value *before, co
                 "step %" PRId64 " of workflow '%s' stays failed, because the run continued after it; 'holdfast "
                 "workflow show' explains how to repeat it",
                 survey->last_failed, name);
+    if (from_step == 0 && workflow_has_lost_locks(before, survey))
+        ctl_say(CTL_OK,
+                "workflow '%s' had lost its lock, and keeps its finished steps; if another holder has changed their "
+                "work, retry it with --from-step at the lock's step",
+                name);
     if (from_step > 0 && survey->last_undo_left >= from_step)
         ctl_say(CTL_OK,
                 "undo steps of workflow '%s' were discarded without running; they apply again once the run has "

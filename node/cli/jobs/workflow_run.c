@@ -246,3 +246,9 @@ bool workflow_has_passed_failure(const struct resp_value *run, const struct work
     return workflow_in_state(run, "failed") && survey->last_failed > 0 &&
            (workflow_in_state(step, "done") || workflow_in_state(step, "skipped"));
 }
+
+bool workflow_has_lost_locks(const struct resp_value *run, const struct workflow_survey *survey)
+{
+    const struct resp_value *locks = view_field(run, "locks");
+    return locks != NULL && survey->n_locks > locks->n && !survey->is_undone;
+}

@@ -59,3 +59,5 @@ struct workflow_survey {
 struct workflow_survey workflow_survey(const struct ctl *ctl, const struct resp_value *run);
 /* Has a failed run continued after the failure of a step? A plain retry does not repeat that step. */
 bool workflow_has_passed_failure(const struct resp_value *run, const struct workflow_survey *survey);
+/* Would a retry continue with a lock that others may have held meanwhile? */
+bool workflow_has_lost_locks(const struct resp_value *run, const struct workflow_survey *survey);
