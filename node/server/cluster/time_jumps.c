@@ -1,5 +1,5 @@
 /* time_jumps.c - a jump passes housekeeping timers in one go, and they run late. Clients cannot act during a jump, so
- * the node extends their leases before it, renews their sessions after it, and reports it to attempts as an outage.
+ * the node extends their leases before it, and renews their sessions after it.
  *
  * The node cannot know whether a worker is still starting or will never come. Such doubts therefore delay a jump until
  * they have stayed the same for some real time. */
@@ -9,12 +9,10 @@
 #include "store/jobs/pending_work.h"
 #include "store/store_inspect.h"
 
-#define ATTEMPT_WAIT_MS 5000
 #define OFFER_WAIT_MS 2000
 #define SIGNAL_WAIT_MS 2000
 #define WORKER_WAIT_MS 10000
-#define ORPHAN_MS_MAX 60000    /* A disconnected session with more time left is not that of a crashed worker. */
-#define ATTEMPT_GRACE_MS 60000 /* The longest that jobs_deadline_after_outage() grants. */
+#define ORPHAN_MS_MAX 60000 /* A disconnected session with more time left is not that of a crashed worker. */
 
 struct survey {
     struct cluster *cluster;
@@ -52,16 +50,12 @@ static bool must_wait(struct cluster *c, const struct time_jump *j, const struct
 {
     struct time_jumps *t = &c->manual.jumps;
     bool has_few_workers = p->n_idle_workers < t->n_workers && p->attempts == 0;
-    bool for_attempt = is_recent(c, &t->attempts, p->attempts, ATTEMPT_WAIT_MS);
     bool for_offer = is_recent(c, &t->offers, p->offers, OFFER_WAIT_MS);
     bool for_signal = is_recent(c, &t->signals, p->signals, SIGNAL_WAIT_MS);
     bool for_worker = is_recent(c, &t->workers, has_few_workers, WORKER_WAIT_MS);
-    if (j->is_requested)
-        return for_attempt || (!ends_orphan && (for_offer || for_worker));
     /* A client that only awaits work may be the test itself, or a worker whose test is about to send a signal. */
-    if (p->attempts != 0 || (!p->awaits_result && (!p->awaits_work || t->n_workers > 0 || for_signal)))
-        return true;
-    return !ends_orphan && (for_offer || for_worker);
+    bool is_awaited = p->awaits_result || (p->awaits_work && t->n_workers == 0 && !for_signal);
+    return p->attempts != 0 || (!j->is_requested && !is_awaited) || (!ends_orphan && (for_offer || for_worker));
 }
 
 static void add_extensions(struct family *f, void *ctx)
@@ -84,9 +78,6 @@ static void jump(struct cluster *c, struct survey *s, uint64_t now_ms)
         command_add(&renewals, OP_SESSION_KEEPALIVE, 0, (int64_t[]){(int64_t)little_u64(sessions.base + at)}, 1, NULL,
                     0);
     proposals_add(c, &renewals, (uint32_t)(sessions.len / sizeof(uint64_t)));
-    if (s->work.attempts != 0)
-        store_outages(c->store)->writes =
-            (struct outage){manual_clock_now_ms(c), ATTEMPT_GRACE_MS, store_revision(c->store)};
     buf_release(&s->batch);
     buf_release(&renewals);
 }

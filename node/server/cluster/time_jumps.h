@@ -11,14 +11,14 @@ struct time_jumps {
     struct jump_delay {
         uint64_t what;     /* A number of struct pending_work. */
         uint64_t since_ms; /* It has been the same since this real time. */
-    } attempts, offers, signals, workers;
+    } offers, signals, workers;
 };
 
 struct time_jump {
     struct buf sessions; /* The u64 IDs of the sessions that the open connections have used. */
     struct buf blocked;  /* Pointers to their blocked requests. */
     int64_t max_ms;
-    bool is_requested; /* It needs no waiting client and no timer, and does not wait forever for an attempt. */
+    bool is_requested; /* It needs no waiting client and no timer. */
 };
 
 enum { TIME_JUMP_NOT_YET = -1, TIME_JUMP_NO_TIMER = -2 };

@@ -167,30 +167,26 @@ def test_an_advance_does_not_count_the_time_of_a_crash(node, sh):
         same(fields(node.call("WORKFLOW", "GET", "flow:a"))["state"], b"done")
 
 
-def test_an_advance_spares_attempts_sessions_and_leases(node, sh):
-    sh("queue", "put", "q", "payload", "--id", "a", "--job-timeout", "10m", "--attempts", 1)
+def test_an_advance_spares_sessions_and_leases(node, sh):
     wait = "until [ -e '%s/go' ]; do sleep 0.05; done" % node.dir
     clients = [sh.start(*words, "--", "sh", "-c", wait) for words in (
-        ("queue", "work", "q", "--until-empty"), ("lock", "a", "--ttl", "1m"),
-        ("lock", "b", "--ttl", "1m", "--owner", "o"))]
+        ("lock", "a", "--ttl", "1m"), ("lock", "b", "--ttl", "1m", "--owner", "o"))]
     clients.append(lua_programs.start(node, "_, l = state.lock('c', { ttl = 60 }) io.read() assert(l.extend(60))"))
     clients.append(python_programs.start(node, "with client.lock('d', ttl=60) as l:\n sys.stdin.read()\n l.extend(60)"))
     with contextlib.ExitStack() as stack:
         for client in clients:
             stack.enter_context(killed_afterward(client))
-        wait_for(lambda: len(node.call("LOCK", "LIST")) == 4 and fields(node.call("QUEUE", "INFO", "q"))["active"], 30,
-                 "the clients")
+        wait_for(lambda: len(node.call("LOCK", "LIST")) == 4, 30, "the clients")
         with node.wire() as wire:
             gone = wire.call("SESSION", "OPEN", "TTL", HOUR_MS)
         before = set(sessions(node))
         advance(node, DAY_MS)
         same((set(sessions(node)), len(node.call("LOCK", "LIST"))), (before - {gone}, 4))
         open(node.dir + "/go", "w").close()
-        for client in clients[:3]:
+        for client in clients[:2]:
             sh.finish(client)
-        for client in clients[3:]:
+        for client in clients[2:]:
             lua_programs.finish(client)
-    same(fields(node.call("QUEUE", "GET", "q", "a"))["state"], b"done")
 
 
 def test_schedules_deadlines_and_awaited_keys_are_timers(node, sh):
