@@ -181,7 +181,8 @@ static enum ctl_exit test_advance(struct ctl *ctl)
     struct resp_value *reply = NULL;
     enum ctl_exit status = CTL_OK;
     if (!options_duration_or_zero(ctl->argv[1], &ms))
-        return ctl_say(CTL_USAGE, "invalid time '%s': expected a duration such as 30, 10m or 1d", ctl->argv[1]);
+        return ctl_say(CTL_USAGE, "invalid time '%s': expected a duration of up to 100 years, such as 30, 10m or 1d",
+                       ctl->argv[1]);
     if (getenv(ROUND_SCRATCH_VARIABLE) == NULL)
         return ctl_say(CTL_USAGE, "'test advance' works only in a command that 'holdfast test -- COMMAND' runs");
     if ((ctl->client = ctl_open(ctl, 0, 0, &status)) == NULL)
@@ -207,7 +208,8 @@ static const struct ctl_verb advance_verb = {
         .summary = "Move the clock of the test's node forward",
         .details = "Works only inside 'holdfast test'. The clock moves from one timer to the next, and the workers "
                    "finish their work after each. Connected clients keep their sessions and locks. With a TIME of 0, "
-                   "the command only waits for the workers.",
+                   "the command only waits for the workers. To make a running attempt time out, use 'holdfast call CLOCK "
+                   "ADVANCE MILLISECONDS', which waits for nobody.",
         .examples = "holdfast test -- sh -c 'holdfast test advance 1d && holdfast call TIME'",
         .exits = "0\tThe time has passed."}};
 
@@ -219,11 +221,12 @@ const struct ctl_command test_command = {
          .help = "Run this shell command alongside the test, and restart it whenever it exits with 0. Any other "
                  "status fails the test. Repeat the option for several workers."},
         {"skip-time",
-         .help = "While the test waits for a run, a job or a key, and the workers are idle, jump to the next timer."},
+         .help = "While the test waits for a run, a job or a key, and the workers are idle, jump to the next timer. "
+                 "The timeout of that wait counts only real time."},
         {"crash", .only_one = "--crash or --crash-at",
          .help = "Repeat the test for each write of a worker, and kill the worker before or after that write."},
         {"crash-at", "POINT", .is_valid = is_crash_point, .only_one = "--crash or --crash-at",
-         .expected = "a point that --crash has printed, such as 1:before:queue-complete:3",
+         .expected = "a point that --crash has printed, such as before:queue-complete:3",
          .help = "Run the test once, and kill the worker at this point, which --crash has printed."}),
     .help = {
         .summary = "Run a test against a throwaway node",

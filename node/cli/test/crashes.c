@@ -6,30 +6,29 @@
 bool crash_point_parse(const char *text, struct crash_point *ret)
 {
     char side[8], again[CRASH_POINT_TEXT_MAX];
-    if (sscanf(text, "%9d:%7[a-z]:%47[^:]:%9d", &ret->worker, side, ret->command, &ret->number) != 4)
+    if (sscanf(text, "%7[a-z]:%47[^:]:%9d", side, ret->command, &ret->number) != 3)
         return false;
     ret->is_after = strcmp(side, "after") == 0;
-    return ret->worker > 0 && ret->number > 0 && strcmp(crash_point_format(ret, again), text) == 0;
+    return ret->number > 0 && strcmp(crash_point_format(ret, again), text) == 0;
 }
 
 const char *crash_point_format(const struct crash_point *p, char ret[CRASH_POINT_TEXT_MAX])
 {
-    snprintf(ret, CRASH_POINT_TEXT_MAX, "%d:%s:%s:%d", p->worker, p->is_after ? "after" : "before", p->command,
-             p->number);
+    snprintf(ret, CRASH_POINT_TEXT_MAX, "%s:%s:%d", p->is_after ? "after" : "before", p->command, p->number);
     return ret;
 }
 
-static bool is_about(const struct crash_point *p, int worker, const struct request *q)
+static bool is_about(const struct crash_point *p, const struct request *q)
 {
-    return q->is_write && p->worker == worker && strcmp(p->command, q->name) == 0;
+    return q->is_write && strcmp(p->command, q->name) == 0;
 }
 
-static void list_points(struct crashes *c, int worker, const struct request *q)
+static void list_points(struct crashes *c, const struct request *q)
 {
-    struct crash_point point = {worker, .number = 1};
+    struct crash_point point = {.number = 1};
     memcpy(point.command, q->name, sizeof point.command);
     for (size_t i = c->n_points; i > 0 && point.number == 1; i--)
-        if (is_about(&c->points[i - 1], worker, q))
+        if (is_about(&c->points[i - 1], q))
             point.number += c->points[i - 1].number;
     if (!vec_reserve(&c->points, &c->points_cap, c->n_points + 2)) {
         c->is_out_of_memory = true;
@@ -41,27 +40,27 @@ static void list_points(struct crashes *c, int worker, const struct request *q)
     c->points[c->n_points++] = point;
 }
 
-static bool reaches_target(struct crashes *c, const struct request *q, bool is_after, int number)
+static bool reaches_target(struct crashes *c, int worker, const struct request *q, bool is_after, int number)
 {
     if (c->what[0] != '\0' || c->target.is_after != is_after || c->target.number != number)
         return false;
-    snprintf(c->what, sizeof c->what, "worker %d was killed just %s it %s", c->target.worker,
-             is_after ? "after" : "before", q->text);
+    snprintf(c->what, sizeof c->what, "worker %d was killed just %s it %s", worker, is_after ? "after" : "before",
+             q->text);
     return true;
 }
 
 bool crashes_on_request(struct crashes *c, int worker, const struct request *q)
 {
-    return is_about(&c->target, worker, q) && reaches_target(c, q, false, ++c->n_sent);
+    return is_about(&c->target, q) && reaches_target(c, worker, q, false, ++c->n_sent);
 }
 
 bool crashes_on_reply(struct crashes *c, int worker, const struct request *q, const struct resp_value *reply)
 {
     bool had_effect = q->is_write && request_had_effect(q, reply);
     if (had_effect && c->lists_points)
-        list_points(c, worker, q);
-    if (!is_about(&c->target, worker, q))
+        list_points(c, q);
+    if (!is_about(&c->target, q))
         return false;
     c->n_sent -= !had_effect;
-    return had_effect && reaches_target(c, q, true, ++c->n_applied);
+    return had_effect && reaches_target(c, worker, q, true, ++c->n_applied);
 }

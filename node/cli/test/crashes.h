@@ -1,13 +1,12 @@
 /* crashes.h - the points at which a worker can be killed, and the decision to kill it.
  * A point counts only the writes of one command. It therefore stays the same if a test uses random names, or if timing
- * changes the order or the number of the worker's other writes. */
+ * changes the order or number of other writes. It counts those of all workers, because any of them may take a job. */
 #pragma once
 #include "node/cli/test/request.h"
 
 #define CRASH_POINT_TEXT_MAX (REQUEST_NAME_MAX + 32)
 
 struct crash_point {
-    int worker; /* From 1. */
     bool is_after;
     char command[REQUEST_NAME_MAX];
     int number; /* From 1. */
@@ -15,7 +14,7 @@ struct crash_point {
 
 /* One round. Set `target` or `lists_points`, and zero the rest. */
 struct crashes {
-    struct crash_point target; /* worker 0: none. */
+    struct crash_point target; /* number 0: none. */
     bool lists_points;
 
     struct crash_point *points; /* In the order of the writes. The owner frees them. */
@@ -25,7 +24,7 @@ struct crashes {
     char what[REQUEST_TEXT_MAX + 64]; /* The crash in words, or "" if the target was not reached. */
 };
 
-/* The text has the form "1:before:queue-complete:3". */
+/* The text has the form "before:queue-complete:3". */
 bool crash_point_parse(const char *text, struct crash_point *ret);
 const char *crash_point_format(const struct crash_point *p, char ret[CRASH_POINT_TEXT_MAX]);
 

@@ -34,7 +34,7 @@ static bool may_inherit(struct bytes variable)
     for (size_t i = 0; i < sizeof harmless / sizeof *harmless; i++)
         if (bytes_begin(variable, harmless[i]))
             return true;
-    return !bytes_begin(variable, "HOLDFAST_");
+    return !bytes_begin(variable, "HOLDFAST_") && !bytes_begin(variable, "REDISCLI_AUTH=");
 }
 
 void local_node_isolate_environment(void)

@@ -87,7 +87,7 @@ def test_mistakes_and_failures_are_reported() -> None:
     says(run(1, "--worker", "true", "--worker", "exit 3", "--", "sleep", "600"), "worker 2 exited with status 3")
     says(run(9, "--timeout", "50ms", "--", "sleep", "600"), "did not finish")
     says(run(1, "--crash", "--worker", "true", "--", "true"), "no crash was tested")
-    says(run(1, "--crash-at", "1:after:set:1", "--worker", "true", "--", "true"), "no crash was tested")
+    says(run(1, "--crash-at", "after:set:1", "--worker", "true", "--", "true"), "no crash was tested")
     says(run(4, "--crash", "--worker", "true", *shell("echo broken; exit 4")), "broken", "without any crash")
 
 
@@ -140,11 +140,19 @@ def test_a_shell_worker_is_crashed_and_the_round_can_be_repeated() -> None:
     says(run(1, *shlex.split(output.splitlines()[-1])[2:]), crash)
 
 
+def test_a_crash_hits_whichever_worker_has_taken_the_job() -> None:
+    """Only the second worker serves the queue."""
+    test = shell(f"holdfast queue put q a --id 7; holdfast queue wait q 7; {ONE_EFFECT}")
+    workers = ["--worker", "holdfast queue work other -- true",
+               "--worker", f"holdfast queue work q -- sh -c 'echo x >>{LOG}'"]
+    says(run(1, "--crash-at", "before:queue-complete:1", *workers, *test), "worker 2 was killed")
+
+
 def test_a_python_step_that_is_not_idempotent_is_found() -> None:
     test = shell(f"holdfast workflow start pay 1; holdfast workflow wait pay:1; {ONE_EFFECT}")
-    says(run(1, "--crash-at", "1:before:workflow-complete:1", "--skip-time", "--worker", python(PYTHON_WORKER), *test),
+    says(run(1, "--crash-at", "before:workflow-complete:1", "--skip-time", "--worker", python(PYTHON_WORKER), *test),
          "before it recorded the result of step 'charge' of run 'pay:1'")
-    run(0, "--crash-at", "1:after:workflow-complete:1", "--skip-time", "--worker", python(PYTHON_WORKER), *test)
+    run(0, "--crash-at", "after:workflow-complete:1", "--skip-time", "--worker", python(PYTHON_WORKER), *test)
 
 
 def test_a_crash_falls_between_the_writes_of_a_pipeline() -> None:
