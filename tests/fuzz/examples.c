@@ -30,6 +30,7 @@ const struct example_setup example_setups[] = {
     {"workflow|checkpoint workflow|complete workflow|fail workflow|get", STEP},
     {"workflow|resume", SESSION "workflow create a ID j\nqueue take a $session\n"},
     {"workflow|results", RUN "workflow map a $token 1 a 1 ITEMS raw 1 1\n"},
+    {"workflow|unlock", RUN "workflow lock a $token 1\n"},
     {"workflow", RUN},
     {"schedule", "schedule set a '* * * * *' a\n@time 0\n@wait 60000\n"},
     {"", SESSION "set a 1 PX 50000\n"},
