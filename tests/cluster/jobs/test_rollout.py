@@ -247,7 +247,10 @@ class Chaos(Deploy):
         """Does at once what retention does after 5 s."""
         for state in "done", "dead", "canceled":
             for job in self.read("QUEUE", "JOBS", self.name + ":installs", "STATE", state, "BRIEF")[1]:
-                self.send("QUEUE", "REMOVE", self.name + ":installs", text_fields(job)["id"])
+                try:
+                    self.send("QUEUE", "REMOVE", self.name + ":installs", text_fields(job)["id"])
+                except ReplyError as e:  # Retention may have been faster.
+                    expect(e.code == "NOTFOUND", "the removal has failed: %s", e)
 
     def retry_from(self, step):
         """The cluster refuses if an earlier step has been undone, or if the run was canceled before this step."""
