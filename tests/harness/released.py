@@ -55,6 +55,7 @@ SCHEDULE_PROGRESS = ("next-at", "last-at", "last-job", "total-put", "total-misse
 # The reply fields that version 0.4 added, by the kind of object. The digests of 0.3 do not cover them.
 FIELDS_OF_LEVEL_4 = {"queue": ("rate", "rate-period", "fair", "ordered", "jitter", "workflow", "parent"),
                      "workflow": ("defined", "ending", "job-state", "parent"), "schedule": ("succeeded-at", "overdue-at")}
+FIELDS_OF_LEVEL_5 = ("start-timeout", "bug", "deadline-in", "locks", "awaited-lock")
 
 
 def write_rows(node: Node) -> None:
@@ -134,7 +135,7 @@ def level_3_digests(node: Node) -> dict[str, str]:
     found = {}
     for (kind, name), value in job_holdings(node).items():
         kept = without(value, *SCHEDULE_PROGRESS) if kind == "schedule" else value
-        found["%s %r" % (kind, name)] = drop_fields(kept, FIELDS_OF_LEVEL_4[kind])
+        found["%s %r" % (kind, name)] = drop_fields(kept, FIELDS_OF_LEVEL_4[kind] + FIELDS_OF_LEVEL_5)
     with node.wire(30) as w:
         for command in LEVEL_3_READS:
             found[command] = w.call(*command.split())
