@@ -256,3 +256,25 @@ const char *user_change(struct bytes text, struct bytes rules, struct user_draft
     ret->narrows = d.narrows && !bytes_equal(user_parse(text).rights, user_parse(bytes_at(ret->text, ret->len)).rights);
     return NULL;
 }
+
+/* Takes the text up to the next zero byte off the front of *rest. */
+static struct bytes take_stamp_field(struct bytes *rest)
+{
+    const uint8_t *end = memchr(rest->base, 0, rest->len);
+    struct bytes field = bytes_at(rest->base, end == NULL ? rest->len : (size_t)(end - rest->base));
+    size_t used = field.len + (end != NULL);
+    *rest = bytes_at(rest->base + used, rest->len - used);
+    return bytes_at(field.base, field.len < AUTHOR_TEXT_BYTES_MAX ? field.len : AUTHOR_TEXT_BYTES_MAX);
+}
+
+struct author user_stamp_author(struct bytes stamp)
+{
+    struct author author = {.user = bytes_of_text(USER_DEFAULT)};
+    if (stamp.len < USER_STAMP_HEAD)
+        return author;
+    struct bytes rest = bytes_at(stamp.base + USER_STAMP_HEAD, stamp.len - USER_STAMP_HEAD);
+    author.user = take_stamp_field(&rest);
+    author.address = take_stamp_field(&rest);
+    author.client = take_stamp_field(&rest);
+    return author;
+}

@@ -66,7 +66,22 @@ const char *user_change(struct bytes text, struct bytes rules, struct user_draft
 /* A node judges a client's command by the users as it knows them, and stamps it. The state runs the command only if
  * that judgement still holds: so what is taken away is gone at once, at a node that is behind, too.
  *
- *     u64 version of the user    the first USER_PROOF_CHARS of the hash of the client's password    the name */
+ *     u64 version of the user    the first USER_PROOF_CHARS of the hash of the client's password    the name
+ *
+ * From feature level 5, the stamp of a write whose author is recorded continues with a zero byte, the client's address,
+ * another zero byte, and the client's name. */
 #define USER_PROOF_CHARS 8
 #define USER_PROOF_SELF "********" /* The client has changed its own user, and stays logged in. */
 #define USER_STAMP_HEAD (8 + USER_PROOF_CHARS)
+
+#define AUTHOR_TEXT_BYTES_MAX 128 /* Each of the three. */
+
+/* Who has made a change. All three are empty if the cluster has made it by itself, as in an expiry. */
+struct author {
+    struct bytes user;    /* Verified by the server. */
+    struct bytes address; /* Of the connection, as its node saw it. May be empty. */
+    struct bytes client;  /* The name that the connection gave itself. May be empty. */
+};
+
+/* The author in a stamp. An empty stamp is that of the default user. */
+struct author user_stamp_author(struct bytes stamp);

@@ -21,6 +21,7 @@ struct script_inputs;
 struct script_node;
 struct script_time;
 struct script_ops;
+struct versions;
 struct wait_ready; /* wait.h: lists that have got elements */
 
 /* Memory kept from one command to the next for values so large that getting it anew each time would cost more than the
@@ -42,6 +43,7 @@ enum family_keep {
     KEEP_STREAM,
     KEEP_JOB_TEXT,
     KEEP_SCHEDULE_PAYLOAD,
+    KEEP_NEW_VALUE,
     KEEP_N
 };
 struct family_keeps {
@@ -56,6 +58,7 @@ struct caller {
     struct bytes rights; /* Empty: all. */
     struct bytes name;   /* Empty: the default user. */
     struct bytes stamp;  /* The command's stamp (user.h), or empty. */
+    bool is_client;      /* False: the cluster acts by itself. */
     uint64_t created;    /* Distinguishes the user from a deleted one of the same name (struct user). */
 };
 
@@ -66,6 +69,8 @@ struct family_hooks {
     void (*job_holds_drop_session)(struct family *f, uint64_t session, struct bytes name);
     uint64_t (*job_holds_count)(struct family *f, uint64_t session);
     void (*workflow_lock_changed)(struct family *f, struct bytes run);
+    void (*versions_record)(struct family *f);
+    void (*versions_timer)(struct family *f, struct bytes row_key);
     uint64_t (*jobs_supply)(struct family *f, struct bytes topic);
     uint64_t (*blocking_zset_supply)(struct family *f, struct bytes key);
     uint64_t (*blocking_group_supply)(struct family *f, struct bytes key, struct bytes group);
@@ -82,16 +87,17 @@ enum trial {
 /* What a command may see and use while it runs. */
 struct family {
     struct rows *rows;
-    unsigned database;       /* Whose keys the command is about: */
-    enum space keys;         /* they are here; see family_enter(). */
-    uint64_t *databases;     /* space_of_database() */
-    unsigned level;          /* enum feature_level */
-    uint64_t identity;       /* The cluster's identity; 0 below feature level 3. */
-    struct due *due;         /* NULL in a dry run. */
-    uint64_t *revision;      /* ++ for each change of a row; the new number is the row's version */
-    uint64_t entry_revision; /* The revision when the log entry began. */
-    uint64_t clock_ms;       /* the replicated clock; for reads, the last stamp applied */
-    uint64_t now_ms;         /* reads: a guess of the clock now, for time left only; in apply == clock_ms */
+    unsigned database;         /* Whose keys the command is about: */
+    enum space keys;           /* they are here; see family_enter(). */
+    uint64_t *databases;       /* space_of_database() */
+    unsigned level;            /* enum feature_level */
+    uint64_t identity;         /* The cluster's identity; 0 below feature level 3. */
+    struct due *due;           /* NULL in a dry run. */
+    uint64_t *revision;        /* ++ for each change of a row; the new number is the row's version */
+    uint64_t entry_revision;   /* The revision when the log entry began. */
+    uint64_t command_revision; /* The revision when the outermost command began. */
+    uint64_t clock_ms;         /* the replicated clock; for reads, the last stamp applied */
+    uint64_t now_ms;           /* reads: a guess of the clock now, for time left only; in apply == clock_ms */
     uint64_t *expired_total;
     size_t value_bytes_max, change_bytes_max;
     struct family_keeps *keeps;
@@ -127,6 +133,7 @@ struct family {
     uint64_t wall_us;                      /* with the wall clock at now_ms. 0: unknown. */
     struct script_inputs *script_inputs;   /* Of the running script. NULL: they are not noted. */
     struct budget *budget;                 /* Of the running script, or NULL. */
+    struct versions *versions;             /* NULL below feature level 5. */
     enum trial trial;
     struct effects *effects; /* Of a command of the log that has scripts, from feature level 4. Otherwise NULL. */
     struct outcome_buf *out; /* `failed` after a command: memory ran out in it, the state may be half changed: stop */

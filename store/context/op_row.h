@@ -21,6 +21,7 @@ enum op_trait {
     TRAIT_HEAVY = 1 << 12,      /* May touch many elements or bytes, however short the command. */
     TRAIT_QUIET = 1 << 13,      /* Redis has no keyspace notification for its change. Only HISTORY shows its event. */
     TRAIT_ALL_OR_NOTHING = 1 << 14, /* A transaction or script with it is rolled back if any part fails. */
+    TRAIT_AUTHOR = 1 << 15,         /* From feature level 5, its stamp has the client too (user.h). */
     TRAIT_MANY_ROWS = 1 << 20,      /* May rewrite any number of rows, and is rolled back at the limit (footprint.h). */
 };
 

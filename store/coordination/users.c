@@ -67,7 +67,7 @@ static struct bytes stamp_or_default(struct bytes stamp)
 
 static struct bytes name_in(struct bytes stamp)
 {
-    return bytes_at(stamp.base + USER_STAMP_HEAD, stamp.len - USER_STAMP_HEAD);
+    return user_stamp_author(stamp).user;
 }
 
 static bool stamp_holds(struct rows *rows, struct bytes stamp, struct user *ret, enum refusal *ret_why)
@@ -89,8 +89,8 @@ bool users_admit(struct family *f, const struct command *c)
 {
     struct user u;
     enum refusal why;
-    f->caller = (struct caller){0};
-    if (op_row_is(&f->ops[c->op], TRAIT_NO_USER) || (c->stamp.len == 0 && rows_total(f->rows, SPACE_USERS).count == 0))
+    f->caller = (struct caller){.is_client = !op_row_is(&f->ops[c->op], TRAIT_NO_USER)};
+    if (!f->caller.is_client || (c->stamp.len == 0 && rows_total(f->rows, SPACE_USERS).count == 0))
         return true;
     struct bytes stamp = stamp_or_default(c->stamp), name = name_in(stamp);
     if (!stamp_holds(f->rows, stamp, &u, &why)) {
@@ -106,6 +106,11 @@ bool users_admit(struct family *f, const struct command *c)
     if (!user_may_all(&u))
         f->caller.rights = family_kept_copy(f, KEEP_RIGHTS, u.rights);
     return true;
+}
+
+struct author users_author(const struct family *f)
+{
+    return f->caller.is_client ? user_stamp_author(f->caller.stamp) : (struct author){0};
 }
 
 /* ---- What the caller may see ---- */

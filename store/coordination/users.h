@@ -17,3 +17,5 @@ bool users_caller_sees(const struct family *f, struct bytes name);
 bool users_caller_sees_all(const struct family *f);
 /* May KEYS, SCAN and RANDOMKEY return this key to the caller? */
 bool users_caller_lists(struct family *f, struct bytes key);
+/* The author of what the running command changes. Its texts are valid until the command ends. */
+struct author users_author(const struct family *f);

@@ -2,7 +2,7 @@
  * would see them. Any thread. */
 #pragma once
 #include "store/codec/job_items.h"
-#include "store/codec/user.h"
+#include "store/codec/version.h"
 
 /* A stream is a sequence of items, each with the parts listed here. Every group is followed by its consumers and its
  * pending entries. The entries follow the last group, and the counters come last. Numbers and IDs are text. */
@@ -43,6 +43,10 @@ struct dump_calls {
     void (*lock)(void *ctx, struct bytes name);
     /* Optional. It includes `default` once any user has been changed. */
     bool (*user)(void *ctx, const struct dump_user *user);
+    /* Optional, and both return whether to go on. The rules come first. The versions follow by database and key, and
+     * those of one key oldest first. */
+    bool (*version_rule)(void *ctx, const struct version_rule *rule);
+    bool (*version)(void *ctx, unsigned database, struct bytes key, const struct version *version);
 };
 
 /* Errors: enum store_err, with a sentence. Being told to stop is none. */

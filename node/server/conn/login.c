@@ -187,19 +187,32 @@ bool login_admits(struct conn *c, const struct command_row *row, const struct by
     return has_rights(c, &u, &d, error);
 }
 
-bool login_stamp(struct conn *c, struct buf *buf, size_t at)
+static size_t add_stamp_field(uint8_t *at, const char *text)
+{
+    size_t len = strnlen(text, AUTHOR_TEXT_BYTES_MAX);
+    at[0] = 0;
+    memcpy(at + 1, text, len);
+    return 1 + len;
+}
+
+bool login_stamp(struct conn *c, struct buf *buf, size_t at, bool names_client)
 {
     const struct login *l = &c->login;
-    uint8_t stamp[USER_STAMP_HEAD + USER_NAME_BYTES_MAX];
-    if (l->version == 0 && l->hash[0] == '\0' && !l->changed_itself)
+    uint8_t stamp[USER_STAMP_HEAD + USER_NAME_BYTES_MAX + 2 * (1 + AUTHOR_TEXT_BYTES_MAX)];
+    if (l->version == 0 && l->hash[0] == '\0' && !l->changed_itself && !names_client)
         return true;
     if (node_level(c->node) < LEVEL_DATABASES)
         return true;
     struct bytes name = bytes_of_text(l->user);
+    size_t len = USER_STAMP_HEAD + name.len;
     little_put_u64(stamp, l->version);
     memcpy(stamp + 8, l->changed_itself ? USER_PROOF_SELF : l->hash, USER_PROOF_CHARS);
     memcpy(stamp + USER_STAMP_HEAD, name.base, name.len);
-    return command_stamp(buf, at, bytes_at(stamp, USER_STAMP_HEAD + name.len));
+    if (names_client) {
+        len += add_stamp_field(stamp + len, c->facts.address);
+        len += add_stamp_field(stamp + len, c->facts.name);
+    }
+    return command_stamp(buf, at, bytes_at(stamp, len));
 }
 
 void login_describe_password(struct conn *c, struct encoding *e)

@@ -32,8 +32,8 @@ bool login_is_needless(struct server *s);
 /* Before a request is run or queued, and again at EXEC. False: the error, and it is noted. */
 bool login_admits(struct conn *c, const struct command_row *row, const struct bytes *args, size_t n,
                   char error[ENCODING_ERROR_MAX]);
-/* The command that was admitted last, as command_stamp() does. */
-bool login_stamp(struct conn *c, struct buf *buf, size_t at);
+/* The command that was admitted last, as command_stamp() does. names_client needs feature level 5. */
+bool login_stamp(struct conn *c, struct buf *buf, size_t at, bool names_client);
 /* Fill in the fields of an encoding that describe the node's password. */
 void login_describe_password(struct conn *c, struct encoding *e);
 /* That command changes users, and is on its way. */

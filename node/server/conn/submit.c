@@ -1,6 +1,7 @@
 /* submit.c - turns an encoded command into a request of the connection's pipeline. */
 #include "node/server/conn/conn_internal.h"
 #include "node/server/conn/slow.h"
+#include "node/server/member/node.h"
 #include "store/base/little.h"
 #include "store/ops/op_table.h"
 #include "store/text/glob.h"
@@ -38,11 +39,18 @@ static enum request_path path_of(const struct conn *c, const struct encoding *e,
     return e->blocks || lists ? PATH_UNLOGGED_READ : PATH_READ;
 }
 
+/* May the state record who has sent this command? */
+static bool records_author(const struct conn *c, const struct encoding *e, const struct buf *encoded)
+{
+    enum command_op op = op_is(e->op, TRAIT_FRAME) ? op_inside(encoded->base, encoded->len) : e->op;
+    return op_is(op, TRAIT_AUTHOR) && node_level(c->node) >= LEVEL_FIFTH;
+}
+
 static void fill(struct conn *c, const struct encoding *e, struct request *r)
 {
     bool changes_users = op_is(e->op, TRAIT_USERS);
     if (encoding_add(e, &r->bytes) == 0)
-        login_stamp(c, &r->bytes, 0);
+        login_stamp(c, &r->bytes, 0, records_author(c, e, &r->bytes));
     r->command_len = r->bytes.len;
     r->row = e->row;
     r->may_block = e->blocks;

@@ -1,0 +1,62 @@
+/* version.h - the versions of keys, and the rules that say which keys have them. Feature level 5. */
+#pragma once
+#include "store/codec/command.h"
+#include "store/codec/user.h"
+
+#define VERSION_RULES_MAX 1000
+#define VERSION_PREFIX_BYTES_MAX 255
+#define VERSION_LAST_DEFAULT 100
+#define VERSION_LAST_MAX 10000
+#define VERSION_FOR_MS_DEFAULT (90 * 86400000ll)
+#define VERSION_FOR_MS_MAX (3650 * 86400000ll)
+#define VERSION_EVENT_BYTES_MAX 32
+#define VERSION_PAGE_DEFAULT 100
+#define VERSION_PAGE_MAX 10000
+#define VERSION_LOAD_ARGS 10 /* Of one version in VERSIONS LOAD. */
+
+/* A point in the history of the cluster. */
+struct version_moment {
+    uint64_t revision;
+    int64_t time_ms; /* Unix time. */
+};
+
+/* The rule with the longest prefix applies to a key. */
+struct version_rule {
+    unsigned database;
+    struct bytes prefix;
+    uint32_t last;               /* The most versions of one key. 0: the keys have no versions. */
+    int64_t for_ms;              /* How long a version is kept after it was replaced. */
+    struct version_moment since; /* From here on, a key without versions has not changed. */
+};
+
+/* Stored in rows, and part of VERSIONS LOAD. */
+enum version_flag {
+    VERSION_HAS_VALUE = 1 << 0,
+    VERSION_IS_FIRST = 1 << 1,  /* The key did not exist before, and has no earlier version. */
+    VERSION_CONTINUES = 1 << 2, /* One transaction or script has made this version and the one before. */
+    VERSION_IS_EPHEMERAL = 1 << 3,
+    VERSION_IS_IMPORTED = 1 << 4, /* VERSIONS LOAD has added it, so this cluster has not verified its author. */
+    VERSION_FLAGS = (1 << 5) - 1,
+};
+
+/* The state of a key after one change. */
+struct version {
+    struct version_moment at;
+    struct author author;
+    struct bytes event;
+    enum value_type type; /* VALUE_NIL: the key does not exist. */
+    struct bytes value;   /* Only with VERSION_HAS_VALUE. */
+    int64_t ttl_ms;       /* What was left at the change. 0: the key had no TTL. */
+    unsigned flags;
+};
+
+/* How a command names a moment. In encoded commands. */
+enum version_target { TARGET_PREVIOUS, TARGET_REVISION, TARGET_TIME, TARGET_AGO };
+
+/* The name of a string's type, or that of a collection's kind. NULL for VALUE_NIL. */
+static inline const char *version_type_name(enum value_type type)
+{
+    if (type == VALUE_NIL)
+        return NULL;
+    return value_kind(type) == KIND_STRING ? value_type_name(type) : value_kind_name(value_kind(type));
+}
