@@ -1,0 +1,154 @@
+/* moment.c - a calendar time is first read as if it were UTC, and then shifted by its zone's offset. */
+#include "node/cli/base/moment.h"
+#include <ctype.h>
+#include <string.h>
+#include <time.h>
+
+#define DAY_S 86400
+
+/* The readers below advance *at past what they accept. */
+static bool skip(const char **at, const char *word)
+{
+    bool is_there = strncasecmp(*at, word, strlen(word)) == 0;
+    *at += is_there ? strlen(word) : 0;
+    return is_there;
+}
+
+/* One or two digits. */
+static bool read_field(const char **at, int digits_min, int max, int *ret)
+{
+    int digits = 0;
+    for (*ret = 0; digits < 2 && isdigit((unsigned char)**at); digits++)
+        *ret = *ret * 10 + *(*at)++ - '0';
+    return digits >= digits_min && *ret <= max;
+}
+
+/* Returns the day's 00:00. Text that names no day means today. */
+static bool read_day(const char **at, time_t now, time_t *ret)
+{
+    struct tm day = {0};
+    if (strspn(*at, "0123456789") == 4) {
+        if ((*at = strptime(*at, "%Y-%m-%d", &day)) == NULL)
+            return false;
+        int day_of_month = day.tm_mday;
+        *ret = timegm(&day);
+        return day.tm_mday == day_of_month && *ret >= 0; /* timegm() turns February 30 into a day of March. */
+    }
+    localtime_r(&now, &day);
+    *ret = (now + day.tm_gmtoff) / DAY_S * DAY_S;
+    if (skip(at, "yesterday"))
+        *ret -= DAY_S;
+    else
+        skip(at, "today");
+    return true;
+}
+
+/* HH:MM[:SS[.FRACTION]] */
+static bool read_time_of_day(const char **at, int64_t *ret_ms)
+{
+    int hour, minute, second = 0;
+    if (!read_field(at, 1, 23, &hour) || !skip(at, ":") || !read_field(at, 2, 59, &minute))
+        return false;
+    bool has_seconds = skip(at, ":");
+    if (has_seconds && !read_field(at, 2, 59, &second))
+        return false;
+    *ret_ms = ((hour * 60 + minute) * 60 + second) * 1000;
+    if (has_seconds && (skip(at, ".") || skip(at, ",")))
+        for (int unit_ms = 100; isdigit((unsigned char)**at); unit_ms /= 10)
+            *ret_ms += (*(*at)++ - '0') * unit_ms;
+    return true;
+}
+
+/* Z, UTC, +HH, +HHMM or +HH:MM, and then the end of the text. */
+static bool read_zone(const char *at, int *ret_offset_s)
+{
+    int hours = 0, minutes = 0;
+    skip(&at, " ");
+    int sign = *at == '-' ? -1 : 1;
+    if (skip(&at, "+") || skip(&at, "-")) {
+        if (!read_field(&at, 2, 23, &hours) || ((skip(&at, ":") || *at != '\0') && !read_field(&at, 2, 59, &minutes)))
+            return false;
+    } else if (!skip(&at, "Z") && !skip(&at, "UTC"))
+        return false;
+    *ret_offset_s = sign * (hours * 3600 + minutes * 60);
+    return *at == '\0';
+}
+
+static long local_offset_s(time_t when)
+{
+    struct tm local = {0};
+    localtime_r(&when, &local);
+    return local.tm_gmtoff;
+}
+
+/* Converts *time_ms from local time. Near a change of the clocks, the offsets of the days before and after differ, and
+ * both or neither may fit. */
+static enum ctl_exit shift_local(const char *option, const char *text, int64_t *time_ms)
+{
+    time_t wall = *time_ms / 1000;
+    long before = local_offset_s(wall - DAY_S), after = local_offset_s(wall + DAY_S);
+    bool fits_before = local_offset_s(wall - before) == before, fits_after = local_offset_s(wall - after) == after;
+    char first[MOMENT_TEXT_BYTES], second[MOMENT_TEXT_BYTES];
+    if (!fits_before && !fits_after)
+        return ctl_say(CTL_USAGE, "--%s '%s' does not exist in the local time zone, because the clocks went forward",
+                       option, text);
+    if (fits_before && fits_after && before != after)
+        return ctl_say(CTL_USAGE, "--%s '%s' is ambiguous, because the clocks went back; write '%s' or '%s'", option,
+                       text, moment_text(*time_ms - before * 1000, first),
+                       moment_text(*time_ms - after * 1000, second));
+    *time_ms -= (fits_before ? before : after) * 1000;
+    return CTL_OK;
+}
+
+/* Returns the zone, which may be empty, or NULL if the text is invalid. */
+static const char *read_calendar_time(const char *text, time_t now, int64_t *ret_ms)
+{
+    const char *at = text;
+    time_t day;
+    int64_t time_of_day_ms = 0;
+    if (!read_day(&at, now, &day))
+        return NULL;
+    bool has_time = at == text || skip(&at, " ") || skip(&at, "T");
+    if (has_time ? !read_time_of_day(&at, &time_of_day_ms) : *at != '\0')
+        return NULL;
+    *ret_ms = day * 1000 + time_of_day_ms;
+    return at;
+}
+
+enum ctl_exit moment_parse(const char *option, const char *text, const char *number, struct moment *ret)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    int64_t now_ms = now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    *ret = (struct moment){MOMENT_NUMBER};
+    if (options_integer(text, 0, INT64_MAX, &ret->number))
+        return CTL_OK;
+    if (options_duration(text, &ret->number) && isalpha((unsigned char)text[strlen(text) - 1])) {
+        *ret = (struct moment){MOMENT_AGO, ret->number, now_ms - ret->number};
+        return CTL_OK;
+    }
+    *ret = (struct moment){MOMENT_TIME};
+    int offset_s = 0;
+    const char *zone = read_calendar_time(text, now.tv_sec, &ret->time_ms);
+    if (zone == NULL || (*zone != '\0' && !read_zone(zone, &offset_s)))
+        return ctl_say(CTL_USAGE, "invalid value '%s' for --%s: expected %s, " MOMENT_TIME_FORMS, text, option, number);
+    ret->time_ms -= offset_s * 1000;
+    if (*zone == '\0' && shift_local(option, text, &ret->time_ms) != CTL_OK)
+        return CTL_USAGE;
+    char shown[MOMENT_TEXT_BYTES];
+    if (ret->time_ms > now_ms)
+        return ctl_say(CTL_USAGE, "--%s '%s' is in the future; it is now %s", option, text, moment_text(now_ms, shown));
+    return CTL_OK;
+}
+
+const char *moment_text(int64_t time_ms, char ret[MOMENT_TEXT_BYTES])
+{
+    struct tm local = {0};
+    localtime_r(&(time_t){time_ms / 1000}, &local);
+    char date[32], zone[16] = "UTC";
+    strftime(date, sizeof date, "%Y-%m-%d %H:%M:%S", &local);
+    if (local.tm_gmtoff != 0)
+        strftime(zone, sizeof zone, "%z", &local);
+    snprintf(ret, MOMENT_TEXT_BYTES, "%s.%03d %s", date, (int)(time_ms % 1000), zone);
+    return ret;
+}
