@@ -133,6 +133,10 @@ enum item_field {
     FIELD_TIME_LIMIT,
     FIELD_DEADLINE_IN,
     FIELD_BEGAN,
+    /* Only dump_file() sets these. They describe the cluster as it is, so no export or import has them. */
+    FIELD_ACTIVE,       /* Of a job, whose other fields treat its attempt as lost. FIELD_WORKER has its worker. */
+    FIELD_ACTIVE_ERROR, /* The error that such a job really has. */
+    FIELD_NEXT_AT,      /* Of a schedule. */
     ITEM_FIELDS
 };
 

@@ -1,7 +1,9 @@
 /* dump.c - keys come straight from SQLite; values with parts are read by the code that serves them, through a small
  * cache of its own. */
 #include "store/dump/dump.h"
+#include "store/coordination/lock_rows.h"
 #include "store/coordination/rotation.h"
+#include "store/coordination/session.h"
 #include "store/coordination/users.h"
 #include "store/files/copy.h"
 #include "store/text/number.h"
@@ -26,6 +28,8 @@ struct dump {
     struct family_keeps keeps;
     struct outcome_buf out; /* Says only whether memory ran out. */
     bool goes_on;
+    const char *path;
+    int64_t time_ms;          /* The Unix time of the state. */
     uint64_t n_jobs, n_users; /* Of dump_count(). */
 };
 
@@ -155,16 +159,30 @@ static void dump_stream(struct dump *d, struct bytes key, const struct row *row)
 
 /* ---- Keys ---- */
 
+bool dump_offer_key(const struct dump_calls *calls, const struct dump_key *key)
+{
+    if (calls->any_key != NULL)
+        return calls->any_key(calls->ctx, key);
+    if (key->is_ephemeral && calls->ephemeral_key != NULL)
+        calls->ephemeral_key(calls->ctx, key->database, key->name);
+    /* The session of an ephemeral key is not dumped, so nothing would ever delete a copy. */
+    return !key->is_ephemeral && calls->key != NULL &&
+           calls->key(calls->ctx, key->database, key->name, key->type, key->ttl_ms);
+}
+
 static int dump_key(struct dump *d, const struct row *row)
 {
     struct family *f = &d->family;
     struct bytes key = bytes_at(row->key, row->key_len);
-    int64_t ttl_ms = row->expire_ms == ROW_NO_EXPIRY ? 0 : family_left_ms(f, row);
-    if (row->ephemeral && d->calls->ephemeral_key != NULL)
-        d->calls->ephemeral_key(d->calls->ctx, f->database, key);
-    if (row->ephemeral)
-        return 0; /* Its session is not dumped, so nothing would ever delete a copy. */
-    if (family_row_due(f, row) || !d->calls->key(d->calls->ctx, f->database, key, row->type, ttl_ms))
+    bool expires = row->expire_ms != ROW_NO_EXPIRY;
+    const struct dump_key offer = {.database = f->database,
+                                   .name = key,
+                                   .type = row->type,
+                                   .ttl_ms = expires ? family_left_ms(f, row) : 0,
+                                   .expires_at_ms = expires ? row->wall_ms : 0,
+                                   .version = row->version,
+                                   .is_ephemeral = row->ephemeral};
+    if (family_row_due(f, row) || !dump_offer_key(d->calls, &offer))
         return 0;
     if (row->type == VALUE_LIST)
         dump_list(d, key, row);
@@ -194,6 +212,39 @@ static void dump_script(struct dump *d, const struct row *row)
         d->goes_on = d->calls->script(d->calls->ctx, bytes_at(row->key, row->key_len), family_value(row));
 }
 
+static void dump_lock_request(struct dump *d, struct bytes name, const struct lock_record *r)
+{
+    int64_t offset_ms = d->time_ms - (int64_t)d->family.clock_ms;
+    const struct dump_lock_request request = {.name = name,
+                                              .client = session_name(&d->family, r->session),
+                                              .owner = lock_record_owner(r),
+                                              .session = r->session,
+                                              .token = r->token,
+                                              .permits = r->permits,
+                                              .holds = r->holds,
+                                              .is_shared = (r->flags & RECORD_SHARED) != 0,
+                                              .since_ms = (int64_t)r->since_ms + offset_ms,
+                                              .until_ms = r->until_ms == ROW_NO_EXPIRY ? 0 : r->until_ms + offset_ms};
+    d->goes_on = d->calls->lock_request(d->calls->ctx, &request);
+}
+
+static int dump_lock(struct dump *d, struct bytes name)
+{
+    struct family *f = &d->family;
+    struct lock l;
+    struct lock_record r;
+    if (d->calls->lock != NULL)
+        d->calls->lock(d->calls->ctx, name);
+    if (d->calls->lock_request != NULL && lock_load(f, name, &l)) {
+        for (bool more = lock_first_holder(f, &l, &r); more && d->goes_on; more = lock_next(f, &l, &r))
+            dump_lock_request(d, name, &r);
+        for (bool more = lock_first_waiter(f, &l, &r); more && d->goes_on; more = lock_next(f, &l, &r))
+            dump_lock_request(d, name, &r);
+    }
+    rows_trim(f->rows);
+    return d->out.failed ? STORE_ENOMEM : rows_error(f->rows);
+}
+
 static int dump_space(struct dump *d, enum space space)
 {
     sqlite3_stmt *stmt = NULL;
@@ -206,7 +257,7 @@ static int dump_space(struct dump *d, enum space space)
         if (rc == 0 && space == SPACE_SCRIPTS)
             dump_script(d, &row);
         else if (rc == 0 && space == SPACE_LOCKS)
-            d->calls->lock(d->calls->ctx, bytes_at(row.key, row.key_len));
+            rc = dump_lock(d, bytes_at(row.key, row.key_len));
         else if (rc == 0)
             rc = dump_key(d, &row);
     }
@@ -217,7 +268,7 @@ static int dump_space(struct dump *d, enum space space)
 static int dump_jobs(struct dump *d)
 {
     const struct dump_calls *c = d->calls;
-    if (rows_total(d->family.rows, SPACE_JOBS).count > 0)
+    if (c->job_name != NULL && rows_total(d->family.rows, SPACE_JOBS).count > 0)
         job_export_all(&(struct job_export){.f = &d->family, .ctx = c->ctx, .wants = c->job_name, .put = c->job_item});
     return d->out.failed ? STORE_ENOMEM : rows_error(d->family.rows);
 }
@@ -245,18 +296,30 @@ static int dump_users(struct dump *d)
     return d->out.failed ? STORE_ENOMEM : rows_error(d->family.rows);
 }
 
+/* A cluster that has never had a job has no Unix time, so the time of the backup is used. */
+static int64_t time_of_state(struct dump *d)
+{
+    struct copy_info info = {0};
+    int64_t ms = rows_total(d->family.rows, SPACE_JOBS).count > 0 ? jobs_time_ms(&d->family) : 0;
+    return ms == 0 && copy_look(d->path, false, (char[256]){""}, &info) == 0 ? copy_made_ms(d->path, &info) : ms;
+}
+
 static int dump_all(struct dump *d)
 {
+    const struct dump_calls *c = d->calls;
     int rc = 0;
-    for (unsigned i = 0; rc == 0 && i < DATABASES; i++) {
+    d->time_ms = time_of_state(d);
+    if (c->snapshot != NULL)
+        c->snapshot(c->ctx, *d->family.revision, d->time_ms);
+    for (unsigned i = 0; rc == 0 && (c->key != NULL || c->any_key != NULL) && i < DATABASES; i++) {
         family_enter(&d->family, i);
         rc = dump_space(d, d->family.keys);
     }
     if (rc == 0 && d->goes_on)
         rc = dump_jobs(d);
-    if (rc == 0)
+    if (rc == 0 && c->script != NULL)
         rc = dump_space(d, SPACE_SCRIPTS);
-    if (rc == 0 && d->calls->lock != NULL)
+    if (rc == 0 && (c->lock != NULL || c->lock_request != NULL))
         rc = dump_space(d, SPACE_LOCKS);
     return rc == 0 ? dump_users(d) : rc;
 }
@@ -315,7 +378,7 @@ static int visit_file(struct dump *d, const char *path, int (*visit)(struct dump
 
 int dump_file(const char *path, const struct dump_calls *calls, char error[256])
 {
-    return visit_file(&(struct dump){.calls = calls, .goes_on = true}, path, dump_all, error);
+    return visit_file(&(struct dump){.calls = calls, .goes_on = true, .path = path}, path, dump_all, error);
 }
 
 int dump_count(const char *path, char error[256], uint64_t *ret_jobs, uint64_t *ret_users)

@@ -22,6 +22,25 @@ struct dump_user {
     int64_t rotation_left_ms;
 };
 
+struct dump_key {
+    unsigned database;
+    struct bytes name;
+    enum value_type type;
+    int64_t ttl_ms, expires_at_ms; /* What was left, and the Unix time of PEXPIRETIME. Both are 0 without a TTL. */
+    uint64_t version;
+    bool is_ephemeral;
+};
+
+/* One holder of a lock, or one waiter. */
+struct dump_lock_request {
+    struct bytes name;          /* Of the lock. */
+    struct bytes client, owner; /* The name of its session, and the owner or run that it names. Either may be empty. */
+    uint64_t session, token;
+    uint32_t permits; /* 0: the lock is not a semaphore. */
+    bool holds, is_shared;
+    int64_t since_ms, until_ms; /* Unix times. until_ms is 0 without a limit. */
+};
+
 /* Bytes are borrowed for the call. `end`, `script`, `job_item` and `user` return whether to go on. */
 struct dump_calls {
     void *ctx;
@@ -47,7 +66,17 @@ struct dump_calls {
      * those of one key oldest first. */
     bool (*version_rule)(void *ctx, const struct version_rule *rule);
     bool (*version)(void *ctx, unsigned database, struct bytes key, const struct version *version);
+    /* Optional. The first call: the revision and the Unix time of the state. */
+    void (*snapshot)(void *ctx, uint64_t revision, int64_t time_ms);
+    /* Optional. It replaces `key` and `ephemeral_key`, and can ask for the parts of an ephemeral key too. */
+    bool (*any_key)(void *ctx, const struct dump_key *key);
+    /* Optional, and returns whether to go on. Holders come first, and then the waiters in their order. */
+    bool (*lock_request)(void *ctx, const struct dump_lock_request *request);
 };
+/* Keys are not read if `key` and `any_key` are NULL. The same holds for `script` and for `job_name`. */
+
+/* Passes a key to `any_key`, `key` or `ephemeral_key`. True: its parts and its end are wanted. */
+bool dump_offer_key(const struct dump_calls *calls, const struct dump_key *key);
 
 /* Errors: enum store_err, with a sentence. Being told to stop is none. */
 int dump_file(const char *path, const struct dump_calls *calls, char error[256]);

@@ -4,6 +4,7 @@
 #include "store/jobs/empty_batches.h"
 #include "store/jobs/job_batches.h"
 #include "store/jobs/job_groups.h"
+#include "store/jobs/job_holds.h"
 #include "store/jobs/job_ids.h"
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/queue_rate.h"
@@ -67,6 +68,17 @@ static void export_level_5(struct job_export *e, const struct job *job)
     job_export_nonzero(e, FIELD_ALONE, (job->flags & JOB_IS_ORDERED) && (job->flags & JOB_IS_ALONE));
 }
 
+static void export_active(struct job_export *e, struct job_queue *q, const struct job *job)
+{
+    struct job_name worker;
+    struct bytes error;
+    job_export_text(e, FIELD_ERROR, bytes_of_text(JOB_RESTORED_REASON));
+    job_export_number(e, FIELD_ACTIVE, true);
+    job_export_nonempty(e, FIELD_WORKER, job_holds_worker(e->f, job->session, &worker));
+    if (job_queue_text(q, job, JOB_ERROR, &error))
+        job_export_text(e, FIELD_ACTIVE_ERROR, error);
+}
+
 static bool export_job(struct job_export *e, struct job_queue *q, const struct job *job)
 {
     bool is_active = job->state == JOB_ACTIVE;
@@ -107,7 +119,7 @@ static bool export_job(struct job_export *e, struct job_queue *q, const struct j
         if (job_queue_text(q, job, which, &text))
             job_export_text(e, text_fields[which], text);
     if (is_active)
-        job_export_text(e, FIELD_ERROR, bytes_of_text(JOB_RESTORED_REASON));
+        export_active(e, q, job);
     if (!job_export_end(e))
         return false;
     return !(job->flags & JOB_HAS_HISTORY) || !job_queue_text(q, job, JOB_HISTORY, &text) ||

@@ -76,6 +76,9 @@ bool schedule_export(struct job_export *e, struct bytes name)
         job_export_number(e, FIELD_WATCHED_AT, s.fields[SCHEDULE_WATCHED_S] * 1000);
     job_export_nonempty(e, FIELD_FORMER_QUEUE, job_key_bytes(&s.former_queue));
     export_ranges(e, &s);
+    int64_t next_s = s.fields[SCHEDULE_PAUSED] ? CRON_NEVER : schedule_next_s(e->f, &s, s.fields[SCHEDULE_CURSOR_S]);
+    if (next_s != CRON_NEVER)
+        job_export_number(e, FIELD_NEXT_AT, next_s * 1000);
     job_export_nonempty(e, FIELD_PAYLOAD, schedule_payload(e->f, name));
     return job_export_end(e);
 }
