@@ -189,7 +189,7 @@ bool login_admits(struct conn *c, const struct command_row *row, const struct by
 
 static size_t add_stamp_field(uint8_t *at, const char *text)
 {
-    size_t len = strnlen(text, AUTHOR_TEXT_BYTES_MAX);
+    size_t len = strlen(text) < AUTHOR_TEXT_BYTES_MAX ? strlen(text) : AUTHOR_TEXT_BYTES_MAX;
     at[0] = 0;
     memcpy(at + 1, text, len);
     return 1 + len;
