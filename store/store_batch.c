@@ -1,6 +1,7 @@
 /* store_batch.c - runs the commands of one batch, for store_apply() and for dry runs.
  * Both must decide alike where the batch is cut short, although a dry run sees scripts and the log has their effects. */
 #include "store/apply_mark.h"
+#include "store/codec/batch_time.h"
 #include "store/base/little.h"
 #include "store/codec/feed.h"
 #include "store/context/footprint.h"
@@ -45,7 +46,7 @@ int store_check_batch(struct store *s, uint64_t index, struct bytes batch, struc
 {
     char what[SCHEMA_ERROR_BYTES];
     int rc = batch_header_decode(batch.base, batch.len, ret);
-    rc = rc != 0 ? store_err_from_command(rc) : check_commands(s, batch.base, batch.len, ret->n);
+    rc = rc != 0 ? store_err_from_command(rc) : check_commands(s, batch.base, batch_commands_end(batch), ret->n);
     if (rc == 0)
         return 0;
     snprintf(what, sizeof what, "log entry %" PRIu64 " (%zu bytes) %s", index, batch.len,

@@ -3,6 +3,7 @@
  * count and length with what is left before it is used; whatever bytes come, nothing outside them is read. */
 #include "store/codec/command.h"
 #include "store/base/little.h"
+#include "store/codec/batch_time.h"
 #include <assert.h>
 #include <stdbool.h>
 #include <stdlib.h>
@@ -165,8 +166,10 @@ int batch_header_decode(const uint8_t *batch, size_t len, struct batch_header *r
     if (len < BATCH_HEADER_BYTES)
         return COMMAND_EMALFORMED;
     bool raises = batch[0] == BATCH_VERSION_LEVEL && batch[1] > LEVEL_FIRST && batch[1] <= LEVEL_NEWEST;
-    if (batch[0] != BATCH_VERSION && !raises)
+    if (batch[0] != BATCH_VERSION && batch[0] != BATCH_VERSION_TIMED && !raises)
         return COMMAND_EVERSION;
+    if (batch_commands_end(bytes_at(batch, len)) < BATCH_HEADER_BYTES)
+        return COMMAND_EMALFORMED;
     /* Kept zero by version 1: anything else is damage, since a newer format has a newer version. */
     if (batch[1] != 0 && !raises)
         return COMMAND_EMALFORMED;

@@ -474,6 +474,7 @@ static bool open_requests(struct cluster *c, const struct cluster_options *o)
                                               .now_us = cluster_now_us,
                                               .clock_ms = requests_clock,
                                               .stamp = stamp,
+                                              .add_time = unix_time_add_to_entries,
                                               .log = on_log,
                                               .store_failed = on_store_failed};
     c->requests = requests_open(&c->for_requests);

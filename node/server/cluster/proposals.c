@@ -16,6 +16,7 @@ static void propose_own(struct cluster *c, struct buf *buf, uint32_t n)
     if (blob == NULL)
         return; /* Tried again at the next turn. */
     *buf = (struct buf){0};
+    unix_time_add_to_entries(c, &blob, 1);
     struct replica_status status;
     if (replica_propose(c->replica, &blob, 1) == 0) {
         replica_status(c->replica, &status);
@@ -26,7 +27,8 @@ static void propose_own(struct cluster *c, struct buf *buf, uint32_t n)
 
 static bool is_serving(const struct cluster *c)
 {
-    return replica_ready(c->replica) && requests_may_serve(c->requests);
+    bool lacks_time = c->for_requests.awaits_clocks && store_level(c->store) >= LEVEL_FIFTH;
+    return replica_ready(c->replica) && requests_may_serve(c->requests) && !lacks_time;
 }
 
 bool proposals_may_add(const struct cluster *c)

@@ -6,11 +6,14 @@
  * HOLD_MS have passed.
  *
  * From feature level 4, the leader reads the clocks without job records too. TIME in scripts can never go back, so one
- * wrong clock must not move it ahead. A new leader holds only the scripts back, until a majority has replied. */
+ * wrong clock must not move it ahead. A new leader holds only the scripts back, until a majority has replied.
+ * From level 5, it holds all entries back for that round trip, because each entry records the time. */
 #include "node/server/cluster/cluster_internal.h"
 #include "store/base/little.h"
+#include "store/codec/batch_time.h"
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #define ASK_EVERY_MS 1000
 #define ASK_AGAIN_MS 50       /* While requests are held back. */
@@ -115,6 +118,22 @@ uint64_t unix_time_for_scripts_us(struct cluster *c)
     uint64_t now_ms = cluster_clock_ms(c);
     wall_clocks_note(&c->unix_time.clocks, c->id, own_us / 1000, before_ms, now_ms);
     return wall_clocks_reached_us(&c->unix_time.clocks, voters, list_voters(&s, voters), own_us, now_ms);
+}
+
+/* An entry without a time is valid. Recovery then asks for an index instead of the times next to that entry. */
+void unix_time_add_to_entries(void *ctx, struct blob *const *entries, size_t n)
+{
+    struct cluster *c = ctx;
+    uint64_t now_ms = store_level(c->store) >= LEVEL_FIFTH ? unix_time_for_scripts_us(c) / 1000 : 0;
+    for (size_t i = 0; i < n && now_ms != 0; i++) {
+        struct blob *e = entries[i];
+        bool fits = e->bytes[0] == BATCH_VERSION && e->len + BATCH_TIME_BYTES <= LOG_ENTRY_BYTES_MAX;
+        uint8_t *bytes = fits ? realloc(e->bytes, e->len + BATCH_TIME_BYTES) : NULL;
+        if (bytes == NULL)
+            continue;
+        e->bytes = bytes;
+        e->len = batch_time_append(bytes, e->len, now_ms);
+    }
 }
 
 void unix_time_begin_term(struct cluster *c)

@@ -19,7 +19,7 @@ void leader_receive_batch(struct requests *q, uint64_t from, struct bytes frame)
     struct batch_header h;
     struct shortage shortage;
     if (frame.len > LOG_ENTRY_BYTES_MAX || batch_header_decode(frame.base, frame.len, &h) != 0 || h.node != from ||
-        h.seq == 0 || h.level != 0 || !holds_commands(bytes_after(frame, BATCH_HEADER_BYTES), h.n)) {
+        h.seq == 0 || frame.base[0] != BATCH_VERSION || !holds_commands(bytes_after(frame, BATCH_HEADER_BYTES), h.n)) {
         log_line(q, 1, "dropped a malformed batch from a peer");
         return;
     }

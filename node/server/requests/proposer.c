@@ -96,9 +96,11 @@ static bool may_dry_run(const struct requests *q)
     return !q->owner->awaits_clocks;
 }
 
+/* From level 5, every entry needs the Unix time. */
 static bool is_ready(const struct requests *q)
 {
-    return q->proposer.n > 0 && (!needs_dry_run(q, 0) || may_dry_run(q));
+    bool lacks_time = q->owner->awaits_clocks && store_level(q->store) >= LEVEL_FIFTH;
+    return q->proposer.n > 0 && !lacks_time && (!needs_dry_run(q, 0) || may_dry_run(q));
 }
 
 uint64_t proposer_collects_until_us(const struct requests *q)
@@ -197,6 +199,8 @@ static bool propose_group(struct requests *q)
     uint64_t begun_us = now_us(q);
     bool ok = replica_ready(q->replica) && requests_may_serve(q) && build_group(q, &g) && g.n > 0;
     uint64_t built_us = now_us(q);
+    if (ok && q->owner->add_time != NULL)
+        q->owner->add_time(q->owner->ctx, g.entries, g.n);
     ok = ok && replica_propose(q->replica, g.entries, g.n) == 0;
     if (ok) {
         trace_proposed(q, g.entries, g.n, built_us - begun_us);

@@ -21,6 +21,8 @@ struct requests_budgets {
 };
 #define REQUESTS_BUDGETS ((struct requests_budgets){4000000, 1000000, 2000, 256u << 10})
 
+struct blob;
+
 /* What the node provides. The node may change the limits and conditions at any time. */
 struct requests_owner {
     struct replica *replica;
@@ -33,7 +35,7 @@ struct requests_owner {
     struct requests_budgets budgets;
 
     bool is_held;       /* This node leads, but must check the Unix time before it serves requests. */
-    bool awaits_clocks; /* This node leads, but runs no script until it has read the voters' wall clocks. */
+    bool awaits_clocks; /* This node leads, but has not read the voters' wall clocks yet. */
     bool is_diverged;   /* This node's state may be wrong, so the node serves no data. */
     bool has_manual_clock, waits_on_manual_clock;
     uint64_t script_begun_ms; /* Of the earliest script that a peer has announced and still runs; 0: none. */
@@ -43,6 +45,8 @@ struct requests_owner {
     uint64_t (*now_us)(void *ctx);
     uint64_t (*clock_ms)(void *ctx);                      /* The best guess of the replicated clock. */
     void (*stamp)(void *ctx, uint8_t *batch, size_t len); /* Completes the header of a batch for the log. */
+    /* Optional. Appends the Unix time to finished entries, whose bytes may move. */
+    void (*add_time)(void *ctx, struct blob *const *entries, size_t n);
     void (*log)(void *ctx, int level, const char *text);
     void (*store_failed)(void *ctx, int rc);
 };
