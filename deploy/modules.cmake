@@ -32,15 +32,20 @@ module(store/coordination store/text store/codec store/rows store/context store/
 # job queues, workflows and schedules
 module(store/jobs store/text store/codec store/rows store/context store/coordination lib_xxhash)
 
+# the versions of keys: retention, reading the past, reverts
+module(store/versions store/text store/codec store/rows store/context store/coordination store/jobs)
+
 # the ops on keys, and the table of all ops
-module(store/ops store/text store/codec store/rows store/context store/types store/coordination store/jobs lib_xxhash)
+module(store/ops store/text store/codec store/rows store/context store/types store/coordination store/jobs
+  store/versions lib_xxhash)
 
 # reading the keys, scripts, jobs and users of a backup
 module(store/dump store/text store/codec store/rows store/files store/context store/types store/coordination
-  store/jobs store/ops lib_sqlite)
+  store/jobs store/versions store/ops lib_sqlite)
 
 # rebuilding a corrupt state file from the intact rows of several copies
-module(store/salvage store/codec store/rows store/files store/context store/coordination store/jobs lib_sqlite lib_xxhash)
+module(store/salvage store/codec store/rows store/files store/context store/coordination store/jobs store/versions
+  lib_sqlite lib_xxhash)
 
 # Lua scripts inside the state machine
 module(store/script store/text store/codec store/rows store/context store/coordination store/ops lib_lua lib_ssl
@@ -48,7 +53,7 @@ module(store/script store/text store/codec store/rows store/context store/coordi
 
 # the public interface of the state machine: open, apply, read
 module(store store/text store/codec store/rows store/files store/context store/types store/coordination store/jobs
-  store/ops store/script lib_xxhash)
+  store/versions store/ops store/script lib_xxhash)
 
 # the interface to disk, network, clock and randomness; checksums, histograms
 module(raft/io)

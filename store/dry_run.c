@@ -104,6 +104,7 @@ int store_dry_run_end(struct store *s)
     s->effects.rejection = NULL;
     d->outcomes.failed = rows_end_dry_run(s->rows) != 0;
     int rc = store_check_run(s, &d->outcomes);
+    s->versions.is_loaded &= s->versions.row_version <= d->revision;
     s->revision = d->revision;
     s->clock_ms = d->clock_ms;
     s->databases = d->databases;

@@ -26,6 +26,7 @@
 #include "store/coordination/wakeup.h"
 #include "store/script/script.h"
 #include "store/trial.h"
+#include "store/versions/retention.h"
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -279,9 +280,28 @@ static const struct family_hooks hooks = {.wakeup_note = wakeup_note,
                                           .job_holds_drop_session = job_holds_drop_session,
                                           .job_holds_count = job_holds_count,
                                           .workflow_lock_changed = workflow_lock_changed,
+                                          .versions_record = versions_record,
+                                          .versions_timer = versions_timer,
                                           .jobs_supply = jobs_supply,
                                           .blocking_zset_supply = blocking_zset_supply,
                                           .blocking_group_supply = blocking_group_supply};
+
+/* NULL below feature level 5, and if memory runs out. */
+static struct versions *loaded_versions(struct store *s)
+{
+    if (store_level(s) < LEVEL_FIFTH || s->rows == NULL)
+        return NULL;
+    if (s->versions.is_loaded || version_rules_load(&s->versions, s->rows))
+        return &s->versions;
+    store_fail(s, STORE_ENOMEM, "out of memory for the rules of versions");
+    return NULL;
+}
+
+bool store_keeps_versions(struct store *s, unsigned database, const struct bytes *key)
+{
+    const struct versions *v = loaded_versions(s);
+    return v != NULL && v->n_rules > 0 && (key == NULL || version_rules_find(v, database, *key) != NULL);
+}
 
 struct family store_family(struct store *s, struct outcome_buf *out, uint64_t now_ms)
 {
@@ -302,6 +322,7 @@ struct family store_family(struct store *s, struct outcome_buf *out, uint64_t no
                            .keeps = &s->keeps,
                            .ops = op_table,
                            .hooks = &hooks,
+                           .versions = loaded_versions(s),
                            .scripts = &script_ops,
                            .script_cache = &s->script_cache,
                            .host = s->script_host,
@@ -316,7 +337,7 @@ int store_check_run(struct store *s, const struct outcome_buf *out)
     if (rc == 0 && out->failed)
         rc = STORE_ENOMEM;
     if (rc == 0)
-        return 0;
+        return s->fatal;
     return store_fail(s, rc,
                       rc == STORE_ENOMEM     ? "out of memory while applying an entry"
                       : rc == STORE_ECORRUPT ? "a row of the state file is corrupt"

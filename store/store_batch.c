@@ -125,6 +125,7 @@ static uint64_t run_command(struct store *s, struct family *f, uint32_t position
     size_t at = f->out->len;
     footprint_begin(f, len);
     f->rereads = f->level >= LEVEL_FOURTH ? rereads_begin(&s->rereads, f->footprint_max) : NULL;
+    f->command_revision = s->revision;
     f->grown = 0;
     f->cost = 0;
     f->work.limit = f->level >= LEVEL_THIRD ? before + WORK_COMMAND_MAX : 0;
@@ -257,6 +258,7 @@ static struct family family_of_batch(struct store *s, const struct batch_header 
     f.node = h->node;
     f.start = h->start;
     f.ready = &s->ready;
+    f.command_revision = s->revision;
     return f;
 }
 

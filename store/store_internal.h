@@ -9,6 +9,7 @@
 #include "store/files/warmer.h"
 #include "store/context/family.h"
 #include "store/context/rereads.h"
+#include "store/context/version_rules.h"
 #include "store/coordination/wait.h"
 #include "store/rows/due.h"
 #include "store/rows/rows_internal.h"
@@ -59,6 +60,7 @@ struct store {
     struct command command;            /* The decoder's scratch. */
     struct family_keeps keeps;
     struct rereads rereads;
+    struct versions versions;
     struct script_cache script_cache;
     struct effects effects;
     /* Of this node's dry runs, and of its reads. A follower's wall clock is unchecked, so reads must not move the first. */

@@ -7,13 +7,20 @@
 #include "store/rows/rows_copy.h"
 #include "store/store_internal.h"
 #include "store/types/value_invariants.h"
+#include "store/versions/version_invariants.h"
+
+static void check_job_row(struct invariants *c, const struct row *row)
+{
+    jobs_check_invariants(c, row);
+    versions_check_invariants(c, row);
+}
 
 static void (*const checkers[SPACE_N])(struct invariants *c,
                                        const struct row *row) = {[SPACE_SESSIONS] = session_check_invariants,
                                                                  [SPACE_LOCKS] = lock_check_invariants,
                                                                  [SPACE_TRASH] = parts_check_trash,
                                                                  [SPACE_WAITS] = wait_check_invariants,
-                                                                 [SPACE_JOBS] = jobs_check_invariants};
+                                                                 [SPACE_JOBS] = check_job_row};
 
 static const char *const balance_names[BALANCES] = {
     [BALANCE_SESSION_LOCKS] = "session: it lists exactly the locks that it holds or waits for",

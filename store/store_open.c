@@ -208,6 +208,7 @@ static void unload(struct store *s)
 {
     forget_runs(s);
     rows_close(s->rows);
+    versions_release(&s->versions);
     free(s->origins);
     free(s->conf);
     s->rows = NULL;

@@ -53,6 +53,14 @@ struct version {
 /* How a command names a moment. In encoded commands. */
 enum version_target { TARGET_PREVIOUS, TARGET_REVISION, TARGET_TIME, TARGET_AGO };
 
+/* The numbers of OP_VERSIONS_KEEP. The wall clock starts the cluster's time, as in the commands of jobs. */
+enum { KEEP_WALL, KEEP_LAST, KEEP_FOR, KEEP_SINCE_REVISION, KEEP_SINCE_TIME, KEEP_NUMS };
+
+/* Reads the VERSION_LOAD_ARGS arguments of one version in VERSIONS LOAD. Returns NULL, or why they are invalid. */
+const char *version_args_read(const struct bytes *args, struct version *ret);
+/* The same for all versions of a key. *ret is the newest. */
+const char *version_args_check(const struct bytes *args, size_t n, struct version *ret);
+
 /* The name of a string's type, or that of a collection's kind. NULL for VALUE_NIL. */
 static inline const char *version_type_name(enum value_type type)
 {

@@ -8,6 +8,7 @@
 #include "store/context/parts.h"
 #include "store/context/rereads.h"
 #include "store/context/session_keys.h"
+#include "store/context/version_notes.h"
 #include "store/rows/due.h"
 #include "store/context/footprint.h"
 #include <assert.h>
@@ -182,10 +183,15 @@ static void family_take_row(struct family *f, enum space space, struct bytes key
 {
     bool was_ephemeral = old != NULL && old->ephemeral;
     bool was_stream = old != NULL && old->type == VALUE_STREAM;
+    bool has_versions = space == f->keys && version_rule_of(f, key) != NULL;
     family_forget(f, space, key, old);
+    if (has_versions)
+        version_note_before(f, key);
     work_add(&f->work, WORK_ROW_CHANGED);
     ++*f->revision;
     rows_delete_in(f->rows, space, key.base, key.len);
+    if (has_versions)
+        version_note_after(f, key, expired ? "expired" : NULL);
     if (space_has_keys(space))
         notify_delete(f, key, expired);
     if (was_ephemeral)
@@ -321,13 +327,27 @@ static bool may_wake(const struct family *f, const struct row *old, enum value_t
            (is_stream && (f->command == NULL || !op_row_is(&f->ops[f->command->op], TRAIT_QUIET)));
 }
 
+/* The note looks up rows, so the old row and the value, which may point into a row, are copied first. */
+static void family_put_kept_key(struct family *f, struct bytes key, const struct row *old, enum value_type type,
+                                struct bytes value, struct expiry expiry, unsigned flags)
+{
+    const struct row old_expiry = {.expire_ms = old != NULL ? old->expire_ms : ROW_NO_EXPIRY};
+    value = family_kept_copy(f, KEEP_NEW_VALUE, value);
+    version_note_before(f, key);
+    family_put_row(f, f->keys, key, &old_expiry, type, value, expiry, flags);
+    version_note_after(f, key, NULL);
+}
+
 static void family_put_key(struct family *f, struct bytes key, const struct row *old, enum value_type type,
                            struct bytes value, struct expiry expiry, unsigned flags)
 {
     struct parts gone = parts_of(old);
     bool kept = value_has_parts(type) && parts_id(value) == gone.id;
     bool wakes = may_wake(f, old, type);
-    family_put_row(f, f->keys, key, old, type, value, expiry, flags);
+    if (version_rule_of(f, key) != NULL)
+        family_put_kept_key(f, key, old, type, value, expiry, flags);
+    else
+        family_put_row(f, f->keys, key, old, type, value, expiry, flags);
     if (wakes)
         f->hooks->wakeup_note(f, key);
     if (!kept)
@@ -366,7 +386,16 @@ void family_overwrite(struct family *f, struct bytes key, const struct row *old,
 
 void family_set_expiry(struct family *f, struct bytes key, const struct row *old, struct expiry expiry)
 {
+    bool is_extension =
+        old == NULL || expiry.ms == old->expire_ms || (expiry.ms > old->expire_ms && expiry.ms != ROW_NO_EXPIRY);
+    bool is_version = !is_extension && version_rule_of(f, key) != NULL; /* Heartbeats would displace the others. */
+    if (is_version) {
+        version_note_before(f, key);
+        old = rows_get_in(f->rows, f->keys, key.base, key.len);
+    }
     family_set_expiry_in(f, f->keys, key, old, expiry);
+    if (is_version)
+        version_note_after(f, key, expiry.ms == ROW_NO_EXPIRY ? "persist" : "expire");
 }
 
 void family_delete(struct family *f, struct bytes key, const struct row *old)

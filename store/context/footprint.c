@@ -3,6 +3,7 @@
 #include "store/context/footprint.h"
 #include "store/context/budget.h"
 #include "store/context/savepoint.h"
+#include "store/context/version_notes.h"
 
 #define VALUES_MIN 2
 #define FEW_ARGS 4
@@ -80,6 +81,7 @@ static void run_checked(struct family *f, const struct op_row *op, const struct 
 {
     size_t at = f->out->len;
     op->run(f, c);
+    version_notes_record(f);
     if (footprint_may_continue(f))
         return;
     f->out->len = at;

@@ -33,6 +33,16 @@ static const char *event_name(const struct family *f, const struct command *c, s
     return op->event != NULL ? op->event : "set";
 }
 
+const char *notify_event(const struct family *f, struct bytes key, bool deletes)
+{
+    const struct command *c = f->command;
+    if (c == NULL)
+        return deletes ? "del" : "set";
+    if (!deletes || op_row_is(&f->ops[c->op], TRAIT_ELEMENTS))
+        return event_name(f, c, key);
+    return c->op == OP_RENAME ? "rename_from" : c->op == OP_MOVE ? "move_from" : "del";
+}
+
 static void put(struct family *f, enum feed_kind kind, unsigned database, const char *event, struct bytes key,
                 bool quiet)
 {

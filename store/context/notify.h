@@ -12,6 +12,8 @@ void notify_delete(struct family *f, struct bytes key, bool expired);
 void notify_told(struct family *f, const char *event, struct bytes key);
 void notify_moved(struct family *f, const struct command *c);
 void notify_set_past(struct family *f, struct bytes key);
+/* The name of the change that the running op makes to this key. */
+const char *notify_event(const struct family *f, struct bytes key, bool deletes);
 /* The keys of the database are gone, or of all. */
 void notify_cleared(struct family *f, bool all);
 /* Events that are named by the end of the list. */

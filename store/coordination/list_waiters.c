@@ -127,22 +127,25 @@ static void queue_leave(struct family *f, struct bytes key, uint64_t token)
 struct naming {
     struct command named;
     const struct command *running;
+    struct caller caller; /* Of the running command. */
     struct bytes keys[2];
 };
 
 static void name_begin(struct family *f, struct naming *n, enum command_op op, const struct waiter *w,
                        struct bytes from)
 {
-    *n = (struct naming){.running = f->command, .keys = {from}};
+    *n = (struct naming){.running = f->command, .caller = f->caller, .keys = {from}};
     if (w->moves)
         n->keys[1] = waiter_nth(w, w->n_keys);
     n->named = (struct command){.op = op, .n_nums = 2, .nums = {w->where, w->to_where}, .args = n->keys, .n_args = 2};
     f->command = &n->named;
+    f->caller = (struct caller){.is_client = true, .stamp = w->stamp};
 }
 
 static void name_end(struct family *f, const struct naming *n)
 {
     f->command = n->running;
+    f->caller = n->caller;
 }
 
 /* ---- Offering ---- */

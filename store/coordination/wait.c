@@ -2,6 +2,7 @@
  * session. From feature level 3 on, each session has a queue of its own waiters. If memory runs out, the store stops
  * (out->failed). */
 #include "store/coordination/wait.h"
+#include "store/context/version_notes.h"
 #include "store/base/buf.h"
 #include "store/base/little.h"
 #include "store/coordination/list_waiters.h"
@@ -78,6 +79,7 @@ void wait_note_all(struct family *f, unsigned database)
 void wait_serve(struct family *f)
 {
     list_waiters_serve(f);
+    version_notes_record(f);
     wakeup_serve(f);
     f->ready->lists.whole_databases = f->ready->wakeups.whole_databases = 0;
 }

@@ -17,6 +17,7 @@
 #include "store/types/zset.h"
 #include "store/rows/rows_internal.h"
 #include "store/rows/schema.h"
+#include "store/versions/version_copy.h"
 #include <stdlib.h>
 
 #define DUMP_CACHE_BYTES (16u << 20)
@@ -304,6 +305,17 @@ static int64_t time_of_state(struct dump *d)
     return ms == 0 && copy_look(d->path, false, (char[256]){""}, &info) == 0 ? copy_made_ms(d->path, &info) : ms;
 }
 
+static int dump_versions(struct dump *d)
+{
+    struct versions versions = {0};
+    const struct dump_calls *c = d->calls;
+    d->family.versions = &versions;
+    d->goes_on = versions_export(&d->family, &(struct version_export){c->ctx, c->version_rule, c->version});
+    d->family.versions = NULL;
+    versions_release(&versions);
+    return d->out.failed ? STORE_ENOMEM : rows_error(d->family.rows);
+}
+
 static int dump_all(struct dump *d)
 {
     const struct dump_calls *c = d->calls;
@@ -317,6 +329,8 @@ static int dump_all(struct dump *d)
     }
     if (rc == 0 && d->goes_on)
         rc = dump_jobs(d);
+    if (rc == 0 && d->goes_on && (c->version_rule != NULL || c->version != NULL))
+        rc = dump_versions(d);
     if (rc == 0 && c->script != NULL)
         rc = dump_space(d, SPACE_SCRIPTS);
     if (rc == 0 && (c->lock != NULL || c->lock_request != NULL))

@@ -150,6 +150,8 @@ static void run_timer(struct family *f, struct bytes key, const struct row *row)
         else
             job_time_timer(f);
         break;
+    default:
+        f->hooks->versions_timer(f, key);
     }
 }
 

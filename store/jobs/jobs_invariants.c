@@ -1,6 +1,7 @@
 /* jobs_invariants.c - passes each record of SPACE_JOBS to its checker, and checks the trees that all records share. */
 #include "store/base/little.h"
 #include "store/context/invariants.h"
+#include "store/context/version_rules.h"
 #include "store/coordination/session.h"
 #include "store/jobs/job_import.h"
 #include "store/jobs/workflow.h"
@@ -70,7 +71,7 @@ static void check_record(struct invariants *c, enum job_kind kind, struct bytes 
 void jobs_check_invariants(struct invariants *c, const struct row *row)
 {
     bool is_record = little_u64(row->key) == 0, is_trash = row->key_len == 8;
-    if (is_record || is_trash)
+    if ((is_record && row->key[VERSION_ROW_KIND_AT] != VERSION_ROW_PAGE) || is_trash)
         rows_get_in(c->f->rows, SPACE_JOBS, row->key, row->key_len); /* Marks the row as owned. */
     if (is_trash)
         parts_check_trash(c, row);

@@ -3,6 +3,7 @@
 #include "store/text/number.h"
 #include "store/context/notify.h"
 #include "store/context/parts.h"
+#include "store/context/version_notes.h"
 #include "store/coordination/wakeup.h"
 #include "store/rows/due.h"
 #include <stdlib.h>
@@ -67,12 +68,19 @@ static void databases_flush(struct family *f, const struct command *c)
 {
     bool one = (c->flags & CMD_XX) != 0;
     uint64_t all = rows_all_keys(f->rows), own = rows_total(f->rows, f->keys).count;
+    struct version_bulk versions = {0};
+    for (unsigned i = 0; i < DATABASES; i++)
+        if (!one || i == f->database)
+            version_bulk_add(f, &versions, i, i);
+    if (!version_bulk_begin(f, &versions))
+        return;
     if ((one ? own : all) > 0) {
         ++*f->revision;
         if (own < all && one)
             clear_one(f);
         else
             clear_all(f);
+        version_bulk_end(f, &versions, one ? "flushdb" : "flushall");
         notify_cleared(f, !one);
         wakeup_note_all(f, one ? f->database : DATABASES);
     }
@@ -102,8 +110,15 @@ static void swap(struct family *f, unsigned a, unsigned b)
 static void databases_swap(struct family *f, const struct command *c)
 {
     unsigned a = (unsigned)c->nums[0] % DATABASES, b = (unsigned)c->nums[1] % DATABASES;
-    if (a != b)
+    struct version_bulk versions = {0};
+    if (a != b) {
+        version_bulk_add(f, &versions, a, b);
+        version_bulk_add(f, &versions, b, a);
+        if (!version_bulk_begin(f, &versions))
+            return;
         swap(f, a, b);
+        version_bulk_end(f, &versions, "swapdb");
+    }
     outcome_ok(f->out);
 }
 
@@ -164,11 +179,21 @@ static void databases_staged(struct family *f, const struct command *c)
         outcome_nil(f->out);
         return;
     }
+    struct version_bulk versions = {0};
+    for (unsigned i = 0; i < DATABASES; i++) {
+        if (targets[i] >= 0)
+            version_bulk_add(f, &versions, i, i);
+        if (targets[i] >= 0 && adopts)
+            version_bulk_add(f, &versions, (unsigned)targets[i], i);
+    }
+    if (!version_bulk_begin(f, &versions))
+        return;
     if (c->nums[0] > (int64_t)*f->revision && c->nums[0] <= STAGED_REVISION_MAX)
         *f->revision = (uint64_t)c->nums[0];
     for (unsigned i = 0; i < DATABASES; i++)
         if (targets[i] >= 0)
             settle(f, i, (unsigned)targets[i], adopts);
+    version_bulk_end(f, &versions, adopts ? "swapdb" : "flushdb");
     outcome_int(f->out, n);
 }
 

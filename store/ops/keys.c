@@ -5,6 +5,7 @@
 #include "store/ops/key_prefix.h"
 #include "store/context/parts.h"
 #include "store/context/session_keys.h"
+#include "store/context/version_notes.h"
 #include "store/coordination/users.h"
 #include "store/coordination/wait.h"
 #include "store/rows/due.h"
@@ -23,6 +24,8 @@
 static void keys_del(struct family *f, const struct command *c)
 {
     int64_t n = 0;
+    if (!version_notes_admit(f, c, 1))
+        return;
     for (uint32_t i = 0; i < c->n_args && footprint_may_continue(f); i++) {
         const struct row *row = family_live_for_write(f, c->args[i]);
         if (row == NULL)

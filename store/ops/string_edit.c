@@ -2,6 +2,7 @@
  * that is charged. */
 #include "store/ops/string_edit.h"
 #include "store/context/notify.h"
+#include "store/context/version_notes.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -38,6 +39,12 @@ bool string_edit_begin(struct string_edit *e, struct family *f, struct bytes key
 static void patch_row(struct string_edit *e, size_t offset, struct bytes piece)
 {
     struct family *f = e->f;
+    if (!e->is_written && version_rule_of(f, e->key) != NULL) {
+        version_note_before(f, e->key);
+        const struct row *again = family_live(f, e->key);
+        f->out->failed |= again == NULL; /* The disk has failed, and the store stops. */
+        e->row = again != NULL ? again : e->row;
+    }
     const struct row_patch patch = {.len = e->len, .offset = offset, .piece = piece};
     size_t hashed = e->key.len + piece.len + e->len - e->row->value_len;
     work_add(&f->work, family_patch_work(f, e->row) + hashed / WORK_BYTES_A_UNIT);
@@ -80,6 +87,8 @@ void string_edit_end(struct string_edit *e)
     } else if (e->is_written) {
         notify_value(e->f, VALUE_RAW, e->value);
         notify_put(e->f, e->key, e->row->expire_ms != ROW_NO_EXPIRY);
+        if (version_rule_of(e->f, e->key) != NULL)
+            version_note_after(e->f, e->key, NULL);
     }
     free(e->copy);
 }

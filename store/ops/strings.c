@@ -4,6 +4,7 @@
 #include "store/ops/cost.h"
 #include "store/ops/string_edit.h"
 #include "store/context/footprint.h"
+#include "store/context/version_notes.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -77,6 +78,8 @@ static void strings_mset(struct family *f, const struct command *c)
         outcome_int(f->out, 0);
         return;
     }
+    if (!version_notes_admit(f, c, 2))
+        return;
     for (uint32_t i = 0; i < c->n_args && footprint_may_continue(f); i += 2) {
         const struct row *row = family_live_for_write(f, c->args[i]);
         family_overwrite(f, c->args[i], row, VALUE_RAW, c->args[i + 1], EXPIRY_NEVER, 0);

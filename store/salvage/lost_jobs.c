@@ -13,6 +13,7 @@
 #include "store/jobs/workflow.h"
 #include "store/rows/rows_internal.h"
 #include "store/salvage/scan.h"
+#include "store/versions/version_copy.h"
 #include <stdlib.h>
 
 #define ID_BYTES 8
@@ -261,6 +262,8 @@ static int copy_unless_run(void *ctx, const struct scanned *s)
     struct bytes name = record_name(&s->row, &kind);
     if (kind == JOB_KIND_QUEUE)
         copy_queue(r, name);
+    else if (kind == VERSION_ROW_HEAD)
+        versions_salvage_key(&r->from, &r->to, name);
     else if (kind == JOB_KIND_SCHEDULE && !copy_record(r, JOB_KIND_SCHEDULE_PAYLOAD, name))
         report(r, LOSS_DISCARDED, "schedule", name);
     else if ((kind == JOB_KIND_SCHEDULE || kind == JOB_KIND_CLAIM) && copy_record(r, kind, name))
@@ -278,13 +281,14 @@ static int copy_if_run(void *ctx, const struct scanned *s)
 }
 
 /* A run refers to its job, so the queues come first. */
-static int copy_all(struct rebuild *r, sqlite3 *db)
+static int copy_all(struct rebuild *r, sqlite3 *db, uint64_t revision)
 {
     int rc = scan_rows(&(struct scan){.db = db, .space = SPACE_JOBS, .each = note_leaf, .ctx = r});
     if (r->n_leaves > 0)
         qsort(r->leaves, r->n_leaves, sizeof *r->leaves, by_tree);
     copy_record(r, JOB_KIND_SHARED, bytes_of_text(JOB_TIME_RECORD));
     copy_record(r, JOB_KIND_SHARED, bytes_of_text(JOB_IDS_RECORD));
+    versions_salvage_rules(&r->from, &r->to, revision);
     if (rc == 0)
         rc = scan_rows(&(struct scan){.db = db, .space = SPACE_JOBS, .each = copy_unless_run, .ctx = r});
     if (rc == 0)
@@ -336,14 +340,22 @@ int lost_jobs_rebuild(struct losses *l, sqlite3 *db, const struct meta *m, int64
                                     .now_ms = m->clock_ms,
                                     .command = &wall_clock,
                                     .out = &out};
+    struct versions old_versions = {0}, new_versions = {0};
+    struct family_keeps keeps = {0};
+    r.from.versions = &old_versions;
+    r.to.versions = &new_versions;
+    r.to.keeps = &keeps;
     int rc = schema_run(db, "COMMIT");
     if (rc == 0 && (rc = rows_open(db, CACHE_BYTES, m->totals, &r.from.rows)) == 0 &&
         (rc = rows_open(db, 0, empty, &r.to.rows)) == 0)
-        rc = copy_all(&r, db);
+        rc = copy_all(&r, db, m->revision);
     rows_close(r.from.rows);
     if (rc == 0)
         rc = replace_rows(r.to.rows, db, m->revision);
     rows_close(r.to.rows);
     free(r.leaves);
+    versions_release(&old_versions);
+    versions_release(&new_versions);
+    family_keeps_release(&keeps);
     return rc;
 }

@@ -54,7 +54,7 @@ extern const struct command_row strings_commands[], typed_commands[], lists_comm
     clock_commands[], backup_commands[], server_commands[], memory_commands[], slow_commands[], module_commands[],
     cluster_commands[], sentinel_commands[], member_commands[], acl_commands[], sets_commands[], bitmaps_commands[],
     hyperloglog_commands[], zsets_commands[], streams_commands[], stream_groups_commands[], sort_commands[],
-    queues_commands[], workflows_commands[], schedules_commands[], import_jobs_commands[];
+    queues_commands[], workflows_commands[], schedules_commands[], import_jobs_commands[], versions_commands[];
 
 /* For the rows of QUEUE, WORKFLOW and SCHEDULE (store/codec/job_args.h). */
 int encode_job_command(struct encoding *e);

@@ -39,11 +39,19 @@ static enum request_path path_of(const struct conn *c, const struct encoding *e,
     return e->blocks || lists ? PATH_UNLOGGED_READ : PATH_READ;
 }
 
-/* May the state record who has sent this command? */
+/* May the state record who has sent this command? Other writes need not carry the client into the log. */
 static bool records_author(const struct conn *c, const struct encoding *e, const struct buf *encoded)
 {
     enum command_op op = op_is(e->op, TRAIT_FRAME) ? op_inside(encoded->base, encoded->len) : e->op;
-    return op_is(op, TRAIT_AUTHOR) && node_level(c->node) >= LEVEL_FIFTH;
+    if (op_is(op, TRAIT_AUTHOR))
+        return node_level(c->node) >= LEVEL_FIFTH;
+    if (!op_is_write(op) || op == OP_SESSION_KEEPALIVE)
+        return false;
+    const struct command_row *row = op == e->op && op != OP_MOVE && e->n_args > 0 ? e->row : NULL;
+    if (row != NULL && (row->reach == REACH_LOCK || row->reach == REACH_JOB || row->reach == REACH_CHANNEL))
+        return false;
+    bool has_one_key = row != NULL && row->last_key == 1 && row->reach == REACH_KEYS && row->key_count_at == 0;
+    return node_keeps_versions(c->node, e->database, has_one_key ? &e->args[0] : NULL);
 }
 
 static void fill(struct conn *c, const struct encoding *e, struct request *r)
@@ -58,7 +66,7 @@ static void fill(struct conn *c, const struct encoding *e, struct request *r)
     r->begun_us = c->input.now_us != 0 ? c->input.now_us : requests_now_us(c->pipeline.requests);
     if (r->is_timed && c->server->slow.slower_than_us >= 0)
         slow_args_append(&r->bytes, c->parser.args, c->parser.n_args);
-    if (changes_users)
+    if (changes_users || e->op == OP_VERSIONS_KEEP) /* The client's next command may go to another node. */
         login_changes_users(c, e);
 }
 

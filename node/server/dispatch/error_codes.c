@@ -6,7 +6,7 @@ static const char *const names[] = {
     "WRONGTYPE",   "NOSCRIPT",  "EXECABORT",  "STALETOKEN", "SESSIONEXPIRED", "SERIALPAST", "ANSWERNOTKEPT",
     "TOOLARGE",    "COMPACTED", "UNBLOCKED",  "INPROGRESS", "NOQUORUM",       "REFUSED",    "NOTBUSY",
     "NOPROTO",     "NOPERM",    "WRONGPASS",  "NOAUTH",     "FUTUREREV",      "NOGROUP",    "BUSYGROUP",
-    "INVALIDOBJ",  "NOTFOUND",  "QUEUEFULL",  "COMPLETED",  "STEPMISMATCH",   "other",
+    "INVALIDOBJ",  "NOTFOUND",  "QUEUEFULL",  "COMPLETED",  "STEPMISMATCH",   "NOVERSION",  "other",
 };
 _Static_assert(sizeof names / sizeof *names == ERROR_CODES_N, "one name a code");
 

@@ -3,7 +3,7 @@
 #pragma once
 #include "store/base/bytes.h"
 
-#define ERROR_CODES_N 34
+#define ERROR_CODES_N 35
 #define ERROR_CODES_UNSERVED 6 /* The first so many say that the cluster failed the client. */
 
 /* Below ERROR_CODES_N. */

@@ -352,7 +352,8 @@ static struct denial judge_reach(struct bytes rights, const struct command_row *
     case REACH_ALL_KEYS:
         return judge_key(rights, bytes_of_text(""), needs | OF_PREFIX);
     case REACH_PREFIX:
-        return judge_key(rights, args[1], needs | OF_PREFIX);
+        needs |= row->op == OP_VERSIONS_REVERTPREFIX ? MAY_READ : 0;
+        return judge_key(rights, args[command_row_is_sub(row) ? 2 : 1], needs | OF_PREFIX);
     case REACH_LOCK:
         return judge_key(rights, args[2], needs);
     case REACH_JOB:

@@ -120,6 +120,8 @@ void node_status(const struct node *n, struct node_status *ret);
 unsigned node_level(const struct node *n);
 /* A member that keeps it from rising. 0: it is the newest, is about to rise, or this node cannot tell yet. */
 uint64_t node_level_holder(const struct node *n);
+/* store_keeps_versions(), as far as this node has applied the log. */
+bool node_keeps_versions(const struct node *n, unsigned database, const struct bytes *key);
 /* Applies feature_level_max, max_value_bytes and data_quota_bytes. */
 void node_take_settings(struct node *n, const struct config *changed);
 /* The users as far as this node has applied the log: store_user(), store_each_user(). */

@@ -1,0 +1,208 @@
+/* version_notes.c - a note is a struct stored_note, followed by the key and the value. */
+#include "store/context/version_notes.h"
+#include "store/base/little.h"
+#include "store/context/footprint.h"
+#include "store/context/notify.h"
+#include <stdio.h>
+
+#define VERSION_OVERHEAD_BYTES 512 /* About what one version changes, without its key and value. */
+#define FEW_KEYS 2
+#define BULK_HEAD_BYTES 5
+
+/* The stamp belongs to a command or a waiter, which may be gone when the note is read. It follows the value. */
+struct stored_note {
+    struct version_note note;
+    size_t stamp_len;
+    bool has_author;
+};
+
+static const struct row *key_row(struct family *f, struct bytes key)
+{
+    const struct row *row = rows_get_in(f->rows, f->keys, key.base, key.len);
+    work_note_row(&f->work, row == NULL ? 0 : row->value_len);
+    return row;
+}
+
+struct version version_of_row(const struct family *f, const struct row *row)
+{
+    if (row == NULL)
+        return (struct version){.type = VALUE_NIL};
+    bool is_string = value_kind(row->type) == KIND_STRING;
+    int64_t left_ms = family_left_ms(f, row);
+    return (struct version){.at.revision = row->version,
+                            .type = (enum value_type)row->type,
+                            .value = is_string ? family_value(row) : bytes_of_text(""),
+                            .ttl_ms = left_ms < 0 ? 0 : left_ms + (left_ms == 0),
+                            .flags = (is_string ? VERSION_HAS_VALUE : 0) | (row->ephemeral ? VERSION_IS_EPHEMERAL : 0)};
+}
+
+static void add(struct family *f, struct version_note note, bool has_author)
+{
+    struct buf *notes = &f->versions->notes;
+    const struct stored_note stored = {note, has_author ? f->caller.stamp.len : 0, has_author};
+    buf_append(notes, &stored, sizeof stored);
+    buf_append(notes, note.key.base, note.key.len);
+    buf_append(notes, note.version.value.base, note.version.value.len);
+    f->out->failed |= !buf_append(notes, f->caller.stamp.base, stored.stamp_len);
+    work_add(&f->work, (note.key.len + note.version.value.len) / WORK_BYTES_A_UNIT);
+}
+
+bool version_notes_next(const struct versions *v, size_t *at, struct version_note *ret)
+{
+    struct stored_note stored;
+    if (*at >= v->notes.len || v->notes.failed)
+        return false;
+    memcpy(&stored, v->notes.base + *at, sizeof stored);
+    *ret = stored.note;
+    ret->key.base = v->notes.base + *at + sizeof stored;
+    ret->version.value.base = ret->key.base + ret->key.len;
+    const uint8_t *stamp = ret->version.value.base + ret->version.value.len;
+    if (stored.has_author)
+        ret->version.author = user_stamp_author(bytes_at(stamp, stored.stamp_len));
+    *at = (size_t)(stamp + stored.stamp_len - v->notes.base);
+    return true;
+}
+
+void version_note_before(struct family *f, struct bytes key)
+{
+    const struct row *row = version_row(f, VERSION_ROW_HEAD, 0, key) == NULL ? key_row(f, key) : NULL;
+    if (row == NULL)
+        return;
+    struct version version = version_of_row(f, row);
+    /* Only the end of a session gets this far, because it cannot be rejected. */
+    if (f->versions->notes.len > footprint_limit(f) && row->ephemeral) {
+        version.value.len = 0;
+        version.flags &= ~(unsigned)VERSION_HAS_VALUE;
+    }
+    add(f, (struct version_note){f->database, key, version, true}, false);
+}
+
+void version_note_after(struct family *f, struct bytes key, const char *event)
+{
+    struct version version = version_of_row(f, key_row(f, key));
+    if (f->command != NULL && (f->command->op == OP_VERSIONS_REVERT || f->command->op == OP_VERSIONS_REVERTPREFIX))
+        event = event != NULL ? event : "revert";
+    version.event = bytes_of_text(event != NULL ? event : notify_event(f, key, version.type == VALUE_NIL));
+    version.at.revision = *f->revision;
+    add(f, (struct version_note){f->database, key, version, false},
+        f->caller.is_client && !bytes_equal(version.event, bytes_of_text("expired")));
+}
+
+/* ---- Limits ---- */
+
+static bool admit(struct family *f, size_t bytes)
+{
+    char text[256];
+    if (bytes == 0 || footprint_fits(f, bytes))
+        return true;
+    int len =
+        snprintf(text, sizeof text,
+                 "TOOLARGE the versions of the changed keys would take about %zu bytes (limit: %zu); change fewer "
+                 "keys at a time, or stop keeping their versions",
+                 bytes, footprint_limit(f));
+    outcome_refusal(f->out, REFUSAL_TEXT, text, (size_t)len);
+    return false;
+}
+
+bool version_notes_admit(struct family *f, const struct command *c, uint32_t step)
+{
+    size_t bytes = 0;
+    for (uint32_t i = 0; c->n_args > FEW_KEYS * step && i < c->n_args; i += step) {
+        if (version_rule_of(f, c->args[i]) == NULL)
+            continue;
+        const struct row *row = version_row(f, VERSION_ROW_HEAD, 0, c->args[i]);
+        row = row != NULL ? row : key_row(f, c->args[i]);
+        bytes += VERSION_OVERHEAD_BYTES + 2 * c->args[i].len + (row == NULL ? 0 : row->value_len);
+    }
+    return admit(f, bytes);
+}
+
+/* ---- Changes of whole databases ---- */
+
+struct bulk_walk {
+    struct family *f;
+    struct version_bulk *bulk;
+};
+
+/* Past the limit, the keys are only counted. */
+static bool collect(void *ctx, const struct row *row)
+{
+    struct bulk_walk *w = ctx;
+    uint8_t head[BULK_HEAD_BYTES] = {(uint8_t)w->f->database};
+    work_note_row(&w->f->work, row->value_len);
+    work_add(&w->f->work, WORK_ROW_WALKED);
+    if (version_rule_of(w->f, bytes_at(row->key, row->key_len)) == NULL)
+        return true;
+    w->bulk->bytes += VERSION_OVERHEAD_BYTES + 2 * row->key_len + row->value_len;
+    little_put_u32(head + 1, row->key_len);
+    return !footprint_fits(w->f, w->bulk->bytes) ||
+           (buf_append(&w->bulk->keys, head, sizeof head) && buf_append(&w->bulk->keys, row->key, row->key_len));
+}
+
+static struct bytes bulk_key(struct family *f, const struct version_bulk *b, size_t *at)
+{
+    const uint8_t *head = b->keys.base + *at;
+    family_enter(f, head[0]);
+    *at += BULK_HEAD_BYTES + little_u32(head + 1);
+    return bytes_at(head + BULK_HEAD_BYTES, little_u32(head + 1));
+}
+
+/* Removes the keys from this offset on that the current database has, because they are in the list already. */
+static void drop_existing(struct family *f, struct version_bulk *b, size_t from)
+{
+    size_t end = from;
+    for (size_t at = from; at < b->keys.len && !b->keys.failed;) {
+        size_t start = at;
+        if (key_row(f, bulk_key(f, b, &at)) != NULL)
+            continue;
+        memmove(b->keys.base + end, b->keys.base + start, at - start);
+        end += at - start;
+    }
+    b->keys.len = end;
+}
+
+static bool has_rules(const struct family *f, unsigned database)
+{
+    for (size_t i = 0; f->versions != NULL && i < f->versions->n_rules; i++)
+        if (f->versions->rules[i].rule.database == database)
+            return true;
+    return false;
+}
+
+void version_bulk_add(struct family *f, struct version_bulk *b, unsigned database, unsigned source)
+{
+    if (!has_rules(f, database))
+        return;
+    struct bulk_walk w = {f, b};
+    unsigned own = family_enter(f, database);
+    rows_walk_in(f->rows, f->keys, 0, collect, &w);
+    if (source != database) {
+        size_t from = b->keys.len;
+        rows_walk_in(f->rows, space_of_database(*f->databases, source), 0, collect, &w);
+        drop_existing(f, b, from);
+    }
+    family_enter(f, own);
+}
+
+bool version_bulk_begin(struct family *f, struct version_bulk *b)
+{
+    unsigned own = f->database;
+    f->out->failed |= b->keys.failed;
+    if (f->out->failed || !admit(f, b->bytes)) {
+        buf_release(&b->keys);
+        return false;
+    }
+    for (size_t at = 0; at < b->keys.len;)
+        version_note_before(f, bulk_key(f, b, &at));
+    family_enter(f, own);
+    return true;
+}
+
+void version_bulk_end(struct family *f, struct version_bulk *b, const char *event)
+{
+    unsigned own = f->database;
+    for (size_t at = 0; at < b->keys.len;)
+        version_note_after(f, bulk_key(f, b, &at), event);
+    family_enter(f, own);
+    buf_release(&b->keys);
+}

@@ -1,0 +1,169 @@
+/* version_rules.c - see version_rules.h. docs/internals/row-format.md has the format of the rows. */
+#include "store/context/version_rules.h"
+#include "store/base/little.h"
+#include <stdlib.h>
+#include <xxhash.h>
+
+#define RULE_HEAD_BYTES 30
+
+static const uint8_t rules_key[] = {[VERSION_ROW_KIND_AT] = VERSION_ROW_RULES};
+
+void versions_release(struct versions *v)
+{
+    buf_release(&v->row);
+    buf_release(&v->notes);
+    buf_release(&v->row_key);
+    free(v->rules);
+    *v = (struct versions){0};
+}
+
+/* ---- Finding a rule ---- */
+
+static size_t filter_bit(const struct versions *v, unsigned database, struct bytes key)
+{
+    return (XXH3_64bits(key.base, v->shortest) + database) % VERSION_FILTER_BITS;
+}
+
+static int compare(const struct version_rule *rule, unsigned database, struct bytes key)
+{
+    return rule->database != database ? (rule->database > database ? 1 : -1) : bytes_compare(rule->prefix, key);
+}
+
+/* The first rule that covers the key, among the one at this position and its parents. -1: none. */
+static int climb(const struct versions *v, int at, unsigned database, struct bytes key)
+{
+    while (at >= 0 && (v->rules[at].rule.database != database || !bytes_have_prefix(key, v->rules[at].rule.prefix)))
+        at = v->rules[at].parent;
+    return at;
+}
+
+const struct version_rule *version_rules_find(const struct versions *v, unsigned database, struct bytes key)
+{
+    if (key.len < v->shortest)
+        return NULL;
+    size_t bit = filter_bit(v, database, key), low = 0, high = v->n_rules;
+    if ((v->filter[bit / 8] >> bit % 8 & 1) == 0)
+        return NULL;
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+        if (compare(&v->rules[middle].rule, database, key) <= 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    int at = climb(v, (int)low - 1, database, key);
+    return at < 0 ? NULL : &v->rules[at].rule;
+}
+
+/* ---- The row ---- */
+
+static void encode(const struct version_rule *rule, struct buf *to)
+{
+    uint8_t head[RULE_HEAD_BYTES] = {(uint8_t)rule->database, (uint8_t)rule->prefix.len};
+    little_put_u32(head + 2, rule->last);
+    little_put_u64(head + 6, (uint64_t)rule->for_ms);
+    little_put_u64(head + 14, rule->since.revision);
+    little_put_u64(head + 22, (uint64_t)rule->since.time_ms);
+    buf_append(to, head, sizeof head);
+    buf_append(to, rule->prefix.base, rule->prefix.len);
+}
+
+static struct version_rule decode(const uint8_t *at)
+{
+    return (struct version_rule){.database = at[0],
+                                 .prefix = bytes_at(at + RULE_HEAD_BYTES, at[1]),
+                                 .last = little_u32(at + 2),
+                                 .for_ms = (int64_t)little_u64(at + 6),
+                                 .since = {little_u64(at + 14), (int64_t)little_u64(at + 22)}};
+}
+
+static bool index_rules(struct versions *v)
+{
+    v->shortest = VERSION_PREFIX_BYTES_MAX;
+    for (size_t at = 0; at < v->row.len; v->n_rules++) {
+        const struct version_rule rule = decode(v->row.base + at);
+        if (!vec_reserve(&v->rules, &v->rules_cap, v->n_rules + 1))
+            return false;
+        v->rules[v->n_rules] = (struct cached_rule){rule, climb(v, (int)v->n_rules - 1, rule.database, rule.prefix)};
+        v->shortest = rule.prefix.len < v->shortest ? rule.prefix.len : v->shortest;
+        at += RULE_HEAD_BYTES + rule.prefix.len;
+    }
+    memset(v->filter, 0, sizeof v->filter);
+    for (size_t i = 0; i < v->n_rules; i++) {
+        size_t bit = filter_bit(v, v->rules[i].rule.database, v->rules[i].rule.prefix);
+        v->filter[bit / 8] |= (uint8_t)(1u << bit % 8);
+    }
+    return true;
+}
+
+bool version_rules_load(struct versions *v, struct rows *rows)
+{
+    if (v->is_loaded)
+        return true;
+    bool may_exist = rows_total(rows, SPACE_JOBS).count > 0;
+    const struct row *row = may_exist ? rows_get_in(rows, SPACE_JOBS, rules_key, sizeof rules_key) : NULL;
+    buf_release(&v->row);
+    v->n_rules = 0;
+    v->row_version = row == NULL ? 0 : row->version;
+    v->is_loaded = (row == NULL || buf_append(&v->row, row->value, row->value_len)) && index_rules(v);
+    if (!v->is_loaded)
+        v->n_rules = 0;
+    return v->is_loaded;
+}
+
+static void rewrite(struct family *f, const struct version_rule *rule, bool removes)
+{
+    struct versions *v = f->versions;
+    struct buf value = {0};
+    size_t i = 0;
+    for (; i < v->n_rules && compare(&v->rules[i].rule, rule->database, rule->prefix) < 0; i++)
+        encode(&v->rules[i].rule, &value);
+    if (!removes)
+        encode(rule, &value);
+    for (; i < v->n_rules; i++)
+        if (compare(&v->rules[i].rule, rule->database, rule->prefix) > 0)
+            encode(&v->rules[i].rule, &value);
+    work_add(&f->work, v->n_rules * WORK_ARGUMENT);
+    const struct bytes key = bytes_at(rules_key, sizeof rules_key);
+    if (value.len > 0)
+        family_put_in(f, SPACE_JOBS, key, NULL, VALUE_RAW, buf_bytes(&value), EXPIRY_NEVER);
+    else
+        family_delete_in(f, SPACE_JOBS, key, NULL);
+    v->is_loaded = false;
+    f->out->failed |= value.failed || !version_rules_load(v, f->rows);
+    v->row_version = *f->revision; /* Also if the row is gone. */
+    buf_release(&value);
+}
+
+void version_rules_put(struct family *f, const struct version_rule *rule)
+{
+    rewrite(f, rule, false);
+}
+
+void version_rules_remove(struct family *f, const struct version_rule *rule)
+{
+    rewrite(f, rule, true);
+}
+
+/* ---- The other rows ---- */
+
+struct bytes version_row_key(struct family *f, enum version_row kind, uint64_t number, struct bytes key)
+{
+    struct buf *name = &f->versions->row_key;
+    uint8_t head[VERSION_ROW_KIND_AT + 10] = {[VERSION_ROW_KIND_AT] = (uint8_t)kind, (uint8_t)f->database};
+    little_put_u64(head + VERSION_ROW_KIND_AT + 2, number);
+    name->len = 0;
+    buf_append(name, head, kind == VERSION_ROW_PAGE ? sizeof head : sizeof head - 8);
+    f->out->failed |= !buf_append(name, key.base, key.len);
+    return name->failed ? bytes_of_text("") : buf_bytes(name);
+}
+
+const struct row *version_row(struct family *f, enum version_row kind, uint64_t number, struct bytes key)
+{
+    struct bytes name = version_row_key(f, kind, number, key);
+    const struct row *row = rows_get_in(f->rows, SPACE_JOBS, name.base, name.len);
+    size_t len = row == NULL ? 0 : row->value_len;
+    work_note_row(&f->work, len);
+    work_add(&f->work, WORK_PART_READ + (name.len + len) / WORK_PART_BYTES_A_UNIT);
+    return row;
+}

@@ -1,0 +1,59 @@
+/* version_rules.h - which keys have versions (store/codec/version.h).
+ *
+ * All rules are in one row. Every write asks for the rule of its key, so each node keeps that row decoded in memory.
+ * Loading it charges no work, because nodes load it at different times. */
+#pragma once
+#include "store/codec/version.h"
+#include "store/context/family.h"
+
+/* The rows of versions are records of SPACE_JOBS (store/jobs/jobs.h), with these kinds. */
+enum version_row {
+    VERSION_ROW_RULES = 'r',
+    VERSION_ROW_SWEEP = 'e',
+    VERSION_ROW_HEAD = 'v',
+    VERSION_ROW_PAGE = 'o',
+};
+#define VERSION_ROW_KIND_AT 8
+#define VERSION_FILTER_BITS 8192
+
+struct cached_rule {
+    struct version_rule rule;
+    int parent; /* The position of the rule with the longest shorter prefix, or -1. */
+};
+
+/* Zero-initialize. */
+struct versions {
+    bool is_loaded;
+    uint64_t row_version;
+    struct buf row;            /* The prefixes point into it. */
+    struct cached_rule *rules; /* Sorted by database and prefix. */
+    size_t n_rules, rules_cap;
+    /* A Bloom filter with one hash, over the database and as many bytes as the shortest prefix has. */
+    size_t shortest;
+    uint8_t filter[VERSION_FILTER_BITS / 8];
+
+    struct buf notes;   /* version_notes.h */
+    struct buf row_key; /* version_row_key() */
+};
+void versions_release(struct versions *v);
+
+/* Invalidates borrowed rows, unless the rules are loaded. False: memory ran out. */
+bool version_rules_load(struct versions *v, struct rows *rows);
+/* The rule with the longest prefix of this key, or NULL. The rules must be loaded. Valid until a rule changes. */
+const struct version_rule *version_rules_find(const struct versions *v, unsigned database, struct bytes key);
+/* The rule that keeps the versions of a key of the current database, or NULL. */
+static inline const struct version_rule *version_rule_of(const struct family *f, struct bytes key)
+{
+    if (f->versions == NULL || f->versions->n_rules == 0)
+        return NULL;
+    const struct version_rule *rule = version_rules_find(f->versions, f->database, key);
+    return rule != NULL && rule->last > 0 ? rule : NULL;
+}
+/* Adds a rule, or replaces the one with that prefix. */
+void version_rules_put(struct family *f, const struct version_rule *rule);
+void version_rules_remove(struct family *f, const struct version_rule *rule);
+
+/* The name of a row that belongs to a key of the current database. Only a page has a number. Valid until the next call. */
+struct bytes version_row_key(struct family *f, enum version_row kind, uint64_t number, struct bytes key);
+/* Looks up that row, and charges for it. */
+const struct row *version_row(struct family *f, enum version_row kind, uint64_t number, struct bytes key);

@@ -1,0 +1,115 @@
+/* past_state.c - see past_state.h. */
+#include "store/versions/past_state.h"
+#include <inttypes.h>
+#include <stdio.h>
+#include <time.h>
+
+#define PAGE_BYTES_MAX (4u << 20)
+#define PAGE_WORK_MAX (20000 * WORK_A_US)
+
+bool versions_have_level(struct family *f)
+{
+    if (f->versions == NULL)
+        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+    return f->versions != NULL;
+}
+
+const struct version_rule *versions_require_rule(struct family *f, struct bytes key)
+{
+    const struct version_rule *rule = version_rule_of(f, key);
+    if (rule == NULL && versions_have_level(f))
+        jobs_refuse(f, "NOVERSION no rule keeps the versions of '%.*s'; add one with VERSIONS KEEP", SHOW_KEY(key));
+    return rule;
+}
+
+bool versions_read_target(struct family *f, const struct command *c, struct target *ret)
+{
+    *ret = (struct target){(enum version_target)c->nums[0], c->nums[1]};
+    if (c->nums[0] < TARGET_PREVIOUS || c->nums[0] > TARGET_AGO || ret->n < 0) {
+        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        return false;
+    }
+    if (ret->kind == TARGET_REVISION && (uint64_t)ret->n > *f->revision) {
+        jobs_refuse(f, "NOVERSION revision %" PRId64 " is in the future; the cluster is at revision %" PRIu64, ret->n,
+                    *f->revision);
+        return false;
+    }
+    if (ret->kind == TARGET_AGO)
+        *ret = (struct target){TARGET_TIME, jobs_time_ms(f) - ret->n};
+    return true;
+}
+
+/* ---- The past of a key ---- */
+
+bool target_reaches(struct target target, struct version_moment moment)
+{
+    return (target.kind == TARGET_REVISION ? (int64_t)moment.revision : moment.time_ms) <= target.n;
+}
+
+enum past_state past_state_at(struct key_history *h, const struct version_rule *rule, struct target target,
+                              uint64_t *ret_position)
+{
+    struct version oldest;
+    if (!h->exists) {
+        const struct row *row = family_live(h->f, h->key);
+        bool is_older = row != NULL && target.kind == TARGET_REVISION && (int64_t)row->version <= target.n;
+        return is_older || target_reaches(target, rule->since) ? PAST_CURRENT : PAST_UNKNOWN;
+    }
+    uint64_t n = key_history_count_until(h, target.kind, target.n);
+    *ret_position = n - 1;
+    if (n > 0)
+        return n == key_history_count(h) ? PAST_CURRENT : PAST_VERSION;
+    bool is_complete = key_history_at(h, 0, &oldest) && (oldest.flags & VERSION_IS_FIRST) != 0;
+    return is_complete && target_reaches(target, rule->since) ? PAST_ABSENT : PAST_UNKNOWN;
+}
+
+/* The time is rounded up, so that a user can paste it. */
+void past_state_explain(struct key_history *h, const struct version_rule *rule, char ret[VERSIONS_TEXT_BYTES])
+{
+    struct version oldest;
+    struct version_moment from = rule->since;
+    if (h != NULL && h->exists && key_history_at(h, 0, &oldest) &&
+        ((oldest.flags & VERSION_IS_FIRST) == 0 || oldest.at.revision < from.revision))
+        from = oldest.at;
+    char text[64];
+    struct tm fields;
+    time_t seconds = (from.time_ms + 999) / 1000;
+    strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&seconds, &fields));
+    snprintf(ret, VERSIONS_TEXT_BYTES, "its versions go back only to revision %" PRIu64 " at %s", from.revision, text);
+}
+
+bool versions_are_equal(const struct version *a, const struct version *b)
+{
+    bool have_values = (a->flags & b->flags & VERSION_HAS_VALUE) != 0;
+    return a->type == b->type && (!have_values || bytes_equal(a->value, b->value));
+}
+
+/* ---- Replies ---- */
+
+void versions_reply_value(struct family *f, const char *type_name, const char *value_name, const struct version *v)
+{
+    const char *type = version_type_name(v->type);
+    jobs_reply_text_or_nil(f, type_name, bytes_of_text(type == NULL ? "" : type));
+    if ((v->flags & VERSION_HAS_VALUE) != 0)
+        jobs_reply_text(f, value_name, v->value);
+    else
+        jobs_reply_text_or_nil(f, value_name, bytes_of_text(""));
+}
+
+void versions_page_begin(struct family *f, int64_t count, struct versions_page *ret)
+{
+    *ret = (struct versions_page){.out = f->out,
+                                  .count = count < 1 || count > VERSION_PAGE_MAX ? 1 : (uint32_t)count,
+                                  .work_end = f->work.done + PAGE_WORK_MAX};
+    f->out = &ret->items;
+}
+
+bool versions_page_is_full(struct family *f, const struct versions_page *page)
+{
+    return page->n == page->count || page->items.len > PAGE_BYTES_MAX || f->work.done > page->work_end;
+}
+
+void versions_page_end(struct family *f, struct versions_page *page)
+{
+    f->out = page->out;
+}

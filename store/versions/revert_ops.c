@@ -1,0 +1,342 @@
+/* revert_ops.c - VERSIONS REVERT, REVERTPREFIX and DIFF. A revert never destroys what no version can bring back, so it
+ * leaves collections alone. */
+#include "store/versions/revert_ops.h"
+#include "store/context/footprint.h"
+#include "store/context/version_notes.h"
+#include "store/versions/past_state.h"
+#include <stdio.h>
+
+#define CHANGE_FIELDS 9
+
+/* How a key would be reverted. Zero-initialize, and release `copy`. */
+struct change {
+    struct bytes key;
+    bool differs, is_unknown;
+    char problem[VERSIONS_TEXT_BYTES]; /* Why it cannot be reverted, or "". */
+    struct version to;
+    int64_t left_ms; /* Of the TTL of `to`, or 0 if that is over. */
+    struct buf copy; /* The bytes of `to`. */
+};
+
+/* ---- Planning ---- */
+
+static bool is_collection(enum value_type type)
+{
+    return type != VALUE_NIL && value_kind(type) != KIND_STRING;
+}
+
+/* Extensions of a TTL are not recorded, so a key that has a TTL keeps it. A deadline that has passed is dropped, because
+ * the key would vanish at once. */
+static struct expiry expiry_after(struct family *f, const struct change *ch, const struct row *row)
+{
+    if (ch->to.ttl_ms > 0 && row != NULL && row->expire_ms != ROW_NO_EXPIRY)
+        return family_expiry_of(row);
+    return ch->left_ms > 0 ? family_expiry(f, ch->left_ms, ch->to.at.time_ms + ch->to.ttl_ms) : EXPIRY_NEVER;
+}
+
+/* Takes the version at this position as the target, and compares it with the key. */
+static void aim_at(struct key_history *h, uint64_t position, struct change *ch)
+{
+    struct family *f = h->f;
+    if (!key_history_copy_at(h, position, &ch->copy, &ch->to))
+        ch->to = (struct version){.type = VALUE_NIL}; /* The store stops. */
+    if (ch->to.ttl_ms > INT64_MAX - ch->to.at.time_ms)
+        ch->to.ttl_ms = INT64_MAX - ch->to.at.time_ms;
+    ch->left_ms = ch->to.ttl_ms == 0 ? 0 : ch->to.at.time_ms + ch->to.ttl_ms - jobs_time_ms(f);
+    const struct row *row = family_live(f, ch->key);
+    const struct version present = version_of_row(f, row);
+    work_add(&f->work, ch->to.value.len / WORK_BYTES_A_UNIT);
+    ch->differs =
+        !versions_are_equal(&ch->to, &present) ||
+        (row != NULL && ((ch->to.flags & VERSION_HAS_VALUE) == 0 || expiry_after(f, ch, row).ms != row->expire_ms));
+}
+
+static void aim_at_absence(struct family *f, struct change *ch)
+{
+    ch->to = (struct version){.type = VALUE_NIL};
+    ch->differs = family_live(f, ch->key) != NULL;
+}
+
+/* The last state that differs from the present one. No client has seen the states inside a transaction or script. */
+static bool aim_at_previous(struct key_history *h, struct change *ch)
+{
+    struct version later = {0};
+    for (uint64_t n = key_history_count(h); n > 0 && key_history_at(h, n - 1, &later); n--) {
+        if (n == 1 || (later.flags & VERSION_CONTINUES) != 0)
+            continue;
+        aim_at(h, n - 2, ch);
+        if (ch->differs)
+            return true;
+    }
+    aim_at_absence(h->f, ch);
+    return ch->differs && (later.flags & VERSION_IS_FIRST) != 0;
+}
+
+static void find_problem(struct family *f, struct change *ch)
+{
+    const struct row *row = family_live(f, ch->key);
+    if (row != NULL && is_collection(row->type))
+        snprintf(ch->problem, sizeof ch->problem, "it is a %s, whose versions have no values",
+                 version_type_name(row->type));
+    else if (is_collection(ch->to.type))
+        snprintf(ch->problem, sizeof ch->problem, "it was a %s, whose versions have no values",
+                 version_type_name(ch->to.type));
+    else if (ch->to.type != VALUE_NIL && (ch->to.flags & VERSION_HAS_VALUE) == 0)
+        snprintf(ch->problem, sizeof ch->problem, "the value of that version was erased");
+    else if ((ch->to.flags & VERSION_IS_EPHEMERAL) != 0)
+        snprintf(ch->problem, sizeof ch->problem, "it was an ephemeral key, which belonged to a session");
+}
+
+static void plan(struct key_history *h, const struct version_rule *rule, struct target target, struct change *ch)
+{
+    uint64_t position;
+    *ch = (struct change){.key = h->key, .to.type = VALUE_NIL, .copy = ch->copy};
+    if (target.kind == TARGET_PREVIOUS) {
+        ch->is_unknown = !aim_at_previous(h, ch);
+        if (ch->is_unknown)
+            snprintf(ch->problem, sizeof ch->problem, "it has no earlier version that differs from its present state");
+    } else {
+        enum past_state state = past_state_at(h, rule, target, &position);
+        ch->is_unknown = state == PAST_UNKNOWN;
+        if (state == PAST_UNKNOWN)
+            past_state_explain(h, rule, ch->problem);
+        else if (state == PAST_ABSENT)
+            aim_at_absence(h->f, ch);
+        else if (state == PAST_VERSION)
+            aim_at(h, position, ch);
+    }
+    if (ch->differs && !ch->is_unknown)
+        find_problem(h->f, ch);
+}
+
+static bool has_problem(const struct change *ch)
+{
+    return ch->problem[0] != '\0';
+}
+
+/* ---- One key ---- */
+
+static void reply_change(struct family *f, const struct change *ch, const struct row *row)
+{
+    const struct version present = version_of_row(f, row);
+    bool is_unchanged = !ch->differs && !has_problem(ch);
+    const char *action = is_unchanged || has_problem(ch) ? "none" : ch->to.type == VALUE_NIL ? "delete" : "set";
+    outcome_map(f->out, CHANGE_FIELDS);
+    jobs_reply_text(f, "key", ch->key);
+    jobs_reply_text(f, "action", bytes_of_text(action));
+    jobs_reply_text_or_nil(f, "problem", bytes_of_text(ch->problem));
+    jobs_reply_int(f, "key-version", (int64_t)present.at.revision);
+    versions_reply_value(f, "from-type", "from-value", &present);
+    versions_reply_value(f, "to-type", "to-value", is_unchanged ? &present : &ch->to);
+    jobs_reply_int_or_nil(f, "to-revision", (int64_t)ch->to.at.revision);
+}
+
+static void apply(struct family *f, const struct change *ch)
+{
+    const struct row *row = family_live_for_write(f, ch->key);
+    if (ch->to.type != VALUE_NIL)
+        family_overwrite(f, ch->key, row, ch->to.type, ch->to.value, expiry_after(f, ch, row), 0);
+    else if (row != NULL)
+        family_delete(f, ch->key, row);
+    version_notes_record(f);
+}
+
+void revert_key(struct family *f, const struct command *c, bool writes)
+{
+    struct key_history h;
+    struct target target;
+    struct change ch = {0};
+    const struct version_rule *rule = versions_require_rule(f, c->args[0]);
+    if (rule == NULL || !versions_read_target(f, c, &target))
+        return;
+    const struct row *row = writes ? family_live_for_write(f, c->args[0]) : family_live(f, c->args[0]);
+    if (c->nums[2] >= 0 && (uint64_t)c->nums[2] != (row == NULL ? 0 : row->version)) {
+        outcome_nil(f->out);
+        return;
+    }
+    if (writes)
+        version_notes_record(f); /* The key may just have expired. */
+    key_history_open(f, c->args[0], &h);
+    plan(&h, rule, target, &ch);
+    if (ch.is_unknown || (writes && has_problem(&ch))) {
+        jobs_refuse(f, "%s key '%.*s' cannot be reverted: %s", ch.is_unknown ? "NOVERSION" : "REFUSED",
+                    SHOW_KEY(ch.key), ch.problem);
+    } else {
+        reply_change(f, &ch, family_live(f, ch.key));
+        if (writes && ch.differs)
+            apply(f, &ch);
+    }
+    buf_release(&ch.copy);
+}
+
+static void revert(struct family *f, const struct command *c)
+{
+    revert_key(f, c, true);
+}
+
+/* ---- The keys with a prefix ---- */
+
+struct prefix_plan {
+    struct family *f;
+    struct target target;
+    struct bytes prefix;
+    size_t next_rule;
+    struct history_walk walk;
+    struct key_history history;
+    struct change change;
+};
+
+static bool check_prefix(struct family *f, const struct command *c, struct target *ret)
+{
+    char why[VERSIONS_TEXT_BYTES];
+    const struct version_rule *rule = versions_require_rule(f, c->args[0]);
+    if (rule == NULL || !versions_read_target(f, c, ret))
+        return false;
+    if (target_reaches(*ret, rule->since))
+        return true;
+    past_state_explain(NULL, rule, why);
+    jobs_refuse(f, "NOVERSION the state of prefix '%.*s' at that moment is unknown: %s", SHOW_KEY(c->args[0]), why);
+    return false;
+}
+
+static void plan_begin(struct family *f, struct target target, struct bytes prefix, struct bytes from,
+                       struct prefix_plan *ret)
+{
+    ret->f = f;
+    ret->target = target;
+    ret->prefix = prefix;
+    ret->next_rule = 0;
+    ret->change = (struct change){0};
+    history_walk_begin(f, prefix, from, &ret->walk);
+}
+
+/* A longer rule may hide changes, because it keeps no versions or none that old. Its prefix then is a problem. */
+static bool plan_next_rule(struct prefix_plan *p)
+{
+    const struct versions *v = p->f->versions;
+    while (p->next_rule < v->n_rules) {
+        const struct version_rule *rule = &v->rules[p->next_rule++].rule;
+        if (rule->database != p->f->database || !bytes_have_prefix(rule->prefix, p->prefix) ||
+            (rule->last > 0 && target_reaches(p->target, rule->since)))
+            continue;
+        p->change = (struct change){.key = rule->prefix, .to.type = VALUE_NIL, .copy = p->change.copy};
+        snprintf(p->change.problem, sizeof p->change.problem, "it is the prefix of a rule that %s",
+                 rule->last == 0 ? "keeps no versions" : "does not go back that far");
+        return true;
+    }
+    return false;
+}
+
+static void plan_key(struct prefix_plan *p, struct bytes key)
+{
+    const struct version_rule *rule = version_rule_of(p->f, key);
+    p->change = (struct change){.copy = p->change.copy};
+    if (key_history_open(p->f, key, &p->history) && rule != NULL)
+        plan(&p->history, rule, p->target, &p->change);
+}
+
+static void plan_end(struct prefix_plan *p)
+{
+    history_walk_end(&p->walk);
+    buf_release(&p->change.copy);
+}
+
+static void diff(struct family *f, const struct command *c)
+{
+    struct prefix_plan p;
+    struct versions_page page;
+    struct target target;
+    struct bytes key;
+    bool has_more;
+    if (!check_prefix(f, c, &target))
+        return;
+    versions_page_begin(f, c->nums[2], &page);
+    plan_begin(f, target, c->args[0], c->args[1], &p);
+    for (; c->args[1].len == 0 && plan_next_rule(&p); page.n++)
+        reply_change(f, &p.change, NULL);
+    page.count += page.n;
+    while ((has_more = history_walk_next(&p.walk, &key)) && !versions_page_is_full(f, &page)) {
+        plan_key(&p, key);
+        if (!p.change.differs && !has_problem(&p.change))
+            continue;
+        reply_change(f, &p.change, family_live(f, key));
+        page.n++;
+    }
+    versions_page_end(f, &page);
+    outcome_array(f->out, 4);
+    if (has_more)
+        outcome_bulk(f->out, key.base, key.len);
+    else
+        outcome_nil(f->out);
+    outcome_int(f->out, (int64_t)*f->revision);
+    if (target.kind == TARGET_TIME)
+        outcome_int(f->out, target.n);
+    else
+        outcome_nil(f->out);
+    jobs_reply_items(f->out, &page.items, page.n);
+    plan_end(&p);
+}
+
+static bool has_changed_after(struct key_history *h, int64_t revision)
+{
+    return revision >= 0 && key_history_count_until(h, TARGET_REVISION, revision) < key_history_count(h);
+}
+
+/* Returns the number of keys that cannot be reverted, or -1 if the command has been rejected. */
+static int64_t check_keys(struct prefix_plan *p, int64_t unchanged_since, bool skips)
+{
+    struct family *f = p->f;
+    struct bytes key;
+    int64_t n = 0;
+    while (plan_next_rule(p) && ++n && skips)
+        continue;
+    while ((n == 0 || skips) && family_step(f, WORK_ROW_WALKED) && history_walk_next(&p->walk, &key)) {
+        plan_key(p, key);
+        if (has_changed_after(&p->history, unchanged_since)) {
+            outcome_nil(f->out);
+            return -1;
+        }
+        n += has_problem(&p->change);
+    }
+    if (family_reject_incomplete(f, f->out->len))
+        return -1;
+    if (n == 0 || skips)
+        return n;
+    jobs_refuse(f, "REFUSED key '%.*s' cannot be reverted: %s; nothing was changed, use SKIP to leave such keys out",
+                SHOW_KEY(p->change.key), p->change.problem);
+    return -1;
+}
+
+static void revert_prefix(struct family *f, const struct command *c)
+{
+    struct prefix_plan p;
+    struct target target;
+    struct bytes key;
+    int64_t n_changed = 0;
+    if (!check_prefix(f, c, &target))
+        return;
+    plan_begin(f, target, c->args[0], c->args[0], &p);
+    int64_t n_skipped = check_keys(&p, c->nums[2], c->nums[3] != 0);
+    plan_end(&p);
+    if (n_skipped < 0)
+        return;
+    plan_begin(f, target, c->args[0], c->args[0], &p);
+    while (footprint_may_continue(f) && history_walk_next(&p.walk, &key)) {
+        plan_key(&p, key);
+        if (!p.change.differs || has_problem(&p.change))
+            continue;
+        apply(f, &p.change);
+        n_changed++;
+    }
+    plan_end(&p);
+    outcome_array(f->out, 2);
+    outcome_int(f->out, n_changed);
+    outcome_int(f->out, n_skipped);
+}
+
+const struct op_row revert_ops[] = {
+    {OP_VERSIONS_REVERT, revert, 1, 1, 3, ANY_KIND, TRAIT_ANSWERS_VALUES | TRAIT_REBUILDS},
+    {OP_VERSIONS_REVERTPREFIX, revert_prefix, 1, 1, 4, ANY_KIND, TRAIT_HEAVY | TRAIT_MANY_ROWS},
+    {OP_VERSIONS_DIFF, diff, 2, 2, 3, ANY_KIND, TRAIT_READS},
+    {0},
+};

@@ -1,0 +1,131 @@
+/* rule_ops.c - VERSIONS KEEP, STOP and RULES. */
+#include "store/coordination/users.h"
+#include "store/jobs/job_time.h"
+#include "store/versions/past_state.h"
+#include "store/versions/retention.h"
+
+static void reply_rule(struct family *f, const struct version_rule *rule)
+{
+    outcome_map(f->out, 5);
+    jobs_reply_text(f, "prefix", rule->prefix);
+    jobs_reply_int(f, "last", rule->last);
+    jobs_reply_int(f, "for", rule->for_ms);
+    jobs_reply_int(f, "since-revision", (int64_t)rule->since.revision);
+    jobs_reply_int(f, "since-time", rule->since.time_ms);
+}
+
+static bool may_change_rules(struct family *f)
+{
+    if (!versions_are_being_swept(f))
+        return true;
+    jobs_refuse(f, "TRYAGAIN the last change of a rule is still being applied to the kept versions; nothing was done");
+    return false;
+}
+
+static struct version_moment now(struct family *f)
+{
+    job_time_start(f);
+    int64_t time_ms = jobs_time_ms(f);
+    return (struct version_moment){*f->revision, time_ms};
+}
+
+static bool is_valid_keep(const struct family *f, const struct command *c)
+{
+    return c->args[0].len <= VERSION_PREFIX_BYTES_MAX && c->nums[KEEP_LAST] <= VERSION_LAST_MAX &&
+           c->nums[KEEP_FOR] != 0 && c->nums[KEEP_FOR] <= VERSION_FOR_MS_MAX &&
+           c->nums[KEEP_SINCE_TIME] <= JOB_TIME_MS_MAX && f->versions != NULL;
+}
+
+static void keep(struct family *f, const struct command *c)
+{
+    if (!is_valid_keep(f, c)) {
+        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        return;
+    }
+    const struct version_rule *found = version_rules_find(f->versions, f->database, c->args[0]);
+    const struct version_rule old = found != NULL ? *found : (struct version_rule){0};
+    bool is_new = found == NULL || old.prefix.len < c->args[0].len;
+    struct version_rule rule = {f->database, c->args[0], is_new ? VERSION_LAST_DEFAULT : old.last,
+                                is_new ? VERSION_FOR_MS_DEFAULT : old.for_ms, old.since};
+    rule.last = c->nums[KEEP_LAST] >= 0 ? (uint32_t)c->nums[KEEP_LAST] : rule.last;
+    rule.for_ms = c->nums[KEEP_FOR] >= 0 ? c->nums[KEEP_FOR] : rule.for_ms;
+    bool changes_limits = rule.last != old.last || rule.for_ms != old.for_ms;
+    if (is_new && f->versions->n_rules >= VERSION_RULES_MAX) {
+        jobs_refuse(f, "REFUSED the cluster has too many rules for versions (limit: %d); use shorter prefixes",
+                    VERSION_RULES_MAX);
+        return;
+    }
+    if (c->nums[KEEP_SINCE_REVISION] > (int64_t)*f->revision) {
+        jobs_refuse(f, "ERR the revision of SINCE is after the cluster's revision %lld", (long long)*f->revision);
+        return;
+    }
+    if (changes_limits && !may_change_rules(f))
+        return;
+    if (old.last == 0)
+        rule.since = now(f);
+    if (c->nums[KEEP_SINCE_REVISION] >= 0 && c->nums[KEEP_SINCE_TIME] >= 0 &&
+        c->nums[KEEP_SINCE_TIME] <= rule.since.time_ms)
+        rule.since = (struct version_moment){(uint64_t)c->nums[KEEP_SINCE_REVISION], c->nums[KEEP_SINCE_TIME]};
+    version_rules_put(f, &rule);
+    if (changes_limits && old.last > 0)
+        versions_begin_sweep(f, rule.prefix);
+    reply_rule(f, &rule);
+}
+
+/* The keys fall to the next shorter rule, which knows no more about their past than the removed rule did. */
+static void stop(struct family *f, const struct command *c)
+{
+    if (!versions_have_level(f))
+        return;
+    const struct version_rule *found = version_rules_find(f->versions, f->database, c->args[0]);
+    if (found == NULL || found->prefix.len < c->args[0].len) {
+        outcome_int(f->out, 0);
+        return;
+    }
+    if (!may_change_rules(f))
+        return;
+    struct version_moment since = found->last > 0 ? found->since : now(f);
+    version_rules_remove(f, found);
+    if ((found = version_rule_of(f, c->args[0])) != NULL)
+        versions_move_since(f, *found, since);
+    versions_begin_sweep(f, c->args[0]);
+    outcome_int(f->out, 1);
+}
+
+/* May the caller read the prefix, or does one of its key patterns begin with the prefix? */
+static bool concerns_caller(struct family *f, struct bytes prefix)
+{
+    struct bytes word, rights = f->caller.rights;
+    work_add(&f->work, rights.len);
+    while (user_next_word(&rights, &word) && user_word_kind(word) == WORD_KEYS) {
+        size_t head = word.base[0] == '~' ? 1 : strlen("%R~");
+        if (bytes_have_prefix(bytes_at(word.base + head, word.len - head), prefix))
+            return true;
+    }
+    return users_caller_sees(f, prefix);
+}
+
+static void rules(struct family *f, const struct command *c)
+{
+    size_t at = f->out->len;
+    uint32_t n = 0;
+    (void)c;
+    if (!versions_have_level(f))
+        return;
+    outcome_array(f->out, 0);
+    for (size_t i = 0; i < f->versions->n_rules; i++) {
+        const struct version_rule *rule = &f->versions->rules[i].rule;
+        if (rule->database == f->database && concerns_caller(f, rule->prefix)) {
+            reply_rule(f, rule);
+            n++;
+        }
+    }
+    outcome_array_recount(f->out, at, n);
+}
+
+const struct op_row version_rule_ops[] = {
+    {OP_VERSIONS_KEEP, keep, 1, 1, KEEP_NUMS, ANY_KIND, TRAIT_NO_SCRIPT | TRAIT_NO_EXEC | TRAIT_FREES_SPACE},
+    {OP_VERSIONS_STOP, stop, 1, 1, 0, ANY_KIND, TRAIT_NO_SCRIPT | TRAIT_NO_EXEC | TRAIT_FREES_SPACE},
+    {OP_VERSIONS_RULES, rules, 0, 0, 0, ANY_KIND, TRAIT_READS},
+    {0},
+};

@@ -1,0 +1,67 @@
+/* version_copy.c - see version_copy.h. */
+#include "store/versions/version_copy.h"
+#include "store/rows/rows_internal.h"
+#include "store/versions/key_history.h"
+
+static bool export_database(struct family *f, const struct version_export *e)
+{
+    struct history_walk walk;
+    struct key_history h;
+    struct version v;
+    struct bytes key;
+    bool goes_on = true;
+    history_walk_begin(f, bytes_of_text(""), bytes_of_text(""), &walk);
+    while (goes_on && history_walk_next(&walk, &key)) {
+        if (version_rule_of(f, key) == NULL || !key_history_open(f, key, &h))
+            continue;
+        for (uint64_t i = 0; goes_on && i < key_history_count(&h) && key_history_at(&h, i, &v); i++)
+            goes_on = e->version(e->ctx, f->database, key, &v);
+        rows_trim(f->rows);
+    }
+    history_walk_end(&walk);
+    return goes_on;
+}
+
+bool versions_export(struct family *f, const struct version_export *e)
+{
+    const struct versions *v = f->versions;
+    bool goes_on = version_rules_load(f->versions, f->rows);
+    f->out->failed |= !goes_on;
+    for (size_t i = 0; goes_on && e->rule != NULL && i < v->n_rules; i++)
+        goes_on = e->rule(e->ctx, &v->rules[i].rule);
+    for (unsigned i = 0; goes_on && e->version != NULL && v->n_rules > 0 && i < DATABASES; i++) {
+        family_enter(f, i);
+        goes_on = export_database(f, e);
+    }
+    return goes_on;
+}
+
+void versions_salvage_rules(struct family *from, struct family *to, uint64_t revision)
+{
+    to->out->failed |= !version_rules_load(from->versions, from->rows);
+    for (size_t i = 0; i < from->versions->n_rules; i++) {
+        struct version_rule rule = from->versions->rules[i].rule;
+        rule.since = (struct version_moment){revision, jobs_time_ms(to)};
+        version_rules_put(to, &rule);
+    }
+}
+
+void versions_salvage_key(struct family *from, struct family *to, struct bytes name)
+{
+    struct key_history old, new;
+    struct version v;
+    struct bytes key = bytes_at(name.base + 1, name.len - 1);
+    family_enter(from, name.base[0]);
+    family_enter(to, name.base[0]);
+    if (version_rule_of(to, key) == NULL || !key_history_open(from, key, &old))
+        return;
+    key_history_open(to, key, &new);
+    for (uint64_t i = 0; i < key_history_count(&old); i++) {
+        if (key_history_at(&old, i, &v))
+            key_history_append(&new, &v);
+        else
+            key_history_trim(&new, key_history_count(&new));
+    }
+    new.timer_ms = jobs_after_ms(to, 0); /* The timer applies the rule. */
+    key_history_store(&new);
+}
