@@ -216,7 +216,7 @@ bool options_declare(struct command_line *line, const struct option_row *table)
     for (const struct option_row *row = table; row != NULL && row->name != NULL; row++) {
         struct option_slot *slot = find_name(line, row->name, strlen(row->name));
         if (slot == NULL) {
-            assert(find_abbreviation(line, row->name, strlen(row->name)) == NULL);
+            assert(row->reuses_abbreviation || find_abbreviation(line, row->name, strlen(row->name)) == NULL);
             if ((slot = add_slot(line, row->name)) == NULL)
                 return false;
         }
@@ -227,6 +227,7 @@ bool options_declare(struct command_line *line, const struct option_row *table)
             assert(find_letter(line, row->letter) == NULL);
         }
         slot->row = row;
+        slot->is_own = line->has_peeked;
     }
     return true;
 }
@@ -289,8 +290,10 @@ static enum ctl_exit note_unknown(struct parser *p, char letter)
 static enum ctl_exit parse_name(struct parser *p, const char *name)
 {
     size_t len = strcspn(name, "=");
-    struct option_slot *slot = find_name(p->line, name, len);
-    if (slot == NULL && (slot = find_abbreviation(p->line, name, len)) == NULL)
+    struct option_slot *slot = find_name(p->line, name, len), *abbreviated = find_abbreviation(p->line, name, len);
+    if (slot == NULL || (slot->row->reuses_abbreviation && (p->is_peeking || abbreviated->is_own)))
+        slot = abbreviated;
+    if (slot == NULL)
         return note_unknown(p, 0);
     return parse_value(p, slot, name[len] == '=' ? name + len + 1 : NULL);
 }
@@ -334,6 +337,7 @@ bool options_peek(struct command_line *line, char **argv, char *ret[2])
     struct command_line copy = {.slots = line->slots, .n_slots = line->n_slots, .argv = ret};
     ret[0] = ret[1] = NULL;
     bool ok = parse(&(struct parser){&copy, argv, .is_peeking = true}, NULL);
+    line->has_peeked = true;
     line->unknown_option = copy.unknown_option;
     line->unknown_letter = copy.unknown_letter;
     return ok;

@@ -28,6 +28,7 @@ struct option_row {
     const char *value_of;               /* --NAME is short for --VALUE_OF NAME. */
     const char *only_one;               /* Of the options that have this text, one may be given, and only once. */
     bool writes_once;                   /* The option has the effect of `writes_once` in struct ctl_command. */
+    bool reuses_abbreviation;           /* The name abbreviates an old option, and still does where that is accepted. */
 };
 
 // clang-format off
@@ -38,6 +39,7 @@ struct option_row {
 #define OPTION_DATABASE {"database", "N", .letter = 'd', \
     .help = "Use database N, from 0 to 15 (default: HOLDFAST_DATABASE, or 0)."}
 #define OPTION_DRY_RUN {"dry-run", .help = "Check the request, but change nothing."}
+#define OPTION_YES {"yes", .letter = 'y', .help = "Do not ask for confirmation."}
 #define OPTION_TTL(text) {"ttl", "TIME", OPTION_DURATION, .help = (text), \
     .expected = "a duration such as 30, 500ms or 2h"}
 #define OPTION_TYPE_AND_JSON(what) \
@@ -56,6 +58,7 @@ extern const struct option_row global_options[], output_options[];
 struct option_slot {
     const char *name;
     const struct option_row *row;
+    bool is_own; /* It was declared after options_peek(), so it belongs to the command. */
     bool is_given;
     const char *text;
     int64_t number;
@@ -66,6 +69,7 @@ struct option_slot {
 struct command_line {
     struct option_slot *slots;
     size_t n_slots, slots_cap;
+    bool has_peeked;
     int argc;     /* The command's name and its arguments. */
     char **argv;  /* Ends with NULL. */
     int n_before; /* The number of arguments before the first "--", or -1 if there is none. */
