@@ -1,5 +1,6 @@
 /* ctl.c - what all commands share: opening a client, reporting errors and printing usage. */
 #include "node/cli/base/ctl.h"
+#include "node/cli/base/operator.h"
 #include "node/client/codes.h"
 #include "node/client/leader_conn.h"
 #include "store/base/escape.h"
@@ -137,6 +138,8 @@ int open_client(const struct command_line *o, unsigned timeout_ms, unsigned sess
                                             .session_ttl_ms = session_ttl_ms,
                                             .is_extra = true};
     int rc = client_open(&client_options, ret);
+    if (rc == 0 && session_ttl_ms != 0)
+        operator_sign(*ret);
     if (rc == 0 && o->user != NULL && !client_has_password(*ret))
         ctl_say(CTL_OK, "--user has no effect without a password; set HOLDFAST_PASSWORD or HOLDFAST_PASSWORD_FILE");
     return rc;

@@ -1,6 +1,7 @@
 /* operator.c - the name is what this machine says: a help for those who ask around later, no proof. */
 #include "node/cli/base/operator.h"
 #include <limits.h>
+#include <pthread.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,16 +9,27 @@
 #include <strings.h>
 #include <unistd.h>
 
+static char own_name[HOST_NAME_MAX + 64];
+
+static void find_own_name(void)
+{
+    char host[HOST_NAME_MAX + 1] = "", texts[4096];
+    struct passwd entry, *account = NULL;
+    const char *user = getenv("SUDO_USER");
+    if (user == NULL)
+        getpwuid_r(getuid(), &entry, texts, sizeof texts, &account);
+    gethostname(host, sizeof host - 1);
+    snprintf(own_name, sizeof own_name, "%.60s@%s", user ? user : account ? account->pw_name : "?", host);
+    for (char *c = own_name; *c != '\0'; c++)
+        if (*c < '!' || *c > '~') /* CLIENT SETNAME would reject the whole name. */
+            *c = '_';
+}
+
 void operator_sign(struct client *client)
 {
-    char host[HOST_NAME_MAX + 1] = "", name[HOST_NAME_MAX + 64];
-    char texts[4096];
-    struct passwd entry, *account = NULL;
-    getpwuid_r(getuid(), &entry, texts, sizeof texts, &account);
-    const char *user = getenv("SUDO_USER");
-    gethostname(host, sizeof host - 1);
-    snprintf(name, sizeof name, "%.60s@%s", user != NULL ? user : account != NULL ? account->pw_name : "?", host);
-    client_set_name(client, name);
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, find_own_name);
+    client_set_name(client, own_name);
 }
 
 void operator_audit(struct client *client, const char *what, const char *of)
@@ -28,7 +40,7 @@ void operator_audit(struct client *client, const char *what, const char *of)
     resp_value_free(reply);
 }
 
-bool operator_agrees(const char *question)
+static bool agrees(const char *question)
 {
     char line[64];
     fprintf(stderr, "%s [y/N] ", question);
@@ -36,4 +48,18 @@ bool operator_agrees(const char *question)
         return false;
     line[strcspn(line, " \r\n")] = '\0';
     return strcasecmp(line, "y") == 0 || strcasecmp(line, "yes") == 0;
+}
+
+bool operator_asks(const struct command_line *o)
+{
+    return !option_given(o, "yes") && isatty(STDIN_FILENO);
+}
+
+enum ctl_exit operator_confirm(const struct command_line *o, const char *question, bool is_all, const char *done)
+{
+    if (operator_asks(o))
+        return agrees(question) ? CTL_OK : ctl_say(CTL_NO, "nothing was %s", done);
+    if (is_all && !option_given(o, "yes"))
+        return ctl_say(CTL_USAGE, "nothing was %s: the selection may include every key; use --yes to confirm", done);
+    return CTL_OK;
 }

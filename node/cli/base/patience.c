@@ -1,5 +1,6 @@
 /* patience.c - a thread for each call, since clients block; it sleeps until the call is over, or a second is. */
 #include "node/cli/base/patience.h"
+#include "node/cli/base/operator.h"
 #include "node/client/channel.h"
 #include <inttypes.h>
 #include <unistd.h>
@@ -38,6 +39,8 @@ enum ctl_exit ctl_call(const struct ctl *ctl, bool is_write, int argc, const cha
                        struct resp_value **ret)
 {
     struct patience patience;
+    if (is_write)
+        operator_sign(ctl->client);
     patience_begin(&patience, ctl, ctl->timeout_ms);
     int rc = client_call(ctl->client, is_write, argc, argv, lens, ret);
     patience_end(&patience);

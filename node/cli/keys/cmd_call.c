@@ -1,5 +1,6 @@
 /* cmd_call.c - `holdfast call`: sends any command of the server, and prints its reply. route.h decides how to send it. */
 #include "node/cli/base/json.h"
+#include "node/cli/base/operator.h"
 #include "node/cli/base/patience.h"
 #include "node/cli/base/payload.h"
 #include "node/cli/base/show.h"
@@ -117,7 +118,8 @@ static enum ctl_exit route_and_send(struct ctl *ctl, const struct client_request
     status = route_find(ctl, request, &kind);
     if (status == CTL_OK && (kind == ROUTE_ADMIN || kind == ROUTE_UNKNOWN)) {
         client_close(ctl->client);
-        ctl->client = ctl_open(ctl, 0, 0, &status);
+        if ((ctl->client = ctl_open(ctl, 0, 0, &status)) != NULL)
+            operator_sign(ctl->client);
     }
     if (status == CTL_OK)
         status = send_request(ctl, kind, request);

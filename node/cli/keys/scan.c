@@ -8,7 +8,6 @@
 #include "store/base/escape.h"
 #include <inttypes.h>
 #include <stdio.h>
-#include <unistd.h>
 
 #define SCAN_COUNT "1000"
 #define CURSOR_BYTES 32
@@ -93,19 +92,6 @@ static enum ctl_exit delete_some(const struct ctl *ctl, struct doomed *d)
     return status;
 }
 
-/* In a script, all keys are likelier to be an empty variable than to be meant. */
-static enum ctl_exit confirm(const struct command_line *o)
-{
-    const char *prefix = option_text(o, "prefix"), *match = option_text(o, "match");
-    bool is_all = prefix != NULL ? prefix[0] == '\0' : match[strspn(match, "*?")] == '\0';
-    bool asks = isatty(STDIN_FILENO);
-    if (option_given(o, "yes") || (asks ? operator_agrees("Delete these keys?") : !is_all))
-        return CTL_OK;
-    fprintf(stderr, "holdfast: nothing was deleted%s\n",
-            asks ? "" : ": the selection may include every key; use --yes to confirm");
-    return asks ? CTL_NO : CTL_USAGE;
-}
-
 static enum ctl_exit delete_counted(const struct ctl *ctl, struct doomed *d)
 {
     const struct command_line *o = ctl->options;
@@ -115,7 +101,8 @@ static enum ctl_exit delete_counted(const struct ctl *ctl, struct doomed *d)
     fprintf(stderr, "keys that %s '", prefix != NULL ? "start with" : "match");
     escape_print(stderr, bytes_of_text(text), ESCAPE_LINE);
     fprintf(stderr, "': %" PRId64 "\n", d->n);
-    enum ctl_exit status = deletes ? confirm(o) : CTL_OK;
+    bool is_all = prefix != NULL ? prefix[0] == '\0' : match[strspn(match, "*?")] == '\0';
+    enum ctl_exit status = deletes ? operator_confirm(o, "Delete these keys?", is_all, "deleted") : CTL_OK;
     if (deletes && status == CTL_OK)
         operator_audit(ctl->client, prefix != NULL ? "del --prefix" : "del --match", text);
     while (deletes && status == CTL_OK && d->at < d->keys.len)
