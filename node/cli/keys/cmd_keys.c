@@ -233,11 +233,7 @@ const struct ctl_command set_command = {
         OPTION_TTL("Expire the key after TIME, such as 30, 500ms, 10m, 2h or 7d (default: never)."),
         OPTION_TYPE_AND_JSON("the value"),
         {"keep-ttl", .help = "Keep the key's TTL. An ephemeral key also keeps its session."},
-        {"if-absent", CONDITION_ROW, .help = "Write only if the key does not exist."},
-        {"if-present", CONDITION_ROW, .help = "Write only if the key exists."},
-        {"if-version", "N", OPTION_INTEGER, 0, INT64_MAX, CONDITION_ROW, .expected = "a version, or 0",
-         .help = "Write only if the key has version N, which 'holdfast get --with-version' prints. A missing key has "
-                 "version 0."},
+        OPTIONS_IF_STATE,
         OPTION_IF_VALUE,
         OPTION_IF_TYPE("the value of --type, or raw"),
         {"with-version", .help = "Print the key's new version instead of 'OK'."},
@@ -294,7 +290,7 @@ const struct ctl_command del_command = {
     .args_max = INT_MAX, .has_json = true,
     .options = OPTIONS(
         OPTION_PREFIX_AND_MATCH,
-        {"yes", .letter = 'y', .help = "Do not ask for confirmation."},
+        OPTION_YES,
         {"dry-run", .help = "Only count the keys that --prefix or --match selects."},
         {"if-version", "N", OPTION_INTEGER, 1, INT64_MAX, CONDITION_ROW,
          .help = "Write only if the key has version N, which 'holdfast get --with-version' prints."},

@@ -84,15 +84,15 @@ static bool has_value(const struct entry *stored, int type, struct bytes wanted)
 {
     int stored_type = type_named(stored->type);
     if (bytes_equal(stored->value, wanted))
-        return stored_type == type || stored_type == VALUE_RAW;
+        return stored_type == type || stored_type == VALUE_RAW || type == VALUE_RAW;
     return stored_type == type && (type == VALUE_JSON || type == VALUE_FLOAT) &&
            is_same_json(stored->value, wanted, type == VALUE_FLOAT ? JSON_DECODE_INT_AS_REAL : 0);
 }
 
-/* Returns the key's version if the key has the value of --if-value. */
+/* Returns the key's version if the key exists, and has the value of any --if-value. */
 static enum ctl_exit compare(const struct ctl *ctl, int64_t *ret_version)
 {
-    const char *type = compared_type(ctl->options), *key = ctl->argv[0];
+    const char *type = compared_type(ctl->options), *key = ctl->argv[0], *old = option_text(ctl->options, "if-value");
     struct resp_value *reply;
     struct entry stored;
     enum ctl_exit status = fence_ask(ctl, false, 2, (const char *const[]){"VGET", key}, NULL, &reply);
@@ -102,7 +102,7 @@ static enum ctl_exit compare(const struct ctl *ctl, int64_t *ret_version)
         status = ctl_say(CTL_CONFLICT, "not changed because the key does not exist: '%s'", key);
     else if (!entry_from_vget(key, reply, &stored))
         status = ctl_surprised();
-    else if (!has_value(&stored, type_named(type), bytes_of_text(option_text(ctl->options, "if-value"))))
+    else if (old != NULL && !has_value(&stored, type_named(type), bytes_of_text(old)))
         status = ctl_say(CTL_CONFLICT, "not changed because the key's %s value is not the %s of --if-value: '%s'",
                          stored.type, type, key);
     else
@@ -112,7 +112,7 @@ static enum ctl_exit compare(const struct ctl *ctl, int64_t *ret_version)
 }
 
 /* A new version need not be a new value, so the comparison is repeated. */
-static enum ctl_exit write_if_typed_value(const struct ctl *ctl, condition_write_fn *write, void *context)
+static enum ctl_exit compare_and_write(const struct ctl *ctl, condition_write_fn *write, void *context)
 {
     int64_t deadline_ms = channel_now_ms() + ctl->timeout_ms, version = 0;
     do {
@@ -132,7 +132,14 @@ enum ctl_exit condition_write(const struct ctl *ctl, condition_write_fn *write, 
     if (kind->option == NULL)
         return write(ctl, (struct condition){0}, context);
     if (type_named(compared_type(ctl->options)) != VALUE_RAW)
-        return write_if_typed_value(ctl, write, context);
+        return compare_and_write(ctl, write, context);
     enum ctl_exit status = write(ctl, (struct condition){kind->word, option_text(ctl->options, kind->option)}, context);
     return status == CTL_NO ? ctl_say(kind->status, "%s: '%s'", kind->failure, ctl->argv[0]) : status;
+}
+
+enum ctl_exit condition_write_by_version(const struct ctl *ctl, condition_write_fn *write, void *context)
+{
+    if (option_given(ctl->options, "if-value") || option_given(ctl->options, "if-present"))
+        return compare_and_write(ctl, write, context);
+    return condition_write(ctl, write, context);
 }

@@ -37,18 +37,23 @@ static enum ctl_exit call_guarded(const struct ctl *ctl, bool is_write, const st
     return status;
 }
 
-enum ctl_exit fence_ask(const struct ctl *ctl, bool is_write, int argc, const char *const *argv, const size_t *lens,
-                        struct resp_value **ret)
+enum ctl_exit fence_call(const struct ctl *ctl, bool is_write, int argc, const char *const *argv, const size_t *lens,
+                         struct resp_value **ret)
 {
     if (!option_given(ctl->options, "fenced"))
-        return ctl_ask(ctl, is_write, argc, argv, lens, ret);
+        return ctl_call(ctl, is_write, argc, argv, lens, ret);
     enum ctl_exit status = call_guarded(ctl, is_write, &(struct client_request){argc, argv, lens}, ret);
-    if (status != CTL_OK)
+    if (status != CTL_OK || !leader_conn_reply_is(*ret, "STALETOKEN"))
         return status;
-    if (!leader_conn_reply_is(*ret, "STALETOKEN"))
-        return ctl_reply(ret);
     resp_value_free(*ret);
     *ret = NULL;
     return ctl_say(CTL_LOCK_LOST, "lock '%s' is no longer held with token %s, so the write was rejected",
                    getenv("HOLDFAST_LOCK"), getenv("HOLDFAST_TOKEN"));
+}
+
+enum ctl_exit fence_ask(const struct ctl *ctl, bool is_write, int argc, const char *const *argv, const size_t *lens,
+                        struct resp_value **ret)
+{
+    enum ctl_exit status = fence_call(ctl, is_write, argc, argv, lens, ret);
+    return status == CTL_OK ? ctl_reply(ret) : status;
 }

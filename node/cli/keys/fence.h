@@ -11,6 +11,9 @@
 
 /* Returns CTL_USAGE, with a message, for --fenced outside a lock. Call it before fence_ask(). */
 enum ctl_exit fence_check(const struct ctl *ctl);
-/* ctl_ask(), inside GUARD if the command line has --fenced. Returns CTL_LOCK_LOST if the token is stale. */
+/* ctl_call(), inside GUARD if the command line has --fenced. Returns CTL_LOCK_LOST if the token is stale. */
+enum ctl_exit fence_call(const struct ctl *ctl, bool is_write, int argc, const char *const *argv, const size_t *lens,
+                         struct resp_value **ret);
+/* The same for ctl_ask(). */
 enum ctl_exit fence_ask(const struct ctl *ctl, bool is_write, int argc, const char *const *argv, const size_t *lens,
                         struct resp_value **ret);
