@@ -49,6 +49,7 @@ static const struct error_code {
     {"FUTUREREV ", "refused"},
     {"COMPLETED ", "refused"},
     {"NOTFOUND ", "not_found"},
+    {"NOVERSION ", "no_version"},
     {"QUEUEFULL ", "queue_full"},
     {"STEPMISMATCH ", "steps_changed"},
     /* LOCK ACQUIRE has no codes for these two. Their texts are frozen. */

@@ -84,7 +84,7 @@ def read_file(path: Path, module: Module) -> None:
     for comment, following in BLOCK.findall(source):
         lines = [re.sub(r"^ *--- ?", "", line) for line in comment.splitlines()]
         if lines[0].startswith("@class "):
-            module.classes.setdefault(lines[0].split()[1], []).extend(items_of(lines))
+            module.classes.setdefault(lines[0].split()[1].rstrip(":"), []).extend(items_of(lines))
         elif definition := DEFINITION.match(following):
             function = function_of(path.name, definition, lines)
             module.functions[function.name] = function

@@ -16,11 +16,12 @@ from ._queues import Handler, Queue
 from ._sessions import Session
 from ._values import (Backoff, Key, Word, as_text, check_seconds, decode, duration, flags, is_spelling_of, milliseconds,
                       options, retry_options)
+from ._versions import VersionCalls
 from ._workers import Counts, Worker
 from ._workflows import Definition, WorkflowFunction
 
 
-class Client:
+class Client(VersionCalls):
     """A client of one cluster. It connects on its first call, and is safe to use from threads and after a fork.
 
     An argument that is None comes from its variable, such as HOLDFAST_NODES, or else from the client profile.

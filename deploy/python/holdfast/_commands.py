@@ -1,8 +1,9 @@
 """Builds and checks the commands that both a client and a transaction send."""
 import re
 from collections.abc import Sequence
+from datetime import datetime
 
-from ._values import Word, as_bytes, duration, encode, flags, options, typed
+from ._values import Word, as_bytes, check_seconds, duration, encode, flags, options, typed
 
 # The client shares its connections among calls, and replaces them after a failure.
 _CHANGES_CONNECTION = re.compile(
@@ -17,6 +18,7 @@ _WRITES = re.compile(
     rb"[SZ](INTER|UNION|DIFF)STORE|Z(ADD|INCRBY|REM|RANGESTORE|REMRANGEBY\w+)|"
     rb"X(ADD|DEL|TRIM|SETID|READGROUP|ACK|(AUTO)?CLAIM)|XGROUP (?!HELP)\w+|RENAME(NX)?|COPY|MOVE|FLUSH(DB|ALL)|SWAPDB|"
     rb"SORT|P?EXPIRE(AT)?|PERSIST|EVAL(SHA)?|S?PUBLISH|GUARD|LIMIT|BREAKER|STAGED|IMPORTJOBS|"
+    rb"VERSIONS (KEEP|STOP|REVERT(PREFIX)?|ERASE|LOAD)|"
     rb"(LOCK|QUEUE|WORKFLOW|SCHEDULE) (?!GET|INFO|LIST|HELP|WAIT|BATCH|JOBS|ERRORS|WORKERS|RESULTS|COUNTS|NOW|"
     rb"WATCH)\w+)(?= |$)")
 
@@ -50,7 +52,9 @@ def checked(command: Sequence[Word]) -> list[Word]:
 def check_repeatable(command: Sequence[Word]) -> bool:
     """Reject a command that needs ONCE, and return whether the command changes anything."""
     match = _WRITES.match(_name(command))
-    if match and (match[1] != b"SORT" or any(as_bytes(word).upper() == b"STORE" for word in command)):
+    words = [as_bytes(word).upper() for word in command] if match else []
+    if match and not (match[1] == b"SORT" and b"STORE" not in words
+                      or match[1] == b"VERSIONS REVERT" and b"DRYRUN" in words[3:]):
         raise ValueError(f"{match[1].decode()} can write, and read may send a command twice; use client.write")
     return bool(_OTHER_WRITES.match(_name(command)))
 
@@ -78,6 +82,16 @@ def compare_swap(key: bytes, old: tuple[bytes, str], new: object, ttl: float | N
 
 def encode_or_absent(value: object) -> tuple[bytes, str]:
     return (b"", "nil") if value is None else encode(value)
+
+
+def moment(revision: int | None, time: float | datetime | None, ago: float | None,
+           is_required: bool = False) -> list[Word]:
+    seconds = time.timestamp() if isinstance(time, datetime) else time
+    words = options(REVISION=revision, TIME=None if seconds is None else round(check_seconds("time", seconds) * 1000),
+                    AGO=duration("ago", ago))
+    if len(words) > 2 or is_required and not words:
+        raise ValueError("pass exactly one of revision, time and ago")
+    return words
 
 
 def put(queue: bytes, payload: object, *, id: Word | None, delay: float | None, priority: int | None,

@@ -68,6 +68,12 @@ class NotFound(Error):
     code = "not_found"
 
 
+class NoVersion(Error):
+    """The key's state at that moment is not kept."""
+
+    code = "no_version"
+
+
 class QueueFull(Error):
     """The queue has `max_jobs` unfinished jobs."""
 
@@ -143,6 +149,7 @@ _PREFIXES: dict[type[Error], tuple[str, ...]] = {
     Timeout: ("LOCKBUSY ", "LOCKTIMEOUT "),
     Canceled: ("LOCKCANCELED ",),
     NotFound: ("NOTFOUND ",),
+    NoVersion: ("NOVERSION ",),
     QueueFull: ("QUEUEFULL ",),
     StepsChanged: ("STEPMISMATCH ",),
 }

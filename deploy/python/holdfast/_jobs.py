@@ -4,6 +4,7 @@ import inspect
 import traceback
 from collections import Counter
 from collections.abc import Callable
+from datetime import datetime
 from functools import partial
 from typing import TYPE_CHECKING, Any, Literal, TypeVar
 
@@ -51,6 +52,10 @@ class Transaction:
 
     def delete(self, key: Key) -> None:
         self._commands.append(["DEL", self._backend.name(key)])
+
+    def revert(self, key: Key, *, revision: int | None = None, time: float | datetime | None = None,
+               ago: float | None = None) -> None:
+        self._commands.append(["VERSIONS", "REVERT", self._backend.name(key), *_commands.moment(revision, time, ago)])
 
     def put(self, queue: "Queue", payload: object, *, id: Word | None = None, delay: float | None = None,
             priority: int | None = None, group: Word | None = None) -> None:

@@ -17,6 +17,7 @@ local job_options = require "state.session.job_options"
 local link = require "state.session.link"
 local raising = require "state.runtime.raising"
 local sharing = require "state.runtime.sharing"
+local version_link = require "state.session.version_link"
 
 local error, next, tostring, type = error, next, tostring, type
 local unpack = compat.unpack
@@ -206,6 +207,36 @@ local function tx_new(conn, command)
   ---@param key holdfast.Key
   function tx.delete(key)
     queue(check_key(conn, "delete", key), nil, "")
+  end
+
+  --- Gives a key an earlier state when the transaction commits, by the rules of `state.revert`. The key's versions show
+  --- the write as `set` or `del`.
+  ---
+  --- Returns nothing.
+  ---
+  --- ```lua
+  --- assert(state.keep_versions("release") and state.set("release", "v1") and state.set("release", "v2"))
+  --- print(state.transaction(function(tx)
+  ---   tx.revert("release")
+  ---   return tx.get("release")
+  --- end)) --> true v1
+  --- ```
+  ---@param key holdfast.Key
+  ---@param moment? table as for `state.get_at` (default: the last committed state that differs from the current one)
+  function tx.revert(key, moment)
+    local full, words = check_key(conn, "revert", key), version_link.options("revert", moment, {})
+    words[#words + 1] = "DRYRUN"
+    local reply, message, code = version_link.send(conn, "read", "REVERT", full, words)
+    local change = job_link.fields(reply or {})
+    if code or change.problem then
+      t.unreachable = t.unreachable or code == "unavailable" and { message, code }
+      give_up(message or change.problem, code or "refused")
+    end
+    count(full)
+    t.seen[full] = t.seen[full] or { version = change["key-version"], value = job_link.value(change["from-value"], change["from-type"]) }
+    if change.action ~= "none" or t.queued[full] or t.deltas[full] then
+      queue(full, job_link.value(change["to-value"], change["to-type"]), change["to-value"] or "", change["to-type"])
+    end
   end
 
   --- Reads a number, and stores the sum when the transaction commits. The rules of `state.increment` apply.

@@ -23,6 +23,7 @@ local read, write, decode, not_found = link.read, link.write, link.decode, link.
 ---| "wrong_type" # The key contains a value that the function cannot use.
 ---| "too_large" # A key, a value, a request or a reply exceeds a limit.
 ---| "not_found" # There is no such job, batch, workflow or schedule.
+---| "no_version" # The state of the key at that moment is not kept. The key may or may not have existed.
 ---| "queue_full" # The queue has `max_jobs` unfinished jobs. Nothing was written.
 ---| "failed" # A workflow, a step or a command of `execute` has failed. With `raise = true`, also: your function raised an error.
 ---| "stopped" # A step of the workflow was interrupted, and a person must retry or skip it. From a wait in a timer: the nginx worker is exiting.

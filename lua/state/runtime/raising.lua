@@ -11,7 +11,7 @@ local getinfo, traceback = debug.getinfo, debug.traceback
 local TOP = gsub(getinfo(1, "S").source, "state/runtime/raising%.lua$", "")
 
 local CODES = compat.set_of [[unavailable unknown timeout refused lost session_expired denied wrong_type too_large protocol
-  command_error not_found queue_full failed stopped canceled steps_changed suspended]]
+  command_error not_found no_version queue_full failed stopped canceled steps_changed suspended]]
 
 local raising = {}
 

@@ -20,11 +20,11 @@ local TRUE_ON_FAILURE = set_of "state.append state.list_push state.list_length s
 local MAY_BE_REFUSED = set_of "state.set state.try_lock semaphore.try_acquire"
 
 -- These functions return `nil, message` without a code if there is nothing to return.
-local MAY_FIND_NOTHING = set_of [[state.get state.get_with_version state.list_pop state.average state.lock_info election.leader
-  queue.get schedule.get control.get]]
+local MAY_FIND_NOTHING = set_of [[state.get state.get_at state.get_with_version state.list_pop state.average state.lock_info
+  election.leader queue.get schedule.get control.get]]
 
 -- These functions work with a colon, because they ignore their first argument or accept anything.
-local COLON_WORKS = set_of [[state.close state.stats state.get_all state.array lock.alive lock.release tx.abort
+local COLON_WORKS = set_of [[state.close state.stats state.get_all state.version_rules state.array lock.alive lock.release tx.abort
   semaphore.release election.resign election.leader election.is_leader election.epoch latch.count latch.reset]]
 
 ---@param label string

@@ -119,6 +119,8 @@ local function key_positions(command, args)
     return 1, 0
   elseif command == "GUARD" then
     return 4, 4
+  elseif command == "VERSIONS" then
+    return 2, args[1] == "REVERT" and 2 or 0
   elseif command == "EVAL" then
     return 3, 2 + tonumber(args[2])
   end

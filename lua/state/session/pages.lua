@@ -14,6 +14,7 @@ local FUNCTIONS = {
   ["state.data.keys"] = "clear get_all keys list scan",
   ["state.data.batches"] = "get_many set_many",
   ["state.data.transaction"] = "transaction",
+  ["state.data.versions"] = "erase_versions get_at keep_versions revert revert_prefix stop_versions version_rules versions",
   ["state.sync.locks"] = "hold is_locked lock lock_info try_lock unlock with_lock",
   ["state.sync.semaphores"] = "semaphore",
   ["state.sync.elections"] = "election",

@@ -40,7 +40,8 @@ local COMMON_READS = set_of [[get mget strlen getrange substr getbit bitcount bi
   ping echo time info pubsub memory acl|whoami scard smembers sismember smismember srandmember sscan zcard zcount zscore
   zmscore zrank zrevrank zrange zrangebyscore zrevrange zscan xlen xrange xrevrange xread xpending xinfo
   queue|get queue|batch queue|jobs queue|info queue|list queue|wait queue|waitbatch workflow|get workflow|list
-  queue|errors queue|workers workflow|results workflow|counts workflow|wait schedule|get schedule|list schedule|now]]
+  queue|errors queue|workers workflow|results workflow|counts workflow|wait schedule|get schedule|list schedule|now
+  versions|rules versions|list versions|keys versions|get versions|diff]]
 
 -- Where a blocking command has its timeout: at a position, which counts from the end if it is negative, or after a word
 -- among the options, which begin at `from` and end at the word `before`, or after BLOCK among the options before STREAMS.
@@ -82,7 +83,8 @@ local SORT_OPTION_WORDS = { by = 2, get = 2, limit = 3, store = 2 }
 
 -- Positions of lock names and key prefixes. The namespace applies to them as it does to keys.
 local NAMES_AT = { history = 2, ["lock|acquire"] = 3, ["lock|release"] = 3, ["lock|extend"] = 3, ["lock|break"] = 3,
-  ["lock|info"] = 3, ["lock|request"] = 3, ["lock|cancel"] = 3 }
+  ["lock|info"] = 3, ["lock|request"] = 3, ["lock|cancel"] = 3, ["versions|keep"] = 3, ["versions|stop"] = 3,
+  ["versions|keys"] = 3, ["versions|diff"] = 3, ["versions|revertprefix"] = 3 }
 
 ---@class holdfast.Request
 ---@field words string[] all arguments, beginning with the command's name
@@ -250,9 +252,10 @@ end
 local function kind_of(request, flags)
   local is_plain_getex = request.name == "getex" and #request.words == 2
   local is_plain_sort = request.name == "sort" and not sort_destination(request)
+  local is_dry_run = request.full_name == "versions|revert" and lower(table.concat(request.words, " ", 4)):find("dryrun")
   if request.base > 0 then
     return lower(request.words[1]) == "once" and "read" or "write"
-  elseif look_up(UNWRAPPED_WRITES, request) or is_plain_getex or is_plain_sort then
+  elseif look_up(UNWRAPPED_WRITES, request) or is_plain_getex or is_plain_sort or is_dry_run then
     return "read"
   elseif not flags then
     return look_up(COMMON_READS, request) and "read" or "write"
