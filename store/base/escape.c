@@ -53,6 +53,10 @@ static size_t escape_first(struct bytes text, enum escape_style style, char ret[
 size_t escape_some(struct bytes *text, enum escape_style style, char *ret, size_t cap)
 {
     size_t at = 0;
+    for (; at < text->len && at + 1 < cap && text->base[at] >= ' ' && text->base[at] <= '~'; at++)
+        ret[at] = (char)text->base[at]; /* Most text is printable ASCII. */
+    if (at > 0)
+        *text = bytes_at(text->base + at, text->len - at);
     while (text->len > 0) {
         char form[ESCAPE_GROWTH_MAX + 1];
         size_t taken, len = escape_first(*text, style, form, &taken);

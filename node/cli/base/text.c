@@ -41,7 +41,10 @@ static size_t columns_of(struct bytes character)
 /* Returns the length of the longest prefix that fits into width_max when it is escaped. */
 static size_t measure_prefix(const char *bytes, size_t len, size_t width_max, size_t *ret_width)
 {
-    size_t at = 0, width = 0;
+    size_t at = 0;
+    while (at < len && at < width_max && (uint8_t)bytes[at] >= ' ' && (uint8_t)bytes[at] <= '~')
+        at++; /* Most text is printable ASCII. */
+    size_t width = at;
     while (at < len) {
         size_t n = escape_plain_len(bytes_at(bytes + at, len - at), style());
         size_t step = n > 0 ? columns_of(bytes_at(bytes + at, n)) : ESCAPE_WIDTH;
