@@ -188,9 +188,9 @@ module(node/cli/backup store/text store/codec store/rows store/files node/client
 module(node/cli/jobs store/text store/codec node/resp node/values node/client node/cli/bridge node/cli/import
   node/cli/base node/cli/process)
 
-# the commands for keys, locks, sessions, limits and watches
-module(node/cli/keys store/codec node/resp node/values node/client node/cli/import node/cli/base node/cli/process
-  node/cli/cluster)
+# the commands for keys and their versions, locks, sessions, limits and watches
+module(node/cli/keys store/text store/codec node/resp node/values node/client node/cli/import node/cli/base
+  node/cli/process node/cli/cluster node/cli/jobs)
 
 # `test`: a throwaway node, and crashes of workers
 module(node/cli/test node/resp node/client node/cli/spawn node/cli/transfer node/cli/base node/cli/process lib_sockets)

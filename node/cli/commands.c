@@ -8,19 +8,29 @@ extern const struct ctl_command set_command, get_command, incr_command, keys_com
     workflow_command, schedule_command, status_command, check_command, ping_command, slow_command, member_command,
     leader_command, drain_command, rolling_restart_command, setup_command, user_command, cert_command, backup_command,
     restore_command, export_command, import_command, recover_command, bridge_command, supervise_command,
-    completion_command, help_command, test_command;
+    completion_command, help_command, test_command, versions_command, revert_command;
 
 /* The help lists the commands in this order, and its test runs their examples in this order. */
 const struct ctl_command *const commands[] = {
-    &set_command,     &get_command,       &incr_command,       &keys_command,
-    &del_command,     &call_command,      &lock_command,       &ephemeral_command,
-    &session_command, &limit_command,     &wait_command,       &watch_command,
-    &queue_command,   &workflow_command,  &schedule_command,   &test_command,
-    &status_command,  &check_command,     &ping_command,       &slow_command,
-    &member_command,  &leader_command,    &drain_command,      &rolling_restart_command,
-    &setup_command,   &user_command,      &cert_command,       &backup_command,
-    &restore_command, &export_command,    &import_command,     &recover_command,
-    &bridge_command,  &supervise_command, &completion_command, &help_command,
+    &set_command,        &get_command,
+    &incr_command,       &keys_command,
+    &del_command,        &versions_command,
+    &revert_command,     &call_command,
+    &lock_command,       &ephemeral_command,
+    &session_command,    &limit_command,
+    &wait_command,       &watch_command,
+    &queue_command,      &workflow_command,
+    &schedule_command,   &test_command,
+    &status_command,     &check_command,
+    &ping_command,       &slow_command,
+    &member_command,     &leader_command,
+    &drain_command,      &rolling_restart_command,
+    &setup_command,      &user_command,
+    &cert_command,       &backup_command,
+    &restore_command,    &export_command,
+    &import_command,     &recover_command,
+    &bridge_command,     &supervise_command,
+    &completion_command, &help_command,
 };
 const size_t n_commands = sizeof commands / sizeof *commands;
 

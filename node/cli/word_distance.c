@@ -28,8 +28,11 @@ static const char *const synonyms[] = {
     "errors : log failure",
     "rotate renew : rotate renew passwd password",
     "verify check : verify check validate",
+    "keep : rule retain",
     /* Commands */
     "incr : increment incrby decr decrby decrement",
+    "versions : history blame revision",
+    "revert : undo rollback undelete",
     "lock : mutex semaphore elect",
     "session : lease",
     "watch : monitor subscribe tail",

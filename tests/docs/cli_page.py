@@ -12,6 +12,8 @@ from topics import assemble
 TOPICS = {
     "keys": ("Keys and rate limits", "read, write and watch keys, send any command, and apply a rate limit",
              "set get incr keys del call wait watch limit"),
+    "versions": ("Versions of keys", "show who changed a key and what it was before, and undo changes",
+                 "versions revert"),
     "locks": ("Locks and sessions", "run a program under a lock or an ephemeral key, and inspect locks and sessions",
               "lock ephemeral session"),
     "queues": ("Job queues", "put jobs into queues, run them and inspect them", "queue"),

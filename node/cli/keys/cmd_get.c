@@ -6,6 +6,7 @@
 #include "node/cli/import/json_out.h"
 #include "node/cli/keys/collection.h"
 #include "node/cli/keys/entry.h"
+#include "node/cli/keys/version_call.h"
 #include <inttypes.h>
 #include <string.h>
 
@@ -81,6 +82,33 @@ static enum ctl_exit get_key(const struct ctl *ctl, const char *key)
     else if ((status = ctl_reply(&reply)) == CTL_OK)
         status = has_version ? print_versioned(ctl, key, reply) : print_string(ctl, key, reply);
     resp_value_free(reply);
+    return status;
+}
+
+static enum ctl_exit print_version(const struct ctl *ctl, const char *key, const struct resp_value *version)
+{
+    const struct resp_value *value = view_field(version, "value");
+    if (view_field(version, "type") == NULL)
+        return ctl_say(CTL_NO, "key '%s' did not exist then", key);
+    if (value == NULL)
+        return ctl_say(CTL_REFUSED, "no value is kept for revision %" PRId64 " of key '%s' (type: %s, event: %s)",
+                       view_int(version, "revision"), key, view_text(version, "type"), view_text(version, "event"));
+    if (!ctl->options->json)
+        return print_bytes(ctl, bytes_at(value->bytes, value->len));
+    json_t *json = view_json(version);
+    json_object_set_new(json, "key", json_out_bytes(namespace_strip(bytes_of_text(key))));
+    return ctl_print_json(json);
+}
+
+static enum ctl_exit get_earlier(const struct ctl *ctl, const char *key)
+{
+    struct job_call call;
+    struct resp_value *version = NULL;
+    job_call_init(&call, "VERSIONS", "GET", key);
+    enum ctl_exit status = version_call_target(ctl, &call, "at");
+    if (status == CTL_OK && (status = version_call_send(ctl, false, &call, &version)) == CTL_OK)
+        status = print_version(ctl, key, version);
+    resp_value_free(version);
     return status;
 }
 
@@ -189,6 +217,10 @@ static enum ctl_exit cmd_get(struct ctl *ctl)
         return ctl_usage(ctl->command, NULL);
     if (prefix != NULL && option_given(ctl->options, "raw"))
         return ctl_say(CTL_USAGE, "--raw cannot be used with --prefix; for exact values, use --output json");
+    if (option_given(ctl->options, "at"))
+        return prefix == NULL && !option_given(ctl->options, "with-version")
+                   ? get_earlier(ctl, namespace_key(ctl->argv[0]))
+                   : ctl_say(CTL_USAGE, "--at cannot be used with --prefix or --with-version");
     return prefix != NULL ? get_prefix(ctl, namespace_key(prefix)) : get_key(ctl, namespace_key(ctl->argv[0]));
 }
 
@@ -197,6 +229,8 @@ const struct ctl_command get_command = {
     .name = "get", .usage = "KEY\n--prefix TEXT", .group = GROUP_KEYS, .run = cmd_get, .args_max = 1, .has_json = true,
     .options = OPTIONS(
         {"prefix", "TEXT", .help = "Print all keys that start with TEXT, with their values."},
+        {"at", "MOMENT", .reuses_abbreviation = true,
+         .help = "Print the value that KEY had then, if its versions are kept. " MOMENT_HELP},
         {"with-version", .help = "Print the key's version and a tab before the value. Without --prefix, the value "
                                  "must be a string."},
         {"raw", .help = "Do not print a newline after the value, which must be a string."},
@@ -218,9 +252,11 @@ const struct ctl_command get_command = {
                    "the exact 'value', 'version' and 'ttl_ms', which is null if the key does not expire.",
         .examples = "holdfast get greeting\n"
                     "holdfast get greeting --with-version\n"
+                    "holdfast get flags:checkout --at 'yesterday 14:00'\n"
                     "holdfast get config --raw > config.json\n"
                     "holdfast get --prefix cache:",
         .exits = "0\tThe value was printed. With --prefix, the listing is complete, even if it is empty.\n"
-                 "1\tThe key does not exist. Nothing is printed to standard output.\n"
-                 "5\tThe cluster rejected a read. With --prefix, the listing is incomplete."}};
+                 "1\tThe key does not exist, or did not exist then. Nothing is printed to standard output.\n"
+                 "5\tThe cluster rejected a read, or has not kept the value for --at. With --prefix, the listing is "
+                 "incomplete."}};
 // clang-format on

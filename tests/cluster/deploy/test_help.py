@@ -9,9 +9,10 @@ from fakes import fakes
 from help_pages import Page, command_pages, read_page
 
 USAGE = 2
-# These examples need other nodes, or a particular session, lock or step. All others must succeed on a single node.
+# These examples need other nodes, a past, or a particular session, lock or step. All others must succeed on one node.
 NEED_MORE = re.compile(r"holdfast (member (?!list|token|relocate)|leader|drain|session (info|close)|lock (info|break)"
-                       r"|rolling-restart --restart|setup (start|stop|restart)|workflow skip)")
+                       r"|rolling-restart --restart|setup (start|stop|restart)|workflow skip"
+                       r"|revert --prefix|get \S+ --at)")
 
 
 def tool(*words: str) -> subprocess.CompletedProcess[str]:

@@ -1,0 +1,204 @@
+/* cmd_revert.c - `holdfast revert`: gives a key, or all keys of a prefix, the values of an earlier moment. */
+#include "node/cli/base/json.h"
+#include "node/cli/base/operator.h"
+#include "node/cli/keys/condition.h"
+#include "node/cli/keys/difference.h"
+#include "node/cli/keys/fence.h"
+#include "node/cli/keys/version_call.h"
+#include <inttypes.h>
+
+enum { DIFF_NEXT, DIFF_REVISION, DIFF_TIME, DIFF_CHANGES, N_DIFF_FIELDS };
+
+/* ---- A change ---- */
+
+static struct bytes bytes_field(const struct resp_value *map, const char *name)
+{
+    const struct resp_value *v = view_field(map, name);
+    return v != NULL ? bytes_at(v->bytes, v->len) : (struct bytes){0};
+}
+
+static void print_heading(const char *sign, const struct resp_value *change, const char *when, const char *type_field)
+{
+    const char *type = view_field(change, type_field) != NULL ? view_text(change, type_field) : "does not exist";
+    bool shows_type = strcmp(view_text(change, "from-type"), view_text(change, "to-type")) != 0;
+    printf("%s ", sign);
+    view_print(stdout, change, "key");
+    printf(" (%s%s%s)\n", when, shows_type ? ", " : "", shows_type ? type : "");
+}
+
+static enum ctl_exit print_change(const struct ctl *ctl, const struct resp_value *change)
+{
+    char then[32] = "then";
+    if (ctl->options->json)
+        return ctl_print_json(view_json(change));
+    if (view_field(change, "problem") != NULL) {
+        struct bytes key = bytes_field(change, "key");
+        return ctl_say(CTL_OK, "cannot revert '%.*s': %s", (int)key.len, key.base, view_text(change, "problem"));
+    }
+    if (view_field(change, "to-revision") != NULL)
+        snprintf(then, sizeof then, "revision %" PRId64, view_int(change, "to-revision"));
+    print_heading("---", change, "now", "from-type");
+    print_heading("+++", change, then, "to-type");
+    bool ok = difference_print(bytes_field(change, "from-value"), bytes_field(change, "to-value"));
+    return ok ? CTL_OK : ctl_failed(ctl, CLIENT_ENOMEM);
+}
+
+/* ---- One key ---- */
+
+static enum ctl_exit report_key(const struct ctl *ctl, const struct resp_value *change)
+{
+    const char *action = view_text(change, "action");
+    bool has_problem = view_field(change, "problem") != NULL, changes = strcmp(action, "none") != 0;
+    if (ctl->options->json || has_problem || (changes && option_given(ctl->options, "dry-run"))) {
+        enum ctl_exit status = print_change(ctl, change);
+        return status == CTL_OK && has_problem ? CTL_REFUSED : status;
+    }
+    if (strcmp(action, "set") == 0)
+        printf("reverted to revision %" PRId64 "\n", view_int(change, "to-revision"));
+    else
+        puts(changes ? "deleted, because the key did not exist then" : "no difference");
+    return CTL_OK;
+}
+
+static enum ctl_exit revert_key(const struct ctl *ctl, struct condition condition, void *context)
+{
+    struct job_call *call = context;
+    struct resp_value *change;
+    const int argc = call->argc;
+    bool is_dry = option_given(ctl->options, "dry-run");
+    if (condition.word != NULL)
+        job_call_option(call, "IFVER", condition.operand != NULL ? condition.operand : "0");
+    if (is_dry)
+        job_call_text(call, "DRYRUN");
+    enum ctl_exit status = version_call_send(ctl, !is_dry, call, &change);
+    call->argc = argc;
+    if (status != CTL_OK)
+        return status;
+    namespace_strip_field(change, "key");
+    if (view_field(change, "action") != NULL)
+        status = report_key(ctl, change);
+    else
+        status = change->type == RESP_NIL && condition.word != NULL ? CTL_NO : ctl_surprised();
+    resp_value_free(change);
+    return status;
+}
+
+/* ---- A prefix ---- */
+
+/* Prints the difference, and fixes the request's target and condition so that a revert makes exactly those changes. */
+static enum ctl_exit preview(const struct ctl *ctl, struct job_call *revert, int64_t *ret_n_changes)
+{
+    struct version_pages p = {.cursor_word = "FROM"};
+    enum ctl_exit status = CTL_OK;
+    int64_t n_problems = 0, n = 0;
+    job_call_init(&p.call, "VERSIONS", "DIFF", revert->argv[2]);
+    job_call_option(&p.call, revert->argv[3], revert->argv[4]);
+    for (bool is_first = true; version_pages_next(ctl, &p, &status); is_first = false) {
+        if (p.page->n != N_DIFF_FIELDS) {
+            status = ctl_surprised();
+        } else if (is_first) {
+            if (p.page->parts[DIFF_TIME].type == RESP_INT && strcmp(revert->argv[3], "AGO") == 0) {
+                revert->argc = p.call.argc = 3;
+                job_call_text(revert, "TIME");
+                job_call_int(revert, p.page->parts[DIFF_TIME].n);
+                job_call_option(&p.call, revert->argv[3], revert->argv[4]);
+            }
+            job_call_text(revert, "UNCHANGED");
+            job_call_int(revert, p.page->parts[DIFF_REVISION].n);
+        }
+        for (int64_t i = 0; status == CTL_OK && i < p.items->n; i++, n++) {
+            n_problems += view_field(&p.items->parts[i], "problem") != NULL;
+            status = print_change(ctl, &p.items->parts[i]);
+        }
+    }
+    resp_value_free(p.page);
+    *ret_n_changes = n - n_problems;
+    if (status != CTL_OK)
+        return status;
+    if (n_problems > 0 && !option_given(ctl->options, "skip"))
+        return ctl_say(CTL_REFUSED, "keys that cannot be reverted: %" PRId64 "; --skip leaves them out", n_problems);
+    return ctl_say(CTL_OK, "keys to revert: %" PRId64, *ret_n_changes);
+}
+
+static enum ctl_exit report_prefix(const struct ctl *ctl, const struct resp_value *reply)
+{
+    if (reply->type == RESP_NIL)
+        return ctl_say(CTL_CONFLICT, "nothing was reverted because a key has changed meanwhile; run the command again");
+    if (reply->type != RESP_ARRAY || reply->n != 2)
+        return ctl_surprised();
+    json_int_t changed = reply->parts[0].n, skipped = reply->parts[1].n;
+    if (ctl->options->json)
+        return ctl_print_json(json_pack("{s:I, s:I}", "changed", changed, "skipped", skipped));
+    printf("reverted %lld key%s\n", changed, changed == 1 ? "" : "s");
+    return skipped == 0 ? CTL_OK : ctl_say(CTL_OK, "keys skipped: %lld; --dry-run names them", skipped);
+}
+
+static enum ctl_exit revert_prefix(const struct ctl *ctl, struct job_call *call)
+{
+    const struct command_line *o = ctl->options;
+    int64_t n_changes = 1;
+    enum ctl_exit status = option_given(o, "dry-run") || operator_asks(o) ? preview(ctl, call, &n_changes) : CTL_OK;
+    if (status != CTL_OK || option_given(o, "dry-run"))
+        return status;
+    if (n_changes > 0 &&
+        (status = operator_confirm(o, "Revert these keys?", option_text(o, "prefix")[0] == '\0', "reverted")) != CTL_OK)
+        return status;
+    if (option_given(o, "skip"))
+        job_call_text(call, "SKIP");
+    struct resp_value *reply;
+    if ((status = version_call_send(ctl, true, call, &reply)) == CTL_OK)
+        status = report_prefix(ctl, reply);
+    resp_value_free(reply);
+    return status;
+}
+
+static enum ctl_exit cmd_revert(struct ctl *ctl)
+{
+    const char *prefix = option_text(ctl->options, "prefix");
+    bool has_target = option_given(ctl->options, "to");
+    if ((prefix != NULL) == (ctl->argc > 0) || (prefix != NULL ? !has_target : option_given(ctl->options, "skip")))
+        return ctl_usage(ctl->command, NULL);
+    if (condition_check(ctl) != CTL_OK || fence_check(ctl) != CTL_OK)
+        return CTL_USAGE;
+    if (prefix != NULL && condition_is_given(ctl))
+        return ctl_say(CTL_USAGE, "an --if option needs a KEY, and cannot be used with --prefix");
+    struct job_call call;
+    if (prefix != NULL)
+        job_call_init(&call, "VERSIONS", "REVERTPREFIX", namespace_key(prefix));
+    else
+        job_call_init(&call, "VERSIONS", "REVERT", ctl->argv[0] = namespace_key(ctl->argv[0]));
+    if (has_target && version_call_target(ctl, &call, "to") != CTL_OK)
+        return CTL_USAGE;
+    return prefix != NULL ? revert_prefix(ctl, &call) : condition_write_by_version(ctl, revert_key, &call);
+}
+
+// clang-format off
+const struct ctl_command revert_command = {
+    .name = "revert", .usage = "KEY [--to MOMENT]\n--prefix TEXT --to MOMENT [--skip]", .group = GROUP_KEYS,
+    .run = cmd_revert, .args_max = 1, .has_json = true, .writes_once = true,
+    .options = OPTIONS(
+        {"to", "MOMENT", .help = "Restore the state of MOMENT (default: the last state that differs)."},
+        {"prefix", "TEXT", .help = "Revert all keys that start with TEXT, atomically."},
+        {"dry-run", .help = "Print the difference, but change nothing. With KEY, this needs write permission."},
+        {"skip", .help = "With --prefix, leave out the keys that cannot be reverted, instead of failing."},
+        OPTION_YES, OPTIONS_IF_STATE, OPTION_IF_VALUE, OPTION_IF_TYPE("raw"),
+        OPTION_FENCED, OPTION_DATABASE, OPTION_NAMESPACE),
+    .help = {
+        .summary = "Undo changes to a key, or to the keys of a prefix",
+        .details = "The keys need a rule of 'holdfast versions keep'. A key that did not exist then is deleted. A "
+                   "revert adds a version, so a second revert undoes the first. It is applied exactly once during a "
+                   "failover. Collections, erased values and ephemeral keys cannot be restored.\n"
+                   MOMENT_HELP "\n"
+                   "With --prefix on a terminal, the command prints the difference and asks for confirmation. In a "
+                   "script it does not ask, but requires --yes if TEXT is empty.",
+        .examples = "holdfast set flags:checkout on && holdfast set flags:checkout off\n"
+                    "holdfast revert flags:checkout --dry-run\n"
+                    "holdfast revert flags:checkout --if-value off\n"
+                    "holdfast revert --prefix flags: --to 1h --dry-run\n"
+                    "holdfast revert --prefix flags: --to 'yesterday 14:00'",
+        .exits = "0\tThe keys were reverted, would be with --dry-run, or did not differ.\n"
+                 "1\tYou declined the confirmation.\n"
+                 "5\tThe earlier state is not known, or a key cannot be reverted. Nothing was changed.\n"
+                 "10\tThe condition of an --if option was not met, or a key changed before you confirmed.\n"
+                 EXIT_FENCED}};
+// clang-format on

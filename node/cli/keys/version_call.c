@@ -1,0 +1,90 @@
+/* version_call.c - the third word of a request is the key or prefix that it concerns. */
+#include "node/cli/keys/version_call.h"
+#include "node/cli/keys/fence.h"
+#include "node/client/leader_conn.h"
+#include "store/base/escape.h"
+
+enum ctl_exit version_call_target(const struct ctl *ctl, struct job_call *call, const char *option)
+{
+    static const char *const words[] = {[MOMENT_NUMBER] = "REVISION", [MOMENT_TIME] = "TIME", [MOMENT_AGO] = "AGO"};
+    struct moment moment;
+    if (moment_parse(option, option_text(ctl->options, option), "a revision", &moment) != CTL_OK)
+        return CTL_USAGE;
+    job_call_text(call, words[moment.kind]);
+    job_call_int(call, moment.kind == MOMENT_TIME ? moment.time_ms : moment.number);
+    return CTL_OK;
+}
+
+static bool is_kept(const struct ctl *ctl, const char *name)
+{
+    struct resp_value *rules = NULL;
+    const struct resp_value *longest = NULL;
+    client_call(ctl->client, false, 2, (const char *const[]){"VERSIONS", "RULES"}, NULL, &rules);
+    for (int64_t i = 0; rules != NULL && rules->type == RESP_ARRAY && i < rules->n; i++) {
+        const char *prefix = view_text(&rules->parts[i], "prefix");
+        if (bytes_begin(bytes_of_text(name), prefix) &&
+            (longest == NULL || strlen(prefix) > strlen(view_text(longest, "prefix"))))
+            longest = &rules->parts[i];
+    }
+    bool has_rule = longest != NULL && view_int(longest, "last") > 0;
+    resp_value_free(rules);
+    return has_rule;
+}
+
+static void advise(const struct ctl *ctl, const char *name)
+{
+    if (!is_kept(ctl, name))
+        fputs("holdfast: to keep versions from now on, an administrator runs: holdfast versions keep ", stderr);
+    else
+        fprintf(stderr, "holdfast: to see the versions that are kept, run: holdfast versions list %s",
+                option_given(ctl->options, "prefix") ? "--prefix " : "");
+    escape_print_shell_word(stderr, name);
+    if (ctl->options->database != NULL)
+        fprintf(stderr, " --database %s", ctl->options->database);
+    fputc('\n', stderr);
+}
+
+enum ctl_exit version_call_send(const struct ctl *ctl, bool is_write, const struct job_call *call,
+                                struct resp_value **ret)
+{
+    *ret = NULL;
+    enum ctl_exit status = fence_call(ctl, is_write, call->argc, call->argv, call->lens, ret);
+    if (status != CTL_OK || (*ret)->type != RESP_ERROR)
+        return status;
+    bool is_unknown = leader_conn_reply_is(*ret, "NOVERSION");
+    status = ctl_reply(ret);
+    if (status == CTL_PROTOCOL)
+        ctl_say(status, "the versions of keys need feature level 5; upgrade all nodes of the cluster");
+    if (is_unknown)
+        advise(ctl, call->argv[2]);
+    return status;
+}
+
+bool version_pages_next(const struct ctl *ctl, struct version_pages *p, enum ctl_exit *status)
+{
+    struct resp_value *previous = p->page;
+    if (*status != CTL_OK || (previous != NULL && previous->parts[0].type == RESP_NIL))
+        return false;
+    if (previous == NULL)
+        p->argc = p->call.argc;
+    p->call.argc = p->argc;
+    job_call_text(&p->call, "COUNT");
+    job_call_int(&p->call, JOB_CALL_PAGE);
+    if (previous != NULL) {
+        job_call_text(&p->call, p->cursor_word);
+        if (previous->parts[0].bytes != NULL)
+            job_call_bytes(&p->call, previous->parts[0].bytes, previous->parts[0].len);
+        else
+            job_call_int(&p->call, previous->parts[0].n);
+    }
+    *status = version_call_send(ctl, false, &p->call, &p->page);
+    resp_value_free(p->keeps_pages ? NULL : previous);
+    if (*status != CTL_OK)
+        return false;
+    p->items = p->page->type == RESP_ARRAY && p->page->n >= 2 ? &p->page->parts[p->page->n - 1] : NULL;
+    if (p->items == NULL || p->items->type != RESP_ARRAY)
+        *status = ctl_surprised();
+    for (int64_t i = 0; *status == CTL_OK && i < p->items->n; i++)
+        namespace_strip_field(&p->items->parts[i], "key");
+    return *status == CTL_OK;
+}

@@ -1,0 +1,25 @@
+/* version_call.h - sends the VERSIONS requests of `holdfast versions`, `holdfast revert` and `holdfast get --at`. */
+#pragma once
+#include "node/cli/base/moment.h"
+#include "node/cli/jobs/job_call.h"
+
+#define MOMENT_HELP "MOMENT is a revision from 'holdfast versions list', " MOMENT_TIME_FORMS "."
+
+/* Adds the value of --`option` as a target of two words. Returns CTL_USAGE, with a message, if it is invalid. */
+enum ctl_exit version_call_target(const struct ctl *ctl, struct job_call *call, const char *option);
+/* fence_ask(), which also prints the command to run next after the error NOVERSION. */
+enum ctl_exit version_call_send(const struct ctl *ctl, bool is_write, const struct job_call *call,
+                                struct resp_value **ret);
+
+/* Set `call` and `cursor_word`, and zero the rest. The caller frees `page` at the end. */
+struct version_pages {
+    struct job_call call;
+    const char *cursor_word;
+    int argc;                 /* Of the call without its cursor. */
+    bool keeps_pages;         /* The caller frees every page. */
+    struct resp_value *page;  /* Begins with the cursor, and ends with `items`. */
+    struct resp_value *items; /* An array of maps, whose keys have lost the namespace. */
+};
+
+/* Fetches the next page. Returns false after the last page, or if *status is or becomes a failure. */
+bool version_pages_next(const struct ctl *ctl, struct version_pages *p, enum ctl_exit *status);
