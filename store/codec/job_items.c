@@ -2,6 +2,7 @@
 #include "store/codec/job_items.h"
 #include "store/text/calendar.h"
 #include "store/codec/cron.h"
+#include "store/codec/user.h"
 #include "store/text/number.h"
 #include <stdarg.h>
 #include <stdio.h>
@@ -35,6 +36,8 @@ static const char *const item_states[] = {"pending", "open", "done", "failed", "
 static const char *const endings[] = {"failed", "canceled", NULL};
 static const char *const outcomes[] = {"failed", "timeout", "lost", NULL};
 static const char *const missed_policies[] = {"last", "all", "skip", NULL};
+const char *const job_item_actions[] = {"started", "signaled", "retried", "canceled", "skipped", "expired", NULL};
+const char *const job_item_vias[] = {"command", "queue", "schedule", "worker", "parent", "deadline", NULL};
 
 /* The states that each of step_kinds can have, apart from "canceled". No state's name is part of another's. */
 static const char map_states[] = "loading, mapping, done, failed, skipped";
@@ -83,6 +86,17 @@ static const struct field_row queue_fields[] = {
         "parent_index", FIELD_PARENT_INDEX, INTEGER(1, WORKFLOW_MAP_SIZE_MAX), LEVEL_4                                 \
     }
 
+#define AUTHOR TEXT(1, AUTHOR_TEXT_BYTES_MAX), LEVEL_5
+/* A job has the event of its put, and a signal or a wait has that of its sender. */
+#define EVENT_FIELDS                                                                                                   \
+    {"action", FIELD_ACTION, CHOICE(job_item_actions), LEVEL_5}, {"via", FIELD_VIA, CHOICE(job_item_vias), LEVEL_5},   \
+        {"number", FIELD_EVENT, INTEGER(1, INT32_MAX), LEVEL_5},                                                       \
+        {"recorded_at", FIELD_RECORDED_AT, UNIX_TIME, LEVEL_5}, {"user", FIELD_USER, AUTHOR},                          \
+        {"address", FIELD_ADDRESS, AUTHOR},                                                                            \
+    {                                                                                                                  \
+        "client", FIELD_CLIENT, AUTHOR                                                                                 \
+    }
+
 static const struct field_row job_fields[] = {
     NAME("queue"),
     {"id", FIELD_ID, ID, REQUIRED},
@@ -114,6 +128,7 @@ static const struct field_row job_fields[] = {
     {"start_limit_ms", FIELD_START_LIMIT, DURATION, LEVEL_5},
     {"ordered", FIELD_ORDERED, BOOLEAN, LEVEL_5},
     {"alone", FIELD_ALONE, BOOLEAN, LEVEL_5},
+    EVENT_FIELDS,
     PARENT_FIELDS,
     {NULL},
 };
@@ -198,6 +213,7 @@ static const struct field_row step_fields[] = {
     {"job_priority", FIELD_PRIORITY, INTEGER(-JOB_PRIORITY_MAX, JOB_PRIORITY_MAX), LEVEL_4},
     {"job_attempts", FIELD_JOB_ATTEMPTS, INTEGER(1, JOB_ATTEMPTS_MAX), LEVEL_4},
     {"job_timeout_ms", FIELD_TIMEOUT, DURATION, LEVEL_4},
+    EVENT_FIELDS,
     {NULL},
 };
 
@@ -224,6 +240,15 @@ static const struct field_row signal_fields[] = {
     {"name", FIELD_ID, ID, REQUIRED},
     {"payload", FIELD_PAYLOAD, TEXT(0, JOB_RESULT_BYTES_MAX)},
     {"type", FIELD_TYPE, CHOICE(types)},
+    EVENT_FIELDS,
+    {NULL},
+};
+
+static const struct field_row event_fields[] = {
+    NAME("workflow"),
+    EVENT_FIELDS,
+    {"detail", FIELD_DETAIL, ID, LEVEL_5},
+    {"position", FIELD_POSITION, INTEGER(1, WORKFLOW_STEPS_MAX), LEVEL_5},
     {NULL},
 };
 
@@ -284,6 +309,7 @@ static const struct {
     [ITEM_MAP_ITEM] = {"map_item", ITEM_WORKFLOW, map_item_fields},
     [ITEM_SIGNAL_ID] = {"signal_id", ITEM_WORKFLOW, signal_id_fields},
     [ITEM_SIGNAL] = {"signal", ITEM_WORKFLOW, signal_fields},
+    [ITEM_EVENT] = {"event", ITEM_WORKFLOW, event_fields},
     [ITEM_SCHEDULE] = {"schedule", ITEM_SCHEDULE, schedule_fields},
     [ITEM_DUE] = {"due", ITEM_DUE, due_fields},
 };
@@ -329,7 +355,9 @@ static int shown(struct bytes text)
 
 bool job_item_begin(struct bytes kind, unsigned level, struct job_item *ret, char error[JOB_ERROR_TEXT_BYTES])
 {
-    enum item_kind end = level >= LEVEL_FOURTH ? ITEM_KINDS : ITEM_KINDS_AT_LEVEL_3;
+    enum item_kind end = level >= LEVEL_FIFTH    ? ITEM_KINDS
+                         : level >= LEVEL_FOURTH ? ITEM_KINDS_AT_LEVEL_4
+                                                 : ITEM_KINDS_AT_LEVEL_3;
     for (*ret = (struct job_item){.level = level}; ret->kind < end; ret->kind++)
         if (bytes_is_word(kind, kinds[ret->kind].name))
             return true;
@@ -426,6 +454,8 @@ bool job_item_end(const struct job_item *item, char error[JOB_ERROR_TEXT_BYTES])
     for (const struct field_row *row = kinds[item->kind].fields; row->name != NULL; row++)
         if (row->is_required && !item->has[row->field])
             return reject(error, "a %s record must have the field %s", kinds[item->kind].name, row->name);
+    if (item->kind == ITEM_EVENT && !item->has[FIELD_ACTION])
+        return reject(error, "an event record must have the field action");
     if (item->kind == ITEM_STEP)
         return check_step(item, error);
     return item->kind != ITEM_SCHEDULE || check_schedule(item, error);

@@ -24,6 +24,8 @@ enum item_kind {
     ITEM_STEP_ATTEMPT, /* Of the step before it, or of the run if no step precedes it. */
     ITEM_MAP_ITEM,     /* Of the step before it. */
     ITEM_SIGNAL_ID,
+    ITEM_KINDS_AT_LEVEL_4,
+    ITEM_EVENT = ITEM_KINDS_AT_LEVEL_4,
     ITEM_KINDS
 };
 
@@ -133,6 +135,15 @@ enum item_field {
     FIELD_TIME_LIMIT,
     FIELD_DEADLINE_IN,
     FIELD_BEGAN,
+    FIELD_ACTION,
+    FIELD_VIA,
+    FIELD_EVENT,
+    FIELD_POSITION,
+    FIELD_RECORDED_AT,
+    FIELD_USER,
+    FIELD_ADDRESS,
+    FIELD_CLIENT,
+    FIELD_DETAIL,
     /* Only dump_file() sets these. They describe the cluster as it is, so no export or import has them. */
     FIELD_ACTIVE,       /* Of a job, whose other fields treat its attempt as lost. FIELD_WORKER has its worker. */
     FIELD_ACTIVE_ERROR, /* The error that such a job really has. */
@@ -162,6 +173,9 @@ struct job_item {
 };
 
 #define ITEM_FRAME_ARGS 3 /* In IMPORTJOBS: the kind, the number of earlier parts, and the number of fields. */
+
+/* The names of enum run_action and enum run_via (workflow_events.h). */
+extern const char *const job_item_actions[], *const job_item_vias[];
 
 const char *job_item_kind_name(enum item_kind kind);
 /* A head is its own head. */

@@ -483,6 +483,8 @@ void job_queue_remove(struct job_queue *q, const struct job *job)
     if (job->flags & JOB_HOLDS_GROUP)
         job_groups_update_ready(q, job_name_bytes(&job->group), &before);
     job_batches_update(q, job, job->state, JOB_STATES);
-    for (unsigned which = 0; which < (job->flags != 0 ? JOB_TEXTS : JOB_HISTORY); which++)
+    for (unsigned which = 0; which < (job->flags != 0 ? JOB_AUTHOR : JOB_HISTORY); which++)
         btree_delete(queue_tree(q, TREE_JOBS), job_text_key(job_name_bytes(&job->id), which, &key));
+    if (q->f->level >= LEVEL_FIFTH)
+        job_queue_clear_text(q, job, JOB_AUTHOR);
 }

@@ -87,7 +87,17 @@ static inline int job_weight(const struct job *job)
 }
 
 /* Texts are stored next to the job, so that a change of state does not rewrite them. */
-enum job_text { JOB_PAYLOAD = 1, JOB_RESULT, JOB_ERROR, JOB_PROGRESS, JOB_HISTORY, JOB_RUN, JOB_PARENT, JOB_TEXTS };
+enum job_text {
+    JOB_PAYLOAD = 1,
+    JOB_RESULT,
+    JOB_ERROR,
+    JOB_PROGRESS,
+    JOB_HISTORY,
+    JOB_RUN,
+    JOB_PARENT,
+    JOB_AUTHOR, /* workflow_events.h */
+    JOB_TEXTS
+};
 
 /* The counts include jobs that retention has removed. */
 struct job_batch {

@@ -9,6 +9,7 @@
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/queue_rate.h"
 #include "store/jobs/workflow_copy.h"
+#include "store/jobs/workflow_events.h"
 #include "store/jobs/workflow_job.h"
 #include <stdlib.h>
 
@@ -59,8 +60,12 @@ static void export_run_of(struct job_export *e, struct job_queue *q, const struc
     job_export_nonzero(e, FIELD_KEEPS_DELAY, imported.at_ms != job->at_ms);
 }
 
-static void export_level_5(struct job_export *e, const struct job *job)
+static void export_level_5(struct job_export *e, struct job_queue *q, const struct job *job)
 {
+    struct bytes text;
+    struct run_event put;
+    if (job->state != JOB_DONE && job_queue_text(q, job, JOB_AUTHOR, &text) && run_event_next(&text, &put))
+        run_event_export(e, &put);
     if (job->start_timeout_ms != 0)
         job_export_number(e, FIELD_START_TIMEOUT, job->start_timeout_ms < 0 ? 0 : job->start_timeout_ms);
     job_export_nonzero(e, FIELD_START_LIMIT, job->start_limit_ms);
@@ -108,7 +113,7 @@ static bool export_job(struct job_export *e, struct job_queue *q, const struct j
     bool would_hold = is_active && e->f->level >= LEVEL_FIFTH &&
                       job_groups_will_hold(q, job, JOB_ACTIVE, is_lost ? JOB_DEAD : JOB_WAITING);
     job_export_nonzero(e, FIELD_HOLDS_GROUP, (job->flags & JOB_HOLDS_GROUP) || would_hold);
-    export_level_5(e, job);
+    export_level_5(e, q, job);
     job_export_nonzero(e, FIELD_RETRIED_AT, job->retried_ms);
     job_export_nonzero(e, FIELD_DEFINED, (job->flags & JOB_IS_RUN) != 0);
     if ((job->flags & JOB_HAS_RUN) && job_queue_text(q, job, JOB_RUN, &text))
@@ -304,6 +309,9 @@ static bool import_job(struct job_queue *q, const struct job_item *item)
         job_queue_set_text(q, &job, JOB_RUN, item->text[FIELD_RUN]);
     if (item->has[FIELD_PARENT])
         job_queue_set_text(q, &job, JOB_PARENT, workflow_import_parent(item, &(struct job_key){0}));
+    struct run_event put = run_event_from_item(item);
+    if (item->has[FIELD_ACTION])
+        job_queue_set_text(q, &job, JOB_AUTHOR, run_event_encode(&put, &(struct job_key){0}));
     return true;
 }
 

@@ -3,6 +3,7 @@
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/queue_scan.h"
 #include "store/jobs/schedule_jobs.h"
+#include "store/jobs/workflow_events.h"
 #include "store/jobs/workflow_fanout.h"
 #include "store/jobs/workflow_job.h"
 #include <stdlib.h>
@@ -32,6 +33,7 @@ void queue_revive(struct job_queue *q, struct job *job)
     if (q->f->level >= LEVEL_FOURTH)
         job->retried_ms = jobs_time_ms(q->f);
     job_queue_requeue(q, job, 0);
+    workflow_events_add_for_job(q, job, RUN_RETRIED);
 }
 
 /* A retry of the job alone does not overrule the cancellation of its run, or repeat a step that needs a person. */
@@ -71,10 +73,12 @@ static void queue_op_retry(struct family *f, const struct command *c)
     }
     if (starts_over && !demand_revival(&q, &job))
         return;
-    if (starts_over)
+    if (starts_over) {
         queue_revive(&q, &job);
-    else
+    } else {
         job_queue_requeue(&q, &job, 0);
+        workflow_events_add_for_job(&q, &job, RUN_RETRIED);
+    }
     job_queue_close(&q);
     outcome_int(f->out, 1);
 }
@@ -179,8 +183,8 @@ static void queue_op_errors(struct family *f, const struct command *c)
 }
 
 const struct op_row queue_failure_ops[] = {
-    {OP_QUEUE_RETRY, queue_op_retry, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
-    {OP_QUEUE_RETRYMANY, queue_op_retry_many, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_HEAVY},
+    {OP_QUEUE_RETRY, queue_op_retry, JOB_ARGS, TRAIT_AUTHOR | TRAIT_ALL_OR_NOTHING},
+    {OP_QUEUE_RETRYMANY, queue_op_retry_many, JOB_ARGS, TRAIT_AUTHOR | TRAIT_ALL_OR_NOTHING | TRAIT_HEAVY},
     {OP_QUEUE_ERRORS, queue_op_errors, JOB_ARGS, TRAIT_READS},
     {0},
 };

@@ -90,6 +90,7 @@ static void replace_payload(struct job_queue *q, struct job *job, const struct j
     else
         job_queue_requeue(q, job, delay_ms);
     job_queue_set_text(q, job, JOB_PAYLOAD, a->text[ARG_PAYLOAD]);
+    workflow_events_note_put(q, job, VIA_QUEUE, true);
     job_queue_close(q);
 }
 
@@ -123,6 +124,7 @@ static void queue_op_put(struct family *f, const struct command *c)
     } else if (queue_demand_room(&q, 1)) {
         queue_describe_job(f, &a, &job);
         job_queue_add(&q, &job, a.text[ARG_PAYLOAD]);
+        workflow_events_note_put(&q, &job, VIA_QUEUE, true);
         job_queue_close(&q);
         reply_put(f, &job, true);
     }
@@ -166,6 +168,7 @@ static void queue_op_put_many(struct family *f, const struct command *c)
         job.id.len = 0;
         job.payload_type = (enum value_type)value_type_from_name(a.rest[i].base, a.rest[i].len);
         job_queue_add(&q, &job, a.rest[i + 1]);
+        workflow_events_note_put(&q, &job, VIA_QUEUE, true);
         outcome_bulk(f->out, job.id.base, job.id.len);
     }
     job_queue_close(&q);
@@ -183,12 +186,13 @@ static void queue_op_cancel(struct family *f, const struct command *c)
     struct job_key name;
     struct workflow run;
     if ((job.flags & JOB_IS_RUN) && workflow_job_open_run(&q, &job, &name, &run)) {
-        workflow_reply_to_cancel(&run, false);
+        workflow_reply_to_cancel(&run, false, VIA_QUEUE);
         return;
     }
     outcome_int(f->out, !job_state_is_finished(job.state));
     if (job_state_is_finished(job.state))
         return;
+    workflow_events_add_for_job(&q, &job, RUN_CANCELED);
     job_queue_finish(&q, &job, JOB_CANCELED);
     job_queue_close(&q);
 }
@@ -199,11 +203,12 @@ static bool cancel_open_job(struct job_queue *q, struct job *job)
     struct job_key name;
     struct workflow run;
     if (!(job->flags & JOB_IS_RUN) || !workflow_job_open_run(q, job, &name, &run)) {
+        workflow_events_add_for_job(q, job, RUN_CANCELED);
         job_queue_finish(q, job, JOB_CANCELED);
         return true;
     }
     job_queue_close(q); /* The run changes its job. */
-    bool has_changed = workflow_cancel(&run, false);
+    bool has_changed = workflow_cancel(&run, false, VIA_QUEUE);
     job_queue_open(q->f, q->name, q);
     return has_changed;
 }
@@ -378,10 +383,11 @@ static void queue_op_delete(struct family *f, const struct command *c)
 }
 
 const struct op_row queue_ops[] = {
-    {OP_QUEUE_PUT, queue_op_put, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
-    {OP_QUEUE_PUTMANY, queue_op_put_many, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_HEAVY},
-    {OP_QUEUE_CANCEL, queue_op_cancel, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
-    {OP_QUEUE_CANCELMANY, queue_op_cancel_many, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE | TRAIT_HEAVY},
+    {OP_QUEUE_PUT, queue_op_put, JOB_ARGS, TRAIT_AUTHOR | TRAIT_ALL_OR_NOTHING},
+    {OP_QUEUE_PUTMANY, queue_op_put_many, JOB_ARGS, TRAIT_AUTHOR | TRAIT_ALL_OR_NOTHING | TRAIT_HEAVY},
+    {OP_QUEUE_CANCEL, queue_op_cancel, JOB_ARGS, TRAIT_AUTHOR | TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    {OP_QUEUE_CANCELMANY, queue_op_cancel_many, JOB_ARGS,
+     TRAIT_AUTHOR | TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE | TRAIT_HEAVY},
     {OP_QUEUE_REMOVE, queue_op_remove, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
     {OP_QUEUE_PAUSE, queue_op_pause, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
     {OP_QUEUE_RESUME, queue_op_pause, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},

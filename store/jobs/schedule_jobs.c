@@ -1,5 +1,6 @@
 /* schedule_jobs.c - a job has no reference to its schedule, which is found from the job's ID. */
 #include "store/jobs/schedule_jobs.h"
+#include "store/jobs/workflow_events.h"
 #include "store/jobs/workflow_job.h"
 #include "store/text/calendar.h"
 #include <stdio.h>
@@ -131,6 +132,7 @@ enum schedule_obstacle schedule_put_job(const struct schedule *s, struct job_que
     if (!job_queue_create(q))
         return OBSTACLE_TOO_MANY_QUEUES;
     job_queue_add(q, &job, family_kept_copy(q->f, KEEP_SCHEDULE_PAYLOAD, schedule_payload(q->f, s->name)));
+    workflow_events_note_put(q, &job, VIA_SCHEDULE, which.run != 0);
     job_queue_close(q);
     return OBSTACLE_NONE;
 }

@@ -6,7 +6,7 @@
  *                'n', digest of kind, name and key     the position of a named step
  *                'p', position, 0                      the step
  *                'p', position, enum workflow_text     a text of the step, or of the run at position 0
- *                's', signal, revision                 u8 has a payload, u8 type, the payload
+ *                's', signal, revision                 u8 flags, u8 type, any sender, the payload
  *     names      JOB_KIND_WORKFLOW, name               (job_tree.c)
  *                'A' + state, name
  *     CHANGES    state, revision                       name
@@ -15,6 +15,7 @@
  * The indexes, the session's hold, the locks and the timer all follow from the run, and only closing or deleting changes them. */
 #include "store/jobs/workflow.h"
 #include "store/jobs/job_holds.h"
+#include "store/jobs/workflow_events.h"
 #include "store/jobs/workflow_locks.h"
 #include "store/jobs/workflow_record.h"
 #include <assert.h>
@@ -24,6 +25,8 @@
 #define CHANGES "workflow-changes"
 #define TIES "workflow-ties"
 #define SIGNAL_HEAD_BYTES 2
+
+enum { SIGNAL_HAS_PAYLOAD = 1, SIGNAL_HAS_SENDER = 2 };
 
 /* ---- Indexes ---- */
 
@@ -394,11 +397,15 @@ static struct bytes signal_prefix(struct bytes name, struct job_key *ret)
 
 static struct workflow_signal signal_of(struct btree_entry entry)
 {
-    return (struct workflow_signal){
-        .name = bytes_at(entry.key.base + 2, entry.key.base[1]),
-        .has_payload = entry.value.base[0] != 0,
-        .type = (enum value_type)entry.value.base[1],
-        .payload = bytes_at(entry.value.base + SIGNAL_HEAD_BYTES, entry.value.len - SIGNAL_HEAD_BYTES)};
+    struct bytes rest = bytes_at(entry.value.base + SIGNAL_HEAD_BYTES, entry.value.len - SIGNAL_HEAD_BYTES);
+    struct bytes payload = rest;
+    if (entry.value.base[0] & SIGNAL_HAS_SENDER)
+        run_event_next(&payload, &(struct run_event){0});
+    return (struct workflow_signal){.name = bytes_at(entry.key.base + 2, entry.key.base[1]),
+                                    .has_payload = (entry.value.base[0] & SIGNAL_HAS_PAYLOAD) != 0,
+                                    .type = (enum value_type)entry.value.base[1],
+                                    .sender = bytes_at(rest.base, rest.len - payload.len),
+                                    .payload = payload};
 }
 
 /* The signals are the last entries of the tree. */
@@ -415,14 +422,16 @@ bool workflow_signal_at(struct workflow *w, uint32_t index, struct workflow_sign
 void workflow_add_signal(struct workflow *w, const struct workflow_signal *signal)
 {
     struct job_key key;
-    size_t len = SIGNAL_HEAD_BYTES + signal->payload.len;
+    size_t len = SIGNAL_HEAD_BYTES + signal->sender.len + signal->payload.len;
     uint8_t *value = family_scratch(w->f, len);
     if (value == NULL)
         return;
-    value[0] = signal->has_payload;
+    value[0] = (signal->has_payload ? SIGNAL_HAS_PAYLOAD : 0) | (signal->sender.len > 0 ? SIGNAL_HAS_SENDER : 0);
     value[1] = (uint8_t)signal->type;
+    if (signal->sender.len > 0)
+        memcpy(value + SIGNAL_HEAD_BYTES, signal->sender.base, signal->sender.len);
     if (signal->payload.len > 0)
-        memcpy(value + SIGNAL_HEAD_BYTES, signal->payload.base, signal->payload.len);
+        memcpy(value + SIGNAL_HEAD_BYTES + signal->sender.len, signal->payload.base, signal->payload.len);
     signal_prefix(signal->name, &key);
     job_key_add_number(&key, ++*w->f->revision, 8);
     btree_put(&w->tree.tree, job_key_bytes(&key), bytes_at(value, len), NULL);
@@ -432,8 +441,9 @@ void workflow_add_signal(struct workflow *w, const struct workflow_signal *signa
 
 bool workflow_take_signal(struct workflow *w, struct workflow_step *step)
 {
-    struct job_key key;
+    struct job_key key, sender;
     struct btree_entry entry;
+    struct run_event event;
     struct bytes prefix = signal_prefix(job_name_bytes(&step->name), &key);
     if (w->run.n_signals == 0 || !job_tree_seek(&w->tree, prefix, prefix, &entry, NULL))
         return false;
@@ -442,12 +452,16 @@ bool workflow_take_signal(struct workflow *w, struct workflow_step *step)
     if (payload == NULL)
         return false;
     memcpy(payload, signal.payload.base, signal.payload.len);
+    copy_name(signal.sender, &sender);
+    signal.sender = job_key_bytes(&sender);
     copy_name(entry.key, &key);
     btree_delete(&w->tree.tree, job_key_bytes(&key));
     w->run.n_signals--;
     step->result_type = signal.type;
     if (signal.has_payload)
         workflow_set_text(w, step->position, WORKFLOW_RESULT, bytes_at(payload, signal.payload.len));
+    if (run_event_next(&signal.sender, &event))
+        workflow_events_deliver(w, &event, step->position);
     free(payload);
     return true;
 }

@@ -76,6 +76,8 @@ enum workflow_text {
     WORKFLOW_PARENT, /* struct map_link of a child run. */
     WORKFLOW_LOCKS,  /* workflow_locks.c */
     WORKFLOW_GROUP,  /* Of a defined run's job, for the job that replaces a deleted one. Level 5. */
+    WORKFLOW_EVENTS, /* workflow_events.h */
+    WORKFLOW_SENDER, /* The event that has ended a wait. */
     WORKFLOW_TEXTS
 };
 
@@ -164,6 +166,7 @@ static inline bool workflow_step_is_map(const struct workflow_step *step)
 
 struct workflow_signal {
     struct bytes name, payload;
+    struct bytes sender; /* An encoded event (workflow_events.h), or empty. */
     bool has_payload;
     enum value_type type;
 };

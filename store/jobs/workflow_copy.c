@@ -98,7 +98,7 @@ static bool export_run(struct job_export *e, struct workflow *w)
     job_export_nonzero(e, FIELD_TIME_LIMIT, run->time_limit_ms);
     if (workflow_has_deadline(w))
         job_export_time_left(e, FIELD_DEADLINE_IN, run->deadline_ms);
-    return job_export_end(e) && export_history(e, w, 0);
+    return job_export_end(e) && export_history(e, w, 0) && workflow_events_export(e, w);
 }
 
 static void export_map(struct job_export *e, const struct workflow_map *map)
@@ -135,6 +135,7 @@ static bool export_step(struct job_export *e, struct workflow *w, const struct w
 {
     struct workflow_map map;
     struct map_item item;
+    struct run_event sender;
     bool is_map = workflow_step_is_map(step) && workflow_map_load(w, step->position, &map);
     job_export_begin(e, ITEM_STEP, w->name);
     job_export_text(e, FIELD_ID, job_name_bytes(&step->name));
@@ -157,6 +158,8 @@ static bool export_step(struct job_export *e, struct workflow *w, const struct w
     job_export_nonempty(e, FIELD_KEY, job_name_bytes(&step->key));
     if (is_map)
         export_map(e, &map);
+    if (workflow_events_sender(w, step, &sender))
+        run_event_export(e, &sender);
     bool ok = job_export_end(e) && export_history(e, w, step->position);
     for (uint32_t index = 1; ok && is_map && workflow_map_item(w, &map, index, &item); index++)
         ok = export_item(e, w, &map, &item);
@@ -165,11 +168,15 @@ static bool export_step(struct job_export *e, struct workflow *w, const struct w
 
 static bool export_signal(struct job_export *e, struct bytes name, const struct workflow_signal *signal)
 {
+    struct bytes text = signal->sender;
+    struct run_event sender;
     job_export_begin(e, ITEM_SIGNAL, name);
     job_export_text(e, FIELD_ID, signal->name);
     job_export_nonzero(e, FIELD_TYPE, signal->type);
     if (signal->has_payload)
         job_export_text(e, FIELD_PAYLOAD, signal->payload);
+    if (run_event_next(&text, &sender))
+        run_event_export(e, &sender);
     return job_export_end(e);
 }
 
@@ -229,6 +236,15 @@ static void import_map(struct workflow *w, struct workflow_step *step, const str
         step->due_ms = jobs_after_ms(w->f, MAP_PAUSE_MS);
 }
 
+/* The sender of a step or a signal. Empty: it has none. */
+static struct bytes encode_sender(const struct job_item *item, uint32_t position, struct job_key *ret)
+{
+    struct run_event sender = run_event_from_item(item);
+    sender.position = position;
+    sender.detail = item->text[FIELD_ID];
+    return item->has[FIELD_ACTION] ? run_event_encode(&sender, ret) : bytes_of_text("");
+}
+
 static bool refuse_part(struct workflow *w, const char *reason)
 {
     jobs_refuse(w->f, "ERR workflow '%.*s': %s", SHOW(w->name), reason);
@@ -280,6 +296,8 @@ static bool import_step(struct workflow *w, struct job_stage *stage, const struc
         import_map(w, &step, item);
     workflow_put_step(w, &step);
     import_texts(w, step.position, item);
+    if (item->has[FIELD_ACTION])
+        workflow_set_text(w, step.position, WORKFLOW_SENDER, encode_sender(item, step.position, &(struct job_key){0}));
     return true;
 }
 
@@ -320,6 +338,7 @@ static void import_attempt(struct workflow *w, const struct job_item *item)
 static void import_signal(struct workflow *w, const struct job_item *item)
 {
     workflow_add_signal(w, &(struct workflow_signal){.name = item->text[FIELD_ID],
+                                                     .sender = encode_sender(item, 0, &(struct job_key){0}),
                                                      .payload = item->text[FIELD_PAYLOAD],
                                                      .has_payload = item->has[FIELD_PAYLOAD],
                                                      .type = (enum value_type)item->number[FIELD_TYPE]});
@@ -339,6 +358,7 @@ static bool demand_place(struct workflow *w, const struct job_item *part)
 bool workflow_import_part(struct family *f, struct job_stage *stage, const struct job_item *part)
 {
     struct workflow w;
+    struct run_event event = run_event_from_item(part);
     workflow_open(f, part->text[FIELD_NAME], &w); /* The run of that name is not changed. */
     take_stage(&w, stage);
     if (!demand_place(&w, part))
@@ -352,6 +372,8 @@ bool workflow_import_part(struct family *f, struct job_stage *stage, const struc
         workflow_add_signal_id(&w, part->text[FIELD_ID]);
     else if (part->kind == ITEM_STEP_ATTEMPT)
         import_attempt(&w, part);
+    else if (part->kind == ITEM_EVENT)
+        workflow_events_put(&w, &event);
     stage->numbers[STAGED_STEPS] = w.run.n_steps;
     stage->numbers[STAGED_SIGNALS] = w.run.n_signals;
     job_tree_close(&w.tree, stage->refs[0]);

@@ -112,10 +112,13 @@ static void cancel(struct workflow *w, bool is_forced)
     begin_ending(w, WORKFLOW_CANCELED);
 }
 
-bool workflow_request_cancel(struct workflow *w, bool is_forced)
+bool workflow_request_cancel(struct workflow *w, bool is_forced, enum run_via via)
 {
     if (workflow_state_is_finished(w->run.state) || (workflow_is_ending(w) && (!is_forced || w->run.skips_undo)))
         return false;
+    struct run_event event = run_event_now(w->f, RUN_CANCELED, via);
+    event.detail = bytes_of_text(is_forced ? "force" : "");
+    workflow_events_put(w, &event);
     cancel(w, is_forced);
     workflow_save(w);
     workflow_job_wake(w, workflow_is_ending(w) && workflow_will_undo(w));
@@ -126,6 +129,7 @@ void workflow_exceed_deadline(struct workflow *w)
 {
     struct bytes reason = bytes_of_text(DEADLINE_REASON);
     struct workflow_step step;
+    workflow_events_add(w, RUN_EXPIRED, VIA_DEADLINE);
     if (workflow_may_cut_short(w) && !is_mapping(w, &step)) {
         workflow_interrupt(w, reason);
         workflow_fail(w, reason);
@@ -137,9 +141,9 @@ void workflow_exceed_deadline(struct workflow *w)
     workflow_job_wake(w, false);
 }
 
-bool workflow_cancel(struct workflow *w, bool is_forced)
+bool workflow_cancel(struct workflow *w, bool is_forced, enum run_via via)
 {
-    if (!workflow_request_cancel(w, is_forced))
+    if (!workflow_request_cancel(w, is_forced, via))
         return false;
     if (workflow_is_ending(w))
         workflow_fanout_advance(w->f, w->name);

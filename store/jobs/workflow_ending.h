@@ -7,7 +7,7 @@
  *   2. Its worker loses the run. The next start learns that the run is ending, and can begin only undo steps.
  *   3. When the first undo step, which runs last, has succeeded, the run is failed or canceled. */
 #pragma once
-#include "store/jobs/workflow.h"
+#include "store/jobs/workflow_events.h"
 
 static inline bool workflow_will_undo(const struct workflow *w)
 {
@@ -26,7 +26,7 @@ void workflow_settle(struct workflow *w);
 
 /* These close the run if they change it, and return whether they have. No queue may be open for writing. The second
  * leaves the jobs of a map to the timer, so that the cancellation of nested runs does not recurse. */
-bool workflow_cancel(struct workflow *w, bool is_forced);
-bool workflow_request_cancel(struct workflow *w, bool is_forced);
+bool workflow_cancel(struct workflow *w, bool is_forced, enum run_via via);
+bool workflow_request_cancel(struct workflow *w, bool is_forced, enum run_via via);
 /* Fails a run that has reached its deadline, in the way of a cancellation, and closes it. */
 void workflow_exceed_deadline(struct workflow *w);

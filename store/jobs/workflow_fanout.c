@@ -232,7 +232,7 @@ static void cancel_job(struct family *f, struct bytes queue, struct bytes id, bo
     bool has_job = job_queue_open(f, queue, &q) && job_queue_find(&q, id, &job) && (job.flags & JOB_IS_ITEM);
     if (workflow_job_name_run(queue, id, &name) && workflow_open(f, job_key_bytes(&name), &child) &&
         workflow_text(&child, 0, WORKFLOW_PARENT, &(struct bytes){0})) {
-        workflow_request_cancel(&child, is_forced);
+        workflow_request_cancel(&child, is_forced, VIA_PARENT);
     } else if (has_job && !job_state_is_finished(job.state) && (job.state != JOB_ACTIVE || cancels_active)) {
         job_queue_finish(&q, &job, JOB_CANCELED);
         job_queue_close(&q);
@@ -320,8 +320,10 @@ static bool prepare_child(struct fanout *m, struct job_queue *q, struct job *job
         workflow_job_define(&child, q, job, &input, item->payload_type);
         workflow_set_text(&child, 0, WORKFLOW_PARENT, link);
         child.run.keep_ms = m->w.run.keep_ms;
+        workflow_events_add(&child, RUN_STARTED, VIA_PARENT);
     } else if (child.run.state != WORKFLOW_DONE && workflow_state_is_outcome(child.run.state)) {
         workflow_retry(&child);
+        workflow_events_add(&child, RUN_RETRIED, VIA_PARENT);
     }
     workflow_job_put(&child, q, job);
     workflow_save(&child);

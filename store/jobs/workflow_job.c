@@ -195,7 +195,7 @@ void workflow_job_drop(struct workflow *w, bool was_under_way)
         (!w->run.is_defined && job_state_is_finished(job.state)))
         return;
     if (!w->run.is_defined && (job.flags & JOB_IS_RUN) && workflow_job_open_run(&q, &job, &name, &outer)) {
-        workflow_cancel(&outer, false);
+        workflow_cancel(&outer, false, VIA_QUEUE);
         return;
     }
     if (was_under_way || !job_state_is_finished(job.state))

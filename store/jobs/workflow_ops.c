@@ -48,9 +48,21 @@ static bool demand_room_for_signal(struct workflow *w)
     return false;
 }
 
+static struct run_event signal_event(struct workflow *w, const struct job_args *a)
+{
+    struct run_event event = run_event_now(w->f, RUN_SIGNALED, VIA_COMMAND);
+    event.detail = a->text[ARG_SIGNAL];
+    return event;
+}
+
 static void store_signal(struct workflow *w, const struct job_args *a)
 {
+    struct job_key buffer;
+    struct run_event event = signal_event(w, a);
+    workflow_events_put(w, &event);
     const struct workflow_signal signal = {.name = a->text[ARG_SIGNAL],
+                                           .sender = event.number != 0 ? run_event_encode(&event, &buffer)
+                                                                       : bytes_of_text(""),
                                            .payload = a->text[ARG_SIGNAL_PAYLOAD],
                                            .has_payload = a->has[ARG_SIGNAL_PAYLOAD],
                                            .type = (enum value_type)a->number[ARG_TYPE]};
@@ -86,6 +98,8 @@ static void workflow_op_signal(struct family *f, const struct command *c)
                     workflow_is_ending(&w) ? "being canceled" : workflow_state_name(w.run.state));
     } else if (workflow_current_step(&w, &step) && step.state == STEP_WAITING &&
                bytes_equal(job_name_bytes(&step.name), a.text[ARG_SIGNAL])) {
+        struct run_event event = signal_event(&w, &a);
+        workflow_events_deliver(&w, &event, step.position);
         step.result_type = workflow_set_result(&w, step.position, &a);
         workflow_finish_step(&w, &step, STEP_DONE);
         note_signal_id(&w, &a);
@@ -105,12 +119,12 @@ static void workflow_op_signal(struct family *f, const struct command *c)
 static bool demand_job(struct workflow *w);
 
 /* The undo steps of a stopped run need its job again. */
-void workflow_reply_to_cancel(struct workflow *w, bool is_forced)
+void workflow_reply_to_cancel(struct workflow *w, bool is_forced, enum run_via via)
 {
     bool needs_job =
         w->run.next_undo != 0 && !is_forced && !workflow_is_ending(w) && !workflow_state_is_finished(w->run.state);
     if (!needs_job || demand_job(w))
-        outcome_int(w->f->out, workflow_cancel(w, is_forced));
+        outcome_int(w->f->out, workflow_cancel(w, is_forced, via));
 }
 
 static void workflow_op_cancel(struct family *f, const struct command *c)
@@ -119,7 +133,7 @@ static void workflow_op_cancel(struct family *f, const struct command *c)
     struct workflow w;
     if (!jobs_read_args(f, c, &a) || !workflow_demand(f, &a, &w))
         return;
-    workflow_reply_to_cancel(&w, a.has[ARG_FORCE]);
+    workflow_reply_to_cancel(&w, a.has[ARG_FORCE], VIA_COMMAND);
 }
 
 /* Cancels the jobs of a map that is about to be deleted, and opens the run again. */
@@ -337,6 +351,18 @@ static void rewind_by_hand(struct workflow *w, uint32_t position)
     workflow_rewind(w, position);
 }
 
+/* For a closed run. Workers send IFBUG when they start. */
+static void record_retry(struct family *f, const struct job_args *a)
+{
+    struct workflow w;
+    if (f->level < LEVEL_FIFTH || !workflow_open(f, a->text[ARG_NAME], &w))
+        return;
+    struct run_event event = run_event_now(f, RUN_RETRIED, a->has[ARG_IFBUG] ? VIA_WORKER : VIA_COMMAND);
+    event.position = (uint32_t)a->number[ARG_FROMSTEP];
+    workflow_events_put(&w, &event);
+    workflow_close(&w);
+}
+
 /* A run that is done stays done, so that its effects happen once. */
 static void workflow_op_retry(struct family *f, const struct command *c)
 {
@@ -357,13 +383,17 @@ static void workflow_op_retry(struct family *f, const struct command *c)
         return;
     if (position > 0)
         rewind_by_hand(&w, position);
-    if (position > 0 || retry_current_step(&w)) {
+    bool has_changed = position > 0 || retry_current_step(&w);
+    if (has_changed) {
         resume(&w);
         repair_map(f, w.name);
     } else {
         bool is_woken = workflow_job_wake(&w, true);
-        outcome_int(f->out, repair_map(f, w.name) || is_woken);
+        has_changed = repair_map(f, w.name) || is_woken;
+        outcome_int(f->out, has_changed);
     }
+    if (has_changed)
+        record_retry(f, &a);
 }
 
 /* A worker may have acted on the failure of its step already, so that step stays as it is. */
@@ -384,6 +414,18 @@ static bool find_step_to_skip(struct workflow *w, struct workflow_step *ret)
         return true;
     return w->f->level >= LEVEL_FOURTH && !workflow_is_ending(w) && w->run.state != WORKFLOW_RUNNING &&
            workflow_unfinished_step(w, ret) && can_skip(w, ret);
+}
+
+/* The author of a skipped wait counts as its sender, because the run continues with that author's result. */
+static void record_skip(struct workflow *w, const struct workflow_step *step)
+{
+    struct run_event event = run_event_now(w->f, RUN_SKIPPED, VIA_COMMAND);
+    event.detail = job_name_bytes(&step->name);
+    event.position = step->position;
+    if (step->kind == STEP_KIND_WAIT)
+        workflow_events_deliver(w, &event, step->position);
+    else
+        workflow_events_put(w, &event);
 }
 
 static void workflow_op_skip(struct family *f, const struct command *c)
@@ -407,6 +449,7 @@ static void workflow_op_skip(struct family *f, const struct command *c)
                     "the workflow",
                     SHOW(w.name), SHOW(step.name));
     } else if (demand_job(&w)) {
+        record_skip(&w, &step);
         step.result_type = workflow_set_result(&w, step.position, &a);
         workflow_finish_step(&w, &step, STEP_SKIPPED);
         resume(&w);
@@ -414,10 +457,10 @@ static void workflow_op_skip(struct family *f, const struct command *c)
 }
 
 const struct op_row workflow_ops[] = {
-    {OP_WORKFLOW_SIGNAL, workflow_op_signal, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
-    {OP_WORKFLOW_CANCEL, workflow_op_cancel, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
-    {OP_WORKFLOW_RETRY, workflow_op_retry, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
-    {OP_WORKFLOW_SKIP, workflow_op_skip, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
-    {OP_WORKFLOW_DELETE, workflow_op_delete, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    {OP_WORKFLOW_SIGNAL, workflow_op_signal, JOB_ARGS, TRAIT_AUTHOR | TRAIT_ALL_OR_NOTHING},
+    {OP_WORKFLOW_CANCEL, workflow_op_cancel, JOB_ARGS, TRAIT_AUTHOR | TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    {OP_WORKFLOW_RETRY, workflow_op_retry, JOB_ARGS, TRAIT_AUTHOR | TRAIT_ALL_OR_NOTHING},
+    {OP_WORKFLOW_SKIP, workflow_op_skip, JOB_ARGS, TRAIT_AUTHOR | TRAIT_ALL_OR_NOTHING},
+    {OP_WORKFLOW_DELETE, workflow_op_delete, JOB_ARGS, TRAIT_AUTHOR | TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
     {0},
 };

@@ -1,6 +1,6 @@
 /* workflow_ops.h - the subcommands of WORKFLOW. node/server/commands/docs/workflows.md describes their replies. */
 #pragma once
-#include "store/jobs/workflow.h"
+#include "store/jobs/workflow_events.h"
 
 /* workflow_worker_ops.c: for the worker that holds a run. */
 /* Reads the arguments, and opens the run that the token holds. False: the error has been replied. */
@@ -27,7 +27,7 @@ bool workflow_demand_room(struct workflow *w);
 /* Creates the run unless it exists. False: the error has been replied. */
 bool workflow_demand_creation(struct workflow *w);
 /* Cancels an open run, and closes it. No queue may be open for writing. */
-void workflow_reply_to_cancel(struct workflow *w, bool is_forced);
+void workflow_reply_to_cancel(struct workflow *w, bool is_forced, enum run_via via);
 
 /* workflow_read_ops.c: reading and waiting. */
 uint64_t workflow_supply(struct family *f, struct job_topic topic);

@@ -51,8 +51,10 @@ static void reply_step(struct workflow *w, const struct workflow_step *step, boo
 {
     struct family *f = w->f;
     struct workflow_map map;
+    struct run_event sender;
     bool is_map = workflow_step_is_map(step) && workflow_map_load(w, step->position, &map);
-    outcome_map(f->out, (is_brief ? 11 : 15) + step->is_named + is_map + with_history);
+    bool has_sender = !is_brief && workflow_events_sender(w, step, &sender);
+    outcome_map(f->out, (is_brief ? 11 : 15) + step->is_named + is_map + with_history + has_sender);
     jobs_reply_int(f, "position", step->position);
     jobs_reply_text(f, "name", job_name_bytes(&step->name));
     reply_word(f, "kind", workflow_step_kind_name(step->kind));
@@ -80,6 +82,10 @@ static void reply_step(struct workflow *w, const struct workflow_step *step, boo
     reply_word(f, "result-type", value_type_name(step->result_type));
     reply_stored(w, "checkpoint", step->position, WORKFLOW_CHECKPOINT);
     reply_word(f, "checkpoint-type", value_type_name(step->checkpoint_type));
+    if (has_sender && workflow_events_sender(w, step, &sender)) { /* Other reads have invalidated it. */
+        jobs_reply_name(f, "sender");
+        run_event_reply(f, &sender);
+    }
 }
 
 void workflow_reply_step(struct workflow *w, const struct workflow_step *step)
@@ -228,11 +234,14 @@ static void workflow_op_get(struct family *f, const struct command *c)
         outcome_nil(f->out);
         return;
     }
-    reply_run(&w, a.has[ARG_BRIEF], 2 + a.has[ARG_HISTORY]);
+    bool has_events = a.has[ARG_HISTORY] && f->level >= LEVEL_FIFTH;
+    reply_run(&w, a.has[ARG_BRIEF], 2 + a.has[ARG_HISTORY] + has_events);
     if (a.has[ARG_HISTORY])
         reply_history(&w, 0);
     reply_steps(&w, &a);
     reply_signals(&w);
+    if (has_events)
+        workflow_events_reply(&w);
 }
 
 /* ---- The items of a map ---- */

@@ -90,6 +90,9 @@ static void start(struct workflow *w, const struct job_args *a, const struct job
             return;
         if (is_retried)
             workflow_retry(w);
+        if (is_retried || w->run.starts == 0)
+            workflow_events_add(w, is_retried ? RUN_RETRIED : RUN_STARTED,
+                                is_retried || a->has[ARG_QUEUE] ? VIA_WORKER : VIA_COMMAND);
         workflow_job_untie(w);
         workflow_job_tie(w, a->text[ARG_QUEUE], job);
         begin_run(w, a, session);
@@ -192,6 +195,7 @@ static void workflow_op_create(struct family *f, const struct command *c)
                             (enum value_type)a.number[ARG_TYPE]);
         w.run.keep_ms = a.has[ARG_KEEP] ? a.number[ARG_KEEP] : w.run.keep_ms;
         workflow_set_deadline(&w, &a);
+        workflow_events_add(&w, RUN_STARTED, VIA_COMMAND);
         workflow_job_put(&w, &q, &job);
         workflow_save(&w);
         job_queue_close(&q);
@@ -227,6 +231,7 @@ static bool adopt(struct job_queue *q, struct job *job, const struct job_args *a
     }
     if (!demand_room_to_run(w, job->session))
         return false;
+    workflow_events_adopt(w, q, job);
     if (!w->run.is_defined) {
         bool is_canceled = w->run.state == WORKFLOW_CANCELED;
         job_queue_text(q, job, JOB_PAYLOAD, &text);
@@ -274,8 +279,8 @@ static void workflow_op_resume(struct family *f, const struct command *c)
 }
 
 const struct op_row workflow_start_ops[] = {
-    {OP_WORKFLOW_START, workflow_op_start, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_ANSWERS_VALUES},
-    {OP_WORKFLOW_CREATE, workflow_op_create, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
+    {OP_WORKFLOW_START, workflow_op_start, JOB_ARGS, TRAIT_AUTHOR | TRAIT_ALL_OR_NOTHING | TRAIT_ANSWERS_VALUES},
+    {OP_WORKFLOW_CREATE, workflow_op_create, JOB_ARGS, TRAIT_AUTHOR | TRAIT_ALL_OR_NOTHING},
     {OP_WORKFLOW_RESUME, workflow_op_resume, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_ANSWERS_VALUES},
     {0},
 };

@@ -190,7 +190,7 @@ static void exec_versions(struct family *f, const struct command *c)
 
 const struct op_row exec_ops[] = {
     {OP_EXEC, exec_run, 0, ARGS_ANY, 1, ANY_KIND,
-     TRAIT_ANSWERS_VALUES | TRAIT_NO_SCRIPT | TRAIT_NO_EXEC | TRAIT_PROGRAM},
+     TRAIT_ANSWERS_VALUES | TRAIT_NO_SCRIPT | TRAIT_NO_EXEC | TRAIT_PROGRAM | TRAIT_AUTHOR},
     {OP_EXEC_READ, exec_run, 0, ARGS_ANY, 1, ANY_KIND, TRAIT_READS | TRAIT_NO_SCRIPT | TRAIT_NO_EXEC},
     {OP_VERSIONS, exec_versions, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_READS},
     {0},

@@ -34,7 +34,8 @@ static void script_exists(struct family *f, const struct command *c)
 static const struct op_row own_ops[] = {
     {OP_NOP, nop, 0, ARGS_ANY, 0, ANY_KIND,
      TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_NO_USER}, /* A cancelled command keeps its args. */
-    {OP_EVAL, script_run, 2, ARGS_ANY, 2, ANY_KIND, TRAIT_ANSWERS_VALUES | TRAIT_NO_SCRIPT | TRAIT_PROGRAM},
+    {OP_EVAL, script_run, 2, ARGS_ANY, 2, ANY_KIND,
+     TRAIT_ANSWERS_VALUES | TRAIT_NO_SCRIPT | TRAIT_PROGRAM | TRAIT_AUTHOR},
     {OP_EVAL_RO, script_run, 2, ARGS_ANY, 2, ANY_KIND, TRAIT_READS | TRAIT_NO_SCRIPT},
     {OP_SCRIPT_LOAD, script_run, 1, 1, 0, ANY_KIND, TRAIT_NO_SCRIPT},
     {OP_SCRIPT_FLUSH, script_flush, 0, 0, 0, ANY_KIND, TRAIT_NO_SCRIPT | TRAIT_FREES_SPACE},
