@@ -39,7 +39,7 @@ module(store/versions store/text store/codec store/rows store/context store/coor
 module(store/ops store/text store/codec store/rows store/context store/types store/coordination store/jobs
   store/versions lib_xxhash)
 
-# reading the keys, scripts, jobs and users of a backup
+# reading the keys, scripts, jobs and users of a backup; the part that one user may read
 module(store/dump store/text store/codec store/rows store/files store/context store/types store/coordination
   store/jobs store/versions store/ops lib_sqlite)
 
@@ -113,8 +113,8 @@ module(node/server/guards store/files store raft/io raft/log raft node/settings 
   node/server/joining lib_sockets)
 
 # this node on libuv: startup, event loop and shutdown; `identity/`, `peers/`, `backup/`, `status/`
-module(node/server/member store/text store/codec store/rows store/files store/script store raft/io raft/log raft/link
-  raft node/settings node/client node/server/logging node/server/tls node/server/events node/server/requests
+module(node/server/member store/text store/codec store/rows store/files store/dump store/script store raft/io raft/log
+  raft/link raft node/settings node/client node/server/logging node/server/tls node/server/events node/server/requests
   node/server/cluster node/server/joining node/server/guards lib_uv lib_ssl)
 
 # command lookup, permission checks, encoder helpers, reply texts
@@ -134,7 +134,7 @@ module(node/server/monitor store store/jobs raft/io raft/net raft/tls node/resp 
 module(node/server/commands store/text store/codec store/types store/coordination store/ops store/script raft/io
   node/resp node/values node/settings node/server/logging node/server/events node/server/requests node/server/cluster
   node/server/joining node/server/guards node/server/member node/server/dispatch node/server/conn node/server/monitor
-  lib_jansson)
+  store/dump lib_jansson)
 
 # the web UI: JSON panels and logins; HTML and scripts in `site/`
 module(node/server/web store/codec store/jobs raft/io node/resp node/client node/health node/server/requests
@@ -180,9 +180,12 @@ module(node/cli/setup raft/io raft/tls node/resp node/settings node/client node/
 module(node/cli/users raft/tls node/resp node/settings node/client node/cli/base node/cli/cluster node/cli/setup lib_ssl
   lib_jansson lib_sockets)
 
-# `backup`, `restore`, `export` and `import`; the options of `recover`
+# the state as SQL tables: their definitions, filling them, running and printing a query
+module(node/cli/sql store/text store/codec store/dump node/cli/transfer node/cli/import node/cli/base lib_sqlite)
+
+# `backup`, `restore`, `export`, `import` and `sql`; the options of `recover`
 module(node/cli/backup store/text store/codec store/rows store/files node/client node/health node/cli/transfer
-  node/cli/import node/cli/base node/cli/cluster lib_sockets)
+  node/cli/import node/cli/base node/cli/cluster node/cli/sql store/dump lib_sqlite lib_sockets)
 
 # `queue`, `workflow` and `schedule`
 module(node/cli/jobs store/text store/codec node/resp node/values node/client node/cli/bridge node/cli/import

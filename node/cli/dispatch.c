@@ -150,6 +150,7 @@ static enum ctl_exit parse(struct command_line *line, char **argv)
     const struct ctl_command *command = find_command(words[0]);
     if (command != NULL) {
         const struct ctl_verb *verb = find_verb(command, words[1]);
+        options_declare(line, output_options); /* A command can have its own --output. */
         declare_options_of(line, command);
         options_declare(line, verb != NULL ? verb->options : NULL);
     }

@@ -25,7 +25,7 @@ static const char environment[] =
     "HOLDFAST_PROFILE\tThe client profile, a file with the cluster's addresses, CA and login; or 'none' (default: "
     "~/.config/holdfast/client.conf, then /etc/holdfast/client.conf). Options and the other variables override it.\n"
     "HOLDFAST_NODES\tThe default for --nodes.\n"
-    "HOLDFAST_DATABASE\tThe default for --database. It does not apply to export, import and restore.\n"
+    "HOLDFAST_DATABASE\tThe default for --database. It does not apply to export, import, restore and sql.\n"
     "HOLDFAST_NAMESPACE\tThe namespace of the Lua and Python clients. It is not a default for --namespace: a command "
     "that accepts that option prints a warning if only the variable is set. --namespace '' selects no namespace.\n"
     "HOLDFAST_USER\tThe default for --user.\n"
@@ -35,7 +35,7 @@ static const char environment[] =
     "file is an error.\n"
     "HOLDFAST_CERT\tThe file with the client certificate, for nodes that require one.\n"
     "HOLDFAST_KEY\tThe file with the client certificate's private key (default: the file in HOLDFAST_CERT).\n"
-    "TMPDIR\tThe directory for the temporary files of export, import and restore (default: /var/tmp).\n"
+    "TMPDIR\tThe directory for the temporary files of export, import, restore and sql (default: /var/tmp).\n"
     "NO_COLOR\tAny nonempty value disables colors on a terminal.";
 
 static const char exit_statuses[] =

@@ -25,8 +25,8 @@ TOPICS = {
     "membership": ("Membership and restarts", "change the members and the leader, and stop or restart nodes",
                    "member leader drain rolling-restart"),
     "users": ("Users and certificates", "manage users, their passwords and TLS certificates", "user cert"),
-    "backups": ("Backups and migration", "back up, restore, export and import data, and recover a lost cluster",
-                "backup restore export import recover"),
+    "backups": ("Backups and migration", "back up, restore, export, import and query data, and recover a lost cluster",
+                "backup restore export import sql recover"),
     "other": ("Other commands", "serve the Lua module, and provide help and shell completion",
               "bridge supervise completion help"),
 }

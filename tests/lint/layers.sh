@@ -65,7 +65,7 @@ check_includes() {
                   "search sys/queue sys/mman sys/sendfile sys/prctl sys/random sys/resource sys/stat sys/statvfs sys/time sys/types sys/uio sys/utsname " \
                   "sys/wait sys/xattr sysexits time unistd wchar dirent getopt glob libgen malloc endian byteswap immintrin " \
                   "nmmintrin x86intrin arm_acle cpuid sys/auxv sys/statfs sys/sysinfo sys/sysmacros sys/syscall pwd grp syslog " \
-                  "dlfcn link termios linux/fs linux/falloc sanitizer/lsan_interface", c)
+                  "dlfcn link regex termios linux/fs linux/falloc sanitizer/lsan_interface", c)
             for (i in c) plain[c[i] ".h"] = 1
             split("sys/socket netinet/in netinet/tcp arpa/inet netdb poll sys/poll sys/select sys/un sys/epoll net/if sys/eventfd", c)
             for (i in c) socket[c[i] ".h"] = 1

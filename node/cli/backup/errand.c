@@ -3,6 +3,7 @@
 #include "node/cli/base/operator.h"
 #include "node/cli/backup/bare_state.h"
 #include "node/cli/transfer/cleanup.h"
+#include "store/text/number.h"
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
@@ -44,6 +45,35 @@ enum ctl_exit errand_connect(struct errand *e, unsigned session_ttl_ms)
     if (e->ctl.client == NULL)
         cleanup_stop();
     return status;
+}
+
+/* Release 0.2 accepted the options of a connection beside --backup, so they are not an error. */
+static enum ctl_exit begin_offline(struct errand *e, const struct command_line *o)
+{
+    char names[64];
+    snprintf(names, sizeof names, "%s%s%s", o->nodes != NULL ? " --nodes" : "", o->user != NULL ? " --user" : "",
+             o->timeout_ms != 0 ? " --timeout" : "");
+    if (names[0] != '\0')
+        ctl_say(CTL_OK, "warning: ignoring%s, because --backup contacts no node", names);
+    return cleanup_start(&e->job) ? CTL_OK : ctl_say(CTL_OUTPUT, "%s", e->job.why);
+}
+
+enum ctl_exit errand_start(struct errand *e, const struct ctl *ctl, unsigned session_ttl_ms, struct sink *ret)
+{
+    const struct command_line *o = ctl->options;
+    int64_t database = -1;
+    if (o->database != NULL &&
+        (!number_read_int(o->database, strlen(o->database), &database) || database < 0 || database >= DATABASES))
+        return ctl_say(CTL_USAGE, "invalid value '%s' for --database: expected an integer from 0 to %d", o->database,
+                       DATABASES - 1);
+    errand_begin(e, ctl);
+    *ret = (struct sink){.job = &e->job,
+                         .prefix = option_text(o, "prefix"),
+                         .match = option_text(o, "match"),
+                         .database = (int)database,
+                         .skips = option_given(o, "skip"),
+                         .wants_only_users = option_given(o, "only-users")};
+    return option_given(o, "backup") ? begin_offline(e, o) : errand_connect(e, session_ttl_ms);
 }
 
 struct client *errand_open_database(const struct errand *e, unsigned database)

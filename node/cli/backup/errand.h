@@ -3,6 +3,7 @@
 #pragma once
 #include "node/cli/base/progress.h"
 #include "node/cli/cluster/report.h"
+#include "node/cli/import/sink.h"
 #include "node/cli/transfer/fetch.h"
 
 struct errand {
@@ -17,6 +18,8 @@ struct errand {
 void errand_begin(struct errand *e, const struct ctl *ctl);
 /* session_ttl_ms: 0, none. Anything but CTL_OK has been told. Also starts the watchdog of cleanup.h. */
 enum ctl_exit errand_connect(struct errand *e, unsigned session_ttl_ms);
+/* errand_begin(), and errand_connect() unless --backup is given. *ret selects what the options select. */
+enum ctl_exit errand_start(struct errand *e, const struct ctl *ctl, unsigned session_ttl_ms, struct sink *ret);
 /* Another client, without a session, which the caller closes. NULL: the reason has been printed. */
 struct client *errand_open_database(const struct errand *e, unsigned database);
 /* From a follower if one can, else from the leader. Fills from and info. */

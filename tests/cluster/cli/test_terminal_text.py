@@ -72,9 +72,11 @@ def test_keys_locks_and_errors_are_escaped() -> None:
                       ("wait", NAME, NAME, "--timeout", "0.1"), ("set", "k", "v", "--ttl", NAME), ("import", NAME),
                       ("restore", NAME), ("backup", "verify", NAME), ("help", NAME), ("--" + NAME,),
                       ("--nodes", "\033]0;t:x", "status"), ("setup", "install", NAME, "--into", "into"),
-                      ("lock", "l", "--", NAME), ("member", "remove", NAME), ("cert", "user", NAME, "app")):
+                      ("lock", "l", "--", NAME), ("member", "remove", NAME), ("cert", "user", NAME, "app"),
+                      ("sql", "SELECT key, value FROM keys"), ("sql", 'SELECT * FROM "%s"' % TEXT)):
             everywhere(c, *words)
         on_terminal(c, "get", NAME, shows=r"\x0d\x7f'é日\xff")
+        on_terminal(c, "sql", "SELECT value FROM keys", "-o", "csv")
         on_terminal(c, "watch", "a", "--initial", stop=True)
         on_terminal(c, "lock", NAME, "--", HOLDFAST, "lock", "list")
         on_terminal(c, "lock", NAME, "--", HOLDFAST, "lock", NAME, "--wait", "0", "--", "true")
@@ -83,7 +85,8 @@ def test_keys_locks_and_errors_are_escaped() -> None:
 
         expect(piped(c, "get", NAME, "--raw") == raw(VALUE), "a pipe must get the value byte for byte")
         expect(piped(c, "keys", "a*", "--raw") == raw(NAME + "\n"), "a pipe must get the key byte for byte")
-        for words in (("get", "text", "-o", "json"), ("export", "--prefix", "text")):
+        for words in (("get", "text", "-o", "json"), ("export", "--prefix", "text"),
+                      ("sql", "SELECT value FROM keys", "-o", "json")):
             lines = [json.loads(line) for line in on_terminal(c, *words, shows="é日").splitlines() if line[0] == "{"]
             expect(TEXT in [line.get("value") for line in lines], "%s changed the value: %a", words, lines)
 

@@ -27,6 +27,10 @@ def test_a_backup_and_an_export_of_0_4_load() -> None:
                 holdfast(c, load, os.path.join(old.dir, save))
                 expect(w.call("LRANGE", "effects", 0, -1) == old.nodes[0].call("LRANGE", "effects", 0, -1), "a key")
                 continue_workflows(w, w.call("SESSION", "OPEN", "TTL", 600000))
+        holdfast(old, "export", "--sqlite", "tables", "--backup", "backup")
+        for source in (("--backup", "backup"), ()):
+            holdfast(old, "sql", "SELECT max(key = 'effects') AND max(run > '') AS found FROM members, steps",
+                     *source, says="found\n1\n")
 
 
 def test_releases_read_todays_exports(node) -> None:

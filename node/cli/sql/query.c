@@ -1,0 +1,100 @@
+/* query.c - the query is compiled while the tables are empty, so a mistake is reported before any data is fetched. */
+#include "node/cli/sql/query.h"
+#include "store/base/utf8.h"
+#include <regex.h>
+
+#define PROGRESS_INSTRUCTIONS 100000
+#define READ_ONLY "the query must be one SELECT statement, because 'holdfast sql' is read-only"
+
+/* SQLite counts these as read-only, and executes some pragmas while it compiles them. */
+static int authorize(void *ctx, int action, const char *name, const char *value, const char *schema, const char *view)
+{
+    (void)ctx, (void)value, (void)schema, (void)view;
+    bool is_denied = action == SQLITE_ATTACH || (action == SQLITE_PRAGMA && strcasecmp(name, "table_info") != 0);
+    return is_denied ? SQLITE_DENY : SQLITE_OK;
+}
+
+static int on_progress(void *job)
+{
+    job_tell(job, "running the query");
+    return 0;
+}
+
+static bool fail(struct sql_database *d)
+{
+    int code = sqlite3_errcode(d->db);
+    const char *message = sqlite3_errmsg(d->db), *advice = "";
+    if (code == SQLITE_FULL || code == SQLITE_IOERR || code == SQLITE_CANTOPEN || code == SQLITE_NOMEM)
+        return sql_database_fail(d);
+    if (code == SQLITE_AUTH)
+        return job_fail(d->job, JOB_USAGE, READ_ONLY);
+    if (strstr(message, "no such table") != NULL || strstr(message, "no such column") != NULL)
+        advice = "; 'holdfast sql --schema' lists the tables and their columns";
+    else if (strstr(message, "malformed JSON") != NULL)
+        advice = "; select the rows that have JSON first, as in WHERE json_valid(value)";
+    return job_fail(d->job, JOB_USAGE, "invalid query: %s%s", message, advice);
+}
+
+static bool matches(const char *text, const char *pattern)
+{
+    regex_t regex;
+    if (regcomp(&regex, pattern, REG_EXTENDED | REG_ICASE | REG_NOSUB) != 0)
+        return true; /* Loading too much is safe. */
+    bool is_found = regexec(&regex, text, 0, NULL, 0) == 0;
+    regfree(&regex);
+    return is_found;
+}
+
+static bool is_last_statement(sqlite3 *db, const char *rest)
+{
+    sqlite3_stmt *next = NULL;
+    bool is_last = sqlite3_prepare_v2(db, rest, -1, &next, NULL) == SQLITE_OK && next == NULL;
+    sqlite3_finalize(next);
+    return is_last;
+}
+
+bool sql_query_prepare(struct sql_database *d, const char *text, sqlite3_stmt **ret)
+{
+    const char *rest;
+    if (!utf8_is_valid(bytes_of_text(text)))
+        return job_fail(d->job, JOB_USAGE, "the query is not valid UTF-8: write binary data as in x'00ff'");
+    sqlite3_db_config(d->db, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 0, NULL);
+    sqlite3_db_config(d->db, SQLITE_DBCONFIG_ENABLE_FTS3_TOKENIZER, 0, NULL);
+    sqlite3_set_authorizer(d->db, authorize, NULL);
+    if (sqlite3_prepare_v2(d->db, text, -1, ret, &rest) != SQLITE_OK)
+        return fail(d);
+    if (!sqlite3_stmt_readonly(*ret) || sqlite3_column_count(*ret) == 0 || !is_last_statement(d->db, rest))
+        return job_fail(d->job, JOB_USAGE, READ_ONLY);
+    if (sqlite3_bind_parameter_count(*ret) > 0)
+        return job_fail(d->job, JOB_USAGE, "the query has a parameter such as ? or :name: put text in single quotes");
+    /* The authorizer would miss a table that is only joined with USING, but no query can read a table without naming it. */
+    for (enum sql_table_id table = 0; table < SQL_TABLES; table++) {
+        char word[32];
+        snprintf(word, sizeof word, "\\b%s\\b", sql_tables[table].name);
+        if (matches(text, word) && !sql_database_want(d, table))
+            return false;
+    }
+    return true;
+}
+
+/* SQLite builds the indexes for a join by itself, but not those for a correlated subquery. */
+bool sql_query_needs_indexes(const char *text)
+{
+    return matches(text, "\\bselect\\b.*\\bselect\\b");
+}
+
+const char *sql_query_warning(const struct sql_database *d, const char *text)
+{
+    if (matches(text, "\\bvalue\\s*([<>=!]+|in\\s*\\(|between)\\s*'-?(0|[1-9][0-9]{0,17})(\\.([0-9]*[1-9]|0))?'"))
+        return "a quoted number matches only values of the type str; remove the quotes to compare numbers";
+    if (d->has_text_values && matches(text, "\\bvalue\\s*>=?\\s*-?[0-9]") && !matches(text, "typeof|\\bnumber\\b"))
+        return "SQLite sorts text above all numbers, so 'value > N' also matches text; 'number > N' does not";
+    return NULL;
+}
+
+bool sql_query_step(struct sql_database *d, sqlite3_stmt *query)
+{
+    sqlite3_progress_handler(d->db, PROGRESS_INSTRUCTIONS, on_progress, d->job);
+    int rc = sqlite3_step(query);
+    return rc == SQLITE_ROW || (rc != SQLITE_DONE && fail(d));
+}
