@@ -19,7 +19,7 @@ void unix_time_begin_term(struct cluster *c);
 void unix_time_tick(struct cluster *c);
 /* The wall clock for TIME in scripts. 0: this node leads, and has not read a majority of the clocks yet. */
 uint64_t unix_time_for_scripts_us(struct cluster *c);
-/* From feature level 5, appends that time to entries that are about to be proposed (store/codec/batch_time.h). */
+/* From feature level 5, appends the Unix time to entries that are about to be proposed (store/codec/batch_time.h). */
 void unix_time_add_to_entries(void *ctx, struct blob *const *entries, size_t n);
 void unix_time_message(struct cluster *c, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len);
 

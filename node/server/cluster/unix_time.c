@@ -120,11 +120,22 @@ uint64_t unix_time_for_scripts_us(struct cluster *c)
     return wall_clocks_reached_us(&c->unix_time.clocks, voters, list_voters(&s, voters), own_us, now_ms);
 }
 
+/* This node's wall clock, corrected by the majority. 0: no majority agrees, so any of the clocks may be the wrong one. */
+static uint64_t agreed_ms(struct cluster *c)
+{
+    struct replica_status s;
+    uint64_t before_ms = cluster_clock_ms(c), own_ms = wall_ms(c), now_ms = cluster_clock_ms(c);
+    replica_status(c->replica, &s);
+    wall_clocks_note(&c->unix_time.clocks, c->id, own_ms, before_ms, now_ms);
+    struct wall_verdict v = judge(c, &s, (int64_t)own_ms - (int64_t)now_ms);
+    return v.is_agreed ? now_ms + (uint64_t)v.offset_ms : 0;
+}
+
 /* An entry without a time is valid. Recovery then asks for an index instead of the times next to that entry. */
 void unix_time_add_to_entries(void *ctx, struct blob *const *entries, size_t n)
 {
     struct cluster *c = ctx;
-    uint64_t now_ms = store_level(c->store) >= LEVEL_FIFTH ? unix_time_for_scripts_us(c) / 1000 : 0;
+    uint64_t now_ms = store_level(c->store) >= LEVEL_FIFTH ? agreed_ms(c) : 0;
     for (size_t i = 0; i < n && now_ms != 0; i++) {
         struct blob *e = entries[i];
         bool fits = e->bytes[0] == BATCH_VERSION && e->len + BATCH_TIME_BYTES <= LOG_ENTRY_BYTES_MAX;
