@@ -1,5 +1,6 @@
 /* cmd_recover.c - the options and help of `holdfast recover`. node/cli/full/recovery.c does the work. */
 #include "node/cli/backup/paused.h"
+#include "node/cli/base/moment.h"
 #include "node/cli/base/server_code.h"
 
 static enum ctl_exit run_plan(struct ctl *ctl)
@@ -14,8 +15,10 @@ static enum ctl_exit run_apply(struct ctl *ctl)
 
 // clang-format off
 #define OPTION_UNTIL \
-    {"until", "INDEX", OPTION_INTEGER, 1, INT64_MAX, .expected = "a log index, which is a positive integer", \
-     .help = "Recover the state at exactly INDEX, or fail (default: use the entire log)."}
+    {"until", "WHEN", \
+     .help = "Recover the state at exactly WHEN, or fail (default: use the entire log). WHEN is a log index, " \
+             MOMENT_TIME_FORMS ". A time keeps the writes that were acknowledged before it, and none that began " \
+             "after it, by the leader's clock. It needs a log of feature level 5."}
 
 static const struct ctl_verb plan_verb = {
     .name = "plan", .usage = "COPY...", .args_min = 1, .args_max = INT_MAX, .run = run_plan,

@@ -4,22 +4,28 @@
 #include "node/cli/full/replay_guard.h"
 #include "node/cli/full/salvage_report.h"
 #include "node/cli/base/json.h"
+#include "node/cli/base/moment.h"
 #include "node/cli/base/progress.h"
 #include "node/cli/cluster/report.h"
 #include "node/cli/setup/file.h"
 #include "node/cli/base/show.h"
 #include "node/cli/recover/joined.h"
 #include "node/cli/recover/rebuild.h"
+#include "node/cli/recover/timeline.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#define SPANS_TEXT_BYTES (TIMELINE_SPANS_MAX * (2 * MOMENT_TEXT_BYTES + 16))
+
 struct recovery {
     const struct command_line *options;
     struct remains *all;
     size_t n;
+    struct moment until; /* Zeros: the option is not given. */
     struct plan plan;
+    struct timeline timeline;
     struct salvaged salvaged;
     struct rebuild rebuild;
     struct progress progress;
@@ -111,6 +117,31 @@ static void print_plan(const struct plan *p)
     printf(", up to index %" PRIu64 " of term %" PRIu64 ".\nMay be missing: %s.\n", p->index, p->term, p->words);
 }
 
+static const char *spans_text(const struct timeline *t, char ret[SPANS_TEXT_BYTES])
+{
+    char from[MOMENT_TEXT_BYTES], to[MOMENT_TEXT_BYTES];
+    snprintf(ret, SPANS_TEXT_BYTES, "none");
+    for (size_t i = 0, len = 0; i < t->n_spans; i++)
+        len += (size_t)snprintf(ret + len, SPANS_TEXT_BYTES - len, "%s%s to %s", i > 0 ? ", " : "",
+                                moment_text(t->spans[i].from_ms + 1, from), moment_text(t->spans[i].to_ms, to));
+    return ret;
+}
+
+/* The time of the last batch in the planned state. 0: unknown. */
+static int64_t planned_time_ms(const struct recovery *v)
+{
+    return v->timeline.unchanged_until >= v->plan.index ? v->timeline.before.time_ms : 0;
+}
+
+static void print_times(const struct recovery *v)
+{
+    char when[MOMENT_TEXT_BYTES], spans[SPANS_TEXT_BYTES];
+    if (planned_time_ms(v) != 0)
+        printf("Last write up to index %" PRIu64 ": %s.\n", v->plan.index, moment_text(planned_time_ms(v), when));
+    if (v->timeline.n_spans > 0)
+        printf("Reachable times: %s.\n", spans_text(&v->timeline, spans));
+}
+
 static void print_join(const char *id, const char *address)
 {
     printf("       holdfastd --data-dir EMPTY --listen HOST:PORT%s --peer-listen %s \\\n"
@@ -170,6 +201,15 @@ static json_t *json_path(const struct remains *r)
     return r != NULL ? report_json_text(r->path) : json_null();
 }
 
+static json_t *json_spans(const struct timeline *t)
+{
+    json_t *spans = json_array();
+    for (const struct time_span *s = t->spans; s < t->spans + t->n_spans; s++)
+        json_array_append_new(
+            spans, json_pack("{s:I, s:I}", "from_ms", (json_int_t)s->from_ms + 1, "to_ms", (json_int_t)s->to_ms));
+    return spans;
+}
+
 static enum ctl_exit print_json(const struct recovery *v)
 {
     const struct plan *p = &v->plan;
@@ -180,11 +220,13 @@ static enum ctl_exit print_json(const struct recovery *v)
     json_t *made = b->into == NULL ? json_null()
                                    : json_pack("{s:s, s:I, s:I}", "cluster_id", b->join.cluster_id, "id",
                                                (json_int_t)b->join.node_id, "keys", (json_int_t)b->keys);
-    return ctl_print_json(json_pack("{s:o, s:o, s:o, s:o, s:b, s:I, s:I, s:b, s:o, s:o}", "copies", copies, "salvaged",
-                                    salvage_report_json(&v->salvaged), "state_from", json_path(p->state), "log_from",
-                                    json_path(p->log), "logs_joined", p->log != NULL && p->log->is_joined, "index",
-                                    (json_int_t)p->index, "term", (json_int_t)p->term, "complete", p->is_complete,
-                                    "missing", report_json_text(p->words), "made", made));
+    json_t *time = planned_time_ms(v) != 0 ? json_integer(planned_time_ms(v)) : json_null();
+    return ctl_print_json(json_pack("{s:o, s:o, s:o, s:o, s:b, s:I, s:I, s:b, s:o, s:o, s:o, s:o}", "copies", copies,
+                                    "salvaged", salvage_report_json(&v->salvaged), "state_from", json_path(p->state),
+                                    "log_from", json_path(p->log), "logs_joined", p->log != NULL && p->log->is_joined,
+                                    "index", (json_int_t)p->index, "term", (json_int_t)p->term, "complete",
+                                    p->is_complete, "missing", report_json_text(p->words), "made", made, "time_ms",
+                                    time, "reachable_times", json_spans(&v->timeline)));
 }
 
 /* ---- Doing it ---- */
@@ -213,6 +255,13 @@ static void note_lost_rows(struct plan *p, const struct losses *losses)
     snprintf(p->words, sizeof p->words,
              "the rows that could not be salvaged, and the writes after index %" PRIu64 " that depend on them%.410s",
              losses->index, rest);
+}
+
+static enum ctl_exit reject_time(const struct recovery *v, const char *why)
+{
+    char when[MOMENT_TEXT_BYTES], spans[SPANS_TEXT_BYTES];
+    return ctl_say(CTL_INPUT, "cannot reach %s (reachable times: %s); %s", moment_text(v->until.time_ms, when),
+                   spans_text(&v->timeline, spans), why);
 }
 
 /* Combines the intact parts of the copies only if that can add something. A state is salvaged only if no intact state
@@ -244,7 +293,7 @@ static enum ctl_exit choose_plan(struct recovery *v, uint64_t until)
     }
     remains_share_members(v->all, v->n);
     if (!plan_make(v->all, v->n, until, &v->plan))
-        return ctl_say(CTL_INPUT, "%s", v->plan.words);
+        return v->until.kind != MOMENT_NUMBER ? reject_time(v, v->plan.words) : ctl_say(CTL_INPUT, "%s", v->plan.words);
     for (const struct remains *r = v->all; !suffices(&v->plan, until) && r < v->all + n_copies; r++)
         if (r->log != NULL && log_read_error(r->log)[0] != '\0') /* That sector may have the missing entries. */
             return ctl_say(CTL_INPUT, "%s: %s. Retry, or copy the readable files to another disk and use the copy",
@@ -254,10 +303,45 @@ static enum ctl_exit choose_plan(struct recovery *v, uint64_t until)
     return CTL_OK;
 }
 
+/* The entry after the chosen index proves that no earlier write is missing, but only if it was committed. */
+static void warn_if_unproven(const struct recovery *v)
+{
+    struct plan next;
+    uint64_t index = v->timeline.after.index;
+    if (index == 0)
+        ctl_say(CTL_OK, "note: the logs have no write after that time, so this is their latest state");
+    else if (!v->timeline.latest.is_complete && plan_make(v->all, v->n, index, &next) && next.committed < index)
+        ctl_say(CTL_OK,
+                "warning: the copies do not show that entry %" PRIu64 ", the first after that time, was committed, so "
+                "another leader may have acknowledged earlier writes. To be sure, add another node's data directory",
+                index);
+}
+
+static enum ctl_exit find_index(struct recovery *v, uint64_t *ret)
+{
+    char why[PLAN_WORDS_BYTES], error[256];
+    const struct plan *latest = &v->timeline.latest;
+    size_t n_copies = v->n;
+    timeline_scan(v->all, v->n, v->until.time_ms, UINT64_MAX, &v->timeline);
+    if (latest->mixes_clusters || latest->has_fork)
+        return ctl_say(CTL_INPUT, "%s%s", latest->has_fork ? "the result would lack " : "", latest->words);
+    if ((*ret = timeline_index(&v->timeline, why)) == 0) { /* Each log may be corrupt somewhere. */
+        if (!joined_add(v->all, &v->n, v->timeline.unchanged_until, error))
+            return ctl_say(CTL_INPUT, "cannot join the logs: %s", error);
+        timeline_scan(v->all, v->n, v->until.time_ms, UINT64_MAX, &v->timeline);
+        if ((*ret = timeline_index(&v->timeline, why)) == 0)
+            return reject_time(v, why);
+    }
+    warn_if_unproven(v);
+    while (v->n > n_copies)
+        remains_close(&v->all[--v->n]);
+    return CTL_OK;
+}
+
 static enum ctl_exit make_plan(struct recovery *v, int n, char **paths)
 {
     char error[256];
-    uint64_t until = (uint64_t)option_number(v->options, "until", 0);
+    uint64_t until = v->until.kind == MOMENT_NUMBER ? (uint64_t)v->until.number : 0;
     for (int i = 0; i < n; i++) {
         progress_say(&v->progress, "checking %s", paths[i]);
         bool opened = remains_open(&v->all[v->n++], paths[i], error);
@@ -267,12 +351,14 @@ static enum ctl_exit make_plan(struct recovery *v, int n, char **paths)
         if (!v->options->json)
             print_remains(&v->all[i]);
     }
-    enum ctl_exit status = choose_plan(v, until != 0 ? until : UINT64_MAX);
-    if (status != CTL_OK)
+    enum ctl_exit status = v->until.kind != MOMENT_NUMBER ? find_index(v, &until) : CTL_OK;
+    if (status != CTL_OK || (status = choose_plan(v, until != 0 ? until : UINT64_MAX)) != CTL_OK)
         return status;
+    timeline_scan(v->all, v->n, INT64_MAX, v->plan.index, &v->timeline);
     if (!v->options->json) {
         salvage_report_print(&v->salvaged);
         print_plan(&v->plan);
+        print_times(v);
     }
     for (int i = 0; i < n; i++)
         for (int k = 0; k < i; k++)
@@ -412,11 +498,21 @@ static enum ctl_exit apply(struct recovery *v)
     return CTL_OK;
 }
 
+static enum ctl_exit read_until(const char *text, struct moment *ret)
+{
+    enum ctl_exit status = text != NULL ? moment_parse("until", text, "a log index", ret) : CTL_OK;
+    if (status == CTL_OK && text != NULL && ret->kind == MOMENT_NUMBER && ret->number == 0)
+        return ctl_say(CTL_USAGE, "invalid value '%s' for --until: a log index is a positive integer", text);
+    return status;
+}
+
 static enum ctl_exit recover(struct ctl *ctl, struct apply_mark *mark)
 {
     const struct command_line *o = ctl->options;
     struct recovery v = {
         .options = o, .rebuild = {.plan = &v.plan, .into = option_text(o, "into"), .progress = on_progress, .ctx = &v}};
+    if (read_until(option_text(o, "until"), &v.until) != CTL_OK)
+        return CTL_USAGE;
     v.rebuild.forgets_users = option_given(o, "forget-users");
     v.rebuild.pauses = option_given(o, "paused");
     v.rebuild.was_paused = on_was_paused;

@@ -67,6 +67,15 @@ static bool is_overwritten(const struct search *s, const struct log *log, uint64
     return false;
 }
 
+struct log *plan_log_with(const struct remains *all, size_t n, uint64_t index)
+{
+    for (const struct remains *r = all; r < all + n; r++)
+        if (r->log != NULL && log_first(r->log) <= index && index <= log_last(r->log) &&
+            !is_overwritten(&(struct search){.all = all, .n = n}, r->log, index))
+            return r->log;
+    return NULL;
+}
+
 static void visit_routes_from(struct search *s, struct plan p)
 {
     const uint64_t term = p.term;
@@ -131,29 +140,30 @@ static void find_highest(struct search *s, struct plan route)
         s->found = route.index;
 }
 
-/* Returns the last of the consecutive reachable indexes that begin with `first`. */
-static uint64_t end_of_range(const struct remains *all, size_t n, uint64_t first)
+struct index_range plan_next_range(const struct remains *all, size_t n, uint64_t index)
 {
+    uint64_t first = next_reachable(all, n, index);
+    if (first == 0)
+        return (struct index_range){0};
     struct search s = {.all = all, .n = n, .found = first - 1, .visit = find_highest};
     do {
         s.target = s.found + 1;
         visit_routes(&s);
     } while (s.found >= s.target);
-    return s.found;
+    return (struct index_range){first, s.found};
 }
 
 static void list_ranges(const struct remains *all, size_t n, char ret[RANGES_BYTES])
 {
     size_t len = 0;
-    uint64_t first, last = 0;
+    struct index_range r = {0};
     snprintf(ret, RANGES_BYTES, "none");
-    while ((first = next_reachable(all, n, last + 1)) != 0 && len < RANGES_BYTES - RANGE_BYTES) {
-        last = end_of_range(all, n, first);
-        len += (size_t)snprintf(ret + len, RANGES_BYTES - len, "%s%" PRIu64, len > 0 ? ", " : "", first);
-        if (last > first)
-            len += (size_t)snprintf(ret + len, RANGES_BYTES - len, " to %" PRIu64, last);
+    while ((r = plan_next_range(all, n, r.last + 1)).first != 0 && len < RANGES_BYTES - RANGE_BYTES) {
+        len += (size_t)snprintf(ret + len, RANGES_BYTES - len, "%s%" PRIu64, len > 0 ? ", " : "", r.first);
+        if (r.last > r.first)
+            len += (size_t)snprintf(ret + len, RANGES_BYTES - len, " to %" PRIu64, r.last);
     }
-    if (first != 0)
+    if (r.first != 0)
         snprintf(ret + len, RANGES_BYTES - len, ", ...");
 }
 

@@ -20,5 +20,12 @@ struct plan {
 /* Plans the state at exactly the index `until`, or the latest state if `until` is UINT64_MAX. Returns false if the
  * copies cannot provide that state; `words` then says why. */
 bool plan_make(const struct remains *all, size_t n, uint64_t until, struct plan *ret);
+/* The first consecutive indexes at or after `index` for which a plan exists. Zeros: there are none. */
+struct index_range {
+    uint64_t first, last;
+};
+struct index_range plan_next_range(const struct remains *all, size_t n, uint64_t index);
+/* Returns a log that has this entry, or NULL. An entry that is known to have been overwritten does not count. */
+struct log *plan_log_with(const struct remains *all, size_t n, uint64_t index);
 /* The one whose last entry it ends with. */
 const struct remains *plan_source(const struct plan *p);

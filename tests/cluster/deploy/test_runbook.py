@@ -279,10 +279,12 @@ def wrong_delete(site):
     value = site.holdfast("incr jobs:2")
     site.holdfast("check --quick")  # All nodes have applied the write.
     before = {i: len(machine.run("journalctl")) for i, machine in site.machines.items()}
+    moment = site.machines[1].run("date -u +%FT%T.%3NZ").strip()
     site.holdfast("del --prefix jobs: --yes")
     logged = "".join(machine.run("journalctl")[before[i]:] for i, machine in site.machines.items())
     site.take_steps(blocks_on("any machine", BACKUPS["Restore into a running cluster"]))
-    site.follow("Keys were deleted by mistake", words={"4711": re.search(r"after index (\d+)", logged)[1]})
+    expect(re.search(r"after index \d+", logged), "the audit log names no index: %s", logged)
+    site.follow("Keys were deleted by mistake", words={"2026-12-30 14:00:05": moment})
     expect(site.holdfast("get jobs:2") == value, "the write after the backup did not come back")
 
 
