@@ -60,27 +60,24 @@ static void serve_logout(struct logins *logins, struct http_post *request)
     http_post_respond(request, MHD_HTTP_OK, &body);
 }
 
-static void serve_read(struct web_login *l, struct http_post *request, struct bytes number)
-{
-    int64_t database;
-    if (!arg_int(&number, &database) || database < 0 || database >= DATABASES)
-        http_post_fail(request, MHD_HTTP_BAD_REQUEST, "ERR invalid database: expected a number from 0 to 15");
-    else
-        logins_read(l, request, (unsigned)database);
-}
-
 static const char *check_actions(struct server *s, const struct web_login *l, const struct http_post *request)
 {
     return access_check_actions(s, request, login_needed_password(logins_conn(l)));
 }
 
-static void serve_act(struct server *s, struct web_login *l, struct http_post *request)
+/* A request whose path has no slash stays in the connection's database. */
+static void serve_commands(struct server *s, struct web_login *l, struct http_post *request, enum relay_kind kind)
 {
-    const char *error = check_actions(s, l, request);
+    const char *error = kind == RELAY_ACTIONS ? check_actions(s, l, request) : NULL;
+    const char *slash = strchr(request->name, '/');
+    struct bytes number = bytes_of_text(slash != NULL ? slash + 1 : "");
+    int64_t database = conn_facts(logins_conn(l))->database;
     if (error != NULL)
         http_post_fail(request, MHD_HTTP_FORBIDDEN, error);
+    else if (slash != NULL && (!arg_int(&number, &database) || database < 0 || database >= DATABASES))
+        http_post_fail(request, MHD_HTTP_BAD_REQUEST, "ERR invalid database: expected a number from 0 to 15");
     else
-        logins_act(l, request);
+        logins_run(l, request, kind, (unsigned)database);
 }
 
 static void serve_user(struct server *s, const struct web_login *l, struct http_post *request)
@@ -109,9 +106,9 @@ static void serve_logged_in(struct logins *logins, struct http_post *request)
     if (l == NULL)
         http_post_fail(request, MHD_HTTP_FORBIDDEN, "NOAUTH the request has no valid token: log in");
     else if (strncmp(name, "read/", strlen("read/")) == 0)
-        serve_read(l, request, bytes_of_text(name + strlen("read/")));
-    else if (strcmp(name, "act") == 0)
-        serve_act(logins->server, l, request);
+        serve_commands(logins->server, l, request, RELAY_READS);
+    else if (strcmp(name, "act") == 0 || strncmp(name, "act/", strlen("act/")) == 0)
+        serve_commands(logins->server, l, request, RELAY_ACTIONS);
     else if (strcmp(name, "user") == 0)
         serve_user(logins->server, l, request);
     else if (strcmp(name, "may") == 0)

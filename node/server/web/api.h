@@ -5,7 +5,7 @@
  *     access    none                   a map of what the login form needs to know
  *     login     [user, password]       a token
  *     read/DB   reads (relay.h)        their replies, from database DB
- *     act       actions (relay.h)      their replies
+ *     act/DB    actions (relay.h)      their replies; without "/DB" for jobs and locks, which belong to no database
  *     user      none                   what the user may read (permissions.h)
  *     may       commands               for each, whether the user may run it here
  *     logout    none                   OK

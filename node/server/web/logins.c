@@ -3,7 +3,6 @@
 #include "node/server/web/logins.h"
 #include "node/server/conn/login.h"
 #include "node/server/web/access.h"
-#include "node/server/web/relay.h"
 #include "node/resp/value.h"
 #include "store/base/entropy.h"
 #include <assert.h>
@@ -315,7 +314,7 @@ static void begin_selecting(struct web_login *l, unsigned database)
     send_commands(l, command);
 }
 
-static void run(struct web_login *l, struct http_post *request, enum relay_kind kind, unsigned database)
+void logins_run(struct web_login *l, struct http_post *request, enum relay_kind kind, unsigned database)
 {
     if (l->state != IDLE ||
         count_logins(l->all, SELECTING, NULL) + count_logins(l->all, RUNNING, NULL) >= RUNNING_MAX) {
@@ -332,17 +331,6 @@ static void run(struct web_login *l, struct http_post *request, enum relay_kind 
         begin_selecting(l, database);
     else
         begin_running(l);
-}
-
-void logins_read(struct web_login *l, struct http_post *request, unsigned database)
-{
-    run(l, request, RELAY_READS, database);
-}
-
-/* Jobs and locks belong to no database. */
-void logins_act(struct web_login *l, struct http_post *request)
-{
-    run(l, request, RELAY_ACTIONS, conn_facts(l->conn)->database);
 }
 
 struct conn *logins_conn(const struct web_login *l)

@@ -5,8 +5,8 @@
  *     state           event                                                         then
  *     AUTHENTICATING  the password is right                                         IDLE
  *                     it is wrong                                                   freed
- *     IDLE            logins_act(), or logins_read() in the connection's database   RUNNING
- *                     logins_read() in another database                             SELECTING
+ *     IDLE            logins_run() in the connection's database                     RUNNING
+ *                     logins_run() in another database                              SELECTING
  *     SELECTING       the reply to SELECT                                           RUNNING, or IDLE after an error
  *     RUNNING         the last reply                                                IDLE
  *     any             logout; expiry; the password no longer logs the user in;      freed
@@ -14,6 +14,7 @@
 #pragma once
 #include "node/server/conn/server.h"
 #include "node/server/monitor/http_post.h"
+#include "node/server/web/relay.h"
 #include "node/server/web/throttle.h"
 
 #define LOGINS_MAX 128
@@ -36,7 +37,6 @@ void logins_open(struct logins *all, struct http_post *request, struct bytes use
 /* The login that has this token and is still valid, or NULL. Accepts NULL. */
 struct web_login *logins_find(struct logins *all, const char *token);
 /* Runs the commands in the request's body (relay.h), and responds now or later. */
-void logins_read(struct web_login *l, struct http_post *request, unsigned database);
-void logins_act(struct web_login *l, struct http_post *request);
+void logins_run(struct web_login *l, struct http_post *request, enum relay_kind kind, unsigned database);
 struct conn *logins_conn(const struct web_login *l);
 void logins_end(struct web_login *l);
