@@ -35,6 +35,11 @@ static const form read_forms[] = {
     {"xlen", "*"},
     {"xrevrange", "*", "*", "-", "count", "#"},
     {"xinfo", "groups", "*"},
+    {"versions", "rules"},
+    {"versions", "list", "*", "count", "#"},
+    {"versions", "list", "*", "before", "*", "count", "#"},
+    {"versions", "keys", "*", "from", "*", "count", "#"},
+    {"versions", "get", "*", "revision", "*"},
     {"lock", "list", "match", "*"},
     {"lock", "info", "*"},
     {"session", "list"},
@@ -72,6 +77,8 @@ static const form action_forms[] = {
     {"schedule", "pause", "..."},
     {"schedule", "resume", "..."},
     {"guard", "*", "*", "lock", "break", "..."},
+    {"versions", "revert", "*", "revision", "*", "dryrun"},
+    {"versions", "revert", "*", "revision", "*", "ifver", "*"},
     {NULL},
 };
 

@@ -1,5 +1,5 @@
 /* relay.h - a batch of commands from the web UI, and its replies. Only the commands of two fixed lists are accepted:
- * reads, and actions, which change jobs and locks. None of them blocks. */
+ * reads, and actions, which change jobs and locks or revert keys. None of them blocks. */
 #pragma once
 #include "node/server/conn/conn.h"
 

@@ -127,6 +127,10 @@ def test_an_action_needs_a_login_a_permission_and_the_own_site():
         expect_error(tab.read(pause), "ERR")
         for command in (["SET", "app:k", "v"], ["QUEUE", "DELETE", "app:q"], ["QUEUE", "PAUSE"], ["GUARD", "app:l", 1, "DEL", "app:k"]):
             expect_error(tab.act(pause, command), "ERR")
+        revert = ["VERSIONS", "REVERT", "shown:k", "REVISION", 1, "IFVER", 0]
+        for reply in (tab.read(revert), tab.act(revert, name="act/16"), tab.act(revert[:5]), tab.act(["VERSIONS", "STOP", "app:"])):
+            expect_error(reply, "ERR")
+        expect_error(tab.act(revert, name="act/0"), "NOPERM")
         forbidden = [["QUEUE", "PAUSE", "shown:q"], ["GUARD", "app:l", 1, "LOCK", "BREAK", "app:l"]]
         for command in forbidden:
             expect_error(tab.act(command), "NOPERM")
@@ -135,6 +139,7 @@ def test_an_action_needs_a_login_a_permission_and_the_own_site():
         expect(tab.post("user").endswith(b"*2\r\n$5\r\napp:*\r\n$7\r\nshown:*\r\n"), "%r", tab.post("user"))
         node.call("CONFIG", "SET", "web_actions", "no")
         expect_error(tab.act(pause), "READONLY")
+        expect_error(tab.act(revert, name="act/0"), "READONLY")
         same(tab.act(pause, name="may"), b"#f\r\n")
         node.call("CONFIG", "SET", "web_actions", "yes")
         same(tab.act(pause), b":1\r\n")  # No earlier request has paused the queue.

@@ -14,8 +14,9 @@ import { label } from "./text.js";
  * @property {string} label
  * @property {Command} command The button appears only if the user may run it.
  * @property {"primary" | "danger"} [kind]
- * @property {{title: any, text?: any, fields?: Field[], check?: (answers: Object<string, string>) => ?string}} [ask] A question
- *   that the user must confirm. `check` returns what is wrong with the answers.
+ * @property {{title: any, text?: any, details?: any, fields?: Field[], check?: (answers: Object<string, string>) => ?string}} [ask]
+ *   A question that the user must confirm. `check` returns what is wrong with the answers.
+ * @property {() => Promise<Action>} [prepare] Reads the current state after the click, and returns the action to perform.
  * @property {(reply: any) => any} [outcome] Describes the reply to `command`.
  * @property {(answers: Object<string, string>, progress: Progress) => Promise<any>} [run] Replaces `command` and `outcome`.
  */
@@ -44,9 +45,9 @@ function input({ name, label: text, value = "", choices, isRequired }) {
 
 /** The focus begins on "Back", so that a repeated key press confirms nothing. @param {Action} action Runs if the user confirms. */
 function ask(action) {
-  const { label: verb, kind, ask: { title, text, fields = [], check } } = action;
+  const { label: verb, kind, ask: { title, text, details, fields = [], check } } = action;
   const back = button("Back", () => dialog.close(), { autofocus: "" }), problem = html("p", { class: "trouble bad", role: "alert" });
-  const form = html("form", {}, html("h2", { id: "question-title" }, title), text && html("p", {}, text), fields.map(input), problem,
+  const form = html("form", {}, html("h2", { id: "question-title" }, title), text && html("p", {}, text), details, fields.map(input), problem,
     html("div", { class: "actions" }, back, html("button", { class: kind ?? "primary" }, verb.replace(/…$/, ""))));
   form.onsubmit = (event) => {
     event.preventDefault();
@@ -91,9 +92,16 @@ async function run(action, answers) {
 }
 
 /** @param {Action} action */
+function prepare(action) {
+  const view = location.hash;
+  action.prepare().then((prepared) => location.hash === view && perform(prepared), (error) => report("bad", failure(error), button("Close", clear)));
+}
+
+/** @param {Action} action */
 function perform(action) {
   if (running || dialog.open) return;
-  if (action.ask) ask(action);
+  if (action.prepare) prepare(action);
+  else if (action.ask) ask(action);
   else run(action, {});
 }
 

@@ -13,7 +13,7 @@ import { ReplyError, decode, encode, fromArray, toArray } from "./resp.js";
 
 const TIMEOUT_MS = 15000, RETRIES_MS = [100, 200, 400, 800], SCOPE_FRESH_MS = 5000, PERMISSIONS_FRESH_MS = 30000;
 const BATCH_COMMANDS_MAX = 256, BATCH_BYTES_MAX = 256 * 1024;
-const PERMANENT_ERRORS = ["NOPERM", "TOOLARGE", "WRONGTYPE", "NOSESSION", "NOTFOUND", "COMPACTED", "ERR"];
+const PERMANENT_ERRORS = ["NOPERM", "TOOLARGE", "WRONGTYPE", "NOSESSION", "NOTFOUND", "COMPACTED", "NOVERSION", "ERR"];
 const denied = new Map(), allowed = new Map();
 let lastRequest = Promise.resolve(), known = null;
 
@@ -115,8 +115,8 @@ export function succeeded(reply) {
 /** @param {number} db @param {Command} command @returns {Promise<any>} Rejects with the command's error. */
 export const read = async (db, ...command) => succeeded((await readAll(db, [command]))[0]);
 
-/** @param {Command[]} commands At most 256. @returns {Promise<Reply[]>} */
-export const act = (commands) => postAsUser("act", commands.map(encode).join(""));
+/** @param {Command[]} commands At most 256. @param {number} [db] For commands on keys. @returns {Promise<Reply[]>} */
+export const act = (commands, db) => postAsUser(db === undefined ? "act" : `act/${db}`, commands.map(encode).join(""));
 
 /** @param {Command[]} commands @returns {Promise<boolean[]>} Whether the user may run each one. Nothing is run or logged. */
 export async function may(commands) {

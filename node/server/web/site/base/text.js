@@ -40,8 +40,10 @@ export function label(bytes, max = 200) {
   return html("code", {}, html("bdi", {}, nodes(shown, HIDDEN)), shown.length < bytes.length && faint(`… (${size(bytes.length)})`));
 }
 
+/** Keeps tabs and line breaks. @param {string} bytes @returns {Array<string | HTMLElement>} */
+export const textNodes = (bytes) => nodes(bytes, HIDDEN_IN_LINES);
 /** @param {string} bytes @returns {HTMLElement} */
-export const block = (bytes) => html("pre", { tabindex: 0, dir: "ltr" }, nodes(bytes, HIDDEN_IN_LINES));
+export const block = (bytes) => html("pre", { tabindex: 0, dir: "ltr" }, textNodes(bytes));
 
 /** @param {string} bytes @returns {boolean} True if more than a tenth of the first bytes would be escaped. */
 export function isBinary(bytes) {

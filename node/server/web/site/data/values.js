@@ -1,7 +1,8 @@
 // values.js - the value of one key, a page at a time. In the route, `at` is the page of a collection, `cell` an element
 // that is opened from that page, `byte` the page of a string or of that element, and `as` is "text" or "hex".
+// With `revision`, the value is that of a kept version.
 import { isDenied, read, readAll } from "../base/api.js";
-import { bytes as size, count, factList, faint, html, millis, note, several, table, when } from "../base/draw.js";
+import { bytes as size, count, dateTime, factList, faint, html, millis, note, several, table, when } from "../base/draw.js";
 import { typeBadge } from "./keys.js";
 import { ReplyError, pairs } from "../base/resp.js";
 import { link, offsetPager, pager, position } from "../base/route.js";
@@ -122,8 +123,20 @@ async function collectionView(route, type) {
 }
 
 /** @param {Route} route @returns {Promise<any[]>} */
+async function keptValue(route) {
+  const version = await read(route.db, "VERSIONS", "GET", route.key, "REVISION", route.revision)
+    .catch((error) => (error.code === "NOVERSION" ? null : Promise.reject(error)));
+  const hasValue = typeof version?.value === "string";
+  return [html("h3", {}, label(route.key, 1024), " ", hasValue && typeBadge("string", LUA_TYPES[version.type])),
+    pager(version && html("span", { class: "tinted warn" }, `As of revision ${version.revision}, ${dateTime(Number(version.time))}`),
+      { "Show the current value": { ...route, revision: undefined, byte: undefined, as: undefined } }),
+    hasValue ? wholeBytes(route, version.value) : note("No value is kept for this revision.")];
+}
+
+/** @param {Route} route @returns {Promise<any[]>} */
 export async function keyDetails(route) {
   if (route.key === undefined) return [note("Select a key to see its value.")];
+  if (route.revision !== undefined) return keptValue(route);
   const [reply, ttl] = await readAll(route.db, [["TYPE", route.key], ["PTTL", route.key]]), type = isDenied(reply) ? "string" : reply;
   const title = (kind) => html("h3", {}, label(route.key, 1024), " ", kind !== "none" && typeBadge(type, kind));
   if (type instanceof ReplyError) throw type;

@@ -5,6 +5,7 @@ import { fromInput, toInput } from "../base/text.js";
 import { changeList, keyList } from "./keys.js";
 import { lockDetails, lockList, sessionDetails, sessionList } from "./locks.js";
 import { keyDetails } from "./values.js";
+import { versionList } from "./versions.js";
 
 /** @typedef {import("../base/route.js").Route} Route */
 
@@ -32,17 +33,18 @@ function enter(item, route, before) {
   element("db").value = route.db;
   if (before?.prefix !== route.prefix) element("prefix").value = toInput(route.prefix);
   element("view").classList.toggle("selected", route[item] !== undefined);
-  if (before && route[item] !== undefined && route[item] !== before[item]) {
+  if (before && route[item] !== undefined && (route[item] !== before[item] || route.revision !== before.revision)) {
     element("details-section").focus({ preventScroll: true });
     element("details-section").scrollIntoView({ block: "nearest" });
   }
-  if (["key", "at", "byte"].some((field) => route[field] !== before?.[field])) element("details").querySelector(".rows, pre")?.scrollTo(0, 0);
+  if (before && route.key === before.key && route.before !== before.before) element("versions-section")?.scrollIntoView();
+  if (["key", "at", "byte", "revision"].some((field) => route[field] !== before?.[field])) element("details").querySelector(".rows, pre")?.scrollTo(0, 0);
 }
 
 /**
  * @param {string} tab
  * @param {string} item The field of the route that selects an item.
- * @param {Object<string, [string, (route: Route) => Promise<any>]>} panels The title and the loader of each.
+ * @param {Object<string, [any, (route: Route) => Promise<any>]>} panels The title and the loader of each.
  * @returns {import("../browse.js").View}
  */
 function view(tab, item, panels) {
@@ -50,13 +52,16 @@ function view(tab, item, panels) {
     html("h2", {}, panels[id][0]), html("div", { id: `browse-${id}` }, note("Loading…")));
   return {
     tab, kind: "split", enter: (route, before) => enter(item, route, before),
-    frame: () => [searchForm(tab), section("list"), html("div", { class: "side" }, section("details"), section("changes"))],
+    frame: () => [searchForm(tab), section("list"), html("div", { class: "side" }, section("details"), section("versions"), section("changes"))],
     panels: Object.fromEntries(Object.entries(panels).map(([id, [, load]]) => [id, load])),
   };
 }
 
 export const DATA_VIEWS = {
-  keys: view("keys", "key", { details: ["Value", keyDetails], changes: ["Live changes", changeList], list: ["Keys", keyList] }),
+  keys: view("keys", "key", {
+    details: ["Value", keyDetails], versions: [["Versions ", html("small", {}, "newest first, in your time zone")], versionList],
+    changes: ["Live changes", changeList], list: ["Keys", keyList],
+  }),
   locks: view("locks", "lock", { details: ["Lock", lockDetails], list: ["Locks", lockList] }),
   sessions: view("sessions", "id", { details: ["Session", sessionDetails], list: ["Sessions", sessionList] }),
 };
