@@ -43,7 +43,7 @@ static const struct config_setting settings[] = {
     {"web_login", GROUP_NETWORK, SETTING_SWITCH, true, FIELD(web_login), 0, 1, "yes",
      "Let the cluster's users log in to the web UI, where they can read jobs, keys, locks and sessions."},
     {"web_actions", GROUP_NETWORK, SETTING_SWITCH, true, FIELD(web_actions), 0, 1, "yes",
-     "Let users who have logged in to the web UI manage jobs and break locks, as far as their permissions allow."},
+     "Let users who have logged in to the web UI manage jobs, break locks and revert keys, if they have permission."},
     {"web_login_without_tls", GROUP_NETWORK, SETTING_SWITCH, true, FIELD(web_login_without_tls), 0, 1, "no",
      "Allow web UI logins over plain HTTP from other machines. Passwords and data can then be read in transit."},
     {"web_login_without_password", GROUP_NETWORK, SETTING_SWITCH, true, FIELD(web_login_without_password), 0, 1, "no",
