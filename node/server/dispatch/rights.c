@@ -435,11 +435,22 @@ static struct denial judge_guard(struct bytes rights, const struct command_row *
     return strcmp(row->name, "guard") == 0 ? judge_key(rights, args[1], MAY_SEE) : (struct denial){DENIED_NOTHING};
 }
 
+/* It only reads. The other options have numbers as values. */
+static bool is_dry_run_of_revert(const struct command_row *row, const struct bytes *args, size_t n)
+{
+    for (size_t i = 3; row->op == OP_VERSIONS_REVERT && i < n; i++)
+        if (arg_is(&args[i], "dryrun"))
+            return true;
+    return false;
+}
+
 /* Scripts in the log must replay as before, so below level 3 they run without the checks that it added. */
 static struct denial judge(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n,
                            bool has_level_3_checks)
 {
     for (; row != NULL; row = commands_match(args, n)) {
+        if (is_dry_run_of_revert(row, args, n))
+            row = commands_find("versions|get", strlen("versions|get"));
         if (!allows_command(rights, row))
             return (struct denial){DENIED_COMMAND, bytes_of_text(row->name)};
         if ((row->flags & ROW_FRAMED) == 0) {
