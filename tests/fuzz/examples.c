@@ -32,6 +32,7 @@ const struct example_setup example_setups[] = {
     {"workflow|results", RUN "workflow map a $token 1 a 1 ITEMS raw 1 1\n"},
     {"workflow|unlock", RUN "workflow lock a $token 1\n"},
     {"workflow", RUN},
+    {"versions", "set b 1\nset c 1\nversions keep a SINCE 0 0\nset a 1\nset a 2\n"},
     {"schedule", "schedule set a '* * * * *' a\n@time 0\n@wait 60000\n"},
     {"", SESSION "set a 1 PX 50000\n"},
 };
@@ -53,6 +54,7 @@ static const struct {
     {"queue|put", "id", {"new"}},
     {"jobs", "id", {"j"}},
     {"jobs", "payload result value", {"1", "true"}},
+    {"versions|load", "ttl", {"0"}},
     {"importjobs", "kind", {"queue"}},
     {"importjobs", "field", {"name"}},
     {"", "cursor offset start steps parts acknowledged database1", {"0"}},

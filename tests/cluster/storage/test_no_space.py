@@ -22,6 +22,7 @@ importjobs incr incrby incrbyfloat limit linsert lmove lpush lpushx lset move ms
 queue|put queue|putmany queue|retry queue|retrymany
 rename renamenx rpoplpush rpush rpushx sadd schedule|due schedule|run schedule|set sdiffstore set
 setbit setex setnx setrange sinterstore smove sunionstore swapdb vappend vincr vpush vset workflow|await
+versions|load versions|revert versions|revertprefix
 workflow|checkpoint workflow|create workflow|lock workflow|map workflow|onundo workflow|patch workflow|resume
 workflow|retry workflow|signal workflow|skip workflow|sleep workflow|start workflow|step xadd
 xgroup|create xgroup|createconsumer xgroup|setid xsetid zadd zdiffstore zincrby zinterstore zrangestore zunionstore
