@@ -179,7 +179,7 @@ const struct ctl_command revert_command = {
     .options = OPTIONS(
         {"to", "MOMENT", .help = "Restore the state of MOMENT (default: the last state that differs)."},
         {"prefix", "TEXT", .help = "Revert all keys that start with TEXT, atomically."},
-        {"dry-run", .help = "Print the difference, but change nothing. With KEY, this needs write permission."},
+        {"dry-run", .help = "Print the difference, but change nothing."},
         {"skip", .help = "With --prefix, leave out the keys that cannot be reverted, instead of failing."},
         OPTION_YES, OPTIONS_IF_STATE, OPTION_IF_VALUE, OPTION_IF_TYPE("raw"),
         OPTION_FENCED, OPTION_DATABASE, OPTION_NAMESPACE),
