@@ -18,7 +18,7 @@ local format, gsub = string.format, string.gsub
 
 -- KEYS: the keys that are set or deleted. ARGV: the number of reads, and the key and version of each; the number of
 -- commands, and for each the number of its words and those words; for each of KEYS the number of words after the key,
--- "VSET" or "DEL", and those words.
+-- "VSET", "DEL" or "REVERT", and those words. A revert is tried first, because its version may have been deleted.
 local SCRIPT = [[
 local n = tonumber(ARGV[1])
 for i = 1, n do
@@ -38,19 +38,24 @@ for _ = 1, tonumber(ARGV[at - 1]) do
 end
 for i = 1, #KEYS do
   local words = tonumber(ARGV[at])
-  redis.call(ARGV[at + 1], KEYS[i], unpack(ARGV, at + 2, at + 1 + words))
+  if ARGV[at + 1] == 'REVERT' then
+    redis.call('VERSIONS', 'REVERT', KEYS[i], 'REVISION', ARGV[at + 2])
+  else
+    redis.call(ARGV[at + 1], KEYS[i], unpack(ARGV, at + 2, at + 1 + words))
+  end
   at = at + 2 + words
 end
 return 1]]
 
 ---@class holdfast.Run one run of a transaction's function
 ---@field seen table<string, { version: integer, value: any }> by the key with its namespace
----@field queued table<string, { full: string, value: any, bytes: string, kind: string?, options: string[] }> the writes
+---@field queued table<string, { full: string, value: any, bytes: string, kind: string?, options: string[], revision: integer? }> the writes
 ---@field commands string[][]
 
----@param to string[]
----@param list string[]
----@return string[] to
+---@generic T
+---@param to T[]
+---@param list T[]
+---@return T[] to
 local function append(to, list)
   return move(list, 1, #list, #to + 1, to)
 end
@@ -58,7 +63,9 @@ end
 ---@param queued table
 ---@return string[]
 local function write_words(queued)
-  if not queued.kind then
+  if queued.revision then
+    return { "1", "REVERT", integers.text(queued.revision) }
+  elseif not queued.kind then
     return { "0", "DEL" }
   end
   return append({ format("%d", 3 + #queued.options), "VSET", queued.bytes, "TYPE", queued.kind }, queued.options)
@@ -67,19 +74,22 @@ end
 ---@param t holdfast.Run
 ---@return string[] words those of EVAL after the script
 local function script_words(t)
-  local keys, args, writes = {}, {}, {}
+  local keys, args, writes, commands = {}, {}, {}, append({}, t.commands)
   for full, seen in next, t.seen, nil do
     args[#args + 1] = full -- Not among KEYS, which a user must be allowed to write.
     args[#args + 1] = integers.text(seen.version)
   end
   insert(args, 1, format("%d", #args / 2))
-  args[#args + 1] = format("%d", #t.commands)
-  for _, command in ipairs(t.commands) do
-    args[#args + 1] = format("%d", #command)
-    append(args, command)
-  end
   for _, queued in next, t.queued, nil do
     writes[#writes + 1] = queued
+    if queued.revision then
+      commands[#commands + 1] = { "VERSIONS", "REVERT", queued.full, "REVISION", integers.text(queued.revision), "DRYRUN" }
+    end
+  end
+  args[#args + 1] = format("%d", #commands)
+  for _, command in ipairs(commands) do
+    args[#args + 1] = format("%d", #command)
+    append(args, command)
   end
   sort(writes, function(a, b)
     return #a.bytes > #b.bytes

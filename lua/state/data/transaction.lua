@@ -209,8 +209,8 @@ local function tx_new(conn, command)
     queue(check_key(conn, "delete", key), nil, "")
   end
 
-  --- Gives a key an earlier state when the transaction commits, by the rules of `state.revert`. The key's versions show
-  --- the write as `set` or `del`.
+  --- Gives a key an earlier state when the transaction commits, by the rules of `state.revert`. The revert replaces the
+  --- transaction's earlier writes of the key.
   ---
   --- Returns nothing.
   ---
@@ -234,8 +234,10 @@ local function tx_new(conn, command)
     end
     count(full)
     t.seen[full] = t.seen[full] or { version = change["key-version"], value = job_link.value(change["from-value"], change["from-type"]) }
-    if change.action ~= "none" or t.queued[full] or t.deltas[full] then
-      queue(full, job_link.value(change["to-value"], change["to-type"]), change["to-value"] or "", change["to-type"])
+    t.queued[full], t.deltas[full] = nil, nil
+    if change.action ~= "none" then
+      queue(full, job_link.value(change["to-value"], change["to-type"]), change["to-value"] or "", change["to-type"], "KEEPTTL")
+      t.queued[full].revision = change["to-revision"]
     end
   end
 
