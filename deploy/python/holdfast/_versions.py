@@ -182,5 +182,5 @@ class VersionCalls:
             return self._backend.link.call("VERSIONS", *words)
         except CommandError as error:
             if str(error).startswith("ERR unknown command "):  # The text is that of Redis.
-                raise Refused("versions need a cluster at feature level 5; upgrade all nodes") from None
+                error.args = ("ERR versions need feature level 5; upgrade all nodes of the cluster",)
             raise

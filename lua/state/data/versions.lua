@@ -77,18 +77,23 @@ local REVERT_PREFIX = { if_unchanged = version_link.revision_rule("UNCHANGED"), 
 ---@return string? message
 ---@return holdfast.Code? code
 local function preview(conn, full, moment)
-  local result, from = { changed = 0, skipped = 0, changes = {} }, full
+  local result, from = { changed = 0, skipped = 0, changes = {} }, ""
+  local word, number = moment[1], moment[2]
   repeat
-    local page, message, code = send(conn, "read", "DIFF", full, moment[1], moment[2], "FROM", from)
+    local page, message, code = send(conn, "read", "DIFF", full, word, number, "FROM", from)
     if code then
       return nil, message, code
     end
-    from, result.revision = page[1], result.revision or page[2]
-    moment = page[3] and { "TIME", integers.text(page[3]) } or moment
+    from = page[1]
+    result.revision = result.revision or page[2]
+    if page[3] then
+      word, number = "TIME", integers.text(page[3])
+    end
     for _, flat in ipairs(page[4]) do
       local change = version_link.change(conn, flat)
       local count = change.problem and "skipped" or "changed"
-      result[count], result.changes[#result.changes + 1] = result[count] + 1, change
+      result[count] = result[count] + 1
+      result.changes[#result.changes + 1] = change
     end
   until not from
   return result
@@ -181,9 +186,9 @@ local function bind_versions(state, conn)
   ---@return holdfast.Code? code
   function s.versions(key, limit)
     local full, versions, before = check.key(conn, "versions", key), {}, {}
-    limit = limit == nil and LAST_MAX or check.integer("versions", limit, 2, 1, LAST_MAX)
+    local most = limit == nil and LAST_MAX or check.integer("versions", limit, 2, 1, LAST_MAX)
     repeat
-      local page, message, code = send(conn, "read", "LIST", full, "COUNT", integers.text(limit - #versions), before)
+      local page, message, code = send(conn, "read", "LIST", full, "COUNT", integers.text(most - #versions), before)
       if code then
         return nil, message, code
       end
@@ -194,7 +199,7 @@ local function bind_versions(state, conn)
         versions[#versions + 1] = v
       end
       before = page[1] and { "BEFORE", integers.text(page[1]) }
-    until not before or #versions == limit
+    until not before or #versions == most
     return versions
   end
 
