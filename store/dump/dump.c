@@ -5,6 +5,7 @@
 #include "store/coordination/rotation.h"
 #include "store/coordination/session.h"
 #include "store/coordination/users.h"
+#include "store/dump/extract.h"
 #include "store/files/copy.h"
 #include "store/text/number.h"
 #include "store/text/score.h"
@@ -392,6 +393,8 @@ static int visit_file(struct dump *d, const char *path, int (*visit)(struct dump
 
 int dump_file(const char *path, const struct dump_calls *calls, char error[256])
 {
+    if (extract_is(path))
+        return extract_read(path, calls, error);
     return visit_file(&(struct dump){.calls = calls, .goes_on = true, .path = path}, path, dump_all, error);
 }
 

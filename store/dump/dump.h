@@ -78,7 +78,7 @@ struct dump_calls {
 /* Passes a key to `any_key`, `key` or `ephemeral_key`. True: its parts and its end are wanted. */
 bool dump_offer_key(const struct dump_calls *calls, const struct dump_key *key);
 
-/* Errors: enum store_err, with a sentence. Being told to stop is none. */
+/* The file may also be an extract (extract.h). Errors: enum store_err, with a sentence. Being told to stop is none. */
 int dump_file(const char *path, const struct dump_calls *calls, char error[256]);
 /* Counts the jobs of all queues, and the users apart from `default`. Errors: the same. */
 int dump_count(const char *path, char error[256], uint64_t *ret_jobs, uint64_t *ret_users);
