@@ -1,4 +1,4 @@
-/* fetch.c - the client's side of BACKUP (node/server/commands/backup.c). */
+/* fetch.c - the client's side of BACKUP and EXPORT (node/server/commands/backup.c). */
 #include "node/cli/transfer/fetch.h"
 #include "node/client/leader_conn.h"
 #include "node/cli/transfer/dialog.h"
@@ -8,7 +8,7 @@
 
 #define FETCH_POLL_MS 50
 
-static bool start(struct dialog *d, bool may_be_stale)
+static bool start_backup(struct dialog *d, bool may_be_stale)
 {
     dialog_add(d, may_be_stale ? "BACKUP START STALE" : "BACKUP START", DIALOG_NO_ARG);
     if (!dialog_next(d))
@@ -21,9 +21,30 @@ static bool start(struct dialog *d, bool may_be_stale)
     return dialog_is(d, RESP_INT);
 }
 
-static bool await_size(struct dialog *d, int64_t id)
+/* The node chooses, because a denied BACKUP would be recorded in the ACL log. Older nodes reply with an error. */
+static bool start(struct dialog *d, struct fetch *f)
 {
-    while (dialog_ask(d, RESP_INT, DIALOG_NO_ARG, "BACKUP SIZE %" PRId64, id)) {
+    char refusal[300] = "";
+    if (f->into->is_temporary) {
+        dialog_add(d, "EXPORT START IFLIMITED", DIALOG_NO_ARG);
+        if (!dialog_next(d))
+            return false;
+        f->is_export = d->reply->type == RESP_INT || leader_conn_reply_is(d->reply, "INPROGRESS");
+        if (f->is_export)
+            return dialog_is(d, RESP_INT);
+        if (d->reply->type == RESP_ERROR)
+            snprintf(refusal, sizeof refusal, "without BACKUP, a user needs EXPORT and feature level 5 (%.200s)",
+                     d->reply->bytes);
+    }
+    if (start_backup(d, f->may_be_stale))
+        return true;
+    bool is_denied = d->reply != NULL && leader_conn_reply_is(d->reply, "NOPERM");
+    return is_denied && refusal[0] != '\0' && job_add_advice(d->job, refusal);
+}
+
+static bool await_size(struct dialog *d, const char *command, int64_t id)
+{
+    while (dialog_ask(d, RESP_INT, DIALOG_NO_ARG, "%s SIZE %" PRId64, command, id)) {
         if (d->reply->n > 0)
             return true;
         job_tell(d->job, "%s is copying and verifying its state", d->name);
@@ -32,13 +53,13 @@ static bool await_size(struct dialog *d, int64_t id)
     return false;
 }
 
-static bool read_all(struct dialog *d, int64_t id, struct draft *into)
+static bool read_all(struct dialog *d, const char *command, int64_t id, struct draft *into)
 {
     const int64_t bytes = d->reply->n;
     rewind(into->file);
     for (int64_t at = 0; at < bytes; at += (int64_t)d->reply->len) {
         job_tell(d->job, "from %s: %" PRId64 " of %" PRId64 " MiB", d->name, at >> 20, bytes >> 20);
-        if (!dialog_ask(d, RESP_BULK, DIALOG_NO_ARG, "BACKUP READ %" PRId64 " %" PRId64, id, at))
+        if (!dialog_ask(d, RESP_BULK, DIALOG_NO_ARG, "%s READ %" PRId64 " %" PRId64, command, id, at))
             return false;
         if (d->reply->len == 0)
             return job_fail(d->job, d->fault, "%s: the backup is truncated", d->name);
@@ -50,11 +71,12 @@ static bool read_all(struct dialog *d, int64_t id, struct draft *into)
 
 static bool receive(struct dialog *d, struct fetch *f)
 {
-    if (!start(d, f->may_be_stale))
+    if (!start(d, f))
         return false;
+    const char *command = f->is_export ? "EXPORT" : "BACKUP";
     int64_t id = d->reply->n;
-    bool ok = await_size(d, id) && read_all(d, id, f->into);
-    return d->reply != NULL && dialog_ask(d, RESP_SIMPLE, DIALOG_NO_ARG, "BACKUP END %" PRId64, id) && ok;
+    bool ok = await_size(d, command, id) && read_all(d, command, id, f->into);
+    return d->reply != NULL && dialog_ask(d, RESP_SIMPLE, DIALOG_NO_ARG, "%s END %" PRId64, command, id) && ok;
 }
 
 bool fetch_backup(struct job *j, struct fetch *f)
@@ -65,9 +87,11 @@ bool fetch_backup(struct job *j, struct fetch *f)
     if (client_dial(f->client, f->node, &d.channel) != 0)
         return job_fail(j, JOB_UNAVAILABLE, "%s", client_message(f->client));
     bool ok = receive(&d, f);
+    if (!ok && d.reply != NULL && leader_conn_reply_is(d.reply, "INPROGRESS"))
+        j->fault = JOB_BUSY;
     dialog_close(&d);
-    if (!ok)
-        return false;
+    if (!ok || f->is_export)
+        return ok;
     j->progress(j->ctx, "verifying the backup");
     return copy_look(f->into->path, true, error, &f->info) == 0 ||
            job_fail(j, JOB_UNAVAILABLE, "the backup from %s failed verification: %s", d.name, error);

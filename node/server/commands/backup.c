@@ -1,14 +1,18 @@
-/* backup.c - SAVE and its kin, and BACKUP, by which a client fetches a copy of the state.
- * node/server/member/backup/saver.h makes both. STAGED makes a restore take effect atomically. */
+/* backup.c - SAVE and its kin, BACKUP, by which a client fetches a copy of the state, and EXPORT, by which it fetches
+ * the part that its user may read. node/server/member/backup/saver.h makes them all. STAGED makes a restore take effect
+ * atomically. */
 #include "node/server/commands/commands_internal.h"
+#include "node/server/conn/login.h"
 #include "node/server/member/node.h"
 #include "node/server/member/backup/saver.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #define BACKUP_PIECE_BYTES (256u << 10)
+#define EXPORT_FLAGS (READ | ROW_NOSCRIPT | ROW_NO_MULTI)
 
 /* ---- SAVE ---- */
 
@@ -63,7 +67,7 @@ static void run_save(struct call *call)
     conn_wait(call->conn, (struct conn_wait){WAIT_POLLED, answer_save, free, saves}, 0);
 }
 
-/* ---- BACKUP ---- */
+/* ---- BACKUP and EXPORT ---- */
 
 static void run_backup_start(struct call *call)
 {
@@ -76,12 +80,60 @@ static void run_backup_start(struct call *call)
         resp_error(call->out, REPLY_BACKUP_BUSY);
 }
 
-/* The one that args[2] names, if it lives; else NULL, and the error is written. */
+static bool may_back_up(struct bytes rights)
+{
+    return user_may_read_all(rights) && rights_allow_any(rights, "backup|start") &&
+           rights_allow_any(rights, "backup|read");
+}
+
+static void run_export_start(struct call *call)
+{
+    struct saver *s = node_exporter(call->node);
+    if (call->n > 3 || (call->n == 3 && !arg_is(&call->args[2], "iflimited"))) {
+        resp_error(call->out, REPLY_SYNTAX);
+    } else if (call->n == 3 && may_back_up(login_rights(call->conn))) {
+        resp_nil(call->out, call->proto);
+    } else if (node_saver(call->node)->state == SAVER_IDLE && saver_begin(s, SAVER_EXPORT, node_now_ms(call->node))) {
+        snprintf(s->user, sizeof s->user, "%s", login_user(call->conn));
+        s->narrowed = login_narrowed(call->conn);
+        scope_init(&s->scope, login_rights(call->conn), rights_allow_any);
+        resp_int(call->out, (int64_t)s->id);
+    } else {
+        resp_error(call->out, REPLY_EXPORT_BUSY);
+    }
+}
+
+static bool names_id(const struct call *call, const struct saver *s)
+{
+    int64_t id;
+    return arg_int(&call->args[2], &id) && id > 0 && (uint64_t)id == s->id && s->kind != SAVER_KEPT;
+}
+
+/* The reason for a failure is not shown, because it could name a key of another user. */
+static struct saver *named_export(struct call *call)
+{
+    struct saver *s = node_exporter(call->node);
+    bool is_it = names_id(call, s) && strcmp(s->user, login_user(call->conn)) == 0;
+    if (is_it && s->state != SAVER_IDLE && !s->stop) {
+        s->asked_ms = node_now_ms(call->node);
+        return s;
+    }
+    if (is_it && s->abort_reply != NULL)
+        resp_error(call->out, s->abort_reply);
+    else if (is_it && !s->stop && s->error[0] != '\0')
+        resp_error(call->out, REPLY_EXPORT_FAILED);
+    else
+        resp_errorf(call->out, REPLY_EXPORT_GONE, SAVER_PATIENCE_MS / 1000);
+    return NULL;
+}
+
+/* The backup or export that args[2] names, if it lives; else NULL, and the error is written. */
 static struct saver *named(struct call *call)
 {
+    if (arg_is(&call->args[0], "export"))
+        return named_export(call);
     struct saver *s = node_saver(call->node);
-    int64_t id;
-    bool is_it = arg_int(&call->args[2], &id) && id > 0 && (uint64_t)id == s->id && s->kind != SAVER_KEPT;
+    bool is_it = names_id(call, s);
     if (is_it && s->state != SAVER_IDLE) {
         s->asked_ms = node_now_ms(call->node);
         return s;
@@ -122,7 +174,7 @@ static void run_backup_read(struct call *call)
     if (s->state == SAVER_READY && arg_int(&call->args[3], &at) && (uint64_t)at <= s->bytes)
         put_piece(call, s->fd, at);
     else
-        resp_error(call->out, REPLY_BACKUP_OFFSET);
+        resp_error(call->out, s->kind == SAVER_EXPORT ? REPLY_EXPORT_OFFSET : REPLY_BACKUP_OFFSET);
 }
 
 static void run_backup_end(struct call *call)
@@ -175,6 +227,19 @@ const struct command_row backup_commands[] = {
     {"backup|start", -2, ADMIN | ROW_NO_MULTI | ROW_AUDITED, NO_KEYS, LOCAL(run_backup_start), "server", "7.2.0",
      "O(N) in the size of the data, in the background", "Start preparing a backup and return its ID", "[STALE]",
      .reach = REACH_ALL_KEYS},
+    {"export", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "server", "7.2.0", "depends on the subcommand",
+     "Download a snapshot of what the user may read", .level = LEVEL_FIFTH},
+    {"export|end", 3, EXPORT_FLAGS, NO_KEYS, LOCAL(run_backup_end), "server", "7.2.0", "O(1)",
+     "Delete a prepared export from the node", "id:int", .level = LEVEL_FIFTH},
+    {"export|help", 2, ANYTIME, NO_KEYS, LOCAL(run_help), "server", "7.2.0", "O(1)", "List the subcommands",
+     .level = LEVEL_FIFTH},
+    {"export|read", 4, EXPORT_FLAGS, NO_KEYS, LOCAL(run_backup_read), "server", "7.2.0", "O(1)",
+     "Return the next chunk of a prepared export", "id:int offset:int", .level = LEVEL_FIFTH},
+    {"export|size", 3, EXPORT_FLAGS, NO_KEYS, LOCAL(run_backup_size), "server", "7.2.0", "O(1)",
+     "Return the size of an export, or 0 while it is being prepared", "id:int", .level = LEVEL_FIFTH},
+    {"export|start", -2, EXPORT_FLAGS | ROW_AUDITED, NO_KEYS, LOCAL(run_export_start), "server", "7.2.0",
+     "O(N) in the size of all data, in the background", "Start preparing an export and return its ID", "[IFLIMITED]",
+     .level = LEVEL_FIFTH},
     {"staged", -2, WRITE | ADMIN | KEYSPACE | ROW_AUDITED, NO_KEYS, DATA(encode_staged), "server", "7.2.0",
      "O(N) in the number of keys discarded", "Activate or discard the databases that a restore has filled",
      "(RESET [revision:int] | ADOPT)", .level = LEVEL_DATABASES, .reach = REACH_ALL_KEYS},

@@ -65,6 +65,10 @@
 #define REPLY_BACKUP_FAILED "ERR the backup failed: %s"
 #define REPLY_BACKUP_GONE "ERR no such backup: it was ended, or expired after %d s without a request"
 #define REPLY_BACKUP_OFFSET "ERR the backup is not ready or the offset is out of range; check BACKUP SIZE"
+#define REPLY_EXPORT_BUSY "INPROGRESS this node is making a backup or another export; retry when it has finished"
+#define REPLY_EXPORT_FAILED "ERR the export failed: the node may lack a leader or disk space; its log has the reason"
+#define REPLY_EXPORT_GONE "ERR no such export of this user: it was ended, or expired after %d s without a request"
+#define REPLY_EXPORT_OFFSET "ERR the export is not ready or the offset is out of range; check EXPORT SIZE"
 #define REPLY_LEVEL_HELD                                                                                               \
     "ERR %s needs feature level %u, and the cluster stays at %u until node %llu is up, runs this version "             \
     "and is not held back by feature_level_max"

@@ -157,6 +157,16 @@ static bool allows_command(struct bytes rights, const struct command_row *row)
     return allowed || (row->flags & (ROW_NO_AUTH | ROW_ANY_USER)) != 0;
 }
 
+bool rights_allow_any(struct bytes rights, const char *commands)
+{
+    for (struct bytes rest = bytes_of_text(commands), name; user_next_word(&rest, &name);) {
+        const struct command_row *row = commands_find(name.base, name.len);
+        if (row != NULL && allows_command(rights, row))
+            return true;
+    }
+    return false;
+}
+
 /* ---- Keys ---- */
 
 enum { MAY_SEE = 1, MAY_READ = 2, MAY_WRITE = 4, OF_PREFIX = 8 /* For all keys that begin so. */ };

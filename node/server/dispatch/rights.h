@@ -20,6 +20,8 @@ const char *denial_reason_name(enum denial_reason reason);
 /* The error that a client gets. It has Redis's text, unless the user has hide-names, which Redis does not know. */
 void denial_reply(const struct denial *d, const char *user, struct bytes rights, char error[ENCODING_ERROR_MAX]);
 
+/* Do the rights allow one of these commands, such as "get queue|info", whatever its keys are? */
+bool rights_allow_any(struct bytes rights, const char *commands);
 /* Of a request that has the arguments its row demands; of what stands in its frames, too. */
 struct denial rights_judge(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n);
 /* The same inside a script, where the result must be that of the versions at this feature level. */

@@ -157,6 +157,8 @@ const struct scrubber *node_scrubber(const struct node *n);
 bool node_scrub(struct node *n);
 /* saver.h */
 struct saver *node_saver(struct node *n);
+/* The saver of exports. The call first ends an export that must not continue. */
+struct saver *node_exporter(struct node *n);
 /* Best guess of the replicated clock now. */
 uint64_t node_clock_ms(const struct node *n);
 /* The argument for the functions of manual_clock.h, or NULL if the node runs on the real clock. */

@@ -99,8 +99,7 @@ struct node {
 
     struct scrubber scrubber;
     struct heap_trim heap_trim;
-    struct saver saver;
-    struct barrier saver_barrier;
+    struct saver saver, exporter;
     struct backup_time backup_time;
     struct damage damage;
     struct node_access access;

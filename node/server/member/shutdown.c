@@ -60,6 +60,7 @@ void node_close(struct node *n)
     clock_wall_override(NULL, NULL);
     atomic_store(&n->stop_work, true);
     saver_end(&n->saver, true);
+    saver_end(&n->exporter, true);
     scrubber_end(&n->scrubber);
     if (n->io != NULL)
         io_uv_set_links(n->io, NULL);

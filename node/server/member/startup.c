@@ -104,6 +104,7 @@ int node_open(uv_loop_t *loop, const struct config *config, const struct node_cl
     n->serves = true;
     n->began_ms = n->woke_ms = n->watch.lost_ms = uv_now(loop);
     saver_init(&n->saver, &n->config, n->cluster.start);
+    saver_init(&n->exporter, &n->config, n->cluster.start);
     scrubber_init(&n->scrubber, n->config.data_dir, n->cluster_id, n->config.scrub_interval_s, n->began_ms);
     node_start_loop(n);
     *ret = n;

@@ -90,7 +90,7 @@ def test_users_with_their_own_rules_can_work():
             env = dict(HOLDFAST_USER=user, HOLDFAST_PASSWORD="PASSWORD")
             subprocess.run(["lua5.4", "-e", "s = require 'state'.connect { timeout = 60 } " + program], check=True, env=dict(
                 os.environ, HOLDFAST_NODES=c.addresses(), LUA_PATH=BUILD + "/lua/?.lua", LUA_CPATH=BUILD + "/lua/?.so", **env))
-            for command in ("slow", "backup b.db", "export", "set x 1", "member token"):
+            for command in ("slow", "backup b.db", "set x 1", "member token"):
                 holdfast(c, *command.split(), env=env, status=5, says="NOPERM")
             expect("test its disk" not in holdfast(c, "check", env=env, status=1, says="+scrub"), "a missing right is no damage")
             with begin(c, "watch", "jobs:", "--from", 1, env=env) as watch:

@@ -67,8 +67,8 @@ def matches(shown, lines, variables):
 
 def send(node, terminal, command, variables):
     words = [VARIABLE.sub(lambda match: variables[match[1]], word) for word in shlex.split(command)]
-    if words[:2] == ["BACKUP", "READ"]:
-        wait_for(lambda: node.call("BACKUP", "SIZE", words[2]), 10, "the backup is ready")
+    if words[:2] in (["BACKUP", "READ"], ["EXPORT", "READ"]):
+        wait_for(lambda: node.call(words[0], "SIZE", words[2]), 10, "the download is ready")
     if words == ["SHUTDOWN"]:
         terminal.send(*words)
         expect(terminal.at_eof(10 * PATIENCE * BUSY) and node.wait_exit() == 0, "SHUTDOWN did not stop %s cleanly", node)

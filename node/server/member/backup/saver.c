@@ -2,6 +2,7 @@
  * two files. */
 #include "node/server/member/backup/saver.h"
 #include "node/server/logging/log.h"
+#include "store/dump/extract.h"
 #include "store/files/copy.h"
 #include "store/store.h"
 #include <errno.h>
@@ -60,6 +61,7 @@ bool saver_begin(struct saver *s, enum saver_kind kind, uint64_t now_ms)
     s->began_ms = s->asked_ms = now_ms;
     s->began_s = time(NULL);
     s->error[0] = '\0';
+    s->abort_reply = NULL;
     s->stop = s->done = false;
     return true;
 }
@@ -108,18 +110,51 @@ static bool offer(struct saver *s, const char *work)
     return s->fd >= 0;
 }
 
+/* The client gets only the extract, and never a descriptor of the copy. */
+static bool offer_extract(struct saver *s, const char *work, const struct snapshot_pace *pace)
+{
+    char path[PATH_BYTES];
+    s->fd = open(path_of(s, WORK_FILE ".part", path), O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (s->fd < 0)
+        return false;
+    if (extract_write(work, &s->scope, pace, s->fd, s->error) == 0)
+        s->bytes = (uint64_t)lseek(s->fd, 0, SEEK_END);
+    else
+        close(s->fd);
+    return true;
+}
+
+static bool deliver(struct saver *s, const char *work, const struct snapshot_pace *pace)
+{
+    if (s->kind == SAVER_EXPORT)
+        return offer_extract(s, work, pace);
+    return s->kind == SAVER_KEPT ? keep(s, work) : offer(s, work);
+}
+
 static void *copy(void *ctx)
 {
     struct saver *s = ctx;
     struct snapshot_pace pace = {s->config->snapshot_bytes_per_s, s->config->disk_reserve_bytes, &s->stop};
     struct snapshot_info info;
     char work[PATH_BYTES];
+    if (s->kind == SAVER_EXPORT)
+        pace.reserve_bytes *= 2; /* A reader must not bring the node close to rejecting writes. */
     int rc = snapshot_make(s->config->data_dir, path_of(s, WORK_FILE, work), &pace, s->error, &info);
     if (rc == 0)
         rc = copy_stamp(work, s->began_s, s->error);
-    if (rc == 0 && !(s->kind == SAVER_KEPT ? keep(s, work) : offer(s, work)))
+    if (rc == 0 && !deliver(s, work, &pace))
         snprintf(s->error, sizeof s->error, "the file " WORK_FILE ": %s", strerror(errno));
     remove_work(s);
+    s->done = true;
+    return NULL;
+}
+
+/* Freeing a large file can take longer than an election timeout. */
+static void *discard(void *ctx)
+{
+    struct saver *s = ctx;
+    close(s->fd);
+    s->fd = -1;
     s->done = true;
     return NULL;
 }
@@ -130,8 +165,10 @@ static void finish(struct saver *s)
 {
     bool failed = s->error[0] != '\0';
     s->state = failed || s->kind == SAVER_KEPT ? SAVER_IDLE : SAVER_READY;
-    if (failed)
+    if (failed && s->kind != SAVER_EXPORT)
         log_warning("backup failed: %s", s->error);
+    else if (failed && !s->stop)
+        log_warning("export for the user %s failed: %s", s->user, s->error);
     if (s->kind != SAVER_KEPT)
         return;
     s->saves++;
@@ -145,14 +182,22 @@ void saver_fail(struct saver *s, const char *why)
     finish(s);
 }
 
+static bool start_thread(struct saver *s, void *(*run)(void *ctx))
+{
+    s->done = false;
+    thread_init(&s->thread);
+    bool has_started = thread_start(&s->thread, run, s);
+    if (has_started)
+        s->state = SAVER_COPYING;
+    else
+        thread_release(&s->thread);
+    return has_started;
+}
+
 void saver_copy(struct saver *s)
 {
-    s->state = SAVER_COPYING;
-    thread_init(&s->thread);
-    if (thread_start(&s->thread, copy, s))
-        return;
-    thread_release(&s->thread);
-    saver_fail(s, "cannot start a thread");
+    if (!start_thread(s, copy))
+        saver_fail(s, "cannot start a thread");
 }
 
 static void join(struct saver *s)
@@ -164,12 +209,22 @@ static void join(struct saver *s)
 void saver_end(struct saver *s, bool waits)
 {
     s->stop = true;
+    if (s->state == SAVER_READY && s->kind == SAVER_EXPORT && s->fd >= 0)
+        start_thread(s, discard);
     if (s->state == SAVER_COPYING && waits)
         join(s);
     if (s->state == SAVER_READY)
-        close(s->fd);
+        disk_close(s->fd);
     if (s->state != SAVER_COPYING)
         s->state = SAVER_IDLE;
+}
+
+void saver_abort(struct saver *s, const char *reply)
+{
+    if (s->state != SAVER_IDLE && !s->stop) {
+        s->abort_reply = reply;
+        saver_end(s, false);
+    }
 }
 
 void saver_tick(struct saver *s, uint64_t now_ms)

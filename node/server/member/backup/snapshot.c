@@ -99,15 +99,30 @@ struct saver *node_saver(struct node *n)
     return &n->saver;
 }
 
+struct saver *node_exporter(struct node *n)
+{
+    struct saver *s = &n->exporter;
+    struct user u;
+    if (s->state == SAVER_IDLE)
+        return s;
+    if (!node_user(n, bytes_of_text(s->user), &u) || !u.on || u.narrowed != s->narrowed)
+        saver_abort(s, "NOPERM the export was discarded, because the user has lost a permission");
+    else if (n->saver.state != SAVER_IDLE)
+        saver_abort(s, "INPROGRESS the export was discarded for a backup; retry when the backup has finished");
+    else if (node_now_ms(n) >= s->began_ms + SAVER_EXPORT_MS_MAX)
+        saver_abort(s, "ERR the export was discarded, because it took too long (limit: 1 hour)");
+    return s;
+}
+
 /* A backup from a node that is cut off would look like any other, for weeks. */
 static bool is_confirmed(struct node *n, struct saver *s)
 {
     if (s->state == SAVER_ASKED) {
-        barrier_cancel(&n->saver_barrier);
-        barrier_begin(n->cluster.requests, &n->saver_barrier, s->began_ms + SAVER_CONFIRM_MS, NULL);
+        barrier_cancel(&s->barrier);
+        barrier_begin(n->cluster.requests, &s->barrier, s->began_ms + SAVER_CONFIRM_MS, NULL);
         s->state = SAVER_CONFIRMING;
     }
-    return n->saver_barrier.has_passed && requests_may_serve(n->cluster.requests);
+    return s->barrier.has_passed && requests_may_serve(n->cluster.requests);
 }
 
 static void confirm(struct node *n, struct saver *s, uint64_t now_ms)
@@ -132,9 +147,8 @@ static void flush_for_backup(struct store *store, struct saver *s)
         store_checkpoint_soon(store);
 }
 
-void node_tick_saver(struct node *n)
+static void tick_saver(struct node *n, struct saver *s)
 {
-    struct saver *s = &n->saver;
     saver_tick(s, node_now_ms(n));
     if (s->state == SAVER_IDLE || s->state > SAVER_FLUSHING)
         return;
@@ -143,6 +157,12 @@ void node_tick_saver(struct node *n)
                                   : "this node is waiting for a snapshot from another node");
     else if (s->state != SAVER_FLUSHING)
         confirm(n, s, node_now_ms(n));
-    if (s->state == SAVER_FLUSHING)
+    if (s->state == SAVER_FLUSHING && (s == &n->exporter || n->exporter.state == SAVER_IDLE))
         flush_for_backup(n->cluster.store, s);
+}
+
+void node_tick_saver(struct node *n)
+{
+    tick_saver(n, node_exporter(n));
+    tick_saver(n, &n->saver);
 }
