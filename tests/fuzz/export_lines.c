@@ -3,6 +3,7 @@
 #include "node/cli/import/export_marks.h"
 #include "node/cli/import/json_items.h"
 #include "node/cli/import/json_out.h"
+#include "node/cli/import/json_versions.h"
 #include "node/cli/import/sources.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -28,6 +29,18 @@ static bool put_item(void *out, const struct job_item *item)
     return true;
 }
 
+static bool put_rule(void *out, const struct version_rule *rule)
+{
+    fuzz_must(export_writer_add(out, json_versions_rule_line(rule)), "a version rule can be exported");
+    return true;
+}
+
+static bool put_version(void *out, const struct key_version *version)
+{
+    fuzz_must(export_writer_add(out, json_versions_line(version)), "a version can be exported");
+    return true;
+}
+
 static void ignore_progress(void *ctx, const char *text)
 {
     (void)ctx, (void)text;
@@ -37,6 +50,8 @@ static void lines_begin(struct lines *l)
 {
     *l = (struct lines){.job = {.progress = ignore_progress},
                         .sink = {.job = &l->job, .database = -1, .put = put_record, .put_item = put_item}};
+    l->sink.put_rule = put_rule;
+    l->sink.put_version = put_version;
     l->sink.ctx = &l->out;
     l->out.file = open_memstream(&l->text, &l->len);
     fuzz_must(l->out.file != NULL, "there is enough memory");

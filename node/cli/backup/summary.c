@@ -44,12 +44,19 @@ static struct contents count_written(const struct loader *l)
                               [CONTENT_JOBS] = l->jobs.n_jobs_written,
                               [CONTENT_WORKFLOWS] = l->jobs.n_heads_written[ITEM_WORKFLOW],
                               [CONTENT_SCHEDULES] = l->jobs.n_heads_written[ITEM_SCHEDULE],
-                              [CONTENT_USERS] = l->users.n_written}};
+                              [CONTENT_USERS] = l->users.n_written,
+                              [CONTENT_RULES] = l->versions.n_rules_written,
+                              [CONTENT_VERSIONS] = l->versions.n_written}};
 }
 
 static uint64_t count_kept_jobs(const struct loader *l)
 {
     return l->is_dry ? 0 : l->jobs.n - l->jobs.n_written;
+}
+
+static bool has_versions(const struct sink *s)
+{
+    return s->read.n[CONTENT_RULES] + s->read.n[CONTENT_VERSIONS] > 0;
 }
 
 static json_t *loaded_json(const struct loader *l)
@@ -63,6 +70,10 @@ static json_t *loaded_json(const struct loader *l)
     if (l->jobs.n > 0 || l->sink->put_user != NULL)
         json_object_set_new(json, "counts",
                             json_pack("{s:o, s:o}", "read", contents_json(&read), "written", contents_json(&written)));
+    for (enum content kind = CONTENT_RULES; has_versions(l->sink) && kind <= CONTENT_VERSIONS; kind++)
+        json_object_set_new(
+            json, kind == CONTENT_RULES ? "version_rules" : "versions",
+            json_pack("{s:I, s:I}", "read", (json_int_t)read.n[kind], "written", (json_int_t)written.n[kind]));
     if (json_array_size(left_out) > 0)
         json_object_set(json, "left_out", left_out);
     if (l->sink->has_source_been_written)
@@ -119,7 +130,7 @@ enum ctl_exit summary_print_loaded(const struct ctl *ctl, const struct loader *l
         return status;
     if (!s->wants_only_users && omissions_skipped(&s->omissions) > 0)
         return ctl_say(CTL_NO, "all matching keys were left out");
-    if (option_given(ctl->options, "allow-empty"))
+    if (option_given(ctl->options, "allow-empty") || has_versions(s))
         return status;
     if (s->wants_only_users)
         return ctl_say(CTL_NO, "the backup has no matching users" ALLOW_EMPTY);

@@ -5,7 +5,8 @@
 
 const char *content_name(enum content kind)
 {
-    static const char *const names[CONTENTS] = {"keys", "queues", "jobs", "workflows", "schedules", "users"};
+    static const char *const names[CONTENTS] = {"keys",      "queues", "jobs",          "workflows",
+                                                "schedules", "users",  "version rules", "versions"};
     return names[kind];
 }
 
@@ -27,7 +28,7 @@ const char *contents_text(const struct contents *c, char ret[CONTENTS_TEXT_BYTES
 json_t *contents_json(const struct contents *c)
 {
     json_t *json = json_object();
-    for (enum content kind = CONTENT_KEYS; kind < CONTENTS; kind++)
+    for (enum content kind = CONTENT_KEYS; kind <= CONTENT_USERS; kind++)
         json_object_set_new(json, content_name(kind), json_integer((json_int_t)c->n[kind]));
     return json;
 }

@@ -10,6 +10,8 @@ enum content {
     CONTENT_WORKFLOWS,
     CONTENT_SCHEDULES,
     CONTENT_USERS,
+    CONTENT_RULES,
+    CONTENT_VERSIONS,
     CONTENTS
 };
 
@@ -17,11 +19,11 @@ struct contents {
     uint64_t n[CONTENTS];
 };
 
-#define CONTENTS_TEXT_BYTES 200
+#define CONTENTS_TEXT_BYTES 300
 
-/* A plural noun. It is also a field of the JSON output, and never changes. */
+/* A plural noun. Up to CONTENT_USERS, it is also a field of the JSON output, and never changes. */
 const char *content_name(enum content kind);
 /* "5 keys, 1 queue and 100 jobs": the keys, and the other counts that are not 0. Returns ret. */
 const char *contents_text(const struct contents *c, char ret[CONTENTS_TEXT_BYTES]);
-/* An object with all counts. NULL: out of memory. */
+/* An object with the counts up to CONTENT_USERS. NULL: out of memory. */
 json_t *contents_json(const struct contents *c);

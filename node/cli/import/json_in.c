@@ -4,6 +4,7 @@
 #include "node/cli/import/export_marks.h"
 #include "node/cli/import/json_items.h"
 #include "node/cli/import/json_out.h"
+#include "node/cli/import/json_versions.h"
 #include "node/cli/import/sources.h"
 #include "store/text/score.h"
 #include <ctype.h>
@@ -344,12 +345,19 @@ static bool read_key(struct reading *r, json_t *json)
 static bool read_record(struct reading *r, json_t *json)
 {
     r->sink->is_export = true;
+    const char *kind = json_string_value(json_object_get(json, JSON_ITEM_KIND));
     struct job_item item;
+    struct version_rule rule;
+    struct key_version version;
     char why[JOB_ERROR_TEXT_BYTES];
     if (json_object_get(json, JSON_INCOMPLETE_FIELD) != NULL)
         return refuse(r, "the export that wrote this file failed or was interrupted: export again");
     if (json_object_get(json, JSON_ITEM_KIND) == NULL)
         return read_key(r, json);
+    if (kind != NULL && strcmp(kind, JSON_RULE_KIND) == 0)
+        return json_versions_read_rule(json, &rule, why) ? sink_put_rule(r->sink, &rule) : refuse(r, why);
+    if (kind != NULL && strcmp(kind, JSON_VERSION_KIND) == 0)
+        return json_versions_read(json, &version, why) ? sink_put_version(r->sink, &version) : refuse(r, why);
     return json_items_read(&r->items, json, &item, why) ? sink_put_item(r->sink, &item) : refuse(r, why);
 }
 

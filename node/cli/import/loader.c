@@ -102,11 +102,10 @@ void loader_add_words(struct loader *l, const char *const *words)
         loader_add(l, bytes_of_text(*words));
 }
 
-static void add_number(struct loader *l, int64_t n)
+void loader_add_number(struct loader *l, int64_t n)
 {
-    char text[24];
-    snprintf(text, sizeof text, "%" PRId64, n);
-    loader_add(l, bytes_of_text(text));
+    pieces_add_int(&l->request, n);
+    l->n_args++;
 }
 
 static int send_request(struct loader *l, bool is_write, unsigned wait_ms)
@@ -118,8 +117,12 @@ static int send_request(struct loader *l, bool is_write, unsigned wait_ms)
         argv[argc] = (const char *)arg.base;
         lens[argc] = arg.len;
     }
+    struct loader_pipeline *p = l->pipeline;
+    for (size_t i = 0, first = 0; rc == 0 && p != NULL && i < p->n; first += (size_t)p->requests[i++].argc)
+        p->requests[i] = (struct client_request){p->requests[i].argc, argv + first, lens + first};
     if (rc == 0)
-        rc = client_call_wait(l->client, is_write, wait_ms, argc, argv, lens, &l->reply);
+        rc = p != NULL ? client_read_many(l->client, p->n, p->requests, p->replies)
+                       : client_call_wait(l->client, is_write, wait_ms, argc, argv, lens, &l->reply);
     free(argv);
     free(lens);
     return rc;
@@ -140,7 +143,22 @@ bool loader_ask(struct loader *l, bool is_write, unsigned wait_ms)
                         : rc == CLIENT_EDENIED ? JOB_REFUSED
                                                : JOB_UNAVAILABLE,
                         "%s", client_message(l->client));
-    return l->reply->type != RESP_ERROR || job_fail(l->job, JOB_REFUSED, "%s", l->reply->bytes);
+    return l->pipeline != NULL || l->reply->type != RESP_ERROR || job_fail(l->job, JOB_REFUSED, "%s", l->reply->bytes);
+}
+
+bool loader_ignore_refusal(struct loader *l)
+{
+    if (l->job->fault == JOB_REFUSED)
+        l->job->fault = JOB_FINE;
+    return l->job->fault == JOB_FINE;
+}
+
+struct client *loader_client_of(struct loader *l, unsigned database)
+{
+    struct client **client = &l->plain_clients[database];
+    if (*client == NULL && (*client = l->connect(l->ctx, database)) == NULL)
+        job_fail(l->job, JOB_UNAVAILABLE, "cannot open a connection to database %u", database);
+    return *client;
 }
 
 /* ---- Taking records in ---- */
@@ -271,9 +289,8 @@ static bool read_info(struct loader *l)
 {
     char identity[24];
     ADD(l, "INFO", "holdfast");
-    if (!loader_ask(l, false, 0) && l->reply == NULL)
-        return false;
-    l->job->fault = JOB_FINE;
+    if (!loader_ask(l, false, 0))
+        return loader_ignore_refusal(l);
     if (l->reply->type != RESP_BULK && l->reply->type != RESP_VERBATIM)
         return true;
     fields_copy(l->reply->bytes, "cluster_identity", identity, sizeof identity);
@@ -287,6 +304,8 @@ bool loader_open(struct loader *l, struct sink *sink)
     l->sink = sink;
     sink->put = take_record;
     sink->put_item = loader_jobs_take;
+    sink->put_rule = l->takes_versions ? loader_versions_take_rule : NULL;
+    sink->put_version = l->takes_versions ? loader_versions_take : NULL;
     sink->ctx = l;
     return draft_open_unnamed(l->job, &l->spool) && read_limit(l, "max_key_bytes", &l->key_max) &&
            read_limit(l, "max_value_bytes", &l->value_max) && read_limit(l, "max_request_bytes", &l->bytes_max) &&
@@ -298,6 +317,7 @@ void loader_close(struct loader *l)
     draft_close(&l->spool);
     loader_jobs_close(l);
     loader_users_close(l);
+    loader_versions_close(l);
     for (size_t i = 0; i < DATABASES; i++)
         client_close(l->plain_clients[i]);
     buf_release(&l->scripts);
@@ -373,12 +393,12 @@ static void add_stretch(struct loader *l, const struct record *r, bool is_first,
     int n = loader_measure(l, r, *at, &end);
     if (l->n_args == 0)
         ADD(l, "GUARD", LOADER_NAME, l->token, "EVAL", write_script, "1", LOADER_NAME, l->replaces ? "1" : "0");
-    add_number(l, r->database);
+    loader_add_number(l, r->database);
     loader_add(l, record_key(r));
     ADD(l, value_has_parts(r->type) ? record_type_name(r->type) : value_type_name(r->type));
     loader_add(l, loader_ttl(r, ttl));
     loader_add(l, bytes_at((const char[]){is_first ? '[' : '-', end == r->pieces.len ? ']' : '-'}, 2));
-    add_number(l, n);
+    loader_add_number(l, n);
     for (struct bytes piece; *at < end && pieces_next(&r->pieces, at, &piece);)
         loader_add(l, piece);
 }
@@ -475,10 +495,7 @@ static bool take_lock(struct loader *l)
         return job_fail(l->job, JOB_BUSY,
                         "another restore or import is in progress; see: holdfast lock info " LOADER_NAME);
     ADD(l, "GUARD", LOADER_NAME, l->token, "EVAL", tidy_script, "1", LOADER_NAME);
-    if (!loader_ask(l, true, 0) && l->reply == NULL)
-        return false;
-    l->job->fault = JOB_FINE;
-    return true;
+    return loader_ask(l, true, 0) || loader_ignore_refusal(l);
 }
 
 /* Any command of that level tells, and waits where the level is about to come. */
@@ -499,7 +516,7 @@ static bool reset(struct loader *l, uint64_t revision)
     l->request.len = 0;
     l->n_args = 0;
     ADD(l, "GUARD", LOADER_NAME, l->token, "STAGED", "RESET");
-    add_number(l, (int64_t)revision);
+    loader_add_number(l, (int64_t)revision);
     return loader_ask(l, true, 0);
 }
 
@@ -507,19 +524,18 @@ static bool reset(struct loader *l, uint64_t revision)
  * at feature level 1, and for a user without the permission. */
 static bool raise_revision(struct loader *l)
 {
-    if (l->revision == 0 || l->n + l->jobs.n == 0)
+    if (l->revision == 0 || l->n + l->jobs.n + l->versions.n_keys + l->versions.rules.len == 0)
         return true;
     ADD(l, "EVAL_RO", count_script, "0", "1");
     if (loader_ask(l, false, 0) && l->reply->n == 0 && reset(l, l->revision))
         return true;
-    if (l->reply == NULL)
+    const char *why = l->job->fault != JOB_FINE ? l->job->why : "that deletes the keys of an interrupted restore";
+    if (!loader_ignore_refusal(l))
         return false;
-    l->job->fault = JOB_FINE;
     sink_warn(l->sink, "revision_not_raised",
               "fencing tokens and job IDs may repeat those of the source, because the revision could not be raised "
               "(%.300s); to raise it, send STAGED RESET %" PRIu64 " as an administrator",
-              l->reply->type == RESP_ERROR ? l->reply->bytes : "that deletes the keys of an interrupted restore",
-              l->revision);
+              why, l->revision);
     return true;
 }
 
@@ -532,7 +548,10 @@ bool loader_merge(struct loader *l)
     }
     if (!loader_jobs_end(l) || (uses_others && !has_databases(l)))
         return false;
-    bool ok = l->is_dry || (take_lock(l) && raise_revision(l) && write_all(l) && loader_jobs_write(l, false));
+    if (!(l->is_dry || take_lock(l)) || !loader_versions_plan(l))
+        return false;
+    bool ok =
+        l->is_dry || (raise_revision(l) && write_all(l) && loader_jobs_write(l, false) && loader_versions_write(l));
     omissions_add_count(&l->sink->omissions, OMIT_EXISTS, ok ? loader_count_kept(l) : 0);
     return ok;
 }
@@ -627,6 +646,8 @@ bool loader_fill(struct loader *l)
         return false;
     if (!loader_jobs_end(l) || (!l->replaces && !(has_staged_at_most(l, 0) && loader_jobs_check_empty(l))))
         return false;
+    if (!loader_versions_plan(l))
+        return false;
     if (l->is_dry)
         return true;
     l->is_staging = true;
@@ -636,5 +657,5 @@ bool loader_fill(struct loader *l)
         reset(l, 0);
     l->n_written = ok ? l->n - l->n_expired : 0;
     l->has_filled = ok;
-    return ok && loader_jobs_write(l, true);
+    return ok && loader_jobs_write(l, true) && loader_versions_write(l);
 }

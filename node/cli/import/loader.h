@@ -38,6 +38,32 @@ struct loader_users {
 #define USERS_ARE_PARTIAL                                                                                              \
     "only %" PRIu64 " users were written; to write the rest, run the command again with --only-users"
 
+/* The versions of one key, as the arguments of VERSIONS LOAD. */
+struct key_versions {
+    unsigned database;
+    size_t n, len;
+    struct version newest; /* Its bytes have only their lengths. */
+    size_t value_at;       /* Of the newest, counted back from the end of the arguments. */
+};
+
+struct loader_versions {
+    uint64_t n_written, n_rules_written;
+    bool is_writing; /* The keys are in place, and the versions are not complete. */
+
+    struct buf rules; /* Of struct loader_rule. */
+    struct draft spool;
+    uint64_t n_keys;
+    struct key_set seen;
+    struct key_versions current; /* They are in `held`, from the offset `oldest` on. */
+    struct buf key, held;        /* Pieces. */
+    size_t oldest;
+    bool is_supported;
+    enum omission refusal; /* The reason for the last rejected request. */
+};
+
+#define VERSIONS_ARE_PARTIAL                                                                                           \
+    "the keys are in place, but only some of their versions; run the same command again%s to write the rest"
+
 /* A place in the spool of keys, and the records before it that have expired. */
 struct loader_position {
     uint64_t index;
@@ -52,6 +78,7 @@ struct loader {
     bool replaces;         /* Keys that are there already. */
     bool is_dry;           /* All is checked, and nothing written. */
     bool pauses;           /* Queues and schedules are written paused. */
+    bool takes_versions;
     /* With `pauses`: called for each queue or schedule that the source has paused already. */
     void (*was_paused)(void *ctx, bool is_schedule, struct bytes name);
     /* Returns a client without a session for that database, or NULL. */
@@ -66,6 +93,7 @@ struct loader {
     bool has_filled;       /* A full restore has put all keys in place. */
     struct loader_jobs jobs;
     struct loader_users users;
+    struct loader_versions versions;
 
     struct sink *sink;
     struct draft spool;
@@ -81,6 +109,7 @@ struct loader {
     struct buf request; /* Pieces: */
     int n_args;         /* so many. */
     struct resp_value *reply;
+    struct loader_pipeline *pipeline; /* If set, `request` holds its requests, and it gets the replies. */
 };
 
 /* Become where the sink puts its records. Close it, also when this fails. */
@@ -93,7 +122,7 @@ uint64_t loader_count_kept(const struct loader *l);
 /* Add them to what the cluster has. Broken off, some keys are there, and doing it again brings the rest. */
 bool loader_merge(struct loader *l);
 /* Installs the loaded keys and the scripts atomically in a cluster without keys.
- * Queues, workflows and schedules follow, so that no job runs without the keys. */
+ * Queues, workflows and schedules follow, so that no job runs without the keys. Versions come last. */
 bool loader_fill(struct loader *l);
 /* Call it last, so that no client of these users writes while a full restore needs an empty cluster. */
 bool loader_users_write(struct loader *l);

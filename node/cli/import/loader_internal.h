@@ -1,4 +1,4 @@
-/* loader_internal.h - what loader.c and loader_jobs.c share. False means that the loader's job has failed. */
+/* loader_internal.h - what the files of the loader share. False means that the loader's job has failed. */
 #pragma once
 #include "node/cli/import/loader.h"
 
@@ -8,10 +8,20 @@
 #define LOADER_NUMBER_BYTES 24
 #define LOADER_COMMAND_BYTES_MAX (63 << 20) /* Whatever the settings. */
 
+#define LOADER_PIPELINE_MAX 256
+
+/* Requests that may be repeated. The caller sets each argc, and frees the replies, which may be errors. */
+struct loader_pipeline {
+    size_t n;
+    struct client_request requests[LOADER_PIPELINE_MAX];
+    struct resp_value *replies[LOADER_PIPELINE_MAX];
+};
+
 /* ---- loader.c ---- */
 
 /* These append arguments to the request. */
 void loader_add(struct loader *l, struct bytes arg);
+void loader_add_number(struct loader *l, int64_t n);
 void loader_add_words(struct loader *l, const char *const *words);
 #define ADD(l, ...) loader_add_words(l, (const char *const[]){__VA_ARGS__, NULL})
 /* Would the request have room for so many more arguments and bytes? */
@@ -22,6 +32,10 @@ int loader_measure(const struct loader *l, const struct record *r, size_t from, 
 struct bytes loader_ttl(const struct record *r, char room[LOADER_NUMBER_BYTES]);
 /* Sends the request. True: l->reply is its reply, and no error. */
 bool loader_ask(struct loader *l, bool is_write, unsigned wait_ms);
+/* Goes on after an error reply or a missing permission. The latter leaves l->reply NULL. */
+bool loader_ignore_refusal(struct loader *l);
+/* Returns the client without a session for that database, or NULL. */
+struct client *loader_client_of(struct loader *l, unsigned database);
 /* Sets l->tree_support by sending a command of feature level 3. */
 bool loader_probe_level(struct loader *l);
 
@@ -41,6 +55,17 @@ bool loader_jobs_check_empty(struct loader *l);
 /* Needs the lock. is_full: a name that exists is a failure. */
 bool loader_jobs_write(struct loader *l, bool is_full);
 void loader_jobs_close(struct loader *l);
+
+/* ---- loader_versions.c ---- */
+
+/* The sink's put_rule and put_version. */
+bool loader_versions_take_rule(void *ctx, const struct version_rule *rule);
+bool loader_versions_take(void *ctx, const struct key_version *kv);
+/* The source has ended, and no key has been written yet. Chooses the rules to add. */
+bool loader_versions_plan(struct loader *l);
+/* Call it after the keys and jobs, which must not find the quota used up by versions. */
+bool loader_versions_write(struct loader *l);
+void loader_versions_close(struct loader *l);
 
 /* ---- loader_users.c ---- */
 

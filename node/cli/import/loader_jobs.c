@@ -4,7 +4,6 @@
 #include "node/cli/import/loader_internal.h"
 #include "node/cli/transfer/cleanup.h"
 #include "store/codec/level.h"
-#include "store/text/number.h"
 #include <inttypes.h>
 
 #define FRAME_BYTES 256 /* ONCE, GUARD, IMPORTJOBS and the counts of a record. */
@@ -15,12 +14,6 @@ struct spooled {
 };
 
 /* ---- Reading the source ---- */
-
-static void add_int(struct buf *pieces, int64_t n)
-{
-    char text[NUMBER_INT_BYTES_MAX];
-    pieces_add(pieces, bytes_at(text, number_write_int(text, n)));
-}
 
 /* Replaces `ret` with the item's pairs of a field and a value. Returns the number of pairs. */
 static int encode_fields(const struct job_item *item, struct buf *ret)
@@ -37,7 +30,7 @@ static int encode_fields(const struct job_item *item, struct buf *ret)
         else if (row->type == FIELD_IS_CHOICE)
             pieces_add(ret, bytes_of_text(row->choices[item->number[row->field]]));
         else
-            add_int(ret, item->number[row->field]);
+            pieces_add_int(ret, item->number[row->field]);
     }
     return n;
 }
@@ -71,8 +64,8 @@ static bool spool(struct loader *l, enum item_kind kind, const struct buf *field
         return false;
     j->record.len = 0;
     pieces_add(&j->record, bytes_of_text(job_item_kind_name(kind)));
-    add_int(&j->record, j->n_parts);
-    add_int(&j->record, n_fields);
+    pieces_add_int(&j->record, j->n_parts);
+    pieces_add_int(&j->record, n_fields);
     buf_append(&j->record, fields->text, fields->len);
     if (j->record.failed || fields->failed)
         return job_fail(l->job, JOB_OUTPUT, "out of memory");
@@ -250,11 +243,8 @@ static bool probe_queues(struct loader *l)
     if (l->replaces || l->jobs.n_heads[ITEM_QUEUE] == 0)
         return true;
     ADD(l, "QUEUE", "LIST", "COUNT", "1");
-    if (!loader_ask(l, false, 0) && l->reply == NULL)
-        return false;
-    l->job->fault = JOB_FINE;
-    l->jobs.may_keep_queues = !is_empty_list(l->reply);
-    return true;
+    l->jobs.may_keep_queues = !loader_ask(l, false, 0) || !is_empty_list(l->reply);
+    return loader_ignore_refusal(l);
 }
 
 /* A claim of SCHEDULE DUE that exists is newer than the backup's, so keeping it loses nothing. */

@@ -182,17 +182,17 @@ static bool write_string(struct loader *l, const struct record *r, size_t at, bo
 
 bool loader_plain_write(struct loader *l, const struct record *r)
 {
-    struct client *own = l->client, **plain = &l->plain_clients[r->database];
+    struct client *own = l->client, *plain = loader_client_of(l, r->database);
     struct bytes key;
     size_t at = 0;
     bool is_written = false;
-    if (*plain == NULL && (*plain = l->connect(l->ctx, r->database)) == NULL)
-        return job_fail(l->job, JOB_UNAVAILABLE, "cannot open a connection to database %u", r->database);
+    if (plain == NULL)
+        return false;
     pieces_next(&r->pieces, &at, &key);
     int64_t bytes_max = l->bytes_max < LOADER_COMMAND_BYTES_MAX ? l->bytes_max : LOADER_COMMAND_BYTES_MAX;
     bool has_parts =
         value_has_parts(r->type) || (r->type == VALUE_RAW && (int64_t)r->pieces.len + FRAME_BYTES > bytes_max);
-    l->client = *plain;
+    l->client = plain;
     bool ok = (has_parts ? write_in_parts : write_string)(l, r, at, &is_written);
     l->client = own;
     l->n_written += ok && is_written;

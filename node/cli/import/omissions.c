@@ -34,6 +34,16 @@ static const struct {
     [OMIT_DEFAULT_USER] = {"default_user", "the password and rules of the default user, which stays unchanged"},
     [OMIT_OLD_PASSWORD] = {"old_password", "users' old passwords that a rotation was about to remove"},
     [OMIT_USER_HOSTS] = {"user_hosts", "users' lists of hosts (install their current bundles before a rotation)"},
+    [OMIT_VERSIONS] = {"no_versions", "versions and version rules (--no-versions)"},
+    [OMIT_VERSIONS_LEVEL] = {"versions_feature_level", "versions and version rules, which need feature level 5"},
+    [OMIT_VERSIONS_DENIED] = {"versions_no_permission", "versions and version rules, which need an administrator"},
+    [OMIT_VERSIONS_REJECTED] = {"versions_rejected", "versions and version rules that the cluster rejected"},
+    [OMIT_VERSIONS_OTHER_KEY] = {"versions_key_differs",
+                                 "versions of keys that were skipped or have another value here"},
+    [OMIT_VERSIONS_NOT_KEPT] = {"versions_not_kept", "versions that no rule here keeps, or whose keys have their own"},
+    [OMIT_VERSION_SIZE] = {"versions_over_limit", "older versions of a key that exceed max_request_bytes or max_args"},
+    [OMIT_VERSION_VALUE] = {"version_value_over_limit", "values of versions that exceed a limit"},
+    [OMIT_RULE_EXISTS] = {"version_rule_exists", "version rules for prefixes that already have a rule, which stays"},
 };
 
 void omissions_add_count(struct omissions *o, enum omission reason, uint64_t n)

@@ -9,6 +9,12 @@ void pieces_add(struct buf *pieces, struct bytes piece)
         buf_append(pieces, piece.base, piece.len);
 }
 
+void pieces_add_int(struct buf *pieces, int64_t n)
+{
+    char text[NUMBER_INT_BYTES_MAX];
+    pieces_add(pieces, bytes_at(text, number_write_int(text, n)));
+}
+
 bool pieces_next(const struct buf *pieces, size_t *at, struct bytes *ret)
 {
     *ret = bytes_of_text("");
@@ -36,7 +42,7 @@ struct bytes record_key(const struct record *r)
 
 const char *record_type_name(enum value_type type)
 {
-    return type == VALUE_RAW || value_has_parts(type) ? value_kind_name(value_kind(type)) : value_type_name(type);
+    return type == VALUE_RAW || type > VALUE_NIL ? value_kind_name(value_kind(type)) : value_type_name(type);
 }
 
 int record_type_from_name(const char *name)
@@ -65,8 +71,7 @@ void record_add_item(struct record *r, enum stream_item item, size_t n_parts)
 
 void record_add_int(struct record *r, int64_t n)
 {
-    char text[NUMBER_INT_BYTES_MAX];
-    pieces_add(&r->pieces, bytes_at(text, number_write_int(text, n)));
+    pieces_add_int(&r->pieces, n);
 }
 
 void record_add_id(struct record *r, struct stream_id id)

@@ -17,6 +17,12 @@ struct record {
     struct buf pieces; /* The key, then the parts and items that struct dump_calls describes. */
 };
 
+struct key_version {
+    unsigned database;
+    struct bytes key;
+    struct version version;
+};
+
 void record_begin(struct record *r, unsigned database, struct bytes key, enum value_type type, int64_t ttl_ms);
 struct bytes record_key(const struct record *r);
 /* The name that TYPE returns, or for a typed string the name that VSET takes; and back, -1 for any other name. */
@@ -44,5 +50,6 @@ size_t record_next_unit(const struct record *r, size_t *at);
 
 /* Pieces of bytes, one after another. Want of memory shows in pieces->failed. */
 void pieces_add(struct buf *pieces, struct bytes piece);
+void pieces_add_int(struct buf *pieces, int64_t n);
 /* *at: 0 at first. */
 bool pieces_next(const struct buf *pieces, size_t *at, struct bytes *ret);

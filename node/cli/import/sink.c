@@ -5,6 +5,8 @@
 #include <inttypes.h>
 #include <stdarg.h>
 
+#define SCOPE_ROOM_BYTES (2 * VERSION_PREFIX_BYTES_MAX + 2) /* A pattern may escape every byte. */
+
 static bool name_matches(const struct sink *s, struct bytes name)
 {
     if (s->wants_only_users)
@@ -22,18 +24,27 @@ void sink_omit_database(struct sink *s, unsigned database, uint64_t n_keys)
     omissions_add_example(&s->omissions, OMIT_DATABASE, bytes_of_text(name));
 }
 
+static bool wants_database(const struct sink *s, unsigned database)
+{
+    return !s->wants_only_users && (s->database < 0 || (unsigned)s->database == database);
+}
+
+static bool is_reserved(struct bytes key)
+{
+    return bytes_equal(key, bytes_of_text(STAGED_KEY)) || bytes_equal(key, bytes_of_text(LOADER_NAME));
+}
+
 bool sink_select(struct sink *s, unsigned database, struct bytes key)
 {
     if (!name_matches(s, key))
         return false;
-    if (s->database >= 0 && (unsigned)s->database != database) {
+    if (!wants_database(s, database)) {
         sink_omit_database(s, database, 1);
         return false;
     }
-    bool is_reserved = bytes_equal(key, bytes_of_text(STAGED_KEY)) || bytes_equal(key, bytes_of_text(LOADER_NAME));
-    if (is_reserved)
+    if (is_reserved(key))
         omissions_add(&s->omissions, OMIT_RESERVED, key);
-    return !is_reserved;
+    return !is_reserved(key);
 }
 
 static bool wants_job(const struct sink *s, struct bytes name)
@@ -73,6 +84,7 @@ bool sink_put(struct sink *s)
         omissions_add(&s->omissions, OMIT_EMPTY, key);
         return true;
     }
+    s->has_selected[r->database % DATABASES] = true;
     job_tell(s->job, "%" PRIu64 " keys read", ++s->read.n[CONTENT_KEYS]);
     return s->put(s->ctx, r);
 }
@@ -88,6 +100,64 @@ bool sink_put_from_file(struct sink *s)
     if (result == KEY_SET_OTHER_CONTENT)
         omissions_add(&s->omissions, OMIT_CONFLICT, key);
     return sink_put(s);
+}
+
+/* The prefix that all selected keys have, as far as a rule can name it. */
+static struct bytes scope_of(const struct sink *s, uint8_t room[SCOPE_ROOM_BYTES])
+{
+    struct bytes scope = bytes_of_text(s->prefix != NULL ? s->prefix : "");
+    if (s->match != NULL)
+        scope = bytes_at(room, glob_prefix(bytes_at(s->match, strnlen(s->match, SCOPE_ROOM_BYTES)), room));
+    return bytes_at(scope.base, scope.len < VERSION_PREFIX_BYTES_MAX ? scope.len : VERSION_PREFIX_BYTES_MAX);
+}
+
+bool sink_put_rule(struct sink *s, const struct version_rule *rule)
+{
+    uint8_t room[SCOPE_ROOM_BYTES];
+    const struct bytes scope = scope_of(s, room);
+    if (!wants_database(s, rule->database))
+        return true;
+    if (bytes_have_prefix(scope, rule->prefix) && rule->prefix.len >= s->covering[rule->database].prefix.len)
+        s->covering[rule->database] = *rule;
+    if (!bytes_have_prefix(rule->prefix, scope))
+        return true;
+    if (s->put_rule == NULL) {
+        omissions_add(&s->omissions, OMIT_VERSIONS, rule->prefix);
+        return true;
+    }
+    s->read.n[CONTENT_RULES]++;
+    return s->put_rule(s->ctx, rule);
+}
+
+static bool put_narrowed_rules(struct sink *s)
+{
+    uint8_t room[SCOPE_ROOM_BYTES];
+    const struct bytes scope = scope_of(s, room);
+    for (unsigned i = 0; i < DATABASES; i++) {
+        struct version_rule rule = s->covering[i];
+        bool is_wider = rule.for_ms != 0 && rule.prefix.len < scope.len;
+        rule.prefix = scope;
+        if (is_wider && s->has_selected[i] && !sink_put_rule(s, &rule))
+            return false;
+    }
+    if (s->match != NULL && s->read.n[CONTENT_RULES] > 0 && strcmp(s->match + strcspn(s->match, "*?["), "*") != 0)
+        sink_warn(s, "version_rules_wider",
+                  "version rules apply to prefixes, so they also cover keys that --match does not select; "
+                  "--no-versions leaves them out");
+    return true;
+}
+
+bool sink_put_version(struct sink *s, const struct key_version *v)
+{
+    if (!name_matches(s, v->key) || !wants_database(s, v->database) || is_reserved(v->key))
+        return true;
+    if (s->put_version == NULL) {
+        omissions_add(&s->omissions, OMIT_VERSIONS, v->key);
+        return true;
+    }
+    s->has_selected[v->database] = true;
+    job_tell(s->job, "%" PRIu64 " versions read", ++s->read.n[CONTENT_VERSIONS]);
+    return s->put_version(s->ctx, v);
 }
 
 bool sink_put_script(struct sink *s, struct bytes sha, struct bytes source)
@@ -144,8 +214,9 @@ void sink_warn(struct sink *s, const char *code, const char *format, ...)
 bool sink_end(struct sink *s)
 {
     key_set_release(&s->seen);
-    return s->skips || s->first_skip[0] == '\0' ||
-           job_fail(s->job, JOB_INPUT, "%s; use --skip to omit such keys", s->first_skip);
+    if (!s->skips && s->first_skip[0] != '\0')
+        return job_fail(s->job, JOB_INPUT, "%s; use --skip to omit such keys", s->first_skip);
+    return put_narrowed_rules(s);
 }
 
 void sink_release(struct sink *s)

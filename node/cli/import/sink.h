@@ -7,7 +7,7 @@
 
 #define LOADER_NAME "holdfast:loading" /* Of the loader's lock, and of the key in which it builds a large value. */
 
-#define SINK_WARNINGS_MAX 3
+#define SINK_WARNINGS_MAX 5
 
 struct sink_warning {
     const char *code;
@@ -25,12 +25,17 @@ struct sink {
     /* Without these two, scripts and users count as left out. */
     bool (*put_script)(void *ctx, struct bytes source);
     bool (*put_user)(void *ctx, const struct dump_user *user);
+    /* The same for version rules and versions. */
+    bool (*put_rule)(void *ctx, const struct version_rule *rule);
+    bool (*put_version)(void *ctx, const struct key_version *version);
     void *ctx;
 
     int64_t began_ms;     /* When a file began to arrive; its TTLs count from then. */
     struct record record; /* The source fills it. */
     struct key_set seen;  /* For sources that can repeat a key. */
     struct contents read; /* What was passed on. */
+    bool has_selected[DATABASES];
+    struct version_rule covering[DATABASES]; /* The longest rule for all selected keys, without its prefix's bytes. */
     struct omissions omissions;
     char first_skip[400];         /* The reason for the first call of sink_skip(). */
     bool has_source_been_written; /* A running Redis server executed writes while it was read. */
@@ -54,6 +59,9 @@ bool sink_put_from_file(struct sink *s);
 bool sink_select_job(struct sink *s, struct bytes name);
 /* Passes the item on if it is wanted. */
 bool sink_put_item(struct sink *s, const struct job_item *item);
+/* These pass on what is selected. A rule that is wider than the selection is narrowed to it, by sink_end(). */
+bool sink_put_rule(struct sink *s, const struct version_rule *rule);
+bool sink_put_version(struct sink *s, const struct key_version *version);
 /* These three take what only a backup has. */
 bool sink_put_script(struct sink *s, struct bytes sha, struct bytes source);
 bool sink_put_user(struct sink *s, const struct dump_user *user);

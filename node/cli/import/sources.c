@@ -121,11 +121,21 @@ static void on_ephemeral_key(void *ctx, unsigned database, struct bytes key)
         omissions_add(&s->omissions, OMIT_EPHEMERAL, key);
 }
 
+static bool on_rule(void *ctx, const struct version_rule *rule)
+{
+    return sink_put_rule(ctx, rule);
+}
+
+static bool on_version(void *ctx, unsigned database, struct bytes key, const struct version *version)
+{
+    return sink_put_version(ctx, &(struct key_version){database, key, *version});
+}
+
 bool source_read_backup(const char *path, struct sink *s)
 {
     char error[256];
-    const struct dump_calls calls = {s,           on_key,      on_part,          on_item, on_end, on_script,
-                                     on_job_name, on_job_item, on_ephemeral_key, on_lock, on_user};
+    const struct dump_calls calls = {s,           on_key,           on_part, on_item, on_end,  on_script, on_job_name,
+                                     on_job_item, on_ephemeral_key, on_lock, on_user, on_rule, on_version};
     s->began_ms = channel_now_ms();
     if (dump_file(path, &calls, error) != 0)
         job_fail(s->job, JOB_INPUT, "%s: %s", path, error);
