@@ -11,6 +11,7 @@ from level_4_stock import write_level_4
 from levels import wait_level
 from logins import PASSWORD, LockedCluster, new_user, says, set_user
 from recovery import restart
+from releases import node_of_level_4
 from replies import fields
 from stock import stock
 from wire import Wire
@@ -202,7 +203,7 @@ def test_a_backup_interrupts_a_slow_export_and_the_cli_retries() -> None:
 
 
 def test_below_feature_level_5() -> None:
-    with Cluster(1, feature_level_max=4) as c:
+    with node_of_level_4() as c:
         wait_level(c, 4).call("SET", "a:k", 1)
         set_user(c, "u", "on >hush-u ~a:* +@read " + CLIENT)
         holdfast(c, "export", env=login("u"), status=REFUSED, says="feature level 5")
