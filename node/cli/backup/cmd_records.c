@@ -1,4 +1,5 @@
 /* cmd_records.c - export, import and restore: a source of records, and where they go. */
+#include "node/cli/backup/cmd_sql.h"
 #include "node/cli/backup/errand.h"
 #include "node/cli/backup/paused.h"
 #include "node/cli/backup/summary.h"
@@ -6,15 +7,16 @@
 #include "node/cli/import/export_marks.h"
 #include "node/cli/import/json_items.h"
 #include "node/cli/import/json_out.h"
+#include "node/cli/import/json_versions.h"
 #include "node/cli/import/loader.h"
 #include "node/cli/import/sources.h"
 #include "node/cli/transfer/cleanup.h"
 #include "store/base/terminal.h"
-#include "store/text/number.h"
 #include "node/cli/transfer/replace.h"
 #include "store/base/clock.h"
 #include "store/base/file.h"
 #include "store/codec/revision.h"
+#include "store/dump/extract.h"
 #include <inttypes.h>
 #include <sys/stat.h>
 
@@ -29,35 +31,6 @@ struct carry {
     struct paused paused;
 };
 
-/* Release 0.2 accepted the options of a connection beside --backup, so they are not an error. */
-static enum ctl_exit begin_offline(struct carry *c, const struct command_line *o)
-{
-    char names[64];
-    snprintf(names, sizeof names, "%s%s%s", o->nodes != NULL ? " --nodes" : "", o->user != NULL ? " --user" : "",
-             o->timeout_ms != 0 ? " --timeout" : "");
-    if (names[0] != '\0')
-        ctl_say(CTL_OK, "warning: ignoring%s, because --backup contacts no node", names);
-    return cleanup_start(&c->errand.job) ? CTL_OK : ctl_say(CTL_OUTPUT, "%s", c->errand.job.why);
-}
-
-static enum ctl_exit begin(struct carry *c, const struct ctl *ctl, unsigned session_ttl_ms)
-{
-    const struct command_line *o = ctl->options;
-    int64_t database = -1;
-    if (o->database != NULL &&
-        (!number_read_int(o->database, strlen(o->database), &database) || database < 0 || database >= DATABASES))
-        return ctl_say(CTL_USAGE, "invalid value '%s' for --database: expected an integer from 0 to %d", o->database,
-                       DATABASES - 1);
-    errand_begin(&c->errand, ctl);
-    c->sink = (struct sink){.job = &c->errand.job,
-                            .prefix = option_text(o, "prefix"),
-                            .match = option_text(o, "match"),
-                            .database = (int)database,
-                            .skips = option_given(o, "skip"),
-                            .wants_only_users = option_given(o, "only-users")};
-    return option_given(o, "backup") ? begin_offline(c, o) : errand_connect(&c->errand, session_ttl_ms);
-}
-
 static enum ctl_exit end(struct carry *c)
 {
     sink_release(&c->sink);
@@ -66,16 +39,29 @@ static enum ctl_exit end(struct carry *c)
 
 /* ---- export ---- */
 
+static bool add_line(struct carry *c, json_t *line)
+{
+    return export_writer_add(&c->out, line) || job_fail_errno(c->sink.job, JOB_OUTPUT, c->out_name);
+}
+
 static bool put_line(void *ctx, const struct record *r)
 {
-    struct carry *c = ctx;
-    return export_writer_add(&c->out, json_out_record(r)) || job_fail_errno(c->sink.job, JOB_OUTPUT, c->out_name);
+    return add_line(ctx, json_out_record(r));
 }
 
 static bool put_item_line(void *ctx, const struct job_item *item)
 {
-    struct carry *c = ctx;
-    return export_writer_add(&c->out, json_items_line(item)) || job_fail_errno(c->sink.job, JOB_OUTPUT, c->out_name);
+    return add_line(ctx, json_items_line(item));
+}
+
+static bool put_rule_line(void *ctx, const struct version_rule *rule)
+{
+    return add_line(ctx, json_versions_rule_line(rule));
+}
+
+static bool put_version_line(void *ctx, const struct key_version *version)
+{
+    return add_line(ctx, json_versions_line(version));
 }
 
 /* From a backup, so that all of it is of one instant. */
@@ -84,12 +70,18 @@ static bool write_lines(struct carry *c, const char *backup)
     struct draft copy;
     c->sink.put = put_line;
     c->sink.put_item = put_item_line;
+    if (!option_given(c->errand.ctl.options, "no-versions")) {
+        c->sink.put_rule = put_rule_line;
+        c->sink.put_version = put_version_line;
+    }
     c->sink.ctx = c;
     if (backup != NULL)
         return source_check_backup(backup, c->sink.job) && errand_verify(&c->errand, backup) &&
                source_read_backup(backup, &c->sink);
     bool ok = draft_open_temporary(c->sink.job, &copy) && errand_fetch(&c->errand, &copy) &&
               source_read_backup(copy.path, &c->sink);
+    if (ok && extract_is(copy.path))
+        sink_warn(&c->sink, "limited_user", "the export has only what this user may read");
     draft_close(&copy);
     return ok;
 }
@@ -143,8 +135,10 @@ static bool export_to_stdout(struct carry *c, const char *backup)
 
 static enum ctl_exit cmd_export(struct ctl *ctl)
 {
+    if (option_given(ctl->options, "sqlite"))
+        return export_sqlite(ctl);
     struct carry c = {.out.file = stdout, .out_name = "standard output"};
-    enum ctl_exit status = begin(&c, ctl, 0);
+    enum ctl_exit status = errand_start(&c.errand, ctl, 0, &c.sink);
     if (status != CTL_OK)
         return status;
     const char *backup = option_text(ctl->options, "backup");
@@ -155,6 +149,7 @@ static enum ctl_exit cmd_export(struct ctl *ctl)
     if (ok && to_file)
         printf("exported %s to %s\n", contents_text(&c.sink.read, contents), ctl->argv[0]);
     fflush(stdout);
+    summary_print_warnings(&c.sink);
     if (ok)
         summary_print_omissions(stderr, "left out:\n", &c.sink.omissions);
     return status;
@@ -237,7 +232,7 @@ static struct client *on_connect(void *ctx, unsigned database)
 static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct loader *l))
 {
     struct carry c = {0};
-    enum ctl_exit status = begin(&c, ctl, LOADER_SESSION_MS);
+    enum ctl_exit status = errand_start(&c.errand, ctl, LOADER_SESSION_MS, &c.sink);
     if (status != CTL_OK)
         return status;
     struct loader l = {.job = c.sink.job,
@@ -247,6 +242,7 @@ static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct l
                        .was_paused = on_was_paused,
                        .connect = on_connect,
                        .ctx = &c,
+                       .takes_versions = !option_given(ctl->options, "no-versions"),
                        .is_dry = option_given(ctl->options, "dry-run")};
     cleanup_set_message("no key was written");
     bool ok = loader_open(&l, &c.sink) && how(&c, &l);
@@ -263,6 +259,8 @@ static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct l
         summary_print_omissions(stderr, "--skip would leave out:\n", &c.sink.omissions);
     if (l.users.has_begun)
         return ctl_say(CTL_UNKNOWN, USERS_ARE_PARTIAL, l.users.n_written);
+    if (l.versions.is_writing)
+        return ctl_say(CTL_UNKNOWN, VERSIONS_ARE_PARTIAL, l.has_filled ? " with --prefix ''" : "");
     if (l.has_filled || l.jobs.has_begun)
         return ctl_say(CTL_UNKNOWN,
                        "the keys are in place, and at least %" PRIu64 " of %" PRIu64 " " JOB_KINDS
@@ -295,6 +293,7 @@ static enum ctl_exit cmd_restore(struct ctl *ctl)
 #define OPTION_SKIP \
     {"skip", .help = "Leave out and report the keys that cannot be copied intact, instead of failing."}
 #define OPTION_ALLOW_EMPTY {"allow-empty", .help = "Exit with status 0 if the source has nothing to load."}
+#define OPTION_NO_VERSIONS {"no-versions", .help = "Leave out the version rules and the versions of keys."}
 #define OPTION_SOURCE_DATABASE \
     {"database", "N", .letter = 'd', .help = "Select only the keys of database N (default: all databases)."}
 
@@ -302,18 +301,20 @@ const struct ctl_command restore_command = {
     .name = "restore", .usage = "FILE", .group = GROUP_BACKUP, .run = cmd_restore, .args_min = 1, .args_max = 1,
     .timeout_ms = BULK_TIMEOUT_MS, .is_local = true, .has_json = true,
     .options = OPTIONS(OPTION_PREFIX_AND_MATCH, OPTION_REPLACE, OPTION_PAUSED, OPTION_SKIP, OPTION_DRY_RUN,
-                       OPTION_ALLOW_EMPTY, OPTION_SOURCE_DATABASE,
+                       OPTION_ALLOW_EMPTY, OPTION_SOURCE_DATABASE, OPTION_NO_VERSIONS,
                        {"users", .help = "Also restore the users, with their passwords and permissions."},
                        {"only-users", .help = "Restore the users and nothing else. The cluster need not be empty."}),
     .help = {
         .summary = "Restore all keys or selected keys from a backup",
         .details = "A full restore requires a cluster without keys, and is atomic. After any restore, fencing "
-                   "tokens, versions and job IDs are higher than those that the backup's cluster has issued.\n"
+                   "tokens, version numbers and job IDs are higher than those that the backup's cluster has issued.\n"
                    "With --prefix, --match or --database, the selected keys are added to any cluster. Each key is "
                    "written atomically, and existing keys are kept unless you use --replace.\n"
                    "Keys get the TTL that remained when the backup was made, counted from the start of the restore. "
                    "Sessions, locks, rate limits and circuit breakers are not restored. The output lists what was "
                    "left out.\n"
+                   "Version rules and the versions of the selected keys follow the keys, if the user is an "
+                   "administrator. The cluster's own rules and versions always stay.\n"
                    "Queues, workflows and schedules are restored after the keys, each atomically. --prefix and "
                    "--match select them by name, and --database leaves them out. A full restore requires a cluster "
                    "that has none, unless you use --replace.\n"
@@ -334,6 +335,9 @@ const struct ctl_command export_command = {
     .options = OPTIONS(
         OPTION_PREFIX_AND_MATCH,
         {"backup", "FILE", .help = "Read the keys from a backup instead of the cluster."},
+        {"sqlite", "FILE", .help = "Write a SQLite database with the tables of 'holdfast sql', instead of JSON Lines. "
+                                   "It cannot be imported."},
+        OPTION_NO_VERSIONS,
         OPTION_SOURCE_DATABASE),
     .help = {
         .summary = "Write keys and jobs as JSON Lines",
@@ -343,11 +347,14 @@ const struct ctl_command export_command = {
                    "not exported.\n"
                    "Queues, jobs, workflows, steps and schedules follow as objects with the field 'record'. "
                    "--prefix and --match select them by name, and --database leaves them out.\n"
+                   "Version rules and versions also have that field, and are selected like their keys. They include "
+                   "old values and deleted keys, which may be secrets: --no-versions leaves them out.\n"
                    "White space in the first and the last line lets 'holdfast import' detect a truncated file.\n"
                    "The export is a consistent snapshot. To get one, the command fetches a backup into TMPDIR "
-                   "(default: /var/tmp).",
+                   "(default: /var/tmp). A user who may not make a backup fetches only what that user may read.",
         .timeout = BULK_TIMEOUT_NOTE,
         .examples = "holdfast export keys.jsonl\n"
+                    "holdfast export --sqlite state.sqlite\n"
                     "holdfast export --backup backup.db --prefix config",
         .exits = "0\tThe keys were exported.\n"
                  "7\tThe output could not be written.\n"
@@ -370,13 +377,14 @@ const struct ctl_command import_command = {
         {"shard", .help = "Accept the RDB or AOF files of one node of a Redis Cluster."},
         OPTION_ALLOW_EMPTY,
         OPTION_DRY_RUN,
+        OPTION_NO_VERSIONS,
         OPTION_SOURCE_DATABASE),
     .help = {
         .summary = "Import keys from JSON, Redis, etcd, Consul or Sloth Runner",
         .details = "The entire source is read and validated before any key is written. Each key is written "
                    "atomically, to the same database number as in the source. Existing keys are kept unless you use "
-                   "--replace. The same holds for each queue, workflow and schedule of an export. TTLs keep running "
-                   "during the import.\n"
+                   "--replace. The same holds for each queue, workflow and schedule of an export. Its version rules "
+                   "and versions are added as by 'holdfast restore'. TTLs keep running during the import.\n"
                    "A key that cannot be copied intact stops the import unless you use --skip. The output lists "
                    "what was left out, with counts and examples. SOURCE is one of:\n"
                    "FILE, -\tJSON Lines in the format of 'holdfast export', in which only 'key' and 'value' are "
