@@ -612,6 +612,22 @@ static void refuse_past(struct family *f, uint64_t upto)
     outcome_refusal(f->out, REFUSAL_SERIAL_PAST, detail, number_write_int(detail, (int64_t)upto));
 }
 
+/* If the stamp names the connection (store/codec/user.h) and that has no name, the session's name takes its place. */
+static bool run_as_session(struct family *f, struct bytes command, struct bytes name)
+{
+    uint8_t named[USER_STAMP_HEAD + 3 * (1 + AUTHOR_TEXT_BYTES_MAX)];
+    const struct bytes stamp = f->caller.stamp;
+    name.len = name.len < AUTHOR_TEXT_BYTES_MAX ? name.len : AUTHOR_TEXT_BYTES_MAX;
+    if (stamp.len > USER_STAMP_HEAD && stamp.base[stamp.len - 1] == 0 && stamp.len + name.len <= sizeof named) {
+        memcpy(named, stamp.base, stamp.len);
+        memcpy(named + stamp.len, name.base, name.len);
+        f->caller.stamp = bytes_at(named, stamp.len + name.len);
+    }
+    bool ran = family_run_nested(f, command);
+    f->caller.stamp = stamp;
+    return ran;
+}
+
 static void session_once(struct family *f, const struct command *c)
 {
     struct session_key key;
@@ -634,7 +650,7 @@ static void session_once(struct family *f, const struct command *c)
         size_t mark = f->out->len;
         f->once_session = (uint64_t)c->nums[0];
         f->once_serial = serial;
-        bool ran = family_run_nested(f, c->args[0]);
+        bool ran = run_as_session(f, c->args[0], s.name);
         f->once_session = f->once_serial = 0;
         if (!ran || f->out->failed ||
             outcome_is_refusal(f->out->base + mark, f->out->len - mark, REFUSAL_SCRIPT_NO_SPACE))
