@@ -382,4 +382,33 @@ return context.with_clients(connect, {
     end
     check.equal({ state.exists("starts"), state.stats().revision }, { false, revision })
   end },
+
+  { "check names the kind of a new step", function(state)
+    local function define(signal)
+      return state.define_workflow("kinds", function(w) w.wait(signal) end)
+    end
+    assert(define("approved").start("a"))
+    work_once(state, { define("approved") })
+    contains(assert(define("accepted").check())[1].message, "the new wait 'accepted' before the recorded wait 'approved'")
+  end },
+
+  { "w.sender gives the same sender at every start, and w.wait still has one result", function(state)
+    local seen = {}
+    local flow = state.define_workflow("approval", function(w)
+      contains(select(2, pcall(w.sender, "approved")), "before w.wait")
+      check.equal(select("#", w.wait("approved")), 1)
+      seen[#seen + 1] = w.sender("approved")
+      w.wait("approved", 0, { key = "second", on_failure = "return" })
+      check.equal(w.sender("approved"), nil)
+      w.wait("end")
+    end)
+    local run = assert(flow.start("a"))
+    assert(run.signal("approved"))
+    work_once(state, { flow })
+    assert(run.signal("end"))
+    work(state, { flow })
+    local info = run.get()
+    check.equal({ info.state, info.events[1].action, info.events[2].user }, { "done", "started", "default" })
+    check.equal({ seen[1], seen[#seen], #seen > 1 }, { info.events[2], info.events[2], true })
+  end },
 })

@@ -16,6 +16,23 @@ local seconds, value = job_link.seconds, job_link.value
 local PAGE_MAX = 1000
 local STATES = check.set_of "pending running idle stopped done failed canceled"
 
+---@class holdfast.RunEvent
+---@field action string `"started"`, `"signaled"`, `"retried"`, `"canceled"`, `"skipped"` or `"expired"`
+---@field detail? string the name of the signal or step
+---@field via string how it was done, as in [`WORKFLOW GET`](commands/managing-workflows.md#workflow-get)
+---@field user? string the user, as the server has verified it
+---@field address? string the address of the connection
+---@field client? string the name that the connection gave itself
+---@field time number in seconds since the Unix epoch
+
+---@param reply any[]
+---@return holdfast.RunEvent
+local function describe_event(reply)
+  local event = job_link.fields(reply)
+  return { action = event.action, detail = event.detail, via = event.via, user = event.user, address = event.address,
+    client = event.client, time = seconds(event["recorded-at"]) or 0 }
+end
+
 ---@class holdfast.StepInfo
 ---@field position integer counted from 1
 ---@field name string the name of the step or signal
@@ -58,6 +75,7 @@ end
 ---@field locks string[] the locks that the run holds
 ---@field awaited_lock? string the lock that the run waits for
 ---@field history? table[] from `control.get`: the errors that the function has raised outside its steps
+---@field events? holdfast.RunEvent[] from `control.get` at feature level 5: who has started and changed the run, oldest first
 ---@field step? table the current step, without its result and checkpoint
 ---@field steps? table[] from `control.get`: all steps
 ---@field signals? string[] from `control.get`: the names of the signals that no step has consumed
@@ -104,7 +122,10 @@ local function get(conn, full)
     end
     if #steps >= fields["step-count"] then
       local run = describe(conn, fields)
-      run.steps = steps
+      run.steps, run.events = steps, fields.events and {}
+      for i, event in ipairs(fields.events or {}) do
+        run.events[i] = describe_event(event)
+      end
       return run
     end
   end
@@ -373,4 +394,4 @@ local function bind_controls(state, conn)
   end
 end
 
-return { bind = bind_controls, new = control_new, list = list }
+return { bind = bind_controls, new = control_new, list = list, describe_event = describe_event }

@@ -34,6 +34,7 @@ local WAIT_MS_MAX = job_link.WAIT_MS_MAX
 ---@field locks table<string, true> see workflow_locks.lua
 ---@field sections table<string, holdfast.Section>
 ---@field patched table<string, boolean> the answers of `w.patched`
+---@field waits table<string, table> by signal: the step of the latest `w.wait`
 ---@field n_holds integer `holds.n_added` at the start
 ---@field n_skipped integer calls that an ending run has passed over
 ---@field outer? holdfast.WorkflowHold the run whose function has started this one

@@ -6,6 +6,7 @@ local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 local job_options = require "state.session.job_options"
 local raising = require "state.runtime.raising"
+local workflow_controls = require "state.jobs.workflow_controls"
 local workflow_link = require "state.jobs.workflow_link"
 local workflow_locks = require "state.jobs.workflow_locks"
 local workflow_maps = require "state.jobs.workflow_maps"
@@ -39,7 +40,7 @@ local function check_execution(hold, kind, name, is_new)
   workflow_replay.check_patches(hold)
   workflow_locks.check_sections(hold, name)
   if is_new and hold.is_check then
-    workflow_replay.check_renamed(hold, name)
+    workflow_replay.check_renamed(hold, kind, name)
   elseif kind ~= "step" then
     workflow_link.check_suspension(hold, kind)
   end
@@ -224,10 +225,35 @@ local function add_steps(hold, object)
       words[2], words[3] = "TIMEOUT", duration("wait", timeout)
     end
     local step = block(hold, "wait", job_options.add(words, workflow_options.AWAIT, "wait", options, 3), options)
+    hold.waits[words[1]] = step
     if step.state == "expired" then
       return report(hold, options, format("timed out waiting for signal '%s'", words[1]), "timeout")
     end
     return not step.result or workflow_values.decode(step.result, step["result-type"])
+  end
+
+  --- Identifies the sender of the signal that the latest `w.wait(signal)` has consumed, or the person who has skipped that
+  --- wait. The sender is recorded with the wait, so every start of the run gets the same result. The function needs feature
+  --- level 5.
+  ---
+  --- Returns a table, or `nil` if the wait has timed out or the signal was sent below feature level 5.
+  ---
+  --- ```lua
+  --- assert(state.workflow_control("deploy:v4").signal("approved"))
+  --- assert(state.workflow("deploy:v4", function(w)
+  ---   w.wait("approved")
+  ---   print(w.sender("approved").user) --> default
+  --- end))
+  --- ```
+  ---@param signal holdfast.Key the name of the signal
+  ---@return holdfast.RunEvent? sender
+  function w.sender(signal)
+    local name = job_options.id("sender", signal, "signal name")
+    workflow_link.check_level_5(hold, "w.sender")
+    if not hold.waits[name] then
+      raising.mistake(format("cannot call w.sender before w.wait has waited for the signal '%s'", name))
+    end
+    return hold.waits[name].sender and workflow_controls.describe_event(hold.waits[name].sender)
   end
 end
 

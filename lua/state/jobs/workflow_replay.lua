@@ -164,12 +164,13 @@ end
 
 --- Call it where `workflow.check` reaches a step that is not recorded.
 ---@param hold holdfast.WorkflowHold
+---@param kind string
 ---@param name string
-function workflow_replay.check_renamed(hold, name)
+function workflow_replay.check_renamed(hold, kind, name)
   for _, record in ipairs(hold.replay.records) do
     if hold.replay.unreached[record.position] and record.kind ~= "undo" then
-      workflow_link.exit(hold, format("the code would execute the new step '%s' before the recorded %s '%s'; a renamed step would "
-        .. "run twice", name, record.kind, record.name), "new_step")
+      workflow_link.exit(hold, format("the code would execute the new %s '%s' before the recorded %s '%s'; keep the recorded name, "
+        .. "or guard the change with w.patched", kind, name, record.kind, record.name), "new_step")
     end
   end
 end

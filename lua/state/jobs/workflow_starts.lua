@@ -147,7 +147,7 @@ function workflow_starts.with_hold(hold, run, body)
   hold.n_unserved, hold.n_holds, hold.outer, hold.has_parent = conn.n_unserved, holds.n_added, outer, run.parent ~= nil
   hold.is_level_4, hold.is_level_5 = run.defined ~= nil, run.bug ~= nil
   hold.is_defined, hold.is_ending = run.defined == 1, run.ending ~= nil
-  hold.undo, hold.patched, hold.n_skipped, hold.locks, hold.sections = {}, {}, 0, {}, {}
+  hold.undo, hold.patched, hold.n_skipped, hold.locks, hold.sections, hold.waits = {}, {}, 0, {}, {}, {}
   for _, name in ipairs(run.locks or {}) do
     hold.locks[name] = true
   end
