@@ -8,7 +8,7 @@ from ._limits import RateLimit
 from ._locks import Lock, RunLock
 from ._mismatches import Mismatch
 from ._queues import JobInfo, Queue
-from ._replay import Workflow
+from ._replay import Sender, Workflow
 from ._sessions import Session
 from ._steps import Step
 from ._values import NO_VALUE, as_bytes, as_dict
@@ -20,8 +20,8 @@ __version__ = "0.5.0"  # Must equal lua/state/version.lua.
 __all__ = [
     "Canceled", "Client", "CommandError", "Counts", "Definition", "Denied", "Error", "Failed", "Finding", "Job",
     "JobInfo", "Lock", "Lost", "Mismatch", "NO_VALUE", "NotFound", "ProtocolError", "Queue", "QueueFull", "RateLimit",
-    "Refused", "Run", "RunInfo", "RunLock", "Session", "SessionExpired", "Step", "StepsChanged", "Stopped", "Timeout",
-    "TooLarge", "Transaction", "Unavailable", "Unknown", "Workflow", "WrongType", "as_bytes", "as_dict",
+    "Refused", "Run", "RunInfo", "RunLock", "Sender", "Session", "SessionExpired", "Step", "StepsChanged", "Stopped",
+    "Timeout", "TooLarge", "Transaction", "Unavailable", "Unknown", "Workflow", "WrongType", "as_bytes", "as_dict",
 ]
 
 for _error in (Error, *Error.__subclasses__()):  # Tracebacks show the public names.

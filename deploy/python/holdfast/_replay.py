@@ -3,6 +3,7 @@ import contextlib
 import sys
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any, Literal
 
@@ -31,6 +32,16 @@ class Replayed(BaseException):
     """Ends the function of a run that is ending, once that function has registered all undo steps."""
 
 
+@dataclass(frozen=True)
+class Sender:
+    """Who has sent a signal, or skipped its wait. The server has verified `user`. `time` is in Unix seconds."""
+
+    user: str | None
+    address: str | None
+    client: str | None
+    time: float
+
+
 class Workflow:
     """The first argument of a workflow's function. Steps are found by their name and `key`."""
 
@@ -43,6 +54,7 @@ class Workflow:
         self._late_unlocks: list[Callable[[], None]] = []  # They take effect if the function continues.
         self._outer_error = sys.exc_info()[1]
         self._patched: dict[str, bool] = {}
+        self._waits: dict[str, Record] = {}  # By signal: the step of the latest wait.
         self._is_in_step = False
         self._n_passed_over = 0
 
@@ -67,9 +79,20 @@ class Workflow:
         Returns `NO_VALUE`, which is true, if the signal has no payload."""
         words = ["*", signal, *options(KEY=key, TIMEOUT=duration("wait", wait))]
         step = self._reach("wait", signal, key, lambda _: self._execution.begin("AWAIT", *words), suspends=wait != 0)
+        self._waits[signal] = step
         if step.get("state") == "expired":
             raise Timeout(f"timed out waiting for signal {signal!r}")
         return NO_VALUE if step.get("result") is None else decode_field(step, "result")
+
+    def sender(self, signal: str) -> Sender | None:
+        """Return who has ended the latest `wait(signal)`. Every start of the run gets the same result.
+
+        Returns None if the wait has timed out, or if the signal was sent below feature level 5."""
+        self._execution.need_level_5("w.sender")
+        if signal not in self._waits:
+            raise RuntimeError(f"cannot call w.sender before w.wait has waited for the signal {signal!r}")
+        event = as_dict(self._waits[signal].get("sender"))
+        return Sender(event["user"], event["address"], event["client"], event["recorded-at"] / 1000) if event else None
 
     def lock(self, name: Key, *, wait: float | None = None, key: Word | None = None) -> RunLock:
         """Free the worker until the run owns the lock. Raises `Timeout` after `wait` seconds.
