@@ -49,7 +49,7 @@ static void advise_on_undone(const struct ctl *ctl, const char *name, const stru
                 "It has been undone. To execute all steps again, including any that no undo step reverses");
         return;
     }
-    printf("It has been undone, but perhaps not the steps before its first undo step.\n"
+    printf("It has been undone, but it has steps that perhaps no undo step has reversed.\n"
            "It can be retried from step %" PRId64 " or an earlier step.\n",
            survey->first_undo);
     suggest_rewind(ctl, name);

@@ -206,9 +206,12 @@ static void survey_step(const struct resp_value *step, struct workflow_survey *s
         (workflow_in_state(step, "done") && map != NULL && view_int(map, "done") < view_int(map, "size")))
         s->last_failed = view_int(step, "position");
     s->n_locks += (workflow_is_kind(step, "lock") && view_int(step, "attempt") > 0) - workflow_is_kind(step, "unlock");
-    s->has_early_work |= s->first_undo == 0 && (workflow_is_kind(step, "step") || workflow_is_kind(step, "map"));
+    bool is_uncovered = workflow_is_kind(step, "step") || (workflow_is_kind(step, "map") && !s->awaits_own_map);
+    s->has_early_work |= is_uncovered && !s->has_general_undo;
+    s->awaits_own_map = workflow_is_kind(step, "undo") && map != NULL;
     if (!workflow_is_kind(step, "undo"))
         return;
+    s->has_general_undo |= map == NULL;
     if (s->first_undo == 0)
         s->first_undo = view_int(step, "position");
     if (!has_succeeded)

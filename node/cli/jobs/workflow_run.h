@@ -53,7 +53,9 @@ struct workflow_survey {
     int64_t last_failed;    /* The position of the last step that has failed, wholly or in part. */
     int64_t n_locks;        /* Locks that it has acquired, and not unlocked. */
     int64_t first_undo;     /* The position of the first undo step. */
-    bool has_early_work;    /* A step or a map comes before that position, so perhaps no undo step reverses it. */
+    bool has_early_work;    /* No undo step can have reversed some step or map, so a plain retry may be refused. */
+    bool awaits_own_map;    /* The latest step is the undo step of a map, which follows it. */
+    bool has_general_undo;  /* It has an undo step that may reverse all later steps, unlike that of a map. */
     bool is_undone;         /* The run has ended after an undo step had begun, so a retry starts it over. */
 };
 struct workflow_survey workflow_survey(const struct ctl *ctl, const struct resp_value *run);
