@@ -1,4 +1,4 @@
-/* workflow_show.c - prints a run, the timeline of its steps, and the failures of its items and attempts. */
+/* workflow_show.c - prints a run, the timeline of its steps, its events, and the failures of its items and attempts. */
 #include "node/cli/base/json.h"
 #include "node/cli/base/text.h"
 #include "node/cli/jobs/history.h"
@@ -51,6 +51,8 @@ static void print_details(FILE *to, const struct resp_value *step)
         print_detail(to, map, "queue:", "queue", &separator);
     }
     print_detail(to, step, deadline, "due-in", &separator);
+    if (view_field(step, "sender") != NULL)
+        print_detail(to, view_field(step, "sender"), "by", "user", &separator);
     print_detail(to, step, workflow_is_kind(step, "lock") ? "token:" : "result:", "result", &separator);
     if (map == NULL) /* The failed items of a map have their own table. */
         print_detail(to, step, workflow_in_state(step, "done") ? "earlier error:" : "error:", "error", &separator);
@@ -120,6 +122,36 @@ static void print_signals(const struct resp_value *run)
         text_print(stdout, signals->parts[i].bytes, signals->parts[i].len, TEXT_UNLIMITED);
     }
     putchar('\n');
+}
+
+/* ---- Events ---- */
+
+static void print_action(FILE *to, const struct resp_value *event)
+{
+    view_print(to, event, "action");
+    if (view_field(event, "detail") != NULL) {
+        fputc(' ', to);
+        view_print(to, event, "detail");
+    }
+    if (view_field(event, "position") != NULL)
+        fprintf(to, " (step %" PRId64 ")", view_int(event, "position"));
+}
+
+static enum ctl_exit print_events(const struct ctl *ctl, const struct resp_value *run)
+{
+    static const struct view_column columns[] = {
+        {"time", "recorded-at"}, {"event", .print = print_action}, {"via"}, {"user"}, {"address"}, {"client"}, {NULL},
+    };
+    struct view_table table = {.columns = columns};
+    const struct resp_value *events = view_field(run, "events");
+    if (events == NULL || events->type != RESP_ARRAY || events->n == 0)
+        return CTL_OK;
+    putchar('\n');
+    enum ctl_exit status = view_end(ctl, &table, view_rows(ctl, &table, events->parts, events->n), "");
+    int64_t n_dropped = view_int(&events->parts[events->n - 1], "number") - events->n;
+    if (status == CTL_OK && n_dropped > 0)
+        printf("Events that are no longer stored: %" PRId64 "\n", n_dropped);
+    return status;
 }
 
 /* ---- Failures ---- */
@@ -203,6 +235,8 @@ static enum ctl_exit print_for_people(const struct ctl *ctl, const struct resp_v
     enum ctl_exit status = view_map(ctl, run, fields);
     if (status == CTL_OK && view_int(run, "step-count") > 0)
         status = print_timeline(ctl, run);
+    if (status == CTL_OK)
+        status = print_events(ctl, run);
     if (status == CTL_OK && workflow_has_level_4(run))
         status = visit_steps(ctl, run, print_failures, NULL);
     if (status == CTL_OK && history_exists(run)) {
@@ -275,7 +309,8 @@ const struct ctl_verb workflow_show_verb = {
     .help = {
         .summary = "Show a run and the timeline of its steps",
         .details = "The key of a step follows its name in brackets. TOOK includes all attempts of a step and the "
-                   "delays between them. The first five failed items of each map follow, and "
+                   "delays between them. The next table shows who has started, signaled, retried or canceled the run, "
+                   "or skipped a step. The first five failed items of each map follow, and "
                    "the failed attempts of each step with their workers and tracebacks. If the run cannot continue by "
                    "itself, the output ends with the commands that let it continue.",
         .examples = "holdfast workflow show deploy:v2"}};

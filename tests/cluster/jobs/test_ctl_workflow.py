@@ -79,7 +79,7 @@ def test_a_stopped_run_says_what_it_needs(node, sh) -> None:
         sh("workflow", "wait", "deploy", "--timeout", "20ms", status=TIMED_OUT)
     w.die()
     sh("workflow", "wait", "deploy", status=NO, error="stopped")
-    _, timeline, attempts, advice = sh("workflow", "show", "deploy").split("\n\n")
+    _, timeline, _, attempts, advice = sh("workflow", "show", "deploy").split("\n\n")
     expect("step 2 (migrate)" in attempts and "worker-7" in attempts, attempts)
     _, build, migrate = timeline.splitlines()
     expect(build.split()[:5] == ["1", "build", "step", "done", "1"] and build.endswith("result: image-7"), build)
