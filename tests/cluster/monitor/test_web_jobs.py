@@ -73,7 +73,8 @@ def test_a_team_repairs_and_approves_its_deploy():
         look_with_devices(b, "approval")
         confirm(b, "approved", "Send the signal", value=MARKUP + "é")
         b.wait_text("outcome", "delivered")
-        b.wait_text("browse-page", "app:v1 approved by " + MARKUP + "é")
+        b.wait_text("browse-page", "app:v1 approved by " + MARKUP + "é", "done by shop", "signaled approved", "web-ui")
+        look_with_devices(b, "events")
         go(b, "queue", name="shop:deploy")
         b.wait_text("browse-workers", "idle")
         for tab, names in [("run", dict(name="rival:secret")), ("job", dict(queue="rival:secret", id="rival:secret"))]:

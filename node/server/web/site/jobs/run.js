@@ -1,8 +1,8 @@
-// run.js - one run: what it needs from a person, its input, its result and its steps. In the route, `at` is the offset of
-// the page of steps.
+// run.js - one run: what it needs from a person, its input, its result, its steps and its events. In the route, `at` is
+// the offset of the page of steps.
 import { buttons } from "../base/actions.js";
 import { may, nullIfDenied, read } from "../base/api.js";
-import { badge, bar, count, factList, faint, html, note, several } from "../base/draw.js";
+import { badge, bar, count, factList, faint, html, note, several, table } from "../base/draw.js";
 import { link, offsetPager, pager, position } from "../base/route.js";
 import { block, label } from "../base/text.js";
 import { holderLink, lockLink } from "../data/locks.js";
@@ -97,7 +97,7 @@ async function stepRow(run, step, canRetry) {
   const failures = step.history ?? [], items = (fields) => ({ tab: "items", name: run.name, step: step.position, ...fields });
   return html("li", { "data-key": step.position },
     html("div", { class: "step" },
-      html("span", {}, faint(`${step.position} `), stepName(step), step.kind !== "step" && faint(` ${step.kind}`), " ", badge(STEP_TONES[step.state], step.state)),
+      html("span", {}, faint(`${step.position} `), stepName(step), step.kind !== "step" && faint(` ${step.kind}`), " ", badge(STEP_TONES[step.state], step.state), step.sender?.user && [faint(" by "), label(step.sender.user)]),
       span(run, step), faint(timing(run, step))),
     step.map && [mapProgress(step.map), pager("", { "Failed items": step.map.failed + step.map.canceled > 0 && items({ failed: 1 }), "All items": items() })],
     step.error && step.state !== "done" && html("div", { class: "trouble bad" }, block(step.error)),
@@ -115,6 +115,17 @@ async function stepList(route, run) {
   const isShort = run.steps.length < PAGE_STEPS && end < total; // Large results end a page early.
   return section("Steps", total > 0 && count(total), rows.length > 0 ? html("ol", { class: "steps" }, rows) : note("No steps yet."),
     isShort ? pager("", { First: end > run.steps.length && { ...route, at: undefined }, Next: { ...route, at: end } }) : offsetPager(route, "at", PAGE_STEPS, total, "steps"));
+}
+
+// ---- Events ----
+
+/** Who has started and changed the run. @param {any[]} events From the oldest. @returns {HTMLElement} */
+function eventList(events) {
+  const text = (value) => (value ? label(value) : faint("–")), nDropped = Number(events.at(-1).number) - events.length;
+  const action = (event) => [event.action, event.detail && [" ", label(event.detail)], event.position && faint(` step\u00a0${event.position}`)];
+  return section("Events", nDropped > 0 && `${count(nDropped)} more are no longer stored`, table(
+    ["time", "event", "via", "user", "address", "client"],
+    events.map((event) => [moment(event["recorded-at"]), action(event), event.via, text(event.user), text(event.address), text(event.client)])));
 }
 
 // ---- The page ----
@@ -137,6 +148,7 @@ export async function runPage(route) {
     typeof run.input === "string" && section("Input", run["input-type"], storedValue(run.input, "input")),
     await stepList(route, run),
     run.result !== null && section("Result", run["result-type"], storedValue(run.result, "result")),
+    run.events?.length > 0 && eventList(run.events),
     run.history?.length > 0 && section("Failures outside steps", "newest first", failedAttempts(run.history, false)),
   ];
 }
