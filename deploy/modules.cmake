@@ -1,5 +1,5 @@
 # The modules of the C code, from the lowest to the highest. The build, tests/lint/layers.sh and the table in
-# docs/internals/architecture.md all come from this list.
+# docs/internals/modules.md all come from this list.
 #
 # module(DIRECTORY USES...) names the earlier modules and the libraries whose headers and symbols the directory may use.
 # Every module outside raft/ may also use store/base. The comment above a module describes it in the manual.

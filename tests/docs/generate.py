@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Write the generated pages of docs/reference and the table of modules, or check that they are up to date.
+"""Write the generated pages of docs/reference and the list of modules, or check that they are up to date.
 
 NAME_page.py in this directory renders the page NAME.md, and any pages in the directory NAME, from the code or from the
 built programs. Other pages in that directory are stale, and are deleted.
@@ -10,7 +10,6 @@ import importlib
 import sys
 from pathlib import Path
 
-import modules_table
 from check_pages import GENERATED
 
 HERE = Path(__file__).resolve().parent
@@ -25,11 +24,9 @@ def template(name: str) -> str:
 
 
 def render(name: str) -> dict[Path, str]:
-    if name == modules_table.PAGE.stem:
-        return {modules_table.PAGE: modules_table.render()}
     pages: dict[str, str] = importlib.import_module(name + SUFFIX).render()
     header = f"{GENERATED} {name}. Do not edit. -->"
-    return {REFERENCE / page: f"{header}\n\n{text.strip()}\n" for page, text in pages.items()}
+    return {(REFERENCE / page).resolve(): f"{header}\n\n{text.strip()}\n" for page, text in pages.items()}
 
 
 def is_current(page: Path, text: str) -> bool:
@@ -44,7 +41,7 @@ def is_current(page: Path, text: str) -> bool:
 
 
 def main() -> int:
-    known = sorted(path.stem.removesuffix(SUFFIX) for path in HERE.glob(f"*{SUFFIX}.py")) + [modules_table.PAGE.stem]
+    known = sorted(path.stem.removesuffix(SUFFIX) for path in HERE.glob(f"*{SUFFIX}.py"))
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--check", action="store_true", help="write nothing, and fail if a page is outdated or stale")
     parser.add_argument("names", nargs="*", metavar="NAME", help=f"one of {', '.join(known)} (default: all)")
