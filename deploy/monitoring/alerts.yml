@@ -1,9 +1,9 @@
 # Prometheus alert rules for Holdfast. Scrape each cluster as one job whose name begins with "holdfast".
-# docs/operating/monitoring.md describes the alerts. The Debian package installs docs/ as /usr/share/doc/holdfast.
+# docs/reference/alerts.md lists the alerts. The Debian package installs docs/ as /usr/share/doc/holdfast.
 groups:
   - name: holdfast
     rules:
-      - alert: HoldfastNoLeader
+      - alert: HoldfastNoLeader  # no node knows a leader
         expr: max by (job) (holdfast_leader_id) == 0
         for: 30s
         labels: {severity: critical}
@@ -11,7 +11,7 @@ groups:
           summary: "{{ $labels.job }} has no leader and cannot serve reads or writes."
           runbook: docs/operating/runbook.md#there-is-no-leader
 
-      - alert: HoldfastAllNodesDown
+      - alert: HoldfastAllNodesDown  # no node can be scraped
         expr: max by (job) (up{job=~"holdfast.*"}) == 0
         for: 1m
         labels: {severity: critical}
@@ -21,7 +21,7 @@ groups:
 
       # Targets that leave service discovery have no series at all, so no other rule can fire for them. The first line
       # covers one of several clusters, for a day. The second line covers the last cluster, without a time limit.
-      - alert: HoldfastClusterMissing
+      - alert: HoldfastClusterMissing  # service discovery lists no node of a cluster
         expr: |
           max by (job) (max_over_time(up{job=~"holdfast.*"}[1d])) * 0 + 1 unless on (job) up{job=~"holdfast.*"}
           or absent_over_time(up{job=~"holdfast.*"}[1d])
@@ -31,7 +31,7 @@ groups:
           summary: "Prometheus has no target for {{ or $labels.job \"any Holdfast cluster\" }}."
           runbook: docs/operating/runbook.md#nodes-are-missing-from-monitoring
 
-      - alert: HoldfastNodeMissing
+      - alert: HoldfastNodeMissing  # a cluster has more members than targets
         expr: |
           max by (job) (count by (job, instance) (holdfast_member_linked)) - count by (job) (up{job=~"holdfast.*"}) > 0
         for: 15m
@@ -40,14 +40,14 @@ groups:
           summary: "Prometheus has no target for {{ $value }} of the members of {{ $labels.job }}."
           runbook: docs/operating/runbook.md#nodes-are-missing-from-monitoring
 
-      - alert: HoldfastNodeRestartsOften
+      - alert: HoldfastNodeRestartsOften  # more than 3 restarts in 15 minutes
         expr: changes(process_start_time_seconds{job=~"holdfast.*"}[15m]) > 3
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} restarted more than 3 times in 15 minutes."
           runbook: docs/operating/runbook.md#a-node-keeps-restarting
 
-      - alert: HoldfastNodeDown
+      - alert: HoldfastNodeDown  # a node is unreachable or not ready
         expr: up{job=~"holdfast.*"} == 0 or holdfast_ready == 0
         for: 5m
         labels: {severity: warning}
@@ -56,7 +56,7 @@ groups:
           runbook: docs/operating/runbook.md#one-node-is-lost
 
       # A voter is working if it is in contact with the leader and is ready. A single-node cluster is exempt.
-      - alert: HoldfastOneMoreLossStopsWrites
+      - alert: HoldfastOneMoreLossStopsWrites  # the working voters are a bare quorum
         expr: |
           max by (job) (
             count by (job, instance) (
@@ -75,21 +75,21 @@ groups:
           summary: "{{ $labels.job }} has {{ $value }} working voters and loses its quorum if one fails."
           runbook: docs/operating/runbook.md#one-node-is-lost
 
-      - alert: HoldfastLeaderChangesOften
+      - alert: HoldfastLeaderChangesOften  # more than 6 leader changes in 15 minutes
         expr: max by (job) (increase(holdfast_leader_changes_total[15m])) > 6
         labels: {severity: warning}
         annotations:
           summary: "The leader of {{ $labels.job }} changed more than 6 times in 15 minutes."
           runbook: docs/operating/runbook.md#the-leader-changes-often
 
-      - alert: HoldfastStatesSplit
+      - alert: HoldfastStatesSplit  # no majority agrees on the state
         expr: max by (job) (holdfast_states_split) == 1
         labels: {severity: critical}
         annotations:
           summary: "The states of the nodes of {{ $labels.job }} have diverged, and no majority agrees."
           runbook: docs/operating/runbook.md#states-have-diverged
 
-      - alert: HoldfastDiskFillsUp
+      - alert: HoldfastDiskFillsUp  # free space is low, or runs out within 4 hours
         expr: |
           holdfast_disk_free_bytes < 2 * holdfast_disk_reserve_bytes + holdfast_state_file_bytes
           or predict_linear(holdfast_disk_free_bytes[1h], 4 * 3600) < holdfast_disk_reserve_bytes
@@ -100,7 +100,7 @@ groups:
           summary: "{{ $labels.instance }} is low on disk space, or will run out within 4 hours."
           runbook: docs/operating/runbook.md#a-disk-is-full
 
-      - alert: HoldfastDiskFull
+      - alert: HoldfastDiskFull  # the disk reserve is used up
         expr: holdfast_disk_reserve == 0
         for: 1m
         labels: {severity: critical}
@@ -108,7 +108,7 @@ groups:
           summary: "{{ $labels.instance }} has used up its disk reserve. Writes may be rejected."
           runbook: docs/operating/runbook.md#a-disk-is-full
 
-      - alert: HoldfastSyncIsSlow
+      - alert: HoldfastSyncIsSlow  # the p99 fsync latency exceeds 100 ms
         expr: histogram_quantile(0.99, rate(holdfast_sync_seconds_bucket[5m])) > 0.1
         for: 10m
         labels: {severity: warning}
@@ -116,7 +116,7 @@ groups:
           summary: "The p99 fsync latency of {{ $labels.instance }} is {{ $value | humanizeDuration }}."
           runbook: docs/operating/runbook.md#slow-requests
 
-      - alert: HoldfastNodeLags
+      - alert: HoldfastNodeLags  # a node lags by more than 10,000 entries
         expr: holdfast_behind_entries > 10000
         for: 5m
         labels: {severity: warning}
@@ -124,7 +124,7 @@ groups:
           summary: "{{ $labels.instance }} lags by {{ $value }} log entries."
           runbook: docs/operating/runbook.md#a-node-lags
 
-      - alert: HoldfastRequestsRefused
+      - alert: HoldfastRequestsRefused  # availability is below 99%
         expr: |
           sum by (job) (rate(holdfast_errors_total{code=~"CLUSTERDOWN|TRYAGAIN|OVERLOADED|MISCONF|LOADING|UNKNOWN"}[2m]))
           / sum by (job) (rate(holdfast_commands_total{command!~"info|ping|member.discover|slowlog.*"}[2m])) > 0.01
@@ -134,14 +134,14 @@ groups:
           summary: "{{ $labels.job }} fails {{ $value | humanizePercentage }} of its requests."
           runbook: docs/operating/runbook.md#requests-fail
 
-      - alert: HoldfastClientsRefused
+      - alert: HoldfastClientsRefused  # a node rejected connections at `max_clients`
         expr: increase(holdfast_rejected_connections_total[5m]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} rejected connections because it reached max_clients."
           runbook: docs/operating/runbook.md#too-many-connections
 
-      - alert: HoldfastClusterLimitNear
+      - alert: HoldfastClusterLimitNear  # 80% of a cluster-wide limit is in use
         expr: max by (job, limit) (holdfast_limit_used / holdfast_limit_max and on (job, instance) holdfast_ready == 1) >= 0.8
         for: 5m
         labels: {severity: warning}
@@ -149,7 +149,7 @@ groups:
           summary: "{{ $labels.job }} uses {{ $value | humanizePercentage }} of its limit on {{ $labels.limit }}."
           runbook: docs/operating/runbook.md#a-limit-is-nearly-reached
 
-      - alert: HoldfastNearItsLimits
+      - alert: HoldfastNearItsLimits  # over 90% of `max_clients` or open files are in use
         expr: |
           holdfast_clients / holdfast_max_clients > 0.9
           or process_open_fds / process_max_fds > 0.9 and holdfast_max_clients
@@ -159,7 +159,7 @@ groups:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its connection or open-file limit."
           runbook: docs/operating/runbook.md#too-many-connections
 
-      - alert: HoldfastCertificateEnds
+      - alert: HoldfastCertificateEnds  # a certificate expires within 14 days
         expr: (holdfast_tls_expires_timestamp_seconds > 0) - time() < 14 * 86400
         for: 10m
         labels: {severity: warning}
@@ -168,7 +168,7 @@ groups:
           runbook: docs/operating/runbook.md#a-certificate-expires
 
       # This threshold suits daily backups.
-      - alert: HoldfastBackupTooOld
+      - alert: HoldfastBackupTooOld  # no backup for 26 hours
         expr: time() - max by (job) (holdfast_last_backup_timestamp_seconds) > 26 * 3600
         for: 1h
         labels: {severity: warning}
@@ -179,7 +179,7 @@ groups:
       # Every node reports the same jobs, so these rules take one value for the cluster. They ignore nodes that are not
       # ready, whose copy may be stale. The label "queue" is empty for the queues that are not reported by name.
       # A paused queue has no backlog.
-      - alert: HoldfastJobBacklogGrows
+      - alert: HoldfastJobBacklogGrows  # a job has waited 15 minutes, and the backlog has not shrunk
         expr: |
           max by (job, queue) (
             holdfast_job_backlog >= (holdfast_job_backlog offset 15m > 0)
@@ -193,7 +193,7 @@ groups:
           runbook: docs/operating/runbook.md#a-backlog-of-jobs-grows
 
       # Jobs that a pause, a limit or a rate holds back cannot be taken, so they do not count.
-      - alert: HoldfastQueueHasNoWorker
+      - alert: HoldfastQueueHasNoWorker  # a job could be taken, but no worker is active
         expr: max by (job, queue) (holdfast_job_queues_without_worker and on (job, instance) holdfast_ready == 1) > 0
         for: 5m
         labels: {severity: warning}
@@ -201,7 +201,7 @@ groups:
           summary: "No worker takes the jobs of {{ with $labels.queue }}queue {{ . }}{{ else }}{{ $value }} queues{{ end }} in {{ $labels.job }}."
           runbook: docs/operating/runbook.md#a-queue-has-no-worker
 
-      - alert: HoldfastDeadJobs
+      - alert: HoldfastDeadJobs  # a queue has dead jobs
         expr: max by (job, queue) (holdfast_jobs{state="dead"} and on (job, instance) holdfast_ready == 1) > 0
         for: 5m
         labels: {severity: warning}
@@ -209,7 +209,7 @@ groups:
           summary: "{{ with $labels.queue }}Queue {{ . }} in {{ end }}{{ $labels.job }} has {{ $value }} dead jobs."
           runbook: docs/operating/runbook.md#jobs-are-dead
 
-      - alert: HoldfastWorkflowStopped
+      - alert: HoldfastWorkflowStopped  # a workflow waits for a person
         expr: max by (job) (holdfast_workflows{state="stopped"} and on (job, instance) holdfast_ready == 1) > 0
         for: 1m
         labels: {severity: warning}
@@ -217,7 +217,7 @@ groups:
           summary: "{{ $labels.job }} has {{ $value }} stopped workflows that wait for a person."
           runbook: docs/operating/runbook.md#a-workflow-has-stopped
 
-      - alert: HoldfastScheduleBlocked
+      - alert: HoldfastScheduleBlocked  # a schedule cannot put its job
         expr: max by (job) (holdfast_schedules_blocked and on (job, instance) holdfast_ready == 1) > 0
         for: 5m
         labels: {severity: warning}
@@ -226,7 +226,7 @@ groups:
           runbook: docs/operating/runbook.md#a-schedule-is-blocked
 
       # The nodes judge each schedule by its own slots, so this rule needs no threshold.
-      - alert: HoldfastScheduleOverdue
+      - alert: HoldfastScheduleOverdue  # no job of a schedule has succeeded for a whole period
         expr: max by (job, schedule) (holdfast_schedules_overdue and on (job, instance) holdfast_ready == 1) > 0
         for: 5m
         labels: {severity: warning}

@@ -92,8 +92,9 @@ def test_every_alert_is_documented_and_links_to_the_runbook():
     rules = yaml.safe_load(ALERTS.read_text())["groups"][0]["rules"]
     for rule in rules:
         expect(rule["annotations"].get("runbook") in links, "%s links to no heading of the runbook", rule["alert"])
-    listed = re.findall(r"(?m)^\| `(Holdfast\w+)` \| (\w+)", pathlib.Path(TOP, "docs/operating/monitoring.md").read_text())
-    expect(listed == [(rule["alert"], rule["labels"]["severity"]) for rule in rules], "monitoring.md lists %s", listed)
+    page = pathlib.Path(TOP, "docs/reference/alerts.md").read_text()
+    listed = re.findall(r"(?m)^\| \[`(Holdfast\w+)`\]\S+ \| (\w+)", page)
+    expect(listed == [(rule["alert"], rule["labels"]["severity"]) for rule in rules], "alerts.md lists %s", listed)
 
 
 def voters(n, unlinked=(), silent=()):
