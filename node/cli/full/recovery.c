@@ -354,7 +354,8 @@ static enum ctl_exit make_plan(struct recovery *v, int n, char **paths)
     enum ctl_exit status = v->until.kind != MOMENT_NUMBER ? find_index(v, &until) : CTL_OK;
     if (status != CTL_OK || (status = choose_plan(v, until != 0 ? until : UINT64_MAX)) != CTL_OK)
         return status;
-    timeline_scan(v->all, v->n, INT64_MAX, v->plan.index, &v->timeline);
+    if (v->until.kind == MOMENT_NUMBER)
+        timeline_scan(v->all, v->n, INT64_MAX, v->plan.index, &v->timeline);
     if (!v->options->json) {
         salvage_report_print(&v->salvaged);
         print_plan(&v->plan);
