@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""Take the screenshots docs/images/web-ui.png and web-ui-run.png: a three-node cluster under light load with a few
-locks, and a deploy that has failed.
+"""Take the screenshots docs/images/web-ui.png, web-ui-run.png and web-ui-versions.png: a three-node cluster under light
+load with a few locks, a deploy that has failed, and the versions of a key.
 
 It takes two minutes, and needs the packages of `deploy/install screenshot`. It uses the default ports, so run it in a
 private network namespace:
@@ -87,6 +87,21 @@ def run_deploy(node: Node) -> None:
     wire.call("WORKFLOW", "ABORT", *run, b"map 'rollout' failed: " + fields(wire.call(*rollout, "WAIT", 5000))["error"])
 
 
+def change_config(node: Node) -> None:
+    """Two users change a key that keeps versions."""
+    config = '{"enabled":%s,"provider":"acme","timeout_ms":800}'
+    with node.wire() as wire:
+        wire.call("VERSIONS", "KEEP", "config:")
+        wire.call("MSET", "config:banner", "Welcome", "config:color", "blue", "config:workers", 8)
+        for user in ("alice", "bob"):
+            wire.call("ACL", "SETUSER", user, "on", ">password", "~config:*", "+@all")
+    for user, client, enabled in [("alice", "deploy", "true"), ("bob", "admin-tool", "false")]:
+        with node.wire() as wire:
+            wire.call("HELLO", 2, "AUTH", user, "password", "SETNAME", client)
+            wire.call("VSET", "config:checkout", config % enabled, "TYPE", "json")
+        time.sleep(5)
+
+
 def capture(node: Node, view: str, last_panel: str, *texts: str) -> bytes:
     """Return a view from its top to the end of a panel that shows these texts, as a PNG."""
     with Browser() as browser:
@@ -97,8 +112,9 @@ def capture(node: Node, view: str, last_panel: str, *texts: str) -> bytes:
             log_in(browser, "default", "")
         browser.wait_text("verdict", "Healthy")
         browser.wait_text(last_panel, *texts)
+        browser.wait("!document.querySelector('main:not([hidden])').textContent.includes('Loading')")
         height = browser.value(f"document.getElementById('{last_panel}').getBoundingClientRect().bottom")
-        clip = dict(x=0, y=0, width=WIDTH, height=round(height) + 20, scale=1)
+        clip = dict(x=0, y=0, width=WIDTH, height=round(height) + 13, scale=1)
         return base64.b64decode(browser.call("Page.captureScreenshot", captureBeyondViewport=True, clip=clip)["data"])
 
 
@@ -123,6 +139,9 @@ def main() -> None:
         time.sleep(LOAD_S / 2)
         save("web-ui.png", capture(leader, "cluster", "locks", *LOCKS))
         save("web-ui-run.png", capture(leader, "run?name=deploy:v2.8.1", "browse-page", "no space left"))
+        change_config(leader)
+        view = "keys?prefix=config:&key=config:checkout"
+        save("web-ui-versions.png", capture(leader, view, "browse-versions-section", "bob", "Revert"))
         stop.set()
         for thread in threads:
             thread.join()
