@@ -1,8 +1,9 @@
 """The Python client of Holdfast. docs/guides/python.md is its guide."""
 from ._check import Finding
 from ._client import Client
-from ._errors import (Canceled, CommandError, Denied, Error, Failed, Lost, NotFound, ProtocolError, QueueFull, Refused,
-                      SessionExpired, StepsChanged, Stopped, Timeout, TooLarge, Unavailable, Unknown, WrongType)
+from ._errors import (Canceled, CommandError, Denied, Error, Failed, Lost, NotFound, NoVersion, ProtocolError,
+                      QueueFull, Refused, SessionExpired, StepsChanged, Stopped, Timeout, TooLarge, Unavailable,
+                      Unknown, WrongType)
 from ._jobs import Job, Transaction
 from ._limits import RateLimit
 from ._locks import Lock, RunLock
@@ -12,16 +13,18 @@ from ._replay import Sender, Workflow
 from ._sessions import Session
 from ._steps import Step
 from ._values import NO_VALUE, as_bytes, as_dict
+from ._versions import Change, PrefixRevert, Version, VersionRule
 from ._workers import Counts
 from ._workflows import Definition, Run, RunInfo
 
 __version__ = "0.5.0"  # Must equal lua/state/version.lua.
 
 __all__ = [
-    "Canceled", "Client", "CommandError", "Counts", "Definition", "Denied", "Error", "Failed", "Finding", "Job",
-    "JobInfo", "Lock", "Lost", "Mismatch", "NO_VALUE", "NotFound", "ProtocolError", "Queue", "QueueFull", "RateLimit",
-    "Refused", "Run", "RunInfo", "RunLock", "Sender", "Session", "SessionExpired", "Step", "StepsChanged", "Stopped",
-    "Timeout", "TooLarge", "Transaction", "Unavailable", "Unknown", "Workflow", "WrongType", "as_bytes", "as_dict",
+    "Canceled", "Change", "Client", "CommandError", "Counts", "Definition", "Denied", "Error", "Failed", "Finding",
+    "Job", "JobInfo", "Lock", "Lost", "Mismatch", "NO_VALUE", "NoVersion", "NotFound", "PrefixRevert", "ProtocolError",
+    "Queue", "QueueFull", "RateLimit", "Refused", "Run", "RunInfo", "RunLock", "Sender", "Session", "SessionExpired",
+    "Step", "StepsChanged", "Stopped", "Timeout", "TooLarge", "Transaction", "Unavailable", "Unknown", "Version",
+    "VersionRule", "Workflow", "WrongType", "as_bytes", "as_dict",
 ]
 
 for _error in (Error, *Error.__subclasses__()):  # Tracebacks show the public names.
