@@ -368,14 +368,14 @@ enum command_op {
     OP_WORKFLOW_LOCK = 278,
     OP_WORKFLOW_UNLOCK = 279,
     /* VERSIONS (version.h). A target is two nums: enum version_target, and its number. */
-    OP_VERSIONS_KEEP = 280,   /* args: prefix; nums: last, for ms, since revision, since time (each -1: not given) */
-    OP_VERSIONS_STOP = 281,   /* args: prefix */
-    OP_VERSIONS_RULES = 282,  /* No arguments. */
-    OP_VERSIONS_LIST = 283,   /* args: key; nums: count, before revision */
-    OP_VERSIONS_KEYS = 284,   /* args: prefix, from; nums: count */
-    OP_VERSIONS_GET = 285,    /* args: key; nums: a target */
-    OP_VERSIONS_DIFF = 286,   /* args: prefix, from; nums: a target, count */
-    OP_VERSIONS_REVERT = 287, /* args: key; nums: a target, the key's version (-1: any) */
+    OP_VERSIONS_KEEP = 280,         /* args: prefix; nums: KEEP_*, each -1 if it is not given */
+    OP_VERSIONS_STOP = 281,         /* args: prefix */
+    OP_VERSIONS_RULES = 282,        /* No arguments. */
+    OP_VERSIONS_LIST = 283,         /* args: key; nums: count, before revision */
+    OP_VERSIONS_KEYS = 284,         /* args: prefix, from; nums: count */
+    OP_VERSIONS_GET = 285,          /* args: key; nums: a target; with the nums of a revert, it previews that */
+    OP_VERSIONS_DIFF = 286,         /* args: prefix, from; nums: a target, count */
+    OP_VERSIONS_REVERT = 287,       /* args: key; nums: a target, the key's version (-1: any) */
     OP_VERSIONS_REVERTPREFIX = 288, /* args: prefix; nums: a target, unchanged since revision (-1: any), skips (1/0) */
     OP_VERSIONS_ERASE = 289,        /* args: key */
     OP_VERSIONS_LOAD = 290,         /* args: key, and the versions as the client sent them */

@@ -208,7 +208,7 @@ const struct command_row versions_commands[] = {
      "Delete the versions of a key", "key", VERSIONS_OP(OP_VERSIONS_ERASE)},
     {"versions|load", -13, WRITE | OOM | ADMIN | ROW_NO_MULTI, OF_KEY(KEYS_RW_INSERT, encode_load),
      "O(N) in the number of versions", "Add the versions of a key from an export",
-     "key (revision:int unix-milliseconds:time user address client event type value ttl:int flags:int)...",
+     "key (revision:int time:int user address client event type value ttl:int flags:int)...",
      VERSIONS_OP(OP_VERSIONS_LOAD)},
     {"versions|help", 2, ANYTIME, NO_KEYS, LOCAL(run_help), "generic", "7.2.0", "O(1)", "List the subcommands",
      .level = LEVEL_FIFTH},

@@ -469,6 +469,9 @@ static struct denial judge(struct bytes rights, const struct command_row *row, c
                 return judge_history_values(rights, args, n);
             if (d.reason == DENIED_NOTHING && strcmp(row->name, "vlist") == 0)
                 return judge_listing(rights, args, n);
+            if (d.reason == DENIED_NOTHING && (row->op == OP_VERSIONS_KEYS || row->op == OP_VERSIONS_DIFF) &&
+                !allows_command(rights, commands_find("scan", 4))) /* As for VLIST. */
+                return (struct denial){DENIED_COMMAND, bytes_of_text("scan")};
             if (!has_level_3_checks || d.reason != DENIED_NOTHING)
                 return d;
             return row->reach == REACH_SORT ? judge_sort_options(rights, args, n)
