@@ -94,6 +94,8 @@ def reset(node):
             raise Lost("the cluster is not ready: %s, %s" % (sessions, users))
         if role[0] != b"master":
             w.call("MEMBER", "TRANSFER", node.id)
+        for rule in w.call("VERSIONS", "RULES"):
+            w.call("VERSIONS", "STOP", rule[1])
         for session in sessions:
             w.call("SESSION", "CLOSE", session[1])
         for user in set(users) - {b"default"}:

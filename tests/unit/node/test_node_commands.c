@@ -86,8 +86,8 @@ TEST(any_arguments_are_prepared)
 /* The row's name, and arguments by chance: how many words these are. */
 static size_t make_request(const struct command_row *row, uint64_t *seed, struct bytes ret[2 + ARGS_MAX])
 {
-    static const char *const words[] = {"0",      "1",     "k",   "count", "match",  "timeout",
-                                        "exists", "store", "len", "+",     "streams"};
+    static const char *const words[] = {"0",      "1",     "k",   "count", "match",   "timeout",
+                                        "exists", "store", "len", "+",     "streams", "ago"};
     const char *bar = strchr(row->name, '|');
     size_t n = 0;
     ret[n++] = bytes_at(row->name, strcspn(row->name, "|"));
