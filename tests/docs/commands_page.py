@@ -99,7 +99,7 @@ def format_syntax(syntax: str) -> str:
         depth += (character in "[(") - (character in "])")
         glued += GLUE if character == " " and depth > 0 else character
     fits = all(len(word) <= WIDTH - 4 for word in glued.split(" "))
-    return wrap(glued if fits else syntax, rest="    ")
+    return wrap(glued if fits else syntax.replace(GLUE, " "), rest="    ")
 
 
 def format_entry(entry: Entry, command: Command, commands: dict[str, Command]) -> str:
