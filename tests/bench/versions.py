@@ -63,7 +63,8 @@ def measure(c: Cluster, directory: str, w: Wire, command: Command) -> tuple[floa
 
 
 def report(name: str, found: tuple[float, float], base: tuple[float, float]) -> None:
-    print(f"{name:44} {found[0]:10.0f} {found[0] / base[0]:6.3f} {found[1]:11.0f} {found[1] / base[1]:6.3f}", flush=True)
+    loop, total = found
+    print(f"{name:44} {loop:10.0f} {loop / base[0]:6.3f} {total:11.0f} {total / base[1]:6.3f}", flush=True)
 
 
 def set_of(area: str, keys: int = KEYS) -> Command:

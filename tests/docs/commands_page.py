@@ -12,7 +12,8 @@ from layout import GLUE, WIDTH, fenced, list_item, wrap
 from topics import assemble
 
 # The files of node/server/commands/docs, in the order of the index.
-OWN_SECTIONS = ["sessions", "locks", "typed", "versions", "watching", "limits", "queues", "managing-queues", "workflows",
+OWN_SECTIONS = ["sessions", "locks", "typed", "versions", "watching", "limits", "queues", "managing-queues",
+                "workflows",
                 "managing-workflows", "schedules", "members", "maintenance"]
 REDIS_SECTIONS = ["strings", "bitmaps", "hyperloglog", "lists", "hashes", "sets", "zsets", "streams", "keys", "expiry",
                   "transactions", "scripting", "pubsub", "connection", "acl", "server", "sentinel", "cluster"]

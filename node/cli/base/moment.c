@@ -123,7 +123,8 @@ enum ctl_exit moment_parse(const char *option, const char *text, const char *num
     *ret = (struct moment){MOMENT_NUMBER};
     if (options_integer(text, 0, INT64_MAX, &ret->number))
         return CTL_OK;
-    if (options_duration(text, &ret->number) && isalpha((unsigned char)text[strlen(text) - 1])) {
+    if ((strcmp(text, "0s") == 0 || options_duration(text, &ret->number)) &&
+        isalpha((unsigned char)text[strlen(text) - 1])) {
         *ret = (struct moment){MOMENT_AGO, ret->number, now_ms - ret->number};
         return CTL_OK;
     }

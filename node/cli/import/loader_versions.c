@@ -342,7 +342,7 @@ static bool write_keys(struct loader *l)
     struct key_versions k;
     v->held.len = 0;
     for (uint64_t i = 0; i < v->n_keys && l->job->fault == JOB_FINE; i++) {
-        job_tell(l->job, "%" PRIu64 " versions written", v->n_written);
+        job_tell(l->job, "writing the versions of key %" PRIu64 " of %" PRIu64, i + 1, v->n_keys);
         if (fread(&k, sizeof k, 1, v->spool.file) != 1)
             return job_fail_errno(l->job, JOB_OUTPUT, v->spool.path);
         if (b.n == LOADER_PIPELINE_MAX || v->held.len > BATCH_BYTES || (b.n > 0 && k.database != b.keys[0].database))

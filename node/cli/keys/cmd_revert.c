@@ -39,6 +39,11 @@ static enum ctl_exit print_change(const struct ctl *ctl, const struct resp_value
         snprintf(then, sizeof then, "revision %" PRId64, view_int(change, "to-revision"));
     print_heading("---", change, "now", "from-type");
     print_heading("+++", change, then, "to-type");
+    if (bytes_equal(bytes_field(change, "from-value"), bytes_field(change, "to-value")) &&
+        strcmp(view_text(change, "from-type"), view_text(change, "to-type")) == 0) {
+        puts("the value is the same, and the TTL differs");
+        return CTL_OK;
+    }
     bool ok = difference_print(bytes_field(change, "from-value"), bytes_field(change, "to-value"));
     return ok ? CTL_OK : ctl_failed(ctl, CLIENT_ENOMEM);
 }

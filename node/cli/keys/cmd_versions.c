@@ -213,9 +213,10 @@ static const struct ctl_verb erase_verb = {
     .options = OPTIONS(OPTION_YES, OPTION_DATABASE, OPTION_NAMESPACE),
     .help = {
         .summary = "Erase the versions of a key and print how many there were",
-        .details = "Use it for a leaked secret, after you have changed or deleted the key. The current value stays, "
-                   "and so do earlier backups. One version without a value records who erased the others. On a "
-                   "terminal, the command asks for confirmation.",
+        .details = "Use it for a leaked secret, after you have changed or deleted the key. The key keeps its "
+                   "current value, but no revert can return to that value later. Earlier backups and the slow log are "
+                   "not changed. One version without a value records who erased the others. On a terminal, the "
+                   "command asks for confirmation.",
         .examples = "holdfast versions erase flags:search"}};
 
 static const struct ctl_verb stop_verb = {

@@ -15,7 +15,8 @@ enum ctl_exit version_call_target(const struct ctl *ctl, struct job_call *call, 
     return CTL_OK;
 }
 
-static bool is_kept(const struct ctl *ctl, const char *name)
+/* The LAST of the rule that covers the name, or -1 if there is none. */
+static int64_t last_of(const struct ctl *ctl, const char *name)
 {
     struct resp_value *rules = NULL;
     const struct resp_value *longest = NULL;
@@ -26,14 +27,17 @@ static bool is_kept(const struct ctl *ctl, const char *name)
             (longest == NULL || strlen(prefix) > strlen(view_text(longest, "prefix"))))
             longest = &rules->parts[i];
     }
-    bool has_rule = longest != NULL && view_int(longest, "last") > 0;
+    int64_t last = longest != NULL ? view_int(longest, "last") : -1;
     resp_value_free(rules);
-    return has_rule;
+    return last;
 }
 
 static void advise(const struct ctl *ctl, const char *name)
 {
-    if (!is_kept(ctl, name))
+    int64_t last = last_of(ctl, name);
+    if (last == 0)
+        return;
+    if (last < 0)
         fputs("holdfast: to keep versions from now on, an administrator runs: holdfast versions keep ", stderr);
     else
         fprintf(stderr, "holdfast: to see the versions that are kept, run: holdfast versions list %s",
@@ -47,6 +51,12 @@ static void advise(const struct ctl *ctl, const char *name)
 enum ctl_exit version_call_send(const struct ctl *ctl, bool is_write, const struct job_call *call,
                                 struct resp_value **ret)
 {
+    static bool has_warned;
+    const char *name = call->argc > 2 ? call->argv[2] : "";
+    if (!has_warned && name[0] != '\0' && name[strlen(name) - 1] == '*') {
+        ctl_say(CTL_OK, "warning: the '*' in '%s' is an ordinary character; a prefix needs no wildcard", name);
+        has_warned = true;
+    }
     *ret = NULL;
     enum ctl_exit status = fence_call(ctl, is_write, call->argc, call->argv, call->lens, ret);
     if (status != CTL_OK || (*ret)->type != RESP_ERROR)
