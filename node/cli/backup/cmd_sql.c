@@ -103,11 +103,12 @@ static enum ctl_exit run_query(const struct ctl *ctl, const char *text, enum sql
     if (sql_database_open(&s.database, NULL) && sql_query_prepare(&s.database, text, &query) &&
         fill(&s, sql_query_needs_indexes(text)))
         sql_print(&s.database, query, format, &s.errand.progress);
-    const char *warning = sql_query_warning(&s.database, text);
     sqlite3_finalize(query);
     fflush(stdout);
     status = end(&s);
-    return status == CTL_OK && warning != NULL ? ctl_say(CTL_OK, "warning: %s", warning) : status;
+    if (status == CTL_OK)
+        sql_query_warn(&s.database, text);
+    return status;
 }
 
 static enum ctl_exit cmd_sql(struct ctl *ctl)
@@ -133,7 +134,8 @@ const struct ctl_command sql_command = {
     .options = OPTIONS(
         {"backup", "FILE", .help = "Query a backup instead of the cluster."},
         OPTION_PREFIX_AND_MATCH,
-        {"database", "N", .letter = 'd', .help = "Select only the keys of database N (default: all databases)."},
+        {"database", "N", .letter = 'd',
+         .help = "Select only the keys of database N (default: all databases). Locks, jobs and runs are not affected."},
         {"schema", .help = "Print the tables and their columns, with descriptions."},
         {"output", "FORMAT", .is_valid = is_format, .expected = "table, json or csv", .letter = 'o',
          .help = "Print a 'table', 'json' with one object per line, or 'csv' (default: table)."}),

@@ -7,7 +7,7 @@
 
 #define SCOPE_ROOM_BYTES (2 * VERSION_PREFIX_BYTES_MAX + 2) /* A pattern may escape every byte. */
 
-static bool name_matches(const struct sink *s, struct bytes name)
+bool sink_name_matches(const struct sink *s, struct bytes name)
 {
     if (s->wants_only_users)
         return false;
@@ -36,7 +36,7 @@ static bool is_reserved(struct bytes key)
 
 bool sink_select(struct sink *s, unsigned database, struct bytes key)
 {
-    if (!name_matches(s, key))
+    if (!sink_name_matches(s, key))
         return false;
     if (!wants_database(s, database)) {
         sink_omit_database(s, database, 1);
@@ -49,12 +49,12 @@ bool sink_select(struct sink *s, unsigned database, struct bytes key)
 
 static bool wants_job(const struct sink *s, struct bytes name)
 {
-    return s->database < 0 && name_matches(s, name);
+    return s->database < 0 && sink_name_matches(s, name);
 }
 
 bool sink_select_job(struct sink *s, struct bytes name)
 {
-    if (s->database >= 0 && name_matches(s, name))
+    if (s->database >= 0 && sink_name_matches(s, name))
         omissions_add(&s->omissions, OMIT_JOBS, name);
     return wants_job(s, name);
 }
@@ -149,7 +149,7 @@ static bool put_narrowed_rules(struct sink *s)
 
 bool sink_put_version(struct sink *s, const struct key_version *v)
 {
-    if (!name_matches(s, v->key) || !wants_database(s, v->database) || is_reserved(v->key))
+    if (!sink_name_matches(s, v->key) || !wants_database(s, v->database) || is_reserved(v->key))
         return true;
     if (s->put_version == NULL) {
         omissions_add(&s->omissions, OMIT_VERSIONS, v->key);
@@ -181,7 +181,7 @@ bool sink_put_user(struct sink *s, const struct dump_user *user)
 
 void sink_omit_lock(struct sink *s, struct bytes name)
 {
-    if (name_matches(s, name))
+    if (sink_name_matches(s, name))
         omissions_add(&s->omissions, OMIT_LOCKS, name);
 }
 

@@ -57,6 +57,8 @@ bool sink_put(struct sink *s);
 bool sink_put_from_file(struct sink *s);
 /* The same as sink_select() for a queue, workflow or schedule. These are in no database. */
 bool sink_select_job(struct sink *s, struct bytes name);
+/* Applies only the prefix or pattern. */
+bool sink_name_matches(const struct sink *s, struct bytes name);
 /* Passes the item on if it is wanted. */
 bool sink_put_item(struct sink *s, const struct job_item *item);
 /* These pass on what is selected. A rule that is wider than the selection is narrowed to it, by sink_end(). */

@@ -75,29 +75,36 @@ static bool read_real(struct bytes text, double *ret)
     return number_read_double(text.base, text.len, ret);
 }
 
-/* True for 1.5 and 2.0, but not for 1.10, 1e3 or 007, which would not be printed as they were stored. */
+/* True for 1.5 and 2.0, but not for 1.10, 1e3, 007 or a decimal of over 15 digits. CAST, LIKE and || would not see
+ * those as they were stored. */
 static bool prints_as(double real, struct bytes text)
 {
-    char printed[NUMBER_DOUBLE_BYTES_MAX + 2];
-    size_t len = number_write_double(printed, real);
-    if (memchr(printed, '.', len) == NULL) {
-        printed[len++] = '.';
-        printed[len++] = '0';
-    }
-    return bytes_equal(text, bytes_at(printed, len));
+    char printed[32];
+    sqlite3_snprintf(sizeof printed, printed, "%!.15g", real);
+    return strchr(printed, 'e') == NULL && bytes_equal(text, bytes_of_text(printed));
 }
 
 static int bind_value(struct sql_database *d, sqlite3_stmt *s, int at, const struct sql_cell *cell)
 {
     int64_t integer;
     double real;
-    bool may_be_number = cell->number != VALUE_STR;
-    if (may_be_number && number_read_int(cell->text.base, cell->text.len, &integer))
+    bool is_true = bytes_is_word(cell->text, "true"), may_be_number = cell->number != VALUE_STR;
+    if (cell->number == VALUE_BOOL) {
+        d->seen |= SEEN_BOOL;
+        return sqlite3_bind_int(s, at, is_true);
+    }
+    if (may_be_number && number_read_int(cell->text.base, cell->text.len, &integer)) {
+        d->seen |= integer == 0 || integer == 1 ? SEEN_0_OR_1 : 0;
         return cell->number == VALUE_FLOAT ? sqlite3_bind_double(s, at, (double)integer)
                                            : sqlite3_bind_int64(s, at, integer);
-    if (may_be_number && read_real(cell->text, &real) && (cell->number == VALUE_FLOAT || prints_as(real, cell->text)))
+    }
+    bool is_real = read_real(cell->text, &real);
+    if (may_be_number && is_real && (cell->number == VALUE_FLOAT || prints_as(real, cell->text))) {
+        d->seen |= real == 0 || real == 1 ? SEEN_0_OR_1 : 0;
         return sqlite3_bind_double(s, at, real);
-    d->has_text_values = true;
+    }
+    d->seen |= SEEN_TEXT | (is_real ? SEEN_NUMBER_AS_TEXT : 0);
+    d->seen |= is_true || bytes_is_word(cell->text, "false") ? SEEN_BOOL_AS_TEXT : 0;
     return bind_text(s, at, cell->text);
 }
 

@@ -4,6 +4,9 @@
 #include "node/cli/transfer/job.h"
 #include <sqlite3.h>
 
+/* What the columns of the kind COLUMN_VALUE contain. */
+enum { SEEN_TEXT = 1, SEEN_NUMBER_AS_TEXT = 2, SEEN_BOOL = 4, SEEN_BOOL_AS_TEXT = 8, SEEN_0_OR_1 = 16 };
+
 /* Set `job`, and zero the rest. */
 struct sql_database {
     struct job *job;
@@ -11,7 +14,7 @@ struct sql_database {
     const char *path;
     sqlite3_stmt *inserts[SQL_TABLES]; /* NULL: the table stays empty. */
     uint64_t n_rows;
-    bool has_text_values; /* Some column of the kind COLUMN_VALUE has text or a BLOB. */
+    unsigned seen; /* SEEN_ flags. */
 };
 
 /* Creates the tables in the empty file `path`. With NULL, they are in a temporary file that has no name. */

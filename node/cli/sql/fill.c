@@ -144,7 +144,7 @@ static bool on_version(void *ctx, unsigned database, struct bytes key, const str
 static bool on_lock_request(void *ctx, const struct dump_lock_request *r)
 {
     struct sql_fill *f = ctx;
-    return !sink_select_job(f->selection, r->name) ||
+    return !sink_name_matches(f->selection, r->name) ||
            INSERT(f, TABLE_LOCKS, text(r->name), word(r->holds ? "held" : "waiting"), nonempty(r->client),
                   nonempty(r->owner), nonzero((int64_t)r->session), number((int64_t)r->token),
                   word(r->is_shared ? "shared" : "exclusive"), nonzero(r->permits), number(r->since_ms),
@@ -156,7 +156,7 @@ static bool on_lock_request(void *ctx, const struct dump_lock_request *r)
 static bool on_job_name(void *ctx, struct bytes name)
 {
     struct sql_fill *f = ctx;
-    return sink_select_job(f->selection, name);
+    return sink_name_matches(f->selection, name);
 }
 
 static void set_field(struct job_item *item, enum item_field field, struct sql_cell cell)

@@ -1,5 +1,6 @@
 /* query.c - the query is compiled while the tables are empty, so a mistake is reported before any data is fetched. */
 #include "node/cli/sql/query.h"
+#include "node/cli/base/ctl.h"
 #include "store/base/utf8.h"
 #include <regex.h>
 
@@ -28,8 +29,10 @@ static bool fail(struct sql_database *d)
         return sql_database_fail(d);
     if (code == SQLITE_AUTH)
         return job_fail(d->job, JOB_USAGE, READ_ONLY);
-    if (strstr(message, "no such table") != NULL || strstr(message, "no such column") != NULL)
-        advice = "; 'holdfast sql --schema' lists the tables and their columns";
+    if (strstr(message, "no such table") != NULL)
+        advice = "; 'holdfast sql --schema' lists the tables";
+    else if (strstr(message, "no such column") != NULL)
+        advice = "; put text in single quotes, or see the columns with 'holdfast sql --schema'";
     else if (strstr(message, "malformed JSON") != NULL)
         advice = "; select the rows that have JSON first, as in WHERE json_valid(value)";
     return job_fail(d->job, JOB_USAGE, "invalid query: %s%s", message, advice);
@@ -60,6 +63,7 @@ bool sql_query_prepare(struct sql_database *d, const char *text, sqlite3_stmt **
         return job_fail(d->job, JOB_USAGE, "the query is not valid UTF-8: write binary data as in x'00ff'");
     sqlite3_db_config(d->db, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 0, NULL);
     sqlite3_db_config(d->db, SQLITE_DBCONFIG_ENABLE_FTS3_TOKENIZER, 0, NULL);
+    sqlite3_db_config(d->db, SQLITE_DBCONFIG_DQS_DML, 0, NULL); /* Or a misspelled "column" would be a string. */
     sqlite3_set_authorizer(d->db, authorize, NULL);
     if (sqlite3_prepare_v2(d->db, text, -1, ret, &rest) != SQLITE_OK)
         return fail(d);
@@ -83,18 +87,55 @@ bool sql_query_needs_indexes(const char *text)
     return matches(text, "\\bselect\\b.*\\bselect\\b");
 }
 
-const char *sql_query_warning(const struct sql_database *d, const char *text)
-{
-    if (matches(text, "\\bvalue\\s*([<>=!]+|in\\s*\\(|between)\\s*'-?(0|[1-9][0-9]{0,17})(\\.([0-9]*[1-9]|0))?'"))
-        return "a quoted number matches only values of the type str; remove the quotes to compare numbers";
-    if (d->has_text_values && matches(text, "\\bvalue\\s*>=?\\s*-?[0-9]") && !matches(text, "typeof|\\bnumber\\b"))
-        return "SQLite sorts text above all numbers, so 'value > N' also matches text; 'number > N' does not";
-    return NULL;
-}
-
 bool sql_query_step(struct sql_database *d, sqlite3_stmt *query)
 {
     sqlite3_progress_handler(d->db, PROGRESS_INSTRUCTIONS, on_progress, d->job);
     int rc = sqlite3_step(query);
     return rc == SQLITE_ROW || (rc != SQLITE_DONE && fail(d));
+}
+
+/* ---- Comparisons that SQLite accepts, but that probably do not do what was meant ---- */
+
+// clang-format off
+#define EITHER_ORDER(a, operator, b) "(" a operator b "|" b operator a ")"
+#define COLUMN(names) "(\\w+\\.)?\"?\\b(" names ")\\b\"?"
+#define OR_WITHIN(functions, column) "(" column "|\\b(" functions ")\\s*\\(\\s*" column "\\s*\\))"
+#define VALUE OR_WITHIN("min|max", COLUMN("value|member|payload|input|result|progress|checkpoint"))
+#define TIME OR_WITHIN("min|max|date|datetime", COLUMN("time|since|\\w+_at"))
+#define COMPARED "\\s*([<>=!]+|\\b(not\\s+)?(in|between(.*\\band)?)\\b|\\bis(\\s+not)?\\b)[[:space:](]*"
+#define NUMBER "[-+]?\\.?\\b[0-9][0-9.]*"
+#define TIME_NUMBER "(" NUMBER "|(cast\\s*\\(\\s*)?(unixepoch\\s*\\(|julianday\\s*\\(|strftime\\s*\\(\\s*'%s')[^()]*\\))"
+#define ISO_TIME "'[0-9]{4}-[0-9]{2}-[0-9]{2}(T[^']*| [0-9:.]+ ?(Z|[-+][0-9:]+))'"
+#define CHECKS_TYPE "typeof\\s*\\(|\\bnumber\\s+(is\\s+)?not\\s*null|\\btype\\s*(=+|in)[[:space:](]*'(int|float|bool)'"
+#define HAS_BOTH_BOOLS "\\b(true|false)\\s*,\\s*'(true|false)'|'(true|false)'\\s*,\\s*(true|false)\\b"
+
+static const struct {
+    unsigned seen; /* The SEEN_ flags that the data must have. */
+    const char *pattern, *unless, *warning;
+} traps[] = {
+    {0, TIME ".*(" COMPARED "|like\\s*)" ISO_TIME "|" ISO_TIME COMPARED TIME, NULL,
+     "times are text without a 'T' or a zone; convert yours, as in time > datetime('2026-12-30T14:00:00Z')"},
+    {0, EITHER_ORDER(TIME, "(" COMPARED "|\\s*[-+]\\s*)", TIME_NUMBER) "|" TIME "\\s*-\\s*" TIME, NULL,
+     "times are text, not numbers; write unixepoch(time) for seconds, or time > datetime('now', '-1 hour')"},
+    {0, EITHER_ORDER(VALUE, COMPARED, "'-?(0|[1-9][0-9]{0,17})(\\.([0-9]*[1-9]|0))?'"), NULL,
+     "a quoted number matches only text, such as a value of the type str; remove the quotes to compare numbers"},
+    {SEEN_TEXT, VALUE "\\s*>=?[[:space:](]*" NUMBER "|" NUMBER "[[:space:])]*<=?\\s*" VALUE, CHECKS_TYPE,
+     "SQLite sorts text above all numbers, so 'value > N' also matches text; 'number > N' does not"},
+    {SEEN_NUMBER_AS_TEXT, EITHER_ORDER(VALUE, COMPARED, NUMBER), CHECKS_TYPE,
+     "some numbers are text, such as 007, 1.10 or a decimal of over 15 digits; compare the column 'number' instead"},
+    {SEEN_BOOL, EITHER_ORDER(VALUE, COMPARED, "'(true|false)'"), HAS_BOTH_BOOLS,
+     "a value of the type bool is 1 or 0, not text; to match both, write value IN (false, 'false')"},
+    {SEEN_BOOL_AS_TEXT, EITHER_ORDER(VALUE, COMPARED, "\\b(true|false)\\b"), HAS_BOTH_BOOLS "|" CHECKS_TYPE,
+     "some values are the text 'true' or 'false'; to match those too, write value IN (false, 'false')"},
+    {SEEN_0_OR_1, EITHER_ORDER(VALUE, COMPARED, "\\b(true|false)\\b"), HAS_BOTH_BOOLS "|" CHECKS_TYPE,
+     "true and false also match the numbers 1 and 0; to exclude numbers, add AND type = 'bool'"},
+};
+// clang-format on
+
+void sql_query_warn(const struct sql_database *d, const char *text)
+{
+    for (size_t i = 0; i < sizeof traps / sizeof *traps; i++)
+        if ((d->seen & traps[i].seen) == traps[i].seen && matches(text, traps[i].pattern) &&
+            (traps[i].unless == NULL || !matches(text, traps[i].unless)))
+            ctl_say(CTL_OK, "warning: %s", traps[i].warning);
 }

@@ -39,7 +39,7 @@ const struct sql_table sql_tables[SQL_TABLES] = {
         DATABASE)},
     [TABLE_MEMBERS] = {"members", "One row per element of a list, set or sorted set", "key, member", COLUMNS(
         {"key", COLUMN_TEXT, "List, set or sorted set"},
-        {"member", COLUMN_TEXT, "The element"},
+        {"member", COLUMN_VALUE, "The element"},
         NUMBER("element"),
         {"score", COLUMN_NUMBER, "Score in a sorted set"},
         {"position", COLUMN_INTEGER, "Index in a list or rank in a sorted set, from 0"},
