@@ -312,6 +312,13 @@ static enum ctl_exit parse_letters(struct parser *p, const char *letters)
     return status;
 }
 
+/* A command's first argument may be a query that begins with a line such as "-- a comment". */
+static bool is_comment(const struct command_line *line, const char *word)
+{
+    bool has_value = word[1] == '-' && isalpha((unsigned char)word[2]) && word[strcspn(word, "= \n")] == '=';
+    return line->argc == 1 && word[1] == '-' && strchr(word, '\n') != NULL && !has_value;
+}
+
 static bool parse(struct parser *p, bool (*ends_options)(int argc, char **argv))
 {
     struct command_line *line = p->line;
@@ -319,7 +326,8 @@ static bool parse(struct parser *p, bool (*ends_options)(int argc, char **argv))
     while (*p->next != NULL && !(p->is_peeking && line->argc == 2)) {
         char *word = *p->next++;
         p->word = word;
-        if (has_ended || word[0] != '-' || word[1] == '\0' || isdigit((unsigned char)word[1])) {
+        if (has_ended || word[0] != '-' || word[1] == '\0' || isdigit((unsigned char)word[1]) ||
+            is_comment(line, word)) {
             line->argv[line->argc++] = word;
             has_ended |= ends_options != NULL && ends_options(line->argc, line->argv);
         } else if (strcmp(word, "--") == 0) {
