@@ -133,6 +133,12 @@ static bool export_to_stdout(struct carry *c, const char *backup)
     return ok;
 }
 
+static bool is_named_like_sqlite(const char *path)
+{
+    const char *dot = strrchr(path, '.');
+    return dot != NULL && (strncasecmp(dot, ".sqlite", strlen(".sqlite")) == 0 || strcasecmp(dot, ".db") == 0);
+}
+
 static enum ctl_exit cmd_export(struct ctl *ctl)
 {
     if (option_given(ctl->options, "sqlite"))
@@ -149,6 +155,9 @@ static enum ctl_exit cmd_export(struct ctl *ctl)
     if (ok && to_file)
         printf("exported %s to %s\n", contents_text(&c.sink.read, contents), ctl->argv[0]);
     fflush(stdout);
+    if (ok && to_file && is_named_like_sqlite(ctl->argv[0]))
+        ctl_say(CTL_OK, "warning: %s contains JSON Lines; for a SQLite database, use 'holdfast export --sqlite FILE'",
+                ctl->argv[0]);
     summary_print_warnings(&c.sink);
     if (ok)
         summary_print_omissions(stderr, "left out:\n", &c.sink.omissions);

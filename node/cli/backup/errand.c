@@ -2,6 +2,7 @@
 #include "node/cli/backup/errand.h"
 #include "node/cli/base/operator.h"
 #include "node/cli/backup/bare_state.h"
+#include "node/cli/sql/database.h"
 #include "node/cli/transfer/cleanup.h"
 #include "store/text/number.h"
 #include <poll.h>
@@ -163,6 +164,9 @@ bool errand_fetch(struct errand *e, struct draft *into)
 bool errand_verify(struct errand *e, const char *path)
 {
     char error[256];
+    if (sql_database_is_ours(path))
+        return job_fail(&e->job, JOB_INPUT, "%s is from 'export --sqlite' and is not a backup: open it with sqlite3",
+                        path);
     if (!bare_state_is_current(e->ctl.server, path, error) || copy_look(path, true, error, &e->info) != 0)
         return job_fail(&e->job, JOB_INPUT, "%s: %s", path, error);
     if (e->info.made_s == 0) {

@@ -34,6 +34,13 @@ def check(c: Cluster, query: str, *wanted: tuple[Any, ...]) -> None:
     expect(repr(found) == repr(list(wanted)), "%s: %s", query, found)
 
 
+def warns(c: Cluster, table: str, says: str, *conditions: str) -> None:
+    """Each condition gives a warning with these words, or no warning if `says` is empty."""
+    for condition in conditions:
+        status, _, errors = tool(c, "sql", "SELECT 1 FROM %s t %s" % (table, condition))
+        expect(status == 0 and (says in errors if says else "warning" not in errors), "%s: %s", condition, errors)
+
+
 def test_text_is_text_and_numbers_are_numbers(node: SharedNode) -> None:
     values: list[tuple[object, object]] = [
         ("9", 9), ("10", 10), ("-3", -3), ("0.1", 0.1), ("2.0", 2.0), ("007", "007"), (ID, ID), ("1.10", "1.10"),
@@ -56,8 +63,54 @@ def test_text_is_text_and_numbers_are_numbers(node: SharedNode) -> None:
     for kind, value in (("str", "10"), ("float", "3"), ("bool", "false"), ("json", '{"a":[1,2]}')):
         holdfast(node, "set", "typed:" + kind, value, "--type", kind)
     check(node, "SELECT type, value, number FROM keys WHERE key LIKE 'typed:%' ORDER BY 1",
-          ("bool", "false", 0), ("float", 3.0, 3), ("json", '{"a":[1,2]}', None), ("str", "10", 10))
+          ("bool", 0, 0), ("float", 3.0, 3), ("json", '{"a":[1,2]}', None), ("str", "10", 10))
     check(node, "SELECT e.value FROM keys, json_each(keys.value, '$.a') e WHERE keys.type = 'json'", (1,), (2,))
+
+
+def test_times_in_another_form_give_a_warning(node: SharedNode) -> None:
+    warns(node, "versions", "datetime('2026", "WHERE time > '2027-01-02T00:00:00Z'",
+          "WHERE '2027-01-02T00:00' <= t.time", "WHERE time BETWEEN '2027-01-01' AND '2027-01-02 10:00+02:00'",
+          "WHERE time LIKE '2027-01-02T1%'")
+    warns(node, "jobs", "unixepoch(time)", "WHERE created_at > unixepoch()+9999", "WHERE unixepoch() - 60 < t.due_at",
+          "WHERE due_at > strftime('%s', 'now')", "GROUP BY queue HAVING max(due_at) > 1798858000",
+          "WHERE finished_at - started_at", "WHERE due_at < julianday('now')")
+    warns(node, "versions", "", "WHERE time > datetime('2027-01-02T00:00:00Z')", "WHERE time > '2027-01-02 10:00'",
+          "WHERE unixepoch(time) > unixepoch() - 60", "WHERE time BETWEEN date('now', '-1 day') AND date('now')")
+
+
+def test_flags(node: SharedNode) -> None:
+    for key, value in (("on", "true"), ("off", "false")):
+        holdfast(node, "set", key, value, "--type", "bool")
+    check(node, "SELECT key FROM keys WHERE value = false", ("off",))
+    check(node, "SELECT key FROM keys WHERE value = true", ("on",))
+    warns(node, "keys", "", "WHERE value = false")
+    warns(node, "keys", "is 1 or 0", "WHERE value = 'false'", "WHERE 'true' != t.value")
+    node.call("MSET", "ratio", "1.0", "text", "false")
+    warns(node, "keys", "AND type = 'bool'", "WHERE value = true", "WHERE value IS TRUE")
+    warns(node, "keys", "IN (false, 'false')", "WHERE value = false")
+    warns(node, "keys", "", "WHERE value = true AND type = 'bool'", "WHERE value IN (false, 'false')")
+    check(node, "SELECT key FROM keys WHERE value IN (false, 'false') ORDER BY 1", ("off",), ("text",))
+
+
+def test_members_compare_like_values_and_long_decimals_stay_text(node: SharedNode) -> None:
+    node.call("RPUSH", "l", "first", "b", 10, 9, "b")
+    check(node, "SELECT member FROM members WHERE member > 9", ("first",), ("b",), (10,), ("b",))
+    warns(node, "members", "'number > N' does not", "WHERE member > 9", "WHERE 9 < t.member", "WHERE member >= (-.5)")
+    warns(node, "members", "remove the quotes", "WHERE '9' = member", "WHERE member NOT IN ('9')")
+    warns(node, "members", "", "WHERE number > 9", "WHERE member < 9", "WHERE member > 9 AND number IS NOT NULL")
+    node.call("MSET", "a", "123456789012345.6", "b", "12345678901234.5")
+    check(node, "SELECT value, CAST(value AS TEXT) FROM keys WHERE type = 'string' ORDER BY key",
+          ("123456789012345.6", "123456789012345.6"), (12345678901234.5, "12345678901234.5"))
+    warns(node, "keys", "'number > N' does not", "WHERE 9 < value ORDER BY number")
+    warns(node, "keys", "some numbers are text", "WHERE value < 1e20", "WHERE value BETWEEN 1 AND 1e20")
+
+
+def test_jobs_are_in_no_database() -> None:
+    with Cluster(1) as c:
+        wait_level(c).call("QUEUE", "PUT", "mail", "x")
+        for database in (0, 3):
+            expect(rows(c, "SELECT count(*) FROM jobs", "-d", database) == [(1,)], "the jobs")
+        holdfast(c, "sql", "SELECT queue FROM jobs", env={"HOLDFAST_DATABASE": "3"}, says="mail")
 
 
 def test_collections_databases_and_ephemeral_keys(node: SharedNode) -> None:
@@ -76,7 +129,7 @@ def test_collections_databases_and_ephemeral_keys(node: SharedNode) -> None:
           ("h", None, "f", 1), ("h", None, "g", "x"), ("x", "1-1", "f", 2),
           ("x", "1-1", "g", "y"), ("x", "2-1", "f", 3))
     check(node, "SELECT key, position, member, number, score FROM members ORDER BY 1, 2",
-          ("l", 0, "b", None, None), ("l", 1, "a", None, None), ("l", 2, "b", None, None), ("s", None, "7", 7, None),
+          ("l", 0, "b", None, None), ("l", 1, "a", None, None), ("l", 2, "b", None, None), ("s", None, 7, 7, None),
           ("z", 0, "m", None, 1.5), ("z", 1, "n", None, "inf"))
     check(node, "SELECT count(*) FROM keys JOIN members USING (key)", (6,))
     check(node, "SELECT 0 + strftime('%s', expires_at) FROM keys WHERE key = 'ttl'",
@@ -150,9 +203,14 @@ def test_a_query_can_only_read(node: SharedNode) -> None:
     expect(not Path(node.dir, "new.db").exists(), "a file was created")
     for query, says in (("SELECT load_extension('missing')", "not authorized"), ("SELECT * FROM key", "--schema"),
                         ("SELECT * FROM keys WHERE key = :name", "single quotes"),
+                        ('SELECT "vaule" FROM keys', "no such column: vaule"),
+                        ('SELECT * FROM keys WHERE key = "k"', "single quotes"),
                         ("SELECT json(value) FROM keys", "json_valid")):
         holdfast(node, "sql", query, status=2, says=says)
     check(node, "SELECT 1; -- a comment", (1,))
+    for comment in ("-- a = b", "--comment", "--", "--====="):
+        check(node, comment + '\nSELECT "key" FROM keys WHERE size = 4', ("k",))
+    holdfast(node, "sql", "--bakup=a\nb", status=2, says="unknown or ambiguous option")
     holdfast(node, "sql", status=2, says="Usage")
     holdfast(node, "get", "k", "-o", "csv", status=2, says="table or json")
 
@@ -193,6 +251,8 @@ def test_export_and_backups(node: SharedNode) -> None:
         expect(db.execute("SELECT value FROM keys ORDER BY key").fetchall() == [("007",), (10,)], "the values")
     holdfast(node, "export", "--sqlite", backup, status=7, says="was not written by --sqlite")
     holdfast(node, "export", "--sqlite", exported, "--backup", "missing", status=8)
+    holdfast(node, "sql", "SELECT 1", "--backup", exported, status=8, says="open it with sqlite3")
+    holdfast(node, "export", "lines.sqlite", says="use 'holdfast export --sqlite")
     holdfast(node, "export", "--sqlite", "-", status=2)
     expect(os.path.exists(exported) and not os.path.exists(exported + ".part"), "a failed export has changed files")
     expect(rows(node, "SELECT count(*) FROM keys", "--backup", backup) == [(2,)], "the backup")
