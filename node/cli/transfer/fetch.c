@@ -25,6 +25,7 @@ static bool start_backup(struct dialog *d, bool may_be_stale)
 static bool start(struct dialog *d, struct fetch *f)
 {
     char refusal[300] = "";
+    bool is_too_old = false;
     if (f->into->is_temporary) {
         dialog_add(d, "EXPORT START IFLIMITED", DIALOG_NO_ARG);
         if (!dialog_next(d))
@@ -32,6 +33,7 @@ static bool start(struct dialog *d, struct fetch *f)
         f->is_export = d->reply->type == RESP_INT || leader_conn_reply_is(d->reply, "INPROGRESS");
         if (f->is_export)
             return dialog_is(d, RESP_INT);
+        is_too_old = leader_conn_reply_is(d->reply, "ERR"); /* The command is unknown, or needs a higher level. */
         if (d->reply->type == RESP_ERROR)
             snprintf(refusal, sizeof refusal, "without BACKUP, a user needs EXPORT and feature level 5 (%.200s)",
                      d->reply->bytes);
@@ -39,7 +41,11 @@ static bool start(struct dialog *d, struct fetch *f)
     if (start_backup(d, f->may_be_stale))
         return true;
     bool is_denied = d->reply != NULL && leader_conn_reply_is(d->reply, "NOPERM");
-    return is_denied && refusal[0] != '\0' && job_add_advice(d->job, refusal);
+    if (is_denied && is_too_old)
+        snprintf(d->job->why, sizeof d->job->why,
+                 "%s: a user who may not run BACKUP needs feature level 5: upgrade all nodes, or use an administrator",
+                 d->name);
+    return is_denied && !is_too_old && refusal[0] != '\0' && job_add_advice(d->job, refusal);
 }
 
 static bool await_size(struct dialog *d, const char *command, int64_t id)

@@ -207,4 +207,6 @@ def test_below_feature_level_5() -> None:
         wait_level(c, 4).call("SET", "a:k", 1)
         set_user(c, "u", "on >hush-u ~a:* +@read " + CLIENT)
         holdfast(c, "export", env=login("u"), status=REFUSED, says="feature level 5")
+        said = holdfast(c, "sql", "SELECT 1", env=login("u"), status=REFUSED, says="or use an administrator")
+        expect("NOPERM" not in said and "unknown command" not in said, "%s", said)
         holdfast(c, "export", says="a:k")
