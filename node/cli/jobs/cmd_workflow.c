@@ -60,7 +60,7 @@ static void print_waits_for(FILE *to, const struct resp_value *run)
     else if (is_idle && resumer == RESUMER_LOST_JOB)
         fputs("a new job", to);
     else if (workflow_needs_code(run))
-        fputs("matching code", to);
+        fputs(workflow_needs_upgrade(run) ? "an upgrade" : "matching code", to);
     else if (!print_obstacle(to, run))
         fputs(!is_idle ? "-" : resumer == RESUMER_PROGRAM ? "its program" : "a worker", to);
 }
@@ -178,7 +178,8 @@ static void note_signal(const struct ctl *ctl, const struct resp_value *run)
     else
         workflow_note_resumer(ctl, run);
     if (workflow_needs_code(run))
-        ctl_say(CTL_OK, "workflow '%s' waits for a worker with matching code; see 'holdfast workflow show'", name);
+        ctl_say(CTL_OK, "workflow '%s' waits for %s; see 'holdfast workflow show'", name,
+                workflow_needs_upgrade(run) ? "an upgrade of the cluster" : "a worker with matching code");
 }
 
 static enum ctl_exit workflow_signal(struct ctl *ctl)

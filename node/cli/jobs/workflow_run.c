@@ -52,6 +52,12 @@ bool workflow_needs_code(const struct resp_value *run)
     return workflow_in_state(run, "idle") && strncmp(view_text(run, "error"), code, sizeof code - 1) == 0;
 }
 
+/* A cluster below level 5 has no code for this, so it records the client's message as a mismatch. */
+bool workflow_needs_upgrade(const struct resp_value *run)
+{
+    return workflow_needs_code(run) && strstr(view_text(run, "error"), " feature level 5") != NULL;
+}
+
 bool workflow_has_bug(const struct resp_value *run)
 {
     return workflow_in_state(run, "stopped") && view_int(run, "bug") != 0;

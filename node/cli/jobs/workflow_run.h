@@ -17,6 +17,7 @@ bool workflow_has_finished(const struct resp_value *run);
 bool workflow_has_level_4(const struct resp_value *run);
 /* Has its last worker given up the run because the code does not match the recorded steps? */
 bool workflow_needs_code(const struct resp_value *run);
+bool workflow_needs_upgrade(const struct resp_value *run);
 /* Has a bug in its code stopped the run? */
 bool workflow_has_bug(const struct resp_value *run);
 /* LOCK INFO for the lock that the run waits for, or NULL. */

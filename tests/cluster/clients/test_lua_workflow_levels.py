@@ -1,5 +1,6 @@
 """The Lua client's workflows on a cluster below feature level 5."""
 import lua_programs
+from cli import holdfast
 from cluster import Cluster, expect
 from levels import wait_level
 
@@ -39,3 +40,12 @@ def test_below_level_5_a_lua_bug_undoes_nothing_and_new_features_name_the_level(
         wait_level(c, 4)
         output = lua_programs.run(c, PROGRAM)
         expect(output == EXPECTED, "the program printed %s", output)
+
+
+def test_show_advises_an_upgrade_to_a_run_that_needs_level_5() -> None:
+    with Cluster(1, feature_level_max=4) as c:
+        wait_level(c, 4)
+        lua_programs.run(c, 'state.workflow("ship", function(w) w.step("build", print) w.sender("ok") end)')
+        shown = holdfast(c, "workflow", "show", "ship", says="Finish upgrading")
+        expect("--from-step" not in shown, "%s", shown)
+        holdfast(c, "workflow", "list", says="an upgrade")
