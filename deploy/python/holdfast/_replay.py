@@ -13,8 +13,8 @@ from ._locks import RunLock
 from ._queues import Queue
 from ._steps import Step, StepFunction, result_words
 from ._user_code import Closure, find_loop_variable, is_bug, takes_result
-from ._values import (NO_VALUE, Backoff, Key, Word, as_bytes, as_dict, as_text, check_function, decode, decode_field,
-                      duration, encode, flags, options, retry_options)
+from ._values import (NO_VALUE, Backoff, Key, Storable, Word, as_bytes, as_dict, as_text, check_function, decode,
+                      decode_field, duration, encode, flags, options, retry_options)
 
 if TYPE_CHECKING:
     from ._workflows import Definition
@@ -33,13 +33,16 @@ class Replayed(BaseException):
 
 
 @dataclass(frozen=True)
-class Sender:
-    """Who has sent a signal, or skipped its wait. The server has verified `user`. `time` is in Unix seconds."""
+class Sender(Storable):
+    """Who has sent a signal, or skipped its wait. The server has verified `user`. `time` is in Unix seconds.
+
+    `action` is "signaled" or "skipped". As a result or any other value, a sender is stored as a dict."""
 
     user: str | None
     address: str | None
     client: str | None
     time: float
+    action: str
 
 
 class Workflow:
@@ -92,7 +95,9 @@ class Workflow:
         if signal not in self._waits:
             raise RuntimeError(f"cannot call w.sender before w.wait has waited for the signal {signal!r}")
         event = as_dict(self._waits[signal].get("sender"))
-        return Sender(event["user"], event["address"], event["client"], event["recorded-at"] / 1000) if event else None
+        if not event:
+            return None
+        return Sender(event["user"], event["address"], event["client"], event["recorded-at"] / 1000, event["action"])
 
     def lock(self, name: Key, *, wait: float | None = None, key: Word | None = None) -> RunLock:
         """Free the worker until the run owns the lock. Raises `Timeout` after `wait` seconds.

@@ -6,6 +6,7 @@ import json
 import math
 import re
 from collections.abc import Callable
+from dataclasses import asdict, dataclass
 from typing import Any
 
 from ._errors import WrongType
@@ -60,6 +61,11 @@ def is_none(value: object) -> bool:
     return value is None or isinstance(value, _NoValue)
 
 
+@dataclass(frozen=True)
+class Storable:
+    """A result of this client that is stored as a dict, like the table that the Lua client returns."""
+
+
 def as_text(data: bytes) -> str | bytes:
     try:
         return data.decode()
@@ -103,6 +109,8 @@ def _json_text(value: object, depth: int) -> str:
         raise ValueError(f"lists and dicts contain a cycle, or are nested too deeply (limit: {_DEPTH_MAX} levels)")
     if isinstance(value, (list, tuple)):
         return "[" + ",".join([_json_text(item, depth + 1) for item in value]) + "]"
+    if isinstance(value, Storable):
+        value = asdict(value)
     if not isinstance(value, dict):
         raise TypeError(f"cannot store a value of type {type(value).__name__}")
     for key in value:

@@ -163,6 +163,23 @@ def test_python_learns_the_same_sender_at_every_start(node):
          [("alice", event[b"address"].decode(), event[b"recorded-at"] / 1000)] * 2)
 
 
+def test_python_tells_a_skip_from_a_signal_and_can_return_the_sender(node):
+    def flow(w, _):
+        w.wait("ok")
+        same(w.step("note", lambda _: w.sender("ok"))["action"], w.sender("ok").action)
+        return w.sender("ok")
+
+    with connect(node) as client:
+        defined = client.define_workflow("ship", flow)
+        for number, (action, *command) in enumerate((("signaled", "signal", "ship:0", "ok"),
+                                                     ("skipped", "skip", "ship:1"))):
+            run = defined.start(number)
+            client.work(defined, limit=1)
+            Shell(node.address())("workflow", *command)
+            client.work(defined, limit=1)
+            same((run.result()["action"], run.result()["user"]), (action, "default"))
+
+
 def test_show_advises_no_plain_retry_that_would_repeat_writes(node):
     node.call("WORKFLOW", "CREATE", "ship", "ID", 1)
     held = resume(node, "ship")
