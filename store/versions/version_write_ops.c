@@ -13,6 +13,8 @@ static void erase(struct family *f, const struct command *c)
     const struct version_rule *rule = versions_require_rule(f, c->args[0]);
     if (rule == NULL)
         return;
+    family_live_for_write(f, c->args[0]); /* Removes an expired key now, whose expiry would record the value again. */
+    version_notes_record(f);
     bool has_versions = key_history_open(f, c->args[0], &h);
     struct version mark = version_of_row(f, family_live(f, h.key));
     outcome_int(f->out, (int64_t)key_history_count(&h));
