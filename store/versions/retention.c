@@ -37,9 +37,7 @@ void versions_add(struct key_history *h, const struct version_rule *rule, struct
 struct version versions_baseline(struct family *f, const struct version_rule *rule, struct version present)
 {
     int64_t age_ms = present.ttl_ms == 0 ? 0 : jobs_time_ms(f) - rule->since.time_ms;
-    if (present.at.revision > rule->since.revision) /* Its TTL was extended since. */
-        present.at.revision = rule->since.revision;
-    present.at.time_ms = rule->since.time_ms;
+    present.at = rule->since; /* Not the key's own revision: SWAPDB may have brought the key here after that. */
     present.event = bytes_of_text("existed");
     if (age_ms > 0 && present.ttl_ms < INT64_MAX - age_ms)
         present.ttl_ms += age_ms;
