@@ -16,6 +16,8 @@ support(logmodel ${log_tests})
 support(fakecluster ${replica_tests})
 support(scripted_node client_client client_thread)
 support(requests_fixture node_reads node_requests)
+support(version_model node_versions)
+support(version_steps node_versions)
 
 if(HOLDFAST_COVERAGE)
   target_sources(holdfastd PRIVATE support/coverage_dump.c)
