@@ -24,7 +24,7 @@ set(wrapped
   pthread_cond_clockwait pthread_cond_signal pthread_cond_broadcast sem_wait sem_post nanosleep clock_nanosleep
   setpriority) # os/threads.c
 list(TRANSFORM wrapped PREPEND LINKER:--wrap=)
-add_library(simulator OBJECT ${sources} ../support/fakedisk.c)
+add_library(simulator OBJECT ${sources} ../support/fakedisk.c ../support/version_model.c ../support/version_steps.c)
 target_link_libraries(simulator PUBLIC hf_store_salvage hf_node_server)
 target_link_options(simulator PUBLIC ${wrapped})
 
@@ -57,6 +57,7 @@ sim_test(sim_jobs 6 2 12 --jobs)
 sim_test(sim_scenarios 2 1 4 --scenarios)
 sim_test(sim_crowd 2 1 12 --crowd)
 sim_test(sim_anything 2 1 4 --twice --anything)
+sim_test(sim_versions 3 1 12 --workload versions)
 sim_test(sim_whole 14 7 70 --whole)
 sim_test(sim_whole_twice 1 1 7 --twice --whole)
 sim_test(sim_workflows 2 1 12 --program workflows)

@@ -24,7 +24,7 @@ MIXTURE = ["--operators", "", "--lose-pages", "", "--operators", "", "--stranger
            "", "--anything", "--operators", "", "--lose-pages", "", "--operators", "", "--strangers", "",
            "--jobs", "--jobs --operators", "--jobs", "--jobs --lose-pages",
            "--lose-logs", "--lose-logs --operators", "--lose-logs --jobs",
-           "--whole", "--whole", "--whole", "--program workflows"]
+           "--whole", "--whole", "--whole", "--program workflows", "--workload versions"]
 
 
 class Campaign:

@@ -21,6 +21,7 @@
 #include "tests/sim/structures.h"
 #include "tests/sim/os/wrap.h"
 #include "tests/sim/workloads/work_script.h"
+#include "tests/sim/workloads/work_versions.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -299,7 +300,12 @@ static bool has_published; /* In that batch. Each whole node counts the subscrib
 
 void __wrap_family_run(struct family *f, const struct command *c)
 {
+    static unsigned depth;
+    size_t reply_at = f->out->len;
+    depth++;
     __real_family_run(f, c);
+    if (--depth == 0)
+        work_versions_note_command(c, reply_at, f->out->len);
     last_work = f->work.done;
     has_published |= profile.whole && (c->op == OP_PUBLISH || c->op == OP_SPUBLISH);
 }
@@ -359,7 +365,9 @@ int __wrap_store_apply(struct store *s, uint64_t index, uint64_t term, const uin
     uint64_t lookups = s->script_cache.lookups;
     last_work = 0;
     has_published = false;
+    work_versions_begin_entry(s, index);
     int i = node_of(s), rc = __real_store_apply(s, index, term, batch, len, ret_outcomes, ret);
+    work_versions_end_entry(index, rc == 0 ? ret_outcomes : NULL);
     const struct listeners *l = &nodes[i].cluster->listeners;
     all.has_newest_level |= store_level(s) == LEVEL_NEWEST;
     if (store_level(s) >= LEVEL_FIFTH)

@@ -51,9 +51,9 @@ struct workload {
 extern const struct workload work_counter, work_register, work_set, work_pair, work_ttl, work_pipeline, work_once,
     work_lock, work_bank, work_list, work_limit, work_breaker, work_watch, work_await, work_move, work_any, work_revoke,
     work_members, work_zset, work_stream, work_ephemeral, work_queue, work_flow, work_workflow, work_schedule,
-    work_deploy, work_rotate, work_script;
+    work_deploy, work_rotate, work_script, work_versions;
 extern const struct workload *const workloads[];
-/* Finds one of the workloads that any run may mix. NULL: none of them has that name. */
+/* Finds a workload that --workload accepts. NULL: none of them has that name. */
 const struct workload *workload_named(const char *name);
 /* Known before the clients begin. */
 bool workload_script_may_run(void);

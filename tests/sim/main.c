@@ -79,7 +79,7 @@ static void take_workload(const char *name)
     fprintf(stderr, "sim: --workload does not accept '%s'; use one of:", name);
     for (size_t i = 0; workloads[i] != &work_any; i++)
         fprintf(stderr, " %s", workloads[i]->name);
-    fputc('\n', stderr);
+    fputs(" pubsub script versions\n", stderr);
     exit(2);
 }
 

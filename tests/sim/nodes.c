@@ -16,6 +16,7 @@
 #include "tests/sim/world.h"
 #include "node/server/commands/scripts.h"
 #include "raft/link/frames.h"
+#include "tests/support/version_steps.h"
 #include <stddef.h>
 #include <limits.h>
 #include <stdio.h>
@@ -482,6 +483,8 @@ static unsigned level_max_of(const struct sim_node *n)
     /* Half of the runs begin at the level of a recent release, where the others begin at the newest level. */
     static const unsigned first_levels[4] = {LEVEL_NEWEST, LEVEL_THIRD, LEVEL_NEWEST, LEVEL_FOURTH};
     unsigned recent = is_first_start ? first_levels[world.seed / 3 % 4] : LEVEL_NEWEST;
+    if (profile.workload == &work_versions)
+        return LEVEL_NEWEST;
     if (profile.jobs)
         return is_upgraded_for_jobs() && is_first_start ? LEVEL_FIRST : recent;
     bool is_old = world.seed % 3 == 2 || (world.seed % 3 == 1 && is_first_start);
@@ -558,6 +561,10 @@ static int open_cluster(struct sim_node *n, char error[256])
         .owner = {n, owner_now, owner_log, owner_die, owner_damaged, owner_make, owner_check, owner_find_zone,
                   owner_cpu_us, owner_flush_links},
     };
+    if (profile.workload == &work_versions) {
+        o.value_bytes_max = STEP_VALUE_BYTES_MAX;
+        o.change_bytes_max = STEP_CHANGE_BYTES_MAX;
+    }
     memcpy(o.replica.cluster_id, cluster_id, sizeof cluster_id);
     int rc = cluster_open(n->cluster, &o, error);
     if (rc == 0 && nodes_have_small_budgets())
