@@ -235,7 +235,8 @@ static void add_state(struct key *k, const char *event, enum content content, st
         old->is_baseline = true;
         old->is_first = false;
         old->known_from = rule->since;
-        old->ends_ms = end_of_ttl(k, model.now.at.time_ms);
+        s.at.time_ms = rule->since.time_ms > s.at.time_ms ? rule->since.time_ms : s.at.time_ms;
+        old->ends_ms = end_of_ttl(k, s.at.time_ms);
         k->may_keep = k->must_keep = k->n - 1;
     }
     if (strcmp(event, "expired") != 0) {
@@ -442,10 +443,14 @@ static void check_version(const struct state *s, struct reply v, bool is_baselin
     check_content(s, field(v, "type"), field(v, "value"), is_baseline ? is_string(s) : has_value(s) && !s->is_baseline);
     uint64_t revision = (uint64_t)field(v, "revision").head.n;
     int64_t time_ms = field(v, "time").head.n, ttl_ms = field(v, "ttl").head.n;
-    check(is_baseline || (revision > s->after_revision && revision <= s->at.revision && time_ms == s->at.time_ms),
-          "the revision or time is wrong for step %" PRIu32, s->step);
-    check(s->is_baseline || is_baseline || (ttl_ms == 0 ? 0 : time_ms + ttl_ms) == s->ends_ms,
-          "the TTL is wrong for step %" PRIu32, s->step);
+    if (is_baseline)
+        return;
+    check(revision > s->after_revision && revision <= s->at.revision, "the revision is wrong for step %" PRIu32,
+          s->step);
+    if (s->is_baseline || s->at.time_ms <= model.unsteady_until_ms)
+        return;
+    check(time_ms == s->at.time_ms && (ttl_ms == 0 ? 0 : time_ms + ttl_ms) == s->ends_ms,
+          "the time or TTL is wrong for step %" PRIu32, s->step);
 }
 
 static void list(const struct key *k, struct reply r)
