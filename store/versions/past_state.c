@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#define CLOCK_SKEW_MS_MAX 60000 /* A client's present may be so far ahead. */
 #define PAGE_BYTES_MAX (4u << 20)
 #define PAGE_WORK_MAX (20000 * WORK_A_US)
 
@@ -17,9 +18,14 @@ bool versions_have_level(struct family *f)
 const struct version_rule *versions_require_rule(struct family *f, struct bytes key)
 {
     const struct version_rule *rule = version_rule_of(f, key);
-    if (rule == NULL && versions_have_level(f))
+    if (rule != NULL || !versions_have_level(f))
+        return rule;
+    if ((rule = version_rules_find(f->versions, f->database, key)) != NULL)
+        jobs_refuse(f, "NOVERSION the rule for '%.*s' excludes '%.*s' from versions", SHOW(rule->prefix),
+                    SHOW_KEY(key));
+    else
         jobs_refuse(f, "NOVERSION no rule keeps the versions of '%.*s'; add one with VERSIONS KEEP", SHOW_KEY(key));
-    return rule;
+    return NULL;
 }
 
 bool versions_read_target(struct family *f, const struct command *c, struct target *ret)
@@ -32,6 +38,11 @@ bool versions_read_target(struct family *f, const struct command *c, struct targ
     if (ret->kind == TARGET_REVISION && (uint64_t)ret->n > *f->revision) {
         jobs_refuse(f, "NOVERSION revision %" PRId64 " is in the future; the cluster is at revision %" PRIu64, ret->n,
                     *f->revision);
+        return false;
+    }
+    if (ret->kind == TARGET_TIME && ret->n > jobs_time_ms(f) + CLOCK_SKEW_MS_MAX) {
+        jobs_refuse(f, "NOVERSION the time %" PRId64 " is in the future; the cluster's time is %" PRId64, ret->n,
+                    jobs_time_ms(f));
         return false;
     }
     if (ret->kind == TARGET_AGO)
@@ -50,11 +61,8 @@ enum past_state past_state_at(struct key_history *h, const struct version_rule *
                               uint64_t *ret_position)
 {
     struct version oldest;
-    if (!h->exists) {
-        const struct row *row = family_live(h->f, h->key);
-        bool is_older = row != NULL && target.kind == TARGET_REVISION && (int64_t)row->version <= target.n;
-        return is_older || target_reaches(target, rule->since) ? PAST_CURRENT : PAST_UNKNOWN;
-    }
+    if (!h->exists)
+        return target_reaches(target, rule->since) ? PAST_CURRENT : PAST_UNKNOWN;
     uint64_t n = key_history_count_until(h, target.kind, target.n);
     *ret_position = n - 1;
     if (n > 0)

@@ -25,11 +25,12 @@ static bool is_collection(enum value_type type)
     return type != VALUE_NIL && value_kind(type) != KIND_STRING;
 }
 
-/* Extensions of a TTL are not recorded, so a key that has a TTL keeps it. A deadline that has passed is dropped, because
- * the key would vanish at once. */
+/* Extensions of a TTL are not recorded, so a key keeps a later deadline that it has. A deadline that has passed is
+ * dropped, because the key would vanish at once. */
 static struct expiry expiry_after(struct family *f, const struct change *ch, const struct row *row)
 {
-    if (ch->to.ttl_ms > 0 && row != NULL && row->expire_ms != ROW_NO_EXPIRY)
+    bool has_ttl = row != NULL && row->expire_ms != ROW_NO_EXPIRY;
+    if (ch->to.ttl_ms > 0 && has_ttl && family_left_ms(f, row) >= ch->left_ms)
         return family_expiry_of(row);
     return ch->left_ms > 0 ? family_expiry(f, ch->left_ms, ch->to.at.time_ms + ch->to.ttl_ms) : EXPIRY_NEVER;
 }
@@ -57,19 +58,22 @@ static void aim_at_absence(struct family *f, struct change *ch)
     ch->differs = family_live(f, ch->key) != NULL;
 }
 
-/* The last state that differs from the present one. No client has seen the states inside a transaction or script. */
+/* The last state that differs from the present one. No client has seen the states inside a transaction or script. The
+ * key is deleted only if the last write has created it, because a repeated write is no reason to lose the value. */
 static bool aim_at_previous(struct key_history *h, struct change *ch)
 {
     struct version later = {0};
+    bool is_last_write = true;
     for (uint64_t n = key_history_count(h); n > 0 && key_history_at(h, n - 1, &later); n--) {
         if (n == 1 || (later.flags & VERSION_CONTINUES) != 0)
             continue;
         aim_at(h, n - 2, ch);
         if (ch->differs)
-            return true;
+            return is_last_write || ch->to.type != VALUE_NIL;
+        is_last_write = false;
     }
     aim_at_absence(h->f, ch);
-    return ch->differs && (later.flags & VERSION_IS_FIRST) != 0;
+    return ch->differs && is_last_write && (later.flags & VERSION_IS_FIRST) != 0;
 }
 
 static void find_problem(struct family *f, struct change *ch)
@@ -94,7 +98,7 @@ static void plan(struct key_history *h, const struct version_rule *rule, struct 
     if (target.kind == TARGET_PREVIOUS) {
         ch->is_unknown = !aim_at_previous(h, ch);
         if (ch->is_unknown)
-            snprintf(ch->problem, sizeof ch->problem, "it has no earlier version that differs from its present state");
+            snprintf(ch->problem, sizeof ch->problem, "it has no earlier value that differs from its present one");
     } else {
         enum past_state state = past_state_at(h, rule, target, &position);
         ch->is_unknown = state == PAST_UNKNOWN;

@@ -496,7 +496,7 @@ static void get(const struct key *k, const struct step_call *c, struct reply r, 
 static int64_t deadline_after_revert(const struct key *k, const struct state *to)
 {
     int64_t left_ms = to->ends_ms - model.now.at.time_ms;
-    if (to->ends_ms != 0 && k->deadline_ms != 0 && !is_expired(k))
+    if (to->ends_ms != 0 && k->deadline_ms != 0 && !is_expired(k) && k->deadline_ms - model.now.clock_ms >= left_ms)
         return k->deadline_ms;
     return to->ends_ms != 0 && left_ms > 0 ? model.now.clock_ms + left_ms : 0;
 }
@@ -522,9 +522,14 @@ static bool is_refused(const struct key *k, size_t i)
 /* The last state that differs, and that is not inside a transaction or script. k->n: none. */
 static size_t previous_position(const struct key *k)
 {
-    for (size_t i = k->n - 1; i-- > 0;)
-        if ((k->states[i].step == 0 || k->states[i].step != k->states[i + 1].step) && differs(k, i))
-            return i;
+    bool is_last_write = true;
+    for (size_t i = k->n - 1; i-- > 0;) {
+        if (k->states[i].step != 0 && k->states[i].step == k->states[i + 1].step)
+            continue;
+        if (differs(k, i))
+            return is_last_write || k->states[i].content != ABSENT ? i : k->n;
+        is_last_write = false;
+    }
     return k->n;
 }
 
