@@ -59,7 +59,8 @@ def measure(c: Cluster, directory: str, w: Wire, command: Command) -> tuple[floa
         take_counts(c, directory)
         send(w, command, COMMANDS)
         rounds.append(take_counts(c, directory))
-    return statistics.median(r[0] for r in rounds) / COMMANDS, statistics.median(map(sum, rounds)) / COMMANDS
+    totals = [sum(r) for r in rounds]
+    return statistics.median(r[0] for r in rounds) / COMMANDS, statistics.median(totals) / COMMANDS
 
 
 def report(name: str, found: tuple[float, float], base: tuple[float, float]) -> None:
