@@ -148,12 +148,15 @@ static int choose_database(struct leader_conn *s, int node, struct channel *ch, 
     return rc;
 }
 
-/* A name that is refused is done without. */
+/* A refused name does no harm. But some errors are the reason why the node closes the connection. */
 static int give_name(struct leader_conn *s, int node, struct channel *ch, int64_t deadline_ms)
 {
     const char *const request[] = {"CLIENT", "SETNAME", s->name};
     struct resp_value *reply = NULL;
     int rc = s->name[0] == '\0' ? 0 : leader_conn_ask(s, node, ch, 3, request, deadline_ms, &reply);
+    enum cause cause = reply != NULL ? cause_from_reply(reply) : CAUSE_OTHER;
+    if (cause == CAUSE_TLS_REQUIRED || cause == CAUSE_MAX_CLIENTS)
+        rc = judge_auth(s, node, reply);
     resp_value_free(reply);
     return rc;
 }
