@@ -381,6 +381,15 @@ def schedule_cases(size):
     yield from (("schedule", pipeline) for pipeline in pipelines)
 
 
+def version_cases(many, pairs):
+    """The rules stay, so the flushes that follow record the keys too. The prefix has a ninth of them."""
+    yield "versions", [("VERSIONS", "KEEP", "key:1", "SINCE", 0, 0), ("VERSIONS", "KEEP", "big", "LAST", 1000)]
+    yield "versions", [("MSET", *pairs), ("VERSIONS", "DIFF", "key:1", "REVISION", 1, "COUNT", 10000)]
+    yield "versions", [("MSET", *pairs), ("VERSIONS", "KEYS", "key:1", "COUNT", 10000)]
+    yield "versions", [("DEL", *many), ("VERSIONS", "REVERTPREFIX", "key:1", "REVISION", 1)]
+    yield "versions", [("SETRANGE", "big", 0, i) for i in range(20)] + [("VERSIONS", "LIST", "big"), ("VERSIONS", "ERASE", "big")]
+
+
 def cases(size, session, token):
     """(command, pipeline) pairs, in the order in which they run. Destructive cases come after the others of their data."""
     big, n = "v" * size.value, size.n
@@ -531,6 +540,7 @@ def cases(size, session, token):
              "STAGED RESET", "SWAPDB 2 3")
     yield from ((words.split()[0].lower(), [words.split()] * (size.args // 100)) for words in local)
 
+    yield from version_cases(many, pairs)
     yield from (one(name, "copy", "copy2", "pushed", *many) for name in ("DEL", "UNLINK"))
     yield "flushdb", [("COPY", "list", "list", "DB", 1), ("FLUSHDB",)]
     yield one("FLUSHALL")

@@ -206,7 +206,7 @@ const struct command_row versions_commands[] = {
      .permitted_as = "vset"},
     {"versions|erase", 3, MANAGES, OF_KEY(KEYS_RW_DELETE, encode_arguments), "O(N) in the versions of the key",
      "Delete the versions of a key", "key", VERSIONS_OP(OP_VERSIONS_ERASE)},
-    {"versions|load", -13, WRITE | OOM | ADMIN | ROW_NO_MULTI, OF_KEY(KEYS_RW_INSERT, encode_load),
+    {"versions|load", -4, WRITE | OOM | ADMIN | ROW_NO_MULTI, OF_KEY(KEYS_RW_INSERT, encode_load),
      "O(N) in the number of versions", "Add the versions of a key from an export",
      "key (revision:int time:int user address client event type value ttl:int flags:int)...",
      VERSIONS_OP(OP_VERSIONS_LOAD)},
