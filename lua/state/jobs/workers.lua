@@ -643,6 +643,8 @@ function workers.take(queue, ms)
       return nil, CLOSED, "unavailable"
     elseif code and (core.now_ms() >= deadline or not job_link.is_temporary(code)) then
       return nil, message, code == "unknown" and "unavailable" or code
+    elseif code and shutdown.is_due() then -- The request that does not wait has failed, so no wait was interrupted.
+      return nil, shutdown.interrupt()
     elseif code then
       n_failures = n_failures + 1
       attempts.back_off(queue.conn, n_failures)

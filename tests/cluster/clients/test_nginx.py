@@ -309,10 +309,13 @@ def test_a_worker_exits_during_an_outage():
             "wait": 'state.wait("k", 1, 600)',
             "take": 'state.queue("q").take(600)',
             "work": 'state.queue("q").work(print)',
+            "late take": 'local q = state.queue("late") q.take(0) state.set("ready", 1) '
+                         'while not shared.is_down do ngx.sleep(0.01) end q.take(600)',
         })
-        wait_for(lambda: c.nodes[0].call("GET", "seen"), 20, "the watch")
+        wait_for(lambda: all(c.nodes[0].call("MGET", "seen", "ready")), 20, "the watch and the first take")
         old, = server.workers()
         c.nodes[0].kill()
+        get(server, "200", "shared.is_down = true")
         os.kill(old, signal.SIGQUIT)  # As at a reload, which would need the cluster here.
         wait_for(lambda: old not in server.workers(), 30, "the exit of the worker")
 
