@@ -271,6 +271,7 @@ def test_a_killed_worker_takes_its_command_along(node):
         only = put(node, "", queue=queue)
         with worker(node, TREE, "--ttl", "1h", *options, queue=queue) as w:
             pids = read_tree(w)
+            call(node, "QUEUE", "PAUSE", queue)  # The pool's idle worker could get the job just before it ends too.
             kill(w)
             wait_ended(pids)
         if queue != "inner":  # The surviving half closes the session.
