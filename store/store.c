@@ -300,7 +300,7 @@ static struct versions *loaded_versions(struct store *s)
 bool store_keeps_versions(struct store *s, unsigned database, const struct bytes *key)
 {
     const struct versions *v = loaded_versions(s);
-    return v != NULL && v->n_rules > 0 && (key == NULL || version_rules_find(v, database, *key) != NULL);
+    return v != NULL && (key == NULL ? v->n_rules > 0 : version_rules_may_cover(v, database, *key));
 }
 
 struct family store_family(struct store *s, struct outcome_buf *out, uint64_t now_ms)

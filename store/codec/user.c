@@ -267,6 +267,11 @@ static struct bytes take_stamp_field(struct bytes *rest)
     return bytes_at(field.base, field.len < AUTHOR_TEXT_BYTES_MAX ? field.len : AUTHOR_TEXT_BYTES_MAX);
 }
 
+struct bytes user_stamp_name(struct bytes stamp)
+{
+    return take_stamp_field(&(struct bytes){stamp.base + USER_STAMP_HEAD, stamp.len - USER_STAMP_HEAD});
+}
+
 struct author user_stamp_author(struct bytes stamp)
 {
     struct author author = {.user = bytes_of_text(USER_DEFAULT)};

@@ -83,5 +83,7 @@ struct author {
     struct bytes client;  /* The name that the connection gave itself. May be empty. */
 };
 
+/* The stamp must not be shorter than USER_STAMP_HEAD. */
+struct bytes user_stamp_name(struct bytes stamp);
 /* The author in a stamp. An empty stamp is that of the default user. */
 struct author user_stamp_author(struct bytes stamp);

@@ -2,7 +2,6 @@
 #include "store/context/version_rules.h"
 #include "store/base/little.h"
 #include <stdlib.h>
-#include <xxhash.h>
 
 #define RULE_HEAD_BYTES 30
 
@@ -19,11 +18,6 @@ void versions_release(struct versions *v)
 
 /* ---- Finding a rule ---- */
 
-static size_t filter_bit(const struct versions *v, unsigned database, struct bytes key)
-{
-    return (XXH3_64bits(key.base, v->shortest) + database) % VERSION_FILTER_BITS;
-}
-
 static int compare(const struct version_rule *rule, unsigned database, struct bytes key)
 {
     return rule->database != database ? (rule->database > database ? 1 : -1) : bytes_compare(rule->prefix, key);
@@ -37,13 +31,18 @@ static int climb(const struct versions *v, int at, unsigned database, struct byt
     return at;
 }
 
-const struct version_rule *version_rules_find(const struct versions *v, unsigned database, struct bytes key)
+/* Is the rule at this position the last one that is not after the key? */
+static bool precedes(const struct versions *v, size_t at, unsigned database, struct bytes key)
 {
-    if (key.len < v->shortest)
-        return NULL;
-    size_t bit = filter_bit(v, database, key), low = 0, high = v->n_rules;
-    if ((v->filter[bit / 8] >> bit % 8 & 1) == 0)
-        return NULL;
+    return at < v->n_rules && compare(&v->rules[at].rule, database, key) <= 0 &&
+           (at + 1 == v->n_rules || compare(&v->rules[at + 1].rule, database, key) > 0);
+}
+
+const struct version_rule *version_rules_find(struct versions *v, unsigned database, struct bytes key)
+{
+    size_t low = 0, high = v->n_rules;
+    if (precedes(v, v->last_found, database, key))
+        low = high = v->last_found + 1;
     while (low < high) {
         size_t middle = (low + high) / 2;
         if (compare(&v->rules[middle].rule, database, key) <= 0)
@@ -51,6 +50,7 @@ const struct version_rule *version_rules_find(const struct versions *v, unsigned
         else
             high = middle;
     }
+    v->last_found = low - 1;
     int at = climb(v, (int)low - 1, database, key);
     return at < 0 ? NULL : &v->rules[at].rule;
 }
@@ -90,7 +90,7 @@ static bool index_rules(struct versions *v)
     }
     memset(v->filter, 0, sizeof v->filter);
     for (size_t i = 0; i < v->n_rules; i++) {
-        size_t bit = filter_bit(v, v->rules[i].rule.database, v->rules[i].rule.prefix);
+        size_t bit = version_filter_bit(v, v->rules[i].rule.database, v->rules[i].rule.prefix);
         v->filter[bit / 8] |= (uint8_t)(1u << bit % 8);
     }
     return true;

@@ -65,15 +65,11 @@ static struct bytes stamp_or_default(struct bytes stamp)
     return stamp.len >= USER_STAMP_HEAD ? stamp : bytes_at(unstamped, sizeof unstamped - 1);
 }
 
-static struct bytes name_in(struct bytes stamp)
-{
-    return user_stamp_author(stamp).user;
-}
-
 static bool stamp_holds(struct rows *rows, struct bytes stamp, struct user *ret, enum refusal *ret_why)
 {
     *ret_why = REFUSAL_LOGGED_OUT;
-    if (!users_find(rows, name_in(stamp), ret) || !is_logged_in(ret, bytes_at(stamp.base + 8, USER_PROOF_CHARS)))
+    if (!users_find(rows, user_stamp_name(stamp), ret) ||
+        !is_logged_in(ret, bytes_at(stamp.base + 8, USER_PROOF_CHARS)))
         return false;
     *ret_why = REFUSAL_RIGHTS_CHANGED;
     return little_u64(stamp.base) >= ret->narrowed;
@@ -92,7 +88,7 @@ bool users_admit(struct family *f, const struct command *c)
     f->caller = (struct caller){.is_client = !op_row_is(&f->ops[c->op], TRAIT_NO_USER)};
     if (!f->caller.is_client || (c->stamp.len == 0 && rows_total(f->rows, SPACE_USERS).count == 0))
         return true;
-    struct bytes stamp = stamp_or_default(c->stamp), name = name_in(stamp);
+    struct bytes stamp = stamp_or_default(c->stamp), name = user_stamp_name(stamp);
     if (!stamp_holds(f->rows, stamp, &u, &why)) {
         family_refuse(f, why);
         return false;

@@ -78,7 +78,7 @@ bool key_history_open(struct family *f, struct bytes key, struct key_history *re
     ret->f = f;
     ret->key = key;
     ret->exists = row != NULL;
-    ret->timer_ms = row == NULL ? ROW_NO_EXPIRY : row->expire_ms;
+    ret->timer_ms = ret->stored_timer_ms = row == NULL ? ROW_NO_EXPIRY : row->expire_ms;
     ret->tail_len = row == NULL ? 0 : row->value_len - HEAD_BYTES;
     assert(ret->tail_len <= HISTORY_TAIL_BYTES_MAX);
     if (row != NULL)
@@ -248,7 +248,7 @@ void key_history_store(struct key_history *h)
 {
     struct family *f = h->f;
     bool existed = h->exists;
-    const struct row *old = existed ? version_row(f, VERSION_ROW_HEAD, 0, h->key) : NULL;
+    const struct row stored = {.expire_ms = h->stored_timer_ms}, *old = existed ? &stored : NULL;
     struct bytes name = version_row_key(f, VERSION_ROW_HEAD, 0, h->key);
     for (size_t i = 0; i < HISTORY_FIELDS; i++)
         little_put_u64(h->row + 8 * i, h->fields[i]);
@@ -258,6 +258,7 @@ void key_history_store(struct key_history *h)
                       (struct expiry){.ms = h->timer_ms});
     else if (existed)
         family_delete_in(f, SPACE_JOBS, name, old);
+    h->stored_timer_ms = h->timer_ms;
     if (h->exists != existed)
         update_index(h);
 }

@@ -30,6 +30,7 @@ struct key_history {
     struct bytes key; /* Must not point into a row. */
     bool exists;      /* The head is stored. */
     int64_t timer_ms; /* When the oldest version may expire, or ROW_NO_EXPIRY. */
+    int64_t stored_timer_ms;
     uint64_t fields[HISTORY_FIELDS];
     uint64_t last_page; /* The page that was read last. */
     size_t tail_len;

@@ -18,8 +18,8 @@ from cluster import HOLDFASTD, Cluster
 from wire import Wire
 
 LONG_S = 600
-PREFIXES, KEYS, LAST = 100, 1000, 50
-PIPELINE, COMMANDS, ROUNDS = 16, 16000, 3
+PREFIXES, KEYS, LAST = 100, 200, 50
+PIPELINE, COMMANDS, ROUNDS = 16, 4800, 3
 COUNTER = itertools.count()
 Command = Callable[[int], tuple[object, ...]]
 
@@ -41,10 +41,9 @@ def send(w: Wire, command: Command, n: int) -> None:
             assert reply is not None and not isinstance(reply, Exception), reply
 
 
-def take_counts(c: Cluster, directory: str) -> list[int]:
+def take_counts(pid: int, directory: str) -> list[int]:
     """The instructions of each thread since the last call. The event loop comes first."""
-    sides.wait_merged(c)
-    subprocess.run(["callgrind_control", "--dump", str(c.wait_leader().process.pid)], check=True, capture_output=True)
+    subprocess.run(["callgrind_control", "--dump", str(pid)], check=True, capture_output=True)
     counts = []
     for path in sorted(glob.glob(f"{directory}/counts.*")):
         with open(path, encoding="utf-8") as dump:
@@ -54,13 +53,17 @@ def take_counts(c: Cluster, directory: str) -> list[int]:
 
 
 def measure(c: Cluster, directory: str, w: Wire, command: Command) -> tuple[float, float]:
-    rounds = []
+    """The event loop's work after the last reply is left out, because most of it serves the polling of INFO."""
+    pid, loops, totals = c.wait_leader().process.pid, [], []
+    sides.wait_merged(c)
+    take_counts(pid, directory)
     for _ in range(ROUNDS):
-        take_counts(c, directory)
         send(w, command, COMMANDS)
-        rounds.append(take_counts(c, directory))
-    totals = [sum(r) for r in rounds]
-    return statistics.median(r[0] for r in rounds) / COMMANDS, statistics.median(totals) / COMMANDS
+        during = take_counts(pid, directory)
+        sides.wait_merged(c)
+        loops.append(during[0])
+        totals.append(sum(during) + sum(take_counts(pid, directory)[1:]))
+    return statistics.median(loops) / COMMANDS, statistics.median(totals) / COMMANDS
 
 
 def report(name: str, found: tuple[float, float], base: tuple[float, float]) -> None:
@@ -75,11 +78,11 @@ def set_of(area: str, keys: int = KEYS) -> Command:
 def main() -> None:
     print(f"{'instructions per command':44} {'event loop':>10} {'ratio':>6} {'all threads':>11} {'ratio':>6}")
     with tempfile.TemporaryDirectory() as directory, counted_node(directory) as c, c.wait_leader().wire(LONG_S) as w:
+        plain_new = measure(c, directory, w, set_of("new", 10**9))  # First, so that the others see the same file.
+        report("SET of a new key, without rules", plain_new, plain_new)
         send(w, set_of("cache"), KEYS)
         plain = measure(c, directory, w, set_of("cache"))
         report("SET without rules", plain, plain)
-        plain_new = measure(c, directory, w, set_of("new", 10**9))
-        report("SET of a new key, without rules", plain_new, plain_new)
         for i in range(PREFIXES):
             w.call("VERSIONS", "KEEP", f"config:{i}:", "LAST", LAST)
         report("SET outside the kept prefixes", measure(c, directory, w, set_of("cache")), plain)
@@ -94,7 +97,7 @@ def main() -> None:
         report("SET inside, with full histories", measure(c, directory, w, set_of("config")), plain)
         report("SET of a new key inside", measure(c, directory, w, set_of("config", 10**9)), plain_new)
         report("VERSIONS GET, no other versions", alone, alone)
-        report("VERSIONS GET, about 100,000 other versions", measure(c, directory, w, read), alone)
+        report("VERSIONS GET, 24,000 other versions", measure(c, directory, w, read), alone)
 
 
 if __name__ == "__main__":
