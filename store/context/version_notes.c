@@ -90,18 +90,22 @@ void version_note_after(struct family *f, struct bytes key, const char *event)
 
 /* ---- Limits ---- */
 
-static bool admit(struct family *f, size_t bytes)
+static void refuse(struct family *f, size_t n, const char *unit, size_t limit)
 {
     char text[256];
-    if (bytes == 0 || footprint_fits(f, bytes))
-        return true;
-    int len =
-        snprintf(text, sizeof text,
-                 "TOOLARGE the versions of the changed keys would take about %zu bytes (limit: %zu); change fewer "
-                 "keys at a time, or stop keeping their versions",
-                 bytes, footprint_limit(f));
+    int len = snprintf(text, sizeof text,
+                       "TOOLARGE the command would add versions for about %zu %s (limit: %zu); change fewer keys at a "
+                       "time, or stop keeping their versions",
+                       n, unit, limit);
     outcome_refusal(f->out, REFUSAL_TEXT, text, (size_t)len);
-    return false;
+}
+
+static bool admit(struct family *f, size_t bytes)
+{
+    bool fits = bytes == 0 || footprint_fits(f, bytes);
+    if (!fits)
+        refuse(f, bytes, "bytes", footprint_limit(f));
+    return fits;
 }
 
 bool version_notes_admit(struct family *f, const struct command *c, uint32_t step)
@@ -135,7 +139,7 @@ static bool collect(void *ctx, const struct row *row)
         return true;
     w->bulk->bytes += VERSION_OVERHEAD_BYTES + 2 * row->key_len + row->value_len;
     little_put_u32(head + 1, row->key_len);
-    return !footprint_fits(w->f, w->bulk->bytes) ||
+    return ++w->bulk->n > VERSION_BULK_KEYS_MAX || !footprint_fits(w->f, w->bulk->bytes) ||
            (buf_append(&w->bulk->keys, head, sizeof head) && buf_append(&w->bulk->keys, row->key, row->key_len));
 }
 
@@ -188,7 +192,9 @@ bool version_bulk_begin(struct family *f, struct version_bulk *b)
 {
     unsigned own = f->database;
     f->out->failed |= b->keys.failed;
-    if (f->out->failed || !admit(f, b->bytes)) {
+    if (b->n > VERSION_BULK_KEYS_MAX)
+        refuse(f, b->n, "keys", VERSION_BULK_KEYS_MAX);
+    if (f->out->failed || b->n > VERSION_BULK_KEYS_MAX || !admit(f, b->bytes)) {
         buf_release(&b->keys);
         return false;
     }

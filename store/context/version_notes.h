@@ -33,9 +33,12 @@ bool version_notes_admit(struct family *f, const struct command *c, uint32_t ste
 
 /* ---- Changes of whole databases ---- */
 
+#define VERSION_BULK_KEYS_MAX 50000 /* They take about as long as the work limit allows other commands. */
+
 /* Zero-initialize. */
 struct version_bulk {
     struct buf keys;
+    size_t n;     /* A key that both databases of a swap have counts twice. */
     size_t bytes; /* About what their versions will take. */
 };
 /* The keys of the database are about to be replaced by those of `source`, or removed if that is the same database.

@@ -31,7 +31,7 @@ SMALL = Size(n=20000, value=64 << 10, key=1 << 10, args=200, loop="for i = 1, 3 
 DEADLINE_MS = 1500  # The default of request_timeout_ms.
 END = b"end of the pipeline"
 # Errors that say that a request was too heavy. Any other error means that a case does not test what it is meant to.
-LIMIT_ERRORS = re.compile(rb"-(TOOLARGE|OVERLOADED|UNKNOWN|INPROGRESS|"
+LIMIT_ERRORS = re.compile(rb"-(TOOLARGE|OVERLOADED|UNKNOWN|INPROGRESS|TRYAGAIN the last change of a rule|"
                           rb"REFUSED queue .* too many active|ERR (script stopped|the command was applied|string exceeds|Background save already))")
 
 # Commands without a case, and why.
@@ -382,12 +382,13 @@ def schedule_cases(size):
 
 
 def version_cases(many, pairs):
-    """The rules stay, so the flushes that follow record the keys too. The prefix has a ninth of them."""
-    yield "versions", [("VERSIONS", "KEEP", "key:1", "SINCE", 0, 0), ("VERSIONS", "KEEP", "big", "LAST", 1000)]
+    """The prefix has a ninth of the keys."""
+    yield "versions", [("VERSIONS", "KEEP", prefix, "SINCE", 0, 0) for prefix in ("key:1", "big")]
     yield "versions", [("MSET", *pairs), ("VERSIONS", "DIFF", "key:1", "REVISION", 1, "COUNT", 10000)]
     yield "versions", [("MSET", *pairs), ("VERSIONS", "KEYS", "key:1", "COUNT", 10000)]
     yield "versions", [("DEL", *many), ("VERSIONS", "REVERTPREFIX", "key:1", "REVISION", 1)]
     yield "versions", [("SETRANGE", "big", 0, i) for i in range(20)] + [("VERSIONS", "LIST", "big"), ("VERSIONS", "ERASE", "big")]
+    yield "versions", [("VERSIONS", "STOP", "big"), ("VERSIONS", "STOP", "key:1")]
 
 
 def cases(size, session, token):

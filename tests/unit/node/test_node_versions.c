@@ -143,7 +143,7 @@ static void check_too_large(struct coord *f, const char *head, const char *after
     uint64_t hash = store_hash(f->store), revision = store_revision(f->store);
     struct buf command = encode(line);
     apply_within(f, &command, 1000, SMALL_LIMIT_BYTES);
-    assert_contains(coord_text(f), "TOOLARGE the versions of the changed keys");
+    assert_contains(coord_text(f), "TOOLARGE the command would add versions");
     assert_true(store_hash(f->store) == hash && store_revision(f->store) == revision);
     assert_string_equal(run(f, "GET k:0"), "'old'");
     assert_invariants(f);
