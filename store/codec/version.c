@@ -46,7 +46,9 @@ const char *version_args_read(const struct bytes *args, struct version *ret)
 const char *version_args_check(const struct bytes *args, size_t n, struct version *ret)
 {
     struct version_moment previous = {0};
-    if (n == 0 || n % VERSION_LOAD_ARGS != 0)
+    if (n == 0)
+        return "no version is given";
+    if (n % VERSION_LOAD_ARGS != 0)
         return "each version needs 10 arguments";
     for (size_t at = 0; at < n; at += VERSION_LOAD_ARGS, previous = ret->at) {
         const char *why = version_args_read(args + at, ret);
