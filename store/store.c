@@ -516,6 +516,11 @@ void store_each_user(struct store *s, void (*each)(void *ctx, struct bytes name,
         users_each(s->rows, each, ctx);
 }
 
+bool store_has_several_users(struct store *s)
+{
+    return s->rows != NULL && rows_total(s->rows, SPACE_USERS).count > 1;
+}
+
 uint64_t store_users_version(struct store *s)
 {
     struct user u;

@@ -157,6 +157,7 @@ bool store_user(struct store *s, struct bytes name, struct user *ret);
 void store_each_user(struct store *s, void (*each)(void *ctx, struct bytes name, const struct user *u), void *ctx);
 /* Grows with each change of any user; 0: there has been none. */
 uint64_t store_users_version(struct store *s);
+bool store_has_several_users(struct store *s);
 /* May a rule of versions cover this key? For a NULL key: is there any rule? */
 bool store_keeps_versions(struct store *s, unsigned database, const struct bytes *key);
 

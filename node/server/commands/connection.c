@@ -6,6 +6,7 @@
 #include "node/server/conn/login.h"
 #include "node/server/conn/monitors.h"
 #include "node/server/conn/refused_state.h"
+#include "node/server/conn/shares.h"
 #include "node/server/conn/tracker.h"
 #include "node/server/conn/tx.h"
 #include "node/server/events/listeners.h"
@@ -109,16 +110,22 @@ static void run_asking(struct call *call)
 
 /* ---- Who is there ---- */
 
+/* False: the error is written. After a login inside a transaction, the next command checks the user's share. */
+static bool log_in(struct call *call, struct bytes user, struct bytes password)
+{
+    if (login_try(call->conn, user, password))
+        return call->in_exec || shares_admit(call->conn);
+    resp_error(call->out, REPLY_WRONGPASS);
+    return false;
+}
+
 static void run_auth(struct call *call)
 {
     if (call->n > 3)
         resp_error(call->out, REPLY_SYNTAX);
     else if (call->n == 2 && login_is_needless(call->server))
         resp_error(call->out, REPLY_NO_PASSWORD);
-    else if (!login_try(call->conn, call->n == 3 ? call->args[1] : bytes_of_text(USER_DEFAULT),
-                        call->args[call->n - 1]))
-        resp_error(call->out, REPLY_WRONGPASS);
-    else
+    else if (log_in(call, call->n == 3 ? call->args[1] : bytes_of_text(USER_DEFAULT), call->args[call->n - 1]))
         resp_ok(call->out);
 }
 
@@ -213,8 +220,10 @@ static void run_hello(struct call *call)
     }
     if (!hello_options(call, &hello))
         return;
-    if (hello.user != NULL ? !login_try(call->conn, hello.user[0], hello.user[1]) : !login_holds(call->conn)) {
-        resp_error(call->out, hello.user != NULL ? REPLY_WRONGPASS : REPLY_NOAUTH_HELLO);
+    if (hello.user != NULL && !log_in(call, hello.user[0], hello.user[1]))
+        return;
+    if (!login_holds(call->conn)) {
+        resp_error(call->out, REPLY_NOAUTH_HELLO);
         return;
     }
     if (hello.name != NULL)

@@ -259,17 +259,27 @@ static struct conn *conn_make(struct server *s)
     return c;
 }
 
-/* Closes the oldest unauthenticated connection, so that such connections cannot lock out clients that know the
- * password. One whose input is waiting for the node stays. False: no connection was closed. */
-static bool make_place_for(struct conn *c)
+/* Closes a connection so that it cannot lock out clients that know a password. One whose input is waiting for the node
+ * stays. False: no connection was closed. */
+static bool evict(struct conn *old)
 {
-    struct conn *oldest = server_oldest_unauthenticated(c->server);
-    if (oldest == NULL || oldest == c || conn_has_unread_input(oldest) || oldest->input.hold == HOLD_BARRIER)
+    bool is_open = old->life == CONN_OPEN;
+    if (is_open && (conn_has_unread_input(old) || old->input.hold == HOLD_BARRIER))
         return false;
-    if (oldest->wire != WIRE_HANDSHAKE)
-        resp_error(&oldest->out, REPLY_MAXCLIENTS);
-    conn_finish(oldest, "max_clients is reached, and this client has not authenticated");
+    if (is_open && old->wire != WIRE_HANDSHAKE && old->pipeline.n == 0 && old->wait.answer == NULL)
+        resp_error(&old->out, REPLY_MAXCLIENTS);
+    conn_finish(old, "max_clients is reached, and a new client needs the place");
     return true;
+}
+
+/* With several users, the limit is checked when the user is known (shares.h). */
+static void make_room_for_login(struct conn *c)
+{
+    for (struct conn *old; c->life == CONN_OPEN && (old = shares_surplus(c->server)) != NULL;) {
+        server_stats(c->server)->rejected_connections += old->life == CONN_OPEN;
+        if (!evict(old))
+            shares_reject(c);
+    }
 }
 
 static void refuse_when_full(struct conn *c)
@@ -279,16 +289,18 @@ static void refuse_when_full(struct conn *c)
         conn_finish(poll, "max_clients is nearly reached, and this connection only polls for members");
     if (server_n_clients(s) <= server_config(s)->max_clients)
         return;
-    server_stats(s)->rejected_connections++;
-    if (make_place_for(c))
-        return;
-    if (server_n_clients(s) > server_config(s)->max_clients + CONN_REFUSED_MAX) {
-        conn_close_because(c, "max_clients is reached");
+    if (node_has_several_users(c->node)) {
+        make_room_for_login(c);
         return;
     }
-    resp_error(&c->out, REPLY_MAXCLIENTS);
-    c->lingers = true;
-    conn_end_because(c, "max_clients is reached");
+    server_stats(s)->rejected_connections++;
+    struct conn *oldest = server_oldest_unauthenticated(s);
+    if (oldest != NULL && oldest != c && evict(oldest))
+        return;
+    if (server_n_clients(s) > server_config(s)->max_clients + CONN_REFUSED_MAX)
+        conn_close_because(c, "max_clients is reached");
+    else
+        shares_reject(c);
 }
 
 int conn_accept(struct server *s, uv_stream_t *listener, bool tls_only)

@@ -3,7 +3,7 @@
  * Its life (enum conn_life):
  *
  *     state      event                                                             then
- *     OPEN       QUIT; CLIENT KILL of itself; it is past max_clients               ENDING
+ *     OPEN       QUIT; CLIENT KILL of itself; past max_clients or its share        ENDING
  *                end of input, or broken protocol, and all before is answered      ENDING
  *                its login has lapsed (login.h)                                    ENDING
  *                the node is isolated (isolation.h); it has missed messages        ENDING
@@ -14,7 +14,7 @@
  *     LINGERING  end of input; CONN_LINGER_MS pass                                 CLOSED
  *     any        a read or write fails; max_output_bytes; no memory                CLOSED
  *                client_idle_s; CLIENT KILL; the node stops                        CLOSED
- *                it has not authenticated, and a new client needs its place        CLOSED
+ *                it counts for no user (shares.h), and a new client needs room     CLOSED
  *     CLOSED     the handle is closed and the last answer dropped                  freed */
 #pragma once
 #include "node/server/requests/pipeline.h"

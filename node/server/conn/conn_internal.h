@@ -86,6 +86,7 @@ struct conn {
     struct buf sessions; /* conn_sessions() */
     struct catch_up catch_up;
     struct login login;
+    struct share_link share;
     struct refused_state refused;
     struct audit audit;
     struct tx tx;

@@ -53,6 +53,11 @@ bool login_is_needless(struct server *s)
            opens(s, &stranger, &u);
 }
 
+bool login_is_administrator(struct conn *c)
+{
+    return rights_allow_any(login_rights(c), "client|kill");
+}
+
 const char *login_user(const struct conn *c)
 {
     return c->login.user;
@@ -81,6 +86,7 @@ void login_reset(struct conn *c)
 {
     c->login = (struct login){.user = USER_DEFAULT, .next_try_ms = c->login.next_try_ms};
     limit_requests(c, login_holds(c));
+    shares_unassign(c);
 }
 
 void login_refuse(struct conn *c, struct bytes user, const char *command)
@@ -114,8 +120,10 @@ bool login_try(struct conn *c, struct bytes user, struct bytes password)
     }
     if (denials_suspect(c))
         conn_delay(c, LOGIN_WRONG_MS); /* Else who guesses need not wait for the answer to know it. */
-    if (strcmp(c->login.user, l.user) != 0)
+    if (strcmp(c->login.user, l.user) != 0) {
         tracker_flush(c);
+        shares_unassign(c);
+    }
     c->login = l;
     limit_requests(c, true);
     audit_login(c);
@@ -312,6 +320,8 @@ static bool has_lapsed(struct conn *c, bool is_waiting)
 void login_enforce(struct conn *c)
 {
     tracker_review_login(c);
+    if (c->share.user != NULL && !login_holds(c))
+        shares_unassign(c);
     if (c->life != CONN_OPEN || conn_is_delayed(c) || !has_lapsed(c, conn_is_waiting(c)))
         return;
     log_warning(

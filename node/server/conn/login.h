@@ -23,6 +23,8 @@ void login_refuse(struct conn *c, struct bytes user, const char *command);
 bool login_holds(struct conn *c);
 /* False if any password would log its user in. */
 bool login_needed_password(struct conn *c);
+/* May its user close the connections of others? */
+bool login_is_administrator(struct conn *c);
 const char *login_user(const struct conn *c);
 /* Changes whenever its user loses a permission. */
 uint64_t login_narrowed(struct conn *c);

@@ -210,6 +210,12 @@ static enum conn_hold run_admitted(struct conn *c, const struct parsed *r)
     return HOLD_NONE;
 }
 
+/* False: the connection has been rejected. AUTH and HELLO check the share of the user that they log in. */
+static bool fits_share(struct conn *c, const struct command_row *row)
+{
+    return c->share.user != NULL || c->pipeline.n > 0 || (row->flags & ROW_NO_AUTH) != 0 || shares_admit(c);
+}
+
 enum conn_hold conn_run_request(struct conn *c, size_t len)
 {
     struct parsed r;
@@ -222,7 +228,7 @@ enum conn_hold conn_run_request(struct conn *c, size_t len)
         return HOLD_RETRY;
     bool is_permitted = login_admits(c, r.row, c->parser.args, c->parser.n_args, r.encoding.error);
     if (is_permitted && refused_state_admits(c, r.row, c->parser.args, c->parser.n_args, r.encoding.error))
-        return run_admitted(c, &r);
+        return fits_share(c, r.row) ? run_admitted(c, &r) : HOLD_NONE;
     if (c->pipeline.n > 0)
         return HOLD_REPLIES;
     deny(c, &r, is_permitted);

@@ -27,6 +27,7 @@ int server_open(uv_loop_t *loop, struct node *node, const struct config *config,
     s->next_id = server_first_id(s->node_id);
     TAILQ_INIT(&s->conns);
     TAILQ_INIT(&s->handshakes);
+    TAILQ_INIT(&s->shares.unassigned);
     s->wakeup_ms = UINT64_MAX;
     s->started_ms = uv_now(loop);
     s->started_wall_s = clock_wall_ms() / 1000;
@@ -73,6 +74,7 @@ void server_conn_gone(struct server *s)
     if (s->on_closed != NULL)
         s->on_closed(s->on_closed_ctx);
     slow_release(&s->slow);
+    hashtable_release(&s->shares.users);
     free(s);
 }
 

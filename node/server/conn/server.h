@@ -75,6 +75,9 @@ int64_t server_started_wall_s(const struct server *s);
 bool server_gave_id(const struct server *s, uint64_t id);
 size_t server_n_clients(const struct server *s);
 size_t server_n_blocked(const struct server *s); /* Includes the clients that CLIENT PAUSE delays. */
+/* For each user that has connections, in no order, with the limit "connections" (shares.h). */
+void server_each_holder(const struct server *s,
+                        void (*each)(void *ctx, const char *limit, struct bytes user, uint64_t held), void *ctx);
 
 /* The connections in order of arrival; NULL at the end. The one at hand may be closed meanwhile. */
 struct conn *server_first_conn(const struct server *s);

@@ -38,6 +38,7 @@ uint64_t server_add_conn(struct server *s, struct conn *c)
     TAILQ_INSERT_TAIL(&s->conns, c, links.all);
     if (s->unchecked == NULL)
         s->unchecked = c;
+    shares_add(c);
     s->n_conns++;
     s->n_handles++;
     return s->next_id++;
@@ -46,6 +47,7 @@ uint64_t server_add_conn(struct server *s, struct conn *c)
 void server_remove_conn(struct server *s, struct conn *c)
 {
     server_remove_blocked(s, c);
+    shares_remove(c);
     if (c->links.is_poll)
         LIST_REMOVE(c, links.poll);
     if (s->unchecked == c)

@@ -5,6 +5,7 @@
 #include "node/server/conn/monitors.h"
 #include "node/server/conn/peer_clients.h"
 #include "node/server/conn/server.h"
+#include "node/server/conn/shares.h"
 #include "node/server/conn/slow.h"
 #include "store/base/min_heap.h"
 #include <sys/queue.h>
@@ -76,6 +77,7 @@ struct server {
     struct slow slow;
     struct denials denials;
     struct monitors monitors;
+    struct shares shares;
     struct buffer_budget buffer_budget;
     struct isolation isolation;
     struct barrier tracking_probe; /* See trackers_tick(). */

@@ -52,6 +52,11 @@ void node_each_user(const struct node *n, void (*each)(void *ctx, struct bytes n
     store_each_user(n->cluster.store, each, ctx);
 }
 
+bool node_has_several_users(const struct node *n)
+{
+    return store_has_several_users(n->cluster.store);
+}
+
 bool node_keeps_versions(const struct node *n, unsigned database, const struct bytes *key)
 {
     return store_keeps_versions(n->cluster.store, database, key);

@@ -127,6 +127,7 @@ void node_take_settings(struct node *n, const struct config *changed);
 /* The users as far as this node has applied the log: store_user(), store_each_user(). */
 bool node_user(const struct node *n, struct bytes name, struct user *ret);
 void node_each_user(const struct node *n, void (*each)(void *ctx, struct bytes name, const struct user *u), void *ctx);
+bool node_has_several_users(const struct node *n);
 /* False while it has lost them, lacks changes that a peer had when their link came up, or has yet to learn the
  * cluster's password. */
 bool node_knows_users(const struct node *n);
