@@ -3,6 +3,7 @@
 #include "node/cli/full/admission.h"
 #include "node/cli/full/data_dir.h"
 #include "node/cli/full/startup.h"
+#include "node/cli/setup/env_lines.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -83,8 +84,10 @@ enum ctl_exit control_start(struct ctl *ctl)
     struct service s = {.layout = &l};
     struct bundle b = {0};
     enum ctl_exit status = open_service(ctl, &l, &s);
-    if (status == CTL_OK)
+    if (status == CTL_OK) {
+        env_lines_warn(&l);
         status = bundle_read_node(&b, l.receipt.text);
+    }
     if (status == CTL_OK)
         status = check_has_data(&l, &b);
     if (status == CTL_OK && strcmp(ctl->argv[0], "restart") == 0)

@@ -3,6 +3,7 @@
 #include "node/cli/full/overrides.h"
 #include "node/cli/full/node_settings.h"
 #include "node/cli/setup/client_files.h"
+#include "node/cli/setup/env_lines.h"
 #include "node/cli/setup/settings_edit.h"
 #include "node/settings/env_file.h"
 #include <stdlib.h>
@@ -21,10 +22,8 @@ struct review {
 /* `holdfastd --check` reports a file that cannot be read. */
 static void read_variables(const struct layout *l, struct env_file *env)
 {
-    if (!env_file_read(env, l->environment.text)) {
+    if (!env_file_read(env, l->environment.text))
         env->variables[0] = NULL;
-        env->ignored_line = 0;
-    }
 }
 
 static const char *variable(const struct env_file *env, const char *name)
@@ -124,9 +123,7 @@ static void warn_about_variables(const struct review *r)
         if (variable(&r->env, managed[i]) != NULL)
             ctl_say(CTL_OK, "warning: %s sets %s to %s, which overrides the bundle", l->environment.text, managed[i],
                     variable(&r->env, managed[i]));
-    if (r->env.ignored_line != 0)
-        ctl_say(CTL_OK, "warning: %s:%u has no effect: expected NAME=VALUE, without 'export' or a byte order mark",
-                l->environment.text, r->env.ignored_line);
+    env_lines_warn(l);
 }
 
 /* The node is started with --data-dir. */

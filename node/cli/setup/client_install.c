@@ -4,6 +4,7 @@
 #include "node/cli/setup/client_install.h"
 #include "node/cli/setup/client_files.h"
 #include "node/cli/setup/client_login.h"
+#include "node/cli/setup/env_lines.h"
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -125,6 +126,7 @@ enum ctl_exit client_install(const struct ctl *ctl, const struct bundle *b)
         status = install(ctl, &l, b);
     if (status != CTL_OK)
         return status;
+    env_lines_warn(&l);
     printf("The client profile is %s/" CLIENT_PROFILE_FILE ".\n", l.dir.text);
     if (l.is_system && l.group != FILE_OWN)
         puts("Root and the group " LAYOUT_USER " can use it. To add a user, run: sudo usermod -aG " LAYOUT_USER
