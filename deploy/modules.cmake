@@ -173,12 +173,12 @@ module(node/cli/cluster raft/tls node/resp node/client node/health node/cli/base
   lib_sockets)
 
 # `setup` and `cert`: certificates, bundles and the client profile
-module(node/cli/setup raft/io raft/tls node/resp node/settings node/client node/cli/transfer node/cli/base lib_ssl
-  lib_jansson lib_sockets)
+module(node/cli/setup raft/io raft/tls node/resp node/settings node/client node/cli/transfer node/cli/base
+  node/cli/cluster lib_ssl lib_jansson lib_sockets)
 
 # `user`: roles, users' bundles and password rotation
-module(node/cli/users raft/tls node/resp node/settings node/client node/cli/base node/cli/cluster node/cli/setup lib_ssl
-  lib_jansson lib_sockets)
+module(node/cli/users store/codec raft/tls node/resp node/settings node/client node/cli/base node/cli/cluster
+  node/cli/setup lib_ssl lib_jansson lib_sockets)
 
 # the state as SQL tables: their definitions, filling them, running and printing a query
 module(node/cli/sql store/text store/codec store/dump node/cli/transfer node/cli/import node/cli/base lib_sqlite)

@@ -35,6 +35,7 @@ static const char environment[] =
     "file is an error.\n"
     "HOLDFAST_CERT\tThe file with the client certificate, for nodes that require one.\n"
     "HOLDFAST_KEY\tThe file with the client certificate's private key (default: the file in HOLDFAST_CERT).\n"
+    "HOLDFAST_OFFLINE\tAny nonempty value but 0 has the effect of --offline on the setup commands.\n"
     "TMPDIR\tThe directory for the temporary files of export, import, restore and sql (default: /var/tmp).\n"
     "NO_COLOR\tAny nonempty value disables colors on a terminal.";
 

@@ -37,6 +37,8 @@ given = collections.deque(maxlen=300)  # The last Ports: they stay taken for lon
 SEED = int(os.environ.get("HOLDFAST_SEED") or "CI" in os.environ and 1 or random.SystemRandom().randrange(1, 1 << 31))
 # A test must never reach the cluster of this machine's client profile.
 os.environ["HOLDFAST_PROFILE"] = "none"
+# Nor may `holdfast setup` dial the made-up hosts of a cluster's directory.
+os.environ["HOLDFAST_OFFLINE"] = "1"
 
 PR_SET_PDEATHSIG = 1
 libc = ctypes.CDLL(None)

@@ -75,7 +75,7 @@ class Tree:
     def start(self, script: str, *arguments: str) -> subprocess.Popen[str]:
         modules = os.environ.get("HOLDFAST_NODE_MODULES", str(BUILD / "npm" / "node_modules"))
         variables = dict(os.environ, HOLDFAST_BUILD=str(self.build), HOLDFAST_RELEASED=str(RELEASES),
-                         HOLDFAST_NODE_MODULES=modules, HOLDFAST_MANUAL_NODE_MODULES=modules)
+                         HOLDFAST_NODE_MODULES=modules, HOLDFAST_MANUAL_NODE_MODULES=modules, HOLDFAST_OFFLINE="1")
         return subprocess.Popen([sys.executable, self.source / "tests" / script, *arguments], cwd=self.source,
                                 env=variables, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                                 stderr=subprocess.STDOUT, text=True, errors="replace")

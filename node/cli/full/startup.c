@@ -37,10 +37,7 @@ struct startup {
 
 void startup_use_profile(const struct layout *l)
 {
-    setenv("HOLDFAST_PROFILE", path_format("%s/" CLIENT_PROFILE_FILE, l->dir.text).text, 1);
-    unsetenv("HOLDFAST_NODES");
-    unsetenv("HOLDFAST_CA");
-    unsetenv("HOLDFAST_DATABASE");
+    client_profile_use(l->dir.text);
 }
 
 /* ---- Probes ---- */

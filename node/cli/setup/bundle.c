@@ -47,7 +47,7 @@ static struct checksum checksum_of(const json_t *json)
 
 /* ---- Writing ---- */
 
-static json_t *machine_to_json(const struct machine *m)
+json_t *machine_to_json(const struct machine *m)
 {
     json_t *replaces = json_array();
     for (size_t i = 0; i < MACHINE_PREDECESSORS_MAX && m->predecessors[i] != 0; i++)
@@ -65,7 +65,7 @@ static json_t *roster_to_json(const struct roster *r)
                      (json_int_t)r->serial, "machines", machines);
 }
 
-static enum ctl_exit write_json(json_t *json, const char *path)
+enum ctl_exit bundle_write_json(json_t *json, const char *path)
 {
     char *text = json != NULL ? json_dumps(json, JSON_INDENT(2)) : NULL, *line = NULL;
     json_decref(json);
@@ -80,7 +80,7 @@ static enum ctl_exit write_json(json_t *json, const char *path)
 
 enum ctl_exit roster_write(const struct roster *r, const char *path)
 {
-    return write_json(roster_to_json(r), path);
+    return bundle_write_json(roster_to_json(r), path);
 }
 
 enum ctl_exit bundle_write(const struct bundle *b, const char *path)
@@ -98,12 +98,12 @@ enum ctl_exit bundle_write(const struct bundle *b, const char *path)
         json_decref(json);
         json = NULL;
     }
-    return write_json(json, path);
+    return bundle_write_json(json, path);
 }
 
 /* ---- Reading ---- */
 
-static bool machine_from_json(json_t *json, json_int_t id_min, struct machine *ret)
+bool machine_from_json(json_t *json, json_int_t id_min, struct machine *ret)
 {
     json_int_t id;
     int instance;

@@ -43,5 +43,10 @@ bool bundle_peek(struct bundle *b, const char *path);
 enum ctl_exit bundle_write(const struct bundle *b, const char *path);
 void bundle_release(struct bundle *b);
 
+/* Writes a private file, and releases `json`. */
+enum ctl_exit bundle_write_json(json_t *json, const char *path);
+json_t *machine_to_json(const struct machine *m);
+bool machine_from_json(json_t *json, json_int_t id_min, struct machine *ret);
+
 enum ctl_exit roster_read(struct roster *r, const char *path);
 enum ctl_exit roster_write(const struct roster *r, const char *path);

@@ -77,7 +77,8 @@ static int64_t find_replaced_node(const struct bundle *installed, const struct b
     const struct machines *current = &installed->roster.machines, *listed = &b->roster.machines;
     for (size_t i = 0; i < current->n; i++)
         for (size_t k = 0; k < listed->n; k++)
-            if (machine_succeeds(&current->all[i], listed->all[k].id))
+            if (machine_succeeds(&current->all[i], listed->all[k].id) &&
+                !machine_succeeds(&listed->all[k], current->all[i].id)) /* `setup undo` has brought it back. */
                 return listed->all[k].id;
     return 0;
 }
@@ -162,19 +163,27 @@ static enum ctl_exit reject_other_user(const struct layout *l, const struct bund
                 "A node needs this profile and the file " CLIENT_PASSWORD_FILE ". Install the bundle of %s as "
                 "its workers' Unix account, or with --into DIR. Then repeat this command with --force.\n",
                 user.text);
+    else if (is_for(b, BUNDLE_USER_DEFAULT))
+        fprintf(stderr,
+                "This bundle has the administrator's password, which does not belong on a worker host. To update the "
+                "addresses and the CA, install users/%s.bundle from the cluster's directory.\n",
+                user.text);
     else
         fprintf(stderr,
                 "To keep both, install this bundle as its workers' Unix account, without sudo. Or install it "
-                "with --into DIR, and set HOLDFAST_PROFILE=DIR/" CLIENT_PROFILE_FILE " for those workers.\n"
-                "To replace the user %s, add --force.\n",
-                user.text);
+                "with --into DIR, and set HOLDFAST_PROFILE=DIR/" CLIENT_PROFILE_FILE " for those workers.\n%s.\n",
+                strcmp(user.text, BUNDLE_USER_DEFAULT) == 0 || has_node(l)
+                    ? "To replace the profile's user, add --force"
+                    : path_format("To update the addresses and the CA, install users/%s.bundle", user.text).text);
     return CTL_INPUT;
 }
 
 static enum ctl_exit check(const struct layout *l, const struct client_plan *p, const struct bundle *b)
 {
     struct path foreign = p->previous == NULL ? foreign_file(l, b) : (struct path){""};
-    if (foreign.text[0] != '\0')
+    bool has_own_user = strcmp(client_profile_user(l->dir.text).text, BUNDLE_USER_DEFAULT) != 0;
+    bool is_too_powerful = b->node == NULL && is_for(b, BUNDLE_USER_DEFAULT) && has_own_user;
+    if (foreign.text[0] != '\0' && !is_too_powerful)
         return ctl_say(
             CTL_INPUT,
             "%s belongs to another cluster or was not made by 'holdfast setup', and nothing was changed; use "

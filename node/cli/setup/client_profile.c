@@ -2,11 +2,20 @@
 #include "node/cli/setup/client_profile.h"
 #include "node/cli/setup/settings_edit.h"
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 struct path client_profile_path(const char *dir)
 {
     return path_format("%s%s" CLIENT_PROFILE_FILE, dir, dir[strlen(dir) - 1] == '/' ? "" : "/");
+}
+
+void client_profile_use(const char *dir)
+{
+    setenv("HOLDFAST_PROFILE", client_profile_path(dir).text, 1);
+    unsetenv("HOLDFAST_NODES");
+    unsetenv("HOLDFAST_CA");
+    unsetenv("HOLDFAST_DATABASE");
 }
 
 static struct path value_of(const char *dir, const char *name)

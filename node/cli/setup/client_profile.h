@@ -9,6 +9,8 @@
 #define CLIENT_PASSWORD_FILE "password" /* Of the user default. The nodes of a machine use it too. */
 
 struct path client_profile_path(const char *dir);
+/* Makes the clients that this process opens later use the profile, and no other cluster from the environment. */
+void client_profile_use(const char *dir);
 /* The name of the file that holds a user's password, alongside the profile. */
 struct path client_profile_password_name(const char *user);
 /* The user that the profile logs in as. */

@@ -4,12 +4,19 @@
 #include "node/cli/setup/certificate.h"
 #include "node/cli/setup/client_files.h"
 #include "node/cli/setup/client_install.h"
+#include "node/cli/setup/forecast.h"
+#include "node/cli/setup/inventory_bundles.h"
+#include "node/cli/setup/journal.h"
 #include "node/cli/setup/publish.h"
+#include "node/cli/setup/repeat.h"
+#include "node/cli/setup/undo.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #define SETUP_TIMEOUT_MS 60000 /* A node that joins must copy the data. */
+#define ADMINISTRATOR_NOTE                                                                                             \
+    MACHINE_CLIENT_BUNDLE " has the administrator's password. Keep it off hosts with their own user."
 
 /* ---- Certificates and bundles ---- */
 
@@ -41,8 +48,11 @@ static void print_installs(const struct inventory *v, const struct machine *mach
 
 static void print_profile_update(const struct inventory *v)
 {
-    puts("Then update the client profile on the other nodes and on each worker host:");
-    print_install(v, "HOST", MACHINE_CLIENT_BUNDLE);
+    puts("Then update the client profile on the other nodes:");
+    print_install(v, "NODE", MACHINE_CLIENT_BUNDLE);
+    puts("On each worker host, install the new bundle of the user that the host already has:");
+    print_install(v, "HOST", INVENTORY_USERS "/USER.bundle");
+    puts(ADMINISTRATOR_NOTE);
 }
 
 static void print_tolerance(const struct inventory *v)
@@ -53,6 +63,15 @@ static void print_tolerance(const struct inventory *v)
                n == 1 ? "one node tolerates" : "two nodes tolerate");
     else if (n % 2 == 0)
         printf("Note: %zu nodes tolerate no more failures than %zu. An odd number is better.\n", n, n - 1);
+}
+
+/* Records a change that has been written, and compares the result with the cluster. */
+static enum ctl_exit conclude(const struct ctl *ctl, const struct inventory *v, const struct change *c)
+{
+    enum ctl_exit status = journal_append(ctl, v, c);
+    forecast_run(ctl, v, c->before.id != 0 ? &c->before : NULL, c->after.id != c->before.id ? &c->after : NULL);
+    print_tolerance(v);
+    return status;
 }
 
 /* ---- Verbs for the cluster's directory ---- */
@@ -73,7 +92,20 @@ static enum ctl_exit list_machines(const struct ctl *ctl, struct inventory *v)
     return CTL_OK;
 }
 
-static enum ctl_exit run_create(struct ctl *ctl)
+static enum ctl_exit create_again(const struct ctl *ctl, const struct inventory *v, const struct machines *wanted)
+{
+    enum ctl_exit status =
+        option_given(ctl->options, "if-not-exists")
+            ? repeat_create(ctl, v, wanted)
+            : ctl_say(CTL_INPUT,
+                      "%s already holds a cluster, and nothing was changed; use 'holdfast setup add' to add a machine, "
+                      "another directory for a new cluster, or --if-not-exists to repeat this command",
+                      v->dir);
+    forecast_run(ctl, v, NULL, NULL);
+    return status;
+}
+
+static enum ctl_exit create(struct ctl *ctl)
 {
     struct inventory v;
     const struct machines *list = &v.roster.machines;
@@ -84,20 +116,31 @@ static enum ctl_exit run_create(struct ctl *ctl)
     struct names names[MACHINES_MAX];
     if (node_names_plan(ctl, &v, &batch, names) != CTL_OK) /* An invalid name must not leave a directory. */
         return CTL_USAGE;
-    enum ctl_exit status = inventory_create(&v);
+    const struct machines wanted = *list;
+    bool exists = false;
+    enum ctl_exit status = inventory_create(&v, &exists);
+    if (status == CTL_OK && exists)
+        return create_again(ctl, &v, &wanted);
     if (status == CTL_OK)
         status = make_authority(&v);
     if (status == CTL_OK)
         status = publish_batch(ctl, &v, &batch);
-    if (status != CTL_OK)
+    if (status != CTL_OK || (status = journal_append(ctl, &v, NULL)) != CTL_OK)
         return status;
     printf("Created the directory %s for the nodes %s.\n", v.dir, machines_client_addresses(list).text);
     puts("It holds the CA's key and the password. Keep it private, and back it up.");
     print_tolerance(&v);
     print_installs(&v, list->all, list->n);
-    puts("Then install the client profile on each worker host:");
-    print_install(&v, "HOST", MACHINE_CLIENT_BUNDLE);
+    printf("Then create a user for each application, and install its bundle on the worker hosts:\n"
+           "  holdfast user add USER --prefix USER: --dir %s\n",
+           path_quote(v.dir).text);
+    puts(ADMINISTRATOR_NOTE);
     return CTL_OK;
+}
+
+static enum ctl_exit run_create(struct ctl *ctl)
+{
+    return repeat_run(ctl, create);
 }
 
 /* Parses the address of a node that is new in the cluster. */
@@ -120,11 +163,17 @@ static enum ctl_exit enroll(const struct ctl *ctl, struct inventory *v, const st
     return status == CTL_OK ? publish_batch(ctl, v, &batch) : status;
 }
 
-static enum ctl_exit run_add(struct ctl *ctl)
+static enum ctl_exit add(struct ctl *ctl)
 {
     struct inventory v;
     struct machine m;
     enum ctl_exit status = inventory_open(&v, ctl->argv[1]);
+    if (status == CTL_OK && option_given(ctl->options, "if-not-exists") && machine_parse(ctl->argv[2], &m) == NULL &&
+        machines_find(&v.roster.machines, &m) != NULL) {
+        status = repeat_add(ctl, &v, machines_find(&v.roster.machines, &m));
+        forecast_run(ctl, &v, NULL, NULL);
+        return status;
+    }
     if (status == CTL_OK)
         status = parse_newcomer(&v, ctl->argv[2], NULL, &m);
     if (status == CTL_OK)
@@ -132,10 +181,15 @@ static enum ctl_exit run_add(struct ctl *ctl)
     if (status != CTL_OK)
         return status;
     printf("Made a bundle for the new node %" PRId64 " at %s.\n", m.id, machine_address(&m, PORT_CLIENT).text);
-    print_tolerance(&v);
+    status = conclude(ctl, &v, &(struct change){.after = m});
     print_installs(&v, &m, 1);
     print_profile_update(&v);
-    return CTL_OK;
+    return status;
+}
+
+static enum ctl_exit run_add(struct ctl *ctl)
+{
+    return repeat_run(ctl, add);
 }
 
 static bool names_address(const char *text, const struct machine *m)
@@ -157,16 +211,18 @@ static enum ctl_exit run_replace(struct ctl *ctl)
     if (moves && parse_newcomer(&v, ctl->argv[3], NULL, &m) != CTL_OK)
         return CTL_USAGE;
     machine_succeed(&m, &old);
+    const struct change change = change_make(&v, &old, &m);
     inventory_remove(&v, listed);
     if ((status = enroll(ctl, &v, &m, &old)) != CTL_OK ||
         (moves && (status = publish_delete_bundle(&v, &old)) != CTL_OK))
         return status;
     printf("Made a bundle for node %" PRId64 " at %s, which will replace node %" PRId64 ".\n", m.id,
            machine_address(&m, PORT_CLIENT).text, old.id);
+    status = conclude(ctl, &v, &change);
     print_installs(&v, &m, 1);
     if (moves)
         print_profile_update(&v);
-    return CTL_OK;
+    return status;
 }
 
 static enum ctl_exit run_move(struct ctl *ctl)
@@ -180,6 +236,7 @@ static enum ctl_exit run_move(struct ctl *ctl)
     struct machine old = *listed;
     strcpy(listed->host, to.host);
     listed->port = to.port;
+    const struct change change = change_make(&v, &old, listed);
     status = publish_batch(ctl, &v, &(struct node_batch){listed, 1, .former = &old});
     if (status == CTL_OK && strcmp(machine_bundle_name(&old).text, machine_bundle_name(listed).text) != 0)
         status = publish_delete_bundle(&v, &old);
@@ -187,9 +244,10 @@ static enum ctl_exit run_move(struct ctl *ctl)
         return status;
     printf("Made a bundle for node %" PRId64 " at its new address %s.\n", old.id,
            machine_address(listed, PORT_CLIENT).text);
+    status = conclude(ctl, &v, &change);
     print_installs(&v, listed, 1);
     print_profile_update(&v);
-    return CTL_OK;
+    return status;
 }
 
 static enum ctl_exit run_remove(struct ctl *ctl)
@@ -202,16 +260,17 @@ static enum ctl_exit run_remove(struct ctl *ctl)
     if (v.roster.machines.n == 1)
         return ctl_say(CTL_INPUT, "%s is the last machine in %s, and cannot be removed", ctl->argv[2], v.dir);
     struct machine old = *listed;
+    const struct change change = change_make(&v, &old, NULL);
     inventory_remove(&v, listed);
     if ((status = publish_removal(&v)) != CTL_OK || (status = publish_delete_bundle(&v, &old)) != CTL_OK)
         return status;
     printf("Removed %s from the directory %s. The cluster itself was not changed.\n", machine_name(&old).text, v.dir);
-    print_tolerance(&v);
+    status = conclude(ctl, &v, &change);
     printf("Next: if node %" PRId64 " is still a member, run on another node: sudo holdfast member remove %" PRId64
            "\n",
            old.id, old.id);
     print_profile_update(&v);
-    return CTL_OK;
+    return status;
 }
 
 static enum ctl_exit run_renew(struct ctl *ctl)
@@ -223,7 +282,8 @@ static enum ctl_exit run_renew(struct ctl *ctl)
         status = publish_batch(ctl, &v, &(struct node_batch){list->all, list->n});
     if (status != CTL_OK)
         return status;
-    puts("Made bundles with new certificates. Installing them restarts no node.");
+    puts("Made bundles with new certificates. A node that keeps its ID and address loads them without a restart.");
+    forecast_run(ctl, &v, NULL, NULL);
     print_installs(&v, list->all, list->n);
     return CTL_OK;
 }
@@ -238,7 +298,7 @@ static enum ctl_exit install(const struct ctl *ctl, const struct bundle *b)
         return ctl->server->install_node(ctl, b);
     return ctl_say(CTL_INPUT,
                    "installing the bundle of node %" PRId64 " " SERVER_CODE_NEEDED
-                   ". On a worker host, install " MACHINE_CLIENT_BUNDLE " instead",
+                   ". On a worker host, install its user's bundle or " MACHINE_CLIENT_BUNDLE " instead",
                    b->node->id);
 }
 
@@ -275,19 +335,22 @@ static enum ctl_exit cmd_setup(struct ctl *ctl)
 {
     if (option_given(ctl->options, "nodes"))
         return ctl_say(CTL_USAGE, "'setup' does not accept --nodes; see 'holdfast help setup'");
+    const struct ctl_verb *verb = find_verb(ctl->command, ctl->argv[0]);
+    if (option_given(ctl->options, "output") && verb != NULL && options_find(verb->options, "json") == NULL)
+        return ctl_say(CTL_USAGE, "'setup %s' does not accept --output; see 'holdfast help setup'", verb->name);
     return ctl_run_verb(ctl);
 }
 
 // clang-format off
 static const struct ctl_verb create_verb = {
     .name = "create", .usage = "DIR HOST...", .args_min = 2, .args_max = INT_MAX, .run = run_create,
-    .options = OPTIONS(OPTION_DAYS, OPTION_NAMES(NAMES_NOTE)),
+    .options = OPTIONS(OPTION_DAYS, OPTION_NAMES(NAMES_NOTE), OPTIONS_REPEAT, OPTION_OFFLINE),
     .help = {
         .summary = "Create the CA, the password and the bundles of a new cluster",
         .details = "Writes HOST.bundle for each machine, client.bundle for worker hosts, browser.crt for browsers, and "
                    "prometheus.yml. If DIR already has ca.crt and ca.key, that CA is used. A cluster's directory is "
                    "never overwritten.",
-        .is_offline = true,
+        .timeout = LIVE_TIMEOUT_NOTE,
         .examples = "holdfast setup create cluster n1 n2 n3\n"
                     "holdfast setup create lab 10.0.0.1:6379 10.0.0.2:6379 10.0.0.3:6379"}};
 
@@ -306,53 +369,59 @@ static const struct ctl_verb install_verb = {
                    "A node that joins logs in with the bundle's password, or as HOLDFAST_USER with "
                    "HOLDFAST_PASSWORD_FILE. Installing a bundle again is harmless.",
         .timeout = WAIT_NOTE,
+        .omits_output = true,
         .examples = "holdfast setup install cluster/client.bundle --into profile"}};
 
 static const struct ctl_verb add_verb = {
     .name = "add", .usage = "DIR HOST", .args_min = 2, .args_max = 2, .run = run_add,
-    .options = OPTIONS(OPTION_DAYS, OPTION_NAMES(ONE_NAMES_NOTE), OPTION_DROP_NAMES),
+    .options = OPTIONS(OPTION_DAYS, OPTION_NAMES(ONE_NAMES_NOTE), OPTION_DROP_NAMES, OPTIONS_REPEAT, OPTION_OFFLINE),
     .help = {
         .summary = "Make the bundle of an additional machine",
         .details = "The node joins when you install the bundle. Install several new bundles in the order in which "
                    "you made them. The certificate gets the further names that all other nodes have.",
-        .is_offline = true,
+        .timeout = LIVE_TIMEOUT_NOTE,
         .examples = "holdfast setup add cluster n4"}};
 
 static const struct ctl_verb replace_verb = {
     .name = "replace", .usage = "DIR HOST [NEW-HOST]", .args_min = 2, .args_max = 3, .run = run_replace,
-    .options = OPTIONS(OPTION_DAYS, OPTION_NAMES(ONE_NAMES_NOTE), OPTION_DROP_NAMES),
+    .options = OPTIONS(OPTION_DAYS, OPTION_NAMES(ONE_NAMES_NOTE), OPTION_DROP_NAMES, OPTION_OFFLINE),
     .help = {
         .summary = "Make the bundle of a new node that replaces another",
         .details = "The new node has a new ID, and runs on NEW-HOST (default: HOST). The cluster removes the old "
                    "node when you install the bundle.",
-        .is_offline = true,
+        .timeout = LIVE_TIMEOUT_NOTE,
+        .omits_output = true,
         .examples = "holdfast setup replace cluster n3\n"
                     "holdfast setup replace cluster n2 n5"}};
 
 static const struct ctl_verb move_verb = {
     .name = "move", .usage = "DIR HOST NEW-HOST", .args_min = 3, .args_max = 3, .run = run_move,
-    .options = OPTIONS(OPTION_DAYS, OPTION_NAMES(ONE_NAMES_NOTE), OPTION_DROP_NAMES),
+    .options = OPTIONS(OPTION_DAYS, OPTION_NAMES(ONE_NAMES_NOTE), OPTION_DROP_NAMES, OPTION_OFFLINE),
     .help = {
         .summary = "Make a bundle that gives a node a new address",
         .details = "The node keeps its ID and its data. After installing the bundle, run 'holdfast member relocate'.",
-        .is_offline = true,
+        .timeout = LIVE_TIMEOUT_NOTE,
+        .omits_output = true,
         .examples = "holdfast setup move cluster n1 m1"}};
 
 static const struct ctl_verb remove_verb = {
     .name = "remove", .usage = "DIR HOST", .args_min = 2, .args_max = 2, .run = run_remove,
+    .options = OPTIONS(OPTION_OFFLINE),
     .help = {
         .summary = "Remove a machine from the directory and from client.bundle",
         .details = "To remove the node from the cluster itself, use 'holdfast member remove'.",
-        .is_offline = true,
+        .timeout = LIVE_TIMEOUT_NOTE,
+        .omits_output = true,
         .examples = "holdfast setup remove cluster n4"}};
 
 static const struct ctl_verb renew_verb = {
     .name = "renew", .usage = "DIR", .args_min = 1, .args_max = 1, .run = run_renew,
-    .options = OPTIONS(OPTION_DAYS, OPTION_NAMES(NAMES_NOTE), OPTION_DROP_NAMES),
+    .options = OPTIONS(OPTION_DAYS, OPTION_NAMES(NAMES_NOTE), OPTION_DROP_NAMES, OPTION_OFFLINE),
     .help = {
         .summary = "Make bundles with new certificates for all machines",
         .details = "Each certificate keeps its names.",
-        .is_offline = true,
+        .timeout = LIVE_TIMEOUT_NOTE,
+        .omits_output = true,
         .examples = "holdfast setup renew cluster\n"
                     "holdfast setup renew cluster --names lb.example.org,m1=192.0.2.1"}};
 
@@ -363,6 +432,7 @@ static const struct ctl_verb start_verb = {
         .summary = "Start this machine's node, with or without systemd",
         .details = INSTANCE_HELP,
         .timeout = WAIT_NOTE,
+        .omits_output = true,
         .examples = "holdfast setup start --into node"}};
 
 static const struct ctl_verb stop_verb = {
@@ -372,6 +442,7 @@ static const struct ctl_verb stop_verb = {
         .summary = "Stop this machine's node",
         .details = INSTANCE_HELP,
         .is_offline = true,
+        .omits_output = true,
         .examples = "holdfast setup stop --into node"}};
 
 static const struct ctl_verb restart_verb = {
@@ -381,18 +452,20 @@ static const struct ctl_verb restart_verb = {
         .summary = "Stop this machine's node, and start it again",
         .details = INSTANCE_HELP,
         .timeout = WAIT_NOTE,
+        .omits_output = true,
         .examples = "holdfast setup restart 7402 --into nodes"}};
 
 const struct ctl_command setup_command = {
     .name = "setup", .group = GROUP_ADMINISTRATION, .run = cmd_setup, .args_min = 1, .args_max = INT_MAX,
-    .timeout_ms = SETUP_TIMEOUT_MS, .is_local = true,
+    .timeout_ms = SETUP_TIMEOUT_MS, .has_json = true, .is_local = true,
     .verbs = VERBS(&create_verb, &install_verb, &add_verb, &replace_verb, &move_verb, &remove_verb, &renew_verb,
-                   &start_verb, &stop_verb, &restart_verb),
+                   &undo_verb, &start_verb, &stop_verb, &restart_verb),
     .help = {
         .summary = "Set up the machines of a cluster with TLS and a password",
         .details = "'create' makes the directory DIR, with one bundle for each machine. 'install' installs a bundle "
-                   "on its machine. Later changes to DIR make new bundles, and never contact the cluster. See "
-                   "docs/operating/setup.md.\n"
+                   "on its machine. Later changes to DIR make new bundles, and never change the cluster. Each one "
+                   "compares DIR with the cluster, if that is reachable, and says what installing will do. It logs in "
+                   "with the profile in DIR. See docs/operating/setup.md.\n"
                    "HOST is a host name or an IP address, optionally with a port (default: 7401). The node also "
                    "uses that port plus 100 for its peers, and that port plus 200 for the web UI.",
         .exits = "0\tThe command succeeded. A node may still be waiting for a quorum.\n"

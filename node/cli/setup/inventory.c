@@ -60,18 +60,16 @@ static enum ctl_exit make_password(const struct inventory *v)
     return file_write(inventory_path(v, CLIENT_PASSWORD_FILE).text, text, FILE_PRIVATE);
 }
 
-enum ctl_exit inventory_create(struct inventory *v)
+enum ctl_exit inventory_create(struct inventory *v, bool *ret_exists)
 {
     enum ctl_exit status = file_make_directory(v->dir, (struct file_access){0700, FILE_OWN, FILE_OWN});
     if (status == CTL_OK)
         status = file_lock_directory(v->dir);
     if (status != CTL_OK)
         return status;
-    if (file_exists(inventory_path(v, ROSTER_FILE).text))
-        return ctl_say(CTL_INPUT,
-                       "%s already holds a cluster, and nothing was changed; use 'holdfast setup add' to add a "
-                       "machine, or another directory for a new cluster",
-                       v->dir);
+    *ret_exists = file_exists(inventory_path(v, ROSTER_FILE).text);
+    if (*ret_exists)
+        return roster_read(&v->roster, inventory_path(v, ROSTER_FILE).text);
     if (highest_certified_id(v) > 0 || file_exists(inventory_path(v, CLIENT_PROFILE_FILE).text))
         return ctl_say(CTL_INPUT, "%s already holds node certificates or a client profile; use another directory",
                        v->dir);

@@ -11,8 +11,9 @@ struct inventory {
 
 /* Starts a list without machines. Touches no file. */
 void inventory_init(struct inventory *v, const char *dir);
-/* Creates and locks the directory, and generates the password. Fails if the directory belongs to a cluster. */
-enum ctl_exit inventory_create(struct inventory *v);
+/* Creates and locks the directory, and generates the password. If the directory already belongs to a cluster, this
+ * sets *ret_exists, and reads that cluster's list instead. */
+enum ctl_exit inventory_create(struct inventory *v, bool *ret_exists);
 /* Locks and reads an existing directory. */
 enum ctl_exit inventory_open(struct inventory *v, const char *dir);
 struct path inventory_path(const struct inventory *v, const char *name);

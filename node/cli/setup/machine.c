@@ -74,6 +74,14 @@ bool machine_collides(const struct machine *a, const struct machine *b)
     return strcmp(a->host, b->host) == 0 && (distance == 0 || distance == PORT_PEER || distance == PORT_WEB);
 }
 
+const struct machine *machines_find(const struct machines *list, const struct machine *m)
+{
+    for (size_t i = 0; i < list->n; i++)
+        if (machine_same_address(&list->all[i], m))
+            return &list->all[i];
+    return NULL;
+}
+
 void machine_succeed(struct machine *m, const struct machine *old)
 {
     memmove(m->predecessors + 1, old->predecessors, sizeof m->predecessors - sizeof *m->predecessors);

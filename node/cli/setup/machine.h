@@ -21,7 +21,7 @@ struct machine {
     bool has_port;                   /* The parsed text named the port. */
     unsigned instance;               /* The instance of the unit holdfast@, or 0 for the unit holdfast. */
     /* The IDs of the nodes that it replaces, newest first, padded with 0. A bundle may never have been installed, so any
-     * one of them may still be a member. */
+     * one of them may still be a member. Higher IDs follow: those of replacements that were taken back. */
     int64_t predecessors[MACHINE_PREDECESSORS_MAX];
 };
 
@@ -44,6 +44,9 @@ bool machine_has_ip_address(const struct machine *m);
 bool machine_same_address(const struct machine *a, const struct machine *b);
 /* True if the two nodes would listen on the same port of the same host. */
 bool machine_collides(const struct machine *a, const struct machine *b);
+
+/* Returns the machine that has the address of `m`, or NULL. */
+const struct machine *machines_find(const struct machines *list, const struct machine *m);
 
 /* Makes `m` the replacement of `old`. */
 void machine_succeed(struct machine *m, const struct machine *old);

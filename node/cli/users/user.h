@@ -19,6 +19,10 @@ void user_rotate_recover_login(struct user_call *call);
 /* Warns of each user, other than `except`, whose staged password the cluster has. `except` may be NULL. */
 void user_rotate_warn_interrupted(struct user_call *call, const char *except);
 
+/* Returns NULL if the user and its files are what `user add` would make with these rules. Otherwise the result
+ * continues the sentence "the user NAME exists". */
+const char *user_find_difference(const struct user_call *call, const struct account *a, struct bytes rules);
+
 /* Prints the role and its prefixes, or the rules of a user that has no role. */
 void user_print_access(FILE *to, const struct account *a);
 /* Prints the hosts in a reply of ACL HOSTS, which may be NULL. */

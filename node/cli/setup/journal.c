@@ -1,0 +1,97 @@
+/* journal.c - the file is a JSON array, oldest first. An entry is written after the change, so it never describes a
+ * change that did not happen. */
+#include "node/cli/setup/journal.h"
+#include "node/cli/setup/certificate.h"
+#include <inttypes.h>
+#include <string.h>
+
+#define JOURNAL_FILE "changes.json"
+
+/* A missing or corrupt file has no entries. */
+static json_t *load(const struct inventory *v)
+{
+    json_t *entries = json_load_file(inventory_path(v, JOURNAL_FILE).text, 0, NULL);
+    if (json_is_array(entries))
+        return entries;
+    json_decref(entries);
+    return json_array();
+}
+
+static struct change change_from_json(json_t *entry)
+{
+    struct change c = {.bootstrapped = json_is_true(json_object_get(entry, "bootstrapped"))};
+    machine_from_json(json_object_get(entry, "before"), 1, &c.before);
+    machine_from_json(json_object_get(entry, "after"), 1, &c.after);
+    return c;
+}
+
+struct change change_make(const struct inventory *v, const struct machine *before, const struct machine *after)
+{
+    struct bundle b = {0};
+    struct change c = {before != NULL ? *before : (struct machine){0}, after != NULL ? *after : (struct machine){0}};
+    c.bootstrapped =
+        before != NULL && bundle_peek(&b, inventory_path(v, machine_bundle_name(before).text).text) && b.bootstraps;
+    bundle_release(&b);
+    return c;
+}
+
+struct path journal_options(const struct ctl *ctl)
+{
+    const char *names = option_text(ctl->options, "names"), *dropped = option_text(ctl->options, "drop-names");
+    return path_format("--days %" PRId64 "%s%s%s%s", option_number(ctl->options, "days", CERTIFICATE_DAYS),
+                       names != NULL ? " --names " : "", names != NULL ? names : "",
+                       dropped != NULL ? " --drop-names " : "", dropped != NULL ? dropped : "");
+}
+
+enum ctl_exit journal_append(const struct ctl *ctl, const struct inventory *v, const struct change *c)
+{
+    json_t *entries = load(v);
+    json_t *entry = json_pack("{s:s, s:s, s:s}", "command", ctl->argv[0], "options", journal_options(ctl).text, "nodes",
+                              machines_client_addresses(&v->roster.machines).text);
+    if (c != NULL)
+        json_object_update_new(entry, json_pack("{s:o*, s:o*, s:b}", "before",
+                                                c->before.id != 0 ? machine_to_json(&c->before) : NULL, "after",
+                                                c->after.id != 0 ? machine_to_json(&c->after) : NULL, "bootstrapped",
+                                                c->bootstrapped));
+    json_array_append_new(entries, entry);
+    return bundle_write_json(entries, inventory_path(v, JOURNAL_FILE).text);
+}
+
+static bool is_named(const struct machine *m, const struct machine *wanted)
+{
+    return m->id != 0 &&
+           (wanted == NULL || (strcmp(m->host, wanted->host) == 0 && (!wanted->has_port || m->port == wanted->port)));
+}
+
+int journal_find(const struct inventory *v, const struct machine *wanted, struct change *ret)
+{
+    json_t *entries = load(v);
+    int i = (int)json_array_size(entries);
+    while (--i >= 0) {
+        *ret = change_from_json(json_array_get(entries, (size_t)i));
+        if (is_named(&ret->before, wanted) || is_named(&ret->after, wanted))
+            break;
+    }
+    json_decref(entries);
+    return i;
+}
+
+enum ctl_exit journal_drop(const struct inventory *v, int position)
+{
+    json_t *entries = load(v);
+    json_array_remove(entries, (size_t)position);
+    return bundle_write_json(entries, inventory_path(v, JOURNAL_FILE).text);
+}
+
+json_t *journal_origin(const struct inventory *v, const struct machine *added)
+{
+    json_t *entries = load(v), *found = NULL;
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        struct change c = change_from_json(json_array_get(entries, i));
+        if (c.before.id == 0 && (added != NULL ? machine_same_address(&c.after, added) : c.after.id == 0))
+            found = json_array_get(entries, i);
+    }
+    json_incref(found);
+    json_decref(entries);
+    return found;
+}

@@ -1,0 +1,93 @@
+/* repeat.c - a command is compared with its record, not with the certificates, so a playbook still passes after a later
+ * add, replace or renew. */
+#include "node/cli/setup/repeat.h"
+#include "node/cli/base/json.h"
+#include "node/cli/setup/journal.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+static bool is_unchanged;
+
+enum ctl_exit repeat_run(struct ctl *ctl, enum ctl_exit (*verb)(struct ctl *ctl))
+{
+    if (!option_given(ctl->options, "json") && !ctl->options->json)
+        return verb(ctl);
+    int output = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+    if (output < 0 || dup2(STDERR_FILENO, STDOUT_FILENO) < 0)
+        return ctl_say(CTL_OUTPUT, "cannot redirect standard output: %s", strerror(errno));
+    enum ctl_exit status = verb(ctl);
+    fflush(stdout);
+    dup2(output, STDOUT_FILENO);
+    close(output);
+    return status == CTL_OK ? ctl_print_json(json_pack("{s:b}", "changed", !is_unchanged)) : status;
+}
+
+enum ctl_exit repeat_report(const char *what)
+{
+    is_unchanged = true;
+    printf("Unchanged: %s exists as requested.\n", what);
+    return CTL_OK;
+}
+
+static bool has_text(const json_t *origin, const char *field, const char *text)
+{
+    const char *recorded = json_string_value(json_object_get(origin, field));
+    return recorded != NULL && strcmp(recorded, text) == 0;
+}
+
+/* Without a record, the certificates show the names, but not the days that were asked for. */
+static bool has_names(const struct ctl *ctl, const struct inventory *v, const struct node_batch *batch)
+{
+    struct names wanted[MACHINES_MAX], present;
+    bool is_same = node_names_plan(ctl, v, batch, wanted) == CTL_OK;
+    for (size_t i = 0; is_same && i < batch->n; i++) {
+        node_names_read(v, &batch->machines[i], &present);
+        is_same = strcmp(names_format(&wanted[i]).text, names_format(&present).text) == 0;
+    }
+    if (is_same && option_given(ctl->options, "days"))
+        ctl_say(CTL_OK, "warning: --days was not compared, because %s has no record of the earlier command", v->dir);
+    return is_same;
+}
+
+static enum ctl_exit check_options(const struct ctl *ctl, const struct inventory *v, const json_t *origin,
+                                   const struct node_batch *batch, const char *what)
+{
+    const char *recorded = json_string_value(json_object_get(origin, "options"));
+    if (recorded != NULL ? !has_text(origin, "options", journal_options(ctl).text) : !has_names(ctl, v, batch))
+        return ctl_say(CTL_INPUT,
+                       "%s was made with '%s', not with '%s', and nothing was changed; 'holdfast setup renew' changes "
+                       "the certificates",
+                       what, recorded != NULL ? recorded : "other names", journal_options(ctl).text);
+    return repeat_report(what);
+}
+
+enum ctl_exit repeat_create(const struct ctl *ctl, const struct inventory *v, const struct machines *wanted)
+{
+    const struct machines *list = &v->roster.machines;
+    json_t *origin = journal_origin(v, NULL);
+    bool is_current = wanted->n == list->n;
+    for (size_t i = 0; i < wanted->n; i++)
+        is_current &= machines_find(list, &wanted->all[i]) != NULL;
+    enum ctl_exit status = CTL_INPUT;
+    if (is_current || has_text(origin, "nodes", machines_client_addresses(wanted).text))
+        status = check_options(ctl, v, origin, &(struct node_batch){list->all, list->n},
+                               path_format("the directory %s", v->dir).text);
+    else
+        ctl_say(status,
+                "%s already holds a cluster of the nodes %s, not of %s, and nothing was changed; use 'holdfast setup "
+                "add' or 'holdfast setup remove'",
+                v->dir, machines_client_addresses(list).text, machines_client_addresses(wanted).text);
+    json_decref(origin);
+    return status;
+}
+
+enum ctl_exit repeat_add(const struct ctl *ctl, const struct inventory *v, const struct machine *listed)
+{
+    json_t *origin = journal_origin(v, listed);
+    enum ctl_exit status = check_options(ctl, v, origin, &(struct node_batch){listed, 1},
+                                         path_format("the bundle of %s", machine_name(listed).text).text);
+    json_decref(origin);
+    return status;
+}

@@ -1,0 +1,65 @@
+/* user_repeat.c - compares an existing user with what `user add --if-not-exists` asks for. The store's own code puts
+ * both sets of rules into their stored form. */
+#include "node/cli/users/role.h"
+#include "node/cli/users/user.h"
+#include "node/settings/settings_file.h"
+#include "store/codec/user.h"
+#include <ctype.h>
+
+/* Spells a rule as a node does: a key pattern is ~, %R~ or %W~, and only patterns have capital letters. */
+static void put_rule(struct buf *to, struct bytes rule)
+{
+    const uint8_t *pattern = rule.base[0] == '%' ? memchr(rule.base, '~', rule.len) : NULL;
+    bool reads = false, writes = false;
+    for (; pattern != NULL && rule.base < pattern; rule = bytes_at(rule.base + 1, rule.len - 1)) {
+        reads |= toupper(rule.base[0]) == 'R';
+        writes |= toupper(rule.base[0]) == 'W';
+    }
+    if (reads != writes)
+        buf_append(to, reads ? "%R" : "%W", 2);
+    bool is_pattern = rule.base[0] == '~' || rule.base[0] == '&';
+    for (size_t i = 0; i < rule.len; i++)
+        buf_append(to, &(uint8_t){is_pattern ? rule.base[i] : (uint8_t)tolower(rule.base[i])}, 1);
+    buf_append(to, " ", 1);
+}
+
+/* Returns the permissions, which borrow from *ret, or an empty text if the rules are invalid. */
+static struct bytes stored_form(struct bytes rules, struct user_draft *ret)
+{
+    struct buf spelled = {0};
+    for (struct bytes rule; role_next(&rules, ' ', &rule);)
+        put_rule(&spelled, rule);
+    bool is_valid = !spelled.failed && user_change(bytes_of_text(USER_TEXT_NEW), buf_bytes(&spelled), ret) == NULL;
+    buf_release(&spelled);
+    return is_valid ? user_parse(bytes_at(ret->text, ret->len)).rights : bytes_of_text("");
+}
+
+static bool is_password_file_of(const struct account *a, const char *path)
+{
+    char password[BUNDLE_PASSWORD_BYTES_MAX + 1], why[SETTINGS_WHY_MAX];
+    return settings_read_secret(path, password, sizeof password, why) && account_has_password(a, password);
+}
+
+static bool is_bundle_of(const struct account *a, const char *path)
+{
+    struct bundle b;
+    bool is_current = bundle_peek(&b, path) && account_has_password(a, b.password);
+    bundle_release(&b);
+    return is_current;
+}
+
+const char *user_find_difference(const struct user_call *call, const struct account *a, struct bytes rules)
+{
+    struct user_draft wanted, present;
+    const char *given = option_text(call->ctl->options, "password-file");
+    if (!bytes_equal(stored_form(rules, &wanted), stored_form(a->rules, &present)))
+        return " with other permissions";
+    if (!a->is_enabled)
+        return " but is disabled (see 'holdfast user enable')";
+    if (given != NULL && !is_password_file_of(a, given))
+        return " with another password than that of --password-file";
+    if (!is_password_file_of(a, user_files_password(&call->files, call->name).text) ||
+        !is_bundle_of(a, user_files_bundle(&call->files, call->name).text))
+        return " but its password file or bundle is missing or outdated";
+    return NULL;
+}
