@@ -27,6 +27,7 @@ static const char *const balance_names[BALANCES] = {
     [BALANCE_SESSION_KEYS] = "session: every ephemeral key has one owner",
     [BALANCE_SESSION_WAITS] = "session: it lists exactly its waiters",
     [BALANCE_WAIT_QUEUES] = "wait queue: it lists exactly the waiters of its key",
+    [BALANCE_HOLDINGS] = "holdings: they match the users in the index of names",
     [BALANCE_JOB_NAMES] = "jobs: the index of names matches the records",
     [BALANCE_JOB_HOLDS] = "jobs: sessions hold exactly the active jobs and the running workflows",
     [BALANCE_WORKFLOW_CHANGES] = "workflow: each run is indexed under its latest change",

@@ -370,7 +370,7 @@ enum command_op {
     /* VERSIONS (version.h). A target is two nums: enum version_target, and its number. */
     OP_VERSIONS_KEEP = 280,         /* args: prefix; nums: KEEP_*, each -1 if it is not given */
     OP_VERSIONS_STOP = 281,         /* args: prefix */
-    OP_VERSIONS_RULES = 282,        /* No arguments. */
+    OP_VERSIONS_RULES = 282,        /* [prefix] */
     OP_VERSIONS_LIST = 283,         /* args: key; nums: count, before revision */
     OP_VERSIONS_KEYS = 284,         /* args: prefix, from; nums: count */
     OP_VERSIONS_GET = 285,          /* args: key; nums: a target; with the nums of a revert, it previews that */
@@ -379,6 +379,7 @@ enum command_op {
     OP_VERSIONS_REVERTPREFIX = 288, /* args: prefix; nums: a target, unchanged since revision (-1: any), skips (1/0) */
     OP_VERSIONS_ERASE = 289,        /* args: key */
     OP_VERSIONS_LOAD = 290,         /* args: key, and the versions as the client sent them */
+    OP_SESSION_KILL = 291,          /* args: user */
     OP_END,
 };
 
@@ -544,5 +545,7 @@ size_t command_span(const uint8_t *at, size_t len);
 /* The bytes of the first argument of the encoded command at `at`, or NULL when it has none or is malformed: for looking
  * at a nested command without decoding. */
 const uint8_t *command_first_arg(const uint8_t *at, size_t len, size_t *ret_len);
+/* The stamp of an encoded command that is known to be intact. Empty if it has none. */
+struct bytes command_stamp_at(const uint8_t *at);
 /* Decode the command at `at`. Errors: COMMAND_EMALFORMED, COMMAND_ENOMEM. */
 int command_decode(const uint8_t *at, size_t len, struct command *ret, size_t *ret_used);

@@ -147,6 +147,14 @@ bool user_may_write(struct bytes rights, struct bytes name)
     return may_access(rights, 'W', &name);
 }
 
+bool user_is_reader(struct bytes rights)
+{
+    for (struct bytes word; user_next_word(&rights, &word) && user_word_kind(word) == WORD_KEYS;)
+        if (word.base[0] == '~' || word.base[1] == 'W')
+            return false;
+    return true;
+}
+
 bool user_hides_names(struct bytes rights)
 {
     size_t len = strlen(" " USER_HIDE_NAMES);

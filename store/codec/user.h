@@ -48,6 +48,8 @@ bool user_may_all(const struct user *u);
 bool user_may_read(struct bytes rights, struct bytes name);
 bool user_may_read_all(struct bytes rights);
 bool user_may_write(struct bytes rights, struct bytes name);
+/* Do these rights allow writing no key at all? */
+bool user_is_reader(struct bytes rights);
 bool user_hides_names(struct bytes rights);
 
 struct user_draft {
@@ -76,7 +78,7 @@ const char *user_change(struct bytes text, struct bytes rules, struct user_draft
 
 #define AUTHOR_TEXT_BYTES_MAX 128 /* Each of the three. */
 
-/* Who has made a change. All three are empty if the cluster has made it by itself, as in an expiry. */
+/* The author of a change. All three are empty if the cluster has made it by itself, as in an expiry. */
 struct author {
     struct bytes user;    /* Verified by the server. */
     struct bytes address; /* Of the connection, as its node saw it. May be empty. */

@@ -56,7 +56,7 @@ struct family_keeps {
 struct caller {
     uint32_t tag;        /* Made of the user's name; the default user's is 0. */
     struct bytes rights; /* Empty: all. */
-    struct bytes name;   /* Empty: the default user. */
+    struct bytes name;   /* Empty: the default user. For a timer, the user of its record, if it has one. */
     struct bytes stamp;  /* The command's stamp (user.h), or empty. */
     bool is_client;      /* False: the cluster acts by itself. */
     uint64_t created;    /* Distinguishes the user from a deleted one of the same name (struct user). */

@@ -19,13 +19,16 @@
 #include "store/coordination/session.h"
 #include "store/base/little.h"
 #include "store/text/number.h"
+#include "store/coordination/holdings.h"
 #include "store/coordination/lock.h"
 #include "store/context/session_keys.h"
+#include "store/coordination/session_kill.h"
 #include "store/coordination/session_locks.h"
 #include "store/coordination/session_row.h"
 #include "store/coordination/users.h"
 #include "store/coordination/wait.h"
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -55,6 +58,18 @@ static bool is_callers(const struct family *f, const struct row *row)
     struct session s = session_parse(row);
     return s.owner == f->caller.tag && s.owner_created == f->caller.created &&
            (s.owner_name.len == 0 || bytes_equal(s.owner_name, f->caller.name));
+}
+
+/* Empty if the session was opened below level 3, and not by the default user. */
+static struct bytes user_of(const struct session *s)
+{
+    return s->owner == 0 ? bytes_of_text(USER_DEFAULT) : s->owner_name;
+}
+
+bool session_belongs_to(const struct row *row, struct bytes user)
+{
+    struct session s = session_parse(row);
+    return user_of(&s).len > 0 ? bytes_equal(user_of(&s), user) : s.owner == users_tag(user);
 }
 
 /* A session names locks, so the sessions of other users are shown only to a user who may read all keys. */
@@ -156,6 +171,27 @@ static uint64_t next_session_id(const struct family *f)
     return *f->revision + 1 + f->identity % SESSION_ID_OFFSETS;
 }
 
+bool session_is_newer(const struct family *f, uint64_t id, uint64_t revision)
+{
+    return id > revision + f->identity % SESSION_ID_OFFSETS;
+}
+
+static bool demand_room(struct family *f)
+{
+    char text[sizeof(struct holdings_reason) + 128];
+    uint64_t used = rows_total(f->rows, SPACE_SESSIONS).count;
+    if (holdings_allow(f, HOLDING_SESSIONS, used, SESSIONS_MAX))
+        return true;
+    if (used >= SESSIONS_MAX) {
+        family_refuse(f, REFUSAL_TOO_MANY_SESSIONS);
+        return false;
+    }
+    snprintf(text, sizeof text, "OVERLOADED the cluster has too many sessions (limit: %d)%s; nothing was done",
+             SESSIONS_MAX, holdings_reason(f, HOLDING_SESSIONS, used, SESSIONS_MAX).text);
+    outcome_refusal(f->out, REFUSAL_TEXT, text, strlen(text));
+    return false;
+}
+
 static void session_open(struct family *f, const struct command *c)
 {
     struct session_key key;
@@ -163,10 +199,8 @@ static void session_open(struct family *f, const struct command *c)
     struct builder b = {.base = value};
     struct session s = {.opened_ms = f->clock_ms, .owner = f->caller.tag, .name = c->args[0]};
     uint64_t id = next_session_id(f);
-    if (rows_total(f->rows, SPACE_SESSIONS).count >= SESSIONS_MAX) {
-        family_refuse(f, REFUSAL_TOO_MANY_SESSIONS);
+    if (!demand_room(f))
         return;
-    }
     if (s.name.len > SESSION_NAME_BYTES_MAX)
         s.name.len = SESSION_NAME_BYTES_MAX;
     if (f->level >= LEVEL_THIRD) {
@@ -178,6 +212,7 @@ static void session_open(struct family *f, const struct command *c)
     build_head(&b, &s);
     family_put_in(f, SPACE_SESSIONS, key.bytes, NULL, VALUE_RAW, (struct bytes){.base = value, .len = b.len},
                   renewed(f, clamp_ttl(c->nums[0])));
+    holdings_add(f, HOLDING_SESSIONS, key.bytes);
     outcome_int(f->out, (int64_t)id);
 }
 
@@ -226,7 +261,9 @@ static void session_end(struct family *f, struct bytes key, const struct row *ro
     memcpy(name, s.name.base, s.name.len);
     bool spread = is_spread(&s);
     uint32_t n = spread ? 0 : s.n_locks;
+    const struct user_name user = user_name_copy(user_of(&s));
     family_delete_in(f, SPACE_SESSIONS, key, row);
+    holdings_remove(f, HOLDING_SESSIONS, user_name_bytes(&user), key);
     if (spread)
         drop_spread_locks(f, (uint64_t)id);
     for (const uint8_t *at = locks; n > 0; n--, at += LOCK_HEAD_BYTES + lock_at(at).len)
@@ -235,6 +272,15 @@ static void session_end(struct family *f, struct bytes key, const struct row *ro
     session_keys_expire(f, (uint64_t)id);
     f->hooks->job_holds_drop_session(f, (uint64_t)id, bytes_at(name, s.name.len));
     free(locks);
+}
+
+void session_end_by_id(struct family *f, uint64_t id)
+{
+    struct session_key key;
+    key_of(id, &key);
+    const struct row *row = session_row(f, &key);
+    if (row != NULL)
+        session_end(f, key.bytes, row);
 }
 
 uint32_t session_lock_count(const struct row *row)
@@ -298,7 +344,7 @@ bool session_owner_is_revoked(struct family *f, uint64_t id, uint64_t revision)
     if (row == NULL)
         return false;
     struct session s = session_parse(row);
-    struct bytes owner = s.owner == 0 ? bytes_of_text(USER_DEFAULT) : s.owner_name;
+    struct bytes owner = user_of(&s);
     if (owner.len == 0)
         return false; /* The session was opened below level 3. */
     assert(owner.len <= sizeof name);
@@ -681,6 +727,18 @@ static void put_summary(struct family *f, const struct row *row, const struct se
     put_number(f->out, "age", f->now_ms > s->opened_ms ? f->now_ms - s->opened_ms : 0);
 }
 
+/* One pair from feature level 5. */
+static void put_user(struct family *f, struct bytes user)
+{
+    if (f->level < LEVEL_FIFTH)
+        return;
+    outcome_bulk(f->out, "user", 4);
+    if (user.len > 0)
+        outcome_bulk(f->out, user.base, user.len);
+    else
+        outcome_nil(f->out);
+}
+
 static void put_lock_names(struct family *f, uint64_t id, const struct session *s)
 {
     outcome_array(f->out, s->n_locks);
@@ -703,7 +761,8 @@ static void session_info(struct family *f, const struct command *c)
         return;
     struct session s = session_parse(row);
     bool shows_keys = f->level >= LEVEL_THIRD, shows_jobs = f->level >= LEVEL_FOURTH;
-    outcome_map(f->out, shows_jobs ? 11 : shows_keys ? 10 : 9);
+    const struct user_name user = user_name_copy(user_of(&s));
+    outcome_map(f->out, 9 + shows_keys + shows_jobs + (f->level >= LEVEL_FIFTH));
     put_summary(f, row, &s);
     put_number(f->out, "acknowledged", s.acknowledged);
     put_number(f->out, "last-serial", s.last_serial);
@@ -714,35 +773,63 @@ static void session_info(struct family *f, const struct command *c)
         put_number(f->out, "keys", session_keys_count(f, id));
     if (shows_jobs)
         put_number(f->out, "jobs", f->hooks->job_holds_count(f, id));
+    put_user(f, user_name_bytes(&user));
 }
 
 struct listing {
     struct family *f;
     uint32_t n;
     bool sees_all;
+    const struct bytes *user; /* NULL: any. */
 };
 
 static bool list_one(void *ctx, const struct row *row)
 {
     struct listing *l = ctx;
-    if (!l->sees_all && !is_callers(l->f, row))
+    if ((!l->sees_all && !is_callers(l->f, row)) || (l->user != NULL && !session_belongs_to(row, *l->user)))
         return family_step(l->f, WORK_ROW_WALKED);
     struct session s = session_parse(row);
-    outcome_map(l->f->out, 6);
+    outcome_map(l->f->out, 6 + (l->f->level >= LEVEL_FIFTH));
     put_summary(l->f, row, &s);
     put_number(l->f->out, "locks", s.n_locks);
+    put_user(l->f, user_of(&s));
     l->n++;
     return family_step(l->f, WORK_ROW_WALKED);
 }
 
 static void session_list(struct family *f, const struct command *c)
 {
-    (void)c;
-    struct listing l = {.f = f, .sees_all = users_caller_sees_all(f)};
+    struct listing l = {.f = f, .sees_all = users_caller_sees_all(f), .user = c->n_args > 0 ? c->args : NULL};
     size_t at = f->out->len;
+    if (l.user != NULL && f->level < LEVEL_FIFTH) {
+        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        return;
+    }
     outcome_array(f->out, 0);
     rows_walk_in(f->rows, SPACE_SESSIONS, 0, list_one, &l);
     outcome_array_recount(f->out, at, l.n);
+}
+
+static bool count_one(void *ctx, const struct row *row)
+{
+    struct listing *l = ctx;
+    l->n += session_belongs_to(row, *l->user);
+    work_add(&l->f->work, WORK_ROW_WALKED);
+    return true;
+}
+
+static void session_kill(struct family *f, const struct command *c)
+{
+    struct listing l = {.f = f, .user = c->args};
+    if (f->level < LEVEL_FIFTH) {
+        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        return;
+    }
+    if (c->args[0].len > 0 && c->args[0].len <= USER_NAME_BYTES_MAX) {
+        rows_walk_in(f->rows, SPACE_SESSIONS, 0, count_one, &l);
+        session_kill_begin(f, c->args[0]);
+    }
+    outcome_int(f->out, l.n);
 }
 
 const struct op_row session_ops[] = {
@@ -753,6 +840,7 @@ const struct op_row session_ops[] = {
     {OP_ONCE, session_once, 1, 1, 3, ANY_KIND, TRAIT_ALONE | TRAIT_FRAME},
     {OP_ONCE_LEAVE, session_once_leave, 1, 1, 3, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_NO_USER},
     {OP_SESSION_INFO, session_info, 0, 0, 1, ANY_KIND, TRAIT_READS},
-    {OP_SESSION_LIST, session_list, 0, 0, 0, ANY_KIND, TRAIT_READS},
+    {OP_SESSION_LIST, session_list, 0, 1, 0, ANY_KIND, TRAIT_READS},
+    {OP_SESSION_KILL, session_kill, 1, 1, 0, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_HEAVY},
     {0},
 };

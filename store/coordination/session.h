@@ -38,5 +38,12 @@ void session_put_name(struct family *f, uint64_t id);
 /* Borrowed from a row. Empty if there is no such session. */
 struct bytes session_name(struct family *f, uint64_t id);
 
+/* Was the session in this row opened by a user of this name? */
+bool session_belongs_to(const struct row *row, struct bytes user);
+/* Was the session opened after this revision? */
+bool session_is_newer(const struct family *f, uint64_t id, uint64_t revision);
+/* Does nothing if there is no such session. */
+void session_end_by_id(struct family *f, uint64_t id);
+
 /* Checks the session in this row (invariants.h). */
 void session_check_invariants(struct invariants *c, const struct row *row);

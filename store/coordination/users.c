@@ -3,6 +3,7 @@
 #include "store/coordination/users.h"
 #include "store/base/little.h"
 #include "store/coordination/rotation.h"
+#include "store/coordination/session_kill.h"
 #include <xxhash.h>
 
 static bool is_default(struct bytes name)
@@ -52,6 +53,18 @@ void users_each(struct rows *rows, void (*each)(void *ctx, struct bytes name, co
         rows_walk_in(rows, SPACE_USERS, 0, visit_row, &(struct visit){each, ctx});
 }
 
+bool users_are_several(struct rows *rows)
+{
+    struct user u;
+    uint64_t n = rows_total(rows, SPACE_USERS).count;
+    return n > 2 || (n == 2 && users_find(rows, bytes_of_text(USER_DEFAULT), &u) && u.on);
+}
+
+uint32_t users_tag(struct bytes name)
+{
+    return is_default(name) ? 0 : (uint32_t)(XXH3_64bits(name.base, name.len) % CALLER_TAG_MAX) + 1;
+}
+
 /* ---- Stamps ---- */
 
 static bool is_logged_in(const struct user *u, struct bytes proof)
@@ -97,7 +110,7 @@ bool users_admit(struct family *f, const struct command *c)
     if (!is_default(name)) {
         f->caller.name = name;
         f->caller.created = u.created;
-        f->caller.tag = (uint32_t)(XXH3_64bits(name.base, name.len) % CALLER_TAG_MAX) + 1;
+        f->caller.tag = users_tag(name);
     }
     if (!user_may_all(&u))
         f->caller.rights = family_kept_copy(f, KEEP_RIGHTS, u.rights);
@@ -196,9 +209,12 @@ static void users_delete(struct family *f, const struct command *c)
 {
     struct user u;
     int64_t n = 0;
-    for (uint32_t i = 0; i < c->n_args; i++)
-        if (!is_default(c->args[i]) && users_find(f->rows, c->args[i], &u))
-            n += rows_delete_in(f->rows, SPACE_USERS, c->args[i].base, c->args[i].len);
+    for (uint32_t i = 0; i < c->n_args; i++) {
+        if (is_default(c->args[i]) || !users_find(f->rows, c->args[i], &u))
+            continue;
+        n += rows_delete_in(f->rows, SPACE_USERS, c->args[i].base, c->args[i].len);
+        session_kill_begin(f, c->args[i]);
+    }
     if (n > 0)
         note_change(f);
     outcome_int(f->out, n);

@@ -6,6 +6,10 @@
 /* Borrowed as a row is. False: there is none of that name. */
 bool users_find(struct rows *rows, struct bytes name, struct user *ret);
 void users_each(struct rows *rows, void (*each)(void *ctx, struct bytes name, const struct user *u), void *ctx);
+/* Has the cluster more than one user? The default user does not count while it is disabled. Invalidates borrowed rows. */
+bool users_are_several(struct rows *rows);
+/* The tag of struct caller. */
+uint32_t users_tag(struct bytes name);
 /* Stores the text, rotation, created and narrowed of `u`, which may be borrowed from a row. */
 void users_put(struct family *f, struct bytes name, const struct user *u);
 /* Before a command that came from a node's client side: sets f->caller. False: the refusal is answered. */

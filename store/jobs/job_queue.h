@@ -166,8 +166,10 @@ static inline unsigned job_queues_max(const struct family *f)
 {
     return f->level >= LEVEL_FOURTH ? QUEUES_MAX : QUEUES_MAX_AT_LEVEL_3;
 }
-/* False: the cluster has job_queues_max() queues. Does nothing if the queue exists. */
+/* False: the cluster has too many queues. Does nothing if the queue exists. */
 bool job_queue_create(struct job_queue *q);
+/* Creates a queue in place of one that this command has deleted. */
+bool job_queue_create_again(struct job_queue *q);
 /* Writes the queue, and wakes its waiters after the command. */
 void job_queue_close(struct job_queue *q);
 /* Instead of closing: deletes the queue with all its jobs. */

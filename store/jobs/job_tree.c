@@ -1,9 +1,11 @@
 /* job_tree.c - a reference is the u64 id of the tree and the u64 number of its next part. A shared tree's reference is
- * a record of its own. One shared tree holds all names, each after the byte of its kind. */
+ * a record of its own. One shared tree holds all names, each after the byte of its kind. The value is the
+ * name of its user, or empty. */
 #include "store/jobs/job_tree.h"
 #include "store/base/little.h"
 #include "store/context/btree_parts.h"
 #include "store/coordination/users.h"
+#include "store/jobs/workflow.h"
 #include <assert.h>
 
 #define ROOT 1
@@ -131,6 +133,47 @@ uint64_t job_names_count(struct family *f, enum job_kind kind)
     return job_names_count_with(f, kind, bytes_of_text(""));
 }
 
+enum holding job_names_holding(enum job_kind kind)
+{
+    switch (kind) {
+    case JOB_KIND_QUEUE:
+        return HOLDING_QUEUES;
+    case JOB_KIND_WORKFLOW:
+        return HOLDING_RUNS;
+    case JOB_KIND_SCHEDULE:
+        return HOLDING_SCHEDULES;
+    case JOB_KIND_CLAIM:
+        return HOLDING_PERIOD_CLAIMS;
+    default:
+        return kind == workflows_names_kind(WORKFLOW_RUNNING)   ? HOLDING_RUNNING_RUNS
+               : kind == workflows_names_kind(WORKFLOW_PENDING) ? HOLDING_PENDING_RUNS
+                                                                : HOLDING_NONE;
+    }
+}
+
+bool job_names_allow(struct family *f, enum job_kind kind, uint64_t max)
+{
+    return holdings_allow(f, job_names_holding(kind), job_names_count(f, kind), max);
+}
+
+struct holdings_reason job_names_reason(struct family *f, enum job_kind kind, uint64_t max)
+{
+    if (f->level < LEVEL_FIFTH) /* Counting is charged as work, which must not change below that level. */
+        return (struct holdings_reason){""};
+    return holdings_reason(f, job_names_holding(kind), job_names_count(f, kind), max);
+}
+
+struct user_name job_names_user(struct family *f, enum job_kind kind, struct bytes name)
+{
+    struct job_tree t;
+    struct job_key key;
+    struct btree_entry entry;
+    if (job_names_holding(kind) == HOLDING_NONE || !holdings_exist(f))
+        return (struct user_name){0};
+    job_tree_open_shared(f, NAMES, false, &t);
+    return btree_get(&t.tree, name_key(kind, name, &key), &entry) ? user_name_copy(entry.value) : (struct user_name){0};
+}
+
 static void charge_name(struct family *f, struct bytes name)
 {
     if (btree_is_long(1 + name.len, 0))
@@ -141,9 +184,11 @@ void job_names_add(struct family *f, enum job_kind kind, struct bytes name)
 {
     struct job_tree t;
     struct job_key key;
+    enum holding holding = job_names_holding(kind);
+    const struct user_name user = holding != HOLDING_NONE ? holdings_add(f, holding, name) : (struct user_name){0};
     job_tree_open_shared(f, NAMES, true, &t);
     charge_name(f, name);
-    btree_put(&t.tree, name_key(kind, name, &key), bytes_of_text(""), NULL);
+    btree_put(&t.tree, name_key(kind, name, &key), user_name_bytes(&user), NULL);
     job_tree_close_shared(&t, NAMES);
 }
 
@@ -151,6 +196,8 @@ void job_names_remove(struct family *f, enum job_kind kind, struct bytes name)
 {
     struct job_tree t;
     struct job_key key;
+    const struct user_name user = job_names_user(f, kind, name);
+    holdings_remove(f, job_names_holding(kind), user_name_bytes(&user), name);
     job_tree_open_shared(f, NAMES, true, &t);
     charge_name(f, name);
     btree_delete(&t.tree, name_key(kind, name, &key));

@@ -5,6 +5,7 @@
  * never copy it. A tree that was only read needs no closing. */
 #pragma once
 #include "store/context/btree.h"
+#include "store/coordination/holdings.h"
 #include "store/jobs/jobs.h"
 
 #define JOB_TREE_REF_BYTES 16
@@ -53,6 +54,13 @@ uint64_t job_key_take_number(const uint8_t **at, unsigned bytes);
 
 uint64_t job_names_count(struct family *f, enum job_kind kind);
 uint64_t job_names_count_with(struct family *f, enum job_kind kind, struct bytes prefix);
+/* The limit that names of this kind count against, or HOLDING_NONE. */
+enum holding job_names_holding(enum job_kind kind);
+/* May the running command add a name, if there may be `max` of this kind? If not, the reason ends the error. */
+bool job_names_allow(struct family *f, enum job_kind kind, uint64_t max);
+struct holdings_reason job_names_reason(struct family *f, enum job_kind kind, uint64_t max);
+/* The user under whom the name is recorded (holdings.h), or an empty name. */
+struct user_name job_names_user(struct family *f, enum job_kind kind, struct bytes name);
 void job_names_add(struct family *f, enum job_kind kind, struct bytes name);
 void job_names_remove(struct family *f, enum job_kind kind, struct bytes name);
 /* Copies the first name that is not less than `from`, which may point into *ret. False: there is none. */

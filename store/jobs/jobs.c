@@ -10,6 +10,7 @@
 #include "store/context/btree_parts.h"
 #include "store/jobs/job_import.h"
 #include "store/jobs/job_time.h"
+#include "store/jobs/job_tree.h"
 #include "store/jobs/period_claims.h"
 #include "store/jobs/queue_ops.h"
 #include "store/jobs/queue_sweep.h"
@@ -126,7 +127,14 @@ static void run_timer(struct family *f, struct bytes key, const struct row *row)
         return;
     }
     struct bytes name = bytes_at(key.base + RECORD_HEAD_BYTES, key.len - RECORD_HEAD_BYTES);
-    switch ((enum job_kind)key.base[RECORD_HEAD_BYTES - 1]) {
+    enum job_kind kind = (enum job_kind)key.base[RECORD_HEAD_BYTES - 1];
+    const struct caller caller = f->caller;
+    const struct user_name user = job_names_user(f, kind, name);
+    f->caller.name = user_name_bytes(&user);
+    switch (kind) {
+    case JOB_KIND_SESSION_KILL:
+        session_kill_timer(f, name);
+        break;
     case JOB_KIND_STAGE:
         job_import_timer(f);
         break;
@@ -153,6 +161,7 @@ static void run_timer(struct family *f, struct bytes key, const struct row *row)
     default:
         f->hooks->versions_timer(f, key);
     }
+    f->caller = caller;
 }
 
 /* OP_JOBS_DUE. A module should return after about a thousand items, with its timer still expired. */

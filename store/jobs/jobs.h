@@ -6,6 +6,7 @@
 #pragma once
 #include "store/codec/job_args.h"
 #include "store/context/family.h"
+#include "store/coordination/session_kill.h"
 #include "store/rows/due.h"
 
 #define JOB_ARGS 0, ARGS_ANY, JOB_NUMS, ANY_KIND /* For a struct op_row. jobs_read_args() checks the args. */
@@ -21,6 +22,7 @@ enum job_kind {
     JOB_KIND_SCHEDULE_PAYLOAD = 'p',
     JOB_KIND_CLAIM = 'c',
     JOB_KIND_SHARED = 'x',
+    JOB_KIND_SESSION_KILL = SESSION_KILL_ROW,
     JOB_KIND_STAGE = 'i', /* Of an import. */
 };
 

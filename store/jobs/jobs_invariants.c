@@ -24,6 +24,23 @@ void jobs_check_hold(struct invariants *c, uint64_t session, uint64_t token, enu
     c->balances[BALANCE_JOB_HOLDS] += fact_hash(session, token, job_key_bytes(&value));
 }
 
+static uint64_t holding_hash(enum holding kind, struct bytes user, struct bytes item)
+{
+    return fact_hash(kind, 0, user) * fact_hash(kind, 1, item);
+}
+
+static void check_holding(struct invariants *c, enum holding kind, struct bytes user, struct bytes item)
+{
+    if (kind != HOLDING_SESSIONS && kind != HOLDING_SCRIPTS) {
+        c->balances[BALANCE_HOLDINGS] -= holding_hash(kind, user, item);
+        return;
+    }
+    const struct row *row =
+        rows_get_in(c->f->rows, kind == HOLDING_SCRIPTS ? SPACE_SCRIPTS : SPACE_SESSIONS, item.base, item.len);
+    invariant(c, row != NULL && (kind == HOLDING_SCRIPTS || session_belongs_to(row, user)),
+              "holdings: a user's session or script exists");
+}
+
 /* A key is a kind and a name in the tree of names, and two numbers in the other trees. */
 static void check_shared_tree(struct invariants *c, enum balance which)
 {
@@ -34,6 +51,9 @@ static void check_shared_tree(struct invariants *c, enum balance which)
     for (uint64_t rank = 0; c->violated == NULL && btree_at(&t.tree, rank, &entry); rank++) {
         const uint8_t *at = entry.key.base;
         uint64_t first = job_key_take_number(&at, which == BALANCE_JOB_NAMES ? 1 : 8);
+        if (which == BALANCE_JOB_NAMES && entry.value.len > 0)
+            c->balances[BALANCE_HOLDINGS] +=
+                holding_hash(job_names_holding((enum job_kind)first), entry.value, bytes_at(at, entry.key.len - 1));
         c->balances[which] -= which == BALANCE_JOB_NAMES ? fact_hash(first, 0, bytes_at(at, entry.key.len - 1))
                                                          : fact_hash(first, job_key_take_number(&at, 8), entry.value);
     }
@@ -58,6 +78,8 @@ static void check_record(struct invariants *c, enum job_kind kind, struct bytes 
         job_queue_check_invariants(c, name);
     else if (kind == JOB_KIND_WORKFLOW)
         workflow_check_invariants(c, name);
+    else if (kind == JOB_KIND_SHARED && bytes_equal(name, bytes_of_text(HOLDINGS_RECORD)))
+        holdings_check_invariants(c, check_holding);
     else if (kind == JOB_KIND_STAGE)
         check_stage(c);
     else if (kind == JOB_KIND_SCHEDULE_PAYLOAD)

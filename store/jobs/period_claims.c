@@ -34,10 +34,10 @@ static bool store(struct family *f, struct bytes name, int64_t time_ms, int64_t 
 {
     uint8_t value[RECORD_BYTES];
     if (jobs_record(f, JOB_KIND_CLAIM, name) == NULL) {
-        if (job_names_count(f, JOB_KIND_CLAIM) >= PERIOD_CLAIMS_MAX) {
-            jobs_refuse(f,
-                        "REFUSED cannot claim a period for '%.*s': SCHEDULE DUE has too many names in use (limit: %d)",
-                        SHOW(name), PERIOD_CLAIMS_MAX);
+        if (!job_names_allow(f, JOB_KIND_CLAIM, PERIOD_CLAIMS_MAX)) {
+            jobs_refuse(
+                f, "REFUSED cannot claim a period for '%.*s': SCHEDULE DUE has too many names in use (limit: %d)%s",
+                SHOW(name), PERIOD_CLAIMS_MAX, job_names_reason(f, JOB_KIND_CLAIM, PERIOD_CLAIMS_MAX).text);
             return false;
         }
         job_names_add(f, JOB_KIND_CLAIM, name);

@@ -16,8 +16,8 @@ bool queue_demand(struct job_queue *q)
 {
     if (job_queue_create(q))
         return true;
-    jobs_refuse(q->f, "REFUSED cannot create queue '%.*s': the cluster has too many queues (limit: %u)", SHOW(q->name),
-                job_queues_max(q->f));
+    jobs_refuse(q->f, "REFUSED cannot create queue '%.*s': the cluster has too many queues (limit: %u)%s",
+                SHOW(q->name), job_queues_max(q->f), job_names_reason(q->f, JOB_KIND_QUEUE, job_queues_max(q->f)).text);
     return false;
 }
 
@@ -348,7 +348,7 @@ static void delete_all_but_settings(struct job_queue *q)
     struct job_queue next;
     job_queue_delete(q);
     job_queue_open(q->f, q->name, &next);
-    if (!job_queue_create(&next))
+    if (!job_queue_create_again(&next))
         return;
     for (enum queue_field setting = QUEUE_ATTEMPTS; setting < QUEUE_SETTINGS_END; setting++)
         next.fields[setting] = q->fields[setting];

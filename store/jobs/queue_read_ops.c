@@ -288,13 +288,16 @@ static bool reply_queue(struct family *f, struct bytes name, const struct job_ar
     enum queue_field end = f->level >= LEVEL_FIFTH    ? QUEUE_SETTINGS_END
                            : f->level >= LEVEL_FOURTH ? QUEUE_START_TIMEOUT_MS
                                                       : QUEUE_FIELDS_AT_LEVEL_3;
-    outcome_map(f->out, 2 + JOB_STATES + end - QUEUE_SEQUENCE);
+    const struct user_name user = job_names_user(f, JOB_KIND_QUEUE, name);
+    outcome_map(f->out, 2 + JOB_STATES + end - QUEUE_SEQUENCE + (user.len > 0));
     jobs_reply_text(f, "name", name);
     for (enum job_state state = JOB_WAITING; state < JOB_STATES; state++)
         jobs_reply_int(f, job_state_name(state), q.fields[state]);
     jobs_reply_int(f, "oldest", oldest_waiting_ms(&q));
     for (enum queue_field field = QUEUE_SEQUENCE; field < end; field++)
         jobs_reply_int(f, names[field], q.fields[field]);
+    if (user.len > 0)
+        jobs_reply_text(f, "user", user_name_bytes(&user));
     return true;
 }
 

@@ -214,9 +214,9 @@ bool schedule_define(struct family *f, struct schedule *s, struct bytes payload)
         return false;
     }
     bool is_new = jobs_record(f, JOB_KIND_SCHEDULE, s->name) == NULL;
-    if (is_new && job_names_count(f, JOB_KIND_SCHEDULE) >= SCHEDULES_MAX) {
-        jobs_refuse(f, "REFUSED cannot create schedule '%.*s': the cluster has too many schedules (limit: %d)",
-                    SHOW(s->name), SCHEDULES_MAX);
+    if (is_new && !job_names_allow(f, JOB_KIND_SCHEDULE, SCHEDULES_MAX)) {
+        jobs_refuse(f, "REFUSED cannot create schedule '%.*s': the cluster has too many schedules (limit: %d)%s",
+                    SHOW(s->name), SCHEDULES_MAX, job_names_reason(f, JOB_KIND_SCHEDULE, SCHEDULES_MAX).text);
         return false;
     }
     if (is_new)

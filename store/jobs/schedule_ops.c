@@ -256,11 +256,14 @@ static bool reply_schedule(struct family *f, struct bytes name, const struct job
     if (!schedule_load(f, name, &s))
         return false;
     bool has_successes = f->level >= LEVEL_FOURTH;
-    outcome_map(f->out, DEFINITION_PAIRS + STATE_PAIRS + OPTION_PAIRS + (has_successes ? SUCCESS_PAIRS : 0) +
-                            (a->has[ARG_BRIEF] ? 0 : PAYLOAD_PAIRS));
+    const struct user_name user = job_names_user(f, JOB_KIND_SCHEDULE, name);
+    outcome_map(f->out, (user.len > 0) + DEFINITION_PAIRS + STATE_PAIRS + OPTION_PAIRS +
+                            (has_successes ? SUCCESS_PAIRS : 0) + (a->has[ARG_BRIEF] ? 0 : PAYLOAD_PAIRS));
     reply_definition(f, &s);
     reply_state(f, &s);
     reply_options(f, &s);
+    if (user.len > 0)
+        jobs_reply_text(f, "user", user_name_bytes(&user));
     if (!a->has[ARG_BRIEF]) {
         jobs_reply_text(f, "payload", schedule_payload(f, name));
         jobs_reply_text(f, "type", bytes_of_text(value_type_name((int)s.fields[SCHEDULE_PAYLOAD_TYPE])));

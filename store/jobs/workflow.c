@@ -177,7 +177,7 @@ bool workflow_open(struct family *f, struct bytes name, struct workflow *ret)
 
 bool workflow_create(struct workflow *w)
 {
-    if (w->exists || job_names_count(w->f, JOB_KIND_WORKFLOW) >= WORKFLOWS_MAX)
+    if (w->exists || !job_names_allow(w->f, JOB_KIND_WORKFLOW, WORKFLOWS_MAX))
         return w->exists;
     job_tree_create(w->f, &w->tree);
     w->run.created_ms = jobs_time_ms(w->f);

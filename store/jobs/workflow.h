@@ -204,7 +204,7 @@ static inline bool workflow_is_held(const struct workflow *w, uint64_t token)
 
 /* Returns whether the run exists. If not, it reads as PENDING and empty, and must be created before it is changed. */
 bool workflow_open(struct family *f, struct bytes name, struct workflow *ret);
-/* Sets created_ms and the default keep_ms. False: the cluster has WORKFLOWS_MAX runs. Does nothing if the run exists. */
+/* Sets created_ms and the default keep_ms. False: the cluster has too many runs. Does nothing if the run exists. */
 bool workflow_create(struct workflow *w);
 /* Writes the run, and wakes its waiters after the command. The caller sets changed_ms. */
 void workflow_close(struct workflow *w);

@@ -18,14 +18,15 @@ bool workflow_demand(struct family *f, const struct job_args *a, struct workflow
 
 static bool refuse_creation(struct workflow *w)
 {
-    jobs_refuse(w->f, "REFUSED cannot create workflow '%.*s': the cluster has too many (limit: %d); use a shorter KEEP",
-                SHOW(w->name), WORKFLOWS_MAX);
+    jobs_refuse(w->f,
+                "REFUSED cannot create workflow '%.*s': the cluster has too many (limit: %d)%s; use a shorter KEEP",
+                SHOW(w->name), WORKFLOWS_MAX, job_names_reason(w->f, JOB_KIND_WORKFLOW, WORKFLOWS_MAX).text);
     return false;
 }
 
 bool workflow_demand_room(struct workflow *w)
 {
-    return w->exists || job_names_count(w->f, JOB_KIND_WORKFLOW) < WORKFLOWS_MAX || refuse_creation(w);
+    return w->exists || job_names_allow(w->f, JOB_KIND_WORKFLOW, WORKFLOWS_MAX) || refuse_creation(w);
 }
 
 bool workflow_demand_creation(struct workflow *w)
@@ -37,12 +38,13 @@ bool workflow_demand_creation(struct workflow *w)
 
 static bool demand_room_for_signal(struct workflow *w)
 {
+    enum job_kind pending = workflows_names_kind(WORKFLOW_PENDING);
     if (w->run.n_signals >= WORKFLOW_SIGNALS_MAX)
         jobs_refuse(w->f, "REFUSED workflow '%.*s' has too many signals that no step has consumed (limit: %d)",
                     SHOW(w->name), WORKFLOW_SIGNALS_MAX);
-    else if (!w->exists && workflows_count(w->f, WORKFLOW_PENDING) >= WORKFLOWS_PENDING_MAX)
-        jobs_refuse(w->f, "REFUSED workflow '%.*s' has not started, and too many others are pending (limit: %d)",
-                    SHOW(w->name), WORKFLOWS_PENDING_MAX);
+    else if (!w->exists && !job_names_allow(w->f, pending, WORKFLOWS_PENDING_MAX))
+        jobs_refuse(w->f, "REFUSED workflow '%.*s' has not started, and too many others are pending (limit: %d)%s",
+                    SHOW(w->name), WORKFLOWS_PENDING_MAX, job_names_reason(w->f, pending, WORKFLOWS_PENDING_MAX).text);
     else
         return workflow_demand_creation(w);
     return false;

@@ -150,7 +150,8 @@ static void reply_run(struct workflow *w, bool is_brief, uint32_t n_more)
     const struct workflow_run *run = &w->run;
     struct workflow_step last;
     bool is_level_4 = f->level >= LEVEL_FOURTH, has_input = run->is_defined && !is_brief;
-    n_more += f->level >= LEVEL_FIFTH ? LEVEL_5_PAIRS : 0;
+    const struct user_name user = job_names_user(f, JOB_KIND_WORKFLOW, w->name);
+    n_more += f->level >= LEVEL_FIFTH ? LEVEL_5_PAIRS + (user.len > 0) : 0;
     outcome_map(f->out, (is_brief ? 15 : 17) + (is_level_4 ? LEVEL_4_PAIRS : 0) + 2 * has_input + n_more);
     jobs_reply_text(f, "name", w->name);
     reply_word(f, "state", workflow_state_name(run->state));
@@ -163,6 +164,8 @@ static void reply_run(struct workflow *w, bool is_brief, uint32_t n_more)
     bool sees_job = users_caller_sees(f, workflow_queue_name(run));
     jobs_reply_text_or_nil(f, "queue", sees_job ? workflow_queue_name(run) : bytes_of_text(""));
     jobs_reply_text_or_nil(f, "job", sees_job ? job_name_bytes(&run->job_id) : bytes_of_text(""));
+    if (user.len > 0)
+        jobs_reply_text(f, "user", user_name_bytes(&user));
     jobs_reply_int(f, "starts", (int64_t)run->starts);
     jobs_reply_int_or_nil(f, "created-at", run->created_ms);
     jobs_reply_int_or_nil(f, "changed-at", run->changed_ms);

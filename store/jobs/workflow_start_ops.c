@@ -29,10 +29,11 @@ static bool demand_job(struct family *f, const struct job_args *a, struct bytes 
 
 static bool demand_room_to_run(struct workflow *w, uint64_t session)
 {
-    if (workflows_count(w->f, WORKFLOW_RUNNING) < WORKFLOWS_RUNNING_MAX)
+    enum job_kind running = workflows_names_kind(WORKFLOW_RUNNING);
+    if (job_names_allow(w->f, running, WORKFLOWS_RUNNING_MAX))
         return job_holds_have_room(w->f, session) && workflow_demand_creation(w);
-    jobs_refuse(w->f, "REFUSED cannot start workflow '%.*s': too many workflows are running (limit: %d)", SHOW(w->name),
-                WORKFLOWS_RUNNING_MAX);
+    jobs_refuse(w->f, "REFUSED cannot start workflow '%.*s': too many workflows are running (limit: %d)%s",
+                SHOW(w->name), WORKFLOWS_RUNNING_MAX, job_names_reason(w->f, running, WORKFLOWS_RUNNING_MAX).text);
     return false;
 }
 

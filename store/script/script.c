@@ -16,6 +16,7 @@
 #include "store/script/source.h"
 #include "store/script/state.h"
 #include "store/script/stored.h"
+#include "store/coordination/holdings.h"
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
@@ -388,13 +389,19 @@ static bool find_source(struct family *f, const struct command *c, struct state_
     return true;
 }
 
-static const char *why_not_stored(const struct family *f, struct bytes source)
+static void refuse_not_stored(struct family *f, struct bytes source)
 {
-    if (f->level < LEVEL_THIRD)
-        return "TOOLARGE a script of more than 1 MiB, or more than 10000 kept scripts: see SCRIPT FLUSH";
-    return source.len > SCRIPT_SOURCE_BYTES_MAX
-               ? "TOOLARGE the script is too large to store (limit: 1 MiB)"
-               : "TOOLARGE too many stored scripts (limit: 10000); remove them with SCRIPT FLUSH";
+    char text[sizeof(struct holdings_reason) + 128];
+    if (f->level < LEVEL_THIRD) {
+        refuse(f, "TOOLARGE a script of more than 1 MiB, or more than 10000 kept scripts: see SCRIPT FLUSH");
+    } else if (source.len > SCRIPT_SOURCE_BYTES_MAX) {
+        refuse(f, "TOOLARGE the script is too large to store (limit: 1 MiB)");
+    } else {
+        uint64_t used = f->level >= LEVEL_FIFTH ? stored_count_permanent(f) : SCRIPT_KEPT_MAX;
+        snprintf(text, sizeof text, "TOOLARGE too many stored scripts (limit: %d)%s; remove them with SCRIPT FLUSH",
+                 SCRIPT_KEPT_MAX, holdings_reason(f, HOLDING_SCRIPTS, used, SCRIPT_KEPT_MAX).text);
+        refuse(f, text);
+    }
 }
 
 /* Stores a script that has compiled, or plans that in a dry run. False: a limit prevents it. */
@@ -432,7 +439,7 @@ static bool run_once(struct family *f, const struct command *c, const struct sta
         else if (is_stored)
             outcome_bulk(f->out, run.sha, SCRIPT_SHA_LEN);
         else
-            refuse(f, why_not_stored(f, c->args[0]));
+            refuse_not_stored(f, c->args[0]);
     }
     bool reruns = run.stop == SCRIPT_STOP_RERUN && !f->out->failed;
     run_release(&run);
@@ -607,6 +614,7 @@ static void script_flush(struct family *f, const struct command *c)
     if (rows_total(f->rows, SPACE_SCRIPTS).count > 0) {
         ++*f->revision;
         rows_clear_in(f->rows, SPACE_SCRIPTS);
+        holdings_remove_all(f, HOLDING_SCRIPTS);
     }
     script_cache_release(f->script_cache);
     outcome_ok(f->out);

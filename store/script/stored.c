@@ -1,9 +1,11 @@
 /* stored.c - a call moves a script to the end of the list only when the script has reached the older half. A script that
  * is in use is thus never evicted, and calling it almost never writes the list. */
 #include "store/script/stored.h"
+#include "store/coordination/holdings.h"
 #include "store/script/script.h"
 #include <string.h>
 
+#define READER_SCRIPTS_MAX 100 /* Further scripts that a reader loads can be evicted, like those of EVAL. */
 #define LIST_KEY "evictable"
 #define LIST_BYTES_MAX ((size_t)SCRIPT_KEPT_BY_EVAL_MAX * SCRIPT_SHA_LEN)
 
@@ -83,9 +85,12 @@ bool stored_plan_load(struct family *f, const char *sha, struct bytes source, st
     struct bytes list = find_list(f);
     if (exists && find_in_list(list, sha) == list.len)
         return true;
-    if (source.len > SCRIPT_SOURCE_BYTES_MAX || stored_count_permanent(f) >= SCRIPT_KEPT_MAX)
+    bool is_evictable = f->caller.rights.len > 0 && user_is_reader(f->caller.rights) &&
+                        holdings_of_caller(f, HOLDING_SCRIPTS) >= READER_SCRIPTS_MAX;
+    if (source.len > SCRIPT_SOURCE_BYTES_MAX ||
+        (!is_evictable && !holdings_allow(f, HOLDING_SCRIPTS, stored_count_permanent(f), SCRIPT_KEPT_MAX)))
         return false;
-    plan(CHANGE_LOAD, sha, exists ? bytes_of_text("") : source, change);
+    plan(is_evictable ? CHANGE_EVAL : CHANGE_LOAD, sha, exists ? bytes_of_text("") : source, change);
     return true;
 }
 
@@ -120,4 +125,6 @@ void stored_apply(struct family *f, struct bytes change)
     if (stored_find(f, sha) == NULL)
         put(f, bytes_at(sha, SCRIPT_SHA_LEN), bytes_at(change.base + head, change.len - head));
     update_list(f, sha, change.base[0] == CHANGE_EVAL);
+    if (change.base[0] == CHANGE_LOAD)
+        holdings_add(f, HOLDING_SCRIPTS, bytes_at(sha, SCRIPT_SHA_LEN));
 }

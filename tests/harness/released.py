@@ -55,7 +55,7 @@ SCHEDULE_PROGRESS = ("next-at", "last-at", "last-job", "total-put", "total-misse
 # The reply fields that version 0.4 added, by the kind of object. The digests of 0.3 do not cover them.
 FIELDS_OF_LEVEL_4 = {"queue": ("rate", "rate-period", "fair", "ordered", "jitter", "workflow", "parent"),
                      "workflow": ("defined", "ending", "job-state", "parent"), "schedule": ("succeeded-at", "overdue-at")}
-FIELDS_OF_LEVEL_5 = ("start-timeout", "bug", "deadline-in", "locks", "awaited-lock", "events", "sender")
+FIELDS_OF_LEVEL_5 = ("start-timeout", "bug", "deadline-in", "locks", "awaited-lock", "events", "sender", "user")
 
 
 def write_rows(node: Node) -> None:

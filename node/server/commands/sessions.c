@@ -39,7 +39,17 @@ static int encode_session_info(struct encoding *e)
 
 static int encode_session_list(struct encoding *e)
 {
+    if (e->argc == 4 && arg_is(&e->argv[2], "user") && encoding_has_level(e, LEVEL_FIFTH))
+        encode_arg(e, e->argv[3]);
+    else if (e->argc > 2)
+        return encode_refuse(e, REPLY_ARITY, e->row->name);
     return encode_op(e, OP_SESSION_LIST);
+}
+
+static int encode_session_kill(struct encoding *e)
+{
+    encode_arg(e, e->argv[2]);
+    return encode_op(e, OP_SESSION_KILL);
 }
 
 static int encode_session_open(struct encoding *e)
@@ -104,8 +114,10 @@ const struct command_row sessions_commands[] = {
      "Close a session, release its locks and delete its ephemeral keys", "session:int"},
     {"session|info", 3, READ | FAST, NO_KEYS, DATA(encode_session_info), "session", "7.2.0",
      "O(N) in the number of the session's locks and keys", "Return the details of a session", "session:int"},
-    {"session|list", 2, READ | ROW_DANGEROUS, NO_KEYS, DATA(encode_session_list), "session", "7.2.0",
-     "O(N) in the number of sessions", "List the open sessions"},
+    {"session|list", -2, READ | ROW_DANGEROUS, NO_KEYS, DATA(encode_session_list), "session", "7.2.0",
+     "O(N) in the number of sessions", "List the open sessions", "[USER username]"},
+    {"session|kill", 3, WRITE | ALONE | ADMIN | ROW_AUDITED, NO_KEYS, DATA(encode_session_kill), "session", "7.2.0",
+     "O(N) in the number of sessions", "End all sessions of a user", "username", .level = LEVEL_FIFTH},
     {"session|help", 2, ANYTIME, NO_KEYS, LOCAL(run_help), "session", "7.2.0", "O(1)", "List the subcommands"},
     {"once", -4, WRITE | OOM | ALONE | ROW_FRAMED | ROW_IN_SESSION, NO_KEYS, DATA(encode_once), "session", "7.2.0",
      "that of the wrapped command", "Run a write at most once, so that it is safe to retry",
